@@ -67,6 +67,11 @@ def test_clocks(restrict, clock):
     assert f"measured with the {clock}" in text
 
 
+def test_the_hpet_is_the_clock_only_if_it_runs():
+    assert "the HPET keeps it" in boot_well()
+    assert "the HPET keeps it" not in boot_well("restrict=deadhpet")
+
+
 def test_without_pit_and_hpet():
     boot_well(machine="q35,pit=off,hpet=off")
 

@@ -6,11 +6,11 @@
 #include <base/mem.h>
 #include <kernel/bundle.h>
 #include <kernel/debug.h>
-#include <kernel/mm.h>
 
 #include "acpi.h"
 #include "apic.h"
 #include "cpu.h"
+#include "hpet.h"
 
 #define PM_TIMER_HZ  3579545u
 #define PIT_HZ       1193182u
@@ -37,26 +37,6 @@ static bool pm_start(uint64_t *hz_out)
     *hz_out = PM_TIMER_HZ;
     return !config_restricts("nopmtimer") && acpi.has_fadt && acpi.fadt.pm_timer_port != 0 &&
            acpi.fadt.pm_timer_port < 0xfffd;
-}
-
-static volatile uint64_t *hpet;
-
-static uint64_t hpet_read(void)
-{
-    return hpet[0xf0 / 8];
-}
-
-static bool hpet_start(uint64_t *hz_out)
-{
-    if (!acpi.hpet || config_restricts("nohpet"))
-        return false;
-    hpet = kmap_device(acpi.hpet, 1024);
-    uint64_t femtoseconds = hpet[0] >> 32; /* of a tick */
-    if (femtoseconds == 0 || femtoseconds > 100000000)
-        return false;
-    hpet[0x10 / 8] |= 1;
-    *hz_out = 1000000000000000ull / femtoseconds;
-    return true;
 }
 
 /* Channel 2 counts down freely in mode 2; nothing is routed to an interrupt. */

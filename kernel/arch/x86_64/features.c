@@ -16,6 +16,7 @@ void features_init(void)
     features.tsc_deadline = basic.c >> 24 & 1;
     features.rdrand = basic.c >> 30 & 1;
     features.hypervisor = basic.c >> 31 & 1;
+    features.invariant_tsc = cpuid(0x80000000, 0).a >= 0x80000007 && cpuid(0x80000007, 0).d >> 8 & 1;
     if (max < 7)
         return;
     struct cpuid structured = cpuid(7, 0);

@@ -4,7 +4,7 @@
 #include <abi/types.h>
 
 struct features {
-    bool nx, smep, smap, umip, xsave, x2apic, tsc_deadline, rdrand, rdseed, hypervisor;
+    bool nx, smep, smap, umip, xsave, x2apic, tsc_deadline, rdrand, rdseed, hypervisor, invariant_tsc;
 };
 extern struct features features;
 

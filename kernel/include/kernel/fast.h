@@ -7,5 +7,6 @@
 /* clang takes a path that never returns for a rare one, and would not inline there by itself. */
 #define always_inline static inline __attribute__((always_inline))
 
-/* A function that fast paths call now and then: it saves every register, so that they need not save any for it. */
+/* A function that fast paths call now and then: it saves every register, so that they need not save any for it. It
+ * returns nothing: clang 14 restores the register of the result as well. */
 #define called_rarely __attribute__((noinline, cold, preserve_most))
