@@ -184,14 +184,16 @@ err_t memory_copy_user(struct memory *m, uint64_t offset, uint64_t user, uint64_
     *done_out = 0;
     if (m->page_flags)
         return E_NOT_SUPPORTED;
-    for (uint32_t pages = 0; *done_out < bytes; pages++) {
+    for (uint32_t pages = 1; *done_out < bytes; pages++) {
         uint64_t at = offset + *done_out, room = PAGE_BYTES - at % PAGE_BYTES;
         uint64_t n = bytes - *done_out < room ? bytes - *done_out : room;
         err_t err = copy_user_piece(m, at, user + *done_out, n, to_user);
         if (err != E_OK)
             return err;
         *done_out += n;
-        if (pages % 64 == 63)
+        if (*done_out == bytes)
+            break; /* what happens from now on is after it */
+        if (pages % 64 == 0)
             sched_breathe();
         if (thread_current()->pending & THREAD_DYING)
             return E_INTERRUPTED;

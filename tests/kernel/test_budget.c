@@ -322,33 +322,41 @@ static void protection(void)
     guest_close(m);
 }
 
-#define LONG_WRITE_BYTES (4u << 20) /* the kernel lets others in now and then */
+#define LONG_WRITE_BYTES (4u << 20)
+#define BREATH_BYTES     (64 * PAGE_BYTES) /* after so much of it the kernel lets others in */
 static uint8_t *ones;
+
+struct long_write {
+    handle_t to;
+    uint64_t bytes;
+};
 
 static void writes_long(void *argument, struct ipc_buffer *ipc)
 {
+    const struct long_write *w = argument;
     uint64_t done;
-    err_t err = os_memory_rw(*(handle_t *)argument, 0, ones, LONG_WRITE_BYTES, IPC_LEND_OUT, &done);
-    CHECK(err == (done == LONG_WRITE_BYTES ? E_OK : E_NO_RIGHT));
+    err_t err = os_memory_rw(w->to, 0, ones, w->bytes, IPC_LEND_OUT, &done);
+    CHECK_EQ(err, done == w->bytes ? E_OK : E_NO_RIGHT);
 }
 
-/* What is sealed stays as it is, also when a write was under way. */
+/* What is sealed stays as it is, also when a write was under way; one that came to its end is told so. */
 static void sealed_under_a_write(void)
 {
     handle_t source = guest_create(OBJECT_MEMORY, LONG_WRITE_BYTES, 0, 0);
     ones = guest_map(source, LONG_WRITE_BYTES, VM_READ | VM_WRITE);
     memset(ones, 1, LONG_WRITE_BYTES);
-    for (uint32_t i = 0; i < 5; i++) {
+    for (uint32_t i = 0; i < 40; i++) {
         handle_t m = guest_create(OBJECT_MEMORY, LONG_WRITE_BYTES, 0, 0);
+        struct long_write w = {m, i % 8 ? BREATH_BYTES : LONG_WRITE_BYTES};
         volatile uint8_t *at = guest_map(m, LONG_WRITE_BYTES, VM_READ);
         struct guest_thread t;
-        guest_thread_start(&t, 0, writes_long, &m);
+        guest_thread_start(&t, 0, writes_long, &w);
         while (!at[0])
             os_yield();
         OK(os_control(m, OP_MEMORY_SEAL, 0, 0, 0, 0).err);
-        uint8_t last = at[LONG_WRITE_BYTES - 1];
+        uint8_t last = at[w.bytes - 1];
         guest_thread_join(&t);
-        CHECK_EQ(at[LONG_WRITE_BYTES - 1], last);
+        CHECK_EQ(at[w.bytes - 1], last);
         guest_unmap((void *)at, LONG_WRITE_BYTES);
         guest_close(m);
     }
