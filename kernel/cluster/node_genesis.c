@@ -18,7 +18,7 @@ static bool linked_voter(const struct node *n, const struct other *o, uint32_t v
 
 static struct other *voter_at(struct node *n, uint32_t voter)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (linked_voter(n, &n->others[i], voter))
             return &n->others[i];
     }
@@ -50,7 +50,7 @@ static bool takes_part(const struct other *o)
 const struct other *node_hears_cluster(const struct node *n)
 {
     const struct other *best = NULL;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
         if (!takes_part(o))
             continue;
@@ -135,7 +135,7 @@ static void prepare(struct node *n, const uint64_t cluster_id[2], const struct r
     bool same = n->stage == STAGE_PREPARED && same_id(n->cluster_id, cluster_id) && raft_conf_equal(&n->conf, conf);
     if (n->stage == STAGE_STARTED || n->recording || same || !node_log_usable(n))
         return;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++)
+    for (uint32_t i = 0; i < n->others_end; i++)
         n->others[i].prepared = false; /* that was for another */
     memcpy(n->cluster_id, cluster_id, sizeof(n->cluster_id));
     n->conf = *conf;
@@ -272,7 +272,7 @@ static bool all_prepared(struct node *n)
 
 static void tell_all(struct node *n)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session && n->others[i].prepared)
             node_send_control(n, &n->others[i], CONTROL_START, n->cluster_id, sizeof(n->cluster_id));
     }

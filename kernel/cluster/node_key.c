@@ -287,7 +287,7 @@ static void deliver(struct node *n)
         return;
     raft_status(n->raft, &s);
     n->keys.deliver_due_ns = n->now_ns + ASK_AGAIN_NS;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
         if ((n->leading || o->node_id[0] == s.leader.node) && lacks(n, o))
             node_send_control(n, o, CONTROL_KEY, next->key, NODE_KEY_BYTES);
@@ -316,7 +316,7 @@ static bool next_is_lost(struct node *n)
 {
     const struct tables_cluster_key *k = decided(n);
     bool there = !n->leading || k->leaked || find(n, k->next_id);
-    for (uint32_t i = 0; !there && i < LINK_PEERS_MAX; i++)
+    for (uint32_t i = 0; !there && i < n->others_end; i++)
         there = has_next(n, &n->others[i]);
     if (there)
         n->keys.lost_ns = 0;
@@ -413,7 +413,7 @@ uint64_t node_keys_now(const struct node *n)
 
 static bool any_session(const struct node *n)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session)
             return true;
     }

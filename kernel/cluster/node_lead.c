@@ -16,7 +16,7 @@ static bool propose(struct node *n, const struct tables_op *op)
 /* Heard, with the boot that the tables know. */
 static const struct other *present(struct node *n, const struct tables_node *row)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
         if (o->session && same_id(o->node_id, row->node_id) && same_id(o->boot_id, row->boot_id))
             return o;

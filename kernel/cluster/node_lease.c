@@ -5,7 +5,7 @@ void node_lease_renewed(struct node *n, uint64_t index, uint64_t term)
 {
     uint8_t bytes[24 + NODE_STATES * sizeof(struct state_hash)];
     lease_note(&n->lease, index, term, n->now_ns);
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
         if (!o->session || !o->load_stamp_ns)
             continue;

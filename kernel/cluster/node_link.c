@@ -13,7 +13,7 @@ uint32_t node_other_slot(const struct node *n, const struct other *o)
 
 struct other *node_other_by_raft(struct node *n, uint64_t raft_node)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session && n->others[i].node_id[0] == raft_node)
             return &n->others[i];
     }
@@ -22,7 +22,7 @@ struct other *node_other_by_raft(struct node *n, uint64_t raft_node)
 
 struct other *node_other_by_number(struct node *n, uint32_t number)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session && n->others[i].number == number)
             return &n->others[i];
     }
@@ -77,7 +77,7 @@ static void send_hello(struct node *n, const struct other *o)
 
 void node_hello_all(struct node *n)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session)
             send_hello(n, &n->others[i]);
     }
@@ -239,7 +239,7 @@ static void send_loads(struct node *n)
     wire_put_u64(&w, n->now_ns);
     wire_put_u64(&w, applied(n));
     node_members_words(n, &w);
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session)
             link_send_datagram(n->link, i, n->others[i].session, bytes, w.used);
     }
@@ -471,6 +471,8 @@ static void watch_refused(struct node *n)
 static void take_event(struct node *n, const struct link_event *event)
 {
     struct other *o = event->peer < LINK_PEERS_MAX ? &n->others[event->peer] : NULL;
+    if (o && event->peer >= n->others_end)
+        n->others_end = event->peer + 1;
     if (event->kind == LINK_REFUSED)
         refused(n, event);
     else if (event->kind == LINK_UP)
@@ -518,7 +520,7 @@ void node_links_say(struct node *n)
     uint32_t up = 0;
     if (n->hello_changed || n->now_ns >= n->hello_due_ns)
         node_hello_all(n); /* before calls: they are refused by who does not know our number */
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         struct other *o = &n->others[i];
         up += o->session != 0;
         if (o->said)

@@ -166,7 +166,7 @@ static void look(struct node *n, const struct raft_status *s)
     v->count = v->disks = 0;
     for (uint32_t i = 0; i < v->conf->count; i++)
         put_log(n, s, v->conf->members[i].id);
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = n->others[i].session ? session_of(n, n->others[i].node_id[0]) : NULL;
         if (o)
             put_log(n, s, raft_id_of(o->node_id, o->hello.log_id));
@@ -310,7 +310,7 @@ static void answer(struct node *n, const struct members_ask *a, err_t err, uint6
     wire_put_u64(&w, index);
     wire_put_u16(&w, (uint16_t)err);
     wire_put_bytes(&w, words, length);
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         struct other *o = &n->others[i];
         if (o->session && same_id(o->boot_id, a->boot_id))
             node_send_control(n, o, CONTROL_MEMBERS_ANSWER, bytes, w.used);

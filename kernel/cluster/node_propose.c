@@ -4,7 +4,7 @@
 
 static struct pending *find_token(struct node *n, uint64_t token)
 {
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
+    for (uint32_t i = 0; i < n->pending_end; i++) {
         if (n->pending[i].entry && n->pending[i].token == token)
             return &n->pending[i];
     }
@@ -13,22 +13,30 @@ static struct pending *find_token(struct node *n, uint64_t token)
 
 static struct pending *find_free(struct node *n)
 {
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
-        if (!n->pending[i].entry)
-            return &n->pending[i];
-    }
-    return NULL;
+    uint32_t i = 0;
+    while (i < n->pending_end && n->pending[i].entry)
+        i++;
+    return i < NODE_REQUESTS_MAX ? &n->pending[i] : NULL;
+}
+
+static void take(struct node *n, struct pending *p, struct pending value)
+{
+    uint32_t end = (uint32_t)(p - n->pending) + 1;
+    *p = value;
+    n->pending_end = end > n->pending_end ? end : n->pending_end;
 }
 
 static void release(struct node *n, struct pending *p)
 {
     node_give(n, p->entry, p->bytes);
     memset(p, 0, sizeof(*p));
+    while (n->pending_end && !n->pending[n->pending_end - 1].entry)
+        n->pending_end--;
 }
 
 void node_propose_close(struct node *n)
 {
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
+    for (uint32_t i = 0; i < n->pending_end; i++) {
         if (n->pending[i].entry)
             release(n, &n->pending[i]);
     }
@@ -37,7 +45,7 @@ void node_propose_close(struct node *n)
 /* Who waits for one learns that nothing is known of it any more, or that it never left. */
 void node_propose_end(struct node *n)
 {
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
+    for (uint32_t i = 0; i < n->pending_end; i++) {
         struct pending *p = &n->pending[i];
         struct tables_result result = {.err = p->sent ? E_UNKNOWN : E_NOT_DELIVERED};
         uint64_t token = p->token;
@@ -52,7 +60,7 @@ void node_propose_end(struct node *n)
 static uint64_t oldest_sequence(const struct node *n)
 {
     uint64_t oldest = n->next_sequence;
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
+    for (uint32_t i = 0; i < n->pending_end; i++) {
         if (n->pending[i].entry && n->pending[i].sequence < oldest)
             oldest = n->pending[i].sequence;
     }
@@ -78,7 +86,7 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
     if (!entry)
         return E_FULL;
     memcpy(entry, n->record, bytes);
-    *p = (struct pending){.token = token, .sequence = n->next_sequence++, .entry = entry, .bytes = (uint32_t)bytes};
+    take(n, p, (struct pending){token, n->next_sequence++, .entry = entry, .bytes = (uint32_t)bytes});
     return E_OK;
 }
 
@@ -121,7 +129,7 @@ static bool tell_sending(const struct node *n, const struct pending *p, bool sen
 
 static void send_pending(struct node *n, const struct raft_status *s)
 {
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
+    for (uint32_t i = 0; i < n->pending_end; i++) {
         struct pending *p = &n->pending[i];
         if (!due(n, p, s->term) || !tell_sending(n, p, true))
             continue;
@@ -170,7 +178,7 @@ uint64_t node_propose_deadline(const struct node *n)
         return earliest;
     if (!n->applied_join)
         earliest = n->join_due_ns > n->now_ns ? n->join_due_ns : n->now_ns + RETRY_NS;
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
+    for (uint32_t i = 0; i < n->pending_end; i++) {
         uint64_t at = n->pending[i].sent_ns + RETRY_NS;
         if (n->pending[i].entry && at < earliest)
             earliest = at > n->now_ns ? at : n->now_ns + RETRY_NS;
@@ -193,7 +201,7 @@ void node_take_propose(struct node *n, const struct other *o, const uint8_t *ent
 
 static struct pending *find_sequence(struct node *n, uint64_t sequence)
 {
-    for (uint32_t i = 0; i < NODE_REQUESTS_MAX; i++) {
+    for (uint32_t i = 0; i < n->pending_end; i++) {
         if (n->pending[i].entry && n->pending[i].sequence == sequence)
             return &n->pending[i];
     }

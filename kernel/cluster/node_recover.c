@@ -141,7 +141,7 @@ static void look_at(struct node *n, const struct raft_member *member, struct rec
 /* Logs of this cluster that came into it, or got their votes, without this node's knowing. */
 static void look_at_others(struct node *n, struct recover_view *v)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
         struct raft_id id = raft_id_of(o->node_id, o->hello.log_id);
         if (!o->session || !o->heard || o->hello.stage != STAGE_STARTED ||
@@ -284,7 +284,7 @@ static void put_risk(struct node *n, struct text *t)
 /* Such a log may be the best there is, or make a majority. */
 static bool moved_log_waits(const struct node *n)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
         if (o->session && (o->hello.trouble == TROUBLE_MOVED || unsure_of(n, o)))
             return true;
@@ -354,7 +354,7 @@ static void leave_links(struct node *n)
 {
     node_identity_changed(n);
     memset(n->refused, 0, sizeof(n->refused));
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session)
             link_drop(n->link, i, n->others[i].session);
     }

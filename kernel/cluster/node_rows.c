@@ -288,7 +288,7 @@ static void put_member(struct node *n, struct cluster_node *row)
 
 static const struct other *other_with(struct node *n, const uint64_t node_id[2])
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session && same_id(n->others[i].node_id, node_id))
             return &n->others[i];
     }

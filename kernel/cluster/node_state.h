@@ -247,6 +247,7 @@ struct node {
     uint64_t unplugged_ns; /* since when */
     uint32_t peer_state, ipv4;
     struct other others[LINK_PEERS_MAX];
+    uint32_t others_end; /* none was ever there from that slot on: every round looks through the others */
     struct tables_log_end seen[RAFT_MEMBERS_MAX]; /* how far logs surely came; log 0: none */
     struct node_load load;
     uint64_t load_due_ns, hello_due_ns;
@@ -351,6 +352,7 @@ struct node {
     /* requests of this node */
     uint64_t next_sequence;
     struct pending pending[NODE_REQUESTS_MAX];
+    uint32_t pending_end; /* from there on all are free: every round looks through the others */
     uint64_t join_due_ns;
     bool applied_join; /* own row stands with this boot */
 

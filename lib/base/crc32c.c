@@ -1,19 +1,41 @@
 #include <base/crc32c.h>
 
-/* Two nibbles a byte: 64 bytes of table, no start-up code. Built for the reflected polynomial 0x82f63b78. */
-static const uint32_t nibble_table[16] = {
-    0x00000000, 0x105ec76f, 0x20bd8ede, 0x30e349b1, 0x417b1dbc, 0x5125dad3, 0x61c69362, 0x7198540d,
-    0x82f63b78, 0x92a8fc17, 0xa24bb5a6, 0xb21572c9, 0xc38d26c4, 0xd3d3e1ab, 0xe330a81a, 0xf36e6f75,
+/* Four bytes at a time: tables[n][b] is what the byte b does to the sum when n more follow it. That is linear: each
+ * entry is the sum of those of its bits, which are given here, so there are constants to check and no start-up code.
+ * Built for the reflected polynomial 0x82f63b78. */
+#define BIT(i, n, value) ((i) >> (n)&1 ? (value) : 0)
+#define ENTRY(i, a, b, c, d, e, f, g, h)                                                                               \
+    BIT(i, 0, a) ^ BIT(i, 1, b) ^ BIT(i, 2, c) ^ BIT(i, 3, d) ^ BIT(i, 4, e) ^ BIT(i, 5, f) ^ BIT(i, 6, g) ^           \
+        BIT(i, 7, h)
+#define ENTRIES_4(i, ...)                                                                                              \
+    ENTRY(i, __VA_ARGS__), ENTRY(i + 1, __VA_ARGS__), ENTRY(i + 2, __VA_ARGS__), ENTRY(i + 3, __VA_ARGS__)
+#define ENTRIES_16(i, ...)                                                                                             \
+    ENTRIES_4(i, __VA_ARGS__), ENTRIES_4(i + 4, __VA_ARGS__), ENTRIES_4(i + 8, __VA_ARGS__),                           \
+        ENTRIES_4(i + 12, __VA_ARGS__)
+#define ENTRIES_64(i, ...)                                                                                             \
+    ENTRIES_16(i, __VA_ARGS__), ENTRIES_16(i + 16, __VA_ARGS__), ENTRIES_16(i + 32, __VA_ARGS__),                      \
+        ENTRIES_16(i + 48, __VA_ARGS__)
+#define ENTRIES(...)                                                                                                   \
+    ENTRIES_64(0, __VA_ARGS__), ENTRIES_64(64, __VA_ARGS__), ENTRIES_64(128, __VA_ARGS__), ENTRIES_64(192, __VA_ARGS__)
+
+static const uint32_t tables[4][256] = {
+    {ENTRIES(0xf26b8303, 0xe13b70f7, 0xc79a971f, 0x8ad958cf, 0x105ec76f, 0x20bd8ede, 0x417b1dbc, 0x82f63b78)},
+    {ENTRIES(0x13a29877, 0x274530ee, 0x4e8a61dc, 0x9d14c3b8, 0x3fc5f181, 0x7f8be302, 0xff17c604, 0xfbc3faf9)},
+    {ENTRIES(0xa541927e, 0x4f6f520d, 0x9edea41a, 0x38513ec5, 0x70a27d8a, 0xe144fb14, 0xc76580d9, 0x8b277743)},
+    {ENTRIES(0xdd45aab8, 0xbf672381, 0x7b2231f3, 0xf64463e6, 0xe964b13d, 0xd725148b, 0xaba65fe7, 0x52a0c93f)},
 };
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t bytes)
 {
     const uint8_t *p = data;
     crc = ~crc;
-    while (bytes-- > 0) {
-        crc ^= *p++;
-        crc = crc >> 4 ^ nibble_table[crc & 15];
-        crc = crc >> 4 ^ nibble_table[crc & 15];
+    for (; bytes >= 4; bytes -= 4, p += 4) {
+        uint32_t four;
+        __builtin_memcpy(&four, p, 4);
+        four ^= crc;
+        crc = tables[3][four & 255] ^ tables[2][four >> 8 & 255] ^ tables[1][four >> 16 & 255] ^ tables[0][four >> 24];
     }
+    for (; bytes > 0; bytes--)
+        crc = crc >> 8 ^ tables[0][(crc ^ *p++) & 255];
     return ~crc;
 }
