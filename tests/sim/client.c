@@ -367,11 +367,11 @@ void client_ended(uint32_t client, uint64_t boot, bool expired)
         violation(EXIT_CORRECTNESS, "client %u is well and its lease is ended", client);
 }
 
-/* A leader of the calm hears it from now on. */
+/* By an entry of the calm: its leaders hear it from now on. */
 void client_renewed(uint32_t client, uint64_t boot)
 {
     struct client *c = &clients[client];
-    c->renewed |= w.calm && !c->dead && boot == c->boot;
+    c->renewed |= !c->dead && boot == c->boot;
 }
 
 static bool stands_against(const struct client *c, uint32_t mode)

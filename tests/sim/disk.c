@@ -388,6 +388,8 @@ static void unpromise(struct platter *d, const struct disk_write *write)
         d->promised_last = keeps;
     if (write->truncate_from != 0 && d->once_durable >= write->truncate_from)
         d->once_durable = write->truncate_from - 1; /* a leader has others there: nothing was decided from there on */
+    if (write->truncate_from != 0 && d->once_found >= write->truncate_from)
+        d->once_found = write->truncate_from - 1;
 }
 
 static void landed(struct platter *d, const struct disk_write *write)

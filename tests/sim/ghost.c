@@ -221,7 +221,8 @@ static void check_commit(struct node *n)
         check_durable(n, r->commit);
     if (r->role == RAFT_LEADER)
         nemesis_promised(n);
-    if (r->role == RAFT_LEADER && n->seen_commit < r->term_start)
+    bool reconfigured = n->seen_commit < r->conf_last && r->conf_last <= r->commit;
+    if (r->role == RAFT_LEADER && (n->seen_commit < r->term_start || reconfigured))
         nemesis_leads(n);
     for (uint64_t i = n->seen_commit + 1; i <= r->commit; i++)
         commit_one(n, i);

@@ -30,6 +30,7 @@ static uint64_t delays[4096], free_at_ns; /* delays: by ticket of the request */
 
 /* When cluster time was first seen, here and there. */
 static uint64_t began_ns, began_cluster_ns;
+static uint64_t stormy_ns; /* the newest cluster time that was proposed before the calm */
 
 static bool is_named(struct tables_text text, const char *name)
 {
@@ -211,6 +212,8 @@ void ghost_renewal(uint64_t proposed_ns)
         began_ns = w.now_ns;
         began_cluster_ns = proposed_ns;
     }
+    if (!w.calm)
+        stormy_ns = proposed_ns > stormy_ns ? proposed_ns : stormy_ns;
     uint64_t passed_ns = w.now_ns - began_ns, clusters_ns = proposed_ns - began_cluster_ns;
     MUST(!w.good_clocks || proposed_ns <= began_cluster_ns || clusters_ns <= passed_ns + passed_ns / 15 + MS,
          "%llu ms of cluster time passed in %llu ms", (ull)(clusters_ns / MS), (ull)(passed_ns / MS));
@@ -225,7 +228,7 @@ static void take_renewal(const struct tables *t, const struct tables_op *op)
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         const struct tables_node *row = op->renew.nodes >> (i - 1) & 1 ? tables_node(t, i) : NULL;
         uint32_t machine = row != NULL && row->live ? machine_of(row->node_id) : MACHINES;
-        if (machine > NODES_AT_MOST && machine < MACHINES)
+        if (machine > NODES_AT_MOST && machine < MACHINES && now_ns > stormy_ns)
             client_renewed(machine - NODES_AT_MOST - 1, row->boot_id[0]);
     }
 }

@@ -355,7 +355,8 @@ static void isolate(struct node *n)
 }
 
 /* Who has just won is cut off with entries of its term that only its own disk gets: a log that is newer than the
- * others', and shorter. Who has just decided something for the first time is cut off before many know. */
+ * others', and shorter. Who has just decided something for the first time, or another configuration, is cut off before
+ * many know. */
 void nemesis_leads(struct node *n)
 {
     if (w.calm || w.p.lonely == 0 || !rng_chance(w.p.lonely))
@@ -505,12 +506,27 @@ static void choose_core(void)
     }
 }
 
+/* What it will go by when it has applied so much. */
+static struct raft_conf conf_up_to(const struct node *n, uint64_t commit)
+{
+    struct raft_conf conf = n->raft->conf, next;
+    for (uint64_t i = n->raft->applied + 1; i <= commit; i++) {
+        struct raft_entry entry;
+        struct raft_conf_change change;
+        if (raft_entry_at(n->raft, i, &entry) && entry.type == RAFT_ENTRY_CONF &&
+            raft_conf_change_decode(entry.data, entry.length, &change) == E_OK &&
+            raft_conf_apply(&conf, &change, &next, NULL) == E_OK)
+            conf = next;
+    }
+    return conf;
+}
+
 /* One of them asks the other for a pre-vote, and says what it knows, as the answer does. */
 static bool will_talk(const struct node *a, const struct node *b)
 {
-    const struct raft_conf *of_a = &a->raft->conf, *of_b = &b->raft->conf;
-    return (raft_conf_is_voter(of_a, a->id) && raft_conf_member(of_a, b->id) != NULL) ||
-           (raft_conf_is_voter(of_b, b->id) && raft_conf_member(of_b, a->id) != NULL);
+    const struct raft_conf of_a = conf_up_to(a, a->raft->commit), of_b = conf_up_to(b, b->raft->commit);
+    return (raft_conf_is_voter(&of_a, a->id) && raft_conf_member(&of_a, b->id) != NULL) ||
+           (raft_conf_is_voter(&of_b, b->id) && raft_conf_member(&of_b, a->id) != NULL);
 }
 
 /* What it will know to be committed once all have asked each other for votes. */
@@ -528,25 +544,10 @@ static uint64_t commit_to_know(const struct node *n)
     return commit;
 }
 
-/* What it will go by when it has applied that. */
-static struct raft_conf conf_as_committed(const struct node *n)
-{
-    struct raft_conf conf = n->raft->conf, next;
-    for (uint64_t i = n->raft->applied + 1, commit = commit_to_know(n); i <= commit; i++) {
-        struct raft_entry entry;
-        struct raft_conf_change change;
-        if (raft_entry_at(n->raft, i, &entry) && entry.type == RAFT_ENTRY_CONF &&
-            raft_conf_change_decode(entry.data, entry.length, &change) == E_OK &&
-            raft_conf_apply(&conf, &change, &next, NULL) == E_OK)
-            conf = next;
-    }
-    return conf;
-}
-
 /* By what it knows of the configuration and by who is there. */
 static bool can_lead(const struct node *n)
 {
-    const struct raft_conf now = conf_as_committed(n), *conf = &now;
+    const struct raft_conf now = conf_up_to(n, commit_to_know(n)), *conf = &now;
     uint8_t votes[RAFT_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < conf->count; i++) {
         const struct node *other = node_of(conf->members[i].id);

@@ -86,6 +86,16 @@ static bool terms_fit(const struct raft_message *m)
     return true;
 }
 
+/* Of the window, for the entries with which leaders begin: who has no room for one of its own could not lead, and while
+ * its log is the longest nobody else could. */
+#define KEPT_FREE 16u
+
+static bool has_room(const struct raft *r, const struct raft_entry *entry)
+{
+    bool kept = entry->type != RAFT_ENTRY_NOOP && raft_conf_is_voter(&r->conf, r->config.id);
+    return raft_log_room(r, entry->length, kept ? r->memory.slot_count / KEPT_FREE : 0);
+}
+
 /* Appends what is new, as far as there is room. The index up to which the log then is the leader's. */
 static uint64_t take_entries(struct raft *r, const struct raft_message *m)
 {
@@ -96,7 +106,7 @@ static uint64_t take_entries(struct raft *r, const struct raft_message *m)
     if (from <= r->last)
         raft_log_truncate(r, from);
     struct raft_entry entry;
-    while (raft_wire_entry(m, &cursor, &entry) && raft_log_room(r, entry.length, 0))
+    while (raft_wire_entry(m, &cursor, &entry) && has_room(r, &entry))
         raft_log_append(r, entry.term, entry.type, entry.data, entry.length);
     return r->last;
 }

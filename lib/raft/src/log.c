@@ -135,6 +135,7 @@ void raft_compact(struct raft *r, uint64_t index)
     bool known = raft_term_at(r, index, &r->base_term);
     ASSERT(known);
     r->base = index;
+    r->full_ns = 0;
 }
 
 bool raft_crowded(const struct raft *r)

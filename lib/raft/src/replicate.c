@@ -95,6 +95,7 @@ void raft_become_leader(struct raft *r)
     r->role_changed = true;
     r->counters.terms_led++;
     r->transferee = RAFT_NOBODY;
+    r->full_ns = 0;
     raft_prevote_forget(r);
     r->read_context = 1;
     r->read_round_owed = false;
@@ -301,6 +302,24 @@ bool raft_quorum_heard(const struct raft *r)
     return r->now_ns - raft_conf_quorum_value(&r->conf, values) < r->config.election_ns;
 }
 
+/* Proposals wait for room that only a snapshot makes, and none comes. The disk may not take it any more, which no log
+ * write tells, since there are none: another's may. If it is so everywhere, leadership goes round, and no faster than
+ * this. */
+#define FULL_ELECTIONS 8u
+
+static void leave_full_log(struct raft *r)
+{
+    if (r->full_ns == 0 || r->now_ns - r->full_ns < FULL_ELECTIONS * r->config.election_ns)
+        return;
+    r->full_ns = r->now_ns;
+    for (uint32_t i = 0; i < r->conf.count; i++) {
+        const struct raft_peer *p = &r->peers[i];
+        bool there = p->match == r->last && r->now_ns - p->heard_ns < r->config.election_ns;
+        if (!is_self(r, p) && there && raft_transfer(r, p->id) == E_OK)
+            return;
+    }
+}
+
 void raft_leader_time(struct raft *r)
 {
     if (raft_stalled(r)) {
@@ -314,6 +333,7 @@ void raft_leader_time(struct raft *r)
     }
     if (raft_is_somebody(r->transferee) && r->now_ns - r->transfer_since_ns >= r->config.election_ns)
         r->transferee = RAFT_NOBODY;
+    leave_full_log(r);
     if (r->now_ns >= r->heartbeat_due_ns)
         raft_heartbeats(r);
 }
@@ -405,7 +425,7 @@ void raft_unreachable(struct raft *r, struct raft_id to)
 
 /* ---- proposals ---- */
 
-static err_t may_append(const struct raft *r, size_t bytes)
+static err_t may_append(struct raft *r, size_t bytes)
 {
     if (r->role != RAFT_LEADER || raft_conf_member(&r->conf, r->config.id) == NULL)
         return E_NOT_DELIVERED;
@@ -418,7 +438,12 @@ static err_t may_append(const struct raft *r, size_t bytes)
         return E_FULL;
     if (much_is_undecided(r))
         return E_FULL;
-    return raft_log_room(r, (uint32_t)bytes, r->memory.slot_count / 8) ? E_OK : E_FULL;
+    bool room = raft_log_room(r, (uint32_t)bytes, r->memory.slot_count / 8);
+    if (room || r->commit < r->last)
+        r->full_ns = 0;
+    else if (r->full_ns == 0)
+        r->full_ns = r->now_ns;
+    return room ? E_OK : E_FULL;
 }
 
 static void append_own(struct raft *r, uint32_t type, const void *data, size_t bytes, uint64_t *index_out,

@@ -229,8 +229,63 @@ static void test_window_fills_and_empties(void)
     cluster_free(c);
 }
 
+static void test_changes_that_cannot_be(void)
+{
+    struct cluster *c = cluster_make(3);
+    cluster_elect(c, 1);
+    cluster_add_blank(c, 4, 44);
+    uint64_t last = unit_status(c, 1).last;
+    CHECK_EQUAL(unit_change(c, 2, RAFT_CHANGE_SIMPLE, RAFT_ADD_LEARNER, 4), E_NOT_DELIVERED); /* it does not lead */
+    CHECK_EQUAL(unit_change(c, 1, RAFT_CHANGE_LEAVE, 0, 0), E_INVALID); /* there is nothing to leave */
+    CHECK_EQUAL(unit_status(c, 1).last, last);
+    CHECK_EQUAL(unit_change(c, 1, RAFT_CHANGE_SIMPLE, RAFT_ADD_LEARNER, 4), E_OK); /* and nothing is in the way */
+    cluster_free(c);
+}
+
+/* Unit 1 leads, and its disk takes no snapshot; the others' do. */
+static void fill_for(struct cluster *c, uint32_t elections)
+{
+    while (unit_propose(c, 1, "x") == E_OK)
+        cluster_settle(c);
+    for (uint32_t i = 2; i <= c->count; i++)
+        unit_snapshot(c, i, 4);
+    cluster_pass(c, elections * ELECTION_MS);
+}
+
+/* No log write tells that its disk is dead, for there is none: nothing can be proposed. */
+static void test_a_log_that_stays_full_costs_the_lead(void)
+{
+    for (uint32_t round = 0; round < 3; round++) {
+        struct cluster *c = cluster_make(3);
+        cluster_pass(c, 1);
+        cluster_elect(c, 1);
+        if (round == 1) /* who has no vote is passed over */
+            CHECK_EQUAL(unit_change(c, 1, RAFT_CHANGE_SIMPLE, RAFT_ADD_LEARNER, 2), E_OK);
+        cluster_pass(c, HEARTBEAT_MS);
+        cluster_isolate(c, 2, round == 2); /* and who is not there */
+        fill_for(c, 7);
+        CHECK_EQUAL(cluster_leader(c), 1);
+        cluster_pass(c, 3 * ELECTION_MS);
+        CHECK(round == 0 ? cluster_leader(c) > 1 : cluster_leader(c) == 3);
+        unit_propose_ok(c, cluster_leader(c), "x");
+        cluster_free(c);
+    }
+}
+
+static void test_who_is_alone_keeps_a_full_log(void)
+{
+    struct cluster *c = cluster_make(1);
+    cluster_pass(c, 3 * ELECTION_MS);
+    fill_for(c, 20);
+    CHECK_EQUAL(cluster_leader(c), 1);
+    cluster_free(c);
+}
+
 int main(void)
 {
+    RUN(test_a_log_that_stays_full_costs_the_lead);
+    RUN(test_who_is_alone_keeps_a_full_log);
+    RUN(test_changes_that_cannot_be);
     RUN(test_add_learner_then_replace);
     RUN(test_removed_node_disturbs_nobody);
     RUN(test_leader_removes_itself);

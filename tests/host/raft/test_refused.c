@@ -155,6 +155,21 @@ static void test_logs(void)
     CHECK_EQUAL(raft_start(&r), E_CORRUPT); /* more was committed than there is */
 }
 
+/* It could not write the first entry of its term. */
+static void test_a_full_log_does_not_campaign(void)
+{
+    begin(3, 1);
+    for (uint64_t i = 2; i < 64; i++)
+        CHECK_EQUAL(restore(i, 2, RAFT_ENTRY_DATA, 1), E_OK);
+    CHECK_EQUAL(raft_start(&r), E_OK);
+    CHECK_EQUAL(raft_campaign(&r), E_OK);
+    begin(3, 1);
+    for (uint64_t i = 2; i <= 65; i++)
+        CHECK_EQUAL(restore(i, 2, RAFT_ENTRY_DATA, 1), E_OK);
+    CHECK_EQUAL(raft_start(&r), E_OK);
+    CHECK_EQUAL(raft_campaign(&r), E_NOT_DELIVERED);
+}
+
 static void receive(struct raft_message m)
 {
     m.to = (struct raft_id){1, 1};
@@ -299,6 +314,26 @@ static struct raft_message append_of(uint64_t index, uint64_t log_term, uint32_t
                                  .entry_count = count,
                                  .entry_bytes = 2 * count,
                                  .entries = eight_entries};
+}
+
+/* With a full window it could not lead, and refuse all whose logs are shorter. */
+static void test_a_follower_keeps_room_to_lead(void)
+{
+    uint64_t before = 0;
+    begin(3, 1);
+    CHECK_EQUAL(raft_start(&r), E_OK);
+    while (r.last != before) {
+        uint64_t term;
+        before = r.last;
+        CHECK(raft_term_at(&r, r.last, &term));
+        struct raft_message m = append_of(r.last, term, 8);
+        m.cluster = 7;
+        m.from = (struct raft_id){2, 2};
+        m.to = (struct raft_id){1, 1};
+        raft_receive(&r, &m);
+    }
+    CHECK(r.last > 50);
+    CHECK_EQUAL(raft_campaign(&r), E_OK);
 }
 
 static struct raft_snapshot label_at_nine(uint64_t bytes_of_it)
@@ -546,9 +581,11 @@ int main(void)
     RUN(test_a_candidate_learns_what_a_snapshot_covers);
     RUN(test_configurations);
     RUN(test_full_window_learns_of_commits);
+    RUN(test_a_follower_keeps_room_to_lead);
     RUN(test_memory);
     RUN(test_beginnings);
     RUN(test_logs);
+    RUN(test_a_full_log_does_not_campaign);
     RUN(test_messages);
     RUN(test_the_last_term);
     RUN(test_no_room_for_messages);

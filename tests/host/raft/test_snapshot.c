@@ -105,6 +105,7 @@ static void test_patience_is_limited(void)
     while (unit_propose(c, 1, "x") == E_OK)
         cluster_settle(c);
     CHECK(raft_crowded(r));
+    r->full_ns = 0; /* no snapshot comes here, and it would hand over for that */
     uint32_t waited = awaited(c, 15 * ELECTION_MS);
     CHECK(waited > ELECTION_MS && waited <= 2 * ELECTION_MS);
     r->patience_ns -= 85 * ELECTION_MS * MS;
