@@ -40,6 +40,22 @@ mutants: $(SIM)
 	@$(PYTHON) tools/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --flags '$(SIM_CFLAGS)' \
 	  --sources '$(SIM_SOURCES)' --objects $(BUILD)/sim --only '$(ONLY)' $(KEEP:%=--keep '%')
 
+# Sealed sessions on an enemy's wire: tests/sim/link with the same lib/link and lib/seal as Shoal runs.
+#   make sim-link [SEEDS=N] [SEED=FIRST];  $(LINK_SIM) --seed S --trace replays one
+LINK_SIM := $(BUILD)/sim/link
+LINK_SIM_OBJECTS := $(patsubst %.c,$(BUILD)/sim/%.o,tests/sim/link/main.c tests/host/link/network.c lib/base/crc32c.c \
+  tests/host/lib/base_assert.c $(wildcard lib/link/src/*.c lib/seal/src/*.c))
+$(LINK_SIM_OBJECTS): SIM_CFLAGS += -Ilib/link/include -Ilib/seal/include -Itests/host/include -Itests/host/link \
+  -isystem $(THIRD)/bearssl/src/inc -D_GNU_SOURCE
+$(LINK_SIM_OBJECTS): | $(BUILD)/host/bearssl.a
+$(LINK_SIM): $(LINK_SIM_OBJECTS) $(BUILD)/host/bearssl.a
+	@$(CLANG) $^ -o $@
+-include $(LINK_SIM_OBJECTS:.o=.d)
+SIM_TESTS += $(LINK_SIM),--seeds,100
+.PHONY: sim-link
+sim-link: $(LINK_SIM)
+	@$(LINK_SIM) --seeds $(SEEDS) --seed $(SEED)
+
 # What the core costs, without any I/O.
 BENCH_RAFT := $(BUILD)/bench/raft
 .PHONY: bench-raft

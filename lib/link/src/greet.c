@@ -54,7 +54,7 @@ void greet_owe(struct peer *p, struct link_address to)
 static void end_round(struct link *l, uint64_t now_ns)
 {
     l->hello_due_ns = now_ns + l->config.hello_ns * (l->seeking ? 1 : 10);
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) { /* broadcasts do not reach everywhere */
+    for (uint32_t i = 0; i < l->peer_end; i++) { /* broadcasts do not reach everywhere */
         if (l->peers[i] && !l->peers[i]->session.own)
             greet_owe(l->peers[i], l->peers[i]->address);
     }
@@ -539,12 +539,11 @@ static size_t put_frame(uint8_t *to, const uint8_t *frame, size_t bytes)
 }
 
 /* Nobody answers: the next hello, or the age of the keys, begins another, maybe with another key. */
-static size_t give_up_attempt(struct link *l, struct peer *p)
+static void give_up_attempt(struct link *l, struct peer *p)
 {
     const struct seal_secret *s = l->cluster.secrets;
     p->key_id = s[1].id && p->attempt.key_id == s[0].id ? s[1].id : 0;
     end_attempt(p);
-    return 0;
 }
 
 /* The hello may have been played again from elsewhere, and the node may have moved since its last session. */
@@ -559,8 +558,6 @@ static struct link_address next_place(const struct link *l, const struct peer *p
 
 static size_t output_attempt(struct link *l, struct peer *p, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
-    if (p->attempt.times >= ATTEMPT_TIMES)
-        return give_up_attempt(l, p);
     *to = next_place(l, p);
     p->attempt.next_ns = now_ns + (ATTEMPT_FIRST_NS << p->attempt.times++);
     return put_frame(frame, p->attempt.frame, sizeof(p->attempt.frame));
@@ -586,6 +583,8 @@ size_t greet_output_peer(struct link *l, struct peer *p, uint64_t now_ns, struct
         *to = answered->to;
         return put_frame(frame, answered->answer, sizeof(answered->answer));
     }
+    if (p->attempt.own && p->attempt.next_ns <= now_ns && p->attempt.times >= ATTEMPT_TIMES)
+        give_up_attempt(l, p);
     if (p->attempt.own && p->attempt.next_ns <= now_ns)
         return output_attempt(l, p, now_ns, to, frame);
     if (!p->hello_owed || !p->hello_to.port)

@@ -24,7 +24,7 @@ err_t link_open(const struct link_config *config, uint64_t now_ns, struct link *
 void link_close(struct link *l)
 {
     struct link_event event;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < l->peer_end; i++) {
         if (!l->peers[i])
             continue;
         session_end(l, l->peers[i]);
@@ -77,7 +77,7 @@ void link_key_drop(struct link *l, uint64_t now_ns, uint64_t id)
 {
     seal_secret_drop(&l->cluster, id);
     l->hello_secret = 0;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < l->peer_end; i++) {
         if (l->peers[i])
             session_key_dropped(l, l->peers[i], now_ns, id);
     }
@@ -91,7 +91,7 @@ void link_identify(struct link *l, const struct seal_identity *self, const struc
     l->config.log_key = *log_key;
     l->config.self.protocol = SEAL_PROTOCOL;
     l->config.self.attempt = 0;
-    for (uint32_t i = 0; another && i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; another && i < l->peer_end; i++) {
         if (!l->peers[i])
             continue;
         greet_abandon_all(l->peers[i]);
@@ -101,7 +101,7 @@ void link_identify(struct link *l, const struct seal_identity *self, const struc
 
 void link_vet_again(struct link *l)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < l->peer_end; i++) {
         struct peer *p = l->peers[i];
         if (p && p->session.own && !peer_vetted(l, &p->identity, p->log_key))
             session_end(l, p);
@@ -160,7 +160,7 @@ static uint32_t spread(uint32_t address)
 
 static struct rate *rate_of(struct link *l, struct link_address from)
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < l->peer_end; i++) {
         if (l->peers[i] && l->peers[i]->address.ipv4 == from.ipv4)
             return &l->peers[i]->rate;
     }
@@ -236,8 +236,8 @@ static size_t output_peer(struct link *l, struct peer *p, uint64_t now_ns, struc
 size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
     size_t bytes = greet_output(l, now_ns, to, frame);
-    for (uint32_t i = 0; i < LINK_PEERS_MAX && !bytes; i++) {
-        l->turn = (l->turn + 1) % LINK_PEERS_MAX;
+    for (uint32_t i = 0; i < l->peer_end && !bytes; i++) {
+        l->turn = (l->turn + 1) % l->peer_end;
         if (l->peers[l->turn])
             bytes = output_peer(l, l->peers[l->turn], now_ns, to, frame);
     }
@@ -249,7 +249,7 @@ size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to, uin
 uint64_t link_deadline(struct link *l)
 {
     uint64_t due = l->old_at.port || l->misled.to.port ? 0 : l->hello_due_ns;
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < l->peer_end; i++) {
         if (!l->peers[i])
             continue;
         uint64_t greet = greet_deadline(l->peers[i]), session = session_deadline(l, l->peers[i]);

@@ -11,6 +11,11 @@ void *take(struct link *l, size_t bytes)
     return memset(block, 0, bytes);
 }
 
+void *take_spare(struct link *l, size_t bytes)
+{
+    return l->statistics.memory_bytes + bytes + LINK_MESSAGE_MAX <= l->config.memory.limit ? take(l, bytes) : NULL;
+}
+
 /* What links carry, keys among it, is nobody's afterwards. */
 void give(struct link *l, void *block, size_t bytes)
 {

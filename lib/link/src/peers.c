@@ -2,7 +2,7 @@
 
 struct peer *peer_find(struct link *l, const uint64_t node_id[2])
 {
-    for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
+    for (uint32_t i = 0; i < l->peer_end; i++) {
         if (l->peers[i] && id_equal(l->peers[i]->identity.node_id, node_id))
             return l->peers[i];
     }
@@ -44,6 +44,7 @@ struct peer *peer_make(struct link *l, const struct seal_identity *identity)
     p = l->peers[slot] = take(l, sizeof(*p));
     if (!p)
         return NULL;
+    l->peer_end = slot < l->peer_end ? l->peer_end : slot + 1;
     p->slot = slot;
     p->identity = *identity;
     return p;

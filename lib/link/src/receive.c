@@ -23,7 +23,7 @@ static void deliver(struct link *l, struct peer *p, uint32_t channel, struct rec
     event_put(l, &event);
 }
 
-/* Takes the fragment whose turn it is. False: no room now; it will come again. Fragments that contradict each other can
+/* Takes the fragment whose turn it is. False: no room now. Fragments that contradict each other can
  * only come from a peer with the keys and a fault: the session ends. */
 static bool accept(struct link *l, struct peer *p, uint32_t channel, uint32_t message_bytes, const uint8_t *data,
                    uint32_t bytes)
@@ -34,7 +34,7 @@ static bool accept(struct link *l, struct peer *p, uint32_t channel, uint32_t me
         session_end(l, p);
         return false;
     }
-    if (!event_room(l) || (!q->message && !begin_message(l, q, message_bytes))) /* it stays held until asked again */
+    if (!event_room(l) || (!q->message && !begin_message(l, q, message_bytes))) /* it stays held until there is */
         return false;
     memcpy(q->message + q->message_have, data, bytes);
     q->message_have += bytes;
@@ -58,19 +58,53 @@ static void release_held(struct link *l, struct peer *p, uint32_t channel)
     }
 }
 
+bool receive_waits(const struct session *s)
+{
+    for (uint32_t c = 0; c < LINK_CHANNELS; c++) {
+        if (s->receiving[c].held[s->receiving[c].next_sequence % WINDOW])
+            return true;
+    }
+    return false;
+}
+
+void receive_again(struct link *l, struct peer *p, uint64_t now_ns)
+{
+    uint32_t own = p->session.own; /* it may end on the way */
+    for (uint32_t c = 0; c < LINK_CHANNELS && p->session.own == own; c++) {
+        struct receiving *q = &p->session.receiving[c];
+        uint32_t before = q->next_sequence;
+        release_held(l, p, c);
+        if (p->session.own != own || q->next_sequence == before)
+            continue;
+        q->ack_owed = true;
+        p->session.ack_due_ns = now_ns;
+    }
+}
+
 static void hold(struct link *l, struct receiving *q, uint32_t sequence, uint32_t message_bytes, const uint8_t *data,
                  uint32_t bytes)
 {
     struct held **at = &q->held[sequence % WINDOW];
     if (*at)
         return;
-    struct held *h = take(l, sizeof(*h) + bytes);
+    struct held *h = take_spare(l, sizeof(*h) + bytes);
     if (!h)
         return;
     h->message_bytes = message_bytes;
     h->bytes = bytes;
     memcpy(h->data, data, bytes);
     *at = h;
+}
+
+/* Whatever memory is left, a message that was begun can go on. */
+static void take_in_turn(struct link *l, struct peer *p, uint32_t channel, uint32_t sequence, uint32_t message_bytes,
+                         const uint8_t *data, uint32_t bytes)
+{
+    uint32_t own = p->session.own; /* it may end on the way */
+    if (accept(l, p, channel, message_bytes, data, bytes))
+        release_held(l, p, channel);
+    else if (p->session.own == own)
+        hold(l, &p->session.receiving[channel], sequence, message_bytes, data, bytes);
 }
 
 static void owe_ack(struct session *s, struct receiving *q)
@@ -90,8 +124,9 @@ void receive_fragment(struct link *l, struct peer *p, uint32_t channel, struct w
     struct receiving *q = &p->session.receiving[channel];
     uint32_t ahead = sequence - q->next_sequence;
     owe_ack(&p->session, q);
-    if (ahead == 0) {
-        hold(l, q, sequence, message_bytes, data, bytes);
+    if (ahead == 0 && !q->held[sequence % WINDOW]) {
+        take_in_turn(l, p, channel, sequence, message_bytes, data, bytes);
+    } else if (ahead == 0) {
         release_held(l, p, channel);
     } else if (ahead < WINDOW) {
         hold(l, q, sequence, message_bytes, data, bytes);

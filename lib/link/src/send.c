@@ -40,7 +40,7 @@ static struct fragment *cut(struct link *l, const uint8_t *first, size_t first_b
     struct fragment *chain = NULL, **end = &chain;
     for (size_t offset = 0; offset < total; offset += FRAGMENT_MAX) {
         size_t bytes = total - offset < FRAGMENT_MAX ? total - offset : FRAGMENT_MAX;
-        struct fragment *f = take(l, fragment_size((uint32_t)bytes));
+        struct fragment *f = take_spare(l, fragment_size((uint32_t)bytes));
         if (!f) {
             free_chain(l, chain);
             return NULL;
@@ -99,7 +99,7 @@ err_t link_send_datagram(struct link *l, uint32_t peer, uint32_t session, const 
         return E_NOT_CONNECTED;
     if (bytes > LINK_DATAGRAM_MAX)
         return E_TOO_LONG;
-    struct datagram *d = p->session.datagram_count < DATAGRAMS_MAX ? take(l, sizeof(*d) + bytes) : NULL;
+    struct datagram *d = p->session.datagram_count < DATAGRAMS_MAX ? take_spare(l, sizeof(*d) + bytes) : NULL;
     if (!d)
         return E_FULL;
     d->bytes = (uint32_t)bytes;
@@ -193,9 +193,20 @@ static struct fragment *next_lost(const struct sending *q)
     return NULL;
 }
 
+static bool has_under_way(const struct sending *q)
+{
+    for (const struct fragment *f = q->first; f && f != q->fresh; f = f->next) {
+        if (!f->arrived && !f->lost)
+            return true;
+    }
+    return false;
+}
+
+/* One fragment of each channel may always be under way: what the peer has no room for on one holds up none of the
+ * others. */
 static struct fragment *next_to_send(const struct session *s, struct sending *q)
 {
-    if (s->under_way >= s->window)
+    if (s->under_way >= s->window && has_under_way(q))
         return NULL;
     struct fragment *f = next_lost(q);
     return f ? f : in_window(q) ? q->fresh : NULL;

@@ -3,8 +3,9 @@
 
 /* Most of what comes is answered within this time, and the answer carries the acknowledgement; a frame of its own costs
  * both sides as much as any other. Well below the least time after which a fragment counts as lost. */
-#define ACK_DELAY_NS 10000000ull
-#define BOUND_BYTES  12u /* of the header: all but the checksum */
+#define ACK_DELAY_NS    10000000ull
+#define BETWEEN_ROOM_NS 20000000ull
+#define BOUND_BYTES     12u /* of the header: all but the checksum */
 
 #define RENEW_TIMES      4u /* keys are never used for longer than so many times what they should be */
 #define DROPPED_SILENCES 2u
@@ -356,6 +357,10 @@ void session_check(struct link *l, struct peer *p, uint64_t now_ns)
     }
     send_check_timeout(s, now_ns);
     check_keys(l, p, now_ns);
+    if (receive_waits(s) && now_ns >= s->room_ns) {
+        s->room_ns = now_ns + BETWEEN_ROOM_NS;
+        receive_again(l, p, now_ns);
+    }
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b)
@@ -377,5 +382,7 @@ uint64_t session_deadline(const struct link *l, const struct peer *p)
     quiet = earlier(quiet, end_of_keys(l, s));
     if (s->before.own)
         quiet = earlier(quiet, s->before.until_ns);
+    if (receive_waits(s))
+        quiet = earlier(quiet, s->room_ns);
     return earlier(earlier(quiet, s->ack_due_ns), send_deadline(s));
 }

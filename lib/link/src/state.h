@@ -80,6 +80,7 @@ struct session {
         uint64_t until_ns;
     } before;
     uint64_t heard_ns, sent_ns;
+    uint64_t room_ns;    /* when it is looked for again, if what came waits for it */
     uint64_t asked_ns;   /* whether it lives, since another boot of its node came; 0: never */
     bool has_twin;       /* it did */
     uint64_t ack_due_ns; /* UINT64_MAX: nothing to acknowledge */
@@ -167,6 +168,7 @@ struct link {
     struct seal_random random;
     struct link_statistics statistics;
     struct peer *peers[LINK_PEERS_MAX];
+    uint32_t peer_end; /* none was ever there from that slot on */
     bool seeking;
     uint32_t hello_secret; /* next: of the round */
     uint64_t hello_due_ns, attempts, hellos;
@@ -189,6 +191,10 @@ struct link {
 
 /* memory.c */
 void *take(struct link *l, size_t bytes); /* zeroed; NULL: none, or beyond the limit */
+/* The same for what can wait or come again: it leaves room for a message that is put together. So there is always one
+ * that can come to its end, and when it has, the next one; else what is sent and what is held could fill the memory of
+ * all nodes, and nobody take anything in any more. */
+void *take_spare(struct link *l, size_t bytes);
 void give(struct link *l, void *block, size_t bytes);
 
 /* link.c */
@@ -266,6 +272,10 @@ void send_clear(struct link *l, struct session *s);
 
 /* receive.c */
 void receive_fragment(struct link *l, struct peer *p, uint32_t channel, struct wire_reader *r);
+/* What is held is in turn, but there was no room for it: no memory, or too many events. The peer does not send it
+ * again, since it knows that it is here. */
+bool receive_waits(const struct session *s);
+void receive_again(struct link *l, struct peer *p, uint64_t now_ns);
 void receive_put_acks(struct session *s, struct wire_writer *w);
 void receive_clear(struct link *l, struct session *s);
 

@@ -4,6 +4,8 @@ struct network net;
 
 static void *take(void *context, size_t bytes)
 {
+    if (net.starve_percent > 0 && random_below(&net.random, 100) < net.starve_percent)
+        return NULL;
     ((struct node *)context)->memory += bytes;
     return malloc(bytes);
 }
@@ -12,6 +14,24 @@ static void give(void *context, void *block, size_t bytes)
 {
     ((struct node *)context)->memory -= bytes;
     free(block);
+}
+
+/* A node's clock when the world's is at `at`, and the first moment of the world's at which it is at `at`. */
+static uint64_t clock_at(const struct node *n, uint64_t at)
+{
+    return at + (uint64_t)((int64_t)(at / 1000) * n->clock_ppm / 1000);
+}
+
+static uint64_t world_at(const struct node *n, uint64_t at)
+{
+    if (n->clock_ppm == 0 || at == UINT64_MAX)
+        return at;
+    uint64_t world = at;
+    for (int i = 0; i < 4; i++)
+        world += at - clock_at(n, world); /* each time nearer by the clock's rate */
+    while (clock_at(n, world) < at)
+        world += 1000;
+    return world;
 }
 
 static bool entropy(void *context, uint8_t bytes[32])
@@ -28,6 +48,7 @@ void network_start(uint32_t nodes, uint64_t seed)
     net.node_count = nodes;
     net.renew_ms = 120000;
     net.renew_bytes = 1u << 30;
+    net.memory_limit = 8u << 20;
     net.transit = malloc(TRANSIT * sizeof(struct packet));
     for (uint32_t i = 0; i < nodes; i++) {
         uint8_t secret[32];
@@ -64,7 +85,7 @@ void network_key_drop(uint32_t node, uint8_t key_byte)
 {
     uint8_t key[32];
     make_key(key_byte, key);
-    link_key_drop(net.nodes[node].l, net.now_ns, link_key_id(net.nodes[node].l, key));
+    link_key_drop(net.nodes[node].l, clock_at(&net.nodes[node], net.now_ns), link_key_id(net.nodes[node].l, key));
 }
 
 void network_boot(uint32_t node, const char *cluster, uint8_t key_byte, uint64_t node_id)
@@ -72,18 +93,21 @@ void network_boot(uint32_t node, const char *cluster, uint8_t key_byte, uint64_t
     struct node *n = &net.nodes[node];
     if (n->l)
         link_close(n->l);
-    void *message = n->message;
+    void *message = n->message, *ended = n->ended;
     uint64_t boot = n->boot + 1;
+    int32_t clock_ppm = n->clock_ppm;
     memset(n, 0, sizeof(*n));
+    n->clock_ppm = clock_ppm;
     n->index = node;
     n->boot = boot;
     n->message = message;
+    n->ended = ended;
     struct link_config config = {
         .cluster_name = cluster,
         .self = {.node_id = {node_id, 7}, .log_id = {net.log_id[node], 8}, .boot_id = {node, boot}, .name = "node"},
         .log_key = net.log_key[node],
         .vet = net.vet,
-        .memory = {take, give, n, 8u << 20},
+        .memory = {take, give, n, net.memory_limit},
         .entropy = {net.entropy ? entropy : NULL, n},
         .port = 7447,
         .silence_ns = 3000 * MS,
@@ -92,7 +116,7 @@ void network_boot(uint32_t node, const char *cluster, uint8_t key_byte, uint64_t
         .renew_ns = net.renew_ms * MS,
         .renew_bytes = net.renew_bytes};
     random_fill(&net.random, config.random, sizeof(config.random));
-    CHECK_EQUAL(link_open(&config, net.now_ns, &n->l), E_OK);
+    CHECK_EQUAL(link_open(&config, clock_at(n, net.now_ns), &n->l), E_OK);
     if (key_byte)
         network_key(node, key_byte);
 }
@@ -157,6 +181,8 @@ static void take_events(struct node *n)
             n->session[other] = 0;
             n->last_down = event;
             n->downs++;
+            if (n->ended)
+                n->ended(n, other, &event);
         } else if (n->message) {
             CHECK_EQUAL(n->session[other], event.session);
             n->message(n, other, &event);
@@ -165,14 +191,28 @@ static void take_events(struct node *n)
     }
 }
 
+static void keep_for(uint32_t to, const struct packet *p)
+{
+    struct packet late = *p;
+    uint32_t at = net.transit_count;
+    late.to = to;
+    put_in_transit(&late);
+    if (at < net.transit_count)
+        net.transit[at].due_ns += 50 * MS;
+}
+
 static void deliver(const struct packet *p)
 {
     for (uint32_t to = 0; to < net.node_count; to++) {
         if (to == p->from || (p->to != NODES && p->to != to) || net.cut[p->from][to] || !net.nodes[to].l)
             continue;
+        if (net.nodes[to].asleep) {
+            keep_for(to, p);
+            continue;
+        }
         uint8_t *exact = malloc(p->bytes); /* so that reading beyond it is seen */
         memcpy(exact, p->data, p->bytes);
-        link_input(net.nodes[to].l, net.now_ns, address_of(p->from), exact, p->bytes);
+        link_input(net.nodes[to].l, clock_at(&net.nodes[to], net.now_ns), address_of(p->from), exact, p->bytes);
         free(exact);
         take_events(&net.nodes[to]);
     }
@@ -181,11 +221,11 @@ static void deliver(const struct packet *p)
 static void deliver_due(void)
 {
     for (uint32_t i = 0; i < net.transit_count;) {
-        struct packet p = net.transit[i];
-        if (p.due_ns > net.now_ns) {
+        if (net.transit[i].due_ns > net.now_ns) {
             i++;
             continue;
         }
+        struct packet p = net.transit[i];
         net.transit[i] = net.transit[--net.transit_count];
         deliver(&p);
     }
@@ -196,14 +236,14 @@ static void send_all(struct node *n)
     struct packet p = {.from = n->index};
     struct link_address to;
     uint32_t count = 0;
-    while ((p.bytes = (uint32_t)link_output(n->l, net.now_ns, &to, p.data))) {
+    while ((p.bytes = (uint32_t)link_output(n->l, clock_at(n, net.now_ns), &to, p.data))) {
         CHECK(p.bytes <= SEAL_FRAME_MAX && ++count < 5000); /* it comes to an end */
         p.to = to.ipv4 == LINK_BROADCAST ? NODES : to.ipv4 - 1;
         CHECK(p.to == NODES || p.to < net.node_count);
         carry(&p);
     }
     take_events(n);
-    CHECK(link_deadline(n->l) > net.now_ns);
+    CHECK(link_deadline(n->l) > clock_at(n, net.now_ns));
 }
 
 void network_run(uint64_t ms)
@@ -212,10 +252,10 @@ void network_run(uint64_t ms)
     while (net.now_ns < end) {
         uint64_t next = end;
         for (uint32_t i = 0; i < net.node_count; i++) {
-            if (!net.nodes[i].l)
+            if (!net.nodes[i].l || net.nodes[i].asleep)
                 continue;
             send_all(&net.nodes[i]);
-            uint64_t due = link_deadline(net.nodes[i].l);
+            uint64_t due = world_at(&net.nodes[i], link_deadline(net.nodes[i].l));
             next = due < next ? due : next;
         }
         for (uint32_t i = 0; i < net.transit_count; i++)

@@ -18,6 +18,8 @@ struct packet {
 
 struct node {
     struct link *l;
+    int32_t clock_ppm; /* how much faster than the world's its clock runs */
+    bool asleep;       /* stands still; what comes meanwhile waits for it, as in a network card */
     size_t memory;
     uint64_t boot;
     uint32_t session[NODES]; /* with each node; 0: none */
@@ -27,6 +29,7 @@ struct node {
     struct link_event last_down;
     /* what came: see network.c */
     void (*message)(struct node *n, uint32_t from, const struct link_event *event);
+    void (*ended)(struct node *n, uint32_t with, const struct link_event *event); /* a session; or NULL */
     uint32_t index;
 };
 
@@ -37,6 +40,8 @@ struct network {
     uint64_t renew_ms, renew_bytes;                  /* of links opened from now on */
     bool entropy;                                    /* the same */
     uint32_t loss_percent, double_percent, delay_ms; /* delay: at most, at random: reorders */
+    uint32_t starve_percent;                         /* so often there is no memory */
+    size_t memory_limit;                             /* of links opened from now on */
     bool cut[NODES][NODES];                          /* from, to */
     uint64_t log_id[NODES];                          /* of links opened from now on, as the next two */
     struct noise_pair log_key[NODES];

@@ -119,6 +119,31 @@ static void test_channels_do_not_wait(void)
     network_stop();
 }
 
+/* Nor does one whose messages the other side has no room for: it asks again and again with all that may be under way.
+ */
+static void test_a_channel_that_is_not_taken(void)
+{
+    uint64_t longest_ns = 0;
+    begin(2, 7);
+    net.memory_limit = 160u << 10; /* not enough for the longest */
+    network_boot(1, "lab", 1, 101);
+    network_run(8000);
+    for (int i = 0; i < 3; i++)
+        CHECK(send_one(0, 1, LINK_BULK, LINK_MESSAGE_MAX));
+    network_run(1000);
+    for (int i = 0; i < 100; i++) {
+        uint64_t since_ns = net.now_ns;
+        CHECK(send_one(0, 1, LINK_RAFT, 300));
+        while (expected[1][0][LINK_RAFT] < sent[0][1][LINK_RAFT])
+            network_run(1);
+        longest_ns = net.now_ns - since_ns > longest_ns ? net.now_ns - since_ns : longest_ns;
+        network_run(17);
+    }
+    CHECK_EQUAL(expected[1][0][LINK_BULK], 0);
+    CHECK(longest_ns < 20 * MS);
+    network_stop();
+}
+
 static void test_limits(void)
 {
     uint32_t number;
@@ -194,13 +219,61 @@ static void test_a_wire_that_loses_much(void)
     }
 }
 
+/* What came while there was no memory to put it together is not forgotten: its sender knows that it arrived, and does
+ * not send it again. */
+static void test_memory_that_is_short_for_a_while(void)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        begin(2, 400 + seed);
+        net.delay_ms = 5;
+        net.starve_percent = 30;
+        for (uint32_t i = 0; i < 100; i++) {
+            send_one(0, 1, i % LINK_CHANNELS, 300);
+            network_run(2);
+        }
+        net.starve_percent = 0;
+        network_run(3000);
+        check_all_arrived(2);
+        CHECK_EQUAL(net.nodes[0].downs, 0);
+        network_stop();
+    }
+}
+
+/* All send to all what they can, more than any can take in: still one message after the other comes to its end. */
+static void test_memory_that_is_full_everywhere(void)
+{
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        uint32_t count = 0;
+        begin(NODES, 500 + seed);
+        net.memory_limit = 700u << 10;
+        for (uint32_t i = 0; i < NODES; i++)
+            network_boot(i, "lab", 1, 100 + i);
+        network_run(8000);
+        net.loss_percent = 5;
+        net.delay_ms = 5;
+        for (uint32_t i = 0; i < 3000; i++) {
+            uint32_t from = random_below(&net.random, NODES),
+                     to = (from + 1 + random_below(&net.random, NODES - 1)) % NODES;
+            count +=
+                send_one(from, to, random_below(&net.random, LINK_CHANNELS), 20000 + random_below(&net.random, 100000));
+        }
+        CHECK(count > NODES * 4);
+        network_run(60000);
+        check_all_arrived(NODES);
+        network_stop();
+    }
+}
+
 int main(void)
 {
     RUN(test_random_traffic);
     RUN(test_channels_do_not_wait);
+    RUN(test_a_channel_that_is_not_taken);
     RUN(test_limits);
     RUN(test_unsent_is_known);
     RUN(test_throughput);
     RUN(test_a_wire_that_loses_much);
+    RUN(test_memory_that_is_short_for_a_while);
+    RUN(test_memory_that_is_full_everywhere);
     return 0;
 }
