@@ -146,7 +146,8 @@ class History:
                 continue
             begins, ends = clock.not_before(line["at"]), clock.not_after(line["at"])
             if begins > ends:
-                raise RecordError(f"{life.name}: its clock ran faster than {DRIFT:.0%} beyond the host's")
+                raise RecordError(f"{life.name}: its clock ran faster than {DRIFT:.0%} beyond the host's: at {line['at'] / 1e9:.3f} s by "
+                                  f"{(begins - ends) / 1e6:.3f} ms")
             self.last[line["p"]] = (line["i"], begins)
             if kind == "ok":
                 self.known_at.setdefault(life.name, []).append((line["at"], line.get("rev", 0)))

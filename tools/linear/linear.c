@@ -3,7 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HOLDERS_MAX 16u
+#define HOLDERS_MAX  16u
+#define LOOKS_A_STEP 64u
 
 /* ---- states ---- */
 
@@ -88,6 +89,7 @@ static bool step_queue(struct state *s, const struct linear_op *op)
 static void drop_holder(struct state *s, uint32_t at)
 {
     s->count--;
+    s->shared = s->shared && s->count > 0;
     memmove(&s->holders[at], &s->holders[at + 1], (s->count - at) * sizeof(s->holders[0]));
 }
 
@@ -243,36 +245,51 @@ static uint32_t ways_of(const struct linear_op *op)
 
 /* ---- what was tried already ---- */
 
-struct memory {
-    struct {
-        uint64_t high, low;
-    } * slots;
-    size_t room, used; /* room: a power of two */
+/* Where the search stood: the state, the operations that had to come and were done, and the open ones that were. An
+ * open one that is left never has to be taken; so where another stood at the same with fewer of them, nothing new can
+ * come. */
+struct stand {
+    uint64_t high, low; /* of the state, and of the operations that `open` does not tell */
+    uint64_t open;      /* a bit for each of the first 64 open ones */
 };
 
-/* True: it is new. */
-static bool remember(struct memory *m, uint64_t high, uint64_t low)
+struct memory {
+    struct stand *slots;
+    size_t room, used; /* room: a power of two */
+    uint64_t looked;   /* at so many slots: those of one state stand in a row */
+};
+
+static bool remember(struct memory *m, struct stand stand);
+
+static void grow(struct memory *m)
 {
-    if (2 * (m->used + 1) > m->room) {
-        struct memory bigger = {.room = m->room ? 2 * m->room : 1024};
-        bigger.slots = calloc(bigger.room, sizeof(*bigger.slots));
-        for (size_t i = 0; i < m->room; i++)
-            if (m->slots[i].high != 0)
-                remember(&bigger, m->slots[i].high, m->slots[i].low);
-        free(m->slots);
-        *m = bigger;
-    }
-    high |= 1; /* 0 is an empty slot */
-    for (size_t at = low;; at++) {
-        size_t slot = at & (m->room - 1);
-        if (m->slots[slot].high == 0) {
-            m->slots[slot].high = high;
-            m->slots[slot].low = low;
-            m->used++;
-            return true;
-        }
-        if (m->slots[slot].high == high && m->slots[slot].low == low)
+    struct memory bigger = {.room = m->room ? 2 * m->room : 1024, .looked = m->looked};
+    bigger.slots = calloc(bigger.room, sizeof(*bigger.slots));
+    for (size_t i = 0; i < m->room; i++)
+        if (m->slots[i].high != 0)
+            remember(&bigger, m->slots[i]);
+    free(m->slots);
+    *m = bigger;
+}
+
+/* True: it is new. */
+static bool remember(struct memory *m, struct stand stand)
+{
+    if (2 * (m->used + 1) > m->room)
+        grow(m);
+    stand.high |= 1; /* 0 is an empty slot */
+    for (size_t at = stand.low;; at++) {
+        struct stand *slot = &m->slots[at & (m->room - 1)];
+        m->looked++;
+        bool same = slot->high == stand.high && slot->low == stand.low;
+        if (same && (slot->open & ~stand.open) == 0)
             return false;
+        if (slot->high == 0)
+            m->used++;
+        else if (!same || (stand.open & ~slot->open) != 0)
+            continue;
+        *slot = stand;
+        return true;
     }
 }
 
@@ -305,7 +322,9 @@ struct search {
     struct frame *frames;
     uint32_t depth, deepest, stuck;
     uint32_t *by_fence, fence_count, fences_done; /* acquirings whose fence is known, in its order */
-    uint64_t high, low;                           /* of the set of operations that are done */
+    uint32_t *earlier;                            /* the operation that must be taken before; LINEAR_NOBODY: none */
+    uint8_t *open_bit;                            /* 1 to 64: an open operation's bit, from 1 on; 0: it has none */
+    struct stand stand;                           /* the operations that are done, without the state */
     struct memory memory;
 };
 
@@ -368,13 +387,59 @@ static void sort_fences(struct search *s)
     }
 }
 
+static void number_open(struct search *s)
+{
+    uint8_t bits = 0;
+    s->open_bit = calloc(s->count + 1, sizeof(*s->open_bit));
+    for (uint32_t i = 0; i < s->count && bits < 64; i++)
+        if (s->ops[i].outcome == LINEAR_OPEN)
+            s->open_bit[i] = ++bits;
+}
+
+/* An acquiring that may have happened, and what may have ended it, if there is no more to tell it from others by. */
+static bool is_vague(const struct search *s, uint32_t op)
+{
+    const struct linear_op *acquire = &s->ops[op];
+    if (acquire->call != LINEAR_ACQUIRE || acquire->outcome != LINEAR_OPEN || acquire->ender == LINEAR_NOBODY)
+        return false;
+    const struct linear_op *ender = &s->ops[acquire->ender];
+    return ender->call == LINEAR_CANCEL && ender->outcome == LINEAR_OPEN && ender->ender == LINEAR_NOBODY;
+}
+
+static bool may_stand_for(const struct search *s, uint32_t earlier, uint32_t op)
+{
+    const struct linear_op *a = &s->ops[earlier], *b = &s->ops[op];
+    return a->invoked < b->invoked && s->ops[a->ender].invoked < s->ops[b->ender].invoked && a->shared == b->shared &&
+           a->permits == b->permits;
+}
+
+/* Whatever one of them did, one that could do it earlier may have done: so they are taken in one order. Not if clients
+ * end: then it matters whose they are. */
+static void find_earlier(struct search *s)
+{
+    bool ends = false;
+    s->earlier = malloc((s->count + 1) * sizeof(*s->earlier));
+    for (uint32_t i = 0; i < s->count; i++)
+        ends = ends || s->ops[i].call == LINEAR_END;
+    for (uint32_t i = 0; i < s->count; i++) {
+        s->earlier[i] = LINEAR_NOBODY;
+        for (uint32_t k = i; !ends && is_vague(s, i) && s->earlier[i] == LINEAR_NOBODY && k-- > 0;)
+            if (is_vague(s, k) && may_stand_for(s, k, i))
+                s->earlier[i] = k;
+    }
+}
+
 static void flip(struct search *s, uint32_t op, bool done)
 {
     if (has_lock(s->kind) && has_fence(&s->ops[op]))
         s->fences_done += done ? 1u : -1u;
     s->done[op] = done;
-    s->high ^= mix(2 * (uint64_t)op + 0x1234567);
-    s->low ^= mix(2 * (uint64_t)op + 0x89abcde1);
+    if (s->open_bit[op] > 0) {
+        s->stand.open ^= 1ull << (s->open_bit[op] - 1u);
+    } else {
+        s->stand.high ^= mix(2 * (uint64_t)op + 0x1234567);
+        s->stand.low ^= mix(2 * (uint64_t)op + 0x89abcde1);
+    }
     if (s->ops[op].outcome != LINEAR_OPEN)
         s->left += done ? -1u : 1u;
 }
@@ -397,6 +462,8 @@ static void unlift(struct search *s, uint32_t op)
 
 static bool step(struct search *s, struct state *state, uint32_t op, uint32_t way)
 {
+    if (s->earlier[op] != LINEAR_NOBODY && !s->done[s->earlier[op]])
+        return false;
     if (s->kind == LINEAR_REGISTER)
         return step_register(state, &s->ops[op]);
     if (s->kind == LINEAR_QUEUE)
@@ -409,6 +476,14 @@ static bool step(struct search *s, struct state *state, uint32_t op, uint32_t wa
     return step_lock(state, s->ops, s->count, op, way, s->done);
 }
 
+static bool is_new(struct search *s, const struct state *state)
+{
+    struct stand stand = s->stand;
+    stand.high ^= state_hash(s->kind, state, 1);
+    stand.low ^= state_hash(s->kind, state, 2);
+    return remember(&s->memory, stand);
+}
+
 /* Places the operation at `begin` in one of its ways from `way` on, if that leads somewhere new. */
 static bool place_operation(struct search *s, struct state *state, uint32_t begin, uint32_t way)
 {
@@ -418,7 +493,7 @@ static bool place_operation(struct search *s, struct state *state, uint32_t begi
         if (!step(s, &next, op, way))
             continue;
         lift(s, op);
-        if (remember(&s->memory, s->high ^ state_hash(s->kind, &next, 1), s->low ^ state_hash(s->kind, &next, 2))) {
+        if (is_new(s, &next)) {
             s->frames[s->depth++] = (struct frame){.state = *state, .begin = begin, .way = way};
             *state = next;
             return true;
@@ -428,32 +503,57 @@ static bool place_operation(struct search *s, struct state *state, uint32_t begi
     return false;
 }
 
+/* Takes the last operation back; false: there is none. */
+static bool go_back(struct search *s, struct state *state, uint32_t *at, uint32_t *way)
+{
+    if (s->depth == 0)
+        return false;
+    struct frame *frame = &s->frames[--s->depth];
+    *state = frame->state;
+    *at = frame->begin;
+    *way = frame->way + 1;
+    unlift(s, s->places[*at].op);
+    return true;
+}
+
+static void note_stuck(struct search *s, uint32_t at)
+{
+    if (s->depth < s->deepest || at == 0)
+        return;
+    s->deepest = s->depth;
+    s->stuck = s->places[at].op;
+}
+
+/* At each place first what has to come some time, then what is open: most of that never happened, or mattered to
+ * nobody. */
 static enum linear_verdict run(struct search *s, struct state *state, uint64_t limit, uint64_t *steps)
 {
     uint32_t at = s->places[0].next, way = 0;
+    bool open = false;
+    is_new(s, state);
     while (s->left > 0) {
-        if (++*steps > limit)
+        if (++*steps + s->memory.looked / LOOKS_A_STEP > limit)
             return LINEAR_UNDECIDED;
-        bool end = at == 0 || s->places[at].end; /* what ended must have been placed */
-        if (!end && place_operation(s, state, at, way)) {
-            at = s->places[0].next;
-            way = 0;
-        } else if (!end) {
-            at = s->places[at].next;
-            way = 0;
-        } else {
-            if (s->depth >= s->deepest && at != 0) {
-                s->deepest = s->depth;
-                s->stuck = s->places[at].op;
+        if (at == 0 || s->places[at].end) { /* what ended must have been placed */
+            note_stuck(s, at);
+            if (!open) {
+                open = true;
+                at = s->places[0].next;
+                continue;
             }
-            if (s->depth == 0)
+            if (!go_back(s, state, &at, &way))
                 return LINEAR_BROKEN;
-            struct frame *frame = &s->frames[--s->depth];
-            *state = frame->state;
-            at = frame->begin;
-            way = frame->way + 1;
-            unlift(s, s->places[at].op);
+            open = s->ops[s->places[at].op].outcome == LINEAR_OPEN;
+            continue;
         }
+        bool its_turn = open == (s->ops[s->places[at].op].outcome == LINEAR_OPEN);
+        if (its_turn && place_operation(s, state, at, way)) {
+            at = s->places[0].next;
+            open = false;
+        } else {
+            at = s->places[at].next;
+        }
+        way = 0;
     }
     return LINEAR_SOUND;
 }
@@ -470,10 +570,14 @@ struct linear_result linear_check(enum linear_kind kind, const struct linear_op 
     s.frames = malloc((count + 1) * sizeof(*s.frames));
     link_places(&s);
     sort_fences(&s);
+    number_open(&s);
+    find_earlier(&s);
     result.verdict = run(&s, &state, limit, &result.steps);
     result.stuck = s.stuck;
     free(s.places);
     free(s.by_fence);
+    free(s.open_bit);
+    free(s.earlier);
     free(s.begin_of);
     free(s.end_of);
     free(s.done);

@@ -8,13 +8,16 @@
 #include "linear.h"
 #include <json.h>
 
-#define STEPS_MAX 100000000u
+#define STEPS_MAX    100000000u
+#define SHOWN_BEFORE 8u /* operations */
+#define SHOWN_AFTER  4u
 
 struct row {
     struct linear_op op;
     char *client, *key;
     uint64_t number, of; /* of: the number of the operation that it ends; all ones: none */
     bool ended;
+    char *lines[2]; /* that it began, and that it ended */
 };
 static struct row *rows;
 static uint32_t row_count, row_room;
@@ -171,7 +174,7 @@ static void take_arguments(struct row *row, const struct json *event)
         op->txn = take_txn(event);
 }
 
-static void begin(const char *client, uint64_t number, const struct json *event)
+static struct row *begin(const char *client, uint64_t number, const struct json *event)
 {
     if (find_row(client, number) != NULL)
         malformed("that operation began already");
@@ -188,7 +191,8 @@ static void begin(const char *client, uint64_t number, const struct json *event)
     if (!json_number(event, "of", UINT64_MAX, &row.of))
         malformed("of is a number");
     take_arguments(&row, event);
-    rows[row_count++] = row;
+    rows[row_count] = row;
+    return &rows[row_count++];
 }
 
 static bool is_queue(const char *key)
@@ -217,7 +221,7 @@ static void take_answer(struct row *row, const struct json *event)
         op->a = value_of(json_part(event, "a"));
 }
 
-static void end(const char *client, uint64_t number, const char *type, const struct json *event)
+static struct row *end(const char *client, uint64_t number, const char *type, const struct json *event)
 {
     struct row *row = find_row(client, number);
     bool done;
@@ -237,6 +241,7 @@ static void end(const char *client, uint64_t number, const char *type, const str
         malformed("t is invoke, ok, fail or info");
     if (row->op.outcome == LINEAR_OK)
         take_answer(row, event);
+    return row;
 }
 
 static void take_line(const char *line, size_t bytes)
@@ -250,10 +255,9 @@ static void take_line(const char *line, size_t bytes)
     if (!json_number(event, "i", 0, &number))
         malformed("i is a number");
     const char *client = word(event, "p"), *type = word(event, "t");
-    if (strcmp(type, "invoke") == 0)
-        begin(client, number, event);
-    else
-        end(client, number, type, event);
+    bool begins = strcmp(type, "invoke") == 0;
+    struct row *row = begins ? begin(client, number, event) : end(client, number, type, event);
+    row->lines[begins ? 0 : 1] = strndup(line, bytes);
 }
 
 /* ---- judging ---- */
@@ -278,6 +282,18 @@ static bool says_something(const struct linear_op *op)
     return op->outcome != LINEAR_FAIL || (op->call != LINEAR_WRITE && op->call != LINEAR_APPEND);
 }
 
+/* What an object's clients did about the time of operation `at`, with the numbers of the lines: for whoever has only
+ * the words. */
+static void show_around(const uint32_t *origin, uint32_t count, uint32_t at)
+{
+    for (uint32_t i = at > SHOWN_BEFORE ? at - SHOWN_BEFORE : 0; i < count && i <= at + SHOWN_AFTER; i++)
+        for (uint32_t k = 0; k < 2; k++)
+            if (rows[origin[i]].lines[k] != NULL)
+                printf("  %llu: %s\n",
+                       (unsigned long long)(k ? rows[origin[i]].op.completed : rows[origin[i]].op.invoked),
+                       rows[origin[i]].lines[k]);
+}
+
 static enum linear_verdict judge(const char *key)
 {
     struct linear_op *ops = malloc((row_count + 1) * sizeof(*ops));
@@ -295,10 +311,11 @@ static enum linear_verdict judge(const char *key)
             }
     struct linear_result result = linear_check(kind_of(key), ops, count, STEPS_MAX);
     const struct row *stuck = count > 0 ? &rows[origin[result.stuck]] : NULL;
-    if (result.verdict == LINEAR_BROKEN)
+    if (result.verdict == LINEAR_BROKEN) {
         printf("%s: not linearizable: no order has room for operation %llu of %s\n", key,
                (unsigned long long)stuck->number, stuck->client);
-    else if (result.verdict == LINEAR_UNDECIDED)
+        show_around(origin, count, result.stuck);
+    } else if (result.verdict == LINEAR_UNDECIDED)
         printf("%s: given up\n", key);
     free(ops);
     free(origin);

@@ -63,10 +63,15 @@ def take(client, number, place, item, taken=1):
     return txn(client, number, taken, if_=[*before, (place, item)], then=[(place, None)])
 
 
+# Each may have held the lock when it was refused; but the first would have been in the next one's way.
+A_WRITER_AND_A_READER_CUT = [event("cut1", 1, "invoke", "acquire", mode="X"), event("cut2", 1, "invoke", "acquire", mode="S")]
+CANCELLED = [event(client, 2, "invoke", "cancel", of=1) for client in ("cut1", "cut2")]
 OVERLAPPING_WRITES = [event("a", 1, "invoke", "write", b=1), event("b", 1, "invoke", "write", b=2),
                       event("a", 1, "ok", "write"), event("b", 1, "ok", "write")]
 
 GOOD = {
+    "held by a reader who was cut": A_WRITER_AND_A_READER_CUT + done("a", 1, "acquire", "fail", mode="X") + grant("b", 1, 1, "S")
+                                    + CANCELLED,
     "nothing": [],
     "register": done("a", 1, "write", b=5) + read("b", 1, 5) + done("a", 2, "cas", a=5, b=6) + read("b", 2, 6),
     "nothing there": read("a", 1, None) + done("a", 2, "delete", "fail") + done("a", 3, "cas", a=None, b=4) + read("b", 1, 4),
@@ -171,6 +176,7 @@ def test_objects_are_judged_apart(tmp_path):
     assert judge(events, tmp_path).returncode == SOUND
     result = judge(events + read("b", 2, 7, key="y"), tmp_path)
     assert result.returncode == BROKEN and result.stdout.startswith("y: ")
+    assert '"k": "y"' in result.stdout and '"k": "x"' not in result.stdout
 
 
 @pytest.mark.parametrize("line", ["{", "[]", '{"p":"a"}', '{"p":"a","i":1,"t":"ok","f":"read","k":"x"}',
@@ -219,6 +225,25 @@ def test_long_history_and_one_stale_read_in_it(tmp_path):
     assert judge(events, tmp_path).returncode == SOUND
     reads = [i for i, e in enumerate(events) if e["f"] == "read" and e["t"] == "ok" and e["a"] is not None and i > 30000]
     events[reads[0]] = {**events[reads[0]], "a": 17}
+    assert judge(events, tmp_path).returncode == BROKEN
+
+
+def cut_clients(count):
+    """What a power cut leaves behind: each may have acquired the lock, and had it taken away, at any time since, or not."""
+    return [e for number in range(count) for e in (event(f"cut{number}", 1, "invoke", "acquire", mode="X"),
+                                                   event(f"cut{number}", 2, "invoke", "cancel", of=1))]
+
+
+def test_many_operations_that_may_have_happened(tmp_path):
+    """All their combinations are more than could be tried."""
+    cut = 30
+    events = cut_clients(cut)
+    for fence in range(1, cut + 30):
+        events += grant("b", 2 * fence, fence) + done("b", 2 * fence + 1, "release", tok=fence)
+        if fence <= cut:  # by one of them, who has it no more when the next one gets it
+            events += done("a", fence, "acquire", "fail", mode="X")
+    assert judge(events, tmp_path).returncode == SOUND
+    events += done("a", cut + 1, "acquire", "fail", mode="X") + grant("b", 1000, 1000)
     assert judge(events, tmp_path).returncode == BROKEN
 
 
