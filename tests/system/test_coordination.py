@@ -88,6 +88,18 @@ def an_election_is_seen_by_all(joined):
     assert say(joined, 2, "elect chief second -- elect chief").startswith("second (2.")
 
 
+def a_program_publishes_what_it_writes(joined):
+    """Each line, the last one without its end too; what is too long is cut off, and what it has started does not hold the office up."""
+    before = say(joined, 3, "txn then put before publishing").split()[-1]
+    long = "put spot/long " + "x" * 256
+    say(joined, 3, long)
+    said = say(joined, 1, "elect --publish spot starting -- sh -c 'sleep 1000 & echo here; get spot/long; echo -n there'")
+    assert "spot: a line of more than 255 bytes is cut off" in said
+    watched = say(joined, 2, f"watch --elections --from {before} --count 5 spot")
+    assert re.findall(r"(?:elected spot (\w+) \(|(vacant))", watched) == [
+        *((value, "") for value in ("starting", "here", "x" * 255, "there")), ("", "vacant")]
+
+
 def a_holder_has_the_number_that_ps_shows(joined):
     joined.type(1, "lock held -- sleep 1000\n")
     row = joined.wait_until(lambda: re.search(r"^held +exclusive +1 +0 +(\S+) ", say(joined, 2, "lock --list"), re.M),
@@ -101,6 +113,9 @@ def a_holder_has_the_number_that_ps_shows(joined):
 def keys_end_and_queue_up(joined):
     assert say(joined, 1, "put --ephemeral here yes -- get here") == "yes\n"
     assert "no such key" in say(joined, 2, "get here", status=1)
+    for node in (1, 2, 3):
+        say(joined, node, f"put --append visits {node},")
+    assert say(joined, 2, "get visits") == "1,2,3,\n"
     names = [say(joined, node, "put --sequence queue/ me").strip() for node in (1, 2, 3)]
     assert names == sorted(names) and all(re.fullmatch(r"queue/\d{12}", name) for name in names)
     assert re.findall(r"queue/\d+", say(joined, 1, "keys queue/")) == names
@@ -194,7 +209,7 @@ def the_examples_of_the_sdk_do_what_they_say(joined):
 def test_coordination(joined):
     for step in (a_transaction_takes_one_branch, a_guard_holds_while_the_lock_is_held,
                  readers_share_and_writers_do_not, waiting_can_end, watching_misses_nothing,
-                 a_barrier_opens_for_all, an_election_is_seen_by_all, a_holder_has_the_number_that_ps_shows,
+                 a_barrier_opens_for_all, an_election_is_seen_by_all, a_program_publishes_what_it_writes, a_holder_has_the_number_that_ps_shows,
                  keys_end_and_queue_up, a_dead_holders_lock_is_kept_for_its_delay, who_waits_for_each_other_is_shown,
                  a_circle_through_programs_is_shown,
                  the_examples_of_the_sdk_do_what_they_say, a_watch_is_ended_and_tells_what_it_cannot):

@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#define EXAMPLES_MAX 4
+
 struct entry {
     const char *name, *usage, *text;
-    const char *examples[3];
+    const char *examples[EXAMPLES_MAX];
 };
 
 static const char *const group_names[] = {"The cluster", "Processes and jobs", "Files and text", "This machine",
@@ -42,9 +44,10 @@ static const struct entry cluster_entries[] = {
      {"sem demo-sem 2 -- echo in"}},
     {"barrier", "barrier NAME COUNT", "waits until so many wait at it", {"barrier demo-barrier 1"}},
     {"elect",
-     "elect NAME VALUE -- PROGRAM [WORD...], elect NAME",
-     "runs a program once elected, while all can read the value; or shows it, and whose it is",
-     {"elect demo-chief me -- echo elected"}},
+     "elect NAME, elect [--publish] NAME VALUE -- PROGRAM [WORD...]",
+     "shows the value, and whose it is; or runs a program once elected, while all can read the value; --publish: each "
+     "line that it writes is the value from then on",
+     {"elect demo-chief me -- echo elected", "elect --publish demo-chief starting -- echo ready"}},
     {"txn",
      "txn [if COMPARISON and ...] then CHANGE and ... [else CHANGE and ...]",
      "changes keys together, if all comparisons hold: KEY = VALUE, KEY at REVISION, KEY absent, KEY exists, lock NAME "
@@ -55,11 +58,12 @@ static const struct entry cluster_entries[] = {
      "shows changes of keys, or of who is elected, as they come, until ^C",
      {NULL}},
     {"put",
-     "put [--sequence] KEY VALUE, or put --ephemeral [--sequence] KEY VALUE -- PROGRAM [WORD...]",
-     "sets a key of the cluster; --sequence: puts a number that rises behind its name, and shows that; --ephemeral: it "
-     "is "
-     "there while the program runs",
-     {"put color blue", "put --sequence queue/ me", "put --ephemeral here yes -- get here"}},
+     "put [--sequence|--append] KEY VALUE, or put --ephemeral [--sequence] KEY VALUE -- PROGRAM [WORD...]",
+     "sets a key of the cluster; --sequence: puts a number that rises behind its name, and shows that; --append: adds "
+     "to "
+     "its value; --ephemeral: it is there while the program runs",
+     {"put color blue", "put --sequence queue/ me", "put --append colors red,",
+      "put --ephemeral here yes -- get here"}},
     {"get", "get KEY", "shows a key's value", {"get color"}},
     {"keys", "keys [PREFIX]", "lists keys", {"keys"}},
     {"del", "del KEY", "removes a key", {"del color"}},
@@ -159,7 +163,7 @@ static const struct entry *const groups[] = {cluster_entries, process_entries, f
 static void show_entry(const struct entry *e)
 {
     printf("%s\n    %s\n", e->usage, e->text);
-    for (int i = 0; i < 3 && e->examples[i]; i++)
+    for (int i = 0; i < EXAMPLES_MAX && e->examples[i]; i++)
         printf("    for example:  %s\n", e->examples[i]);
 }
 
@@ -174,7 +178,7 @@ static void show_examples(void)
 {
     for (size_t g = 0; g < GROUPS; g++)
         for (const struct entry *e = groups[g]; e->name; e++)
-            for (int i = 0; i < 3 && e->examples[i]; i++)
+            for (int i = 0; i < EXAMPLES_MAX && e->examples[i]; i++)
                 puts(e->examples[i]);
 }
 

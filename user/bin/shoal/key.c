@@ -98,6 +98,17 @@ static unsigned long generation(void)
     return strtoul(text + strcspn(text, "0123456789"), NULL, 10);
 }
 
+/* The others may still be about to take the key. */
+static bool waits_for_the_absent_only(void)
+{
+    unsigned nodes = 0, absent = 0;
+    for (const char *at = strstr(text, "waits for "); at && *at && *at != '\n'; at++) {
+        nodes += strncmp(at, "node ", 5) == 0;
+        absent += strncmp(at, "(absent)", 8) == 0;
+    }
+    return absent > 0 && absent == nodes;
+}
+
 /* Until it is done: it also goes on without who looks. */
 static int rotate(void)
 {
@@ -110,7 +121,7 @@ static int rotate(void)
             fputs(text, stdout);
         fflush(stdout);
         strcpy(shown, text);
-        if (strstr(text, "absent"))
+        if (waits_for_the_absent_only())
             return fail("the change stays open until the absent nodes are back; `key drop` ends it without them");
         usleep(300000);
         status = ask(CLUSTER_KEY_LOOK, NULL);

@@ -8,7 +8,7 @@
 /* ---- put ---- */
 
 struct put {
-    bool ephemeral, sequence;
+    bool ephemeral, sequence, append;
     const char *key, *value;
     char **program; /* of an ephemeral key: what it is there for */
 };
@@ -21,10 +21,12 @@ static bool parse_put(int argc, char **argv, struct put *p)
             p->ephemeral = true;
         else if (strcmp(argv[i], "--sequence") == 0)
             p->sequence = true;
+        else if (strcmp(argv[i], "--append") == 0)
+            p->append = true;
         else
             return false;
     }
-    if (i + 2 > argc || !argv[i][0])
+    if (i + 2 > argc || !argv[i][0] || (p->append && (p->ephemeral || p->sequence)))
         return false;
     p->key = argv[i];
     p->value = argv[i + 1];
@@ -73,6 +75,21 @@ static int put_while(const struct put *p)
     return status;
 }
 
+/* Behind what is there. A session, so that it is done once however often it has to be sent. */
+static int put_behind(const struct put *p)
+{
+    struct shoal_session session;
+    size_t bytes = strlen(p->value);
+    if (bytes > SHOAL_APPEND_MAX)
+        return fail("at most %u bytes can be appended at once", SHOAL_APPEND_MAX);
+    err_t err = shoal_session_open(shoal_cluster(), shoal_in_ms(30000), &session);
+    if (err)
+        return fail("no session: %s", words_for(err));
+    int status = tell_put(p->key, shoal_append(&session, shoal_in_ms(30000), p->key, p->value, bytes, NULL));
+    (void)shoal_session_close(&session, shoal_in_ms(30000)); /* else it ends with this process */
+    return status;
+}
+
 int put_run(int argc, char **argv)
 {
     struct put p = {0};
@@ -80,6 +97,8 @@ int put_run(int argc, char **argv)
         return usage();
     if (!cluster_handle())
         return 1;
+    if (p.append)
+        return put_behind(&p);
     return p.ephemeral ? put_while(&p) : tell_put(p.key, put(&p, NULL));
 }
 

@@ -1,10 +1,9 @@
-/* Locks, semaphores, elections and barriers: holding one while a program runs. */
+/* Locks, semaphores and barriers: holding one while a program runs. */
 #include "shoal.h"
 
 #include <os/service.h>
 #include <os/syscall.h>
 #include <shoal/barrier.h>
-#include <shoal/election.h>
 #include <shoal/lock.h>
 #include <shoal/semaphore.h>
 #include <stdio.h>
@@ -14,7 +13,7 @@
 #define WAIT_MAX_S 86400u
 
 /* A call that its deadline ended may have run: the lock that it might have got is let go of by the kernel. */
-static int tell_lock(const char *name, err_t err)
+int tell_lock(const char *name, err_t err)
 {
     return fail("%s: %s", name,
                 err == E_TIMED_OUT    ? "not free in that time"
@@ -25,12 +24,16 @@ static int tell_lock(const char *name, err_t err)
                                       : words_for(err));
 }
 
-static int run_under(struct shoal_hold *hold, char **words)
+int run_under(const struct shoal_hold *hold, char **words)
 {
     char text[32];
     snprintf(text, sizeof text, "%llu", (unsigned long long)hold->fence);
     setenv("FENCE", text, 1);
-    int status = run_here(words, hold->handle);
+    return run_here(words, hold->handle);
+}
+
+int let_go(struct shoal_hold *hold, int status)
+{
     err_t err = shoal_release(hold, shoal_in_ms(30000));
     if (err && err != E_NOT_FOUND)
         fail("%s: not released in order: %s", hold->name, words_for(err));
@@ -83,13 +86,12 @@ int lock_run(int argc, char **argv)
         return usage();
     uint64_t deadline = wanted.wait_seconds ? shoal_in_ms(wanted.wait_seconds * 1000) : SHOAL_NEVER;
     err_t err = shoal_lock(cluster, deadline, wanted.name, &wanted.options, &hold);
-    return err ? tell_lock(wanted.name, err) : run_under(&hold, wanted.program);
+    return err ? tell_lock(wanted.name, err) : let_go(&hold, run_under(&hold, wanted.program));
 }
 
-/* ---- semaphores, barriers, elections ---- */
+/* ---- semaphores, barriers ---- */
 
-/* Takes `--wait SECONDS` off the line, if it is there; without it, a call waits for ever. False: another option. */
-static bool take_wait(int *argc, char ***argv, uint64_t *deadline_out)
+bool take_wait(int *argc, char ***argv, uint64_t *deadline_out)
 {
     uint64_t seconds;
     *deadline_out = SHOAL_NEVER;
@@ -114,7 +116,7 @@ int sem_run(int argc, char **argv)
         strcmp(argv[3], "--") != 0)
         return usage();
     err_t err = shoal_semaphore(cluster, deadline, argv[1], (uint32_t)permits, &hold);
-    return err ? tell_lock(argv[1], err) : run_under(&hold, argv + 4);
+    return err ? tell_lock(argv[1], err) : let_go(&hold, run_under(&hold, argv + 4));
 }
 
 int barrier_run(int argc, char **argv)
@@ -127,31 +129,4 @@ int barrier_run(int argc, char **argv)
         return usage();
     err_t err = shoal_barrier(cluster, deadline, argv[1], (uint32_t)parties);
     return err ? tell_lock(argv[1], err) : 0;
-}
-
-static int show_elected(handle_t cluster, const char *name)
-{
-    struct shoal_elected e;
-    err_t err = shoal_elected(cluster, shoal_in_ms(30000), name, &e);
-    if (err)
-        return fail("%s: %s", name, err == E_NOT_FOUND ? "nobody is elected" : words_for(err));
-    printf("%s (%s, fence %llu)\n", e.value, holder_text(e.process_id), (unsigned long long)e.fence);
-    return 0;
-}
-
-int elect_run(int argc, char **argv)
-{
-    struct shoal_hold hold;
-    uint64_t deadline;
-    handle_t cluster = cluster_handle();
-    if (!cluster)
-        return 1;
-    if (!take_wait(&argc, &argv, &deadline))
-        return usage();
-    if (argc == 2)
-        return show_elected(cluster, argv[1]);
-    if (argc < 5 || strcmp(argv[3], "--") != 0)
-        return usage();
-    err_t err = shoal_elect(cluster, deadline, argv[1], argv[2], strlen(argv[2]), &hold);
-    return err ? tell_lock(argv[1], err) : run_under(&hold, argv + 4);
 }

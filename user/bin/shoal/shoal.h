@@ -60,6 +60,20 @@ const char *duration_text(uint64_t ns);
 int spawn_and_wait(handle_t service, const char *where, char **words, handle_t lock);
 int run_here(char **words, handle_t lock); /* on this node */
 
+/* The same for all that is started from now on: it writes to `file` instead of to this program's output. */
+void send_output_to(handle_t file);
+
+/* locks.c */
+struct shoal_hold;
+/* Tells why a lock was not had, and returns 1. */
+int tell_lock(const char *name, err_t err);
+/* Runs a program under what is held, with its fence in $FENCE. Its status. */
+int run_under(const struct shoal_hold *hold, char **words);
+/* Gives back what was held while a program ran; `status`, which is that program's. */
+int let_go(struct shoal_hold *hold, int status);
+/* Takes `--wait SECONDS` off the line, if it is there; without it, a call waits for ever. False: another option. */
+bool take_wait(int *argc, char ***argv, uint64_t *deadline_out);
+
 /* lock_table.c */
 int list_locks(handle_t cluster);
 int list_waits(handle_t cluster);

@@ -27,6 +27,13 @@ extern char **environ;
 /* What programs started here may ask of the cluster, when it is less than this one may. */
 static handle_t permitted_handle;
 static bool permitted_nothing;
+/* Where they write to, when that is not this one's output. */
+static handle_t output_handle;
+
+void send_output_to(handle_t file)
+{
+    output_handle = file;
+}
 
 static void fill_spawn(struct spawn *s, handle_t service, const char *path, char **words)
 {
@@ -42,6 +49,8 @@ static void fill_spawn(struct spawn *s, handle_t service, const char *path, char
     s->no_cluster = permitted_nothing;
     for (uint32_t fd = 0; fd < 3; fd++)
         os_spawn_fd(s, fd, os_startup_handle(STARTUP_STDIN + fd));
+    if (output_handle)
+        os_spawn_fd(s, 1, output_handle);
 }
 
 /* /bin/NAME, or the path made absolute. */
