@@ -13,7 +13,9 @@ POINTS = ([(operation, clients, "leader") for operation in ("put", "get", "lock"
           [(operation, 1, "follower") for operation in ("put", "get", "lock")] +
           [(operation, 10, "each node") for operation in ("put", "get", "lock")])
 WARM_S = 1
+WARM = {"lock-one": "lock"}  # after clients that waited for one lock left at once, etcd 3.4 hands out one lock no more
 LEAST, LONGER = 10, 4  # operations of which a median is taken; so many times longer for those that are slower
+LONGEST_S = 64
 TRIES = 5  # while leadership moves
 PINGS = 300
 
@@ -48,7 +50,7 @@ def measure_point(side, point, seconds):
     for _ in range(TRIES):
         leader = side.leader()
         there = hosts(where, leader[0], side.nodes)
-        side.load(there, operation, clients, WARM_S)
+        side.load(there, WARM.get(operation, operation), clients, WARM_S)
         before = side.flushes()
         rows = side.load(there, operation, clients, seconds)
         after = side.flushes()
@@ -58,7 +60,7 @@ def measure_point(side, point, seconds):
             return joined(point, rows, before, after)
         log(f"{operation} by {clients} clients on {where}: {failed} failed{', and leadership moved' * moved}"
             f"{', and too few for a median' * few}; once more")
-        seconds *= LONGER if few else 1
+        seconds = min(seconds * LONGER, LONGEST_S) if few else seconds
     raise RuntimeError(f"{operation} by {clients} clients on {where}: disturbed {TRIES} times")
 
 

@@ -83,6 +83,28 @@ def test_slow_operations_are_measured_for_longer():
     assert row["count"] == 16 and [seconds for _, seconds in side.loads if seconds != tables.WARM_S] == [4, 16, 64]
 
 
+def test_what_stands_still_is_not_awaited_for_ever():
+    class Side(MovingSide):
+        def load(self, nodes, operation, clients, seconds):
+            return [{**row, "count": 0} for row in super().load(nodes, operation, clients, seconds)]
+
+    side = Side(0)
+    with pytest.raises(RuntimeError, match="disturbed"):
+        tables.measure_point(side, ("lock", 32, "leader"), 4)
+    assert [seconds for _, seconds in side.loads if seconds != tables.WARM_S] == [4, 16, 64, 64, 64]
+
+
+def test_one_lock_is_warmed_up_with_many():
+    class Side(MovingSide):
+        def load(self, nodes, operation, clients, seconds):
+            operations.append(operation)
+            return super().load(nodes, operation, clients, seconds)
+
+    operations = []
+    tables.measure_point(Side(0), ("lock-one", 8, "leader"), 4)
+    assert operations == ["lock", "lock-one"]
+
+
 def test_ratios_are_of_rounds():
     """A host that is ten times slower in one round changes the figures and not the ratio."""
     def side(p50_us, per_s):
