@@ -13,7 +13,7 @@ A KEY=VALUE of a booted entry is a line of shoal.conf, or smp=N, or mem=M, or
 threads=single (the emulator runs the CPUs by turns: much faster where they fight for locks), or clock=instructions (its
 time is how many instructions it ran, so that a busy host changes nothing; one CPU only). A program tells how many checks it made by
 a line "N passed, N failed" (cmocka's and test/check.h's own lines are understood too); without one it counts as one test. Output goes to
-build/test/KIND/NAME.log. Limits only detect hangs.
+build/test/KIND/NAME.log; what a python test prints after "figure: " is shown also when it passed. Limits only detect hangs.
 """
 import argparse
 import concurrent.futures
@@ -34,12 +34,14 @@ SUM_LINE = re.compile(r"\b(\d+) passed, (\d+) failed\b")
 TAIL_LINES, SUMMARY_TAIL_LINES = 30, 10   # of a failed test's log: where its kind ends, and once more at the very end
 CMOCKA_LINE = re.compile(r"^\[  (PASSED|FAILED)  \] (\d+) test\(s\)", re.M)
 RUN_LINE = re.compile(r"^run \w+$", re.M)
+FIGURE_LINE = re.compile(r"^figure: (.+)$", re.M)
 SEED_LINE = re.compile(r"\bseed[ =:]+((?:0x)?[0-9a-fA-F]+)\b")
 
 
 class Outcome:
-    def __init__(self, name, log, passed, failed, why="", seed=""):
+    def __init__(self, name, log, passed, failed, why="", seed="", figures=()):
         self.name, self.log, self.passed, self.failed, self.why, self.seed = name, log, passed, failed, why, seed
+        self.figures = figures
 
 
 def count_checks(text):
@@ -114,7 +116,7 @@ def run_program(words, name, log, limit):
 def run_pytest(words, name, log, limit):
     report = log + ".xml"
     status = run_logged(["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--import-mode=importlib", "--durations=30",
-                         f"--junit-xml={report}", *words], log, limit)
+                         "-o", "junit_logging=system-out", f"--junit-xml={report}", *words], log, limit)
     if status is None or not os.path.exists(report):
         return [judge(name, log, 1, "hung and killed" if status is None else "pytest left no report")]
     outcomes = []
@@ -125,7 +127,8 @@ def run_pytest(words, name, log, limit):
         label = f"{case.get('classname')}::{case.get('name')}"
         why = "" if bad is None else (bad.get("message") or "").strip().split("\n")[0][:200]
         seeds = SEED_LINE.findall("" if bad is None else (bad.text or ""))
-        outcomes.append(Outcome(label, log, int(bad is None), int(bad is not None), why, seeds[-1] if seeds else ""))
+        outcomes.append(Outcome(label, log, int(bad is None), int(bad is not None), why, seeds[-1] if seeds else "",
+                                FIGURE_LINE.findall(case.findtext("system-out") or "")))
     if status not in (0, 1, 5) or not outcomes and status != 5:
         outcomes.append(judge(name, log, status or 1, f"pytest ended with status {status}"))
     return outcomes
@@ -190,6 +193,8 @@ def run_entry(entry, folder, limit):
     seconds = time.monotonic() - started
     passed, failed = sum(o.passed for o in outcomes), sum(o.failed for o in outcomes)
     print(f"  {'FAIL' if failed else 'ok  '} {name}: {passed} passed, {failed} failed ({seconds:.1f} s)", flush=True)
+    for figure in (figure for outcome in outcomes for figure in outcome.figures):
+        print(f"       {figure}", flush=True)
     return outcomes
 
 

@@ -61,9 +61,10 @@ static void say(err_t err, uint64_t number)
 
 static void watch(void *argument)
 {
-    lost = os_fence_lost(held, DEADLINE_NEVER) == E_STALE_FENCE;
+    bool is = os_fence_lost(held, DEADLINE_NEVER) == E_STALE_FENCE;
     printf("lost\n");
     fflush(stdout);
+    lost = is; /* not before it is said: the other thread ends the process soon after */
 }
 
 static err_t acquire(const char *lock, handle_t *out)

@@ -210,6 +210,17 @@ def stalled_disk_of_the_leader(harmed):
     harmed.cluster.disk("heal", leader)
 
 
+def slow_disks(harmed):
+    """Of the leader and one more: nothing can be acknowledged without one of them, and all goes on, slowly."""
+    slow = [harmed.leader(), harmed.follower()]
+    for node in slow:
+        harmed.cluster.disk("slow", node, ms=100)
+    harmed.progress(ALL)
+    harmed.shells_work(ALL)
+    for node in slow:
+        harmed.cluster.disk("heal", node)
+
+
 def failing_flush(harmed):
     """Final for that logstore: it ends, another begins, and what was not acknowledged is written again."""
     victim = harmed.follower()
@@ -265,7 +276,7 @@ FAULTS = {
               blank_disk],
     "links": [cut_off_follower, cut_off_leader, follower_is_not_heard, follower_hears_nothing, leader_is_not_heard,
               leader_hears_nothing, one_link_of_the_leader_is_cut, all_are_cut_from_all, pause_of_a_follower, pause_of_the_leader],
-    "disks": [stalled_disk_of_the_leader, failing_flush, disk_without_room, damaged_entries,
+    "disks": [slow_disks, stalled_disk_of_the_leader, failing_flush, disk_without_room, damaged_entries,
               older_image],
     "servers": [make(name) for name in SERVERS for make in (on_follower, on_leader)],
 }

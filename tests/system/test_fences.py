@@ -108,7 +108,7 @@ def test_what_a_stopped_holder_does_late_has_no_effect(joined, logs, how):
     (logs / "fences").write_text(json.dumps(fences))
     assert old in fences and new in fences and never_falls(fences), "a void fence had an effect"
     measured[how] = told_at - granted_at
-    print(f"{how}: the heir was granted it {granted_at - stopped_at:.1f} s after the stop; until the old holder was told, two believed "
+    print(f"figure: {how}: the heir was granted it {granted_at - stopped_at:.1f} s after the stop; until the old holder was told, two believed "
           f"that they held it for {told_at - granted_at:.1f} s, {told_at - woken_at:.1f} s of it awake; "
           f"the largest so far is {max(measured.values()):.1f} s")
 

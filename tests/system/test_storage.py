@@ -32,6 +32,7 @@ def test_recovery_by_hand(joined):
     asked = run(cluster, 1, "raft recover")  # there is no terminal to type at
     assert asked.status == 1 and "cannot be typed here" in asked.text and "nothing was done" in asked.text
     assert len(re.findall(r"node \d \(log [0-9a-f]{16}\)  voter    LOST", asked.text)) == 2, asked.text
+    assert "cannot see whether they live elsewhere" in asked.text, asked.text
     assert "better log" in asked.text and "sessions, locks and registered names end" in asked.text
     name = cluster.status()["name"]
     assert run(cluster, 1, "raft recover --yes-lose-data another").status == 1
@@ -46,6 +47,8 @@ def test_recovery_by_hand(joined):
     cluster.wait_until(lambda: "raft wipe" in run(cluster, 2, "status").text, "the old one says what it may do", HANG_S)
     cluster.wait_until(lambda: re.search(r"^\s*2 .* refused .* older epoch", say(cluster, 1, "nodes"), re.M),
                        "it is shown as refused", HANG_S)
+    assert run(cluster, 2, "raft wipe --yes-lose-data another").status == 1
+    assert "raft wipe" in run(cluster, 2, "status").text  # nothing was given up
     cluster.give_up_log(2, HANG_S)
     cluster.wait_quorum([2], HANG_S)
     cluster.wait_until(lambda: run(cluster, 2, "get since").text == "then\n", "it is in the new epoch", HANG_S)

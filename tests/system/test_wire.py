@@ -51,6 +51,9 @@ def frames_that_come_again_are_refused_and_counted(joined):
     for node in (1, 2):
         joined.wait_until(lambda: refused(joined, node)["replayed"] > before[node], f"node {node} counts them", HANG_S)
     assert refused(joined, 3)["replayed"] == before[3]
+    for node in (1, 2):
+        joined.wait_until(lambda: re.search(r"frames were refused: \d+ played again, the last from 10\.0\.0\.\d+",
+                                            run(joined, node, "log").text), f"node {node} tells of them", HANG_S)
     works(joined, "again")
 
 

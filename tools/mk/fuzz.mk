@@ -7,6 +7,7 @@ FUZZ_RUNS    ?= 3000
 FUZZ_RUNS_link := 200   # each makes a session first
 FUZZ_RUNS_log  := 1000
 FUZZ_RUNS_node := 100   # each begins a cluster
+FUZZ_RUNS_disk := 100
 FUZZ_SECONDS ?= 600
 FUZZ_NAMES := $(patsubst tests/fuzz/fuzz_%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c lib/member/src/*.c) \

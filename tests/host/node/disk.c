@@ -119,6 +119,8 @@ static void compact(struct disk *d, uint64_t index)
     uint32_t gone = 0;
     if (index <= d->compacted)
         return;
+    CHECK(index <= d->snapshot_index ||
+          index == 1); /* nothing else has what those entries did, but a log's beginning */
     while (gone < d->record_count && d->records[gone].index <= index)
         free(d->records[gone++].bytes);
     memmove(d->records, d->records + gone, (d->record_count - gone) * sizeof(d->records[0]));

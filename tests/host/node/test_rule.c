@@ -251,7 +251,7 @@ static void test_what_it_decides_by_wish(void)
                 CHECK(l->wish == TABLES_WISH_REMOVED || l->wish == TABLES_WISH_LEARNER ||
                       l->wish == TABLES_WISH_DRAINED || gave_way(l, &next));
             if (has && !had)
-                CHECK(l->wish == TABLES_WISH_NONE || l->wish == TABLES_WISH_VOTER);
+                CHECK((l->wish == TABLES_WISH_NONE || l->wish == TABLES_WISH_VOTER) && l->heard && l->caught_up);
             if (!a && b)
                 CHECK(l->wish != TABLES_WISH_REMOVED && l->heard);
             decided += had != has;
@@ -276,6 +276,8 @@ static void test_what_an_operator_may(void)
         const struct members_log *l = members_of_node(&view, number);
         if (!l)
             CHECK_EQUAL(err, E_NOT_FOUND);
+        if (!err && wish == TABLES_WISH_VOTER && !raft_conf_is_voter(&conf, l->id))
+            CHECK(l->heard && l->caught_up);
         if (err || wish == TABLES_WISH_NONE || wish == TABLES_WISH_VOTER || !raft_conf_is_voter(&conf, l->id))
             continue;
         allowed++;

@@ -169,6 +169,26 @@ static void test_records_missing_moved_and_twice(void)
     CHECK(taken > 0 && taken < count); /* a session without keys can be missing, a head cannot */
 }
 
+/* The hash at the end is that of all rows which are whole, and the last job is not. */
+static void test_a_job_without_its_last_instance(void)
+{
+    size_t bytes = write_rich(), job = 0, instance = 0, end = bytes - END_BYTES;
+    for (size_t at = 0; at < end; at += record_bytes(whole + at)) {
+        job = whole[at + 4] == PART_JOB ? at : job;
+        instance = whole[at + 4] == PART_INSTANCE ? at : instance;
+    }
+    CHECK(job > 0 && instance > job);
+    memcpy(made, whole, job);
+    memcpy(made + job, whole + end, END_BYTES);
+    mend(made, job + END_BYTES);
+    CHECK(refused_or_written_alike(made, job + END_BYTES)); /* without that job it is a snapshot */
+    uint8_t last[END_BYTES];
+    memcpy(last, made + job, END_BYTES);
+    memcpy(made, whole, instance);
+    memcpy(made + instance, last, END_BYTES);
+    CHECK(!refused_or_written_alike(made, instance + END_BYTES));
+}
+
 static void test_cut_short(void)
 {
     size_t bytes = write_rich();
@@ -409,6 +429,7 @@ int main(void)
     RUN(test_every_byte_changed);
     RUN(test_every_number_changed);
     RUN(test_records_missing_moved_and_twice);
+    RUN(test_a_job_without_its_last_instance);
     RUN(test_cut_short);
     RUN(test_full_of_large_values);
     RUN(test_no_more_rows_than_there_is_room_for);

@@ -8,6 +8,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
 
 import pytest
 
@@ -257,6 +258,13 @@ def test_a_bad_disk_says_so_to_its_machine(server):
     assert qemu_io(server, "write -P 6 0 4096", "flush", "read -P 6 0 4096").returncode == 0
     for wrong in ({"op": "fail", "kind": "trim"}, {"op": "damage", "range": [0, SIZE + 1]}, {"op": "damage", "area": "x"}):
         assert not command(server, disk=1, **wrong)["ok"]
+
+
+def test_a_slow_disk_takes_its_time(server):
+    command(server, op="slow", disk=1, ms=200)
+    begin = time.monotonic()
+    assert qemu_io(server, "write -P 3 0 512", "flush").returncode == 0
+    assert time.monotonic() - begin >= 0.4
 
 
 def test_a_stalled_disk_waits_and_a_power_cut_loses_what_waited(server):

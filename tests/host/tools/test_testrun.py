@@ -15,12 +15,13 @@ def script(tmp_path, name, text):
     return str(path)
 
 
-def run(tmp_path, kind, *entries):
-    environment = dict(os.environ, BUILD=str(tmp_path / "build"))
-    done = subprocess.run([sys.executable, testrun.__file__, "run", kind, *entries], env=environment,
+def call(tmp_path, *words):
+    return subprocess.run([sys.executable, testrun.__file__, *words], env=dict(os.environ, BUILD=str(tmp_path / "build")),
                           capture_output=True, text=True)
-    summary = subprocess.run([sys.executable, testrun.__file__, "summary", kind], env=environment,
-                             capture_output=True, text=True)
+
+
+def run(tmp_path, kind, *entries):
+    done, summary = call(tmp_path, "run", kind, *entries), call(tmp_path, "summary", kind)
     assert summary.returncode == done.returncode
     return done.returncode, summary.stdout
 
@@ -87,6 +88,14 @@ def test_planted_pytest_failure(tmp_path):
     (folder / "test_x.py").write_text("def test_good():\n    pass\n\ndef test_bad():\n    assert 1 == 2, 'planted'\n")
     status, text = run(tmp_path, "system", f"pytest:{folder}")
     assert status == 1 and "test_bad" in text and "planted" in text and text.endswith("1 passed, 1 failed\n")
+
+
+def test_figures_of_what_passed_are_shown(tmp_path):
+    folder = tmp_path / "figures"
+    folder.mkdir()
+    (folder / "test_x.py").write_text("def test_good():\n    print('figure: 42 s')\n    print('no such thing')\n")
+    done = call(tmp_path, "run", "system", f"pytest:{folder}")
+    assert done.returncode == 0 and "42 s\n" in done.stdout and "no such thing" not in done.stdout, done.stdout
 
 
 def test_kind_that_never_ran_is_a_failure(tmp_path):
