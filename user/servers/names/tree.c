@@ -89,7 +89,7 @@ static err_t open_link(const struct memfs_node *node, struct names_open_out *out
     if (link->endpoint)
         return E_OK;
     out->file_give = true;
-    err_t err = supervisor_find(os_startup_handle(STARTUP_SUPERVISOR), os_deadline_ms(1000), link->service, &out->file);
+    err_t err = supervisor_find(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, link->service, &out->file);
     return err == E_NOT_FOUND || err == E_ACCESS ? E_NO_ENTRY : err;
 }
 

@@ -2,11 +2,8 @@
 #include "process.h"
 
 #include <idl/supervisor.h>
-#include <os/service.h>
 #include <os/startup.h>
 #include <string.h>
-
-#define ASK_MS 1000u /* the supervisor waits for nobody */
 
 static struct service_row page[SUPERVISOR_SERVICES_ROWS_MAX / sizeof(struct service_row)];
 
@@ -14,7 +11,7 @@ static struct service_row page[SUPERVISOR_SERVICES_ROWS_MAX / sizeof(struct serv
 static uint32_t read_page(uint32_t position, uint32_t *next)
 {
     uint32_t length = 0;
-    err_t err = supervisor_services(os_startup_handle(STARTUP_SUPERVISOR), os_deadline_ms(ASK_MS), position, next, page,
+    err_t err = supervisor_services(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, position, next, page,
                                     sizeof page, &length);
     return err ? 0 : length / (uint32_t)sizeof page[0];
 }

@@ -195,6 +195,17 @@ static void make_bundle(void)
         os_panic("supervisor: the boot bundle cannot be read");
 }
 
+/* Below who calls it, every busy program would hold those servers up, and the restart of a driver too. */
+static void take_priority(void)
+{
+    uint32_t priority = PRIORITY_NORMAL;
+    for (uint32_t i = 0; i < supervisor.instance_count; i++)
+        if (supervisor.instances[i].manifest->priority > priority)
+            priority = supervisor.instances[i].manifest->priority;
+    if (os_control(os_startup_handle(STARTUP_THREAD), OP_THREAD_PRIORITY, priority, 0, 0, 0).err)
+        os_panic("supervisor: priority %u is refused", (unsigned)priority);
+}
+
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {SUPERVISOR_SERVED_BY(&supervisor_handlers)};
@@ -209,6 +220,7 @@ _Noreturn void os_main(const struct startup *startup)
     err_t err = os_server_bind(&server, supervisor.notification);
     if (!err) {
         instances_try_start();
+        take_priority();
         err = os_serve(&server);
     }
     os_panic("supervisor: %s", os_error_text(err));
