@@ -275,7 +275,7 @@ static void answer_stream_reader(struct sock *s, const struct waiter *w)
 
 static void answer_datagram_reader(struct sock *s, const struct waiter *w)
 {
-    static uint8_t buffer[SOCKET_INLINE_MAX];
+    static uint8_t buffer[UINT16_MAX]; /* any that was put together of fragments: lent memory has room for it */
     struct datagram from;
     uint32_t bytes = take_datagram(s, buffer, w->room, &from);
     if (w->kind == WAIT_RECEIVE_FROM)
@@ -535,8 +535,6 @@ static err_t handle_send_to(struct request *r, const struct socket_send_to_in *i
     ip_addr_t to;
     if (!s || s->kind != SOCKET_UDP || !address_of(in->ipv4, in->port, &to))
         return E_NOT_CONNECTED;
-    if (in->port == PEER_PORT)
-        return E_UNREACHABLE; /* the cluster's own; programs have no business there */
     return udp_sock_send(s, &to, (uint16_t)in->port, in->data, in->data_length);
 }
 

@@ -1,6 +1,8 @@
 /* UDP sockets. */
 #include "socket.h"
 
+#include <abi/peer.h>
+
 static void received(void *context, struct udp_pcb *pcb, struct pbuf *p, const ip_addr_t *from, u16_t port)
 {
     struct sock *s = context;
@@ -32,6 +34,8 @@ void udp_sock_close(struct sock *s)
 
 err_t udp_sock_send(struct sock *s, const ip_addr_t *to, uint16_t port, const void *data, uint32_t bytes)
 {
+    if (port == PEER_PORT)
+        return E_UNREACHABLE; /* the cluster's own; programs have no business there */
     struct pbuf *p = pbuf_alloc(PBUF_TRANSPORT, (u16_t)bytes, PBUF_RAM);
     if (!p)
         return E_FULL;

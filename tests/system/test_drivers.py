@@ -3,6 +3,7 @@ import os
 import pathlib
 import re
 import select
+import signal
 import socket
 import subprocess
 import sys
@@ -136,6 +137,32 @@ def test_a_node_without_disk_and_card_says_so(nodes):
     assert "no network card" in text
     status, text = node.run("ping 127.0.0.1 1")
     assert status == 0 and "1 of 1 answered" in text
+
+
+def test_services_are_found_however_long_it_takes(nodes):
+    """The machine stands still for over a second, again and again: now and then while the supervisor is asked."""
+    node = nodes("halting", "")
+    node.until("ping 127.0.0.1 1", "1 of 1 answered")
+    node.start("""lua -e 'print() local e = os.time() + 20 while os.time() < e do assert(io.open("/svc/net")):close() end'""")
+    node.wait_for(lambda event: event[0] == "out")
+    while not node.events and not select.select([node.process.stdout], [], [], 0.05)[0]:
+        node.process.send_signal(signal.SIGSTOP)
+        time.sleep(1.05)
+        node.process.send_signal(signal.SIGCONT)
+    assert node.finish() == (0, "")
+
+
+def test_a_datagram_of_many_frames_is_read_whole(nodes):
+    port, text = free_port(), "".join(f"{number:05}" for number in range(6000))
+    node = nodes("long", "address = dhcp", *card(f"user,hostfwd=udp:127.0.0.1:{port}-:5000", 1))
+    node.until("ping 10.0.2.2 1", "1 of 1 answered")
+    node.start("datagram 5000")
+    node.wait_for(lambda event: event[0] == "out")
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        sender.sendto(text.encode(), ("127.0.0.1", port))
+    assert node.finish() == (0, text)
+    assert node.run("ping 10.0.2.2 1")[0] == 0
+    assert re.search(r"^net +running +[\d.]+ +0 ", node.run("service")[1], re.M)
 
 
 def test_an_address_by_dhcp(nodes):

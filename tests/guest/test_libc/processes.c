@@ -1,4 +1,5 @@
 /* Environment, pipes, children, and sockets. */
+#include <abi/peer.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -208,5 +209,10 @@ void test_sockets(void)
     fd = socket(AF_INET, SOCK_STREAM, 0);
     address.sin_port = htons(7001);
     CHECK(connect(fd, (struct sockaddr *)&address, sizeof address) == -1 && errno == ECONNREFUSED);
+    close(fd);
+    fd = socket(AF_INET, SOCK_DGRAM, 0);
+    address.sin_port = htons(PEER_PORT);
+    CHECK(sendto(fd, "x", 1, 0, (struct sockaddr *)&address, sizeof address) == -1);
+    CHECK(connect(fd, (struct sockaddr *)&address, sizeof address) == 0 && write(fd, "x", 1) == -1);
     close(fd);
 }
