@@ -298,6 +298,9 @@ static void check_campaign(struct node *n)
     for (uint64_t i = r->applied + 1; i <= r->commit; i++)
         MUST(!raft_entry_at(r, i, &entry) || entry.type != RAFT_ENTRY_CONF,
              "node %u campaigns before it has applied the change of the configuration at %llu", n->number, (ull)i);
+    MUST(r->applied >= n->start_commit,
+         "node %u campaigns before it has applied up to %llu, which its disk says is committed", n->number,
+         (ull)n->start_commit);
 }
 
 /* Who acknowledges more after a change of the configuration was decided must not forget that it was. */
@@ -559,7 +562,7 @@ void ghost_restart(struct node *n)
          (ull)n->disk.durable_commit);
     n->seen_term = n->raft->term;
     n->seen_applied = n->raft->applied;
-    n->seen_commit = n->raft->commit;
+    n->seen_commit = n->start_commit = n->raft->commit;
     n->seen_role = RAFT_FOLLOWER;
     n->seen_cut = 0;
     remember_log(n);

@@ -273,7 +273,8 @@ struct node {
     struct duties duties;
     struct tables_watcher watcher;
     /* ghost */
-    uint64_t seen_leader; /* node */
+    uint64_t seen_leader;  /* node */
+    uint64_t start_commit; /* that it read from its disk */
     uint64_t seen_term, seen_commit, seen_applied, seen_last, seen_last_term, promised_term;
     uint64_t seen_cut, seen_cut_term; /* of its log, and the disk does not know yet; 0: no */
     enum raft_role seen_role;

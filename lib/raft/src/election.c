@@ -65,11 +65,13 @@ bool raft_sticky(const struct raft *r)
     return raft_is_somebody(r->leader) && r->now_ns - r->leader_heard_ns < r->config.election_ns;
 }
 
-/* May this node lead? Not while it might count votes by a configuration that is over, nor when it could not write. */
+/* May this node lead? Not while it might count votes by a configuration that is over, nor when it could not write, nor
+ * while it replays its log: it could serve nobody. */
 bool raft_promotable(const struct raft *r)
 {
     return r->fault == RAFT_FAULT_NONE && raft_conf_is_voter(&r->conf, r->config.id) && !r->incoming_complete &&
-           r->repair_index == 0 && !raft_conf_unapplied(r) && !raft_stalled(r) && raft_log_room(r, 0, 0);
+           r->repair_index == 0 && r->applied >= r->restored_commit && !raft_conf_unapplied(r) && !raft_stalled(r) &&
+           raft_log_room(r, 0, 0);
 }
 
 /* Learners are asked for pre-votes too. They have none to give, but what they answer says what is committed, and one of

@@ -128,6 +128,7 @@ err_t raft_start(struct raft *r)
     if (r->saved.index > 0 && r->last == r->base && !r->restore_joins)
         r->reset_owed = true; /* what the disk has does not lead up to the snapshot */
     r->started = true;
+    r->restored_commit = r->commit;
     r->read_request = r->random;
     for (uint64_t i = r->applied + 1; i <= r->commit; i++)
         if (raft_log_slot(r, i)->type == RAFT_ENTRY_CONF)

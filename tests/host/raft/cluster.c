@@ -20,7 +20,7 @@ static struct raft_config config_of(const struct cluster *c, const struct unit *
                                 .snapshot_chunk_bytes = 3};
 }
 
-static void boot(struct cluster *c, uint32_t unit)
+void unit_boot(struct cluster *c, uint32_t unit)
 {
     struct unit *u = c->units[unit];
     struct raft_config config = config_of(c, u);
@@ -65,7 +65,7 @@ struct cluster *cluster_make(uint32_t voters)
         c->units[i] = new_unit(i, 100 + i);
         c->units[i]->snapshot = label;
         c->units[i]->disk_base = c->units[i]->disk_last = 1;
-        boot(c, i);
+        unit_boot(c, i);
     }
     cluster_settle(c);
     return c;
@@ -75,7 +75,7 @@ void cluster_add_blank(struct cluster *c, uint32_t unit, uint64_t log)
 {
     CHECK(c->units[unit] == NULL);
     c->units[unit] = new_unit(unit, log);
-    boot(c, unit);
+    unit_boot(c, unit);
 }
 
 uint32_t cluster_draw(struct cluster *c, uint32_t limit)
@@ -363,7 +363,7 @@ void unit_crash(struct cluster *c, uint32_t unit)
 
 void unit_restart(struct cluster *c, uint32_t unit)
 {
-    boot(c, unit);
+    unit_boot(c, unit);
     unit_work(c, unit);
 }
 

@@ -81,6 +81,7 @@ uint32_t cluster_leader(struct cluster *c);           /* of the newest term; 0: 
 void cluster_make_equal(struct cluster *c);           /* checks that all that are up applied the same */
 
 void unit_crash(struct cluster *c, uint32_t unit);
+void unit_boot(struct cluster *c, uint32_t unit); /* a restart, up to its first update */
 void unit_restart(struct cluster *c, uint32_t unit);
 void unit_harm(struct cluster *c, uint32_t unit, uint64_t last);     /* while it is off: what is after `last` is lost */
 void unit_flush(struct cluster *c, uint32_t unit, uint32_t writes);  /* that many writes become durable */

@@ -68,6 +68,23 @@ static void test_vote_survives_restart(void)
     cluster_free(c);
 }
 
+static void test_no_campaign_while_the_log_is_replayed(void)
+{
+    struct cluster *c = cluster_make(3);
+    cluster_elect(c, 1);
+    unit_propose_ok(c, 1, "decided");
+    cluster_pass(c, HEARTBEAT_MS);
+    CHECK_EQUAL(raft_transfer(c->units[1]->r, c->units[3]->id), E_OK); /* the commit index is written with the vote */
+    cluster_settle(c);
+    unit_crash(c, 2);
+    unit_boot(c, 2);
+    CHECK(unit_status(c, 2).applied < unit_status(c, 2).commit);
+    CHECK(raft_campaign(c->units[2]->r) != E_OK);
+    unit_work(c, 2);
+    CHECK_EQUAL(raft_campaign(c->units[2]->r), E_OK);
+    cluster_free(c);
+}
+
 /* A member that was away comes back without disturbing anybody. */
 static void test_prevote_keeps_term(void)
 {
@@ -493,6 +510,7 @@ int main(void)
     RUN(test_one_voter_leads_itself);
     RUN(test_votes_wait_for_the_disk);
     RUN(test_vote_survives_restart);
+    RUN(test_no_campaign_while_the_log_is_replayed);
     RUN(test_prevote_keeps_term);
     RUN(test_partial_partition);
     RUN(test_leader_without_quorum_steps_down);

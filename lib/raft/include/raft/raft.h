@@ -271,6 +271,7 @@ struct raft {
 
     /* durability */
     uint64_t durable_term, durable_commit;
+    uint64_t restored_commit; /* as it was read at the start: no campaign before it is applied */
     struct raft_id durable_vote;
     uint64_t handed; /* entries up to here were given to the log */
     uint64_t handed_term, handed_commit;
