@@ -200,11 +200,7 @@ void node_run(struct node *n, uint64_t now_ns)
 size_t node_output(struct node *n, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
     n->now_ns = now_ns;
-    if (!n->network)
-        return 0;
-    size_t bytes = link_output(n->link, now_ns, to, frame);
-    node_links_run(n); /* sessions that fell silent */
-    return bytes;
+    return n->network ? link_output(n->link, now_ns, to, frame) : 0;
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b)

@@ -451,6 +451,16 @@ static void say_refused(struct node *n, const struct link_statistics *s, uint32_
     n->refused_said[which].said_ns = n->now_ns;
 }
 
+static void say_stalls(struct node *n, uint64_t count)
+{
+    if (count == n->stalls_said.count || (n->stalls_said.said_ns && n->now_ns - n->stalls_said.said_ns < REFUSED_NS))
+        return;
+    node_say(n, "cluster: a link was heard, but its messages stood still: ",
+             "it begins anew (are long frames lost, or is memory short?)");
+    n->stalls_said.count = count;
+    n->stalls_said.said_ns = n->now_ns;
+}
+
 /* Of each kind at most a line a minute, however many come. */
 static void watch_refused(struct node *n)
 {
@@ -460,6 +470,7 @@ static void watch_refused(struct node *n)
         return;
     n->refused_look_ns = n->now_ns + SECOND_NS;
     link_statistics(n->link, &s);
+    say_stalls(n, s.stalls);
     memcpy(counts, &s.rejected, sizeof(counts));
     for (uint32_t i = 0; i < SEAL_COUNTERS; i++) {
         uint64_t said_ns = n->refused_said[i].said_ns;

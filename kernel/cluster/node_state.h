@@ -370,7 +370,7 @@ struct node {
     struct node_log_key log_key;
     struct {
         uint64_t count, said_ns;
-    } refused_said[SEAL_COUNTERS]; /* frames, when the log last told of them */
+    } refused_said[SEAL_COUNTERS], stalls_said; /* frames, when the log last told of them */
     uint64_t refused_look_ns;
     uint64_t turned_away_said_ns[LINK_TWIN + 1]; /* by enum link_refusal */
 };

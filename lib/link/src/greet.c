@@ -42,7 +42,8 @@ static size_t tell_misled(struct link *l, struct link_address *to, uint8_t *fram
     const struct seal_secret *secret = seal_secret_find(&l->cluster, l->misled.key_id);
     *to = l->misled.to;
     l->misled.to.port = 0;
-    return secret ? write_hello(l, secret, 0, l->misled.number, frame) : 0;
+    ASSERT(secret);
+    return write_hello(l, secret, 0, l->misled.number, frame);
 }
 
 void greet_owe(struct peer *p, struct link_address to)
@@ -175,13 +176,25 @@ void greet_abandon_all(struct peer *p)
 }
 
 /* Who never showed that it has the keys may have been anybody with the cluster key: its number makes no others old. */
+static void forget_answer(struct peer *p, enum boots boot)
+{
+    seal_wipe(&p->pending[boot], sizeof(p->pending[boot]));
+    p->attempts[boot].highest = p->attempts[boot].proven;
+}
+
+void greet_vet_again(struct link *l, struct peer *p)
+{
+    for (uint32_t i = 0; i < BOOTS; i++) {
+        if (p->pending[i].own && !peer_vetted(l, &p->pending[i].identity, p->pending[i].log_key))
+            forget_answer(p, i);
+    }
+}
+
 void greet_check(struct peer *p, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < BOOTS; i++) {
-        if (!p->pending[i].own || now_ns < p->pending[i].end_ns)
-            continue;
-        seal_wipe(&p->pending[i], sizeof(p->pending[i]));
-        p->attempts[i].highest = p->attempts[i].proven;
+        if (p->pending[i].own && now_ns >= p->pending[i].end_ns)
+            forget_answer(p, i);
     }
 }
 

@@ -9,6 +9,11 @@ err_t link_open(const struct link_config *config, uint64_t now_ns, struct link *
     memset(l, 0, sizeof(*l));
     l->config = *config;
     l->statistics.memory_bytes = sizeof(*l);
+    l->reserve = take(l, LINK_MESSAGE_MAX);
+    if (!l->reserve) {
+        link_close(l);
+        return E_NO_MEMORY;
+    }
     seal_cluster_begin(&l->cluster, config->cluster_name);
     seal_random_begin(&l->random, config->random);
     seal_wipe(l->config.random, sizeof(l->config.random));
@@ -33,6 +38,9 @@ void link_close(struct link *l)
     }
     while (link_next_event(l, &event))
         link_event_done(l, &event);
+    ASSERT(!l->reserve_used);
+    if (l->reserve)
+        give(l, l->reserve, LINK_MESSAGE_MAX);
     struct link_memory memory = l->config.memory;
     ASSERT(l->statistics.memory_bytes == sizeof(*l));
     seal_wipe(l, sizeof(*l));
@@ -77,6 +85,8 @@ void link_key_drop(struct link *l, uint64_t now_ns, uint64_t id)
 {
     seal_secret_drop(&l->cluster, id);
     l->hello_secret = 0;
+    if (l->misled.key_id == id)
+        l->misled.to.port = 0;
     for (uint32_t i = 0; i < l->peer_end; i++) {
         if (l->peers[i])
             session_key_dropped(l, l->peers[i], now_ns, id);
@@ -103,7 +113,10 @@ void link_vet_again(struct link *l)
 {
     for (uint32_t i = 0; i < l->peer_end; i++) {
         struct peer *p = l->peers[i];
-        if (p && p->session.own && !peer_vetted(l, &p->identity, p->log_key))
+        if (!p)
+            continue;
+        greet_vet_again(l, p);
+        if (p->session.own && !peer_vetted(l, &p->identity, p->log_key))
             session_end(l, p);
     }
 }
@@ -248,7 +261,7 @@ size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to, uin
 
 uint64_t link_deadline(struct link *l)
 {
-    uint64_t due = l->old_at.port || l->misled.to.port ? 0 : l->hello_due_ns;
+    uint64_t due = l->event_count || l->old_at.port || l->misled.to.port ? 0 : l->hello_due_ns;
     for (uint32_t i = 0; i < l->peer_end; i++) {
         if (!l->peers[i])
             continue;

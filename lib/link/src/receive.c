@@ -3,9 +3,7 @@
 
 static bool begin_message(struct link *l, struct receiving *q, uint32_t message_bytes)
 {
-    if (message_bytes > LINK_MESSAGE_MAX)
-        return false;
-    q->message = take(l, message_bytes);
+    q->message = take_message(l, message_bytes);
     q->message_bytes = message_bytes;
     q->message_have = 0;
     return q->message != NULL;

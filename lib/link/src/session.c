@@ -355,6 +355,11 @@ void session_check(struct link *l, struct peer *p, uint64_t now_ns)
         session_end(l, p);
         return;
     }
+    if (stall_found(l, s, now_ns)) {
+        l->statistics.stalls++;
+        session_end(l, p);
+        return;
+    }
     send_check_timeout(s, now_ns);
     check_keys(l, p, now_ns);
     if (receive_waits(s) && now_ns >= s->room_ns) {

@@ -41,11 +41,18 @@ struct fragment {
     uint8_t data[];
 };
 
+/* Of a channel in one direction, when it was last looked at. */
+struct progress {
+    uint32_t sequence; /* that it waited for */
+    bool waits;
+};
+
 struct sending {
     struct fragment *first, *last; /* from the oldest not acknowledged */
     struct fragment *fresh;        /* first that was never sent */
     uint32_t next_sequence, next_number;
     uint32_t queued_bytes;
+    struct progress progress;
 };
 
 struct held { /* a fragment that came before its turn */
@@ -59,6 +66,7 @@ struct receiving {
     uint8_t *message; /* being put together; NULL: none */
     uint32_t message_bytes, message_have;
     bool ack_owed;
+    struct progress progress;
 };
 
 struct datagram {
@@ -79,7 +87,7 @@ struct session {
         uint32_t own;
         uint64_t until_ns;
     } before;
-    uint64_t heard_ns, sent_ns;
+    uint64_t heard_ns, sent_ns, stall_look_ns;
     uint64_t room_ns;    /* when it is looked for again, if what came waits for it */
     uint64_t asked_ns;   /* whether it lives, since another boot of its node came; 0: never */
     bool has_twin;       /* it did */
@@ -186,15 +194,19 @@ struct link {
     uint32_t turn; /* peer that link_output() looks at first */
     struct link_event events[EVENTS_MAX];
     uint32_t event_first, event_count;
+    uint8_t *reserve; /* LINK_MESSAGE_MAX bytes, see take_message() */
+    bool reserve_used;
     uint8_t scratch[SEAL_FRAME_MAX];
 };
 
 /* memory.c */
 void *take(struct link *l, size_t bytes); /* zeroed; NULL: none, or beyond the limit */
-/* The same for what can wait or come again: it leaves room for a message that is put together. So there is always one
- * that can come to its end, and when it has, the next one; else what is sent and what is held could fill the memory of
- * all nodes, and nobody take anything in any more. */
+/* The same for what can wait or come again: it leaves room for new peers, and for short messages while a long one has
+ * the reserve. */
 void *take_spare(struct link *l, size_t bytes);
+/* For a message that is put together: the reserve, if there is nothing else. So one can always come to its end, and
+ * then the next, however full or fragmented the machine's memory is. */
+void *take_message(struct link *l, size_t bytes);
 void give(struct link *l, void *block, size_t bytes);
 
 /* link.c */
@@ -236,6 +248,7 @@ void greet_owe(struct peer *p, struct link_address to);            /* a hello of
 void greet_renew(struct link *l, struct peer *p, uint64_t now_ns); /* fresh keys for the session that stands */
 void greet_abandon(struct peer *p, uint64_t key_id);               /* handshakes under that key are over */
 void greet_abandon_all(struct peer *p);
+void greet_vet_again(struct link *l, struct peer *p); /* those that were answered: nothing else would ask of them */
 void greet_proven_attempt(struct peer *p, const struct seal_identity *identity); /* it was the peer's own */
 void greet_check(struct peer *p, uint64_t now_ns);                            /* and answers that nobody came back to */
 void greet_proven(struct link *l, struct peer *p, const uint64_t boot_id[2]); /* a session with that boot begins */
@@ -278,6 +291,9 @@ bool receive_waits(const struct session *s);
 void receive_again(struct link *l, struct peer *p, uint64_t now_ns);
 void receive_put_acks(struct session *s, struct wire_writer *w);
 void receive_clear(struct link *l, struct session *s);
+
+/* stall.c: has a channel waited for the same fragment since the last look? Keepalives see to it that this is asked. */
+bool stall_found(const struct link *l, struct session *s, uint64_t now_ns);
 
 /* pace.c: how much may be under way, and when what is lost is known to be */
 void pace_start(struct session *s);

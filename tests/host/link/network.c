@@ -4,9 +4,13 @@ struct network net;
 
 static void *take(void *context, size_t bytes)
 {
-    if (net.starve_percent > 0 && random_below(&net.random, 100) < net.starve_percent)
+    struct node *n = context;
+    CHECK(bytes <= LINK_MESSAGE_MAX && n->memory + bytes <= n->memory_limit);
+    if (n->l && net.block_most && bytes > net.block_most) /* at power-on there is all */
         return NULL;
-    ((struct node *)context)->memory += bytes;
+    if (n->l && net.starve_percent > 0 && random_below(&net.random, 100) < net.starve_percent)
+        return NULL;
+    n->memory += bytes;
     return malloc(bytes);
 }
 
@@ -88,33 +92,46 @@ void network_key_drop(uint32_t node, uint8_t key_byte)
     link_key_drop(net.nodes[node].l, clock_at(&net.nodes[node], net.now_ns), link_key_id(net.nodes[node].l, key));
 }
 
+static struct seal_identity identity_of(const struct node *n)
+{
+    return (struct seal_identity){.node_id = {n->node_id, 7},
+                                  .log_id = {net.log_id[n->index], 8},
+                                  .boot_id = {n->index, n->boot},
+                                  .name = "node"};
+}
+
+void network_identify(uint32_t node)
+{
+    struct seal_identity self = identity_of(&net.nodes[node]);
+    link_identify(net.nodes[node].l, &self, &net.log_key[node]);
+}
+
 void network_boot(uint32_t node, const char *cluster, uint8_t key_byte, uint64_t node_id)
 {
     struct node *n = &net.nodes[node];
     if (n->l)
         link_close(n->l);
-    void *message = n->message, *ended = n->ended;
-    uint64_t boot = n->boot + 1;
-    int32_t clock_ppm = n->clock_ppm;
-    memset(n, 0, sizeof(*n));
-    n->clock_ppm = clock_ppm;
-    n->index = node;
-    n->boot = boot;
-    n->message = message;
-    n->ended = ended;
-    struct link_config config = {
-        .cluster_name = cluster,
-        .self = {.node_id = {node_id, 7}, .log_id = {net.log_id[node], 8}, .boot_id = {node, boot}, .name = "node"},
-        .log_key = net.log_key[node],
-        .vet = net.vet,
-        .memory = {take, give, n, net.memory_limit},
-        .entropy = {net.entropy ? entropy : NULL, n},
-        .port = 7447,
-        .silence_ns = 3000 * MS,
-        .keepalive_ns = 500 * MS,
-        .hello_ns = 1000 * MS,
-        .renew_ns = net.renew_ms * MS,
-        .renew_bytes = net.renew_bytes};
+    CHECK_EQUAL(n->memory, 0);
+    *n = (struct node){.clock_ppm = n->clock_ppm,
+                       .memory_limit = net.memory_limit,
+                       .node_id = node_id,
+                       .boot = n->boot + 1,
+                       .message = n->message,
+                       .ended = n->ended,
+                       .began = n->began,
+                       .index = node};
+    struct link_config config = {.cluster_name = cluster,
+                                 .self = identity_of(n),
+                                 .log_key = net.log_key[node],
+                                 .vet = {net.vet.ask, net.vet.context ? net.vet.context : n},
+                                 .memory = {take, give, n, net.memory_limit},
+                                 .entropy = {net.entropy ? entropy : NULL, n},
+                                 .port = 7447,
+                                 .silence_ns = SILENCE_MS * MS,
+                                 .keepalive_ns = 500 * MS,
+                                 .hello_ns = HELLO_MS * MS,
+                                 .renew_ns = net.renew_ms * MS,
+                                 .renew_bytes = net.renew_bytes};
     random_fill(&net.random, config.random, sizeof(config.random));
     CHECK_EQUAL(link_open(&config, clock_at(n, net.now_ns), &n->l), E_OK);
     if (key_byte)
@@ -163,7 +180,8 @@ static uint32_t node_of_peer(struct node *n, uint32_t peer)
 static void take_events(struct node *n)
 {
     struct link_event event;
-    while (link_next_event(n->l, &event)) {
+    for (uint32_t count = 1; link_next_event(n->l, &event); count++) {
+        n->most_events = count > n->most_events ? count : n->most_events;
         if (event.kind == LINK_REFUSED) {
             n->refused++;
             n->reasons |= 1u << event.reason;
@@ -176,6 +194,8 @@ static void take_events(struct node *n)
             n->session[other] = event.session;
             n->peer[other] = event.peer;
             n->ups++;
+            if (n->began)
+                n->began(n, other);
         } else if (event.kind == LINK_DOWN) {
             CHECK_EQUAL(n->session[other], event.session);
             n->session[other] = 0;
@@ -242,27 +262,41 @@ static void send_all(struct node *n)
         CHECK(p.to == NODES || p.to < net.node_count);
         carry(&p);
     }
+}
+
+/* As the kernel does: what link_output() left is looked at only if the deadline says so. */
+void network_round(uint32_t node)
+{
+    struct node *n = &net.nodes[node];
+    struct link_event event;
+    uint64_t now_ns = clock_at(n, net.now_ns);
     take_events(n);
-    CHECK(link_deadline(n->l) > clock_at(n, net.now_ns));
+    send_all(n);
+    if (link_deadline(n->l) <= now_ns)
+        take_events(n);
+    CHECK(link_deadline(n->l) > now_ns && !link_next_event(n->l, &event));
+}
+
+void network_step(uint64_t end_ns)
+{
+    uint64_t next = end_ns;
+    for (uint32_t i = 0; i < net.node_count; i++) {
+        if (!net.nodes[i].l || net.nodes[i].asleep)
+            continue;
+        network_round(i);
+        uint64_t due = world_at(&net.nodes[i], link_deadline(net.nodes[i].l));
+        next = due < next ? due : next;
+    }
+    for (uint32_t i = 0; i < net.transit_count; i++)
+        next = net.transit[i].due_ns < next ? net.transit[i].due_ns : next;
+    net.now_ns = next > net.now_ns ? next : net.now_ns + 1;
+    deliver_due();
 }
 
 void network_run(uint64_t ms)
 {
-    uint64_t end = net.now_ns + ms * MS;
-    while (net.now_ns < end) {
-        uint64_t next = end;
-        for (uint32_t i = 0; i < net.node_count; i++) {
-            if (!net.nodes[i].l || net.nodes[i].asleep)
-                continue;
-            send_all(&net.nodes[i]);
-            uint64_t due = world_at(&net.nodes[i], link_deadline(net.nodes[i].l));
-            next = due < next ? due : next;
-        }
-        for (uint32_t i = 0; i < net.transit_count; i++)
-            next = net.transit[i].due_ns < next ? net.transit[i].due_ns : next;
-        net.now_ns = next > net.now_ns ? next : net.now_ns + 1;
-        deliver_due();
-    }
+    for (uint64_t end_ns = net.now_ns + ms * MS; net.now_ns < end_ns;)
+        network_step(end_ns);
 }
 
 bool network_linked(uint32_t a, uint32_t b)

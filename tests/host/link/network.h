@@ -5,9 +5,12 @@
 #include <test/check.h>
 #include <test/random.h>
 
-#define NODES   4u
-#define MS      1000000ull
-#define TRANSIT 4096u
+#define NODES      4u
+#define MS         1000000ull
+#define TRANSIT    4096u
+#define SILENCE_MS 3000u
+#define STALL_MS   (LINK_STALL_SILENCES * SILENCE_MS)
+#define HELLO_MS   1000u
 
 struct packet {
     uint64_t due_ns;
@@ -20,7 +23,9 @@ struct node {
     struct link *l;
     int32_t clock_ppm; /* how much faster than the world's its clock runs */
     bool asleep;       /* stands still; what comes meanwhile waits for it, as in a network card */
-    size_t memory;
+    size_t memory, memory_limit;
+    uint64_t node_id;
+    uint32_t most_events; /* that waited at once */
     uint64_t boot;
     uint32_t session[NODES]; /* with each node; 0: none */
     uint32_t peer[NODES];
@@ -30,6 +35,7 @@ struct node {
     /* what came: see network.c */
     void (*message)(struct node *n, uint32_t from, const struct link_event *event);
     void (*ended)(struct node *n, uint32_t with, const struct link_event *event); /* a session; or NULL */
+    void (*began)(struct node *n, uint32_t with);                                 /* likewise */
     uint32_t index;
 };
 
@@ -41,11 +47,12 @@ struct network {
     bool entropy;                                    /* the same */
     uint32_t loss_percent, double_percent, delay_ms; /* delay: at most, at random: reorders */
     uint32_t starve_percent;                         /* so often there is no memory */
-    size_t memory_limit;                             /* of links opened from now on */
-    bool cut[NODES][NODES];                          /* from, to */
-    uint64_t log_id[NODES];                          /* of links opened from now on, as the next two */
+    size_t block_most;      /* memory is so fragmented that there is no longer block; 0: it is not */
+    size_t memory_limit;    /* of links opened from now on */
+    bool cut[NODES][NODES]; /* from, to */
+    uint64_t log_id[NODES]; /* of links opened from now on, as the next two */
     struct noise_pair log_key[NODES];
-    struct link_vet vet;
+    struct link_vet vet; /* without a context: the node that asks is that */
     struct node nodes[NODES];
     struct packet *transit;
     uint32_t transit_count;
@@ -61,6 +68,9 @@ void network_boot(uint32_t node, const char *cluster, uint8_t key_byte, uint64_t
 /* One more cluster key, all of it that byte; or one less. */
 void network_key(uint32_t node, uint8_t key_byte);
 void network_key_drop(uint32_t node, uint8_t key_byte);
+void network_identify(uint32_t node); /* as log_id and log_key say now */
+void network_round(uint32_t node);    /* takes its events and sends what it has, while time stands still */
+void network_step(uint64_t end_ns);   /* a round of all, and on to what happens next, or to then */
 void network_run(uint64_t ms);
 bool network_linked(uint32_t a, uint32_t b);
 void network_inject(uint32_t from, uint32_t to, const void *data, uint32_t bytes);

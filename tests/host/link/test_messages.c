@@ -2,6 +2,8 @@
  */
 #include "network.h"
 
+#include "../../../lib/link/src/state.h"
+
 /* A message says who sent it, on which channel, as which one, and is filled from that. */
 struct head {
     uint32_t from, channel, number, bytes;
@@ -119,15 +121,35 @@ static void test_channels_do_not_wait(void)
     network_stop();
 }
 
+static uint32_t narrow_from, narrow_after; /* after so many, its long frames are lost */
+
+static void lose_long_frames(struct packet *p)
+{
+    if (p->from != narrow_from || p->bytes < 1000)
+        return;
+    if (narrow_after)
+        narrow_after--;
+    else
+        p->to = p->from;
+}
+
+static void leave_unfinished(uint32_t from, uint32_t to)
+{
+    narrow_from = from;
+    narrow_after = 1;
+    net.tap = lose_long_frames;
+    CHECK(send_one(from, to, LINK_CALLS, LINK_MESSAGE_MAX));
+    network_run(10);
+}
+
 /* Nor does one whose messages the other side has no room for: it asks again and again with all that may be under way.
  */
 static void test_a_channel_that_is_not_taken(void)
 {
     uint64_t longest_ns = 0;
-    begin(2, 7);
-    net.memory_limit = 160u << 10; /* not enough for the longest */
-    network_boot(1, "lab", 1, 101);
-    network_run(8000);
+    begin(3, 7);
+    net.block_most = 4096;
+    leave_unfinished(2, 1); /* in the reserve */
     for (int i = 0; i < 3; i++)
         CHECK(send_one(0, 1, LINK_BULK, LINK_MESSAGE_MAX));
     network_run(1000);
@@ -264,6 +286,52 @@ static void test_memory_that_is_full_everywhere(void)
     }
 }
 
+static void test_memory_that_is_fragmented(void)
+{
+    begin(3, 600);
+    net.block_most = 4096;
+    for (uint32_t i = 0; i < 12; i++)
+        CHECK(send_one(i % 2, 2, i % LINK_CHANNELS, LINK_MESSAGE_MAX));
+    network_run(5000);
+    check_all_arrived(3);
+    CHECK_EQUAL(net.nodes[2].downs, 0);
+    network_stop();
+}
+
+static void check_stall_ends_it(uint32_t node, size_t memory_before)
+{
+    struct link_statistics s;
+    network_run(STALL_MS - 100);
+    CHECK(net.nodes[node].downs == 0 && net.nodes[node].memory > memory_before);
+    network_run(STALL_MS + 1000);
+    link_statistics(net.nodes[node].l, &s);
+    CHECK(net.nodes[node].downs == 1 && s.stalls == 1 && net.nodes[node].memory == memory_before);
+    network_run(2 * SILENCE_MS);
+    CHECK(network_linked(0, 1));
+    network_stop();
+}
+
+/* The receiver knows of nothing, and keepalives go to and fro. */
+static void test_a_message_that_never_gets_through(void)
+{
+    begin(2, 601);
+    size_t before = net.nodes[0].memory;
+    narrow_from = narrow_after = 0;
+    net.tap = lose_long_frames;
+    CHECK(send_one(0, 1, LINK_CALLS, 1200));
+    check_stall_ends_it(0, before);
+}
+
+/* By a peer that would go on so for ever. */
+static void test_a_message_that_is_never_ended(void)
+{
+    begin(2, 602);
+    size_t before = net.nodes[1].memory;
+    leave_unfinished(0, 1);
+    net.nodes[0].l->peers[net.nodes[0].peer[1]]->session.stall_look_ns = UINT64_MAX;
+    check_stall_ends_it(1, before);
+}
+
 int main(void)
 {
     RUN(test_random_traffic);
@@ -275,5 +343,8 @@ int main(void)
     RUN(test_a_wire_that_loses_much);
     RUN(test_memory_that_is_short_for_a_while);
     RUN(test_memory_that_is_full_everywhere);
+    RUN(test_memory_that_is_fragmented);
+    RUN(test_a_message_that_never_gets_through);
+    RUN(test_a_message_that_is_never_ended);
     return 0;
 }

@@ -47,8 +47,34 @@ static void test_a_call_before_the_hello(void)
     lab_stop();
 }
 
+static void lose_long_frames(struct lab_packet *p)
+{
+    if (p->to == (p->from + 1) % 3 && p->bytes > 1000)
+        p->to = p->from;
+}
+
+static void test_a_link_that_stands_still_is_told(void)
+{
+    char value[2000] = {0};
+    memset(value, 'x', sizeof(value) - 1);
+    lab_start(3, 301);
+    for (uint32_t i = 0; i < 3; i++)
+        lab_power_on(i, true);
+    CHECK(lab_until_members(7, 60000));
+    uint32_t leader = lab_leader();
+    lab.tap = lose_long_frames;
+    CHECK_EQUAL(lab_put(leader, "long", value), E_OK);
+    lab_run(45000);
+    CHECK(strstr(lab.machines[leader].log, "stood still") || strstr(lab.machines[(leader + 1) % 3].log, "stood still"));
+    lab.tap = NULL;
+    lab_run(10000);
+    CHECK(lab_has((leader + 1) % 3, "long", value));
+    lab_stop();
+}
+
 int main(void)
 {
     RUN(test_a_call_before_the_hello);
+    RUN(test_a_link_that_stands_still_is_told);
     return 0;
 }

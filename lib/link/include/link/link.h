@@ -5,15 +5,17 @@
  * the broadcast address), makes sessions with them, and carries on each session
  *   - channels of ordered messages, each delivered once or never; channels do not wait for each other,
  *   - datagrams, which may be lost.
- * A session ends when the peer falls silent, restarts, or begins another one. What was not delivered by then never will
- * be. While it stands, its keys are replaced now and then by fresh ones, unseen by who uses it.
+ * A session ends when the peer falls silent, restarts, or begins another one, and when a channel stands still. What was
+ * not delivered by then never will be. While it stands, its keys are replaced now and then by fresh ones, unseen by who
+ * uses it.
  *
  * Up to two cluster keys are valid at once, so that one can take another's place: either is good for a handshake; when
  * one is dropped, sessions that were begun with it prove the other, or end. All memory comes from the caller's
  * allocator and is bounded by the limit given.
  *
  * One round of the mount: link_input() for every datagram, link_send() ..., then link_next_event() until there is none,
- * then link_output() until it gives none, then sleep until link_deadline().
+ * then link_output() until it gives none, then sleep until link_deadline(). Any call may leave events, link_output()
+ * too: then that is now.
  */
 #pragma once
 
@@ -24,6 +26,9 @@
 #define LINK_CHANNELS     3u
 #define LINK_MESSAGE_MAX  (128u * 1024u)
 #define LINK_DATAGRAM_MAX 1300u
+/* A channel stands still when it has waited for one fragment so many times silence_ns; at twice that it is known. Long,
+ * since on a wire that loses a third a fragment takes ten tries now and then. */
+#define LINK_STALL_SILENCES 5u
 
 enum link_channel { LINK_RAFT = 0, LINK_CALLS = 1, LINK_BULK = 2 };
 
@@ -55,7 +60,7 @@ struct link_memory {
     void *(*take)(void *context, size_t bytes); /* NULL: none; at most LINK_MESSAGE_MAX at once */
     void (*give)(void *context, void *block, size_t bytes);
     void *context;
-    size_t limit; /* bytes taken at any time */
+    size_t limit; /* bytes taken at any time; LINK_MESSAGE_MAX of them from link_open() on */
 };
 
 struct link_config {
@@ -115,6 +120,7 @@ struct link_statistics {
     struct link_address rejected_from[SEAL_COUNTERS]; /* the last sender, for each of them */
     uint64_t frames_in, frames_out, bytes_in, bytes_out, resent, sessions;
     uint64_t renewals; /* of the keys of a session that went on */
+    uint64_t stalls;   /* sessions that were ended since a channel stood still */
     size_t memory_bytes;
 };
 
@@ -134,7 +140,8 @@ void link_key_drop(struct link *l, uint64_t now_ns, uint64_t id);
 /* For handshakes and hellos from now on. Sessions that stand are not touched, unless the node id or the log's key is
  * another: then they end, since they were begun as that. */
 void link_identify(struct link *l, const struct seal_identity *self, const struct noise_pair *log_key);
-/* Asks link_vet of all sessions that stand, and ends those that are turned away: it knows more than when they began. */
+/* Asks link_vet of all sessions that stand or are about to, and ends those that are turned away: it knows more than
+ * when they began. */
 void link_vet_again(struct link *l);
 /* Hellos at a quick pace while peers are missing; else slowly. */
 void link_seek(struct link *l, bool quickly);
@@ -143,7 +150,7 @@ void link_greet(struct link *l); /* begins a round of hellos now: the network ha
 void link_input(struct link *l, uint64_t now_ns, struct link_address from, const void *datagram, size_t bytes);
 /* The next datagram to be sent; 0: none now. frame_out: SEAL_FRAME_MAX bytes. */
 size_t link_output(struct link *l, uint64_t now_ns, struct link_address *to_out, uint8_t *frame_out);
-/* When link_output() is to be called at the latest if nothing else happens. UINT64_MAX: never. */
+/* When the next round is due at the latest if nothing else happens. UINT64_MAX: never. */
 uint64_t link_deadline(struct link *l);
 
 bool link_next_event(struct link *l, struct link_event *event_out);
