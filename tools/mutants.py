@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Plant each bug of tests/sim/mutants into a copy of the sources, and see whether the simulator finds it.
+"""Plant each bug of a folder of patches into a copy of the sources, and see whether the simulator finds it.
 
 A mutant is a patch; its first line says what is wrong with it. It is found when the simulator says of some seed among the first
 SEEDS what was violated: an invariant, a history, or that the cluster must go on. A patch that does not fit or build, a
@@ -14,7 +14,7 @@ import subprocess
 import sys
 
 NOT_LIVE, NOT_CORRECT, BROKEN = 128, 129, 127  # exit statuses, docs/005-consensus.md
-COPIED = ["abi", "lib", "tests/sim", "tools/linear", "kernel/cluster", "user/servers/logstore"]
+COPIED = ["abi", "lib", "tests/sim", "tests/host/include", "tests/host/link", "tools/linear", "kernel/cluster", "user/servers/logstore"]
 
 
 def prepare(top, place, patch):
@@ -32,14 +32,14 @@ def prepare(top, place, patch):
                           capture_output=True, check=False).returncode == 0
 
 
-def build(top, place, patch, flags, sources, objects, compiler):
+def build(top, place, patch, flags, sources, objects, compiler, libraries=()):
     """Compiles what the patch changes, and takes the rest as the simulator has it (all anew where a header changes). False: the
     compiler refuses it."""
     changed = set(re.findall(r"^\+\+\+ b/(\S+)", patch.read_text(), re.M))
     if not all(name.endswith(".c") for name in changed):
         changed = set(sources)
     parts = [name if name in changed else str(top / objects / name[:-2]) + ".o" for name in sources]
-    return subprocess.run([compiler, *flags, "-w", *parts, "-o", "simulate"], cwd=place, check=False).returncode == 0
+    return subprocess.run([compiler, *flags, "-w", *parts, *libraries, "-o", "simulate"], cwd=place, check=False).returncode == 0
 
 
 def is_violation(status, said):
@@ -74,19 +74,21 @@ def main():
     parser.add_argument("--flags", default="", help="of the compiler, in one string")
     parser.add_argument("--sources", required=True, help="files of the simulator, in one string")
     parser.add_argument("--objects", type=pathlib.Path, required=True, help="folder of their object files")
+    parser.add_argument("--library", action="append", default=[], help="an archive that it is linked with")
+    parser.add_argument("--patches", default="tests/sim/mutants", help="folder of the mutants")
     parser.add_argument("--only", default="", help="part of a mutant's name")
     parser.add_argument("--keep", type=pathlib.Path, help="folder in which the mutants' simulators are kept")
     arguments = parser.parse_args()
     top = pathlib.Path.cwd()
     passed = failed = 0
-    for patch in sorted((top / "tests/sim/mutants").glob("*.patch")):
+    for patch in sorted((top / arguments.patches).glob("*.patch")):
         if arguments.only not in patch.stem:
             continue
         place = top / arguments.out / patch.stem
         seed, said = None, "the patch does not fit the sources"
         if prepare(top, place, patch):
             built = build(top, place, patch, arguments.flags.split(), arguments.sources.split(), arguments.objects,
-                          arguments.compiler)
+                          arguments.compiler, [top / name for name in arguments.library])
             seed, said = hunt(place, arguments.seeds) if built else (None, "it does not build")
             if arguments.keep and built:
                 arguments.keep.mkdir(parents=True, exist_ok=True)
