@@ -86,11 +86,6 @@ void enemy_begin(void)
     net.tap = own_the_wire;
 }
 
-bool enemy_is_narrow(void)
-{
-    return enemy.narrow != NODES;
-}
-
 void enemy_relent(void)
 {
     enemy.alter = 0;

@@ -148,11 +148,6 @@ void machines_begin(void)
     }
 }
 
-bool machines_are_short(void)
-{
-    return net.memory_limit < AMPLE_BYTES || net.block_most;
-}
-
 /* Memory stays as small and as fragmented as it is. */
 void machines_heal(void)
 {

@@ -175,13 +175,10 @@ static void run_seed(uint64_t seed)
     run.seed = seed;
     run.running = true;
     begin();
-    bool may_stall = enemy_is_narrow() || net.loss_percent > 10 || machines_are_short();
-    uint64_t stalls = total.stalls;
     harm();
     heal();
     work_in_peace();
     machines_end();
-    MUST(may_stall || total.stalls == stalls, "a channel is said to stand still, and nothing held it up");
     network_stop();
     run.running = false;
 }

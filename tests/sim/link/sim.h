@@ -85,7 +85,6 @@ bool traffic_has_arrived(uint32_t from, uint32_t to);
 
 /* enemy.c: the wire's owner */
 void enemy_begin(void);
-bool enemy_is_narrow(void);           /* it withholds long frames */
 void enemy_relent(void);              /* all passes unharmed from now on; it still adds what it likes */
 uint64_t enemy_hellos(uint32_t node); /* that it saw of that node, to all */
 
@@ -100,7 +99,6 @@ void keys_check_frame(const struct packet *p, const struct seal_header *header);
 
 /* machines.c: what happens to them, and what they ask of their links */
 void machines_begin(void);
-bool machines_are_short(void); /* of memory, or of long blocks */
 void machines_harm(void);
 void machines_heal(void);
 void machines_end(void);

@@ -23,7 +23,9 @@ static struct sender { /* by from and to */
 } senders[NODES][NODES];
 static struct receiver { /* by to and from */
     uint32_t own, session, next[LINK_CHANNELS];
+    uint64_t arrived_ns[LINK_CHANNELS];
 } receivers[NODES][NODES];
+static uint64_t stalls[NODES]; /* that were looked into */
 
 static void fill(const struct head *h, uint8_t *to)
 {
@@ -70,7 +72,30 @@ static void take_arrival(struct node *n, uint32_t from, const struct link_event 
     }
     MUST(h.number == receivers[h.to][from].next[h.channel]++, "node %u gets message %u out of turn", h.to, h.number);
     MUST(h.session != s->ended || h.number < s->end[h.channel], "node %u gets what was said not to be sent", h.to);
+    receivers[h.to][from].arrived_ns[h.channel] = net.now_ns;
     total.arrived++;
+}
+
+/* For half of a stall's time nothing of a channel was acknowledged, or nothing came of one that owes something. */
+static bool has_waited(uint32_t node, uint32_t other, uint32_t channel)
+{
+    const struct sender *out = &senders[node][other], *in = &senders[other][node];
+    const struct receiver *r = &receivers[node][other];
+    bool owed = r->session != in->session || r->next[channel] < in->next[channel];
+    return (out->queued[channel] && is_over(out->moved_ns[channel], STALL_MS / 2)) ||
+           (owed && is_over(r->arrived_ns[channel], STALL_MS / 2));
+}
+
+static void check_stall(const struct node *n)
+{
+    struct link_statistics s;
+    link_statistics(n->l, &s);
+    bool right = s.stalls == stalls[n->index];
+    for (uint32_t other = 0; other < net.node_count; other++)
+        for (uint32_t c = 0; c < LINK_CHANNELS; c++)
+            right = right || has_waited(n->index, other, c);
+    MUST(right, "node %u says that a channel stands still, and all move", n->index);
+    stalls[n->index] = s.stalls;
 }
 
 static void take_end(struct node *n, uint32_t with, const struct link_event *event)
@@ -78,6 +103,7 @@ static void take_end(struct node *n, uint32_t with, const struct link_event *eve
     struct sender *s = &senders[n->index][with];
     const struct receiver *r = &receivers[with][n->index];
     say("node %u: session with %u ended", n->index, with);
+    check_stall(n);
     if (s->own != event->session)
         return;
     s->ended = s->session;
@@ -166,6 +192,7 @@ void traffic_forget(uint32_t node)
 {
     for (uint32_t i = 0; i < NODES; i++)
         senders[node][i].own = receivers[node][i].own = 0;
+    stalls[node] = 0;
 }
 
 void traffic_begin(void)
