@@ -86,18 +86,28 @@ static lwip_err_t init(struct netif *netif)
     return ERR_OK;
 }
 
-/* Is this a datagram of the cluster? Those come in through a buffer of their own, whatever else fills the pool. */
-static bool is_peer_frame(const uint8_t *frame, uint32_t bytes)
+static uint32_t read_u16(const uint8_t *at)
 {
-    uint32_t ip_header = (uint32_t)(frame[14] & 0x0f) * 4;
-    return bytes >= 42 && frame[12] == 0x08 && frame[13] == 0x00 && frame[14] >> 4 == 4 && frame[23] == IP_PROTO_UDP &&
-           14 + ip_header + 4 <= bytes && frame[14 + ip_header + 2] == PEER_PORT >> 8 &&
-           frame[14 + ip_header + 3] == (PEER_PORT & 0xff);
+    return (uint32_t)at[0] << 8 | at[1];
+}
+
+/* What the cluster lives by comes in through buffers of its own, whatever else fills the pool: its datagrams, ARP and
+ * DHCP. lwIP keeps none of those; fragments it does, so they are never among them. */
+static bool is_vital(const uint8_t *frame, uint32_t bytes)
+{
+    const uint8_t *ip = frame + SIZEOF_ETH_HDR;
+    uint32_t type = read_u16(frame + 12);
+    if (type != ETHTYPE_IP || bytes < SIZEOF_ETH_HDR + IP_HLEN + UDP_HLEN)
+        return type == ETHTYPE_ARP;
+    uint32_t ip_bytes = (uint32_t)(ip[0] & 0x0f) * 4;
+    bool fragment = read_u16(ip + 6) & (IP_MF | IP_OFFMASK);
+    return !fragment && ip[9] == IP_PROTO_UDP && SIZEOF_ETH_HDR + ip_bytes + UDP_HLEN <= bytes &&
+           is_vital_port(read_u16(ip + ip_bytes + 2));
 }
 
 static struct pbuf *buffer_for(const uint8_t *frame, uint32_t bytes)
 {
-    if (is_peer_frame(frame, bytes))
+    if (is_vital(frame, bytes))
         return peer_receive_buffer(frame, bytes);
     struct pbuf *p = pbuf_alloc(PBUF_RAW, (u16_t)bytes, PBUF_POOL);
     if (p)
@@ -191,8 +201,9 @@ static void search(void)
 void card_check(void)
 {
     uint32_t up;
-    if (net.card && netdev_link(card.driver, os_deadline_ms(CALL_MS), &up) == E_OK && !card.rx.broken &&
-        !card.tx.broken)
+    err_t err = net.card ? netdev_link(card.driver, os_deadline_ms(CALL_MS), &up) : E_GONE;
+    bool slow = err == E_NOT_DELIVERED || err == E_UNKNOWN; /* it has no successor */
+    if ((err == E_OK || slow) && !card.rx.broken && !card.tx.broken)
         return;
     if (net.card)
         os_log("net: the card's driver is gone; attaching to its successor");
@@ -218,6 +229,11 @@ void card_flush(void)
     bool tx = ring_must_wake_consumer(&card.tx), rx = ring_must_wake_producer(&card.rx);
     if ((tx || rx) && os_signal(card.to_driver, NETDEV_BIT_DATA) != E_OK)
         card_check();
+}
+
+bool card_absent(void)
+{
+    return card.none;
 }
 
 const char *card_state(void)

@@ -60,7 +60,7 @@ static void watch_card(void *context)
 {
     card_check();
     address_tell();
-    sys_timeout(net.card ? CHECK_CARD_MS : NO_CARD_MS, watch_card, NULL);
+    sys_timeout(card_absent() ? NO_CARD_MS : CHECK_CARD_MS, watch_card, NULL);
 }
 
 static void arm_timer(void)

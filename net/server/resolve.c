@@ -4,23 +4,25 @@
 #include <abi/cluster.h>
 #include <idl/cluster.h>
 #include <idl/net.h>
-#include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
 #include <string.h>
 
-enum { ASKING_MAX = 8, CLUSTER_MS = 500 };
+enum { ASKING_MAX = 8 };
 
-static handle_t asking[ASKING_MAX]; /* kept Replies, their index is DNS's argument */
+static struct question {
+    bool open; /* until DNS has called `found`, also if nobody waits any more */
+    handle_t reply;
+} asking[ASKING_MAX];
 
 static void found(const char *name, const ip_addr_t *address, void *context)
 {
-    handle_t *reply = context;
+    struct question *q = context;
     struct net_resolve_out out = {address ? lwip_ntohl(ip_addr_get_ip4_u32(address)) : 0};
-    if (*reply)
-        net_resolve_reply(*reply, address ? E_OK : E_NOT_FOUND, &out);
-    *reply = HANDLE_NONE;
+    if (q->reply)
+        net_resolve_reply(q->reply, address ? E_OK : E_NOT_FOUND, &out);
+    *q = (struct question){0};
 }
 
 static bool node_named(const char *name, uint32_t *ipv4_out)
@@ -28,8 +30,7 @@ static bool node_named(const char *name, uint32_t *ipv4_out)
     static struct cluster_node rows[3900 / sizeof(struct cluster_node)];
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     uint32_t position = 0, next, bytes;
-    while (cluster &&
-           cluster_nodes(cluster, os_deadline_ms(CLUSTER_MS), position, &next, rows, sizeof rows, &bytes) == E_OK &&
+    while (cluster && cluster_nodes(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes) == E_OK &&
            bytes >= sizeof rows[0] && next > position) {
         for (uint32_t i = 0; i < bytes / sizeof rows[0]; i++) {
             if (strncmp(rows[i].name, name, sizeof rows[i].name) != 0 || rows[i].ipv4 == 0)
@@ -42,17 +43,17 @@ static bool node_named(const char *name, uint32_t *ipv4_out)
     return false;
 }
 
-static handle_t *free_place(void)
+static struct question *free_place(void)
 {
     for (uint32_t i = 0; i < ASKING_MAX; i++)
-        if (!asking[i])
+        if (!asking[i].open)
             return &asking[i];
     return NULL;
 }
 
 static err_t ask_dns(struct request *r, const char *name, uint32_t *ipv4_out)
 {
-    handle_t *place = free_place();
+    struct question *place = free_place();
     ip_addr_t address;
     if (!place)
         return E_FULL;
@@ -65,7 +66,7 @@ static err_t ask_dns(struct request *r, const char *name, uint32_t *ipv4_out)
     }
     if (err != ERR_INPROGRESS)
         return E_NOT_FOUND;
-    *place = request_keep(r);
+    *place = (struct question){true, request_keep(r)};
     return REPLY_LATER;
 }
 
@@ -86,9 +87,9 @@ err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out)
 void resolve_cancelled(void)
 {
     for (uint32_t i = 0; i < ASKING_MAX; i++) {
-        if (!asking[i] || reply_wanted(asking[i]))
+        if (!asking[i].reply || reply_wanted(asking[i].reply))
             continue;
-        os_handle_close(asking[i]); /* DNS still calls `found`, which then finds nobody */
-        asking[i] = HANDLE_NONE;
+        os_handle_close(asking[i].reply);
+        asking[i].reply = HANDLE_NONE;
     }
 }

@@ -1,6 +1,7 @@
 /* The network server: one thread, one lwIP. Sockets are objects behind badges; callers wait with kept Replies. */
 #pragma once
 
+#include <abi/peer.h>
 #include <os/serve.h>
 #include <port/lwip.h>
 
@@ -17,11 +18,19 @@ struct node_net {
 
 extern struct node_net net;
 
+/* No socket may listen there: it could keep the buffers that are reserved for them. */
+static inline bool is_vital_port(uint32_t port)
+{
+    enum { DHCP_CLIENT_PORT = 68 };
+    return port == PEER_PORT || port == DHCP_CLIENT_PORT;
+}
+
 /* ---- card.c: the driver's client ---- */
-void card_input(void); /* works off frames that arrived */
-void card_check(void); /* attaches to the driver, or to its successor; called from time to time */
-void card_flush(void); /* wakes the driver if it sleeps on what was sent */
-void card_link(void);  /* the carrier changed */
+void card_input(void);  /* works off frames that arrived */
+void card_check(void);  /* attaches to the driver, or to its successor; called from time to time */
+void card_flush(void);  /* wakes the driver if it sleeps on what was sent */
+void card_link(void);   /* the carrier changed */
+bool card_absent(void); /* the machine has none that a driver knows */
 const char *card_state(void);
 uint64_t card_lost(void); /* frames dropped on either side of the rings */
 

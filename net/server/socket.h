@@ -8,6 +8,7 @@
 #define SOCKET_POLLS      4u
 #define SOCKET_BACKLOG    16u
 #define SOCKET_DATAGRAMS  16u
+#define SOCKET_BUFFERS    (PBUF_POOL_SIZE / 4) /* that one which is not read may keep from the others */
 #define SOCKET_INLINE_MAX 4000u
 
 enum socket_kind { SOCKET_TCP = 1, SOCKET_UDP = 2 };

@@ -1,8 +1,6 @@
 /* The table of sockets and the services on them. */
 #include "socket.h"
 
-#include "../peer/peer.h"
-
 #include <abi/file.h>
 #include <idl/file.h>
 #include <idl/socket.h>
@@ -482,7 +480,7 @@ static err_t handle_bind(struct request *r, const struct socket_bind_in *in, str
 {
     struct sock *s = sock_of(r->badge);
     ip_addr_t address;
-    if (!s || !address_of(in->ipv4, in->port, &address) || s->state != SOCKET_NEW || in->port == PEER_PORT)
+    if (!s || !address_of(in->ipv4, in->port, &address) || s->state != SOCKET_NEW || is_vital_port(in->port))
         return E_INVALID;
     return port_error(s->kind == SOCKET_TCP ? tcp_bind(s->tcp, &address, (u16_t)in->port)
                                             : udp_bind(s->udp, &address, (u16_t)in->port));

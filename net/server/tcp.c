@@ -16,6 +16,7 @@ static void forget_pcb(struct sock *s)
     }
     tcp_recv(s->tcp, NULL);
     tcp_sent(s->tcp, NULL);
+    tcp_poll(s->tcp, NULL, 0);
     tcp_err(s->tcp, NULL);
 }
 
@@ -66,8 +67,15 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
         s->rx = p;
     else if (s->rx->tot_len + p->tot_len > UINT16_MAX)
         return ERR_MEM; /* cannot be: the window is smaller. lwIP offers it again */
+    else if (pbuf_clen(s->rx) >= SOCKET_BUFFERS && pcb->state <= FIN_WAIT_2)
+        return ERR_MEM; /* many short segments. The last ones it might not offer again */
     else
         pbuf_cat(s->rx, p);
+    if (!p && (pcb->state == CLOSING || pcb->state == TIME_WAIT)) { /* lwIP will free it without a word */
+        forget_pcb(s);
+        failed(s, ERR_CLSD);
+        return ERR_OK;
+    }
     sock_answer_readers(s);
     sock_wake_polls(s);
     return ERR_OK;
@@ -98,11 +106,18 @@ static lwip_err_t sent(void *context, struct tcp_pcb *pcb, u16_t bytes)
     return ERR_OK;
 }
 
+/* A writer may wait for memory that other connections had, with nothing of its own under way. */
+static lwip_err_t polled(void *context, struct tcp_pcb *pcb)
+{
+    return sent(context, pcb, 0);
+}
+
 static void listen_to(struct sock *s)
 {
     tcp_arg(s->tcp, s);
     tcp_recv(s->tcp, received);
     tcp_sent(s->tcp, sent);
+    tcp_poll(s->tcp, polled, 1);
     tcp_err(s->tcp, failed);
 }
 

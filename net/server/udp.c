@@ -1,12 +1,18 @@
 /* UDP sockets. */
 #include "socket.h"
 
-#include <abi/peer.h>
+static uint32_t buffers_kept(const struct sock *s)
+{
+    uint32_t count = 0;
+    for (uint32_t n = 0; n < s->datagram_count; n++)
+        count += pbuf_clen(s->datagrams[(s->datagram_first + n) % SOCKET_DATAGRAMS].p);
+    return count;
+}
 
 static void received(void *context, struct udp_pcb *pcb, struct pbuf *p, const ip_addr_t *from, u16_t port)
 {
     struct sock *s = context;
-    if (s->datagram_count == SOCKET_DATAGRAMS) {
+    if (s->datagram_count == SOCKET_DATAGRAMS || buffers_kept(s) + pbuf_clen(p) > SOCKET_BUFFERS) {
         s->datagrams_lost++;
         pbuf_free(p);
         return;

@@ -36,3 +36,19 @@ def ethernet(data):
 
 def send(cluster, data, times=1):
     cluster.switch("inject", 0, frame=ethernet(data).hex(), times=times)
+
+
+def fragments(number, port, pieces):
+    """Of a datagram of 32 pieces for that port. Each piece looks like the beginning of one."""
+    piece = struct.pack("!4H", port, port, 32 * 32, 0) + bytes(24)
+    for at in pieces:
+        header = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(piece), number, (at < 31) << 13 | 4 * at, 64, 17, 0,
+                             packets.ip_bytes(ADDRESS), b"\xff" * 4)
+        header = header[:10] + struct.pack("!H", packets.checksum(header)) + header[12:]
+        yield packets.ethernet(packets.BROADCAST_MAC, MAC, packets.ETHERTYPE_IPV4, header + piece)
+
+
+def who_has(address):
+    """An ARP request."""
+    request = struct.pack("!HHBBH6s4s6x4s", 1, packets.ETHERTYPE_IPV4, 6, 4, 1, MAC, packets.ip_bytes(ADDRESS), packets.ip_bytes(address))
+    return packets.ethernet(packets.BROADCAST_MAC, MAC, packets.ETHERTYPE_ARP, request)

@@ -12,6 +12,7 @@ import time
 import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
+import strangers  # noqa: E402
 from shoalcluster import agent  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("BUILD", "build"))
@@ -64,6 +65,11 @@ class Node:
                 return event[2], text.decode(errors="replace")
             text += event[2]
 
+    def interrupt(self):
+        self.process.stdin.write(agent.CANCEL)
+        self.process.stdin.flush()
+        self.wait_for(lambda event: event[0] == "ready")
+
     def run(self, command):
         self.start(command)
         return self.finish()
@@ -106,8 +112,8 @@ def disk(path):
     return ("-drive", f"if=none,id=d0,format=raw,file={path}", "-device", "virtio-blk-pci,drive=d0,disable-legacy=on")
 
 
-def free_port():
-    with socket.socket() as s:
+def free_port(kind=socket.SOCK_STREAM):
+    with socket.socket(type=kind) as s:
         s.bind(("127.0.0.1", 0))
         return s.getsockname()[1]
 
@@ -145,7 +151,9 @@ def test_services_are_found_however_long_it_takes(nodes):
     node.until("ping 127.0.0.1 1", "1 of 1 answered")
     node.start("""lua -e 'print() local e = os.time() + 20 while os.time() < e do assert(io.open("/svc/net")):close() end'""")
     node.wait_for(lambda event: event[0] == "out")
-    while not node.events and not select.select([node.process.stdout], [], [], 0.05)[0]:
+    for _ in range(20):
+        if node.events or select.select([node.process.stdout], [], [], 0.05)[0]:
+            break
         node.process.send_signal(signal.SIGSTOP)
         time.sleep(1.05)
         node.process.send_signal(signal.SIGCONT)
@@ -153,7 +161,7 @@ def test_services_are_found_however_long_it_takes(nodes):
 
 
 def test_a_datagram_of_many_frames_is_read_whole(nodes):
-    port, text = free_port(), "".join(f"{number:05}" for number in range(6000))
+    port, text = free_port(socket.SOCK_DGRAM), "".join(f"{number:05}" for number in range(6000))
     node = nodes("long", "address = dhcp", *card(f"user,hostfwd=udp:127.0.0.1:{port}-:5000", 1))
     node.until("ping 10.0.2.2 1", "1 of 1 answered")
     node.start("datagram 5000")
@@ -163,6 +171,33 @@ def test_a_datagram_of_many_frames_is_read_whole(nodes):
     assert node.finish() == (0, text)
     assert node.run("ping 10.0.2.2 1")[0] == 0
     assert re.search(r"^net +running +[\d.]+ +0 ", node.run("service")[1], re.M)
+
+
+def test_nobody_takes_the_buffers_that_the_cluster_lives_by(nodes):
+    """Neither fragments that never end nor sockets that are never read. That ARP is answered tells that all before it was worked."""
+    port = free_port()
+    node = nodes("flooded", "address = 10.0.0.1/24", *card(f"socket,listen=127.0.0.1:{port}", 1))
+    with socket.create_connection(("127.0.0.1", port), HANG_S) as wire, wire.makefile("rb") as back:
+        def send(*frames):
+            wire.sendall(b"".join(len(frame).to_bytes(4, "big") + frame for frame in (*frames, strangers.who_has("10.0.0.1"))))
+            while not back.read(int.from_bytes(back.read(4), "big")).startswith(strangers.MAC):
+                assert node.process.poll() is None
+
+        def lost():
+            return int(re.search(r"(\d+) frames lost", node.run("ifconfig")[1])[1])
+
+        node.until("ifconfig", r"10\.0\.0\.1, link up")
+        before = lost()
+        send(*strangers.fragments(1, strangers.PORT, range(31)), *strangers.fragments(2, strangers.PORT, [0]), strangers.ethernet(b"x"))
+        assert lost() == before
+        for sockets, fills_the_pool in ((1, False), (5, True)):
+            ports = range(1000 * sockets, 1000 * sockets + sockets)
+            node.start("deaf " + " ".join(map(str, ports)))
+            node.wait_for(lambda event: event[0] == "out")
+            for number in range(30):
+                send(*strangers.fragments(ports[0] + number, ports[number % sockets], range(32)))
+            node.interrupt()
+            assert (lost() > before) == fills_the_pool
 
 
 def test_an_address_by_dhcp(nodes):

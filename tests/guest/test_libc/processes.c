@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -180,6 +181,58 @@ static void test_texts(void)
     CHECK(getaddrinfo("127.0.0.1", "no-service", &hints, &found) == EAI_SERVICE);
 }
 
+static void connect_both(const struct sockaddr_in *address, int *client, int *server)
+{
+    *client = socket(AF_INET, SOCK_STREAM, 0);
+    CHECK(connect(*client, (const struct sockaddr *)address, sizeof *address) == 0);
+    *server = accept(listener, NULL, NULL);
+}
+
+static int port_of(int fd)
+{
+    struct sockaddr_in own = {0};
+    socklen_t length = sizeof own;
+    return getsockname(fd, (struct sockaddr *)&own, &length) == 0 ? own.sin_port : 0;
+}
+
+/* More connections follow than the server has room for at once: the socket never becomes one of them. */
+static void test_a_socket_outlives_its_connection(const struct sockaddr_in *address)
+{
+    char byte = 0;
+    int old, client, server;
+    connect_both(address, &old, &server);
+    int port = port_of(old);
+    CHECK(shutdown(old, SHUT_WR) == 0 && read(server, &byte, 1) == 0 && write(server, "x", 1) == 1);
+    close(server);
+    for (int i = 0; i < 200; i++) {
+        connect_both(address, &client, &server);
+        int now = port_of(old);
+        CHECK(now == port || now == 0);
+        close(client);
+        CHECK(read(server, &byte, 1) == 0);
+        close(server);
+    }
+    CHECK(read(old, &byte, 1) == 1 && byte == 'x');
+    CHECK(read(old, &byte, 1) == 0);
+    close(old);
+}
+
+/* More of them than a socket may keep unread. */
+static void test_short_segments(const struct sockaddr_in *address)
+{
+    char data[250];
+    int client, server, one = 1;
+    connect_both(address, &client, &server);
+    CHECK(setsockopt(client, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) == 0);
+    for (size_t i = 0; i < sizeof data; i++)
+        CHECK(write(client, &(char){(char)i}, 1) == 1);
+    CHECK(recv(server, data, sizeof data, MSG_WAITALL) == sizeof data);
+    for (size_t i = 0; i < sizeof data; i++)
+        CHECK(data[i] == (char)i);
+    close(client);
+    close(server);
+}
+
 /* Over the loopback address, where there is a network server. */
 void test_sockets(void)
 {
@@ -205,6 +258,8 @@ void test_sockets(void)
     CHECK(recv(fd, data, 4, 0) == 0);
     pthread_join(thread, NULL);
     close(fd);
+    test_a_socket_outlives_its_connection(&address);
+    test_short_segments(&address);
     close(listener);
     fd = socket(AF_INET, SOCK_STREAM, 0);
     address.sin_port = htons(7001);
