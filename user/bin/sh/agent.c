@@ -191,7 +191,7 @@ static void cancel(void)
     bool running = agent.running && !agent.ended;
     os_mutex_unlock(&agent.lock);
     if (running)
-        control_kill(agent.spawned.control, os_deadline_ms(2000), 2 /* SIGINT */);
+        control_kill(agent.spawned.control, DEADLINE_NEVER, 2 /* SIGINT */);
     wait_idle();
     send_frame("\x02 0 ready\n", NULL, 0);
 }

@@ -11,8 +11,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define KILL_MS 2000u
-
 struct job *job_make(const char *text, size_t bytes, bool background)
 {
     for (int i = 0; i < JOBS_MAX; i++) {
@@ -55,7 +53,7 @@ void job_kill(struct job *job, int signal)
     job->killed = true;
     for (int i = 0; i < job->count; i++)
         if (!job->children[i].ended)
-            control_kill(job->children[i].spawned.control, os_deadline_ms(KILL_MS), (uint32_t)signal);
+            control_kill(job->children[i].spawned.control, DEADLINE_NEVER, (uint32_t)signal);
 }
 
 /* Says why a program ended if it was not by itself. */

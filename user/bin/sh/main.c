@@ -95,14 +95,14 @@ static bool is_terminal(void)
 {
     uint32_t mode, columns, rows;
     handle_t in = os_startup_handle(STARTUP_STDIN);
-    return in && file_terminal_get(in, os_deadline_ms(2000), &mode, &columns, &rows) == E_OK;
+    return in && file_terminal_get(in, DEADLINE_NEVER, &mode, &columns, &rows) == E_OK;
 }
 
 /* ^C on this terminal is told to this shell. */
 static void own_terminal(void)
 {
-    file_terminal_set(os_startup_handle(STARTUP_STDIN), os_deadline_ms(2000), 0);
-    file_terminal_owner(os_startup_handle(STARTUP_STDIN), os_deadline_ms(2000), shell.notification);
+    file_terminal_set(os_startup_handle(STARTUP_STDIN), DEADLINE_NEVER, 0);
+    file_terminal_owner(os_startup_handle(STARTUP_STDIN), DEADLINE_NEVER, shell.notification);
 }
 
 static int run_interactive(bool login)

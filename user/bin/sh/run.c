@@ -156,7 +156,7 @@ static void run_command(struct job *job, const struct command *c, struct redirec
 /* The descriptors of command i of a pipeline: between two commands a pipe. */
 static bool make_pipe(struct redirected *from, struct redirected *to)
 {
-    err_t err = names_pipe(os_startup_handle(STARTUP_NAMES), os_deadline_ms(5000), &to->file[0], &from->file[1]);
+    err_t err = names_pipe(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, &to->file[0], &from->file[1]);
     from->owned[1] = to->owned[0] = err == E_OK;
     if (err)
         complain("no pipe: %s", os_error_text(err));

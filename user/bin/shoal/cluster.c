@@ -23,21 +23,21 @@ handle_t cluster_handle(void)
 bool cluster_status_read(struct cluster_status *out)
 {
     memset(out, 0, sizeof *out);
-    return shoal_cluster() && shoal_cluster_status(shoal_cluster(), soon(), out) == E_OK;
+    return shoal_cluster() && shoal_cluster_status(shoal_cluster(), SHOAL_NEVER, out) == E_OK;
 }
 
 uint32_t cluster_nodes_read(struct cluster_node *nodes, uint32_t room)
 {
     uint32_t count = 0;
     if (shoal_cluster())
-        (void)shoal_nodes(shoal_cluster(), soon(), nodes, room, &count);
+        (void)shoal_nodes(shoal_cluster(), SHOAL_NEVER, nodes, room, &count);
     return count;
 }
 
 uint32_t cluster_node_number(const char *word)
 {
     uint32_t node = 0;
-    (void)shoal_node_number(shoal_cluster(), soon(), word, &node);
+    (void)shoal_node_number(shoal_cluster(), SHOAL_NEVER, word, &node);
     return node;
 }
 
@@ -160,7 +160,7 @@ int raft_run(int argc, char **argv)
         return 1;
     if (argc == 3)
         return members_run(argv[1], argv[2]);
-    err_t err = cluster_raft(cluster, soon(), text, sizeof text - 1, &length);
+    err_t err = cluster_raft(cluster, SHOAL_NEVER, text, sizeof text - 1, &length);
     if (err)
         return fail("%s", words_for(err));
     fwrite(text, 1, length, stdout);

@@ -58,14 +58,14 @@ static bool read_key(uint8_t key[KEY_BYTES])
 {
     static char line[256];
     handle_t terminal = os_startup_handle(STARTUP_STDIN);
-    bool hidden = file_terminal_set(terminal, soon(), TERMINAL_NO_ECHO) == E_OK;
+    bool hidden = file_terminal_set(terminal, DEADLINE_NEVER, TERMINAL_NO_ECHO) == E_OK;
     if (hidden) {
         printf("The key, 64 hex digits (they are not shown): ");
         fflush(stdout);
     }
     bool there = fgets(line, sizeof line, stdin) != NULL;
     if (hidden) {
-        file_terminal_set(terminal, soon(), 0);
+        file_terminal_set(terminal, DEADLINE_NEVER, 0);
         putchar('\n');
     }
     line[strcspn(line, "\r\n")] = 0;

@@ -92,7 +92,7 @@ static err_t show_services(handle_t supervisor)
     uint32_t position = 0, next, length, node = cluster_status_read(&status) ? status.node : 0;
     printf("SERVICE        STATE      PROCESS RESTARTS  STATE IN WORDS\n");
     for (;; position = next) {
-        err_t err = supervisor_services(supervisor, soon(), position, &next, rows, sizeof rows, &length);
+        err_t err = supervisor_services(supervisor, DEADLINE_NEVER, position, &next, rows, sizeof rows, &length);
         if (err || length == 0)
             return err;
         for (uint32_t i = 0; i < length / sizeof rows[0]; i++)
@@ -124,7 +124,7 @@ int service_run(int argc, char **argv)
         return usage();
     if (strlen(argv[2]) > SUPERVISOR_STOP_NAME_MAX)
         return fail("%s: no such service; `service` lists them", argv[2]);
-    err_t err = supervisor_stop(supervisor, soon(), argv[2]);
+    err_t err = supervisor_stop(supervisor, DEADLINE_NEVER, argv[2]);
     return err ? fail("%s: %s", argv[2],
                       err == E_NOT_FOUND ? "no such service runs; `service` lists them" : os_error_text(err))
                : 0;

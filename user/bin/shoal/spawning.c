@@ -139,7 +139,7 @@ static void warden_thread(void *argument)
     if (os_fence_lost(w->lock, DEADLINE_NEVER) != E_STALE_FENCE || __atomic_load_n(&w->ended, __ATOMIC_ACQUIRE))
         return;
     fail("the lock is lost, since this node's lease ended; %s is ended", w->name);
-    control_kill(w->control, soon(), SIGKILL);
+    control_kill(w->control, DEADLINE_NEVER, SIGKILL);
 }
 
 int spawn_and_wait(handle_t service, const char *where, char **words, handle_t lock)

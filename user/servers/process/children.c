@@ -48,8 +48,7 @@ uint32_t own_node(void)
     struct cluster_status status;
     uint32_t length;
     if (server_state.node == 0 && os_startup_handle(STARTUP_CLUSTER) &&
-        cluster_status(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(1000), &status, sizeof status, &length) ==
-            E_OK &&
+        cluster_status(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, &status, sizeof status, &length) == E_OK &&
         length == sizeof status)
         server_state.node = status.node;
     return server_state.node;

@@ -195,15 +195,13 @@ static void make_bundle(void)
         os_panic("supervisor: the boot bundle cannot be read");
 }
 
-/* Below who calls it, every busy program would hold those servers up, and the restart of a driver too. */
+/* That of the network server and its driver: above programs, or every busy one would hold up the servers that call
+ * here; below the cluster's thread. */
 static void take_priority(void)
 {
-    uint32_t priority = PRIORITY_NORMAL;
-    for (uint32_t i = 0; i < supervisor.instance_count; i++)
-        if (supervisor.instances[i].manifest->priority > priority)
-            priority = supervisor.instances[i].manifest->priority;
-    if (os_control(os_startup_handle(STARTUP_THREAD), OP_THREAD_PRIORITY, priority, 0, 0, 0).err)
-        os_panic("supervisor: priority %u is refused", (unsigned)priority);
+    enum { PRIORITY = 22 };
+    if (os_control(os_startup_handle(STARTUP_THREAD), OP_THREAD_PRIORITY, PRIORITY, 0, 0, 0).err)
+        os_panic("supervisor: its priority is refused");
 }
 
 _Noreturn void os_main(const struct startup *startup)
