@@ -13,6 +13,7 @@ packages=(
     libcmocka-dev                       # unit tests
     clang-format clang-tidy cppcheck    # make check
     gdb                                 # make debug
+    valgrind                            # make bench: instructions of the consensus core
     procps iproute2
 )
 

@@ -176,6 +176,26 @@ def test_a_program_under_a_lost_lock_is_ended(joined):
     assert "ended with 0" not in text(joined, 1, "cat /tmp/end")
 
 
+def test_a_holder_stands_still_while_its_lease_is_unsure(joined):
+    """Nobody has a majority, so nobody ends the lease: the holder goes on afterwards, under the same fence."""
+    def answered():
+        return len(re.findall(r"^\w+ \d+$", text(joined, 1, "cat /tmp/calls"), re.M))
+
+    start_program(joined, 1, "fence_server guarded door", "/tmp/served", "serving")
+    start_program(joined, 1, "fence_client guarded door 20", "/tmp/calls", "^ok 3$")
+    for pair in ((2, 3), (1, 3), (1, 2)):
+        joined.cut(*pair)
+    joined.wait_until(lambda: not joined.has_quorum(1)[0] and re.findall(r"are frozen|processes go on", text(joined, 1, "log"))[-1:] == ["are frozen"],
+                      "its node stops it", HANG_S)
+    before = answered()
+    assert text(joined, 1, "sleep 1; echo others go on") == "others go on\n"  # the time of fifty calls
+    assert answered() == before
+    joined.heal(1, 2)
+    joined.wait_until(lambda: re.search(rf"^(ok {before + 10}|lost)$", text(joined, 1, "cat /tmp/calls"), re.M), "it goes on", HANG_S)
+    assert "lost" not in text(joined, 1, "cat /tmp/calls")
+    assert {fence for _, fence in calls(text(joined, 1, "cat /tmp/served"))} == {fence_of(joined, 1, "/tmp/calls")}
+
+
 def run_job_everywhere(cluster, node):
     """On both nodes that are there."""
     job = re.search(r"job (\d+)", text(cluster, node, "run -n 2 --job true"))[1]

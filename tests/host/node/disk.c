@@ -90,7 +90,7 @@ static err_t may_append(struct disk *d, const struct disk_request *q)
         kept++;
     if (d->full_from && d->full_from != first)
         return E_FULL;
-    d->full_from = d->records_room && kept + count > d->records_room ? first : 0;
+    d->full_from = d->no_room || (d->records_room && kept + count > d->records_room) ? first : 0;
     return d->full_from ? E_FULL : E_OK;
 }
 

@@ -30,6 +30,7 @@ struct disk {
     uint64_t full_from;     /* an append from it on found no room; 0: none */
     uint64_t snapshot_room; /* bytes; 0: any number */
     uint32_t full_answers;
+    bool no_room; /* for any record, whatever is compacted */
     uint64_t snapshot_index, snapshot_term, snapshot_bytes;
     uint8_t snapshot_sha256[32];
     uint8_t *snapshot;

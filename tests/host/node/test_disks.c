@@ -884,6 +884,26 @@ static void test_another_log_is_not_given_up(void)
     lab_stop();
 }
 
+/* The leader's: also what is proposed elsewhere is refused, and then never happens. */
+static void test_a_full_disk_refuses_proposals(void)
+{
+    lab_start(3, 114);
+    for (uint32_t i = 0; i < 3; i++)
+        lab_power_on(i, true);
+    CHECK(lab_until_members(7, 20000));
+    uint32_t leader = lab_leader();
+    lab.machines[leader].disk.no_room = true;
+    CHECK_EQUAL(lab_put((leader + 1) % 3, "last", "taken"), E_OK);
+    lab_run(100);
+    for (uint32_t i = 0; i < 3; i++)
+        CHECK_EQUAL(lab_put(i, "refused", "x"), E_FULL);
+    lab.machines[leader].disk.no_room = false;
+    lab_run(5000);
+    CHECK_EQUAL(lab_put(leader, "again", "x"), E_OK);
+    CHECK(lab_has(leader, "last", "taken") && !lab_has(leader, "refused", "x"));
+    lab_stop();
+}
+
 int main(void)
 {
     RUN(test_lost_entries_are_fetched);
@@ -915,5 +935,6 @@ int main(void)
     RUN(test_who_waits_for_a_disk_rests);
     RUN(test_another_log_is_not_written);
     RUN(test_another_log_is_not_given_up);
+    RUN(test_a_full_disk_refuses_proposals);
     return 0;
 }

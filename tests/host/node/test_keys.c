@@ -591,6 +591,36 @@ static void test_nothing_is_left_in_memory(void)
     lab_stop(); /* and nothing is given back with it */
 }
 
+static uint32_t sightings;
+
+/* A message that leaves stands in a short block of its sender's, until it is acknowledged. */
+static void look_for_the_key(struct lab_packet *p)
+{
+    const struct machine *m = &lab.machines[p->from];
+    uint8_t message[1 + NODE_KEY_BYTES] = {CONTROL_KEY};
+    make_key(9, message + 1);
+    for (uint32_t i = 0; i < m->block_count; i++) {
+        const struct lab_block *b = &m->blocks[i];
+        for (size_t at = 0; b->bytes < 128 && at + sizeof(message) <= b->bytes; at++)
+            sightings += !memcmp(b->at + at, message, sizeof(message));
+    }
+}
+
+/* That members do not take it is not enough: a stranger with the old key would. */
+static void test_after_a_leak_the_key_is_not_even_sent(void)
+{
+    for (uint32_t turn = 0; turn < 4; turn++) {
+        bool leaked = turn % 2;
+        begin(190 + turn);
+        sightings = 0;
+        lab.tap = look_for_the_key;
+        CHECK_EQUAL(step_of_change((lab_leader() + turn / 2) % 3, TABLES_KEY_BEGIN, 9, leaked), E_OK);
+        lab_run(10000);
+        CHECK_EQUAL(sightings == 0, leaked);
+        lab_stop();
+    }
+}
+
 int main(void)
 {
     RUN(test_planned);
@@ -613,5 +643,6 @@ int main(void)
     RUN(test_saved_machines_seal_with_other_salts);
     RUN(test_nothing_on_the_wire);
     RUN(test_nothing_is_left_in_memory);
+    RUN(test_after_a_leak_the_key_is_not_even_sent);
     return 0;
 }

@@ -612,6 +612,23 @@ static void test_memory_voters_that_lose_the_majority(void)
     lab_stop();
 }
 
+/* Nothing tells them from a new cluster but that the flag was for one boot. */
+static void test_all_first_voters_blank_behind_a_partition(void)
+{
+    begin_five(131);
+    for (uint32_t i = 0; i < 3; i++) {
+        lab_power_cut(i);
+        disk_blank(&lab.machines[i].disk);
+        for (uint32_t other = 3; other < 5; other++)
+            lab.cut[i][other] = lab.cut[other][i] = true;
+        lab_power_on(i, false);
+    }
+    lab_run(60000);
+    for (uint32_t i = 0; i < 3; i++)
+        CHECK(!lab_status(i).role && !lab_status(i).cluster_id[0] && lab_status(i).waiting[0]);
+    lab_stop();
+}
+
 int main(void)
 {
     RUN(test_grows_to_five);
@@ -637,5 +654,6 @@ int main(void)
     RUN(test_a_partitioned_leader_commits_nothing);
     RUN(test_no_second_genesis);
     RUN(test_memory_voters_that_lose_the_majority);
+    RUN(test_all_first_voters_blank_behind_a_partition);
     return 0;
 }

@@ -164,6 +164,7 @@ static void post(struct cluster *c, struct unit *u, const struct raft_message *m
     const uint8_t *chunk = m->type == RAFT_MSG_SNAPSHOT ? u->snapshot.digest + m->offset : NULL; /* state: 8 bytes */
     CHECK_EQUAL(raft_wire_encode(u->r, m, chunk, buffer, sizeof(buffer), &bytes), E_OK);
     c->messages++;
+    u->chunks_sent += m->type == RAFT_MSG_SNAPSHOT;
     uint32_t to = (uint32_t)m->to.node;
     if (to > UNITS_MAX || c->units[to] == NULL || c->cut[u->id.node][to] || (c->drop_types >> m->type & 1) != 0)
         return;
@@ -228,6 +229,7 @@ static bool do_update(struct cluster *c, struct unit *u)
     u->snapshot_wanted += update.snapshot_wanted;
     if (update.persist.id != 0)
         hold_write(u, &update.persist);
+    u->chunks_stored += update.chunk.bytes > 0;
     if (update.chunk.bytes > 0)
         memcpy(u->incoming + update.chunk.offset, update.chunk.data, update.chunk.bytes);
     if (update.apply.first != 0)

@@ -44,6 +44,7 @@ struct unit {
     struct raft_read_state reads[64];
     uint32_t read_count, snapshot_wanted;
     uint8_t incoming[64];
+    uint32_t chunks_sent, chunks_stored;
     uint64_t chunk_offset; /* of the one that waits */
 };
 

@@ -198,13 +198,17 @@ static void test_snapshot_is_resumed(void)
         unit_propose_ok(c, 1, "x");
     unit_snapshot(c, 1, 0);
     c->drop_types = 1ull << RAFT_MSG_SNAPSHOT_REPLY;
+    c->units[1]->chunks_sent = 0;
     cluster_isolate(c, 3, false);
     cluster_pass(c, 10 * HEARTBEAT_MS);
     CHECK_EQUAL(raft_counters(c->units[3]->r)->snapshots_installed, 0);
     CHECK_EQUAL(c->units[3]->r->incoming_offset, 3); /* one chunk of three */
+    CHECK(c->units[1]->chunks_sent <= 5);            /* that one, at every other heartbeat */
+    raft_unreachable(c->units[1]->r, c->units[3]->id);
     c->drop_types = 0;
     cluster_pass(c, 10 * HEARTBEAT_MS);
     cluster_make_equal(c);
+    CHECK_EQUAL(c->units[3]->chunks_stored, 3);
     cluster_free(c);
 }
 

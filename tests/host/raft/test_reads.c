@@ -183,6 +183,25 @@ static void test_given_up(void)
     cluster_free(c);
 }
 
+/* No time passes. */
+static void test_reads_fail_as_soon_as_another_leads(void)
+{
+    struct cluster *c = cluster_make(3);
+    cluster_elect(c, 1);
+    cluster_pass(c, HEARTBEAT_MS);
+    cluster_isolate(c, 1, true);
+    CHECK_EQUAL(raft_read(c->units[1]->r, 1), E_OK);
+    CHECK_EQUAL(raft_read(c->units[2]->r, 2), E_OK);
+    cluster_settle(c);
+    CHECK(c->units[1]->read_count == 0 && c->units[2]->read_count == 0);
+    cluster_isolate(c, 1, false);
+    CHECK_EQUAL(raft_transfer(c->units[1]->r, c->units[3]->id), E_OK);
+    cluster_settle(c);
+    CHECK_EQUAL(cluster_leader(c), 3);
+    CHECK(read_at(c, 1, 1).failed && read_at(c, 2, 2).failed);
+    cluster_free(c);
+}
+
 int main(void)
 {
     RUN(test_leader_asks_a_quorum);
@@ -194,5 +213,6 @@ int main(void)
     RUN(test_one_voter_reads_at_once);
     RUN(test_too_many_reads);
     RUN(test_given_up);
+    RUN(test_reads_fail_as_soon_as_another_leads);
     return 0;
 }

@@ -219,10 +219,14 @@ static void test_fast_backup(void)
     CHECK(leader > 1);
     for (uint32_t i = 0; i < 50; i++)
         unit_propose_ok(c, leader, "truth");
+    CHECK_EQUAL(raft_transfer(c->units[leader]->r, c->units[5 - leader]->id), E_OK); /* who begins at the far end */
+    cluster_settle(c);
+    CHECK_EQUAL(cluster_leader(c), 5 - leader);
     cluster_isolate(c, 1, false);
     cluster_pass(c, ELECTION_MS);
     cluster_make_equal(c);
-    CHECK(raft_counters(c->units[1]->r)->rejects <= 4);
+    uint64_t rejects = raft_counters(c->units[1]->r)->rejects;
+    CHECK(rejects >= 1 && rejects <= 4);
     CHECK(raft_counters(c->units[1]->r)->entries_truncated >= 50);
     cluster_free(c);
 }

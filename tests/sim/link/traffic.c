@@ -81,7 +81,7 @@ static bool has_waited(uint32_t node, uint32_t other, uint32_t channel)
 {
     const struct sender *out = &senders[node][other], *in = &senders[other][node];
     const struct receiver *r = &receivers[node][other];
-    bool owed = r->session != in->session || r->next[channel] < in->next[channel];
+    bool owed = in->next[channel] > (r->session == in->session ? r->next[channel] : 0);
     return (out->queued[channel] && is_over(out->moved_ns[channel], STALL_MS / 2)) ||
            (owed && is_over(r->arrived_ns[channel], STALL_MS / 2));
 }
