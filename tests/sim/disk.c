@@ -544,7 +544,9 @@ static void must_be_found(struct platter *d, const struct raft_hard_state *hard_
     if (reach && s->damaged && s->damaged_index < d->promised_last)
         violation(EXIT_CORRECTNESS, "a damaged log is said to have reached %llu, and %llu had been flushed",
                   (unsigned long long)s->damaged_index, (unsigned long long)d->promised_last);
-    if (d->repairing && !d->perhaps_whole && (!s->damaged || s->damaged_index < d->once_found))
+    /* The records may be gone for a snapshot that came, and the log not yet go on behind it. */
+    bool covered = s->super.snapshot_current != 0 && s->super.snapshot.index >= d->once_found;
+    if (d->repairing && !d->perhaps_whole && (!s->damaged || (s->damaged_index < d->once_found && !covered)))
         violation(EXIT_CORRECTNESS, "a log under repair up to %llu is taken for whole, or for one that reached %llu",
                   (unsigned long long)d->once_durable, (unsigned long long)(s->damaged ? s->damaged_index : 0));
     if (hard_state->term < d->promised_term)
