@@ -127,6 +127,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     struct input in = {data, bytes};
     begin(input_byte(&in));
+    update(false); /* it campaigns only when it has applied what it read */
     for (uint32_t events = 0; in.left > 0 && events < 50; events++)
         event(&in);
     update(false);
