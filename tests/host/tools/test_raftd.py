@@ -132,6 +132,7 @@ def test_figure_8():
     two.ask("propose", data="of the next term")
     two.work()                                    # on node 2 alone
     two.restart()
+    two.work()                                    # applies what it read as committed
     old = one.status()["last"]
 
     def only_up_to_old(m):                        # what comes after it is lost on the way

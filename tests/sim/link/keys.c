@@ -88,9 +88,10 @@ void keys_check(uint32_t node, uint32_t other)
          "node %u has a session by a key that it dropped", node);
 }
 
-static struct use *use_of(uint32_t from, uint32_t number)
+/* Numbers are drawn, and now and then twice: fresh keys count their frames from 0. */
+static struct use *use_of(uint32_t from, uint32_t number, bool fresh)
 {
-    for (uint32_t i = keys.use_count; i-- > 0;) {
+    for (uint32_t i = keys.use_count; !fresh && i-- > 0;) {
         if (keys.uses[i].from == from && keys.uses[i].number == number)
             return &keys.uses[i];
     }
@@ -101,7 +102,9 @@ static struct use *use_of(uint32_t from, uint32_t number)
 
 static void check_age(const struct packet *p, uint32_t number)
 {
-    struct use *u = use_of(p->from, number);
+    uint64_t counter;
+    memcpy(&counter, p->data + SEAL_HEADER_BYTES, sizeof(counter));
+    struct use *u = use_of(p->from, number, counter == 0);
     MUST(!is_over(u->since_ns, 4 * net.renew_ms), "node %u seals with keys that are too old", p->from);
     if (!keys.calm_ns)
         return;
