@@ -15,7 +15,7 @@ show() {
     local made
     while sleep "$PERIOD_S"; do
         made=$(find "$BUILD" -newer "$1" -name '*.o' -not -path '*/build-*' | wc -l)
-        printf '\r\033[Kbuild: %d files compiled, %d s' "$made" "$SECONDS"
+        printf '\r\033[Kbuild: %d files compiled, %d s\r' "$made" "$SECONDS"
     done
 }
 

@@ -34,6 +34,7 @@ SUM_LINE = re.compile(r"\b(\d+) passed, (\d+) failed\b")
 TAIL_LINES, SUMMARY_TAIL_LINES = 30, 10   # of a failed test's log: where its kind ends, and once more at the very end
 CMOCKA_LINE = re.compile(r"^\[  (PASSED|FAILED)  \] (\d+) test\(s\)", re.M)
 RUN_LINE = re.compile(r"^run \w+$", re.M)
+DURATION_LINE = re.compile(r"[\d.]+s (call|setup|teardown) |=+ slowest |\(\d+ durations ")  # of pytest, between a failure and the end
 FIGURE_LINE = re.compile(r"^figure: (.+)$", re.M)
 SEED_LINE = re.compile(r"\bseed[ =:]+((?:0x)?[0-9a-fA-F]+)\b")
 
@@ -202,7 +203,8 @@ def log_tail(path, lines):
     if not os.path.exists(path):
         return ""
     with open(path, errors="replace") as stream:
-        return "".join("    " + line.rstrip() + "\n" for line in stream.readlines()[-lines:])
+        told = [line for line in stream if not DURATION_LINE.match(line)]
+    return "".join("    " + line.rstrip() + "\n" for line in told[-lines:])
 
 
 def print_failures(outcomes, tail):

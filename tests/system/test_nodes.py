@@ -146,14 +146,16 @@ def read_until(descriptor, pattern, seen=b""):
     return seen
 
 
-def test_run_at_a_terminal_is_the_shell_of_node_1(tmp_path_factory):
+def test_run_at_a_terminal_is_the_shell_of_node_1_while_that_lives(tmp_path_factory):
     folder = str(tmp_path_factory.mktemp("c") / "d")
     child, terminal = pty.fork()
     if child == 0:
-        os.execv(sys.executable, [sys.executable, TOOL, "--dir", folder, "run", "-n", "1", "--boot", "pvh", "--accel", "tcg"])
+        os.execv(sys.executable, [sys.executable, TOOL, "--dir", folder, "run", "-n", "2", "--boot", "pvh", "--accel", "tcg"])
     read_until(terminal, rb"leaves and ends the nodes[\s\S]*\$ ")
     os.write(terminal, b"echo to$((1))gether\r")
     read_until(terminal, rb"\r?\nto\S*gether")
+    subprocess.run([sys.executable, TOOL, "--dir", folder, "kill", "1"], check=True, timeout=HANG_S)
+    read_until(terminal, rb"Node 1 went off \(power cut\)\. This is the shell of node 2[\s\S]*node2\$ ")
     os.write(terminal, b"poweroff\r")
     _, status = os.waitpid(child, 0)
     os.close(terminal)

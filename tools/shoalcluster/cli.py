@@ -210,15 +210,34 @@ def command_run(options):
             return run_script(cluster, script)
         print("This is the shell of node 1. `help` shows what it can do; `poweroff` or ^] leaves and ends the nodes.",
               file=sys.stderr)
-        return attach_console(cluster, 1)
+        try:
+            stay_at_a_console(cluster)
+        except (ClusterError, ConnectionError) as error:  # `down` from elsewhere
+            print(f"The cluster has ended: {error}", file=sys.stderr)
+        return 0
     finally:
         cluster.down()
 
 
 # ---- the console ----
 
+def stay_at_a_console(cluster):
+    """At node 1's, and at another's when that machine is lost: the cluster outlives it, and so does who watches that."""
+    node = 1
+    while not attach_console(cluster, node):
+        rows = {row["node"]: row for row in cluster.status()["nodes"]}
+        if rows[node]["why"] == "powered itself off":
+            break
+        heir = next((number for number, row in rows.items() if row["state"] != "off"), None)
+        print(f"Node {node} went off ({rows[node]['why'] or 'it restarts'}). " +
+              (f"This is the shell of node {heir}." if heir else "It was the last."), file=sys.stderr)
+        if not heir:
+            break
+        node = heir
+
+
 def attach_console(cluster, node):
-    """The terminal becomes the machine's console, until ^] or until the machine is off."""
+    """The terminal becomes the machine's console, until ^] (True) or until the machine is off."""
     with Connection(cluster.control_path()) as connection:
         connection.send("console", node=node)
         connection.last_answer()
@@ -227,12 +246,11 @@ def attach_console(cluster, node):
         try:
             if raw:
                 tty.setraw(sys.stdin)
-            pump_console(connection)
+            return pump_console(connection)
         finally:
             if raw:
                 termios.tcsetattr(sys.stdin, termios.TCSADRAIN, saved)
                 print(file=sys.stderr)
-    return 0
 
 
 def pump_console(connection):
@@ -243,7 +261,7 @@ def pump_console(connection):
         if connection.socket in ready:
             data = connection.socket.recv(65536)
             if not data:
-                return
+                return False
             write_out(data)
         if sys.stdin in ready:
             data = os.read(sys.stdin.fileno(), 4096)
@@ -251,7 +269,7 @@ def pump_console(connection):
             if before:
                 connection.socket.sendall(before)
             if detach:
-                return
+                return True
             if not data:
                 inputs.remove(sys.stdin)
 
@@ -269,7 +287,8 @@ def command_exec(options):
 
 def command_console(options):
     print("^] leaves the console", file=sys.stderr)
-    return attach_console(cluster_of(options), options.node)
+    attach_console(cluster_of(options), options.node)
+    return 0
 
 
 def link_words(link):
