@@ -38,11 +38,10 @@ static void show_banner(void)
     char waiting[160] = "";
     struct cluster_status status;
     if (shoal_cluster() && shoal_cluster_status(shoal_cluster(), shoal_in_ms(500), &status) == E_OK)
-        snprintf(waiting, sizeof waiting, "%s",
-                 status.state == CLUSTER_MEMBER ? "member of the cluster" : status.waiting);
+        snprintf(waiting, sizeof waiting, "%s", status.state == CLUSTER_MEMBER ? "" : status.waiting);
     printf("\nShoal on %s: this machine works", node_name());
     if (waiting[0])
-        printf("; the cluster: %s", waiting);
+        printf("; the cluster waits: %s", waiting);
     printf(".\n`help` shows what can be done, `status` what runs and what is waited for.\n\n");
 }
 

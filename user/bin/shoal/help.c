@@ -17,7 +17,8 @@ static const char *const group_names[] = {"The cluster", "Processes and jobs", "
 static const struct entry cluster_entries[] = {
     {"nodes",
      "nodes [add|undrain|promote|demote|drain|remove NODE]",
-     "the machines of the cluster, and how they are; whether one votes, gets jobs, takes part",
+     "the machines of the cluster, and how they are; promote, demote: gives or takes a vote; drain: makes a node ready "
+     "to be switched off, undrain takes that back; remove: it takes no part any more, until add",
      {"nodes"}},
     {"on",
      "on NODE PROGRAM [WORD...]",
@@ -39,18 +40,20 @@ static const struct entry cluster_entries[] = {
      "runs a program that may ask less of the cluster; alone: the classes, and which this shell has",
      {"allow --under app/ write -- put app/x 1", "allow -- echo nothing of the cluster", "allow"}},
     {"sem",
-     "sem NAME PERMITS -- PROGRAM [WORD...]",
+     "sem [--wait SECONDS] NAME PERMITS -- PROGRAM [WORD...]",
      "runs a program while holding one of so many permits",
      {"sem demo-sem 2 -- echo in"}},
-    {"barrier", "barrier NAME COUNT", "waits until so many wait at it", {"barrier demo-barrier 1"}},
+    {"barrier", "barrier [--wait SECONDS] NAME COUNT", "waits until so many wait at it", {"barrier demo-barrier 1"}},
     {"elect",
-     "elect NAME, elect [--publish] NAME VALUE -- PROGRAM [WORD...]",
-     "shows the value, and whose it is; or runs a program once elected, while all can read the value; --publish: each "
+     "elect NAME, elect [--wait SECONDS] [--publish] NAME VALUE -- PROGRAM [WORD...]",
+     "runs a program once elected, while all can read the value; NAME alone: shows the value, and whose it is; "
+     "--publish: each "
      "line that it writes is the value from then on",
      {"elect demo-chief me -- echo elected", "elect --publish demo-chief starting -- echo ready"}},
     {"txn",
      "txn [if COMPARISON and ...] then CHANGE and ... [else CHANGE and ...]",
-     "changes keys together, if all comparisons hold: KEY = VALUE, KEY at REVISION, KEY absent, KEY exists, lock NAME "
+     "changes keys together, if all comparisons hold; those are KEY = VALUE, KEY at REVISION, KEY absent, KEY exists, "
+     "lock NAME "
      "FENCE",
      {"txn if t absent then put t 1 and put u 2 else del t", "txn then del t and del u"}},
     {"watch",
@@ -136,7 +139,7 @@ static const struct entry shell_entries[] = {
     {".", ". FILE", "runs a file's commands in this shell", {"echo 'echo hello' > /tmp/s; . /tmp/s"}},
     {"sh", "sh [-c COMMAND | FILE [WORD...]]", "another shell, for a command or a script", {"sh -c 'echo $1' word"}},
     {"exit", "exit [STATUS]", "leaves the shell", {NULL}},
-    {"|", "A | B", "B reads what A writes", {"ls /bin | wc -l"}},
+    {"|", "A | B", "the second reads what the first writes", {"ls /bin | wc -l"}},
     {">",
      "A > FILE, A >> FILE, A < FILE, A 2> FILE, A 2>&1, A >&2",
      "output into a file, appended, input, errors; errors with the output, output as an error",
@@ -151,13 +154,14 @@ static const struct entry shell_entries[] = {
      {"ls /bin/l*"}},
     {"&",
      "A &, A ; B, A && B, A || B",
-     "in the background; one after the other; if it worked; if not",
+     "the next if it worked, or if not; A & runs in the background, A ; B one after the other",
      {"true && echo yes || echo no"}},
     {"help", "help [COMMAND]", "this", {"help on"}},
     {NULL, NULL, NULL, {NULL}}};
 
 static const struct entry *const groups[] = {cluster_entries, process_entries, file_entries, machine_entries,
                                              shell_entries};
+#define COLUMN 46
 #define GROUPS (sizeof groups / sizeof groups[0])
 
 static void show_entry(const struct entry *e)
@@ -170,8 +174,14 @@ static void show_entry(const struct entry *e)
 static void show_group(size_t g)
 {
     printf("%s\n", group_names[g]);
-    for (const struct entry *e = groups[g]; e->name; e++)
-        printf("  %-46s %.*s\n", e->examples[0] ? e->examples[0] : e->usage, (int)strcspn(e->text, ";"), e->text);
+    for (const struct entry *e = groups[g]; e->name; e++) {
+        const char *shown = e->examples[0] ? e->examples[0] : e->usage;
+        if (strlen(shown) > COLUMN) {
+            printf("  %s\n", shown);
+            shown = "";
+        }
+        printf("  %-*s %.*s\n", COLUMN, shown, (int)strcspn(e->text, ";"), e->text);
+    }
 }
 
 static void show_examples(void)

@@ -69,13 +69,13 @@ int usage(void)
 
 const char *words_for(err_t err)
 {
-    static char text[240];
+    static char text[300];
     struct cluster_status status;
-    if (err != E_NOT_DELIVERED || !cluster_status_read(&status) ||
+    if ((err != E_NOT_DELIVERED && err != E_UNKNOWN) || !cluster_status_read(&status) ||
         (status.state == CLUSTER_MEMBER && !status.waiting[0]))
         return os_error_text(err);
-    snprintf(text, sizeof text, "the cluster is not ready: %s",
-             status.waiting[0] ? status.waiting : "this node is alone");
+    snprintf(text, sizeof text, "%s%sthe cluster is not ready: %s", err == E_UNKNOWN ? os_error_text(err) : "",
+             err == E_UNKNOWN ? "; " : "", status.waiting[0] ? status.waiting : "this node is alone");
     return text;
 }
 

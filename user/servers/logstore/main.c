@@ -122,12 +122,30 @@ static err_t make_rings(enum log_state state)
     return err;
 }
 
+static const char *describe(enum log_state state)
+{
+    static const char *const words[] = {"",
+                                        "the log is valid",
+                                        "the log disk is blank",
+                                        "the log disk is damaged",
+                                        "there is no log disk",
+                                        "disk = none: the log is in memory only"};
+    if (state == LOG_DAMAGED && store.other_version)
+        return "the log disk was made by another version of Shoal";
+    if (state == LOG_ABSENT && store.failed)
+        return "a disk that may be the log's cannot be read";
+    return words[state];
+}
+
 static void work_for_ever(void)
 {
     bool quiet = true; /* nothing was done since the end of the log was noted */
     uint64_t bits;
     while (!serve.stopped) {
+        enum log_state before = serve.state;
         serve_work(&serve);
+        if (serve.state != before)
+            os_progress(describe(serve.state));
         if (serve.stopped || !ring_consumer_may_sleep(&serve.requests))
             continue;
         err_t err = os_wait(from_kernel, LOG_BIT_DATA, quiet ? DEADLINE_NEVER : os_deadline_ms(QUIET_MS), &bits);
@@ -143,21 +161,6 @@ static _Noreturn void wait_for_ever(void)
     uint64_t bits;
     for (;;)
         os_wait(from_kernel, LOG_BIT_DATA, DEADLINE_NEVER, &bits);
-}
-
-static const char *describe(enum log_state state)
-{
-    static const char *const words[] = {"",
-                                        "the log is valid",
-                                        "the log disk is blank",
-                                        "the log disk is damaged",
-                                        "there is no log disk",
-                                        "disk = none: the log is in memory only"};
-    if (state == LOG_DAMAGED && store.other_version)
-        return "the log disk was made by another version of Shoal";
-    if (state == LOG_ABSENT && store.failed)
-        return "a disk that may be the log's cannot be read";
-    return words[state];
 }
 
 _Noreturn void os_main(const struct startup *startup)
