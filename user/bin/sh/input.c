@@ -6,6 +6,7 @@
 #include <linenoise.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <os/syscall.h>
 #include <shoal/nodes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -101,8 +102,23 @@ static void complete(const char *line, linenoiseCompletions *list, void *context
 
 /* ---- lines ---- */
 
+/* A ^C that came too late for one command is not meant for the next. */
+static void forget_interrupt(void)
+{
+    uint64_t bits;
+    os_wait(shell.notification, BIT_INTERRUPT, DEADLINE_POLL, &bits);
+}
+
+/* Asked whenever the line is drawn: the terminal is raw by then, so no more can come late. */
+static char *no_hint(const char *line, int *colour, int *bold, void *context)
+{
+    forget_interrupt();
+    return NULL;
+}
+
 void input_start(void)
 {
+    linenoiseSetHintsCallback(no_hint, NULL);
     linenoiseSetCompletionCallback(complete, NULL);
     linenoiseHistorySetMaxLen(HISTORY_LINES);
 }
@@ -124,6 +140,7 @@ char *input_line(const char *prompt)
     if (!shell.interactive)
         return plain_line();
     fflush(stdout);
+    forget_interrupt(); /* with TERM=dumb nothing is drawn */
     errno = 0;
     char *line = linenoise(prompt);
     if (line && line[0])

@@ -89,7 +89,7 @@ static int job_finish(struct job *job)
 static void reset_terminal(void)
 {
     if (shell.interactive)
-        file_terminal_set(os_startup_handle(STARTUP_STDIN), os_deadline_ms(1000), 0);
+        file_terminal_set(os_startup_handle(STARTUP_STDIN), DEADLINE_NEVER, 0);
 }
 
 int job_wait(struct job *job)

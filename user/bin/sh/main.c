@@ -49,9 +49,6 @@ static void loop(void)
 {
     while (!shell.leaving) {
         char prompt[64];
-        uint64_t bits;
-        os_wait(shell.notification, BIT_INTERRUPT, DEADLINE_POLL,
-                &bits); /* a ^C that came too late is no longer meant */
         shell.interrupted = false;
         jobs_show_ended();
         snprintf(prompt, sizeof prompt, "%s$ ", node_name());
