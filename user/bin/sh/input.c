@@ -109,16 +109,16 @@ static void forget_interrupt(void)
     os_wait(shell.notification, BIT_INTERRUPT, DEADLINE_POLL, &bits);
 }
 
-/* Asked whenever the line is drawn: the terminal is raw by then, so no more can come late. */
+/* Asked when the prompt is drawn: the terminal is raw by then, so no more can come late. */
 static char *no_hint(const char *line, int *colour, int *bold, void *context)
 {
     forget_interrupt();
+    linenoiseSetHintsCallback(NULL, NULL); /* or the line is drawn once more when it is entered */
     return NULL;
 }
 
 void input_start(void)
 {
-    linenoiseSetHintsCallback(no_hint, NULL);
     linenoiseSetCompletionCallback(complete, NULL);
     linenoiseHistorySetMaxLen(HISTORY_LINES);
 }
@@ -141,6 +141,7 @@ char *input_line(const char *prompt)
         return plain_line();
     fflush(stdout);
     forget_interrupt(); /* with TERM=dumb nothing is drawn */
+    linenoiseSetHintsCallback(no_hint, NULL);
     errno = 0;
     char *line = linenoise(prompt);
     if (line && line[0])
