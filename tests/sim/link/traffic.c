@@ -76,12 +76,13 @@ static void take_arrival(struct node *n, uint32_t from, const struct link_event 
     total.arrived++;
 }
 
-/* For half of a stall's time nothing of a channel was acknowledged, or nothing came of one that owes something. */
+/* For half of a stall's time nothing of a channel was acknowledged, or nothing came of one that owes something; what a
+ * sender owed in a session that it has left is not kept. */
 static bool has_waited(uint32_t node, uint32_t other, uint32_t channel)
 {
     const struct sender *out = &senders[node][other], *in = &senders[other][node];
     const struct receiver *r = &receivers[node][other];
-    bool owed = in->next[channel] > (r->session == in->session ? r->next[channel] : 0);
+    bool owed = r->session == in->session ? r->next[channel] < in->next[channel] : in->next[channel] || in->ended;
     return (out->queued[channel] && is_over(out->moved_ns[channel], STALL_MS / 2)) ||
            (owed && is_over(r->arrived_ns[channel], STALL_MS / 2));
 }
