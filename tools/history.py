@@ -11,7 +11,8 @@ speed. All that is believed of it: it does not go back, and never runs faster th
 sends marks; a machine answers each with the moment, on its clock, at which it had it. So an event at X on that clock was not
 before the sending of any mark that it had by then, plus what passed there since; and not after the reading of any line
 that it wrote afterwards, less what passed there until then. An operation's beginning gets the first bound, its end the
-second: intervals only widen, which can hide a fault but never invents one.
+second: intervals only widen, which can hide a fault but never invents one. The order of one client's operations needs no
+clock, and is kept ("after"): about a pause, dozens of them may each span all of it.
 
 What a power cut loses. Lines that a machine had not sent when its power was cut are gone, beginnings of operations among
 them. Values tell who wrote them with which operation: what is seen of such an operation stands for its beginning. Of the
@@ -489,13 +490,17 @@ class History:
     # ---- writing ----
 
     def write(self, path):
-        events = []
+        events, answered = [], {}  # (client, object) -> its newest operation with an outcome
         for op in self.operations.values():
             if op.outcome == "never" or op.parts["f"] == "number":
                 continue
             parts = dict(op.parts)
             if op.parts["f"] == "txn":
                 parts.update({key: value for key, value in op.answer.items() if key == "if"})
+            if op.outcome in ("ok", "fail"):
+                if (op.client, parts["k"]) in answered:
+                    parts["after"] = answered[op.client, parts["k"]]
+                answered[op.client, parts["k"]] = op.number
             name = {"p": op.client, "i": op.number}
             events.append((op.invoked, 0, {**name, "t": "invoke", **parts}))
             if op.outcome in ("ok", "fail"):

@@ -326,6 +326,9 @@ struct search {
     uint8_t *open_bit;                            /* 1 to 64: an open operation's bit, from 1 on; 0: it has none */
     struct stand stand;                           /* the operations that are done, without the state */
     struct memory memory;
+    /* It is open, and can do nothing but end a grant whose fence is known. The state tells whether that has ended, and
+     * by which operation does not matter: so these are no part of a stand. One that ends nothing leads nowhere new. */
+    bool *lets_go;
 };
 
 static int by_time(const void *a, const void *b)
@@ -387,12 +390,23 @@ static void sort_fences(struct search *s)
     }
 }
 
+static void find_letting_go(struct search *s)
+{
+    s->lets_go = calloc(s->count + 1, sizeof(*s->lets_go));
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (s->ops[i].call == LINEAR_RELEASE)
+            s->lets_go[i] = s->ops[i].outcome == LINEAR_OPEN;
+        for (uint32_t k = s->ops[i].ender; has_fence(&s->ops[i]) && k != LINEAR_NOBODY; k = s->ops[k].ender)
+            s->lets_go[k] = s->ops[k].call == LINEAR_CANCEL && s->ops[k].outcome == LINEAR_OPEN;
+    }
+}
+
 static void number_open(struct search *s)
 {
     uint8_t bits = 0;
     s->open_bit = calloc(s->count + 1, sizeof(*s->open_bit));
     for (uint32_t i = 0; i < s->count && bits < 64; i++)
-        if (s->ops[i].outcome == LINEAR_OPEN)
+        if (s->ops[i].outcome == LINEAR_OPEN && !s->lets_go[i])
             s->open_bit[i] = ++bits;
 }
 
@@ -400,10 +414,12 @@ static void number_open(struct search *s)
 static bool is_vague(const struct search *s, uint32_t op)
 {
     const struct linear_op *acquire = &s->ops[op];
-    if (acquire->call != LINEAR_ACQUIRE || acquire->outcome != LINEAR_OPEN || acquire->ender == LINEAR_NOBODY)
+    if (acquire->call != LINEAR_ACQUIRE || acquire->outcome != LINEAR_OPEN || acquire->ender == LINEAR_NOBODY ||
+        acquire->after != 0)
         return false;
     const struct linear_op *ender = &s->ops[acquire->ender];
-    return ender->call == LINEAR_CANCEL && ender->outcome == LINEAR_OPEN && ender->ender == LINEAR_NOBODY;
+    return ender->call == LINEAR_CANCEL && ender->outcome == LINEAR_OPEN && ender->ender == LINEAR_NOBODY &&
+           ender->after == 0;
 }
 
 static bool may_stand_for(const struct search *s, uint32_t earlier, uint32_t op)
@@ -422,7 +438,7 @@ static void find_earlier(struct search *s)
     for (uint32_t i = 0; i < s->count; i++)
         ends = ends || s->ops[i].call == LINEAR_END;
     for (uint32_t i = 0; i < s->count; i++) {
-        s->earlier[i] = LINEAR_NOBODY;
+        s->earlier[i] = s->ops[i].after != 0 ? s->ops[i].after - 1 : LINEAR_NOBODY;
         for (uint32_t k = i; !ends && is_vague(s, i) && s->earlier[i] == LINEAR_NOBODY && k-- > 0;)
             if (is_vague(s, k) && may_stand_for(s, k, i))
                 s->earlier[i] = k;
@@ -436,7 +452,7 @@ static void flip(struct search *s, uint32_t op, bool done)
     s->done[op] = done;
     if (s->open_bit[op] > 0) {
         s->stand.open ^= 1ull << (s->open_bit[op] - 1u);
-    } else {
+    } else if (!s->lets_go[op]) {
         s->stand.high ^= mix(2 * (uint64_t)op + 0x1234567);
         s->stand.low ^= mix(2 * (uint64_t)op + 0x89abcde1);
     }
@@ -570,12 +586,14 @@ struct linear_result linear_check(enum linear_kind kind, const struct linear_op 
     s.frames = malloc((count + 1) * sizeof(*s.frames));
     link_places(&s);
     sort_fences(&s);
+    find_letting_go(&s);
     number_open(&s);
     find_earlier(&s);
     result.verdict = run(&s, &state, limit, &result.steps);
     result.stuck = s.stuck;
     free(s.places);
     free(s.by_fence);
+    free(s.lets_go);
     free(s.open_bit);
     free(s.earlier);
     free(s.begin_of);

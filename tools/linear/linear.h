@@ -62,6 +62,8 @@ struct linear_op {
     uint32_t permits;      /* ACQUIRE: of a semaphore, so many hold it; 0: a lock */
     uint32_t ender; /* ACQUIRE: position of an operation that gives it up; that one's: of another such; LINEAR_NOBODY:
                        none */
+    uint32_t after; /* 1 + the position of an operation that had ended when this one began, although their moments do
+                       not show it; 0: none. That one is not OPEN. */
     uint64_t a, b;
     const struct linear_txn *txn; /* TXN; must outlive the check */
     uint64_t invoked, completed;  /* moments of one clock, all different; OPEN: completed is not looked at */
@@ -71,7 +73,7 @@ enum linear_verdict { LINEAR_SOUND, LINEAR_BROKEN, LINEAR_UNDECIDED /* the searc
 
 struct linear_result {
     enum linear_verdict verdict;
-    uint32_t stuck; /* BROKEN: an operation that fits nowhere in the best order that was found */
+    uint32_t stuck; /* not SOUND: an operation that fits nowhere in the best order that was found */
     uint64_t steps;
 };
 

@@ -16,6 +16,9 @@ struct row {
     struct linear_op op;
     char *client, *key;
     uint64_t number, of; /* of: the number of the operation that it ends; all ones: none */
+    uint32_t after;      /* 1 + the row that it comes after; 0: none */
+    uint32_t last_ended; /* linear_op.after of what comes after it: itself, unless it is open or left out */
+    uint64_t *elements;  /* a read of a queue: the op.a that it listed; NULL: it listed none */
     bool ended;
     char *lines[2]; /* that it began, and that it ended */
 };
@@ -49,14 +52,16 @@ static uint64_t element_of(const struct json *value)
 }
 
 /* What a queue held: its elements in a list, or how many and their hash. */
-static void take_elements(struct linear_op *op, const struct json *event)
+static void take_elements(struct row *row, const struct json *event)
 {
+    struct linear_op *op = &row->op;
     const struct json *list = json_part(event, "b"), *hash = json_part(event, "h");
     op->a = op->b = 0;
     if (list != NULL && list->kind == JSON_ARRAY) {
         for (const struct json *element = list->first; element != NULL; element = element->next) {
             op->b = linear_queue_hash(op->b, element_of(element));
-            op->a++;
+            row->elements = realloc(row->elements, (op->a + 1) * sizeof(*row->elements));
+            row->elements[op->a++] = element_of(element);
         }
         return;
     }
@@ -174,6 +179,17 @@ static void take_arguments(struct row *row, const struct json *event)
         op->txn = take_txn(event);
 }
 
+static void take_after(struct row *row, const struct json *event)
+{
+    uint64_t number;
+    if (json_part(event, "after") == NULL)
+        return;
+    const struct row *before = json_number(event, "after", 0, &number) ? find_row(row->client, number) : NULL;
+    if (before == NULL || strcmp(before->key, row->key) != 0)
+        malformed("after is an earlier operation of that client on that object");
+    row->after = 1 + (uint32_t)(before - rows);
+}
+
 static struct row *begin(const char *client, uint64_t number, const struct json *event)
 {
     if (find_row(client, number) != NULL)
@@ -191,6 +207,7 @@ static struct row *begin(const char *client, uint64_t number, const struct json 
     if (!json_number(event, "of", UINT64_MAX, &row.of))
         malformed("of is a number");
     take_arguments(&row, event);
+    take_after(&row, event);
     rows[row_count] = row;
     return &rows[row_count++];
 }
@@ -216,7 +233,7 @@ static void take_answer(struct row *row, const struct json *event)
     if (op->call == LINEAR_TXN && json_part(event, "if") != NULL) /* a read: it asks for what it saw */
         op->txn = take_txn(event);
     if (op->call == LINEAR_READ && (json_part(event, "h") != NULL || json_part(event, "b") != NULL))
-        take_elements(op, event);
+        take_elements(row, event);
     else if (op->call == LINEAR_READ)
         op->a = value_of(json_part(event, "a"));
 }
@@ -294,29 +311,56 @@ static void show_around(const uint32_t *origin, uint32_t count, uint32_t at)
                        rows[origin[i]].lines[k]);
 }
 
+/* A queue only grows: where an element was seen is where it was appended. That spares trying appends in every order. */
+static void place_appends(struct linear_op *ops, const uint32_t *origin, uint32_t count)
+{
+    const struct row *longest = NULL;
+    for (uint32_t i = 0; i < count; i++)
+        if (rows[origin[i]].elements != NULL && (longest == NULL || ops[i].a > longest->op.a))
+            longest = &rows[origin[i]];
+    for (uint64_t at = 0; longest != NULL && at < longest->op.a; at++) {
+        uint32_t appends = 0, found = 0;
+        for (uint32_t i = 0; i < count; i++)
+            if (ops[i].call == LINEAR_APPEND && ops[i].b == longest->elements[at]) {
+                appends++;
+                found = i;
+            }
+        if (appends == 1)
+            ops[found].a = at + 1;
+    }
+}
+
 static enum linear_verdict judge(const char *key)
 {
     struct linear_op *ops = malloc((row_count + 1) * sizeof(*ops));
     uint32_t *origin = malloc((row_count + 1) * sizeof(*origin)), count = 0;
-    for (uint32_t i = 0; i < row_count; i++)
-        if (strcmp(rows[i].key, key) == 0 && says_something(&rows[i].op)) {
-            origin[count] = i;
-            ops[count++] = rows[i].op;
-        }
+    for (uint32_t i = 0; i < row_count; i++) {
+        struct row *row = &rows[i];
+        if (strcmp(row->key, key) != 0)
+            continue;
+        row->last_ended = row->op.after = row->after != 0 ? rows[row->after - 1].last_ended : 0;
+        if (!says_something(&row->op))
+            continue;
+        origin[count] = i;
+        ops[count++] = row->op;
+        if (row->op.outcome != LINEAR_OPEN)
+            row->last_ended = count;
+    }
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t k = 0; rows[origin[i]].of != UINT64_MAX && k < count; k++)
             if (rows[origin[k]].number == rows[origin[i]].of && ops[k].client == ops[i].client) {
                 ops[i].ender = ops[k].ender;
                 ops[k].ender = i;
             }
+    place_appends(ops, origin, count);
     struct linear_result result = linear_check(kind_of(key), ops, count, STEPS_MAX);
     const struct row *stuck = count > 0 ? &rows[origin[result.stuck]] : NULL;
-    if (result.verdict == LINEAR_BROKEN) {
-        printf("%s: not linearizable: no order has room for operation %llu of %s\n", key,
+    if (result.verdict != LINEAR_SOUND) {
+        printf("%s: %s operation %llu of %s\n", key,
+               result.verdict == LINEAR_BROKEN ? "not linearizable: no order has room for" : "given up, at best before",
                (unsigned long long)stuck->number, stuck->client);
         show_around(origin, count, result.stuck);
-    } else if (result.verdict == LINEAR_UNDECIDED)
-        printf("%s: given up\n", key);
+    }
     free(ops);
     free(origin);
     return result.verdict;

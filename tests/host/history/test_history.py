@@ -441,3 +441,24 @@ def test_the_first_answers_to_marks_are_lost():
     assert clock.not_before(60) == 8000 and clock.not_before(80) > 8000
     with pytest.raises(history.RecordError):
         history.Clock([(9000, 70)], [(60, 8500)]).not_before(60)
+
+
+@pytest.mark.parametrize("stale", [False, True])
+def test_a_client_keeps_its_order_when_its_lines_wait_out_a_pause(stale, tmp_path):
+    """By the clocks, each of its operations may have lasted until the machine went on."""
+    world = World()
+    one, two = world.machines
+    first = len(world.rows)
+    for i in range(1, 41):
+        one.do("r1", {}, f="write", k="r/1/0", b=f"v{i}")
+        one.do("r1", {"a": "v1" if stale and i == 2 else f"v{i}"}, f="read", k="r/1/0")
+    two.do("r1", {"a": "v3"}, f="read", k="r/1/0")
+    two.do("r1", {"a": "v40"}, f="read", k="r/1/0")
+    stopped_at = one.at()
+    world.now += 60_000 * MS
+    one.offset_ns -= one.at() - stopped_at
+    for row in world.rows[first:]:
+        if row["life"] == one.name and "line" in row:
+            row["h"] = world.now
+    status, words = world.judge(tmp_path)
+    assert (status, "not linearizable" in words) == (stale, stale), words

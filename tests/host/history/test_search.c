@@ -31,7 +31,7 @@ static bool may_come(const struct linear_op *ops, uint32_t count, uint32_t op, c
     for (uint32_t i = 0; i < count; i++)
         if (!done[i] && ops[i].outcome != LINEAR_OPEN && ops[i].completed < ops[op].invoked)
             return false;
-    return !done[op];
+    return !done[op] && (ops[op].after == 0 || done[ops[op].after - 1]);
 }
 
 static bool some_order(enum linear_kind kind, const struct state *s, const struct linear_op *ops, uint32_t count,
@@ -102,7 +102,11 @@ static uint32_t lock_history(struct linear_op *ops)
         struct linear_op *release =
             add(ops, &count, below(4) ? LINEAR_RELEASE : LINEAR_RENEW, op->completed / 64 + below(SPAN), SPAN);
         release->a = op->a;
-        release->outcome = below(5) ? LINEAR_OK : LINEAR_OPEN;
+        release->outcome = below(3) ? LINEAR_OK : LINEAR_OPEN;
+        if (release->outcome == LINEAR_OK || count >= OPS_MAX || below(2))
+            continue;
+        op->ender = count; /* its lease may have ended as well */
+        add(ops, &count, LINEAR_CANCEL, from + below(2 * SPAN), SPAN)->outcome = LINEAR_OPEN;
     }
     return count;
 }
@@ -120,6 +124,15 @@ static uint32_t register_history(struct linear_op *ops)
     return count;
 }
 
+static void order_some(struct linear_op *ops, uint32_t count)
+{
+    for (uint32_t pairs = below(count); pairs > 0; pairs--) {
+        uint32_t first = below(count), second = below(count);
+        if (ops[first].outcome != LINEAR_OPEN && ops[first].invoked < ops[second].invoked)
+            ops[second].after = first + 1;
+    }
+}
+
 static void compare(enum linear_kind kind, uint32_t (*make)(struct linear_op *ops), uint32_t histories)
 {
     uint32_t sound = 0;
@@ -128,6 +141,7 @@ static void compare(enum linear_kind kind, uint32_t (*make)(struct linear_op *op
         bool done[OPS_MAX + 2] = {false};
         struct state first = {.value = 0};
         uint32_t count = make(ops);
+        order_some(ops, count);
         bool expected = some_order(kind, &first, ops, count, done);
         struct linear_result result = linear_check(kind, ops, count, 1000000000);
         CHECK_EQUAL(result.verdict, expected ? LINEAR_SOUND : LINEAR_BROKEN);

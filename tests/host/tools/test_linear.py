@@ -83,6 +83,10 @@ GOOD = {
     "lost reply, never seen": [event("a", 1, "invoke", "write", b=1)] + read("b", 1, None) + read("b", 2, None),
     "queue": done("a", 1, "append", b=7) + done("b", 1, "read", answer={"b": [7]}) + done("b", 2, "append", b=8)
              + done("a", 2, "read", answer={"b": [7, 8]}),
+    "one element twice": done("a", 1, "append", b=7) + done("a", 2, "append", b=7) + done("b", 1, "read", answer={"b": [7, 7]}),
+    "appends at once": [event(f"c{i}", 1, kind, "append", b=i) for kind in ("invoke", "ok") for i in range(30)]
+                       + done("a", 1, "read", answer={"b": list(range(30))[::-1]}),
+    "after what never ended": [event("a", 1, "invoke", "write", b=7)] + done("a", 2, "read", answer={"a": None}, after=1),
     "lock by turns": grant("a", 1, 10) + done("b", 1, "acquire", "fail", mode="X") + done("a", 2, "release", tok=10)
                      + grant("b", 2, 11) + done("b", 3, "renew", tok=11) + done("b", 4, "release", tok=11),
     "shared": grant("a", 1, 10, "S") + grant("b", 1, 11, "S") + done("c", 1, "acquire", "fail", mode="X"),
@@ -186,6 +190,20 @@ def test_malformed(line, tmp_path):
     path.write_text(line + "\n")
     result = subprocess.run([BINARY, path], capture_output=True, text=True, check=False)
     assert result.returncode == MALFORMED and "line 1" in result.stderr
+
+
+@pytest.mark.parametrize("after", [1, 2, 3, "one"])
+def test_after_names_an_earlier_operation_on_the_object(after, tmp_path):
+    result = judge(done("a", 1, "write", key="other", b=7) + done("a", 2, "write", b=7, after=after), tmp_path)
+    assert result.returncode == MALFORMED and "line 3: after" in result.stderr
+
+
+def test_a_fault_is_named_behind_grants_that_ended_in_either_of_two_ways(tmp_path):
+    events = []
+    for i in range(1, 100):
+        events += grant(f"c{i}", 1, i) + [event(f"c{i}", 2, "invoke", "release", tok=i), event(f"c{i}", 3, "invoke", "cancel", of=1)]
+    assert judge(events + grant("a", 1, 100), tmp_path).returncode == SOUND
+    assert judge(events + grant("a", 1, 100) + grant("b", 1, 101), tmp_path).returncode == BROKEN
 
 
 def simulated(rng, count):
