@@ -58,7 +58,7 @@ void raft_peer_probe(struct raft_peer *p);
 void raft_own_progress(struct raft *r); /* leader: its own entries became durable */
 
 /* ---- persist.c ---- */
-void raft_persist_next(struct raft *r, struct raft_persist *persist_out);
+void raft_persist_next(struct raft *r, struct raft_persist *persist_out); /* one is due */
 bool raft_persist_due(const struct raft *r);
 
 /* ---- read.c ---- */
@@ -79,5 +79,5 @@ void raft_on_snapshot_reply(struct raft *r, struct raft_peer *p, const struct ra
 /* ---- member.c ---- */
 void raft_conf_activate(struct raft *r, uint64_t index);
 void raft_conf_set(struct raft *r, const struct raft_conf *conf, uint64_t index);
-void raft_maybe_leave_joint(struct raft *r);
+void raft_maybe_leave_joint(struct raft *r);    /* of a leader */
 bool raft_conf_unapplied(const struct raft *r); /* a committed change waits to be applied */

@@ -100,7 +100,7 @@ void raft_conf_activate(struct raft *r, uint64_t index)
 
 void raft_maybe_leave_joint(struct raft *r)
 {
-    if (r->role != RAFT_LEADER || !r->conf.auto_leave || r->applied < r->conf_barrier)
+    if (!r->conf.auto_leave || r->applied < r->conf_barrier)
         return;
     struct raft_conf_change leave = {.mode = RAFT_CHANGE_LEAVE};
     uint64_t index, term;

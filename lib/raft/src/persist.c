@@ -38,9 +38,7 @@ static struct raft_hard_state hard_state_now(const struct raft *r)
 
 void raft_persist_next(struct raft *r, struct raft_persist *persist_out)
 {
-    *persist_out = (struct raft_persist){.id = 0};
-    if (!raft_persist_due(r))
-        return;
+    ASSERT(r->persist_count < RAFT_PERSISTS_MAX);
     *persist_out = (struct raft_persist){.id = r->persist_next_id++,
                                          .reset = r->reset_owed,
                                          .truncate_from = r->reset_owed ? 0 : r->truncate_from,

@@ -4,7 +4,6 @@
 /* Only what is committed and durable here: else a crash could lose what was acted upon. */
 static void apply_next(struct raft *r, struct raft_apply *apply_out)
 {
-    *apply_out = (struct raft_apply){.first = 0};
     uint64_t limit = r->commit < r->stable ? r->commit : r->stable, bytes = 0;
     if (r->applying != r->applied || r->applied >= limit || r->incoming_complete)
         return;
@@ -21,7 +20,6 @@ static void apply_next(struct raft *r, struct raft_apply *apply_out)
 
 static void chunk_next(struct raft *r, struct raft_chunk *chunk_out)
 {
-    *chunk_out = (struct raft_chunk){.bytes = 0};
     if (!r->incoming_chunk || r->incoming_data == NULL)
         return;
     *chunk_out = (struct raft_chunk){.snapshot = &r->incoming,
@@ -71,14 +69,15 @@ void raft_update(struct raft *r, struct raft_update *u)
     *u = (struct raft_update){.more = false};
     if (r->fault == RAFT_FAULT_NONE) {
         raft_log_relieve(r);
-        raft_maybe_leave_joint(r);
         if (r->role == RAFT_LEADER) {
+            raft_maybe_leave_joint(r);
             raft_reads_ask(r);
             raft_replicate(r);
             raft_snapshot_patience(r);
         }
         raft_acknowledge(r);
-        raft_persist_next(r, &u->persist);
+        if (raft_persist_due(r))
+            raft_persist_next(r, &u->persist);
         apply_next(r, &u->apply);
         chunk_next(r, &u->chunk);
         u->install = install_next(r);
@@ -89,6 +88,6 @@ void raft_update(struct raft *r, struct raft_update *u)
     u->role_changed = r->role_changed;
     u->conf_changed = r->conf_changed;
     r->role_changed = r->conf_changed = false;
-    u->more = raft_persist_due(r) && u->persist.id != 0;
+    u->more = u->persist.id != 0 && raft_persist_due(r);
     check(r);
 }

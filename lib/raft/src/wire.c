@@ -11,12 +11,12 @@ enum { FLAG_REJECT = 1, FLAG_TRANSFER = 2, FLAG_LOST = 4 };
 
 struct writer {
     uint8_t *at, *end;
-    bool full;
+    bool full; /* something was left out: what is written is of no use */
 };
 
 static void put_bytes(struct writer *w, const void *from, size_t bytes)
 {
-    if (w->full || bytes > (size_t)(w->end - w->at)) {
+    if (bytes > (size_t)(w->end - w->at)) {
         w->full = true;
         return;
     }
@@ -34,13 +34,15 @@ static void put_fixed(struct writer *w, uint64_t value)
 
 static void put_number(struct writer *w, uint64_t value)
 {
-    uint8_t bytes[10];
-    size_t count = 0;
-    do {
-        bytes[count++] = (uint8_t)((value & 0x7f) | (value > 0x7f ? 0x80 : 0));
-        value >>= 7;
-    } while (value > 0);
-    put_bytes(w, bytes, count);
+    for (uint8_t *at = w->at; at < w->end; value >>= 7) {
+        if (value <= 0x7f) {
+            *at = (uint8_t)value;
+            w->at = at + 1;
+            return;
+        }
+        *at++ = (uint8_t)(value | 0x80);
+    }
+    w->full = true;
 }
 
 static void put_entries(struct writer *w, const struct raft *r, const struct raft_message *m)
@@ -193,16 +195,20 @@ static uint64_t get_fixed(struct reader *rd)
 static uint64_t get_number(struct reader *rd)
 {
     uint64_t value = 0;
+    const uint8_t *at = rd->at;
     for (uint32_t shift = 0; shift < 64; shift += 7) {
-        const uint8_t *at = get_bytes(rd, 1);
-        if (at == NULL)
+        if (at == rd->end) {
+            wrong(rd, "it ends too early");
             return 0;
-        uint64_t part = *at & 0x7f;
-        if ((shift == 63 && part > 1) || (shift > 0 && *at == 0))
+        }
+        uint64_t byte = *at++;
+        value |= (byte & 0x7f) << shift;
+        if (byte > 0x7f)
+            continue;
+        if ((shift == 63 && byte > 1) || (shift > 0 && byte == 0))
             break;
-        value |= part << shift;
-        if ((*at & 0x80) == 0)
-            return value;
+        rd->at = at;
+        return value;
     }
     wrong(rd, "a number is malformed");
     return 0;
