@@ -62,14 +62,14 @@ mutants-link: $(LINK_SIM)
 sim-link: $(LINK_SIM)
 	@$(LINK_SIM) --seeds $(SEEDS) --seed $(SEED)
 
-# What the core costs, without any I/O.
+# What the core costs, without any I/O: optimised as a whole, as it is in the kernel.
 BENCH_RAFT := $(BUILD)/bench/raft
 .PHONY: bench-raft
 bench-raft: $(BENCH_RAFT)
 	@$(BENCH_RAFT)
-$(BENCH_RAFT): tests/bench/host/bench_raft.c $(patsubst %.c,$(BUILD)/sim/%.o,$(wildcard lib/raft/src/*.c))
+$(BENCH_RAFT): tests/bench/host/bench_raft.c $(wildcard lib/raft/src/*.[ch] lib/raft/include/raft/*.h)
 	@mkdir -p $(@D)
-	@$(CLANG) $(SIM_CFLAGS) -s $^ -o $@
+	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -fuse-ld=lld -s $(filter %.c,$^) -o $@
 
 # The membership layer: tests/sim/member with the same lib/member as Shoal runs.
 #   make sim-member NODES=N [SEEDS=N] [SEED=FIRST] [MEMBER_ARGS="--only failure --crashes 100"]    (tests/sim/member/main.c)
