@@ -102,8 +102,10 @@ void raft_become_leader(struct raft *r)
     for (uint32_t i = 0; i < r->conf.count; i++) {
         struct raft_peer *p = &r->peers[i];
         *p = (struct raft_peer){.id = r->conf.members[i].id, .next = r->last + 1, .heard_ns = r->now_ns};
-        if (is_self(r, p))
+        if (is_self(r, p)) {
             p->match = r->stable;
+            r->full_turn = i;
+        }
     }
     r->term_start = r->conf_barrier = r->last + 1;
     r->heartbeat_due_ns = r->now_ns + r->config.heartbeat_ns;
@@ -313,7 +315,8 @@ static void leave_full_log(struct raft *r)
         return;
     r->full_ns = r->now_ns;
     for (uint32_t i = 0; i < r->conf.count; i++) {
-        const struct raft_peer *p = &r->peers[i];
+        r->full_turn = (r->full_turn + 1) % r->conf.count;
+        const struct raft_peer *p = &r->peers[r->full_turn];
         bool there = p->match == r->last && r->now_ns - p->heard_ns < r->config.election_ns;
         if (!is_self(r, p) && there && raft_transfer(r, p->id) == E_OK)
             return;

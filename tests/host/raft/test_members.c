@@ -276,6 +276,37 @@ static void test_a_log_that_stays_full_costs_the_lead(void)
     }
 }
 
+/* The disks of units 1 and 2 take no snapshot. */
+static void test_two_full_logs_do_not_keep_the_lead_between_them(void)
+{
+    struct cluster *c = cluster_make(5);
+    cluster_pass(c, 1);
+    cluster_elect(c, 1);
+    while (unit_propose(c, 1, "x") == E_OK)
+        cluster_settle(c);
+    for (uint32_t i = 3; i <= 5; i++)
+        unit_snapshot(c, i, 4);
+    cluster_pass(c, 10 * ELECTION_MS);
+    CHECK_EQUAL(unit_propose(c, 2, "x"), E_FULL);
+    cluster_pass(c, 10 * ELECTION_MS);
+    unit_propose_ok(c, cluster_leader(c), "x");
+    cluster_free(c);
+}
+
+static void test_who_does_not_take_over_is_not_asked_first_again(void)
+{
+    struct cluster *c = cluster_make(3);
+    cluster_pass(c, 1);
+    cluster_elect(c, 1);
+    c->drop_types = 1u << RAFT_MSG_TIMEOUT_NOW;
+    fill_for(c, 10);
+    CHECK_EQUAL(cluster_leader(c), 1);
+    c->drop_types = 0;
+    cluster_pass(c, 8 * ELECTION_MS);
+    CHECK_EQUAL(cluster_leader(c), 3);
+    cluster_free(c);
+}
+
 static void test_who_is_alone_keeps_a_full_log(void)
 {
     struct cluster *c = cluster_make(1);
@@ -288,6 +319,8 @@ static void test_who_is_alone_keeps_a_full_log(void)
 int main(void)
 {
     RUN(test_a_log_that_stays_full_costs_the_lead);
+    RUN(test_two_full_logs_do_not_keep_the_lead_between_them);
+    RUN(test_who_does_not_take_over_is_not_asked_first_again);
     RUN(test_who_is_alone_keeps_a_full_log);
     RUN(test_changes_that_cannot_be);
     RUN(test_add_learner_then_replace);

@@ -331,6 +331,7 @@ struct raft {
     struct raft_snapshot saved;    /* own newest durable one */
     uint64_t patience_ns;          /* leader: since when a crowded window waited for followers, last; 0: never */
     uint64_t full_ns;              /* leader: since when proposals wait for a snapshot to make room; 0: they do not */
+    uint32_t full_turn;            /* leader: the peer behind this place is the next to be offered the lead for that */
     struct raft_snapshot incoming; /* being received; index 0: none */
     uint64_t incoming_offset;
     bool incoming_chunk, incoming_complete, install_given, snapshot_needed;
