@@ -89,7 +89,7 @@ def an_election_is_seen_by_all(joined):
 
 
 def a_program_publishes_what_it_writes(joined):
-    """Each line, the last one without its end too; what is too long is cut off, and what it has started does not hold the office up."""
+    """Each line, the last one without its end too; what is too long is cut off, and a shell's background job ends with it."""
     before = say(joined, 3, "txn then put before publishing").split()[-1]
     long = "put spot/long " + "x" * 256
     say(joined, 3, long)

@@ -27,7 +27,7 @@ static int show_elected(handle_t cluster, const char *name)
 struct publisher {
     struct shoal_hold hold; /* a copy: the thread may outlive the office */
     handle_t lines;
-    bool too_long, lost;
+    bool too_long, lost, failed;
     uint32_t used;
     char line[SHOAL_ELECTED_MAX];
 };
@@ -40,6 +40,7 @@ static void publish_line(struct publisher *p)
     if (err)
         fail("%s: '%.*s' is not published: %s", p->hold.name, (int)p->used, p->line, words_for(err));
     p->lost = p->lost || err == E_STALE_FENCE || err == E_NOT_FOUND || err == E_NO_RIGHT;
+    p->failed = p->failed || err;
     p->too_long = false;
     p->used = 0;
 }
@@ -64,6 +65,7 @@ static void publisher_thread(void *argument)
            count > 0)
         for (uint32_t i = 0; i < count; i++)
             take_character(p, bytes[i]);
+    p->failed = p->failed || err;
     if (err)
         fail("%s: no more is published: %s", p->hold.name, os_error_text(err));
     else if (p->used > 0)
@@ -87,9 +89,10 @@ static int run_publishing(const struct shoal_hold *hold, char **words)
     send_output_to(program_end);
     int status = run_under(hold, words);
     os_handle_close(program_end);
-    if (os_thread_join(thread, soon()) != E_OK)
+    bool ended = os_thread_join(thread, soon()) == E_OK;
+    if (!ended)
         fail("%s: what %s wrote last is not published", hold->name, words[0]);
-    return status;
+    return status != 0 ? status : !ended || p.failed;
 }
 
 /* ---- elect ---- */

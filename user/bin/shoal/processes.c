@@ -152,10 +152,11 @@ int top_run(int argc, char **argv)
         return usage();
     if (!own || os_control(own, OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err)
         return fail("only a shell's own `top` may look at the machine");
-    uint64_t up = os_clock(CLOCK_ID_MONOTONIC_NS), busy = up * system.cpus - system.idle_ns;
+    uint64_t up = os_clock(CLOCK_ID_MONOTONIC_NS), all = up * system.cpus;
+    uint64_t busy = all > system.idle_ns ? all - system.idle_ns : 0; /* idle time is the TSC's, which may leap */
     cluster_status_read(&status);
     printf("up %s, %u CPUs, busy %u %% since power-on; memory %s of %s used, %s free\n", duration_text(up), system.cpus,
-           (unsigned)(up ? busy * 100 / (up * system.cpus) : 0), size_text(system.usable_bytes - system.free_bytes),
+           (unsigned)(up ? busy * 100 / all : 0), size_text(system.usable_bytes - system.free_bytes),
            size_text(system.usable_bytes), size_text(system.free_bytes));
     printf("PROCESS    FOR        MEMORY       TIME THREADS COMMAND          STATE\n");
     err_t err = os_spawn_service(soon(), &service);
