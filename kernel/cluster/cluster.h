@@ -17,9 +17,9 @@
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
-#include "authority.h"
-#include "node.h"
-#include "remote.h"
+#include "remote/remote.h"
+#include "service/authority.h"
+#include <node/node.h>
 
 /* The kernel lock from the cluster thread. */
 static inline uint64_t cluster_enter(void)

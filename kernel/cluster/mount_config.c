@@ -5,7 +5,7 @@
 #include <seal/primitives.h>
 
 #include "cluster.h"
-#include "text.h"
+#include <node/text.h>
 
 #define WINDOW_ENTRIES 2048u
 #define WINDOW_BYTES   (512u * 1024u)

@@ -1,5 +1,5 @@
-/* Names of kernel functions. tools/symtab.py makes the table from a first link and puts it behind everything else in
- * the second, so no address moves; `make build` verifies that. */
+/* Names of kernel functions. tools/build/symtab.py makes the table from a first link and puts it behind everything else
+ * in the second, so no address moves; `make build` verifies that. */
 #include <base/symtab.h>
 #include <kernel/debug.h>
 #include <kernel/symbols.h>

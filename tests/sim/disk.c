@@ -359,7 +359,7 @@ static err_t cut_below(struct store *s, const struct disk_write *write)
     return err == E_OK ? store_compact(s, write->compact_to) : err;
 }
 
-/* In the order of the kernel's mount (kernel/cluster/node_log.c). */
+/* In the order of the kernel's mount (lib/node/storage/node_log.c). */
 static err_t work(struct platter *d, const struct disk_write *write)
 {
     struct store *s = d->store;
@@ -617,7 +617,7 @@ bool disk_read_snapshot(struct platter *d, struct held_snapshot *snapshot_out)
     return true;
 }
 
-/* Without the snapshot what follows it is of no use. As the kernel does it (kernel/cluster/node_log.c). */
+/* Without the snapshot what follows it is of no use. As the kernel does it (lib/node/storage/node_log.c). */
 uint64_t disk_lose_snapshot(struct platter *d)
 {
     uint64_t reached = d->store->damaged ? d->store->damaged_index : d->store->last_index;

@@ -1,6 +1,6 @@
 /* What a leader does beside leading: it hears machines, renews and ends their leases, and changes the members. The
- * rules are the kernel's (kernel/cluster/lease.c, members.c); what stands here is what kernel/cluster/node_lead.c and
- * node_members.c are there, with reports instead of links. */
+ * rules are the kernel's (lib/node/consensus/lease.c, members.c); what stands here is what
+ * lib/node/consensus/node_lead.c and node_members.c are there, with reports instead of links. */
 #include <base/assert.h>
 
 #include "sim.h"

@@ -20,10 +20,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consensus/lease.h"
+#include "membership/members.h"
 #include <base/logformat.h>
-#include <lease.h>
 #include <linear.h>
-#include <members.h>
 #include <raft/raft_wire.h>
 #include <store.h>
 #include <tables/tables.h>

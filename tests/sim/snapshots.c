@@ -1,5 +1,5 @@
 /* Snapshots: taken here or received, kept whole in memory (to be sent on), and written to the log disk part by part, as
- * the kernel's mount does it (kernel/cluster/node_snapshot.c).
+ * the kernel's mount does it (lib/node/storage/node_snapshot.c).
  *
  * The bytes: u32 length of the configuration, the configuration, then the tables' own. */
 #include <base/assert.h>

@@ -1,7 +1,7 @@
 /* Those who watch keys: each is told every change of them once, in order, from the revision on at which it began; also
  * when it asks another node from one answer to the next, a node that is behind, or one that has just restarted or taken
- * a snapshot. It asks as the kernel's service does (kernel/cluster/service_watch.c). What really changed is found by
- * looking at the keys after each entry, not in the history that watchers are served from. */
+ * a snapshot. It asks as the kernel's service does (kernel/cluster/service/service_watch.c). What really changed is
+ * found by looking at the keys after each entry, not in the history that watchers are served from. */
 #include <base/crc32c.h>
 
 #include "sim.h"

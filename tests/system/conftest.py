@@ -9,7 +9,7 @@ import tempfile
 import pytest
 
 TOP = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests" / "system")]
+sys.path[:0] = [str(TOP / "tools"), str(TOP / "tools" / "build"), str(TOP / "tests" / "system")]
 
 from shoalcluster import paths  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402

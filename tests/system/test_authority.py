@@ -124,7 +124,7 @@ def test_no_process_takes_all_proposals(joined):
     """Nothing is decided any more, and a program goes on asking: another one can ask just as often. What is too much was
     not begun, and the caller is told so."""
     undone = re.search(r"^ERROR\(E_NOT_DELIVERED, (\d+),", (TOP / "abi/errno.def").read_text(), re.M)[1]
-    most = int(re.search(r"NODE_REQUESTS_MAX +(\d+)u", (TOP / "kernel/cluster/node.h").read_text())[1]) // 4
+    most = int(re.search(r"NODE_REQUESTS_MAX +(\d+)u", (TOP / "lib/node/include/node/node.h").read_text())[1]) // 4
     for node in (2, 3):
         joined.kill(node)
     for file in ("/tmp/flood1", "/tmp/flood2"):

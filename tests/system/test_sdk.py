@@ -62,7 +62,7 @@ def image_with(folder, programs):
     """What machines boot from: this build's, and the programs. `make image ADD=...` does the same in place."""
     build = TOP / "build"
     files = [word for program in programs for word in ("--file", f"bin/{program.name}={program}")]
-    subprocess.run([sys.executable, TOP / "tools" / "mkimage.py", "-o", folder / "shoal.img", "--kernel",
+    subprocess.run([sys.executable, TOP / "tools" / "build" / "mkimage.py", "-o", folder / "shoal.img", "--kernel",
                     build / "kernel" / "plain.elf", "--root", build / "root", *files], check=True, timeout=120)
     os.symlink(build / "kernel.elf", folder / "kernel.elf")
     return str(folder)

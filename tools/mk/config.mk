@@ -38,6 +38,8 @@ USER_CFLAGS = --target=x86_64-unknown-none-elf -std=gnu11 -nostdlibinc -O2 -g -f
 HOST_CFLAGS = -std=gnu11 -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer \
   -fno-pie -no-pie -Wno-unused-command-line-argument $(WARN)
 
+NODE_SOURCES := $(wildcard lib/node/*.c lib/node/*/*.c)
+
 PARTS_BUILD :=   # targets that `make build` makes; each part adds its own
 
 # Flags are an input as well: an object that was made with others would link all the same. What the files say counts, not when

@@ -28,7 +28,7 @@ endef
 $(foreach a,$(COVERAGE_AREAS),$(eval $(call COVERAGE_AREA,$(a))))
 # Fuzz targets work through their kept inputs.
 COVERAGE_FUZZ := $(patsubst %,$(COVERAGE)/fuzz-%,raft conf tables snapshot link)
-$(COVERAGE_FUZZ): $(COVERAGE)/fuzz-%: tests/fuzz/fuzz_%.c tests/fuzz/replay.c $(COVERAGE)/libcovered.a
+$(COVERAGE_FUZZ): $(COVERAGE)/fuzz-%: tests/host/fuzz/fuzz_%.c tests/host/fuzz/replay.c $(COVERAGE)/libcovered.a
 	@$(CLANG) -w -std=gnu11 -g -fprofile-instr-generate $(COVERAGE_FLAGS) $(filter %.c,$^) \
 	  $(wildcard $(if $(filter link,$*),lib/link/src/*.c)) lib/base/crc32c.c tests/host/lib/base_assert.c \
 	  $(COVERAGE)/libcovered.a $(BUILD)/host/bearssl.a -o $@
@@ -38,6 +38,6 @@ $(COVERAGE)/simulate: $(BUILD)/sim/simulate $(COVERED_OBJECTS)
 
 .PHONY: coverage
 coverage: $(COVERAGE_TESTS) $(COVERAGE_FUZZ) $(COVERAGE)/simulate
-	@$(PYTHON) tools/coverage.py --out $(COVERAGE) --seeds $(COVERAGE_SEEDS) --corpus tests/fuzz/corpus \
+	@$(PYTHON) tools/check/coverage.py --out $(COVERAGE) --seeds $(COVERAGE_SEEDS) --corpus tests/host/fuzz/corpus \
 	  --least $(COVERAGE_LEAST) --list tests/host/uncovered.txt $(foreach l,raft tables seal,--folder lib/$(l)) \
 	  $(COVERAGE_TESTS) $(COVERAGE_FUZZ)

@@ -22,7 +22,7 @@ HOST_LIB_FLAGS = $(patsubst %,-I%,$(wildcard lib/*/include)) -isystem $(THIRD)/b
 $(HOST_OUT)/obj/lib/%.o: lib/%.c tools/mk/host.mk | $(BUILD)/host/bearssl.a
 	@mkdir -p $(@D)
 	@$(CLANG) $(HOST_CFLAGS) -Iabi/include $(HOST_LIB_FLAGS) -MMD -MP -c $< -o $@
--include $(patsubst %.c,$(HOST_OUT)/obj/%.d,$(wildcard lib/*/*.c lib/*/src/*.c))
+-include $(patsubst %.c,$(HOST_OUT)/obj/%.d,$(wildcard lib/*/*.c lib/*/*/*.c))
 
 # $(1) area, $(2) source that is not of lib/.
 define HOST_OBJECT

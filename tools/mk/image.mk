@@ -17,9 +17,9 @@ KERNEL_PLAIN := $(BUILD)/kernel/plain.elf
 $(KERNEL_PLAIN): $(KERNEL_ELF)
 	@llvm-objcopy --strip-all $< $@
 
-$(IMAGE): tools/mkimage.py $(KERNEL_PLAIN) $$(ROOT_FILES) $(BUILD)/root.list $(ADD)
+$(IMAGE): tools/build/mkimage.py $(KERNEL_PLAIN) $$(ROOT_FILES) $(BUILD)/root.list $(ADD)
 	@mkdir -p $(BUILD)/root
-	@$(PYTHON) tools/mkimage.py -o $@ --kernel $(KERNEL_PLAIN) --root $(BUILD)/root \
+	@$(PYTHON) tools/build/mkimage.py -o $@ --kernel $(KERNEL_PLAIN) --root $(BUILD)/root \
 	  $(foreach file,$(ADD),--file bin/$(notdir $(file))=$(file))
 
 # Changes when files appear in, or vanish from, the list of parts; then what no part names any more is removed.

@@ -1,12 +1,12 @@
 # build/kernel.elf: kernel/ and the pure code of lib/ that it uses. It links without kernel/cluster as well (CLUSTER=no).
 #
-# Linked twice: tools/symtab.py makes the table of function names from the first link, the second puts it behind
+# Linked twice: tools/build/symtab.py makes the table of function names from the first link, the second puts it behind
 # everything else, and symtab.py checks that no function moved.
 KERNEL_OUT := $(BUILD)/kernel
-KERNEL_LIBS ?= base wire seal link raft tables
-KERNEL_SRCS := $(sort $(shell find kernel -name '*.c' -o -name '*.S') $(wildcard $(foreach l,$(KERNEL_LIBS),lib/$(l)/*.c lib/$(l)/src/*.c)))
+KERNEL_LIBS ?= base wire seal link raft tables node
+KERNEL_SRCS := $(sort $(shell find kernel -name '*.c' -o -name '*.S') $(wildcard $(foreach l,$(KERNEL_LIBS),lib/$(l)/*.c lib/$(l)/*/*.c)))
 ifeq ($(CLUSTER),no)
-KERNEL_SRCS := $(filter-out kernel/cluster/%,$(KERNEL_SRCS))
+KERNEL_SRCS := $(filter-out kernel/cluster/% lib/node/%,$(KERNEL_SRCS))
 endif
 KERNEL_OBJS := $(patsubst %,$(KERNEL_OUT)/%.o,$(basename $(KERNEL_SRCS))) $(call bearssl_objs,$(KERNEL_OUT)/bearssl)
 KERNEL_INCLUDES = -isystem lib/base/freestanding -isystem $(THIRD)/bearssl/src/inc -I$(GEN) -Ikernel/include -Iabi/include $(foreach l,$(KERNEL_LIBS),-Ilib/$(l)/include) $(KERNEL_INCLUDES_EXTRA)
@@ -30,13 +30,13 @@ $(KERNEL_OUT)/objects.list: kernel-objects-list
 	@printf '%s\n' $(KERNEL_OBJS) >$@.new; cmp -s $@.new $@ && rm $@.new || mv $@.new $@
 .PHONY: kernel-objects-list
 
-$(BUILD)/kernel.elf: linker.ld tools/symtab.py $(KERNEL_OBJS) $(KERNEL_OUT)/objects.list
+$(BUILD)/kernel.elf: linker.ld tools/build/symtab.py $(KERNEL_OBJS) $(KERNEL_OUT)/objects.list
 	@$(KERNEL_LINK) -o $(KERNEL_OUT)/first.elf $(KERNEL_OBJS)
-	@$(PYTHON) tools/symtab.py make $(KERNEL_OUT)/first.elf $(KERNEL_OUT)/symbols.bin
+	@$(PYTHON) tools/build/symtab.py make $(KERNEL_OUT)/first.elf $(KERNEL_OUT)/symbols.bin
 	@printf '.section .symbols, "a", @progbits\n.incbin "$(KERNEL_OUT)/symbols.bin"\n' >$(KERNEL_OUT)/symbols.S
 	@$(CLANG) $(KERNEL_CFLAGS) -c $(KERNEL_OUT)/symbols.S -o $(KERNEL_OUT)/symbols.o
 	@$(KERNEL_LINK) -o $@ $(KERNEL_OBJS) $(KERNEL_OUT)/symbols.o
-	@$(PYTHON) tools/symtab.py check $(KERNEL_OUT)/first.elf $@
+	@$(PYTHON) tools/build/symtab.py check $(KERNEL_OUT)/first.elf $@
 
 -include $(KERNEL_OBJS:.o=.d)
 

@@ -30,9 +30,9 @@ $(BUILD)/root/$(1): $(USER)/programs/$(1)
 	@mkdir -p $$(@D)
 	@llvm-objcopy --strip-all $$< $$@
 	@chmod 755 $$@
-$(BUILD)/root/sym/$(1): $(USER)/programs/$(1) tools/symtab.py
+$(BUILD)/root/sym/$(1): $(USER)/programs/$(1) tools/build/symtab.py
 	@mkdir -p $$(@D)
-	@$$(PYTHON) tools/symtab.py make $$< $$@
+	@$$(PYTHON) tools/build/symtab.py make $$< $$@
 ROOT_FILES += $(BUILD)/root/$(1) $(BUILD)/root/sym/$(1)
 build: $(BUILD)/root/$(1) $(BUILD)/root/sym/$(1)
 endef

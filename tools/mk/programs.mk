@@ -24,6 +24,6 @@ $(foreach file,$(wildcard user/bin/*.c),\
 $(foreach name,$(call folders_with_c,user/bin),\
   $(eval $(call FOUND_PROGRAM,$(name),$(wildcard user/bin/$(name)/*.c),-Iuser/bin/$(name) $(CLI),$(USER)/libcli.a $(USER)/libcluster.a)))
 $(foreach file,$(wildcard tests/guest/*.c),$(eval $(call FOUND_PROGRAM,$(basename $(notdir $(file))),$(file),-Iuser/sdk/include,$(USER)/libcluster.a)))
-$(foreach name,$(call folders_with_c,tests/guest),\
+$(foreach name,$(filter-out kernel,$(call folders_with_c,tests/guest)),\
   $(eval $(call FOUND_PROGRAM,$(name),$(wildcard tests/guest/$(name)/*.c),-Itests/guest/$(name) -Iuser/sdk/include,$(USER)/libcluster.a)))
 GUEST_TESTS += run:test_libc

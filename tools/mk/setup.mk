@@ -1,10 +1,14 @@
-# What the machine must have before anything is built. Runs again only when the list of packages changes.
-.PHONY: setup
-setup: $(BUILD)/setup.done
-$(BUILD)/setup.done: tools/setup.sh
+# Host packages. `setup` installs what building and running need; `setup-SET` adds tools/build/packages/SET/*.txt.
+# A set is installed again only when its lists change.
+PACKAGE_SETS := $(notdir $(wildcard tools/build/packages/*))
+.PHONY: setup $(PACKAGE_SETS:%=setup-%)
+setup: setup-run
+$(PACKAGE_SETS:%=setup-%): setup-%: $(BUILD)/setup-%.done
+$(PACKAGE_SETS:%=$(BUILD)/setup-%.done): $(BUILD)/setup-%.done: tools/build/setup.sh $$(wildcard tools/build/packages/%/*.txt)
 	@mkdir -p $(BUILD)
-	@tools/setup.sh $@
+	@tools/build/setup.sh $* $@
+$(patsubst %,$(BUILD)/setup-%.done,$(filter-out run,$(PACKAGE_SETS))): | $(BUILD)/setup-run.done
 # `make build` needs it before the first of its own files, also with -j: a part of the makefile is made before all else.
 ifneq ($(filter build sdk,$(MAKECMDGOALS)),)
-include $(BUILD)/setup.done
+include $(BUILD)/setup-run.done
 endif

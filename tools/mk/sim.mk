@@ -1,4 +1,4 @@
-# The simulator: tests/sim with the same lib/, logstore and pure kernel/cluster sources as Shoal runs, optimised, assertions on.
+# The simulator: tests/sim with the same lib/, logstore and lib/node sources as Shoal runs, optimised, assertions on.
 #   make test-sim                  1,000 seeds, as part of the tests
 #   make sim SEEDS=N [SEED=FIRST]  any number;  $(SIM) --seed S --trace replays one and tells what happened;
 #                                  $(SIM) --shrink S makes a failing one small
@@ -6,10 +6,10 @@
 SIM := $(BUILD)/sim/simulate
 SIM_SOURCES := $(wildcard tests/sim/*.c lib/raft/src/*.c lib/tables/src/*.c lib/wire/src/*.c) \
   $(addprefix user/servers/logstore/,superblock.c groups.c scan.c snapshot.c) lib/base/logformat.c \
-  tools/linear/linear.c kernel/cluster/lease.c kernel/cluster/members.c kernel/cluster/recover.c
+  tools/linear/linear.c lib/node/consensus/lease.c lib/node/membership/members.c lib/node/membership/recover.c
 SIM_OBJECTS := $(SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 SIM_CFLAGS = -std=gnu11 -O2 -g -fno-omit-frame-pointer $(WARN) -Iabi/include \
-  $(foreach l,base wire raft tables member,-Ilib/$(l)/include) -Iuser/servers/logstore -Itools/linear -Ikernel/cluster
+  $(foreach l,base wire raft tables member,-Ilib/$(l)/include) -Iuser/servers/logstore -Itools/linear -Ilib/node -Ilib/node/include
 SEEDS ?= 1000
 SEED  ?= 1
 
@@ -37,7 +37,7 @@ sim: $(SIM)
 	@$(SIM) --seeds $(SEEDS) --seed $(SEED)
 ONLY ?=
 mutants: $(SIM)
-	@$(PYTHON) tools/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --flags '$(SIM_CFLAGS)' \
+	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --flags '$(SIM_CFLAGS)' \
 	  --sources '$(SIM_SOURCES)' --objects $(BUILD)/sim --only '$(ONLY)' $(KEEP:%=--keep '%')
 
 # Sealed sessions on an enemy's wire: tests/sim/link with the same lib/link and lib/seal as Shoal runs.
@@ -56,7 +56,7 @@ $(LINK_SIM): $(LINK_SIM_OBJECTS) $(BUILD)/host/bearssl.a
 SIM_TESTS += $(LINK_SIM),--seeds,100
 .PHONY: sim-link mutants-link
 mutants-link: $(LINK_SIM)
-	@$(PYTHON) tools/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --flags '$(SIM_CFLAGS) $(LINK_SIM_CFLAGS)' \
+	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --flags '$(SIM_CFLAGS) $(LINK_SIM_CFLAGS)' \
 	  --sources '$(LINK_SIM_SOURCES)' --objects $(BUILD)/sim --library $(BUILD)/host/bearssl.a --only '$(ONLY)' \
 	  --patches tests/sim/link/mutants --seeds 100
 sim-link: $(LINK_SIM)

@@ -1,4 +1,4 @@
-# Tests. A part adds to these lists; tools/testrun.py tells what an entry may be, counts, and keeps the logs.
+# Tests. A part adds to these lists; tools/check/testrun.py tells what an entry may be, counts, and keeps the logs.
 #
 #     HOST_TESTS is filled by tools/mk/host.mk: tests/host/AREA/test_*.c and tests/host/**/test_*.py
 #     SIM_TESTS    += $(BUILD)/sim/simulate,--seeds,1000  (arguments follow after commas)
@@ -19,19 +19,19 @@ comma := ,
 
 .PHONY: test test-needs $(TEST_PARTS:%=test-%)
 # All of it at once, on every CPU. What cannot be made is named once more by the part that wants it.
-test: setup
-	@tools/build.sh $(MAKE) build test-needs || true
+test: setup-test
+	@tools/build/build.sh $(MAKE) build test-needs || true
 	@$(foreach part,$(TEST_PARTS),rm -f $(BUILD)/test/$(part).json;) \
 	  for part in $(TEST_PARTS); do $(MAKE) --no-print-directory test-$$part || true; done; \
-	  $(PYTHON) tools/testrun.py summary $(TEST_PARTS)
+	  $(PYTHON) tools/check/testrun.py summary $(TEST_PARTS)
 
 test-needs: $$(call test_programs,$$(HOST_TESTS) $$(SIM_TESTS)) \
   $$(foreach area,$$(HOST_RUN_AREAS),$$(HOST_RUN_NEEDS_$$(area)))
-test-host: setup $$(call test_programs,$$(HOST_TESTS))
-	@$(PYTHON) tools/testrun.py run host $(HOST_TESTS)
-test-sim: setup $$(call test_programs,$$(SIM_TESTS))
-	@$(PYTHON) tools/testrun.py run sim $(SIM_TESTS)
-test-guest: setup build
-	@$(PYTHON) tools/testrun.py run --limit 300 guest $(GUEST_TESTS)
-test-system: setup build
-	@$(PYTHON) tools/testrun.py run --limit 3600 system $(SYSTEM_TESTS)
+test-host: setup-test $$(call test_programs,$$(HOST_TESTS))
+	@$(PYTHON) tools/check/testrun.py run host $(HOST_TESTS)
+test-sim: setup-test $$(call test_programs,$$(SIM_TESTS))
+	@$(PYTHON) tools/check/testrun.py run sim $(SIM_TESTS)
+test-guest: setup-test build
+	@$(PYTHON) tools/check/testrun.py run --limit 300 guest $(GUEST_TESTS)
+test-system: setup-test build
+	@$(PYTHON) tools/check/testrun.py run --limit 3600 system $(SYSTEM_TESTS)

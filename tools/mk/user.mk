@@ -3,9 +3,9 @@ NEWLIB := $(BUILD)/newlib
 NEWLIB_STAMP := $(BUILD)/newlib.stamp
 NEWLIB_LIBS := $(NEWLIB)/lib/libposix.a $(NEWLIB)/lib/libc.a $(NEWLIB)/lib/libm.a
 
-$(NEWLIB_STAMP): tools/third_party/newlib.sh tools/third_party/fetch.sh $(shell find user/libc/newlib -name '*.h')
+$(NEWLIB_STAMP): tools/build/newlib.sh tools/build/fetch.sh $(shell find user/libc/newlib -name '*.h')
 	@mkdir -p $(BUILD)
-	@tools/third_party/newlib.sh $@
+	@tools/build/newlib.sh $@
 $(NEWLIB_LIBS): $(NEWLIB_STAMP) ;
 
 # What each component may see.

@@ -1,4 +1,4 @@
-"""tools/msggen.py: what it refuses, and with which words."""
+"""tools/build/msggen.py: what it refuses, and with which words."""
 import importlib.util
 import pathlib
 import subprocess
@@ -7,7 +7,7 @@ import sys
 import pytest
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
-spec = importlib.util.spec_from_file_location('msggen', TOP / 'tools' / 'msggen.py')
+spec = importlib.util.spec_from_file_location('msggen', TOP / 'tools' / 'build' / 'msggen.py')
 msggen = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(msggen)
 
@@ -63,5 +63,5 @@ def test_two_services_cannot_share_a_number(tmp_path, capsys):
 def test_a_mistake_ends_the_program_with_its_place(tmp_path):
     bad = tmp_path / 'bad.msg'
     bad.write_text('service x\n')
-    run = subprocess.run([sys.executable, TOP / 'tools' / 'msggen.py', '-o', tmp_path, bad], capture_output=True, text=True)
+    run = subprocess.run([sys.executable, TOP / 'tools' / 'build' / 'msggen.py', '-o', tmp_path, bad], capture_output=True, text=True)
     assert run.returncode == 1 and 'bad.msg:1:' in run.stderr

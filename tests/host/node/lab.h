@@ -2,7 +2,7 @@
 #pragma once
 
 #include "disk.h"
-#include "node.h"
+#include <node/node.h>
 #include <test/check.h>
 #include <test/random.h>
 

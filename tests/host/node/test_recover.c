@@ -1,6 +1,6 @@
 /* A cluster that lost its majority: a new epoch from the best log that is left, by hand; the old ones stay out. */
 #include "lab.h"
-#include <recover.h>
+#include "membership/recover.h"
 
 /* ---- the decision ---- */
 

@@ -1,5 +1,5 @@
 /* The rule by which voters change, alone: over random knowledge, and in a world that follows it. */
-#include "members.h"
+#include "membership/members.h"
 
 #include <test/check.h>
 #include <test/random.h>

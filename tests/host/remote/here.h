@@ -2,7 +2,7 @@
  * comes from malloc so that the sanitizers watch it, and there are no threads and processes. */
 #pragma once
 
-#include "remote_private.h"
+#include "remote/remote_private.h"
 
 /* Once: object types, the Budget, remote_init(). */
 void here_init(void);

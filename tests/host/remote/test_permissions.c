@@ -1,7 +1,7 @@
 /* Permissions only ever shrink, and every operation asks for its own class and, where it has a name, for the prefix. */
 #include <abi/transaction.h>
 
-#include "permissions.h"
+#include "service/permissions.h"
 
 #include <idl/cluster_codec.h>
 #include <test/check.h>

@@ -1,6 +1,6 @@
 /* The call channel's messages: every kind survives the trip, every prefix is refused, and no bytes bring the decoder
  * outside its input (the sanitizers watch). */
-#include "remote_wire.h"
+#include "remote/remote_wire.h"
 
 #include <test/check.h>
 #include <test/random.h>

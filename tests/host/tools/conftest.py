@@ -2,5 +2,6 @@
 import os
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "..", "tools"))
+for folder in ("", "build", "check"):
+    sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "..", "tools", folder))
 sys.path.insert(0, os.path.dirname(__file__))

@@ -5,7 +5,7 @@ import pathlib
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-spec = importlib.util.spec_from_file_location("mutants", ROOT / "tools" / "mutants.py")
+spec = importlib.util.spec_from_file_location("mutants", ROOT / "tools" / "check" / "mutants.py")
 mutants = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(mutants)
 

@@ -1,4 +1,4 @@
-/* Runtime of the message codecs that tools/msggen.py writes: how fields lie in a message.
+/* Runtime of the message codecs that tools/build/msggen.py writes: how fields lie in a message.
  *
  * Scalars fill the six words in order and then spill into the inline bytes, 8 bytes each. Strings and bytes follow in
  * the inline bytes: a u64 length, the bytes, padding to 8. A string keeps at least one zero byte of padding, so that it

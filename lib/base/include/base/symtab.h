@@ -1,4 +1,4 @@
-/* Tables of function names, made by tools/symtab.py. Pure; the bytes may be anything at all.
+/* Tables of function names, made by tools/build/symtab.py. Pure; the bytes may be anything at all.
  *
  * Little-endian: "SYM1", count (32 bits), base (64 bits), then `count` pairs {address - base, offset of the name} of 32
  * bits each, sorted by address, then the names, each ended by a zero byte. */

@@ -1,0 +1,109 @@
+/* A log disk that was put into another machine.
+ *
+ * What a node is, its log says: id, number, vote. The superblock also names the machine that the log runs on, by UUID
+ * or MAC, since a copy would look the same, and two machines with one vote could decide two things. So nothing is taken
+ * from a log that comes to another machine, but the cluster's keys, until somebody says that it was moved, not copied.
+ *
+ * A node's id is made of the UUID or MAC of its first machine. The log takes it along, and hellos say so. Of two with
+ * one id, of which one has it by its machine and the other by its log, the machines surely differ: so who has a blank
+ * log leaves that id to the other, and takes the next of its own. These follow from each other, so two with one UUID
+ * still meet under one id. The new id is kept with the log: a machine without a disk would begin with the old one at
+ * each start, and take the other's place whenever it is the first to be there. */
+#include "../node_state.h"
+
+#include <seal/primitives.h>
+
+static void next_id(uint64_t id[2])
+{
+    uint8_t hash[32];
+    seal_sha256("shoal node after one that moved", 31, id, 16, hash);
+    memcpy(id, hash, 16);
+    id[0] |= 1; /* 0 is nobody */
+}
+
+/* No machine has had more of them than a cluster has nodes. */
+bool node_id_is_own(const struct node *n)
+{
+    uint64_t id[2] = {n->machine_id[0], n->machine_id[1]};
+    for (uint32_t i = 0; i < NODES_MAX && !same_id(id, n->config.node_id); i++)
+        next_id(id);
+    return same_id(id, n->config.node_id);
+}
+
+void node_id_leave(struct node *n)
+{
+    if (node_id_is_own(n))
+        next_id(n->config.node_id);
+    else
+        memcpy(n->config.node_id, n->machine_id, sizeof(n->machine_id));
+    n->config.voter = 0; /* that place is the other's */
+    n->twin = n->namesake = (struct twin){0};
+    node_identity_changed(n);
+    node_say(n, "cluster: the node that this machine was runs on another one now: ", "this one is to be another node");
+}
+
+void node_moved_found(struct node *n)
+{
+    node_fail_as(n, TROUBLE_MOVED, "the log disk is another machine's; if it was moved here, not copied: `raft moved`");
+}
+
+/* Why it is not known whether the machine that the log belongs to is there; NULL: it would have been heard, or cannot
+ * be: a card without a carrier reaches nobody, and of a log that was always alone there is nobody else to ask, or to be
+ * misled by two. Where only an address is missing it may be there, and lead: no consent stands in for listening. */
+static const char *not_listened_for(const struct node *n)
+{
+    if (n->peer_state == 2 && !n->unplugged)
+        return n->moved.alone
+                   ? "this machine has no network address yet, so the one that the log belongs to would not be heard: "
+                     "ask again ten seconds after it has one. If nobody gives it any, set `address` in shoal.conf, "
+                     "or pull the network cable for ten seconds"
+                   : "this machine has no network address yet, so nobody else is heard: ask again ten seconds after "
+                     "it has one. If nobody gives it any, set `address` in shoal.conf";
+    bool deaf = n->unplugged && n->moved.alone;
+    uint64_t since_ns = deaf ? n->unplugged_ns : node_listens(n) ? n->network_ns : n->now_ns;
+    return n->now_ns - since_ns >= RECOVER_QUIET_NS
+               ? NULL
+               : "it is not known yet who else is there: ask again in ten seconds, when the network is up";
+}
+
+/* Why the log stays where it is; NULL: it may come here. Where several were moved at once, others wait likewise. */
+static const char *not_to_be_moved(struct node *n)
+{
+    if (n->trouble != TROUBLE_MOVED || n->phase != LOG_PHASE_READY)
+        return "there is no log of another machine here, or it is being read";
+    char missing[160];
+    struct text key = text_begin(missing, sizeof(missing));
+    if (node_put_key_missing(n, &key))
+        return "the others have another cluster key, so nobody knows who is there: `key enter` first";
+    const char *deaf = not_listened_for(n);
+    if (deaf)
+        return deaf;
+    const struct other *o = node_other_by_raft(n, n->moved.node_id[0]);
+    return o && o->hello.trouble != TROUBLE_MOVED
+               ? "the machine that this log belongs to is there: this is a copy, or that one is to be switched off"
+               : NULL;
+}
+
+err_t node_moved(struct node *n, bool acts, struct text *t)
+{
+    const char *why = not_to_be_moved(n);
+    text_put(t, why ? "Refused: " : "The log on this disk is that of node ");
+    if (why) {
+        text_put(t, why);
+        text_put(t, "\n");
+        return E_CONFLICT;
+    }
+    text_number(t, n->moved.number);
+    text_put(t,
+             ", which ran on another machine. This machine takes its place, with its number, its tables and its vote.\n"
+             "The other machine must stay off as long as it has such a log: the two could decide two things at once, "
+             "and what was acknowledged would be lost. With a blank disk it joins as another node.\n");
+    if (!acts)
+        return E_OK;
+    n->moved.taken = true;
+    n->problem = NULL;
+    n->trouble = TROUBLE_NONE;
+    node_say(n, "cluster: this machine takes over the log that was moved here", "");
+    node_log_read_again(n);
+    return E_OK;
+}

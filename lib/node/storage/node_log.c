@@ -1,0 +1,785 @@
+/* The log: what logstore found, requests in strict order, and doing them again for a logstore that came back.
+ *
+ * A request stays in the queue, with its data, until it is answered; only then is what it promises durable. */
+#include "../node_state.h"
+
+#define SUPERBLOCK_MAGIC   0x4c414f53u
+#define SUPERBLOCK_VERSION (7u << 16 | TABLES_ENTRY_VERSION << 8 | TABLES_SNAPSHOT_VERSION) /* of all in the log */
+
+/* ---- the superblock's payload ---- */
+
+static size_t encode_superblock(const struct node *n, uint8_t to[LOG_PAYLOAD_MAX])
+{
+    struct wire_writer w = wire_writer(to, LOG_PAYLOAD_MAX);
+    const struct raft_hard_state *h = &n->hard_state;
+    const uint64_t *cluster_id = n->stage == STAGE_BLANK ? n->left_cluster_id : n->cluster_id;
+    wire_put_u32(&w, SUPERBLOCK_MAGIC);
+    wire_put_u32(&w, SUPERBLOCK_VERSION);
+    wire_put_u32(&w, (uint32_t)n->stage);
+    wire_put_u32(&w, node_number_known(n));
+    wire_put_u64(&w, cluster_id[0]);
+    wire_put_u64(&w, cluster_id[1]);
+    wire_put_u64(&w, n->config.node_id[0]);
+    wire_put_u64(&w, n->config.node_id[1]);
+    wire_put_u64(&w, n->machine_id[0]);
+    wire_put_u64(&w, n->machine_id[1]);
+    wire_put_u64(&w, n->log_id[0]);
+    wire_put_u64(&w, n->log_id[1]);
+    wire_put_u64(&w, h->term);
+    wire_put_u64(&w, h->vote.node);
+    wire_put_u64(&w, h->vote.log);
+    wire_put_u64(&w, h->commit);
+    wire_put_u32(&w, n->epoch);
+    wire_put_u32(&w, n->alone);
+    wire_put_bytes(&w, n->keys.record, sizeof(n->keys.record));
+    wire_put_bytes(&w, n->log_key.record, sizeof(n->log_key.record));
+    uint8_t *conf = wire_claim(&w, 0);
+    ASSERT(conf && w.room - w.used >= RAFT_CONF_BYTES_MAX);
+    return n->conf.count ? w.used + raft_conf_encode(&n->conf, conf) : w.used;
+}
+
+/* The same, decoded: nothing of it counts before all of it is known to make sense. */
+struct identity {
+    uint32_t stage, number, epoch, alone;
+    uint64_t cluster_id[2], node_id[2], machine_id[2], log_id[2];
+    struct raft_hard_state hard_state;
+    const uint8_t *keys, *log_key;
+    struct raft_conf conf; /* count 0: none */
+};
+
+static void get_id(struct wire_reader *r, uint64_t id[2])
+{
+    id[0] = wire_get_u64(r);
+    id[1] = wire_get_u64(r);
+}
+
+static bool sensible(const struct identity *k)
+{
+    const struct raft_hard_state *h = &k->hard_state;
+    bool given_up = k->stage == STAGE_BLANK, never_voted = !h->term && !h->commit && !h->vote.log;
+    return k->stage <= STAGE_STARTED && k->epoch && k->epoch <= EPOCH_MAX && k->alone <= 1 && k->number <= NODES_MAX &&
+           (given_up ? never_voted : !no_id(k->cluster_id)) && k->node_id[0] && k->log_id[0] &&
+           h->term <= RAFT_INDEX_MAX && h->commit <= RAFT_INDEX_MAX && node_keys_good(k->keys) &&
+           node_log_key_good(k->log_key);
+}
+
+/* E_NOT_SUPPORTED: it is of another version. */
+static err_t decode_superblock(const uint8_t *from, size_t bytes, struct identity *k)
+{
+    struct wire_reader r = wire_reader(from, bytes);
+    bool ours = wire_get_u32(&r) == SUPERBLOCK_MAGIC;
+    if (wire_get_u32(&r) != SUPERBLOCK_VERSION && ours && !r.failed)
+        return E_NOT_SUPPORTED;
+    memset(k, 0, sizeof(*k));
+    k->stage = wire_get_u32(&r);
+    k->number = wire_get_u32(&r);
+    get_id(&r, k->cluster_id);
+    get_id(&r, k->node_id);
+    get_id(&r, k->machine_id);
+    get_id(&r, k->log_id);
+    k->hard_state.term = wire_get_u64(&r);
+    k->hard_state.vote.node = wire_get_u64(&r);
+    k->hard_state.vote.log = wire_get_u64(&r);
+    k->hard_state.commit = wire_get_u64(&r);
+    k->epoch = wire_get_u32(&r);
+    k->alone = wire_get_u32(&r);
+    k->keys = wire_take(&r, NODE_KEY_RECORD_BYTES);
+    k->log_key = wire_take(&r, NODE_LOG_KEY_BYTES);
+    size_t left = wire_left(&r);
+    const uint8_t *conf = wire_take(&r, left);
+    bool good = ours && !r.failed && sensible(k) && (!left || raft_conf_decode(conf, left, &k->conf) == E_OK);
+    return good ? E_OK : E_CORRUPT;
+}
+
+/* It belongs to nothing, and so to no machine. It was given up to join a cluster, not to begin one. */
+static void take_given_up(struct node *n, const struct identity *k)
+{
+    if (same_id(k->machine_id, n->machine_id))
+        memcpy(n->config.node_id, k->node_id, sizeof(n->config.node_id));
+    memcpy(n->log_id, k->log_id, sizeof(n->log_id));
+    memcpy(n->left_cluster_id, k->cluster_id, sizeof(n->left_cluster_id));
+    n->config.genesis = false;
+}
+
+static void take_identity(struct node *n, const struct identity *k)
+{
+    bool taken = n->moved.taken && same_id(k->log_id, n->moved.log_id);
+    node_keys_load(n, k->keys); /* sealed under what this machine boots with */
+    if (k->stage == STAGE_BLANK) {
+        take_given_up(n, k);
+        return;
+    }
+    if (!same_id(k->machine_id, n->machine_id) && !taken) {
+        n->moved = (struct moved){.number = k->number, .alone = k->alone};
+        memcpy(n->moved.node_id, k->node_id, sizeof(n->moved.node_id));
+        memcpy(n->moved.log_id, k->log_id, sizeof(n->moved.log_id));
+        node_moved_found(n);
+        return;
+    }
+    memcpy(n->config.node_id, k->node_id, sizeof(n->config.node_id));
+    memcpy(n->log_id, k->log_id, sizeof(n->log_id));
+    node_log_key_load(n, k->log_key);
+    n->stage = (enum stage)k->stage;
+    n->recorded_number = k->number;
+    n->epoch = k->epoch;
+    n->alone = k->alone;
+    memcpy(n->cluster_id, k->cluster_id, sizeof(n->cluster_id));
+    n->hard_state = k->hard_state;
+    n->conf = k->conf;
+}
+
+/* ---- the queue ---- */
+
+/* While the disk is full, what makes room goes ahead of what waits for it. */
+static struct log_queue *active(struct node *n)
+{
+    return n->full ? &n->ahead : &n->queue;
+}
+
+uint32_t node_log_room(const struct node *n)
+{
+    return LOG_QUEUE_MAX - (n->full ? n->ahead.count : n->queue.count);
+}
+
+static struct log_request *put(struct node *n, struct log_queue *to, uint32_t op)
+{
+    ASSERT(to->count < LOG_QUEUE_MAX);
+    struct log_request *q = &to->requests[(to->first + to->count++) % LOG_QUEUE_MAX];
+    *q = (struct log_request){.head = {.op = op, .serial = ++n->serial}};
+    return q;
+}
+
+struct log_request *node_log_queue(struct node *n, uint32_t op)
+{
+    return put(n, node_log_of_snapshot(op) ? active(n) : &n->queue, op);
+}
+
+void node_log_compact(struct node *n, uint64_t index)
+{
+    put(n, active(n), LOG_COMPACT)->head.index = index;
+    n->log_floor = index > n->log_floor ? index : n->log_floor;
+}
+
+static struct log_request *queue_head(struct log_queue *queue)
+{
+    return queue->count ? &queue->requests[queue->first] : NULL;
+}
+
+static void let_go(struct node *n, const struct log_request *q)
+{
+    if (q->owned)
+        node_give(n, (void *)(uintptr_t)q->data, q->head.bytes);
+}
+
+static void queue_pop(struct node *n, struct log_queue *queue)
+{
+    let_go(n, queue_head(queue));
+    queue->first = (queue->first + 1) % LOG_QUEUE_MAX;
+    queue->count--;
+}
+
+/* The least that the disk must hold after its server came back: what was answered, less what later requests, which it
+ * may have worked, take away. */
+static uint64_t least_end(const struct node *n)
+{
+    uint64_t end = n->disk_last;
+    for (uint32_t i = 0; i < n->queue.count; i++) {
+        const struct log_message *m = &n->queue.requests[(n->queue.first + i) % LOG_QUEUE_MAX].head;
+        uint64_t first = m->op == LOG_APPEND ? m->offset : m->op == LOG_TRUNCATE ? m->index : UINT64_MAX;
+        end = first <= end ? first - 1 : end;
+    }
+    return end;
+}
+
+void node_log_close(struct node *n)
+{
+    n->disk_last = least_end(n);
+    while (n->queue.count)
+        queue_pop(n, &n->queue);
+    while (n->ahead.count)
+        queue_pop(n, &n->ahead);
+}
+
+static void drop_snapshot_of(struct node *n, struct log_queue *queue)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < queue->count; i++) {
+        struct log_request q = queue->requests[(queue->first + i) % LOG_QUEUE_MAX];
+        if (!node_log_of_snapshot(q.head.op))
+            queue->requests[(queue->first + kept++) % LOG_QUEUE_MAX] = q;
+        else
+            let_go(n, &q);
+    }
+    queue->count = kept;
+}
+
+void node_log_drop_snapshot(struct node *n)
+{
+    drop_snapshot_of(n, &n->queue);
+    drop_snapshot_of(n, &n->ahead);
+    n->saving_begun = false;
+    n->saving_offset = 0;
+}
+
+void node_log_send_again(struct node *n)
+{
+    for (uint32_t i = 0; i < n->queue.count; i++) {
+        struct log_request *q = &n->queue.requests[(n->queue.first + i) % LOG_QUEUE_MAX];
+        q->sent = false;
+        q->head.serial = ++n->serial; /* what is still answered to the earlier one counts no more */
+    }
+}
+
+/* Copies the data. False: no memory. */
+static bool own_data(struct node *n, struct log_request *q, const void *data, size_t bytes)
+{
+    uint8_t *copy = node_take(n, bytes);
+    if (!copy)
+        return false;
+    memcpy(copy, data, bytes);
+    q->data = copy;
+    q->head.bytes = (uint32_t)bytes;
+    q->owned = true;
+    return true;
+}
+
+static void send_queue(struct node *n)
+{
+    struct log_queue *queue = active(n);
+    for (uint32_t i = 0; i < queue->count; i++) {
+        struct log_request *q = &queue->requests[(queue->first + i) % LOG_QUEUE_MAX];
+        if (q->sent)
+            continue;
+        if (!n->hooks.log_put(n->hooks.context, &q->head, q->data))
+            return;
+        q->sent = true;
+    }
+}
+
+/* ---- attaching ---- */
+
+static void open_log(struct node *n, enum log_phase phase)
+{
+    struct log_message open = {.op = LOG_OPEN, .serial = ++n->serial};
+    n->phase = phase;
+    n->open_serial = n->serial;
+    memset(&n->reading, 0, sizeof(n->reading));
+    if (!n->hooks.log_put(n->hooks.context, &open, NULL))
+        node_log_detach(n);
+}
+
+/* A server that ended while the log was read leaves a part of it: it is read from its beginning. */
+static void forget_reading(struct node *n)
+{
+    bool loaded = n->tables != NULL;
+    node_raft_close(n);
+    if (loaded)
+        n->hooks.replaced(n->hooks.context);
+    node_pieces_clear(n, &n->saved);
+    node_pieces_clear(n, &n->incoming);
+    n->saved_label = (struct raft_snapshot){.index = 0};
+    n->snapshot_lost = false;
+    n->checksum_index = 0;
+}
+
+/* Nothing on the disk, or nothing that can be used: the node may take part, but not as the voter that it was. */
+static void go_without(struct node *n, enum log_state state)
+{
+    n->log_state = state;
+    n->durable = state == LOG_BLANK;
+    n->phase = LOG_PHASE_READY;
+    if (state == LOG_DAMAGED || state == LOG_ABSENT)
+        n->config.genesis = false;
+    node_log_opened(n);
+}
+
+static void first_attach(struct node *n, enum log_state state)
+{
+    n->log_known = true;
+    if (state != LOG_VALID) {
+        go_without(n, state);
+        return;
+    }
+    n->log_state = state;
+    n->durable = true;
+    forget_reading(n);
+    open_log(n, LOG_PHASE_OPENING);
+}
+
+void node_log_attach(struct node *n, enum log_state state)
+{
+    bool unread = !n->opened && !n->recording, to_be_formatted = n->log_state == LOG_BLANK && state == LOG_BLANK;
+    if (n->wipe)
+        return;
+    if (!n->log_known || (unread && (n->stage == STAGE_BLANK || (n->durable && state == LOG_VALID))))
+        first_attach(n, state);
+    else if (!n->durable || to_be_formatted)
+        n->phase = LOG_PHASE_READY;
+    else if (state == LOG_VALID)
+        open_log(n, LOG_PHASE_REOPENING);
+    else
+        node_fail(n, "the log disk was there and now is not");
+}
+
+/* What was not answered is asked again, in its order. A snapshot is written from its beginning: the parts that were
+ * answered went with the logstore that had them. */
+void node_log_detach(struct node *n)
+{
+    n->log_ends += n->phase != LOG_PHASE_NONE;
+    n->hello_changed |= n->phase != LOG_PHASE_NONE; /* nothing is promised until it is back */
+    n->phase = LOG_PHASE_NONE;
+    node_log_drop_snapshot(n);
+    while (n->ahead.count)
+        queue_pop(n, &n->ahead);
+    n->full = false;
+    node_log_send_again(n);
+    if (n->wipe == WIPE_WRITING)
+        node_wiped(n, false);
+}
+
+bool node_log_usable(const struct node *n)
+{
+    return n->log_known && !n->problem && (n->phase == LOG_PHASE_READY || !n->durable);
+}
+
+/* ---- opening ---- */
+
+static bool possible(const struct log_superblock *s)
+{
+    bool none = !s->snapshot_index && !s->snapshot_term && !s->snapshot_bytes;
+    bool one = s->snapshot_index && s->snapshot_term && s->snapshot_bytes;
+    return (none || one) && s->snapshot_index <= RAFT_INDEX_MAX && s->snapshot_term <= RAFT_INDEX_MAX &&
+           s->compacted <= RAFT_INDEX_MAX;
+}
+
+static bool take_superblock(struct node *n, const struct log_message *answer, const uint8_t *data)
+{
+    struct log_superblock super;
+    struct identity identity;
+    if (n->reading.begun || answer->bytes < sizeof(super))
+        return false;
+    memcpy(&super, data, sizeof(super));
+    if (super.payload_bytes != answer->bytes - sizeof(super) || !possible(&super))
+        return false;
+    err_t err = decode_superblock(data + sizeof(super), super.payload_bytes, &identity);
+    n->reading = (struct log_reading){.begun = true, .last_index = super.compacted};
+    if (err == E_OK)
+        memcpy(n->reading.log_id, identity.log_id, sizeof(n->reading.log_id));
+    if (n->phase != LOG_PHASE_OPENING)
+        return true;
+    if (err != E_OK) {
+        node_say(n, "cluster: what the log disk says of its log cannot be read: ",
+                 err == E_NOT_SUPPORTED ? "another version of Shoal wrote it" : "it is damaged");
+        go_without(n, LOG_DAMAGED);
+        return true;
+    }
+    n->superblock = super;
+    n->log_floor = super.compacted;
+    take_identity(n, &identity);
+    if (n->stage == STAGE_STARTED && !n->problem && !super.snapshot_index)
+        node_raft_prepare(n, NULL);
+    return true;
+}
+
+static void ask_snapshot(struct node *n)
+{
+    uint64_t left = n->superblock.snapshot_bytes - n->load_offset;
+    struct log_message read = {.op = LOG_SNAPSHOT_READ, .serial = ++n->serial, .offset = n->load_offset};
+    read.index = left < PIECE_BYTES ? left : PIECE_BYTES;
+    n->open_serial = n->serial;
+    if (!n->hooks.log_put(n->hooks.context, &read, NULL))
+        node_log_detach(n);
+}
+
+/* Harm to what was never answered is none; all else must be there, in this very log. */
+static void reopened(struct node *n)
+{
+    bool ours = same_id(n->reading.log_id, n->trouble == TROUBLE_MOVED ? n->moved.log_id : n->log_id);
+    if (!ours)
+        node_fail(n, "the log disk is not the one that was there before: restart this node");
+    else if (n->reading.last_index < least_end(n))
+        node_fail_as(n, TROUBLE_OLDER,
+                     "the log disk lost entries while this node ran: restart it to have them fetched");
+}
+
+/* A damaged log whose end nobody knows any more is damaged all the same. */
+static uint64_t once_reached(const struct node *n, const struct log_message *answer)
+{
+    uint64_t index = answer->index > n->superblock.snapshot_index ? answer->index : n->superblock.snapshot_index;
+    return index ? index : 1;
+}
+
+/* The leader's snapshot may be older than what the disk has cut off, and until all is there again the disk must know
+ * that it is not, whatever becomes current in between. */
+static void forget_records(struct node *n)
+{
+    node_log_queue(n, LOG_FORGET);
+    n->log_floor = n->disk_last = 0;
+}
+
+void node_log_read_again(struct node *n)
+{
+    n->opened = false;
+    forget_reading(n);
+    open_log(n, LOG_PHASE_OPENING);
+}
+
+static void opened(struct node *n, const struct log_message *answer)
+{
+    bool again = n->phase == LOG_PHASE_REOPENING, harmed = answer->status == E_CORRUPT || n->snapshot_lost;
+    n->phase = LOG_PHASE_READY;
+    if (again) {
+        n->hello_changed = true;
+        reopened(n);
+        return;
+    }
+    n->opened = true;
+    n->disk_last = n->reading.last_index;
+    if (n->moved.taken)
+        node_log_take_over(n);
+    if (n->snapshot_lost)
+        forget_records(n);
+    if (n->raft && n->stage == STAGE_STARTED)
+        node_raft_start(n, harmed ? once_reached(n, answer) : 0);
+    node_log_opened(n);
+}
+
+static bool snapshot_read(struct node *n)
+{
+    struct raft_snapshot *label = &n->saved_label;
+    *label = (struct raft_snapshot){.index = n->superblock.snapshot_index,
+                                    .term = n->superblock.snapshot_term,
+                                    .bytes = n->superblock.snapshot_bytes};
+    memcpy(label->digest, n->superblock.snapshot_sha256, sizeof(label->digest));
+    n->saved = n->incoming;
+    memset(&n->incoming, 0, sizeof(n->incoming));
+    err_t err = node_snapshot_load(n, &n->saved, label, &label->conf);
+    if (err == E_NOT_SUPPORTED) {
+        node_fail(n, NODE_TOO_OLD);
+        return true;
+    }
+    if (err != E_OK) {
+        n->snapshot_lost = true; /* and what follows it is of no use without it */
+        node_pieces_clear(n, &n->saved);
+        node_tables_drop(n);
+        *label = (struct raft_snapshot){0};
+    }
+    node_raft_prepare(n, n->snapshot_lost ? NULL : label);
+    open_log(n, LOG_PHASE_RECORDS);
+    return true;
+}
+
+static bool take_snapshot_part(struct node *n, const struct log_message *answer, const uint8_t *data)
+{
+    if (answer->op != LOG_DATA || answer->offset != n->load_offset || answer->bytes == 0 ||
+        answer->bytes > PIECE_BYTES || answer->bytes > n->superblock.snapshot_bytes - n->load_offset)
+        return false;
+    if (!node_pieces_write(n, &n->incoming, n->load_offset, data, answer->bytes)) {
+        node_fail(n, "no memory for the snapshot on the log disk");
+        return true;
+    }
+    n->load_offset += answer->bytes;
+    if (n->load_offset == n->superblock.snapshot_bytes)
+        return snapshot_read(n);
+    ask_snapshot(n);
+    return true;
+}
+
+/* One after the other, of terms that never fall. */
+static bool take_record(struct node *n, const struct log_message *answer, const uint8_t *data)
+{
+    struct logformat_record record;
+    struct log_reading *reading = &n->reading;
+    uint32_t used;
+    bool wanted = n->raft && !n->raft_running && !n->problem;
+    if (logformat_check(data, answer->bytes, &record, &used) != E_OK || used != answer->bytes)
+        return false;
+    bool follows = reading->last_term ? record.index == reading->last_index + 1 : record.index > reading->last_index;
+    if (!follows || record.index > RAFT_INDEX_MAX || record.term < reading->last_term || !record.term ||
+        record.term > RAFT_INDEX_MAX)
+        return false;
+    reading->last_index = record.index;
+    reading->last_term = record.term;
+    if (n->phase != LOG_PHASE_REOPENING && wanted && !n->snapshot_lost)
+        node_raft_restore(n, &record);
+    return true;
+}
+
+/* A leader wants to know it of all voters. */
+static void take_room(struct node *n, const struct log_message *done)
+{
+    uint64_t memory = n->config.snapshot_room, room = n->disk_room = done->offset;
+    if (memory && (!room || memory < room))
+        room = memory;
+    n->hello_changed |= n->snapshot_room != room;
+    n->snapshot_room = room;
+}
+
+static bool take_end(struct node *n, const struct log_message *answer)
+{
+    uint64_t last = n->reading.last_index;
+    bool whole = answer->status == E_OK && answer->index == last;
+    bool harmed = answer->status == E_CORRUPT && answer->index >= last && answer->index <= RAFT_INDEX_MAX;
+    if (answer->op != LOG_DONE || (!whole && !harmed))
+        return false;
+    take_room(n, answer);
+    if (n->phase == LOG_PHASE_OPENING && n->superblock.snapshot_index && n->stage == STAGE_STARTED && !n->problem) {
+        n->phase = LOG_PHASE_SNAPSHOT;
+        n->load_offset = 0;
+        ask_snapshot(n);
+        return true;
+    }
+    opened(n, answer);
+    return true;
+}
+
+/* The superblock comes first, then records, then the end. */
+static bool opening_answer(struct node *n, const struct log_message *answer, const uint8_t *data)
+{
+    if (answer->serial != n->open_serial)
+        return true; /* of a request made before */
+    if (n->phase == LOG_PHASE_SNAPSHOT)
+        return take_snapshot_part(n, answer, data);
+    if (answer->op == LOG_DATA)
+        return take_superblock(n, answer, data);
+    if (!n->reading.begun)
+        return false;
+    return answer->op == LOG_RECORD ? take_record(n, answer, data) : take_end(n, answer);
+}
+
+/* ---- answers ---- */
+
+static void note_end(struct node *n, const struct log_message *m)
+{
+    if (m->op == LOG_APPEND || (m->op == LOG_COMPACT && m->index > n->disk_last))
+        n->disk_last = m->index;
+    else if (m->op == LOG_TRUNCATE && m->index <= n->disk_last)
+        n->disk_last = m->index - 1;
+}
+
+static void done(struct node *n)
+{
+    struct log_request q = *queue_head(active(n));
+    queue_pop(n, active(n));
+    note_end(n, &q.head);
+    if (q.persist)
+        raft_persisted(n->raft, q.persist);
+    if (q.recorded)
+        node_genesis_recorded(n);
+    if (n->wipe == WIPE_WRITING)
+        node_wiped(n, true);
+    if (q.keys)
+        node_keys_recorded(n, q.keys);
+    if (q.head.op == LOG_APPEND)
+        node_full_over(n);
+    if (q.head.op == LOG_COMPACT && n->full)
+        node_full_compacted(n);
+    if (q.head.op == LOG_SNAPSHOT_COMMIT)
+        node_snapshot_saved(n);
+    if (q.head.op == LOG_ADOPT)
+        node_recover_adopted(n);
+}
+
+/* LOG_FAILED. A disk without room is no fault. */
+static void failed(struct node *n, const struct log_message *answer)
+{
+    uint32_t op = queue_head(active(n))->head.op;
+    if (answer->status == E_FULL && op == LOG_APPEND)
+        node_full_begin(n);
+    else if (answer->status == E_FULL && op == LOG_SNAPSHOT_BEGIN)
+        node_full_snapshot(n);
+    else if (n->wipe == WIPE_WRITING)
+        node_wiped(n, false);
+    else if (n->adopting)
+        node_recover_failed(n, "the log disk refused the recovered state");
+    else
+        node_fail_as(n, TROUBLE_FAILED, "the log disk refused a write");
+}
+
+bool node_log_answer(struct node *n, const struct log_message *answer, const uint8_t *data)
+{
+    if (n->phase == LOG_PHASE_NONE)
+        return true;
+    if (n->phase != LOG_PHASE_READY)
+        return opening_answer(n, answer, data);
+    struct log_request *q = queue_head(active(n));
+    if (!q || !q->sent || answer->serial != q->head.serial)
+        return answer->serial <= n->serial; /* of a request made before */
+    if (answer->op == LOG_DONE) {
+        take_room(n, answer);
+        done(n);
+    } else if (answer->op == LOG_FAILED) {
+        failed(n, answer);
+    }
+    return answer->op == LOG_DONE || answer->op == LOG_FAILED;
+}
+
+/* ---- writing ---- */
+
+void node_log_record(struct node *n, bool format)
+{
+    uint8_t payload[LOG_PAYLOAD_MAX];
+    struct log_request *q = node_log_queue(n, format ? LOG_FORMAT : LOG_META);
+    size_t bytes = encode_superblock(n, payload);
+    q->head.index = format ? 0 : LOG_META_WHOLE;
+    q->recorded = true;
+    if (!own_data(n, q, payload, bytes))
+        node_fail(n, "no memory for a log write");
+}
+
+void node_log_give_up(struct node *n)
+{
+    uint8_t payload[LOG_PAYLOAD_MAX];
+    struct log_request *q = node_log_queue(n, LOG_FORMAT);
+    size_t bytes = encode_superblock(n, payload);
+    q->head.index = LOG_FORMAT_ANEW;
+    if (!own_data(n, q, payload, bytes))
+        node_wiped(n, false);
+}
+
+void node_log_adopt(struct node *n, const uint8_t sha256[32])
+{
+    uint8_t data[32 + LOG_PAYLOAD_MAX];
+    memcpy(data, sha256, 32);
+    size_t bytes = encode_superblock(n, data + 32);
+    struct log_request *q = node_log_queue(n, LOG_ADOPT);
+    if (!own_data(n, q, data, 32 + bytes))
+        node_fail(n, "no memory for a log write");
+}
+
+static uint32_t checksum_before(const struct node *n, uint64_t index)
+{
+    uint64_t before = index - 1;
+    bool known = before && before <= n->checksum_index && n->checksum_index - before < n->config.window_entries &&
+                 before > n->log_floor;
+    return known ? n->checksums[before % n->config.window_entries] : 0;
+}
+
+/* Encodes entries from *at on until the batch is full. */
+static size_t encode_batch(struct node *n, uint64_t *at, uint64_t last)
+{
+    size_t used = 0;
+    for (; *at <= last; (*at)++) {
+        struct raft_entry e;
+        uint32_t bytes;
+        bool there = raft_entry_at(n->raft, *at, &e);
+        ASSERT(there);
+        struct logformat_record record = {.index = e.index,
+                                          .term = e.term,
+                                          .type = e.type,
+                                          .bytes = e.length,
+                                          .previous = checksum_before(n, e.index),
+                                          .payload = e.data};
+        if (logformat_encode(&record, n->record + used, LOG_APPEND_MAX - used, &bytes) != E_OK)
+            break;
+        n->checksums[e.index % n->config.window_entries] = record.checksum;
+        n->checksum_index = e.index;
+        used += bytes;
+    }
+    return used;
+}
+
+static struct log_request *append(struct node *n, uint64_t first, uint64_t last)
+{
+    struct log_request *q = NULL;
+    for (uint64_t at = first; at <= last;) {
+        uint64_t from = at;
+        size_t bytes = encode_batch(n, &at, last);
+        q = node_log_queue(n, LOG_APPEND);
+        q->head.offset = from;
+        q->head.index = at - 1;
+        if (!own_data(n, q, n->record, bytes)) {
+            node_fail(n, "no memory for a log write");
+            return q;
+        }
+    }
+    return q;
+}
+
+static struct log_request *meta(struct node *n)
+{
+    uint8_t payload[LOG_PAYLOAD_MAX];
+    struct log_request *q = node_log_queue(n, LOG_META);
+    size_t bytes = encode_superblock(n, payload);
+    q->head.index = node_repairing(n) ? 0 : LOG_META_WHOLE;
+    if (!own_data(n, q, payload, bytes))
+        node_fail(n, "no memory for a log write");
+    return q;
+}
+
+/* That is on the disk before the entry that takes it in. */
+bool node_log_shared(struct node *n)
+{
+    if (!n->alone)
+        return true;
+    if (node_log_room(n) <= LOG_QUEUE_MAX / 2)
+        return false;
+    n->alone = false;
+    if (n->durable)
+        meta(n);
+    return true;
+}
+
+/* What is damaged stays marked so. */
+void node_log_take_over(struct node *n)
+{
+    meta(n)->head.index = 0;
+    n->moved.taken = false;
+}
+
+void node_log_keep_keys(struct node *n)
+{
+    meta(n)->keys = n->keys.records;
+}
+
+static struct log_request *truncate(struct node *n, uint64_t from)
+{
+    struct log_request *q = node_log_queue(n, LOG_TRUNCATE);
+    q->head.index = from;
+    if (n->checksum_index >= from)
+        n->checksum_index = from - 1;
+    return q;
+}
+
+/* In this order: what is void, entries, then the hard state. */
+void node_log_persist(struct node *n, const struct raft_persist *p)
+{
+    struct log_request *last = NULL;
+    n->hard_state = p->hard_state;
+    if (!n->durable) {
+        raft_persisted(n->raft, p->id);
+        return;
+    }
+    if (p->reset) {
+        last = truncate(n, n->log_floor + 1);
+        last = node_log_queue(n, LOG_COMPACT);
+        last->head.index = n->log_floor = n->saved_label.index;
+        n->checksum_index = 0;
+    }
+    if (p->truncate_from && !p->first)
+        last = truncate(n, p->truncate_from);
+    if (p->first)
+        last = append(n, p->first, p->last);
+    if (p->hard_state_required || !last)
+        last = meta(n);
+    last->persist = p->id;
+}
+
+/* A node with a problem writes nothing more: its disk may be another's, or what is to be written incomplete. Only
+ * giving the log up can be asked of it. */
+void node_log_run(struct node *n)
+{
+    if (n->phase != LOG_PHASE_READY || (n->problem && n->wipe != WIPE_WRITING))
+        return;
+    node_full_run(n);
+    send_queue(n);
+}
+
+/* What is due already was seen to in this round, as far as can be: what it waits for brings a round by itself. */
+uint64_t node_log_deadline(const struct node *n)
+{
+    uint64_t due = n->full && n->full_retry_ns > n->now_ns ? n->full_retry_ns : UINT64_MAX;
+    if (n->snapshot_too_big && n->snapshot_retry_ns > n->now_ns && n->snapshot_retry_ns < due)
+        due = n->snapshot_retry_ns;
+    return n->phase == LOG_PHASE_READY && !n->problem ? due : UINT64_MAX;
+}
