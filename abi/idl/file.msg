@@ -67,3 +67,45 @@ op poll 12 "Signal `bits` once as soon as it can be read (1) or written (2) with
   in  optional handle notification
   out u32 ready
   fail E_NOT_SUPPORTED
+
+op attributes 13 "struct file_attributes. Optional, as are ops 14 to 19: a server without it answers E_BAD_SYSCALL"
+  out bytes attributes[128]
+
+op change 14 "Set the attributes that `which` selects (enum file_change)"
+  in  u32 which
+  in  u32 mode
+  in  u32 user
+  in  u32 group
+  in  u64 accessed_ns
+  in  u64 modified_ns
+  fail E_READ_ONLY
+
+op sync 15 "Return once all written data is durable. libc also calls it when it closes a writable file under /data"
+  fail E_IO, E_FULL
+
+op lock 16 "Lock or unlock (enum file_lock_type) bytes first..last. `owner` is a process id for fcntl, or FILE_LOCK_FLOCK. A lock also ends with the open file that took it"
+  in  u32 type
+  in  bool wait
+  in  u64 owner
+  in  u64 first
+  in  u64 last
+  fail E_AGAIN, E_DEADLOCK, E_FULL
+
+op lock_test 17 "A lock that conflicts with the one described; held_type is FILE_UNLOCKED if there is none"
+  in  u32 type
+  in  u64 owner
+  in  u64 first
+  in  u64 last
+  out u32 held_type
+  out u64 held_owner
+  out u64 held_first
+  out u64 held_last
+
+op flags 18 "Replace the open flags in `mask` (only OPEN_APPEND can change) and return all of them"
+  in  u32 mask
+  in  u32 value
+  out u32 flags
+
+op path 19 "The absolute path of an open directory, for fchdir and the *at calls"
+  out string path[1023]
+  fail E_NOT_DIRECTORY, E_NO_ENTRY

@@ -42,3 +42,49 @@ op pipe 7 "A pipe: what is written to one end is read from the other, in order, 
   out handle read_end
   out handle write_end
   fail E_FULL
+
+op attributes 8 "struct file_attributes of a path; describes a final symbolic link itself"
+  in  string path[1023]
+  out bytes attributes[128]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
+
+op change 9 "Set the attributes that `which` selects (enum file_change). A final symbolic link gives E_SYMLINK unless CHANGE_LINK is set"
+  in  u32 which
+  in  u32 mode
+  in  u32 user
+  in  u32 group
+  in  u64 accessed_ns
+  in  u64 modified_ns
+  in  string path[1023]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_READ_ONLY
+
+op link 10 "Give the file `from` the additional name `to`"
+  in  string from[1023]
+  in  string to[1023]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL, E_CROSS_DEVICE, E_NOT_PERMITTED
+
+op symlink 11 "Make a symbolic link. Servers never follow links: they answer E_SYMLINK for one in the directories of any path, and for a final one in `open` and `stat`"
+  in  string target[1023]
+  in  string path[1023]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL
+
+op readlink 12 "The target of a symbolic link; E_INVALID for any other kind of file"
+  in  string path[1023]
+  out string target[1023]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
+
+op space 13 "Capacity of the file system that holds the path"
+  in  string path[1023]
+  out u64 total_bytes
+  out u64 free_bytes
+  out u64 total_files
+  out u64 free_files
+  out bool read_only
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
+
+op mknod 14 "Make a named pipe (FILE_PIPE) or the name of a Unix socket (FILE_SOCKET). `open` of a socket returns `endpoint`, or E_NO_DEVICE without one"
+  in  u32 kind
+  in  u32 mode
+  in  string path[1023]
+  in  optional handle endpoint
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL

@@ -48,6 +48,12 @@ static const unsigned char numbers[E_COUNT] = {
     [E_CORRUPT] = EIO,
     [E_UPWARD] = EDEADLK,
     [E_COMPACTED] = ESTALE,
+    [E_SYMLINK] = ELOOP,
+    [E_CROSS_DEVICE] = EXDEV,
+    [E_NOT_PERMITTED] = EPERM,
+    [E_DEADLOCK] = EDEADLK,
+    [E_TOO_BIG] = EFBIG,
+    [E_NO_DEVICE] = ENXIO,
 };
 
 int libc_errno(err_t err)

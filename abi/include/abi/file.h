@@ -9,7 +9,8 @@ enum file_kind {
     FILE_TERMINAL = 3,
     FILE_PIPE = 4,
     FILE_ENDPOINT = 5,
-    FILE_SOCKET = 6
+    FILE_SOCKET = 6,
+    FILE_SYMLINK = 7
 };
 
 enum open_flags {
@@ -19,8 +20,34 @@ enum open_flags {
     OPEN_EXCLUSIVE = 8,
     OPEN_TRUNCATE = 16,
     OPEN_APPEND = 32,
-    OPEN_DIRECTORY = 64
+    OPEN_DIRECTORY = 64,
+    OPEN_NO_WAIT = 128 /* a named pipe opens without its other end; other files ignore it */
 };
+
+enum file_device { FILE_DEVICE_BUNDLE = 1, FILE_DEVICE_MEMORY = 2, FILE_DEVICE_PIPES = 3, FILE_DEVICE_DATA = 4 };
+
+struct file_attributes {
+    uint32_t kind; /* enum file_kind */
+    uint32_t mode; /* 07777 */
+    uint32_t links, user, group;
+    uint32_t device; /* enum file_device */
+    uint64_t inode, bytes, allocated_bytes;
+    uint64_t accessed_ns, modified_ns, changed_ns;
+};
+_Static_assert(sizeof(struct file_attributes) == 72, "file_attributes");
+
+enum file_change {
+    CHANGE_MODE = 1,
+    CHANGE_USER = 2,
+    CHANGE_GROUP = 4,
+    CHANGE_ACCESSED = 8,
+    CHANGE_MODIFIED = 16,
+    CHANGE_LINK = 32 /* change a final symbolic link itself */
+};
+
+enum file_lock_type { FILE_UNLOCKED = 0, FILE_LOCK_SHARED = 1, FILE_LOCK_EXCLUSIVE = 2 };
+/* As a lock's owner: the open file owns the lock (flock). Such locks never conflict with record locks. */
+#define FILE_LOCK_FLOCK 0
 
 #define FILE_OFFSET_OWN UINT64_MAX
 /* RAW: no line editing, no ^C; a line feed that arrives is delivered as what the Enter key sends, a carriage return.
