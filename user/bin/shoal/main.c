@@ -1,9 +1,11 @@
 #include "shoal.h"
 
+#include <errno.h>
 #include <os/log.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 static const struct {
     const char *name;
@@ -18,18 +20,18 @@ static const struct {
     {"ps", ps_run, "ps [-a]"},
     {"kill", kill_run, "kill [-SIGNAL] NODE.PROCESS..., or kill --job JOB..."},
     {"top", top_run, "top"},
-    {"on", on_run, "on NODE PROGRAM [WORD...]"},
-    {"run", run_run, "run [-n COUNT | --job] PROGRAM [WORD...]"},
-    {"allow", allow_run, "allow [--under PREFIX] [CLASS...] -- PROGRAM [WORD...], or allow"},
+    {"on", on_run, "on NODE PROGRAM [ARG...]"},
+    {"run", run_run, "run [-n COUNT | --job] PROGRAM [ARG...]"},
+    {"allow", allow_run, "allow [--under PREFIX] [CLASS...] -- PROGRAM [ARG...], or allow"},
     {"lock", lock_run,
-     "lock [--shared] [--try] [--wait SECONDS] [--delay SECONDS] NAME -- PROGRAM [WORD...], or lock --list|--waits"},
-    {"sem", sem_run, "sem [--wait SECONDS] NAME PERMITS -- PROGRAM [WORD...]"},
+     "lock [--shared] [--try] [--wait SECONDS] [--delay SECONDS] NAME -- PROGRAM [ARG...], or lock --list|--waits"},
+    {"sem", sem_run, "sem [--wait SECONDS] NAME PERMITS -- PROGRAM [ARG...]"},
     {"barrier", barrier_run, "barrier [--wait SECONDS] NAME COUNT"},
-    {"elect", elect_run, "elect [--wait SECONDS] [--publish] NAME VALUE -- PROGRAM [WORD...], or elect NAME"},
+    {"elect", elect_run, "elect [--wait SECONDS] [--publish] NAME VALUE -- PROGRAM [ARG...], or elect NAME"},
     {"txn", txn_run, "txn [if COMPARISON [and ...]] then CHANGE [and ...] [else CHANGE [and ...]]"},
     {"watch", watch_run, "watch [--elections] [--from REVISION] [--count COUNT] [PREFIX]"},
     {"put", put_run,
-     "put [--sequence|--append] KEY VALUE, or put --ephemeral [--sequence] KEY VALUE -- PROGRAM [WORD...]"},
+     "put [--sequence|--append] KEY VALUE, or put --ephemeral [--sequence] KEY VALUE -- PROGRAM [ARG...]"},
     {"get", get_run, "get KEY"},
     {"del", del_run, "del KEY"},
     {"keys", keys_run, "keys [PREFIX]"},
@@ -52,18 +54,21 @@ const char *command_name(void)
 int fail(const char *format, ...)
 {
     va_list arguments;
+    char line[2048];
+    size_t used = (size_t)snprintf(line, sizeof line, "%s: ", command_name());
     va_start(arguments, format);
-    fflush(stdout);
-    fprintf(stderr, "%s: ", command_name());
-    vfprintf(stderr, format, arguments);
-    fputc('\n', stderr);
+    vsnprintf(line + used, sizeof line - used, format, arguments);
     va_end(arguments);
+    used = strlen(line);
+    line[used++] = '\n';
+    fflush(stdout);
+    (void)write(STDERR_FILENO, line, used); /* one write, so that concurrent errors do not interleave */
     return 1;
 }
 
 int usage(void)
 {
-    fprintf(stderr, "%s: %sexpected: %s\n", command_name(), parse_number_fault(), commands[current].usage);
+    fail("%sexpected: %s", parse_number_fault(), commands[current].usage);
     return 2;
 }
 
@@ -86,8 +91,12 @@ int main(int argc, char **argv)
     for (current = 0; current < sizeof commands / sizeof commands[0]; current++) {
         if (strcmp(commands[current].name, name) != 0)
             continue;
-        int status = commands[current].run(argc, argv);
-        return fflush(stdout) == 0 ? status : 1;
+        char *help[] = {"help", (char *)name, NULL};
+        bool wants_help = argc == 2 && strcmp(argv[1], "--help") == 0;
+        int status = wants_help ? help_run(2, help) : commands[current].run(argc, argv);
+        if (fflush(stdout) == 0 && !ferror(stdout))
+            return status;
+        return errno == EPIPE ? 1 : fail("cannot write the output: %s", strerror(errno));
     }
     fprintf(stderr, "shoal: '%s' is none of its commands; `help` lists them\n", name);
     return 2;
