@@ -78,7 +78,7 @@ def part_kernel(_):
     """Instructions in the kernel, counted by the processor's time stamp under icount."""
     command = ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display",
                "none", "-serial", "stdio", "-no-reboot", "-icount", "shift=0,sleep=off", "-device",
-               "isa-debug-exit,iobase=0xf4,iosize=4", "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "shoal.img"),
+               "isa-debug-exit,iobase=0xf4,iosize=4", "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "testing/shoal.img"),
                "-append", "init=test/bench_kernel;panic=exit"]
     done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=900)
     rows = json_lines(done.stdout)

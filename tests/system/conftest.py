@@ -14,6 +14,8 @@ sys.path[:0] = [str(TOP / "tools"), str(TOP / "tools" / "build"), str(TOP / "tes
 from shoalcluster import paths  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 
+os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")  # the image with the test programs
+
 HANG_S = 300.0  # limits only detect hangs
 
 

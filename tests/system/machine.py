@@ -9,7 +9,7 @@ from shoalcluster import paths
 
 
 def build():
-    return pathlib.Path(paths.build_folder())
+    return pathlib.Path(paths.image_folder())
 
 
 def build_with(folder, bundle=None, config=None):

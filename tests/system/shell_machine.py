@@ -30,7 +30,7 @@ class Machine:
             ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg,thread=single", "-m", str(memory),
              "-smp", str(cpus), "-nodefaults", "-display", "none", "-no-reboot", "-serial", "stdio",
              "-serial", f"unix:{self.path},server=on,wait=off", "-device", "isa-debug-exit,iobase=0xf4,iosize=4",
-             "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "shoal.img"),
+             "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "testing/shoal.img"),
              "-fw_cfg", f"name=opt/shoal/seed,file={seed}", "-append", f"panic=exit;disk=none;agent=com2;{config}"],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.text = b""

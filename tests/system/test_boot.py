@@ -25,7 +25,7 @@ def command(config, *arguments, image=None, machine="q35", memory=256, serial="s
     return ["qemu-system-x86_64", "-machine", machine, "-cpu", cpu, "-accel", "tcg", "-m", str(memory), "-nodefaults",
             "-display", "none", "-serial", serial, *([reboot] if reboot else []),
             "-device", "isa-debug-exit,iobase=0xf4,iosize=4", "-kernel", str(BUILD / "kernel.elf"),
-            *(["-initrd", str(image or BUILD / "shoal.img")] if image is not False else []), "-append", config, *arguments]
+            *(["-initrd", str(image or BUILD / "testing/shoal.img")] if image is not False else []), "-append", config, *arguments]
 
 
 def boot(config, *arguments, **options):
@@ -120,7 +120,7 @@ def test_missing_first_program():
 
 
 def parts():
-    with open(BUILD / "shoal.img", "rb") as file:
+    with open(BUILD / "testing/shoal.img", "rb") as file:
         data = file.read()
     count, _, offset = struct.unpack_from("<IQQ", data, 12)
     rows = [PART.unpack_from(data, offset + i * PART.size) for i in range(count)]

@@ -30,7 +30,7 @@ class Node:
         self.process = subprocess.Popen(
             ["qemu-system-x86_64", "-name", name, "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256",
              "-nodefaults", "-display", "none", "-no-reboot", "-serial", f"file:{self.console}", "-serial", "stdio",
-             "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "shoal.img"),
+             "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "testing/shoal.img"),
              "-fw_cfg", f"name=opt/shoal/conf,string={config.replace(',', ',,')}", *arguments],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.events = []

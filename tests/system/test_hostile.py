@@ -23,7 +23,7 @@ def hostile_build(folder):
     """A build whose bundle has the hostile server in the network server's place."""
     built, place = pathlib.Path(paths.build_folder()), pathlib.Path(folder)
     place.mkdir()
-    parts = [part for part in mkimage.parse((built / "shoal.img").read_bytes()) if part.name != "sym/bin/net"]
+    parts = [part for part in mkimage.parse((built / "testing/shoal.img").read_bytes()) if part.name != "sym/bin/net"]
     at = next(number for number, part in enumerate(parts) if part.name == "bin/net")
     parts[at] = mkimage.Part("bin/net", mkimage.KIND_FILE, 0o555, (built / "hostile_net").read_bytes())
     (place / "shoal.img").write_bytes(mkimage.build(parts))

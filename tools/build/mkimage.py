@@ -8,6 +8,7 @@
 Every file below --root becomes a part named by its path in there. The same input gives the same bytes.
 """
 import argparse
+import fnmatch
 import hashlib
 import os
 import struct
@@ -158,13 +159,18 @@ def named(text, kind):
     return Part(name, kind, mode, read_file(path))
 
 
+def is_excluded(name: str, patterns: list[str]) -> bool:
+    """A program's symbol table is excluded with the program."""
+    return any(fnmatch.fnmatchcase(name.removeprefix("sym/"), pattern) for pattern in patterns)
+
+
 def make(options):
     parts = []
     if options.kernel:
         parts.append(Part("kernel", KIND_KERNEL, 0o444, read_file(options.kernel)))
     parts += [named(text, KIND_SYMBOLS) for text in options.symbols]
     if options.root:
-        parts += collect_root(options.root)
+        parts += [part for part in collect_root(options.root) if not is_excluded(part.name, options.exclude)]
     parts += [named(text, KIND_FILE) for text in options.file]
     image = build(parts)
     temporary = options.output + ".new"
@@ -184,6 +190,7 @@ def main():
     parser.add_argument("-o", "--output", help="the bundle to make")
     parser.add_argument("--kernel", help="the kernel's ELF file")
     parser.add_argument("--root", help="folder whose files become parts")
+    parser.add_argument("--exclude", action="append", default=[], metavar="PATTERN", help="files of --root to leave out")
     parser.add_argument("--file", action="append", default=[], metavar="NAME=PATH", help="one more file")
     parser.add_argument("--symbols", action="append", default=[], metavar="NAME=PATH", help="a symbol table")
     parser.add_argument("--list", metavar="IMAGE", help="check a bundle and list its parts")

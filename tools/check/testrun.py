@@ -117,6 +117,7 @@ def run_program(words, name, log, limit):
 def run_pytest(words, name, log, limit):
     report = log + ".xml"
     status = run_logged(["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--import-mode=importlib", "--durations=30",
+                         "-m", "long" if os.environ.get("SHOAL_LONG_TESTS") else "not long",
                          "-o", "junit_logging=system-out", f"--junit-xml={report}", *words], log, limit)
     if status is None or not os.path.exists(report):
         return [judge(name, log, 1, "hung and killed" if status is None else "pytest left no report")]
@@ -150,7 +151,7 @@ def boot_command(kind, words):
                f"tcg,thread={machine['threads']}", "-m", machine["mem"],
                "-smp", machine["smp"], "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
                "-device", "isa-debug-exit,iobase=0xf4,iosize=4", "-kernel", f"{build}/kernel.elf",
-               "-initrd", f"{build}/shoal.img"]
+               "-initrd", f"{build}/testing/shoal.img"]
     if machine["clock"] == "instructions":
         command[command.index("-accel") + 1] = "tcg"
         command += ["-icount", "shift=0,sleep=off"]

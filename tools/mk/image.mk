@@ -17,10 +17,28 @@ KERNEL_PLAIN := $(BUILD)/kernel/plain.elf
 $(KERNEL_PLAIN): $(KERNEL_ELF)
 	@llvm-objcopy --strip-all $< $@
 
-$(IMAGE): tools/build/mkimage.py $(KERNEL_PLAIN) $$(ROOT_FILES) $(BUILD)/root.list $(ADD)
+# What only the test image contains: everything below test/, and the programs of tests/guest.
+TEST_ONLY := test/% $(addprefix bin/,$(basename $(notdir $(wildcard tests/guest/*.c))) \
+  $(sort $(patsubst tests/guest/%/,%,$(dir $(wildcard tests/guest/*/*.c)))))
+PRODUCT_FILES = $(filter-out $(addprefix $(BUILD)/root/,$(TEST_ONLY) $(addprefix sym/,$(TEST_ONLY))),$(ROOT_FILES))
+
+$(IMAGE): tools/build/mkimage.py $(KERNEL_PLAIN) $$(PRODUCT_FILES) $(BUILD)/root.list $(ADD)
 	@mkdir -p $(BUILD)/root
 	@$(PYTHON) tools/build/mkimage.py -o $@ --kernel $(KERNEL_PLAIN) --root $(BUILD)/root \
+	  $(foreach pattern,$(subst %,*,$(TEST_ONLY)),--exclude '$(pattern)') \
 	  $(foreach file,$(ADD),--file bin/$(notdir $(file))=$(file))
+
+# build/testing has the same boot files as build/, with the test programs in its bundle.
+TESTING := $(BUILD)/testing
+$(TESTING)/shoal.img: tools/build/mkimage.py $(KERNEL_PLAIN) $$(ROOT_FILES) $(BUILD)/root.list
+	@mkdir -p $(@D)
+	@ln -sf ../kernel.elf ../BOOTX64.EFI ../shoal.conf $(@D)
+	@$(PYTHON) tools/build/mkimage.py -o $@ --kernel $(KERNEL_PLAIN) --root $(BUILD)/root
+build: $(TESTING)/shoal.img $(TESTING)/disk.img
+
+# What users boot, without anything that only tests need.
+.PHONY: product
+product: $(IMAGE) $(BUILD)/disk.img
 
 # Changes when files appear in, or vanish from, the list of parts; then what no part names any more is removed.
 .PHONY: image-list

@@ -98,7 +98,7 @@ class Cluster:
         cluster = cls(paths.check_folder(folder or paths.default_folder(name)))
         cluster.refuse_running()
         merged = dict(DEFAULTS, **settings)
-        merged["name"], merged["build"] = name, settings.get("build") or paths.build_folder()
+        merged["name"], merged["build"] = name, settings.get("build") or paths.image_folder()
         if not 1 <= merged["nodes"] <= 64:
             raise ClusterError(f"{merged['nodes']} nodes: expected 1 to 64")
         direct.check(merged)

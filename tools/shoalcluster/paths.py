@@ -17,6 +17,11 @@ def build_folder():
     return os.path.abspath(os.environ.get("BUILD", os.path.join(TOP, "build")))
 
 
+def image_folder() -> str:
+    """The folder with the kernel, bundle and loader that machines boot by default."""
+    return os.path.abspath(os.environ.get("SHOAL_IMAGE_DIR") or build_folder())
+
+
 def default_folder(name):
     """The state folder of a cluster by name: private to the user, gone with `down`."""
     if not re.fullmatch(r"[A-Za-z0-9_.-]{1,32}", name):
