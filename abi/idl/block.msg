@@ -22,3 +22,19 @@ op commit 5 "A write whose sectors are durable when this is answered; what was w
   in   u64 sector
   lend in data
   fail E_IO, E_RANGE, E_READ_ONLY
+
+op describe 6 "One of the controller's disks. Requests still count 512-byte sectors and must be aligned to sector_bytes"
+  in  u32 unit
+  out u64 sectors
+  out u32 sector_bytes
+  out u32 read_only
+  out string serial[40]
+  out string model[40]
+  fail E_NOT_FOUND, E_ACCESS
+
+op open 7 "An endpoint confined to a range of one disk. It cannot describe or open"
+  in  u32 unit
+  in  u64 first
+  in  u64 sectors
+  out handle range
+  fail E_NOT_FOUND, E_RANGE, E_ACCESS, E_FULL

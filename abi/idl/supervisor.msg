@@ -26,3 +26,17 @@ op services 7 "Servers, drivers and shells of this node from position on, as str
   in  u32 position
   out u32 next
   out bytes rows[3600]
+
+op driver 16 "Name of the index-th driver of a device class, for lookup. The caller's manifest must name the class as a peer"
+  in  string device_class[31]
+  in  u32 index
+  out string name[31]
+  fail E_NOT_FOUND, E_ACCESS
+
+op device 17 "The index-th device as struct device_info, and its driver's name (empty: none), enum service_state and progress text"
+  in  u32 index
+  out u32 state
+  out bytes info[256]
+  out string driver[31]
+  out string progress[120]
+  fail E_NOT_FOUND

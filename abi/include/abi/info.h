@@ -74,7 +74,7 @@ struct memory_info {
 
 #define DEVICE_BARS 6
 
-enum device_kind { DEVICE_PCI = 1, DEVICE_SERIAL_PORTS = 2, DEVICE_FRAMEBUFFER = 3 };
+enum device_kind { DEVICE_PCI = 1, DEVICE_SERIAL_PORTS = 2, DEVICE_FRAMEBUFFER = 3, DEVICE_PS2 = 4 };
 
 struct device_info {
     uint32_t kind;     /* enum device_kind */

@@ -6,7 +6,7 @@
 #define GDT_ENTRIES          8 /* null, kernel code and data, user 32 (unused), user data, user code, TSS (two) */
 #define SELECTOR_KERNEL_CODE 0x08
 #define SELECTOR_KERNEL_DATA 0x10
-#define SELECTOR_USER_BASE   0x18 /* what sysret counts from */
+#define SELECTOR_USER_BASE   0x1b /* what sysret counts from; AMD processors do not add RPL 3 to SS */
 #define SELECTOR_USER_DATA   0x23
 #define SELECTOR_USER_CODE   0x2b
 #define SELECTOR_TSS         0x30

@@ -28,6 +28,11 @@ static struct instance *caller_of(const struct request *r)
     return r->badge >= 1 && r->badge <= supervisor.instance_count ? &supervisor.instances[r->badge - 1] : NULL;
 }
 
+static bool may_lookup(const struct instance *caller, const char *name)
+{
+    return caller && (manifest_may_lookup(caller->manifest, name) || driver_is_peer(caller->manifest, name));
+}
+
 static err_t handle_publish(struct request *r, const struct supervisor_publish_in *in,
                             struct supervisor_publish_out *out)
 {
@@ -58,7 +63,7 @@ static err_t keep_lookup(struct request *r, const char *name)
 static err_t handle_lookup(struct request *r, const struct supervisor_lookup_in *in, struct supervisor_lookup_out *out)
 {
     const struct instance *caller = caller_of(r);
-    if (!caller || !manifest_may_lookup(caller->manifest, in->name))
+    if (!may_lookup(caller, in->name))
         return E_ACCESS;
     out->endpoint = published_find(in->name);
     if (out->endpoint)
@@ -69,7 +74,7 @@ static err_t handle_lookup(struct request *r, const struct supervisor_lookup_in 
 static err_t handle_find(struct request *r, const struct supervisor_find_in *in, struct supervisor_find_out *out)
 {
     const struct instance *caller = caller_of(r);
-    if (!caller || !manifest_may_lookup(caller->manifest, in->name))
+    if (!may_lookup(caller, in->name))
         return E_ACCESS;
     out->endpoint = published_find(in->name);
     return out->endpoint ? E_OK : E_NOT_FOUND;
@@ -137,12 +142,41 @@ static err_t handle_state(struct request *r, const struct supervisor_state_in *i
     return E_OK;
 }
 
+static err_t handle_driver(struct request *r, const struct supervisor_driver_in *in, struct supervisor_driver_out *out)
+{
+    if (!may_lookup(caller_of(r), in->device_class))
+        return E_ACCESS;
+    const struct instance *driver = driver_of_class(in->device_class, in->index);
+    if (!driver)
+        return E_NOT_FOUND;
+    out->name = driver->name;
+    out->name_length = (uint32_t)strlen(driver->name);
+    return E_OK;
+}
+
+static err_t handle_device(struct request *r, const struct supervisor_device_in *in, struct supervisor_device_out *out)
+{
+    out->info = device_at(in->index);
+    if (!out->info)
+        return E_NOT_FOUND;
+    const struct instance *driver = driver_of_device(in->index);
+    out->info_length = sizeof(struct device_info);
+    out->state = driver ? driver->state : INSTANCE_ENDED;
+    out->driver = driver ? driver->name : "";
+    out->driver_length = (uint32_t)strlen(out->driver);
+    out->progress = driver ? driver->progress : "";
+    out->progress_length = (uint32_t)strlen(out->progress);
+    return E_OK;
+}
+
 const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .lookup = handle_lookup,
                                                       .services = handle_services,
                                                       .stop = handle_stop,
                                                       .state = handle_state,
-                                                      .find = handle_find};
+                                                      .find = handle_find,
+                                                      .driver = handle_driver,
+                                                      .device = handle_device};
 
 /* ---- the loop ---- */
 
@@ -162,7 +196,7 @@ static void on_notified(struct server *s, uint64_t bits)
     if (bits & NOTIFY_REPLY_CANCELLED)
         drop_cancelled_lookups();
     for (uint32_t i = 0; i < supervisor.instance_count; i++)
-        if (bits >> i & 1)
+        if (bits & BIT_ENDED(i))
             instance_ended(i);
     if (bits & BIT_TIMER)
         instances_wake();

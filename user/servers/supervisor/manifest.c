@@ -161,18 +161,33 @@ static bool take_pci_ids(const struct word *w, struct manifest *m)
     return false;
 }
 
+/* "010802" */
+static bool take_pci_class(const struct word *w, struct manifest *m)
+{
+    uint64_t code;
+    if (m->pci_class || w->bytes != 6 || !parse_number(w->text, w->bytes, 16, &code))
+        return false;
+    m->pci_class = (uint32_t)code;
+    return code != 0;
+}
+
 static bool take_device(const struct line *line, struct manifest *m)
 {
-    if (m->device_kind != 0 || line->count < 2)
+    if (line->count == 3 && (m->device_kind == 0 || m->device_kind == DEVICE_PCI)) {
+        m->device_kind = DEVICE_PCI;
+        if (word_is(&line->words[1], "pci-class"))
+            return take_pci_class(&line->words[2], m);
+        return word_is(&line->words[1], "pci") && take_pci_ids(&line->words[2], m);
+    }
+    if (m->device_kind != 0)
         return false;
+    if (line->count == 2 && word_is(&line->words[1], "ps2"))
+        return m->device_kind = DEVICE_PS2, true;
     if (line->count == 2 && word_is(&line->words[1], "serial"))
         return m->device_kind = DEVICE_SERIAL_PORTS, true;
     if (line->count == 2 && word_is(&line->words[1], "framebuffer"))
         return m->device_kind = DEVICE_FRAMEBUFFER, true;
-    if (line->count != 3 || !word_is(&line->words[1], "pci"))
-        return false;
-    m->device_kind = DEVICE_PCI;
-    return take_pci_ids(&line->words[2], m);
+    return false;
 }
 
 static bool take_names(const struct line *line, struct manifest_names *names)
@@ -180,7 +195,7 @@ static bool take_names(const struct line *line, struct manifest_names *names)
     if (line->count < 2)
         return false;
     for (uint32_t i = 1; i < line->count; i++)
-        if (names->count == MANIFEST_WORDS_MAX ||
+        if (names->count == MANIFEST_NAMES_MAX ||
             !copy_name(&line->words[i], names->name[names->count++], MANIFEST_NAME_MAX))
             return false;
     return true;
@@ -306,8 +321,11 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
     if (word_is(key, "program"))
         return take_name(line, m->program, sizeof m->program) ? NULL : "program PATH-IN-BUNDLE";
     if (word_is(key, "device"))
-        return take_device(line, m) ? NULL
-                                    : "one line: device serial | device framebuffer | device pci VVVV:DDDD[,...]";
+        return take_device(line, m)
+                   ? NULL
+                   : "one kind of device: serial | framebuffer | ps2 | pci VVVV:DDDD[,...] | pci-class CCSSII";
+    if (word_is(key, "class"))
+        return take_name(line, m->device_class, sizeof m->device_class) ? NULL : "class NAME";
     if (word_is(key, "optional"))
         return take_flag(line, &m->optional) ? NULL : "optional, alone";
     if (word_is(key, "peer"))

@@ -7,8 +7,9 @@
 
 #define MANIFEST_NAME_MAX    32u /* with the ending 0 */
 #define MANIFEST_WORDS_MAX   12u
-#define MANIFEST_DEVICES_MAX 8u
-#define MANIFEST_ARGS_BYTES  192u
+#define MANIFEST_NAMES_MAX   24u
+#define MANIFEST_DEVICES_MAX 96u
+#define MANIFEST_ARGS_BYTES  384u
 
 enum manifest_restart { RESTART_ALWAYS = 1, RESTART_ON_FAILURE = 2, RESTART_NEVER = 3 };
 
@@ -19,7 +20,7 @@ struct manifest_device {
 
 struct manifest_names {
     uint32_t count;
-    char name[MANIFEST_WORDS_MAX][MANIFEST_NAME_MAX];
+    char name[MANIFEST_NAMES_MAX][MANIFEST_NAME_MAX];
 };
 
 struct manifest {
@@ -30,7 +31,9 @@ struct manifest {
     char args[MANIFEST_ARGS_BYTES];                                            /* arg_count strings, each ended by 0 */
     uint32_t arg_count, args_bytes;
     uint32_t level, priority;
-    uint32_t device_kind; /* 0: no `device` line */
+    uint32_t device_kind;                 /* 0: no `device` line */
+    char device_class[MANIFEST_NAME_MAX]; /* `class`; empty: none */
+    uint32_t pci_class;                   /* class, subclass and interface; 0: match by id only */
     uint32_t device_count;
     struct manifest_device devices[MANIFEST_DEVICES_MAX];
     uint64_t memory_bytes;

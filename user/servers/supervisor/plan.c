@@ -3,30 +3,14 @@
 
 #include <base/format.h>
 #include <os/log.h>
-#include <os/startup.h>
-#include <os/syscall.h>
 #include <string.h>
-
-#define DEVICES_SEEN_MAX 64u
-
-static struct device_info devices[DEVICES_SEEN_MAX];
-static uint32_t device_count;
-
-static void devices_read(void)
-{
-    for (; device_count < DEVICES_SEEN_MAX; device_count++) {
-        struct sys_result r = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_DEVICE, device_count, 0, 0, 0);
-        if (r.err)
-            return;
-        os_control((handle_t)r.value, OP_DEVICE_INFO, (uint64_t)&devices[device_count], 0, 0, 0);
-        os_handle_close((handle_t)r.value);
-    }
-}
 
 static bool device_matches(const struct manifest *m, const struct device_info *d)
 {
     if (d->kind != m->device_kind)
         return false;
+    if (m->pci_class && m->pci_class == (uint32_t)(d->class_code << 16 | d->subclass << 8 | d->interface))
+        return true;
     for (uint32_t i = 0; i < m->device_count; i++)
         if (m->devices[i].vendor == d->vendor && m->devices[i].device == d->device)
             return true;
@@ -49,11 +33,11 @@ static struct instance *instance_add(const struct manifest *m, uint32_t device)
 static void instances_for_devices(const struct manifest *m)
 {
     uint32_t found = 0;
-    for (uint32_t d = 0; d < device_count; d++) {
-        if (!device_matches(m, &devices[d]) || (m->optional && found > 0))
+    for (uint32_t d = 0; device_at(d); d++) {
+        if (!device_matches(m, device_at(d)) || (m->optional && found > 0))
             continue;
         struct instance *instance = instance_add(m, d);
-        uint32_t number = m->device_kind == DEVICE_SERIAL_PORTS ? devices[d].location - 1 : found;
+        uint32_t number = m->device_kind == DEVICE_SERIAL_PORTS ? device_at(d)->location - 1 : found;
         if (instance && !m->optional)
             base_format(instance->name, sizeof instance->name, "%s%u", m->name, number % 100);
         found++;

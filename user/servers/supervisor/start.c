@@ -1,6 +1,7 @@
 /* Starting a service's process, noticing its end, and starting it again. */
 #include "supervisor.h"
 
+#include <abi/hardware.h>
 #include <base/format.h>
 #include <idl/cluster.h>
 #include <os/load.h>
@@ -178,7 +179,7 @@ static err_t instance_start(uint32_t index, const char **why_out)
         return err;
     }
     instance->process = loaded.process;
-    os_control(loaded.process, OP_PROCESS_WATCH, supervisor.notification, 1ull << index, 0, 0);
+    os_control(loaded.process, OP_PROCESS_WATCH, supervisor.notification, BIT_ENDED(index), 0, 0);
     err = os_load_run(&loaded);
     OS_ASSERT(err == E_OK);
     os_handle_close(loaded.thread);
@@ -276,7 +277,9 @@ void instance_ended(uint32_t index)
     instance->state = INSTANCE_ENDED;
     bool failed = info.cause != EXIT_EXITED || info.code != 0;
     enum manifest_restart restart = instance->manifest->restart;
-    if (restart == RESTART_ALWAYS || (restart == RESTART_ON_FAILURE && failed))
+    if (instance->device != NO_DEVICE && info.cause == EXIT_EXITED && info.code == DRIVER_EXIT_UNUSED)
+        instance->last_end[0] = 0; /* its progress text gives the reason */
+    else if (restart == RESTART_ALWAYS || (restart == RESTART_ON_FAILURE && failed))
         back_off(instance);
     else
         os_log("supervisor: %s ended: %s", instance->name, instance->last_end);

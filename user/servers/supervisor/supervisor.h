@@ -10,13 +10,16 @@
 #include <os/serve.h>
 
 #define SERVICES_MAX  48u
-#define INSTANCES_MAX 56u /* one Notification bit each */
-#define PUBLISHED_MAX 96u
+#define INSTANCES_MAX 96u
+#define PUBLISHED_MAX 160u
 #define LOOKUPS_MAX   128u
 #define LABEL_FIRST   2u /* label of the first instance's Budget, and serial of its process; 1 is `jobs` */
 #define NO_DEVICE     UINT32_MAX
 #define NO_INSTANCE   UINT32_MAX
 #define BIT_TIMER     (1ull << 60)
+
+/* Signalled when the instance ends. Instances may share a bit. */
+#define BIT_ENDED(index) (1ull << (index) % 56)
 
 _Static_assert(LABEL_FIRST + INSTANCES_MAX <= PROCESS_SERIAL_FIRST, "programs' serials come above");
 
@@ -70,6 +73,14 @@ const char *configuration_get(const char *key);
 
 /* plan.c: reads etc/supervisor.conf and the manifests, matches Devices, fills in the instances. */
 void plan_make(void);
+
+/* devices.c */
+void devices_read(void);
+const struct device_info *device_at(uint32_t index); /* NULL past the last */
+const struct instance *driver_of_device(uint32_t index);
+const struct instance *driver_of_class(const char *device_class, uint32_t index);
+/* True if `name` is a driver whose class the manifest names as a peer. */
+bool driver_is_peer(const struct manifest *m, const char *name);
 
 /* start.c: starts the instance if what it needs is there; else it stays INSTANCE_WAITING. */
 void instance_try_start(uint32_t index);

@@ -1,0 +1,18 @@
+service disks 0x1600 level 2 "This node's disks and Shoal's partitions on them"
+
+op open 1 "The block endpoint of the index-th partition with this enum disk_role of abi/hardware.h. Sector 0 is the partition's start. E_AGAIN: the disk is still being checked. E_IO: a disk that may hold it cannot be read"
+  in  u32 role
+  in  u32 index
+  out handle block
+  out u32 sector_bytes
+  fail E_NOT_FOUND, E_AGAIN, E_IO
+
+op list 2 "The index-th disk, as struct disk_row"
+  in  u32 index
+  out bytes row[256]
+  fail E_NOT_FOUND
+
+op init 3 "Erase the index-th disk and create the partitions that this node lacks. The serial number must match. E_BUSY: this node uses the disk"
+  in  u32 index
+  in  string serial[40]
+  fail E_NOT_FOUND, E_BUSY, E_IO, E_RANGE, E_READ_ONLY
