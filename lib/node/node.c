@@ -100,6 +100,8 @@ err_t node_open(const struct node_config *config, const struct node_hooks *hooks
         return E_NO_MEMORY;
     memset(n, 0, sizeof(*n));
     n->config = *config;
+    n->config.level = config->level ? config->level : TABLES_LEVEL_NOW;
+    n->levels = (struct node_levels){NODE_LEVEL_OLDEST, NODE_LEVEL_OLDEST};
     n->hooks = *hooks;
     n->now_ns = now_ns;
     memcpy(n->machine_id, config->node_id, sizeof(n->machine_id));
@@ -190,6 +192,7 @@ void node_run(struct node *n, uint64_t now_ns)
     node_keys_run(n);
     node_propose_run(n);
     node_raft_run(n); /* what was just proposed goes out at once */
+    node_version_run(n);
     node_snapshot_run(n);
     node_log_run(n);
     node_lease_run(n);

@@ -11,6 +11,7 @@
 
 #include "consensus/lease.h"
 #include "membership/members.h"
+#include "membership/node_version.h"
 #include "membership/recover.h"
 #include <node/node.h>
 #include <node/text.h>
@@ -54,8 +55,6 @@ enum stage {
     STAGE_STARTED = 2   /* takes part */
 };
 
-#define NODE_TOO_OLD "the cluster came to a level that this image does not know: start this node with a newer one"
-
 /* What is wrong with a node's log, for the others to show. */
 enum trouble {
     TROUBLE_NONE = 0,
@@ -80,6 +79,7 @@ struct hello {
     uint32_t level;                 /* of its build, see tables.h */
     uint64_t snapshot_room;         /* on its disk and in its memory; 0: any */
     uint64_t cluster_id[2], log_id[2];
+    struct hello_version version;
 };
 
 /* A node at the other end of a link, by the link's slot. */
@@ -365,6 +365,7 @@ struct node {
     struct lease_clock lead_clock;
     uint64_t renew_due_ns;
 
+    struct node_levels levels;
     struct members members;
     struct node_keys keys;
     struct node_log_key log_key;
@@ -491,6 +492,7 @@ void node_log_read_again(struct node *n); /* from its beginning, as after the st
 void node_log_take_over(struct node *n);  /* the log names this machine: before all else that it writes */
 void node_log_send_again(struct node *n); /* all that waits, to who may have seen it before */
 void node_log_keep_keys(struct node *n);  /* the record of keys as it is now */
+void node_log_keep_level(struct node *n);
 void node_log_close(struct node *n);
 uint64_t node_log_deadline(const struct node *n);
 static inline bool node_log_of_snapshot(uint32_t op)
@@ -583,6 +585,7 @@ void node_propose_close(struct node *n);
 void node_propose_end(struct node *n); /* all are answered: nothing will be heard of them any more */
 void node_applied(struct node *n, const struct raft_entry *entry, const struct tables_result *result);
 void node_propose_run(struct node *n);
+bool node_propose_once(struct node *n, const struct tables_op *op); /* without an origin, an answer or retries */
 void node_take_propose(struct node *n, const struct other *o, const uint8_t *entry, size_t bytes);
 uint64_t node_propose_deadline(const struct node *n);
 

@@ -233,7 +233,8 @@ static void send_one(struct node *n, const struct raft_message *m)
     }
     uint32_t level = n->seen[m->to.node].level;
     level = level == 0 ? 1 : level < n->level ? level : n->level;
-    err_t err = raft_wire_encode_as(level, n->raft, m, chunk, buffer, sizeof(buffer), &bytes);
+    err_t err = raft_wire_encode_as(level < RAFT_WIRE_VERSION ? level : RAFT_WIRE_VERSION, n->raft, m, chunk, buffer,
+                                    sizeof(buffer), &bytes);
     ASSERT(err == E_OK);
     network_send(n, m->to, buffer, bytes);
 }

@@ -161,32 +161,6 @@ static void place(struct node *n)
     }
 }
 
-/* ---- the cluster's level ---- */
-
-static bool all_have_rows(struct node *n)
-{
-    const struct raft_conf *conf = raft_conf_now(n->raft);
-    for (uint32_t i = 0; i < conf->count; i++) {
-        uint32_t number = 1;
-        for (; number <= NODES_MAX; number++) {
-            const struct tables_node *row = tables_node(n->tables, number);
-            if (row && row->log_id[0] == conf->members[i].id.log)
-                break;
-        }
-        if (number > NODES_MAX)
-            return false;
-    }
-    return true;
-}
-
-/* When the last node was started with the newer image. */
-static void raise_level(struct node *n)
-{
-    uint32_t possible = tables_level_possible(n->tables);
-    if (possible > tables_level(n->tables) && all_have_rows(n))
-        propose(n, &(struct tables_op){.kind = TABLES_LEVEL, .level = {possible}});
-}
-
 /* ---- room for snapshots ---- */
 
 static void tell_room(struct node *n)
@@ -227,7 +201,6 @@ void node_lead_run(struct node *n)
     renew(n, cluster_ns);
     expire(n, nodes, cluster_ns, s.term);
     n->renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
-    raise_level(n);
     tell_room(n);
 }
 

@@ -72,6 +72,8 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
     struct pending *p = find_free(n);
     if (!n->raft_running || !n->applied_join)
         return E_NOT_DELIVERED;
+    if (!tables_supports(n->tables, op->kind))
+        return E_NOT_SUPPORTED;
     if (node_full_refuses(n, op))
         return E_FULL;
     if (!p || n->next_sequence - oldest_sequence(n) >= TABLES_WINDOW / 2)
@@ -116,6 +118,13 @@ static bool hand_over(struct node *n, const struct raft_status *s, const void *e
     return o && node_send_control(n, o, CONTROL_PROPOSE, entry, bytes);
 }
 
+bool node_propose_once(struct node *n, const struct tables_op *op)
+{
+    struct raft_status s;
+    raft_status(n->raft, &s);
+    return hand_over(n, &s, n->record, tables_encode(op, n->record, TABLES_ENTRY_MAX));
+}
+
 static bool due(const struct node *n, const struct pending *p, uint64_t term)
 {
     return p->entry && (!p->sent_ns || p->sent_term != term || n->now_ns - p->sent_ns >= RETRY_NS);
@@ -154,10 +163,9 @@ static void send_join(struct node *n, const struct raft_status *s)
     op.node_join.durable = n->durable;
     op.node_join.cpus = n->config.cpus;
     op.node_join.log_key = node_log_key_of(n, n->log_key.pair.public);
-    op.node_join.level = TABLES_LEVEL_NOW;
+    op.node_join.level = n->config.level;
     op.node_join.name = (struct tables_text){n->config.name, (uint32_t)strlen(n->config.name)};
-    size_t bytes = tables_encode(&op, n->record, TABLES_ENTRY_MAX);
-    hand_over(n, s, n->record, bytes);
+    node_propose_once(n, &op);
 }
 
 void node_propose_run(struct node *n)

@@ -59,9 +59,11 @@ err_t node_tables_make(struct node *n)
     struct tables_memory memory = {take_chunk, n, chunk_back};
     err_t err = tables_init(&memory, n->cluster_id, n->epoch, &n->tables);
     n->watcher = (struct tables_watcher){tables_event, n};
-    if (!err)
-        tables_watch(n->tables, &n->watcher);
-    return err;
+    if (err)
+        return err;
+    tables_pretend_level(n->tables, n->config.level);
+    tables_watch(n->tables, &n->watcher);
+    return E_OK;
 }
 
 /* ---- beginning ---- */
@@ -101,25 +103,26 @@ static struct raft_config make_config(const struct node *n)
     return c;
 }
 
-static bool make_raft(struct node *n, const struct raft_snapshot *snapshot)
+static err_t make_raft(struct node *n, const struct raft_snapshot *snapshot)
 {
     size_t slot_bytes = n->config.window_entries * sizeof(struct raft_slot);
     n->raft = node_take(n, sizeof(*n->raft));
     n->window_slots = node_take(n, slot_bytes);
     n->window_bytes = node_take(n, n->config.window_bytes);
     if (!n->raft || !n->window_slots || !n->window_bytes || node_tables_make(n) != E_OK)
-        return false;
+        return E_NO_MEMORY;
     struct raft_config config = make_config(n);
     struct raft_memory memory = {n->window_slots, n->config.window_entries, n->window_bytes, n->config.window_bytes};
     if (!snapshot && n->conf.count && !n->snapshot_lost && !(snapshot = node_snapshot_genesis(n)))
-        return false;
-    return raft_init(n->raft, &config, &memory, &n->hard_state, snapshot, n->now_ns) == E_OK;
+        return E_NO_MEMORY;
+    return raft_init(n->raft, &config, &memory, &n->hard_state, snapshot, n->now_ns);
 }
 
 void node_raft_prepare(struct node *n, const struct raft_snapshot *snapshot)
 {
-    if (!n->raft && !make_raft(n, snapshot))
-        node_fail(n, "no memory for the log, or what the log disk says cannot be");
+    err_t err = n->raft ? E_OK : make_raft(n, snapshot);
+    if (err)
+        node_fail(n, err == E_NO_MEMORY ? "out of memory loading the log" : "invalid log metadata");
 }
 
 void node_raft_restore(struct node *n, const struct logformat_record *record)

@@ -1,7 +1,7 @@
 /* Links and what comes over them: sessions, hellos, loads, and the way to each part. */
 #include "../node_state.h"
 
-#define HELLO_BYTES 84u
+#define HELLO_BYTES (84u + HELLO_VERSION_BYTES)
 #define LOAD_BYTES  (40u + MEMBERS_WHY_BYTES)
 
 #define TURNED_AWAY_NS (10 * SECOND_NS) /* between lines of log on that, for each reason */
@@ -70,8 +70,9 @@ static void send_hello(struct node *n, const struct other *o)
     wire_put_u64(&w, n->log_id[0]);
     wire_put_u64(&w, n->log_id[1]);
     put_log_end(n, &w);
-    wire_put_u32(&w, TABLES_LEVEL_NOW);
+    wire_put_u32(&w, n->config.level);
     wire_put_u64(&w, n->snapshot_room);
+    node_version_put(n, &w);
     node_send_control(n, o, CONTROL_HELLO, bytes, w.used);
 }
 
@@ -109,6 +110,7 @@ static bool read_hello(struct wire_reader *r, struct hello *h)
     h->last_index = wire_get_u64(r);
     h->level = wire_left(r) ? wire_get_u32(r) : 1;
     h->snapshot_room = wire_left(r) ? wire_get_u64(r) : 0;
+    node_version_get(r, h);
     return !r->failed && h->level && h->stage <= STAGE_STARTED && h->voter <= NODE_VOTERS_MAX &&
            h->number <= NODES_MAX && trouble < TROUBLE_COUNT && epoch && epoch <= EPOCH_MAX;
 }
@@ -202,6 +204,7 @@ static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
         link_drop(n->link, node_other_slot(n, o), o->session);
         return;
     }
+    node_version_negotiate(n, o, &h);
     if (h.ready || !o->heard)
         o->ready_ns = n->now_ns;
     o->hello = h;

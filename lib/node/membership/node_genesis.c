@@ -13,7 +13,7 @@
 static bool linked_voter(const struct node *n, const struct other *o, uint32_t voter)
 {
     return o->session && o->heard && o->hello.ready && o->hello.voter == voter && voter != n->config.voter &&
-           o->hello.level == TABLES_LEVEL_NOW;
+           o->hello.level == n->config.level;
 }
 
 static struct other *voter_at(struct node *n, uint32_t voter)
@@ -130,7 +130,7 @@ void node_log_opened(struct node *n)
 /* ---- preparing ---- */
 
 /* Records it, unless that is done or under way. */
-static void prepare(struct node *n, const uint64_t cluster_id[2], const struct raft_conf *conf)
+static void prepare(struct node *n, const uint64_t cluster_id[2], const struct raft_conf *conf, uint32_t level)
 {
     bool same = n->stage == STAGE_PREPARED && same_id(n->cluster_id, cluster_id) && raft_conf_equal(&n->conf, conf);
     if (n->stage == STAGE_STARTED || n->recording || same || !node_log_usable(n))
@@ -139,6 +139,7 @@ static void prepare(struct node *n, const uint64_t cluster_id[2], const struct r
         n->others[i].prepared = false; /* that was for another */
     memcpy(n->cluster_id, cluster_id, sizeof(n->cluster_id));
     n->conf = *conf;
+    n->levels = (struct node_levels){level, level};
     n->alone = conf->count == 1;
     n->stage = STAGE_PREPARED;
     n->prepared = false;
@@ -168,7 +169,12 @@ void node_take_prepare(struct node *n, struct other *o, struct wire_reader *r)
         return;
     if (node_hears_cluster(n) || (n->stage == STAGE_BLANK && !n->config.genesis))
         return; /* there is one, or nobody told this node that one may begin */
-    prepare(n, cluster_id, &conf);
+    if (!o->heard || !same_id(o->hello.cluster_id, cluster_id))
+        return;
+    uint32_t level = o->hello.version.oldest; /* the level that the sender recorded, perhaps under an older image */
+    if (level < NODE_LEVEL_OLDEST || level > n->config.level)
+        return;
+    prepare(n, cluster_id, &conf, level);
     if (n->prepared && same_id(n->cluster_id, cluster_id))
         node_send_control(n, o, CONTROL_PREPARED, n->cluster_id, sizeof(n->cluster_id));
 }
@@ -251,6 +257,8 @@ static void ask_all(struct node *n)
     wire_put_u64(&w, n->cluster_id[0]);
     wire_put_u64(&w, n->cluster_id[1]);
     size_t conf_bytes = raft_conf_encode(&n->conf, bytes + w.used);
+    if (n->hello_changed)
+        node_hello_all(n); /* it carries the level of the new cluster */
     for (uint32_t v = 1; v <= n->config.voter_count; v++) {
         struct other *o = voter_at(n, v);
         if (o && !o->prepared)
@@ -286,7 +294,7 @@ static void lead_genesis(struct node *n)
     bool complete = make_conf(n, &conf);
     if (complete && is_first(n, &conf) && (n->stage == STAGE_BLANK || !raft_conf_equal(&conf, &n->conf))) {
         n->fresh_cluster_id[0] += 2; /* another attempt, another id, and never 0 */
-        prepare(n, n->fresh_cluster_id, &conf);
+        prepare(n, n->fresh_cluster_id, &conf, n->config.level);
     }
     if (!n->prepared || !is_first(n, &n->conf))
         return;

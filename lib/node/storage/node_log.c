@@ -3,8 +3,7 @@
  * A request stays in the queue, with its data, until it is answered; only then is what it promises durable. */
 #include "../node_state.h"
 
-#define SUPERBLOCK_MAGIC   0x4c414f53u
-#define SUPERBLOCK_VERSION (7u << 16 | TABLES_ENTRY_VERSION << 8 | TABLES_SNAPSHOT_VERSION) /* of all in the log */
+#define SUPERBLOCK_MAGIC 0x4c414f53u
 
 /* ---- the superblock's payload ---- */
 
@@ -14,7 +13,7 @@ static size_t encode_superblock(const struct node *n, uint8_t to[LOG_PAYLOAD_MAX
     const struct raft_hard_state *h = &n->hard_state;
     const uint64_t *cluster_id = n->stage == STAGE_BLANK ? n->left_cluster_id : n->cluster_id;
     wire_put_u32(&w, SUPERBLOCK_MAGIC);
-    wire_put_u32(&w, SUPERBLOCK_VERSION);
+    wire_put_u32(&w, node_version_word(n));
     wire_put_u32(&w, (uint32_t)n->stage);
     wire_put_u32(&w, node_number_known(n));
     wire_put_u64(&w, cluster_id[0]);
@@ -43,6 +42,7 @@ struct identity {
     uint32_t stage, number, epoch, alone;
     uint64_t cluster_id[2], node_id[2], machine_id[2], log_id[2];
     struct raft_hard_state hard_state;
+    struct node_levels levels;
     const uint8_t *keys, *log_key;
     struct raft_conf conf; /* count 0: none */
 };
@@ -63,14 +63,15 @@ static bool sensible(const struct identity *k)
            node_log_key_good(k->log_key);
 }
 
-/* E_NOT_SUPPORTED: it is of another version. */
-static err_t decode_superblock(const uint8_t *from, size_t bytes, struct identity *k)
+/* E_NOT_SUPPORTED: it is of a newer version. */
+static err_t decode_superblock(const struct node *n, const uint8_t *from, size_t bytes, struct identity *k)
 {
     struct wire_reader r = wire_reader(from, bytes);
     bool ours = wire_get_u32(&r) == SUPERBLOCK_MAGIC;
-    if (wire_get_u32(&r) != SUPERBLOCK_VERSION && ours && !r.failed)
-        return E_NOT_SUPPORTED;
     memset(k, 0, sizeof(*k));
+    err_t err = ours ? node_version_of_word(n, wire_get_u32(&r), &k->levels) : E_CORRUPT;
+    if (err)
+        return err;
     k->stage = wire_get_u32(&r);
     k->number = wire_get_u32(&r);
     get_id(&r, k->cluster_id);
@@ -87,7 +88,7 @@ static err_t decode_superblock(const uint8_t *from, size_t bytes, struct identit
     k->log_key = wire_take(&r, NODE_LOG_KEY_BYTES);
     size_t left = wire_left(&r);
     const uint8_t *conf = wire_take(&r, left);
-    bool good = ours && !r.failed && sensible(k) && (!left || raft_conf_decode(conf, left, &k->conf) == E_OK);
+    bool good = !r.failed && sensible(k) && (!left || raft_conf_decode(conf, left, &k->conf) == E_OK);
     return good ? E_OK : E_CORRUPT;
 }
 
@@ -126,6 +127,7 @@ static void take_identity(struct node *n, const struct identity *k)
     memcpy(n->cluster_id, k->cluster_id, sizeof(n->cluster_id));
     n->hard_state = k->hard_state;
     n->conf = k->conf;
+    n->levels = k->levels;
 }
 
 /* ---- the queue ---- */
@@ -361,15 +363,17 @@ static bool take_superblock(struct node *n, const struct log_message *answer, co
     memcpy(&super, data, sizeof(super));
     if (super.payload_bytes != answer->bytes - sizeof(super) || !possible(&super))
         return false;
-    err_t err = decode_superblock(data + sizeof(super), super.payload_bytes, &identity);
+    err_t err = decode_superblock(n, data + sizeof(super), super.payload_bytes, &identity);
     n->reading = (struct log_reading){.begun = true, .last_index = super.compacted};
     if (err == E_OK)
         memcpy(n->reading.log_id, identity.log_id, sizeof(n->reading.log_id));
     if (n->phase != LOG_PHASE_OPENING)
         return true;
     if (err != E_OK) {
-        node_say(n, "cluster: what the log disk says of its log cannot be read: ",
-                 err == E_NOT_SUPPORTED ? "another version of Shoal wrote it" : "it is damaged");
+        if (err == E_NOT_SUPPORTED)
+            node_fail(n, NODE_DISK_TOO_NEW);
+        else
+            node_say(n, "cluster: cannot read the metadata on the log disk: ", "it is damaged");
         go_without(n, LOG_DAMAGED);
         return true;
     }
@@ -730,6 +734,11 @@ void node_log_take_over(struct node *n)
 void node_log_keep_keys(struct node *n)
 {
     meta(n)->keys = n->keys.records;
+}
+
+void node_log_keep_level(struct node *n)
+{
+    meta(n);
 }
 
 static struct log_request *truncate(struct node *n, uint64_t from)

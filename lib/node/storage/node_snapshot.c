@@ -109,6 +109,7 @@ const struct raft_snapshot *node_snapshot_genesis(struct node *n)
     struct tables_result result;
     for (uint32_t i = 0; i < n->conf.count; i++)
         voters[i] = n->conf.members[i].id;
+    tables_begin_at_level(n->tables, n->levels.genesis);
     if (raft_genesis_label(voters, n->conf.count, &n->saved_label) != E_OK ||
         tables_apply(n->tables, n->saved_label.index, n->saved_label.term, NULL, 0, &result) != E_OK ||
         !write_all(n, &n->saved, &n->saved_label.conf))

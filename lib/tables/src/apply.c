@@ -113,7 +113,7 @@ static void apply_op(struct tables *t, const struct tables_op *op, struct tables
 
 /* What this build does not know (it may pretend to be an older one) does not decode, nor, to be the same, what others
  * do not. */
-static bool known_to_all(const struct tables *t, uint32_t kind)
+bool tables_supports(const struct tables *t, uint32_t kind)
 {
     return rules[kind].level <= t->build_level && rules[kind].level <= t->level;
 }
@@ -129,7 +129,7 @@ err_t tables_apply(struct tables *t, uint64_t index, uint64_t term, const void *
     t->grants = 0;
     if (bytes) {
         result->err = tables_decode(entry, bytes, &op);
-        if (!result->err && !known_to_all(t, op.kind))
+        if (!result->err && !tables_supports(t, op.kind))
             result->err = E_BAD_MESSAGE;
         if (!result->err)
             apply_op(t, &op, result);

@@ -7,6 +7,12 @@ void tables_pretend_level(struct tables *t, uint32_t level)
     t->level = t->build_level = level;
 }
 
+void tables_begin_at_level(struct tables *t, uint32_t level)
+{
+    ASSERT(level >= 1 && level <= t->build_level && t->index == 0);
+    t->level = level;
+}
+
 uint32_t tables_level(const struct tables *t)
 {
     return t->level;

@@ -310,8 +310,10 @@ static bool part_follows(const struct tables *t, const struct tables_loader *loa
     if (loader->ended || (part == PART_HEAD) != (loader->part == 0))
         return false;
     if (part == PART_JOB)
-        return job_complete(t, loader);
-    return part >= loader->part;
+        return loader->part < PART_END && job_complete(t, loader);
+    if (part > PART_END && t->level < 3)
+        return false;
+    return part == PART_END || part >= loader->part;
 }
 
 static err_t load_record(struct tables *t, struct tables_loader *loader, const uint8_t *record, size_t bytes)

@@ -59,6 +59,15 @@ static void begin_part(struct tables_saver *s, enum snapshot_part part)
     s->last = NULL;
 }
 
+/* PART_END keeps its released number, but is written after the parts that were added later. */
+static enum snapshot_part part_after(enum snapshot_part part)
+{
+    if (part == PART_END)
+        return PART_DONE;
+    enum snapshot_part next = part == PART_JOB ? PART_END + 1 : part + 1;
+    return next == PART_DONE ? PART_END : next;
+}
+
 static void stage_next(const struct tables *t, struct tables_saver *s)
 {
     s->staged = s->taken = 0;
@@ -67,9 +76,9 @@ static void stage_next(const struct tables *t, struct tables_saver *s)
         if (row)
             s->staged = (uint32_t)record_write(s->part, row, s->stage);
         else
-            begin_part(s, s->part == PART_JOB ? PART_END : s->part + 1);
+            begin_part(s, part_after(s->part));
     }
-    if (s->part >= PART_END)
+    if (s->part == PART_END || s->part == PART_DONE)
         return;
     uint64_t before = s->part == PART_INSTANCE ? s->row : 0;
     s->row = record_hash(before, s->stage, s->staged);

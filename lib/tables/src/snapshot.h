@@ -16,6 +16,7 @@ enum snapshot_part {
     PART_JOB,
     PART_INSTANCE, /* of the job before it */
     PART_END,      /* tables_hash() */
+    /* Parts added at level 3 go here. They are written in this order between the jobs and PART_END. */
     PART_DONE
 };
 

@@ -171,6 +171,7 @@ void lab_power_on(uint32_t index, bool genesis)
                                  .voter = index < lab.voters ? index + 1 : 0,
                                  .genesis = genesis,
                                  .cpus = 1,
+                                 .level = m->level,
                                  .heartbeat_ns = 100 * MS,
                                  .election_ns = 500 * MS,
                                  .port = 7447,

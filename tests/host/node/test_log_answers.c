@@ -114,11 +114,11 @@ static void test_a_superblock_of_another_version(void)
     for (how = 0; how < 2; how++) {
         begin(4);
         disk_copy(&lab.machines[0].disk, &image);
-        at = (uint32_t)sizeof(struct log_superblock) + (how ? 8 : 4); /* the stage; the version */
+        at = (uint32_t)sizeof(struct log_superblock) + (how ? 8 : 7); /* the stage; the version */
         lab.log_tap = spoil;
         lab_power_on(0, false);
         lab_run(1500);
-        CHECK(strstr(lab.machines[0].log, how ? "it is damaged" : "another version of Shoal"));
+        CHECK(strstr(lab.machines[0].log, how ? "it is damaged" : "a newer version of Shoal"));
         lab_stop();
     }
     disk_blank(&image);

@@ -11,6 +11,7 @@
 
 #include <abi/cluster.h>
 #include <abi/logstore.h>
+#include <abi/version.h>
 #include <link/link.h>
 #include <tables/tables.h>
 
@@ -36,6 +37,8 @@ struct node_config {
     size_t window_bytes;     /* of entries kept in memory */
     size_t link_bytes;       /* that links may use */
     uint64_t snapshot_room;  /* bytes of a snapshot that memory has room for, twice and beside the tables; 0: any */
+    uint32_t image;          /* short checksum of the boot image */
+    uint32_t level;          /* 0: TABLES_LEVEL_NOW. Tests give a lower one to act as an older image */
 };
 
 /* What placement looks at; told by each node to the others. */
@@ -95,7 +98,7 @@ uint64_t node_deadline(struct node *n);
 
 /* Proposes under this node's number; answered through hooks.proposed. Texts of *op are copied. It is sent again until
  * it is applied, at most once. Nothing was begun if it says E_NOT_DELIVERED: not a member; or E_FULL: too much is under
- * way, or a log disk has no room. */
+ * way, or a log disk has no room; or E_NOT_SUPPORTED: the operation needs a level that is not finalized. */
 err_t node_propose(struct node *n, uint64_t token, struct tables_op *op);
 /* Asks for a linearizable read. E_FULL, E_NOT_DELIVERED. */
 err_t node_read(struct node *n, uint64_t token);
@@ -116,6 +119,15 @@ enum cluster_state node_state(const struct node *n);
 void node_status(struct node *n, struct cluster_status *status_out);
 /* The row of node `number`; false: there is none. */
 bool node_row(struct node *n, uint32_t number, struct cluster_node *row_out);
+
+/* ---- versions: node_version.c ---- */
+/* The protocol version negotiated with node `number`; the oldest supported one until its hello has arrived. */
+uint32_t node_peer_protocol(struct node *n, uint32_t number);
+bool node_version_row(struct node *n, uint32_t number, struct cluster_version *row_out); /* false: no such node */
+/* Asks the leader to raise the cluster to this image's level. The request may be lost: repeat it until tables_level()
+ * has risen. E_BUSY: a member is unreachable or runs an older image. E_NOT_DELIVERED: there is no leader. */
+err_t node_finalize(struct node *n);
+
 /* ---- a recovery by hand: node_recover.c ---- */
 enum recover_act { RECOVER_LOOK = 0, RECOVER_DO = 1, WIPE_LOOK = 2, WIPE_DO = 3, MOVED_LOOK = 4, MOVED_DO = 5 };
 /* Says into `text` what is so and what would be lost, and, for the acts that do it, begins. E_OK: it may be done, or is

@@ -35,8 +35,9 @@
 
 /* What a build knows of operations, and of messages between nodes. A level never changes what an operation of an
  * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
- * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. */
-#define TABLES_LEVEL_NOW 2u
+ * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
+ * docs/reference/formats.md. */
+#define TABLES_LEVEL_NOW 3u
 
 /* Memory comes in chunks of TABLES_CHUNK_BYTES, aligned to 16, as it is needed: at most five fourths of what is live
  * and four chunks, besides what one entry changes, and never more than TABLES_CHUNKS_MAX. */
@@ -222,6 +223,8 @@ err_t tables_init(const struct tables_memory *memory, const uint64_t cluster_id[
 err_t tables_recover(struct tables *t, const uint64_t cluster_id[2], uint32_t epoch, const uint64_t from[2]);
 /* For tests, before anything is applied: behaves as a build of that level does, and a new cluster begins at it. */
 void tables_pretend_level(struct tables *t, uint32_t level);
+/* Before anything is applied: the level at which the cluster was created, which may be below this build's. */
+void tables_begin_at_level(struct tables *t, uint32_t level);
 void tables_watch(struct tables *t, const struct tables_watcher *watcher); /* NULL: nobody */
 
 /* Applies the entry at `index` of `term`. Index must be the last applied plus one. An empty entry (a new leader's
@@ -235,7 +238,9 @@ uint64_t tables_applied_index(const struct tables *t);
 uint64_t tables_applied_term(const struct tables *t);
 uint64_t tables_time_ns(const struct tables *t); /* cluster time */
 uint32_t tables_level(const struct tables *t);
-/* The highest level that all nodes know which were not removed. Above tables_level(): the leader may propose LEVEL. */
+/* Whether operations of this kind take effect at the cluster's level. */
+bool tables_supports(const struct tables *t, uint32_t kind);
+/* The highest level that all nodes know which were not removed. Above tables_level(): an operator may finalize it. */
 uint32_t tables_level_possible(const struct tables *t);
 /* A hash of everything that is replicated; equal at equal applied index on all replicas. It is kept as rows change, and
  * costs no walk. */

@@ -1,0 +1,23 @@
+/* Versions of a Shoal image. See docs/reference/formats.md. */
+#pragma once
+
+#include <abi/types.h>
+
+#define SHOAL_RELEASE_OF(major, minor) ((major) << 16 | (minor))
+#define SHOAL_RELEASE                  SHOAL_RELEASE_OF(0u, 2u)
+
+/* The program ABI: system calls, messages and their structures. It only grows, so a program that was built for version
+ * N runs on every node whose version is N or higher. */
+#define SHOAL_ABI_VERSION 2u
+
+/* A row of cluster.versions. release, abi and image are 0 for a node that is not reachable. */
+struct cluster_version {
+    uint32_t node;
+    uint32_t level;   /* the highest format level that its image supports */
+    uint32_t release; /* SHOAL_RELEASE of its image */
+    uint32_t abi;     /* SHOAL_ABI_VERSION of its image */
+    uint32_t image;   /* a short checksum of its image; 0 for release 0.1 */
+    uint32_t role;    /* enum cluster_members: the action that sets its present desired role */
+    uint32_t joined;  /* 1: it is reachable and healthy, and its present boot holds a lease */
+    uint32_t reserved;
+};
