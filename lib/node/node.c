@@ -88,8 +88,8 @@ void node_draw_ids(struct node *n)
 {
     node_draw_id(n, "log id", n->log_id);
     node_log_key_draw(n);
-    node_draw_id(n, "cluster id", n->fresh_cluster_id);
-    n->fresh_cluster_id[1] = with_epoch(n->fresh_cluster_id[1], 1);
+    node_draw_id(n, "cluster id", n->genesis.fresh_cluster_id);
+    n->genesis.fresh_cluster_id[1] = with_epoch(n->genesis.fresh_cluster_id[1], 1);
 }
 
 err_t node_open(const struct node_config *config, const struct node_hooks *hooks, uint64_t now_ns, struct node **out)
@@ -105,18 +105,19 @@ err_t node_open(const struct node_config *config, const struct node_hooks *hooks
     n->hooks = *hooks;
     n->now_ns = now_ns;
     memcpy(n->machine_id, config->node_id, sizeof(n->machine_id));
-    n->next_sequence = 1;
+    n->proposals.next_sequence = 1;
     n->epoch = 1;
-    n->snapshot_room = config->snapshot_room;
+    n->space.snapshot_room = config->snapshot_room;
     part_entropy(n, links);
     node_draw_ids(n);
     n->record = node_take(n, LOG_APPEND_MAX);
-    n->scratch_bytes = LINK_MESSAGE_MAX;
-    n->scratch = node_take(n, n->scratch_bytes);
-    n->saver = node_take(n, sizeof(*n->saver));
-    n->loader = node_take(n, sizeof(*n->loader));
-    n->checksums = node_take(n, config->window_entries * sizeof(uint32_t));
-    bool good = n->record && n->scratch && n->saver && n->loader && n->checksums && open_link(n, links) == E_OK;
+    n->consensus.scratch_bytes = LINK_MESSAGE_MAX;
+    n->consensus.scratch = node_take(n, n->consensus.scratch_bytes);
+    n->snapshot.saver = node_take(n, sizeof(*n->snapshot.saver));
+    n->snapshot.loader = node_take(n, sizeof(*n->snapshot.loader));
+    n->log.checksums = node_take(n, config->window_entries * sizeof(uint32_t));
+    bool good = n->record && n->consensus.scratch && n->snapshot.saver && n->snapshot.loader && n->log.checksums &&
+                open_link(n, links) == E_OK;
     seal_wipe(links, sizeof(links));
     if (!good) {
         node_close(n);
@@ -136,13 +137,13 @@ void node_close(struct node *n)
     node_raft_close(n);
     node_log_close(n);
     node_propose_close(n);
-    node_pieces_clear(n, &n->saved);
-    node_pieces_clear(n, &n->incoming);
+    node_pieces_clear(n, &n->snapshot.saved);
+    node_pieces_clear(n, &n->snapshot.incoming);
     node_give(n, n->record, LOG_APPEND_MAX);
-    node_give(n, n->scratch, n->scratch_bytes);
-    node_give(n, n->saver, sizeof(*n->saver));
-    node_give(n, n->loader, sizeof(*n->loader));
-    node_give(n, n->checksums, n->config.window_entries * sizeof(uint32_t));
+    node_give(n, n->consensus.scratch, n->consensus.scratch_bytes);
+    node_give(n, n->snapshot.saver, sizeof(*n->snapshot.saver));
+    node_give(n, n->snapshot.loader, sizeof(*n->snapshot.loader));
+    node_give(n, n->log.checksums, n->config.window_entries * sizeof(uint32_t));
     hooks.give(hooks.context, n, sizeof(*n));
 }
 
@@ -156,16 +157,16 @@ void node_identity_changed(struct node *n)
 void node_network(struct node *n, bool attached, uint32_t peer_state, bool no_carrier, uint32_t ipv4)
 {
     bool ready = attached && peer_state == 3, unplugged = attached && no_carrier;
-    if (ready && !unplugged && (!n->network || n->unplugged)) {
+    if (ready && !unplugged && (!n->links.network || n->links.unplugged)) {
         link_greet(n->link);
-        n->network_ns = n->now_ns;
+        n->links.network_ns = n->now_ns;
     }
-    if (unplugged && !n->unplugged)
-        n->unplugged_ns = n->now_ns;
-    n->network = ready;
-    n->unplugged = unplugged;
-    n->peer_state = attached ? peer_state : UINT32_MAX;
-    n->ipv4 = ipv4;
+    if (unplugged && !n->links.unplugged)
+        n->links.unplugged_ns = n->now_ns;
+    n->links.network = ready;
+    n->links.unplugged = unplugged;
+    n->links.peer_state = attached ? peer_state : UINT32_MAX;
+    n->links.ipv4 = ipv4;
 }
 
 void node_load(struct node *n, const struct node_load *load)
@@ -203,7 +204,7 @@ void node_run(struct node *n, uint64_t now_ns)
 size_t node_output(struct node *n, uint64_t now_ns, struct link_address *to, uint8_t *frame)
 {
     n->now_ns = now_ns;
-    return n->network ? link_output(n->link, now_ns, to, frame) : 0;
+    return n->links.network ? link_output(n->link, now_ns, to, frame) : 0;
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b)
@@ -213,8 +214,8 @@ static uint64_t earlier(uint64_t a, uint64_t b)
 
 uint64_t node_deadline(struct node *n)
 {
-    uint64_t due = n->network ? link_deadline(n->link) : UINT64_MAX;
-    due = earlier(due, n->hello_due_ns);
+    uint64_t due = n->links.network ? link_deadline(n->link) : UINT64_MAX;
+    due = earlier(due, n->links.hello_due_ns);
     due = earlier(due, node_genesis_deadline(n));
     if (n->raft_running)
         due = earlier(due, raft_deadline(n->raft));
@@ -252,8 +253,8 @@ enum cluster_state node_state(const struct node *n)
 {
     struct raft_status s;
     if (!n->raft_running) {
-        if (!n->log_known || n->phase == LOG_PHASE_OPENING || n->phase == LOG_PHASE_SNAPSHOT ||
-            n->phase == LOG_PHASE_RECORDS)
+        if (!n->log.log_known || n->log.phase == LOG_PHASE_OPENING || n->log.phase == LOG_PHASE_SNAPSHOT ||
+            n->log.phase == LOG_PHASE_RECORDS)
             return CLUSTER_LOG;
         if (!node_listens(n))
             return CLUSTER_LINK;
@@ -262,7 +263,7 @@ enum cluster_state node_state(const struct node *n)
     raft_status(n->raft, &s);
     if (!node_listens(n) && s.role != RAFT_LEADER)
         return CLUSTER_LINK;
-    if (n->applied_join && s.leader.log && s.applied >= s.commit)
+    if (n->proposals.applied_join && s.leader.log && s.applied >= s.commit)
         return CLUSTER_MEMBER;
     return no_raft_conf(n) ? CLUSTER_JOIN : CLUSTER_FOLLOW;
 }

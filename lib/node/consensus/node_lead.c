@@ -33,7 +33,7 @@ static bool is_self(const struct node *n, const struct tables_node *row)
 
 uint64_t node_cluster_now(struct node *n)
 {
-    return lease_clock_now(&n->lead_clock, n->tables, n->now_ns);
+    return lease_clock_now(&n->lead.lead_clock, n->tables, n->now_ns);
 }
 
 /* Bit n-1: node n is there, with the boot that its row has, and its last report is not older than max_age_ns. A link
@@ -174,9 +174,9 @@ static void tell_room(struct node *n)
 
 static void begin_leading(struct node *n)
 {
-    n->leading = true;
-    lease_clock_begin(&n->lead_clock, n->tables, n->now_ns);
-    n->renew_due_ns = 0;
+    n->lead.leading = true;
+    lease_clock_begin(&n->lead.lead_clock, n->tables, n->now_ns);
+    n->lead.renew_due_ns = 0;
 }
 
 void node_lead_run(struct node *n)
@@ -186,25 +186,25 @@ void node_lead_run(struct node *n)
         return;
     raft_status(n->raft, &s);
     if (s.role != RAFT_LEADER || tables_applied_term(n->tables) != s.term) {
-        n->leading = false;
-        lease_clock_follow(&n->lead_clock, n->tables, n->now_ns);
+        n->lead.leading = false;
+        lease_clock_follow(&n->lead.lead_clock, n->tables, n->now_ns);
         return;
     }
-    bool begins = !n->leading;
+    bool begins = !n->lead.leading;
     if (begins)
         begin_leading(n);
     node_members_lead(n, begins);
     place(n);
-    if (n->now_ns < n->renew_due_ns)
+    if (n->now_ns < n->lead.renew_due_ns)
         return;
     uint64_t nodes = who_is_present(n, UINT64_MAX), cluster_ns = node_cluster_now(n);
     renew(n, cluster_ns);
     expire(n, nodes, cluster_ns, s.term);
-    n->renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
+    n->lead.renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
     tell_room(n);
 }
 
 uint64_t node_lead_deadline(const struct node *n)
 {
-    return n->leading ? n->renew_due_ns : UINT64_MAX;
+    return n->lead.leading ? n->lead.renew_due_ns : UINT64_MAX;
 }

@@ -4,9 +4,9 @@
 
 static struct pending *find_token(struct node *n, uint64_t token)
 {
-    for (uint32_t i = 0; i < n->pending_end; i++) {
-        if (n->pending[i].entry && n->pending[i].token == token)
-            return &n->pending[i];
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        if (n->proposals.pending[i].entry && n->proposals.pending[i].token == token)
+            return &n->proposals.pending[i];
     }
     return NULL;
 }
@@ -14,39 +14,39 @@ static struct pending *find_token(struct node *n, uint64_t token)
 static struct pending *find_free(struct node *n)
 {
     uint32_t i = 0;
-    while (i < n->pending_end && n->pending[i].entry)
+    while (i < n->proposals.pending_end && n->proposals.pending[i].entry)
         i++;
-    return i < NODE_REQUESTS_MAX ? &n->pending[i] : NULL;
+    return i < NODE_REQUESTS_MAX ? &n->proposals.pending[i] : NULL;
 }
 
 static void take(struct node *n, struct pending *p, struct pending value)
 {
-    uint32_t end = (uint32_t)(p - n->pending) + 1;
+    uint32_t end = (uint32_t)(p - n->proposals.pending) + 1;
     *p = value;
-    n->pending_end = end > n->pending_end ? end : n->pending_end;
+    n->proposals.pending_end = end > n->proposals.pending_end ? end : n->proposals.pending_end;
 }
 
 static void release(struct node *n, struct pending *p)
 {
     node_give(n, p->entry, p->bytes);
     memset(p, 0, sizeof(*p));
-    while (n->pending_end && !n->pending[n->pending_end - 1].entry)
-        n->pending_end--;
+    while (n->proposals.pending_end && !n->proposals.pending[n->proposals.pending_end - 1].entry)
+        n->proposals.pending_end--;
 }
 
 void node_propose_close(struct node *n)
 {
-    for (uint32_t i = 0; i < n->pending_end; i++) {
-        if (n->pending[i].entry)
-            release(n, &n->pending[i]);
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        if (n->proposals.pending[i].entry)
+            release(n, &n->proposals.pending[i]);
     }
 }
 
 /* Who waits for one learns that nothing is known of it any more, or that it never left. */
 void node_propose_end(struct node *n)
 {
-    for (uint32_t i = 0; i < n->pending_end; i++) {
-        struct pending *p = &n->pending[i];
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        struct pending *p = &n->proposals.pending[i];
         struct tables_result result = {.err = p->sent ? E_UNKNOWN : E_NOT_DELIVERED};
         uint64_t token = p->token;
         if (!p->entry)
@@ -59,10 +59,10 @@ void node_propose_end(struct node *n)
 
 static uint64_t oldest_sequence(const struct node *n)
 {
-    uint64_t oldest = n->next_sequence;
-    for (uint32_t i = 0; i < n->pending_end; i++) {
-        if (n->pending[i].entry && n->pending[i].sequence < oldest)
-            oldest = n->pending[i].sequence;
+    uint64_t oldest = n->proposals.next_sequence;
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        if (n->proposals.pending[i].entry && n->proposals.pending[i].sequence < oldest)
+            oldest = n->proposals.pending[i].sequence;
     }
     return oldest;
 }
@@ -70,17 +70,17 @@ static uint64_t oldest_sequence(const struct node *n)
 err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
 {
     struct pending *p = find_free(n);
-    if (!n->raft_running || !n->applied_join)
+    if (!n->raft_running || !n->proposals.applied_join)
         return E_NOT_DELIVERED;
     if (!tables_supports(n->tables, op->kind))
         return E_NOT_SUPPORTED;
     if (node_full_refuses(n, op))
         return E_FULL;
-    if (!p || n->next_sequence - oldest_sequence(n) >= TABLES_WINDOW / 2)
+    if (!p || n->proposals.next_sequence - oldest_sequence(n) >= TABLES_WINDOW / 2)
         return E_FULL;
     op->node = node_own_row(n)->number;
     memcpy(op->boot, n->config.boot_id, sizeof(op->boot));
-    op->sequence = n->next_sequence;
+    op->sequence = n->proposals.next_sequence;
     size_t bytes = tables_encode(op, n->record, TABLES_ENTRY_MAX);
     if (!bytes)
         return E_TOO_LONG;
@@ -88,7 +88,7 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
     if (!entry)
         return E_FULL;
     memcpy(entry, n->record, bytes);
-    take(n, p, (struct pending){token, n->next_sequence++, .entry = entry, .bytes = (uint32_t)bytes});
+    take(n, p, (struct pending){token, n->proposals.next_sequence++, .entry = entry, .bytes = (uint32_t)bytes});
     return E_OK;
 }
 
@@ -138,8 +138,8 @@ static bool tell_sending(const struct node *n, const struct pending *p, bool sen
 
 static void send_pending(struct node *n, const struct raft_status *s)
 {
-    for (uint32_t i = 0; i < n->pending_end; i++) {
-        struct pending *p = &n->pending[i];
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        struct pending *p = &n->proposals.pending[i];
         if (!due(n, p, s->term) || !tell_sending(n, p, true))
             continue;
         p->sent |= hand_over(n, s, p->entry, p->bytes);
@@ -152,9 +152,9 @@ static void send_pending(struct node *n, const struct raft_status *s)
 /* Asks to take part with this boot, until the own row says so. */
 static void send_join(struct node *n, const struct raft_status *s)
 {
-    if (n->applied_join || n->now_ns < n->join_due_ns || !s->leader.log || node_is_removed(n))
+    if (n->proposals.applied_join || n->now_ns < n->proposals.join_due_ns || !s->leader.log || node_is_removed(n))
         return;
-    n->join_due_ns = n->now_ns + RETRY_NS;
+    n->proposals.join_due_ns = n->now_ns + RETRY_NS;
     struct tables_op op = {.kind = TABLES_NODE_JOIN};
     memcpy(op.node_join.node_id, n->config.node_id, sizeof(op.node_join.node_id));
     memcpy(op.node_join.log_id, n->log_id, sizeof(op.node_join.log_id));
@@ -175,7 +175,7 @@ void node_propose_run(struct node *n)
         return;
     raft_status(n->raft, &s);
     send_join(n, &s);
-    if (n->applied_join && s.leader.log)
+    if (n->proposals.applied_join && s.leader.log)
         send_pending(n, &s);
 }
 
@@ -184,11 +184,11 @@ uint64_t node_propose_deadline(const struct node *n)
     uint64_t earliest = UINT64_MAX;
     if (!n->raft_running)
         return earliest;
-    if (!n->applied_join)
-        earliest = n->join_due_ns > n->now_ns ? n->join_due_ns : n->now_ns + RETRY_NS;
-    for (uint32_t i = 0; i < n->pending_end; i++) {
-        uint64_t at = n->pending[i].sent_ns + RETRY_NS;
-        if (n->pending[i].entry && at < earliest)
+    if (!n->proposals.applied_join)
+        earliest = n->proposals.join_due_ns > n->now_ns ? n->proposals.join_due_ns : n->now_ns + RETRY_NS;
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        uint64_t at = n->proposals.pending[i].sent_ns + RETRY_NS;
+        if (n->proposals.pending[i].entry && at < earliest)
             earliest = at > n->now_ns ? at : n->now_ns + RETRY_NS;
     }
     return earliest;
@@ -209,9 +209,9 @@ void node_take_propose(struct node *n, const struct other *o, const uint8_t *ent
 
 static struct pending *find_sequence(struct node *n, uint64_t sequence)
 {
-    for (uint32_t i = 0; i < n->pending_end; i++) {
-        if (n->pending[i].entry && n->pending[i].sequence == sequence)
-            return &n->pending[i];
+    for (uint32_t i = 0; i < n->proposals.pending_end; i++) {
+        if (n->proposals.pending[i].entry && n->proposals.pending[i].sequence == sequence)
+            return &n->proposals.pending[i];
     }
     return NULL;
 }
@@ -246,9 +246,9 @@ static void look_for_own_row(struct node *n)
 {
     const struct tables_node *row = node_own_row(n);
     bool stands = row && row->live && same_id(row->boot_id, n->config.boot_id);
-    if (stands != n->applied_join)
+    if (stands != n->proposals.applied_join)
         n->hello_changed = true;
-    n->applied_join = stands;
+    n->proposals.applied_join = stands;
     if (row)
         n->recorded_number = row->number;
 }
@@ -257,7 +257,7 @@ void node_tables_replaced(struct node *n)
 {
     node_compare_forget(n);
     look_for_own_row(n);
-    if (n->applied_join)
+    if (n->proposals.applied_join)
         settle_all(n);
 }
 

@@ -16,11 +16,11 @@
 static void *take_chunk(void *context)
 {
     struct node *n = context;
-    if (n->chunk_count == sizeof(n->chunks) / sizeof(n->chunks[0]))
+    if (n->consensus.chunk_count == sizeof(n->consensus.chunks) / sizeof(n->consensus.chunks[0]))
         return NULL;
     void *chunk = node_take(n, TABLES_CHUNK_BYTES);
     if (chunk)
-        n->chunks[n->chunk_count++] = chunk;
+        n->consensus.chunks[n->consensus.chunk_count++] = chunk;
     return chunk;
 }
 
@@ -28,16 +28,16 @@ static void chunk_back(void *context, void *chunk)
 {
     struct node *n = context;
     uint32_t at = 0;
-    while (n->chunks[at] != chunk)
+    while (n->consensus.chunks[at] != chunk)
         at++;
-    n->chunks[at] = n->chunks[--n->chunk_count];
+    n->consensus.chunks[at] = n->consensus.chunks[--n->consensus.chunk_count];
     node_give(n, chunk, TABLES_CHUNK_BYTES);
 }
 
 /* What concerns another node should reach it soon: who waits for a lock there, for one. */
 static void tell_soon(struct node *n, uint32_t number)
 {
-    const struct other *o = n->leading ? node_other_by_number(n, number) : NULL;
+    const struct other *o = n->lead.leading ? node_other_by_number(n, number) : NULL;
     struct raft_status s;
     if (!o)
         return;
@@ -58,11 +58,11 @@ err_t node_tables_make(struct node *n)
         return E_OK;
     struct tables_memory memory = {take_chunk, n, chunk_back};
     err_t err = tables_init(&memory, n->cluster_id, n->epoch, &n->tables);
-    n->watcher = (struct tables_watcher){tables_event, n};
+    n->consensus.watcher = (struct tables_watcher){tables_event, n};
     if (err)
         return err;
     tables_pretend_level(n->tables, n->config.level);
-    tables_watch(n->tables, &n->watcher);
+    tables_watch(n->tables, &n->consensus.watcher);
     return E_OK;
 }
 
@@ -80,7 +80,7 @@ void node_fail_as(struct node *n, enum trouble trouble, const char *why)
     n->problem = why;
     n->trouble = trouble;
     n->hello_changed = true;
-    n->raft_running = n->leading = n->was_led = false;
+    n->raft_running = n->lead.leading = n->consensus.was_led = false;
 }
 
 static struct raft_config make_config(const struct node *n)
@@ -107,15 +107,16 @@ static err_t make_raft(struct node *n, const struct raft_snapshot *snapshot)
 {
     size_t slot_bytes = n->config.window_entries * sizeof(struct raft_slot);
     n->raft = node_take(n, sizeof(*n->raft));
-    n->window_slots = node_take(n, slot_bytes);
-    n->window_bytes = node_take(n, n->config.window_bytes);
-    if (!n->raft || !n->window_slots || !n->window_bytes || node_tables_make(n) != E_OK)
+    n->consensus.window_slots = node_take(n, slot_bytes);
+    n->consensus.window_bytes = node_take(n, n->config.window_bytes);
+    if (!n->raft || !n->consensus.window_slots || !n->consensus.window_bytes || node_tables_make(n) != E_OK)
         return E_NO_MEMORY;
     struct raft_config config = make_config(n);
-    struct raft_memory memory = {n->window_slots, n->config.window_entries, n->window_bytes, n->config.window_bytes};
-    if (!snapshot && n->conf.count && !n->snapshot_lost && !(snapshot = node_snapshot_genesis(n)))
+    struct raft_memory memory = {n->consensus.window_slots, n->config.window_entries, n->consensus.window_bytes,
+                                 n->config.window_bytes};
+    if (!snapshot && n->conf.count && !n->snapshot.snapshot_lost && !(snapshot = node_snapshot_genesis(n)))
         return E_NO_MEMORY;
-    return raft_init(n->raft, &config, &memory, &n->hard_state, snapshot, n->now_ns);
+    return raft_init(n->raft, &config, &memory, &n->log.hard_state, snapshot, n->now_ns);
 }
 
 void node_raft_prepare(struct node *n, const struct raft_snapshot *snapshot)
@@ -139,8 +140,8 @@ void node_raft_restore(struct node *n, const struct logformat_record *record)
         return;
     }
     node_seen_restored(n, record);
-    n->checksums[record->index % n->config.window_entries] = record->checksum;
-    n->checksum_index = record->index;
+    n->log.checksums[record->index % n->config.window_entries] = record->checksum;
+    n->log.checksum_index = record->index;
 }
 
 void node_raft_start(struct node *n, uint64_t damaged_index)
@@ -156,7 +157,7 @@ void node_raft_start(struct node *n, uint64_t damaged_index)
         node_fail_as(n, TROUBLE_OLDER, "the log on the disk ends before what was committed: it is an older image");
         return;
     }
-    n->was_repairing = damaged_index != 0;
+    n->consensus.was_repairing = damaged_index != 0;
     n->raft_running = true;
     n->hello_changed = true;
 }
@@ -189,11 +190,11 @@ void node_raft_stop(struct node *n)
 {
     abandon_reads(n);
     node_give(n, n->raft, sizeof(*n->raft));
-    node_give(n, n->window_slots, n->config.window_entries * sizeof(struct raft_slot));
-    node_give(n, n->window_bytes, n->config.window_bytes);
+    node_give(n, n->consensus.window_slots, n->config.window_entries * sizeof(struct raft_slot));
+    node_give(n, n->consensus.window_bytes, n->config.window_bytes);
     n->raft = NULL;
-    n->window_slots = n->window_bytes = NULL;
-    n->raft_running = n->leading = n->was_repairing = n->was_led = false;
+    n->consensus.window_slots = n->consensus.window_bytes = NULL;
+    n->raft_running = n->lead.leading = n->consensus.was_repairing = n->consensus.was_led = false;
 }
 
 void node_raft_close(struct node *n)
@@ -204,9 +205,9 @@ void node_raft_close(struct node *n)
 
 void node_tables_drop(struct node *n)
 {
-    for (uint32_t i = 0; i < n->chunk_count; i++)
-        node_give(n, n->chunks[i], TABLES_CHUNK_BYTES);
-    n->chunk_count = 0;
+    for (uint32_t i = 0; i < n->consensus.chunk_count; i++)
+        node_give(n, n->consensus.chunks[i], TABLES_CHUNK_BYTES);
+    n->consensus.chunk_count = 0;
     n->tables = NULL;
     node_compare_forget(n);
 }
@@ -216,9 +217,9 @@ void node_tables_drop(struct node *n)
 /* Bytes of the saved snapshot for a chunk that goes out. NULL: that snapshot is not here any more. */
 static const uint8_t *chunk_bytes(struct node *n, const struct raft_message *m)
 {
-    if (m->snapshot->index != n->saved_label.index || m->offset + m->chunk_bytes > n->saved.bytes)
+    if (m->snapshot->index != n->snapshot.saved_label.index || m->offset + m->chunk_bytes > n->snapshot.saved.bytes)
         return NULL;
-    return node_pieces_at(&n->saved, m->offset, m->chunk_bytes, n->record);
+    return node_pieces_at(&n->snapshot.saved, m->offset, m->chunk_bytes, n->record);
 }
 
 static void send_message(struct node *n, const struct raft_message *m)
@@ -233,8 +234,9 @@ static void send_message(struct node *n, const struct raft_message *m)
     if (m->type == RAFT_MSG_SNAPSHOT && !chunk)
         return;
     uint32_t version = o->hello.level < RAFT_WIRE_VERSION ? o->hello.level : RAFT_WIRE_VERSION;
-    if (raft_wire_encode_as(version, n->raft, m, chunk, n->scratch, n->scratch_bytes - 1, &bytes) == E_OK)
-        node_send_control(n, o, CONTROL_RAFT, n->scratch, bytes);
+    if (raft_wire_encode_as(version, n->raft, m, chunk, n->consensus.scratch, n->consensus.scratch_bytes - 1, &bytes) ==
+        E_OK)
+        node_send_control(n, o, CONTROL_RAFT, n->consensus.scratch, bytes);
 }
 
 void node_take_raft(struct node *n, struct other *o, const uint8_t *bytes, size_t count)
@@ -242,7 +244,7 @@ void node_take_raft(struct node *n, struct other *o, const uint8_t *bytes, size_
     struct raft_message m;
     if (!n->raft_running)
         return;
-    if (raft_wire_decode(bytes, count, &m, &n->received_label, NULL) != E_OK) {
+    if (raft_wire_decode(bytes, count, &m, &n->consensus.received_label, NULL) != E_OK) {
         link_drop(n->link, node_other_slot(n, o), o->session);
         return;
     }
@@ -311,7 +313,7 @@ static bool round(struct node *n)
         node_snapshot_install(n, u.install);
     struct raft_persist persist = u.persist;
     uint64_t applied = u.apply.first ? u.apply.last : 0;
-    n->snapshot_wanted |= u.snapshot_wanted;
+    n->snapshot.snapshot_wanted |= u.snapshot_wanted;
     if (persist.id)
         node_log_persist(n, &persist);
     if (applied)
@@ -323,13 +325,13 @@ static bool round(struct node *n)
 
 static void note_role(struct node *n, enum raft_role role)
 {
-    if (role == n->was_role)
+    if (role == n->consensus.was_role)
         return;
-    if (n->was_role == RAFT_FOLLOWER)
-        n->campaign_ns = n->now_ns;
+    if (n->consensus.was_role == RAFT_FOLLOWER)
+        n->consensus.campaign_ns = n->now_ns;
     if (role == RAFT_LEADER)
-        n->election_ns = n->now_ns - n->campaign_ns;
-    n->was_role = role;
+        n->consensus.election_ns = n->now_ns - n->consensus.campaign_ns;
+    n->consensus.was_role = role;
 }
 
 static void note_changes(struct node *n)
@@ -338,12 +340,12 @@ static void note_changes(struct node *n)
     raft_status(n->raft, &s);
     note_role(n, s.role);
     bool led = n->raft_running && s.leader.log;
-    n->hello_changed |= led != n->was_led;
-    n->was_led = led;
+    n->hello_changed |= led != n->consensus.was_led;
+    n->consensus.was_led = led;
     if (s.fault == RAFT_FAULT_LOG_LOST && !n->problem)
         node_fail_as(n, TROUBLE_OLDER, "the log disk is an older image of itself, or forgot what it had flushed");
-    if (n->was_repairing && !s.repairing) {
-        n->was_repairing = false;
+    if (n->consensus.was_repairing && !s.repairing) {
+        n->consensus.was_repairing = false;
         n->hello_changed = true;
         node_say(n, "cluster: the lost entries are here again: ", "this node may vote");
     }

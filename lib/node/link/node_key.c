@@ -289,7 +289,7 @@ static void deliver(struct node *n)
     n->keys.deliver_due_ns = n->now_ns + ASK_AGAIN_NS;
     for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
-        if ((n->leading || o->node_id[0] == s.leader.node) && lacks(n, o))
+        if ((n->lead.leading || o->node_id[0] == s.leader.node) && lacks(n, o))
             node_send_control(n, o, CONTROL_KEY, next->key, NODE_KEY_BYTES);
     }
 }
@@ -315,7 +315,7 @@ static bool has_next(const struct node *n, const struct other *o)
 static bool next_is_lost(struct node *n)
 {
     const struct tables_cluster_key *k = decided(n);
-    bool there = !n->leading || k->leaked || find(n, k->next_id);
+    bool there = !n->lead.leading || k->leaked || find(n, k->next_id);
     for (uint32_t i = 0; !there && i < n->others_end; i++)
         there = has_next(n, &n->others[i]);
     if (there)
@@ -346,7 +346,7 @@ static void go_on(struct node *n)
         return;
     if (!own_ready(n) && keeps(n, k->next_id))
         propose(n, TABLES_KEY_READY);
-    else if (n->leading && tables_cluster_key_everywhere(n->tables))
+    else if (n->lead.leading && tables_cluster_key_everywhere(n->tables))
         propose(n, TABLES_KEY_DROP);
     else if (lost)
         give_up_lost(n);
@@ -358,7 +358,7 @@ static void go_on(struct node *n)
 void node_keys_run(struct node *n)
 {
     struct node_keys *k = &n->keys;
-    if (k->record_due && n->durable && n->stage == STAGE_STARTED && n->raft_running && !n->recording &&
+    if (k->record_due && n->durable && n->stage == STAGE_STARTED && n->raft_running && !n->genesis.recording &&
         node_log_room(n) > LOG_QUEUE_MAX / 2) {
         k->record_due = false;
         node_log_keep_keys(n);
@@ -481,7 +481,7 @@ void node_keys_told_dropped(struct node *n)
 /* Nobody comes but with a key that this node never had. The log tells of such frames every minute, while they come. */
 static bool hears_another_key(const struct node *n)
 {
-    uint64_t said_ns = n->refused_said[offsetof(struct seal_counters, wrong_key) / sizeof(uint64_t)].said_ns;
+    uint64_t said_ns = n->links.refused_said[offsetof(struct seal_counters, wrong_key) / sizeof(uint64_t)].said_ns;
     return said_ns && n->now_ns - said_ns < 2 * REFUSED_NS && !any_session(n);
 }
 

@@ -57,13 +57,15 @@ static void send_hello(struct node *n, const struct other *o)
 {
     uint8_t bytes[HELLO_BYTES];
     struct wire_writer w = wire_writer(bytes, sizeof(bytes));
-    if (n->wipe) /* the session has proven a log that is no more, and may still carry the word of that to who asked */
+    if (n->recovery
+            .wipe) /* the session has proven a log that is no more, and may still carry the word of that to who asked */
         return;
-    bool cluster_known = n->stage != STAGE_BLANK && !n->adopting; /* what is being recovered is not yet so */
-    wire_put_u8(&w, (uint8_t)(n->adopting ? STAGE_BLANK : n->stage));
+    bool cluster_known = n->stage != STAGE_BLANK && !n->recovery.adopting; /* what is being recovered is not yet so */
+    wire_put_u8(&w, (uint8_t)(n->recovery.adopting ? STAGE_BLANK : n->stage));
     wire_put_u8(&w, (uint8_t)n->config.voter);
     wire_put_u8(&w, (uint8_t)node_number(n));
-    wire_put_u8(&w, (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 | n->was_led << 3));
+    wire_put_u8(&w,
+                (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 | n->consensus.was_led << 3));
     wire_put_u32(&w, node_trouble(n));
     wire_put_u64(&w, cluster_known ? n->cluster_id[0] : 0);
     wire_put_u64(&w, cluster_known ? n->cluster_id[1] : 0);
@@ -71,7 +73,7 @@ static void send_hello(struct node *n, const struct other *o)
     wire_put_u64(&w, n->log_id[1]);
     put_log_end(n, &w);
     wire_put_u32(&w, n->config.level);
-    wire_put_u64(&w, n->snapshot_room);
+    wire_put_u64(&w, n->space.snapshot_room);
     node_version_put(n, &w);
     node_send_control(n, o, CONTROL_HELLO, bytes, w.used);
 }
@@ -84,7 +86,7 @@ void node_hello_all(struct node *n)
     }
     n->hello_changed = false;
     bool well = node_state(n) == CLUSTER_MEMBER && node_log_usable(n);
-    n->hello_due_ns = n->now_ns + (well ? 30 : 1) * HELLO_NS;
+    n->links.hello_due_ns = n->now_ns + (well ? 30 : 1) * HELLO_NS;
 }
 
 /* A build of level 1 says nothing of it, and a later one may say more than is known here. */
@@ -157,7 +159,7 @@ static struct refused *place_of_refused(struct node *n, const uint64_t node_id[2
     struct refused *to = NULL;
     bool to_known = false;
     for (uint32_t i = 0; i < REFUSED_MAX; i++) {
-        struct refused *r = &n->refused[i];
+        struct refused *r = &n->links.refused[i];
         if (same_id(r->node_id, node_id))
             return r;
         bool known = n->tables && n->now_ns - r->at_ns < REFUSED_NS && tables_node_by_id(n->tables, r->node_id);
@@ -183,7 +185,7 @@ static bool remember_refused(struct node *n, const uint64_t node_id[2], const ui
 /* Both take part, and in different clusters: the session began before one of them had read its disk. */
 static bool of_another_cluster(const struct node *n, const struct hello *h)
 {
-    return h->stage == STAGE_STARTED && n->stage == STAGE_STARTED && !n->adopting &&
+    return h->stage == STAGE_STARTED && n->stage == STAGE_STARTED && !n->recovery.adopting &&
            !same_id(h->cluster_id, n->cluster_id);
 }
 
@@ -212,7 +214,7 @@ static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
     o->heard = true;
     o->said = h.number ? h.number : o->said; /* an older hello may come after a newer word of the calls channel */
     tell_calls(n, o);
-    n->genesis_due_ns = 0;
+    n->genesis.genesis_due_ns = 0;
     node_members_heard(n, o);
     node_seen_check(n, o);
 }
@@ -232,9 +234,9 @@ static void send_loads(struct node *n)
 {
     uint8_t bytes[LOAD_BYTES];
     struct wire_writer w = wire_writer(bytes, sizeof(bytes));
-    if (n->now_ns < n->load_due_ns)
+    if (n->now_ns < n->links.load_due_ns)
         return;
-    n->load_due_ns = n->now_ns + LOAD_NS;
+    n->links.load_due_ns = n->now_ns + LOAD_NS;
     link_vet_again(n->link); /* the tables may say more than when they began */
     wire_put_u64(&w, n->load.free_bytes);
     wire_put_u32(&w, n->load.running);
@@ -392,13 +394,13 @@ static bool is_sure(const struct node *n, const struct twin *t)
 
 bool node_has_twin(const struct node *n)
 {
-    return is_sure(n, &n->twin) || is_sure(n, &n->namesake);
+    return is_sure(n, &n->links.twin) || is_sure(n, &n->links.namesake);
 }
 
 /* Who may have the UUID of this machine would take the same next id: then neither does. */
 bool node_has_namesake(const struct node *n)
 {
-    return is_sure(n, &n->namesake) && !is_there(n, &n->twin);
+    return is_sure(n, &n->links.namesake) && !is_there(n, &n->links.twin);
 }
 
 static void refused(struct node *n, const struct link_event *event)
@@ -409,9 +411,9 @@ static void refused(struct node *n, const struct link_event *event)
         [LINK_OLD_KEY] = "it has a cluster key that was dropped; `key enter` there gives it the new one",
         [LINK_FALSE_LOG] = "it has the cluster key, and not the key of the log it names",
         [LINK_TWIN] = "it has the node id of another that is there (cloned machine or placeholder UUID?)"};
-    uint64_t *said_ns = &n->turned_away_said_ns[event->reason];
+    uint64_t *said_ns = &n->links.turned_away_said_ns[event->reason];
     if (event->reason == LINK_SAME_NODE)
-        note_twin(n, !(event->flags & IDENTITY_MOVED) != node_id_is_own(n) ? &n->namesake : &n->twin);
+        note_twin(n, !(event->flags & IDENTITY_MOVED) != node_id_is_own(n) ? &n->links.namesake : &n->links.twin);
     if (event->reason == LINK_TWIN)
         make_way(n, event);
     if (event->reason == LINK_KEY_DROPPED) {
@@ -444,24 +446,25 @@ static void say_refused(struct node *n, const struct link_statistics *s, uint32_
                                                    "made without the key of the log they name"};
     char words[96];
     struct text t = text_begin(words, sizeof(words));
-    text_number(&t, count - n->refused_said[which].count);
+    text_number(&t, count - n->links.refused_said[which].count);
     text_put(&t, " ");
     text_put(&t, why[which]);
     text_put(&t, ", the last from ");
     put_address(&t, s->rejected_from[which].ipv4);
     node_say(n, "cluster: frames were refused: ", words);
-    n->refused_said[which].count = count;
-    n->refused_said[which].said_ns = n->now_ns;
+    n->links.refused_said[which].count = count;
+    n->links.refused_said[which].said_ns = n->now_ns;
 }
 
 static void say_stalls(struct node *n, uint64_t count)
 {
-    if (count == n->stalls_said.count || (n->stalls_said.said_ns && n->now_ns - n->stalls_said.said_ns < REFUSED_NS))
+    if (count == n->links.stalls_said.count ||
+        (n->links.stalls_said.said_ns && n->now_ns - n->links.stalls_said.said_ns < REFUSED_NS))
         return;
     node_say(n, "cluster: a link was heard, but its messages stood still: ",
              "it begins anew (are long frames lost, or is memory short?)");
-    n->stalls_said.count = count;
-    n->stalls_said.said_ns = n->now_ns;
+    n->links.stalls_said.count = count;
+    n->links.stalls_said.said_ns = n->now_ns;
 }
 
 /* Of each kind at most a line a minute, however many come. */
@@ -469,15 +472,15 @@ static void watch_refused(struct node *n)
 {
     struct link_statistics s;
     uint64_t counts[SEAL_COUNTERS];
-    if (n->now_ns < n->refused_look_ns)
+    if (n->now_ns < n->links.refused_look_ns)
         return;
-    n->refused_look_ns = n->now_ns + SECOND_NS;
+    n->links.refused_look_ns = n->now_ns + SECOND_NS;
     link_statistics(n->link, &s);
     say_stalls(n, s.stalls);
     memcpy(counts, &s.rejected, sizeof(counts));
     for (uint32_t i = 0; i < SEAL_COUNTERS; i++) {
-        uint64_t said_ns = n->refused_said[i].said_ns;
-        if (counts[i] != n->refused_said[i].count && (!said_ns || n->now_ns - said_ns >= REFUSED_NS))
+        uint64_t said_ns = n->links.refused_said[i].said_ns;
+        if (counts[i] != n->links.refused_said[i].count && (!said_ns || n->now_ns - said_ns >= REFUSED_NS))
             say_refused(n, &s, i, counts[i]);
     }
 }
@@ -532,7 +535,7 @@ static void send_calls(struct node *n, struct other *o)
 void node_links_say(struct node *n)
 {
     uint32_t up = 0;
-    if (n->hello_changed || n->now_ns >= n->hello_due_ns)
+    if (n->hello_changed || n->now_ns >= n->links.hello_due_ns)
         node_hello_all(n); /* before calls: they are refused by who does not know our number */
     for (uint32_t i = 0; i < n->others_end; i++) {
         struct other *o = &n->others[i];

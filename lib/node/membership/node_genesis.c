@@ -65,10 +65,10 @@ const struct other *node_hears_cluster(const struct node *n)
 
 static void record(struct node *n, bool start)
 {
-    n->recording = true;
-    n->start_on_record = start;
+    n->genesis.recording = true;
+    n->genesis.start_on_record = start;
     if (n->durable)
-        node_log_record(n, n->log_state == LOG_BLANK);
+        node_log_record(n, n->log.log_state == LOG_BLANK);
     else
         node_genesis_recorded(n);
 }
@@ -82,17 +82,17 @@ static void begin(struct node *n)
 
 void node_genesis_recorded(struct node *n)
 {
-    n->recording = false;
+    n->genesis.recording = false;
     if (n->durable) {
-        n->log_state = LOG_VALID;
-        n->opened = true; /* all that is on it is known: it is never read while the node runs */
+        n->log.log_state = LOG_VALID;
+        n->log.opened = true; /* all that is on it is known: it is never read while the node runs */
     }
-    n->prepared = n->stage == STAGE_PREPARED;
+    n->genesis.prepared = n->stage == STAGE_PREPARED;
     n->hello_changed = true;
-    n->genesis_due_ns = 0;
-    if (!n->start_on_record)
+    n->genesis.genesis_due_ns = 0;
+    if (!n->genesis.start_on_record)
         return;
-    n->start_on_record = false;
+    n->genesis.start_on_record = false;
     begin(n);
 }
 
@@ -122,7 +122,7 @@ static void start(struct node *n)
 /* The log was read. A prepared one waits to hear that all are; one that took part goes on by itself. */
 void node_log_opened(struct node *n)
 {
-    n->prepared = n->stage == STAGE_PREPARED;
+    n->genesis.prepared = n->stage == STAGE_PREPARED;
     node_identity_changed(n);
     node_keys_begin(n);
 }
@@ -133,7 +133,7 @@ void node_log_opened(struct node *n)
 static void prepare(struct node *n, const uint64_t cluster_id[2], const struct raft_conf *conf, uint32_t level)
 {
     bool same = n->stage == STAGE_PREPARED && same_id(n->cluster_id, cluster_id) && raft_conf_equal(&n->conf, conf);
-    if (n->stage == STAGE_STARTED || n->recording || same || !node_log_usable(n))
+    if (n->stage == STAGE_STARTED || n->genesis.recording || same || !node_log_usable(n))
         return;
     for (uint32_t i = 0; i < n->others_end; i++)
         n->others[i].prepared = false; /* that was for another */
@@ -142,7 +142,7 @@ static void prepare(struct node *n, const uint64_t cluster_id[2], const struct r
     n->levels = (struct node_levels){level, level};
     n->alone = conf->count == 1;
     n->stage = STAGE_PREPARED;
-    n->prepared = false;
+    n->genesis.prepared = false;
     record(n, false);
 }
 
@@ -175,7 +175,7 @@ void node_take_prepare(struct node *n, struct other *o, struct wire_reader *r)
     if (level < NODE_LEVEL_OLDEST || level > n->config.level)
         return;
     prepare(n, cluster_id, &conf, level);
-    if (n->prepared && same_id(n->cluster_id, cluster_id))
+    if (n->genesis.prepared && same_id(n->cluster_id, cluster_id))
         node_send_control(n, o, CONTROL_PREPARED, n->cluster_id, sizeof(n->cluster_id));
 }
 
@@ -185,14 +185,14 @@ void node_take_prepared(struct node *n, struct other *o, struct wire_reader *r)
     get_id(r, cluster_id);
     if (wire_done(r) && n->stage != STAGE_BLANK && same_id(cluster_id, n->cluster_id))
         o->prepared = true;
-    n->genesis_due_ns = 0;
+    n->genesis.genesis_due_ns = 0;
 }
 
 void node_take_start(struct node *n, struct other *o, struct wire_reader *r)
 {
     uint64_t cluster_id[2];
     get_id(r, cluster_id);
-    if (wire_done(r) && n->prepared && !n->recording && n->stage == STAGE_PREPARED &&
+    if (wire_done(r) && n->genesis.prepared && !n->genesis.recording && n->stage == STAGE_PREPARED &&
         same_id(cluster_id, n->cluster_id))
         start(n);
 }
@@ -202,7 +202,7 @@ void node_take_start(struct node *n, struct other *o, struct wire_reader *r)
 /* One that has no disk by its configuration: a disk that is missing or damaged is none that can be done without. */
 static bool is_diskless(const struct node *n, const struct other *o)
 {
-    return o ? !o->hello.durable && o->hello.trouble == TROUBLE_NONE : n->log_state == LOG_NONE;
+    return o ? !o->hello.durable && o->hello.trouble == TROUBLE_NONE : n->log.log_state == LOG_NONE;
 }
 
 static struct raft_id id_of(const struct node *n, const struct other *o)
@@ -275,7 +275,7 @@ static bool all_prepared(struct node *n)
         if (!self && !(o && o->heard && o->prepared && o->hello.log_id[0] == id.log))
             return false;
     }
-    return n->prepared;
+    return n->genesis.prepared;
 }
 
 static void tell_all(struct node *n)
@@ -293,17 +293,17 @@ static void lead_genesis(struct node *n)
     struct raft_conf conf;
     bool complete = make_conf(n, &conf);
     if (complete && is_first(n, &conf) && (n->stage == STAGE_BLANK || !raft_conf_equal(&conf, &n->conf))) {
-        n->fresh_cluster_id[0] += 2; /* another attempt, another id, and never 0 */
-        prepare(n, n->fresh_cluster_id, &conf, n->config.level);
+        n->genesis.fresh_cluster_id[0] += 2; /* another attempt, another id, and never 0 */
+        prepare(n, n->genesis.fresh_cluster_id, &conf, n->config.level);
     }
-    if (!n->prepared || !is_first(n, &n->conf))
+    if (!n->genesis.prepared || !is_first(n, &n->conf))
         return;
     ask_all(n);
     if (!all_prepared(n))
         return;
     tell_all(n);
     start(n);
-    n->first_election = true;
+    n->genesis.first_election = true;
 }
 
 /* Nobody has led this cluster yet, so there is no leader whose silence must be waited for. Should it fail, the election
@@ -311,7 +311,7 @@ static void lead_genesis(struct node *n)
 static void first_election(struct node *n)
 {
     uint32_t taking_part = 1;
-    if (!n->first_election || !n->raft_running)
+    if (!n->genesis.first_election || !n->raft_running)
         return;
     for (uint32_t v = 1; v <= n->config.voter_count; v++) {
         const struct other *o = v == n->config.voter ? NULL : voter_at(n, v);
@@ -319,7 +319,7 @@ static void first_election(struct node *n)
     }
     if (2 * taking_part <= n->conf.count)
         return;
-    n->first_election = false;
+    n->genesis.first_election = false;
     raft_tick(n->raft, n->now_ns);
     raft_campaign(n->raft);
 }
@@ -336,7 +336,8 @@ static bool join(struct node *n, const struct other *o)
         n->problem =
             "this disk was prepared for a cluster that never began, and there is another one: `raft wipe` gives "
             "it up";
-    if (!ours && (n->stage == STAGE_PREPARED || !o->hello.led || same_id(o->hello.cluster_id, n->left_cluster_id)))
+    if (!ours &&
+        (n->stage == STAGE_PREPARED || !o->hello.led || same_id(o->hello.cluster_id, n->recovery.left_cluster_id)))
         return false;
     if (!ours && node_has_twin(n)) /* it may be a member, and would lose its place */
         return false;
@@ -347,7 +348,8 @@ static bool join(struct node *n, const struct other *o)
 
 uint64_t node_genesis_deadline(const struct node *n)
 {
-    return n->stage == STAGE_STARTED || n->recording || !node_log_usable(n) ? UINT64_MAX : n->genesis_due_ns;
+    return n->stage == STAGE_STARTED || n->genesis.recording || !node_log_usable(n) ? UINT64_MAX
+                                                                                    : n->genesis.genesis_due_ns;
 }
 
 void node_genesis_run(struct node *n)
@@ -355,7 +357,7 @@ void node_genesis_run(struct node *n)
     first_election(n);
     if (n->now_ns < node_genesis_deadline(n))
         return;
-    n->genesis_due_ns = n->now_ns + RETRY_NS;
+    n->genesis.genesis_due_ns = n->now_ns + RETRY_NS;
     if (n->stage == STAGE_BLANK && n->durable && node_has_namesake(n))
         node_id_leave(n);
     const struct other *o = node_hears_cluster(n);

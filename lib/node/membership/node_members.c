@@ -249,7 +249,7 @@ bool node_other_is_removed(const struct node *n, const struct other *o)
 void node_members_heard(struct node *n, struct other *o)
 {
     struct raft_id id = raft_id_of(o->node_id, o->hello.log_id);
-    if (n->leading && node_other_is_removed(n, o) && !raft_conf_member(raft_conf_now(n->raft), id))
+    if (n->lead.leading && node_other_is_removed(n, o) && !raft_conf_member(raft_conf_now(n->raft), id))
         node_send_control(n, o, CONTROL_REMOVED, n->cluster_id, sizeof(n->cluster_id));
 }
 
@@ -340,7 +340,7 @@ static void finish(struct node *n, err_t err, uint64_t index, const char *what)
 static void take_ask(struct node *n, const struct members_ask *a)
 {
     struct members_ask *now = &n->members.ask;
-    if (!n->leading || (now->active && now->id == a->id && same_id(now->boot_id, a->boot_id)))
+    if (!n->lead.leading || (now->active && now->id == a->id && same_id(now->boot_id, a->boot_id)))
         return;
     if (now->active) {
         char words[MEMBERS_WORDS_BYTES];
@@ -598,7 +598,7 @@ uint64_t node_members_deadline(const struct node *n)
 
 void node_members_words(const struct node *n, struct wire_writer *w)
 {
-    wire_put_bytes(w, n->members.decision.why, n->leading ? strlen(n->members.decision.why) : 0);
+    wire_put_bytes(w, n->members.decision.why, n->lead.leading ? strlen(n->members.decision.why) : 0);
 }
 
 static struct raft_id leader_of(const struct node *n)
@@ -626,7 +626,7 @@ void node_members_take_words(struct node *n, const struct other *o, struct wire_
 
 static const char *leader_words(const struct node *n)
 {
-    if (n->leading)
+    if (n->lead.leading)
         return n->members.decision.why;
     bool holds = n->members.said_ns && n->now_ns - n->members.said_ns < TOLD_NS &&
                  raft_id_equal(n->members.said_by, leader_of(n));

@@ -37,7 +37,7 @@ void node_id_leave(struct node *n)
     else
         memcpy(n->config.node_id, n->machine_id, sizeof(n->machine_id));
     n->config.voter = 0; /* that place is the other's */
-    n->twin = n->namesake = (struct twin){0};
+    n->links.twin = n->links.namesake = (struct twin){0};
     node_identity_changed(n);
     node_say(n, "cluster: the node that this machine was runs on another one now: ", "this one is to be another node");
 }
@@ -52,15 +52,15 @@ void node_moved_found(struct node *n)
  * misled by two. Where only an address is missing it may be there, and lead: no consent stands in for listening. */
 static const char *not_listened_for(const struct node *n)
 {
-    if (n->peer_state == 2 && !n->unplugged)
+    if (n->links.peer_state == 2 && !n->links.unplugged)
         return n->moved.alone
                    ? "this machine has no network address yet, so the one that the log belongs to would not be heard: "
                      "ask again ten seconds after it has one. If nobody gives it any, set `address` in shoal.conf, "
                      "or pull the network cable for ten seconds"
                    : "this machine has no network address yet, so nobody else is heard: ask again ten seconds after "
                      "it has one. If nobody gives it any, set `address` in shoal.conf";
-    bool deaf = n->unplugged && n->moved.alone;
-    uint64_t since_ns = deaf ? n->unplugged_ns : node_listens(n) ? n->network_ns : n->now_ns;
+    bool deaf = n->links.unplugged && n->moved.alone;
+    uint64_t since_ns = deaf ? n->links.unplugged_ns : node_listens(n) ? n->links.network_ns : n->now_ns;
     return n->now_ns - since_ns >= RECOVER_QUIET_NS
                ? NULL
                : "it is not known yet who else is there: ask again in ten seconds, when the network is up";
@@ -69,7 +69,7 @@ static const char *not_listened_for(const struct node *n)
 /* Why the log stays where it is; NULL: it may come here. Where several were moved at once, others wait likewise. */
 static const char *not_to_be_moved(struct node *n)
 {
-    if (n->trouble != TROUBLE_MOVED || n->phase != LOG_PHASE_READY)
+    if (n->trouble != TROUBLE_MOVED || n->log.phase != LOG_PHASE_READY)
         return "there is no log of another machine here, or it is being read";
     char missing[160];
     struct text key = text_begin(missing, sizeof(missing));

@@ -24,8 +24,8 @@ enum kin node_kin(const struct node *n, const uint64_t cluster_id[2])
 void node_recover_saw(struct node *n, const uint64_t cluster_id[2])
 {
     uint32_t epoch = epoch_of(cluster_id);
-    if (n->stage == STAGE_STARTED && node_kin(n, cluster_id) != KIN_STRANGER && epoch > n->epoch_seen)
-        n->epoch_seen = epoch;
+    if (n->stage == STAGE_STARTED && node_kin(n, cluster_id) != KIN_STRANGER && epoch > n->recovery.epoch_seen)
+        n->recovery.epoch_seen = epoch;
 }
 
 static bool lately(const struct node *n, const struct refused *r)
@@ -36,7 +36,7 @@ static bool lately(const struct node *n, const struct refused *r)
 const struct refused *node_refused(const struct node *n, const uint64_t node_id[2])
 {
     for (uint32_t i = 0; i < REFUSED_MAX; i++) {
-        const struct refused *r = &n->refused[i];
+        const struct refused *r = &n->links.refused[i];
         if (lately(n, r) && (!node_id || same_id(r->node_id, node_id)))
             return r;
     }
@@ -46,8 +46,8 @@ const struct refused *node_refused(const struct node *n, const uint64_t node_id[
 static bool hears_later_epoch(const struct node *n)
 {
     for (uint32_t i = 0; i < REFUSED_MAX; i++) {
-        bool proven = n->refused[i].reason == LINK_OTHER_CLUSTER; /* not by the word of who has an old key */
-        if (proven && lately(n, &n->refused[i]) && node_kin(n, n->refused[i].cluster_id) == KIN_LATER)
+        bool proven = n->links.refused[i].reason == LINK_OTHER_CLUSTER; /* not by the word of who has an old key */
+        if (proven && lately(n, &n->links.refused[i]) && node_kin(n, n->links.refused[i].cluster_id) == KIN_LATER)
             return true;
     }
     return false;
@@ -76,7 +76,7 @@ static uint64_t later(uint64_t a, uint64_t b)
 static uint64_t silence_of(const struct node *n, uint64_t raft_node)
 {
     struct link_peer_view view;
-    uint64_t heard_ns = n->network_ns;
+    uint64_t heard_ns = n->links.network_ns;
     for (uint32_t i = 0; i < LINK_PEERS_MAX; i++) {
         if (link_peer(n->link, i, &view) && view.identity.node_id[0] == raft_node)
             heard_ns = later(heard_ns, view.heard_ns);
@@ -156,20 +156,20 @@ static void look_at_others(struct node *n, struct recover_view *v)
 static void look(struct node *n)
 {
     struct raft_status s = {.role = RAFT_FOLLOWER};
-    struct recover_view *v = &n->view;
+    struct recover_view *v = &n->recovery.view;
     enum trouble trouble = node_trouble(n);
     memset(v, 0, sizeof(*v));
     v->started = n->raft_running && n->stage == STAGE_STARTED;
     v->network = node_listens(n);
     v->newer = hears_later_epoch(n);
-    v->epoch_left = later(n->epoch, n->epoch_seen) < EPOCH_MAX;
+    v->epoch_left = later(n->epoch, n->recovery.epoch_seen) < EPOCH_MAX;
     if (!v->started)
         return;
     raft_status(n->raft, &s);
     v->leader = s.leader.log != 0;
     v->leads = s.role == RAFT_LEADER;
     v->healthy = (trouble == TROUBLE_NONE || trouble == TROUBLE_FULL || trouble == TROUBLE_REPAIR || !n->durable) &&
-                 !n->installing && n->phase == LOG_PHASE_READY;
+                 !n->snapshot.installing && n->log.phase == LOG_PHASE_READY;
     v->conf = raft_conf_now(n->raft);
     v->count = v->conf->count;
     for (uint32_t i = 0; i < v->count; i++)
@@ -210,7 +210,9 @@ static void put_member(struct node *n, struct text *t, const struct recover_memb
 {
     text_put(t, "  ");
     put_node(n, t, m->id);
-    text_put(t, m->voter ? "  voter    " : raft_conf_member(n->view.conf, m->id) ? "  learner  " : "  outside  ");
+    text_put(t, m->voter                                         ? "  voter    "
+                : raft_conf_member(n->recovery.view.conf, m->id) ? "  learner  "
+                                                                 : "  outside  ");
     if (m->self || m->heard) {
         text_put(t, m->self ? "this one; " : "heard; ");
         put_log_end(t, m);
@@ -294,7 +296,7 @@ static bool moved_log_waits(const struct node *n)
 
 static err_t say_recover(struct node *n, struct text *t)
 {
-    const struct recover_view *v = &n->view;
+    const struct recover_view *v = &n->recovery.view;
     uint32_t which = 0;
     enum recover_verdict verdict = recover_judge(v, &which);
     text_put(t, "cluster ");
@@ -334,7 +336,7 @@ static void draw_anew(struct node *n, const char *purpose, uint64_t id[2])
     char words[48];
     struct text t = text_begin(words, sizeof(words));
     text_put(&t, purpose);
-    text_number(&t, ++n->drawn);
+    text_number(&t, ++n->recovery.drawn);
     node_draw_id(n, words, id);
 }
 
@@ -342,9 +344,9 @@ static void draw_anew(struct node *n, const char *purpose, uint64_t id[2])
 static void draw_epoch(struct node *n)
 {
     uint64_t lineage = n->cluster_id[1];
-    memcpy(n->former_cluster_id, n->cluster_id, sizeof(n->cluster_id));
-    n->former_epoch = n->epoch;
-    n->epoch = (uint32_t)later(n->epoch, n->epoch_seen) + 1;
+    memcpy(n->recovery.former_cluster_id, n->cluster_id, sizeof(n->cluster_id));
+    n->recovery.former_epoch = n->epoch;
+    n->epoch = (uint32_t)later(n->epoch, n->recovery.epoch_seen) + 1;
     draw_anew(n, "recovered cluster ", n->cluster_id);
     n->cluster_id[1] = with_epoch(lineage, n->epoch);
 }
@@ -353,7 +355,7 @@ static void draw_epoch(struct node *n)
 static void leave_links(struct node *n)
 {
     node_identity_changed(n);
-    memset(n->refused, 0, sizeof(n->refused));
+    memset(n->links.refused, 0, sizeof(n->links.refused));
     for (uint32_t i = 0; i < n->others_end; i++) {
         if (n->others[i].session)
             link_drop(n->link, i, n->others[i].session);
@@ -380,10 +382,11 @@ static bool apply_rest(struct node *n)
 static void drop_writes(struct node *n)
 {
     node_log_close(n);
-    node_pieces_clear(n, &n->incoming);
-    n->saving = n->saving_begun = n->installing = n->install_due = n->install_refused = n->snapshot_wanted = false;
-    n->snapshot_too_big = n->full = n->full_said = false;
-    n->saving_offset = n->snapshot_retry_ns = 0;
+    node_pieces_clear(n, &n->snapshot.incoming);
+    n->snapshot.saving = n->snapshot.saving_begun = n->snapshot.installing = n->snapshot.install_due =
+        n->snapshot.install_refused = n->snapshot.snapshot_wanted = false;
+    n->space.snapshot_too_big = n->space.full = n->space.full_said = false;
+    n->snapshot.saving_offset = n->space.snapshot_retry_ns = 0;
 }
 
 /* The recovery has an index of its own, behind the last entry. */
@@ -402,11 +405,11 @@ static void begin_recovery(struct node *n)
     raft_status(n->raft, &s);
     struct raft_snapshot label = new_label(n, &s);
     bool applied = apply_rest(n);
-    n->adopting = true;
+    n->recovery.adopting = true;
     draw_epoch(n);
     drop_writes(n);
     bool recovered = applied && tables_recover(n->tables, n->cluster_id, n->epoch, n->config.node_id) == E_OK;
-    n->hard_state = (struct raft_hard_state){.term = s.term + 1, .commit = label.index};
+    n->log.hard_state = (struct raft_hard_state){.term = s.term + 1, .commit = label.index};
     n->conf.count = 0;
     n->alone = true;
     node_raft_stop(n);
@@ -416,7 +419,7 @@ static void begin_recovery(struct node *n)
         node_recover_failed(n, "no memory to recover the tables");
         return;
     }
-    n->saving = true;
+    n->snapshot.saving = true;
     n->hello_changed = true;
     node_say(n, "cluster: recovering by hand: ", "a new epoch begins with this log");
     if (!n->durable)
@@ -427,22 +430,22 @@ static void begin_recovery(struct node *n)
 void node_recover_failed(struct node *n, const char *why)
 {
     drop_writes(n);
-    n->adopting = false;
-    memcpy(n->cluster_id, n->former_cluster_id, sizeof(n->cluster_id));
-    n->epoch = n->former_epoch;
+    n->recovery.adopting = false;
+    memcpy(n->cluster_id, n->recovery.former_cluster_id, sizeof(n->cluster_id));
+    n->epoch = n->recovery.former_epoch;
     node_fail(n, why);
 }
 
 void node_recover_adopted(struct node *n)
 {
-    n->adopting = n->saving = false;
-    node_pieces_clear(n, &n->saved);
-    n->saved = n->incoming;
-    n->saved_label = n->incoming_label;
-    memset(&n->incoming, 0, sizeof(n->incoming));
-    n->log_floor = n->disk_last = n->saved_label.index;
-    n->checksum_index = 0;
-    node_raft_prepare(n, &n->saved_label);
+    n->recovery.adopting = n->snapshot.saving = false;
+    node_pieces_clear(n, &n->snapshot.saved);
+    n->snapshot.saved = n->snapshot.incoming;
+    n->snapshot.saved_label = n->snapshot.incoming_label;
+    memset(&n->snapshot.incoming, 0, sizeof(n->snapshot.incoming));
+    n->log.log_floor = n->log.disk_last = n->snapshot.saved_label.index;
+    n->log.checksum_index = 0;
+    node_raft_prepare(n, &n->snapshot.saved_label);
     node_raft_start(n, 0);
     leave_links(n);
     node_say(n, "cluster: recovered: ", "this node is the only voter of the new epoch");
@@ -453,12 +456,13 @@ void node_recover_adopted(struct node *n)
 /* Why this log is needed, or there is none; NULL: it may be given up. */
 static const char *not_to_be_wiped(const struct node *n)
 {
-    const struct recover_view *v = &n->view;
-    if (n->log_known && n->phase != LOG_PHASE_READY)
+    const struct recover_view *v = &n->recovery.view;
+    if (n->log.log_known && n->log.phase != LOG_PHASE_READY)
         return "the log disk is being read, or its server is away: nobody knows yet what would be given up";
-    bool left = !no_id(n->left_cluster_id); /* the epoch that it was given up for may be gone, and this one there */
-    bool none = n->stage == STAGE_BLANK && n->log_state != LOG_DAMAGED && n->trouble != TROUBLE_MOVED && !left;
-    if (n->adopting || n->recording || n->wipe || !n->log_known || none)
+    bool left =
+        !no_id(n->recovery.left_cluster_id); /* the epoch that it was given up for may be gone, and this one there */
+    bool none = n->stage == STAGE_BLANK && n->log.log_state != LOG_DAMAGED && n->trouble != TROUBLE_MOVED && !left;
+    if (n->recovery.adopting || n->genesis.recording || n->recovery.wipe || !n->log.log_known || none)
         return "there is no log here that could be given up now";
     if (!v->started || v->newer)
         return NULL;
@@ -494,11 +498,12 @@ static err_t say_wipe(struct node *n, struct text *t)
 /* What the superblock says of a log that belongs to nothing. */
 static void forget_log(struct node *n)
 {
-    memset(n->left_cluster_id, 0, sizeof(n->left_cluster_id));
-    if (n->view.newer) /* what is left of the old epoch may be heard first, and may have had a leader a moment ago */
-        memcpy(n->left_cluster_id, n->cluster_id, sizeof(n->cluster_id));
+    memset(n->recovery.left_cluster_id, 0, sizeof(n->recovery.left_cluster_id));
+    if (n->recovery.view
+            .newer) /* what is left of the old epoch may be heard first, and may have had a leader a moment ago */
+        memcpy(n->recovery.left_cluster_id, n->cluster_id, sizeof(n->cluster_id));
     n->stage = STAGE_BLANK;
-    n->hard_state = (struct raft_hard_state){.term = 0};
+    n->log.hard_state = (struct raft_hard_state){.term = 0};
     n->conf.count = 0;
     n->alone = false;
     n->epoch = 1;
@@ -514,8 +519,8 @@ static void wipe(struct node *n)
     node_fail_as(n, TROUBLE_NONE, "it gives up its log by hand, and restarts then");
     drop_writes(n);
     forget_log(n);
-    n->wipe = WIPE_WRITING;
-    if (n->durable || n->log_state == LOG_DAMAGED)
+    n->recovery.wipe = WIPE_WRITING;
+    if (n->durable || n->log.log_state == LOG_DAMAGED)
         node_log_give_up(n);
     else
         node_wiped(n, true);
@@ -523,7 +528,7 @@ static void wipe(struct node *n)
 
 void node_wiped(struct node *n, bool durable)
 {
-    n->wipe = durable ? WIPE_DURABLE : WIPE_FAILED;
+    n->recovery.wipe = durable ? WIPE_DURABLE : WIPE_FAILED;
     n->problem = durable
                      ? "this machine to restart: its log is given up"
                      : "a restart by hand: the log disk did not say that the log is given up, so it may be there yet";
@@ -532,7 +537,7 @@ void node_wiped(struct node *n, bool durable)
 
 enum wipe_state node_wipe_state(const struct node *n)
 {
-    return n->wipe;
+    return n->recovery.wipe;
 }
 
 err_t node_recover(struct node *n, enum recover_act act, char *to, size_t room, size_t *bytes_out)

@@ -32,7 +32,7 @@ err_t node_version_of_word(const struct node *n, uint32_t word, struct node_leve
 void node_version_run(struct node *n)
 {
     if (!n->raft_running || !tables_applied_index(n->tables) || tables_level(n->tables) <= n->levels.cluster ||
-        n->full || node_log_room(n) <= LOG_QUEUE_MAX / 2)
+        n->space.full || node_log_room(n) <= LOG_QUEUE_MAX / 2)
         return;
     n->levels.cluster = tables_level(n->tables);
     n->hello_changed = true;
@@ -113,7 +113,7 @@ bool node_version_row(struct node *n, uint32_t number, struct cluster_version *r
     *row = (struct cluster_version){.node = number, .level = known->level, .role = actions[known->wish]};
     if (known == node_own_row(n)) {
         show_version(row, n->config.level, own_version(n));
-        row->joined = n->applied_join && n->was_led && node_trouble(n) == TROUBLE_NONE;
+        row->joined = n->proposals.applied_join && n->consensus.was_led && node_trouble(n) == TROUBLE_NONE;
     } else if (o && o->heard) {
         show_version(row, o->hello.level, o->hello.version);
         row->joined = known->live && same_id(known->boot_id, o->boot_id) && o->hello.ready && o->hello.led &&
@@ -147,7 +147,7 @@ static bool all_nodes_upgraded(struct node *n)
 
 err_t node_finalize(struct node *n)
 {
-    if (!n->raft_running || !n->applied_join)
+    if (!n->raft_running || !n->proposals.applied_join)
         return E_NOT_DELIVERED;
     if (tables_level(n->tables) == n->config.level)
         return E_OK;

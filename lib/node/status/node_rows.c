@@ -14,16 +14,16 @@ static bool quorum(const struct node *n)
 
 static const char *waiting_for_log(const struct node *n)
 {
-    if (!n->log_known || n->phase == LOG_PHASE_NONE)
+    if (!n->log.log_known || n->log.phase == LOG_PHASE_NONE)
         return "the log server";
     return "the log on the disk to be read";
 }
 
 static const char *waiting_for_network(const struct node *n)
 {
-    if (n->unplugged)
+    if (n->links.unplugged)
         return "a network cable";
-    switch (n->peer_state) {
+    switch (n->links.peer_state) {
     case UINT32_MAX:
         return "the network server";
     case 1:
@@ -83,7 +83,7 @@ static void waiting_before_start(const struct node *n, struct text *t)
         text_put(t, "another node id: a machine that is there has the same UUID (or MAC address) as this one");
     } else if (o && !o->hello.led) {
         text_put(t, "the cluster that is heard to have a leader, who can take this node's log in");
-    } else if (o && same_id(o->hello.cluster_id, n->left_cluster_id)) {
+    } else if (o && same_id(o->hello.cluster_id, n->recovery.left_cluster_id)) {
         text_put(t, "a later epoch than the one that is heard: this log was given up for that. If it is gone for good, "
                     "`raft wipe` joins this one");
     } else if (n->stage == STAGE_PREPARED) {
@@ -94,14 +94,14 @@ static void waiting_before_start(const struct node *n, struct text *t)
         put_missing(t, n);
     } else {
         text_put(t, "a node that is in the cluster (this one's log ");
-        text_put(t, n->log_state == LOG_NONE ? "is in memory, so what it held before is gone" : "is blank");
+        text_put(t, n->log.log_state == LOG_NONE ? "is in memory, so what it held before is gone" : "is blank");
         text_put(t, ", and it was not told to begin a new cluster)");
     }
 }
 
 static bool log_server_gone(const struct node *n)
 {
-    return n->durable && n->phase == LOG_PHASE_NONE;
+    return n->durable && n->log.phase == LOG_PHASE_NONE;
 }
 
 /* What is amiss with the disk, though the node goes on. */
@@ -110,15 +110,15 @@ static void waiting_for_disk(const struct node *n, struct text *t)
     uint64_t repairing = node_repairing(n);
     if (log_server_gone(n)) {
         text_put(t, "the log server, which ended ");
-        text_number(t, n->log_ends);
+        text_number(t, n->log.log_ends);
         text_put(t, " times (does the disk fail?); nothing is promised before it is back");
     } else if (repairing) {
         text_put(t, "a leader to send again the entries up to ");
         text_number(t, repairing);
         text_put(t, ", of which this log disk lost some; it gives no vote until then");
-    } else if (n->snapshot_too_big) {
+    } else if (n->space.snapshot_too_big) {
         text_put(t, "keys to be removed: the log disk is full, the tables do not fit on it");
-    } else if (n->full_said) {
+    } else if (n->space.full_said) {
         text_put(t, "room: the log disk is full");
     } else if (!tables_fit(n->tables, tables_room(n->tables))) {
         text_put(t, "keys to be removed: the tables have as much as fits on the smallest of the voters' log disks");
@@ -129,7 +129,7 @@ static void waiting_in_cluster(struct node *n, struct text *t)
 {
     struct raft_status s;
     raft_status(n->raft, &s);
-    if (!node_listens(n) && !(s.role == RAFT_LEADER && n->applied_join)) {
+    if (!node_listens(n) && !(s.role == RAFT_LEADER && n->proposals.applied_join)) {
         text_put(t, waiting_for_network(n));
     } else if (node_is_removed(n)) {
         text_put(t, "nothing: this node was removed from the cluster; `nodes add` on another node takes it back");
@@ -146,7 +146,7 @@ static void waiting_in_cluster(struct node *n, struct text *t)
             text_put(t, node_kin(n, refused->cluster_id) == KIN_STRANGER
                             ? "; nodes of another cluster are refused: see `raft wipe`"
                             : "; nodes of another epoch are refused: see `raft wipe`");
-    } else if (!n->applied_join) {
+    } else if (!n->proposals.applied_join) {
         text_put(t, "the leader to give this boot its place");
     } else if (s.applied < s.commit && !log_server_gone(n)) { /* without it nothing can be applied */
         text_put(t, "its copy of the tables to catch up");
@@ -162,7 +162,7 @@ static void put_waiting(struct node *n, struct text *t)
         text_put(t, n->problem);
     else if (state != CLUSTER_MEMBER && node_put_key_missing(n, t))
         return;
-    else if (n->adopting)
+    else if (n->recovery.adopting)
         text_put(t, "the recovered state to be written");
     else if (state == CLUSTER_LOG)
         text_put(t, waiting_for_log(n));
@@ -258,7 +258,7 @@ void node_status(struct node *n, struct cluster_status *s)
     memcpy(s->boot_id, n->config.boot_id, sizeof(s->boot_id));
     if (n->stage != STAGE_BLANK)
         memcpy(s->cluster_id, n->cluster_id, sizeof(s->cluster_id));
-    if (n->log_known)
+    if (n->log.log_known)
         memcpy(s->log_id, n->log_id, sizeof(s->log_id));
     s->durable = n->durable;
     memcpy(s->cluster_name, n->config.cluster_name, sizeof(s->cluster_name));
@@ -373,7 +373,7 @@ static void put_heard(struct node *n, const struct other *o, struct cluster_node
 static void put_self(struct node *n, struct cluster_node *row)
 {
     row->state = 1;
-    row->ipv4 = n->ipv4;
+    row->ipv4 = n->links.ipv4;
     row->free_bytes = n->load.free_bytes;
     row->running = n->load.running;
     row->busy_percent = n->load.busy_percent;
@@ -511,16 +511,16 @@ size_t node_raft_text(struct node *n, char *to, size_t room)
     text_put(&t, roles[s.role]);
     put_line(&t, s.durable ? ", log on disk\nleader       node " : ", log in memory\nleader       node ", s.leader);
     put_line(&t, "term         ", s.term);
-    if (n->raft_running && n->was_role == RAFT_LEADER) {
+    if (n->raft_running && n->consensus.was_role == RAFT_LEADER) {
         text_put(&t, "elected      in ");
-        text_number(&t, n->election_ns / 1000);
+        text_number(&t, n->consensus.election_ns / 1000);
         text_put(&t, " us\n");
     }
     put_line(&t, "last entry   ", s.last_index);
     put_line(&t, "durable      ", s.durable_index);
     put_line(&t, "committed    ", s.commit);
     put_line(&t, "applied      ", s.applied);
-    put_line(&t, "snapshot     ", n->saved_label.index);
+    put_line(&t, "snapshot     ", n->snapshot.saved_label.index);
     text_put(&t, quorum(n) ? "quorum       yes\n" : "quorum       no\n");
     put_words(&t, "voters       ", s.voters);
     text_put(&t, "members\n");

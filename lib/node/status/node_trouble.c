@@ -14,13 +14,13 @@ enum trouble node_trouble(const struct node *n)
 {
     if (n->problem)
         return n->trouble;
-    if (n->log_state == LOG_DAMAGED)
+    if (n->log.log_state == LOG_DAMAGED)
         return TROUBLE_DAMAGED;
-    if (n->log_state == LOG_ABSENT)
+    if (n->log.log_state == LOG_ABSENT)
         return TROUBLE_ABSENT;
     if (node_repairing(n))
         return TROUBLE_REPAIR;
-    return n->full_said || n->snapshot_too_big ? TROUBLE_FULL : TROUBLE_NONE;
+    return n->space.full_said || n->space.snapshot_too_big ? TROUBLE_FULL : TROUBLE_NONE;
 }
 
 const char *node_trouble_note(enum trouble trouble)

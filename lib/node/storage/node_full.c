@@ -7,11 +7,11 @@
 
 void node_full_begin(struct node *n)
 {
-    if (!n->full_said)
+    if (!n->space.full_said)
         node_say(n, "cluster: the log disk is full: ", "a snapshot makes room");
-    n->full_said = n->full = true;
+    n->space.full_said = n->space.full = true;
     n->hello_changed = true;
-    n->full_retry_ns = n->now_ns + RETRY_NS;
+    n->space.full_retry_ns = n->now_ns + RETRY_NS;
     node_log_drop_snapshot(n); /* it begins anew, ahead of the others */
     node_log_send_again(n);
 }
@@ -19,7 +19,7 @@ void node_full_begin(struct node *n)
 /* From now on the queue is worked again, from the append that found no room. */
 static void try_again(struct node *n)
 {
-    n->full = false;
+    n->space.full = false;
     node_log_drop_snapshot(n);
 }
 
@@ -30,9 +30,9 @@ void node_full_compacted(struct node *n)
 
 void node_full_over(struct node *n)
 {
-    if (!n->full_said)
+    if (!n->space.full_said)
         return;
-    n->full_said = false;
+    n->space.full_said = false;
     n->hello_changed = true;
     node_say(n, "cluster: the log disk has room again", "");
 }
@@ -40,46 +40,47 @@ void node_full_over(struct node *n)
 /* The log up to here can go: it is in the snapshot, it is on the disk, and what waits does not begin before it. */
 static uint64_t can_go(const struct node *n)
 {
-    uint64_t first = n->queue.requests[n->queue.first].head.offset;
-    uint64_t limit = n->saved_label.index < n->disk_last ? n->saved_label.index : n->disk_last;
+    uint64_t first = n->log.queue.requests[n->log.queue.first].head.offset;
+    uint64_t limit =
+        n->snapshot.saved_label.index < n->log.disk_last ? n->snapshot.saved_label.index : n->log.disk_last;
     return limit < first ? limit : first - 1;
 }
 
 void node_full_run(struct node *n)
 {
     struct raft_status s;
-    if (!n->full || n->ahead.count || n->saving)
+    if (!n->space.full || n->log.ahead.count || n->snapshot.saving)
         return;
     raft_status(n->raft, &s);
-    if (can_go(n) > n->log_floor)
+    if (can_go(n) > n->log.log_floor)
         node_log_compact(n, can_go(n));
-    else if (s.applied > n->saved_label.index && !n->snapshot_too_big)
-        n->snapshot_wanted = true;
-    else if (n->now_ns >= n->full_retry_ns)
+    else if (s.applied > n->snapshot.saved_label.index && !n->space.snapshot_too_big)
+        n->snapshot.snapshot_wanted = true;
+    else if (n->now_ns >= n->space.full_retry_ns)
         try_again(n);
 }
 
 void node_full_too_big(struct node *n)
 {
-    if (n->snapshot_too_big)
+    if (n->space.snapshot_too_big)
         return;
     node_say(n, "cluster: the tables do not fit on the log disk any more: ", "remove keys");
-    n->snapshot_too_big = n->hello_changed = true;
+    n->space.snapshot_too_big = n->hello_changed = true;
 }
 
 void node_full_snapshot(struct node *n)
 {
-    if (n->adopting) {
+    if (n->recovery.adopting) {
         node_recover_failed(n, "the recovered tables do not fit on the log disk");
         return;
     }
     node_full_too_big(n);
-    n->snapshot_retry_ns = n->now_ns + 5 * SECOND_NS;
+    n->space.snapshot_retry_ns = n->now_ns + 5 * SECOND_NS;
     node_log_drop_snapshot(n);
-    n->saving = false;
-    node_pieces_clear(n, &n->incoming);
-    if (n->installing) {
-        n->installing = false;
+    n->snapshot.saving = false;
+    node_pieces_clear(n, &n->snapshot.incoming);
+    if (n->snapshot.installing) {
+        n->snapshot.installing = false;
         raft_snapshot_installed(n->raft, false);
     }
 }
@@ -88,7 +89,7 @@ static uint64_t room_of(struct node *n, struct raft_id id)
 {
     const struct other *o = node_other_by_raft(n, id.node);
     if (raft_id_equal(id, raft_id_of(n->config.node_id, n->log_id)))
-        return n->snapshot_room;
+        return n->space.snapshot_room;
     bool known = o && o->heard && o->hello.log_id[0] == id.log;
     return known ? o->hello.snapshot_room : tables_room(n->tables); /* no less than was told before */
 }
@@ -129,6 +130,6 @@ bool node_full_refuses(struct node *n, const struct tables_op *op)
     struct raft_status s;
     raft_status(n->raft, &s);
     const struct other *o = s.leader.log ? node_other_by_raft(n, s.leader.node) : NULL;
-    bool full = n->full_said || n->snapshot_too_big || (o && o->heard && o->hello.trouble == TROUBLE_FULL);
+    bool full = n->space.full_said || n->space.snapshot_too_big || (o && o->heard && o->hello.trouble == TROUBLE_FULL);
     return full && grows(op);
 }

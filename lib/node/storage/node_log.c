@@ -10,8 +10,8 @@
 static size_t encode_superblock(const struct node *n, uint8_t to[LOG_PAYLOAD_MAX])
 {
     struct wire_writer w = wire_writer(to, LOG_PAYLOAD_MAX);
-    const struct raft_hard_state *h = &n->hard_state;
-    const uint64_t *cluster_id = n->stage == STAGE_BLANK ? n->left_cluster_id : n->cluster_id;
+    const struct raft_hard_state *h = &n->log.hard_state;
+    const uint64_t *cluster_id = n->stage == STAGE_BLANK ? n->recovery.left_cluster_id : n->cluster_id;
     wire_put_u32(&w, SUPERBLOCK_MAGIC);
     wire_put_u32(&w, node_version_word(n));
     wire_put_u32(&w, (uint32_t)n->stage);
@@ -98,7 +98,7 @@ static void take_given_up(struct node *n, const struct identity *k)
     if (same_id(k->machine_id, n->machine_id))
         memcpy(n->config.node_id, k->node_id, sizeof(n->config.node_id));
     memcpy(n->log_id, k->log_id, sizeof(n->log_id));
-    memcpy(n->left_cluster_id, k->cluster_id, sizeof(n->left_cluster_id));
+    memcpy(n->recovery.left_cluster_id, k->cluster_id, sizeof(n->recovery.left_cluster_id));
     n->config.genesis = false;
 }
 
@@ -125,7 +125,7 @@ static void take_identity(struct node *n, const struct identity *k)
     n->epoch = k->epoch;
     n->alone = k->alone;
     memcpy(n->cluster_id, k->cluster_id, sizeof(n->cluster_id));
-    n->hard_state = k->hard_state;
+    n->log.hard_state = k->hard_state;
     n->conf = k->conf;
     n->levels = k->levels;
 }
@@ -135,31 +135,31 @@ static void take_identity(struct node *n, const struct identity *k)
 /* While the disk is full, what makes room goes ahead of what waits for it. */
 static struct log_queue *active(struct node *n)
 {
-    return n->full ? &n->ahead : &n->queue;
+    return n->space.full ? &n->log.ahead : &n->log.queue;
 }
 
 uint32_t node_log_room(const struct node *n)
 {
-    return LOG_QUEUE_MAX - (n->full ? n->ahead.count : n->queue.count);
+    return LOG_QUEUE_MAX - (n->space.full ? n->log.ahead.count : n->log.queue.count);
 }
 
 static struct log_request *put(struct node *n, struct log_queue *to, uint32_t op)
 {
     ASSERT(to->count < LOG_QUEUE_MAX);
     struct log_request *q = &to->requests[(to->first + to->count++) % LOG_QUEUE_MAX];
-    *q = (struct log_request){.head = {.op = op, .serial = ++n->serial}};
+    *q = (struct log_request){.head = {.op = op, .serial = ++n->log.serial}};
     return q;
 }
 
 struct log_request *node_log_queue(struct node *n, uint32_t op)
 {
-    return put(n, node_log_of_snapshot(op) ? active(n) : &n->queue, op);
+    return put(n, node_log_of_snapshot(op) ? active(n) : &n->log.queue, op);
 }
 
 void node_log_compact(struct node *n, uint64_t index)
 {
     put(n, active(n), LOG_COMPACT)->head.index = index;
-    n->log_floor = index > n->log_floor ? index : n->log_floor;
+    n->log.log_floor = index > n->log.log_floor ? index : n->log.log_floor;
 }
 
 static struct log_request *queue_head(struct log_queue *queue)
@@ -184,9 +184,9 @@ static void queue_pop(struct node *n, struct log_queue *queue)
  * may have worked, take away. */
 static uint64_t least_end(const struct node *n)
 {
-    uint64_t end = n->disk_last;
-    for (uint32_t i = 0; i < n->queue.count; i++) {
-        const struct log_message *m = &n->queue.requests[(n->queue.first + i) % LOG_QUEUE_MAX].head;
+    uint64_t end = n->log.disk_last;
+    for (uint32_t i = 0; i < n->log.queue.count; i++) {
+        const struct log_message *m = &n->log.queue.requests[(n->log.queue.first + i) % LOG_QUEUE_MAX].head;
         uint64_t first = m->op == LOG_APPEND ? m->offset : m->op == LOG_TRUNCATE ? m->index : UINT64_MAX;
         end = first <= end ? first - 1 : end;
     }
@@ -195,11 +195,11 @@ static uint64_t least_end(const struct node *n)
 
 void node_log_close(struct node *n)
 {
-    n->disk_last = least_end(n);
-    while (n->queue.count)
-        queue_pop(n, &n->queue);
-    while (n->ahead.count)
-        queue_pop(n, &n->ahead);
+    n->log.disk_last = least_end(n);
+    while (n->log.queue.count)
+        queue_pop(n, &n->log.queue);
+    while (n->log.ahead.count)
+        queue_pop(n, &n->log.ahead);
 }
 
 static void drop_snapshot_of(struct node *n, struct log_queue *queue)
@@ -217,18 +217,18 @@ static void drop_snapshot_of(struct node *n, struct log_queue *queue)
 
 void node_log_drop_snapshot(struct node *n)
 {
-    drop_snapshot_of(n, &n->queue);
-    drop_snapshot_of(n, &n->ahead);
-    n->saving_begun = false;
-    n->saving_offset = 0;
+    drop_snapshot_of(n, &n->log.queue);
+    drop_snapshot_of(n, &n->log.ahead);
+    n->snapshot.saving_begun = false;
+    n->snapshot.saving_offset = 0;
 }
 
 void node_log_send_again(struct node *n)
 {
-    for (uint32_t i = 0; i < n->queue.count; i++) {
-        struct log_request *q = &n->queue.requests[(n->queue.first + i) % LOG_QUEUE_MAX];
+    for (uint32_t i = 0; i < n->log.queue.count; i++) {
+        struct log_request *q = &n->log.queue.requests[(n->log.queue.first + i) % LOG_QUEUE_MAX];
         q->sent = false;
-        q->head.serial = ++n->serial; /* what is still answered to the earlier one counts no more */
+        q->head.serial = ++n->log.serial; /* what is still answered to the earlier one counts no more */
     }
 }
 
@@ -262,10 +262,10 @@ static void send_queue(struct node *n)
 
 static void open_log(struct node *n, enum log_phase phase)
 {
-    struct log_message open = {.op = LOG_OPEN, .serial = ++n->serial};
-    n->phase = phase;
-    n->open_serial = n->serial;
-    memset(&n->reading, 0, sizeof(n->reading));
+    struct log_message open = {.op = LOG_OPEN, .serial = ++n->log.serial};
+    n->log.phase = phase;
+    n->log.open_serial = n->log.serial;
+    memset(&n->log.reading, 0, sizeof(n->log.reading));
     if (!n->hooks.log_put(n->hooks.context, &open, NULL))
         node_log_detach(n);
 }
@@ -277,19 +277,19 @@ static void forget_reading(struct node *n)
     node_raft_close(n);
     if (loaded)
         n->hooks.replaced(n->hooks.context);
-    node_pieces_clear(n, &n->saved);
-    node_pieces_clear(n, &n->incoming);
-    n->saved_label = (struct raft_snapshot){.index = 0};
-    n->snapshot_lost = false;
-    n->checksum_index = 0;
+    node_pieces_clear(n, &n->snapshot.saved);
+    node_pieces_clear(n, &n->snapshot.incoming);
+    n->snapshot.saved_label = (struct raft_snapshot){.index = 0};
+    n->snapshot.snapshot_lost = false;
+    n->log.checksum_index = 0;
 }
 
 /* Nothing on the disk, or nothing that can be used: the node may take part, but not as the voter that it was. */
 static void go_without(struct node *n, enum log_state state)
 {
-    n->log_state = state;
+    n->log.log_state = state;
     n->durable = state == LOG_BLANK;
-    n->phase = LOG_PHASE_READY;
+    n->log.phase = LOG_PHASE_READY;
     if (state == LOG_DAMAGED || state == LOG_ABSENT)
         n->config.genesis = false;
     node_log_opened(n);
@@ -297,12 +297,12 @@ static void go_without(struct node *n, enum log_state state)
 
 static void first_attach(struct node *n, enum log_state state)
 {
-    n->log_known = true;
+    n->log.log_known = true;
     if (state != LOG_VALID) {
         go_without(n, state);
         return;
     }
-    n->log_state = state;
+    n->log.log_state = state;
     n->durable = true;
     forget_reading(n);
     open_log(n, LOG_PHASE_OPENING);
@@ -310,13 +310,14 @@ static void first_attach(struct node *n, enum log_state state)
 
 void node_log_attach(struct node *n, enum log_state state)
 {
-    bool unread = !n->opened && !n->recording, to_be_formatted = n->log_state == LOG_BLANK && state == LOG_BLANK;
-    if (n->wipe)
+    bool unread = !n->log.opened && !n->genesis.recording,
+         to_be_formatted = n->log.log_state == LOG_BLANK && state == LOG_BLANK;
+    if (n->recovery.wipe)
         return;
-    if (!n->log_known || (unread && (n->stage == STAGE_BLANK || (n->durable && state == LOG_VALID))))
+    if (!n->log.log_known || (unread && (n->stage == STAGE_BLANK || (n->durable && state == LOG_VALID))))
         first_attach(n, state);
     else if (!n->durable || to_be_formatted)
-        n->phase = LOG_PHASE_READY;
+        n->log.phase = LOG_PHASE_READY;
     else if (state == LOG_VALID)
         open_log(n, LOG_PHASE_REOPENING);
     else
@@ -327,21 +328,21 @@ void node_log_attach(struct node *n, enum log_state state)
  * answered went with the logstore that had them. */
 void node_log_detach(struct node *n)
 {
-    n->log_ends += n->phase != LOG_PHASE_NONE;
-    n->hello_changed |= n->phase != LOG_PHASE_NONE; /* nothing is promised until it is back */
-    n->phase = LOG_PHASE_NONE;
+    n->log.log_ends += n->log.phase != LOG_PHASE_NONE;
+    n->hello_changed |= n->log.phase != LOG_PHASE_NONE; /* nothing is promised until it is back */
+    n->log.phase = LOG_PHASE_NONE;
     node_log_drop_snapshot(n);
-    while (n->ahead.count)
-        queue_pop(n, &n->ahead);
-    n->full = false;
+    while (n->log.ahead.count)
+        queue_pop(n, &n->log.ahead);
+    n->space.full = false;
     node_log_send_again(n);
-    if (n->wipe == WIPE_WRITING)
+    if (n->recovery.wipe == WIPE_WRITING)
         node_wiped(n, false);
 }
 
 bool node_log_usable(const struct node *n)
 {
-    return n->log_known && !n->problem && (n->phase == LOG_PHASE_READY || !n->durable);
+    return n->log.log_known && !n->problem && (n->log.phase == LOG_PHASE_READY || !n->durable);
 }
 
 /* ---- opening ---- */
@@ -358,16 +359,16 @@ static bool take_superblock(struct node *n, const struct log_message *answer, co
 {
     struct log_superblock super;
     struct identity identity;
-    if (n->reading.begun || answer->bytes < sizeof(super))
+    if (n->log.reading.begun || answer->bytes < sizeof(super))
         return false;
     memcpy(&super, data, sizeof(super));
     if (super.payload_bytes != answer->bytes - sizeof(super) || !possible(&super))
         return false;
     err_t err = decode_superblock(n, data + sizeof(super), super.payload_bytes, &identity);
-    n->reading = (struct log_reading){.begun = true, .last_index = super.compacted};
+    n->log.reading = (struct log_reading){.begun = true, .last_index = super.compacted};
     if (err == E_OK)
-        memcpy(n->reading.log_id, identity.log_id, sizeof(n->reading.log_id));
-    if (n->phase != LOG_PHASE_OPENING)
+        memcpy(n->log.reading.log_id, identity.log_id, sizeof(n->log.reading.log_id));
+    if (n->log.phase != LOG_PHASE_OPENING)
         return true;
     if (err != E_OK) {
         if (err == E_NOT_SUPPORTED)
@@ -377,8 +378,8 @@ static bool take_superblock(struct node *n, const struct log_message *answer, co
         go_without(n, LOG_DAMAGED);
         return true;
     }
-    n->superblock = super;
-    n->log_floor = super.compacted;
+    n->log.superblock = super;
+    n->log.log_floor = super.compacted;
     take_identity(n, &identity);
     if (n->stage == STAGE_STARTED && !n->problem && !super.snapshot_index)
         node_raft_prepare(n, NULL);
@@ -387,10 +388,10 @@ static bool take_superblock(struct node *n, const struct log_message *answer, co
 
 static void ask_snapshot(struct node *n)
 {
-    uint64_t left = n->superblock.snapshot_bytes - n->load_offset;
-    struct log_message read = {.op = LOG_SNAPSHOT_READ, .serial = ++n->serial, .offset = n->load_offset};
+    uint64_t left = n->log.superblock.snapshot_bytes - n->log.load_offset;
+    struct log_message read = {.op = LOG_SNAPSHOT_READ, .serial = ++n->log.serial, .offset = n->log.load_offset};
     read.index = left < PIECE_BYTES ? left : PIECE_BYTES;
-    n->open_serial = n->serial;
+    n->log.open_serial = n->log.serial;
     if (!n->hooks.log_put(n->hooks.context, &read, NULL))
         node_log_detach(n);
 }
@@ -398,10 +399,10 @@ static void ask_snapshot(struct node *n)
 /* Harm to what was never answered is none; all else must be there, in this very log. */
 static void reopened(struct node *n)
 {
-    bool ours = same_id(n->reading.log_id, n->trouble == TROUBLE_MOVED ? n->moved.log_id : n->log_id);
+    bool ours = same_id(n->log.reading.log_id, n->trouble == TROUBLE_MOVED ? n->moved.log_id : n->log_id);
     if (!ours)
         node_fail(n, "the log disk is not the one that was there before: restart this node");
-    else if (n->reading.last_index < least_end(n))
+    else if (n->log.reading.last_index < least_end(n))
         node_fail_as(n, TROUBLE_OLDER,
                      "the log disk lost entries while this node ran: restart it to have them fetched");
 }
@@ -409,7 +410,8 @@ static void reopened(struct node *n)
 /* A damaged log whose end nobody knows any more is damaged all the same. */
 static uint64_t once_reached(const struct node *n, const struct log_message *answer)
 {
-    uint64_t index = answer->index > n->superblock.snapshot_index ? answer->index : n->superblock.snapshot_index;
+    uint64_t index =
+        answer->index > n->log.superblock.snapshot_index ? answer->index : n->log.superblock.snapshot_index;
     return index ? index : 1;
 }
 
@@ -418,30 +420,30 @@ static uint64_t once_reached(const struct node *n, const struct log_message *ans
 static void forget_records(struct node *n)
 {
     node_log_queue(n, LOG_FORGET);
-    n->log_floor = n->disk_last = 0;
+    n->log.log_floor = n->log.disk_last = 0;
 }
 
 void node_log_read_again(struct node *n)
 {
-    n->opened = false;
+    n->log.opened = false;
     forget_reading(n);
     open_log(n, LOG_PHASE_OPENING);
 }
 
 static void opened(struct node *n, const struct log_message *answer)
 {
-    bool again = n->phase == LOG_PHASE_REOPENING, harmed = answer->status == E_CORRUPT || n->snapshot_lost;
-    n->phase = LOG_PHASE_READY;
+    bool again = n->log.phase == LOG_PHASE_REOPENING, harmed = answer->status == E_CORRUPT || n->snapshot.snapshot_lost;
+    n->log.phase = LOG_PHASE_READY;
     if (again) {
         n->hello_changed = true;
         reopened(n);
         return;
     }
-    n->opened = true;
-    n->disk_last = n->reading.last_index;
+    n->log.opened = true;
+    n->log.disk_last = n->log.reading.last_index;
     if (n->moved.taken)
         node_log_take_over(n);
-    if (n->snapshot_lost)
+    if (n->snapshot.snapshot_lost)
         forget_records(n);
     if (n->raft && n->stage == STAGE_STARTED)
         node_raft_start(n, harmed ? once_reached(n, answer) : 0);
@@ -450,40 +452,40 @@ static void opened(struct node *n, const struct log_message *answer)
 
 static bool snapshot_read(struct node *n)
 {
-    struct raft_snapshot *label = &n->saved_label;
-    *label = (struct raft_snapshot){.index = n->superblock.snapshot_index,
-                                    .term = n->superblock.snapshot_term,
-                                    .bytes = n->superblock.snapshot_bytes};
-    memcpy(label->digest, n->superblock.snapshot_sha256, sizeof(label->digest));
-    n->saved = n->incoming;
-    memset(&n->incoming, 0, sizeof(n->incoming));
-    err_t err = node_snapshot_load(n, &n->saved, label, &label->conf);
+    struct raft_snapshot *label = &n->snapshot.saved_label;
+    *label = (struct raft_snapshot){.index = n->log.superblock.snapshot_index,
+                                    .term = n->log.superblock.snapshot_term,
+                                    .bytes = n->log.superblock.snapshot_bytes};
+    memcpy(label->digest, n->log.superblock.snapshot_sha256, sizeof(label->digest));
+    n->snapshot.saved = n->snapshot.incoming;
+    memset(&n->snapshot.incoming, 0, sizeof(n->snapshot.incoming));
+    err_t err = node_snapshot_load(n, &n->snapshot.saved, label, &label->conf);
     if (err == E_NOT_SUPPORTED) {
         node_fail(n, NODE_TOO_OLD);
         return true;
     }
     if (err != E_OK) {
-        n->snapshot_lost = true; /* and what follows it is of no use without it */
-        node_pieces_clear(n, &n->saved);
+        n->snapshot.snapshot_lost = true; /* and what follows it is of no use without it */
+        node_pieces_clear(n, &n->snapshot.saved);
         node_tables_drop(n);
         *label = (struct raft_snapshot){0};
     }
-    node_raft_prepare(n, n->snapshot_lost ? NULL : label);
+    node_raft_prepare(n, n->snapshot.snapshot_lost ? NULL : label);
     open_log(n, LOG_PHASE_RECORDS);
     return true;
 }
 
 static bool take_snapshot_part(struct node *n, const struct log_message *answer, const uint8_t *data)
 {
-    if (answer->op != LOG_DATA || answer->offset != n->load_offset || answer->bytes == 0 ||
-        answer->bytes > PIECE_BYTES || answer->bytes > n->superblock.snapshot_bytes - n->load_offset)
+    if (answer->op != LOG_DATA || answer->offset != n->log.load_offset || answer->bytes == 0 ||
+        answer->bytes > PIECE_BYTES || answer->bytes > n->log.superblock.snapshot_bytes - n->log.load_offset)
         return false;
-    if (!node_pieces_write(n, &n->incoming, n->load_offset, data, answer->bytes)) {
+    if (!node_pieces_write(n, &n->snapshot.incoming, n->log.load_offset, data, answer->bytes)) {
         node_fail(n, "no memory for the snapshot on the log disk");
         return true;
     }
-    n->load_offset += answer->bytes;
-    if (n->load_offset == n->superblock.snapshot_bytes)
+    n->log.load_offset += answer->bytes;
+    if (n->log.load_offset == n->log.superblock.snapshot_bytes)
         return snapshot_read(n);
     ask_snapshot(n);
     return true;
@@ -493,7 +495,7 @@ static bool take_snapshot_part(struct node *n, const struct log_message *answer,
 static bool take_record(struct node *n, const struct log_message *answer, const uint8_t *data)
 {
     struct logformat_record record;
-    struct log_reading *reading = &n->reading;
+    struct log_reading *reading = &n->log.reading;
     uint32_t used;
     bool wanted = n->raft && !n->raft_running && !n->problem;
     if (logformat_check(data, answer->bytes, &record, &used) != E_OK || used != answer->bytes)
@@ -504,7 +506,7 @@ static bool take_record(struct node *n, const struct log_message *answer, const 
         return false;
     reading->last_index = record.index;
     reading->last_term = record.term;
-    if (n->phase != LOG_PHASE_REOPENING && wanted && !n->snapshot_lost)
+    if (n->log.phase != LOG_PHASE_REOPENING && wanted && !n->snapshot.snapshot_lost)
         node_raft_restore(n, &record);
     return true;
 }
@@ -512,24 +514,25 @@ static bool take_record(struct node *n, const struct log_message *answer, const 
 /* A leader wants to know it of all voters. */
 static void take_room(struct node *n, const struct log_message *done)
 {
-    uint64_t memory = n->config.snapshot_room, room = n->disk_room = done->offset;
+    uint64_t memory = n->config.snapshot_room, room = n->space.disk_room = done->offset;
     if (memory && (!room || memory < room))
         room = memory;
-    n->hello_changed |= n->snapshot_room != room;
-    n->snapshot_room = room;
+    n->hello_changed |= n->space.snapshot_room != room;
+    n->space.snapshot_room = room;
 }
 
 static bool take_end(struct node *n, const struct log_message *answer)
 {
-    uint64_t last = n->reading.last_index;
+    uint64_t last = n->log.reading.last_index;
     bool whole = answer->status == E_OK && answer->index == last;
     bool harmed = answer->status == E_CORRUPT && answer->index >= last && answer->index <= RAFT_INDEX_MAX;
     if (answer->op != LOG_DONE || (!whole && !harmed))
         return false;
     take_room(n, answer);
-    if (n->phase == LOG_PHASE_OPENING && n->superblock.snapshot_index && n->stage == STAGE_STARTED && !n->problem) {
-        n->phase = LOG_PHASE_SNAPSHOT;
-        n->load_offset = 0;
+    if (n->log.phase == LOG_PHASE_OPENING && n->log.superblock.snapshot_index && n->stage == STAGE_STARTED &&
+        !n->problem) {
+        n->log.phase = LOG_PHASE_SNAPSHOT;
+        n->log.load_offset = 0;
         ask_snapshot(n);
         return true;
     }
@@ -540,13 +543,13 @@ static bool take_end(struct node *n, const struct log_message *answer)
 /* The superblock comes first, then records, then the end. */
 static bool opening_answer(struct node *n, const struct log_message *answer, const uint8_t *data)
 {
-    if (answer->serial != n->open_serial)
+    if (answer->serial != n->log.open_serial)
         return true; /* of a request made before */
-    if (n->phase == LOG_PHASE_SNAPSHOT)
+    if (n->log.phase == LOG_PHASE_SNAPSHOT)
         return take_snapshot_part(n, answer, data);
     if (answer->op == LOG_DATA)
         return take_superblock(n, answer, data);
-    if (!n->reading.begun)
+    if (!n->log.reading.begun)
         return false;
     return answer->op == LOG_RECORD ? take_record(n, answer, data) : take_end(n, answer);
 }
@@ -555,10 +558,10 @@ static bool opening_answer(struct node *n, const struct log_message *answer, con
 
 static void note_end(struct node *n, const struct log_message *m)
 {
-    if (m->op == LOG_APPEND || (m->op == LOG_COMPACT && m->index > n->disk_last))
-        n->disk_last = m->index;
-    else if (m->op == LOG_TRUNCATE && m->index <= n->disk_last)
-        n->disk_last = m->index - 1;
+    if (m->op == LOG_APPEND || (m->op == LOG_COMPACT && m->index > n->log.disk_last))
+        n->log.disk_last = m->index;
+    else if (m->op == LOG_TRUNCATE && m->index <= n->log.disk_last)
+        n->log.disk_last = m->index - 1;
 }
 
 static void done(struct node *n)
@@ -570,13 +573,13 @@ static void done(struct node *n)
         raft_persisted(n->raft, q.persist);
     if (q.recorded)
         node_genesis_recorded(n);
-    if (n->wipe == WIPE_WRITING)
+    if (n->recovery.wipe == WIPE_WRITING)
         node_wiped(n, true);
     if (q.keys)
         node_keys_recorded(n, q.keys);
     if (q.head.op == LOG_APPEND)
         node_full_over(n);
-    if (q.head.op == LOG_COMPACT && n->full)
+    if (q.head.op == LOG_COMPACT && n->space.full)
         node_full_compacted(n);
     if (q.head.op == LOG_SNAPSHOT_COMMIT)
         node_snapshot_saved(n);
@@ -592,9 +595,9 @@ static void failed(struct node *n, const struct log_message *answer)
         node_full_begin(n);
     else if (answer->status == E_FULL && op == LOG_SNAPSHOT_BEGIN)
         node_full_snapshot(n);
-    else if (n->wipe == WIPE_WRITING)
+    else if (n->recovery.wipe == WIPE_WRITING)
         node_wiped(n, false);
-    else if (n->adopting)
+    else if (n->recovery.adopting)
         node_recover_failed(n, "the log disk refused the recovered state");
     else
         node_fail_as(n, TROUBLE_FAILED, "the log disk refused a write");
@@ -602,13 +605,13 @@ static void failed(struct node *n, const struct log_message *answer)
 
 bool node_log_answer(struct node *n, const struct log_message *answer, const uint8_t *data)
 {
-    if (n->phase == LOG_PHASE_NONE)
+    if (n->log.phase == LOG_PHASE_NONE)
         return true;
-    if (n->phase != LOG_PHASE_READY)
+    if (n->log.phase != LOG_PHASE_READY)
         return opening_answer(n, answer, data);
     struct log_request *q = queue_head(active(n));
     if (!q || !q->sent || answer->serial != q->head.serial)
-        return answer->serial <= n->serial; /* of a request made before */
+        return answer->serial <= n->log.serial; /* of a request made before */
     if (answer->op == LOG_DONE) {
         take_room(n, answer);
         done(n);
@@ -654,9 +657,9 @@ void node_log_adopt(struct node *n, const uint8_t sha256[32])
 static uint32_t checksum_before(const struct node *n, uint64_t index)
 {
     uint64_t before = index - 1;
-    bool known = before && before <= n->checksum_index && n->checksum_index - before < n->config.window_entries &&
-                 before > n->log_floor;
-    return known ? n->checksums[before % n->config.window_entries] : 0;
+    bool known = before && before <= n->log.checksum_index &&
+                 n->log.checksum_index - before < n->config.window_entries && before > n->log.log_floor;
+    return known ? n->log.checksums[before % n->config.window_entries] : 0;
 }
 
 /* Encodes entries from *at on until the batch is full. */
@@ -676,8 +679,8 @@ static size_t encode_batch(struct node *n, uint64_t *at, uint64_t last)
                                           .payload = e.data};
         if (logformat_encode(&record, n->record + used, LOG_APPEND_MAX - used, &bytes) != E_OK)
             break;
-        n->checksums[e.index % n->config.window_entries] = record.checksum;
-        n->checksum_index = e.index;
+        n->log.checksums[e.index % n->config.window_entries] = record.checksum;
+        n->log.checksum_index = e.index;
         used += bytes;
     }
     return used;
@@ -745,8 +748,8 @@ static struct log_request *truncate(struct node *n, uint64_t from)
 {
     struct log_request *q = node_log_queue(n, LOG_TRUNCATE);
     q->head.index = from;
-    if (n->checksum_index >= from)
-        n->checksum_index = from - 1;
+    if (n->log.checksum_index >= from)
+        n->log.checksum_index = from - 1;
     return q;
 }
 
@@ -754,16 +757,16 @@ static struct log_request *truncate(struct node *n, uint64_t from)
 void node_log_persist(struct node *n, const struct raft_persist *p)
 {
     struct log_request *last = NULL;
-    n->hard_state = p->hard_state;
+    n->log.hard_state = p->hard_state;
     if (!n->durable) {
         raft_persisted(n->raft, p->id);
         return;
     }
     if (p->reset) {
-        last = truncate(n, n->log_floor + 1);
+        last = truncate(n, n->log.log_floor + 1);
         last = node_log_queue(n, LOG_COMPACT);
-        last->head.index = n->log_floor = n->saved_label.index;
-        n->checksum_index = 0;
+        last->head.index = n->log.log_floor = n->snapshot.saved_label.index;
+        n->log.checksum_index = 0;
     }
     if (p->truncate_from && !p->first)
         last = truncate(n, p->truncate_from);
@@ -778,7 +781,7 @@ void node_log_persist(struct node *n, const struct raft_persist *p)
  * giving the log up can be asked of it. */
 void node_log_run(struct node *n)
 {
-    if (n->phase != LOG_PHASE_READY || (n->problem && n->wipe != WIPE_WRITING))
+    if (n->log.phase != LOG_PHASE_READY || (n->problem && n->recovery.wipe != WIPE_WRITING))
         return;
     node_full_run(n);
     send_queue(n);
@@ -787,8 +790,8 @@ void node_log_run(struct node *n)
 /* What is due already was seen to in this round, as far as can be: what it waits for brings a round by itself. */
 uint64_t node_log_deadline(const struct node *n)
 {
-    uint64_t due = n->full && n->full_retry_ns > n->now_ns ? n->full_retry_ns : UINT64_MAX;
-    if (n->snapshot_too_big && n->snapshot_retry_ns > n->now_ns && n->snapshot_retry_ns < due)
-        due = n->snapshot_retry_ns;
-    return n->phase == LOG_PHASE_READY && !n->problem ? due : UINT64_MAX;
+    uint64_t due = n->space.full && n->space.full_retry_ns > n->now_ns ? n->space.full_retry_ns : UINT64_MAX;
+    if (n->space.snapshot_too_big && n->space.snapshot_retry_ns > n->now_ns && n->space.snapshot_retry_ns < due)
+        due = n->space.snapshot_retry_ns;
+    return n->log.phase == LOG_PHASE_READY && !n->problem ? due : UINT64_MAX;
 }

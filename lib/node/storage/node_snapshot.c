@@ -60,8 +60,8 @@ static bool write_all(struct node *n, struct pieces *p, const struct raft_conf *
     wire_put_u32(&w, (uint32_t)conf_bytes);
     uint64_t offset = 0;
     size_t bytes = 4 + conf_bytes;
-    tables_save_begin(n->tables, n->saver);
-    for (; bytes; bytes = tables_save(n->tables, n->saver, to, PIECE_BYTES)) {
+    tables_save_begin(n->tables, n->snapshot.saver);
+    for (; bytes; bytes = tables_save(n->tables, n->snapshot.saver, to, PIECE_BYTES)) {
         if (!node_pieces_write(n, p, offset, to, (uint32_t)bytes))
             return false;
         offset += bytes;
@@ -71,23 +71,23 @@ static bool write_all(struct node *n, struct pieces *p, const struct raft_conf *
 
 static void begin_saving(struct node *n)
 {
-    n->saving = true;
-    n->saving_begun = false;
-    n->saving_offset = 0;
+    n->snapshot.saving = true;
+    n->snapshot.saving_begun = false;
+    n->snapshot.saving_offset = 0;
     if (!n->durable)
         node_snapshot_saved(n);
 }
 
 bool node_snapshot_take(struct node *n, const struct raft_snapshot *label)
 {
-    n->incoming_label = *label;
-    node_pieces_clear(n, &n->incoming);
-    if (label->index == 0 || !write_all(n, &n->incoming, &label->conf)) {
-        node_pieces_clear(n, &n->incoming);
+    n->snapshot.incoming_label = *label;
+    node_pieces_clear(n, &n->snapshot.incoming);
+    if (label->index == 0 || !write_all(n, &n->snapshot.incoming, &label->conf)) {
+        node_pieces_clear(n, &n->snapshot.incoming);
         return false;
     }
-    n->incoming_label.bytes = n->incoming.bytes;
-    digest(&n->incoming, n->incoming_label.digest);
+    n->snapshot.incoming_label.bytes = n->snapshot.incoming.bytes;
+    digest(&n->snapshot.incoming, n->snapshot.incoming_label.digest);
     return true;
 }
 
@@ -97,7 +97,7 @@ static void take_snapshot(struct node *n)
     raft_snapshot_label(n->raft, &label);
     if (!node_snapshot_take(n, &label))
         return;
-    if (n->saver->hash == tables_hash(n->tables))
+    if (n->snapshot.saver->hash == tables_hash(n->tables))
         begin_saving(n);
     else /* the log before it would be cut, and with it what could mend them */
         node_fail_as(n, TROUBLE_DIFFERS, "memory did not keep its tables");
@@ -110,13 +110,14 @@ const struct raft_snapshot *node_snapshot_genesis(struct node *n)
     for (uint32_t i = 0; i < n->conf.count; i++)
         voters[i] = n->conf.members[i].id;
     tables_begin_at_level(n->tables, n->levels.genesis);
-    if (raft_genesis_label(voters, n->conf.count, &n->saved_label) != E_OK ||
-        tables_apply(n->tables, n->saved_label.index, n->saved_label.term, NULL, 0, &result) != E_OK ||
-        !write_all(n, &n->saved, &n->saved_label.conf))
+    if (raft_genesis_label(voters, n->conf.count, &n->snapshot.saved_label) != E_OK ||
+        tables_apply(n->tables, n->snapshot.saved_label.index, n->snapshot.saved_label.term, NULL, 0, &result) !=
+            E_OK ||
+        !write_all(n, &n->snapshot.saved, &n->snapshot.saved_label.conf))
         return NULL;
-    n->saved_label.bytes = n->saved.bytes;
-    digest(&n->saved, n->saved_label.digest);
-    return &n->saved_label;
+    n->snapshot.saved_label.bytes = n->snapshot.saved.bytes;
+    digest(&n->snapshot.saved, n->snapshot.saved_label.digest);
+    return &n->snapshot.saved_label;
 }
 
 /* ---- to the log ---- */
@@ -124,45 +125,45 @@ const struct raft_snapshot *node_snapshot_genesis(struct node *n)
 static void queue_begin(struct node *n)
 {
     struct log_request *q = node_log_queue(n, LOG_SNAPSHOT_BEGIN);
-    q->head.index = n->incoming_label.index;
-    q->head.term = n->incoming_label.term;
-    q->head.offset = n->incoming_label.bytes;
-    n->saving_begun = true;
+    q->head.index = n->snapshot.incoming_label.index;
+    q->head.term = n->snapshot.incoming_label.term;
+    q->head.offset = n->snapshot.incoming_label.bytes;
+    n->snapshot.saving_begun = true;
 }
 
 static void queue_data(struct node *n)
 {
-    uint64_t left = n->incoming_label.bytes - n->saving_offset;
+    uint64_t left = n->snapshot.incoming_label.bytes - n->snapshot.saving_offset;
     struct log_request *q = node_log_queue(n, LOG_SNAPSHOT_DATA);
-    q->head.offset = n->saving_offset;
+    q->head.offset = n->snapshot.saving_offset;
     q->head.bytes = left < PIECE_BYTES ? (uint32_t)left : PIECE_BYTES;
-    q->data = n->incoming.piece[n->saving_offset / PIECE_BYTES];
-    n->saving_offset += q->head.bytes;
-    if (n->saving_offset < n->incoming_label.bytes)
+    q->data = n->snapshot.incoming.piece[n->snapshot.saving_offset / PIECE_BYTES];
+    n->snapshot.saving_offset += q->head.bytes;
+    if (n->snapshot.saving_offset < n->snapshot.incoming_label.bytes)
         return;
-    if (n->adopting) {
-        node_log_adopt(n, n->incoming_label.digest);
+    if (n->recovery.adopting) {
+        node_log_adopt(n, n->snapshot.incoming_label.digest);
         return;
     }
     q = node_log_queue(n, LOG_SNAPSHOT_COMMIT);
-    q->head.bytes = sizeof(n->incoming_label.digest);
-    q->data = n->incoming_label.digest;
+    q->head.bytes = sizeof(n->snapshot.incoming_label.digest);
+    q->data = n->snapshot.incoming_label.digest;
 }
 
 static void take_over(struct node *n)
 {
-    node_pieces_clear(n, &n->saved);
-    n->saved = n->incoming;
-    n->saved_label = n->incoming_label;
-    memset(&n->incoming, 0, sizeof(n->incoming));
-    n->saving = false;
+    node_pieces_clear(n, &n->snapshot.saved);
+    n->snapshot.saved = n->snapshot.incoming;
+    n->snapshot.saved_label = n->snapshot.incoming_label;
+    memset(&n->snapshot.incoming, 0, sizeof(n->snapshot.incoming));
+    n->snapshot.saving = false;
 }
 
 static void drop_old_entries(struct node *n)
 {
     uint64_t up_to = raft_compact_to(n->raft);
     raft_compact(n->raft, up_to);
-    if (n->durable && up_to > n->log_floor && node_log_room(n) >= 8)
+    if (n->durable && up_to > n->log.log_floor && node_log_room(n) >= 8)
         node_log_compact(n, up_to);
 }
 
@@ -170,16 +171,17 @@ void node_snapshot_saved(struct node *n)
 {
     struct raft_conf conf;
     take_over(n);
-    n->snapshot_wanted = false; /* the next update says whether another is wanted, now that this one is there */
-    n->hello_changed |= n->snapshot_too_big; /* the others refuse proposals for our sake no longer */
-    n->snapshot_too_big = false;
-    if (!n->installing) {
-        if (raft_snapshot_saved(n->raft, &n->saved_label))
+    n->snapshot.snapshot_wanted =
+        false; /* the next update says whether another is wanted, now that this one is there */
+    n->hello_changed |= n->space.snapshot_too_big; /* the others refuse proposals for our sake no longer */
+    n->space.snapshot_too_big = false;
+    if (!n->snapshot.installing) {
+        if (raft_snapshot_saved(n->raft, &n->snapshot.saved_label))
             drop_old_entries(n);
         return;
     }
-    n->installing = false;
-    err_t err = node_snapshot_load(n, &n->saved, &n->saved_label, &conf);
+    n->snapshot.installing = false;
+    err_t err = node_snapshot_load(n, &n->snapshot.saved, &n->snapshot.saved_label, &conf);
     raft_snapshot_installed(n->raft, err == E_OK);
     if (err != E_OK)
         node_fail(n, err == E_NOT_SUPPORTED ? NODE_TOO_OLD : "the leader's snapshot does not load");
@@ -190,7 +192,7 @@ void node_snapshot_saved(struct node *n)
 /* Said before all of it has come, which would be in vain. */
 static bool has_room(struct node *n, const struct raft_snapshot *snapshot)
 {
-    if (!n->disk_room || snapshot->bytes <= n->disk_room)
+    if (!n->space.disk_room || snapshot->bytes <= n->space.disk_room)
         return true;
     node_full_too_big(n);
     return false;
@@ -198,46 +200,46 @@ static bool has_room(struct node *n, const struct raft_snapshot *snapshot)
 
 bool node_snapshot_chunk(struct node *n, const struct raft_chunk *chunk)
 {
-    if (n->saving || !has_room(n, chunk->snapshot))
+    if (n->snapshot.saving || !has_room(n, chunk->snapshot))
         return false;
     if (chunk->offset == 0) {
-        node_pieces_clear(n, &n->incoming);
-        n->incoming_label = *chunk->snapshot;
+        node_pieces_clear(n, &n->snapshot.incoming);
+        n->snapshot.incoming_label = *chunk->snapshot;
     }
-    return n->incoming_label.index == chunk->snapshot->index && chunk->offset <= n->incoming.bytes &&
-           node_pieces_write(n, &n->incoming, chunk->offset, chunk->data, chunk->bytes);
+    return n->snapshot.incoming_label.index == chunk->snapshot->index && chunk->offset <= n->snapshot.incoming.bytes &&
+           node_pieces_write(n, &n->snapshot.incoming, chunk->offset, chunk->data, chunk->bytes);
 }
 
 void node_snapshot_install(struct node *n, const struct raft_snapshot *snapshot)
 {
     uint8_t sha256[32];
-    if (n->saving || n->incoming.bytes != snapshot->bytes) {
-        n->install_refused = true;
+    if (n->snapshot.saving || n->snapshot.incoming.bytes != snapshot->bytes) {
+        n->snapshot.install_refused = true;
         return;
     }
-    digest(&n->incoming, sha256);
+    digest(&n->snapshot.incoming, sha256);
     if (memcmp(sha256, snapshot->digest, sizeof(sha256))) {
-        n->install_refused = true;
+        n->snapshot.install_refused = true;
         return;
     }
-    n->incoming_label = *snapshot;
-    n->installing = n->install_due = true;
+    n->snapshot.incoming_label = *snapshot;
+    n->snapshot.installing = n->snapshot.install_due = true;
 }
 
 static err_t load_pieces(struct node *n, const struct pieces *p, uint32_t skip)
 {
-    tables_load_begin(n->tables, n->loader);
+    tables_load_begin(n->tables, n->snapshot.loader);
     for (uint64_t at = 0; at < p->bytes; at += PIECE_BYTES) {
         uint32_t from = at ? 0 : skip;
         uint64_t left = p->bytes - at;
         uint32_t bytes = left < PIECE_BYTES ? (uint32_t)left : PIECE_BYTES;
         if (from > bytes)
             return E_BAD_MESSAGE;
-        err_t err = tables_load(n->tables, n->loader, p->piece[at / PIECE_BYTES] + from, bytes - from);
+        err_t err = tables_load(n->tables, n->snapshot.loader, p->piece[at / PIECE_BYTES] + from, bytes - from);
         if (err != E_OK)
             return err;
     }
-    return tables_load_end(n->tables, n->loader);
+    return tables_load_end(n->tables, n->snapshot.loader);
 }
 
 err_t node_snapshot_load(struct node *n, const struct pieces *p, const struct raft_snapshot *label,
@@ -267,35 +269,36 @@ err_t node_snapshot_load(struct node *n, const struct pieces *p, const struct ra
 
 static void run_install(struct node *n)
 {
-    if (n->install_refused) {
-        n->install_refused = false;
+    if (n->snapshot.install_refused) {
+        n->snapshot.install_refused = false;
         raft_snapshot_installed(n->raft, false);
-    } else if (n->install_due) {
-        n->install_due = false;
+    } else if (n->snapshot.install_due) {
+        n->snapshot.install_due = false;
         begin_saving(n);
     }
 }
 
 static void write_saving(struct node *n)
 {
-    if (!n->saving || !n->durable)
+    if (!n->snapshot.saving || !n->durable)
         return;
-    if (!n->saving_begun && node_log_room(n) > LOG_QUEUE_MAX / 2)
+    if (!n->snapshot.saving_begun && node_log_room(n) > LOG_QUEUE_MAX / 2)
         queue_begin(n);
-    while (n->saving_begun && n->saving_offset < n->incoming_label.bytes && node_log_room(n) > LOG_QUEUE_MAX / 2)
+    while (n->snapshot.saving_begun && n->snapshot.saving_offset < n->snapshot.incoming_label.bytes &&
+           node_log_room(n) > LOG_QUEUE_MAX / 2)
         queue_data(n);
 }
 
 void node_snapshot_run(struct node *n)
 {
-    if (n->adopting)
+    if (n->recovery.adopting)
         write_saving(n);
     if (!n->raft_running)
         return;
     run_install(n);
-    if (n->snapshot_wanted && !n->saving && !n->installing && n->now_ns >= n->snapshot_retry_ns &&
-        (n->full || !raft_snapshot_awaited(n->raft))) {
-        n->snapshot_wanted = false;
+    if (n->snapshot.snapshot_wanted && !n->snapshot.saving && !n->snapshot.installing &&
+        n->now_ns >= n->space.snapshot_retry_ns && (n->space.full || !raft_snapshot_awaited(n->raft))) {
+        n->snapshot.snapshot_wanted = false;
         take_snapshot(n);
     }
     write_saving(n);

@@ -429,7 +429,7 @@ static void test_bad_memory_is_not_saved(void)
     CHECK(lab_until_members(1, 20000));
     CHECK_EQUAL(lab_put(0, "key", "value"), E_OK);
     damage_memory(0);
-    lab.machines[0].n->snapshot_wanted = true; /* as a full log does */
+    lab.machines[0].n->snapshot.snapshot_wanted = true; /* as a full log does */
     lab_run(10);
     CHECK(strstr(lab_status(0).waiting, "memory did not keep"));
     lab_power_cut(0);

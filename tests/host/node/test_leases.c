@@ -88,7 +88,7 @@ static void test_a_new_leader_first_applies(void)
                 raft_status(n->raft, &s);
                 bool all = tables_applied_term(n->tables) == s.term;
                 waited += s.role == RAFT_LEADER && !all;
-                CHECK(!n->leading || all);
+                CHECK(!n->lead.leading || all);
             }
         }
         lab_power_on(leader, false);

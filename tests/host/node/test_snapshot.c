@@ -31,8 +31,8 @@ static void begin(uint64_t seed)
 
 static bool under_way(const struct node *n)
 {
-    return !n->saving && !n->installing && n->incoming_label.index && n->incoming.bytes &&
-           n->incoming.bytes < n->incoming_label.bytes;
+    return !n->snapshot.saving && !n->snapshot.installing && n->snapshot.incoming_label.index &&
+           n->snapshot.incoming.bytes && n->snapshot.incoming.bytes < n->snapshot.incoming_label.bytes;
 }
 
 static uint64_t installed(const struct node *n)
@@ -44,9 +44,9 @@ static uint64_t installed(const struct node *n)
 static struct node *until_under_way(uint64_t bytes)
 {
     struct node *n = lab.machines[2].n;
-    for (uint32_t i = 0; i < 100000 && !(under_way(n) && n->incoming.bytes >= bytes); i++)
+    for (uint32_t i = 0; i < 100000 && !(under_way(n) && n->snapshot.incoming.bytes >= bytes); i++)
         lab_run(1);
-    CHECK(under_way(n) && n->incoming.bytes >= bytes && !installed(n));
+    CHECK(under_way(n) && n->snapshot.incoming.bytes >= bytes && !installed(n));
     return n;
 }
 
@@ -73,13 +73,13 @@ static void test_a_wrong_byte(void)
         uint32_t refused = 0;
         begin(100 + seed);
         struct node *n = until_under_way(1);
-        uint64_t at = random_below(&lab.random, n->incoming.bytes);
-        n->incoming.piece[at / PIECE_BYTES][at % PIECE_BYTES] ^= (uint8_t)(1u << seed % 8);
-        uint64_t had = n->incoming.bytes;
+        uint64_t at = random_below(&lab.random, n->snapshot.incoming.bytes);
+        n->snapshot.incoming.piece[at / PIECE_BYTES][at % PIECE_BYTES] ^= (uint8_t)(1u << seed % 8);
+        uint64_t had = n->snapshot.incoming.bytes;
         for (uint32_t i = 0; i < 30000 && !installed(n) && !n->problem; i++) {
             lab_run(1);
-            refused += n->incoming.bytes < had && n->incoming.bytes && !installed(n);
-            had = n->incoming.bytes;
+            refused += n->snapshot.incoming.bytes < had && n->snapshot.incoming.bytes && !installed(n);
+            had = n->snapshot.incoming.bytes;
         }
         CHECK(!n->problem);
         CHECK_EQUAL(refused, 1); /* it began anew, once */
@@ -94,7 +94,7 @@ static void test_its_own_takes_the_room(void)
 {
     begin(120);
     struct node *n = until_under_way(PIECE_BYTES);
-    n->snapshot_wanted = true; /* as a disk does that is full */
+    n->snapshot.snapshot_wanted = true; /* as a disk does that is full */
     check_whole(n);
     lab_stop();
 }

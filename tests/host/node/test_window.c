@@ -50,9 +50,9 @@ static void never_done(uint64_t seed, uint32_t records)
     lab_power_cut(stuck);
     put_many(leader, 350, 5000);
     lab_power_on(stuck, false);
-    for (int i = 0; i < 3000 && !lab.machines[stuck].n->incoming.bytes; i++)
+    for (int i = 0; i < 3000 && !lab.machines[stuck].n->snapshot.incoming.bytes; i++)
         lab_run(1);
-    CHECK(lab.machines[stuck].n->incoming.bytes);
+    CHECK(lab.machines[stuck].n->snapshot.incoming.bytes);
     lab.machines[stuck].log_stuck = true;
     put_many(leader, 550, 5000);
     lab.machines[stuck].log_stuck = false;

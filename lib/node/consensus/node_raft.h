@@ -1,0 +1,37 @@
+/* The Raft core and the tables, embedded in the node. */
+#pragma once
+
+#include <base/logformat.h>
+#include <node/node.h>
+#include <raft/raft.h>
+
+#include "../status/node_trouble.h"
+
+struct other;
+
+struct node_consensus {
+    void *window_slots, *window_bytes;
+    void *chunks[TABLES_CHUNKS_MAX];
+    uint32_t chunk_count;
+    struct tables_watcher watcher;
+    struct raft_snapshot received_label; /* of the message being received */
+    bool was_repairing;                  /* and the others were told so */
+    bool was_led;                        /* the same */
+    enum raft_role was_role;
+    uint64_t campaign_ns, election_ns; /* when it first asked for votes, and how long it took to lead */
+    uint8_t *scratch;                  /* one encoded raft message */
+    size_t scratch_bytes;
+};
+
+void node_raft_prepare(struct node *n, const struct raft_snapshot *snapshot); /* log opened: ready to take records */
+void node_raft_restore(struct node *n, const struct logformat_record *record);
+void node_raft_start(struct node *n, uint64_t damaged_index); /* 0: the log is whole */
+void node_raft_close(struct node *n);
+void node_raft_stop(struct node *n);   /* the tables stay */
+void node_stopped_run(struct node *n); /* when it takes no part any more: who waits is told */
+void node_tables_drop(struct node *n);
+void node_raft_run(struct node *n);
+void node_take_raft(struct node *n, struct other *o, const uint8_t *bytes, size_t count);
+err_t node_tables_make(struct node *n);
+void node_fail(struct node *n, const char *why); /* this log takes no part until the node is restarted */
+void node_fail_as(struct node *n, enum trouble trouble, const char *why);
