@@ -33,3 +33,27 @@ op watch 7 "Signal `bits` when it has ended"
   in  u64 bits
 
 op detach 8 "It no longer ends with its owner's handle"
+
+op tree 9 "Before `start`: enum tree_flags, a CPU limit in thousandths of a core (0: none), and for a remote caller its process group and session"
+  in  u32 flags
+  in  u32 cpu_millis
+  in  u32 group
+  in  u32 session
+  fail E_BUSY, E_INVALID
+
+op signal 10 "Send a signal to the process and to its descendants in the same process group"
+  in  u32 number
+  fail E_INVALID
+
+op freeze 11 "Freeze or thaw the process and all its descendants"
+  in  bool frozen
+
+op usage 12 "What the process and its descendants use"
+  out u64 memory_bytes
+  out u64 peak_bytes
+  out u64 cpu_ns
+
+op renew 13 "Let a TREE_RENEWED tree run for another TREE_RENEWAL_MS"
+
+op stops 14 "Signal the stop signal's bit whenever the process stops, except through `signal`"
+  in  handle notification

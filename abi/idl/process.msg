@@ -32,3 +32,92 @@ op number 6 "The number of a process of this node whose kernel_id the cluster's 
   in  u64 kernel_id
   out u64 process_id
   fail E_NOT_FOUND
+
+op names 7 "The name space of this node"
+  out handle names
+
+op terminals 8 "The endpoint that creates pseudo-terminals on this node"
+  out handle terminals
+
+op introduce 9 "An endpoint that identifies the caller, like STARTUP_CONTROL: for processes that the supervisor or an earlier server started"
+  in  u32 pid
+  in  handle process
+  out handle self
+  fail E_ACCESS, E_FULL
+
+op create 10 "A pid and a Budget for a child of the caller. Dropping `self` before `attach` undoes it"
+  in  u32 process_limit
+  out u32 pid
+  out handle budget
+  out handle self
+  fail E_AGAIN, E_NO_MEMORY
+
+op attach 11 "On `self` of `create`: the child's Process, about to start"
+  in  handle process
+  fail E_BUSY
+
+op image 12 "Where a file lies in the boot bundle"
+  in  string path[1023]
+  out u64 offset
+  out u64 bytes
+  out handle memory
+  fail E_NO_ENTRY
+
+op loaded 13 "From bin/loader: the result for control.start"
+  in  u32 result
+
+op wait 14 "A change of a child. `which` is as for waitpid, options are enum wait_options; pid 0: none yet"
+  in  i64 which
+  in  u32 options
+  out u32 pid
+  out u32 cause
+  out u32 code
+  out u64 cpu_ns
+  out u64 peak_bytes
+  fail E_NO_CHILD
+
+op signal 15 "Send a signal to processes of this node. `which` is as for kill"
+  in  i64 which
+  in  u32 number
+  in  u64 detail
+  fail E_NOT_FOUND, E_ACCESS, E_INVALID
+
+op identity 16 "The relations of a process; pid 0: the caller. `fenced`: it runs under a lock or lease"
+  in  u32 pid
+  out u32 parent
+  out u32 group
+  out u32 session
+  out bool fenced
+  fail E_NOT_FOUND
+
+op set_group 17 "setpgid"
+  in  u32 pid
+  in  u32 group
+  fail E_NOT_FOUND, E_ACCESS
+
+op new_session 18 "setsid"
+  fail E_ACCESS
+
+op group_signals 19 "A Notification whose bits are sent as signals to a group of the caller's session"
+  in  u32 group
+  out handle signals
+  fail E_ACCESS
+
+op set_terminal 20 "Set or drop the controlling terminal of the session that the caller leads"
+  in  optional handle terminal
+  fail E_ACCESS
+
+op terminal 21 "The controlling terminal of the caller's session"
+  out handle terminal
+  fail E_NOT_FOUND
+
+op child_options 22 "Set the caller's enum child_options"
+  in  u32 options
+
+op shared 23 "The Memory that MAP_SHARED mappings of one file use on this node; `fresh` is registered if there is none. It stays registered while a `token` is open"
+  in  u64 device
+  in  u64 inode
+  in  handle fresh
+  out handle memory
+  out handle token
+  fail E_FULL

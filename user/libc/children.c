@@ -221,3 +221,8 @@ int kill(pid_t pid, int signal)
     errno = ESRCH;
     return -1;
 }
+
+handle_t libc_process_server(void)
+{
+    return children_server();
+}

@@ -55,6 +55,15 @@ uint64_t deadline_of(clockid_t clock, const struct timespec *until);
 
 /* --- signals --- */
 void signal_raise_pipe(void);
+/* Around a POSIX call that may block: `do { blocking_begin(); err = ...; } while (blocking_end(err));`. In between, a
+ * caught signal ends waits with E_INTERRUPTED. Its handler runs in blocking_end, which returns whether to restart the
+ * call. Both are cancellation points. */
+void blocking_begin(void);
+bool blocking_end(err_t err);
+
+/* --- processes --- */
+/* The process service of this node; the handle stays libc's. */
+handle_t libc_process_server(void);
 
 /* --- threads --- */
 void libc_thread_start(void);

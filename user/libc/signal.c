@@ -140,3 +140,10 @@ int pause(void)
     errno = EINTR;
     return -1;
 }
+
+void blocking_begin(void) {}
+
+bool blocking_end(err_t err)
+{
+    return false;
+}

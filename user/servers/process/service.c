@@ -1,10 +1,12 @@
 /* The process service: what concerns no single child yet. */
 #include "process.h"
 
+#include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
 
+#define LOOKUP_MS 5000u
 #define SAMPLE_NS 200000000ull
 
 static err_t handle_prepare(struct request *r, const struct process_prepare_in *in, struct process_prepare_out *out)
@@ -127,11 +129,18 @@ static err_t handle_load(struct request *r, const struct process_load_in *in, st
     return E_OK;
 }
 
+static err_t handle_names(struct request *r, const struct process_names_in *in, struct process_names_out *out)
+{
+    out->names_give = true;
+    return os_lookup("names", os_deadline_ms(LOOKUP_MS), &out->names);
+}
+
 const struct process_server process_handlers = {
     .prepare = handle_prepare,
     .list = handle_list,
     .kill = handle_kill,
     .find = handle_find,
     .load = handle_load,
+    .names = handle_names,
     .number = handle_number,
 };

@@ -1,4 +1,4 @@
-/* Private memory. Files can be mapped privately only: their contents at that moment. */
+/* Memory mappings. */
 #pragma once
 
 #include <sys/types.h>
@@ -8,13 +8,41 @@
 #define PROT_WRITE 2
 #define PROT_EXEC  4
 
-#define MAP_SHARED    0x01
-#define MAP_PRIVATE   0x02
-#define MAP_FIXED     0x10
-#define MAP_ANONYMOUS 0x20
-#define MAP_ANON      MAP_ANONYMOUS
-#define MAP_FAILED    ((void *)-1)
+#define MAP_SHARED          0x01
+#define MAP_PRIVATE         0x02
+#define MAP_FIXED           0x10
+#define MAP_ANONYMOUS       0x20
+#define MAP_ANON            MAP_ANONYMOUS
+#define MAP_FILE            0
+#define MAP_NORESERVE       0x4000
+#define MAP_POPULATE        0x8000
+#define MAP_STACK           0x20000
+#define MAP_FIXED_NOREPLACE 0x100000
+#define MAP_FAILED          ((void *)-1)
+
+#define MS_ASYNC      1
+#define MS_INVALIDATE 2
+#define MS_SYNC       4
+
+#define MADV_NORMAL     0
+#define MADV_RANDOM     1
+#define MADV_SEQUENTIAL 2
+#define MADV_WILLNEED   3
+#define MADV_DONTNEED   4
+
+#define POSIX_MADV_NORMAL     0
+#define POSIX_MADV_RANDOM     1
+#define POSIX_MADV_SEQUENTIAL 2
+#define POSIX_MADV_WILLNEED   3
+#define POSIX_MADV_DONTNEED   4
 
 void *mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t offset);
 int munmap(void *at, size_t bytes);
 int mprotect(void *at, size_t bytes, int protection);
+int msync(void *at, size_t bytes, int flags);
+int madvise(void *at, size_t bytes, int advice);
+int posix_madvise(void *at, size_t bytes, int advice);
+int mlock(const void *at, size_t bytes);
+int munlock(const void *at, size_t bytes);
+int shm_open(const char *name, int flags, mode_t mode);
+int shm_unlink(const char *name);

@@ -1,5 +1,4 @@
-/* Terminals. What a terminal of Shoal knows is ICANON+ISIG (or raw) and ECHO; the other flags are kept at what they
- * mean. */
+/* Terminals. */
 #pragma once
 
 #include <sys/types.h>
@@ -16,17 +15,19 @@ struct termios {
     speed_t c_ispeed, c_ospeed;
 };
 
-#define VINTR  0
-#define VQUIT  1
-#define VERASE 2
-#define VKILL  3
-#define VEOF   4
-#define VTIME  5
-#define VMIN   6
-#define VSTART 8
-#define VSTOP  9
-#define VSUSP  10
-#define VEOL   11
+#define VINTR   0
+#define VQUIT   1
+#define VERASE  2
+#define VKILL   3
+#define VEOF    4
+#define VTIME   5
+#define VMIN    6
+#define VSTART  8
+#define VSTOP   9
+#define VSUSP   10
+#define VEOL    11
+#define VWERASE 14
+#define VLNEXT  15
 
 #define IGNBRK 0x0001
 #define BRKINT 0x0002
@@ -57,15 +58,16 @@ struct termios {
 #define HUPCL  0x0400
 #define CLOCAL 0x0800
 
-#define ISIG   0x0001
-#define ICANON 0x0002
-#define ECHO   0x0008
-#define ECHOE  0x0010
-#define ECHOK  0x0020
-#define ECHONL 0x0040
-#define NOFLSH 0x0080
-#define TOSTOP 0x0100
-#define IEXTEN 0x8000
+#define ISIG    0x0001
+#define ICANON  0x0002
+#define ECHO    0x0008
+#define ECHOE   0x0010
+#define ECHOK   0x0020
+#define ECHONL  0x0040
+#define NOFLSH  0x0080
+#define TOSTOP  0x0100
+#define ECHOCTL 0x0200
+#define IEXTEN  0x8000
 
 #define TCSANOW   0
 #define TCSADRAIN 1
@@ -75,13 +77,42 @@ struct termios {
 #define TCOFLUSH  1
 #define TCIOFLUSH 2
 
+#define TCOOFF 0
+#define TCOON  1
+#define TCIOFF 2
+#define TCION  3
+
+#define B0      0
+#define B50     50
+#define B75     75
+#define B110    110
+#define B134    134
+#define B150    150
+#define B200    200
+#define B300    300
+#define B600    600
+#define B1200   1200
+#define B1800   1800
+#define B2400   2400
+#define B4800   4800
 #define B9600   9600
+#define B19200  19200
 #define B38400  38400
+#define B57600  57600
 #define B115200 115200
+#define B230400 230400
+
+#ifndef _POSIX_VDISABLE
+#define _POSIX_VDISABLE 0
+#endif
 
 int tcgetattr(int fd, struct termios *settings);
 int tcsetattr(int fd, int when, const struct termios *settings);
 int tcflush(int fd, int queue);
+int tcflow(int fd, int action);
+int tcsendbreak(int fd, int duration);
+pid_t tcgetsid(int fd);
+int cfsetspeed(struct termios *settings, speed_t speed);
 int tcdrain(int fd);
 void cfmakeraw(struct termios *settings);
 speed_t cfgetispeed(const struct termios *settings);

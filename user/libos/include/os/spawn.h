@@ -11,10 +11,12 @@ struct spawn {
     const char *path; /* absolute */
     char *const *arguments, *const *environment; /* each ended by NULL */
     const char *directory;
-    bool no_cluster;       /* not even the caller's own handle to the cluster service */
-    bool detached;         /* it does not end with the control handle */
-    uint64_t memory_bytes; /* 0: what the process server thinks right */
-    uint64_t deadline;     /* for all of it together */
+    bool no_cluster;        /* not even the caller's own handle to the cluster service */
+    bool detached;          /* it does not end with the control handle */
+    bool contained, leased; /* TREE_CONTAINED, TREE_LEASED of abi/posix.h */
+    uint32_t cpu_millis;    /* thousandths of a core for it and its descendants; 0: no limit */
+    uint64_t memory_bytes;  /* for it and its descendants; 0: no limit */
+    uint64_t deadline;      /* for all of it together */
     /* Startup slots to fill: names, descriptors, what else it needs. All but STARTUP_PROCESS, THREAD and BUDGET. Where
      * CONTROL stays HANDLE_NONE the process server gives its own; where CLUSTER does, os_spawn() gives the caller's. */
     handle_t handles[STARTUP_HANDLES];

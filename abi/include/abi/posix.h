@@ -1,0 +1,38 @@
+/* What the C library and the process server agree on: pids, wait options and inherited state. */
+#pragma once
+
+#include <abi/ids.h>
+
+/* Process 2.117 has pid 20000117. Node 0 means the local node: the process started before its node had a number. */
+#define PID_SERIALS     10000000u
+#define PID_OF(id)      (PROCESS_ID_NODE(id) * PID_SERIALS + PROCESS_ID_SERIAL(id))
+#define PID_NODE(pid)   ((uint32_t)(pid) / PID_SERIALS)
+#define PID_SERIAL(pid) ((uint32_t)(pid) % PID_SERIALS)
+
+enum wait_options { WAIT_POLL = 1, WAIT_STOPPED = 2, WAIT_ENDED = 4, WAIT_CONTINUED = 8, WAIT_KEEP = 16 };
+/* Causes that process.wait reports in addition to enum exit_cause. */
+enum { CHANGE_STOPPED = 100, CHANGE_CONTINUED = 101 };
+enum child_options { CHILDREN_NO_ZOMBIES = 1, CHILDREN_NO_STOP_SIGNAL = 2 };
+
+enum tree_flags {
+    TREE_CONTAINED = 1, /* no descendant outlives the root or a lock given to the root */
+    TREE_LEASED = 2,    /* frozen while the node's lease is uncertain */
+    TREE_RENEWED = 4    /* frozen while the owner has not called control.renew for TREE_RENEWAL_MS */
+};
+#define TREE_RENEWAL_MS 1000u
+
+#define INHERITED_LIMITS 16
+
+struct inherited_descriptor {
+    uint32_t fd;
+    handle_t handle; /* descriptors with one handle share an open file */
+    uint32_t kind, flags;
+};
+
+/* Optional. Follows the working directory in the startup block, at the next multiple of 8 bytes. */
+struct inherited {
+    uint64_t limits[INHERITED_LIMITS][2];
+    uint32_t umask;
+    uint32_t descriptor_count;
+    struct inherited_descriptor descriptors[];
+};
