@@ -14,6 +14,12 @@ op get 3 "A key's value; linearizable"
   out bytes value[3800]
   fail E_NOT_FOUND, E_NO_RIGHT
 
+op get_local 79 "A key's value in this node's copy of the tables. It needs no quorum and can be out of date"
+  in  string key[255]
+  out u64 revision
+  out bytes value[3800]
+  fail E_NOT_FOUND, E_NOT_DELIVERED, E_NO_RIGHT
+
 op put 4 "Set a key. if_revision: all ones any, 0 only if absent, else only at that revision"
   in  u64 if_revision
   in  string key[255]

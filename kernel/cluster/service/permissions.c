@@ -16,8 +16,17 @@ _Static_assert(CLUSTER_NARROW_PREFIX_MAX == CLUSTER_PREFIX_MAX && CLUSTER_PERMIS
 
 const struct permissions permissions_all = {.classes = CLUSTER_MAY_ALL};
 
+/* Names with this prefix hold the credentials for remote access. Who can write them can become an admin. */
+static bool is_credential(const char *name, uint32_t bytes)
+{
+    static const char prefix[] = ".shoal/access/";
+    return bytes >= sizeof(prefix) - 1 && memcmp(name, prefix, sizeof(prefix) - 1) == 0;
+}
+
 bool permissions_cover(const struct permissions *p, const char *name, uint32_t bytes)
 {
+    if (!(p->classes & CLUSTER_MAY_KEY) && is_credential(name, bytes))
+        return false;
     return bytes >= p->prefix_bytes && memcmp(name, p->prefix, p->prefix_bytes) == 0;
 }
 

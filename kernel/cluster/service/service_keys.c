@@ -118,6 +118,16 @@ static void read_get(struct request *r, const struct tables *t)
         ANSWER(r, get, .revision = key.revision, .value = key.value, .value_length = key.value_bytes);
 }
 
+/* The messages of get_local have the layout of those of get. */
+static void begin_get_local(struct request *r)
+{
+    const struct tables *t = cluster.node ? node_tables(cluster.node) : NULL;
+    if (t)
+        read_get(r, t);
+    else
+        cluster_answer(r, E_NOT_DELIVERED, NULL);
+}
+
 static bool put_key(struct tables_key_view *key, uint32_t *used)
 {
     uint32_t padded = (key->name_bytes + 7) & ~7u;
@@ -138,12 +148,16 @@ static void read_list(struct request *r, const struct tables *t)
     struct tables_key_view key;
     uint32_t used = 0;
     struct tables_text prefix = text_of(in.prefix, in.prefix_length), after = text_of(in.after, in.after_length);
-    while (tables_key_next(t, prefix, after, &key) && put_key(&key, &used))
+    while (tables_key_next(t, prefix, after, &key)) {
+        if (permissions_cover(&r->permitted, key.name, key.name_bytes) && !put_key(&key, &used))
+            break;
         after = text_of(key.name, key.name_bytes);
+    }
     ANSWER(r, list, .keys = service_rows, .keys_length = used);
 }
 
 const struct service_op service_get_op = {.begin = service_ask_read, .read = read_get};
+const struct service_op service_get_local_op = {.begin = begin_get_local};
 const struct service_op service_put_op = {.begin = begin_put, .finish = finish_put};
 const struct service_op service_del_op = {.begin = begin_del, .finish = finish_del};
 const struct service_op service_list_op = {.begin = service_ask_read, .read = read_list};

@@ -9,6 +9,7 @@ static const struct service_op *const service_ops[] = {
     RULE(STATUS, status),
     RULE(NODES, nodes),
     RULE(GET, get),
+    RULE(GET_LOCAL, get_local),
     RULE(PUT, put),
     RULE(DEL, del),
     RULE(LIST, list),

@@ -68,8 +68,11 @@ static void look_for_change(struct request *r)
         ANSWER(r, watch_next, .oldest = begin.revision + (begin.part != 0), .changes = service_rows);
         return;
     }
-    while (tables_change_next(t, in.watched, prefix, &next, &change) && put_change(&change, &used))
+    while (tables_change_next(t, in.watched, prefix, &next, &change)) {
+        if (permissions_cover(&r->permitted, change.name.at, change.name.bytes) && !put_change(&change, &used))
+            break;
         r->position = next;
+    }
     if (used)
         ANSWER(r, watch_next, .next_revision = r->position.revision, .next_part = r->position.part,
                .changes = service_rows, .changes_length = used);
