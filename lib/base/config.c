@@ -1,6 +1,7 @@
 #include <base/config.h>
 #include <base/format.h>
 #include <base/mem.h>
+#include <base/saved_text.h>
 
 enum config_kind {
     CONFIG_TEXT,    /* anything printable */
@@ -11,6 +12,12 @@ enum config_kind {
     CONFIG_ADDRESS, /* dhcp or IPv4 with prefix length */
     CONFIG_IPV4,
     CONFIG_MACHINES, /* MAC addresses or UUIDs, by commas */
+    CONFIG_COMMAND,  /* text in which # and quotes are literal */
+    CONFIG_DISK,     /* auto, none or serial:TEXT */
+    CONFIG_MAC,
+    CONFIG_IPV4_LIST,
+    CONFIG_ENDPOINT, /* IPv4:PORT */
+    CONFIG_HEX_32,   /* 32 bytes in hexadecimal */
 };
 
 struct key {
@@ -27,7 +34,9 @@ static const struct key keys[] = {
 #define KEY_COUNT (sizeof keys / sizeof keys[0])
 _Static_assert(KEY_COUNT <= CONFIG_KEYS_MAX, "config.h");
 
-#define NAME_MAX 31u
+#define NAME_MAX   31u
+#define SERIAL_MAX 40u
+#define MAC_LENGTH 17u
 
 /* A piece of the text being parsed. */
 struct piece {
@@ -81,9 +90,22 @@ static bool next_piece(struct piece *rest, const char *separators, struct piece 
     return true;
 }
 
+static char lower(char c)
+{
+    return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
+}
+
+static bool same_ignoring_case(struct piece a, struct piece b)
+{
+    for (size_t i = 0; i < a.n && i < b.n; i++)
+        if (lower(a.p[i]) != lower(b.p[i]))
+            return false;
+    return a.n == b.n;
+}
+
 static bool equal(struct piece s, const char *text)
 {
-    return s.n == strlen(text) && memcmp(s.p, text, s.n) == 0;
+    return same_ignoring_case(s, (struct piece){text, strlen(text)});
 }
 
 static bool number(struct piece s, uint64_t *out)
@@ -120,7 +142,7 @@ static bool is_choice(struct piece s, const char *choices)
 {
     struct piece rest = {choices, strlen(choices)}, choice;
     while (next_piece(&rest, "|", &choice))
-        if (s.n == choice.n && memcmp(s.p, choice.p, s.n) == 0)
+        if (same_ignoring_case(s, choice))
             return true;
     return false;
 }
@@ -155,12 +177,12 @@ static bool is_address(struct piece s)
 static bool is_machine(struct piece s)
 {
     static const uint8_t uuid_groups[] = {8, 4, 4, 4, 12};
-    bool mac = s.n == 17;
+    bool mac = s.n == MAC_LENGTH;
     if (!mac && s.n != 36)
         return false;
     for (size_t i = 0, group = 0, left = mac ? 2 : uuid_groups[0]; i < s.n; i++) {
         if (left == 0) {
-            if (s.p[i] != (mac ? ':' : '-'))
+            if (s.p[i] != '-' && !(mac && s.p[i] == ':'))
                 return false;
             left = mac ? 2 : uuid_groups[++group];
             continue;
@@ -179,7 +201,7 @@ static bool is_list(struct piece s, const char *separators, bool (*good)(struct 
     uint32_t count = 0;
     while (next_piece(&s, separators, &part)) {
         part = trim(part);
-        if (part.n == 0 && separators[1])
+        if (part.n == 0 && (separators[1] || !s.p))
             continue;
         count++;
         if (!good(part, detail))
@@ -201,9 +223,39 @@ static bool is_text(struct piece s)
     return s.n > 0;
 }
 
+static bool good_ipv4(struct piece s, const char *detail)
+{
+    return is_ipv4(s);
+}
+
+static bool is_endpoint(struct piece s)
+{
+    struct piece address;
+    return next_piece(&s, ":", &address) && is_ipv4(address) && s.p && in_range(s, "1 to 65535");
+}
+
+static bool is_disk(struct piece s)
+{
+    struct piece word;
+    return is_choice(s, "auto|none") ||
+           (next_piece(&s, ":", &word) && equal(word, "serial") && is_text(s) && s.n <= SERIAL_MAX);
+}
+
 static bool is_good(const struct key *k, struct piece s)
 {
+    uint8_t bytes[32];
     switch (k->kind) {
+    case CONFIG_DISK:
+        return is_disk(s);
+    case CONFIG_MAC:
+        return s.n == MAC_LENGTH && is_machine(s);
+    case CONFIG_IPV4_LIST:
+        return is_list(s, ", ", good_ipv4, "");
+    case CONFIG_ENDPOINT:
+        return is_endpoint(s);
+    case CONFIG_HEX_32:
+        return saved_hex(s.p, s.n, bytes, sizeof bytes);
+    case CONFIG_COMMAND:
     case CONFIG_TEXT:
         return is_text(s);
     case CONFIG_NAME:
@@ -248,19 +300,114 @@ static void list_keys(char *to, size_t room)
 static void say_bad_value(struct config_error *e, const struct key *k, struct piece value)
 {
     if (k->detail[0])
-        base_format(e->text, sizeof e->text, "'%.*s' is no value for '%s' (%s); it takes %s", shown(value), value.p,
-                    k->name, k->text, k->detail);
+        base_format(e->text, sizeof e->text, "'%.*s' is not a valid value for '%s' (%s); it takes %s", shown(value),
+                    value.p, k->name, k->text, k->detail);
     else
-        base_format(e->text, sizeof e->text, "'%.*s' is no value for '%s' (%s)", shown(value), value.p, k->name,
-                    k->text);
+        base_format(e->text, sizeof e->text, "'%.*s' is not a valid value for '%s' (%s)", shown(value), value.p,
+                    k->name, k->text);
 }
 
-static void store(struct config *c, const struct key *k, struct piece value)
+/* Other software reads 010 as octal, so such an address is ambiguous. */
+static bool check_leading_zeros(struct piece value, struct config_error *e)
 {
-    memcpy(c->pool + c->used, value.p, value.n);
-    c->pool[c->used + value.n] = 0;
-    c->values[k - keys] = c->pool + c->used;
+    struct piece rest = value, part;
+    while (next_piece(&rest, ".,/: ", &part)) {
+        bool octet = part.p == value.p || !one_of(part.p[-1], "/:");
+        if (octet && part.n > 1 && part.p[0] == '0') {
+            base_format(e->text, sizeof e->text, "'%.*s' has a leading zero in '%.*s'; remove it", shown(value),
+                        value.p, shown(part), part.p);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool check_no_repeats(struct piece list, struct config_error *e)
+{
+    struct piece entry, later;
+    while (next_piece(&list, ",", &entry)) {
+        entry = trim(entry);
+        for (struct piece rest = list; next_piece(&rest, ",", &later);) {
+            if (same_ignoring_case(entry, trim(later))) {
+                base_format(e->text, sizeof e->text, "the voter %.*s is listed twice", shown(entry), entry.p);
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* Invisible in an editor, or easily taken for ASCII: no-break spaces, typographic quotes and dashes. */
+static bool check_ascii(struct piece s, struct config_error *e)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        if ((unsigned char)s.p[i] >= 0x80) {
+            base_format(e->text, sizeof e->text,
+                        "'%.*s' contains a character that is not ASCII (byte 0x%x), such as a no-break space or a "
+                        "typographic quote",
+                        shown(s), s.p, (unsigned char)s.p[i]);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_free_text(const struct key *k)
+{
+    return k->kind == CONFIG_TEXT || k->kind == CONFIG_COMMAND;
+}
+
+/* Gives a valid value its one spelling: lower case where case does not matter, and MAC addresses with colons. */
+static void normalize(const struct key *k, char *value, size_t length)
+{
+    struct piece rest = {value, length}, entry;
+    if (is_free_text(k) || k->kind == CONFIG_NAME)
+        return;
+    for (size_t i = 0; i < length && !(k->kind == CONFIG_DISK && value[i] == ':'); i++)
+        value[i] = lower(value[i]);
+    while ((k->kind == CONFIG_MAC || k->kind == CONFIG_MACHINES) && next_piece(&rest, ", \t", &entry))
+        for (size_t i = 2; entry.n == MAC_LENGTH && i < MAC_LENGTH; i += 3)
+            value[(size_t)(entry.p - value) + i] = ':';
+}
+
+static bool store(struct config *c, const struct key *k, struct piece value, struct config_error *e)
+{
+    char *copy = c->pool + c->used;
+    bool has_addresses = k->kind == CONFIG_ADDRESS || k->kind == CONFIG_IPV4 || k->kind == CONFIG_IPV4_LIST ||
+                         k->kind == CONFIG_ENDPOINT;
+    memcpy(copy, value.p, value.n);
+    copy[value.n] = 0;
+    normalize(k, copy, value.n);
+    if (has_addresses && !check_leading_zeros(value, e))
+        return false;
+    if (k->kind == CONFIG_MACHINES && !check_no_repeats((struct piece){copy, value.n}, e))
+        return false;
+    c->values[k - keys] = copy;
     c->used += (uint32_t)value.n + 1;
+    return true;
+}
+
+/* Without a trailing comment and enclosing quotes. */
+static struct piece bare_value(struct piece s)
+{
+    for (size_t i = 1; i < s.n; i++)
+        if (s.p[i] == '#' && blank(s.p[i - 1]))
+            s.n = i;
+    s = trim(s);
+    bool quoted = s.n >= 2 && one_of(s.p[0], "\"'") && s.p[s.n - 1] == s.p[0];
+    return quoted ? (struct piece){s.p + 1, s.n - 2} : s;
+}
+
+/* Lines end in LF, CR LF or CR. Any line may begin with a byte order mark, since files get concatenated. */
+static bool next_line(struct piece *rest, struct piece *line)
+{
+    if (!next_piece(rest, "\r\n", line))
+        return false;
+    if (rest->n && rest->p[-1] == '\r' && rest->p[0] == '\n')
+        rest->p++, rest->n--;
+    size_t mark = saved_utf8_mark(line->p, line->n);
+    *line = (struct piece){line->p + mark, line->n - mark};
+    return true;
 }
 
 /* One line without its end. Each value is shorter than its line, so the pool is large enough. */
@@ -272,23 +419,26 @@ static bool parse_line(struct config *c, struct piece line, struct config_error 
         return true;
     next_piece(&rest, "=", &name);
     name = trim(name);
+    if (!check_ascii(name, e))
+        return false;
     if (!rest.p) {
         base_format(e->text, sizeof e->text, "'%.*s' is not of the form `key = value`", shown(line), line.p);
         return false;
     }
     const struct key *k = find_key(name);
     if (!k) {
-        int used = base_format(e->text, sizeof e->text, "'%.*s' is no key; keys are:", shown(name), name.p);
+        int used = base_format(e->text, sizeof e->text, "unknown key '%.*s'; the keys are:", shown(name), name.p);
         list_keys(e->text + used, sizeof e->text - (size_t)used);
         return false;
     }
-    rest = trim(rest);
+    rest = k->kind == CONFIG_COMMAND ? trim(rest) : bare_value(rest);
+    if (!is_free_text(k) && !check_ascii(rest, e))
+        return false;
     if (!is_good(k, rest)) {
         say_bad_value(e, k, rest);
         return false;
     }
-    store(c, k, rest);
-    return true;
+    return store(c, k, rest, e);
 }
 
 err_t config_parse(const char *text, size_t bytes, struct config *out, struct config_error *error_out)
@@ -299,7 +449,11 @@ err_t config_parse(const char *text, size_t bytes, struct config *out, struct co
     memset(error_out, 0, sizeof *error_out);
     if (bytes > CONFIG_BYTES_MAX - 1)
         return E_TOO_LONG;
-    for (uint32_t number = 1; next_piece(&rest, "\n", &line); number++) {
+    if (saved_is_utf16(text, bytes)) {
+        *error_out = (struct config_error){1, "the text is UTF-16; save it as UTF-8"};
+        return E_INVALID;
+    }
+    for (uint32_t number = 1; next_line(&rest, &line); number++) {
         struct config_error e = {.line = number};
         if (parse_line(out, line, &e) || err)
             continue;

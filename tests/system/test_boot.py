@@ -99,9 +99,9 @@ def test_without_serial_port():
 
 
 @pytest.mark.parametrize("line, says", [
-    ("colour = red", "'colour' is no key; keys are: cluster"),
-    ("console = loud", "'loud' is no value for 'console'"),
-    ("address = 10.0.0.300/24", "'10.0.0.300/24' is no value for 'address'"),
+    ("colour = red", "unknown key 'colour'; the keys are: cluster"),
+    ("console = loud", "'loud' is not a valid value for 'console'"),
+    ("address = 10.0.0.300/24", "'10.0.0.300/24' is not a valid value for 'address'"),
     ("just words", "is not of the form"),
     ("heartbeat_ms = 0", "takes 1 to 60000"),
 ])

@@ -2,6 +2,10 @@
 # Makes a bootable disk image without root. Usage: mkdisk.sh IMAGE LOADER BUNDLE CONFIGURATION [KEY]
 set -eu
 image=$1 loader=$2 bundle=$3 config=$4 key=${5:-}
+check=$(dirname "$loader")/check-config
+[ -x "$check" ] || check=$(dirname "$(realpath "$0")")/../../build/check-config
+"$check" "$config" >/dev/null
+[ -z "$key" ] || "$check" --key "$key" >/dev/null
 bytes=$(($(stat -c %s "$bundle") + $(stat -c %s "$loader")))
 mebibytes=$((bytes / 1048576 + 40)) # FAT32 needs at least 33 MiB
 trap 'rm -f "$image.new"' EXIT

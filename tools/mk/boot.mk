@@ -1,6 +1,6 @@
 # The UEFI loader build/BOOTX64.EFI (GNU-EFI) and the boot disk build/disk.img, made without root.
 BOOT_OUT := $(BUILD)/boot
-BOOT_SRCS := $(wildcard boot/*.c) lib/base/bundle.c lib/base/config.c lib/base/format.c lib/base/sha256.c
+BOOT_SRCS := $(wildcard boot/*.c) lib/base/bundle.c lib/base/config.c lib/base/format.c lib/base/saved_text.c lib/base/sha256.c
 BOOT_OBJS := $(BOOT_SRCS:%.c=$(BOOT_OUT)/%.o)
 # Distributions put these in different places.
 GNU_EFI_CRT0 = $(firstword $(wildcard /usr/lib/crt0-efi-x86_64.o /usr/lib/gnuefi/crt0-efi-x86_64.o /usr/lib/*/gnuefi/crt0-efi-x86_64.o))
@@ -28,3 +28,8 @@ $(BUILD)/disk.img $(BUILD)/testing/disk.img: %/disk.img: tools/build/mkdisk.sh $
 	@tools/build/mkdisk.sh $@ $(BUILD)/BOOTX64.EFI $*/shoal.img $(BUILD)/shoal.conf
 
 build: $(BUILD)/BOOTX64.EFI $(BUILD)/shoal.conf $(if $(wildcard linker.ld),$(BUILD)/disk.img)
+
+# The parser of shoal.conf and shoal.key as a host program.
+$(BUILD)/check-config: tools/build/check_config.c $(addprefix lib/base/,config.c format.c saved_text.c config_keys.def include/base/config.h)
+	@gcc -O1 -static -Iabi/include -Ilib/base/include $(filter %.c,$^) -o $@
+$(BUILD)/disk.img $(BUILD)/testing/disk.img: $(BUILD)/check-config

@@ -1,0 +1,18 @@
+/* Small files as editors and shells save them: byte order marks, UTF-16, hexadecimal, final newlines. */
+#pragma once
+
+#include <abi/types.h>
+
+#define SAVED_KEY_BYTES 32u
+
+/* Length of the UTF-8 byte order mark at the start of the text: 3 or 0. */
+size_t saved_utf8_mark(const char *text, size_t bytes);
+/* True for UTF-16 of either byte order, with or without a mark. */
+bool saved_is_utf16(const char *text, size_t bytes);
+/* Writes UTF-8 or UTF-16 text as UTF-8, up to its first NUL character, and returns the length. `out` needs
+ * 2 * `bytes` bytes. */
+size_t saved_to_utf8(const char *text, size_t bytes, char *out);
+/* Decodes exactly `out_bytes` bytes from hex digits. */
+bool saved_hex(const char *text, size_t length, uint8_t *out, size_t out_bytes);
+/* Reads shoal.key: 32 bytes, with or without a final newline, or 64 hex digits in any amount of white space. */
+bool saved_key(const char *file, size_t bytes, uint8_t key_out[SAVED_KEY_BYTES]);

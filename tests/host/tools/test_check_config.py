@@ -1,0 +1,60 @@
+"""shoal.conf and shoal.key as people save them."""
+import pathlib
+import subprocess
+
+import pytest
+
+from shoalcluster import paths
+
+BUILD = pathlib.Path(paths.build_folder())
+SETTINGS = "cluster = Lab\nvoters = 52:54:00:ab:cd:01, 52:54:00:ab:cd:02\ndisk = serial:Ab1\ngenesis = no\nrun = echo 'é🐟' # x\n"
+CLEAN = "# first line\n" + SETTINGS
+KEY = bytes(range(200, 232))
+
+
+@pytest.fixture
+def check(tmp_path):
+    def run(data, *flags):
+        (tmp_path / "file").write_bytes(data if isinstance(data, bytes) else data.encode())
+        return subprocess.run([BUILD / "check-config", *flags, tmp_path / "file"], capture_output=True, encoding="utf-8")
+    return run
+
+
+@pytest.mark.parametrize("data", [
+    CLEAN, CLEAN.rstrip(), CLEAN.replace("\n", "\r"), CLEAN.replace("\n", "\r\n"), "\ufeff" + CLEAN, "\ufeff" + SETTINGS,
+    CLEAN.encode("utf-16"), CLEAN.encode("utf-16-le"), ("\ufeff" + CLEAN).encode("utf-16-be"),
+    CLEAN.replace("Lab", "Lab  # the lab"), CLEAN.replace("Lab", '"Lab"'), CLEAN.replace("genesis = no", "GENESIS=No"),
+    CLEAN.replace("52:54:00:ab:cd:", "52-54-00-AB-CD-"), CLEAN.replace("serial:", "Serial:")], ids=range(14))
+def test_same_as_the_clean_file(check, data):
+    assert check(data).stdout == SETTINGS
+
+
+@pytest.mark.parametrize("line, cause", [
+    ("address = 10.0.0.010/24", ":2: '10.0.0.010/24' has a leading zero"),
+    ("peers = 10.0.0.1, 010.0.0.2", "leading zero"),
+    ("voters = 52:54:00:ab:cd:01, 52-54-00-AB-CD-01", ":2: the voter 52:54:00:ab:cd:01 is listed twice"),
+    ("disk\u00a0= auto", "not ASCII"),
+    ("cluster = \u201clab\u201d", "not ASCII"),
+    ("heartbeat_ms = 400", "five times")])
+def test_error_names_the_cause(check, line, cause):
+    done = check(f"node = a\r\n{line}\r\n")
+    assert done.returncode == 1 and cause in done.stderr and not done.stdout
+
+
+@pytest.mark.parametrize("data", [KEY, KEY + b"\n", KEY + b"\r\n", KEY.hex(), KEY.hex().upper() + "\r\n", KEY.hex(" "),
+                                  "\ufeff" + KEY.hex(), (KEY.hex() + "\r\n").encode("utf-16")], ids=range(8))
+def test_key_spellings(check, data):
+    assert check(data, "--key").stdout == KEY.hex() + "\n"
+
+
+@pytest.mark.parametrize("data", [b"", KEY[1:], KEY + b"x", KEY.hex()[1:], KEY.hex() + "0"], ids=range(5))
+def test_bad_key(check, data):
+    assert "neither 32 bytes nor 64 hex digits" in check(data, "--key").stderr
+
+
+def test_no_boot_disk_is_written_with_a_bad_configuration(tmp_path):
+    config = tmp_path / "shoal.conf"
+    config.write_text("disk = tape\n")
+    done = subprocess.run([f"{paths.TOP}/tools/mkdisk.sh", tmp_path / "disk.img", config, config, config],
+                          capture_output=True, text=True)
+    assert done.returncode == 1 and "shoal.conf:1: 'tape'" in done.stderr and not (tmp_path / "disk.img").exists()

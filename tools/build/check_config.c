@@ -1,0 +1,80 @@
+/* check-config: reads shoal.conf or shoal.key on the host with the code that reads it at boot.
+ *
+ *     check-config FILE          prints the settings in their normal spelling
+ *     check-config --key FILE    prints the key in hexadecimal
+ */
+#include <base/config.h>
+#include <base/saved_text.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define HEARTBEATS_MIN 5
+
+static int fail(const char *path, const char *cause)
+{
+    fprintf(stderr, "%s: %s\n", path, cause);
+    return 1;
+}
+
+/* Lines that are valid alone, but with which no node can join. */
+static const char *conflict(const struct config *config)
+{
+    int64_t heartbeat_ms = 100, election_ms = 1000;
+    config_number(config, "heartbeat_ms", &heartbeat_ms);
+    config_number(config, "election_ms", &election_ms);
+    if (election_ms < HEARTBEATS_MIN * heartbeat_ms)
+        return "election_ms must be at least five times heartbeat_ms";
+    if (config_value(config, "enrol") && !config_value(config, "enrol_key"))
+        return "enrol needs enrol_key";
+    return NULL;
+}
+
+static int check_config(const char *path, const char *text, size_t bytes)
+{
+    static struct config config;
+    struct config_error error;
+    const char *key, *value;
+    err_t err = config_parse(text, bytes, &config, &error);
+    if (err == E_TOO_LONG)
+        return fail(path, "the configuration is longer than 16 KiB");
+    if (err) {
+        fprintf(stderr, "%s:%u: %s\n", path, error.line, error.text);
+        return 1;
+    }
+    if (conflict(&config))
+        return fail(path, conflict(&config));
+    for (uint32_t place = 0; config_at(&config, place, &key, &value); place++)
+        if (value)
+            printf("%s = %s\n", key, value);
+    return 0;
+}
+
+static int check_key(const char *path, const char *file, size_t bytes)
+{
+    uint8_t key[SAVED_KEY_BYTES];
+    if (!saved_key(file, bytes, key))
+        return fail(path, "the cluster key is neither 32 bytes nor 64 hex digits");
+    for (size_t i = 0; i < sizeof key; i++)
+        printf("%02x", key[i]);
+    putchar('\n');
+    return 0;
+}
+
+int main(int argc, char **argv)
+{
+    static char file[3 * CONFIG_BYTES_MAX], text[2 * sizeof file];
+    bool is_key = argc == 3 && strcmp(argv[1], "--key") == 0;
+    if (argc != 2 && !is_key)
+        return fail("usage", "check-config [--key] FILE");
+    const char *path = argv[argc - 1];
+    FILE *stream = fopen(path, "rb");
+    if (!stream)
+        return fail(path, strerror(errno));
+    size_t bytes = fread(file, 1, sizeof file, stream);
+    int read_error = ferror(stream) ? errno : 0;
+    fclose(stream);
+    if (read_error)
+        return fail(path, strerror(read_error));
+    return is_key ? check_key(path, file, bytes) : check_config(path, text, saved_to_utf8(file, bytes, text));
+}
