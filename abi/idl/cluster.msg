@@ -222,3 +222,19 @@ op job_stop_next 66 "For process servers: the next instance of this node whose p
   out u64 job
   out u32 instance
   out u64 fence
+
+op jobs_server 100 "The job server (abi/idl/jobs.msg) of a node; 0: of this one. The server checks its callers' permissions"
+  in  u32 node
+  out handle endpoint
+  fail E_NOT_FOUND, E_NOT_DELIVERED, E_GONE
+
+op permissions_of 101 "What a client's handle to this service permits. Any other handle permits nothing"
+  in  handle authority
+  out u32 classes
+  out string prefix[63]
+
+op records 102 "Keys with a prefix, after `after`, with their values: each u16 key length, u16 value length, key, value. E_TOO_LONG: the next one does not fit in an answer"
+  in  string prefix[255]
+  in  string after[255]
+  out bytes rows[3900]
+  fail E_NO_RIGHT, E_TOO_LONG

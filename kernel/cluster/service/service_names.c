@@ -205,17 +205,22 @@ static void found(void *context, err_t err, struct handle_ref *ref)
     cluster_wake();
 }
 
-static void begin_node_service(struct request *r)
+void service_find_offer(struct request *r, uint32_t node, const char *name)
 {
-    DECODE(node_service, r)
-    if (in.node < 1 || in.node > NODES_MAX) {
+    if (node < 1 || node > NODES_MAX) {
         cluster_answer(r, E_NOT_FOUND, NULL);
         return;
     }
     r->phase = PHASE_FINDING;
     uint64_t flags = cluster_enter();
-    remote_find(in.node, in.name, found, r);
+    remote_find(node, name, found, r);
     cluster_leave(flags);
+}
+
+static void begin_node_service(struct request *r)
+{
+    DECODE(node_service, r)
+    service_find_offer(r, in.node, in.name);
 }
 
 void service_found(struct request *r)

@@ -43,6 +43,9 @@ static const struct service_op *const service_ops[] = {
     RULE(MEMBERS, members),
     RULE(JOB_STOP_NEXT, job_stop_next),
     RULE(GUARD, guard),
+    RULE(JOBS_SERVER, jobs_server),
+    RULE(PERMISSIONS_OF, permissions_of),
+    RULE(RECORDS, records),
 };
 #define OPS (sizeof(service_ops) / sizeof(service_ops[0]))
 

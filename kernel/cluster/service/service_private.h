@@ -31,6 +31,7 @@ extern const struct service_op service_name_register_op, service_name_lookup_op,
     service_node_offer_op;
 extern const struct service_op service_job_submit_op, service_job_list_op, service_job_next_op, service_job_report_op,
     service_job_kill_op, service_job_stop_next_op;
+extern const struct service_op service_jobs_server_op, service_permissions_of_op, service_records_op;
 extern const struct service_op service_recover_op, service_key_op;
 extern const struct service_op service_permissions_op, service_narrow_op;
 
@@ -43,6 +44,8 @@ bool service_propose(struct request *r, struct tables_op *op);
 
 /* service_names.c */
 void service_found(struct request *r); /* PHASE_FOUND */
+/* Answers with the endpoint that a node offers under a name. */
+void service_find_offer(struct request *r, uint32_t node, const char *name);
 
 extern uint8_t service_rows[ROWS_MAX]; /* rows being gathered for an answer */
 

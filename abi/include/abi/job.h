@@ -1,0 +1,79 @@
+/* Rows and constants of the jobs and scheduler services; see abi/idl/jobs.msg and abi/idl/scheduler.msg. */
+#pragma once
+
+#include <abi/ids.h>
+
+#define JOB_NAME_MAX   63u
+#define JOB_SPEC_MAX   3400u /* bytes of an encoded specification */
+#define JOB_TASKS_MAX  1000000u
+#define JOB_LABELS_MAX 255u /* bytes of a node's labels */
+#define JOB_TEXT_MAX   255u
+
+/* Why a client connects to the scheduler. */
+enum job_intent {
+    JOB_INTENT_QUERY,  /* does not start the scheduler of a cluster that has never had one */
+    JOB_INTENT_CHANGE, /* starts it */
+    JOB_INTENT_UPLOAD  /* as CHANGE; no stored input is collected while the connection is open */
+};
+
+enum job_state { JOB_PENDING, JOB_RUNNING, JOB_STOPPING, JOB_SUCCEEDED, JOB_FAILED, JOB_STOPPED };
+
+enum job_restart { JOB_RESTART_NEVER, JOB_RESTART_ON_FAILURE, JOB_RESTART_ALWAYS };
+
+struct job_row {
+    uint64_t id;
+    uint64_t submitted_s, finished_s; /* Unix time; 0: not yet */
+    uint64_t nodes;                   /* bit n-1: a task runs on node n */
+    uint32_t state, restart;
+    uint32_t count, running, succeeded, failed, cancelled;
+    uint32_t logs_lost; /* attempts whose output could not be stored */
+    int32_t priority;
+    uint32_t lost; /* failed tasks whose node was lost */
+    char name[JOB_NAME_MAX + 1];
+    char command[96]; /* truncated */
+    char reason[128]; /* why tasks are pending, or why the job failed */
+};
+
+enum task_state { TASK_WAITING, TASK_PLACED, TASK_RUNNING, TASK_ENDED };
+
+/* Why the scheduler asked a task to stop. */
+enum task_stop { TASK_STOP_NONE, TASK_STOP_JOB, TASK_STOP_SCALE, TASK_STOP_PREEMPT, TASK_STOP_DRAIN };
+
+/* Causes in addition to enum exit_cause. */
+enum task_cause { TASK_TIMED_OUT = 64, TASK_NOT_STARTED = 65 /* code: err_t */, TASK_NO_INPUT = 66 /* code: errno */ };
+
+/* One rank of a job, with its current or last allocation. */
+struct task_row {
+    uint64_t job;
+    uint64_t fence;      /* of the node's registration that the allocation is bound to */
+    uint64_t process_id; /* 0: not started */
+    uint32_t allocation; /* unique and increasing within the job */
+    uint32_t rank, count, attempt;
+    uint32_t node;
+    uint32_t neighbours; /* tasks on the node when this one was placed */
+    uint32_t code;       /* with `cause`: how the last attempt ended */
+    uint8_t cause, state, stop, reserved;
+};
+
+/* From a node to the scheduler: an allocation has started (cause 0) or ended. */
+struct task_report {
+    uint64_t job, process_id;
+    uint32_t allocation, code;
+    uint32_t cause, log_lost;
+};
+
+struct job_node_row {
+    uint64_t memory_bytes, memory_reserved;
+    uint32_t node, up, drained, tasks;
+    uint32_t millicores, millicores_reserved, slots, slots_used;
+    char name[32];
+    char labels[JOB_LABELS_MAX + 1];
+};
+
+/* What one node can do for a job's pending tasks. */
+struct job_fit_row {
+    uint32_t node;
+    uint32_t tasks;   /* that it could start now */
+    uint32_t verdict; /* enum sched_verdict, after those */
+    char name[32];
+};

@@ -1,0 +1,87 @@
+/* Finding the cluster's scheduler, and the nodes on which a job runs. */
+#include <abi/cluster.h>
+#include <idl/cluster.h>
+#include <idl/jobs.h>
+#include <idl/scheduler.h>
+#include <os/job.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+
+#define ATTEMPT_MS   5000u /* an isolated server is frozen and does not answer */
+#define PAUSE_MIN_MS 4u
+#define PAUSE_MAX_MS 128u
+
+/* Asks the server of *node, which returns a connection or names another node. */
+static err_t ask(handle_t cluster, enum job_intent intent, uint64_t deadline, uint32_t *node, handle_t *scheduler_out)
+{
+    handle_t server;
+    err_t err = cluster_jobs_server(cluster, deadline, *node, &server);
+    if (err)
+        return err == E_NOT_FOUND ? E_AGAIN : err;
+    err = jobs_connect(server, deadline, intent, cluster, node, scheduler_out);
+    os_handle_close(server);
+    return err;
+}
+
+static err_t connect_once(handle_t cluster, enum job_intent intent, uint64_t deadline, handle_t *scheduler_out)
+{
+    uint32_t node = 0;
+    *scheduler_out = HANDLE_NONE;
+    err_t err = ask(cluster, intent, deadline, &node, scheduler_out);
+    if (!err && !*scheduler_out)
+        err = ask(cluster, intent, deadline, &node, scheduler_out);
+    return !err && !*scheduler_out ? E_AGAIN : err;
+}
+
+static bool is_transient(err_t err)
+{
+    return err == E_AGAIN || err == E_NOT_DELIVERED || err == E_UNKNOWN || err == E_GONE || err == E_DROPPED ||
+           err == E_TIMED_OUT;
+}
+
+err_t os_scheduler_connect(handle_t cluster, enum job_intent intent, uint64_t deadline, handle_t *scheduler_out)
+{
+    for (uint32_t pause_ms = PAUSE_MIN_MS, word = 0;; pause_ms *= pause_ms < PAUSE_MAX_MS ? 2 : 1) {
+        uint64_t limit = os_deadline_ms(ATTEMPT_MS);
+        err_t err = connect_once(cluster, intent, limit < deadline ? limit : deadline, scheduler_out);
+        if (!is_transient(err))
+            return err;
+        if (os_deadline_ms(pause_ms) >= deadline)
+            return E_NOT_DELIVERED;
+        (void)os_futex_wait(&word, 0, os_deadline_ms(pause_ms));
+    }
+}
+
+static err_t find_job(handle_t cluster, const char *name, uint64_t deadline, struct job_row *job_out)
+{
+    struct cluster_status status;
+    handle_t scheduler;
+    uint32_t bytes;
+    if (!cluster || cluster_status(cluster, deadline, &status, sizeof status, &bytes) || !status.quorum)
+        return E_NOT_FOUND;
+    err_t err = os_scheduler_connect(cluster, JOB_INTENT_QUERY, deadline, &scheduler);
+    if (err)
+        return err;
+    err = scheduler_find(scheduler, deadline, 0, name, job_out, sizeof *job_out, &bytes);
+    os_handle_close(scheduler);
+    return err == E_TOO_LONG ? E_NOT_FOUND : err;
+}
+
+err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, uint32_t capacity, uint32_t *count_out)
+{
+    struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
+    struct job_row job;
+    handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
+    err_t err = find_job(cluster, name, deadline, &job);
+    *count_out = 0;
+    for (uint32_t position = 0, next = 0, bytes = 0; !err; position = next) {
+        err = cluster_nodes(cluster, deadline, position, &next, rows, sizeof rows, &bytes);
+        for (uint32_t i = 0; !err && i < bytes / sizeof rows[0] && *count_out < capacity; i++)
+            if (rows[i].node && rows[i].ipv4 && job.nodes >> (rows[i].node - 1) & 1)
+                ipv4_out[(*count_out)++] = rows[i].ipv4;
+        if (!bytes || next <= position)
+            break;
+    }
+    return err ? err : *count_out ? E_OK : E_NOT_FOUND;
+}
