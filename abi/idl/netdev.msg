@@ -10,3 +10,7 @@ op attach 1 "One client at a time; a new one replaces it. Memory: struct netdev_
 
 op link 2 "Is there a carrier?"
   out u32 up
+
+op probe 8 "The NIC's address and carrier, without attaching to it"
+  out u64 mac
+  out u32 up

@@ -3,7 +3,14 @@
 #include <idl/block.h>
 #include <os/syscall.h>
 
-enum { WAITING_MAX = 64 };
+enum { WAITING_MAX = 64, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TIMEOUT_TICKS = 4 };
+
+/* The sectors that an endpoint may reach. Its badge is the index; range 0 is all of the first disk. */
+struct range {
+    const struct block_hardware *unit;
+    uint64_t first, sectors;
+    bool is_open;
+};
 
 struct block_request {
     handle_t reply;
@@ -11,16 +18,20 @@ struct block_request {
     enum block_kind kind; /* what the hardware is to do now */
     uint64_t sector;
     uint32_t bytes;
+    const struct block_hardware *unit;
 };
 
 struct disk {
     const struct block_hardware *hardware;
     struct driver *driver;
-    bool lost;
+    uint32_t unit_count;
+    struct range ranges[RANGES_MAX];
+    bool lost, timer_set;
     struct {
         struct os_memory memory;
         uint64_t bus;
         bool busy;
+        uint32_t ticks; /* of the timer since the request began */
         struct block_request request;
     } slots[BLOCK_SLOTS];
     struct block_request waiting[WAITING_MAX]; /* a ring */
@@ -46,6 +57,42 @@ static bool is_write(enum block_kind kind)
     return kind == BLOCK_WRITE || kind == BLOCK_COMMIT;
 }
 
+/* The timer runs only while requests are in flight. */
+static void set_timer(void)
+{
+    if (disk.timer_set || !disk.hardware->times_out)
+        return;
+    disk.timer_set = true;
+    driver_timer(disk.driver, BLOCK_TIMEOUT_MS / TIMEOUT_TICKS);
+}
+
+static void check_timeouts(void)
+{
+    disk.timer_set = false;
+    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+        if (!disk.slots[n].busy)
+            continue;
+        if (++disk.slots[n].ticks > TIMEOUT_TICKS)
+            driver_restart(disk.driver, "a request timed out");
+        set_timer();
+    }
+}
+
+static uint32_t sector_bytes_of(const struct block_hardware *unit)
+{
+    return unit->sector_bytes ? unit->sector_bytes : BLOCK_SECTOR_BYTES;
+}
+
+static bool is_aligned(const struct block_hardware *unit, uint64_t first, uint64_t sectors)
+{
+    return (first | sectors) % (sector_bytes_of(unit) / BLOCK_SECTOR_BYTES) == 0;
+}
+
+static const struct range *range_of(const struct request *r)
+{
+    return &disk.ranges[r->badge];
+}
+
 static err_t start_in_slot(uint32_t n, const struct block_request *request)
 {
     err_t err = E_OK;
@@ -54,10 +101,12 @@ static err_t start_in_slot(uint32_t n, const struct block_request *request)
     if (is_write(request->kind))
         err = lent_read(request->reply, 0, disk.slots[n].memory.at, request->bytes);
     if (err == E_OK)
-        err = disk.hardware->submit(disk.hardware->context, n, request->kind, request->sector, disk.slots[n].bus,
+        err = request->unit->submit(request->unit->context, n, request->kind, request->sector, disk.slots[n].bus,
                                     request->bytes);
     disk.slots[n].busy = err == E_OK;
     disk.slots[n].request = *request;
+    disk.slots[n].ticks = 0;
+    set_timer();
     return err;
 }
 
@@ -91,30 +140,81 @@ static void start_waiting(void)
 
 static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_t sector, uint64_t bytes)
 {
+    const struct range *range = range_of(r);
     uint64_t sectors = bytes / BLOCK_SECTOR_BYTES;
     if (bytes % BLOCK_SECTOR_BYTES != 0 || bytes > BLOCK_SLOT_BYTES || (kind != BLOCK_FLUSH && bytes == 0))
         return E_INVALID;
-    if (sector > disk.hardware->sectors || sectors > disk.hardware->sectors - sector)
+    if (sector > range->sectors || sectors > range->sectors - sector)
         return E_RANGE;
-    if (is_write(kind) && disk.hardware->read_only)
+    if (!is_aligned(range->unit, sector, sectors))
+        return E_INVALID;
+    if (is_write(kind) && range->unit->read_only)
         return E_READ_ONLY;
     if (disk.lost)
         return E_IO;
     if (disk.waiting_count == WAITING_MAX)
         return E_FULL;
-    disk.waiting[(disk.waiting_first + disk.waiting_count++) % WAITING_MAX] =
-        (struct block_request){request_keep(r), op, kind, sector, (uint32_t)bytes};
+    disk.waiting[(disk.waiting_first + disk.waiting_count++) % WAITING_MAX] = (struct block_request){
+        request_keep(r), op, kind, bytes ? range->first + sector : 0, (uint32_t)bytes, range->unit};
     start_waiting();
     return REPLY_LATER;
 }
 
 static err_t handle_info(struct request *r, const struct block_info_in *in, struct block_info_out *out)
 {
-    out->sectors = disk.hardware->sectors;
-    out->read_only = disk.hardware->read_only;
-    out->identity = disk.hardware->identity;
-    out->identity_length = (uint32_t)__builtin_strlen(disk.hardware->identity);
+    const struct range *range = range_of(r);
+    out->sectors = range->sectors;
+    out->read_only = range->unit->read_only;
+    out->identity = range->unit->identity;
+    out->identity_length = (uint32_t)__builtin_strlen(out->identity);
     return E_OK;
+}
+
+static err_t check_unit(const struct request *r, uint32_t unit)
+{
+    return r->badge != 0 ? E_ACCESS : unit < disk.unit_count ? E_OK : E_NOT_FOUND;
+}
+
+static err_t handle_describe(struct request *r, const struct block_describe_in *in, struct block_describe_out *out)
+{
+    err_t err = check_unit(r, in->unit);
+    if (err != E_OK)
+        return err;
+    const struct block_hardware *unit = &disk.hardware[in->unit];
+    out->sectors = unit->sectors;
+    out->sector_bytes = sector_bytes_of(unit);
+    out->read_only = unit->read_only;
+    out->serial = unit->serial;
+    out->serial_length = (uint32_t)__builtin_strlen(out->serial);
+    out->model = unit->identity;
+    out->model_length = (uint32_t)__builtin_strlen(out->model);
+    return E_OK;
+}
+
+static err_t handle_open(struct request *r, const struct block_open_in *in, struct block_open_out *out)
+{
+    err_t err = check_unit(r, in->unit);
+    if (err != E_OK)
+        return err;
+    const struct block_hardware *unit = &disk.hardware[in->unit];
+    if (in->first > unit->sectors || in->sectors > unit->sectors - in->first ||
+        !is_aligned(unit, in->first, in->sectors))
+        return E_RANGE;
+    uint32_t badge = 1;
+    while (badge < RANGES_MAX && disk.ranges[badge].is_open)
+        badge++;
+    if (badge == RANGES_MAX)
+        return E_FULL;
+    err = driver_mint(disk.driver, badge, &out->range);
+    out->range_give = err == E_OK;
+    if (err == E_OK)
+        disk.ranges[badge] = (struct range){unit, in->first, in->sectors, true};
+    return err;
+}
+
+static void range_closed(void *context, uint64_t badge)
+{
+    disk.ranges[badge].is_open = false;
 }
 
 static err_t handle_read(struct request *r, const struct block_read_in *in, struct block_read_out *out)
@@ -134,19 +234,23 @@ static err_t handle_flush(struct request *r, const struct block_flush_in *in, st
 
 static err_t handle_commit(struct request *r, const struct block_commit_in *in, struct block_commit_out *out)
 {
-    return enter(r, BLOCK_OP_COMMIT, disk.hardware->commits ? BLOCK_COMMIT : BLOCK_WRITE, in->sector, in->data_length);
+    return enter(r, BLOCK_OP_COMMIT, range_of(r)->unit->commits ? BLOCK_COMMIT : BLOCK_WRITE, in->sector,
+                 in->data_length);
 }
 
 /* The second half of a commit that the hardware has no request for, in the slot of the first: a flush promises only
  * what had ended before it began. */
 static err_t flush_written(uint32_t n)
 {
+    const struct block_hardware *unit = disk.slots[n].request.unit;
     disk.slots[n].request.kind = BLOCK_FLUSH;
-    return disk.lost ? E_IO : disk.hardware->submit(disk.hardware->context, n, BLOCK_FLUSH, 0, disk.slots[n].bus, 0);
+    return disk.lost ? E_IO : unit->submit(unit->context, n, BLOCK_FLUSH, 0, disk.slots[n].bus, 0);
 }
 
 void block_done(uint32_t n, err_t err)
 {
+    if (n >= BLOCK_SLOTS || !disk.slots[n].busy)
+        driver_restart(disk.driver, "the device completed a request that was not in flight");
     struct block_request *request = &disk.slots[n].request;
     if (err == E_OK && request->kind == BLOCK_READ)
         err = lent_write(request->reply, 0, disk.slots[n].memory.at, request->bytes);
@@ -172,23 +276,36 @@ static void notified(void *context, uint64_t bits)
 {
     driver_irq_again(disk.driver, bits);
     disk.hardware->interrupt(disk.hardware->context, bits);
+    if (bits & DRIVER_TIMER_BIT)
+        check_timeouts();
     start_waiting();
 }
 
 err_t block_run(struct driver *driver, const struct block_hardware *hardware)
 {
+    return block_run_units(driver, hardware, 1);
+}
+
+err_t block_run_units(struct driver *driver, const struct block_hardware *units, uint32_t count)
+{
     static const struct block_server handlers = {.info = handle_info,
                                                  .read = handle_read,
                                                  .write = handle_write,
                                                  .flush = handle_flush,
-                                                 .commit = handle_commit};
+                                                 .commit = handle_commit,
+                                                 .describe = handle_describe,
+                                                 .open = handle_open};
     static const struct service service = BLOCK_SERVED_BY(&handlers);
+    if (count == 0)
+        driver_unused("no disk attached");
     disk.driver = driver;
-    disk.hardware = hardware;
+    disk.hardware = units;
+    disk.unit_count = count;
+    disk.ranges[0] = (struct range){units, 0, units->sectors, true};
     for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
         err_t err = driver_dma(driver, BLOCK_SLOT_BYTES, &disk.slots[n].memory, &disk.slots[n].bus);
         if (err != E_OK)
             return err;
     }
-    return driver_run(driver, &service, notified, NULL, NULL);
+    return driver_run(driver, &service, notified, range_closed, NULL);
 }

@@ -1,3 +1,4 @@
+#include <abi/hardware.h>
 #include <driver/driver.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -5,6 +6,7 @@
 #include <os/syscall.h>
 
 struct loop {
+    const struct driver *driver;
     void (*notified)(void *context, uint64_t bits);
     void (*closed)(void *context, uint64_t badge);
     void *context;
@@ -12,7 +14,8 @@ struct loop {
 
 static err_t open_device(struct driver *driver)
 {
-    *driver = (struct driver){.name = driver_name, .device = os_startup_handle(STARTUP_EXTRA)};
+    const char *instance = (const char *)os_startup() + os_startup()->argv_offset;
+    *driver = (struct driver){.name = instance, .device = os_startup_handle(STARTUP_EXTRA)};
     err_t err = os_control(driver->device, OP_DEVICE_INFO, (uint64_t)&driver->info, 0, 0, 0).err;
     if (err == E_OK)
         err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &driver->notification);
@@ -42,6 +45,51 @@ void driver_irq_again(struct driver *driver, uint64_t bits)
             os_control(driver->irqs[n], OP_IRQ_ACK, 0, 0, 0, 0);
 }
 
+uint32_t driver_config(const struct driver *driver, uint32_t offset, uint32_t width)
+{
+    return (uint32_t)os_control(driver->device, OP_DEVICE_CONFIG, offset, width, 0, 0).value;
+}
+
+bool driver_uses_msix(const struct driver *driver)
+{
+    enum { CAPABILITIES = 0x34, CAPABILITIES_MAX = 48, CAP_MSIX = 0x11, MSIX_ENABLE = 0x8000 };
+    uint32_t at = driver_config(driver, CAPABILITIES, 1) & 0xfc;
+    for (uint32_t n = 0; at != 0 && n < CAPABILITIES_MAX; n++) {
+        if (driver_config(driver, at, 1) == CAP_MSIX)
+            return driver_config(driver, at + 2, 2) & MSIX_ENABLE;
+        at = driver_config(driver, at + 1, 1) & 0xfc;
+    }
+    return false;
+}
+
+err_t driver_enable(struct driver *driver)
+{
+    return os_control(driver->device, OP_DEVICE_ENABLE, 1, 0, 0, 0).err;
+}
+
+void driver_timer(struct driver *driver, uint32_t ms)
+{
+    os_control(driver->notification, OP_NOTIFICATION_TIMER, os_deadline_ms(ms), DRIVER_TIMER_BIT, 0, 0);
+}
+
+void driver_sleep_us(uint32_t us)
+{
+    uint32_t never_woken = 0;
+    os_futex_wait(&never_woken, 0, os_clock(CLOCK_ID_MONOTONIC_NS) + us * 1000ull);
+}
+
+void driver_restart(const struct driver *driver, const char *reason)
+{
+    os_log("%s: %s; resetting the device", driver->name, reason);
+    os_exit(1, 1);
+}
+
+void driver_unused(const char *reason)
+{
+    os_progress(reason);
+    os_exit(1, DRIVER_EXIT_UNUSED);
+}
+
 err_t driver_bar(struct driver *driver, uint32_t bar, struct os_memory *memory_out)
 {
     struct sys_result memory = os_control(driver->device, OP_DEVICE_BAR, bar, os_budget(), 0, 0);
@@ -60,9 +108,16 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
     return bus.err;
 }
 
+err_t driver_mint(struct driver *driver, uint64_t badge, handle_t *handle_out)
+{
+    return os_handle_mint(driver->endpoint, badge, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out);
+}
+
 static void loop_notified(struct server *server, uint64_t bits)
 {
     struct loop *loop = server->context;
+    if ((bits & DRIVER_IRQ_BITS) && loop->driver->acknowledge)
+        bits |= loop->driver->acknowledge();
     loop->notified(loop->context, bits);
 }
 
@@ -76,7 +131,7 @@ static void loop_closed(struct server *server, uint64_t badge)
 err_t driver_run(struct driver *driver, const struct service *service, void (*notified)(void *context, uint64_t bits),
                  void (*closed)(void *context, uint64_t badge), void *context)
 {
-    struct loop loop = {notified, closed, context};
+    struct loop loop = {driver, notified, closed, context};
     struct server server = {.endpoint = driver->endpoint,
                             .services = service,
                             .service_count = 1,
@@ -95,6 +150,8 @@ _Noreturn void os_main(const struct startup *startup)
     err_t err = open_device(&driver);
     if (err == E_OK)
         err = driver_main(&driver);
+    if (err == E_NOT_SUPPORTED)
+        driver_unused("the device lacks a feature that the driver needs");
     os_log("%s: %s", driver_name, os_error_text(err));
     os_exit(1, 1);
 }

@@ -151,9 +151,16 @@ static err_t handle_link(struct request *r, const struct netdev_link_in *in, str
     return E_OK;
 }
 
+static err_t handle_probe(struct request *r, const struct netdev_probe_in *in, struct netdev_probe_out *out)
+{
+    out->mac = card.hardware->mac;
+    out->up = card.hardware->link_up;
+    return E_OK;
+}
+
 err_t netdev_run(struct driver *driver, struct netdev_hardware *hardware)
 {
-    static const struct netdev_server handlers = {.attach = handle_attach, .link = handle_link};
+    static const struct netdev_server handlers = {.attach = handle_attach, .link = handle_link, .probe = handle_probe};
     static const struct service service = NETDEV_SERVED_BY(&handlers);
     card.driver = driver;
     card.hardware = hardware;

@@ -2,7 +2,7 @@
 #include <os/syscall.h>
 
 enum { PCI_STATUS = 6, PCI_STATUS_CAPABILITIES = 0x10, PCI_CAPABILITIES = 0x34, PCI_CAP_VENDOR = 9 };
-enum { CAP_COMMON = 1, CAP_NOTIFY = 2, CAP_DEVICE = 4 };
+enum { CAP_COMMON = 1, CAP_NOTIFY = 2, CAP_ISR = 3, CAP_DEVICE = 4 };
 enum { /* common configuration */
        DEVICE_FEATURE_SELECT = 0,
        DEVICE_FEATURE = 4,
@@ -23,7 +23,9 @@ enum { /* common configuration */
        COMMON_BYTES = 56
 };
 enum { STATUS_ACKNOWLEDGE = 1, STATUS_DRIVER = 2, STATUS_DRIVER_OK = 4, STATUS_FEATURES_OK = 8 };
-enum { CAPABILITIES_MAX = 48, RESET_TRIES = 1000 };
+enum { CAPABILITIES_MAX = 48, RESET_TRIES = 1000, POLL_US = 100, POLLS_MAX = 300000 };
+
+static volatile uint8_t *interrupt_status;
 
 static uint8_t read8(const struct virtio *v, uint32_t at)
 {
@@ -58,7 +60,7 @@ static void write64(struct virtio *v, uint32_t at, uint64_t value)
 
 static uint32_t config(const struct virtio *v, uint32_t offset, uint32_t width)
 {
-    return (uint32_t)os_control(v->driver->device, OP_DEVICE_CONFIG, offset, width, 0, 0).value;
+    return driver_config(v->driver, offset, width);
 }
 
 struct pci_structure {
@@ -83,6 +85,8 @@ static void take_structure(struct virtio *v, const struct pci_structure *s)
         v->notify = map_structure(v, s);
         v->notify_bytes = s->bytes;
         v->notify_multiplier = config(v, s->capability + 16, 4);
+    } else if (s->kind == CAP_ISR && !interrupt_status) {
+        interrupt_status = map_structure(v, s);
     } else if (s->kind == CAP_DEVICE && !v->device) {
         v->device = map_structure(v, s);
         v->device_bytes = s->bytes;
@@ -102,7 +106,7 @@ static err_t find_structures(struct virtio *v)
         }
         at = config(v, at + 1, 1) & 0xfc;
     }
-    return v->common && v->notify ? E_OK : E_NOT_SUPPORTED;
+    return v->common && v->notify && interrupt_status ? E_OK : E_NOT_SUPPORTED;
 }
 
 /* Writing 0 resets; the device says 0 when it is done. It needs no time in QEMU, microseconds elsewhere. */
@@ -127,7 +131,7 @@ static err_t agree_on_features(struct virtio *v, uint64_t wanted, uint64_t neede
     needed |= VIRTIO_F_VERSION_1;
     if ((offered & needed) != needed)
         return E_NOT_SUPPORTED;
-    v->features = offered & (wanted | needed);
+    v->features = offered & (wanted | needed | VIRTIO_F_ACCESS_PLATFORM);
     write32(v, DRIVER_FEATURE_SELECT, 0);
     write32(v, DRIVER_FEATURE, (uint32_t)v->features);
     write32(v, DRIVER_FEATURE_SELECT, 1);
@@ -141,11 +145,11 @@ err_t virtio_open(struct virtio *v, struct driver *driver, uint64_t wanted, uint
     *v = (struct virtio){.driver = driver};
     err_t err = driver->info.kind == DEVICE_PCI ? E_OK : E_NOT_SUPPORTED;
     if (err == E_OK)
-        err = os_control(driver->device, OP_DEVICE_ENABLE, 1, 0, 0, 0).err;
-    if (err == E_OK)
         err = find_structures(v);
     if (err == E_OK)
         err = reset(v);
+    if (err == E_OK)
+        err = driver_enable(driver);
     if (err != E_OK)
         return err;
     write8(v, DEVICE_STATUS, STATUS_ACKNOWLEDGE);
@@ -154,9 +158,27 @@ err_t virtio_open(struct virtio *v, struct driver *driver, uint64_t wanted, uint
     return agree_on_features(v, wanted, needed);
 }
 
+static uint64_t acknowledge_shared(void)
+{
+    (void)*interrupt_status; /* reading it lowers the pin */
+    return DRIVER_IRQ_BITS;
+}
+
+/* Replaces *vector by the one that the device is to use. */
+static err_t attach_vector(struct virtio *v, uint32_t *vector)
+{
+    uint32_t n = *vector < v->driver->info.irqs ? *vector : 0;
+    err_t err = v->driver->irqs[n] ? E_OK : driver_irq(v->driver, n);
+    uint32_t used = driver_uses_msix(v->driver) ? n : VIRTIO_NO_VECTOR;
+    if (used != *vector)
+        v->driver->acknowledge = acknowledge_shared;
+    *vector = used;
+    return err;
+}
+
 err_t virtio_config_interrupt(struct virtio *v, uint32_t vector)
 {
-    err_t err = driver_irq(v->driver, vector);
+    err_t err = attach_vector(v, &vector);
     if (err != E_OK)
         return err;
     write16(v, CONFIG_VECTOR, (uint16_t)vector);
@@ -203,7 +225,7 @@ err_t virtio_queue(struct virtio *v, uint32_t n, uint32_t size, uint32_t vector)
     size = queue_size(size, offered);
     err_t err = driver_dma(v->driver, virtqueue_bytes(size), &memory, &bus);
     if (err == E_OK && vector != VIRTIO_NO_VECTOR)
-        err = driver_irq(v->driver, vector);
+        err = attach_vector(v, &vector);
     if (err != E_OK)
         return err;
     virtqueue_init(&v->queues[n], size, memory.at, bus);
@@ -222,13 +244,41 @@ void virtio_notify(struct virtio *v, uint32_t n)
         *(volatile uint16_t *)(v->notify + v->doorbells[n]) = (uint16_t)n;
 }
 
+err_t virtio_request(struct virtio *v, uint32_t n, const struct virtqueue_piece *pieces, uint32_t count)
+{
+    void *cookie;
+    uint32_t length;
+    err_t err = virtqueue_add(&v->queues[n], pieces, count, v);
+    if (err != E_OK)
+        return err;
+    virtio_notify(v, n);
+    for (uint32_t polls = 0; (err = virtqueue_take(&v->queues[n], &cookie, &length)) == E_AGAIN; polls++) {
+        if (polls == POLLS_MAX)
+            driver_restart(v->driver, "a request timed out");
+        driver_sleep_us(POLL_US);
+    }
+    return err;
+}
+
+static uint32_t read_field(const struct virtio *v, uint32_t at, uint32_t width)
+{
+    if (!v->device || at + width > v->device_bytes)
+        return 0;
+    volatile uint8_t *field = v->device + at;
+    return width == 4 ? *(volatile uint32_t *)field : width == 2 ? *(volatile uint16_t *)field : *field;
+}
+
+/* Virtio 4.1.3.1: 16-bit fields take 16-bit accesses, wider ones 32-bit accesses, byte arrays byte accesses. */
 void virtio_config(const struct virtio *v, uint32_t offset, void *to, uint32_t bytes)
 {
+    uint32_t width = bytes == 4 || bytes == 8 ? 4 : bytes == 2 ? 2 : 1;
     uint8_t *out = to, before;
     do { /* the generation says whether the device changed it meanwhile */
         before = read8(v, CONFIG_GENERATION);
-        for (uint32_t i = 0; i < bytes; i++)
-            out[i] = v->device && offset + i < v->device_bytes ? v->device[offset + i] : 0;
+        for (uint32_t i = 0; i < bytes; i += width) {
+            uint32_t value = read_field(v, offset + i, width);
+            __builtin_memcpy(out + i, &value, width);
+        }
     } while (read8(v, CONFIG_GENERATION) != before);
 }
 

@@ -4,13 +4,14 @@
 #include <os/log.h>
 
 #define F_READ_ONLY    (1ull << 5)
+#define F_BLOCK_SIZE   (1ull << 6)
 #define F_FLUSH        (1ull << 9)
 #define F_CONFIG_CACHE (1ull << 11)
 
 enum { QUEUE = 0, QUEUE_ENTRIES = 64, VECTOR = 0 };
-enum { TYPE_READ = 0, TYPE_WRITE = 1, TYPE_FLUSH = 4 };
+enum { TYPE_READ = 0, TYPE_WRITE = 1, TYPE_FLUSH = 4, TYPE_GET_ID = 8, ID_BYTES = 20 };
 enum { STATUS_OK = 0, STATUS_PENDING = 0xff };
-enum { CONFIG_CAPACITY = 0, CONFIG_CACHE = 32 };
+enum { CONFIG_CAPACITY = 0, CONFIG_BLOCK_SIZE = 20, CONFIG_CACHE = 32 };
 
 /* Beside the data of a slot: what the device reads before it and writes after it. */
 struct slot_frame {
@@ -106,6 +107,22 @@ static void interrupt(void *context, uint64_t bits)
     }
 }
 
+static bool identify(struct block_hardware *hardware)
+{
+    uint64_t sectors;
+    uint32_t block_bytes = BLOCK_SECTOR_BYTES;
+    struct virtqueue_piece pieces[] = {{frames_bus, 16, false},
+                                       {frames_bus + sizeof *frames, ID_BYTES, true},
+                                       {frames_bus + offsetof(struct slot_frame, status), 1, true}};
+    frames[0] = (struct slot_frame){.type = TYPE_GET_ID, .status = STATUS_PENDING};
+    if (virtio_request(&virtio, QUEUE, pieces, 3) == E_OK && frames[0].status == STATUS_OK)
+        block_set_text(hardware->serial, &frames[1], ID_BYTES);
+    virtio_config(&virtio, CONFIG_CAPACITY, &sectors, sizeof sectors);
+    if (virtio.features & F_BLOCK_SIZE)
+        virtio_config(&virtio, CONFIG_BLOCK_SIZE, &block_bytes, sizeof block_bytes);
+    return block_bytes && block_set_size(hardware, sectors * BLOCK_SECTOR_BYTES / block_bytes, block_bytes);
+}
+
 const char driver_name[] = "virtio_blk";
 
 /* A disk that cannot be told to flush is refused: nobody could promise anything on it. */
@@ -114,7 +131,7 @@ err_t driver_main(struct driver *driver)
     static struct block_hardware hardware = {.submit = submit, .interrupt = interrupt, .identity = "virtio"};
     err_t err = driver_dma(driver, 4096, &frames_memory, &frames_bus);
     if (err == E_OK)
-        err = virtio_open(&virtio, driver, F_READ_ONLY | F_FLUSH | F_CONFIG_CACHE, F_FLUSH);
+        err = virtio_open(&virtio, driver, F_READ_ONLY | F_BLOCK_SIZE | F_FLUSH | F_CONFIG_CACHE, F_FLUSH);
     if (err == E_OK)
         err = virtio_queue(&virtio, QUEUE, QUEUE_ENTRIES, VECTOR);
     if (err == E_OK)
@@ -122,7 +139,8 @@ err_t driver_main(struct driver *driver)
     if (err != E_OK)
         return err;
     frames = frames_memory.at;
-    virtio_config(&virtio, CONFIG_CAPACITY, &hardware.sectors, sizeof hardware.sectors);
+    if (!identify(&hardware))
+        return E_NOT_SUPPORTED;
     hardware.read_only = (virtio.features & F_READ_ONLY) != 0;
     hardware.commits = (virtio.features & F_CONFIG_CACHE) && turn_cache(true) == E_OK;
     return block_run(driver, &hardware);

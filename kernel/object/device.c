@@ -100,7 +100,9 @@ err_t control_DEVICE_BAR(struct control *c)
     uint32_t bar = (uint32_t)c->a;
     bool screen = d->info.kind == DEVICE_FRAMEBUFFER;
     struct memory *m;
-    err = memory_borrow(b, d->bar_phys[bar], d->info.bar_bytes[bar], screen ? PAGE_COMBINE : PAGE_DEVICE, &m);
+    device_decode_memory(d);
+    err = memory_borrow(b, d->bar_phys[bar] & ~(PAGE_BYTES - 1), d->info.bar_bytes[bar],
+                        screen ? PAGE_COMBINE : PAGE_DEVICE, &m);
     if (err != E_OK)
         return err;
     hide_msix(d, bar, m);

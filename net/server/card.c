@@ -3,21 +3,20 @@
 #include "server.h"
 
 #include "../peer/peer.h"
+#include "nic_choice.h"
 
 #include <abi/netdev.h>
 #include <base/ring.h>
 #include <idl/netdev.h>
-#include <idl/supervisor.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/service.h>
-#include <os/startup.h>
 #include <os/syscall.h>
 
 #include <string.h>
 
 enum { SHARED_BYTES = sizeof(struct netdev_shared) + 2 * NETDEV_RING_BYTES, INPUT_AT_ONCE = 64 };
-enum { CALL_MS = 2000, SEARCH_MS = 200 };
+enum { CALL_MS = 2000 };
 
 static struct {
     handle_t driver, to_driver;
@@ -189,8 +188,7 @@ static err_t attach(handle_t driver)
 static void search(void)
 {
     handle_t driver;
-    err_t err =
-        supervisor_lookup(os_startup_handle(STARTUP_SUPERVISOR), os_deadline_ms(SEARCH_MS), "virtio_net", &driver);
+    err_t err = nic_choose(&driver);
     card.none = err == E_NOT_FOUND;
     if (err == E_OK)
         err = attach(driver);
@@ -203,9 +201,10 @@ void card_check(void)
     uint32_t up;
     err_t err = net.card ? netdev_link(card.driver, os_deadline_ms(CALL_MS), &up) : E_GONE;
     bool slow = err == E_NOT_DELIVERED || err == E_UNKNOWN; /* it has no successor */
-    if ((err == E_OK || slow) && !card.rx.broken && !card.tx.broken)
+    bool works = (err == E_OK || slow) && !card.rx.broken && !card.tx.broken;
+    if (works && !nic_should_change(card.shared->link_up))
         return;
-    if (net.card)
+    if (net.card && !works)
         os_log("net: the card's driver is gone; attaching to its successor");
     detach();
     peer_state_changed();

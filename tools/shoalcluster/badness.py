@@ -3,6 +3,7 @@ be read."""
 import random
 
 from . import disk as disk_module
+from . import gpt
 
 KINDS = ("read", "write", "flush")
 RECORDS_START, RECORDS_MIN, RECORDS_MAX = 128 << 10, 1 << 20, 32 << 20  # as in user/servers/logstore/layout.h
@@ -22,6 +23,12 @@ def areas(size):
     records = min(max(size // 4 // BLOCK * BLOCK, RECORDS_MIN), RECORDS_MAX)
     return {"superblocks": (0, RECORDS_START), "log": (RECORDS_START, RECORDS_START + records),
             "snapshots": (RECORDS_START + records, size), "all": (0, size)}
+
+
+def area_of(disk, name):
+    """The same within the disk's log partition, if it has one."""
+    offset, size = gpt.log_extent(disk.path)
+    return tuple(offset + at for at in areas(size)[name])
 
 
 class Badness:

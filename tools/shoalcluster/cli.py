@@ -11,7 +11,7 @@ import termios
 import time
 import tty
 
-from . import badness, paths
+from . import badness, models, paths
 from .client import Cluster, Connection
 from .paths import ClusterError
 
@@ -135,6 +135,7 @@ def parse_conf(texts):
 def settings_of(options):
     settings = {"nodes": options.n, "boot": options.boot, "mem": options.mem, "smp": options.smp, "accel": options.accel,
                 "conf": parse_conf(options.conf), "capture": options.capture, "logs": options.logs, "direct": options.direct,
+                "nic": options.nic, "disk_model": options.disk,
                 "diskless": [int(n) for n in options.diskless.split(",") if n]}
     if options.seed is not None:
         settings["seed"] = options.seed
@@ -402,6 +403,8 @@ def add_up_options(parser):
     parser.add_argument("--seed", type=int, help="of the switch's losses and the disks' torn writes")
     parser.add_argument("--conf", action="append", default=[], metavar="'[N:]key = value'",
                         help="one more line of shoal.conf, for all nodes or one")
+    parser.add_argument("--nic", choices=models.NICS, default="virtio", help="NIC model (igb needs QEMU 8 or later)")
+    parser.add_argument("--disk", choices=models.DISKS, default="virtio", help="disk model; -4k has 4096-byte sectors")
     parser.add_argument("--diskless", default="", metavar="N,N", help="nodes without a log disk")
     parser.add_argument("--direct", action="store_true",
                         help="QEMU's own disks and network: faster, and nothing can be harmed but power")

@@ -12,12 +12,12 @@ import shutil
 import signal
 import sys
 
-from . import direct, qemu
+from . import direct, gpt, models, qemu
 from .node import Node, die_with_parent
 from .paths import ClusterError
 
 GATEWAY_ADDRESS, POOL_ADDRESS, NETMASK = "10.0.0.254", "10.0.0.100", "255.255.255.0"
-DISK_BYTES = 64 << 20
+DISK_BYTES = 1 << 30
 SECOND_SUPERBLOCK = 65536  # as in user/servers/logstore/layout.h
 SHELL_WAIT_S = 120.0
 LINK_FAULTS = ("cut", "drop", "delay_ms", "alter", "double", "reorder")
@@ -85,12 +85,20 @@ class Keeper:
     def disk_numbers(self):
         return [n for n in range(1, self.settings["nodes"] + 1) if n not in self.settings["diskless"]]
 
+    def disk_path(self, number):
+        return os.path.join(self.folder, f"node{number}", "disk.img")
+
+    def disk_bytes(self, number):
+        """An image that was kept from an earlier run keeps its size."""
+        path = self.disk_path(number)
+        return (os.path.exists(path) and os.path.getsize(path)) or self.settings.get("disk_size") or DISK_BYTES
+
     async def start(self):
         await self.switch.start({"seed": self.settings["seed"], "nodes": self.settings["nodes"],
                                  "gateway": self.gateway_settings()})
         if self.settings.get("capture"):
             await self.switch.command(op="capture", path=self.settings["capture"])
-        disks = [{"number": n, "path": os.path.join(self.folder, f"node{n}", "disk.img"), "size": DISK_BYTES}
+        disks = [{"number": n, "path": self.disk_path(n), "size": self.disk_bytes(n)}
                  for n in self.disk_numbers()]
         for number in range(1, self.settings["nodes"] + 1):
             os.makedirs(os.path.join(self.folder, f"node{number}"), exist_ok=True)
@@ -125,10 +133,10 @@ class Keeper:
 
     def note_format(self, number):
         """Remembers whether the log disk was ever formatted: then its second superblock is there, which is written last."""
-        path = os.path.join(self.folder, f"node{number}", "disk.img")
+        path = self.disk_path(number)
         if number in self.disk_numbers():
             with open(path, "rb") as stream:
-                stream.seek(SECOND_SUPERBLOCK)
+                stream.seek(gpt.log_extent(path)[0] + SECOND_SUPERBLOCK)
                 if any(stream.read(8)):
                     self.formatted.add(number)
         elif number in self.genesis_given:
@@ -165,13 +173,17 @@ class Keeper:
         result.update(node=number, folder=os.path.join(self.folder, f"node{number}"), key=None if own.get("no_key") else self.key_path(number),
                       uuid=own.get("machine_uuid") or qemu.uuid_of(own["uuid"], number), machine=own.get("machine"),
                       extra=own.get("extra"), disk_image=own.get("disk_image"), variables=own.get("variables"), **self.cables(number))
+        result.update(nic=own.get("nic", "virtio"), disk_model=own.get("disk_model", "virtio"))
         if own.get("no_net"):
             result.update(port=None, group=None)
         return result
 
     async def power_on(self, number):
         self.prepare_firmware_files(number)
-        await self.node(number).power_on(self.spec(number))
+        spec = self.spec(number)
+        if number in self.disk_numbers() and self.settings.get("partition", True):
+            gpt.prepare(self.disk_path(number), models.sector_bytes(spec["disk_model"]), os.path.join(spec["build"], "shoal.img"))
+        await self.node(number).power_on(spec)
         if len(self.genesis_given) >= self.settings["nodes"] and not os.path.exists(self.state_path):
             with open(self.state_path, "w") as stream:
                 json.dump({"born": True}, stream)

@@ -168,7 +168,7 @@ class Server:
         elif op == "heal":
             bad.heal()
         elif op in ("damage", "spoil"):
-            first, last = command.get("range") or badness.areas(disk.size)[command.get("area") or "log"]
+            first, last = command.get("range") or badness.area_of(disk, command.get("area") or "log")
             if not 0 <= first < last <= disk.size:
                 raise ValueError(f"{op}: {first} to {last} is not within the disk's {disk.size} bytes")
             harm = badness.damage if op == "damage" else badness.spoil

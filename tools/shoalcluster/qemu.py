@@ -7,9 +7,10 @@ import tempfile
 import time
 import uuid
 
+from . import models
 from .paths import ClusterError, build_folder
 
-QEMU = "qemu-system-x86_64"
+QEMU = os.environ.get("SHOAL_QEMU", "qemu-system-x86_64")
 DEBUG_EXIT = ["-device", "isa-debug-exit,iobase=0xf4,iosize=4"]
 FIRMWARE = [("/usr/share/OVMF/OVMF_CODE.fd", "/usr/share/OVMF/OVMF_VARS.fd"),
             ("/usr/share/OVMF/OVMF_CODE_4M.fd", "/usr/share/OVMF/OVMF_VARS_4M.fd")]
@@ -68,9 +69,7 @@ def card_arguments(spec):
         cable = f"socket,id=net,mcast={spec['group']},localaddr=127.0.0.1"
     else:
         return []
-    boot_index = ",bootindex=0" if spec["boot"] == "pxe" else ""
-    return ["-netdev", cable, "-device",
-            f"virtio-net-pci,disable-legacy=on,netdev=net,mac={mac_of(spec['node'])},romfile={boot_index}"]
+    return ["-netdev", cable, *models.nic_arguments(spec.get("nic", "virtio"), "net", mac_of(spec["node"]), spec["boot"] == "pxe")]
 
 
 def disk_arguments(spec):
@@ -81,8 +80,7 @@ def disk_arguments(spec):
         medium = ["-drive", f"if=none,id=log,file={spec['disk_file']},format=raw,cache=writeback"]
     else:
         return []
-    return medium + ["-device", "virtio-blk-pci,disable-legacy=on,drive=log,serial=shoal-log,write-cache=on,werror=report,"
-                                "rerror=report"]
+    return medium + models.disk_arguments(spec.get("disk_model", "virtio"), "log", "shoal-log")
 
 
 def command(spec):

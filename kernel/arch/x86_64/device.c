@@ -112,6 +112,14 @@ static void tell_console(const struct device *d, bool taken)
         console_screen_taken(taken);
 }
 
+void device_decode_memory(struct device *d)
+{
+    if (d->info.kind != DEVICE_PCI)
+        return;
+    pci_reset_finish(d);
+    pci_write(d->pci_address, PCI_COMMAND, 2, pci_read(d->pci_address, PCI_COMMAND, 2) | PCI_COMMAND_MEMORY);
+}
+
 void device_enable(struct device *d, bool on)
 {
     const uint32_t bits = PCI_COMMAND_IO | PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER;

@@ -25,6 +25,8 @@ struct device *device_get(uint32_t n);
 uint32_t device_config_read(const struct device *d, uint32_t offset, uint32_t width);
 void device_config_write(const struct device *d, uint32_t offset, uint32_t width, uint32_t value);
 void device_enable(struct device *d, bool on);
+/* Its registers answer from now on, but it cannot do DMA before device_enable(). */
+void device_decode_memory(struct device *d);
 /* Bus mastering off, MSI-X masked, function-level reset where it has one: before its pages are given back. */
 void device_quiet(struct device *d);
 void device_object_quiet(struct device *d); /* in object/: device_quiet, and its DMA Memory is forgotten */

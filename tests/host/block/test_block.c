@@ -2,6 +2,7 @@
  * it: the clients' calls, their lent memory, the loop of the driver and the hardware. */
 #include <driver/block.h>
 #include <idl/block.h>
+#include <setjmp.h>
 #include <test/check.h>
 
 enum { REQUESTS = 200, NOT_YET = -1 };
@@ -38,6 +39,8 @@ static err_t ending_with;
 
 static void interrupt(void *context, uint64_t bits)
 {
+    if (bits == DRIVER_TIMER_BIT)
+        return;
     if (ending == BLOCK_SLOTS) {
         block_lost();
         return;
@@ -86,6 +89,31 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
 }
 
 void driver_irq_again(struct driver *driver, uint64_t bits) {}
+
+static uint64_t caller_badge;
+static bool timer_set;
+static jmp_buf restarted;
+
+void driver_timer(struct driver *driver, uint32_t ms)
+{
+    timer_set = true;
+}
+
+void driver_restart(const struct driver *driver, const char *reason)
+{
+    longjmp(restarted, 1);
+}
+
+void driver_unused(const char *reason)
+{
+    abort();
+}
+
+err_t driver_mint(struct driver *driver, uint64_t badge, handle_t *handle_out)
+{
+    *handle_out = (handle_t)badge;
+    return E_OK;
+}
 
 err_t driver_run(struct driver *driver, const struct service *service, void (*notified)(void *context, uint64_t bits),
                  void (*closed)(void *context, uint64_t badge), void *context)
@@ -153,6 +181,7 @@ static handle_t ask(uint32_t op, uint64_t sector, uint64_t bytes)
 {
     static struct request r;
     err_t err = E_BAD_SYSCALL;
+    r.badge = caller_badge;
     r.reply = ++last_reply;
     CHECK(last_reply < REQUESTS);
     answers[last_reply] = NOT_YET;
@@ -256,6 +285,48 @@ static void test_data_goes_both_ways(void)
     CHECK_EQUAL(copied_out, 1024);
 }
 
+static void test_a_range_confines_its_client(void)
+{
+    static struct request r;
+    struct block_open_out out;
+    hardware.sector_bytes = 4096;
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 992, .sectors = 16}, &out), E_RANGE);
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 81, .sectors = 16}, &out), E_RANGE);
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.unit = 1}, &out), E_NOT_FOUND);
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 80, .sectors = 16}, &out), E_OK);
+    r.badge = caller_badge = out.range;
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.sectors = 8}, &out), E_ACCESS);
+    CHECK_EQUAL(answers[ask(BLOCK_OP_WRITE, 16, 4096)], E_RANGE);
+    CHECK_EQUAL(answers[ask(BLOCK_OP_WRITE, 0, 512)], E_INVALID);
+    CHECK_EQUAL(answers[ask(BLOCK_OP_WRITE, 1, 4096)], E_INVALID);
+    ask(BLOCK_OP_WRITE, 8, 4096);
+    end_slot(slot_of(BLOCK_WRITE, 88), E_OK);
+    caller_badge = hardware.sector_bytes = 0;
+}
+
+static void tick(void)
+{
+    CHECK(timer_set);
+    timer_set = false;
+    notify(NULL, DRIVER_TIMER_BIT);
+}
+
+static void test_a_stuck_request_restarts_the_driver(void)
+{
+    static volatile uint32_t ticks;
+    hardware.times_out = true;
+    ask(BLOCK_OP_READ, 1, 512);
+    end_slot(slot_of(BLOCK_READ, 1), E_OK);
+    tick();
+    CHECK(!timer_set); /* an idle driver sleeps */
+    ask(BLOCK_OP_READ, 2, 512);
+    if (!setjmp(restarted))
+        for (; ticks < 100; ticks++)
+            tick();
+    CHECK_EQUAL(ticks, 4);
+    end_slot(slot_of(BLOCK_READ, 2), E_OK);
+}
+
 /* The last test: nothing comes after that. */
 static void test_a_lost_device_fails_everything(void)
 {
@@ -275,6 +346,8 @@ int main(void)
     RUN(test_a_commit_is_a_write_and_a_flush);
     RUN(test_hardware_that_commits_does_it_at_once);
     RUN(test_data_goes_both_ways);
+    RUN(test_a_range_confines_its_client);
+    RUN(test_a_stuck_request_restarts_the_driver);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }

@@ -12,6 +12,12 @@ enum { PART_BYTES = 65536, PATIENCE_MS = 30000 /* longer than any disk takes; th
 static handle_t driver;
 static struct os_memory part;
 static bool driver_ended;
+static uint32_t sector_bytes = SECTOR_BYTES;
+
+void block_disk_set_sector(uint32_t bytes)
+{
+    sector_bytes = bytes;
+}
 
 static err_t noted(err_t err)
 {
@@ -68,8 +74,13 @@ static err_t block_commit_all(void *context, uint64_t offset, const void *from, 
         err_t err = block_write_all(context, offset, from, bytes);
         return err == E_OK ? block_flush_all(context) : err;
     }
+    /* Only the mark that begins a format is shorter than a 4K sector. The rest of that sector is kept. */
+    uint32_t whole = bytes < sector_bytes ? sector_bytes : bytes;
+    uint64_t deadline = os_deadline_ms(PATIENCE_MS);
+    err_t err =
+        whole > bytes ? noted(block_read(driver, deadline, offset / SECTOR_BYTES, part.handle, 0, whole)) : E_OK;
     memcpy(part.at, from, bytes);
-    return block_commit(driver, os_deadline_ms(PATIENCE_MS), offset / SECTOR_BYTES, part.handle, 0, bytes);
+    return err == E_OK ? block_commit(driver, deadline, offset / SECTOR_BYTES, part.handle, 0, whole) : err;
 }
 
 err_t block_disk_use(handle_t endpoint, struct block_disk *about_out, struct disk *disk_out)

@@ -2,9 +2,12 @@
 #include "block_disk.h"
 #include "serve.h"
 
+#include <abi/hardware.h>
+#include <idl/disks.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/service.h>
+#include <os/setting.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
@@ -18,16 +21,6 @@ static struct serve serve;
 static struct log_shared *shared;
 static handle_t from_kernel, to_kernel; /* Notifications */
 
-static const char *configured(const struct startup *startup, const char *key)
-{
-    const char *line = (const char *)startup + startup->envv_offset;
-    size_t length = strlen(key);
-    for (uint32_t i = 0; i < startup->envc; i++, line += strlen(line) + 1)
-        if (strncmp(line, key, length) == 0 && line[length] == '=')
-            return line + length + 1;
-    return NULL;
-}
-
 /* What was seen of a disk whose driver ended meanwhile means nothing: the supervisor starts this process anew. */
 static _Noreturn void begin_again(const char *name)
 {
@@ -35,25 +28,47 @@ static _Noreturn void begin_again(const char *name)
     os_exit(1, 1);
 }
 
-/* Probes the n-th disk of this machine, which leaves in `store` what was found. E_NOT_FOUND past the last. */
+/* E_IO: past the last, but some disk cannot be read. That is tried again, since its driver may just have restarted. */
+static err_t open_partition(uint32_t n, handle_t *block_out, uint32_t *sector_bytes_out)
+{
+    enum { TRIES = 5, RETRY_MS = 200 };
+    handle_t disks;
+    uint32_t never_woken = 0;
+    err_t err = os_lookup("disks", DEADLINE_NEVER, &disks);
+    if (err != E_OK)
+        return err;
+    for (uint32_t tries = 1;; tries++) {
+        err = disks_open(disks, DEADLINE_NEVER, DISK_ROLE_LOG, n, block_out, sector_bytes_out);
+        if (err != E_IO || n > 0 || tries == TRIES)
+            break;
+        os_futex_wait(&never_woken, 0, os_deadline_ms(RETRY_MS));
+    }
+    os_handle_close(disks);
+    if (err != E_OK && err != E_IO && err != E_NOT_FOUND)
+        begin_again("the disks server");
+    return err;
+}
+
+/* Probes the n-th log partition, which leaves in `store` what was found. E_NOT_FOUND past the last. */
 static err_t probe(uint32_t n, enum log_state *state_out)
 {
-    char name[] = "virtio_blk0";
     struct block_disk about;
     struct disk disk;
     handle_t endpoint;
-    name[sizeof name - 2] = (char)('0' + n);
-    err_t err = os_lookup(name, DEADLINE_NEVER, &endpoint);
-    if (err != E_OK)
-        return err;
+    uint32_t sector_bytes;
+    err_t err = open_partition(n, &endpoint, &sector_bytes);
     *state_out = LOG_ABSENT;
+    store.failed = err == E_IO;
+    if (err != E_OK)
+        return store.failed ? E_OK : err;
+    block_disk_set_sector(sector_bytes);
     store.failed = block_disk_use(endpoint, &about, &disk) != E_OK;
     if (store.failed)
         os_handle_close(endpoint);
     else if (!about.read_only)
         *state_out = store_probe(&store, &disk);
     if (block_disk_driver_ended())
-        begin_again(name);
+        begin_again("the driver");
     return E_OK;
 }
 
@@ -165,7 +180,7 @@ static _Noreturn void wait_for_ever(void)
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    const char *disk = configured(startup, "disk");
+    const char *disk = os_setting("disk");
     enum log_state state = disk && strcmp(disk, "none") == 0 ? LOG_NONE : find_disk();
     serve.store = &store;
     serve.state = state;

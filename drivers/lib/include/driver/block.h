@@ -7,6 +7,9 @@
 #define BLOCK_SECTOR_BYTES 512u
 #define BLOCK_SLOTS        8u     /* requests in flight */
 #define BLOCK_SLOT_BYTES   65536u /* data of one */
+#define BLOCK_UNITS_MAX    32u    /* disks of one controller */
+#define BLOCK_TIMEOUT_MS   20000u
+#define BLOCK_TEXT_BYTES   41u
 
 enum block_kind {
     BLOCK_READ = 1,
@@ -17,10 +20,12 @@ enum block_kind {
 
 struct block_hardware {
     void *context;
-    uint64_t sectors;
+    uint64_t sectors;      /* of BLOCK_SECTOR_BYTES, like every sector number here */
+    uint32_t sector_bytes; /* the disk's logical sector size; 0 means 512 */
+    bool times_out;        /* a request that takes BLOCK_TIMEOUT_MS restarts the driver */
     bool read_only;
     bool commits; /* BLOCK_COMMIT may be submitted; otherwise a write and a flush are */
-    char identity[41];
+    char identity[BLOCK_TEXT_BYTES], serial[BLOCK_TEXT_BYTES]; /* identity: the model */
     /* Starts request `slot`: its data lies, or goes, at bus address `data` of the slot. Its end is told with
      * block_done. An error: it was not started. */
     err_t (*submit)(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes);
@@ -36,3 +41,18 @@ void block_lost(void);
 
 /* Serves the disk for ever; returns only an error. */
 err_t block_run(struct driver *driver, const struct block_hardware *hardware);
+
+/* The same for a controller with several disks. They share the slots and the first one's `interrupt`. */
+err_t block_run_units(struct driver *driver, const struct block_hardware *units, uint32_t count);
+
+/* Sets the size from the disk's own numbers. False, with a log line, for an unsupported sector size. */
+bool block_set_size(struct block_hardware *unit, uint64_t blocks, uint64_t block_bytes);
+
+/* Copies a text field of the device without its padding. Unprintable bytes become '?'. */
+void block_set_text(char to[BLOCK_TEXT_BYTES], const void *field, uint32_t bytes);
+
+/* The disk's own number for a sector. */
+static inline uint64_t block_lba(const struct block_hardware *unit, uint64_t sector)
+{
+    return sector / (unit->sector_bytes / BLOCK_SECTOR_BYTES);
+}

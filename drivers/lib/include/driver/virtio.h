@@ -1,12 +1,14 @@
-/* Modern virtio over PCI: finding the structures, agreeing on features, queues with an MSI-X vector each. */
+/* Modern virtio over PCI: finding the structures, agreeing on features, queues with an MSI-X vector each.
+ * Where vectors are shared, or there is only a pin, every interrupt signals all DRIVER_IRQ_BITS. */
 #pragma once
 
 #include <driver/driver.h>
 #include <driver/virtqueue.h>
 
-#define VIRTIO_QUEUES_MAX  4u
-#define VIRTIO_F_VERSION_1 (1ull << 32)
-#define VIRTIO_NO_VECTOR   0xffffu
+#define VIRTIO_QUEUES_MAX        4u
+#define VIRTIO_F_VERSION_1       (1ull << 32)
+#define VIRTIO_F_ACCESS_PLATFORM (1ull << 33)
+#define VIRTIO_NO_VECTOR         0xffffu
 
 struct virtio {
     struct driver *driver;
@@ -34,7 +36,10 @@ err_t virtio_start(struct virtio *virtio);
 /* Rings the doorbell of queue n if the device wants to hear it. */
 void virtio_notify(struct virtio *virtio, uint32_t n);
 
-/* Reads the device's own configuration; all zero beyond its end. */
+/* Submits one request to an idle queue and waits for its completion. For initialisation only. */
+err_t virtio_request(struct virtio *virtio, uint32_t n, const struct virtqueue_piece *pieces, uint32_t count);
+
+/* Reads one field of the device's own configuration; all zero beyond its end. */
 void virtio_config(const struct virtio *virtio, uint32_t offset, void *to, uint32_t bytes);
 
 /* Writes a byte of it. E_RANGE: it ends before. E_IO: the device keeps another. */

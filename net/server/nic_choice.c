@@ -1,0 +1,96 @@
+/* Surveys the drivers of class `netdev`. */
+#include "nic_choice.h"
+
+#include <idl/netdev.h>
+#include <idl/supervisor.h>
+#include <os/log.h>
+#include <os/service.h>
+#include <os/setting.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+
+enum { ANSWER_MS = 200, SETTLE_MS = 8000 /* link negotiation takes seconds */ };
+enum { RANK_ANSWERS = 1, RANK_IN_USE = 2, RANK_PREFERRED = 4, RANK_LINK = 8 };
+
+struct nic {
+    char driver[32];
+    uint64_t mac;
+    uint32_t rank; /* 0: its driver does not answer */
+};
+
+static struct nic in_use;
+static uint32_t nic_count;
+
+/* First byte lowest; 0 if none is configured. The kernel has checked the syntax. */
+static uint64_t preferred_mac(void)
+{
+    uint64_t mac = 0;
+    for (const char *at = os_setting("nic"); at && *at; at++)
+        if (*at != ':' && *at != '-')
+            mac = mac << 4 | (uint64_t)(*at <= '9' ? *at - '0' : (*at | 0x20) - 'a' + 10);
+    return __builtin_bswap64(mac) >> 16;
+}
+
+static err_t probe(struct nic *nic)
+{
+    handle_t driver;
+    uint32_t up;
+    err_t err = os_lookup(nic->driver, os_deadline_ms(ANSWER_MS), &driver);
+    if (err != E_OK)
+        return err;
+    err = netdev_probe(driver, os_deadline_ms(ANSWER_MS), &nic->mac, &up);
+    os_handle_close(driver);
+    if (err == E_OK)
+        nic->rank = RANK_ANSWERS | (up ? RANK_LINK : 0) | (nic->mac == preferred_mac() ? RANK_PREFERRED : 0) |
+                    (nic->mac == in_use.mac ? RANK_IN_USE : 0);
+    return err;
+}
+
+static struct nic find_best(void)
+{
+    struct nic best = {0};
+    nic_count = 0;
+    for (uint32_t n = 0;; n++) {
+        struct nic nic = {0};
+        if (supervisor_driver(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, "netdev", n, nic.driver) != E_OK)
+            return best;
+        nic_count += probe(&nic) != E_NOT_FOUND;
+        if (nic.rank > best.rank)
+            best = nic;
+    }
+}
+
+static bool is_ideal(uint32_t rank)
+{
+    return (rank & RANK_LINK) && ((rank & RANK_PREFERRED) || preferred_mac() == 0);
+}
+
+/* The node is known to the cluster by the first MAC that it uses, so the first choice waits for the links. */
+static bool is_too_early(const struct nic *best)
+{
+    static uint64_t settled_ns;
+    if (settled_ns == 0)
+        settled_ns = os_deadline_ms(SETTLE_MS);
+    return !in_use.rank && nic_count > 1 && !is_ideal(best->rank) && os_clock(CLOCK_ID_MONOTONIC_NS) < settled_ns;
+}
+
+err_t nic_choose(handle_t *driver_out)
+{
+    struct nic best = find_best();
+    if (nic_count == 0)
+        return E_NOT_FOUND;
+    if (!best.rank || is_too_early(&best))
+        return E_TIMED_OUT;
+    if (nic_count > 1 && best.mac != in_use.mac)
+        os_log("net: using %s", best.driver);
+    in_use = best;
+    return os_lookup(best.driver, os_deadline_ms(ANSWER_MS), driver_out);
+}
+
+bool nic_should_change(bool link_up)
+{
+    if (nic_count < 2 || (link_up && is_ideal(in_use.rank | RANK_LINK)))
+        return false;
+    struct nic best = find_best();
+    return best.mac != in_use.mac && (link_up ? is_ideal(best.rank) : best.rank & RANK_LINK);
+}

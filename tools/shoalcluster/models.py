@@ -1,0 +1,36 @@
+"""The NIC and disk models of `tools/cluster up --nic MODEL --disk MODEL`, as QEMU devices."""
+from .paths import ClusterError
+
+NICS = {"virtio": "virtio-net-pci,disable-legacy=on", "e1000": "e1000", "e1000e": "e1000e", "igb": "igb", "vmxnet3": "vmxnet3"}
+DISKS = ("virtio", "virtio-4k", "nvme", "nvme-4k", "ahci", "virtio-scsi", "virtio-scsi-4k")
+REPORT_ERRORS = "werror=report,rerror=report"
+
+
+def nic_arguments(model: str, netdev: str, mac: str, boots: bool = False) -> list[str]:
+    """OVMF has its own driver for virtio only. Other models boot from the iPXE option ROM that comes with QEMU."""
+    if model not in NICS:
+        raise ClusterError(f"--nic {model}: expected one of {', '.join(NICS)}")
+    if boots and model == "igb":
+        raise ClusterError("--nic igb: QEMU has no boot ROM for it; use --boot uefi or pvh")
+    rom = "" if boots and model != "virtio" else ",romfile="
+    return ["-device", f"{NICS[model]},netdev={netdev},mac={mac}{rom}{',bootindex=0' if boots else ''}"]
+
+
+def sector_bytes(model: str) -> int:
+    return 4096 if model.endswith("-4k") else 512
+
+
+def disk_arguments(model: str, drive: str, serial: str) -> list[str]:
+    """The disk and a controller of its own."""
+    if model not in DISKS:
+        raise ClusterError(f"--disk {model}: expected one of {', '.join(DISKS)}")
+    sector, controller = sector_bytes(model), f"{drive}-hba"
+    disk = f"drive={drive},serial={serial},write-cache=on,logical_block_size={sector},physical_block_size={sector}"
+    devices = {
+        "virtio": [f"virtio-blk-pci,disable-legacy=on,{disk},{REPORT_ERRORS}"],
+        "nvme": [f"nvme,{disk}"],
+        "ahci": [f"ahci,id={controller}", f"ide-hd,bus={controller}.0,{disk},{REPORT_ERRORS}"],
+        "virtio-scsi": [f"virtio-scsi-pci,disable-legacy=on,id={controller}",
+                        f"scsi-hd,bus={controller}.0,{disk},{REPORT_ERRORS}"],
+    }
+    return [word for device in devices[model.removesuffix("-4k")] for word in ("-device", device)]

@@ -1,0 +1,203 @@
+/* Reads and writes GUID partition tables. Every field from the disk is checked before it is used. */
+#include "gpt.h"
+
+#include <string.h>
+
+#define SIGNATURE              0x5452415020494645ull /* "EFI PART" */
+#define ATTRIBUTE_DATA_PENDING (1ull << 48)          /* bits 48 to 63 belong to the partition type */
+
+enum { REVISION = 0x10000, HEADER_BYTES = 92, GUID_BYTES = 16 };
+enum { MBR_ENTRY = 446, MBR_TYPE = 450, MBR_SECTORS = 458, MBR_SIGNATURE = 510, TYPE_PROTECTIVE = 0xee };
+
+struct header {
+    uint64_t signature;
+    uint32_t revision, bytes, crc, reserved;
+    uint64_t own_lba, other_lba, first_usable, last_usable;
+    uint8_t guid[GUID_BYTES];
+    uint64_t entries_lba;
+    uint32_t entry_count, entry_bytes, entries_crc;
+} __attribute__((packed));
+
+struct entry {
+    uint8_t type[GUID_BYTES], guid[GUID_BYTES];
+    uint64_t first, last, attributes;
+    uint16_t name[36];
+};
+_Static_assert(sizeof(struct header) == HEADER_BYTES && sizeof(struct entry) == 128, "GPT layout");
+
+static const uint8_t types[DISK_ROLES][GUID_BYTES] = {
+    /* 53484f41-4c4c-4f47-9c3e-6b1d5a7f2e01 */
+    {0x41, 0x4f, 0x48, 0x53, 0x4c, 0x4c, 0x47, 0x4f, 0x9c, 0x3e, 0x6b, 0x1d, 0x5a, 0x7f, 0x2e, 0x01},
+    /* 53484f41-4c44-4154-9c3e-6b1d5a7f2e02 */
+    {0x41, 0x4f, 0x48, 0x53, 0x44, 0x4c, 0x54, 0x41, 0x9c, 0x3e, 0x6b, 0x1d, 0x5a, 0x7f, 0x2e, 0x02}};
+static const char *const names[DISK_ROLES] = {"shoal-log", "shoal-data"};
+
+static uint8_t sector[SECTOR_MAX];
+static struct entry entries[MEDIUM_IO_MAX / sizeof(struct entry)];
+
+static uint32_t crc32(const void *data, size_t bytes)
+{
+    uint32_t crc = UINT32_MAX;
+    for (const uint8_t *at = data; bytes-- > 0; at++) {
+        crc ^= *at;
+        for (int bit = 0; bit < 8; bit++)
+            crc = crc >> 1 ^ (crc & 1 ? 0xedb88320u : 0);
+    }
+    return ~crc;
+}
+
+static uint64_t last_lba(const struct medium *m)
+{
+    return m->bytes / m->sector_bytes - 1;
+}
+
+static err_t read_header(const struct medium *m, uint64_t lba, struct header *h)
+{
+    err_t err = medium_read(m, lba * m->sector_bytes, sector, m->sector_bytes);
+    if (err != E_OK)
+        return err;
+    memcpy(h, sector, sizeof *h);
+    memset(sector + offsetof(struct header, crc), 0, sizeof h->crc);
+    bool intact = h->signature == SIGNATURE && h->bytes >= HEADER_BYTES && h->bytes <= m->sector_bytes &&
+                  h->crc == crc32(sector, h->bytes);
+    bool fits =
+        h->own_lba == lba && h->first_usable > 1 && h->last_usable < last_lba(m) && h->entries_lba < last_lba(m);
+    bool readable =
+        h->entry_bytes == sizeof *entries && h->entry_count > 0 && h->entry_count <= sizeof entries / sizeof *entries;
+    return intact && fits && readable ? E_OK : E_NOT_FOUND;
+}
+
+static bool is_used(const struct entry *e)
+{
+    static const uint8_t unused[GUID_BYTES];
+    return memcmp(e->type, unused, GUID_BYTES) != 0;
+}
+
+/* A partition that overlaps another one is never used: writing to it would destroy the other. */
+static bool is_sound(const struct header *h, const struct entry *e)
+{
+    for (const struct entry *other = entries; other < entries + h->entry_count; other++)
+        if (other != e && is_used(other) && other->first <= e->last && e->first <= other->last)
+            return false;
+    return h->first_usable <= e->first && e->first <= e->last && e->last <= h->last_usable;
+}
+
+static void decode_entries(const struct medium *m, const struct header *h, struct gpt *gpt)
+{
+    uint32_t used = 0;
+    for (const struct entry *e = entries; e < entries + h->entry_count; e++) {
+        used += is_used(e);
+        for (uint32_t role = 0; role < DISK_ROLES; role++) {
+            if (gpt->partitions[role].bytes || memcmp(e->type, types[role], GUID_BYTES) != 0 || !is_sound(h, e))
+                continue;
+            gpt->partitions[role] =
+                (struct extent){e->first * m->sector_bytes, (e->last - e->first + 1) * m->sector_bytes};
+            gpt->data_pending = role == DISK_ROLE_LOG && (e->attributes & ATTRIBUTE_DATA_PENDING);
+        }
+    }
+    gpt->data_pending = gpt->data_pending && used == 1;
+}
+
+static err_t read_table(const struct medium *m, uint64_t lba, struct gpt *gpt)
+{
+    struct header h;
+    err_t err = read_header(m, lba, &h);
+    if (err != E_OK)
+        return err;
+    uint32_t bytes = h.entry_count * h.entry_bytes, sectors = (bytes + m->sector_bytes - 1) / m->sector_bytes;
+    if (h.entries_lba + sectors > last_lba(m))
+        return E_NOT_FOUND;
+    err = medium_read(m, h.entries_lba * m->sector_bytes, entries, sectors * m->sector_bytes);
+    if (err != E_OK)
+        return err;
+    if (crc32(entries, bytes) != h.entries_crc)
+        return E_NOT_FOUND;
+    decode_entries(m, &h, gpt);
+    return E_OK;
+}
+
+err_t gpt_read(const struct medium *m, struct gpt *gpt_out)
+{
+    *gpt_out = (struct gpt){0};
+    /* Without the protective MBR the disk has been reformatted, and any table on it is left over. */
+    if (medium_read(m, 0, sector, m->sector_bytes) == E_OK && sector[MBR_TYPE] != TYPE_PROTECTIVE)
+        return E_NOT_FOUND;
+    err_t err = read_table(m, 1, gpt_out);
+    return err == E_OK || read_table(m, last_lba(m), gpt_out) == E_OK ? E_OK : err;
+}
+
+static void random_guid(uint8_t guid[GUID_BYTES])
+{
+    medium_random(guid, GUID_BYTES);
+    guid[7] = (guid[7] & 0x0f) | 0x40; /* version 4 */
+    guid[8] = (guid[8] & 0x3f) | 0x80;
+}
+
+static void encode_entries(const struct medium *m, const struct gpt *gpt)
+{
+    struct entry *e = memset(entries, 0, GPT_ENTRIES_BYTES);
+    for (uint32_t role = 0; role < DISK_ROLES; role++) {
+        const struct extent *p = &gpt->partitions[role];
+        if (p->bytes == 0)
+            continue;
+        memcpy(e->type, types[role], GUID_BYTES);
+        random_guid(e->guid);
+        e->first = p->offset / m->sector_bytes;
+        e->last = (p->offset + p->bytes) / m->sector_bytes - 1;
+        e->attributes = gpt->data_pending ? ATTRIBUTE_DATA_PENDING : 0;
+        for (uint32_t i = 0; names[role][i]; i++)
+            e->name[i] = (uint8_t)names[role][i];
+        e++;
+    }
+}
+
+static err_t commit_sector(const struct medium *m, uint64_t lba)
+{
+    err_t err = medium_write(m, lba * m->sector_bytes, sector, m->sector_bytes);
+    return err == E_OK ? medium_flush(m) : err;
+}
+
+static err_t write_table(const struct medium *m, struct header h, bool primary)
+{
+    h.own_lba = primary ? 1 : last_lba(m);
+    h.other_lba = primary ? last_lba(m) : 1;
+    h.entries_lba = primary ? 2 : h.last_usable + 1;
+    h.crc = crc32(&h, sizeof h);
+    memset(sector, 0, sizeof sector);
+    memcpy(sector, &h, sizeof h);
+    err_t err = medium_write(m, h.entries_lba * m->sector_bytes, entries, GPT_ENTRIES_BYTES);
+    return err == E_OK ? commit_sector(m, h.own_lba) : err;
+}
+
+static err_t write_protective_mbr(const struct medium *m)
+{
+    static const uint8_t from_lba_1[] = {0, 0, 2, 0, TYPE_PROTECTIVE, 0xff, 0xff, 0xff, 1, 0, 0, 0};
+    uint32_t sectors = last_lba(m) < UINT32_MAX ? (uint32_t)last_lba(m) : UINT32_MAX;
+    memset(sector, 0, sizeof sector);
+    memcpy(sector + MBR_ENTRY, from_lba_1, sizeof from_lba_1);
+    memcpy(sector + MBR_SECTORS, &sectors, sizeof sectors);
+    sector[MBR_SIGNATURE] = 0x55;
+    sector[MBR_SIGNATURE + 1] = 0xaa;
+    return commit_sector(m, 0);
+}
+
+err_t gpt_write(const struct medium *m, const struct gpt *gpt)
+{
+    uint64_t table_sectors = gpt_table_bytes(m) / m->sector_bytes;
+    struct gpt old = {0};
+    bool primary_first = read_table(m, 1, &old) != E_OK; /* never overwrite the only valid table first */
+    encode_entries(m, gpt);
+    struct header h = {.signature = SIGNATURE,
+                       .revision = REVISION,
+                       .bytes = HEADER_BYTES,
+                       .first_usable = 1 + table_sectors,
+                       .last_usable = last_lba(m) - table_sectors,
+                       .entry_count = GPT_ENTRIES_BYTES / sizeof *entries,
+                       .entry_bytes = sizeof *entries,
+                       .entries_crc = crc32(entries, GPT_ENTRIES_BYTES)};
+    random_guid(h.guid);
+    err_t err = write_table(m, h, primary_first);
+    if (err == E_OK)
+        err = write_table(m, h, !primary_first);
+    return err == E_OK ? write_protective_mbr(m) : err;
+}

@@ -1,0 +1,99 @@
+/* Asks the supervisor for the block drivers, and each driver for its disks. */
+#include "inventory.h"
+
+#include <idl/block.h>
+#include <idl/supervisor.h>
+#include <os/log.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <string.h>
+
+enum { BLOCK_SECTOR = 512, UNITS_MAX = 32, DRIVER_WAIT_MS = 60000 /* disks may have to spin up */ };
+
+struct inventory inventory;
+
+err_t inventory_open(const struct disk *disk, struct extent extent, handle_t *block_out)
+{
+    handle_t driver;
+    uint64_t deadline = os_deadline_ms(DRIVER_WAIT_MS);
+    err_t err = os_lookup(disk->driver, deadline, &driver);
+    if (err != E_OK)
+        return err;
+    err =
+        block_open(driver, deadline, disk->unit, extent.offset / BLOCK_SECTOR, extent.bytes / BLOCK_SECTOR, block_out);
+    os_handle_close(driver);
+    return err;
+}
+
+static struct disk *entry_for(const struct disk *found)
+{
+    for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count; d++)
+        if (d->unit == found->unit && strcmp(d->driver, found->driver) == 0)
+            return d;
+    return inventory.count < DISKS_MAX ? &inventory.disks[inventory.count++] : NULL;
+}
+
+static bool is_current(const struct volume *v)
+{
+    uint64_t sectors;
+    uint32_t read_only;
+    return v->content != DISK_UNREADABLE &&
+           block_info(v->medium.block, os_deadline_ms(DRIVER_WAIT_MS), &sectors, &read_only, NULL) == E_OK;
+}
+
+static err_t record(const struct disk *found)
+{
+    struct disk *disk = entry_for(found);
+    if (!disk)
+        return E_FULL;
+    if (!is_current(&disk->volume)) {
+        struct medium *m = &disk->volume.medium;
+        if (m->block)
+            os_handle_close(m->block);
+        *disk = *found;
+        if (inventory_open(disk, (struct extent){0, m->bytes}, &m->block) == E_OK)
+            volume_probe(&disk->volume);
+    }
+    disk->present = true;
+    return E_OK;
+}
+
+static err_t read_unit(handle_t driver, struct disk *found)
+{
+    struct medium *m = &found->volume.medium;
+    uint64_t sectors;
+    err_t err = block_describe(driver, os_deadline_ms(DRIVER_WAIT_MS), found->unit, &sectors, &m->sector_bytes,
+                               &found->read_only, found->serial, found->model);
+    if (err != E_OK)
+        return err;
+    m->bytes = sectors * BLOCK_SECTOR;
+    return m->sector_bytes >= BLOCK_SECTOR && SECTOR_MAX % m->sector_bytes == 0 ? record(found) : E_BAD_MESSAGE;
+}
+
+static err_t read_driver(struct disk *found)
+{
+    handle_t driver = HANDLE_NONE;
+    err_t err = os_lookup(found->driver, os_deadline_ms(DRIVER_WAIT_MS), &driver);
+    for (found->unit = 0; err == E_OK && found->unit < UNITS_MAX; found->unit++)
+        err = read_unit(driver, found);
+    if (driver)
+        os_handle_close(driver);
+    return err == E_NOT_FOUND ? E_OK : err;
+}
+
+void inventory_refresh(void)
+{
+    handle_t supervisor = os_startup_handle(STARTUP_SUPERVISOR);
+    struct disk found = {0};
+    inventory.incomplete = false;
+    for (uint32_t i = 0; i < inventory.count; i++)
+        inventory.disks[i].present = false;
+    for (uint32_t n = 0; supervisor_driver(supervisor, DEADLINE_NEVER, "block", n, found.driver) == E_OK; n++) {
+        err_t err = read_driver(&found);
+        if (err != E_OK) {
+            os_log("disks: %s does not list its disks: %s", found.driver, os_error_text(err));
+            inventory.incomplete = true;
+        }
+    }
+}

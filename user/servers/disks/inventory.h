@@ -1,0 +1,26 @@
+/* All disks behind the drivers of class `block`. A disk keeps its index when its driver restarts. */
+#pragma once
+
+#include "volume.h"
+
+#define DISKS_MAX 128u
+
+struct disk {
+    struct volume volume;
+    uint32_t unit, read_only;
+    bool present;
+    char driver[32], serial[48], model[48];
+};
+
+struct inventory {
+    struct disk disks[DISKS_MAX];
+    uint32_t count;
+    bool incomplete; /* a driver did not answer, so there may be more disks */
+};
+extern struct inventory inventory;
+
+/* Waits for the drivers, and probes each disk that is new, was unreadable, or has a restarted driver. */
+void inventory_refresh(void);
+
+/* A block endpoint confined to a part of the disk. */
+err_t inventory_open(const struct disk *disk, struct extent extent, handle_t *block_out);

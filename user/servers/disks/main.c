@@ -1,0 +1,219 @@
+/* The disks server: applies the `disk` setting and hands out partitions. Their I/O goes straight to the driver. */
+#include "inventory.h"
+
+#include <base/format.h>
+#include <idl/disks.h>
+#include <os/log.h>
+#include <os/serve.h>
+#include <os/service.h>
+#include <os/setting.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <string.h>
+
+#define SERIAL_PREFIX "serial:"
+
+enum { BIT_CHECK = 1, CHECK_PAUSE_MS = 2, CHECK_RETRY_MS = 10000 };
+
+static handle_t timer;
+static const char *setting;
+
+static void report(const struct disk *disk, const char *what)
+{
+    static char last[120];
+    char text[sizeof last];
+    if (disk)
+        base_format(text, sizeof text, "disk%u %s", (unsigned)(disk - inventory.disks), what);
+    else
+        base_format(text, sizeof text, "disk = %s: %s", setting, what);
+    if (strcmp(text, last) != 0)
+        os_progress(strcpy(last, text));
+}
+
+static const char *wanted_serial(void)
+{
+    return strncmp(setting, SERIAL_PREFIX, strlen(SERIAL_PREFIX)) == 0 ? setting + strlen(SERIAL_PREFIX) : NULL;
+}
+
+static bool is_selected(const struct disk *disk)
+{
+    if (!disk->present || disk->read_only)
+        return false;
+    return wanted_serial() ? strcmp(disk->serial, wanted_serial()) == 0 : strcmp(setting, "auto") == 0;
+}
+
+static struct disk *with_partition(enum disk_role role, uint32_t index)
+{
+    for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count; d++)
+        if (is_selected(d) && d->volume.gpt.partitions[role].bytes && index-- == 0)
+            return d;
+    return NULL;
+}
+
+static struct disk *with_content(enum disk_content content)
+{
+    for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count; d++)
+        if (is_selected(d) && d->volume.content == content)
+            return d;
+    return NULL;
+}
+
+static bool some_unreadable(void)
+{
+    return inventory.incomplete || with_content(DISK_UNREADABLE);
+}
+
+static bool is_in_use(const struct disk *disk)
+{
+    return is_selected(disk) &&
+           (disk->volume.gpt.partitions[DISK_ROLE_LOG].bytes || disk == with_partition(DISK_ROLE_DATA, 0));
+}
+
+static void claim(struct disk *disk)
+{
+    report(disk, "is being read to check that it is blank");
+    err_t err = volume_claim(&disk->volume);
+    if (err == E_OK) {
+        report(disk, "was blank and is now partitioned");
+    } else if (err != E_EXISTS) {
+        report(disk, "could not be partitioned: I/O error");
+        disk->volume.content = DISK_UNREADABLE;
+    }
+}
+
+/* An unreadable disk may hold the log, and a new log on another disk would silently replace it. */
+static bool needs_log(void)
+{
+    return !with_partition(DISK_ROLE_LOG, 0) && !some_unreadable();
+}
+
+static void explain_missing_log(void)
+{
+    if (with_content(DISK_FOREIGN))
+        report(with_content(DISK_FOREIGN), "holds other data and is not used; `disk init` erases it");
+    else if (with_content(DISK_UNPARTITIONED))
+        report(with_content(DISK_UNPARTITIONED), "is too small: 6 MiB are needed");
+    else if (wanted_serial())
+        report(NULL, "no such log disk; see `disk list`");
+}
+
+static void check_after(uint32_t ms)
+{
+    if (with_content(DISK_CHECKING))
+        os_control(timer, OP_NOTIFICATION_TIMER, os_deadline_ms(ms), BIT_CHECK, 0, 0);
+}
+
+static void prepare_disks(void)
+{
+    inventory_refresh();
+    for (struct disk *d = inventory.disks; d < inventory.disks + inventory.count && needs_log(); d++)
+        if (is_selected(d) && d->volume.content == DISK_UNPARTITIONED && d->volume.medium.bytes >= VOLUME_BYTES_MIN)
+            claim(d);
+    if (needs_log())
+        explain_missing_log();
+    check_after(CHECK_PAUSE_MS);
+}
+
+static void check_more(struct server *server, uint64_t bits)
+{
+    struct disk *disk = with_content(DISK_CHECKING);
+    if (!disk || !(bits & BIT_CHECK))
+        return;
+    err_t err = volume_check_more(&disk->volume);
+    if (err == E_EXISTS) {
+        report(disk, "holds other data after the log partition, so it gets no data partition");
+    } else if (err != E_OK) {
+        report(disk, "could not be checked: I/O error");
+        inventory_refresh();
+    } else if (disk->volume.content == DISK_CHECKING) {
+        report(disk, "gets its data partition once it has read as blank; `disk init` skips the check");
+    } else {
+        report(disk, "was blank and is now partitioned");
+    }
+    check_after(err == E_OK ? CHECK_PAUSE_MS : CHECK_RETRY_MS);
+}
+
+static err_t handle_open(struct request *r, const struct disks_open_in *in, struct disks_open_out *out)
+{
+    if (in->role >= DISK_ROLES || strcmp(setting, "none") == 0)
+        return E_NOT_FOUND;
+    if (in->index == 0)
+        prepare_disks();
+    const struct disk *disk = with_partition(in->role, in->index);
+    if (!disk && in->role == DISK_ROLE_DATA && with_content(DISK_CHECKING))
+        return E_AGAIN;
+    if (!disk)
+        return some_unreadable() ? E_IO : E_NOT_FOUND;
+    if (inventory_open(disk, disk->volume.gpt.partitions[in->role], &out->block) != E_OK)
+        return E_IO;
+    out->block_give = true;
+    out->sector_bytes = disk->volume.medium.sector_bytes;
+    return E_OK;
+}
+
+static err_t handle_list(struct request *r, const struct disks_list_in *in, struct disks_list_out *out)
+{
+    static struct disk_row row;
+    if (in->index == 0)
+        inventory_refresh();
+    if (in->index >= inventory.count)
+        return E_NOT_FOUND;
+    const struct disk *disk = &inventory.disks[in->index];
+    const struct volume *v = &disk->volume;
+    row = (struct disk_row){.bytes = v->medium.bytes,
+                            .checked_bytes = v->checked,
+                            .sector_bytes = v->medium.sector_bytes,
+                            .content = disk->present ? v->content : DISK_UNREADABLE,
+                            .read_only = disk->read_only,
+                            .in_use = is_in_use(disk)};
+    for (uint32_t role = 0; role < DISK_ROLES; role++)
+        row.partition_bytes[role] = v->gpt.partitions[role].bytes;
+    strcpy(row.driver, disk->driver);
+    strcpy(row.serial, disk->serial);
+    strcpy(row.model, disk->model);
+    out->row = &row;
+    out->row_length = sizeof row;
+    return E_OK;
+}
+
+static err_t initialise(struct disk *disk)
+{
+    if (disk->read_only)
+        return E_READ_ONLY;
+    if (is_in_use(disk))
+        return disk->volume.content == DISK_CHECKING ? volume_add_data(&disk->volume) : E_BUSY;
+    bool has_log = is_selected(disk) && with_partition(DISK_ROLE_LOG, 0);
+    if (has_log && (with_partition(DISK_ROLE_DATA, 0) || with_content(DISK_CHECKING)))
+        return E_EXISTS; /* a second data partition could be mistaken for the first */
+    return volume_erase(&disk->volume, !has_log);
+}
+
+static err_t handle_init(struct request *r, const struct disks_init_in *in, struct disks_init_out *out)
+{
+    inventory_refresh();
+    struct disk *disk = in->index < inventory.count ? &inventory.disks[in->index] : NULL;
+    if (!disk || !disk->present || strcmp(disk->serial, in->serial) != 0)
+        return E_NOT_FOUND;
+    err_t err = initialise(disk);
+    if (err == E_OK)
+        report(disk, "was initialised by the operator");
+    return err;
+}
+
+_Noreturn void os_main(const struct startup *startup)
+{
+    static const struct disks_server handlers = {.open = handle_open, .list = handle_list, .init = handle_init};
+    static const struct service service = DISKS_SERVED_BY(&handlers);
+    struct server server = {.services = &service, .service_count = 1, .notified = check_more};
+    setting = os_setting("disk") ? os_setting("disk") : "auto";
+    err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server.endpoint);
+    if (err == E_OK)
+        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &timer);
+    if (err == E_OK)
+        err = os_server_bind(&server, timer);
+    if (err == E_OK)
+        err = os_publish("disks", server.endpoint);
+    if (err == E_OK)
+        err = os_serve(&server);
+    os_panic("disks: %s", os_error_text(err));
+}

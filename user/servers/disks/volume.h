@@ -1,0 +1,31 @@
+/* What a disk holds, and how it becomes Shoal's. Unless the operator asks for it, no sector becomes part of a partition
+ * or a partition table before it has been read and found to be zero. */
+#pragma once
+
+#include "gpt.h"
+
+#define VOLUME_BYTES_MIN (6 * MIB)
+
+struct volume {
+    struct medium medium;
+    enum disk_content content;
+    struct gpt gpt;   /* DISK_WHOLE_LOG: the log "partition" is the whole disk */
+    bool interrupted; /* the power failed while Shoal wrote the first partition table */
+    uint64_t checked; /* DISK_CHECKING: the data area is zero up to this offset */
+};
+
+/* Fills in all but `medium`. Writes nothing. */
+void volume_probe(struct volume *v);
+
+/* Partitions a DISK_UNPARTITIONED disk if it is blank. A large disk becomes DISK_CHECKING. E_EXISTS: it holds data. */
+err_t volume_claim(struct volume *v);
+
+/* Checks the next part of a DISK_CHECKING disk, and adds the data partition after the last. E_EXISTS: data was found,
+ * and the disk keeps its log partition only. */
+err_t volume_check_more(struct volume *v);
+
+/* On the operator's word: adds the data partition to a DISK_CHECKING disk at once. */
+err_t volume_add_data(struct volume *v);
+
+/* On the operator's word: replaces whatever the disk holds by empty partitions. */
+err_t volume_erase(struct volume *v, bool with_log);
