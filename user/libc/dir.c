@@ -13,6 +13,7 @@ struct libc_dir {
     int fd;
     uint32_t length, at; /* of what is in `entries` */
     uint64_t next;       /* position of what comes after them */
+    long count;          /* of entries returned, "." and ".." included */
     struct dirent entry;
     _Alignas(8) uint8_t entries[FILE_READDIR_ENTRIES_MAX];
 };
@@ -58,8 +59,9 @@ static err_t refill(DIR *dir)
 /* One entry out of the buffer: u32 kind, u32 name length, name padded to 4. */
 static err_t take_entry(DIR *dir)
 {
-    static const unsigned char types[] = {[FILE_REGULAR] = DT_REG, [FILE_DIRECTORY] = DT_DIR, [FILE_TERMINAL] = DT_CHR,
-                                          [FILE_PIPE] = DT_FIFO,   [FILE_SERVICE] = DT_CHR,   [FILE_SOCKET] = DT_SOCK};
+    static const unsigned char types[] = {
+        [FILE_REGULAR] = DT_REG,  [FILE_DIRECTORY] = DT_DIR, [FILE_TERMINAL] = DT_CHR, [FILE_PIPE] = DT_FIFO,
+        [FILE_ENDPOINT] = DT_CHR, [FILE_SOCKET] = DT_SOCK,   [FILE_SYMLINK] = DT_LNK};
     uint32_t kind, length, left = dir->length - dir->at;
     if (left < 8)
         return E_BAD_MESSAGE;
@@ -73,11 +75,17 @@ static err_t take_entry(DIR *dir)
     memcpy(dir->entry.d_name, dir->entries + dir->at + 8, length);
     dir->entry.d_name[length] = 0;
     dir->at += 8 + padded;
+    dir->count++;
     return E_OK;
 }
 
 struct dirent *readdir(DIR *dir)
 {
+    if (dir->count < 2) { /* servers list neither these nor inode numbers; 0 would mean a deleted entry */
+        dir->entry = (struct dirent){.d_ino = (ino_t)-1, .d_type = DT_DIR, .d_namlen = (unsigned char)++dir->count};
+        memset(dir->entry.d_name, '.', dir->entry.d_namlen);
+        return &dir->entry;
+    }
     err_t err = dir->at == dir->length ? refill(dir) : E_OK;
     if (err == E_OK && dir->length == 0)
         return NULL;
@@ -103,6 +111,20 @@ void rewinddir(DIR *dir)
 {
     dir->at = dir->length = 0;
     dir->next = 0;
+    dir->count = 0;
+}
+
+long telldir(DIR *dir)
+{
+    return dir->count;
+}
+
+void seekdir(DIR *dir, long position)
+{
+    if (position < dir->count)
+        rewinddir(dir);
+    while (dir->count < position && readdir(dir))
+        ;
 }
 
 int dirfd(DIR *dir)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "libc.h"
+#include "files.h"
 
 struct descriptor {
     struct open_file *file;
@@ -18,6 +18,11 @@ struct descriptor {
 
 static struct os_mutex lock;
 static struct descriptor table[FDS_MAX];
+
+int fd_end(void)
+{
+    return FDS_MAX;
+}
 
 void file_release(struct open_file *file)
 {
@@ -124,8 +129,9 @@ int close(int fd)
         errno = EBADF;
         return -1;
     }
+    err_t err = file_closing(file);
     file_release(file);
-    return 0;
+    return libc_result(err);
 }
 
 int dup(int fd)
@@ -149,6 +155,8 @@ int dup2(int from, int to)
     if (from != to)
         table[to] = (struct descriptor){file, false};
     os_mutex_unlock(&lock);
+    if (before && from != to)
+        (void)file_closing(before);
     if (from == to)
         file_release(file);
     else if (before)
@@ -168,6 +176,8 @@ static int control(struct open_file *file, int fd, int command, long argument)
     case F_GETFL:
         return file->flags;
     case F_SETFL:
+        if ((file->flags ^ argument) & O_APPEND && file_set_append(file, argument & O_APPEND))
+            return -1;
         file->flags = (file->flags & ~settable) | ((int)argument & settable);
         return 0;
     default:
@@ -182,6 +192,8 @@ int fcntl(int fd, int command, ...)
     va_start(arguments, command);
     long argument = va_arg(arguments, long);
     va_end(arguments);
+    if (command == F_GETLK || command == F_SETLK || command == F_SETLKW)
+        return file_record_lock(fd, command, (struct flock *)argument);
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;

@@ -1,46 +1,133 @@
-/* Files by name. */
-#include <errno.h>
+/* Opening, creating, naming and removing files. */
+#define _GNU_SOURCE
 #include <fcntl.h>
-#include <idl/file.h>
 #include <idl/names.h>
+#include <limits.h>
 #include <reent.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/time.h>
 #include <unistd.h>
-#include <utime.h>
 
-#include "libc.h"
+#include "files.h"
 
 static mode_t creation_mask = 022;
 
+mode_t umask(mode_t mask)
+{
+    return __atomic_exchange_n(&creation_mask, mask & 0777, __ATOMIC_RELAXED);
+}
+
+mode_t file_creation_mode(mode_t requested)
+{
+    return requested & 07777 & ~creation_mask;
+}
+
+/* ---- open ---- */
+
+struct opening {
+    uint32_t flags, mode, kind, device;
+    handle_t handle;
+};
+
 static uint32_t open_flags(int flags)
 {
-    static const uint32_t access[4] = {OPEN_READ, OPEN_WRITE, OPEN_READ | OPEN_WRITE, OPEN_READ};
+    static const uint32_t access[] = {OPEN_READ, OPEN_WRITE, OPEN_READ | OPEN_WRITE};
     return access[flags & O_ACCMODE] | (flags & O_CREAT ? OPEN_CREATE : 0) | (flags & O_EXCL ? OPEN_EXCLUSIVE : 0) |
            (flags & O_TRUNC ? OPEN_TRUNCATE : 0) | (flags & O_APPEND ? OPEN_APPEND : 0) |
-           (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0);
+           (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0) | (flags & O_NONBLOCK ? OPEN_NO_WAIT : 0);
+}
+
+static err_t request_open(handle_t server, const char *absolute, void *context)
+{
+    struct opening *o = context;
+    err_t err;
+    if (mount_is_data(absolute)) { /* a disk is not a slow device: signals do not interrupt it */
+        o->device = FILE_DEVICE_DATA;
+        return names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);
+    }
+    o->device = FILE_DEVICE_MEMORY;
+    do {
+        blocking_begin();
+        err = names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);
+    } while (blocking_end(err));
+    return err;
+}
+
+int file_descriptor_named(const char *path)
+{
+    static const char *const standard[] = {"stdin", "stdout", "stderr"};
+    if (!path || strncmp(path, "/dev/", 5) != 0)
+        return -1;
+    const char *name = path + 5;
+    for (int fd = 0; fd < 3; fd++)
+        if (strcmp(name, standard[fd]) == 0)
+            return fd;
+    if (strncmp(name, "fd/", 3) != 0)
+        return -1;
+    char *end;
+    unsigned long fd = strtoul(name + 3, &end, 10);
+    return end > name + 3 && !*end && fd <= INT_MAX ? (int)fd : -1;
+}
+
+static bool is_session_terminal(const char *path)
+{
+    return strcmp(path, "/dev/tty") == 0 || strcmp(path, "/dev/ptmx") == 0 || strncmp(path, "/dev/pts/", 9) == 0;
+}
+
+static int adopt(const struct opening *o, int flags)
+{
+    int fd = fd_open(o->handle, o->kind, flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC), 0);
+    struct open_file *file = fd < 0 ? NULL : file_of(fd);
+    if (!file)
+        return -1;
+    file->device = o->device;
+    if (flags & (O_CREAT | O_TRUNC))
+        (void)file_modified(file);
+    file_release(file);
+    if (o->kind != FILE_SOCKET)
+        return fd;
+    close(fd);
+    return libc_fail(ENXIO);
+}
+
+static int open_path(int directory, const char *path, int flags, va_list arguments)
+{
+    if (!path || !*path)
+        return libc_fail(path ? ENOENT : EFAULT);
+    if ((flags & O_ACCMODE) == O_ACCMODE)
+        return libc_fail(EINVAL);
+    if (flags & O_CREAT && path[strlen(path) - 1] == '/')
+        return libc_fail(EISDIR);
+    int named = file_descriptor_named(path);
+    if (named >= 0)
+        return fcntl(named, flags & O_CLOEXEC ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
+    if (tty_open && is_session_terminal(path))
+        return tty_open(path, flags);
+    struct opening o = {.flags = open_flags(flags),
+                        .mode = flags & O_CREAT ? file_creation_mode(va_arg(arguments, mode_t)) : 0};
+    bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
+    return libc_result(path_call(directory, path, follow, request_open, &o)) ? -1 : adopt(&o, flags);
+}
+
+int openat(int directory, const char *path, int flags, ...)
+{
+    va_list arguments;
+    va_start(arguments, flags);
+    int fd = open_path(directory, path, flags, arguments);
+    va_end(arguments);
+    return fd;
 }
 
 int open(const char *path, int flags, ...)
 {
-    char absolute[PATH_MAX_BYTES];
-    handle_t handle;
-    uint32_t kind;
-    uint64_t bytes;
-    mode_t mode = 0;
-    if (flags & O_CREAT) {
-        va_list arguments;
-        va_start(arguments, flags);
-        mode = va_arg(arguments, mode_t) & ~creation_mask;
-        va_end(arguments);
-    }
-    if (path_absolute(path, absolute) || libc_result(names_open(libc_names(), DEADLINE_NEVER, open_flags(flags), mode,
-                                                                absolute, &handle, &kind, &bytes)))
-        return -1;
-    return fd_open(handle, kind, flags, 0);
+    va_list arguments;
+    va_start(arguments, flags);
+    int fd = open_path(AT_FDCWD, path, flags, arguments);
+    va_end(arguments);
+    return fd;
 }
 
 int creat(const char *path, mode_t mode)
@@ -48,92 +135,147 @@ int creat(const char *path, mode_t mode)
     return open(path, O_WRONLY | O_CREAT | O_TRUNC, mode);
 }
 
-static mode_t mode_of(uint32_t kind, uint32_t permissions)
+int pipe2(int ends[2], int flags)
 {
-    static const mode_t kinds[] = {[FILE_REGULAR] = S_IFREG, [FILE_DIRECTORY] = S_IFDIR, [FILE_TERMINAL] = S_IFCHR,
-                                   [FILE_PIPE] = S_IFIFO,    [FILE_SERVICE] = S_IFCHR,   [FILE_SOCKET] = S_IFSOCK};
-    return (kind < sizeof kinds / sizeof *kinds ? kinds[kind] : 0) | (permissions & 07777);
-}
-
-static void fill_status(struct stat *status, uint32_t kind, uint32_t mode, uint64_t bytes, uint64_t modified_ns,
-                        uint64_t inode)
-{
-    memset(status, 0, sizeof *status);
-    status->st_mode = mode_of(kind, mode);
-    status->st_ino = inode;
-    status->st_nlink = 1;
-    status->st_size = (off_t)bytes;
-    status->st_blksize = 4096;
-    status->st_blocks = (blkcnt_t)((bytes + 511) / 512);
-    status->st_mtim.tv_sec = (time_t)(modified_ns / 1000000000);
-    status->st_mtim.tv_nsec = (long)(modified_ns % 1000000000);
-    status->st_atim = status->st_ctim = status->st_mtim;
-}
-
-int stat(const char *restrict path, struct stat *restrict status)
-{
-    char absolute[PATH_MAX_BYTES];
-    uint32_t kind, mode;
-    uint64_t bytes, modified_ns, inode;
-    if (path_absolute(path, absolute) ||
-        libc_result(names_stat(libc_names(), DEADLINE_NEVER, absolute, &kind, &mode, &bytes, &modified_ns, &inode)))
-        return -1;
-    fill_status(status, kind, mode, bytes, modified_ns, inode);
+    handle_t read_end, write_end;
+    if (flags & ~(O_CLOEXEC | O_NONBLOCK))
+        return libc_fail(EINVAL);
+    err_t err = names_pipe(mount_local_names(), DEADLINE_NEVER, &read_end, &write_end);
+    if (err)
+        return err == E_FULL ? libc_fail(ENFILE) : libc_result(err);
+    int reader = fd_open(read_end, FILE_PIPE, O_RDONLY | flags, 0);
+    int writer = fd_open(write_end, FILE_PIPE, O_WRONLY | flags, 0);
+    if (reader < 0 || writer < 0) {
+        close(reader < 0 ? writer : reader);
+        return libc_fail(EMFILE);
+    }
+    ends[0] = reader;
+    ends[1] = writer;
     return 0;
 }
 
-int lstat(const char *restrict path, struct stat *restrict status)
+int pipe(int ends[2])
 {
-    return stat(path, status);
+    return pipe2(ends, 0);
 }
 
-int fstat(int fd, struct stat *status)
+/* ---- creating ---- */
+
+static err_t request_mkdir(handle_t server, const char *absolute, void *mode)
 {
-    uint32_t kind, mode;
-    uint64_t bytes, modified_ns, inode;
-    struct open_file *file = file_of(fd);
-    if (!file)
-        return -1;
-    err_t err = file_stat(file->handle, DEADLINE_NEVER, &kind, &mode, &bytes, &modified_ns, &inode);
-    if (err == E_OK)
-        fill_status(status, kind, mode, bytes, modified_ns, inode);
-    file_release(file);
-    return libc_result(err);
+    return names_mkdir(server, DEADLINE_NEVER, file_creation_mode(*(mode_t *)mode), absolute);
 }
 
-/* Nobody is refused by permission bits but by what a name space allows, so existing is enough. */
-int access(const char *path, int wanted)
+int mkdirat(int directory, const char *path, mode_t mode)
 {
-    struct stat status;
-    if (stat(path, &status))
-        return -1;
-    if ((wanted & X_OK) && S_ISREG(status.st_mode) && !(status.st_mode & 0111)) {
-        errno = EACCES;
-        return -1;
-    }
-    if ((wanted & W_OK) && !(status.st_mode & 0222)) {
-        errno = EROFS;
-        return -1;
-    }
-    return 0;
+    return libc_result(path_call(directory, path, false, request_mkdir, &mode));
 }
 
-static int remove_name(const char *path, bool directory)
+int mkdir(const char *path, mode_t mode)
 {
-    char absolute[PATH_MAX_BYTES];
-    if (path_absolute(path, absolute))
+    return mkdirat(AT_FDCWD, path, mode);
+}
+
+static err_t request_mknod(handle_t server, const char *absolute, void *context)
+{
+    mode_t mode = *(mode_t *)context;
+    err_t err = names_mknod(server, DEADLINE_NEVER, S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_creation_mode(mode),
+                            absolute, HANDLE_NONE);
+    return err == E_BAD_SYSCALL ? E_NOT_PERMITTED : err;
+}
+
+int mknodat(int directory, const char *path, mode_t mode, dev_t device)
+{
+    if (S_ISFIFO(mode) || S_ISSOCK(mode))
+        return libc_result(path_call(directory, path, false, request_mknod, &mode));
+    if (mode & S_IFMT && !S_ISREG(mode))
+        return libc_fail(EPERM);
+    int fd = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL, mode);
+    return fd < 0 ? -1 : close(fd);
+}
+
+int mknod(const char *path, mode_t mode, dev_t device)
+{
+    return mknodat(AT_FDCWD, path, mode, device);
+}
+
+int mkfifoat(int directory, const char *path, mode_t mode)
+{
+    return mknodat(directory, path, (mode & 07777) | S_IFIFO, 0);
+}
+
+int mkfifo(const char *path, mode_t mode)
+{
+    return mkfifoat(AT_FDCWD, path, mode);
+}
+
+static err_t request_symlink(handle_t server, const char *absolute, void *target)
+{
+    return names_symlink(server, DEADLINE_NEVER, target, absolute);
+}
+
+int symlinkat(const char *target, int directory, const char *path)
+{
+    return libc_result(path_call(directory, path, false, request_symlink, (void *)target));
+}
+
+int symlink(const char *target, const char *path)
+{
+    return symlinkat(target, AT_FDCWD, path);
+}
+
+static err_t request_readlink(handle_t server, const char *absolute, void *target)
+{
+    return mount_readlink(absolute, target);
+}
+
+ssize_t readlinkat(int directory, const char *restrict path, char *restrict to, size_t room)
+{
+    char target[PATH_MAX_BYTES];
+    if (libc_result(room ? path_call(directory, path, false, request_readlink, target) : E_INVALID))
         return -1;
-    return libc_result(names_unlink(libc_names(), DEADLINE_NEVER, directory, absolute));
+    size_t length = strnlen(target, room);
+    memcpy(to, target, length);
+    return (ssize_t)length;
+}
+
+ssize_t readlink(const char *restrict path, char *restrict to, size_t room)
+{
+    return readlinkat(AT_FDCWD, path, to, room);
+}
+
+/* ---- removing ---- */
+
+static bool ends_in_dots(const char *path)
+{
+    size_t end = path ? strlen(path) : 0, dots = 0;
+    while (end > 0 && path[end - 1] == '/')
+        end--;
+    while (dots < end && dots < 2 && path[end - 1 - dots] == '.')
+        dots++;
+    return dots > 0 && (dots == end || path[end - 1 - dots] == '/');
+}
+
+static err_t request_unlink(handle_t server, const char *absolute, void *flags)
+{
+    return names_unlink(server, DEADLINE_NEVER, *(int *)flags == AT_REMOVEDIR, absolute);
+}
+
+int unlinkat(int directory, const char *path, int flags)
+{
+    if (flags && (flags != AT_REMOVEDIR || ends_in_dots(path)))
+        return libc_fail(EINVAL);
+    return libc_result(path_call(directory, path, false, request_unlink, &flags));
 }
 
 int unlink(const char *path)
 {
-    return remove_name(path, false);
+    return unlinkat(AT_FDCWD, path, 0);
 }
 
 int rmdir(const char *path)
 {
-    return remove_name(path, true);
+    return unlinkat(AT_FDCWD, path, AT_REMOVEDIR);
 }
 
 int remove(const char *path)
@@ -147,117 +289,58 @@ int _remove_r(struct _reent *thread, const char *path)
     return remove(path);
 }
 
+/* ---- two names ---- */
+
+static err_t request_rename(handle_t server, const char *from, void *to)
+{
+    return names_rename(server, DEADLINE_NEVER, from, to);
+}
+
+static err_t request_link(handle_t server, const char *from, void *to)
+{
+    return names_link(server, DEADLINE_NEVER, from, to);
+}
+
+/* A new name with a final slash can only be a directory's. */
+static err_t check_final_slash(const char *source, const char *to)
+{
+    struct file_attributes attributes = {.kind = FILE_DIRECTORY};
+    err_t err = to[strlen(to) - 1] == '/' ? mount_attributes(source, &attributes) : E_OK;
+    return !err && attributes.kind != FILE_DIRECTORY ? E_NOT_DIRECTORY : err;
+}
+
+static int give_name(path_request *request, int from_directory, const char *from, bool follow, int to_directory,
+                     const char *to)
+{
+    char source[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
+    err_t err = path_resolve_at(from_directory, from, follow, source);
+    if (!err)
+        err = path_resolve_at(to_directory, to, false, target);
+    if (!err)
+        err = mount_is_data(source) == mount_is_data(target) ? check_final_slash(source, to) : E_CROSS_DEVICE;
+    return libc_result(err ? err : mount_call(source, request, target));
+}
+
+int renameat(int from_directory, const char *from, int to_directory, const char *to)
+{
+    if (ends_in_dots(from) || ends_in_dots(to))
+        return libc_fail(EINVAL);
+    return give_name(request_rename, from_directory, from, false, to_directory, to);
+}
+
 int rename(const char *from, const char *to)
 {
-    char absolute_from[PATH_MAX_BYTES], absolute_to[PATH_MAX_BYTES];
-    if (path_absolute(from, absolute_from) || path_absolute(to, absolute_to))
-        return -1;
-    return libc_result(names_rename(libc_names(), DEADLINE_NEVER, absolute_from, absolute_to));
+    return renameat(AT_FDCWD, from, AT_FDCWD, to);
 }
 
-int mkdir(const char *path, mode_t mode)
+int linkat(int from_directory, const char *from, int to_directory, const char *to, int flags)
 {
-    char absolute[PATH_MAX_BYTES];
-    if (path_absolute(path, absolute))
-        return -1;
-    return libc_result(names_mkdir(libc_names(), DEADLINE_NEVER, mode & ~creation_mask, absolute));
+    if (flags & ~AT_SYMLINK_FOLLOW)
+        return libc_fail(EINVAL);
+    return give_name(request_link, from_directory, from, flags != 0, to_directory, to);
 }
 
-mode_t umask(mode_t mask)
-{
-    mode_t before = creation_mask;
-    creation_mask = mask & 0777;
-    return before;
-}
-
-int ftruncate(int fd, off_t length)
-{
-    struct open_file *file = file_of(fd);
-    if (!file)
-        return -1;
-    err_t err = length < 0 ? E_INVALID : file_truncate(file->handle, DEADLINE_NEVER, (uint64_t)length);
-    file_release(file);
-    return libc_result(err);
-}
-
-int truncate(const char *path, off_t length)
-{
-    int fd = open(path, O_WRONLY);
-    if (fd < 0)
-        return -1;
-    int result = ftruncate(fd, length), error = errno;
-    close(fd);
-    errno = error;
-    return result;
-}
-
-/* What was written is with the server at once; there is nothing to push. */
-int fsync(int fd)
-{
-    struct open_file *file = file_of(fd);
-    if (!file)
-        return -1;
-    file_release(file);
-    return 0;
-}
-
-int pipe(int ends[2])
-{
-    handle_t read_end, write_end;
-    if (libc_result(names_pipe(libc_names(), DEADLINE_NEVER, &read_end, &write_end)))
-        return -1;
-    ends[0] = fd_open(read_end, FILE_PIPE, O_RDONLY, 0);
-    ends[1] = fd_open(write_end, FILE_PIPE, O_WRONLY, 0);
-    if (ends[0] >= 0 && ends[1] >= 0)
-        return 0;
-    for (int i = 0; i < 2; i++)
-        if (ends[i] >= 0)
-            close(ends[i]);
-    errno = EMFILE;
-    return -1;
-}
-
-/* The file services know no links, owners or times to set: said plainly. */
 int link(const char *from, const char *to)
 {
-    errno = ENOTSUP;
-    return -1;
-}
-
-int symlink(const char *from, const char *to)
-{
-    errno = ENOTSUP;
-    return -1;
-}
-
-ssize_t readlink(const char *restrict path, char *restrict to, size_t room)
-{
-    struct stat status;
-    if (stat(path, &status) == 0)
-        errno = EINVAL;
-    return -1;
-}
-
-int chmod(const char *path, mode_t mode)
-{
-    errno = ENOTSUP;
-    return -1;
-}
-
-int chown(const char *path, uid_t owner, gid_t group)
-{
-    errno = ENOTSUP;
-    return -1;
-}
-
-int utime(const char *path, const struct utimbuf *times)
-{
-    errno = ENOTSUP;
-    return -1;
-}
-
-int utimes(const char *path, const struct timeval *times)
-{
-    errno = ENOTSUP;
-    return -1;
+    return linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
 }

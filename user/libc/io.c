@@ -2,12 +2,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/file.h>
+#include <limits.h>
 #include <os/memory.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "libc.h"
+#include "files.h"
 
 static struct os_mutex transfer_lock;
 static struct os_memory transfer;
@@ -66,16 +68,34 @@ static err_t write_some(struct open_file *file, uint64_t offset, const void *fro
 /* Time-outs of sockets are EAGAIN in POSIX. */
 static int io_result(struct open_file *file, err_t err)
 {
+    if (err == E_ACCESS) /* not open in that direction */
+        return libc_fail(EBADF);
     return libc_result(err == E_TIMED_OUT && file->kind == FILE_SOCKET ? E_AGAIN : err);
+}
+
+/* A regular file gives a short count only at its end. */
+static err_t read_all(struct open_file *file, uint64_t offset, char *to, size_t bytes, size_t *done)
+{
+    while (*done < bytes) {
+        uint32_t count = 0;
+        err_t err =
+            read_some(file, offset == FILE_OFFSET_OWN ? offset : offset + *done, to + *done, bytes - *done, &count);
+        if (err)
+            return *done ? E_OK : err;
+        *done += count;
+        if (count < FILE_READ_DATA_MAX || (file_kind(file) != FILE_REGULAR && file->kind != FILE_ENDPOINT))
+            break;
+    }
+    return E_OK;
 }
 
 static ssize_t read_at(int fd, uint64_t offset, void *to, size_t bytes)
 {
-    uint32_t count = 0;
+    size_t count = 0;
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
-    err_t err = bytes ? read_some(file, offset, to, bytes, &count) : E_OK;
+    err_t err = read_all(file, offset, to, bytes, &count);
     int result = io_result(file, err);
     file_release(file);
     return result ? -1 : (ssize_t)count;
@@ -97,7 +117,10 @@ static err_t write_all(struct open_file *file, uint64_t offset, const char *from
         if (err == E_OK)
             *done += count;
     }
-    return err;
+    err_t not_durable = *done ? file_modified(file) : E_OK;
+    if (not_durable)
+        *done = 0;
+    return not_durable ? not_durable : err;
 }
 
 static ssize_t write_at(int fd, uint64_t offset, const void *from, size_t bytes)
@@ -124,44 +147,80 @@ ssize_t write(int fd, const void *from, size_t bytes)
     return write_at(fd, FILE_OFFSET_OWN, from, bytes);
 }
 
+static int check_position(int fd, off_t offset)
+{
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return -1;
+    uint32_t kind = file_kind(file);
+    file_release(file);
+    if (kind == FILE_PIPE || kind == FILE_SOCKET || kind == FILE_TERMINAL)
+        return libc_fail(ESPIPE);
+    return offset < 0 ? libc_fail(EINVAL) : 0;
+}
+
 ssize_t pread(int fd, void *to, size_t bytes, off_t offset)
 {
-    if (offset < 0)
-        return libc_result(E_INVALID);
+    if (check_position(fd, offset))
+        return -1;
     return read_at(fd, (uint64_t)offset, to, bytes);
 }
 
 ssize_t pwrite(int fd, const void *from, size_t bytes, off_t offset)
 {
-    if (offset < 0)
-        return libc_result(E_INVALID);
+    if (check_position(fd, offset))
+        return -1;
     return write_at(fd, (uint64_t)offset, from, bytes);
+}
+
+/* One buffer for all pieces, so that they travel in a single read or write. */
+struct joined {
+    char *bytes;
+    size_t length;
+    char small[PIPE_BUF];
+};
+
+static int joined_make(struct joined *joined, const struct iovec *pieces, int count)
+{
+    joined->length = 0;
+    if (count < 0 || count > IOV_MAX)
+        return libc_fail(EINVAL);
+    for (int i = 0; i < count; joined->length += pieces[i++].iov_len)
+        if (pieces[i].iov_len > SSIZE_MAX - joined->length)
+            return libc_fail(EINVAL);
+    joined->bytes = joined->length <= sizeof joined->small ? joined->small : malloc(joined->length);
+    return joined->bytes ? 0 : -1;
+}
+
+static void joined_free(struct joined *joined)
+{
+    if (joined->bytes != joined->small)
+        free(joined->bytes);
 }
 
 ssize_t readv(int fd, const struct iovec *pieces, int count)
 {
-    ssize_t total = 0;
-    for (int i = 0; i < count; i++) {
-        ssize_t got = read(fd, pieces[i].iov_base, pieces[i].iov_len);
-        if (got < 0)
-            return total ? total : -1;
-        total += got;
-        if ((size_t)got < pieces[i].iov_len)
-            break;
-    }
-    return total;
+    struct joined joined;
+    if (joined_make(&joined, pieces, count))
+        return -1;
+    ssize_t got = read(fd, joined.bytes, joined.length);
+    for (size_t at = 0; (ssize_t)at < got; at += pieces++->iov_len)
+        memcpy(pieces->iov_base, joined.bytes + at,
+               pieces->iov_len < (size_t)got - at ? pieces->iov_len : (size_t)got - at);
+    joined_free(&joined);
+    return got;
 }
 
 ssize_t writev(int fd, const struct iovec *pieces, int count)
 {
-    ssize_t total = 0;
-    for (int i = 0; i < count; i++) {
-        ssize_t put = write(fd, pieces[i].iov_base, pieces[i].iov_len);
-        if (put < 0)
-            return total ? total : -1;
-        total += put;
-    }
-    return total;
+    struct joined joined;
+    if (joined_make(&joined, pieces, count))
+        return -1;
+    for (size_t at = 0; at < joined.length; at += pieces++->iov_len)
+        memcpy(joined.bytes + at, pieces->iov_base, pieces->iov_len);
+    ssize_t put = write(fd, joined.bytes, joined.length);
+    joined_free(&joined);
+    return put;
 }
 
 off_t lseek(int fd, off_t offset, int whence)

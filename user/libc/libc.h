@@ -24,10 +24,13 @@ struct open_file {
     int flags;                    /* O_ACCMODE | O_APPEND | O_NONBLOCK */
     int socket;                   /* SOCK_STREAM or SOCK_DGRAM when it is one */
     uint64_t receive_ms, send_ms; /* SO_RCVTIMEO, SO_SNDTIMEO; 0: none */
-    uint64_t directory_position;
+    uint32_t device;              /* enum file_device; 0: not known */
+    bool uncommitted;             /* written since the last sync */
 };
 
 void fd_start(void);
+/* No descriptor from this one on is open. */
+int fd_end(void);
 /* A held reference, to be given back with file_release; NULL with errno EBADF. */
 struct open_file *file_of(int fd);
 void file_release(struct open_file *file);

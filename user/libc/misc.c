@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "libc.h"
@@ -75,59 +74,13 @@ int getpagesize(void)
     return (int)PAGE_BYTES;
 }
 
-long sysconf(int which)
+int clearenv(void)
 {
-    switch (which) {
-    case _SC_PAGESIZE:
-        return (long)PAGE_BYTES;
-    case _SC_OPEN_MAX:
-        return FDS_MAX;
-    case _SC_CLK_TCK:
-        return CLOCKS_PER_SEC;
-    case _SC_ARG_MAX:
-        return STARTUP_BYTES_MAX / 2;
-    case _SC_NPROCESSORS_ONLN:
-    case _SC_NPROCESSORS_CONF: {
-        struct system_info info;
-        handle_t system = os_startup_handle(STARTUP_SYSTEM);
-        return system && os_control(system, OP_SYSTEM_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK ? info.cpus : 1;
-    }
-    default:
-        errno = EINVAL;
-        return -1;
-    }
-}
-
-static bool cpu_random(uint64_t *value)
-{
-    uint32_t a = 1, b, c = 0, d;
-    __asm__("cpuid" : "+a"(a), "=b"(b), "+c"(c), "=d"(d));
-    for (int tries = 0; (c >> 30 & 1) && tries < 10; tries++) {
-        unsigned char good;
-        __asm__ volatile("rdrand %0; setc %1" : "=r"(*value), "=qm"(good) : : "cc");
-        if (good)
-            return true;
-    }
-    return false;
-}
-
-int getentropy(void *to, size_t bytes)
-{
-    handle_t system = os_startup_handle(STARTUP_SYSTEM);
-    if (bytes > 256) {
-        errno = EIO;
-        return -1;
-    }
-    if (system && os_control(system, OP_SYSTEM_RANDOM, (uint64_t)to, bytes, 0, 0).err == E_OK)
-        return 0;
-    for (size_t done = 0; done < bytes; done += 8) {
-        uint64_t value;
-        if (!cpu_random(&value)) {
-            errno = ENOSYS;
-            return -1;
-        }
-        memcpy((char *)to + done, &value, bytes - done < 8 ? bytes - done : 8);
-    }
+    static char *empty[] = {NULL};
+    if (environ)
+        environ[0] = NULL;
+    else
+        environ = empty;
     return 0;
 }
 
@@ -139,9 +92,10 @@ int sched_yield(void)
 
 static void say(const char *format, va_list arguments, const char *reason)
 {
-    fprintf(stderr, "%s: ", getprogname());
-    vfprintf(stderr, format, arguments);
-    fprintf(stderr, reason ? ": %s\n" : "\n", reason);
+    char text[2 * PATH_MAX_BYTES] = "";
+    if (format)
+        vsnprintf(text, sizeof text, format, arguments);
+    fprintf(stderr, "%s: %s%s%s\n", getprogname(), text, format && reason ? ": " : "", reason ? reason : "");
 }
 
 void warn(const char *format, ...)

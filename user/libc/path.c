@@ -1,6 +1,8 @@
-/* Paths: made absolute here, from a working directory that is only text; the name space does the rest. */
-#include <errno.h>
+/* Paths: made absolute here, from a working directory that is only text, and cleared of symbolic links. */
+#include <fcntl.h>
+#include <idl/file.h>
 #include <idl/names.h>
+#include <limits.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <stdlib.h>
@@ -8,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "libc.h"
+#include "files.h"
 
 static struct os_mutex lock;
 static char cwd[PATH_MAX_BYTES] = "/";
@@ -84,20 +86,169 @@ int path_absolute(const char *path, char absolute[PATH_MAX_BYTES])
     return 0;
 }
 
-int chdir(const char *path)
+/* Puts the directory that `path` is relative to into `absolute`, where the root has length 0. */
+static err_t start_at(int directory, const char *path, char absolute[PATH_MAX_BYTES], size_t *length)
+{
+    err_t err = E_OK;
+    if (!path || !*path)
+        return path ? E_NO_ENTRY : E_BAD_POINTER;
+    strcpy(absolute, "/");
+    if (*path != '/' && directory == AT_FDCWD) {
+        getcwd(absolute, PATH_MAX_BYTES);
+    } else if (*path != '/') {
+        struct open_file *file = file_of(directory);
+        if (!file)
+            return E_BAD_HANDLE;
+        err = file_kind(file) == FILE_DIRECTORY ? file_path(file->handle, DEADLINE_NEVER, absolute) : E_NOT_DIRECTORY;
+        file_release(file);
+    }
+    *length = absolute[1] ? strlen(absolute) : 0;
+    return err;
+}
+
+static void terminate(char *absolute, size_t length)
+{
+    strcpy(absolute + length, length ? "" : "/");
+}
+
+struct walk {
+    char *absolute; /* the part that is resolved */
+    size_t length;
+    char *rest; /* the remainder; it ends at the end of `pending`, so that link targets fit before it */
+    char pending[2 * PATH_MAX_BYTES];
+    int links;
+};
+
+static err_t push_front(struct walk *w, const char *text)
+{
+    size_t bytes = strlen(text);
+    if (bytes > (size_t)(w->rest - w->pending))
+        return E_TOO_LONG;
+    w->rest = memcpy(w->rest - bytes, text, bytes);
+    return E_OK;
+}
+
+static err_t follow_link(struct walk *w)
+{
+    char target[PATH_MAX_BYTES];
+    err_t err = ++w->links > SYMLOOP_MAX ? E_SYMLINK : mount_readlink(w->absolute, target);
+    if (err)
+        return err;
+    w->length = target[0] == '/' ? 0 : (size_t)(strrchr(w->absolute, '/') - w->absolute);
+    return push_front(w, target);
+}
+
+static err_t walk_name(struct walk *w, bool follow)
+{
+    struct file_attributes attributes;
+    const char *name = w->rest + strspn(w->rest, "/");
+    w->rest = (char *)name + strcspn(name, "/");
+    char separator = *w->rest;
+    size_t before = w->length;
+    *w->rest = 0;
+    if (!append(w->absolute, &w->length, name))
+        return E_TOO_LONG;
+    *w->rest = separator;
+    terminate(w->absolute, w->length);
+    if (w->length <= before || (!separator && !follow))
+        return E_OK;
+    err_t err = mount_attributes(w->absolute, &attributes);
+    if (err)
+        return err == E_NO_ENTRY && !w->rest[strspn(w->rest, "/")] ? E_OK : err;
+    if (attributes.kind == FILE_SYMLINK)
+        return follow_link(w);
+    return separator && attributes.kind != FILE_DIRECTORY ? E_NOT_DIRECTORY : E_OK;
+}
+
+err_t path_resolve_at(int directory, const char *path, bool follow, char absolute[PATH_MAX_BYTES])
+{
+    struct walk w = {.absolute = absolute};
+    w.rest = w.pending + sizeof w.pending - 1;
+    err_t err = start_at(directory, path, absolute, &w.length);
+    if (!err)
+        err = push_front(&w, path);
+    while (!err && *w.rest)
+        err = walk_name(&w, follow);
+    return err;
+}
+
+int path_resolve(const char *path, char absolute[PATH_MAX_BYTES])
+{
+    return libc_result(path_resolve_at(AT_FDCWD, path, true, absolute));
+}
+
+/* The canonical path by text alone. E_SYMLINK if its meaning depends on what kind of file a name in it is. */
+static err_t resolve_text(int directory, const char *path, char absolute[PATH_MAX_BYTES])
+{
+    size_t length;
+    err_t err = start_at(directory, path, absolute, &length);
+    if (err)
+        return err;
+    if (strstr(path, "../") || strchr("/.", path[strlen(path) - 1]))
+        return E_SYMLINK;
+    if (!append(absolute, &length, path))
+        return E_TOO_LONG;
+    terminate(absolute, length);
+    return E_OK;
+}
+
+err_t path_call(int directory, const char *path, bool follow, path_request *request, void *context)
 {
     char absolute[PATH_MAX_BYTES];
-    struct stat status;
-    if (path_absolute(path, absolute) || stat(absolute, &status))
+    err_t err = resolve_text(directory, path, absolute);
+    if (!err)
+        err = mount_call(absolute, request, context);
+    if (err != E_SYMLINK)
+        return err;
+    err = path_resolve_at(directory, path, follow, absolute);
+    return err ? err : mount_call(absolute, request, context);
+}
+
+err_t path_attributes(int directory, const char *path, bool follow, struct file_attributes *attributes_out)
+{
+    char absolute[PATH_MAX_BYTES];
+    err_t err = resolve_text(directory, path, absolute);
+    if (!err)
+        err = mount_attributes(absolute, attributes_out);
+    if (err ? err != E_SYMLINK : !follow || attributes_out->kind != FILE_SYMLINK)
+        return err;
+    err = path_resolve_at(directory, path, follow, absolute);
+    return err ? err : mount_attributes(absolute, attributes_out);
+}
+
+char *realpath(const char *restrict path, char *restrict resolved)
+{
+    char absolute[PATH_MAX_BYTES];
+    struct file_attributes attributes;
+    if (libc_result(path ? E_OK : E_INVALID) || path_resolve(path, absolute) ||
+        libc_result(mount_attributes(absolute, &attributes)))
+        return NULL;
+    return resolved ? strcpy(resolved, absolute) : strdup(absolute);
+}
+
+static int enter(int directory, const char *path)
+{
+    char absolute[PATH_MAX_BYTES];
+    struct file_attributes attributes;
+    if (libc_result(path_resolve_at(directory, path, true, absolute)) ||
+        libc_result(mount_attributes(absolute, &attributes)))
         return -1;
-    if (!S_ISDIR(status.st_mode)) {
-        errno = ENOTDIR;
-        return -1;
-    }
+    if (attributes.kind != FILE_DIRECTORY)
+        return libc_fail(ENOTDIR);
     os_mutex_lock(&lock);
     strcpy(cwd, absolute);
     os_mutex_unlock(&lock);
     return 0;
+}
+
+int chdir(const char *path)
+{
+    return enter(AT_FDCWD, path);
+}
+
+int fchdir(int fd)
+{
+    return fd < 0 ? libc_fail(EBADF) : enter(fd, ".");
 }
 
 char *getcwd(char *to, size_t room)
@@ -106,11 +257,12 @@ char *getcwd(char *to, size_t room)
     os_mutex_lock(&lock);
     strcpy(copy, cwd);
     os_mutex_unlock(&lock);
-    if (!to)
+    if (!to && !room)
         return strdup(copy);
     if (strlen(copy) >= room) {
         errno = room ? ERANGE : EINVAL;
         return NULL;
     }
-    return strcpy(to, copy);
+    to = to ? to : malloc(room);
+    return to ? strcpy(to, copy) : NULL;
 }

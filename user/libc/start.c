@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "libc.h"
+#include "files.h"
 
 int main(int argc, char **argv, char **envp);
 void __libc_init_array(void);
@@ -45,5 +45,5 @@ void os_main(const struct startup *startup)
 
 void _exit(int status)
 {
-    os_exit(1, (uint32_t)status & 0xff);
+    os_exit(1, (uint32_t)files_exiting(status) & 0xff);
 }

@@ -6,6 +6,7 @@
 
 void flockfile(FILE *stream)
 {
+    (void)fileno(stream); /* newlib creates the locks of the standard streams on first use */
     __lock_acquire_recursive(stream->_lock);
 }
 

@@ -3,6 +3,7 @@
 #include <test/check.h>
 
 #define POOL_PAGES 64
+#define NODES      300
 
 static struct memfs fs;
 static struct pages pool;
@@ -13,7 +14,9 @@ static void set_up(void)
     if (!memory)
         memory = aligned_alloc(PAGE_BYTES, POOL_PAGES * PAGE_BYTES);
     pages_init(&pool, memory, POOL_PAGES * PAGE_BYTES);
-    memfs_init(&fs, &pool);
+    static _Alignas(8) uint8_t storage[MEMFS_STORAGE_BYTES(NODES)];
+    memset(storage, 0, sizeof storage);
+    memfs_init(&fs, &pool, storage, NODES);
 }
 
 static uint32_t make(const char *path, enum file_kind kind)
@@ -162,8 +165,6 @@ static void test_nodes_run_out_cleanly(void)
         if (err == E_FULL)
             break;
         CHECK_EQUAL(err, E_OK);
-        if (made == 300) /* names are searched from front to back: keep the test short */
-            fs.next_new = MEMFS_NODES_MAX;
     }
     CHECK_EQUAL(memfs_unlink(&fs, memfs_child(&fs, MEMFS_ROOT, "n0", 2), false, 1), E_OK);
     CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "again", FILE_REGULAR, 0, 1, &node), E_OK);
@@ -207,12 +208,29 @@ static void test_against_model(void)
     CHECK_EQUAL(pool.used, 0);
 }
 
+static void test_contents_last_as_long_as_any_hard_link(void)
+{
+    uint32_t done, alias;
+    set_up();
+    uint32_t file = make("/f", FILE_REGULAR);
+    CHECK_EQUAL(memfs_write(&fs, file, 0, "hello", 5, 2, &done), E_OK);
+    CHECK_EQUAL(memfs_link(&fs, file, MEMFS_ROOT, "g", 3), E_OK);
+    CHECK_EQUAL(fs.nodes[file].links, 2);
+    CHECK_EQUAL(memfs_unlink(&fs, file, false, 4), E_OK);
+    CHECK_EQUAL(memfs_find(&fs, "/g", &alias), E_OK);
+    CHECK_EQUAL(fs.nodes[memfs_content(&fs, alias)].bytes, 5);
+    CHECK_EQUAL(memfs_unlink(&fs, alias, false, 5), E_OK);
+    CHECK_EQUAL(pool.used, 0);
+    CHECK_EQUAL(fs.node_count, 1);
+}
+
 int main(void)
 {
     RUN(test_names);
     RUN(test_open_file_outlives_its_name);
     RUN(test_removed_directory_takes_no_files);
     RUN(test_rename);
+    RUN(test_contents_last_as_long_as_any_hard_link);
     RUN(test_readdir_survives_changes);
     RUN(test_holes_and_the_bound);
     RUN(test_files_leave_a_reserve);

@@ -4,6 +4,10 @@
 #include <machine/endian.h>
 #include <stdint.h>
 
+#define __LITTLE_ENDIAN 1234
+#define __BIG_ENDIAN    4321
+#define __BYTE_ORDER    __LITTLE_ENDIAN
+
 #define htole16(x) ((uint16_t)(x))
 #define htole32(x) ((uint32_t)(x))
 #define htole64(x) ((uint64_t)(x))

@@ -1,4 +1,5 @@
-/* newlib's, with the program's name. */
+/* newlib's, with the program's name and clearenv. */
 #pragma once
 #include_next <stdlib.h>
 const char *getprogname(void);
+int clearenv(void);

@@ -1,6 +1,7 @@
 /* Open files: the file service. */
 #include "names.h"
 
+#include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -13,7 +14,7 @@ static uint64_t now_ns(void)
 
 static bool is_pipe(const struct open_file *file)
 {
-    return file->kind == OPEN_PIPE_READ || file->kind == OPEN_PIPE_WRITE;
+    return file->kind == OPEN_PIPE;
 }
 
 static bool is_directory(const struct open_file *file)
@@ -33,16 +34,28 @@ static err_t file_for(struct request *r, uint32_t needs, struct open_file **out)
 
 /* ---- reading ---- */
 
+static err_t read_device(uint32_t tag, uint8_t *to, uint32_t count, uint32_t *done_out)
+{
+    enum { RANDOM_BYTES_MAX = 256 };
+    err_t err = E_OK;
+    *done_out = tag == TAG_NULL_DEVICE ? 0 : count;
+    memset(to, 0, *done_out);
+    for (uint32_t at = 0; tag == TAG_RANDOM_DEVICE && !err && at < count; at += RANDOM_BYTES_MAX) {
+        uint32_t bytes = count - at < RANDOM_BYTES_MAX ? count - at : RANDOM_BYTES_MAX;
+        err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_RANDOM, (uint64_t)(to + at), bytes, 0, 0).err;
+    }
+    return err;
+}
+
 /* What kinds of files have in common: count bytes at offset, 0 at the end. */
 static err_t read_at(const struct open_file *file, uint64_t offset, void *to, uint32_t count, uint32_t *done_out)
 {
     *done_out = 0;
     if (is_directory(file))
         return E_IS_DIRECTORY;
-    if (file->kind == OPEN_ZERO_DEVICE) {
-        memset(to, 0, count);
-        *done_out = count;
-    } else if (file->kind == OPEN_MEMORY) {
+    if (file->kind == OPEN_DEVICE)
+        return read_device(names.fs.nodes[file->index].tag, to, count, done_out);
+    if (file->kind == OPEN_MEMORY) {
         *done_out = memfs_read(&names.fs, file->index, offset, to, count);
     } else if (file->kind == OPEN_PART) {
         const struct bundle_part *part = &names.bundle.parts[file->index];
@@ -98,9 +111,9 @@ static err_t file_handle_read_bulk(struct request *r, const struct file_read_bul
 static err_t write_moving(struct open_file *file, uint64_t offset, const void *from, uint32_t count,
                           uint32_t *written_out)
 {
-    if (file->kind == OPEN_NULL_DEVICE) {
+    if (file->kind == OPEN_DEVICE) {
         *written_out = count;
-        return E_OK;
+        return names.fs.nodes[file->index].tag == TAG_FULL_DEVICE ? E_FULL : E_OK;
     }
     if (file->kind != OPEN_MEMORY)
         return E_READ_ONLY;
@@ -145,20 +158,64 @@ static err_t file_handle_stat(struct request *r, const struct file_stat_in *in, 
     err_t err = file_for(r, 0, &file);
     if (err)
         return err;
-    *out = (struct file_stat_out){.kind = is_pipe(file) ? FILE_PIPE : FILE_ENDPOINT, .mode = 0666, .inode = r->badge};
-    if (file->kind == OPEN_MEMORY) {
-        const struct memfs_node *node = &names.fs.nodes[file->index];
-        *out = (struct file_stat_out){node->kind, node->mode, node->bytes, node->modified_ns, node->inode};
-    } else if (file->kind == OPEN_PART) {
-        const struct bundle_part *part = &names.bundle.parts[file->index];
-        *out = (struct file_stat_out){
-            .kind = FILE_REGULAR, .mode = part->mode, .bytes = part->bytes, .inode = (1ull << 32) + file->index};
-    } else if (file->kind == OPEN_BUNDLE_LIST) {
-        *out = (struct file_stat_out){
-            .kind = FILE_DIRECTORY, .mode = 0555, .inode = bundle_tree_inode(&names.bundle, file->path)};
-    } else if (is_pipe(file)) {
-        out->bytes = pipe_filled(&names.pipes[file->index].pipe);
-    }
+    struct file_attributes a = attributes_of_file(file);
+    *out = (struct file_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
+    return E_OK;
+}
+
+static err_t file_handle_attributes(struct request *r, const struct file_attributes_in *in,
+                                    struct file_attributes_out *out)
+{
+    static struct file_attributes attributes;
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    attributes = attributes_of_file(file);
+    out->attributes = (const void *)&attributes;
+    out->attributes_length = sizeof attributes;
+    return E_OK;
+}
+
+static err_t file_handle_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    if (file->kind == OPEN_PART || file->kind == OPEN_BUNDLE_LIST)
+        return E_READ_ONLY;
+    uint32_t node = is_pipe(file) ? names.pipes[file->index].node : file->index;
+    return node == MEMFS_NONE ? E_INVALID : attributes_change(node, in);
+}
+
+/* Files in memory have no slower copy to update. */
+static err_t file_handle_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    return is_pipe(file) || file->kind == OPEN_DEVICE ? E_INVALID : E_OK;
+}
+
+static err_t file_handle_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)
+{
+    struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    if (in->mask & ~(uint32_t)OPEN_APPEND)
+        return E_INVALID;
+    out->flags = file->flags = (uint8_t)((file->flags & ~in->mask) | (in->value & in->mask));
+    return E_OK;
+}
+
+static err_t file_handle_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file || !is_directory(file))
+        return E_NOT_DIRECTORY;
+    out->path = file->kind == OPEN_MEMORY ? memfs_path(&names.fs, file->index, (char *)names_bulk) : file->path;
+    if (!out->path)
+        return E_NO_ENTRY;
+    out->path_length = (uint32_t)strlen(out->path);
     return E_OK;
 }
 
@@ -213,9 +270,8 @@ static bool add_entry(uint32_t *used, enum file_kind kind, const char *name)
 
 static void list_memory(uint32_t dir, uint64_t base, uint64_t *position, uint32_t *used)
 {
-    for (;;) {
-        uint32_t n = memfs_entry(&names.fs, dir, *position - base);
-        if (n == MEMFS_NONE || !add_entry(used, names.fs.nodes[n].kind, names.fs.nodes[n].name))
+    for (uint32_t n = memfs_entry(&names.fs, dir, *position - base); n != MEMFS_NONE; n = names.fs.nodes[n].next) {
+        if (!add_entry(used, names.fs.nodes[n].kind, names.fs.nodes[n].name))
             return;
         *position = base + names.fs.nodes[n].sequence + 1;
     }
@@ -306,4 +362,11 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .terminal_get = no_terminal_get,
                                           .terminal_set = no_terminal_set,
                                           .terminal_owner = no_terminal_owner,
-                                          .poll = file_handle_poll};
+                                          .poll = file_handle_poll,
+                                          .attributes = file_handle_attributes,
+                                          .change = file_handle_change,
+                                          .sync = file_handle_sync,
+                                          .lock = locks_set,
+                                          .lock_test = locks_test,
+                                          .flags = file_handle_flags,
+                                          .path = file_handle_path};

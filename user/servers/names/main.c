@@ -10,34 +10,17 @@
 
 struct names names;
 
-/* Kept free of the Budget: stack, handles, message buffers, page tables. */
-#define RESERVE_BYTES (768u * 1024u)
-
 static void on_notified(struct server *s, uint64_t bits)
 {
-    if (bits & NOTIFY_REPLY_CANCELLED)
+    if (bits & NOTIFY_REPLY_CANCELLED) {
         pipes_drop_cancelled();
+        locks_advance();
+    }
 }
 
 static void on_closed(struct server *s, uint64_t badge)
 {
     open_closed(badge);
-}
-
-/* Files and pipes get what the Budget can pay for beyond the server's own tables. */
-static void make_pages(void)
-{
-    struct budget_info budget;
-    void *base;
-    if (os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0).err != E_OK)
-        os_panic("names: no Budget to live on");
-    uint64_t taken = budget.used_bytes + sizeof names + sizeof names_bulk + RESERVE_BYTES;
-    if (budget.limit_bytes < taken + 64 * PAGE_BYTES)
-        os_panic("names: %lu KiB are not enough", (unsigned long)(budget.limit_bytes / 1024));
-    uint64_t bytes = (budget.limit_bytes - taken) & ~(PAGE_BYTES - 1);
-    if (os_pages(bytes, &base) != E_OK)
-        os_panic("names: no memory for files");
-    pages_init(&names.pages, base, bytes);
 }
 
 static void make_bundle(void)
@@ -69,7 +52,7 @@ _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {NAMES_SERVED_BY(&tree_handlers), FILE_SERVED_BY(&file_handlers)};
     make_bundle();
-    make_pages();
+    memory_init();
     tree_init();
     add_services(startup);
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &names.endpoint) != E_OK ||

@@ -10,14 +10,29 @@ static uint32_t node_take(struct memfs *fs)
     uint32_t n = fs->free_list;
     if (n != MEMFS_NONE)
         fs->free_list = fs->nodes[n].next;
-    else if (fs->next_new < MEMFS_NODES_MAX)
+    else if (fs->next_new < fs->node_limit)
         n = fs->next_new++;
     else
         return MEMFS_NONE;
     struct memfs_node *node = &fs->nodes[n];
     memset(node, 0, offsetof(struct memfs_node, name));
     node->parent = node->first_child = node->last_child = node->next = node->previous = MEMFS_NONE;
+    node->content = n;
+    fs->node_count++;
     return n;
+}
+
+static uint32_t *bucket_of(const struct memfs *fs, uint32_t dir, const char *name, size_t bytes)
+{
+    uint32_t hash = dir * 2654435761u;
+    for (size_t i = 0; i < bytes; i++)
+        hash = (hash ^ (uint8_t)name[i]) * 16777619u;
+    return &fs->buckets[hash % fs->node_limit];
+}
+
+static void mark_modified(struct memfs_node *node, uint64_t now_ns)
+{
+    node->modified_ns = node->changed_ns = now_ns;
 }
 
 static void node_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *name)
@@ -35,6 +50,9 @@ static void node_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *na
     parent->last_child = n;
     node->sequence = ++fs->sequence;
     node->linked = true;
+    uint32_t *bucket = bucket_of(fs, dir, node->name, node->name_bytes);
+    node->same_hash = *bucket;
+    *bucket = n;
 }
 
 static void node_unlink(struct memfs *fs, uint32_t n)
@@ -49,32 +67,36 @@ static void node_unlink(struct memfs *fs, uint32_t n)
     else
         parent->last_child = node->previous;
     node->linked = false;
+    uint32_t *chain = bucket_of(fs, node->parent, node->name, node->name_bytes);
+    while (*chain != n)
+        chain = &fs->nodes[*chain].same_hash;
+    *chain = node->same_hash;
 }
 
 static void node_free_if_unused(struct memfs *fs, uint32_t n)
 {
     struct memfs_node *node = &fs->nodes[n];
-    if (node->linked || node->holds > 0)
+    if (node->links > 0 || node->holds > 0)
         return;
-    if (node->kind == FILE_REGULAR)
-        memfs_truncate(fs, n, 0, node->modified_ns);
+    memfs_truncate(fs, n, 0, node->modified_ns);
+    if (fs->freed)
+        fs->freed(node);
+    fs->node_count--;
     node->kind = 0;
     node->next = fs->free_list;
     fs->free_list = n;
 }
 
-void memfs_init(struct memfs *fs, struct pages *pages)
+void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t node_limit)
 {
-    fs->pages = pages;
-    fs->reserve = 0;
-    fs->next_new = 0;
-    fs->free_list = MEMFS_NONE;
-    fs->sequence = 0;
+    *fs = (struct memfs){.pages = pages, .free_list = MEMFS_NONE, .node_limit = node_limit, .nodes = storage};
+    fs->buckets = (uint32_t *)(fs->nodes + node_limit);
     uint32_t root = node_take(fs);
     ASSERT(root == MEMFS_ROOT);
     fs->nodes[root].kind = FILE_DIRECTORY;
     fs->nodes[root].mode = 0755;
     fs->nodes[root].linked = true;
+    fs->nodes[root].links = 1;
     fs->nodes[root].name_bytes = 0;
     fs->nodes[root].name[0] = 0;
 }
@@ -95,8 +117,9 @@ void memfs_release(struct memfs *fs, uint32_t n)
 
 uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, size_t bytes)
 {
-    for (uint32_t n = fs->nodes[dir].first_child; n != MEMFS_NONE; n = fs->nodes[n].next)
-        if (fs->nodes[n].name_bytes == bytes && memcmp(fs->nodes[n].name, name, bytes) == 0)
+    for (uint32_t n = *bucket_of(fs, dir, name, bytes); n != MEMFS_ROOT; n = fs->nodes[n].same_hash)
+        if (fs->nodes[n].parent == dir && fs->nodes[n].name_bytes == bytes &&
+            memcmp(fs->nodes[n].name, name, bytes) == 0)
             return n;
     return MEMFS_NONE;
 }
@@ -108,7 +131,7 @@ err_t memfs_find(const struct memfs *fs, const char *path, uint32_t *node_out)
     const char *part;
     while (path_next(path, &at, &part, &bytes)) {
         if (fs->nodes[n].kind != FILE_DIRECTORY)
-            return E_NOT_DIRECTORY;
+            return fs->nodes[n].kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
         n = memfs_child(fs, n, part, bytes);
         if (n == MEMFS_NONE)
             return E_NO_ENTRY;
@@ -130,7 +153,7 @@ err_t memfs_find_parent(const struct memfs *fs, const char *path, uint32_t *dir_
     if (err)
         return err;
     if (fs->nodes[*dir_out].kind != FILE_DIRECTORY)
-        return E_NOT_DIRECTORY;
+        return fs->nodes[*dir_out].kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
     *name_out = slash + 1;
     return E_OK;
 }
@@ -149,13 +172,45 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
         return E_FULL;
     struct memfs_node *node = &fs->nodes[n];
     node->kind = (uint8_t)kind;
-    node->mode = (uint16_t)(mode & 0777);
-    node->modified_ns = now_ns;
+    node->mode = (uint16_t)(mode & 07777);
+    node->links = 1;
+    node->accessed_ns = now_ns;
+    mark_modified(node, now_ns);
     node_link(fs, n, dir, name);
     node->inode = node->sequence; /* never given twice */
-    fs->nodes[dir].modified_ns = now_ns;
+    mark_modified(&fs->nodes[dir], now_ns);
     *node_out = n;
     return E_OK;
+}
+
+err_t memfs_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *name, uint64_t now_ns)
+{
+    uint32_t alias;
+    struct memfs_node *content = &fs->nodes[memfs_content(fs, n)];
+    if (content->kind == FILE_DIRECTORY)
+        return E_NOT_PERMITTED;
+    err_t err = memfs_create(fs, dir, name, content->kind, 0, now_ns, &alias);
+    if (err)
+        return err;
+    fs->nodes[alias].content = content->content;
+    fs->nodes[alias].links = 0;
+    content->links++;
+    content->changed_ns = now_ns;
+    return E_OK;
+}
+
+const char *memfs_path(const struct memfs *fs, uint32_t n, char buffer[PATH_BYTES_MAX])
+{
+    char *at = buffer + PATH_BYTES_MAX - 1;
+    for (*at = 0; n != MEMFS_ROOT; n = fs->nodes[n].parent) {
+        const struct memfs_node *node = &fs->nodes[n];
+        if (!node->linked || at - buffer <= node->name_bytes)
+            return NULL;
+        at -= node->name_bytes;
+        memcpy(at, node->name, node->name_bytes);
+        *--at = '/';
+    }
+    return at;
 }
 
 err_t memfs_unlink(struct memfs *fs, uint32_t n, bool directory, uint64_t now_ns)
@@ -170,7 +225,11 @@ err_t memfs_unlink(struct memfs *fs, uint32_t n, bool directory, uint64_t now_ns
     if (node->first_child != MEMFS_NONE)
         return E_NOT_EMPTY;
     node_unlink(fs, n);
-    fs->nodes[node->parent].modified_ns = now_ns;
+    mark_modified(&fs->nodes[node->parent], now_ns);
+    fs->nodes[node->content].links--;
+    fs->nodes[node->content].changed_ns = now_ns;
+    if (node->content != n)
+        node_free_if_unused(fs, node->content);
     node_free_if_unused(fs, n);
     return E_OK;
 }
@@ -189,7 +248,7 @@ err_t memfs_rename(struct memfs *fs, uint32_t n, uint32_t dir, const char *name,
 {
     struct memfs_node *node = &fs->nodes[n];
     uint32_t old = memfs_child(fs, dir, name, strlen(name));
-    if (old == n)
+    if (old != MEMFS_NONE && memfs_content(fs, old) == node->content)
         return E_OK;
     if (n == MEMFS_ROOT || is_inside(fs, dir, n))
         return E_INVALID;
@@ -201,10 +260,10 @@ err_t memfs_rename(struct memfs *fs, uint32_t n, uint32_t dir, const char *name,
         if (err)
             return err;
     }
-    fs->nodes[node->parent].modified_ns = now_ns;
+    mark_modified(&fs->nodes[node->parent], now_ns);
     node_unlink(fs, n);
     node_link(fs, n, dir, name);
-    fs->nodes[dir].modified_ns = now_ns;
+    mark_modified(&fs->nodes[dir], now_ns);
     return E_OK;
 }
 
@@ -268,7 +327,7 @@ err_t memfs_write(struct memfs *fs, uint32_t n, uint64_t offset, const void *fro
                   uint32_t *written_out)
 {
     struct memfs_node *node = &fs->nodes[n];
-    uint32_t done = 0;
+    uint32_t done = 0, used_before = fs->pages->used;
     *written_out = 0;
     if (count > 0 && (offset >= MEMFS_FILE_MAX || count > MEMFS_FILE_MAX - offset))
         return E_FULL;
@@ -281,12 +340,13 @@ err_t memfs_write(struct memfs *fs, uint32_t n, uint64_t offset, const void *fro
         memcpy((uint8_t *)pages_at(fs->pages, *slot) + in_page, (const uint8_t *)from + done, part);
         done += part;
     }
+    node->page_count += fs->pages->used - used_before;
     if (done == 0 && count > 0)
         return E_FULL;
     if (done > 0 && offset + done > node->bytes)
         node->bytes = offset + done;
     if (done > 0)
-        node->modified_ns = now_ns;
+        mark_modified(node, now_ns);
     *written_out = done;
     return E_OK;
 }
@@ -330,12 +390,14 @@ err_t memfs_truncate(struct memfs *fs, uint32_t n, uint64_t bytes, uint64_t now_
     if (bytes > MEMFS_FILE_MAX)
         return E_FULL;
     if (bytes <= node->bytes) { /* a write that found no room may have left tables beyond the end */
+        uint32_t used_before = fs->pages->used;
         pages_cut(fs, node, (bytes + PAGE_BYTES - 1) / PAGE_BYTES);
+        node->page_count -= used_before - fs->pages->used;
         uint32_t last = bytes % PAGE_BYTES ? page_of(fs, n, bytes / PAGE_BYTES) : PAGE_REF_NONE;
         if (last != PAGE_REF_NONE) /* what a later, longer file shows there must be zero */
             memset((uint8_t *)pages_at(fs->pages, last) + bytes % PAGE_BYTES, 0, PAGE_BYTES - bytes % PAGE_BYTES);
     }
     node->bytes = bytes;
-    node->modified_ns = now_ns;
+    mark_modified(node, now_ns);
     return E_OK;
 }

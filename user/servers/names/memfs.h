@@ -8,7 +8,6 @@
 
 #include <abi/file.h>
 
-#define MEMFS_NODES_MAX  4096u
 #define MEMFS_ROOT       0u
 #define MEMFS_NONE       UINT32_MAX
 #define MEMFS_DIRECT     4u
@@ -21,10 +20,12 @@ struct memfs_node {
     bool linked;
     uint16_t mode;
     uint32_t parent, first_child, last_child, next, previous;
-    uint32_t holds;
+    uint32_t same_hash; /* next in its hash bucket; MEMFS_ROOT ends the chain */
+    uint32_t content;   /* itself, or for a hard link the node that has the attributes and data */
+    uint32_t holds, links, user, group, page_count;
     uint32_t tag;      /* the owner's, for nodes that are neither file nor directory */
     uint64_t sequence; /* rises with each link; readdir goes by it */
-    uint64_t inode, bytes, modified_ns;
+    uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
     uint32_t direct[MEMFS_DIRECT], table; /* table: page of refs to pages of refs */
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
@@ -35,12 +36,23 @@ struct memfs {
     uint32_t reserve;             /* pages that files leave to others: a full /tmp must not stop pipes */
     uint32_t next_new, free_list; /* free nodes are linked through `next` */
     uint64_t sequence;
-    struct memfs_node nodes[MEMFS_NODES_MAX];
+    uint32_t node_limit, node_count;
+    struct memfs_node *nodes;
+    uint32_t *buckets;                            /* node_limit of them, by directory and name */
+    void (*freed)(const struct memfs_node *node); /* optional: releases what the tag stands for */
 };
 
-void memfs_init(struct memfs *fs, struct pages *pages);
+#define MEMFS_STORAGE_BYTES(nodes) ((nodes) * (sizeof(struct memfs_node) + sizeof(uint32_t)))
 
-/* The node of a canonical path. E_NO_ENTRY, E_NOT_DIRECTORY. */
+/* `storage` is MEMFS_STORAGE_BYTES(node_limit) zeroed bytes. */
+void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t node_limit);
+
+static inline uint32_t memfs_content(const struct memfs *fs, uint32_t node)
+{
+    return fs->nodes[node].content;
+}
+
+/* The node of a canonical path. E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK. */
 err_t memfs_find(const struct memfs *fs, const char *path, uint32_t *node_out);
 /* Its directory, and the last part of the path. E_INVALID for "/". */
 err_t memfs_find_parent(const struct memfs *fs, const char *path, uint32_t *dir_out, const char **name_out);
@@ -49,6 +61,10 @@ uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, siz
 /* A new, empty node. E_EXISTS, E_FULL. */
 err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode,
                    uint64_t now_ns, uint32_t *node_out);
+/* One more name for a node. E_EXISTS, E_FULL, E_NOT_PERMITTED for a directory. */
+err_t memfs_link(struct memfs *fs, uint32_t node, uint32_t dir, const char *name, uint64_t now_ns);
+/* The path of a linked node, written at the end of `buffer`; NULL if it has none that fits. */
+const char *memfs_path(const struct memfs *fs, uint32_t node, char buffer[PATH_BYTES_MAX]);
 /* Takes the name away; the node goes when it is no longer held. directory: rmdir, else unlink. *gone_out (may be NULL)
  * tells whether it has gone already. E_IS_DIRECTORY, E_NOT_DIRECTORY, E_NOT_EMPTY, E_BUSY for the root. */
 err_t memfs_unlink(struct memfs *fs, uint32_t node, bool directory, uint64_t now_ns);

@@ -9,10 +9,10 @@
 #include <idl/names.h>
 #include <os/serve.h>
 
-#define NAMES_FILES_MAX   1024u
-#define NAMES_PIPES_MAX   128u
-#define NAMES_WAITERS_MAX 256u
-#define NAMES_POLLS_MAX   256u
+#define NAMES_FILES_MAX   16384u
+#define NAMES_PIPES_MAX   4096u
+#define NAMES_WAITERS_MAX 4096u
+#define NAMES_POLLS_MAX   4096u
 #define NAMES_LINKS_MAX   64u
 
 enum open_kind {
@@ -20,10 +20,8 @@ enum open_kind {
     OPEN_MEMORY,      /* index: memfs node */
     OPEN_PART,        /* index: bundle part */
     OPEN_BUNDLE_LIST, /* a directory of the bundle: path */
-    OPEN_PIPE_READ,   /* index: pipe */
-    OPEN_PIPE_WRITE,
-    OPEN_NULL_DEVICE,
-    OPEN_ZERO_DEVICE
+    OPEN_PIPE,        /* index: pipe; the flags tell which end */
+    OPEN_DEVICE       /* index: memfs node, whose tag tells which */
 };
 
 /* An open file. Its endpoint's badge is its index + 1; badge 0 is the name space itself. */
@@ -36,18 +34,21 @@ struct open_file {
 };
 
 struct pipe_state {
-    bool used, reader_open, writer_open;
+    uint32_t readers, writers; /* free when both are 0 */
+    uint32_t waiting;          /* waiters */
+    uint32_t node;             /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
     struct pipe pipe;
 };
 
 /* A caller whose answer is owed: a reader of an empty pipe or a writer to a full one. */
-enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, WAITER_WRITE_BULK };
+enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, WAITER_WRITE_BULK, WAITER_OPEN };
 
 struct waiter {
     uint8_t op;
     uint32_t pipe, count;
     uint32_t page; /* WAITER_WRITE: the data */
     handle_t reply;
+    handle_t file; /* WAITER_OPEN: an end of a named pipe, given out when the other end opens */
     uint64_t order;
 };
 
@@ -71,7 +72,7 @@ struct names {
     handle_t endpoint, notification;
     struct pages pages;
     struct bundle_tree bundle;
-    uint32_t tmp; /* memfs node of /tmp */
+    uint32_t waiters_end, polls_end; /* entries from here on are free */
     uint64_t order;
     struct open_file files[NAMES_FILES_MAX];
     struct pipe_state pipes[NAMES_PIPES_MAX];
@@ -84,8 +85,10 @@ struct names {
 extern struct names names;
 
 /* Tags of memfs nodes of kind FILE_ENDPOINT that are built in; others are link numbers. */
-#define TAG_NULL_DEVICE 1000u
-#define TAG_ZERO_DEVICE 1001u
+#define TAG_NULL_DEVICE   1000u
+#define TAG_ZERO_DEVICE   1001u
+#define TAG_FULL_DEVICE   1002u
+#define TAG_RANDOM_DEVICE 1003u
 
 /* names.msg: tree.c. file.msg: file.c. */
 extern const struct names_server tree_handlers;
@@ -94,6 +97,23 @@ extern const struct file_server file_handlers;
 /* Makes /tmp, /dev and /svc, and an entry for each argument PATH=SERVICE. */
 void tree_init(void);
 void tree_add_service(const char *path, const char *service);
+
+/* memory.c: sets up names.pages and names.fs. */
+void memory_init(void);
+
+/* attributes.c */
+struct file_attributes attributes_of_node(uint32_t node);
+struct file_attributes attributes_of_part(const struct bundle_part *part);
+struct file_attributes attributes_of_bundle_directory(const char *path);
+struct file_attributes attributes_of_file(const struct open_file *file);
+err_t attributes_change(uint32_t node, const struct file_change_in *change);
+
+/* locks.c */
+err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);
+err_t locks_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out);
+void locks_file_closed(uint32_t badge);
+/* Grants what can be granted, and drops waiters that have given up. */
+void locks_advance(void);
 
 /* open.c */
 struct open_file *open_of_badge(uint64_t badge);
@@ -104,6 +124,7 @@ void open_closed(uint64_t badge);
 
 /* pipes.c */
 err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out);
+err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct names_open_out *out);
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out);
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in,
                   struct file_write_out *out);

@@ -34,10 +34,11 @@ void open_closed(uint64_t badge)
     struct open_file *file = open_of_badge(badge);
     if (!file)
         return;
+    locks_file_closed((uint32_t)badge);
     polls_forget((uint32_t)badge);
     if (file->kind == OPEN_MEMORY)
         memfs_release(&names.fs, file->index);
-    if (file->kind == OPEN_PIPE_READ || file->kind == OPEN_PIPE_WRITE)
+    if (file->kind == OPEN_PIPE)
         pipes_end_closed(file);
     file->kind = OPEN_NONE;
 }

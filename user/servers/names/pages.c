@@ -3,35 +3,88 @@
 #include <base/assert.h>
 #include <string.h>
 
+#define NO_CHUNK UINT32_MAX
+
+static uint32_t chunk_count(const struct pages *pool)
+{
+    return (pool->limit + CHUNK_PAGES - 1) / CHUNK_PAGES;
+}
+
 void pages_init(struct pages *pool, void *base, uint64_t bytes)
 {
-    *pool = (struct pages){.base = base, .limit = (uint32_t)(bytes / PAGE_BYTES), .next_new = 1};
-    ASSERT(pool->limit >= 2);
+    ASSERT(bytes >= 2 * PAGE_BYTES && bytes <= POOL_BYTES_MAX);
+    memset(pool, 0, offsetof(struct pages, taken));
+    pool->base = base;
+    pool->limit = (uint32_t)(bytes / PAGE_BYTES);
+    pool->spare = NO_CHUNK;
+    memset(pool->taken, 0, chunk_count(pool) * sizeof *pool->taken);
+    pool->taken[0] = 1; /* PAGE_REF_NONE */
+}
+
+static bool make_usable(struct pages *pool, uint32_t chunk)
+{
+    if (!pool->commit || chunk < pool->kept_chunks || pool->taken[chunk])
+        return true;
+    if (chunk != pool->spare)
+        return pool->commit(pages_at(pool, chunk * CHUNK_PAGES));
+    pool->spare = NO_CHUNK;
+    return true;
+}
+
+/* The lowest free page of chunks first..end-1. Taking low pages first lets high chunks drain. */
+static uint32_t take_between(struct pages *pool, uint32_t first, uint32_t end)
+{
+    uint32_t chunk = first;
+    while (chunk < end && pool->taken[chunk] == UINT64_MAX)
+        chunk++;
+    if (chunk == end)
+        return PAGE_REF_NONE;
+    uint32_t page = chunk * CHUNK_PAGES + (uint32_t)__builtin_ctzll(~pool->taken[chunk]);
+    if (page >= pool->limit || !make_usable(pool, chunk))
+        return PAGE_REF_NONE;
+    pool->taken[chunk] |= 1ull << page % CHUNK_PAGES;
+    pool->used++;
+    memset(pages_at(pool, page), 0, PAGE_BYTES);
+    return page;
 }
 
 uint32_t pages_take(struct pages *pool)
 {
-    uint32_t page = pool->free_list;
-    if (page != PAGE_REF_NONE)
-        memcpy(&pool->free_list, pages_at(pool, page), sizeof pool->free_list);
-    else if (pool->next_new < pool->limit)
-        page = pool->next_new++;
-    else
-        return PAGE_REF_NONE;
-    memset(pages_at(pool, page), 0, PAGE_BYTES);
-    pool->used++;
-    return page;
+    uint32_t page = take_between(pool, 0, pool->kept_chunks);
+    return page != PAGE_REF_NONE ? page : pages_take_leaving(pool, 0);
 }
 
 uint32_t pages_take_leaving(struct pages *pool, uint32_t reserve)
 {
-    return pages_left(pool) > reserve ? pages_take(pool) : PAGE_REF_NONE;
+    if (pages_left(pool) <= reserve)
+        return PAGE_REF_NONE;
+    uint32_t first = pool->search_from > pool->kept_chunks ? pool->search_from : pool->kept_chunks;
+    uint32_t page = take_between(pool, first, chunk_count(pool));
+    if (page != PAGE_REF_NONE)
+        pool->search_from = page / CHUNK_PAGES;
+    return page;
+}
+
+/* The lowest empty chunk stays committed, so that one page coming and going costs no system calls. */
+static void chunk_emptied(struct pages *pool, uint32_t chunk)
+{
+    uint32_t surplus = chunk > pool->spare ? chunk : pool->spare;
+    pool->spare = chunk < pool->spare ? chunk : pool->spare;
+    if (surplus != NO_CHUNK)
+        pool->release(pages_at(pool, surplus * CHUNK_PAGES));
 }
 
 void pages_give(struct pages *pool, uint32_t page)
 {
-    ASSERT(page != PAGE_REF_NONE && page < pool->next_new && pool->used > 0);
-    memcpy(pages_at(pool, page), &pool->free_list, sizeof pool->free_list);
-    pool->free_list = page;
+    uint32_t chunk = page / CHUNK_PAGES;
+    uint64_t bit = 1ull << page % CHUNK_PAGES;
+    ASSERT(page != PAGE_REF_NONE && page < pool->limit && (pool->taken[chunk] & bit));
+    pool->taken[chunk] &= ~bit;
     pool->used--;
+    if (chunk < pool->kept_chunks)
+        return;
+    if (chunk < pool->search_from)
+        pool->search_from = chunk;
+    if (pool->release && !pool->taken[chunk])
+        chunk_emptied(pool, chunk);
 }

@@ -1,17 +1,25 @@
-/* A pool of 4 KiB pages that files and pipes in memory are made of. The pool never hands out more than its bound, which
- * lies below what the server's Budget can pay: a full pool is a clean E_FULL, never a fault. Pure. */
+/* A pool of 4 KiB pages that files and pipes in memory are made of. Memory is committed in chunks before it is used: a
+ * full pool or a full machine is a clean E_FULL, never a fault. Pure. */
 #pragma once
 
 #include <abi/types.h>
 
-#define PAGE_REF_NONE 0u /* page number 0 is never given out */
+#define PAGE_REF_NONE  0u /* page number 0 is never given out */
+#define CHUNK_PAGES    64u
+#define CHUNK_BYTES    (CHUNK_PAGES * PAGE_BYTES)
+#define POOL_BYTES_MAX (16ull << 30)
 
 struct pages {
     uint8_t *base;
     uint32_t limit; /* pages at base, page 0 included */
-    uint32_t next_new;
-    uint32_t free_list; /* linked through the first word of each free page */
     uint32_t used;
+    /* Optional, set after pages_init: back a chunk with memory, and return that memory. */
+    bool (*commit)(void *chunk);
+    void (*release)(void *chunk);
+    uint32_t kept_chunks; /* the first chunks: always committed, and only pages_take uses them */
+    uint32_t spare;       /* an empty chunk that is still committed */
+    uint32_t search_from; /* chunks below it are full or kept */
+    uint64_t taken[POOL_BYTES_MAX / CHUNK_BYTES];
 };
 
 void pages_init(struct pages *pool, void *base, uint64_t bytes);

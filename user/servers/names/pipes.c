@@ -12,21 +12,40 @@ static struct pipe_state *pipe_of(const struct open_file *file)
     return &names.pipes[file->index];
 }
 
-err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out)
+/* Prepares a free pipe; it stays free until an end is opened. */
+static err_t find_free(uint32_t *pipe_out)
 {
     uint32_t i = 0;
-    while (i < NAMES_PIPES_MAX && names.pipes[i].used)
+    while (i < NAMES_PIPES_MAX && (names.pipes[i].readers || names.pipes[i].writers))
         i++;
     if (i == NAMES_PIPES_MAX)
         return E_FULL;
-    err_t err = open_make(OPEN_PIPE_READ, i, OPEN_READ, read_end_out, NULL);
+    names.pipes[i] = (struct pipe_state){.node = MEMFS_NONE};
+    *pipe_out = i;
+    return E_OK;
+}
+
+static err_t open_end(uint32_t pipe, uint32_t flags, handle_t *end_out)
+{
+    err_t err = open_make(OPEN_PIPE, pipe, flags, end_out, NULL);
     if (err)
         return err;
-    names.pipes[i] = (struct pipe_state){.used = true, .reader_open = true};
-    err = open_make(OPEN_PIPE_WRITE, i, OPEN_WRITE, write_end_out, NULL);
+    names.pipes[pipe].readers += (flags & OPEN_READ) != 0;
+    names.pipes[pipe].writers += (flags & OPEN_WRITE) != 0;
+    return E_OK;
+}
+
+err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out)
+{
+    uint32_t pipe;
+    err_t err = find_free(&pipe);
+    if (!err)
+        err = open_end(pipe, OPEN_READ, read_end_out);
+    if (err)
+        return err;
+    err = open_end(pipe, OPEN_WRITE, write_end_out);
     if (err) /* the read end's closing frees the pipe */
         os_handle_close(*read_end_out);
-    names.pipes[i].writer_open = err == E_OK;
     return err;
 }
 
@@ -41,9 +60,10 @@ static bool is_reader(const struct waiter *w)
 static struct waiter *waiter_first(uint32_t pipe, bool reader)
 {
     struct waiter *first = NULL;
-    for (uint32_t i = 0; i < NAMES_WAITERS_MAX; i++) {
+    for (uint32_t i = 0; names.pipes[pipe].waiting && i < names.waiters_end; i++) {
         struct waiter *w = &names.waiters[i];
-        if (w->op != WAITER_NONE && w->pipe == pipe && is_reader(w) == reader && (!first || w->order < first->order))
+        if (w->op != WAITER_NONE && w->op != WAITER_OPEN && w->pipe == pipe && is_reader(w) == reader &&
+            (!first || w->order < first->order))
             first = w;
     }
     return first;
@@ -53,25 +73,49 @@ static void waiter_free(struct waiter *w)
 {
     if (w->page != PAGE_REF_NONE)
         pages_give(&names.pages, w->page);
+    if (w->file)
+        os_handle_close(w->file);
     w->op = WAITER_NONE;
+    names.pipes[w->pipe].waiting--;
+    while (names.waiters_end > 0 && names.waiters[names.waiters_end - 1].op == WAITER_NONE)
+        names.waiters_end--;
+}
+
+static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct request *r)
+{
+    uint32_t i = 0;
+    while (i < names.waiters_end && names.waiters[i].op != WAITER_NONE)
+        i++;
+    if (i == NAMES_WAITERS_MAX)
+        return NULL;
+    names.waiters_end += i == names.waiters_end;
+    names.pipes[pipe].waiting++;
+    names.waiters[i] =
+        (struct waiter){.op = (uint8_t)op, .pipe = pipe, .reply = request_keep(r), .order = ++names.order};
+    return &names.waiters[i];
 }
 
 static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint32_t count, const void *data, struct request *r)
 {
-    uint32_t i = 0, page = PAGE_REF_NONE;
-    while (i < NAMES_WAITERS_MAX && names.waiters[i].op != WAITER_NONE)
-        i++;
-    if (i == NAMES_WAITERS_MAX || (data && (page = pages_take(&names.pages)) == PAGE_REF_NONE))
+    uint32_t page = PAGE_REF_NONE;
+    if (data && (page = pages_take(&names.pages)) == PAGE_REF_NONE)
         return E_FULL;
+    struct waiter *w = waiter_make(op, pipe, r);
+    if (!w) {
+        if (data)
+            pages_give(&names.pages, page);
+        return E_FULL;
+    }
     if (data)
         memcpy(pages_at(&names.pages, page), data, count);
-    names.waiters[i] = (struct waiter){(uint8_t)op, pipe, count, page, request_keep(r), ++names.order};
+    w->count = count;
+    w->page = page;
     return REPLY_LATER;
 }
 
 void pipes_drop_cancelled(void)
 {
-    for (uint32_t i = 0; i < NAMES_WAITERS_MAX; i++) {
+    for (uint32_t i = 0; i < names.waiters_end; i++) {
         struct waiter *w = &names.waiters[i];
         if (w->op == WAITER_NONE || reply_wanted(w->reply))
             continue;
@@ -84,18 +128,18 @@ void pipes_drop_cancelled(void)
 
 static bool can_read(const struct pipe_state *p)
 {
-    return pipe_filled(&p->pipe) > 0 || !p->writer_open;
+    return pipe_filled(&p->pipe) > 0 || !p->writers;
 }
 
 static bool can_write(const struct pipe_state *p, uint32_t count)
 {
     uint32_t needed = count <= ATOMIC_BYTES ? count : 1;
-    return pipe_room(&p->pipe) >= needed || !p->reader_open;
+    return pipe_room(&p->pipe) >= needed || !p->readers;
 }
 
 static err_t put_bytes(struct pipe_state *p, const void *from, uint32_t count, uint32_t *written_out)
 {
-    if (!p->reader_open)
+    if (!p->readers)
         return E_PIPE;
     *written_out = pipe_put(&p->pipe, &names.pages, from, count);
     return *written_out == 0 && count > 0 ? E_FULL : E_OK; /* there was room: the page pool is used up */
@@ -105,7 +149,7 @@ static err_t put_lent(struct pipe_state *p, handle_t reply, uint32_t count, uint
 {
     uint32_t room = pipe_room(&p->pipe);
     count = count < room ? count : room;
-    err_t err = p->reader_open ? lent_read(reply, 0, names_bulk, count) : E_PIPE;
+    err_t err = p->readers ? lent_read(reply, 0, names_bulk, count) : E_PIPE;
     return err ? err : put_bytes(p, names_bulk, count, written_out);
 }
 
@@ -217,21 +261,75 @@ err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t lengt
 uint32_t pipes_ready(const struct open_file *file)
 {
     const struct pipe_state *p = pipe_of(file);
-    if (file->kind == OPEN_PIPE_READ)
-        return (can_read(p) ? POLL_READABLE : 0u) | (p->writer_open ? 0u : POLL_HANGUP);
-    return (can_write(p, ATOMIC_BYTES) ? POLL_WRITABLE : 0u) | (p->reader_open ? 0u : POLL_HANGUP);
+    uint32_t ready = 0;
+    if (file->flags & OPEN_READ)
+        ready |= (can_read(p) ? POLL_READABLE : 0u) | (p->writers ? 0u : POLL_HANGUP);
+    if (file->flags & OPEN_WRITE)
+        ready |= (can_write(p, ATOMIC_BYTES) ? POLL_WRITABLE : 0u) | (p->readers ? 0u : POLL_HANGUP);
+    return ready;
 }
 
 void pipes_end_closed(struct open_file *file)
 {
     struct pipe_state *p = pipe_of(file);
-    if (file->kind == OPEN_PIPE_READ)
-        p->reader_open = false;
-    else
-        p->writer_open = false;
+    p->readers -= (file->flags & OPEN_READ) != 0;
+    p->writers -= (file->flags & OPEN_WRITE) != 0;
     advance(file->index);
-    if (!p->reader_open && !p->writer_open) {
-        pipe_clear(&p->pipe, &names.pages);
-        p->used = false;
+    if (p->readers || p->writers)
+        return;
+    pipe_clear(&p->pipe, &names.pages);
+    if (p->node != MEMFS_NONE) {
+        names.fs.nodes[p->node].tag = 0;
+        memfs_release(&names.fs, p->node);
     }
+}
+
+/* ---- named pipes ---- */
+
+static void answer_openers(uint32_t pipe)
+{
+    for (uint32_t i = 0; i < names.waiters_end; i++) {
+        struct waiter *w = &names.waiters[i];
+        if (w->op != WAITER_OPEN || w->pipe != pipe)
+            continue;
+        names_open_reply(w->reply, E_OK, &(struct names_open_out){.file = w->file, .kind = FILE_PIPE});
+        waiter_free(w);
+    }
+}
+
+static err_t await_other_end(uint32_t pipe, handle_t end, struct request *r)
+{
+    struct waiter *w = waiter_make(WAITER_OPEN, pipe, r);
+    if (!w) {
+        os_handle_close(end);
+        return E_FULL;
+    }
+    w->file = end;
+    return REPLY_LATER;
+}
+
+err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct names_open_out *out)
+{
+    uint32_t *tag = &names.fs.nodes[node].tag, pipe = *tag - 1;
+    handle_t end;
+    if (!(flags & (OPEN_READ | OPEN_WRITE)))
+        return E_INVALID;
+    if (!*tag && find_free(&pipe) != E_OK)
+        return E_FULL;
+    struct pipe_state *p = &names.pipes[pipe];
+    if (flags & OPEN_NO_WAIT && !(flags & OPEN_READ) && !p->readers)
+        return E_NO_DEVICE;
+    err_t err = open_end(pipe, flags, &end);
+    if (err)
+        return err;
+    if (!*tag)
+        memfs_hold(&names.fs, node);
+    *tag = pipe + 1;
+    p->node = node;
+    if (p->readers && p->writers)
+        answer_openers(pipe);
+    else if (!(flags & OPEN_NO_WAIT))
+        return await_other_end(pipe, end, r);
+    *out = (struct names_open_out){.file = end, .file_give = true, .kind = FILE_PIPE};
+    return E_OK;
 }

@@ -18,7 +18,7 @@ err_t polls_add(uint32_t badge, const struct file_poll_in *in, struct request *r
         return err;
     if (info.type != OBJECT_NOTIFICATION)
         return E_WRONG_TYPE;
-    for (uint32_t i = 0; i < NAMES_POLLS_MAX; i++) {
+    for (uint32_t i = 0; i < names.polls_end; i++) {
         struct poll *p = &names.polls[i];
         if (p->file == badge && p->serial == info.serial) {
             poll_free(p);
@@ -28,6 +28,8 @@ err_t polls_add(uint32_t badge, const struct file_poll_in *in, struct request *r
         if (p->file == 0 && !place)
             place = p;
     }
+    if (!place && names.polls_end < NAMES_POLLS_MAX)
+        place = &names.polls[names.polls_end++];
     if (!place)
         return E_FULL;
     *place = (struct poll){badge, in->events, in->bits, info.serial, request_take(r, in->notification)};
@@ -36,7 +38,7 @@ err_t polls_add(uint32_t badge, const struct file_poll_in *in, struct request *r
 
 void polls_check_pipe(uint32_t pipe)
 {
-    for (uint32_t i = 0; i < NAMES_POLLS_MAX; i++) {
+    for (uint32_t i = 0; i < names.polls_end; i++) {
         struct poll *p = &names.polls[i];
         const struct open_file *file = p->file ? open_of_badge(p->file) : NULL;
         if (!file || file->index != pipe || !(pipes_ready(file) & (p->events | POLL_HANGUP)))
@@ -48,7 +50,9 @@ void polls_check_pipe(uint32_t pipe)
 
 void polls_forget(uint32_t badge)
 {
-    for (uint32_t i = 0; i < NAMES_POLLS_MAX; i++)
+    for (uint32_t i = 0; i < names.polls_end; i++)
         if (names.polls[i].file == badge)
             poll_free(&names.polls[i]);
+    while (names.polls_end > 0 && !names.polls[names.polls_end - 1].file)
+        names.polls_end--;
 }

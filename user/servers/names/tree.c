@@ -1,4 +1,4 @@
-/* Paths: the names service. /tmp, /dev and /svc are nodes in memory, everything else is the boot bundle. */
+/* Paths: the names service. /tmp, /dev, /svc and /usr are nodes in memory, everything else is the boot bundle. */
 #include "names.h"
 
 #include <idl/supervisor.h>
@@ -20,13 +20,15 @@ static bool starts_with(const char *path, const char *dir)
 
 static bool is_in_memory(const char *path)
 {
-    return starts_with(path, "/tmp") || starts_with(path, "/dev") || starts_with(path, "/svc");
+    size_t at = 0, bytes;
+    const char *first;
+    return path_next(path, &at, &first, &bytes) && memfs_child(&names.fs, MEMFS_ROOT, first, bytes) != MEMFS_NONE;
 }
 
 /* May names come and go here? */
 static bool is_below_tmp(const char *path)
 {
-    return starts_with(path, "/tmp") && path[4] == '/';
+    return strncmp(path, "/tmp/", 5) == 0 || strncmp(path, "/dev/shm/", 9) == 0;
 }
 static bool is_bindable(const char *path)
 {
@@ -54,13 +56,42 @@ static err_t link_take(const char *service, handle_t endpoint, uint32_t *link_ou
     return E_FULL;
 }
 
+static err_t create_node(const char *path, enum file_kind kind, uint32_t mode, uint32_t *node_out)
+{
+    uint32_t dir;
+    const char *name;
+    err_t err = memfs_find_parent(&names.fs, path, &dir, &name);
+    return err ? err : memfs_create(&names.fs, dir, name, kind, mode, now_ns(), node_out);
+}
+
+static err_t create_symlink(const char *path, const char *target)
+{
+    uint32_t node, written;
+    err_t err = create_node(path, FILE_SYMLINK, 0777, &node);
+    if (err)
+        return err;
+    err = memfs_write(&names.fs, node, 0, target, (uint32_t)strlen(target), now_ns(), &written);
+    if (err)
+        memfs_unlink(&names.fs, node, false, now_ns());
+    return err;
+}
+
 static void add_node(const char *path, enum file_kind kind, uint32_t mode, uint32_t tag)
 {
-    uint32_t dir, node;
-    const char *name;
-    if (memfs_find_parent(&names.fs, path, &dir, &name) == E_OK &&
-        memfs_create(&names.fs, dir, name, kind, mode, now_ns(), &node) == E_OK)
+    uint32_t node;
+    if (create_node(path, kind, mode, &node) == E_OK)
         names.fs.nodes[node].tag = tag;
+}
+
+/* The tag of a socket is the handle of its endpoint, and that of a binding is its link. */
+static void release_tag(const struct memfs_node *node)
+{
+    if (node->kind == FILE_SOCKET && node->tag)
+        os_handle_close(node->tag);
+    if (node->kind == FILE_ENDPOINT) {
+        os_handle_close(names.links[node->tag].endpoint);
+        names.links[node->tag].used = false;
+    }
 }
 
 void tree_add_service(const char *path, const char *service)
@@ -72,13 +103,19 @@ void tree_add_service(const char *path, const char *service)
 
 void tree_init(void)
 {
-    memfs_init(&names.fs, &names.pages);
-    names.fs.reserve = names.pages.limit / 8;
-    add_node("/tmp", FILE_DIRECTORY, 0777, 0);
+    names.fs.freed = release_tag;
+    add_node("/tmp", FILE_DIRECTORY, 01777, 0);
     add_node("/dev", FILE_DIRECTORY, 0755, 0);
     add_node("/svc", FILE_DIRECTORY, 0755, 0);
     add_node("/dev/null", FILE_ENDPOINT, 0666, TAG_NULL_DEVICE);
-    add_node("/dev/zero", FILE_ENDPOINT, 0444, TAG_ZERO_DEVICE);
+    add_node("/dev/zero", FILE_ENDPOINT, 0666, TAG_ZERO_DEVICE);
+    add_node("/dev/full", FILE_ENDPOINT, 0666, TAG_FULL_DEVICE);
+    add_node("/dev/random", FILE_ENDPOINT, 0666, TAG_RANDOM_DEVICE);
+    add_node("/dev/urandom", FILE_ENDPOINT, 0666, TAG_RANDOM_DEVICE);
+    add_node("/dev/shm", FILE_DIRECTORY, 01777, 0);
+    add_node("/data", FILE_DIRECTORY, 0555, 0); /* the mount point: libc sends these paths to the fs service */
+    add_node("/usr", FILE_DIRECTORY, 0555, 0);
+    create_symlink("/usr/bin", "/bin");
 }
 
 static err_t open_link(const struct memfs_node *node, struct names_open_out *out)
@@ -95,13 +132,15 @@ static err_t open_link(const struct memfs_node *node, struct names_open_out *out
 
 static err_t open_service(const struct memfs_node *node, uint32_t flags, struct names_open_out *out)
 {
-    if (flags & OPEN_DIRECTORY)
-        return E_NOT_DIRECTORY;
+    if (node->kind == FILE_SOCKET) {
+        *out = (struct names_open_out){.file = node->tag, .kind = FILE_SOCKET};
+        return node->tag ? E_OK : E_NO_DEVICE;
+    }
     if (node->tag < NAMES_LINKS_MAX)
         return open_link(node, out);
     out->kind = FILE_ENDPOINT;
     out->file_give = true;
-    return open_make(node->tag == TAG_NULL_DEVICE ? OPEN_NULL_DEVICE : OPEN_ZERO_DEVICE, 0, flags, &out->file, NULL);
+    return open_make(OPEN_DEVICE, node->content, flags, &out->file, NULL);
 }
 
 /* ---- open ---- */
@@ -145,27 +184,28 @@ static err_t find_or_create(const struct path *path, uint32_t flags, uint32_t mo
         return E_READ_ONLY;
     if (path->must_be_directory || flags & OPEN_DIRECTORY)
         return E_NO_ENTRY;
-    uint32_t dir;
-    const char *name;
-    err = memfs_find_parent(&names.fs, path->text, &dir, &name);
-    return err ? err : memfs_create(&names.fs, dir, name, FILE_REGULAR, mode, now_ns(), node_out);
+    return create_node(path->text, FILE_REGULAR, mode, node_out);
 }
 
-static err_t open_memory(const struct path *path, uint32_t flags, uint32_t mode, struct names_open_out *out)
+static err_t open_memory(struct request *r, const struct path *path, uint32_t flags, uint32_t mode,
+                         struct names_open_out *out)
 {
     uint32_t n;
     err_t err = find_or_create(path, flags, mode, &n);
     if (err)
         return err;
+    n = memfs_content(&names.fs, n);
     const struct memfs_node *node = &names.fs.nodes[n];
-    if (node->kind != FILE_DIRECTORY && path->must_be_directory)
+    if (node->kind == FILE_SYMLINK)
+        return E_SYMLINK;
+    if (node->kind != FILE_DIRECTORY && (path->must_be_directory || flags & OPEN_DIRECTORY))
         return E_NOT_DIRECTORY;
-    if (node->kind == FILE_ENDPOINT || node->kind == FILE_TERMINAL)
+    if (node->kind == FILE_PIPE)
+        return pipes_open_named(n, flags, r, out);
+    if (node->kind != FILE_DIRECTORY && node->kind != FILE_REGULAR)
         return open_service(node, flags, out);
     if (node->kind == FILE_DIRECTORY && flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND))
         return E_IS_DIRECTORY;
-    if (node->kind == FILE_REGULAR && flags & OPEN_DIRECTORY)
-        return E_NOT_DIRECTORY;
     err = open_make(OPEN_MEMORY, n, flags, &out->file, NULL);
     if (err)
         return err;
@@ -184,45 +224,74 @@ static err_t tree_open(struct request *r, const struct names_open_in *in, struct
     if (err)
         return err;
     if (in->flags & ~(uint32_t)(OPEN_READ | OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE | OPEN_TRUNCATE | OPEN_APPEND |
-                                OPEN_DIRECTORY))
+                                OPEN_DIRECTORY | OPEN_NO_WAIT))
         return E_INVALID;
     if (in->flags & OPEN_TRUNCATE && !(in->flags & OPEN_WRITE))
         return E_INVALID;
-    return is_in_memory(path.text) ? open_memory(&path, in->flags, in->mode, out) : open_bundle(&path, in->flags, out);
+    return is_in_memory(path.text) ? open_memory(r, &path, in->flags, in->mode, out)
+                                   : open_bundle(&path, in->flags, out);
 }
 
 /* ---- the rest ---- */
 
-static err_t stat_memory(const struct path *path, struct names_stat_out *out)
+static err_t attributes_of_path(const char *path, struct file_attributes *out)
 {
-    uint32_t n;
-    err_t err = memfs_find(&names.fs, path->text, &n);
-    if (err)
+    if (is_in_memory(path)) {
+        uint32_t node;
+        err_t err = memfs_find(&names.fs, path, &node);
+        if (!err)
+            *out = attributes_of_node(node);
         return err;
-    const struct memfs_node *node = &names.fs.nodes[n];
-    if (path->must_be_directory && node->kind != FILE_DIRECTORY)
-        return E_NOT_DIRECTORY;
-    *out = (struct names_stat_out){node->kind, node->mode, node->bytes, node->modified_ns, node->inode};
+    }
+    const struct bundle_part *part = bundle_tree_find(&names.bundle, path);
+    if (!part && !bundle_tree_is_directory(&names.bundle, path))
+        return E_NO_ENTRY;
+    *out = part ? attributes_of_part(part) : attributes_of_bundle_directory(path);
     return E_OK;
+}
+
+static err_t describe(struct request *r, const char *text, struct file_attributes *out)
+{
+    struct path path;
+    err_t err = take_path(r, text, &path);
+    if (!err)
+        err = attributes_of_path(path.text, out);
+    return !err && path.must_be_directory && out->kind != FILE_DIRECTORY ? E_NOT_DIRECTORY : err;
 }
 
 static err_t tree_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out)
 {
-    struct path path;
-    err_t err = take_path(r, in->path, &path);
+    struct file_attributes a;
+    err_t err = describe(r, in->path, &a);
     if (err)
         return err;
-    if (is_in_memory(path.text))
-        return stat_memory(&path, out);
-    const struct bundle_part *part = bundle_tree_find(&names.bundle, path.text);
-    if (part && path.must_be_directory)
-        return E_NOT_DIRECTORY;
-    if (!part && !bundle_tree_is_directory(&names.bundle, path.text))
-        return E_NO_ENTRY;
-    *out = (struct names_stat_out){.kind = part ? FILE_REGULAR : FILE_DIRECTORY,
-                                   .mode = part ? part->mode : 0555,
-                                   .bytes = part ? part->bytes : 0,
-                                   .inode = bundle_tree_inode(&names.bundle, path.text)};
+    *out = (struct names_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
+    return a.kind == FILE_SYMLINK ? E_SYMLINK : E_OK;
+}
+
+static err_t tree_attributes(struct request *r, const struct names_attributes_in *in, struct names_attributes_out *out)
+{
+    static struct file_attributes attributes;
+    out->attributes = (const void *)&attributes;
+    out->attributes_length = sizeof attributes;
+    return describe(r, in->path, &attributes);
+}
+
+static err_t tree_space(struct request *r, const struct names_space_in *in, struct names_space_out *out)
+{
+    struct file_attributes attributes;
+    err_t err = describe(r, in->path, &attributes);
+    if (err)
+        return err;
+    uint32_t left = pages_left(&names.pages), reserve = names.fs.reserve;
+    if (attributes.device == FILE_DEVICE_BUNDLE)
+        *out = (struct names_space_out){
+            .total_bytes = names.bundle.bytes, .total_files = names.bundle.count, .read_only = true};
+    else
+        *out = (struct names_space_out){.total_bytes = (names.pages.limit - reserve) * PAGE_BYTES,
+                                        .free_bytes = left > reserve ? (left - reserve) * PAGE_BYTES : 0,
+                                        .total_files = names.fs.node_limit,
+                                        .free_files = names.fs.node_limit - names.fs.node_count};
     return E_OK;
 }
 
@@ -231,9 +300,9 @@ static err_t find_changeable(const struct path *path, uint32_t *node_out)
 {
     if (is_below_tmp(path->text) || is_bindable(path->text))
         return memfs_find(&names.fs, path->text, node_out);
-    bool exists = is_in_memory(path->text) || bundle_tree_find(&names.bundle, path->text) ||
-                  bundle_tree_is_directory(&names.bundle, path->text);
-    return exists ? E_READ_ONLY : E_NO_ENTRY;
+    struct file_attributes attributes;
+    err_t err = attributes_of_path(path->text, &attributes);
+    return err ? err : E_READ_ONLY;
 }
 
 static err_t tree_unlink(struct request *r, const struct names_unlink_in *in, struct names_unlink_out *out)
@@ -248,34 +317,100 @@ static err_t tree_unlink(struct request *r, const struct names_unlink_in *in, st
     const struct memfs_node *node = &names.fs.nodes[n];
     bool is_link = node->kind == FILE_ENDPOINT || node->kind == FILE_TERMINAL;
     uint32_t tag = node->tag;
-    if (is_link && (tag >= NAMES_LINKS_MAX || !names.links[tag].endpoint))
+    if (is_link ? tag >= NAMES_LINKS_MAX || !names.links[tag].endpoint : !is_below_tmp(path.text))
         return E_READ_ONLY; /* built in */
     if (path.must_be_directory && node->kind != FILE_DIRECTORY)
         return E_NOT_DIRECTORY;
-    err = memfs_unlink(&names.fs, n, in->directory != 0, now_ns());
-    if (err == E_OK && is_link) {
-        os_handle_close(names.links[tag].endpoint);
-        names.links[tag].used = false;
-    }
-    return err;
+    return memfs_unlink(&names.fs, n, in->directory != 0, now_ns());
+}
+
+/* The path of a name that is to be created. */
+static err_t take_new_path(struct request *r, const char *text, struct path *out)
+{
+    struct file_attributes attributes;
+    err_t err = take_path(r, text, out);
+    if (err || is_below_tmp(out->text))
+        return err;
+    return attributes_of_path(out->text, &attributes) == E_OK ? E_EXISTS : E_READ_ONLY;
 }
 
 static err_t tree_mkdir(struct request *r, const struct names_mkdir_in *in, struct names_mkdir_out *out)
 {
     struct path path;
-    uint32_t dir, node;
-    const char *name;
-    err_t err = take_path(r, in->path, &path);
+    uint32_t node;
+    err_t err = take_new_path(r, in->path, &path);
+    return err ? err : create_node(path.text, FILE_DIRECTORY, in->mode, &node);
+}
+
+static err_t tree_mknod(struct request *r, const struct names_mknod_in *in, struct names_mknod_out *out)
+{
+    struct path path;
+    uint32_t node;
+    err_t err = in->kind == FILE_PIPE || in->kind == FILE_SOCKET ? take_new_path(r, in->path, &path) : E_INVALID;
+    if (!err)
+        err = create_node(path.text, in->kind, in->mode, &node);
+    if (!err && in->kind == FILE_SOCKET)
+        names.fs.nodes[node].tag = request_take(r, in->endpoint);
+    return err;
+}
+
+static err_t tree_symlink(struct request *r, const struct names_symlink_in *in, struct names_symlink_out *out)
+{
+    struct path path;
+    err_t err = in->target[0] ? take_new_path(r, in->path, &path) : E_NO_ENTRY;
+    return err ? err : create_symlink(path.text, in->target);
+}
+
+/* The node of a path in memory; `in_bundle` is the error for a path that exists in the bundle. */
+static err_t find_node(struct request *r, const char *text, err_t in_bundle, uint32_t *node_out)
+{
+    struct path path;
+    struct file_attributes attributes;
+    err_t err = take_path(r, text, &path);
+    if (!err && is_in_memory(path.text))
+        return memfs_find(&names.fs, path.text, node_out);
+    if (!err)
+        err = attributes_of_path(path.text, &attributes);
+    return err ? err : in_bundle;
+}
+
+static err_t tree_readlink(struct request *r, const struct names_readlink_in *in, struct names_readlink_out *out)
+{
+    uint32_t node;
+    err_t err = find_node(r, in->path, E_INVALID, &node);
+    if (err || names.fs.nodes[node].kind != FILE_SYMLINK)
+        return err ? err : E_INVALID;
+    out->target = (const char *)names_bulk;
+    out->target_length = memfs_read(&names.fs, memfs_content(&names.fs, node), 0, names_bulk, PATH_BYTES_MAX - 1);
+    names_bulk[out->target_length] = 0;
+    return E_OK;
+}
+
+static err_t tree_change(struct request *r, const struct names_change_in *in, struct names_change_out *out)
+{
+    uint32_t node;
+    err_t err = find_node(r, in->path, E_READ_ONLY, &node);
     if (err)
         return err;
-    if (!is_below_tmp(path.text)) {
-        bool exists = is_in_memory(path.text) ? memfs_find(&names.fs, path.text, &node) == E_OK
-                                              : bundle_tree_is_directory(&names.bundle, path.text) ||
-                                                    bundle_tree_find(&names.bundle, path.text);
-        return exists ? E_EXISTS : E_READ_ONLY;
-    }
-    err = memfs_find_parent(&names.fs, path.text, &dir, &name);
-    return err ? err : memfs_create(&names.fs, dir, name, FILE_DIRECTORY, in->mode, now_ns(), &node);
+    if (names.fs.nodes[node].kind == FILE_SYMLINK && !(in->which & CHANGE_LINK))
+        return E_SYMLINK;
+    return attributes_change(
+        node, &(struct file_change_in){in->which, in->mode, in->user, in->group, in->accessed_ns, in->modified_ns});
+}
+
+static err_t tree_link(struct request *r, const struct names_link_in *in, struct names_link_out *out)
+{
+    struct path to;
+    uint32_t node, dir;
+    const char *name;
+    err_t err = find_node(r, in->from, E_CROSS_DEVICE, &node);
+    if (!err && (names.fs.nodes[node].kind == FILE_ENDPOINT || names.fs.nodes[node].kind == FILE_TERMINAL))
+        err = E_CROSS_DEVICE;
+    if (!err)
+        err = take_new_path(r, in->to, &to);
+    if (!err)
+        err = memfs_find_parent(&names.fs, to.text, &dir, &name);
+    return err ? err : memfs_link(&names.fs, node, dir, name, now_ns());
 }
 
 static err_t tree_rename(struct request *r, const struct names_rename_in *in, struct names_rename_out *out)
@@ -336,4 +471,11 @@ const struct names_server tree_handlers = {.open = tree_open,
                                            .mkdir = tree_mkdir,
                                            .rename = tree_rename,
                                            .bind = tree_bind,
-                                           .pipe = tree_pipe};
+                                           .pipe = tree_pipe,
+                                           .attributes = tree_attributes,
+                                           .change = tree_change,
+                                           .link = tree_link,
+                                           .symlink = tree_symlink,
+                                           .readlink = tree_readlink,
+                                           .space = tree_space,
+                                           .mknod = tree_mknod};

@@ -8,3 +8,6 @@ int shoal_fd_open(handle_t file);
 
 /* The Endpoint behind a descriptor; it stays the descriptor's. HANDLE_NONE and errno EBADF if there is none. */
 handle_t shoal_fd_handle(int fd);
+
+/* The service behind /data on the node that this process runs on. The caller closes the handle. */
+err_t shoal_data_service(handle_t *service_out);

@@ -1,0 +1,74 @@
+/* Reading and writing files, pipes and devices. */
+#include "test.h"
+
+#include <pthread.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/uio.h>
+
+static void regular_files(void)
+{
+    static char large[200000];
+    int fd = create("f", "old"), read_only = open("f", O_RDONLY);
+    CHECK(lseek(fd, 0, SEEK_SET) == 0 && fcntl(fd, F_SETFL, O_APPEND) == 0 && write(fd, "new", 3) == 3 &&
+          holds("f", "oldnew"));
+    CHECK(!(fcntl(fd, F_GETFL) & (O_CREAT | O_TRUNC)));
+    FAILS(write(read_only, "x", 1), EBADF);
+    FAILS(ftruncate(read_only, 0), EINVAL);
+    FAILS(lseek(fd, -1, SEEK_SET), EINVAL);
+    CHECK(ftruncate(fd, sizeof large) == 0 && read(read_only, large, sizeof large) == sizeof large);
+    CHECK(flock(fd, LOCK_SH) == 0 && flock(read_only, LOCK_SH) == 0 && flock(read_only, LOCK_UN) == 0);
+    FAILS(flock(read_only, LOCK_EX | LOCK_NB), EWOULDBLOCK);
+    FAILS(lockf(read_only, F_TLOCK, 1), EBADF);
+    CHECK(lockf(fd, F_TLOCK, 1) == 0 && close(fd) == 0 && flock(read_only, LOCK_EX) == 0 && close(read_only) == 0);
+}
+
+static void pipes(void)
+{
+    int ends[2] = {-1, -1};
+    char head[4], body[4];
+    struct iovec in[] = {{head, 4}, {body, 4}}, out[] = {{"ab", 2}, {"", 0}, {"cdef", 4}};
+    FAILS(pipe2(ends, O_APPEND), EINVAL);
+    CHECK(pipe2(ends, O_CLOEXEC) == 0 && fcntl(ends[1], F_GETFD) == FD_CLOEXEC);
+    CHECK(write(ends[1], "abcd", 4) == 4 && readv(ends[0], in, 2) == 4);
+    CHECK(writev(ends[1], out, 3) == 6 && readv(ends[0], in, 2) == 6 && memcmp(body, "ef", 2) == 0);
+    FAILS(pread(ends[0], head, 1, 0), ESPIPE);
+    FAILS(read(ends[1], head, 1), EBADF);
+    FAILS(fsync(ends[1]), EINVAL);
+    CHECK(close(ends[0]) == 0 && close(ends[1]) == 0);
+}
+
+static void *write_to_fifo(void *path)
+{
+    int fd = open(path, O_WRONLY);
+    return write(fd, "through", 7) == 7 && close(fd) == 0 ? path : NULL;
+}
+
+static void named_pipes(void)
+{
+    struct stat s;
+    pthread_t writer;
+    void *written = NULL;
+    CHECK(mkfifo("p", 0666) == 0 && stat("p", &s) == 0 && s.st_mode == (S_IFIFO | 0644));
+    FAILS(open("p", O_WRONLY | O_NONBLOCK), ENXIO);
+    CHECK(pthread_create(&writer, NULL, write_to_fifo, "p") == 0 && holds("p", "through"));
+    CHECK(pthread_join(writer, &written) == 0 && written);
+}
+
+static void devices(void)
+{
+    static char first[1000], second[1000];
+    struct stat s;
+    int noise = open("/dev/urandom", O_RDONLY), full = open("/dev/full", O_WRONLY);
+    CHECK(read(noise, first, sizeof first) == sizeof first && memcmp(first + 980, second + 980, 20) != 0);
+    CHECK(getrandom(second, sizeof second, 0) == sizeof second && memcmp(first, second, sizeof first) != 0);
+    FAILS(write(full, "x", 1), ENOSPC);
+    CHECK(stat("/dev/null", &s) == 0 && S_ISCHR(s.st_mode) && !isatty(full));
+    FILE *stream = fdopen(full, "w");
+    CHECK(fputs("lost", stream) >= 0);
+    FAILS(fclose(stream), ENOSPC);
+    close(noise);
+}
+
+const struct test stream_tests[] = {
+    {"regular_files", regular_files}, {"pipes", pipes}, {"named_pipes", named_pipes}, {"devices", devices}, {0}};

@@ -1,0 +1,27 @@
+# Parts of the C library that newlib lacks or gets wrong. They go into libshoal.a, which is linked before newlib.
+MUSL := $(THIRD)/musl/src
+MUSL_SCANF := stdio/vfscanf internal/shgetc internal/intscan internal/floatscan
+MUSL_PARTS := $(MUSL_SCANF) $(addprefix regex/,regcomp regexec regerror tre-mem fnmatch) misc/getopt misc/getopt_long \
+  misc/nftw legacy/ftw search/insque search/lsearch \
+  $(addprefix math/,scalbnl copysignl x86_64/fmodl x86_64/fabsl ceill floorl truncl roundl llroundl frexpl ldexpl modfl)
+MUSL_OBJS := $(MUSL_PARTS:%=$(USER)/obj/musl/%.o)
+
+$(MUSL_SCANF:%=$(USER)/obj/musl/%.o): MUSL_FLAGS := -DMUSL_SCANF
+$(MUSL_OBJS): $(USER)/obj/musl/%.o: $(THIRD)/musl/src.stamp $(FLAGS) $(wildcard user/libc/musl/*.h) | $(NEWLIB_STAMP)
+	@mkdir -p $(@D)
+	@$(CLANG) $(USER_CFLAGS) -w -D_GNU_SOURCE $(MUSL_FLAGS) $(USER_INCLUDE_C) -iquote $(MUSL)/src/internal \
+	  -iquote $(MUSL)/arch/generic -include user/libc/musl/adapt.h -c $(MUSL)/src/$*.c -o $@
+
+# newlib's printf with numbered arguments and %m. It takes the address of a va_list parameter, which on x86-64 is
+# already a pointer to the list.
+NEWLIB_STDIO := $(THIRD)/newlib/src/newlib/libc/stdio
+PRINTF_OBJS := $(addprefix $(USER)/obj/newlib/,vfprintf.o svfprintf.o svfiprintf.o)
+$(USER)/obj/newlib/svfiprintf.o: PRINTF_FLAGS := -DSTRING_ONLY -DINTEGER_ONLY # defines the tables that all three use
+$(USER)/obj/newlib/svfprintf.o: PRINTF_FLAGS := -DSTRING_ONLY
+$(PRINTF_OBJS): $(NEWLIB_STAMP) $(FLAGS)
+	@mkdir -p $(@D)
+	@sed 's/fmt_anchor, &ap,/fmt_anchor, (va_list *)ap,/' $(NEWLIB_STDIO)/vfprintf.c >$(@:.o=.c)
+	@$(CLANG) $(USER_CFLAGS) -w -fno-builtin -D_COMPILING_NEWLIB -D_LIBC -D_WANT_IO_POS_ARGS -D_GLIBC_EXTENSION $(PRINTF_FLAGS) \
+	  -isystem user/libc/newlib -isystem $(NEWLIB)/include -iquote $(NEWLIB_STDIO) -c $(@:.o=.c) -o $@
+
+$(USER)/libshoal.a: $(MUSL_OBJS) $(PRINTF_OBJS)

@@ -1,0 +1,280 @@
+/* Reading and setting file attributes, and the capacity of file systems. */
+#include <fcntl.h>
+#include <idl/file.h>
+#include <idl/names.h>
+#include <limits.h>
+#include <os/syscall.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/time.h>
+#include <unistd.h>
+#include <utime.h>
+
+#include "files.h"
+
+#define NS_PER_S 1000000000
+
+/* ---- stat ---- */
+
+/* Times before 1970 are stored in two's complement. */
+static struct timespec timespec_of(uint64_t stored)
+{
+    int64_t seconds = (int64_t)stored / NS_PER_S, rest = (int64_t)stored % NS_PER_S;
+    return rest < 0 ? (struct timespec){seconds - 1, rest + NS_PER_S} : (struct timespec){seconds, rest};
+}
+
+static int fill_status(struct stat *status, const struct file_attributes *a)
+{
+    static const mode_t kinds[] = {
+        [FILE_REGULAR] = S_IFREG,  [FILE_DIRECTORY] = S_IFDIR, [FILE_TERMINAL] = S_IFCHR, [FILE_PIPE] = S_IFIFO,
+        [FILE_ENDPOINT] = S_IFCHR, [FILE_SOCKET] = S_IFSOCK,   [FILE_SYMLINK] = S_IFLNK};
+    *status =
+        (struct stat){.st_mode = (a->kind < sizeof kinds / sizeof *kinds ? kinds[a->kind] : 0) | (a->mode & 07777),
+                      .st_dev = a->device,
+                      .st_ino = a->inode,
+                      .st_nlink = (nlink_t)a->links,
+                      .st_uid = a->user,
+                      .st_gid = a->group,
+                      .st_size = (off_t)a->bytes,
+                      .st_blksize = a->device == FILE_DEVICE_DATA ? IPC_LENT_MAX : PAGE_BYTES,
+                      .st_blocks = (blkcnt_t)((a->allocated_bytes + 511) / 512),
+                      .st_atim = timespec_of(a->accessed_ns),
+                      .st_mtim = timespec_of(a->modified_ns),
+                      .st_ctim = timespec_of(a->changed_ns)};
+    return 0;
+}
+
+int fstatat(int directory, const char *restrict path, struct stat *restrict status, int flags)
+{
+    struct file_attributes attributes;
+    int named = file_descriptor_named(path);
+    if (flags & ~AT_SYMLINK_NOFOLLOW)
+        return libc_fail(EINVAL);
+    if (named >= 0)
+        return fstat(named, status);
+    return libc_result(path_attributes(directory, path, !flags, &attributes)) ? -1 : fill_status(status, &attributes);
+}
+
+int stat(const char *restrict path, struct stat *restrict status)
+{
+    return fstatat(AT_FDCWD, path, status, 0);
+}
+
+int lstat(const char *restrict path, struct stat *restrict status)
+{
+    return fstatat(AT_FDCWD, path, status, AT_SYMLINK_NOFOLLOW);
+}
+
+int fstat(int fd, struct stat *status)
+{
+    uint8_t bytes[FILE_ATTRIBUTES_ATTRIBUTES_MAX] = {0};
+    struct file_attributes a = {.links = 1};
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return -1;
+    err_t err = file_attributes(file->handle, DEADLINE_NEVER, bytes, sizeof bytes, NULL);
+    if (err == E_BAD_SYSCALL)
+        err = file_stat(file->handle, DEADLINE_NEVER, &a.kind, &a.mode, &a.bytes, &a.modified_ns, &a.inode);
+    else
+        memcpy(&a, bytes, sizeof a);
+    if (!err) {
+        file->kind = a.kind;
+        file->device = a.device;
+    }
+    file_release(file);
+    return libc_result(err) ? -1 : fill_status(status, &a);
+}
+
+/* The only user is root, whom permission bits stop only from executing a file. */
+int faccessat(int directory, const char *path, int wanted, int flags)
+{
+    struct stat status;
+    if (wanted & ~(R_OK | W_OK | X_OK))
+        return libc_fail(EINVAL);
+    if (fstatat(directory, path, &status, flags & ~AT_EACCESS))
+        return -1;
+    if (wanted & X_OK && !S_ISDIR(status.st_mode) && !(status.st_mode & 0111))
+        return libc_fail(EACCES);
+    return wanted & W_OK && status.st_dev == FILE_DEVICE_BUNDLE ? libc_fail(EROFS) : 0;
+}
+
+int access(const char *path, int wanted)
+{
+    return faccessat(AT_FDCWD, path, wanted, 0);
+}
+
+/* ---- modes, owners and times ---- */
+
+static err_t request_change(handle_t server, const char *absolute, void *context)
+{
+    const struct file_change_in *c = context;
+    return names_change(server, DEADLINE_NEVER, c->which, c->mode, c->user, c->group, c->accessed_ns, c->modified_ns,
+                        absolute);
+}
+
+static int change_path(int directory, const char *path, int flags, struct file_change_in change)
+{
+    if (flags & ~AT_SYMLINK_NOFOLLOW)
+        return libc_fail(EINVAL);
+    change.which |= flags ? CHANGE_LINK : 0;
+    return libc_result(path_call(directory, path, !flags, request_change, &change));
+}
+
+static int change_file(int fd, struct file_change_in c)
+{
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return -1;
+    err_t err =
+        file_change(file->handle, DEADLINE_NEVER, c.which, c.mode, c.user, c.group, c.accessed_ns, c.modified_ns);
+    file_release(file);
+    return libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
+}
+
+int fchmodat(int directory, const char *path, mode_t mode, int flags)
+{
+    return change_path(directory, path, flags, (struct file_change_in){.which = CHANGE_MODE, .mode = mode & 07777});
+}
+
+int chmod(const char *path, mode_t mode)
+{
+    return fchmodat(AT_FDCWD, path, mode, 0);
+}
+
+int fchmod(int fd, mode_t mode)
+{
+    return change_file(fd, (struct file_change_in){.which = CHANGE_MODE, .mode = mode & 07777});
+}
+
+static struct file_change_in new_owner(uid_t user, gid_t group)
+{
+    uint32_t which = (user == (uid_t)-1 ? 0 : CHANGE_USER) | (group == (gid_t)-1 ? 0 : CHANGE_GROUP);
+    return (struct file_change_in){.which = which, .user = user, .group = group};
+}
+
+int fchownat(int directory, const char *path, uid_t user, gid_t group, int flags)
+{
+    return change_path(directory, path, flags, new_owner(user, group));
+}
+
+int chown(const char *path, uid_t user, gid_t group)
+{
+    return fchownat(AT_FDCWD, path, user, group, 0);
+}
+
+int lchown(const char *path, uid_t user, gid_t group)
+{
+    return fchownat(AT_FDCWD, path, user, group, AT_SYMLINK_NOFOLLOW);
+}
+
+int fchown(int fd, uid_t user, gid_t group)
+{
+    return change_file(fd, new_owner(user, group));
+}
+
+/* False if the time is invalid or outside the years 1678 to 2262. */
+static bool store_time(const struct timespec *time, uint64_t *ns)
+{
+    if (time->tv_nsec == UTIME_NOW || time->tv_nsec == UTIME_OMIT)
+        return true;
+    *ns = (uint64_t)time->tv_sec * NS_PER_S + (uint64_t)time->tv_nsec;
+    return time->tv_nsec >= 0 && time->tv_nsec < NS_PER_S && time->tv_sec < INT64_MAX / NS_PER_S &&
+           time->tv_sec > INT64_MIN / NS_PER_S;
+}
+
+static bool new_times(const struct timespec *times, struct file_change_in *change)
+{
+    uint64_t now = os_clock(CLOCK_ID_REALTIME_NS);
+    *change =
+        (struct file_change_in){.which = CHANGE_ACCESSED | CHANGE_MODIFIED, .accessed_ns = now, .modified_ns = now};
+    if (!times)
+        return true;
+    change->which =
+        (times[0].tv_nsec == UTIME_OMIT ? 0 : CHANGE_ACCESSED) | (times[1].tv_nsec == UTIME_OMIT ? 0 : CHANGE_MODIFIED);
+    return store_time(&times[0], &change->accessed_ns) && store_time(&times[1], &change->modified_ns);
+}
+
+int utimensat(int directory, const char *path, const struct timespec times[2], int flags)
+{
+    struct file_change_in change;
+    return new_times(times, &change) ? change_path(directory, path, flags, change) : libc_fail(EINVAL);
+}
+
+int futimens(int fd, const struct timespec times[2])
+{
+    struct file_change_in change;
+    return new_times(times, &change) ? change_file(fd, change) : libc_fail(EINVAL);
+}
+
+static const struct timespec *from_microseconds(const struct timeval *times, struct timespec converted[2])
+{
+    for (int i = 0; times && i < 2; i++)
+        converted[i] = (struct timespec){
+            times[i].tv_sec, (unsigned long)times[i].tv_usec < 1000000 ? times[i].tv_usec * 1000 : NS_PER_S};
+    return times ? converted : NULL;
+}
+
+int utimes(const char *path, const struct timeval times[2])
+{
+    struct timespec converted[2];
+    return utimensat(AT_FDCWD, path, from_microseconds(times, converted), 0);
+}
+
+int lutimes(const char *path, const struct timeval times[2])
+{
+    struct timespec converted[2];
+    return utimensat(AT_FDCWD, path, from_microseconds(times, converted), AT_SYMLINK_NOFOLLOW);
+}
+
+int futimes(int fd, const struct timeval times[2])
+{
+    struct timespec converted[2];
+    return futimens(fd, from_microseconds(times, converted));
+}
+
+int utime(const char *path, const struct utimbuf *times)
+{
+    return utimensat(AT_FDCWD, path, times ? (struct timespec[]){{times->actime, 0}, {times->modtime, 0}} : NULL, 0);
+}
+
+/* ---- file systems ---- */
+
+static err_t request_space(handle_t server, const char *absolute, void *context)
+{
+    struct names_space_out *s = context;
+    return names_space(server, DEADLINE_NEVER, absolute, &s->total_bytes, &s->free_bytes, &s->total_files,
+                       &s->free_files, &s->read_only);
+}
+
+static int describe_device(dev_t device, struct statvfs *out)
+{
+    struct names_space_out s;
+    const char *root = device == FILE_DEVICE_DATA ? "/data" : device == FILE_DEVICE_BUNDLE ? "/" : "/tmp";
+    if (libc_result(mount_call(root, request_space, &s)))
+        return -1;
+    *out = (struct statvfs){.f_bsize = PAGE_BYTES,
+                            .f_frsize = PAGE_BYTES,
+                            .f_blocks = s.total_bytes / PAGE_BYTES,
+                            .f_bfree = s.free_bytes / PAGE_BYTES,
+                            .f_bavail = s.free_bytes / PAGE_BYTES,
+                            .f_files = s.total_files,
+                            .f_ffree = s.free_files,
+                            .f_favail = s.free_files,
+                            .f_fsid = device,
+                            .f_flag = ST_NOSUID | (s.read_only ? ST_RDONLY : 0),
+                            .f_namemax = NAME_MAX};
+    return 0;
+}
+
+int statvfs(const char *restrict path, struct statvfs *restrict out)
+{
+    struct stat status;
+    return stat(path, &status) ? -1 : describe_device(status.st_dev, out);
+}
+
+int fstatvfs(int fd, struct statvfs *out)
+{
+    struct stat status;
+    return fstat(fd, &status) ? -1 : describe_device(status.st_dev, out);
+}

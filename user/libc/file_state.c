@@ -1,0 +1,257 @@
+/* State of an open file that its server keeps: length, locks, the append flag and uncommitted data. */
+#include <fcntl.h>
+#include <idl/file.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "files.h"
+
+/* Most processes do neither, and then close and exit cost no calls. */
+static bool took_record_locks, wrote_durable_files;
+
+/* ---- durability ---- */
+
+static err_t commit(struct open_file *file)
+{
+    file->uncommitted = false;
+    err_t err = file_sync(file->handle, DEADLINE_NEVER);
+    return err == E_BAD_SYSCALL && file_kind(file) == FILE_REGULAR ? E_OK : err;
+}
+
+err_t file_modified(struct open_file *file)
+{
+    if ((file->device && file->device != FILE_DEVICE_DATA) || file_kind(file) != FILE_REGULAR)
+        return E_OK;
+    file->uncommitted = wrote_durable_files = true;
+    return file->flags & O_SYNC ? commit(file) : E_OK;
+}
+
+int fsync(int fd)
+{
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return -1;
+    err_t err = commit(file);
+    file_release(file);
+    return libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
+}
+
+int fdatasync(int fd)
+{
+    return fsync(fd);
+}
+
+/* Returns the first error. */
+static err_t for_each_file(err_t (*action)(struct open_file *))
+{
+    err_t first = E_OK;
+    for (int fd = 0; fd < fd_end(); fd++) {
+        struct open_file *file = file_of(fd);
+        if (!file)
+            continue;
+        err_t err = action(file);
+        first = first ? first : err;
+        file_release(file);
+    }
+    return first;
+}
+
+static err_t commit_if_modified(struct open_file *file)
+{
+    return file->uncommitted ? commit(file) : E_OK;
+}
+
+/* Closed files are durable already. */
+void sync(void)
+{
+    (void)for_each_file(commit_if_modified);
+}
+
+err_t file_closing(struct open_file *file)
+{
+    err_t err = commit_if_modified(file);
+    if (took_record_locks && file_kind(file) == FILE_REGULAR)
+        (void)file_lock(file->handle, DEADLINE_NEVER, FILE_UNLOCKED, false, (uint64_t)getpid(), 0, UINT64_MAX);
+    return err;
+}
+
+int files_exiting(int status)
+{
+    err_t err = took_record_locks || wrote_durable_files ? for_each_file(file_closing) : E_OK;
+    if (!err)
+        return status;
+    const char *parts[] = {getprogname(), ": write error: ", strerror(libc_errno(err)), "\n"};
+    struct iovec line[4];
+    for (int i = 0; i < 4; i++)
+        line[i] = (struct iovec){(void *)parts[i], strlen(parts[i])};
+    (void)writev(STDERR_FILENO, line, 4);
+    return status ? status : EXIT_FAILURE;
+}
+
+/* ---- length and position ---- */
+
+int ftruncate(int fd, off_t length)
+{
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return -1;
+    err_t err = length < 0 || file_kind(file) != FILE_REGULAR
+                    ? E_INVALID
+                    : file_truncate(file->handle, DEADLINE_NEVER, (uint64_t)length);
+    if (!err)
+        err = file_modified(file);
+    file_release(file);
+    return libc_result(err == E_ACCESS ? E_INVALID : err);
+}
+
+int truncate(const char *path, off_t length)
+{
+    int fd = open(path, O_WRONLY | O_NONBLOCK);
+    if (fd < 0)
+        return -1;
+    int result = ftruncate(fd, length);
+    return close(fd) ? -1 : result;
+}
+
+int posix_fadvise(int fd, off_t offset, off_t length, int advice)
+{
+    struct stat status;
+    if (fstat(fd, &status))
+        return errno;
+    if (S_ISFIFO(status.st_mode))
+        return ESPIPE;
+    return length < 0 || advice < POSIX_FADV_NORMAL || advice > POSIX_FADV_NOREUSE ? EINVAL : 0;
+}
+
+int file_set_append(struct open_file *file, bool append)
+{
+    if (file_kind(file) != FILE_REGULAR)
+        return 0;
+    return libc_result(file_flags(file->handle, DEADLINE_NEVER, OPEN_APPEND, append ? OPEN_APPEND : 0, NULL));
+}
+
+/* ---- locks ---- */
+
+static int lock_result(err_t err)
+{
+    return err == E_FULL ? libc_fail(ENOLCK) : libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
+}
+
+static err_t send_lock(int fd, const struct file_lock_in *lock)
+{
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return E_BAD_HANDLE;
+    int useless = lock->type == FILE_LOCK_SHARED ? O_WRONLY : O_RDONLY;
+    bool allowed =
+        lock->owner == FILE_LOCK_FLOCK || lock->type == FILE_UNLOCKED || (file->flags & O_ACCMODE) != useless;
+    err_t err =
+        allowed ? file_lock(file->handle, DEADLINE_NEVER, lock->type, lock->wait, lock->owner, lock->first, lock->last)
+                : E_BAD_HANDLE;
+    file_release(file);
+    return err;
+}
+
+static int set_lock(int fd, const struct file_lock_in *lock)
+{
+    err_t err;
+    if (!lock->wait || lock->type == FILE_UNLOCKED)
+        return lock_result(send_lock(fd, lock));
+    do {
+        blocking_begin();
+        err = send_lock(fd, lock);
+    } while (blocking_end(err));
+    return lock_result(err);
+}
+
+static int test_lock(int fd, const struct file_lock_in *wanted, struct flock *out)
+{
+    uint32_t type;
+    uint64_t owner, first, last;
+    struct open_file *file = file_of(fd);
+    if (!file)
+        return -1;
+    err_t err = file_lock_test(file->handle, DEADLINE_NEVER, wanted->type, wanted->owner, wanted->first, wanted->last,
+                               &type, &owner, &first, &last);
+    file_release(file);
+    if (!err && type == FILE_UNLOCKED)
+        out->l_type = F_UNLCK;
+    else if (!err)
+        *out = (struct flock){.l_type = type == FILE_LOCK_SHARED ? F_RDLCK : F_WRLCK,
+                              .l_whence = SEEK_SET,
+                              .l_start = (off_t)first,
+                              .l_len = last == UINT64_MAX ? 0 : (off_t)(last - first + 1),
+                              .l_pid = (pid_t)owner};
+    return lock_result(err);
+}
+
+static off_t origin_of(int fd, int whence)
+{
+    struct stat status;
+    switch (whence) {
+    case SEEK_SET:
+        return 0;
+    case SEEK_CUR:
+        return lseek(fd, 0, SEEK_CUR);
+    case SEEK_END:
+        return fstat(fd, &status) ? -1 : status.st_size;
+    default:
+        return libc_fail(EINVAL);
+    }
+}
+
+static int range_of(int fd, const struct flock *lock, struct file_lock_in *out)
+{
+    off_t start = origin_of(fd, lock->l_whence), other_end;
+    if (start < 0)
+        return -1;
+    if (__builtin_add_overflow(start, lock->l_start, &start) ||
+        __builtin_add_overflow(start, lock->l_len - (lock->l_len > 0), &other_end))
+        return libc_fail(EOVERFLOW);
+    if (start < 0 || other_end < 0)
+        return libc_fail(EINVAL);
+    out->first = (uint64_t)(lock->l_len < 0 ? other_end : start);
+    out->last = lock->l_len == 0 ? UINT64_MAX : (uint64_t)(lock->l_len < 0 ? start - 1 : other_end);
+    return 0;
+}
+
+int file_record_lock(int fd, int command, struct flock *lock)
+{
+    struct file_lock_in wanted = {.wait = command == F_SETLKW, .owner = (uint64_t)getpid()};
+    if (lock->l_type == F_RDLCK || lock->l_type == F_WRLCK)
+        wanted.type = lock->l_type == F_RDLCK ? FILE_LOCK_SHARED : FILE_LOCK_EXCLUSIVE;
+    else if (lock->l_type != F_UNLCK || command == F_GETLK)
+        return libc_fail(EINVAL);
+    if (range_of(fd, lock, &wanted))
+        return -1;
+    if (command == F_GETLK)
+        return test_lock(fd, &wanted, lock);
+    took_record_locks = true;
+    return set_lock(fd, &wanted);
+}
+
+int lockf(int fd, int command, off_t length)
+{
+    struct flock lock = {.l_type = command == F_ULOCK ? F_UNLCK : F_WRLCK, .l_whence = SEEK_CUR, .l_len = length};
+    if (command < F_ULOCK || command > F_TEST)
+        return libc_fail(EINVAL);
+    if (command != F_TEST)
+        return file_record_lock(fd, command == F_LOCK ? F_SETLKW : F_SETLK, &lock);
+    if (file_record_lock(fd, F_GETLK, &lock))
+        return -1;
+    return lock.l_type == F_UNLCK ? 0 : libc_fail(EACCES);
+}
+
+int flock(int fd, int operation)
+{
+    struct file_lock_in lock = {.wait = !(operation & LOCK_NB), .owner = FILE_LOCK_FLOCK, .last = UINT64_MAX};
+    operation &= ~LOCK_NB;
+    if (operation == LOCK_SH || operation == LOCK_EX)
+        lock.type = operation == LOCK_SH ? FILE_LOCK_SHARED : FILE_LOCK_EXCLUSIVE;
+    else if (operation != LOCK_UN)
+        return libc_fail(EINVAL);
+    return set_lock(fd, &lock);
+}

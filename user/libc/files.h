@@ -1,0 +1,55 @@
+/* Between the files of the C library that deal with paths and file attributes. */
+#pragma once
+
+#include <errno.h>
+
+#include "libc.h"
+
+struct flock;
+
+static inline int libc_fail(int error)
+{
+    errno = error;
+    return -1;
+}
+
+/* One request to the server of a canonical path. */
+typedef err_t path_request(handle_t server, const char *absolute, void *context);
+
+/* --- mounts.c --- */
+/* The name space of the node that the process runs on; the handle stays libc's. */
+handle_t mount_local_names(void);
+bool mount_is_data(const char *absolute);
+/* Sends the request to the server of the path's file system. */
+err_t mount_call(const char *absolute, path_request *request, void *context);
+/* Describes a final symbolic link itself. */
+err_t mount_attributes(const char *absolute, struct file_attributes *attributes_out);
+err_t mount_readlink(const char *absolute, char target[PATH_MAX_BYTES]);
+
+/* --- path.c. `directory` is a descriptor or AT_FDCWD; `follow` applies to a final symbolic link. --- */
+/* The canonical path without symbolic links. Its last name need not exist. */
+err_t path_resolve_at(int directory, const char *path, bool follow, char absolute[PATH_MAX_BYTES]);
+/* As path_resolve_at for the working directory, following links; -1 and errno on failure. */
+int path_resolve(const char *path, char absolute[PATH_MAX_BYTES]);
+/* Resolves the path only if that turns out to be necessary, and sends the request. */
+err_t path_call(int directory, const char *path, bool follow, path_request *request, void *context);
+err_t path_attributes(int directory, const char *path, bool follow, struct file_attributes *attributes_out);
+
+/* --- files.c --- */
+mode_t file_creation_mode(mode_t requested);
+/* The descriptor that /dev/stdin, /dev/stdout, /dev/stderr or /dev/fd/N names, or -1. */
+int file_descriptor_named(const char *path);
+/* Opens /dev/tty, /dev/ptmx or /dev/pts/N. */
+int tty_open(const char *absolute, int flags) __attribute__((weak));
+
+/* --- file_state.c --- */
+/* F_GETLK, F_SETLK and F_SETLKW. */
+int file_record_lock(int fd, int command, struct flock *lock);
+/* Tells the server about a change of O_APPEND. */
+int file_set_append(struct open_file *file, bool append);
+/* After data was written or the length changed. */
+err_t file_modified(struct open_file *file);
+/* Before a descriptor gives up its reference: commits data and releases record locks. */
+err_t file_closing(struct open_file *file);
+/* The same for every descriptor. Returns the exit status, which is not 0 if data was lost. */
+int files_exiting(int status);

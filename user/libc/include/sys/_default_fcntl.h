@@ -1,0 +1,22 @@
+/* newlib's, with the remaining POSIX flags. */
+#pragma once
+
+/* newlib's struct flock declares `short l_pid`, which is too small for a cluster-wide pid. */
+#define l_pid                                                                                                          \
+    l_reserved;                                                                                                        \
+    int l_pid
+#include_next <sys/_default_fcntl.h>
+#undef l_pid
+
+#define O_DSYNC  O_SYNC
+#define O_RSYNC  O_SYNC
+#define O_NDELAY O_NONBLOCK
+
+#define POSIX_FADV_NORMAL     0
+#define POSIX_FADV_RANDOM     1
+#define POSIX_FADV_SEQUENTIAL 2
+#define POSIX_FADV_WILLNEED   3
+#define POSIX_FADV_DONTNEED   4
+#define POSIX_FADV_NOREUSE    5
+
+int posix_fadvise(int fd, off_t offset, off_t length, int advice);

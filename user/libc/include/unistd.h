@@ -1,0 +1,14 @@
+/* newlib's, with the POSIX version and options. */
+#pragma once
+#include_next <unistd.h>
+#define _POSIX_VERSION      200809L
+#define _POSIX_JOB_CONTROL  1
+#define _POSIX_FSYNC        200809L
+#define _POSIX_MAPPED_FILES 200809L
+#ifndef _POSIX_VDISABLE
+#define _POSIX_VDISABLE 0
+#endif
+#ifndef _CS_PATH
+#define _CS_PATH 0
+#endif
+int getlogin_r(char *name, size_t room);

@@ -1,0 +1,81 @@
+/* Attributes of files in memory, in the boot bundle and of pipes. */
+#include "names.h"
+
+#include <os/syscall.h>
+
+/* Inode numbers are unique in this server: memory counts from 1, and the bundle uses 1 << 32 and 2 << 32. */
+#define PART_INODES (1ull << 32)
+#define PIPE_INODES (3ull << 32)
+
+struct file_attributes attributes_of_node(uint32_t n)
+{
+    const struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    return (struct file_attributes){.kind = node->kind,
+                                    .mode = node->mode,
+                                    .links = node->links,
+                                    .user = node->user,
+                                    .group = node->group,
+                                    .device = FILE_DEVICE_MEMORY,
+                                    .inode = node->inode,
+                                    .bytes = node->bytes,
+                                    .allocated_bytes = node->page_count * PAGE_BYTES,
+                                    .accessed_ns = node->accessed_ns,
+                                    .modified_ns = node->modified_ns,
+                                    .changed_ns = node->changed_ns};
+}
+
+struct file_attributes attributes_of_part(const struct bundle_part *part)
+{
+    return (struct file_attributes){.kind = FILE_REGULAR,
+                                    .mode = part->mode,
+                                    .links = 1,
+                                    .device = FILE_DEVICE_BUNDLE,
+                                    .inode = PART_INODES + (uint64_t)(part - names.bundle.parts),
+                                    .bytes = part->bytes,
+                                    .allocated_bytes = part->bytes};
+}
+
+struct file_attributes attributes_of_bundle_directory(const char *path)
+{
+    return (struct file_attributes){.kind = FILE_DIRECTORY,
+                                    .mode = 0555,
+                                    .links = 1,
+                                    .device = FILE_DEVICE_BUNDLE,
+                                    .inode = bundle_tree_inode(&names.bundle, path)};
+}
+
+struct file_attributes attributes_of_file(const struct open_file *file)
+{
+    if (file->kind == OPEN_PART)
+        return attributes_of_part(&names.bundle.parts[file->index]);
+    if (file->kind == OPEN_BUNDLE_LIST)
+        return attributes_of_bundle_directory(file->path);
+    if (file->kind != OPEN_PIPE)
+        return attributes_of_node(file->index);
+    const struct pipe_state *pipe = &names.pipes[file->index];
+    struct file_attributes attributes = {
+        .kind = FILE_PIPE, .mode = 0666, .links = 1, .device = FILE_DEVICE_PIPES, .inode = PIPE_INODES + file->index};
+    if (pipe->node != MEMFS_NONE)
+        attributes = attributes_of_node(pipe->node);
+    attributes.bytes = pipe_filled(&pipe->pipe);
+    return attributes;
+}
+
+err_t attributes_change(uint32_t n, const struct file_change_in *change)
+{
+    struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    if (change->which >= 2 * CHANGE_LINK)
+        return E_INVALID;
+    if (change->which & CHANGE_MODE)
+        node->mode = change->mode & 07777;
+    if (change->which & CHANGE_USER)
+        node->user = change->user;
+    if (change->which & CHANGE_GROUP)
+        node->group = change->group;
+    if (change->which & CHANGE_ACCESSED)
+        node->accessed_ns = change->accessed_ns;
+    if (change->which & CHANGE_MODIFIED)
+        node->modified_ns = change->modified_ns;
+    node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    return E_OK;
+}

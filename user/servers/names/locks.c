@@ -1,0 +1,106 @@
+/* Record locks and flock: the requests, the queue of waiting callers, and deadlock detection. */
+#include "names.h"
+#include "ranges.h"
+
+#include <os/syscall.h>
+
+#define QUEUE_MAX 1024u
+
+static struct ranges table;
+static uint32_t queued;
+static struct {
+    struct range_lock wanted;
+    handle_t reply;
+} queue[QUEUE_MAX];
+
+/* Answers the waiter if it can be answered or has given up. */
+static bool settle(handle_t reply, const struct range_lock *wanted)
+{
+    err_t err = reply_wanted(reply) ? ranges_set(&table, *wanted) : E_INTERRUPTED;
+    if (err == E_INTERRUPTED)
+        os_handle_close(reply);
+    else if (err != E_AGAIN)
+        file_lock_reply(reply, err, &(struct file_lock_out){0});
+    return err != E_AGAIN;
+}
+
+void locks_advance(void)
+{
+    for (uint32_t before = 0; before != queued;) { /* a grant can downgrade a lock that an earlier waiter needs */
+        before = queued;
+        queued = 0;
+        for (uint32_t i = 0; i < before; i++)
+            if (!settle(queue[i].reply, &queue[i].wanted))
+                queue[queued++] = queue[i];
+    }
+}
+
+static const struct range_lock *awaited_by(uint64_t owner)
+{
+    for (uint32_t i = 0; i < queued; i++)
+        if (queue[i].wanted.owner == owner)
+            return ranges_conflict(&table, &queue[i].wanted);
+    return NULL;
+}
+
+static bool would_deadlock(const struct range_lock *wanted)
+{
+    const struct range_lock *blocker = wanted->owner == FILE_LOCK_FLOCK ? NULL : ranges_conflict(&table, wanted);
+    for (uint32_t steps = 0; blocker && steps <= queued; steps++, blocker = awaited_by(blocker->owner))
+        if (blocker->owner == wanted->owner)
+            return true;
+    return false;
+}
+
+/* Checks a request and adds the file that it is about. */
+static err_t complete(const struct request *r, struct range_lock *lock)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    lock->inode = attributes_of_file(file).inode;
+    lock->file = (uint32_t)r->badge;
+    return lock->type > FILE_LOCK_EXCLUSIVE || lock->first > lock->last ? E_INVALID : E_OK;
+}
+
+err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
+{
+    struct range_lock wanted = {.owner = in->owner, .first = in->first, .last = in->last, .type = in->type};
+    err_t err = complete(r, &wanted);
+    if (!err)
+        err = ranges_set(&table, wanted);
+    if (!err)
+        locks_advance();
+    if (err != E_AGAIN || !in->wait)
+        return err;
+    if (would_deadlock(&wanted))
+        return E_DEADLOCK;
+    if (queued == QUEUE_MAX)
+        return E_FULL;
+    queue[queued].wanted = wanted;
+    queue[queued++].reply = request_keep(r);
+    if (wanted.owner == FILE_LOCK_FLOCK) { /* two holders that both upgrade must not wait for each other */
+        wanted.type = FILE_UNLOCKED;
+        ranges_set(&table, wanted);
+        locks_advance();
+    }
+    return REPLY_LATER;
+}
+
+err_t locks_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
+{
+    struct range_lock wanted = {.owner = in->owner, .first = in->first, .last = in->last, .type = in->type};
+    err_t err = complete(r, &wanted);
+    const struct range_lock *held = err ? NULL : ranges_conflict(&table, &wanted);
+    if (held)
+        *out = (struct file_lock_test_out){held->type, held->owner, held->first, held->last};
+    return err;
+}
+
+void locks_file_closed(uint32_t badge)
+{
+    uint32_t before = table.count;
+    ranges_close_file(&table, badge);
+    if (table.count != before)
+        locks_advance();
+}

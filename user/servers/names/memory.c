@@ -1,0 +1,70 @@
+/* Memory for files and pipes: up to half of the machine's, taken when it is written and returned when it is freed. */
+#include "names.h"
+
+#include <os/log.h>
+#include <os/memory.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+
+#define POOL_ADDRESS       0x0000500000000000ull
+#define PIPE_CHUNKS        2u            /* pipes keep working when /tmp or the node is full */
+#define RAM_BYTES_PER_NODE (16u * 1024u) /* decides how many names /tmp can hold */
+#define NODES_LIMIT        (1u << 20)
+#define TABLES_BYTES       (3u << 20) /* of the Budget, left for the server's own tables to grow into */
+
+/* Writing through the handle reports a lack of memory as an error; writing through a mapping would fault. */
+static err_t populate(handle_t memory)
+{
+    err_t err = E_OK;
+    uint8_t zero = 0;
+    for (uint64_t offset = 0, done = 0; !err && offset < CHUNK_BYTES; offset += PAGE_BYTES)
+        err = os_memory_rw(memory, offset, &zero, 1, IPC_LEND_OUT, &done);
+    return err;
+}
+
+static bool commit_chunk(void *at)
+{
+    handle_t memory;
+    uint64_t address;
+    if (os_create(os_budget(), OBJECT_MEMORY, CHUNK_BYTES, 0, 0, &memory) != E_OK)
+        return false;
+    err_t err = populate(memory);
+    if (!err)
+        err = os_vm_map(os_process(), memory, 0, CHUNK_BYTES, (uint64_t)at, VM_READ | VM_WRITE | VM_FIXED, &address);
+    os_handle_close(memory);
+    return err == E_OK;
+}
+
+static void release_chunk(void *at)
+{
+    os_vm_unmap(os_process(), (uint64_t)at, CHUNK_BYTES);
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void memory_init(void)
+{
+    struct system_info system;
+    struct budget_info budget;
+    void *nodes;
+    if (os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err ||
+        os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0).err)
+        os_panic("names: cannot read the size of memory");
+    uint64_t bytes = smaller(system.usable_bytes / 2, budget.limit_bytes - TABLES_BYTES);
+    uint32_t node_limit = (uint32_t)smaller(2 * bytes / RAM_BYTES_PER_NODE, NODES_LIMIT);
+    if (os_pages(MEMFS_STORAGE_BYTES(node_limit), &nodes) != E_OK)
+        os_panic("names: no memory for the file table");
+    bytes = smaller(bytes - MEMFS_STORAGE_BYTES(node_limit), POOL_BYTES_MAX);
+    pages_init(&names.pages, (void *)POOL_ADDRESS, bytes - bytes % CHUNK_BYTES);
+    names.pages.commit = commit_chunk;
+    names.pages.release = release_chunk;
+    names.pages.kept_chunks = PIPE_CHUNKS;
+    for (uint32_t i = 0; i < PIPE_CHUNKS; i++)
+        if (!commit_chunk(pages_at(&names.pages, i * CHUNK_PAGES)))
+            os_panic("names: no memory for pipes");
+    memfs_init(&names.fs, &names.pages, nodes, node_limit);
+    names.fs.reserve = names.pages.limit / 16;
+}
