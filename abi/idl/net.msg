@@ -1,4 +1,4 @@
-service net 0x0900 level 2 "TCP and UDP over IPv4 for programs. A socket is an endpoint of the socket service"
+service net 0x0900 level 2 "TCP, UDP and Unix sockets for programs. A socket is an endpoint of the socket service"
 
 op socket 1 "kind: 1 TCP, 2 UDP"
   in  u32 kind
@@ -22,4 +22,24 @@ op ping 3 "ICMP echo; waits for the answer up to timeout_ms"
 op resolve 4 "A name to an address (node names of the cluster, dotted quads, DNS where there is a server)"
   in  string name[255]
   out u32 ipv4
+  fail E_NOT_FOUND
+
+op open 5 "Create a socket of a family and type of abi/socket.h"
+  in  u32 family
+  in  u32 type
+  out handle socket
+  fail E_FULL, E_NOT_SUPPORTED
+
+op pair 6 "Create two connected Unix sockets"
+  in  u32 type
+  out handle first
+  out handle second
+  fail E_FULL, E_NOT_SUPPORTED
+
+op ipv6_addresses 7 "The usable IPv6 addresses of the NIC, 16 bytes each"
+  out bytes addresses[64]
+
+op resolve_ipv6 8 "Look up an AAAA record"
+  in  string name[255]
+  out bytes address[16]
   fail E_NOT_FOUND

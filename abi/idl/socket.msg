@@ -47,3 +47,87 @@ op option 9 "1: no delay, 2: keep alive, 3: reuse address, 4: broadcast"
   in  u32 which
   in  u32 value
   fail E_NOT_SUPPORTED
+
+op bind_to 10 "Set the local address. From here on an address is a struct socket_address, or empty for none"
+  in  bytes address[120]
+  fail E_ADDR_IN_USE, E_INVALID, E_NOT_FOUND, E_RANGE
+
+op connect_to 11 "Connect, or set the default destination of datagrams"
+  in  u32 flags
+  in  bytes address[120]
+  fail E_CONN_REFUSED, E_UNREACHABLE, E_TIMED_OUT, E_CONFLICT, E_BUSY, E_EXISTS, E_AGAIN, E_WRONG_TYPE, E_RANGE
+
+op accept_from 12 "Take the next connection"
+  in  u32 flags
+  out handle connection
+  out bytes address[120]
+  fail E_INVALID, E_AGAIN
+
+op send 13 "Send one message, or as much of a stream as fits. `parcel` is from attach, or 0"
+  in  u32 flags
+  in  u32 parcel
+  in  bytes address[120]
+  in  bytes data[3900]
+  out u32 sent
+  fail E_AGAIN, E_PIPE, E_TOO_LONG, E_NOT_CONNECTED, E_NO_ENTRY, E_FULL
+
+op send_bulk 14 "As send, from the lent Memory"
+  in  u32 flags
+  in  u32 parcel
+  in  bytes address[120]
+  lend in data
+  out u32 sent
+  fail E_AGAIN, E_PIPE, E_TOO_LONG, E_NOT_CONNECTED, E_NO_ENTRY, E_FULL
+
+op receive 15 "Receive up to `count` bytes. `whole` is the length before truncation; `parcel` is for detach, or 0"
+  in  u32 flags
+  in  u32 count
+  out u32 whole
+  out u32 parcel
+  out bytes address[120]
+  out bytes data[3900]
+  fail E_AGAIN, E_NOT_CONNECTED, E_CONN_RESET
+
+op receive_bulk 16 "As receive, into the lent Memory"
+  in  u32 flags
+  lend out data
+  out u32 whole
+  out u32 parcel
+  out bytes address[120]
+  fail E_AGAIN, E_NOT_CONNECTED, E_CONN_RESET
+
+op address_of 17 "The local or the peer's address"
+  in  bool peer
+  out bytes address[120]
+  fail E_NOT_CONNECTED
+
+op set 18 "Change an enum socket_setting"
+  in  u32 which
+  in  u32 value
+  fail E_NOT_SUPPORTED, E_INVALID
+
+op get 19 "Read an enum socket_setting"
+  in  u32 which
+  out u32 value
+  fail E_NOT_SUPPORTED
+
+op reference 20 "For an unbound Unix socket: an endpoint to store under its path. It answers only token"
+  out handle reference
+  fail E_INVALID
+
+op token 21 "On a reference: the secret that names the socket as a destination"
+  out u64 token
+  fail E_CONN_REFUSED
+
+op attach 22 "Add a descriptor to a parcel (0: a new one) for a later send on this Unix socket"
+  in  u32 parcel
+  in  u64 properties
+  in  handle file
+  out u32 number
+  fail E_INVALID, E_FULL
+
+op detach 23 "Take the next descriptor out of a parcel"
+  in  u32 parcel
+  out u64 properties
+  out handle file
+  fail E_NOT_FOUND

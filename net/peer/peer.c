@@ -165,7 +165,7 @@ void peer_start(handle_t notification)
     err_t err = make_rings(notification);
     peer.udp = udp_new();
     if (err == E_OK)
-        err = peer.udp ? port_error(udp_bind(peer.udp, IP_ANY_TYPE, PEER_PORT)) : E_FULL;
+        err = peer.udp ? port_error(udp_bind(peer.udp, IP4_ADDR_ANY, PEER_PORT)) : E_FULL;
     if (err != E_OK) {
         os_log("net: no cluster traffic: %s", os_error_text(err));
         return;

@@ -56,7 +56,8 @@ static void describe(void)
     else if (!address_ready())
         base_format(text, sizeof text, "waiting for an address (%s)", card_state());
     else
-        base_format(text, sizeof text, "%s, %s", ip4addr_ntoa_r(ip, numbers, sizeof numbers), card_state());
+        base_format(text, sizeof text, "%s, %s%s", ip4addr_ntoa_r(ip, numbers, sizeof numbers), card_state(),
+                    conflict_report());
 }
 
 void address_tell(void)
@@ -70,6 +71,7 @@ void address_tell(void)
 
 static void changed(struct netif *netif)
 {
+    conflict_watch();
     address_tell();
     peer_state_changed();
 }
@@ -83,10 +85,21 @@ static void use_fixed(const ip4_addr_t *address, const ip4_addr_t *netmask)
     netif_set_addr(&net.netif, address, netmask, &router);
 }
 
+/* A link-local address, and whatever routers advertise. */
+static void start_ipv6(void)
+{
+    net.netif.output_ip6 = ethip6_output;
+    net.netif.mtu6 = net.netif.mtu;
+    netif_create_ip6_linklocal_address(&net.netif, 1);
+    net.netif.ip6_autoconfig_enabled = 1;
+}
+
 void address_start(void)
 {
     const char *address = configured("address");
     ip4_addr_t ip, netmask;
+    net.netif.input = conflict_input;
+    start_ipv6();
     netif_set_status_callback(&net.netif, changed);
     netif_set_link_callback(&net.netif, changed);
     if (address && parse_address(address, &ip, &netmask)) {

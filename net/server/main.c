@@ -3,6 +3,7 @@
 
 #include "../peer/peer.h"
 
+#include <abi/socket.h>
 #include <base/format.h>
 #include <idl/file.h>
 #include <idl/net.h>
@@ -11,6 +12,7 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <port/heap.h>
 
 #include <string.h>
 
@@ -24,7 +26,39 @@ static uint64_t armed_ns = UINT64_MAX; /* when the Notification's timer will fir
 static err_t handle_socket(struct request *r, const struct net_socket_in *in, struct net_socket_out *out)
 {
     out->socket_give = true;
-    return sockets_create(in->kind, &out->socket);
+    return sockets_create(SOCKET_IPV4, in->kind, &out->socket);
+}
+
+static err_t handle_open(struct request *r, const struct net_open_in *in, struct net_open_out *out)
+{
+    out->socket_give = true;
+    return sockets_create(in->family, in->type, &out->socket);
+}
+
+static err_t handle_pair(struct request *r, const struct net_pair_in *in, struct net_pair_out *out)
+{
+    out->first_give = out->second_give = true;
+    return sockets_create_pair(in->type, &out->first, &out->second);
+}
+
+static err_t handle_ipv6_addresses(struct request *r, const struct net_ipv6_addresses_in *in,
+                                   struct net_ipv6_addresses_out *out)
+{
+    static uint8_t addresses[LWIP_IPV6_NUM_ADDRESSES][16];
+    uint32_t count = 0;
+    for (int i = 0; i < LWIP_IPV6_NUM_ADDRESSES; i++)
+        if (ip6_addr_isvalid(netif_ip6_addr_state(&net.netif, i)))
+            memcpy(addresses[count++], netif_ip6_addr(&net.netif, i)->addr, sizeof addresses[0]);
+    out->addresses = addresses[0];
+    out->addresses_length = count * sizeof addresses[0];
+    net_ipv6_addresses_reply(request_keep(r), E_OK, out);
+    return REPLY_LATER;
+}
+
+static err_t handle_resolve_ipv6(struct request *r, const struct net_resolve_ipv6_in *in,
+                                 struct net_resolve_ipv6_out *out)
+{
+    return resolve_ipv6_request(r, in->name);
 }
 
 static err_t handle_status(struct request *r, const struct net_status_in *in, struct net_status_out *out)
@@ -34,11 +68,12 @@ static err_t handle_status(struct request *r, const struct net_status_in *in, st
     out->netmask = lwip_ntohl(netif_ip4_netmask(&net.netif)->addr);
     out->gateway = lwip_ntohl(netif_ip4_gw(&net.netif)->addr);
     memcpy(&out->mac, net.netif.hwaddr, ETH_HWADDR_LEN);
-    base_format(text, sizeof text, "%s; %u of 64 sockets; %llu frames lost", address_state(), (unsigned)sockets_used(),
+    base_format(text, sizeof text, "%s; %u sockets; %llu frames lost", address_state(), (unsigned)sockets_used(),
                 (unsigned long long)card_lost());
     out->text = text;
     out->text_length = (uint32_t)strlen(text);
-    return E_OK;
+    net_status_reply(request_keep(r), E_OK, out);
+    return REPLY_LATER;
 }
 
 static err_t handle_ping(struct request *r, const struct net_ping_in *in, struct net_ping_out *out)
@@ -51,8 +86,14 @@ static err_t handle_resolve(struct request *r, const struct net_resolve_in *in, 
     return resolve_request(r, in->name, &out->ipv4);
 }
 
-static const struct net_server net_handlers = {
-    .socket = handle_socket, .status = handle_status, .ping = handle_ping, .resolve = handle_resolve};
+static const struct net_server net_handlers = {.socket = handle_socket,
+                                               .status = handle_status,
+                                               .ping = handle_ping,
+                                               .resolve = handle_resolve,
+                                               .open = handle_open,
+                                               .pair = handle_pair,
+                                               .ipv6_addresses = handle_ipv6_addresses,
+                                               .resolve_ipv6 = handle_resolve_ipv6};
 
 /* ---- the loop ---- */
 
@@ -74,11 +115,14 @@ static void arm_timer(void)
     os_control(net.notification, OP_NOTIFICATION_TIMER, at, BIT_TIMER, 0, 0);
 }
 
-/* After every message: time passes, frames leave, the others are woken. */
+/* After every message: time passes, frames leave, the others are woken. This overwrites the IPC buffer, so a handler
+ * whose answer has inline bytes sends it itself. */
 static void after(struct server *server)
 {
     sys_check_timeouts();
-    netif_poll_all();
+    do
+        netif_poll_all();
+    while (sockets_progress());
     peer_output();
     card_flush();
     peer_flush();
@@ -114,6 +158,7 @@ _Noreturn void os_main(const struct startup *startup)
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &net.endpoint) != E_OK ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &net.notification) != E_OK)
         os_panic("net: no endpoint");
+    heap_start();
     lwip_init();
     peer_start(net.notification);
     server.endpoint = net.endpoint;

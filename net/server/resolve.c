@@ -13,6 +13,7 @@ enum { ASKING_MAX = 8 };
 
 static struct question {
     bool open; /* until DNS has called `found`, also if nobody waits any more */
+    bool ipv6;
     handle_t reply;
 } asking[ASKING_MAX];
 
@@ -20,7 +21,11 @@ static void found(const char *name, const ip_addr_t *address, void *context)
 {
     struct question *q = context;
     struct net_resolve_out out = {address ? lwip_ntohl(ip_addr_get_ip4_u32(address)) : 0};
-    if (q->reply)
+    struct net_resolve_ipv6_out out6 = {.address = address ? (const void *)ip_2_ip6(address)->addr : NULL,
+                                        .address_length = 16};
+    if (q->reply && q->ipv6)
+        net_resolve_ipv6_reply(q->reply, address ? E_OK : E_NOT_FOUND, &out6);
+    else if (q->reply)
         net_resolve_reply(q->reply, address ? E_OK : E_NOT_FOUND, &out);
     *q = (struct question){0};
 }
@@ -51,7 +56,7 @@ static struct question *free_place(void)
     return NULL;
 }
 
-static err_t ask_dns(struct request *r, const char *name, uint32_t *ipv4_out)
+static err_t ask_dns(struct request *r, const char *name, bool ipv6)
 {
     struct question *place = free_place();
     ip_addr_t address;
@@ -59,15 +64,17 @@ static err_t ask_dns(struct request *r, const char *name, uint32_t *ipv4_out)
         return E_FULL;
     if (ip_addr_isany(dns_getserver(0)))
         return E_NOT_FOUND;
-    lwip_err_t err = dns_gethostbyname(name, &address, found, place);
-    if (err == ERR_OK) {
-        *ipv4_out = lwip_ntohl(ip_addr_get_ip4_u32(&address));
-        return E_OK;
-    }
+    *place = (struct question){true, ipv6, request_keep(r)};
+    lwip_err_t err = dns_gethostbyname_addrtype(name, &address, found, place,
+                                                ipv6 ? LWIP_DNS_ADDRTYPE_IPV6 : LWIP_DNS_ADDRTYPE_IPV4);
     if (err != ERR_INPROGRESS)
-        return E_NOT_FOUND;
-    *place = (struct question){true, request_keep(r)};
+        found(name, err == ERR_OK ? &address : NULL, place);
     return REPLY_LATER;
+}
+
+err_t resolve_ipv6_request(struct request *r, const char *name)
+{
+    return ask_dns(r, name, true);
 }
 
 err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out)
@@ -81,7 +88,7 @@ err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out)
         *ipv4_out = 0x7f000001;
         return E_OK;
     }
-    return node_named(name, ipv4_out) ? E_OK : ask_dns(r, name, ipv4_out);
+    return node_named(name, ipv4_out) ? E_OK : ask_dns(r, name, false);
 }
 
 void resolve_cancelled(void)

@@ -40,14 +40,22 @@ bool address_ready(void);
 const char *address_state(void);
 void address_tell(void); /* the supervisor, if it is news */
 
+/* ---- conflict.c ---- */
+void conflict_watch(void);                                      /* the address or the carrier changed */
+lwip_err_t conflict_input(struct pbuf *p, struct netif *netif); /* inspects a frame and passes it to lwIP */
+const char *conflict_report(void); /* to append to the state; empty if there is no conflict */
+
 /* ---- ping.c, resolve.c ---- */
 err_t ping_request(struct request *r, uint32_t ipv4, uint32_t bytes, uint32_t timeout_ms);
 void ping_cancelled(void);
 err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out);
+err_t resolve_ipv6_request(struct request *r, const char *name);
 void resolve_cancelled(void);
 
 /* ---- sockets ---- */
-err_t sockets_create(uint32_t kind, handle_t *handle_out);
+err_t sockets_create(uint32_t family, uint32_t type, handle_t *handle_out);
+err_t sockets_create_pair(uint32_t type, handle_t *first_out, handle_t *second_out);
+bool sockets_progress(void); /* serves the callers of sockets that changed; false if none had */
 void sockets_closed(uint64_t badge);
 void sockets_cancelled(void);
 uint32_t sockets_used(void);

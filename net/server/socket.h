@@ -1,87 +1,154 @@
-/* A socket: what the server keeps for a badge. */
+/* A socket: what the server keeps for a badge.
+ *
+ * Protocols only change a socket's state and call sock_touch. Waiting callers are served afterwards, by
+ * sockets_progress, so no lwIP callback re-enters lwIP and a batch of frames wakes a reader once. */
 #pragma once
 
 #include "server.h"
 
-#define SOCKETS_MAX       64u
-#define SOCKET_READERS    4u
-#define SOCKET_POLLS      4u
-#define SOCKET_BACKLOG    16u
-#define SOCKET_DATAGRAMS  16u
-#define SOCKET_BUFFERS    (PBUF_POOL_SIZE / 4) /* that one which is not read may keep from the others */
-#define SOCKET_INLINE_MAX 4000u
+#include <abi/socket.h>
+#include <port/heap.h>
 
-enum socket_kind { SOCKET_TCP = 1, SOCKET_UDP = 2 };
+#define SOCKET_SETTINGS    (SOCKET_IPV6_ONLY + 1)
+#define SOCKET_BACKLOG_MAX 4096u
+
 enum socket_state { SOCKET_NEW, SOCKET_CONNECTING, SOCKET_CONNECTED, SOCKET_LISTENING, SOCKET_ENDED };
-enum waiter_kind { WAIT_READ = 1, WAIT_READ_BULK, WAIT_RECEIVE_FROM, WAIT_ACCEPT };
 
-/* A kept Reply of somebody who waits for something to come in. */
-struct waiter {
+/* Received bytes: one message, or a piece of a stream. */
+struct chunk {
+    struct chunk *next;
+    struct parcel *parcel;       /* descriptors sent with the first byte */
+    struct socket_address *from; /* messages only; stored in the same block */
+    uint32_t start, end, capacity;
+    uint8_t data[];
+};
+
+struct sock;
+
+/* A call that may have to wait. */
+struct operation {
+    /* Answers the caller and returns E_OK, or returns the error to answer with, or E_AGAIN to wait. */
+    err_t (*attempt)(struct sock *s, struct operation *op);
+    uint32_t message; /* the op of the request, which selects the format of the answer */
+    uint32_t flags, bytes, parcel;
+    const uint8_t *data;             /* to send; NULL if it is in lent Memory */
+    const struct socket_address *to; /* or NULL */
+    bool started;                    /* this call began a TCP handshake */
+    bool timed;
     handle_t reply;
-    enum waiter_kind kind;
-    uint32_t room;
+    struct sock *sock;
+    struct operation *next;
 };
 
-struct datagram {
-    struct pbuf *p;
-    uint32_t ipv4; /* host byte order */
-    uint32_t port;
+enum direction { INPUT, OUTPUT };
+
+struct protocol {
+    err_t (*open)(struct sock *s);
+    void (*close)(struct sock *s);
+    err_t (*bind)(struct sock *s, const struct socket_address *address);
+    err_t (*connect)(struct sock *s, struct operation *op);
+    err_t (*send)(struct sock *s, struct operation *op, uint32_t *sent_out);
+    bool (*writable)(struct sock *s);
+    /* The rest may be NULL. */
+    err_t (*listen)(struct sock *s);
+    err_t (*end_output)(struct sock *s);
+    void (*consumed)(struct sock *s, uint32_t bytes); /* input was read, or a connection accepted */
+    void (*starved)(struct sock *s);                  /* the program waits for input */
+    void (*configure)(struct sock *s);                /* a setting changed */
 };
 
-struct poller {
-    handle_t notification;
-    uint32_t events;
-    uint64_t bits, serial;
-};
+extern const struct protocol tcp_protocol, udp_protocol, unix_protocol;
 
 struct sock {
-    bool used, has_handle;
-    uint16_t generation;
-    enum socket_kind kind;
+    const struct protocol *protocol;
+    uint64_t badge;
+    struct sock *next_in_bucket, *next_touched;
+    enum socket_family family;
+    enum socket_type type;
     enum socket_state state;
-    err_t error; /* why it ended */
+    err_t error; /* pending; reported once */
+    bool touched, bound, input_ended, output_ended;
+    struct socket_address local, peer;
+    uint32_t settings[SOCKET_SETTINGS];
     union {
         struct tcp_pcb *tcp;
         struct udp_pcb *udp;
+        struct {
+            uint64_t peer_badge, token;
+            struct sock *next_named;
+            bool has_waited; /* for the full queue of a socket whose peer it is not */
+            bool awaited;    /* by such a sender */
+        };
     };
-    bool rx_end, tx_end;
-    struct pbuf *rx; /* TCP: arrived, not read */
-    struct datagram datagrams[SOCKET_DATAGRAMS];
-    uint32_t datagram_first, datagram_count;
-    uint64_t datagrams_lost;
-    struct waiter readers[SOCKET_READERS]; /* oldest first */
-    uint32_t reader_count;
-    handle_t connector; /* who waits for the handshake */
-    handle_t writer;    /* who waits for room to send; its data is in `pending`, or lent when pending_bulk */
-    bool pending_bulk;
-    uint32_t pending_bytes;
-    uint8_t pending[SOCKET_INLINE_MAX];
-    struct sock *listener;              /* TCP, not yet accepted: whose queue it is in */
-    struct sock *queue[SOCKET_BACKLOG]; /* listening: oldest first */
-    uint32_t queue_count, backlog;
-    struct poller polls[SOCKET_POLLS];
+    struct chunk *input, *input_last;
+    uint32_t input_bytes, input_chunks;
+    struct operation *waiting[2]; /* by direction, oldest first */
+    struct poller *pollers;
+    struct parcel *parcels;                    /* being packed or unpacked */
+    struct sock *unaccepted, *unaccepted_last; /* a listener's queue; its members link through `unaccepted` */
+    uint32_t unaccepted_count, backlog;
 };
 
 /* sockets.c */
-struct sock *sock_new(enum socket_kind kind); /* NULL: all in use */
-void sock_free(struct sock *s);               /* its lwIP side must be gone */
-err_t sock_handle(struct sock *s, handle_t *out);
-void sock_answer_readers(struct sock *s); /* as far as there is something for them */
-void sock_fail_waiters(struct sock *s, err_t err);
-void sock_wake_polls(struct sock *s);
-uint32_t sock_ready(const struct sock *s);
+struct sock *sock_new(enum socket_family family, enum socket_type type); /* NULL: out of memory */
+struct sock *sock_of(uint64_t badge);
+struct sock *sock_next(const struct sock *after); /* iterates over all, from NULL */
+void sock_close(struct sock *s);
+err_t sock_mint(uint64_t badge, handle_t *handle_out);
+void sock_touch(struct sock *s);
+err_t sock_take_error(struct sock *s);
+struct sock *sock_add_connection(struct sock *listener); /* NULL: out of memory */
+struct sock *sock_take_connection(struct sock *listener);
 
-/* tcp.c */
-err_t tcp_sock_open(struct sock *s);
-void tcp_sock_close(struct sock *s);
-err_t tcp_sock_connect(struct sock *s, const ip_addr_t *to, uint16_t port);
-err_t tcp_sock_listen(struct sock *s, uint32_t backlog);
-uint32_t tcp_sock_read(struct sock *s, void *to, uint32_t room);
-/* Takes as much as there is room for; *taken_out may be 0. `from`: own bytes, or NULL: lent with `reply`. */
-err_t tcp_sock_send(struct sock *s, handle_t reply, const void *from, uint32_t bytes, uint32_t *taken_out);
-err_t tcp_sock_shutdown(struct sock *s, bool reading, bool writing);
+/* input.c */
+/* Returns a chunk with space for `bytes` at its end, or NULL. Follow with input_commit or input_abandon. */
+struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate);
+void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes);
+void input_abandon(struct sock *s, struct chunk *chunk);
+uint32_t input_space(const struct sock *s);
+/* What one read of `count` bytes covers: the length of the next message, or at most `count` bytes of a stream. */
+uint32_t input_span(const struct sock *s, uint32_t count);
+/* Copies without consuming, to `to`, or if that is NULL to the Memory lent with `reply`. */
+err_t input_copy(const struct sock *s, uint8_t *to, handle_t reply, uint32_t bytes);
+void input_consume(struct sock *s, uint32_t bytes);
+void input_clear(struct sock *s);
 
-/* udp.c */
-err_t udp_sock_open(struct sock *s);
-void udp_sock_close(struct sock *s);
-err_t udp_sock_send(struct sock *s, const ip_addr_t *to, uint16_t port, const void *data, uint32_t bytes);
+/* waiting.c */
+err_t operation_run(struct request *r, enum direction direction, struct operation *op);
+err_t operation_data(const struct operation *op, void *to, uint32_t bytes);
+err_t waiting_poll(struct sock *s, struct request *r, handle_t notification, uint32_t events, uint64_t bits,
+                   uint32_t *ready_out);
+void waiting_serve(struct sock *s);
+void waiting_end(struct sock *s);
+
+/* transfer.c: the `attempt` functions */
+err_t attempt_receive(struct sock *s, struct operation *op);
+err_t attempt_send(struct sock *s, struct operation *op);
+err_t attempt_accept(struct sock *s, struct operation *op);
+err_t attempt_connect(struct sock *s, struct operation *op);
+
+/* settings.c */
+void settings_init(struct sock *s);
+err_t settings_set(struct sock *s, uint32_t which, uint32_t value);
+err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out);
+
+/* parcel.c */
+err_t parcel_attach(struct sock *s, uint32_t *number, handle_t file, uint64_t properties);
+err_t parcel_detach(struct sock *s, uint32_t number, handle_t *file_out, uint64_t *properties_out);
+struct parcel *parcel_take(struct sock *s, uint32_t number);
+void parcel_give(struct sock *s, struct parcel *parcel);
+uint32_t parcel_number(const struct parcel *parcel);
+void parcels_free(struct parcel *list);
+
+/* inet.c */
+struct socket_address inet_ipv4_address(uint32_t ipv4, uint16_t port); /* host byte order */
+uint32_t inet_ipv4_of(const struct socket_address *address);
+void inet_export(const struct sock *s, const ip_addr_t *ip, uint16_t port, struct socket_address *address_out);
+err_t inet_local(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
+err_t inet_destination(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
+void inet_configure(const struct sock *s, struct ip_pcb *pcb);
+
+/* unix.c */
+void unix_join(struct sock *a, struct sock *b);
+err_t unix_reference(struct sock *s, handle_t *reference_out);
+err_t unix_token(uint64_t reference_badge, uint64_t *token_out);

@@ -1,16 +1,12 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "socket.h"
 
-#include <idl/file.h>
-#include <idl/socket.h>
-#include <os/syscall.h>
-
-#include <string.h>
+enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_MSS };
 
 static void forget_pcb(struct sock *s)
 {
     tcp_arg(s->tcp, NULL);
-    if (s->state == SOCKET_LISTENING) {
+    if (s->tcp->state == LISTEN) {
         tcp_accept(s->tcp, NULL);
         return;
     }
@@ -20,255 +16,291 @@ static void forget_pcb(struct sock *s)
     tcp_err(s->tcp, NULL);
 }
 
-static void leave_queue(struct sock *s)
-{
-    struct sock *listener = s->listener;
-    for (uint32_t n = 0; listener && n < listener->queue_count; n++) {
-        if (listener->queue[n] != s)
-            continue;
-        listener->queue_count--;
-        memmove(&listener->queue[n], &listener->queue[n + 1], (listener->queue_count - n) * sizeof listener->queue[0]);
-        break;
-    }
-    s->listener = NULL;
-}
-
 static void failed(void *context, lwip_err_t err)
 {
     struct sock *s = context;
-    if (!s)
-        return;
+    if (err == ERR_ABRT)
+        s->error = E_TIMED_OUT;
+    else if (s->state == SOCKET_CONNECTING)
+        s->error = E_CONN_REFUSED;
+    else if (err != ERR_CLSD && !s->input_ended)
+        s->error = port_error(err);
     s->tcp = NULL;
-    s->error = s->state == SOCKET_CONNECTING && err == ERR_RST    ? E_CONN_REFUSED
-               : s->state == SOCKET_CONNECTING && err == ERR_ABRT ? E_TIMED_OUT
-                                                                  : port_error(err);
     s->state = SOCKET_ENDED;
-    if (!s->has_handle) { /* nobody accepted it yet */
-        leave_queue(s);
-        sock_free(s);
-        return;
+    s->input_ended = s->output_ended = true;
+    sock_touch(s);
+}
+
+static void peer_finished(struct sock *s)
+{
+    s->input_ended = true;
+    sock_touch(s);
+    if (s->tcp->state == CLOSING || s->tcp->state == TIME_WAIT) { /* lwIP will free it without a callback */
+        forget_pcb(s);
+        failed(s, ERR_CLSD);
     }
-    sock_answer_readers(s);
-    sock_fail_waiters(s, s->error);
-    sock_wake_polls(s);
 }
 
 static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, lwip_err_t err)
 {
     struct sock *s = context;
-    if (!s) {
-        if (p)
-            pbuf_free(p);
+    if (!p) {
+        peer_finished(s);
         return ERR_OK;
     }
-    if (!p)
-        s->rx_end = true;
-    else if (!s->rx)
-        s->rx = p;
-    else if (s->rx->tot_len + p->tot_len > UINT16_MAX)
-        return ERR_MEM; /* cannot be: the window is smaller. lwIP offers it again */
-    else if (pbuf_clen(s->rx) >= SOCKET_BUFFERS && pcb->state <= FIN_WAIT_2)
-        return ERR_MEM; /* many short segments. The last ones it might not offer again */
+    const bool offered_again = pcb->state <= CLOSE_WAIT;
+    struct chunk *chunk = offered_again && s->input && heap_is_low() ? NULL : input_reserve(s, p->tot_len, false);
+    if (chunk)
+        input_commit(s, chunk, pbuf_copy_partial(p, chunk->data + chunk->end, p->tot_len, 0));
+    else if (offered_again)
+        return ERR_MEM;
     else
-        pbuf_cat(s->rx, p);
-    if (!p && (pcb->state == CLOSING || pcb->state == TIME_WAIT)) { /* lwIP will free it without a word */
-        forget_pcb(s);
-        failed(s, ERR_CLSD);
-        return ERR_OK;
-    }
-    sock_answer_readers(s);
-    sock_wake_polls(s);
+        s->error = E_FULL;
+    pbuf_free(p);
     return ERR_OK;
 }
 
-static void answer_writer(struct sock *s)
-{
-    uint32_t taken = 0;
-    if (!s->writer)
-        return;
-    err_t err = tcp_sock_send(s, s->writer, s->pending_bulk ? NULL : s->pending, s->pending_bytes, &taken);
-    if (err == E_OK && taken == 0)
-        return;
-    if (s->pending_bulk)
-        file_write_bulk_reply(s->writer, err, &(struct file_write_bulk_out){taken});
-    else
-        file_write_reply(s->writer, err, &(struct file_write_out){taken});
-    s->writer = HANDLE_NONE;
-}
-
-static lwip_err_t sent(void *context, struct tcp_pcb *pcb, u16_t bytes)
-{
-    struct sock *s = context;
-    if (!s)
-        return ERR_OK;
-    answer_writer(s);
-    sock_wake_polls(s);
-    return ERR_OK;
-}
-
-/* A writer may wait for memory that other connections had, with nothing of its own under way. */
+/* Also called periodically: a writer may wait for memory with nothing of its own in flight. */
 static lwip_err_t polled(void *context, struct tcp_pcb *pcb)
 {
-    return sent(context, pcb, 0);
+    sock_touch(context);
+    return ERR_OK;
 }
 
-static void listen_to(struct sock *s)
+static lwip_err_t acknowledged(void *context, struct tcp_pcb *pcb, u16_t bytes)
 {
-    tcp_arg(s->tcp, s);
-    tcp_recv(s->tcp, received);
-    tcp_sent(s->tcp, sent);
-    tcp_poll(s->tcp, polled, 1);
-    tcp_err(s->tcp, failed);
+    return polled(context, pcb);
 }
 
-err_t tcp_sock_open(struct sock *s)
+static void configure(struct sock *s)
 {
-    s->tcp = tcp_new();
     if (!s->tcp)
+        return;
+    inet_configure(s, (struct ip_pcb *)s->tcp);
+    if (s->tcp->state == LISTEN) /* a shorter structure */
+        return;
+    if (s->settings[SOCKET_NO_DELAY])
+        tcp_nagle_disable(s->tcp);
+    else
+        tcp_nagle_enable(s->tcp);
+    s->tcp->keep_idle = s->settings[SOCKET_KEEP_IDLE_S] * 1000;
+    s->tcp->keep_intvl = s->settings[SOCKET_KEEP_INTERVAL_S] * 1000;
+    s->tcp->keep_cnt = s->settings[SOCKET_KEEP_COUNT];
+}
+
+/* lwIP searches this list linearly and would let it fill the heap. The newest come first. */
+static void trim_time_wait(void)
+{
+    struct tcp_pcb *last = tcp_tw_pcbs;
+    for (uint32_t n = 1; last && n < TIME_WAIT_MAX; n++)
+        last = last->next;
+    while (last && last->next)
+        tcp_abort(last->next);
+}
+
+static void adopt(struct sock *s, struct tcp_pcb *pcb)
+{
+    s->tcp = pcb;
+    tcp_arg(pcb, s);
+    tcp_recv(pcb, received);
+    tcp_sent(pcb, acknowledged);
+    tcp_poll(pcb, polled, 1);
+    tcp_err(pcb, failed);
+    configure(s);
+}
+
+static void note_local(struct sock *s)
+{
+    inet_export(s, &s->tcp->local_ip, s->tcp->local_port, &s->local);
+    s->bound = true;
+}
+
+static err_t open_socket(struct sock *s)
+{
+    struct tcp_pcb *pcb = tcp_new_ip_type(s->family == SOCKET_IPV4 ? IPADDR_TYPE_V4 : IPADDR_TYPE_ANY);
+    if (!pcb)
         return E_FULL;
-    listen_to(s);
+    adopt(s, pcb);
     return E_OK;
 }
 
-static void close_queue(struct sock *s)
+static void close_socket(struct sock *s)
 {
-    while (s->queue_count > 0) {
-        struct sock *waiting = s->queue[--s->queue_count];
-        waiting->listener = NULL;
-        tcp_sock_close(waiting);
-        sock_free(waiting);
-    }
-}
-
-void tcp_sock_close(struct sock *s)
-{
-    leave_queue(s);
-    close_queue(s);
+    trim_time_wait();
     if (!s->tcp)
         return;
     forget_pcb(s);
-    if (tcp_close(s->tcp) != ERR_OK)
+    const bool reset = s->state == SOCKET_CONNECTED && s->settings[SOCKET_LINGER] == 1;
+    if (reset || tcp_close(s->tcp) != ERR_OK)
         tcp_abort(s->tcp);
-    s->tcp = NULL;
-    s->state = SOCKET_ENDED;
+}
+
+/* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */
+static bool has_listener(const ip_addr_t *ip, uint16_t port)
+{
+    for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb; pcb = pcb->next) {
+        const ip_addr_t *other = &pcb->local_ip;
+        bool overlaps = ip->type == other->type ? ip_addr_isany(ip) || ip_addr_isany(other) || ip_addr_cmp(ip, other)
+                                                : IP_IS_ANY_TYPE_VAL(*ip) || IP_IS_ANY_TYPE_VAL(*other);
+        if (pcb->local_port == port && overlaps)
+            return true;
+    }
+    return false;
+}
+
+static err_t bind_socket(struct sock *s, const struct socket_address *address)
+{
+    ip_addr_t ip;
+    err_t err = inet_local(s, address, &ip);
+    if (err == E_OK)
+        err = has_listener(&ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
+    if (err == E_OK)
+        note_local(s);
+    return err;
 }
 
 static lwip_err_t connected(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
     struct sock *s = context;
-    if (!s)
-        return ERR_OK;
     s->state = SOCKET_CONNECTED;
-    if (s->connector)
-        socket_connect_reply(s->connector, E_OK, NULL);
-    s->connector = HANDLE_NONE;
-    sock_wake_polls(s);
+    note_local(s);
+    inet_export(s, &pcb->remote_ip, pcb->remote_port, &s->peer);
+    sock_touch(s);
     return ERR_OK;
 }
 
-err_t tcp_sock_connect(struct sock *s, const ip_addr_t *to, uint16_t port)
+/* A socket whose handshake failed may try again. */
+static err_t renew(struct sock *s)
 {
-    err_t err = port_error(tcp_connect(s->tcp, to, port, connected));
-    if (err == E_OK)
-        s->state = SOCKET_CONNECTING;
+    err_t err = s->error ? sock_take_error(s) : open_socket(s);
+    if (err == E_OK) {
+        s->state = SOCKET_NEW;
+        s->input_ended = s->output_ended = false;
+    }
     return err;
+}
+
+static err_t connect_socket(struct sock *s, struct operation *op)
+{
+    ip_addr_t ip;
+    op->started |= (op->flags & SOCKET_RESUME) != 0;
+    if (s->state == SOCKET_CONNECTING)
+        return op->started ? E_AGAIN : E_SOCKET_CONNECTING;
+    if (s->peer.family)
+        return op->started ? E_OK : E_SOCKET_CONNECTED;
+    err_t err = inet_destination(s, op->to, &ip);
+    if (err == E_OK && (ip_addr_ismulticast(&ip) || ip_addr_isbroadcast(&ip, &net.netif)))
+        err = E_UNREACHABLE;
+    if (err == E_OK && s->state == SOCKET_ENDED)
+        err = renew(s);
+    if (err == E_OK && !IP_ADDR_PCB_VERSION_MATCH(s->tcp, &ip))
+        err = E_UNREACHABLE;
+    if (err == E_OK)
+        err = port_error(tcp_connect(s->tcp, &ip, op->to->port, connected));
+    if (err != E_OK)
+        return err;
+    note_local(s);
+    s->state = SOCKET_CONNECTING;
+    op->started = true;
+    return E_AGAIN;
+}
+
+/* While the queue is full lwIP ignores SYNs, and clients retry. */
+static void regulate(struct sock *listener)
+{
+    ((struct tcp_pcb_listen *)listener->tcp)->backlog =
+        listener->unaccepted_count < listener->backlog ? HALF_OPEN_MAX : 0;
 }
 
 static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
-    struct sock *listener = context, *s;
-    if (!listener || !pcb || err != ERR_OK)
-        return ERR_VAL;
-    if (listener->queue_count >= listener->backlog || !(s = sock_new(SOCKET_TCP)))
+    struct sock *listener = context;
+    struct sock *s = pcb && err == ERR_OK && !listener->input_ended ? sock_add_connection(listener) : NULL;
+    if (!s)
         return ERR_MEM; /* lwIP resets the connection */
-    s->tcp = pcb;
-    s->state = SOCKET_CONNECTED;
-    s->listener = listener;
-    listen_to(s);
-    tcp_backlog_delayed(pcb);
-    listener->queue[listener->queue_count++] = s;
-    sock_answer_readers(listener);
-    sock_wake_polls(listener);
-    return ERR_OK;
+    adopt(s, pcb);
+    regulate(listener);
+    return connected(s, pcb, ERR_OK);
 }
 
-err_t tcp_sock_listen(struct sock *s, uint32_t backlog)
+static err_t listen_socket(struct sock *s)
 {
     lwip_err_t err;
-    backlog = backlog < 1 ? 1 : backlog > SOCKET_BACKLOG ? SOCKET_BACKLOG : backlog;
-    if (s->tcp->local_port == 0 && tcp_bind(s->tcp, IP_ANY_TYPE, 0) != ERR_OK)
+    if (!s->tcp->local_port && bind_socket(s, &s->local) != E_OK)
         return E_ADDR_IN_USE;
-    struct tcp_pcb *listening = tcp_listen_with_backlog_and_err(s->tcp, (u8_t)backlog, &err);
+    struct tcp_pcb *listening = tcp_listen_with_backlog_and_err(s->tcp, HALF_OPEN_MAX, &err);
     if (!listening)
         return port_error(err);
     s->tcp = listening;
-    s->state = SOCKET_LISTENING;
-    s->backlog = backlog;
-    tcp_arg(listening, s);
     tcp_accept(listening, accepted);
     return E_OK;
 }
 
-uint32_t tcp_sock_read(struct sock *s, void *to, uint32_t room)
+static void consumed(struct sock *s, uint32_t bytes)
 {
-    u16_t bytes = pbuf_copy_partial(s->rx, to, (u16_t)(room < s->rx->tot_len ? room : s->rx->tot_len), 0);
-    s->rx = pbuf_free_header(s->rx, bytes);
-    if (s->tcp)
-        tcp_recved(s->tcp, bytes);
-    return bytes;
+    if (s->state == SOCKET_LISTENING)
+        regulate(s);
+    while (s->tcp && bytes > 0) {
+        u16_t part = (u16_t)LWIP_MIN(bytes, UINT16_MAX);
+        tcp_recved(s->tcp, part);
+        bytes -= part;
+    }
 }
 
-/* One piece, at most what lwIP has room for. *taken_out is 0 when there is none. */
-static err_t send_piece(struct sock *s, handle_t reply, const uint8_t *from, uint32_t offset, uint32_t bytes,
-                        uint32_t *taken_out)
+/* The program wants more and has not answered, so a delayed ACK would only stall a peer that uses Nagle's algorithm. */
+static void starved(struct sock *s)
 {
-    static uint8_t piece[4 * TCP_MSS];
-    uint32_t room = tcp_sndbuf(s->tcp);
-    bytes = bytes < sizeof piece ? bytes : sizeof piece;
-    bytes = bytes < room ? bytes : room;
-    *taken_out = 0;
-    if (bytes == 0 || tcp_sndqueuelen(s->tcp) + 8 > TCP_SND_QUEUELEN)
-        return E_OK;
-    err_t err = from ? E_OK : lent_read(reply, offset, piece, bytes);
-    if (err != E_OK)
-        return err;
-    lwip_err_t written = tcp_write(s->tcp, from ? from + offset : piece, (u16_t)bytes, TCP_WRITE_FLAG_COPY);
-    if (written == ERR_OK)
-        *taken_out = bytes;
-    return written == ERR_MEM ? E_OK : port_error(written);
-}
-
-err_t tcp_sock_send(struct sock *s, handle_t reply, const void *from, uint32_t bytes, uint32_t *taken_out)
-{
-    uint32_t done = 0, taken = 0;
-    err_t err = E_OK;
-    do {
-        err = send_piece(s, reply, from, done, bytes - done, &taken);
-        done += taken;
-    } while (err == E_OK && taken > 0 && done < bytes);
-    if (done > 0)
+    if (s->state == SOCKET_CONNECTED && (s->tcp->flags & TF_ACK_DELAY)) {
+        tcp_ack_now(s->tcp);
         tcp_output(s->tcp);
-    *taken_out = done;
-    return done > 0 ? E_OK : err;
+    }
 }
 
-err_t tcp_sock_shutdown(struct sock *s, bool reading, bool writing)
+static uint32_t send_space(const struct sock *s)
 {
-    if (reading) {
-        s->rx_end = true;
-        while (s->rx) {
-            static uint8_t dropped[4096];
-            tcp_sock_read(s, dropped, sizeof dropped);
-        }
-        sock_answer_readers(s);
+    uint32_t queued = TCP_SND_BUF - s->tcp->snd_buf, limit = s->settings[SOCKET_SEND_BYTES];
+    if (heap_is_low())
+        return queued ? 0 : TCP_MSS;
+    return queued < limit && tcp_sndqueuelen(s->tcp) < TCP_SND_QUEUELEN / 2 ? limit - queued : 0;
+}
+
+static bool writable(struct sock *s)
+{
+    return send_space(s) >= s->settings[SOCKET_SEND_BYTES] / 3 || s->tcp->snd_buf == TCP_SND_BUF;
+}
+
+static err_t send_stream(struct sock *s, struct operation *op, uint32_t *sent_out)
+{
+    static uint8_t staging[IPC_LENT_MAX];
+    const uint32_t bytes = LWIP_MIN(op->bytes, send_space(s));
+    if (bytes < op->bytes && !writable(s))
+        return E_AGAIN;
+    err_t err = op->data ? E_OK : operation_data(op, staging, bytes);
+    const uint8_t *data = op->data ? op->data : staging;
+    while (err == E_OK && *sent_out < bytes) {
+        u16_t part = (u16_t)LWIP_MIN(bytes - *sent_out, WRITE_MAX);
+        err = port_error(tcp_write(s->tcp, data + *sent_out, part, TCP_WRITE_FLAG_COPY));
+        *sent_out += err == E_OK ? part : 0;
     }
-    if (writing && !s->tx_end) {
-        err_t err = port_error(tcp_shutdown(s->tcp, 0, 1));
-        if (err != E_OK)
-            return err;
-        s->tx_end = true;
-        if (s->writer)
-            answer_writer(s);
-    }
+    if (*sent_out == 0)
+        return err == E_FULL ? E_AGAIN : err;
+    tcp_output(s->tcp);
     return E_OK;
 }
+
+static err_t end_output(struct sock *s)
+{
+    return port_error(tcp_shutdown(s->tcp, 0, 1));
+}
+
+const struct protocol tcp_protocol = {.open = open_socket,
+                                      .close = close_socket,
+                                      .bind = bind_socket,
+                                      .connect = connect_socket,
+                                      .send = send_stream,
+                                      .writable = writable,
+                                      .listen = listen_socket,
+                                      .end_output = end_output,
+                                      .consumed = consumed,
+                                      .starved = starved,
+                                      .configure = configure};

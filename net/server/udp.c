@@ -1,52 +1,117 @@
 /* UDP sockets. */
 #include "socket.h"
 
-static uint32_t buffers_kept(const struct sock *s)
-{
-    uint32_t count = 0;
-    for (uint32_t n = 0; n < s->datagram_count; n++)
-        count += pbuf_clen(s->datagrams[(s->datagram_first + n) % SOCKET_DATAGRAMS].p);
-    return count;
-}
-
 static void received(void *context, struct udp_pcb *pcb, struct pbuf *p, const ip_addr_t *from, u16_t port)
 {
     struct sock *s = context;
-    if (s->datagram_count == SOCKET_DATAGRAMS || buffers_kept(s) + pbuf_clen(p) > SOCKET_BUFFERS) {
-        s->datagrams_lost++;
-        pbuf_free(p);
-        return;
+    struct chunk *chunk = input_space(s) > 0 ? input_reserve(s, p->tot_len, true) : NULL;
+    if (chunk) {
+        inet_export(s, from, port, chunk->from);
+        input_commit(s, chunk, pbuf_copy_partial(p, chunk->data, p->tot_len, 0));
     }
-    s->datagrams[(s->datagram_first + s->datagram_count++) % SOCKET_DATAGRAMS] =
-        (struct datagram){p, lwip_ntohl(ip_addr_get_ip4_u32(from)), port};
-    sock_answer_readers(s);
-    sock_wake_polls(s);
+    pbuf_free(p);
 }
 
-err_t udp_sock_open(struct sock *s)
+static void configure(struct sock *s)
+{
+    inet_configure(s, (struct ip_pcb *)s->udp);
+}
+
+static err_t open_socket(struct sock *s)
 {
     s->udp = udp_new();
     if (!s->udp)
         return E_FULL;
     udp_recv(s->udp, received, s);
+    configure(s);
     return E_OK;
 }
 
-void udp_sock_close(struct sock *s)
+static void close_socket(struct sock *s)
 {
-    udp_remove(s->udp);
-    s->udp = NULL;
+    if (s->udp)
+        udp_remove(s->udp);
 }
 
-err_t udp_sock_send(struct sock *s, const ip_addr_t *to, uint16_t port, const void *data, uint32_t bytes)
+static err_t bind_socket(struct sock *s, const struct socket_address *address)
 {
-    if (port == PEER_PORT)
-        return E_UNREACHABLE; /* the cluster's own; programs have no business there */
-    struct pbuf *p = pbuf_alloc(PBUF_TRANSPORT, (u16_t)bytes, PBUF_RAM);
-    if (!p)
-        return E_FULL;
-    pbuf_take(p, data, (u16_t)bytes);
-    err_t err = port_error(udp_sendto(s->udp, p, to, port));
-    pbuf_free(p);
+    ip_addr_t ip;
+    err_t err = is_vital_port(address->port) ? E_ADDR_IN_USE : inet_local(s, address, &ip);
+    if (err == E_OK)
+        err = port_error(udp_bind(s->udp, &ip, address->port));
+    s->bound = err == E_OK;
+    if (s->bound)
+        inet_export(s, &ip, s->udp->local_port, &s->local);
     return err;
 }
+
+/* Checks a destination, and gives the socket a port if it has none. */
+static err_t prepare(struct sock *s, const struct socket_address *to, ip_addr_t *ip_out)
+{
+    err_t err = inet_destination(s, to, ip_out);
+    if (err == E_OK && ip_addr_isbroadcast(ip_out, &net.netif) && !s->settings[SOCKET_BROADCAST])
+        return E_ACCESS;
+    return err == E_OK && !s->bound ? bind_socket(s, &s->local) : err;
+}
+
+static err_t connect_socket(struct sock *s, struct operation *op)
+{
+    ip_addr_t ip;
+    const ip_addr_t *source = &s->udp->local_ip;
+    if (op->to->family == SOCKET_UNSPECIFIED) {
+        udp_disconnect(s->udp);
+        s->state = SOCKET_NEW;
+        inet_export(s, source, s->udp->local_port, &s->local);
+        return E_OK;
+    }
+    err_t err = prepare(s, op->to, &ip);
+    if (err != E_OK)
+        return err;
+    struct netif *route = ip_route(source, &ip);
+    if (route && ip_addr_isany(source))
+        source = ip_netif_get_local_ip(route, &ip);
+    err = route && source ? port_error(udp_connect(s->udp, &ip, op->to->port)) : E_UNREACHABLE;
+    if (err != E_OK)
+        return err;
+    s->state = SOCKET_CONNECTED;
+    inet_export(s, source, s->udp->local_port, &s->local);
+    inet_export(s, &ip, op->to->port, &s->peer);
+    return E_OK;
+}
+
+static err_t send_datagram(struct sock *s, struct operation *op, uint32_t *sent_out)
+{
+    const struct socket_address *to = op->to ? op->to : &s->peer;
+    ip_addr_t ip;
+    err_t err = prepare(s, to, &ip);
+    if (err != E_OK)
+        return err;
+    if (to->port == 0)
+        return E_INVALID;
+    if (to->port == PEER_PORT)
+        return E_UNREACHABLE; /* reserved for the cluster */
+    if (op->bytes + UDP_HLEN + (IP_IS_V6_VAL(ip) ? IP6_HLEN + IP6_FRAG_HLEN : IP_HLEN) > UINT16_MAX)
+        return E_TOO_LONG;
+    struct pbuf *p = pbuf_alloc(PBUF_TRANSPORT, (u16_t)op->bytes, PBUF_RAM);
+    if (!p)
+        return E_FULL;
+    err = operation_data(op, p->payload, op->bytes);
+    if (err == E_OK)
+        err = port_error(udp_sendto(s->udp, p, &ip, to->port));
+    pbuf_free(p);
+    *sent_out = op->bytes;
+    return err;
+}
+
+static bool writable(struct sock *s)
+{
+    return true;
+}
+
+const struct protocol udp_protocol = {.open = open_socket,
+                                      .close = close_socket,
+                                      .bind = bind_socket,
+                                      .connect = connect_socket,
+                                      .send = send_datagram,
+                                      .writable = writable,
+                                      .configure = configure};

@@ -190,14 +190,14 @@ def test_nobody_takes_the_buffers_that_the_cluster_lives_by(nodes):
         before = lost()
         send(*strangers.fragments(1, strangers.PORT, range(31)), *strangers.fragments(2, strangers.PORT, [0]), strangers.ethernet(b"x"))
         assert lost() == before
-        for sockets, fills_the_pool in ((1, False), (5, True)):
+        for sockets in (1, 5):
             ports = range(1000 * sockets, 1000 * sockets + sockets)
             node.start("deaf " + " ".join(map(str, ports)))
             node.wait_for(lambda event: event[0] == "out")
             for number in range(30):
                 send(*strangers.fragments(ports[0] + number, ports[number % sockets], range(32)))
             node.interrupt()
-            assert (lost() > before) == fills_the_pool
+            assert lost() == before
 
 
 def test_an_address_by_dhcp(nodes):

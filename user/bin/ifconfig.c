@@ -1,4 +1,5 @@
 /* ifconfig: this node's network card and address. */
+#include <arpa/inet.h>
 #include <cli/net.h>
 #include <idl/net.h>
 #include <os/log.h>
@@ -8,6 +9,16 @@
 static void print_address(const char *label, uint32_t ipv4)
 {
     printf("%s %u.%u.%u.%u\n", label, ipv4 >> 24, ipv4 >> 16 & 255, ipv4 >> 8 & 255, ipv4 & 255);
+}
+
+static void print_ipv6_addresses(handle_t net)
+{
+    struct in6_addr addresses[NET_IPV6_ADDRESSES_ADDRESSES_MAX / sizeof(struct in6_addr)];
+    char text[INET6_ADDRSTRLEN];
+    uint32_t bytes = 0;
+    net_ipv6_addresses(net, DEADLINE_NEVER, addresses, sizeof addresses, &bytes);
+    for (size_t i = 0; i < bytes / sizeof *addresses; i++)
+        printf("ipv6    %s\n", inet_ntop(AF_INET6, &addresses[i], text, sizeof text));
 }
 
 int main(int argc, char **argv)
@@ -30,6 +41,7 @@ int main(int argc, char **argv)
     print_address("address", ipv4);
     print_address("netmask", netmask);
     print_address("gateway", gateway);
+    print_ipv6_addresses(net);
     printf("mac     %02x:%02x:%02x:%02x:%02x:%02x\n", (unsigned)(mac & 255), (unsigned)(mac >> 8 & 255),
            (unsigned)(mac >> 16 & 255), (unsigned)(mac >> 24 & 255), (unsigned)(mac >> 32 & 255),
            (unsigned)(mac >> 40 & 255));

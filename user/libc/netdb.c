@@ -1,186 +1,181 @@
-/* Addresses as text, and names of machines. */
-#include <errno.h>
+/* Host names to addresses, and back. */
 #include <idl/net.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <os/syscall.h>
+#include <shoal/network.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "libc.h"
+#include "socket_private.h"
 
-/* Dotted quads only; *end_out is what follows. */
-static bool parse_ipv4(const char *text, uint32_t *ipv4, const char **end_out)
+#define AI_KNOWN (AI_PASSIVE | AI_CANONNAME | AI_NUMERICHOST | AI_NUMERICSERV | AI_V4MAPPED | AI_ALL | AI_ADDRCONFIG)
+#define NI_KNOWN (NI_NUMERICHOST | NI_NUMERICSERV | NI_NOFQDN | NI_NAMEREQD | NI_DGRAM | NI_NUMERICSCOPE)
+
+/* A host has at most one address of each family. An unused one has no family. */
+struct host {
+    struct socket_address ipv4, ipv6;
+};
+
+static const struct host loopback = {{SOCKET_IPV4, .ip = {127, 0, 0, 1}}, {SOCKET_IPV6, .ip = {[15] = 1}}};
+static const struct host wildcard = {{.family = SOCKET_IPV4}, {.family = SOCKET_IPV6}};
+
+static bool is_number(const char *text)
 {
-    uint32_t value = 0;
-    for (int part = 0; part < 4; part++) {
-        char *end;
-        if (*text < '0' || *text > '9')
-            return false;
-        unsigned long number = strtoul(text, &end, 10);
-        if (number > 255 || end - text > 3 || (part < 3 && *end != '.'))
-            return false;
-        value = value << 8 | (uint32_t)number;
-        text = part < 3 ? end + 1 : end;
+    return *text && !text[strspn(text, "0123456789")];
+}
+
+static bool parse_numeric(const char *name, struct host *host)
+{
+    char text[INET6_ADDRSTRLEN] = "";
+    const size_t length = strcspn(name, "%");
+    if (inet_aton(name, (struct in_addr *)host->ipv4.ip)) {
+        host->ipv4.family = SOCKET_IPV4;
+        return true;
     }
-    *ipv4 = value;
-    *end_out = text;
+    if (length >= sizeof text || inet_pton(AF_INET6, memcpy(text, name, length), host->ipv6.ip) != 1)
+        return false;
+    if (name[length]) {
+        const char *zone = name + length + 1;
+        host->ipv6.scope = is_number(zone) ? (uint32_t)strtoul(zone, NULL, 10) : if_nametoindex(zone);
+        if (!host->ipv6.scope)
+            return false;
+    }
+    host->ipv6.family = SOCKET_IPV6;
     return true;
 }
 
-int inet_aton(const char *text, struct in_addr *address)
+static int ask_server(const char *name, const struct addrinfo *hints, struct host *host)
 {
-    uint32_t ipv4;
-    const char *end;
-    if (!parse_ipv4(text, &ipv4, &end) || *end)
-        return 0;
-    address->s_addr = htonl(ipv4);
-    return 1;
-}
-
-in_addr_t inet_addr(const char *text)
-{
-    struct in_addr address;
-    return inet_aton(text, &address) ? address.s_addr : INADDR_NONE;
-}
-
-char *inet_ntoa(struct in_addr address)
-{
-    static __thread char text[INET_ADDRSTRLEN];
-    return (char *)inet_ntop(AF_INET, &address, text, sizeof text);
-}
-
-const char *inet_ntop(int family, const void *restrict address, char *restrict text, socklen_t room)
-{
-    const uint8_t *a = address;
-    char made[INET_ADDRSTRLEN];
-    if (family != AF_INET) {
-        errno = EAFNOSUPPORT;
-        return NULL;
-    }
-    int length = snprintf(made, sizeof made, "%u.%u.%u.%u", a[0], a[1], a[2], a[3]);
-    if ((socklen_t)length >= room) {
-        errno = ENOSPC;
-        return NULL;
-    }
-    return strcpy(text, made);
-}
-
-int inet_pton(int family, const char *restrict text, void *restrict address)
-{
-    if (family == AF_INET)
-        return inet_aton(text, address);
-    errno = EAFNOSUPPORT;
-    return -1;
-}
-
-/* 0, or an EAI_ error. */
-static int resolve(const char *host, bool numeric_only, uint32_t *ipv4)
-{
-    struct in_addr address;
     handle_t net;
-    if (inet_aton(host, &address)) {
-        *ipv4 = ntohl(address.s_addr);
-        return 0;
-    }
-    if (strcmp(host, "localhost") == 0) {
-        *ipv4 = INADDR_LOOPBACK;
-        return 0;
-    }
-    if (numeric_only || strlen(host) > NET_RESOLVE_NAME_MAX)
+    uint32_t ipv4;
+    if (!*name || strlen(name) > NET_RESOLVE_NAME_MAX)
         return EAI_NONAME;
-    if (libc_service("net", &net) != E_OK)
+    if (shoal_network(&net) != E_OK)
         return EAI_FAIL;
-    err_t err = net_resolve(net, DEADLINE_NEVER, host, ipv4);
+    err_t err = net_resolve(net, DEADLINE_NEVER, name, &ipv4);
+    if (err == E_OK) {
+        host->ipv4.family = SOCKET_IPV4;
+        memcpy(host->ipv4.ip, &(uint32_t){htonl(ipv4)}, sizeof ipv4);
+    }
+    if ((hints->ai_family == AF_INET6 || (hints->ai_family == AF_UNSPEC && err == E_NOT_FOUND)) &&
+        net_resolve_ipv6(net, DEADLINE_NEVER, name, host->ipv6.ip, sizeof host->ipv6.ip, NULL) == E_OK)
+        host->ipv6.family = SOCKET_IPV6;
     os_handle_close(net);
-    return err == E_OK ? 0 : err == E_NOT_FOUND ? EAI_NONAME : err == E_TIMED_OUT ? EAI_AGAIN : EAI_FAIL;
+    return err == E_OK || err == E_NOT_FOUND ? 0 : EAI_AGAIN;
 }
 
-/* Names of services: the few that everybody knows. */
-static int service_port(const char *service, bool numeric_only, uint16_t *port)
+/* Drops the addresses that the caller did not ask for, or maps IPv4 into IPv6. */
+static void select_family(struct host *host, const struct addrinfo *hints)
 {
-    static const struct {
-        const char *name;
-        uint16_t port;
-    } known[] = {{"ftp", 21},    {"ssh", 22},  {"telnet", 23}, {"smtp", 25},
-                 {"domain", 53}, {"http", 80}, {"ntp", 123},   {"https", 443}};
-    char *end;
-    unsigned long number = strtoul(service, &end, 10);
-    if (*service && !*end) {
-        *port = (uint16_t)number;
-        return number > 65535 ? EAI_SERVICE : 0;
-    }
-    for (size_t i = 0; !numeric_only && i < sizeof known / sizeof *known; i++) {
-        if (strcmp(known[i].name, service) == 0) {
-            *port = known[i].port;
-            return 0;
-        }
-    }
-    return EAI_SERVICE;
+    if (hints->ai_family == AF_INET)
+        host->ipv6.family = SOCKET_UNSPECIFIED;
+    if (hints->ai_family != AF_INET6 || !host->ipv4.family)
+        return;
+    struct socket_address mapped = {.ip = {[10] = 0xff, [11] = 0xff}};
+    memcpy(mapped.ip + 12, host->ipv4.ip, 4);
+    if ((hints->ai_flags & AI_V4MAPPED) && (!host->ipv6.family || (hints->ai_flags & AI_ALL)))
+        mapped.family = SOCKET_IPV6;
+    host->ipv4 = mapped;
 }
 
-struct found {
-    struct addrinfo info;
-    struct sockaddr_in address;
-    char name[];
-};
-
-static struct addrinfo *make_info(const char *name, uint32_t ipv4, uint16_t port, int type)
+/* Returns 0 or an EAI_ error. */
+static int resolve(const char *name, const struct addrinfo *hints, struct host *host)
 {
-    struct found *found = calloc(1, sizeof *found + (name ? strlen(name) + 1 : 0));
-    if (!found)
-        return NULL;
-    found->address = (struct sockaddr_in){
-        .sin_len = sizeof found->address, .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(ipv4)}};
-    found->info = (struct addrinfo){.ai_family = AF_INET,
-                                    .ai_socktype = type,
-                                    .ai_protocol = type == SOCK_STREAM ? IPPROTO_TCP : IPPROTO_UDP,
-                                    .ai_addrlen = sizeof found->address,
-                                    .ai_addr = (struct sockaddr *)&found->address};
-    if (name)
-        found->info.ai_canonname = strcpy(found->name, name);
-    return &found->info;
+    int error = 0;
+    memset(host, 0, sizeof *host);
+    if (!name) {
+        *host = hints->ai_flags & AI_PASSIVE ? wildcard : loopback;
+    } else if (!parse_numeric(name, host) && !(hints->ai_flags & AI_NUMERICHOST)) {
+        if (strcasecmp(name, "localhost") == 0)
+            *host = loopback;
+        else
+            error = ask_server(name, hints, host);
+    }
+    select_family(host, hints);
+    return host->ipv4.family || host->ipv6.family ? 0 : error ? error : EAI_NONAME;
+}
+
+static int service_port(const char *service, int flags, uint16_t *port_out)
+{
+    if (!*service || is_number(service)) {
+        unsigned long number = strtoul(service, NULL, 10);
+        *port_out = (uint16_t)number;
+        return number > UINT16_MAX ? EAI_SERVICE : 0;
+    }
+    if (flags & AI_NUMERICSERV)
+        return EAI_NONAME;
+    const struct servent *entry = getservbyname(service, NULL);
+    *port_out = entry ? ntohs((uint16_t)entry->s_port) : 0;
+    return entry ? 0 : EAI_SERVICE;
+}
+
+/* Puts an entry at the front of the list if the hints allow it. Returns false when out of memory. */
+static bool prepend(struct addrinfo **list, const struct socket_address *address, int type,
+                    const struct addrinfo *hints)
+{
+    const int protocol = type == SOCK_STREAM ? IPPROTO_TCP : IPPROTO_UDP;
+    if (!address->family || (hints->ai_socktype && hints->ai_socktype != type) ||
+        (hints->ai_protocol && hints->ai_protocol != protocol))
+        return true;
+    struct addrinfo *info = malloc(sizeof *info + sizeof(struct sockaddr_in6));
+    if (!info)
+        return false;
+    *info = (struct addrinfo){.ai_family = address->family,
+                              .ai_socktype = type,
+                              .ai_protocol = protocol,
+                              .ai_addrlen = sizeof(struct sockaddr_in6),
+                              .ai_addr = (struct sockaddr *)(info + 1),
+                              .ai_next = *list};
+    socket_address_export(address, info->ai_addr, &info->ai_addrlen);
+    *list = info;
+    return true;
+}
+
+static int make_list(const char *name, const struct host *host, const struct addrinfo *hints,
+                     struct addrinfo **list_out)
+{
+    struct addrinfo *list = NULL;
+    bool complete = prepend(&list, &host->ipv6, SOCK_DGRAM, hints) && prepend(&list, &host->ipv6, SOCK_STREAM, hints) &&
+                    prepend(&list, &host->ipv4, SOCK_DGRAM, hints) && prepend(&list, &host->ipv4, SOCK_STREAM, hints);
+    if (complete && list && name && (hints->ai_flags & AI_CANONNAME)) {
+        list->ai_canonname = strdup(name);
+        complete = list->ai_canonname != NULL;
+    }
+    if (!complete) {
+        freeaddrinfo(list);
+        return EAI_MEMORY;
+    }
+    *list_out = list;
+    return list ? 0 : EAI_SOCKTYPE;
 }
 
 int getaddrinfo(const char *restrict host, const char *restrict service, const struct addrinfo *restrict hints,
                 struct addrinfo **restrict result)
 {
-    const struct addrinfo none = {0};
-    uint32_t ipv4;
+    static const struct addrinfo none;
+    struct host found;
     uint16_t port = 0;
     hints = hints ? hints : &none;
-    ipv4 = hints->ai_flags & AI_PASSIVE ? INADDR_ANY : INADDR_LOOPBACK;
     if (!host && !service)
         return EAI_NONAME;
-    if (hints->ai_family != AF_UNSPEC && hints->ai_family != AF_INET)
+    if ((hints->ai_flags & ~AI_KNOWN) || (!host && (hints->ai_flags & AI_CANONNAME)))
+        return EAI_BADFLAGS;
+    if (hints->ai_family != AF_UNSPEC && hints->ai_family != AF_INET && hints->ai_family != AF_INET6)
         return EAI_FAMILY;
-    if (hints->ai_socktype != 0 && hints->ai_socktype != SOCK_STREAM && hints->ai_socktype != SOCK_DGRAM)
-        return EAI_SOCKTYPE;
-    int error = service ? service_port(service, hints->ai_flags & AI_NUMERICSERV, &port) : 0;
-    if (!error && host)
-        error = resolve(host, hints->ai_flags & AI_NUMERICHOST, &ipv4);
-    if (error)
-        return error;
-    *result = NULL;
-    static const int types[] = {SOCK_DGRAM, SOCK_STREAM}; /* each goes in front, so streams end up first */
-    for (int i = 0; i < 2; i++) {
-        if (hints->ai_socktype && hints->ai_socktype != types[i])
-            continue;
-        struct addrinfo *info = make_info(hints->ai_flags & AI_CANONNAME ? host : NULL, ipv4, port, types[i]);
-        if (!info) {
-            freeaddrinfo(*result);
-            return EAI_MEMORY;
-        }
-        info->ai_next = *result;
-        *result = info;
-    }
-    return 0;
+    int error = service ? service_port(service, hints->ai_flags, &port) : 0;
+    if (!error)
+        error = resolve(host, hints, &found);
+    found.ipv4.port = found.ipv6.port = port;
+    return error ? error : make_list(host, &found, hints, result);
 }
 
 void freeaddrinfo(struct addrinfo *list)
 {
     while (list) {
         struct addrinfo *next = list->ai_next;
+        free(list->ai_canonname);
         free(list);
         list = next;
     }
@@ -188,40 +183,63 @@ void freeaddrinfo(struct addrinfo *list)
 
 const char *gai_strerror(int error)
 {
-    switch (error) {
-    case 0:
-        return "success";
-    case EAI_AGAIN:
-        return "the name server did not answer in time";
-    case EAI_FAMILY:
-        return "only IPv4 is known";
-    case EAI_MEMORY:
-        return "out of memory";
-    case EAI_NONAME:
-        return "no such host";
-    case EAI_SERVICE:
-        return "no such service or port";
-    case EAI_SOCKTYPE:
-        return "no such kind of socket";
-    case EAI_OVERFLOW:
-        return "the name is too long for its buffer";
-    default:
-        return "the network cannot be asked";
-    }
+    static const char *const texts[] = {
+        [0] = "success",
+        [EAI_AGAIN] = "temporary failure in name resolution",
+        [EAI_BADFLAGS] = "invalid flags",
+        [EAI_FAIL] = "the network server is not available",
+        [EAI_FAMILY] = "address family not supported",
+        [EAI_MEMORY] = "out of memory",
+        [EAI_NONAME] = "no such host",
+        [EAI_SERVICE] = "no such service or port",
+        [EAI_SOCKTYPE] = "socket type not supported",
+        [EAI_SYSTEM] = "system error",
+        [EAI_OVERFLOW] = "the name is too long for its buffer",
+    };
+    return (size_t)error < sizeof texts / sizeof *texts && texts[error] ? texts[error] : "unknown error";
 }
 
-/* Addresses are not turned into names: always numeric. */
+/* There are no reverse DNS lookups: only the loopback addresses have a name. */
+static int format_host(const struct socket_address *address, char *to, socklen_t room, int flags)
+{
+    char text[INET6_ADDRSTRLEN] = "localhost", zone[IF_NAMESIZE] = "";
+    const uint8_t *own = address->family == SOCKET_IPV4 ? loopback.ipv4.ip : loopback.ipv6.ip;
+    if ((flags & NI_NUMERICHOST) || memcmp(address->ip, own, sizeof address->ip) != 0) {
+        if (flags & NI_NAMEREQD)
+            return EAI_NONAME;
+        inet_ntop(address->family, address->ip, text, sizeof text);
+    }
+    if (address->scope && ((flags & NI_NUMERICSCOPE) || !if_indextoname(address->scope, zone)))
+        snprintf(zone, sizeof zone, "%u", address->scope);
+    return (socklen_t)snprintf(to, room, "%s%s%s", text, *zone ? "%" : "", zone) < room ? 0 : EAI_OVERFLOW;
+}
+
 int getnameinfo(const struct sockaddr *restrict address, socklen_t length, char *restrict host, socklen_t host_room,
                 char *restrict service, socklen_t service_room, int flags)
 {
-    const struct sockaddr_in *in = (const struct sockaddr_in *)address;
-    if (length < sizeof *in || in->sin_family != AF_INET)
+    struct socket_address a;
+    if (flags & ~NI_KNOWN)
+        return EAI_BADFLAGS;
+    if (socket_address_import(address, length, &a) || (a.family != SOCKET_IPV4 && a.family != SOCKET_IPV6))
         return EAI_FAMILY;
-    if (host && host_room && !inet_ntop(AF_INET, &in->sin_addr, host, host_room))
-        return EAI_OVERFLOW;
-    if (service && service_room && snprintf(service, service_room, "%u", ntohs(in->sin_port)) >= (int)service_room)
-        return EAI_OVERFLOW;
-    return 0;
+    int error = host && host_room ? format_host(&a, host, host_room, flags) : 0;
+    if (error || !service || !service_room)
+        return error;
+    const struct servent *entry = flags & NI_NUMERICSERV ? NULL : getservbyport(htons(a.port), NULL);
+    int needed =
+        entry ? snprintf(service, service_room, "%s", entry->s_name) : snprintf(service, service_room, "%u", a.port);
+    return (socklen_t)needed < service_room ? 0 : EAI_OVERFLOW;
+}
+
+int *__h_errno_location(void)
+{
+    static __thread int error;
+    return &error;
+}
+
+const char *hstrerror(int error)
+{
+    return gai_strerror(error == 0 ? 0 : error == TRY_AGAIN ? EAI_AGAIN : error == NO_RECOVERY ? EAI_FAIL : EAI_NONAME);
 }
 
 struct hostent *gethostbyname(const char *name)
@@ -229,16 +247,22 @@ struct hostent *gethostbyname(const char *name)
     static __thread struct in_addr address;
     static __thread char *addresses[2], *aliases[1], copy[NI_MAXHOST];
     static __thread struct hostent entry;
-    uint32_t ipv4;
-    if (strlen(name) >= sizeof copy || resolve(name, false, &ipv4))
+    struct host host;
+    int error = resolve(name, &(struct addrinfo){.ai_family = AF_INET}, &host);
+    if (error) {
+        h_errno = error == EAI_NONAME ? HOST_NOT_FOUND : error == EAI_AGAIN ? TRY_AGAIN : NO_RECOVERY;
         return NULL;
-    strcpy(copy, name);
-    address.s_addr = htonl(ipv4);
-    addresses[0] = (char *)&address;
-    entry = (struct hostent){.h_name = copy,
-                             .h_aliases = aliases,
-                             .h_addrtype = AF_INET,
-                             .h_length = sizeof address,
-                             .h_addr_list = addresses};
+    }
+    strlcpy(copy, name, sizeof copy);
+    addresses[0] = memcpy(&address, host.ipv4.ip, sizeof address);
+    entry = (struct hostent){copy, aliases, AF_INET, sizeof address, addresses};
     return &entry;
+}
+
+struct hostent *gethostbyaddr(const void *address, socklen_t length, int family)
+{
+    if (family == AF_INET && length == sizeof(struct in_addr) && memcmp(address, loopback.ipv4.ip, length) == 0)
+        return gethostbyname("localhost");
+    h_errno = HOST_NOT_FOUND;
+    return NULL;
 }

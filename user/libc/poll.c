@@ -1,4 +1,5 @@
 /* poll and select: every descriptor's server is asked to signal one Notification, which is then waited for. */
+#include <abi/socket.h>
 #include <errno.h>
 #include <idl/file.h>
 #include <os/service.h>
@@ -41,7 +42,8 @@ static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
     else if (err != E_OK)
         p->revents = POLLERR;
     p->revents |= (ready & POLL_READABLE ? p->events & READ_EVENTS : 0) |
-                  (ready & POLL_WRITABLE ? p->events & WRITE_EVENTS : 0) | (ready & POLL_HANGUP ? POLLHUP : 0);
+                  (ready & POLL_WRITABLE ? p->events & WRITE_EVENTS : 0) | (ready & POLL_HANGUP ? POLLHUP : 0) |
+                  (ready & SOCKET_POLL_ERROR ? POLLERR : 0);
 }
 
 static int look_all(struct pollfd *fds, nfds_t count, bool wait)

@@ -1,5 +1,5 @@
-/* lwIP as Shoal runs it: one thread, no operating system below it, raw interface. Every pool is fixed, so the network
- * server's memory is known: about 2.4 MiB. */
+/* lwIP as Shoal runs it: one thread, no operating system below it, raw interface. All of its memory comes from
+ * port/heap.h. */
 #pragma once
 
 #define NO_SYS               1
@@ -11,7 +11,11 @@
 #define LWIP_NETIF_HOSTNAME  0
 
 #define LWIP_IPV4                  1
-#define LWIP_IPV6                  0
+#define LWIP_IPV6                  1
+#define LWIP_IPV6_MLD              0 /* its timer would wake an idle node ten times a second */
+#define IPV6_FRAG_COPYHEADER       1
+#define LWIP_ND6_NUM_NEIGHBORS     72
+#define LWIP_ND6_NUM_DESTINATIONS  72
 #define LWIP_ARP                   1
 #define LWIP_ICMP                  1
 #define LWIP_RAW                   1
@@ -25,41 +29,35 @@
 #define LWIP_NETIF_STATUS_CALLBACK 1
 #define LWIP_HAVE_LOOPIF           1
 #define LWIP_NETIF_LOOPBACK        1
-#define LWIP_LOOPBACK_MAX_PBUFS    64
+#define LWIP_LOOPBACK_MAX_PBUFS    0
 #define LWIP_DHCP_DOES_ACD_CHECK   0
-#define DHCP_DOES_ARP_CHECK        0 /* a second before every address; the server has checked */
+#define DHCP_DOES_ARP_CHECK        0 /* server/conflict.c checks without delaying the boot */
 #define LWIP_DHCP_MAX_DNS_SERVERS  2
 #define IP_REASSEMBLY              1
 #define IP_FRAG                    1
-#define IP_REASS_MAX_PBUFS         32
+#define IP_REASS_MAX_PBUFS         192
 #define LWIP_BROADCAST_PING        0
 #define SO_REUSE                   1
 #define IP_SOF_BROADCAST           0
 #define IP_SOF_BROADCAST_RECV      0
 
-#define MEM_ALIGNMENT           8
-#define MEM_SIZE                (1024 * 1024) /* segments to send */
-#define PBUF_POOL_SIZE          512           /* frames that arrived */
-#define PBUF_POOL_BUFSIZE       1536
-#define MEMP_NUM_PBUF           256
-#define MEMP_NUM_RAW_PCB        2
-#define MEMP_NUM_UDP_PCB        40
-#define MEMP_NUM_TCP_PCB        96
-#define MEMP_NUM_TCP_PCB_LISTEN 32
-#define MEMP_NUM_TCP_SEG        1024
-#define MEMP_NUM_REASSDATA      8
-#define MEMP_NUM_SYS_TIMEOUT    (LWIP_NUM_SYS_TIMEOUT_INTERNAL + 20) /* 16 pings and the look at the card */
-#define MEMP_NUM_ARP_QUEUE      32
-#define ARP_TABLE_SIZE          72 /* all nodes of a cluster and some more */
-#define ARP_QUEUEING            1
+#define MEM_ALIGNMENT     8
+#define MEM_LIBC_MALLOC   1
+#define MEMP_MEM_MALLOC   1
+#define PBUF_POOL_BUFSIZE 1536
+#define ARP_QUEUE_LEN     48 /* the fragments of one full-size datagram */
+#define ARP_TABLE_SIZE    72 /* all nodes of a cluster and some more */
+#define ARP_QUEUEING      1
 
 #define TCP_MSS             1460
-#define TCP_WND             (44 * TCP_MSS) /* 64240: the most without scaling */
-#define TCP_SND_BUF         (44 * TCP_MSS)
-#define TCP_SND_QUEUELEN    176
+#define LWIP_WND_SCALE      1
+#define TCP_RCV_SCALE       2
+#define TCP_WND             (88 * TCP_MSS)
+#define TCP_SND_BUF         (132 * TCP_MSS)
+#define TCP_SND_QUEUELEN    528
 #define TCP_SNDLOWAT        (8 * TCP_MSS)
 #define TCP_QUEUE_OOSEQ     1
-#define TCP_OOSEQ_MAX_PBUFS 48
+#define TCP_OOSEQ_MAX_PBUFS 88
 #define LWIP_TCP_SACK_OUT   1
 #define LWIP_TCP_KEEPALIVE  1
 #define TCP_LISTEN_BACKLOG  1
@@ -68,3 +66,8 @@
 /* The driver hands over whole, checked copies, but what a card computed is not offered: software does the sums. */
 #define CHECKSUM_GEN_IP       1
 #define LWIP_CHECKSUM_ON_COPY 1
+#define LWIP_CHKSUM           port_checksum
+#define LWIP_CHKSUM_COPY      port_checksum_copy
+#define LWIP_HOOK_TCP_ISN     port_initial_sequence
+#define lwip_htons            __builtin_bswap16
+#define lwip_htonl            __builtin_bswap32

@@ -1,10 +1,8 @@
-#include <abi/file.h>
 #include <cli/net.h>
-#include <idl/names.h>
 #include <idl/net.h>
 #include <os/log.h>
-#include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/network.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,8 +10,7 @@
 handle_t net_service(const char *program)
 {
     handle_t net = HANDLE_NONE;
-    err_t err = names_open(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/net",
-                           &net, NULL, NULL);
+    err_t err = shoal_network(&net);
     if (err != E_OK)
         fprintf(stderr, "%s: no network server on this node: %s\n", program, os_error_text(err));
     return err == E_OK ? net : HANDLE_NONE;

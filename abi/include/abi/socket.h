@@ -1,0 +1,68 @@
+/* Addresses, flags and options of the socket service (abi/idl/socket.msg). */
+#pragma once
+
+#include <abi/types.h>
+
+enum socket_family { SOCKET_UNSPECIFIED = 0, SOCKET_UNIX = 1, SOCKET_IPV4 = 2, SOCKET_IPV6 = 10 };
+enum socket_type { SOCKET_STREAM = 1, SOCKET_DATAGRAM = 2, SOCKET_PACKETS = 5 };
+
+#define SOCKET_NAME_BYTES      108u
+#define SOCKET_DESCRIPTORS_MAX 32u /* passed with one message */
+#define SOCKET_POLL_ERROR      8u  /* in the result of file.poll: an error is pending */
+
+struct socket_address {
+    uint8_t family; /* enum socket_family */
+    uint8_t length; /* Unix: bytes of `name` */
+    uint16_t port;  /* host byte order */
+    union {
+        struct {
+            uint8_t ip[16]; /* IPv4 uses the first four */
+            uint32_t scope;
+        };
+        char name[SOCKET_NAME_BYTES];
+    };
+    uint64_t token; /* Unix destination with a path: from socket.token */
+};
+_Static_assert(sizeof(struct socket_address) == 120, "socket_address");
+
+enum socket_flags {
+    SOCKET_NO_WAIT = 1,
+    SOCKET_PEEK = 2,
+    SOCKET_WAIT_ALL = 4, /* with SOCKET_PEEK */
+    SOCKET_RESUME = 8,   /* connect: wait for the handshake that an interrupted call began */
+    SOCKET_PARTIAL = 16, /* send: the data is only a part, which is an error except on a stream */
+    SOCKET_FLAGS_ALL = 31
+};
+
+enum socket_setting {
+    SOCKET_NO_DELAY = 1,
+    SOCKET_KEEP_ALIVE = 2,
+    SOCKET_REUSE_ADDRESS = 3,
+    SOCKET_BROADCAST = 4,
+    SOCKET_RECEIVE_MS = 5, /* 0: no timeout */
+    SOCKET_SEND_MS = 6,
+    SOCKET_RECEIVE_BYTES = 7,
+    SOCKET_SEND_BYTES = 8,
+    SOCKET_LINGER = 9, /* 0: off; otherwise seconds + 1 */
+    SOCKET_KEEP_IDLE_S = 10,
+    SOCKET_KEEP_INTERVAL_S = 11,
+    SOCKET_KEEP_COUNT = 12,
+    SOCKET_HOPS = 13,
+    SOCKET_TRAFFIC_CLASS = 14,
+    SOCKET_IPV6_ONLY = 15,
+    /* Read-only. */
+    SOCKET_ERROR = 64, /* an err_t; reading clears it */
+    SOCKET_TYPE = 65,
+    SOCKET_FAMILY = 66,
+    SOCKET_IS_LISTENING = 67,
+    SOCKET_UNREAD_BYTES = 68,
+    SOCKET_SEGMENT_BYTES = 69
+};
+
+/* What general errors mean when a socket returns them. */
+#define E_SOCKET_IN_PROGRESS    E_CONFLICT
+#define E_SOCKET_CONNECTING     E_BUSY
+#define E_SOCKET_CONNECTED      E_EXISTS
+#define E_SOCKET_NOT_LOCAL      E_NOT_FOUND
+#define E_SOCKET_NO_DESTINATION E_NO_ENTRY
+#define E_SOCKET_FAMILY         E_RANGE

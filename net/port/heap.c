@@ -1,0 +1,134 @@
+/* A slab allocator. Each slab holds blocks of one size; empty slabs beyond a few go back to the kernel. */
+#include <os/log.h>
+#include <os/memory.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <port/heap.h>
+
+#include <string.h>
+
+enum { SLAB_BYTES = 68 * 1024, SPARE_SLABS = 12, CLASSES = 9 };
+enum { OUTSIDE_HEAP_BYTES = 2560 * 1024 }; /* of the Budget: code, rings and page tables */
+enum { TIMER_SLABS = 2 };                  /* beyond the limit, for the smallest blocks: lwIP cannot lose a timer */
+
+struct block {
+    union {
+        struct slab *slab;  /* in use */
+        struct block *next; /* free */
+    };
+};
+
+struct slab {
+    struct slab *next, **link; /* among the slabs of its size that have a free block */
+    struct block *free;
+    uint32_t size_class, used;
+    size_t fresh; /* offset of the first block that was never used */
+};
+
+static const uint32_t block_bytes[CLASSES] = {48, 128, 320, 576, 1664, 4336, 17392, 34784, 69568};
+static struct slab *open[CLASSES], *spare;
+static uint64_t slabs_used, slabs_spare, slabs_limit;
+
+void heap_start(void)
+{
+    struct budget_info budget = {0};
+    os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
+    OS_ASSERT(budget.limit_bytes > OUTSIDE_HEAP_BYTES);
+    /* A quarter is left for the kernel's records of handles and badges. */
+    slabs_limit = (budget.limit_bytes - OUTSIDE_HEAP_BYTES) / 4 * 3 / SLAB_BYTES;
+}
+
+bool heap_is_low(void)
+{
+    return slabs_used >= slabs_limit / 4 * 3;
+}
+
+static void list_slab(struct slab *slab)
+{
+    slab->link = &open[slab->size_class];
+    slab->next = *slab->link;
+    if (slab->next)
+        slab->next->link = &slab->next;
+    *slab->link = slab;
+}
+
+static void unlist_slab(struct slab *slab)
+{
+    *slab->link = slab->next;
+    if (slab->next)
+        slab->next->link = slab->link;
+    slab->link = NULL;
+}
+
+static struct slab *add_slab(uint32_t size_class)
+{
+    struct slab *slab = spare;
+    if (slabs_used >= slabs_limit + (size_class == 0 ? TIMER_SLABS : 0))
+        return NULL;
+    if (slab) {
+        spare = slab->next;
+        slabs_spare--;
+    } else if (os_pages(SLAB_BYTES, (void **)&slab) != E_OK) {
+        return NULL;
+    }
+    *slab = (struct slab){.size_class = size_class, .fresh = sizeof *slab};
+    slabs_used++;
+    list_slab(slab);
+    return slab;
+}
+
+static void remove_slab(struct slab *slab)
+{
+    unlist_slab(slab);
+    slabs_used--;
+    if (slabs_spare == SPARE_SLABS) {
+        os_vm_unmap(os_process(), (uint64_t)slab, SLAB_BYTES);
+        return;
+    }
+    slab->next = spare;
+    spare = slab;
+    slabs_spare++;
+}
+
+void *heap_allocate(size_t bytes)
+{
+    uint32_t size_class = 0;
+    while (bytes > block_bytes[size_class] - sizeof(struct block))
+        if (++size_class == CLASSES)
+            return NULL;
+    struct slab *slab = open[size_class] ? open[size_class] : add_slab(size_class);
+    if (!slab)
+        return NULL;
+    struct block *block = slab->free;
+    if (block) {
+        slab->free = block->next;
+    } else {
+        block = (void *)((char *)slab + slab->fresh);
+        slab->fresh += block_bytes[size_class];
+    }
+    slab->used++;
+    if (!slab->free && slab->fresh + block_bytes[size_class] > SLAB_BYTES)
+        unlist_slab(slab);
+    block->slab = slab;
+    return block + 1;
+}
+
+void *heap_allocate_zeroed(size_t count, size_t bytes)
+{
+    void *block = __builtin_mul_overflow(count, bytes, &bytes) ? NULL : heap_allocate(bytes);
+    return block ? memset(block, 0, bytes) : NULL;
+}
+
+void heap_free(void *data)
+{
+    if (!data)
+        return;
+    struct block *block = (struct block *)data - 1;
+    struct slab *slab = block->slab;
+    block->next = slab->free;
+    slab->free = block;
+    if (!slab->link)
+        list_slab(slab);
+    if (--slab->used == 0)
+        remove_slab(slab);
+}

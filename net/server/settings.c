@@ -1,0 +1,81 @@
+/* Socket options: defaults, ranges and which sockets have them. */
+#include "socket.h"
+
+enum scope { ANY_SOCKET, IP_SOCKET, IPV6_SOCKET, TCP_SOCKET };
+
+static const struct rule {
+    enum scope scope;
+    uint32_t initial, least, most;
+    bool clamped; /* a value out of range is adjusted instead of rejected */
+} rules[SOCKET_SETTINGS] = {
+    [SOCKET_NO_DELAY] = {TCP_SOCKET, 0, 0, 1, true},
+    [SOCKET_KEEP_ALIVE] = {ANY_SOCKET, 0, 0, 1, true},
+    [SOCKET_REUSE_ADDRESS] = {ANY_SOCKET, 0, 0, 1, true},
+    [SOCKET_BROADCAST] = {ANY_SOCKET, 0, 0, 1, true},
+    [SOCKET_RECEIVE_MS] = {ANY_SOCKET, 0, 0, 1000000000, true},
+    [SOCKET_SEND_MS] = {ANY_SOCKET, 0, 0, 1000000000, true},
+    [SOCKET_RECEIVE_BYTES] = {ANY_SOCKET, 192 * 1024, 4096, 1024 * 1024, true},
+    [SOCKET_SEND_BYTES] = {ANY_SOCKET, TCP_SND_BUF, 4 * TCP_MSS, TCP_SND_BUF, true},
+    [SOCKET_LINGER] = {ANY_SOCKET, 0, 0, INT32_MAX, true},
+    [SOCKET_KEEP_IDLE_S] = {TCP_SOCKET, 7200, 1, 32767, false},
+    [SOCKET_KEEP_INTERVAL_S] = {TCP_SOCKET, 75, 1, 32767, false},
+    [SOCKET_KEEP_COUNT] = {TCP_SOCKET, 9, 1, 127, false},
+    [SOCKET_HOPS] = {IP_SOCKET, 64, 1, 255, false},
+    [SOCKET_TRAFFIC_CLASS] = {IP_SOCKET, 0, 0, 255, false},
+    [SOCKET_IPV6_ONLY] = {IPV6_SOCKET, 0, 0, 1, true},
+};
+
+void settings_init(struct sock *s)
+{
+    for (uint32_t i = 0; i < SOCKET_SETTINGS; i++)
+        s->settings[i] = rules[i].initial;
+}
+
+static bool applies(const struct sock *s, uint32_t which)
+{
+    if (which == 0 || which >= SOCKET_SETTINGS)
+        return false;
+    const bool in_scope[] = {[ANY_SOCKET] = true,
+                             [IP_SOCKET] = s->family != SOCKET_UNIX,
+                             [IPV6_SOCKET] = s->family == SOCKET_IPV6,
+                             [TCP_SOCKET] = s->protocol == &tcp_protocol};
+    return in_scope[rules[which].scope];
+}
+
+err_t settings_set(struct sock *s, uint32_t which, uint32_t value)
+{
+    if (!applies(s, which))
+        return E_NOT_SUPPORTED;
+    const struct rule *rule = &rules[which];
+    uint32_t adjusted = LWIP_MIN(LWIP_MAX(value, rule->least), rule->most);
+    if ((adjusted != value && !rule->clamped) || (which == SOCKET_IPV6_ONLY && s->bound))
+        return E_INVALID;
+    s->settings[which] = adjusted;
+    if (s->protocol->configure)
+        s->protocol->configure(s);
+    return E_OK;
+}
+
+err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
+{
+    const bool tcp = s->protocol == &tcp_protocol;
+    if (which == SOCKET_ERROR)
+        *value_out = sock_take_error(s);
+    else if (which == SOCKET_TYPE)
+        *value_out = s->type;
+    else if (which == SOCKET_FAMILY)
+        *value_out = s->family;
+    else if (which == SOCKET_IS_LISTENING)
+        *value_out = s->state == SOCKET_LISTENING;
+    else if (which == SOCKET_UNREAD_BYTES)
+        *value_out = s->type == SOCKET_DATAGRAM ? input_span(s, 0) : s->input_bytes;
+    else if (which == SOCKET_SEGMENT_BYTES && tcp)
+        *value_out = s->state == SOCKET_CONNECTED ? tcp_mss(s->tcp) : TCP_MSS;
+    else if (which == SOCKET_RECEIVE_BYTES && tcp)
+        *value_out = TCP_WND; /* lwIP's window is fixed */
+    else if (applies(s, which))
+        *value_out = s->settings[which];
+    else
+        return E_NOT_SUPPORTED;
+    return E_OK;
+}

@@ -1,0 +1,131 @@
+/* The operations that may wait, for every protocol: receive, send, accept and connect. */
+#include "socket.h"
+
+#include <idl/file.h>
+#include <idl/socket.h>
+
+/* Returns E_OK if the answer reached the caller. */
+static err_t answer_receive(const struct sock *s, const struct operation *op, const uint8_t *data, uint32_t whole,
+                            uint32_t parcel)
+{
+    static const struct socket_address nowhere;
+    const struct socket_address *from = s->input && s->input->from ? s->input->from : &nowhere;
+    const uint32_t bytes = LWIP_MIN(whole, op->bytes), from_bytes = from->family ? sizeof *from : 0;
+    switch (op->message) {
+    case FILE_OP_READ:
+        return file_read_reply(op->reply, E_OK, &(struct file_read_out){.data = data, .data_length = bytes});
+    case FILE_OP_READ_BULK:
+        return file_read_bulk_reply(op->reply, E_OK, &(struct file_read_bulk_out){bytes});
+    case SOCKET_OP_RECEIVE_FROM: {
+        struct socket_receive_from_out out = {
+            .ipv4 = inet_ipv4_of(from), .port = from->port, .data = data, .data_length = bytes};
+        return socket_receive_from_reply(op->reply, E_OK, &out);
+    }
+    case SOCKET_OP_RECEIVE: {
+        struct socket_receive_out out = {.whole = whole,
+                                         .parcel = parcel,
+                                         .address = (const void *)from,
+                                         .address_length = from_bytes,
+                                         .data = data,
+                                         .data_length = bytes};
+        return socket_receive_reply(op->reply, E_OK, &out);
+    }
+    default: {
+        struct socket_receive_bulk_out out = {
+            .whole = whole, .parcel = parcel, .address = (const void *)from, .address_length = from_bytes};
+        return socket_receive_bulk_reply(op->reply, E_OK, &out);
+    }
+    }
+}
+
+static err_t may_receive(struct sock *s, const struct operation *op)
+{
+    if (s->input) {
+        bool wants_more =
+            (op->flags & (SOCKET_WAIT_ALL | SOCKET_NO_WAIT)) == SOCKET_WAIT_ALL && s->input_bytes < op->bytes;
+        return wants_more && s->type == SOCKET_STREAM && !s->input_ended ? E_AGAIN : E_OK;
+    }
+    if (s->error || s->input_ended)
+        return sock_take_error(s);
+    if (s->type != SOCKET_DATAGRAM && (s->state == SOCKET_NEW || s->state == SOCKET_LISTENING))
+        return E_NOT_CONNECTED;
+    return op->bytes == 0 && s->type == SOCKET_STREAM ? E_OK : E_AGAIN;
+}
+
+err_t attempt_receive(struct sock *s, struct operation *op)
+{
+    static uint8_t data[FILE_READ_DATA_MAX];
+    const bool lent = op->message == FILE_OP_READ_BULK || op->message == SOCKET_OP_RECEIVE_BULK;
+    const uint32_t whole = input_span(s, op->bytes);
+    err_t err = may_receive(s, op);
+    if (err == E_OK)
+        err = input_copy(s, lent ? NULL : data, op->reply, LWIP_MIN(whole, op->bytes));
+    if (err != E_OK)
+        return err;
+    const bool consumes = s->input && !(op->flags & SOCKET_PEEK);
+    struct parcel *parcel = consumes ? s->input->parcel : NULL;
+    if (answer_receive(s, op, data, whole, parcel ? parcel_number(parcel) : 0) != E_OK || !consumes)
+        return E_OK;
+    s->input->parcel = NULL;
+    if (parcel && (op->message == SOCKET_OP_RECEIVE || op->message == SOCKET_OP_RECEIVE_BULK))
+        parcel_give(s, parcel);
+    else
+        parcels_free(parcel);
+    input_consume(s, whole);
+    return E_OK;
+}
+
+err_t attempt_send(struct sock *s, struct operation *op)
+{
+    uint32_t sent = 0;
+    if (s->error)
+        return sock_take_error(s);
+    if ((op->flags & SOCKET_PARTIAL) && s->type != SOCKET_STREAM)
+        return E_TOO_LONG;
+    if (s->output_ended)
+        return E_PIPE;
+    if (s->state != SOCKET_CONNECTED && s->type != SOCKET_DATAGRAM)
+        return s->state == SOCKET_CONNECTING ? E_AGAIN : E_NOT_CONNECTED;
+    if (s->state != SOCKET_CONNECTED && !op->to)
+        return (op->message & 0xff00) == FILE_SERVICE ? E_NOT_CONNECTED : E_SOCKET_NO_DESTINATION;
+    err_t err = op->bytes > 0 || s->type != SOCKET_STREAM ? s->protocol->send(s, op, &sent) : E_OK;
+    if (err != E_OK)
+        return err;
+    if (op->message == SOCKET_OP_SEND_TO)
+        socket_send_to_reply(op->reply, E_OK, NULL);
+    else /* every other kind of write is answered with one count */
+        socket_send_reply(op->reply, E_OK, &(struct socket_send_out){sent});
+    return E_OK;
+}
+
+err_t attempt_accept(struct sock *s, struct operation *op)
+{
+    handle_t handle;
+    if (s->state != SOCKET_LISTENING || s->input_ended)
+        return s->type == SOCKET_DATAGRAM ? E_NOT_SUPPORTED : E_INVALID;
+    err_t err = s->unaccepted_count > 0 ? sock_mint(s->unaccepted->badge, &handle) : E_AGAIN;
+    if (err != E_OK)
+        return err;
+    const struct socket_address *peer = &sock_take_connection(s)->peer;
+    if (op->message == SOCKET_OP_ACCEPT) {
+        struct socket_accept_out out = {
+            .connection = handle, .connection_give = true, .ipv4 = inet_ipv4_of(peer), .port = peer->port};
+        socket_accept_reply(op->reply, E_OK, &out);
+    } else {
+        struct socket_accept_from_out out = {.connection = handle,
+                                             .connection_give = true,
+                                             .address = (const void *)peer,
+                                             .address_length = sizeof *peer};
+        socket_accept_from_reply(op->reply, E_OK, &out);
+    }
+    s->protocol->consumed(s, 0);
+    return E_OK;
+}
+
+err_t attempt_connect(struct sock *s, struct operation *op)
+{
+    err_t err = s->state == SOCKET_LISTENING ? E_NOT_SUPPORTED : s->protocol->connect(s, op);
+    if (err == E_OK)
+        socket_connect_reply(op->reply, E_OK, NULL);
+    return err;
+}

@@ -1,0 +1,203 @@
+/* Callers that wait on a socket: blocked operations and polls. */
+#include "socket.h"
+
+#include <abi/file.h>
+#include <os/syscall.h>
+
+#include <string.h>
+
+enum { POLLERS_MAX = 256 };
+
+struct poller {
+    struct poller *next;
+    handle_t notification;
+    uint32_t events;
+    uint64_t bits, serial;
+};
+
+/* A waiting operation, with copies of what it pointed to in the request. */
+struct parked {
+    struct operation op;
+    struct socket_address to;
+    uint8_t data[];
+};
+
+err_t operation_data(const struct operation *op, void *to, uint32_t bytes)
+{
+    if (!op->data)
+        return lent_read(op->reply, 0, to, bytes);
+    memcpy(to, op->data, bytes);
+    return E_OK;
+}
+
+static void conclude(struct operation *op, err_t err)
+{
+    if (err != E_OK)
+        reply_send(op->reply, err == E_AGAIN && op->started ? E_SOCKET_IN_PROGRESS : err, NULL);
+    if (op->parcel)
+        parcels_free(parcel_take(op->sock, op->parcel));
+}
+
+static void expired(void *context)
+{
+    struct operation *op = context;
+    op->timed = false;
+    op->flags |= SOCKET_NO_WAIT;
+    sock_touch(op->sock);
+}
+
+static void unpark(struct operation **link, err_t err)
+{
+    struct operation *op = *link;
+    *link = op->next;
+    if (op->timed)
+        sys_untimeout(expired, op);
+    conclude(op, err);
+    heap_free(op);
+}
+
+static err_t park(struct sock *s, enum direction direction, const struct operation *op)
+{
+    uint32_t timeout_ms = s->settings[direction == INPUT ? SOCKET_RECEIVE_MS : SOCKET_SEND_MS];
+    struct parked *parked = heap_allocate(sizeof *parked + (op->data ? op->bytes : 0));
+    if (!parked)
+        return E_FULL;
+    parked->op = *op;
+    if (op->to)
+        parked->op.to = memcpy(&parked->to, op->to, sizeof parked->to);
+    if (op->data)
+        parked->op.data = memcpy(parked->data, op->data, op->bytes);
+    parked->op.timed = timeout_ms != 0;
+    if (timeout_ms)
+        sys_timeout(timeout_ms + 1, expired, parked); /* the current millisecond is partly over */
+    struct operation **link = &s->waiting[direction];
+    while (*link)
+        link = &(*link)->next;
+    *link = &parked->op;
+    return E_OK;
+}
+
+static void starve(struct sock *s)
+{
+    if (s->protocol->starved)
+        s->protocol->starved(s);
+}
+
+err_t operation_run(struct request *r, enum direction direction, struct operation *op)
+{
+    struct sock *s = sock_of(r->badge);
+    if (!s || op->flags & ~(uint32_t)SOCKET_FLAGS_ALL)
+        return E_INVALID;
+    op->sock = s;
+    op->message = TAG_OP(r->in.tag);
+    op->reply = request_keep(r);
+    err_t err = op->attempt(s, op);
+    if (err == E_AGAIN && !(op->flags & SOCKET_NO_WAIT)) {
+        if (direction == INPUT)
+            starve(s);
+        err = park(s, direction, op);
+        if (err == E_OK)
+            return REPLY_LATER;
+    }
+    conclude(op, err);
+    return REPLY_LATER;
+}
+
+static void serve_queue(struct sock *s, struct operation **link)
+{
+    bool blocked = false;
+    while (*link) {
+        struct operation *op = *link;
+        /* A receive needs no check: input is consumed only after the answer has reached its caller. */
+        err_t err = blocked                                                     ? E_AGAIN
+                    : op->attempt == attempt_receive || reply_wanted(op->reply) ? op->attempt(s, op)
+                                                                                : E_INTERRUPTED;
+        blocked = err == E_AGAIN;
+        if (blocked && !(op->flags & SOCKET_NO_WAIT))
+            link = &op->next;
+        else
+            unpark(link, err);
+    }
+}
+
+void sockets_cancelled(void)
+{
+    for (struct sock *s = sock_next(NULL); s; s = sock_next(s))
+        for (int direction = INPUT; direction <= OUTPUT; direction++)
+            for (struct operation **link = &s->waiting[direction]; *link;)
+                if (reply_wanted((*link)->reply))
+                    link = &(*link)->next;
+                else
+                    unpark(link, E_INTERRUPTED);
+}
+
+static uint32_t readiness(struct sock *s)
+{
+    uint32_t ready = s->error ? SOCKET_POLL_ERROR : 0;
+    if (s->input || s->unaccepted_count > 0 || s->input_ended)
+        ready |= POLL_READABLE;
+    if ((s->input_ended && s->output_ended) || (s->state == SOCKET_NEW && s->type != SOCKET_DATAGRAM))
+        return ready | POLL_HANGUP | POLL_WRITABLE; /* a write would not wait: it fails */
+    if (s->state != SOCKET_LISTENING && s->state != SOCKET_CONNECTING && (s->output_ended || s->protocol->writable(s)))
+        ready |= POLL_WRITABLE;
+    return ready;
+}
+
+static void wake(struct poller **link)
+{
+    struct poller *poller = *link;
+    *link = poller->next;
+    os_signal(poller->notification, poller->bits);
+    os_handle_close(poller->notification);
+    heap_free(poller);
+}
+
+err_t waiting_poll(struct sock *s, struct request *r, handle_t notification, uint32_t events, uint64_t bits,
+                   uint32_t *ready_out)
+{
+    struct handle_info info;
+    events |= POLL_HANGUP | SOCKET_POLL_ERROR;
+    *ready_out = readiness(s);
+    if (!notification || (*ready_out & events))
+        return E_OK;
+    err_t err = os_handle_info(notification, &info);
+    if (err != E_OK || info.type != OBJECT_NOTIFICATION)
+        return err != E_OK ? err : E_WRONG_TYPE;
+    starve(s);
+    struct poller **link = &s->pollers;
+    uint32_t others = 0;
+    for (; *link && (*link)->serial != info.serial; link = &(*link)->next)
+        others++;
+    if (!*link) {
+        *link = heap_allocate(sizeof **link);
+        if (!*link)
+            return E_FULL;
+        **link = (struct poller){.notification = request_take(r, notification), .serial = info.serial};
+    }
+    (*link)->events |= events;
+    (*link)->bits |= bits;
+    if (others >= POLLERS_MAX)
+        wake(&s->pollers); /* the oldest has probably stopped waiting; if not, it polls again */
+    return E_OK;
+}
+
+void waiting_serve(struct sock *s)
+{
+    serve_queue(s, &s->waiting[OUTPUT]);
+    serve_queue(s, &s->waiting[INPUT]);
+    uint32_t ready = s->pollers ? readiness(s) : 0;
+    for (struct poller **link = &s->pollers; *link;)
+        if (ready & (*link)->events)
+            wake(link);
+        else
+            link = &(*link)->next;
+}
+
+void waiting_end(struct sock *s)
+{
+    for (int direction = INPUT; direction <= OUTPUT; direction++)
+        while (s->waiting[direction])
+            unpark(&s->waiting[direction], E_GONE);
+    while (s->pollers)
+        wake(&s->pollers);
+}

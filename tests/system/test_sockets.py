@@ -1,0 +1,64 @@
+"""Sockets as programs see them. tests/guest/test_sockets.c runs on Shoal and, as the oracle, on the host."""
+import socket
+import struct
+import subprocess
+import tempfile
+
+import pytest
+from conftest import HANG_S, TOP
+from shoalcluster import packets
+from shoalcluster.client import Cluster
+
+import strangers
+
+GROUPS = ["ipv4", "ipv6", "pairs", "errors", "text"]
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        running = Cluster.up(folder=f"{folder}/c", attached=True, nodes=2, boot="pvh", accel="tcg")
+        try:
+            for node in (1, 2):
+                running.wait_shell(node, HANG_S)
+            running.wait_quorum((1, 2), HANG_S)
+            yield running
+        finally:
+            running.down()
+
+
+@pytest.fixture(scope="module")
+def on_host(tmp_path_factory):
+    program = tmp_path_factory.mktemp("sockets") / "test_sockets"
+    subprocess.run(["clang", "-o", program, TOP / "tests/guest/test_sockets.c"], check=True)
+    return program
+
+
+def run(cluster, node, command):
+    result = cluster.exec(node, command, HANG_S)
+    assert result.status == 0, result.text
+    return result.text
+
+
+@pytest.mark.parametrize("group", GROUPS)
+def test_on_shoal(cluster, group):
+    assert run(cluster, 1, f"cd /tmp; test_sockets {group}") == ""
+
+
+@pytest.mark.parametrize("group", GROUPS)
+def test_on_linux(on_host, group):
+    if group == "ipv6":
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            pytest.skip("the host has no IPv6 loopback address")
+    subprocess.run([on_host, group], cwd=on_host.parent, check=True, timeout=HANG_S)
+
+
+def test_an_address_conflict_is_reported(cluster):
+    address = packets.ip_bytes(run(cluster, 2, "ifconfig").split()[1])
+    claim = struct.pack("!HHBBH6s4s6x4s", 1, packets.ETHERTYPE_IPV4, 6, 4, 1, strangers.MAC, address, address)
+    frame = packets.ethernet(packets.BROADCAST_MAC, strangers.MAC, packets.ETHERTYPE_ARP, claim)
+    cluster.switch("inject", 0, frame=frame.hex(), times=1)
+    report = "address conflict with " + strangers.MAC.hex(":")
+    cluster.wait_until(lambda: report in run(cluster, 2, "log"), "the conflict in the log", HANG_S)

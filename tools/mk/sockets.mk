@@ -1,0 +1,8 @@
+# The IPv6 part of lwIP. services_drivers.mk builds the rest.
+LWIP6_NAMES := ethip6 icmp6 inet6 ip6 ip6_addr ip6_frag nd6
+LWIP6_OBJS := $(LWIP6_NAMES:%=$(USER)/lwip/ipv6/%.o)
+
+$(LWIP6_OBJS): $(USER)/lwip/ipv6/%.o: $(LWIP).stamp net/port/include/lwipopts.h $(FLAGS)
+	@mkdir -p $(@D)
+	@$(CLANG) $(USER_CFLAGS) $(LWIP_FLAGS) -Iuser/lib/plain/include -c $(LWIP)/src/core/ipv6/$*.c -o $@
+$(USER)/liblwip.a: $(LWIP6_OBJS)

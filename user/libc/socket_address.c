@@ -1,0 +1,119 @@
+/* Conversion between struct sockaddr and the network server's addresses, and the paths of Unix sockets. */
+#include <errno.h>
+#include <idl/names.h>
+#include <idl/socket.h>
+#include <netinet/in.h>
+#include <os/syscall.h>
+#include <string.h>
+#include <sys/un.h>
+
+#include "socket_private.h"
+
+#define HEADER_BYTES offsetof(struct sockaddr_un, sun_path)
+
+union any_address {
+    struct sockaddr any;
+    struct sockaddr_in in;
+    struct sockaddr_in6 in6;
+    struct sockaddr_un un;
+    struct sockaddr_storage storage;
+};
+
+int socket_address_import(const struct sockaddr *address, socklen_t length, struct socket_address *address_out)
+{
+    union any_address from = {.storage = {0}};
+    memset(address_out, 0, sizeof *address_out);
+    if (length < HEADER_BYTES || length > sizeof from)
+        return EINVAL;
+    if (!address)
+        return EFAULT;
+    memcpy(&from, address, length);
+    address_out->family = from.any.sa_family;
+    switch (from.any.sa_family) {
+    case AF_INET:
+        address_out->port = ntohs(from.in.sin_port);
+        memcpy(address_out->ip, &from.in.sin_addr, sizeof from.in.sin_addr);
+        return length < sizeof from.in ? EINVAL : 0;
+    case AF_INET6:
+        address_out->port = ntohs(from.in6.sin6_port);
+        address_out->scope = from.in6.sin6_scope_id;
+        memcpy(address_out->ip, &from.in6.sin6_addr, sizeof from.in6.sin6_addr);
+        return length < sizeof from.in6 ? EINVAL : 0;
+    case AF_UNIX:
+        if (length > sizeof from.un)
+            return EINVAL;
+        address_out->length =
+            (uint8_t)(from.un.sun_path[0] ? strnlen(from.un.sun_path, SOCKET_NAME_BYTES) : length - HEADER_BYTES);
+        memcpy(address_out->name, from.un.sun_path, address_out->length);
+        return 0;
+    default:
+        return from.any.sa_family == AF_UNSPEC ? 0 : EAFNOSUPPORT;
+    }
+}
+
+static bool has_path(const struct socket_address *address)
+{
+    return address->family == SOCKET_UNIX && address->name[0];
+}
+
+void socket_address_export(const struct socket_address *address, struct sockaddr *to, socklen_t *length)
+{
+    union any_address made = {.storage = {.ss_family = address->family}};
+    if (!to || !length)
+        return;
+    if (address->family == SOCKET_IPV4) {
+        made.any.sa_len = sizeof made.in;
+        made.in.sin_port = htons(address->port);
+        memcpy(&made.in.sin_addr, address->ip, sizeof made.in.sin_addr);
+    } else if (address->family == SOCKET_IPV6) {
+        made.any.sa_len = sizeof made.in6;
+        made.in6.sin6_port = htons(address->port);
+        made.in6.sin6_scope_id = address->scope;
+        memcpy(&made.in6.sin6_addr, address->ip, sizeof made.in6.sin6_addr);
+    } else if (address->family == SOCKET_UNIX && address->length <= SOCKET_NAME_BYTES) {
+        made.any.sa_len = (uint8_t)(HEADER_BYTES + address->length + has_path(address));
+        memcpy(made.un.sun_path, address->name, address->length);
+    }
+    memcpy(to, &made, *length < made.any.sa_len ? *length : made.any.sa_len);
+    *length = made.any.sa_len;
+}
+
+static int locate(const struct socket_address *address, char absolute[PATH_MAX_BYTES])
+{
+    char path[SOCKET_NAME_BYTES + 1] = "";
+    memcpy(path, address->name, address->length);
+    return path_absolute(path, absolute);
+}
+
+int socket_create_path(struct open_file *file, const struct socket_address *address)
+{
+    char path[PATH_MAX_BYTES];
+    handle_t reference;
+    if (!has_path(address))
+        return 0;
+    if (locate(address, path))
+        return errno;
+    err_t err = socket_reference(file->handle, DEADLINE_NEVER, &reference);
+    if (err != E_OK)
+        return socket_errno(err);
+    err = names_mknod(libc_names(), DEADLINE_NEVER, FILE_SOCKET, 0755, path, reference);
+    os_handle_close(reference);
+    return err == E_OK ? 0 : err == E_EXISTS ? EADDRINUSE : libc_errno(err);
+}
+
+int socket_destination(const struct sockaddr *address, socklen_t length, struct socket_address *address_out)
+{
+    char path[PATH_MAX_BYTES];
+    handle_t reference;
+    int error = socket_address_import(address, length, address_out);
+    if (error || !has_path(address_out))
+        return error;
+    if (locate(address_out, path))
+        return errno;
+    err_t err = names_open(libc_names(), DEADLINE_NEVER, OPEN_READ | OPEN_NO_WAIT, 0, path, &reference, NULL, NULL);
+    if (err != E_OK)
+        return err == E_NO_DEVICE || err == E_GONE ? ECONNREFUSED : libc_errno(err);
+    err = socket_token(reference, DEADLINE_NEVER, &address_out->token);
+    os_handle_close(reference);
+    return err == E_OK ? 0 : ECONNREFUSED;
+}

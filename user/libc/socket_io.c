@@ -1,0 +1,248 @@
+/* Sending and receiving on sockets. Short data travels inline; longer data through a lent Memory. */
+#include <errno.h>
+#include <idl/socket.h>
+#include <os/memory.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "socket_private.h"
+
+enum { PIECES_MAX = 1024, SPARE_BUFFERS = 4 };
+#define SEND_FLAGS    (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_EOR)
+#define RECEIVE_FLAGS (MSG_DONTWAIT | MSG_NOSIGNAL | MSG_PEEK | MSG_WAITALL | MSG_TRUNC | MSG_CMSG_CLOEXEC)
+
+/* One sendmsg or recvmsg in progress. */
+struct transfer {
+    struct open_file *file;
+    const struct msghdr *message;
+    size_t done, total;
+    uint32_t flags, parcel;
+    struct socket_address address;
+};
+
+static struct os_mutex spare_lock;
+static struct os_memory spare[SPARE_BUFFERS];
+static unsigned spare_count;
+
+/* Never waits for the lock, whose holder may not exist after fork. */
+static err_t buffer_take(struct os_memory *buffer_out)
+{
+    buffer_out->at = NULL;
+    if (os_mutex_try(&spare_lock)) {
+        if (spare_count > 0)
+            *buffer_out = spare[--spare_count];
+        os_mutex_unlock(&spare_lock);
+    }
+    return buffer_out->at ? E_OK : os_memory_create(IPC_LENT_MAX, 0, buffer_out);
+}
+
+static void buffer_return(struct os_memory *buffer)
+{
+    bool kept = false;
+    if (os_mutex_try(&spare_lock)) {
+        kept = spare_count < SPARE_BUFFERS;
+        if (kept)
+            spare[spare_count++] = *buffer;
+        os_mutex_unlock(&spare_lock);
+    }
+    if (!kept)
+        os_memory_destroy(buffer);
+}
+
+enum copy { GATHER, SCATTER };
+
+static void copy_pieces(const struct transfer *t, char *flat, size_t bytes, enum copy direction)
+{
+    size_t skip = t->done;
+    for (const struct iovec *piece = t->message->msg_iov; bytes > 0; piece++) {
+        if (skip >= piece->iov_len) {
+            skip -= piece->iov_len;
+            continue;
+        }
+        char *at = (char *)piece->iov_base + skip;
+        size_t part = MIN(bytes, piece->iov_len - skip);
+        memcpy(direction == GATHER ? flat : at, direction == GATHER ? at : flat, part);
+        flat += part;
+        bytes -= part;
+        skip = 0;
+    }
+}
+
+static int begin(struct transfer *t, int flags, int known_flags)
+{
+    if (flags & ~known_flags)
+        return EOPNOTSUPP;
+    if (t->message->msg_iovlen < 0 || t->message->msg_iovlen > PIECES_MAX)
+        return EMSGSIZE;
+    for (int i = 0; i < t->message->msg_iovlen; i++)
+        if (__builtin_add_overflow(t->total, t->message->msg_iov[i].iov_len, &t->total) || (ssize_t)t->total < 0)
+            return EINVAL;
+    t->flags = flags & MSG_DONTWAIT ? SOCKET_NO_WAIT : socket_wait_flags(t->file);
+    if (flags & MSG_PEEK)
+        t->flags |= SOCKET_PEEK | (flags & MSG_WAITALL ? SOCKET_WAIT_ALL : 0);
+    return 0;
+}
+
+static ssize_t result_of(size_t done, int error)
+{
+    if (done > 0 || !error)
+        return (ssize_t)done;
+    errno = error;
+    return -1;
+}
+
+static err_t send_once(const struct transfer *t, uint32_t *sent_out)
+{
+    const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
+    const uint32_t address_bytes = t->address.family ? sizeof t->address : 0;
+    const uint32_t flags = t->flags | (bytes < t->total ? SOCKET_PARTIAL : 0);
+    struct os_memory buffer;
+    if (bytes <= SOCKET_SEND_DATA_MAX) {
+        char data[SOCKET_SEND_DATA_MAX];
+        copy_pieces(t, data, bytes, GATHER);
+        return socket_send(t->file->handle, DEADLINE_NEVER, flags, t->parcel, &t->address, address_bytes, data, bytes,
+                           sent_out);
+    }
+    err_t err = buffer_take(&buffer);
+    if (err != E_OK)
+        return err;
+    copy_pieces(t, buffer.at, bytes, GATHER);
+    err = socket_send_bulk(t->file->handle, DEADLINE_NEVER, flags, t->parcel, &t->address, address_bytes, buffer.handle,
+                           0, bytes, sent_out);
+    buffer_return(&buffer);
+    return err;
+}
+
+static ssize_t send_message(struct open_file *file, const struct msghdr *message, int flags)
+{
+    struct transfer t = {.file = file, .message = message};
+    int error = begin(&t, flags, SEND_FLAGS);
+    if (!error && message->msg_name && message->msg_namelen)
+        error = socket_destination(message->msg_name, message->msg_namelen, &t.address);
+    while (!error) {
+        uint32_t sent = 0;
+        error = t.done == 0 ? socket_pack(file, message, &t.parcel) : 0;
+        if (error)
+            break;
+        blocking_begin();
+        err_t err = send_once(&t, &sent);
+        if (err != E_OK)
+            socket_unpack(file, t.parcel, &(struct msghdr){0}, 0);
+        t.parcel = 0;
+        t.done += sent;
+        if (blocking_end(err))
+            continue;
+        error = socket_errno(err);
+        if (t.done >= t.total)
+            break;
+    }
+    if (error == EPIPE && t.done == 0 && !(flags & MSG_NOSIGNAL))
+        signal_raise_pipe();
+    return result_of(t.done, error);
+}
+
+static err_t receive_once(struct transfer *t, uint32_t *whole_out)
+{
+    const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
+    char data[SOCKET_RECEIVE_DATA_MAX];
+    struct os_memory buffer = {.at = data};
+    err_t err = bytes > sizeof data ? buffer_take(&buffer) : E_OK;
+    if (err != E_OK)
+        return err;
+    if (buffer.handle)
+        err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags, buffer.handle, 0, bytes, whole_out,
+                                  &t->parcel, &t->address, sizeof t->address, NULL);
+    else
+        err = socket_receive(t->file->handle, DEADLINE_NEVER, t->flags, bytes, whole_out, &t->parcel, &t->address,
+                             sizeof t->address, NULL, data, bytes, NULL);
+    if (err == E_OK) {
+        copy_pieces(t, buffer.at, MIN(*whole_out, bytes), SCATTER);
+        t->done += MIN(*whole_out, bytes);
+    }
+    if (buffer.handle)
+        buffer_return(&buffer);
+    return err;
+}
+
+static ssize_t receive_message(struct open_file *file, struct msghdr *message, int flags)
+{
+    struct transfer t = {.file = file, .message = message};
+    const bool fill = (flags & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL;
+    uint32_t whole = 0;
+    int error = begin(&t, flags, RECEIVE_FLAGS);
+    while (!error) {
+        blocking_begin();
+        err_t err = receive_once(&t, &whole);
+        if (blocking_end(err))
+            continue;
+        error = socket_errno(err);
+        const bool is_message = t.address.family != SOCKET_UNSPECIFIED; /* streams report no sender */
+        if (!fill || whole == 0 || t.done == t.total || t.parcel || is_message)
+            break;
+    }
+    if (result_of(t.done, error) < 0)
+        return -1;
+    message->msg_flags = whole > t.done ? MSG_TRUNC : 0;
+    socket_address_export(&t.address, message->msg_name, &message->msg_namelen);
+    socket_unpack(file, t.parcel, message, flags);
+    return flags & message->msg_flags & MSG_TRUNC ? whole : (ssize_t)t.done;
+}
+
+ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
+{
+    struct open_file *file = socket_of(fd);
+    if (!file)
+        return -1;
+    ssize_t sent = send_message(file, message, flags);
+    file_release(file);
+    return sent;
+}
+
+ssize_t recvmsg(int fd, struct msghdr *message, int flags)
+{
+    struct open_file *file = socket_of(fd);
+    if (!file)
+        return -1;
+    ssize_t received = receive_message(file, message, flags);
+    file_release(file);
+    return received;
+}
+
+ssize_t sendto(int fd, const void *data, size_t bytes, int flags, const struct sockaddr *to, socklen_t to_length)
+{
+    struct iovec piece = {(void *)data, bytes};
+    struct msghdr message = {.msg_name = (void *)to, .msg_namelen = to_length, .msg_iov = &piece, .msg_iovlen = 1};
+    return sendmsg(fd, &message, flags);
+}
+
+ssize_t recvfrom(int fd, void *restrict data, size_t bytes, int flags, struct sockaddr *restrict from,
+                 socklen_t *restrict from_length)
+{
+    struct iovec piece = {data, bytes};
+    struct msghdr message = {
+        .msg_name = from, .msg_namelen = from_length ? *from_length : 0, .msg_iov = &piece, .msg_iovlen = 1};
+    ssize_t received = recvmsg(fd, &message, flags);
+    if (from_length)
+        *from_length = message.msg_namelen;
+    return received;
+}
+
+ssize_t send(int fd, const void *data, size_t bytes, int flags)
+{
+    return sendto(fd, data, bytes, flags, NULL, 0);
+}
+
+ssize_t recv(int fd, void *data, size_t bytes, int flags)
+{
+    return recvfrom(fd, data, bytes, flags, NULL, NULL);
+}
+
+ssize_t socket_readv(struct open_file *file, const struct iovec *pieces, int count)
+{
+    return receive_message(file, &(struct msghdr){.msg_iov = (struct iovec *)pieces, .msg_iovlen = count}, 0);
+}
+
+ssize_t socket_writev(struct open_file *file, const struct iovec *pieces, int count)
+{
+    return send_message(file, &(struct msghdr){.msg_iov = (struct iovec *)pieces, .msg_iovlen = count}, 0);
+}

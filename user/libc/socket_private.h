@@ -1,0 +1,29 @@
+/* Shared by the C library's socket files, and used by read, write and ioctl. */
+#pragma once
+
+#include <abi/socket.h>
+#include <sys/socket.h>
+
+#include "libc.h"
+
+/* A held socket, or NULL with errno. */
+struct open_file *socket_of(int fd);
+int socket_errno(err_t err);
+/* Releases the socket. Returns 0 if `error` is 0; otherwise sets errno and returns -1. */
+int socket_finish(struct open_file *file, int error);
+uint32_t socket_wait_flags(const struct open_file *file);
+
+/* These three return 0 or an errno value. */
+int socket_address_import(const struct sockaddr *address, socklen_t length, struct socket_address *address_out);
+int socket_destination(const struct sockaddr *address, socklen_t length, struct socket_address *address_out);
+int socket_create_path(struct open_file *file, const struct socket_address *address);
+void socket_address_export(const struct socket_address *address, struct sockaddr *to, socklen_t *length);
+
+/* SCM_RIGHTS. socket_pack returns 0 or an errno value; socket_unpack closes what does not fit into the message. */
+int socket_pack(struct open_file *file, const struct msghdr *message, uint32_t *parcel_out);
+void socket_unpack(struct open_file *file, uint32_t parcel, struct msghdr *message, int flags);
+
+/* As readv, writev and ioctl(FIONREAD). The caller keeps its reference. */
+ssize_t socket_readv(struct open_file *file, const struct iovec *pieces, int count);
+ssize_t socket_writev(struct open_file *file, const struct iovec *pieces, int count);
+int socket_pending(struct open_file *file, int *bytes_out);

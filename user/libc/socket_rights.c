@@ -1,0 +1,57 @@
+/* Passing descriptors over Unix sockets (SCM_RIGHTS). */
+#include <errno.h>
+#include <fcntl.h>
+#include <idl/socket.h>
+#include <os/syscall.h>
+
+#include "socket_private.h"
+
+static int attach(struct open_file *file, int fd, uint32_t *parcel)
+{
+    struct open_file *passed = file_of(fd);
+    if (!passed)
+        return EBADF;
+    uint64_t properties = (uint64_t)passed->kind << 32 | (uint32_t)passed->flags;
+    err_t err = socket_attach(file->handle, DEADLINE_NEVER, *parcel, properties, passed->handle, parcel);
+    file_release(passed);
+    return err == E_FULL ? ETOOMANYREFS : socket_errno(err);
+}
+
+int socket_pack(struct open_file *file, const struct msghdr *message, uint32_t *parcel_out)
+{
+    int error = 0;
+    *parcel_out = 0;
+    for (struct cmsghdr *c = CMSG_FIRSTHDR(message); c && !error; c = CMSG_NXTHDR(message, c)) {
+        size_t left = message->msg_controllen - (size_t)((char *)c - (char *)message->msg_control);
+        if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS || c->cmsg_len < CMSG_LEN(0) ||
+            c->cmsg_len > left)
+            error = EINVAL;
+        for (size_t i = 0; !error && CMSG_LEN((i + 1) * sizeof(int)) <= c->cmsg_len; i++)
+            error = attach(file, ((const int *)CMSG_DATA(c))[i], parcel_out);
+    }
+    if (error)
+        socket_unpack(file, *parcel_out, &(struct msghdr){0}, 0);
+    return error;
+}
+
+void socket_unpack(struct open_file *file, uint32_t parcel, struct msghdr *message, int flags)
+{
+    struct cmsghdr *c = message->msg_control;
+    uint64_t properties;
+    handle_t handle;
+    size_t count = 0;
+    while (parcel && socket_detach(file->handle, DEADLINE_NEVER, parcel, &properties, &handle) == E_OK) {
+        int fd = -1;
+        if (c && CMSG_LEN((count + 1) * sizeof fd) <= message->msg_controllen)
+            fd = fd_open(handle, properties >> 32, (int)properties | (flags & MSG_CMSG_CLOEXEC ? O_CLOEXEC : 0), 0);
+        else
+            os_handle_close(handle);
+        if (fd < 0)
+            message->msg_flags |= MSG_CTRUNC;
+        else
+            ((int *)CMSG_DATA(c))[count++] = fd;
+    }
+    message->msg_controllen = count ? (socklen_t)CMSG_LEN(count * sizeof(int)) : 0;
+    if (count)
+        *c = (struct cmsghdr){message->msg_controllen, SOL_SOCKET, SCM_RIGHTS};
+}
