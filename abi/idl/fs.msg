@@ -1,0 +1,25 @@
+service fs 0x1800 level 3 "Administration of /data; rows are in abi/fs.h. The same endpoint serves `names` for paths under /data"
+
+op holders 1 "struct fs_holder rows: how many bytes of the file each node stores. Estimated from a sample for large files"
+  in  string path[1023]
+  out bytes rows[2048]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_IO
+
+op status 2 "struct fs_status, then one struct fs_store_row for each store that fits"
+  lend out report
+  fail E_IO
+
+op where 3 "struct fs_piece rows: the inode (at position 0), then the file's chunks. `next` is 0 after the last"
+  in  u64 position
+  in  bool verify
+  in  string path[1023]
+  out u64 next
+  out bytes rows[3840]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_IO, E_CORRUPT
+
+op scrub 4 "Ask every store to verify and repair all that it holds; `status` shows the progress"
+  fail E_IO
+
+op abandon 5 "Stop counting a lost node's store in quorums. Writes that only abandoned stores held are lost"
+  in  u32 node
+  fail E_NOT_FOUND, E_BUSY, E_IO
