@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "files.h"
+#include "socket_private.h"
 
 static struct os_mutex transfer_lock;
 static struct os_memory transfer;
@@ -73,6 +74,15 @@ static int io_result(struct open_file *file, err_t err)
     return libc_result(err == E_TIMED_OUT && file->kind == FILE_SOCKET ? E_AGAIN : err);
 }
 
+/* Takes over the reference to the socket. */
+static ssize_t on_socket(ssize_t (*move)(struct open_file *, const struct iovec *, int), struct open_file *socket,
+                         void *data, size_t bytes)
+{
+    ssize_t count = move(socket, &(struct iovec){data, bytes}, 1);
+    file_release(socket);
+    return count;
+}
+
 /* A regular file gives a short count only at its end. */
 static err_t read_all(struct open_file *file, uint64_t offset, char *to, size_t bytes, size_t *done)
 {
@@ -95,6 +105,8 @@ static ssize_t read_at(int fd, uint64_t offset, void *to, size_t bytes)
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
+    if (file->kind == FILE_SOCKET)
+        return on_socket(socket_readv, file, to, bytes);
     err_t err = read_all(file, offset, to, bytes, &count);
     int result = io_result(file, err);
     file_release(file);
@@ -129,6 +141,8 @@ static ssize_t write_at(int fd, uint64_t offset, const void *from, size_t bytes)
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
+    if (file->kind == FILE_SOCKET)
+        return on_socket(socket_writev, file, (void *)from, bytes);
     err_t err = write_all(file, offset, from, bytes, &done);
     int result = done ? 0 : io_result(file, err);
     file_release(file);
