@@ -1,8 +1,9 @@
 /* Files beside the loader: on the disk it was started from, or from the server it came from (pxe.c). */
 #include "loader.h"
 
-#define NAME_MAX       64
-#define FILE_BYTES_MAX (1ull << 30)
+#include <base/format.h>
+
+#define NAME_MAX 64
 
 static EFI_GUID loaded_image_guid = LOADED_IMAGE_PROTOCOL;
 static EFI_GUID file_system_guid = SIMPLE_FILE_SYSTEM_PROTOCOL;
@@ -18,12 +19,15 @@ void source_find(struct source *source, EFI_HANDLE image)
         stop_status("the firmware does not say where it was loaded from", "LoadedImage", status,
                     "report this firmware");
     source->device = loaded->DeviceHandle;
-    if (pxe_find(source)) {
+    /* A disk image that came over HTTP has a URL in its device path, and iPXE adds a file system to the NIC. */
+    status = BS->HandleProtocol(source->device, &file_system_guid, (void **)&volume);
+    if (ipxe_find(source) || pxe_find(source) || (EFI_ERROR(status) && http_find(source))) {
+        UINTN bytes;
         source->door = 2;
+        source->mac = device_path_find(source->device, PATH_MAC, 6, &bytes);
         return;
     }
     source->door = 1;
-    status = BS->HandleProtocol(source->device, &file_system_guid, (void **)&volume);
     if (!EFI_ERROR(status))
         status = volume->OpenVolume(volume, &source->root);
     if (EFI_ERROR(status))
@@ -33,7 +37,7 @@ void source_find(struct source *source, EFI_HANDLE image)
 
 const char *source_text(const struct source *source)
 {
-    return source->door == 2 ? "the PXE server" : "the boot disk";
+    return source->http ? "the HTTP server" : source->door == 2 ? "the PXE server" : "the boot disk";
 }
 
 static EFI_STATUS file_size(EFI_FILE_HANDLE file, UINT64 *bytes_out)
@@ -83,7 +87,21 @@ static bool disk_load(struct source *source, const char *name, struct blob *blob
     return true;
 }
 
+static bool url_load(struct source *source, const char *name, struct blob *blob_out)
+{
+    char url[URL_MAX];
+    base_format(url, sizeof url, "%s%s", (const char *)source->folder, name);
+    EFI_STATUS status = source->ipxe ? ipxe_get(source, name, blob_out) : http_get(source, url, blob_out);
+    if (EFI_ERROR(status) && status != EFI_NOT_FOUND)
+        stop_status("a file cannot be fetched from the boot server", name, status,
+                    "check the server's log and the link");
+    /* An iPXE script may fetch the loader alone from elsewhere; the rest is then on the server that DHCP named. */
+    return !EFI_ERROR(status) || (source->ipxe && pxe_find(source) && pxe_load(source, name, blob_out));
+}
+
 bool source_load(struct source *source, const char *name, struct blob *blob_out)
 {
+    if (source->ipxe || source->http)
+        return url_load(source, name, blob_out);
     return source->door == 2 ? pxe_load(source, name, blob_out) : disk_load(source, name, blob_out);
 }

@@ -2,11 +2,11 @@
 #include "loader.h"
 
 #include "memory_map.h"
+#include "switch_paging.h"
 
 #define STACK_BYTES      65536ull
 #define EXIT_TRIES       8
 #define MAP_SPARE        16
-#define CR4_LA57         (1ull << 12)
 #define PAGE_TABLE_FLAGS 3ull /* present, writable */
 #define PAGE_LARGE       0x80ull
 #define LARGE_PAGE       (2ull << 20)
@@ -53,34 +53,18 @@ static EFI_STATUS exit_boot_services(EFI_HANDLE image, struct map *map)
     return status;
 }
 
-__attribute__((noreturn)) static void enter(UINT64 entry, UINT64 info, UINT64 stack_top, UINT64 page_tables)
-{
-    __asm__ volatile("cli\n"
-                     "test %3, %3\n"
-                     "jz 1f\n"
-                     "mov %3, %%cr3\n"
-                     "1: mov %2, %%rsp\n"
-                     "xor %%ebp, %%ebp\n"
-                     "push %%rbp\n"
-                     "jmp *%0"
-                     :
-                     : "r"(entry), "D"(info), "r"(stack_top), "r"(page_tables)
-                     : "memory");
-    __builtin_unreachable();
-}
-
 void handover(EFI_HANDLE image, struct boot_info *info, UINT64 entry)
 {
     struct map map;
-    UINT64 cr4;
-    __asm__("mov %%cr4, %0" : "=r"(cr4));
-    /* With five levels on, a four-level table would not do; there the firmware's own stays. */
-    UINT64 page_tables = cr4 & CR4_LA57 ? 0 : make_page_tables();
+    UINT64 page_tables = make_page_tables();
+    void *low_code = pages_below_4g(PAGE, EfiLoaderCode);
+    CopyMem(low_code, switch_paging, (UINTN)(switch_paging_end - switch_paging));
     UINT64 stack_top = (UINT64)pages_below_4g(STACK_BYTES, EfiLoaderData) + STACK_BYTES;
     map_room(&map);
     EFI_STATUS status = exit_boot_services(image, &map);
     if (EFI_ERROR(status)) /* consoles may be gone already; it is still the best that can be done */
         stop_status("the firmware does not let go of the machine", "ExitBootServices", status, "report this firmware");
     info->memory_count = memory_map_convert(map.base, map.bytes, map.stride, info->memory, BOOT_MEMORY_MAX);
-    enter(entry, (UINT64)info, stack_top, page_tables);
+    ((switch_paging_call *)low_code)((UINT64)info, entry, stack_top, page_tables, 0);
+    __builtin_unreachable();
 }

@@ -1,6 +1,8 @@
-/* The cluster's key: from the disk that the loader came from, or kept in this machine's firmware. Never over the
- * network: whoever hears the key is a member. */
+/* The cluster's key: from the disk that the loader came from, from enrolment, or kept in this machine's firmware. Never
+ * from a served file: whoever hears the key is a member. */
 #include "loader.h"
+
+#include <base/saved_text.h>
 
 #include "key_variable.h"
 
@@ -14,9 +16,9 @@ void load_key_file(struct source *source, struct boot_info *info)
     struct blob key;
     if (source->door != 1 || !source_load(source, "shoal.key", &key))
         return;
-    if (key.bytes != sizeof info->key)
-        stop("the cluster key is not 32 bytes long", "shoal.key on the boot disk", "write 32 random bytes into it");
-    CopyMem(info->key, key.base, sizeof info->key);
+    if (!saved_key((const char *)key.base, key.bytes, info->key))
+        stop("the cluster key is neither 32 bytes nor 64 hex digits", "shoal.key on the boot disk",
+             "copy the cluster's key there again (`key show` prints it)");
     ZeroMem(key.base, key.bytes);
     info->has_key = 1;
 }
@@ -60,13 +62,29 @@ static void forget(void)
 
 /* Written only when it has to be: such memory wears. Whatever stood there goes first: a variable of other attributes is
  * not replaced. */
+static EFI_STATUS write_variable(UINT8 key[KEY_VARIABLE_BYTES])
+{
+    RT->SetVariable(variable, &shoal_guid, 0, 0, NULL);
+    EFI_STATUS status = RT->SetVariable(variable, &shoal_guid, KEY_VARIABLE_ATTRIBUTES, KEY_VARIABLE_BYTES, key);
+    return EFI_ERROR(status) || is_kept(key) ? status : EFI_DEVICE_ERROR;
+}
+
+void keep_enrolled_key(UINT8 *key, struct boot_info *info)
+{
+    CopyMem(info->key, key, sizeof info->key);
+    info->has_key = 1;
+    if (is_kept(key) || !EFI_ERROR(write_variable(key)))
+        say("Shoal: enrolled; the firmware keeps the cluster key");
+    else
+        say("Shoal: enrolled, but the firmware cannot keep the cluster key; each boot will need approval");
+}
+
 static void keep(UINT8 key[KEY_VARIABLE_BYTES])
 {
     if (is_kept(key))
         return;
-    RT->SetVariable(variable, &shoal_guid, 0, 0, NULL);
-    EFI_STATUS status = RT->SetVariable(variable, &shoal_guid, KEY_VARIABLE_ATTRIBUTES, KEY_VARIABLE_BYTES, key);
-    if (EFI_ERROR(status) || !is_kept(key))
+    EFI_STATUS status = write_variable(key);
+    if (EFI_ERROR(status))
         stop_status("the firmware does not keep the cluster key", "the UEFI variable ShoalKey", status,
                     "take `key_store` out of shoal.conf: the key then has to be on each disk that is booted from");
     say("Shoal: this machine's firmware keeps the cluster key now: shoal.key can be taken off the disk");

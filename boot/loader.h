@@ -10,6 +10,9 @@
 #define LOW_4G (1ull << 32)
 #define PAGE   4096ull
 
+#define FILE_BYTES_MAX (1ull << 30)
+#define URL_MAX        256
+
 struct blob {
     uint8_t *base; /* pages below 4 GiB, of type EfiLoaderData */
     UINT64 bytes;
@@ -21,8 +24,11 @@ struct source {
     EFI_HANDLE device;
     EFI_PXE_BASE_CODE *pxe; /* PXE door */
     EFI_IP_ADDRESS server;
-    CHAR8 folder[128];    /* PXE door: with its trailing slash */
-    EFI_FILE_HANDLE root; /* disk door */
+    CHAR8 folder[128];         /* PXE door: with its trailing slash */
+    EFI_FILE_HANDLE root;      /* disk door */
+    struct ipxe *ipxe;         /* started by iPXE */
+    struct http_service *http; /* UEFI HTTP boot; `folder` is then a URL */
+    const UINT8 *mac;          /* of the NIC that booted, or NULL */
 };
 
 /* ---- stop.c ---- */
@@ -38,6 +44,7 @@ void say(const char *text);
 void *pages_below_4g(UINT64 bytes, EFI_MEMORY_TYPE type);
 /* The same, but for NULL instead of a stop. */
 void *try_pages_below_4g(UINT64 bytes, EFI_MEMORY_TYPE type);
+void pages_free(void *base, UINT64 bytes);
 void *kernel_block(UINT64 bytes); /* aligned to 2 MiB, executable */
 /* Gives back the whole pages that a blob does not need. */
 void blob_shrink(struct blob *blob, UINT64 room, UINT64 bytes);
@@ -51,6 +58,49 @@ const char *source_text(const struct source *source);
 bool pxe_find(struct source *source);
 bool pxe_load(struct source *source, const char *name, struct blob *blob_out);
 void pxe_shut_down(struct source *source);
+/* Sends a UDP datagram to "ADDRESS:PORT". Returns the length of the answer, or 0. */
+UINTN pxe_exchange(struct source *source, const char *server, const void *request, UINTN bytes, void *reply,
+                   UINTN capacity);
+
+/* ---- ipxe.c, http.c ---- */
+
+bool ipxe_find(struct source *source);
+EFI_STATUS ipxe_get(struct source *source, const char *url, struct blob *blob_out);
+bool http_find(struct source *source);
+EFI_STATUS http_get(struct source *source, const char *url, struct blob *blob_out);
+
+/* ---- device_path.c ---- */
+
+enum path_node { PATH_MAC = 11, PATH_IPV4 = 12, PATH_URI = 24 };
+EFI_DEVICE_PATH *device_path_of(EFI_HANDLE device);
+/* The data of the first such node with at least `least_bytes` of it, or NULL. */
+const UINT8 *device_path_find(EFI_HANDLE device, enum path_node kind, UINTN least_bytes, UINTN *bytes_out);
+
+/* ---- timer.c ---- */
+
+/* The caller closes the event. */
+EFI_EVENT timer_start(UINT64 ms);
+bool timer_expired(EFI_EVENT timer);
+
+/* ---- settings.c ---- */
+
+/* Reads shoal.conf as UTF-8. */
+void settings_load(struct source *source, struct blob *config);
+/* Returns space for more lines, which override earlier ones. */
+void *settings_extend(struct blob *config, UINT64 bytes);
+/* Valid until the next call. */
+const struct config *settings_parse(const struct blob *config);
+void settings_prefer_boot_nic(const struct source *source, struct blob *config);
+
+/* ---- pins.c ---- */
+
+/* Stops the boot if the loader was signed with other files. */
+void pins_verify(const struct blob *bundle, const struct blob *config);
+
+/* ---- enrol.c ---- */
+
+/* Does nothing unless the machine booted from the network and the configuration names a server. */
+void enrol(struct source *source, struct blob *config, struct boot_info *info);
 
 /* ---- key.c ---- */
 
@@ -58,6 +108,8 @@ void pxe_shut_down(struct source *source);
 void load_key_file(struct source *source, struct boot_info *info);
 /* After all other sources: keeps the key in the firmware, has it forgotten, or takes the one that is kept there. */
 void settle_key(const struct source *source, const struct blob *config, struct boot_info *info);
+/* Uses the key for this boot, and stores it in the firmware for later ones. */
+void keep_enrolled_key(UINT8 *key, struct boot_info *info);
 
 /* ---- machine.c ---- */
 

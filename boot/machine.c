@@ -25,7 +25,7 @@ struct random_protocol {
 static void *table_named(EFI_GUID *guid)
 {
     for (UINTN i = 0; i < ST->NumberOfTableEntries; i++)
-        if (CompareGuid(&ST->ConfigurationTable[i].VendorGuid, guid) == 0)
+        if (CompareMem(&ST->ConfigurationTable[i].VendorGuid, guid, sizeof *guid) == 0)
             return ST->ConfigurationTable[i].VendorTable;
     return NULL;
 }
@@ -141,12 +141,7 @@ static void append_config(struct blob *config)
         return;
     if (bytes > CONFIG_EXTRA_MAX)
         stop("the configuration from the runner is too long", "opt/shoal/conf", "shorten it to 16 KiB");
-    UINT8 *joined = pages_below_4g(config->bytes + bytes + 2, EfiLoaderData);
-    CopyMem(joined, config->base, config->bytes);
-    joined[config->bytes] = '\n';
-    fw_cfg_read(joined + config->bytes + 1, bytes);
-    config->base = joined;
-    config->bytes += 1 + bytes;
+    fw_cfg_read(settings_extend(config, bytes), bytes);
 }
 
 static bool take_exactly(const char *name, UINT8 *to, UINT32 wanted)

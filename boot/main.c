@@ -23,18 +23,6 @@ static void load_bundle(struct source *source, struct blob *bundle)
     bundle->bytes = ((const struct bundle_header *)bundle->base)->total_bytes;
 }
 
-static void load_config(struct source *source, struct blob *config)
-{
-    if (!source_load(source, "shoal.conf", config))
-        stop("there is no file shoal.conf", source_text(source),
-             "put a shoal.conf beside the loader; boot/shoal.conf is one");
-    /* Over PXE the length may be wrong; text ends at its first zero byte at the latest. */
-    UINT64 bytes = 0;
-    while (bytes < config->bytes && config->base[bytes])
-        bytes++;
-    config->bytes = bytes;
-}
-
 static const struct bundle_part *kernel_part(const struct blob *bundle)
 {
     for (uint32_t i = 0; i < bundle_count(bundle->base); i++)
@@ -76,11 +64,14 @@ EFI_STATUS efi_main(EFI_HANDLE image, EFI_SYSTEM_TABLE *system_table)
     info->door = source.door;
     info->door_tsc = started;
     load_bundle(&source, &bundle);
-    load_config(&source, &config);
+    settings_load(&source, &config);
+    pins_verify(&bundle, &config);
     load_key_file(&source, info);
     take_firmware(info);
     take_fw_cfg(info, &config);
     settle_key(&source, &config, info);
+    enrol(&source, &config, info);
+    settings_prefer_boot_nic(&source, &config);
     UINT64 entry = place_kernel(&bundle, info);
     info->bundle_base = (uint64_t)bundle.base;
     info->bundle_bytes = bundle.bytes;

@@ -8,7 +8,7 @@ void *try_pages_below_4g(UINT64 bytes, EFI_MEMORY_TYPE type)
     UINTN pages = (bytes + PAGE - 1) / PAGE;
     if (BS->AllocatePages(AllocateMaxAddress, type, pages, &address) != EFI_SUCCESS)
         return NULL;
-    ZeroMem((void *)address, pages * PAGE);
+    BS->SetMem((void *)address, pages * PAGE, 0);
     return (void *)address;
 }
 
@@ -19,6 +19,11 @@ void *pages_below_4g(UINT64 bytes, EFI_MEMORY_TYPE type)
         stop("not enough memory below 4 GiB", "the firmware's memory map",
              "give the machine more memory: 64 MiB are enough");
     return memory;
+}
+
+void pages_free(void *base, UINT64 bytes)
+{
+    BS->FreePages((UINT64)base, (bytes + PAGE - 1) / PAGE);
 }
 
 void *kernel_block(UINT64 bytes)

@@ -9,6 +9,8 @@
 #define DHCP_FILE               108
 #define DHCP_FILE_BYTES         128
 #define DHCP_OPTIONS            240
+#define EXCHANGE_PORT           7481
+#define OPTION_ROUTERS          3
 #define OPTION_SERVER           54
 #define OPTION_TFTP_SERVER_NAME 66
 #define OPTION_BOOTFILE         67
@@ -175,12 +177,38 @@ bool pxe_load(struct source *source, const char *name, struct blob *blob_out)
                 "look at the server's log; is the link good?");
 }
 
+UINTN pxe_exchange(struct source *source, const char *server, const void *request, UINTN bytes, void *reply,
+                   UINTN capacity)
+{
+    EFI_IP_ADDRESS to = {0}, router = {0};
+    EFI_PXE_BASE_CODE_UDP_PORT port = 0, own_port = EXCHANGE_PORT;
+    EFI_PXE_BASE_CODE *pxe = source->pxe;
+    UINT8 length = 0;
+    while (server[length] != ':')
+        length++;
+    parse_ipv4((const UINT8 *)server, length, to.v4.Addr);
+    for (const char *digit = server + length + 1; *digit; digit++)
+        port = (UINT16)(port * 10 + *digit - '0');
+    const UINT8 *routers = option(pxe->Mode->DhcpAck.Raw, sizeof pxe->Mode->DhcpAck, OPTION_ROUTERS, &length);
+    bool routed =
+        routers && length >= 4 && ((to.Addr[0] ^ pxe->Mode->StationIp.Addr[0]) & pxe->Mode->SubnetMask.Addr[0]);
+    if (routed)
+        CopyMem(router.v4.Addr, (void *)routers, 4);
+    EFI_STATUS status = pxe->UdpWrite(pxe, 0, &to, &port, routed ? &router : NULL, NULL, &own_port, NULL, NULL, &bytes,
+                                      (void *)request);
+    if (!EFI_ERROR(status))
+        status = pxe->UdpRead(pxe, EFI_PXE_BASE_CODE_UDP_OPFLAGS_ANY_DEST_IP, NULL, &own_port, &to, &port, NULL, NULL,
+                              &capacity, reply);
+    return EFI_ERROR(status) ? 0 : capacity;
+}
+
 void pxe_shut_down(struct source *source)
 {
     EFI_SIMPLE_NETWORK *network;
-    if (!source->pxe)
+    if (source->root)
         return;
-    source->pxe->Stop(source->pxe);
+    if (source->pxe)
+        source->pxe->Stop(source->pxe);
     if (!EFI_ERROR(BS->HandleProtocol(source->device, &network_guid, (void **)&network))) {
         network->Shutdown(network);
         network->Stop(network);

@@ -56,7 +56,7 @@ def test_loader_stops_at_a_cut_off_bundle(node, logs):
 
 
 def test_loader_stops_at_a_key_of_wrong_length(node, logs):
-    all_words(stopped_loader(node, logs, key=b"too short"), "Shoal cannot start: the cluster key is not 32 bytes long",
+    all_words(stopped_loader(node, logs, key=b"too short"), "Shoal cannot start: the cluster key is neither 32 bytes",
               "where: shoal.key", "to do: ")
 
 
