@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """make check: what can be said about the source without running it.
 
-    check.py [--top FOLDER] [PART]...     parts: format includes static abi (all)
+    check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy python types docs (all)
     check.py --write                      mends what can be mended: formats the source, renews the golden ABI file
 """
 import argparse
@@ -11,6 +11,10 @@ import hashlib
 import os
 import subprocess
 import sys
+from pathlib import Path
+
+import lint
+import reference
 
 TOOLS = os.path.dirname(os.path.abspath(__file__))
 GOLDEN = "tests/golden/abi.txt"
@@ -103,7 +107,15 @@ def check_abi(top):
     return lines + [f"the contract changed: if that is meant, renew {GOLDEN} with tools/check/check.py --write"] if lines else []
 
 
-PARTS = {"format": check_format, "includes": check_includes, "static": check_static, "abi": check_abi}
+def check_docs(top: str) -> list[str]:
+    stale = [f"{page}: out of date; `make format` generates it again" for page in reference.outdated(Path(top))]
+    return stale + reference.broken_links(Path(top), sources(top, ".md"))
+
+
+PARTS = {"format": check_format, "includes": check_includes, "static": check_static, "abi": check_abi,
+         "tidy": lambda top: lint.lint_c(top, sources(top, ".c", ".h")),
+         "python": lambda top: lint.lint_python(top, sources(top, "")),
+         "types": lambda top: lint.check_types(top, sources(top, "")), "docs": check_docs}
 
 
 def write(top):
@@ -111,6 +123,8 @@ def write(top):
     os.makedirs(os.path.dirname(os.path.join(top, GOLDEN)), exist_ok=True)
     with open(os.path.join(top, GOLDEN), "w") as stream:
         stream.write(current_abi(top))
+    for page, text in reference.outdated(Path(top)).items():
+        page.write_text(text)
 
 
 def main():

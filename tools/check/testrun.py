@@ -32,6 +32,7 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 RESULTS = os.path.join(os.environ.get("BUILD", "build"), "test")
 SUM_LINE = re.compile(r"\b(\d+) passed, (\d+) failed\b")
 TAIL_LINES, SUMMARY_TAIL_LINES = 30, 10   # of a failed test's log: where its kind ends, and once more at the very end
+SLOWEST_SHOWN = 10
 CMOCKA_LINE = re.compile(r"^\[  (PASSED|FAILED)  \] (\d+) test\(s\)", re.M)
 RUN_LINE = re.compile(r"^run \w+$", re.M)
 DURATION_LINE = re.compile(r"[\d.]+s (call|setup|teardown) |=+ slowest |\(\d+ durations ")  # of pytest, between a failure and the end
@@ -40,9 +41,9 @@ SEED_LINE = re.compile(r"\bseed[ =:]+((?:0x)?[0-9a-fA-F]+)\b")
 
 
 class Outcome:
-    def __init__(self, name, log, passed, failed, why="", seed="", figures=()):
+    def __init__(self, name, log, passed, failed, why="", seed="", figures=(), seconds=0.0):
         self.name, self.log, self.passed, self.failed, self.why, self.seed = name, log, passed, failed, why, seed
-        self.figures = figures
+        self.figures, self.seconds = figures, seconds
 
 
 def count_checks(text):
@@ -130,7 +131,7 @@ def run_pytest(words, name, log, limit):
         why = "" if bad is None else (bad.get("message") or "").strip().split("\n")[0][:200]
         seeds = SEED_LINE.findall("" if bad is None else (bad.text or ""))
         outcomes.append(Outcome(label, log, int(bad is None), int(bad is not None), why, seeds[-1] if seeds else "",
-                                FIGURE_LINE.findall(case.findtext("system-out") or "")))
+                                FIGURE_LINE.findall(case.findtext("system-out") or ""), float(case.get("time") or 0)))
     if status not in (0, 1, 5) or not outcomes and status != 5:
         outcomes.append(judge(name, log, status or 1, f"pytest ended with status {status}"))
     return outcomes
@@ -193,6 +194,8 @@ def run_entry(entry, folder, limit):
     else:
         outcomes = [run_booted(kind, words, name, log, limit)]
     seconds = time.monotonic() - started
+    if kind != "pytest":
+        outcomes[0].seconds = seconds
     passed, failed = sum(o.passed for o in outcomes), sum(o.failed for o in outcomes)
     print(f"  {'FAIL' if failed else 'ok  '} {name}: {passed} passed, {failed} failed ({seconds:.1f} s)", flush=True)
     for figure in (figure for outcome in outcomes for figure in outcome.figures):
@@ -240,6 +243,12 @@ def run_kind(options):
     return 1 if failed else 0
 
 
+def print_slowest(rows: list[dict]) -> None:
+    print("slowest tests")
+    for row in sorted(rows, key=lambda row: -row.get("seconds", 0))[:SLOWEST_SHOWN]:
+        print(f"  {row.get('seconds', 0):6.1f} s  {row['name']}")
+
+
 def summary(options):
     rows = []
     for kind in options.kinds:
@@ -250,6 +259,7 @@ def summary(options):
         else:
             rows.append({"name": f"test-{kind}", "passed": 0, "failed": 1, "seed": "", "log": "the output above",
                          "why": "it did not get as far as running its tests"})
+    print_slowest(rows)
     print_failures(rows, SUMMARY_TAIL_LINES)
     failed = sum(row["failed"] for row in rows)
     print(f"{sum(row['passed'] for row in rows)} passed, {failed} failed")

@@ -35,3 +35,17 @@ test-guest: setup-test build
 	@$(PYTHON) tools/check/testrun.py run --limit 300 guest $(GUEST_TESTS)
 test-system: setup-test build
 	@$(PYTHON) tools/check/testrun.py run --limit 3600 system $(SYSTEM_TESTS)
+
+# A sample of every layer, for use between edits.
+QUICK_TESTS = $(foreach area,base cli raft seal servers tables,$(HOST_PROGRAMS_$(area))) $(SIM),--seeds,20 \
+  $(GUEST_PROGRAMS:%=init:%) run:test_libc $(patsubst %,pytest:tests/system/test_%.py,shell tables)
+# Python tests marked `long`, and the entries that parts add to LONG_TESTS.
+LONG_FILES = $(shell grep -rl --include='test_*.py' 'mark\.long' tests)
+
+.PHONY: test-quick test-long
+test-quick: setup-test
+	@tools/build/build.sh $(MAKE) build $(call test_programs,$(QUICK_TESTS))
+	@$(PYTHON) tools/check/testrun.py run quick $(QUICK_TESTS)
+test-long: setup-test
+	@tools/build/build.sh $(MAKE) build test-needs $(call test_programs,$(LONG_TESTS))
+	@SHOAL_LONG_TESTS=1 $(PYTHON) tools/check/testrun.py run --limit 7200 long $(LONG_FILES:%=pytest:%) $(LONG_TESTS)

@@ -8,7 +8,7 @@ import pytest
 
 import check
 
-TOP = pathlib.Path(check.TOOLS).parent
+TOP = pathlib.Path(check.TOOLS).parents[1]
 
 
 @pytest.fixture(scope="module")
@@ -74,6 +74,20 @@ def test_static_analysis(tree, body):
     plant(tree, "void base_bad(void);\nvoid base_bad(void)\n{\n" + body + "}\n")
     status, text = run(tree, "static")
     assert status == 1 and "lib/base/small.c" in text
+
+
+@pytest.mark.parametrize("part, new, exempt, text", [
+    ("python", "tests/test_new.py", "tools/debug.py", "import os\n"),
+    ("types", "tools/new.py", "tests/test_new.py", "def f(x):\n    return x\n"),
+    ("tidy", "tests/new.c", "lib/base/ring.c", "int f(int x) { return x > 1 && x > 1; }\n"),
+    ("docs", "tools/page.md", "tools/page.txt", "[a link](nowhere.md)\n")], ids=lambda value: value.split()[0])
+def test_only_new_files_are_linted(tree, part, new, exempt, text):
+    shutil.copy(TOP / ".clang-tidy", tree)
+    (tree / "tools").mkdir()
+    for name in (new, exempt):
+        (tree / name).write_text(text)
+    status, output = run(tree, part)
+    assert status == 1 and new in output and exempt not in output
 
 
 def edit(tree, path, old, new):

@@ -1,0 +1,77 @@
+"""Lints and type-checks every source file that is not in lint_exempt.txt."""
+import concurrent.futures
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+EXEMPT = frozenset(Path(__file__).with_name("lint_exempt.txt").read_text().splitlines())
+LINE_LENGTH = 130
+MODULE_FOLDERS = "tools:tools/build:tools/check"
+PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|fshort-wchar|m(sse|ssse|aes|pclmul|avx))")
+FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
+
+
+def run(top: str, command: list[str]) -> subprocess.CompletedProcess[str]:
+    environment = {key: value for key, value in os.environ.items() if key not in ("MAKEFLAGS", "MAKELEVEL")}
+    return subprocess.run(command, cwd=top, env=environment | {"MYPYPATH": MODULE_FOLDERS}, capture_output=True, text=True,
+                          errors="replace", check=False)
+
+
+def findings(top: str, command: list[str]) -> list[str]:
+    done = run(top, command)
+    return ((done.stdout + done.stderr).splitlines() or [f"{command[0]} failed"]) if done.returncode else []
+
+
+def new_python(top: str, names: list[str]) -> list[str]:
+    def is_python(name: str) -> bool:
+        script = os.path.dirname(name) == "tools" and Path(top, name).read_bytes().startswith(b"#!/usr/bin/python3")
+        return script or name.endswith(".py")
+    return [name for name in names if name not in EXEMPT and is_python(name)]
+
+
+def lint_python(top: str, names: list[str]) -> list[str]:
+    if shutil.which("ruff"):
+        linter = ["ruff", "check", "--quiet", "--no-cache", "--select=E,F,W", f"--line-length={LINE_LENGTH}"]
+    else:
+        linter = [sys.executable, "-m", "flake8", f"--max-line-length={LINE_LENGTH}"]
+    files = new_python(top, names)
+    return findings(top, linter + files) if files else []
+
+
+def check_types(top: str, names: list[str]) -> list[str]:
+    files = [name for name in new_python(top, names) if not name.startswith("tests/")]
+    mypy = [sys.executable, "-m", "mypy", "--cache-dir=build/check/mypy", "--disallow-untyped-defs", "--follow-imports=silent",
+            "--ignore-missing-imports", "--scripts-are-modules", "--no-error-summary"]
+    return findings(top, mypy + files) if files else []
+
+
+def compile_flags(top: str, files: list[str]) -> dict[str, list[str]]:
+    """Asks make how it would compile each file."""
+    plan = run(top, ["make", "-n", "-k", *(f"--what-if={name}" for name in files), "lint-needs"]).stdout
+    flags: dict[str, list[str]] = {}
+    for line in plan.replace("\\\n", " ").splitlines():
+        words = shlex.split(line) if line.startswith(("clang ", "gcc ")) else []
+        kept = [word for before, word in zip(words, words[1:])
+                if PARSING_FLAG.match(word) or word in FLAGS_WITH_PATH or before in FLAGS_WITH_PATH]
+        for name in set(words).intersection(files):
+            flags.setdefault(name, kept)
+    return flags
+
+
+def lint_c(top: str, names: list[str]) -> list[str]:
+    """A header is checked with the files that include it. A file that make does not build is read as a host program."""
+    files = [name for name in names if name.endswith(".c") and name not in EXEMPT]
+    headers = "|".join(re.escape(name) for name in names if name.endswith(".h") and name not in EXEMPT)
+    flags = compile_flags(top, files)
+    host = ["-D_GNU_SOURCE=", "-Iabi/include", "-Iuser/sdk/include", "-Iuser/libos/include", "-Ilib/base/include", "-Ibuild/gen"]
+
+    def tidy(name: str) -> list[str]:
+        lines = findings(top, ["clang-tidy", "--quiet", f"--header-filter={headers}", name, "--", "-w", *flags.get(name, host)])
+        return [line for line in lines if "error:" in line] or lines
+
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        return sorted({line for lines in pool.map(tidy, files) for line in lines})

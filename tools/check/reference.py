@@ -1,0 +1,69 @@
+"""Generates the manual's reference pages from the lists that the product itself uses."""
+import re
+from pathlib import Path
+
+STRING = r'"((?:[^"\\]|\\.)*)"'
+VALUE_KINDS = {"NAME": "up to 31 letters, digits and `._-/`", "MACHINES": "list", "ADDRESS": "address", "IPV4": "address",
+               "IPV4_LIST": "list", "MAC": "MAC address", "ENDPOINT": "address and port", "HEX_32": "hex digits"}
+BLOCK = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.S)
+
+
+def table(head: list[str], rows: list[list[str]]) -> str:
+    lines = [head, ["---"] * len(head), *rows]
+    return "".join("| " + " | ".join(cell.replace("|", "\\|") for cell in line) + " |\n" for line in lines)
+
+
+def code_block(lines: list[str]) -> str:
+    return "".join(f"    {line}\n" for line in lines)
+
+
+def command_section(entry: str) -> str:
+    name, *lines = filter(None, entry.splitlines())
+    usage = [line.removeprefix("usage: ") for line in lines if line.startswith("usage: ")]
+    examples = [line for line in lines if line.startswith("$ ")]
+    summary, *details = (line for line in lines if not line.startswith(("usage: ", "$ ")))
+    text = "\n".join([summary[0].upper() + summary[1:] + ".", *details]) + "\n"
+    return "\n".join(filter(None, [f"### `{name}`\n", code_block(usage), text, code_block(examples)]))
+
+
+def commands(top: Path) -> str:
+    sections = []
+    for page in sorted((top / "user/share/help").iterdir()):
+        title, *entries = re.split(r"^== ", page.read_text(), flags=re.M)
+        sections += [f"#{title.strip()}\n", *map(command_section, entries)]
+    return "\n".join(sections)
+
+
+def keys(top: Path) -> str:
+    def values(kind: str, detail: str) -> str:
+        return ", ".join(f"`{word}`" for word in detail.split("|")) if detail and kind != "NUMBER" else detail
+    found = re.findall(rf"^KEY\((\w+),\s*CONFIG_(\w+),\s*{STRING},\s*{STRING}", (top / "lib/base/config_keys.def").read_text(),
+                       re.M)
+    return table(["Key", "Value", "Meaning"], [[f"`{name}`", values(kind, detail) or VALUE_KINDS.get(kind, "text"), text]
+                                               for name, kind, detail, text in found])
+
+
+def errors(top: Path) -> str:
+    found = re.findall(rf"^ERROR\((\w+),\s*(\d+),[^\"]*{STRING}", (top / "abi/errno.def").read_text(), re.M)
+    return table(["Error", "Number", "Meaning"], [[f"`{name}`", number, text] for name, number, text in found])
+
+
+def reasons(top: Path) -> str:
+    found = re.findall(rf"^REASON\(\w+,\s*\d+,\s*{STRING},\s*{STRING}", (top / "abi/cluster_reasons.def").read_text(), re.M)
+    return table(["Reason", "Meaning and next step"], [[f"`{code}`", advice] for code, advice in found if advice])
+
+
+GENERATORS = {generate.__name__: generate for generate in (commands, keys, errors, reasons)}
+
+
+def outdated(top: Path) -> dict[Path, str]:
+    """The pages whose generated blocks are out of date, with their new text."""
+    pages = {page: BLOCK.sub(lambda block: block[1] + GENERATORS[block[2]](top) + block[3], page.read_text())
+             for page in (top / "docs/reference").glob("*.md")}
+    return {page: text for page, text in pages.items() if text != page.read_text()}
+
+
+def broken_links(top: Path, pages: list[str]) -> list[str]:
+    return [f"{page}: broken link to {target}" for page in pages
+            for target in re.findall(r"\]\(([^)#:\s]+)[)#]", (top / page).read_text())
+            if not ((top / page).parent / target).exists()]
