@@ -1,4 +1,4 @@
-# Starting Shoal: make run, make debug, make pxe-serve.
+# Starting Shoal: make run, make debug.
 #
 #     make run                       three nodes through UEFI, then the shell of node 1; leaving it ends the nodes
 #     make run N=5 BOOT=pvh MEM=256 SMP=2
@@ -9,7 +9,6 @@ BOOT ?= uefi
 MEM  ?= 128
 SMP  ?= 1
 SCRIPT ?=
-IFACE ?=
 
 # `make run FILE`: the second goal is no goal but a file of commands.
 ifeq ($(firstword $(MAKECMDGOALS)),run)
@@ -21,7 +20,7 @@ $(RUN_FILES): ;@:
 endif
 endif
 
-.PHONY: run debug pxe-serve
+.PHONY: run debug
 run: setup
 	@tools/build/build.sh $(MAKE) product
 	@tools/cluster run -n $(N) --boot $(BOOT) --mem $(MEM) --smp $(SMP) $(SCRIPT)
@@ -32,8 +31,3 @@ GDB_ARGS ?=
 debug: setup-debug
 	@tools/build/build.sh $(MAKE) product
 	@$(PYTHON) tools/debug.py --mem $(MEM) --smp $(SMP) $(if $(PROG),--program $(PROG)) -- $(GDB_ARGS)
-
-# Serves the boot files to real machines over PXE, on the network behind IFACE. Needs root for DHCP's and TFTP's ports.
-pxe-serve: setup
-	@tools/build/build.sh $(MAKE) product
-	@tools/pxe_serve.sh "$(IFACE)" $(BUILD)

@@ -1,0 +1,30 @@
+"""Reads shoal.conf and shoal.key through check-config, the host build of the parser that machines use."""
+import subprocess
+from pathlib import Path
+
+from . import PxeError
+
+Settings = dict[str, str]
+
+
+def _check(build: Path, *arguments: str) -> str:
+    checker = build.resolve() / "check-config"
+    if not checker.exists():
+        raise PxeError(f"{checker} is missing; run `make build` first")
+    done = subprocess.run([str(checker), *arguments], capture_output=True, check=False)
+    if done.returncode:
+        raise PxeError(done.stderr.decode(errors="replace").strip())
+    return done.stdout.decode(errors="surrogateescape")
+
+
+def read(build: Path, path: Path) -> Settings:
+    lines = (line.partition(" = ") for line in _check(build, str(path)).split("\n") if line)
+    return {key: value for key, _, value in lines}
+
+
+def read_key(build: Path, path: Path) -> bytes:
+    return bytes.fromhex(_check(build, "--key", str(path)))
+
+
+def render(settings: Settings) -> str:
+    return "".join(f"{key} = {value}\n" for key, value in settings.items())

@@ -1,0 +1,59 @@
+"""dnsmasq provides DHCP, or proxy DHCP, and TFTP. This module builds its command and reads its log."""
+import dataclasses
+import re
+from ipaddress import IPv4Interface
+from pathlib import Path
+
+from . import network
+from .files import BIOS_NOTICE, LOADER
+
+# Client architectures of DHCP option 93.
+BIOS, UEFI, UEFI_HTTP = 0, (7, 9), 16
+
+EVENTS = [
+    (r"(?:DHCPOFFER\(\S+\) \S+|PXE\(\S+\)) ((?:\w\w:){5}\w\w)", "{}: asks for an address"),
+    (rf"sent \S*{BIOS_NOTICE} to (\S+)", "{}: booted in legacy BIOS mode; switch its firmware to UEFI"),
+    (rf"sent \S*{LOADER} to (\S+)", "{}: fetched the loader"),
+    (r"(\S+) no address available", "{}: no free address is left in the subnet"),
+]
+
+
+@dataclasses.dataclass(frozen=True)
+class Service:
+    interface: str
+    own: IPv4Interface
+    http_port: int
+    proxy: bool
+
+    def command(self, served: Path, leases: Path) -> list[str]:
+        return [network.program("dnsmasq", "dnsmasq-base"), "--keep-in-foreground", "--log-facility=-", "--pid-file=",
+                "--conf-file=/dev/null", "--port=0", f"--interface={self.interface}", "--except-interface=lo",
+                "--bind-interfaces", "--enable-tftp", f"--tftp-root={served}", "--tftp-max=256", f"--dhcp-leasefile={leases}",
+                *(self._proxy_options() if self.proxy else self._server_options())]
+
+    def describe(self) -> str:
+        if self.proxy:
+            return "proxy DHCP: the existing server assigns the addresses"
+        return "DHCP server for " + ", ".join(f"{low} to {high}" for low, high in network.pool(self.own))
+
+    def _proxy_options(self) -> list[str]:
+        return [f"--dhcp-range={self.own.network.network_address},proxy,{self.own.netmask}",
+                f"--pxe-service={BIOS},Shoal,{BIOS_NOTICE}", *(f"--pxe-service={arch},Shoal,{LOADER}" for arch in UEFI)]
+
+    def _server_options(self) -> list[str]:
+        url = f"http://{self.own.ip}:{self.http_port}/{LOADER}"
+        architectures = [("bios", BIOS), ("http", UEFI_HTTP), *(("uefi", arch) for arch in UEFI)]
+        return [*(f"--dhcp-range={low},{high},{self.own.netmask},12h" for low, high in network.pool(self.own)),
+                *(f"--dhcp-match=set:{tag},option:client-arch,{arch}" for tag, arch in architectures),
+                "--dhcp-ignore-clid",  # firmware and Shoal get the same lease
+                "--dhcp-userclass=set:ipxe,iPXE", f"--dhcp-boot=tag:bios,{BIOS_NOTICE}",
+                f"--dhcp-boot=tag:uefi,tag:!ipxe,{LOADER}", f"--dhcp-boot=tag:uefi,tag:ipxe,{url}",
+                f"--dhcp-boot=tag:http,{url}", "--dhcp-option-force=tag:http,60,HTTPClient"]
+
+
+def event_of(line: str) -> str | None:
+    """What the operator should see of a log line."""
+    for pattern, text in EVENTS:
+        if match := re.search(pattern, line):
+            return text.format(match[1])
+    return None

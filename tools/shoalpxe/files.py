@@ -1,0 +1,37 @@
+"""The folder of served files. It follows the build and the configuration, and never holds a secret."""
+import dataclasses
+from pathlib import Path
+
+from . import config
+from .signing import Signer
+from .state import write_atomically
+
+LOADER, BUNDLE, CONFIG, BIOS_NOTICE = NAMES = ("BOOTX64.EFI", "shoal.img", "shoal.conf", "bios-notice.0")
+
+
+@dataclasses.dataclass
+class BootFiles:
+    folder: Path
+    build: Path
+    config_path: Path
+    signer: Signer | None
+    added: config.Settings = dataclasses.field(default_factory=dict)     # the server's own lines
+    settings: config.Settings = dataclasses.field(default_factory=dict)  # the operator's, as last served
+    stamps: list[int] = dataclasses.field(default_factory=list)
+
+    def refresh(self) -> bool:
+        """Returns whether anything changed. Invalid input raises once, and the last good files stay."""
+        sources = (self.config_path, self.build / LOADER, self.build / BUNDLE)
+        stamps = [path.stat().st_ctime_ns if path.exists() else 0 for path in sources]
+        if stamps == self.stamps:
+            return False
+        self.stamps = stamps
+        settings = config.read(self.build, self.config_path)
+        files = {name: (self.build / name).read_bytes() for name in (LOADER, BUNDLE, BIOS_NOTICE)}
+        files[CONFIG] = config.render(settings | self.added).encode(errors="surrogateescape")
+        if self.signer:
+            files[LOADER] = self.signer.sign(files[LOADER], files[BUNDLE], files[CONFIG])
+        for name, data in files.items():
+            write_atomically(self.folder / name, data, 0o644)
+        self.settings = settings
+        return True

@@ -1,0 +1,56 @@
+"""The interface that is served: its address, its address pool, and any DHCP server already on it."""
+import json
+import os
+import shutil
+import subprocess
+import sys
+from ipaddress import IPv4Address, IPv4Interface
+from pathlib import Path
+
+from . import PxeError
+
+Range = tuple[IPv4Address, IPv4Address]
+
+
+def program(name: str, package: str) -> str:
+    path = shutil.which(name, path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
+    if not path:
+        raise PxeError(f"{name} is missing; install the package {package}")
+    return path
+
+
+def as_root(command: list[str]) -> list[str]:
+    return command if os.geteuid() == 0 else [program("sudo", "sudo"), *command]
+
+
+def address_of(name: str) -> IPv4Interface:
+    listing = subprocess.run([program("ip", "iproute2"), "-json", "address"], capture_output=True, check=True).stdout
+    interfaces = {entry["ifname"]: entry for entry in json.loads(listing)}
+    if name not in interfaces:
+        problem = f"there is no interface {name}" if name else "name an interface, as in `make pxe-serve IFACE=eth1`"
+        raise PxeError(f"{problem}; this host has: {', '.join(interfaces)}")
+    for address in interfaces[name].get("addr_info", []):
+        if address["family"] == "inet":
+            return IPv4Interface((address["local"], address["prefixlen"]))
+    raise PxeError(f"{name} has no IPv4 address; add one, for example: ip addr add 10.0.0.254/24 dev {name}")
+
+
+def pool(own: IPv4Interface) -> list[Range]:
+    """The upper half of the subnet, or all of a small one, without the server's address."""
+    network = own.network
+    skipped = network.num_addresses // 2 if network.num_addresses > 128 else 1
+    first, last, server = int(network.network_address) + skipped, int(network.broadcast_address) - 1, int(own.ip)
+    parts = ((first, min(last, server - 1)), (max(first, server + 1), last))
+    ranges = [(IPv4Address(low), IPv4Address(high)) for low, high in parts if low <= high]
+    if not ranges:
+        raise PxeError(f"{own} leaves no address for a machine; use a shorter prefix")
+    return ranges
+
+
+def other_dhcp_server(interface: str) -> str:
+    """Its address, or an empty string."""
+    probe = str(Path(__file__).with_name("dhcp_probe.py"))
+    done = subprocess.run(as_root([sys.executable, "-I", probe, interface]), stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode:
+        raise PxeError(f"cannot look for a DHCP server on {interface}; choose with --dhcp proxy or --dhcp server")
+    return done.stdout.strip()

@@ -1,0 +1,82 @@
+"""Runs dnsmasq, the endpoints and the console together until the operator ends them."""
+import contextlib
+import os
+import subprocess
+import threading
+from pathlib import Path
+from typing import IO
+
+from . import PxeError, console, dnsmasq, network, protocol
+from .console import say
+from .endpoints import Endpoints
+from .files import BootFiles
+from .registry import Registry
+from .state import State
+
+REFRESH_S = 0.5
+
+
+def open_registry(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: bool) -> Registry | None:
+    if by_hand and not (folder / "shoal.key").exists():
+        say(f"enrolment is off, because {files.config_path} names the voters of a cluster whose key is not here; "
+            f"to enrol more machines, copy the key to {folder}/shoal.key")
+        return None
+    state = State(folder, files.build)
+    files.added = {"enrol": f"{service.own.ip}:{service.http_port}", "enrol_key": protocol.public_bytes(state.identity).hex()}
+    say(f"the cluster key and the list of machines are in {folder}; back it up and keep it private")
+    return Registry(state, lambda: files.settings, say)
+
+
+def read_commands(endpoints: Endpoints, registry: Registry) -> None:
+    """Unbuffered: a thread that blocks in a buffered stream would hold its lock at exit."""
+    with contextlib.suppress(OSError), os.fdopen(0, "rb", buffering=0, closefd=False) as keyboard:
+        for line in keyboard:
+            with endpoints.lock:
+                console.run_command(registry, line.decode(errors="replace"))
+
+
+def follow_log(lines: IO[str], path: Path, ready: str) -> None:
+    previous = None
+    with open(path, "w", buffering=1) as log:
+        for line in lines:
+            log.write(line)
+            event = ready if "TFTP root is" in line else dnsmasq.event_of(line)
+            if event and event != previous:
+                say(event)
+                previous = event
+
+
+def follow_files(files: BootFiles, log_reader: threading.Thread) -> None:
+    while log_reader.is_alive():
+        log_reader.join(REFRESH_S)
+        try:
+            if files.refresh():
+                say("now serving the changed files")
+        except (PxeError, OSError) as error:
+            say(f"{error}; still serving the previous files")
+
+
+def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: bool) -> None:
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    registry = open_registry(service, files, folder, by_hand)
+    files.refresh()
+    endpoints = Endpoints(files.folder, registry, say)
+    say(f"serving {files.config_path} on {service.interface} ({service.own}); {service.describe()}")
+    ready = "ready: power the machines on" + (", then type `approve all`" if registry else "") + ". Ctrl-C ends the server."
+    command = network.as_root(service.command(files.folder, folder / "leases"))
+    log = folder / "dnsmasq.log"
+    if os.geteuid() != 0:  # the password prompt comes before the console reads the terminal
+        subprocess.run(network.as_root(["true"]), check=False)
+    with endpoints.listening(str(service.own.ip), service.http_port), subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            errors="replace", process_group=0) as process:
+        log_reader = threading.Thread(target=follow_log, args=(process.stdout, log, ready), daemon=True)
+        try:
+            log_reader.start()
+            if registry:
+                threading.Thread(target=read_commands, args=(endpoints, registry), daemon=True).start()
+            follow_files(files, log_reader)
+        finally:
+            process.terminate()
+            log_reader.join()
+    raise PxeError("dnsmasq ended: " + " ".join(log.read_text().splitlines()[-3:]))
