@@ -238,3 +238,51 @@ op records 102 "Keys with a prefix, after `after`, with their values: each u16 k
   in  string after[255]
   out bytes rows[3900]
   fail E_NO_RIGHT, E_TOO_LONG
+
+op versions 110 "struct cluster_version rows of abi/version.h, and the cluster's committed format level; served here"
+  out u32 level
+  out bytes rows[2048]
+  fail E_NOT_DELIVERED
+
+op finalize 111 "Ask the leader to raise the format level to this image's. Repeat it until `versions` shows the level. E_BUSY: a node is down or older"
+  fail E_BUSY, E_NOT_DELIVERED, E_NO_RIGHT
+
+op reboot 112 "Reboot a node in three seconds. E_NOT_SUPPORTED: it runs release 0.1"
+  in  u32 node
+  fail E_NOT_SUPPORTED, E_NOT_DELIVERED, E_NO_RIGHT
+
+op backup_begin 113 "Take a snapshot that holds every committed write (local: every write applied here, without a quorum)"
+  in  bool local
+  out u64 revision
+  out u64 size
+  fail E_FULL, E_NOT_DELIVERED, E_NO_RIGHT
+
+op backup_read 114 "Read a part of that snapshot. E_COMPACTED: another backup began, or nothing was read for a minute"
+  in  u64 revision
+  in  u64 offset
+  lend out data
+  out u32 count
+  fail E_COMPACTED, E_RANGE, E_NO_RIGHT
+
+op raise_counters 115 "For restores: later fences, sequence numbers and job numbers are above these"
+  in  u64 fence
+  in  u64 sequence
+  in  u64 job
+  fail E_RANGE, E_NOT_SUPPORTED, E_NO_RIGHT
+
+op put_large 116 "As put and put_owned, for a value of up to 65,536 bytes. E_NOT_SUPPORTED: format level 3 is not finalized"
+  in  u64 if_revision
+  in  u64 session
+  in  u32 sequential
+  in  string key[255]
+  lend in value
+  out u64 revision
+  out u64 number
+  fail E_CONFLICT, E_NO_SESSION, E_EXISTS, E_TOO_LONG, E_FULL, E_NOT_SUPPORTED, E_NO_RIGHT
+
+op get_large 117 "As get, for a value of any size"
+  in  string key[255]
+  lend out value
+  out u64 revision
+  out u32 size
+  fail E_NOT_FOUND, E_TOO_LONG, E_NO_RIGHT

@@ -68,6 +68,15 @@ static void check(void)
             "the cluster key (opt/shoal/key, shoal.key on a local disk, the firmware, or `key enter`)";
 }
 
+static uint32_t image_checksum(void)
+{
+    uint64_t bytes;
+    const struct bundle_header *header = phys_to_virt(bundle_phys(&bytes));
+    uint32_t checksum;
+    memcpy(&checksum, header->table_sha256, sizeof(checksum));
+    return checksum;
+}
+
 void cluster_configure(void)
 {
     struct node_config *c = &cluster.config;
@@ -81,6 +90,8 @@ void cluster_configure(void)
     copy_text(c->name, sizeof(c->name), name ? name : "");
     c->genesis = genesis && genesis[0] == 'y';
     c->cpus = cpu_count();
+    c->image = image_checksum();
+    c->lease_ns = config_get_number("lease_ms", 0) * 1000000;
     c->port = PEER_PORT;
     c->window_entries = WINDOW_ENTRIES;
     c->window_bytes = WINDOW_BYTES;

@@ -115,9 +115,8 @@ err_t node_open(const struct node_config *config, const struct node_hooks *hooks
     n->consensus.scratch = node_take(n, n->consensus.scratch_bytes);
     n->snapshot.saver = node_take(n, sizeof(*n->snapshot.saver));
     n->snapshot.loader = node_take(n, sizeof(*n->snapshot.loader));
-    n->log.checksums = node_take(n, config->window_entries * sizeof(uint32_t));
-    bool good = n->record && n->consensus.scratch && n->snapshot.saver && n->snapshot.loader && n->log.checksums &&
-                open_link(n, links) == E_OK;
+    bool good =
+        n->record && n->consensus.scratch && n->snapshot.saver && n->snapshot.loader && open_link(n, links) == E_OK;
     seal_wipe(links, sizeof(links));
     if (!good) {
         node_close(n);
@@ -143,7 +142,7 @@ void node_close(struct node *n)
     node_give(n, n->consensus.scratch, n->consensus.scratch_bytes);
     node_give(n, n->snapshot.saver, sizeof(*n->snapshot.saver));
     node_give(n, n->snapshot.loader, sizeof(*n->snapshot.loader));
-    node_give(n, n->log.checksums, n->config.window_entries * sizeof(uint32_t));
+    node_backup_end(n);
     hooks.give(hooks.context, n, sizeof(*n));
 }
 
@@ -194,6 +193,8 @@ void node_run(struct node *n, uint64_t now_ns)
     node_propose_run(n);
     node_raft_run(n); /* what was just proposed goes out at once */
     node_version_run(n);
+    node_window_run(n);
+    node_backup_run(n);
     node_snapshot_run(n);
     node_log_run(n);
     node_lease_run(n);
@@ -220,6 +221,7 @@ uint64_t node_deadline(struct node *n)
     if (n->raft_running)
         due = earlier(due, raft_deadline(n->raft));
     due = earlier(due, node_lead_deadline(n));
+    due = earlier(due, node_snapshot_deadline(n));
     due = earlier(due, node_log_deadline(n));
     due = earlier(due, node_members_deadline(n));
     due = earlier(due, node_keys_deadline(n));

@@ -25,10 +25,12 @@
 #include "membership/node_version.h"
 #include "status/node_rows.h"
 #include "status/node_trouble.h"
+#include "storage/node_backup.h"
 #include "storage/node_full.h"
 #include "storage/node_log.h"
 #include "storage/node_seen.h"
 #include "storage/node_snapshot.h"
+#include "storage/node_window.h"
 #include <node/node.h>
 #include <node/text.h>
 
@@ -74,6 +76,7 @@ struct node {
     struct compared compared;
 
     struct node_levels levels;
+    bool reboot_wanted;
     struct members members;
     struct node_keys keys;
     struct node_log_key log_key;
@@ -83,6 +86,8 @@ struct node {
     struct node_log log;
     struct node_space space;
     struct node_snapshot snapshot;
+    struct node_window window;
+    struct node_backup backup;
     struct node_consensus consensus;
     struct node_proposals proposals;
     struct node_lead lead;

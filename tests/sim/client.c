@@ -214,7 +214,7 @@ static void on_notice(struct client *c, const struct notice *notice)
     if (is_down(c) || notice->boot != c->boot)
         return;
     if (notice->row)
-        lease_stands(&c->lease, notice->index, notice->term);
+        lease_stands(&c->lease, notice->index, notice->term, TABLES_LEASE_NS);
     else if (notice->stamp_ns <= local_time(c))
         lease_note(&c->lease, notice->index, notice->term, notice->stamp_ns);
 }

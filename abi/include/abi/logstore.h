@@ -46,7 +46,8 @@ enum log_request_op {
                        any index, and is damaged up to where it had reached */
 };
 
-/* LOG_DONE says in `offset` how large a snapshot may be. */
+/* LOG_DONE says in `offset` how large a snapshot may be, and in `reserved` what percentage of the record area is used.
+ */
 enum log_answer_op { LOG_DONE = 32, LOG_RECORD = 33, LOG_DATA = 34, LOG_FAILED = 35 /* status says why */ };
 
 /* A record of either ring: this header, then `bytes` of data. */

@@ -110,7 +110,7 @@ static void read_get(struct request *r, const struct tables *t)
     err_t err = E_OK;
     if (!tables_key(t, text_of(in.key, in.key_length), &key))
         err = E_NOT_FOUND;
-    if (err == E_OK && key.value_bytes > CLUSTER_GET_VALUE_MAX)
+    if (err == E_OK && key.value_bytes + key.tail_bytes > CLUSTER_GET_VALUE_MAX)
         err = E_TOO_LONG;
     if (err != E_OK)
         cluster_answer(r, err, NULL);
@@ -130,12 +130,12 @@ static void begin_get_local(struct request *r)
 
 static bool put_key(struct tables_key_view *key, uint32_t *used)
 {
-    uint32_t padded = (key->name_bytes + 7) & ~7u;
+    uint32_t padded = (key->name_bytes + 7) & ~7u, value_bytes = key->value_bytes + key->tail_bytes;
     if (*used + 16 + padded > CLUSTER_LIST_KEYS_MAX)
         return false;
     memset(service_rows + *used, 0, 16 + padded);
     memcpy(service_rows + *used, &key->revision, 8);
-    memcpy(service_rows + *used + 8, &key->value_bytes, 4);
+    memcpy(service_rows + *used + 8, &value_bytes, 4);
     memcpy(service_rows + *used + 12, &key->name_bytes, 4);
     memcpy(service_rows + *used + 16, key->name, key->name_bytes);
     *used += 16 + padded;

@@ -118,15 +118,6 @@ static void read_lock_list(struct request *r, const struct tables *t)
     ANSWER(r, lock_list, .last = last.at, .last_length = last.bytes, .rows = service_rows, .rows_length = used);
 }
 
-/* What was gathered goes into the caller's memory. The tables stand still meanwhile: they change by this thread. */
-static err_t lend_rows(struct request *r, uint64_t at, uint32_t bytes)
-{
-    uint64_t flags = cluster_enter();
-    err_t err = r->call ? call_lent_write(r->call, at, service_rows, bytes) : E_GONE;
-    cluster_leave(flags);
-    return err;
-}
-
 static struct cluster_lock_request request_row(const struct tables_request_view *v)
 {
     struct cluster_lock_request row = {.ticket = v->ticket,
@@ -156,12 +147,12 @@ static void read_request_list(struct request *r, const struct tables *t)
         count++;
         if (used + sizeof(row) <= ROWS_MAX)
             continue;
-        err = lend_rows(r, written, used);
+        err = service_lend(r, written, (struct tables_text){service_rows, used});
         written += used;
         used = 0;
     }
     if (!err && used)
-        err = lend_rows(r, written, used);
+        err = service_lend(r, written, (struct tables_text){service_rows, used});
     if (err)
         cluster_answer(r, err, NULL);
     else

@@ -37,6 +37,14 @@ static const struct service_op *const service_ops[] = {
     RULE(ELECTED, elected),
     RULE(REQUEST_LIST, request_list),
     RULE(RECOVER, recover),
+    RULE(VERSIONS, versions),
+    RULE(FINALIZE, finalize),
+    RULE(REBOOT, reboot),
+    RULE(BACKUP_BEGIN, backup_begin),
+    RULE(BACKUP_READ, backup_read),
+    RULE(RAISE_COUNTERS, raise_counters),
+    RULE(PUT_LARGE, put_large),
+    RULE(GET_LARGE, get_large),
     RULE(KEY, key),
     RULE(PERMISSIONS, permissions),
     RULE(NARROW, narrow),
@@ -65,6 +73,14 @@ void service_copy_text(char *to, size_t room, const char *from, uint32_t bytes)
     uint32_t count = bytes < room - 1 ? bytes : (uint32_t)room - 1;
     memset(to, 0, room);
     memcpy(to, from, count);
+}
+
+err_t service_lend(struct request *r, uint64_t offset, struct tables_text bytes)
+{
+    uint64_t flags = cluster_enter();
+    err_t err = r->call ? call_lent_write(r->call, offset, bytes.at, bytes.bytes) : E_GONE;
+    cluster_leave(flags);
+    return err;
 }
 
 /* ---- steps ---- */

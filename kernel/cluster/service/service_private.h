@@ -36,11 +36,16 @@ extern const struct service_op service_recover_op, service_key_op;
 extern const struct service_op service_permissions_op, service_narrow_op;
 
 extern const struct service_op service_members_op;
+extern const struct service_op service_versions_op, service_finalize_op, service_reboot_op, service_backup_begin_op,
+    service_backup_read_op, service_raise_counters_op, service_put_large_op, service_get_large_op;
 
 /* Asks for leave to read; `begin` of the operations that only read. */
 void service_ask_read(struct request *r);
 /* False: it could not be proposed, and the request is answered. */
 bool service_propose(struct request *r, struct tables_op *op);
+
+/* Copies into the memory that the caller lent. */
+err_t service_lend(struct request *r, uint64_t offset, struct tables_text bytes);
 
 /* service_names.c */
 void service_found(struct request *r); /* PHASE_FOUND */

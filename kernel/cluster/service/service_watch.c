@@ -30,7 +30,8 @@ static bool put_change(const struct tables_change *c, uint32_t *used)
                                  .process_id = c->process_id,
                                  .kind = c->kind,
                                  .name_bytes = c->name.bytes,
-                                 .value_bytes = c->value.bytes};
+                                 .value_bytes = c->value.bytes,
+                                 .left_out = c->left_out};
     if (sizeof(row) + row.name_bytes + row.value_bytes > ROWS_MAX - 7) {
         row.left_out = row.value_bytes;
         row.value_bytes = 0;

@@ -4,6 +4,12 @@
 
 /* ---- the leader ---- */
 
+uint64_t lease_renew_ns(const struct tables *t)
+{
+    uint64_t interval_ns = tables_lease_ns(t) / 5 * 2;
+    return interval_ns < LEASE_RENEW_NS ? interval_ns : LEASE_RENEW_NS;
+}
+
 void lease_clock_follow(struct lease_clock *clock, const struct tables *t, uint64_t now_ns)
 {
     if (clock->begun && clock->base_ns == tables_time_ns(t))
@@ -16,8 +22,8 @@ void lease_clock_follow(struct lease_clock *clock, const struct tables *t, uint6
 void lease_clock_begin(struct lease_clock *clock, const struct tables *t, uint64_t now_ns)
 {
     lease_clock_follow(clock, t, now_ns);
-    if (now_ns - clock->since_ns > LEASE_GAP_NS)
-        clock->since_ns = now_ns - LEASE_GAP_NS;
+    if (now_ns - clock->since_ns > lease_renew_ns(t))
+        clock->since_ns = now_ns - lease_renew_ns(t);
     if (tables_time_ns(t) == 0)
         *clock = (struct lease_clock){.begun = true, .since_ns = now_ns, .base_ns = 1};
 }
@@ -49,12 +55,12 @@ void lease_renewal(const struct tables *t, uint64_t present, uint64_t cluster_ns
 static uint64_t end_of_lease(const struct tables *t, uint64_t present, uint32_t number)
 {
     const struct tables_node *row = tables_node(t, number);
-    return row && row->live && !is_present(present, number) ? row->renewed_ns + TABLES_LEASE_NS : UINT64_MAX;
+    return row && row->live && !is_present(present, number) ? tables_lease_end(t, row) : UINT64_MAX;
 }
 
 uint64_t lease_renew_after(const struct tables *t, uint64_t present, uint64_t cluster_ns)
 {
-    uint64_t after = LEASE_RENEW_NS;
+    uint64_t after = lease_renew_ns(t);
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         uint64_t end = end_of_lease(t, present, i);
         if (end > cluster_ns && end - cluster_ns < after)
@@ -79,9 +85,9 @@ uint32_t lease_expiry(const struct tables *t, uint64_t present, uint64_t cluster
 
 /* ---- who relies on one ---- */
 
-static uint64_t end_of(uint64_t stamp_ns)
+static uint64_t end_of(uint64_t stamp_ns, uint64_t length_ns)
 {
-    return stamp_ns + TABLES_LEASE_NS - TABLES_LEASE_NS / 1000000 * LEASE_DRIFT_PPM - LEASE_MARGIN_NS;
+    return stamp_ns + length_ns - length_ns / 1000000 * LEASE_DRIFT_PPM - LEASE_MARGIN_NS;
 }
 
 void lease_note(struct lease *lease, uint64_t index, uint64_t term, uint64_t stamp_ns)
@@ -89,11 +95,11 @@ void lease_note(struct lease *lease, uint64_t index, uint64_t term, uint64_t sta
     lease->notes[lease->noted++ % LEASE_NOTES] = (struct lease_note){index, term, stamp_ns};
 }
 
-void lease_stands(struct lease *lease, uint64_t index, uint64_t term)
+void lease_stands(struct lease *lease, uint64_t index, uint64_t term, uint64_t length_ns)
 {
     for (uint32_t i = 0; i < LEASE_NOTES; i++) {
         const struct lease_note *note = &lease->notes[i];
-        if (note->index == index && note->term == term && end_of(note->stamp_ns) > lease->until_ns)
-            lease->until_ns = end_of(note->stamp_ns);
+        if (note->index == index && note->term == term && end_of(note->stamp_ns, length_ns) > lease->until_ns)
+            lease->until_ns = end_of(note->stamp_ns, length_ns);
     }
 }

@@ -10,14 +10,14 @@
 
 #include <tables/tables.h>
 
-#define LEASE_RENEW_NS 2000000000ull /* a leader renews so often */
-#define LEASE_GAP_NS                                                                                                   \
-    LEASE_RENEW_NS /* between the last renewal of one leader and the first of the next, counted at most */
+#define LEASE_RENEW_NS  2000000000ull /* a leader renews at least so often */
 #define LEASE_DRIFT_PPM 500ull
 #define LEASE_MARGIN_NS 250000000ull
 #define LEASE_NOTES     8u
 
 /* ---- the leader ---- */
+
+uint64_t lease_renew_ns(const struct tables *t); /* the interval between renewals */
 
 /* Cluster time runs by this leader's clock from the last value in the log, counted from when that was applied here, be
  * it before this one led: else no lease would ever end where leaders change more often than they renew. A later value
@@ -30,7 +30,7 @@ struct lease_clock {
  * another's by no more than the drift since then. So does a new leader until it has applied an entry of its own term: a
  * leader before it may have logged less time than it counts, and leases renewed then would end early. */
 void lease_clock_follow(struct lease_clock *clock, const struct tables *t, uint64_t now_ns);
-/* It leads now, and has. Of the time before that at most LEASE_GAP_NS counts. */
+/* It leads now, and has. Of the time before that at most one interval counts. */
 void lease_clock_begin(struct lease_clock *clock, const struct tables *t, uint64_t now_ns);
 uint64_t lease_clock_now(struct lease_clock *clock, const struct tables *t, uint64_t now_ns);
 
@@ -56,4 +56,4 @@ struct lease {
 /* The leader of `term` proposed the entry at `index`, which rests on the report sent at stamp_ns. */
 void lease_note(struct lease *lease, uint64_t index, uint64_t term, uint64_t stamp_ns);
 /* The own row stands, with the own boot, and was renewed by the entry at `index` of `term`. */
-void lease_stands(struct lease *lease, uint64_t index, uint64_t term);
+void lease_stands(struct lease *lease, uint64_t index, uint64_t term, uint64_t length_ns);

@@ -55,7 +55,7 @@ static void renew(struct node *n, uint64_t cluster_ns)
     struct tables_op op;
     struct tables_log_end ends[TABLES_LOG_ENDS_MAX];
     uint64_t index, term;
-    lease_renewal(n->tables, who_is_present(n, LEASE_RENEW_NS), cluster_ns, &op);
+    lease_renewal(n->tables, who_is_present(n, lease_renew_ns(n->tables)), cluster_ns, &op);
     node_seen_tell(n, ends, &op);
     if (propose_at(n, &op, &index, &term))
         node_lease_renewed(n, index, term);
@@ -66,6 +66,20 @@ static void expire(struct node *n, uint64_t nodes, uint64_t cluster_ns, uint64_t
     struct tables_op op;
     for (uint32_t i = 0; (i = lease_expiry(n->tables, nodes, cluster_ns, term, i, &op)) != 0;)
         propose(n, &op);
+}
+
+static void tell_lease(struct node *n)
+{
+    uint64_t length_ns = n->config.lease_ns ? n->config.lease_ns : TABLES_LEASE_NS;
+    if (length_ns != tables_lease_ns(n->tables) && tables_supports(n->tables, TABLES_LEASE))
+        propose(n, &(struct tables_op){.kind = TABLES_LEASE, .lease = {length_ns}});
+}
+
+/* The link to a dead node outlasts a short lease: then the age of its last report decides. */
+static uint64_t who_may_be_alive(struct node *n)
+{
+    uint64_t length_ns = tables_lease_ns(n->tables);
+    return who_is_present(n, length_ns < TABLES_LEASE_NS ? length_ns / 2 : UINT64_MAX);
 }
 
 /* ---- placing ---- */
@@ -197,11 +211,12 @@ void node_lead_run(struct node *n)
     place(n);
     if (n->now_ns < n->lead.renew_due_ns)
         return;
-    uint64_t nodes = who_is_present(n, UINT64_MAX), cluster_ns = node_cluster_now(n);
+    uint64_t nodes = who_may_be_alive(n), cluster_ns = node_cluster_now(n);
     renew(n, cluster_ns);
     expire(n, nodes, cluster_ns, s.term);
     n->lead.renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
     tell_room(n);
+    tell_lease(n);
 }
 
 uint64_t node_lead_deadline(const struct node *n)

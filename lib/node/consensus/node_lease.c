@@ -34,7 +34,7 @@ void node_lease_run(struct node *n)
     if (!own || !own->live || !same_id(own->boot_id, n->config.boot_id))
         return;
     if (raft_term_at(n->raft, own->renewal, &term)) /* else it is compacted already: the next one will do */
-        lease_stands(&n->lease, own->renewal, term);
+        lease_stands(&n->lease, own->renewal, term, tables_lease_ns(n->tables));
 }
 
 uint64_t node_lease_until(const struct node *n)

@@ -81,7 +81,7 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
     op->node = node_own_row(n)->number;
     memcpy(op->boot, n->config.boot_id, sizeof(op->boot));
     op->sequence = n->proposals.next_sequence;
-    size_t bytes = tables_encode(op, n->record, TABLES_ENTRY_MAX);
+    size_t bytes = tables_encode(op, n->record, TABLES_LARGE_ENTRY_MAX);
     if (!bytes)
         return E_TOO_LONG;
     uint8_t *entry = node_take(n, bytes);

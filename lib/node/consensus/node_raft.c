@@ -15,23 +15,12 @@
 
 static void *take_chunk(void *context)
 {
-    struct node *n = context;
-    if (n->consensus.chunk_count == sizeof(n->consensus.chunks) / sizeof(n->consensus.chunks[0]))
-        return NULL;
-    void *chunk = node_take(n, TABLES_CHUNK_BYTES);
-    if (chunk)
-        n->consensus.chunks[n->consensus.chunk_count++] = chunk;
-    return chunk;
+    return node_take(context, TABLES_CHUNK_BYTES);
 }
 
 static void chunk_back(void *context, void *chunk)
 {
-    struct node *n = context;
-    uint32_t at = 0;
-    while (n->consensus.chunks[at] != chunk)
-        at++;
-    n->consensus.chunks[at] = n->consensus.chunks[--n->consensus.chunk_count];
-    node_give(n, chunk, TABLES_CHUNK_BYTES);
+    node_give(context, chunk, TABLES_CHUNK_BYTES);
 }
 
 /* What concerns another node should reach it soon: who waits for a lock there, for one. */
@@ -105,18 +94,13 @@ static struct raft_config make_config(const struct node *n)
 
 static err_t make_raft(struct node *n, const struct raft_snapshot *snapshot)
 {
-    size_t slot_bytes = n->config.window_entries * sizeof(struct raft_slot);
     n->raft = node_take(n, sizeof(*n->raft));
-    n->consensus.window_slots = node_take(n, slot_bytes);
-    n->consensus.window_bytes = node_take(n, n->config.window_bytes);
-    if (!n->raft || !n->consensus.window_slots || !n->consensus.window_bytes || node_tables_make(n) != E_OK)
+    if (!n->raft || !node_window_open(n) || node_tables_make(n) != E_OK)
         return E_NO_MEMORY;
     struct raft_config config = make_config(n);
-    struct raft_memory memory = {n->consensus.window_slots, n->config.window_entries, n->consensus.window_bytes,
-                                 n->config.window_bytes};
     if (!snapshot && n->conf.count && !n->snapshot.snapshot_lost && !(snapshot = node_snapshot_genesis(n)))
         return E_NO_MEMORY;
-    return raft_init(n->raft, &config, &memory, &n->log.hard_state, snapshot, n->now_ns);
+    return raft_init(n->raft, &config, &n->window.memory, &n->log.hard_state, snapshot, n->now_ns);
 }
 
 void node_raft_prepare(struct node *n, const struct raft_snapshot *snapshot)
@@ -134,13 +118,15 @@ void node_raft_restore(struct node *n, const struct logformat_record *record)
                            .length = record->bytes,
                            .data = record->payload};
     err_t err = raft_restore(n->raft, &e);
+    if (err == E_FULL && node_window_double(n))
+        err = raft_restore(n->raft, &e);
     if (err) {
         node_fail(n, err == E_FULL ? "the log on the disk is longer than this node's memory for it"
                                    : "the log on the disk has a gap");
         return;
     }
     node_seen_restored(n, record);
-    n->log.checksums[record->index % n->config.window_entries] = record->checksum;
+    *node_window_checksum(n, record->index) = record->checksum;
     n->log.checksum_index = record->index;
 }
 
@@ -190,10 +176,8 @@ void node_raft_stop(struct node *n)
 {
     abandon_reads(n);
     node_give(n, n->raft, sizeof(*n->raft));
-    node_give(n, n->consensus.window_slots, n->config.window_entries * sizeof(struct raft_slot));
-    node_give(n, n->consensus.window_bytes, n->config.window_bytes);
+    node_window_close(n);
     n->raft = NULL;
-    n->consensus.window_slots = n->consensus.window_bytes = NULL;
     n->raft_running = n->lead.leading = n->consensus.was_repairing = n->consensus.was_led = false;
 }
 
@@ -205,9 +189,8 @@ void node_raft_close(struct node *n)
 
 void node_tables_drop(struct node *n)
 {
-    for (uint32_t i = 0; i < n->consensus.chunk_count; i++)
-        node_give(n, n->consensus.chunks[i], TABLES_CHUNK_BYTES);
-    n->consensus.chunk_count = 0;
+    if (n->tables)
+        tables_close(n->tables);
     n->tables = NULL;
     node_compare_forget(n);
 }

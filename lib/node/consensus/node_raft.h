@@ -10,9 +10,6 @@
 struct other;
 
 struct node_consensus {
-    void *window_slots, *window_bytes;
-    void *chunks[TABLES_CHUNKS_MAX];
-    uint32_t chunk_count;
     struct tables_watcher watcher;
     struct raft_snapshot received_label; /* of the message being received */
     bool was_repairing;                  /* and the others were told so */

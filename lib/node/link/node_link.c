@@ -236,7 +236,7 @@ static void send_loads(struct node *n)
     struct wire_writer w = wire_writer(bytes, sizeof(bytes));
     if (n->now_ns < n->links.load_due_ns)
         return;
-    n->links.load_due_ns = n->now_ns + LOAD_NS;
+    n->links.load_due_ns = n->now_ns + (n->tables ? lease_renew_ns(n->tables) / 2 : LOAD_NS);
     link_vet_again(n->link); /* the tables may say more than when they began */
     wire_put_u64(&w, n->load.free_bytes);
     wire_put_u32(&w, n->load.running);
@@ -304,6 +304,9 @@ static void take_control(struct node *n, struct other *o, const struct link_even
         break;
     case CONTROL_KEY:
         node_take_key(n, &r);
+        break;
+    case CONTROL_REBOOT:
+        n->reboot_wanted |= !node_other_is_removed(n, o);
         break;
     case CONTROL_RENEWED:
         if (!node_lease_take(n, &r))

@@ -26,7 +26,8 @@ enum control {
     CONTROL_RENEWED = 10,       /* index and term of the entry that renews leases, stamp of the report it rests on; then
                                    NODE_STATES times the index and hash of what the leader applied before it */
     CONTROL_OLDER = 11,         /* log id, index, term: the receiver's log, which surely came so far once */
-    CONTROL_KEY = 12            /* the key that takes the cluster key's place */
+    CONTROL_KEY = 12,           /* the key that takes the cluster key's place */
+    CONTROL_REBOOT = 13         /* from protocol 3 on: an operator wants the receiver to reboot */
 };
 
 struct hello {

@@ -99,7 +99,7 @@ static void describe_other(struct node *n, const struct raft_status *s, struct m
     log->durable = linked ? o->hello.durable : row && row->log_id[0] == log->id.log && row->durable;
     log->behind = p && p->match < s->commit ? s->commit - p->match : 0;
     log->small = linked && !raft_conf_is_voter(raft_conf_now(n->raft), log->id) &&
-                 !tables_fit(n->tables, o->hello.snapshot_room);
+                 !tables_can_store(n->tables, o->hello.snapshot_room);
     log->caught_up = p && p->state == RAFT_REPLICATE && log->behind <= BEHIND_MAX && !log->small &&
                      (!linked || o->hello.trouble == TROUBLE_NONE);
     log->settled = p && p->match >= n->members.settled_at;

@@ -165,6 +165,8 @@ static void look(struct node *n)
     v->epoch_left = later(n->epoch, n->recovery.epoch_seen) < EPOCH_MAX;
     if (!v->started)
         return;
+    v->epoch_left &=
+        (tables_next_fence(n->tables) >> 56) + later(n->epoch, n->recovery.epoch_seen) - n->epoch < EPOCH_MAX;
     raft_status(n->raft, &s);
     v->leader = s.leader.log != 0;
     v->leads = s.role == RAFT_LEADER;
@@ -382,6 +384,7 @@ static bool apply_rest(struct node *n)
 static void drop_writes(struct node *n)
 {
     node_log_close(n);
+    node_snapshot_cancel_capture(n);
     node_pieces_clear(n, &n->snapshot.incoming);
     n->snapshot.saving = n->snapshot.saving_begun = n->snapshot.installing = n->snapshot.install_due =
         n->snapshot.install_refused = n->snapshot.snapshot_wanted = false;

@@ -156,3 +156,20 @@ err_t node_finalize(struct node *n)
     const struct tables_op raise = {.kind = TABLES_LEVEL, .level = {n->config.level}};
     return node_propose_once(n, &raise) ? E_OK : E_NOT_DELIVERED;
 }
+
+err_t node_reboot(struct node *n, uint32_t number)
+{
+    const struct other *o = node_other_by_number(n, number);
+    if (number == node_number(n)) {
+        n->reboot_wanted = true;
+        return E_OK;
+    }
+    if (o && node_peer_protocol(n, number) < 3)
+        return E_NOT_SUPPORTED;
+    return o && node_send_control(n, o, CONTROL_REBOOT, "", 0) ? E_OK : E_NOT_DELIVERED;
+}
+
+bool node_reboot_wanted(const struct node *n)
+{
+    return n->reboot_wanted;
+}

@@ -16,6 +16,14 @@ void node_full_begin(struct node *n)
     node_log_send_again(n);
 }
 
+/* A grown window can hold more entries than the disk: a snapshot makes room before writes have to wait. */
+void node_full_usage(struct node *n, uint32_t percent)
+{
+    if (percent >= 50 && n->window.scale > 1 &&
+        n->log.disk_last > n->snapshot.saved_label.index + n->config.window_entries / 4)
+        n->snapshot.snapshot_wanted = true;
+}
+
 /* From now on the queue is worked again, from the append that found no room. */
 static void try_again(struct node *n)
 {
@@ -119,9 +127,10 @@ static bool txn_grows(struct tables_text steps)
 
 static bool grows(const struct tables_op *op)
 {
-    return op->kind == TABLES_KEY_PUT || op->kind == TABLES_KEY_APPEND || op->kind == TABLES_NAME_PUT ||
-           op->kind == TABLES_LOCK || op->kind == TABLES_ELECTED_SET || op->kind == TABLES_SESSION_OPEN ||
-           op->kind == TABLES_JOB_SUBMIT || (op->kind == TABLES_TXN && txn_grows(op->txn.steps));
+    return op->kind == TABLES_KEY_PUT || op->kind == TABLES_KEY_PUT_LARGE || op->kind == TABLES_KEY_APPEND ||
+           op->kind == TABLES_NAME_PUT || op->kind == TABLES_LOCK || op->kind == TABLES_ELECTED_SET ||
+           op->kind == TABLES_SESSION_OPEN || op->kind == TABLES_JOB_SUBMIT ||
+           (op->kind == TABLES_TXN && txn_grows(op->txn.steps));
 }
 
 /* Here, or where it would have to go. */

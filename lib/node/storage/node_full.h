@@ -11,7 +11,8 @@ struct node_space {
     uint64_t full_retry_ns, snapshot_retry_ns;
 };
 
-void node_full_begin(struct node *n); /* the append at the head of the queue found none */
+void node_full_begin(struct node *n);                   /* the append at the head of the queue found none */
+void node_full_usage(struct node *n, uint32_t percent); /* of the record area, after an append */
 void node_full_run(struct node *n);
 void node_full_compacted(struct node *n);
 void node_full_over(struct node *n);           /* an append found room */

@@ -159,6 +159,7 @@ struct log_request *node_log_queue(struct node *n, uint32_t op)
 void node_log_compact(struct node *n, uint64_t index)
 {
     put(n, active(n), LOG_COMPACT)->head.index = index;
+    n->log.compact_serial = n->log.serial;
     n->log.log_floor = index > n->log.log_floor ? index : n->log.log_floor;
 }
 
@@ -614,6 +615,8 @@ bool node_log_answer(struct node *n, const struct log_message *answer, const uin
         return answer->serial <= n->log.serial; /* of a request made before */
     if (answer->op == LOG_DONE) {
         take_room(n, answer);
+        if (q->head.op == LOG_APPEND && answer->serial > n->log.compact_serial)
+            node_full_usage(n, answer->reserved);
         done(n);
     } else if (answer->op == LOG_FAILED) {
         failed(n, answer);
@@ -658,8 +661,8 @@ static uint32_t checksum_before(const struct node *n, uint64_t index)
 {
     uint64_t before = index - 1;
     bool known = before && before <= n->log.checksum_index &&
-                 n->log.checksum_index - before < n->config.window_entries && before > n->log.log_floor;
-    return known ? n->log.checksums[before % n->config.window_entries] : 0;
+                 n->log.checksum_index - before < n->window.memory.slot_count && before > n->log.log_floor;
+    return known ? *node_window_checksum(n, before) : 0;
 }
 
 /* Encodes entries from *at on until the batch is full. */
@@ -679,7 +682,7 @@ static size_t encode_batch(struct node *n, uint64_t *at, uint64_t last)
                                           .payload = e.data};
         if (logformat_encode(&record, n->record + used, LOG_APPEND_MAX - used, &bytes) != E_OK)
             break;
-        n->log.checksums[e.index % n->config.window_entries] = record.checksum;
+        *node_window_checksum(n, e.index) = record.checksum;
         n->log.checksum_index = e.index;
         used += bytes;
     }

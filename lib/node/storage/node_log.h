@@ -46,10 +46,10 @@ struct node_log {
     uint64_t disk_last;           /* the log on the disk ends there, by what was answered */
     uint32_t log_ends;            /* how often logstore ended while this node ran */
     uint64_t serial, open_serial; /* of the last request; of the reading under way */
+    uint64_t compact_serial;      /* of the newest LOG_COMPACT */
     bool opened;
     struct log_reading reading;
-    uint32_t *checksums;     /* of record i at i % window_entries */
-    uint64_t checksum_index; /* highest of them; 0: none */
+    uint64_t checksum_index; /* highest record whose checksum the window holds; 0: none */
     struct log_superblock superblock;
     struct raft_hard_state hard_state;
     uint64_t load_offset, log_floor; /* floor: nothing up to it is in the log any more */

@@ -5,15 +5,37 @@
 
 #include "../node_state.h"
 
+#define SLICE_BYTES        65536u /* captured in one round */
+#define SLICE_PAUSE_MIN_NS 200000ull
+#define SLICE_PAUSE_MAX_NS 20000000ull
+#define WRITES_AHEAD_MAX   12u /* log requests that an append may have to wait behind */
+
 /* ---- pieces ---- */
 
 void node_pieces_clear(struct node *n, struct pieces *p)
 {
-    for (uint32_t i = 0; i < PIECES_MAX; i++) {
+    for (uint64_t i = 0; i < p->capacity; i++) {
         if (p->piece[i])
             node_give(n, p->piece[i], PIECE_BYTES);
     }
+    node_give(n, p->piece, p->capacity * sizeof(p->piece[0]));
     memset(p, 0, sizeof(*p));
+}
+
+static bool has_slot(struct node *n, struct pieces *p, uint64_t at)
+{
+    if (at < p->capacity)
+        return true;
+    uint64_t capacity = 2 * at + 16;
+    uint8_t **larger = node_take(n, capacity * sizeof(larger[0]));
+    if (!larger)
+        return false;
+    if (p->piece)
+        memcpy(larger, p->piece, p->capacity * sizeof(larger[0]));
+    node_give(n, p->piece, p->capacity * sizeof(larger[0]));
+    p->piece = larger;
+    p->capacity = capacity;
+    return true;
 }
 
 const uint8_t *node_pieces_at(const struct pieces *p, uint64_t offset, uint32_t bytes, uint8_t *scratch)
@@ -30,7 +52,7 @@ bool node_pieces_write(struct node *n, struct pieces *p, uint64_t offset, const 
     while (bytes) {
         uint64_t at = offset / PIECE_BYTES, in = offset % PIECE_BYTES;
         uint32_t part = bytes < PIECE_BYTES - in ? bytes : (uint32_t)(PIECE_BYTES - in);
-        if (at >= PIECES_MAX || (!p->piece[at] && !(p->piece[at] = node_take(n, PIECE_BYTES))))
+        if (!has_slot(n, p, at) || (!p->piece[at] && !(p->piece[at] = node_take(n, PIECE_BYTES))))
             return false;
         memcpy(p->piece[at] + in, data, part);
         offset += part;
@@ -52,14 +74,19 @@ static void digest(const struct pieces *p, uint8_t sha256[32])
 
 /* ---- taking one ---- */
 
-static bool write_all(struct node *n, struct pieces *p, const struct raft_conf *conf)
+static size_t encode_conf(const struct raft_conf *conf, uint8_t *to)
 {
-    uint8_t *to = n->record;
     struct wire_writer w = wire_writer(to, 4);
     size_t conf_bytes = raft_conf_encode(conf, to + 4);
     wire_put_u32(&w, (uint32_t)conf_bytes);
+    return 4 + conf_bytes;
+}
+
+static bool write_all(struct node *n, struct pieces *p, const struct raft_conf *conf)
+{
+    uint8_t *to = n->record;
     uint64_t offset = 0;
-    size_t bytes = 4 + conf_bytes;
+    size_t bytes = encode_conf(conf, to);
     tables_save_begin(n->tables, n->snapshot.saver);
     for (; bytes; bytes = tables_save(n->tables, n->snapshot.saver, to, PIECE_BYTES)) {
         if (!node_pieces_write(n, p, offset, to, (uint32_t)bytes))
@@ -91,16 +118,79 @@ bool node_snapshot_take(struct node *n, const struct raft_snapshot *label)
     return true;
 }
 
-static void take_snapshot(struct node *n)
+void node_snapshot_cancel_capture(struct node *n)
 {
-    struct raft_snapshot label;
-    raft_snapshot_label(n->raft, &label);
-    if (!node_snapshot_take(n, &label))
+    if (!n->snapshot.capturing)
         return;
-    if (n->snapshot.saver->hash == tables_hash(n->tables))
-        begin_saving(n);
-    else /* the log before it would be cut, and with it what could mend them */
+    tables_capture_cancel(n->tables);
+    node_pieces_clear(n, &n->snapshot.incoming);
+    n->snapshot.capturing = n->snapshot.saving = false;
+    n->space.snapshot_retry_ns = n->now_ns + RETRY_NS;
+}
+
+static bool keep_captured(struct node *n, size_t bytes)
+{
+    struct node_snapshot *s = &n->snapshot;
+    seal_sha256_add(&s->capture_digest, n->record, bytes);
+    return node_pieces_write(n, &s->incoming, s->incoming.bytes, n->record, (uint32_t)bytes);
+}
+
+static void begin_capture(struct node *n)
+{
+    struct node_snapshot *s = &n->snapshot;
+    node_pieces_clear(n, &s->incoming);
+    raft_snapshot_label(n->raft, &s->incoming_label);
+    if (!s->incoming_label.index)
+        return;
+    s->saving = s->capturing = true;
+    s->next_slice_ns = n->now_ns;
+    seal_sha256_begin(&s->capture_digest);
+    tables_capture_begin(n->tables);
+    if (!keep_captured(n, encode_conf(&s->incoming_label.conf, n->record)))
+        node_snapshot_cancel_capture(n);
+}
+
+static void capture_slice(struct node *n)
+{
+    struct node_snapshot *s = &n->snapshot;
+    size_t bytes;
+    err_t err =
+        tables_capture(n->tables, n->record, n->config.slice_bytes ? n->config.slice_bytes : SLICE_BYTES, &bytes);
+    if (err == E_CORRUPT) /* the log before it would be cut, and with it what could repair them */
         node_fail_as(n, TROUBLE_DIFFERS, "memory did not keep its tables");
+    if ((err != E_OK && err != E_AGAIN) || !keep_captured(n, bytes)) {
+        node_snapshot_cancel_capture(n);
+    } else if (err == E_OK) {
+        s->capturing = false;
+        s->incoming_label.bytes = s->incoming.bytes;
+        seal_sha256_end(&s->capture_digest, s->incoming_label.digest);
+        begin_saving(n);
+    }
+}
+
+/* Each slice is followed by a pause of the same length: the servers that carry heartbeats have a lower priority than
+ * this thread. The round after a slice tells how long it took. */
+static void run_capture(struct node *n)
+{
+    struct node_snapshot *s = &n->snapshot;
+    if (!s->capturing)
+        return;
+    if (!s->next_slice_ns) {
+        uint64_t took_ns = n->now_ns - s->slice_ns;
+        s->next_slice_ns =
+            n->now_ns + SLICE_PAUSE_MIN_NS + (took_ns < SLICE_PAUSE_MAX_NS ? took_ns : SLICE_PAUSE_MAX_NS);
+    } else if (n->now_ns >= s->next_slice_ns) {
+        s->slice_ns = n->now_ns;
+        s->next_slice_ns = 0;
+        capture_slice(n);
+    }
+}
+
+uint64_t node_snapshot_deadline(const struct node *n)
+{
+    if (!n->raft_running || !n->snapshot.capturing)
+        return UINT64_MAX;
+    return n->snapshot.next_slice_ns ? n->snapshot.next_slice_ns : n->now_ns;
 }
 
 const struct raft_snapshot *node_snapshot_genesis(struct node *n)
@@ -152,6 +242,7 @@ static void queue_data(struct node *n)
 
 static void take_over(struct node *n)
 {
+    node_backup_keep(n);
     node_pieces_clear(n, &n->snapshot.saved);
     n->snapshot.saved = n->snapshot.incoming;
     n->snapshot.saved_label = n->snapshot.incoming_label;
@@ -162,6 +253,9 @@ static void take_over(struct node *n)
 static void drop_old_entries(struct node *n)
 {
     uint64_t up_to = raft_compact_to(n->raft);
+    uint64_t index = n->snapshot.saved_label.index, kept = n->config.window_entries / 4;
+    if (up_to + kept < index) /* a grown window is for longer intervals, not for more old entries */
+        up_to = index - kept;
     raft_compact(n->raft, up_to);
     if (n->durable && up_to > n->log.log_floor && node_log_room(n) >= 8)
         node_log_compact(n, up_to);
@@ -280,12 +374,12 @@ static void run_install(struct node *n)
 
 static void write_saving(struct node *n)
 {
-    if (!n->snapshot.saving || !n->durable)
+    if (!n->snapshot.saving || n->snapshot.capturing || !n->durable)
         return;
     if (!n->snapshot.saving_begun && node_log_room(n) > LOG_QUEUE_MAX / 2)
         queue_begin(n);
     while (n->snapshot.saving_begun && n->snapshot.saving_offset < n->snapshot.incoming_label.bytes &&
-           node_log_room(n) > LOG_QUEUE_MAX / 2)
+           node_log_room(n) > LOG_QUEUE_MAX - WRITES_AHEAD_MAX)
         queue_data(n);
 }
 
@@ -299,7 +393,8 @@ void node_snapshot_run(struct node *n)
     if (n->snapshot.snapshot_wanted && !n->snapshot.saving && !n->snapshot.installing &&
         n->now_ns >= n->space.snapshot_retry_ns && (n->space.full || !raft_snapshot_awaited(n->raft))) {
         n->snapshot.snapshot_wanted = false;
-        take_snapshot(n);
+        begin_capture(n);
     }
+    run_capture(n);
     write_saving(n);
 }

@@ -3,13 +3,14 @@
 
 #include <node/node.h>
 #include <raft/raft.h>
+#include <seal/primitives.h>
 
-#define PIECE_BYTES         32768u /* a snapshot lies in pieces of this size */
-#define PIECES_MAX          2048u
+#define PIECE_BYTES         32768u                     /* a snapshot lies in pieces of this size */
 #define SNAPSHOT_CONF_BYTES (4u + RAFT_CONF_BYTES_MAX) /* before the tables' bytes: u32 length, configuration */
 
 struct pieces {
-    uint8_t *piece[PIECES_MAX];
+    uint8_t **piece;
+    uint64_t capacity; /* of `piece` */
     uint64_t bytes;
 };
 
@@ -18,16 +19,21 @@ struct node_snapshot {
     struct raft_snapshot saved_label;
     struct pieces incoming; /* one on its way: taken here, or received */
     struct raft_snapshot incoming_label;
-    bool saving;     /* incoming is complete and goes to the log */
+    bool saving;     /* incoming is being captured, or is complete and goes to the log */
     bool installing; /* it came from the leader: the state is replaced by it when it is durable */
     bool saving_begun, install_due, install_refused, snapshot_wanted;
     bool snapshot_lost; /* the one on the disk is damaged: another is fetched */
     uint64_t saving_offset;
+    bool capturing;
+    uint64_t slice_ns, next_slice_ns; /* when the last slice began, and the next is due; 0: not decided yet */
+    struct seal_sha256 capture_digest;
     struct tables_saver *saver;
     struct tables_loader *loader;
 };
 
 void node_snapshot_run(struct node *n);
+uint64_t node_snapshot_deadline(const struct node *n);
+void node_snapshot_cancel_capture(struct node *n);
 void node_snapshot_saved(struct node *n); /* durable */
 bool node_snapshot_chunk(struct node *n, const struct raft_chunk *chunk);
 void node_snapshot_install(struct node *n, const struct raft_snapshot *snapshot);

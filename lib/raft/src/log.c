@@ -138,6 +138,23 @@ void raft_compact(struct raft *r, uint64_t index)
     r->full_ns = 0;
 }
 
+bool raft_move_window(struct raft *r, const struct raft_memory *to)
+{
+    uint64_t head = 0;
+    if (r->last - r->base > to->slot_count / 4 * 3 || r->bytes_head - tail(r) > to->byte_count / 4 * 3)
+        return false;
+    for (uint64_t i = r->base + 1; i <= r->last; i++) {
+        struct raft_slot slot = *raft_log_slot(r, i);
+        memcpy(to->bytes + head, r->memory.bytes + slot.start % r->memory.byte_count, slot.length);
+        slot.start = head;
+        head += slot.length;
+        to->slots[i & (to->slot_count - 1)] = slot;
+    }
+    r->memory = *to;
+    r->bytes_head = head;
+    return true;
+}
+
 bool raft_crowded(const struct raft *r)
 {
     return r->last - r->base >= r->memory.slot_count / 4 * 3 || r->bytes_head - tail(r) >= r->memory.byte_count / 4 * 3;
@@ -173,6 +190,6 @@ uint64_t raft_compact_to(const struct raft *r)
 void raft_log_relieve(struct raft *r)
 {
     uint64_t index = r->saved.index < r->stable ? r->saved.index : r->stable;
-    if (raft_crowded(r))
+    if (raft_crowded(r) || (raft_log_half_full(r) && !raft_log_room(r, RAFT_ENTRY_BYTES_MAX, 0)))
         raft_compact(r, index);
 }

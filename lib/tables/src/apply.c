@@ -23,6 +23,12 @@ err_t tables_init(const struct tables_memory *memory, const uint64_t cluster_id[
     return E_OK;
 }
 
+void tables_close(struct tables *t)
+{
+    struct arena arena = t->arena;
+    arena_close(&arena);
+}
+
 void tables_watch(struct tables *t, const struct tables_watcher *watcher)
 {
     t->watcher = watcher;
@@ -87,6 +93,9 @@ static const struct rule rules[TABLES_KINDS] = {
     [TABLES_CLUSTER_KEY] = {cluster_key_apply, false, 2},
     [TABLES_LEVEL] = {levels_apply, true, 0},
     [TABLES_ROOM] = {room_apply, true, 0},
+    [TABLES_KEY_PUT_LARGE] = {keys_apply_put, false, 3},
+    [TABLES_LEASE] = {settings_apply_lease, true, 3},
+    [TABLES_COUNTERS] = {settings_apply_counters, false, 3},
 };
 
 /* Is it from a node that is taking part with this very boot (else E_GONE), and new? */

@@ -4,6 +4,8 @@
 
 #include <base/assert.h>
 
+#define SEARCH_CHUNKS 32u
+
 struct block {
     void *referrer; /* NULL: given back */
     uint32_t bytes; /* with this head */
@@ -82,6 +84,14 @@ void arena_reset(struct arena *arena)
     while (arena->filled)
         make_free(arena, pop(&arena->filled));
     arena->live = 0;
+    arena->searched = NULL;
+}
+
+void arena_close(struct arena *arena)
+{
+    arena_reset(arena);
+    while (arena->free)
+        arena->memory.back(arena->memory.context, pop(&arena->free));
 }
 
 void *arena_take(struct arena *arena, size_t bytes, void *referrer)
@@ -128,15 +138,21 @@ static uint32_t room_in(const struct arena_chunk *chunk)
     return TABLES_CHUNK_BYTES - chunk->begin - chunk->live;
 }
 
-/* Not the one being filled. Each that was emptied into others has made one that is full, so this comes to an end. */
+/* The emptiest of the next few chunks, or of more until one is worth emptying; never the one being filled. Each that
+ * was emptied into others has made one that is full, so compacting comes to an end. */
 static struct arena_chunk **emptiest(struct arena *arena)
 {
-    struct arena_chunk **best = &arena->filled->next;
-    for (struct arena_chunk **at = best; *at; at = &(*at)->next) {
-        if (room_in(*at) > room_in(*best))
-            best = at;
+    struct arena_chunk *before = arena->searched ? arena->searched : arena->filled, *best = arena->filled;
+    for (uint64_t seen = 0; seen < arena->in_use / TABLES_CHUNK_BYTES; seen++, before = before->next) {
+        if (!before->next)
+            before = arena->filled;
+        if (room_in(before->next) > room_in(best->next))
+            best = before;
+        if (seen >= SEARCH_CHUNKS && room_in(best->next) >= TABLES_CHUNK_BYTES / 5)
+            break;
     }
-    return best;
+    arena->searched = best;
+    return &best->next;
 }
 
 /* False: no memory to move it to; what was moved is, and the rest stays. */

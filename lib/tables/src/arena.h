@@ -18,6 +18,7 @@ struct arena {
     struct tables_memory memory;
     struct arena_chunk *first;         /* it holds what the caller keeps, and is never given back */
     struct arena_chunk *filled, *free; /* `filled` has the first, and `current` at its head */
+    struct arena_chunk *searched;      /* in `filled`: the search for a chunk to empty goes on after it */
     uint64_t live, in_use, taken;      /* bytes: in blocks, in chunks that have any, in all chunks */
 };
 
@@ -28,6 +29,8 @@ typedef void arena_moved(void *context, void *referrer, void *from, void *to);
 void *arena_init(struct arena *arena, const struct tables_memory *memory, size_t keep);
 /* All blocks are void; the chunks stay. */
 void arena_reset(struct arena *arena);
+/* Returns all chunks. `arena` must not lie in one of them. */
+void arena_close(struct arena *arena);
 /* Not zeroed, aligned to 16; NULL: no memory. bytes <= ARENA_LARGEST. `referrer` is told to arena_moved, not NULL. */
 void *arena_take(struct arena *arena, size_t bytes, void *referrer);
 void arena_refer(void *block, void *referrer); /* another from now on */

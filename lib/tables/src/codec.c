@@ -10,7 +10,7 @@ enum field_type { FIELD_NUMBER, FIELD_TEXT };
 struct field {
     uint8_t kind, type;
     uint16_t offset;
-    uint16_t limit; /* longest text */
+    uint32_t limit; /* longest text */
     uint16_t unit;  /* its length is a multiple of this */
 };
 
@@ -113,6 +113,16 @@ static const struct field fields[] = {
     NUMBER(TABLES_CLUSTER_KEY, cluster_key.id),
     NUMBER(TABLES_CLUSTER_KEY, cluster_key.from_id),
     NUMBER(TABLES_CLUSTER_KEY, cluster_key.leaked),
+    NUMBER(TABLES_KEY_PUT_LARGE, key_put.if_revision),
+    NUMBER(TABLES_KEY_PUT_LARGE, key_put.process_id),
+    NUMBER(TABLES_KEY_PUT_LARGE, key_put.session),
+    NUMBER(TABLES_KEY_PUT_LARGE, key_put.sequential),
+    TEXT(TABLES_KEY_PUT_LARGE, key_put.name, TABLES_NAME_MAX),
+    TEXT(TABLES_KEY_PUT_LARGE, key_put.value, TABLES_LARGE_VALUE_MAX),
+    NUMBER(TABLES_LEASE, lease.length_ns),
+    NUMBER(TABLES_COUNTERS, counters.fence),
+    NUMBER(TABLES_COUNTERS, counters.sequence),
+    NUMBER(TABLES_COUNTERS, counters.job),
 };
 #define FIELDS (sizeof(fields) / sizeof(fields[0]))
 
@@ -125,17 +135,22 @@ bool tables_log_end_at(const struct tables_op *op, uint32_t i, struct tables_log
     return true;
 }
 
+static size_t length_bytes(const struct field *field)
+{
+    return field->limit > UINT16_MAX ? 4 : 2;
+}
+
 static void encode_text(struct wire_writer *w, const struct field *field, const struct tables_text *text)
 {
     if (text->bytes > field->limit || text->bytes % field->unit)
         w->failed = true;
-    wire_put_u16(w, (uint16_t)text->bytes);
+    wire_put(w, text->bytes, length_bytes(field));
     wire_put_bytes(w, text->at, text->bytes);
 }
 
 size_t tables_encode(const struct tables_op *op, void *to, size_t room)
 {
-    struct wire_writer w = wire_writer(to, room < TABLES_ENTRY_MAX ? room : TABLES_ENTRY_MAX);
+    struct wire_writer w = wire_writer(to, room);
     wire_put_u8(&w, TABLES_ENTRY_VERSION);
     wire_put_u8(&w, (uint8_t)op->kind);
     wire_put_u16(&w, (uint16_t)op->node);
@@ -156,7 +171,7 @@ size_t tables_encode(const struct tables_op *op, void *to, size_t room)
 
 static void decode_text(struct wire_reader *r, const struct field *field, struct tables_text *text)
 {
-    text->bytes = wire_get_u16(r);
+    text->bytes = (uint32_t)wire_get(r, length_bytes(field));
     if (text->bytes > field->limit || text->bytes % field->unit)
         r->failed = true;
     text->at = wire_take(r, text->bytes);

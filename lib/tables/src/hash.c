@@ -35,18 +35,19 @@ static uint64_t hash_of_job(struct tables *t, const struct job *job)
     return hash;
 }
 
-static enum snapshot_part part_of(const struct tables *t, const struct tree *tree)
+enum snapshot_part snapshot_part_of(const struct tables *t, const struct tree *tree)
 {
-    return tree == &t->sessions ? PART_SESSION
-           : tree == &t->keys   ? PART_KEY
-           : tree == &t->names  ? PART_NAME
-           : tree == &t->locks  ? PART_LOCK
-                                : PART_REQUEST;
+    return tree == &t->sessions   ? PART_SESSION
+           : tree == &t->keys     ? PART_KEY
+           : tree == &t->names    ? PART_NAME
+           : tree == &t->segments ? PART_SEGMENT
+           : tree == &t->locks    ? PART_LOCK
+                                  : PART_REQUEST;
 }
 
 void tables_changed(struct tables *t, struct tree *tree, void *row)
 {
-    tree_hashed(tree, row, tree == &t->jobs ? hash_of_job(t, row) : hash_of(t, part_of(t, tree), row, 0));
+    tree_hashed(tree, row, tree == &t->jobs ? hash_of_job(t, row) : hash_of(t, snapshot_part_of(t, tree), row, 0));
 }
 
 void nodes_changed(struct tables *t, const struct tables_node *node)
@@ -59,13 +60,14 @@ void nodes_changed(struct tables *t, const struct tables_node *node)
 
 uint64_t tables_hash(struct tables *t)
 {
+    uint64_t settings = settings_present(t) ? hash_of(t, PART_SETTINGS, &t->settings, 0) : 0;
     return hash_of(t, PART_HEAD, t, 0) + t->nodes_hash + t->sessions.hash + t->keys.hash + t->names.hash +
-           t->locks.hash + t->requests.hash + t->jobs.hash;
+           t->locks.hash + t->requests.hash + t->jobs.hash + t->segments.hash + settings;
 }
 
 void tables_hash_again(struct tables *t, uint32_t rows)
 {
-    struct tree *const trees[] = {&t->sessions, &t->keys, &t->names, &t->locks, &t->requests, &t->jobs};
+    struct tree *const trees[] = {&t->sessions, &t->keys, &t->names, &t->locks, &t->requests, &t->jobs, &t->segments};
     struct hashed_again *at = &t->hashed_again;
     while (rows--) {
         struct tree *tree = trees[at->tree];

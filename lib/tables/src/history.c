@@ -40,6 +40,8 @@ void history_add(struct tables *t, enum tables_change_kind kind, struct tables_t
                  uint64_t process_id)
 {
     struct history *h = &t->history;
+    uint32_t left_out = value.bytes > TABLES_VALUE_MAX ? value.bytes : 0;
+    value.bytes -= left_out;
     uint32_t bytes = size_of(name.bytes, value.bytes);
     while (h->next - h->first == TABLES_HISTORY_MAX || h->bytes + bytes > TABLES_HISTORY_BYTES)
         forget_oldest(t);
@@ -48,7 +50,7 @@ void history_add(struct tables *t, enum tables_change_kind kind, struct tables_t
     if (!c)
         return;
     h->last = h->last.revision == t->index ? behind(h->last) : (struct tables_position){t->index, 0};
-    *c = (struct change){h->last, process_id, kind, name.bytes, value.bytes};
+    *c = (struct change){h->last, process_id, kind, name.bytes, value.bytes, left_out};
     memcpy(c + 1, name.at, name.bytes);
     if (value.bytes)
         memcpy((uint8_t *)(c + 1) + name.bytes, value.at, value.bytes);
@@ -95,7 +97,8 @@ bool tables_change_next(const struct tables *t, enum tables_watched watched, str
                                          .kind = c->kind,
                                          .name = {c + 1, c->name_bytes},
                                          .value = {(const uint8_t *)(c + 1) + c->name_bytes, c->value_bytes},
-                                         .process_id = c->process_id};
+                                         .process_id = c->process_id,
+                                         .left_out = c->left_out};
         *position = behind(c->position);
         return true;
     }

@@ -1,4 +1,6 @@
 /* Keys with values and revisions. A revision is the index of the entry that last changed the key. */
+#include <abi/system_keys.h>
+
 #include "state.h"
 
 static bool begins_with(const struct tree_node *node, struct tables_text prefix)
@@ -6,7 +8,7 @@ static bool begins_with(const struct tree_node *node, struct tables_text prefix)
     return node->name_bytes >= prefix.bytes && (!prefix.bytes || !memcmp(node->name, prefix.at, prefix.bytes));
 }
 
-static bool view_key(const struct tree_node *node, struct tables_key_view *view)
+static bool view_key(const struct tables *t, const struct tree_node *node, struct tables_key_view *view)
 {
     if (!node)
         return false;
@@ -15,6 +17,7 @@ static bool view_key(const struct tree_node *node, struct tables_key_view *view)
                                      .name_bytes = node->name_bytes,
                                      .value = key->value,
                                      .value_bytes = key->value_bytes,
+                                     .tail_bytes = segments_bytes(t, key),
                                      .revision = key->revision,
                                      .session = key->session};
     return true;
@@ -22,7 +25,7 @@ static bool view_key(const struct tree_node *node, struct tables_key_view *view)
 
 bool tables_key(const struct tables *t, struct tables_text name, struct tables_key_view *view)
 {
-    return view_key(tree_find(&t->keys, name), view);
+    return view_key(t, tree_find(&t->keys, name), view);
 }
 
 bool tables_key_next(const struct tables *t, struct tables_text prefix, struct tables_text after,
@@ -37,7 +40,7 @@ bool tables_key_next(const struct tables *t, struct tables_text prefix, struct t
         bool passed = after.bytes && lowest && !tree_precedes(after, lowest);
         node = passed ? NULL : lowest;
     }
-    return view_key(node && begins_with(node, prefix) ? node : NULL, view);
+    return view_key(t, node && begins_with(node, prefix) ? node : NULL, view);
 }
 
 static bool set_value(struct tables *t, struct key *key, struct tables_text head, struct tables_text tail)
@@ -67,8 +70,8 @@ struct key *keys_add(struct tables *t, struct tables_text name, struct tables_te
         return NULL;
     key->revision = revision;
     key->session = session;
-    t->ephemeral_keys += session != 0;
     tree_insert(&t->keys, &key->by_name);
+    tree_mark(&t->keys, &key->by_name, session != 0);
     return key;
 }
 
@@ -82,17 +85,23 @@ static void changed(struct tables *t, struct key *key)
     key->revision = t->index;
     tables_changed(t, &t->keys, key);
     history_add(t, TABLES_CHANGE_PUT, (struct tables_text){key->by_name.name, key->by_name.name_bytes},
-                (struct tables_text){key->value, key->value_bytes}, 0);
+                (struct tables_text){key->value, key->value_bytes + segments_bytes(t, key)}, 0);
 }
 
 void keys_set(struct tables *t, struct tables_text name, struct tables_text value, uint64_t session)
 {
     struct key *key = find(t, name);
+    if (key) {
+        tables_changing(t, &t->keys, key);
+        segments_remove(t, key);
+    }
+    segments_store(t, value);
+    value.bytes = value.bytes < TABLES_VALUE_MAX ? value.bytes : TABLES_VALUE_MAX;
     if (!key) {
         key = keys_add(t, name, value, t->index, session);
     } else if (set_value(t, key, value, (struct tables_text){NULL, 0})) {
-        t->ephemeral_keys += session && !key->session;
         key->session = session ? session : key->session;
+        tree_mark(&t->keys, &key->by_name, key->session != 0);
     } else {
         return;
     }
@@ -102,8 +111,9 @@ void keys_set(struct tables *t, struct tables_text name, struct tables_text valu
 
 void keys_remove(struct tables *t, struct key *key)
 {
+    tables_changing(t, &t->keys, key);
+    segments_remove(t, key);
     tree_remove(&t->keys, &key->by_name);
-    t->ephemeral_keys -= key->session != 0;
     t->value_bytes -= key->value_bytes;
     history_add(t, TABLES_CHANGE_DELETE, (struct tables_text){key->by_name.name, key->by_name.name_bytes},
                 (struct tables_text){NULL, 0}, 0);
@@ -111,16 +121,14 @@ void keys_remove(struct tables *t, struct key *key)
     tables_give(t, key);
 }
 
-/* One walk however many sessions ended. */
+/* One walk over the ephemeral keys, which are marked, however many sessions ended. */
 void keys_end_ephemeral(struct tables *t)
 {
     struct tree_node *next;
-    if (!t->ephemeral_keys)
-        return;
-    for (struct tree_node *at = tree_next(&t->keys, NULL); at; at = next) {
+    for (struct tree_node *at = tree_next_marked(&t->keys, NULL); at; at = next) {
         struct key *key = TABLES_ROW(at, struct key);
-        next = tree_next(&t->keys, at);
-        if (key->session && !sessions_find(t, key->session))
+        next = tree_next_marked(&t->keys, at);
+        if (!sessions_find(t, key->session))
             keys_remove(t, key);
     }
 }
@@ -130,8 +138,8 @@ static err_t check_put(const struct tables *t, const struct key *key, struct tab
 {
     if (!name.bytes)
         return E_INVALID;
-    bool grows = !key || bytes > key->value_bytes;
-    return (!key && t->keys.count >= TABLES_KEYS_MAX) || (grows && room_is_used(t)) ? E_FULL : E_OK;
+    bool grows = !key || bytes > key->value_bytes + segments_bytes(t, key);
+    return grows && !room_for_keys(t, !key, is_system_key(name.at, name.bytes)) ? E_FULL : E_OK;
 }
 
 err_t keys_check_session(const struct tables *t, uint64_t session, uint32_t node, uint64_t process_id)
@@ -208,12 +216,14 @@ void keys_apply_delete(struct tables *t, const struct tables_op *op, struct tabl
 static void append(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
     struct key *key = find(t, op->key_append.name);
-    uint32_t bytes = (key ? key->value_bytes : 0) + op->key_append.data.bytes;
+    uint32_t bytes = (key ? key->value_bytes + segments_bytes(t, key) : 0) + op->key_append.data.bytes;
     result->err = check_put(t, key, op->key_append.name, bytes);
     if (!result->err && bytes > TABLES_VALUE_MAX)
         result->err = E_FULL;
     if (result->err)
         return;
+    if (key)
+        tables_changing(t, &t->keys, key);
     if (!key)
         key = keys_add(t, op->key_append.name, op->key_append.data, t->index, 0);
     else if (!set_value(t, key, (struct tables_text){key->value, key->value_bytes}, op->key_append.data))
@@ -239,6 +249,7 @@ void keys_apply_append(struct tables *t, const struct tables_op *op, struct tabl
         result->err = E_RANGE;
     } else {
         append(t, op, result);
+        tables_changing(t, &t->sessions, s);
         s->last_number = op->key_append.number;
         s->last_err = result->err;
         s->last_value = result->value;

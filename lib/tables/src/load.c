@@ -44,6 +44,12 @@ static bool name_follows(const struct tree *tree, struct tables_text name)
     return !tree_find(tree, name) && !tree_above(tree, &name);
 }
 
+/* From level 3 on these limits follow the room, which may have shrunk since the rows were added. */
+static bool below_limit(const struct tables *t, const struct tree *tree, uint32_t fixed_limit)
+{
+    return t->level >= 3 || tree->count < fixed_limit;
+}
+
 static bool node_follows(const struct tables *t, uint32_t number)
 {
     for (uint32_t n = number; n <= NODES_MAX; n++) {
@@ -138,7 +144,7 @@ static err_t load_key(struct tables *t, struct wire_reader *r)
     uint64_t revision = wire_get_u64(r), session = wire_get_u64(r);
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
     struct tables_text value = get_text(r, 0, TABLES_VALUE_MAX);
-    err_t err = check(r, revision && revision <= t->index && t->keys.count < TABLES_KEYS_MAX &&
+    err_t err = check(r, revision && revision <= t->index && below_limit(t, &t->keys, TABLES_KEYS_MAX) &&
                              (!session || sessions_find(t, session)));
     if (!err && !name_follows(&t->keys, name))
         err = E_BAD_MESSAGE;
@@ -162,8 +168,8 @@ static bool lock_right(const struct tables *t, const struct lock *lock)
     bool permits_right = counted ? lock->permits >= 1 && lock->permits <= TABLES_PERMITS_MAX : lock->permits == 0;
     bool delay_right = lock->delay_ns <= TABLES_DELAY_MAX_NS && (lock->delay_ns || !lock->delayed_until_ns) &&
                        (!lock->delay_ns || lock->mode != TABLES_PARTY);
-    return lock->fence < locks_next_fence(t) && lock->created && lock->created <= t->index &&
-           lock->mode >= TABLES_EXCLUSIVE && lock->mode <= TABLES_PARTY && permits_right && delay_right;
+    return lock->created && lock->created <= t->index && lock->mode >= TABLES_EXCLUSIVE && lock->mode <= TABLES_PARTY &&
+           permits_right && delay_right;
 }
 
 static err_t load_lock(struct tables *t, struct wire_reader *r)
@@ -175,7 +181,7 @@ static err_t load_lock(struct tables *t, struct wire_reader *r)
     like.mode = wire_get_u32(r);
     like.permits = wire_get_u32(r);
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
-    err_t err = check(r, t->locks.count < TABLES_LOCKS_MAX && lock_right(t, &like));
+    err_t err = check(r, below_limit(t, &t->locks, TABLES_LOCKS_MAX) && lock_right(t, &like));
     if (!err && !name_follows(&t->locks, name))
         err = E_BAD_MESSAGE;
     struct lock *lock = err ? NULL : locks_add(t, name);
@@ -183,6 +189,7 @@ static err_t load_lock(struct tables *t, struct wire_reader *r)
         like.by_name = lock->by_name;
         *lock = like;
         t->delayed_locks += lock->delay_ns != 0;
+        tree_mark(&t->locks, &lock->by_name, lock->delay_ns != 0);
     }
     return err ? err : added(t, &t->locks, lock);
 }
@@ -223,7 +230,8 @@ static err_t load_request(struct tables *t, struct wire_reader *r)
     like.value_bytes = value.bytes;
     struct tables_text name = get_text(r, 1, TABLES_NAME_MAX);
     err_t err = check(r, like.ticket <= t->index && number_follows(&t->requests, like.ticket) &&
-                             nodes_live(t, like.node) && t->requests.count < TABLES_REQUESTS_MAX);
+                             nodes_live(t, like.node) && below_limit(t, &t->requests, TABLES_REQUESTS_MAX) &&
+                             (like.fence || t->waiters < TABLES_REQUESTS_MAX));
     struct lock *lock = err ? NULL : TABLES_ROW(tree_find(&t->locks, name), struct lock);
     if (!lock || !request_fits(lock, &like))
         return E_BAD_MESSAGE;
@@ -273,6 +281,24 @@ static err_t load_instance(struct tables *t, struct tables_loader *loader, struc
     return loader->staged_instances < job->row.count ? E_OK : added(t, &t->jobs, job);
 }
 
+static err_t load_segment(struct tables *t, struct wire_reader *r)
+{
+    uint64_t id = wire_get_u64(r);
+    struct tables_text bytes = get_text(r, 1, SEGMENT_BYTES);
+    err_t err = check(r, id / SEGMENTS_MAX <= t->index && number_follows(&t->segments, id));
+    return err || segments_add(t, id, bytes) ? err : E_NO_MEMORY;
+}
+
+static err_t load_settings(struct tables *t, struct wire_reader *r)
+{
+    bool first = !settings_present(t);
+    t->settings.fence_offset = wire_get_u64(r);
+    t->settings.lease_ns = wire_get_u64(r);
+    t->settings.lease_grace_ns = wire_get_u64(r);
+    return check(r, first && settings_present(t) && settings_valid(&t->settings) &&
+                        settings_longest_lease(t) <= TABLES_DELAY_MAX_NS);
+}
+
 static bool job_complete(const struct tables *t, const struct tables_loader *loader)
 {
     const struct tables_job *job = tables_job(t, loader->last);
@@ -290,7 +316,8 @@ static bool lock_alive(const struct lock *lock)
 static bool locks_alive(const struct tables *t)
 {
     for (struct tree_node *at = tree_next(&t->locks, NULL); at; at = tree_next(&t->locks, at)) {
-        if (!lock_alive(TABLES_ROW(at, const struct lock)))
+        const struct lock *lock = TABLES_ROW(at, const struct lock);
+        if (!lock_alive(lock) || lock->fence >= locks_next_fence(t))
             return false;
     }
     return true;
@@ -342,6 +369,10 @@ static err_t load_record(struct tables *t, struct tables_loader *loader, const u
         return load_job(t, loader, &r);
     case PART_INSTANCE:
         return load_instance(t, loader, &r);
+    case PART_SEGMENT:
+        return load_segment(t, &r);
+    case PART_SETTINGS:
+        return load_settings(t, &r);
     case PART_END:
         return load_end(t, loader, &r);
     default:
@@ -353,7 +384,7 @@ static void make_empty(struct tables *t)
 {
     arena_reset(&t->arena);
     t->index = t->term = t->now_ns = t->next_job = t->next_sequence = 0;
-    t->ephemeral_keys = t->delayed_locks = t->delays = t->instances = 0;
+    t->waiters = t->delayed_locks = t->delays = t->instances = 0;
     t->room = t->value_bytes = 0;
     t->no_memory = false;
     history_clear(t);
@@ -361,6 +392,9 @@ static void make_empty(struct tables *t)
     memset(t->nodes, 0, sizeof(t->nodes));
     memset(t->node_hashes, 0, sizeof(t->node_hashes));
     t->nodes_hash = 0;
+    t->settings = (struct settings){0};
+    t->capture.active = false;
+    t->segments = t->preserved = (struct tree){.root = NULL};
     t->level = t->build_level;
     t->sessions = t->keys = t->names = t->locks = t->requests = t->owners = t->jobs = (struct tree){.root = NULL};
 }

@@ -2,7 +2,7 @@
  * earlier one. */
 #include "state.h"
 
-_Static_assert(TABLES_REQUESTS_MAX <= 1u << FENCE_INDEX_SHIFT, "one entry can grant every request there is");
+_Static_assert(TABLES_REQUESTS_MAX <= 1u << FENCE_INDEX_SHIFT, "one entry can grant every request that waits");
 
 static bool view_lock(const struct tree_node *node, struct tables_lock_view *view)
 {
@@ -101,7 +101,7 @@ static bool set_value(struct tables *t, struct request *r, const void *at, uint3
 struct request *locks_add_request(struct tables *t, struct lock *lock, const struct request *like)
 {
     struct request *r = tables_take_numbered(t, &t->requests, sizeof(*r), like->ticket);
-    if (!r || !set_value(t, r, like->value, like->value_bytes) || !owners_add(t, like))
+    if (!r || !set_value(t, r, like->value, like->value_bytes))
         return NULL;
     r->lock = lock;
     r->ticket = like->ticket;
@@ -120,8 +120,9 @@ struct request *locks_add_request(struct tables *t, struct lock *lock, const str
         lock->mode = r->mode;
     } else {
         lock->waiters++;
+        t->waiters++;
     }
-    return r;
+    return owners_add(t, r) ? r : NULL;
 }
 
 void tables_lock_floor(const struct tables *t, struct tables_text name, uint64_t *exclusive_out, uint64_t *shared_out)
@@ -155,7 +156,8 @@ static bool can_hold(const struct lock *lock, uint32_t mode, uint32_t coming)
 static uint64_t new_fence(struct tables *t)
 {
     ASSERT(t->grants < 1u << FENCE_INDEX_SHIFT && t->index < FENCE_INDEX_END);
-    return (uint64_t)t->epoch << FENCE_EPOCH_SHIFT | t->index << FENCE_INDEX_SHIFT | t->grants++;
+    return ((uint64_t)t->epoch << FENCE_EPOCH_SHIFT | t->index << FENCE_INDEX_SHIFT | t->grants++) +
+           t->settings.fence_offset;
 }
 
 static struct tables_text name_of(const struct lock *lock)
@@ -173,6 +175,8 @@ static void grant(struct tables *t, struct request *r)
 {
     struct lock *lock = r->lock;
     t->lines = t->index;
+    tables_changing(t, &t->requests, r);
+    t->waiters--;
     r->fence = lock->fence = new_fence(t);
     lock->mode = r->mode;
     lock->waiters--;
@@ -223,6 +227,9 @@ static void remove_request(struct tables *t, struct request *r)
     struct request **link = &lock->requests;
     bool elected = r->fence && r->mode == TABLES_CANDIDATE;
     t->lines = t->index;
+    tables_changing(t, &t->requests, r);
+    tables_changing(t, &t->locks, lock);
+    t->waiters -= !r->fence;
     while (*link != r)
         link = &(*link)->next;
     *link = r->next;
@@ -274,7 +281,9 @@ static err_t check_lock(const struct tables *t, const struct lock *lock, const s
     bool passes = can_hold(&now, mode, 1) && (mode == TABLES_PARTY || !now.waiters);
     if (op->lock.try_only && !passes)
         return E_BUSY;
-    if ((!lock && t->locks.count >= TABLES_LOCKS_MAX) || t->requests.count >= TABLES_REQUESTS_MAX ||
+    if ((!lock && t->locks.count >= room_for_locks(t, TABLES_LOCKS_MAX)) ||
+        t->requests.count >= room_for_locks(t, TABLES_REQUESTS_MAX) ||
+        now.holders + now.waiters >= TABLES_REQUESTS_MAX || (!passes && t->waiters >= TABLES_REQUESTS_MAX) ||
         !owners_have_room(t, like) || room_is_used(t))
         return E_FULL;
     return E_OK;
@@ -307,7 +316,9 @@ void locks_apply_lock(struct tables *t, const struct tables_op *op, struct table
         result->err = check_lock(t, lock, op, &like);
     if (result->err)
         return;
-    if (!lock)
+    if (lock)
+        tables_changing(t, &t->locks, lock);
+    else
         lock = make_lock(t, op);
     struct request *r = lock ? locks_add_request(t, lock, &like) : NULL;
     if (!r)
@@ -375,6 +386,8 @@ void locks_apply_elected_set(struct tables *t, const struct tables_op *op, struc
 {
     struct tables_text name = op->elected_set.name, value = op->elected_set.value;
     struct request *r = find_holder(t, name, op->elected_set.fence, &result->err);
+    if (r)
+        tables_changing(t, &t->requests, r);
     if (r && r->mode != TABLES_CANDIDATE)
         result->err = E_WRONG_TYPE;
     else if (r && !owned_by(r->node, r->process_id, op->node, op->elected_set.process_id))
@@ -394,6 +407,8 @@ static void arm_delay(struct tables *t, const struct request *r, uint64_t least_
     uint64_t delay_ns = r->delay_ns > least_ns ? r->delay_ns : least_ns;
     if (!r->fence || !delay_ns || r->mode == TABLES_PARTY)
         return;
+    tables_changing(t, &t->locks, lock);
+    tree_mark(&t->locks, &lock->by_name, true);
     t->delayed_locks += lock->delay_ns == 0;
     lock->delay_ns = lock->delay_ns > delay_ns ? lock->delay_ns : delay_ns;
     lock->delayed_until_ns = 0;
@@ -402,14 +417,16 @@ static void arm_delay(struct tables *t, const struct request *r, uint64_t least_
 void locks_time_passed(struct tables *t)
 {
     struct tree_node *next;
-    for (struct tree_node *at = t->delayed_locks ? tree_next(&t->locks, NULL) : NULL; at; at = next) {
+    for (struct tree_node *at = tree_next_marked(&t->locks, NULL); at; at = next) {
         struct lock *lock = TABLES_ROW(at, struct lock);
-        next = tree_next(&t->locks, at);
+        next = tree_next_marked(&t->locks, at);
+        tables_changing(t, &t->locks, lock);
         if (lock->delay_ns && !lock->delayed_until_ns) {
             lock->delayed_until_ns = t->now_ns + lock->delay_ns;
             tables_changed(t, &t->locks, lock);
         } else if (lock->delay_ns && t->now_ns >= lock->delayed_until_ns) {
             lock->delay_ns = lock->delayed_until_ns = 0;
+            tree_mark(&t->locks, &lock->by_name, false);
             t->delayed_locks--;
             settle(t, lock);
         }
@@ -420,10 +437,10 @@ void locks_time_passed(struct tables *t)
 void locks_end(struct tables *t, uint32_t node, uint64_t process_id, uint64_t least_delay_ns)
 {
     for (int holding = 0; holding <= 1; holding++) {
-        uint64_t ticket = 0;
-        for (struct tree_node *at; (at = tree_above_number(&t->requests, ticket));) {
+        uint64_t next = process_id == OWNER_ALL ? 1 : owners_first_ticket(t, node, process_id);
+        for (struct tree_node *at; next && (at = tree_above_number(&t->requests, next - 1));) {
             struct request *r = TABLES_ROW(at, struct request);
-            ticket = r->ticket;
+            next = process_id == OWNER_ALL ? r->ticket + 1 : r->owner_next;
             if (!owned_by(r->node, r->process_id, node, process_id) || (r->fence != 0) != holding)
                 continue;
             arm_delay(t, r, least_delay_ns);

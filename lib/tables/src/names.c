@@ -42,6 +42,7 @@ static void remove_name(struct tables *t, struct name *name)
 {
     struct tables_event event = {
         .kind = TABLES_EVENT_NAME_GONE, .node = name->node, .process_id = name->process_id, .ticket = name->export_id};
+    tables_changing(t, &t->names, name);
     tree_remove(&t->names, &name->by_name);
     tables_give(t, name);
     tables_tell(t, &event);

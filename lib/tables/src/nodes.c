@@ -25,7 +25,7 @@ const struct tables_node *tables_node_by_id(const struct tables *t, const uint64
 bool tables_lease_over(const struct tables *t, uint32_t number)
 {
     const struct tables_node *node = tables_node(t, number);
-    return node && t->now_ns - node->renewed_ns >= TABLES_LEASE_NS;
+    return node && t->now_ns >= tables_lease_end(t, node);
 }
 
 struct tables_node *nodes_live(struct tables *t, uint32_t number)
@@ -254,7 +254,7 @@ void nodes_apply_wish(struct tables *t, const struct tables_op *op, struct table
     node->wish = (uint32_t)op->node_wish.wish;
     nodes_changed(t, node);
     if (node->wish == TABLES_WISH_REMOVED && node->live)
-        end_boot(t, node, TABLES_LEASE_NS);
+        end_boot(t, node, settings_longest_lease(t));
 }
 
 err_t tables_recover(struct tables *t, const uint64_t cluster_id[2], uint32_t epoch, const uint64_t from[2])

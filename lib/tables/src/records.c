@@ -145,6 +145,21 @@ static void put_instance(const void *row, struct wire_writer *w)
     wire_put_bytes(w, i->why, sizeof(i->why));
 }
 
+static void put_segment(const void *row, struct wire_writer *w)
+{
+    const struct segment *s = row;
+    wire_put_u64(w, s->id);
+    put_text(w, s + 1, s->bytes);
+}
+
+static void put_settings(const void *row, struct wire_writer *w)
+{
+    const struct settings *s = row;
+    wire_put_u64(w, s->fence_offset);
+    wire_put_u64(w, s->lease_ns);
+    wire_put_u64(w, s->lease_grace_ns);
+}
+
 static void put_end(const void *row, struct wire_writer *w)
 {
     wire_put_u64(w, *(const uint64_t *)row);
@@ -153,9 +168,10 @@ static void put_end(const void *row, struct wire_writer *w)
 size_t record_write(enum snapshot_part part, const void *row, uint8_t to[TABLES_RECORD_MAX])
 {
     static void (*const puts[PART_DONE])(const void *row, struct wire_writer *w) = {
-        [PART_HEAD] = put_head,         [PART_NODE] = put_node, [PART_SESSION] = put_session, [PART_KEY] = put_key,
-        [PART_NAME] = put_name,         [PART_LOCK] = put_lock, [PART_REQUEST] = put_request, [PART_JOB] = put_job,
-        [PART_INSTANCE] = put_instance, [PART_END] = put_end};
+        [PART_HEAD] = put_head,       [PART_NODE] = put_node,       [PART_SESSION] = put_session,
+        [PART_KEY] = put_key,         [PART_NAME] = put_name,       [PART_LOCK] = put_lock,
+        [PART_REQUEST] = put_request, [PART_JOB] = put_job,         [PART_INSTANCE] = put_instance,
+        [PART_END] = put_end,         [PART_SEGMENT] = put_segment, [PART_SETTINGS] = put_settings};
     struct wire_writer w = wire_writer(to, TABLES_RECORD_MAX), length = wire_writer(to, 4);
     wire_put_u32(&w, 0);
     wire_put_u8(&w, (uint8_t)part);

@@ -12,18 +12,30 @@
 #define OF_REQUEST  (65u + TABLES_NAME_MAX + TABLES_ELECTED_MAX) /* as if its texts were the longest */
 #define OF_JOB      (33u + TABLES_COMMAND_MAX + CLUSTER_PREFIX_MAX)
 #define OF_INSTANCE 109u
+#define OF_SEGMENT  15u
+#define OF_SETTINGS 29u
+
+/* Bytes of room per row, which bound the memory that many small rows take. */
+#define ROOM_PER_KEY  192u
+#define ROOM_PER_LOCK 2048u
 
 uint64_t tables_snapshot_most(const struct tables *t)
 {
     return OF_HEAD + NODES_MAX * OF_NODE + (uint64_t)t->sessions.count * OF_SESSION + (uint64_t)t->keys.count * OF_KEY +
            t->keys.name_bytes + t->value_bytes + (uint64_t)t->names.count * OF_NAME + t->names.name_bytes +
            (uint64_t)t->locks.count * OF_LOCK + t->locks.name_bytes + (uint64_t)t->requests.count * OF_REQUEST +
-           (uint64_t)t->jobs.count * OF_JOB + (uint64_t)t->instances * OF_INSTANCE;
+           (uint64_t)t->jobs.count * OF_JOB + (uint64_t)t->instances * OF_INSTANCE +
+           (uint64_t)t->segments.count * OF_SEGMENT + (settings_present(t) ? OF_SETTINGS : 0);
 }
 
 bool tables_fit(const struct tables *t, uint64_t room)
 {
-    return !room || tables_snapshot_most(t) < room / 8 * 7;
+    return !room || tables_snapshot_most(t) < room / 8 * (t->level >= 3 ? 6 : 7);
+}
+
+bool tables_can_store(const struct tables *t, uint64_t room)
+{
+    return !room || tables_snapshot_most(t) < room / 16 * 15;
 }
 
 uint64_t tables_room(const struct tables *t)
@@ -33,7 +45,26 @@ uint64_t tables_room(const struct tables *t)
 
 bool room_is_used(const struct tables *t)
 {
-    return !tables_fit(t, t->room);
+    return !room_without(t, 0, 0);
+}
+
+static uint64_t scaled_limit(const struct tables *t, uint32_t least, uint32_t room_per_row)
+{
+    return t->level >= 3 && t->room / room_per_row > least ? t->room / room_per_row : least;
+}
+
+bool room_for_keys(const struct tables *t, uint32_t added, bool system)
+{
+    bool reserve = system && t->level >= 3;
+    uint64_t most = scaled_limit(t, TABLES_KEYS_MAX, ROOM_PER_KEY);
+    if (added && t->keys.count + added > most + (reserve ? most / 4 : 0))
+        return false;
+    return reserve ? !room_is_used(t) : tables_fit(t, t->room);
+}
+
+uint64_t room_for_locks(const struct tables *t, uint32_t least)
+{
+    return scaled_limit(t, least, ROOM_PER_LOCK);
 }
 
 bool room_without(const struct tables *t, uint32_t jobs, uint32_t instances)

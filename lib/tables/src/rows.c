@@ -17,6 +17,7 @@ void tables_give(struct tables *t, void *block)
 void *tables_take_named(struct tables *t, struct tree *tree, size_t bytes, struct tables_text name)
 {
     ASSERT(name.bytes > 0);
+    tables_adding(t, tree, name);
     struct tree_node *node = tables_take(t, bytes + name.bytes, tree);
     if (!node)
         return NULL;
@@ -40,6 +41,7 @@ void *tables_take_numbered(struct tables *t, struct tree *tree, size_t bytes, ui
     row->number = tree_number(number);
     row->node.name = row->number.bytes;
     row->node.name_bytes = sizeof(row->number.bytes);
+    tables_adding(t, tree, (struct tables_text){row->node.name, row->node.name_bytes});
     return row;
 }
 
@@ -84,7 +86,8 @@ static void row_moved(struct tables *t, struct tree *tree, const struct tree_nod
 static void block_moved(void *context, void *referrer, void *from, void *to)
 {
     struct tables *t = context;
-    struct tree *const trees[] = {&t->sessions, &t->keys, &t->names, &t->locks, &t->requests, &t->owners, &t->jobs};
+    struct tree *const trees[] = {&t->sessions, &t->keys, &t->names,    &t->locks,    &t->requests,
+                                  &t->owners,   &t->jobs, &t->segments, &t->preserved};
     for (size_t i = 0; i < sizeof(trees) / sizeof(trees[0]); i++) {
         if (referrer == trees[i]) {
             row_moved(t, trees[i], from, to);

@@ -47,6 +47,10 @@ static const void *next_row(const struct tables *t, struct tables_saver *s)
     case PART_JOB:
     case PART_INSTANCE:
         return next_of_jobs(t, s);
+    case PART_SEGMENT:
+        return next_in(&t->segments, s);
+    case PART_SETTINGS:
+        return s->number++ || !settings_present(t) ? NULL : &t->settings;
     default:
         return s->number++ ? NULL : &s->hash;
     }

@@ -49,6 +49,7 @@ struct session *sessions_add(struct tables *t, const struct session *like)
 
 static void remove_session(struct tables *t, struct session *s)
 {
+    tables_changing(t, &t->sessions, s);
     tree_remove(&t->sessions, &s->by_number);
     owners_remove_session(t, s);
     tables_give(t, s);

@@ -28,6 +28,35 @@ struct key {
     uint32_t value_bytes, reserved;
 };
 
+/* A part of a large value, which follows the row. The key's own row holds the first TABLES_VALUE_MAX bytes. */
+#define SEGMENT_BYTES 4096u
+#define SEGMENTS_MAX  16u
+struct segment {
+    struct tree_node by_number;
+    struct tree_number number;
+    uint64_t id; /* the key's revision * SEGMENTS_MAX + its position */
+    uint32_t bytes, reserved;
+};
+
+/* All 0 by default. */
+struct settings {
+    uint64_t fence_offset;   /* added to every fence */
+    uint64_t lease_ns;       /* 0: TABLES_LEASE_NS */
+    uint64_t lease_grace_ns; /* cluster time until which a node may rely on a lease of the previous length */
+};
+
+/* A position in a snapshot: the part, then the row's name. */
+struct capture_place {
+    uint32_t bytes;
+    uint8_t at[1 + TABLES_NAME_MAX];
+};
+
+struct capture {
+    bool active, no_memory;
+    struct capture_place written; /* the newest row */
+    uint64_t expected_hash, hash, row_hash;
+};
+
 struct name {
     struct tree_node by_name; /* the name follows the row */
     uint64_t process_id, export_id;
@@ -39,6 +68,7 @@ struct request {
     struct tree_number number;
     struct request *next; /* in its lock, oldest first, holders before waiters */
     struct lock *lock;
+    uint64_t owner_previous, owner_next; /* tickets of its owner's neighbouring requests; 0: none */
     uint64_t ticket, fence, process_id, delay_ns;
     uint64_t sequence; /* of the proposal that made it */
     uint64_t under;    /* fence that its process runs under; 0: none */
@@ -62,13 +92,14 @@ struct owner {
     struct tree_node by_process;
     struct tree_number number;
     uint32_t requests, delays, sessions;
+    uint64_t first_ticket, last_ticket;
 };
 
 /* A change that watchers can still be told; its name and value follow it. */
 struct change {
     struct tables_position position;
     uint64_t process_id;
-    uint32_t kind, name_bytes, value_bytes;
+    uint32_t kind, name_bytes, value_bytes, left_out;
 };
 
 struct history {
@@ -101,7 +132,7 @@ struct tables {
     uint32_t epoch, level;
     uint32_t build_level; /* not replicated */
     uint32_t grants;      /* fences given by the entry being applied */
-    uint32_t ephemeral_keys, delayed_locks;
+    uint32_t waiters, delayed_locks;
     uint32_t delays;      /* requests that ask for one */
     uint32_t instances;   /* of all jobs */
     uint64_t value_bytes; /* of all keys */
@@ -109,7 +140,10 @@ struct tables {
     bool no_memory;
     struct tables_cluster_key cluster_key;
     struct tables_node nodes[NODES_MAX]; /* by number - 1 */
-    struct tree sessions, keys, names, locks, requests, owners, jobs;
+    struct tree sessions, keys, names, locks, requests, owners, jobs, segments;
+    struct tree preserved; /* records that the running capture has not reached, as they were when it began */
+    struct capture capture;
+    struct settings settings;
     struct history history;
     uint64_t node_hashes[NODES_MAX], nodes_hash; /* of each row, and their sum */
     struct hashed_again hashed_again;
@@ -124,6 +158,9 @@ void tables_give(struct tables *t, void *block);
 void *tables_take_named(struct tables *t, struct tree *tree, size_t bytes, struct tables_text name);
 /* Likewise a row that begins with a tree node and its number. */
 void *tables_take_numbered(struct tables *t, struct tree *tree, size_t bytes, uint64_t number);
+/* A session, key, segment, name, lock or request is about to be changed or removed; capture.c. */
+void tables_changing(struct tables *t, const struct tree *tree, const void *row);
+void tables_adding(struct tables *t, const struct tree *tree, struct tables_text name);
 /* A row of `tree` is new there, or has changed: after the last that is done to it in an entry. */
 void tables_changed(struct tables *t, struct tree *tree, void *row);
 void nodes_changed(struct tables *t, const struct tables_node *node); /* likewise */
@@ -137,6 +174,8 @@ void nodes_apply_join(struct tables *t, const struct tables_op *op, struct table
 void nodes_apply_renew(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void nodes_apply_expire(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void room_apply(struct tables *t, const struct tables_op *op, struct tables_result *result);
+void settings_apply_lease(struct tables *t, const struct tables_op *op, struct tables_result *result);
+void settings_apply_counters(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void levels_apply(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void nodes_apply_wish(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void sessions_apply_open(struct tables *t, const struct tables_op *op, struct tables_result *result);
@@ -159,7 +198,8 @@ void jobs_apply_kill(struct tables *t, const struct tables_op *op, struct tables
 
 /* What one process may ask for; owners.c. */
 bool owners_have_room(const struct tables *t, const struct request *like);
-bool owners_add(struct tables *t, const struct request *r); /* false: no memory */
+uint64_t owners_first_ticket(const struct tables *t, uint32_t node, uint64_t process_id); /* 0: none */
+bool owners_add(struct tables *t, struct request *r);                                     /* false: no memory */
 void owners_remove(struct tables *t, const struct request *r);
 bool owners_have_session_room(const struct tables *t, uint32_t node, uint64_t process_id);
 bool owners_add_session(struct tables *t, const struct session *s); /* false: no memory */
@@ -184,7 +224,20 @@ static inline bool owned_by(uint32_t row_node, uint64_t row_process, uint32_t no
 
 /* Nothing may grow. */
 bool room_is_used(const struct tables *t);
+/* May keys grow, `added` of them being new? `system`: all that grow are system keys. */
+bool room_for_keys(const struct tables *t, uint32_t added, bool system);
+uint64_t room_for_locks(const struct tables *t, uint32_t least); /* a limit that is `least` on small machines */
 bool room_without(const struct tables *t, uint32_t jobs, uint32_t instances); /* if so many were removed */
+
+bool settings_present(const struct tables *t);
+bool settings_valid(const struct settings *s);
+uint64_t settings_longest_lease(const struct tables *t); /* that any node may be relying on now */
+
+/* The tails of large values; segments.c. */
+uint32_t segments_bytes(const struct tables *t, const struct key *key);
+void segments_store(struct tables *t, struct tables_text value); /* of the key that this entry sets */
+void segments_remove(struct tables *t, const struct key *key);
+struct segment *segments_add(struct tables *t, uint64_t id, struct tables_text bytes); /* NULL: no memory */
 
 /* Keys of sessions that are no more go with them. */
 void keys_end_ephemeral(struct tables *t);
@@ -197,7 +250,7 @@ void locks_time_passed(struct tables *t);
 /* The least that the next entry can give. */
 static inline uint64_t locks_next_fence(const struct tables *t)
 {
-    return (uint64_t)t->epoch << FENCE_EPOCH_SHIFT | (t->index + 1) << FENCE_INDEX_SHIFT;
+    return ((uint64_t)t->epoch << FENCE_EPOCH_SHIFT | (t->index + 1) << FENCE_INDEX_SHIFT) + t->settings.fence_offset;
 }
 /* Does the grant with that fence still hold the lock? */
 bool locks_holds(const struct tables *t, struct tables_text name, uint64_t fence);

@@ -66,6 +66,50 @@ bool tree_precedes(struct tables_text name, const struct tree_node *node)
     return compare(name.at, name.bytes, node->name, node->name_bytes) < 0;
 }
 
+int tree_compare(struct tables_text a, struct tables_text b)
+{
+    return compare(a.at, a.bytes, b.at, b.bytes);
+}
+
+static struct tree_node *gather_marks(struct tree_node *node)
+{
+    node->any_marked =
+        node->marked || (node->left && node->left->any_marked) || (node->right && node->right->any_marked);
+    return node;
+}
+
+static void gather_path(struct tree_node *root, const struct tree_node *node)
+{
+    if (root != node)
+        gather_path(compare_nodes(node, root) < 0 ? root->left : root->right, node);
+    gather_marks(root);
+}
+
+void tree_mark(struct tree *tree, struct tree_node *node, bool marked)
+{
+    if (node->marked == marked)
+        return;
+    node->marked = marked;
+    gather_path(tree->root, node);
+}
+
+static struct tree_node *marked_above(struct tree_node *root, const struct tree_node *node)
+{
+    if (!root || !root->any_marked)
+        return NULL;
+    if (node && compare_nodes(node, root) >= 0)
+        return marked_above(root->right, node);
+    struct tree_node *found = marked_above(root->left, node);
+    if (found)
+        return found;
+    return root->marked ? root : marked_above(root->right, NULL);
+}
+
+struct tree_node *tree_next_marked(const struct tree *tree, const struct tree_node *node)
+{
+    return marked_above(tree->root, node);
+}
+
 /* Turns a left link of the node's own level into a right one. */
 static struct tree_node *skew(struct tree_node *node)
 {
@@ -73,8 +117,8 @@ static struct tree_node *skew(struct tree_node *node)
         return node;
     struct tree_node *up = node->left;
     node->left = up->right;
-    up->right = node;
-    return up;
+    up->right = gather_marks(node);
+    return gather_marks(up);
 }
 
 /* Lifts the middle of two right links of one level. */
@@ -84,9 +128,9 @@ static struct tree_node *split(struct tree_node *node)
         return node;
     struct tree_node *up = node->right;
     node->right = up->left;
-    up->left = node;
+    up->left = gather_marks(node);
     up->level++;
-    return up;
+    return gather_marks(up);
 }
 
 static struct tree_node *insert_below(struct tree_node *root, struct tree_node *node)
@@ -106,6 +150,7 @@ void tree_insert(struct tree *tree, struct tree_node *node)
 {
     node->left = node->right = NULL;
     node->level = 1;
+    node->marked = node->any_marked = false;
     node->hash = 0;
     tree->root = insert_below(tree->root, node);
     tree->count++;
@@ -168,7 +213,7 @@ static struct tree_node *remove_below(struct tree_node *root, const struct tree_
         root->right = remove_below(root->right, victim);
     else
         root = replace(root);
-    return root ? rebalance(root) : NULL;
+    return root ? rebalance(gather_marks(root)) : NULL;
 }
 
 void tree_remove(struct tree *tree, struct tree_node *node)

@@ -8,8 +8,9 @@ struct tree_node {
     struct tree_node *left, *right;
     const uint8_t *name; /* owned by whatever embeds the node */
     uint32_t name_bytes;
-    uint32_t level;
-    uint64_t hash; /* of what it is part of, as tree_hashed() was told last */
+    uint16_t level;
+    bool marked, any_marked; /* this node; any in its subtree */
+    uint64_t hash;           /* of what it is part of, as tree_hashed() was told last */
 };
 
 struct tree {
@@ -42,5 +43,9 @@ bool tree_precedes(struct tables_text name, const struct tree_node *node);      
 void tree_insert(struct tree *tree, struct tree_node *node);
 void tree_remove(struct tree *tree, struct tree_node *node);
 void tree_hashed(struct tree *tree, struct tree_node *node, uint64_t hash); /* it is in the tree */
+/* Marked nodes can be walked without visiting the others. A node is inserted unmarked. */
+void tree_mark(struct tree *tree, struct tree_node *node, bool marked);
+struct tree_node *tree_next_marked(const struct tree *tree, const struct tree_node *node); /* NULL: the first */
+int tree_compare(struct tables_text a, struct tables_text b);
 /* `to` is a copy of `from` and takes its place. */
 void tree_moved(struct tree *tree, const struct tree_node *from, struct tree_node *to);

@@ -1,5 +1,6 @@
 /* Transactions: comparisons, and what is done if they all hold, or if not; atomic, since one entry is applied at once.
  */
+#include <abi/system_keys.h>
 #include <base/transaction.h>
 
 #include "state.h"
@@ -76,7 +77,8 @@ static bool holds(const struct tables *t, const struct step *s)
     case TXN_REVISION:
         return key && key->revision == s->head.number;
     case TXN_VALUE:
-        return key && same_text((struct tables_text){key->value, key->value_bytes}, s->value);
+        return key && same_text((struct tables_text){key->value, key->value_bytes}, s->value) &&
+               !segments_bytes(t, key);
     case TXN_ABSENT:
         return !key;
     case TXN_PRESENT:
@@ -103,17 +105,18 @@ static err_t check_branch(const struct tables *t, const struct tables_op *op, ui
     struct txn_reader r = reader(op->txn.steps);
     struct step s;
     uint32_t added = 0;
-    bool grows = false;
+    bool grows = false, system = true;
     while (next_step(&r, &s)) {
         if (s.head.section != section || s.head.kind != TXN_PUT)
             continue;
         const struct key *key = TABLES_ROW(tree_find(&t->keys, s.name), const struct key);
         added += key == NULL;
         grows |= key == NULL || s.value.bytes > key->value_bytes;
+        system &= is_system_key(s.name.at, s.name.bytes);
         if (keys_check_session(t, s.head.number, op->node, op->txn.process_id))
             return E_NO_SESSION;
     }
-    return (added && t->keys.count + added > TABLES_KEYS_MAX) || (grows && room_is_used(t)) ? E_FULL : E_OK;
+    return grows && !room_for_keys(t, added, system) ? E_FULL : E_OK;
 }
 
 static void apply_step(struct tables *t, const struct step *s)

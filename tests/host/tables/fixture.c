@@ -28,7 +28,7 @@ static void event(void *context, const struct tables_event *e)
 void replica_open(struct replica *r)
 {
     memset(r, 0, sizeof(*r));
-    r->chunk_limit = TABLES_CHUNKS_MAX;
+    r->chunk_limit = CHUNKS_MAX;
     const uint64_t cluster_id[2] = {7, 8};
     CHECK_EQUAL(tables_init(&(struct tables_memory){chunk, r, back}, cluster_id, 1, &r->t), E_OK);
     r->watcher = (struct tables_watcher){event, r};
@@ -50,7 +50,7 @@ err_t replica_apply_bytes(struct replica *r, const void *entry, size_t bytes)
 
 err_t replica_apply(struct replica *r, struct tables_op op)
 {
-    uint8_t entry[TABLES_ENTRY_MAX];
+    static uint8_t entry[TABLES_LARGE_ENTRY_MAX];
     size_t bytes = tables_encode(&op, entry, sizeof(entry));
     CHECK(bytes > 0);
     return replica_apply_bytes(r, entry, bytes);

@@ -6,10 +6,11 @@
 #include <test/random.h>
 
 #define EVENTS_MAX 8192
+#define CHUNKS_MAX 4096u
 
 struct replica {
     struct tables *t;
-    void *chunks[TABLES_CHUNKS_MAX];
+    void *chunks[CHUNKS_MAX];
     uint32_t chunk_count, chunk_limit;
     struct tables_watcher watcher;
     struct tables_event events[EVENTS_MAX];

@@ -61,7 +61,10 @@ static err_t transact_put(struct replica *r, const char *key, const char *what)
 static void test_nothing_grows_beyond_it(void)
 {
     struct replica r;
-    begin(&r);
+    memset(value, 'v', sizeof(value) - 1);
+    replica_open(&r);
+    tables_begin_at_level(r.t, 2); /* which has no reserve */
+    join(&r, 100, 1);
     replica_from(&r, 1, (struct tables_op){.kind = TABLES_SESSION_OPEN, .session_open = {7}});
     uint64_t session = r.result.value;
     set_room(&r, ROOM);

@@ -368,7 +368,8 @@ static void test_no_more_rows_than_there_is_room_for(void)
                  {LOCK, TABLES_LOCKS_MAX},       {REQUEST, TABLES_REQUESTS_MAX}, {JOB, TABLES_JOBS_MAX}};
     for (uint32_t i = 0; i < sizeof(rooms) / sizeof(rooms[0]); i++) {
         CHECK_EQUAL(load_rows(rooms[i].part, rooms[i].most), E_OK);
-        CHECK_EQUAL(load_rows(rooms[i].part, rooms[i].most + 1), E_BAD_MESSAGE);
+        bool scales = rooms[i].part == KEY || rooms[i].part == LOCK || rooms[i].part == REQUEST;
+        CHECK_EQUAL(load_rows(rooms[i].part, rooms[i].most + 1), scales ? E_OK : E_BAD_MESSAGE);
     }
 }
 

@@ -22,9 +22,24 @@ static struct store_group *group_at(struct store *store, uint32_t n)
     return &store->groups[(store->group_first + n) % STORE_GROUPS_MAX];
 }
 
+/* A full area needs about half of the table. */
+static bool may_merge(const struct store *store, const struct store_group *newest, const struct store_group *group)
+{
+    return area_blocks(store) > STORE_GROUPS_MAX && newest->blocks <= 2 * area_blocks(store) / STORE_GROUPS_MAX &&
+           !store->newest_cut && group->block == newest->block + newest->blocks &&
+           group->sequence == newest->sequence + 1;
+}
+
 void store_push_group(struct store *store, const struct store_group *group)
 {
-    *group_at(store, store->group_count++) = *group;
+    struct store_group *newest = store->group_count ? group_at(store, store->group_count - 1) : NULL;
+    if (newest && may_merge(store, newest, group))
+        *newest = (struct store_group){newest->block,   newest->blocks + group->blocks,
+                                       group->chain,    newest->merged + 1,
+                                       group->sequence, group->last_index};
+    else
+        *group_at(store, store->group_count++) = *group;
+    store->newest_cut = false;
 }
 
 void store_void_records(struct store *store, uint64_t from_index)
@@ -33,8 +48,10 @@ void store_void_records(struct store *store, uint64_t from_index)
         from_index = 1;
     for (uint32_t n = store->group_count; n > 0; n--) {
         struct store_group *group = group_at(store, n - 1);
-        if (group->last_index >= from_index)
-            group->last_index = from_index - 1;
+        if (group->last_index < from_index)
+            break;
+        group->last_index = from_index - 1;
+        store->newest_cut = true;
     }
     if (store->last_index >= from_index) {
         store->last_index = from_index - 1;
@@ -72,6 +89,11 @@ static uint32_t free_blocks(const struct store *store)
     if (store->group_count == 0)
         return total;
     return (store->groups[store->group_first].block + total - store->next_block) % total;
+}
+
+uint32_t store_used_percent(const struct store *store)
+{
+    return store->group_count ? 100 - free_blocks(store) * 100 / area_blocks(store) : 0;
 }
 
 /* Where a group of so many blocks would start, and how many blocks it takes with what is left over at the area's end.

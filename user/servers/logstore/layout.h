@@ -17,9 +17,11 @@ _Static_assert(LOGFORMAT_MAGIC == 0x31474c53u,
 #define SUPERBLOCK_B   65536u
 #define RECORDS_START  131072u
 #define RECORDS_MIN    (1024u * 1024u)
-#define RECORDS_MAX    (32u * 1024u * 1024u)
+#define RECORDS_SMALL  (32u * 1024u * 1024u) /* the most on disks below DISK_LARGE, and that release 0.1 reads */
+#define RECORDS_MAX    (512u * 1024u * 1024u)
+#define DISK_LARGE     (768ull * 1024u * 1024u)
 #define SNAPSHOT_MIN   (512u * 1024u)
-#define SNAPSHOT_MAX   (64u * 1024u * 1024u)
+#define SNAPSHOT_MAX   (16ull << 30)
 #define DISK_MIN       (RECORDS_START + RECORDS_MIN + 2 * SNAPSHOT_MIN)
 
 #define GROUP_MAGIC     0x50524753u /* "SGRP" */

@@ -159,7 +159,8 @@ static err_t replay(struct store *store)
     struct disk_group group;
     uint32_t block;
     err_t err = E_OK;
-    while (store->group_count < area_blocks(store) && (err = next_group(store, &group, &block)) == E_OK)
+    while (store->group_count < area_blocks(store) && store->group_count < STORE_GROUPS_MAX &&
+           (err = next_group(store, &group, &block)) == E_OK)
         if (replay_group(store, &group, block) != E_OK) {
             store->damaged = true; /* whole and yet nonsense: it was acknowledged and is not what was written */
             return E_OK;
@@ -349,16 +350,19 @@ static err_t give_item(const struct store *store, const struct disk_item *item, 
     return E_OK;
 }
 
-static err_t give_group(struct store *store, const struct store_group *entry, store_give give, void *context)
+/* Gives the group at entry->block and moves `entry` on to the next. */
+static err_t give_group(struct store *store, struct store_group *entry, store_give give, void *context)
 {
     struct disk_group group;
     struct disk_item item;
     const uint8_t *data, *items = store->scan + sizeof group;
     uint32_t at = 0;
-    if (store_read_group(store, entry->block, &group) != E_OK || group.sequence != entry->sequence) {
+    if (store_read_group(store, entry->block, &group) != E_OK || group.sequence != entry->sequence - entry->merged) {
         store->failed = true; /* it was there a moment ago: who opens the log anew will see what is left */
         return E_IO;
     }
+    entry->block += group_span(&group);
+    entry->merged--;
     err_t err = E_OK;
     while (store_next_item(items, group.bytes, &at, &item, &data) == E_OK) {
         uint64_t limit = voided_later(items, group.bytes, at);
@@ -375,9 +379,12 @@ err_t store_give_records(struct store *store, store_give give, void *context)
     if (!store->open || store->pending_items > 0)
         return E_INVALID;
     for (uint32_t n = 0; n < store->group_count; n++) {
-        err_t err = give_group(store, &store->groups[(store->group_first + n) % STORE_GROUPS_MAX], give, context);
-        if (err != E_OK)
-            return err;
+        struct store_group entry = store->groups[(store->group_first + n) % STORE_GROUPS_MAX];
+        for (uint32_t left = entry.merged + 1; left > 0; left--) {
+            err_t err = give_group(store, &entry, give, context);
+            if (err != E_OK)
+                return err;
+        }
     }
     return E_OK;
 }

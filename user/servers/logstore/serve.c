@@ -23,7 +23,8 @@ static void answer_end(struct serve *s, const struct serve_answer *request, err_
                                   .serial = request->serial,
                                   .index = request->index,
                                   .term = request->term,
-                                  .offset = s->store->super.snapshot_bytes};
+                                  .offset = s->store->super.snapshot_bytes,
+                                  .reserved = store_used_percent(s->store)};
     answer(s, &message, NULL);
 }
 

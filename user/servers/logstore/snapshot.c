@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#define FLUSH_EVERY (4ull * 1024u * 1024u) /* appends wait for the final flush, which must stay short */
+
 static uint64_t area_start(const struct store *store, uint32_t area)
 {
     return store->super.snapshot_start[area - 1];
@@ -32,6 +34,13 @@ static err_t write_partial(struct store *store)
     return store_write(store, area_start(store, store->snapshot_area) + whole, store->snapshot_block, BLOCK_BYTES);
 }
 
+static err_t write_blocks(struct store *store, const void *data, uint32_t bytes)
+{
+    err_t err = store_write(store, area_start(store, store->snapshot_area) + store->snapshot_received, data, bytes);
+    store->snapshot_received += bytes;
+    return err == E_OK && store->snapshot_received % FLUSH_EVERY < bytes ? store_flush(store) : err;
+}
+
 err_t store_snapshot_data(struct store *store, uint64_t offset, const void *data, uint32_t bytes)
 {
     const uint8_t *from = data;
@@ -39,6 +48,8 @@ err_t store_snapshot_data(struct store *store, uint64_t offset, const void *data
         return store->failed ? E_IO : E_INVALID;
     if (bytes > store->snapshot_bytes - offset)
         return E_RANGE;
+    if (bytes == LOG_SNAPSHOT_PART_MAX && store->snapshot_partial == 0)
+        return write_blocks(store, data, bytes);
     while (bytes > 0) {
         uint32_t part = BLOCK_BYTES - store->snapshot_partial;
         part = part < bytes ? part : bytes;
@@ -87,6 +98,9 @@ err_t store_snapshot_read(struct store *store, uint64_t offset, void *to, uint32
         return E_NOT_FOUND;
     if (offset > super->snapshot.bytes || bytes > super->snapshot.bytes - offset)
         return E_RANGE;
+    if (bytes == LOG_SNAPSHOT_PART_MAX && offset % BLOCK_BYTES == 0 &&
+        store_read(store, area_start(store, super->snapshot_current) + offset, to, bytes) == E_OK)
+        return E_OK;
     while (bytes > 0) {
         uint32_t skip = (uint32_t)(offset % BLOCK_BYTES), part = BLOCK_BYTES - skip;
         part = part < bytes ? part : bytes;

@@ -12,12 +12,14 @@
 
 struct store_group { /* an entry of the table of live groups, oldest first */
     uint32_t block, blocks;
-    uint32_t chain, reserved;
+    uint32_t chain;
+    uint32_t
+        merged; /* in a large area: further consecutive groups in this entry. chain and sequence are the last one's */
     uint64_t sequence;
     uint64_t last_index; /* highest index in it that is not void; 0 none */
 };
 
-#define STORE_GROUPS_MAX (RECORDS_MAX / BLOCK_BYTES)
+#define STORE_GROUPS_MAX (RECORDS_SMALL / BLOCK_BYTES)
 
 struct store {
     struct disk disk;
@@ -47,6 +49,7 @@ struct store {
 
     struct store_group groups[STORE_GROUPS_MAX]; /* a ring */
     uint32_t group_first, group_count;
+    bool newest_cut; /* records of the newest entry were made void: no group may be merged into it */
 
     /* The group being built. */
     uint32_t pending_items, pending_bytes; /* header included */
@@ -117,6 +120,7 @@ err_t store_snapshot_read(struct store *store, uint64_t offset, void *to, uint32
 
 /* Bytes that one more append may have now. */
 uint64_t store_room(const struct store *store);
+uint32_t store_used_percent(const struct store *store); /* of the record area */
 
 /* ---- between the store's own files ---- */
 

@@ -154,6 +154,8 @@ enum log_state store_probe(struct store *store, const struct disk *disk)
     bool a_good = superblock_good(&a, disk->bytes), b_good = superblock_good(&b, disk->bytes);
     store->foreign = a.magic != SUPERBLOCK_MAGIC && b.magic != SUPERBLOCK_MAGIC;
     store->other_version = of_another_version(&a) || of_another_version(&b);
+    if (store->other_version) /* also beside a good copy: a newer image had begun to convert the disk */
+        return LOG_DAMAGED;
     if (!a_good && !b_good)
         return state_without_superblock(store, first_block_ours(&a) && all_zero(&b, sizeof b));
     bool b_newer = !a_good || (b_good && b.sequence > a.sequence);
@@ -195,7 +197,8 @@ err_t store_write_superblock(struct store *store)
 static void lay_out(struct disk_superblock *super, uint64_t disk_bytes)
 {
     uint64_t records = disk_bytes / 4 / BLOCK_BYTES * BLOCK_BYTES;
-    records = records < RECORDS_MIN ? RECORDS_MIN : records > RECORDS_MAX ? RECORDS_MAX : records;
+    uint64_t most = disk_bytes < DISK_LARGE ? RECORDS_SMALL : RECORDS_MAX;
+    records = records < RECORDS_MIN ? RECORDS_MIN : records > most ? most : records;
     uint64_t snapshot = (disk_bytes - RECORDS_START - records) / 2 / BLOCK_BYTES * BLOCK_BYTES;
     snapshot = snapshot > SNAPSHOT_MAX ? SNAPSHOT_MAX : snapshot;
     super->disk_bytes = disk_bytes;

@@ -9,7 +9,7 @@
 #include <abi/types.h>
 
 #define LOGFORMAT_MAGIC       0x31474c53u /* "SLG1" */
-#define LOGFORMAT_PAYLOAD_MAX (64u * 1024u)
+#define LOGFORMAT_PAYLOAD_MAX (65u * 1024u)
 
 struct logformat_header {
     uint32_t magic;

@@ -32,9 +32,11 @@ struct node_config {
     bool genesis;         /* a new cluster may be begun */
     uint32_t cpus;
     uint64_t heartbeat_ns, election_ns;
+    uint64_t lease_ns; /* that this node sets when it leads; 0: TABLES_LEASE_NS */
     uint16_t port;
     uint32_t window_entries; /* power of two */
-    size_t window_bytes;     /* of entries kept in memory */
+    size_t window_bytes;     /* of entries kept in memory. Both grow with the tables, within snapshot_room */
+    uint32_t slice_bytes;    /* of a snapshot captured per round, TABLES_RECORD_MAX to 64 KiB; 0: the most */
     size_t link_bytes;       /* that links may use */
     uint64_t snapshot_room;  /* bytes of a snapshot that memory has room for, twice and beside the tables; 0: any */
     uint32_t image;          /* short checksum of the boot image */
@@ -49,7 +51,7 @@ struct node_load {
 
 struct node_hooks {
     void *context;
-    void *(*take)(void *context, size_t bytes); /* any size up to window_bytes; zeroed or not; NULL: none */
+    void *(*take)(void *context, size_t bytes); /* any size; zeroed or not; NULL: none */
     void (*give)(void *context, void *block, size_t bytes);
     /* A request to logstore. False: no room in the ring now; it is offered again at the next node_run(). */
     bool (*log_put)(void *context, const struct log_message *request, const void *data);
@@ -127,6 +129,16 @@ bool node_version_row(struct node *n, uint32_t number, struct cluster_version *r
 /* Asks the leader to raise the cluster to this image's level. The request may be lost: repeat it until tables_level()
  * has risen. E_BUSY: a member is unreachable or runs an older image. E_NOT_DELIVERED: there is no leader. */
 err_t node_finalize(struct node *n);
+/* Asks a node, possibly this one, to reboot. E_NOT_SUPPORTED: its image is too old. E_NOT_DELIVERED: no link. */
+err_t node_reboot(struct node *n, uint32_t number);
+bool node_reboot_wanted(const struct node *n);
+
+/* ---- backups: node_backup.c ---- */
+/* Selects a snapshot that covers `least_index`, which is applied here. E_AGAIN: one is being taken, ask again.
+ * E_FULL: the log disk cannot hold it. */
+err_t node_backup_begin(struct node *n, uint64_t least_index, uint64_t *index_out, uint64_t *bytes_out);
+/* Its next bytes, valid until the next call into the node. E_COMPACTED: it was released. */
+err_t node_backup_read(struct node *n, uint64_t index, uint64_t offset, struct tables_text *part_out);
 
 /* ---- a recovery by hand: node_recover.c ---- */
 enum recover_act { RECOVER_LOOK = 0, RECOVER_DO = 1, WIPE_LOOK = 2, WIPE_DO = 3, MOVED_LOOK = 4, MOVED_DO = 5 };

@@ -23,7 +23,7 @@
 #include <raft/conf.h>
 
 /* ---- limits ---- */
-#define RAFT_ENTRY_BYTES_MAX (64u * 1024u - 64u) /* payload of one entry */
+#define RAFT_ENTRY_BYTES_MAX (65u * 1024u - 64u) /* payload of one entry */
 #define RAFT_INFLIGHT_MAX    16u                 /* unacknowledged appends to one peer */
 #define RAFT_MESSAGES_MAX    512u                /* in one update; what is beyond is dropped and counted */
 #define RAFT_PERSISTS_MAX    8u                  /* log writes under way */
@@ -54,7 +54,7 @@ struct raft_config {
     uint32_t snapshot_chunk_bytes;
 };
 
-/* Memory for the log window: all entries since the last raft_compact(). Given once, kept for good. */
+/* Memory for the log window: all entries since the last raft_compact(). Kept until raft_move_window(). */
 struct raft_slot {
     uint64_t term;
     uint64_t start; /* position of the payload, counted since init without wrapping */
@@ -428,6 +428,9 @@ bool raft_snapshot_saved(struct raft *r, const struct raft_snapshot *snapshot);
  * slow followers a snapshot; when the window is crowded they go all the same: several leaders in turn may have left
  * entries that nothing decides before all followers have room for them. */
 void raft_compact(struct raft *r, uint64_t index);
+/* Copies the window into other memory, between two updates. False: its entries would fill more than three quarters of
+ * that. */
+bool raft_move_window(struct raft *r, const struct raft_memory *to);
 /* What to compact to after a snapshot was saved: at most a quarter of the window, in entries and in bytes, is kept
  * behind it. */
 uint64_t raft_compact_to(const struct raft *r);

@@ -17,7 +17,9 @@
 #define TABLES_COMMAND_MAX     1023u
 #define TABLES_ELECTED_MAX     255u  /* what a candidate publishes */
 #define TABLES_SEQUENCE_DIGITS 12u   /* what a sequential key has behind its prefix */
-#define TABLES_ENTRY_MAX       4608u /* bytes of the longest encoded operation */
+#define TABLES_ENTRY_MAX       4608u /* bytes of the longest encoded operation, except KEY_PUT_LARGE */
+#define TABLES_LARGE_VALUE_MAX 65536u
+#define TABLES_LARGE_ENTRY_MAX (TABLES_LARGE_VALUE_MAX + 512u)
 
 /* The form of entries, below 256: another one is not read. Who keeps them says so beside them. */
 #define TABLES_ENTRY_VERSION 6u
@@ -52,7 +54,10 @@ enum tables_kind {
     TABLES_CLUSTER_KEY = 22, /* a step of a change of the cluster's key: enum tables_key_action */
     TABLES_LEVEL = 23, /* leader: all know what came with that level, and may be told of it; E_BUSY: some do not */
     TABLES_ROOM = 24,  /* leader: what the smallest voter's disk has for a snapshot */
-    TABLES_KINDS = 25
+    TABLES_KEY_PUT_LARGE = 25, /* KEY_PUT with a value of up to TABLES_LARGE_VALUE_MAX bytes */
+    TABLES_LEASE = 26,         /* leader: the length of node leases */
+    TABLES_COUNTERS = 27,      /* raises the counters that must not repeat after a restore */
+    TABLES_KINDS = 28
 };
 
 /* The old and the new key are both valid between BEGIN and DROP or CANCEL. */
@@ -126,6 +131,12 @@ struct tables_op {
         struct {
             uint64_t bytes; /* 0: any number */
         } room;
+        struct {
+            uint64_t length_ns;
+        } lease;
+        struct {
+            uint64_t fence, sequence, job; /* later fences, key sequence numbers and job numbers are higher */
+        } counters;
         struct {
             uint64_t process_id;
         } process_end;
@@ -205,7 +216,7 @@ struct tables_op {
 /* The i-th that a renewal tells; false: it tells no more. */
 bool tables_log_end_at(const struct tables_op *op, uint32_t i, struct tables_log_end *end_out);
 
-/* Bytes written, at most TABLES_ENTRY_MAX; 0 if `room` is too small or a text is longer than its kind allows. */
+/* Bytes written, at most TABLES_LARGE_ENTRY_MAX; 0 if `room` is too small or a text is longer than its kind allows. */
 size_t tables_encode(const struct tables_op *op, void *to, size_t room);
 /* Texts point into `from`. E_BAD_MESSAGE for anything that tables_encode() would not have written. */
 err_t tables_decode(const void *from, size_t bytes, struct tables_op *op_out);

@@ -12,7 +12,8 @@
 #include <abi/cluster.h>
 #include <tables/op.h>
 
-/* Room. What is beyond it is refused with E_FULL. */
+/* Room. What is beyond it is refused with E_FULL. From level 3 on, the limits on keys, locks and requests are minimums
+ * that grow with tables_room(). */
 #define TABLES_KEYS_MAX       10000u
 #define TABLES_NAMES_MAX      10000u
 #define TABLES_LOCKS_MAX      1000u
@@ -21,6 +22,7 @@
 #define TABLES_JOBS_MAX       256u
 #define TABLES_INSTANCES_MAX  64u                 /* of one job */
 #define TABLES_LEASE_NS       5000000000ull       /* after its last renewal a node's sessions may be expired */
+#define TABLES_LEASE_MIN_NS   2000000000ull       /* the least that TABLES_LEASE accepts */
 #define TABLES_PERMITS_MAX    TABLES_REQUESTS_MAX /* of a semaphore or barrier */
 #define TABLES_DELAY_MAX_NS   60000000000ull      /* of a lock whose holder died */
 #define TABLES_DELAYS_MAX     256u    /* requests that ask for a delay, and locks that one keeps, together */
@@ -40,8 +42,7 @@
 #define TABLES_LEVEL_NOW 3u
 
 /* Memory comes in chunks of TABLES_CHUNK_BYTES, aligned to 16, as it is needed: at most five fourths of what is live
- * and four chunks, besides what one entry changes, and never more than TABLES_CHUNKS_MAX. */
-#define TABLES_CHUNKS_MAX 1024u
+ * and four chunks, besides what one entry changes. */
 struct tables_memory {
     void *(*chunk)(void *context); /* NULL: out of memory */
     void *context;
@@ -112,8 +113,9 @@ struct tables_key_view {
     const char *name;
     const uint8_t *value;
     uint32_t name_bytes, value_bytes;
-    uint64_t revision; /* index of the entry that last changed it */
-    uint64_t session;  /* it ends with; 0: it stays */
+    uint32_t tail_bytes; /* of a large value, beyond value_bytes: see tables_key_segment() */
+    uint64_t revision;   /* index of the entry that last changed it */
+    uint64_t session;    /* it ends with; 0: it stays */
 };
 
 /* A place in the order of changes: `part` counts those of one entry. */
@@ -136,6 +138,7 @@ struct tables_change {
     uint32_t kind; /* enum tables_change_kind */
     struct tables_text name, value;
     uint64_t process_id; /* ELECTED: of the holder */
+    uint32_t left_out;   /* size of a large value, which the history does not keep */
 };
 
 struct tables_name_view {
@@ -216,6 +219,8 @@ struct tables; /* about 40 KiB; lives in the memory given */
  * E_NO_MEMORY when not even the first chunk is there. */
 err_t tables_init(const struct tables_memory *memory, const uint64_t cluster_id[2], uint32_t epoch,
                   struct tables **tables_out);
+/* Returns all chunks through memory.back. */
+void tables_close(struct tables *t);
 /* The same tables under a new identity, after a recovery by hand, which takes the index behind the last entry: no node
  * is live, so all sessions, locks and names have ended; keys and jobs stay. The node that it is recovered from is one
  * of the cluster, also if it was removed: there is nobody else who could take it in. `epoch` must be above the one
@@ -252,20 +257,30 @@ void tables_counts(const struct tables *t, struct tables_counts *counts_out);
 /* What a snapshot takes at most. From seven eighths of the room that the leader told with ROOM, whatever would grow the
  * tables is refused with E_FULL; the rest is for what is not refused, and for what the mount puts before them. */
 uint64_t tables_snapshot_most(const struct tables *t);
-uint64_t tables_room(const struct tables *t);           /* 0: there is no limit */
-bool tables_fit(const struct tables *t, uint64_t room); /* below that part of it; room 0: always */
+uint64_t tables_room(const struct tables *t); /* 0: there is no limit */
+/* Whether users' keys may still grow in `room`. From level 3 on they stop at six eighths, which leaves a reserve for
+ * locks, names, jobs and system keys. */
+bool tables_fit(const struct tables *t, uint64_t room);
+/* Whether a voter with this much room can store a snapshot, also of full tables. */
+bool tables_can_store(const struct tables *t, uint64_t room);
 
 /* ---- reads ---- */
 
 const struct tables_node *tables_node(const struct tables *t, uint32_t number); /* NULL: none */
 const struct tables_node *tables_node_by_id(const struct tables *t, const uint64_t node_id[2]);
 bool tables_lease_over(const struct tables *t, uint32_t number); /* by cluster time */
+uint64_t tables_lease_ns(const struct tables *t);
+uint64_t tables_lease_end(const struct tables *t, const struct tables_node *node); /* in cluster time */
+uint64_t tables_next_fence(const struct tables *t); /* the lowest that the next entry can grant */
 
 const struct tables_cluster_key *tables_cluster_key(const struct tables *t);
 /* A change is under way, and no node lacks the new key but those that were removed. */
 bool tables_cluster_key_everywhere(const struct tables *t);
 
 bool tables_key(const struct tables *t, struct tables_text name, struct tables_key_view *view_out);
+/* The i-th part of the tail of a large value. False: there are no more. */
+bool tables_key_segment(const struct tables *t, const struct tables_key_view *key, uint32_t i,
+                        struct tables_text *part_out);
 /* The first key above `after` (any if empty) that begins with `prefix`. */
 bool tables_key_next(const struct tables *t, struct tables_text prefix, struct tables_text after,
                      struct tables_key_view *view_out);
@@ -323,6 +338,13 @@ struct tables_saver {
 void tables_save_begin(const struct tables *t, struct tables_saver *saver);
 /* Up to `room` more bytes (room > 0); 0 when all is written. */
 size_t tables_save(const struct tables *t, struct tables_saver *saver, void *to, size_t room);
+
+/* The same bytes, written while further entries are applied. One capture runs at a time; a load ends it. */
+void tables_capture_begin(struct tables *t);
+/* Whole records, at most `room` bytes (room >= TABLES_RECORD_MAX). E_AGAIN: more follow. Any other result ends the
+ * capture: E_OK, E_NO_MEMORY, or E_CORRUPT when the rows in memory no longer match their hash. */
+err_t tables_capture(struct tables *t, uint8_t *to, size_t room, size_t *bytes_out);
+void tables_capture_cancel(struct tables *t);
 
 /* Takes a snapshot in pieces of any size. After load_begin the tables are empty until load_end says E_OK; on any error
  * they stay empty at index 0, and only another load_begin may follow. Sizes, order and hash are all checked.

@@ -1,0 +1,13 @@
+/* The part of the key and lock name space that belongs to Shoal's own servers. Changing it needs the class `serve` or
+ * `admin`, and it keeps a reserve when users' keys have filled the tables. */
+#pragma once
+
+#include <abi/types.h>
+
+#define SYSTEM_KEY_PREFIX ".shoal/"
+
+static inline bool is_system_key(const void *name, size_t bytes)
+{
+    size_t prefix = sizeof(SYSTEM_KEY_PREFIX) - 1;
+    return bytes >= prefix && __builtin_memcmp(name, SYSTEM_KEY_PREFIX, prefix) == 0;
+}
