@@ -16,12 +16,13 @@ COMPILER = {"stdint.h", "stddef.h", "stdbool.h", "stdarg.h", "limits.h", "stdato
 OWNERS = {"abi": "abi", "base": "base", "wire": "wire", "raft": "raft", "tables": "tables", "seal": "seal", "link": "link",
           "member": "member", "node": "node", "remote": "remote", "history": "history", "kernel": "kernel", "os": "libos", "idl": "libos",
           "driver": "driver", "lwip": "lwip", "netif": "lwip", "arch": "lwip", "bearssl.h": "bearssl", "cli": "userlib",
-          "bundle": "userlib", "plain": "userlib", "efi.h": "gnuefi", "efilib.h": "gnuefi", "test": "testlib"}
+          "bundle": "userlib", "plain": "userlib", "efi.h": "gnuefi", "efilib.h": "gnuefi", "test": "testlib",
+          "sched": "sched", "jobs": "userlib"}
 # The functions on bytes that every environment has; lib/base/freestanding has them for the kernel.
 BYTES = "string.h"
 
 PURE = {"abi", "base", BYTES}
-PROGRAM = {"abi", "base", "libos", "libc", "userlib"}
+PROGRAM = {"abi", "base", "libos", "libc", "userlib", "sched"}
 # The longest prefix wins. "*": a component of its own for each folder there.
 ROWS = [
     ("abi/", {"abi"}),
@@ -34,6 +35,7 @@ ROWS = [
     ("lib/link/", PURE | {"wire", "seal", "link"}),
     ("lib/member/", PURE | {"wire", "member"}),
     ("lib/node/", PURE | {"wire", "raft", "tables", "seal", "link", "node"}),
+    ("lib/sched/", PURE | {"wire", "sched"}),
     ("lib/*/", PURE | {"wire"}),
     ("kernel/cluster/", PURE | {"kernel", "wire", "raft", "tables", "seal", "link", "member", "node", "remote"}),
     ("kernel/", PURE | {"kernel", "seal"}),
@@ -43,8 +45,9 @@ ROWS = [
     ("user/libos/", {"abi", "base", "wire", "libos", BYTES}),
     ("user/libc/", {"abi", "base", "libos", "libc"}),
     ("user/lib/*/", PROGRAM),
+    ("user/servers/access/", PROGRAM | {"bearssl"}),
     ("user/servers/*/", PROGRAM | {"wire", "raft"}),
-    ("user/bin/*/", PROGRAM),
+    ("user/bin/*/", PROGRAM | {"wire"}),
     ("user/", PROGRAM),
     ("tests/guest/kernel/", None),
     ("tests/guest/", PROGRAM | {"testlib"}),

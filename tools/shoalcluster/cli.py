@@ -7,11 +7,12 @@ import select
 import shutil
 import signal
 import sys
+import tempfile
 import termios
 import time
 import tty
 
-from . import badness, models, paths
+from . import badness, cli_remote, models, paths
 from .client import Cluster, Connection
 from .paths import ClusterError
 
@@ -163,7 +164,8 @@ def start(options, attached):
 
 def keep_logs(cluster):
     """The consoles of a cluster that failed outlive its folder."""
-    target = os.path.join(paths.build_folder(), "failed-run")
+    writable = os.access(paths.build_folder(), os.W_OK)  # an installed release is read-only
+    target = os.path.join(paths.build_folder() if writable else tempfile.mkdtemp(prefix="shoal-"), "failed-run")
     shutil.rmtree(target, ignore_errors=True)
     os.makedirs(target)
     for row in cluster.status()["nodes"]:
@@ -178,7 +180,7 @@ def command_up(options):
     status = cluster.status()
     print(f"{options.n} nodes up in {time.monotonic() - started:.1f} s ({status['accel']}, seed {status['seed']}) in "
           f"{cluster.folder}")
-    print("next: tools/cluster console 1 · exec 1 'nodes' · status · down")
+    print("next: tools/cluster console 1 · ssh 1 · url --login · exec 1 'nodes' · status · down")
     return 0
 
 
@@ -209,6 +211,7 @@ def command_run(options):
     try:
         if script:
             return run_script(cluster, script)
+        print(cli_remote.directions(cluster), file=sys.stderr)
         print("This is the shell of node 1. `help` shows what it can do; `poweroff` or ^] leaves and ends the nodes.",
               file=sys.stderr)
         try:
@@ -283,6 +286,8 @@ def write_out(data):
 # ---- the other commands ----
 
 def command_exec(options):
+    if options.i:
+        cli_remote.become_ssh(cluster_of(options), options.node, ["--", options.text])
     return cluster_of(options).exec(options.node, options.text, on_output=write_out).status & 0xff
 
 
@@ -447,7 +452,8 @@ def build_parser():
     add("run", command_run, "up, then the console of node 1 (or a script of commands); leaving ends the nodes",
         add_up_options, lambda c: c.add_argument("script", nargs="?", help="commands for node 1's shell; - is standard input"))
     add("exec", command_exec, "run a command in a node's shell; exits with its status", node,
-        lambda c: c.add_argument("text", metavar="COMMAND"))
+        lambda c: c.add_argument("text", metavar="COMMAND"), flag("-i", "forward standard input (over SSH)"))
+    cli_remote.add_commands(add, cluster_of)
     add("console", command_console, "use a node's console; ^] leaves", node)
     add("status", command_status, "what the machines are doing", flag("--json", "for programs"))
     add("kill", simple("kill", "node"), "cut a node's power", node)

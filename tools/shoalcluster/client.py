@@ -13,6 +13,7 @@ import uuid
 
 from . import direct, paths, qemu
 from .paths import ClusterError
+from .remote import RemoteAccess
 
 DEFAULTS = {"nodes": 3, "boot": "pvh", "mem": 128, "smp": "1", "cpu": "max", "accel": "auto", "diskless": [], "conf": [],
             "capture": None, "logs": None, "node_settings": {}, "tftp": None, "direct": False,
@@ -79,7 +80,7 @@ class Result:
         return f"Result(status={self.status}, text={self.text!r})"
 
 
-class Cluster:
+class Cluster(RemoteAccess):
     """A running cluster, known by its folder."""
 
     def __init__(self, folder):

@@ -12,7 +12,7 @@ import shutil
 import signal
 import sys
 
-from . import direct, gpt, models, qemu
+from . import credentials, direct, hostlink, gpt, models, qemu
 from .node import Node, die_with_parent
 from .paths import ClusterError
 
@@ -68,6 +68,7 @@ class Keeper:
         self.direct = self.settings["direct"]
         self.switch = direct.Network() if self.direct else Helper("switch", "switch", folder, "switch")
         self.disks = direct.Disks() if self.direct else Helper("disks", "nbd", folder, "disks")
+        self.host_link = hostlink.HostLink(folder, self.plug_host)
         self.ending = asyncio.Event()
         self.keep = False
         self.genesis_given, self.formatted = set(), set()
@@ -129,6 +130,7 @@ class Keeper:
         for only, line in self.settings["conf"]:
             if only in (0, number):
                 lines.append(line)
+        lines += credentials.config_lines(self.folder, self.spec(number)["build"], lines)
         return "\n".join(lines) + "\n"
 
     def note_format(self, number):
@@ -268,6 +270,15 @@ class Keeper:
     async def op_qmp(self, _reader, _writer, node, command, arguments=None):
         return {"return": await self.node(node).qmp_command(command, **(arguments or {}))}
 
+    async def plug_host(self, path):
+        if self.direct:
+            await hostlink.plug_into_multicast(path, self.switch.group())
+        else:
+            await self.switch.command(op="plug_host", path=path)
+
+    async def op_forward(self, _reader, _writer, node, port, local_port=0):
+        return {"port": await self.host_link.forward(self.node(node).number, port, local_port)}
+
     async def op_switch(self, _reader, _writer, command):
         if self.direct:
             direct.refuse("switch")
@@ -400,7 +411,7 @@ class Keeper:
             if node.process:
                 node.process.kill()
                 await node.process.wait()
-        for helper in (self.switch, self.disks):
+        for helper in (self.host_link, self.switch, self.disks):
             if helper.process and helper.process.returncode is None:
                 helper.process.kill()
                 await helper.process.wait()

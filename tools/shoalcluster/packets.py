@@ -5,6 +5,7 @@ import struct
 ETHERTYPE_IPV4, ETHERTYPE_ARP = 0x0800, 0x0806
 PROTOCOL_ICMP, PROTOCOL_UDP = 1, 17
 BROADCAST_MAC = b"\xff" * 6
+HOST_MAC = bytes([0x52, 0x55, 10, 0, 0, 253])  # libslirp derives it from its address
 FRAME_BYTES_MAX = 65550
 
 
@@ -63,6 +64,11 @@ def udp_payload_span(raw, port):
     if port not in (source_port, target_port) or length < 8 or head + length > len(raw):
         return None
     return head + 8, head + length
+
+
+def is_for_host(raw):
+    """Whether the link to the host (hostlink.py) gets a frame. Its stack would also answer DHCP and other nodes' TCP."""
+    return raw[:6] == HOST_MAC or (raw[:6] == BROADCAST_MAC and raw[12:14] == b"\x08\x06" and raw[6:12] != HOST_MAC)
 
 
 def flip_udp_payload_bit(raw, span, bit):

@@ -21,6 +21,7 @@ import time
 from . import gateway, packets
 
 QUEUE_BYTES_MAX = 4 << 20  # per port; a machine that does not read (paused) loses what exceeds it, as on a real switch
+HOST_PORT = 253  # the link to the host; faults leave it alone, so that an isolated node can be inspected
 READ_BYTES = 1 << 18
 CLUSTER_PORT = 7447  # UDP: what the machines' kernels say to each other
 RECENT_FRAMES_MAX = 4096  # frames of the cluster that are remembered, of all links together
@@ -99,7 +100,7 @@ class Switch:
         if known is not None:
             return [known] if known != source else []
         everyone = [0] if self.gateway else []
-        return [port for port in everyone + list(self.ports) if port != source]
+        return [port for port in everyone + list(self.ports) if port != source and (port != HOST_PORT or packets.is_for_host(raw))]
 
     def frame(self, source, raw, now):
         """A frame enters at a port."""
@@ -191,7 +192,7 @@ class Switch:
         for port in (a, b):
             if port is not None and port != 0 and port not in self.ports:
                 raise ValueError(f"there is no port {port}")
-        everyone = [0] + list(self.ports)
+        everyone = [0] + [port for port in self.ports if port != HOST_PORT]
         left, right = [a] if a is not None else everyone, [b] if b is not None else everyone
         result = {(x, y) for x in left for y in right if x != y}
         return result if command.get("one_way") else result | {(y, x) for x, y in result}
@@ -242,9 +243,17 @@ class Server:
         self.handlers = {}
         self.control = self.listen(os.path.join(folder, "switch"), self.accept_control)
         for number in range(1, nodes + 1):
-            port = Port(number, None)
-            port.listener = self.listen(os.path.join(folder, f"port{number}"), lambda _, p=port: self.accept_port(p))
-            switch.ports[number] = port
+            self.add_port(number, os.path.join(folder, f"port{number}"))
+
+    def add_port(self, number, path):
+        port = self.switch.ports[number] = Port(number, None)
+        port.listener = self.listen(path, lambda _: self.accept_port(port))
+
+    def command(self, command):
+        if command["op"] != "plug_host":
+            return self.switch.command(command)
+        self.add_port(HOST_PORT, command["path"])
+        return {}
 
     def listen(self, path, handler):
         listener = socket.socket(socket.AF_UNIX)
@@ -332,7 +341,7 @@ class Server:
             line, _, rest = bytes(buffer).partition(b"\n")
             buffer[:] = rest
             try:
-                answer = dict(self.switch.command(json.loads(line)), ok=True)
+                answer = dict(self.command(json.loads(line)), ok=True)
             except (ValueError, KeyError, OSError) as error:
                 answer = {"ok": False, "error": str(error)}
             connection.sendall(json.dumps(answer).encode() + b"\n")

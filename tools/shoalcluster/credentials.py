@@ -1,0 +1,50 @@
+"""The runner's own SSH key and API token. They are kept in the cluster's folder and give the admin role."""
+import hashlib
+import os
+import secrets
+import shutil
+import subprocess
+from pathlib import Path
+
+IMAGE_INDEX_BYTES = 1 << 18  # an image begins with the names of its files
+
+
+def ssh_key_path(folder: str) -> Path:
+    return Path(folder, "id_ed25519")
+
+
+def public_key(folder: str) -> str:
+    """The public key, created on first use. Empty if OpenSSH is not installed."""
+    private = ssh_key_path(folder)
+    if not private.exists():
+        if not shutil.which("ssh-keygen"):
+            return ""
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "runner", "-f", private], check=True)
+    return private.with_suffix(".pub").read_text().strip()
+
+
+def token(folder: str) -> str:
+    path = Path(folder, "token")
+    if not path.exists():
+        path.touch(mode=0o600)
+        path.write_text(secrets.token_hex(16))
+    return path.read_text()
+
+
+def supports_access(build: str) -> bool:
+    """Releases without remote access reject its configuration keys."""
+    path = os.path.join(build, "shoal.img")
+    if not os.path.exists(path):
+        return False
+    with open(path, "rb") as image:
+        return b"svc/access\0" in image.read(IMAGE_INDEX_BYTES)
+
+
+def config_lines(folder: str, build: str, earlier: list[str]) -> list[str]:
+    """Lines for the end of a node's configuration. The last line of a key wins, so they repeat the user's own values."""
+    if not supports_access(build):
+        return []
+    given = {key.strip().lower(): value.partition("#")[0].strip() for key, _, value in (line.partition("=") for line in earlier)}
+    values = {"ssh_key": ", ".join(filter(None, [public_key(folder), given.get("ssh_key")])),
+              "api_token_sha256": given.get("api_token_sha256") or hashlib.sha256(token(folder).encode()).hexdigest()}
+    return [f"{key} = {value}" for key, value in values.items() if value]

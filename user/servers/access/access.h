@@ -1,0 +1,12 @@
+/* The entry points of bin/access. Each runs in a process of its own and returns its exit status. */
+#pragma once
+
+#define ACCESS_PROGRAM    "/bin/access"
+#define STARTUP_LISTENING (STARTUP_EXTRA + 2) /* the HTTPS server's listening socket */
+#define COUNT_OF(array)   (sizeof(array) / sizeof((array)[0]))
+
+int listen_main(int argc, char **argv);
+int manage_main(int argc, char **argv);
+int lease_main(int argc, char **argv);
+int https_main(int argc, char **argv); /* descriptor 0 is the first connection */
+int ssh_main(int argc, char **argv);   /* descriptor 0 is the connection */

@@ -1,0 +1,176 @@
+/* Finds who a public key or token belongs to, in the node's configuration and in the cluster's keys. */
+#include "credentials.h"
+
+#include <idl/cluster.h>
+#include <mbedtls/md.h>
+#include <os/log.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { DIGEST_BYTES = 32, READ_LIMIT_MS = 2000, RSA_2048_BASE64_BYTES = 368 };
+
+static const struct identity configured_admin = {ROLE_ADMIN, "shoal.conf"};
+
+bool has_quorum(void)
+{
+    struct cluster_status status;
+    return shoal_cluster_status(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS), &status) == E_OK && status.quorum;
+}
+
+err_t secret_read(const char *cluster_key, char text[SECRET_BYTES])
+{
+    uint32_t bytes = 0;
+    err_t err = E_NOT_DELIVERED;
+    if (has_quorum())
+        err =
+            cluster_get(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS), cluster_key, NULL, text, SHOAL_VALUE_MAX, &bytes);
+    if (err && err != E_NOT_FOUND)
+        err = cluster_get_local(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), cluster_key, NULL, text,
+                                SHOAL_VALUE_MAX, &bytes);
+    text[err ? 0 : bytes] = 0;
+    return err;
+}
+
+enum secret_state secret_obtain(const char *cluster_key, bool (*generate)(char text[SECRET_BYTES]),
+                                char text[SECRET_BYTES])
+{
+    if (secret_read(cluster_key, text) == E_OK)
+        return SECRET_STORED;
+    if (!generate(text))
+        return SECRET_FAILED;
+    err_t err = shoal_cluster_wait(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS));
+    if (!err)
+        err = has_quorum() ? shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), cluster_key, text, strlen(text),
+                                       SHOAL_ABSENT, NULL)
+                           : E_NOT_DELIVERED;
+    if (err == E_CONFLICT) /* another server was first */
+        return secret_read(cluster_key, text) ? SECRET_FAILED : SECRET_STORED;
+    if (err)
+        os_log("access: cannot store %s (%s); using a temporary one", cluster_key, os_error_text(err));
+    return err ? SECRET_TEMPORARY : SECRET_STORED;
+}
+
+static bool generate_host_key(char text[SECRET_BYTES])
+{
+    ssh_key key = NULL;
+    char *exported = NULL;
+    bool made = ssh_pki_generate(SSH_KEYTYPE_ED25519, 0, &key) == SSH_OK &&
+                ssh_pki_export_privkey_base64(key, NULL, NULL, NULL, &exported) == SSH_OK;
+    if (made)
+        strlcpy(text, exported, SECRET_BYTES);
+    free(exported);
+    ssh_key_free(key);
+    return made;
+}
+
+enum secret_state host_key_obtain(ssh_key *key_out)
+{
+    char text[SECRET_BYTES];
+    enum secret_state state = secret_obtain(SECRET_HOST_KEY, generate_host_key, text);
+    if (state == SECRET_FAILED || ssh_pki_import_privkey_base64(text, NULL, NULL, NULL, key_out) != SSH_OK)
+        return SECRET_FAILED;
+    return state;
+}
+
+static void to_hex(const unsigned char bytes[DIGEST_BYTES], char text[DIGEST_TEXT_BYTES])
+{
+    for (size_t i = 0; i < DIGEST_BYTES; i++)
+        snprintf(text + 2 * i, 3, "%02x", bytes[i]);
+}
+
+ssh_key public_key_parse(const char *line)
+{
+    char type[64], base64[3000];
+    ssh_key key = NULL;
+    if (sscanf(line, "%63s %2999s", type, base64) != 2 || strstr(type, "-cert-"))
+        return NULL;
+    enum ssh_keytypes_e kind = ssh_key_type_from_name(type);
+    if (kind == SSH_KEYTYPE_UNKNOWN || (kind == SSH_KEYTYPE_RSA && strlen(base64) < RSA_2048_BASE64_BYTES))
+        return NULL;
+    return ssh_pki_import_pubkey_base64(base64, kind, &key) == SSH_OK ? key : NULL;
+}
+
+bool public_key_digest(ssh_key key, char digest[DIGEST_TEXT_BYTES])
+{
+    unsigned char *hash;
+    size_t bytes;
+    if (ssh_get_publickey_hash(key, SSH_PUBLICKEY_HASH_SHA256, &hash, &bytes) != SSH_OK)
+        return false;
+    to_hex(hash, digest);
+    ssh_clean_pubkey_hash(&hash);
+    return true;
+}
+
+void text_digest(const char *text, char digest[DIGEST_TEXT_BYTES])
+{
+    unsigned char hash[DIGEST_BYTES];
+    int error =
+        mbedtls_md(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256), (const unsigned char *)text, strlen(text), hash);
+    OS_ASSERT(error == 0);
+    to_hex(hash, digest);
+}
+
+bool token_generate(char token[DIGEST_TEXT_BYTES])
+{
+    unsigned char bits[DIGEST_BYTES];
+    if (getentropy(bits, sizeof bits))
+        return false;
+    to_hex(bits, token);
+    return true;
+}
+
+struct identity identity_read(const char *cluster_key)
+{
+    struct identity who = {ROLE_NONE, ""};
+    char record[SECRET_BYTES], role[8];
+    if (secret_read(cluster_key, record) == E_OK && sscanf(record, "%7s %63s", role, who.name) == 2)
+        who.role = role_parse(role);
+    return who;
+}
+
+static struct identity identity_stored(const char *kind, const char *digest)
+{
+    char cluster_key[SHOAL_KEY_MAX + 1];
+    snprintf(cluster_key, sizeof cluster_key, CREDENTIAL_PREFIX "%s/%s", kind, digest);
+    return identity_read(cluster_key);
+}
+
+static bool key_matches(const char *entry, const char *digest)
+{
+    char own[DIGEST_TEXT_BYTES];
+    ssh_key key = public_key_parse(entry);
+    if (!key)
+        os_log("access: shoal.conf: ssh_key: '%.24s' is not a supported OpenSSH public key", entry);
+    bool same = key && public_key_digest(key, own) && strcmp(own, digest) == 0;
+    ssh_key_free(key);
+    return same;
+}
+
+static bool is_configured_key(const char *digest)
+{
+    const char *value = getenv("ssh_key");
+    char *entries = value ? strdup(value) : NULL, *rest = entries;
+    bool found = false;
+    while (rest && !found)
+        found = key_matches(strsep(&rest, ","), digest);
+    free(entries);
+    return found;
+}
+
+struct identity identity_of_ssh_key(ssh_key key)
+{
+    char digest[DIGEST_TEXT_BYTES];
+    if (!public_key_digest(key, digest))
+        return (struct identity){ROLE_NONE, ""};
+    return is_configured_key(digest) ? configured_admin : identity_stored("ssh", digest);
+}
+
+struct identity identity_of_token(const char *token)
+{
+    char digest[DIGEST_TEXT_BYTES];
+    text_digest(token, digest);
+    const char *configured = getenv("api_token_sha256");
+    return configured && strcmp(configured, digest) == 0 ? configured_admin : identity_stored("token", digest);
+}

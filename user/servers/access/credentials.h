@@ -1,0 +1,46 @@
+/* Credentials and server secrets. They are cluster keys under a prefix that the kernel reserves for the `key` class. */
+#pragma once
+
+#include "role.h"
+
+#include <libssh/libssh.h>
+#include <shoal/keys.h>
+
+#define ACCESS_PREFIX     ".shoal/access/"
+#define CREDENTIAL_PREFIX ACCESS_PREFIX "credentials/" /* then "ssh/" or "token/", and a SHA-256 in hex */
+#define SECRET_HOST_KEY   ACCESS_PREFIX "host-key"
+#define SECRET_AUTHORITY  ACCESS_PREFIX "tls-authority"
+#define SECRET_TLS_KEY    ACCESS_PREFIX "tls-key"
+#define SECRET_TLS_CUSTOM ACCESS_PREFIX "tls-custom"
+#define SECRET_BYTES      (SHOAL_VALUE_MAX + 1)
+#define IDENTITY_NAME_MAX 63
+#define DIGEST_TEXT_BYTES 65
+#define CLUSTER_LIMIT_MS  10000u
+
+struct identity {
+    enum role role; /* ROLE_NONE: unknown */
+    char name[IDENTITY_NAME_MAX + 1];
+};
+
+struct identity identity_of_ssh_key(ssh_key key);
+struct identity identity_of_token(const char *token);
+/* Reads the record "ROLE NAME" at a cluster key. */
+struct identity identity_read(const char *cluster_key);
+
+/* Parses "TYPE BASE64 [COMMENT]". Returns NULL if it is no public key. */
+ssh_key public_key_parse(const char *line);
+bool public_key_digest(ssh_key key, char digest[DIGEST_TEXT_BYTES]);
+void text_digest(const char *text, char digest[DIGEST_TEXT_BYTES]);
+/* 256 random bits in hex. */
+bool token_generate(char token[DIGEST_TEXT_BYTES]);
+
+bool has_quorum(void);
+
+/* Reads a key as text: linearizably if the node has a quorum, otherwise from its own copy. */
+err_t secret_read(const char *cluster_key, char text[SECRET_BYTES]);
+
+enum secret_state { SECRET_FAILED, SECRET_TEMPORARY, SECRET_STORED };
+/* Reads a secret, and generates it on first use. It is temporary if the cluster cannot store it. */
+enum secret_state secret_obtain(const char *cluster_key, bool (*generate)(char text[SECRET_BYTES]),
+                                char text[SECRET_BYTES]);
+enum secret_state host_key_obtain(ssh_key *key_out);

@@ -1,0 +1,126 @@
+/* Error responses and query parameters. */
+#include "access.h"
+#include "http.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+bool refuse(struct exchange *x, int status, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(x->error, sizeof x->error, format, arguments);
+    va_end(arguments);
+    x->status = status;
+    return false;
+}
+
+bool succeeded(struct exchange *x, err_t err)
+{
+    static const struct {
+        err_t err;
+        int status;
+        const char *text;
+    } errors[] = {
+        {E_INVALID, 400, "invalid argument"},
+        {E_NO_RIGHT, 403, "this needs the admin role"},
+        {E_NOT_FOUND, 404, "not found"},
+        {E_BUSY, 409, "the lock is held"},
+        {E_WRONG_TYPE, 409, "the name is in use by a semaphore, election or barrier"},
+        {E_CONFLICT, 412, "the condition does not hold; nothing was changed"},
+        {E_TOO_LONG, 413, "the name or value is too long"},
+        {E_NOT_DELIVERED, 503, "this node has no quorum or is overloaded; nothing was changed"},
+        {E_NO_MEMORY, 503, "this node is out of memory"},
+        {E_TIMED_OUT, 504, "the cluster did not answer in time"},
+        {E_UNKNOWN, 504, "the cluster did not answer in time; a change may still be committed"},
+        {E_FULL, 507, "a table of the cluster or of this node is full"},
+    };
+    for (size_t i = 0; i < COUNT_OF(errors); i++)
+        if (errors[i].err == err)
+            return refuse(x, errors[i].status, "%s", errors[i].text);
+    return err == E_OK || refuse(x, 500, "%s", shoal_error_text(err));
+}
+
+bool url_decode(struct exchange *x, const char *from, size_t bytes, char to[SHOAL_KEY_MAX + 1])
+{
+    size_t used = 0;
+    for (size_t i = 0; i < bytes; i++) {
+        char c = from[i];
+        if (c == '%') {
+            if (bytes - i < 3 || !isxdigit((unsigned char)from[i + 1]) || !isxdigit((unsigned char)from[i + 2]))
+                return refuse(x, 400, "invalid percent-encoding in the URL");
+            c = (char)strtol((char[]){from[i + 1], from[i + 2], 0}, NULL, 16);
+            i += 2;
+        }
+        if (c == 0 || used == SHOAL_KEY_MAX)
+            return refuse(x, 400, "a name has at most %u bytes and no zero byte", SHOAL_KEY_MAX);
+        to[used++] = c;
+    }
+    to[used] = 0;
+    return true;
+}
+
+static const char *next_item(const char *list, const char *separator)
+{
+    list += strcspn(list, separator);
+    return list + strspn(list, separator);
+}
+
+bool query_check(struct exchange *x, const char *known)
+{
+    for (const char *at = x->query; *at; at = next_item(at, "&")) {
+        size_t length = strcspn(at, "=&");
+        const char *word = known;
+        while (*word && (strcspn(word, " ") != length || strncmp(word, at, length) != 0))
+            word = next_item(word, " ");
+        if (!*word)
+            return refuse(x, 400, "unknown parameter '%.*s'; known: %s", (int)length, at, *known ? known : "none");
+        if (at[length] != '=')
+            return refuse(x, 400, "parameter '%.*s' has no value", (int)length, at);
+    }
+    return true;
+}
+
+static const char *query_find(const struct exchange *x, const char *name)
+{
+    size_t length = strlen(name);
+    for (const char *at = x->query; *at; at = next_item(at, "&"))
+        if (strncmp(at, name, length) == 0 && at[length] == '=')
+            return at + length + 1;
+    return NULL;
+}
+
+bool query_text(struct exchange *x, const char *name, char value[SHOAL_KEY_MAX + 1])
+{
+    const char *found = query_find(x, name);
+    return url_decode(x, found, found ? strcspn(found, "&") : 0, value);
+}
+
+bool query_number(struct exchange *x, const char *name, uint64_t least, uint64_t most, uint64_t *value)
+{
+    char *end;
+    const char *found = query_find(x, name);
+    if (!found)
+        return true;
+    errno = 0;
+    *value = strtoull(found, &end, 10);
+    if (errno || !isdigit((unsigned char)*found) || (*end && *end != '&') || *value < least || *value > most)
+        return refuse(x, 400, "%s must be a number from %llu to %llu", name, (unsigned long long)least,
+                      (unsigned long long)most);
+    return true;
+}
+
+void json_fence(struct json *j, uint64_t fence)
+{
+    char digits[24];
+    snprintf(digits, sizeof digits, "%llu", (unsigned long long)fence);
+    json_string(j, "fence", digits);
+}
+
+bool is_internal(const char *name)
+{
+    return strncmp(name, ".shoal/", strlen(".shoal/")) == 0;
+}

@@ -1,0 +1,205 @@
+/* /metrics in the Prometheus text format. docs/operations/monitoring.md lists the series. */
+#include "access.h"
+#include "http.h"
+
+#include <cJSON.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <shoal/locks.h>
+#include <shoal/nodes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { STATUS_CODES = 600, NODE_UP = 1, NODE_REMOVED = 3, RAFT_LEADER = 4, JOBS_LABELLED_MAX = 200 };
+#define NS_PER_S 1e9
+
+static _Atomic uint64_t responses[STATUS_CODES];
+
+void metrics_count_response(int status)
+{
+    responses[status % STATUS_CODES]++;
+}
+
+/* ---- the format ---- */
+
+struct page {
+    FILE *out;
+    const char *family;
+};
+
+static void family(struct page *p, const char *name, const char *help)
+{
+    p->family = name;
+    fprintf(p->out, "# HELP shoal_%s %s\n# TYPE shoal_%s %s\n", name, help, name,
+            strstr(name, "_total") ? "counter" : "gauge");
+}
+
+static void write_label(FILE *out, const char *name, const char *value)
+{
+    fprintf(out, "%s=\"", name);
+    for (; *value; value++) {
+        if (strchr("\\\"\n", *value))
+            fputc('\\', out);
+        fputc(*value == '\n' ? 'n' : *value, out);
+    }
+    fputc('"', out);
+}
+
+/* `labels` alternates names and values, and ends with NULL. */
+static void write_sample(struct page *p, double value, const char *const labels[])
+{
+    fprintf(p->out, "shoal_%s", p->family);
+    for (size_t i = 0; labels[i]; i += 2) {
+        fputc(i ? ',' : '{', p->out);
+        write_label(p->out, labels[i], labels[i + 1]);
+    }
+    fprintf(p->out, "%s %.16g\n", labels[0] ? "}" : "", value);
+}
+#define SAMPLE(p, value, ...)        write_sample(p, (double)(value), (const char *[]){__VA_ARGS__, NULL})
+#define METRIC(p, name, value, help) (family(p, name, help), SAMPLE(p, value, NULL))
+
+/* ---- this node ---- */
+
+static void write_machine(struct page *p)
+{
+    struct system_info m = {0};
+    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&m, 0, 0, 0);
+    family(p, "build_info", "The version that this node runs.");
+    SAMPLE(p, 1, "version", m.version);
+    METRIC(p, "uptime_seconds", shoal_now_ns() / NS_PER_S, "Time since this node booted.");
+    METRIC(p, "cpus", m.cpus, "Running CPUs.");
+    METRIC(p, "cpu_idle_seconds_total", m.idle_ns / NS_PER_S, "Idle time, summed over CPUs.");
+    METRIC(p, "memory_bytes", m.usable_bytes, "Usable memory.");
+    METRIC(p, "memory_free_bytes", m.free_bytes, "Free memory.");
+    family(p, "http_responses_total", "Responses since the HTTPS server started.");
+    for (int status = 0; status < STATUS_CODES; status++) {
+        char code[12];
+        if (responses[status] || status == 200)
+            SAMPLE(p, responses[status], "code", itoa(status, code, 10));
+    }
+}
+
+static void write_raft(struct page *p, const struct cluster_status *s)
+{
+    METRIC(p, "raft_quorum", s->quorum, "Whether this node sees a leader with a quorum.");
+    METRIC(p, "raft_leader", s->role == RAFT_LEADER, "Whether this node is the leader.");
+    METRIC(p, "raft_voter", s->voter, "Whether this node votes.");
+    METRIC(p, "raft_durable", s->durable, "Whether this node's log is on a disk.");
+    METRIC(p, "raft_term", s->term, "Current term.");
+    METRIC(p, "raft_commit_index", s->commit, "Last committed entry.");
+    METRIC(p, "raft_applied_index", s->applied, "Last applied entry.");
+    METRIC(p, "raft_durable_index", s->durable_index, "Last entry flushed to the log.");
+    METRIC(p, "link_sent_bytes_total", s->bytes_sent, "Bytes sent on cluster links.");
+    METRIC(p, "link_received_bytes_total", s->bytes_received, "Bytes received on cluster links.");
+    family(p, "link_rejected_frames_total", "Cluster frames that were dropped.");
+    SAMPLE(p, s->frames_wrong_key, "reason", "wrong_key");
+    SAMPLE(p, s->frames_replayed, "reason", "replayed");
+    SAMPLE(p, s->frames_damaged, "reason", "damaged");
+    SAMPLE(p, s->frames_foreign, "reason", "foreign");
+}
+
+/* ---- the cluster ---- */
+
+static void write_nodes(struct page *p, handle_t cluster)
+{
+    struct cluster_node nodes[NODES_MAX];
+    char number[12];
+    uint32_t count = 0;
+    shoal_nodes(cluster, api_deadline(), nodes, NODES_MAX, &count);
+    family(p, "node_up", "Whether this node hears from a member.");
+    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
+        if (n->node && n->state != NODE_REMOVED)
+            SAMPLE(p, n->state == NODE_UP, "node", utoa(n->node, number, 10), "name", n->name);
+}
+
+static bool write_locks(struct page *p, handle_t cluster)
+{
+    struct shoal_locks locks;
+    const struct cluster_lock *lock;
+    uint64_t holders = 0, waiters = 0, deadline = api_deadline();
+    err_t err;
+    shoal_locks_begin(&locks, cluster);
+    while ((err = shoal_locks_next(&locks, deadline, &lock)) == E_OK) {
+        holders += is_internal(lock->name) ? 0 : lock->holders;
+        waiters += is_internal(lock->name) ? 0 : lock->waiters;
+    }
+    if (err != E_NOT_FOUND)
+        return false;
+    METRIC(p, "lock_holders", holders, "Holders of locks in the cluster.");
+    METRIC(p, "lock_waiters", waiters, "Requests that wait for a lock.");
+    return true;
+}
+
+static double number_of(const cJSON *object, const char *field)
+{
+    return cJSON_GetNumberValue(cJSON_GetObjectItem(object, field));
+}
+
+static const char *text_of(const cJSON *object, const char *field)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(object, field));
+    return text ? text : "";
+}
+
+static void write_jobs(struct page *p, const cJSON *jobs)
+{
+    static const char *const states[] = {"pending", "running", "succeeded", "failed", "stopping", "stopped"};
+    enum { TASK_STATES = 4 }; /* the first of `states` */
+    family(p, "jobs", "Jobs in the cluster's table.");
+    for (size_t i = 0; i < COUNT_OF(states); i++) {
+        unsigned count = 0;
+        for (const cJSON *job = jobs->child; job; job = job->next)
+            count += strcmp(text_of(job, "state"), states[i]) == 0;
+        SAMPLE(p, count, "state", states[i]);
+    }
+    family(p, "job_tasks", "Tasks of unfinished jobs.");
+    unsigned labelled = 0;
+    for (const cJSON *job = jobs->child; job && labelled < JOBS_LABELLED_MAX; job = job->next) {
+        char id[24];
+        if (number_of(job, "pending") + number_of(job, "running") == 0)
+            continue;
+        labelled++;
+        snprintf(id, sizeof id, "%.0f", number_of(job, "id"));
+        for (size_t i = 0; i < TASK_STATES; i++)
+            SAMPLE(p, number_of(job, states[i]), "id", id, "name", text_of(job, "name"), "state", states[i]);
+    }
+}
+
+static void write_fs(struct page *p, const cJSON *fs) {}
+
+/* Writes metrics from the JSON response of another route. Its failure does not fail the scrape. */
+static bool write_from(struct page *p, enum role role, handler *source, void (*convert)(struct page *, const cJSON *))
+{
+    char *text = NULL;
+    size_t bytes = 0;
+    struct exchange inner = {.role = role, .json.out = open_memstream(&text, &bytes)};
+    if (!inner.json.out)
+        return false;
+    source(&inner);
+    cJSON *value = fclose(inner.json.out) || inner.error[0] ? NULL : cJSON_ParseWithLength(text, bytes);
+    free(text);
+    if (!value)
+        return false;
+    convert(p, value);
+    cJSON_Delete(value);
+    return true;
+}
+
+void api_metrics(struct exchange *x)
+{
+    struct page p = {.out = x->json.out};
+    struct cluster_status status;
+    if (!succeeded(x, shoal_cluster_status(x->cluster, api_deadline(), &status)))
+        return;
+    x->type = "text/plain; version=0.0.4; charset=utf-8";
+    write_machine(&p);
+    write_raft(&p, &status);
+    write_nodes(&p, x->cluster);
+    bool locks = status.quorum && write_locks(&p, x->cluster);
+    bool jobs = locks && write_from(&p, x->role, api_jobs, write_jobs);
+    bool fs = locks && write_from(&p, x->role, api_fs, write_fs);
+    family(&p, "collector_success", "Whether a group of cluster-wide metrics could be read.");
+    SAMPLE(&p, locks, "collector", "locks");
+    SAMPLE(&p, jobs, "collector", "jobs");
+    SAMPLE(&p, fs, "collector", "fs");
+}

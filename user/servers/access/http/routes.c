@@ -1,0 +1,152 @@
+/* Rate limits, authentication, and the table of routes. web/openapi.yaml describes the same routes. */
+#include "access.h"
+#include "connection.h"
+#include "http.h"
+#include "rate.h"
+
+#include <os/log.h>
+#include <pthread.h>
+#include <string.h>
+
+enum { REQUESTS_PER_SECOND = 500, FAILURES_PER_SECOND = 2, FAILURES_BURST = 20, PEER_BUCKETS = 251 };
+enum needs { NOTHING, TOKEN, QUORUM /* and a token */ };
+
+static const struct route {
+    const char *method, *pattern, *parameters;
+    enum needs needs;
+    handler *handle;
+} routes[] = {
+    {"GET", "/healthz", "", NOTHING, api_health},
+    {"GET", "/metrics", "", TOKEN, api_metrics},
+    {"GET", "/v1/status", "", TOKEN, api_status},
+    {"GET", "/v1/nodes", "", TOKEN, api_nodes},
+    {"POST", "/v1/nodes/*/drain", "", QUORUM, api_node_drain},
+    {"POST", "/v1/nodes/*/resume", "", QUORUM, api_node_resume},
+    {"GET", "/v1/jobs", "", QUORUM, api_jobs},
+    {"POST", "/v1/jobs", "", QUORUM, api_job_submit},
+    {"GET", "/v1/jobs/*/logs", "rank", QUORUM, api_job_logs},
+    {"GET", "/v1/jobs/*/why", "", QUORUM, api_job_why},
+    {"POST", "/v1/jobs/*/stop", "", QUORUM, api_job_stop},
+    {"POST", "/v1/jobs/*/scale", "count", QUORUM, api_job_scale},
+    {"GET", "/v1/jobs/*", "", QUORUM, api_job_show},
+    {"GET", "/v1/keys", "prefix after limit", QUORUM, api_keys},
+    {"GET", "/v1/keys/*", "", QUORUM, api_key_get},
+    {"PUT", "/v1/keys/*", "if_revision lock fence", QUORUM, api_key_put},
+    {"DELETE", "/v1/keys/*", "if_revision lock fence", QUORUM, api_key_delete},
+    {"GET", "/v1/watch", "prefix revision part wait_ms", QUORUM, api_watch},
+    {"GET", "/v1/locks", "", QUORUM, api_locks},
+    {"POST", "/v1/locks/*", "ttl_ms wait_ms shared", QUORUM, api_lock_acquire},
+    {"PUT", "/v1/leases/*", "", QUORUM, api_lease_renew},
+    {"DELETE", "/v1/leases/*", "", QUORUM, api_lease_release},
+    {"GET", "/v1/fs", "", QUORUM, api_fs},
+};
+
+static const struct asset {
+    const char *url, *file, *type;
+} assets[] = {
+    {"/", "index.html", "text/html; charset=utf-8"},      {"/dashboard.css", "dashboard.css", "text/css"},
+    {"/dashboard.js", "dashboard.js", "text/javascript"}, {"/plots.js", "plots.js", "text/javascript"},
+    {"/views.js", "views.js", "text/javascript"},         {"/dygraph.js", "dygraph.js.gz", "text/javascript"},
+    {"/openapi.yaml", "openapi.yaml", TYPE_TEXT},
+};
+
+static bool admit(struct rate buckets[PEER_BUCKETS], uint32_t peer, uint32_t per_second, uint32_t burst)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    struct rate *rate = &buckets[peer % PEER_BUCKETS];
+    pthread_mutex_lock(&lock);
+    rate->per_second = per_second;
+    rate->burst = burst;
+    bool admitted = rate_admit(rate, shoal_now_ns());
+    pthread_mutex_unlock(&lock);
+    return admitted;
+}
+
+static bool authenticate(struct exchange *x)
+{
+    static const char scheme[] = "Bearer ";
+    static struct rate failures[PEER_BUCKETS];
+    char address[ADDRESS_TEXT_BYTES];
+    if (strncasecmp(x->authorization, scheme, strlen(scheme)) != 0)
+        return refuse(x, 401, "send a token in the header 'Authorization: Bearer TOKEN'");
+    x->role = identity_of_token(x->authorization + strlen(scheme)).role;
+    if (x->role != ROLE_NONE) {
+        x->cluster = role_cluster(x->role);
+        return true;
+    }
+    if (!admit(failures, x->peer, FAILURES_PER_SECOND, FAILURES_BURST))
+        return refuse(x, 429, "too many invalid tokens");
+    os_log("https: refused a token from %s", address_text(x->peer, address));
+    return refuse(x, 401, "invalid token");
+}
+
+/* A pattern has at most one `*`, which matches one or more characters. */
+static bool matches(const char *pattern, const char *path)
+{
+    size_t head = strcspn(pattern, "*");
+    if (!pattern[head])
+        return strcmp(pattern, path) == 0;
+    const char *tail = pattern + head + 1;
+    return strlen(path) >= strlen(pattern) && strncmp(pattern, path, head) == 0 &&
+           strcmp(path + strlen(path) - strlen(tail), tail) == 0;
+}
+
+static void follow(struct exchange *x, const struct route *r)
+{
+    const char *star = strchr(r->pattern, '*');
+    if ((r->needs != NOTHING && !authenticate(x)) || !query_check(x, r->parameters))
+        return;
+    if (star && !url_decode(x, x->url + (star - r->pattern), strlen(x->url) - strlen(r->pattern) + 1, x->name))
+        return;
+    if (r->needs == QUORUM && !has_quorum())
+        refuse(x, 503, "this node has no quorum; try another node");
+    else
+        r->handle(x);
+}
+
+static void send_asset(struct exchange *x, const struct asset *asset)
+{
+    char path[64], chunk[4000];
+    snprintf(path, sizeof path, "/share/web/%s", asset->file);
+    FILE *file = fopen(path, "r");
+    for (size_t bytes; file && (bytes = fread(chunk, 1, sizeof chunk, file));)
+        fwrite(chunk, 1, bytes, x->json.out);
+    if (!file || ferror(file))
+        refuse(x, 500, "cannot read %s", path);
+    if (file)
+        fclose(file);
+    x->type = asset->type;
+    x->gzipped = strstr(path, ".gz") != NULL;
+}
+
+static void split_query(struct exchange *x)
+{
+    char *query = x->url + strcspn(x->url, "?");
+    if (*query)
+        *query++ = 0;
+    x->query = query;
+    while ((query = strchr(query, '+')))
+        *query = ' ';
+}
+
+void route(struct exchange *x)
+{
+    static struct rate requests[PEER_BUCKETS];
+    bool path_exists = false;
+    if (!admit(requests, x->peer, REQUESTS_PER_SECOND, REQUESTS_PER_SECOND)) {
+        refuse(x, 429, "more than %d requests per second", REQUESTS_PER_SECOND);
+        return;
+    }
+    split_query(x);
+    for (const struct asset *asset = assets; asset < assets + COUNT_OF(assets); asset++)
+        if (strcmp(x->method, "GET") == 0 && strcmp(x->url, asset->url) == 0)
+            return send_asset(x, asset);
+    for (const struct route *r = routes; r < routes + COUNT_OF(routes); r++) {
+        if (!matches(r->pattern, x->url))
+            continue;
+        if (strcmp(r->method, x->method) == 0)
+            return follow(x, r);
+        path_exists = true;
+    }
+    refuse(x, path_exists ? 405 : 404, "no such %s; see /openapi.yaml", path_exists ? "method for this path" : "path");
+}

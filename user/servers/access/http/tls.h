@@ -1,0 +1,20 @@
+/* TLS on a socket handle. */
+#pragma once
+
+#include <abi/types.h>
+#include <mbedtls/ssl.h>
+
+struct tls {
+    handle_t socket;
+    uint64_t deadline; /* for every call below; the caller moves it */
+    mbedtls_ssl_context ssl;
+};
+
+/* Loads the certificate. Call it once, before any connection. */
+bool tls_configure(void);
+/* tls_close() must follow, also after a failure. */
+bool tls_handshake(struct tls *tls);
+/* Returns 0 at the end of the connection, on an error and at the deadline. */
+size_t tls_read(struct tls *tls, char *to, size_t capacity);
+bool tls_write(struct tls *tls, const char *from, size_t bytes);
+void tls_close(struct tls *tls);

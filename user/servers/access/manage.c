@@ -1,0 +1,230 @@
+/* The `access` command: manages SSH keys, API tokens and the servers' own keys for the whole cluster. */
+#include "access.h"
+#include "certificate.h"
+
+#include <err.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.@-"
+
+static const char usage[] =
+    "usage: access list                                 list SSH keys and API tokens\n"
+    "       access add-key NAME [--role ROLE] [KEY]     allow an SSH public key (default: read it from stdin)\n"
+    "       access add-token NAME [--role ROLE]         create an API token and print it once\n"
+    "       access remove NAME                          revoke all keys and tokens of NAME\n"
+    "       access host-key                             print the SSH host key\n"
+    "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
+    "       access set-certificate                      use the PEM key and certificate on stdin for HTTPS\n"
+    "       access reset-server-keys                    discard the host key and the certificates\n"
+    "ROLE is user (the default) or admin.\n";
+
+struct arguments {
+    struct identity who;
+    char rest[SECRET_BYTES]; /* the arguments after NAME, joined with spaces */
+};
+
+static void check(err_t error)
+{
+    if (error)
+        errx(1, "%s", error == E_NOT_DELIVERED ? "this node has no quorum" : shoal_error_text(error));
+}
+
+/* Reads all of standard input and skips a byte order mark. */
+static const char *read_input(void)
+{
+    static char text[SECRET_BYTES + 1];
+    if (fread(text, 1, SECRET_BYTES, stdin) > SHOAL_VALUE_MAX)
+        errx(2, "the input is longer than %u bytes", SHOAL_VALUE_MAX);
+    return strncmp(text, "\xef\xbb\xbf", 3) == 0 ? text + 3 : text;
+}
+
+static void store(const char *kind, const char *digest, const struct identity *who)
+{
+    char key[SHOAL_KEY_MAX + 1], record[IDENTITY_NAME_MAX + 8];
+    snprintf(key, sizeof key, CREDENTIAL_PREFIX "%s/%s", kind, digest);
+    snprintf(record, sizeof record, "%s %s", role_name(who->role), who->name);
+    check(shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), key, record, strlen(record), SHOAL_ANY_REVISION,
+                    NULL));
+}
+
+static void add_key(const struct arguments *arguments)
+{
+    char digest[DIGEST_TEXT_BYTES];
+    const char *line = arguments->rest[0] ? arguments->rest : read_input();
+    const char *after = line + strcspn(line, "\r\n");
+    if (strstr(line, "PRIVATE KEY"))
+        errx(2, "this is a private key; give the .pub file");
+    if (after[strspn(after, " \t\r\n")])
+        errx(2, "the input has several lines; add one key at a time");
+    ssh_key key = public_key_parse(line);
+    if (!key || !public_key_digest(key, digest))
+        errx(2, "expected a public key such as 'ssh-ed25519 AAAA...' (Ed25519, ECDSA, or RSA of 2048 bits or more)");
+    ssh_key_free(key);
+    store("ssh", digest, &arguments->who);
+}
+
+static void add_token(const struct arguments *arguments)
+{
+    char token[DIGEST_TEXT_BYTES], digest[DIGEST_TEXT_BYTES];
+    if (!token_generate(token))
+        errx(1, "this node has no entropy source");
+    text_digest(token, digest);
+    store("token", digest, &arguments->who);
+    puts(token);
+}
+
+/* Returns the cluster key of the next credential, or NULL after the last. */
+static const char *next_credential(struct shoal_keys *keys)
+{
+    struct shoal_key key;
+    err_t error = shoal_keys_next(keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key);
+    if (error == E_NOT_FOUND)
+        return NULL;
+    check(error);
+    return key.name;
+}
+
+static void list(const struct arguments *arguments)
+{
+    struct shoal_keys keys;
+    check(shoal_keys_begin(&keys, shoal_cluster(), CREDENTIAL_PREFIX));
+    printf("%-20s %-6s %s\n", "NAME", "ROLE", "CREDENTIAL");
+    if (getenv("ssh_key"))
+        printf("%-20s %-6s %s\n", "(shoal.conf)", "admin", "ssh_key");
+    if (getenv("api_token_sha256"))
+        printf("%-20s %-6s %s\n", "(shoal.conf)", "admin", "api_token_sha256");
+    for (const char *key; (key = next_credential(&keys));) {
+        struct identity who = identity_read(key);
+        printf("%-20s %-6s %.22s\n", who.name, role_name(who.role), key + strlen(CREDENTIAL_PREFIX));
+    }
+}
+
+static void delete_key(const char *key)
+{
+    err_t error = shoal_delete(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), key, SHOAL_ANY_REVISION);
+    check(error == E_NOT_FOUND ? E_OK : error);
+}
+
+static void remove_name(const struct arguments *arguments)
+{
+    struct shoal_keys keys;
+    bool found = false;
+    check(shoal_keys_begin(&keys, shoal_cluster(), CREDENTIAL_PREFIX));
+    for (const char *key; (key = next_credential(&keys));) {
+        struct identity who = identity_read(key);
+        if (strcmp(who.name, arguments->who.name) != 0)
+            continue;
+        delete_key(key);
+        found = true;
+    }
+    if (!found)
+        errx(1, "%s has no key or token; see `access list`", arguments->who.name);
+}
+
+static void print_host_key(const struct arguments *arguments)
+{
+    ssh_key key;
+    char *base64;
+    if (host_key_obtain(&key) != SECRET_STORED || ssh_pki_export_pubkey_base64(key, &base64) != SSH_OK)
+        errx(1, "cannot create the host key; see `log access`");
+    printf("ssh-ed25519 %s\n", base64);
+    free(base64);
+    ssh_key_free(key);
+}
+
+static void print_certificate(const struct arguments *arguments)
+{
+    char pem[SECRET_BYTES];
+    const char *public_part = authority_obtain(pem) == SECRET_STORED ? strstr(pem, "-----BEGIN CERTIFICATE") : NULL;
+    if (!public_part)
+        errx(1, "cannot create the certificate; see `log access`");
+    fputs(public_part, stdout);
+}
+
+static void set_certificate(const struct arguments *arguments)
+{
+    static struct certificate certificate;
+    const char *pem = read_input();
+    if (!certificate_parse(pem, &certificate))
+        errx(2, "expected an unencrypted ECDSA or RSA private key and its certificate, in PEM format");
+    check(shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), SECRET_TLS_CUSTOM, pem, strlen(pem),
+                    SHOAL_ANY_REVISION, NULL));
+    puts("Stored. A node uses it after `service stop access`.");
+}
+
+static void reset_server_keys(const struct arguments *arguments)
+{
+    delete_key(SECRET_HOST_KEY);
+    delete_key(SECRET_AUTHORITY);
+    delete_key(SECRET_TLS_KEY);
+    delete_key(SECRET_TLS_CUSTOM);
+}
+
+static void parse_name(const char *name, struct identity *who)
+{
+    if (!name[0] || name[strspn(name, NAME_CHARACTERS)] ||
+        strlcpy(who->name, name, sizeof who->name) >= sizeof who->name)
+        errx(2, "a name has 1 to %d letters, digits or characters of '_.@-'", IDENTITY_NAME_MAX);
+}
+
+static void parse_arguments(char **argv, struct arguments *arguments)
+{
+    for (; *argv; argv++) {
+        if (strcmp(*argv, "--role") == 0) {
+            arguments->who.role = argv[1] ? role_parse(*++argv) : ROLE_NONE;
+            if (arguments->who.role == ROLE_NONE)
+                errx(2, "--role takes user or admin");
+        } else if (**argv == '-') {
+            errx(2, "unknown option %s; see `access --help`", *argv);
+        } else if (!arguments->who.name[0]) {
+            parse_name(*argv, &arguments->who);
+        } else {
+            strlcat(arguments->rest, " ", sizeof arguments->rest);
+            strlcat(arguments->rest, *argv, sizeof arguments->rest);
+        }
+    }
+}
+
+static void require_admin(void)
+{
+    uint32_t classes;
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    if (shoal_cluster_permits(shoal_cluster(), DEADLINE_NEVER, &classes, prefix) || !(classes & CLUSTER_MAY_KEY))
+        errx(1, "this command needs the admin role");
+}
+
+int manage_main(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        void (*run)(const struct arguments *arguments);
+        bool takes_name, takes_more;
+    } commands[] = {
+        {"list", list, false, false},
+        {"add-key", add_key, true, true},
+        {"add-token", add_token, true, false},
+        {"remove", remove_name, true, false},
+        {"host-key", print_host_key, false, false},
+        {"certificate", print_certificate, false, false},
+        {"set-certificate", set_certificate, false, false},
+        {"reset-server-keys", reset_server_keys, false, false},
+    };
+    static struct arguments arguments = {.who.role = ROLE_USER};
+    if (argc == 1 && strcmp(argv[0], "--help") == 0)
+        return fputs(usage, stdout) == EOF;
+    for (size_t i = 0; argc > 0 && i < COUNT_OF(commands); i++) {
+        if (strcmp(argv[0], commands[i].name) != 0)
+            continue;
+        parse_arguments(argv + 1, &arguments);
+        if (commands[i].takes_name != (arguments.who.name[0] != 0) || (arguments.rest[0] && !commands[i].takes_more))
+            break;
+        require_admin();
+        ssh_init();
+        commands[i].run(&arguments);
+        return fflush(stdout) != 0;
+    }
+    fputs(usage, stderr);
+    return 2;
+}

@@ -1,0 +1,51 @@
+/* Maps roles to capability handles. The kernel enforces the difference; the servers do not filter commands. */
+#include "role.h"
+
+#include <os/log.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SPAWN_LIMIT_MS 30000u
+
+const char *role_name(enum role role)
+{
+    return role == ROLE_ADMIN ? "admin" : role == ROLE_USER ? "user" : "none";
+}
+
+enum role role_parse(const char *name)
+{
+    return strcmp(name, "admin") == 0 ? ROLE_ADMIN : strcmp(name, "user") == 0 ? ROLE_USER : ROLE_NONE;
+}
+
+handle_t role_cluster(enum role role)
+{
+    OS_ASSERT(role != ROLE_NONE);
+    return os_startup_handle(role == ROLE_ADMIN ? STARTUP_CLUSTER : STARTUP_USER_CLUSTER);
+}
+
+err_t role_spawn(enum role role, struct spawn *spawn, struct spawned *spawned_out)
+{
+    uint32_t rights = RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO | RIGHT_LOG | (role == ROLE_ADMIN ? RIGHT_POWER : 0);
+    spawn->path = spawn->path ? spawn->path : spawn->arguments[0];
+    spawn->environment = environ;
+    spawn->directory = "/tmp";
+    spawn->deadline = os_deadline_ms(SPAWN_LIMIT_MS);
+    spawn->handles[STARTUP_CLUSTER] = role_cluster(role);
+    spawn->no_cluster = !role_cluster(role); /* or the child would inherit the admin's handle */
+    if (role == ROLE_ADMIN)
+        spawn->handles[STARTUP_SUPERVISOR] = os_startup_handle(STARTUP_SUPERVISOR);
+    err_t err = os_handle_dup(os_startup_handle(STARTUP_SYSTEM), rights, &spawn->handles[STARTUP_SYSTEM]);
+    if (!err)
+        err = os_lookup("names", spawn->deadline, &spawn->handles[STARTUP_NAMES]);
+    if (!err)
+        err = os_spawn_service(spawn->deadline, &spawn->service);
+    if (!err)
+        err = os_spawn(spawn, spawned_out);
+    os_handle_close(spawn->service);
+    os_handle_close(spawn->handles[STARTUP_NAMES]);
+    os_handle_close(spawn->handles[STARTUP_SYSTEM]);
+    return err;
+}

@@ -1,0 +1,248 @@
+/* Session channels: each runs a shell command or SFTP. libssh's callbacks only record requests; channels_step() moves
+ * the data, with back-pressure in both directions. */
+#include "access.h"
+#include "ssh.h"
+
+#include <abi/file.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <idl/control.h>
+#include <libssh/callbacks.h>
+#include <libssh/server.h>
+#include <os/log.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { STREAMS = 3, CHUNK_BYTES = 32000, STATUS_UNKNOWN = 255 };
+
+static struct channel {
+    ssh_channel ssh; /* NULL: this slot is free */
+    struct ssh_channel_callbacks_struct callbacks;
+    enum role role;
+    struct sftp_server *sftp;
+    struct spawned program;
+    bool program_ended, client_closed;
+    int streams[STREAMS];         /* our ends of the program's descriptors 0 to 2; -1 when closed */
+    int program_streams[STREAMS]; /* its ends, until it starts */
+    char *input;                  /* received, and not yet written to the program */
+    size_t input_bytes, input_written;
+} channels[CHANNELS_MAX];
+
+static void close_stream(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
+static void close_streams(int fds[STREAMS])
+{
+    for (int i = 0; i < STREAMS; i++)
+        close_stream(&fds[i]);
+}
+
+static bool is_started(const struct channel *c)
+{
+    return c->sftp || c->program.control;
+}
+
+/* ---- requests ---- */
+
+static err_t open_pipes(struct channel *c)
+{
+    for (int i = 0; i < STREAMS; i++) {
+        int ends[2];
+        if (pipe(ends))
+            return E_FULL;
+        c->streams[i] = ends[i == STDIN_FILENO];
+        c->program_streams[i] = ends[i != STDIN_FILENO];
+    }
+    return E_OK;
+}
+
+/* A NULL command starts a shell that reads its commands from the channel. */
+static int on_exec(ssh_session session, ssh_channel ssh, const char *command, void *context)
+{
+    struct channel *c = context;
+    if (is_started(c))
+        return SSH_ERROR;
+    struct spawn spawn = {.arguments = (char *[]){"/bin/sh", command ? "-c" : NULL, (char *)command, NULL}};
+    err_t err = open_pipes(c);
+    for (uint32_t i = 0; i < STREAMS; i++)
+        os_spawn_fd(&spawn, i, shoal_fd_handle(c->program_streams[i]));
+    if (!err)
+        err = role_spawn(c->role, &spawn, &c->program);
+    if (!err)
+        err = control_watch(c->program.control, DEADLINE_NEVER, server_notification(), 1ull << (c - channels));
+    close_streams(c->program_streams);
+    if (err) {
+        os_log("ssh: cannot start a shell: %s", os_error_text(err));
+        close_streams(c->streams);
+        return SSH_ERROR;
+    }
+    fcntl(c->streams[STDIN_FILENO], F_SETFL, O_NONBLOCK);
+    return SSH_OK;
+}
+
+static int on_shell(ssh_session session, ssh_channel ssh, void *context)
+{
+    return on_exec(session, ssh, NULL, context);
+}
+
+static int on_subsystem(ssh_session session, ssh_channel ssh, const char *name, void *context)
+{
+    struct channel *c = context;
+    if (is_started(c) || strcmp(name, "sftp") != 0)
+        return SSH_ERROR;
+    c->sftp = sftp_start(ssh);
+    return c->sftp ? SSH_OK : SSH_ERROR;
+}
+
+static void on_close(ssh_session session, ssh_channel ssh, void *context)
+{
+    struct channel *c = context;
+    c->client_closed = true;
+}
+
+ssh_channel channel_open(ssh_session session, enum role role)
+{
+    for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
+        if (c->ssh || c->program.control)
+            continue;
+        *c = (struct channel){.ssh = ssh_channel_new(session),
+                              .role = role,
+                              .streams = {-1, -1, -1},
+                              .program_streams = {-1, -1, -1},
+                              .callbacks = {.size = sizeof c->callbacks,
+                                            .userdata = c,
+                                            .channel_exec_request_function = on_exec,
+                                            .channel_shell_request_function = on_shell,
+                                            .channel_subsystem_request_function = on_subsystem,
+                                            .channel_close_function = on_close}};
+        ssh_set_channel_callbacks(c->ssh, &c->callbacks);
+        return c->ssh;
+    }
+    return NULL;
+}
+
+/* ---- the end ---- */
+
+/* A program that still runs is killed. Its slot stays taken until it has ended, because it will signal the slot's bit.
+ */
+static void channel_release(struct channel *c)
+{
+    close_streams(c->streams);
+    close_streams(c->program_streams);
+    free(c->input);
+    if (c->sftp)
+        sftp_stop(c->sftp);
+    if (c->program.control && !c->program_ended)
+        control_kill(c->program.control, DEADLINE_NEVER, SIGKILL);
+    ssh_remove_channel_callbacks(c->ssh, &c->callbacks);
+    ssh_channel_close(c->ssh);
+    ssh_channel_free(c->ssh);
+    c->ssh = NULL;
+}
+
+static void channel_exit(struct channel *c, int status)
+{
+    ssh_channel_request_send_exit_status(c->ssh, status);
+    channel_release(c);
+}
+
+/* ---- data ---- */
+
+/* Takes all that libssh has buffered: every read reopens the client's window, so smaller reads would let that buffer
+ * grow without bound. */
+static bool receive_input(struct channel *c)
+{
+    int bytes = ssh_channel_poll(c->ssh, 0);
+    if (bytes < 0)
+        close_stream(&c->streams[STDIN_FILENO]);
+    if (bytes <= 0)
+        return false;
+    free(c->input);
+    c->input = malloc((size_t)bytes);
+    if (!c->input || ssh_channel_read(c->ssh, c->input, (uint32_t)bytes, 0) != bytes)
+        exit(1); /* the program must not take truncated input for all of it */
+    c->input_bytes = (size_t)bytes;
+    c->input_written = 0;
+    return true;
+}
+
+static bool move_input(struct channel *c)
+{
+    int *fd = &c->streams[STDIN_FILENO];
+    if (*fd < 0 || (c->input_written == c->input_bytes && !receive_input(c)) || !server_poll(*fd, POLL_WRITABLE))
+        return false;
+    ssize_t written = write(*fd, c->input + c->input_written, c->input_bytes - c->input_written);
+    if (written >= 0)
+        c->input_written += (size_t)written;
+    else if (errno != EAGAIN)
+        close_stream(fd);
+    return true;
+}
+
+static bool move_output(struct channel *c, int stream)
+{
+    static char chunk[CHUNK_BYTES];
+    int *fd = &c->streams[stream];
+    uint32_t window = ssh_channel_window_size(c->ssh);
+    if (*fd < 0 || window == 0)
+        return false;
+    bool readable = server_poll(*fd, POLL_READABLE);
+    if (!readable && !c->program_ended) /* afterwards, background programs do not keep the channel open */
+        return false;
+    ssize_t bytes = readable ? read(*fd, chunk, window < sizeof chunk ? window : sizeof chunk) : 0;
+    if (bytes <= 0)
+        close_stream(fd);
+    else if (stream == STDERR_FILENO)
+        ssh_channel_write_stderr(c->ssh, chunk, (uint32_t)bytes);
+    else
+        ssh_channel_write(c->ssh, chunk, (uint32_t)bytes);
+    return true;
+}
+
+static bool step_program(struct channel *c)
+{
+    struct spawn_end end;
+    bool moved = move_input(c);
+    moved |= move_output(c, STDOUT_FILENO);
+    moved |= move_output(c, STDERR_FILENO);
+    if (!c->program_ended || c->streams[STDOUT_FILENO] >= 0 || c->streams[STDERR_FILENO] >= 0)
+        return moved;
+    channel_exit(c, os_spawn_wait(&c->program, DEADLINE_NEVER, &end) ? STATUS_UNKNOWN : (int)os_spawn_status(&end));
+    return true;
+}
+
+static bool step_sftp(struct channel *c)
+{
+    int bytes;
+    bool moved = false;
+    while ((bytes = ssh_channel_poll(c->ssh, 0)) > 0 && sftp_step(c->sftp))
+        moved = true;
+    if (bytes != 0)
+        channel_exit(c, bytes == SSH_EOF ? 0 : 1);
+    return moved || bytes != 0;
+}
+
+bool channels_step(uint64_t signalled)
+{
+    bool moved = false;
+    for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
+        c->program_ended |= signalled >> (c - channels) & 1;
+        if (c->ssh && c->client_closed)
+            channel_release(c);
+        if (c->ssh && is_started(c))
+            moved |= c->sftp ? step_sftp(c) : step_program(c);
+        if (!c->ssh && c->program.control && c->program_ended) {
+            os_handle_close(c->program.control);
+            c->program.control = HANDLE_NONE;
+        }
+    }
+    return moved;
+}

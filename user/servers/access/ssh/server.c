@@ -1,0 +1,139 @@
+/* One SSH connection: key exchange, public-key authentication and the main loop. */
+#include "access.h"
+#include "connection.h"
+#include "credentials.h"
+#include "ssh.h"
+
+#include <abi/file.h>
+#include <idl/file.h>
+#include <libssh/callbacks.h>
+#include <libssh/server.h>
+#include <os/log.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10 };
+#define KEY_EXCHANGES "curve25519-sha256,curve25519-sha256@libssh.org,ecdh-sha2-nistp256"
+
+static struct {
+    char address[ADDRESS_TEXT_BYTES];
+    struct identity who; /* set once a signature is verified */
+    unsigned refusals;
+    handle_t notification;
+} client;
+
+handle_t server_notification(void)
+{
+    return client.notification;
+}
+
+bool server_poll(int fd, uint32_t events)
+{
+    uint32_t ready = 0;
+    return file_poll(shoal_fd_handle(fd), DEADLINE_NEVER, events, BIT_DESCRIPTOR, client.notification, &ready) || ready;
+}
+
+static void log_refusal(ssh_key key)
+{
+    unsigned char *hash = NULL;
+    size_t bytes = 0;
+    ssh_get_publickey_hash(key, SSH_PUBLICKEY_HASH_SHA256, &hash, &bytes);
+    char *fingerprint = hash ? ssh_get_fingerprint_hash(SSH_PUBLICKEY_HASH_SHA256, hash, bytes) : NULL;
+    os_log("ssh: refused key %s from %s", fingerprint ? fingerprint : "(invalid)", client.address);
+    free(fingerprint);
+    ssh_clean_pubkey_hash(&hash);
+}
+
+/* The key alone decides the role. A client first asks without a signature whether a key would be accepted. */
+static int on_public_key(ssh_session session, const char *user, ssh_key key, char signature, void *context)
+{
+    if (client.refusals >= REFUSALS_MAX || client.who.role != ROLE_NONE)
+        return SSH_AUTH_DENIED;
+    struct identity who = identity_of_ssh_key(key);
+    if (who.role == ROLE_NONE || (signature != SSH_PUBLICKEY_STATE_NONE && signature != SSH_PUBLICKEY_STATE_VALID)) {
+        client.refusals++;
+        log_refusal(key);
+        return SSH_AUTH_DENIED;
+    }
+    if (signature == SSH_PUBLICKEY_STATE_VALID) {
+        client.who = who;
+        setenv("SHOAL_ROLE", role_name(who.role), 1);
+        os_log("ssh: accepted the key of %s (%s) from %s", who.name, role_name(who.role), client.address);
+    }
+    return SSH_AUTH_SUCCESS;
+}
+
+static ssh_channel on_channel(ssh_session session, void *context)
+{
+    return client.who.role == ROLE_NONE ? NULL : channel_open(session, client.who.role);
+}
+
+static bool handshake(ssh_session session, ssh_key host_key)
+{
+    static struct ssh_server_callbacks_struct callbacks = {.size = sizeof callbacks,
+                                                           .auth_pubkey_function = on_public_key,
+                                                           .channel_open_request_session_function = on_channel};
+    ssh_bind options = ssh_bind_new();
+    if (!options || ssh_bind_options_set(options, SSH_BIND_OPTIONS_PROCESS_CONFIG, &(bool){false}) ||
+        ssh_bind_options_set(options, SSH_BIND_OPTIONS_IMPORT_KEY, host_key) ||
+        ssh_bind_options_set(options, SSH_BIND_OPTIONS_KEY_EXCHANGE, KEY_EXCHANGES) ||
+        ssh_bind_accept_fd(options, session, 0))
+        return false;
+    ssh_bind_free(options);
+    ssh_set_server_callbacks(session, &callbacks);
+    ssh_set_auth_methods(session, SSH_AUTH_METHOD_PUBLICKEY);
+    return ssh_handle_key_exchange(session) == SSH_OK;
+}
+
+/* A thread enforces the login limit, because a client can keep the main thread waiting inside libssh. */
+static void *limit_login_time(void *unused)
+{
+    sleep(LOGIN_LIMIT_S);
+    if (client.who.role != ROLE_NONE)
+        return NULL;
+    os_log("ssh: refused %s: no login within %d s", client.address, LOGIN_LIMIT_S);
+    _exit(1);
+}
+
+static void serve(ssh_session session, ssh_event event)
+{
+    static struct ssh_counter_struct traffic;
+    uint64_t signalled = 0;
+    ssh_set_counters(session, &traffic, NULL);
+    while (client.refusals < REFUSALS_MAX && !(ssh_get_status(session) & (SSH_CLOSED | SSH_CLOSED_ERROR))) {
+        /* Any libssh call can receive packets for any channel, so only a round without input may sleep. */
+        uint64_t received = traffic.in_bytes;
+        if (ssh_event_dopoll(event, 0) == SSH_ERROR)
+            return;
+        bool busy = channels_step(signalled) || traffic.in_bytes != received ||
+                    server_poll(0, POLL_READABLE | (ssh_get_status(session) & SSH_WRITE_PENDING ? POLL_WRITABLE : 0));
+        if (os_wait(client.notification, UINT64_MAX, busy ? DEADLINE_POLL : DEADLINE_NEVER, &signalled))
+            signalled = 0;
+    }
+}
+
+int ssh_main(int argc, char **argv)
+{
+    ssh_key host_key;
+    signal(SIGPIPE, SIG_IGN);
+    address_text(connection_prepare(shoal_fd_handle(0)), client.address);
+    if (getentropy(&(char){0}, 1) || ssh_init() || host_key_obtain(&host_key) == SECRET_FAILED) {
+        os_log("ssh: no entropy or no usable host key");
+        return 1;
+    }
+    ssh_session session = ssh_new();
+    ssh_event event = ssh_event_new();
+    if (!session || !event || !connection_start_thread(limit_login_time, HANDLE_NONE) ||
+        os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &client.notification))
+        return 1;
+    if (!handshake(session, host_key) || ssh_event_add_session(event, session)) {
+        os_log("ssh: key exchange with %s failed", client.address);
+        return 1;
+    }
+    serve(session, event);
+    return 0;
+}
