@@ -121,3 +121,18 @@ op shared 23 "The Memory that MAP_SHARED mappings of one file use on this node; 
   out handle memory
   out handle token
   fail E_FULL
+
+op machine 40 "This node's struct system_info and struct cluster_status; `cluster` is empty without a cluster service"
+  out u64 uptime_ns
+  out bytes system[1024]
+  out bytes cluster[1024]
+
+op services 41 "As supervisor.services, for callers on any node"
+  in  u32 position
+  out u32 next
+  out bytes rows[3600]
+
+op kernel_log 42 "The kernel log from position on; no text is the end"
+  in  u64 position
+  out u64 next
+  out bytes text[3900]

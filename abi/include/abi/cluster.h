@@ -32,6 +32,12 @@ enum cluster_members {
     CLUSTER_MEMBERS_TRANSFER = 6 /* leads */
 };
 
+#define REASON(name, number, code, advice) CLUSTER_REASON_##name = (number),
+enum cluster_reason {
+#include "../../cluster_reasons.def"
+};
+#undef REASON
+
 struct cluster_status {
     uint32_t state, node; /* own node number, 0 before it is known */
     uint64_t cluster_id[2], node_id[2], log_id[2], boot_id[2];
@@ -40,7 +46,8 @@ struct cluster_status {
     uint64_t term, commit, applied, last_index, durable_index;
     uint32_t voter, durable; /* 1: votes; 1: its log is on a disk */
     uint32_t quorum;         /* 1: a leader confirmed itself within the last seconds */
-    uint32_t nodes_known, nodes_up, reserved;
+    uint32_t nodes_known, nodes_up;
+    uint32_t reason;   /* enum cluster_reason */
     char waiting[160]; /* what it waits for, in words; empty when nothing */
     char voters[256];  /* how many vote and are heard, and what becomes of the voters next, in words */
     char cluster_name[32];

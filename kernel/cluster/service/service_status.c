@@ -5,9 +5,11 @@ static void alone_status(struct cluster_status *s)
 {
     struct text t = text_begin(s->waiting, sizeof(s->waiting));
     s->state = cluster.configured ? CLUSTER_LINK : CLUSTER_LOCAL;
-    text_put(&t, !cluster.configured   ? cluster.unconfigured
-                 : cluster.peer.memory ? "a network card"
-                                       : "the network server");
+    text_put(&t, !cluster.configured ? cluster.unconfigured : cluster.peer.memory ? "a NIC" : "the network server");
+    if (cluster.configured)
+        s->reason = cluster.peer.memory ? CLUSTER_REASON_NO_NIC : CLUSTER_REASON_NETWORK_STARTING;
+    else if (t.used)
+        s->reason = cluster.key_awaited ? CLUSTER_REASON_KEY_MISSING : CLUSTER_REASON_UNCONFIGURED;
     memcpy(s->cluster_name, cluster.config.cluster_name, sizeof(s->cluster_name));
 }
 

@@ -20,3 +20,7 @@ enum trouble {
 enum trouble node_trouble(const struct node *n);
 const char *node_trouble_note(enum trouble trouble); /* short, for `nodes` */
 uint64_t node_repairing(const struct node *n);
+
+/* node_waiting.c */
+struct text;
+enum cluster_reason node_waiting(struct node *n, struct text *t);

@@ -299,7 +299,7 @@ static void test_a_dying_cluster_is_joined(void)
     lab.machines[3].log_stuck = false;
     lab_run(1000);
     CHECK(lab.machines[3].disk.state == LOG_VALID);
-    CHECK(strstr(lab_status(3).waiting, "the leader to take this log in"));
+    CHECK(lab_status(3).reason == CLUSTER_REASON_JOINING);
     begin_with_disks(0, true);
     lab_run(10000);
     for (uint32_t i = 0; i < 3; i++)

@@ -397,7 +397,7 @@ static void test_given_up_it_begins_nothing(void)
     lab_power_on(1, true);
     lab_run(10000);
     CHECK(!lab_status(0).role && !lab_status(1).role);
-    CHECK(strstr(lab_status(0).waiting, "not told to begin"));
+    CHECK(lab_status(0).reason == CLUSTER_REASON_NO_CLUSTER);
     lab_stop();
 }
 
@@ -464,7 +464,7 @@ static void test_given_up_for_an_epoch_that_is_gone(void)
     CHECK_EQUAL(lab_wipe(3), E_OK);
     lab_power_cut(0);
     CHECK(!lab_until_members(14, 20000));
-    CHECK(strstr(lab_status(3).waiting, "a later epoch") && strstr(lab_status(3).waiting, "joins this one"));
+    CHECK(lab_status(3).reason == CLUSTER_REASON_OLD_EPOCH);
     CHECK_EQUAL(lab_wipe(3), E_OK);
     CHECK(lab_until_members(14, 30000));
     lab_stop();

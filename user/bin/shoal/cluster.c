@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster_json.h"
+
 uint64_t soon(void)
 {
     return shoal_in_ms(5000);
@@ -51,16 +53,14 @@ static const char *node_state(const struct cluster_node *n)
 
 static void show_node(const struct cluster_node *n, uint32_t self)
 {
-    char address[20];
-    snprintf(address, sizeof address, "%u.%u.%u.%u", n->ipv4 & 255, n->ipv4 >> 8 & 255, n->ipv4 >> 16 & 255,
-             n->ipv4 >> 24);
     printf("%4u%c %-14.32s %-10s %-8s %-8s %-15s %9s ago %4u%% %5u %8s  %.64s\n", n->node, n->node == self ? '*' : ' ',
            n->name, node_state(n),
            n->leader  ? "leader"
            : n->voter ? "voter"
                       : "learner",
-           n->durable ? "durable" : "memory", address, n->node == self ? "0 s" : duration_text(n->last_heard_ns),
-           n->busy_percent, n->running, size_text(n->free_bytes), n->note);
+           n->durable ? "durable" : "memory", address_text(n->ipv4),
+           n->node == self ? "0 s" : duration_text(n->last_heard_ns), n->busy_percent, n->running,
+           n->free_bytes ? size_text(n->free_bytes) : "-", n->note);
 }
 
 /* Who is no member cannot have a row: what it sent has a line. */
@@ -86,13 +86,29 @@ static void show_refused(const struct cluster_status *s)
                (unsigned long long)s->carrier_malformed, (unsigned long long)s->carrier_broken);
 }
 
-static int show_nodes(void)
+static int show_nodes_json(const struct cluster_node *nodes, uint32_t count, uint32_t self)
+{
+    struct json j = {.out = stdout};
+    json_array(&j, NULL);
+    for (uint32_t i = 0; i < count; i++) {
+        json_object(&j, NULL);
+        cluster_node_json(&j, &nodes[i]);
+        json_bool(&j, "self", nodes[i].node == self);
+        json_end(&j);
+    }
+    json_end(&j);
+    return 0;
+}
+
+static int show_nodes(bool as_json)
 {
     static struct cluster_node nodes[NODES_MAX];
     struct cluster_status status;
     if (!cluster_status_read(&status))
         return fail("the cluster service does not answer");
     uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
+    if (as_json)
+        return show_nodes_json(nodes, count, status.node);
     printf(
         "NODE  NAME           STATE      ROLE     LOG      ADDRESS              HEARD     BUSY PROCS     FREE  NOTE\n");
     for (uint32_t i = 0; i < count; i++)
@@ -138,19 +154,31 @@ static int members_run(const char *word, const char *which)
 
 int nodes_run(int argc, char **argv)
 {
+    bool as_json = argc == 2 && json_take_flag(&argc, argv);
     if ((argc != 1 && argc != 3) || (argc == 3 && strcmp(argv[1], "transfer") == 0))
         return usage();
     if (!cluster_handle())
         return 1;
-    return argc == 3 ? members_run(argv[1], argv[2]) : show_nodes();
+    return argc == 3 ? members_run(argv[1], argv[2]) : show_nodes(as_json);
 }
 
 /* ---- raft ---- */
+
+static int show_raft_json(void)
+{
+    struct cluster_status status;
+    if (!cluster_status_read(&status))
+        return fail("the cluster service does not answer");
+    cluster_status_json(&(struct json){.out = stdout}, NULL, &status);
+    return 0;
+}
 
 int raft_run(int argc, char **argv)
 {
     char text[CLUSTER_RAFT_TEXT_MAX + 1];
     uint32_t length;
+    if (argc == 2 && json_take_flag(&argc, argv))
+        return show_raft_json();
     if (argc > 1 && strcmp(argv[1], "transfer") != 0)
         return raft_by_hand_run(argc, argv);
     handle_t cluster = cluster_handle();

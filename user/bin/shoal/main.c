@@ -14,12 +14,12 @@ static const struct {
 } commands[] = {
     {"help", help_run, "help [COMMAND]"},
     {"nodes", nodes_run, "nodes [add|undrain|promote|demote|drain|remove NODE]"},
-    {"status", status_run, "status"},
+    {"status", status_run, "status [--json] [NODE]"},
     {"raft", raft_run, "raft [transfer NODE | recover | wipe | moved]"},
     {"key", key_run, "key [rotate | leaked | enter | drop | cancel | show]"},
-    {"ps", ps_run, "ps [-a]"},
+    {"ps", ps_run, "ps [-a] [--json]"},
     {"kill", kill_run, "kill [-SIGNAL] NODE.PROCESS..., or kill --job JOB..."},
-    {"top", top_run, "top"},
+    {"top", top_run, "top [NODE]"},
     {"on", on_run, "on NODE PROGRAM [ARG...]"},
     {"run", run_run, "run [-n COUNT | --job] PROGRAM [ARG...]"},
     {"allow", allow_run, "allow [--under PREFIX] [CLASS...] -- PROGRAM [ARG...], or allow"},
@@ -35,7 +35,7 @@ static const struct {
     {"get", get_run, "get KEY"},
     {"del", del_run, "del KEY"},
     {"keys", keys_run, "keys [PREFIX]"},
-    {"log", log_run, "log [PROCESS]"},
+    {"log", log_run, "log [--node NODE] [PROCESS]"},
     {"service", service_run, "service [stop NAME]"},
     {"reboot", reboot_run, "reboot"},
     {"poweroff", poweroff_run, "poweroff"},
@@ -79,8 +79,9 @@ const char *words_for(err_t err)
     if ((err != E_NOT_DELIVERED && err != E_UNKNOWN) || !cluster_status_read(&status) ||
         (status.state == CLUSTER_MEMBER && !status.waiting[0]))
         return os_error_text(err);
-    snprintf(text, sizeof text, "%s%sthe cluster is not ready: %s", err == E_UNKNOWN ? os_error_text(err) : "",
-             err == E_UNKNOWN ? "; " : "", status.waiting[0] ? status.waiting : "this node is alone");
+    snprintf(text, sizeof text, "%s%sthe cluster is not ready: %s (see `status`)",
+             err == E_UNKNOWN ? os_error_text(err) : "", err == E_UNKNOWN ? "; " : "",
+             status.waiting[0] ? status.waiting : "this node is alone");
     return text;
 }
 

@@ -49,6 +49,13 @@ bool parse_process_id(const char *text, uint64_t *out)
     return true;
 }
 
+const char *address_text(uint32_t ipv4)
+{
+    static char text[16];
+    snprintf(text, sizeof text, "%u.%u.%u.%u", ipv4 & 255, ipv4 >> 8 & 255, ipv4 >> 16 & 255, ipv4 >> 24);
+    return ipv4 ? text : "-";
+}
+
 const char *size_text(uint64_t bytes)
 {
     static char texts[4][16];
@@ -67,6 +74,8 @@ const char *duration_text(uint64_t ns)
     static unsigned turn;
     char *text = texts[turn++ % 4];
     uint64_t ms = ns / 1000000;
+    if (ns == UINT64_MAX)
+        return "?";
     if (ms < 10000)
         snprintf(text, 24, "%u.%03u s", (unsigned)(ms / 1000), (unsigned)(ms % 1000));
     else if (ms < 600000)

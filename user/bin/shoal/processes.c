@@ -14,6 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster_json.h"
+#include "node_view.h"
+
 static const char *end_words(const struct process_row *row)
 {
     static char text[112];
@@ -30,6 +33,22 @@ static const char *end_words(const struct process_row *row)
 
 /* Without -a: what people started, and the shells they did it from. */
 static bool show_servers;
+static struct json json; /* in use if it has a stream */
+
+static void row_json(const struct process_row *row, const char *id)
+{
+    static const char *const states[] = {"preparing", "running", "ended"};
+    json_object(&json, NULL);
+    json_string(&json, "id", id);
+    json_uint(&json, "node", PROCESS_ID_NODE(row->id));
+    JSON_FIELD(&json, "command", row->command);
+    json_string(&json, "state", WORD_OF(states, row->state));
+    json_bool(&json, "server", row->kind == PROCESS_SERVER);
+    json_uint(&json, "memory_bytes", row->memory_bytes);
+    json_uint(&json, "cpu_ms", row->cpu_ns / 1000000);
+    json_uint(&json, "threads", row->threads);
+    json_end(&json);
+}
 
 static void show_row(const struct process_row *row)
 {
@@ -37,6 +56,10 @@ static void show_row(const struct process_row *row)
     if (row->kind == PROCESS_SERVER && !show_servers)
         return;
     snprintf(id, sizeof id, "%u.%u", (unsigned)PROCESS_ID_NODE(row->id), (unsigned)PROCESS_ID_SERIAL(row->id));
+    if (json.out) {
+        row_json(row, id);
+        return;
+    }
     if (row->owner_node)
         snprintf(owner, sizeof owner, "node %u", (unsigned)row->owner_node);
     printf("%-10s %-9s %7s %7u.%02u s %3u  %-20.64s %s\n", id, owner, size_text(row->memory_bytes),
@@ -71,6 +94,8 @@ static int show_node(uint32_t node, uint32_t self, const struct cluster_node *ro
     }
     if (!err)
         return 0;
+    if (json.out)
+        return fail("no answer from node %u", node);
     printf("%u.?        no answer from node %u", node, node);
     if (row)
         printf(", heard %s ago", duration_text(row->last_heard_ns));
@@ -83,11 +108,15 @@ int ps_run(int argc, char **argv)
     static struct cluster_node nodes[NODES_MAX];
     struct cluster_status status;
     bool seen = false;
+    json.out = json_take_flag(&argc, argv) ? stdout : NULL;
     show_servers = argc == 2 && strcmp(argv[1], "-a") == 0;
     if (argc > 1 && !show_servers)
         return usage();
     cluster_status_read(&status);
-    printf("PROCESS    FOR        MEMORY       TIME THREADS COMMAND          STATE\n");
+    if (json.out)
+        json_array(&json, NULL);
+    else
+        printf("PROCESS    FOR        MEMORY       TIME THREADS COMMAND          STATE\n");
     uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if (nodes[i].state == 3)
@@ -95,7 +124,10 @@ int ps_run(int argc, char **argv)
         seen |= nodes[i].node == status.node;
         show_node(nodes[i].node, status.node, &nodes[i]);
     }
-    return seen ? 0 : show_node(status.node, status.node, NULL);
+    int result = seen ? 0 : show_node(status.node, status.node, NULL);
+    if (json.out)
+        json_end(&json);
+    return result;
 }
 
 /* ---- kill ---- */
@@ -144,23 +176,19 @@ int kill_run(int argc, char **argv)
 
 int top_run(int argc, char **argv)
 {
-    struct system_info system = {0};
-    struct cluster_status status;
-    handle_t service;
-    handle_t own = os_startup_handle(STARTUP_SYSTEM);
-    if (argc > 1)
+    struct node_view view;
+    if (argc > 2 || (argc == 2 && argv[1][0] == '-'))
         return usage();
-    if (!own || os_control(own, OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err)
-        return fail("only a shell's own `top` may look at the machine");
-    uint64_t up = os_clock(CLOCK_ID_MONOTONIC_NS), all = up * system.cpus;
+    if (!node_view_open(argv[1], &view))
+        return 1;
+    struct system_info system = view.system;
+    uint64_t up = view.uptime_ns, all = up * system.cpus;
     uint64_t busy = all > system.idle_ns ? all - system.idle_ns : 0; /* idle time is the TSC's, which may leap */
-    cluster_status_read(&status);
     printf("up %s, %u CPUs, busy %u %% since power-on; memory %s of %s used, %s free\n", duration_text(up), system.cpus,
            (unsigned)(up ? busy * 100 / all : 0), size_text(system.usable_bytes - system.free_bytes),
            size_text(system.usable_bytes), size_text(system.free_bytes));
     printf("PROCESS    FOR        MEMORY       TIME THREADS COMMAND          STATE\n");
-    err_t err = os_spawn_service(soon(), &service);
-    return err || show_processes(service) ? fail("the process server does not answer") : 0;
+    return show_processes(view.server) ? fail("the process server does not answer") : 0;
 }
 
 /* ---- the cluster's jobs ---- */

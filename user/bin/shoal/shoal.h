@@ -39,6 +39,9 @@ uint64_t soon(void);
 /* spawning.c: the process service of a node; the own one needs no cluster. */
 err_t node_processes(uint32_t node, handle_t *service);
 
+/* status.c */
+int list_services(bool as_json);
+
 /* holders.c: the number, as `ps` shows it, of a process that the tables have; "1.?" when node 1 does not answer, "1.-"
  * when it has just ended. Valid until the next call. */
 const char *holder_text(uint64_t kernel_id);
@@ -51,6 +54,7 @@ bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *out);
 const char *parse_number_fault(void);
 /* "2.17" */
 bool parse_process_id(const char *text, uint64_t *out);
+const char *address_text(uint32_t ipv4); /* from network order; "-" for none */
 const char *size_text(uint64_t bytes);
 const char *duration_text(uint64_t ns);
 

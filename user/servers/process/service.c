@@ -6,6 +6,8 @@
 #include <os/syscall.h>
 #include <string.h>
 
+#include "inspect.h"
+
 #define LOOKUP_MS 5000u
 #define SAMPLE_NS 200000000ull
 
@@ -143,4 +145,7 @@ const struct process_server process_handlers = {
     .load = handle_load,
     .names = handle_names,
     .number = handle_number,
+    .machine = inspect_machine,
+    .services = inspect_services,
+    .kernel_log = inspect_log,
 };
