@@ -1,10 +1,13 @@
-/* Memory: paid in full when it is made, taken from the machine page by page as it is touched. */
+/* Memory: taken from the machine page by page as it is touched. A BUDGET_BY_USE Budget pays then; any other pays in
+ * full when the Memory is made. */
 #include <kernel/debug.h>
 #include <kernel/device.h>
 #include <kernel/init.h>
 #include <kernel/memory.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
+
+#define EAGER_COPY_PAGES 64u /* up to here, copying at once is cheaper than the faults of copying on access */
 
 struct list memory_deferred = LIST_INIT(memory_deferred); /* large Memory that is being freed */
 
@@ -24,15 +27,54 @@ static uint64_t memory_cost(const struct memory *m)
 {
     if (m->borrowed)
         return 0;
+    if (m->by_use)
+        return leaf_count(m) * sizeof(uint64_t *);
     return m->pages * PAGE_BYTES + m->pages * sizeof(uint64_t) + leaf_count(m) * sizeof(uint64_t *);
+}
+
+static bool charge_use(struct memory *m, uint64_t bytes)
+{
+    return !m->by_use || object_charge(&m->object, bytes) == E_OK;
 }
 
 static uint64_t *frame_slot(struct memory *m, uint64_t index)
 {
     uint64_t **leaf = &m->leaves[index / MEMORY_LEAF_PAGES];
-    if (!*leaf)
-        *leaf = kalloc(leaf_bytes(m, index / MEMORY_LEAF_PAGES));
-    return *leaf ? &(*leaf)[index % MEMORY_LEAF_PAGES] : NULL;
+    if (!*leaf) {
+        size_t bytes = leaf_bytes(m, index / MEMORY_LEAF_PAGES);
+        uint64_t *slots = kalloc(bytes);
+        if (!slots || !charge_use(m, bytes)) {
+            kfree(slots, bytes);
+            return NULL;
+        }
+        *leaf = slots;
+    }
+    return &(*leaf)[index % MEMORY_LEAF_PAGES];
+}
+
+/* Takes over `phys`, which may be PAGE_NONE. */
+static bool frame_install(struct memory *m, uint64_t *slot, uint64_t phys)
+{
+    if (phys == PAGE_NONE)
+        return false;
+    if (!charge_use(m, PAGE_BYTES)) {
+        page_release(phys);
+        return false;
+    }
+    *slot = phys + 1;
+    m->resident++;
+    return true;
+}
+
+static void frame_release(struct memory *m, uint64_t *slot)
+{
+    if (!*slot)
+        return;
+    page_release(*slot - 1);
+    *slot = 0;
+    m->resident--;
+    if (m->by_use)
+        object_uncharge(&m->object, PAGE_BYTES);
 }
 
 err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
@@ -47,12 +89,13 @@ err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
     uint64_t *slot = frame_slot(m, index);
     if (!slot)
         return E_NO_MEMORY;
-    if (!*slot) {
-        uint64_t phys = page_alloc();
-        if (phys == PAGE_NONE)
+    if (*slot) {
+        uint64_t own = page_unshare(*slot - 1);
+        if (own == PAGE_NONE)
             return E_NO_MEMORY;
-        *slot = phys + 1;
-        m->resident++;
+        *slot = own + 1;
+    } else if (!frame_install(m, slot, page_alloc())) {
+        return E_NO_MEMORY;
     }
     *phys_out = *slot - 1;
     return E_OK;
@@ -99,13 +142,14 @@ static err_t memory_shell(struct budget *b, uint64_t bytes, struct memory **out)
 
 err_t memory_create(struct budget *b, uint64_t bytes, uint32_t flags, struct memory **out)
 {
-    if (flags & ~(uint32_t)MEMORY_DMA)
+    if (flags & ~(uint32_t)(MEMORY_DMA | MEMORY_SHARED))
         return E_INVALID;
     struct memory *m;
     err_t err = memory_shell(b, bytes, &m);
     if (err != E_OK)
         return err;
     m->flags = flags;
+    m->by_use = (b->flags & BUDGET_BY_USE) && !(flags & MEMORY_DMA);
     err = memory_furnish(m);
     if (err != E_OK) {
         m->borrowed = true; /* owns nothing */
@@ -138,7 +182,52 @@ err_t memory_seal(struct memory *m)
     return E_OK;
 }
 
+void memory_discard(struct memory *m, uint64_t first, uint64_t pages)
+{
+    assert(memory_is_paged(m) && first + pages <= m->pages);
+    memory_hide(m, first, pages);
+    for (uint64_t index = first; index < first + pages && m->resident; index++) {
+        uint64_t *leaf = m->leaves[index / MEMORY_LEAF_PAGES];
+        if (leaf)
+            frame_release(m, &leaf[index % MEMORY_LEAF_PAGES]);
+    }
+}
+
 /* ---- copying ---- */
+
+static bool clone_leaf(struct memory *to, const struct memory *from, uint64_t leaf, bool lazily)
+{
+    const uint64_t *slots = from->leaves[leaf];
+    for (size_t i = leaf_bytes(from, leaf) / sizeof(uint64_t); to->resident < from->resident && i-- > 0;) {
+        if (!slots[i])
+            continue;
+        uint64_t phys = slots[i] - 1, *slot = frame_slot(to, leaf * MEMORY_LEAF_PAGES + i);
+        if (!slot || !frame_install(to, slot, lazily && page_share(phys) ? phys : page_copy(phys)))
+            return false;
+    }
+    return true;
+}
+
+/* Both sides pay for a shared page, so that the later copy needs no further charge. */
+err_t memory_clone(struct budget *b, struct memory *from, struct memory **out)
+{
+    struct memory *to;
+    bool lazily = from->resident > EAGER_COPY_PAGES;
+    err_t err = memory_create(b, from->pages * PAGE_BYTES, from->flags, &to);
+    if (err != E_OK)
+        return err;
+    to->sealed = from->sealed;
+    if (lazily)
+        memory_hide(from, 0, from->pages);
+    for (uint64_t leaf = 0; leaf < leaf_count(from); leaf++) {
+        if (from->leaves[leaf] && !clone_leaf(to, from, leaf, lazily)) {
+            object_put(&to->object);
+            return E_NO_MEMORY;
+        }
+    }
+    *out = to;
+    return E_OK;
+}
 
 static err_t copy_kernel(struct memory *m, uint64_t offset, uint8_t *buffer, uint64_t bytes, bool write)
 {
@@ -211,9 +300,8 @@ static void free_leaf(struct memory *m, uint64_t leaf)
     if (!slots)
         return;
     size_t bytes = leaf_bytes(m, leaf);
-    for (size_t i = 0; i < bytes / sizeof(uint64_t); i++)
-        if (slots[i])
-            page_free(slots[i] - 1);
+    for (size_t i = bytes / sizeof(uint64_t); m->resident && i-- > 0;) /* from the top, where a stack has its pages */
+        frame_release(m, &slots[i]);
     kfree(slots, bytes);
     m->leaves[leaf] = NULL;
 }
@@ -224,7 +312,7 @@ static void free_finish(struct memory *m)
         kfree(m->leaves, leaf_count(m) * sizeof(uint64_t *));
     m->leaves = NULL;
     m->resident = 0;
-    object_uncharge(&m->object, memory_cost(m));
+    object_uncharge(&m->object, m->object.charged - sizeof(*m));
     m->borrowed = true;
 }
 
@@ -247,8 +335,9 @@ static void memory_object_kill(struct object *o)
         quiet_dma(m);
         page_free_contiguous(m->base, m->pages);
         free_finish(m);
-    } else if (m->pages <= MEMORY_LEAF_PAGES) {
-        free_leaf(m, 0);
+    } else if (m->resident <= MEMORY_LEAF_PAGES) {
+        for (uint64_t leaf = 0; leaf < leaf_count(m); leaf++)
+            free_leaf(m, leaf);
         free_finish(m);
     } else {
         object_get(o);

@@ -16,6 +16,12 @@ static err_t decode_process(uint64_t h, struct process **out)
     return err == E_OK && (*out)->ending ? E_GONE : err;
 }
 
+static uint8_t access_of(uint32_t rights)
+{
+    return (rights & RIGHT_READ ? VM_READ : 0) | (rights & RIGHT_WRITE ? VM_WRITE : 0) |
+           (rights & RIGHT_EXEC ? VM_EXEC : 0);
+}
+
 err_t sys_vm_map(struct trap_frame *f)
 {
     struct process *p;
@@ -31,6 +37,8 @@ err_t sys_vm_map(struct trap_frame *f)
         err = handle_object(self(), f->rsi, OBJECT_MEMORY, rights, &m);
     if (err == E_OK)
         err = vm_map(p, m, offset, f->r10, f->r8, (uint32_t)flags, &f->rdx);
+    if (err == E_OK && (flags & VM_CHANGEABLE))
+        vm_region(p, f->rdx)->allowed = access_of(handle_entry(&self()->handles, (handle_t)f->rsi)->rights);
     return err;
 }
 

@@ -153,3 +153,52 @@ uint64_t mm_root_budget_bytes(void)
     uint64_t aside = total_count / 32;
     return (free_count > aside ? free_count - aside : 0) * PAGE_BYTES;
 }
+
+/* ---- pages with several owners ---- */
+
+static uint8_t *other_owners; /* per page; allocated when the first large process forks */
+
+bool page_share(uint64_t phys)
+{
+    static bool tried;
+    if (!tried) {
+        uint64_t table = page_alloc_contiguous((page_limit + PAGE_BYTES - 1) / PAGE_BYTES, 0);
+        other_owners = table == PAGE_NONE ? NULL : phys_to_virt(table);
+        tried = true;
+    }
+    if (!other_owners || other_owners[phys / PAGE_BYTES] == UINT8_MAX)
+        return false;
+    other_owners[phys / PAGE_BYTES]++;
+    return true;
+}
+
+static bool is_shared(uint64_t phys)
+{
+    return other_owners && other_owners[phys / PAGE_BYTES];
+}
+
+uint64_t page_copy(uint64_t phys)
+{
+    uint64_t copy = page_alloc_dirty();
+    if (copy != PAGE_NONE)
+        memcpy(phys_to_virt(copy), phys_to_virt(phys), PAGE_BYTES);
+    return copy;
+}
+
+uint64_t page_unshare(uint64_t phys)
+{
+    if (!is_shared(phys))
+        return phys;
+    uint64_t copy = page_copy(phys);
+    if (copy != PAGE_NONE)
+        page_release(phys);
+    return copy;
+}
+
+void page_release(uint64_t phys)
+{
+    if (is_shared(phys))
+        other_owners[phys / PAGE_BYTES]--;
+    else
+        page_free(phys);
+}

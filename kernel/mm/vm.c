@@ -26,6 +26,12 @@ static struct region *region_above(struct process *p, uint64_t address)
     return NULL;
 }
 
+struct region *vm_region(struct process *p, uint64_t address)
+{
+    struct region *r = region_above(p, address);
+    return r && r->start <= address ? r : NULL;
+}
+
 static bool range_free(struct process *p, uint64_t start, uint64_t end)
 {
     struct region *r = region_above(p, start);
@@ -60,6 +66,7 @@ static void link_region(struct process *p, struct region *r)
     list_append(&r->memory->regions, &r->memory_node);
     if (r->flags & VM_WRITE)
         r->memory->writable_regions++;
+    p->maps_shared |= (r->memory->flags & MEMORY_SHARED) && !r->memory->sealed;
 }
 
 static err_t region_new(struct process *p, struct region **out)
@@ -90,7 +97,7 @@ static bool overlaps(const struct region *r, uint64_t end)
 static err_t map_decode(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address,
                         uint32_t flags)
 {
-    if ((flags & ~(uint32_t)(VM_ACCESS | VM_FIXED)) || !(flags & VM_ACCESS))
+    if ((flags & ~(uint32_t)(VM_ACCESS | VM_FIXED | VM_CHANGEABLE)) || !(flags & (VM_ACCESS | VM_CHANGEABLE)))
         return E_INVALID;
     if ((flags & VM_WRITE) && (flags & VM_EXEC))
         return E_INVALID;
@@ -150,7 +157,37 @@ err_t vm_map_pinned(struct process *p, struct memory *m, uint64_t address, uint6
     return err;
 }
 
+err_t vm_copy_region(struct process *p, const struct region *like, struct memory *m)
+{
+    struct region *r;
+    err_t err = region_new(p, &r);
+    if (err != E_OK)
+        return err;
+    *r = *like;
+    r->process = p;
+    r->memory = m;
+    object_get(&m->object);
+    link_region(p, r);
+    p->region_hint = r;
+    return E_OK;
+}
+
 /* ---- unmapping ---- */
+
+void memory_hide(struct memory *m, uint64_t first, uint64_t pages)
+{
+    list_for_each(node, &m->regions)
+    {
+        struct region *r = container_of(node, struct region, memory_node);
+        uint64_t low = first * PAGE_BYTES, high = low + pages * PAGE_BYTES, end = r->offset + (r->end - r->start);
+        low = low > r->offset ? low : r->offset;
+        high = high < end ? high : end;
+        if (low >= high)
+            continue;
+        arch_aspace_unmap(&r->process->aspace, r->start + (low - r->offset), high - low);
+        arch_aspace_flush(&r->process->aspace, r->start + (low - r->offset), high - low);
+    }
+}
 
 static void hide(struct region *r)
 {
@@ -162,7 +199,8 @@ void region_drop(struct region *r)
 {
     struct process *p = r->process;
     struct memory *m = r->memory;
-    hide(r);
+    if (!p->ending || p->live_threads) /* otherwise nothing uses its page tables again */
+        hide(r);
     if (r->flags & VM_WRITE)
         m->writable_regions--;
     if (p->region_hint == r)
@@ -220,8 +258,13 @@ static err_t unmap_piece(struct process *p, uint64_t start, uint64_t end)
     if (err != E_OK)
         return err;
     struct region *r;
-    while (overlaps(r = region_above(p, start), end))
+    while (overlaps(r = region_above(p, start), end)) {
+        struct memory *m = r->memory;
+        if ((r->allowed & VM_WRITE) && memory_is_paged(m) && !m->object.handles && !m->sealed &&
+            !(m->flags & MEMORY_SHARED))
+            memory_discard(m, r->offset / PAGE_BYTES, (r->end - r->start) / PAGE_BYTES);
         region_drop(r);
+    }
     return E_OK;
 }
 
@@ -263,6 +306,36 @@ bool vm_drain(struct process *p, uint32_t limit)
     return !list_empty(&p->regions);
 }
 
+static void move_region(struct region *r, struct process *to)
+{
+    struct region *after = region_above(to, r->start);
+    r->process->object.charged -= sizeof(*r);
+    to->object.charged += sizeof(*r);
+    r->process = to;
+    list_remove(&r->node);
+    list_insert_before(after ? &after->node : &to->regions, &r->node);
+}
+
+err_t vm_replace(struct process *p, struct process *image)
+{
+    list_for_each(node, &p->regions)
+    {
+        if (region_of(node)->pinned && !range_free(image, region_of(node)->start, region_of(node)->end))
+            return E_EXISTS;
+    }
+    list_for_each_safe(old, &p->regions)
+    {
+        if (!region_of(old)->pinned)
+            region_drop(region_of(old));
+    }
+    while (!list_empty(&image->regions))
+        move_region(region_of(image->regions.next), p);
+    image->region_hint = NULL;
+    p->map_hint = image->map_hint;
+    p->maps_shared = image->maps_shared;
+    return E_OK;
+}
+
 /* ---- permissions ---- */
 
 static err_t protect_decode(struct process *p, uint64_t address, uint64_t end, uint32_t flags)
@@ -271,7 +344,7 @@ static err_t protect_decode(struct process *p, uint64_t address, uint64_t end, u
     if (!overlaps(r, end))
         return E_NOT_FOUND;
     while (overlaps(r, end)) {
-        if (flags & ~r->flags)
+        if ((flags & ~(r->flags | r->allowed)) || ((flags & VM_WRITE) && (r->memory->sealed || (flags & VM_EXEC))))
             return E_NO_RIGHT;
         r = r->node.next == &p->regions ? NULL : region_of(r->node.next);
     }
@@ -292,6 +365,8 @@ static void protect_region(struct region *r, uint32_t flags)
 {
     if ((r->flags & VM_WRITE) && !(flags & VM_WRITE))
         r->memory->writable_regions--;
+    if (!(r->flags & VM_WRITE) && (flags & VM_WRITE))
+        r->memory->writable_regions++;
     r->flags = flags;
     if (flags == 0) {
         hide(r);
@@ -330,7 +405,7 @@ static bool access_allowed(const struct region *r, bool write, bool exec)
 static bool map_page(struct process *p, struct region *r, uint64_t page, uint64_t phys)
 {
     uint64_t tables = arch_aspace_tables_needed(&p->aspace, page) * PAGE_BYTES;
-    if (object_charge(&p->object, tables) != E_OK)
+    if (tables && object_charge(&p->object, tables) != E_OK)
         return false;
     if (arch_aspace_map(&p->aspace, page, phys, page_flags(r)) != E_OK) {
         object_uncharge(&p->object, tables);
@@ -354,10 +429,56 @@ bool vm_fault(uint64_t address, bool write, bool exec, bool *memory_out)
     if (index - r->memory->hole_first < r->memory->hole_pages)
         return false;
     uint64_t phys;
+    budget_exhausted = &root_budget; /* if it is the machine that has no page */
     if (memory_frame(r->memory, index, &phys) == E_OK && map_page(p, r, page, phys))
         return true;
     *memory_out = true;
     return false;
+}
+
+static err_t commit(struct region *r, uint64_t start, uint64_t end)
+{
+    for (uint64_t page = start; page < end; page += PAGE_BYTES) {
+        uint64_t phys;
+        uint32_t flags;
+        if (arch_aspace_lookup(&r->process->aspace, page, &phys, &flags))
+            continue;
+        if ((r->memory->by_use && !budget_reserve_intact(PAGE_BYTES)) ||
+            memory_frame(r->memory, (r->offset + (page - r->start)) / PAGE_BYTES, &phys) != E_OK ||
+            !map_page(r->process, r, page, phys))
+            return E_NO_MEMORY;
+    }
+    return E_OK;
+}
+
+static err_t change_pages(struct region *r, uint64_t start, uint64_t end, uint64_t action)
+{
+    struct memory *m = r->memory;
+    if (action == PAGES_CHECK || r->pinned || !memory_is_paged(m))
+        return E_OK;
+    if (action == PAGES_COMMIT)
+        return r->flags ? commit(r, start, end) : E_OK;
+    if (((r->flags | r->allowed) & VM_WRITE) && !m->sealed && !(m->flags & MEMORY_SHARED))
+        memory_discard(m, (r->offset + (start - r->start)) / PAGE_BYTES, (end - start) / PAGE_BYTES);
+    return E_OK;
+}
+
+err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action)
+{
+    if (!range_ok(address, bytes) || action < PAGES_COMMIT || action > PAGES_CHECK)
+        return E_INVALID;
+    for (uint64_t end = address + bytes; !p->ending; sched_breathe()) {
+        struct region *r = vm_region(p, address);
+        if (!r)
+            return E_NOT_FOUND;
+        uint64_t stop = r->end < end ? r->end : end;
+        stop = stop - address > PIECE_BYTES ? address + PIECE_BYTES : stop;
+        err_t err = change_pages(r, address, stop, action);
+        if (err != E_OK || stop == end)
+            return err;
+        address = stop;
+    }
+    return E_GONE;
 }
 
 uint64_t vm_resident_bytes(const struct process *p)

@@ -1,11 +1,18 @@
-/* Budgets: who pays. A child's limit is moved out of its parent when it is made, so every charge is one comparison. */
+/* Budgets: who pays. A child's limit is moved out of its parent when it is made, so every charge is one comparison.
+ * A BUDGET_BY_USE child takes nothing in advance: its charges count in its parent too. */
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/mm.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
+#define RESERVE_MIN_BYTES (8ull << 20)
+#define SMALL_BYTES       (1ull << 20) /* programs below this, such as ps and kill, may use half of the reserve */
+#define DEPTH_MAX         64u          /* of BUDGET_BY_USE Budgets: it bounds the cost of a charge */
+
 struct budget root_budget;
+struct budget *budget_exhausted;
+static uint64_t reserve_bytes; /* of the root Budget, kept for servers and the kernel */
 
 static void budget_lists_init(struct budget *b)
 {
@@ -16,31 +23,78 @@ static void budget_lists_init(struct budget *b)
     wait_queue_init(&b->destroy_waiters);
 }
 
+/* The next Budget in which a charge to `b` counts. */
+static struct budget *next_payer(const struct budget *b)
+{
+    return b->flags & BUDGET_BY_USE ? b->parent : NULL;
+}
+
+static uint32_t payer_count(const struct budget *b)
+{
+    uint32_t count = 0;
+    for (; b; b = next_payer(b))
+        count++;
+    return count;
+}
+
+/* The kernel takes some pages without a Budget, so the machine's count matters too. */
+static bool node_has(uint64_t bytes)
+{
+    return bytes <= root_budget.limit - root_budget.used && bytes <= pages_free() * PAGE_BYTES;
+}
+
+bool budget_reserve_intact(uint64_t bytes)
+{
+    return node_has(bytes + reserve_bytes);
+}
+
+static struct budget *first_exhausted(struct budget *b, uint64_t bytes)
+{
+    for (struct budget *at = b; at; at = next_payer(at))
+        if (bytes > at->limit - at->used)
+            return at;
+    if (!(b->flags & BUDGET_PROGRAMS) || !(b->flags & BUDGET_BY_USE))
+        return NULL;
+    return node_has(bytes + (b->used + bytes < SMALL_BYTES ? reserve_bytes / 2 : reserve_bytes)) ? NULL : &root_budget;
+}
+
+static void add_use(struct budget *b, uint64_t bytes)
+{
+    for (; b; b = next_payer(b)) {
+        b->used += bytes;
+        if (b->used > b->peak)
+            b->peak = b->used;
+    }
+}
+
 err_t budget_charge(struct budget *b, uint64_t bytes)
 {
     if (!b)
         return E_OK;
     if (b->dying)
         return E_GONE;
-    if (bytes > b->limit - b->used)
+    struct budget *exhausted = first_exhausted(b, bytes);
+    if (exhausted) {
+        budget_exhausted = exhausted;
         return E_NO_MEMORY;
-    b->used += bytes;
-    if (b->used > b->peak)
-        b->peak = b->used;
+    }
+    add_use(b, bytes);
     return E_OK;
 }
 
 void budget_uncharge(struct budget *b, uint64_t bytes)
 {
-    if (!b)
-        return;
-    assert(b->used >= bytes);
-    b->used -= bytes;
+    for (; b; b = next_payer(b)) {
+        assert(b->used >= bytes);
+        b->used -= bytes;
+    }
 }
 
 /* The child with the smallest label that is at least `label`; NULL: none. */
 static struct budget *child_from(struct budget *parent, uint64_t label)
 {
+    if (parent->child_count && container_of(parent->children.prev, struct budget, sibling)->label < label)
+        return NULL;
     list_for_each(node, &parent->children)
     {
         struct budget *b = container_of(node, struct budget, sibling);
@@ -50,26 +104,31 @@ static struct budget *child_from(struct budget *parent, uint64_t label)
     return NULL;
 }
 
-err_t budget_create(struct budget *parent, uint64_t bytes, uint64_t label, struct budget **out)
+err_t budget_create(struct budget *parent, uint64_t bytes, uint64_t label, uint64_t flags, struct budget **out)
 {
-    if (label == 0)
+    uint64_t prepaid = flags & BUDGET_BY_USE ? 0 : bytes;
+    if (label == 0 || (flags & ~(uint64_t)(BUDGET_BY_USE | BUDGET_PROGRAMS | BUDGET_CONTAINED | BUDGET_LEASED)))
         return E_INVALID;
+    if (payer_count(parent) >= DEPTH_MAX)
+        return E_FULL;
     struct budget *next = child_from(parent, label);
     if (next && next->label == label)
         return E_EXISTS;
     struct budget *b;
-    err_t err = budget_charge(parent, bytes);
+    err_t err = budget_charge(parent, prepaid);
     if (err != E_OK)
         return err;
     err = object_create(parent, OBJECT_BUDGET, sizeof(*b), &b);
     if (err != E_OK) {
-        budget_uncharge(parent, bytes);
+        budget_uncharge(parent, prepaid);
         return err;
     }
     budget_lists_init(b);
     b->parent = parent;
     b->label = label;
-    b->limit = bytes;
+    b->limit = bytes < parent->limit ? bytes : parent->limit;
+    b->flags = (uint8_t)(flags | (parent->flags & BUDGET_PROGRAMS));
+    tree_begin(b);
     list_insert_before(next ? &next->sibling : &parent->children, &b->sibling);
     parent->child_count++;
     object_get(&b->object); /* it stays until it is destroyed, also when no handle is left */
@@ -95,8 +154,7 @@ struct process *budget_process(struct budget *b, uint64_t n)
 
 /* ---- walking ---- */
 
-/* The next Budget of the subtree of `top`, parents before children; NULL after the last. */
-static struct budget *subtree_next(struct budget *top, struct budget *b)
+struct budget *budget_subtree_next(struct budget *top, struct budget *b)
 {
     if (!list_empty(&b->children))
         return container_of(b->children.next, struct budget, sibling);
@@ -108,20 +166,19 @@ static struct budget *subtree_next(struct budget *top, struct budget *b)
     return NULL;
 }
 
-static void tell_processes(struct budget *b, process_found found)
+struct process *budget_process_next(struct budget *b, struct process *p)
 {
-    list_for_each(node, &b->objects)
-    {
+    for (struct list *node = p ? p->object.budget_node.next : b->objects.next; node != &b->objects; node = node->next) {
         struct object *at = container_of(node, struct object, budget_node);
         if (at->type == OBJECT_PROCESS && !at->dead)
-            found(object_process(at));
+            return object_process(at);
     }
+    return NULL;
 }
 
 void budget_each_process(process_found found)
 {
-    for (struct budget *b = &root_budget; b; b = subtree_next(&root_budget, b))
-        tell_processes(b, found);
+    budget_for_each_process(p, &root_budget) found(p);
 }
 
 /* ---- destroying ---- */
@@ -159,7 +216,7 @@ void budget_destroy_begin(struct budget *top)
 {
     if (top->dying)
         return;
-    for (struct budget *b = top; b; b = subtree_next(top, b)) {
+    for (struct budget *b = top; b; b = budget_subtree_next(top, b)) {
         b->dying = true;
         kill_runners(b);
     }
@@ -169,7 +226,7 @@ void budget_destroy_begin(struct budget *top)
 
 bool budget_destroy_ready(struct budget *top)
 {
-    for (struct budget *b = top; b; b = subtree_next(top, b))
+    for (struct budget *b = top; b; b = budget_subtree_next(top, b))
         if (b->busy)
             return false;
     return true;
@@ -181,18 +238,28 @@ static void move_to_parent(struct object *o)
     struct budget *parent = o->budget->parent;
     budget_uncharge(o->budget, o->charged);
     o->budget = parent;
-    parent->used += o->charged;
+    add_use(parent, o->charged);
     list_remove(&o->budget_node);
     list_append(&parent->objects, &o->budget_node);
 }
 
+static bool outlives_budget(struct object *o)
+{
+    const struct memory *m = container_of(o, struct memory, object);
+    return o->type == OBJECT_MEMORY && m->by_use && (m->flags & MEMORY_SHARED);
+}
+
 static void budget_empty(struct budget *b)
 {
-    b->parent->used -= b->limit;
+    budget_exhausted = NULL;
+    tree_end(b);
+    if (!(b->flags & BUDGET_BY_USE))
+        budget_uncharge(b->parent, b->limit);
     while (!list_empty(&b->objects)) {
         struct object *o = container_of(b->objects.next, struct object, budget_node);
         object_get(o);
-        object_kill(o);
+        if (!outlives_budget(o))
+            object_kill(o);
         if (o->refs > 1)
             move_to_parent(o);
         object_put(o);
@@ -229,5 +296,7 @@ static void budget_init(void)
     object_init(&root_budget.object, OBJECT_BUDGET);
     budget_lists_init(&root_budget);
     root_budget.limit = mm_root_budget_bytes();
+    reserve_bytes = root_budget.limit / 32 > RESERVE_MIN_BYTES ? root_budget.limit / 32 : RESERVE_MIN_BYTES;
+    reserve_bytes = reserve_bytes < root_budget.limit / 8 ? reserve_bytes : root_budget.limit / 8;
 }
 INIT_HOOK(INIT_OBJECTS, budget_init);

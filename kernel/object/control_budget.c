@@ -43,3 +43,31 @@ err_t control_BUDGET_DESTROY(struct control *c)
     object_put(&b->object);
     return err;
 }
+
+err_t control_BUDGET_CPU(struct control *c)
+{
+    if (c->a >> 32)
+        return E_RANGE;
+    if (c->a)
+        tree_limit_cpu(budget_of(c), (uint32_t)c->a);
+    c->value = tree_cpu_ns(budget_of(c));
+    return E_OK;
+}
+
+err_t control_BUDGET_FREEZE(struct control *c)
+{
+    if (budget_of(c) == &root_budget)
+        return E_BUSY;
+    tree_freeze_at(budget_of(c), c->a);
+    return E_OK;
+}
+
+err_t control_BUDGET_KILL(struct control *c)
+{
+    if (c->a == EXIT_RUNNING || c->a > EXIT_NODE_LOST || c->b >> 32)
+        return E_RANGE;
+    if (budget_of(c) == &root_budget)
+        return E_BUSY;
+    tree_kill(budget_of(c), (uint32_t)c->a, (uint32_t)c->b);
+    return E_OK;
+}

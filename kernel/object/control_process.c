@@ -6,7 +6,7 @@ static struct process *process_of(struct control *c)
     return object_process(c->object);
 }
 
-static uint64_t process_cpu_ns(const struct process *p)
+uint64_t process_cpu_ns(const struct process *p)
 {
     uint64_t ns = p->ended_cpu_ns;
     list_for_each(node, &p->threads) ns += sched_thread_ns(container_of(node, struct thread, process_node));
@@ -34,8 +34,7 @@ err_t control_PROCESS_INFO(struct control *c)
     return err;
 }
 
-/* Who is granted a lock's handle acts under it, and not while those who do are frozen. */
-static void note_lock(struct process *p, struct object *o)
+void process_note_lock(struct process *p, struct object *o)
 {
     struct endpoint *e = container_of(o, struct endpoint, object);
     if (o->type != OBJECT_ENDPOINT || !e->handler || !e->handler->fence)
@@ -61,7 +60,7 @@ err_t control_PROCESS_GRANT(struct control *c)
         r = handle_take(c->self, (handle_t)c->a);
     else
         r = handle_ref_make(e->object, e->gate, e->rights & (uint32_t)c->b);
-    note_lock(p, r.object);
+    process_note_lock(p, r.object);
     c->value = handle_install(p, &r);
     return E_OK;
 }
@@ -77,7 +76,10 @@ err_t control_PROCESS_KILL(struct control *c)
 err_t control_PROCESS_WATCH(struct control *c)
 {
     struct process *p = process_of(c);
-    return control_watch(c, &p->watches, p->ended);
+    err_t err = control_watch(c, &p->watches, p->ended);
+    if (err == E_OK && !p->ended)
+        container_of(p->watches.prev, struct watch, subject_node)->stops = c->c == 1;
+    return err;
 }
 
 err_t control_PROCESS_FAULTS(struct control *c)
@@ -105,5 +107,59 @@ err_t control_PROCESS_NAME(struct control *c)
     err_t err = process_name_decode(c->a, c->b, name);
     if (err == E_OK)
         __builtin_memcpy(p->name, name, sizeof(p->name));
+    return err;
+}
+
+err_t control_PROCESS_NOTE(struct control *c)
+{
+    const uint64_t note[PROCESS_NOTE_WORDS] = {c->a, c->b, c->c};
+    __builtin_memcpy(process_of(c)->note, note, sizeof(note));
+    return E_OK;
+}
+
+/* Turns a reference into a handle of the caller, for which a slot was reserved. */
+static uint64_t install(struct control *c, struct object *o)
+{
+    struct handle_ref r = handle_ref_make(o, NULL, object_rights((enum object_type)o->type));
+    object_put(o);
+    return handle_install(c->self, &r);
+}
+
+err_t control_PROCESS_CLONE(struct control *c)
+{
+    struct budget *b;
+    struct process *p;
+    struct thread *t;
+    if (process_of(c) != c->self)
+        return E_INVALID;
+    err_t err = handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_SPEND, &b);
+    if (err == E_OK)
+        err = handle_reserve(c->self, 2);
+    if (err == E_OK)
+        err = process_clone(b, &p, &t);
+    if (err != E_OK)
+        return err;
+    c->value = install(c, &p->object);
+    c->value |= install(c, &t->object) << 32;
+    return E_OK;
+}
+
+err_t control_PROCESS_REPLACE(struct control *c)
+{
+    struct process_replace request;
+    struct process *image;
+    if (process_of(c) != c->self)
+        return E_INVALID;
+    err_t err = copy_from_user(&request, c->a, sizeof(request));
+    if (err == E_OK)
+        err = handle_object(c->self, request.image, OBJECT_PROCESS, RIGHT_MANAGE, &image);
+    return err == E_OK ? process_replace(image, &request) : err;
+}
+
+err_t control_PROCESS_PAGES(struct control *c)
+{
+    object_get(c->object); /* the kernel lock is released between pieces */
+    err_t err = vm_pages(process_of(c), c->a, c->b, c->c);
+    object_put(c->object);
     return err;
 }

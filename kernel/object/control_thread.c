@@ -82,3 +82,19 @@ err_t control_THREAD_WATCH(struct control *c)
     struct thread *t = thread_of(c);
     return control_watch(c, &t->watches, t->state == THREAD_ENDED && !t->process);
 }
+
+err_t control_THREAD_REGISTERS(struct control *c)
+{
+    struct thread *t = thread_of(c);
+    struct thread_registers registers;
+    if (c->b > 1)
+        return E_INVALID;
+    if (t->state != THREAD_NEW && (t->state != THREAD_WAITING || t->wait != WAIT_FROZEN))
+        return t->state == THREAD_ENDED ? E_GONE : E_BUSY;
+    if (c->b == 0) {
+        thread_registers_get(t, &registers);
+        return copy_to_user(c->a, &registers, sizeof(registers));
+    }
+    err_t err = copy_from_user(&registers, c->a, sizeof(registers));
+    return err == E_OK ? thread_registers_set(t, &registers) : err;
+}

@@ -31,7 +31,7 @@ err_t process_name_decode(uint64_t from, uint64_t length, char name_out[PROCESS_
 static err_t create_budget(struct budget *b, const uint64_t *a, struct object **out)
 {
     struct budget *child;
-    err_t err = budget_create(b, a[0], a[1], &child);
+    err_t err = budget_create(b, a[0], a[1], a[2], &child);
     if (err == E_OK)
         *out = &child->object;
     return err;

@@ -9,7 +9,7 @@
 static err_t table_grow(struct process *p)
 {
     struct handle_table *t = &p->handles;
-    if (t->capacity == HANDLES_MAX)
+    if (t->capacity >= (p->object.budget->flags & BUDGET_BY_USE ? HANDLES_BY_USE_MAX : HANDLES_MAX))
         return E_FULL;
     err_t err = object_charge(&p->object, CHUNK_BYTES);
     if (err != E_OK)
@@ -140,6 +140,25 @@ bool handle_table_drain(struct process *p, uint32_t limit)
         limit--;
     }
     return t->used > 0;
+}
+
+err_t handle_table_retain(struct process *p, uint64_t keep, uint32_t count)
+{
+    err_t err = count > HANDLES_BY_USE_MAX ? E_RANGE : E_OK;
+    for (uint32_t i = 0; i < count && err == E_OK; i++) {
+        handle_t h = HANDLE_NONE;
+        err = copy_from_user(&h, keep + i * sizeof h, sizeof h);
+        struct handle_entry *e = handle_entry(&p->handles, h);
+        if (e)
+            e->kept = true;
+    }
+    for (uint32_t i = 0; i < p->handles.capacity; i++) {
+        struct handle_entry *e = handle_slot(&p->handles, i);
+        if (err == E_OK && e->object && !e->kept)
+            handle_close(p, (handle_t)e->generation << HANDLE_INDEX_BITS | i);
+        e->kept = false;
+    }
+    return err;
 }
 
 void handle_table_free(struct process *p)

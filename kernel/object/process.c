@@ -34,6 +34,7 @@ err_t process_create(struct budget *b, const char *name, uint32_t priority_max, 
         return err;
     }
     p->has_aspace = true;
+    process_update_frozen(p);
     *out = p;
     return E_OK;
 }
@@ -62,20 +63,30 @@ void process_kill(struct process *p, uint32_t cause, uint32_t code)
     object_put(&p->object);
 }
 
+void process_update_frozen(struct process *p)
+{
+    bool frozen = p->lease_frozen || p->signals.stop_signal;
+    for (const struct budget *b = p->object.budget; b; b = b->parent)
+        frozen |= b->frozen != 0;
+    if (p->frozen == frozen || p->ending)
+        return;
+    p->frozen = frozen;
+    void (*apply)(struct thread * t) = frozen ? thread_freeze : thread_thaw;
+    list_for_each(node, &p->threads) apply(container_of(node, struct thread, process_node));
+}
+
 void process_freeze(struct process *p)
 {
-    if (p->frozen || p->ending)
-        return;
-    p->frozen = true;
-    list_for_each(node, &p->threads) thread_freeze(container_of(node, struct thread, process_node));
+    p->lease_frozen = true;
+    process_update_frozen(p);
+    if (p->object.budget->flags & BUDGET_PROGRAMS)
+        tree_freeze(p->object.budget, FREEZE_LEASE, true);
 }
 
 void process_thaw(struct process *p)
 {
-    if (!p->frozen)
-        return;
-    p->frozen = false;
-    list_for_each(node, &p->threads) thread_thaw(container_of(node, struct thread, process_node));
+    p->lease_frozen = false;
+    process_update_frozen(p);
 }
 
 void process_threads_gone(struct process *p)
@@ -98,6 +109,7 @@ static void release_shell_extras(struct process *p)
         object_uncharge(&p->object, table_bytes);
     }
     handle_ref_drop(&p->faults);
+    signal_sources_end(p);
     p->ended = true;
     p->cause = p->cause_pending;
     p->object.budget->busy--;

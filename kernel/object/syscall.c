@@ -73,6 +73,8 @@ void trap_user_fault(struct trap_frame *f, enum fault_kind kind, uint64_t addres
     struct thread *t = thread_current();
     const uint64_t words[5] = {t->object.serial, kind, address, f->rip, error};
     bool resume = false;
+    if (error & FAULT_NO_MEMORY ? out_of_memory_resolve() : signal_fault(kind, address))
+        return;
     if (!(error & FAULT_NO_MEMORY))
         ipc_fault(t, words, &resume);
     if (!resume)

@@ -8,9 +8,22 @@
 
 static struct list buckets[BUCKETS];
 
-static struct list *bucket_of(const struct process *p, uint64_t address)
+/* A word of MEMORY_SHARED is known by its Memory and offset, any other by its process and address. */
+struct futex_key {
+    uint64_t serial, place;
+};
+
+static struct futex_key key_of(struct process *p, uint64_t address)
 {
-    return &buckets[((uint64_t)p / 64 ^ address / 4) % BUCKETS];
+    const struct region *r = p->maps_shared ? vm_region(p, address) : NULL;
+    if (r && (r->memory->flags & MEMORY_SHARED))
+        return (struct futex_key){r->memory->object.serial, r->offset + (address - r->start)};
+    return (struct futex_key){p->object.serial, address};
+}
+
+static struct list *bucket_of(struct futex_key key)
+{
+    return &buckets[(key.serial ^ key.place / 4) % BUCKETS];
 }
 
 static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
@@ -25,20 +38,23 @@ static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
     if (err != E_OK)
         return err;
     t->wait = WAIT_QUEUE;
-    t->wait_mask = address;
-    list_append(bucket_of(t->process, address), &t->wait_node);
+    struct futex_key key = key_of(t->process, address);
+    t->futex_serial = key.serial;
+    t->wait_mask = key.place;
+    list_append(bucket_of(key), &t->wait_node);
     return sched_block(deadline);
 }
 
 static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count)
 {
+    struct futex_key key = key_of(p, address);
     uint64_t woken = 0;
-    list_for_each_safe(node, bucket_of(p, address))
+    list_for_each_safe(node, bucket_of(key))
     {
         struct thread *t = container_of(node, struct thread, wait_node);
         if (woken == count)
             break;
-        if (t->process != p || t->wait_mask != address)
+        if (t->futex_serial != key.serial || t->wait_mask != key.place)
             continue;
         list_remove(node);
         sched_wake(t, E_OK);

@@ -302,6 +302,8 @@ void sched_check(void)
         bool slice_over = sc->rotate;
         c->reschedule = false;
         sc->rotate = false;
+        if (c->current->pending & THREAD_SIGNALLED)
+            signal_deliver(c->current);
         if (c->current->pending & THREAD_DYING)
             thread_exit();
         if (c->current->pending & THREAD_FROZEN)

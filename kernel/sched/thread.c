@@ -109,6 +109,8 @@ void thread_release(struct thread *t)
     list_remove(&t->process_node);
     p->thread_count--;
     p->ended_cpu_ns += sched_thread_ns(t);
+    p->object.budget->ended_cpu_ns += sched_thread_ns(t);
+    timer_disarm(&t->signals.retry);
     t->object.budget->busy--;
     watch_fire_all(&t->watches);
     object_put(&p->object);
@@ -123,7 +125,8 @@ err_t thread_start(struct thread *t, uint64_t ip, uint64_t sp, uint64_t arg)
         return E_BUSY;
     if (ip >= USER_END || sp > USER_END)
         return E_BAD_POINTER;
-    arch_thread_set_user(&t->arch, ip, sp, arg);
+    if (ip || !t->has_registers)
+        arch_thread_set_user(&t->arch, ip, sp, arg);
     object_get(&t->object);
     if (!p->started) {
         p->started = true;
@@ -140,8 +143,10 @@ static void thread_ended(struct thread *t)
     struct process *p = t->process;
     t->state = THREAD_ENDED;
     reaper_thread(t);
-    if (--p->live_threads > 0)
+    if (--p->live_threads > 0) {
+        signal_review(p);
         return;
+    }
     if (p->ending)
         process_threads_gone(p);
     else
@@ -178,6 +183,13 @@ void thread_interrupt(struct thread *t)
         sched_cancel(t, E_INTERRUPTED);
     else if (t->state != THREAD_ENDED)
         t->pending |= THREAD_INTERRUPTED;
+}
+
+void thread_pause(uint64_t ns)
+{
+    struct wait_queue alone;
+    wait_queue_init(&alone);
+    wait_queue_block(&alone, time_now_ns() + ns);
 }
 
 void thread_freeze(struct thread *t)

@@ -1,4 +1,5 @@
 /* Memory objects and mappings of this process. */
+#include <abi/paging.h>
 #include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -56,4 +57,14 @@ err_t os_pages(uint64_t bytes, void **at_out)
         return err;
     *at_out = memory.at;
     return os_handle_close(memory.handle); /* the mapping keeps it alive */
+}
+
+err_t os_pages_commit(void *at, uint64_t bytes)
+{
+    return os_control(os_process(), OP_PROCESS_PAGES, (uint64_t)at, bytes, PAGES_COMMIT, 0).err;
+}
+
+err_t os_pages_discard(void *at, uint64_t bytes)
+{
+    return os_control(os_process(), OP_PROCESS_PAGES, (uint64_t)at, bytes, PAGES_DISCARD, 0).err;
 }

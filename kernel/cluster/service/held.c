@@ -117,6 +117,7 @@ static void freeze(struct process *p)
 static void set_frozen(bool frozen)
 {
     cluster.frozen = frozen;
+    trees_lease_uncertain(frozen);
     budget_each_process(frozen ? freeze : process_thaw);
 }
 
@@ -127,7 +128,7 @@ static bool any_held(void)
         if (!container_of(node, struct held, all)->over)
             return true;
     }
-    return false;
+    return trees_leased();
 }
 
 /* ---- from the cluster thread ---- */
@@ -140,9 +141,25 @@ static void end(struct held *h, err_t why)
         call_fail(container_of(node, struct call, node), why);
 }
 
+static bool is_lost_lock(const struct process *p, const struct object *o)
+{
+    const struct endpoint *e = container_of(o, struct endpoint, object);
+    return o->type == OBJECT_ENDPOINT && e->handler == &handler && p->given_lock &&
+           ((const struct held *)e->context)->over == E_STALE_FENCE &&
+           ((const struct held *)e->context)->serial != p->object.serial;
+}
+
+/* A contained tree does not run again after the lock that it was given is lost. */
+static void fence_tree(struct process *p)
+{
+    if ((p->object.budget->flags & BUDGET_CONTAINED) && handle_any(p, is_lost_lock))
+        tree_kill(p->object.budget, EXIT_FENCED, 0);
+}
+
 static void lose(struct held *h)
 {
     end(h, E_STALE_FENCE);
+    budget_each_process(fence_tree);
     klog("cluster: a lock of this node is lost: its lease had ended, or it was taken away (fence %llu)",
          (unsigned long long)h->fence.value);
 }

@@ -17,6 +17,7 @@ struct memory {
     uint64_t resident; /* frames that exist */
     uint32_t flags;    /* enum memory_flags */
     bool sealed;
+    bool by_use;                     /* charged page by page */
     bool borrowed;                   /* frames belong to someone else (bundle, device): [base, base + pages) */
     uint8_t page_flags;              /* PAGE_DEVICE or PAGE_COMBINE for device memory */
     uint64_t base;                   /* borrowed or contiguous: first physical address */
@@ -27,7 +28,8 @@ struct memory {
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
     struct list free_node;
-    uint64_t free_next; /* next leaf to free */
+    uint64_t free_next;  /* next leaf to free */
+    struct memory *copy; /* only during PROCESS_CLONE; holds a reference */
 };
 
 struct region {
@@ -38,6 +40,7 @@ struct region {
     uint64_t start, end; /* addresses */
     uint64_t offset;     /* of `start` in the Memory */
     uint32_t flags;      /* VM_READ | VM_WRITE | VM_EXEC */
+    uint8_t allowed;     /* what vm_protect may grant to a VM_CHANGEABLE region, else 0 */
     bool pinned;         /* an IPC buffer: stays as long as its thread */
 };
 
@@ -53,6 +56,15 @@ err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t
 /* Same for user memory of the current process; lets others have the lock now and then. */
 err_t memory_copy_user(struct memory *m, uint64_t offset, uint64_t user, uint64_t bytes, bool to_user,
                        uint64_t *done_out);
+err_t memory_clone(struct budget *b, struct memory *from, struct memory **out);
+/* Frees pages; they read as zero afterwards. */
+void memory_discard(struct memory *m, uint64_t first, uint64_t pages);
+/* Removes pages from all page tables; the next access faults them in again. */
+void memory_hide(struct memory *m, uint64_t first, uint64_t pages);
+static inline bool memory_is_paged(const struct memory *m)
+{
+    return !m->borrowed && !m->object.dead && !(m->flags & MEMORY_DMA);
+}
 err_t memory_seal(struct memory *m);
 /* Kernel address of all of a contiguous or one-page piece; for rings shared with the kernel (the frames stay put). */
 void *memory_page_address(struct memory *m, uint64_t index); /* NULL when out of pages */
@@ -71,6 +83,12 @@ err_t vm_map(struct process *p, struct memory *m, uint64_t offset, uint64_t byte
 err_t vm_map_pinned(struct process *p, struct memory *m, uint64_t address, uint64_t *address_out);
 err_t vm_unmap(struct process *p, uint64_t address, uint64_t bytes);
 err_t vm_protect(struct process *p, uint64_t address, uint64_t bytes, uint32_t flags);
+struct region *vm_region(struct process *p, uint64_t address); /* NULL: not mapped */
+err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action);
+/* Gives `p` a region like `like` that shows `m`. */
+err_t vm_copy_region(struct process *p, const struct region *like, struct memory *m);
+/* Replaces the unpinned regions of `p` with those of `image`, which is on the same Budget and never ran. */
+err_t vm_replace(struct process *p, struct process *image);
 void region_drop(struct region *r);
 uint64_t vm_resident_bytes(const struct process *p); /* resident pages it maps, and its page tables */
 void vm_unmap_pinned(struct process *p, uint64_t address);

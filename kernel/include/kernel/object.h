@@ -8,8 +8,10 @@
 #pragma once
 
 #include <abi/info.h>
+#include <abi/paging.h>
 #include <abi/types.h>
 #include <kernel/list.h>
+#include <kernel/timer.h>
 
 /* A plain queue of waiting threads; see sched.h. */
 struct wait_queue {
@@ -75,11 +77,18 @@ struct budget {
     uint32_t process_count; /* not ended */
     uint32_t busy;          /* processes not torn down and threads not freed: destroying waits for them */
     bool dying;
+    uint8_t flags;         /* enum budget_flags */
+    uint8_t frozen;        /* enum freeze_reason; holds for the subtree */
+    uint32_t cpu_millis;   /* limit of the subtree; 0: none */
+    uint64_t ended_cpu_ns; /* of its threads and child Budgets that are gone */
+    uint64_t sampled_ns, sampled_cpu_ns;
+    int64_t credit_ns;
+    struct timer cpu_timer, freeze_timer;
 };
 extern struct budget root_budget;
 err_t budget_charge(struct budget *b, uint64_t bytes); /* E_NO_MEMORY */
 void budget_uncharge(struct budget *b, uint64_t bytes);
-err_t budget_create(struct budget *parent, uint64_t bytes, uint64_t label, struct budget **out);
+err_t budget_create(struct budget *parent, uint64_t bytes, uint64_t label, uint64_t flags, struct budget **out);
 struct budget *budget_next(struct budget *parent, uint64_t label); /* smallest label above; NULL: none */
 struct process *budget_process(struct budget *b, uint64_t n);      /* NULL past the last */
 /* Each process that there is. `found` must not end any. */
@@ -89,6 +98,28 @@ void budget_each_process(process_found found);
 void budget_destroy_begin(struct budget *b);
 bool budget_destroy_ready(struct budget *b);
 bool budget_destroy_step(struct budget *b);
+/* The next Budget of the subtree of `top`, parents before children; NULL after the last. */
+struct budget *budget_subtree_next(struct budget *top, struct budget *b);
+/* The process on `b` after `p`, or the first; NULL after the last. */
+struct process *budget_process_next(struct budget *b, struct process *p);
+#define budget_for_each_process(p, top)                                                                                \
+    for (struct budget *p##_budget = (top); p##_budget; p##_budget = budget_subtree_next((top), p##_budget))           \
+        for (struct process *p = budget_process_next(p##_budget, NULL); p; p = budget_process_next(p##_budget, p))
+/* Would the node's whole reserve be left after `bytes` more? */
+bool budget_reserve_intact(uint64_t bytes);
+extern struct budget *budget_exhausted; /* the one that rejected the latest charge */
+
+/* ---- process trees: the processes of a Budget's subtree ---- */
+enum freeze_reason { FREEZE_LEASE = 1, FREEZE_ORDERED = 2, FREEZE_CPU = 4 };
+void tree_begin(struct budget *b);
+void tree_end(struct budget *b);
+void tree_freeze(struct budget *b, enum freeze_reason reason, bool frozen);
+void tree_freeze_at(struct budget *b, uint64_t deadline_ns);
+void tree_kill(struct budget *b, uint32_t cause, uint32_t code);
+void tree_limit_cpu(struct budget *b, uint32_t millis);
+uint64_t tree_cpu_ns(struct budget *b);
+bool trees_leased(void); /* is there a BUDGET_LEASED one? */
+void trees_lease_uncertain(bool uncertain);
 
 /* ---- loose handles: a handle's content outside any process, e.g. in a message on its way ---- */
 struct handle_ref {
@@ -116,11 +147,11 @@ struct handle_entry {
     };
     uint32_t rights;
     uint16_t generation; /* never 0 */
-    uint16_t reserved;
+    uint16_t kept;       /* only during PROCESS_REPLACE */
 };
 
 struct handle_table {
-    struct handle_entry *chunks[HANDLES_MAX / HANDLE_CHUNK];
+    struct handle_entry *chunks[HANDLES_BY_USE_MAX / HANDLE_CHUNK];
     uint32_t capacity; /* entries that exist */
     uint32_t used;
     uint32_t free; /* index + 1 of the first free entry */
@@ -193,4 +224,6 @@ typedef bool (*handle_wanted)(const struct process *p, const struct object *o);
 bool handle_any(struct process *p, handle_wanted wanted);
 /* Closes up to `limit` handles of a process that has ended; false when none is left. */
 bool handle_table_drain(struct process *p, uint32_t limit);
+/* Closes all handles but the `count` at a user address. */
+err_t handle_table_retain(struct process *p, uint64_t keep, uint32_t count);
 void handle_table_free(struct process *p);

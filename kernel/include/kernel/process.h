@@ -5,6 +5,7 @@
 #include <kernel/arch.h>
 #include <kernel/memory.h>
 #include <kernel/object.h>
+#include <kernel/signal.h>
 
 #define PROCESS_NAME_MAX 31u
 
@@ -26,9 +27,11 @@ struct process {
     bool vital;     /* its end is the end of the node */
     bool exit_kept; /* its exit record holds a reference until it is read */
     bool has_aspace;
-    bool given_lock; /* was granted the handle of a lock by who made it: acts under it */
-    bool frozen;     /* no thread of it comes back to user mode */
-    uint32_t cause;  /* EXIT_RUNNING until it is torn down */
+    bool given_lock;   /* was granted the handle of a lock by who made it: acts under it */
+    bool frozen;       /* no thread of it comes back to user mode */
+    bool lease_frozen; /* one of the reasons for `frozen`; the others are a stop signal and its Budgets */
+    bool maps_shared;  /* has mapped MEMORY_SHARED writable: its futexes need a lookup */
+    uint32_t cause;    /* EXIT_RUNNING until it is torn down */
     uint32_t cause_pending, code;
     uint64_t table_bytes; /* page tables below the root */
     uint64_t fault_address, fault_ip;
@@ -38,6 +41,8 @@ struct process {
     struct list reap_node;
     void (*on_end)(struct process *p, void *context); /* set by whoever ties sessions to it; called once, at its end */
     void *on_end_context;
+    struct process_signals signals;
+    uint64_t note[PROCESS_NOTE_WORDS];
     char name[PROCESS_NAME_MAX + 1];
 };
 
@@ -47,6 +52,15 @@ void process_kill(struct process *p, uint32_t cause, uint32_t code);
 /* Stops its threads where they cannot act: on their way back to user mode. */
 void process_freeze(struct process *p);
 void process_thaw(struct process *p);
+void process_update_frozen(struct process *p); /* after a reason has changed */
+uint64_t process_cpu_ns(const struct process *p);
+/* Who is given a lock's handle acts under it, and not while those who do are frozen. */
+void process_note_lock(struct process *p, struct object *o);
+/* A copy of the current process and thread, not started. One reference to each. */
+err_t process_clone(struct budget *b, struct process **process_out, struct thread **thread_out);
+err_t process_replace(struct process *image, const struct process_replace *request);
+/* After a page fault failed for memory: frees some by ending another process. False: this one has to end. */
+bool out_of_memory_resolve(void);
 /* The last of its running threads has ended: hands it to the reaper. */
 void process_threads_gone(struct process *p);
 void process_finish(struct process *p);    /* for the reaper: after its handles and regions */
@@ -63,6 +77,7 @@ struct watch {
     struct list notification_node;
     struct notification *notification;
     uint64_t bits;
+    bool stops; /* also signalled, and kept, when the process stops or continues */
 };
 err_t watch_add(struct list *subject_watches, struct notification *n, uint64_t bits);
 void watch_fire_all(struct list *subject_watches);

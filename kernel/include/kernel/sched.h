@@ -9,6 +9,7 @@
 #include <kernel/ipc.h>
 #include <kernel/list.h>
 #include <kernel/object.h>
+#include <kernel/signal.h>
 #include <kernel/timer.h>
 
 enum thread_state { THREAD_NEW = 0, THREAD_READY = 1, THREAD_RUNNING = 2, THREAD_WAITING = 3, THREAD_ENDED = 4 };
@@ -20,7 +21,7 @@ enum thread_wait {
     WAIT_FROZEN /* on the way back to user mode, in process.frozen_threads */
 };
 
-enum { THREAD_DYING = 1, THREAD_INTERRUPTED = 2, THREAD_FROZEN = 4 };
+enum { THREAD_DYING = 1, THREAD_INTERRUPTED = 2, THREAD_FROZEN = 4, THREAD_SIGNALLED = 8 };
 
 struct thread {
     struct object object;
@@ -48,6 +49,9 @@ struct thread {
     uint64_t ipc_address;   /* where its process sees it */
     struct call call;       /* the one call it can have under way */
     const char *name;       /* kernel threads */
+    uint64_t futex_serial;  /* of the object that wait_mask is a place in */
+    struct thread_signals signals;
+    bool has_registers; /* set before its start */
 };
 
 static inline struct thread *thread_current(void)
@@ -79,7 +83,7 @@ void sched_cancel(struct thread *t, err_t reason);
 /* Error if a blocking call must not begin now: E_INTERRUPTED (taken). */
 static inline err_t sched_pending(struct thread *t)
 {
-    if (likely(!(t->pending & ~(uint32_t)THREAD_FROZEN)))
+    if (likely(!(t->pending & (THREAD_DYING | THREAD_INTERRUPTED))))
         return E_OK;
     t->pending &= ~(uint32_t)THREAD_INTERRUPTED;
     return E_INTERRUPTED;
@@ -105,6 +109,11 @@ struct thread *kthread_start(const char *name, void (*entry)(void *), void *arg,
 /* Charged to `b`. `ipc_address` 0: chosen. Not running yet: state THREAD_NEW, one reference. */
 err_t thread_create(struct budget *b, struct process *p, uint64_t ipc_address, uint32_t priority, struct thread **out);
 err_t thread_start(struct thread *t, uint64_t ip, uint64_t sp, uint64_t arg);
+/* Of a thread that is current, new or suspended. */
+void thread_registers_get(const struct thread *t, struct thread_registers *out);
+err_t thread_registers_set(struct thread *t, const struct thread_registers *r);
+/* The current thread waits for that long, or until it is interrupted. */
+void thread_pause(uint64_t ns);
 void thread_interrupt(struct thread *t);
 /* It stops on its next way to user mode, until it is thawed or killed. */
 void thread_freeze(struct thread *t);

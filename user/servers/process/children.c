@@ -9,9 +9,6 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#define MEMORY_LEAST (2ull << 20)
-#define MEMORY_MOST  (32ull << 20)
-
 uint32_t child_index(const struct child *c)
 {
     return (uint32_t)(c - server_state.children);
@@ -59,15 +56,6 @@ uint64_t child_id(const struct child *c)
     return PROCESS_ID(own_node(), c->serial);
 }
 
-/* Unless told otherwise a program gets an eighth of what is left for programs, within reason. */
-static uint64_t default_memory(void)
-{
-    struct budget_info jobs = {0};
-    os_control(server_state.jobs_budget, OP_BUDGET_INFO, (uint64_t)&jobs, 0, 0, 0);
-    uint64_t share = (jobs.limit_bytes - jobs.used_bytes) / 8 & ~(PAGE_BYTES - 1);
-    return share < MEMORY_LEAST ? MEMORY_LEAST : share > MEMORY_MOST ? MEMORY_MOST : share;
-}
-
 static struct preparation *preparation_take(void)
 {
     for (uint32_t i = 0; i < PREPARATIONS_MAX; i++) {
@@ -106,7 +94,7 @@ struct child *child_make(const char *path, uint32_t flags, uint64_t owner_node)
                         .owned = true,
                         .serial = server_state.next_serial++,
                         .owner_node = owner_node,
-                        .memory_bytes = default_memory(),
+                        .memory_bytes = UINT64_MAX,
                         .priority = PRIORITY_NORMAL,
                         .preparation = p};
     strcpy(p->path, path);

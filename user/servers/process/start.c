@@ -1,6 +1,7 @@
 /* From a preparation and an image to a running process. */
 #include "process.h"
 
+#include <abi/paging.h>
 #include <os/load.h>
 #include <os/log.h>
 #include <os/startup.h>
@@ -80,7 +81,8 @@ err_t child_start(struct child *c, const struct image *image)
 {
     struct loaded loaded;
     struct handle_info info = {0};
-    err_t err = os_create(server_state.jobs_budget, OBJECT_BUDGET, c->memory_bytes, child_label(c), 0, &c->budget);
+    err_t err =
+        os_create(server_state.jobs_budget, OBJECT_BUDGET, c->memory_bytes, child_label(c), BUDGET_BY_USE, &c->budget);
     if (err)
         return c->budget = HANDLE_NONE, err;
     err = give_own(c->preparation);

@@ -1,6 +1,7 @@
 /* The supervisor: the first process. Its death ends the node. */
 #include "supervisor.h"
 
+#include <abi/paging.h>
 #include <base/format.h>
 #include <os/log.h>
 #include <os/memory.h>
@@ -202,21 +203,10 @@ static void on_notified(struct server *s, uint64_t bits)
         instances_wake();
 }
 
-/* What no service needs is for programs. A part stays with the supervisor for what starting a process costs. */
+/* Programs may use whatever the services do not; the kernel keeps a reserve from them. */
 static void make_jobs_budget(void)
 {
-    struct budget_info root;
-    uint64_t services = 0;
-    if (os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&root, 0, 0, 0).err)
-        os_panic("supervisor: the root Budget cannot be asked");
-    for (uint32_t i = 0; i < supervisor.instance_count; i++)
-        services += supervisor.instances[i].manifest->memory_bytes;
-    uint64_t kept = services + root.used_bytes + (2ull << 20) + root.limit_bytes / 64;
-    if (root.limit_bytes < kept + (4ull << 20))
-        os_panic("supervisor: %u MiB of memory are too little: the services need %u MiB",
-                 (unsigned)(root.limit_bytes >> 20), (unsigned)(kept >> 20));
-    uint64_t bytes = (root.limit_bytes - kept) & ~(PAGE_BYTES - 1);
-    if (os_create(os_budget(), OBJECT_BUDGET, bytes, 1, 0, &supervisor.jobs_budget))
+    if (os_create(os_budget(), OBJECT_BUDGET, UINT64_MAX, 1, BUDGET_BY_USE | BUDGET_PROGRAMS, &supervisor.jobs_budget))
         os_panic("supervisor: no Budget for programs");
 }
 

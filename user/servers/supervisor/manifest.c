@@ -126,16 +126,19 @@ static bool take_number(const struct line *line, uint64_t min, uint64_t max, uin
     return true;
 }
 
-static bool take_memory(const struct line *line, uint64_t *out)
+static bool take_memory(const struct line *line, struct manifest *m)
 {
     if (line->count != 2 || line->words[1].bytes < 2)
         return false;
     const struct word *w = &line->words[1];
     char unit = w->text[w->bytes - 1];
+    if (unit == '%')
+        return parse_number(w->text, w->bytes - 1, 10, &m->memory_percent) && m->memory_percent > 0 &&
+               m->memory_percent <= 100;
     uint64_t scale = unit == 'K' ? 1024 : unit == 'M' ? 1024 * 1024 : 0, value;
     if (scale == 0 || !parse_number(w->text, w->bytes - 1, 10, &value) || value == 0 || value > 1024 * 1024)
         return false;
-    *out = value * scale;
+    m->memory_bytes = value * scale;
     return true;
 }
 
@@ -347,7 +350,7 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
     if (word_is(key, "args"))
         return take_args(line, m) ? NULL : "args WORD...";
     if (word_is(key, "memory"))
-        return take_memory(line, &m->memory_bytes) ? NULL : "memory NUMBER with K or M";
+        return take_memory(line, m) ? NULL : "memory NUMBER with K, M or %";
     if (word_is(key, "priority"))
         return take_number(line, 0, PRIORITY_MAX, &m->priority) ? NULL : "priority 0..31";
     if (word_is(key, "restart"))

@@ -37,8 +37,9 @@ struct manifest {
     uint32_t device_count;
     struct manifest_device devices[MANIFEST_DEVICES_MAX];
     uint64_t memory_bytes;
-    uint32_t system_rights; /* 0: no System handle */
-    uint32_t cluster;       /* enum cluster_class; 0: no handle to the cluster service */
+    uint64_t memory_percent; /* of the node's memory; 0: memory_bytes holds */
+    uint32_t system_rights;  /* 0: no System handle */
+    uint32_t cluster;        /* enum cluster_class; 0: no handle to the cluster service */
     char cluster_prefix[CLUSTER_PREFIX_MAX + 1];
     enum manifest_restart restart;
     bool optional, bundle, names, jobs_budget;

@@ -2,6 +2,7 @@
 #include "supervisor.h"
 
 #include <abi/hardware.h>
+#include <abi/paging.h>
 #include <base/format.h>
 #include <idl/cluster.h>
 #include <os/load.h>
@@ -164,12 +165,21 @@ static err_t load_program(uint32_t index, struct loaded *loaded_out, const char 
     return err;
 }
 
+static uint64_t memory_limit(const struct manifest *m)
+{
+    struct budget_info root = {0};
+    if (!m->memory_percent)
+        return m->memory_bytes;
+    os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&root, 0, 0, 0);
+    return root.limit_bytes / 100 * m->memory_percent;
+}
+
 static err_t instance_start(uint32_t index, const char **why_out)
 {
     struct instance *instance = &supervisor.instances[index];
     struct loaded loaded;
-    err_t err = os_create(os_budget(), OBJECT_BUDGET, instance->manifest->memory_bytes, LABEL_FIRST + index, 0,
-                          &instance->budget);
+    err_t err = os_create(os_budget(), OBJECT_BUDGET, memory_limit(instance->manifest), LABEL_FIRST + index,
+                          BUDGET_BY_USE, &instance->budget);
     if (err)
         return err;
     err = load_program(index, &loaded, why_out);

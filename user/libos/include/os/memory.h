@@ -19,3 +19,9 @@ void os_memory_destroy(struct os_memory *memory);
 
 /* Anonymous memory without a handle of its own; freed with os_vm_unmap. */
 err_t os_pages(uint64_t bytes, void **at_out);
+
+/* Makes whole pages resident now. E_NO_MEMORY where touching them would end a process or use the node's reserve. */
+err_t os_pages_commit(void *at, uint64_t bytes);
+
+/* Frees whole private pages. They stay mapped and read as zero. */
+err_t os_pages_discard(void *at, uint64_t bytes);

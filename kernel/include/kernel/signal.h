@@ -1,0 +1,45 @@
+/* Signals. The kernel keeps what is pending and blocked and takes the default actions; a caught signal enters the
+ * process at one address. Kernel lock held. */
+#pragma once
+
+#include <abi/signal.h>
+#include <kernel/object.h>
+
+struct thread;
+struct notification;
+
+struct process_signals {
+    uint64_t pending, ignored, caught, on_stack;
+    uint64_t entry;
+    uint64_t details[SIGNAL_COUNT];
+    uint32_t stop_signal, stop_changes;
+    struct notification *group; /* holds a reference */
+    struct timer alarm, cpu_timer;
+    uint64_t alarm_interval_ns, cpu_soft_ns, cpu_hard_ns;
+};
+
+struct thread_signals {
+    uint64_t pending, mask;
+    uint64_t awaited;     /* during THREAD_TAKE_SIGNAL */
+    uint64_t resume_from; /* address of a signal_frame to load on the way out; 0: none */
+    struct timer retry;   /* runs while a handler is due and the thread cannot be interrupted */
+    uint64_t retry_ns;
+};
+
+/* `t` NULL: for any thread of the process. */
+void signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail);
+/* Acts on pending signals after a mask, an action or the set of threads has changed. */
+void signal_review(struct process *p);
+void signal_set_mask(struct thread *t, uint64_t mask);
+void signal_set_actions(struct process *p, uint64_t ignored, uint64_t caught);
+err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out);
+/* The current thread is about to return to user mode with THREAD_SIGNALLED. */
+void signal_deliver(struct thread *t);
+/* True if a handler takes the current thread's fault. */
+bool signal_fault(enum fault_kind kind, uint64_t address);
+
+/* ---- sources ---- */
+void signal_alarm(struct process *p, uint64_t deadline_ns, uint64_t interval_ns);
+void signal_limit_cpu(struct process *p, uint64_t soft_ns, uint64_t hard_ns);
+err_t signal_join_group(struct process *p, struct notification *n); /* NULL: leave */
+void signal_sources_end(struct process *p);

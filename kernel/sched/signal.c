@@ -1,0 +1,229 @@
+/* Signals: default actions, interrupting waits, and entering and leaving handlers. */
+#include <kernel/process.h>
+#include <kernel/sched.h>
+
+#define UNCATCHABLE (SIGNAL_BIT(SIGNAL_KILL) | SIGNAL_BIT(SIGNAL_STOP))
+#define STOPPING    (SIGNAL_BIT(SIGNAL_STOP) | SIGNAL_BIT(SIGNAL_TSTP) | SIGNAL_BIT(SIGNAL_TTIN) | SIGNAL_BIT(SIGNAL_TTOU))
+#define HARMLESS                                                                                                       \
+    (SIGNAL_BIT(SIGNAL_CHLD) | SIGNAL_BIT(SIGNAL_CONT) | SIGNAL_BIT(SIGNAL_URG) | SIGNAL_BIT(SIGNAL_WINCH) |           \
+     SIGNAL_BIT(SIGNAL_CANCEL))
+
+#define RED_ZONE_BYTES 128u
+#define RETRY_FIRST_NS 500000ull
+#define RETRY_LAST_NS  50000000ull
+
+static uint64_t pending_for(const struct thread *t)
+{
+    return t->signals.pending | t->process->signals.pending;
+}
+
+static uint64_t deliverable(const struct thread *t)
+{
+    return pending_for(t) & ~t->signals.mask & t->process->signals.caught;
+}
+
+/* Removes the lowest of `set` from what is pending. */
+static uint32_t dequeue(struct thread *t, uint64_t set)
+{
+    uint32_t number = (uint32_t)__builtin_ctzll(set);
+    if (t->signals.pending & SIGNAL_BIT(number))
+        t->signals.pending &= ~SIGNAL_BIT(number);
+    else
+        t->process->signals.pending &= ~SIGNAL_BIT(number);
+    return number;
+}
+
+static void discard(struct process *p, uint64_t set)
+{
+    p->signals.pending &= ~set;
+    list_for_each(node, &p->threads) container_of(node, struct thread, process_node)->signals.pending &= ~set;
+}
+
+/* ---- default actions ---- */
+
+static void set_stopped(struct process *p, uint32_t stop_signal)
+{
+    if (!p->signals.stop_signal == !stop_signal)
+        return;
+    p->signals.stop_signal = stop_signal;
+    p->signals.stop_changes++;
+    process_update_frozen(p);
+    list_for_each(node, &p->watches)
+    {
+        const struct watch *w = container_of(node, struct watch, subject_node);
+        if (w->stops)
+            notification_signal(w->notification, w->bits);
+    }
+}
+
+static void act_by_default(struct process *p, uint32_t number)
+{
+    if (SIGNAL_BIT(number) & (p->signals.ignored | HARMLESS))
+        return;
+    if (SIGNAL_BIT(number) & STOPPING)
+        set_stopped(p, number);
+    else
+        process_kill(p, EXIT_KILLED, number);
+}
+
+/* ---- interrupting ---- */
+
+/* Its server has gone back to receiving, so it is not between consuming data and replying. */
+static bool call_is_parked(const struct call *c)
+{
+    return c->state == CALL_DELIVERED && c->endpoint && !c->endpoint->handler && !list_empty(&c->endpoint->receivers);
+}
+
+static bool interruptible(const struct thread *t)
+{
+    struct signal_control control = *signal_control_of(t->ipc);
+    if (t->state != THREAD_WAITING || t->wait == WAIT_FROZEN || t->call.fault)
+        return false;
+    if (t->wait != WAIT_CALL)
+        return !control.held || control.interrupt;
+    return control.interrupt == INTERRUPT_ALWAYS || (control.interrupt == INTERRUPT_PARKED && call_is_parked(&t->call));
+}
+
+/* A timer looks again later, which keeps signal checks out of the IPC paths. */
+static void try_interrupt(struct timer *timer)
+{
+    struct thread *t = container_of(timer, struct thread, signals.retry);
+    if (!deliverable(t))
+        return;
+    t->pending |= THREAD_SIGNALLED;
+    if (interruptible(t))
+        sched_cancel(t, E_INTERRUPTED);
+    sched_poke(t);
+    if (t->signals.retry_ns < RETRY_LAST_NS)
+        t->signals.retry_ns *= 2;
+    timer_arm(timer, time_now_ns() + t->signals.retry_ns, try_interrupt);
+}
+
+void signal_review(struct process *p)
+{
+    uint64_t assigned = 0; /* process-wide signals that an earlier thread will take */
+    for (struct list *node = p->threads.next; !p->ending && node != &p->threads; node = node->next) {
+        struct thread *t = container_of(node, struct thread, process_node);
+        if (t->state == THREAD_ENDED || (t->pending & THREAD_DYING))
+            continue;
+        if ((pending_for(t) & t->signals.awaited) && t->state == THREAD_WAITING)
+            sched_cancel(t, E_OK);
+        for (uint64_t set; (set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | p->signals.caught));) {
+            act_by_default(p, dequeue(t, set));
+            if (p->ending)
+                return;
+        }
+        if (deliverable(t) & (t->signals.pending | ~assigned)) {
+            t->signals.retry_ns = RETRY_FIRST_NS;
+            try_interrupt(&t->signals.retry);
+        }
+        assigned |= deliverable(t);
+    }
+}
+
+void signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail)
+{
+    if (p->ending)
+        return;
+    if (number == SIGNAL_CONT) {
+        discard(p, STOPPING);
+        set_stopped(p, 0);
+    } else if (SIGNAL_BIT(number) & STOPPING) {
+        discard(p, SIGNAL_BIT(SIGNAL_CONT));
+    }
+    *(t ? &t->signals.pending : &p->signals.pending) |= SIGNAL_BIT(number);
+    p->signals.details[number] = detail;
+    signal_review(p);
+}
+
+void signal_set_mask(struct thread *t, uint64_t mask)
+{
+    t->signals.mask = mask & ~UNCATCHABLE & (SIGNAL_BIT(SIGNAL_COUNT) - 2);
+    if (pending_for(t))
+        signal_review(t->process);
+}
+
+void signal_set_actions(struct process *p, uint64_t ignored, uint64_t caught)
+{
+    discard(p, ignored & ~p->signals.ignored);
+    p->signals.ignored = ignored & ~UNCATCHABLE;
+    p->signals.caught = caught & ~ignored & ~UNCATCHABLE;
+    signal_review(p);
+}
+
+err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out)
+{
+    struct thread *t = thread_current();
+    struct wait_queue alone;
+    err_t err = E_OK;
+    wait_queue_init(&alone);
+    t->signals.awaited = set & ~UNCATCHABLE;
+    while (err == E_OK && !(pending_for(t) & t->signals.awaited))
+        err = deadline_ns == DEADLINE_POLL ? E_TIMED_OUT : wait_queue_block(&alone, deadline_ns);
+    if (err == E_OK)
+        *number_out = dequeue(t, pending_for(t) & t->signals.awaited);
+    t->signals.awaited = 0;
+    signal_review(t->process);
+    return err;
+}
+
+/* ---- handlers ---- */
+
+static uint64_t handler_stack(const struct thread *t, uint32_t number, uint64_t sp)
+{
+    struct signal_control control = *signal_control_of(t->ipc);
+    bool wanted = (t->process->signals.on_stack & SIGNAL_BIT(number)) && control.stack_bytes;
+    return wanted && sp - control.stack_low >= control.stack_bytes ? control.stack_low + control.stack_bytes
+                                                                   : sp - RED_ZONE_BYTES;
+}
+
+static bool enter_handler(struct thread *t, uint32_t number, uint32_t fault, uint64_t detail)
+{
+    struct signal_frame frame = {.mask = t->signals.mask, .detail = detail, .number = number, .fault = fault};
+    thread_registers_get(t, &frame.registers);
+    uint64_t at = (handler_stack(t, number, frame.registers.rsp) - sizeof frame) & ~15ull;
+    struct thread_registers entry = {.rip = t->process->signals.entry,
+                                     .rsp = at - sizeof(uint64_t), /* as after a call */
+                                     .rdi = at,
+                                     .rbp = frame.registers.rbp,
+                                     .fs_base = frame.registers.fs_base};
+    if (copy_to_user(at, &frame, sizeof frame) != E_OK || thread_registers_set(t, &entry) != E_OK)
+        return false;
+    timer_disarm(&t->signals.retry);
+    signal_set_mask(t, UINT64_MAX);
+    return true;
+}
+
+static bool leave_handler(struct thread *t)
+{
+    struct signal_frame frame;
+    err_t err = copy_from_user(&frame, t->signals.resume_from, sizeof frame);
+    t->signals.resume_from = 0;
+    if (err != E_OK || thread_registers_set(t, &frame.registers) != E_OK)
+        return false;
+    signal_set_mask(t, frame.mask);
+    return true;
+}
+
+void signal_deliver(struct thread *t)
+{
+    volatile struct signal_control *control = signal_control_of(t->ipc);
+    bool stack_good = !t->signals.resume_from || leave_handler(t);
+    t->pending &= ~(uint32_t)THREAD_SIGNALLED;
+    if (deliverable(t) && control->held) {
+        control->due = true;
+    } else if (deliverable(t) && stack_good) {
+        uint32_t number = dequeue(t, deliverable(t));
+        stack_good = enter_handler(t, number, 0, t->process->signals.details[number]);
+    }
+    if (!stack_good)
+        process_kill(t->process, EXIT_KILLED, SIGNAL_SEGV);
+}
+
+bool signal_fault(enum fault_kind kind, uint64_t address)
+{
+    struct thread *t = thread_current();
+    uint32_t number = signal_of_fault(kind);
+    return (t->process->signals.caught & ~t->signals.mask & SIGNAL_BIT(number)) &&
+           enter_handler(t, number, kind, address);
+}
