@@ -12,14 +12,9 @@
 #define NODES_LIMIT        (1u << 20)
 #define TABLES_BYTES       (3u << 20) /* of the Budget, left for the server's own tables to grow into */
 
-/* Writing through the handle reports a lack of memory as an error; writing through a mapping would fault. */
-static err_t populate(handle_t memory)
+static void release_chunk(void *at)
 {
-    err_t err = E_OK;
-    uint8_t zero = 0;
-    for (uint64_t offset = 0, done = 0; !err && offset < CHUNK_BYTES; offset += PAGE_BYTES)
-        err = os_memory_rw(memory, offset, &zero, 1, IPC_LEND_OUT, &done);
-    return err;
+    os_vm_unmap(os_process(), (uint64_t)at, CHUNK_BYTES);
 }
 
 static bool commit_chunk(void *at)
@@ -28,16 +23,11 @@ static bool commit_chunk(void *at)
     uint64_t address;
     if (os_create(os_budget(), OBJECT_MEMORY, CHUNK_BYTES, 0, 0, &memory) != E_OK)
         return false;
-    err_t err = populate(memory);
-    if (!err)
-        err = os_vm_map(os_process(), memory, 0, CHUNK_BYTES, (uint64_t)at, VM_READ | VM_WRITE | VM_FIXED, &address);
+    err_t err = os_vm_map(os_process(), memory, 0, CHUNK_BYTES, (uint64_t)at, VM_READ | VM_WRITE | VM_FIXED, &address);
     os_handle_close(memory);
+    if (!err && (err = os_pages_commit(at, CHUNK_BYTES)))
+        release_chunk(at);
     return err == E_OK;
-}
-
-static void release_chunk(void *at)
-{
-    os_vm_unmap(os_process(), (uint64_t)at, CHUNK_BYTES);
 }
 
 static uint64_t smaller(uint64_t a, uint64_t b)
