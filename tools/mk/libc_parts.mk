@@ -25,3 +25,5 @@ $(PRINTF_OBJS): $(NEWLIB_STAMP) $(FLAGS)
 	  -isystem user/libc/newlib -isystem $(NEWLIB)/include -iquote $(NEWLIB_STDIO) -c $(@:.o=.c) -o $@
 
 $(USER)/libshoal.a: $(MUSL_OBJS) $(PRINTF_OBJS)
+
+GUEST_TESTS += run:test_posix

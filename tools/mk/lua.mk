@@ -13,7 +13,7 @@ $(LUA_HEADER): tools/mk/lua.mk
 
 LUA_FLAGS := -w -DLUA_USE_POSIX -I$(GEN)/lua \
   -DLUA_PATH_DEFAULT='"/share/lua/?.lua;/share/lua/?/init.lua;./?.lua;./?/init.lua"' -DLUA_CPATH_DEFAULT='""'
-$(eval $(call C_PROGRAM,bin/lua,$(LUA_SRCS),$(LUA_FLAGS),))
+$(eval $(call C_PROGRAM,bin/lua,$(LUA_SRCS) user/ports/checked_output.c,$(LUA_FLAGS),))
 $(LUA_SRCS:%.c=$(USER)/programs/bin/lua.dir/%.o): | $(LUA_HEADER)
 
 # The scripts that test it, as /test/lua in the bundle: `lua /test/lua/all.lua`.

@@ -10,11 +10,26 @@ $(foreach file,$(wildcard user/sdk/examples/*.c),\
 # What a program may include, each as its own includes expect it: abi/include names abi/*.def by ../../, and the headers of
 # libc/newlib and libc/include go on with those of the same name in libc/base.
 SDK := $(BUILD)/sdk
-SDK_LIBS := $(USER)/libcluster.a $(USER)/libshoal.a $(USER)/libos.a $(USER)/libbase.a $(NEWLIB_LIBS) $(LIBGCC)
+SDK_LIBS := $(USER)/libcluster.a $(USER)/libshoal.a $(USER)/native/libos.a $(USER)/native/libbase.a $(NEWLIB_LIBS) $(LIBGCC)
 SDK_SOURCES := $(shell find user/sdk abi lib/base/include user/libos/include user/libc/newlib user/libc/include -type f)
 
+# libos and libbase as machine code. The tree's own archives hold LLVM bitcode, which every link would compile again.
+$(USER)/native/%.o: $(USER)/obj/%.o
+	@mkdir -p $(@D)
+	@$(CLANG) $(USER_CFLAGS) -Qunused-arguments -x ir -c $< -o $@
+native_objs = $(patsubst $(USER)/obj/%,$(USER)/native/%,$(call user_objs,$(1)))
+$(USER)/native/libos.a: $(call native_objs,$(wildcard user/libos/*.c) $(IDL_SOURCES)) $(call user_objs,$(wildcard user/libos/*.S))
+$(USER)/native/libbase.a: $(call native_objs,$(wildcard lib/base/*.c))
+$(USER)/native/libos.a $(USER)/native/libbase.a:
+	@rm -f $@
+	@llvm-ar rcs $@ $^
+
+# usr/ is kept when the SDK is made again: users install libraries there.
 $(SDK).stamp: $(SDK_SOURCES) $(SDK_LIBS) $(PROGRAM_LD) $(IDL_STAMP) $(NEWLIB_STAMP) tools/mk/sdk.mk tools/mk/config.mk
-	@rm -rf $(SDK) && mkdir -p $(SDK)/bin $(SDK)/include $(SDK)/abi $(SDK)/libc $(SDK)/lib $(SDK)/examples
+	@rm -rf $(SDK)/{bin,include,abi,libc,lib,examples,cmake}
+	@mkdir -p $(SDK)/{include,abi,libc,lib/implied,examples,usr/{bin,include,lib/pkgconfig}}
+	@cp -r user/sdk/bin user/sdk/cmake $(SDK)
+	@for name in c m pthread rt dl util; do llvm-ar rc $(SDK)/lib/implied/lib$$name.a; done
 	@cp -r abi/*.def abi/include $(SDK)/abi
 	@cp -r user/sdk/include/. user/libos/include/. lib/base/include/. $(SDK)/include
 	@mkdir -p $(SDK)/include/idl && cp $(GEN)/idl/*.h $(SDK)/include/idl
@@ -28,4 +43,6 @@ $(SDK).stamp: $(SDK_SOURCES) $(SDK_LIBS) $(PROGRAM_LD) $(IDL_STAMP) $(NEWLIB_STA
 
 .PHONY: sdk
 sdk: build $(SDK).stamp
-	@echo 'build/sdk is ready: build/sdk/bin/shoal-cc hello.c -o hello  (docs/howto/use-the-sdk.md)'
+	@echo 'build/sdk is ready: build/sdk/bin/shoal-cc hello.c -o hello  (docs/programming/sdk.md)'
+
+test-needs: $(SDK).stamp

@@ -7,3 +7,10 @@ $(SQLITE)/amalgamation.stamp: $(THIRD)/sqlite3/src.stamp
 	  sqlite3.c shell.c >$(@D)/log 2>&1 || { tail -n 20 $(@D)/log >&2; exit 1; }
 	@touch $@
 $(SQLITE)/sqlite3.c $(SQLITE)/sqlite3.h $(SQLITE)/shell.c: $(SQLITE)/amalgamation.stamp ;
+
+# bin/sqlite3
+SQLITE_ARCHIVES := $(addprefix $(BUILD)/archives/sqlite3/,command.a libsqlite3.a)
+$(BUILD)/archives/sqlite3.stamp: $(SQLITE)/amalgamation.stamp
+$(SQLITE_ARCHIVES): $(BUILD)/archives/sqlite3.stamp ;
+$(eval $(call C_PROGRAM,bin/sqlite3,user/ports/checked_output.c,,$(SQLITE_ARCHIVES)))
+$(USER)/programs/bin/sqlite3: $(BUILD)/archives/sqlite3.stamp

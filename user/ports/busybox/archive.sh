@@ -1,0 +1,75 @@
+# BusyBox as one archive, with calls to the cluster's additions to the shell. Run by tools/build/port_archive.sh.
+port=user/ports/busybox
+cp -r build/third_party/busybox/src/. .
+
+# replace FILE OLD NEW. Unlike a patch it needs no context, so it fits several releases.
+replace() {
+    local text
+    text=$(<"$1")
+    [[ $text == *"$2"* ]] || { echo "$1 does not contain: $2" >&2; exit 1; }
+    printf '%s\n' "${text//"$2"/"$3"}" >"$1"
+}
+
+add_hooks() {
+    sed -i "1i #include \"../$port/hooks.h\"" shell/ash.c libbb/lineedit.c
+    replace shell/ash.c 'nonblock_immune_read(g_parsefile->pf_fd, buf, IBUFSIZ - 1);' \
+        '({ int n = shell_read_script(g_parsefile->pf_fd, buf, IBUFSIZ - 1, g_parsefile->linno);
+            if (n < 0) { exitstatus = 126; ash_msg_and_raise(EXERROR, "cannot read the script: %s", strerror(errno)); } n; });'
+    replace shell/ash.c 'return kill_main(' 'return shell_kill('
+    replace shell/ash.c 'if (nextopt("r") !=' 'if ((c = shell_hash_files(argv)) >= 0) return c; if (nextopt("r") !='
+    replace shell/ash.c 'execve(cmd, argv, envp)' 'shell_execute(cmd, argv, envp)'
+    replace shell/ash.c 'waitpid(-1, status, flags)' 'shell_wait(status, flags)'
+    replace shell/ash.c 'backgndpid = pid;' \
+        'backgndpid = pid; if (iflag && rootshell && !jp->nprocs) fprintf(stderr, "[%d] %d\n", jobno(jp), pid);'
+    replace shell/ash.c '.ps_pid == pid)' '.ps_pid == pid || (pid < 100 && jobno(job) == pid))'
+    replace shell/ash.c 'prompt = ps1val();' 'shell_before_prompt(exitstatus); prompt = ps1val();'
+    replace shell/ash.c '"PS1=\\w \\$ "' '"PS1=\\h$ "'
+    replace shell/ash.c 'name, errmsg(e, "not found")' 'name, errmsg(e, iflag ? "not found; `help` lists the commands" : "not found")'
+    replace libbb/lineedit.c 'safe_gethostname()' 'shell_node_name()'
+    replace libbb/lineedit.c 'find_type = build_match_prefix(match_buf);' \
+        'enum shell_word expected = shell_expected_word(match_buf); find_type = build_match_prefix(match_buf);
+         if (expected == SHELL_WORD_COMMAND) find_type = FIND_EXE_ONLY;'
+    replace libbb/lineedit.c '= complete_cmd_dir_file(' \
+        '= expected == SHELL_WORD_NODE ? shell_complete_node(match_buf, add_match) : complete_cmd_dir_file('
+}
+
+# `edit` and `hash` are Shoal's older names.
+add_names() {
+    echo '//applet:IF_VI(APPLET_ODDNAME(edit, vi, BB_DIR_BIN, BB_SUID_DROP, vi))' >>editors/vi.c
+    replace libbb/appletlib.c 'applet_name = bb_basename(applet_name);' \
+        'applet_name = bb_basename(applet_name); if (strcmp(applet_name, "hash") == 0) applet_name = "sha256sum";'
+}
+
+describe_platform() {
+    sed -i -E '/^#define HAVE_(MNTENT_H|SYS_STATFS_H|NET_ETHERNET_H|SETBIT|XTABS) /d' include/platform.h
+    sed -i -E '/ (get_console|get_volsize|login|getpty|xconnect|inet_common|herror_msg|xgethostbyname|makedev)\.o/d' libbb/Kbuild.src
+    sed -i '/<sys.syscall.h>/d' coreutils/date.c
+    sed -i '/MI_ENTRY("flusho"/d' coreutils/stty.c
+    replace include/libbb.h '"PATH=/sbin:/usr/sbin:/bin:/usr/bin"' '"PATH=/bin"'
+    replace include/libbb.h '#include <stdarg.h>' $'#include <stdarg.h>\n#define itoa bb_itoa\n#define utoa bb_utoa' # newlib's differ
+}
+
+configure() {
+    local option
+    make HOSTCFLAGS=-w allnoconfig >/dev/null
+    set -f
+    for option in $(tr a-z A-Z <$port/applets) $(grep -v '^#' $port/options); do
+        case $option in
+        *=*) echo "s|^CONFIG_${option%%=*}=.*|CONFIG_$option|" ;;
+        *) echo "s|^# \(CONFIG_$option\) is not set|\1=y|" ;;
+        esac
+    done | sed -i -f - .config
+    set +f
+    make HOSTCFLAGS=-w oldconfig < <(yes '') >/dev/null
+}
+
+add_hooks
+add_names
+describe_platform
+export KCONFIG_NOTIMESTAMP=1
+configure
+parts="archival archival/libarchive console-tools coreutils coreutils/libcoreutils debianutils editors findutils libbb libpwdgrp
+    miscutils procps shell util-linux"
+make -k -j2 HOSTCFLAGS=-w CC="$CC" \
+    CFLAGS="-Os -funsigned-char -DBB_GLOBAL_CONST= -Wno-everything -Werror=implicit-function-declaration" AR=llvm-ar LD=ld.lld $parts
+find $parts -maxdepth 1 -name '*.o' ! -name built-in.o -print0 | xargs -0 llvm-ar qcs command.a

@@ -1,0 +1,22 @@
+/* What BusyBox's shell calls in user/shell. archive.sh inserts the calls. */
+#pragma once
+
+enum shell_word { SHELL_WORD_ANY, SHELL_WORD_COMMAND, SHELL_WORD_NODE };
+
+/* interactive.c */
+void shell_before_prompt(int last_status);
+char *shell_node_name(void);
+enum shell_word shell_expected_word(const char *line);
+/* Passes each match, allocated, to `add`. Returns the length of the prefix. */
+unsigned shell_complete_node(const char *prefix, void (*add)(char *match));
+
+/* commands.c */
+int shell_kill(int argc, char **argv);
+/* The exit status of `hash FILE...`, or -1 if the arguments are for the POSIX built-in. */
+int shell_hash_files(char **argv);
+int shell_execute(const char *path, char **argv, char **environment);
+/* waitpid for any child. Reports causes of death that no signal number expresses. */
+int shell_wait(int *status, int options);
+
+/* script.c: reads commands, without a byte order mark and with CRLF changed to LF. */
+int shell_read_script(int fd, char *to, int room, int line_number);
