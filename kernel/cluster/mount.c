@@ -70,6 +70,7 @@ static bool hook_call_message(void *context, uint32_t node, const uint8_t *messa
 static const uint8_t *hook_call_next(void *context, uint32_t node, size_t *bytes_out)
 {
     uint64_t flags = cluster_enter();
+    remote_session_protocol(node, node_peer_protocol(cluster.node, node));
     const uint8_t *message = remote_next_outgoing(node, bytes_out);
     cluster_leave(flags);
     return message;
@@ -259,7 +260,7 @@ static void mount(void)
     list_init(&cluster.held);
     cluster_configure();
     cluster_service_init();
-    remote_init(&root_budget, cluster_wake);
+    remote_init(&root_budget, pages_total() * PAGE_BYTES, cluster_wake);
     system_cluster_register(&system);
     kthread_start("cluster", thread_main, NULL, PRIORITY);
 }

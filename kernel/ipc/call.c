@@ -309,6 +309,18 @@ bool call_cancel(struct call *c)
     return call_withdraw(c);
 }
 
+bool call_try_interrupt(struct call *c)
+{
+    const struct endpoint *e = c->endpoint;
+    if (c->state != CALL_DELIVERED || !e)
+        return false;
+    if (!e->handler)
+        return !list_empty(&e->receivers);
+    if (e->handler->interrupt && !c->has_reply)
+        e->handler->interrupt(c);
+    return false;
+}
+
 /* ---- the answer ---- */
 
 static err_t answer_thread(struct call *c, struct ipc_message *answer)
@@ -411,13 +423,13 @@ void reply_drop(struct handle_ref *r)
 
 /* ---- the lent range ---- */
 
-err_t call_lent_decode(const struct call *c, uint64_t offset, uint64_t bytes, uint32_t direction)
+err_t call_lent_decode(struct call *c, uint64_t offset, uint64_t bytes, uint32_t direction)
 {
     if (!(c->lent_direction & direction))
         return E_NO_RIGHT;
     if (offset > c->lent_length || bytes > c->lent_length - offset)
         return E_RANGE;
-    return E_OK;
+    return c->lent || c->lent_kernel || !c->lent_length ? E_OK : c->owner->provide_lent(c);
 }
 
 err_t call_lent_read(struct call *c, uint64_t offset, void *to, uint64_t bytes)
@@ -445,14 +457,30 @@ err_t call_lent_write(struct call *c, uint64_t offset, const void *from, uint64_
     return E_OK;
 }
 
-void call_lent_wrote(struct call *c, uint64_t offset, uint64_t bytes)
+static void mark_written(struct call *c, uint64_t at, uint64_t end)
 {
-    uint64_t at = offset, end = offset + bytes;
-    assert(c->lent_kernel && c->lent_written && end <= c->lent_length);
     for (; at < end && at % 8; at++)
         c->lent_written[at / 8] |= (uint8_t)(1u << at % 8);
     for (; end - at >= 8; at += 8)
         c->lent_written[at / 8] = 0xff;
     for (; at < end; at++)
         c->lent_written[at / 8] |= (uint8_t)(1u << at % 8);
+}
+
+void call_lent_wrote(struct call *c, uint64_t offset, uint64_t bytes)
+{
+    uint32_t first = (uint32_t)offset, end = (uint32_t)(offset + bytes);
+    if (bytes == 0)
+        return;
+    assert(c->lent_kernel && c->lent_written && end <= c->lent_length);
+    if (c->lent_first == c->lent_end)
+        c->lent_first = c->lent_end = first;
+    if (!c->lent_scattered && (first > c->lent_end || end < c->lent_first)) {
+        c->lent_scattered = true;
+        mark_written(c, c->lent_first, c->lent_end);
+    }
+    if (c->lent_scattered)
+        mark_written(c, first, end);
+    c->lent_first = first < c->lent_first ? first : c->lent_first;
+    c->lent_end = end > c->lent_end ? end : c->lent_end;
 }

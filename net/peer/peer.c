@@ -2,10 +2,12 @@
 
 #include "../server/server.h"
 
+#include <abi/ids.h>
 #include <abi/netdev.h>
 #include <base/ring.h>
 #include <os/log.h>
 #include <os/memory.h>
+#include <os/setting.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
@@ -30,6 +32,8 @@ static struct {
     struct buffer buffers[2][BUFFERS]; /* received, sent */
     struct buffer *free[2];
     uint64_t lost;
+    ip4_addr_t listed[NODES_MAX]; /* the `peers` setting */
+    uint32_t listed_count;
 } peer;
 
 static void give_back(struct pbuf *p)
@@ -66,41 +70,58 @@ static void received(void *context, struct udp_pcb *udp, struct pbuf *p, const i
     static uint8_t data[PEER_DATAGRAM_MAX];
     struct peer_record record = {ip_addr_get_ip4_u32(from), port, p->tot_len};
     if (p->tot_len <= sizeof data) {
-        pbuf_copy_partial(p, data, p->tot_len, 0);
-        if (ring_put(&peer.in, &record, sizeof record, data, p->tot_len) != E_OK)
+        const void *whole = pbuf_get_contiguous(p, data, sizeof data, p->tot_len, 0);
+        if (ring_put(&peer.in, &record, sizeof record, whole, p->tot_len) != E_OK)
             peer.lost++;
     }
     pbuf_free(p);
 }
 
-static void send(const struct peer_record *record, const uint8_t *data)
+/* The reserve comes second: ARP would use it up on datagrams for nodes that are switched off. */
+static struct pbuf *send_buffer(uint16_t bytes)
 {
-    ip_addr_t to = IPADDR4_INIT(record->ipv4);
-    struct buffer *b = take(1);
+    struct pbuf *p = pbuf_alloc(PBUF_TRANSPORT, bytes, PBUF_RAM);
+    struct buffer *b = p ? NULL : take(1);
     if (!b)
-        return;
+        return p;
     b->pbuf.custom_free_function = give_back;
-    struct pbuf *p = pbuf_alloced_custom(PBUF_TRANSPORT, record->bytes, PBUF_RAM, &b->pbuf, b->bytes, BUFFER_BYTES);
-    memcpy(p->payload, data, record->bytes);
+    return pbuf_alloced_custom(PBUF_TRANSPORT, bytes, PBUF_RAM, &b->pbuf, b->bytes, BUFFER_BYTES);
+}
+
+/* Sends the datagram that is next in the ring. */
+static void send(const struct peer_record *record, uint32_t ipv4)
+{
+    ip_addr_t to = IPADDR4_INIT(ipv4);
+    struct pbuf *p = send_buffer(record->bytes);
+    if (!p)
+        return;
+    ring_copy(&peer.out, sizeof *record, p->payload, record->bytes);
     if (udp_sendto_if(peer.udp, p, &to, record->port, &net.netif) != ERR_OK)
         peer.lost++;
     pbuf_free(p);
 }
 
+/* Broadcasts do not cross routers, so the configured peers get copies. */
+static void send_with_copies(const struct peer_record *record)
+{
+    send(record, record->ipv4);
+    for (uint32_t i = 0; record->ipv4 == IPADDR_BROADCAST && i < peer.listed_count; i++)
+        if (peer.listed[i].addr != netif_ip4_addr(&net.netif)->addr)
+            send(record, peer.listed[i].addr);
+}
+
 static bool output_one(void)
 {
-    static _Alignas(8) uint8_t bytes[sizeof(struct peer_record) + PEER_DATAGRAM_MAX];
-    const struct peer_record *record = (const void *)bytes;
+    struct peer_record record;
     uint32_t length;
-    err_t err = ring_take(&peer.out, bytes, sizeof bytes, &length);
-    if (err == E_TOO_LONG && ring_peek(&peer.out, &length) == E_OK) {
-        ring_drop(&peer.out, length);
-        return true;
-    }
-    if (err != E_OK)
+    if (ring_peek(&peer.out, &length) != E_OK)
         return false;
-    if (length >= sizeof *record && record->bytes == length - sizeof *record && address_ready())
-        send(record, bytes + sizeof *record);
+    if (length >= sizeof record && length <= sizeof record + PEER_DATAGRAM_MAX) {
+        ring_copy(&peer.out, 0, &record, sizeof record);
+        if (record.bytes == length - sizeof record && address_ready())
+            send_with_copies(&record);
+    }
+    ring_drop(&peer.out, length);
     return true;
 }
 
@@ -156,8 +177,23 @@ static err_t make_rings(handle_t notification)
                              .err;
 }
 
+static void read_listed_peers(void)
+{
+    const char *text = os_setting("peers");
+    while (text && *text && peer.listed_count < NODES_MAX) {
+        char word[IP4ADDR_STRLEN_MAX] = "";
+        for (size_t n = 0; n + 1 < sizeof word && (*text == '.' || (*text >= '0' && *text <= '9')); n++)
+            word[n] = *text++;
+        if (!word[0])
+            text++;
+        else if (ip4addr_aton(word, &peer.listed[peer.listed_count]))
+            peer.listed_count++;
+    }
+}
+
 void peer_start(handle_t notification)
 {
+    read_listed_peers();
     for (uint32_t i = 0; i < BUFFERS; i++) {
         give_back((struct pbuf *)&peer.buffers[0][i].pbuf);
         give_back((struct pbuf *)&peer.buffers[1][i].pbuf);

@@ -11,7 +11,7 @@
 #include <string.h>
 
 static char text[120] = "starting";
-static bool started;
+static uint8_t leased_to[ETH_HWADDR_LEN];
 
 static const char *configured(const char *key)
 {
@@ -107,10 +107,10 @@ void address_start(void)
     } else {
         if (address && strcmp(address, "dhcp") != 0)
             os_log("net: `address = %s` is neither dhcp nor like 10.0.0.1/24; asking DHCP", address);
-        if (!started || !address_ready())
+        if (!address_ready() || memcmp(leased_to, net.netif.hwaddr, sizeof leased_to) != 0)
             dhcp_start(&net.netif);
     }
-    started = true;
+    memcpy(leased_to, net.netif.hwaddr, sizeof leased_to);
     changed(&net.netif);
 }
 

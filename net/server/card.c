@@ -64,8 +64,7 @@ static lwip_err_t output(struct netif *netif, struct pbuf *p)
     static uint8_t frame[NETDEV_FRAME_MAX];
     if (!net.card || p->tot_len > sizeof frame)
         return ERR_IF;
-    pbuf_copy_partial(p, frame, p->tot_len, 0);
-    err_t err = ring_put(&card.tx, frame, p->tot_len, NULL, 0);
+    err_t err = ring_put(&card.tx, pbuf_get_contiguous(p, frame, sizeof frame, p->tot_len, 0), p->tot_len, NULL, 0);
     if (err == E_FULL) {
         card.lost++;
         ring_producer_may_sleep(&card.tx, NETDEV_FRAME_MAX);
@@ -90,7 +89,7 @@ static uint32_t read_u16(const uint8_t *at)
     return (uint32_t)at[0] << 8 | at[1];
 }
 
-/* What the cluster lives by comes in through buffers of its own, whatever else fills the pool: its datagrams, ARP and
+/* What the cluster lives by comes in through buffers of its own when the heap is full: its datagrams, ARP and
  * DHCP. lwIP keeps none of those; fragments it does, so they are never among them. */
 static bool is_vital(const uint8_t *frame, uint32_t bytes)
 {
@@ -104,28 +103,24 @@ static bool is_vital(const uint8_t *frame, uint32_t bytes)
            is_vital_port(read_u16(ip + ip_bytes + 2));
 }
 
-static struct pbuf *buffer_for(const uint8_t *frame, uint32_t bytes)
+/* Copies the ring's next frame into a pbuf. */
+static struct pbuf *take_frame(uint32_t bytes)
 {
-    if (is_vital(frame, bytes))
-        return peer_receive_buffer(frame, bytes);
-    struct pbuf *p = pbuf_alloc(PBUF_RAW, (u16_t)bytes, PBUF_POOL);
-    if (p)
-        pbuf_take(p, frame, (u16_t)bytes);
-    return p;
+    static uint8_t frame[NETDEV_FRAME_MAX];
+    if (bytes < SIZEOF_ETH_HDR || bytes > sizeof frame)
+        return NULL;
+    struct pbuf *p = pbuf_alloc(PBUF_RAW, (u16_t)bytes, PBUF_RAM);
+    ring_copy(&card.rx, 0, p ? p->payload : frame, bytes);
+    return p || !is_vital(frame, bytes) ? p : peer_receive_buffer(frame, bytes);
 }
 
 static bool input_one(void)
 {
-    static uint8_t frame[NETDEV_FRAME_MAX];
     uint32_t bytes;
-    err_t err = ring_take(&card.rx, frame, sizeof frame, &bytes);
-    if (err == E_TOO_LONG && ring_peek(&card.rx, &bytes) == E_OK) {
-        ring_drop(&card.rx, bytes);
-        return true;
-    }
-    if (err != E_OK)
+    if (ring_peek(&card.rx, &bytes) != E_OK)
         return false;
-    struct pbuf *p = bytes >= SIZEOF_ETH_HDR ? buffer_for(frame, bytes) : NULL;
+    struct pbuf *p = take_frame(bytes);
+    ring_drop(&card.rx, bytes);
     if (!p)
         card.lost++;
     else if (net.netif.input(p, &net.netif) != ERR_OK)

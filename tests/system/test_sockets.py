@@ -11,7 +11,7 @@ from shoalcluster.client import Cluster
 
 import strangers
 
-GROUPS = ["ipv4", "ipv6", "pairs", "errors", "text"]
+GROUPS = ["ipv4", "ipv6", "pairs", "paths", "errors", "text"]
 
 
 @pytest.fixture(scope="module")
@@ -53,6 +53,15 @@ def test_on_linux(on_host, group):
         except OSError:
             pytest.skip("the host has no IPv6 loopback address")
     subprocess.run([on_host, group], cwd=on_host.parent, check=True, timeout=HANG_S)
+
+
+def test_a_remote_program_uses_the_network_of_its_node(cluster):
+    def address(node, command):
+        return run(cluster, node, command).split()[1]
+
+    assert address(1, "on 2 ifconfig") == address(2, "ifconfig") != address(1, "ifconfig")
+    assert address(1, "on 2 sh -c 'export SHOAL_NET=caller; ifconfig'") == address(1, "ifconfig")
+    assert run(cluster, 1, "cd /tmp; on 2 test_sockets paths") == ""
 
 
 def test_an_address_conflict_is_reported(cluster):

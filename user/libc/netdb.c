@@ -1,7 +1,10 @@
 /* Host names to addresses, and back. */
+#include <abi/ids.h>
 #include <idl/net.h>
 #include <net/if.h>
 #include <netdb.h>
+#include <os/job.h>
+#include <os/service.h>
 #include <os/syscall.h>
 #include <shoal/network.h>
 #include <stdio.h>
@@ -13,13 +16,18 @@
 #define AI_KNOWN (AI_PASSIVE | AI_CANONNAME | AI_NUMERICHOST | AI_NUMERICSERV | AI_V4MAPPED | AI_ALL | AI_ADDRCONFIG)
 #define NI_KNOWN (NI_NUMERICHOST | NI_NUMERICSERV | NI_NOFQDN | NI_NAMEREQD | NI_DGRAM | NI_NUMERICSCOPE)
 
-/* A host has at most one address of each family. An unused one has no family. */
+#define LISTED_MAX    16u /* addresses from gethostbyname */
+#define JOB_LOOKUP_MS 2000
+
+/* An unused address has no family. */
 struct host {
     struct socket_address ipv4, ipv6;
+    uint32_t job_nodes[NODES_MAX], job_node_count; /* for the name of a job; the first is also in ipv4 */
 };
 
-static const struct host loopback = {{SOCKET_IPV4, .ip = {127, 0, 0, 1}}, {SOCKET_IPV6, .ip = {[15] = 1}}};
-static const struct host wildcard = {{.family = SOCKET_IPV4}, {.family = SOCKET_IPV6}};
+static const struct host loopback = {.ipv4 = {SOCKET_IPV4, .ip = {127, 0, 0, 1}},
+                                     .ipv6 = {SOCKET_IPV6, .ip = {[15] = 1}}};
+static const struct host wildcard = {.ipv4.family = SOCKET_IPV4, .ipv6.family = SOCKET_IPV6};
 
 static bool is_number(const char *text)
 {
@@ -55,6 +63,11 @@ static int ask_server(const char *name, const struct addrinfo *hints, struct hos
     if (shoal_network(&net) != E_OK)
         return EAI_FAIL;
     err_t err = net_resolve(net, DEADLINE_NEVER, name, &ipv4);
+    if (err == E_NOT_FOUND && os_job_addresses(name, os_deadline_ms(JOB_LOOKUP_MS), host->job_nodes, NODES_MAX,
+                                               &host->job_node_count) == E_OK) {
+        ipv4 = ntohl(host->job_nodes[0]);
+        err = E_OK;
+    }
     if (err == E_OK) {
         host->ipv4.family = SOCKET_IPV4;
         memcpy(host->ipv4.ip, &(uint32_t){htonl(ipv4)}, sizeof ipv4);
@@ -137,8 +150,13 @@ static int make_list(const char *name, const struct host *host, const struct add
                      struct addrinfo **list_out)
 {
     struct addrinfo *list = NULL;
-    bool complete = prepend(&list, &host->ipv6, SOCK_DGRAM, hints) && prepend(&list, &host->ipv6, SOCK_STREAM, hints) &&
-                    prepend(&list, &host->ipv4, SOCK_DGRAM, hints) && prepend(&list, &host->ipv4, SOCK_STREAM, hints);
+    struct socket_address ipv4 = host->ipv4;
+    bool complete = prepend(&list, &host->ipv6, SOCK_DGRAM, hints) && prepend(&list, &host->ipv6, SOCK_STREAM, hints);
+    for (uint32_t n = host->job_node_count ? host->job_node_count : 1; complete && n > 0; n--) {
+        if (host->job_node_count)
+            memcpy(ipv4.ip + (ipv4.family == SOCKET_IPV6 ? 12 : 0), &host->job_nodes[n - 1], sizeof(in_addr_t));
+        complete = prepend(&list, &ipv4, SOCK_DGRAM, hints) && prepend(&list, &ipv4, SOCK_STREAM, hints);
+    }
     if (complete && list && name && (hints->ai_flags & AI_CANONNAME)) {
         list->ai_canonname = strdup(name);
         complete = list->ai_canonname != NULL;
@@ -244,8 +262,8 @@ const char *hstrerror(int error)
 
 struct hostent *gethostbyname(const char *name)
 {
-    static __thread struct in_addr address;
-    static __thread char *addresses[2], *aliases[1], copy[NI_MAXHOST];
+    static __thread in_addr_t found[LISTED_MAX];
+    static __thread char *addresses[LISTED_MAX + 1], *aliases[1], copy[NI_MAXHOST];
     static __thread struct hostent entry;
     struct host host;
     int error = resolve(name, &(struct addrinfo){.ai_family = AF_INET}, &host);
@@ -254,8 +272,11 @@ struct hostent *gethostbyname(const char *name)
         return NULL;
     }
     strlcpy(copy, name, sizeof copy);
-    addresses[0] = memcpy(&address, host.ipv4.ip, sizeof address);
-    entry = (struct hostent){copy, aliases, AF_INET, sizeof address, addresses};
+    memset(addresses, 0, sizeof addresses);
+    addresses[0] = memcpy(found, host.ipv4.ip, sizeof *found);
+    for (uint32_t i = 1; i < host.job_node_count && i < LISTED_MAX; i++)
+        addresses[i] = memcpy(&found[i], &host.job_nodes[i], sizeof *found);
+    entry = (struct hostent){copy, aliases, AF_INET, sizeof *found, addresses};
     return &entry;
 }
 

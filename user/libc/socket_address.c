@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/un.h>
 
+#include "files.h"
 #include "socket_private.h"
 
 #define HEADER_BYTES offsetof(struct sockaddr_un, sun_path)
@@ -82,7 +83,7 @@ static int locate(const struct socket_address *address, char absolute[PATH_MAX_B
 {
     char path[SOCKET_NAME_BYTES + 1] = "";
     memcpy(path, address->name, address->length);
-    return path_absolute(path, absolute);
+    return path_resolve(path, absolute);
 }
 
 int socket_create_path(struct open_file *file, const struct socket_address *address)
@@ -93,10 +94,12 @@ int socket_create_path(struct open_file *file, const struct socket_address *addr
         return 0;
     if (locate(address, path))
         return errno;
+    if (mount_is_data(path))
+        return EOPNOTSUPP;
     err_t err = socket_reference(file->handle, DEADLINE_NEVER, &reference);
     if (err != E_OK)
         return socket_errno(err);
-    err = names_mknod(libc_names(), DEADLINE_NEVER, FILE_SOCKET, 0755, path, reference);
+    err = names_mknod(libc_names(), DEADLINE_NEVER, FILE_SOCKET, file_creation_mode(0777), path, reference);
     os_handle_close(reference);
     return err == E_OK ? 0 : err == E_EXISTS ? EADDRINUSE : libc_errno(err);
 }

@@ -1,4 +1,4 @@
-/* Calls, signals and handles that cross to other nodes. See docs/006-remote-calls.md.
+/* Calls, signals and handles that cross to other nodes. See docs/internals/remote-calls.md.
  *
  * This part turns messages of processes into messages of a link's call channel and back. It knows links only by what
  * stands here. Everything runs under the kernel lock: the caller's half in the calling thread, the peer's half in the
@@ -16,8 +16,8 @@
 struct budget;
 
 /* Once, at INIT_CLUSTER. `wake` makes the cluster thread look at remote_next_outgoing(); kernel lock held, must not
- * block. Everything this part allocates is charged to `budget`. */
-void remote_init(struct budget *budget, void (*wake)(void));
+ * block. Everything this part allocates is charged to `budget`; its limits scale with `machine_bytes`. */
+void remote_init(struct budget *budget, uint64_t machine_bytes, void (*wake)(void));
 
 /* The number of this node, once it has one: what is asked of it is answered here. */
 void remote_own_node(uint32_t node);
@@ -25,6 +25,8 @@ void remote_own_node(uint32_t node);
 /* ---- called by the cluster thread, which owns the links; `node` is 1..NODES_MAX ---- */
 /* A link session with `node` stands; `boot` is the peer's boot id. Any earlier one has been ended. */
 void remote_session_begin(uint32_t node, const uint64_t boot[2]);
+/* The protocol version that the peer speaks. Until this is called, the oldest is assumed. */
+void remote_session_protocol(uint32_t node, uint32_t protocol);
 /* It ended: calls on it get E_UNKNOWN (E_NOT_DELIVERED if never fetched), stand-ins of its objects E_GONE, and what the
  * peer held here is closed. */
 void remote_session_end(uint32_t node);

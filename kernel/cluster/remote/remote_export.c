@@ -6,9 +6,9 @@ static bool remotable(const struct object *o)
     return o->type == OBJECT_ENDPOINT || o->type == OBJECT_NOTIFICATION || o->type == OBJECT_REPLY;
 }
 
-static uint64_t target_of(struct remote_peer *p, struct remote_export *e)
+static uint64_t identity_of(const struct handle_ref *ref)
 {
-    return remote_name((uint32_t)(e - p->exports), e->generation);
+    return ref->gate ? (uintptr_t)ref->gate : (uintptr_t)ref->object;
 }
 
 static bool same(const struct handle_ref *a, const struct handle_ref *b)
@@ -16,18 +16,29 @@ static bool same(const struct handle_ref *a, const struct handle_ref *b)
     return a->object == b->object && a->gate == b->gate && a->rights == b->rights;
 }
 
-/* The entry that shows *ref already, or a free one, or NULL. Replies are never shared: each is moved once. */
-static struct remote_export *place_for(struct remote_peer *p, const struct handle_ref *ref)
+/* The export that shows *ref already, or NULL. Replies are never shared: each is moved once. */
+static struct remote_export *find_same(struct remote_peer *p, const struct handle_ref *ref)
 {
-    struct remote_export *unused = NULL;
-    for (uint32_t i = 0; i < REMOTE_EXPORTS; i++) {
-        struct remote_export *e = &p->exports[i];
-        if (e->ref.object && ref->object->type != OBJECT_REPLY && same(&e->ref, ref))
+    if (ref->object->type == OBJECT_REPLY)
+        return NULL;
+    for (struct remote_entry *at = remote_map_find(&p->exported_objects, identity_of(ref)); at;
+         at = remote_map_same_key(at)) {
+        struct remote_export *e = container_of(at, struct remote_export, by_object);
+        if (same(&e->ref, ref))
             return e;
-        if (!e->ref.object && !unused)
-            unused = e;
     }
-    return unused;
+    return NULL;
+}
+
+static struct remote_export *add(struct remote_peer *p, struct handle_ref *ref)
+{
+    if (!remote_can_export(p, 1))
+        return NULL;
+    struct remote_export *e = p->spare_exports[--p->spare_export_count];
+    remote_map_add_new(&p->exports, &e->entry);
+    remote_map_add(&p->exported_objects, &e->by_object, identity_of(ref));
+    handle_ref_move(ref, &e->ref);
+    return e;
 }
 
 err_t remote_export(struct remote_peer *p, struct handle_ref *ref, struct remote_handle *out)
@@ -47,16 +58,13 @@ err_t remote_export(struct remote_peer *p, struct handle_ref *ref, struct remote
         out->index = (uint32_t)target;
         return E_OK;
     }
-    struct remote_export *e = place_for(p, ref);
+    struct remote_export *e = find_same(p, ref);
+    if (!e)
+        e = add(p, ref);
     if (!e)
         return E_FULL;
-    if (!e->ref.object) {
-        handle_ref_move(ref, &e->ref);
-        e->generation++;
-        p->counts.exports++;
-    }
     e->passings++;
-    out->index = (uint32_t)target_of(p, e);
+    out->index = (uint32_t)e->entry.key;
     return E_OK;
 }
 
@@ -67,20 +75,21 @@ void remote_unexport(struct remote_peer *p, const struct remote_handle *handles,
             (void)remote_export_release(p, handles[i].index, 1);
 }
 
-bool remote_can_export(const struct remote_peer *p, uint32_t count)
+bool remote_can_export(struct remote_peer *p, uint32_t count)
 {
-    for (uint32_t i = 0; i < REMOTE_EXPORTS && count > 0; i++)
-        count -= p->exports[i].ref.object == NULL;
-    return count == 0;
+    assert(count <= IPC_HANDLES_MAX);
+    while (p->spare_export_count < count) {
+        struct remote_export *e = remote_alloc(sizeof *e);
+        if (!e)
+            return false;
+        p->spare_exports[p->spare_export_count++] = e;
+    }
+    return p->exports.count + count <= remote_handle_capacity();
 }
 
 static struct remote_export *find(struct remote_peer *p, uint64_t target)
 {
-    uint32_t slot = remote_slot((uint32_t)target);
-    if (target >> 32 || slot >= REMOTE_EXPORTS)
-        return NULL;
-    struct remote_export *e = &p->exports[slot];
-    return e->ref.object && target_of(p, e) == target ? e : NULL;
+    return remote_map_find(&p->exports, target);
 }
 
 struct handle_ref *remote_export_find(struct remote_peer *p, uint64_t target)
@@ -97,8 +106,9 @@ bool remote_export_take(struct remote_peer *p, uint64_t target, struct handle_re
     if (!e)
         return false;
     handle_ref_move(&e->ref, out);
-    e->passings = 0;
-    p->counts.exports--;
+    remote_map_remove(&p->exports, &e->entry);
+    remote_map_remove(&p->exported_objects, &e->by_object);
+    remote_free(e, sizeof *e);
     return true;
 }
 
@@ -106,7 +116,7 @@ bool remote_export_take(struct remote_peer *p, uint64_t target, struct handle_re
 static void drop(struct remote_peer *p, struct remote_export *e)
 {
     struct handle_ref ref;
-    if (remote_export_take(p, target_of(p, e), &ref))
+    if (remote_export_take(p, e->entry.key, &ref))
         handle_ref_drop(&ref);
 }
 
@@ -125,7 +135,7 @@ bool remote_export_release(struct remote_peer *p, uint64_t target, uint32_t coun
 static void reply_lost(struct remote_peer *p, struct remote_export *e)
 {
     struct handle_ref ref;
-    (void)remote_export_take(p, target_of(p, e), &ref);
+    (void)remote_export_take(p, e->entry.key, &ref);
     struct call *c = reply_use(&ref);
     if (c)
         call_fail(c, E_UNKNOWN);
@@ -133,11 +143,12 @@ static void reply_lost(struct remote_peer *p, struct remote_export *e)
 
 void remote_exports_clear(struct remote_peer *p)
 {
-    for (uint32_t i = 0; i < REMOTE_EXPORTS; i++) {
-        struct remote_export *e = &p->exports[i];
-        if (e->ref.object && e->ref.object->type == OBJECT_REPLY)
+    for (struct remote_export *e; (e = remote_map_next(&p->exports, NULL));) {
+        if (e->ref.object->type == OBJECT_REPLY)
             reply_lost(p, e);
-        else if (e->ref.object)
+        else
             drop(p, e);
     }
+    while (p->spare_export_count > 0)
+        remote_free(p->spare_exports[--p->spare_export_count], sizeof(struct remote_export));
 }

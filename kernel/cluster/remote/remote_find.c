@@ -1,12 +1,14 @@
 /* Asking a peer for one of its well-known endpoints. */
 #include "remote_private.h"
 
-static struct remote_find_slot *find_free(struct remote_peer *p)
+static void finish(struct remote_peer *p, struct remote_find_slot *f, err_t err, struct handle_ref *found)
 {
-    for (uint32_t i = 0; i < REMOTE_FINDS; i++)
-        if (!p->finds[i].done && !p->finds[i].given_up)
-            return &p->finds[i];
-    return NULL;
+    remote_map_remove(&p->finds, &f->entry);
+    if (f->done)
+        f->done(f->context, err, found);
+    else if (found->object)
+        handle_ref_drop(found);
+    remote_free(f, sizeof *f);
 }
 
 static void find_here(const char *name, remote_found_fn *done, void *context)
@@ -26,34 +28,28 @@ void remote_find(uint32_t node, const char *name, remote_found_fn *done, void *c
         return;
     }
     struct remote_peer *p = remote_peer_get(node);
-    struct remote_find_slot *f = p && p->up ? find_free(p) : NULL;
+    struct remote_find_slot *f = p && p->up && p->finds.count < REMOTE_FINDS ? remote_alloc(sizeof *f) : NULL;
     if (!f) {
         done(context, E_NOT_DELIVERED, &none);
         return;
     }
-    f->generation++;
-    struct remote_message m = {.kind = REMOTE_FIND, .call = remote_name((uint32_t)(f - p->finds), f->generation)};
+    *f = (struct remote_find_slot){.done = done, .context = context};
+    remote_map_add_new(&p->finds, &f->entry);
+    struct remote_message m = {.kind = REMOTE_FIND, .call = (uint32_t)f->entry.key};
     for (uint32_t i = 0; i < REMOTE_NAME_MAX && name[i]; i++)
         m.name[i] = name[i];
-    if (!remote_enqueue(p, &m, false)) {
-        done(context, E_NOT_DELIVERED, &none);
-        return;
-    }
-    f->done = done;
-    f->context = context;
+    if (!remote_enqueue(p, &m, false))
+        finish(p, f, E_NOT_DELIVERED, &none);
 }
 
 void remote_find_cancel(void *context)
 {
     for (uint32_t node = 1; node <= NODES_MAX; node++) {
         struct remote_peer *p = remote_peer_get(node);
-        for (uint32_t i = 0; p && i < REMOTE_FINDS; i++) {
-            struct remote_find_slot *f = &p->finds[i];
-            if (f->done && f->context == context) {
+        for (struct remote_find_slot *f = p ? remote_map_next(&p->finds, NULL) : NULL; f;
+             f = remote_map_next(&p->finds, &f->entry))
+            if (f->context == context)
                 f->done = NULL;
-                f->given_up = true;
-            }
-        }
     }
 }
 
@@ -73,33 +69,20 @@ bool remote_receive_find(struct remote_peer *p, const struct remote_message *m)
 
 bool remote_receive_found(struct remote_peer *p, const struct remote_message *m)
 {
-    uint32_t slot = remote_slot(m->call);
-    struct remote_find_slot *f = slot < REMOTE_FINDS ? &p->finds[slot] : NULL;
-    if (!f || f->generation != m->call >> 16 || (!f->done && !f->given_up))
+    struct remote_find_slot *f = remote_map_find(&p->finds, m->call);
+    if (!f)
         return false;
     struct handle_ref found = {0};
     err_t err = m->outcome < E_COUNT ? m->outcome : E_UNKNOWN;
     if (err == E_OK)
         err = remote_import_handle(p, &m->handles[0], &found);
-    remote_found_fn *done = f->done;
-    f->done = NULL;
-    f->given_up = false;
-    if (done)
-        done(f->context, err, &found);
-    else if (found.object)
-        handle_ref_drop(&found);
+    finish(p, f, err, &found);
     return true;
 }
 
 void remote_finds_end(struct remote_peer *p)
 {
     struct handle_ref none = {0};
-    for (uint32_t i = 0; i < REMOTE_FINDS; i++) {
-        struct remote_find_slot *f = &p->finds[i];
-        remote_found_fn *done = f->done;
-        f->done = NULL;
-        f->given_up = false;
-        if (done)
-            done(f->context, E_NOT_DELIVERED, &none);
-    }
+    for (struct remote_find_slot *f; (f = remote_map_next(&p->finds, NULL));)
+        finish(p, f, E_NOT_DELIVERED, &none);
 }

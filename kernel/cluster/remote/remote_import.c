@@ -9,8 +9,7 @@ static err_t stand_in_request(struct endpoint *e, struct call *c)
 
 static bool stand_in_cancelled(struct endpoint *e, struct call *c)
 {
-    remote_call_cancelled(c); /* by the call: the stand-in may have lost its last handle since */
-    return true;
+    return remote_call_cancelled(c); /* by the call: the stand-in may have lost its last handle since */
 }
 
 /* Tells the peer that we no longer hold what it passed. */
@@ -27,8 +26,8 @@ static void import_end(struct remote_import *i)
     if (i->signal)
         i->signal->signal = NULL; /* it is still sent */
     release_passings(i->peer, i->target, i->passings);
-    i->peer->counts.imports--;
-    *i = (struct remote_import){0};
+    remote_map_remove(&i->peer->imports, &i->entry);
+    remote_free(i, sizeof *i);
 }
 
 static void stand_in_unused(struct endpoint *e)
@@ -41,8 +40,10 @@ static void stand_in_unused(struct endpoint *e)
     }
 }
 
-static const struct endpoint_handler stand_in_endpoint = {
-    .request = stand_in_request, .cancelled = stand_in_cancelled, .unused = stand_in_unused};
+static const struct endpoint_handler stand_in_endpoint = {.request = stand_in_request,
+                                                          .cancelled = stand_in_cancelled,
+                                                          .interrupt = remote_call_interrupt,
+                                                          .unused = stand_in_unused};
 
 static void stand_in_signal(struct notification *n, uint64_t bits)
 {
@@ -79,23 +80,15 @@ static const struct notification_handler stand_in_notification = {.signal = stan
 
 static struct remote_import *find(struct remote_peer *p, uint64_t target, uint8_t type)
 {
-    for (uint32_t i = 0; i < REMOTE_IMPORTS; i++)
-        if (p->imports[i].object && p->imports[i].target == target && p->imports[i].type == type)
-            return &p->imports[i];
-    return NULL;
-}
-
-static struct remote_import *find_free(struct remote_peer *p)
-{
-    for (uint32_t i = 0; i < REMOTE_IMPORTS; i++)
-        if (!p->imports[i].object)
-            return &p->imports[i];
-    return NULL;
+    struct remote_import *i = remote_map_find(&p->imports, target);
+    while (i && i->type != type)
+        i = remote_map_same_key(&i->entry);
+    return i;
 }
 
 static err_t make(struct remote_peer *p, uint64_t target, uint8_t type, struct remote_import **out)
 {
-    struct remote_import *i = find_free(p);
+    struct remote_import *i = p->imports.count < remote_handle_capacity() ? remote_alloc(sizeof *i) : NULL;
     if (!i)
         return E_FULL;
     *i = (struct remote_import){.peer = p, .target = target, .type = type};
@@ -109,9 +102,11 @@ static err_t make(struct remote_peer *p, uint64_t target, uint8_t type, struct r
         err = notification_create_kernel(remote_budget(), &stand_in_notification, i, true, &n);
         i->object = err ? NULL : &n->object;
     }
-    if (err)
+    if (err) {
+        remote_free(i, sizeof *i);
         return err;
-    p->counts.imports++;
+    }
+    remote_map_add(&p->imports, &i->entry, target);
     *out = i;
     return E_OK;
 }
@@ -194,21 +189,17 @@ bool remote_import_target_of(const struct remote_peer *p, const struct object *o
 {
     if (!o->remote)
         return false;
-    for (uint32_t i = 0; i < REMOTE_IMPORTS; i++) {
-        if (p->imports[i].object == o) {
-            *target_out = p->imports[i].target;
-            return true;
-        }
-    }
-    return false;
+    const struct remote_import *i = o->type == OBJECT_ENDPOINT ? container_of(o, struct endpoint, object)->context
+                                                               : container_of(o, struct notification, object)->context;
+    if (!i || i->peer != p)
+        return false;
+    *target_out = i->target;
+    return true;
 }
 
 void remote_imports_clear(struct remote_peer *p)
 {
-    for (uint32_t n = 0; n < REMOTE_IMPORTS; n++) {
-        struct remote_import *i = &p->imports[n];
-        if (!i->object)
-            continue;
+    for (struct remote_import *i; (i = remote_map_next(&p->imports, NULL));) {
         struct object *o = i->object;
         i->passings = 0;
         if (i->type == OBJECT_ENDPOINT) {

@@ -1,20 +1,16 @@
 /* Calls of a peer to objects here. A slot with a kernel-owned call stands in for the far thread. */
 #include "remote_private.h"
 
-static struct remote_call_in *find_free(struct remote_peer *p)
-{
-    for (uint32_t i = 0; i < REMOTE_CALLS; i++)
-        if (!p->in[i].used)
-            return &p->in[i];
-    return NULL;
-}
+#define REPLY_KEY (1ull << 32) /* keeps passed Replies apart from the peer's call numbers */
 
-static struct remote_call_in *find_call(struct remote_peer *p, uint32_t far_call)
+static struct remote_call_in *slot_make(struct remote_peer *p, uint64_t key)
 {
-    for (uint32_t i = 0; i < REMOTE_CALLS; i++)
-        if (p->in[i].used && !p->in[i].reply && p->in[i].far_call == far_call)
-            return &p->in[i];
-    return NULL;
+    struct remote_call_in *s = remote_alloc(sizeof *s);
+    if (s) {
+        s->peer = p;
+        remote_map_add(&p->in, &s->entry, key);
+    }
+    return s;
 }
 
 /* Not by call.context: a kernel handler that serves the call keeps its own there. */
@@ -26,11 +22,12 @@ static struct remote_call_in *slot_of(struct call *c)
 static void slot_free(struct remote_call_in *s)
 {
     remote_refs_drop(s->call.refs, IPC_HANDLES_MAX); /* the call ended before its receiver took them */
-    if (s->buffer)
-        remote_free(s->buffer, s->buffer_bytes);
-    s->buffer = NULL;
-    s->used = false;
-    s->peer->counts.calls_in--;
+    if (s->inline_bytes)
+        remote_free(s->inline_bytes, s->inline_length);
+    if (s->lent)
+        remote_free(s->lent, s->lent_bytes);
+    remote_map_remove(&s->peer->in, &s->entry);
+    remote_free(s, sizeof *s);
 }
 
 /* False when memory is out, and the session must end: the far caller would wait for ever. */
@@ -61,21 +58,13 @@ static err_t export_answer(struct remote_peer *p, struct ipc_message *answer, st
 static void describe_written(const struct remote_call_in *s, struct remote_message *m)
 {
     const struct call *c = &s->call;
-    uint32_t first = 0, last = c->lent_written ? lent_map_bytes(s->lent_length) : 0;
-    bool whole = true;
-    while (last > 0 && !c->lent_written[last - 1])
-        last--;
-    while (first < last && !c->lent_written[first])
-        first++;
-    if (first == last)
+    uint32_t first = c->lent_scattered ? c->lent_first / 8 * 8 : c->lent_first;
+    if (c->lent_first == c->lent_end)
         return;
-    uint32_t end = 8 * last < s->lent_length ? 8 * last : s->lent_length;
-    for (uint32_t i = first; i < last; i++)
-        whole = whole && c->lent_written[i] == 0xff;
-    m->data_offset = 8 * first;
-    m->data_bytes = end - 8 * first;
-    m->data = c->lent_kernel + 8 * first;
-    m->written = whole ? NULL : c->lent_written + first;
+    m->data_offset = first;
+    m->data_bytes = c->lent_end - first;
+    m->data = c->lent_kernel + first;
+    m->written = c->lent_scattered ? c->lent_written + first / 8 : NULL;
 }
 
 static void describe_answer(struct remote_call_in *s, const struct ipc_message *answer, struct remote_message *m)
@@ -90,34 +79,48 @@ static void answered(struct call *c, err_t err, struct ipc_message *answer)
 {
     struct remote_call_in *s = slot_of(c);
     struct remote_peer *p = s->peer;
-    struct remote_message m = {.kind = REMOTE_ANSWER, .call = s->far_call};
+    struct remote_message m = {.kind = REMOTE_ANSWER, .call = (uint32_t)s->entry.key};
     err_t outcome = err ? err : export_answer(p, answer, &m);
     if (!outcome) {
         describe_answer(s, answer, &m);
         outcome = remote_enqueue_answer(p, &m) ? E_OK : E_UNKNOWN; /* it was worked on */
     }
     if (outcome)
-        (void)refuse(p, s->far_call, outcome);
+        (void)refuse(p, m.call, outcome);
     if (!err)
         remote_refs_drop(answer->handles, TAG_HANDLES(answer->tag));
     slot_free(s);
 }
 
-static const struct call_owner far_caller = {.done = answered};
+static err_t provide_lent(struct call *c)
+{
+    struct remote_call_in *s = slot_of(c);
+    bool writable = c->lent_direction & IPC_LEND_OUT;
+    s->lent_bytes = (uint32_t)c->lent_length + (writable ? lent_map_bytes(c->lent_length) : 0);
+    s->lent = c->lent_kernel = remote_alloc(s->lent_bytes);
+    if (!s->lent)
+        return E_NO_MEMORY;
+    c->lent_written = writable ? s->lent + c->lent_length : NULL;
+    return E_OK;
+}
 
+static const struct call_owner far_caller = {.done = answered, .provide_lent = provide_lent};
+
+/* A range that brings no data gets its buffer when the server first uses it: a blocked reader holds none. */
 static bool slot_buffer(struct remote_call_in *s, const struct remote_message *m)
 {
-    uint32_t map_bytes = m->lent_direction & IPC_LEND_OUT ? lent_map_bytes(m->lent_length) : 0;
-    s->buffer_bytes = TAG_BYTES(m->tag) + m->lent_length + map_bytes;
-    if (s->buffer_bytes == 0)
-        return true;
-    s->buffer = remote_alloc(s->buffer_bytes);
-    if (!s->buffer)
-        return false;
-    if (TAG_BYTES(m->tag))
-        __builtin_memcpy(s->buffer, m->bytes, TAG_BYTES(m->tag));
-    if (m->data_bytes)
-        __builtin_memcpy(s->buffer + TAG_BYTES(m->tag) + m->data_offset, m->data, m->data_bytes);
+    s->inline_length = TAG_BYTES(m->tag);
+    if (s->inline_length) {
+        s->inline_bytes = remote_alloc(s->inline_length);
+        if (!s->inline_bytes)
+            return false;
+        s->call.bytes = __builtin_memcpy(s->inline_bytes, m->bytes, s->inline_length);
+    }
+    if (m->data_bytes) {
+        if (provide_lent(&s->call) != E_OK)
+            return false;
+        __builtin_memcpy(s->lent + m->data_offset, m->data, m->data_bytes);
+    }
     return true;
 }
 
@@ -127,11 +130,7 @@ static void slot_fill(struct remote_call_in *s, const struct remote_message *m)
     call_init(c, &far_caller, NULL);
     c->tag = m->tag | TAG_REMOTE;
     __builtin_memcpy(c->words, m->words, sizeof c->words);
-    c->bytes = s->buffer;
-    c->lent_kernel = m->lent_length ? s->buffer + TAG_BYTES(m->tag) : NULL;
-    c->lent_written = m->lent_direction & IPC_LEND_OUT ? s->buffer + TAG_BYTES(m->tag) + m->lent_length : NULL;
-    c->lent_offset = 0;
-    c->lent_length = s->lent_length = m->lent_length;
+    c->lent_length = m->lent_length;
     c->lent_direction = m->lent_direction;
     c->fence = m->fence;
     c->sender_node = s->peer->node;
@@ -145,13 +144,13 @@ static err_t begin(struct remote_peer *p, struct remote_call_in *s, const struct
     err_t err = !target || target->object->dead           ? E_GONE
                 : target->object->type != OBJECT_ENDPOINT ? E_WRONG_TYPE
                                                           : E_OK;
+    slot_fill(s, m);
     if (!err && !slot_buffer(s, m))
         err = E_NOT_DELIVERED;
     if (err) {
         remote_imports_release(p, m);
         return err;
     }
-    slot_fill(s, m);
     err = remote_import_all(p, m, s->call.refs);
     if (err)
         return err;
@@ -161,13 +160,11 @@ static err_t begin(struct remote_peer *p, struct remote_call_in *s, const struct
 
 bool remote_receive_call(struct remote_peer *p, const struct remote_message *m)
 {
-    struct remote_call_in *s = find_free(p);
+    struct remote_call_in *s = slot_make(p, m->call);
     if (!s) {
         remote_imports_release(p, m);
         return refuse(p, m->call, E_NOT_DELIVERED);
     }
-    *s = (struct remote_call_in){.peer = p, .far_call = m->call, .used = true};
-    p->counts.calls_in++;
     err_t err = begin(p, s, m);
     if (err) {
         slot_free(s);
@@ -184,17 +181,25 @@ static void cancel(struct remote_call_in *s)
 
 bool remote_receive_cancel(struct remote_peer *p, const struct remote_message *m)
 {
-    struct remote_call_in *s = find_call(p, m->call);
+    struct remote_call_in *s = remote_map_find(&p->in, m->call);
     if (s) /* else the answer is on its way */
         cancel(s);
     return true;
 }
 
+bool remote_receive_interrupt(struct remote_peer *p, const struct remote_message *m)
+{
+    struct remote_call_in *s = remote_map_find(&p->in, m->call);
+    if (!s || !call_try_interrupt(&s->call))
+        return true;
+    cancel(s);
+    return refuse(p, m->call, E_INTERRUPTED);
+}
+
 void remote_calls_in_end(struct remote_peer *p)
 {
-    for (uint32_t i = 0; i < REMOTE_CALLS; i++)
-        if (p->in[i].used)
-            cancel(&p->in[i]);
+    for (struct remote_call_in *s; (s = remote_map_next(&p->in, NULL));)
+        cancel(s);
 }
 
 /* ---- Replies that were passed on ---- */
@@ -223,14 +228,13 @@ static const struct call_owner reply_holder = {.done = reply_used};
 
 err_t remote_reply_import(struct remote_peer *p, uint64_t target, struct handle_ref *out)
 {
-    struct remote_call_in *s = find_free(p);
+    struct remote_call_in *s = slot_make(p, REPLY_KEY | target);
     if (!s) {
         struct remote_message m = {.kind = REMOTE_RELEASE, .target = target, .count = 1};
         (void)remote_enqueue(p, &m, true);
         return E_FULL;
     }
-    *s = (struct remote_call_in){.peer = p, .reply = true, .far_target = target, .used = true};
-    p->counts.calls_in++;
+    s->far_target = target;
     call_init(&s->call, &reply_holder, NULL);
     call_make_reply(&s->call, out);
     return E_OK;

@@ -9,7 +9,10 @@ struct offer {
 };
 
 static struct offer offers[REMOTE_OFFERS];
-static struct remote_export published[REMOTE_PUBLISHED];
+static struct publication {
+    struct handle_ref ref; /* object NULL: free */
+    uint16_t generation;
+} published[REMOTE_PUBLISHED];
 
 static struct offer *offer_named(const char *name)
 {
@@ -61,7 +64,7 @@ struct handle_ref *remote_offer_find(const char *name)
     return o && !o->ref.object->dead ? &o->ref : NULL;
 }
 
-static uint64_t number_of(const struct remote_export *e)
+static uint64_t number_of(const struct publication *e)
 {
     return REMOTE_PUBLISHED_BIT | remote_name((uint32_t)(e - published), e->generation);
 }
@@ -69,7 +72,7 @@ static uint64_t number_of(const struct remote_export *e)
 uint64_t remote_publish(struct handle_ref *endpoint)
 {
     for (uint32_t i = 0; i < REMOTE_PUBLISHED; i++) {
-        struct remote_export *e = &published[i];
+        struct publication *e = &published[i];
         if (e->ref.object)
             continue;
         handle_ref_move(endpoint, &e->ref);

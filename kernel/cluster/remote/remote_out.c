@@ -5,19 +5,6 @@
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
-static struct remote_call_out *find_free(struct remote_peer *p)
-{
-    for (uint32_t i = 0; i < REMOTE_CALLS; i++)
-        if (!p->out[i].call)
-            return &p->out[i];
-    return NULL;
-}
-
-static uint32_t number_of(struct remote_call_out *o)
-{
-    return remote_name((uint32_t)(o - o->peer->out), o->generation);
-}
-
 static const struct object *object_of_handle(const struct call *c, uint32_t i)
 {
     if (!c->thread)
@@ -80,23 +67,17 @@ static void describe(struct remote_message *m, const struct call *c, uint64_t ta
     }
 }
 
-err_t remote_call_begin(struct remote_import *target, struct call *c)
+static err_t start(struct remote_call_out *o)
 {
-    struct remote_peer *p = target->peer;
-    struct remote_call_out *o = p->up ? find_free(p) : NULL;
-    if (!o) {
-        p->counts.calls_not_delivered++;
-        return E_NOT_DELIVERED;
-    }
+    struct remote_peer *p = o->peer;
+    struct call *c = o->call;
     struct remote_message m = {0};
     err_t err = check_handles(p, c, &m);
     if (err)
         return err;
     struct handle_ref refs[IPC_HANDLES_MAX] = {0};
-    describe(&m, c, target->target);
-    o->peer = p;
-    o->generation++;
-    m.call = number_of(o);
+    describe(&m, c, o->target);
+    m.call = (uint32_t)o->entry.key;
     struct remote_queued *q = remote_enqueue(p, &m, false);
     /* The data comes last in the message: read it straight into its place. */
     if (!q || (m.data_bytes && call_lent_read(c, 0, q->data + q->bytes - m.data_bytes, m.data_bytes) != E_OK)) {
@@ -112,32 +93,102 @@ err_t remote_call_begin(struct remote_import *target, struct call *c)
     }
     if (TAG_HANDLES(m.tag))
         send_handles(p, q, &m, refs);
-    o->call = c;
     o->queued = q;
+    o->started = true;
     q->call = o;
-    c->context = o;
-    p->counts.calls_out++;
+    remote_share_count(o, 1);
     p->counts.calls_sent++;
     return E_OK;
 }
 
-static void finish(struct remote_call_out *o)
+/* Frees the record and returns its call. */
+static struct call *finish(struct remote_call_out *o)
 {
-    o->peer->counts.calls_out--;
+    struct remote_peer *p = o->peer;
+    struct call *c = o->call;
+    if (o->started) {
+        remote_share_count(o, -1);
+        p->capacity_grew = true;
+    }
     if (o->queued)
         o->queued->call = NULL;
-    o->call = NULL;
-    o->queued = NULL;
+    list_remove(&o->waiting);
+    remote_map_remove(&p->out, &o->entry);
+    remote_free(o, sizeof *o);
+    return c;
 }
 
-void remote_call_cancelled(struct call *c)
+err_t remote_call_begin(struct remote_import *target, struct call *c)
+{
+    struct remote_peer *p = target->peer;
+    struct remote_call_out *o = p->up ? remote_alloc(sizeof *o) : NULL;
+    if (!o) {
+        p->counts.calls_not_delivered++;
+        return E_NOT_DELIVERED;
+    }
+    *o = (struct remote_call_out){.call = c, .peer = p, .target = target->target};
+    c->context = o;
+    list_init(&o->waiting);
+    remote_map_add_new(&p->out, &o->entry);
+    remote_share_describe(o);
+    bool others_first = p->capacity_grew && !list_empty(&p->waiting);
+    if (others_first || p->queued_bytes >= REMOTE_QUEUE_BYTES || !remote_share_allows(o)) {
+        list_append(&p->waiting, &o->waiting);
+        remote_wake_thread();
+        return E_OK;
+    }
+    err_t err = start(o);
+    if (err)
+        finish(o);
+    return err;
+}
+
+/* Starting or failing a call can end others, so the list is never walked in place. */
+void remote_calls_admit(struct remote_peer *p)
+{
+    struct list skipped;
+    if (!p->capacity_grew)
+        return;
+    p->capacity_grew = false;
+    list_init(&skipped);
+    while (p->queued_bytes < REMOTE_QUEUE_BYTES && !list_empty(&p->waiting)) {
+        struct remote_call_out *o = container_of(list_pop(&p->waiting), struct remote_call_out, waiting);
+        if (!remote_share_allows(o)) {
+            list_prepend(&skipped, &o->waiting);
+            continue;
+        }
+        err_t err = start(o);
+        if (err)
+            call_fail(finish(o), err);
+    }
+    while (!list_empty(&skipped))
+        list_prepend(&p->waiting, list_pop(&skipped));
+}
+
+static void tell_peer(const struct remote_call_out *o, enum remote_kind kind)
+{
+    struct remote_message m = {.kind = kind, .call = (uint32_t)o->entry.key};
+    (void)remote_enqueue(o->peer, &m, true);
+}
+
+bool remote_call_cancelled(struct call *c)
 {
     struct remote_call_out *o = c->context;
     assert(o && o->call == c);
-    struct remote_peer *p = o->peer;
-    struct remote_message m = {.kind = REMOTE_CANCEL, .call = number_of(o)};
+    bool started = o->started;
+    if (started)
+        tell_peer(o, REMOTE_CANCEL);
     finish(o);
-    (void)remote_enqueue(p, &m, true);
+    return started;
+}
+
+void remote_call_interrupt(struct call *c)
+{
+    struct remote_call_out *o = c->context;
+    if (!o->started)
+        call_fail(finish(o), E_INTERRUPTED);
+    else if (!o->queued && o->peer->protocol >= REMOTE_PROTOCOL_SCALED)
+        tell_peer(o, REMOTE_INTERRUPT);
 }
 
 /* Piece by piece: what lies between them is not touched. */
@@ -161,7 +212,7 @@ static bool deliver(struct remote_peer *p, struct call *c, const struct remote_m
 {
     struct ipc_message answer = {.tag = m->tag, .bytes = m->bytes};
     if (write_lent(c, m) != E_OK) {
-        bool fits = call_lent_decode(c, m->data_offset, m->data_bytes, IPC_LEND_OUT) == E_OK;
+        bool fits = (c->lent_direction & IPC_LEND_OUT) && m->data_offset + m->data_bytes <= c->lent_length;
         remote_imports_release(p, m);
         call_fail(c, E_UNKNOWN);
         return fits;
@@ -178,18 +229,14 @@ static bool deliver(struct remote_peer *p, struct call *c, const struct remote_m
 
 bool remote_receive_answer(struct remote_peer *p, const struct remote_message *m)
 {
-    uint32_t slot = remote_slot(m->call);
-    if (slot >= REMOTE_CALLS)
-        return false;
-    struct remote_call_out *o = &p->out[slot];
-    if (!o->call || number_of(o) != m->call) { /* its caller gave up */
+    struct remote_call_out *o = remote_map_find(&p->out, m->call);
+    if (!o) { /* its caller gave up */
         remote_imports_release(p, m);
         return true;
     }
-    if (o->queued)
+    if (o->queued || !o->started)
         return false; /* answered before it was sent */
-    struct call *c = o->call;
-    finish(o);
+    struct call *c = finish(o);
     if (m->outcome == E_OK)
         return deliver(p, c, m);
     call_fail(c, m->outcome < E_COUNT ? m->outcome : E_UNKNOWN);
@@ -198,13 +245,9 @@ bool remote_receive_answer(struct remote_peer *p, const struct remote_message *m
 
 void remote_calls_out_end(struct remote_peer *p)
 {
-    for (uint32_t i = 0; i < REMOTE_CALLS; i++) {
-        struct remote_call_out *o = &p->out[i];
-        if (!o->call)
-            continue;
-        struct call *c = o->call;
-        bool sent = o->queued == NULL;
-        finish(o);
+    for (struct remote_call_out *o; (o = remote_map_next(&p->out, NULL));) {
+        bool sent = o->started && !o->queued;
+        struct call *c = finish(o);
         p->counts.calls_unknown += sent;
         p->counts.calls_not_delivered += !sent;
         call_fail(c, sent ? E_UNKNOWN : E_NOT_DELIVERED);

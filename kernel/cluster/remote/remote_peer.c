@@ -3,16 +3,30 @@
 
 #include <kernel/mm.h>
 
+#define SCALE_MAX (512ull << 20)
+
 static struct remote_peer *peers[NODES_MAX + 1];
 static struct budget *budget;
 static void (*wake)(void);
 static uint32_t own_node;
+static uint64_t scale_bytes; /* the machine's memory, up to SCALE_MAX */
 
-void remote_init(struct budget *b, void (*wake_thread)(void))
+void remote_init(struct budget *b, uint64_t machine_bytes, void (*wake_thread)(void))
 {
     assert(!budget && b && wake_thread);
     budget = b;
     wake = wake_thread;
+    scale_bytes = machine_bytes < SCALE_MAX ? machine_bytes : SCALE_MAX;
+}
+
+uint64_t remote_call_capacity(void)
+{
+    return scale_bytes / 16;
+}
+
+uint32_t remote_handle_capacity(void)
+{
+    return (uint32_t)(scale_bytes / 8192);
 }
 
 void remote_own_node(uint32_t node)
@@ -82,6 +96,7 @@ static struct remote_peer *make(uint32_t node)
         return NULL;
     p->node = node;
     list_init(&p->queue);
+    list_init(&p->waiting);
     peers[node] = p;
     return p;
 }
@@ -99,6 +114,16 @@ void remote_session_begin(uint32_t node, const uint64_t boot[2])
     p->boot[1] = boot[1];
     p->up = true;
     p->broken = false;
+    p->protocol = 0;
+}
+
+void remote_session_protocol(uint32_t node, uint32_t protocol)
+{
+    struct remote_peer *p = remote_peer_get(node);
+    if (p && p->protocol != protocol) {
+        p->protocol = protocol;
+        p->capacity_grew = true;
+    }
 }
 
 void remote_session_end(uint32_t node)
@@ -113,7 +138,7 @@ void remote_session_end(uint32_t node)
     remote_queue_clear(p);
     remote_imports_clear(p);
     remote_exports_clear(p);
-    assert(p->queued_bytes == 0 && p->counts.imports == 0 && p->counts.exports == 0);
+    assert(p->queued_bytes == 0 && p->shares.total.bytes == 0 && p->imports.count == 0 && p->exports.count == 0);
 }
 
 static bool receive_signal(struct remote_peer *p, const struct remote_message *m)
@@ -146,6 +171,8 @@ bool remote_receive(uint32_t node, const uint8_t *message, size_t bytes)
         return remote_receive_answer(p, &m);
     case REMOTE_CANCEL:
         return remote_receive_cancel(p, &m);
+    case REMOTE_INTERRUPT:
+        return remote_receive_interrupt(p, &m);
     case REMOTE_SIGNAL:
         return receive_signal(p, &m);
     case REMOTE_RELEASE:
@@ -181,6 +208,11 @@ void remote_counts(uint32_t node, struct remote_counts *out)
 {
     struct remote_peer *p = remote_peer_get(node);
     *out = p ? p->counts : (struct remote_counts){0};
-    if (p)
-        out->queued_bytes = (uint32_t)p->queued_bytes;
+    if (!p)
+        return;
+    out->exports = p->exports.count;
+    out->imports = p->imports.count;
+    out->calls_out = p->out.count;
+    out->calls_in = p->in.count;
+    out->queued_bytes = (uint32_t)p->queued_bytes;
 }

@@ -3,6 +3,7 @@
 
 #include "../service/authority.h"
 #include "remote.h"
+#include "remote_map.h"
 #include "remote_wire.h"
 
 #include <kernel/debug.h>
@@ -10,17 +11,15 @@
 #include <kernel/list.h>
 #include <kernel/object.h>
 
-#define REMOTE_EXPORTS     256u
-#define REMOTE_IMPORTS     256u
-#define REMOTE_CALLS       32u /* in each direction, per peer */
-#define REMOTE_FINDS       16u
+#define REMOTE_PROTOCOL_SCALED 3u /* has REMOTE_INTERRUPT and no fixed number of calls */
+
+#define REMOTE_FINDS       4096u
 #define REMOTE_OFFERS      16u
 #define REMOTE_PUBLISHED   256u
-#define REMOTE_QUEUE_BYTES (1024u * 1024u)
-#define REMOTE_QUEUE_MOST                                                                                              \
-    (4096u * 1024u)            /* answers and the like included: 32 answers of the largest kind, and as much again */
-#define REMOTE_SPARES      64u /* short messages that have room without any memory */
-#define REMOTE_SPARE_BYTES 32u /* a refusal and a release fit */
+#define REMOTE_QUEUE_BYTES (1024u * 1024u) /* calls wait while this much is queued */
+#define REMOTE_QUEUE_MOST  (4096u * 1024u) /* of messages that must not be lost; then the session ends */
+#define REMOTE_SPARES      64u             /* short messages that have room without any memory */
+#define REMOTE_SPARE_BYTES 32u             /* a refusal and a release fit */
 
 /* A number that outlives links: see remote_publish(). */
 #define REMOTE_PUBLISHED_BIT (1ull << 63)
@@ -36,14 +35,16 @@ static inline uint32_t remote_slot(uint32_t name)
 }
 
 struct remote_export {
-    struct handle_ref ref; /* object NULL: free */
-    uint32_t passings;     /* how often the peer was given it and has not let go */
-    uint16_t generation;
+    struct remote_entry entry; /* by the number that the peer knows */
+    struct remote_entry by_object;
+    struct handle_ref ref;
+    uint32_t passings; /* how often the peer was given it and has not let go */
 };
 
 /* A stand-in for an object of the peer. */
 struct remote_import {
-    struct object *object; /* NULL: free; the reference that endpoint_drop / notification_drop gives back */
+    struct remote_entry entry; /* by target */
+    struct object *object;     /* the reference that endpoint_drop / notification_drop gives back */
     struct remote_peer *peer;
     uint64_t target;
     uint32_t passings;
@@ -52,30 +53,39 @@ struct remote_import {
 };
 
 struct remote_call_out {
-    struct call *call;            /* NULL: free */
+    struct remote_entry entry; /* by its number */
+    struct list waiting;       /* in remote_peer.waiting until it is started */
+    struct call *call;
     struct remote_queued *queued; /* not fetched yet */
     struct remote_peer *peer;
-    uint16_t generation;
-    uint8_t kind; /* REMOTE_CALL */
+    uint64_t target;
+    uint32_t cost, caller; /* see remote_share.c */
+    bool bulk, started;
 };
 
 struct remote_call_in {
+    struct remote_entry entry; /* by the peer's number of the call */
     struct call call;
     struct remote_peer *peer;
-    uint32_t far_call; /* the peer's number of it */
-    bool used;
-    bool reply; /* it stands for a Reply that was passed to us: far_target instead of far_call */
-    uint64_t far_target;
-    uint8_t *buffer; /* inline bytes, then the lent range, then which of it was written */
-    size_t buffer_bytes;
-    uint32_t lent_length; /* the call forgets it as it ends */
+    uint64_t far_target;          /* if it stands for a Reply that was passed to us */
+    uint8_t *inline_bytes, *lent; /* lent: the range, then which of it was written */
+    uint32_t inline_length, lent_bytes;
 };
 
 struct remote_find_slot {
-    remote_found_fn *done; /* NULL: free */
+    struct remote_entry entry; /* by its number */
+    remote_found_fn *done;     /* NULL: given up; a handle in the answer is released */
     void *context;
-    uint16_t generation;
-    bool given_up; /* the answer, if it brings a handle, is let go of */
+};
+
+struct remote_usage {
+    uint32_t calls, bytes;
+};
+
+/* Callers and targets are counted by hash: those that collide have one share between them. */
+struct remote_shares {
+    struct remote_usage total, callers[1u << REMOTE_MAP_BITS];
+    uint32_t bulk_bytes[1u << REMOTE_MAP_BITS];
 };
 
 struct remote_queued {
@@ -83,6 +93,7 @@ struct remote_queued {
     struct remote_call_out *call; /* the call it carries, to be told when it is fetched */
     struct remote_import *signal;
     size_t bytes, room;
+    bool vital;    /* it must not be lost */
     uint8_t *data; /* behind it, but for a spare one; NULL: that is free */
 };
 
@@ -92,19 +103,20 @@ struct remote_spare {
 };
 
 struct remote_peer {
-    uint32_t node;
+    uint32_t node, protocol;
     bool up;
     bool broken; /* something that must not be lost was: the session has to end */
     uint64_t boot[2];
     struct list queue;
     struct remote_queued *fetched; /* handed to the link, not yet taken over by it */
     struct remote_spare spares[REMOTE_SPARES];
-    size_t queued_bytes;
-    struct remote_export exports[REMOTE_EXPORTS];
-    struct remote_import imports[REMOTE_IMPORTS];
-    struct remote_call_out out[REMOTE_CALLS];
-    struct remote_call_in in[REMOTE_CALLS];
-    struct remote_find_slot finds[REMOTE_FINDS];
+    size_t queued_bytes, vital_bytes;
+    struct remote_map exports, exported_objects, imports, out, in, finds;
+    struct remote_export *spare_exports[IPC_HANDLES_MAX]; /* see remote_can_export() */
+    uint32_t spare_export_count;
+    struct list waiting; /* calls that wait for capacity, oldest first */
+    bool capacity_grew;
+    struct remote_shares shares;
     struct remote_counts counts;
 };
 
@@ -115,14 +127,21 @@ void remote_wake_thread(void);
 void *remote_alloc(size_t bytes); /* zeroed, charged; NULL when out */
 void remote_free(void *p, size_t bytes);
 bool remote_is_self(uint32_t node);
+uint64_t remote_call_capacity(void);   /* bytes of unanswered calls to one peer */
+uint32_t remote_handle_capacity(void); /* exports to one peer, and imports from it */
+
+/* ---- remote_share.c ---- */
+void remote_share_describe(struct remote_call_out *o);
+bool remote_share_allows(const struct remote_call_out *o);
+void remote_share_count(const struct remote_call_out *o, int32_t calls); /* 1 when it starts, -1 when it ends */
 
 /* ---- remote_queue.c ---- */
 /* A message with room for `data_room` bytes that the caller fills in behind what is encoded (m->data NULL). What must
- * not be lost passes the limit of the queue (`always`), and goes out without memory if it is short; all else is refused
- * when the queue is full. NULL: refused; with `always` the session is broken, and ends soon. */
+ * not be lost (`always`) goes out without memory if it is short. NULL: refused; with `always` the session is broken,
+ * and ends soon. */
 struct remote_queued *remote_enqueue(struct remote_peer *p, const struct remote_message *m, bool always);
-/* What a call came to, with the handles that were exported for it: bounded by the calls under way, so it passes that
- * limit, too. False: there is no memory for it, and its exports are taken back. */
+/* What a call came to, with the handles that were exported for it: bounded by the calls under way, so it has no
+ * limit of its own. False: there is no memory for it, and its exports are taken back. */
 bool remote_enqueue_answer(struct remote_peer *p, const struct remote_message *m);
 void remote_dequeue(struct remote_peer *p, struct remote_queued *q);
 void remote_queue_clear(struct remote_peer *p);
@@ -134,7 +153,8 @@ void remote_queue_clear(struct remote_peer *p);
 err_t remote_export(struct remote_peer *p, struct handle_ref *ref, struct remote_handle *out);
 /* Takes back what remote_export() gave, for a message that is not sent after all. */
 void remote_unexport(struct remote_peer *p, const struct remote_handle *handles, uint32_t count);
-bool remote_can_export(const struct remote_peer *p, uint32_t count);
+/* True: the next `count` exports cannot fail for lack of capacity or memory. */
+bool remote_can_export(struct remote_peer *p, uint32_t count);
 /* What the peer means by `target`; NULL: nothing (any more). The reference stays the table's. */
 struct handle_ref *remote_export_find(struct remote_peer *p, uint64_t target);
 /* The export itself leaves the table and is moved to *out. False: it is not there. */
@@ -157,13 +177,16 @@ void remote_refs_drop(struct handle_ref *refs, uint32_t count);
 
 /* ---- remote_out.c: calls of ours ---- */
 err_t remote_call_begin(struct remote_import *target, struct call *c);
-void remote_call_cancelled(struct call *c);
+bool remote_call_cancelled(struct call *c); /* false: it was still waiting here */
+void remote_call_interrupt(struct call *c);
+void remote_calls_admit(struct remote_peer *p); /* starts waiting calls */
 bool remote_receive_answer(struct remote_peer *p, const struct remote_message *m);
 void remote_calls_out_end(struct remote_peer *p);
 
 /* ---- remote_in.c: calls of the peer ---- */
 bool remote_receive_call(struct remote_peer *p, const struct remote_message *m);
 bool remote_receive_cancel(struct remote_peer *p, const struct remote_message *m);
+bool remote_receive_interrupt(struct remote_peer *p, const struct remote_message *m);
 bool remote_receive_reply(struct remote_peer *p, const struct remote_message *m);
 err_t remote_reply_import(struct remote_peer *p, uint64_t target, struct handle_ref *out);
 void remote_calls_in_end(struct remote_peer *p);

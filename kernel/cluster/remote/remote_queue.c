@@ -6,6 +6,9 @@
 static size_t size_of(const struct remote_message *m)
 {
     size_t bytes = HEADER_ROOM;
+    if (m->kind == REMOTE_CANCEL || m->kind == REMOTE_INTERRUPT || m->kind == REMOTE_SIGNAL ||
+        m->kind == REMOTE_RELEASE)
+        return REMOTE_SPARE_BYTES;
     if (m->kind == REMOTE_CALL || m->kind == REMOTE_ANSWER || m->kind == REMOTE_REPLY)
         bytes += TAG_BYTES(m->tag) + m->data_bytes + (m->written ? lent_map_bytes(m->data_bytes) : 0);
     return bytes;
@@ -29,11 +32,11 @@ static struct remote_queued *append(struct remote_peer *p, struct remote_queued 
     return q;
 }
 
-/* NULL: no room in the queue, or no memory. */
-static struct remote_queued *try(struct remote_peer *p, const struct remote_message *m, size_t most)
+/* NULL: no session, or no memory. */
+static struct remote_queued *try(struct remote_peer *p, const struct remote_message *m)
 {
     size_t room = size_of(m);
-    struct remote_queued *q = p->up && p->queued_bytes + room <= most ? remote_alloc(sizeof *q + room) : NULL;
+    struct remote_queued *q = p->up ? remote_alloc(sizeof *q + room) : NULL;
     if (!q)
         return NULL;
     q->room = room;
@@ -54,7 +57,7 @@ static struct remote_queued *try_spare(struct remote_peer *p, const struct remot
     while (s < p->spares + REMOTE_SPARES && s->queued.data)
         s++;
     size_t bytes = s < p->spares + REMOTE_SPARES ? remote_encode(m, s->data, sizeof s->data) : 0;
-    if (!p->up || !bytes || p->queued_bytes + sizeof s->data > REMOTE_QUEUE_MOST)
+    if (!p->up || !bytes)
         return NULL;
     s->queued = (struct remote_queued){.bytes = bytes, .room = sizeof s->data, .data = s->data};
     return append(p, &s->queued);
@@ -62,15 +65,21 @@ static struct remote_queued *try_spare(struct remote_peer *p, const struct remot
 
 struct remote_queued *remote_enqueue(struct remote_peer *p, const struct remote_message *m, bool always)
 {
-    struct remote_queued *q = try(p, m, always ? REMOTE_QUEUE_MOST : REMOTE_QUEUE_BYTES);
+    if (always && p->vital_bytes >= REMOTE_QUEUE_MOST)
+        return refused(p, always);
+    struct remote_queued *q = try(p, m);
     if (!q && always)
         q = try_spare(p, m);
-    return q ? q : refused(p, always);
+    if (!q)
+        return refused(p, always);
+    q->vital = always;
+    p->vital_bytes += always ? q->room : 0;
+    return q;
 }
 
 bool remote_enqueue_answer(struct remote_peer *p, const struct remote_message *m)
 {
-    bool queued = try(p, m, REMOTE_QUEUE_MOST) != NULL;
+    bool queued = try(p, m) != NULL;
     if (!queued)
         remote_unexport(p, m->handles, TAG_HANDLES(m->tag));
     return queued;
@@ -89,7 +98,9 @@ static void forget(struct remote_queued *q)
 static void release(struct remote_peer *p, struct remote_queued *q)
 {
     forget(q);
+    p->capacity_grew |= p->queued_bytes >= REMOTE_QUEUE_BYTES;
     p->queued_bytes -= q->room;
+    p->vital_bytes -= q->vital ? q->room : 0;
     if (is_spare(p, q))
         q->data = NULL;
     else
@@ -119,6 +130,7 @@ const uint8_t *remote_next_outgoing(uint32_t node, size_t *bytes_out)
         return NULL;
     if (p->broken)
         return (const uint8_t *)"";
+    remote_calls_admit(p);
     if (!p->fetched) {
         struct list *first = list_pop(&p->queue);
         if (!first)

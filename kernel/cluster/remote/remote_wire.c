@@ -90,6 +90,7 @@ size_t remote_encode(const struct remote_message *m, uint8_t *to, size_t room)
         put_answer(&w, m);
         break;
     case REMOTE_CANCEL:
+    case REMOTE_INTERRUPT:
         wire_put_u32(&w, m->call);
         break;
     case REMOTE_SIGNAL:
@@ -255,6 +256,7 @@ static const char *get_kind(struct wire_reader *r, struct remote_message *m)
     case REMOTE_ANSWER:
         return get_answer(r, m);
     case REMOTE_CANCEL:
+    case REMOTE_INTERRUPT:
         m->call = wire_get_u32(r);
         return NULL;
     case REMOTE_SIGNAL:

@@ -1,5 +1,5 @@
 /* Messages of a link's call channel, as bytes. Pure: used by the kernel and by host tests. See
- * docs/006-remote-calls.md. */
+ * docs/internals/remote-calls.md. */
 #pragma once
 
 #include "../service/permissions.h"
@@ -14,7 +14,8 @@ enum remote_kind {
     REMOTE_RELEASE = 5,
     REMOTE_FIND = 6,
     REMOTE_FOUND = 7,
-    REMOTE_REPLY = 8
+    REMOTE_REPLY = 8,
+    REMOTE_INTERRUPT = 9 /* protocol 3 */
 };
 
 /* Whose object a handle on its way is of. */
@@ -36,7 +37,7 @@ struct remote_handle {
 /* One message; which fields count is said by its kind. Pointers lie in the message's own bytes after decoding. */
 struct remote_message {
     uint8_t kind;
-    uint32_t call;   /* CALL, ANSWER, CANCEL, FIND, FOUND: the caller's number of the call */
+    uint32_t call;   /* CALL, ANSWER, CANCEL, INTERRUPT, FIND, FOUND: the caller's number of the call */
     uint64_t target; /* CALL, SIGNAL, RELEASE, REPLY: export of the receiver */
     uint64_t tag; /* CALL, ANSWER, REPLY: op, words, handles and bytes; TAG_LENT set if lent_length counts, TAG_FENCED
                      if the fence does */

@@ -46,6 +46,8 @@ struct call_owner {
     /* The end of the call. E_OK: *answer holds tag, words, bytes (valid until return) and handles, which now belong to
      * the owner. Other errors: answer is NULL. The call is idle again and may be reused or freed. */
     void (*done)(struct call *c, err_t err, struct ipc_message *answer);
+    /* Sets lent_kernel and lent_written on first use. NULL if the owner sets them before it sends. */
+    err_t (*provide_lent)(struct call *c);
 };
 
 struct call {
@@ -66,7 +68,9 @@ struct call {
     uint8_t *lent_kernel; /* a kernel caller's */
     uint64_t lent_offset, lent_length;
     uint32_t lent_direction;
-    uint8_t *lent_written; /* lent_kernel, if it may be written to: a bit for each of its bytes that was */
+    uint32_t lent_first, lent_end; /* the part of lent_kernel that was written */
+    bool lent_scattered;           /* that part has gaps */
+    uint8_t *lent_written;         /* zeroed by the owner; with lent_scattered, a bit for each byte that was written */
 
     struct ipc_fence fence; /* with TAG_FENCED in the tag */
 
@@ -90,6 +94,8 @@ struct endpoint_handler {
     /* The caller gave up a call that the handler holds; it must forget it before it returns. False: nothing that it
      * asked for was begun, nor ever will be. */
     bool (*cancelled)(struct endpoint *e, struct call *c);
+    /* Optional. Fails the call with E_INTERRUPTED, now or later, if that loses nothing. */
+    void (*interrupt)(struct call *c);
     void (*closed)(struct endpoint *e, uint64_t badge); /* no handle of one handle_mint is left */
     void (*unused)(struct endpoint *e); /* no handle at all is left: endpoint_drop() it if nobody can name it again */
     /* NULL unless the endpoint is the handle of a lock: by what right calls under it are made. E_STALE_FENCE: it is not
@@ -152,6 +158,10 @@ void call_init(struct call *c, const struct call_owner *owner, void *context);
 err_t call_send(struct call *c, const struct handle_ref *target);
 /* The caller gives up; done() is not called. True: the receiver had got the message already (E_UNKNOWN). */
 bool call_cancel(struct call *c);
+/* True: the call can be cancelled without losing data, because its server has gone back to receiving. A call to another
+ * node gives false; that node makes the same test, and the call may end with E_INTERRUPTED, even before this returns.
+ */
+bool call_try_interrupt(struct call *c);
 
 /* ---- calls: the receiver's side, for kernel handlers ---- */
 /* The inline bytes of a call that the handler holds; copy before checking. */
@@ -164,7 +174,7 @@ err_t call_lent_write(struct call *c, uint64_t offset, const void *from, uint64_
 /* Answers; the message's handles are taken over, also on error (E_FULL: no room, the caller got E_FULL). */
 err_t call_answer(struct call *c, struct ipc_message *answer);
 void call_fail(struct call *c, err_t err);
-err_t call_lent_decode(const struct call *c, uint64_t offset, uint64_t bytes, uint32_t direction);
+err_t call_lent_decode(struct call *c, uint64_t offset, uint64_t bytes, uint32_t direction);
 /* Notes that bytes were written to lent_kernel. */
 void call_lent_wrote(struct call *c, uint64_t offset, uint64_t bytes);
 /* The Reply to a call, as a handle that can be handed on: for one that a kernel handler holds (it then answers no more

@@ -30,7 +30,7 @@ void here_init(void)
     list_init(&paying.objects);
     endpoint_init();
     notification_init();
-    remote_init(&paying, woken);
+    remote_init(&paying, 128u << 20, woken);
     if (authority_init(&paying, &service, &service_endpoint) != E_OK)
         abort();
     remote_own_node(1);

@@ -93,7 +93,7 @@ static void call_ended(struct call *c, err_t err, struct ipc_message *answer)
     ended_with = err;
 }
 
-static const struct call_owner owner = {call_ended};
+static const struct call_owner owner = {.done = call_ended};
 
 /* ---- calls of ours ---- */
 
@@ -143,7 +143,7 @@ static void test_answered_after_the_last_handle(void)
 }
 
 /* A full queue: nothing has moved, the handle that was to go with the call is still the caller's. */
-static void test_refused_before_anything_moved(void)
+static void test_waiting_moves_nothing(void)
 {
     static uint8_t bytes[IPC_BYTES_MAX];
     session();
@@ -160,7 +160,8 @@ static void test_refused_before_anything_moved(void)
     c->tag = TAG(0x101, 0, 1, IPC_BYTES_MAX);
     c->bytes = bytes;
     c->refs[0] = here_endpoint();
-    CHECK_EQUAL(call_send(c, &target), E_NOT_DELIVERED);
+    CHECK_EQUAL(call_send(c, &target), E_OK);
+    CHECK(!call_cancel(c));
     CHECK(c->refs[0].object != NULL && TAG_HANDLES(c->tag) == 1);
     handle_ref_drop(&c->refs[0]);
     remote_counts(PEER, &counts);
@@ -168,6 +169,85 @@ static void test_refused_before_anything_moved(void)
     handle_ref_drop(&target);
     session_over();
     CHECK_EQUAL(here_charged(), charged_before);
+}
+
+static uint32_t count_calls(uint32_t *last_out)
+{
+    uint32_t count = 0;
+    for (struct remote_message m = peer_hears(); m.kind == REMOTE_CALL; m = peer_hears(), count++)
+        *last_out = m.call;
+    return count;
+}
+
+/* One caller gets half of the capacity and then waits; another caller is not held up. */
+static void check_sharing(uint32_t protocol, uint32_t share)
+{
+    static struct call calls[9000];
+    uint32_t last = 0, other = 0;
+    session();
+    remote_session_protocol(PEER, protocol);
+    struct handle_ref target = stand_in(5);
+    for (uint32_t i = 0; i < share + 10; i++) {
+        call_init(&calls[i], &owner, NULL);
+        calls[i].sender_node = 3;
+        CHECK_EQUAL(call_send(&calls[i], &target), E_OK);
+    }
+    CHECK_EQUAL(count_calls(&last), share);
+    CHECK(peer_says(&(struct remote_message){.kind = REMOTE_ANSWER, .call = last}));
+    CHECK_EQUAL(count_calls(&other), 1);
+    CHECK_EQUAL(other, last + 1);
+    struct call *newcomer = begin_call(&target);
+    CHECK_EQUAL(count_calls(&other), 1);
+    CHECK_EQUAL(other, last + 11);
+    handle_ref_drop(&target);
+    ended = 0;
+    session_over();
+    CHECK_EQUAL(ended, share + 10);
+    CHECK_EQUAL(here_charged(), charged_before);
+    free(newcomer);
+}
+
+static void test_callers_share_the_capacity(void)
+{
+    check_sharing(2, 16);
+    check_sharing(3, 8192);
+}
+
+static void test_an_interrupt_loses_no_answer(void)
+{
+    session();
+    struct handle_ref target = stand_in(5);
+    struct call *c = begin_call(&target);
+    uint32_t number = peer_hears().call;
+    CHECK(!call_try_interrupt(c));
+    CHECK_EQUAL(peer_hears().kind, 0); /* an older peer does not know the message */
+    remote_session_protocol(PEER, 3);
+    CHECK(!call_try_interrupt(c));
+    CHECK_EQUAL(peer_hears().kind, REMOTE_INTERRUPT);
+    CHECK(peer_says(&(struct remote_message){.kind = REMOTE_ANSWER, .call = number}));
+    CHECK_EQUAL(ended_with, E_OK);
+    handle_ref_drop(&target);
+    session_over();
+    free(c);
+}
+
+static void test_thousands_of_handles_and_blocked_readers(void)
+{
+    struct remote_counts counts;
+    struct remote_message m = {.kind = REMOTE_CALL,
+                               .tag = TAG(0x101, 0, 1, 0) | TAG_LENT,
+                               .lent_length = IPC_LENT_MAX,
+                               .lent_direction = IPC_LEND_OUT};
+    session();
+    m.target = offered(here_endpoint());
+    for (m.call = 0; m.call < 3000; m.call++) {
+        m.handles[0] = (struct remote_handle){.type = OBJECT_ENDPOINT, .rights = RIGHT_CALL, .index = m.call};
+        CHECK(peer_says(&m));
+    }
+    remote_counts(PEER, &counts);
+    CHECK(counts.imports == 3000 && counts.calls_in == 3000);
+    CHECK(here_charged() - charged_before < 3000 * 1024);
+    session_over();
 }
 
 /* ---- calls of the peer ---- */
@@ -521,7 +601,7 @@ static void test_a_call_without_memory_is_refused(void)
     big_call(99, target);
     CHECK(served != NULL);
     session_over();
-    CHECK_EQUAL(here_charged(), before);
+    CHECK_EQUAL(here_charged(), charged_before + sizeof(struct endpoint));
 }
 
 /* And one whose answer finds none was worked on: more is not known to its caller. */
@@ -532,10 +612,10 @@ static void test_an_answer_without_memory_is_unknown(void)
     struct remote_message m = {.kind = REMOTE_CALL, .call = 97, .tag = TAG(0x101, 0, 0, 0)};
     m.target = offered(here_served(&later));
     remote_counts(PEER, &before);
-    uint64_t charged = here_charged();
     CHECK(peer_says(&m));
     struct ipc_message answer = {.tag = TAG(0, 1, 1, 0)};
     answer.handles[0] = here_endpoint();
+    CHECK(remote_can_export(remote_peer_get(PEER), 1));
     here_no_memory = true;
     (void)call_answer(served, &answer);
     here_no_memory = false;
@@ -546,7 +626,7 @@ static void test_an_answer_without_memory_is_unknown(void)
     remote_counts(PEER, &after);
     CHECK_EQUAL(after.exports, before.exports);
     session_over();
-    CHECK_EQUAL(here_charged(), charged);
+    CHECK_EQUAL(here_charged(), charged_before + sizeof(struct endpoint));
 }
 
 /* Who is told more than there is room for and takes nothing is given up. */
@@ -586,7 +666,10 @@ int main(void)
     here_init();
     RUN(test_given_up_after_the_last_handle);
     RUN(test_answered_after_the_last_handle);
-    RUN(test_refused_before_anything_moved);
+    RUN(test_waiting_moves_nothing);
+    RUN(test_callers_share_the_capacity);
+    RUN(test_thousands_of_handles_and_blocked_readers);
+    RUN(test_an_interrupt_loses_no_answer);
     RUN(test_a_kernel_service_answers_a_peer);
     RUN(test_a_call_is_forwarded);
     RUN(test_cancelled_in_the_queue);
