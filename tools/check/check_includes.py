@@ -15,6 +15,7 @@ COMPILER = {"stdint.h", "stddef.h", "stdbool.h", "stdarg.h", "limits.h", "stdato
 # <first/...> -> what it belongs to. What is not listed is the C library's.
 OWNERS = {"abi": "abi", "base": "base", "wire": "wire", "raft": "raft", "tables": "tables", "seal": "seal", "link": "link",
           "member": "member", "node": "node", "remote": "remote", "history": "history", "kernel": "kernel", "os": "libos", "idl": "libos",
+          "hashring": "hashring", "paxos": "paxos",
           "driver": "driver", "lwip": "lwip", "netif": "lwip", "arch": "lwip", "bearssl.h": "bearssl", "cli": "userlib",
           "bundle": "userlib", "plain": "userlib", "efi.h": "gnuefi", "efilib.h": "gnuefi", "test": "testlib",
           "sched": "sched", "jobs": "userlib"}
@@ -46,6 +47,7 @@ ROWS = [
     ("user/libc/", {"abi", "base", "libos", "libc"}),
     ("user/lib/*/", PROGRAM),
     ("user/servers/access/", PROGRAM | {"bearssl"}),
+    ("user/servers/fs/", PROGRAM | {"wire", "seal", "hashring", "paxos"}),
     ("user/servers/*/", PROGRAM | {"wire", "raft"}),
     ("user/bin/*/", PROGRAM | {"wire"}),
     ("user/", PROGRAM),
