@@ -53,7 +53,8 @@ class HostLink:
     async def find(self, address: str, port: int, local_port: int) -> int:
         """The local port of a matching forward, or 0."""
         rows = FORWARD_ROW.findall(await self.monitor("info usernet"))
-        return next((int(local) for local, *target in rows if target == [address, str(port)] and local_port in (0, int(local))), 0)
+        ports = [int(local) for local, *target in rows if target == [address, str(port)]]
+        return next((found for found in ports if local_port in (0, found)), 0)
 
     async def forward(self, node: int, port: int, local_port: int) -> int:
         """The loopback port that leads to a node's TCP port. With local_port 0, any free one."""

@@ -15,7 +15,8 @@
 #define EXIT_AFTER_MS    120000u
 #define FIXED_HEADERS                                                                                                  \
     "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"                                                   \
-    "Content-Security-Policy: default-src 'self'; img-src data:; frame-ancestors 'none'\r\n"
+    "Content-Security-Policy: default-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; "                   \
+    "frame-ancestors 'none'\r\n"
 
 static _Atomic uint32_t connections;
 

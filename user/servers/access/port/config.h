@@ -1,6 +1,7 @@
 /* The configuration of libssh: a server with SFTP, on Mbed TLS. */
 #pragma once
 
+#define GLOBAL_CONF_DIR      "/etc/ssh"
 #define GLOBAL_BIND_CONFIG   "/dev/null"
 #define GLOBAL_CLIENT_CONFIG "/dev/null"
 #define MAX_BUF_SIZE         32768 /* bytes read from the socket at once */

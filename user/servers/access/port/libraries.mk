@@ -6,6 +6,8 @@ LIBSSH := agent auth base64 bignum bind bind_config buffer callbacks chachapoly 
   pki_container_openssh pki_ed25519 pki_ed25519_common pki_mbedcrypto poll server session sftp sftp_common sftpserver socket \
   string threads threads/mbedtls threads/noop token wrapper \
   $(addprefix external/,bcrypt_pbkdf blowfish chacha ed25519 fe25519 ge25519 poly1305 sc25519)
+# libssh 0.11 needs gzip.c even without zlib; in 0.10 it compiles only with zlib.
+LIBSSH += $(if $(wildcard $(THIRD)/libssh/src/src/sftp_common.c),gzip)
 MBEDTLS := aes aesni asn1parse asn1write base64 bignum bignum_core cipher cipher_wrap constant_time ctr_drbg ecdh ecdsa ecp \
   ecp_curves entropy error gcm hmac_drbg md oid pem pk pk_ecc pk_wrap pkparse pkwrite platform_util rsa rsa_alt_helpers \
   rsa_internal sha1 sha256 sha512 ssl_ciphersuites ssl_msg ssl_srv ssl_tls ssl_tls12_server threading x509 x509_create \
