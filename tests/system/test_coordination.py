@@ -189,6 +189,7 @@ EXAMPLES = {
     "session": r"in the queue as number \d+\nafter the session: no such name or entry\n",
     "txn": r"begun anew\nmoved\nnot moved without the lock\n",
     "watch": r"example/watched is seen\nthen: the deadline passed\n",
+    "wordcount": r"607\n",
     "election": r"a process of node 2 is elected: busy\na process of node 2 is elected: ready\nthen: no such name or entry\n",
     "semaphore": r"one of two\nreleased: success\n",
     "barrier": r"all were there, round 1\nall were there, round 2\n",

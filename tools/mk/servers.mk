@@ -15,12 +15,12 @@ $(BUILD)/root/$(1): $(2)
 ROOT_FILES += $(BUILD)/root/$(1)
 endef
 $(eval $(call BUNDLE_FILE,etc/supervisor.conf,user/servers/supervisor/supervisor.conf))
-$(foreach name,names console process,$(eval $(call BUNDLE_FILE,svc/$(name),user/servers/$(name)/$(name).svc)))
+$(foreach name,names console process jobs,$(eval $(call BUNDLE_FILE,svc/$(name),user/servers/$(name)/$(name).svc)))
 $(foreach name,shell agent,$(eval $(call BUNDLE_FILE,svc/$(name),user/bin/sh/$(name).svc)))
 
 # One program under the names of its commands; the bundle holds it once.
 SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname hash \
-  placements allow txn watch sem barrier elect key
+  job placements allow txn watch sem barrier elect key
 define SHOAL_COMMAND
 $(BUILD)/root/bin/$(1): $(BUILD)/root/bin/shoal
 	@cp $$< $$@

@@ -86,7 +86,7 @@ static int run_publishing(const struct shoal_hold *hold, char **words)
         err = os_thread_create(publisher_thread, &p, 32768, PRIORITY_NORMAL, &thread);
     if (err)
         return fail("%s: its lines cannot be published: %s", words[0], os_error_text(err));
-    send_output_to(program_end);
+    start_options.output = program_end;
     int status = run_under(hold, words);
     os_handle_close(program_end);
     bool ended = os_thread_join(thread, soon()) == E_OK;

@@ -64,8 +64,27 @@ const char *duration_text(uint64_t ns);
 int spawn_and_wait(handle_t service, const char *where, char **words, handle_t lock);
 int run_here(char **words, handle_t lock); /* on this node */
 
-/* The same for all that is started from now on: it writes to `file` instead of to this program's output. */
-void send_output_to(handle_t file);
+/* Applies to every program started from now on. */
+struct start_options {
+    handle_t output, errors; /* instead of this program's own */
+    uint64_t memory_bytes;
+    uint32_t cpu_millis;
+    bool leased; /* its process tree is frozen while this node's lease is uncertain */
+};
+extern struct start_options start_options;
+
+/* The steps of spawn_and_wait(). The last two print what went wrong and return the exit status. */
+err_t start_program(handle_t service, char **words, handle_t lock, struct spawned *spawned);
+int tell_start(const char *where, const char *name, err_t err);
+int tell_end(const char *where, const char *name, err_t err, const struct spawn_end *end);
+
+/* ephemeral.c */
+int run_while_key_exists(const char *key, char **words);
+
+/* jobs/ */
+command_run job_run, kill_jobs;
+/* Waits until the node runs no task of any job. Returns an exit status. */
+int await_idle_node(uint32_t node);
 
 /* locks.c */
 struct shoal_hold;

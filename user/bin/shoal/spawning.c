@@ -27,13 +27,8 @@ extern char **environ;
 /* What programs started here may ask of the cluster, when it is less than this one may. */
 static handle_t permitted_handle;
 static bool permitted_nothing;
-/* Where they write to, when that is not this one's output. */
-static handle_t output_handle;
 
-void send_output_to(handle_t file)
-{
-    output_handle = file;
-}
+struct start_options start_options;
 
 static void fill_spawn(struct spawn *s, handle_t service, const char *path, char **words)
 {
@@ -49,8 +44,13 @@ static void fill_spawn(struct spawn *s, handle_t service, const char *path, char
     s->no_cluster = permitted_nothing;
     for (uint32_t fd = 0; fd < 3; fd++)
         os_spawn_fd(s, fd, os_startup_handle(STARTUP_STDIN + fd));
-    if (output_handle)
-        os_spawn_fd(s, 1, output_handle);
+    if (start_options.output)
+        os_spawn_fd(s, 1, start_options.output);
+    if (start_options.errors)
+        os_spawn_fd(s, 2, start_options.errors);
+    s->memory_bytes = start_options.memory_bytes;
+    s->cpu_millis = start_options.cpu_millis;
+    s->contained = s->leased = start_options.leased;
 }
 
 /* /bin/NAME, or the path made absolute. */
@@ -86,7 +86,7 @@ static err_t spawn_script(const struct spawn *program, struct spawned *spawned)
     return os_spawn(&s, spawned);
 }
 
-static err_t start(handle_t service, char **words, handle_t lock, struct spawned *spawned)
+err_t start_program(handle_t service, char **words, handle_t lock, struct spawned *spawned)
 {
     char path[1024];
     struct spawn s;
@@ -98,7 +98,7 @@ static err_t start(handle_t service, char **words, handle_t lock, struct spawned
     return err == E_BAD_IMAGE ? spawn_script(&s, spawned) : err;
 }
 
-static int tell_start(const char *where, const char *name, err_t err)
+int tell_start(const char *where, const char *name, err_t err)
 {
     if (err == E_NO_ENTRY)
         return fail("%s: no such program%s%s", name, where[0] ? " for " : "", where), 127;
@@ -111,7 +111,7 @@ static int tell_start(const char *where, const char *name, err_t err)
 }
 
 /* What is shown, and the status, of a wait that has come back. */
-static int tell_end(const char *where, const char *name, err_t err, const struct spawn_end *end)
+int tell_end(const char *where, const char *name, err_t err, const struct spawn_end *end)
 {
     char text[96];
     if (err == E_UNKNOWN || err == E_GONE || err == E_DROPPED)
@@ -146,7 +146,7 @@ int spawn_and_wait(handle_t service, const char *where, char **words, handle_t l
 {
     struct spawned spawned;
     struct spawn_end end = {0};
-    err_t err = start(service, words, lock, &spawned);
+    err_t err = start_program(service, words, lock, &spawned);
     os_handle_close(service);
     if (err)
         return tell_start(where, words[0], err);
@@ -241,7 +241,7 @@ int allow_run(int argc, char **argv)
     return run_narrowed(narrowed, argv + i + 1);
 }
 
-/* ---- on ---- */
+/* ---- other nodes ---- */
 
 err_t node_processes(uint32_t node, handle_t *service)
 {
@@ -251,174 +251,4 @@ err_t node_processes(uint32_t node, handle_t *service)
     if (status.node == node)
         return os_spawn_service(soon(), service);
     return cluster ? cluster_node_service(cluster, soon(), node, "process", service) : E_NOT_SUPPORTED;
-}
-
-static const char *node_text(uint32_t node)
-{
-    static char texts[4][16];
-    static unsigned turn;
-    char *text = texts[turn++ % 4];
-    snprintf(text, 16, "node %u", node);
-    return text;
-}
-
-/* A machine that is alone cannot say. */
-static bool node_is_known(uint32_t node)
-{
-    static struct cluster_node nodes[NODES_MAX];
-    uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
-    for (uint32_t i = 0; i < count; i++)
-        if (nodes[i].node == node)
-            return true;
-    return count == 0;
-}
-
-int on_run(int argc, char **argv)
-{
-    handle_t service;
-    if (argc < 3)
-        return usage();
-    uint32_t node = cluster_node_number(argv[1]);
-    if (node == 0)
-        return fail("'%s' is no node; `nodes` lists them", argv[1]), 125;
-    err_t err = node_processes(node, &service);
-    if (err == E_NOT_FOUND || (err == E_NOT_DELIVERED && !node_is_known(node)))
-        return fail("node %u is not known; `nodes` lists them", node), 125;
-    if (err)
-        return fail("node %u cannot be reached: %s", node, words_for(err)), 125;
-    return spawn_and_wait(service, node_text(node), argv + 2, HANDLE_NONE);
-}
-
-/* ---- run ---- */
-
-struct placed {
-    uint32_t node;
-    struct spawned spawned;
-    struct os_thread *waiter;
-    err_t err;
-    struct spawn_end end;
-};
-
-/* Less is better: processes per processor, and how busy they are. A node that is full is the last choice. */
-static uint64_t burden(const struct cluster_node *n, uint32_t planned)
-{
-    uint64_t cpus = n->cpus ? n->cpus : 1, full = n->free_bytes < 8ull << 20 ? 1000000 : 0;
-    return full + (n->running + planned) * 100 / cpus + n->busy_percent / 10;
-}
-
-/* The node for the next program, given how many of these were placed on each already. */
-static uint32_t choose(const struct cluster_node *nodes, uint32_t count, const uint32_t *planned)
-{
-    uint32_t best = count;
-    for (uint32_t i = 0; i < count; i++) {
-        if (nodes[i].state != 1)
-            continue;
-        bool spread = best == count || planned[i] < planned[best];
-        bool lighter = best < count && planned[i] == planned[best] &&
-                       burden(&nodes[i], planned[i]) < burden(&nodes[best], planned[best]);
-        if (spread || lighter)
-            best = i;
-    }
-    return best;
-}
-
-static void wait_thread(void *argument)
-{
-    struct placed *p = argument;
-    p->err = os_spawn_wait(&p->spawned, DEADLINE_NEVER, &p->end);
-}
-
-static int start_placed(struct placed *p, char **words)
-{
-    handle_t service;
-    err_t err = p->node ? node_processes(p->node, &service) : os_spawn_service(soon(), &service);
-    if (!err) {
-        err = start(service, words, HANDLE_NONE, &p->spawned);
-        os_handle_close(service);
-    }
-    if (!err)
-        err = os_thread_create(wait_thread, p, 16384, PRIORITY_NORMAL, &p->waiter);
-    return err ? tell_start(node_text(p->node), words[0], err) : 0;
-}
-
-static int run_placed(uint32_t wanted, char **words)
-{
-    static struct cluster_node nodes[NODES_MAX];
-    static struct placed placed[64];
-    uint32_t planned[NODES_MAX + 1] = {0}, count = cluster_nodes_read(nodes, NODES_MAX);
-    int status = 0;
-    for (uint32_t i = 0; i < wanted; i++) {
-        uint32_t n = choose(nodes, count, planned);
-        placed[i].node = n < count ? nodes[n].node : 0; /* alone: here */
-        planned[n]++;
-        int failed = start_placed(&placed[i], words);
-        status = failed ? failed : status;
-    }
-    for (uint32_t i = 0; i < wanted; i++) {
-        if (!placed[i].waiter)
-            continue;
-        os_thread_join(placed[i].waiter, DEADLINE_NEVER);
-        int own = tell_end(node_text(placed[i].node), words[0], placed[i].err, &placed[i].end);
-        status = own ? own : status;
-        os_handle_close(placed[i].spawned.control);
-    }
-    return status;
-}
-
-/* Words put together to a command line that a shell reads as these words. */
-static bool quote_words(char **words, char *line, size_t room)
-{
-    size_t used = 0;
-    for (; *words; words++) {
-        if (used + strlen(*words) + 4 > room)
-            return false;
-        used += (size_t)snprintf(line + used, room - used, "%s'", used ? " " : "");
-        for (const char *c = *words; *c; c++) {
-            if (used + 8 > room)
-                return false;
-            if (*c == '\'')
-                used += (size_t)snprintf(line + used, room - used, "'\\''");
-            else
-                line[used++] = *c;
-        }
-        line[used++] = '\'';
-        line[used] = 0;
-    }
-    return true;
-}
-
-static int submit_job(uint32_t count, char **words)
-{
-    char line[CLUSTER_JOB_SUBMIT_COMMAND_MAX + 1];
-    uint64_t job;
-    handle_t cluster = cluster_handle();
-    if (!cluster)
-        return 1;
-    /* One word is a command line already: run --job 'wc /etc/x > /tmp/y'. */
-    if (!words[1] ? (size_t)snprintf(line, sizeof line, "%s", words[0]) >= sizeof line
-                  : !quote_words(words, line, sizeof line))
-        return fail("a job's command line has at most %u bytes", CLUSTER_JOB_SUBMIT_COMMAND_MAX);
-    err_t err = cluster_job_submit(cluster, os_deadline_ms(30000), count, line, &job);
-    if (err)
-        return fail("%s", words_for(err));
-    printf("job %llu; `placements` shows where it runs\n", (unsigned long long)job);
-    return 0;
-}
-
-int run_run(int argc, char **argv)
-{
-    uint64_t count = 1;
-    bool job = false;
-    int i = 1;
-    for (; i < argc && argv[i][0] == '-'; i++) {
-        if (strcmp(argv[i], "--job") == 0)
-            job = true;
-        else if (strcmp(argv[i], "-n") == 0 && i + 1 < argc && parse_number(argv[i + 1], 1, 64, &count))
-            i++;
-        else
-            return usage();
-    }
-    if (i >= argc)
-        return usage();
-    return job ? submit_job((uint32_t)count, argv + i) : run_placed((uint32_t)count, argv + i);
 }

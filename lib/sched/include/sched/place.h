@@ -1,0 +1,60 @@
+/* Placement: which node takes the next task. Used by the scheduler and by foreground `run`. Arrays of nodes have
+ * NODES_MAX entries, node n at index n-1; an entry with `node` 0 is unused. */
+#pragma once
+
+#include <sched/spec.h>
+
+#define SCHED_DEFAULT_MEMORY (4ull << 20) /* reserved for a task without a memory limit */
+
+/* The first obstacle to placing a task on a node. */
+enum sched_verdict {
+    SCHED_FITS,
+    /* permanent */
+    SCHED_CONSTRAINT,
+    SCHED_SMALL_MEMORY,
+    SCHED_SMALL_CPU,
+    /* temporary */
+    SCHED_DOWN,
+    SCHED_DRAINED,
+    SCHED_PER_NODE,
+    SCHED_AVOIDED,
+    SCHED_HELD,
+    /* capacity, which preemption can free */
+    SCHED_NO_MEMORY,
+    SCHED_NO_CPU,
+    SCHED_NO_SLOT,
+    SCHED_VERDICTS
+};
+
+/* A job as placement sees it. Masks have bit n-1 for node n. */
+struct sched_demand {
+    const struct sched_spec *spec;
+    uint64_t avoided;        /* nodes that run a job it must not share a node with */
+    uint64_t held;           /* nodes kept free for a job ahead of it */
+    uint32_t own[NODES_MAX]; /* its tasks on each node */
+};
+
+static inline uint64_t sched_node_bit(uint32_t node)
+{
+    return 1ull << (node - 1);
+}
+
+enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched_demand *demand);
+const char *sched_verdict_text(uint32_t verdict);
+/* The mask of the nodes that are equally best for the next task; 0: it fits nowhere. */
+uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand *demand);
+
+void sched_reserve(struct job_node_row *node, const struct sched_spec *spec);
+void sched_release(struct job_node_row *node, const struct sched_spec *spec);
+/* Reserves capacity for up to `count` tasks and returns how many fit. */
+uint32_t sched_fill(struct job_node_row *nodes, struct sched_demand *demand, uint32_t count);
+
+/* True, with the reason, if no node could run a task even when it is up and empty. */
+bool sched_never_fits(const struct job_node_row *nodes, const struct sched_spec *spec, char why_out[JOB_TEXT_MAX + 1]);
+/* The obstacles with their node counts: "not enough free memory (2 nodes), drained (1 node)". */
+void sched_obstacles(const struct job_node_row *nodes, const struct sched_demand *demand, char *to, uint32_t capacity);
+
+/* Labels are KEY=VALUE pairs, each followed by a space. */
+bool sched_labels_match(const struct job_node_row *node, const char *constraint);
+/* Applies KEY=VALUE or KEY-. Returns NULL, or why nothing was changed. */
+const char *sched_labels_change(char labels[JOB_LABELS_MAX + 1], const char *change);

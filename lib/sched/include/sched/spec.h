@@ -1,0 +1,79 @@
+/* A job's specification: its stored format, and how flags and job files describe it. */
+#pragma once
+
+#include <abi/job.h>
+
+#define SCHED_ITEMS_MAX     3200u /* leaves space in JOB_SPEC_MAX for the fixed fields and the prefix */
+#define SCHED_HASH_CHARS    64u
+#define SCHED_RETRIES_UNSET UINT32_MAX
+
+/* The strings of a specification. Each is stored as its tag, its text and a zero byte. */
+enum sched_tag {
+    SCHED_NAME = 'n',
+    SCHED_ARG = 'a',
+    SCHED_FILE_ARG = 'A', /* an argument that is the path of the input with this name */
+    SCHED_FILE = 'f',     /* in a draft, a path; submitted, the SHA-256 in hex followed by the name */
+    SCHED_ENV = 'e',
+    SCHED_DIRECTORY = 'd',
+    SCHED_REQUIRE = 'r', /* KEY, KEY=VALUE or KEY!=VALUE */
+    SCHED_AVOID = 'v',   /* a job name */
+    SCHED_AFTER = 'w'    /* in a draft, a job name or id; submitted, an id */
+};
+
+struct sched_spec {
+    uint64_t token;        /* identifies one submission across retries */
+    uint64_t memory_bytes; /* 0: no limit */
+    uint64_t timeout_ms;   /* of one attempt; 0: none */
+    uint64_t preferred;    /* bit n-1: node n stores the job's input */
+    uint32_t count;
+    uint32_t millicores; /* 0: no limit */
+    uint32_t retries;
+    uint32_t per_node; /* 0: no limit */
+    int32_t priority;
+    uint8_t restart; /* enum job_restart */
+    bool pack;
+    bool named;       /* the user chose the name, so no other unfinished job may have it */
+    uint32_t classes; /* with `prefix`: the submitter's permissions */
+    uint32_t items_bytes;
+    const char *prefix, *items;
+};
+
+/* Returns the size, or 0 if it exceeds JOB_SPEC_MAX. */
+uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX]);
+/* The result points into `from`. False: malformed, or of a newer format. */
+bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec_out);
+
+/* The text of the item after `item` (NULL: the first) that has this tag (0: any). NULL: no more. */
+const char *sched_item_next(const struct sched_spec *spec, char tag, const char *item);
+#define SCHED_EACH_ITEM(item, spec, tag) for (const char *item = NULL; (item = sched_item_next(spec, tag, item));)
+
+static inline char sched_item_tag(const char *item)
+{
+    return item[-1];
+}
+
+/* The command as a shell would need it, truncated to fit. */
+void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity);
+const char *sched_restart_text(uint32_t restart);
+/* The id that a word names, or 0 if it is not a number. */
+uint64_t sched_job_id(const char *word);
+/* Length of the leading run of characters that job names and labels may contain. */
+uint32_t sched_name_span(const char *text);
+
+/* A specification being built. Functions that return false have set `error`. */
+struct sched_draft {
+    struct sched_spec spec;
+    uint32_t given; /* bit per option */
+    char items[SCHED_ITEMS_MAX];
+    char error[JOB_TEXT_MAX + 1];
+};
+
+void sched_draft_init(struct sched_draft *d);
+bool sched_draft_fail(struct sched_draft *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+bool sched_draft_add(struct sched_draft *d, char tag, const char *text);
+/* One option, named as in a job file: the flag without its dashes. */
+bool sched_draft_option(struct sched_draft *d, const char *key, const char *value);
+/* A command line. It is split into words, or given to `sh -c` if it uses shell syntax other than quotes. */
+bool sched_draft_command(struct sched_draft *d, const char *line);
+/* A job file. Modifies `text`, which needs one spare byte at its end. *line_out: where the error is; 0: on no line. */
+bool sched_draft_file(struct sched_draft *d, char *text, uint32_t bytes, uint32_t *line_out);

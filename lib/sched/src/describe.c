@@ -1,0 +1,79 @@
+/* The state of a job, and the reasons for it, as clients see them. */
+#include "private.h"
+
+static enum job_state state_of(const struct sched_job *job)
+{
+    if (!job->finished)
+        return job->stopped ? JOB_STOPPING : job->allocated ? JOB_RUNNING : JOB_PENDING;
+    if (job->stopped && !job->failed_dependency)
+        return JOB_STOPPED;
+    return job->failed || job->failed_dependency ? JOB_FAILED : JOB_SUCCEEDED;
+}
+
+static void pending_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
+{
+    struct sched_demand demand;
+    demand_of(s, &job->spec, job, &demand);
+    if (job->awaits)
+        base_format(to, capacity, "waiting for job %llu", (unsigned long long)job->awaits);
+    else if (job->waiting && sched_best(s->nodes, &demand))
+        base_format(to, capacity, "%u in restart back-off", job->waiting);
+    else
+        sched_obstacles(s->nodes, &demand, to, capacity);
+}
+
+static void reason_of(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
+{
+    if (job->failed_dependency)
+        base_format(to, capacity, "job %llu, on which it depends, did not succeed",
+                    (unsigned long long)job->failed_dependency);
+    else if (job_pending(job))
+        pending_reason(s, job, to, capacity);
+    else if (job->failed)
+        base_format(to, capacity, "%u of %u tasks failed", job->failed, job->count);
+    else if (!job->count && !job->stopped)
+        base_format(to, capacity, "scaled to 0 tasks");
+}
+
+void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row)
+{
+    *row = (struct job_row){.id = job->id,
+                            .submitted_s = job->submitted_s,
+                            .finished_s = job->finished_s,
+                            .state = state_of(job),
+                            .restart = job->spec.restart,
+                            .count = job->count,
+                            .succeeded = job->succeeded,
+                            .failed = job->failed,
+                            .logs_lost = job->logs_lost,
+                            .priority = job->spec.priority,
+                            .lost = job->lost};
+    for (const struct sched_task *task = job->tasks; task; task = task->next) {
+        row->running += task_is_allocated(task) && task->row.rank < job->next_rank;
+        if (task->row.state == TASK_RUNNING && !task->row.stop && s->nodes[task->row.node - 1].up)
+            row->nodes |= sched_node_bit(task->row.node);
+    }
+    if (job->stopped)
+        row->cancelled = job->count - job->succeeded - job->failed - row->running;
+    base_format(row->name, sizeof row->name, "%s", job->name);
+    sched_spec_command(&job->spec, row->command, sizeof row->command);
+    reason_of(s, job, row->reason, sizeof row->reason);
+}
+
+uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+                       struct job_fit_row rows[NODES_MAX])
+{
+    struct job_node_row *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
+    struct sched_demand demand;
+    uint32_t count = 0;
+    demand_of(s, spec, job, &demand);
+    sched_fill(future, &demand, job ? job_pending(job) : spec->count);
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        if (!future[i].node)
+            continue;
+        rows[count] = (struct job_fit_row){
+            .node = i + 1, .tasks = future[i].tasks - s->nodes[i].tasks, .verdict = sched_fit(&future[i], &demand)};
+        memcpy(rows[count++].name, future[i].name, sizeof future[i].name);
+    }
+    return count;
+}

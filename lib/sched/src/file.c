@@ -1,0 +1,119 @@
+/* Job files (`key = value` lines with `#` comments), and command lines. */
+#include <sched/spec.h>
+#include <string.h>
+
+#define BLANKS " \t"
+
+static bool is_blank(char c)
+{
+    return c == ' ' || c == '\t';
+}
+
+/* Tracks the open quote. True: `c` opens or closes one. */
+static bool is_quote_edge(char c, char *quote)
+{
+    if (*quote ? c != *quote : c != '\'' && c != '"')
+        return false;
+    *quote = (char)(*quote ? 0 : c);
+    return true;
+}
+
+static bool needs_shell(const char *line)
+{
+    char quote = 0;
+    if (line[sched_name_span(line)] == '=' || strncmp(line, "exit ", 5) == 0 || strncmp(line, "exec ", 5) == 0)
+        return true;
+    for (; *line; line++)
+        if (!is_quote_edge(*line, &quote) && quote != '\'' && strchr(quote ? "$`\\" : "|&;<>()$`\\*?[#~!\n", *line))
+            return true;
+    return false;
+}
+
+bool sched_draft_command(struct sched_draft *d, const char *line)
+{
+    char word[SCHED_ITEMS_MAX + 1];
+    line += strspn(line, BLANKS);
+    if (needs_shell(line))
+        return sched_draft_add(d, SCHED_ARG, "sh") && sched_draft_add(d, SCHED_ARG, "-c") &&
+               sched_draft_add(d, SCHED_ARG, line);
+    if (!*line)
+        return sched_draft_fail(d, "the command is empty");
+    for (char quote = 0; *line; line += strspn(line, BLANKS)) {
+        uint32_t used = 0;
+        for (; *line && (quote || !is_blank(*line)); line++)
+            if (!is_quote_edge(*line, &quote) && used < SCHED_ITEMS_MAX)
+                word[used++] = *line;
+        word[used] = 0;
+        if (quote)
+            return sched_draft_fail(d, "the command has an unterminated %c quote", quote);
+        if (!sched_draft_add(d, SCHED_ARG, word))
+            return false;
+    }
+    return true;
+}
+
+static char *trim(char *text)
+{
+    text += strspn(text, BLANKS);
+    for (size_t length = strlen(text); length && is_blank(text[length - 1]); length--)
+        text[length - 1] = 0;
+    return text;
+}
+
+static void cut_comment(char *line)
+{
+    char quote = 0;
+    for (char *at = line; *at; at++) {
+        if (*at == '\\' && quote != '\'' && at[1]) {
+            at++;
+        } else if (!is_quote_edge(*at, &quote) && !quote && *at == '#' && (at == line || is_blank(at[-1]))) {
+            *at = 0;
+            return;
+        }
+    }
+}
+
+/* Removes one pair of quotes that encloses the whole value. */
+static char *unquote(char *value)
+{
+    char *end = value[0] == '"' || value[0] == '\'' ? strchr(value + 1, value[0]) : NULL;
+    if (!end || end[1])
+        return value;
+    *end = 0;
+    return value + 1;
+}
+
+static bool read_line(struct sched_draft *d, char *line)
+{
+    cut_comment(line);
+    line = trim(line);
+    char *equals = strchr(line, '=');
+    if (!equals)
+        return !line[0] || sched_draft_fail(d, "expected KEY = VALUE, found '%.60s'", line);
+    *equals = 0;
+    for (const char *at = line; *at; at++)
+        if ((uint8_t)*at > '~')
+            return sched_draft_fail(d, "the key has a non-ASCII character (byte 0x%02x)", (uint8_t)*at);
+    return sched_draft_option(d, trim(line), unquote(trim(equals + 1)));
+}
+
+bool sched_draft_file(struct sched_draft *d, char *text, uint32_t bytes, uint32_t *line_out)
+{
+    *line_out = 0;
+    text[bytes] = 0;
+    if (strlen(text) != bytes)
+        return sched_draft_fail(d, "the file has zero bytes, so it is UTF-16 or binary; save it as UTF-8");
+    if (strncmp(text, "\xef\xbb\xbf", 3) == 0)
+        text += 3;
+    while (*text) {
+        char *end = text + strcspn(text, "\r\n");
+        char *next = end + (end[0] != 0) + (end[0] == '\r' && end[1] == '\n');
+        *end = 0;
+        ++*line_out;
+        if (!read_line(d, text))
+            return false;
+        text = next;
+    }
+    *line_out = 0;
+    return sched_item_next(&d->spec, SCHED_ARG, NULL) || sched_draft_fail(d, "there is no `command = ...` line");
+}

@@ -1,0 +1,236 @@
+/* The options of a job, shared by flags and job files. */
+#include <base/format.h>
+#include <sched/spec.h>
+#include <string.h>
+
+#define MIB (1ull << 20)
+
+struct unit {
+    const char *name; /* lower case; NULL ends a list */
+    uint64_t scale;
+};
+
+void sched_draft_init(struct sched_draft *d)
+{
+    *d = (struct sched_draft){.spec = {.count = 1, .retries = SCHED_RETRIES_UNSET, .prefix = "", .items = d->items}};
+}
+
+bool sched_draft_fail(struct sched_draft *d, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    base_vformat(d->error, sizeof d->error, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+bool sched_draft_add(struct sched_draft *d, char tag, const char *text)
+{
+    size_t bytes = strlen(text) + 1;
+    if (bytes >= SCHED_ITEMS_MAX - d->spec.items_bytes)
+        return sched_draft_fail(d, "the command and options exceed %u bytes; put them in a script", SCHED_ITEMS_MAX);
+    d->items[d->spec.items_bytes++] = tag;
+    memcpy(d->items + d->spec.items_bytes, text, bytes);
+    d->spec.items_bytes += (uint32_t)bytes;
+    return true;
+}
+
+static bool matches(const char *text, const char *lower)
+{
+    for (; *lower; text++, lower++)
+        if ((*text >= 'A' && *text <= 'Z' ? *text - 'A' + 'a' : *text) != *lower)
+            return false;
+    return !*text;
+}
+
+/* A decimal number with an optional fraction, times the scale of the unit that follows it. */
+static bool read_quantity(const char *text, const struct unit *units, uint64_t *out)
+{
+    uint64_t value = 0, divisor = 1;
+    uint32_t digits = 0;
+    for (bool fraction = false; (*text >= '0' && *text <= '9') || (*text == '.' && !fraction); text++) {
+        fraction |= *text == '.';
+        if (*text == '.')
+            continue;
+        if (++digits > 18)
+            return false;
+        value = value * 10 + (uint64_t)(*text - '0');
+        divisor *= fraction ? 10 : 1;
+    }
+    text += strspn(text, " ");
+    while (units->name && !matches(text, units->name))
+        units++;
+    if (!digits || !units->name || __builtin_mul_overflow(value, units->scale, &value))
+        return false;
+    *out = value / divisor;
+    return true;
+}
+
+static bool read_integer(const char *text, uint32_t min, uint32_t max, uint32_t *out)
+{
+    static const struct unit none[] = {{"", 1}, {0}};
+    uint64_t value;
+    if (strchr(text, '.') || !read_quantity(text, none, &value) || value < min || value > max)
+        return false;
+    *out = (uint32_t)value;
+    return true;
+}
+
+static bool is_name(const char *text)
+{
+    return text[0] && text[0] != '-' && !text[sched_name_span(text)] && strlen(text) <= JOB_NAME_MAX;
+}
+
+static bool is_job_name(const char *text)
+{
+    return is_name(text) && text[strspn(text, "0123456789")];
+}
+
+static bool set_name(struct sched_draft *d, const char *value)
+{
+    d->spec.named = true;
+    return is_job_name(value) && sched_draft_add(d, SCHED_NAME, value);
+}
+
+static bool set_count(struct sched_draft *d, const char *value)
+{
+    return read_integer(value, 1, JOB_TASKS_MAX, &d->spec.count);
+}
+
+static bool set_memory(struct sched_draft *d, const char *value)
+{
+    static const struct unit units[] = {{"", 1},           {"k", 1024},        {"kb", 1024},     {"kib", 1024},
+                                        {"m", MIB},        {"mb", MIB},        {"mib", MIB},     {"g", MIB << 10},
+                                        {"gb", MIB << 10}, {"gib", MIB << 10}, {"t", MIB << 20}, {0}};
+    return read_quantity(value, units, &d->spec.memory_bytes) && d->spec.memory_bytes >= MIB;
+}
+
+static bool set_cpu(struct sched_draft *d, const char *value)
+{
+    static const struct unit units[] = {{"", 1000}, {"m", 1}, {0}};
+    uint64_t millicores;
+    if (!read_quantity(value, units, &millicores) || millicores < 10 || millicores > 4096000)
+        return false;
+    d->spec.millicores = (uint32_t)millicores;
+    return true;
+}
+
+static bool set_timeout(struct sched_draft *d, const char *value)
+{
+    static const struct unit units[] = {{"", 1000},     {"ms", 1},      {"s", 1000},     {"m", 60000},
+                                        {"min", 60000}, {"h", 3600000}, {"d", 86400000}, {0}};
+    return read_quantity(value, units, &d->spec.timeout_ms) && d->spec.timeout_ms;
+}
+
+static bool set_restart(struct sched_draft *d, const char *value)
+{
+    for (d->spec.restart = JOB_RESTART_NEVER; d->spec.restart <= JOB_RESTART_ALWAYS; d->spec.restart++)
+        if (matches(value, sched_restart_text(d->spec.restart)))
+            return true;
+    return false;
+}
+
+static bool set_retries(struct sched_draft *d, const char *value)
+{
+    return read_integer(value, 0, 1000000, &d->spec.retries);
+}
+
+static bool set_priority(struct sched_draft *d, const char *value)
+{
+    uint32_t magnitude;
+    if (!read_integer(value + (value[0] == '-'), 0, 1000, &magnitude))
+        return false;
+    d->spec.priority = value[0] == '-' ? -(int32_t)magnitude : (int32_t)magnitude;
+    return true;
+}
+
+static bool set_placement(struct sched_draft *d, const char *value)
+{
+    d->spec.pack = matches(value, "pack");
+    return d->spec.pack || matches(value, "spread");
+}
+
+static bool set_per_node(struct sched_draft *d, const char *value)
+{
+    return read_integer(value, 1, JOB_TASKS_MAX, &d->spec.per_node);
+}
+
+static bool set_node(struct sched_draft *d, const char *value)
+{
+    char constraint[sizeof "node=" + JOB_NAME_MAX];
+    base_format(constraint, sizeof constraint, "node=%s", value);
+    return is_name(value) && sched_draft_add(d, SCHED_REQUIRE, constraint);
+}
+
+static bool add_constraint(struct sched_draft *d, const char *value)
+{
+    const char *rest = value + sched_name_span(value), *equals = rest + (*rest == '!');
+    bool valid = rest != value && (!*rest || (*equals == '=' && is_name(equals + 1)));
+    return valid && sched_draft_add(d, SCHED_REQUIRE, value);
+}
+
+static bool add_avoid(struct sched_draft *d, const char *value)
+{
+    return is_job_name(value) && sched_draft_add(d, SCHED_AVOID, value);
+}
+
+static bool add_after(struct sched_draft *d, const char *value)
+{
+    return is_name(value) && sched_draft_add(d, SCHED_AFTER, value);
+}
+
+static bool add_env(struct sched_draft *d, const char *value)
+{
+    uint32_t span = sched_name_span(value);
+    return span && value[span] == '=' && sched_draft_add(d, SCHED_ENV, value);
+}
+
+static bool add_file(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_FILE, value);
+}
+
+static const struct option {
+    const char *key;
+    bool (*set)(struct sched_draft *d, const char *value);
+    bool repeats;
+    const char *expected;
+} options[] = {
+    {"name", set_name, false, "up to 63 letters, digits, '.', '_' and '-' that are not a number"},
+    {"count", set_count, false, "a number from 1 to 1000000"},
+    {"mem", set_memory, false, "a size of at least 1M, such as 64M or 1.5G"},
+    {"cpu", set_cpu, false, "a number of cores from 0.01 to 4096"},
+    {"timeout", set_timeout, false, "a time such as 500ms, 30s, 5m or 2h"},
+    {"restart", set_restart, false, "never, on-failure or always"},
+    {"retries", set_retries, false, "a number from 0 to 1000000"},
+    {"priority", set_priority, false, "a number from -1000 to 1000"},
+    {"placement", set_placement, false, "spread or pack"},
+    {"per-node", set_per_node, false, "a number from 1 to 1000000"},
+    {"node", set_node, false, "a node's name or number"},
+    {"require", add_constraint, true, "LABEL, LABEL=VALUE or LABEL!=VALUE"},
+    {"avoid", add_avoid, true, "a job's name"},
+    {"after", add_after, true, "a job's name or id"},
+    {"env", add_env, true, "NAME=VALUE"},
+    {"file", add_file, true, "a path"},
+    {"command", sched_draft_command, false, "a program and its arguments"},
+};
+
+bool sched_draft_option(struct sched_draft *d, const char *key, const char *value)
+{
+    for (uint32_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+        const struct option *o = &options[i];
+        if (!matches(key, o->key))
+            continue;
+        if (!o->repeats && d->given >> i & 1)
+            return sched_draft_fail(d, "%s is given twice", o->key);
+        if (!value[0])
+            return sched_draft_fail(d, "%s needs a value: %s", o->key, o->expected);
+        d->given |= 1u << i;
+        if (o->set(d, value))
+            return true;
+        if (strstr(value, "\xc2\xa0"))
+            return sched_draft_fail(d, "invalid %s '%.70s': it contains a no-break space", o->key, value);
+        return !d->error[0] && sched_draft_fail(d, "invalid %s '%.70s': expected %s", o->key, value, o->expected);
+    }
+    return sched_draft_fail(d, "unknown option '%.40s'; `help run` lists the options", key);
+}

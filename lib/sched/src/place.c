@@ -1,0 +1,161 @@
+/* Placement: filter the nodes, then rank them. */
+#include <base/assert.h>
+#include <base/format.h>
+#include <sched/place.h>
+
+static uint64_t memory_of(const struct sched_spec *spec)
+{
+    return spec->memory_bytes ? spec->memory_bytes : SCHED_DEFAULT_MEMORY;
+}
+
+static const char *unmet_constraint(const struct job_node_row *node, const struct sched_spec *spec)
+{
+    SCHED_EACH_ITEM(constraint, spec, SCHED_REQUIRE)
+    {
+        if (!sched_labels_match(node, constraint))
+            return constraint;
+    }
+    return NULL;
+}
+
+enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched_demand *demand)
+{
+    const struct sched_spec *spec = demand->spec;
+    if (unmet_constraint(node, spec))
+        return SCHED_CONSTRAINT;
+    if (!node->millicores) /* it has never registered, so its size is unknown */
+        return SCHED_DOWN;
+    if (memory_of(spec) > node->memory_bytes)
+        return SCHED_SMALL_MEMORY;
+    if (spec->millicores > node->millicores)
+        return SCHED_SMALL_CPU;
+    if (!node->up)
+        return SCHED_DOWN;
+    if (node->drained)
+        return SCHED_DRAINED;
+    if (spec->per_node && demand->own[node->node - 1] >= spec->per_node)
+        return SCHED_PER_NODE;
+    if (demand->avoided & sched_node_bit(node->node))
+        return SCHED_AVOIDED;
+    if (demand->held & sched_node_bit(node->node))
+        return SCHED_HELD;
+    if (node->memory_reserved + memory_of(spec) > node->memory_bytes)
+        return SCHED_NO_MEMORY;
+    if (node->millicores_reserved + spec->millicores > node->millicores)
+        return SCHED_NO_CPU;
+    return !spec->millicores && node->slots_used >= node->slots ? SCHED_NO_SLOT : SCHED_FITS;
+}
+
+const char *sched_verdict_text(uint32_t verdict)
+{
+    static const char *const texts[SCHED_VERDICTS] = {
+        [SCHED_FITS] = "has free capacity",
+        [SCHED_CONSTRAINT] = "does not match the constraints",
+        [SCHED_SMALL_MEMORY] = "too little memory installed",
+        [SCHED_SMALL_CPU] = "too few CPUs installed",
+        [SCHED_DOWN] = "down",
+        [SCHED_DRAINED] = "drained",
+        [SCHED_PER_NODE] = "per-node limit reached",
+        [SCHED_AVOIDED] = "runs a job to avoid",
+        [SCHED_HELD] = "held for a job ahead in the queue",
+        [SCHED_NO_MEMORY] = "not enough free memory",
+        [SCHED_NO_CPU] = "not enough free CPU",
+        [SCHED_NO_SLOT] = "no free task slot",
+    };
+    return verdict < SCHED_VERDICTS ? texts[verdict] : "unknown";
+}
+
+/* Lower is better. Spread: fewest tasks of this job per CPU, then local input, then fewest tasks per CPU. Pack: local
+ * input, then most tasks per CPU. */
+static uint64_t score(const struct job_node_row *node, const struct sched_demand *demand)
+{
+    uint64_t own = demand->own[node->node - 1] * 1000000ull / node->millicores;
+    uint64_t load = node->tasks * 1000000ull / node->millicores;
+    uint64_t remote = !(demand->spec->preferred & sched_node_bit(node->node));
+    return demand->spec->pack ? remote << 32 | (UINT32_MAX - load) : own << 33 | remote << 32 | load;
+}
+
+uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand *demand)
+{
+    uint64_t best = 0, best_score = UINT64_MAX;
+    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++) {
+        if (!node->node || sched_fit(node, demand) != SCHED_FITS)
+            continue;
+        uint64_t own_score = score(node, demand);
+        if (own_score > best_score)
+            continue;
+        best = (own_score == best_score ? best : 0) | sched_node_bit(node->node);
+        best_score = own_score;
+    }
+    return best;
+}
+
+void sched_reserve(struct job_node_row *node, const struct sched_spec *spec)
+{
+    node->tasks++;
+    node->memory_reserved += memory_of(spec);
+    node->millicores_reserved += spec->millicores;
+    node->slots_used += !spec->millicores;
+}
+
+void sched_release(struct job_node_row *node, const struct sched_spec *spec)
+{
+    ASSERT(node->tasks && node->memory_reserved >= memory_of(spec));
+    node->tasks--;
+    node->memory_reserved -= memory_of(spec);
+    node->millicores_reserved -= spec->millicores;
+    node->slots_used -= !spec->millicores;
+}
+
+uint32_t sched_fill(struct job_node_row *nodes, struct sched_demand *demand, uint32_t count)
+{
+    uint32_t placed = 0;
+    for (uint64_t best; placed < count && (best = sched_best(nodes, demand)); placed++) {
+        sched_reserve(&nodes[__builtin_ctzll(best)], demand->spec);
+        demand->own[__builtin_ctzll(best)]++;
+    }
+    return placed;
+}
+
+bool sched_never_fits(const struct job_node_row *nodes, const struct sched_spec *spec, char why[JOB_TEXT_MAX + 1])
+{
+    const struct sched_demand demand = {.spec = spec};
+    const char *constraint = "";
+    uint64_t memory = 0;
+    uint32_t millicores = 0;
+    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++) {
+        if (!node->node)
+            continue;
+        enum sched_verdict verdict = sched_fit(node, &demand);
+        if (verdict == SCHED_CONSTRAINT)
+            constraint = unmet_constraint(node, spec);
+        else if (verdict == SCHED_SMALL_MEMORY)
+            memory = node->memory_bytes > memory ? node->memory_bytes : memory;
+        else if (verdict == SCHED_SMALL_CPU)
+            millicores = node->millicores > millicores ? node->millicores : millicores;
+        else
+            return false;
+    }
+    if (millicores)
+        base_format(why, JOB_TEXT_MAX + 1, "a task needs %u.%02u CPUs, and the largest eligible node has %u",
+                    spec->millicores / 1000, spec->millicores % 1000 / 10, millicores / 1000);
+    else if (memory || !constraint[0])
+        base_format(why, JOB_TEXT_MAX + 1, "a task needs %lluM of memory, and the largest eligible node offers %lluM",
+                    (unsigned long long)(memory_of(spec) >> 20), (unsigned long long)(memory >> 20));
+    else
+        base_format(why, JOB_TEXT_MAX + 1, "no node meets the constraints (%s); `job nodes` lists labels", constraint);
+    return true;
+}
+
+void sched_obstacles(const struct job_node_row *nodes, const struct sched_demand *demand, char *to, uint32_t capacity)
+{
+    uint32_t counts[SCHED_VERDICTS] = {0}, used = 0;
+    for (const struct job_node_row *node = nodes; node < nodes + NODES_MAX; node++)
+        if (node->node)
+            counts[sched_fit(node, demand)]++;
+    base_format(to, capacity, "queued behind other jobs");
+    for (uint32_t v = SCHED_VERDICTS - 1; v > SCHED_FITS && !counts[SCHED_FITS] && used < capacity; v--)
+        if (counts[v])
+            used += (uint32_t)base_format(to + used, capacity - used, "%s%s (%u node%s)", used ? ", " : "",
+                                          sched_verdict_text(v), counts[v], counts[v] == 1 ? "" : "s");
+}

@@ -1,0 +1,141 @@
+/* The stored format of a specification. */
+#include <sched/spec.h>
+#include <wire/wire.h>
+
+#define SPEC_VERSION 1u
+
+uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX])
+{
+    struct wire_writer w = wire_writer(to, JOB_SPEC_MAX);
+    size_t prefix_bytes = strlen(spec->prefix) + 1;
+    wire_put_u8(&w, SPEC_VERSION);
+    wire_put_u64(&w, spec->token);
+    wire_put_u64(&w, spec->memory_bytes);
+    wire_put_u64(&w, spec->timeout_ms);
+    wire_put_u64(&w, spec->preferred);
+    wire_put_u32(&w, spec->count);
+    wire_put_u32(&w, spec->millicores);
+    wire_put_u32(&w, spec->retries);
+    wire_put_u32(&w, spec->per_node);
+    wire_put_u32(&w, (uint32_t)spec->priority);
+    wire_put_u8(&w, spec->restart);
+    wire_put_u8(&w, spec->pack);
+    wire_put_u8(&w, spec->named);
+    wire_put_u32(&w, spec->classes);
+    wire_put_u8(&w, (uint8_t)prefix_bytes);
+    wire_put_bytes(&w, spec->prefix, prefix_bytes);
+    wire_put_bytes(&w, spec->items, spec->items_bytes);
+    return w.failed ? 0 : (uint32_t)w.used;
+}
+
+static bool is_file_name(const char *name)
+{
+    return name[0] && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+}
+
+static bool item_is_valid(char tag, const char *text)
+{
+    switch (tag) {
+    case SCHED_NAME:
+        return text[0] && !text[sched_name_span(text)] && strlen(text) <= JOB_NAME_MAX;
+    case SCHED_FILE:
+        return strspn(text, "0123456789abcdef") >= SCHED_HASH_CHARS && is_file_name(text + SCHED_HASH_CHARS);
+    case SCHED_FILE_ARG:
+        return is_file_name(text);
+    case SCHED_AFTER:
+        return sched_job_id(text) != 0;
+    default:
+        return true;
+    }
+}
+
+static bool items_are_valid(const struct sched_spec *spec)
+{
+    if (!spec->items_bytes || spec->items_bytes > SCHED_ITEMS_MAX || spec->items[spec->items_bytes - 1])
+        return false;
+    for (const char *at = spec->items; at < spec->items + spec->items_bytes; at += strlen(at) + 1)
+        if (!at[0] || !item_is_valid(at[0], at + 1))
+            return false;
+    return sched_item_next(spec, SCHED_NAME, NULL) &&
+           (sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL));
+}
+
+bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec)
+{
+    struct wire_reader r = wire_reader(from, bytes);
+    if (wire_get_u8(&r) != SPEC_VERSION)
+        return false;
+    spec->token = wire_get_u64(&r);
+    spec->memory_bytes = wire_get_u64(&r);
+    spec->timeout_ms = wire_get_u64(&r);
+    spec->preferred = wire_get_u64(&r);
+    spec->count = wire_get_u32(&r);
+    spec->millicores = wire_get_u32(&r);
+    spec->retries = wire_get_u32(&r);
+    spec->per_node = wire_get_u32(&r);
+    spec->priority = (int32_t)wire_get_u32(&r);
+    spec->restart = wire_get_u8(&r);
+    spec->pack = wire_get_u8(&r);
+    spec->named = wire_get_u8(&r);
+    spec->classes = wire_get_u32(&r);
+    uint32_t prefix_bytes = wire_get_u8(&r);
+    spec->prefix = (const char *)wire_take(&r, prefix_bytes);
+    spec->items_bytes = (uint32_t)wire_left(&r);
+    spec->items = (const char *)wire_take(&r, spec->items_bytes);
+    return wire_done(&r) && prefix_bytes && !spec->prefix[prefix_bytes - 1] && spec->count &&
+           spec->count <= JOB_TASKS_MAX && spec->restart <= JOB_RESTART_ALWAYS && items_are_valid(spec);
+}
+
+const char *sched_item_next(const struct sched_spec *spec, char tag, const char *item)
+{
+    const char *at = item ? item + strlen(item) + 1 : spec->items;
+    for (; at < spec->items + spec->items_bytes; at += strlen(at) + 1)
+        if (!tag || at[0] == tag)
+            return at + 1;
+    return NULL;
+}
+
+static void put_word(struct wire_writer *w, const char *word)
+{
+    bool quoted = !word[0] || strpbrk(word, " \t\n'\"\\|&;<>()$`*?[#~");
+    wire_put_bytes(w, " ", w->used != 0);
+    wire_put_bytes(w, "'", quoted);
+    for (; *word; word++) {
+        if (*word == '\'')
+            wire_put_bytes(w, "'\\''", 4);
+        else
+            wire_put_u8(w, (uint8_t)*word < ' ' ? ' ' : (uint8_t)*word);
+    }
+    wire_put_bytes(w, "'", quoted);
+}
+
+void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity)
+{
+    struct wire_writer w = wire_writer(to, capacity - sizeof "...");
+    SCHED_EACH_ITEM(item, spec, 0)
+    {
+        if (sched_item_tag(item) == SCHED_ARG || sched_item_tag(item) == SCHED_FILE_ARG)
+            put_word(&w, item);
+    }
+    to[w.used] = 0;
+    if (w.failed)
+        memcpy(to + w.used, "...", sizeof "...");
+}
+
+const char *sched_restart_text(uint32_t restart)
+{
+    return restart == JOB_RESTART_NEVER ? "never" : restart == JOB_RESTART_ON_FAILURE ? "on-failure" : "always";
+}
+
+uint64_t sched_job_id(const char *word)
+{
+    uint64_t id = 0;
+    for (; *word >= '0' && *word <= '9' && id < UINT64_MAX / 10; word++)
+        id = id * 10 + (uint64_t)(*word - '0');
+    return *word ? 0 : id;
+}
+
+uint32_t sched_name_span(const char *text)
+{
+    return (uint32_t)strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+}

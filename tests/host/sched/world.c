@@ -1,0 +1,140 @@
+/* The test world of world.h. */
+#include "world.h"
+
+#include <base/assert.h>
+
+#define KEYS_MAX 32768u
+
+static struct sched state;
+struct sched *const s = &state;
+struct world world;
+static struct sched_record *stored[KEYS_MAX]; /* by key */
+
+void base_assert_failed(const char *condition, const char *file, int line)
+{
+    fprintf(stderr, "%s:%d: %s\n", file, line, condition);
+    abort();
+}
+
+static void apply(const struct sched_record *record)
+{
+    uint32_t at = 0;
+    for (uint32_t step = KEYS_MAX; step; step /= 2)
+        if (at + step <= world.keys && strcmp(stored[at + step - 1]->key, record->key) < 0)
+            at += step;
+    bool exists = at < world.keys && strcmp(stored[at]->key, record->key) == 0, stays = record->bytes;
+    if (exists)
+        free(stored[at]);
+    if (exists != stays)
+        memmove(stored + at + stays, stored + at + exists, (world.keys - at - exists) * sizeof(void *));
+    world.keys = world.keys + stays - exists;
+    if (!stays)
+        return;
+    stored[at] = malloc(sizeof *record + record->bytes);
+    *stored[at] = *record;
+    stored[at]->value = memcpy(stored[at] + 1, record->value, record->bytes);
+}
+
+static err_t commit(void *context, const struct sched_record *records, uint32_t count)
+{
+    bool fails = ++world.commits == world.fail_at;
+    uint32_t bytes = 0;
+    for (uint32_t i = 0; i < count && (!fails || world.applied); i++) {
+        bytes += SCHED_RECORD_BYTES + records[i].bytes;
+        apply(&records[i]);
+    }
+    CHECK(count <= SCHED_BATCH_RECORDS && bytes <= SCHED_BATCH_BYTES);
+    return fails ? E_UNKNOWN : E_OK;
+}
+
+bool plan(void)
+{
+    for (uint32_t n = 1; n <= NODES; n++) {
+        struct job_node_row *node = &s->nodes[n - 1];
+        node->node = n;
+        node->up = true;
+        node->drained = world.drained[n];
+        memcpy(node->name, (char[]){'n', (char)('0' + n), 0}, 3);
+        sched_register(s, n, world.fences[n], 96 << 20, 1);
+    }
+    if (sched_plan(s) == E_OK)
+        return true;
+    failover();
+    return false;
+}
+
+void failover(void)
+{
+    sched_clear(s);
+    for (uint32_t i = 0; i < world.keys; i++)
+        CHECK_EQUAL(sched_load(s, stored[i]->key, stored[i]->value, stored[i]->bytes), E_OK);
+    sched_loaded(s);
+    plan();
+}
+
+void world_reset(void)
+{
+    while (world.keys)
+        free(stored[--world.keys]);
+    world = (struct world){.fences = {0, 1, 2, 3}};
+    s->host = (struct sched_host){NULL, malloc, free, commit};
+    failover();
+}
+
+uint64_t submit(const char *options)
+{
+    static struct sched_draft d;
+    char text[256];
+    uint32_t line, bytes = (uint32_t)snprintf(text, sizeof text, "command=true;%s", options);
+    for (char *at = text; (at = strchr(at, ';'));)
+        *at = '\n';
+    sched_draft_init(&d);
+    CHECK(sched_draft_file(&d, text, bytes, &line) && (d.spec.named || sched_draft_add(&d, SCHED_NAME, "job")));
+    uint64_t id = sched_submit(s, &d.spec, world.refusal);
+    plan();
+    return id;
+}
+
+struct job_row job(uint64_t id)
+{
+    struct job_row row;
+    CHECK(sched_find(s, id));
+    sched_describe(s, sched_find(s, id), &row);
+    return row;
+}
+
+uint32_t tasks_on(uint32_t node, uint64_t id)
+{
+    uint32_t count = 0;
+    for (const struct sched_task *task = s->on_node[node - 1]; task; task = task->next_on_node)
+        count += task->row.job == id;
+    return count;
+}
+
+/* Id 0: the tasks that were asked to stop. */
+static uint32_t end_tasks(uint64_t id, uint32_t cause, uint32_t code)
+{
+    struct task_row rows[128];
+    uint32_t ended = 0;
+    for (uint32_t n = 1; n <= NODES; n++) {
+        uint32_t count = sched_changes(s, n, world.fences[n], &(uint64_t){0}, rows, 128);
+        for (const struct task_row *row = rows; row < rows + count; row++) {
+            if (id ? row->job != id : !row->stop)
+                continue;
+            sched_report(s, n, row->fence, &(struct task_report){row->job, 1, row->allocation, code, cause, 0});
+            ended++;
+        }
+    }
+    plan();
+    return ended;
+}
+
+uint32_t exit_all(uint64_t id, uint32_t status)
+{
+    return end_tasks(id, EXIT_EXITED, status);
+}
+
+uint32_t obey_stops(void)
+{
+    return end_tasks(0, EXIT_KILLED, 15);
+}

@@ -1,0 +1,33 @@
+/* A scheduler with a key-value store and three nodes of 1 CPU and 96 MiB, for tests. */
+#pragma once
+
+#include <abi/info.h>
+#include <sched/sched.h>
+#include <test/check.h>
+
+#define NODES 3u
+
+struct world {
+    uint64_t fences[NODES + 1]; /* 0: down */
+    bool drained[NODES + 1];
+    uint32_t keys, commits;
+    uint32_t fail_at; /* the commit with this number reports an error */
+    bool applied;     /* although it has been applied */
+    char refusal[JOB_TEXT_MAX + 1];
+};
+extern struct world world;
+extern struct sched *const s;
+
+void world_reset(void);
+/* A new scheduler takes over from the stored records. */
+void failover(void);
+/* Plans with the current nodes. False: a commit failed, and a new scheduler has taken over. */
+bool plan(void);
+/* Submits the options of a job file, separated by ';'. The name defaults to "job". */
+uint64_t submit(const char *options);
+struct job_row job(uint64_t id);
+uint32_t tasks_on(uint32_t node, uint64_t id);
+/* Ends the job's allocated tasks with an exit status, and returns their number. */
+uint32_t exit_all(uint64_t id, uint32_t status);
+/* Ends the tasks that were asked to stop. */
+uint32_t obey_stops(void);

@@ -1,0 +1,143 @@
+/* job wait, job stop and job scale. */
+#include <unistd.h>
+
+#include "jobs.h"
+
+#define PROGRESS_MS    500u
+#define RECHECK_MS     5000u /* notices a scheduler that was replaced without closing the connection */
+#define BAR_WIDTH      24u
+#define FAILURES_SHOWN 3u
+
+static void draw_progress(const struct job_row *job)
+{
+    char bar[BAR_WIDTH + 1] = "";
+    uint32_t ended = job->succeeded + job->failed + job->cancelled;
+    memset(bar, '#', job->count ? ended * BAR_WIDTH / job->count : 0);
+    fprintf(stderr, "\r[%-*s] %u/%u done, %u running, %u failed\033[K", (int)BAR_WIDTH, bar, ended, job->count,
+            job->running, job->failed);
+}
+
+/* Outlasts an outage of any length, and reports it once. */
+static err_t await_finish(struct job_row *job)
+{
+    bool terminal = isatty(STDERR_FILENO), warned = false;
+    err_t err = E_OK;
+    while (!job_is_finished(job) && err != E_NOT_FOUND && err != E_NO_RIGHT) {
+        if (terminal && job->name[0])
+            draw_progress(job);
+        err = job_refresh(job, terminal ? PROGRESS_MS : RECHECK_MS);
+        if (err && err != E_NOT_FOUND && !warned)
+            fail("still waiting: %s", words_for(err));
+        if (err)
+            usleep(PROGRESS_MS * 1000);
+        warned = err != E_OK;
+    }
+    if (terminal)
+        fputs("\r\033[K", stderr);
+    return err;
+}
+
+static void print_failure(const struct task_row *task, void *context)
+{
+    uint32_t *shown = context;
+    if (task_status(task) != 0 && (*shown)++ < FAILURES_SHOWN)
+        fail("rank %u on node %u: %s", task->rank, task->node, task_why(task));
+}
+
+int await_success(struct job_row *job, bool json)
+{
+    err_t err = await_finish(job);
+    if (err)
+        return client_fail(err);
+    job_print_summary(job, json);
+    if (job->state == JOB_FAILED && !json && job->failed)
+        (void)each_task(job->id, print_failure, &(uint32_t){0});
+    else if (job->state == JOB_FAILED && !json)
+        fail("%s", job->reason);
+    return job->state != JOB_SUCCEEDED;
+}
+
+int await_idle_node(uint32_t node)
+{
+    struct job_node_row nodes[NODES_MAX];
+    for (uint32_t shown = 0;; usleep(PROGRESS_MS * 1000)) {
+        err_t err = scheduler_nodes_read(nodes);
+        if (err || !nodes[node - 1].tasks)
+            return err && err != E_NOT_FOUND ? client_fail(err) : 0;
+        if (shown != nodes[node - 1].tasks)
+            fail("waiting for %u task%s on %s", nodes[node - 1].tasks, nodes[node - 1].tasks == 1 ? "" : "s",
+                 nodes[node - 1].name);
+        shown = nodes[node - 1].tasks;
+    }
+}
+
+int job_wait(const struct job_flags *flags, char **words)
+{
+    uint32_t node = flags->node ? cluster_node_number(flags->node) : 0;
+    int result = 0;
+    if (flags->node && (node < 1 || node > NODES_MAX))
+        return fail("%s: no such node; `nodes` lists them", flags->node), STATUS_USAGE;
+    for (struct job_row job; *words; words++) {
+        int status = job_lookup(*words, &job);
+        if (!status)
+            status = await_success(&job, flags->json);
+        result = status ? status : result;
+    }
+    return node && await_idle_node(node) ? 1 : result;
+}
+
+static err_t request_stop(struct job_row *job)
+{
+    err_t err = SCHEDULER_CALL(stop, job->id);
+    return err ? err : job_refresh(job, 0);
+}
+
+int stop_and_await(struct job_row *job)
+{
+    err_t err = request_stop(job);
+    if (!err)
+        err = await_finish(job);
+    return err ? client_fail(err) : 0;
+}
+
+static int stop_one(const struct job_flags *flags, const char *word)
+{
+    struct job_row job;
+    int status = job_lookup(word, &job);
+    if (status)
+        return status;
+    err_t err = flags->no_wait ? request_stop(&job) : E_OK;
+    status = err ? client_fail(err) : flags->no_wait ? 0 : stop_and_await(&job);
+    if (!status)
+        job_print_summary(&job, flags->json);
+    return status;
+}
+
+int job_stop(const struct job_flags *flags, char **words)
+{
+    int result = 0;
+    for (; *words; words++) {
+        int status = stop_one(flags, *words);
+        result = status ? status : result;
+    }
+    return result;
+}
+
+int job_scale(const struct job_flags *flags, char **words)
+{
+    char refusal[JOB_TEXT_MAX + 1] = "";
+    struct job_row job;
+    uint64_t count;
+    if (!read_number(words[1], &count) || count > JOB_TASKS_MAX)
+        return fail("invalid count '%s': expected a number from 0 to %u", words[1], JOB_TASKS_MAX), STATUS_USAGE;
+    int status = job_lookup(words[0], &job);
+    if (status)
+        return status;
+    err_t err = SCHEDULER_CALL(scale, job.id, (uint32_t)count, refusal);
+    if (!err)
+        err = job_refresh(&job, 0);
+    if (err || refusal[0])
+        return err ? client_fail(err) : fail("%s: %s", words[0], refusal);
+    job_print_summary(&job, flags->json);
+    return 0;
+}

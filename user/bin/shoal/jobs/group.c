@@ -1,0 +1,158 @@
+/* Several foreground programs at once. A second thread receives their output and passes it on by whole lines. A program
+ * is awaited once both its streams are closed, so a running one costs no thread and no pending call. */
+#include <jobs/sink.h>
+#include <os/serve.h>
+#include <os/sync.h>
+#include <pthread.h>
+
+#include "jobs.h"
+
+#define LINE_BYTES_MAX 65536u /* a longer line may be split */
+
+struct member;
+
+/* Its address is its badge. */
+struct stream {
+    struct member *member;
+    char *partial;
+    size_t used;
+};
+
+struct member {
+    struct member *next_closed;
+    struct spawned process;
+    struct stream streams[2];
+    uint32_t node, serial, open;
+    char label[32];
+};
+
+static struct {
+    handle_t endpoint;
+    struct lines lines[2];
+    struct os_mutex lock;
+    struct os_cond changed;
+    struct member *closed;
+    uint32_t running, started;
+} group;
+
+const char *node_text(uint32_t node)
+{
+    static char text[16];
+    snprintf(text, sizeof text, "node %u", node);
+    return node ? text : "";
+}
+
+/* Writes the stream's partial line, followed by `bytes`. */
+static err_t pass_on(struct stream *stream, const char *bytes, size_t count)
+{
+    const struct member *member = stream->member;
+    struct lines *lines = &group.lines[stream - member->streams];
+    lines_write(lines, member->serial, member->label, stream->partial, stream->used);
+    lines_write(lines, member->serial, member->label, bytes, count);
+    stream->used = 0;
+    return fflush(lines->out) == 0 && !ferror(lines->out) ? E_OK : E_PIPE;
+}
+
+static err_t on_write(uint64_t badge, const char *bytes, uint32_t count)
+{
+    struct stream *stream = (struct stream *)badge;
+    size_t complete = lines_complete(bytes, count);
+    if (!complete && stream->used + count > LINE_BYTES_MAX)
+        complete = count;
+    err_t err = complete ? pass_on(stream, bytes, complete) : E_OK;
+    if (complete < count) {
+        stream->partial = resize(stream->partial, stream->used + count - complete);
+        memcpy(stream->partial + stream->used, bytes + complete, count - complete);
+        stream->used += count - complete;
+    }
+    return err;
+}
+
+static void on_closed(struct server *server, uint64_t badge)
+{
+    struct stream *stream = (struct stream *)badge;
+    struct member *member = stream->member;
+    if (stream->used)
+        (void)pass_on(stream, "\n", member->label[0] != 0);
+    free(stream->partial);
+    if (--member->open)
+        return;
+    os_mutex_lock(&group.lock);
+    member->next_closed = group.closed;
+    group.closed = member;
+    os_cond_signal(&group.changed);
+    os_mutex_unlock(&group.lock);
+}
+
+static void *output_thread(void *unused)
+{
+    static const struct service service = FILE_SERVED_BY(&sink_handlers);
+    struct sink sink = {on_write};
+    struct server server = {
+        .endpoint = group.endpoint, .services = &service, .service_count = 1, .closed = on_closed, .context = &sink};
+    exit(fail("cannot receive output: %s", os_error_text(os_serve(&server))));
+}
+
+static void group_init(void)
+{
+    pthread_t thread;
+    group.lines[0].out = stdout;
+    group.lines[1].out = stderr;
+    setvbuf(stdout, NULL, _IOFBF, 16384);
+    setvbuf(stderr, NULL, _IOFBF, 4096);
+    if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &group.endpoint) ||
+        pthread_create(&thread, NULL, output_thread, NULL) != 0)
+        exit(fail("out of memory"));
+}
+
+err_t group_start(uint32_t node, const char *label, char **words)
+{
+    handle_t service;
+    if (!group.endpoint)
+        group_init();
+    err_t err = node ? node_processes(node, &service) : os_spawn_service(soon(), &service);
+    if (err)
+        return err;
+    struct member *m = resize(NULL, sizeof *m);
+    *m = (struct member){.streams = {{.member = m}, {.member = m}}, .node = node, .serial = ++group.started, .open = 2};
+    snprintf(m->label, sizeof m->label, "%s", label);
+    if (sink_open(group.endpoint, (uint64_t)&m->streams[0], &start_options.output) ||
+        sink_open(group.endpoint, (uint64_t)&m->streams[1], &start_options.errors))
+        exit(fail("out of memory"));
+    err = start_program(service, words, HANDLE_NONE, &m->process);
+    os_handle_close(start_options.output);
+    os_handle_close(start_options.errors);
+    os_handle_close(service);
+    group.running += !err;
+    return err;
+}
+
+uint32_t group_running(void)
+{
+    return group.running;
+}
+
+static struct member *next_closed(void)
+{
+    os_mutex_lock(&group.lock);
+    while (!group.closed)
+        os_cond_wait(&group.changed, &group.lock, DEADLINE_NEVER);
+    struct member *member = group.closed;
+    group.closed = member->next_closed;
+    os_mutex_unlock(&group.lock);
+    return member;
+}
+
+int group_reap(const char *program, uint32_t *node_out)
+{
+    struct spawn_end end = {0};
+    struct member *member;
+    while (!(member = next_closed())->process.control) /* it failed to start */
+        free(member);
+    err_t err = os_spawn_wait(&member->process, DEADLINE_NEVER, &end);
+    os_handle_close(member->process.control);
+    *node_out = member->node;
+    free(member);
+    group.running--;
+    return tell_end(node_text(*node_out), program, err, &end);
+}

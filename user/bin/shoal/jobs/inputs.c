@@ -1,0 +1,172 @@
+/* Decides which files travel with a job: its program, an interpreter's script, and the `file` options. An argument
+ * that names one of them is replaced by the path of the task's copy. */
+#include <errno.h>
+#include <jobs/store.h>
+#include <sys/stat.h>
+
+#include "jobs.h"
+
+#define HASH_BYTES (SCHED_HASH_CHARS + 1)
+
+/* Without symbolic links; NULL with errno. */
+static char *absolute_path(const char *base, const char *path)
+{
+    char joined[STORE_PATH_MAX];
+    if (path[0] == '/')
+        return realpath(path, NULL);
+    if (snprintf(joined, sizeof joined, "%s/%s", base, path) < (int)sizeof joined)
+        return realpath(joined, NULL);
+    errno = ENAMETOOLONG;
+    return NULL;
+}
+
+static bool is_under(const char *path, const char *directory)
+{
+    size_t length = strlen(directory);
+    return strncmp(path, directory, length) == 0 && (path[length] == '/' || !path[length]);
+}
+
+bool path_is_shared(const char *path)
+{
+    return is_under(path, STORE_MOUNT);
+}
+
+static bool is_in_image(const char *path)
+{
+    return is_under(path, "/bin") || is_under(path, "/share") || is_under(path, "/example");
+}
+
+static const char *base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
+
+static const struct input *find_input(const struct submission *s, const char *word)
+{
+    const struct input *found = NULL;
+    for (const struct input *input = s->inputs; input < s->inputs + s->input_count && !found; input++) {
+        char *path = strcmp(base_name(word), input->name) == 0 ? absolute_path(s->base, word) : NULL;
+        found = path && strcmp(path, input->path) == 0 ? input : NULL;
+        free(path);
+    }
+    return found;
+}
+
+static bool add_copy(struct submission *s, struct input *input)
+{
+    char item[HASH_BYTES + STORE_PATH_MAX];
+    for (const struct input *other = s->inputs; other < input; other++)
+        if (other->hash[0] && strcmp(other->name, input->name) == 0)
+            return sched_draft_fail(&s->draft, "%s and %s have the same name", other->path, input->path);
+    int error = store_hash_file(input->path, input->hash);
+    if (error)
+        return sched_draft_fail(&s->draft, "%s: %s", input->path, strerror(error));
+    snprintf(item, sizeof item, "%s%s", input->hash, input->name);
+    return sched_draft_add(&s->draft, SCHED_FILE, item);
+}
+
+/* Code is copied unless the image has it, so that editing it does not affect a queued job. Data is copied unless it is
+ * on the cluster file system. */
+static bool add_input(struct submission *s, const char *word, bool is_code)
+{
+    struct stat status;
+    if (find_input(s, word))
+        return true;
+    if (s->input_count == INPUTS_MAX)
+        return sched_draft_fail(&s->draft, "too many files; pack them with tar, or keep them in " STORE_MOUNT);
+    struct input *input = &s->inputs[s->input_count++];
+    *input = (struct input){.path = absolute_path(s->base, word), .name = base_name(word)};
+    if (!input->path || stat(input->path, &status) != 0)
+        return sched_draft_fail(&s->draft, "%s: %s", word, strerror(errno));
+    if (!S_ISREG(status.st_mode))
+        return sched_draft_fail(&s->draft, "%s: not a regular file", word);
+    return (is_code ? is_in_image(input->path) : path_is_shared(input->path)) || add_copy(s, input);
+}
+
+static bool add_argument(struct submission *s, const char *word)
+{
+    const struct input *input = find_input(s, word);
+    if (input && input->hash[0])
+        return sched_draft_add(&s->draft, SCHED_FILE_ARG, input->name);
+    return sched_draft_add(&s->draft, SCHED_ARG, input && word[0] != '/' ? input->path : word);
+}
+
+/* The script in `sh [-FLAG...] SCRIPT`, `lua SCRIPT`, `awk -f SCRIPT` or `sed -f SCRIPT`; NULL if there is none. */
+static const char *script_of(const struct sched_spec *source, const char *program)
+{
+    const char *name = base_name(program), *word = program;
+    bool shell = strcmp(name, "sh") == 0 || strcmp(name, "ash") == 0;
+    if (strcmp(name, "awk") == 0 || strcmp(name, "sed") == 0) {
+        while ((word = sched_item_next(source, SCHED_ARG, word)) && strcmp(word, "-f") != 0)
+            continue;
+        return word ? sched_item_next(source, SCHED_ARG, word) : NULL;
+    }
+    if (!shell && strcmp(name, "lua") != 0)
+        return NULL;
+    while (word && (word = sched_item_next(source, SCHED_ARG, word)) && word[0] == '-') {
+        if (!word[1] || (shell && strpbrk(word, "cs")))
+            return NULL;
+        if (shell ? word[strlen(word) - 1] == 'o' : strchr("el", word[1]) && !word[2])
+            word = sched_item_next(source, SCHED_ARG, word); /* the flag's value */
+    }
+    return word;
+}
+
+static bool needs_shell(const char *path)
+{
+    char head[8] = "";
+    FILE *file = fopen(path, "r");
+    if (file) {
+        (void)fread(head, 1, sizeof head - 1, file);
+        fclose(file);
+    }
+    return memcmp(head, "\177ELF", 4) != 0 && memcmp(head, "#!", 2) != 0 && memcmp(head, "\xef\xbb\xbf#!", 5) != 0;
+}
+
+static bool add_program(struct submission *s, const char *program)
+{
+    char path[STORE_PATH_MAX];
+    struct stat status;
+    if (!strchr(program, '/')) {
+        snprintf(path, sizeof path, "/bin/%s", program);
+        if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
+            return sched_draft_fail(&s->draft, "%s: no such program in /bin; name any other by its path", program);
+        return sched_draft_add(&s->draft, SCHED_ARG, program);
+    }
+    if (!add_input(s, program, true))
+        return false;
+    const struct input *input = find_input(s, program);
+    if (input && input->hash[0] && needs_shell(input->path) && !sched_draft_add(&s->draft, SCHED_ARG, "sh"))
+        return false;
+    return add_argument(s, program);
+}
+
+int inputs_resolve(struct submission *s, const struct sched_spec *source)
+{
+    const char *word = sched_item_next(source, SCHED_ARG, NULL), *script = script_of(source, word);
+    if (!add_program(s, word))
+        return STATUS_NO_PROGRAM;
+    SCHED_EACH_ITEM(path, source, SCHED_FILE)
+    {
+        if (!add_input(s, path, false))
+            return STATUS_USAGE;
+    }
+    if (script && !add_input(s, script, true))
+        return STATUS_USAGE;
+    while ((word = sched_item_next(source, SCHED_ARG, word)))
+        if (!add_argument(s, word))
+            return STATUS_USAGE;
+    return 0;
+}
+
+int inputs_upload(struct submission *s)
+{
+    for (const struct input *input = s->inputs; input < s->inputs + s->input_count; input++) {
+        int error = input->hash[0] ? store_put_input(input->hash, input->path, s->draft.spec.token) : 0;
+        if (error)
+            return fail("cannot store %s in " STORE_MOUNT ": %s", input->path,
+                        error == EBADMSG ? "it changed while it was read" : strerror(error));
+    }
+    return 0;
+}

@@ -1,0 +1,24 @@
+/* Merges the output of several sources into one stream, optionally with a label before each line. */
+#include "jobs.h"
+
+size_t lines_complete(const char *bytes, size_t count)
+{
+    while (count && bytes[count - 1] != '\n')
+        count--;
+    return count;
+}
+
+void lines_write(struct lines *lines, uint64_t source, const char *label, const char *bytes, size_t count)
+{
+    for (size_t part; count; bytes += part, count -= part) {
+        const char *newline = label[0] ? memchr(bytes, '\n', count) : NULL;
+        part = newline ? (size_t)(newline + 1 - bytes) : count;
+        if (lines->mid_line && lines->source != source)
+            fputc('\n', lines->out);
+        if (label[0] && (!lines->mid_line || lines->source != source))
+            fprintf(lines->out, "%s: ", label);
+        fwrite(bytes, 1, part, lines->out);
+        lines->source = source;
+        lines->mid_line = bytes[part - 1] != '\n';
+    }
+}

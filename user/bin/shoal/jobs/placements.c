@@ -1,0 +1,174 @@
+/* `placements` and `kill --job`. They cover the scheduler's jobs, and those that programs submit to the kernel's own
+ * table with cluster.job_submit. */
+#include <unistd.h>
+
+#include "jobs.h"
+
+#define KILL_WAIT_MS 10000u
+
+static err_t each_kernel_row(uint64_t job, void (*visit)(const struct cluster_job *row, void *context), void *context)
+{
+    struct cluster_job rows[CLUSTER_JOB_LIST_ROWS_MAX / sizeof(struct cluster_job)];
+    for (uint32_t instance = 0, bytes;;) {
+        err_t err = cluster_job_list(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(PATIENCE_MS), job, instance,
+                                     rows, sizeof rows, &bytes);
+        if (err || !bytes)
+            return err;
+        for (uint32_t i = 0; i < bytes / sizeof rows[0]; i++) {
+            visit(&rows[i], context);
+            job = rows[i].job;
+            instance = rows[i].instance + 1;
+        }
+    }
+}
+
+static const char *state_text(const struct cluster_job *row)
+{
+    static const char *const states[] = {"waiting", "placed", "running"};
+    if (row->state < TASK_ENDED)
+        return row->stopping ? "ending" : states[row->state];
+    if (row->cause == EXIT_KILLED || row->cause == EXIT_NODE_LOST)
+        return row->cause == EXIT_KILLED ? "killed" : "lost";
+    return row->cause == EXIT_EXITED ? "ended" : "failed";
+}
+
+static void print_row(const struct cluster_job *row, void *json)
+{
+    char status[12] = "-";
+    bool known = row->state < TASK_ENDED || row->cause != EXIT_NODE_LOST;
+    if (known)
+        snprintf(status, sizeof status, "%u", row->code);
+    if (!json) {
+        printf("%5llu.%-6u %4u %-8s %6s %3u.%-6u %-32.64s %.64s\n", (unsigned long long)row->job, row->instance,
+               row->node, state_text(row), status, PROCESS_ID_NODE(row->process_id), PROCESS_ID_SERIAL(row->process_id),
+               row->command, row->why);
+        return;
+    }
+    json_object(json, NULL);
+    json_uint(json, "job", row->job);
+    json_uint(json, "rank", row->instance);
+    json_uint(json, "node", row->node);
+    json_string(json, "state", state_text(row));
+    if (known && row->state == TASK_ENDED)
+        json_uint(json, "status", row->code);
+    else
+        json_null(json, "status");
+    json_string(json, "command", row->command);
+    json_string(json, "why", row->why);
+    json_end(json);
+}
+
+struct listing {
+    struct json *json;
+    const struct job_row *job;
+    err_t err;
+};
+
+static void print_task(const struct task_row *task, void *context)
+{
+    const struct listing *listing = context;
+    struct cluster_job row = {.job = task->job,
+                              .instance = task->rank,
+                              .node = task->node,
+                              .state = task->state,
+                              .cause = task->cause,
+                              .stopping = task->stop && task->state != TASK_WAITING,
+                              .process_id = task->process_id};
+    if (task->state == TASK_ENDED)
+        row.code = task->cause == EXIT_KILLED ? task->code : (uint32_t)task_status(task);
+    snprintf(row.command, sizeof row.command, "%s", listing->job->command);
+    snprintf(row.why, sizeof row.why, "%s", task_why(task));
+    print_row(&row, listing->json);
+}
+
+static void print_job(const struct job_row *job, void *context)
+{
+    struct listing *listing = context;
+    listing->job = job;
+    if (!listing->err || listing->err == E_NOT_FOUND)
+        listing->err = each_task(job->id, print_task, listing);
+    if (!job_pending_tasks(job))
+        return;
+    struct cluster_job rest = {.job = job->id, .instance = job->count - 1};
+    snprintf(rest.command, sizeof rest.command, "%s", job->command);
+    snprintf(rest.why, sizeof rest.why, "%u pending: %s", job_pending_tasks(job), job->reason);
+    print_row(&rest, listing->json);
+}
+
+int jobs_run(int argc, char **argv)
+{
+    struct json j = {.out = stdout};
+    struct listing listing = {.json = json_take_flag(&argc, argv) ? &j : NULL};
+    if (argc > 1)
+        return usage();
+    if (!cluster_handle())
+        return 1;
+    if (listing.json)
+        json_array(&j, NULL);
+    else
+        puts("JOB          NODE STATE    STATUS PROCESS    COMMAND                          WHY");
+    err_t err = each_kernel_row(0, print_row, listing.json);
+    if (!err)
+        err = each_job(print_job, &listing);
+    if (listing.json)
+        json_end(&j);
+    if (!err && listing.err != E_NOT_FOUND)
+        err = listing.err;
+    return err ? fail("%s", words_for(err)) : 0;
+}
+
+static void count_kernel_row(const struct cluster_job *row, void *context)
+{
+    struct job_row *job = context;
+    if (row->job != job->id)
+        return;
+    job->count++;
+    job->running += row->state != TASK_ENDED;
+    job->cancelled += row->state == TASK_ENDED && row->cause == EXIT_KILLED;
+    job->lost += row->state == TASK_ENDED && row->cause == EXIT_NODE_LOST;
+}
+
+static err_t kill_kernel_job(struct job_row *job)
+{
+    err_t err = cluster_job_kill(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(PATIENCE_MS), job->id);
+    for (uint64_t deadline = os_deadline_ms(KILL_WAIT_MS); !err; usleep(100000)) {
+        *job = (struct job_row){.id = job->id};
+        err = each_kernel_row(job->id, count_kernel_row, job);
+        if (!job->running || os_deadline_ms(0) >= deadline)
+            break;
+    }
+    return err;
+}
+
+/* Both tables can have the id. An unfinished job of the scheduler comes first. */
+static int kill_job(const char *word)
+{
+    struct job_row job = {0}, kernel_job = {.id = sched_job_id(word)};
+    uint32_t bytes;
+    err_t err = SCHEDULER_CALL(find, kernel_job.id, word, &job, sizeof job, &bytes);
+    if (!err && job_is_finished(&job) && kernel_job.id)
+        (void)each_kernel_row(kernel_job.id, count_kernel_row, &kernel_job);
+    if (err == E_NOT_FOUND || kernel_job.running) {
+        job = kernel_job;
+        err = kill_kernel_job(&job);
+    } else if (!err && stop_and_await(&job)) {
+        return 1;
+    }
+    if (err)
+        return fail("job %s: %s", word, err == E_NOT_FOUND ? "no such job; `job list` lists them" : words_for(err));
+    printf("job %s: %u killed, %u had ended", word, job.cancelled, job.count - job.cancelled - job.lost - job.running);
+    if (job.lost)
+        printf(", %u lost (outcome unknown)", job.lost);
+    putchar('\n');
+    return job.running ? fail("job %s: %u will end when their nodes answer", word, job.running) : 0;
+}
+
+int kill_jobs(int argc, char **argv)
+{
+    int result = 0;
+    if (argc < 3)
+        return usage();
+    for (int i = 2; i < argc; i++)
+        result |= kill_job(argv[i]);
+    return result;
+}

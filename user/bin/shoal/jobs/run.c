@@ -1,0 +1,266 @@
+/* `run` and `on`. Foreground programs are placed by the scheduler's library from this node's view of the cluster, so
+ * they need no quorum and make no reservation in the tables. */
+#include <idl/jobs.h>
+#include <jobs/nodes.h>
+
+#include "jobs.h"
+
+#define BALANCE_MS       1000u
+#define PROCESS_BYTES    (256u << 10) /* assumed for a program without --mem */
+#define FOREGROUND_SLOTS 512u
+
+struct placement {
+    struct sched_spec spec;
+    struct sched_demand demand;
+    struct job_node_row nodes[NODES_MAX];
+    bool alone, quorum; /* alone: in no cluster; nodes[0] stands for this machine */
+    int status;
+};
+
+static void set_number(const char *name, uint32_t value)
+{
+    char text[12];
+    snprintf(text, sizeof text, "%u", value);
+    setenv(name, text, 1);
+}
+
+static bool apply_flags(const struct run_flags *flags)
+{
+    const char *job_only = flags->json ? "json" : flags->wait ? "wait" : flags->job_only;
+    if (job_only)
+        return fail("--%s needs `run --job`", job_only), false;
+    start_options.memory_bytes = flags->draft.spec.memory_bytes;
+    start_options.cpu_millis = flags->draft.spec.millicores;
+    if (flags->caller_net)
+        setenv("SHOAL_NET", "caller", 1);
+    else
+        unsetenv("SHOAL_NET");
+    SCHED_EACH_ITEM(variable, &flags->draft.spec, SCHED_ENV)
+    {
+        putenv((char *)variable);
+    }
+    return true;
+}
+
+/* One program that uses the caller's descriptors directly. */
+static int run_attached(uint32_t node, char **words)
+{
+    handle_t service;
+    if (!node)
+        return run_here(words, HANDLE_NONE);
+    err_t err = node_processes(node, &service);
+    if (!err)
+        return spawn_and_wait(service, node_text(node), words, HANDLE_NONE);
+    struct cluster_node members[NODES_MAX];
+    if (err == E_NOT_FOUND || node > NODES_MAX ||
+        (cluster_nodes_read(members, 1) && !nodes_read(members) && !members[node - 1].node))
+        return fail("node %u is not known; `nodes` lists them", node), STATUS_NO_NODE;
+    return fail("node %u cannot be reached: %s", node, words_for(err)), STATUS_NO_NODE;
+}
+
+static int reap_all(const char *program, int result)
+{
+    for (uint32_t node; group_running();) {
+        int status = group_reap(program, &node);
+        result = status ? status : result;
+    }
+    return result;
+}
+
+/* ---- on ---- */
+
+/* `all`, or names and numbers separated by commas. Returns 0 after printing an error. */
+static uint64_t select_nodes(char *list, const struct cluster_node *members)
+{
+    uint64_t selected = 0;
+    for (uint32_t i = 0; i < NODES_MAX && strcmp(list, "all") == 0; i++)
+        selected |= (uint64_t)(members[i].node != 0) << i;
+    if (selected)
+        return selected;
+    for (const char *word; (word = strsep(&list, ","));) {
+        uint32_t node = cluster_node_number(word);
+        if (node < 1 || node > NODES_MAX || !members[node - 1].node)
+            return fail("'%s' is not a node; `nodes` lists them", word), 0;
+        selected |= sched_node_bit(node);
+    }
+    return selected;
+}
+
+static int on_several(char *list, bool label, char **words)
+{
+    struct cluster_node members[NODES_MAX];
+    if (strcmp(list, "all") == 0 && !cluster_nodes_read(members, 1))
+        return run_attached(0, words);
+    (void)nodes_read(members);
+    uint64_t selected = select_nodes(list, members);
+    int status = selected ? 0 : STATUS_NO_NODE;
+    set_number("SHOAL_COUNT", (uint32_t)__builtin_popcountll(selected));
+    for (uint32_t rank = 0; selected && status != STATUS_NO_PROGRAM; selected &= selected - 1) {
+        const struct cluster_node *member = &members[__builtin_ctzll(selected)];
+        set_number("SHOAL_RANK", rank++);
+        set_number("SHOAL_NODE", member->node);
+        err_t err = group_start(member->node, label ? member->name : "", words);
+        if (err)
+            status = tell_start(node_text(member->node), words[0], err);
+    }
+    return reap_all(words[0], status);
+}
+
+int on_run(int argc, char **argv)
+{
+    struct run_flags flags = {0};
+    const struct sched_spec *spec = &flags.draft.spec;
+    sched_draft_init(&flags.draft);
+    char **target = flags_read(&flags, argv + 1);
+    char **words = target && *target ? flags_read(&flags, target + 1) : target;
+    if (!words || !apply_flags(&flags))
+        return STATUS_USAGE;
+    if (!*words || flags.job || spec->count > 1 || spec->per_node || sched_item_next(spec, SCHED_REQUIRE, NULL))
+        return usage();
+    if (flags.label || strcmp(*target, "all") == 0 || strchr(*target, ','))
+        return on_several(*target, flags.label, words);
+    uint32_t node = cluster_node_number(*target);
+    if (!node)
+        return fail("'%s' is not a node; `nodes` lists them", *target), STATUS_NO_NODE;
+    set_number("SHOAL_NODE", node);
+    return run_attached(node, words);
+}
+
+/* ---- run ---- */
+
+static bool needs_labels(const struct sched_spec *spec)
+{
+    SCHED_EACH_ITEM(constraint, spec, SCHED_REQUIRE)
+    {
+        if (strncmp(constraint, "node", 4) != 0 || sched_name_span(constraint) != 4)
+            return true;
+    }
+    return false;
+}
+
+static void survey(struct placement *p)
+{
+    struct cluster_node members[NODES_MAX];
+    struct cluster_status status;
+    p->alone = !cluster_status_read(&status) || !status.node || nodes_read(members) || !members[status.node - 1].node;
+    p->quorum = !p->alone && status.quorum;
+    if (p->alone) {
+        memset(members, 0, sizeof members);
+        members[0] = (struct cluster_node){.node = 1, .state = 1, .cpus = FOREGROUND_SLOTS};
+    }
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        struct job_node_row *node = &p->nodes[i];
+        nodes_describe(&members[i], node);
+        node->memory_bytes = members[i].free_bytes ? members[i].free_bytes : INT64_MAX; /* no load report yet */
+        node->millicores = (members[i].cpus ? members[i].cpus : 1) * 1000;
+        node->slots = FOREGROUND_SLOTS;
+        node->memory_reserved = node->millicores_reserved = node->slots_used = node->tasks = 0;
+    }
+}
+
+/* The node for the next program; 0: none has capacity. The job server breaks ties by load. */
+static uint32_t choose(struct placement *p)
+{
+    static handle_t server;
+    uint64_t best = sched_best(p->nodes, &p->demand), deadline = os_deadline_ms(BALANCE_MS);
+    uint32_t node = 0;
+    if (!best)
+        return 0;
+    p->quorum = p->quorum &&
+                (server || !cluster_jobs_server(os_startup_handle(STARTUP_CLUSTER), deadline, 0, &server)) &&
+                !jobs_balance(server, deadline, best, &node);
+    if (p->quorum)
+        return node;
+    for (uint64_t skip = os_startup()->process_id % (uint64_t)__builtin_popcountll(best); skip; skip--)
+        best &= best - 1;
+    return (uint32_t)__builtin_ctzll(best) + 1;
+}
+
+static void reap_one(struct placement *p, const char *program)
+{
+    uint32_t node;
+    int status = group_reap(program, &node);
+    uint32_t i = p->alone ? 0 : node - 1;
+    p->status = status ? status : p->status;
+    sched_release(&p->nodes[i], &p->spec);
+    p->demand.own[i]--;
+    p->demand.held = 0;
+}
+
+static int tell_no_node(const struct placement *p)
+{
+    char why[JOB_TEXT_MAX + 1];
+    if (!sched_never_fits(p->nodes, &p->spec, why))
+        sched_obstacles(p->nodes, &p->demand, why, sizeof why);
+    return fail("no node can run it: %s", why), STATUS_NO_NODE;
+}
+
+/* A node that turns out to be full or unreachable is skipped until a program ends. Returns an exit status. */
+static int start_next(struct placement *p, const char *label, char **words)
+{
+    for (err_t err = E_OK;;) {
+        uint32_t chosen = choose(p), node = p->alone ? 0 : chosen;
+        if (!chosen && !group_running())
+            return err ? tell_start("", words[0], err) : tell_no_node(p);
+        if (!chosen) {
+            reap_one(p, words[0]);
+            continue;
+        }
+        set_number("SHOAL_NODE", node);
+        err = group_start(node, label, words);
+        if (!err) {
+            sched_reserve(&p->nodes[chosen - 1], &p->spec);
+            p->demand.own[chosen - 1]++;
+            return 0;
+        }
+        if (err != E_NO_MEMORY && err != E_FULL && err != E_AGAIN && err != E_NOT_DELIVERED)
+            return tell_start(node_text(node), words[0], err);
+        p->demand.held |= sched_node_bit(chosen);
+    }
+}
+
+static int run_several(struct placement *p, bool label, char **words)
+{
+    for (uint32_t rank = 0; rank < p->spec.count; rank++) {
+        set_number("SHOAL_RANK", rank);
+        int status = start_next(p, label ? getenv("SHOAL_RANK") : "", words);
+        if (status && rank)
+            fail("ranks %u to %u were not started", rank, p->spec.count - 1);
+        if (status)
+            return reap_all(words[0], status);
+    }
+    return reap_all(words[0], p->status);
+}
+
+static int run_foreground(const struct run_flags *flags, char **words)
+{
+    struct placement p = {.spec = flags->draft.spec, .demand.spec = &p.spec};
+    err_t err = needs_labels(&p.spec) ? scheduler_nodes_read(p.nodes) : E_OK;
+    if (err && err != E_NOT_FOUND)
+        return client_fail(err);
+    if (!p.spec.memory_bytes)
+        p.spec.memory_bytes = PROCESS_BYTES;
+    survey(&p);
+    set_number("SHOAL_COUNT", p.spec.count);
+    if (p.spec.count > 1 || flags->label)
+        return run_several(&p, flags->label, words);
+    uint32_t node = choose(&p);
+    if (!node)
+        return tell_no_node(&p);
+    node = p.alone ? 0 : node;
+    set_number("SHOAL_RANK", 0);
+    set_number("SHOAL_NODE", node);
+    return run_attached(node, words);
+}
+
+int run_run(int argc, char **argv)
+{
+    struct run_flags flags = {0};
+    sched_draft_init(&flags.draft);
+    char **words = flags_read(&flags, argv + 1);
+    if (!words || !*words)
+        return words ? usage() : STATUS_USAGE;
+    if (flags.job)
+        return submit_words(&flags, words, false);
+    return apply_flags(&flags) ? run_foreground(&flags, words) : STATUS_USAGE;
+}

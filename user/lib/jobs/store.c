@@ -1,0 +1,203 @@
+/* Inputs and logs of jobs as files under /data/.jobs. */
+#include <base/sha256.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <jobs/store.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ROOT        STORE_MOUNT "/.jobs"
+#define INPUTS      ROOT "/blobs"
+#define LOGS        ROOT "/logs"
+#define BLOCK_BYTES 65536u
+#define SEGMENT_MAX (64l << 20)
+
+/* Opens a file for writing, and creates missing directories below the mount point. */
+static int create(char *path, int flags)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | flags, 0644);
+    if (fd >= 0 || errno != ENOENT)
+        return fd;
+    for (char *slash = path + strlen(STORE_MOUNT); (slash = strchr(slash + 1, '/'));) {
+        *slash = 0;
+        bool failed = mkdir(path, 0755) != 0 && errno != EEXIST;
+        *slash = '/';
+        if (failed)
+            return -1;
+    }
+    return open(path, O_WRONLY | O_CREAT | flags, 0644);
+}
+
+static int write_all(int fd, const char *bytes, size_t count)
+{
+    for (ssize_t written; count; bytes += written, count -= (size_t)written)
+        if ((written = write(fd, bytes, count)) <= 0)
+            return written ? errno : ENOSPC;
+    return 0;
+}
+
+/* Hashes a file, and copies it to `out` unless that is negative. */
+static int read_through(const char *path, int out, char hash_out[SCHED_HASH_CHARS + 1])
+{
+    struct sha256 state;
+    uint8_t digest[SHA256_BYTES];
+    int in = open(path, O_RDONLY);
+    if (in < 0)
+        return errno;
+    char *block = malloc(BLOCK_BYTES);
+    int error = block ? 0 : ENOMEM;
+    sha256_begin(&state);
+    for (ssize_t count; !error && (count = read(in, block, BLOCK_BYTES)) != 0;) {
+        error = count < 0 ? errno : out >= 0 ? write_all(out, block, (size_t)count) : 0;
+        if (!error)
+            sha256_add(&state, block, (size_t)count);
+    }
+    free(block);
+    close(in);
+    sha256_end(&state, digest);
+    for (size_t i = 0; i < SHA256_BYTES; i++)
+        snprintf(hash_out + 2 * i, 3, "%02x", digest[i]);
+    return error;
+}
+
+int store_hash_file(const char *path, char hash_out[SCHED_HASH_CHARS + 1])
+{
+    return read_through(path, -1, hash_out);
+}
+
+/* Closes `out`. */
+static int copy_checked(const char *path, int out, const char *hash)
+{
+    char actual[SCHED_HASH_CHARS + 1] = "";
+    int error = read_through(path, out, actual);
+    if (close(out) != 0 && !error)
+        error = errno;
+    return error ? error : memcmp(actual, hash, SCHED_HASH_CHARS) == 0 ? 0 : EBADMSG;
+}
+
+void store_input_path(const char *hash, char path_out[STORE_PATH_MAX])
+{
+    snprintf(path_out, STORE_PATH_MAX, INPUTS "/%.64s", hash);
+}
+
+int store_put_input(const char *hash, const char *path, uint64_t token)
+{
+    char stored[STORE_PATH_MAX], partial[STORE_PATH_MAX];
+    struct stat status;
+    store_input_path(hash, stored);
+    if (stat(stored, &status) == 0)
+        return 0;
+    snprintf(partial, sizeof partial, INPUTS "/partial-%llx", (unsigned long long)token);
+    int out = errno == ENOENT ? create(partial, O_TRUNC) : -1;
+    if (out < 0)
+        return errno;
+    int error = copy_checked(path, out, hash);
+    if (!error && rename(partial, stored) != 0)
+        error = errno;
+    if (error)
+        unlink(partial);
+    return error;
+}
+
+int store_get_input(const char *hash, const char *path)
+{
+    char stored[STORE_PATH_MAX];
+    store_input_path(hash, stored);
+    int out = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0755);
+    return out < 0 ? errno : copy_checked(stored, out, hash);
+}
+
+/* A missing directory has no entries. */
+static int each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context)
+{
+    DIR *entries = opendir(directory);
+    if (!entries)
+        return errno == ENOENT ? 0 : errno;
+    char *path = malloc(STORE_PATH_MAX);
+    int error = path ? 0 : ENOMEM;
+    while (!error) {
+        errno = 0;
+        const struct dirent *entry = readdir(entries);
+        if (!entry) {
+            error = errno;
+            break;
+        }
+        if (snprintf(path, STORE_PATH_MAX, "%s/%s", directory, entry->d_name) >= (int)STORE_PATH_MAX)
+            error = ENAMETOOLONG;
+        else if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            error = visit(path, context);
+    }
+    free(path);
+    closedir(entries);
+    return error;
+}
+
+static int remove_entry(const char *path, void *context)
+{
+    if (unlink(path) == 0 || errno == ENOENT)
+        return 0;
+    int error = errno == EISDIR || errno == EPERM ? each_entry(path, remove_entry, NULL) : errno;
+    return error ? error : rmdir(path) == 0 ? 0 : errno;
+}
+
+int store_remove_tree(const char *path)
+{
+    return remove_entry(path, NULL);
+}
+
+struct sweep {
+    bool (*is_used)(const char *name, void *context);
+    void *context;
+};
+
+static int sweep_entry(const char *path, void *context)
+{
+    const struct sweep *sweep = context;
+    return sweep->is_used(strrchr(path, '/') + 1, sweep->context) ? 0 : store_remove_tree(path);
+}
+
+int store_sweep_inputs(bool (*is_used)(const char *name, void *context), void *context)
+{
+    return each_entry(INPUTS, sweep_entry, &(struct sweep){is_used, context});
+}
+
+int store_sweep_logs(bool (*is_used)(const char *name, void *context), void *context)
+{
+    return each_entry(LOGS, sweep_entry, &(struct sweep){is_used, context});
+}
+
+/* The token keeps jobs apart that got the same id before and after the tables were restored. */
+static size_t log_directory(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX])
+{
+    return (size_t)snprintf(path_out, STORE_PATH_MAX, LOGS "/%llu-%llx", (unsigned long long)job,
+                            (unsigned long long)token);
+}
+
+int store_log_append(uint64_t job, uint64_t token, const char *writer, FILE **segment_out)
+{
+    char path[STORE_PATH_MAX];
+    size_t used = log_directory(job, token, path);
+    snprintf(path + used, sizeof path - used, "/%s", writer);
+    int fd = create(path, 0); /* no O_APPEND: there is one writer, so the records can be committed together */
+    if (fd < 0)
+        return errno;
+    off_t size = lseek(fd, 0, SEEK_END);
+    *segment_out = size >= 0 && size < SEGMENT_MAX ? fdopen(fd, "w") : NULL;
+    if (*segment_out) {
+        setvbuf(*segment_out, NULL, _IOFBF, BLOCK_BYTES);
+        return 0;
+    }
+    int error = size >= SEGMENT_MAX ? EFBIG : errno;
+    close(fd);
+    return error;
+}
+
+int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context)
+{
+    char path[STORE_PATH_MAX];
+    log_directory(job, token, path);
+    return each_entry(path, visit, context);
+}

@@ -1,0 +1,86 @@
+/* The job server's first thread: it serves abi/idl/jobs.msg and the output streams of this node's tasks. */
+#include <jobs/sink.h>
+
+#include "server.h"
+
+#define TABLES_MS 4000u
+
+struct job_server job_server;
+
+/* The caller's classes; 0 unless it may at least see jobs. */
+static uint32_t classes_of(handle_t authority)
+{
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    uint32_t classes = 0;
+    err_t err = cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, authority, &classes, prefix);
+    return !err && classes & (CLUSTER_MAY_READ | CLUSTER_MAY_JOBS) ? classes : 0;
+}
+
+/* Creating the head key activates the servers of all nodes. No task runs here yet, so this thread may block. */
+static err_t connect_while_inactive(enum job_intent intent)
+{
+    uint8_t value[256];
+    uint64_t revision, deadline = os_deadline_ms(TABLES_MS);
+    uint32_t bytes;
+    err_t err = intent == JOB_INTENT_QUERY
+                    ? cluster_get(job_server.cluster, deadline, SCHED_HEAD_KEY, &revision, value, sizeof value, &bytes)
+                    : cluster_put(job_server.cluster, deadline, 0, SCHED_HEAD_KEY, "", 0, &revision);
+    return err == E_NOT_FOUND || err == E_FULL ? err : E_AGAIN;
+}
+
+static err_t handle_connect(struct request *r, const struct jobs_connect_in *in, struct jobs_connect_out *out)
+{
+    uint32_t classes = classes_of(in->authority);
+    if (!classes || (in->intent == JOB_INTENT_UPLOAD && !(classes & CLUSTER_MAY_JOBS)))
+        return E_NO_RIGHT;
+    if (!job_server.active)
+        return connect_while_inactive(in->intent);
+    out->node = job_server.scheduler_node;
+    if (out->node != job_server.node)
+        return out->node ? E_OK : E_AGAIN;
+    out->scheduler_give = true;
+    return scheduler_accept(classes, in->intent == JOB_INTENT_UPLOAD, &out->scheduler);
+}
+
+static err_t handle_output(struct request *r, const struct jobs_output_in *in, struct jobs_output_out *out)
+{
+    return classes_of(in->authority) ? output_read(in, out) : E_NO_RIGHT;
+}
+
+static err_t handle_balance(struct request *r, const struct jobs_balance_in *in, struct jobs_balance_out *out)
+{
+    if (!in->nodes)
+        return E_INVALID;
+    out->node = balance_choose(in->nodes);
+    return E_OK;
+}
+
+static err_t offer(void)
+{
+    handle_t callable;
+    err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &job_server.endpoint);
+    if (!err)
+        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.runner_events);
+    if (!err)
+        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.scheduler_events);
+    if (!err)
+        err = os_handle_dup(job_server.endpoint, CALL_RIGHTS, &callable);
+    return err ? err : cluster_node_offer(job_server.cluster, DEADLINE_NEVER, "jobs", callable);
+}
+
+int main(void)
+{
+    static const struct jobs_server handlers = {
+        .connect = handle_connect, .output = handle_output, .balance = handle_balance};
+    static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers)};
+    static struct sink sink = {output_write};
+    job_server.cluster = os_startup_handle(STARTUP_CLUSTER);
+    if (!job_server.cluster)
+        return 0;
+    err_t err = offer();
+    struct server server = {
+        .endpoint = job_server.endpoint, .services = services, .service_count = 2, .context = &sink};
+    if (!err)
+        err = thread_start(head_thread) ? os_serve(&server) : E_NO_MEMORY;
+    server_restart(os_error_text(err));
+}

@@ -1,0 +1,95 @@
+/* The specifications and input files of the jobs that have tasks on this node. */
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "runner.h"
+
+#define KEEP_INPUTS_MS 2000u /* after the last task, in case another follows */
+
+static struct local_job *jobs;
+
+static err_t fetch(handle_t scheduler, uint64_t deadline, struct local_job *job)
+{
+    uint32_t bytes;
+    err_t err = scheduler_spec(scheduler, deadline, job->id, job->encoded, sizeof job->encoded, &bytes);
+    if (err || !sched_spec_decode(job->encoded, bytes, &job->spec))
+        return err ? err : E_BAD_MESSAGE;
+    if (sched_item_next(&job->spec, SCHED_FILE, NULL))
+        snprintf(job->directory, sizeof job->directory, STAGING_ROOT "/%llu", (unsigned long long)job->id);
+    return cluster_narrow(job_server.cluster, deadline, job->spec.classes, job->spec.prefix, &job->cluster);
+}
+
+err_t job_acquire(handle_t scheduler, uint64_t deadline, uint64_t id, struct local_job **job_out)
+{
+    struct local_job *job = jobs;
+    while (job && job->id != id)
+        job = job->next;
+    if (!job) {
+        job = calloc(1, sizeof *job);
+        if (!job)
+            return E_NO_MEMORY;
+        job->id = id;
+        err_t err = fetch(scheduler, deadline, job);
+        if (err) {
+            free(job);
+            return err;
+        }
+        job->next = jobs;
+        jobs = job;
+    }
+    job->users++;
+    *job_out = job;
+    return E_OK;
+}
+
+void job_release(struct local_job *job)
+{
+    job->users--;
+    job->expires = job->directory[0] && job->spec.count > 1 ? os_deadline_ms(KEEP_INPUTS_MS) : 0;
+}
+
+uint64_t jobs_expire(void)
+{
+    uint64_t now = now_ns(), next = DEADLINE_NEVER;
+    for (struct local_job **link = &jobs, *job; (job = *link);) {
+        if (job->users || job->expires > now) {
+            next = !job->users && job->expires < next ? job->expires : next;
+            link = &job->next;
+            continue;
+        }
+        if (job->directory[0])
+            (void)store_remove_tree(job->directory);
+        os_handle_close(job->cluster);
+        *link = job->next;
+        free(job);
+    }
+    return next;
+}
+
+static int copy_inputs(const struct local_job *job)
+{
+    char path[STORE_PATH_MAX];
+    if ((mkdir(STAGING_ROOT, 0755) != 0 && errno != EEXIST) || (mkdir(job->directory, 0755) != 0 && errno != EEXIST))
+        return errno;
+    SCHED_EACH_ITEM(input, &job->spec, SCHED_FILE)
+    {
+        snprintf(path, sizeof path, "%s/%s", job->directory, input + SCHED_HASH_CHARS);
+        int error = store_get_input(input, path);
+        if (error)
+            return error;
+    }
+    return 0;
+}
+
+int job_stage(struct local_job *job)
+{
+    if (!job->directory[0])
+        return 0;
+    os_mutex_lock(&job->staging);
+    int error = job->staged ? 0 : copy_inputs(job);
+    job->staged = !error;
+    if (error)
+        (void)store_remove_tree(job->directory);
+    os_mutex_unlock(&job->staging);
+    return error;
+}

@@ -1,0 +1,124 @@
+/* Starts a task's process: its arguments, environment, limits and handles. */
+#include <base/format.h>
+#include <jobs/sink.h>
+
+#include "runner.h"
+
+#define START_MS      120000u
+#define VARIABLES_MAX 10u /* that the runner sets */
+#define WORD_EXTRA    96u /* the most that formatting adds to an item, and the longest of those variables */
+
+/* Null-terminated vectors and their strings, in one allocation. */
+struct words {
+    char **vectors, **next;
+    char *text, *end;
+};
+
+static bool words_init(struct words *w, const struct sched_spec *spec)
+{
+    size_t count = VARIABLES_MAX + 2;
+    SCHED_EACH_ITEM(item, spec, 0)
+    {
+        count++;
+    }
+    size_t bytes = count * (sizeof(char *) + WORD_EXTRA) + spec->items_bytes;
+    w->vectors = w->next = malloc(bytes);
+    if (!w->vectors)
+        return false;
+    w->text = (char *)(w->vectors + count);
+    w->end = (char *)w->vectors + bytes;
+    return true;
+}
+
+__attribute__((format(printf, 2, 3))) static void add(struct words *w, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    *w->next++ = w->text;
+    w->text += base_vformat(w->text, (size_t)(w->end - w->text), format, arguments) + 1;
+    va_end(arguments);
+    OS_ASSERT(w->text <= w->end);
+}
+
+static char **make_arguments(struct words *w, const struct local_job *job)
+{
+    char **vector = w->next;
+    SCHED_EACH_ITEM(item, &job->spec, 0)
+    {
+        if (sched_item_tag(item) == SCHED_ARG)
+            add(w, "%s", item);
+        else if (sched_item_tag(item) == SCHED_FILE_ARG)
+            add(w, "%s/%s", job->directory, item);
+    }
+    *w->next++ = NULL;
+    return vector;
+}
+
+static char **make_environment(struct words *w, const struct task *task)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    char **vector = w->next;
+    bool has_path = false;
+    add(w, "SHOAL_JOB=%llu", (unsigned long long)task->row.job);
+    add(w, "SHOAL_JOB_NAME=%s", sched_item_next(spec, SCHED_NAME, NULL));
+    add(w, "SHOAL_RANK=%u", task->row.rank);
+    add(w, "SHOAL_COUNT=%u", task->row.count);
+    add(w, "SHOAL_ATTEMPT=%u", task->row.attempt);
+    add(w, "SHOAL_NODE=%u", task->row.node);
+    if (task->job->directory[0])
+        add(w, "SHOAL_FILES=%s", task->job->directory);
+    SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
+    {
+        has_path |= strncmp(variable, "PATH=", 5) == 0;
+        add(w, "%s", variable);
+    }
+    if (!has_path)
+        add(w, "PATH=/bin");
+    *w->next++ = NULL;
+    return vector;
+}
+
+static err_t spawn_with_handles(struct spawn *s, struct task *task)
+{
+    handle_t stream = HANDLE_NONE;
+    err_t err = os_spawn_service(s->deadline, &s->service);
+    if (!err)
+        err = os_lookup("names", s->deadline, &s->handles[STARTUP_NAMES]);
+    if (!err)
+        err = sink_open(job_server.endpoint, task->badge, &stream);
+    for (uint32_t fd = 0; fd < 3; fd++)
+        os_spawn_fd(s, fd, stream);
+    s->handles[STARTUP_CLUSTER] = task->job->cluster;
+    s->handles[STARTUP_EXTRA] = runner.registration;
+    if (!err)
+        err = os_spawn(s, &task->process);
+    os_handle_close(stream);
+    os_handle_close(s->handles[STARTUP_NAMES]);
+    os_handle_close(s->service);
+    return err;
+}
+
+err_t task_launch(struct task *task)
+{
+    const struct local_job *job = task->job;
+    const char *directory = sched_item_next(&job->spec, SCHED_DIRECTORY, NULL);
+    char path[STORE_PATH_MAX];
+    struct words words;
+    if (!words_init(&words, &job->spec))
+        return E_NO_MEMORY;
+    struct spawn s = {.path = path,
+                      .directory = directory           ? directory
+                                   : job->directory[0] ? job->directory
+                                                       : "/tmp",
+                      .contained = true,
+                      .cpu_millis = job->spec.millicores,
+                      .memory_bytes = job->spec.memory_bytes,
+                      .deadline = os_deadline_ms(START_MS)};
+    s.arguments = make_arguments(&words, job);
+    s.environment = make_environment(&words, task);
+    OS_ASSERT(s.arguments[0]);
+    base_format(path, sizeof path, "%s%s", s.arguments[0][0] == '/' ? "" : "/bin/", s.arguments[0]);
+    err_t err = spawn_with_handles(&s, task);
+    free(words.vectors);
+    return err;
+}

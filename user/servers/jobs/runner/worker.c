@@ -1,0 +1,84 @@
+/* Worker threads. Each runs one task at a time, and exits after a while without one. */
+#include <signal.h>
+
+#include "runner.h"
+
+#define IDLE_MS 10000u
+
+static struct os_cond queued;
+static uint32_t available; /* idle workers, less the queued tasks */
+
+/* After PHASE_DONE, the runner's thread may free the task. */
+static void enter_phase(struct task *task, enum phase phase)
+{
+    os_mutex_lock(&runner.lock);
+    task->phase = phase;
+    os_mutex_unlock(&runner.lock);
+    if (phase != PHASE_STORING)
+        os_signal(job_server.runner_events, RUNNER_TASKS);
+}
+
+static struct spawn_end execute(struct task *task)
+{
+    struct spawn_end end;
+    int error = job_stage(task->job);
+    if (error)
+        return (struct spawn_end){.cause = TASK_NO_INPUT, .code = (uint32_t)error};
+    if (__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
+        return (struct spawn_end){.cause = EXIT_KILLED, .code = SIGTERM};
+    err_t err = task_launch(task);
+    if (err)
+        return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
+    task->timeout_at = task->job->spec.timeout_ms ? os_deadline_ms(task->job->spec.timeout_ms) : DEADLINE_NEVER;
+    enter_phase(task, PHASE_RUNNING);
+    while ((err = os_spawn_wait(&task->process, DEADLINE_NEVER, &end)) == E_FULL)
+        pause_ms(RETRY_MS);
+    return err ? (struct spawn_end){.cause = EXIT_KILLED, .code = SIGKILL} : end;
+}
+
+static void run(struct task *task)
+{
+    task->end = execute(task);
+    enter_phase(task, PHASE_STORING);
+    os_handle_close(task->process.control);
+    if (task->timed_out)
+        task->end = (struct spawn_end){.cause = TASK_TIMED_OUT};
+    archive_log(task);
+    enter_phase(task, PHASE_DONE);
+}
+
+static struct task *await_task(void)
+{
+    for (uint64_t deadline = os_deadline_ms(IDLE_MS);; os_cond_wait(&queued, &runner.lock, deadline)) {
+        for (struct task *task = runner.tasks; task; task = task->next)
+            if (task->phase == PHASE_QUEUED)
+                return task;
+        if (now_ns() >= deadline)
+            return NULL;
+    }
+}
+
+static void worker_thread(void)
+{
+    os_mutex_lock(&runner.lock);
+    for (struct task *task; (task = await_task()); available++) {
+        task->phase = PHASE_STARTING;
+        os_mutex_unlock(&runner.lock);
+        run(task);
+        os_mutex_lock(&runner.lock);
+    }
+    OS_ASSERT(available);
+    available--;
+    os_mutex_unlock(&runner.lock);
+}
+
+void worker_assign(struct task *task)
+{
+    if (available) {
+        available--;
+        os_cond_signal(&queued);
+    } else if (!thread_start(worker_thread)) {
+        task->end = (struct spawn_end){.cause = TASK_NOT_STARTED, .code = E_FULL};
+        task->phase = PHASE_DONE;
+    }
+}

@@ -1,0 +1,147 @@
+/* The scheduler's thread: election, the event loop, timers, and clients that wait for a job. */
+#include "scheduler.h"
+
+#define REGISTER_WAIT_MS 5000u /* for all nodes to register, so that the first job spreads */
+#define MEMBERS_MS       1000u /* draining has no event, so members are read this often while jobs are unfinished */
+#define WAITERS_MAX      1024u
+
+struct sched *sched;
+
+static _Atomic handle_t endpoint; /* set once the state is loaded */
+static uint32_t finishes_told, waiter_count;
+static uint64_t members_due_ms;
+static struct waiter {
+    handle_t reply;
+    uint64_t job;
+} waiters[WAITERS_MAX];
+
+err_t waiter_add(struct request *r, uint64_t job)
+{
+    if (waiter_count == WAITERS_MAX)
+        return E_FULL;
+    waiters[waiter_count++] = (struct waiter){request_keep(r), job};
+    return REPLY_LATER;
+}
+
+static void waiters_check(bool some_cancelled)
+{
+    for (uint32_t i = waiter_count; i--;) {
+        const struct sched_job *job = sched_find(sched, waiters[i].job);
+        if (job && !job->finished && (!some_cancelled || reply_wanted(waiters[i].reply)))
+            continue;
+        scheduler_wait_reply(waiters[i].reply, E_OK, &(struct scheduler_wait_out){0});
+        waiters[i] = waiters[--waiter_count];
+    }
+}
+
+static void set_timer(void)
+{
+    uint64_t due_ms = sweep_run();
+    if (sched->queue_count && members_due_ms < due_ms)
+        due_ms = members_due_ms;
+    if (sched->due_ms < due_ms)
+        due_ms = sched->due_ms;
+    os_control(job_server.scheduler_events, OP_NOTIFICATION_TIMER, due_ms * 1000000,
+               due_ms == UINT64_MAX ? 0 : SCHEDULER_TIMER, 0, 0);
+}
+
+void change_begin(void)
+{
+    sched->now_ms = now_ns() / 1000000;
+    sched->now_s = os_clock(CLOCK_ID_REALTIME_NS) / 1000000000;
+    if (sched->now_ms >= members_due_ms) {
+        tables_read_members();
+        members_due_ms = sched->now_ms + MEMBERS_MS;
+    }
+}
+
+/* Returns to the committed state. If space ran out, it drops the older half of the finished jobs. */
+static void recover(err_t cause)
+{
+    os_log("jobs: the scheduler could not commit: %s", os_error_text(cause));
+    for (;;) {
+        tables_load();
+        if (cause == E_FULL || cause == E_NO_MEMORY)
+            sched_collect(sched, (sched->job_count - sched->queue_count) / 2);
+        if (sched_commit(sched) == E_OK)
+            break;
+        pause_ms(MEMBERS_MS);
+    }
+    (void)tables_read_registrations();
+    sched->due_ms = members_due_ms = os_deadline_ms(MEMBERS_MS) / 1000000;
+}
+
+err_t change_end(void)
+{
+    err_t err = sched_plan(sched);
+    if (err)
+        recover(err);
+    if (err || sched->finishes != finishes_told)
+        waiters_check(false);
+    finishes_told = sched->finishes;
+    set_timer();
+    return err;
+}
+
+static void on_notified(struct server *s, uint64_t events)
+{
+    if (events & NOTIFY_REPLY_CANCELLED)
+        waiters_check(true);
+    if (!(events & (SCHEDULER_REGISTRATIONS | SCHEDULER_TIMER)))
+        return;
+    change_begin();
+    if (events & SCHEDULER_REGISTRATIONS)
+        (void)tables_read_registrations();
+    (void)change_end(); /* the timer tries again */
+}
+
+static void on_closed(struct server *s, uint64_t badge)
+{
+    if (!(badge & BADGE_UPLOADS))
+        return;
+    upload_end();
+    change_begin();
+    sweep_request(); /* the upload may have led to no job */
+    set_timer();
+}
+
+err_t scheduler_accept(uint32_t classes, bool uploads, handle_t *connection_out)
+{
+    if (!endpoint || (uploads && !upload_begin()))
+        return E_AGAIN;
+    err_t err = os_handle_mint(endpoint, classes | (uploads ? BADGE_UPLOADS : 0), CALL_RIGHTS, connection_out);
+    if (err && uploads)
+        upload_end();
+    return err;
+}
+
+static void take_over(uint64_t *fence)
+{
+    sched = calloc(1, sizeof *sched);
+    if (!sched)
+        server_restart("out of memory");
+    sched->host = (struct sched_host){fence, malloc, free, tables_commit};
+    change_begin();
+    tables_load();
+    for (uint64_t limit = os_deadline_ms(REGISTER_WAIT_MS); !tables_read_registrations() && now_ns() < limit;)
+        pause_ms(10);
+    (void)change_end();
+    os_log("jobs: this node is the scheduler; %u unfinished jobs", sched->queue_count);
+}
+
+void scheduler_thread(void)
+{
+    static const struct service services[] = {SCHEDULER_SERVED_BY(&scheduler_handlers)};
+    static uint64_t fence;
+    struct server server = {.services = services, .service_count = 1, .notified = on_notified, .closed = on_closed};
+    (void)election_win(SCHEDULER_ELECTION, "", 0, &fence); /* held until the process ends */
+    take_over(&fence);
+    err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server.endpoint);
+    if (!err)
+        err = os_server_bind(&server, job_server.scheduler_events);
+    if (!err) {
+        endpoint = server.endpoint;
+        err = os_serve(&server);
+    }
+    server_restart(os_error_text(err));
+}

@@ -1,0 +1,29 @@
+/* The elected scheduler: one thread that drives lib/sched and commits each change before it answers. */
+#pragma once
+
+#include "../server.h"
+
+/* A connection's badge is its client's classes, and this flag. */
+#define BADGE_UPLOADS (1ull << 32)
+
+extern struct sched *sched;
+extern const struct scheduler_server scheduler_handlers;
+
+/* loop.c: every change happens between these two. If the commit fails, the change is undone. */
+void change_begin(void);
+err_t change_end(void);
+err_t waiter_add(struct request *r, uint64_t job);
+
+/* tables.c */
+err_t tables_commit(void *fence, const struct sched_record *records, uint32_t count);
+void tables_load(void);
+void tables_read_members(void);
+/* False: a node that is up has not registered. */
+bool tables_read_registrations(void);
+
+/* sweep.c */
+bool upload_begin(void);
+void upload_end(void);
+void sweep_request(void);
+/* Starts a sweep if one is due. Returns when to call it again, in milliseconds. */
+uint64_t sweep_run(void);

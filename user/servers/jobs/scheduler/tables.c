@@ -1,0 +1,144 @@
+/* The scheduler's reads and writes of the kernel's replicated tables. */
+#include <abi/transaction.h>
+#include <jobs/nodes.h>
+
+#include "scheduler.h"
+
+_Static_assert(SCHED_BATCH_RECORDS + 1 <= TXN_STEPS_MAX && SCHED_BATCH_BYTES + SCHED_RECORD_BYTES <= TXN_BYTES_MAX &&
+                   sizeof(struct txn_step) + SCHED_KEY_MAX + 7 <= SCHED_RECORD_BYTES,
+               "a batch and the fence check fit one transaction");
+
+static struct cluster_node members[NODES_MAX];
+
+static uint32_t put_step(uint8_t *to, struct txn_step step, const char *name, const void *value)
+{
+    step.name_bytes = (uint16_t)strlen(name);
+    uint32_t padded = ((uint32_t)sizeof step + step.name_bytes + step.value_bytes + 7) & ~7u;
+    memset(to + padded - 8, 0, 8);
+    memcpy(to, &step, sizeof step);
+    memcpy(to + sizeof step, name, step.name_bytes);
+    memcpy(to + sizeof step + step.name_bytes, value, step.value_bytes);
+    return padded;
+}
+
+err_t tables_commit(void *fence, const struct sched_record *records, uint32_t count)
+{
+    uint8_t steps[TXN_BYTES_MAX];
+    struct txn_step check = {.section = TXN_IF, .kind = TXN_FENCE, .number = *(uint64_t *)fence};
+    uint32_t used = put_step(steps, check, SCHEDULER_ELECTION, ""), held = 0;
+    uint64_t revision;
+    err_t err;
+    for (const struct sched_record *r = records; r < records + count; r++) {
+        struct txn_step step = {
+            .section = TXN_THEN, .kind = r->bytes ? TXN_PUT : TXN_DELETE, .value_bytes = (uint16_t)r->bytes};
+        used += put_step(steps + used, step, r->key, r->value);
+    }
+    while ((err = cluster_txn(job_server.cluster, DEADLINE_NEVER, steps, used, &revision, &held)) == E_NOT_DELIVERED)
+        pause_ms(RETRY_MS);
+    if (!err && !held)
+        server_restart("another scheduler has been elected");
+    return err;
+}
+
+/* Leaves the last key in `key`. */
+static void load_page(const uint8_t *rows, uint32_t bytes, char key[CLUSTER_RECORDS_AFTER_MAX + 1])
+{
+    uint16_t lengths[2];
+    for (const uint8_t *at = rows; at < rows + bytes; at += lengths[0] + lengths[1]) {
+        memcpy(lengths, at, sizeof lengths);
+        at += sizeof lengths;
+        memcpy(key, at, lengths[0]);
+        key[lengths[0]] = 0;
+        err_t err = sched_load(sched, key, at + lengths[0], lengths[1]);
+        if (err) {
+            os_log("jobs: cannot load %s", key);
+            server_restart(err == E_CORRUPT ? "a record is malformed or has a newer format" : "out of memory");
+        }
+    }
+}
+
+/* Jobs submitted with cluster.job_submit are in the kernel's own table; new ids start above theirs. */
+static void skip_kernel_job_ids(void)
+{
+    struct cluster_job rows[CLUSTER_JOB_LIST_ROWS_MAX / sizeof(struct cluster_job)];
+    uint32_t bytes;
+    while (!cluster_job_list(job_server.cluster, DEADLINE_NEVER, sched->last_id + 1, 0, rows, sizeof rows, &bytes) &&
+           bytes)
+        sched->last_id = rows[bytes / sizeof rows[0] - 1].job;
+}
+
+void tables_load(void)
+{
+    char key[CLUSTER_RECORDS_AFTER_MAX + 1] = "";
+    uint8_t rows[CLUSTER_RECORDS_ROWS_MAX];
+    uint32_t bytes;
+    sched_clear(sched);
+    do {
+        while (cluster_records(job_server.cluster, DEADLINE_NEVER, SCHED_KEY_PREFIX, key, rows, sizeof rows, &bytes))
+            pause_ms(RETRY_MS);
+        load_page(rows, bytes, key);
+    } while (bytes);
+    skip_kernel_job_ids();
+    sched_loaded(sched);
+}
+
+void tables_read_members(void)
+{
+    while (nodes_read(members))
+        pause_ms(RETRY_MS);
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        nodes_describe(&members[i], &sched->nodes[i]);
+        sched->nodes[i].up &= sched->fences[i] != 0;
+    }
+}
+
+static void read_registration(uint32_t node)
+{
+    union {
+        struct registration registration;
+        uint8_t bytes[CLUSTER_ELECTED_VALUE_MAX];
+    } value = {0};
+    char name[SCHED_KEY_MAX];
+    uint64_t fence = 0, holder, revision;
+    uint32_t bytes;
+    err_t err;
+    snprintf(name, sizeof name, REGISTRATION_FORMAT, node);
+    while ((err = cluster_elected(job_server.cluster, DEADLINE_NEVER, name, &fence, &holder, &revision, &value,
+                                  sizeof value, &bytes)) &&
+           err != E_NOT_FOUND)
+        pause_ms(RETRY_MS);
+    sched_register(sched, node, fence, value.registration.memory_bytes, value.registration.cpus);
+}
+
+/* Removing a node ends its registration at once, while it may be isolated and rely on its lease. The lock service
+ * grants the name again only after that lease. */
+static void outwait_lease(uint32_t node)
+{
+    char name[SCHED_KEY_MAX];
+    uint64_t fence;
+    snprintf(name, sizeof name, REGISTRATION_FORMAT, node);
+    for (handle_t held; !members[node - 1].node; tables_read_members()) {
+        if (!cluster_lock(job_server.cluster, DEADLINE_NEVER, CLUSTER_ELECTION, 1, 0, 0, 0, name, "", 0, &fence,
+                          &held)) {
+            os_handle_close(held);
+            return;
+        }
+        pause_ms(RETRY_MS);
+    }
+}
+
+bool tables_read_registrations(void)
+{
+    bool complete = true;
+    tables_read_members();
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        if (members[i].node || sched->fences[i])
+            read_registration(i + 1);
+    tables_read_members();
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        if (!sched->fences[i] && sched->on_node[i])
+            outwait_lease(i + 1);
+        complete &= members[i].state != 1 || sched->fences[i];
+    }
+    return complete;
+}

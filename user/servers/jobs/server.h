@@ -1,0 +1,70 @@
+/* The job server. On every node it runs the tasks allocated there (runner/); on one it is the elected scheduler
+ * (scheduler/). It takes no lock until the cluster gets its first job. When it loses its registration it exits, which
+ * ends its tasks, and the supervisor starts it again. */
+#pragma once
+
+#include <abi/cluster.h>
+#include <idl/cluster.h>
+#include <idl/jobs.h>
+#include <idl/scheduler.h>
+#include <os/log.h>
+#include <os/serve.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <os/sync.h>
+#include <os/syscall.h>
+#include <sched/sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SCHEDULER_ELECTION   SCHED_KEY_PREFIX "scheduler"
+#define REGISTRATION_FORMAT  SCHED_KEY_PREFIX "node/%u"
+#define REGISTRATION_VERSION 1u
+#define CALL_RIGHTS          (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
+#define RETRY_MS             200u
+
+/* What a node publishes in the election that only it contests. Later versions may append fields. */
+struct registration {
+    uint32_t version, cpus;
+    uint64_t memory_bytes;
+};
+
+struct job_server {
+    handle_t cluster, endpoint;
+    handle_t runner_events, scheduler_events; /* Notifications */
+    uint32_t node;
+    _Atomic bool active;
+    _Atomic uint32_t scheduler_node; /* 0: none */
+};
+extern struct job_server job_server;
+
+enum runner_event { RUNNER_ALLOCATIONS = 1, RUNNER_NEW_SCHEDULER = 2, RUNNER_TASKS = 4 };
+enum scheduler_event { SCHEDULER_REGISTRATIONS = 1, SCHEDULER_TIMER = 2 };
+
+/* threads.c */
+bool thread_start(void (*entry)(void));
+void pause_ms(uint64_t ms);
+/* Waits to win an election. */
+handle_t election_win(const char *name, const void *value, uint32_t bytes, uint64_t *fence_out);
+_Noreturn void server_restart(const char *why);
+
+static inline uint64_t now_ns(void)
+{
+    return os_clock(CLOCK_ID_MONOTONIC_NS);
+}
+
+/* watch.c */
+void head_thread(void);
+
+/* balance.c */
+uint32_t balance_choose(uint64_t nodes);
+
+/* runner/ */
+void runner_thread(void);
+err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
+err_t output_read(const struct jobs_output_in *in, struct jobs_output_out *out);
+
+/* scheduler/ */
+void scheduler_thread(void);
+err_t scheduler_accept(uint32_t classes, bool uploads, handle_t *connection_out);
