@@ -43,6 +43,7 @@ err_t driver_main(struct driver *driver)
     if (err != E_OK)
         return err;
     uart.ports = (struct uart_ports){NULL, port_read, port_write};
+    uart.keep_speed = driver->info.location == 1;
     uart_start(&uart);
     return serial_run(driver, &hardware);
 }

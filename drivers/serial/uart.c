@@ -26,9 +26,11 @@ static void set_interrupts(struct uart *u, uint8_t interrupts)
 void uart_start(struct uart *u)
 {
     put(u, ENABLE, 0);
-    put(u, LINE, LINE_DIVISOR);
-    put(u, DATA, 1);   /* divisor 1: 115200 baud */
-    put(u, ENABLE, 0); /* its high byte */
+    if (!u->keep_speed) {
+        put(u, LINE, LINE_DIVISOR);
+        put(u, DATA, 1);   /* divisor 1: 115200 baud */
+        put(u, ENABLE, 0); /* its high byte */
+    }
     put(u, LINE, LINE_8N1);
     put(u, FIFO, FIFO_ON | FIFO_TRIGGER_8);
     put(u, MODEM, MODEM_ON);

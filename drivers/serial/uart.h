@@ -11,13 +11,14 @@ struct uart_ports {
 
 struct uart {
     struct uart_ports ports;
+    bool keep_speed;     /* the console: the kernel has set the baud rate that the firmware names */
     uint8_t interrupts;  /* as last written to the interrupt enable register */
     uint32_t fifo_bytes; /* 16, or 1 where there is no FIFO */
     uint64_t rx_lost;    /* overrun in the chip */
     uint64_t line_errors;
 };
 
-/* 115200 baud, 8N1, FIFOs on, receive interrupts on. What lies in the receive FIFO is kept. */
+/* 115200 baud unless keep_speed, 8N1, FIFOs on, receive interrupts on. What lies in the receive FIFO is kept. */
 void uart_start(struct uart *uart);
 
 /* Works off everything the chip has an interrupt for. While rx is full, bytes wait in the chip, and with it the sender,

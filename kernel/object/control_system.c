@@ -1,5 +1,6 @@
 /* The System object and its operations. */
 #include <kernel/debug.h>
+#include <kernel/device.h>
 #include <kernel/init.h>
 #include <kernel/mm.h>
 #include <kernel/system.h>
@@ -47,6 +48,7 @@ err_t control_SYSTEM_INFO(struct control *c)
         .boot_ns = boot_ns,
         .cpus = cpu_count(),
         .cpus_failed = cpu_failed_count(),
+        .dma_protected = device_dma_protected(),
         .has_entropy = arch_random(&byte, 1),
         .idle_ns = sched_idle_ns(),
         .boot_id = {boot_id[0], boot_id[1]},

@@ -171,6 +171,10 @@ err_t control_DEVICE_DMA(struct control *c)
         return E_RANGE;
     if (m->dma_device && m->dma_device != d)
         return E_BUSY;
+    if (m->dma_device != d || m->dma_epoch != d->epoch)
+        err = device_dma_allow(d, m->base, m->pages);
+    if (err != E_OK)
+        return err;
     m->dma_device = d;
     m->dma_epoch = d->epoch;
     c->value = m->base + c->b;

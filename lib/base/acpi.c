@@ -142,6 +142,29 @@ static struct acpi_address address_at(const uint8_t *p)
     return (struct acpi_address){p[0], p[1], p[3], read64(p + 4)};
 }
 
+/* The X_ field replaces the 32-bit one where it names an I/O port. */
+static uint32_t fadt_port(const uint8_t *p, size_t length, size_t plain, size_t extended)
+{
+    struct acpi_address x = length >= extended + 12 ? address_at(p + extended) : (struct acpi_address){0};
+    return x.space == ACPI_IO && x.address && x.address <= UINT16_MAX ? (uint32_t)x.address : read32(p + plain);
+}
+
+static void fadt_events(const uint8_t *p, size_t length, struct acpi_fadt *out)
+{
+    enum { BUTTON_IS_A_METHOD = 1 << 4, HARDWARE_REDUCED = 1 << 20 };
+    for (size_t i = 0; i < 2; i++) {
+        out->pm1_event[i] = fadt_port(p, length, 56 + 4 * i, 148 + 12 * i);
+        out->gpe[i] = fadt_port(p, length, 80 + 4 * i, 220 + 12 * i);
+        out->gpe_bytes[i] = p[92 + i];
+    }
+    out->pm1_event_bytes = p[88];
+    out->sci_line = read16(p + 46);
+    out->smi_command = read32(p + 48);
+    out->acpi_enable = p[52];
+    out->fixed_power_button =
+        !(read32(p + 112) & (BUTTON_IS_A_METHOD | HARDWARE_REDUCED)) && out->pm1_event[0] && p[88] >= 4;
+}
+
 err_t acpi_fadt_decode(const void *table, size_t length, struct acpi_fadt *out)
 {
     const uint8_t *p = table;
@@ -151,9 +174,10 @@ err_t acpi_fadt_decode(const void *table, size_t length, struct acpi_fadt *out)
         return err;
     uint32_t flags = read32(p + 112);
     out->dsdt = read32(p + 40);
-    out->pm1a_control = read32(p + 64);
-    out->pm1b_control = read32(p + 68);
-    out->pm_timer_port = p[91] == 4 ? read32(p + 76) : 0;
+    out->pm1a_control = fadt_port(p, length, 64, 172);
+    out->pm1b_control = fadt_port(p, length, 68, 184);
+    out->pm_timer_port = p[91] == 4 ? fadt_port(p, length, 76, 208) : 0;
+    fadt_events(p, length, out);
     out->pm_timer_32bit = flags >> 8 & 1;
     if (length >= 129 && (flags >> 10 & 1)) {
         out->reset = address_at(p + 116);
@@ -186,6 +210,13 @@ err_t acpi_spcr_decode(const void *table, size_t length, struct acpi_spcr *out)
     if (!out->uart.address || out->uart.space > ACPI_IO || (p[36] > 1 && p[36] != 0x12))
         return E_NOT_SUPPORTED; /* 0 and 1: 16550 and its kin; 0x12: one with the stride in the address */
     out->stride = out->uart.space == ACPI_IO || out->uart.access <= 1 ? 1 : out->uart.access == 2 ? 2 : 4;
+    static const uint32_t bauds[8] = {[3] = 9600, [4] = 19200, [6] = 57600, [7] = 115200};
+    if (length > 58) {
+        out->isa_line = (p[52] & 1) && p[53] < 16 ? p[53] : 0;
+        out->baud = p[58] < 8 ? bauds[p[58]] : 0;
+    }
+    if (p[8] >= 4 && length >= 84 && read32(p + 80))
+        out->baud = read32(p + 80); /* the precise rate of revision 4 */
     return E_OK;
 }
 
@@ -224,4 +255,43 @@ bool acpi_s5_find(const void *table, size_t length, uint8_t *a_out, uint8_t *b_o
             return true;
     }
     return false;
+}
+
+static err_t dmar_structure(const uint8_t *e, size_t length, void (*visit)(const struct acpi_dmar_scope *scope))
+{
+    enum { UNIT = 0, RESERVED_MEMORY = 1, SCOPE_ENDPOINT = 1, SCOPE_BRIDGE = 2 };
+    uint16_t type = read16(e);
+    size_t at = type == UNIT ? 16 : 24;
+    if (type > RESERVED_MEMORY)
+        return E_OK;
+    if (length < at)
+        return E_BAD_MESSAGE;
+    struct acpi_dmar_scope scope = {.reserved_memory = type == RESERVED_MEMORY,
+                                    .all_others = type == UNIT && (e[4] & 1),
+                                    .segment = read16(e + 6),
+                                    .base = read64(e + 8),
+                                    .last = type == UNIT ? 0 : read64(e + 16)};
+    if (scope.all_others)
+        visit(&scope);
+    for (; at < length && !scope.all_others; at += e[at + 1]) {
+        if (at + 8 > length || e[at + 1] < 8 || at + e[at + 1] > length)
+            return E_BAD_MESSAGE;
+        scope.bus = e[at + 5];
+        scope.steps = (uint8_t)((e[at + 1] - 6) / 2);
+        scope.path = e + at + 6;
+        if (e[at] == SCOPE_ENDPOINT || e[at] == SCOPE_BRIDGE)
+            visit(&scope);
+    }
+    return E_OK;
+}
+
+err_t acpi_dmar_walk(const void *table, size_t length, void (*visit)(const struct acpi_dmar_scope *scope))
+{
+    const uint8_t *p = table;
+    err_t err = body(table, &length, "DMAR", 48);
+    for (size_t at = 48, bytes; err == E_OK && at + 4 <= length; at += bytes) {
+        bytes = read16(p + at + 2);
+        err = bytes < 4 || at + bytes > length ? E_BAD_MESSAGE : dmar_structure(p + at, bytes, visit);
+    }
+    return err;
 }

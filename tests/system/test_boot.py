@@ -90,7 +90,7 @@ def test_memory_sizes(memory):
 
 def test_old_machine_and_old_processor():
     boot_well(machine="pc")
-    assert "no source of entropy" in boot_well(cpu="qemu64")
+    assert "seeded from CPU timing jitter" in boot_well(cpu="qemu64")
 
 
 def test_without_serial_port():

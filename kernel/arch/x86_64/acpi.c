@@ -12,7 +12,7 @@
 
 #define BIOS_AREA     0xe0000u
 #define BIOS_AREA_END 0x100000u
-#define TABLES_MAX    64u
+#define TABLES_MAX    256u
 
 struct acpi acpi;
 
@@ -50,6 +50,8 @@ static err_t take(const char *name, const void *table, uint32_t length)
         acpi.has_spcr = err == E_OK;
         return err;
     }
+    if (memcmp(name, "DMAR", 4) == 0)
+        acpi.dmar = table;
     if (memcmp(name, "MCFG", 4) == 0)
         return acpi_mcfg_decode(table, length, &acpi.mcfg);
     if (memcmp(name, "HPET", 4) == 0)

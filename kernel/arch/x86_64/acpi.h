@@ -9,7 +9,8 @@ struct acpi {
     struct acpi_mcfg mcfg; /* count 0: none */
     struct acpi_fadt fadt;
     struct acpi_spcr spcr;
-    uint64_t hpet; /* 0: none */
+    uint64_t hpet;    /* 0: none */
+    const void *dmar; /* NULL: none */
     uint8_t s5_a, s5_b;
 };
 extern struct acpi acpi;

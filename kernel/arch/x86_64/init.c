@@ -1,4 +1,5 @@
 /* arch's part of the boot, level by level. */
+#include <kernel/bundle.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/mm.h>
@@ -10,6 +11,7 @@
 #include "machine.h"
 #include "paging.h"
 #include "pic.h"
+#include "power_button.h"
 #include "random.h"
 #include "rtc.h"
 #include "uart.h"
@@ -29,10 +31,12 @@ void arch_early_init(void)
 static void use_console_table(void)
 {
     const struct acpi_address *a = &acpi.spcr.uart;
+    if (!uart_answers(UART_COM1_PORT) && !config_get("agent"))
+        uart_use_ports(UART_COM2_PORT, 115200);
     if (!acpi.has_spcr)
         return;
     if (a->space == ACPI_IO && a->address <= 0xfff8)
-        uart_use_ports((uint16_t)a->address);
+        uart_use_ports((uint16_t)a->address, acpi.spcr.baud);
     else if (a->space == ACPI_MEMORY)
         uart_use_memory(kmap_device(a->address, 8 * acpi.spcr.stride), acpi.spcr.stride);
 }
@@ -49,5 +53,6 @@ static void arch_init(void)
     rtc_init();
     random_init();
     ioapic_init();
+    power_button_init();
 }
 INIT_HOOK(INIT_ARCH, arch_init);

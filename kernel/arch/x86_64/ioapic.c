@@ -45,7 +45,13 @@ static struct acpi_override isa_line(uint32_t isa)
     for (uint32_t i = 0; i < acpi.madt.override_count; i++)
         if (acpi.madt.overrides[i].isa == isa)
             return acpi.madt.overrides[i];
-    return (struct acpi_override){.line = isa, .isa = (uint8_t)isa};
+    bool sci = acpi.has_fadt && isa == acpi.fadt.sci_line;
+    return (struct acpi_override){.line = isa, .isa = (uint8_t)isa, .level = sci, .low_active = sci};
+}
+
+bool ioapic_carries_pci(uint32_t isa)
+{
+    return isa > 0 && isa < 16 && isa != acpi.fadt.sci_line && isa_line(isa).level;
 }
 
 static bool find_pin(uint32_t line, uint32_t *ioapic_out, uint32_t *pin_out)

@@ -1,17 +1,24 @@
-/* Device interrupt lines: a line is a vector on the boot CPU, fed by an MSI-X entry or an ISA line. */
+/* Device interrupt lines: a line is fed by an MSI-X entry, by MSI, by an ISA line or by a PCI pin. Messages are spread
+ * over the CPUs, a device to each. Where only ACPI's bytecode knows the route of a pin, a timer stands in for it. */
 #include <kernel/arch.h>
 #include <kernel/debug.h>
 #include <kernel/mm.h>
+#include <kernel/timer.h>
 
 #include "apic.h"
 #include "ioapic.h"
 #include "machine.h"
 #include "pci.h"
 
-#define MSIX_ENABLE        0x8000u
 #define MSIX_FUNCTION_MASK 0x4000u
 #define MSIX_ENTRY_MASKED  1u
-#define MSI_ADDRESS        0xfee00000u
+#define MSI_VECTORS        0x70u
+#define MSI_64_BIT         0x80u
+#define MSI_MASKABLE       0x100u
+#define POLL_NS            1000000u
+#define UNCLAIMED_MAX      1000u
+
+enum source { SOURCE_MSIX, SOURCE_MSI, SOURCE_ISA, SOURCE_PIN, SOURCE_TIMER };
 
 /* An MSI-X table entry. */
 struct msix_entry {
@@ -20,6 +27,7 @@ struct msix_entry {
 
 static struct line {
     struct device *device; /* NULL: free */
+    enum source source;
     volatile struct msix_entry *msix;
     uint32_t n;      /* of the device's interrupts */
     bool level;      /* masked while it is being served */
@@ -27,21 +35,17 @@ static struct line {
     bool masked;
 } lines[IRQ_LINES_MAX];
 
-static volatile struct msix_entry *tables[DEVICES_MAX]; /* mapped at first use, by device index */
+static struct timer poll_timer;
+static uint32_t unclaimed; /* pin interrupts in a row that no function admitted to */
 
-static volatile struct msix_entry *msix_table(const struct device *d)
+static volatile struct msix_entry *msix_table(struct device *d)
 {
-    for (uint32_t i = 0; i < device_count(); i++) {
-        if (device_get(i) != d)
-            continue;
-        if (!tables[i])
-            tables[i] = kmap_device(d->msix_table_phys, d->msix_table_bytes);
-        return tables[i];
-    }
-    panic("interrupt of a device that is in no list");
+    if (!d->msix_table)
+        d->msix_table = kmap_device(d->msix_table_phys, d->msix_table_bytes);
+    return d->msix_table;
 }
 
-static void msix_turn_on(const struct device *d)
+static void msix_turn_on(struct device *d)
 {
     uint32_t control = pci_read(d->pci_address, d->msix_capability + 2, 2);
     if (control & MSIX_ENABLE)
@@ -53,30 +57,98 @@ static void msix_turn_on(const struct device *d)
     pci_write(d->pci_address, d->msix_capability + 2, 2, (control | MSIX_ENABLE) & ~MSIX_FUNCTION_MASK);
 }
 
-static void set_masked(struct line *l, bool masked)
+static void poll_lines(struct timer *t)
 {
-    l->masked = masked;
-    if (l->msix)
-        l->msix->control = masked ? MSIX_ENTRY_MASKED : 0;
-    else
-        ioapic_mask_isa(l->device->legacy_line, masked);
+    for (uint32_t i = 0; i < IRQ_LINES_MAX; i++)
+        if (lines[i].device && lines[i].source == SOURCE_TIMER && !lines[i].masked)
+            irq_interrupt(i);
 }
 
-static err_t route_msix(struct line *l, struct device *d, uint32_t vector)
+static void set_masked(struct line *l, bool masked)
 {
-    uint32_t target = machine_cpus[0].apic_id;
-    if (target > 255)
-        return E_NOT_SUPPORTED; /* needs interrupt remapping */
-    pci_reset_finish(d);
-    uint32_t command = pci_read(d->pci_address, PCI_COMMAND, 2);
-    pci_write(d->pci_address, PCI_COMMAND, 2, command | PCI_COMMAND_MEMORY); /* the table lies in a BAR */
-    msix_turn_on(d);
-    l->msix = msix_table(d) + l->n;
+    const struct device *d = l->device;
+    l->masked = masked;
+    if (l->source == SOURCE_MSIX)
+        l->msix->control = masked ? MSIX_ENTRY_MASKED : 0;
+    else if (l->source == SOURCE_MSI)
+        pci_change(d->pci_address, d->msi_capability + 2, MSI_ENABLE, !masked);
+    else if (l->source == SOURCE_PIN)
+        pci_change(d->pci_address, PCI_COMMAND, PCI_COMMAND_NO_INTX, masked);
+    else if (l->source == SOURCE_ISA)
+        ioapic_mask_isa(d->legacy_line, masked);
+    else if (!masked && !poll_timer.armed)
+        timer_arm(&poll_timer, time_now_ns() + POLL_NS, poll_lines);
+}
+
+/* 0: no CPU can be reached without interrupt remapping. */
+static uint32_t message_address(const struct device *d)
+{
+    uint32_t place = 0;
+    while (device_get(place) != d)
+        place++;
+    for (uint32_t i = 0; i < machine_cpu_count; i++) {
+        uint32_t target = machine_cpus[(place + i) % machine_cpu_count].apic_id;
+        if (target < 255)
+            return MSI_ADDRESS | target << 12;
+    }
+    return 0;
+}
+
+static void route_msix(struct line *l, uint32_t address, uint32_t vector)
+{
+    msix_turn_on(l->device);
+    l->source = SOURCE_MSIX;
+    l->msix = msix_table(l->device) + l->n;
     set_masked(l, true);
-    l->msix->address = MSI_ADDRESS | target << 12;
+    l->msix->address = address;
     l->msix->address_high = 0;
     l->msix->data = vector;
-    return E_OK;
+}
+
+static void route_msi(struct line *l, uint32_t address, uint32_t vector)
+{
+    uint32_t function = l->device->pci_address, at = l->device->msi_capability;
+    uint32_t control = pci_read(function, at + 2, 2), data = at + (control & MSI_64_BIT ? 12 : 8);
+    l->source = SOURCE_MSI;
+    pci_change(function, at + 2, MSI_ENABLE | MSI_VECTORS, false);
+    pci_write(function, at + 4, 4, address);
+    if (control & MSI_64_BIT)
+        pci_write(function, at + 8, 4, 0);
+    pci_write(function, data, 2, vector);
+    if (control & MSI_MASKABLE)
+        pci_write(function, data + 4, 4, 0);
+}
+
+static void route_timer(struct line *l)
+{
+    l->source = SOURCE_TIMER;
+    l->level = true;
+    klog("devices: no interrupt route for the device at %x; it is polled every millisecond", l->device->info.location);
+}
+
+/* Pins are shared, so the controller's line stays open and each function is masked in its command register. */
+static bool route_pin(struct line *l)
+{
+    const struct device *d = l->device;
+    bool maskable = pci_read(d->pci_address, PCI_COMMAND, 2) & PCI_COMMAND_NO_INTX;
+    if (!maskable || unclaimed >= UNCLAIMED_MAX || !ioapic_carries_pci(d->legacy_line) ||
+        !ioapic_route_isa(d->legacy_line, VECTOR_PCI_PINS, machine_cpus[0].apic_id, &l->level))
+        return false;
+    l->source = SOURCE_PIN;
+    ioapic_mask_isa(d->legacy_line, false);
+    return true;
+}
+
+static void route_pci(struct line *l, uint32_t vector)
+{
+    uint32_t address = message_address(l->device);
+    device_decode_memory(l->device); /* the MSI-X table lies in a BAR */
+    if (address && l->device->msix_capability)
+        route_msix(l, address, vector);
+    else if (address && l->device->msi_capability)
+        route_msi(l, address, vector);
+    else if (!route_pin(l))
+        route_timer(l);
 }
 
 static bool is_routed(const struct device *d, uint32_t n)
@@ -99,15 +171,12 @@ err_t device_irq_route(struct device *d, uint32_t n, uint32_t *line_out)
     if (line == IRQ_LINES_MAX)
         return E_FULL;
     struct line *l = &lines[line];
-    *l = (struct line){.n = n, .masked = true};
-    if (d->info.kind == DEVICE_PCI) {
-        err_t err = route_msix(l, d, VECTOR_DEVICES + line);
-        if (err)
-            return err;
-    } else if (!ioapic_route_isa(d->legacy_line, VECTOR_DEVICES + line, machine_cpus[0].apic_id, &l->level)) {
-        return E_NOT_SUPPORTED;
-    }
-    l->device = d;
+    *l = (struct line){.device = d, .source = SOURCE_ISA, .n = n, .masked = true};
+    if (d->info.kind == DEVICE_PCI)
+        route_pci(l, VECTOR_DEVICES + line);
+    else if (!d->legacy_line ||
+             !ioapic_route_isa(d->legacy_line, VECTOR_DEVICES + line, machine_cpus[0].apic_id, &l->level))
+        route_timer(l);
     *line_out = line;
     return E_OK;
 }
@@ -140,6 +209,33 @@ void irq_interrupt(uint32_t line)
         set_masked(l, true);
     l->unanswered = true;
     irq_deliver(line);
+}
+
+/* A device without a driver holds a line down. */
+static void abandon_pins(void)
+{
+    for (uint32_t isa = 0; isa < 16; isa++)
+        if (ioapic_carries_pci(isa))
+            ioapic_mask_isa(isa, true);
+    for (struct line *l = lines; l < lines + IRQ_LINES_MAX; l++)
+        if (l->device && l->source == SOURCE_PIN)
+            route_timer(l);
+    poll_lines(&poll_timer);
+}
+
+void irq_pins_interrupt(void)
+{
+    unclaimed++;
+    for (uint32_t i = 0; i < IRQ_LINES_MAX; i++) {
+        const struct line *l = &lines[i];
+        if (l->source != SOURCE_PIN || l->masked ||
+            !(pci_read(l->device->pci_address, PCI_STATUS, 2) & PCI_STATUS_INTERRUPT))
+            continue;
+        unclaimed = 0;
+        irq_interrupt(i);
+    }
+    if (unclaimed == UNCLAIMED_MAX)
+        abandon_pins();
 }
 
 void irq_quiet_device(const struct device *d)

@@ -72,6 +72,9 @@ enum {
     VECTOR_TIMER = 0xf0,
     VECTOR_RESCHEDULE = 0xf1,
     VECTOR_FLUSH = 0xf2,
+    VECTOR_PCI_PINS = 0xf3,
+    VECTOR_ACPI = 0xf4,
+    VECTOR_IOMMU = 0xf5,
     VECTOR_SPURIOUS = 0xff,
     VECTOR_SYSCALL = 0x100 /* in trap_frame.vector: not an interrupt */
 };

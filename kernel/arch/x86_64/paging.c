@@ -188,6 +188,8 @@ static void *map_window(uint64_t phys, size_t bytes, uint32_t flags)
 {
     static uint64_t next = DEVICE_WINDOW;
     uint64_t offset = phys % PAGE_BYTES, span = (offset + bytes + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1), virt = next;
+    if (fits_large(0, phys, span))
+        virt = next = (next + LARGE_BYTES - 1) & ~(LARGE_BYTES - 1);
     if (span > DEVICE_WINDOW_END - next ||
         !paging_map(virt, phys - offset, span, pte_bits(PAGE_READ | PAGE_WRITE | flags)))
         panic("no room to map %zu bytes of device memory at %lx", bytes, phys);

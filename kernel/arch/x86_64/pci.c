@@ -2,6 +2,7 @@
 
 #include <base/mem.h>
 #include <kernel/arch.h>
+#include <kernel/bundle.h>
 #include <kernel/debug.h>
 #include <kernel/mm.h>
 
@@ -15,24 +16,21 @@
 #define HEADER_BRIDGE    1
 #define CAP_MSIX         0x11
 
-/* Memory-mapped configuration space, a bus at a time, mapped when first used. */
-static volatile uint8_t *bus_windows[256];
-static bool bus_tried[256];
-
+/* The memory-mapped configuration space of a bus; NULL: it has none. An MCFG area is mapped when first used. */
 static volatile uint8_t *window(uint32_t address)
 {
-    uint32_t bus = address >> 8 & 0xff;
-    if (address >> 16) /* one segment is what this kernel looks at */
-        return NULL;
-    if (bus_tried[bus])
-        return bus_windows[bus];
-    bus_tried[bus] = true;
+    static volatile uint8_t *areas[ACPI_ECAMS_MAX];
+    uint64_t bus = address >> 8 & 0xff;
     for (uint32_t i = 0; i < acpi.mcfg.count; i++) {
         const struct acpi_ecam *e = &acpi.mcfg.areas[i];
-        if (e->segment == 0 && bus >= e->first_bus && bus <= e->last_bus)
-            bus_windows[bus] = kmap_device(e->base + (uint64_t)bus * BUS_BYTES, BUS_BYTES);
+        if (e->segment != address >> 16 || bus < e->first_bus || bus > e->last_bus)
+            continue;
+        if (!areas[i])
+            areas[i] = kmap_device(e->base + (uint64_t)e->first_bus * BUS_BYTES,
+                                   (e->last_bus + 1ull - e->first_bus) * BUS_BYTES);
+        return areas[i] + (bus - e->first_bus) * BUS_BYTES;
     }
-    return bus_windows[bus];
+    return NULL;
 }
 
 static volatile uint8_t *mapped(uint32_t address, uint32_t offset)
@@ -50,8 +48,8 @@ static uint16_t select(uint32_t address, uint32_t offset)
 
 static bool in_reach(uint32_t address, uint32_t offset, uint32_t width)
 {
-    uint32_t limit = window(address) ? CONFIG_BYTES : CONFIG_BYTES_OLD;
-    return (width == 1 || width == 2 || width == 4) && offset % width == 0 && offset <= limit - width;
+    uint32_t limit = window(address) ? CONFIG_BYTES : address >> 16 ? 0 : CONFIG_BYTES_OLD;
+    return (width == 1 || width == 2 || width == 4) && offset % width == 0 && offset < limit;
 }
 
 uint32_t pci_read(uint32_t address, uint32_t offset, uint32_t width)
@@ -79,6 +77,12 @@ void pci_write(uint32_t address, uint32_t offset, uint32_t width, uint32_t value
         m ? (void)(*(volatile uint32_t *)m = value) : port_out32(port, value);
 }
 
+void pci_change(uint32_t address, uint32_t offset, uint32_t bits, bool set)
+{
+    uint32_t value = pci_read(address, offset, 2);
+    pci_write(address, offset, 2, set ? value | bits : value & ~bits);
+}
+
 uint32_t pci_capability(uint32_t address, uint8_t id)
 {
     if (!(pci_read(address, PCI_STATUS, 2) & PCI_STATUS_CAPABILITIES))
@@ -94,36 +98,45 @@ uint32_t pci_capability(uint32_t address, uint8_t id)
 
 /* ---- finding functions ---- */
 
-static uint64_t buses_seen[4];
+static uint32_t alias_bridges[256]; /* by bus, for the segment that is being scanned */
 
-static void scan_bus(uint32_t bus, void (*found)(uint32_t address));
-
-static void scan_bridge(uint32_t address, void (*found)(uint32_t address))
+static bool is_conventional_bridge(uint32_t address)
 {
-    uint32_t command = pci_read(address, PCI_COMMAND, 2);
-    pci_write(address, PCI_COMMAND, 2, command | PCI_COMMAND_IO | PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER);
-    scan_bus(pci_read(address, PCI_SECONDARY_BUS, 1), found);
+    enum { EXPRESS_TO_PCI = 7 };
+    uint32_t express = pci_capability(address, PCI_CAP_EXPRESS);
+    return !express || (pci_read(address, express + 2, 2) >> 4 & 15) == EXPRESS_TO_PCI;
 }
 
-static bool scan_function(uint32_t address, void (*found)(uint32_t address))
+static void open_bridge(uint32_t address)
 {
-    if (pci_read(address, PCI_VENDOR, 2) == 0xffff)
+    uint32_t bus = address >> 8 & 0xff, secondary = pci_read(address, PCI_SECONDARY_BUS, 1);
+    pci_change(address, PCI_COMMAND, PCI_COMMAND_IO | PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER | PCI_COMMAND_NO_INTX,
+               true);
+    if (secondary > bus)
+        alias_bridges[secondary] = alias_bridges[bus]                ? alias_bridges[bus]
+                                   : is_conventional_bridge(address) ? address
+                                                                     : 0;
+}
+
+static bool scan_function(uint32_t address, pci_found *found)
+{
+    uint32_t vendor = pci_read(address, PCI_VENDOR, 2) & 0xffff;
+    if (vendor == 0xffff || vendor == 0)
         return false;
     uint32_t header = pci_read(address, PCI_HEADER, 1) & 0x7f;
     if (header == HEADER_BRIDGE)
-        scan_bridge(address, found);
+        open_bridge(address);
     else if (header == 0)
-        found(address);
+        found(address, alias_bridges[address >> 8 & 0xff]);
     return true;
 }
 
-static void scan_bus(uint32_t bus, void (*found)(uint32_t address))
+/* Only ACPI's bytecode lists the root buses, so every bus number is tried. */
+static void scan_buses(uint32_t segment, uint32_t first, uint32_t last, pci_found *found)
 {
-    if (buses_seen[bus / 64] >> (bus % 64) & 1) /* a bridge that was never set up, or a loop */
-        return;
-    buses_seen[bus / 64] |= 1ull << (bus % 64);
-    for (uint32_t device = 0; device < 32; device++) {
-        uint32_t address = bus << 8 | device << 3;
+    memset(alias_bridges, 0, sizeof alias_bridges);
+    for (uint32_t slot = first * 32; slot < (last + 1) * 32; slot++) {
+        uint32_t address = segment << 16 | slot << 3;
         if (!scan_function(address, found) || !(pci_read(address, PCI_HEADER, 1) & 0x80))
             continue;
         for (uint32_t function = 1; function < 8; function++)
@@ -131,17 +144,12 @@ static void scan_bus(uint32_t bus, void (*found)(uint32_t address))
     }
 }
 
-void pci_scan(void (*found)(uint32_t address))
+void pci_scan(pci_found *found)
 {
-    memset(buses_seen, 0, sizeof buses_seen);
-    scan_bus(0, found);
-    if (!(pci_read(0, PCI_HEADER, 1) & 0x80))
-        return;
-    for (uint32_t function = 1; function < 8;
-         function++) /* a host bridge with several functions: function n is bus n */
-        if (pci_read(function, PCI_VENDOR, 2) != 0xffff && pci_read(function, PCI_CLASS, 1) == 6 &&
-            pci_read(function, PCI_SUBCLASS, 1) == 0)
-            scan_bus(function, found);
+    scan_buses(0, 0, 255, found); /* by I/O ports where MCFG does not cover it */
+    for (const struct acpi_ecam *e = acpi.mcfg.areas; e < acpi.mcfg.areas + acpi.mcfg.count; e++)
+        if (e->segment != 0)
+            scan_buses(e->segment, e->first_bus, e->last_bus, found);
 }
 
 /* ---- describing one ---- */
@@ -187,10 +195,25 @@ static void describe_msix(uint32_t address, struct device *d)
     uint64_t offset = table & ~7u;
     if (bar >= DEVICE_BARS || offset + vectors * 16ull > d->info.bar_bytes[bar])
         return; /* it points outside of its own memory */
-    d->msix_capability = at;
     d->msix_table_phys = d->bar_phys[bar] + offset;
     d->msix_table_bytes = vectors * 16ull;
+    pci_change(address, at + 2, MSIX_ENABLE, false);
+    if (config_restricts("nomsix"))
+        return;
+    d->msix_capability = at;
     d->info.irqs = vectors;
+}
+
+/* MSI-X if the function has it, else MSI, else its pin. */
+static void describe_interrupts(uint32_t address, struct device *d)
+{
+    uint32_t msi = pci_capability(address, PCI_CAP_MSI);
+    if (msi)
+        pci_change(address, msi + 2, MSI_ENABLE, false);
+    d->msi_capability = config_restricts("nomsi") ? 0 : msi;
+    d->legacy_line = pci_read(address, PCI_INTERRUPT_PIN, 1) ? pci_read(address, PCI_INTERRUPT_LINE, 1) : 0;
+    d->info.irqs = 1;
+    describe_msix(address, d);
 }
 
 void pci_describe(uint32_t address, struct device *d)
@@ -212,6 +235,6 @@ void pci_describe(uint32_t address, struct device *d)
     pci_write(address, PCI_COMMAND, 2, command & ~(PCI_COMMAND_IO | PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER));
     for (uint32_t n = 0; n < DEVICE_BARS;)
         n += describe_bar(address, d, n);
-    describe_msix(address, d);
+    describe_interrupts(address, d);
     pci_write(address, PCI_COMMAND, 2, command & ~PCI_COMMAND_MASTER);
 }

@@ -16,25 +16,36 @@ enum {
     PCI_HEADER = 0x0e,
     PCI_BAR0 = 0x10,
     PCI_SECONDARY_BUS = 0x19,
+    PCI_SUBORDINATE_BUS = 0x1a,
     PCI_SUBSYSTEM_VENDOR = 0x2c,
     PCI_SUBSYSTEM = 0x2e,
-    PCI_CAPABILITIES = 0x34
+    PCI_CAPABILITIES = 0x34,
+    PCI_INTERRUPT_LINE = 0x3c,
+    PCI_INTERRUPT_PIN = 0x3d
 };
+enum { PCI_CAP_POWER = 1, PCI_CAP_MSI = 5, PCI_CAP_EXPRESS = 0x10 };
 
 #define PCI_COMMAND_IO          0x001u
 #define PCI_COMMAND_MEMORY      0x002u
 #define PCI_COMMAND_MASTER      0x004u
 #define PCI_COMMAND_NO_INTX     0x400u
+#define PCI_STATUS_INTERRUPT    0x08u
 #define PCI_STATUS_CAPABILITIES 0x10u
+#define MSI_ENABLE              1u
+#define MSIX_ENABLE             0x8000u
+#define MSI_ADDRESS             0xfee00000u
 
 uint32_t pci_read(uint32_t address, uint32_t offset, uint32_t width);
 void pci_write(uint32_t address, uint32_t offset, uint32_t width, uint32_t value);
+/* Sets or clears bits of a 16-bit register. */
+void pci_change(uint32_t address, uint32_t offset, uint32_t bits, bool set);
 /* Offset of a capability; 0: it has none. */
 uint32_t pci_capability(uint32_t address, uint8_t id);
 
-/* Calls found() for every endpoint behind every bridge; bridges are opened for memory, I/O and bus masters below them.
- */
-void pci_scan(void (*found)(uint32_t address));
+/* Calls found() for every endpoint of every bus and segment, with its struct device's alias_bridge. Bridges are opened
+ * for memory, I/O and bus masters below them. */
+typedef void pci_found(uint32_t address, uint32_t alias_bridge);
+void pci_scan(pci_found *found);
 /* Function-level reset, if it has one; and what makes it usable again. */
 void pci_reset_begin(struct device *d);
 void pci_reset_finish(struct device *d);

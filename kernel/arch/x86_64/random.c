@@ -32,6 +32,37 @@ static bool hardware_words(uint64_t words[WORDS])
     return differ;
 }
 
+/* The time of a short, fixed walk through memory, which varies with the state of caches, pipelines and buses. */
+static uint64_t timing_sample(void)
+{
+    static volatile uint8_t memory[8192];
+    static uint32_t at;
+    uint64_t start = rdtsc();
+    for (uint32_t i = 0; i < 128; i++)
+        memory[(at += 67) % sizeof memory]++;
+    (void)cpuid(0, 0); /* waits for the stores */
+    return rdtsc() - start;
+}
+
+/* The last resort. A sample is credited with 1/32 bit, and only if its first and second differences are not zero.
+ * False: too few were, as under an emulator that counts instructions. */
+static bool add_timing_jitter(struct sha256 *mix)
+{
+    enum { SAMPLES_NEEDED = 256 * 32, SAMPLES_MAX = 8 * SAMPLES_NEEDED };
+    uint64_t previous = 0, previous_change = 0;
+    uint32_t credited = 0;
+    for (uint32_t n = 0; n < SAMPLES_MAX && credited < SAMPLES_NEEDED; n++) {
+        uint64_t sample = timing_sample(), change = sample - previous;
+        sha256_add(mix, &sample, sizeof sample);
+        credited += change != 0 && change != previous_change && change != -previous_change;
+        previous = sample;
+        previous_change = change;
+    }
+    if (credited == SAMPLES_NEEDED)
+        klog("random: no RDRAND and no firmware seed; seeded from CPU timing jitter");
+    return credited == SAMPLES_NEEDED;
+}
+
 void random_init(void)
 {
     struct boot_info *info = boot_info_edit();
@@ -44,9 +75,9 @@ void random_init(void)
     sha256_add(&mix, words, sizeof words);
     sha256_add(&mix, info->uuid, sizeof info->uuid);
     sha256_add(&mix, &tsc, sizeof tsc);
+    ready = info->has_seed || hardware || add_timing_jitter(&mix);
     sha256_end(&mix, key);
     drbg_init(&generator, key);
-    ready = info->has_seed || hardware;
     memset(info->seed, 0, sizeof info->seed);
     memset(key, 0, sizeof key);
     if (!ready)

@@ -12,7 +12,9 @@
 #include "cpu.h"
 #include "layout.h"
 #include "machine.h"
+#include "machine_check.h"
 #include "paging.h"
+#include "tsc_sync.h"
 
 #define LOW_FIRST      0x1000u
 #define LOW_END        0xa0000u
@@ -101,8 +103,10 @@ static bool wake(struct machine_cpu *m, uint64_t page)
         clock_spin_us(INIT_WAIT_US);
         return false;
     }
-    while (!m->online) /* it is here, and has a few steps to go */
+    while (!m->online) { /* it is here, and has a few steps to go */
+        tsc_sync_answer();
         cpu_relax();
+    }
     return true;
 }
 
@@ -151,7 +155,7 @@ static void smp_init(void)
         }
         start_one(page, acpi.madt.apic_ids[i]);
     }
-    klog("cpu: %u of %u run", machine_cpu_count, acpi.madt.cpu_count);
+    klog("cpu: %u of %u run", machine_cpu_count, acpi.madt.cpu_count + acpi.madt.cpus_left_out);
 }
 INIT_HOOK(INIT_CPUS, smp_init);
 
@@ -166,10 +170,12 @@ void cpu_start(uint32_t index)
     syscall_init();
     fpu_init();
     apic_init_cpu();
+    tsc_sync();
     timer_init_cpu();
     kernel_lock();
     machine_cpu_count++;
     sched_cpu_init();
+    machine_check_init_cpu();
     m->online = 1;
     kernel_unlock();
     sched_idle();

@@ -7,9 +7,12 @@
 #include "features.h"
 #include "flush.h"
 #include "fpu.h"
+#include "iommu.h"
 #include "layout.h"
 #include "machine.h"
+#include "machine_check.h"
 #include "paging.h"
+#include "power_button.h"
 
 enum {
     DIVIDE = 0,
@@ -179,6 +182,12 @@ static void interrupt(struct trap_frame *f)
         timer_interrupt();
     else if (f->vector >= VECTOR_DEVICES && f->vector < VECTOR_TIMER)
         irq_interrupt((uint32_t)f->vector - VECTOR_DEVICES);
+    else if (f->vector == VECTOR_PCI_PINS)
+        irq_pins_interrupt();
+    else if (f->vector == VECTOR_ACPI)
+        power_button_interrupt();
+    else if (f->vector == VECTOR_IOMMU)
+        iommu_interrupt();
     apic_end();
     sched_check();
     kernel_unlock();
@@ -208,6 +217,8 @@ void trap_dispatch_paranoid(struct trap_frame *f)
         exception(f);
         return;
     }
+    if (f->vector == MACHINE_CHECK)
+        machine_check_panic(f);
     kernel_fault(f, cr2_read());
 }
 

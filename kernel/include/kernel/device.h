@@ -3,8 +3,9 @@
 
 #include <abi/info.h>
 
-#define DEVICES_MAX   64u
-#define IRQ_LINES_MAX 192u
+#define PCI_DEVICES_MAX 1024u
+#define DEVICES_MAX     (PCI_DEVICES_MAX + 8u) /* the consoles always fit */
+#define IRQ_LINES_MAX   192u
 
 /* A machine device found at boot. Lives for ever. */
 struct device {
@@ -15,9 +16,23 @@ struct device {
     uint32_t msix_capability;  /* offset in configuration space; 0: none */
     uint32_t pci_address;      /* for arch's configuration accessors */
     uint16_t port_base;
-    uint32_t legacy_line; /* ISA interrupt, e.g. 4 for COM1 */
+    uint32_t legacy_line; /* ISA interrupt, e.g. 4 for COM1; 0: none */
     bool in_use;          /* a Device handle was opened and is alive */
     uint32_t epoch;       /* counts device_object_quiet(): what it was told before holds no more */
+
+    /* The rest belongs to arch. */
+    volatile struct msix_entry *msix_table; /* mapped at first use */
+    uint32_t msi_capability;
+    bool is_console_uart; /* its registers may be memory-mapped */
+    struct pci_saved {
+        uint64_t ready_ns; /* when the reset is over; 0: none is in progress */
+        bool used;         /* enabled since power-on or its last reset */
+        uint32_t header[16];
+        uint16_t express[3];
+    } reset;
+    uint32_t alias_bridge; /* the topmost conventional PCI bridge above it, which hides its requester id; 0: none */
+    struct iommu_domain *domain; /* NULL: its DMA is not translated */
+    struct dma_range *dma_ranges;
 };
 
 uint32_t device_count(void);
@@ -30,6 +45,10 @@ void device_decode_memory(struct device *d);
 /* Bus mastering off, MSI-X masked, function-level reset where it has one: before its pages are given back. */
 void device_quiet(struct device *d);
 void device_object_quiet(struct device *d); /* in object/: device_quiet, and its DMA Memory is forgotten */
+/* Lets the device reach these pages, at their physical addresses, until it is next quieted. */
+err_t device_dma_allow(struct device *d, uint64_t phys, uint64_t pages);
+/* True if an IOMMU confines every device. */
+bool device_dma_protected(void);
 /* A free interrupt line routed to vector n of the device; masked. E_FULL when none. */
 err_t device_irq_route(struct device *d, uint32_t n, uint32_t *line_out);
 void irq_line_open(uint32_t line); /* it may interrupt: for the first time, or again after it was served */

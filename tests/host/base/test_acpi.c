@@ -3,7 +3,7 @@
 #include <test/check.h>
 #include <test/random.h>
 
-static uint8_t table[1024];
+static uint8_t table[8192];
 static size_t used;
 
 static void put(uint64_t value, size_t bytes)
@@ -96,16 +96,16 @@ static void test_madt_damaged(void)
 
 static void test_many_cpus(void)
 {
-    static uint8_t big[4096];
+    static uint8_t big[8192];
     struct acpi_madt m;
     begin_madt();
-    for (uint32_t i = 0; i < 70; i++)
-        put_cpu(i, 1);
+    for (uint32_t i = 0; i < 300; i++)
+        put_x2_cpu(i, 1);
     finish();
     memcpy(big, table, used);
     CHECK_EQUAL(acpi_madt_decode(big, used, &m), E_OK);
     CHECK_EQUAL(m.cpu_count, ACPI_CPUS_MAX);
-    CHECK_EQUAL(m.cpus_left_out, 70 - ACPI_CPUS_MAX);
+    CHECK_EQUAL(m.cpus_left_out, 300 - ACPI_CPUS_MAX);
 }
 
 static void test_mcfg(void)
@@ -157,13 +157,56 @@ static void test_rsdp(void)
     CHECK_EQUAL(acpi_rsdp_decode(p, 19, &r), E_BAD_MESSAGE);
 }
 
+static void test_extended_fadt_fields(void)
+{
+    struct acpi_fadt f;
+    begin("FACP");
+    table[88] = table[91] = 4;
+    used = 64, put(0x404, 4), put(0x504, 4);
+    used = 148, put(ACPI_IO, 4), put(0x1800, 8);
+    used = 172, put(ACPI_IO, 4), put(0x1804, 8);
+    used = 208, put(ACPI_IO, 4), put(0x1808, 8);
+    finish();
+    CHECK_EQUAL(acpi_fadt_decode(table, used, &f), E_OK);
+    CHECK(f.pm1a_control == 0x1804 && f.pm1b_control == 0x504 && f.pm_timer_port == 0x1808);
+    CHECK(f.pm1_event[0] == 0x1800 && f.fixed_power_button);
+}
+
+static struct acpi_dmar_scope scopes[4];
+static uint32_t scope_count;
+
+static void note_scope(const struct acpi_dmar_scope *scope)
+{
+    scopes[scope_count++ % 4] = *scope;
+}
+
+static void test_dmar(void)
+{
+    begin("DMAR");
+    used = 48;
+    put(0, 2), put(26, 2), put(0, 2), put(1, 2), put(0xfed90000, 8); /* a unit on segment 1 */
+    put(1, 1), put(10, 1), put(0, 3), put(0x80, 1), put(0x0102, 2), put(0, 2);
+    put(0, 2), put(16, 2), put(1, 2), put(0, 2), put(0xfed91000, 8);  /* the catch-all unit */
+    put(1, 2), put(32, 2), put(0, 4), put(0x7000, 8), put(0x8fff, 8); /* reserved memory */
+    put(1, 1), put(8, 1), put(0, 4), put(0x14, 2);
+    finish();
+    CHECK_EQUAL(acpi_dmar_walk(table, used, note_scope), E_OK);
+    CHECK_EQUAL(scope_count, 3);
+    CHECK(scopes[0].segment == 1 && scopes[0].bus == 0x80 && scopes[0].steps == 2 && scopes[0].path[0] == 2);
+    CHECK(scopes[1].all_others && scopes[1].base == 0xfed91000);
+    CHECK(scopes[2].reserved_memory && scopes[2].last == 0x8fff && scopes[2].path[0] == 0x14);
+    table[used - 7] = 10; /* the last scope reaches past its structure */
+    finish();
+    CHECK_EQUAL(acpi_dmar_walk(table, used, note_scope), E_BAD_MESSAGE);
+}
+
 /* Sealed noise: checksums are right, contents are not. Reading outside of the table stops the sanitizer. */
 static void test_noise(void)
 {
-    static const char *const names[] = {"APIC", "FACP", "MCFG", "HPET", "SPCR"};
+    static const char *const names[] = {"APIC", "FACP", "MCFG", "HPET", "SPCR", "DMAR"};
     struct random r = {7};
     for (int round = 0; round < 20000; round++) {
-        begin(names[round % 5]);
+        begin(names[round % 6]);
         for (size_t n = random_below(&r, 300); n > 0; n--)
             put(random_below(&r, 4) ? random_below(&r, 20) : random_below(&r, 256), 1);
         finish();
@@ -177,6 +220,7 @@ static void test_noise(void)
         acpi_hpet_decode(exact, used, &address);
         acpi_spcr_decode(exact, used, &(struct acpi_spcr){0});
         acpi_s5_find(exact, used, &a, &b);
+        acpi_dmar_walk(exact, used, note_scope);
         free(exact);
     }
 }
@@ -189,6 +233,8 @@ int main(void)
     RUN(test_mcfg);
     RUN(test_soft_off);
     RUN(test_rsdp);
+    RUN(test_extended_fadt_fields);
+    RUN(test_dmar);
     RUN(test_noise);
     return 0;
 }

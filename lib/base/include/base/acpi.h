@@ -5,10 +5,10 @@
 
 #include <abi/types.h>
 
-#define ACPI_CPUS_MAX      64u
-#define ACPI_IOAPICS_MAX   8u
+#define ACPI_CPUS_MAX      256u
+#define ACPI_IOAPICS_MAX   32u
 #define ACPI_OVERRIDES_MAX 16u
-#define ACPI_ECAMS_MAX     8u
+#define ACPI_ECAMS_MAX     64u
 #define ACPI_HEADER_BYTES  36u
 #define ACPI_RSDP_BYTES    36u
 
@@ -64,7 +64,13 @@ struct acpi_fadt {
     uint64_t dsdt;
     uint32_t pm_timer_port; /* 0: none */
     bool pm_timer_32bit;
-    uint32_t pm1a_control, pm1b_control; /* ports; 0: none */
+    uint32_t pm1a_control, pm1b_control;   /* ports; 0: none */
+    uint32_t pm1_event[2], gpe[2];         /* ports of status registers; the enable registers follow. 0: none */
+    uint8_t pm1_event_bytes, gpe_bytes[2]; /* of both halves */
+    uint32_t smi_command;                  /* port that takes acpi_enable; 0: always in ACPI mode */
+    uint8_t acpi_enable;
+    uint16_t sci_line;
+    bool fixed_power_button;
     bool has_reset;
     struct acpi_address reset;
     uint8_t reset_value;
@@ -76,10 +82,24 @@ err_t acpi_hpet_decode(const void *table, size_t length, uint64_t *address_out);
 
 struct acpi_spcr {
     struct acpi_address uart;
-    uint32_t stride; /* bytes between registers */
+    uint32_t stride;  /* bytes between registers */
+    uint32_t baud;    /* 0: as the firmware left it */
+    uint8_t isa_line; /* 0: none is named */
 };
 /* E_NOT_SUPPORTED: the console is no 16550. */
 err_t acpi_spcr_decode(const void *table, size_t length, struct acpi_spcr *out);
 
 /* Values for SLP_TYP of soft-off, found in the DSDT's bytes without interpreting them. False: not found. */
 bool acpi_s5_find(const void *table, size_t length, uint8_t *a_out, uint8_t *b_out);
+
+/* One device scope of the DMAR table (VT-d specification, chapter 8), with the structure that it belongs to. */
+struct acpi_dmar_scope {
+    bool reserved_memory; /* base..last must stay reachable; otherwise `base` is a remapping unit's registers */
+    bool all_others;      /* every device of the segment that no other unit names; there is no path */
+    uint16_t segment;
+    uint64_t base, last;
+    uint8_t bus, steps;
+    const uint8_t *path; /* a device and a function number per step */
+};
+/* Calls `visit` for each scope of PCI devices, in table order. */
+err_t acpi_dmar_walk(const void *table, size_t length, void (*visit)(const struct acpi_dmar_scope *scope));

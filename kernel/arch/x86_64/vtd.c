@@ -1,0 +1,193 @@
+/* VT-d registers and translation tables. Mappings change only when a driver starts or ends, so every change is followed
+ * by a global invalidation through registers. */
+#include "vtd.h"
+
+#include <kernel/debug.h>
+#include <kernel/mm.h>
+
+#include "machine.h"
+#include "paging.h"
+#include "pci.h"
+
+enum {
+    VERSION = 0x00,
+    CAPABILITIES = 0x08,
+    EXTENDED = 0x10,
+    COMMAND = 0x18,
+    STATUS = 0x1c,
+    ROOT_ADDRESS = 0x20,
+    CONTEXT_COMMAND = 0x28,
+    FAULT_STATUS = 0x34,
+    FAULT_CONTROL = 0x38,
+    FAULT_DATA = 0x3c,
+    FAULT_ADDRESS = 0x40,
+    PROTECTED_MEMORY = 0x64,
+    REGISTER_BYTES = 0x5000
+};
+enum {
+    CAP_WRITE_BUFFER = 1 << 4,
+    CAP_PROTECTED_MEMORY = 3 << 5,
+    CAP_3_LEVELS = 1 << 9,
+    CAP_4_LEVELS = 1 << 10,
+    EXTENDED_COHERENT = 1
+};
+enum { PRESENT = 1, READ_WRITE = 3, FAULT_OVERFLOW = 1, FAULTS_LOGGED_MAX = 64, VERSION_QUEUE_ONLY = 6 };
+
+#define TRANSLATE           (1u << 31)
+#define SET_ROOT            (1u << 30)
+#define FLUSH_WRITE_BUFFER  (1u << 27)
+#define QUEUED_INVALIDATION (1u << 26)
+#define REMAP_INTERRUPTS    (1u << 25)
+#define LASTING_COMMANDS    0x96ffffffu
+#define TOP_BIT             (1u << 31) /* busy, valid or masked, depending on the register */
+#define INVALIDATE_CONTEXTS (1ull << 63 | 1ull << 61)
+#define INVALIDATE_IOTLB    (1ull << 63 | 1ull << 60 | 3ull << 48) /* globally, draining reads and writes */
+#define WAIT_NS             1000000000u
+
+static volatile uint32_t *reg32(const struct vtd_unit *u, uint64_t offset)
+{
+    return (volatile uint32_t *)(u->registers + offset);
+}
+
+static volatile uint64_t *reg64(const struct vtd_unit *u, uint64_t offset)
+{
+    return (volatile uint64_t *)(u->registers + offset);
+}
+
+static bool wait_for(const struct vtd_unit *u, uint64_t offset, uint32_t bit, bool set)
+{
+    for (uint64_t end = time_now_ns() + WAIT_NS; !!(*reg32(u, offset) & bit) != set; arch_relax())
+        if (time_now_ns() > end)
+            return false;
+    return true;
+}
+
+static bool command(const struct vtd_unit *u, uint32_t bit, bool on)
+{
+    uint32_t lasting = *reg32(u, STATUS) & LASTING_COMMANDS;
+    *reg32(u, COMMAND) = on ? lasting | bit : lasting & ~bit;
+    return wait_for(u, STATUS, bit, on && bit != FLUSH_WRITE_BUFFER);
+}
+
+static bool invalidate(const struct vtd_unit *u, uint64_t offset, uint64_t request)
+{
+    __atomic_thread_fence(__ATOMIC_SEQ_CST);
+    if ((u->capabilities & CAP_WRITE_BUFFER) && !command(u, FLUSH_WRITE_BUFFER, true))
+        return false;
+    *reg64(u, offset) = request;
+    return wait_for(u, offset + 4, TOP_BIT, false);
+}
+
+static bool invalidate_iotlb(const struct vtd_unit *u)
+{
+    return invalidate(u, (u->extended >> 8 & 0x3ff) * 16 + 8, INVALIDATE_IOTLB);
+}
+
+void vtd_flush(const struct vtd_unit *u)
+{
+    if (!invalidate_iotlb(u))
+        panic("iommu: the unit at %lx does not answer; `iommu = off` boots without it", u->base);
+}
+
+/* Some units read their tables from memory, past the CPU's caches. */
+static void publish(const struct vtd_unit *u, const void *at, size_t bytes)
+{
+    if (!(u->extended & EXTENDED_COHERENT))
+        arch_cache_flush(at, bytes);
+}
+
+/* The table that an entry points to, created if the entry is empty. NULL: out of memory. */
+static uint64_t *table_at(const struct vtd_unit *u, uint64_t *entry, uint64_t flags)
+{
+    if (!*entry) {
+        uint64_t page = page_alloc();
+        if (page == PAGE_NONE)
+            return NULL;
+        publish(u, phys_to_virt(page), PAGE_BYTES);
+        *entry = page | flags;
+        publish(u, entry, sizeof *entry);
+    }
+    return phys_to_virt(*entry & PTE_ADDRESS);
+}
+
+void vtd_open(struct vtd_unit *u, uint64_t base)
+{
+    *u = (struct vtd_unit){.base = base, .registers = kmap_device(base, REGISTER_BYTES)};
+    u->capabilities = *reg64(u, CAPABILITIES);
+    u->extended = *reg64(u, EXTENDED);
+    if (u->capabilities == UINT64_MAX)
+        return;
+    if (u->capabilities & CAP_PROTECTED_MEMORY)
+        *reg32(u, PROTECTED_MEMORY) = 0;
+    bool off =
+        command(u, TRANSLATE, false) && command(u, REMAP_INTERRUPTS, false) && command(u, QUEUED_INVALIDATION, false);
+    if (off && (*reg32(u, VERSION) >> 4 & 15) < VERSION_QUEUE_ONLY && table_at(u, &u->root_table, 0))
+        u->levels = u->capabilities & CAP_4_LEVELS ? 4 : u->capabilities & CAP_3_LEVELS ? 3 : 0;
+}
+
+bool vtd_enable(struct vtd_unit *u)
+{
+    *reg32(u, FAULT_DATA) = VECTOR_IOMMU;
+    *reg32(u, FAULT_ADDRESS) = MSI_ADDRESS | (machine_cpus[0].apic_id & 0xff) << 12;
+    *reg32(u, FAULT_CONTROL) = 0;
+    *reg64(u, ROOT_ADDRESS) = u->root_table;
+    return command(u, SET_ROOT, true) && invalidate(u, CONTEXT_COMMAND, INVALIDATE_CONTEXTS) && invalidate_iotlb(u) &&
+           command(u, TRANSLATE, true);
+}
+
+struct iommu_domain *vtd_domain_create(struct vtd_unit *u)
+{
+    if (u->domain_count + 1 >= 16u << 2 * (u->capabilities & 7))
+        return NULL;
+    struct iommu_domain *domain = kalloc(sizeof *domain);
+    if (!domain || !table_at(u, &domain->table, 0))
+        panic("iommu: out of memory");
+    domain->unit = u;
+    domain->id = ++u->domain_count; /* 0 is reserved in caching mode */
+    return domain;
+}
+
+void vtd_attach(const struct iommu_domain *domain, uint32_t pci_address)
+{
+    const struct vtd_unit *u = domain->unit;
+    size_t bus = pci_address >> 8 & 0xff, function = pci_address & 0xff;
+    uint64_t *roots = phys_to_virt(u->root_table), *contexts = table_at(u, &roots[2 * bus], PRESENT);
+    if (!contexts)
+        panic("iommu: out of memory");
+    contexts[2 * function + 1] = domain->id << 8 | (u->levels - 2);
+    contexts[2 * function] = domain->table | PRESENT;
+    publish(u, &contexts[2 * function], 2 * sizeof *contexts);
+}
+
+bool vtd_set_access(const struct iommu_domain *domain, uint64_t phys, uint64_t pages, bool allowed)
+{
+    const struct vtd_unit *u = domain->unit;
+    for (; pages > 0; pages--, phys += PAGE_BYTES) {
+        uint64_t *table = phys >> (12 + 9 * u->levels) ? NULL : phys_to_virt(domain->table);
+        for (uint32_t level = u->levels - 1; level > 0 && table; level--)
+            table = table_at(u, &table[(phys >> (12 + 9 * level)) % TABLE_ENTRIES], READ_WRITE);
+        if (!table)
+            return false;
+        uint64_t *entry = &table[phys / PAGE_BYTES % TABLE_ENTRIES];
+        *entry = allowed ? phys | READ_WRITE : 0;
+        publish(u, entry, sizeof *entry);
+    }
+    return true;
+}
+
+void vtd_log_faults(const struct vtd_unit *u)
+{
+    static uint32_t logged;
+    uint64_t first = (u->capabilities >> 24 & 0x3ff) * 16, count = (u->capabilities >> 40 & 0xff) + 1;
+    for (uint64_t record = first; record < first + 16 * count; record += 16) {
+        uint32_t flags = *reg32(u, record + 12), source = *reg32(u, record + 8);
+        if (!(flags & TOP_BIT))
+            continue;
+        klog("iommu: blocked a DMA %s at %lx by %02x:%02x.%x (reason %u)", flags >> 30 & 1 ? "read" : "write",
+             *reg64(u, record), source >> 8 & 0xff, source >> 3 & 31, source & 7, flags & 0xff);
+        *reg32(u, record + 12) = TOP_BIT;
+        if (++logged >= FAULTS_LOGGED_MAX)
+            *reg32(u, FAULT_CONTROL) = TOP_BIT;
+    }
+    *reg32(u, FAULT_STATUS) = FAULT_OVERFLOW;
+}
