@@ -104,6 +104,8 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
     if (err != E_OK)
         return err;
     struct sys_result bus = os_control(driver->device, OP_DEVICE_DMA, memory_out->handle, 0, 0, 0);
+    if (bus.err == E_OK && driver->dma_below_4g && bus.value + bytes > 1ull << 32)
+        driver_unused("the device has 32-bit DMA addresses, and its buffers lie above 4 GiB");
     *bus_out = bus.value;
     return bus.err;
 }

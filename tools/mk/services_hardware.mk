@@ -1,5 +1,5 @@
 # Drivers for physical devices, and the disks server. The drivers share one archive of the driver library.
-HARDWARE_DRIVERS :=
+HARDWARE_DRIVERS := ahci nvme virtio_scsi e1000 igb ixgbe vmxnet3
 DRIVER_FLAGS := $(WHOLE) -Iuser/lib/plain/include -Idrivers/lib/include
 
 $(eval $(call USER_ARCHIVE,libdriver.a,$(wildcard drivers/lib/*.c drivers/lib/*/*.c),$(DRIVER_FLAGS) $(USER_INCLUDE_OS),$(IDL_STAMP)))

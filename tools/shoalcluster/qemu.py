@@ -90,6 +90,9 @@ def command(spec):
     arguments = [QEMU, "-name", f"shoal-node{spec['node']}", "-machine", spec.get("machine") or "q35", "-cpu", spec["cpu"],
                  "-accel", accel, "-m", str(spec["mem"]), "-smp", str(spec["smp"]), "-nodefaults", "-no-user-config",
                  "-display", "none", "-uuid", spec["uuid"], *DEBUG_EXIT]
+    extra = list(spec.get("extra") or [])
+    if len(extra) > 1 and extra[1].startswith("intel-iommu"):  # it must exist before the devices that it translates
+        arguments, extra = arguments + extra[:2], extra[2:]
     arguments += door_arguments(spec)
     for name in ("conf", "seed"):
         arguments += ["-fw_cfg", f"name=opt/shoal/{name},file={folder}/{name}"]
@@ -97,7 +100,7 @@ def command(spec):
     arguments += socket_chardev("console", f"{folder}/console.sock") + ["-serial", "chardev:console"]
     arguments += socket_chardev("agent", f"{folder}/agent.sock") + ["-serial", "chardev:agent"]
     arguments += socket_chardev("qmp", f"{folder}/qmp.sock") + ["-mon", "chardev=qmp,mode=control"]
-    return arguments + card_arguments(spec) + disk_arguments(spec) + list(spec.get("extra") or [])
+    return arguments + card_arguments(spec) + disk_arguments(spec) + extra
 
 
 def probe_image():

@@ -32,6 +32,8 @@ static struct instance *instance_add(const struct manifest *m, uint32_t device)
 /* One instance for each matching Device, numbered; serial ports by their own number. */
 static void instances_for_devices(const struct manifest *m)
 {
+    char last = m->name[strlen(m->name) - 1];
+    const char *separator = last >= '0' && last <= '9' ? "-" : ""; /* e1000-0 */
     uint32_t found = 0;
     for (uint32_t d = 0; device_at(d); d++) {
         if (!device_matches(m, device_at(d)) || (m->optional && found > 0))
@@ -39,7 +41,7 @@ static void instances_for_devices(const struct manifest *m)
         struct instance *instance = instance_add(m, d);
         uint32_t number = m->device_kind == DEVICE_SERIAL_PORTS ? device_at(d)->location - 1 : found;
         if (instance && !m->optional)
-            base_format(instance->name, sizeof instance->name, "%s%u", m->name, number % 100);
+            base_format(instance->name, sizeof instance->name, "%s%s%u", m->name, separator, number % 100);
         found++;
     }
     if (found == 0 && m->optional)
@@ -49,7 +51,8 @@ static void instances_for_devices(const struct manifest *m)
 static bool condition_holds(const struct manifest *m)
 {
     const char *value = configuration_get(m->condition_key);
-    return m->condition_key[0] == 0 || (value && strcmp(value, m->condition_value) == 0);
+    return m->condition_key[0] == 0 ||
+           (value && (strcmp(m->condition_value, "any") == 0 || strcmp(value, m->condition_value) == 0));
 }
 
 static void report(const char *file, const struct manifest_error *error)

@@ -1,0 +1,221 @@
+/* NVMe (base specification 1.4): one admin queue, one I/O queue, and a disk for each active namespace. */
+#include <driver/block.h>
+#include <driver/registers.h>
+#include <os/log.h>
+#include <string.h>
+
+enum { CAP = 0x00, CAP_HIGH = 0x04, CC = 0x14, CSTS = 0x1c, AQA = 0x24, ASQ = 0x28, ACQ = 0x30, DOORBELLS = 0x1000 };
+enum { CAP_HIGH_NVM = 1 << 5, CAP_HIGH_MIN_PAGE = 15 << 16 };
+enum { CC_ENABLE = 1, CC_ENTRY_SIZES = 6 << 16 | 4 << 20, CSTS_READY = 1, CSTS_FATAL = 2 };
+enum { ADMIN_CREATE_SQ = 1, ADMIN_CREATE_CQ = 5, ADMIN_IDENTIFY = 6, ADMIN_SET_FEATURES = 9, FEATURE_QUEUES = 7 };
+enum { IDENTIFY_NAMESPACE = 0, IDENTIFY_CONTROLLER = 1, IDENTIFY_ACTIVE = 2 };
+enum { IO_FLUSH = 0, IO_WRITE = 1, IO_READ = 2 };
+enum { QUEUE_CONTIGUOUS = 1, QUEUE_INTERRUPTS = 2 };
+enum { CONTROLLER_SERIAL = 4, CONTROLLER_MODEL = 24, CONTROLLER_MAX_TRANSFER = 77, CONTROLLER_CACHE = 525 };
+enum { NAMESPACE_FORMAT = 26, NAMESPACE_ATTRIBUTES = 99, NAMESPACE_FORMATS = 128 };
+enum { ADMIN = 0, IO = 1, ENTRIES = 64, PAGE = 4096, SLOT_PAGES = BLOCK_SLOT_BYTES / PAGE, POLL_US = 250 };
+
+struct command {
+    uint8_t opcode, flags;
+    uint16_t id;
+    uint32_t namespace_id;
+    uint64_t reserved, metadata, prp[2];
+    uint32_t words[6]; /* CDW10 to CDW15 */
+};
+
+struct completion {
+    uint32_t result, reserved;
+    uint16_t sq_head, sq_id, id;
+    uint16_t status; /* bit 0 is the phase */
+};
+_Static_assert(sizeof(struct command) == 64 && sizeof(struct completion) == 16, "queue entries");
+
+static struct dma {
+    struct {
+        _Alignas(PAGE) struct command commands[ENTRIES];
+        _Alignas(PAGE) volatile struct completion completions[ENTRIES];
+    } queues[2];
+    uint8_t identity[PAGE];
+    uint64_t page_lists[BLOCK_SLOTS][SLOT_PAGES];
+} * dma;
+static uint64_t dma_bus;
+
+static struct driver *self;
+static struct registers regs;
+static uint32_t doorbell_stride;
+static uint32_t submitted[2], completed[2]; /* running counts */
+static struct block_hardware units[BLOCK_UNITS_MAX];
+static uint32_t namespace_ids[BLOCK_UNITS_MAX], unit_count;
+
+#define BUS(member) (dma_bus + offsetof(struct dma, member))
+
+static void send(uint32_t queue, const struct command *command)
+{
+    dma->queues[queue].commands[submitted[queue]++ % ENTRIES] = *command;
+    reg_write(&regs, DOORBELLS + 2 * queue * doorbell_stride, submitted[queue] % ENTRIES);
+}
+
+static bool take(uint32_t queue, uint32_t *id_out, uint32_t *status_out)
+{
+    volatile struct completion *entry = &dma->queues[queue].completions[completed[queue] % ENTRIES];
+    uint32_t status = entry->status;
+    if ((status & 1) == completed[queue] / ENTRIES % 2)
+        return false;
+    *id_out = entry->id;
+    *status_out = status >> 1;
+    reg_write(&regs, DOORBELLS + (2 * queue + 1) * doorbell_stride, ++completed[queue] % ENTRIES);
+    __atomic_thread_fence(__ATOMIC_ACQUIRE);
+    return true;
+}
+
+static bool admin(struct command command)
+{
+    uint32_t id, status;
+    send(ADMIN, &command);
+    for (uint32_t us = 0; !take(ADMIN, &id, &status); us += POLL_US) {
+        if (us > BLOCK_TIMEOUT_MS * 1000)
+            driver_restart(self, "an admin command timed out");
+        driver_sleep_us(POLL_US);
+    }
+    return status == 0;
+}
+
+static bool identify(uint32_t what, uint32_t namespace_id)
+{
+    return admin((struct command){
+        .opcode = ADMIN_IDENTIFY, .namespace_id = namespace_id, .prp = {BUS(identity)}, .words = {what}});
+}
+
+/* PRP2: unused, the second page, or a list of all pages after the first. */
+static uint64_t further_pages(uint32_t slot, uint64_t data, uint32_t bytes)
+{
+    if (bytes <= 2 * PAGE)
+        return bytes > PAGE ? data + PAGE : 0;
+    for (uint64_t page = 1; page < SLOT_PAGES; page++)
+        dma->page_lists[slot][page - 1] = data + page * PAGE;
+    return BUS(page_lists[slot]);
+}
+
+static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
+{
+    const struct block_hardware *unit = context;
+    struct command command = {.opcode = IO_FLUSH, .id = (uint16_t)slot, .namespace_id = namespace_ids[unit - units]};
+    if (kind != BLOCK_FLUSH) {
+        uint64_t lba = block_lba(unit, sector);
+        command.opcode = kind == BLOCK_READ ? IO_READ : IO_WRITE;
+        command.prp[0] = data;
+        command.prp[1] = further_pages(slot, data, bytes);
+        memcpy(command.words, &lba, sizeof lba);
+        command.words[2] = bytes / unit->sector_bytes - 1;
+    }
+    send(IO, &command);
+    return E_OK;
+}
+
+static void interrupt(void *context, uint64_t bits)
+{
+    uint32_t slot, status;
+    while (take(IO, &slot, &status)) {
+        if (status != 0)
+            os_log("%s: a command failed with status 0x%x", self->name, status);
+        block_done(slot, status == 0 ? E_OK : E_IO);
+    }
+    if ((bits & DRIVER_TIMER_BIT) && (reg_read(&regs, CSTS) & CSTS_FATAL))
+        driver_restart(self, "the controller reports a fatal error");
+}
+
+static bool wait_ready(uint32_t ready)
+{
+    return reg_wait(&regs, CSTS, CSTS_READY, ready, ((reg_read(&regs, CAP) >> 24) + 1) * 500);
+}
+
+static err_t reset(void)
+{
+    uint32_t high = reg_read(&regs, CAP_HIGH);
+    if (high == UINT32_MAX)
+        return E_IO; /* still in a function reset, or removed */
+    if (!(high & CAP_HIGH_NVM) || (high & CAP_HIGH_MIN_PAGE) || (reg_read(&regs, CAP) & 0xffff) < ENTRIES - 1)
+        return E_NOT_SUPPORTED;
+    doorbell_stride = 4u << (high & 15);
+    if ((reg_read(&regs, CC) & CC_ENABLE) && !(reg_read(&regs, CSTS) & CSTS_FATAL))
+        wait_ready(CSTS_READY); /* disabling a controller that is still starting is undefined */
+    reg_write(&regs, CC, 0);
+    return wait_ready(0) ? driver_enable(self) : E_TIMED_OUT;
+}
+
+static err_t start_queues(void)
+{
+    const uint32_t io_queue = (ENTRIES - 1) << 16 | IO;
+    reg_write(&regs, AQA, (ENTRIES - 1) << 16 | (ENTRIES - 1));
+    reg_write64(&regs, ASQ, BUS(queues[ADMIN].commands));
+    reg_write64(&regs, ACQ, BUS(queues[ADMIN].completions));
+    reg_write(&regs, CC, CC_ENTRY_SIZES | CC_ENABLE);
+    if (!wait_ready(CSTS_READY))
+        return E_TIMED_OUT;
+    struct command count = {.opcode = ADMIN_SET_FEATURES, .words = {FEATURE_QUEUES, 0}};
+    struct command completions = {.opcode = ADMIN_CREATE_CQ,
+                                  .prp = {BUS(queues[IO].completions)},
+                                  .words = {io_queue, QUEUE_CONTIGUOUS | QUEUE_INTERRUPTS}};
+    struct command commands = {
+        .opcode = ADMIN_CREATE_SQ, .prp = {BUS(queues[IO].commands)}, .words = {io_queue, IO << 16 | QUEUE_CONTIGUOUS}};
+    return admin(count) && admin(completions) && admin(commands) ? E_OK : E_IO;
+}
+
+static void add_namespace(const struct block_hardware *controller, uint32_t id)
+{
+    struct block_hardware *unit = &units[unit_count];
+    uint64_t blocks = 0;
+    if (identify(IDENTIFY_NAMESPACE, id))
+        memcpy(&blocks, dma->identity, sizeof blocks);
+    if (blocks == 0)
+        return;
+    size_t index = (dma->identity[NAMESPACE_FORMAT] & 15) | (dma->identity[NAMESPACE_FORMAT] >> 1 & 0x30);
+    const uint8_t *format = dma->identity + NAMESPACE_FORMATS + 4 * index;
+    *unit = *controller;
+    unit->context = unit;
+    unit->read_only = dma->identity[NAMESPACE_ATTRIBUTES] & 1;
+    if (format[0] || format[1])
+        os_log("%s: namespace %u has per-sector metadata, which is not supported", self->name, id);
+    else if (block_set_size(unit, blocks, 1ull << (format[2] & 63)))
+        namespace_ids[unit_count++] = id;
+}
+
+static err_t find_namespaces(void)
+{
+    struct block_hardware controller = {.times_out = true, .submit = submit, .interrupt = interrupt};
+    uint32_t ids[BLOCK_UNITS_MAX] = {1}; /* NVMe 1.0 has no list */
+    if (!identify(IDENTIFY_CONTROLLER, 0))
+        return E_IO;
+    uint32_t max_transfer = dma->identity[CONTROLLER_MAX_TRANSFER];
+    if (max_transfer != 0 && max_transfer < __builtin_ctz(SLOT_PAGES))
+        driver_unused("the controller cannot transfer 64 KiB at once");
+    block_set_text(controller.serial, dma->identity + CONTROLLER_SERIAL, 20);
+    block_set_text(controller.identity, dma->identity + CONTROLLER_MODEL, 40);
+    controller.commits = !(dma->identity[CONTROLLER_CACHE] & 1); /* without a volatile cache every write is durable */
+    if (identify(IDENTIFY_ACTIVE, 0))
+        memcpy(ids, dma->identity, sizeof ids);
+    for (uint32_t i = 0; i < BLOCK_UNITS_MAX && ids[i]; i++)
+        add_namespace(&controller, ids[i]);
+    return E_OK;
+}
+
+const char driver_name[] = "nvme";
+
+err_t driver_main(struct driver *driver)
+{
+    struct os_memory memory = {0};
+    self = driver;
+    err_t err = driver_dma(driver, sizeof *dma, &memory, &dma_bus);
+    dma = memory.at;
+    if (err == E_OK)
+        err = registers_map(driver, 0, &regs);
+    if (err == E_OK)
+        err = reset();
+    if (err == E_OK)
+        err = driver_irq(driver, 0);
+    if (err == E_OK)
+        err = start_queues();
+    if (err == E_OK)
+        err = find_namespaces();
+    return err == E_OK ? block_run_units(driver, units, unit_count) : err;
+}

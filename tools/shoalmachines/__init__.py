@@ -1,0 +1,1 @@
+"""The matrix of emulated machines: `make test-machines`."""

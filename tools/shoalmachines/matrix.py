@@ -1,0 +1,107 @@
+"""The machines that are tested, and the checks that each must pass as a cluster of two."""
+import concurrent.futures
+import dataclasses
+import re
+from typing import Any
+
+from shoalcluster.client import Cluster
+
+HANG_S = 180.0
+NODES = (1, 2)
+RESTRICTIONS = {"default": [], "MSI": [(0, "restrict = nomsix")], "INTx": [(0, "restrict = nomsix, nomsi")]}
+IOMMU = ["-device", "intel-iommu", "-global", "virtio-device.iommu_platform=on"]
+DRIVERS = {"virtio": "virtio_net0", "e1000": "e1000-0", "vmxnet3": "vmxnet3-0"}
+
+
+@dataclasses.dataclass(frozen=True)
+class Machine:
+    nic: str
+    disk: str
+    interrupts: str = "default"
+    chipset: str = "q35"
+    boot: str = "pvh"
+    iommu: bool = False
+    cpus: int = 1
+
+    def __str__(self) -> str:
+        return "-".join([self.nic, self.disk, self.interrupts, self.chipset, self.boot] + ["vtd"] * self.iommu)
+
+    def settings(self) -> dict[str, Any]:
+        own = {"machine": self.chipset, "extra": IOMMU if self.iommu else []}
+        return {"nodes": len(NODES), "nic": self.nic, "disk_model": self.disk, "boot": self.boot, "smp": str(self.cpus),
+                "conf": RESTRICTIONS[self.interrupts], "node_settings": {str(node): own for node in NODES}}
+
+
+QUICK = [Machine("e1000e", "nvme-4k", iommu=True), Machine("vmxnet3", "ahci"), Machine("e1000", "virtio-scsi", "INTx")]
+MATRIX = QUICK + [
+    Machine("igb", "nvme"),
+    Machine("igb", "ahci", "MSI", iommu=True),
+    Machine("virtio", "virtio-4k", iommu=True),
+    Machine("virtio", "virtio", "INTx"),
+    Machine("e1000e", "virtio-scsi-4k", "MSI", cpus=2),
+    Machine("e1000e", "ahci", "INTx", chipset="pc"),
+    Machine("vmxnet3", "nvme", "INTx"),
+    Machine("e1000", "nvme", boot="uefi"),
+]
+
+
+def say(cluster: Cluster, node: int, command: str) -> str:
+    result = cluster.exec(node, command, limit=HANG_S)
+    assert result.status == 0, (command, result.text)
+    return str(result.text)
+
+
+def until(cluster: Cluster, node: int, command: str, pattern: str) -> None:
+    cluster.wait_until(lambda: re.search(pattern, cluster.exec(node, command, limit=HANG_S).text, re.M),
+                       f"`{command}` shows {pattern}", HANG_S)
+
+
+def transfer(cluster: Cluster, mib: int, meanwhile: str = "true") -> int:
+    """Sends over TCP from node 2 to node 1 and compares the hashes. Returns KiB/s."""
+    def send() -> str:
+        result = cluster.exec(2, f"{meanwhile} & blast 10.0.0.1 5000 {mib}", limit=HANG_S)
+        return "" if "refused" in result.text else str(result.text)
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        receiver = pool.submit(say, cluster, 1, "blast -l 5000")
+        reports = cluster.wait_until(send, "node 1 listens", HANG_S), receiver.result()
+    sent, received = (re.search(rf" {mib << 20} bytes, sha256 (\w+), (\d+) KiB/s", report) for report in reports)
+    assert sent and received and sent[1] == received[1], reports
+    return int(received[2])
+
+
+def check_nic_survives_a_kill(cluster: Cluster, machine: Machine) -> None:
+    driver = DRIVERS.get(machine.nic, machine.nic + "0")
+    transfer(cluster, 4, f"sh -c 'ping 10.0.0.1 1; service stop {driver}'")
+    until(cluster, 2, "service", rf"^{driver} +running +[\d.]+ +[1-9]")
+
+
+def check_disk_survives_a_kill(cluster: Cluster, machine: Machine) -> None:
+    """Both nodes vote, so no write is acknowledged without this disk."""
+    family = machine.disk.removesuffix("-4k").replace("-", "_")
+    driver = "virtio_blk0" if family == "virtio" else family + "0"
+    cluster.exec(1, f"sh -c '{'put load x; ' * 6}' & put load y; service stop {driver}; wait", limit=HANG_S)
+    until(cluster, 1, "put after kill && echo stored", "stored")
+    until(cluster, 1, "service", rf"^{driver} +running +[\d.]+ +1 ")
+
+
+def check_power_cut(cluster: Cluster) -> None:
+    """The disks drop every write that was not flushed."""
+    until(cluster, 1, "put last words && echo stored", "stored")
+    for node in NODES:
+        cluster.disk("fate", node, fate="dropped")
+        cluster.kill(node)
+    for node in NODES:
+        cluster.restart(node)
+    cluster.wait_quorum(NODES, HANG_S)
+    until(cluster, 2, "get after; get last", r"^kill\nwords$")
+
+
+def check(cluster: Cluster, machine: Machine) -> None:
+    cluster.wait_quorum(NODES, HANG_S)
+    assert ("DMA protected" in say(cluster, 1, "status")) == machine.iommu
+    check_nic_survives_a_kill(cluster, machine)
+    check_disk_survives_a_kill(cluster, machine)
+    log = say(cluster, 1, "log")
+    assert not re.search("iommu: blocked|it is polled|resetting the device", log), log
+    check_power_cut(cluster)
