@@ -52,8 +52,9 @@ op create 10 "A pid and a Budget for a child of the caller. Dropping `self` befo
   out handle self
   fail E_AGAIN, E_NO_MEMORY
 
-op attach 11 "On `self` of `create`: the child's Process, about to start"
+op attach 11 "On `self` of `create`: start the child, whose Thread has its registers"
   in  handle process
+  in  handle thread
   fail E_BUSY
 
 op image 12 "Where a file lies in the boot bundle"
@@ -76,11 +77,11 @@ op wait 14 "A change of a child. `which` is as for waitpid, options are enum wai
   out u64 peak_bytes
   fail E_NO_CHILD
 
-op signal 15 "Send a signal to processes of this node. `which` is as for kill"
+op signal 15 "Send a signal to processes of this node. `which` is as for kill; E_NODE_BOUND: ask the node that it names"
   in  i64 which
   in  u32 number
   in  u64 detail
-  fail E_NOT_FOUND, E_ACCESS, E_INVALID
+  fail E_NOT_FOUND, E_ACCESS, E_INVALID, E_NODE_BOUND
 
 op identity 16 "The relations of a process; pid 0: the caller. `fenced`: it runs under a lock or lease"
   in  u32 pid
@@ -98,10 +99,10 @@ op set_group 17 "setpgid"
 op new_session 18 "setsid"
   fail E_ACCESS
 
-op group_signals 19 "A Notification whose bits are sent as signals to a group of the caller's session"
+op group_signals 19 "A Notification whose bits are sent as signals to a group of the caller's session. E_NODE_BOUND: the group is on the session's node"
   in  u32 group
   out handle signals
-  fail E_ACCESS
+  fail E_ACCESS, E_NODE_BOUND
 
 op set_terminal 20 "Set or drop the controlling terminal of the session that the caller leads"
   in  optional handle terminal

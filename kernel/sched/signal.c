@@ -117,7 +117,8 @@ void signal_review(struct process *p)
             t->signals.retry_ns = RETRY_FIRST_NS;
             try_interrupt(&t->signals.retry);
         }
-        assigned |= deliverable(t);
+        if (t->wait != WAIT_CALL || signal_control_of(t->ipc)->interrupt)
+            assigned |= t->wait == WAIT_FROZEN ? 0 : deliverable(t);
     }
 }
 

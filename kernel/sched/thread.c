@@ -87,6 +87,8 @@ err_t thread_create(struct budget *b, struct process *p, uint64_t ipc_address, u
     object_get(&p->object);
     list_append(&p->threads, &t->process_node);
     t->pending = p->frozen ? THREAD_FROZEN : 0;
+    if (thread_current() && thread_current()->process == p)
+        t->signals.mask = thread_current()->signals.mask;
     p->thread_count++;
     b->busy++;
     *out = t;

@@ -1,27 +1,64 @@
 /* The table of descriptors. */
+#define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/file.h>
-#include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "process.h"
 
-struct descriptor {
-    struct open_file *file;
-    bool close_on_exec;
-};
-
-static struct os_mutex lock;
 static struct descriptor table[FDS_MAX];
+static int end;        /* no descriptor from here on was ever open */
+static int first_free; /* none below is free */
 
 int fd_end(void)
 {
-    return FDS_MAX;
+    return end;
+}
+
+int getdtablesize(void)
+{
+    return (int)limit_of(RLIMIT_NOFILE);
+}
+
+static void set(int fd, struct open_file *file, bool close_on_exec)
+{
+    table[fd] = (struct descriptor){file, close_on_exec};
+    if (fd >= end)
+        end = fd + 1;
+    if (!file && fd < first_free)
+        first_free = fd;
+    while (first_free < end && table[first_free].file)
+        first_free++;
+}
+
+err_t descriptors_copy(struct descriptors *out, int at_least)
+{
+    int count = end > at_least ? end : at_least;
+    *out = (struct descriptors){calloc((size_t)count + 1, sizeof *out->at), 0};
+    if (!out->at)
+        return E_NO_MEMORY;
+    libc_lock();
+    for (; out->count < count; out->count++) {
+        out->at[out->count] = table[out->count];
+        if (table[out->count].file)
+            __atomic_add_fetch(&table[out->count].file->refs, 1, __ATOMIC_RELAXED);
+    }
+    libc_unlock();
+    return E_OK;
+}
+
+void descriptors_free(struct descriptors *d)
+{
+    for (int fd = 0; fd < d->count; fd++)
+        if (d->at[fd].file)
+            file_release(d->at[fd].file);
+    free(d->at);
 }
 
 void file_release(struct open_file *file)
@@ -35,10 +72,10 @@ void file_release(struct open_file *file)
 struct open_file *file_of(int fd)
 {
     struct open_file *file = NULL;
-    os_mutex_lock(&lock);
-    if (fd >= 0 && fd < FDS_MAX && (file = table[fd].file))
+    libc_lock();
+    if (fd >= 0 && fd < end && (file = table[fd].file))
         __atomic_add_fetch(&file->refs, 1, __ATOMIC_RELAXED);
-    os_mutex_unlock(&lock);
+    libc_unlock();
     if (!file)
         errno = EBADF;
     return file;
@@ -47,14 +84,14 @@ struct open_file *file_of(int fd)
 /* Puts `file` (one reference of the caller's) at the lowest free place. */
 static int place(struct open_file *file, int lowest, bool close_on_exec)
 {
-    os_mutex_lock(&lock);
-    int fd = lowest;
-    while (fd < FDS_MAX && table[fd].file)
+    libc_lock();
+    int fd = lowest > first_free ? lowest : first_free, limit = getdtablesize();
+    while (fd < limit && table[fd].file)
         fd++;
-    if (fd < FDS_MAX)
-        table[fd] = (struct descriptor){file, close_on_exec};
-    os_mutex_unlock(&lock);
-    if (fd < FDS_MAX)
+    if (fd < limit)
+        set(fd, file, close_on_exec);
+    libc_unlock();
+    if (fd < limit)
         return fd;
     file_release(file);
     errno = EMFILE;
@@ -76,7 +113,12 @@ int fd_open(handle_t handle, uint32_t kind, int flags, int lowest)
 void fd_start(void)
 {
     const struct startup *startup = os_startup();
-    for (int fd = 0; fd < 7; fd++) {
+    const struct inherited *inherited = os_inherited();
+    for (uint32_t i = 0; inherited && i < inherited->descriptor_count; i++) {
+        const struct inherited_descriptor *d = &inherited->descriptors[i];
+        fd_open(d->handle, d->kind, (int)d->flags, (int)d->fd);
+    }
+    for (int fd = 0; !inherited && fd < 7; fd++) {
         handle_t handle = startup->handles[fd < 3 ? STARTUP_STDIN + fd : STARTUP_FDS + fd - 3];
         if (handle && (fd < 3 || startup->fd_mask >> fd & 1))
             fd_open(handle, 0, O_RDWR, fd);
@@ -90,11 +132,6 @@ uint32_t file_kind(struct open_file *file)
     if (file->kind == 0 && file_stat(file->handle, DEADLINE_NEVER, &kind, &mode, &bytes, &modified, &inode) == E_OK)
         file->kind = kind;
     return file->kind;
-}
-
-uint64_t file_deadline(uint64_t timeout_ms)
-{
-    return timeout_ms ? os_deadline_ms(timeout_ms) : DEADLINE_NEVER;
 }
 
 err_t file_ready(struct open_file *file, uint32_t events)
@@ -119,12 +156,12 @@ void fd_set_close_on_exec(int fd, bool on)
 int close(int fd)
 {
     struct open_file *file = NULL;
-    os_mutex_lock(&lock);
-    if (fd >= 0 && fd < FDS_MAX) {
+    libc_lock();
+    if (fd >= 0 && fd < end) {
         file = table[fd].file;
-        table[fd] = (struct descriptor){0};
+        set(fd, NULL, false);
     }
-    os_mutex_unlock(&lock);
+    libc_unlock();
     if (!file) {
         errno = EBADF;
         return -1;
@@ -140,21 +177,21 @@ int dup(int fd)
     return file ? place(file, 0, false) : -1;
 }
 
-int dup2(int from, int to)
+static int duplicate(int from, int to, bool close_on_exec)
 {
     struct open_file *file = file_of(from), *before = NULL;
     if (!file)
         return -1;
-    if (to < 0 || to >= FDS_MAX) {
+    if (to < 0 || to >= getdtablesize()) {
         file_release(file);
         errno = EBADF;
         return -1;
     }
-    os_mutex_lock(&lock);
+    libc_lock();
     before = table[to].file;
     if (from != to)
-        table[to] = (struct descriptor){file, false};
-    os_mutex_unlock(&lock);
+        set(to, file, close_on_exec);
+    libc_unlock();
     if (before && from != to)
         (void)file_closing(before);
     if (from == to)
@@ -162,6 +199,16 @@ int dup2(int from, int to)
     else if (before)
         file_release(before);
     return to;
+}
+
+int dup2(int from, int to)
+{
+    return duplicate(from, to, false);
+}
+
+int dup3(int from, int to, int flags)
+{
+    return from == to || (flags & ~O_CLOEXEC) ? libc_fail(EINVAL) : duplicate(from, to, flags != 0);
 }
 
 static int control(struct open_file *file, int fd, int command, long argument)
@@ -198,7 +245,7 @@ int fcntl(int fd, int command, ...)
     if (!file)
         return -1;
     if (command == F_DUPFD || command == F_DUPFD_CLOEXEC) {
-        if (argument >= 0 && argument < FDS_MAX)
+        if ((int)argument >= 0 && (int)argument < getdtablesize())
             return place(file, (int)argument, command == F_DUPFD_CLOEXEC);
         file_release(file);
         errno = EINVAL;

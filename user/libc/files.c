@@ -104,7 +104,7 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
     int named = file_descriptor_named(path);
     if (named >= 0)
         return fcntl(named, flags & O_CLOEXEC ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
-    if (tty_open && is_session_terminal(path))
+    if (is_session_terminal(path))
         return tty_open(path, flags);
     struct opening o = {.flags = open_flags(flags),
                         .mode = flags & O_CREAT ? file_creation_mode(va_arg(arguments, mode_t)) : 0};

@@ -40,7 +40,7 @@ mode_t file_creation_mode(mode_t requested);
 /* The descriptor that /dev/stdin, /dev/stdout, /dev/stderr or /dev/fd/N names, or -1. */
 int file_descriptor_named(const char *path);
 /* Opens /dev/tty, /dev/ptmx or /dev/pts/N. */
-int tty_open(const char *absolute, int flags) __attribute__((weak));
+int tty_open(const char *absolute, int flags);
 
 /* --- file_state.c --- */
 /* F_GETLK, F_SETLK and F_SETLKW. */

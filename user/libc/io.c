@@ -6,10 +6,12 @@
 #include <os/memory.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "process.h"
 #include "socket_private.h"
 
 static struct os_mutex transfer_lock;
@@ -26,11 +28,10 @@ static bool transfer_take(void)
     return false;
 }
 
-static err_t read_bulk(struct open_file *file, uint64_t offset, void *to, size_t bytes, uint64_t deadline,
-                       uint32_t *count_out)
+static err_t read_bulk(struct open_file *file, uint64_t offset, void *to, size_t bytes, uint32_t *count_out)
 {
     bytes = bytes < IPC_LENT_MAX ? bytes : IPC_LENT_MAX;
-    err_t err = file_read_bulk(file->handle, deadline, offset, transfer.handle, 0, bytes, count_out);
+    err_t err = file_read_bulk(file->handle, DEADLINE_NEVER, offset, transfer.handle, 0, bytes, count_out);
     if (err == E_OK && *count_out > bytes)
         err = E_BAD_MESSAGE;
     if (err == E_OK)
@@ -41,7 +42,6 @@ static err_t read_bulk(struct open_file *file, uint64_t offset, void *to, size_t
 
 static err_t read_some(struct open_file *file, uint64_t offset, void *to, size_t bytes, uint32_t *count_out)
 {
-    uint64_t deadline = file_deadline(file->receive_ms);
     uint32_t inline_bytes = bytes < FILE_READ_DATA_MAX ? (uint32_t)bytes : FILE_READ_DATA_MAX;
     if (file->flags & O_NONBLOCK) {
         err_t err = file_ready(file, POLL_READABLE);
@@ -49,29 +49,36 @@ static err_t read_some(struct open_file *file, uint64_t offset, void *to, size_t
             return err;
     }
     if (bytes > FILE_READ_DATA_MAX && transfer_take())
-        return read_bulk(file, offset, to, bytes, deadline, count_out);
-    return file_read(file->handle, deadline, offset, inline_bytes, to, inline_bytes, count_out);
+        return read_bulk(file, offset, to, bytes, count_out);
+    return file_read(file->handle, DEADLINE_NEVER, offset, inline_bytes, to, inline_bytes, count_out);
 }
 
 static err_t write_some(struct open_file *file, uint64_t offset, const void *from, size_t bytes, uint32_t *count_out)
 {
-    uint64_t deadline = file_deadline(file->send_ms);
     uint32_t inline_bytes = bytes < FILE_WRITE_DATA_MAX ? (uint32_t)bytes : FILE_WRITE_DATA_MAX;
     if (bytes <= FILE_WRITE_DATA_MAX || !transfer_take())
-        return file_write(file->handle, deadline, offset, from, inline_bytes, count_out);
+        return file_write(file->handle, DEADLINE_NEVER, offset, from, inline_bytes, count_out);
     bytes = bytes < IPC_LENT_MAX ? bytes : IPC_LENT_MAX;
     memcpy(transfer.at, from, bytes);
-    err_t err = file_write_bulk(file->handle, deadline, offset, transfer.handle, 0, bytes, count_out);
+    err_t err = file_write_bulk(file->handle, DEADLINE_NEVER, offset, transfer.handle, 0, bytes, count_out);
     os_mutex_unlock(&transfer_lock);
     return err;
 }
 
-/* Time-outs of sockets are EAGAIN in POSIX. */
-static int io_result(struct open_file *file, err_t err)
+/* E_ACCESS: not open in that direction. */
+static int io_result(err_t err)
 {
-    if (err == E_ACCESS) /* not open in that direction */
-        return libc_fail(EBADF);
-    return libc_result(err == E_TIMED_OUT && file->kind == FILE_SOCKET ? E_AGAIN : err);
+    return libc_result(err == E_ACCESS ? E_BAD_HANDLE : err);
+}
+
+/* The open file if it is a socket, which has its own blocking and errors; otherwise NULL. */
+static struct open_file *socket_at(int fd)
+{
+    struct open_file *file = file_of(fd);
+    if (!file || file_kind(file) == FILE_SOCKET)
+        return file;
+    file_release(file);
+    return NULL;
 }
 
 /* Takes over the reference to the socket. */
@@ -99,18 +106,40 @@ static err_t read_all(struct open_file *file, uint64_t offset, char *to, size_t 
     return E_OK;
 }
 
-static ssize_t read_at(int fd, uint64_t offset, void *to, size_t bytes)
+/* A file server may hold a call while it works on it, so signals must not cancel I/O on regular files. */
+static void shield_regular(const struct open_file *file)
 {
-    size_t count = 0;
+    if (file->kind == FILE_REGULAR)
+        signal_control_of(os_ipc_buffer())->interrupt = INTERRUPT_NEVER;
+}
+
+static err_t read_once(int fd, uint64_t offset, void *to, size_t bytes, size_t *done)
+{
     struct open_file *file = file_of(fd);
     if (!file)
-        return -1;
-    if (file->kind == FILE_SOCKET)
-        return on_socket(socket_readv, file, to, bytes);
-    err_t err = read_all(file, offset, to, bytes, &count);
-    int result = io_result(file, err);
+        return E_BAD_HANDLE;
+    shield_regular(file);
+    err_t err = file->kind == FILE_TERMINAL ? terminal_before_read(file, fd) : E_OK;
+    if (!err)
+        err = read_all(file, offset, to, bytes, done);
+    else if (err == E_TIMED_OUT)
+        err = E_OK;
     file_release(file);
-    return result ? -1 : (ssize_t)count;
+    return err;
+}
+
+static ssize_t read_at(int fd, uint64_t offset, void *to, size_t bytes)
+{
+    size_t done = 0;
+    err_t err;
+    struct open_file *socket = socket_at(fd);
+    if (socket)
+        return on_socket(socket_readv, socket, to, bytes);
+    do {
+        blocking_begin();
+        err = read_once(fd, offset, to, bytes, &done);
+    } while (blocking_end(err));
+    return err ? io_result(err) : (ssize_t)done;
 }
 
 /* Everything, unless an error comes; what was written before it counts. */
@@ -135,20 +164,48 @@ static err_t write_all(struct open_file *file, uint64_t offset, const char *from
     return not_durable ? not_durable : err;
 }
 
-static ssize_t write_at(int fd, uint64_t offset, const void *from, size_t bytes)
+static err_t write_once(int fd, uint64_t offset, const void *from, size_t bytes, size_t *done)
 {
-    size_t done = 0;
     struct open_file *file = file_of(fd);
     if (!file)
-        return -1;
-    if (file->kind == FILE_SOCKET)
-        return on_socket(socket_writev, file, (void *)from, bytes);
-    err_t err = write_all(file, offset, from, bytes, &done);
-    int result = done ? 0 : io_result(file, err);
+        return E_BAD_HANDLE;
+    shield_regular(file);
+    err_t err = write_all(file, offset, from, bytes, done);
     file_release(file);
+    return err;
+}
+
+/* How much of a write RLIMIT_FSIZE allows. */
+static size_t within_size_limit(int fd, uint64_t offset, size_t bytes)
+{
+    struct stat status;
+    uint64_t limit = limit_of(RLIMIT_FSIZE);
+    if (limit == RLIM_INFINITY || fstat(fd, &status) || !S_ISREG(status.st_mode))
+        return bytes;
+    if (offset == FILE_OFFSET_OWN)
+        offset = (uint64_t)(fcntl(fd, F_GETFL) & O_APPEND ? status.st_size : lseek(fd, 0, SEEK_CUR));
+    uint64_t left = offset < limit ? limit - offset : 0;
+    return bytes < left ? bytes : left;
+}
+
+static ssize_t write_at(int fd, uint64_t offset, const void *from, size_t bytes)
+{
+    size_t done = 0, allowed = within_size_limit(fd, offset, bytes);
+    err_t err;
+    if (bytes && !allowed) {
+        raise(SIGXFSZ);
+        return libc_fail(EFBIG);
+    }
+    struct open_file *socket = socket_at(fd);
+    if (socket)
+        return on_socket(socket_writev, socket, (void *)from, bytes);
+    do {
+        blocking_begin();
+        err = write_once(fd, offset, from, allowed, &done);
+    } while (blocking_end(err));
     if (err == E_PIPE && !done)
         signal_raise_pipe();
-    return result ? -1 : (ssize_t)done;
+    return done ? (ssize_t)done : io_result(err);
 }
 
 ssize_t read(int fd, void *to, size_t bytes)

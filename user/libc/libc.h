@@ -7,8 +7,13 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define FDS_MAX        256
+#define FDS_MAX        16384
 #define PATH_MAX_BYTES 1024
+
+/* One lock for the library's small tables. Signal handlers wait until it is released, and fork takes it. Nothing that
+ * blocks or allocates may be called under it. */
+void libc_lock(void);
+void libc_unlock(void);
 
 /* --- errors --- */
 int libc_errno(err_t err);
@@ -20,12 +25,10 @@ int libc_result(err_t err);
 struct open_file {
     uint32_t refs;
     handle_t handle;
-    uint32_t kind;                /* enum file_kind; 0: inherited, not asked yet */
-    int flags;                    /* O_ACCMODE | O_APPEND | O_NONBLOCK */
-    int socket;                   /* SOCK_STREAM or SOCK_DGRAM when it is one */
-    uint64_t receive_ms, send_ms; /* SO_RCVTIMEO, SO_SNDTIMEO; 0: none */
-    uint32_t device;              /* enum file_device; 0: not known */
-    bool uncommitted;             /* written since the last sync */
+    uint32_t kind;    /* enum file_kind; 0: inherited, not asked yet */
+    int flags;        /* O_ACCMODE | O_APPEND | O_NONBLOCK */
+    uint32_t device;  /* enum file_device; 0: not known */
+    bool uncommitted; /* written since the last sync */
 };
 
 void fd_start(void);
@@ -39,8 +42,6 @@ int fd_open(handle_t handle, uint32_t kind, int flags, int lowest);
 uint32_t file_kind(struct open_file *file);
 bool fd_closes_on_exec(int fd);
 void fd_set_close_on_exec(int fd, bool on);
-/* Until when a call on this file may wait: DEADLINE_NEVER, or now plus its time-out. */
-uint64_t file_deadline(uint64_t timeout_ms);
 /* For O_NONBLOCK: E_OK if `events` (POLL_*) hold now, else E_AGAIN. */
 err_t file_ready(struct open_file *file, uint32_t events);
 
@@ -63,6 +64,8 @@ void signal_raise_pipe(void);
  * call. Both are cancellation points. */
 void blocking_begin(void);
 bool blocking_end(err_t err);
+/* Did the last blocking_end run a handler? For calls that SA_RESTART does not restart. */
+bool blocking_was_handled(void);
 
 /* --- processes --- */
 /* The process service of this node; the handle stays libc's. */

@@ -1,11 +1,11 @@
 /* What newlib asks of threads: its locks, and the struct _reent of the calling thread. */
-#include <os/thread.h>
+#include <malloc.h>
 #include <reent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/lock.h>
 
-#include "libc.h"
+#include "process.h"
 
 struct __lock {
     struct os_mutex mutex;
@@ -83,6 +83,19 @@ void __retarget_lock_release_recursive(_LOCK_T lock)
         return;
     __atomic_store_n(&lock->owner, NULL, __ATOMIC_RELAXED);
     os_mutex_unlock(&lock->mutex);
+}
+
+/* Handlers wait meanwhile: open, close and exec allocate, and they must be safe to call from a handler. */
+void __malloc_lock(struct _reent *reent)
+{
+    signals_hold();
+    __retarget_lock_acquire_recursive(&__lock___malloc_recursive_mutex);
+}
+
+void __malloc_unlock(struct _reent *reent)
+{
+    __retarget_lock_release_recursive(&__lock___malloc_recursive_mutex);
+    signals_release();
 }
 
 /* The first thread uses newlib's own; every other thread its own copy, made when it is first asked for. */

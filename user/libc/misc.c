@@ -42,11 +42,6 @@ gid_t getegid(void)
     return 0;
 }
 
-pid_t getpid(void)
-{
-    return (pid_t)PROCESS_ID_SERIAL(os_startup()->process_id);
-}
-
 int gethostname(char *name, size_t room)
 {
     const char *node = getenv("NODE");

@@ -12,7 +12,6 @@
 
 #include "files.h"
 
-static struct os_mutex lock;
 static char cwd[PATH_MAX_BYTES] = "/";
 
 void path_start(void)
@@ -72,9 +71,9 @@ int path_absolute(const char *path, char absolute[PATH_MAX_BYTES])
         return -1;
     }
     if (*path != '/') {
-        os_mutex_lock(&lock);
+        libc_lock();
         fits = append(absolute, &length, cwd);
-        os_mutex_unlock(&lock);
+        libc_unlock();
     }
     if (!fits || !append(absolute, &length, path)) {
         errno = ENAMETOOLONG;
@@ -235,9 +234,9 @@ static int enter(int directory, const char *path)
         return -1;
     if (attributes.kind != FILE_DIRECTORY)
         return libc_fail(ENOTDIR);
-    os_mutex_lock(&lock);
+    libc_lock();
     strcpy(cwd, absolute);
-    os_mutex_unlock(&lock);
+    libc_unlock();
     return 0;
 }
 
@@ -254,9 +253,9 @@ int fchdir(int fd)
 char *getcwd(char *to, size_t room)
 {
     char copy[PATH_MAX_BYTES];
-    os_mutex_lock(&lock);
+    libc_lock();
     strcpy(copy, cwd);
-    os_mutex_unlock(&lock);
+    libc_unlock();
     if (!to && !room)
         return strdup(copy);
     if (strlen(copy) >= room) {

@@ -113,9 +113,9 @@ static int scatter(const struct pollfd *fds, nfds_t count, fd_set *readable, fd_
 
 int select(int count, fd_set *readable, fd_set *writable, fd_set *exceptional, struct timeval *timeout)
 {
-    struct pollfd fds[FDS_MAX];
+    struct pollfd fds[FD_SETSIZE];
     uint64_t deadline = DEADLINE_NEVER;
-    if (count < 0 || count > FDS_MAX) {
+    if (count < 0 || count > FD_SETSIZE) {
         errno = EINVAL;
         return -1;
     }

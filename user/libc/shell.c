@@ -7,30 +7,49 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "libc.h"
+#include "files.h"
+#include "spawn_private.h"
 
 #define SHELL "/bin/sh"
 
-static int spawn_shell(const char *command, const posix_spawn_file_actions_t *actions, pid_t *pid)
+static int spawn_shell(const char *command, const posix_spawn_file_actions_t *actions,
+                       const posix_spawnattr_t *attributes, pid_t *pid)
 {
     char *argv[] = {"sh", "-c", (char *)command, NULL};
-    return posix_spawn(pid, SHELL, actions, NULL, argv, environ);
+    return posix_spawn(pid, SHELL, actions, attributes, argv, environ);
 }
 
-int system(const char *command)
+static int run_shell(const char *command, posix_spawnattr_t attributes)
 {
     pid_t pid;
     int status;
-    if (!command)
-        return access(SHELL, X_OK) == 0;
-    int error = spawn_shell(command, NULL, &pid);
-    if (error) {
-        errno = error;
-        return -1;
-    }
+    int error = spawn_shell(command, NULL, &attributes, &pid);
+    if (error)
+        return libc_fail(error);
     while (waitpid(pid, &status, 0) < 0)
         if (errno != EINTR)
             return -1;
+    return status;
+}
+
+/* Terminal signals are for the command alone, and no SIGCHLD handler may take its status. */
+int system(const char *command)
+{
+    struct __posix_spawnattr attributes = {.flags = POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK};
+    struct sigaction ignore = {.sa_handler = SIG_IGN}, interrupt, quit;
+    if (!command)
+        return access(SHELL, X_OK) == 0;
+    sigaction(SIGINT, &ignore, &interrupt);
+    sigaction(SIGQUIT, &ignore, &quit);
+    sigprocmask(SIG_BLOCK, &(sigset_t){1ul << SIGCHLD}, &attributes.mask);
+    if (interrupt.sa_handler != SIG_IGN)
+        sigaddset(&attributes.defaults, SIGINT);
+    if (quit.sa_handler != SIG_IGN)
+        sigaddset(&attributes.defaults, SIGQUIT);
+    int status = run_shell(command, &attributes);
+    sigaction(SIGINT, &interrupt, NULL);
+    sigaction(SIGQUIT, &quit, NULL);
+    sigprocmask(SIG_SETMASK, &attributes.mask, NULL);
     return status;
 }
 
@@ -52,7 +71,7 @@ static int popen_spawn(const char *command, int theirs, int their_fd, pid_t *pid
         return error;
     error = posix_spawn_file_actions_adddup2(&actions, theirs, their_fd);
     if (!error)
-        error = spawn_shell(command, &actions, pid);
+        error = spawn_shell(command, &actions, NULL, pid);
     posix_spawn_file_actions_destroy(&actions);
     return error;
 }

@@ -1,149 +1,272 @@
-/* Signals. Those that a process sends itself run their handler at once, in the sending thread; those from outside end
- * the process (the process server does that), since nothing can interrupt a thread in the middle of its code. */
-#include <abi/info.h>
-#include <errno.h>
-#include <os/startup.h>
-#include <os/syscall.h>
-#include <signal.h>
+/* Signal actions, masks and handlers. The kernel takes the default actions and enters signal_entry for the others. */
+#include <abi/paging.h>
+#include <cpuid.h>
+#include <idl/process.h>
+#include <setjmp.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
-#include "libc.h"
+#include "process.h"
 
-#define SIGNALS 32
+#define USER_SIGNALS (SIGNAL_BIT(NSIG) - 2)
 
-static struct os_mutex lock;
-static struct sigaction actions[SIGNALS];
-static __thread sigset_t blocked, pending;
+_Static_assert(SIGCHLD == SIGNAL_CHLD && SIGWINCH == SIGNAL_WINCH && NSIG == SIGNAL_CANCEL, "the kernel's numbers");
+_Static_assert(sizeof(mcontext_t) == sizeof(struct thread_registers), "the kernel's registers");
 
-static _Noreturn void end_by(int signal)
+/* Shared with the assembly files. */
+bool signal_has_xsave;
+void signal_entry(void);
+void signal_dispatch(struct signal_frame *frame);
+void signal_return(const struct signal_frame *frame);
+void sigsetjmp_save_mask(sigjmp_buf buffer, int save);
+
+static struct sigaction actions[SIGNAL_COUNT];
+static uint64_t ignored, caught, on_stack;
+
+/* ---- actions ---- */
+
+static void load_inherited(void)
 {
-    os_control(os_process(), OP_PROCESS_KILL, EXIT_KILLED, (uint64_t)signal, 0, 0);
-    os_exit(1, 128 + (uint32_t)signal);
-}
-
-static bool ignored_by_default(int signal)
-{
-    return signal == SIGCHLD || signal == SIGURG || signal == SIGCONT || signal == SIGWINCH;
-}
-
-static void deliver(int signal)
-{
-    os_mutex_lock(&lock);
-    struct sigaction action = actions[signal];
-    os_mutex_unlock(&lock);
-    if (action.sa_handler == SIG_IGN || (action.sa_handler == SIG_DFL && ignored_by_default(signal)))
+    static bool loaded;
+    uint32_t a, b, c, d;
+    if (loaded)
         return;
-    if (action.sa_handler == SIG_DFL)
-        end_by(signal);
-    sigset_t before = blocked;
-    blocked |= action.sa_mask | (sigset_t)1 << signal;
-    action.sa_handler(signal);
-    blocked = before;
+    loaded = true;
+    ignored = process_own_state().ignored;
+    for (int number = 1; number < NSIG; number++)
+        actions[number].sa_handler = ignored & SIGNAL_BIT(number) ? SIG_IGN : SIG_DFL;
+    __cpuid(1, a, b, c, d);
+    signal_has_xsave = c & bit_OSXSAVE;
 }
 
-static void deliver_pending(void)
+static void set_bit(uint64_t *set, int number, bool on)
 {
-    for (int signal = 1; signal < SIGNALS; signal++) {
-        sigset_t bit = (sigset_t)1 << signal;
-        if ((pending & bit) && !(blocked & bit)) {
-            pending &= ~bit;
-            deliver(signal);
-        }
+    *set = on ? *set | SIGNAL_BIT(number) : *set & ~SIGNAL_BIT(number);
+}
+
+/* Returns the action from before. */
+static struct sigaction exchange(int number, const struct sigaction *action)
+{
+    libc_lock();
+    load_inherited();
+    struct sigaction before = actions[number];
+    if (action) {
+        actions[number] = *action;
+        set_bit(&ignored, number, action->sa_handler == SIG_IGN);
+        set_bit(&caught, number, action->sa_handler != SIG_IGN && action->sa_handler != SIG_DFL);
+        set_bit(&on_stack, number, action->sa_flags & SA_ONSTACK);
+        os_control(os_process(), OP_PROCESS_ACTIONS, ignored, caught, on_stack, (uint64_t)signal_entry);
     }
+    libc_unlock();
+    return before;
 }
 
-static bool signal_good(int signal)
+static uint32_t child_options_of(const struct sigaction *action)
 {
-    if (signal > 0 && signal < SIGNALS)
-        return true;
-    errno = EINVAL;
-    return false;
+    return (action->sa_handler == SIG_IGN || (action->sa_flags & SA_NOCLDWAIT) ? CHILDREN_NO_ZOMBIES : 0) |
+           (action->sa_flags & SA_NOCLDSTOP ? CHILDREN_NO_STOP_SIGNAL : 0);
 }
 
-int raise(int signal)
+int sigaction(int number, const struct sigaction *action, struct sigaction *before)
 {
-    if (!signal_good(signal))
-        return -1;
-    pending |= (sigset_t)1 << signal;
-    deliver_pending();
-    return 0;
-}
-
-void signal_raise_pipe(void)
-{
-    int before = errno;
-    raise(SIGPIPE);
-    errno = before;
-}
-
-int sigaction(int signal, const struct sigaction *action, struct sigaction *before)
-{
-    if (!signal_good(signal))
-        return -1;
-    if (action && (signal == SIGKILL || signal == SIGSTOP)) {
-        errno = EINVAL;
-        return -1;
-    }
-    os_mutex_lock(&lock);
+    if (number <= 0 || number >= NSIG || (action && (number == SIGKILL || number == SIGSTOP)))
+        return libc_fail(EINVAL);
+    struct sigaction old = exchange(number, action);
+    if (action && number == SIGCHLD)
+        (void)process_child_options(libc_process_server(), DEADLINE_NEVER, child_options_of(action));
     if (before)
-        *before = actions[signal];
-    if (action)
-        actions[signal] = *action;
-    os_mutex_unlock(&lock);
+        *before = old;
     return 0;
 }
 
 _sig_func_ptr signal(int number, _sig_func_ptr handler)
 {
-    struct sigaction action = {.sa_handler = handler}, before;
+    struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART}, before;
     return sigaction(number, &action, &before) ? SIG_ERR : before.sa_handler;
+}
+
+int siginterrupt(int number, int interrupts)
+{
+    struct sigaction action;
+    if (sigaction(number, NULL, &action))
+        return -1;
+    action.sa_flags = interrupts ? action.sa_flags & ~SA_RESTART : action.sa_flags | SA_RESTART;
+    return sigaction(number, &action, NULL);
+}
+
+void signal_catch_cancel(void (*handler)(int))
+{
+    exchange(SIGNAL_CANCEL, &(struct sigaction){.sa_handler = handler});
+}
+
+int sigaltstack(const stack_t *stack, stack_t *before)
+{
+    volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
+    bool active = (uint64_t)__builtin_frame_address(0) - control->stack_low < control->stack_bytes;
+    stack_t old = {(void *)control->stack_low,
+                   active                 ? SS_ONSTACK
+                   : control->stack_bytes ? 0
+                                          : SS_DISABLE,
+                   control->stack_bytes};
+    if (stack && (active || (stack->ss_flags & ~SS_DISABLE)))
+        return libc_fail(active ? EPERM : EINVAL);
+    if (stack && !stack->ss_flags && stack->ss_size < MINSIGSTKSZ)
+        return libc_fail(ENOMEM);
+    if (stack) {
+        control->stack_bytes = 0;
+        control->stack_low = (uint64_t)stack->ss_sp;
+        control->stack_bytes = stack->ss_flags ? 0 : stack->ss_size;
+    }
+    if (before)
+        *before = old;
+    return 0;
+}
+
+/* ---- running handlers ---- */
+
+void signal_describe(siginfo_t *info, uint32_t number, uint64_t detail)
+{
+    uint32_t sender = (uint32_t)detail, value = (uint32_t)(detail >> 32);
+    *info = (siginfo_t){
+        .si_signo = (int)number, .si_code = sender ? SI_USER : SI_KERNEL, .si_pid = (pid_t)(sender & ~SIGNAL_QUEUED)};
+    if (sender & SIGNAL_QUEUED) {
+        info->si_code = SI_QUEUE;
+        info->si_value.sival_int = (int)value;
+    } else if (number == SIGCHLD && value) {
+        child_describe(info, value >> 8, value & 0xff);
+    }
+}
+
+static void describe_fault(siginfo_t *info, const struct signal_frame *frame)
+{
+    bool access = frame->number == SIGSEGV;
+    bool mapped =
+        access &&
+        !os_control(os_process(), OP_PROCESS_PAGES, frame->detail & ~(PAGE_BYTES - 1), PAGE_BYTES, PAGES_CHECK, 0).err;
+    /* The one code of each other fault signal has the value of SEGV_MAPERR. */
+    *info = (siginfo_t){.si_signo = (int)frame->number,
+                        .si_code = mapped ? SEGV_ACCERR : SEGV_MAPERR,
+                        .si_addr = (void *)(access ? frame->detail : frame->registers.rip)};
+}
+
+static void call_with_info(const struct sigaction *action, struct signal_frame *frame)
+{
+    siginfo_t info;
+    ucontext_t context = {.uc_sigmask = frame->mask};
+    if (frame->fault)
+        describe_fault(&info, frame);
+    else
+        signal_describe(&info, frame->number, frame->detail);
+    sigaltstack(NULL, &context.uc_stack);
+    memcpy(&context.uc_mcontext, &frame->registers, sizeof frame->registers);
+    action->sa_sigaction(info.si_signo, &info, &context);
+    memcpy(&frame->registers, &context.uc_mcontext, sizeof frame->registers);
+    frame->mask = context.uc_sigmask;
+}
+
+/* The interrupted code may be composing or decoding a message, and the handler may make calls of its own. */
+static void call_keeping_message(const struct sigaction *action, struct signal_frame *frame)
+{
+    struct ipc_buffer *ipc = os_ipc_buffer();
+    uint8_t header[offsetof(struct ipc_buffer, reserved)], bytes[IPC_BYTES_MAX];
+    memcpy(header, ipc, sizeof header);
+    memcpy(bytes, ipc->bytes, sizeof bytes);
+    if (action->sa_flags & SA_SIGINFO)
+        call_with_info(action, frame);
+    else
+        action->sa_handler((int)frame->number);
+    memcpy(ipc, header, sizeof header);
+    memcpy(ipc->bytes, bytes, sizeof bytes);
+}
+
+void signal_dispatch(struct signal_frame *frame)
+{
+    int number = (int)frame->number, error = errno;
+    uint32_t earlier = handlers_run;
+    struct sigaction action = frame->fault ? actions[number] : exchange(number, NULL); /* a fault may hold the lock */
+    if (action.sa_handler == SIG_DFL && !frame->fault) /* another thread has just changed it */
+        raise(number);
+    if (action.sa_handler == SIG_DFL || action.sa_handler == SIG_IGN)
+        return;
+    if (action.sa_flags & SA_RESETHAND)
+        exchange(number, &(struct sigaction){.sa_handler = SIG_DFL});
+    signals_mask(UINT64_MAX, frame->mask | (action.sa_mask & USER_SIGNALS) |
+                                 (action.sa_flags & SA_NODEFER ? 0 : SIGNAL_BIT(number)));
+    earlier |= handlers_run; /* of handlers that the new mask let in */
+    call_keeping_message(&action, frame);
+    if (number != SIGNAL_CANCEL)
+        handlers_run = earlier | HANDLER_RAN | (action.sa_flags & SA_RESTART ? 0 : HANDLER_INTERRUPTS);
+    errno = error;
+}
+
+/* The vector registers are restored already, and this does not use them. */
+void signal_return(const struct signal_frame *frame)
+{
+    os_control(os_self()->handle, OP_THREAD_RESUME, (uint64_t)frame, 0, 0, 0);
+}
+
+/* ---- masks ---- */
+
+int pthread_sigmask(int how, const sigset_t *change, sigset_t *before)
+{
+    uint64_t unblock = 0, block = 0;
+    if (change && how != SIG_BLOCK && how != SIG_UNBLOCK && how != SIG_SETMASK)
+        return EINVAL;
+    if (change && how != SIG_BLOCK)
+        unblock = how == SIG_UNBLOCK ? *change : USER_SIGNALS;
+    if (change && how != SIG_UNBLOCK)
+        block = *change;
+    uint64_t old = signals_mask(unblock & USER_SIGNALS, block & USER_SIGNALS);
+    if (before)
+        *before = old & USER_SIGNALS;
+    return 0;
 }
 
 int sigprocmask(int how, const sigset_t *change, sigset_t *before)
 {
-    if (before)
-        *before = blocked;
-    if (!change)
-        return 0;
-    if (how == SIG_BLOCK)
-        blocked |= *change;
-    else if (how == SIG_UNBLOCK)
-        blocked &= ~*change;
-    else
-        blocked = *change;
-    deliver_pending();
-    return 0;
-}
-
-int pthread_sigmask(int how, const sigset_t *change, sigset_t *before)
-{
-    return sigprocmask(how, change, before);
+    int error = pthread_sigmask(how, change, before);
+    return error ? libc_fail(error) : 0;
 }
 
 int sigpending(sigset_t *set)
 {
-    *set = pending;
+    *set = process_own_state().pending & signals_mask(0, 0) & USER_SIGNALS;
     return 0;
+}
+
+void sigsetjmp_save_mask(sigjmp_buf buffer, int save)
+{
+    buffer->has_mask = save != 0;
+    buffer->mask = save ? signals_mask(0, 0) : 0;
+}
+
+void siglongjmp(sigjmp_buf buffer, int value)
+{
+    if (buffer->has_mask)
+        signals_mask(UINT64_MAX, buffer->mask);
+    longjmp(buffer->registers, value ? value : 1);
+}
+
+/* ---- signals to this thread ---- */
+
+int raise(int number)
+{
+    if (number <= 0 || number >= NSIG)
+        return number ? libc_fail(EINVAL) : 0;
+    return libc_result(
+        os_control(os_self()->handle, OP_THREAD_SIGNAL, (uint64_t)number, SIGNAL_DETAIL(getpid(), 0), 0, 0).err);
+}
+
+void signal_raise_pipe(void)
+{
+    raise(SIGPIPE);
 }
 
 _Noreturn void abort(void)
 {
+    signals_mask(SIGNAL_BIT(SIGABRT), 0);
     raise(SIGABRT);
-    end_by(SIGABRT);
-}
-
-int pause(void)
-{
-    uint32_t never_woken = 0;
-    os_futex_wait(&never_woken, 0, DEADLINE_NEVER);
-    errno = EINTR;
-    return -1;
-}
-
-void blocking_begin(void) {}
-
-bool blocking_end(err_t err)
-{
-    return false;
+    os_control(os_process(), OP_PROCESS_KILL, EXIT_KILLED, SIGABRT, 0, 0);
+    os_exit(1, 128 + SIGABRT);
 }

@@ -1,153 +1,157 @@
-/* posix_spawn: a process is prepared at the process server, given what it shall have, and started. */
-#include <abi/ids.h>
-#include <errno.h>
+/* posix_spawn: the parent loads the program onto the child's Budget and starts it, without copying itself. */
 #include <fcntl.h>
-#include <os/spawn.h>
-#include <os/syscall.h>
-#include <stdio.h>
-#include <stdlib.h>
+#include <idl/process.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "children.h"
-#include "libc.h"
+#include "process.h"
 #include "spawn_private.h"
 
-#define PASSED_FDS SPAWN_FDS
+struct spawning {
+    struct program_request request;
+    const struct __posix_spawnattr *attributes;
+    struct descriptors descriptors;
+    pid_t pid;
+};
 
-/* --- descriptors of the child --- */
+/* ---- file actions ---- */
 
-static void map_set(struct open_file *map[PASSED_FDS], int fd, struct open_file *file)
+static void replace(struct descriptors *d, int fd, struct open_file *file, bool close_on_exec)
 {
-    if (fd < 0 || fd >= PASSED_FDS) {
-        if (file)
-            file_release(file);
-        return;
-    }
-    if (map[fd])
-        file_release(map[fd]);
-    map[fd] = file;
+    if (d->at[fd].file)
+        file_release(d->at[fd].file);
+    d->at[fd] = (struct descriptor){file, close_on_exec};
 }
 
-static int apply_open(struct open_file *map[PASSED_FDS], const struct spawn_action *action)
-{
-    int fd = open(action->path, action->flags | O_CLOEXEC, action->mode);
-    if (fd < 0)
-        return errno;
-    map_set(map, action->fd, file_of(fd));
-    close(fd);
-    return 0;
-}
-
-static int apply_dup2(struct open_file *map[PASSED_FDS], const struct spawn_action *action)
+static int apply(struct descriptors *d, const struct spawn_action *action)
 {
     struct open_file *file = NULL;
-    if (action->from >= 0 && action->from < PASSED_FDS && map[action->from]) {
-        file = map[action->from];
+    if (action->kind == SPAWN_OPEN) {
+        int fd = open(action->path, action->flags | O_CLOEXEC, action->mode);
+        if (fd < 0)
+            return errno;
+        file = file_of(fd);
+        close(fd);
+    } else if (action->kind == SPAWN_DUP2) {
+        file = action->from < d->count ? d->at[action->from].file : NULL;
+        if (!file)
+            return EBADF;
         __atomic_add_fetch(&file->refs, 1, __ATOMIC_RELAXED);
-    } else {
-        file = file_of(action->from);
     }
-    if (!file)
-        return EBADF;
-    map_set(map, action->fd, file);
+    replace(d, action->fd, file, action->flags & O_CLOEXEC);
     return 0;
 }
 
-static int map_make(struct open_file *map[PASSED_FDS], const posix_spawn_file_actions_t *actions)
+static int make_descriptors(struct descriptors *d, const struct spawn_action *first)
 {
-    int error = 0, before = errno;
-    for (int fd = 0; fd < PASSED_FDS; fd++)
-        map[fd] = fd_closes_on_exec(fd) ? NULL : file_of(fd);
-    errno = before;
-    for (struct spawn_action *at = actions ? (*actions)->first : NULL; at && !error; at = at->next) {
-        if (at->kind == SPAWN_OPEN)
-            error = apply_open(map, at);
-        else if (at->kind == SPAWN_DUP2)
-            error = apply_dup2(map, at);
-        else
-            map_set(map, at->fd, NULL);
-    }
+    int count = 0;
+    for (const struct spawn_action *at = first; at; at = at->next)
+        count = at->fd < count ? count : at->fd + 1;
+    int error = program_errno(descriptors_copy(d, count));
+    for (const struct spawn_action *at = first; at && !error; at = at->next)
+        error = apply(d, at);
     return error;
 }
 
-static void map_free(struct open_file *map[PASSED_FDS])
+/* ---- starting ---- */
+
+static err_t apply_attributes(const struct __posix_spawnattr *a, const struct new_child *child,
+                              const struct loaded *loaded)
 {
-    for (int fd = 0; fd < PASSED_FDS; fd++)
-        map_set(map, fd, NULL);
+    uint64_t ignored = process_own_state().ignored & ~(a->flags & POSIX_SPAWN_SETSIGDEF ? a->defaults : 0);
+    uint64_t mask = a->flags & POSIX_SPAWN_SETSIGMASK ? a->mask : signals_mask(0, 0);
+    err_t err = E_OK;
+    os_control(loaded->process, OP_PROCESS_ACTIONS, ignored, 0, 0, 0);
+    os_control(loaded->thread, OP_THREAD_MASK, 0, mask & ~SIGNAL_BIT(SIGNAL_CANCEL), 0, 0);
+    os_control(loaded->thread, OP_THREAD_PRIORITY, thread_priority(), 0, 0, 0);
+    limits_apply(loaded->process);
+    if (a->flags & POSIX_SPAWN_SETSID)
+        err = process_new_session(child->self, DEADLINE_NEVER);
+    if (!err && (a->flags & POSIX_SPAWN_SETPGROUP))
+        err = process_set_group(child->self, DEADLINE_NEVER, 0, (uint32_t)a->group);
+    return err == E_ACCESS ? E_NOT_PERMITTED : err;
 }
 
-/* --- putting it together --- */
-
-static err_t spawn_mapped(const char *path, bool own_group, struct open_file *map[PASSED_FDS], char *const argv[],
-                          char *const envp[], uint64_t *process_id)
+/* A handle that was closed, or whose giver has ended, is left out. */
+static void drop_dead_handles(struct load *load)
 {
-    char cwd[PATH_MAX_BYTES];
-    struct spawned spawned;
-    /* A child ends with its parent unless it was asked to be in a group of its own. */
-    struct spawn spawn = {.service = children_server(),
-                          .path = path,
-                          .arguments = argv,
-                          .environment = envp ? envp : environ,
-                          .directory = getcwd(cwd, sizeof cwd),
-                          .detached = own_group,
-                          .deadline = DEADLINE_NEVER};
-    spawn.handles[STARTUP_NAMES] = libc_names();
-    for (uint32_t fd = 0; fd < PASSED_FDS; fd++)
-        if (map[fd])
-            os_spawn_fd(&spawn, fd, map[fd]->handle);
-    err_t err = os_spawn(&spawn, &spawned);
-    if (err != E_OK)
+    for (uint32_t slot = 0; slot < STARTUP_HANDLES; slot++) {
+        handle_t copy;
+        if (load->handles[slot] && os_handle_dup(load->handles[slot], 0, &copy) == E_OK)
+            os_handle_close(copy);
+        else
+            load->handles[slot] = HANDLE_NONE;
+    }
+}
+
+static err_t start(const struct spawning *s, const struct new_child *child, struct program *p)
+{
+    struct thread_registers first = {.rip = p->loaded.entry, .rsp = p->loaded.stack_high, .rdi = STARTUP_VA};
+    program_pass_handles(p);
+    drop_dead_handles(&p->load);
+    p->load.handles[STARTUP_CONTROL] = child->self;
+    p->load.process_id = PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid));
+    err_t err = os_load_thread(&p->load, &p->loaded);
+    if (!err)
+        err = program_finish(p, &s->descriptors, p->loaded.process);
+    if (!err)
+        err = apply_attributes(s->attributes, child, &p->loaded);
+    if (!err)
+        err = os_control(p->loaded.thread, OP_THREAD_REGISTERS, (uint64_t)&first, true, 0, 0).err;
+    if (!err)
+        err = process_attach(child->self, DEADLINE_NEVER, p->loaded.process, p->loaded.thread);
+    if (err) {
+        os_load_abandon(&p->loaded);
         return err;
-    *process_id = spawned.process_id;
-    err = children_add(spawned.control, spawned.process_id);
-    if (err != E_OK)
-        os_handle_close(spawned.control);
-    return err;
+    }
+    os_handle_close(p->loaded.thread);
+    return os_handle_close(p->loaded.process);
 }
 
+static int try_path(const char *path, void *context)
+{
+    struct spawning *s = context;
+    struct new_child child;
+    struct program p;
+    err_t err = child_create(&child);
+    if (err)
+        return program_errno(err);
+    s->request.path = path;
+    s->pid = (pid_t)child.pid;
+    err = program_load(&p, &s->request, child.budget);
+    if (!err)
+        err = start(s, &child, &p);
+    program_free(&p);
+    child_close(&child);
+    return program_errno(err);
+}
+
+static int spawn(pid_t *pid, struct program_request request, bool search, const posix_spawn_file_actions_t *actions,
+                 const posix_spawnattr_t *attributes)
+{
+    static const struct __posix_spawnattr none;
+    struct spawning s = {.request = request, .attributes = attributes ? *attributes : &none};
+    int error = make_descriptors(&s.descriptors, actions ? (*actions)->first : NULL);
+    signals_hold();
+    if (!error)
+        error = search ? program_search(request.path, try_path, &s) : try_path(request.path, &s);
+    descriptors_free(&s.descriptors);
+    if (!error && pid)
+        *pid = s.pid;
+    signals_release();
+    return error;
+}
+
+/* A file named by its path needs no execute bit. */
 int posix_spawn(pid_t *restrict pid, const char *restrict path, const posix_spawn_file_actions_t *actions,
                 const posix_spawnattr_t *restrict attributes, char *const argv[], char *const envp[])
 {
-    char absolute[PATH_MAX_BYTES];
-    struct open_file *map[PASSED_FDS];
-    uint64_t process_id = 0;
-    err_t err = E_OK;
-    bool own_group = attributes && ((*attributes)->flags & POSIX_SPAWN_SETPGROUP);
-    if (path_absolute(path, absolute))
-        return errno;
-    int error = map_make(map, actions);
-    if (!error)
-        err = spawn_mapped(absolute, own_group, map, argv, envp, &process_id);
-    map_free(map);
-    if (error || err != E_OK)
-        return error ? error : libc_errno(err);
-    if (pid)
-        *pid = (pid_t)PROCESS_ID_SERIAL(process_id);
-    return 0;
-}
-
-static bool find_in_path(const char *name, char found[PATH_MAX_BYTES])
-{
-    const char *path = getenv("PATH");
-    for (path = path ? path : "/bin"; *path;) {
-        size_t length = strcspn(path, ":");
-        int made = snprintf(found, PATH_MAX_BYTES, "%.*s/%s", (int)length, length ? path : ".", name);
-        if (made < PATH_MAX_BYTES && access(found, X_OK) == 0)
-            return true;
-        path += length;
-        path += *path == ':';
-    }
-    return false;
+    return spawn(pid, (struct program_request){path, argv, envp ? envp : environ, false}, false, actions, attributes);
 }
 
 int posix_spawnp(pid_t *restrict pid, const char *restrict name, const posix_spawn_file_actions_t *actions,
                  const posix_spawnattr_t *restrict attributes, char *const argv[], char *const envp[])
 {
-    char found[PATH_MAX_BYTES];
-    if (strchr(name, '/'))
-        return posix_spawn(pid, name, actions, attributes, argv, envp);
-    if (!find_in_path(name, found))
-        return ENOENT;
-    return posix_spawn(pid, found, actions, attributes, argv, envp);
+    return spawn(pid, (struct program_request){name, argv, envp ? envp : environ, !strchr(name, '/')}, true, actions,
+                 attributes);
 }

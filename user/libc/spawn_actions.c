@@ -3,10 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "libc.h"
 #include "spawn_private.h"
 
 static int add(posix_spawn_file_actions_t *actions, struct spawn_action action)
 {
+    if (action.fd < 0 || action.fd >= FDS_MAX || action.from < 0 || action.from >= FDS_MAX)
+        return EBADF;
     struct spawn_action *copy = malloc(sizeof *copy);
     if (!copy)
         return ENOMEM;
@@ -74,6 +77,9 @@ int posix_spawnattr_destroy(posix_spawnattr_t *attributes)
 
 int posix_spawnattr_setflags(posix_spawnattr_t *attributes, short flags)
 {
+    if (flags & ~(POSIX_SPAWN_RESETIDS | POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK |
+                  POSIX_SPAWN_SETSID))
+        return EINVAL;
     (*attributes)->flags = flags;
     return 0;
 }
@@ -96,13 +102,26 @@ int posix_spawnattr_getpgroup(const posix_spawnattr_t *restrict attributes, pid_
     return 0;
 }
 
-/* A child starts with no signal blocked and every signal at its default: whatever these ask for, they get that. */
-int posix_spawnattr_setsigmask(posix_spawnattr_t *restrict attributes, const sigset_t *restrict mask)
+int posix_spawnattr_setsigmask(posix_spawnattr_t *restrict attributes, const sigset_t *restrict set)
 {
-    return *mask ? ENOTSUP : 0;
+    (*attributes)->mask = *set;
+    return 0;
+}
+
+int posix_spawnattr_getsigmask(const posix_spawnattr_t *restrict attributes, sigset_t *restrict set)
+{
+    *set = (*attributes)->mask;
+    return 0;
 }
 
 int posix_spawnattr_setsigdefault(posix_spawnattr_t *restrict attributes, const sigset_t *restrict set)
 {
+    (*attributes)->defaults = *set;
+    return 0;
+}
+
+int posix_spawnattr_getsigdefault(const posix_spawnattr_t *restrict attributes, sigset_t *restrict set)
+{
+    *set = (*attributes)->defaults;
     return 0;
 }

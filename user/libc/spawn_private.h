@@ -20,4 +20,5 @@ struct __posix_spawn_file_actions {
 struct __posix_spawnattr {
     short flags;
     pid_t group;
+    sigset_t mask, defaults;
 };

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "process.h"
 
 int main(int argc, char **argv, char **envp);
 void __libc_init_array(void);
@@ -36,6 +36,7 @@ void os_main(const struct startup *startup)
 {
     libc_thread_start();
     fd_start();
+    limits_start();
     path_start();
     char **argv = strings(startup, startup->argv_offset, startup->argc);
     environ = strings(startup, startup->envv_offset, startup->envc);
@@ -45,5 +46,7 @@ void os_main(const struct startup *startup)
 
 void _exit(int status)
 {
+    if (shared_maps_flush)
+        shared_maps_flush();
     os_exit(1, (uint32_t)files_exiting(status) & 0xff);
 }

@@ -17,7 +17,6 @@ struct constant {
 
 static const struct constant system_constants[] = {
     {_SC_PAGESIZE, PAGE_BYTES},
-    {_SC_OPEN_MAX, FDS_MAX},
     {_SC_CLK_TCK, CLOCKS_PER_SEC},
     {_SC_ARG_MAX, STARTUP_BYTES_MAX / 2},
     {_SC_VERSION, _POSIX_VERSION},
@@ -78,7 +77,7 @@ long sysconf(int name)
     if (name == _SC_NPROCESSORS_ONLN || name == _SC_NPROCESSORS_CONF || name == _SC_PHYS_PAGES ||
         name == _SC_AVPHYS_PAGES)
         return machine_figure(name);
-    return look_up(system_constants, name);
+    return name == _SC_OPEN_MAX ? getdtablesize() : look_up(system_constants, name);
 }
 
 long pathconf(const char *path, int name)

@@ -3,15 +3,12 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
-#include <sys/resource.h>
 #include <sys/time.h>
 #include <sys/times.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "libc.h"
-
-#define NS_PER_S 1000000000ull
+#include "process.h"
 
 static uint64_t process_ns(void)
 {
@@ -81,10 +78,21 @@ uint64_t deadline_of(clockid_t clock, const struct timespec *until)
     return ns <= real ? now : now + (ns - real);
 }
 
+uint64_t deadline_after(const struct timespec *span)
+{
+    uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), length = deadline_of(CLOCK_MONOTONIC, span);
+    return length > UINT64_MAX - now ? DEADLINE_NEVER : now + length;
+}
+
 static int sleep_until(uint64_t deadline)
 {
     uint32_t never_woken = 0;
-    return os_futex_wait(&never_woken, 0, deadline) == E_INTERRUPTED ? EINTR : 0;
+    err_t err;
+    do {
+        blocking_begin();
+        err = os_futex_wait(&never_woken, 0, deadline);
+    } while (blocking_end(err) && !blocking_was_handled());
+    return err == E_INTERRUPTED ? EINTR : 0;
 }
 
 int clock_nanosleep(clockid_t clock, int flags, const struct timespec *wanted, struct timespec *left)
@@ -93,11 +101,10 @@ int clock_nanosleep(clockid_t clock, int flags, const struct timespec *wanted, s
         return EINVAL;
     if (flags & TIMER_ABSTIME)
         return sleep_until(deadline_of(clock, wanted));
-    uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), length = deadline_of(CLOCK_MONOTONIC, wanted);
-    uint64_t deadline = length > UINT64_MAX - now ? DEADLINE_NEVER : now + length;
+    uint64_t deadline = deadline_after(wanted);
     int error = sleep_until(deadline);
     if (error && left) {
-        now = os_clock(CLOCK_ID_MONOTONIC_NS);
+        uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
         *left = timespec_of(deadline > now ? deadline - now : 0);
     }
     return error;
@@ -128,20 +135,12 @@ int usleep(useconds_t us)
 clock_t times(struct tms *used)
 {
     if (used)
-        *used = (struct tms){.tms_utime = (clock_t)(process_ns() / (NS_PER_S / CLOCKS_PER_SEC))};
+        *used = (struct tms){.tms_utime = (clock_t)(process_ns() / (NS_PER_S / CLOCKS_PER_SEC)),
+                             .tms_cutime = (clock_t)(children_usage.cpu_ns / (NS_PER_S / CLOCKS_PER_SEC))};
     return (clock_t)(os_clock(CLOCK_ID_MONOTONIC_NS) / (NS_PER_S / CLOCKS_PER_SEC));
 }
 
 clock_t clock(void)
 {
     return (clock_t)(process_ns() / (NS_PER_S / CLOCKS_PER_SEC));
-}
-
-int getrusage(int who, struct rusage *used)
-{
-    uint64_t ns = who == RUSAGE_SELF ? process_ns() : 0;
-    used->ru_utime =
-        (struct timeval){.tv_sec = (time_t)(ns / NS_PER_S), .tv_usec = (suseconds_t)(ns % NS_PER_S / 1000)};
-    used->ru_stime = (struct timeval){0};
-    return 0;
 }

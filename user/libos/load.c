@@ -1,13 +1,14 @@
 /* Process loading. A new process's addresses: program (below 2 GiB) ... first stack, guard, startup block, IPC buffer.
  */
+#include <abi/paging.h>
 #include <base/elf.h>
 #include <os/load.h>
-#include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
 #define STACK_HIGH (STARTUP_VA - 16 * PAGE_BYTES)
-#define IPC_VA     (STARTUP_VA + STARTUP_BYTES_MAX + 16 * PAGE_BYTES)
+#define IPC_VA     (STARTUP_VA + 256 * PAGE_BYTES) /* beyond the strings and the inherited descriptors */
+#define NAME_BYTES 31u
 
 static uint64_t pages_up(uint64_t bytes)
 {
@@ -33,7 +34,7 @@ static err_t map_copy(const struct load *load, handle_t process, uint64_t addres
     if (err == E_OK && done != from_bytes)
         err = E_NO_MEMORY;
     if (err == E_OK)
-        err = os_vm_map(process, memory, 0, bytes, address, vm_flags | VM_FIXED, &at);
+        err = os_vm_map(process, memory, 0, bytes, address, vm_flags | VM_FIXED | VM_CHANGEABLE, &at);
     os_handle_close(memory);
     return err;
 }
@@ -63,116 +64,121 @@ static err_t map_program(const struct load *load, handle_t process, const struct
     return err;
 }
 
-static err_t grant(handle_t process, handle_t handle, handle_t *there_out)
+void os_load_abandon(const struct loaded *loaded)
 {
-    struct sys_result r = {E_OK, HANDLE_NONE};
-    if (handle)
-        r = os_control(process, OP_PROCESS_GRANT, handle, RIGHTS_ALL, 0, 0);
-    *there_out = (handle_t)r.value;
-    return r.err;
-}
-
-static err_t grant_all(const struct load *load, const struct loaded *loaded, struct startup *startup)
-{
-    err_t err = grant(loaded->process, loaded->process, &startup->handles[STARTUP_PROCESS]);
-    if (err == E_OK)
-        err = grant(loaded->process, loaded->thread, &startup->handles[STARTUP_THREAD]);
-    if (err == E_OK)
-        err = grant(loaded->process, load->budget, &startup->handles[STARTUP_BUDGET]);
-    for (uint32_t i = STARTUP_BUDGET + 1; err == E_OK && i < STARTUP_HANDLES; i++)
-        err = grant(loaded->process, load->handles[i], &startup->handles[i]);
-    return err;
-}
-
-/* Appends to the block; its room was counted before. */
-static uint32_t append(uint8_t *block, uint64_t *bytes, const char *text, uint32_t length)
-{
-    uint32_t at = (uint32_t)*bytes;
-    if (length)
-        __builtin_memcpy(block + at, text, length);
-    *bytes += length;
-    return at;
-}
-
-static uint32_t text_bytes(const char *text)
-{
-    return (uint32_t)__builtin_strlen(text) + 1;
-}
-
-static void fill_startup(const struct load *load, uint8_t *block)
-{
-    struct startup *startup = (struct startup *)block;
-    const char *directory = load->directory ? load->directory : "/";
-    uint64_t bytes = sizeof *startup;
-    startup->magic = STARTUP_MAGIC;
-    startup->ipc_buffer = IPC_VA;
-    startup->stack_low = STACK_HIGH - stack_bytes(load);
-    startup->stack_high = STACK_HIGH;
-    startup->argc = load->argc;
-    startup->envc = load->envc;
-    startup->argv_offset = append(block, &bytes, load->arguments, load->arguments_bytes);
-    startup->envv_offset = append(block, &bytes, load->environment, load->environment_bytes);
-    startup->cwd_offset = append(block, &bytes, directory, text_bytes(directory));
-    startup->bytes = bytes;
-    startup->fd_mask = load->fd_mask;
-    startup->process_id = load->process_id;
-    startup->tty_flags = load->tty_flags;
-    startup->level = load->level;
-}
-
-static err_t give_startup(const struct load *load, const struct loaded *loaded)
-{
-    uint64_t bytes = sizeof(struct startup) + load->arguments_bytes + load->environment_bytes +
-                     (load->directory ? text_bytes(load->directory) : 2);
-    void *block;
-    if (bytes > STARTUP_BYTES_MAX)
-        return E_TOO_LONG;
-    err_t err = os_pages(pages_up(bytes), &block);
-    if (err != E_OK)
-        return err;
-    fill_startup(load, block);
-    err = grant_all(load, loaded, block);
-    if (err == E_OK)
-        err = map_copy(load, loaded->process, STARTUP_VA, pages_up(bytes), block, bytes, VM_READ | VM_WRITE);
-    os_vm_unmap(os_process(), (uint64_t)block, pages_up(bytes));
-    return err;
-}
-
-static err_t load_into(const struct load *load, const struct elf_plan *plan, struct loaded *loaded)
-{
-    err_t err = map_program(load, loaded->process, plan);
-    if (err == E_OK)
-        err = os_create(load->budget, OBJECT_THREAD, loaded->process, IPC_VA, load->priority, &loaded->thread);
-    if (err != E_OK)
-        return err;
-    err = give_startup(load, loaded);
-    if (err != E_OK)
+    os_control(loaded->process, OP_PROCESS_KILL, EXIT_KILLED, 9, 0, 0);
+    os_handle_close(loaded->process);
+    if (loaded->thread)
         os_handle_close(loaded->thread);
+}
+
+/* The kernel takes printable ASCII only. */
+static uint32_t printable_name(const char *from, char name[NAME_BYTES])
+{
+    uint32_t length = 0;
+    for (; length < NAME_BYTES && from[length]; length++)
+        name[length] = from[length] >= ' ' && from[length] <= '~' ? from[length] : '?';
+    return length;
+}
+
+err_t os_load_image(const struct load *load, struct loaded *loaded_out, const char **why_out)
+{
+    struct elf_plan plan;
+    char name[NAME_BYTES];
+    err_t err = elf_plan(load->image, load->image_bytes, &plan, why_out);
+    if (err != E_OK)
+        return err;
+    *loaded_out = (struct loaded){.entry = plan.entry, .stack_high = STACK_HIGH, .ipc_buffer = IPC_VA};
+    err = os_create(load->budget, OBJECT_PROCESS, (uint64_t)name, printable_name(load->name, name), load->priority,
+                    &loaded_out->process);
+    if (err != E_OK)
+        return err;
+    err = map_program(load, loaded_out->process, &plan);
+    if (err != E_OK)
+        os_load_abandon(loaded_out);
     return err;
+}
+
+err_t os_load_thread(struct load *load, struct loaded *loaded)
+{
+    err_t err = os_create(load->budget, OBJECT_THREAD, loaded->process, IPC_VA, load->priority, &loaded->thread);
+    load->handles[STARTUP_PROCESS] = loaded->process;
+    load->handles[STARTUP_THREAD] = loaded->thread;
+    load->handles[STARTUP_BUDGET] = load->budget;
+    for (uint32_t i = 0; err == E_OK && i < STARTUP_HANDLES; i++) {
+        if (!load->handles[i])
+            continue;
+        struct sys_result r = os_control(loaded->process, OP_PROCESS_GRANT, load->handles[i], RIGHTS_ALL, 0, 0);
+        load->handles[i] = (handle_t)r.value;
+        err = r.err;
+    }
+    return err;
+}
+
+struct piece {
+    uint64_t offset;
+    const void *from;
+    uint64_t bytes;
+};
+
+static err_t map_pieces(const struct load *load, handle_t process, const struct piece *pieces, uint32_t count,
+                        uint64_t bytes)
+{
+    handle_t memory;
+    uint64_t unused;
+    err_t err = os_create(load->budget, OBJECT_MEMORY, bytes, 0, 0, &memory);
+    if (err != E_OK)
+        return err;
+    for (const struct piece *p = pieces; err == E_OK && p < pieces + count; p++)
+        if (p->bytes)
+            err = os_memory_rw(memory, p->offset, (void *)p->from, p->bytes, IPC_LEND_OUT, &unused);
+    if (err == E_OK)
+        err = os_vm_map(process, memory, 0, pages_up(bytes), STARTUP_VA, VM_READ | VM_WRITE | VM_FIXED, &unused);
+    os_handle_close(memory);
+    return err;
+}
+
+err_t os_load_startup(const struct load *load, const struct loaded *loaded)
+{
+    const char *directory = load->directory ? load->directory : "/";
+    struct startup s = {.magic = STARTUP_MAGIC,
+                        .ipc_buffer = loaded->ipc_buffer,
+                        .stack_low = STACK_HIGH - stack_bytes(load),
+                        .stack_high = STACK_HIGH,
+                        .argc = load->argc,
+                        .envc = load->envc,
+                        .argv_offset = sizeof s,
+                        .envv_offset = sizeof s + load->arguments_bytes,
+                        .cwd_offset = sizeof s + load->arguments_bytes + load->environment_bytes,
+                        .fd_mask = load->fd_mask,
+                        .process_id = load->process_id,
+                        .tty_flags = load->tty_flags,
+                        .level = load->level};
+    uint64_t strings_end = s.cwd_offset + __builtin_strlen(directory) + 1, inherited_at = (strings_end + 7) & ~7ull;
+    const struct piece pieces[] = {{0, &s, sizeof s},
+                                   {s.argv_offset, load->arguments, load->arguments_bytes},
+                                   {s.envv_offset, load->environment, load->environment_bytes},
+                                   {s.cwd_offset, directory, strings_end - s.cwd_offset},
+                                   {inherited_at, load->inherited, load->inherited_bytes}};
+    if (strings_end > STARTUP_BYTES_MAX)
+        return E_TOO_LONG;
+    s.bytes = load->inherited ? inherited_at + load->inherited_bytes : strings_end;
+    __builtin_memcpy(s.handles, load->handles, sizeof s.handles);
+    return map_pieces(load, loaded->process, pieces, sizeof pieces / sizeof pieces[0], s.bytes);
 }
 
 err_t os_load(const struct load *load, struct loaded *loaded_out, const char **why_out)
 {
-    struct elf_plan plan;
-    struct loaded loaded = {0};
-    uint32_t name_length = text_bytes(load->name) - 1;
-    err_t err = elf_plan(load->image, load->image_bytes, &plan, why_out);
+    struct load granted = *load;
+    err_t err = os_load_image(load, loaded_out, why_out);
     if (err != E_OK)
         return err;
-    err = os_create(load->budget, OBJECT_PROCESS, (uint64_t)load->name, name_length < 31 ? name_length : 31,
-                    load->priority, &loaded.process);
+    err = os_load_thread(&granted, loaded_out);
+    if (err == E_OK)
+        err = os_load_startup(&granted, loaded_out);
     if (err != E_OK)
-        return err;
-    loaded.entry = plan.entry;
-    loaded.stack_high = STACK_HIGH;
-    err = load_into(load, &plan, &loaded);
-    if (err != E_OK) {
-        os_control(loaded.process, OP_PROCESS_KILL, EXIT_KILLED, 9, 0, 0);
-        os_handle_close(loaded.process);
-        return err;
-    }
-    *loaded_out = loaded;
-    return E_OK;
+        os_load_abandon(loaded_out);
+    return err;
 }
 
 err_t os_load_run(const struct loaded *loaded)

@@ -14,3 +14,6 @@ void thread_first(const struct startup *startup);
 _Noreturn void os_start(const struct startup *startup);
 _Noreturn void os_thread_main(struct os_thread *thread);
 void os_thread_begin(void);
+
+/* Renews a TREE_RENEWED tree until its control handle is closed. */
+err_t renewal_add(handle_t control);

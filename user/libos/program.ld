@@ -23,11 +23,12 @@ SECTIONS
     } :constants
 
     /* The first image of thread-local storage, copied for each thread; only its size and bytes count, not where it lies.
-     * The whole block is a multiple of 64 bytes, which is TLS_ALIGN of user/libos/thread.c: linker and libos then agree on
+     * user/libos/thread.c rounds the block up to tls_alignment: linker and libos then agree on
      * where it begins below the thread pointer. Its zeros are in no loaded segment: they would run into the next one. */
-    .tdata : ALIGN(64) { tls_image_start = .; *(.tdata .tdata.*) } :constants :tls
+    .tdata : ALIGN(MAX(64, ALIGNOF(.tbss))) { tls_image_start = .; *(.tdata .tdata.*) } :constants :tls
     tls_image_end = tls_image_start + SIZEOF(.tdata);
     .tbss : ALIGN(64) { *(.tbss .tbss.*) *(.tcommon) . = ALIGN(64); } :tls
+    tls_alignment = MAX(64, MAX(ALIGNOF(.tdata), ALIGNOF(.tbss)));
     tls_block_bytes = ADDR(.tbss) + SIZEOF(.tbss) - tls_image_start;
 
     /* .tbss takes no room in the address space as the linker counts, but the segment's size includes it. */

@@ -1,4 +1,5 @@
 /* Starting programs at a process server. */
+#include <abi/posix.h>
 #include <base/format.h>
 #include <idl/control.h>
 #include <idl/process.h>
@@ -7,14 +8,15 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 
+#include "private.h"
+
+/* STARTUP_CONTROL comes first because it identifies the caller, whose limits and process group the child inherits. */
 err_t os_spawn_service(uint64_t deadline, handle_t *service_out)
 {
-    if (os_startup_handle(STARTUP_SUPERVISOR))
-        return os_lookup("process", deadline, service_out);
-    if (!os_startup_handle(STARTUP_CONTROL))
-        return E_NOT_SUPPORTED;
-    return os_handle_dup(os_startup_handle(STARTUP_CONTROL), RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO,
-                         service_out);
+    handle_t own = os_startup_handle(STARTUP_CONTROL);
+    err_t err =
+        own ? os_handle_dup(own, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, service_out) : E_NOT_SUPPORTED;
+    return err && os_startup_handle(STARTUP_SUPERVISOR) ? os_lookup("process", deadline, service_out) : err;
 }
 
 void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file)
@@ -94,6 +96,29 @@ static err_t send_handles(const struct spawn *s, handle_t control)
     return err;
 }
 
+static bool is_remote(handle_t h)
+{
+    struct handle_info info;
+    return os_handle_info(h, &info) == E_OK && info.remote;
+}
+
+/* Another node's server does not know the caller, so it is told what the child inherits. */
+static err_t send_tree(const struct spawn *s, handle_t control)
+{
+    uint32_t flags = (s->contained ? TREE_CONTAINED : 0) | (s->leased ? TREE_LEASED : 0), group = 0, session = 0;
+    bool required = flags || s->cpu_millis, fenced = false;
+    if (os_startup_handle(STARTUP_CONTROL) && is_remote(control))
+        (void)process_identity(os_startup_handle(STARTUP_CONTROL), s->deadline, 0, NULL, &group, &session, &fenced);
+    if (!required && !group)
+        return E_OK;
+    if (fenced)
+        flags |= TREE_CONTAINED | TREE_LEASED | TREE_RENEWED;
+    err_t err = control_tree(control, s->deadline, flags, s->cpu_millis, group, session);
+    if (err == E_BAD_SYSCALL && !required) /* a node that runs an older release */
+        return E_OK;
+    return !err && fenced ? renewal_add(control) : err;
+}
+
 err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
 {
     struct spawned spawned;
@@ -106,6 +131,8 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
         err = send_handles(s, spawned.control);
     if (!err && s->memory_bytes)
         err = control_limits(spawned.control, s->deadline, s->memory_bytes, PRIORITY_NORMAL);
+    if (!err)
+        err = send_tree(s, spawned.control);
     if (!err)
         err = control_start(spawned.control, s->deadline);
     if (err)
@@ -129,12 +156,6 @@ static err_t find_again(struct spawned *spawned, uint64_t deadline)
     os_handle_close(spawned->control);
     spawned->control = control;
     return E_OK;
-}
-
-static bool is_remote(handle_t h)
-{
-    struct handle_info info;
-    return os_handle_info(h, &info) == E_OK && info.remote;
 }
 
 err_t os_spawn_wait(struct spawned *spawned, uint64_t deadline, struct spawn_end *end_out)
@@ -169,7 +190,7 @@ void os_spawn_end_text(const struct spawn_end *end, char *to, uint32_t room)
         base_format(to, room, "fault: %s at 0x%llx", faults[end->code < 9 ? end->code : 0],
                     (unsigned long long)end->detail);
     else if (end->cause == EXIT_MEMORY)
-        base_format(to, room, "out of memory: its Budget is used up");
+        base_format(to, room, "out of memory");
     else if (end->cause == EXIT_FENCED)
         base_format(to, room, "ended: its lock session was lost");
     else if (end->cause == EXIT_NODE_LOST)

@@ -17,6 +17,20 @@ handle_t os_startup_handle(enum startup_handle slot)
     return (uint32_t)slot < STARTUP_HANDLES ? the_startup->handles[slot] : HANDLE_NONE;
 }
 
+void os_startup_set(enum startup_handle slot, handle_t handle)
+{
+    OS_ASSERT((uint32_t)slot < STARTUP_HANDLES);
+    ((struct startup *)the_startup)->handles[slot] = handle;
+}
+
+const struct inherited *os_inherited(void)
+{
+    const char *block = (const char *)the_startup;
+    uint64_t at = (the_startup->cwd_offset + __builtin_strlen(block + the_startup->cwd_offset) + 8) & ~7ull;
+    bool directory_is_last = the_startup->cwd_offset >= the_startup->envv_offset; /* not so for the first process */
+    return directory_is_last && at < the_startup->bytes ? (const struct inherited *)(block + at) : NULL;
+}
+
 uint32_t os_level(void)
 {
     return the_startup->level;

@@ -9,10 +9,10 @@
 #include "private.h"
 
 /* Set by the linker script: the initial image of the TLS block and its size in memory. */
-extern const uint8_t tls_image_start[], tls_image_end[], tls_block_bytes[];
+extern const uint8_t tls_image_start[], tls_image_end[], tls_block_bytes[], tls_alignment[];
 
-#define TLS_ALIGN       64ull
-#define FIRST_TLS_BYTES 16384u
+#define TLS_ALIGN       ((uint64_t)tls_alignment)
+#define FIRST_TLS_BYTES 4096u /* more than this gets a mapping of its own */
 
 static uint64_t align_up(uint64_t value, uint64_t to)
 {
@@ -27,11 +27,12 @@ static uint64_t tls_block(void)
 
 uint64_t tls_bytes(void)
 {
-    return align_up(tls_block() + sizeof(struct os_thread), TLS_ALIGN);
+    return TLS_ALIGN + tls_block() + sizeof(struct os_thread);
 }
 
 struct os_thread *tls_make(void *area)
 {
+    area = (void *)align_up((uint64_t)area, TLS_ALIGN);
     struct os_thread *thread = (struct os_thread *)((uint8_t *)area + tls_block());
     __builtin_memcpy(area, tls_image_start, (uint64_t)(tls_image_end - tls_image_start));
     thread->self = thread;
@@ -40,9 +41,10 @@ struct os_thread *tls_make(void *area)
 
 void thread_first(const struct startup *startup)
 {
-    static _Alignas(64) uint8_t area[FIRST_TLS_BYTES];
-    if (tls_bytes() > sizeof area)
-        os_exit(1, 127); /* found by the first run of a program with that much TLS */
+    static _Alignas(64) uint8_t small[FIRST_TLS_BYTES];
+    void *area = small;
+    if (tls_bytes() > sizeof small && os_pages(tls_bytes(), &area) != E_OK)
+        os_exit(1, 127);
     struct os_thread *thread = tls_make(area);
     thread->ipc = (struct ipc_buffer *)startup->ipc_buffer;
     thread->handle = startup->handles[STARTUP_THREAD];
@@ -134,6 +136,13 @@ static void detached_reap(void)
         }
     }
     os_mutex_unlock(&detached_lock);
+}
+
+void os_forked(uint64_t process_id)
+{
+    ((struct startup *)os_startup())->process_id = process_id;
+    detached_lock = (struct os_mutex){0};
+    detached = NULL;
 }
 
 void os_thread_detach(struct os_thread *thread)

@@ -25,14 +25,15 @@ enum tree_flags {
 
 struct inherited_descriptor {
     uint32_t fd;
-    handle_t handle; /* descriptors with one handle share an open file */
+    handle_t handle;
     uint32_t kind, flags;
 };
 
 /* Optional. Follows the working directory in the startup block, at the next multiple of 8 bytes. */
 struct inherited {
     uint64_t limits[INHERITED_LIMITS][2];
-    uint32_t umask;
+    uint16_t umask;
+    int16_t nice;
     uint32_t descriptor_count;
     struct inherited_descriptor descriptors[];
 };

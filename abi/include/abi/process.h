@@ -14,8 +14,8 @@ enum process_kind {
 struct process_row {
     uint64_t id;
     uint64_t memory_bytes, cpu_ns;
-    uint32_t state; /* 0 preparing, 1 running, 2 ended and not yet awaited */
-    uint32_t cause, code;
+    uint32_t state;       /* 0 preparing, 1 running, 2 ended and not yet awaited */
+    uint32_t cause, code; /* while it runs, code is the signal that stopped it, or 0 */
     uint32_t threads;
     uint32_t owner_node; /* node number of who started it, if that is another */
     uint32_t kind;       /* enum process_kind */

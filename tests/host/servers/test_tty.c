@@ -8,6 +8,7 @@ static uint32_t events;
 static void set_up(void)
 {
     memset(&t, 0, sizeof t);
+    tty_init(&t, false);
 }
 
 static void type(const char *keys)

@@ -5,13 +5,18 @@
 #include "tty.h"
 
 #include <idl/file.h>
+#include <idl/terminal.h>
 #include <os/serve.h>
 #include <os/sync.h>
 
-#define LINES       2u
-#define WAITERS_MAX 32u /* a terminal */
-#define BIT_LINE(n) (1ull << (n))
-#define BIT_LOG     (1ull << 8)
+#define LINES         3u
+#define SCREEN_LINE   2u
+#define TERMINALS_MAX (TERMINAL_FIRST_PTY + 256u)
+#define BADGE_MASTER  (1ull << 32)
+#define FILE_RIGHTS   (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
+#define WAITERS_MAX   1024u /* a terminal */
+#define BIT_LINE(n)   (1ull << (n))
+#define BIT_LOG       (1ull << 8)
 
 struct line {
     uint32_t number; /* 0: COM1 */
@@ -26,15 +31,16 @@ enum waiter_op { WAITER_NONE = 0, WAITER_READ, WAITER_READ_BULK, WAITER_WRITE, W
 
 struct waiter {
     uint8_t op;
+    bool master;
     uint32_t count;
     handle_t reply;
     uint64_t order;
-    uint8_t data[FILE_WRITE_DATA_MAX]; /* WAITER_WRITE */
 };
 
 struct poll {
-    handle_t notification; /* HANDLE_NONE: free */
+    handle_t notification;
     uint32_t events;
+    bool master;
     uint64_t bits, serial;
 };
 
@@ -42,14 +48,22 @@ struct terminal {
     struct line line;
     handle_t owner; /* who is told of ^C */
     bool in_use;    /* a program has read from it: the kernel log is no longer shown */
+    uint64_t log_position;
+    uint32_t columns, rows;
+    uint32_t session, foreground;
+    handle_t foreground_signals, leader_signals;
+    uint32_t slaves; /* open ones, of a pseudo-terminal */
+    bool slaves_closed, master_closed;
+    uint32_t waiters_end, polls_end; /* none is in use from there on */
     struct waiter waiters[WAITERS_MAX];
     struct poll polls[WAITERS_MAX];
+    uint8_t data[WAITERS_MAX][FILE_WRITE_DATA_MAX]; /* of each WAITER_WRITE */
 };
 
 struct console {
     handle_t endpoint, notification;
-    uint64_t order, log_position;
-    struct terminal terminals[LINES];
+    uint64_t order;
+    struct terminal *terminals[TERMINALS_MAX];
 };
 
 extern struct console console;
@@ -59,10 +73,22 @@ extern const struct file_server terminal_handlers;
 /* The line has moved: answers who can be answered, tells who asked to be told. */
 void terminal_advance(struct terminal *t);
 void terminals_drop_cancelled(void);
+struct terminal *terminal_of(const struct request *r);
+/* Ends waiting reads with E_INTERRUPTED: the readers may have stopped or left the foreground. */
+void terminal_interrupt_readers(struct terminal *t);
+/* Unlocks the line after a change of its settings or queues, and lets everything that waited proceed. */
+void terminal_changed(struct terminal *t, uint32_t events);
+
+/* session.c: the terminal service, and the lifetime of terminals. */
+extern const struct terminal_server session_handlers;
+err_t terminal_make(uint32_t number);
+err_t terminal_publish(uint32_t number);
+void terminal_closed(uint64_t badge);
+void terminal_send_signals(struct terminal *t, uint32_t events);
 
 /* line.c: starts the threads of a line. */
-err_t line_start(struct line *line, uint32_t number);
+err_t line_start(struct line *line);
 
-/* log.c: shows the kernel's log on the first terminal until a program reads from it. */
+/* log.c: shows the kernel's log on COM1 and the screen until a program reads from them. */
 void log_start(void);
 void log_show(void);

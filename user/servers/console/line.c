@@ -18,7 +18,7 @@ static bool find_driver(const struct line *line, handle_t *serial)
         os_handle_close(*serial);
     *serial = HANDLE_NONE;
     base_format(name, sizeof name, "serial%u", line->number);
-    return os_lookup(name, DEADLINE_NEVER, serial) == E_OK;
+    return os_lookup(line->number == SCREEN_LINE ? "screen" : name, DEADLINE_NEVER, serial) == E_OK;
 }
 
 static void take_typed(struct line *line, const uint8_t *bytes, uint32_t count)
@@ -74,10 +74,29 @@ static void writer_thread(void *argument)
     }
 }
 
-err_t line_start(struct line *line, uint32_t number)
+static err_t run_thread(void (*entry)(void *), struct line *line)
 {
     struct os_thread *thread;
-    line->number = number;
-    err_t err = os_thread_create(reader_thread, line, THREAD_STACK_BYTES, THREAD_PRIORITY, &thread);
-    return err ? err : os_thread_create(writer_thread, line, THREAD_STACK_BYTES, THREAD_PRIORITY, &thread);
+    return os_thread_create(entry, line, THREAD_STACK_BYTES, THREAD_PRIORITY, &thread);
+}
+
+/* The screen's terminal exists only if its driver does. */
+static void screen_thread(void *line)
+{
+    handle_t screen = HANDLE_NONE;
+    if (!find_driver(line, &screen))
+        return;
+    os_handle_close(screen);
+    if (run_thread(writer_thread, line) == E_OK && terminal_publish(SCREEN_LINE) == E_OK)
+        reader_thread(line);
+}
+
+err_t line_start(struct line *line)
+{
+    if (line->number == SCREEN_LINE)
+        return run_thread(screen_thread, line);
+    err_t err = run_thread(reader_thread, line);
+    if (!err)
+        err = run_thread(writer_thread, line);
+    return err ? err : terminal_publish(line->number);
 }

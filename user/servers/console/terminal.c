@@ -4,48 +4,56 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#define COLUMNS 80u
-#define ROWS    24u
+static uint8_t bulk[IPC_LENT_MAX];
 
-static struct terminal *terminal_of(const struct request *r)
+struct terminal *terminal_of(const struct request *r)
 {
-    return r->badge >= 1 && r->badge <= LINES ? &console.terminals[r->badge - 1] : NULL;
+    uint32_t number = (uint32_t)r->badge - 1;
+    return number < TERMINALS_MAX ? console.terminals[number] : NULL;
 }
 
-/* ---- the line, locked ---- */
+/* ---- the line, locked. The master of a pseudo-terminal reads the output and writes what is typed. ---- */
 
-static bool line_readable(struct terminal *t)
+static bool hung_up(const struct terminal *t, bool master)
 {
-    os_mutex_lock(&t->line.lock);
-    bool readable = tty_readable(&t->line.tty);
-    os_mutex_unlock(&t->line.lock);
-    return readable;
+    return t->master_closed || (master && t->slaves_closed);
 }
 
-static bool line_writable(struct terminal *t)
+static uint32_t ready_events(struct terminal *t, bool master)
 {
+    const struct tty *tty = &t->line.tty;
     os_mutex_lock(&t->line.lock);
-    bool writable = tty_output_room(&t->line.tty) >= 2;
+    bool readable = master ? tty_sendable(tty) : tty_readable(tty);
+    bool writable = master ? tty_accepts(tty) : tty_output_room(tty) >= 2;
     os_mutex_unlock(&t->line.lock);
-    return writable;
+    return (readable ? POLL_READABLE : 0u) | (writable ? POLL_WRITABLE : 0u) | (hung_up(t, master) ? POLL_HANGUP : 0u);
 }
 
-static uint32_t line_read(struct terminal *t, uint8_t *to, uint32_t count)
+/* Into `bulk`. After a hang-up the slave reads the end of file and the master gets E_IO. */
+static err_t line_read(struct terminal *t, bool master, uint32_t count, uint32_t *done)
 {
+    struct tty *tty = &t->line.tty;
     os_mutex_lock(&t->line.lock);
-    uint32_t done = tty_read(&t->line.tty, to, count);
-    os_cond_signal(&t->line.typed_taken);
+    *done = master ? tty_send(tty, bulk, count) : tty_readable(tty) ? tty_read(tty, bulk, count) : 0;
+    if (!tty->pseudo)
+        os_cond_signal(&t->line.typed_taken);
     os_mutex_unlock(&t->line.lock);
-    return done;
+    return master && count && !*done ? E_IO : E_OK;
 }
 
-static uint32_t line_write(struct terminal *t, const uint8_t *from, uint32_t count)
+static err_t line_write(struct terminal *t, bool master, const uint8_t *from, uint32_t count, uint32_t *done)
 {
+    uint32_t events = 0;
+    if (t->master_closed)
+        return E_IO;
     os_mutex_lock(&t->line.lock);
-    uint32_t done = tty_write(&t->line.tty, from, count);
-    os_cond_signal(&t->line.written);
+    *done = master ? tty_type(&t->line.tty, from, count, &events) : tty_write(&t->line.tty, from, count);
+    if (!t->line.tty.pseudo)
+        os_cond_signal(&t->line.written);
     os_mutex_unlock(&t->line.lock);
-    return done;
+    if (events)
+        terminal_send_signals(t, events);
+    return count && !*done ? E_IO : E_OK;
 }
 
 /* ---- waiting callers ---- */
@@ -55,97 +63,70 @@ static bool is_reader(const struct waiter *w)
     return w->op == WAITER_READ || w->op == WAITER_READ_BULK;
 }
 
-static struct waiter *waiter_first(struct terminal *t, bool reader)
+static void waiter_remove(struct terminal *t, struct waiter *w)
 {
+    w->op = WAITER_NONE;
+    while (t->waiters_end && t->waiters[t->waiters_end - 1].op == WAITER_NONE)
+        t->waiters_end--;
+}
+
+static void answer_read(struct terminal *t, const struct waiter *w)
+{
+    uint32_t done = 0;
+    err_t err = line_read(t, w->master, w->count, &done);
+    if (w->op == WAITER_READ) {
+        file_read_reply(w->reply, err, &(struct file_read_out){.data = bulk, .data_length = done});
+        return;
+    }
+    if (!err)
+        err = lent_write(w->reply, 0, bulk, done);
+    file_read_bulk_reply(w->reply, err, &(struct file_read_bulk_out){.count = done});
+}
+
+static void answer_write(struct terminal *t, const struct waiter *w)
+{
+    uint32_t done = 0, count = w->count < TTY_OUTPUT_BYTES ? w->count : TTY_OUTPUT_BYTES;
+    bool lent = w->op == WAITER_WRITE_BULK;
+    err_t err = lent ? lent_read(w->reply, 0, bulk, count) : E_OK;
+    if (!err)
+        err = line_write(t, w->master, lent ? bulk : t->data[w - t->waiters], count, &done);
+    if (lent)
+        file_write_bulk_reply(w->reply, err, &(struct file_write_bulk_out){.written = done});
+    else
+        file_write_reply(w->reply, err, &(struct file_write_out){.written = done});
+}
+
+/* Answers the oldest waiter that can proceed. */
+static bool advance_one(struct terminal *t)
+{
+    const uint32_t ready[2] = {ready_events(t, false), ready_events(t, true)};
     struct waiter *first = NULL;
-    for (uint32_t i = 0; i < WAITERS_MAX; i++) {
-        struct waiter *w = &t->waiters[i];
-        if (w->op != WAITER_NONE && is_reader(w) == reader && (!first || w->order < first->order))
+    for (struct waiter *w = t->waiters; w < t->waiters + t->waiters_end; w++) {
+        uint32_t needed = POLL_HANGUP | (is_reader(w) ? POLL_READABLE : POLL_WRITABLE);
+        if (w->op != WAITER_NONE && (ready[w->master] & needed) && (!first || w->order < first->order))
             first = w;
     }
-    return first;
-}
-
-static err_t waiter_add(struct terminal *t, enum waiter_op op, uint32_t count, const void *data, struct request *r)
-{
-    for (uint32_t i = 0; i < WAITERS_MAX; i++) {
-        struct waiter *w = &t->waiters[i];
-        if (w->op != WAITER_NONE)
-            continue;
-        w->op = (uint8_t)op;
-        w->count = count;
-        w->reply = request_keep(r);
-        w->order = ++console.order;
-        if (data)
-            memcpy(w->data, data, count);
-        return REPLY_LATER;
-    }
-    return E_FULL;
-}
-
-static uint8_t bulk[IPC_LENT_MAX];
-
-static err_t read_lent(struct terminal *t, handle_t reply, uint32_t count, uint32_t *count_out)
-{
-    *count_out = line_read(t, bulk, count);
-    return lent_write(reply, 0, bulk, *count_out);
-}
-
-static err_t write_lent(struct terminal *t, handle_t reply, uint32_t count, uint32_t *written_out)
-{
-    err_t err = lent_read(reply, 0, bulk, count);
-    if (!err)
-        *written_out = line_write(t, bulk, count);
-    return err;
-}
-
-static void answer(struct terminal *t, struct waiter *w)
-{
-    if (w->op == WAITER_READ) {
-        struct file_read_out out = {.data = bulk, .data_length = line_read(t, bulk, w->count)};
-        file_read_reply(w->reply, E_OK, &out);
-    } else if (w->op == WAITER_READ_BULK) {
-        struct file_read_bulk_out out;
-        err_t err = read_lent(t, w->reply, w->count, &out.count);
-        file_read_bulk_reply(w->reply, err, &out);
-    } else if (w->op == WAITER_WRITE) {
-        struct file_write_out out = {.written = line_write(t, w->data, w->count)};
-        file_write_reply(w->reply, E_OK, &out);
-    } else {
-        struct file_write_bulk_out out = {0};
-        err_t err = write_lent(t, w->reply, w->count, &out.written);
-        file_write_bulk_reply(w->reply, err, &out);
-    }
-}
-
-static bool advance_side(struct terminal *t, bool reader)
-{
-    struct waiter *w = waiter_first(t, reader);
-    if (!w || !(reader ? line_readable(t) : line_writable(t)))
+    if (!first)
         return false;
-    if (reply_wanted(w->reply))
-        answer(t, w);
+    if (!reply_wanted(first->reply))
+        os_handle_close(first->reply); /* what was typed is for the next reader */
+    else if (is_reader(first))
+        answer_read(t, first);
     else
-        os_handle_close(w->reply); /* what was typed is for the next reader */
-    w->op = WAITER_NONE;
+        answer_write(t, first);
+    waiter_remove(t, first);
     return true;
-}
-
-static uint32_t ready_events(struct terminal *t)
-{
-    return (line_readable(t) ? POLL_READABLE : 0u) | (line_writable(t) ? POLL_WRITABLE : 0u);
 }
 
 static void polls_check(struct terminal *t)
 {
-    uint32_t ready = ready_events(t);
-    for (uint32_t i = 0; i < WAITERS_MAX; i++) {
+    for (uint32_t i = t->polls_end; i-- > 0;) {
         struct poll *p = &t->polls[i];
-        if (!p->notification || !(ready & p->events))
+        if (!(ready_events(t, p->master) & (p->events | POLL_HANGUP)))
             continue;
         os_signal(p->notification, p->bits);
         os_handle_close(p->notification);
-        p->notification = HANDLE_NONE;
+        *p = t->polls[--t->polls_end];
     }
 }
 
@@ -155,70 +136,90 @@ void terminal_advance(struct terminal *t)
     uint32_t events = t->line.events;
     t->line.events = 0;
     os_mutex_unlock(&t->line.lock);
-    if (events & TTY_INTERRUPT && t->owner)
-        os_signal(t->owner, 1);
-    while (advance_side(t, true) || advance_side(t, false)) {
+    if (events)
+        terminal_send_signals(t, events);
+    while (t->waiters_end && advance_one(t)) {
     }
     polls_check(t);
 }
 
-void terminals_drop_cancelled(void)
+void terminal_changed(struct terminal *t, uint32_t events)
 {
-    for (uint32_t i = 0; i < LINES * WAITERS_MAX; i++) {
-        struct waiter *w = &console.terminals[i / WAITERS_MAX].waiters[i % WAITERS_MAX];
+    t->line.events |= events;
+    os_cond_signal(&t->line.written);
+    os_cond_signal(&t->line.typed_taken);
+    os_mutex_unlock(&t->line.lock);
+    terminal_advance(t);
+}
+
+void terminal_interrupt_readers(struct terminal *t)
+{
+    for (struct waiter *w = t->waiters; w < t->waiters + t->waiters_end; w++) {
+        if (!is_reader(w) || w->master)
+            continue;
+        reply_send(w->reply, E_INTERRUPTED, NULL);
+        waiter_remove(t, w);
+    }
+}
+
+static void drop_cancelled(struct terminal *t)
+{
+    for (struct waiter *w = t->waiters; w < t->waiters + t->waiters_end; w++) {
         if (w->op == WAITER_NONE || reply_wanted(w->reply))
             continue;
         os_handle_close(w->reply);
-        w->op = WAITER_NONE;
+        waiter_remove(t, w);
     }
+}
+
+void terminals_drop_cancelled(void)
+{
+    for (uint32_t i = 0; i < TERMINALS_MAX; i++)
+        if (console.terminals[i])
+            drop_cancelled(console.terminals[i]);
 }
 
 /* ---- operations ---- */
 
-static err_t handle_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
+/* Every read and write queues, so that they are served in order. */
+static err_t submit(struct request *r, enum waiter_op op, uint64_t offset, uint64_t count, const void *data)
 {
     struct terminal *t = terminal_of(r);
-    if (!t || in->offset != FILE_OFFSET_OWN)
+    uint32_t i = 0;
+    if (!t || offset != FILE_OFFSET_OWN)
         return t ? E_INVALID : E_BAD_HANDLE;
-    uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
-    t->in_use = true;
-    if (!line_readable(t) || waiter_first(t, true))
-        return waiter_add(t, WAITER_READ, count, NULL, r);
-    out->data = bulk;
-    out->data_length = line_read(t, bulk, count);
-    return E_OK;
+    while (i < t->waiters_end && t->waiters[i].op != WAITER_NONE)
+        i++;
+    if (i == WAITERS_MAX)
+        return E_FULL;
+    t->waiters_end += i == t->waiters_end;
+    t->waiters[i] =
+        (struct waiter){(uint8_t)op, r->badge & BADGE_MASTER, (uint32_t)count, request_keep(r), ++console.order};
+    if (data)
+        memcpy(t->data[i], data, count);
+    t->in_use |= is_reader(&t->waiters[i]);
+    terminal_advance(t);
+    return REPLY_LATER;
+}
+
+static err_t handle_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
+{
+    return submit(r, WAITER_READ, in->offset, in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX, NULL);
 }
 
 static err_t handle_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
 {
-    struct terminal *t = terminal_of(r);
-    if (!t || in->offset != FILE_OFFSET_OWN)
-        return t ? E_INVALID : E_BAD_HANDLE;
-    t->in_use = true;
-    if (!line_readable(t) || waiter_first(t, true))
-        return waiter_add(t, WAITER_READ_BULK, (uint32_t)in->data_length, NULL, r);
-    return read_lent(t, r->reply, (uint32_t)in->data_length, &out->count);
+    return submit(r, WAITER_READ_BULK, in->offset, in->data_length, NULL);
 }
 
 static err_t handle_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
-    struct terminal *t = terminal_of(r);
-    if (!t || in->offset != FILE_OFFSET_OWN)
-        return t ? E_INVALID : E_BAD_HANDLE;
-    if (!line_writable(t) || waiter_first(t, false))
-        return waiter_add(t, WAITER_WRITE, in->data_length, in->data, r);
-    out->written = line_write(t, in->data, in->data_length);
-    return E_OK;
+    return submit(r, WAITER_WRITE, in->offset, in->data_length, in->data);
 }
 
 static err_t handle_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
-    struct terminal *t = terminal_of(r);
-    if (!t || in->offset != FILE_OFFSET_OWN)
-        return t ? E_INVALID : E_BAD_HANDLE;
-    if (!line_writable(t) || waiter_first(t, false))
-        return waiter_add(t, WAITER_WRITE_BULK, (uint32_t)in->data_length, NULL, r);
-    return write_lent(t, r->reply, (uint32_t)in->data_length, &out->written);
+    return submit(r, WAITER_WRITE_BULK, in->offset, in->data_length, NULL);
 }
 
 static err_t handle_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
@@ -248,7 +249,7 @@ static err_t handle_get(struct request *r, const struct file_terminal_get_in *in
     if (!t)
         return E_BAD_HANDLE;
     os_mutex_lock(&t->line.lock);
-    *out = (struct file_terminal_get_out){t->line.tty.mode, COLUMNS, ROWS};
+    *out = (struct file_terminal_get_out){t->line.tty.mode, t->columns, t->rows};
     os_mutex_unlock(&t->line.lock);
     return E_OK;
 }
@@ -261,10 +262,7 @@ static err_t handle_set(struct request *r, const struct file_terminal_set_in *in
     uint32_t events;
     os_mutex_lock(&t->line.lock);
     tty_set_mode(&t->line.tty, in->mode, &events);
-    t->line.events |= events;
-    os_cond_signal(&t->line.written); /* echo */
-    os_mutex_unlock(&t->line.lock);
-    terminal_advance(t);
+    terminal_changed(t, events);
     return E_OK;
 }
 
@@ -284,22 +282,21 @@ static err_t handle_owner(struct request *r, const struct file_terminal_owner_in
 static err_t poll_add(struct terminal *t, struct request *r, const struct file_poll_in *in)
 {
     struct handle_info info;
-    struct poll *place = NULL;
+    bool master = r->badge & BADGE_MASTER;
     err_t err = os_handle_info(in->notification, &info);
     if (err || info.type != OBJECT_NOTIFICATION)
         return err ? err : E_WRONG_TYPE;
-    for (uint32_t i = 0; i < WAITERS_MAX; i++) {
-        struct poll *p = &t->polls[i];
-        if (p->notification ? p->serial == info.serial : !place)
-            place = p;
-        if (place && place->notification)
-            break;
+    for (struct poll *p = t->polls; p < t->polls + t->polls_end; p++) {
+        if (p->serial != info.serial || p->master != master)
+            continue;
+        p->events |= in->events;
+        p->bits |= in->bits;
+        return E_OK;
     }
-    if (!place)
+    if (t->polls_end == WAITERS_MAX)
         return E_FULL;
-    if (place->notification)
-        os_handle_close(place->notification);
-    *place = (struct poll){request_take(r, in->notification), in->events, in->bits, info.serial};
+    t->polls[t->polls_end++] =
+        (struct poll){request_take(r, in->notification), in->events, master, in->bits, info.serial};
     return E_OK;
 }
 
@@ -308,7 +305,7 @@ static err_t handle_poll(struct request *r, const struct file_poll_in *in, struc
     struct terminal *t = terminal_of(r);
     if (!t)
         return E_BAD_HANDLE;
-    out->ready = ready_events(t) & in->events;
+    out->ready = ready_events(t, r->badge & BADGE_MASTER) & (in->events | POLL_HANGUP);
     return out->ready || !in->notification ? E_OK : poll_add(t, r, in);
 }
 

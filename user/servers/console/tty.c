@@ -2,13 +2,46 @@
 
 #include <string.h>
 
-#define KEY_ETX       3 /* ^C */
-#define KEY_EOT       4 /* ^D */
-#define KEY_BELL      7
-#define KEY_BACKSPACE 8
-#define KEY_KILL      21 /* ^U */
-#define KEY_WORD      23 /* ^W */
-#define KEY_DELETE    127
+#define CONTROL(letter) ((letter) - '@')
+#define KEY_BELL        7
+#define KEY_BACKSPACE   8
+#define KEY_DELETE      127
+
+static const struct terminal_settings defaults = {
+    .input = TTY_ICRNL,
+    .output = TTY_OPOST | TTY_ONLCR,
+    .control = TTY_CS8 | TTY_CREAD | TTY_CLOCAL,
+    .local = TTY_ISIG | TTY_ICANON | TTY_ECHO | TTY_ECHOE | TTY_ECHOK | TTY_ECHOCTL | TTY_IEXTEN,
+    .keys = {[TTY_VINTR] = CONTROL('C'),
+             [TTY_VQUIT] = CONTROL('\\'),
+             [TTY_VERASE] = KEY_DELETE,
+             [TTY_VKILL] = CONTROL('U'),
+             [TTY_VEOF] = CONTROL('D'),
+             [TTY_VMIN] = 1,
+             [TTY_VSTART] = CONTROL('Q'),
+             [TTY_VSTOP] = CONTROL('S'),
+             [TTY_VSUSP] = CONTROL('Z'),
+             [TTY_VWERASE] = CONTROL('W'),
+             [TTY_VLNEXT] = CONTROL('V')},
+    .input_speed = 115200,
+    .output_speed = 115200,
+};
+
+void tty_init(struct tty *t, bool pseudo)
+{
+    t->settings = defaults;
+    t->pseudo = pseudo;
+}
+
+static bool has(const struct tty *t, uint32_t local_flag)
+{
+    return t->settings.local & local_flag;
+}
+
+static bool is_key(const struct tty *t, uint8_t byte, uint32_t key)
+{
+    return byte && byte == t->settings.keys[key];
+}
 
 /* ---- output ---- */
 
@@ -31,20 +64,25 @@ static void put_text(struct tty *t, const char *text)
 
 uint32_t tty_write(struct tty *t, const uint8_t *from, uint32_t count)
 {
-    bool binary = t->mode & TERMINAL_BINARY;
+    uint32_t flags = t->settings.output & TTY_OPOST ? t->settings.output : 0;
     uint32_t done = 0;
     for (; done < count && tty_output_room(t) >= 2; done++) {
-        if (from[done] == '\n' && !binary)
+        if (from[done] == '\n' && (flags & TTY_ONLCR))
             put(t, '\r');
-        put(t, from[done]);
+        put(t, from[done] == '\r' && (flags & TTY_OCRNL) ? '\n' : from[done]);
     }
     return done;
+}
+
+bool tty_sendable(const struct tty *t)
+{
+    return !t->paused && t->output_tail != t->output_head;
 }
 
 uint32_t tty_send(struct tty *t, uint8_t *to, uint32_t count)
 {
     uint32_t done = 0;
-    while (done < count && t->output_tail != t->output_head)
+    while (done < count && tty_sendable(t))
         to[done++] = t->output[t->output_tail++ % TTY_OUTPUT_BYTES];
     return done;
 }
@@ -100,7 +138,7 @@ uint32_t tty_read(struct tty *t, uint8_t *to, uint32_t count)
     uint32_t done = 0;
     while (done < count && tty_readable(t))
         done += read_segment(t, to + done, count - done);
-    if (!(t->mode & TERMINAL_BINARY))
+    if (!t->pseudo && !(t->mode & TERMINAL_BINARY) && !(t->settings.input & TTY_ICRNL))
         enter_as_typed(to, done);
     return done;
 }
@@ -109,11 +147,11 @@ uint32_t tty_read(struct tty *t, uint8_t *to, uint32_t count)
 
 static void echo(struct tty *t, uint8_t byte)
 {
-    if (t->mode & TERMINAL_NO_ECHO)
+    if (!has(t, TTY_ECHO) && !(byte == '\n' && has(t, TTY_ECHONL) && has(t, TTY_ICANON)))
         return;
     if (byte == '\n') {
-        put_text(t, "\r\n");
-    } else if (byte < ' ' && byte != '\t') {
+        tty_write(t, &byte, 1);
+    } else if (byte < ' ' && byte != '\t' && has(t, TTY_ECHOCTL)) {
         put(t, '^');
         put(t, (uint8_t)(byte + '@'));
     } else {
@@ -144,13 +182,39 @@ static void erase_word(struct tty *t)
         erase_character(t);
 }
 
-static void interrupt(struct tty *t)
+void tty_change_queues(struct tty *t, uint32_t actions)
 {
-    echo(t, KEY_ETX);
-    echo(t, '\n');
-    t->line_bytes = 0;
-    t->input_tail = t->input_head;
-    t->segment_tail = t->segment_head;
+    if (actions & TERMINAL_DROP_INPUT) {
+        t->line_bytes = 0;
+        t->input_tail = t->input_head;
+        t->segment_tail = t->segment_head;
+    }
+    if (actions & TERMINAL_DROP_OUTPUT)
+        t->output_tail = t->output_head;
+    if (actions & (TERMINAL_PAUSE | TERMINAL_RESUME))
+        t->paused = actions & TERMINAL_PAUSE;
+}
+
+static bool type_signal_key(struct tty *t, uint8_t byte, uint32_t *events)
+{
+    uint32_t event = (is_key(t, byte, TTY_VINTR) ? TTY_INTERRUPT : 0) | (is_key(t, byte, TTY_VQUIT) ? TTY_QUIT : 0) |
+                     (is_key(t, byte, TTY_VSUSP) ? TTY_SUSPEND : 0);
+    if (!event)
+        return false;
+    echo(t, byte);
+    if (!t->job_control) /* a shell with job control ends the line itself */
+        echo(t, '\n');
+    tty_change_queues(t, TERMINAL_RESUME | (has(t, TTY_NOFLSH) ? 0 : TERMINAL_DROP_INPUT));
+    *events |= event;
+    return true;
+}
+
+static bool type_flow_key(struct tty *t, uint8_t byte)
+{
+    bool stop = is_key(t, byte, TTY_VSTOP), start = is_key(t, byte, TTY_VSTART);
+    if (stop || start || (t->settings.input & TTY_IXANY))
+        t->paused = stop;
+    return stop || start;
 }
 
 static void end_line(struct tty *t)
@@ -159,31 +223,66 @@ static void end_line(struct tty *t)
     t->line_bytes = 0;
 }
 
-/* One key in line mode; false if a reader has to make room first. */
-static bool type_line_key(struct tty *t, uint8_t byte, uint32_t *events)
+static void add_to_line(struct tty *t, uint8_t byte, bool last)
 {
-    byte = byte == '\r' ? '\n' : byte;
-    if ((byte == '\n' || byte == KEY_EOT) && !has_room_for(t, t->line_bytes + 1))
-        return false;
-    if (byte == KEY_ETX) {
-        interrupt(t);
-        *events |= TTY_INTERRUPT;
-    } else if (byte == KEY_BACKSPACE || byte == KEY_DELETE) {
+    if (!last && t->line_bytes >= TTY_LINE_BYTES - 1) {
+        put(t, KEY_BELL);
+        return;
+    }
+    t->line[t->line_bytes++] = byte;
+    echo(t, byte);
+    if (last)
+        end_line(t);
+}
+
+static void type_line_key(struct tty *t, uint8_t byte)
+{
+    if (is_key(t, byte, TTY_VERASE) || (byte == KEY_BACKSPACE && !t->pseudo)) {
         erase_character(t);
-    } else if (byte == KEY_KILL) {
+    } else if (is_key(t, byte, TTY_VKILL)) {
         while (t->line_bytes > 0)
             erase_character(t);
-    } else if (byte == KEY_WORD) {
+    } else if (has(t, TTY_IEXTEN) && is_key(t, byte, TTY_VWERASE)) {
         erase_word(t);
-    } else if (byte == KEY_EOT) {
+    } else if (has(t, TTY_IEXTEN) && is_key(t, byte, TTY_VLNEXT)) {
+        t->literal = true;
+    } else if (is_key(t, byte, TTY_VEOF)) {
         end_line(t);
-    } else if (byte != '\n' && t->line_bytes >= TTY_LINE_BYTES - 1) {
-        put(t, KEY_BELL);
-    } else if (byte != 0) {
-        t->line[t->line_bytes++] = byte;
-        echo(t, byte);
-        if (byte == '\n')
-            end_line(t);
+    } else if (byte != 0 || t->pseudo) {
+        add_to_line(t, byte, byte == '\n' || is_key(t, byte, TTY_VEOL));
+    }
+}
+
+static uint8_t translate(uint32_t flags, uint8_t byte)
+{
+    if (byte == '\r' && (flags & TTY_ICRNL))
+        return '\n';
+    if (byte == '\n' && (flags & TTY_INLCR))
+        return '\r';
+    return flags & TTY_ISTRIP ? byte & 0x7f : byte;
+}
+
+bool tty_accepts(const struct tty *t)
+{
+    return has_room_for(t, t->line_bytes + 1);
+}
+
+/* False if a reader has to make room first. */
+static bool type_key(struct tty *t, uint8_t byte, uint32_t *events)
+{
+    uint32_t flags = t->settings.input;
+    if (!t->literal && ((has(t, TTY_ISIG) && type_signal_key(t, byte, events)) ||
+                        ((flags & TTY_IXON) && type_flow_key(t, byte)) || (byte == '\r' && (flags & TTY_IGNCR))))
+        return true;
+    if (!tty_accepts(t))
+        return false;
+    if (t->literal) {
+        t->literal = false;
+        add_to_line(t, byte, false);
+    } else if (has(t, TTY_ICANON)) {
+        type_line_key(t, translate(flags, byte));
+    } else {
+        add_to_line(t, translate(flags, byte), true);
     }
     return true;
 }
@@ -202,9 +301,9 @@ uint32_t tty_type(struct tty *t, const uint8_t *bytes, uint32_t count, uint32_t 
 {
     uint32_t done = 0;
     *events_out = 0;
-    if (t->mode & TERMINAL_RAW)
+    if (!t->settings.input && !has(t, TTY_ICANON | TTY_ISIG | TTY_ECHO))
         return type_raw(t, bytes, count);
-    while (done < count && type_line_key(t, bytes[done], events_out))
+    while (done < count && type_key(t, bytes[done], events_out))
         done++;
     return done;
 }
@@ -213,21 +312,40 @@ uint32_t tty_type(struct tty *t, const uint8_t *bytes, uint32_t count, uint32_t 
 static void type_again(struct tty *t, uint32_t *events)
 {
     uint8_t bytes[TTY_INPUT_BYTES];
-    uint32_t count = 0;
+    uint32_t count = 0, local = t->settings.local;
     while (t->input_tail != t->input_head)
         bytes[count++] = t->input[t->input_tail++ % TTY_INPUT_BYTES];
     t->segment_tail = t->segment_head;
+    if (t->pseudo) /* otherwise pasted commands would be echoed again after each one */
+        t->settings.local &= ~(uint32_t)TTY_ECHO;
     for (uint32_t i = 0; i < count; i++)
-        type_line_key(t, bytes[i], events);
+        type_key(t, bytes[i], events);
+    t->settings.local = local;
+}
+
+void tty_configure(struct tty *t, const struct terminal_settings *settings, uint32_t *events_out)
+{
+    bool was_raw = !has(t, TTY_ICANON), raw = !(settings->local & TTY_ICANON);
+    *events_out = 0;
+    if (raw && !was_raw && t->line_bytes > 0 && has_room_for(t, t->line_bytes))
+        end_line(t);
+    t->settings = *settings;
+    t->mode = (raw ? TERMINAL_RAW : 0) | (has(t, TTY_ECHO) ? 0 : TERMINAL_NO_ECHO);
+    t->paused &= (settings->input & TTY_IXON) != 0;
+    t->literal = false;
+    if (was_raw && !raw)
+        type_again(t, events_out);
 }
 
 void tty_set_mode(struct tty *t, uint32_t mode, uint32_t *events_out)
 {
-    bool was_raw = t->mode & TERMINAL_RAW, raw = mode & TERMINAL_RAW;
-    *events_out = 0;
-    if (raw && !was_raw && t->line_bytes > 0 && has_room_for(t, t->line_bytes))
-        end_line(t);
+    struct terminal_settings settings = defaults;
+    if (mode & TERMINAL_RAW)
+        settings.input = settings.local = 0;
+    if (mode & TERMINAL_NO_ECHO)
+        settings.local &= ~(uint32_t)TTY_ECHO;
+    if (mode & TERMINAL_BINARY)
+        settings.output = 0;
+    tty_configure(t, &settings, events_out);
     t->mode = mode;
-    if (was_raw && !raw)
-        type_again(t, events_out);
 }

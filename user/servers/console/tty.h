@@ -3,16 +3,22 @@
 #pragma once
 
 #include <abi/file.h>
+#include <abi/terminal.h>
 
 #define TTY_INPUT_BYTES  4096u
 #define TTY_OUTPUT_BYTES 16384u
-#define TTY_LINE_BYTES   1024u
-#define TTY_SEGMENTS     256u
+#define TTY_LINE_BYTES   TTY_INPUT_BYTES
+#define TTY_SEGMENTS     TTY_INPUT_BYTES
 
-enum tty_event { TTY_INTERRUPT = 1 };
+enum tty_event { TTY_INTERRUPT = 1, TTY_QUIT = 2, TTY_SUSPEND = 4 };
 
 struct tty {
-    uint32_t mode; /* TERMINAL_* */
+    struct terminal_settings settings;
+    uint32_t mode; /* TERMINAL_*: the settings as file.terminal_get reports them */
+    bool pseudo;
+    bool job_control; /* it has a foreground group */
+    bool paused;      /* by the stop key */
+    bool literal;     /* the next key has no special meaning */
     /* Finished input: bytes, and how they are cut into lines. A segment of length 0 is an end of file (^D). */
     uint32_t input_head, input_tail;
     uint8_t input[TTY_INPUT_BYTES];
@@ -23,6 +29,9 @@ struct tty {
     uint32_t output_head, output_tail;
     uint8_t output[TTY_OUTPUT_BYTES];
 };
+
+/* `t` is all zero. */
+void tty_init(struct tty *t, bool pseudo);
 
 /* Takes what was typed. Returns how many bytes were taken: less than count when a reader has to make room first. */
 uint32_t tty_type(struct tty *t, const uint8_t *bytes, uint32_t count, uint32_t *events_out);
@@ -40,3 +49,8 @@ uint32_t tty_send(struct tty *t, uint8_t *to, uint32_t count);
 /* When raw mode begins, the line being typed becomes readable as it is; when it ends, lines are made of what was typed
  * ahead (which can be ^C: *events_out). */
 void tty_set_mode(struct tty *t, uint32_t mode, uint32_t *events_out);
+void tty_configure(struct tty *t, const struct terminal_settings *settings, uint32_t *events_out);
+
+bool tty_accepts(const struct tty *t); /* tty_type would take a byte */
+bool tty_sendable(const struct tty *t);
+void tty_change_queues(struct tty *t, uint32_t actions); /* enum terminal_queues */

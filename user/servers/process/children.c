@@ -2,8 +2,8 @@
 #include "process.h"
 
 #include <abi/cluster.h>
+#include <abi/paging.h>
 #include <idl/cluster.h>
-#include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -16,7 +16,7 @@ uint32_t child_index(const struct child *c)
 
 struct child *child_by_serial(uint32_t serial)
 {
-    for (uint32_t i = 0; i < CHILDREN_MAX; i++)
+    for (uint32_t i = 0; i < server_state.end; i++)
         if (server_state.children[i].state != CHILD_FREE && server_state.children[i].serial == serial)
             return &server_state.children[i];
     return NULL;
@@ -30,7 +30,7 @@ uint64_t child_label(const struct child *c)
 /* One that an earlier process server started is known by half of its fence until the job is learned. */
 struct child *child_by_fence(uint64_t fence)
 {
-    for (uint32_t i = 0; i < CHILDREN_MAX; i++) {
+    for (uint32_t i = 0; i < server_state.end; i++) {
         struct child *c = &server_state.children[i];
         if (c->state != CHILD_FREE && c->job_fence &&
             (c->job ? c->job_fence == fence : c->job_fence == (uint32_t)fence))
@@ -56,69 +56,207 @@ uint64_t child_id(const struct child *c)
     return PROCESS_ID(own_node(), c->serial);
 }
 
-static struct preparation *preparation_take(void)
+struct child *child_by_pid(uint32_t pid)
 {
-    for (uint32_t i = 0; i < PREPARATIONS_MAX; i++) {
-        struct preparation *p = &server_state.preparations[i];
-        if (p->used)
-            continue;
-        memset(p, 0, offsetof(struct preparation, strings));
-        p->used = true;
-        return p;
-    }
-    return NULL;
+    return pid && (PID_NODE(pid) == 0 || PID_NODE(pid) == own_node()) ? child_by_serial(PID_SERIAL(pid)) : NULL;
 }
 
-/* A free entry; if there is none, that of an ended child that nobody owns. */
-static struct child *child_take(void)
+static uint64_t badge_of(const struct child *c)
 {
-    struct child *spare = NULL;
-    for (uint32_t i = 0; i < CHILDREN_MAX; i++) {
-        struct child *c = &server_state.children[i];
-        if (c->state == CHILD_FREE)
-            return c;
-        if (c->state == CHILD_ENDED && !c->owned && (!spare || c->serial < spare->serial))
-            spare = c;
+    return (child_index(c) + 1) | (uint64_t)c->serial << 33;
+}
+
+err_t child_mint(const struct child *c, uint64_t kind, handle_t *out)
+{
+    return os_handle_mint(server_state.endpoint, badge_of(c) | kind, CALLER_RIGHTS, out);
+}
+
+struct child *child_by_badge(uint64_t badge)
+{
+    uint32_t index = (uint32_t)badge - 1;
+    struct child *c = index < server_state.end ? &server_state.children[index] : NULL;
+    return c && c->state != CHILD_FREE && badge_of(c) == (badge & ~(BADGE_FOUND | BADGE_SELF)) ? c : NULL;
+}
+
+struct child *child_calling(const struct request *r)
+{
+    struct child *c = r->badge & BADGE_SELF ? child_by_badge(r->badge) : NULL;
+    return c && c->state != CHILD_ENDED ? c : NULL;
+}
+
+bool child_is_within(const struct child *c, const struct child *root)
+{
+    while (c && c != root)
+        c = c->tree;
+    return c != NULL;
+}
+
+/* ---- beginning ---- */
+
+static bool serial_in_use(uint32_t serial)
+{
+    for_each_child(c)
+    {
+        if (c->serial == serial || PID_SERIAL(c->group) == serial || PID_SERIAL(c->session) == serial)
+            return true;
     }
-    return spare;
+    return false;
+}
+
+static uint32_t next_serial(void)
+{
+    uint32_t serial;
+    do
+        serial = server_state.next_serial++ % PID_SERIALS;
+    while (serial < PROCESS_SERIAL_FIRST || (server_state.next_serial > PID_SERIALS && serial_in_use(serial)));
+    return serial;
+}
+
+static void forget_kept(void)
+{
+    for_each_child(c)
+    {
+        c->keep &= c->state != CHILD_ENDED;
+        child_forget_if_unwanted(c);
+    }
+}
+
+struct child *child_add(enum child_state state, uint32_t serial)
+{
+    struct child *c = server_state.children;
+    if (server_state.count == server_state.capacity)
+        forget_kept();
+    if (server_state.count == server_state.capacity)
+        return NULL;
+    while (c->state != CHILD_FREE)
+        c++;
+    *c = (struct child){.state = (uint8_t)state,
+                        .serial = serial ? serial : next_serial(),
+                        .memory_bytes = UINT64_MAX,
+                        .priority = PRIORITY_NORMAL};
+    c->pid = c->group = c->session = serial ? serial : PID_OF(child_id(c));
+    server_state.count++;
+    if (child_index(c) >= server_state.end)
+        server_state.end = child_index(c) + 1;
+    return c;
 }
 
 struct child *child_make(const char *path, uint32_t flags, uint64_t owner_node)
 {
-    struct child *c = child_take();
-    struct preparation *p = c ? preparation_take() : NULL;
-    if (!p)
+    struct child *c = child_add(CHILD_PREPARING, 0);
+    if (!c)
         return NULL;
-    *c = (struct child){.state = CHILD_PREPARING,
-                        .attached = flags & PROCESS_ATTACHED,
-                        .owned = true,
-                        .serial = server_state.next_serial++,
-                        .owner_node = owner_node,
-                        .memory_bytes = UINT64_MAX,
-                        .priority = PRIORITY_NORMAL,
-                        .preparation = p};
-    strcpy(p->path, path);
+    c->preparation = preparation_take();
+    if (!c->preparation) {
+        c->state = CHILD_ENDED;
+        child_forget_if_unwanted(c);
+        return NULL;
+    }
+    c->attached = flags & PROCESS_ATTACHED;
+    c->owned = c->root = true;
+    c->owner_node = owner_node;
+    strcpy(c->preparation->path, path);
     const char *name = strrchr(path, '/');
     strncpy(c->command, name ? name + 1 : path, sizeof c->command - 1);
     return c;
 }
 
-void child_forget_if_unwanted(struct child *c)
+void child_inherit(struct child *c, struct child *starter)
 {
-    bool unreported = c->job_fence && !c->job; /* an earlier server's: whose job it was is not known yet */
-    if (c->state == CHILD_ENDED && !c->owned && !c->keep && !unreported)
-        c->state = CHILD_FREE;
+    c->tree = starter->root ? starter : starter->tree;
+    if (c->tree)
+        c->tree->members++;
+    c->fenced = starter->fenced;
+    if (c->root && !c->attached)
+        return;
+    c->group = starter->group;
+    c->session = starter->session;
+    c->origin = starter->origin;
 }
 
-static void close_kept(struct child *c)
+err_t child_make_budget(struct child *c)
 {
-    if (c->process)
-        os_handle_close(c->process);
-    if (c->budget) {
+    uint32_t flags = BUDGET_BY_USE | (c->tree_flags & TREE_CONTAINED ? BUDGET_CONTAINED : 0) |
+                     (c->tree_flags & TREE_LEASED ? BUDGET_LEASED : 0);
+    err_t err = os_create(c->tree ? c->tree->budget : server_state.jobs_budget, OBJECT_BUDGET, c->memory_bytes,
+                          child_label(c), flags, &c->budget);
+    if (!err && c->cpu_millis)
+        os_control(c->budget, OP_BUDGET_CPU, c->cpu_millis, 0, 0, 0);
+    if (!err && (c->tree_flags & TREE_RENEWED))
+        os_control(c->budget, OP_BUDGET_FREEZE, os_deadline_ms(TREE_RENEWAL_MS), 0, 0, 0);
+    return err;
+}
+
+void child_running(struct child *c, handle_t process)
+{
+    struct handle_info info = {0};
+    os_handle_info(process, &info);
+    c->process = process;
+    c->kernel_serial = (uint32_t)info.serial;
+    c->state = CHILD_RUNNING;
+    os_control(process, OP_PROCESS_WATCH, server_state.notification, 1ull << child_index(c) % BIT_CHILDREN, true, 0);
+    child_save(c);
+}
+
+/* ---- ending ---- */
+
+static void drop(handle_t *handle)
+{
+    if (*handle)
+        os_handle_close(*handle);
+    *handle = HANDLE_NONE;
+}
+
+void child_drop_budget(struct child *c)
+{
+    if (c->budget)
         os_control(c->budget, OP_BUDGET_DESTROY, 0, 0, 0, 0);
-        os_handle_close(c->budget);
+    drop(&c->budget);
+}
+
+bool child_is_wanted(const struct child *c)
+{
+    bool unreported = c->job_fence && !c->job; /* an earlier server's: whose job it was is not known yet */
+    return c->state != CHILD_ENDED || c->owned || c->keep || c->parent || unreported;
+}
+
+static void forget(struct child *c)
+{
+    drop(&c->signals);
+    c->state = CHILD_FREE;
+    server_state.count--;
+    while (server_state.end && server_state.children[server_state.end - 1].state == CHILD_FREE)
+        server_state.end--;
+    jobs_try_again();
+}
+
+/* A root's Budget stays until its last descendant has ended. */
+void child_forget_if_unwanted(struct child *c)
+{
+    while (c && c->state == CHILD_ENDED && !c->members) {
+        struct child *root = c->tree;
+        child_drop_budget(c);
+        c->tree = NULL;
+        if (root)
+            root->members--;
+        if (!child_is_wanted(c))
+            forget(c);
+        c = root;
     }
-    c->process = c->budget = HANDLE_NONE;
+}
+
+static void note_usage(struct child *c)
+{
+    struct budget_info info = {0};
+    os_control(c->budget, OP_BUDGET_INFO, (uint64_t)&info, 0, 0, 0);
+    c->peak_bytes = info.peak_bytes;
+    uint64_t ns = os_control(c->budget, OP_BUDGET_CPU, 0, 0, 0, 0).value;
+    c->cpu_ns = c->root ? ns : c->cpu_ns + ns; /* a root's Budget covers the children that it waited for */
+}
+
+static err_t kill_tree(const struct child *c, uint32_t code)
+{
+    return os_control(c->budget, OP_BUDGET_KILL, EXIT_KILLED, code, 0, 0).err;
 }
 
 void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail)
@@ -127,20 +265,36 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
     c->cause = cause;
     c->code = code;
     c->detail = detail;
+    c->members++; /* keeps the entry while others are told */
     preparation_free(c);
-    close_kept(c);
+    note_usage(c);
+    if (c->tree_flags & TREE_CONTAINED)
+        kill_tree(c, SIGNAL_KILL);
+    group_hang_up(c);
+    drop(&c->process);
+    drop(&c->terminal);
+    drop(&c->stops);
+    if (c->members == 1)
+        child_drop_budget(c);
+    if (c->start_reply)
+        control_start_reply(c->start_reply, cause == EXIT_MEMORY ? E_NO_MEMORY : E_INTERRUPTED, NULL);
+    c->start_reply = HANDLE_NONE;
     jobs_report(c, 3);
     waiters_tell(c);
+    family_ended(c);
+    c->members--;
     child_forget_if_unwanted(c);
-    jobs_try_again();
 }
 
 err_t child_kill(struct child *c, uint32_t code)
 {
+    if (c->state == CHILD_RUNNING && (c->tree_flags & TREE_CONTAINED))
+        return kill_tree(c, code);
     if (c->state == CHILD_RUNNING)
         return os_control(c->process, OP_PROCESS_KILL, EXIT_KILLED, code, 0, 0).err;
-    c->killed |= c->state == CHILD_LOADING;
-    if (c->state == CHILD_PREPARING)
+    if (c->state == CHILD_CREATED)
+        c->parent = 0; /* its fork fails */
+    if (c->state != CHILD_ENDED)
         child_ended(c, EXIT_KILLED, code, 0);
     return E_OK;
 }
@@ -148,69 +302,27 @@ err_t child_kill(struct child *c, uint32_t code)
 void child_owner_gone(struct child *c)
 {
     c->owned = false;
-    if (c->state == CHILD_PREPARING) {
-        preparation_free(c);
-        c->state = CHILD_FREE;
-    } else if (c->attached) {
-        child_kill(c, 1 /* SIGHUP */);
-    }
+    if (c->state == CHILD_PREPARING || c->attached)
+        child_kill(c, SIGNAL_HUP);
     child_forget_if_unwanted(c);
-    jobs_try_again();
+}
+
+static void check(struct child *c)
+{
+    struct process_info info = {0};
+    os_control(c->process, OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0);
+    if (!c->job)
+        memcpy(c->command, info.name, sizeof info.name);
+    if (info.cause == EXIT_RUNNING)
+        family_check_stop(c);
+    else
+        child_ended(c, info.cause, info.code, info.cause == EXIT_FAULT ? info.fault_address : 0);
 }
 
 void children_check(uint64_t bits)
 {
-    for (uint32_t i = 0; i < CHILDREN_MAX; i++) {
-        struct child *c = &server_state.children[i];
-        struct process_info info = {0};
-        if (!(bits >> i % BIT_CHILDREN & 1) || c->state != CHILD_RUNNING)
-            continue;
-        os_control(c->process, OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0);
-        if (info.cause != EXIT_RUNNING)
-            child_ended(c, info.cause, info.code, info.cause == EXIT_FAULT ? info.fault_address : 0);
-    }
-}
-
-static void recover_one(handle_t budget, uint64_t label)
-{
-    struct sys_result r = os_control(budget, OP_BUDGET_PROCESS, 0, 0, 0, 0);
-    struct child *c = r.err ? NULL : child_take();
-    struct process_info info = {0};
-    if (!c) { /* the end came between the making of its Budget and of its Process */
-        os_control(budget, OP_BUDGET_DESTROY, 0, 0, 0, 0);
-        os_handle_close(budget);
-        return;
-    }
-    os_control((handle_t)r.value, OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0);
-    *c = (struct child){.state = CHILD_RUNNING,
-                        .keep = true,
-                        .serial = (uint32_t)label,
-                        .job_fence = label >> 32,
-                        .budget = budget,
-                        .process = (handle_t)r.value,
-                        .kernel_serial = (uint32_t)info.serial};
-    strncpy(c->command, info.name, sizeof info.name - 1);
-    os_control(c->process, OP_PROCESS_WATCH, server_state.notification, 1ull << child_index(c) % BIT_CHILDREN, 0, 0);
-}
-
-void children_recover(void)
-{
-    uint64_t label = 0;
-    uint32_t found = 0, serial = 0;
-    for (;; found++) {
-        struct sys_result r = os_control(server_state.jobs_budget, OP_BUDGET_NEXT, label, 0, 0, 0);
-        struct budget_info info = {0};
-        if (r.err)
-            break;
-        os_control((handle_t)r.value, OP_BUDGET_INFO, (uint64_t)&info, 0, 0, 0);
-        if (info.label <= label)
-            break;
-        label = info.label;
-        serial = (uint32_t)label > serial ? (uint32_t)label : serial;
-        recover_one((handle_t)r.value, label);
-    }
-    if (serial >= server_state.next_serial)
-        server_state.next_serial = serial + 1;
-    if (found)
-        os_log("process: found %u running processes again", found);
+    for (bits &= (1ull << BIT_CHILDREN) - 1; bits; bits &= bits - 1)
+        for (uint32_t i = (uint32_t)__builtin_ctzll(bits); i < server_state.end; i += BIT_CHILDREN)
+            if (server_state.children[i].state == CHILD_RUNNING)
+                check(&server_state.children[i]);
 }

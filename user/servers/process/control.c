@@ -1,15 +1,13 @@
 /* The control service: one child, named by the caller's badge. */
 #include "process.h"
 
+#include <os/service.h>
 #include <os/syscall.h>
+#include <string.h>
 
 static struct child *child_of(const struct request *r)
 {
-    uint32_t index = (uint32_t)r->badge - 1;
-    if (index >= CHILDREN_MAX || server_state.children[index].state == CHILD_FREE)
-        return NULL;
-    struct child *c = &server_state.children[index];
-    return r->badge & BADGE_FOUND && (uint32_t)(r->badge >> 33) != c->serial ? NULL : c;
+    return r->badge & BADGE_SELF ? NULL : child_by_badge(r->badge);
 }
 
 /* The child, if it is still being prepared and the caller is who prepares it. */
@@ -67,14 +65,15 @@ static err_t handle_start(struct request *r, const struct control_start_in *in, 
     err_t err = preparing(r, &c);
     if (err)
         return err;
-    if (bundle_image(c->preparation->path, &image))
+    bool reports = !c->preparation->handles[STARTUP_CONTROL]; /* bin/loader needs this server's endpoint for that */
+    if (bundle_image(c->preparation->path, &image) && image.length >= 4 && memcmp(image.bytes, "\177ELF", 4) == 0)
         return child_start(c, &image);
     if (!c->preparation->handles[STARTUP_NAMES])
         return E_NO_ENTRY;
-    err = loader_request(c, r->reply);
-    if (err)
+    err = child_start_loader(c);
+    if (err || !reports)
         return err;
-    request_keep(r);
+    c->start_reply = request_keep(r);
     return REPLY_LATER;
 }
 
@@ -119,6 +118,81 @@ static err_t handle_detach(struct request *r, const struct control_detach_in *in
     return E_OK;
 }
 
+static err_t handle_tree(struct request *r, const struct control_tree_in *in, struct control_tree_out *out)
+{
+    struct child *c;
+    err_t err = preparing(r, &c);
+    if (err || (in->flags & ~(uint32_t)(TREE_CONTAINED | TREE_LEASED | TREE_RENEWED)))
+        return err ? err : E_INVALID;
+    c->tree_flags = in->flags;
+    c->cpu_millis = in->cpu_millis;
+    if (r->remote && c->attached && in->group && in->session) {
+        c->group = in->group;
+        c->session = in->session;
+        c->origin = (uint32_t)r->sender_node;
+    }
+    return E_OK;
+}
+
+static err_t handle_signal(struct request *r, const struct control_signal_in *in, struct control_signal_out *out)
+{
+    struct child *root = child_of(r);
+    uint32_t n = in->number;
+    if (!root || n >= SIGNAL_CANCEL)
+        return root ? E_INVALID : E_GONE;
+    if (n == SIGNAL_CONT || n == SIGNAL_STOP || n == SIGNAL_TSTP || n == SIGNAL_TTIN || n == SIGNAL_TTOU)
+        root->stop_ordered = n != SIGNAL_CONT;
+    for_each_child(c)
+    {
+        if (c->group == root->group && child_is_within(c, root))
+            child_signal(c, n, 0);
+    }
+    return E_OK;
+}
+
+static err_t run_until(const struct request *r, uint64_t deadline)
+{
+    const struct child *c = child_of(r);
+    if (!c || r->badge & BADGE_FOUND)
+        return c ? E_ACCESS : E_GONE;
+    if (!c->budget)
+        return c->state == CHILD_ENDED ? E_GONE : E_BUSY;
+    return os_control(c->budget, OP_BUDGET_FREEZE, deadline, 0, 0, 0).err;
+}
+
+static err_t handle_freeze(struct request *r, const struct control_freeze_in *in, struct control_freeze_out *out)
+{
+    return run_until(r, in->frozen ? DEADLINE_POLL : DEADLINE_NEVER);
+}
+
+static err_t handle_renew(struct request *r, const struct control_renew_in *in, struct control_renew_out *out)
+{
+    return run_until(r, os_deadline_ms(TREE_RENEWAL_MS));
+}
+
+static err_t handle_usage(struct request *r, const struct control_usage_in *in, struct control_usage_out *out)
+{
+    struct budget_info info;
+    const struct child *c = child_of(r);
+    if (!c)
+        return E_GONE;
+    if (os_control(c->budget, OP_BUDGET_INFO, (uint64_t)&info, 0, 0, 0).err)
+        *out = (struct control_usage_out){0, c->peak_bytes, c->cpu_ns};
+    else
+        *out = (struct control_usage_out){info.used_bytes, info.peak_bytes,
+                                          os_control(c->budget, OP_BUDGET_CPU, 0, 0, 0, 0).value};
+    return E_OK;
+}
+
+static err_t handle_stops(struct request *r, const struct control_stops_in *in, struct control_stops_out *out)
+{
+    struct child *c = child_of(r);
+    if (!c || c->state == CHILD_ENDED || c->stops)
+        return c && c->stops ? E_BUSY : E_GONE;
+    c->stops = request_take(r, in->notification);
+    return c->stop_signal ? os_signal(c->stops, SIGNAL_BIT(c->stop_signal)) : E_OK;
+}
+
 const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .give = handle_give,
                                                 .limits = handle_limits,
@@ -126,4 +200,10 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .wait = handle_wait,
                                                 .kill = handle_kill,
                                                 .watch = handle_watch,
-                                                .detach = handle_detach};
+                                                .detach = handle_detach,
+                                                .tree = handle_tree,
+                                                .signal = handle_signal,
+                                                .freeze = handle_freeze,
+                                                .usage = handle_usage,
+                                                .renew = handle_renew,
+                                                .stops = handle_stops};

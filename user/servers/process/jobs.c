@@ -353,7 +353,8 @@ void jobs_placed(void)
 
 void jobs_try_again(void)
 {
-    os_signal(server_state.notification, BIT_PLACED);
+    if (__atomic_load_n(&placement.full, __ATOMIC_RELAXED))
+        os_signal(server_state.notification, BIT_PLACED);
 }
 
 /* ---- reports: telling the kernel ---- */

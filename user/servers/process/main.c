@@ -14,8 +14,6 @@ static void on_notified(struct server *s, uint64_t bits)
 {
     if (bits & NOTIFY_REPLY_CANCELLED)
         waiters_drop_cancelled();
-    if (bits & BIT_LOADED)
-        loader_finished();
     if (bits & ((1ull << BIT_CHILDREN) - 1))
         children_check(bits);
     if (bits & BIT_PLACED)
@@ -28,8 +26,13 @@ static void on_notified(struct server *s, uint64_t bits)
 
 static void on_closed(struct server *s, uint64_t badge)
 {
-    if (badge >= 1 && badge <= CHILDREN_MAX && server_state.children[badge - 1].owned)
-        child_owner_gone(&server_state.children[badge - 1]);
+    struct child *c = child_by_badge(badge);
+    if (badge & BADGE_SHARED)
+        shared_token_closed((uint32_t)badge);
+    else if (c && (badge & BADGE_SELF) && c->state == CHILD_CREATED)
+        child_kill(c, SIGNAL_KILL);
+    else if (c && !(badge & (BADGE_SELF | BADGE_FOUND)) && c->owned)
+        child_owner_gone(c);
 }
 
 static void make_bundle(void)
@@ -53,6 +56,15 @@ static uint32_t first_serial(const struct startup *startup)
     return restarts * 1000000u + PROCESS_SERIAL_FIRST;
 }
 
+static uint32_t table_capacity(void)
+{
+    enum { BYTES_PER_PROCESS = 320 * 1024, LEAST = 64 };
+    struct budget_info programs = {0};
+    os_control(server_state.jobs_budget, OP_BUDGET_INFO, (uint64_t)&programs, 0, 0, 0);
+    uint64_t count = programs.limit_bytes / BYTES_PER_PROCESS;
+    return count < LEAST ? LEAST : count > CHILDREN_MAX ? CHILDREN_MAX : (uint32_t)count;
+}
+
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {PROCESS_SERVED_BY(&process_handlers),
@@ -60,6 +72,7 @@ _Noreturn void os_main(const struct startup *startup)
     server_state.jobs_budget = os_startup_handle(STARTUP_EXTRA);
     server_state.next_serial = first_serial(startup);
     server_state.restarted = server_state.next_serial > PROCESS_SERIAL_FIRST;
+    server_state.capacity = table_capacity();
     make_bundle();
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_state.endpoint);
     if (!err)
@@ -72,8 +85,6 @@ _Noreturn void os_main(const struct startup *startup)
     if (!err)
         err = os_server_bind(&server, server_state.notification);
     children_recover();
-    if (!err)
-        err = loader_start();
     if (!err)
         err = os_publish("process", server_state.endpoint);
     jobs_start();

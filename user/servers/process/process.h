@@ -1,34 +1,40 @@
 /* The process server: the table of this node's processes, and what is known of those not started yet. One thread
- * serves; reading an image through a caller's name space, which may be on a node that is gone, is another thread's
- * work. */
+ * serves; it never reads files, since a program outside the bundle is loaded by bin/loader in its own process. */
 #pragma once
 
 #include <abi/ids.h>
+#include <abi/posix.h>
 #include <abi/process.h>
+#include <abi/signal.h>
 #include <abi/startup.h>
 #include <bundle/tree.h>
 #include <idl/control.h>
 #include <idl/process.h>
 #include <os/serve.h>
 
-#define CHILDREN_MAX     256u
-#define PREPARATIONS_MAX 16u
-#define WAITERS_MAX      256u
-#define WATCHES_MAX      128u
+#define CHILDREN_MAX     6000u /* three handles each */
+#define PREPARATIONS_MAX 512u
+#define CALLER_RIGHTS    (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
 #define STRINGS_MAX      (STARTUP_BYTES_MAX - 4096u)
 #define BIT_CHILDREN     48u /* a child's end sets bit (its index modulo this) */
-#define BIT_LOADED       (1ull << 50)
 #define BIT_PLACED       (1ull << 51)
 #define BIT_STOP         (1ull << 52)
 
-enum child_state { CHILD_FREE = 0, CHILD_PREPARING, CHILD_LOADING, CHILD_RUNNING, CHILD_ENDED };
+enum child_state {
+    CHILD_FREE = 0,
+    CHILD_PREPARING,
+    CHILD_CREATED /* by fork or posix_spawn, not attached yet */,
+    CHILD_RUNNING,
+    CHILD_ENDED
+};
 
 struct child {
     uint8_t state;
     bool attached;          /* ends when its owner's handle is gone */
     bool owned;             /* the handle that `prepare` gave is still somewhere */
     bool keep;              /* nobody owns it, but its end is kept for whoever asks (found again after a restart) */
-    bool killed;            /* while it was being loaded */
+    bool root;              /* of a tree: made by `prepare`; the Budgets of its descendants are inside its own */
+    bool fenced;            /* runs under a lock or lease */
     uint32_t serial;        /* of its process id, and label of its Budget */
     uint32_t kernel_serial; /* of its Process, since it runs: what the tables of the cluster know it by */
     uint32_t cause, code;
@@ -40,18 +46,34 @@ struct child {
     uint32_t priority;
     handle_t budget, process;
     struct preparation *preparation; /* until it runs */
+    handle_t start_reply;            /* of `start`, while bin/loader works */
+
+    struct child *tree; /* the root whose Budget holds its own; NULL: none */
+    uint32_t members;   /* children whose `tree` it is */
+    uint32_t tree_flags, cpu_millis;
+    uint64_t cpu_ns, peak_bytes; /* once it has ended */
+
+    uint32_t pid, parent; /* parent 0: nobody calls waitpid for it */
+    uint32_t group, session;
+    uint32_t origin; /* the node that these two came from, 0 for this one: it tells pids without a node apart */
+    uint32_t child_options;
+    uint32_t stop_changes, stop_signal;
+    bool change_unreported; /* its parent has not seen the latest stop or continuation */
+    bool stop_ordered;      /* by its owner, who needs no report */
+    handle_t signals;       /* its group's Notification, if a terminal asked for one */
+    handle_t terminal;      /* of the session that it leads */
+    handle_t stops;         /* of control.stops */
     char command[64];
 };
 
 /* What `arguments` and `give` have told. */
 struct preparation {
-    bool used;
     uint32_t argc, envc;
     uint32_t taken; /* strings so far: argc, then envc, then the directory */
     uint32_t arguments_bytes, environment_bytes, bytes;
     handle_t handles[STARTUP_HANDLES];
     char path[PROCESS_PREPARE_PATH_MAX + 1];
-    char strings[STRINGS_MAX];
+    char strings[STRINGS_MAX + PROCESS_PREPARE_PATH_MAX + 1]; /* bin/loader also gets the path */
 };
 
 /* A program's file, ready to be mapped. */
@@ -67,17 +89,48 @@ struct process_server_state {
     struct bundle_tree bundle;
     uint32_t next_serial, node;
     bool restarted;
+    uint32_t capacity;   /* scales with memory */
+    uint32_t count, end; /* of children in use; none is at `end` or above */
     struct child children[CHILDREN_MAX];
-    struct preparation preparations[PREPARATIONS_MAX];
 };
 
 extern struct process_server_state server_state;
 
 /* Badges: 0 the process service; index + 1 a child's owner; the same with BADGE_FOUND somebody who found it by number.
  */
-#define BADGE_FOUND (1ull << 32)
+#define BADGE_FOUND  (1ull << 32)
+#define BADGE_SELF   (1ull << 60) /* the process itself */
+#define BADGE_SHARED (1ull << 61) /* with an index: a token of process.shared */
+
+static inline struct child *child_from(struct child *c)
+{
+    for (; c < server_state.children + server_state.end; c++)
+        if (c->state != CHILD_FREE)
+            return c;
+    return NULL;
+}
+#define for_each_child(c) for (struct child *c = child_from(server_state.children); c; c = child_from(c + 1))
+
+static inline bool child_is_service(const struct child *c)
+{
+    return c->serial < PROCESS_SERIAL_FIRST;
+}
 
 /* children.c */
+/* A new entry that leads a session of its own. Serial 0: the next one. NULL: the table is full. */
+struct child *child_add(enum child_state state, uint32_t serial);
+/* Puts it into the tree, session and group of who starts it. */
+void child_inherit(struct child *c, struct child *starter);
+err_t child_make_budget(struct child *c);
+void child_drop_budget(struct child *c);
+/* Takes over the handle of its Process. */
+void child_running(struct child *c, handle_t process);
+err_t child_mint(const struct child *c, uint64_t kind, handle_t *out);
+struct child *child_by_badge(uint64_t badge);
+struct child *child_by_pid(uint32_t pid);
+struct child *child_calling(const struct request *r); /* NULL: the caller is not a known process */
+bool child_is_within(const struct child *c, const struct child *root);
+bool child_is_wanted(const struct child *c); /* it runs, or somebody may ask how it ended */
 struct child *child_make(const char *path, uint32_t flags, uint64_t owner_node);
 uint32_t child_index(const struct child *c);
 struct child *child_by_serial(uint32_t serial);
@@ -94,6 +147,10 @@ void children_check(uint64_t bits);
 uint64_t child_label(const struct child *c);
 /* The child of a placement, by its fence. */
 struct child *child_by_fence(uint64_t fence);
+
+/* recover.c */
+/* Stores its relations in the kernel for the next process server. */
+void child_save(const struct child *c);
 /* Takes over what an earlier process server of this node left running. */
 void children_recover(void);
 
@@ -104,12 +161,39 @@ err_t words_append(struct preparation *p, const char *strings, uint32_t bytes, u
 err_t child_start(struct child *c, const struct image *image);
 /* The bundle's file at this path, if it has one. */
 bool bundle_image(const char *path, struct image *image_out);
+err_t child_start_loader(struct child *c);
+struct preparation *preparation_take(void);
 void preparation_free(struct child *c);
 
-/* loader.c: reads an image through the child's own name space, in a thread of its own; then BIT_LOADED. */
-err_t loader_start(void);
-err_t loader_request(struct child *c, handle_t reply);
-void loader_finished(void);
+#define PROCESS_HANDLER(op)                                                                                            \
+    err_t serve_##op(struct request *r, const struct process_##op##_in *in, struct process_##op##_out *out)
+
+/* family.c: parents and children. */
+PROCESS_HANDLER(introduce);
+PROCESS_HANDLER(create);
+PROCESS_HANDLER(attach);
+PROCESS_HANDLER(wait);
+PROCESS_HANDLER(child_options);
+/* E_AGAIN: a child that is meant has nothing to report yet. */
+err_t family_collect(struct child *parent, const struct process_wait_in *in, struct process_wait_out *out);
+void family_check_stop(struct child *c);
+void family_ended(struct child *c);
+
+/* groups.c: process groups, sessions and signals. */
+PROCESS_HANDLER(signal);
+PROCESS_HANDLER(identity);
+PROCESS_HANDLER(set_group);
+PROCESS_HANDLER(new_session);
+PROCESS_HANDLER(group_signals);
+PROCESS_HANDLER(set_terminal);
+PROCESS_HANDLER(terminal);
+void child_signal(const struct child *c, uint32_t number, uint64_t detail);
+void group_listen(struct child *c); /* subscribes it to the terminal signals of its group */
+void group_hang_up(const struct child *ended);
+
+/* shared.c */
+PROCESS_HANDLER(shared);
+void shared_token_closed(uint32_t index);
 
 /* services.c: what the supervisor runs. Rows from `position` on, at most `room`, which is more than one answer of it
  * has. */
@@ -120,6 +204,8 @@ err_t services_number(uint64_t kernel_id, uint64_t *id_out);
 err_t waiter_add(struct child *c, struct request *r);
 err_t watch_add(struct child *c, handle_t notification, uint64_t bits);
 void waiters_tell(struct child *c);
+err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in);
+void parent_waiters_retry(struct child *parent);
 void waiters_drop_cancelled(void);
 
 /* jobs.c: placements of the cluster, and reports on them. */

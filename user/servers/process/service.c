@@ -14,7 +14,7 @@
 static err_t handle_prepare(struct request *r, const struct process_prepare_in *in, struct process_prepare_out *out)
 {
     struct image image;
-    if (r->badge != 0)
+    if (r->badge != 0 && !(r->badge & BADGE_SELF))
         return E_ACCESS;
     if (in->path[0] != '/' || in->flags & ~(uint32_t)PROCESS_ATTACHED)
         return E_INVALID;
@@ -23,8 +23,9 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
     struct child *c = child_make(in->path, in->flags, r->remote ? r->sender_node : 0);
     if (!c)
         return E_FULL;
-    err_t err = os_handle_mint(server_state.endpoint, child_index(c) + 1,
-                               RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &out->control);
+    if (child_calling(r))
+        child_inherit(c, child_calling(r));
+    err_t err = child_mint(c, 0, &out->control);
     if (err) {
         child_owner_gone(c);
         return err;
@@ -51,6 +52,17 @@ static void fill_row(const struct child *c, struct process_row *row)
                                 .owner_node = (uint32_t)c->owner_node,
                                 .job = c->job};
     memcpy(row->command, c->command, sizeof row->command);
+    if (c->state == CHILD_RUNNING && !c->job) /* exec changes the name */
+        memcpy(row->command, info.name, sizeof info.name);
+    if (c->state == CHILD_RUNNING)
+        row->code = c->stop_signal;
+}
+
+/* Services are listed from the supervisor's rows. */
+static bool is_listed(uint64_t index)
+{
+    const struct child *c = &server_state.children[index];
+    return index < server_state.end && c->state != CHILD_FREE && !child_is_service(c) && child_is_wanted(c);
 }
 
 static err_t handle_list(struct request *r, const struct process_list_in *in, struct process_list_out *out)
@@ -59,7 +71,7 @@ static err_t handle_list(struct request *r, const struct process_list_in *in, st
     uint32_t count = 0;
     out->next = in->position;
     for (; out->next < CHILDREN_MAX && count < sizeof rows / sizeof rows[0]; out->next++)
-        if (server_state.children[out->next].state != CHILD_FREE)
+        if (is_listed(out->next))
             fill_row(&server_state.children[out->next], &rows[count++]);
     if (count == 0) /* an empty answer ends the list */
         count = services_rows(out->next - CHILDREN_MAX, rows, sizeof rows / sizeof rows[0], &out->next);
@@ -81,16 +93,15 @@ static err_t handle_kill(struct request *r, const struct process_kill_in *in, st
 static err_t handle_find(struct request *r, const struct process_find_in *in, struct process_find_out *out)
 {
     struct child *c = child_by_serial(PROCESS_ID_SERIAL(in->process_id));
-    if (!c || child_id(c) != in->process_id)
+    if (!c || child_is_service(c) || child_id(c) != in->process_id)
         return E_NOT_FOUND;
     out->control_give = true;
-    return os_handle_mint(server_state.endpoint, (child_index(c) + 1) | BADGE_FOUND | (uint64_t)c->serial << 33,
-                          RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &out->control);
+    return child_mint(c, BADGE_FOUND, &out->control);
 }
 
 static err_t handle_number(struct request *r, const struct process_number_in *in, struct process_number_out *out)
 {
-    for (uint32_t i = 0; i < CHILDREN_MAX; i++) {
+    for (uint32_t i = 0; i < server_state.end; i++) {
         const struct child *c = &server_state.children[i];
         bool meant =
             c->state != CHILD_FREE && c->kernel_serial && PROCESS_ID(own_node(), c->kernel_serial) == in->kernel_id;
@@ -126,8 +137,8 @@ static err_t handle_load(struct request *r, const struct process_load_in *in, st
     out->free_bytes = system.free_bytes;
     out->cpus = system.cpus;
     out->busy_percent = busy_percent(&system);
-    for (uint32_t i = 0; i < CHILDREN_MAX; i++)
-        out->running += server_state.children[i].state == CHILD_RUNNING;
+    for (uint32_t i = 0; i < server_state.end; i++)
+        out->running += is_listed(i) && server_state.children[i].state == CHILD_RUNNING;
     return E_OK;
 }
 
@@ -137,6 +148,33 @@ static err_t handle_names(struct request *r, const struct process_names_in *in, 
     return os_lookup("names", os_deadline_ms(LOOKUP_MS), &out->names);
 }
 
+static err_t handle_terminals(struct request *r, const struct process_terminals_in *in,
+                              struct process_terminals_out *out)
+{
+    out->terminals_give = true;
+    return os_lookup("pty", os_deadline_ms(LOOKUP_MS), &out->terminals);
+}
+
+static err_t handle_image(struct request *r, const struct process_image_in *in, struct process_image_out *out)
+{
+    struct image image;
+    if (!bundle_image(in->path, &image))
+        return E_NO_ENTRY;
+    *out =
+        (struct process_image_out){.offset = image.offset, .bytes = image.length, .memory = image.memory}; /* sealed */
+    return E_OK;
+}
+
+static err_t handle_loaded(struct request *r, const struct process_loaded_in *in, struct process_loaded_out *out)
+{
+    struct child *c = child_calling(r);
+    if (!c || !c->start_reply)
+        return E_ACCESS;
+    control_start_reply(c->start_reply, in->result < E_COUNT ? in->result : E_INVALID, NULL);
+    c->start_reply = HANDLE_NONE;
+    return E_OK;
+}
+
 const struct process_server process_handlers = {
     .prepare = handle_prepare,
     .list = handle_list,
@@ -144,6 +182,22 @@ const struct process_server process_handlers = {
     .find = handle_find,
     .load = handle_load,
     .names = handle_names,
+    .introduce = serve_introduce,
+    .create = serve_create,
+    .attach = serve_attach,
+    .wait = serve_wait,
+    .child_options = serve_child_options,
+    .signal = serve_signal,
+    .identity = serve_identity,
+    .set_group = serve_set_group,
+    .new_session = serve_new_session,
+    .group_signals = serve_group_signals,
+    .set_terminal = serve_set_terminal,
+    .terminal = serve_terminal,
+    .shared = serve_shared,
+    .terminals = handle_terminals,
+    .image = handle_image,
+    .loaded = handle_loaded,
     .number = handle_number,
     .machine = inspect_machine,
     .services = inspect_services,

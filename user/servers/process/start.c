@@ -1,12 +1,25 @@
 /* From a preparation and an image to a running process. */
 #include "process.h"
 
-#include <abi/paging.h>
 #include <os/load.h>
-#include <os/log.h>
+#include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
+
+static struct preparation *spare; /* one is kept, since most starts do not overlap */
+static uint32_t preparation_count;
+
+struct preparation *preparation_take(void)
+{
+    struct preparation *p = spare;
+    if (preparation_count == PREPARATIONS_MAX || (!p && os_pages(sizeof *p, (void **)&p)))
+        return NULL;
+    spare = NULL;
+    preparation_count++;
+    memset(p, 0, offsetof(struct preparation, strings));
+    return p;
+}
 
 void preparation_free(struct child *c)
 {
@@ -16,7 +29,11 @@ void preparation_free(struct child *c)
     for (uint32_t i = 0; i < STARTUP_HANDLES; i++)
         if (p->handles[i])
             os_handle_close(p->handles[i]);
-    p->used = false;
+    if (spare)
+        os_vm_unmap(os_process(), (uint64_t)p, (sizeof *p + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1));
+    else
+        spare = p;
+    preparation_count--;
     c->preparation = NULL;
     jobs_try_again();
 }
@@ -32,12 +49,10 @@ bool bundle_image(const char *path, struct image *image_out)
 
 /* What every process of this node has, unless its starter gave something else. Of the cluster it has what it was given:
  * this server's own handle would be more than its starter may have. */
-static err_t give_own(struct preparation *p)
+static err_t give_own(struct child *c)
 {
-    return p->handles[STARTUP_CONTROL]
-               ? E_OK
-               : os_handle_dup(server_state.endpoint, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO,
-                               &p->handles[STARTUP_CONTROL]);
+    handle_t *slot = &c->preparation->handles[STARTUP_CONTROL];
+    return *slot ? E_OK : child_mint(c, BADGE_SELF, slot);
 }
 
 static uint32_t descriptor_mask(const struct preparation *p)
@@ -62,7 +77,7 @@ static err_t load(struct child *c, const struct image *image, struct loaded *loa
                         .level = 9,
                         .priority = c->priority,
                         .stack_bytes = LOAD_PROGRAM_STACK_BYTES,
-                        .process_id = child_id(c),
+                        .process_id = PROCESS_ID(PID_NODE(c->pid), c->serial),
                         .argc = p->argc,
                         .envc = p->envc,
                         .arguments = p->strings,
@@ -80,29 +95,41 @@ static err_t load(struct child *c, const struct image *image, struct loaded *loa
 err_t child_start(struct child *c, const struct image *image)
 {
     struct loaded loaded;
-    struct handle_info info = {0};
-    err_t err =
-        os_create(server_state.jobs_budget, OBJECT_BUDGET, c->memory_bytes, child_label(c), BUDGET_BY_USE, &c->budget);
-    if (err)
-        return c->budget = HANDLE_NONE, err;
-    err = give_own(c->preparation);
+    err_t err = child_make_budget(c);
+    if (!err)
+        err = give_own(c);
     if (!err)
         err = load(c, image, &loaded);
     if (err) {
-        os_control(c->budget, OP_BUDGET_DESTROY, 0, 0, 0, 0);
-        os_handle_close(c->budget);
-        c->budget = HANDLE_NONE;
+        child_drop_budget(c);
         return err;
     }
-    c->process = loaded.process;
-    os_handle_info(c->process, &info);
-    c->kernel_serial = (uint32_t)info.serial;
-    c->state = CHILD_RUNNING;
+    c->fenced |=
+        (c->tree_flags & TREE_LEASED) || ((c->tree_flags & TREE_CONTAINED) && c->preparation->handles[STARTUP_EXTRA]);
     preparation_free(c);
-    os_control(c->process, OP_PROCESS_WATCH, server_state.notification, 1ull << child_index(c) % BIT_CHILDREN, 0, 0);
-    err = os_load_run(&loaded);
-    OS_ASSERT(err == E_OK);
+    child_running(c, loaded.process);
+    group_listen(c);
+    (void)os_load_run(&loaded); /* fails only if its tree was just killed, which the watch reports */
     os_handle_close(loaded.thread);
     jobs_report(c, 2);
     return E_OK;
+}
+
+/* bin/loader gets the path in front of the program's arguments. */
+err_t child_start_loader(struct child *c)
+{
+    struct preparation *p = c->preparation;
+    struct image image;
+    uint32_t path_bytes = (uint32_t)strlen(p->path) + 1;
+    if (!bundle_image("/bin/loader", &image))
+        return E_NO_ENTRY;
+    memmove(p->strings + path_bytes, p->strings, p->bytes);
+    memcpy(p->strings, p->path, path_bytes);
+    p->arguments_bytes += path_bytes;
+    p->argc++;
+    p->taken++;
+    err_t err = child_start(c, &image);
+    if (err)
+        child_kill(c, SIGNAL_KILL);
+    return err;
 }

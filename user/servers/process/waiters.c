@@ -1,69 +1,90 @@
-/* Who waits for a child's end: kept Replies of `wait`, and Notifications of `watch`. */
+/* Who waits: kept Replies of control.wait and process.wait, and Notifications of control.watch. */
 #include "process.h"
 
 #include <os/syscall.h>
 
-struct waiter {
-    handle_t reply; /* HANDLE_NONE: free */
-    uint32_t child;
-};
+#define WAITERS_MAX 8192u
 
-struct watch {
-    handle_t notification; /* HANDLE_NONE: free */
-    uint32_t child, serial;
+enum waiter_kind { WAITS_FOR_END, WATCHES_END, WAITS_AS_PARENT };
+
+struct waiter {
+    handle_t handle; /* the Reply or Notification */
+    enum waiter_kind kind;
+    const struct child *child; /* WAITS_AS_PARENT: the parent */
     uint64_t bits;
+    struct process_wait_in wanted;
 };
 
 static struct waiter waiters[WAITERS_MAX];
-static struct watch watches[WATCHES_MAX];
+static uint32_t count;
+
+static err_t keep_reply(struct request *r, struct waiter waiter)
+{
+    if (count == WAITERS_MAX)
+        return E_FULL;
+    waiter.handle = request_keep(r);
+    waiters[count++] = waiter;
+    return REPLY_LATER;
+}
 
 err_t waiter_add(struct child *c, struct request *r)
 {
-    for (uint32_t i = 0; i < WAITERS_MAX; i++) {
-        if (waiters[i].reply)
-            continue;
-        waiters[i] = (struct waiter){request_keep(r), child_index(c)};
-        return REPLY_LATER;
-    }
-    return E_FULL;
+    return keep_reply(r, (struct waiter){.kind = WAITS_FOR_END, .child = c});
+}
+
+err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in)
+{
+    return keep_reply(r, (struct waiter){.kind = WAITS_AS_PARENT, .child = parent, .wanted = *in});
 }
 
 err_t watch_add(struct child *c, handle_t notification, uint64_t bits)
 {
-    for (uint32_t i = 0; i < WATCHES_MAX; i++) {
-        if (watches[i].notification)
-            continue;
-        watches[i] = (struct watch){notification, child_index(c), c->serial, bits};
-        return E_OK;
-    }
-    return E_FULL;
+    if (count == WAITERS_MAX)
+        return E_FULL;
+    waiters[count++] = (struct waiter){.handle = notification, .kind = WATCHES_END, .child = c, .bits = bits};
+    return E_OK;
 }
 
 void waiters_tell(struct child *c)
 {
     struct control_wait_out out = {c->cause, c->code, c->detail};
-    for (uint32_t i = 0; i < WAITERS_MAX; i++) {
-        if (!waiters[i].reply || waiters[i].child != child_index(c))
+    for (uint32_t i = count; i-- > 0;) {
+        struct waiter *w = &waiters[i];
+        if (w->child != c)
             continue;
-        control_wait_reply(waiters[i].reply, E_OK, &out);
-        waiters[i].reply = HANDLE_NONE;
-        c->keep = false;
+        if (w->kind == WATCHES_END)
+            os_signal(w->handle, w->bits);
+        if (w->kind == WAITS_FOR_END) {
+            control_wait_reply(w->handle, E_OK, &out);
+            c->keep = false;
+        } else {
+            os_handle_close(w->handle);
+        }
+        *w = waiters[--count];
     }
-    for (uint32_t i = 0; i < WATCHES_MAX; i++) {
-        if (!watches[i].notification || watches[i].child != child_index(c))
+}
+
+void parent_waiters_retry(struct child *parent)
+{
+    for (uint32_t i = count; i-- > 0;) {
+        struct waiter *w = &waiters[i];
+        struct process_wait_out out = {0};
+        if (w->child != parent || w->kind != WAITS_AS_PARENT || !reply_wanted(w->handle))
             continue;
-        os_signal(watches[i].notification, watches[i].bits);
-        os_handle_close(watches[i].notification);
-        watches[i].notification = HANDLE_NONE;
+        err_t err = family_collect(parent, &w->wanted, &out);
+        if (err == E_AGAIN)
+            continue;
+        process_wait_reply(w->handle, err, &out);
+        *w = waiters[--count];
     }
 }
 
 void waiters_drop_cancelled(void)
 {
-    for (uint32_t i = 0; i < WAITERS_MAX; i++) {
-        if (!waiters[i].reply || reply_wanted(waiters[i].reply))
+    for (uint32_t i = count; i-- > 0;) {
+        if (waiters[i].kind == WATCHES_END || reply_wanted(waiters[i].handle))
             continue;
-        os_handle_close(waiters[i].reply);
-        waiters[i].reply = HANDLE_NONE;
+        os_handle_close(waiters[i].handle);
+        waiters[i] = waiters[--count];
     }
 }

@@ -32,19 +32,30 @@ struct load {
      * PROCESS, THREAD and BUDGET are filled in by os_load. */
     handle_t handles[STARTUP_HANDLES];
     uint32_t fd_mask; /* which descriptors 0..6 are given */
+
+    const void *inherited; /* a struct inherited (abi/posix.h), or NULL */
+    uint64_t inherited_bytes;
 };
 
 struct loaded {
     handle_t process, thread;
-    uint64_t entry, stack_high;
+    uint64_t entry, stack_high, ipc_buffer;
 };
 
-/* Stacks are paid in full, like all Memory. Programs of others (Lua, say) recurse deeper than our servers do. */
+/* Programs of others (Lua, say) recurse deeper than our servers do. */
 #define LOAD_STACK_BYTES         (256u * 1024u)
-#define LOAD_PROGRAM_STACK_BYTES (1024u * 1024u)
+#define LOAD_PROGRAM_STACK_BYTES (8u * 1024u * 1024u)
 
 /* E_BAD_IMAGE: not a program; *why_out (may be NULL) says why. E_TOO_LONG: arguments and environment together are more
  * than STARTUP_BYTES_MAX. */
 err_t os_load(const struct load *load, struct loaded *loaded_out, const char **why_out);
 
 err_t os_load_run(const struct loaded *loaded);
+
+/* The steps of os_load, for exec and posix_spawn. os_load_image makes the Process and maps program and stack.
+ * os_load_thread adds the first thread, and replaces load->handles with their numbers in the new process.
+ * os_load_startup writes the startup block with load->handles as they are. */
+err_t os_load_image(const struct load *load, struct loaded *loaded_out, const char **why_out);
+err_t os_load_thread(struct load *load, struct loaded *loaded);
+err_t os_load_startup(const struct load *load, const struct loaded *loaded);
+void os_load_abandon(const struct loaded *loaded);

@@ -33,7 +33,7 @@ static inline struct ipc_buffer *os_ipc_buffer(void)
 
 #define OS_STACK_BYTES (128u * 1024u)
 
-/* stack_bytes 0: OS_STACK_BYTES. The whole stack is paid for. */
+/* stack_bytes 0: OS_STACK_BYTES. */
 err_t os_thread_create(void (*entry)(void *), void *argument, uint64_t stack_bytes, uint32_t priority,
                        struct os_thread **thread_out);
 
@@ -45,3 +45,6 @@ void os_thread_detach(struct os_thread *thread);
 
 /* Ends the calling thread; the process goes on even when it was the first. */
 _Noreturn void os_thread_exit(void);
+
+/* For fork: the calling thread is now the only one of a new process. */
+void os_forked(uint64_t process_id);

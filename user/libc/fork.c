@@ -1,0 +1,142 @@
+/* fork: the process server provides a pid and a Budget, and the kernel copies the process onto it. */
+#include <fcntl.h>
+#include <idl/process.h>
+#include <malloc.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "process.h"
+
+struct fork_handlers {
+    void (*prepare)(void), (*parent)(void), (*child)(void);
+    struct fork_handlers *older;
+};
+
+static struct fork_handlers *newest;
+
+int pthread_atfork(void (*prepare)(void), void (*parent)(void), void (*child)(void))
+{
+    struct fork_handlers *handlers = malloc(sizeof *handlers);
+    if (!handlers)
+        return ENOMEM;
+    libc_lock();
+    *handlers = (struct fork_handlers){prepare, parent, child, newest};
+    newest = handlers;
+    libc_unlock();
+    return 0;
+}
+
+err_t child_create(struct new_child *out)
+{
+    uint32_t limit = limit_of(RLIMIT_NPROC) < UINT32_MAX ? (uint32_t)limit_of(RLIMIT_NPROC) : UINT32_MAX;
+    return process_create(libc_process_server(), DEADLINE_NEVER, limit, &out->pid, &out->budget, &out->self);
+}
+
+void child_close(const struct new_child *child)
+{
+    os_handle_close(child->budget);
+    os_handle_close(child->self);
+}
+
+/* The copy starts with fresh floating-point registers. A function call needs to keep only their control words. */
+static __attribute__((noinline)) struct sys_result clone_onto(handle_t budget)
+{
+    uint32_t sse;
+    uint16_t x87;
+    __asm__ volatile("stmxcsr %0; fnstcw %1" : "=m"(sse), "=m"(x87));
+    struct sys_result r = os_control(os_process(), OP_PROCESS_CLONE, budget, 0, 0, 0);
+    __asm__ volatile("ldmxcsr %0; fldcw %1" : : "m"(sse), "m"(x87));
+    return r;
+}
+
+static void become_child(const struct new_child *child)
+{
+    os_handle_close(child->budget);
+    os_handle_close(os_startup_handle(STARTUP_CONTROL));
+    os_startup_set(STARTUP_CONTROL, child->self);
+    os_startup_set(STARTUP_THREAD, os_self()->handle);
+    os_forked(PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid)));
+    children_usage = (struct children_usage){0};
+    if (pthreads_forked)
+        pthreads_forked();
+}
+
+static err_t start_child(const struct new_child *child, handle_t process, handle_t thread)
+{
+    limits_apply(process);
+    os_control(thread, OP_THREAD_PRIORITY, thread_priority(), 0, 0, 0); /* a server's own may be higher */
+    err_t err = process_attach(child->self, DEADLINE_NEVER, process, thread);
+    if (err)
+        os_control(process, OP_PROCESS_KILL, EXIT_KILLED, SIGKILL, 0, 0);
+    os_handle_close(process);
+    os_handle_close(thread);
+    return err;
+}
+
+static pid_t fork_held(void)
+{
+    struct new_child child;
+    if (libc_result(child_create(&child)))
+        return -1;
+    __malloc_lock(_REENT);
+    libc_lock();
+    struct sys_result r = clone_onto(child.budget);
+    libc_unlock();
+    __malloc_unlock(_REENT);
+    if (!r.err && !r.value) {
+        become_child(&child);
+        return 0;
+    }
+    err_t err = r.err ? r.err : start_child(&child, (handle_t)r.value, (handle_t)(r.value >> 32));
+    child_close(&child);
+    return libc_result(err) ? -1 : (pid_t)child.pid;
+}
+
+/* Prepare handlers run from the newest to the oldest, the others in the opposite order. */
+static pid_t fork_within(const struct fork_handlers *handlers)
+{
+    if (!handlers) {
+        signals_hold();
+        pid_t pid = fork_held();
+        signals_release();
+        return pid;
+    }
+    if (handlers->prepare)
+        handlers->prepare();
+    pid_t pid = fork_within(handlers->older);
+    int error = errno;
+    void (*after)(void) = pid ? handlers->parent : handlers->child;
+    if (after)
+        after();
+    errno = error;
+    return pid;
+}
+
+pid_t fork(void)
+{
+    return fork_within(newest);
+}
+
+pid_t vfork(void)
+{
+    return fork_within(NULL);
+}
+
+int daemon(int keep_directory, int keep_descriptors)
+{
+    _sig_func_ptr before = signal(SIGHUP, SIG_IGN); /* the parent's exit may hang up the session before setsid */
+    pid_t pid = fork();
+    if (pid > 0)
+        _exit(0);
+    bool failed = pid < 0 || setsid() < 0 || (!keep_directory && chdir("/"));
+    signal(SIGHUP, before);
+    if (failed || keep_descriptors)
+        return failed ? -1 : 0;
+    int null = open("/dev/null", O_RDWR);
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        if (dup2(null, fd) < 0)
+            return -1;
+    return null > STDERR_FILENO ? close(null) : 0;
+}

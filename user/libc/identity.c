@@ -1,0 +1,156 @@
+/* Process ids, groups and sessions, and sending signals. */
+#include <idl/cluster.h>
+#include <idl/file.h>
+#include <idl/process.h>
+#include <os/service.h>
+#include <unistd.h>
+
+#include "process.h"
+
+#define REMOTE_MS 10000u
+
+pid_t getpid(void)
+{
+    return (pid_t)PID_OF(os_startup()->process_id);
+}
+
+static bool is_alive(handle_t endpoint)
+{
+    handle_t copy;
+    return os_handle_dup(endpoint, 0, &copy) == E_OK && os_handle_close(copy) == E_OK;
+}
+
+/* The supervisor may hand out a dead server's endpoint until it has noticed the exit. */
+static err_t introduce(handle_t *self_out)
+{
+    enum { TRIES = 50, PAUSE_MS = 20 };
+    uint32_t never_woken = 0;
+    handle_t service;
+    err_t err = E_GONE;
+    for (int tries = 0; err == E_GONE && tries < TRIES; tries++) {
+        if (tries)
+            os_futex_wait(&never_woken, 0, os_deadline_ms(PAUSE_MS));
+        err = os_lookup("process", DEADLINE_NEVER, &service);
+        if (err)
+            continue;
+        err = process_introduce(service, DEADLINE_NEVER, (uint32_t)getpid(), os_process(), self_out);
+        os_handle_close(service);
+    }
+    return err;
+}
+
+/* A service leads a session, and the terminal of its manifest controls it unless that carries a binary protocol. */
+static void acquire_given_terminal(void)
+{
+    uint32_t mode;
+    handle_t input = os_startup_handle(STARTUP_STDIN);
+    if (input && file_terminal_get(input, DEADLINE_NEVER, &mode, NULL, NULL) == E_OK && !(mode & TERMINAL_BINARY))
+        (void)terminal_acquire(input);
+}
+
+handle_t libc_process_server(void)
+{
+    handle_t known = os_startup_handle(STARTUP_CONTROL), fresh;
+    if (!os_startup_handle(STARTUP_SUPERVISOR) || is_alive(known) || introduce(&fresh))
+        return known;
+    os_startup_set(STARTUP_CONTROL, fresh);
+    if (!known)
+        acquire_given_terminal();
+    return fresh;
+}
+
+static int process_result(err_t err)
+{
+    if (err == E_NOT_FOUND || err == E_NODE_BOUND)
+        return libc_fail(ESRCH);
+    return err == E_ACCESS || err == E_NO_RIGHT ? libc_fail(EPERM) : libc_result(err);
+}
+
+static int identity_of(pid_t pid, struct process_identity_out *out)
+{
+    return process_result(process_identity(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, &out->parent,
+                                           &out->group, &out->session, NULL));
+}
+
+/* 1 stands for the system, as on Unix. */
+pid_t getppid(void)
+{
+    struct process_identity_out own;
+    return identity_of(0, &own) || !own.parent ? 1 : (pid_t)own.parent;
+}
+
+pid_t getpgid(pid_t pid)
+{
+    struct process_identity_out found;
+    return identity_of(pid, &found) ? -1 : (pid_t)found.group;
+}
+
+pid_t getpgrp(void)
+{
+    return getpgid(0);
+}
+
+pid_t getsid(pid_t pid)
+{
+    struct process_identity_out found;
+    return identity_of(pid, &found) ? -1 : (pid_t)found.session;
+}
+
+int setpgid(pid_t pid, pid_t group)
+{
+    if (group < 0)
+        return libc_fail(EINVAL);
+    return process_result(process_set_group(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)group));
+}
+
+int setpgrp(void)
+{
+    return setpgid(0, 0);
+}
+
+pid_t setsid(void)
+{
+    return process_result(process_new_session(libc_process_server(), DEADLINE_NEVER)) ? -1 : getpid();
+}
+
+static err_t send_to_node(pid_t which, uint32_t number, uint64_t detail)
+{
+    handle_t service, cluster = os_startup_handle(STARTUP_CLUSTER);
+    uint32_t node = PID_NODE(which < 0 ? -which : which);
+    uint64_t deadline = os_deadline_ms(REMOTE_MS);
+    if (node > NODES_MAX)
+        return E_NOT_FOUND;
+    err_t err = cluster ? cluster_node_service(cluster, deadline, node, "process", &service) : E_ACCESS;
+    if (err)
+        return err;
+    err = process_signal(service, deadline, which, number, detail);
+    os_handle_close(service);
+    return err;
+}
+
+static int send_signal(pid_t which, int number, uint64_t detail)
+{
+    if (number < 0 || number >= NSIG)
+        return libc_fail(EINVAL);
+    if (which == getpid())
+        return number ? libc_result(os_control(os_process(), OP_PROCESS_SIGNAL, (uint64_t)number, detail, 0, 0).err)
+                      : 0;
+    err_t err = process_signal(libc_process_server(), DEADLINE_NEVER, which, (uint32_t)number, detail);
+    return process_result(err == E_NODE_BOUND ? send_to_node(which, (uint32_t)number, detail) : err);
+}
+
+int kill(pid_t pid, int number)
+{
+    return send_signal(pid, number, SIGNAL_DETAIL(getpid(), 0));
+}
+
+int killpg(pid_t group, int number)
+{
+    return group < 0 || group == 1 ? libc_fail(EINVAL) : kill(-group, number);
+}
+
+int sigqueue(pid_t pid, int number, union sigval value)
+{
+    return pid <= 0 ? libc_fail(ESRCH)
+                    : send_signal(pid, number, SIGNAL_DETAIL(getpid() | SIGNAL_QUEUED, value.sival_int));
+}

@@ -1,0 +1,142 @@
+/* Between the files of the C library that deal with processes, signals, threads and terminals. */
+#pragma once
+
+#include <abi/posix.h>
+#include <abi/signal.h>
+#include <os/load.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <os/thread.h>
+#include <signal.h>
+
+#include "files.h"
+
+#define NS_PER_S 1000000000ull
+
+static inline uint64_t pages_up(uint64_t bytes)
+{
+    return (bytes + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1);
+}
+
+static inline bool timespec_valid(const struct timespec *time)
+{
+    return time->tv_nsec >= 0 && time->tv_nsec < (long)NS_PER_S;
+}
+
+/* --- time.c --- */
+uint64_t deadline_after(const struct timespec *span);
+
+/* --- blocking.c --- */
+void signals_run_due(void);
+
+/* Handlers do not run between these two. They nest, and cost no system call. */
+static inline void signals_hold(void)
+{
+    signal_control_of(os_ipc_buffer())->held++;
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+}
+
+static inline void signals_release(void)
+{
+    volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    if (--control->held == 0 && control->due)
+        signals_run_due();
+}
+
+/* Returns the mask from before. */
+static inline uint64_t signals_mask(uint64_t unblock, uint64_t block)
+{
+    return os_control(os_self()->handle, OP_THREAD_MASK, unblock, block, 0, 0).value;
+}
+
+extern __thread uint32_t handlers_run; /* of these bits, since blocking_end cleared it */
+enum { HANDLER_RAN = 1, HANDLER_INTERRUPTS = 2 };
+extern void (*cancellation_test)(void); /* NULL until a thread is cancelled */
+struct process_state process_own_state(void);
+
+/* --- signal.c --- */
+void signal_catch_cancel(void (*handler)(int));
+void signal_describe(siginfo_t *info, uint32_t number, uint64_t detail);
+
+/* --- wait.c --- */
+void child_describe(siginfo_t *info, uint32_t cause, uint32_t code);
+
+/* --- limits.c --- */
+struct children_usage {
+    uint64_t cpu_ns, peak_bytes;
+};
+extern struct children_usage children_usage;
+struct rusage;
+void usage_fill(struct rusage *usage, uint64_t cpu_ns, uint64_t peak_bytes);
+uint64_t limit_of(int resource); /* the soft one */
+void limits_start(void);
+void limits_save(struct inherited *to);
+void limits_apply(handle_t process);
+uint32_t thread_priority(void);
+
+/* --- heap.c --- */
+/* May that much more private memory be mapped? */
+bool memory_may_grow(uint64_t bytes);
+extern uint64_t memory_mapped_bytes;
+
+/* --- program.c: what exec and posix_spawn share --- */
+struct descriptor {
+    struct open_file *file;
+    bool close_on_exec;
+};
+
+/* The descriptors that a new program starts from; each holds a reference. */
+struct descriptors {
+    struct descriptor *at;
+    int count;
+};
+err_t descriptors_copy(struct descriptors *out, int at_least);
+void descriptors_free(struct descriptors *d);
+
+struct program_request {
+    const char *path;
+    char *const *arguments, *const *environment;
+    bool check_mode; /* the file must have an execute bit */
+};
+
+struct program {
+    struct load load;
+    struct loaded loaded;
+    char *strings;
+    struct inherited *inherited;
+    char directory[PATH_MAX_BYTES];
+};
+/* Follows #! lines and maps the program into a new Process on `budget`. Call program_free also after a failure. */
+err_t program_load(struct program *p, const struct program_request *request, handle_t budget);
+/* Fills in the startup slots that every program inherits. */
+void program_pass_handles(struct program *p);
+/* Grants the descriptors to `process` and writes the startup block. */
+err_t program_finish(struct program *p, const struct descriptors *d, handle_t process);
+void program_free(struct program *p);
+int program_errno(err_t err);
+/* Tries each directory of PATH until `attempt` returns something other than "not here". Both return an errno value. */
+int program_search(const char *name, int (*attempt)(const char *path, void *context), void *context);
+
+/* --- fork.c --- */
+struct new_child {
+    uint32_t pid;
+    handle_t budget, self;
+};
+err_t child_create(struct new_child *out);
+void child_close(const struct new_child *child);
+
+/* --- job_control.c --- */
+/* Makes the terminal the controlling one of the session that this process leads. */
+err_t terminal_acquire(handle_t terminal);
+/* E_OK: read now. E_TIMED_OUT: return 0 bytes. E_INTERRUPTED: the process was in the background. */
+err_t terminal_before_read(struct open_file *file, int fd);
+struct terminal_state;
+err_t terminal_query(handle_t terminal, struct terminal_state *out);
+/* Before changing a terminal: a background process stops with SIGTTOU. */
+err_t terminal_await_foreground(handle_t terminal, struct terminal_state *state);
+int terminal_result(err_t err);
+
+/* --- linked only if the program uses them --- */
+void shared_maps_flush(void) __attribute__((weak));
+void pthreads_forked(void) __attribute__((weak));

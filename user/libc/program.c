@@ -1,0 +1,298 @@
+/* Loading a program for exec and posix_spawn: its file, #! lines, arguments and descriptors. */
+#include <abi/paging.h>
+#include <fcntl.h>
+#include <idl/file.h>
+#include <idl/names.h>
+#include <idl/process.h>
+#include <os/spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "process.h"
+
+#define INTERPRETERS_MAX 4
+#define LINE_BYTES       256u
+#define STACK_BYTES_MIN  (64ull << 10)
+#define STACK_BYTES_MAX  (1ull << 30)
+
+/* ---- the file ---- */
+
+static err_t read_whole(handle_t file, const struct load *load)
+{
+    for (uint64_t done = 0; done < load->image_bytes;) {
+        uint64_t left = load->image_bytes - done;
+        uint32_t count = 0;
+        err_t err = file_read_bulk(file, DEADLINE_NEVER, done, load->memory, done,
+                                   left < IPC_LENT_MAX ? left : IPC_LENT_MAX, &count);
+        if (err || !count)
+            return err ? err : E_BAD_IMAGE;
+        done += count;
+    }
+    return os_control(load->memory, OP_MEMORY_SEAL, 0, 0, 0, 0).err;
+}
+
+static err_t request_image(handle_t server, const char *absolute, void *context)
+{
+    struct load *load = context;
+    handle_t file;
+    err_t err = names_open(server, DEADLINE_NEVER, OPEN_READ, 0, absolute, &file, NULL, &load->image_bytes);
+    if (err)
+        return err;
+    os_handle_close(load->memory); /* of an earlier try */
+    load->memory_offset = 0;
+    err = load->image_bytes ? os_create(load->budget, OBJECT_MEMORY, load->image_bytes, MEMORY_SHARED, 0, &load->memory)
+                            : E_BAD_IMAGE;
+    if (!err)
+        err = read_whole(file, load);
+    os_handle_close(file);
+    return err;
+}
+
+/* The pages of a program in this node's boot bundle are shared, not copied. */
+static err_t find_in_bundle(struct load *load, const char *path)
+{
+    return process_image(libc_process_server(), DEADLINE_NEVER, path, &load->memory_offset, &load->image_bytes,
+                         &load->memory);
+}
+
+static err_t find_image(struct load *load, const char *path, bool check_mode)
+{
+    char absolute[PATH_MAX_BYTES];
+    struct file_attributes file;
+    if (strncmp(path, "/bin/", 5) == 0 && find_in_bundle(load, path) == E_OK)
+        return E_OK;
+    err_t err = *path ? path_resolve_at(AT_FDCWD, path, true, absolute) : E_NO_ENTRY;
+    if (!err)
+        err = mount_attributes(absolute, &file);
+    if (err)
+        return err;
+    if (file.kind != FILE_REGULAR || (check_mode && !(file.mode & 0111)))
+        return file.kind == FILE_DIRECTORY ? E_IS_DIRECTORY : E_ACCESS;
+    return find_in_bundle(load, absolute) == E_OK ? E_OK : mount_call(absolute, request_image, load);
+}
+
+static void close_image(struct load *load)
+{
+    if (load->image)
+        os_vm_unmap(os_process(), (uint64_t)load->image, pages_up(load->image_bytes));
+    if (load->memory)
+        os_handle_close(load->memory);
+    load->image = NULL;
+    load->memory = HANDLE_NONE;
+}
+
+static err_t open_image(struct load *load, const char *path, bool check_mode)
+{
+    uint64_t at = 0;
+    close_image(load);
+    err_t err = find_image(load, path, check_mode);
+    if (!err)
+        err = load->image_bytes ? os_vm_map(os_process(), load->memory, load->memory_offset,
+                                            pages_up(load->image_bytes), 0, VM_READ, &at)
+                                : E_BAD_IMAGE;
+    load->image = (const void *)at;
+    load->name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
+    return err;
+}
+
+/* ---- #! ---- */
+
+/* The words in front of a script's arguments. They are filled in from the back, and end with NULL. */
+struct interpreters {
+    char lines[INTERPRETERS_MAX + 1][LINE_BYTES];
+    char *words[2 * INTERPRETERS_MAX + 2], **first;
+};
+
+/* Copies what follows "#!", without a byte order mark, carriage return or trailing blanks. False: no such line. */
+static bool interpreter_line(const struct load *load, char line[LINE_BYTES])
+{
+    const char *at = load->image, *end = at + load->image_bytes;
+    size_t length = 0;
+    if (end - at >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0)
+        at += 3;
+    if (end - at < 2 || at[0] != '#' || at[1] != '!')
+        return false;
+    for (at += 2; at < end && *at != '\n' && *at != '\r'; at++) {
+        if (length == LINE_BYTES - 1)
+            return false;
+        line[length++] = *at;
+    }
+    while (length && strchr(" \t", line[length - 1]))
+        length--;
+    line[length] = 0;
+    return length > 0;
+}
+
+static err_t open_interpreter(struct load *load, char *line, struct interpreters *list)
+{
+    char *path = line + strspn(line, " \t"), *gap = path + strcspn(path, " \t");
+    if (*gap)
+        *--list->first = gap + strspn(gap, " \t");
+    *gap = 0;
+    *--list->first = path;
+    err_t err = open_image(load, path, false);
+    if (err == E_NO_ENTRY && strncmp(path, "/usr/", 5) == 0 && strstr(path, "/bin/")) /* all programs are in /bin */
+        err = open_image(load, strstr(path, "/bin/"), false);
+    return err;
+}
+
+static err_t open_program(struct load *load, const struct program_request *request, struct interpreters *list)
+{
+    list->first = &list->words[2 * INTERPRETERS_MAX + 1];
+    *list->first = NULL;
+    err_t err = open_image(load, request->path, request->check_mode);
+    for (int depth = 0; !err && interpreter_line(load, list->lines[depth]); depth++) {
+        if (depth == 0)
+            *--list->first = (char *)request->path;
+        err = depth < INTERPRETERS_MAX ? open_interpreter(load, list->lines[depth], list) : E_SYMLINK;
+    }
+    return err;
+}
+
+/* ---- arguments ---- */
+
+static size_t measure(char *const *words, uint32_t *count)
+{
+    size_t bytes = 0;
+    for (; words && *words; words++, ++*count)
+        bytes += strlen(*words) + 1;
+    return bytes;
+}
+
+static char *pack(char *to, char *const *words)
+{
+    for (; words && *words; words++)
+        to = stpcpy(to, *words) + 1;
+    return to;
+}
+
+static err_t pack_strings(struct program *p, char *const *front, const struct program_request *request)
+{
+    char *const *arguments = request->arguments;
+    if (*front && arguments && *arguments)
+        arguments++; /* the script's path replaces argv[0] */
+    size_t arguments_bytes = measure(front, &p->load.argc) + measure(arguments, &p->load.argc);
+    size_t environment_bytes = measure(request->environment, &p->load.envc);
+    if (arguments_bytes + environment_bytes > STARTUP_BYTES_MAX - PAGE_BYTES)
+        return E_TOO_BIG;
+    p->strings = malloc(arguments_bytes + environment_bytes + 1);
+    if (!p->strings)
+        return E_NO_MEMORY;
+    pack(pack(pack(p->strings, front), arguments), request->environment);
+    p->load.arguments = p->strings;
+    p->load.arguments_bytes = (uint32_t)arguments_bytes;
+    p->load.environment = p->strings + arguments_bytes;
+    p->load.environment_bytes = (uint32_t)environment_bytes;
+    return E_OK;
+}
+
+err_t program_load(struct program *p, const struct program_request *request, handle_t budget)
+{
+    struct interpreters list;
+    uint64_t stack = limit_of(RLIMIT_STACK) < STACK_BYTES_MAX ? limit_of(RLIMIT_STACK) : STACK_BYTES_MAX;
+    memset(p, 0, offsetof(struct program, directory));
+    p->load = (struct load){.budget = budget,
+                            .level = 9,
+                            .priority = PRIORITY_NORMAL,
+                            .stack_bytes = stack > STACK_BYTES_MIN ? stack : STACK_BYTES_MIN,
+                            .directory = getcwd(p->directory, sizeof p->directory)};
+    err_t err = open_program(&p->load, request, &list);
+    if (!err)
+        err = pack_strings(p, list.first, request);
+    if (!err)
+        err = os_load_image(&p->load, &p->loaded, NULL);
+    close_image(&p->load);
+    p->load.name = NULL;
+    return err;
+}
+
+/* ---- descriptors ---- */
+
+/* Descriptors 0 to 6 also go into the startup slots, where programs without this library look for them. */
+static err_t pass_descriptor(struct program *p, uint32_t fd, const struct open_file *file, handle_t process)
+{
+    struct sys_result r = os_control(process, OP_PROCESS_GRANT, file->handle, RIGHTS_ALL, 0, 0);
+    if (r.err && r.err != E_GONE) /* a descriptor whose server has ended stays occupied */
+        return r.err;
+    p->inherited->descriptors[p->inherited->descriptor_count++] =
+        (struct inherited_descriptor){fd, (handle_t)r.value, file->kind, (uint32_t)file->flags};
+    if (fd < SPAWN_FDS) {
+        p->load.handles[fd < 3 ? STARTUP_STDIN + fd : STARTUP_FDS + fd - 3] = (handle_t)r.value;
+        p->load.fd_mask |= 1u << fd;
+    }
+    return E_OK;
+}
+
+err_t program_finish(struct program *p, const struct descriptors *d, handle_t process)
+{
+    err_t err = E_OK;
+    p->inherited = malloc(sizeof *p->inherited + (size_t)d->count * sizeof p->inherited->descriptors[0]);
+    if (!p->inherited)
+        return E_NO_MEMORY;
+    limits_save(p->inherited);
+    p->inherited->descriptor_count = 0;
+    for (int fd = 0; !err && fd < d->count; fd++)
+        if (d->at[fd].file && !d->at[fd].close_on_exec)
+            err = pass_descriptor(p, (uint32_t)fd, d->at[fd].file, process);
+    p->load.inherited = p->inherited;
+    p->load.inherited_bytes =
+        sizeof *p->inherited + p->inherited->descriptor_count * sizeof p->inherited->descriptors[0];
+    return err ? err : os_load_startup(&p->load, &p->loaded);
+}
+
+void program_pass_handles(struct program *p)
+{
+    static const uint8_t slots[] = {STARTUP_NAMES, STARTUP_SYSTEM, STARTUP_SUPERVISOR, STARTUP_CLUSTER};
+    for (size_t i = 0; i < sizeof slots; i++)
+        p->load.handles[slots[i]] = os_startup_handle(slots[i]);
+    for (uint32_t slot = STARTUP_EXTRA; slot < STARTUP_HANDLES; slot++)
+        p->load.handles[slot] = os_startup_handle(slot);
+}
+
+void program_free(struct program *p)
+{
+    free(p->strings);
+    free(p->inherited);
+}
+
+int program_errno(err_t err)
+{
+    switch (err) {
+    case E_OK:
+        return 0;
+    case E_TOO_BIG:
+        return E2BIG;
+    case E_IS_DIRECTORY:
+        return EACCES;
+    case E_FULL:
+        return EMFILE;
+    default:
+        return libc_errno(err);
+    }
+}
+
+int program_search(const char *name, int (*attempt)(const char *path, void *context), void *context)
+{
+    char path[PATH_MAX_BYTES];
+    int result = ENOENT;
+    if (!*name || strchr(name, '/'))
+        return attempt(name, context);
+    for (const char *at = getenv("PATH") ? getenv("PATH") : "/bin";; at++) {
+        size_t length = strcspn(at, ":");
+        if (length + strlen(name) + 2 > sizeof path)
+            return ENAMETOOLONG;
+        memcpy(path, at, length);
+        path[length] = '/';
+        strcpy(path + length + (length > 0), name);
+        int error = attempt(path, context);
+        if (error != ENOENT && error != ENOTDIR && error != EACCES)
+            return error;
+        result = error == EACCES ? error : result;
+        at += length;
+        if (!*at)
+            return result;
+    }
+}

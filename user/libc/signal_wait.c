@@ -1,0 +1,114 @@
+/* Waiting for signals, and the alarm timer. */
+#include <sys/time.h>
+#include <unistd.h>
+
+#include "process.h"
+
+int sigsuspend(const sigset_t *mask)
+{
+    uint32_t never_woken = 0;
+    uint64_t before = signals_mask(0, UINT64_MAX);
+    while (true) {
+        blocking_begin();
+        signals_mask(UINT64_MAX, *mask & ~SIGNAL_BIT(SIGNAL_CANCEL));
+        if (!signal_control_of(os_ipc_buffer())->due)
+            os_futex_wait(&never_woken, 0, DEADLINE_NEVER);
+        blocking_end(E_INTERRUPTED);
+        signals_mask(0, UINT64_MAX);
+        if (blocking_was_handled())
+            break;
+    }
+    signals_mask(UINT64_MAX, before);
+    return libc_fail(EINTR);
+}
+
+int pause(void)
+{
+    return sigsuspend(&(sigset_t){signals_mask(0, 0)});
+}
+
+int sigtimedwait(const sigset_t *set, siginfo_t *info, const struct timespec *timeout)
+{
+    struct sys_result r;
+    if (timeout && (!timespec_valid(timeout) || timeout->tv_sec < 0))
+        return libc_fail(EINVAL);
+    uint64_t detail = 0, deadline = timeout ? deadline_after(timeout) : DEADLINE_NEVER;
+    do {
+        blocking_begin();
+        r = os_control(os_self()->handle, OP_THREAD_TAKE_SIGNAL, *set & ~SIGNAL_BIT(SIGNAL_CANCEL), deadline,
+                       (uint64_t)&detail, 0);
+    } while (blocking_end(r.err) && !blocking_was_handled());
+    if (r.err)
+        return libc_result(r.err == E_TIMED_OUT ? E_AGAIN : r.err);
+    if (info)
+        signal_describe(info, (uint32_t)r.value, detail);
+    return (int)r.value;
+}
+
+int sigwaitinfo(const sigset_t *set, siginfo_t *info)
+{
+    return sigtimedwait(set, info, NULL);
+}
+
+int sigwait(const sigset_t *set, int *number)
+{
+    while ((*number = sigwaitinfo(set, NULL)) < 0)
+        if (errno != EINTR)
+            return errno;
+    return 0;
+}
+
+void psiginfo(const siginfo_t *info, const char *prefix)
+{
+    psignal(info->si_signo, prefix);
+}
+
+static struct timeval timeval_of(uint64_t ns)
+{
+    uint64_t us = ns / 1000 + (ns % 1000 != 0);
+    return (struct timeval){(time_t)(us / 1000000), (suseconds_t)(us % 1000000)};
+}
+
+static bool span_of(const struct timeval *from, struct timespec *to)
+{
+    *to = (struct timespec){from->tv_sec, from->tv_usec % 1000000 * 1000};
+    return from->tv_sec >= 0 && from->tv_usec >= 0 && from->tv_usec < 1000000;
+}
+
+int getitimer(int which, struct itimerval *value)
+{
+    if (which != ITIMER_REAL)
+        return libc_fail(EINVAL);
+    struct process_state state = process_own_state();
+    uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
+    value->it_value = timeval_of(state.alarm_ns > now ? state.alarm_ns - now : state.alarm_ns != 0);
+    value->it_interval = timeval_of(state.alarm_interval_ns);
+    return 0;
+}
+
+int setitimer(int which, const struct itimerval *restrict value, struct itimerval *restrict before)
+{
+    struct timespec first, interval;
+    if (which != ITIMER_REAL || !span_of(&value->it_value, &first) || !span_of(&value->it_interval, &interval))
+        return libc_fail(EINVAL);
+    if (before)
+        getitimer(which, before);
+    uint64_t deadline = first.tv_sec || first.tv_nsec ? deadline_after(&first) : 0;
+    return libc_result(
+        os_control(os_process(), OP_PROCESS_ALARM, deadline, deadline_of(CLOCK_MONOTONIC, &interval), 0, 0).err);
+}
+
+unsigned alarm(unsigned seconds)
+{
+    struct itimerval value = {.it_value.tv_sec = seconds}, before = {0};
+    setitimer(ITIMER_REAL, &value, &before);
+    return (unsigned)before.it_value.tv_sec + (before.it_value.tv_usec != 0);
+}
+
+useconds_t ualarm(useconds_t first, useconds_t interval)
+{
+    struct itimerval value = {.it_value = timeval_of(first * 1000), .it_interval = timeval_of(interval * 1000)},
+                     before = {0};
+    setitimer(ITIMER_REAL, &value, &before);
+    return (useconds_t)(before.it_value.tv_sec * 1000000 + before.it_value.tv_usec);
+}

@@ -1,0 +1,111 @@
+/* Waiting for children. The process server keeps the family relations. */
+#include <idl/process.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+
+#include "process.h"
+
+_Static_assert(WNOHANG == WAIT_POLL && WSTOPPED == WAIT_STOPPED && WEXITED == WAIT_ENDED &&
+                   WCONTINUED == WAIT_CONTINUED && WNOWAIT == WAIT_KEEP,
+               "the server's options");
+
+static int status_of(uint32_t cause, uint32_t code)
+{
+    switch (cause) {
+    case EXIT_EXITED:
+        return (int)(code & 0xff) << 8;
+    case EXIT_KILLED:
+        return code && code < 127 ? (int)code : SIGKILL;
+    case EXIT_FAULT:
+        return (int)signal_of_fault(code);
+    case CHANGE_STOPPED:
+        return (int)code << 8 | 0x7f;
+    case CHANGE_CONTINUED:
+        return 0xffff;
+    default:
+        return (int)cause << 16 | SIGKILL;
+    }
+}
+
+void child_describe(siginfo_t *info, uint32_t cause, uint32_t code)
+{
+    if (cause == CHANGE_CONTINUED) {
+        info->si_code = CLD_CONTINUED;
+        info->si_status = SIGCONT;
+    } else if (cause == EXIT_EXITED || cause == CHANGE_STOPPED) {
+        info->si_code = cause == EXIT_EXITED ? CLD_EXITED : CLD_STOPPED;
+        info->si_status = (int)code;
+    } else {
+        info->si_code = CLD_KILLED;
+        info->si_status = WTERMSIG(status_of(cause, code));
+    }
+}
+
+static void add_usage(const struct process_wait_out *child)
+{
+    libc_lock();
+    children_usage.cpu_ns += child->cpu_ns;
+    if (child->peak_bytes > children_usage.peak_bytes)
+        children_usage.peak_bytes = child->peak_bytes;
+    libc_unlock();
+}
+
+/* If the server restarts meanwhile, its successor is asked. */
+static int wait_for(pid_t which, int options, struct process_wait_out *out)
+{
+    err_t err;
+    handle_t server;
+    do {
+        server = libc_process_server();
+        blocking_begin();
+        err = process_wait(server, DEADLINE_NEVER, which, (uint32_t)options, &out->pid, &out->cause, &out->code,
+                           &out->cpu_ns, &out->peak_bytes);
+    } while (blocking_end(err) || (err == E_GONE && libc_process_server() != server));
+    if (!err && !(options & WNOWAIT))
+        add_usage(out);
+    return libc_result(err == E_GONE ? E_NO_CHILD : err);
+}
+
+pid_t wait4(pid_t pid, int *status, int options, struct rusage *usage)
+{
+    struct process_wait_out child;
+    if (options & ~(WNOHANG | WUNTRACED | WCONTINUED))
+        return libc_fail(EINVAL);
+    if (wait_for(pid, options | WEXITED, &child))
+        return -1;
+    if (child.pid && status)
+        *status = status_of(child.cause, child.code);
+    if (child.pid && usage)
+        usage_fill(usage, child.cpu_ns, child.peak_bytes);
+    return (pid_t)child.pid;
+}
+
+pid_t wait3(int *status, int options, struct rusage *usage)
+{
+    return wait4(-1, status, options, usage);
+}
+
+pid_t waitpid(pid_t pid, int *status, int options)
+{
+    return wait4(pid, status, options, NULL);
+}
+
+pid_t wait(int *status)
+{
+    return wait4(-1, status, 0, NULL);
+}
+
+int waitid(idtype_t type, id_t id, siginfo_t *info, int options)
+{
+    const int changes = WEXITED | WSTOPPED | WCONTINUED;
+    struct process_wait_out child;
+    if (type > P_PGID || (type == P_PID && (pid_t)id <= 0) || !(options & changes) ||
+        (options & ~(changes | WNOHANG | WNOWAIT)))
+        return libc_fail(EINVAL);
+    if (wait_for(type == P_ALL ? -1 : type == P_PID ? (pid_t)id : -(pid_t)id, options, &child))
+        return -1;
+    *info = (siginfo_t){.si_signo = child.pid ? SIGCHLD : 0, .si_pid = (pid_t)child.pid};
+    if (child.pid)
+        child_describe(info, child.cause, child.code);
+    return 0;
+}

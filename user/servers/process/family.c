@@ -1,0 +1,203 @@
+/* Parents and children: fork, posix_spawn and waitpid. The parent builds the Process itself, on a Budget from here. */
+#include "process.h"
+
+#include <os/syscall.h>
+
+#define RESERVED_ENTRIES 16u /* for commands typed into a shell, when programs have filled the table */
+
+static bool is_process(handle_t handle, struct handle_info *info)
+{
+    return os_handle_info(handle, info) == E_OK && info->type == OBJECT_PROCESS && (info->rights & RIGHT_MANAGE);
+}
+
+err_t serve_introduce(struct request *r, const struct process_introduce_in *in, struct process_introduce_out *out)
+{
+    struct handle_info info;
+    uint64_t id = 0;
+    struct child *c = child_by_serial(PID_SERIAL(in->pid));
+    if (!is_process(in->process, &info) || (c && c->kernel_serial != (uint32_t)info.serial))
+        return E_ACCESS;
+    if (!c) {
+        if (services_number(PROCESS_ID(own_node(), info.serial), &id) || PROCESS_ID_SERIAL(id) != in->pid)
+            return E_ACCESS;
+        c = child_add(CHILD_CREATED, in->pid);
+        if (!c)
+            return E_FULL;
+        child_running(c, request_take(r, in->process));
+    }
+    out->self_give = true;
+    return child_mint(c, BADGE_SELF, &out->self);
+}
+
+/* A service, or a shell: the leader of a session that has a terminal or that a service started. */
+static bool may_use_reserve(const struct child *c)
+{
+    return child_is_service(c) || c->terminal ||
+           (c->parent && c->parent < PROCESS_SERIAL_FIRST && c->session == c->pid);
+}
+
+err_t serve_create(struct request *r, const struct process_create_in *in, struct process_create_out *out)
+{
+    struct child *parent = child_calling(r);
+    if (!parent || parent->state != CHILD_RUNNING)
+        return E_ACCESS;
+    uint32_t limit = server_state.capacity - (may_use_reserve(parent) ? 0 : RESERVED_ENTRIES);
+    struct child *c =
+        server_state.count < limit && server_state.count < in->process_limit ? child_add(CHILD_CREATED, 0) : NULL;
+    if (!c)
+        return E_AGAIN;
+    child_inherit(c, parent);
+    c->parent = parent->pid;
+    c->child_options = parent->child_options;
+    err_t err = child_make_budget(c);
+    if (!err)
+        err = child_mint(c, BADGE_SELF, &out->self);
+    if (err) {
+        child_kill(c, SIGNAL_KILL);
+        return err;
+    }
+    out->self_give = true;
+    out->budget = c->budget;
+    out->pid = c->pid;
+    return E_OK;
+}
+
+err_t serve_attach(struct request *r, const struct process_attach_in *in, struct process_attach_out *out)
+{
+    struct handle_info info;
+    struct child *c = child_calling(r);
+    if (!c || c->state != CHILD_CREATED || !is_process(in->process, &info))
+        return E_BUSY;
+    child_running(c, request_take(r, in->process));
+    group_listen(c);
+    err_t err = os_control(in->thread, OP_THREAD_START, 0, 0, 0, 0).err;
+    if (err) {
+        c->parent = 0;
+        child_kill(c, SIGNAL_KILL);
+    }
+    return err;
+}
+
+err_t serve_child_options(struct request *r, const struct process_child_options_in *in,
+                          struct process_child_options_out *out)
+{
+    struct child *c = child_calling(r);
+    if (c)
+        c->child_options = in->options;
+    return c ? E_OK : E_ACCESS;
+}
+
+/* ---- waiting ---- */
+
+static bool is_meant(const struct child *c, const struct child *parent, int64_t which)
+{
+    if (c->parent != parent->pid || c->state == CHILD_CREATED)
+        return false;
+    if (which > 0)
+        return c->pid == which;
+    return which == -1 || (which == 0 ? c->group == parent->group : -(int64_t)c->group == which);
+}
+
+static struct process_wait_out change_of(const struct child *c)
+{
+    if (c->state == CHILD_ENDED)
+        return (struct process_wait_out){c->pid, c->cause, c->code, c->cpu_ns, c->peak_bytes};
+    return (struct process_wait_out){
+        .pid = c->pid, .cause = c->stop_signal ? CHANGE_STOPPED : CHANGE_CONTINUED, .code = c->stop_signal};
+}
+
+static bool has_report(const struct child *c, uint32_t options)
+{
+    if (c->state == CHILD_ENDED)
+        return options & WAIT_ENDED;
+    return c->change_unreported && (options & (c->stop_signal ? WAIT_STOPPED : WAIT_CONTINUED));
+}
+
+static void mark_reported(struct child *c, struct child *parent)
+{
+    c->change_unreported = false;
+    if (c->state != CHILD_ENDED)
+        return;
+    parent->cpu_ns += c->cpu_ns;
+    c->parent = 0;
+    child_forget_if_unwanted(c);
+}
+
+err_t family_collect(struct child *parent, const struct process_wait_in *in, struct process_wait_out *out)
+{
+    err_t err = E_NO_CHILD;
+    for_each_child(c)
+    {
+        if (!is_meant(c, parent, in->which))
+            continue;
+        err = E_AGAIN;
+        if (!has_report(c, in->options))
+            continue;
+        *out = change_of(c);
+        if (!(in->options & WAIT_KEEP))
+            mark_reported(c, parent);
+        return E_OK;
+    }
+    return err;
+}
+
+err_t serve_wait(struct request *r, const struct process_wait_in *in, struct process_wait_out *out)
+{
+    struct child *parent = child_calling(r);
+    err_t err = parent ? family_collect(parent, in, out) : E_NO_CHILD;
+    if (err != E_AGAIN)
+        return err;
+    return in->options & WAIT_POLL ? E_OK : parent_waiter_add(parent, r, in);
+}
+
+static void tell_parent(struct child *c)
+{
+    struct child *parent = child_by_pid(c->parent);
+    struct process_wait_out change = change_of(c);
+    if (!parent)
+        return;
+    if (c->state == CHILD_ENDED && (parent->child_options & CHILDREN_NO_ZOMBIES))
+        c->parent = 0;
+    if (c->state == CHILD_ENDED || !(parent->child_options & CHILDREN_NO_STOP_SIGNAL))
+        child_signal(parent, SIGNAL_CHLD, SIGNAL_DETAIL(c->pid, change.cause << 8 | (change.code & 0xff)));
+    parent_waiters_retry(parent);
+}
+
+void family_check_stop(struct child *c)
+{
+    struct process_state state;
+    if (os_control(c->process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0).err ||
+        state.stop_changes == c->stop_changes)
+        return;
+    c->stop_changes = state.stop_changes;
+    c->stop_signal = state.stop_signal;
+    c->change_unreported = true;
+    if (c->stops && c->stop_signal && !c->stop_ordered)
+        os_signal(c->stops, SIGNAL_BIT(c->stop_signal));
+    tell_parent(c);
+}
+
+static void orphan(struct child *c, const struct child *parent)
+{
+    c->parent = 0;
+    if (c->state == CHILD_CREATED) {
+        child_kill(c, SIGNAL_KILL);
+        return;
+    }
+    if (c->stop_signal && c->group != parent->group && c->session == parent->session) { /* nobody would continue it */
+        child_signal(c, SIGNAL_HUP, 0);
+        child_signal(c, SIGNAL_CONT, 0);
+    }
+    child_save(c);
+    child_forget_if_unwanted(c);
+}
+
+void family_ended(struct child *ended)
+{
+    for_each_child(c)
+    {
+        if (c->parent == ended->pid)
+            orphan(c, ended);
+    }
+    tell_parent(ended);
+}

@@ -1,0 +1,213 @@
+/* Process groups, sessions, controlling terminals and sending signals. */
+#include "process.h"
+
+#include <os/syscall.h>
+
+static bool in_group(const struct child *c, uint32_t group, uint32_t origin)
+{
+    return c->group == group && (PID_NODE(group) || c->origin == origin);
+}
+
+static bool same_session(const struct child *a, const struct child *b)
+{
+    return a->session == b->session && (PID_NODE(a->session) || a->origin == b->origin);
+}
+
+static struct child *group_member(uint32_t group, uint32_t origin)
+{
+    for_each_child(c)
+    {
+        if (in_group(c, group, origin))
+            return c;
+    }
+    return NULL;
+}
+
+/* ---- signals ---- */
+
+void child_signal(const struct child *c, uint32_t number, uint64_t detail)
+{
+    if (number && c->state == CHILD_RUNNING)
+        os_control(c->process, OP_PROCESS_SIGNAL, number, detail, 0, 0);
+}
+
+/* Only its own session may signal what the supervisor runs. */
+static bool may_signal(const struct child *sender, const struct child *c)
+{
+    return !child_is_service(c) || (sender && same_session(sender, c));
+}
+
+static err_t absent(uint32_t pid)
+{
+    return PID_NODE(pid) && PID_NODE(pid) != own_node() ? E_NODE_BOUND : E_NOT_FOUND;
+}
+
+static err_t signal_one(const struct child *sender, const struct process_signal_in *in)
+{
+    const struct child *c = child_by_pid((uint32_t)in->which);
+    if (!c || !child_is_wanted(c)) {
+        err_t err = absent((uint32_t)in->which);
+        return err == E_NOT_FOUND && PID_SERIAL(in->which) < PROCESS_SERIAL_FIRST ? E_ACCESS : err;
+    }
+    if (!may_signal(sender, c))
+        return E_ACCESS;
+    child_signal(c, in->number, in->detail);
+    return E_OK;
+}
+
+err_t serve_signal(struct request *r, const struct process_signal_in *in, struct process_signal_out *out)
+{
+    const struct child *sender = child_calling(r);
+    if (in->number >= SIGNAL_CANCEL || in->which > INT32_MAX || in->which < -INT32_MAX || (!sender && in->which == 0))
+        return E_INVALID;
+    if (in->which > 0)
+        return signal_one(sender, in);
+    uint32_t group = in->which ? (uint32_t)-in->which : sender->group, sent = 0;
+    for_each_child(c)
+    {
+        bool meant =
+            in->which == -1 ? c != sender && !child_is_service(c) : in_group(c, group, sender ? sender->origin : 0);
+        if (!meant || !child_is_wanted(c) || !may_signal(sender, c))
+            continue;
+        child_signal(c, in->number, in->detail);
+        sent++;
+    }
+    return sent ? E_OK : absent(group);
+}
+
+/* A tree ends with its root, and a session with a leader that is a service or has a terminal. setsid and nohup
+ * exempt a process. */
+void group_hang_up(const struct child *ended)
+{
+    bool whole_session = ended->terminal || child_is_service(ended);
+    if (!whole_session && !ended->root)
+        return;
+    for_each_child(c)
+    {
+        if (!same_session(c, ended) || !(whole_session || child_is_within(c, ended)))
+            continue;
+        child_signal(c, SIGNAL_HUP, 0);
+        child_signal(c, SIGNAL_CONT, 0);
+    }
+}
+
+/* ---- signals from a terminal ---- */
+
+static handle_t signals_of(uint32_t group, uint32_t origin)
+{
+    for_each_child(c)
+    {
+        if (c->signals && in_group(c, group, origin))
+            return c->signals;
+    }
+    return HANDLE_NONE;
+}
+
+static void listen_to(struct child *c, handle_t signals)
+{
+    if (signals)
+        os_handle_dup(signals, RIGHTS_ALL, &c->signals);
+    os_control(c->process, OP_PROCESS_GROUP, signals, 0, 0, 0);
+}
+
+void group_listen(struct child *c)
+{
+    if (c->signals)
+        os_handle_close(c->signals);
+    c->signals = HANDLE_NONE;
+    listen_to(c, signals_of(c->group, c->origin));
+}
+
+static err_t make_signals(uint32_t group, uint32_t origin)
+{
+    handle_t signals;
+    err_t err = os_create(server_state.jobs_budget, OBJECT_NOTIFICATION, 0, 0, 0, &signals); /* outlives this server */
+    if (err)
+        return err;
+    for_each_child(c)
+    {
+        if (in_group(c, group, origin))
+            listen_to(c, signals);
+    }
+    return os_handle_close(signals);
+}
+
+err_t serve_group_signals(struct request *r, const struct process_group_signals_in *in,
+                          struct process_group_signals_out *out)
+{
+    const struct child *caller = child_calling(r), *member = caller ? group_member(in->group, caller->origin) : NULL;
+    if (!member || !same_session(member, caller))
+        return caller && caller->origin && !member ? E_NODE_BOUND : E_ACCESS;
+    err_t err = signals_of(in->group, caller->origin) ? E_OK : make_signals(in->group, caller->origin);
+    out->signals_give = true;
+    return err ? err
+               : os_handle_dup(signals_of(in->group, caller->origin),
+                               RIGHT_SIGNAL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &out->signals);
+}
+
+/* ---- membership ---- */
+
+static void join(struct child *c, uint32_t group)
+{
+    if (c->group != group) {
+        c->group = group;
+        group_listen(c);
+    }
+    child_save(c);
+}
+
+err_t serve_identity(struct request *r, const struct process_identity_in *in, struct process_identity_out *out)
+{
+    const struct child *c = in->pid ? child_by_pid(in->pid) : child_calling(r);
+    if (!c)
+        return E_NOT_FOUND;
+    *out = (struct process_identity_out){c->parent, c->group, c->session, c->fenced};
+    return E_OK;
+}
+
+err_t serve_set_group(struct request *r, const struct process_set_group_in *in, struct process_set_group_out *out)
+{
+    struct child *caller = child_calling(r), *c = in->pid ? child_by_pid(in->pid) : caller;
+    if (!caller || !c || (c != caller && c->parent != caller->pid))
+        return E_NOT_FOUND;
+    uint32_t group = in->group ? in->group : c->pid;
+    const struct child *member = group == c->pid ? c : group_member(group, c->origin);
+    bool in_session = member ? same_session(member, c) : c->origin != 0; /* its members may be on another node */
+    if (c->session == c->pid || !same_session(c, caller) || !in_session)
+        return E_ACCESS;
+    join(c, group);
+    return E_OK;
+}
+
+err_t serve_new_session(struct request *r, const struct process_new_session_in *in, struct process_new_session_out *out)
+{
+    struct child *c = child_calling(r);
+    if (!c || group_member(c->pid, c->origin))
+        return E_ACCESS;
+    c->session = c->pid;
+    c->origin = 0;
+    join(c, c->pid);
+    return E_OK;
+}
+
+err_t serve_set_terminal(struct request *r, const struct process_set_terminal_in *in,
+                         struct process_set_terminal_out *out)
+{
+    struct child *c = child_calling(r);
+    if (!c || c->session != c->pid)
+        return E_ACCESS;
+    if (c->terminal)
+        os_handle_close(c->terminal);
+    c->terminal = in->terminal ? request_take(r, in->terminal) : HANDLE_NONE;
+    return E_OK;
+}
+
+err_t serve_terminal(struct request *r, const struct process_terminal_in *in, struct process_terminal_out *out)
+{
+    const struct child *c = child_calling(r), *leader = c && !c->origin ? child_by_pid(c->session) : NULL;
+    struct handle_info info;
+    if (!leader || os_handle_info(leader->terminal, &info))
+        return E_NOT_FOUND;
+    out->terminal_give = true;
+    return os_handle_dup(leader->terminal, info.rights, &out->terminal);
+}

@@ -1,0 +1,93 @@
+/* Rebuilds the table after a restart of this server, from the tree of Budgets and the note of each Process. */
+#include "process.h"
+
+#include <os/log.h>
+#include <os/syscall.h>
+#include <string.h>
+
+union note {
+    uint64_t words[PROCESS_NOTE_WORDS];
+    struct {
+        uint32_t pid, parent, group, session;
+        uint8_t origin, tree_flags, root, fenced;
+    };
+};
+
+void child_save(const struct child *c)
+{
+    union note note = {.pid = c->pid,
+                       .parent = c->parent,
+                       .group = c->group,
+                       .session = c->session,
+                       .origin = (uint8_t)c->origin,
+                       .tree_flags = (uint8_t)c->tree_flags,
+                       .root = c->root,
+                       .fenced = c->fenced};
+    os_control(c->process, OP_PROCESS_NOTE, note.words[0], note.words[1], note.words[2], 0);
+}
+
+static bool restore(struct child *c, handle_t process)
+{
+    struct process_state state = {0};
+    union note note;
+    os_control(process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0);
+    memcpy(note.words, state.note, sizeof note.words);
+    if (PID_SERIAL(note.pid) != c->serial)
+        return false;
+    c->pid = note.pid;
+    c->parent = note.parent;
+    c->group = note.group;
+    c->session = note.session;
+    c->origin = note.origin;
+    c->tree_flags = note.tree_flags;
+    c->keep = c->root = note.root;
+    c->fenced = note.fenced;
+    c->stop_changes = state.stop_changes;
+    c->stop_signal = state.stop_signal;
+    child_running(c, process);
+    return true;
+}
+
+static void recover_below(handle_t budget, struct child *root);
+
+/* A Budget without a known Process belongs to a root that has ended, or to a start that did not finish. */
+static void recover_one(handle_t budget, uint64_t label, struct child *root)
+{
+    struct child *c = child_add(CHILD_ENDED, PID_SERIAL(label));
+    if (!c) {
+        os_handle_close(budget);
+        return;
+    }
+    c->budget = budget;
+    c->tree = root;
+    if (root)
+        root->members++;
+    struct sys_result first = os_control(budget, OP_BUDGET_PROCESS, 0, 0, 0, 0);
+    if (!first.err && restore(c, (handle_t)first.value))
+        c->job_fence = label >> 32;
+    else if (!first.err)
+        os_handle_close((handle_t)first.value);
+    if (c->serial >= server_state.next_serial)
+        server_state.next_serial = c->serial + 1;
+    if (c->root || c->state == CHILD_ENDED)
+        recover_below(budget, c);
+}
+
+static void recover_below(handle_t budget, struct child *root)
+{
+    struct budget_info info = {0};
+    for (;;) {
+        struct sys_result next = os_control(budget, OP_BUDGET_NEXT, info.label, 0, 0, 0);
+        if (next.err || os_control((handle_t)next.value, OP_BUDGET_INFO, (uint64_t)&info, 0, 0, 0).err)
+            return;
+        recover_one((handle_t)next.value, info.label, root);
+    }
+}
+
+void children_recover(void)
+{
+    recover_below(server_state.jobs_budget, NULL);
+    for_each_child(c) child_forget_if_unwanted(c);
+    if (server_state.count)
+        os_log("process: found %u running processes again", server_state.count);
+}
