@@ -8,6 +8,7 @@
 #include <os/syscall.h>
 #include <os/thread.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include "files.h"
 
@@ -137,6 +138,14 @@ err_t terminal_query(handle_t terminal, struct terminal_state *out);
 err_t terminal_await_foreground(handle_t terminal, struct terminal_state *state);
 int terminal_result(err_t err);
 
+/* --- shared_map.c: MAP_SHARED of a file --- */
+/* Replaces the mapping at `at`. */
+err_t shared_map(struct open_file *file, const struct stat *status, uint64_t offset, uint64_t bytes, uint64_t at,
+                 uint32_t access);
+/* Exchanges changed pages with the files mapped in the range; with `forget`, for the last time. */
+err_t shared_maps_sync(uint64_t at, uint64_t bytes, bool forget);
+
 /* --- linked only if the program uses them --- */
 void shared_maps_flush(void) __attribute__((weak));
 void pthreads_forked(void) __attribute__((weak));
+void shared_maps_forked(void) __attribute__((weak));

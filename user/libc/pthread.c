@@ -1,37 +1,59 @@
-/* Threads, their keys and one-time calls. */
+/* Threads, their cancellation, keys and one-time calls. */
+#define _GNU_SOURCE
 #include <errno.h>
 #include <os/thread.h>
 #include <pthread.h>
 #include <reent.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
-#include "libc.h"
+#include "process.h"
 
 struct pthread_block {
-    struct os_thread *thread; /* NULL for the first thread */
+    struct os_thread *thread;
     void *(*entry)(void *);
     void *argument, *result;
     uint32_t state; /* of THREAD_ bits */
+    uint64_t mask;  /* of signals, when it starts */
+    bool cancelled;
+    char name[16];
 };
 
 /* The block is freed by whoever comes last: the joiner, or, for a detached thread, its end or its detaching. */
 enum { THREAD_DETACHED = 1, THREAD_JOINED = 2, THREAD_ENDED = 4 };
 
-#define KEYS_MAX 64
+#define KEYS_MAX            128
+#define DEFAULT_STACK_BYTES (2u << 20)
 
 static struct pthread_block first;
-static __thread struct pthread_block *self;
+static __thread struct pthread_block *self, foreign;
 static __thread void *values[KEYS_MAX];
+static __thread uint32_t value_generations[KEYS_MAX];
+static __thread int cancel_state, cancel_type;
+static __thread struct _pthread_cleanup_context *cleanups;
+static uint32_t living = 1;
 
 static struct os_mutex keys_lock;
 static struct {
     bool used;
+    uint32_t generation; /* a key that is created again has no values */
     void (*destructor)(void *);
 } keys[KEYS_MAX];
 
 pthread_t pthread_self(void)
 {
-    return self ? self : &first;
+    if (!self && os_self()->handle == os_startup_handle(STARTUP_THREAD))
+        self = &first;
+    if (!self) /* made by os_thread_create */
+        self = &foreign;
+    self->thread = os_self();
+    return self;
+}
+
+void pthreads_forked(void)
+{
+    living = 1;
 }
 
 int pthread_equal(pthread_t a, pthread_t b)
@@ -44,7 +66,7 @@ static void run_destructors(void)
     for (int round = 0; round < 4; round++) {
         bool any = false;
         for (int key = 0; key < KEYS_MAX; key++) {
-            void *value = values[key];
+            void *value = pthread_getspecific((pthread_key_t)key);
             values[key] = NULL;
             if (!value || !keys[key].destructor)
                 continue;
@@ -56,13 +78,28 @@ static void run_destructors(void)
     }
 }
 
+static void block_free(struct pthread_block *block)
+{
+    if (block->entry)
+        free(block);
+}
+
 void pthread_exit(void *result)
 {
     struct pthread_block *block = pthread_self();
+    cancel_state = PTHREAD_CANCEL_DISABLE;
+    while (cleanups)
+        _pthread_cleanup_pop(cleanups, true);
     run_destructors();
+    if (block != &foreign && __atomic_sub_fetch(&living, 1, __ATOMIC_ACQ_REL) == 0)
+        exit(0);
+    signals_mask(0, UINT64_MAX);
     block->result = result;
     if (__atomic_fetch_or(&block->state, THREAD_ENDED, __ATOMIC_ACQ_REL) & THREAD_DETACHED)
-        free(block);
+        block_free(block);
+    else
+        os_futex_wake(&block->state, UINT32_MAX);
+    _REENT->__sdidinit = 0; /* the streams are the process's: they stay open */
     _reclaim_reent(_REENT);
     os_thread_exit();
 }
@@ -70,6 +107,7 @@ void pthread_exit(void *result)
 static void begin(void *argument)
 {
     self = argument;
+    signals_mask(UINT64_MAX, self->mask);
     pthread_exit(self->entry(self->argument));
 }
 
@@ -81,9 +119,13 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*
     block->entry = entry;
     block->argument = argument;
     *thread = block;
-    err_t err =
-        os_thread_create(begin, block, attributes ? attributes->stack_bytes : 0, PRIORITY_NORMAL, &block->thread);
+    size_t stack_bytes = attributes && attributes->stack_bytes ? attributes->stack_bytes : DEFAULT_STACK_BYTES;
+    __atomic_add_fetch(&living, 1, __ATOMIC_RELAXED);
+    uint64_t mask = block->mask = signals_mask(0, UINT64_MAX); /* no handler runs before it knows itself */
+    err_t err = os_thread_create(begin, block, stack_bytes + MINSIGSTKSZ, thread_priority(), &block->thread);
+    signals_mask(UINT64_MAX, mask);
     if (err != E_OK) {
+        __atomic_sub_fetch(&living, 1, __ATOMIC_RELAXED);
         free(block);
         return err == E_NO_MEMORY || err == E_FULL ? EAGAIN : libc_errno(err);
     }
@@ -99,19 +141,33 @@ static bool claim(pthread_t thread, uint32_t how, uint32_t *before)
     return !(*before & (THREAD_DETACHED | THREAD_JOINED));
 }
 
+/* A joiner that is cancelled here leaves the thread joinable. */
+static void await_end(pthread_t thread)
+{
+    uint32_t state;
+    do {
+        blocking_begin();
+        state = __atomic_load_n(&thread->state, __ATOMIC_ACQUIRE);
+        blocking_end(state & THREAD_ENDED ? E_OK : os_futex_wait(&thread->state, state, DEADLINE_NEVER));
+    } while (!(state & THREAD_ENDED));
+}
+
 int pthread_join(pthread_t thread, void **result)
 {
     uint32_t before;
     if (thread == pthread_self())
         return EDEADLK;
-    if (!thread->thread || !claim(thread, THREAD_JOINED, &before))
+    if (__atomic_load_n(&thread->state, __ATOMIC_ACQUIRE) & THREAD_DETACHED)
+        return EINVAL;
+    await_end(thread);
+    if (!claim(thread, THREAD_JOINED, &before))
         return EINVAL;
     err_t err = os_thread_join(thread->thread, DEADLINE_NEVER);
     if (err != E_OK)
         return libc_errno(err);
     if (result)
         *result = thread->result;
-    free(thread);
+    block_free(thread);
     return 0;
 }
 
@@ -119,32 +175,39 @@ int pthread_detach(pthread_t thread)
 {
     uint32_t before;
     struct os_thread *os = thread->thread;
-    if (!os || !claim(thread, THREAD_DETACHED, &before))
+    if (!claim(thread, THREAD_DETACHED, &before))
         return EINVAL;
     if (before & THREAD_ENDED)
-        free(thread);
+        block_free(thread);
     os_thread_detach(os);
     return 0;
 }
 
+enum { ONCE_NEW, ONCE_RUNNING, ONCE_DONE };
+
+static void once_set(pthread_once_t *once, unsigned state)
+{
+    __atomic_store_n(&once->state, state, __ATOMIC_RELEASE);
+    os_futex_wake(&once->state, UINT32_MAX);
+}
+
+static void once_cancelled(void *once)
+{
+    once_set(once, ONCE_NEW);
+}
+
 int pthread_once(pthread_once_t *once, void (*call)(void))
 {
-    static struct os_mutex lock;
-    static struct os_cond done;
-    if (__atomic_load_n(&once->state, __ATOMIC_ACQUIRE) == 2)
-        return 0;
-    os_mutex_lock(&lock);
-    while (once->state == 1)
-        os_cond_wait(&done, &lock, DEADLINE_NEVER);
-    if (once->state == 0) {
-        once->state = 1;
-        os_mutex_unlock(&lock);
+    for (unsigned state; (state = __atomic_load_n(&once->state, __ATOMIC_ACQUIRE)) != ONCE_DONE;) {
+        if (state != ONCE_NEW || !__sync_bool_compare_and_swap(&once->state, ONCE_NEW, ONCE_RUNNING)) {
+            os_futex_wait(&once->state, ONCE_RUNNING, DEADLINE_NEVER);
+            continue;
+        }
+        pthread_cleanup_push(once_cancelled, once);
         call();
-        os_mutex_lock(&lock);
-        __atomic_store_n(&once->state, 2, __ATOMIC_RELEASE);
-        os_cond_broadcast(&done);
+        pthread_cleanup_pop(false);
+        once_set(once, ONCE_DONE);
     }
-    os_mutex_unlock(&lock);
     return 0;
 }
 
@@ -156,6 +219,7 @@ int pthread_key_create(pthread_key_t *key, void (*destructor)(void *))
         if (keys[i].used)
             continue;
         keys[i].used = true;
+        keys[i].generation++;
         keys[i].destructor = destructor;
         *key = i;
         error = 0;
@@ -179,13 +243,14 @@ int pthread_setspecific(pthread_key_t key, const void *value)
 {
     if (key >= KEYS_MAX || !keys[key].used)
         return EINVAL;
+    value_generations[key] = keys[key].generation;
     values[key] = (void *)value;
     return 0;
 }
 
 void *pthread_getspecific(pthread_key_t key)
 {
-    return key < KEYS_MAX ? values[key] : NULL;
+    return key < KEYS_MAX && value_generations[key] == keys[key].generation ? values[key] : NULL;
 }
 
 int pthread_attr_init(pthread_attr_t *attributes)
@@ -201,6 +266,8 @@ int pthread_attr_destroy(pthread_attr_t *attributes)
 
 int pthread_attr_setdetachstate(pthread_attr_t *attributes, int state)
 {
+    if (state != PTHREAD_CREATE_DETACHED && state != PTHREAD_CREATE_JOINABLE)
+        return EINVAL;
     attributes->detached = state == PTHREAD_CREATE_DETACHED;
     return 0;
 }
@@ -221,14 +288,90 @@ int pthread_attr_setstacksize(pthread_attr_t *attributes, size_t bytes)
 
 int pthread_attr_getstacksize(const pthread_attr_t *attributes, size_t *bytes)
 {
-    *bytes = attributes->stack_bytes ? attributes->stack_bytes : OS_STACK_BYTES;
+    *bytes = attributes->stack_bytes ? attributes->stack_bytes : DEFAULT_STACK_BYTES;
     return 0;
 }
 
-/* There is no cancellation: threads are asked to end, not made to. */
+int pthread_setname_np(pthread_t thread, const char *name)
+{
+    if (strlen(name) >= sizeof thread->name)
+        return ERANGE;
+    strcpy(thread->name, name);
+    return 0;
+}
+
+int pthread_getname_np(pthread_t thread, char *name, size_t capacity)
+{
+    return strlcpy(name, thread->name, capacity) < capacity ? 0 : ERANGE;
+}
+
+/* ---- signals and cancellation ---- */
+
+int pthread_kill(pthread_t thread, int number)
+{
+    if (number < 0 || number >= NSIG)
+        return EINVAL;
+    if (number)
+        os_control(thread->thread->handle, OP_THREAD_SIGNAL, (uint64_t)number, SIGNAL_DETAIL(getpid(), 0), 0, 0);
+    return 0;
+}
+
+void pthread_testcancel(void)
+{
+    if (cancel_state != PTHREAD_CANCEL_ENABLE || !self || !__atomic_load_n(&self->cancelled, __ATOMIC_ACQUIRE))
+        return;
+    signal_control_of(os_ipc_buffer())->held = 0; /* blocking_begin's hold has no end now */
+    pthread_exit(PTHREAD_CANCELED);
+}
+
+/* The signal's main effect is to end the thread's blocking call. */
+static void cancel_if_asynchronous(int unused)
+{
+    if (cancel_type == PTHREAD_CANCEL_ASYNCHRONOUS)
+        pthread_testcancel();
+}
+
+int pthread_cancel(pthread_t thread)
+{
+    handle_t handle = thread->thread->handle; /* a detached thread may be gone once it sees the flag */
+    cancellation_test = pthread_testcancel;
+    signal_catch_cancel(cancel_if_asynchronous);
+    __atomic_store_n(&thread->cancelled, true, __ATOMIC_SEQ_CST);
+    os_control(handle, OP_THREAD_SIGNAL, SIGNAL_CANCEL, 0, 0, 0);
+    return 0;
+}
+
+/* State and type both have the values 0 and 1. */
+static int set_cancel_mode(int *mode, int value, int *before)
+{
+    if (value != 0 && value != 1)
+        return EINVAL;
+    if (before)
+        *before = *mode;
+    *mode = value;
+    cancel_if_asynchronous(0);
+    return 0;
+}
+
 int pthread_setcancelstate(int state, int *before)
 {
-    if (before)
-        *before = PTHREAD_CANCEL_DISABLE;
-    return 0;
+    return set_cancel_mode(&cancel_state, state, before);
+}
+
+int pthread_setcanceltype(int type, int *before)
+{
+    return set_cancel_mode(&cancel_type, type, before);
+}
+
+void _pthread_cleanup_push(struct _pthread_cleanup_context *context, void (*routine)(void *), void *argument)
+{
+    *context = (struct _pthread_cleanup_context){._routine = routine, ._arg = argument, ._previous = cleanups};
+    __atomic_store_n(&cleanups, context, __ATOMIC_RELEASE);
+}
+
+void _pthread_cleanup_pop(struct _pthread_cleanup_context *context, int execute)
+{
+    cleanups = context->_previous;
+    if (execute)
+        context->_routine(context->_arg);
 }

@@ -3,8 +3,12 @@
 #include <os/sync.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <unistd.h>
 
-#include "libc.h"
+#include "process.h"
+
+#define MUTEX_SHARED 0x100   /* in the type of a mutex and its attributes */
+#define COND_SHARED  0x100ul /* in the clock of the attributes */
 
 static struct os_mutex *lock_of(unsigned *word)
 {
@@ -16,6 +20,22 @@ static struct os_cond *cond_of(unsigned *word)
 {
     _Static_assert(sizeof(struct os_cond) == sizeof(unsigned), "a condition is one word");
     return (struct os_cond *)word;
+}
+
+static int type_of(const pthread_mutex_t *mutex)
+{
+    return mutex->type & ~MUTEX_SHARED;
+}
+
+/* After fork, pthread_self() is the same in two processes. */
+static pthread_t owner_of(const pthread_mutex_t *mutex)
+{
+    return mutex->type & MUTEX_SHARED ? (pthread_t)((uint64_t)getpid() << 32 | os_self()->handle) : pthread_self();
+}
+
+static bool is_sharing(int shared)
+{
+    return shared == PTHREAD_PROCESS_PRIVATE || shared == PTHREAD_PROCESS_SHARED;
 }
 
 int pthread_mutex_init(pthread_mutex_t *mutex, const pthread_mutexattr_t *attributes)
@@ -32,9 +52,9 @@ int pthread_mutex_destroy(pthread_mutex_t *mutex)
 /* What locking one's own lock again means. -1: go and lock it. */
 static int own_already(pthread_mutex_t *mutex)
 {
-    if (mutex->type == PTHREAD_MUTEX_NORMAL || __atomic_load_n(&mutex->owner, __ATOMIC_RELAXED) != pthread_self())
+    if (type_of(mutex) == PTHREAD_MUTEX_NORMAL || __atomic_load_n(&mutex->owner, __ATOMIC_RELAXED) != owner_of(mutex))
         return -1;
-    if (mutex->type == PTHREAD_MUTEX_ERRORCHECK)
+    if (type_of(mutex) == PTHREAD_MUTEX_ERRORCHECK)
         return EDEADLK;
     mutex->depth++;
     return 0;
@@ -42,8 +62,8 @@ static int own_already(pthread_mutex_t *mutex)
 
 static int locked(pthread_mutex_t *mutex)
 {
-    if (mutex->type != PTHREAD_MUTEX_NORMAL)
-        __atomic_store_n(&mutex->owner, pthread_self(), __ATOMIC_RELAXED);
+    if (type_of(mutex) != PTHREAD_MUTEX_NORMAL)
+        __atomic_store_n(&mutex->owner, owner_of(mutex), __ATOMIC_RELAXED);
     mutex->depth = 1;
     return 0;
 }
@@ -65,6 +85,8 @@ int pthread_mutex_lock(pthread_mutex_t *mutex)
 
 int pthread_mutex_timedlock(pthread_mutex_t *mutex, const struct timespec *until)
 {
+    if (!timespec_valid(until))
+        return pthread_mutex_trylock(mutex) ? EINVAL : 0;
     return lock_until(mutex, deadline_of(CLOCK_REALTIME, until));
 }
 
@@ -78,9 +100,9 @@ int pthread_mutex_trylock(pthread_mutex_t *mutex)
 
 int pthread_mutex_unlock(pthread_mutex_t *mutex)
 {
-    if (mutex->type != PTHREAD_MUTEX_NORMAL && mutex->owner != pthread_self())
+    if (type_of(mutex) != PTHREAD_MUTEX_NORMAL && mutex->owner != owner_of(mutex))
         return EPERM;
-    if (mutex->type == PTHREAD_MUTEX_RECURSIVE && --mutex->depth)
+    if (type_of(mutex) == PTHREAD_MUTEX_RECURSIVE && --mutex->depth)
         return 0;
     __atomic_store_n(&mutex->owner, NULL, __ATOMIC_RELAXED);
     os_mutex_unlock(lock_of(&mutex->lock));
@@ -102,13 +124,13 @@ int pthread_mutexattr_settype(pthread_mutexattr_t *attributes, int type)
 {
     if (type < PTHREAD_MUTEX_NORMAL || type > PTHREAD_MUTEX_ERRORCHECK)
         return EINVAL;
-    attributes->type = type;
+    attributes->type = type | (attributes->type & MUTEX_SHARED);
     return 0;
 }
 
 int pthread_mutexattr_gettype(const pthread_mutexattr_t *attributes, int *type)
 {
-    *type = attributes->type;
+    *type = attributes->type & ~MUTEX_SHARED;
     return 0;
 }
 
@@ -127,13 +149,13 @@ int pthread_condattr_setclock(pthread_condattr_t *attributes, clockid_t clock)
 {
     if (clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC)
         return EINVAL;
-    attributes->clock = clock;
+    attributes->clock = clock | (attributes->clock & COND_SHARED);
     return 0;
 }
 
 int pthread_cond_init(pthread_cond_t *cond, const pthread_condattr_t *attributes)
 {
-    *cond = (pthread_cond_t){.clock = attributes ? attributes->clock : CLOCK_REALTIME};
+    *cond = (pthread_cond_t){.clock = attributes ? attributes->clock & ~COND_SHARED : CLOCK_REALTIME};
     return 0;
 }
 
@@ -142,13 +164,33 @@ int pthread_cond_destroy(pthread_cond_t *cond)
     return 0;
 }
 
+struct cond_waiter {
+    pthread_mutex_t *mutex;
+    unsigned depth;
+};
+
+static void lock_again(void *argument)
+{
+    const struct cond_waiter *w = argument;
+    os_mutex_lock(lock_of(&w->mutex->lock));
+    locked(w->mutex);
+    w->mutex->depth = w->depth;
+}
+
 static int cond_wait_until(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t deadline)
 {
-    unsigned depth = mutex->depth;
+    struct cond_waiter waiter = {mutex, mutex->depth};
+    uint32_t seen = __atomic_load_n(&cond->sequence, __ATOMIC_RELAXED);
+    err_t err;
+    if (type_of(mutex) != PTHREAD_MUTEX_NORMAL && mutex->owner != owner_of(mutex))
+        return EPERM;
     __atomic_store_n(&mutex->owner, NULL, __ATOMIC_RELAXED);
-    err_t err = os_cond_wait(cond_of(&cond->sequence), lock_of(&mutex->lock), deadline);
-    locked(mutex);
-    mutex->depth = depth;
+    os_mutex_unlock(lock_of(&mutex->lock));
+    pthread_cleanup_push(lock_again, &waiter);
+    blocking_begin();
+    err = os_futex_wait(&cond->sequence, seen, deadline);
+    blocking_end(err);
+    pthread_cleanup_pop(true);
     return err == E_TIMED_OUT ? ETIMEDOUT : 0;
 }
 
@@ -159,6 +201,8 @@ int pthread_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex)
 
 int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *mutex, const struct timespec *until)
 {
+    if (!timespec_valid(until))
+        return EINVAL;
     /* A static initialiser leaves the clock at 0, which stands for the real-time clock. */
     return cond_wait_until(cond, mutex, deadline_of(cond->clock ? cond->clock : CLOCK_REALTIME, until));
 }
@@ -186,20 +230,16 @@ int pthread_rwlock_destroy(pthread_rwlock_t *lock)
     return 0;
 }
 
-/* Writers that wait go before new readers, so that they come in at all. */
-static int rwlock_take(pthread_rwlock_t *lock, bool write, bool wait)
+/* Readers do not wait for waiting writers: a thread may hold several read locks. */
+static int rwlock_take(pthread_rwlock_t *lock, bool write, uint64_t deadline)
 {
     struct os_mutex *mutex = lock_of(&lock->lock);
     int error = 0;
     os_mutex_lock(mutex);
-    lock->writers_waiting += write;
-    while (!error && (write ? lock->readers != 0 : lock->readers < 0 || lock->writers_waiting)) {
-        if (wait)
-            os_cond_wait(cond_of(&lock->sequence), mutex, DEADLINE_NEVER);
-        else
-            error = EBUSY;
+    while (!error && (write ? lock->readers != 0 : lock->readers < 0)) {
+        if (os_cond_wait(cond_of(&lock->sequence), mutex, deadline) == E_TIMED_OUT)
+            error = ETIMEDOUT;
     }
-    lock->writers_waiting -= write;
     if (!error)
         lock->readers = write ? -1 : lock->readers + 1;
     os_mutex_unlock(mutex);
@@ -208,22 +248,32 @@ static int rwlock_take(pthread_rwlock_t *lock, bool write, bool wait)
 
 int pthread_rwlock_rdlock(pthread_rwlock_t *lock)
 {
-    return rwlock_take(lock, false, true);
+    return rwlock_take(lock, false, DEADLINE_NEVER);
 }
 
 int pthread_rwlock_tryrdlock(pthread_rwlock_t *lock)
 {
-    return rwlock_take(lock, false, false);
+    return rwlock_take(lock, false, DEADLINE_POLL) ? EBUSY : 0;
 }
 
 int pthread_rwlock_wrlock(pthread_rwlock_t *lock)
 {
-    return rwlock_take(lock, true, true);
+    return rwlock_take(lock, true, DEADLINE_NEVER);
 }
 
 int pthread_rwlock_trywrlock(pthread_rwlock_t *lock)
 {
-    return rwlock_take(lock, true, false);
+    return rwlock_take(lock, true, DEADLINE_POLL) ? EBUSY : 0;
+}
+
+int pthread_rwlock_timedrdlock(pthread_rwlock_t *lock, const struct timespec *until)
+{
+    return timespec_valid(until) ? rwlock_take(lock, false, deadline_of(CLOCK_REALTIME, until)) : EINVAL;
+}
+
+int pthread_rwlock_timedwrlock(pthread_rwlock_t *lock, const struct timespec *until)
+{
+    return timespec_valid(until) ? rwlock_take(lock, true, deadline_of(CLOCK_REALTIME, until)) : EINVAL;
 }
 
 int pthread_rwlock_unlock(pthread_rwlock_t *lock)
@@ -299,18 +349,33 @@ static struct os_semaphore *semaphore_of(sem_t *semaphore)
     return (struct os_semaphore *)semaphore;
 }
 
-static int semaphore_result(err_t err, int error)
+static bool semaphore_take(sem_t *semaphore)
 {
-    if (err == E_OK)
-        return 0;
-    errno = error;
-    return -1;
+    for (unsigned count; (count = __atomic_load_n(&semaphore->count, __ATOMIC_SEQ_CST));)
+        if (__sync_bool_compare_and_swap(&semaphore->count, count, count - 1))
+            return true;
+    return false;
+}
+
+static int semaphore_wait(sem_t *semaphore, uint64_t deadline)
+{
+    err_t err;
+    do {
+        blocking_begin();
+        __atomic_add_fetch(&semaphore->waiters, 1, __ATOMIC_SEQ_CST);
+        for (err = E_OK; !err && !semaphore_take(semaphore);) {
+            err = os_futex_wait(&semaphore->count, 0, deadline);
+            err = err == E_AGAIN ? E_OK : err;
+        }
+        __atomic_sub_fetch(&semaphore->waiters, 1, __ATOMIC_SEQ_CST);
+    } while (blocking_end(err));
+    return libc_result(err);
 }
 
 int sem_init(sem_t *semaphore, int shared, unsigned value)
 {
-    if (shared || value > SEM_VALUE_MAX)
-        return semaphore_result(E_INVALID, shared ? ENOTSUP : EINVAL);
+    if (value > SEM_VALUE_MAX)
+        return libc_fail(EINVAL);
     *semaphore = (sem_t){.count = value};
     return 0;
 }
@@ -322,21 +387,25 @@ int sem_destroy(sem_t *semaphore)
 
 int sem_wait(sem_t *semaphore)
 {
-    return semaphore_result(os_semaphore_wait(semaphore_of(semaphore), DEADLINE_NEVER), EINTR);
+    return semaphore_wait(semaphore, DEADLINE_NEVER);
 }
 
 int sem_trywait(sem_t *semaphore)
 {
-    return semaphore_result(os_semaphore_wait(semaphore_of(semaphore), DEADLINE_POLL), EAGAIN);
+    return semaphore_take(semaphore) ? 0 : libc_fail(EAGAIN);
 }
 
 int sem_timedwait(sem_t *restrict semaphore, const struct timespec *restrict until)
 {
-    return semaphore_result(os_semaphore_wait(semaphore_of(semaphore), deadline_of(CLOCK_REALTIME, until)), ETIMEDOUT);
+    if (!timespec_valid(until))
+        return semaphore_take(semaphore) ? 0 : libc_fail(EINVAL);
+    return semaphore_wait(semaphore, deadline_of(CLOCK_REALTIME, until));
 }
 
 int sem_post(sem_t *semaphore)
 {
+    if (__atomic_load_n(&semaphore->count, __ATOMIC_RELAXED) >= SEM_VALUE_MAX)
+        return libc_fail(EOVERFLOW);
     os_semaphore_post(semaphore_of(semaphore));
     return 0;
 }
@@ -344,5 +413,52 @@ int sem_post(sem_t *semaphore)
 int sem_getvalue(sem_t *restrict semaphore, int *restrict value)
 {
     *value = (int)__atomic_load_n(&semaphore->count, __ATOMIC_RELAXED);
+    return 0;
+}
+
+int pthread_condattr_getclock(const pthread_condattr_t *restrict attributes, clockid_t *restrict clock)
+{
+    *clock = attributes->clock & ~COND_SHARED;
+    return 0;
+}
+
+/* Every lock works between processes when it lies in shared memory. Only a mutex needs to know. */
+#define SHARING_ATTRIBUTE(kind, field, bit)                                                                            \
+    int pthread_##kind##attr_setpshared(pthread_##kind##attr_t *attributes, int shared)                                \
+    {                                                                                                                  \
+        if (!is_sharing(shared))                                                                                       \
+            return EINVAL;                                                                                             \
+        attributes->field = shared ? attributes->field | (bit) : attributes->field & ~(bit);                           \
+        return 0;                                                                                                      \
+    }                                                                                                                  \
+    int pthread_##kind##attr_getpshared(const pthread_##kind##attr_t *attributes, int *shared)                         \
+    {                                                                                                                  \
+        *shared = (attributes->field & (bit)) != 0;                                                                    \
+        return 0;                                                                                                      \
+    }
+SHARING_ATTRIBUTE(mutex, type, MUTEX_SHARED)
+SHARING_ATTRIBUTE(cond, clock, COND_SHARED)
+SHARING_ATTRIBUTE(rwlock, unused, 1)
+SHARING_ATTRIBUTE(barrier, unused, 1)
+
+int pthread_rwlockattr_init(pthread_rwlockattr_t *attributes)
+{
+    *attributes = (pthread_rwlockattr_t){0};
+    return 0;
+}
+
+int pthread_rwlockattr_destroy(pthread_rwlockattr_t *attributes)
+{
+    return 0;
+}
+
+int pthread_barrierattr_init(pthread_barrierattr_t *attributes)
+{
+    *attributes = (pthread_barrierattr_t){0};
+    return 0;
+}
+
+int pthread_barrierattr_destroy(pthread_barrierattr_t *attributes)
+{
     return 0;
 }

@@ -74,7 +74,7 @@ err_t os_semaphore_wait(struct os_semaphore *s, uint64_t deadline)
         return E_OK;
     err_t err = E_OK;
     __atomic_add_fetch(&s->waiters, 1, __ATOMIC_SEQ_CST);
-    while (!semaphore_take(s) && err != E_TIMED_OUT)
+    while (err != E_TIMED_OUT && !semaphore_take(s))
         err = os_futex_wait(&s->count, 0, deadline);
     __atomic_sub_fetch(&s->waiters, 1, __ATOMIC_SEQ_CST);
     return err == E_TIMED_OUT ? E_TIMED_OUT : E_OK;

@@ -1,4 +1,4 @@
-/* Counting semaphores of one process. */
+/* Counting semaphores. */
 #pragma once
 
 #include <time.h>
@@ -7,6 +7,7 @@ typedef struct {
     unsigned count, waiters; /* struct os_semaphore */
 } sem_t;
 
+#define SEM_FAILED    ((sem_t *)0)
 #define SEM_VALUE_MAX 0x7fffffff
 
 int sem_init(sem_t *semaphore, int shared, unsigned value);
@@ -16,3 +17,6 @@ int sem_trywait(sem_t *semaphore);
 int sem_timedwait(sem_t *restrict semaphore, const struct timespec *restrict until);
 int sem_post(sem_t *semaphore);
 int sem_getvalue(sem_t *restrict semaphore, int *restrict value);
+sem_t *sem_open(const char *name, int flags, ...);
+int sem_close(sem_t *semaphore);
+int sem_unlink(const char *name);

@@ -1,0 +1,124 @@
+/* Named shared memory and semaphores: hidden files in /tmp, mapped with MAP_SHARED. */
+#include <base/format.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <semaphore.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "process.h"
+
+#define NAME_BYTES (NAME_MAX + sizeof "/tmp/")
+
+static struct open_semaphore {
+    sem_t *at;
+    ino_t inode;
+    uint32_t opens;
+    struct open_semaphore *next;
+} * semaphores;
+static struct os_mutex lock;
+
+static int path_of(const char *kind, const char *name, char path[NAME_BYTES])
+{
+    name += strspn(name, "/");
+    if (!*name || strchr(name, '/'))
+        return libc_fail(EINVAL);
+    return (size_t)base_format(path, NAME_BYTES, "/tmp/.%s.%s", kind, name) < NAME_BYTES ? 0 : libc_fail(ENAMETOOLONG);
+}
+
+int shm_open(const char *name, int flags, mode_t mode)
+{
+    char path[NAME_BYTES];
+    return path_of("shm", name, path) ? -1 : open(path, flags | O_CLOEXEC | O_NOFOLLOW, mode);
+}
+
+int shm_unlink(const char *name)
+{
+    char path[NAME_BYTES];
+    return path_of("shm", name, path) ? -1 : unlink(path);
+}
+
+int sem_unlink(const char *name)
+{
+    char path[NAME_BYTES];
+    return path_of("sem", name, path) ? -1 : unlink(path);
+}
+
+/* The name appears only once the value is in place. */
+static int create(const char *path, va_list arguments)
+{
+    char draft[] = "/tmp/.sem-XXXXXX";
+    mode_t mode = va_arg(arguments, mode_t);
+    sem_t initial;
+    int fd = sem_init(&initial, true, va_arg(arguments, unsigned)) ? -1 : mkstemp(draft);
+    if (fd < 0)
+        return errno;
+    bool made = write(fd, &initial, sizeof initial) == sizeof initial && !fchmod(fd, file_creation_mode(mode)) &&
+                !link(draft, path);
+    int error = made ? 0 : errno;
+    close(fd);
+    unlink(draft);
+    return error;
+}
+
+/* Opening one semaphore twice gives the same address. */
+static sem_t *attach(int fd)
+{
+    struct stat status;
+    if (fstat(fd, &status))
+        return SEM_FAILED;
+    struct open_semaphore *s = semaphores;
+    while (s && s->inode != status.st_ino)
+        s = s->next;
+    if (s) {
+        s->opens++;
+        return s->at;
+    }
+    s = malloc(sizeof *s);
+    sem_t *at = s ? mmap(NULL, sizeof *at, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
+    if (at == MAP_FAILED) {
+        free(s);
+        return SEM_FAILED;
+    }
+    *s = (struct open_semaphore){at, status.st_ino, 1, semaphores};
+    semaphores = s;
+    return at;
+}
+
+sem_t *sem_open(const char *name, int flags, ...)
+{
+    char path[NAME_BYTES];
+    va_list arguments;
+    if (path_of("sem", name, path))
+        return SEM_FAILED;
+    va_start(arguments, flags);
+    int error = flags & O_CREAT ? create(path, arguments) : 0;
+    va_end(arguments);
+    int fd = error && (error != EEXIST || (flags & O_EXCL)) ? libc_fail(error) : open(path, O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        return SEM_FAILED;
+    os_mutex_lock(&lock);
+    sem_t *semaphore = attach(fd);
+    os_mutex_unlock(&lock);
+    close(fd);
+    return semaphore;
+}
+
+int sem_close(sem_t *semaphore)
+{
+    struct open_semaphore **link = &semaphores, *s;
+    os_mutex_lock(&lock);
+    while ((s = *link) && s->at != semaphore)
+        link = &s->next;
+    int result = s ? 0 : libc_fail(EINVAL);
+    if (s && --s->opens == 0) {
+        *link = s->next;
+        free(s);
+        result = munmap(semaphore, sizeof *semaphore);
+    }
+    os_mutex_unlock(&lock);
+    return result;
+}
