@@ -68,20 +68,15 @@ static void act_by_default(struct process *p, uint32_t number)
 
 /* ---- interrupting ---- */
 
-/* Its server has gone back to receiving, so it is not between consuming data and replying. */
-static bool call_is_parked(const struct call *c)
-{
-    return c->state == CALL_DELIVERED && c->endpoint && !c->endpoint->handler && !list_empty(&c->endpoint->receivers);
-}
-
-static bool interruptible(const struct thread *t)
+static bool interruptible(struct thread *t)
 {
     struct signal_control control = *signal_control_of(t->ipc);
     if (t->state != THREAD_WAITING || t->wait == WAIT_FROZEN || t->call.fault)
         return false;
     if (t->wait != WAIT_CALL)
         return !control.held || control.interrupt;
-    return control.interrupt == INTERRUPT_ALWAYS || (control.interrupt == INTERRUPT_PARKED && call_is_parked(&t->call));
+    return control.interrupt == INTERRUPT_ALWAYS ||
+           (control.interrupt == INTERRUPT_PARKED && call_try_interrupt(&t->call));
 }
 
 /* A timer looks again later, which keeps signal checks out of the IPC paths. */

@@ -28,7 +28,8 @@ static void act_by_default(int number)
     sigaction(number, &before, NULL);
 }
 
-/* If a node cannot be reached, the signal acts on this process instead, so that Ctrl-C always works. */
+/* If a node cannot be reached, the signal acts on this process instead, so that Ctrl-C always works. It also
+ * does if there are several programs, or this process would go on starting more. */
 static void forward(int number)
 {
     bool sent = false, failed = false;
@@ -38,7 +39,7 @@ static void forward(int number)
         sent |= err == E_OK;
         failed |= err != E_OK && err != E_BAD_HANDLE;
     }
-    if (!sent || failed || number == SIGTSTP || number == SIGTTIN || number == SIGTTOU)
+    if (!sent || failed || remotes->next || number == SIGTSTP || number == SIGTTIN || number == SIGTTOU)
         act_by_default(number);
 }
 

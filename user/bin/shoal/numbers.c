@@ -1,6 +1,7 @@
 #include "shoal.h"
 
 #include <abi/ids.h>
+#include <abi/posix.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -40,6 +41,10 @@ bool parse_process_id(const char *text, uint64_t *out)
 {
     char *dot, *end;
     unsigned long node = strtoul(text, &dot, 10);
+    if (dot != text && !*dot && node < (NODES_MAX + 1) * PID_SERIALS) { /* a pid */
+        *out = PROCESS_ID(PID_NODE(node), PID_SERIAL(node));
+        return true;
+    }
     if (dot == text || *dot != '.' || node > NODES_MAX)
         return false;
     unsigned long serial = strtoul(dot + 1, &end, 10);

@@ -2,7 +2,9 @@
 #include "shoal.h"
 
 #include <abi/ids.h>
+#include <abi/posix.h>
 #include <abi/process.h>
+#include <abi/signal.h>
 #include <idl/cluster.h>
 #include <idl/process.h>
 #include <os/log.h>
@@ -10,9 +12,12 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <os/thread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <unistd.h>
 
 #include "cluster_json.h"
 #include "node_view.h"
@@ -24,7 +29,7 @@ static const char *end_words(const struct process_row *row)
     if (row->state == 0)
         return "preparing";
     if (row->state == 1)
-        return "running";
+        return row->code ? "stopped" : "running";
     os_spawn_end_text(&end, text, sizeof text);
     if (!text[0])
         snprintf(text, sizeof text, "ended, status %u", row->code);
@@ -42,7 +47,7 @@ static void row_json(const struct process_row *row, const char *id)
     json_string(&json, "id", id);
     json_uint(&json, "node", PROCESS_ID_NODE(row->id));
     JSON_FIELD(&json, "command", row->command);
-    json_string(&json, "state", WORD_OF(states, row->state));
+    json_string(&json, "state", row->state == 1 ? end_words(row) : WORD_OF(states, row->state));
     json_bool(&json, "server", row->kind == PROCESS_SERVER);
     json_uint(&json, "memory_bytes", row->memory_bytes);
     json_uint(&json, "cpu_ms", row->cpu_ns / 1000000);
@@ -136,9 +141,12 @@ static int kill_one(uint64_t id, uint32_t signal)
 {
     handle_t service;
     uint32_t node = PROCESS_ID_NODE(id);
-    err_t err = node_processes(node, &service);
+    err_t err = node ? node_processes(node, &service) : os_spawn_service(soon(), &service);
     if (!err) {
-        err = process_kill(service, soon(), id, signal);
+        bool possible = PROCESS_ID_SERIAL(id) > 0 && PROCESS_ID_SERIAL(id) < PID_SERIALS;
+        err = possible ? process_signal(service, soon(), PID_OF(id), signal, SIGNAL_DETAIL(getpid(), 0)) : E_NOT_FOUND;
+        if (err == E_BAD_SYSCALL && (signal == SIGTERM || signal == SIGKILL)) /* a node that runs an older release */
+            err = process_kill(service, soon(), id, signal);
         os_handle_close(service);
     }
     if (err)
@@ -149,6 +157,18 @@ static int kill_one(uint64_t id, uint32_t signal)
     return 0;
 }
 
+static bool parse_signal(const char *text, uint64_t *out)
+{
+    static const char *const names[NSIG] = {"0",    "HUP",  "INT",    "QUIT", "ILL",   "TRAP", "ABRT", "EMT",
+                                            "FPE",  "KILL", "BUS",    "SEGV", "SYS",   "PIPE", "ALRM", "TERM",
+                                            "URG",  "STOP", "TSTP",   "CONT", "CHLD",  "TTIN", "TTOU", "IO",
+                                            "XCPU", "XFSZ", "VTALRM", "PROF", "WINCH", "LOST", "USR1", "USR2"};
+    for (*out = 0; *out < NSIG; ++*out)
+        if (strcasecmp(strncasecmp(text, "SIG", 3) == 0 ? text + 3 : text, names[*out]) == 0)
+            return true;
+    return parse_number(text, 0, NSIG - 1, out);
+}
+
 int kill_run(int argc, char **argv)
 {
     uint64_t signal = 15, id;
@@ -156,9 +176,9 @@ int kill_run(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "--job") == 0)
         return kill_jobs(argc, argv);
     if (argc > 1 && argv[1][0] == '-') {
-        if (!parse_number(argv[1] + 1, 1, 31, &signal))
+        first = strcmp(argv[1], "-s") == 0 && argc > 2 ? 3 : 2;
+        if (!parse_signal(first == 3 ? argv[2] : argv[1] + 1, &signal))
             return usage();
-        first = 2;
     }
     if (first >= argc)
         return usage();

@@ -14,6 +14,7 @@
 #include <os/syscall.h>
 #include <os/thread.h>
 #include <shoal/cluster.h>
+#include <shoal/spawn.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,26 +65,23 @@ static bool program_path(const char *name, char *path, size_t room)
     return (size_t)snprintf(path, room, "%s%s%s", cwd, cwd[0] ? "/" : "", name) < room;
 }
 
-/* A script runs in the interpreter that its first line names, else in the shell. */
+/* A script without a #! line runs in the shell. */
 static err_t spawn_script(const struct spawn *program, struct spawned *spawned)
 {
-    char line[128] = "";
-    char *words[68] = {line, (char *)program->path};
     struct spawn s = *program;
-    FILE *file = fopen(program->path, "r");
-    bool named = file && fgets(line, sizeof line, file) && strncmp(line, "#!/", 3) == 0;
-    if (file)
-        fclose(file);
-    memmove(line, named ? line + 2 : "/bin/sh", named ? strlen(line + 2) + 1 : 8);
-    line[strcspn(line, " \t\r\n")] = 0;
-    for (int i = 1; program->arguments[i]; i++) {
-        if (i + 2 == sizeof words / sizeof words[0])
-            return E_TOO_LONG;
-        words[i + 1] = program->arguments[i];
-    }
-    s.path = line;
+    size_t count = 0;
+    while (program->arguments[count])
+        count++;
+    char **words = calloc(count + 2, sizeof *words);
+    if (!words)
+        return E_NO_MEMORY;
+    memcpy(words + 1, program->arguments, count * sizeof *words);
+    s.path = words[0] = "/bin/sh";
+    words[1] = (char *)program->path;
     s.arguments = words;
-    return os_spawn(&s, spawned);
+    err_t err = os_spawn(&s, spawned);
+    free(words);
+    return err;
 }
 
 err_t start_program(handle_t service, char **words, handle_t lock, struct spawned *spawned)
@@ -94,8 +92,13 @@ err_t start_program(handle_t service, char **words, handle_t lock, struct spawne
         return E_TOO_LONG;
     fill_spawn(&s, service, path, words);
     s.handles[STARTUP_EXTRA] = lock;
+    s.contained |= lock != HANDLE_NONE;
     err_t err = os_spawn(&s, spawned);
-    return err == E_BAD_IMAGE ? spawn_script(&s, spawned) : err;
+    if (err == E_BAD_IMAGE)
+        err = spawn_script(&s, spawned);
+    if (!err)
+        shoal_spawn_forward(spawned);
+    return err;
 }
 
 int tell_start(const char *where, const char *name, err_t err)
@@ -157,6 +160,10 @@ int spawn_and_wait(handle_t service, const char *where, char **words, handle_t l
         fail("out of memory: %s will not be told if the lock is lost", words[0]);
     err = os_spawn_wait(&spawned, DEADLINE_NEVER, &end);
     __atomic_store_n(&warden.ended, true, __ATOMIC_RELEASE);
+    if (!err && end.cause == EXIT_KILLED && (end.code == SIGINT || end.code == SIGPIPE) && where[0]) {
+        signal((int)end.code, SIG_DFL); /* the shell must see the same end as for a local program */
+        raise((int)end.code);
+    }
     int status = tell_end(where, words[0], err, &end);
     os_handle_close(spawned.control);
     return status;
