@@ -189,11 +189,12 @@ def test_a_killed_job_ends_everywhere(joined):
     joined.wait_until(lambda: not running(joined, 1, "sleep"), "nothing of it runs", HANG_S)
     joined.wait_until(lambda: {row[1] for row in instances(joined, 1, job)} <= {"killed", "lost"}, "their rows say so", HANG_S)
 
-    # A process server that was started again knows its jobs. These ended with its predecessor, since their shells lost
-    # sight of what they waited for: their ends are told, by who comes after.
+    # Tasks outlive a restart of the process server, and can still be stopped.
     job = submit(joined, 1, "-n 3 --job sleep 1000")
     all_are(joined, 1, job, "running")
     for node in (1, 2, 3):
         joined.type(node, "service stop process\n")
-    all_are(joined, 1, job, "ended")
-    assert {row[2] for row in instances(joined, 3, job)} == {"125"}
+        joined.wait_until(lambda node=node: "process ended" in run(joined, node, "log").text, "it has restarted", HANG_S)
+    joined.wait_until(lambda: run(joined, 1, f"kill --job {job}").status == 0, "the job is stopped", HANG_S)
+    assert {row[1] for row in instances(joined, 1, job)} == {"killed"}
+    joined.wait_until(lambda: not running(joined, 1, "sleep"), "nothing of it runs", HANG_S)
