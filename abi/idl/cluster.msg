@@ -286,3 +286,10 @@ op get_large 117 "As get, for a value of any size"
   out u64 revision
   out u32 size
   fail E_NOT_FOUND, E_TOO_LONG, E_NO_RIGHT
+
+op derive_key 90 "A key for one service, derived from the cluster key with this id (0: the one in use). E_NOT_FOUND once that key is dropped"
+  in  u64 key_id
+  in  string purpose[31]
+  out u64 used_id
+  out bytes secret[32]
+  fail E_NOT_FOUND, E_NO_RIGHT

@@ -152,3 +152,19 @@ static void begin_key(struct request *r)
 }
 
 const struct service_op service_key_op = {.begin = begin_key, .finish = finish_key, .refused = offer_decided};
+
+static void begin_derive_key(struct request *r)
+{
+    uint8_t secret[NODE_KEY_BYTES];
+    DECODE(derive_key, r)
+    uint64_t id = in.key_id || !cluster.node ? in.key_id : node_keys_now(cluster.node);
+    if (!cluster.node || !node_keys_derive(cluster.node, id, in.purpose, secret)) {
+        cluster_answer(r, E_NOT_FOUND, NULL);
+        return;
+    }
+    ANSWER(r, derive_key, .used_id = id, .secret = secret, .secret_length = NODE_KEY_BYTES);
+    seal_wipe(secret, sizeof(secret));
+    seal_wipe(cluster.answer_bytes, sizeof(uint64_t) + NODE_KEY_BYTES);
+}
+
+const struct service_op service_derive_key_op = {.begin = begin_derive_key};

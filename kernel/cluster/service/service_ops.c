@@ -45,6 +45,7 @@ static const struct service_op *const service_ops[] = {
     RULE(RAISE_COUNTERS, raise_counters),
     RULE(PUT_LARGE, put_large),
     RULE(GET_LARGE, get_large),
+    RULE(DERIVE_KEY, derive_key),
     RULE(KEY, key),
     RULE(PERMISSIONS, permissions),
     RULE(NARROW, narrow),

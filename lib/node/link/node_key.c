@@ -448,6 +448,15 @@ err_t node_keys_enter(struct node *n, const uint8_t key[NODE_KEY_BYTES])
     return hold(n, key, false) ? E_OK : E_FULL;
 }
 
+bool node_keys_derive(struct node *n, uint64_t id, const char *purpose, uint8_t key_out[NODE_KEY_BYTES])
+{
+    static const char salt[] = "shoal service key";
+    const struct node_key *k = find(n, id);
+    if (k)
+        seal_hkdf(salt, sizeof(salt) - 1, k->key, NODE_KEY_BYTES, purpose, strlen(purpose), key_out, NODE_KEY_BYTES);
+    return k != NULL;
+}
+
 bool node_keys_newest(const struct node *n, uint8_t key_out[NODE_KEY_BYTES])
 {
     if (n->keys.count)

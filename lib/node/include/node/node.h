@@ -160,6 +160,8 @@ void node_keys_offer_decided(struct node *n);
 uint64_t node_keys_now(const struct node *n); /* id of the one to be changed; 0: none */
 /* By hand. E_EXISTS: it has that one; E_CONFLICT: the cluster's is another, and this node needs none; E_FULL. */
 err_t node_keys_enter(struct node *n, const uint8_t key[NODE_KEY_BYTES]);
+/* Derives a key for a user-space service. False if this node has no valid key with that id. */
+bool node_keys_derive(struct node *n, uint64_t id, const char *purpose, uint8_t key_out[NODE_KEY_BYTES]);
 bool node_keys_newest(const struct node *n, uint8_t key_out[NODE_KEY_BYTES]); /* false: there is none */
 /* Would the old one's end leave a majority of the voters? And which nodes have the new one. */
 bool node_keys_majority(struct node *n, uint64_t *ready_out);
