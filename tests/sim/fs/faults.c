@@ -1,0 +1,279 @@
+/* Concurrent clients under power cuts, torn writes, lost disks, partitions, message loss and ring changes. */
+#include "linear.h"
+#include "sim.h"
+
+#define REGISTERS      2u
+#define FIRST_REGISTER 100u
+#define SHARED_FILE    REGISTERS /* the last history is that of one file */
+#define SHARED_BYTES   70000u
+#define OPS_MAX        8192u
+#define RECORD_BYTES   200u
+
+struct history {
+    struct linear_op ops[OPS_MAX];
+    uint32_t count;
+};
+
+struct PACKED number_record {
+    struct record_header header;
+    uint64_t number;
+};
+
+static struct history histories[REGISTERS + 1];
+static uint64_t moment, last_number, appends, creations, highest_count;
+static bool append_acknowledged[OPS_MAX], created[OPS_MAX], filled[OPS_MAX], stopping;
+static uint32_t clients[NODES_MAX + 1];
+static const char *const token_places[] = {"a/token", "b/token", "b/other"};
+
+static struct linear_op *invoke(uint32_t history, enum linear_call call, uint64_t a, uint64_t b)
+{
+    struct history *h = &histories[history];
+    EXPECT(h->count < OPS_MAX);
+    h->ops[h->count] = (struct linear_op){.client = h->count,
+                                          .call = call,
+                                          .outcome = LINEAR_OPEN,
+                                          .ender = LINEAR_NOBODY,
+                                          .a = a,
+                                          .b = b,
+                                          .invoked = ++moment};
+    return &h->ops[h->count++];
+}
+
+static void complete(struct linear_op *op, err_t err)
+{
+    op->outcome = !err ? LINEAR_OK : err == E_CONFLICT ? LINEAR_FAIL : LINEAR_OPEN;
+    op->completed = ++moment;
+}
+
+static void record_read_result(uint32_t history, uint64_t invoked, uint64_t seen)
+{
+    struct linear_op *op = invoke(history, LINEAR_READ, seen, 0);
+    op->invoked = invoked;
+    complete(op, E_OK);
+}
+
+static void use_register(struct fs *fs)
+{
+    uint32_t which = (uint32_t)below(REGISTERS);
+    uint64_t invoked = ++moment;
+    struct number_record record = {{RECORD_VERSION, RECORD_COUNTER}, 0};
+    struct value *value;
+    if (register_read(fs, FIRST_REGISTER + which, &value))
+        return;
+    slice_get(value->payload, &record, sizeof record);
+    record_read_result(which, invoked, record.number);
+    if (below(3)) {
+        struct linear_op *op = invoke(which, LINEAR_CAS, record.number, ++last_number);
+        record.number = op->b;
+        complete(op, register_swap(fs, value, SLICE_OF(record), 0, NULL));
+    }
+    value_drop(value);
+}
+
+static void overwrite_shared(struct fs *fs)
+{
+    struct linear_op *op = invoke(SHARED_FILE, LINEAR_WRITE, 0, ++last_number);
+    complete(op, write_file(fs, "shared", 0, pattern(op->b, SHARED_BYTES)));
+}
+
+static void read_shared(struct fs *fs)
+{
+    struct array data = {0};
+    uint64_t invoked = ++moment;
+    err_t err = read_file(fs, "shared", &data);
+    if (err != E_IO) {
+        OK(err);
+        uint64_t number = *(uint64_t *)data.at;
+        EXPECT(data.bytes == SHARED_BYTES && !memcmp(data.at, pattern(number, SHARED_BYTES).at, SHARED_BYTES));
+        record_read_result(SHARED_FILE, invoked, number);
+    }
+    array_free(&data);
+}
+
+static void append_record(struct fs *fs)
+{
+    uint64_t number = appends++;
+    append_acknowledged[number] = !write_file(fs, "log", OPEN_APPEND, pattern(number, RECORD_BYTES));
+}
+
+/* Long names make the directory split. */
+static struct name created_name(uint64_t number)
+{
+    struct name name;
+    snprintf(name.text, sizeof name.text, "a/%0200lu", number);
+    return name;
+}
+
+static void create_exclusively(struct fs *fs)
+{
+    uint64_t number = creations++ / 2;
+    struct opener o;
+    if (opener_open(fs, created_name(number).text, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0644, NO_FENCE, &o))
+        return;
+    EXPECT(!created[number]);
+    created[number] = true;
+    err_t err = opener_write(&o, 0, pattern(number, 5000), NO_FENCE);
+    filled[number] = !opener_close(&o) && !err;
+}
+
+static void move_token(struct fs *fs)
+{
+    for (int from = 0; from < 3; from++) {
+        err_t err = path_rename(fs, token_places[from], token_places[below(3)]);
+        OK(err == E_NO_ENTRY || err == E_IO ? E_OK : err);
+    }
+}
+
+static void count_under_lock(struct fs *fs)
+{
+    static bool counted[OPS_MAX];
+    struct opener o;
+    uint64_t count = 0;
+    uint32_t bytes;
+    if (opener_open(fs, "counter", OPEN_READ | OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o))
+        return;
+    if (!lock_range(&o, FILE_LOCK_EXCLUSIVE, 0, 7) && !opener_read(&o, 0, &count, sizeof count, &bytes)) {
+        pause_for(below(SECOND));
+        count++;
+        if (!opener_write(&o, 0, SLICE_OF(count), NO_FENCE) && !opener_sync(&o)) {
+            EXPECT(!counted[count]);
+            counted[count] = true;
+            highest_count = max64(highest_count, count);
+        }
+    }
+    opener_close(&o);
+}
+
+static void register_client(struct fs *fs)
+{
+    for (; !stopping; pause_for(below(SECOND)))
+        if (!volume_open(fs))
+            use_register(fs);
+    clients[fs->node]--;
+}
+
+static void file_client(struct fs *fs)
+{
+    static void (*const actions[])(struct fs *) = {overwrite_shared,   read_shared, append_record,
+                                                   create_exclusively, move_token,  count_under_lock};
+    for (; !stopping; pause_for(below(SECOND)))
+        actions[below(sizeof actions / sizeof *actions)](fs);
+    clients[fs->node]--;
+}
+
+static void start_clients(uint32_t node)
+{
+    clients[node] = 2;
+    host_spawn(on(node), register_client);
+    host_spawn(on(node), file_client);
+}
+
+static void restore_everything(void)
+{
+    world.loss_percent = world.delay_percent = 0;
+    for (uint32_t node = 1; node <= world.count; node++) {
+        isolate(node, false);
+        world.nodes[node].disk.broken = false;
+        if (!on(node)) {
+            power_on(node);
+            start_clients(node);
+        }
+    }
+}
+
+/* One disk is lost at most: a second loss before the repair is beyond three replicas. */
+static void inject_fault(void)
+{
+    static bool disk_lost;
+    uint32_t node = 1 + (uint32_t)below(world.count);
+    uint64_t kind = below(12);
+    if (kind == 0) {
+        for (node = 1; node <= world.count; node++)
+            power_off(node);
+        restore_everything();
+    } else if (kind <= 2) {
+        power_off(node);
+        if (kind == 1 && !disk_lost)
+            blank_disk(node);
+        disk_lost |= kind == 1;
+    } else if (kind == 3) {
+        isolate(node, true);
+    } else if (kind <= 5) {
+        world.nodes[node].drained ^= true;
+    } else if (kind == 6) {
+        world.loss_percent = (uint32_t)below(15);
+        world.delay_percent = (uint32_t)below(30);
+    } else if (kind == 7) {
+        world.nodes[node].disk.broken = true;
+    } else {
+        restore_everything();
+    }
+}
+
+static void check_log(struct fs *fs)
+{
+    static bool seen[OPS_MAX];
+    struct array log = {0};
+    OK(read_file(fs, "log", &log));
+    EXPECT(log.bytes % RECORD_BYTES == 0);
+    for (const uint8_t *record = log.at; record < (uint8_t *)log.at + log.bytes; record += RECORD_BYTES) {
+        uint64_t number = *(const uint64_t *)record;
+        EXPECT(number < appends && !seen[number] && !memcmp(record, pattern(number, RECORD_BYTES).at, RECORD_BYTES));
+        seen[number] = true;
+    }
+    for (uint64_t number = 0; number < appends; number++)
+        EXPECT(seen[number] || !append_acknowledged[number]);
+}
+
+static void check_outcome(struct fs *fs)
+{
+    struct file_attributes attributes;
+    struct array counter = {0};
+    uint32_t tokens = 0;
+    check_log(fs);
+    for (uint64_t number = 0; number < creations; number++) {
+        if (created[number])
+            OK(path_describe(fs, created_name(number).text, &attributes));
+        if (filled[number])
+            expect_file(fs, created_name(number).text, pattern(number, 5000));
+    }
+    for (int place = 0; place < 3; place++)
+        tokens += path_describe(fs, token_places[place], &attributes) ? 0 : attributes.links;
+    EXPECT(tokens == 1);
+    OK(read_file(fs, "counter", &counter));
+    EXPECT(*(uint64_t *)counter.at >= highest_count);
+    read_shared(fs);
+    for (int i = 0; i < 8; i++)
+        use_register(fs);
+    for (const struct history *h = histories; h <= &histories[SHARED_FILE]; h++)
+        EXPECT(linear_check(LINEAR_REGISTER, h->ops, h->count, 20000000).verdict == LINEAR_SOUND);
+}
+
+void scenario_faults(void)
+{
+    struct fs_store_row sum;
+    start_cluster(3 + (uint32_t)below(4), 64 << 20, false);
+    OK(make_directory(on(1), "a"));
+    OK(make_directory(on(2), "b"));
+    OK(write_file(on(3), token_places[0], 0, pattern(0, 10)));
+    overwrite_shared(on(1));
+    append_record(on(1));
+    count_under_lock(on(1));
+    for (uint32_t node = 1; node <= world.count; node++)
+        start_clients(node);
+    for (int i = 0; i < 24; i++) {
+        pause_for(below(6 * SECOND));
+        inject_fault();
+    }
+    restore_everything();
+    stopping = true;
+    for (uint32_t node = 1; node <= world.count; node++)
+        while (clients[node])
+            pause_for(SECOND);
+    await_health(on(1));
+    EXPECT(status_of(on(1), &sum).replicas == 3);
+    OK(sweep_everywhere(on(1), FS_SCRUB));
+    await_health(on(1));
+    check_outcome(on(1));
+    expect_no_garbage(on(2), REGISTERS);
+}

@@ -1,0 +1,95 @@
+/* Runs seeds, each in a process of its own. The seed also selects the scenario.
+ *
+ *     fs [--seed FIRST] [--seeds COUNT] [--trace] [--stop] */
+#include "sim.h"
+
+#include <sqlite3.h>
+#include <stdarg.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define NOT_CORRECT 129 /* as tools/check/mutants.py expects */
+#define CYCLE       50u
+
+struct scenario {
+    const char *name;
+    void (*run)(void);
+};
+
+static uint64_t seed = 1;
+
+static struct scenario scenario_of_seed(void)
+{
+    static const struct scenario directed[] = {{"fencing", scenario_fencing},
+                                               {"collection", scenario_collection},
+                                               {"corruption", scenario_corruption},
+                                               {"membership", scenario_membership},
+                                               {"memory", scenario_memory},
+                                               {"full disk", scenario_full_disk},
+                                               {"large", scenario_large}};
+    uint64_t index = (seed - 1) % CYCLE;
+    if (index < sizeof directed / sizeof *directed)
+        return directed[index];
+    return seed % 4 ? (struct scenario){"faults", scenario_faults} : (struct scenario){"model", scenario_model};
+}
+
+void fail(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    fprintf(stderr, "seed %lu at %.3f s: ", seed, (double)host_now() / SECOND);
+    vfprintf(stderr, format, arguments);
+    fputc('\n', stderr);
+    va_end(arguments);
+    exit(NOT_CORRECT);
+}
+
+void expect_error(err_t actual, err_t expected, const char *file, int line)
+{
+    if (actual != expected)
+        fail("%s:%d: error %u instead of %u", file, line, actual, expected);
+}
+
+void base_assert_failed(const char *condition, const char *file, int line)
+{
+    fail("%s:%d: invariant broken: %s", file, line, condition);
+}
+
+static void scenario_task(struct fs *unused)
+{
+    scenario_of_seed().run();
+    exit(0);
+}
+
+static bool run_seed(void)
+{
+    int status = -1;
+    pid_t child = fork();
+    if (child == 0)
+        run_tasks(seed, scenario_task);
+    waitpid(child, &status, 0);
+    if (status)
+        printf("FAILED seed %lu: %s (status %d)%s; replay with --seed %lu --trace\n", seed, scenario_of_seed().name,
+               WEXITSTATUS(status), WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "", seed);
+    return status == 0;
+}
+
+int main(int argc, char **argv)
+{
+    uint64_t seeds = 1, passed = 0, failed = 0;
+    bool stop = false;
+    for (int i = 1; i < argc; i++) {
+        world.trace |= !strcmp(argv[i], "--trace");
+        stop |= !strcmp(argv[i], "--stop");
+        if (!strcmp(argv[i - 1], "--seed"))
+            seed = strtoull(argv[i], NULL, 10);
+        if (!strcmp(argv[i - 1], "--seeds"))
+            seeds = strtoull(argv[i], NULL, 10);
+    }
+    setlinebuf(stdout);
+    sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
+    for (; passed + failed < seeds && !(stop && failed); seed++)
+        *(run_seed() ? &passed : &failed) += 1;
+    printf("%lu passed, %lu failed\n", passed, failed);
+    return failed != 0;
+}

@@ -1,0 +1,148 @@
+/* Random operations from changing nodes, each compared with the same call in a directory of the host. */
+#include "sim.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define READ_BYTES 150000u
+
+static char top[] = "/tmp/shoal-fs-model-XXXXXX";
+
+static struct name random_path(void)
+{
+    struct name path = {"a/a/a"};
+    for (int i = 0; i < 5; i += 2)
+        path.text[i] = (char)('a' + below(i ? 3 : 4));
+    path.text[below(2) ? 1 : below(4) ? 3 : 5] = 0;
+    return path;
+}
+
+/* Clusters around the inline limit, chunk boundaries, and the sizes at which the manifest gains a level. */
+static uint64_t random_offset(void)
+{
+    static const uint64_t edges[] = {0,       0,        0,         INLINE_BYTES_MAX, CHUNK_BYTES, 2ull * CHUNK_BYTES,
+                                     4 << 20, 32 << 20, 2ull << 30};
+    uint64_t edge = edges[below(sizeof edges / sizeof *edges)], spread = below(3) ? 2000 : 2;
+    return edge - min64(edge, spread) + below(2 * spread);
+}
+
+static bool agree(const char *what, const char *path, err_t err, long host_result)
+{
+    static const int numbers[E_COUNT] = {
+        [E_NO_ENTRY] = ENOENT,     [E_EXISTS] = EEXIST,  [E_NOT_DIRECTORY] = ENOTDIR, [E_IS_DIRECTORY] = EISDIR,
+        [E_NOT_EMPTY] = ENOTEMPTY, [E_INVALID] = EINVAL, [E_NOT_PERMITTED] = EPERM};
+    int expected = host_result < 0 ? errno : 0;
+    /* Several errors can apply to a call with two paths, and POSIX leaves their order open. */
+    bool any_error = !strcmp(what, "rename") || !strcmp(what, "link");
+    if (!err != !expected || (err && !numbers[err]) || (numbers[err] != expected && !any_error))
+        fail("%s %s: error %u, but on the host: %s", what, path, err, strerror(expected));
+    return !err;
+}
+
+static void compare_read(struct opener *o, int fd, uint64_t offset)
+{
+    static uint8_t ours[READ_BYTES], theirs[READ_BYTES];
+    uint32_t count;
+    OK(opener_read(o, offset, ours, sizeof ours, &count));
+    EXPECT(pread(fd, theirs, sizeof theirs, (off_t)offset) == count && !memcmp(ours, theirs, count));
+}
+
+static void edit_file(struct fs *fs, const char *path)
+{
+    bool creates = below(2), truncates = !below(8), appends = !below(5), exclusive = creates && !below(8);
+    uint32_t flags =
+        creates * OPEN_CREATE | truncates * OPEN_TRUNCATE | appends * OPEN_APPEND | exclusive * OPEN_EXCLUSIVE;
+    struct opener o;
+    err_t err = opener_open(fs, path, OPEN_READ | OPEN_WRITE | flags, 0600, NO_FENCE, &o);
+    int fd =
+        open(path, O_RDWR | creates * O_CREAT | truncates * O_TRUNC | appends * O_APPEND | exclusive * O_EXCL, 0600);
+    if (!agree("open", path, err, fd))
+        return;
+    for (uint64_t steps = below(10); steps; steps--) {
+        uint64_t offset = random_offset(), kind = below(8);
+        if (kind < 3) {
+            struct slice data = pattern(host_random(), below(below(3) ? 2000 : 140000));
+            OK(opener_seek(&o, (int64_t)offset, SEEK_SET));
+            OK(opener_write(&o, FILE_OFFSET_OWN, data, NO_FENCE));
+            EXPECT(lseek(fd, (off_t)offset, SEEK_SET) >= 0 && write(fd, data.at, data.bytes) == (ssize_t)data.bytes);
+            EXPECT(!data.bytes || (uint64_t)lseek(fd, 0, SEEK_CUR) == o.position);
+        } else if (kind == 3) {
+            OK(opener_truncate(&o, offset, NO_FENCE));
+            EXPECT(ftruncate(fd, (off_t)offset) == 0);
+        } else {
+            compare_read(&o, fd, offset);
+        }
+    }
+    OK(opener_close(&o));
+    close(fd);
+}
+
+static void compare_attributes(struct fs *fs, const char *path)
+{
+    struct file_attributes ours;
+    struct stat theirs;
+    struct array names = {0};
+    struct dirent **entries;
+    err_t err = path_describe(fs, path, &ours);
+    if (!agree("stat", path, err, stat(path, &theirs)))
+        return;
+    EXPECT((ours.kind == FILE_DIRECTORY) == S_ISDIR(theirs.st_mode));
+    if (ours.kind == FILE_DIRECTORY)
+        EXPECT((int)list_names(fs, path, &names) + 2 == scandir(path, &entries, NULL, NULL));
+    else
+        EXPECT(ours.bytes == (uint64_t)theirs.st_size && ours.links == theirs.st_nlink && ours.mode == 0600);
+}
+
+static void change_names(struct fs *fs, const char *path, const char *to)
+{
+    uint64_t kind = below(7);
+    err_t err;
+    if (kind <= 1) {
+        err = make_directory(fs, path);
+        agree("mkdir", path, err, mkdir(path, 0700));
+    } else if (kind <= 3) {
+        err = path_remove(fs, path, kind == 2);
+        agree("remove", path, err, kind == 2 ? rmdir(path) : unlink(path));
+    } else if (kind == 4) {
+        err = path_link(fs, path, to);
+        agree("link", path, err, link(path, to));
+    } else {
+        err = path_rename(fs, path, to);
+        agree("rename", path, err, rename(path, to));
+    }
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
+{
+    return remove(path);
+}
+
+static void remove_host_directory(void)
+{
+    nftw(top, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+}
+
+void scenario_model(void)
+{
+    EXPECT(mkdtemp(top) && chdir(top) == 0);
+    atexit(remove_host_directory);
+    start_cluster(1 + (uint32_t)below(4), 64 << 20, false);
+    for (int step = 1; step <= 900; step++) {
+        struct fs *fs = on(1 + (uint32_t)below(world.count));
+        struct name path = random_path(), to = random_path();
+        if (below(2))
+            change_names(fs, path.text, to.text);
+        else
+            edit_file(fs, path.text);
+        compare_attributes(on(1 + (uint32_t)below(world.count)), to.text);
+        for (uint32_t node = 1; step % 300 == 0 && node <= world.count; node++) {
+            power_off(node);
+            power_on(node);
+        }
+    }
+    expect_no_garbage(on(1), 0);
+}

@@ -1,0 +1,88 @@
+/* A seeded simulation of a cluster of file servers. It links the shipped core and SQLite, and replaces host.h: time,
+ * tasks, the network, disks, and Raft as an ideal service that only the majority side can reach. */
+#pragma once
+
+#include "files/directory.h"
+#include "files/opener.h"
+#include "files/paths.h"
+#include "heal/heal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NODES_MAX 6u
+#define NO_FENCE  ((struct fence){0})
+
+#define EXPECT(condition)            ((condition) ? (void)0 : fail("%s:%d: %s", __FILE_NAME__, __LINE__, #condition))
+#define EXPECT_ERROR(call, expected) expect_error(call, expected, __FILE_NAME__, __LINE__)
+#define OK(call)                     EXPECT_ERROR(call, E_OK)
+
+struct disk {
+    uint8_t *cache, *medium;
+    uint64_t bytes;
+    struct array unflushed; /* sector offsets */
+    bool in_memory, broken;
+};
+
+struct node {
+    struct fs *fs; /* NULL while it is off */
+    struct disk disk;
+    bool isolated, drained;
+    uint64_t lease, isolated_at;
+    const char *domain;
+};
+
+struct world {
+    struct node nodes[NODES_MAX + 1]; /* from 1 */
+    uint32_t count;
+    uint32_t loss_percent, delay_percent;
+    uint64_t flushes;
+    struct buffer *ring;
+    uint64_t ring_revision;
+    bool trace;
+};
+
+extern struct world world;
+
+/* main.c */
+_Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void expect_error(err_t actual, err_t expected, const char *file, int line);
+
+/* tasks.c */
+void run_tasks(uint64_t seed, void (*first)(struct fs *));
+void end_tasks_of(const struct fs *fs);
+uint64_t below(uint64_t limit);
+
+/* machines.c */
+void start_cluster(uint32_t nodes, uint64_t disk_bytes, bool in_memory);
+void power_on(uint32_t node);
+void power_off(uint32_t node);
+void blank_disk(uint32_t node);
+void isolate(uint32_t node, bool isolated);
+struct fs *on(uint32_t node);
+
+/* helpers.c */
+struct slice pattern(uint64_t seed, size_t bytes); /* starts with the seed; never freed */
+err_t write_file(struct fs *fs, const char *path, uint32_t flags, struct slice data);
+err_t read_file(struct fs *fs, const char *path, struct array *data);
+void expect_file(struct fs *fs, const char *path, struct slice expected);
+err_t make_directory(struct fs *fs, const char *path);
+err_t lock_range(struct opener *o, uint8_t type, uint64_t first, uint64_t last);
+struct name {
+    char text[NAME_BYTES_MAX + 1];
+};
+size_t list_names(struct fs *fs, const char *path, struct array *names);
+struct fs_status status_of(struct fs *fs, struct fs_store_row *sum);
+void await_health(struct fs *fs);
+/* Deletes all files, and expects no chunk and at most that many registers beyond the fixed ones to remain. */
+void expect_no_garbage(struct fs *fs, uint64_t kept_registers);
+
+void scenario_faults(void);
+void scenario_model(void);
+void scenario_corruption(void);
+void scenario_full_disk(void);
+void scenario_fencing(void);
+void scenario_collection(void);
+void scenario_large(void);
+void scenario_membership(void);
+void scenario_memory(void);

@@ -1,0 +1,27 @@
+/* The commands `fs` and `df`. Each function returns an exit status. */
+#pragma once
+
+#include <abi/fs.h>
+#include <idl/fs.h>
+
+struct status_report {
+    struct fs_status status;
+    struct fs_store_row stores[3 * FS_STORES_MAX];
+};
+
+struct size_text {
+    char text[24];
+};
+
+/* These two end the program if the file server does not answer. The report is valid until the next call. */
+handle_t file_server(void);
+const struct status_report *fetch_status(void);
+const char *explain(err_t err);
+struct size_text human_size(uint64_t bytes);
+void print_replicas(const struct fs_status *status);
+
+int status_command(bool json);
+int scrub_command(bool wait);
+int where_command(const char *path);
+int check_command(const char *path);
+int df_command(int argc, char **argv);

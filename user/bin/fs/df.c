@@ -1,0 +1,69 @@
+/* `df`: the capacity of each file system, and how /data is replicated. */
+#include "command.h"
+
+#include <abi/file.h>
+#include <err.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+struct df_options {
+    uint64_t unit; /* 0: human-readable */
+    bool portable; /* only the columns of POSIX */
+};
+
+static void print_size(uint64_t bytes, const struct df_options *options)
+{
+    if (options->unit)
+        printf(" %11lu", (bytes + options->unit - 1) / options->unit);
+    else
+        printf(" %11s", human_size(bytes).text);
+}
+
+static int print_file_system(const char *path, const struct df_options *options)
+{
+    struct stat file;
+    struct statvfs space;
+    if (stat(path, &file) || statvfs(path, &space)) {
+        warn("%s", path);
+        return 1;
+    }
+    bool data = file.st_dev == FILE_DEVICE_DATA, bundle = file.st_dev == FILE_DEVICE_BUNDLE;
+    uint64_t total = (uint64_t)space.f_blocks * space.f_frsize, available = (uint64_t)space.f_bavail * space.f_frsize;
+    printf("%-10s", data ? "cluster" : bundle ? "bundle" : "memory");
+    print_size(total, options);
+    print_size(total - available, options);
+    print_size(available, options);
+    printf(" %3lu%% %s", total ? (100 * (total - available) + total - 1) / total : 0,
+           data     ? "/data"
+           : bundle ? "/"
+                    : "/tmp");
+    if (data && !options->portable) {
+        fputs(" (", stdout);
+        print_replicas(&fetch_status()->status);
+        putchar(')');
+    }
+    putchar('\n');
+    return 0;
+}
+
+int df_command(int argc, char **argv)
+{
+    static char *const everything[] = {"/", "/tmp", "/data", NULL};
+    struct df_options options = {.unit = 1024};
+    for (int option; (option = getopt(argc, argv, "hkmP")) != -1;) {
+        if (option == '?')
+            errx(2, "usage: df [-h|-k|-m] [-P] [PATH...]");
+        else if (option == 'P')
+            options.portable = true;
+        else
+            options.unit = option == 'h' ? 0 : option == 'k' ? 1024 : 1 << 20;
+    }
+    const char *size = !options.unit ? "Size" : options.unit == 1024 ? "1K-blocks" : "1M-blocks";
+    printf("Filesystem %11s %11s %11s Use%% Mounted on\n", size, "Used", "Available");
+    int status = 0;
+    for (char *const *path = optind < argc ? argv + optind : everything; *path; path++)
+        status |= print_file_system(*path, &options);
+    return status;
+}

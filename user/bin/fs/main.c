@@ -1,0 +1,79 @@
+/* Parses the arguments of `fs`. The same program is `df`. */
+#include "command.h"
+
+#include <cli/json.h>
+#include <err.h>
+#include <os/log.h>
+#include <shoal/fd.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char usage[] = "usage: fs status [--json]\n"
+                            "       fs where PATH\n"
+                            "       fs check [PATH]\n"
+                            "       fs scrub [--no-wait]\n"
+                            "       fs abandon NUMBER --accept-data-loss\n";
+
+handle_t file_server(void)
+{
+    static handle_t server;
+    if (!server && shoal_data_service(&server) != E_OK)
+        errx(1, "the file server is not running; see `service`");
+    return server;
+}
+
+const char *explain(err_t err)
+{
+    if (err == E_IO)
+        return "too few replicas can be reached; see `fs status`";
+    return err == E_CROSS_DEVICE ? "not under /data" : os_error_text(err);
+}
+
+static int abandon_command(const char *number, bool accepted)
+{
+    char *end;
+    unsigned long node = strtoul(number, &end, 10);
+    if (*end || !node || node > UINT16_MAX)
+        errx(2, "'%s' is not a node number; see `fs status`", number);
+    if (!accepted)
+        errx(1, "writes that only abandoned stores hold are lost permanently; add --accept-data-loss to go ahead");
+    err_t err = fs_abandon(file_server(), DEADLINE_NEVER, (uint32_t)node);
+    if (err == E_BUSY)
+        errx(1, "the store of node %lu is up; `nodes drain %lu` moves its data safely", node, node);
+    if (err == E_NOT_FOUND)
+        errx(1, "node %lu has no store in the ring", node);
+    if (err)
+        errx(1, "%s", explain(err));
+    printf("abandoned the store of node %lu; run `fs check` after the repair\n", node);
+    return 0;
+}
+
+static int fs_command(int argc, char **argv)
+{
+    bool json = json_take_flag(&argc, argv);
+    const char *verb = argc > 1 ? argv[1] : "status";
+    if (!strcmp(verb, "status") && argc <= 2)
+        return status_command(json);
+    if (json)
+        errx(2, "only `fs status` has --json");
+    if (!strcmp(verb, "where") && argc == 3)
+        return where_command(argv[2]);
+    if (!strcmp(verb, "check") && argc <= 3)
+        return check_command(argc == 3 ? argv[2] : "/data");
+    if (!strcmp(verb, "scrub") && (argc == 2 || (argc == 3 && !strcmp(argv[2], "--no-wait"))))
+        return scrub_command(argc == 2);
+    if (!strcmp(verb, "abandon") && (argc == 3 || argc == 4))
+        return abandon_command(argv[2], argc == 4 && !strcmp(argv[3], "--accept-data-loss"));
+    bool asked = !strcmp(verb, "--help");
+    fputs(usage, asked ? stdout : stderr);
+    return asked ? 0 : 2;
+}
+
+int main(int argc, char **argv)
+{
+    const char *slash = strrchr(argv[0], '/');
+    int status = strcmp(slash ? slash + 1 : argv[0], "df") ? fs_command(argc, argv) : df_command(argc, argv);
+    if (fflush(stdout) || ferror(stdout))
+        err(1, "standard output");
+    return status;
+}

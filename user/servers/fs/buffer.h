@@ -1,0 +1,70 @@
+/* Byte strings: borrowed slices, shared buffers and growing arrays. Allocation never fails; see host_resize. */
+#pragma once
+
+#include <abi/types.h>
+#include <base/assert.h>
+#include <string.h>
+
+/* Packed structures are stored and sent as they are, little-endian. */
+#define PACKED __attribute__((packed))
+
+#define TRY(call)                                                                                                      \
+    do {                                                                                                               \
+        err_t failure = (call);                                                                                        \
+        if (failure)                                                                                                   \
+            return failure;                                                                                            \
+    } while (0)
+
+struct slice {
+    const void *at;
+    size_t bytes;
+};
+
+#define SLICE_OF(object) ((struct slice){&(object), sizeof(object)})
+#define NO_BYTES         ((struct slice){"", 0})
+
+/* Loops over a slice or an array as items of one type. */
+#define EACH(type, item, items)                                                                                        \
+    for (__typeof__(type) *item = (items).at;                                                                          \
+         item && (size_t)((const char *)item - (const char *)(items).at) + sizeof *item <= (items).bytes; item++)
+
+/* Immutable once shared. */
+struct buffer {
+    uint32_t refs, bytes;
+    uint8_t data[];
+};
+
+struct array {
+    void *at;
+    size_t bytes, capacity;
+};
+
+static inline uint64_t min64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint64_t max64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+void *allocate(size_t bytes); /* zeroed */
+void release(void *memory);
+uint64_t checksum(struct slice bytes, uint64_t seed);
+struct slice slice_from(struct slice whole, size_t offset);
+/* Copies the slice's first bytes. False if it is too short. */
+bool slice_get(struct slice from, void *to, size_t bytes);
+
+struct buffer *buffer_new(size_t bytes);
+struct buffer *buffer_join(struct slice head, struct slice tail);
+/* These three accept NULL. */
+struct buffer *buffer_hold(struct buffer *buffer);
+void buffer_drop(struct buffer *buffer);
+struct slice buffer_slice(const struct buffer *buffer);
+
+void array_grow(struct array *array, size_t bytes); /* to at least that length, with zeros */
+void *array_insert(struct array *array, size_t offset, struct slice item);
+void *array_add(struct array *array, struct slice item);
+struct slice array_slice(const struct array *array);
+void array_free(struct array *array);

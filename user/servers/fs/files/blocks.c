@@ -1,0 +1,148 @@
+/* A file's contents as this node sees them: committed chunks with uncommitted writes on top. */
+#include "files/file.h"
+#include "heal/heal.h"
+
+/* Searches from the end, where sequential writes are. */
+static struct block *find(const struct file *file, uint64_t index, size_t *position)
+{
+    struct block *blocks = file->blocks.at;
+    size_t at = file->blocks.bytes / sizeof *blocks;
+    while (at > 0 && blocks[at - 1].index > index)
+        at--;
+    *position = at;
+    return at > 0 && blocks[at - 1].index == index ? &blocks[at - 1] : NULL;
+}
+
+struct block *blocks_get(struct file *file, uint64_t index)
+{
+    size_t position;
+    struct block empty = {.index = index}, *block = find(file, index, &position);
+    return block ? block : array_insert(&file->blocks, position * sizeof empty, SLICE_OF(empty));
+}
+
+/* Returns the written range that now includes the data. */
+static struct byte_range fill(struct block *block, uint32_t start, struct slice data)
+{
+    struct byte_range merged = {start, start + (uint32_t)data.bytes}, *kept = block->ranges.at;
+    size_t count = 0;
+    if (start == block->data.bytes) {
+        array_add(&block->data, data);
+    } else {
+        array_grow(&block->data, merged.end);
+        memcpy((uint8_t *)block->data.at + start, data.at, data.bytes);
+    }
+    EACH (const struct byte_range, range, block->ranges) {
+        if (range->end < merged.start || range->start > merged.end)
+            kept[count++] = *range;
+        else
+            merged = (struct byte_range){(uint32_t)min64(range->start, merged.start),
+                                         (uint32_t)max64(range->end, merged.end)};
+    }
+    block->ranges.bytes = count * sizeof merged;
+    array_add(&block->ranges, SLICE_OF(merged));
+    return merged;
+}
+
+static err_t read_uploaded(struct file *file, const struct block *block, struct buffer **chunk)
+{
+    TRY(uploads_wait(file->fs, &file->uploads));
+    return chunk_read(file->fs, block->chunk, chunk) ? E_IO : E_OK;
+}
+
+static err_t take_back(struct file *file, struct block *block)
+{
+    struct buffer *chunk;
+    TRY(read_uploaded(file, block, &chunk));
+    fill(block, 0, chunk_data(chunk));
+    buffer_drop(chunk);
+    reaper_add(file->fs, (struct garbage){GARBAGE_CHUNKS, block->chunk, 0});
+    block->chunk = 0;
+    return E_OK;
+}
+
+static err_t upload_block(struct file *file, struct block *block, struct slice data)
+{
+    if (!file->uploaded) {
+        TRY(file_refresh(file)); /* for the current generation */
+        file->upload_generation = file->inode.fields.generation;
+        file->uploaded = true;
+    }
+    block->chunk = tree_upload(file->fs, &file->uploads, &file->inode, 0, block->index, data);
+    array_free(&block->data);
+    array_free(&block->ranges);
+    return file->uploads.err;
+}
+
+err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload)
+{
+    file->end = max64(file->end, offset + data.bytes);
+    while (data.bytes) {
+        struct block *block = blocks_get(file, offset / CHUNK_BYTES);
+        uint32_t start = offset % CHUNK_BYTES;
+        struct slice part = {data.at, min64(data.bytes, CHUNK_BYTES - start)};
+        if (block->chunk)
+            TRY(take_back(file, block));
+        if (upload && part.bytes == CHUNK_BYTES)
+            TRY(upload_block(file, block, part));
+        else if (fill(block, start, part).start == 0 && start + part.bytes == CHUNK_BYTES && upload)
+            TRY(upload_block(file, block, array_slice(&block->data)));
+        offset += part.bytes;
+        data = slice_from(data, part.bytes);
+    }
+    return E_OK;
+}
+
+static void overlay(const struct block *block, size_t start, uint8_t *to, size_t bytes)
+{
+    EACH (const struct byte_range, range, block->ranges) {
+        size_t from = max64(range->start, start), end = min64(range->end, start + bytes);
+        if (from < end)
+            memcpy(to + (from - start), (const uint8_t *)block->data.at + from, end - from);
+    }
+}
+
+static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t *to, size_t bytes)
+{
+    size_t position;
+    const struct block *block = find(file, index, &position);
+    struct buffer *chunk = NULL;
+    uint64_t id = 0;
+    if (block && block->chunk)
+        TRY(read_uploaded(file, block, &chunk));
+    else
+        TRY(tree_find(file->fs, &file->inode, 0, index, &id));
+    if (id)
+        TRY(chunk_read(file->fs, id, &chunk));
+    struct slice base = slice_from(!chunk && index == 0 ? file->inode.data : chunk_data(chunk), start);
+    size_t present = min64(base.bytes, bytes);
+    memcpy(to, base.at, present);
+    memset(to + present, 0, bytes - present);
+    buffer_drop(chunk);
+    if (block)
+        overlay(block, start, to, bytes);
+    return E_OK;
+}
+
+err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes)
+{
+    for (size_t part; bytes; bytes -= part, offset += part, to += part) {
+        part = min64(bytes, CHUNK_BYTES - offset % CHUNK_BYTES);
+        TRY(read_block(file, offset / CHUNK_BYTES, offset % CHUNK_BYTES, to, part));
+    }
+    return E_OK;
+}
+
+void blocks_clear(struct file *file, bool delete_uploaded)
+{
+    uploads_wait(file->fs, &file->uploads);
+    EACH (struct block, block, file->blocks) {
+        if (block->chunk && delete_uploaded)
+            reaper_add(file->fs, (struct garbage){GARBAGE_CHUNKS, block->chunk, 0});
+        array_free(&block->data);
+        array_free(&block->ranges);
+    }
+    array_free(&file->blocks);
+    file->uploads.err = E_OK;
+    file->uploaded = false;
+    file->end = 0;
+}

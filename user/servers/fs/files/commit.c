@@ -1,0 +1,165 @@
+/* Buffers writes and commits them: new chunks become durable first, then one swap of the inode makes them visible. */
+#include "files/file.h"
+#include "heal/heal.h"
+
+#define COMMIT_DELAY       SECOND
+#define BUFFERED_BYTES_MAX (2u << 20) /* on a node */
+#define APPENDED_BYTES_MAX (448u << 10)
+#define BLOCKS_MAX         256u
+#define FENCES_MAX         8u
+
+struct commit {
+    bool resizes;
+    uint64_t bytes; /* the new size */
+    struct fence fence;
+    bool maybe_applied;
+};
+
+/* The checks hold at the moment of the swap, because it compares the whole inode. */
+static err_t check_fences(const struct file *file, struct fence fence, struct array *fences)
+{
+    if (locks_lost(file))
+        return E_STALE_FENCE;
+    if (file->uploaded && file->upload_generation != file->inode.fields.generation)
+        return E_IO;
+    if (fence.token)
+        array_add(fences, SLICE_OF(fence));
+    EACH (const struct fence, seen, file->inode.fences) {
+        bool same_lock = fence.token && seen->lock == fence.lock;
+        if (same_lock && seen->token > fence.token)
+            return E_STALE_FENCE;
+        if (!same_lock && fences->bytes < FENCES_MAX * sizeof fence)
+            array_add(fences, SLICE_OF(*seen));
+    }
+    return E_OK;
+}
+
+static err_t compose(struct file *file, uint64_t offset, size_t bytes, struct array *data)
+{
+    array_grow(data, bytes);
+    data->bytes = bytes;
+    return blocks_read(file, offset, data->at, bytes);
+}
+
+static err_t build_manifest(struct file *file, struct tree_change *change, struct array *scratch)
+{
+    uint64_t bytes = change->inode->fields.bytes;
+    if (bytes <= INLINE_BYTES_MAX) {
+        TRY(compose(file, 0, bytes, scratch));
+        change->inode->data = array_slice(scratch);
+        return file->inode.roots.bytes ? tree_change_apply(change) : E_OK;
+    }
+    bool shrinks = bytes < file->inode.fields.bytes;
+    change->cut = shrinks ? (bytes + CHUNK_BYTES - 1) / CHUNK_BYTES : UINT64_MAX;
+    change->inode->data = NO_BYTES;
+    if (file->inode.data.bytes)
+        blocks_get(file, 0);
+    if (shrinks && bytes % CHUNK_BYTES) /* or the cut bytes would return when the file grows */
+        blocks_get(file, bytes / CHUNK_BYTES);
+    EACH (const struct block, block, file->blocks) {
+        struct tree_leaf leaf = {block->index, block->chunk};
+        uint64_t offset = block->index * CHUNK_BYTES;
+        if (!leaf.chunk) {
+            TRY(compose(file, offset, min64(bytes - offset, CHUNK_BYTES), scratch));
+            leaf.chunk = tree_change_upload(change, 0, block->index, array_slice(scratch));
+        }
+        array_add(&change->leaves, SLICE_OF(leaf));
+    }
+    return tree_change_apply(change);
+}
+
+static err_t try_commit(struct file *file, void *context)
+{
+    struct commit *commit = context;
+    struct inode next = file->inode;
+    struct tree_change change = {.fs = file->fs, .inode = &next};
+    struct array fences = {0}, scratch = {0};
+    if (file->appended.bytes) {
+        blocks_clear(file, false);
+        blocks_write(file, next.fields.bytes, array_slice(&file->appended), false);
+    }
+    next.fields.bytes = commit->resizes ? commit->bytes : file_size(file, &next);
+    inode_mark_modified(&next);
+    err_t outcome = E_CONFLICT;
+    err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit->fence, &fences);
+    next.fences = array_slice(&fences);
+    if (!err)
+        err = build_manifest(file, &change, &scratch);
+    if (!err)
+        err = outcome = file_swap(file, &next, next.data.bytes > file->inode.fields.bytes ? SWAP_GROWTH : 0);
+    commit->maybe_applied = outcome != E_CONFLICT;
+    tree_change_end(&change, outcome);
+    array_free(&fences);
+    array_free(&scratch);
+    return err;
+}
+
+static void count_buffered(struct file *file)
+{
+    size_t bytes = file->appended.capacity;
+    EACH (const struct block, block, file->blocks) {
+        bytes += block->data.capacity + block->ranges.capacity;
+    }
+    file->fs->files.buffered_bytes += bytes - file->buffered_bytes;
+    file->buffered_bytes = bytes;
+}
+
+/* Failed writes are dropped, and every writer of the file is told. */
+static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
+{
+    array_free(&file->appended);
+    blocks_clear(file, !maybe_applied);
+    count_buffered(file);
+    if (err && file->commit_at) {
+        file->failures++;
+        file->last_failure = err;
+    }
+    file->commit_at = 0;
+    return err;
+}
+
+err_t file_commit(struct file *file)
+{
+    struct commit commit = {.fence = file->fence};
+    if (!file->commit_at)
+        return E_OK;
+    reaper_throttle(file->fs);
+    err_t err = uploads_wait(file->fs, &file->uploads);
+    if (!err)
+        err = file_retry(file, try_commit, &commit);
+    return end_writes(file, err, commit.maybe_applied);
+}
+
+err_t file_resize(struct file *file, uint64_t bytes, struct fence fence)
+{
+    struct commit commit = {.resizes = true, .bytes = bytes, .fence = fence};
+    TRY(fs_reserve_ids(file->fs));
+    TRY(file_commit(file));
+    return end_writes(file, file_retry(file, try_commit, &commit), true);
+}
+
+err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence)
+{
+    bool appends = offset == FILE_OFFSET_OWN;
+    if (!appends && offset > FILE_BYTES_MAX - data.bytes)
+        return E_TOO_BIG;
+    TRY(fs_reserve_ids(file->fs));
+    if (appends != (file->appended.bytes > 0) || memcmp(&fence, &file->fence, sizeof fence) != 0)
+        file_commit(file); /* a failure reaches those writers through `failures` */
+    file->fence = fence;
+    if (!file->commit_at) {
+        file->commit_at = host_now() + COMMIT_DELAY;
+        host_wake(&file->fs->files.dirtied);
+    }
+    err_t err = E_OK;
+    if (appends)
+        array_add(&file->appended, data);
+    else
+        err = blocks_write(file, offset, data, true);
+    if (err)
+        return end_writes(file, err, false);
+    count_buffered(file);
+    bool due = file->fs->files.buffered_bytes > BUFFERED_BYTES_MAX || file->appended.bytes >= APPENDED_BYTES_MAX ||
+               file->blocks.bytes >= BLOCKS_MAX * sizeof(struct block) || host_now() >= file->commit_at;
+    return due ? file_commit(file) : E_OK;
+}

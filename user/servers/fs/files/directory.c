@@ -1,0 +1,188 @@
+/* Looks up, changes, splits, merges and lists directory shards. */
+#include "files/directory.h"
+#include "heal/heal.h"
+
+#define HASH_BITS 63u
+#define DEPTH_MAX (HASH_BITS / SHARD_BITS)
+
+struct listing {
+    uint64_t directory, position, next;
+    struct array *entries;
+};
+
+static struct slice entry_slice(const struct entry *entry)
+{
+    return (struct slice){entry, sizeof *entry + entry->name_bytes};
+}
+
+/* NULL gives the first. */
+static const struct entry *next_entry(const struct inode *shard, const struct entry *previous)
+{
+    size_t offset = previous ? (size_t)(previous->name + previous->name_bytes - (const char *)shard->data.at) : 0;
+    struct slice rest = slice_from(shard->data, offset);
+    return rest.bytes >= sizeof *previous && rest.bytes >= entry_slice(rest.at).bytes ? rest.at : NULL;
+}
+
+static uint32_t child_index(uint64_t hash, uint32_t depth)
+{
+    return (hash >> (HASH_BITS - SHARD_BITS * (depth + 1))) % SHARD_FANOUT;
+}
+
+static err_t descend(struct view *view, struct inode *directory, uint64_t hash, struct slot *slot)
+{
+    *slot = (struct slot){.directory = directory, .shard = directory, .hash = hash};
+    for (; slot->shard->fields.children; slot->depth++) {
+        if (slot->depth == DEPTH_MAX)
+            return E_CORRUPT;
+        TRY(view_get(view, slot->shard->fields.children + child_index(hash, slot->depth), &slot->shard));
+    }
+    return E_OK;
+}
+
+/* The bytes of the name's entry, or an empty slice where it belongs. */
+static struct slice locate(const struct slot *slot)
+{
+    for (const struct entry *e = NULL; (e = next_entry(slot->shard, e));) {
+        if (e->hash > slot->hash)
+            return (struct slice){e, 0};
+        if (e->hash == slot->hash && e->name_bytes == slot->name.bytes &&
+            !memcmp(e->name, slot->name.at, e->name_bytes))
+            return entry_slice(e);
+    }
+    return (struct slice){(const char *)slot->shard->data.at + slot->shard->data.bytes, 0};
+}
+
+err_t directory_find(struct view *view, struct inode *directory, struct slice name, struct slot *slot)
+{
+    if (name.bytes > NAME_BYTES_MAX)
+        return E_TOO_LONG;
+    TRY(descend(view, directory, checksum(name, directory->value->id) >> (64 - HASH_BITS), slot));
+    slot->name = name;
+    struct slice found = locate(slot);
+    slot->entry = found.bytes ? found.at : NULL;
+    return E_OK;
+}
+
+/* E_NO_ENTRY if the directory itself is gone. */
+err_t directory_find_link(struct view *view, const struct link *link, struct slot *slot)
+{
+    struct inode *directory;
+    err_t err = view_get(view, link->directory, &directory);
+    TRY(err == E_GONE && view->uncached ? E_NO_ENTRY : err);
+    TRY(descend(view, directory, link->name_hash, slot));
+    do
+        slot->entry = next_entry(slot->shard, slot->entry);
+    while (slot->entry && slot->entry->link != link->id);
+    return E_OK;
+}
+
+static err_t create_children(struct fs *fs, const struct slot *slot, uint64_t first)
+{
+    const struct entry *e = next_entry(slot->shard, NULL);
+    for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
+        struct inode child = inode_new(RECORD_SHARD, 0);
+        child.fields.parent = slot->shard->value->id;
+        child.data.at = e;
+        for (; e && child_index(e->hash, slot->depth) == i; e = next_entry(slot->shard, e))
+            child.data.bytes += entry_slice(e).bytes;
+        TRY(inode_create(fs, first + i, &child, NULL));
+    }
+    return E_OK;
+}
+
+err_t directory_make_room(struct view *view, const struct slot *slot)
+{
+    TRY(fs_reserve_ids(view->fs));
+    if (slot->entry || slot->shard->data.bytes <= INLINE_BYTES_MAX)
+        return E_OK;
+    if (slot->depth == DEPTH_MAX)
+        return E_FULL;
+    TRY(view_validate(view));
+    uint64_t first = fs_take_ids(view->fs, SHARD_FANOUT);
+    err_t err = create_children(view->fs, slot, first);
+    if (!err) {
+        slot->shard->fields.children = first;
+        slot->shard->data = NO_BYTES;
+        view_mark_changed(slot->shard);
+        err = view_commit(view);
+    }
+    for (uint32_t i = 0; i < SHARD_FANOUT && !view->committed; i++)
+        reaper_add(view->fs, (struct garbage){GARBAGE_REGISTER, first + i, 0});
+    return err ? err : E_CONFLICT;
+}
+
+/* Merges one set of empty shards into its parent at a time, until the directory is a single register. */
+err_t directory_require_empty(struct view *view, struct inode *directory)
+{
+    struct inode *children[SHARD_FANOUT];
+    if (!directory->fields.children)
+        return directory->data.bytes ? E_NOT_EMPTY : E_OK;
+    for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
+        TRY(view_get(view, directory->fields.children + i, &children[i]));
+        TRY(directory_require_empty(view, children[i]));
+    }
+    for (uint32_t i = 0; i < SHARD_FANOUT; i++)
+        view_delete(children[i]);
+    directory->fields.children = 0;
+    view_mark_changed(directory);
+    TRY(view_commit(view));
+    return E_CONFLICT;
+}
+
+static void replace(struct view *view, const struct slot *slot, struct slice entry)
+{
+    view_splice(view, &slot->shard->data, locate(slot), entry);
+    view_mark_changed(slot->shard);
+    if (slot->shard == slot->directory)
+        inode_mark_modified(slot->directory);
+    else
+        view_touch_later(slot->directory);
+}
+
+struct link directory_set(struct view *view, const struct slot *slot, uint64_t inode, uint32_t kind)
+{
+    struct entry head = {slot->hash, inode, fs_token(view->fs), (uint8_t)kind, (uint8_t)slot->name.bytes};
+    struct buffer *entry = buffer_join(SLICE_OF(head), slot->name);
+    replace(view, slot, buffer_slice(entry));
+    buffer_drop(entry);
+    return (struct link){head.link, slot->directory->value->id, slot->hash};
+}
+
+void directory_remove(struct view *view, const struct slot *slot)
+{
+    replace(view, slot, NO_BYTES);
+}
+
+/* A whole shard fits in one reply, because a listed entry is smaller than a stored one. */
+static err_t list_shard(struct view *view, void *context)
+{
+    struct listing *l = context;
+    struct inode *directory;
+    struct slot slot;
+    l->entries->bytes = 0;
+    l->next = 1ull << HASH_BITS;
+    err_t err = view_get(view, l->directory, &directory);
+    if (err)
+        return err == E_GONE && view->uncached ? E_OK : err;
+    TRY(descend(view, directory, l->position, &slot));
+    for (const struct entry *e = NULL; (e = next_entry(slot.shard, e));) {
+        uint32_t head[2] = {e->kind, e->name_bytes};
+        if (e->hash >= l->position) {
+            array_add(l->entries, SLICE_OF(head));
+            array_add(l->entries, (struct slice){e->name, e->name_bytes});
+            array_grow(l->entries, (l->entries->bytes + 3) & ~3ull);
+        }
+    }
+    l->next = (l->position | ((1ull << (HASH_BITS - SHARD_BITS * slot.depth)) - 1)) + 1;
+    return E_OK;
+}
+
+err_t directory_list(struct fs *fs, uint64_t directory, uint64_t *position, struct array *entries)
+{
+    while (!entries->bytes && !(*position >> HASH_BITS)) {
+        struct listing listing = {directory, *position, 0, entries};
+        TRY(view_run(fs, list_shard, &listing));
+        *position = listing.next;
+    }
+    return E_OK;
+}

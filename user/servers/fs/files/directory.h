@@ -1,0 +1,35 @@
+/* Directories. Entries are ordered by the hash of their name. A full register splits into shards by the next three
+ * bits of the hash, so a directory is a trie whose root is its inode. */
+#pragma once
+
+#include "files/view.h"
+
+#define NAME_BYTES_MAX 255u
+#define SHARD_BITS     3u
+#define SHARD_FANOUT   (1u << SHARD_BITS)
+
+struct PACKED entry {
+    uint64_t hash, inode, link;
+    uint8_t kind, name_bytes;
+    char name[];
+};
+
+/* Where a name is, or would be. */
+struct slot {
+    struct inode *directory, *shard;
+    uint32_t depth;
+    uint64_t hash;
+    struct slice name;
+    const struct entry *entry; /* as found, or NULL */
+};
+
+err_t directory_find(struct view *view, struct inode *directory, struct slice name, struct slot *slot);
+err_t directory_find_link(struct view *view, const struct link *link, struct slot *slot);
+/* Call these two before changing anything else. They may commit a step of their own and return E_CONFLICT. */
+err_t directory_make_room(struct view *view, const struct slot *slot);
+err_t directory_require_empty(struct view *view, struct inode *directory);
+/* Adds or replaces the entry, and returns the link that the inode must get. */
+struct link directory_set(struct view *view, const struct slot *slot, uint64_t inode, uint32_t kind);
+void directory_remove(struct view *view, const struct slot *slot);
+/* Appends entries in the format of file.readdir, from `position` on; none at the end. */
+err_t directory_list(struct fs *fs, uint64_t directory, uint64_t *position, struct array *entries);

@@ -1,0 +1,129 @@
+/* The table of open inodes, and the task that commits writes that nobody syncs. */
+#include "files/file.h"
+
+struct file *file_find(struct fs *fs, uint64_t id)
+{
+    struct file *file = fs->files.open;
+    while (file && file->id != id)
+        file = file->next;
+    return file;
+}
+
+void file_adopt(struct file *file, struct value *value)
+{
+    struct inode inode;
+    if (value->history.version > file->inode.value->history.version && inode_decode(value, &inode) == E_OK) {
+        value_hold(value);
+        value_drop(file->inode.value);
+        file->inode = inode;
+    }
+}
+
+struct file *file_acquire(struct fs *fs, const struct inode *inode)
+{
+    struct file *file = file_find(fs, inode->value->id);
+    if (!file) {
+        file = allocate(sizeof *file);
+        *file = (struct file){.next = fs->files.open, .fs = fs, .id = inode->value->id, .inode = *inode};
+        value_hold(inode->value);
+        fs->files.open = file;
+    }
+    file->refs++;
+    mutex_lock(&file->mutex);
+    file_adopt(file, inode->value);
+    file->refreshed_at = host_now();
+    mutex_unlock(&file->mutex);
+    return file;
+}
+
+/* A file with work left stays for the write-back task. */
+void file_put(struct file *file)
+{
+    if (--file->refs || file->commit_at || file->locks_unpublished)
+        return;
+    struct file **link = &file->fs->files.open;
+    while (*link != file)
+        link = &(*link)->next;
+    *link = file->next;
+    value_drop(file->inode.value);
+    array_free(&file->locks);
+    release(file);
+}
+
+err_t file_refresh(struct file *file)
+{
+    struct inode inode;
+    err_t err = inode_read(file->fs, file->id, &inode);
+    TRY(err == E_GONE ? E_NO_ENTRY : err);
+    value_drop(file->inode.value);
+    file->inode = inode;
+    file->refreshed_at = host_now();
+    return E_OK;
+}
+
+uint64_t file_size(const struct file *file, const struct inode *committed)
+{
+    return max64(committed->fields.bytes + file->appended.bytes, file->end);
+}
+
+err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context)
+{
+    struct retry retry = retry_for(CONTENTION_PATIENCE);
+    for (;;) {
+        err_t err = attempt(file, context);
+        if (!err || err == E_IO || err == E_FULL)
+            return err;
+        uint64_t version = file->inode.value->history.version;
+        if (err == E_AGAIN && retry.attempts)
+            return err;
+        if (!retry_again(&retry))
+            return E_IO;
+        TRY(file_refresh(file));
+        if (err != E_CONFLICT && version == file->inode.value->history.version)
+            return err == E_NOT_FOUND ? E_IO : err;
+    }
+}
+
+err_t file_swap(struct file *file, const struct inode *next, uint32_t flags)
+{
+    struct value *written;
+    TRY(inode_swap(file->fs, next, flags, &written));
+    file_adopt(file, written);
+    file->refreshed_at = host_now();
+    value_drop(written);
+    return E_OK;
+}
+
+static void write_back(struct file *file)
+{
+    mutex_lock(&file->mutex);
+    if (file->commit_at && file->commit_at <= host_now())
+        file_commit(file);
+    if (file->locks_unpublished)
+        locks_release(file, 0);
+    mutex_unlock(&file->mutex);
+}
+
+static bool has_work(const struct fs *fs)
+{
+    const struct file *file = fs->files.open;
+    while (file && !file->commit_at && !file->locks_unpublished)
+        file = file->next;
+    return file != NULL;
+}
+
+void write_back_task(struct fs *fs)
+{
+    for (;;) {
+        while (!has_work(fs))
+            host_wait(&fs->files.dirtied, DEADLINE_NEVER);
+        pause_for(SECOND / 2);
+        for (struct file *file = fs->files.open, *next; file; file = next) {
+            file->refs++;
+            if (!file->mutex.held)
+                write_back(file);
+            next = file->next;
+            file_put(file);
+        }
+    }
+}

@@ -1,0 +1,73 @@
+/* An inode that is open on this node, with its uncommitted writes and its locks. All openers on a node share it.
+ * Except where noted, the caller holds file->mutex. */
+#pragma once
+
+#include "files/tree.h"
+
+struct byte_range {
+    uint32_t start, end;
+};
+
+/* Uncommitted writes to one chunk-sized block. Only the written ranges replace the committed data, so nodes can write
+ * different parts of one block. */
+struct block {
+    uint64_t index;
+    uint64_t chunk; /* not 0: the whole block was uploaded under this id, and `data` is empty */
+    struct array data, ranges;
+};
+
+struct file {
+    struct file *next;
+    struct fs *fs;
+    uint64_t id;
+    uint32_t refs;
+    struct mutex mutex;
+    struct inode inode;
+    uint64_t refreshed_at;
+
+    uint64_t commit_at;    /* 0: nothing to commit */
+    struct array blocks;   /* ordered by index */
+    uint64_t end;          /* of the data in `blocks` */
+    struct array appended; /* goes wherever the file ends at commit time; excludes `blocks` */
+    size_t buffered_bytes;
+    struct fence fence;
+    struct uploads uploads;
+    bool uploaded;
+    uint32_t upload_generation; /* of the first uploaded block */
+    uint32_t failures;          /* commits that lost writes */
+    err_t last_failure;
+
+    struct array locks;     /* struct range_lock: those of this node */
+    bool locks_unpublished; /* the inode may list others for this node */
+};
+
+/* file.c. The first three need no mutex. */
+struct file *file_find(struct fs *fs, uint64_t id);
+struct file *file_acquire(struct fs *fs, const struct inode *inode);
+void file_put(struct file *file);
+void file_adopt(struct file *file, struct value *value); /* if it is newer */
+err_t file_refresh(struct file *file);
+uint64_t file_size(const struct file *file, const struct inode *committed);
+/* Repeats `attempt` with a fresh inode for as long as its failure could come from a stale one. */
+err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context);
+err_t file_swap(struct file *file, const struct inode *next, uint32_t flags);
+void write_back_task(struct fs *fs);
+
+/* blocks.c */
+struct block *blocks_get(struct file *file, uint64_t index);
+/* With `upload`, completed blocks are sent to their replicas at once. */
+err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload);
+err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
+void blocks_clear(struct file *file, bool delete_uploaded);
+
+/* commit.c. `offset` FILE_OFFSET_OWN appends. */
+err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence);
+err_t file_commit(struct file *file);
+err_t file_resize(struct file *file, uint64_t bytes, struct fence fence);
+
+/* locks.c. E_AGAIN if another lock conflicts. */
+err_t locks_set(struct file *file, struct range_lock lock);
+err_t locks_test(struct file *file, struct range_lock *lock); /* replaces it with a conflicting one, or FILE_UNLOCKED */
+void locks_release(struct file *file, uint64_t opener);
+/* Another node removed this node's locks from the inode, because its lease had ended. */
+bool locks_lost(const struct file *file);

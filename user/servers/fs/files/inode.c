@@ -1,0 +1,111 @@
+/* Encodes and decodes inodes. */
+#include "files/inode.h"
+#include "files/tree.h"
+
+#define PARTS (sizeof((struct inode *)0)->parts / sizeof(struct slice))
+
+struct inode inode_new(uint32_t type, uint32_t mode)
+{
+    struct inode inode = {.fields = {.header = {RECORD_VERSION, (uint8_t)type}, .mode = mode & 07777}};
+    for (size_t i = 0; i < PARTS; i++)
+        inode.parts[i] = NO_BYTES;
+    return inode;
+}
+
+err_t inode_decode(struct value *value, struct inode *inode)
+{
+    *inode = inode_new(FILE_DIRECTORY, 0777);
+    inode->value = value;
+    if (!value->payload.bytes) /* these two exist before their first change */
+        return value->id == ROOT_INODE || value->id == RENAME_REGISTER ? E_OK : E_GONE;
+    if (record_type(value) == RECORD_NONE || record_type(value) > RECORD_SHARD)
+        return E_NOT_SUPPORTED;
+    if (!slice_get(value->payload, &inode->fields, sizeof inode->fields))
+        return E_CORRUPT;
+    struct slice rest = slice_from(value->payload, sizeof inode->fields);
+    for (size_t i = 0; i < PARTS; i++) {
+        uint16_t bytes;
+        if (!slice_get(rest, &bytes, sizeof bytes) || rest.bytes - sizeof bytes < bytes)
+            return E_CORRUPT;
+        inode->parts[i] = (struct slice){slice_from(rest, sizeof bytes).at, bytes};
+        rest = slice_from(rest, sizeof bytes + bytes);
+    }
+    return inode->fields.level <= TREE_LEVEL_MAX ? E_OK : E_CORRUPT;
+}
+
+struct buffer *inode_encode(const struct inode *inode)
+{
+    struct array parts = {0};
+    if (inode->fields.header.type == RECORD_NONE)
+        return NULL;
+    for (size_t i = 0; i < PARTS; i++) {
+        ASSERT(inode->parts[i].bytes <= UINT16_MAX);
+        uint16_t bytes = (uint16_t)inode->parts[i].bytes;
+        array_add(&parts, SLICE_OF(bytes));
+        array_add(&parts, inode->parts[i]);
+    }
+    struct buffer *encoded = buffer_join(SLICE_OF(inode->fields), array_slice(&parts));
+    array_free(&parts);
+    return encoded;
+}
+
+err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode)
+{
+    struct value *value;
+    inode->value = NULL;
+    TRY(record_read(fs, id, &value));
+    err_t err = inode_decode(value, inode);
+    if (err) {
+        value_drop(value);
+        inode->value = NULL;
+    }
+    return err;
+}
+
+err_t inode_swap(struct fs *fs, const struct inode *inode, uint32_t flags, struct value **result)
+{
+    struct buffer *encoded = inode_encode(inode);
+    err_t err = register_swap(fs, inode->value, buffer_slice(encoded), flags, result);
+    buffer_drop(encoded);
+    return err;
+}
+
+err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct value **result)
+{
+    struct buffer *encoded = inode_encode(inode);
+    err_t err = register_create(fs, id, buffer_slice(encoded), SWAP_GROWTH, result);
+    buffer_drop(encoded);
+    return err;
+}
+
+void inode_mark_modified(struct inode *inode)
+{
+    inode->fields.modified_ns = inode->fields.changed_ns = host_calendar_time();
+}
+
+const struct link *inode_find_link(const struct inode *inode, uint64_t link)
+{
+    EACH (const struct link, candidate, inode->links) {
+        if (candidate->id == link)
+            return candidate;
+    }
+    return NULL;
+}
+
+struct file_attributes inode_attributes(const struct inode *inode)
+{
+    const struct inode_fields *f = &inode->fields;
+    return (struct file_attributes){
+        .kind = f->header.type,
+        .mode = f->mode,
+        .links = f->header.type == FILE_DIRECTORY ? 1 : (uint32_t)(inode->links.bytes / sizeof(struct link)),
+        .user = f->user,
+        .group = f->group,
+        .device = FILE_DEVICE_DATA,
+        .inode = inode->value->id,
+        .bytes = f->bytes,
+        .allocated_bytes = inode->data.bytes + min64(f->chunks * CHUNK_BYTES, f->bytes),
+        .accessed_ns = f->accessed_ns,
+        .modified_ns = f->modified_ns,
+        .changed_ns = f->changed_ns};
+}

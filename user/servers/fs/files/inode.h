@@ -1,0 +1,65 @@
+/* Inodes and directory shards, which share one format. */
+#pragma once
+
+#include "files/record.h"
+
+#include <abi/file.h>
+
+#define INLINE_BYTES_MAX 3000u /* of file data or directory entries in the register itself */
+
+struct PACKED inode_fields {
+    struct record_header header;
+    uint8_t level; /* of the chunks in `roots` */
+    uint16_t mode;
+    uint32_t user, group;
+    uint32_t generation; /* chunks written for an earlier one can no longer be committed */
+    uint64_t bytes, chunks;
+    uint64_t accessed_ns, modified_ns, changed_ns;
+    uint64_t parent;   /* of a shard */
+    uint64_t children; /* of a split directory or shard: the first of consecutive ids */
+};
+
+/* Leads back to a directory entry, so that garbage collection can check an inode by itself. */
+struct PACKED link {
+    uint64_t id, directory, name_hash;
+};
+
+struct PACKED range_lock {
+    uint64_t server; /* its incarnation */
+    uint64_t owner;  /* a process id, or FILE_LOCK_FLOCK */
+    uint64_t opener;
+    uint64_t first, last;
+    uint8_t type; /* enum file_lock_type */
+};
+
+/* The highest fencing token of a cluster lock under which the file was written. */
+struct PACKED fence {
+    uint64_t lock, token;
+};
+
+/* Stored as the fields, then each part as a 16-bit length and its bytes. */
+struct inode {
+    struct value *value; /* from which it was decoded */
+    struct inode_fields fields;
+    union {
+        struct {
+            struct slice links, locks, fences;
+            struct slice roots; /* chunk ids; 0 is a hole */
+            struct slice data;  /* a small file, a link's target, or directory entries */
+        };
+        struct slice parts[5];
+    };
+};
+
+struct inode inode_new(uint32_t type, uint32_t mode);
+/* Borrows from `value`. E_GONE if the inode does not exist. */
+err_t inode_decode(struct value *value, struct inode *inode);
+struct buffer *inode_encode(const struct inode *inode); /* NULL if its type is RECORD_NONE */
+/* On success the caller drops inode->value. */
+err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode);
+/* Replaces inode->value in its register. */
+err_t inode_swap(struct fs *fs, const struct inode *inode, uint32_t flags, struct value **result);
+err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct value **result);
+void inode_mark_modified(struct inode *inode);
+const struct link *inode_find_link(const struct inode *inode, uint64_t link);
+struct file_attributes inode_attributes(const struct inode *inode);

@@ -1,0 +1,225 @@
+/* Open file descriptions: access checks, positions and error reporting. */
+#include "files/opener.h"
+#include "files/paths.h"
+
+#define SIZE_LIFETIME (SECOND / 2) /* for which an open file trusts the size that it knows */
+
+enum whence { FROM_START, FROM_POSITION, FROM_END };
+
+struct read_request {
+    uint64_t offset;
+    void *to;
+    uint32_t bytes, count;
+};
+
+struct change_request {
+    uint32_t which;
+    const struct file_attributes *values;
+};
+
+static struct file *enter(struct opener *o)
+{
+    struct value *cached;
+    mutex_lock(&o->file->mutex);
+    if ((cached = register_cached(o->file->fs, o->file->id))) /* link and rename bypass the open file */
+        file_adopt(o->file, cached);
+    value_drop(cached);
+    return o->file;
+}
+
+static err_t leave(struct opener *o, err_t err)
+{
+    mutex_unlock(&o->file->mutex);
+    return err;
+}
+
+static err_t check_access(const struct opener *o, uint32_t needed)
+{
+    return o->file->inode.fields.header.type == FILE_DIRECTORY ? E_IS_DIRECTORY : o->flags & needed ? E_OK : E_ACCESS;
+}
+
+static err_t check_kind(uint32_t kind, uint32_t flags)
+{
+    if (kind == FILE_SYMLINK && !(flags & OPEN_LINK_ITSELF))
+        return E_SYMLINK;
+    if (kind == FILE_DIRECTORY)
+        return flags & (OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE) ? E_IS_DIRECTORY : E_OK;
+    return flags & OPEN_DIRECTORY ? E_NOT_DIRECTORY : E_OK;
+}
+
+err_t opener_open(struct fs *fs, const char *path, uint32_t flags, uint32_t mode, struct fence fence, struct opener *o)
+{
+    struct inode inode = {0};
+    bool creates = flags & OPEN_CREATE && !(flags & OPEN_DIRECTORY);
+    err_t err = creates ? path_create(fs, path, FILE_REGULAR, mode, NO_BYTES, &inode) : path_lookup(fs, path, &inode);
+    bool created = creates && !err;
+    if (!err || (err == E_EXISTS && !(flags & OPEN_EXCLUSIVE)))
+        err = check_kind(inode.fields.header.type, flags);
+    struct file *file = err ? NULL : file_acquire(fs, &inode);
+    value_drop(inode.value);
+    TRY(err);
+    *o = (struct opener){file, fs_token(fs), 0, flags, file->failures, file->failures};
+    if (flags & OPEN_TRUNCATE && flags & OPEN_WRITE && !created && (err = opener_truncate(o, 0, fence)))
+        file_put(file);
+    return err;
+}
+
+err_t opener_close(struct opener *o)
+{
+    err_t err = o->flags & OPEN_WRITE ? opener_sync(o) : E_OK;
+    locks_release(enter(o), o->id);
+    leave(o, E_OK);
+    file_put(o->file);
+    return err;
+}
+
+/* Lets `tail -f` follow a writer on another node. A deleted inode keeps its last size. */
+static err_t refresh_size(struct file *file)
+{
+    err_t err = host_now() - file->refreshed_at > SIZE_LIFETIME ? file_refresh(file) : E_OK;
+    return err == E_NO_ENTRY ? E_OK : err;
+}
+
+static err_t try_read(struct file *file, void *context)
+{
+    struct read_request *r = context;
+    if (r->offset >= file_size(file, &file->inode))
+        TRY(refresh_size(file));
+    if (locks_lost(file))
+        return E_STALE_FENCE;
+    uint64_t size = file_size(file, &file->inode);
+    r->count = r->offset < size ? (uint32_t)min64(r->bytes, size - r->offset) : 0;
+    return blocks_read(file, r->offset, r->to, r->count);
+}
+
+err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count)
+{
+    TRY(check_access(o, OPEN_READ));
+    struct file *file = enter(o);
+    if (file->appended.bytes)
+        file_commit(file);
+    struct read_request r = {offset == FILE_OFFSET_OWN ? o->position : offset, to, bytes, 0};
+    err_t err = file_retry(file, try_read, &r);
+    if (!err && offset == FILE_OFFSET_OWN)
+        o->position += r.count;
+    *count = r.count;
+    return leave(o, err);
+}
+
+static err_t untold_failure(const struct file *file, uint32_t *told)
+{
+    bool untold = *told != file->failures;
+    *told = file->failures;
+    return untold ? file->last_failure : E_OK;
+}
+
+err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct fence fence)
+{
+    TRY(check_access(o, OPEN_WRITE));
+    struct file *file = enter(o);
+    bool own = offset == FILE_OFFSET_OWN, appends = own && o->flags & OPEN_APPEND;
+    err_t err = untold_failure(file, &o->failures_told_to_write);
+    if (err || !data.bytes)
+        return leave(o, err);
+    err = file_buffer_write(file, own && !appends ? o->position : offset, data, fence);
+    if (err)
+        o->failures_told_to_write = file->failures;
+    else if (own)
+        o->position = appends ? file_size(file, &file->inode) : o->position + data.bytes;
+    return leave(o, err);
+}
+
+err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
+{
+    struct file *file = enter(o);
+    err_t err = whence > FROM_END ? E_INVALID : whence == FROM_END ? refresh_size(file) : E_OK;
+    uint64_t base = whence == FROM_END ? file_size(file, &file->inode) : whence == FROM_POSITION ? o->position : 0;
+    if (!err && base + (uint64_t)offset > INT64_MAX)
+        err = E_INVALID;
+    if (!err)
+        o->position = base + (uint64_t)offset;
+    return leave(o, err);
+}
+
+err_t opener_truncate(struct opener *o, uint64_t bytes, struct fence fence)
+{
+    TRY(check_access(o, OPEN_WRITE));
+    return leave(o, file_resize(enter(o), bytes, fence));
+}
+
+err_t opener_sync(struct opener *o)
+{
+    file_commit(enter(o));
+    o->failures_told_to_write = o->file->failures;
+    return leave(o, untold_failure(o->file, &o->failures_told_to_sync));
+}
+
+static struct file_attributes with_uncommitted(const struct file *file, const struct inode *inode)
+{
+    struct file_attributes attributes = inode_attributes(inode);
+    if (file && file->commit_at) {
+        attributes.bytes = max64(attributes.bytes, file_size(file, &file->inode));
+        attributes.modified_ns = attributes.changed_ns = host_calendar_time();
+    }
+    return attributes;
+}
+
+err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
+{
+    err_t err = refresh_size(enter(o));
+    *attributes = with_uncommitted(o->file, &o->file->inode);
+    return leave(o, err);
+}
+
+err_t path_describe(struct fs *fs, const char *path, struct file_attributes *attributes)
+{
+    struct inode inode;
+    TRY(path_lookup(fs, path, &inode));
+    const struct file *file = file_find(fs, inode.value->id);
+    bool overtaken = file && file->inode.value->history.version > inode.value->history.version;
+    *attributes = with_uncommitted(file, overtaken ? &file->inode : &inode);
+    value_drop(inode.value);
+    return E_OK;
+}
+
+static err_t try_change(struct file *file, void *context)
+{
+    const struct change_request *r = context;
+    struct inode next = file->inode;
+    if (r->which & CHANGE_MODE)
+        next.fields.mode = r->values->mode & 07777;
+    if (r->which & CHANGE_USER)
+        next.fields.user = r->values->user;
+    if (r->which & CHANGE_GROUP)
+        next.fields.group = r->values->group;
+    if (r->which & CHANGE_ACCESSED)
+        next.fields.accessed_ns = r->values->accessed_ns;
+    if (r->which & CHANGE_MODIFIED)
+        next.fields.modified_ns = r->values->modified_ns;
+    next.fields.changed_ns = host_calendar_time();
+    return file_swap(file, &next, 0);
+}
+
+err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values)
+{
+    struct file *file = enter(o);
+    if (which & CHANGE_MODIFIED) /* a later commit would overwrite the time */
+        file_commit(file);
+    return leave(o, file_retry(file, try_change, &(struct change_request){which, values}));
+}
+
+err_t opener_lock(struct opener *o, struct range_lock *lock, bool test_only)
+{
+    if (lock->type > FILE_LOCK_EXCLUSIVE || lock->first > lock->last)
+        return E_INVALID;
+    struct file *file = enter(o);
+    lock->server = file->fs->incarnation;
+    lock->opener = o->id;
+    err_t err = test_only ? locks_test(file, lock) : locks_set(file, *lock);
+    if (err == E_AGAIN && lock->owner == FILE_LOCK_FLOCK) { /* as on Linux, so that two upgrades cannot deadlock */
+        struct range_lock unlock = *lock;
+        unlock.type = FILE_UNLOCKED;
+        locks_set(file, unlock);
+    }
+    return leave(o, err);
+}

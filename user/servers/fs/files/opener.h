@@ -1,0 +1,27 @@
+/* An open file description: the operations of file.msg. `offset` may be FILE_OFFSET_OWN. */
+#pragma once
+
+#include "files/file.h"
+
+#define OPEN_LINK_ITSELF (1u << 31)
+
+struct opener {
+    struct file *file;
+    uint64_t id, position;
+    uint32_t flags; /* enum open_flags */
+    uint32_t failures_told_to_write, failures_told_to_sync;
+};
+
+err_t opener_open(struct fs *fs, const char *path, uint32_t flags, uint32_t mode, struct fence fence, struct opener *o);
+err_t opener_close(struct opener *o);
+err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count);
+err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct fence fence);
+err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence);
+err_t opener_truncate(struct opener *o, uint64_t bytes, struct fence fence);
+err_t opener_sync(struct opener *o);
+err_t opener_attributes(struct opener *o, struct file_attributes *attributes);
+err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values);
+/* Never waits for another holder. With `test_only`, behaves as locks_test. */
+err_t opener_lock(struct opener *o, struct range_lock *lock, bool test_only);
+/* Includes this node's uncommitted writes. */
+err_t path_describe(struct fs *fs, const char *path, struct file_attributes *attributes);

@@ -1,0 +1,269 @@
+/* Operations on names. An inode gets a link before, or together with, its directory entry, and loses it afterwards.
+ * A crash can therefore leave a link without an entry, which garbage collection removes, but never the reverse. */
+#include "files/paths.h"
+#include "files/directory.h"
+#include "files/file.h"
+#include "heal/heal.h"
+
+#define LINKS_MAX   1000u
+#define NESTING_MAX 4096u
+
+struct path_request {
+    const char *path, *to;
+    bool directory;
+    struct inode prototype;
+    struct value *found;
+    struct garbage unlinked; /* a link whose entry was removed */
+    bool unlink_visible;     /* somebody can still see that inode's link count */
+};
+
+struct ancestry {
+    uint64_t directory;
+    struct array *path;
+};
+
+static struct slice next_name(const char **path)
+{
+    *path += strspn(*path, "/");
+    struct slice name = {*path, strcspn(*path, "/")};
+    *path += name.bytes;
+    return name;
+}
+
+/* The root gets an entry, but no shard. */
+static err_t walk(struct view *view, const char *path, struct slot *slot)
+{
+    static const struct entry root = {.inode = ROOT_INODE, .kind = FILE_DIRECTORY};
+    *slot = (struct slot){.entry = &root};
+    for (struct slice name; (name = next_name(&path)).bytes;) {
+        struct inode *directory;
+        if (!slot->entry)
+            return E_NO_ENTRY;
+        if (slot->entry->kind != FILE_DIRECTORY)
+            return slot->entry->kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
+        if (name.bytes <= 2 && !memcmp(name.at, "..", name.bytes))
+            return E_INVALID; /* libc resolves "." and ".." */
+        TRY(view_get(view, slot->entry->inode, &directory));
+        TRY(directory_find(view, directory, name, slot));
+    }
+    return E_OK;
+}
+
+static err_t inode_at(struct view *view, const struct slot *slot, struct inode **inode)
+{
+    return slot->entry ? view_get(view, slot->entry->inode, inode) : E_NO_ENTRY;
+}
+
+static err_t lookup_step(struct view *view, void *context)
+{
+    struct path_request *r = context;
+    struct slot slot;
+    struct inode *inode;
+    TRY(walk(view, r->path, &slot));
+    TRY(inode_at(view, &slot, &inode));
+    TRY(view_validate(view));
+    r->found = value_hold(inode->value);
+    return E_OK;
+}
+
+/* The inode is written after the shard was read. Garbage collection relies on that order: it changes the shard before
+ * it deletes an inode that has no entry, which makes this commit fail. */
+static err_t create_step(struct view *view, void *context)
+{
+    struct path_request *r = context;
+    struct slot slot;
+    struct value *created = NULL;
+    TRY(walk(view, r->path, &slot));
+    if (slot.entry) {
+        TRY(lookup_step(view, r));
+        return E_EXISTS;
+    }
+    TRY(directory_make_room(view, &slot));
+    uint64_t id = fs_take_ids(view->fs, 1);
+    struct inode inode = r->prototype;
+    struct link link = directory_set(view, &slot, id, inode.fields.header.type);
+    inode.links = SLICE_OF(link);
+    TRY(view_validate(view));
+    err_t err = inode_create(view->fs, id, &inode, &created);
+    if (!err)
+        err = view_commit(view);
+    if (!view->committed)
+        reaper_add(view->fs, (struct garbage){GARBAGE_REGISTER, id, 0});
+    r->found = err ? NULL : value_hold(created);
+    value_drop(created);
+    return err;
+}
+
+/* Prepares the removal of the inode that the slot names. An entry whose inode was lost can still be removed. */
+static err_t detach(struct view *view, const struct slot *slot, bool directory, struct path_request *r)
+{
+    struct inode *inode;
+    if ((slot->entry->kind == FILE_DIRECTORY) != directory)
+        return directory ? E_NOT_DIRECTORY : E_IS_DIRECTORY;
+    if (!slot->shard)
+        return E_BUSY;
+    err_t err = inode_at(view, slot, &inode);
+    if (err)
+        return err == E_GONE && view->uncached ? E_OK : err;
+    if (directory) {
+        TRY(directory_require_empty(view, inode));
+        view_delete(inode);
+    } else {
+        r->unlinked = (struct garbage){GARBAGE_LINK, slot->entry->inode, slot->entry->link};
+        r->unlink_visible = inode->links.bytes > sizeof(struct link) || file_find(view->fs, slot->entry->inode);
+    }
+    return E_OK;
+}
+
+static err_t remove_step(struct view *view, void *context)
+{
+    struct path_request *r = context;
+    struct slot slot;
+    r->unlinked.id = 0;
+    TRY(walk(view, r->path, &slot));
+    TRY(slot.entry ? detach(view, &slot, r->directory, r) : E_NO_ENTRY);
+    directory_remove(view, &slot);
+    return view_commit(view);
+}
+
+/* Gives the inode an entry, in place of the link `replaced` unless that is NULL, and commits. */
+static err_t attach(struct view *view, const struct slot *slot, struct inode *inode, const struct link *replaced)
+{
+    struct link link = directory_set(view, slot, inode->value->id, inode->fields.header.type);
+    view_splice(view, &inode->links, replaced ? SLICE_OF(*replaced) : (struct slice){inode->links.at, 0},
+                SLICE_OF(link));
+    inode->fields.changed_ns = host_calendar_time();
+    view_mark_changed(inode);
+    return view_commit(view);
+}
+
+static err_t link_step(struct view *view, void *context)
+{
+    const struct path_request *r = context;
+    struct slot from, to;
+    struct inode *inode;
+    TRY(walk(view, r->path, &from));
+    TRY(inode_at(view, &from, &inode));
+    TRY(walk(view, r->to, &to));
+    if (to.entry)
+        return E_EXISTS;
+    if (from.entry->kind == FILE_DIRECTORY)
+        return E_NOT_PERMITTED;
+    if (inode->links.bytes >= LINKS_MAX * sizeof(struct link))
+        return E_FULL;
+    TRY(directory_make_room(view, &to));
+    return attach(view, &to, inode, NULL);
+}
+
+static err_t reject_cycle(struct view *view, const struct inode *moved, struct inode *ancestor)
+{
+    for (uint32_t depth = 0; ancestor->links.bytes; depth++) {
+        if (ancestor == moved)
+            return E_INVALID;
+        if (depth == NESTING_MAX)
+            return E_CONFLICT;
+        TRY(view_get(view, ((const struct link *)ancestor->links.at)->directory, &ancestor));
+    }
+    return E_OK;
+}
+
+/* Moves of directories all change RENAME_REGISTER, having read it before the paths. Two concurrent ones therefore
+ * cannot form a cycle. */
+static err_t rename_step(struct view *view, void *context)
+{
+    struct path_request *r = context;
+    struct slot from, to;
+    struct inode *inode, *order = NULL;
+    r->unlinked.id = 0;
+    if (r->directory)
+        TRY(view_get(view, RENAME_REGISTER, &order));
+    TRY(walk(view, r->path, &from));
+    TRY(walk(view, r->to, &to));
+    TRY(inode_at(view, &from, &inode));
+    if (!from.shard || !to.shard)
+        return E_BUSY;
+    if (to.entry && to.entry->inode == from.entry->inode)
+        return E_OK;
+    r->directory = from.entry->kind == FILE_DIRECTORY && from.directory != to.directory;
+    if (r->directory)
+        TRY(order && view->uncached ? reject_cycle(view, inode, to.directory) : E_CONFLICT);
+    TRY(directory_make_room(view, &to));
+    if (to.entry)
+        TRY(detach(view, &to, from.entry->kind == FILE_DIRECTORY, r));
+    if (order)
+        view_mark_changed(order);
+    directory_remove(view, &from);
+    return attach(view, &to, inode, inode_find_link(inode, from.entry->link));
+}
+
+static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct path_request *r, struct inode *inode)
+{
+    err_t err = view_run(fs, step, r);
+    if (r->found && inode)
+        inode_decode(r->found, inode);
+    else
+        value_drop(r->found);
+    if (!err && r->unlinked.id) {
+        if (r->unlink_visible)
+            reaper_drop_link(fs, r->unlinked, true);
+        reaper_add(fs, r->unlinked);
+        reaper_throttle(fs);
+    }
+    return err;
+}
+
+err_t path_lookup(struct fs *fs, const char *path, struct inode *inode)
+{
+    return run(fs, lookup_step, &(struct path_request){.path = path}, inode);
+}
+
+err_t path_create(struct fs *fs, const char *path, uint32_t kind, uint32_t mode, struct slice data, struct inode *inode)
+{
+    struct path_request r = {.path = path, .prototype = inode_new(kind, mode)};
+    inode_mark_modified(&r.prototype);
+    r.prototype.fields.accessed_ns = r.prototype.fields.modified_ns;
+    r.prototype.fields.bytes = data.bytes;
+    r.prototype.data = data;
+    err_t err = run(fs, create_step, &r, inode);
+    if (err != E_FULL)
+        return err;
+    reaper_flush(fs);
+    return run(fs, create_step, &r, inode);
+}
+
+err_t path_remove(struct fs *fs, const char *path, bool directory)
+{
+    return run(fs, remove_step, &(struct path_request){.path = path, .directory = directory}, NULL);
+}
+
+err_t path_link(struct fs *fs, const char *from, const char *to)
+{
+    return run(fs, link_step, &(struct path_request){.path = from, .to = to}, NULL);
+}
+
+err_t path_rename(struct fs *fs, const char *from, const char *to)
+{
+    return run(fs, rename_step, &(struct path_request){.path = from, .to = to}, NULL);
+}
+
+static err_t ancestry_step(struct view *view, void *context)
+{
+    const struct ancestry *a = context;
+    struct slot slot;
+    a->path->bytes = 0;
+    err_t err = view_get(view, a->directory, &slot.directory);
+    TRY(err == E_GONE && view->uncached ? E_NO_ENTRY : err);
+    while (slot.directory->links.bytes) {
+        TRY(directory_find_link(view, slot.directory->links.at, &slot));
+        if (!slot.entry || a->path->bytes > NESTING_MAX)
+            return slot.entry ? E_TOO_LONG : E_GONE;
+        array_insert(a->path, 0, (struct slice){slot.entry->name, slot.entry->name_bytes});
+        array_insert(a->path, 0, (struct slice){"/", 1});
+    }
+    return E_OK;
+}
+
+err_t path_of_directory(struct fs *fs, uint64_t directory, struct array *path)
+{
+    return view_run(fs, ancestry_step, &(struct ancestry){directory, path});
+}

@@ -1,0 +1,27 @@
+/* What registers hold, and atomic changes to several of them. */
+#pragma once
+
+#include "quorum/register.h"
+
+#define RECORD_VERSION 1u
+
+/* An inode has its enum file_kind as its type. */
+enum record_type { RECORD_NONE = 0, RECORD_SHARD = 16, RECORD_INTENT, RECORD_TRANSACTION, RECORD_COUNTER };
+
+struct PACKED record_header {
+    uint8_t version, type;
+};
+
+struct record_write {
+    struct value *expected;
+    struct buffer *payload; /* NULL deletes */
+};
+
+/* RECORD_NONE also for an unknown version. */
+uint32_t record_type(const struct value *value);
+/* As register_read, but never returns an intent. */
+err_t record_read(struct fs *fs, uint64_t id, struct value **value);
+/* Makes all writes, or none (E_CONFLICT). Needs reserved ids. */
+err_t records_swap(struct fs *fs, struct slice writes);
+/* Finishes or aborts a transaction whose server may have died. */
+err_t transaction_recover(struct fs *fs, const struct value *transaction);

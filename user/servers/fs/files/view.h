@@ -1,0 +1,27 @@
+/* An optimistic attempt at a name-space operation. It works on cached inodes and has them all validated in one round
+ * trip, so the depth of a path adds no latency. If one was stale, the operation runs again without the cache. */
+#pragma once
+
+#include "files/inode.h"
+
+struct view {
+    struct fs *fs;
+    bool uncached, committed;
+    struct view_item *items;
+    struct array buffers;
+};
+
+/* Repeats the operation while it ends in E_CONFLICT, or rests on stale inodes. */
+err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context);
+
+/* The same id gives the same object, which the operation may change. It lives as long as the attempt. */
+err_t view_get(struct view *view, uint64_t id, struct inode **inode);
+void view_mark_changed(struct inode *inode);
+void view_delete(struct inode *inode);
+/* Updates the inode's times after the commit, at most once a second and not atomically. */
+void view_touch_later(struct inode *inode);
+/* Replaces `removed`, which lies in `part`, with `inserted`. */
+void view_splice(struct view *view, struct slice *part, struct slice removed, struct slice inserted);
+err_t view_validate(struct view *view);
+/* Writes all changed inodes atomically. */
+err_t view_commit(struct view *view);

@@ -1,0 +1,101 @@
+/* Start-up, ids, and the waiting primitives that tasks share. */
+#include "files/file.h"
+#include "heal/heal.h"
+
+#define ID_RANGE_BITS    32
+#define IDS_RESERVED     (1u << 24)
+#define RANGES_PER_EPOCH 1024ull
+
+struct PACKED id_ranges {
+    struct record_header header;
+    uint64_t last;
+};
+
+void fs_init(struct fs *fs, uint32_t node, const char *domain)
+{
+    fs->node = node;
+    fs->incarnation = host_random() | 1;
+    fs->last_token = host_random() >> 2;
+    if (domain)
+        strncpy(fs->domain, domain, sizeof fs->domain - 1);
+}
+
+void fs_start_tasks(struct fs *fs)
+{
+    host_spawn(fs, manager_task);
+    host_spawn(fs, sweep_task);
+    host_spawn(fs, reaper_task);
+    host_spawn(fs, write_back_task);
+}
+
+uint64_t fs_token(struct fs *fs)
+{
+    return ++fs->last_token;
+}
+
+/* The epoch is a lower bound, which keeps ids unique even if the register was lost with abandoned stores. */
+static err_t claim_id_range(struct fs *fs)
+{
+    struct value *value;
+    struct id_ranges ranges = {{RECORD_VERSION, RECORD_COUNTER}, 0};
+    TRY(register_read(fs, ID_RANGES_REGISTER, &value));
+    slice_get(value->payload, &ranges, sizeof ranges);
+    ranges.last = max64(ranges.last + 1, fs->ring->epoch * RANGES_PER_EPOCH);
+    err_t err = register_swap(fs, value, SLICE_OF(ranges), 0, NULL);
+    value_drop(value);
+    if (!err) {
+        fs->ids.next = ranges.last << ID_RANGE_BITS;
+        fs->ids.end = (ranges.last + 1) << ID_RANGE_BITS;
+    }
+    return err;
+}
+
+err_t fs_reserve_ids(struct fs *fs)
+{
+    struct retry retry = retry_for(CONTENTION_PATIENCE);
+    while (fs->ids.end - fs->ids.next < IDS_RESERVED) {
+        err_t err = claim_id_range(fs);
+        if (err && (err != E_CONFLICT || !retry_again(&retry)))
+            return E_IO;
+    }
+    return E_OK;
+}
+
+uint64_t fs_take_ids(struct fs *fs, uint32_t count)
+{
+    ASSERT(fs->ids.end - fs->ids.next >= count);
+    fs->ids.next += count;
+    return fs->ids.next - count;
+}
+
+void mutex_lock(struct mutex *mutex)
+{
+    while (mutex->held)
+        host_wait(&mutex->released, DEADLINE_NEVER);
+    mutex->held = true;
+}
+
+void mutex_unlock(struct mutex *mutex)
+{
+    ASSERT(mutex->held);
+    mutex->held = false;
+    host_wake(&mutex->released);
+}
+
+void pause_for(uint64_t duration)
+{
+    struct event never = {0};
+    host_wait(&never, host_now() + duration);
+}
+
+struct retry retry_for(uint64_t duration)
+{
+    return (struct retry){.deadline = host_now() + duration};
+}
+
+bool retry_again(struct retry *retry)
+{
+    if (retry->attempts++)
+        pause_for(host_random() % (MILLISECOND << min64(retry->attempts, 9)));
+    return host_now() < retry->deadline;
+}

@@ -1,0 +1,108 @@
+/* Garbage collection. Every object names what should refer to it, so each can be checked by itself. An object that
+ * nothing refers to may be part of a write in flight. The collector therefore first changes the register in which that
+ * write would commit, and so never depends on timing. */
+#include "files/directory.h"
+#include "files/tree.h"
+#include "heal/heal.h"
+
+struct reference {
+    uint64_t id;
+    uint64_t parent;         /* of a shard */
+    const struct link *link; /* of an inode */
+};
+
+/* E_NO_ENTRY: the reference does not exist and can no longer be made. */
+static err_t check_reference(struct view *view, void *context)
+{
+    const struct reference *r = context;
+    struct slot slot;
+    if (r->link) {
+        TRY(directory_find_link(view, r->link, &slot));
+        if (slot.entry)
+            return E_OK;
+    } else {
+        err_t err = view_get(view, r->parent, &slot.shard);
+        TRY(err == E_GONE && view->uncached ? E_NO_ENTRY : err);
+        if (r->id - slot.shard->fields.children < SHARD_FANOUT)
+            return E_OK;
+    }
+    view_mark_changed(slot.shard);
+    TRY(view_commit(view));
+    return E_NO_ENTRY;
+}
+
+static err_t collect_unless_referenced(struct fs *fs, struct reference reference, struct garbage garbage)
+{
+    err_t err = view_run(fs, check_reference, &reference);
+    if (err != E_NO_ENTRY)
+        return err;
+    reaper_add(fs, garbage);
+    reaper_throttle(fs);
+    fs->sweep.progress.collected++;
+    return E_OK;
+}
+
+err_t collect_register(struct fs *fs, struct value *value)
+{
+    struct inode inode;
+    uint64_t id = value->id;
+    if (id <= RENAME_REGISTER)
+        return E_OK;
+    if (!value->payload.bytes) {
+        register_forget(fs, id);
+        return E_OK;
+    }
+    if (record_type(value) == RECORD_TRANSACTION)
+        return transaction_recover(fs, value);
+    if (record_type(value) == RECORD_INTENT) {
+        err_t err = inode_read(fs, id, &inode);
+        value_drop(inode.value);
+        return err;
+    }
+    TRY(inode_decode(value, &inode));
+    if (record_type(value) == RECORD_SHARD)
+        return collect_unless_referenced(fs, (struct reference){id, inode.fields.parent, NULL},
+                                         (struct garbage){GARBAGE_REGISTER, id, 0});
+    if (!inode.links.bytes)
+        reaper_add(fs, (struct garbage){GARBAGE_LINK, id, 0});
+    EACH (const struct link, link, inode.links) {
+        TRY(collect_unless_referenced(fs, (struct reference){id, 0, link},
+                                      (struct garbage){GARBAGE_LINK, id, link->id}));
+    }
+    return E_OK;
+}
+
+/* Makes all uncommitted chunks of the inode uncommittable. E_BUSY if a reachable node has it open. */
+static err_t start_generation(struct fs *fs, struct inode *inode)
+{
+    struct array open = {0};
+    struct inode next = *inode;
+    struct value *written;
+    find_open_inodes(fs, SLICE_OF(inode->value->id), &open);
+    bool is_open = open.bytes > 0;
+    array_free(&open);
+    next.fields.generation++;
+    TRY(is_open ? E_BUSY : inode_swap(fs, &next, 0, &written));
+    value_drop(inode->value);
+    return inode_decode(written, inode);
+}
+
+err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct inode *owner, bool *is_garbage)
+{
+    uint64_t referenced;
+    *is_garbage = false;
+    if (!owner->value || owner->value->id != chunk->inode) {
+        value_drop(owner->value);
+        err_t err = inode_read(fs, chunk->inode, owner);
+        *is_garbage = err == E_GONE;
+        if (err)
+            return *is_garbage ? E_OK : err;
+    }
+    TRY(tree_find(fs, owner, chunk->level, chunk->index, &referenced));
+    if (referenced == chunk->id)
+        return E_OK;
+    if (chunk->generation == owner->fields.generation)
+        TRY(start_generation(fs, owner));
+    *is_garbage = chunk->generation < owner->fields.generation;
+    return E_OK;
+}

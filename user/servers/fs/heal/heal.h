@@ -1,0 +1,72 @@
+/* Background work: ring management, repair, scrubbing and garbage collection. */
+#pragma once
+
+#include "files/inode.h"
+
+/* ---- reaper.c: deletes what this server knows to be garbage. The queue is in memory; collect.c is the backstop. ----
+ */
+
+enum garbage_kind {
+    GARBAGE_CHUNKS,  /* detail: how many levels of the manifest below the chunk go with it */
+    GARBAGE_LINK,    /* id: an inode; detail: a link that has no entry, or 0 */
+    GARBAGE_REGISTER /* nothing refers to it */
+};
+
+struct garbage {
+    enum garbage_kind kind;
+    uint64_t id, detail;
+};
+
+void reaper_task(struct fs *fs);
+void reaper_add(struct fs *fs, struct garbage garbage);
+void reaper_flush(struct fs *fs);    /* waits, for a bounded time, until all that is queued is deleted */
+void reaper_throttle(struct fs *fs); /* the same, if the queue is long */
+/* Deletes the inode with its last link, unless it is open (E_BUSY). */
+err_t reaper_drop_link(struct fs *fs, struct garbage link, bool is_open);
+/* Collects those of the inodes that are open on a reachable node. */
+void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open);
+
+/* ---- collect.c: finds garbage that crashes left ---- */
+
+err_t collect_register(struct fs *fs, struct value *value);
+/* `owner` caches the inode between calls; it must have been read after the chunk was listed. */
+err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct inode *owner, bool *is_garbage);
+
+/* ---- sweep.c: visits every object of the local store ---- */
+
+void sweep_task(struct fs *fs);
+void sweep_request(struct fs *fs, enum fs_activity activity);
+err_t sweep_everywhere(struct fs *fs, enum fs_activity activity);
+
+/* ---- survey.c: the state of all stores ---- */
+
+struct surveyed {
+    struct node_state node;
+    struct report report; /* zero if the node did not answer */
+};
+
+/* Fills `survey` with a struct surveyed for each node. `newest_ring`, unless NULL, gets the newest on any disk. */
+err_t survey_take(struct fs *fs, struct array *survey, struct ring **newest_ring);
+const struct surveyed *survey_of_member(const struct array *survey, const struct member *member);
+/* FS_STORE_UP, FS_STORE_DOWN, FS_STORE_FAILED or FS_STORE_LOST. */
+enum fs_store_state survey_state(const struct array *survey, const struct ring *ring, const struct member *member);
+
+/* ---- plan.c: what the next epoch should be. Pure. ---- */
+
+/* `overdue` marks current members that have been away too long. False if nothing should change. */
+bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+                    struct ring *next);
+
+/* ---- manager.c ---- */
+
+void manager_task(struct fs *fs);
+void manager_request_review(struct fs *fs);
+/* Finds the ring, or creates the file system. */
+err_t volume_open(struct fs *fs);
+err_t volume_abandon(struct fs *fs, uint32_t node);
+
+/* ---- inspect.c ---- */
+
+err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *store_rows);
+err_t inspect_holders(struct fs *fs, const struct inode *inode, struct array *holders);
+err_t inspect_pieces(struct fs *fs, const struct inode *inode, bool verify, uint64_t *position, struct array *pieces);

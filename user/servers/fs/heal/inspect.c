@@ -1,0 +1,155 @@
+/* Answers for `fs status`, `fs where`, `fs check`, `df` and the scheduler. */
+#include "files/tree.h"
+#include "heal/heal.h"
+
+#define PIECES_PER_CALL 64u
+#define HOLDER_SAMPLES  256u
+
+static struct fs_store_row member_row(const struct ring *ring, const struct array *survey, const struct member *member)
+{
+    const struct report *report = &survey_of_member(survey, member)->report;
+    struct fs_store_row row =
+        report->store == member->store ? report->row : (struct fs_store_row){.node = member->node};
+    row.state = survey_state(survey, ring, member);
+    if (row.state == FS_STORE_UP && report->swept_epoch != ring->epoch && !row.activity)
+        row.activity = FS_REPAIR;
+    if (row.state == FS_STORE_UP && !members_find(&ring->current, member->store))
+        row.state = FS_STORE_JOINING;
+    else if (row.state == FS_STORE_UP && !members_find(&ring->target, member->store))
+        row.state = FS_STORE_LEAVING;
+    return row;
+}
+
+static void list_stores(const struct ring *ring, const struct array *survey, struct array *rows)
+{
+    for (uint32_t i = 0; i < ring->current.count + ring->target.count; i++) {
+        bool current = i < ring->current.count;
+        const struct member *member = current ? &ring->current.at[i] : &ring->target.at[i - ring->current.count];
+        struct fs_store_row row = member_row(ring, survey, member);
+        if (current || !members_find(&ring->current, member->store))
+            array_add(rows, SLICE_OF(row));
+    }
+    EACH (const struct surveyed, other, *survey) {
+        const struct report *report = &other->report;
+        struct fs_store_row row = report->row;
+        row.state = report->volume && report->volume != ring->volume ? FS_STORE_FOREIGN : FS_STORE_SPARE;
+        if (report->store && !(report->flags & REPORT_IN_MEMORY) && !ring_has_store(ring, report->store))
+            array_add(rows, SLICE_OF(row));
+    }
+}
+
+/* How much fits if every byte needs `replicas` different stores. */
+static uint64_t usable_bytes(const uint64_t *bytes, uint32_t count, uint32_t replicas)
+{
+    uint64_t usable = 0;
+    for (uint64_t step = 1ull << 56; step; step >>= 1) {
+        uint64_t sum = 0;
+        for (uint32_t i = 0; i < count; i++)
+            sum += min64(bytes[i], usable + step);
+        usable += count && sum >= (usable + step) * min64(replicas, count) ? step : 0;
+    }
+    return usable;
+}
+
+static struct fs_status summarize(const struct ring *ring, const struct array *rows)
+{
+    struct fs_status s = {FS_HEALTHY, ring->epoch, members_replicas(&ring->current), .in_memory = ring->in_memory};
+    const struct fs_store_row *row = rows->at;
+    uint64_t total[FS_STORES_MAX], unused[FS_STORES_MAX];
+    bool absent[FS_STORES_MAX] = {0}, busy = ring_changing(ring), damaged = false;
+    uint32_t present = 0;
+    for (uint32_t i = 0; i < ring->current.count; i++, row++) {
+        absent[i] = row->state >= FS_STORE_DOWN;
+        busy |= row->activity == FS_REPAIR || row->incomplete;
+        damaged |= row->damaged > 0;
+        total[present] = row->total_bytes;
+        unused[present] = row->free_bytes;
+        present += !absent[i];
+    }
+    s.store_count = (uint32_t)(rows->bytes / sizeof *row);
+    s.total_bytes = usable_bytes(total, present, s.replicas);
+    s.free_bytes = usable_bytes(unused, present, s.replicas);
+    s.available_replicas = s.replicas - members_overlap(&ring->current, absent);
+    if (2 * s.available_replicas <= s.replicas)
+        s.health = FS_UNAVAILABLE;
+    else if (s.available_replicas < s.replicas || damaged)
+        s.health = FS_DEGRADED;
+    else if (busy)
+        s.health = FS_REPAIRING;
+    return s;
+}
+
+err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *store_rows)
+{
+    struct array survey = {0};
+    err_t err = fs->ring ? E_OK : ring_refresh(fs);
+    if (!fs->ring) {
+        *status = (struct fs_status){.health = err == E_NOT_FOUND ? FS_UNUSED : FS_UNAVAILABLE};
+        return E_OK;
+    }
+    err = survey_take(fs, &survey, NULL);
+    list_stores(fs->ring, &survey, store_rows);
+    *status = summarize(fs->ring, store_rows);
+    array_free(&survey);
+    return err;
+}
+
+static void credit(struct fs *fs, struct array *holders, uint64_t object, uint64_t bytes)
+{
+    struct placement placement = ring_place(fs->ring, object);
+    for (uint32_t i = 0; placement.config.current >> i & 1; i++) {
+        struct fs_holder first = {.node = placement.replicas[i].node}, *found = NULL;
+        EACH (struct fs_holder, holder, *holders) {
+            found = holder->node == first.node ? holder : found;
+        }
+        found = found ? found : array_add(holders, SLICE_OF(first));
+        found->bytes += bytes;
+    }
+}
+
+err_t inspect_holders(struct fs *fs, const struct inode *inode, struct array *holders)
+{
+    uint64_t bytes = inode->fields.bytes, stride = (bytes / CHUNK_BYTES / HOLDER_SAMPLES + 1) * CHUNK_BYTES;
+    if (!inode->roots.bytes)
+        credit(fs, holders, inode->value->id, inode->data.bytes);
+    for (uint64_t offset = 0, id; offset < bytes; offset += stride) {
+        TRY(tree_find(fs, inode, 0, offset / CHUNK_BYTES, &id));
+        if (id)
+            credit(fs, holders, id, min64(stride, bytes - offset));
+    }
+    return E_OK;
+}
+
+static void add_piece(struct array *pieces, struct fanout *f, uint64_t offset, uint32_t good)
+{
+    struct fs_piece piece = {.offset = offset, .id = f->header.object};
+    for (uint32_t i = 0; i < f->placement.count; i++) {
+        err_t err = f->calls[i].err;
+        piece.nodes[i] = f->placement.replicas[i].node;
+        if (!err || err == E_NOT_FOUND)
+            piece.copies[i] = good >> i & 1 ? FS_COPY_GOOD : FS_COPY_MISSING;
+        else
+            piece.copies[i] = err == E_CORRUPT ? FS_COPY_CORRUPT : FS_COPY_UNREACHABLE;
+    }
+    array_add(pieces, SLICE_OF(piece));
+    fanout_end(f);
+}
+
+err_t inspect_pieces(struct fs *fs, const struct inode *inode, bool verify, uint64_t *position, struct array *pieces)
+{
+    struct fanout f;
+    struct tree_leaf leaf = {.index = *position};
+    if (*position == 0)
+        add_piece(pieces, &f, FS_PIECE_INODE, register_survey(fs, inode->value->id, &f));
+    for (uint32_t i = 0; i < PIECES_PER_CALL; i++, leaf.index++) {
+        TRY(tree_next(fs, inode, &leaf));
+        if (!leaf.chunk)
+            break;
+        fanout_begin(&f, fs, verify ? RPC_VERIFY : RPC_HAS, leaf.chunk, NULL);
+        fanout_send(&f, fanout_all(&f));
+        fanout_wait_all(&f);
+        add_piece(pieces, &f, leaf.index * CHUNK_BYTES, fanout_with(&f, E_OK));
+    }
+    *position = leaf.chunk ? leaf.index : 0;
+    return E_OK;
+}

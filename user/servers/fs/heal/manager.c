@@ -1,0 +1,180 @@
+/* Creates the ring on first use and keeps it in step with the cluster. Every server watches the node table. The
+ * lowest-numbered one that answers proposes changes; Raft's compare-and-swap makes it harmless if two do. */
+#include "files/file.h"
+#include "heal/heal.h"
+
+#define TICK            (2 * SECOND)
+#define REVIEW_INTERVAL (30 * SECOND)
+#define ABSENCE_LIMIT   (60 * SECOND) /* after which a store's data is copied elsewhere */
+
+struct absence {
+    uint64_t store, since;
+};
+
+struct manager {
+    struct fs *fs;
+    uint64_t nodes_digest, review_at;
+    struct absence absences[FS_STORES_MAX];
+};
+
+/* `hurry`: go ahead without the nodes that are up but have not answered. */
+static err_t create_volume(struct fs *fs, bool hurry)
+{
+    struct array survey = {0};
+    struct ring *found = NULL, *blank = allocate(sizeof *blank), *first = allocate(sizeof *first);
+    const bool overdue[FS_STORES_MAX] = {0};
+    err_t err = survey_take(fs, &survey, &found);
+    EACH (const struct surveyed, row, survey) {
+        if (!hurry && row->node.up && !(row->report.flags & REPORT_MOUNTED))
+            err = E_AGAIN;
+    }
+    blank->volume = host_random() | 1;
+    blank->in_memory = true;
+    if (!err && found) /* the disks have outlived the cluster's tables */
+        err = ring_publish(fs, found);
+    else if (!err)
+        err = plan_next_ring(blank, &survey, overdue, first) ? ring_publish(fs, first) : E_IO;
+    release(found);
+    release(blank);
+    release(first);
+    array_free(&survey);
+    return err;
+}
+
+err_t volume_open(struct fs *fs)
+{
+    if (fs->ring)
+        return E_OK;
+    struct retry retry = retry_for(PATIENCE);
+    mutex_lock(&fs->creating);
+    for (err_t err = E_OK; !fs->ring && err != E_NOT_SUPPORTED && retry_again(&retry);)
+        if ((err = ring_refresh(fs)) == E_NOT_FOUND)
+            create_volume(fs, host_now() + PATIENCE / 2 > retry.deadline);
+    mutex_unlock(&fs->creating);
+    return fs->ring ? E_OK : E_IO;
+}
+
+static err_t publish_abandoned(struct fs *fs, const struct array *survey, const struct member *member)
+{
+    const bool overdue[FS_STORES_MAX] = {0};
+    if (!member || survey_state(survey, fs->ring, member) == FS_STORE_UP)
+        return member ? E_BUSY : E_NOT_FOUND;
+    struct ring *marked = memcpy(allocate(sizeof *marked), fs->ring, sizeof *marked), *next = allocate(sizeof *next);
+    marked->current.at[member - fs->ring->current.at].abandoned = true;
+    plan_next_ring(marked, survey, overdue, next);
+    next->current = marked->current;
+    next->in_memory = marked->in_memory;
+    err_t err = next->target.count ? ring_publish(fs, next) : E_IO;
+    release(marked);
+    release(next);
+    return err;
+}
+
+err_t volume_abandon(struct fs *fs, uint32_t node)
+{
+    struct retry retry = retry_for(PATIENCE);
+    err_t err;
+    TRY(volume_open(fs));
+    do {
+        struct array survey = {0};
+        err = survey_take(fs, &survey, NULL);
+        if (!err)
+            err = publish_abandoned(fs, &survey, members_on_node(&fs->ring->current, node));
+        array_free(&survey);
+    } while (err == E_CONFLICT && retry_again(&retry));
+    return err;
+}
+
+/* Returns whether all members are up. */
+static bool track_absences(struct manager *m, const struct array *survey, bool *overdue)
+{
+    const struct ring *ring = m->fs->ring;
+    bool all_up = true;
+    for (uint32_t i = 0; i < ring->current.count; i++) {
+        const struct member *member = &ring->current.at[i];
+        bool up = survey_state(survey, ring, member) == FS_STORE_UP;
+        if (up || m->absences[i].store != member->store)
+            m->absences[i] = (struct absence){up ? 0 : member->store, host_now()};
+        overdue[i] =
+            host_now() - m->absences[i].since >= ABSENCE_LIMIT || (!up && !members_find(&ring->target, member->store));
+        all_up &= up;
+    }
+    return all_up;
+}
+
+static void propose(struct fs *fs, const struct array *survey, const bool *overdue)
+{
+    struct ring *next = allocate(sizeof *next);
+    if (plan_next_ring(fs->ring, survey, overdue, next)) {
+        if (ring_publish(fs, next) == E_OK)
+            host_log(fs, "epoch %u: data %s %u stores", next->epoch, ring_changing(next) ? "is moving to" : "is on",
+                     next->target.count);
+        fs->manager.review = true;
+    }
+    release(next);
+}
+
+static void review(struct manager *m)
+{
+    struct fs *fs = m->fs;
+    struct array survey = {0};
+    bool overdue[FS_STORES_MAX] = {0};
+    uint32_t epoch = fs->ring->epoch;
+    fs->manager.review = false;
+    bool valid = survey_take(fs, &survey, NULL) == E_OK && fs->ring->epoch == epoch;
+    bool all_up = valid && track_absences(m, &survey, overdue), leads = valid, starting = false;
+    EACH (const struct surveyed, row, survey) {
+        leads &= !row->report.row.node || row->node.node >= fs->node;
+        starting |= row->node.up && !(row->report.flags & REPORT_MOUNTED);
+    }
+    if (leads)
+        propose(fs, &survey, overdue);
+    array_free(&survey);
+    if (all_up && fs->rpc.missed_write) {
+        fs->rpc.missed_write = false;
+        sweep_everywhere(fs, FS_REPAIR);
+    }
+    bool settled = all_up && !starting && !ring_changing(fs->ring);
+    m->review_at = host_now() + (settled ? REVIEW_INTERVAL : TICK / 2) * (leads ? 1 : 10);
+}
+
+static bool nodes_changed(struct manager *m)
+{
+    struct array nodes = {0};
+    uint64_t previous = m->nodes_digest;
+    m->nodes_digest = 0;
+    host_nodes(m->fs, &nodes);
+    EACH (const struct node_state, node, nodes) {
+        uint64_t state[] = {node->node, node->up, node->drained, node->removed, node->boot};
+        m->nodes_digest = checksum(SLICE_OF(state), m->nodes_digest);
+    }
+    array_free(&nodes);
+    return m->nodes_digest != previous;
+}
+
+static bool holds_locks(const struct fs *fs)
+{
+    const struct file *file = fs->files.open;
+    while (file && !file->locks.bytes)
+        file = file->next;
+    return file != NULL;
+}
+
+void manager_request_review(struct fs *fs)
+{
+    fs->manager.review = true;
+}
+
+void manager_task(struct fs *fs)
+{
+    struct manager m = {.fs = fs};
+    for (;;) {
+        pause_for(TICK);
+        if (nodes_changed(&m)) /* a node that died or returned may have left writes short of a replica */
+            fs->manager.review = fs->rpc.missed_write = true;
+        if (fs->manager.review || fs->rpc.missed_write || host_now() >= m.review_at)
+            review(&m);
+        if (holds_locks(fs))
+            host_lease_hold(fs);
+    }
+}

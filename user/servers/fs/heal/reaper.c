@@ -1,0 +1,170 @@
+/* Deletes superseded chunks and unlinked inodes in batches, after the call that made them garbage has returned. */
+#include "heal/heal.h"
+#include "quorum/chunk.h"
+
+#define BATCH_DELAY     (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
+#define RECHECK_DELAY   (5 * SECOND)        /* for unlinked files that are still open */
+#define BATCH_ITEMS     256u
+#define BACKLOG_ITEMS   1024u
+#define QUEUE_ITEMS_MAX 16384u
+
+void reaper_add(struct fs *fs, struct garbage garbage)
+{
+    if (fs->reaper.queue.bytes >= QUEUE_ITEMS_MAX * sizeof garbage)
+        return;
+    if (!fs->reaper.queue.bytes)
+        host_wake(&fs->reaper.work);
+    array_add(&fs->reaper.queue, SLICE_OF(garbage));
+    fs->reaper.queued++;
+}
+
+static void wait_for(struct fs *fs, uint64_t finished)
+{
+    for (uint64_t deadline = host_now() + PATIENCE / 2; fs->reaper.finished < finished && host_now() < deadline;)
+        host_wait(&fs->reaper.progress, deadline);
+}
+
+void reaper_flush(struct fs *fs)
+{
+    wait_for(fs, fs->reaper.queued);
+}
+
+void reaper_throttle(struct fs *fs)
+{
+    wait_for(fs, fs->reaper.queued - min64(fs->reaper.queued, BACKLOG_ITEMS));
+}
+
+static void delete_trees(struct fs *fs, struct slice ids, uint64_t level)
+{
+    EACH (const struct packed_id, root, ids) {
+        struct buffer *chunk;
+        if (level && root->id && chunk_fetch(fs, root->id, &chunk) == E_OK) {
+            delete_trees(fs, chunk_data(chunk), level - 1);
+            buffer_drop(chunk);
+        }
+    }
+    chunks_delete(fs, ids);
+}
+
+static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped, bool is_open)
+{
+    struct array links = {0};
+    EACH (const struct link, link, inode->links) {
+        if (link->id != dropped)
+            array_add(&links, SLICE_OF(*link));
+    }
+    bool changed = links.bytes != inode->links.bytes, unlinked = !links.bytes, deletes = unlinked && !is_open;
+    inode->links = array_slice(&links);
+    inode->fields.changed_ns = host_calendar_time();
+    if (deletes)
+        inode->fields.header.type = RECORD_NONE;
+    err_t err = changed || deletes ? inode_swap(fs, inode, 0, NULL) : E_OK;
+    array_free(&links);
+    TRY(err);
+    if (deletes) {
+        delete_trees(fs, inode->roots, inode->fields.level);
+        register_forget(fs, inode->value->id);
+    }
+    return unlinked && is_open ? E_BUSY : E_OK;
+}
+
+err_t reaper_drop_link(struct fs *fs, struct garbage link, bool is_open)
+{
+    struct retry retry = retry_for(PATIENCE);
+    err_t err;
+    do {
+        struct inode inode;
+        TRY(inode_read(fs, link.id, &inode));
+        err = try_drop_link(fs, &inode, link.detail, is_open);
+        value_drop(inode.value);
+    } while (err == E_CONFLICT && retry_again(&retry));
+    return err;
+}
+
+static err_t delete_register(struct fs *fs, uint64_t id)
+{
+    struct value *value;
+    TRY(register_read(fs, id, &value));
+    err_t err = value->payload.bytes ? register_swap(fs, value, NO_BYTES, 0, NULL) : E_OK;
+    value_drop(value);
+    if (!err)
+        register_forget(fs, id);
+    return err;
+}
+
+void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open)
+{
+    struct array calls = {0};
+    struct buffer *body = buffer_join(inodes, NO_BYTES);
+    if (inodes.bytes && rpc_broadcast(fs, (struct rpc_header){.op = RPC_IS_OPEN}, body, &calls) != E_OK)
+        array_add(open, inodes);
+    EACH (const struct call, call, calls) {
+        array_add(open, buffer_slice(call->reply));
+    }
+    rpc_broadcast_end(fs, &calls);
+    buffer_drop(body);
+}
+
+static bool contains(const struct array *ids, uint64_t id)
+{
+    EACH (const struct packed_id, item, *ids) {
+        if (item->id == id)
+            return true;
+    }
+    return false;
+}
+
+static void reap_batch(struct fs *fs, struct slice batch, struct array *still_open)
+{
+    struct array chunks = {0}, inodes = {0}, open = {0};
+    EACH (const struct garbage, garbage, batch) {
+        if (garbage->kind == GARBAGE_LINK)
+            array_add(&inodes, SLICE_OF(garbage->id));
+        else if (garbage->kind == GARBAGE_CHUNKS && garbage->detail)
+            delete_trees(fs, SLICE_OF(garbage->id), garbage->detail);
+        else if (garbage->kind == GARBAGE_CHUNKS)
+            array_add(&chunks, SLICE_OF(garbage->id));
+    }
+    chunks_delete(fs, array_slice(&chunks));
+    find_open_inodes(fs, array_slice(&inodes), &open);
+    EACH (const struct garbage, garbage, batch) {
+        err_t err = E_OK;
+        if (garbage->kind == GARBAGE_LINK)
+            err = reaper_drop_link(fs, *garbage, contains(&open, garbage->id));
+        else if (garbage->kind == GARBAGE_REGISTER)
+            err = delete_register(fs, garbage->id);
+        if (err == E_BUSY && !contains(still_open, garbage->id))
+            array_add(still_open, SLICE_OF(garbage->id));
+        if (err == E_IO) {
+            fs->rpc.missed_write = true; /* a sweep takes over once the quorum is back */
+            break;
+        }
+    }
+    array_free(&chunks);
+    array_free(&inodes);
+    array_free(&open);
+}
+
+void reaper_task(struct fs *fs)
+{
+    struct array still_open = {0};
+    for (;;) {
+        if (!fs->reaper.queue.bytes)
+            host_wait(&fs->reaper.work, still_open.bytes ? host_now() + RECHECK_DELAY : DEADLINE_NEVER);
+        EACH (const struct packed_id, inode, still_open) {
+            reaper_add(fs, (struct garbage){GARBAGE_LINK, inode->id, 0});
+        }
+        array_free(&still_open);
+        struct array queue = fs->reaper.queue;
+        fs->reaper.queue = (struct array){0};
+        pause_for(BATCH_DELAY);
+        for (struct slice rest = array_slice(&queue); rest.bytes;) {
+            struct slice batch = {rest.at, min64(rest.bytes, BATCH_ITEMS * sizeof(struct garbage))};
+            reap_batch(fs, batch, &still_open);
+            fs->reaper.finished += batch.bytes / sizeof(struct garbage);
+            host_wake(&fs->reaper.progress);
+            rest = slice_from(rest, batch.bytes);
+        }
+        array_free(&queue);
+    }
+}

@@ -1,0 +1,52 @@
+/* What the file server needs from its machine. shoal/ implements it for Shoal and tests/sim/fs for the simulator.
+ *
+ * The server is a set of tasks, of which one runs at a time. Another task runs only inside a function marked "blocks".
+ */
+#pragma once
+
+#include "buffer.h"
+
+#define MILLISECOND 1000000ull
+#define SECOND      (1000 * MILLISECOND)
+
+struct fs;
+struct envelope;
+
+struct event {
+    uint32_t sequence, waiters;
+};
+
+struct node_state {
+    uint32_t node;
+    bool up, drained, removed;
+    uint64_t boot;
+};
+
+/* As realloc; 0 bytes frees. Ends the server if memory runs out. */
+void *host_resize(void *memory, size_t bytes);
+uint64_t host_now(void);
+uint64_t host_calendar_time(void);
+uint64_t host_random(void);
+void host_log(struct fs *fs, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+void host_spawn(struct fs *fs, void (*task)(struct fs *));
+/* Blocks; may return early. */
+void host_wait(struct event *event, uint64_t deadline);
+void host_wake(struct event *event);
+
+/* Takes the envelope. It arrives at most once, at the peer's rpc_receive. A known loss is told to rpc_peer_failed. */
+void host_send(struct fs *fs, struct envelope *envelope);
+
+/* These block. Transfers are whole 4 KiB blocks, 64 KiB at most. */
+err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory);
+err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes);
+err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes);
+err_t host_disk_flush(struct fs *fs);
+
+/* The cluster's Raft service; these block. */
+err_t host_nodes(struct fs *fs, struct array *node_states);
+err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision); /* E_NOT_FOUND if there is none */
+err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision);
+/* Takes or confirms the lease named fs->incarnation, which ends with this server or with its node's lease. */
+err_t host_lease_hold(struct fs *fs);
+err_t host_lease_check(struct fs *fs, uint64_t incarnation); /* E_NOT_FOUND if it has ended */

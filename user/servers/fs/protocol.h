@@ -1,0 +1,67 @@
+/* Messages between file servers. */
+#pragma once
+
+#include "buffer.h"
+
+#include <abi/fs.h>
+#include <paxos/paxos.h>
+
+#define PROTOCOL_VERSION 1u
+#define CHUNK_VERSION    1u
+#define CHUNK_BYTES      65536u
+#define BODY_BYTES_MAX   (CHUNK_BYTES + 256u)
+#define SCAN_BATCH       32u
+
+/* Each line: request body -> reply body. */
+enum rpc_op {
+    RPC_REPLY = 0,
+    /* Served by any server. */
+    RPC_RING = 1,    /* an encoded ring -> nothing */
+    RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node */
+    RPC_SWEEP = 3,   /* `object` is an enum fs_activity */
+    RPC_REPORT = 4,  /* the caller's ring -> struct report, the ring on its disk */
+    /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring. */
+    RPC_READ = 16,           /* a known ballot -> struct paxos_acceptor, the value unless it has that ballot */
+    RPC_PREPARE = 17,        /* ballot -> struct paxos_acceptor, the value; or E_CONFLICT and the acceptor */
+    RPC_ACCEPT = 18,         /* ballot, value -> struct paxos_acceptor, also with E_CONFLICT */
+    RPC_ACCEPT_GROWTH = 19,  /* the same, but may not use the space reserved for deleting */
+    RPC_PURGE = 20,          /* ballot -> nothing; forgets the register unless it accepted a higher one */
+    RPC_SCAN_REGISTERS = 21, /* nothing -> ids above `object` */
+    RPC_PUT = 32,            /* chunk -> nothing */
+    RPC_GET = 33,            /* nothing -> chunk */
+    RPC_HAS = 34,
+    RPC_VERIFY = 35,
+    RPC_DELETE = 36,
+    RPC_SCAN_CHUNKS = 37 /* nothing -> headers of chunks above `object` */
+};
+
+struct PACKED rpc_header {
+    uint8_t version, op;
+    uint16_t err;
+    uint32_t epoch;
+    uint64_t call, store, object;
+};
+
+struct PACKED packed_id {
+    uint64_t id;
+};
+
+/* Followed by the data. The checksum covers all that comes after it. */
+struct PACKED chunk_header {
+    uint64_t checksum;
+    uint8_t version;
+    uint8_t level;       /* 0: file data; above: ids of chunks one level down */
+    uint32_t generation; /* of the inode when the chunk was written */
+    uint64_t id, inode;
+    uint64_t index; /* among the file's chunks of this level */
+};
+
+enum report_flags { REPORT_MOUNTED = 1, REPORT_IN_MEMORY = 2, REPORT_CORRUPT = 4 };
+
+struct report {
+    uint64_t store, volume; /* 0: none */
+    uint32_t flags;
+    uint32_t swept_epoch; /* all that it holds is on a quorum of this epoch */
+    struct fs_store_row row;
+};
+_Static_assert(sizeof(struct report) == 152, "a report has no padding");

@@ -1,0 +1,202 @@
+/* Writes chunks to a quorum and reads them from the nearest good replica. */
+#include "quorum/chunk.h"
+#include "heal/heal.h"
+
+#define UPLOADS_MAX        8u
+#define STRAGGLER_PATIENCE (2 * SECOND)
+
+struct upload {
+    struct upload *next;
+    struct fanout put;
+};
+
+static uint64_t id_of(const struct buffer *chunk)
+{
+    return ((const struct chunk_header *)chunk->data)->id;
+}
+
+static uint64_t checksum_of(const struct buffer *chunk)
+{
+    return checksum(slice_from(buffer_slice(chunk), sizeof(uint64_t)), 0);
+}
+
+struct buffer *chunk_make(struct chunk_header header, struct slice data)
+{
+    ASSERT(data.bytes > 0 && data.bytes <= CHUNK_BYTES);
+    header.version = CHUNK_VERSION;
+    struct buffer *chunk = buffer_join(SLICE_OF(header), data);
+    ((struct chunk_header *)chunk->data)->checksum = checksum_of(chunk);
+    return chunk;
+}
+
+bool chunk_is_valid(const struct buffer *chunk, uint64_t id)
+{
+    struct chunk_header header;
+    return slice_get(buffer_slice(chunk), &header, sizeof header) && header.version == CHUNK_VERSION &&
+           header.id == id && chunk_data(chunk).bytes <= CHUNK_BYTES && header.checksum == checksum_of(chunk);
+}
+
+struct slice chunk_data(const struct buffer *chunk)
+{
+    return slice_from(buffer_slice(chunk), sizeof(struct chunk_header));
+}
+
+/* Puts the chunk first, and evicts the entry at `slot`. */
+static void cache_promote(struct fs *fs, struct buffer *chunk, uint32_t slot)
+{
+    struct buffer **cache = fs->chunks.cache;
+    buffer_hold(chunk);
+    buffer_drop(cache[slot]);
+    for (; slot > 0; slot--)
+        cache[slot] = cache[slot - 1];
+    cache[0] = chunk;
+}
+
+static void start_put(struct fanout *put, struct fs *fs, struct buffer *chunk)
+{
+    fanout_begin(put, fs, RPC_PUT, id_of(chunk), chunk);
+    fanout_send(put, fanout_all(put));
+}
+
+static void restart_put(struct fanout *put)
+{
+    struct buffer *chunk = buffer_hold(put->body);
+    fanout_end(put);
+    start_put(put, put->fs, chunk);
+}
+
+/* Also waits briefly for the last replica, so that a slower disk sets the pace instead of falling behind. */
+static err_t finish_put(struct fanout *put)
+{
+    struct retry retry = retry_for(PATIENCE);
+    err_t err;
+    while ((err = fanout_wait_quorum(put)) == E_AGAIN && retry_again(&retry))
+        restart_put(put);
+    if (err)
+        return err == E_AGAIN ? E_IO : err;
+    fanout_wait_responsive(put, host_now() + STRAGGLER_PATIENCE);
+    return fanout_with(put, E_FULL) & put->placement.config.current ? E_FULL : E_OK;
+}
+
+static void finish_oldest(struct fs *fs, struct uploads *uploads)
+{
+    struct upload *upload = uploads->first;
+    if (!uploads->err && (uploads->err = finish_put(&upload->put)) == E_FULL) {
+        reaper_flush(fs);
+        restart_put(&upload->put);
+        uploads->err = finish_put(&upload->put);
+    }
+    uploads->first = upload->next;
+    fs->chunks.uploading--;
+    fanout_end(&upload->put);
+    release(upload);
+}
+
+void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk)
+{
+    struct upload **link = &uploads->first;
+    while (*link)
+        link = &(*link)->next;
+    *link = allocate(sizeof **link);
+    fs->chunks.uploading++;
+    cache_promote(fs, chunk, CACHED_CHUNKS - 1);
+    start_put(&(*link)->put, fs, chunk);
+    while (uploads->first && fs->chunks.uploading > UPLOADS_MAX)
+        finish_oldest(fs, uploads);
+}
+
+err_t uploads_wait(struct fs *fs, struct uploads *uploads)
+{
+    while (uploads->first)
+        finish_oldest(fs, uploads);
+    return uploads->err;
+}
+
+static struct buffer *good_reply(struct fanout *get)
+{
+    for (uint32_t i = 0; i < get->placement.count; i++) {
+        if (!(fanout_with(get, E_OK) >> i & 1))
+            continue;
+        if (chunk_is_valid(get->calls[i].reply, get->header.object))
+            return buffer_hold(get->calls[i].reply);
+        get->calls[i].err = E_CORRUPT;
+        get->fs->sweep.progress.corrupt++;
+    }
+    return NULL;
+}
+
+static void rewrite(const struct fanout *get, uint32_t replicas, struct buffer *chunk)
+{
+    for (uint32_t i = 0; i < get->placement.count; i++) {
+        const struct member *replica = &get->placement.replicas[i];
+        struct rpc_header put = {
+            .op = RPC_PUT, .epoch = get->header.epoch, .store = replica->store, .object = id_of(chunk)};
+        if (replicas >> i & 1) {
+            rpc_notify(get->fs, replica->node, put, chunk);
+            get->fs->sweep.progress.repaired++;
+        }
+    }
+}
+
+static err_t try_fetch(struct fanout *get, struct buffer **chunk)
+{
+    *chunk = NULL;
+    while (!*chunk && fanout_send_next(get)) {
+        uint64_t deadline = host_now() + (get->sent == fanout_all(get) ? RPC_PATIENCE : HEDGE_DELAY);
+        while (!(*chunk = good_reply(get)) && fanout_wait(get, deadline))
+            continue;
+    }
+    uint32_t missing = fanout_with(get, E_NOT_FOUND), bad = missing | fanout_with(get, E_CORRUPT);
+    if (*chunk) {
+        rewrite(get, bad, *chunk);
+        return E_OK;
+    }
+    if (bad == fanout_all(get))
+        return E_CORRUPT;
+    return paxos_is_quorum(get->placement.config, missing) ? E_NOT_FOUND : E_AGAIN;
+}
+
+err_t chunk_fetch(struct fs *fs, uint64_t id, struct buffer **chunk)
+{
+    struct retry retry = retry_for(PATIENCE);
+    err_t err;
+    do {
+        struct fanout get;
+        fanout_begin(&get, fs, RPC_GET, id, NULL);
+        err = try_fetch(&get, chunk);
+        fanout_end(&get);
+    } while (err == E_AGAIN && retry_again(&retry));
+    return err == E_AGAIN ? E_IO : err;
+}
+
+err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk)
+{
+    for (uint32_t i = 0; i < CACHED_CHUNKS && fs->chunks.cache[i]; i++) {
+        if (id_of(fs->chunks.cache[i]) == id) {
+            *chunk = buffer_hold(fs->chunks.cache[i]);
+            cache_promote(fs, *chunk, i);
+            return E_OK;
+        }
+    }
+    TRY(chunk_fetch(fs, id, chunk));
+    cache_promote(fs, *chunk, CACHED_CHUNKS - 1);
+    return E_OK;
+}
+
+void chunks_delete(struct fs *fs, struct slice ids)
+{
+    struct fanout *deletes = allocate(SCAN_BATCH * sizeof *deletes);
+    const struct packed_id *next = ids.at;
+    for (size_t left = ids.bytes / sizeof *next, count; left; left -= count, next += count) {
+        count = min64(left, SCAN_BATCH);
+        for (size_t i = 0; i < count; i++) {
+            fanout_begin(&deletes[i], fs, RPC_DELETE, next[i].id, NULL);
+            fanout_send(&deletes[i], next[i].id ? fanout_all(&deletes[i]) : 0);
+        }
+        for (size_t i = 0; i < count; i++) {
+            fanout_wait_responsive(&deletes[i], deletes[i].started + RPC_PATIENCE);
+            fanout_end(&deletes[i]);
+        }
+    }
+    release(deletes);
+}

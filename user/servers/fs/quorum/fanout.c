@@ -1,0 +1,114 @@
+/* One request to the replicas of an object. */
+#include "fs.h"
+
+void fanout_begin(struct fanout *f, struct fs *fs, enum rpc_op op, uint64_t object, struct buffer *body)
+{
+    *f = (struct fanout){.fs = fs,
+                         .placement = ring_place(fs->ring, object),
+                         .header = {.op = (uint8_t)op, .epoch = fs->ring->epoch, .object = object},
+                         .body = body,
+                         .started = host_now()};
+}
+
+uint32_t fanout_all(const struct fanout *f)
+{
+    return (1u << f->placement.count) - 1;
+}
+
+void fanout_send(struct fanout *f, uint32_t replicas)
+{
+    for (uint32_t i = 0; i < f->placement.count; i++) {
+        if ((replicas & ~f->sent) >> i & 1) {
+            f->sent |= 1u << i;
+            f->header.store = f->placement.replicas[i].store;
+            rpc_start(f->fs, &f->calls[i], &f->answered, f->placement.replicas[i].node, f->header, f->body);
+        }
+    }
+}
+
+static bool *suspect(const struct fanout *f, uint32_t replica)
+{
+    return &f->fs->rpc.suspect[f->placement.replicas[replica].node % SUSPECT_SLOTS];
+}
+
+/* Peers are ordered by node number, starting after this node, so that concurrent requests share a connection. */
+static uint64_t distance(const struct fanout *f, uint32_t replica)
+{
+    uint64_t joining = !(f->placement.config.current >> replica & 1);
+    return (uint64_t)*suspect(f, replica) << 33 | joining << 32 | (f->placement.replicas[replica].node - f->fs->node);
+}
+
+bool fanout_send_next(struct fanout *f)
+{
+    uint32_t left = fanout_all(f) & ~f->sent;
+    if (!left)
+        return false;
+    uint32_t best = (uint32_t)__builtin_ctz(left);
+    for (uint32_t i = best + 1; i < f->placement.count; i++)
+        if (left >> i & 1 && distance(f, i) < distance(f, best))
+            best = i;
+    fanout_send(f, 1u << best);
+    return true;
+}
+
+uint32_t fanout_with(const struct fanout *f, err_t err)
+{
+    uint32_t replicas = 0;
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        replicas |= (uint32_t)(f->calls[i].err == err) << i;
+    return replicas & f->sent;
+}
+
+uint32_t fanout_pending(const struct fanout *f)
+{
+    return fanout_with(f, E_TIMED_OUT);
+}
+
+bool fanout_wait(struct fanout *f, uint64_t deadline)
+{
+    uint32_t pending = fanout_pending(f);
+    if (pending && host_now() < deadline) {
+        host_wait(&f->answered, deadline);
+        return true;
+    }
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        *suspect(f, i) |= pending >> i & 1;
+    return false;
+}
+
+void fanout_wait_all(struct fanout *f)
+{
+    while (fanout_pending(f) & f->placement.config.target && fanout_wait(f, f->started + RPC_PATIENCE))
+        continue;
+    fanout_wait_responsive(f, f->started + RPC_PATIENCE);
+}
+
+void fanout_wait_responsive(struct fanout *f, uint64_t deadline)
+{
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        while (f->calls[i].pending && !*suspect(f, i) && fanout_wait(f, deadline))
+            continue;
+}
+
+err_t fanout_wait_quorum(struct fanout *f)
+{
+    uint64_t deadline = f->started + RPC_PATIENCE;
+    struct paxos_config config = f->placement.config;
+    do {
+        uint32_t good = fanout_with(f, E_OK);
+        if (paxos_is_quorum(config, good))
+            return E_OK;
+        if (!paxos_is_quorum(config, good | fanout_pending(f)))
+            break;
+        if (fanout_with(f, E_CONFLICT) || fanout_with(f, E_STALE_FENCE)) /* a retry may not need the silent one */
+            deadline = min64(deadline, host_now() + HEDGE_DELAY);
+    } while (fanout_wait(f, deadline));
+    return fanout_with(f, E_FULL) && !fanout_with(f, E_CONFLICT) ? E_FULL : E_AGAIN;
+}
+
+void fanout_end(struct fanout *f)
+{
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        rpc_end(f->fs, &f->calls[i]);
+    buffer_drop(f->body);
+}

@@ -1,0 +1,38 @@
+/* Linearizable compare-and-swap registers. An empty payload means that the register does not exist. All functions fail
+ * with E_IO if there is no quorum; a failed change may still take effect. */
+#pragma once
+
+#include "fs.h"
+
+/* A value that was chosen at some time. Shared and immutable. */
+struct value {
+    uint32_t refs;
+    bool promised; /* a quorum promised this server the ballot after `ballot`, and it is unused */
+    uint64_t id;
+    struct paxos_ballot ballot;
+    struct paxos_history history;
+    struct slice encoded, payload;
+};
+
+enum swap_flags { SWAP_GROWTH = 1 /* fails with E_FULL when only the space reserved for deleting is left */ };
+
+struct value *value_hold(struct value *value);
+void value_drop(struct value *value); /* accepts NULL */
+bool value_same(const struct value *a, const struct value *b);
+
+struct value *register_cached(struct fs *fs, uint64_t id); /* possibly stale, or NULL */
+err_t register_read(struct fs *fs, uint64_t id, struct value **value);
+/* Reads concurrently. The caller drops all values, also after an error. */
+err_t register_read_many(struct fs *fs, const uint64_t *ids, size_t count, struct value **values);
+/* E_CONFLICT: the register no longer holds `expected`, and the change will never take effect. `result` may be NULL. */
+err_t register_swap(struct fs *fs, const struct value *expected, struct slice payload, uint32_t flags,
+                    struct value **result);
+/* The first write to a new id. */
+err_t register_create(struct fs *fs, uint64_t id, struct slice payload, uint32_t flags, struct value **result);
+
+/* Asks every replica; `f` ends up holding their replies. Returns those that have the newest value. */
+uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f);
+/* Reads, and rewrites the value if a reachable replica lacks it. `complete`: all target replicas now have it. */
+err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete);
+/* Removes the rows of a deleted register, if all its replicas agree that it is deleted. */
+void register_forget(struct fs *fs, uint64_t id);

@@ -1,0 +1,185 @@
+/* Encoding, lookup and distribution of the ring. */
+#include "heal/heal.h"
+
+#define RING_VERSION 1u
+
+/* Followed by the current members, then the target members. */
+struct PACKED ring_header {
+    uint8_t version, in_memory;
+    uint16_t current_count, target_count;
+    uint32_t epoch;
+    uint64_t volume;
+};
+
+static struct slice members_slice(const struct members *members)
+{
+    return (struct slice){members->at, members->count * sizeof *members->at};
+}
+
+struct buffer *ring_encode(const struct ring *ring)
+{
+    struct ring_header header = {
+        RING_VERSION, ring->in_memory, (uint16_t)ring->current.count, (uint16_t)ring->target.count,
+        ring->epoch,  ring->volume};
+    struct buffer *head = buffer_join(SLICE_OF(header), members_slice(&ring->current));
+    struct buffer *whole = buffer_join(buffer_slice(head), members_slice(&ring->target));
+    buffer_drop(head);
+    return whole;
+}
+
+static bool decode_members(struct members *members, uint32_t count, struct slice *bytes)
+{
+    if (!count || count > FS_STORES_MAX || !slice_get(*bytes, members->at, count * sizeof *members->at))
+        return false;
+    *bytes = slice_from(*bytes, count * sizeof *members->at);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct member *m = &members->at[i];
+        if (!m->weight || m->weight > HASHRING_WEIGHT_MAX)
+            return false;
+        members->hashing[i] = (struct hashring_node){.id = m->position, .weight = m->weight, .domain = m->domain};
+    }
+    members->count = count;
+    members->domains = hashring_prepare(members->hashing, count);
+    return true;
+}
+
+struct ring *ring_decode(struct slice bytes)
+{
+    struct ring_header header;
+    if (!slice_get(bytes, &header, sizeof header) || header.version != RING_VERSION)
+        return NULL;
+    struct ring *ring = allocate(sizeof *ring);
+    ring->volume = header.volume;
+    ring->epoch = header.epoch;
+    ring->in_memory = header.in_memory;
+    bytes = slice_from(bytes, sizeof header);
+    if (decode_members(&ring->current, header.current_count, &bytes) &&
+        decode_members(&ring->target, header.target_count, &bytes) && !bytes.bytes)
+        return ring;
+    release(ring);
+    return NULL;
+}
+
+bool members_equal(const struct members *a, const struct members *b)
+{
+    return a->count == b->count && memcmp(a->at, b->at, members_slice(a).bytes) == 0;
+}
+
+const struct member *members_find(const struct members *members, uint64_t store)
+{
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->at[i].store == store)
+            return &members->at[i];
+    return NULL;
+}
+
+const struct member *members_on_node(const struct members *members, uint32_t node)
+{
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->at[i].node == node)
+            return &members->at[i];
+    return NULL;
+}
+
+uint32_t members_replicas(const struct members *members)
+{
+    return (uint32_t)min64(members->count, HASHRING_REPLICAS);
+}
+
+uint32_t members_overlap(const struct members *members, const bool marked[FS_STORES_MAX])
+{
+    uint32_t overlap = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        bool counts = marked[i];
+        for (uint32_t k = 0; k < i && members->domains >= HASHRING_REPLICAS; k++)
+            counts &= !marked[k] || members->at[k].domain != members->at[i].domain;
+        overlap += counts;
+    }
+    return (uint32_t)min64(overlap, HASHRING_REPLICAS);
+}
+
+bool ring_changing(const struct ring *ring)
+{
+    return !members_equal(&ring->current, &ring->target);
+}
+
+bool ring_has_store(const struct ring *ring, uint64_t store)
+{
+    return members_find(&ring->current, store) || members_find(&ring->target, store);
+}
+
+static uint32_t add_replicas(struct placement *placement, const struct members *members, uint64_t object)
+{
+    uint32_t chosen[HASHRING_REPLICAS], mask = 0;
+    uint32_t count = hashring_place(members->hashing, members->count, object, chosen);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct member *member = &members->at[chosen[i]];
+        if (member->abandoned)
+            continue;
+        uint32_t at = 0;
+        while (at < placement->count && placement->replicas[at].store != member->store)
+            at++;
+        if (at == placement->count)
+            placement->replicas[placement->count++] = *member;
+        mask |= 1u << at;
+    }
+    return mask;
+}
+
+struct placement ring_place(const struct ring *ring, uint64_t object)
+{
+    struct placement placement = {.epoch = ring->epoch};
+    uint32_t current = add_replicas(&placement, &ring->current, object);
+    uint32_t target = ring_changing(ring) ? add_replicas(&placement, &ring->target, object) : current;
+    placement.config = (struct paxos_config){current, target};
+    return placement;
+}
+
+void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
+{
+    struct ring *old = fs->ring, *ring = ring_decode(bytes);
+    if (!ring || !(old && old->volume == ring->volume ? ring->epoch > old->epoch : authoritative)) {
+        release(ring);
+        return;
+    }
+    fs->ring = ring;
+    sweep_request(fs, FS_REPAIR);
+    manager_request_review(fs);
+    if (!old)
+        fs_start_tasks(fs);
+    release(old);
+}
+
+static err_t fetch(struct fs *fs, uint64_t *revision)
+{
+    struct buffer *bytes;
+    TRY(host_ring_get(fs, &bytes, revision));
+    ring_learn(fs, buffer_slice(bytes), true);
+    buffer_drop(bytes);
+    return fs->ring ? E_OK : E_NOT_SUPPORTED;
+}
+
+err_t ring_refresh(struct fs *fs)
+{
+    uint64_t revision;
+    return fetch(fs, &revision);
+}
+
+err_t ring_publish(struct fs *fs, const struct ring *next)
+{
+    uint64_t revision = 0;
+    err_t err = fetch(fs, &revision);
+    if (err && err != E_NOT_FOUND)
+        return err;
+    if (fs->ring && (fs->ring->volume != next->volume || fs->ring->epoch >= next->epoch))
+        return E_CONFLICT;
+    struct buffer *bytes = ring_encode(next);
+    err = host_ring_put(fs, buffer_slice(bytes), revision);
+    if (!err) {
+        ring_learn(fs, buffer_slice(bytes), true);
+        for (uint32_t i = 0; i < next->target.count; i++)
+            rpc_notify(fs, next->target.at[i].node, (struct rpc_header){.op = RPC_RING}, bytes);
+    }
+    buffer_drop(bytes);
+    return err;
+}

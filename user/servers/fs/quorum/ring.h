@@ -1,0 +1,54 @@
+/* The ring: which stores hold an object in one epoch. Raft orders the epochs. */
+#pragma once
+
+#include "host.h"
+#include "protocol.h"
+
+#include <hashring/hashring.h>
+
+struct PACKED member {
+    uint64_t store;    /* drawn when the disk is formatted */
+    uint16_t node;     /* where the store was last seen */
+    uint16_t position; /* its id for hashing; a replacement disk inherits it */
+    uint32_t weight, domain;
+    uint8_t abandoned; /* permanently lost, and left out of quorums */
+};
+
+struct members {
+    uint32_t count, domains;
+    struct member at[FS_STORES_MAX];
+    struct hashring_node hashing[FS_STORES_MAX];
+};
+
+/* While `current` and `target` differ, data moves and every operation needs a majority of both. */
+struct ring {
+    uint64_t volume;
+    uint32_t epoch;
+    bool in_memory; /* the current members have no disks */
+    struct members current, target;
+};
+
+struct placement {
+    uint32_t epoch, count;
+    struct paxos_config config;
+    struct member replicas[PAXOS_ACCEPTORS_MAX];
+};
+
+struct buffer *ring_encode(const struct ring *ring);
+struct ring *ring_decode(struct slice bytes); /* NULL if malformed or of an unknown version */
+bool ring_changing(const struct ring *ring);
+bool ring_has_store(const struct ring *ring, uint64_t store);
+struct placement ring_place(const struct ring *ring, uint64_t object);
+
+bool members_equal(const struct members *a, const struct members *b);
+const struct member *members_find(const struct members *members, uint64_t store);
+const struct member *members_on_node(const struct members *members, uint32_t node);
+uint32_t members_replicas(const struct members *members);
+/* The most replicas that any one object has on the marked members. */
+uint32_t members_overlap(const struct members *members, const bool marked[FS_STORES_MAX]);
+
+/* Adopts a newer epoch. A ring of another volume is adopted only if it is `authoritative`. */
+void ring_learn(struct fs *fs, struct slice bytes, bool authoritative);
+err_t ring_refresh(struct fs *fs);
+/* Commits `next` in Raft and adopts it. E_CONFLICT if its epoch is taken. */
+err_t ring_publish(struct fs *fs, const struct ring *next);

@@ -1,0 +1,206 @@
+/* Matches replies to calls and routes requests. A call to this node bypasses the network. */
+#include "files/file.h"
+#include "heal/heal.h"
+#include "store/replica.h"
+
+void envelope_free(struct envelope *envelope)
+{
+    buffer_drop(envelope->body);
+    release(envelope);
+}
+
+static size_t footprint(const struct envelope *envelope)
+{
+    return sizeof *envelope + buffer_slice(envelope->body).bytes;
+}
+
+void queue_push(struct queue *queue, struct envelope *envelope)
+{
+    envelope->next = NULL;
+    *(queue->first ? &queue->last->next : &queue->first) = envelope;
+    queue->last = envelope;
+    queue->bytes += footprint(envelope);
+}
+
+struct envelope *queue_pop(struct queue *queue)
+{
+    struct envelope *envelope = queue->first;
+    if (envelope) {
+        queue->first = envelope->next;
+        queue->bytes -= footprint(envelope);
+    }
+    return envelope;
+}
+
+void rpc_send(struct fs *fs, struct envelope *envelope)
+{
+    if (envelope->header.op == RPC_REPLY && !envelope->header.call)
+        envelope_free(envelope);
+    else if (envelope->node == fs->node)
+        rpc_receive(fs, envelope);
+    else
+        host_send(fs, envelope);
+}
+
+void rpc_notify(struct fs *fs, uint32_t node, struct rpc_header header, struct buffer *body)
+{
+    struct envelope *envelope = allocate(sizeof *envelope);
+    header.version = PROTOCOL_VERSION;
+    *envelope = (struct envelope){.node = node, .header = header, .body = buffer_hold(body)};
+    rpc_send(fs, envelope);
+}
+
+void rpc_make_reply(struct envelope *request, err_t err, struct buffer *body)
+{
+    buffer_drop(request->body);
+    request->body = body;
+    request->header.version = PROTOCOL_VERSION;
+    request->header.op = RPC_REPLY;
+    request->header.err = (uint16_t)err;
+}
+
+void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
+               struct buffer *body)
+{
+    header.call = fs_token(fs);
+    *call = (struct call){fs->rpc.pending, answered, header.call, node, .pending = true, .err = E_TIMED_OUT};
+    fs->rpc.pending = call;
+    rpc_notify(fs, node, header, body);
+}
+
+err_t rpc_wait(struct call *call, uint64_t deadline)
+{
+    while (call->pending && host_now() < deadline)
+        host_wait(call->answered, deadline);
+    return call->err;
+}
+
+static void complete(struct fs *fs, uint64_t id, err_t err, struct buffer *reply)
+{
+    for (struct call **link = &fs->rpc.pending; *link; link = &(*link)->next) {
+        struct call *call = *link;
+        if (call->id == id) {
+            *link = call->next;
+            call->pending = false;
+            call->err = err;
+            call->reply = buffer_hold(reply);
+            host_wake(call->answered);
+            return;
+        }
+    }
+}
+
+static void cancel(struct fs *fs, const struct call *call)
+{
+    if (call->pending)
+        complete(fs, call->id, E_TIMED_OUT, NULL);
+}
+
+void rpc_end(struct fs *fs, struct call *call)
+{
+    cancel(fs, call);
+    buffer_drop(call->reply);
+    call->reply = NULL;
+}
+
+void rpc_peer_failed(struct fs *fs, uint32_t node)
+{
+    fs->rpc.suspect[node % SUSPECT_SLOTS] = true;
+    fs->rpc.missed_write = true;
+    for (struct call *call = fs->rpc.pending; call; call = call->next)
+        if (call->node == node)
+            complete(fs, call->id, E_UNREACHABLE, NULL);
+}
+
+/* Whichever side has the older ring gets the newer one. */
+static void exchange_rings(struct fs *fs, const struct envelope *reply)
+{
+    ring_learn(fs, buffer_slice(reply->body), false);
+    if (fs->ring && fs->ring->epoch == reply->header.epoch) {
+        struct buffer *ring = ring_encode(fs->ring);
+        rpc_notify(fs, reply->node, (struct rpc_header){.op = RPC_RING}, ring);
+        buffer_drop(ring);
+    }
+}
+
+static void receive_reply(struct fs *fs, struct envelope *reply)
+{
+    err_t err = reply->header.version == PROTOCOL_VERSION ? reply->header.err : E_NOT_SUPPORTED;
+    if (err == E_STALE_FENCE)
+        exchange_rings(fs, reply);
+    if (reply->header.store)
+        fs->rpc.suspect[reply->node % SUSPECT_SLOTS] = err == E_IO;
+    fs->rpc.missed_write |= err == E_IO || err == E_STALE_FENCE;
+    complete(fs, reply->header.call, err, reply->body);
+    envelope_free(reply);
+}
+
+static struct buffer *open_inodes(struct fs *fs, struct slice ids)
+{
+    struct array open = {0};
+    EACH (const struct packed_id, inode, ids) {
+        if (file_find(fs, inode->id))
+            array_add(&open, SLICE_OF(*inode));
+    }
+    struct buffer *reply = buffer_join(array_slice(&open), NO_BYTES);
+    array_free(&open);
+    return reply;
+}
+
+static void serve_node_request(struct fs *fs, struct envelope *request)
+{
+    struct buffer *reply = NULL;
+    err_t err = E_OK;
+    if (request->header.version != PROTOCOL_VERSION) {
+        err = E_NOT_SUPPORTED;
+    } else if (request->header.op == RPC_IS_OPEN) {
+        reply = open_inodes(fs, buffer_slice(request->body));
+    } else if (request->header.op == RPC_SWEEP) {
+        sweep_request(fs, (enum fs_activity)min64(request->header.object, FS_SCRUB));
+        manager_request_review(fs);
+    }
+    rpc_make_reply(request, err, reply);
+    rpc_send(fs, request);
+}
+
+void rpc_receive(struct fs *fs, struct envelope *envelope)
+{
+    if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_RING)
+        ring_learn(fs, buffer_slice(envelope->body), !fs->ring);
+    if (envelope->header.op == RPC_REPLY)
+        receive_reply(fs, envelope);
+    else if (envelope->header.version != PROTOCOL_VERSION || envelope->header.op < RPC_REPORT)
+        serve_node_request(fs, envelope);
+    else
+        replica_submit(fs, envelope);
+}
+
+err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
+{
+    struct array nodes = {0};
+    struct event answered = {0};
+    err_t err = host_nodes(fs, &nodes);
+    EACH (const struct node_state, node, nodes) {
+        struct call call = {.node = node->node};
+        if (!err && node->up && !node->removed)
+            array_add(calls, SLICE_OF(call));
+    }
+    array_free(&nodes);
+    uint64_t deadline = host_now() + RPC_PATIENCE;
+    EACH (struct call, call, *calls) {
+        rpc_start(fs, call, &answered, call->node, header, body);
+    }
+    EACH (struct call, call, *calls) {
+        rpc_wait(call, deadline);
+        cancel(fs, call);
+    }
+    return err;
+}
+
+void rpc_broadcast_end(struct fs *fs, struct array *calls)
+{
+    EACH (struct call, call, *calls) {
+        rpc_end(fs, call);
+    }
+    array_free(calls);
+}

@@ -1,0 +1,27 @@
+/* An encrypted and authenticated stream of envelopes over one TCP connection. All functions block. One task may send
+ * while another receives. */
+#pragma once
+
+#include "shoal/server.h"
+
+#include <os/memory.h>
+
+struct direction {
+    struct os_memory memory;
+    size_t start, end; /* of the bytes in it */
+    uint8_t key[32];
+    uint64_t counter;
+};
+
+struct channel {
+    handle_t socket;
+    uint32_t node; /* the peer: set by the caller, or by channel_greet when accepting */
+    uint64_t key_id;
+    struct direction in, out;
+};
+
+err_t channel_greet(struct channel *c, bool dialed);
+/* Sends as many envelopes from the queue as fit in one write. */
+err_t channel_send(struct channel *c, struct queue *queue);
+err_t channel_receive(struct channel *c, uint64_t deadline, struct envelope **envelope);
+void channel_destroy(struct channel *c);

@@ -1,0 +1,111 @@
+/* Starts the file server and its pool of workers, which grows while all of them are busy. */
+#include "shoal/server.h"
+
+#include <malloc.h>
+#include <os/log.h>
+
+#define WORKERS_MAX 32u
+
+struct fs the_fs;
+handle_t fs_endpoint;
+static uint32_t workers, busy_workers;
+
+static void worker_task(void *unused);
+
+void *request_scratch(const struct request *r)
+{
+    return r->server->context;
+}
+
+const void *request_output(const struct request *r, struct array *bytes, uint32_t *length)
+{
+    ASSERT(bytes->bytes <= IPC_LENT_MAX);
+    *length = (uint32_t)bytes->bytes;
+    memcpy(request_scratch(r), array_slice(bytes).at, *length);
+    array_free(bytes);
+    return request_scratch(r);
+}
+
+/* Holders of a shared lock do not exclude each other, so their tokens say nothing. */
+struct fence request_fence(const struct request *r)
+{
+    return r->fence.shared ? (struct fence){0} : (struct fence){r->fence.lock[0], r->fence.value};
+}
+
+err_t request_path(const struct request *r, const char *absolute, const char **path)
+{
+    if (r->badge)
+        return E_ACCESS;
+    if (strncmp(absolute, MOUNT_POINT, strlen(MOUNT_POINT)) != 0)
+        return E_CROSS_DEVICE;
+    *path = absolute + strlen(MOUNT_POINT);
+    return !**path || **path == '/' ? E_OK : E_CROSS_DEVICE;
+}
+
+static void begin_work(void)
+{
+    tasks_lock();
+    if (++busy_workers == workers && workers < WORKERS_MAX && task_start(worker_task, NULL) == E_OK)
+        workers++;
+}
+
+static void end_work(void)
+{
+    busy_workers--;
+    tasks_unlock();
+}
+
+static err_t dispatch(const void *handlers, struct request *r)
+{
+    const struct service *service = handlers;
+    bool on_file = service->handlers == &file_handlers;
+    begin_work();
+    err_t err = on_file ? badge_hold(r->badge) : r->badge ? E_BAD_SYSCALL : E_OK;
+    if (!err) {
+        err = service->dispatch(service->handlers, r);
+        if (on_file)
+            badge_release(r->badge);
+    }
+    end_work();
+    return err == E_GONE ? E_IO : err; /* to a client, E_GONE means that this server has ended */
+}
+
+static void on_closed(struct server *server, uint64_t badge)
+{
+    begin_work();
+    badge_release(badge);
+    end_work();
+}
+
+static void worker_task(void *unused)
+{
+    static const struct service inner[] = {NAMES_SERVED_BY(&path_handlers), FILE_SERVED_BY(&file_handlers),
+                                           FS_SERVED_BY(&admin_handlers)};
+    struct service outer[sizeof inner / sizeof *inner];
+    struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed};
+    for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)
+        outer[server.service_count++] = (struct service){s->number, dispatch, s};
+    server.context = host_resize(NULL, IPC_LENT_MAX);
+    os_panic("fs: %s", os_error_text(UNLOCKED(os_serve(&server))));
+}
+
+/* An existing file system starts to heal without waiting for its first user. */
+static void join_task(void *unused)
+{
+    cluster_await_membership();
+    if (task_start(transport_listen, NULL) != E_OK)
+        os_panic("fs: cannot start the listener");
+    while (!the_fs.ring && ring_refresh(&the_fs) != E_NOT_FOUND)
+        pause_for(2 * SECOND);
+}
+
+int main(void)
+{
+    mallopt(M_TRIM_THRESHOLD, 4 << 20); /* chunk buffers come and go constantly */
+    tasks_lock();
+    if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &fs_endpoint) || os_publish("fs", fs_endpoint) ||
+        task_start(join_task, NULL))
+        os_panic("fs: cannot start");
+    workers = 1;
+    worker_task(NULL);
+}

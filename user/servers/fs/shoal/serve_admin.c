@@ -1,0 +1,60 @@
+/* fs.msg. */
+#include "files/paths.h"
+#include "heal/heal.h"
+#include "shoal/server.h"
+
+static err_t look_up(struct request *r, const char *absolute, struct inode *inode)
+{
+    const char *path;
+    TRY(request_path(r, absolute, &path));
+    return path_lookup(&the_fs, path, inode);
+}
+
+static err_t on_holders(struct request *r, const struct fs_holders_in *in, struct fs_holders_out *out)
+{
+    struct inode inode;
+    struct array rows = {0};
+    TRY(look_up(r, in->path, &inode));
+    err_t err = inode.fields.header.type == FILE_SYMLINK ? E_SYMLINK : inspect_holders(&the_fs, &inode, &rows);
+    value_drop(inode.value);
+    out->rows = request_output(r, &rows, &out->rows_length);
+    return err;
+}
+
+static err_t on_where(struct request *r, const struct fs_where_in *in, struct fs_where_out *out)
+{
+    struct inode inode;
+    struct array rows = {0};
+    TRY(look_up(r, in->path, &inode));
+    out->next = in->position;
+    err_t err = inspect_pieces(&the_fs, &inode, in->verify, &out->next, &rows);
+    value_drop(inode.value);
+    out->rows = request_output(r, &rows, &out->rows_length);
+    return err;
+}
+
+static err_t on_status(struct request *r, const struct fs_status_in *in, struct fs_status_out *out)
+{
+    struct fs_status status;
+    struct array report = {0};
+    err_t err = inspect_status(&the_fs, &status, &report);
+    array_insert(&report, 0, SLICE_OF(status));
+    if (!err)
+        err = lent_write(r->reply, 0, report.at, min64(report.bytes, in->report_length));
+    array_free(&report);
+    return err;
+}
+
+static err_t on_scrub(struct request *r, const struct fs_scrub_in *in, struct fs_scrub_out *out)
+{
+    TRY(volume_open(&the_fs));
+    return sweep_everywhere(&the_fs, FS_SCRUB);
+}
+
+static err_t on_abandon(struct request *r, const struct fs_abandon_in *in, struct fs_abandon_out *out)
+{
+    return volume_abandon(&the_fs, in->node);
+}
+
+const struct fs_server admin_handlers = {
+    .holders = on_holders, .status = on_status, .where = on_where, .scrub = on_scrub, .abandon = on_abandon};

@@ -1,0 +1,256 @@
+/* file.msg for open files under /data. */
+#include "files/directory.h"
+#include "files/paths.h"
+#include "shoal/server.h"
+
+#define BADGE_BUCKETS    256u
+#define OPEN_FILES_MAX   4096u
+#define LOCK_WAITERS_MAX 128u
+#define LOCK_POLL_MAX    (400 * MILLISECOND)
+
+struct badge {
+    struct badge *next;
+    uint32_t refs;
+    struct opener opener; /* its id is the badge */
+};
+
+struct lock_waiter {
+    uint64_t badge;
+    handle_t reply;
+    struct range_lock lock;
+};
+
+static struct badge *badges[BADGE_BUCKETS];
+static uint32_t badge_count, lock_waiters;
+static struct event unlocked;
+
+static struct badge **find(uint64_t badge)
+{
+    struct badge **link = &badges[badge % BADGE_BUCKETS];
+    while (*link && (*link)->opener.id != badge)
+        link = &(*link)->next;
+    return link;
+}
+
+static struct opener *opener_of(const struct request *r)
+{
+    return &(*find(r->badge))->opener;
+}
+
+err_t badge_create(struct opener *opener, handle_t *handle)
+{
+    uint32_t rights = RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO;
+    if (badge_count == OPEN_FILES_MAX || os_handle_mint(fs_endpoint, opener->id, rights, handle) != E_OK) {
+        opener_close(opener);
+        return E_NO_MEMORY;
+    }
+    struct badge *badge = allocate(sizeof *badge);
+    *badge = (struct badge){.refs = 1, .opener = *opener};
+    *find(opener->id) = badge;
+    badge_count++;
+    return E_OK;
+}
+
+err_t badge_hold(uint64_t badge)
+{
+    struct badge *found = *find(badge);
+    if (found)
+        found->refs++;
+    return found ? E_OK : E_BAD_HANDLE;
+}
+
+void badge_release(uint64_t badge)
+{
+    struct badge **link = find(badge), *found = *link;
+    if (!found || --found->refs)
+        return;
+    *link = found->next;
+    badge_count--;
+    bool had_locks = found->opener.file->locks.bytes > 0;
+    if (opener_close(&found->opener) != E_OK)
+        host_log(&the_fs, "writes were lost: their program ended before they could be committed");
+    release(found);
+    if (had_locks)
+        host_wake(&unlocked);
+}
+
+static err_t on_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
+{
+    out->data = request_scratch(r);
+    return opener_read(opener_of(r), in->offset, request_scratch(r), (uint32_t)min64(in->count, FILE_READ_DATA_MAX),
+                       &out->data_length);
+}
+
+static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
+{
+    TRY(opener_read(opener_of(r), in->offset, request_scratch(r), (uint32_t)min64(in->data_length, IPC_LENT_MAX),
+                    &out->count));
+    return lent_write(r->reply, 0, request_scratch(r), out->count);
+}
+
+static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
+{
+    out->written = in->data_length;
+    return opener_write(opener_of(r), in->offset, (struct slice){in->data, in->data_length}, request_fence(r));
+}
+
+static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
+{
+    out->written = (uint32_t)min64(in->data_length, IPC_LENT_MAX);
+    TRY(lent_read(r->reply, 0, request_scratch(r), out->written));
+    return opener_write(opener_of(r), in->offset, (struct slice){request_scratch(r), out->written}, request_fence(r));
+}
+
+static err_t on_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
+{
+    struct file_attributes a;
+    TRY(opener_attributes(opener_of(r), &a));
+    *out = (struct file_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
+    return E_OK;
+}
+
+static err_t on_attributes(struct request *r, const struct file_attributes_in *in, struct file_attributes_out *out)
+{
+    *out = (struct file_attributes_out){request_scratch(r), sizeof(struct file_attributes)};
+    return opener_attributes(opener_of(r), request_scratch(r));
+}
+
+static err_t on_seek(struct request *r, const struct file_seek_in *in, struct file_seek_out *out)
+{
+    TRY(opener_seek(opener_of(r), in->offset, in->whence));
+    out->position = opener_of(r)->position;
+    return E_OK;
+}
+
+static err_t on_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
+{
+    return opener_truncate(opener_of(r), in->bytes, request_fence(r));
+}
+
+static err_t require_directory(const struct request *r)
+{
+    return opener_of(r)->file->inode.fields.header.type == FILE_DIRECTORY ? E_OK : E_NOT_DIRECTORY;
+}
+
+static err_t on_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)
+{
+    struct array entries = {0};
+    TRY(require_directory(r));
+    out->next = in->position;
+    err_t err = directory_list(&the_fs, opener_of(r)->file->id, &out->next, &entries);
+    out->entries = request_output(r, &entries, &out->entries_length);
+    return err;
+}
+
+static err_t on_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
+{
+    struct array path = {0};
+    TRY(require_directory(r));
+    err_t err = path_of_directory(&the_fs, opener_of(r)->file->id, &path);
+    array_insert(&path, 0, (struct slice){MOUNT_POINT, strlen(MOUNT_POINT)});
+    out->path = request_output(r, &path, &out->path_length);
+    return err;
+}
+
+static err_t on_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
+{
+    struct file_attributes values = {.mode = in->mode,
+                                     .user = in->user,
+                                     .group = in->group,
+                                     .accessed_ns = in->accessed_ns,
+                                     .modified_ns = in->modified_ns};
+    return opener_change(opener_of(r), in->which, &values);
+}
+
+static err_t on_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)
+{
+    return opener_sync(opener_of(r));
+}
+
+/* Holders on other nodes do not announce a release, so the waiter asks again at growing intervals. */
+static void lock_waiter_task(void *argument)
+{
+    struct lock_waiter *w = argument;
+    err_t err = E_AGAIN;
+    for (uint64_t delay = 10 * MILLISECOND; err == E_AGAIN; delay = min64(2 * delay, LOCK_POLL_MAX)) {
+        host_wait(&unlocked, host_now() + delay);
+        err = reply_wanted(w->reply) ? opener_lock(&(*find(w->badge))->opener, &w->lock, false) : E_INTERRUPTED;
+    }
+    badge_release(w->badge);
+    file_lock_reply(w->reply, err, &(struct file_lock_out){0});
+    lock_waiters--;
+    release(w);
+}
+
+static err_t wait_for_lock(struct request *r, struct range_lock lock)
+{
+    struct lock_waiter *w = allocate(sizeof *w);
+    if (lock_waiters == LOCK_WAITERS_MAX || task_start(lock_waiter_task, w) != E_OK) {
+        release(w);
+        return E_FULL;
+    }
+    *w = (struct lock_waiter){r->badge, request_keep(r), lock};
+    badge_hold(r->badge);
+    lock_waiters++;
+    return REPLY_LATER;
+}
+
+static struct range_lock make_lock(uint32_t type, uint64_t owner, uint64_t first, uint64_t last)
+{
+    return (struct range_lock){.owner = owner, .first = first, .last = last, .type = (uint8_t)min64(type, UINT8_MAX)};
+}
+
+static err_t on_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
+{
+    struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
+    err_t err = opener_lock(opener_of(r), &lock, false);
+    if (!err && in->type != FILE_LOCK_EXCLUSIVE)
+        host_wake(&unlocked);
+    return err == E_AGAIN && in->wait ? wait_for_lock(r, lock) : err;
+}
+
+static err_t on_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
+{
+    struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
+    TRY(opener_lock(opener_of(r), &lock, true));
+    *out = (struct file_lock_test_out){lock.type, lock.owner, lock.first, lock.last};
+    return E_OK;
+}
+
+static err_t on_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)
+{
+    struct opener *opener = opener_of(r);
+    uint32_t mask = in->mask & OPEN_APPEND;
+    out->flags = opener->flags = (opener->flags & ~mask) | (in->value & mask);
+    return E_OK;
+}
+
+static err_t on_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
+{
+    out->ready = in->events & (POLL_READABLE | POLL_WRITABLE);
+    return E_OK;
+}
+
+static err_t on_terminal_get(struct request *r, const struct file_terminal_get_in *in,
+                             struct file_terminal_get_out *out)
+{
+    return E_NOT_SUPPORTED;
+}
+
+const struct file_server file_handlers = {.read = on_read,
+                                          .read_bulk = on_read_bulk,
+                                          .write = on_write,
+                                          .write_bulk = on_write_bulk,
+                                          .stat = on_stat,
+                                          .attributes = on_attributes,
+                                          .seek = on_seek,
+                                          .truncate = on_truncate,
+                                          .readdir = on_readdir,
+                                          .path = on_path,
+                                          .change = on_change,
+                                          .sync = on_sync,
+                                          .lock = on_lock,
+                                          .lock_test = on_lock_test,
+                                          .flags = on_flags,
+                                          .poll = on_poll,
+                                          .terminal_get = on_terminal_get};

@@ -1,0 +1,59 @@
+/* The file server on Shoal. Each task is a thread that holds one global lock except while it blocks. */
+#pragma once
+
+#include "files/opener.h"
+
+#include <idl/file.h>
+#include <idl/fs.h>
+#include <idl/names.h>
+#include <os/serve.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+
+#define MOUNT_POINT "/data"
+
+/* Makes a call to another process and lets other tasks run meanwhile. */
+#define UNLOCKED(call) (tasks_unlock(), tasks_relock(call))
+
+struct peer_address {
+    uint32_t ipv4;
+    uint64_t boot;
+};
+
+extern struct fs the_fs;
+extern handle_t fs_endpoint;
+extern const struct names_server path_handlers;
+extern const struct file_server file_handlers;
+extern const struct fs_server admin_handlers;
+
+/* tasks.c */
+void tasks_lock(void);
+void tasks_unlock(void);
+err_t tasks_relock(err_t result);
+err_t task_start(void (*task)(void *), void *argument);
+void random_bytes(void *to, size_t bytes);
+
+/* cluster.c */
+void cluster_await_membership(void);
+err_t cluster_find_peer(uint32_t node, struct peer_address *address);
+/* `id` 0 asks for the key in use. */
+err_t cluster_service_key(uint64_t *id, uint8_t key[32]);
+
+/* transport.c */
+void transport_listen(void *unused);
+/* Closes connections to nodes that are down or have restarted, and those made with a dropped key. */
+void transport_review(const struct array *node_states);
+
+/* main.c */
+void *request_scratch(const struct request *r); /* IPC_LENT_MAX bytes, valid until the reply is sent */
+/* Moves an array's bytes to the scratch memory. */
+const void *request_output(const struct request *r, struct array *bytes, uint32_t *length);
+struct fence request_fence(const struct request *r);
+/* Strips "/data". */
+err_t request_path(const struct request *r, const char *absolute, const char **path);
+
+/* serve_files.c: a badge names an open file, which lives while it has handles or calls. */
+err_t badge_create(struct opener *opener, handle_t *handle);
+err_t badge_hold(uint64_t badge);
+void badge_release(uint64_t badge);

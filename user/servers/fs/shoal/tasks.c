@@ -1,0 +1,160 @@
+/* Threads, memory, time and entropy for the file server and for SQLite. */
+#include "shoal/server.h"
+
+#include <base/format.h>
+#include <os/log.h>
+#include <os/sync.h>
+#include <os/thread.h>
+#include <sqlite3.h>
+#include <stdlib.h>
+
+#define STACK_BYTES   (128u << 10)
+#define TASK_PRIORITY 18u /* as in fs.svc: above programs, below the network and the Raft log */
+#define WAKES_MAX     16u
+
+struct task {
+    void (*run)(void *);
+    void *argument;
+};
+
+static struct os_mutex lock;
+/* Wake-ups wait until the lock is free, since the woken threads need it. */
+static const uint32_t *wakes[WAKES_MAX];
+static uint32_t wake_count;
+
+void tasks_lock(void)
+{
+    os_mutex_lock(&lock);
+}
+
+void tasks_unlock(void)
+{
+    const uint32_t *words[WAKES_MAX];
+    uint32_t count = wake_count;
+    memcpy(words, wakes, count * sizeof *words);
+    wake_count = 0;
+    os_mutex_unlock(&lock);
+    for (uint32_t i = 0; i < count; i++)
+        os_futex_wake(words[i], UINT32_MAX);
+}
+
+err_t tasks_relock(err_t result)
+{
+    tasks_lock();
+    return result;
+}
+
+void host_wait(struct event *event, uint64_t deadline)
+{
+    uint32_t sequence = event->sequence;
+    event->waiters++;
+    UNLOCKED(os_futex_wait(&event->sequence, sequence, deadline));
+}
+
+void host_wake(struct event *event)
+{
+    if (!event->waiters)
+        return;
+    event->waiters = 0;
+    event->sequence++;
+    if (wake_count < WAKES_MAX)
+        wakes[wake_count++] = &event->sequence;
+    else
+        os_futex_wake(&event->sequence, UINT32_MAX);
+}
+
+static void run_task(void *argument)
+{
+    struct task *task = argument;
+    tasks_lock();
+    task->run(task->argument);
+    release(task);
+    tasks_unlock();
+}
+
+err_t task_start(void (*run)(void *), void *argument)
+{
+    struct os_thread *thread;
+    struct task *task = allocate(sizeof *task);
+    *task = (struct task){run, argument};
+    err_t err = os_thread_create(run_task, task, STACK_BYTES, TASK_PRIORITY, &thread);
+    if (err)
+        release(task);
+    else
+        os_thread_detach(thread);
+    return err;
+}
+
+static _Noreturn void out_of_memory(void)
+{
+    os_log("fs: out of memory; uncommitted writes on this node are lost");
+    _Exit(1);
+}
+
+static void run_core_task(void *task)
+{
+    ((void (*)(struct fs *))task)(&the_fs);
+}
+
+void host_spawn(struct fs *fs, void (*task)(struct fs *))
+{
+    if (task_start(run_core_task, (void *)task) != E_OK)
+        out_of_memory();
+}
+
+void *host_resize(void *memory, size_t bytes)
+{
+    if (!bytes) {
+        free(memory);
+        return NULL;
+    }
+    void *resized = realloc(memory, bytes);
+    if (!resized)
+        out_of_memory();
+    return resized;
+}
+
+uint64_t host_now(void)
+{
+    return os_clock(CLOCK_ID_MONOTONIC_NS);
+}
+
+uint64_t host_calendar_time(void)
+{
+    return os_clock(CLOCK_ID_REALTIME_NS);
+}
+
+/* A node without entropy joins no cluster, so nothing depends on the result there. */
+void random_bytes(void *to, size_t bytes)
+{
+    err_t err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_RANDOM, (uint64_t)to, bytes, 0, 0).err;
+    ASSERT(!err || !the_fs.node);
+}
+
+uint64_t host_random(void)
+{
+    uint64_t value = host_now();
+    random_bytes(&value, sizeof value);
+    return value;
+}
+
+void host_log(struct fs *fs, const char *format, ...)
+{
+    char line[200];
+    va_list arguments;
+    va_start(arguments, format);
+    base_vformat(line, sizeof line, format, arguments);
+    va_end(arguments);
+    os_log("fs: %s", line);
+}
+
+/* The store registers the only VFS. */
+int sqlite3_os_init(void)
+{
+    return SQLITE_OK;
+}
+
+int sqlite3_os_end(void)
+{
+    return SQLITE_OK;
+}

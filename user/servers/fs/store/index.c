@@ -1,0 +1,130 @@
+/* The SQLite database that indexes a store. */
+#include "store/store.h"
+
+#define LOG_FRAMES_MAX 256u
+
+static const char schema[] = "BEGIN;"
+                             "CREATE TABLE meta (id INTEGER PRIMARY KEY, row BLOB);"
+                             "CREATE TABLE registers (id INTEGER PRIMARY KEY, row BLOB);"
+                             "CREATE TABLE chunks (id INTEGER PRIMARY KEY, row BLOB);"
+                             "CREATE TABLE slots (id INTEGER PRIMARY KEY, row BLOB, longest_run INTEGER);"
+                             "CREATE INDEX slots_by_run ON slots (longest_run);"
+                             "COMMIT";
+
+static const char *const sources[] = {
+#define STATEMENT(name, sql) sql,
+#include "statements.def"
+#undef STATEMENT
+};
+
+static int check(struct store *s, int result)
+{
+    if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE) {
+        s->failed = true;
+        s->corrupt |= result == SQLITE_CORRUPT || result == SQLITE_NOTADB;
+    }
+    return result;
+}
+
+static void execute(struct store *s, const char *sql)
+{
+    if (!s->failed)
+        check(s, sqlite3_exec(s->db, sql, NULL, NULL, NULL));
+}
+
+/* Exclusive locking lets SQLite use a write-ahead log without shared memory. */
+void index_open(struct store *s, bool create)
+{
+    int checksum_bytes = sizeof(uint64_t);
+    partition_attach(s, create);
+    if (check(s, sqlite3_open_v2("index", &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, s->partition.name)))
+        return;
+    sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    execute(s, "PRAGMA locking_mode = EXCLUSIVE");
+    if (create) {
+        execute(s, "PRAGMA page_size = 4096");
+        sqlite3_file_control(s->db, NULL, SQLITE_FCNTL_RESERVE_BYTES, &checksum_bytes);
+    }
+    if (create || s->in_memory)
+        execute(s, "PRAGMA journal_mode = MEMORY");
+    if (create)
+        execute(s, schema);
+    if (create && !s->in_memory)
+        execute(s, "PRAGMA journal_mode = WAL");
+    execute(
+        s,
+        "PRAGMA synchronous = FULL; PRAGMA secure_delete = OFF; PRAGMA temp_store = MEMORY; PRAGMA cache_spill = OFF");
+    execute(s, s->in_memory ? "PRAGMA cache_size = 32" : "PRAGMA cache_size = 384");
+    sqlite3_wal_autocheckpoint(s->db, LOG_FRAMES_MAX);
+}
+
+void index_close(struct store *s)
+{
+    for (int i = 0; i < STATEMENT_COUNT; i++) {
+        sqlite3_finalize(s->statements[i]);
+        s->statements[i] = NULL;
+    }
+    sqlite3_close(s->db);
+    s->db = NULL;
+    partition_detach(s);
+}
+
+static sqlite3_stmt *prepare(struct store *s, enum statement statement, uint64_t key)
+{
+    sqlite3_stmt **prepared = &s->statements[statement];
+    if (s->failed || (!*prepared && check(s, sqlite3_prepare_v2(s->db, sources[statement], -1, prepared, NULL))))
+        return NULL;
+    if (sqlite3_bind_parameter_count(*prepared) >= 1)
+        sqlite3_bind_int64(*prepared, 1, (int64_t)key);
+    return *prepared;
+}
+
+void index_run(struct store *s, enum statement statement)
+{
+    buffer_drop(index_query(s, statement, 0));
+}
+
+void index_change(struct store *s, enum statement statement, uint64_t key, struct slice bytes, uint64_t number)
+{
+    if (!s->in_transaction)
+        index_run(s, SQL_BEGIN);
+    s->in_transaction = true;
+    sqlite3_stmt *prepared = prepare(s, statement, key);
+    if (!prepared)
+        return;
+    if (sqlite3_bind_parameter_count(prepared) >= 2)
+        sqlite3_bind_blob(prepared, 2, bytes.at, (int)bytes.bytes, SQLITE_STATIC);
+    if (sqlite3_bind_parameter_count(prepared) >= 3)
+        sqlite3_bind_int64(prepared, 3, (int64_t)number);
+    check(s, sqlite3_step(prepared));
+    sqlite3_reset(prepared);
+}
+
+struct buffer *index_query(struct store *s, enum statement statement, uint64_t key)
+{
+    struct buffer *rows = NULL;
+    sqlite3_stmt *prepared = prepare(s, statement, key);
+    while (prepared && check(s, sqlite3_step(prepared)) == SQLITE_ROW) {
+        int64_t number;
+        struct slice column = SLICE_OF(number);
+        if (sqlite3_column_type(prepared, 0) == SQLITE_INTEGER) {
+            number = sqlite3_column_int64(prepared, 0);
+        } else {
+            column.at = sqlite3_column_blob(prepared, 0);
+            column.bytes = (size_t)sqlite3_column_bytes(prepared, 0);
+        }
+        struct buffer *longer = buffer_join(buffer_slice(rows), column.at ? column : NO_BYTES);
+        buffer_drop(rows);
+        rows = longer;
+    }
+    sqlite3_reset(prepared);
+    return rows;
+}
+
+bool index_get(struct store *s, enum statement statement, uint64_t key, void *to, size_t bytes)
+{
+    struct buffer *row = index_query(s, statement, key);
+    bool found = slice_get(buffer_slice(row), to, bytes);
+    buffer_drop(row);
+    return found;
+}
