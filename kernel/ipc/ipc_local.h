@@ -35,6 +35,15 @@ always_inline void frame_copy_words(struct trap_frame *to, const struct trap_fra
     to->r14 = from->r14;
 }
 
+/* Nothing but an op, words and inline bytes. */
+always_inline bool tag_is_plain(uint64_t tag)
+{
+    uint32_t low = (uint32_t)tag, high = (uint32_t)(tag >> 32);
+    return (low & ~0x0f00ffffu) == 0 && low <= TAG(0xffff, IPC_WORDS_MAX, 0, 0) && high <= IPC_BYTES_MAX;
+}
+
+called_rarely void copy_bytes(const struct thread *from, struct thread *to, uint64_t bytes);
+
 #define REPLY_RIGHTS (RIGHT_TRANSFER | RIGHT_INFO)
 
 /* The call goes to `e`. */
@@ -47,12 +56,15 @@ always_inline void call_attach(struct call *c, struct endpoint *e, struct gate *
 
 /* Apart from those of objects: process ids have the lower half of those, which a busy hour of calls would use up. */
 extern uint64_t reply_serial_last;
+/* A call takes this many at once, and counts through them in unlocked sections. */
+#define REPLY_SERIAL_BATCH 65536u
 
 /* It has a Reply now, each with a number of its own; where that is, reply_moved_...() tells. */
 always_inline void reply_begin(struct call *c)
 {
     c->has_reply = true;
-    c->reply.object.serial = ++reply_serial_last;
+    reply_serial_last += REPLY_SERIAL_BATCH;
+    c->reply.object.serial = reply_serial_last + 1;
     object_counts[OBJECT_REPLY]++;
 }
 

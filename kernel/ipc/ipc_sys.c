@@ -6,13 +6,6 @@
 
 #include "ipc_local.h"
 
-/* Nothing but an op, words and inline bytes. */
-always_inline bool tag_is_plain(uint64_t tag)
-{
-    uint32_t low = (uint32_t)tag, high = (uint32_t)(tag >> 32);
-    return (low & ~0x0f00ffffu) == 0 && low <= TAG(0xffff, IPC_WORDS_MAX, 0, 0) && high <= IPC_BYTES_MAX;
-}
-
 always_inline bool endpoint_usable(const struct handle_entry *h, uint32_t right)
 {
     return h->object->type == OBJECT_ENDPOINT && (h->rights & right) && !h->object->dead &&
@@ -24,9 +17,16 @@ always_inline bool endpoint_usable(const struct handle_entry *h, uint32_t right)
  * the general way alone knows which error that is. What is done then is what the general way does, by the same inline
  * functions where a step has more than one line. The thread rests afterwards: see sched_rest_switch(). */
 
-static called_rarely void copy_bytes(const struct thread *from, struct thread *to, uint64_t bytes)
+called_rarely void copy_bytes(const struct thread *from, struct thread *to, uint64_t bytes)
 {
     __builtin_memcpy(to->ipc_bytes, from->ipc_bytes, bytes);
+}
+
+/* The next message between the two can pass without the lock: see ipc_unlocked.c. */
+always_inline void claim_for_this_cpu(const struct thread *a, const struct thread *b, struct endpoint *e)
+{
+    _Static_assert(CPUS_MAX <= UINT8_MAX + 1, "object.cpu");
+    a->process->object.cpu = b->process->object.cpu = e->object.cpu = (uint8_t)a->cpu;
 }
 
 /* The receiver that can have this call at once; NULL: the general way. */
@@ -67,6 +67,7 @@ always_inline _Noreturn void fast_call(const struct trap_frame *f, struct thread
     frame_copy_words(rf, f);
     if (unlikely(TAG_BYTES(tag)))
         copy_bytes(t, r, TAG_BYTES(tag));
+    claim_for_this_cpu(t, r, c->endpoint);
     t->wait = WAIT_CALL;
     cpu_this()->counters[COUNTER_FASTPATH]++;
     sched_rest_switch(f->rdx, r, E_OK);

@@ -41,7 +41,10 @@ static const struct object_type_ops *ops_of(const struct object *o)
 
 uint64_t object_count(enum object_type type)
 {
-    return object_counts[type];
+    uint64_t count = object_counts[type];
+    for (uint32_t i = 0; type == OBJECT_REPLY && i < cpu_count(); i++)
+        count += (uint64_t)cpu_get(i)->unlocked_replies;
+    return count;
 }
 
 void object_init(struct object *o, enum object_type type)

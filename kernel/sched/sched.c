@@ -404,11 +404,16 @@ void sched_rest(uint64_t deadline_ns)
     rest_for_next(c, t);
 }
 
+bool sched_has_rival(const struct cpu *c)
+{
+    return c->ready >> c->current->priority != 0;
+}
+
 void sched_yield(void)
 {
     struct cpu *c = cpu_this();
     struct thread *t = c->current;
-    if (c->ready >> t->priority == 0)
+    if (!sched_has_rival(c))
         return;
     t->arch.frame->rax = E_OK;
     account(c);
@@ -435,6 +440,24 @@ void sched_rest_switch(uint64_t deadline_ns, struct thread *next, err_t next_res
     if (!is_next(c, next))
         rest_and_choose(c, t, next);
     rest_for(c, t, next);
+}
+
+inlined_at_link bool sched_can_hand_over(const struct cpu *c, const struct thread *next)
+{
+    return is_next(c, next) && likely(!next->pending) && likely(!next->wait_timer.armed) &&
+           likely(next->result_at == &next->arch.frame->rax) && likely(arch_can_deliver(&next->arch));
+}
+
+inlined_at_link void sched_hand_over(struct cpu *c, struct thread *t, struct thread *next)
+{
+    account(c);
+    wait_begin(t, DEADLINE_NEVER, &t->arch.frame->rax);
+    next->state = THREAD_RUNNING;
+    next->wait = WAIT_NOTHING;
+    next->cpu = c->index;
+    c->current = next;
+    c->slice_end_ticks = 0;
+    arch_unlocked_deliver(c, &t->arch, &next->arch, &next->process->aspace);
 }
 
 void sched_wake(struct thread *t, err_t result)

@@ -8,16 +8,20 @@
 #include "features.h"
 
 #define XCR0_WANTED   0xe7ull /* x87, SSE, AVX, AVX-512: an area below one page */
+#define XCR0_AVX      0x04ull
 #define FCW_DEFAULT   0x37f
 #define MXCSR_DEFAULT 0x1f80
 #define MXCSR_OFFSET  24
 
 static uint64_t xcr0;
+static bool has_avx2;
+static uint64_t flags_before_vectors[CPUS_MAX];
 
 static void xcr0_load(void)
 {
     xcr0 = (cpuid(0xd, 0).a | (uint64_t)cpuid(0xd, 0).d << 32) & XCR0_WANTED;
     __asm__ volatile("xsetbv" ::"c"(0), "a"((uint32_t)xcr0), "d"((uint32_t)(xcr0 >> 32)));
+    has_avx2 = (xcr0 & XCR0_AVX) && (cpuid(7, 0).b >> 5 & 1);
     assert(cpuid(0xd, 0).b <= PAGE_BYTES);
 }
 
@@ -87,6 +91,29 @@ bool fpu_use(void)
     t->fpu_cpu = m->cpu.index;
     m->cpu.counters[COUNTER_FPU_SWITCHES]++;
     return true;
+}
+
+/* While TS is set, the last user's state has been saved, so the registers are free. */
+bool arch_vector_begin(void)
+{
+    uint64_t flags = arch_irq_save();
+    struct machine_cpu *m = machine_this();
+    if (!has_avx2 || m->fpu_enabled) {
+        arch_irq_restore(flags);
+        return false;
+    }
+    flags_before_vectors[m->cpu.index] = flags;
+    m->fpu_owner = NULL;
+    __asm__ volatile("clts" ::: "memory");
+    return true;
+}
+
+void arch_vector_end(void)
+{
+    struct machine_cpu *m = machine_this();
+    __asm__ volatile("vzeroall" ::: "memory"); /* they held keys */
+    set_task_switched(m);
+    arch_irq_restore(flags_before_vectors[m->cpu.index]);
 }
 
 void fpu_forget(struct arch_thread *t)

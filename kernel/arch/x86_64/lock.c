@@ -10,6 +10,7 @@
 
 #define LONG_WAIT_TICKS 5000000u /* a few milliseconds at any speed of the TSC */
 #define COURTESY_TICKS  200000u  /* how long others hold back: it may be unable to come */
+#define SECTION_LOOKS   2000u    /* at a held lock, before a section gives up and queues for it */
 
 union lock the_kernel_lock;
 
@@ -42,6 +43,32 @@ void lock_wait(struct cpu *cpu)
     flush_wait_end();
     if (the_kernel_lock.urgent == me)
         __atomic_store_n(&the_kernel_lock.urgent, 0, __ATOMIC_RELAXED);
+}
+
+/* A section sets its flag and then reads the lock; a taker sets the lock and then reads the flags. Both stores are
+ * atomic exchanges, so at least one side sees the other. */
+void lock_await_sections(void)
+{
+    for (uint32_t i = 0; i < machine_cpu_count; i++)
+        while (__atomic_load_n(&machine_cpus[i].cpu.unlocked, __ATOMIC_SEQ_CST))
+            arch_relax();
+}
+
+always_inline bool try_section(struct cpu *cpu)
+{
+    __atomic_store_n(&cpu->unlocked, 1, __ATOMIC_SEQ_CST);
+    return !__atomic_load_n(&the_kernel_lock.held, __ATOMIC_SEQ_CST);
+}
+
+/* Waits briefly: two CPUs that took the lock whenever they found it held would keep each other on the slow path. */
+inlined_at_link bool arch_unlocked_begin(struct cpu *cpu)
+{
+    if (likely(try_section(cpu)))
+        return true;
+    __atomic_store_n(&cpu->unlocked, 0, __ATOMIC_RELEASE);
+    for (uint32_t i = 0; i < SECTION_LOOKS && __atomic_load_n(&the_kernel_lock.held, __ATOMIC_RELAXED); i++)
+        ;
+    return try_section(cpu);
 }
 
 void kernel_lock(void)

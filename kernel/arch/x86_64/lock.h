@@ -15,6 +15,7 @@ union lock {
 };
 extern union lock the_kernel_lock;
 called_rarely void lock_wait(struct cpu *cpu); /* until it is this CPU's */
+called_rarely void lock_await_sections(void);  /* until no CPU is in an unlocked section */
 
 static inline void lock_take(struct cpu *cpu)
 {
@@ -24,6 +25,8 @@ static inline void lock_take(struct cpu *cpu)
     if (unlikely(!__atomic_compare_exchange_n(&the_kernel_lock.word, &is_free, taken, false, __ATOMIC_ACQUIRE,
                                               __ATOMIC_RELAXED)))
         lock_wait(cpu);
+    if (machine_cpu_count > 1)
+        lock_await_sections();
     cpu->lock_depth = 1;
 }
 

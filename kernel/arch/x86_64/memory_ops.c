@@ -1,10 +1,27 @@
 /* The functions that compilers call by themselves. String instructions need no vector registers; by eight bytes they
  * are fast on old processors and under emulation as well. */
+#include <abi/types.h>
 #include <base/mem.h>
+
+/* An emulator runs an unrolled loop several times faster than a string instruction. Whole pages are left to the string
+ * instructions, which are at their best there on real processors. */
+#define STRIDE          128u
+#define EACH_WORD(code) ".irp at, 0, 8, 16, 24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 104, 112, 120\n" code "\n.endr"
+
+static bool is_worth_unrolling(size_t bytes)
+{
+    return bytes >= STRIDE && bytes != PAGE_BYTES;
+}
 
 void *memcpy(void *to, const void *from, size_t bytes)
 {
-    void *d = to;
+    char *d = to;
+    if (is_worth_unrolling(bytes))
+        for (; bytes >= STRIDE; bytes -= STRIDE, d += STRIDE, from = (const char *)from + STRIDE)
+            __asm__ volatile(EACH_WORD("mov \\at(%1), %%rax; mov %%rax, \\at(%0)")
+                             :
+                             : "r"(d), "r"(from)
+                             : "rax", "memory");
     size_t words = bytes / 8;
     __asm__ volatile("rep movsq" : "+D"(d), "+S"(from), "+c"(words)::"memory");
     bytes %= 8;
@@ -14,9 +31,13 @@ void *memcpy(void *to, const void *from, size_t bytes)
 
 void *memset(void *to, int value, size_t bytes)
 {
-    void *d = to;
+    char *d = to;
+    const uint64_t pattern = (uint8_t)value * 0x0101010101010101ull;
+    if (is_worth_unrolling(bytes))
+        for (; bytes >= STRIDE; bytes -= STRIDE, d += STRIDE)
+            __asm__ volatile(EACH_WORD("mov %1, \\at(%0)") : : "r"(d), "r"(pattern) : "memory");
     size_t words = bytes / 8;
-    __asm__ volatile("rep stosq" : "+D"(d), "+c"(words) : "a"((uint8_t)value * 0x0101010101010101ull) : "memory");
+    __asm__ volatile("rep stosq" : "+D"(d), "+c"(words) : "a"(pattern) : "memory");
     bytes %= 8;
     __asm__ volatile("rep stosb" : "+D"(d), "+c"(bytes) : "a"(value) : "memory");
     return to;

@@ -1,7 +1,17 @@
 #include "offsets.h"
 
+#include <abi/syscall.h>
 #include <kernel/arch.h>
 
+_Static_assert(SYS_call == NUMBER_OF_CALL && SYS_reply_recv == NUMBER_OF_REPLY_RECV && SYS_yield == NUMBER_OF_YIELD,
+               "offsets.h");
+_Static_assert(offsetof(struct cpu, unlocked) == CPU_UNLOCKED_OFFSET, "offsets.h");
+_Static_assert(offsetof(struct trap_frame, r15) == FRAME_R15, "offsets.h");
+_Static_assert(offsetof(struct trap_frame, r14) == FRAME_R14, "offsets.h");
+_Static_assert(offsetof(struct trap_frame, r13) == FRAME_R13, "offsets.h");
+_Static_assert(offsetof(struct trap_frame, r12) == FRAME_R12, "offsets.h");
+_Static_assert(offsetof(struct trap_frame, rbp) == FRAME_RBP, "offsets.h");
+_Static_assert(offsetof(struct trap_frame, rbx) == FRAME_RBX, "offsets.h");
 _Static_assert(offsetof(struct cpu, kernel_entry_sp) == CPU_KERNEL_ENTRY_SP_OFFSET, "offsets.h");
 _Static_assert(offsetof(struct cpu, user_sp_scratch) == CPU_USER_SP_SCRATCH_OFFSET, "offsets.h");
 _Static_assert(offsetof(struct trap_frame, r11) == FRAME_R11, "offsets.h");

@@ -3,6 +3,16 @@
 
 #define CPU_KERNEL_ENTRY_SP_OFFSET 8
 #define CPU_USER_SP_SCRATCH_OFFSET 16
+#define CPU_UNLOCKED_OFFSET        24
+#define NUMBER_OF_CALL             0
+#define NUMBER_OF_REPLY_RECV       3
+#define NUMBER_OF_YIELD            18
+#define FRAME_R15                  0
+#define FRAME_R14                  8
+#define FRAME_R13                  16
+#define FRAME_R12                  24
+#define FRAME_RBP                  32
+#define FRAME_RBX                  40
 #define FRAME_R11                  48
 #define FRAME_R10                  56
 #define FRAME_R9                   64

@@ -1,5 +1,5 @@
 /* System calls: the registers that lead to syscall_entry, and what wraps every call. */
-#include <kernel/arch.h>
+#include <kernel/sched.h>
 
 #include "cpu.h"
 #include "lock.h"
@@ -8,6 +8,7 @@ extern char syscall_entry[];
 /* Called by trap_entry.S, one after the other. A thread that rests goes on between the two. */
 void syscall_enter(struct trap_frame *frame);
 void syscall_leave(void);
+void syscall_yield(struct trap_frame *frame); /* returns if there is nobody to yield to */
 
 void syscall_init(void)
 {
@@ -21,6 +22,15 @@ void syscall_enter(struct trap_frame *frame)
 {
     lock_take(cpu_this());
     syscall_dispatch(frame);
+}
+
+void syscall_yield(struct trap_frame *frame)
+{
+    struct cpu *cpu = cpu_this();
+    if (sched_has_rival(cpu))
+        arch_unlocked_abandon(frame);
+    frame->rax = E_OK;
+    cpu->counters[COUNTER_SYSRETS]++;
 }
 
 void syscall_leave(void)

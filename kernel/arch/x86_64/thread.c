@@ -19,6 +19,7 @@ struct switch_frame {
 extern char thread_enter_user[], thread_enter_kernel[];
 void switch_stacks(uint64_t *save_sp, uint64_t load_sp);
 _Noreturn void load_stack(uint64_t load_sp);
+_Noreturn void syscall_deliver(struct trap_frame *to, const struct trap_frame *from);
 void thread_begin_user(void);
 _Noreturn void thread_begin_kernel(void (*entry)(void *), void *arg);
 
@@ -90,24 +91,33 @@ always_inline void load_aspace(struct cpu *cpu, struct arch_aspace *as)
     cr3_write(as->root_phys);
 }
 
-/* All of a switch but the stack. */
-always_inline void switch_but_stack(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to,
-                                    struct arch_aspace *as)
+always_inline void load_user_thread(struct machine_cpu *m, const struct arch_thread *to)
 {
-    assert(m->cpu.lock_depth == 1);
+    m->tss.rsp[0] = m->cpu.kernel_entry_sp = (uint64_t)(to->frame + 1);
+    /* User mode can make the base 0 behind our back, by loading FS, but nothing else: every selector's base is 0. So
+     * only from 0 to 0 is there nothing to do. */
+    if (m->fs_base | to->fs_base)
+        load_fs_base(m, to->fs_base);
+}
+
+always_inline void change_running(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to,
+                                  struct arch_aspace *as)
+{
     m->cpu.counters[COUNTER_CONTEXT_SWITCHES]++;
     if (unlikely(m->fpu_enabled))
         fpu_switch_out(m, from);
     load_aspace(&m->cpu, as);
     m->running = to;
-    if (!to->frame)
-        return;
-    m->cpu.kernel_entry_sp = to->stack_base + KERNEL_STACK_BYTES;
-    m->tss.rsp[0] = m->cpu.kernel_entry_sp;
-    /* User mode can make the base 0 behind our back, by loading FS, but nothing else: every selector's base is 0. So
-     * only from 0 to 0 is there nothing to do. */
-    if (m->fs_base | to->fs_base)
-        load_fs_base(m, to->fs_base);
+}
+
+/* All of a switch but the stack. */
+always_inline void switch_but_stack(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to,
+                                    struct arch_aspace *as)
+{
+    assert(m->cpu.lock_depth == 1);
+    change_running(m, from, to, as);
+    if (to->frame)
+        load_user_thread(m, to);
 }
 
 void arch_switch(struct arch_thread *from, struct arch_thread *to, struct arch_aspace *as)
@@ -124,6 +134,22 @@ void arch_rest(struct arch_thread *from, struct arch_thread *to, struct arch_asp
     switch_but_stack(machine_this(), from, to, as);
     from->kernel_sp = (uint64_t)from->frame - sizeof(struct switch_frame);
     load_stack(to->kernel_sp);
+}
+
+inlined_at_link bool arch_can_deliver(const struct arch_thread *to)
+{
+    return to->frame->vector == VECTOR_SYSCALL;
+}
+
+inlined_at_link void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *from, struct arch_thread *to,
+                                           struct arch_aspace *as)
+{
+    struct machine_cpu *m = (struct machine_cpu *)cpu;
+    from->kernel_sp = (uint64_t)from->frame - sizeof(struct switch_frame);
+    cpu->counters[COUNTER_SYSRETS]++;
+    change_running(m, from, to, as);
+    load_user_thread(m, to);
+    syscall_deliver(to->frame, from->frame);
 }
 
 void thread_begin_user(void)

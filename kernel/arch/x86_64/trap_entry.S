@@ -114,12 +114,34 @@ syscall_entry:
     pushq $0x100 /* VECTOR_SYSCALL */
     PUSH_REGISTERS
     movq %rsp, %rdi
+    cmpq $NUMBER_OF_CALL, %rax
+    je 1f
+    cmpq $NUMBER_OF_REPLY_RECV, %rax
+    je 2f
+    cmpq $NUMBER_OF_YIELD, %rax
+    jne syscall_locked
+    call syscall_yield
+    jmp syscall_return
+    /* These calls are returned from only by a thread that rested in them, and then with the lock held. */
+1:  call sys_call_unlocked
+    jmp syscall_resume
+2:  call sys_reply_recv_unlocked
+    jmp syscall_resume
+
+    .globl arch_unlocked_abandon
+arch_unlocked_abandon:
+    movq $0, %gs:CPU_UNLOCKED_OFFSET
+    movq %rdi, %rsp
+    movq FRAME_RBP(%rsp), %rbp /* for backtraces */
+syscall_locked:
     call syscall_enter
+syscall_resume:
     /* Here goes on who rested: see arch_rest(). Of the registers it has nothing but rsp. */
     call syscall_leave
     /* The frame may have been replaced by one that did not come from a system call: then rcx and r11 matter. */
     cmpl $0x100, FRAME_VECTOR(%rsp)
     jne trap_return
+syscall_return:
     popq %r15
     popq %r14
     popq %r13
@@ -136,6 +158,31 @@ syscall_entry:
     movq FRAME_RIP - FRAME_R11(%rsp), %rcx
     movq FRAME_RFLAGS - FRAME_R11(%rsp), %r11
     movq FRAME_RSP - FRAME_R11(%rsp), %rsp
+    swapgs
+    sysretq
+
+/* syscall_deliver(to, from): returns to the frame `to` with the message in the frame `from`. Once the unlocked section
+ * has ended, `from` may belong to another CPU. */
+    .globl syscall_deliver
+syscall_deliver:
+    movq %rdi, %rsp
+    movq FRAME_R10(%rsi), %r10
+    movq FRAME_R8(%rsi), %r8
+    movq FRAME_R9(%rsi), %r9
+    movq FRAME_R12(%rsi), %r12
+    movq FRAME_R13(%rsi), %r13
+    movq FRAME_R14(%rsi), %r14
+    movq FRAME_RSI(%rsi), %rsi
+    xorl %eax, %eax
+    movq %rax, %gs:CPU_UNLOCKED_OFFSET
+    movq FRAME_R15(%rsp), %r15
+    movq FRAME_RBP(%rsp), %rbp
+    movq FRAME_RBX(%rsp), %rbx
+    movq FRAME_RDX(%rsp), %rdx
+    movq FRAME_RDI(%rsp), %rdi
+    movq FRAME_RIP(%rsp), %rcx
+    movq FRAME_RFLAGS(%rsp), %r11
+    movq FRAME_RSP(%rsp), %rsp
     swapgs
     sysretq
 
@@ -178,7 +225,23 @@ load_stack:
  * memory. A fault in it that cannot be cured goes on at the fixup with rcx holding what is left. */
     .globl usercopy
 usercopy:
-    movq %rdx, %rcx
+    cmpq $128, %rdx /* unrolled for emulators, as in memory_ops.c */
+    jb 6f
+    .irp at, 0, 8, 16, 24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 104, 112, 120
+7:  movq \at(%rsi), %rax
+8:  movq %rax, \at(%rdi)
+    .pushsection .fault_fixups, "a", @progbits
+    .quad 7b, 5f
+    .quad 8b, 5f
+    .popsection
+    .endr
+    addq $128, %rsi
+    addq $128, %rdi
+    subq $128, %rdx
+    jmp usercopy
+5:  movq %rdx, %rax
+    ret
+6:  movq %rdx, %rcx
     shrq $3, %rcx
     andl $7, %edx
 1:  rep movsq

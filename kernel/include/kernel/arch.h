@@ -50,10 +50,12 @@ struct cpu {
     struct cpu *self;
     uint64_t kernel_entry_sp; /* this and the next: of the entry assembly, at fixed offsets */
     uint64_t user_sp_scratch;
-    uint32_t index;         /* 0 = boot CPU; dense */
-    uint32_t lock_depth;    /* 1 while this CPU holds the kernel lock */
-    uint64_t bit;           /* 1 << index */
-    struct thread *current; /* never NULL after INIT_THREADS */
+    uint64_t unlocked;        /* 1 inside an unlocked section; also at a fixed offset */
+    int64_t unlocked_replies; /* Replies made less Replies used in such sections */
+    uint32_t index;           /* 0 = boot CPU; dense */
+    uint32_t lock_depth;      /* 1 while this CPU holds the kernel lock */
+    uint64_t bit;             /* 1 << index */
+    struct thread *current;   /* never NULL after INIT_THREADS */
     struct thread *idle;
     struct arch_aspace *aspace; /* whose page tables are loaded; NULL: the kernel's. Kernel threads leave it alone */
     uint64_t counters[COUNTER_COUNT];
@@ -83,6 +85,21 @@ void kernel_unlock(void);
 bool kernel_lock_held(void); /* by this CPU */
 uint64_t arch_irq_save(void);
 void arch_irq_restore(uint64_t flags);
+
+/* An unlocked section of a system call. Such sections run in parallel on different CPUs, but never while another CPU
+ * works under the kernel lock. One may change only its CPU's data and the objects whose `cpu` is its own. */
+bool arch_unlocked_begin(struct cpu *cpu); /* false: the lock stays busy */
+/* Ends the section, having changed nothing, and runs the system call under the lock. */
+_Noreturn void arch_unlocked_abandon(struct trap_frame *f);
+/* Ends the section as arch_rest() does, but goes straight to user mode: `to`, which rests, gets E_OK and the tag and
+ * words in the frame of `from`. */
+bool arch_can_deliver(const struct arch_thread *to);
+_Noreturn void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *from, struct arch_thread *to,
+                                     struct arch_aspace *as);
+
+/* Between these two the kernel may use AVX2, with interrupts off. False: it may not, and no end follows. */
+bool arch_vector_begin(void);
+void arch_vector_end(void);
 
 static inline void arch_relax(void)
 {

@@ -10,3 +10,6 @@
 /* A function that fast paths call now and then: it saves every register, so that they need not save any for it. It
  * returns nothing: clang 14 restores the register of the result as well. */
 #define called_rarely __attribute__((noinline, cold, preserve_most))
+
+/* For a function that the linker must inline into a fast path in another file. */
+#define inlined_at_link __attribute__((__always_inline__))

@@ -26,6 +26,7 @@ struct object {
     uint8_t type; /* enum object_type; OBJECT_NONE: internal */
     bool dead;    /* killed by its Budget, or ended: operations answer E_GONE */
     bool remote;  /* a stand-in for an object of another node */
+    uint8_t cpu;  /* Process, Endpoint: the only CPU that may use it in an unlocked section */
     uint32_t refs;
     uint32_t handles; /* the refs that are handles */
     uint64_t serial;

@@ -76,6 +76,10 @@ err_t sched_block_switch(uint64_t deadline_ns, struct thread *next, err_t next_r
  * does not return: who ends the wait writes the result into rax, and the thread goes on in user mode. */
 _Noreturn void sched_rest(uint64_t deadline_ns);
 _Noreturn void sched_rest_switch(uint64_t deadline_ns, struct thread *next, err_t next_result);
+/* The same without a deadline, from an unlocked section, if sched_can_hand_over() agrees. */
+bool sched_can_hand_over(const struct cpu *c, const struct thread *next);
+_Noreturn void sched_hand_over(struct cpu *c, struct thread *t, struct thread *next);
+bool sched_has_rival(const struct cpu *c); /* sched_yield() would switch; needs no lock */
 /* `t` waited and is no longer in a queue: it goes on with `result`. */
 void sched_wake(struct thread *t, err_t result);
 /* Ends the wait of `t` early: takes it out of its queue or call and wakes it with what `reason` means there. */

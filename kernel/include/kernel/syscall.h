@@ -5,6 +5,9 @@
 #include <kernel/arch.h>
 
 void sys_call(struct trap_frame *f);
+/* Tried first, without the lock. */
+_Noreturn void sys_call_unlocked(struct trap_frame *f);
+_Noreturn void sys_reply_recv_unlocked(struct trap_frame *f);
 void sys_recv(struct trap_frame *f);
 void sys_reply(struct trap_frame *f);
 void sys_reply_recv(struct trap_frame *f);

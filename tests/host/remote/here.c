@@ -117,6 +117,15 @@ void timer_arm(struct timer *t, uint64_t at_ns, void (*fire)(struct timer *t))
 }
 void timer_disarm(struct timer *t) {}
 
+uint32_t cpu_count(void)
+{
+    return 0;
+}
+struct cpu *cpu_get(uint32_t index)
+{
+    abort();
+}
+
 /* Nothing below is reached without a process. */
 void sched_wake(struct thread *t, err_t err)
 {
