@@ -14,6 +14,7 @@
  *     LIMIT milliseconds in all; the longest time between two.
  */
 #include "bench.h"
+#include "stream.h"
 
 #include <os/log.h>
 #include <os/syscall.h>
@@ -121,7 +122,7 @@ static int usage(void)
     fprintf(stderr,
             "usage: bench put|get|lock|lock-one COUNT|TIMEms [CLIENTS] | bench spawn|remote-null COUNT CLIENTS NODE |\n"
             "       bench icmp|udp|tcp COUNT 1 NODE | bench tcp-bulk MIB 1 NODE | bench serve | bench member |\n"
-            "       bench gap LIMIT LONG (milliseconds)\n");
+            "       bench gap LIMIT LONG (milliseconds) | bench source MIB KIB | bench drain KIB (0: stdio)\n");
     return 2;
 }
 
@@ -153,6 +154,10 @@ int main(int argc, char **argv)
         return bench_serve();
     if (argc == 2 && strcmp(argv[1], "member") == 0)
         return bench_member();
+    if (argc == 4 && strcmp(argv[1], "source") == 0)
+        return bench_source((unsigned)count, (unsigned)number);
+    if (argc == 3 && strcmp(argv[1], "drain") == 0)
+        return bench_drain((unsigned)count);
     if (count == 0 || count > COUNT_MAX || number == 0 || number > count)
         return usage();
     bench_begin();

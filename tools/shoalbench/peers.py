@@ -1,0 +1,151 @@
+"""make bench-peers: runs the same commands on Shoal and on Linux with etcd and ssh, alternately, and compares the medians."""
+import argparse
+import contextlib
+import os
+import re
+import statistics
+import subprocess
+import sys
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+
+from . import compare, fleet, linux_cluster, linux_image
+
+MANUAL = Path(paths.TOP, "docs/reference/performance.md")
+MARKER = "<!-- bench-peers -->\n"
+UNITS = {"p50_us": "µs", "longest_us": "µs", "per_s": "per s", "mbit_s": "Mbit/s", "mb_s": "MB/s", "cpu_us": "µs"}
+TRIES = 3
+
+
+class Measure(NamedTuple):
+    name: str
+    command: str  # runs on the leader; {other} is a follower
+    key: str
+    target: float = 1  # how many times better than Linux
+
+
+MEASURES = [
+    Measure("UDP round trip", "bench udp 500 1 {other}", "p50_us"),
+    Measure("TCP round trip", "bench tcp 500 1 {other}", "p50_us"),
+    Measure("TCP bulk", "bench tcp-bulk {mib} 1 {other}", "mbit_s", 1.5),
+    Measure("Pipe to another node", "bench source {mib} 64 | on {other} bench drain 64", "mb_s", 2),
+    Measure("Remote spawn", "bench spawn 11 1 {other}", "p50_us"),
+    *(Measure(f"{name}, 1 client", f"bench {name} {{ms}}ms 1", "p50_us") for name in ("put", "get", "lock")),
+    *(Measure(f"{name}, 32 clients", f"bench {name} {{ms}}ms 32", "per_s", 20 if name == "get" else 1)
+      for name in ("put", "get", "lock")),
+]
+FAILOVER = Measure("Leader power cut to next put", "bench gap 60000 900", "longest_us")
+Results = dict[Measure, list[float]]
+
+
+class ShoalCluster:
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+
+    def run(self, node: int, command: str) -> str:
+        return str(fleet.run(self.cluster, node, command))
+
+    def pids(self) -> list[int]:
+        return [row["pid"] for row in self.cluster.status()["nodes"]]
+
+    def leader(self) -> int:
+        return int(fleet.leader_of(self.cluster))
+
+    def run_across_power_cut(self, node: int, command: str, victim: int) -> str:
+        client = fleet.Background(self.cluster, node, command)
+        client.until("begun")
+        self.cluster.kill(victim)
+        return str(client.until(r"^\{"))
+
+
+Side = ShoalCluster | linux_cluster.LinuxCluster
+
+
+@contextlib.contextmanager
+def shoal_running(**settings: object) -> Iterator[ShoalCluster]:
+    with fleet.Fleet("peers", nodes=3, **settings) as cluster:
+        fleet.wait_members(cluster)
+        for node in fleet.NODES:
+            cluster.expect(node, "serving", cluster.type(node, "bench serve\r"))
+        yield ShoalCluster(cluster)
+
+
+def cpu_us(side: Side) -> float:
+    """Host CPU time of all of the side's QEMU threads. It depends far less on other load than elapsed time does."""
+    return sum(int(path.read_text().split()[0]) for pid in side.pids()
+               for path in Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1000
+
+
+def measure_once(side: Side, measure: Measure, milliseconds: int, mebibytes: int) -> dict[str, float]:
+    for _ in range(TRIES):
+        leader, before = side.leader(), cpu_us(side)
+        row = fleet.json_lines(side.run(leader, measure.command.format(other=leader % 3 + 1, ms=milliseconds, mib=mebibytes)))[-1]
+        spent = cpu_us(side) - before
+        if not row.get("failed") and side.leader() == leader:
+            return {**row, "cpu_us": spent / row.get("count", mebibytes)}
+    raise RuntimeError(f"{measure.name}: operations failed or the leader changed, {TRIES} times")
+
+
+def measure_side(side: Side, options: argparse.Namespace, results: Results) -> None:
+    for measure in MEASURES:
+        measure_once(side, measure, options.ms // 4, 1)  # warms up
+        row = measure_once(side, measure, options.ms, options.mib)
+        fleet.log(f"{type(side).__name__}: {measure.name}: {row}")
+        results[measure].append(row[measure.key])
+        if "{mib}" in measure.command:
+            results[Measure(f"{measure.name}, host CPU time per MiB", "", "cpu_us")].append(row["cpu_us"])
+    leader = side.leader()
+    results[FAILOVER].append(fleet.json_lines(side.run_across_power_cut(leader % 3 + 1, FAILOVER.command, leader))[-1][FAILOVER.key])
+
+
+def table(ours: Results, theirs: Results) -> str:
+    text = "| Measure | Unit | Shoal | Linux | Times better | Target |\n|---|---|--:|--:|--:|---|\n"
+    for measure in ours:
+        shoal, linux = statistics.median(ours[measure]), statistics.median(theirs[measure])
+        ratio = linux / shoal if measure.key.endswith("_us") else shoal / linux
+        target = f"{measure.target:g}: {'met' if ratio >= measure.target else 'missed'}" if measure.command else ""
+        digits = 1 if measure.key == "mb_s" else 0
+        text += f"| {measure.name} | {UNITS[measure.key]} | {shoal:,.{digits}f} | {linux:,.{digits}f} | {ratio:.1f} | {target} |\n"
+    return text
+
+
+def describe_host(kernel: Path) -> str:
+    cpu = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())[0]
+    qemu = subprocess.check_output(["qemu-system-x86_64", "--version"], text=True).split()[3]
+    return (f"Host: {os.cpu_count()} cores of {cpu}, load {os.getloadavg()[0]:.1f} at the start, QEMU {qemu} with TCG. "
+            f"Linux {kernel.name.removeprefix('vmlinuz-')}.")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", type=int, default=3, help="fresh clusters per side")
+    parser.add_argument("--ms", type=int, default=4000, help="duration of each put, get and lock load")
+    parser.add_argument("--mib", type=int, default=64, help="size of each transfer")
+    parser.add_argument("--print-only", action="store_true", help=f"leave {MANUAL.name} unchanged")
+    options = parser.parse_args()
+    image = linux_image.build()
+    host = describe_host(image[0])
+    ours: Results = defaultdict(list)
+    theirs: Results = defaultdict(list)
+    for _ in range(options.rounds):
+        with shoal_running(**compare.SETTINGS) as shoal:
+            measure_side(shoal, options, ours)
+        with linux_cluster.running(image) as linux:
+            measure_side(linux, options, theirs)
+    text = f"{host}\nMedians with `--rounds {options.rounds} --ms {options.ms} --mib {options.mib}`.\n\n{table(ours, theirs)}"
+    print(text)
+    if not options.print_only:
+        before, after = MANUAL.read_text().split(MARKER)[::2]
+        MANUAL.write_text(MARKER.join([before, f"\n{text}\n", after]))
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except fleet.FAILURES as error:
+        sys.exit(f"bench-peers: {error}")
