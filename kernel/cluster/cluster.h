@@ -49,6 +49,8 @@ struct carrier_faults {
 /* Things that others left for the thread; kernel lock. */
 struct inbox {
     struct list requests;             /* struct request.node: new ones */
+    struct list gathered;             /* struct request.node: gets that share the next read-index round */
+    bool gathering;                   /* a round is in flight */
     struct list dropped;              /* struct held.node: lock handles that are gone */
     struct list ended;                /* struct owner.node: processes that ended */
     struct list cancelled;            /* struct request.cancel_node */

@@ -3,6 +3,7 @@
 #include "server.h"
 
 #include "../peer/peer.h"
+#include "ack_merge.h"
 #include "nic_choice.h"
 
 #include <abi/netdev.h>
@@ -26,6 +27,8 @@ static struct {
     uint64_t lost;
     bool none; /* this machine has no card that a driver knows */
     bool added;
+    bool ack_held;
+    struct ack_frame ack; /* sent by card_flush unless a later one replaces it */
 } card;
 
 static void detach(void)
@@ -59,18 +62,38 @@ static err_t make_rings(void)
     return E_OK;
 }
 
-static lwip_err_t output(struct netif *netif, struct pbuf *p)
+static lwip_err_t put_frame(const void *frame, uint32_t bytes)
 {
-    static uint8_t frame[NETDEV_FRAME_MAX];
-    if (!net.card || p->tot_len > sizeof frame)
-        return ERR_IF;
-    err_t err = ring_put(&card.tx, pbuf_get_contiguous(p, frame, sizeof frame, p->tot_len, 0), p->tot_len, NULL, 0);
+    err_t err = ring_put(&card.tx, frame, bytes, NULL, 0);
     if (err == E_FULL) {
         card.lost++;
         ring_producer_may_sleep(&card.tx, NETDEV_FRAME_MAX);
         return ERR_MEM;
     }
     return err == E_OK ? ERR_OK : ERR_IF;
+}
+
+static void release_ack(void)
+{
+    if (card.ack_held)
+        put_frame(&card.ack, sizeof card.ack);
+    card.ack_held = false;
+}
+
+static lwip_err_t output(struct netif *netif, struct pbuf *p)
+{
+    static uint8_t joined[NETDEV_FRAME_MAX];
+    if (!net.card || p->tot_len > sizeof joined)
+        return ERR_IF;
+    const struct ack_frame *frame = pbuf_get_contiguous(p, joined, sizeof joined, p->tot_len, 0);
+    const bool is_ack = ack_is_plain(frame, p->tot_len);
+    if (!is_ack || !ack_supersedes(frame, &card.ack))
+        release_ack();
+    if (!is_ack)
+        return put_frame(frame, p->tot_len);
+    card.ack = *frame;
+    card.ack_held = true;
+    return ERR_OK;
 }
 
 static lwip_err_t init(struct netif *netif)
@@ -134,6 +157,7 @@ void card_input(void)
     while (net.card) {
         for (uint32_t n = 0; n < INPUT_AT_ONCE && input_one(); n++)
             ;
+        sockets_progress(); /* so that the acknowledgement carries the new window */
         peer_output();
         card_flush();
         if (ring_consumer_may_sleep(&card.rx))
@@ -220,6 +244,7 @@ void card_flush(void)
 {
     if (!net.card)
         return;
+    release_ack();
     bool tx = ring_must_wake_consumer(&card.tx), rx = ring_must_wake_producer(&card.rx);
     if ((tx || rx) && os_signal(card.to_driver, NETDEV_BIT_DATA) != E_OK)
         card_check();

@@ -69,6 +69,9 @@ static lwip_err_t polled(void *context, struct tcp_pcb *pcb)
 
 static lwip_err_t acknowledged(void *context, struct tcp_pcb *pcb, u16_t bytes)
 {
+    /* Slow start in lwIP credits two segments at most, but one acknowledgement covers a whole batch. */
+    if (pcb->cwnd < pcb->ssthresh && bytes > 2 * pcb->mss && !(pcb->flags & TF_RTO))
+        pcb->cwnd = LWIP_MIN(pcb->cwnd + bytes - 2u * pcb->mss, pcb->ssthresh);
     return polled(context, pcb);
 }
 

@@ -6,3 +6,8 @@ $(LWIP6_OBJS): $(USER)/lwip/ipv6/%.o: $(LWIP).stamp net/port/include/lwipopts.h 
 	@mkdir -p $(@D)
 	@$(CLANG) $(USER_CFLAGS) $(LWIP_FLAGS) -Iuser/lib/plain/include -c $(LWIP)/src/core/ipv6/$*.c -o $@
 $(USER)/liblwip.a: $(LWIP6_OBJS)
+
+# Servers on the data path use no vector registers unless they ask for them: a thread that touches one pays for a trap
+# and for saving the extended state at every switch.
+INTEGER_ONLY := lwip obj/user/libos obj/user/lib/plain obj/gen obj/lib/base $(patsubst %,programs/bin/%.dir,net virtio_net names)
+$(foreach folder,$(INTEGER_ONLY),$(USER)/$(folder)/%.o): USER_CFLAGS += -mno-implicit-float

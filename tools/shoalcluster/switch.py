@@ -22,7 +22,7 @@ from . import gateway, packets
 
 QUEUE_BYTES_MAX = 4 << 20  # per port; a machine that does not read (paused) loses what exceeds it, as on a real switch
 HOST_PORT = 253  # the link to the host; faults leave it alone, so that an isolated node can be inspected
-READ_BYTES = 1 << 18
+READ_BYTES = 1 << 16  # a larger buffer would be mapped and unmapped for every read
 CLUSTER_PORT = 7447  # UDP: what the machines' kernels say to each other
 RECENT_FRAMES_MAX = 4096  # frames of the cluster that are remembered, of all links together
 REPLAY_FRAMES_MAX = 100  # sent again at once, a direction
@@ -55,11 +55,13 @@ class Port:
         self.connection = None
         self.received, self.queue = bytearray(), bytearray()
         self.overflowed = 0
+        self.blocked = False  # epoll watches for space to write
 
     def disconnect(self):
         if self.connection:
             self.connection.close()
         self.connection = None
+        self.blocked = False
         self.received.clear()
         self.queue.clear()
 
@@ -92,7 +94,7 @@ class Switch:
         self.gateway = gateway.Gateway(settings) if settings else None
 
     def link(self, source, target):
-        return self.links.setdefault((source, target), Link())
+        return self.links.get((source, target)) or self.links.setdefault((source, target), Link())
 
     def targets(self, source, raw):
         """A frame goes where its address was last heard; to all when unknown or many."""
@@ -319,11 +321,12 @@ class Server:
     def flush(self, port):
         try:
             while port.queue:
-                del port.queue[:port.connection.send(memoryview(port.queue)[:READ_BYTES].tobytes())]
+                del port.queue[:port.connection.send(port.queue)]
         except BlockingIOError:
             pass
-        wanted = select.EPOLLIN | (select.EPOLLOUT if port.queue else 0)
-        self.epoll.modify(port.connection, wanted)
+        if port.blocked != bool(port.queue):
+            port.blocked = bool(port.queue)
+            self.epoll.modify(port.connection, select.EPOLLIN | (select.EPOLLOUT if port.blocked else 0))
 
     def accept_control(self, _):
         connection, _ = self.control.accept()

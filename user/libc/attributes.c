@@ -82,8 +82,15 @@ int fstat(int fd, struct stat *status)
         file->kind = a.kind;
         file->device = a.device;
     }
+    struct handle_info info;
+    bool remote = os_handle_info(file->handle, &info) == E_OK && info.remote;
     file_release(file);
-    return libc_result(err) ? -1 : fill_status(status, &a);
+    if (err)
+        return libc_result(err);
+    fill_status(status, &a);
+    if (remote && a.kind != FILE_TERMINAL) /* each call is a round trip, so stdio should make few */
+        status->st_blksize = IPC_LENT_MAX;
+    return 0;
 }
 
 /* The only user is root, whom permission bits stop only from executing a file. */

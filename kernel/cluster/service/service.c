@@ -72,6 +72,10 @@ static err_t call_came(struct endpoint *e, struct call *c)
     }
     r->call = c;
     c->context = r;
+    if (r->op == CLUSTER_OP_GET && cluster.inbox.gathering) {
+        list_append(&cluster.inbox.gathered, &r->node);
+        return E_OK;
+    }
     list_append(&cluster.inbox.requests, &r->node);
     cluster_wake();
     return E_OK;
@@ -96,6 +100,7 @@ static const struct endpoint_handler handler = {
 
 void cluster_service_init(void)
 {
+    list_init(&cluster.inbox.gathered);
     cluster.budget = &root_budget;
     cluster.answer_bytes = kalloc(IPC_BYTES_MAX);
     cluster.log_bytes = phys_to_virt(page_alloc_contiguous(20, 0));
@@ -196,8 +201,31 @@ static void ask_read_again(struct request *r)
     cluster_leave(flags);
 }
 
+/* Gets that arrive during a read-index round wait for its end without waking the thread, and then share one. */
+static void gather_gets(bool on)
+{
+    if (cluster.inbox.gathering == on)
+        return;
+    uint64_t flags = cluster_enter();
+    cluster.inbox.gathering = on;
+    for (struct list *node; (node = list_pop(&cluster.inbox.gathered));) {
+        list_append(&cluster.inbox.requests, node);
+        cluster_wake();
+    }
+    cluster_leave(flags);
+}
+
+static bool read_in_flight(void)
+{
+    for (struct list *node = cluster.requests.prev; node != &cluster.requests; node = node->prev)
+        if (container_of(node, struct request, node)->phase == PHASE_READ)
+            return true;
+    return false;
+}
+
 void cluster_readable(void *context, uint64_t token, err_t err)
 {
+    gather_gets(false);
     struct request *r = cluster_request(token);
     if (r && err == E_OK)
         cluster_read(r);
@@ -215,4 +243,5 @@ void cluster_service_run(void)
     while ((r = next_request()))
         cluster_begin(r);
     list_for_each_safe(node, &cluster.requests) cluster_recheck(container_of(node, struct request, node));
+    gather_gets(read_in_flight());
 }

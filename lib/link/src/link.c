@@ -128,6 +128,12 @@ void link_seek(struct link *l, bool quickly)
     l->seeking = quickly;
 }
 
+/* The extra half lets traffic of the same period make keepalives unnecessary. */
+void link_stretch(struct link *l, uint32_t factor)
+{
+    l->stretch_ns = factor > 1 ? factor * l->config.keepalive_ns - l->config.keepalive_ns / 2 : 0;
+}
+
 void link_greet(struct link *l)
 {
     l->hello_due_ns = 0;

@@ -308,10 +308,15 @@ static size_t seal_frame(struct link *l, struct session *s, uint8_t *frame, size
     return bytes;
 }
 
+static uint64_t between_keepalives(const struct link *l)
+{
+    return l->config.keepalive_ns + l->stretch_ns;
+}
+
 /* On a bad wire a few keepalives in a row are soon lost: who misses them asks, more often than they come. */
 static bool misses_peer(const struct link *l, const struct session *s, uint64_t now_ns)
 {
-    return silent_since_asked(s) || now_ns - s->heard_ns > l->config.keepalive_ns + l->config.keepalive_ns / 4;
+    return silent_since_asked(s) || now_ns - s->heard_ns > between_keepalives(l) + l->config.keepalive_ns / 4;
 }
 
 static uint64_t between_probes(const struct link *l, const struct session *s)
@@ -321,7 +326,7 @@ static uint64_t between_probes(const struct link *l, const struct session *s)
 
 static uint64_t keepalive_due(const struct link *l, const struct session *s, uint64_t now_ns)
 {
-    return s->sent_ns + (misses_peer(l, s, now_ns) ? between_probes(l, s) : l->config.keepalive_ns);
+    return s->sent_ns + (misses_peer(l, s, now_ns) ? between_probes(l, s) : between_keepalives(l));
 }
 
 static bool frame_due(const struct link *l, const struct session *s, uint64_t now_ns)
@@ -351,7 +356,7 @@ void session_check(struct link *l, struct peer *p, uint64_t now_ns)
     struct session *s = &p->session;
     if (!s->own)
         return;
-    if (now_ns - s->heard_ns >= l->config.silence_ns) {
+    if (now_ns - s->heard_ns >= l->config.silence_ns + l->stretch_ns) {
         session_end(l, p);
         return;
     }
@@ -380,9 +385,9 @@ uint64_t session_deadline(const struct link *l, const struct peer *p)
         return UINT64_MAX;
     if (send_ready(s))
         return 0;
-    uint64_t misses = silent_since_asked(s) ? 0 : s->heard_ns + l->config.keepalive_ns + l->config.keepalive_ns / 4;
+    uint64_t misses = silent_since_asked(s) ? 0 : s->heard_ns + between_keepalives(l) + l->config.keepalive_ns / 4;
     uint64_t probe = s->sent_ns + between_probes(l, s);
-    uint64_t quiet = earlier(s->heard_ns + l->config.silence_ns, s->sent_ns + l->config.keepalive_ns);
+    uint64_t quiet = earlier(s->heard_ns + l->config.silence_ns + l->stretch_ns, s->sent_ns + between_keepalives(l));
     quiet = earlier(quiet, probe > misses ? probe : misses + 1);
     quiet = earlier(quiet, end_of_keys(l, s));
     if (s->before.own)

@@ -176,7 +176,8 @@ struct link {
     struct seal_random random;
     struct link_statistics statistics;
     struct peer *peers[LINK_PEERS_MAX];
-    uint32_t peer_end; /* none was ever there from that slot on */
+    uint32_t peer_end;   /* none was ever there from that slot on */
+    uint64_t stretch_ns; /* added to keepalive_ns and silence_ns */
     bool seeking;
     uint32_t hello_secret; /* next: of the round */
     uint64_t hello_due_ns, attempts, hellos;

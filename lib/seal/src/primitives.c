@@ -56,6 +56,24 @@ bool seal_x25519(const uint8_t secret[32], const uint8_t public[32], uint8_t sha
     return !seal_equal(shared_out, zero, 32);
 }
 
+#define VECTOR_BYTES_MIN 256u /* shorter texts do not repay the switch of registers */
+
+static const struct seal_vector_unit *vector_unit;
+
+void seal_use_vector_unit(const struct seal_vector_unit *unit)
+{
+    vector_unit = unit;
+}
+
+static uint32_t chacha20_run(const void *key, const void *nonce, uint32_t counter, void *text, size_t bytes)
+{
+    if (bytes < VECTOR_BYTES_MIN || !vector_unit || !vector_unit->begin())
+        return br_chacha20_ct_run(key, nonce, counter, text, bytes);
+    vector_unit->chacha20(key, nonce, counter, text, bytes);
+    vector_unit->end();
+    return counter + (uint32_t)((bytes + 63) / 64);
+}
+
 static void make_nonce(uint64_t counter, uint8_t nonce[12])
 {
     memset(nonce, 0, 4);
@@ -68,7 +86,7 @@ void seal_encrypt(const uint8_t key[32], uint64_t counter, const void *bound, si
 {
     uint8_t nonce[12];
     make_nonce(counter, nonce);
-    br_poly1305_ctmulq_run(key, nonce, text, text_bytes, bound, bound_bytes, text + text_bytes, br_chacha20_ct_run, 1);
+    br_poly1305_ctmulq_run(key, nonce, text, text_bytes, bound, bound_bytes, text + text_bytes, chacha20_run, 1);
 }
 
 bool seal_decrypt(const uint8_t key[32], uint64_t counter, const void *bound, size_t bound_bytes, uint8_t *text,
@@ -76,7 +94,7 @@ bool seal_decrypt(const uint8_t key[32], uint64_t counter, const void *bound, si
 {
     uint8_t nonce[12], tag[SEAL_TAG_BYTES];
     make_nonce(counter, nonce);
-    br_poly1305_ctmulq_run(key, nonce, text, text_bytes, bound, bound_bytes, tag, br_chacha20_ct_run, 0);
+    br_poly1305_ctmulq_run(key, nonce, text, text_bytes, bound, bound_bytes, tag, chacha20_run, 0);
     return seal_equal(tag, text + text_bytes, SEAL_TAG_BYTES);
 }
 
@@ -90,7 +108,6 @@ bool seal_equal(const void *a, const void *b, size_t bytes)
 
 void seal_wipe(void *secret, size_t bytes)
 {
-    volatile uint8_t *at = secret;
-    for (size_t i = 0; i < bytes; i++)
-        at[i] = 0;
+    memset(secret, 0, bytes);
+    __asm__ volatile("" : : "r"(secret) : "memory"); /* the compiler must not drop the stores */
 }

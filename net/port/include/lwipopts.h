@@ -52,12 +52,12 @@
 #define TCP_MSS             1460
 #define LWIP_WND_SCALE      1
 #define TCP_RCV_SCALE       2
-#define TCP_WND             (88 * TCP_MSS)
+#define TCP_WND             (72 * TCP_MSS)
 #define TCP_SND_BUF         (132 * TCP_MSS)
 #define TCP_SND_QUEUELEN    528
 #define TCP_SNDLOWAT        (8 * TCP_MSS)
 #define TCP_QUEUE_OOSEQ     1
-#define TCP_OOSEQ_MAX_PBUFS 88
+#define TCP_OOSEQ_MAX_PBUFS 72
 #define LWIP_TCP_SACK_OUT   1
 #define LWIP_TCP_KEEPALIVE  1
 #define TCP_LISTEN_BACKLOG  1

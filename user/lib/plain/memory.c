@@ -5,10 +5,11 @@
 
 typedef uint64_t __attribute__((may_alias, aligned(1))) word;
 
-void *memcpy(void *restrict to, const void *restrict from, size_t bytes)
+__attribute__((noinline)) void *memcpy(void *restrict to, const void *restrict from, size_t bytes)
 {
     uint8_t *t = to;
     const uint8_t *f = from;
+#pragma clang loop unroll_count(16)
     for (; bytes >= 8; bytes -= 8, t += 8, f += 8)
         *(word *)t = *(const word *)f;
     while (bytes--)

@@ -145,6 +145,9 @@ void link_identify(struct link *l, const struct seal_identity *self, const struc
 void link_vet_again(struct link *l);
 /* Hellos at a quick pace while peers are missing; else slowly. */
 void link_seek(struct link *l, bool quickly);
+/* Sends keepalives `factor` times less often, and waits for a silent peer longer by the added interval. A peer that
+ * expects them sooner sends probes, so the two sides need not agree. */
+void link_stretch(struct link *l, uint32_t factor);
 void link_greet(struct link *l); /* begins a round of hellos now: the network has just come */
 
 void link_input(struct link *l, uint64_t now_ns, struct link_address from, const void *datagram, size_t bytes);

@@ -32,3 +32,12 @@ bool seal_decrypt(const uint8_t key[32], uint64_t counter, const void *bound, si
 
 bool seal_equal(const void *a, const void *b, size_t bytes); /* in constant time */
 void seal_wipe(void *secret, size_t bytes);
+
+/* Lets long texts use AVX2. `begin` returns false if it cannot be used now; otherwise `end` follows. NULL: never. */
+struct seal_vector_unit {
+    bool (*begin)(void);
+    void (*chacha20)(const uint8_t key[32], const uint8_t nonce[12], uint32_t counter, uint8_t *text, size_t bytes);
+    void (*end)(void);
+};
+void seal_use_vector_unit(const struct seal_vector_unit *unit);
+void seal_chacha20_avx2(const uint8_t key[32], const uint8_t nonce[12], uint32_t counter, uint8_t *text, size_t bytes);
