@@ -1,0 +1,139 @@
+"""From bare machines to a cluster, with real dnsmasq and real firmware."""
+import glob
+import os
+import pathlib
+import subprocess
+
+import mkimage
+import pytest
+from rack import Rack
+from shoalcluster import paths
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and tap devices need root")
+
+SERVERS = {1: ("e1000e", "nvme"), 2: ("vmxnet3", "ahci"), 3: ("e1000", "nvme4k")}
+FIRMWARE_NIC = "virtio-net-pci,disable-legacy=on,romfile="  # booted by OVMF's own network stack, not by iPXE
+SECURE_FIRMWARE = ("/usr/share/OVMF/OVMF_CODE_4M.snakeoil.fd", "/usr/share/OVMF/OVMF_VARS_4M.snakeoil.fd")
+
+
+@pytest.fixture
+def rack(logs):
+    made = Rack(logs)
+    made.advertise_router()
+    yield made
+    made.close()
+
+
+def enrol(server, machines):
+    for machine in machines:
+        code = machine.expect(r"code is ([0-9a-f-]{19})")[1]
+        server.expect(f"code {code}: waiting for approval")
+    server.type("approve all", "the cluster has formed")
+
+
+def test_three_servers_form_a_cluster_and_return_after_a_power_loss(rack):
+    def power_on():
+        return rack.serve("--dhcp", "server"), [rack.power_on(number, *devices) for number, devices in SERVERS.items()]
+
+    def wait_joined():
+        for number in SERVERS:
+            server.expect(f"node{number}: joined as node {number}, durable")
+
+    server, machines = power_on()
+    enrol(server, machines)
+    wait_joined()
+    machines[0].type("put colour blue && on 1 uname -n && on 2 uname -n && on 3 uname -n", r"node1\s+node2\s+node3\s")
+    for machine in machines:
+        machine.cut_power()
+    server.stop()
+
+    server, machines = power_on()
+    wait_joined()
+    assert "approval" not in server.text
+    key = (rack.folder / "state/shoal.key").read_text().strip()
+    machines[2].type("get colour; key show; echo flag=$genesis.", rf"blue\s+{key}\s+flag=\.")
+
+
+def test_served_configuration_follows_the_file(rack):
+    rack.config.write_text("cluster = a\ngenesis = yes\n")
+    server = rack.serve("--dhcp", "server")
+
+    def fetch(name):
+        script = ("import http.client as h; c = h.HTTPConnection('192.0.2.65', 7480);"
+                  f"c.request('GET', '/{name}'); print(c.getresponse().read())")
+        return subprocess.check_output([*rack.inside(), "/usr/bin/python3", "-c", script], text=True)
+
+    def save(text):
+        rack.config.with_suffix(".tmp").write_text(text)
+        rack.config.with_suffix(".tmp").replace(rack.config)
+
+    assert "genesis" in fetch("shoal.conf") and "404" in fetch("shoal.key")
+    save("cluster = b\n")
+    server.expect("now serving the changed files")
+    save("cluster = c\ndisk = tape\n")
+    server.expect("shoal.conf:2: 'tape'.*still serving the previous files")
+    assert "cluster = b" in fetch("shoal.conf") and "genesis" not in fetch("shoal.conf")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("nic", [FIRMWARE_NIC, "e1000"], ids=["firmware", "ipxe"])
+def test_beside_an_existing_dhcp_server(rack, nic):
+    rack.add_dhcp_server()
+    rack.config.write_text("cluster = a\ndisk = none\n")
+    server = rack.serve()
+    server.expect("found the DHCP server 192.0.2.66")
+    enrol(server, [rack.power_on(1, nic)])
+    server.expect(r"joined as node 1.*192\.0\.2\.7\d")
+
+
+@pytest.mark.long
+def test_uefi_http_boot(rack):
+    rack.config.write_text("cluster = a\ndisk = none\n")
+    server = rack.serve()
+    no_pxe = [word for v in (4, 6) for word in ("-fw_cfg", f"name=opt/org.tianocore/IPv{v}PXESupport,string=n")]
+    machine = rack.power_on(1, FIRMWARE_NIC, extra=no_pxe)
+    machine.expect("loading from the HTTP server")
+    enrol(server, [machine])
+
+
+@pytest.mark.long
+def test_legacy_bios_is_told_to_switch(rack):
+    server = rack.serve("--dhcp", "server")
+    rack.power_on(1, "e1000", firmware=None, extra=["-machine", "graphics=off"]).expect("Switch the boot mode to UEFI")
+    server.expect("legacy BIOS mode")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("changed", [None, "shoal.img", "shoal.conf", "BOOTX64.EFI"])
+def test_secure_boot(rack, changed):
+    """With the distribution's public test key, whose passphrase is its name."""
+    key, signed, disk = rack.folder / "db.key", rack.folder / "signed", rack.folder / "stick.img"
+    certificate = pathlib.Path(glob.glob("/usr/share/ovmf/*snakeoil.pem")[0])
+    subprocess.run(["openssl", "rsa", "-in", certificate.with_suffix(".key"), "-passin", "pass:snakeoil", "-out", key], check=True)
+    subprocess.run([f"{paths.TOP}/tools/pxe", "sign", signed, "--sign-key", key, "--sign-cert", certificate], check=True)
+    others = {"shoal.img": mkimage.build(mkimage.parse((signed / "shoal.img").read_bytes())[:-1]),
+              "shoal.conf": b"run = key show\n", "BOOTX64.EFI": pathlib.Path(paths.build_folder(), "BOOTX64.EFI").read_bytes()}
+    if changed:
+        (signed / changed).write_bytes(others[changed])
+    subprocess.run([f"{paths.TOP}/tools/mkdisk.sh", disk, "BOOTX64.EFI", "shoal.img", "shoal.conf"], cwd=signed, check=True)
+    machine = rack.power_on(1, FIRMWARE_NIC, firmware=SECURE_FIRMWARE, extra=[
+        "-global", "driver=cfi.pflash01,property=secure,value=on", "-drive", f"if=none,id=stick,format=raw,file={disk}",
+        "-device", "ide-hd,drive=stick,bootindex=0"])
+    outcomes = {None: r"(?s)match the signed loader.*MiB of memory", "BOOTX64.EFI": "Access Denied"}
+    machine.expect(outcomes.get(changed, f"cannot start: {changed} is not the"))
+
+
+@pytest.mark.long
+def test_peers_join_across_subnets(rack):
+    rack.add_bridge("br1", "192.0.2.129/26")
+    rack.shell("echo 1 > /proc/sys/net/ipv4/ip_forward")
+    (rack.folder / "key").write_bytes(os.urandom(32))
+    machines = []
+    for number, router in ((1, 65), (2, 129)):
+        settings = (f"cluster=a;disk=none;genesis=yes;voters=52:54:00:53:48:01,52:54:00:53:48:02;node=node{number};"
+                    f"address=192.0.2.{router + 1}/26;gateway=192.0.2.{router};peers=192.0.2.66,192.0.2.130")
+        machines.append(rack.power_on(number, FIRMWARE_NIC, firmware=None, bridge=f"br{number - 1}", extra=[
+            "-kernel", f"{paths.build_folder()}/kernel.elf", "-initrd", f"{paths.build_folder()}/shoal.img",
+            "-append", settings, "-fw_cfg", f"name=opt/shoal/key,file={rack.folder}/key"]))
+    machines[0].expect(r"node1.*[$#>] ")
+    machines[0].type("until put a b; do sleep 1; done; on 2 uname -n", r"node2\s")
