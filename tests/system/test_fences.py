@@ -211,7 +211,7 @@ def test_a_node_begins_in_another_cluster_as_a_fresh_machine(start):
         cluster.power_on(node)
     cluster.wait_quorum((2, 3), HANG_S)
     assert cluster.exec(3, "bench put 600 8", limit=HANG_S).status == 0  # fences are higher there than in the other cluster
-    assert text(cluster, 3, "echo $$").startswith("1.")
+    assert int(text(cluster, 3, "echo $$")) // 10000000 == 1
     start_program(cluster, 3, "fence_server guarded door", "/tmp/served", "serving")
     start_program(cluster, 3, "fence_client guarded door 20", "/tmp/calls", "^ok 3$")
     assert cluster.exec(3, "run -n 2 --job sleep 100000", limit=HANG_S).status == 0
@@ -223,7 +223,7 @@ def test_a_node_begins_in_another_cluster_as_a_fresh_machine(start):
     cluster.heal()
     cluster.give_up_log(3, HANG_S)
     cluster.wait_quorum([3], HANG_S)
-    assert text(cluster, 3, "echo $$").startswith("2.")
+    assert int(text(cluster, 3, "echo $$")) // 10000000 == 2
     assert not re.search("fence_|sleep", text(cluster, 3, "ps")) and "door" not in text(cluster, 3, "lock --list")
     run_job_everywhere(cluster, 1)
     start_program(cluster, 3, "fence_server guarded door", "/tmp/served", "serving")

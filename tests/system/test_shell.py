@@ -18,30 +18,41 @@ def machine(tmp_path_factory):
     ("echo 'a  b' \"c $? d\" e\\ f", 0, "a  b c 0 d e f\n"),
     ("false", 1, ""),
     ("exit 7", 7, ""),
-    ("date +%s%N | wc -c", 0, "     20 \n"),
+    ("date +%s%N | wc -c", 0, "20\n"),
     ("true && echo yes || echo no", 0, "yes\n"),
     ("false && echo yes || echo no", 0, "no\n"),
     ("false; echo $?", 0, "1\n"),
     ("A=1; echo $A${A}x$B.", 0, "11x.\n"),
     ("export COLOR=blue; env | grep COLOR", 0, "COLOR=blue\n"),
     ("echo one > /tmp/t; echo two >> /tmp/t; cat < /tmp/t; rm /tmp/t", 0, "one\ntwo\n"),
-    ("cat /nope 2> /tmp/e; cat /tmp/e", 0, "cat: /nope: No such file or directory\n"),
-    ("cat /nope 2>&1 | wc -l", 0, "      1 \n"),
-    ("echo out 2> /tmp/e >&2; cat /tmp/e; echo gone >&2 | wc -c > /tmp/e; cat /tmp/e", 0, "out\ngone\n      0 \n"),
-    ("ls /nope > /tmp/e 2>&1 > /tmp/f; wc -l < /tmp/e; wc -l < /tmp/f; rm /tmp/e /tmp/f", 0, "      1 \n      0 \n"),
+    ("cat /nope 2> /tmp/e; cat /tmp/e", 0, "cat: can't open '/nope': No such file or directory\n"),
+    ("cat /nope 2>&1 | wc -l", 0, "1\n"),
+    ("echo out 2> /tmp/e >&2; cat /tmp/e; echo gone >&2 | wc -c > /tmp/e; cat /tmp/e", 0, "out\ngone\n0\n"),
+    ("ls /nope > /tmp/e 2>&1 > /tmp/f; wc -l < /tmp/e; wc -l < /tmp/f; rm /tmp/e /tmp/f", 0, "1\n0\n"),
     ("seq 5 | sort | head -n 2", 0, "1\n2\n"),
-    ("seq 100000 | wc", 0, " 100000  100000  588895 \n"),
+    ("seq 100000 | wc", 0, "   100000    100000    588895\n"),
     ("mkdir /tmp/g; cd /tmp/g; echo 1 > a.x; echo 2 > b.x; echo 3 > c.y; echo *.x '*.x' *.z; cd /; rm -r /tmp/g", 0,
      "a.x b.x *.x *.z\n"),
     ("pwd > /tmp/p; cat /tmp/p", 0, "/tmp\n"),
-    ("jobs | wc -l", 0, "      0 \n"),
-    ("sh -c 'echo $1 $#' word", 0, "word 1\n"),
+    ("jobs | wc -l", 0, "0\n"),
+    ("sh -c 'echo $1 $#' name word", 0, "word 1\n"),
     ("echo 'echo script $1' > /tmp/s; /tmp/s here", 0, "script here\n"),
-    ("sh -c 'kill $$'; echo $?", 0, "sh: sh: killed by signal 15\n143\n"),
+    ("sh -c 'kill $$'; echo $?", 0, "Terminated\n143\n"),
     ("mkdir /tmp/m; echo > /tmp/a; echo > /tmp/b; mv /tmp/a /tmp/b /tmp/m; ls /tmp/m; rm -r /tmp/m", 0, "a\nb\n"),
     ("jobs | true; seq 9 | jobs; echo alive", 0, "alive\n"),
     ("sleep 0 & wait; echo done", 0, "done\n"),
-    ("sleep 100 & kill %1; wait %1; echo $?", 0, "143\n"),
+    ("sleep 100 & kill %1; wait 1 2> /dev/null; echo $?", 0, "143\n"),
+    ("if false; then echo no; else for n in 1 2; do echo $((n * 7)); done; fi", 0, "7\n14\n"),
+    ("f() { cat <<END\n$(echo $1 | tr a-z A-Z)\nEND\n}; f up", 0, "UP\n"),
+    (r"printf '\357\273\277if true\r\nthen echo a \\\r\n b\r\nfi\r\n' > s; sh s; . s; ./s", 0, "a b\n" * 3),
+    (r"printf '\357\273\277#!/usr/bin/env lua\r\nprint(arg[1])\r\n' > s; ./s hello", 0, "hello\n"),
+    (r"echo 'one  two' | sed 's/\(\w\+\)\s\+\(.*\)/\2 \1/' | awk '{print toupper($1)}'", 0, "TWO\n"),
+    ("mkdir t u; echo x > t/f; ln -s f t/l; chmod 640 t/f; touch -d @1000 t/f; tar cz t | tar xz -C u; "
+     "stat -Lc '%a %Y %s' u/t/l; rm -r t u", 0, "640 1000 2\n"),
+    ("cat <(echo substituted) > /dev/stderr", 0, "substituted\n"),
+    ("mkfifo fifo; echo named > fifo & cat fifo; rm fifo", 0, "named\n"),
+    ("timeout 1 sleep 100; hash ls && echo known", 0, "Terminated\nknown\n"),
+    ("ln -s /bin/top /tmp/top; env /tmp/top | grep -c ^up; rm /tmp/top", 0, "1\n"),
     ("hash /dev/null", 0, "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855  /dev/null\n"),
 ])
 def test_commands(machine, command, status, says):
@@ -49,32 +60,34 @@ def test_commands(machine, command, status, says):
 
 
 @pytest.mark.parametrize("command, status, says", [
-    ("nonsense", 127, "no such command; `help` lists what there is"),
-    ("/tmp/nonsense", 127, "no such file or directory"),
-    ("echo 'a", 2, "a closing ' is missing"),
-    ("echo |", 2, "a command is expected"),
-    ("| wc", 2, "a command is expected before |"),
-    ("true &&", 2, "a command is expected after && or ||"),
-    ("echo >", 2, "a file name is expected after < or >"),
-    ("echo x > /bin/y", 1, "read-only"),
-    ("cat /etc", 1, "cat: /etc: Is a directory"),
+    ("nonsense", 127, "nonsense: not found"),
+    ("/tmp/nonsense", 127, "not found"),
+    ("echo 'a", 2, "unterminated quoted string"),
+    ("echo |", 2, "unexpected end of file"),
+    ("| wc", 2, 'unexpected "|"'),
+    ("true &&", 2, "unexpected end of file"),
+    ("echo >", 2, "unexpected end of file"),
+    ("echo x > /bin/y", 1, "Read-only"),
+    ("cat /etc", 1, "Is a directory"),
     ("sh /etc", 126, "Is a directory"),
-    ("sh /bin/ls", 126, "this is no script"),
-    (". /etc", 1, "Is a directory"),
-    ("head -n -1 /etc/supervisor.conf", 2, "a number of lines is expected, not '-1'"),
-    ("date now", 2, "usage: date"),
-    ("echo >&3", 2, "a file name is expected"),
-    ("on two true", 125, "'two' is no node; `nodes` lists them"),
+    ("sh /bin/ls", 126, "cannot read the script"),
+    (". /etc", 126, "Is a directory"),
+    ("head -n x /etc/supervisor.conf", 1, "invalid number 'x'"),
+    ("date now", 1, "invalid date"),
+    ("echo >&3", 1, "3: Bad file"),
+    ("on two true", 125, "'two' is not a node"),
     pytest.param(f"echo {'a' * 70000}", 126, "a command is at most 65536 bytes", id="a command of 70000 bytes"),
-    ("cd /nope", 1, "No such file"),
+    ("cd /nope", 2, "No such file"),
     ("kill", 2, "expected"),
     ("kill 0.4242", 1, "no such process; `ps` lists them"),
     ("on", 2, "expected: on NODE PROGRAM"),
     ("lock x", 2, "expected: lock"),
-    ("run -n 0 true", 2, "'0' is no number from 1 to 64; expected: run"),
+    ("run -n 0 true", 2, "invalid count '0'"),
     ("lock --delay 100 x -- true", 2, "'100' is no number from 0 to 60; expected: lock"),
     ("sem x 99999999999999999999999 -- true", 2, "is no number from 1 to"),
-    ("exit 256", 2, "a status from 0 to 255 is expected"),
+    ("exit x", 2, "Illegal number"),
+    *((f"{writer} > /dev/full", 1, "No space left") for writer in
+      ("echo x", "ls /bin", "seq 3", "date", "env", "wc /dev/null", "awk 'BEGIN {print 1}'", "help", "sqlite3 :memory: 'select 1'")),
 ])
 def test_errors_say_what_was_expected(machine, command, status, says):
     actual, text = machine.run(command)
@@ -89,7 +102,7 @@ def test_examples_of_help(machine):
     assert len(examples) > 40
     for example in examples:
         status, text = machine.run(example)
-        assert "no such command" not in text and "is not known" not in text, f"{example}: {text}"
+        assert "not found" not in text and "is not known" not in text, f"{example}: {text}"
         if example.split()[0] not in alone:
             assert status == 0, f"{example}: status {status}\n{text}"
 
@@ -122,7 +135,7 @@ def test_input_waits_for_a_reader_that_is_busy(machine):
     first = machine.start("sleep 2")
     second = machine.start(f"echo {'a' * 60000} | wc -c")
     assert machine.finish(first) == (0, "")
-    assert machine.finish(second) == (0, "  60001 \n")
+    assert machine.finish(second) == (0, "60001\n")
 
 
 def test_a_command_that_was_cut_short_on_the_line_is_given_up(machine):
@@ -156,8 +169,8 @@ def test_numbers_of_servers_and_shells_are_those_of_ps(machine):
     assert len(services) > 5 and all(listed[number] == name for name, number in services.items())
     machine.type("echo the number is $$\n")
     machine.expect(r"the number is \$\$")
-    shown = re.search(r"[\d.]+$", machine.expect(r"the number is \d+\.\d+"))[0]
-    assert re.search(rf"^{re.escape(shown)} +here .* shell +running$", machine.output("ps"), re.M)
+    serial = int(machine.expect(r"the number is \d+\n").split()[-1]) % 10000000
+    assert re.search(rf"^\d+\.{serial} +here .* shell +running$", machine.output("ps"), re.M)
     assert machine.run(f"kill {services['names']}") == (
         1, f"kill: {services['names']}: the node's supervisor runs it; `service stop NAME` ends it\n")
 
@@ -168,14 +181,13 @@ def test_servers_come_back(tmp_path, service):
         one.expect(r"\$ ")
         one.type(f"service stop {service}\r")
         if service == "names":
-            one.expect(r"\$ ")
-            one.type("ls /\r")  # finds out, ends, and is started again
+            one.type("\r")  # finds out, ends, and is started again
             one.expect("this shell ends")
         if service in ("names", "console"):
             one.expect("Shoal on")
         one.expect(r"\$ ")
         one.type("echo good\\ again; ls / | wc -l\r")
-        one.expect(r"good again\n +10 \n")
+        one.expect(r"good again\n10\n")
         one.type("service | grep 'killed'\r")
         assert re.search(rf"{service} +running", one.expect(r"killed \(15\)"))
 

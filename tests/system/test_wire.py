@@ -147,7 +147,7 @@ def passed(cluster, source, target):
 def receive(cluster, node):
     """Begins to receive at the node's console; where on it the receiver's words will be."""
     since = cluster.type(node, f"blast -l {FLOOD_PORT} &\r")
-    cluster.expect(node, r"\[1\] blast[^$]*\$ ", since=since, limit=HANG_S)
+    cluster.expect(node, r"\[1\] \d+[^$]*\$ ", since=since, limit=HANG_S)
     return since
 
 

@@ -9,6 +9,7 @@ Every file below --root becomes a part named by its path in there. The same inpu
 """
 import argparse
 import fnmatch
+import copy
 import hashlib
 import os
 import struct
@@ -19,6 +20,7 @@ VERSION = 1
 PARTS_MAX = 512
 NAME_MAX = 64
 PAGE = 4096
+NAMES = ".names"
 KIND_KERNEL, KIND_FILE, KIND_SYMBOLS = 1, 2, 3
 KIND_NAMES = {KIND_KERNEL: "kernel", KIND_FILE: "file", KIND_SYMBOLS: "symbols"}
 
@@ -136,6 +138,16 @@ def read_file(path):
         raise BundleError(f"{path}: {error.strerror}") from error
 
 
+def other_names(path: str, name: str) -> list[Part]:
+    """The parts that the file PROGRAM.names asks for: the program's bytes under each name that it lists."""
+    program = Part(name, KIND_FILE, 0o555, read_file(path.removesuffix(NAMES)))
+    parts = []
+    for alias in read_file(path).decode().split():
+        parts.append(copy.copy(program))
+        parts[-1].name = os.path.join(os.path.dirname(name), alias)
+    return parts
+
+
 def collect_root(root):
     """Every file below root, sorted by name; programs keep their execute permission."""
     if not os.path.isdir(root):
@@ -147,7 +159,7 @@ def collect_root(root):
             name = os.path.relpath(path, root)
             mode = 0o555 if os.access(path, os.X_OK) else 0o444
             kind = KIND_SYMBOLS if name.startswith("sym/") else KIND_FILE
-            parts.append(Part(name, kind, mode, read_file(path)))
+            parts += other_names(path, name) if name.endswith(NAMES) else [Part(name, kind, mode, read_file(path))]
     return sorted(parts, key=lambda part: part.name)
 
 

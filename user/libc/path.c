@@ -1,4 +1,5 @@
 /* Paths: made absolute here, from a working directory that is only text, and cleared of symbolic links. */
+#define _GNU_SOURCE
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
@@ -264,4 +265,9 @@ char *getcwd(char *to, size_t room)
     }
     to = to ? to : malloc(room);
     return to ? strcpy(to, copy) : NULL;
+}
+
+char *get_current_dir_name(void)
+{
+    return getcwd(NULL, 0);
 }

@@ -12,7 +12,7 @@ static void check_output(int status, void *unused)
         return;
     fprintf(stderr, "%s: write error: %s\n", getprogname(), strerror(errno ? errno : EIO));
     fflush(NULL);
-    _exit(status > 0 ? status : EXIT_FAILURE);
+    _exit(status > 0 && status < 126 ? status : EXIT_FAILURE);
 }
 
 __attribute__((constructor)) static void install_check(void)

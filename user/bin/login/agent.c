@@ -1,13 +1,16 @@
 /* The agent: commands for tools over a terminal line, one at a time (docs/001-architecture.md, "Text channels for
  * tools"). The first thread reads the line; each command runs in a shell of its own whose output a second thread
  * carries back. */
-#include "shell.h"
+#include "agent.h"
 
 #include <abi/file.h>
 #include <idl/control.h>
 #include <idl/file.h>
 #include <idl/names.h>
+#include <os/log.h>
 #include <os/service.h>
+#include <os/spawn.h>
+#include <os/thread.h>
 #include <os/startup.h>
 #include <os/sync.h>
 #include <os/syscall.h>
@@ -19,6 +22,7 @@
 #define START        2 /* begins a request */
 #define COMMAND_MAX  65536u
 #define OUT_MAX      3000u
+#define BIT_CHILD 2ull
 #define BIT_READABLE 4ull
 
 static struct {
@@ -30,7 +34,7 @@ static struct {
     struct spawned spawned;
     struct spawn_end end;
     err_t wait_err;
-    handle_t output;
+    handle_t output, notification;
     struct os_thread *carrier;
 } agent;
 
@@ -93,9 +97,9 @@ static void carry_output(void)
         uint32_t ready = 0, count = 0;
         uint64_t bits;
         bool ended = command_ended();
-        err_t err = file_poll(agent.output, DEADLINE_NEVER, POLL_READABLE, BIT_READABLE, shell.notification, &ready);
+        err_t err = file_poll(agent.output, DEADLINE_NEVER, POLL_READABLE, BIT_READABLE, agent.notification, &ready);
         if (!err && !ready && !ended) {
-            os_wait(shell.notification, BIT_READABLE | BIT_CHILD, DEADLINE_NEVER, &bits);
+            os_wait(agent.notification, BIT_READABLE | BIT_CHILD, DEADLINE_NEVER, &bits);
             continue;
         }
         if (!err && ready)
@@ -113,7 +117,7 @@ static void waiter_thread(void *argument)
     agent.wait_err = err;
     agent.ended = true;
     os_mutex_unlock(&agent.lock);
-    os_signal(shell.notification, BIT_CHILD);
+    os_signal(agent.notification, BIT_CHILD);
 }
 
 static void carrier_thread(void *argument)
@@ -147,7 +151,7 @@ static err_t spawn_command(char *command)
     struct spawn s = {.path = "/bin/sh",
                       .arguments = words,
                       .environment = environ,
-                      .directory = "/tmp",
+                      .directory = "/tmp", .contained = true,
                       .deadline = os_deadline_ms(30000)};
     agent.output = HANDLE_NONE;
     err_t err = names_open(names, s.deadline, OPEN_READ, 0, "/dev/null", &nothing, NULL, NULL);
@@ -285,7 +289,7 @@ static void take_request(char *command)
 int agent_run(void)
 {
     char *command = malloc(COMMAND_MAX + 1);
-    if (!command || file_terminal_set(line_in(), DEADLINE_NEVER, TERMINAL_RAW | TERMINAL_NO_ECHO | TERMINAL_BINARY))
+    if (!command || os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &agent.notification) || file_terminal_set(line_in(), DEADLINE_NEVER, TERMINAL_RAW | TERMINAL_NO_ECHO | TERMINAL_BINARY))
         return 1;
     send_frame("\x02 0 ready\n", NULL, 0);
     for (;;)

@@ -1,5 +1,0 @@
-/* false: fails. */
-int main(void)
-{
-    return 1;
-}

@@ -1,0 +1,52 @@
+/* What the supervisor starts on a terminal: the console's shell, the configured command, or with --agent the agent. */
+#include "agent.h"
+
+#include <idl/file.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <shoal/cluster.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+static void show_banner(void)
+{
+    struct cluster_status status;
+    const char *name = getenv("node");
+    printf("\nShoal on %s", name ? name : "this machine");
+    if (shoal_cluster() && shoal_cluster_status(shoal_cluster(), shoal_in_ms(500), &status) == E_OK &&
+        status.state != CLUSTER_MEMBER && status.waiting[0])
+        printf("; the cluster waits: %s", status.waiting);
+    printf(".\n`help` lists the commands. `status` shows the state of this node.\n\n");
+    fflush(stdout);
+}
+
+/* `run = COMMAND` in the configuration. The machine then powers off, and an emulator exits with the command's status.
+ */
+static int run_configured(const char *command)
+{
+    int ended = system(command);
+    int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
+    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, 0, (uint64_t)status, 0, 0);
+    return status;
+}
+
+int main(int argc, char **argv)
+{
+    setenv("PATH", "/bin", 0);
+    setenv("HOME", "/tmp", 0);
+    if (argc > 1 && strcmp(argv[1], "--agent") == 0)
+        return agent_run();
+    if (chdir("/tmp") != 0)
+        perror("login: /tmp");
+    file_terminal_set(os_startup_handle(STARTUP_STDIN), DEADLINE_NEVER, 0); /* the last shell may have left it raw */
+    const char *command = getenv("run");
+    if (command)
+        return run_configured(command);
+    show_banner();
+    execl("/bin/sh", "sh", NULL);
+    perror("login: /bin/sh");
+    return 126;
+}

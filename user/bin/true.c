@@ -1,5 +1,0 @@
-/* true: succeeds. */
-int main(void)
-{
-    return 0;
-}

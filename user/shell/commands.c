@@ -1,0 +1,82 @@
+/* Built-in commands that have a second meaning on Shoal, and how the shell starts programs and reports their end. */
+#include <abi/info.h>
+#include <abi/posix.h>
+#include <errno.h>
+#include <hooks.h>
+#include <shoal/spawn.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* BusyBox's */
+int kill_main(int argc, char **argv);
+int get_signum(const char *name);
+
+static int run_program(const char *path, char **argv)
+{
+    pid_t child;
+    int status = 0, error = posix_spawn(&child, path, NULL, NULL, argv, environ);
+    while (!error && waitpid(child, &status, 0) < 0)
+        error = errno == EINTR ? 0 : errno;
+    if (!error)
+        return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+    fprintf(stderr, "sh: %s: %s\n", argv[0], strerror(error));
+    return 126;
+}
+
+/* /bin/kill knows NODE.PROCESS and --job. The built-in knows pids and the shell's jobs, and needs no new process. */
+int shell_kill(int argc, char **argv)
+{
+    if (argc < 2 || (strncmp(argv[1], "--", 2) == 0 && argv[1][2]))
+        return run_program("/bin/kill", argv);
+    int first = strcmp(argv[1], "-s") == 0 ? 3 : argv[1][0] == '-' ? 2 : 1;
+    int number = first == 1 || first >= argc ? SIGTERM : get_signum(first == 3 ? argv[2] : argv[1] + 1);
+    int kept = first, status = 0;
+    if (first >= argc || number < 0)
+        return kill_main(argc, argv);
+    char option[16];
+    snprintf(option, sizeof option, "-%d", number);
+    for (int i = first; i < argc; i++) {
+        if (strchr(argv[i], '.'))
+            status |= run_program("/bin/kill", (char *[]){"kill", option, argv[i], NULL});
+        else
+            argv[kept++] = argv[i];
+    }
+    argv[kept] = NULL;
+    return kept > first ? status | kill_main(kept, argv) : status;
+}
+
+int shell_hash_files(char **argv)
+{
+    bool files = argv[1] ? strchr(argv[1], '/') || access(argv[1], F_OK) == 0 : !isatty(STDIN_FILENO);
+    return files ? run_program("/bin/hash", argv) : -1;
+}
+
+/* Scripts written before Shoal had chmod run files without execute permission. */
+int shell_execute(const char *path, char **argv, char **environment)
+{
+    return shoal_execve_any(path, argv, environment);
+}
+
+static void explain_death(pid_t child, int status)
+{
+    unsigned node = PID_NODE(child), serial = PID_SERIAL(child);
+    int number = WTERMSIG(status);
+    if (WEXITCAUSE(status) == EXIT_MEMORY)
+        fprintf(stderr, "sh: process %u.%u: out of memory\n", node, serial);
+    else if (WEXITCAUSE(status) == EXIT_FENCED)
+        fprintf(stderr, "sh: process %u.%u: ended because its lock was lost\n", node, serial);
+    else if (number == SIGSEGV || number == SIGILL || number == SIGFPE || number == SIGBUS)
+        fprintf(stderr, "sh: process %u.%u: fault; `log %u.%u` tells more\n", node, serial, node, serial);
+}
+
+int shell_wait(int *status, int options)
+{
+    pid_t child = waitpid(-1, status, options);
+    if (child > 0 && WIFSIGNALED(*status))
+        explain_death(child, *status);
+    return child;
+}

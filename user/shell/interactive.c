@@ -1,0 +1,86 @@
+/* The prompt, and completion of the cluster's commands. */
+#include <hooks.h>
+#include <idl/names.h>
+#include <os/startup.h>
+#include <shoal/cluster.h>
+#include <shoal/nodes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#define ANSWER_MS 500 /* the prompt must appear even if the cluster does not answer */
+
+/* A program that was killed or stopped may have left the terminal in raw mode. */
+static void repair_terminal(int last_status)
+{
+    static struct termios settings;
+    static bool saved;
+    if (saved && last_status > 128)
+        tcsetattr(STDIN_FILENO, TCSANOW, &settings);
+    else
+        saved = tcgetattr(STDIN_FILENO, &settings) == 0;
+}
+
+void shell_before_prompt(int last_status)
+{
+    if (names_stat(os_startup_handle(STARTUP_NAMES), shoal_in_ms(ANSWER_MS), "/tmp", NULL, NULL, NULL, NULL, NULL) ==
+        E_GONE) {
+        fputs("sh: the name server was lost; this shell ends\n", stderr);
+        exit(125);
+    }
+    repair_terminal(last_status);
+}
+
+/* The node's name: given in the configuration, or its number in the cluster once it has one. */
+char *shell_node_name(void)
+{
+    char name[32] = "shoal";
+    struct cluster_status status;
+    const char *given = getenv("node");
+    if (!given && shoal_cluster() && shoal_cluster_status(shoal_cluster(), shoal_in_ms(ANSWER_MS), &status) == E_OK &&
+        status.node)
+        snprintf(name, sizeof name, "node%u", (unsigned)status.node);
+    return strdup(given ? given : name);
+}
+
+static bool is_word(const char *at, const char *word)
+{
+    return strcspn(at, " \t") == strlen(word) && strncmp(at, word, strlen(word)) == 0;
+}
+
+enum shell_word shell_expected_word(const char *line)
+{
+    const char *first = line + strlen(line), *previous = "";
+    int finished_words = 0;
+    while (first > line && !strchr("|&;(", first[-1]))
+        first--;
+    first += strspn(first, " \t");
+    for (const char *at = first, *end; *(end = at + strcspn(at, " \t")); at = end + strspn(end, " \t")) {
+        previous = at;
+        finished_words++;
+    }
+    if (is_word(first, "on") && finished_words == 1)
+        return SHELL_WORD_NODE;
+    bool holds = is_word(first, "lock") || is_word(first, "sem") || is_word(first, "elect") || is_word(first, "allow");
+    bool command = (finished_words == 1 && (is_word(first, "run") || is_word(first, "help"))) ||
+                   (finished_words == 2 && is_word(first, "on")) || (holds && is_word(previous, "--"));
+    return command ? SHELL_WORD_COMMAND : SHELL_WORD_ANY;
+}
+
+unsigned shell_complete_node(const char *prefix, void (*add)(char *match))
+{
+    static struct cluster_node nodes[NODES_MAX];
+    uint32_t count = 0;
+    if (shoal_cluster())
+        (void)shoal_nodes(shoal_cluster(), shoal_in_ms(ANSWER_MS), nodes, NODES_MAX, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        char number[16];
+        snprintf(number, sizeof number, "%u", (unsigned)nodes[i].node);
+        char *match = strncmp(number, prefix, strlen(prefix)) == 0 ? strdup(number) : NULL;
+        if (match)
+            add(match);
+    }
+    return (unsigned)strlen(prefix);
+}
