@@ -95,6 +95,8 @@ int act(int argc, char **argv)
         return run_two(spin);
     if (strcmp(role, "--two-ticking") == 0)
         return run_two(tick);
+    if (strcmp(role, "--lines") == 0)
+        return read_lines();
     if (strcmp(role, "--await") == 0)
         return await_signal();
     if (strcmp(role, "--kill") == 0)

@@ -40,19 +40,28 @@ static void lines_raw_mode_and_closing(void)
     FAILS(read(master, got, 1), EIO);
 }
 
-static void read_lines(void)
+int read_lines(void)
 {
     char line[16];
-    CHECK(setpgid(0, 0) == 0);
     while (read(STDIN_FILENO, line, sizeof line) > 0)
         put(STDOUT_FILENO, "job read\n");
+    return 0;
+}
+
+/* With TEST_NODE set, the job runs on that node. */
+static void run_job(void)
+{
+    CHECK(setpgid(0, 0) == 0);
+    if (getenv("TEST_NODE"))
+        CHECK(execl("/bin/on", "on", getenv("TEST_NODE"), self, "--lines", (char *)NULL) == 0);
+    read_lines();
 }
 
 static void act_as_shell(void)
 {
     char line[16];
     int tty = open("/dev/tty", O_RDWR);
-    pid_t job = in_child(read_lines);
+    pid_t job = in_child(run_job);
     signal(SIGTTOU, SIG_IGN);
     count_signal(SIGWINCH, SA_RESTART);
     CHECK(tcgetpgrp(tty) == getpid() && status_of(job, WUNTRACED) >> 8 == SIGTTIN);

@@ -43,3 +43,4 @@ void idle(void);
 void write_file(const char *path, const char *text, mode_t mode);
 int act(int argc, char **argv); /* `test_process --ROLE` */
 int report_leaks(long spawns);
+int read_lines(void);

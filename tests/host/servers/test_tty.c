@@ -150,13 +150,13 @@ static void test_full_input_waits_for_a_reader(void)
     CHECK_EQUAL(tty_type(&t, (const uint8_t *)"\n", 1, &events), 1);
     char bell = 0;
     set_up();
-    for (int i = 0; i < 2000; i++)
+    for (int i = 0; i < 5000; i++)
         type("x");
     while (tty_send(&t, (uint8_t *)&bell, 1))
         ;
     CHECK_EQUAL(bell, 7);
     type("\r");
-    uint8_t line[2000];
+    uint8_t line[5000];
     CHECK_EQUAL(tty_read(&t, line, sizeof line), TTY_LINE_BYTES);
 }
 

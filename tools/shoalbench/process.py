@@ -1,0 +1,77 @@
+"""make bench-process: the cost of fork + exec + wait, leaks, idle memory and the largest program."""
+import argparse
+import os
+import re
+import subprocess
+import sys
+
+from shoalcluster import paths
+
+from .fleet import Fleet
+
+LINUX_FORK_INSTRUCTIONS = 277_000
+IDLE_MIB = 24
+SLAB_PAGES = 14  # the kernel heap may keep a page per size class; its smallest leak would cost 40 in 10,000 spawns
+
+
+def run_alone(command: str, memory_mib: int = 128, count_instructions: bool = False) -> str:
+    """Boots one node without a network, runs the command and returns the console's text."""
+    build = paths.build_folder()
+    qemu = ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", str(memory_mib), "-nodefaults",
+            "-display", "none", "-serial", "stdio", "-no-reboot", "-device", "isa-debug-exit,iobase=0xf4,iosize=4",
+            "-kernel", os.path.join(build, "kernel.elf"), "-initrd", os.path.join(build, "testing", "shoal.img"),
+            "-append", f"panic=exit;disk=none;run=sleep 2 && {command} && sleep 1"]
+    if count_instructions:
+        qemu += ["-icount", "shift=0,sleep=off"]  # one instruction is one nanosecond
+    return subprocess.run(qemu, capture_output=True, text=True, errors="replace", stdin=subprocess.DEVNULL, timeout=1800).stdout
+
+
+def figure(pattern: str, text: str) -> float:
+    found = re.search(pattern, text)
+    if not found:
+        raise RuntimeError(f"no {pattern!r} in: {text[-1000:]}")
+    return float(found[1])
+
+
+def report(name: str, value: float, limit: float) -> bool:
+    print(f"{name:<48} {value:>10g}   target: at most {limit:g}{'' if value <= limit else '   MISSED'}", flush=True)
+    return value <= limit
+
+
+def fork(_: argparse.Namespace) -> bool:
+    text = run_alone("test_process --forks 200", count_instructions=True)
+    return report("fork + exec + wait, instructions", figure(r"(\d+) ns each", text), LINUX_FORK_INSTRUCTIONS)
+
+
+def leaks(options: argparse.Namespace) -> bool:
+    text = run_alone(f"test_process --leaks {options.spawns}")
+    return report(f"pages lost in {options.spawns} spawns", figure(r"(-?\d+) pages lost", text), SLAB_PAGES)
+
+
+def large(_: argparse.Namespace) -> bool:
+    fits = "touched" in run_alone("test_process --touch 1536 && echo touch''ed", memory_mib=2048)
+    print(f"1.5 GiB for one program on a 2 GiB node: {'yes' if fits else 'MISSED'}", flush=True)
+    return fits
+
+
+def idle(_: argparse.Namespace) -> bool:
+    with Fleet("idle-memory", boot="pvh", nodes=3) as cluster:
+        for node in (1, 2, 3):
+            cluster.wait_shell(node)
+        cluster.wait_quorum((1, 2, 3))
+        used = max(figure(r"memory ([\d.]+) ?M", cluster.exec(node, "sleep 2; top").text) for node in (1, 2, 3))
+    return report("idle node in a cluster of three, MiB", used, IDLE_MIB)
+
+
+def main() -> int:
+    parts = {part.__name__: part for part in (fork, leaks, large, idle)}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--spawns", type=int, default=10_000)
+    parser.add_argument("--only", choices=parts, action="append")
+    options = parser.parse_args()
+    met = [parts[name](options) for name in options.only or parts]
+    return 0 if all(met) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
