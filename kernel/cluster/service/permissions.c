@@ -1,6 +1,7 @@
 /* Permissions of handles to the cluster service: narrowing, and the one check before any operation runs. */
 #include "permissions.h"
 
+#include <abi/system_keys.h>
 #include <base/mem.h>
 #include <base/transaction.h>
 #include <idl/cluster_codec.h>
@@ -57,12 +58,22 @@ static err_t has(const struct permissions *p, uint32_t classes)
     return classes & ~p->classes ? E_NO_RIGHT : E_OK;
 }
 
+/* `classes`: those that the operation needs. */
+static bool may_use(const struct permissions *p, uint32_t classes, const char *name, uint32_t bytes)
+{
+    bool changes = classes & (CLUSTER_MAY_WRITE | CLUSTER_MAY_LOCKS);
+    if (changes && is_system_key(name, bytes) && !(p->classes & (CLUSTER_MAY_SERVE | CLUSTER_MAY_ADMIN)))
+        return false;
+    return permissions_cover(p, name, bytes);
+}
+
 static err_t covers_steps(const struct permissions *p, const void *steps, uint32_t bytes)
 {
     struct txn_reader r = {steps, bytes, false};
     struct txn_view step;
     while (txn_next(&r, &step)) {
-        if (!permissions_cover(p, step.name, step.head.name_bytes))
+        if (!may_use(p, step.head.section == TXN_IF ? CLUSTER_MAY_READ : CLUSTER_MAY_WRITE, step.name,
+                     step.head.name_bytes))
             return E_NO_RIGHT;
     }
     return r.failed ? E_BAD_MESSAGE : E_OK;
@@ -80,7 +91,7 @@ err_t permissions_check(const struct permissions *p, uint32_t op, const struct m
         err_t err = has(p, classes);                                                                                   \
         if (err == E_OK)                                                                                               \
             err = cluster_##op##_in_decode(m, &in);                                                                    \
-        return err ? err : permissions_cover(p, in.field, in.field##_length) ? E_OK : E_NO_RIGHT;                      \
+        return err ? err : may_use(p, classes, in.field, in.field##_length) ? E_OK : E_NO_RIGHT;                       \
     }
 #define NEEDS_STEPS(op, OP, classes, field)                                                                            \
     case CLUSTER_OP_##OP: {                                                                                            \

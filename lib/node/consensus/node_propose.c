@@ -149,6 +149,18 @@ static void send_pending(struct node *n, const struct raft_status *s)
     }
 }
 
+/* A first voter's place; else N for a node named "nodeN", unless that is a first voter's. 0: any number. */
+static uint32_t wanted_number(const struct node *n)
+{
+    const char *at = n->config.name + 4;
+    uint32_t number = 0;
+    if (n->config.voter || memcmp(n->config.name, "node", 4) != 0)
+        return n->config.voter;
+    while (*at >= '0' && *at <= '9' && number <= NODES_MAX)
+        number = number * 10 + (uint32_t)(*at++ - '0');
+    return !*at && number > n->config.voter_count ? number : 0;
+}
+
 /* Asks to take part with this boot, until the own row says so. */
 static void send_join(struct node *n, const struct raft_status *s)
 {
@@ -159,7 +171,7 @@ static void send_join(struct node *n, const struct raft_status *s)
     memcpy(op.node_join.node_id, n->config.node_id, sizeof(op.node_join.node_id));
     memcpy(op.node_join.log_id, n->log_id, sizeof(op.node_join.log_id));
     memcpy(op.node_join.boot_id, n->config.boot_id, sizeof(op.node_join.boot_id));
-    op.node_join.wanted = n->config.voter;
+    op.node_join.wanted = wanted_number(n);
     op.node_join.durable = n->durable;
     op.node_join.cpus = n->config.cpus;
     op.node_join.log_key = node_log_key_of(n, n->log_key.pair.public);

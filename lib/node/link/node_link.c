@@ -209,6 +209,8 @@ static void take_hello(struct node *n, struct other *o, struct wire_reader *r)
     node_version_negotiate(n, o, &h);
     if (h.ready || !o->heard)
         o->ready_ns = n->now_ns;
+    if (!o->heard)
+        n->links.load_due_ns = 0;
     o->hello = h;
     o->hello_ns = n->now_ns;
     o->heard = true;

@@ -83,7 +83,7 @@ static void put_node(struct text *t, const char *before, const struct members_lo
         text_put(t, "node ");
         text_number(t, log->number);
     } else {
-        text_put(t, "a node whose number is not known yet");
+        text_put(t, "a joining node");
     }
     text_put(t, after);
 }

@@ -145,6 +145,16 @@ static void test_prefixes(void)
     CHECK_EQUAL(permissions_check(&p, CLUSTER_OP_PUT, &cut), E_BAD_MESSAGE);
 }
 
+static void test_system_keys_belong_to_servers(void)
+{
+    struct permissions user = narrowed(CLUSTER_MAY_READ | CLUSTER_MAY_WRITE, "");
+    struct permissions server = narrowed(CLUSTER_MAY_WRITE | CLUSTER_MAY_SERVE, "");
+    CHECK_EQUAL(put(&user, ".shoal/jobs/1"), E_NO_RIGHT);
+    CHECK_EQUAL(txn(&user, "app/key one", ".shoal/jobs/1"), E_NO_RIGHT);
+    CHECK_EQUAL(list(&user, ".shoal/jobs/"), E_OK);
+    CHECK_EQUAL(put(&server, ".shoal/jobs/1"), E_OK);
+}
+
 int main(void)
 {
     RUN(test_never_wider);
@@ -152,5 +162,6 @@ int main(void)
     RUN(test_the_classes_of_what_matters);
     RUN(test_every_step_of_a_transaction_has_the_prefix);
     RUN(test_prefixes);
+    RUN(test_system_keys_belong_to_servers);
     return 0;
 }

@@ -1,10 +1,13 @@
 /* Coordination from the shell: transactions over keys, and watching. */
 #include "shoal.h"
 
+#include <abi/system_keys.h>
+#include <pthread.h>
 #include <shoal/txn.h>
 #include <shoal/watch.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* ---- txn ---- */
 
@@ -93,15 +96,36 @@ static void show_change(const struct shoal_change *c)
     fflush(stdout);
 }
 
+/* Without a quorum, silence does not mean that nothing changes. A thread of its own, because a watch call that times
+ * out forgets how far it has looked. */
+static void *report_quorum(void *unused)
+{
+    struct cluster_status status;
+    bool warned = false;
+    for (sleep(2); cluster_status_read(&status); sleep(2)) {
+        if (warned != !status.quorum)
+            fail(warned ? "quorum restored"
+                        : "warning: this node has no quorum; changes will appear when it reconnects");
+        warned = !status.quorum;
+    }
+    return NULL;
+}
+
 static int watch(handle_t cluster, enum shoal_watched watched, const char *prefix, uint64_t revision, uint64_t left)
 {
     static struct shoal_watch watch;
     struct shoal_change change;
+    pthread_t reporter;
+    bool with_system = is_system_key(prefix, strlen(prefix));
+    if (pthread_create(&reporter, NULL, report_quorum, NULL) != 0)
+        return fail("out of memory");
     err_t err = shoal_watch_begin(&watch, cluster, shoal_in_ms(30000), watched, prefix, revision);
     while (!err && left > 0) {
         err = shoal_watch_next(&watch, SHOAL_NEVER, &change);
         if (err)
             break;
+        if (!with_system && is_system_key(change.name, strlen(change.name)))
+            continue;
         show_change(&change);
         left--;
     }

@@ -1,15 +1,16 @@
-/* Keys: put, get, del, keys. */
+/* The put command. */
 #include "shoal.h"
 
+#include <errno.h>
 #include <shoal/keys.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-/* ---- put ---- */
-
 struct put {
-    bool ephemeral, sequence, append;
+    bool ephemeral, sequence, append, literal;
     const char *key, *value;
+    size_t bytes;
     char **program; /* of an ephemeral key: what it is there for */
 };
 
@@ -23,6 +24,8 @@ static bool parse_put(int argc, char **argv, struct put *p)
             p->sequence = true;
         else if (strcmp(argv[i], "--append") == 0)
             p->append = true;
+        else if (strcmp(argv[i], "--literal") == 0)
+            p->literal = true;
         else
             return false;
     }
@@ -39,7 +42,7 @@ static bool parse_put(int argc, char **argv, struct put *p)
 static err_t put(const struct put *p, const struct shoal_session *session)
 {
     char name[SHOAL_KEY_MAX + 1];
-    size_t bytes = strlen(p->value);
+    size_t bytes = p->bytes;
     if (!p->sequence)
         return session
                    ? shoal_put_ephemeral(session, shoal_in_ms(30000), p->key, p->value, bytes, NULL)
@@ -55,7 +58,9 @@ static err_t put(const struct put *p, const struct shoal_session *session)
 static int tell_put(const char *key, err_t err)
 {
     if (err == E_TOO_LONG)
-        return fail("a key has at most %u bytes, a value %u", SHOAL_KEY_MAX, SHOAL_VALUE_MAX);
+        return fail("a key has at most %u bytes, a value %u", SHOAL_KEY_MAX, SHOAL_LARGE_VALUE_MAX);
+    if (err == E_NOT_SUPPORTED)
+        return fail("%s: values above %u bytes need format level 3; run `upgrade finalize`", key, SHOAL_VALUE_MAX);
     return err ? fail("%s: %s", key, words_for(err)) : 0;
 }
 
@@ -79,7 +84,7 @@ static int put_while(const struct put *p)
 static int put_behind(const struct put *p)
 {
     struct shoal_session session;
-    size_t bytes = strlen(p->value);
+    size_t bytes = p->bytes;
     if (bytes > SHOAL_APPEND_MAX)
         return fail("at most %u bytes can be appended at once", SHOAL_APPEND_MAX);
     err_t err = shoal_session_open(shoal_cluster(), shoal_in_ms(30000), &session);
@@ -90,6 +95,18 @@ static int put_behind(const struct put *p)
     return status;
 }
 
+/* A value of `-` stands for the standard input. One byte more than fits is read, so that the put refuses it. */
+static bool read_value(struct put *p)
+{
+    p->bytes = strlen(p->value);
+    if (p->literal || strcmp(p->value, "-") != 0)
+        return true;
+    char *input = malloc(SHOAL_LARGE_VALUE_MAX + 1);
+    p->value = input;
+    p->bytes = input ? fread(input, 1, SHOAL_LARGE_VALUE_MAX + 1, stdin) : 0;
+    return input && !ferror(stdin);
+}
+
 int put_run(int argc, char **argv)
 {
     struct put p = {0};
@@ -97,54 +114,9 @@ int put_run(int argc, char **argv)
         return usage();
     if (!cluster_handle())
         return 1;
+    if (!read_value(&p))
+        return fail("cannot read the standard input: %s", strerror(errno));
     if (p.append)
         return put_behind(&p);
     return p.ephemeral ? put_while(&p) : tell_put(p.key, put(&p, NULL));
-}
-
-/* ---- get, del, keys ---- */
-
-static int tell_key(const char *key, err_t err)
-{
-    return err ? fail("%s: %s", key, err == E_NOT_FOUND ? "there is no such key" : words_for(err)) : 0;
-}
-
-int get_run(int argc, char **argv)
-{
-    static char value[SHOAL_VALUE_MAX];
-    size_t bytes;
-    if (argc != 2)
-        return usage();
-    if (!cluster_handle())
-        return 1;
-    err_t err = shoal_get(shoal_cluster(), shoal_in_ms(30000), argv[1], value, sizeof value, &bytes, NULL);
-    if (err)
-        return tell_key(argv[1], err);
-    fwrite(value, 1, bytes, stdout);
-    putchar('\n');
-    return 0;
-}
-
-int del_run(int argc, char **argv)
-{
-    if (argc != 2)
-        return usage();
-    if (!cluster_handle())
-        return 1;
-    return tell_key(argv[1], shoal_delete(shoal_cluster(), shoal_in_ms(30000), argv[1], SHOAL_ANY_REVISION));
-}
-
-int keys_run(int argc, char **argv)
-{
-    static struct shoal_keys keys;
-    struct shoal_key key;
-    if (argc > 2)
-        return usage();
-    if (!cluster_handle())
-        return 1;
-    err_t err = shoal_keys_begin(&keys, shoal_cluster(), argc > 1 ? argv[1] : "");
-    printf("  REVISION  BYTES  KEY\n");
-    while (!err && (err = shoal_keys_next(&keys, shoal_in_ms(30000), &key)) == E_OK)
-        printf("%10llu %6u  %s\n", (unsigned long long)key.revision, (unsigned)key.value_bytes, key.name);
-    return err == E_NOT_FOUND ? 0 : fail("%s", words_for(err));
 }

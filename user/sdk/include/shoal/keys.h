@@ -7,9 +7,10 @@
 #include <shoal/cluster.h>
 #include <shoal/session.h>
 
-#define SHOAL_KEY_MAX         255u  /* bytes of a key's name */
-#define SHOAL_VALUE_MAX       3800u /* bytes of a value */
-#define SHOAL_SEQUENCE_DIGITS 12u   /* what a sequence key has behind its prefix */
+#define SHOAL_KEY_MAX         255u   /* bytes of a key's name */
+#define SHOAL_VALUE_MAX       3800u  /* bytes of a value in transactions, appends and watches */
+#define SHOAL_LARGE_VALUE_MAX 65536u /* for the calls below; E_NOT_SUPPORTED before format level 3 */
+#define SHOAL_SEQUENCE_DIGITS 12u    /* what a sequence key has behind its prefix */
 
 #define SHOAL_ANY_REVISION UINT64_MAX /* whatever the key is now */
 #define SHOAL_ABSENT       0ull       /* there must be no such key */
@@ -22,8 +23,8 @@ err_t shoal_get(handle_t cluster, uint64_t deadline, const char *key, void *valu
 
 /* Sets a key, if it is at `if_revision` (or SHOAL_ANY_REVISION, or SHOAL_ABSENT). *revision_out, which may be NULL: its
  * new revision.
- *   refused: E_CONFLICT (it is at another revision), E_FULL (10,000 keys), E_TOO_LONG, E_NOT_DELIVERED, E_NO_RIGHT
- *   unknown: E_UNKNOWN and what else shoal_outcome() says */
+ *   refused: E_CONFLICT (it is at another revision), E_FULL (the tables are full), E_TOO_LONG, E_NOT_DELIVERED,
+ * E_NO_RIGHT unknown: E_UNKNOWN and what else shoal_outcome() says */
 err_t shoal_put(handle_t cluster, uint64_t deadline, const char *key, const void *value, size_t bytes,
                 uint64_t if_revision, uint64_t *revision_out);
 

@@ -1,0 +1,252 @@
+/* upgrade: a rolling reboot into the nodes' boot image, and finalizing its format level. */
+#include "shoal.h"
+#include "versions.h"
+
+#include <cli/json.h>
+#include <idl/cluster.h>
+#include <shoal/lock.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define POLL_US    250000
+#define MEMBERS_MS 90000
+#define SETTLE_MS  10000
+
+struct upgrade {
+    bool force;
+    uint64_t wait_s, selected; /* bit n-1: node n */
+    uint32_t self, voters;     /* voters: at the start */
+};
+
+/* What this node knows of the others at one moment. */
+struct survey {
+    struct versions versions;
+    struct cluster_node nodes[NODES_MAX];
+    uint32_t count, ready_voters;
+    uint32_t unready; /* the first member that is not ready; 0: none */
+};
+
+static bool is_ready(const struct survey *s, uint32_t node)
+{
+    const struct cluster_version *row = versions_find(&s->versions, node);
+    return row && row->joined;
+}
+
+static void survey(struct survey *s)
+{
+    s->count = cluster_nodes_read(s->nodes, NODES_MAX);
+    (void)versions_read(&s->versions); /* then no node counts as ready */
+    s->ready_voters = s->unready = 0;
+    for (const struct cluster_node *n = s->nodes; n < s->nodes + s->count; n++) {
+        const struct cluster_version *row = versions_find(&s->versions, n->node);
+        if (is_ready(s, n->node))
+            s->ready_voters += n->voter;
+        else if (!s->unready && !(row && row->role == CLUSTER_MEMBERS_REMOVE))
+            s->unready = n->node;
+    }
+}
+
+static struct cluster_node row_of(const struct survey *s, uint32_t node)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->nodes[i].node == node)
+            return s->nodes[i];
+    return (struct cluster_node){.node = node};
+}
+
+/* Sleeps before the next look. False: the deadline has passed. */
+static bool keep_waiting(uint64_t deadline)
+{
+    fflush(stdout);
+    usleep(POLL_US);
+    return shoal_now_ns() < deadline;
+}
+
+/* ---- one node ---- */
+
+static int set_role(uint32_t node, uint32_t action)
+{
+    char words[CLUSTER_MEMBERS_WORDS_MAX + 1];
+    uint32_t refused;
+    fflush(stdout);
+    err_t err = cluster_members(shoal_cluster(), shoal_in_ms(MEMBERS_MS), action, node, &refused, words);
+    if (err)
+        return fail("node %u: %s", node, words_for(err));
+    return refused ? fail("%s", words) : 0;
+}
+
+static int restore_role(uint32_t node, uint32_t role)
+{
+    if (role == CLUSTER_MEMBERS_PROMOTE && set_role(node, CLUSTER_MEMBERS_ADD)) /* a drained node cannot be promoted */
+        return 1;
+    return set_role(node, role);
+}
+
+static int drain(const struct upgrade *u, uint32_t node)
+{
+    printf("node %u: draining\n", node);
+    return set_role(node, CLUSTER_MEMBERS_DRAIN) && !u->force;
+}
+
+static int reboot_node(uint32_t node)
+{
+    err_t err = cluster_reboot(shoal_cluster(), SHOAL_NEVER, node);
+    if (err && err != E_NOT_SUPPORTED)
+        return fail("node %u: cannot reboot it: %s", node, words_for(err));
+    printf("node %u: %s\n", node, err ? "release 0.1 cannot be rebooted remotely; reboot it now" : "rebooting");
+    return 0;
+}
+
+static int await_rejoin(const struct upgrade *u, struct survey *s, struct cluster_node before)
+{
+    for (uint64_t deadline = shoal_in_ms(u->wait_s * 1000); keep_waiting(deadline);) {
+        survey(s);
+        struct cluster_node now = row_of(s, before.node);
+        if (memcmp(now.boot_id, before.boot_id, sizeof now.boot_id) != 0 && is_ready(s, before.node))
+            return 0;
+    }
+    return fail("node %u did not rejoin within %llu s. Check its console; when it is back, run `nodes undrain %u`",
+                before.node, (unsigned long long)u->wait_s, before.node);
+}
+
+/* A diskless voter comes back as a learner, and has to be promoted before the next one may go. */
+static int await_voters(const struct upgrade *u, struct survey *s)
+{
+    uint64_t deadline = shoal_in_ms(u->wait_s * 1000);
+    for (survey(s); s->ready_voters < u->voters; survey(s))
+        if (!keep_waiting(deadline))
+            return fail("only %u of %u voters are ready; see `nodes`", s->ready_voters, u->voters);
+    return 0;
+}
+
+static int upgrade_node(const struct upgrade *u, struct survey *s, uint32_t node)
+{
+    const struct cluster_version *row = versions_find(&s->versions, node);
+    if (!row || row->role == CLUSTER_MEMBERS_REMOVE || !(u->selected >> (node - 1) & 1))
+        return 0;
+    uint32_t role = row->role;
+    if (await_voters(u, s) || drain(u, node))
+        return 1;
+    if (node == u->self) { /* this program ends with the reboot, so the role is restored before it */
+        printf("node %u: this is the last node. Run `upgrade status` when it is back\n", node);
+        return restore_role(node, role) || reboot_node(node);
+    }
+    if (reboot_node(node) || await_rejoin(u, s, row_of(s, node)) || restore_role(node, role))
+        return 1;
+    printf("node %u: runs %s\n", node, version_text(versions_find(&s->versions, node)));
+    return 0;
+}
+
+/* ---- all nodes ---- */
+
+static int check_health(struct upgrade *u, struct survey *s)
+{
+    uint64_t deadline = shoal_in_ms(SETTLE_MS);
+    do
+        survey(s);
+    while (s->unready && keep_waiting(deadline));
+    u->voters = s->ready_voters;
+    if (s->unready && !u->force)
+        return fail("node %u is not ready; repair or remove it first", s->unready);
+    if (u->voters < 3 && !u->force)
+        return fail("with fewer than 3 voters the cluster stops during a reboot; use --force to accept that");
+    for (uint32_t i = 0; u->voters < 3 && i < s->count; i++)
+        if (s->nodes[i].voter && !s->nodes[i].durable)
+            return fail("node %u votes without a log disk; rebooting it would lose the quorum permanently",
+                        s->nodes[i].node);
+    return 0;
+}
+
+/* The lock ends with this process. With --force there may be no quorum to keep it alive. */
+static int exclude_other_upgrades(const struct upgrade *u)
+{
+    static struct shoal_hold hold;
+    if (u->force)
+        return 0;
+    err_t err = shoal_lock(shoal_cluster(), shoal_in_ms(SETTLE_MS), ".shoal/upgrade",
+                           &(struct shoal_lock_options){.try_only = true}, &hold);
+    return err ? fail("%s", err == E_BUSY ? "another upgrade is running" : words_for(err)) : 0;
+}
+
+static int upgrade_all(struct upgrade *u)
+{
+    struct survey s;
+    struct cluster_status status;
+    if (!cluster_status_read(&status) || !status.node)
+        return fail("%s", words_for(E_NOT_DELIVERED));
+    u->self = status.node;
+    if (exclude_other_upgrades(u) || check_health(u, &s))
+        return 1;
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        uint32_t node = (u->self + i) % NODES_MAX + 1; /* this node comes last */
+        if (upgrade_node(u, &s, node))
+            return fail("stopped at node %u", node);
+    }
+    return 0;
+}
+
+/* ---- finalize ---- */
+
+static int explain_refusal(const struct survey *s, uint32_t level)
+{
+    for (const struct cluster_version *row = s->versions.rows; row < s->versions.rows + s->versions.count; row++)
+        if (row->role != CLUSTER_MEMBERS_REMOVE && row->level < level)
+            return fail("node %u supports only format level %u; upgrade or remove it first", row->node, row->level);
+    if (s->unready)
+        return fail("node %u is not ready; repair or remove it first", s->unready);
+    return fail("a membership change is in progress; try again");
+}
+
+static int finalize(void)
+{
+    struct survey s;
+    struct cluster_status status;
+    for (uint64_t deadline = shoal_in_ms(SETTLE_MS);;) {
+        err_t err = cluster_finalize(shoal_cluster(), SHOAL_NEVER);
+        survey(&s);
+        const struct cluster_version *own =
+            cluster_status_read(&status) ? versions_find(&s.versions, status.node) : NULL;
+        if (!err && own && s.versions.level == own->level)
+            break;
+        if (err == E_BUSY && own)
+            return explain_refusal(&s, own->level);
+        if (err == E_NO_RIGHT || !keep_waiting(deadline))
+            return fail("%s", words_for(err ? err : E_UNKNOWN));
+    }
+    printf("The cluster is at format level %u.\n", s.versions.level);
+    return 0;
+}
+
+static int parse(int argc, char **argv, struct upgrade *u)
+{
+    for (int i = 1; i < argc; i++) {
+        uint32_t node = cluster_node_number(argv[i]);
+        if (strcmp(argv[i], "--force") == 0)
+            u->force = true;
+        else if (strcmp(argv[i], "--wait") == 0 && i + 1 < argc && parse_number(argv[i + 1], 1, 86400, &u->wait_s))
+            i++;
+        else if (node)
+            u->selected |= 1ULL << (node - 1);
+        else
+            return argv[i][0] == '-' ? usage() : fail("%s: there is no such node", argv[i]);
+    }
+    if (!u->selected)
+        u->selected = UINT64_MAX;
+    return 0;
+}
+
+int upgrade_run(int argc, char **argv)
+{
+    struct upgrade u = {.wait_s = 600};
+    if (!cluster_handle())
+        return 1;
+    if (argc > 1 && strcmp(argv[1], "status") == 0) {
+        bool as_json = json_take_flag(&argc, argv);
+        return argc == 2 ? versions_show(as_json) : usage();
+    }
+    if (argc > 1 && strcmp(argv[1], "finalize") == 0)
+        return argc == 2 ? finalize() : usage();
+    int status = parse(argc, argv, &u);
+    return status ? status : upgrade_all(&u);
+}

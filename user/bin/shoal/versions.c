@@ -1,0 +1,85 @@
+/* Reading and showing the versions of the cluster's nodes. */
+#include "versions.h"
+
+#include "shoal.h"
+
+#include <cli/json.h>
+#include <idl/cluster.h>
+#include <stdio.h>
+
+err_t versions_read(struct versions *out)
+{
+    uint32_t bytes = 0;
+    err_t err = cluster_versions(shoal_cluster(), SHOAL_NEVER, &out->level, out->rows, sizeof out->rows, &bytes);
+    out->count = err ? 0 : bytes / sizeof out->rows[0];
+    return err;
+}
+
+const struct cluster_version *versions_find(const struct versions *v, uint32_t node)
+{
+    for (uint32_t i = 0; i < v->count; i++)
+        if (v->rows[i].node == node)
+            return &v->rows[i];
+    return NULL;
+}
+
+const char *version_text(const struct cluster_version *row)
+{
+    static char text[32];
+    if (!row || !row->release)
+        return "-";
+    int used = snprintf(text, sizeof text, "%u.%u", row->release >> 16, row->release & 0xffff);
+    if (row->image)
+        snprintf(text + used, sizeof text - (size_t)used, "+%08x", row->image);
+    return text;
+}
+
+static void show_json(const struct versions *v)
+{
+    struct json j = {.out = stdout};
+    json_object(&j, NULL);
+    json_uint(&j, "level", v->level);
+    json_array(&j, "nodes");
+    for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++) {
+        if (row->role == CLUSTER_MEMBERS_REMOVE)
+            continue;
+        json_object(&j, NULL);
+        json_uint(&j, "node", row->node);
+        json_string(&j, "version", row->release ? version_text(row) : NULL);
+        json_uint(&j, "level", row->level);
+        json_uint(&j, "abi", row->abi);
+        json_bool(&j, "ready", row->joined);
+        json_end(&j);
+    }
+    json_end(&j);
+    json_end(&j);
+}
+
+static void show_table(const struct versions *v)
+{
+    bool any_newer = false, all_newer = true;
+    printf("NODE  VERSION        LEVEL  ABI  STATE\n");
+    for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++) {
+        if (row->role == CLUSTER_MEMBERS_REMOVE)
+            continue;
+        printf("%4u  %-14s %5u %4u  %s\n", row->node, version_text(row), row->level, row->abi,
+               row->joined ? "ready" : "not ready");
+        any_newer |= row->level > v->level;
+        all_newer &= row->level > v->level;
+    }
+    printf("The cluster is at format level %u.\n", v->level);
+    if (any_newer)
+        puts(all_newer
+                 ? "Run `upgrade finalize` to enable the new level. Until then you can go back to the previous image."
+                 : "Some nodes still run the previous image.");
+}
+
+int versions_show(bool as_json)
+{
+    struct versions v;
+    err_t err = versions_read(&v);
+    if (err)
+        return fail("%s", words_for(err));
+    (as_json ? show_json : show_table)(&v);
+    return 0;
+}
