@@ -4,22 +4,22 @@
  * log no more is expected than that it is repaired then. */
 #include "sim.h"
 
-bool atlas_is_whole(const struct node *n)
+bool atlas_is_whole(const struct machine *n)
 {
-    return !w.broken[n->number] && !n->disk.harmed && !n->disk.repairing;
+    return n->id.log != 0 && !w.broken[n->number] && !n->disk.harmed && !n->disk.repairing;
 }
 
-bool atlas_has_quorum(const struct raft_conf *conf, const struct node *without)
+bool atlas_has_quorum(const struct raft_conf *conf, const struct machine *without)
 {
     uint8_t votes[RAFT_MEMBERS_MAX] = {0};
     for (uint32_t i = 0; i < conf->count; i++) {
-        const struct node *n = node_of(conf->members[i].id);
+        const struct machine *n = machine_of(conf->members[i].id);
         votes[i] = n != NULL && n != without && atlas_is_whole(n) ? RAFT_VOTE_YES : RAFT_VOTE_NO;
     }
     return raft_conf_vote_result(conf, votes) == RAFT_VOTE_WON;
 }
 
-bool atlas_is_enough_for_pending(const struct node *n, const struct node *without)
+bool atlas_is_enough_for_pending(const struct machine *n, const struct machine *without)
 {
     const struct raft *r = n->raft;
     struct raft_conf conf = *ghost_conf_now(), next;
@@ -39,10 +39,10 @@ bool atlas_is_enough_for_pending(const struct node *n, const struct node *withou
 
 /* That the newest change is decided is on the whole disk of somebody whom those who do not know it ask. Else they may
  * have to begin with the configuration before it. */
-static bool is_newest_known(const struct raft_conf *before, const struct node *without)
+static bool is_newest_known(const struct raft_conf *before, const struct machine *without)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct node *n = &w.nodes[i];
+        const struct machine *n = &w.nodes[i];
         uint64_t knows =
             n->disk.durable_commit > n->disk.snapshot_index ? n->disk.durable_commit : n->disk.snapshot_index;
         if (n != without && atlas_is_whole(n) && raft_conf_member(before, n->id) != NULL && knows >= ghost_conf_index())
@@ -51,7 +51,7 @@ static bool is_newest_known(const struct raft_conf *before, const struct node *w
     return false;
 }
 
-bool atlas_is_wish_in_log(const struct node *n)
+bool atlas_is_wish_in_log(const struct machine *n)
 {
     for (uint64_t i = n->raft->applied + 1; i <= n->raft->last; i++) {
         struct raft_entry entry;
@@ -66,7 +66,7 @@ bool atlas_is_wish_in_log(const struct node *n)
 /* Whatever the operator asked for has come true. */
 static bool is_as_wished(const struct tables_node *row)
 {
-    const struct node *n = &w.nodes[row->node_id[0]];
+    const struct machine *n = &w.nodes[row->node_id[0]];
     const struct raft_member *m = raft_conf_member(ghost_conf_now(), n->id);
     bool votes = m != NULL && (m->flags & RAFT_VOTER) != 0;
     return row->wish == TABLES_WISH_NONE ||
@@ -74,7 +74,7 @@ static bool is_as_wished(const struct tables_node *row)
 }
 
 /* The leader moves votes as an operator wishes, and cannot know of harm that nobody has read yet. */
-static bool is_wish_open(const struct node *n)
+static bool is_wish_open(const struct machine *n)
 {
     for (uint32_t machine = 1; n->up && machine <= w.p.nodes; machine++) {
         const uint64_t id[2] = {machine, 0};
@@ -82,7 +82,7 @@ static bool is_wish_open(const struct node *n)
         if (row != NULL && !is_as_wished(row))
             return true;
     }
-    return atlas_is_wish_in_log(n);
+    return atlas_is_wish_in_log(n) || operator_is_waiting(n);
 }
 
 bool atlas_is_harm_unread(void)
@@ -94,7 +94,7 @@ bool atlas_is_harm_unread(void)
 }
 
 /* By the rule all nodes may come to vote before the harm is known. */
-static bool is_enough_for_all(const struct node *without)
+static bool is_enough_for_all(const struct machine *without)
 {
     struct raft_conf all = {.count = 0};
     for (uint32_t i = 1; i <= w.p.nodes; i++)
@@ -102,7 +102,7 @@ static bool is_enough_for_all(const struct node *without)
     return atlas_has_quorum(&all, without);
 }
 
-bool atlas_can_spare(const struct node *n)
+bool atlas_can_spare(const struct machine *n)
 {
     const struct raft_conf *before = ghost_conf_before(1);
     if (!atlas_has_quorum(ghost_conf_now(), n) || !is_enough_for_all(n) ||

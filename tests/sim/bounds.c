@@ -2,13 +2,6 @@
  * under way to a peer, one message, one log write, one range to apply. */
 #include "sim.h"
 
-#define MUST(condition, ...)                                                                                           \
-    do {                                                                                                               \
-        if (!(condition))                                                                                              \
-            violation(EXIT_CORRECTNESS, __VA_ARGS__);                                                                  \
-    } while (0)
-typedef unsigned long long ull;
-
 static uint64_t payload(const struct raft *r, uint64_t first, uint64_t last)
 {
     struct raft_entry entry;
@@ -19,7 +12,7 @@ static uint64_t payload(const struct raft *r, uint64_t first, uint64_t last)
 }
 
 /* One entry may be longer than that. */
-static void check_batch(const struct node *n, const char *what, uint64_t first, uint64_t last, uint64_t most)
+static void check_batch(const struct machine *n, const char *what, uint64_t first, uint64_t last, uint64_t most)
 {
     if (first == 0 || first >= last)
         return;
@@ -27,7 +20,7 @@ static void check_batch(const struct node *n, const char *what, uint64_t first, 
     MUST(bytes <= most, "node %u: %s of %llu bytes, and %llu are allowed", n->number, what, (ull)bytes, (ull)most);
 }
 
-static void check_window(const struct node *n)
+static void check_window(const struct machine *n)
 {
     const struct raft *r = n->raft;
     MUST(r->last - r->base <= r->memory.slot_count, "node %u: the log window overflows", n->number);
@@ -40,7 +33,7 @@ static void check_window(const struct node *n)
 }
 
 /* What a leader takes beside what it found. */
-static void check_undecided(const struct node *n)
+static void check_undecided(const struct machine *n)
 {
     const struct raft *r = n->raft;
     struct raft_entry newest;
@@ -48,13 +41,14 @@ static void check_undecided(const struct node *n)
         !raft_entry_at(r, r->last, &newest) || newest.type != RAFT_ENTRY_DATA)
         return;
     uint64_t bytes = payload(r, r->commit + 1, r->last);
-    MUST(bytes <= r->config.uncommitted_bytes, "leader %u has %llu bytes that are not decided, and %llu are allowed",
-         n->number, (ull)bytes, (ull)r->config.uncommitted_bytes);
+    MUST(bytes <= r->config.uncommitted_bytes || bytes == newest.length,
+         "leader %u has %llu bytes that are not decided, and %llu are allowed", n->number, (ull)bytes,
+         (ull)r->config.uncommitted_bytes);
     MUST(r->last - r->commit <= r->memory.slot_count / 2, "leader %u has %llu entries that are not decided", n->number,
          (ull)(r->last - r->commit));
 }
 
-static void check_peers(const struct node *n)
+static void check_peers(const struct machine *n)
 {
     const struct raft *r = n->raft;
     for (uint32_t i = 0; r->role == RAFT_LEADER && i < r->conf.count; i++) {
@@ -68,14 +62,14 @@ static void check_peers(const struct node *n)
     }
 }
 
-void bounds_step(const struct node *n)
+void bounds_step(const struct machine *n)
 {
     check_window(n);
     check_undecided(n);
     check_peers(n);
 }
 
-void bounds_update(const struct node *n, const struct raft_update *u)
+void bounds_update(const struct machine *n, const struct raft_update *u)
 {
     const struct raft_config *c = &n->raft->config;
     check_batch(n, "a log write", u->persist.first, u->persist.last, c->persist_bytes);

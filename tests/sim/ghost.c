@@ -43,18 +43,11 @@ static struct {
 } * confs; /* as the committed entries make them */
 static size_t conf_count;
 
-#define MUST(condition, ...)                                                                                           \
-    do {                                                                                                               \
-        if (!(condition))                                                                                              \
-            violation(EXIT_CORRECTNESS, __VA_ARGS__);                                                                  \
-    } while (0)
-typedef unsigned long long ull;
-
 void ghost_start(void)
 {
-    log_room = 1 << 16;
+    log_room = 1 << 10;
     log_ = calloc(log_room, sizeof(*log_));
-    seen_room = 1 << 17;
+    seen_room = 1 << 11;
     seen = calloc(seen_room, sizeof(*seen));
     committed_to = 1; /* genesis */
     log_[1].term = 1;
@@ -107,11 +100,12 @@ static void seen_grow(void)
 }
 
 /* A node wrote an entry: it must be what every other node has at this index and term, also before it. */
-void ghost_persist(struct node *n, uint64_t index)
+void ghost_persist(struct machine *n, uint64_t index)
 {
     struct raft_entry entry;
     uint64_t before;
     ASSERT(raft_entry_at(n->raft, index, &entry) && raft_term_at(n->raft, index - 1, &before));
+    n->terms[index % TERMS_KEPT] = entry.term;
     struct written *s = seen_find(index, entry.term);
     if (s->index != 0) {
         MUST(s->sum == sum_of(&entry) && s->term_before == before,
@@ -140,7 +134,7 @@ static struct {
 } lost[1024];
 static uint32_t lost_count;
 
-void ghost_wipe(struct node *n)
+void ghost_wipe(struct machine *n)
 {
     uint64_t last = n->disk.snapshot_index > n->disk.durable_last ? n->disk.snapshot_index : n->disk.durable_last;
     if (lost_count < sizeof(lost) / sizeof(lost[0])) {
@@ -151,7 +145,7 @@ void ghost_wipe(struct node *n)
 
 static bool had(struct raft_id id, uint64_t index)
 {
-    const struct node *n = node_of(id);
+    const struct machine *n = machine_of(id);
     for (uint32_t i = 0; n == NULL && i < lost_count; i++)
         if (raft_id_equal(lost[i].id, id) && index <= lost[i].last)
             return true;
@@ -172,7 +166,7 @@ static uint32_t durable_of_half(const struct raft_conf *c, uint32_t flag, uint64
 }
 
 /* What a leader declares committed is on stable storage of a quorum: what it counts, and what is really there. */
-static void check_durable(struct node *n, uint64_t index)
+static void check_durable(struct machine *n, uint64_t index)
 {
     uint32_t voters, durable = durable_of_half(&n->raft->conf, RAFT_VOTER, index, &voters);
     MUST(durable > voters / 2, "leader %u commits %llu, which %u of %u voters have durable", n->number, (ull)index,
@@ -184,7 +178,7 @@ static void check_durable(struct node *n, uint64_t index)
 
 static void conf_committed(const struct raft_entry *entry);
 
-static void commit_one(struct node *n, uint64_t index)
+static void commit_one(struct machine *n, uint64_t index)
 {
     struct raft_entry entry;
     if (!raft_entry_at(n->raft, index, &entry))
@@ -208,7 +202,7 @@ static void commit_one(struct node *n, uint64_t index)
         conf_committed(&entry);
 }
 
-static void check_commit(struct node *n)
+static void check_commit(struct machine *n)
 {
     const struct raft *r = n->raft;
     MUST(r->commit >= n->seen_commit, "node %u: commit index falls from %llu to %llu", n->number, (ull)n->seen_commit,
@@ -240,10 +234,11 @@ static uint64_t committed_before(uint64_t term)
     return index;
 }
 
-static void check_new_leader(struct node *n)
+static void check_new_leader(struct machine *n)
 {
     const struct raft *r = n->raft;
     w.s.leaders++;
+    n->leads_since_ns = w.now_ns;
     w.s.transfers += r->campaign_transfer;
     nemesis_promised(n);
     nemesis_leads(n);
@@ -262,13 +257,13 @@ static void check_new_leader(struct node *n)
              (ull)index);
 }
 
-static bool keeps_vote_for(const struct node *n, uint64_t term, struct raft_id whom)
+static bool keeps_vote_for(const struct machine *n, uint64_t term, struct raft_id whom)
 {
     return n->disk.durable_term == term && raft_id_equal(n->disk.durable_vote, whom);
 }
 
 /* A candidate that forgets its own vote may give another one in the same term. */
-static void check_own_vote(const struct node *n)
+static void check_own_vote(const struct machine *n)
 {
     const struct raft *r = n->raft;
     const struct raft_member *self = raft_conf_member(&r->conf, n->id);
@@ -277,7 +272,7 @@ static void check_own_vote(const struct node *n)
          n->number, (ull)r->term);
 }
 
-static void vote_sent(struct node *n, const struct raft_message *m)
+static void vote_sent(struct machine *n, const struct raft_message *m)
 {
     for (size_t i = 0; i < voted_count; i++)
         if (voted[i].term == m->term && raft_id_equal(voted[i].voter, n->id)) {
@@ -291,7 +286,7 @@ static void vote_sent(struct node *n, const struct raft_message *m)
 
 /* ---- messages ---- */
 
-static void check_campaign(struct node *n)
+static void check_campaign(struct machine *n)
 {
     const struct raft *r = n->raft;
     struct raft_entry entry;
@@ -304,7 +299,7 @@ static void check_campaign(struct node *n)
 }
 
 /* Who acknowledges more after a change of the configuration was decided must not forget that it was. */
-static void check_changes_kept(const struct node *n)
+static void check_changes_kept(const struct machine *n)
 {
     size_t at = conf_count - 1;
     while (at > 0 && confs[at].index > n->raft->commit)
@@ -321,7 +316,7 @@ static bool was_member(struct raft_id id)
     return before != NULL && raft_conf_member(before, id) != NULL;
 }
 
-void ghost_send(struct node *n, const struct raft_message *m)
+void ghost_send(struct machine *n, const struct raft_message *m)
 {
     const struct raft *r = n->raft;
     if (m->type == RAFT_MSG_VOTE_REPLY && !m->reject) {
@@ -355,7 +350,7 @@ void ghost_send(struct node *n, const struct raft_message *m)
 
 /* ---- applying ---- */
 
-void ghost_apply(struct node *n, const struct raft_entry *entry)
+void ghost_apply(struct machine *n, const struct raft_entry *entry)
 {
     MUST(entry->index <= committed_to, "node %u applies %llu, which is not committed", n->number, (ull)entry->index);
     MUST(disk_has(n, entry->index), "node %u applies %llu, which is not durable there", n->number, (ull)entry->index);
@@ -383,7 +378,8 @@ static void conf_add(const struct raft_conf *conf, uint64_t index)
 
 void ghost_genesis(const struct raft_conf *first)
 {
-    conf_add(first, 1);
+    if (conf_count == 0)
+        conf_add(first, 1);
 }
 
 /* Changes that were proposed, and who wants to count them. */
@@ -423,7 +419,7 @@ static void conf_committed(const struct raft_entry *entry)
 }
 
 /* A log that agrees with a snapshot at its index may have acknowledged what comes after it. */
-void ghost_install(const struct node *n, const struct raft_snapshot *snapshot)
+void ghost_install(const struct machine *n, const struct raft_snapshot *snapshot)
 {
     uint64_t term;
     MUST(!raft_term_at(n->raft, snapshot->index, &term) || term != snapshot->term,
@@ -433,7 +429,7 @@ void ghost_install(const struct node *n, const struct raft_snapshot *snapshot)
 
 /* Its disk is to lose the log from `from` on, where an entry of that term stands. A leader of an earlier term may still
  * ask for that: who had decided it led later, without this node. */
-void ghost_truncate(struct node *n, uint64_t from, uint64_t term)
+void ghost_truncate(struct machine *n, uint64_t from, uint64_t term)
 {
     uint64_t asked_in = n->seen_cut == from ? n->seen_cut_term : n->raft->term;
     n->seen_cut = 0;
@@ -442,7 +438,7 @@ void ghost_truncate(struct node *n, uint64_t from, uint64_t term)
 }
 
 /* A node has a configuration: it must be the one of its index. */
-void ghost_conf(struct node *n)
+void ghost_conf(struct machine *n)
 {
     const struct raft *r = n->raft;
     if (r->conf.count == 0)
@@ -457,7 +453,7 @@ void ghost_conf(struct node *n)
 }
 
 /* Who proposes a change has applied all that came before it, also what earlier leaders left undecided. */
-static void check_one_pending_change(struct node *n)
+static void check_one_pending_change(struct machine *n)
 {
     const struct raft *r = n->raft;
     uint32_t pending = 0, own = 0;
@@ -476,10 +472,10 @@ static void check_one_pending_change(struct node *n)
 /* ---- every step ---- */
 
 /* Somebody else wants votes in the same term. */
-static bool competes(const struct node *n)
+static bool competes(const struct machine *n)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct node *other = &w.nodes[i];
+        const struct machine *other = &w.nodes[i];
         if (other != n && other->up && other->raft->role == RAFT_CANDIDATE && other->raft->term == n->raft->term)
             return true;
     }
@@ -487,7 +483,7 @@ static bool competes(const struct node *n)
 }
 
 /* Others might go on to follow a leader that cannot keep anything. */
-static void check_writing_leader(const struct node *n)
+static void check_writing_leader(const struct machine *n)
 {
     const struct raft *r = n->raft;
     if (r->role == RAFT_LEADER && r->persist_count > 0)
@@ -496,7 +492,7 @@ static void check_writing_leader(const struct node *n)
 }
 
 /* What a leader has in its log stays there as long as it leads. */
-static void check_leader_appends_only(const struct node *n)
+static void check_leader_appends_only(const struct machine *n)
 {
     const struct raft *r = n->raft;
     uint64_t term;
@@ -508,7 +504,7 @@ static void check_leader_appends_only(const struct node *n)
          n->number, (ull)n->seen_last);
 }
 
-static void remember_log(struct node *n)
+static void remember_log(struct machine *n)
 {
     const struct raft *r = n->raft;
     n->seen_last = r->last;
@@ -521,7 +517,7 @@ static void remember_log(struct node *n)
     }
 }
 
-void ghost_step(struct node *n)
+void ghost_step(struct machine *n)
 {
     const struct raft *r = n->raft;
     check_leader_appends_only(n);
@@ -553,13 +549,15 @@ void ghost_step(struct node *n)
 }
 
 /* A restarted node knows every term that it promised anything in, and what it had written of the commit index. */
-void ghost_restart(struct node *n)
+void ghost_restart(struct machine *n)
 {
     MUST(n->raft->term >= n->promised_term, "node %u restarts in term %llu after promises in %llu", n->number,
          (ull)n->raft->term, (ull)n->promised_term);
     MUST(n->raft->commit >= n->disk.durable_commit || n->raft->repair_index != 0,
          "node %u restarts with commit index %llu, and %llu was durable", n->number, (ull)n->raft->commit,
          (ull)n->disk.durable_commit);
+    MUST(n->raft->term != n->disk.durable_term || raft_id_equal(n->raft->vote, n->disk.durable_vote),
+         "node %u restarts without its vote of term %llu", n->number, (ull)n->raft->term);
     n->seen_term = n->raft->term;
     n->seen_applied = n->raft->applied;
     n->seen_commit = n->start_commit = n->raft->commit;

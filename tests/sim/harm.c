@@ -36,7 +36,6 @@ static bool harm_snapshot(struct platter *d)
                BLOCK_BYTES);
     else
         go_bad(d, d->image + super->snapshot_start[area] + at);
-    d->snapshot_bad = true;
     w.s.bad_snapshots++;
     return true;
 }
@@ -115,7 +114,6 @@ static bool harm_groups(struct platter *d)
         spoil(d, group);
     note_bad(d, group->sequence);
     note_bad(d, other->sequence);
-    d->once_found = 0;
     return true;
 }
 
@@ -129,7 +127,7 @@ static bool harm_something(struct platter *d)
     return what < 2 || (what < 4 ? harm_snapshot(d) : harm_groups(d));
 }
 
-static bool is_another_harmed(const struct node *n)
+static bool is_another_harmed(const struct machine *n)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++)
         if (i != n->number && !atlas_is_whole(&w.nodes[i]))
@@ -137,7 +135,7 @@ static bool is_another_harmed(const struct node *n)
     return false;
 }
 
-bool harm_disk(struct node *n)
+bool harm_disk(struct machine *n)
 {
     struct platter *d = &n->disk;
     bool harmed = false;

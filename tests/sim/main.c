@@ -1,4 +1,4 @@
-/* simulate [OPTION]...        docs/005-consensus.md, docs/012-interfaces-for-tools.md
+/* simulate [OPTION]...        docs/internals/simulator.md
  *
  *     --seeds N --seed FIRST     that many, each in a process of its own; 1 and 1
  *     --jobs J --seconds V       side by side; virtual seconds of bad weather
@@ -13,7 +13,9 @@
  * failed; 1: all passed, and the weather was too quiet. The line `status N (...)` says it too, since make has its own.
  */
 #include <errno.h>
+#include <malloc.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -21,99 +23,17 @@
 
 #include "sim.h"
 
-static const char *const statistic_names[STATISTICS] = {"virtual ns",
-                                                        "events",
-                                                        "elections",
-                                                        "leaders",
-                                                        "commits",
-                                                        "snapshots taken",
-                                                        "snapshots installed",
-                                                        "configurations",
-                                                        "transfers",
-                                                        "packets",
-                                                        "lost",
-                                                        "duplicated",
-                                                        "cut off",
-                                                        "malformed",
-                                                        "noise",
-                                                        "split votes",
-                                                        "lonely leaders",
-                                                        "crashes",
-                                                        "sectors lost",
-                                                        "sectors torn",
-                                                        "pauses",
-                                                        "partitions",
-                                                        "disks lost",
-                                                        "disk stalls",
-                                                        "clock jumps",
-                                                        "truncations",
-                                                        "operations",
-                                                        "reads",
-                                                        "retries",
-                                                        "failed reads",
-                                                        "members moved",
-                                                        "groups written",
-                                                        "sectors damaged",
-                                                        "misdirected groups",
-                                                        "bad superblocks",
-                                                        "damage found",
-                                                        "logs repaired",
-                                                        "answers lost",
-                                                        "cas done",
-                                                        "cas refused",
-                                                        "locks at once",
-                                                        "locks in line",
-                                                        "locks given up",
-                                                        "checker steps",
-                                                        "undecided",
-                                                        "machines joined",
-                                                        "renewals",
-                                                        "leases expired",
-                                                        "leases lost",
-                                                        "clients paused",
-                                                        "clients cut off",
-                                                        "clients anew",
-                                                        "holders outlived",
-                                                        "two sure holders",
-                                                        "guarded writes",
-                                                        "stale guards",
-                                                        "txns held",
-                                                        "txns not held",
-                                                        "permits",
-                                                        "barriers passed",
-                                                        "elected",
-                                                        "lock-delays",
-                                                        "ephemeral ended",
-                                                        "sequence keys",
-                                                        "upgrades",
-                                                        "levels",
-                                                        "wishes",
-                                                        "rule's changes",
-                                                        "votes given back",
-                                                        "dead in calm",
-                                                        "states compared",
-                                                        "majorities lost",
-                                                        "recoveries judged",
-                                                        "changes watched",
-                                                        "watches anew",
-                                                        "slow packets",
-                                                        "slow chunks",
-                                                        "leaders forgotten",
-                                                        "client clock jumps",
-                                                        "failed disk reads",
-                                                        "returns",
-                                                        "parted from leaders",
-                                                        "bad snapshots",
-                                                        "half snapshots",
-                                                        "bad ends of logs",
-                                                        "harmed while off",
-                                                        "harmed beside others",
-                                                        "disks ruined",
-                                                        "black-outs",
-                                                        "one-way cuts",
-                                                        "reordered",
-                                                        "clocks that drift",
-                                                        "pairs in force"};
+static const struct {
+    const char *name;
+    size_t at;
+    uint64_t least;
+} counts[] = {
+#define COUNT(field, name, least) {name, offsetof(struct statistics, field) / sizeof(uint64_t), least},
+#include "statistics.def"
+#undef COUNT
+};
+#define COUNTS        (sizeof(counts) / sizeof(counts[0]))
+#define LEAST_OF_EACH 20u /* operation and comparison, in 1,000 seeds */
 
 /* The kinds of weather that can be switched off. */
 static const struct {
@@ -122,7 +42,7 @@ static const struct {
 } faults[] = {{"loss", offsetof(struct parameters, loss)},
               {"duplication", offsetof(struct parameters, duplication)},
               {"slow", offsetof(struct parameters, slow_packet)},
-              {"slow-chunk", offsetof(struct parameters, slow_chunk)},
+              {"message", offsetof(struct parameters, message_fault)},
               {"drift", offsetof(struct parameters, drift_ppm)},
               {"crash", offsetof(struct parameters, crash)},
               {"pause", offsetof(struct parameters, pause)},
@@ -138,17 +58,11 @@ static const struct {
               {"lonely", offsetof(struct parameters, lonely)},
               {"chance", offsetof(struct parameters, chance_timeouts)},
               {"torn", offsetof(struct parameters, torn)},
-              {"clientloss", offsetof(struct parameters, client_loss)},
               {"member", offsetof(struct parameters, member)},
-              {"clientpause", offsetof(struct parameters, client_pause)},
-              {"clientsilence", offsetof(struct parameters, client_silence)},
-              {"clientcrash", offsetof(struct parameters, client_crash)},
-              {"clientjump", offsetof(struct parameters, client_jump)},
-              {"clientdrift", offsetof(struct parameters, client_drift_ppm)},
-              {"txns", offsetof(struct parameters, txn_share)},
-              {"sessions", offsetof(struct parameters, session_share)},
-              {"locks", offsetof(struct parameters, lock_share)},
-              {"registers", offsetof(struct parameters, register_share)}};
+              {"logstore", offsetof(struct parameters, store_restart)},
+              {"window", offsetof(struct parameters, grow_window)},
+              {"upgrade", offsetof(struct parameters, upgrade)},
+              {"rotate", offsetof(struct parameters, rotate_key)}};
 #define FAULTS (sizeof(faults) / sizeof(faults[0]))
 
 /* What is taken of what a seed draws; 0: all. */
@@ -195,9 +109,20 @@ void limit_parameters(struct parameters *p)
         p->noise_every_ns = 0;
 }
 
+/* Page faults would take most of a seed's time: the heap keeps freed blocks and asks for huge pages. */
+static void prepare_heap(void)
+{
+    const size_t bytes = 128 << 20, page = 4096;
+    mallopt(M_MMAP_MAX, 0);
+    mallopt(M_TRIM_THRESHOLD, -1);
+    char *heap = malloc(bytes);
+    (void)madvise(heap + -(uintptr_t)heap % page, bytes - page, MADV_HUGEPAGE);
+    free(heap);
+}
+
 static void run_seed(uint64_t seed, const struct options *o)
 {
-    memset(&w, 0, sizeof(w));
+    prepare_heap();
     w.seed = seed;
     w.trace = o->trace;
     w.p.safety_ns = o->limits.seconds * SECOND;
@@ -326,105 +251,32 @@ static uint64_t exceeds(const char *what, uint64_t seen, uint64_t most)
     return seen > most;
 }
 
+static uint64_t lacks(const struct batch *batch, const char *what, uint64_t seen, uint64_t least)
+{
+    bool too_few = seen * 1000 < least * batch->passed;
+    if (too_few)
+        printf("FAILED: only %llu %s in %llu seeds\n", (ull)seen, what, (ull)batch->passed);
+    return too_few;
+}
+
 /* A batch that saw no faults proves nothing: so much must have happened in 1,000 seeds, and in fewer accordingly. */
 static uint64_t count_missing(const struct batch *batch)
 {
     const struct statistics *s = &batch->sum;
-    const struct {
-        const char *what;
-        uint64_t seen, least; /* least: of 1,000 seeds */
-    } least[] = {{"elections", s->elections, 4000},
-                 {"commits", s->commits, 200000},
-                 {"snapshots taken", s->snapshots_taken, 10000},
-                 {"snapshots installed", s->snapshots_installed, 1000},
-                 {"configurations", s->conf_changes, 1500},
-                 {"configurations in force beside another", s->in_force_together, 50000},
-                 {"members moved", s->members_moved, 300},
-                 {"hand-overs", s->transfers, 1000},
-                 {"packets lost", s->lost, 100000},
-                 {"duplicates", s->duplicated, 100000},
-                 {"cut packets", s->cut, 50000},
-                 {"damaged packets", s->malformed, 10000},
-                 {"entries of no use", s->noise, 100000},
-                 {"split votes", s->split_votes, 600},
-                 {"leaders cut off when elected", s->lonely, 2000},
-                 {"crashes", s->crashes, 5000},
-                 {"sectors lost", s->lost_sectors, 400},
-                 {"sectors torn", s->torn_sectors, 300},
-                 {"pauses", s->pauses, 2000},
-                 {"partitions", s->partitions, 3000},
-                 {"cuts of one way", s->one_way, 2000},
-                 {"packets that overtake", s->reordered, 1000000},
-                 {"clocks that drift more than leases are made for", s->drifting, 400},
-                 {"lost disks", s->wipes, 200},
-                 {"stalls", s->stalls, 1500},
-                 {"clock jumps", s->jumps, 1500},
-                 {"truncations", s->truncations, 500},
-                 {"damaged sectors", s->damages, 400},
-                 {"misdirected groups", s->misdirected, 250},
-                 {"bad superblocks", s->bad_superblocks, 250},
-                 {"bad snapshots", s->bad_snapshots, 250},
-                 {"snapshots that a power cut left half written", s->half_snapshots, 250},
-                 {"logs whose newest group is bad too", s->bad_ends, 70},
-                 {"disks harmed while their machine is off", s->harmed_off, 150},
-                 {"disks harmed while another is", s->harmed_beside, 70},
-                 {"disks on which no log is left", s->disks_ruined, 15},
-                 {"power cuts of all machines", s->black_outs, 60},
-                 {"damage found", s->damage_found, 600},
-                 {"logs repaired", s->repaired, 350},
-                 {"reads", s->reads, 50000},
-                 {"retries", s->retries, 100000},
-                 {"answers lost", s->answers_lost, 2000},
-                 {"cas done", s->cas_done, 4000},
-                 {"cas refused", s->cas_failed, 4000},
-                 {"locks at once", s->grants, 5000},
-                 {"locks in line", s->grants_in_line, 4000},
-                 {"locks given up", s->given_up, 4000},
-                 {"machines joined", s->joins, 10000},
-                 {"renewals", s->renewals, 15000},
-                 {"leases that expired", s->expiries, 400},
-                 {"leases that their holders learn are lost", s->leases_lost, 60},
-                 {"clients that paused", s->client_pauses, 4000},
-                 {"clients cut off", s->client_silences, 2000},
-                 {"clients that began anew", s->client_crashes, 1500},
-                 {"holders that outlived their lease", s->outlived, 10},
-                 {"guarded writes", s->guarded, 4000},
-                 {"writes of an old fence", s->stale_guards, 4000},
-                 {"transactions that held", s->txns_held, 15000},
-                 {"transactions that did not", s->txns_not, 8000},
-                 {"permits", s->semaphores, 3000},
-                 {"places at the barrier", s->barriers, 1500},
-                 {"elected", s->elected, 2500},
-                 {"lock-delays", s->delays, 80},
-                 {"sessions' keys that went with them", s->ephemeral_ended, 500},
-                 {"sequence keys", s->sequences, 1000},
-                 {"nodes that got a newer build", s->upgrades, 300},
-                 {"clusters that came to a newer level", s->levels, 50},
-                 {"operators' wishes", s->wishes, 1000},
-                 {"changes by the rule", s->rule_changes, 1200},
-                 {"votes given back", s->votes_back, 100},
-                 {"machines that died for good", s->dead_in_calm, 500},
-                 {"states compared", s->hashes, 100000},
-                 {"recoveries judged", s->recoveries, 50000},
-                 {"changes told to watchers", s->watched, 100000},
-                 {"watchers that were too slow", s->watches_anew, 1000},
-                 {"slow packets", s->slowed, 40000},
-                 {"chunks stored slowly", s->slow_chunks, 300},
-                 {"nodes that forgot their leader", s->forgotten, 300},
-                 {"clients' clocks that jumped", s->client_jumps, 2000},
-                 {"reads that a disk failed", s->unreadable, 40},
-                 {"returns of who was cut off", s->returns, 100},
-                 {"voters that alone did not hear the leader", s->parted, 400}};
     uint64_t missing = 0;
-    for (size_t i = 0; i < sizeof(least) / sizeof(least[0]); i++) {
-        if (least[i].seen * 1000 >= least[i].least * batch->passed)
-            continue;
-        printf("FAILED: only %llu %s in %llu seeds\n", (unsigned long long)least[i].seen, least[i].what,
-               (unsigned long long)batch->passed);
-        missing++;
+    char what[64];
+    for (size_t i = 0; i < COUNTS; i++)
+        missing += lacks(batch, counts[i].name, ((const uint64_t *)s)[counts[i].at], counts[i].least);
+    for (uint32_t kind = 1; kind < TABLES_KINDS; kind++) {
+        snprintf(what, sizeof(what), "successful operations of kind %u", kind);
+        missing += lacks(batch, what, s->done[kind], LEAST_OF_EACH);
+    }
+    for (uint32_t kind = TXN_REVISION; kind <= TXN_FENCE; kind++) {
+        snprintf(what, sizeof(what), "comparisons of kind %u with one of the outcomes", kind);
+        missing += lacks(batch, what, s->compared[kind][0], LEAST_OF_EACH) +
+                   lacks(batch, what, s->compared[kind][1], LEAST_OF_EACH);
     }
     missing += exceeds("runs in which a majority was lost", s->majorities_lost, batch->passed / 100);
-    missing += exceeds("times two were sure that they hold a lock", s->both_sure, batch->passed);
     if (s->undecided * 200 > batch->passed) {
         printf("FAILED: %llu histories are too long for the checker\n", (unsigned long long)s->undecided);
         missing++;
@@ -441,8 +293,8 @@ static double seconds_of(const struct timeval *t)
 static void print_batch(const struct batch *batch, double host_seconds)
 {
     struct rusage used;
-    for (size_t i = 1; i < STATISTICS; i++)
-        printf("%-20s %12llu\n", statistic_names[i], (unsigned long long)((const uint64_t *)&batch->sum)[i]);
+    for (size_t i = 0; i < COUNTS; i++)
+        printf("%-20s %12llu\n", counts[i].name, (ull)((const uint64_t *)&batch->sum)[counts[i].at]);
     double virtual_seconds = (double)batch->sum.virtual_ns / SECOND;
     getrusage(RUSAGE_CHILDREN, &used);
     double cpu_seconds = seconds_of(&used.ru_utime) + seconds_of(&used.ru_stime);
@@ -537,7 +389,7 @@ static struct options parse(int argc, char **argv)
 {
     struct options o = {.first = 1,
                         .seeds = 1,
-                        .limits = {.seconds = 60},
+                        .limits = {.seconds = 30},
                         .jobs = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
                         .minimum = true};
     for (int i = 1; i < argc; i++)

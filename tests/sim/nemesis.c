@@ -1,7 +1,7 @@
 /* What goes wrong, drawn by the seed; and an administrator, who replaces voters that lost their disk. */
 #include <base/assert.h>
 
-#include "sim.h"
+#include "model.h"
 
 /* ---- the swarm ---- */
 
@@ -12,20 +12,18 @@ static uint32_t maybe(uint32_t highest)
 
 static void draw_timing(struct parameters *p)
 {
-    const uint64_t heartbeats[] = {10 * MS, 20 * MS, 50 * MS, 100 * MS};
+    const uint64_t heartbeats[] = {50 * MS, 70 * MS, 100 * MS, 100 * MS};
     p->heartbeat_ns = heartbeats[rng_below(4)];
-    p->election_ns = p->heartbeat_ns * rng_between(5, 12);
+    p->election_ns = p->heartbeat_ns * rng_between(4, 9);
     p->delay_low_ns = rng_between(20000, 2 * MS);
     p->delay_high_ns = p->delay_low_ns + rng_below(p->heartbeat_ns / 2);
     p->flush_low_ns = rng_between(50000, 2 * MS);
     p->flush_high_ns = p->flush_low_ns + rng_below(p->heartbeat_ns);
-    p->apply_ns = rng_chance(500000) ? 0 : rng_below(rng_chance(200000) ? 2 * p->election_ns : p->heartbeat_ns);
     p->slow_packet_ns = rng_between(p->heartbeat_ns, 10 * p->election_ns);
     p->drift_ppm = maybe(50000);
-    p->client_drift_ppm = maybe(20000);
-    p->think_ns = rng_between(5 * MS, 200 * MS);
-    p->nemesis_every_ns = rng_between(50 * MS, 600 * MS);
-    p->noise_every_ns = rng_chance(300000) ? 0 : rng_between(2 * MS, 100 * MS);
+    p->think_ns = rng_between(20 * MS, 300 * MS);
+    p->nemesis_every_ns = rng_between(100 * MS, 700 * MS);
+    p->noise_every_ns = rng_chance(300000) ? 0 : rng_between(30 * MS, 400 * MS);
 }
 
 static void draw_faults(struct parameters *p)
@@ -33,7 +31,10 @@ static void draw_faults(struct parameters *p)
     p->loss = maybe(300000) / (rng_chance(500000) ? 1 : 10);
     p->duplication = maybe(200000);
     p->slow_packet = maybe(50000);
-    p->slow_chunk = maybe(300000);
+    p->message_fault = maybe(200000);
+    p->store_restart = maybe(60000);
+    p->grow_window = maybe(30000);
+    p->rotate_key = rng_chance(100000) ? 100000 : 0;
     p->crash = maybe(200000);
     p->pause = maybe(150000);
     p->partition = maybe(200000);
@@ -49,36 +50,25 @@ static void draw_faults(struct parameters *p)
     p->chance_timeouts = rng_chance(500000);
     p->torn = maybe(1000000);
     p->keep_all = maybe(500000);
-    p->client_loss = maybe(100000);
     p->damage = maybe(30000);
-    p->client_pause = maybe(150000);
-    p->client_silence = maybe(100000);
-    p->client_crash = maybe(60000);
     p->older = rng_chance(250000);
-    p->upgrade = (uint32_t)rng_between(5000, 100000);
-    p->client_jump = maybe(100000);
+    p->upgrade = (uint32_t)rng_between(100000, 400000);
     p->lonely = maybe(400000);
 }
 
 static void draw_sizes(struct parameters *p)
 {
-    const uint32_t slots[] = {64, 128, 256, 1024};
+    const uint32_t slots[] = {32, 64, 64, 128};
     p->nodes = rng_chance(500000) ? 3 : (uint32_t)rng_between(3, 5);
     p->clients = (uint32_t)rng_between(2, CLIENTS_AT_MOST);
-    p->read_share = (uint32_t)rng_between(100000, 700000);
-    p->queue_share = maybe(1000000);
-    p->register_share = maybe(1000000);
-    p->lock_share = maybe(600000);
-    p->txn_share = maybe(600000);
-    p->session_share = maybe(60000);
+    p->snapshot_room = rng_chance(100000) ? rng_between(30000, 50000) : SNAPSHOT_MIN;
     p->hash_again = rng_chance(100000);
     p->slots = slots[rng_below(4)];
-    p->trailing = (uint32_t)rng_below(p->slots / 4);
     p->message_bytes = rng_chance(200000) ? 1 : (uint32_t)rng_between(100, 16384);
     p->persist_bytes = rng_chance(200000) ? 1 : (uint32_t)rng_between(100, 32768);
-    p->apply_bytes = p->apply_ns < p->heartbeat_ns && rng_chance(200000) ? 1 : 32768;
+    p->apply_bytes = rng_chance(200000) ? 1 : 32768;
     p->inflight = (uint32_t)rng_between(1, RAFT_INFLIGHT_MAX);
-    p->chunk_bytes = (uint32_t)rng_between(200, 8192);
+    p->chunk_bytes = (uint32_t)rng_between(1000, 8192);
 }
 
 /* Half of the runs have clocks as leases are made for; in the others they may be worse, and only fences help. */
@@ -87,12 +77,8 @@ static void draw_clocks(struct parameters *p)
     if (rng_chance(500000)) {
         p->jump = 0;
         p->drift_ppm = (uint32_t)rng_below(LEASE_DRIFT_PPM + 1);
-        p->client_drift_ppm = (uint32_t)rng_below(LEASE_DRIFT_PPM + 1);
     }
-    /* The margin covers more than the drift that is stated. */
-    uint64_t covered_ns = TABLES_LEASE_NS - LEASE_MARGIN_NS;
-    w.good_clocks = p->jump == 0 &&
-                    (1000000ull - p->client_drift_ppm) * TABLES_LEASE_NS >= (1000000ull + p->drift_ppm) * covered_ns;
+    w.good_clocks = p->jump == 0 && p->drift_ppm <= LEASE_DRIFT_PPM;
 }
 
 void nemesis_draw(void)
@@ -105,6 +91,9 @@ void nemesis_draw(void)
     p->safety_ns = safety_ns;
     limit_parameters(p);
     draw_clocks(p);
+    p->first_voters = rng_chance(200000) ? 3 : p->nodes;
+    if (p->rotate_key != 0) /* a node that misses a rotation needs its key entered by hand */
+        p->wipe = p->damage = p->member = 0;
 }
 
 void nemesis_start(void)
@@ -153,21 +142,27 @@ static void partition(void)
 
 /* ---- machines ---- */
 
-static struct node *any_node(void)
+static struct machine *any_node(void)
 {
     return &w.nodes[rng_between(1, w.p.nodes)];
 }
 
-static void crash(struct node *n)
+static void tell_time(struct machine *n)
 {
-    if (!n->up)
+    n->node->now_ns = machine_local_time(n);
+    raft_tick(n->raft, n->node->now_ns);
+}
+
+static void crash(struct machine *n)
+{
+    if (n->node == NULL)
         return;
     w.s.crashes++;
-    node_crash(n);
+    machine_crash(n);
     event_add(rng_between(10 * MS, 3 * SECOND), EVENT_RESTART, n->number, 0, NULL, 0);
 }
 
-static void pause_node(struct node *n)
+static void pause_node(struct machine *n)
 {
     if (!n->up)
         return;
@@ -176,15 +171,15 @@ static void pause_node(struct node *n)
     trace("node %u pauses", n->number);
 }
 
-static void wipe(struct node *n)
+static void wipe(struct machine *n)
 {
     if (!atlas_can_spare(n))
         return;
     w.s.wipes++;
     trace("node %u loses its disk", n->number);
-    if (n->up)
-        node_crash(n);
-    node_new_log(n);
+    if (n->node != NULL)
+        machine_crash(n);
+    machine_new_log(n);
     event_add(rng_between(10 * MS, 2 * SECOND), EVENT_RESTART, n->number, 0, NULL, 0);
 }
 
@@ -196,9 +191,10 @@ static void black_out(void)
 }
 
 /* Mostly the node reads it soon. */
-static bool damage_one(struct node *n)
+static bool damage_one(struct machine *n)
 {
-    if (!atlas_can_spare(n) || !harm_disk(n))
+    bool being_read = n->node != NULL && (!n->up || n->node->log.phase != LOG_PHASE_READY);
+    if (being_read || n->id.log == 0 || !atlas_can_spare(n) || !harm_disk(n))
         return false;
     trace("sectors of node %u go bad", n->number);
     if (rng_chance(800000))
@@ -217,33 +213,33 @@ static void damage(void)
         black_out();
 }
 
-static void stall(struct node *n)
+static void stall(struct machine *n)
 {
     n->disk.stalled_until_ns = w.now_ns + rng_between(w.p.election_ns / 2, 5 * w.p.election_ns);
     trace("disk of node %u stalls", n->number);
 }
 
 /* The clock runs on while the machine stood still. */
-static void jump(struct node *n)
+static void jump(struct machine *n)
 {
     if (!n->up)
         return;
     w.s.jumps++;
-    n->clock_local_ns = node_local_time(n) + rng_below(3 * w.p.election_ns);
+    n->clock_local_ns = machine_local_time(n) + rng_below(3 * w.p.election_ns);
     n->clock_global_ns = w.now_ns;
 }
 
 static void transfer(void)
 {
-    struct node *leader = leader_now(), *to = any_node();
+    struct machine *leader = leader_now(), *to = any_node();
     if (leader == NULL || leader == to || leader->paused_until_ns > w.now_ns)
         return;
-    raft_tick(leader->raft, node_local_time(leader));
+    tell_time(leader);
     raft_transfer(leader->raft, to->id);
-    node_round(leader);
+    machine_round(leader);
 }
 
-static bool propose(struct node *leader, uint32_t mode, uint32_t count, const struct raft_change *changes,
+static bool propose(struct machine *leader, uint32_t mode, uint32_t count, const struct raft_change *changes,
                     uint64_t *counter)
 {
     struct raft_conf_change change = {.mode = mode, .count = count};
@@ -262,31 +258,41 @@ static bool propose(struct node *leader, uint32_t mode, uint32_t count, const st
 static void move_member(void)
 {
     const uint32_t modes[] = {RAFT_CHANGE_SIMPLE, RAFT_CHANGE_JOINT, RAFT_CHANGE_JOINT_STAY};
-    struct node *leader = leader_now(), *n = any_node();
-    if (leader == NULL || leader->paused_until_ns > w.now_ns || !atlas_can_spare(n))
+    struct machine *leader = leader_now(), *n = any_node();
+    if (leader == NULL || leader->paused_until_ns > w.now_ns || n->id.log == 0 || !atlas_can_spare(n))
         return;
     struct raft_change change = {.op = rng_chance(500000) ? RAFT_ADD_LEARNER : RAFT_REMOVE, .id = n->id};
-    raft_tick(leader->raft, node_local_time(leader));
+    tell_time(leader);
     if (propose(leader, modes[rng_below(3)], 1, &change, &w.s.members_moved))
         trace("node %u is to become %s", n->number, change.op == RAFT_REMOVE ? "no member" : "a learner");
-    node_round(leader);
+    machine_round(leader);
 }
 
-static void wish_of_operator(void)
+/* logstore alone: what it had written stays in the disk's cache. */
+static void restart_store(struct machine *n)
 {
-    struct node *leader = leader_now();
-    if (leader == NULL || leader->paused_until_ns > w.now_ns)
+    if (!machine_enter(n) || !atlas_is_whole(n))
         return;
-    raft_tick(leader->raft, node_local_time(leader));
-    duties_wish(leader);
-    node_round(leader);
+    w.s.store_restarts++;
+    trace("logstore of node %u restarts", n->number);
+    disk_interrupt(&n->disk);
+    node_log_detach(n->node);
+    node_log_attach(n->node, disk_probe(&n->disk));
+    machine_round(n);
 }
 
-static void forget(struct node *n)
+/* The tables stay too small here to make a window grow. */
+static void grow_window(struct machine *n)
+{
+    if (machine_enter(n) && n->node->levels.cluster >= 3 && n->node->window.scale < 4)
+        w.s.windows += node_window_double(n->node);
+}
+
+static void forget(struct machine *n)
 {
     if (!n->up || n->paused_until_ns > w.now_ns)
         return;
-    raft_tick(n->raft, node_local_time(n));
+    tell_time(n);
     if (rng_chance(500000)) {
         w.s.forgotten += n->raft->role == RAFT_FOLLOWER && n->raft->leader.node != 0;
         raft_forget_leader(n->raft);
@@ -294,7 +300,7 @@ static void forget(struct node *n)
         raft_campaign(n->raft);
     else
         raft_unreachable(n->raft, any_node()->id);
-    node_round(n);
+    machine_round(n);
 }
 
 static uint64_t compete_until_ns;
@@ -305,13 +311,13 @@ static void same_timeouts(void)
     uint64_t timeout_ns = rng_between(w.p.heartbeat_ns, w.p.election_ns);
     compete_until_ns = w.now_ns + timeout_ns + w.p.election_ns;
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        struct node *n = &w.nodes[i];
+        struct machine *n = &w.nodes[i];
         if (!n->up || n->paused_until_ns > w.now_ns || n->raft->role == RAFT_LEADER)
             continue;
-        raft_tick(n->raft, node_local_time(n));
+        tell_time(n);
         raft_forget_leader(n->raft);
         raft_set_election_timeout(n->raft, timeout_ns);
-        node_round(n);
+        machine_round(n);
     }
 }
 
@@ -319,35 +325,33 @@ static void same_timeouts(void)
 static void noise(void)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        struct node *n = &w.nodes[i];
+        struct machine *n = &w.nodes[i];
         if (!n->up || n->paused_until_ns > w.now_ns || n->raft->role != RAFT_LEADER)
             continue;
         uint64_t junk[16], index, term;
-        raft_tick(n->raft, node_local_time(n));
+        tell_time(n);
         for (uint64_t count = rng_below(4); count > 0; count--) {
             memset(junk, 0xff, sizeof(junk));
-            junk[0] = rng();
+            junk[0] = rng() | 0xff;
             w.s.noise += raft_propose(n->raft, junk, rng_between(8, sizeof(junk)), &index, &term) == E_OK;
         }
         if (rng_chance(50000))
-            duties_hasty_expiry(n);
-        if (rng_chance(20000))
-            duties_newer_operation(n);
-        node_round(n);
+            operator_hasty_entry(n);
+        machine_round(n);
     }
 }
 
 /* The worst moment for a crash is right after a promise, or after a leader has just declared something committed; worse
  * yet while several want votes. */
-void nemesis_promised(struct node *n)
+void nemesis_promised(struct machine *n)
 {
     uint32_t chance = w.p.crash_after_promise * (w.now_ns < compete_until_ns ? 5 : 1);
-    if (!w.calm && chance > 0 && rng_chance(chance))
+    if (w.formed && !w.calm && chance > 0 && rng_chance(chance))
         event_add(rng_below(w.p.delay_low_ns), EVENT_CRASH, n->number, n->life, NULL, 0);
 }
 
 /* Nobody hears it, and it may not know. */
-static void isolate(struct node *n)
+static void isolate(struct machine *n)
 {
     for (uint32_t other = 1; other <= w.p.nodes; other++)
         cut(n->number, other, true);
@@ -357,9 +361,9 @@ static void isolate(struct node *n)
 /* Who has just won is cut off with entries of its term that only its own disk gets: a log that is newer than the
  * others', and shorter. Who has just decided something for the first time, or another configuration, is cut off before
  * many know. */
-void nemesis_leads(struct node *n)
+void nemesis_leads(struct machine *n)
 {
-    if (w.calm || w.p.lonely == 0 || !rng_chance(w.p.lonely))
+    if (!w.formed || w.calm || w.p.lonely == 0 || !rng_chance(w.p.lonely))
         return;
     w.s.lonely++;
     isolate(n);
@@ -367,7 +371,7 @@ void nemesis_leads(struct node *n)
         event_add(rng_below(2 * w.p.flush_high_ns), EVENT_CRASH, n->number, n->life, NULL, 0);
 }
 
-static void crash_now(struct node *n, uint64_t life)
+static void crash_now(struct machine *n, uint64_t life)
 {
     if (!n->up || n->life != life)
         return;
@@ -376,12 +380,12 @@ static void crash_now(struct node *n, uint64_t life)
         return;
     }
     w.s.crashes++;
-    node_crash(n); /* back at once, while the promise still matters, or when others have gone on */
+    machine_crash(n); /* back at once, while the promise still matters, or when others have gone on */
     event_add(rng_chance(500000) ? rng_below(4 * MS) : rng_below(4 * w.p.election_ns), EVENT_RESTART, n->number, 0,
               NULL, 0);
 }
 
-static void upgrade(struct node *n)
+static void upgrade(struct machine *n)
 {
     if (n->level == TABLES_LEVEL_NOW)
         return;
@@ -392,16 +396,30 @@ static void upgrade(struct node *n)
 }
 
 /* It was removed, or not known of, when the others went on without it: with what it has it can do nothing more. */
-void nemesis_too_old(struct node *n)
+void nemesis_too_old(struct machine *n)
 {
-    n->too_old = true;
     event_add(0, EVENT_UPGRADE, n->number, n->life, NULL, 0);
+}
+
+/* An upgrade goes on, is rolled back, or is finalized. */
+static void change_image(struct machine *n)
+{
+    if (n->level < TABLES_LEVEL_NOW) {
+        upgrade(n);
+    } else if (w.p.older && rng_chance(model.level < TABLES_LEVEL_NOW ? 100000 : 30000)) {
+        crash(n);
+        n->level = NODE_LEVEL_OLDEST;
+        w.s.upgrades++;
+    } else if (machine_enter(n)) {
+        node_finalize(n->node);
+        machine_round(n);
+    }
 }
 
 static void strike(void)
 {
     if (rng_chance(w.p.upgrade))
-        upgrade(any_node());
+        change_image(any_node());
     if (rng_chance(w.p.same_timeouts))
         same_timeouts();
     if (rng_chance(w.p.crash))
@@ -419,8 +437,13 @@ static void strike(void)
     if (rng_chance(w.p.member / 4))
         move_member();
     if (rng_chance(w.p.member))
-        wish_of_operator();
-    clients_strike();
+        operator_request_role(any_node());
+    if (rng_chance(w.p.rotate_key))
+        operator_rotate_key(any_node());
+    if (rng_chance(w.p.store_restart))
+        restart_store(any_node());
+    if (rng_chance(w.p.grow_window))
+        grow_window(any_node());
     if (rng_chance(w.p.stall))
         stall(any_node());
     if (rng_chance(w.p.jump))
@@ -432,7 +455,7 @@ static void strike(void)
 /* ---- operators ---- */
 
 /* What the membership rule never does by itself. */
-static void leave_by_hand(struct node *leader)
+static void leave_by_hand(struct machine *leader)
 {
     const struct raft_conf *conf = raft_conf_now(leader->raft);
     if (raft_conf_is_joint(conf) && !conf->auto_leave)
@@ -444,14 +467,14 @@ static bool going_round = true;
 
 static void administer(void)
 {
-    struct node *leader = leader_now();
+    struct machine *leader = leader_now();
     if (leader == NULL || leader->paused_until_ns > w.now_ns)
         return;
-    raft_tick(leader->raft, node_local_time(leader));
+    tell_time(leader);
     leave_by_hand(leader);
     if (w.calm)
-        duties_clear_wishes(leader);
-    node_round(leader);
+        operator_clear_roles(leader);
+    machine_round(leader);
     if (w.calm && going_round && rng_chance(w.p.going_round))
         transfer();
 }
@@ -477,24 +500,23 @@ static bool is_core_enough(void)
 }
 
 /* A wish that may yet be carried out takes more voters away, on the word of who was heard a moment ago. */
-static bool is_wish_pending(const struct node *n)
+static bool is_wish_pending(const struct machine *n)
 {
     for (uint32_t i = 1; n->up && i <= NODES_MAX; i++) {
         const struct tables_node *row = tables_node(n->tables, i);
         if (row != NULL && row->wish != TABLES_WISH_NONE)
             return true;
     }
-    return atlas_is_wish_in_log(n);
+    return atlas_is_wish_in_log(n) || operator_is_waiting(n);
 }
-
-static bool wished_at_calm;
 
 /* Leaves out nodes by chance as long as the rest is a quorum. */
 static void choose_core(void)
 {
+    bool wished_at_calm = false;
     memset(w.broken, 0, sizeof(w.broken));
     for (uint32_t i = 1; i <= w.p.nodes; i++)
-        wished_at_calm |= is_wish_pending(&w.nodes[i]);
+        wished_at_calm |= is_wish_pending(&w.nodes[i]) || model.nodes[i].wish != TABLES_WISH_NONE;
     if (wished_at_calm)
         return;
     for (uint32_t tries = 0; tries < w.p.nodes; tries++) {
@@ -506,88 +528,12 @@ static void choose_core(void)
     }
 }
 
-/* What it will go by when it has applied so much. */
-static struct raft_conf conf_up_to(const struct node *n, uint64_t commit)
+/* An operator who takes a vote away just as another voter loses its disk has lost the majority. */
+bool nemesis_lost_majority(void)
 {
-    struct raft_conf conf = n->raft->conf, next;
-    for (uint64_t i = n->raft->applied + 1; i <= commit; i++) {
-        struct raft_entry entry;
-        struct raft_conf_change change;
-        if (raft_entry_at(n->raft, i, &entry) && entry.type == RAFT_ENTRY_CONF &&
-            raft_conf_change_decode(entry.data, entry.length, &change) == E_OK &&
-            raft_conf_apply(&conf, &change, &next, NULL) == E_OK)
-            conf = next;
-    }
-    return conf;
-}
-
-/* One of them asks the other for a pre-vote, and says what it knows, as the answer does. */
-static bool will_talk(const struct node *a, const struct node *b)
-{
-    const struct raft_conf of_a = conf_up_to(a, a->raft->commit), of_b = conf_up_to(b, b->raft->commit);
-    return (raft_conf_is_voter(&of_a, a->id) && raft_conf_member(&of_a, b->id) != NULL) ||
-           (raft_conf_is_voter(&of_b, b->id) && raft_conf_member(&of_b, a->id) != NULL);
-}
-
-/* What it will know to be committed once all have asked each other for votes. */
-static uint64_t commit_to_know(const struct node *n)
-{
-    uint64_t commit = n->raft->commit;
-    for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct raft *other = w.nodes[i].raft;
-        uint64_t own_term, term;
-        if (!w.broken[i] && will_talk(n, &w.nodes[i]) && other->commit > commit &&
-            raft_term_at(n->raft, other->commit, &own_term) && raft_term_at(other, other->commit, &term) &&
-            term == own_term)
-            commit = other->commit;
-    }
-    return commit;
-}
-
-/* By what it knows of the configuration and by who is there. */
-static bool can_lead(const struct node *n)
-{
-    const struct raft_conf now = conf_up_to(n, commit_to_know(n)), *conf = &now;
-    uint8_t votes[RAFT_MEMBERS_MAX] = {0};
-    for (uint32_t i = 0; i < conf->count; i++) {
-        const struct node *other = node_of(conf->members[i].id);
-        bool gives = other != NULL && atlas_is_whole(other) && !quorums_is_behind(n, other);
-        votes[i] = gives ? RAFT_VOTE_YES : RAFT_VOTE_NO;
-    }
-    return !w.broken[n->number] && raft_conf_is_voter(conf, n->id) &&
-           raft_conf_vote_result(conf, votes) == RAFT_VOTE_WON;
-}
-
-/* Who leads decides what its log has, also that. */
-static bool a_change_takes_the_quorum(void)
-{
+    bool lost = !atlas_has_quorum(ghost_conf_now(), NULL);
     for (uint32_t i = 1; i <= w.p.nodes; i++)
-        if (can_lead(&w.nodes[i]) && !atlas_is_enough_for_pending(&w.nodes[i], NULL))
-            return true;
-    return false;
-}
-
-/* Can anything be decided at all? An operator who takes votes away in the very moment that another voter loses its disk
- * has lost the majority, or will have lost it when that is decided. Where there is a majority, somebody can always
- * lead: also when a leader gave up its vote and was interrupted before the others knew that this is decided, since
- * votes carry that news. */
-bool nemesis_may_live(void)
-{
-    if (!atlas_has_quorum(ghost_conf_now(), NULL) || a_change_takes_the_quorum()) {
-        w.s.majorities_lost++;
-        return false;
-    }
-    for (uint32_t i = 1; i <= w.p.nodes; i++)
-        if (can_lead(&w.nodes[i]))
-            return true;
-    violation(EXIT_LIVENESS, "nobody of a healed quorum can lead");
-}
-
-/* A wish that was on its way when the calm came took the vote that was needed in the place of a disk lost just before.
- */
-bool nemesis_lost_by_wish(void)
-{
-    bool lost = wished_at_calm && !atlas_has_quorum(ghost_conf_now(), NULL);
+        lost |= !atlas_is_enough_for_pending(&w.nodes[i], NULL);
     w.s.majorities_lost += lost;
     return lost;
 }
@@ -595,18 +541,18 @@ bool nemesis_lost_by_wish(void)
 static uint64_t term_before[NODES_AT_MOST + 1]; /* of who is cut off in the calm, when that begins */
 
 /* It hands over, or gives up its vote. */
-static bool is_leaving(const struct node *leader)
+static bool is_leaving(const struct machine *leader)
 {
     const struct raft_conf *conf = &leader->raft->conf;
     return leader->raft->transferee.node != 0 || raft_conf_is_joint(conf) || !raft_conf_is_voter(conf, leader->id) ||
            leader->raft->conf_last > leader->raft->applied || is_wish_pending(leader);
 }
 
-const struct node *nemesis_return(void)
+const struct machine *nemesis_return(void)
 {
-    const struct node *leader = NULL;
+    const struct machine *leader = NULL;
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct node *n = &w.nodes[i];
+        const struct machine *n = &w.nodes[i];
         bool leads = !w.broken[i] && n->up && n->raft->role == RAFT_LEADER;
         if (leads && (leader == NULL || n->raft->term > leader->raft->term))
             leader = n;
@@ -624,16 +570,16 @@ const struct node *nemesis_return(void)
     return leader != NULL && !is_leaving(leader) ? leader : NULL;
 }
 
-bool nemesis_part(const struct node *leader)
+bool nemesis_part(const struct machine *leader)
 {
     const struct raft_conf *conf = &leader->raft->conf;
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
         uint8_t votes[RAFT_MEMBERS_MAX] = {0};
         for (uint32_t m = 0; m < conf->count; m++) {
-            const struct node *n = node_of(conf->members[m].id);
+            const struct machine *n = machine_of(conf->members[m].id);
             votes[m] = n != NULL && n->up && !w.broken[n->number] && n->number != i ? RAFT_VOTE_YES : RAFT_VOTE_NO;
         }
-        const struct node *victim = &w.nodes[i];
+        const struct machine *victim = &w.nodes[i];
         if (victim == leader || w.broken[i] || !raft_conf_is_voter(conf, victim->id) ||
             raft_conf_vote_result(conf, votes) != RAFT_VOTE_WON)
             continue;
@@ -650,7 +596,7 @@ void nemesis_calm(void)
     nemesis_heal();
     choose_core();
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        struct node *n = &w.nodes[i];
+        struct machine *n = &w.nodes[i];
         n->disk.stalled_until_ns = 0;
         n->paused_until_ns = 0;
         trace("calm: node %u is %s", i, w.broken[i] ? "broken" : "of the core");
@@ -660,11 +606,11 @@ void nemesis_calm(void)
         } else if (w.broken[i]) {
             bool deaf = rng_chance(500000); /* it is heard, and hears nobody */
             w.unreachable[i] = true;
-            term_before[i] = n->up ? n->raft->term : 0;
+            term_before[i] = n->raft->term;
             for (uint32_t other = 1; other <= w.p.nodes; other++)
                 cut(other, i, !deaf);
         } else if (!n->up) {
-            node_start(n);
+            machine_start(n);
         }
     }
 }
@@ -678,7 +624,7 @@ void nemesis_event(struct event *e)
         return;
     } else if (e->kind == EVENT_RESTART) {
         if (!w.nodes[e->who].up)
-            node_start(&w.nodes[e->who]);
+            machine_start(&w.nodes[e->who]);
     } else if (e->kind == EVENT_HEAL) {
         nemesis_heal();
     } else if (e->kind == EVENT_UPGRADE) {

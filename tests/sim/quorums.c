@@ -28,21 +28,21 @@ bool quorums_meet(const struct raft_conf *a, const struct raft_conf *b)
     return false;
 }
 
-static uint64_t last_term(const struct node *n)
+static uint64_t last_term(const struct machine *n)
 {
     uint64_t term = 0;
     raft_term_at(n->raft, n->raft->last, &term);
     return term;
 }
 
-bool quorums_is_behind(const struct node *n, const struct node *other)
+bool quorums_is_behind(const struct machine *n, const struct machine *other)
 {
     uint64_t term = last_term(n), others = last_term(other);
     return term < others || (term == others && n->raft->last < other->raft->last);
 }
 
 /* With its answer comes that a change is decided which this node has not applied: then it does not go on. */
-static bool tells_change(const struct node *other, const struct node *n)
+static bool tells_change(const struct machine *other, const struct machine *n)
 {
     const struct raft *r = n->raft;
     uint64_t commit = other->raft->commit, own, term;
@@ -56,7 +56,7 @@ static bool tells_change(const struct node *other, const struct node *n)
     return false;
 }
 
-static bool helps(const struct node *other, const struct node *n)
+static bool helps(const struct machine *other, const struct machine *n)
 {
     if (!other->up || !atlas_is_whole(other))
         return false;
@@ -66,23 +66,23 @@ static bool helps(const struct node *other, const struct node *n)
 }
 
 /* It leads, and may still decide something, or it can be elected: by its own configuration, by who is there now. */
-static bool is_active(const struct node *n)
+static bool is_active(const struct machine *n)
 {
     const struct raft_conf *conf = &n->raft->conf;
     uint8_t votes[RAFT_MEMBERS_MAX];
     if (!n->up || !raft_conf_is_voter(conf, n->id) || (n->raft->role != RAFT_LEADER && tells_change(n, n)))
         return false;
     for (uint32_t i = 0; i < conf->count; i++) {
-        const struct node *other = node_of(conf->members[i].id);
+        const struct machine *other = machine_of(conf->members[i].id);
         votes[i] = other != NULL && helps(other, n) ? RAFT_VOTE_YES : RAFT_VOTE_NO;
     }
     return raft_conf_vote_result(conf, votes) == RAFT_VOTE_WON;
 }
 
-static void look_at(const struct node *a, const struct node *b)
+static void look_at(const struct machine *a, const struct machine *b)
 {
     const struct raft_conf *of_a = &a->raft->conf, *of_b = &b->raft->conf;
-    if (a->raft->conf_index == b->raft->conf_index || !is_active(a) || !is_active(b))
+    if (!a->up || !b->up || a->raft->conf_index == b->raft->conf_index || !is_active(a) || !is_active(b))
         return;
     w.s.in_force_together++;
     if (!quorums_meet(of_a, of_b))

@@ -16,7 +16,7 @@ struct quorum {
 static struct quorum quorums[QUORUMS];
 static uint64_t quorum_count, steps;
 
-void survivors_committed(const struct node *leader)
+void survivors_committed(const struct machine *leader)
 {
     const struct raft *r = leader->raft;
     struct quorum *q = &quorums[quorum_count++ % QUORUMS];
@@ -38,19 +38,19 @@ static uint32_t draw_survivors(void)
     uint32_t mask = 0;
     x ^= x >> 29;
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct node *n = &w.nodes[i];
+        const struct machine *n = &w.nodes[i];
         bool usable = n->up && n->raft->fault == RAFT_FAULT_NONE && n->raft->conf.count > 0;
         mask |= usable && x >> i & 1 ? 1u << i : 0;
     }
     return mask;
 }
 
-static bool amiss(const struct node *n)
+static bool amiss(const struct machine *n)
 {
     return n->raft->repair_index != 0;
 }
 
-static void describe(struct recover_member *m, const struct node *n, const struct node *self)
+static void describe(struct recover_member *m, const struct machine *n, const struct machine *self)
 {
     m->self = n == self;
     m->heard = n != self;
@@ -62,7 +62,7 @@ static void describe(struct recover_member *m, const struct node *n, const struc
         violation(EXIT_CORRECTNESS, "node %u does not know the term of its last entry", n->number);
 }
 
-static void look(struct recover_view *v, const struct node *self, uint32_t survivors)
+static void look(struct recover_view *v, const struct machine *self, uint32_t survivors)
 {
     memset(v, 0, sizeof(*v));
     v->started = v->network = v->epoch_left = true;
@@ -70,13 +70,13 @@ static void look(struct recover_view *v, const struct node *self, uint32_t survi
     v->conf = &self->raft->conf;
     for (uint32_t i = 0; i < v->conf->count; i++) {
         struct recover_member *m = &v->members[v->count++];
-        const struct node *n = node_of(v->conf->members[i].id);
+        const struct machine *n = machine_of(v->conf->members[i].id);
         *m = (struct recover_member){.id = v->conf->members[i].id, .silent_ns = UINT64_MAX};
         if (n && survivors >> n->number & 1)
             describe(m, n, self);
     }
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct node *n = &w.nodes[i];
+        const struct machine *n = &w.nodes[i];
         if (!(survivors >> i & 1) || raft_conf_member(v->conf, n->id))
             continue;
         struct recover_member *m = &v->members[v->count++];
@@ -88,14 +88,14 @@ static void look(struct recover_view *v, const struct node *self, uint32_t survi
 static bool helped(const struct quorum *q, uint32_t survivors)
 {
     for (uint32_t i = 0; i < q->count; i++) {
-        const struct node *n = node_of(q->logs[i]);
+        const struct machine *n = machine_of(q->logs[i]);
         if (n && survivors >> n->number & 1 && !amiss(n))
             return true;
     }
     return false;
 }
 
-static void check_taken(const struct node *n, uint32_t survivors)
+static void check_taken(const struct machine *n, uint32_t survivors)
 {
     for (uint32_t i = 0; i < QUORUMS; i++) {
         const struct quorum *q = &quorums[i];
@@ -112,7 +112,7 @@ static void check_taken(const struct node *n, uint32_t survivors)
 void survivors_step(void)
 {
     static struct recover_view view;
-    const struct node *taken = NULL;
+    const struct machine *taken = NULL;
     uint32_t which, survivors;
     if (++steps % EVERY)
         return;

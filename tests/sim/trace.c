@@ -4,7 +4,6 @@
 
 #include "sim.h"
 
-typedef unsigned long long ull;
 static FILE *out; /* NULL: nobody wants it */
 
 void trace_json_open(const char *path)
@@ -26,10 +25,20 @@ void trace_json_close(void)
     fclose(out);
 }
 
+#define LOGS_MAX 256u
+static uint64_t log_ids[NODES_AT_MOST + 1][LOGS_MAX]; /* by machine, from 1 */
+
+void trace_json_new_log(const struct machine *n)
+{
+    log_ids[n->number][n->logs % LOGS_MAX] = n->id.log;
+}
+
 /* The node's number; with the number of its log behind it once it is not the first. */
 static void put_id(struct raft_id id)
 {
-    uint32_t log = (uint32_t)id.log;
+    uint32_t log = 1;
+    while (id.log != 0 && log <= w.nodes[id.node].logs && log_ids[id.node][log % LOGS_MAX] != id.log)
+        log++;
     if (log <= 1)
         fprintf(out, "\"%llu\"", (ull)(id.log == 0 ? 0 : id.node));
     else
@@ -56,14 +65,14 @@ static struct told {
     uint64_t last, commit, stable;
 } told[NODES_AT_MOST + 1];
 
-static struct told state_of(const struct node *n)
+static struct told state_of(const struct machine *n)
 {
     const struct raft *r = n->raft;
     return (struct told){r->role, r->last, r->commit, r->stable};
 }
 
 /* Up to where the event's own parts come. The log's length is its last index: what a snapshot covers counts. */
-static void begin_as(const struct node *n, const struct told *state, const char *name)
+static void begin_as(const struct machine *n, const struct told *state, const char *name)
 {
     static const char *const roles[] = {"StateFollower", "StateFollower", "StateCandidate", "StateLeader"};
     const struct raft *r = n->raft;
@@ -79,7 +88,7 @@ static void begin_as(const struct node *n, const struct told *state, const char 
     fprintf(out, "]");
 }
 
-static void begin(const struct node *n, const char *name)
+static void begin(const struct machine *n, const char *name)
 {
     const struct told now = state_of(n);
     begin_as(n, &now, name);
@@ -90,7 +99,7 @@ static void end(void)
     fprintf(out, "}}\n");
 }
 
-static void put_simple(const struct node *n, const struct told *state, const char *name)
+static void put_simple(const struct machine *n, const struct told *state, const char *name)
 {
     begin_as(n, state, name);
     end();
@@ -131,7 +140,7 @@ static void put_message(const struct raft_message *m)
     fprintf(out, ",\"vote\":\"0\",\"reject\":%s,\"rejectHint\":%llu}", m->reject ? "true" : "false", (ull)m->hint);
 }
 
-static void put_event(const struct node *n, const struct told *state, const struct raft_message *m, bool sent)
+static void put_event(const struct machine *n, const struct told *state, const struct raft_message *m, bool sent)
 {
     char name[40];
     snprintf(name, sizeof(name), "%s%s", sent ? "Send" : "Receive", message_events[m->type]);
@@ -148,7 +157,7 @@ static bool is_told(const struct raft_message *m, bool sent)
     return m->type != RAFT_MSG_SNAPSHOT || (sent ? m->offset == 0 : m->offset + m->chunk_bytes == m->snapshot->bytes);
 }
 
-static void put_sent(const struct node *n, const struct raft_message *m)
+static void put_sent(const struct machine *n, const struct raft_message *m)
 {
     const struct told now = state_of(n);
     if (is_told(m, true))
@@ -157,7 +166,7 @@ static void put_sent(const struct node *n, const struct raft_message *m)
 
 static long before_message; /* what was told last begins there */
 
-void trace_json_comes(const struct node *n, const struct raft_message *m)
+void trace_json_comes(const struct machine *n, const struct raft_message *m)
 {
     trace_json_step(n);
     if (out == NULL)
@@ -167,7 +176,7 @@ void trace_json_comes(const struct node *n, const struct raft_message *m)
         put_event(n, &told[n->number], m, false);
 }
 
-void trace_json_came(const struct node *n, const struct raft_message *m)
+void trace_json_came(const struct machine *n, const struct raft_message *m)
 {
     if (out != NULL && m->term > n->raft->term) /* who hears a leader does not listen to it: as if it had been lost */
         fseek(out, before_message, SEEK_SET);
@@ -175,7 +184,7 @@ void trace_json_came(const struct node *n, const struct raft_message *m)
 }
 
 /* This core sends itself nothing; what it counts of its own stands in the trace as if it did. */
-static void put_own(const struct node *n, const struct told *state, uint32_t type, uint64_t index, bool sent)
+static void put_own(const struct machine *n, const struct told *state, uint32_t type, uint64_t index, bool sent)
 {
     struct raft_message m = {.type = type, .from = n->id, .to = n->id, .term = n->raft->term, .index = index};
     put_event(n, state, &m, sent);
@@ -194,7 +203,7 @@ static void put_changes(const struct raft_conf_change *change)
 }
 
 /* A leader has put an entry into its log. Leaving a joint configuration is no change that the events know. */
-static void put_appended(const struct node *n, const struct told *state, uint64_t index)
+static void put_appended(const struct machine *n, const struct told *state, uint64_t index)
 {
     struct raft_entry entry;
     struct raft_conf_change change = {.count = 0};
@@ -208,7 +217,7 @@ static void put_appended(const struct node *n, const struct told *state, uint64_
 }
 
 /* What the core did since it was looked at last, in the order in which it does it. */
-void trace_json_step(const struct node *n)
+void trace_json_step(const struct machine *n)
 {
     static const char *const becomes[] = {"BecomeFollower", NULL, "BecomeCandidate", "BecomeLeader"};
     const struct told now = state_of(n);
@@ -239,7 +248,7 @@ static bool wants_votes(const struct raft_update *u)
 }
 
 /* All that it sends, then that it is ready, which is when messages leave and what it has is durable. */
-void trace_json_update(const struct node *n, const struct raft_update *u)
+void trace_json_update(const struct machine *n, const struct raft_update *u)
 {
     const struct told now = state_of(n);
     if (out == NULL || (u->message_count == 0 && u->persist.id == 0 && u->apply.first == 0))
@@ -255,14 +264,14 @@ void trace_json_update(const struct node *n, const struct raft_update *u)
         put_own(n, &now, RAFT_MSG_VOTE_REPLY, 0, false);
 }
 
-void trace_json_start(const struct node *n)
+void trace_json_start(const struct machine *n)
 {
     told[n->number] = state_of(n);
     if (out != NULL)
         put_simple(n, &told[n->number], "InitState");
 }
 
-void trace_json_conf(const struct node *n)
+void trace_json_conf(const struct machine *n)
 {
     if (out == NULL || n->raft->conf.count == 0)
         return;

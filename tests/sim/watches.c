@@ -1,21 +1,14 @@
 /* Those who watch keys: each is told every change of them once, in order, from the revision on at which it began; also
  * when it asks another node from one answer to the next, a node that is behind, or one that has just restarted or taken
  * a snapshot. It asks as the kernel's service does (kernel/cluster/service/service_watch.c). What really changed is
- * found by looking at the keys after each entry, not in the history that watchers are served from. */
+ * told by the model, not by the history that watchers are served from. */
 #include <base/crc32c.h>
 
 #include "sim.h"
 
-#define MUST(condition, ...)                                                                                           \
-    do {                                                                                                               \
-        if (!(condition))                                                                                              \
-            violation(EXIT_CORRECTNESS, __VA_ARGS__);                                                                  \
-    } while (0)
-typedef unsigned long long ull;
-
 #define EVERY    64u  /* steps */
-#define KEYS_MAX 256u /* beside queues; so many can change with one entry */
-#define NAME_MAX 32u
+#define KEYS_MAX 256u /* so many can change with one entry */
+#define NAME_MAX 48u
 
 /* ---- what really changed ---- */
 
@@ -28,19 +21,12 @@ struct changed {
 static struct changed *changes;
 static size_t change_count, change_room;
 
-/* Keys but queues, as they were after the entry before. */
-static struct {
-    char name[NAME_MAX];
-    uint64_t seen; /* index of the newest entry after which it was there */
-} present[KEYS_MAX];
-static uint32_t present_count;
-
 static void copy_name(char to[NAME_MAX], const char *name, uint32_t bytes)
 {
     snprintf(to, NAME_MAX, "%.*s", (int)bytes, name);
 }
 
-static void add_change(uint64_t revision, uint32_t kind, const char *name, const void *value, uint32_t bytes)
+void watches_changed(uint64_t revision, uint32_t kind, const char *name, const void *value, uint32_t bytes)
 {
     if (change_count == change_room) {
         change_room = change_room ? 2 * change_room : 1024;
@@ -49,50 +35,6 @@ static void add_change(uint64_t revision, uint32_t kind, const char *name, const
     struct changed *c = &changes[change_count++];
     *c = (struct changed){.revision = revision, .part = UINT32_MAX, .kind = kind, .sum = crc32c(0, value, bytes)};
     copy_name(c->name, name, NAME_MAX);
-}
-
-static void see_key(const struct tables_key_view *key, uint64_t index)
-{
-    char name[NAME_MAX];
-    uint32_t at = 0;
-    copy_name(name, key->name, key->name_bytes);
-    while (at < present_count && strcmp(present[at].name, name) != 0)
-        at++;
-    MUST(at < KEYS_MAX, "there are more keys than clients make");
-    if (at == present_count)
-        memcpy(present[present_count++].name, name, NAME_MAX);
-    present[at].seen = index;
-    if (key->revision == index)
-        add_change(index, TABLES_CHANGE_PUT, name, key->value, key->value_bytes);
-}
-
-static void look_at_all(const struct tables *t, uint64_t index)
-{
-    static const char *const prefixes[] = {"eph", "g", "reg", "seq"};
-    for (uint32_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
-        struct tables_text prefix = {.at = prefixes[i], .bytes = (uint32_t)strlen(prefixes[i])};
-        struct tables_key_view key = {.name_bytes = 0};
-        while (tables_key_next(t, prefix, (struct tables_text){key.name, key.name_bytes}, &key))
-            see_key(&key, index);
-    }
-    for (uint32_t i = present_count; i-- > 0;)
-        if (present[i].seen != index) {
-            add_change(index, TABLES_CHANGE_DELETE, present[i].name, NULL, 0);
-            present[i] = present[--present_count];
-        }
-}
-
-void watches_applied(const struct tables *t, uint64_t index, const struct tables_op *op)
-{
-    struct tables_key_view key;
-    char name[NAME_MAX];
-    if (op->kind != TABLES_KEY_APPEND) {
-        look_at_all(t, index);
-        return;
-    }
-    copy_name(name, op->key_append.name.at, op->key_append.name.bytes);
-    if (tables_key(t, op->key_append.name, &key) && key.revision == index)
-        add_change(index, TABLES_CHANGE_PUT, name, key.value, key.value_bytes);
 }
 
 /* ---- watchers ---- */
@@ -107,8 +49,8 @@ struct watcher {
     bool told[KEYS_MAX]; /* and of the entry there, these */
 };
 static struct watcher watchers[] = {{.prefix = "", .seldom = 2},
-                                    {.prefix = "g", .seldom = 2},
-                                    {.prefix = "eph", .seldom = 2},
+                                    {.prefix = "m", .seldom = 2},
+                                    {.prefix = "s", .seldom = 2},
                                     {.prefix = "reg1", .seldom = 2},
                                     {.prefix = "", .seldom = 300}};
 static uint64_t steps;
@@ -208,8 +150,8 @@ void watches_step(void)
         uint64_t x = draw(i);
         if (watcher->node == 0 || x % 16 == 0 || !w.nodes[watcher->node].up)
             watcher->node = (uint32_t)(1 + (x >> 8) % w.p.nodes);
-        const struct node *n = &w.nodes[watcher->node];
-        if (!n->up || n->paused_until_ns > w.now_ns || n->too_old || (x >> 24) % watcher->seldom != 0)
+        const struct machine *n = &w.nodes[watcher->node];
+        if (!n->up || n->paused_until_ns > w.now_ns || (x >> 24) % watcher->seldom != 0)
             continue;
         if (!watcher->begun)
             begin(watcher, n->tables);

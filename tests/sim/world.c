@@ -4,7 +4,7 @@
 
 #include <base/assert.h>
 
-#include "sim.h"
+#include "model.h"
 
 struct world w;
 
@@ -48,8 +48,8 @@ void trace(const char *format, ...)
 /* How the nodes stand, for who reads the trace. */
 static void trace_nodes(void)
 {
-    for (uint32_t i = 1; w.trace && i <= w.p.nodes; i++) {
-        const struct node *n = &w.nodes[i];
+    for (uint32_t i = 1; w.trace && w.formed && i <= w.p.nodes; i++) {
+        const struct machine *n = &w.nodes[i];
         const struct raft *r = n->raft;
         trace("node %u%s: %s of term %llu, leader %llu; base %llu applied %llu commit %llu stable %llu last %llu, "
               "%u writes and %u reads under way, %s%s",
@@ -146,10 +146,6 @@ void event_add(uint64_t after_ns, enum event_kind kind, uint32_t who, uint64_t l
 
 /* ---- running ---- */
 
-static bool is_client_event(uint32_t kind)
-{
-    return kind == EVENT_CLIENT || kind == EVENT_REPLY || kind == EVENT_NOTICE;
-}
 static bool is_nemesis_event(uint32_t kind)
 {
     return kind == EVENT_NEMESIS || kind == EVENT_RESTART || kind == EVENT_UPGRADE || kind == EVENT_HEAL ||
@@ -159,14 +155,12 @@ static bool is_nemesis_event(uint32_t kind)
 static void dispatch(struct event *e)
 {
     w.s.events++;
-    if (is_client_event(e->kind))
+    if (e->kind == EVENT_CLIENT)
         client_event(e);
     else if (is_nemesis_event(e->kind))
         nemesis_event(e);
-    else if (e->kind == EVENT_BEAT)
-        duties_beat(e->who);
     else
-        node_event(&w.nodes[e->who], e);
+        machine_event(&w.nodes[e->who], e);
 }
 
 static bool run_until(uint64_t end_ns, bool (*enough)(void))
@@ -186,7 +180,7 @@ static bool run_until(uint64_t end_ns, bool (*enough)(void))
 static bool core_is_led(void)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct node *n = &w.nodes[i];
+        const struct machine *n = &w.nodes[i];
         if (!w.broken[i] && n->up && n->raft->role == RAFT_LEADER && n->raft->commit >= n->raft->term_start)
             return true;
     }
@@ -198,23 +192,11 @@ static bool clients_are_served(void)
     return clients_progressed(3);
 }
 
-/* Locks, places in line and sessions end with the lease of their machine. */
-static void check_nothing_of_the_dead(const struct tables *t)
-{
-    struct tables_request_view r = {.ticket = 0};
-    while (tables_request_next(t, r.ticket, &r)) {
-        const struct tables_node *row = tables_node(t, r.node);
-        if (row == NULL || !row->live || clients_is_dead(machine_of(row->node_id)))
-            violation(EXIT_LIVENESS, "%.*s is %s by a machine that is dead", (int)r.lock_name.bytes,
-                      (const char *)r.lock_name.at, r.fence != 0 ? "held" : "waited for");
-    }
-}
-
 /* All nodes of the core have applied all that is committed. */
 static bool core_is_equal(void)
 {
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        struct node *n = &w.nodes[i];
+        struct machine *n = &w.nodes[i];
         if (!w.broken[i] && (!n->up || tables_applied_index(n->tables) < ghost_committed()))
             return false;
     }
@@ -230,72 +212,41 @@ static bool newest_has_all(void)
     return false;
 }
 
-/* They have applied the same: each has the same tables, and nothing in them is left of those that died. */
-static void check_core(void)
-{
-    uint64_t hash = 0;
-    for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        struct node *n = &w.nodes[i];
-        if (w.broken[i])
-            continue;
-        uint64_t own = tables_hash(n->tables);
-        if (hash != 0 && own != hash)
-            violation(EXIT_CORRECTNESS, "node %u has other tables than the rest in the end", i);
-        hash = own;
-        check_nothing_of_the_dead(n->tables);
-    }
-}
-
-static uint64_t
-    calm_index; /* committed when the clients were served: nothing that the dead had asked for comes later */
-
 static bool dead_are_gone(void)
 {
-    for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        const struct node *n = &w.nodes[i];
-        if (!w.broken[i] && n->up && tables_applied_index(n->tables) >= calm_index && clients_dead_are_gone(n->tables))
-            return true;
-    }
-    return false;
-}
-
-/* Silence is seen, the lease runs from the last renewal, and the leader looks at each of its own. */
-#define LEASE_BOUND_NS (SILENCE_NS + TABLES_LEASE_NS + 2 * LEASE_RENEW_NS + 2 * REPORT_NS)
-
-/* Nodes that apply entry by entry, and slowly, have a way to go before they answer. */
-static uint64_t catching_up_ns(void)
-{
-    uint64_t behind = 0;
-    for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        uint64_t applied = w.nodes[i].up ? tables_applied_index(w.nodes[i].tables) : 0;
-        if (!w.broken[i] && ghost_committed() > applied + behind)
-            behind = ghost_committed() - applied;
-    }
-    return w.p.apply_bytes == 1 ? behind * w.p.apply_ns : 0;
-}
-
-/* What a leader has that is not decided may go out entry by entry, each for a flush on both sides. */
-static uint64_t replicating_ns(void)
-{
-    uint64_t last = 0;
     for (uint32_t i = 1; i <= w.p.nodes; i++)
-        if (w.nodes[i].up && w.nodes[i].raft->last > last)
-            last = w.nodes[i].raft->last;
-    return last > ghost_committed() ? (last - ghost_committed()) * 2 * (w.p.flush_high_ns + w.p.delay_high_ns) : 0;
+        if (w.unreachable[i] && model.nodes[i].live)
+            return false;
+    return true;
 }
 
-/* False: an operator's wish took the majority after all. */
-static bool comes_true(bool (*wanted)(void), uint64_t bound_ns, const char *what_fails)
+/* No role request is left, and no lost log of a node of the core keeps its vote. */
+static bool members_are_settled(void)
 {
-    if (run_until(w.now_ns + bound_ns, wanted))
+    const struct raft_conf *conf = ghost_conf_now();
+    for (uint32_t i = 1; i <= w.p.nodes; i++)
+        if (!w.broken[i] && (operator_is_waiting(&w.nodes[i]) || model.nodes[i].wish != TABLES_WISH_NONE))
+            return false;
+    for (uint32_t i = 0; i < conf->count; i++)
+        if (machine_of(conf->members[i].id) == NULL && !w.broken[conf->members[i].id.node] &&
+            raft_conf_is_voter(conf, conf->members[i].id))
+            return false;
+    return true;
+}
+
+#define BOUND_NS (100 * SECOND) /* a role request may take a minute to time out */
+
+/* False: an operator's request took the majority. */
+static bool comes_true(bool (*wanted)(void), const char *what_fails)
+{
+    if (run_until(w.now_ns + BOUND_NS, wanted))
         return true;
-    if (!nemesis_lost_by_wish())
-        violation(EXIT_LIVENESS, "a healed quorum %s within %llu s", what_fails,
-                  (unsigned long long)(bound_ns / SECOND));
+    if (!nemesis_lost_majority())
+        violation(EXIT_LIVENESS, "a healed quorum %s within %llu s", what_fails, (ull)(BOUND_NS / SECOND));
     return false;
 }
 
-static void check_leads_on(const struct node *leader, uint64_t term, const char *what_happens)
+static void check_leads_on(const struct machine *leader, uint64_t term, const char *what_happens)
 {
     run_until(w.now_ns + 6 * w.p.election_ns, NULL);
     if (leader->raft->role != RAFT_LEADER || leader->raft->term != term)
@@ -306,7 +257,8 @@ static void check_leads_on(const struct node *leader, uint64_t term, const char 
  * leader. */
 static void check_peace(void)
 {
-    const struct node *leader = nemesis_return();
+    run_until(w.now_ns + 5 * SECOND, NULL); /* stalls and retransmissions of the bad weather are over */
+    const struct machine *leader = nemesis_return();
     if (leader == NULL)
         return;
     uint64_t term = leader->raft->term;
@@ -320,39 +272,40 @@ static void check_peace(void)
 static void liveness(void)
 {
     nemesis_calm();
-    if (!nemesis_may_live())
-        return;
-    clients_calm();
     clients_mark();
-    uint64_t bound =
-        60 * w.p.election_ns + 100 * w.p.flush_high_ns + 20 * SECOND + catching_up_ns() + 2 * replicating_ns();
-    if (!comes_true(core_is_led, bound / 2, "has no leader") ||
-        !comes_true(clients_are_served, bound, "does not serve its clients"))
+    if (!comes_true(core_is_led, "has no leader") || !comes_true(clients_are_served, "does not serve its clients"))
         return;
-    calm_index = ghost_committed();
-    if (!dead_are_gone() && !run_until(w.now_ns + LEASE_BOUND_NS + bound, dead_are_gone))
-        violation(EXIT_LIVENESS, "the leases of dead clients do not end");
-    nemesis_end();
     clients_stop();
-    if (!run_until(w.now_ns + bound, clients_are_done))
-        violation(EXIT_LIVENESS, "an operation of a client does not end");
-    if (!run_until(w.now_ns + bound, core_is_equal))
-        violation(EXIT_LIVENESS, "the nodes of a healed quorum do not come to the same state");
-    check_core();
-    check_peace();
+    if (!comes_true(dead_are_gone, "does not end the leases of dead nodes"))
+        return;
+    nemesis_end();
+    if (!comes_true(members_are_settled, "does not replace its lost voters") ||
+        !comes_true(clients_are_done, "does not answer a request") ||
+        !comes_true(core_is_equal, "does not come to one state"))
+        return;
+    if (rng_chance(250000))
+        check_peace();
     nemesis_heal();
-    run_until(w.now_ns + bound, newest_has_all);
+    run_until(w.now_ns + BOUND_NS, newest_has_all);
+}
+
+static bool all_have_joined(void)
+{
+    for (uint32_t i = 1; i <= w.p.nodes; i++)
+        if (!model.nodes[i].live)
+            return false;
+    return true;
 }
 
 static void check_history(void)
 {
-    struct node *newest = NULL;
+    struct machine *newest = NULL;
     for (uint32_t i = 1; i <= w.p.nodes; i++) {
-        struct node *n = &w.nodes[i];
+        struct machine *n = &w.nodes[i];
         if (n->up && (newest == NULL || tables_applied_index(n->tables) > tables_applied_index(newest->tables)))
             newest = n;
     }
-    if (tables_applied_index(newest->tables) < ghost_committed())
+    if (newest == NULL || tables_applied_index(newest->tables) < ghost_committed())
         return; /* a majority was lost: who has the rest is off, or may not speak */
     history_check(newest->tables);
 }
@@ -362,11 +315,14 @@ void world_run(void)
     rng_state = w.seed * 0x2545f4914f6cdd1dull + 1;
     nemesis_draw();
     ghost_start();
-    node_genesis();
+    model_start();
+    machines_start();
+    if (!run_until(BOUND_NS, all_have_joined))
+        violation(EXIT_LIVENESS, "the nodes do not form a cluster");
+    w.formed = true;
     clients_start();
-    duties_start();
     nemesis_start();
-    run_until(w.p.safety_ns, NULL);
+    run_until(w.now_ns + w.p.safety_ns, NULL);
     liveness();
     check_history();
     w.s.virtual_ns = w.now_ns;

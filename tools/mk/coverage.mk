@@ -33,8 +33,8 @@ $(COVERAGE_FUZZ): $(COVERAGE)/fuzz-%: tests/host/fuzz/fuzz_%.c tests/host/fuzz/r
 	  $(wildcard $(if $(filter link,$*),lib/link/src/*.c)) lib/base/crc32c.c tests/host/lib/base_assert.c \
 	  $(COVERAGE)/libcovered.a $(BUILD)/host/bearssl.a -o $@
 $(COVERAGE)/simulate: $(BUILD)/sim/simulate $(COVERED_OBJECTS)
-	@$(CLANG) -fprofile-instr-generate $(filter-out $(BUILD)/sim/lib/raft/% $(BUILD)/sim/lib/tables/%,$(SIM_OBJECTS)) \
-	  $(filter $(COVERAGE)/obj/lib/raft/% $(COVERAGE)/obj/lib/tables/%,$(COVERED_OBJECTS)) -o $@
+	@$(CLANG) -fprofile-instr-generate $(SIM_LDFLAGS) $(filter-out $(BUILD)/sim/lib/raft/% $(BUILD)/sim/lib/tables/%,$(SIM_OBJECTS)) \
+	  $(filter $(COVERAGE)/obj/lib/raft/% $(COVERAGE)/obj/lib/tables/%,$(COVERED_OBJECTS)) $(BUILD)/host/bearssl.a -o $@
 
 .PHONY: coverage
 coverage: $(COVERAGE_TESTS) $(COVERAGE_FUZZ) $(COVERAGE)/simulate
