@@ -7,6 +7,7 @@ include $(FIRST) $(filter-out $(FIRST),$(sort $(wildcard tools/mk/*.mk)))
 help:
 	@echo 'make run          set everything up, boot three nodes in QEMU, end in the cluster shell  (N= BOOT= MEM= SMP=)'
 	@echo 'make test         set everything up, run every test  (parts: test-host test-sim test-guest test-system)'
+	@echo 'make test-upgrade build the previous release and upgrade a cluster of it'
 	@echo 'make build        build all of Shoal        make check   format (make format: puts it right), includes, static analysis, golden ABI'
 	@echo 'make sim          more seeds of the simulator  (SEEDS= SEED=)     make mutants   every planted bug must be found  (ONLY=)'
 	@echo 'make sim-link     sealed sessions on the wire of an enemy  (SEEDS= SEED=)     make mutants-link   and the bugs planted there'

@@ -157,16 +157,18 @@ static void note_number(void)
     cluster_leave(flags);
 }
 
-/* Nothing that ran here under the old cluster has a part in the next. Who asked hears first that it is so. */
-static void restart_after_wipe(uint64_t now)
+/* For an upgrade, or after a wipe: nothing that ran here under the old cluster has a part in the next. Who asked hears
+ * first that it is so. */
+static void restart_if_wanted(uint64_t now)
 {
-    if (node_wipe_state(cluster.node) != WIPE_DURABLE)
+    bool wiped = node_wipe_state(cluster.node) == WIPE_DURABLE;
+    if (!wiped && !node_reboot_wanted(cluster.node))
         return;
     if (!cluster.restart_ns)
         cluster.restart_ns = now + RESTART_AFTER_NS;
     if (now < cluster.restart_ns)
         return;
-    klog("cluster: this machine restarts: its log was given up");
+    klog("cluster: this machine restarts: %s", wiped ? "its log was given up" : "an upgrade was requested");
     cluster_enter();
     arch_power(true, 0);
 }
@@ -198,7 +200,7 @@ static void round(void)
     cluster_guards_run();
     note_number();
     cluster_rings_send();
-    restart_after_wipe(now);
+    restart_if_wanted(now);
 }
 
 static void sleep(void)

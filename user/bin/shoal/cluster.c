@@ -1,5 +1,6 @@
 /* Asking the kernel's cluster service. */
 #include "shoal.h"
+#include "versions.h"
 
 #include <idl/cluster.h>
 #include <shoal/nodes.h>
@@ -51,14 +52,16 @@ static const char *node_state(const struct cluster_node *n)
     return words[n->state < 5 ? n->state : 0];
 }
 
+static struct versions versions;
+
 static void show_node(const struct cluster_node *n, uint32_t self)
 {
-    printf("%4u%c %-14.32s %-10s %-8s %-8s %-15s %9s ago %4u%% %5u %8s  %.64s\n", n->node, n->node == self ? '*' : ' ',
-           n->name, node_state(n),
+    printf("%4u%c %-14.32s %-10s %-8s %-8s %-12s %-15s %9s ago %4u%% %5u %8s  %.64s\n", n->node,
+           n->node == self ? '*' : ' ', n->name, node_state(n),
            n->leader  ? "leader"
            : n->voter ? "voter"
                       : "learner",
-           n->durable ? "durable" : "memory", address_text(n->ipv4),
+           n->durable ? "durable" : "memory", version_text(versions_find(&versions, n->node)), address_text(n->ipv4),
            n->node == self ? "0 s" : duration_text(n->last_heard_ns), n->busy_percent, n->running,
            n->free_bytes ? size_text(n->free_bytes) : "-", n->note);
 }
@@ -93,6 +96,7 @@ static int show_nodes_json(const struct cluster_node *nodes, uint32_t count, uin
     for (uint32_t i = 0; i < count; i++) {
         json_object(&j, NULL);
         cluster_node_json(&j, &nodes[i]);
+        json_string(&j, "version", version_text(versions_find(&versions, nodes[i].node)));
         json_bool(&j, "self", nodes[i].node == self);
         json_end(&j);
     }
@@ -107,10 +111,11 @@ static int show_nodes(bool as_json)
     if (!cluster_status_read(&status))
         return fail("the cluster service does not answer");
     uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
+    (void)versions_read(&versions);
     if (as_json)
         return show_nodes_json(nodes, count, status.node);
-    printf(
-        "NODE  NAME           STATE      ROLE     LOG      ADDRESS              HEARD     BUSY PROCS     FREE  NOTE\n");
+    printf("NODE  NAME           STATE      ROLE     LOG      VERSION      ADDRESS              HEARD     BUSY PROCS   "
+           "  FREE  NOTE\n");
     for (uint32_t i = 0; i < count; i++)
         show_node(&nodes[i], status.node);
     if (count == 0)

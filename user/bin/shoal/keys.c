@@ -39,9 +39,8 @@ static bool parse_put(int argc, char **argv, struct put *p)
     return i + 3 < argc && strcmp(argv[i + 2], "--") == 0;
 }
 
-static err_t put(const struct put *p, const struct shoal_session *session)
+static err_t put(const struct put *p, const struct shoal_session *session, char name[SHOAL_KEY_MAX + 1])
 {
-    char name[SHOAL_KEY_MAX + 1];
     size_t bytes = p->bytes;
     if (!p->sequence)
         return session
@@ -71,9 +70,10 @@ static int put_while(const struct put *p)
     err_t err = shoal_session_open(shoal_cluster(), shoal_in_ms(30000), &session);
     if (err)
         return fail("no session: %s", words_for(err));
-    int status = tell_put(p->key, put(p, &session));
+    char numbered[SHOAL_KEY_MAX + 1];
+    int status = tell_put(p->key, put(p, &session, numbered));
     if (status == 0)
-        status = run_here(p->program, HANDLE_NONE);
+        status = run_while_key_exists(p->sequence ? numbered : p->key, p->program);
     err = shoal_session_close(&session, shoal_in_ms(30000));
     if (err && err != E_NO_SESSION)
         fail("%s: not removed in order: %s", p->key, words_for(err));
@@ -118,5 +118,6 @@ int put_run(int argc, char **argv)
         return fail("cannot read the standard input: %s", strerror(errno));
     if (p.append)
         return put_behind(&p);
-    return p.ephemeral ? put_while(&p) : tell_put(p.key, put(&p, NULL));
+    char numbered[SHOAL_KEY_MAX + 1];
+    return p.ephemeral ? put_while(&p) : tell_put(p.key, put(&p, NULL, numbered));
 }

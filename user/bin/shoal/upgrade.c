@@ -86,7 +86,8 @@ static int restore_role(uint32_t node, uint32_t role)
 static int drain(const struct upgrade *u, uint32_t node)
 {
     printf("node %u: draining\n", node);
-    return set_role(node, CLUSTER_MEMBERS_DRAIN) && !u->force;
+    int refused = set_role(node, CLUSTER_MEMBERS_DRAIN);
+    return !u->force && (refused || await_idle_node(node));
 }
 
 static int reboot_node(uint32_t node)

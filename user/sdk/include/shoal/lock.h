@@ -18,7 +18,7 @@ struct shoal_lock_options {
  *   E_BUSY         try_only, and it is not free
  *   E_TIMED_OUT    not free by the deadline
  *   E_WRONG_TYPE   the name is a semaphore, an election or a barrier just now
- *   E_FULL         there are 1,000 locks, this process has too many holds and places in line, or too many locks have a
+ *   E_FULL         the lock table is full, this process has too many holds and places in line, or too many locks have a
  *                  delay
  *   E_NO_SESSION   the node's lease ended while this waited
  *   E_RANGE (delay_ms), E_TOO_LONG (name), E_NOT_DELIVERED, E_NO_RIGHT */

@@ -1,0 +1,1 @@
+PROGRAM_FLAGS_shoal += -Ilib/wire/include
