@@ -33,7 +33,8 @@ def images(tmp_path):
     """The released build, and this one with the release's examples as /bin/old-NAME."""
     release, build, files = pathlib.Path(os.environ["SHOAL_RELEASE_BUILD"]), TOP / "build", []
     for name in EXAMPLES:
-        subprocess.run([release / "sdk/bin/shoal-cc", "-s", release / f"sdk/examples/{name}.c", "-o", tmp_path / name], check=True)
+        subprocess.run([release / "sdk/bin/shoal-cc", "-s", release / f"sdk/examples/{name}.c", "-o", tmp_path / name],
+                       check=True)
         files += ["--file", f"bin/old-{name}={tmp_path / name}"]
     for name in ("sh", "lua", "wc"):
         files += ["--file", f"bin/old-{name}={release / 'root/bin' / name}"]

@@ -107,7 +107,7 @@ def test_too_quiet_weather_fails():
 
 
 @pytest.mark.parametrize("mutant, status, meaning", [
-    ("snapshot-of-committed", 127, "crash"), ("never-expire", 128, "not live"), ("half-is-a-majority", 129, "not correct")])
+    ("node-snapshot-not-loaded", 127, "crash"), ("never-expire", 128, "not live"), ("half-is-a-majority", 129, "not correct")])
 def test_status(mutant, status, meaning, tmp_path):
     """What kind of failure it was: make ends in a status of its own, so the output says it too."""
     done = subprocess.run(["make", "-s", "mutants", f"ONLY={mutant}", f"KEEP={tmp_path}"], cwd=TOP, capture_output=True,
