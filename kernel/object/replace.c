@@ -5,9 +5,11 @@
 
 #define THREAD_END_POLL_NS 200000ull
 
+/* It must have no page tables: they would still point at the pages that it gives up. */
 static bool image_usable(const struct process *p, const struct process *image)
 {
-    return image->object.budget == p->object.budget && !image->started && !image->ending && !image->thread_count;
+    return image->object.budget == p->object.budget && !image->started && !image->ending && !image->thread_count &&
+           !image->table_bytes;
 }
 
 static err_t end_other_threads(struct thread *self)
