@@ -21,7 +21,8 @@ struct sched_cpu {
 };
 
 static struct sched_cpu cpus[CPUS_MAX];
-static uint64_t online; /* bit per CPU that schedules */
+static uint64_t online; /* affinity bits of the CPUs that schedule */
+static uint32_t online_count;
 static uint64_t slice_ticks;
 
 always_inline bool is_idle(const struct cpu *c)
@@ -132,18 +133,21 @@ static bool has_nothing_to_do(uint32_t cpu)
     return is_idle(c) && !c->ready;
 }
 
+/* Bit n of an affinity mask stands for CPUs n, n + 64, n + 128 and n + 192. */
+static bool may_run_on(const struct thread *t, uint32_t cpu)
+{
+    return t->affinity >> cpu % 64 & 1;
+}
+
 static uint32_t choose_cpu(const struct thread *t)
 {
-    uint64_t allowed = t->affinity & online;
-    bool last_allowed = allowed >> t->cpu & 1;
-    if (last_allowed && has_nothing_to_do(t->cpu))
+    bool last_allowed = may_run_on(t, t->cpu);
+    if (last_allowed && (online_count == 1 || has_nothing_to_do(t->cpu)))
         return t->cpu;
-    for (uint64_t rest = last_allowed ? allowed & ~(1ull << t->cpu) : allowed; rest; rest &= rest - 1) {
-        uint32_t cpu = (uint32_t)__builtin_ctzll(rest);
-        if (has_nothing_to_do(cpu))
+    for (uint32_t cpu = 0; cpu < online_count; cpu++)
+        if (may_run_on(t, cpu) && has_nothing_to_do(cpu))
             return cpu;
-    }
-    return last_allowed ? t->cpu : (uint32_t)__builtin_ctzll(allowed);
+    return last_allowed ? t->cpu : (uint32_t)__builtin_ctzll(t->affinity & online);
 }
 
 /* `t` was just queued at that CPU: makes it look at its queue if `t` should run, and time the slice of its equal. */
@@ -174,8 +178,9 @@ static void make_ready(struct thread *t)
 static struct thread *steal(uint32_t cpu)
 {
     struct thread *best = NULL;
-    for (uint64_t rest = online & ~(1ull << cpu); rest; rest &= rest - 1) {
-        uint32_t other = (uint32_t)__builtin_ctzll(rest);
+    for (uint32_t other = 0; other < online_count; other++) {
+        if (other == cpu)
+            continue;
         for (uint32_t bits = cpus[other].cpu->ready; bits;) {
             uint32_t priority = 31 - (uint32_t)__builtin_clz(bits);
             bits &= ~(1u << priority);
@@ -184,7 +189,7 @@ static struct thread *steal(uint32_t cpu)
             list_for_each(node, &cpus[other].ready[priority])
             {
                 struct thread *t = container_of(node, struct thread, run_node);
-                if (t->affinity >> cpu & 1) {
+                if (may_run_on(t, cpu)) {
                     best = t;
                     break;
                 }
@@ -560,11 +565,12 @@ void sched_cpu_init(void)
     sc->idle.state = THREAD_RUNNING;
     sc->idle.started = true;
     sc->idle.cpu = c->index;
-    sc->idle.affinity = 1ull << c->index;
+    sc->idle.affinity = c->bit;
     sc->timer_at_ns = c->timer_at_ticks = UINT64_MAX;
     c->switched_ticks = arch_ticks();
     c->current = c->idle = &sc->idle;
     online |= c->bit;
+    online_count++;
 }
 
 static void sched_init(void)

@@ -54,7 +54,6 @@ void arch_aspace_free(struct arch_aspace *as)
     if (!as->root_phys)
         return;
     flush_unload(as);
-    assert(as->active_cpus == 0);
     free_tables(phys_to_virt(as->root_phys), 3, TABLE_ENTRIES / 2);
     page_free(as->root_phys);
     memset(as, 0, sizeof *as);

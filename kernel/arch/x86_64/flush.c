@@ -19,7 +19,7 @@
 static struct {
     uint64_t address, bytes;
     struct arch_aspace *unload; /* leave these tables instead of flushing */
-    volatile uint64_t pending;  /* bit per CPU that has not answered */
+    uint32_t pending;           /* CPUs that have not answered */
 } request;
 
 static void flush_everything(void)
@@ -46,7 +46,6 @@ static void unload_here(struct arch_aspace *as)
         return;
     cr3_write(paging_root());
     cpu->aspace = NULL;
-    __atomic_fetch_and(&as->active_cpus, ~(1ull << cpu->index), __ATOMIC_SEQ_CST);
 }
 
 /* The idle thread and the kernel's others only pass through the tables of whoever ran before. They leave them when they
@@ -60,8 +59,7 @@ static bool only_passing(void)
 void flush_answer(void)
 {
     struct cpu *cpu = cpu_this();
-    uint64_t me = 1ull << cpu->index;
-    if (!(__atomic_load_n(&request.pending, __ATOMIC_ACQUIRE) & me))
+    if (!__atomic_load_n(&machine_this()->flush_asked, __ATOMIC_ACQUIRE))
         return;
     if (request.unload)
         unload_here(request.unload);
@@ -69,7 +67,8 @@ void flush_answer(void)
         unload_here(cpu->aspace);
     else
         flush_here(request.address, request.bytes);
-    __atomic_fetch_and(&request.pending, ~me, __ATOMIC_RELEASE);
+    __atomic_store_n(&machine_this()->flush_asked, false, __ATOMIC_RELAXED);
+    __atomic_fetch_sub(&request.pending, 1, __ATOMIC_RELEASE);
 }
 
 void flush_wait_begin(void)
@@ -86,34 +85,33 @@ void flush_wait_end(void)
     m->flush_owed = false;
 }
 
-/* Those of `cpus` that cannot go on before we let go of the lock will flush when they get it; the others. Tables that
- * are to be freed must be left at once all the same, since a processor walks them of its own accord. */
-static uint64_t defer(uint64_t cpus)
+/* A CPU that waits for the kernel lock flushes when it gets it. Tables that are to be freed must be left at once all
+ * the same, since a processor walks them speculatively. */
+static bool defer(struct machine_cpu *m)
 {
-    if (request.unload)
-        return cpus;
-    for (uint64_t rest = cpus; rest; rest &= rest - 1) {
-        struct machine_cpu *m = &machine_cpus[__builtin_ctzll(rest)];
-        if (!__atomic_load_n(&m->waits_for_lock, __ATOMIC_SEQ_CST))
-            continue;
-        m->flush_owed = true;
-        cpus &= ~(1ull << m->cpu.index);
-    }
-    return cpus;
+    if (request.unload || !__atomic_load_n(&m->waits_for_lock, __ATOMIC_SEQ_CST))
+        return false;
+    m->flush_owed = true;
+    return true;
 }
 
-static void ask(uint64_t cpus)
+/* Asks the other CPUs that have `as` loaded, or all if it is NULL. No CPU switches while the kernel lock is held. */
+static void ask(const struct arch_aspace *as)
 {
+    bool asked = false;
     assert(kernel_lock_held());
-    cpus = defer(cpus & ~(1ull << cpu_this()->index));
-    if (!cpus)
+    for (struct machine_cpu *m = machine_cpus; m < machine_cpus + machine_cpu_count; m++) {
+        if (m == machine_this() || !m->online || (as && m->cpu.aspace != as) || defer(m))
+            continue;
+        __atomic_fetch_add(&request.pending, 1, __ATOMIC_SEQ_CST);
+        __atomic_store_n(&m->flush_asked, true, __ATOMIC_SEQ_CST);
+        apic_send(m->apic_id, VECTOR_FLUSH);
+        asked = true;
+    }
+    if (!asked)
         return;
     cpu_this()->counters[COUNTER_TLB_SHOOTDOWNS]++;
     trace(TRACE_SHOOTDOWN, request.address, request.bytes);
-    __atomic_store_n(&request.pending, cpus, __ATOMIC_SEQ_CST);
-    for (uint32_t i = 0; i < machine_cpu_count; i++)
-        if (cpus >> i & 1)
-            apic_send(machine_cpus[i].apic_id, VECTOR_FLUSH);
     while (__atomic_load_n(&request.pending, __ATOMIC_ACQUIRE))
         arch_relax();
 }
@@ -123,26 +121,23 @@ void flush_user(struct arch_aspace *as, uint64_t address, uint64_t bytes)
     request.unload = NULL;
     request.address = address;
     request.bytes = bytes;
-    if (as->active_cpus >> cpu_this()->index & 1)
+    if (cpu_this()->aspace == as)
         flush_here(address, bytes);
-    ask(as->active_cpus);
+    ask(as);
 }
 
 void flush_kernel(uint64_t address, uint64_t bytes)
 {
-    uint64_t online = 0;
-    for (uint32_t i = 0; i < machine_cpu_count; i++)
-        online |= machine_cpus[i].online ? 1ull << i : 0;
     request.unload = NULL;
     request.address = address;
     request.bytes = bytes;
     flush_here(address, bytes);
-    ask(online);
+    ask(NULL);
 }
 
 void flush_unload(struct arch_aspace *as)
 {
     request.unload = as;
     unload_here(as);
-    ask(as->active_cpus);
+    ask(as);
 }

@@ -116,7 +116,7 @@ static bool prepare_cpu(struct machine_cpu *m, uint32_t index, uint32_t id)
     m->apic_id = id;
     if (!m->boot_stack)
         m->boot_stack = stack_alloc();
-    return m->boot_stack && (m->ist_stacks[IST_COUNT - 1] || tables_prepare(m));
+    return m->boot_stack && trace_prepare(index) && (m->ist_stacks[IST_COUNT - 1] || tables_prepare(m));
 }
 
 static void start_one(uint64_t page, uint32_t id)

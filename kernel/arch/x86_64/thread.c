@@ -83,9 +83,6 @@ always_inline void load_aspace(struct cpu *cpu, struct arch_aspace *as)
 {
     if (!as || cpu->aspace == as)
         return;
-    if (cpu->aspace)
-        cpu->aspace->active_cpus &= ~cpu->bit;
-    as->active_cpus |= cpu->bit;
     cpu->aspace = as;
     cpu->counters[COUNTER_CR3_WRITES]++;
     cr3_write(as->root_phys);

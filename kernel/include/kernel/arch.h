@@ -13,7 +13,7 @@
 struct thread;
 struct process;
 
-#define CPUS_MAX           32u
+#define CPUS_MAX           256u
 #define KERNEL_STACK_BYTES 16384u /* per thread, with a guard page below */
 #define PHYSMAP_BASE       0xffff800000000000ull
 #define USER_END           0x00007ffffffff000ull /* first address no process may use */
@@ -54,7 +54,7 @@ struct cpu {
     int64_t unlocked_replies; /* Replies made less Replies used in such sections */
     uint32_t index;           /* 0 = boot CPU; dense */
     uint32_t lock_depth;      /* 1 while this CPU holds the kernel lock */
-    uint64_t bit;             /* 1 << index */
+    uint64_t bit;             /* in affinity masks: 1 << index % 64 */
     struct thread *current;   /* never NULL after INIT_THREADS */
     struct thread *idle;
     struct arch_aspace *aspace; /* whose page tables are loaded; NULL: the kernel's. Kernel threads leave it alone */
@@ -132,7 +132,6 @@ _Noreturn void arch_rest(struct arch_thread *from, struct arch_thread *to, struc
 
 struct arch_aspace {
     uint64_t root_phys;
-    uint64_t active_cpus; /* bit per CPU that may cache its translations */
     uint32_t table_pages; /* pages the tables use, charged by the caller through the callback below */
 };
 

@@ -9,5 +9,8 @@ enum trace_event {
 #undef TRACE
 };
 
+/* Allocates the ring of a CPU that is about to start. */
+bool trace_prepare(uint32_t cpu);
+
 /* Prints the last `events` of a CPU, oldest first. */
 void trace_print(uint32_t cpu, uint32_t events, void (*print)(const char *format, ...));
