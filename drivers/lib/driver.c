@@ -110,6 +110,18 @@ err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory
     return bus.err;
 }
 
+err_t driver_run_without_service(struct driver *driver, void (*notified)(uint64_t bits))
+{
+    uint64_t bits = 0;
+    err_t err;
+    do {
+        driver_irq_again(driver, bits);
+        notified(bits);
+        err = os_wait(driver->notification, DRIVER_IRQ_BITS | DRIVER_TIMER_BIT, DEADLINE_NEVER, &bits);
+    } while (err == E_OK);
+    return err;
+}
+
 err_t driver_mint(struct driver *driver, uint64_t badge, handle_t *handle_out)
 {
     return os_handle_mint(driver->endpoint, badge, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out);
@@ -134,9 +146,10 @@ err_t driver_run(struct driver *driver, const struct service *service, void (*no
                  void (*closed)(void *context, uint64_t badge), void *context)
 {
     struct loop loop = {driver, notified, closed, context};
+    struct service services[] = {*service, driver->second_service ? *driver->second_service : *service};
     struct server server = {.endpoint = driver->endpoint,
-                            .services = service,
-                            .service_count = 1,
+                            .services = services,
+                            .service_count = driver->second_service ? 2 : 1,
                             .notified = loop_notified,
                             .closed = loop_closed,
                             .context = &loop};

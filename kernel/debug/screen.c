@@ -1,11 +1,10 @@
 /* Text on the framebuffer. It is never read back (that is slow): the characters are kept here, and at the bottom half a
  * screen is drawn again, so that a line costs little on average. */
+#include <base/font.h>
 #include <base/mem.h>
 #include <kernel/arch.h>
 #include <kernel/console.h>
 #include <kernel/mm.h>
-
-#include "font.h"
 
 #define COLUMNS_MAX 256u
 #define LINES_MAX   128u

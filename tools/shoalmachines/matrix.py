@@ -6,7 +6,7 @@ from typing import Any
 
 from shoalcluster.client import Cluster
 
-HANG_S = 180.0
+HANG_S = 300.0
 NODES = (1, 2)
 RESTRICTIONS = {"default": [], "MSI": [(0, "restrict = nomsix")], "INTx": [(0, "restrict = nomsix, nomsi")]}
 IOMMU = ["-device", "intel-iommu", "-global", "virtio-device.iommu_platform=on"]

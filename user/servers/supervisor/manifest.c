@@ -310,6 +310,7 @@ static bool take_name(const struct line *line, char *out, size_t room)
 
 static bool take_condition(const struct line *line, struct manifest *m)
 {
+    m->condition_negated = word_is(&line->words[0], "unless");
     return line->count == 3 && copy_name(&line->words[1], m->condition_key, MANIFEST_NAME_MAX) &&
            copy_name(&line->words[2], m->condition_value, MANIFEST_NAME_MAX);
 }
@@ -345,8 +346,10 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
         return take_flag(line, &m->names) ? NULL : "names, alone";
     if (word_is(key, "terminal"))
         return take_name(line, m->terminal, sizeof m->terminal) ? NULL : "terminal NAME";
-    if (word_is(key, "if"))
-        return take_condition(line, m) ? NULL : "if KEY VALUE";
+    if (word_is(key, "needs"))
+        return take_name(line, m->needs, sizeof m->needs) ? NULL : "needs SERVICE";
+    if (word_is(key, "if") || word_is(key, "unless"))
+        return take_condition(line, m) ? NULL : "if KEY VALUE, or unless KEY VALUE";
     if (word_is(key, "args"))
         return take_args(line, m) ? NULL : "args WORD...";
     if (word_is(key, "memory"))

@@ -29,6 +29,8 @@ struct manifest {
     char terminal[MANIFEST_NAME_MAX];                                          /* empty: none */
     char condition_key[MANIFEST_NAME_MAX], condition_value[MANIFEST_NAME_MAX]; /* `if`; empty: always */
     char args[MANIFEST_ARGS_BYTES];                                            /* arg_count strings, each ended by 0 */
+    bool condition_negated;                                                    /* `unless` */
+    char needs[MANIFEST_NAME_MAX]; /* a service earlier in the list, without which this one is left out */
     uint32_t arg_count, args_bytes;
     uint32_t level, priority;
     uint32_t device_kind;                 /* 0: no `device` line */

@@ -51,8 +51,10 @@ static void instances_for_devices(const struct manifest *m)
 static bool condition_holds(const struct manifest *m)
 {
     const char *value = configuration_get(m->condition_key);
-    return m->condition_key[0] == 0 ||
-           (value && (strcmp(m->condition_value, "any") == 0 || strcmp(value, m->condition_value) == 0));
+    bool matches = value && (strcmp(m->condition_value, "any") == 0 || strcmp(value, m->condition_value) == 0);
+    if (m->needs[0] && !published_possible(m->needs))
+        return false;
+    return m->condition_key[0] == 0 || matches != m->condition_negated;
 }
 
 static void report(const char *file, const struct manifest_error *error)

@@ -24,7 +24,8 @@ struct driver {
     handle_t endpoint;
     handle_t irqs[DRIVER_IRQS_MAX];
     uint32_t irq_count;
-    bool dma_below_4g; /* set by the driver of a device with 32-bit addresses */
+    const struct service *second_service; /* optional; served on the same endpoint */
+    bool dma_below_4g;                    /* set by the driver of a device with 32-bit addresses */
     /* Optional. Called first on an interrupt, so that a level-triggered pin is low before it is unmasked. Returns
      * further bits for the driver's callback. */
     uint64_t (*acknowledge)(void);
@@ -74,3 +75,7 @@ err_t driver_mint(struct driver *driver, uint64_t badge, handle_t *handle_out);
 /* Publishes the service and serves it for ever; `notified` gets the Notification's bits. Returns only an error. */
 err_t driver_run(struct driver *driver, const struct service *service, void (*notified)(void *context, uint64_t bits),
                  void (*closed)(void *context, uint64_t badge), void *context);
+
+/* For a driver that has no clients: calls `notified` once, then after each interrupt or timer. Returns only an error.
+ */
+err_t driver_run_without_service(struct driver *driver, void (*notified)(uint64_t bits));

@@ -1,3 +1,4 @@
+/* The bitmap font of the kernel's early screen and of the screen driver. */
 #pragma once
 
 #include <abi/types.h>

@@ -1,6 +1,6 @@
 /* Letters for the early screen, drawn for Shoal: 5 columns, 7 rows and 2 below the line. A byte is a row, its bit 4 the
  * leftmost column. */
-#include "font.h"
+#include <base/font.h>
 
 const uint8_t font_rows[FONT_GLYPHS][FONT_HEIGHT] = {
     {0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00}, /* blank */

@@ -1,0 +1,143 @@
+/* The ixgbe driver and the shared Intel rings against the register model. This file stands in for the driver library.
+ */
+#include "model.h"
+
+#include <driver/netdev.h>
+#include <sys/wait.h>
+#include <test/check.h>
+#include <unistd.h>
+
+enum { RESTARTED = 42, ID_82599_SFP = 0x10fb, ID_X540 = 0x1528, ID_X550 = 0x1563 };
+
+static struct driver self;
+static struct netdev_hardware *nic;
+static uint8_t wire[2048];
+static uint32_t frames_received;
+static bool hang_expected;
+
+static uint32_t length_of(uint32_t number)
+{
+    return 14 + number * 37 % 1501;
+}
+
+err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
+{
+    static _Alignas(4096) uint8_t memory[1 << 20];
+    CHECK(bytes <= sizeof memory);
+    memory_out->at = memory;
+    *bus_out = (uint64_t)memory;
+    return E_OK;
+}
+
+err_t driver_irq(struct driver *driver, uint32_t n)
+{
+    return n == 0 ? E_OK : E_RANGE;
+}
+
+void driver_timer(struct driver *driver, uint32_t ms) {}
+
+void driver_restart(const struct driver *driver, const char *reason)
+{
+    exit(hang_expected ? RESTARTED : 1);
+}
+
+err_t netdev_run(struct driver *driver, struct netdev_hardware *hardware)
+{
+    nic = hardware;
+    return E_OK;
+}
+
+void netdev_carrier(bool up)
+{
+    nic->link_up = up;
+}
+
+bool netdev_received(const void *frame, uint32_t bytes)
+{
+    CHECK_EQUAL(bytes, length_of(frames_received));
+    CHECK_EQUAL(((const uint8_t *)frame)[bytes - 1], frames_received++ % 256);
+    return true;
+}
+
+static void deliver_interrupt(void)
+{
+    CHECK(model_take_interrupt());
+    nic->interrupt(nic->context, DRIVER_IRQ_BIT(0) | self.acknowledge());
+}
+
+static void check_receiving(void)
+{
+    CHECK(model_receive(wire, 2048, false) && model_receive(wire, 100, true)); /* too long: both parts are dropped */
+    for (uint32_t number = 0; number < 1000;) {
+        while (model_receive(memset(wire, (int)number, sizeof wire), length_of(number), true))
+            number++;
+        deliver_interrupt();
+        CHECK_EQUAL(frames_received, number);
+    }
+}
+
+static uint32_t fill_transmit_ring(uint32_t number)
+{
+    for (void *room; (room = nic->send_room(nic->context)); number++) {
+        memset(room, (int)number, length_of(number));
+        nic->send(nic->context, length_of(number));
+    }
+    nic->send_end(nic->context);
+    return number;
+}
+
+static void check_sending(void)
+{
+    for (uint32_t number = 0; number < 1000;) {
+        for (uint32_t end = fill_transmit_ring(number); number < end; number++) {
+            uint32_t bytes = length_of(number);
+            CHECK_EQUAL(model_transmit(wire), bytes < 60 ? 60 : bytes);
+            CHECK(wire[bytes - 1] == number % 256 && (bytes >= 60 || wire[59] == 0));
+        }
+        deliver_interrupt();
+        nic->interrupt(nic->context, DRIVER_TIMER_BIT);
+    }
+}
+
+static void run_until_the_transmitter_hangs(uint16_t id, bool msix)
+{
+    self.info.device = id;
+    model_power_on(msix, false);
+    CHECK_EQUAL(driver_main(&self), E_OK);
+    CHECK(nic->mac == MODEL_MAC && !nic->link_up && model_laser_on() == (id == ID_82599_SFP));
+    model_set_link(true);
+    deliver_interrupt();
+    CHECK(nic->link_up);
+    check_receiving();
+    check_sending();
+    fill_transmit_ring(0);
+    hang_expected = true;
+    nic->interrupt(nic->context, DRIVER_TIMER_BIT);
+}
+
+/* A driver runs once per process. */
+static void test_each_family(void)
+{
+    static const uint16_t ids[] = {ID_82599_SFP, ID_X540, ID_X550};
+    for (uint32_t n = 0; n < 6; n++) {
+        int status;
+        if (fork() == 0) {
+            run_until_the_transmitter_hangs(ids[n / 2], n % 2);
+            exit(1);
+        }
+        CHECK(wait(&status) > 0 && WEXITSTATUS(status) == RESTARTED);
+    }
+}
+
+static void test_a_reset_that_never_ends(void)
+{
+    model_power_on(true, true);
+    CHECK_EQUAL(driver_main(&self), E_TIMED_OUT);
+}
+
+int main(void)
+{
+    RUN(test_each_family);
+    RUN(test_a_reset_that_never_ends);
+    return 0;
+}

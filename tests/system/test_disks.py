@@ -1,0 +1,108 @@
+"""Which disks a node uses, and the `disk` command."""
+import json
+import pathlib
+import subprocess
+import time
+
+import pytest
+from shoalcluster import gpt, models
+from shoalmachines.matrix import HANG_S, say, until
+
+STALL_S = 35  # longer than the drivers' time-out; QEMU freezes in the reset, so there is no event to wait for
+
+
+def blank(path, mib=16):
+    with open(path, "wb") as stream:
+        stream.truncate(mib << 20)
+    return path
+
+
+def drive(path):
+    return ["-drive", f"if=none,id={path.name},format=raw,file={path}"]
+
+
+def attached(path, model):
+    return drive(path) + models.disk_arguments(model, path.name, path.name)
+
+
+def boot(node, extra, setting="auto"):
+    return node(diskless=[1], conf=[(0, f"disk = {setting}")], node_settings={"1": {"extra": extra}})
+
+
+def listed(cluster):
+    return {row["serial"]: row for row in json.loads(say(cluster, 1, "disk list --json"))}
+
+
+def partitions(path):
+    return subprocess.run(["partx", "-rgo", "START,SECTORS,NAME,TYPE", path], check=True, capture_output=True, text=True).stdout
+
+
+@pytest.mark.long
+def test_a_file_system_is_erased_only_on_request(node, tmp_path):
+    image = blank(tmp_path / "ext4")
+    subprocess.run(["/sbin/mkfs.ext4", "-q", "-E", "offset=1048576", image, "8M"], check=True)
+    before = image.read_bytes()
+    cluster = boot(node, attached(image, "nvme"))
+    until(cluster, 1, "status", "a usable log disk")
+    assert "disk0 holds other data" in say(cluster, 1, "service")
+    for command, error in (("disk init disk0", "nothing was erased"), ("disk init --yes disk7", "names no disk")):
+        result = cluster.exec(1, command, limit=HANG_S)
+        assert result.status == 1 and error in result.text
+    cluster.expect(1, r"node1\$ ", limit=HANG_S)
+    for answer, outcome in (("y", "nothing was erased"), ("disk0", r"log 10M, data 4M \(in use\)")):
+        assert image.read_bytes() == before
+        cluster.expect(1, "Type disk0", cluster.type(1, "disk init ext4\r"), HANG_S)
+        cluster.expect(1, outcome + r"[^$]*\$ ", cluster.type(1, answer + "\r"), HANG_S)
+    until(cluster, 1, "put a 1 && status", "durable")
+    assert "this node uses it" in cluster.exec(1, "disk init --yes disk0", limit=HANG_S).text
+    gpt.partition(blank(tmp_path / "host"))
+    assert partitions(image) == partitions(tmp_path / "host") == (
+        f"2048 20480 shoal-log {gpt.LOG_TYPE}\n22528 8192 shoal-data {gpt.DATA_TYPE}\n")
+
+
+@pytest.mark.long
+def test_selection_by_serial_among_the_disks_of_several_controllers(node, tmp_path):
+    devices = {"sata0": "ide-hd,bus=ide.0", "sata3": "ide-hd,bus=ide.3", "lun0": "scsi-hd", "lun5": "scsi-hd,scsi-id=9,lun=5"}
+    extra = ["-device", "virtio-scsi-pci", "-device", "ide-cd,bus=ide.1"]
+    for name, device in devices.items():
+        extra += drive(blank(tmp_path / name)) + ["-device", f"{device},drive={name},serial={name}"]
+    cluster = boot(node, extra, "serial:sata3")
+    cluster.wait_quorum([1], HANG_S)
+    used = {name: name == "sata3" for name in devices}
+    assert {name: row["in_use"] and row["data_bytes"] > 0 for name, row in listed(cluster).items()} == used
+    assert {name: not gpt.is_empty(tmp_path / name) for name in devices} == used
+
+
+@pytest.mark.long
+def test_a_whole_disk_log_stays_as_it_is(node, tmp_path):
+    cluster = node(disk_size=32 << 20, node_settings={"1": {"extra": attached(blank(tmp_path / "second"), "nvme")}})
+    until(cluster, 1, "put a kept && echo stored", "stored")
+    cluster.kill(1)
+    image = pathlib.Path(cluster.folder, "node1", "disk.img")
+    offset, size = gpt.log_extent(image)
+    image.write_bytes(image.read_bytes()[offset:offset + size].ljust(32 << 20, b"\0"))
+    cluster.restart(1)
+    until(cluster, 1, "get a", "^kept$")
+    assert listed(cluster)["shoal-log"]["content"] == "whole-disk log"
+    assert "data 14M (in use)" in say(cluster, 1, "disk init --yes second")
+
+
+@pytest.mark.long
+def test_a_large_blank_disk_gets_its_data_partition_later(node, tmp_path):
+    cluster = boot(node, attached(blank(tmp_path / "large", 300), "nvme-4k"))
+    until(cluster, 1, "disk list", r"4096 .* log 162M, data 136M \(in use\)")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("model", ["nvme", "ahci", "virtio-scsi"])
+def test_errors_and_time_outs(node, model):
+    cluster = node(disk_model=model)
+    cluster.wait_quorum([1], HANG_S)
+    cluster.disk("fail", 1, kind="write", times=1)
+    until(cluster, 1, "put a 1 && log", "command.* failed")
+    cluster.disk("stall", 1)
+    cluster.type(1, "put b 2\r")
+    time.sleep(STALL_S)
+    cluster.disk("heal", 1)
+    until(cluster, 1, "put c 3 && log", "a request timed out; resetting the device")
+    assert say(cluster, 1, "get a") == "1\n"

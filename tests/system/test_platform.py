@@ -1,0 +1,117 @@
+"""Server platforms: PCI topology, several NICs, consoles, machine checks, the power button, the IOMMU, many CPUs."""
+import json
+import re
+import struct
+import subprocess
+
+import machine
+import pytest
+from shoalcluster import models, qemu
+from shoalmachines.matrix import HANG_S, say, until
+
+KEY_NAMES = {" ": ["spc"], "\n": ["ret"], "/": ["slash"], ">": ["shift", "dot"], "\b": ["backspace"]}
+
+
+def devices(*names):
+    return [word for name in names for word in ("-device", name)]
+
+
+def boot(node, extra, **settings):
+    return node(node_settings={"1": {"extra": extra}}, **settings)
+
+
+def run_once(config, *arguments):
+    """What a machine that powers itself off writes to its last serial port."""
+    command = [qemu.QEMU, "-machine", "q35", "-cpu", "max", "-m", "256", "-nodefaults", "-display", "none", "-no-reboot",
+               *qemu.DEBUG_EXIT, *qemu.door_arguments({"boot": "pvh", "build": machine.build()}),
+               "-append", f"panic=exit;{config}", *arguments, "-serial", "stdio"]
+    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=HANG_S).stdout.decode(errors="replace")
+
+
+@pytest.mark.long
+def test_a_second_root_bus_with_many_functions(node):
+    filler = [f"pci-testdev,addr={8 + n // 8:x}.{n % 8},multifunction=on" for n in range(72)]
+    cluster = boot(node, devices(*filler, "pxb-pcie,id=root,bus_nr=128", "pcie-root-port,id=port,bus=root,chassis=1",
+                                 "vmxnet3,bus=port,romfile="))
+    until(cluster, 1, "hw", r"^0000:81:00.0 +15ad:07b0 +network +vmxnet3-0 +running: 52:54")
+    assert [row["state"] for row in json.loads(say(cluster, 1, "hw --json")) if row["id"] == "1b36:0005"] == ["unsupported"] * 72
+    cluster.qmp(1, "system_powerdown")
+    cluster.expect(1, "the power button was pressed", limit=HANG_S)
+    cluster.wait_until(lambda: cluster.status()["nodes"][0]["state"] == "off", "the machine is off", HANG_S)
+
+
+@pytest.mark.long
+def test_more_functions_than_the_limit(node):
+    bridges = [f"pci-bridge,id=b{n},chassis_nr={n + 1},shpc=off" for n in range(5)]
+    filler = [f"i6300esb,bus=b{n // 256},addr={n // 8 % 32:x}.{n % 8},multifunction=on" for n in range(1030)]
+    assert len(re.findall("^0000:", say(boot(node, devices(*bridges, *filler)), 1, "hw"), re.M)) == 1024
+
+
+def test_nics_are_chosen_by_preference_and_link(node):
+    extra = []
+    for number, model in enumerate(("virtio", "vmxnet3", "e1000e"), 1):
+        extra += ["-netdev", f"user,id=n{number},restrict=on,net=10.{number}.0.0/24",
+                  *models.nic_arguments(model, f"n{number}", qemu.mac_of(number))]
+    cluster = node(conf=[(0, f"nic = {qemu.mac_of(3)}")], node_settings={"1": {"no_net": True, "extra": extra}})
+    for link, up, expected in ((1, False, 3), (3, False, 2), (3, True, 3)):
+        cluster.wait_shell(1, HANG_S)
+        cluster.qmp(1, "set_link", name=f"n{link}", up=up)
+        until(cluster, 1, "ifconfig", rf"10\.{expected}\.0\.15, link up")
+
+
+def test_the_shell_follows_spcr_to_com2(tmp_path):
+    table, trace = tmp_path / "spcr", tmp_path / "trace"
+    table.write_bytes(struct.pack("<I4BQBBIB", 0, 1, 8, 0, 1, 0x2f8, 1, 3, 0, 3).ljust(44, b"\0"))  # 9600 baud
+    text = run_once("run=echo on the second port", "-serial", "null", "-acpitable", f"sig=SPCR,data={table}",
+                    "-trace", "serial_update_parameters", "-D", trace)
+    assert "on the second port" in text
+    assert "baudrate=9600 parity='N' data=8" in trace.read_text()
+
+
+def test_a_machine_check_names_its_cause(node):
+    cluster = node(conf=[(0, "panic = halt")])
+    cluster.wait_shell(1, HANG_S)
+    cluster.qmp(1, "human-monitor-command", **{"command-line": "mce 0 2 0xb60000000000009f 0x5 0x1234000 0"})
+    cluster.expect(1, "machine check: uncorrected error on CPU 0, bank 2, status b60000000000009f, address 1234000", limit=HANG_S)
+
+
+def test_the_iommu_confines_dma():
+    text = run_once("init=test/dma_confinement", *devices("intel-iommu", "edu", "edu"))
+    assert " 0 failed" in text and "iommu: blocked a DMA write" in text, text
+
+
+@pytest.mark.long
+def test_more_than_64_cpus():
+    text = run_once("init=test/test_basic", "-smp", "72", "-accel", "tcg,thread=single")
+    assert "cpu: 72 of 72 run" in text and " 0 failed" in text, text
+
+
+def type_keys(cluster, text):
+    for character in text:
+        keys = KEY_NAMES.get(character) or ["shift"] * character.isupper() + [character.lower()]
+        cluster.qmp(1, "send-key", keys=[{"type": "qcode", "data": key} for key in keys], **{"hold-time": 40})
+
+
+def check_typing(cluster, word):
+    """An emulated keyboard drops or repeats keys while the host is busy, so a line may need another try."""
+    def typed():
+        type_keys(cluster, f"\necho {word}x\b >/tmp/k\n")
+        return cluster.exec(1, "sleep 2; cat /tmp/k", limit=HANG_S).text == word + "\n"
+    cluster.wait_until(typed, f"{word} was typed", HANG_S)
+
+
+def test_a_shell_on_the_screen_with_both_keyboards(node, logs):
+    """QEMU sends keys to the keyboard that was added last."""
+    cluster = boot(node, devices("VGA", "qemu-xhci", "usb-hub,port=1", "usb-tablet,port=1.1"), boot="uefi",
+                   conf=[(0, "console = both")])
+    until(cluster, 1, "service", "^screen_shell +running")
+    check_typing(cluster, "Ps2")
+    cluster.qmp(1, "device_add", driver="usb-kbd", port="1.3", id="remote")
+    until(cluster, 1, "log", "keyboard on hub port 3")
+    check_typing(cluster, "Hub")
+    cluster.qmp(1, "device_del", id="remote")
+    say(cluster, 1, "service stop xhci0; service stop screen0")
+    cluster.qmp(1, "device_add", driver="usb-kbd", port="2")
+    until(cluster, 1, "log", "keyboard on root port")
+    check_typing(cluster, "Usb")
+    assert 500 < machine.lit_pixels(cluster, 1, logs / "screen.ppm") < 200000

@@ -1,0 +1,195 @@
+/* disk: lists this node's disks, and erases one for Shoal's use. */
+#include "commands.h"
+
+#include <abi/hardware.h>
+#include <cli/json.h>
+#include <idl/disks.h>
+#include <idl/supervisor.h>
+#include <os/log.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { DISKS_MAX = 128 };
+
+static const char *const contents[] = {"unreadable",     "no partitions", "other data",
+                                       "whole-disk log", "partitioned",   "checking"};
+
+struct text {
+    char bytes[24];
+};
+
+static handle_t server;
+static struct disk_row rows[DISKS_MAX];
+static uint32_t row_count;
+
+static struct text size_text(uint64_t bytes)
+{
+    struct text text;
+    const char *unit = "KMGTPE";
+    for (bytes >>= 10; bytes >= 10240 || (bytes > 0 && bytes % 1024 == 0); bytes >>= 10)
+        unit++;
+    snprintf(text.bytes, sizeof text.bytes, "%lu%c", (unsigned long)bytes, *unit);
+    return text;
+}
+
+static struct text name_of(const struct disk_row *row)
+{
+    struct text text;
+    snprintf(text.bytes, sizeof text.bytes, "disk%d", (int)(row - rows));
+    return text;
+}
+
+static err_t read_rows(void)
+{
+    uint32_t bytes;
+    for (row_count = 0; row_count < DISKS_MAX; row_count++) {
+        err_t err = disks_list(server, DEADLINE_NEVER, row_count, &rows[row_count], sizeof *rows, &bytes);
+        if (err != E_OK)
+            return err == E_NOT_FOUND ? E_OK : err;
+    }
+    return E_OK;
+}
+
+static void print_content(const struct disk_row *row)
+{
+    uint64_t log = row->partition_bytes[DISK_ROLE_LOG], data = row->partition_bytes[DISK_ROLE_DATA];
+    if (row->content < DISK_PARTITIONED)
+        fputs(contents[row->content], stdout);
+    else if (log)
+        printf("log %s", size_text(log).bytes);
+    if (row->content == DISK_PARTITIONED && data)
+        printf("%sdata %s", log ? ", " : "", size_text(data).bytes);
+    if (row->content == DISK_CHECKING)
+        printf(", blank check at %u%%", (unsigned)(row->checked_bytes * 100 / row->bytes));
+    puts(row->in_use ? " (in use)" : row->read_only ? " (read-only)" : "");
+}
+
+static int print_table(const struct disk_row *first, uint32_t count)
+{
+    int serial = sizeof "SERIAL", model = sizeof "MODEL";
+    for (const struct disk_row *row = first; row < first + count; row++) {
+        serial = (int)strlen(row->serial) > serial ? (int)strlen(row->serial) : serial;
+        model = (int)strlen(row->model) > model ? (int)strlen(row->model) : model;
+    }
+    printf("DISK   DRIVER         SIZE SECTOR  %-*s  %-*s  CONTENT\n", serial, "SERIAL", model, "MODEL");
+    for (const struct disk_row *row = first; row < first + count; row++) {
+        printf("%-6s %-12s %6s %6u  %-*s  %-*s  ", name_of(row).bytes, row->driver, size_text(row->bytes).bytes,
+               (unsigned)row->sector_bytes, serial, row->serial[0] ? row->serial : "-", model, row->model);
+        print_content(row);
+    }
+    return 0;
+}
+
+static int print_json(void)
+{
+    struct json j = {.out = stdout};
+    json_array(&j, NULL);
+    for (const struct disk_row *row = rows; row < rows + row_count; row++) {
+        json_object(&j, NULL);
+        json_string(&j, "name", name_of(row).bytes);
+        json_string(&j, "driver", row->driver);
+        json_string(&j, "serial", row->serial);
+        json_string(&j, "model", row->model);
+        json_string(&j, "content", contents[row->content]);
+        json_uint(&j, "bytes", row->bytes);
+        json_uint(&j, "sector_bytes", row->sector_bytes);
+        json_uint(&j, "log_bytes", row->partition_bytes[DISK_ROLE_LOG]);
+        json_uint(&j, "data_bytes", row->partition_bytes[DISK_ROLE_DATA]);
+        json_bool(&j, "read_only", row->read_only);
+        json_bool(&j, "in_use", row->in_use);
+        json_end(&j);
+    }
+    json_end(&j);
+    return 0;
+}
+
+static const struct disk_row *find(const char *word)
+{
+    const struct disk_row *found = NULL;
+    uint32_t matches = 0;
+    for (const struct disk_row *row = rows; row < rows + row_count; row++) {
+        if (strcmp(word, name_of(row).bytes) == 0 || (word[0] && strcmp(word, row->serial) == 0)) {
+            found = row;
+            matches++;
+        }
+    }
+    if (matches != 1)
+        fail("'%s' names %s; see `disk list`", word, matches ? "several disks" : "no disk");
+    return matches == 1 ? found : NULL;
+}
+
+static bool confirm(const struct disk_row *row)
+{
+    char answer[64] = "";
+    if (!isatty(STDIN_FILENO))
+        return false;
+    print_table(row, 1);
+    printf("This erases everything on the disk%s. Type %s to continue: ", row->in_use ? " except the log" : "",
+           name_of(row).bytes);
+    fflush(stdout);
+    if (!fgets(answer, sizeof answer, stdin))
+        return false;
+    answer[strcspn(answer, "\r\n")] = 0;
+    return strcmp(answer, name_of(row).bytes) == 0;
+}
+
+static int refuse(const struct disk_row *row, err_t err)
+{
+    static const char *const reasons[E_COUNT] = {[E_BUSY] = "this node uses it; boot with `disk = none` to erase it",
+                                                 [E_EXISTS] = "this node already has a log and a data partition",
+                                                 [E_RANGE] = "it is smaller than 6 MiB",
+                                                 [E_READ_ONLY] = "it is read-only"};
+    return fail("cannot initialise %s: %s", name_of(row).bytes, reasons[err] ? reasons[err] : os_error_text(err));
+}
+
+/* The servers look for their partitions when they start. The file server keeps running: it may hold files in memory. */
+static void start_using(const struct disk_row *row, bool had_log)
+{
+    handle_t supervisor = os_startup_handle(STARTUP_SUPERVISOR);
+    if (!row->in_use) {
+        puts("The `disk` setting in shoal.conf does not select this disk.");
+        return;
+    }
+    if (!had_log && row->partition_bytes[DISK_ROLE_LOG])
+        supervisor_stop(supervisor, DEADLINE_NEVER, "logstore");
+    if (!had_log)
+        puts("/data uses the new data partition after the next reboot.");
+}
+
+static int initialise(const char *word, bool confirmed)
+{
+    const struct disk_row *row = find(word);
+    if (!row)
+        return 1;
+    bool had_log = row->in_use;
+    if (row->read_only || (row->in_use && row->content != DISK_CHECKING))
+        return refuse(row, row->read_only ? E_READ_ONLY : E_BUSY);
+    if (!confirmed && !confirm(row))
+        return fail("nothing was erased; confirm at a terminal, or add --yes");
+    err_t err = disks_init(server, DEADLINE_NEVER, (uint32_t)(row - rows), row->serial);
+    if (err == E_OK)
+        err = read_rows();
+    if (err != E_OK)
+        return refuse(row, err);
+    print_table(row, 1);
+    start_using(row, had_log);
+    return 0;
+}
+
+int disk_run(int argc, char **argv, bool json)
+{
+    int yes_at = argc != 4 ? 0 : strcmp(argv[2], "--yes") == 0 ? 2 : strcmp(argv[3], "--yes") == 0 ? 3 : 0;
+    bool list = argc == 1 || (argc == 2 && strcmp(argv[1], "list") == 0);
+    if (!list && (json || strcmp(argv[1], "init") != 0 || (argc != 3 && !yes_at)))
+        return usage();
+    err_t err = os_lookup("disks", DEADLINE_NEVER, &server);
+    if (err == E_OK)
+        err = read_rows();
+    if (err != E_OK)
+        return fail("cannot list the disks: %s", os_error_text(err));
+    if (list)
+        return json ? print_json() : print_table(rows, row_count);
+    return initialise(argv[yes_at == 2 ? 3 : 2], yes_at != 0);
+}
