@@ -259,7 +259,7 @@ static void stay_small_enough(bool memory)
     }
     CHECK_EQUAL(err, E_FULL);
     lab_run(3000);
-    CHECK(stored > 30 && stored < 50);
+    CHECK(stored > 24 && stored < 38);
     for (uint32_t i = 0; i < 3; i++) {
         CHECK(strstr(lab_status(i).waiting, "keys to be removed"));
         CHECK_EQUAL(transact(i, TXN_PUT), E_FULL);
