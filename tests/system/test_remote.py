@@ -85,13 +85,13 @@ def test_tab_completes_nodes_and_commands(joined):
 def test_the_log_tells_of_one_process(joined):
     """Of a program that died: its registers, its functions, and nothing of others. The two need what only a first process has."""
     said = text(joined, 2, "/test/test_basic; /test/test_faults")
-    numbers = list(zip(("test_basic", "test_faults"), re.findall(r"^sh: .*fault; `log (2\.\d+)` tells more$", said, re.M)))
+    numbers = list(zip(("test_basic", "test_faults"), re.findall(r"^sh: .*fault.*; `log (2\.\d+)` tells more$", said, re.M)))
     assert [name for name, _ in numbers] == ["test_basic", "test_faults"], said
     for (name, number), (other, _) in (numbers, numbers[::-1]):
         log = text(joined, 2, f"log {number}")
         assert re.search(rf"process \d+ '{name}'.*forbidden memory.*\n.* rsp [0-9a-f]+ .*\+0x[0-9a-f]+\n", log, re.S), log
         assert other not in log and "cluster" not in log, log
-    assert "another node's" in text(joined, 1, f"log {numbers[0][1]}")
+    assert "'test_basic'" in text(joined, 1, f"log {numbers[0][1]}")
 
 
 def test_exit_status_and_cause_come_back(joined):

@@ -1,7 +1,7 @@
 # Parts of the C library that newlib lacks or gets wrong. They go into libshoal.a, which is linked before newlib.
 MUSL := $(THIRD)/musl/src
 MUSL_SCANF := stdio/vfscanf internal/shgetc internal/intscan internal/floatscan
-MUSL_PARTS := $(MUSL_SCANF) $(addprefix regex/,regcomp regexec regerror tre-mem fnmatch) misc/getopt misc/getopt_long \
+MUSL_PARTS := $(MUSL_SCANF) $(addprefix regex/,regcomp regexec regerror tre-mem) misc/dirname misc/getopt misc/getopt_long \
   misc/nftw legacy/ftw search/insque search/lsearch \
   $(addprefix math/,scalbnl copysignl x86_64/fmodl x86_64/fabsl ceill floorl truncl roundl llroundl frexpl ldexpl modfl)
 MUSL_OBJS := $(MUSL_PARTS:%=$(USER)/obj/musl/%.o)
@@ -24,6 +24,15 @@ $(PRINTF_OBJS): $(NEWLIB_STAMP) $(FLAGS)
 	@$(CLANG) $(USER_CFLAGS) -w -fno-builtin -D_COMPILING_NEWLIB -D_LIBC -D_WANT_IO_POS_ARGS -D_GLIBC_EXTENSION $(PRINTF_FLAGS) \
 	  -isystem user/libc/newlib -isystem $(NEWLIB)/include -iquote $(NEWLIB_STDIO) -c $(@:.o=.c) -o $@
 
-$(USER)/libshoal.a: $(MUSL_OBJS) $(PRINTF_OBJS)
+# newlib's strerror, with today's wording where its own misleads.
+STRERROR_OBJ := $(USER)/obj/newlib/strerror.o
+$(STRERROR_OBJ): $(NEWLIB_STAMP) $(FLAGS)
+	@mkdir -p $(@D)
+	@sed -e 's/Not owner/Operation not permitted/; s/Bad file number/Bad file descriptor/' \
+	  -e 's/No more processes/Resource temporarily unavailable/; s/Not enough space/Cannot allocate memory/' \
+	  -e 's/File descriptor value too large/Too many open files/' $(NEWLIB_STDIO)/../string/strerror.c >$(@:.o=.c)
+	@$(CLANG) $(USER_CFLAGS) -w -isystem user/libc/newlib -isystem $(NEWLIB)/include -c $(@:.o=.c) -o $@
+
+$(USER)/libshoal.a: $(MUSL_OBJS) $(PRINTF_OBJS) $(STRERROR_OBJ)
 
 GUEST_TESTS += run:test_posix

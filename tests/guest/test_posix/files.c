@@ -75,6 +75,8 @@ static void path_errors(void)
     FAILS(rename("f", "g/"), ENOTDIR);
     FAILS(open("g/", O_WRONLY | O_CREAT, 0666), EISDIR);
     FAILS(open("f", O_RDONLY | O_DIRECTORY), ENOTDIR);
+    FAILS(open("/no/such/directory", O_WRONLY | O_CREAT, 0666), ENOENT);
+    FAILS(mkdir("/bin/sh/below", 0777), ENOTDIR);
     FAILS(rmdir("."), EINVAL);
     FAILS(chdir("f"), ENOTDIR);
     FAILS(stat("", &s), ENOENT);

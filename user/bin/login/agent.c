@@ -4,16 +4,17 @@
 #include "agent.h"
 
 #include <abi/file.h>
+#include <abi/ids.h>
 #include <idl/control.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/log.h>
 #include <os/service.h>
 #include <os/spawn.h>
-#include <os/thread.h>
 #include <os/startup.h>
 #include <os/sync.h>
 #include <os/syscall.h>
+#include <os/thread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,7 +23,7 @@
 #define START        2 /* begins a request */
 #define COMMAND_MAX  65536u
 #define OUT_MAX      3000u
-#define BIT_CHILD 2ull
+#define BIT_CHILD    2ull
 #define BIT_READABLE 4ull
 
 static struct {
@@ -120,21 +121,29 @@ static void waiter_thread(void *argument)
     os_signal(agent.notification, BIT_CHILD);
 }
 
+/* The shell executes its last command in its own process, and so cannot report how that ended. */
+static void report_end(void)
+{
+    char cause[96], hint[48] = "", line[160];
+    os_spawn_end_text(&agent.end, cause, sizeof cause);
+    if (agent.end.cause == EXIT_FAULT)
+        snprintf(hint, sizeof hint, "; `log %u.%u` tells more", PROCESS_ID_NODE(agent.spawned.process_id),
+                 PROCESS_ID_SERIAL(agent.spawned.process_id));
+    if (cause[0])
+        send_out(agent.id, line, (uint32_t)snprintf(line, sizeof line, "sh: %s%s\n", cause, hint));
+}
+
 static void carrier_thread(void *argument)
 {
     struct os_thread *waiter = NULL;
-    char text[96];
     err_t err = os_thread_create(waiter_thread, NULL, 16384, PRIORITY_NORMAL, &waiter);
     if (!err) {
         carry_output();
         os_thread_join(waiter, DEADLINE_NEVER);
     }
     err = err ? err : agent.wait_err;
-    os_spawn_end_text(&agent.end, text, sizeof text);
-    if (!err && text[0]) {
-        strcat(text, "\n");
-        send_out(agent.id, text, (uint32_t)strlen(text));
-    }
+    if (!err)
+        report_end();
     os_handle_close(agent.output);
     os_handle_close(agent.spawned.control);
     send_exit(agent.id, err ? 125 : os_spawn_status(&agent.end));
@@ -151,7 +160,8 @@ static err_t spawn_command(char *command)
     struct spawn s = {.path = "/bin/sh",
                       .arguments = words,
                       .environment = environ,
-                      .directory = "/tmp", .contained = true,
+                      .directory = "/tmp",
+                      .contained = true,
                       .deadline = os_deadline_ms(30000)};
     agent.output = HANDLE_NONE;
     err_t err = names_open(names, s.deadline, OPEN_READ, 0, "/dev/null", &nothing, NULL, NULL);
@@ -289,7 +299,8 @@ static void take_request(char *command)
 int agent_run(void)
 {
     char *command = malloc(COMMAND_MAX + 1);
-    if (!command || os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &agent.notification) || file_terminal_set(line_in(), DEADLINE_NEVER, TERMINAL_RAW | TERMINAL_NO_ECHO | TERMINAL_BINARY))
+    if (!command || os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &agent.notification) ||
+        file_terminal_set(line_in(), DEADLINE_NEVER, TERMINAL_RAW | TERMINAL_NO_ECHO | TERMINAL_BINARY))
         return 1;
     send_frame("\x02 0 ready\n", NULL, 0);
     for (;;)

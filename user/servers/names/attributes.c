@@ -10,6 +10,7 @@
 struct file_attributes attributes_of_node(uint32_t n)
 {
     const struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    uint64_t data_pages = (node->bytes + PAGE_BYTES - 1) / PAGE_BYTES; /* page_count includes index pages */
     return (struct file_attributes){.kind = node->kind,
                                     .mode = node->mode,
                                     .links = node->links,
@@ -18,7 +19,8 @@ struct file_attributes attributes_of_node(uint32_t n)
                                     .device = FILE_DEVICE_MEMORY,
                                     .inode = node->inode,
                                     .bytes = node->bytes,
-                                    .allocated_bytes = node->page_count * PAGE_BYTES,
+                                    .allocated_bytes =
+                                        (node->page_count < data_pages ? node->page_count : data_pages) * PAGE_BYTES,
                                     .accessed_ns = node->accessed_ns,
                                     .modified_ns = node->modified_ns,
                                     .changed_ns = node->changed_ns};

@@ -145,13 +145,28 @@ static err_t open_service(const struct memfs_node *node, uint32_t flags, struct 
 
 /* ---- open ---- */
 
+static err_t attributes_of_path(const char *path, struct file_attributes *out);
+
+/* Why a name cannot be created outside /tmp. */
+static err_t creation_error(const char *path)
+{
+    char parent[PATH_BYTES_MAX];
+    struct file_attributes attributes;
+    char *slash = strrchr(strcpy(parent, path), '/');
+    slash[slash == parent] = 0;
+    err_t err = attributes_of_path(parent, &attributes);
+    if (err)
+        return err;
+    return attributes.kind == FILE_DIRECTORY || attributes.kind == FILE_SYMLINK ? E_READ_ONLY : E_NOT_DIRECTORY;
+}
+
 static err_t open_bundle(const struct path *path, uint32_t flags, struct names_open_out *out)
 {
     const struct bundle_part *part = path->must_be_directory ? NULL : bundle_tree_find(&names.bundle, path->text);
     bool directory = !part && bundle_tree_is_directory(&names.bundle, path->text);
     if (!part && !directory)
         return bundle_tree_find(&names.bundle, path->text) ? E_NOT_DIRECTORY
-               : flags & OPEN_CREATE                       ? E_READ_ONLY
+               : flags & OPEN_CREATE                       ? creation_error(path->text)
                                                            : E_NO_ENTRY;
     if (flags & OPEN_CREATE && flags & OPEN_EXCLUSIVE)
         return E_EXISTS;
@@ -181,7 +196,7 @@ static err_t find_or_create(const struct path *path, uint32_t flags, uint32_t mo
     if (err != E_NO_ENTRY || !(flags & OPEN_CREATE))
         return err;
     if (!is_below_tmp(path->text))
-        return E_READ_ONLY;
+        return creation_error(path->text);
     if (path->must_be_directory || flags & OPEN_DIRECTORY)
         return E_NO_ENTRY;
     return create_node(path->text, FILE_REGULAR, mode, node_out);
@@ -331,7 +346,7 @@ static err_t take_new_path(struct request *r, const char *text, struct path *out
     err_t err = take_path(r, text, out);
     if (err || is_below_tmp(out->text))
         return err;
-    return attributes_of_path(out->text, &attributes) == E_OK ? E_EXISTS : E_READ_ONLY;
+    return attributes_of_path(out->text, &attributes) == E_OK ? E_EXISTS : creation_error(out->text);
 }
 
 static err_t tree_mkdir(struct request *r, const struct names_mkdir_in *in, struct names_mkdir_out *out)

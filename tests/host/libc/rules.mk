@@ -1,0 +1,1 @@
+HOST_FLAGS_libc := -Iuser

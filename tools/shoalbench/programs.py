@@ -1,0 +1,65 @@
+"""SQLite's speedtest1 and a Lua workload on Shoal and on Linux, built from the same sources with the same options.
+
+QEMU runs with -icount, so a guest nanosecond is one instruction, whatever the host's load.
+"""
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from shoalbench import linux_image
+from shoalcluster import paths
+
+TARGET_RATIO = 1.2
+WORKLOADS = {"speedtest1": "speedtest1 --size 5 /tmp/speed.db", "lua": "lua /bin/workload.lua"}
+SCRIPT = "".join(f"time -f 'RESULT {name} %e %x' {command} > /dev/null\n" for name, command in WORKLOADS.items())
+BUILD = Path(paths.build_folder()).resolve()
+FOLDER = BUILD / "bench-programs"
+LUA_WORKLOAD = Path(paths.TOP, "tests/bench/workload.lua")
+
+
+def boot(kernel: Path, image: Path, arguments: str) -> dict[str, float]:
+    """Millions of instructions for each workload."""
+    output = subprocess.run(
+        ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display", "none",
+         "-serial", "stdio", "-no-reboot", "-icount", "shift=0,sleep=off", "-kernel", kernel, "-initrd", image, "-append", arguments],
+        stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=1800).stdout
+    results = {name: 1000 * float(seconds) for name, seconds in re.findall(r"RESULT (\w+) ([\d.]+) 0\b", output)}
+    if results.keys() != WORKLOADS.keys() or "terminated by signal" in output:
+        sys.exit(f"a workload failed under {kernel.name}:\n{output[-2000:]}")
+    return results
+
+
+def on_shoal() -> dict[str, float]:
+    script, image = FOLDER / "workloads", FOLDER / "shoal.img"
+    script.write_text(SCRIPT + "sleep 1\n")  # the console sends the last line before the power goes off
+    files = [f"--file=bin/{path.name}={path}" for path in (script, LUA_WORKLOAD, BUILD / "sdk/usr/bin/speedtest1")]
+    subprocess.run([sys.executable, Path(paths.TOP, "tools/build/mkimage.py"), "-o", image, "--root", BUILD / "root", *files],
+                   check=True)
+    return boot(BUILD / "kernel.elf", image, "panic=exit;disk=none;run=sh /bin/workloads")
+
+
+def on_linux() -> dict[str, float]:
+    tree, root, image = linux_image.unpack_packages(BUILD / "linux"), FOLDER / "linux", FOLDER / "initramfs"
+    busybox = linux_image.program(tree, "busybox")
+    for path in (busybox, LUA_WORKLOAD):
+        shutil.copy(path, root / "bin")
+    (root / "init").write_text("#!/bin/busybox sh\n/bin/busybox --install -s /bin\nmkdir /tmp\nmount -t devtmpfs dev /dev\n"
+                               f"{SCRIPT}sleep 1\nreboot -f\n")
+    (root / "init").chmod(0o755)
+    names = "".join(f"{path.relative_to(root)}\n" for path in sorted(root.rglob("*")))
+    image.write_bytes(subprocess.check_output([busybox, "cpio", "-o", "-H", "newc"], cwd=root, input=names.encode()))
+    return boot(next(tree.glob("boot/vmlinuz-*")), image, "console=ttyS0 quiet panic=-1")
+
+
+def main() -> int:
+    shoal, linux = on_shoal(), on_linux()
+    for name in WORKLOADS:
+        print(f"{name}: Shoal {shoal[name]:.0f} M instructions, Linux {linux[name]:.0f} M, "
+              f"ratio {shoal[name] / linux[name]:.2f} (target: at most {TARGET_RATIO})")
+    return int(any(shoal[name] > TARGET_RATIO * linux[name] for name in WORKLOADS))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
