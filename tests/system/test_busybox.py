@@ -22,8 +22,8 @@ def run(tmp_path, node, logs):
         archive.add(SOURCE / "shell" / "ash_test", "ash_test")
         archive.add(BUILD / "archives" / "busybox" / ".config", ".config")
         for helper in ("printenv", "recho", "zecho"):
-            subprocess.run([BUILD / "sdk/bin/shoal-cc", "-w", "-s", SOURCE / f"shell/ash_test/{helper}.c", "-o", tmp_path / helper],
-                           check=True)
+            subprocess.run([BUILD / "sdk/bin/shoal-cc", "-w", "-s", SOURCE / f"shell/ash_test/{helper}.c",
+                            "-o", tmp_path / helper], check=True)
             archive.add(tmp_path / helper, f"ash_test/{helper}")
     cluster = node(build=image_with(tmp_path, [tmp_path / "suites.tar"]), mem=256)
     cluster.wait_shell(1, HANG_S)

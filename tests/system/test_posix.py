@@ -8,7 +8,8 @@ HANG_S = 300.0
 
 
 def test_the_guest_checks_also_pass_on_linux(tmp_path):
-    subprocess.run(["gcc", "-w", "-pthread", *(TOP / "tests/guest/test_posix").glob("*.c"), "-o", tmp_path / "oracle"], check=True)
+    subprocess.run(["gcc", "-w", "-pthread", *(TOP / "tests/guest/test_posix").glob("*.c"), "-o", tmp_path / "oracle"],
+                   check=True)
     subprocess.run([tmp_path / "oracle", tmp_path], check=True, timeout=HANG_S)
 
 
@@ -39,5 +40,6 @@ def test_programs_on_other_nodes(joined):
     check_job_control_of_a_remote_program(joined, say)
     assert ", 0 failed" in say("on 2 test_posix")
     say("sqlite3 shared.db 'create table t(n); insert into t values (0)'")
-    say("for n in 1 2 3; do yes 'update t set n = n + 1;' | head -n 5 | on $n sqlite3 -cmd '.timeout 250000' shared.db & done; wait")
+    say("for n in 1 2 3; do yes 'update t set n = n + 1;' | head -n 5 | "
+        "on $n sqlite3 -cmd '.timeout 250000' shared.db & done; wait")
     assert say("sqlite3 shared.db 'select n from t; pragma integrity_check'") == "15\nok\n"

@@ -9,7 +9,13 @@ set -eu -o pipefail
 name=$1
 shift
 third=build/third_party/$name
-hash=$({ echo "$*"; cat "$third/version" "$0" "user/ports/$name"/* user/ports/libc-version; } | sha256sum | cut -c1-12)
+inputs() {
+    echo "$*"
+    readlink build/newlib
+    cat "$third/version" "$0"
+    find "user/ports/$name" user/libc/include -type f ! -path '*/include/shoal/*' -print0 | LC_ALL=C sort -z | xargs -0 cat
+}
+hash=$(inputs "$@" | sha256sum | cut -c1-12)
 out=$third/out-$hash
 
 exec 9>"$out.lock"

@@ -16,10 +16,10 @@ ROOT_FILES += $(BUILD)/root/$(1)
 endef
 $(eval $(call BUNDLE_FILE,etc/supervisor.conf,user/servers/supervisor/supervisor.conf))
 $(foreach name,names console process jobs,$(eval $(call BUNDLE_FILE,svc/$(name),user/servers/$(name)/$(name).svc)))
-$(foreach name,shell agent,$(eval $(call BUNDLE_FILE,svc/$(name),user/bin/sh/$(name).svc)))
+$(foreach name,shell agent,$(eval $(call BUNDLE_FILE,svc/$(name),user/bin/login/$(name).svc)))
 
 # One program under the names of its commands; the bundle holds it once.
-SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname hash \
+SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname \
   job placements allow txn watch sem barrier elect key upgrade backup restore
 define SHOAL_COMMAND
 $(BUILD)/root/bin/$(1): $(BUILD)/root/bin/shoal

@@ -5,7 +5,7 @@ $(eval $(call C_PROGRAM,bin/busybox,$(wildcard user/shell/*.c) user/ports/checke
   $(BUILD)/archives/busybox/command.a $(USER)/libcluster.a))
 $(USER)/programs/bin/busybox: $(BUILD)/archives/busybox.stamp
 
-$(BUILD)/root/bin/busybox.names: user/ports/busybox/applets
+$(BUILD)/root/bin/busybox.names: user/ports/busybox/applets tools/mk/shell.mk
 	@mkdir -p $(@D)
-	@{ echo sh '[' edit; cat $<; } >$@
+	@{ echo sh '[' edit hash; cat $<; } >$@
 ROOT_FILES += $(BUILD)/root/bin/busybox.names

@@ -23,7 +23,8 @@ def boot(kernel: Path, image: Path, arguments: str) -> dict[str, float]:
     """Millions of instructions for each workload."""
     output = subprocess.run(
         ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display", "none",
-         "-serial", "stdio", "-no-reboot", "-icount", "shift=0,sleep=off", "-kernel", kernel, "-initrd", image, "-append", arguments],
+         "-serial", "stdio", "-no-reboot", "-icount", "shift=0,sleep=off",
+         "-kernel", kernel, "-initrd", image, "-append", arguments],
         stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=1800).stdout
     results = {name: 1000 * float(seconds) for name, seconds in re.findall(r"RESULT (\w+) ([\d.]+) 0\b", output)}
     if results.keys() != WORKLOADS.keys() or "terminated by signal" in output:

@@ -45,7 +45,6 @@ static const struct {
     {"reboot", reboot_run, "reboot"},
     {"poweroff", poweroff_run, "poweroff"},
     {"uname", uname_run, "uname [-a|-s|-n|-r|-m]"},
-    {"hash", hash_run, "hash [FILE...]"},
     {"placements", jobs_run, "placements"},
 };
 
