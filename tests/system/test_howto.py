@@ -1,6 +1,6 @@
 """The how-tos say what is true: all of them are followed, in a copy of the tree, and what they show is compared.
 
-In docs/howto/add-*.md a block ```LANG file=PATH is a file to write, ```diff a change to make, and ```console a conversation
+In docs/programming/add-*.md a block ```LANG file=PATH is a file to write, ```diff a change to make, and ```console a conversation
 with a node's shell: commands after "shoal$ ", and exactly what they print.
 """
 import pathlib
@@ -13,7 +13,7 @@ from shoalcluster.client import Cluster
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
-HOWTOS = sorted((ROOT / "docs" / "howto").glob("add-*.md"))
+HOWTOS = sorted((ROOT / "docs" / "programming").glob("add-*.md"))
 BLOCK = re.compile(r"^```(\w+)(?: file=(\S+))?\n(.*?)^```$", re.M | re.S)
 
 
@@ -77,6 +77,16 @@ def conversation(body):
     return list(zip(parts[1::2], parts[2::2]))
 
 
+def test_the_changes_fit_the_sources(tmp_path):
+    assert HOWTOS
+    for howto in HOWTOS:
+        for name in re.findall(r"^\+\+\+ b/(\S+)$", howto.read_text(), re.M):
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text((ROOT / name).read_text())
+        follow(tmp_path, howto)
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("howto", HOWTOS, ids=lambda path: path.stem)
 def test_howto(howto, node):
     talks = [body for language, _, body in blocks(howto) if language == "console"]

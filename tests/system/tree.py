@@ -7,7 +7,7 @@ import subprocess
 from shoalcluster import paths
 
 BUILD_LIMIT_S = 1200  # only detects hangs
-PARTS = {"boot", "gen", "kernel", "newlib", "root", "user"}  # the folders that `make build` works in
+PARTS = {"boot", "gen", "kernel", "lto", "newlib", "ports", "root", "sqlite", "user"}  # the folders that `make build` works in
 
 
 def left_out(folder, names):
@@ -34,7 +34,7 @@ def copy(place):
 def build(place):
     """The folder of what was built."""
     environment = {key: value for key, value in os.environ.items() if key not in ("MAKEFLAGS", "MAKELEVEL", "BUILD")}
-    done = subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "build"], cwd=place, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    done = subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "image"], cwd=place, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, timeout=BUILD_LIMIT_S, env=environment, check=False)
     assert done.returncode == 0, done.stdout[-4000:]
     return str(place / "build")
