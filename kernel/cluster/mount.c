@@ -168,7 +168,7 @@ static void restart_if_wanted(uint64_t now)
         cluster.restart_ns = now + RESTART_AFTER_NS;
     if (now < cluster.restart_ns)
         return;
-    klog("cluster: this machine restarts: %s", wiped ? "its log was given up" : "an upgrade was requested");
+    klog("cluster: this machine restarts: %s", wiped ? "its log was wiped" : "an upgrade was requested");
     cluster_enter();
     arch_power(true, 0);
 }

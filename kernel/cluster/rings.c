@@ -209,7 +209,7 @@ static void receive_datagrams(void)
             return;
         }
         if (err == E_TOO_LONG)
-            count_fault(&cluster.malformed, "gave what is no datagram: refused");
+            count_fault(&cluster.malformed, "sent a malformed datagram: refused");
         else
             node_datagram(cluster.node, time_now_ns(), (struct link_address){d.record.ipv4, d.record.port}, d.bytes,
                           d.record.bytes);

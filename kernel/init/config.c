@@ -29,7 +29,7 @@ void boot_config_init(void)
     err_t err = config_parse(text, bytes, &config, &error);
     if (err == E_INVALID) { /* said everywhere: the setting of the console may be what is wrong */
         kformat(what, sizeof what, "configuration line %u: %s", error.line, error.text);
-        boot_stop(what, "correct that line of shoal.conf (or of what the door appended to it) and boot again");
+        boot_stop(what, "correct that line of shoal.conf (or of the settings appended to it) and boot again");
     }
     if (err)
         boot_stop("the configuration is too long", "shorten shoal.conf to less than 16 KiB");

@@ -152,9 +152,9 @@ def who_waits_for_each_other_is_shown(joined):
         joined.type(node, f"/example/waits hold {first} {second} go; put waited{node} 1\n")
     joined.wait_until(lambda: len(re.findall(r"^[ab] +exclusive +1 +0 ", say(joined, 3, "lock --list"), re.M)) == 2,
                       "both hold one", HANG_S)
-    assert "circle" not in say(joined, 3, "lock --waits")
+    assert "deadlock:" not in say(joined, 3, "lock --waits")
     say(joined, 3, "put go now")
-    text = joined.wait_until(lambda: (lambda t: "circle" in t and t)(say(joined, 3, "lock --waits")), "a circle", HANG_S)
+    text = joined.wait_until(lambda: (lambda t: "deadlock:" in t and t)(say(joined, 3, "lock --waits")), "a circle", HANG_S)
     one, other = re.findall(r"^(\S+) +[ab] +exclusive +\S+ +holds it$", text, re.M)
     assert re.search(rf"^  {one} waits for \w, which {other} has before it\n  {other} waits for \w, which {one} has", text,
                      re.M), text
@@ -170,9 +170,9 @@ def a_circle_through_programs_is_shown(joined):
     for node, first, second in ((1, "outer1", "outer2"), (2, "outer2", "outer1")):
         joined.type(node, f"lock {first} -- /example/waits hold inner{node} {second} start; put nested{node} 1\n")
     joined.wait_until(lambda: "inner1" in (text := say(joined, 3, "lock --list")) and "inner2" in text, "both run", HANG_S)
-    assert "circle" not in say(joined, 3, "lock --waits")
+    assert "deadlock:" not in say(joined, 3, "lock --waits")
     say(joined, 3, "put start now")
-    text = joined.wait_until(lambda: (lambda t: "circle" in t and t)(say(joined, 3, "lock --waits")), "a circle", HANG_S)
+    text = joined.wait_until(lambda: (lambda t: "deadlock:" in t and t)(say(joined, 3, "lock --waits")), "a circle", HANG_S)
     one = re.search(r"^  (\S+) waits for outer\d, which (\S+) has before it, under which (\S+) runs\n"
                     r"  \3 waits for outer\d, which \S+ has before it, under which \1 runs$", text, re.M)
     assert one and one[1] != one[2] != one[3], text

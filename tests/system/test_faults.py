@@ -244,7 +244,7 @@ def damaged_entries(harmed):
     harmed.kill(victim)
     harmed.cluster.disk("damage", victim, area="log", count=8)
     harmed.back(victim)
-    harmed.until("what was lost is there again", lambda: "the lost entries are here again" in harmed.run(victim, "log").text)
+    harmed.until("what was lost is there again", lambda: "the lost entries are restored" in harmed.run(victim, "log").text)
 
 
 def older_image(harmed):

@@ -185,7 +185,7 @@ def test_a_holder_stands_still_while_its_lease_is_unsure(joined):
     start_program(joined, 1, "fence_client guarded door 20", "/tmp/calls", "^ok 3$")
     for pair in ((2, 3), (1, 3), (1, 2)):
         joined.cut(*pair)
-    joined.wait_until(lambda: not joined.has_quorum(1)[0] and re.findall(r"are frozen|processes go on", text(joined, 1, "log"))[-1:] == ["are frozen"],
+    joined.wait_until(lambda: not joined.has_quorum(1)[0] and re.findall(r"are frozen|processes resume", text(joined, 1, "log"))[-1:] == ["are frozen"],
                       "its node stops it", HANG_S)
     before = answered()
     assert text(joined, 1, "sleep 1; echo others go on") == "others go on\n"  # the time of fifty calls

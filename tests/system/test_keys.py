@@ -11,7 +11,7 @@ KEY_HEX = r"[0-9a-f]{64}"
 def generation(harmed, node):
     """(generation, whether a change is under way) as `key` there shows it."""
     text = harmed.run(node, "key").text
-    found = re.match(r"generation (\d+), (no change under way|being changed)", text)
+    found = re.match(r"generation (\d+), (no change in progress|being changed)", text)
     assert found, text
     return int(found[1]), found[2] == "being changed"
 
@@ -34,7 +34,7 @@ def boots_with(harmed, node, key):
 def rotate_under_load(harmed):
     before = agreed(harmed, 1)
     done = harmed.run(2, "key rotate")
-    assert done.status == 0 and done.text.endswith("kept on the log disk, sealed under the one that this machine boots with\n"), done
+    assert done.status == 0 and done.text.endswith("kept on the log disk, encrypted under the key that this machine boots with\n"), done
     until_changed(harmed, ALL, 2)
     harmed.progress(ALL)
     assert [agreed(harmed, node) for node in ALL] == [before] * 3  # nobody was missed for long enough to be replaced

@@ -210,7 +210,7 @@ void cluster_held_run(void)
     bool unsure = any_held() && time_now_ns() >= until;
     if (unsure != cluster.frozen) {
         klog(unsure ? "cluster: the lease may be over: processes that hold locks are frozen"
-                    : "cluster: frozen processes go on");
+                    : "cluster: frozen processes resume");
         set_frozen(unsure);
     } else if (unsure && cluster.held_since) {
         set_frozen(true);

@@ -55,6 +55,6 @@ bool node_compare_take(struct node *n, struct wire_reader *r)
         one_differs |= differs(n, theirs);
     }
     if (wire_done(r) && one_differs)
-        node_fail_as(n, TROUBLE_DIFFERS, "its tables are not those of the leader");
+        node_fail_as(n, TROUBLE_DIFFERS, "its tables differ from the leader's");
     return wire_done(r);
 }

@@ -65,7 +65,7 @@ void node_fail(struct node *n, const char *why)
 void node_fail_as(struct node *n, enum trouble trouble, const char *why)
 {
     if (!n->problem)
-        node_say(n, "cluster: this node takes no part until it is restarted: ", why);
+        node_say(n, "cluster: this node is out of service until it is rebooted: ", why);
     n->problem = why;
     n->trouble = trouble;
     n->hello_changed = true;
@@ -121,8 +121,7 @@ void node_raft_restore(struct node *n, const struct logformat_record *record)
     if (err == E_FULL && node_window_double(n))
         err = raft_restore(n->raft, &e);
     if (err) {
-        node_fail(n, err == E_FULL ? "the log on the disk is longer than this node's memory for it"
-                                   : "the log on the disk has a gap");
+        node_fail(n, err == E_FULL ? "the log on the disk does not fit in memory" : "the log on the disk has a gap");
         return;
     }
     node_seen_restored(n, record);
@@ -136,7 +135,7 @@ void node_raft_start(struct node *n, uint64_t damaged_index)
         return;
     if (damaged_index) {
         node_say(n, "cluster: the log disk lost entries that were acknowledged: ",
-                 "they are fetched, and no vote is given before");
+                 "this node fetches them and does not vote until then");
         raft_repair(n->raft, damaged_index);
     }
     if (raft_start(n->raft) != E_OK) {
@@ -326,11 +325,11 @@ static void note_changes(struct node *n)
     n->hello_changed |= led != n->consensus.was_led;
     n->consensus.was_led = led;
     if (s.fault == RAFT_FAULT_LOG_LOST && !n->problem)
-        node_fail_as(n, TROUBLE_OLDER, "the log disk is an older image of itself, or forgot what it had flushed");
+        node_fail_as(n, TROUBLE_OLDER, "the log disk is an older image, or lost flushed writes");
     if (n->consensus.was_repairing && !s.repairing) {
         n->consensus.was_repairing = false;
         n->hello_changed = true;
-        node_say(n, "cluster: the lost entries are here again: ", "this node may vote");
+        node_say(n, "cluster: the lost entries are restored: ", "this node may vote");
     }
 }
 

@@ -327,7 +327,7 @@ static bool next_is_lost(struct node *n)
 
 static void give_up_lost(struct node *n)
 {
-    node_say(n, "cluster: the change of the key is given up: ",
+    node_say(n, "cluster: the key rotation is cancelled: ",
              "only a node that is gone had the new one; `key rotate` begins another");
     propose(n, TABLES_KEY_CANCEL);
 }
@@ -515,7 +515,7 @@ static void put_source(const struct node *n, struct text *t, const struct node_k
     else if (!k->kept)
         text_put(t, "  entered by hand, in memory only: put it where this machine boots from\n");
     else if (n->durable)
-        text_put(t, "  kept on the log disk, sealed under the one that this machine boots with\n");
+        text_put(t, "  kept on the log disk, encrypted under the key that this machine boots with\n");
     else
         text_put(t, "  in memory only (no disk): put it where this machine boots from\n");
 }
@@ -542,7 +542,7 @@ size_t node_keys_text(struct node *n, char *to, size_t room)
     struct text t = text_begin(to, room);
     text_put(&t, "generation ");
     text_number(&t, k->changes + 1);
-    text_put(&t, k->next_id ? ", being changed to key " : ", no change under way");
+    text_put(&t, k->next_id ? ", being changed to key " : ", no change in progress");
     if (k->next_id)
         text_hex(&t, k->next_id);
     text_put(&t, k->next_id && k->leaked ? ", after a leak: `key enter` on each node\n" : "\n");

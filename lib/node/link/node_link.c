@@ -426,7 +426,7 @@ static void refused(struct node *n, const struct link_event *event)
     } else if (remember_refused(n, event->node_id, event->cluster_id, event->reason) &&
                (!*said_ns || n->now_ns - *said_ns >= TURNED_AWAY_NS)) {
         *said_ns = n->now_ns;
-        node_say(n, "cluster: a node was turned away: ", why[event->reason]);
+        node_say(n, "cluster: a node was rejected: ", why[event->reason]);
     }
 }
 
@@ -466,8 +466,7 @@ static void say_stalls(struct node *n, uint64_t count)
     if (count == n->links.stalls_said.count ||
         (n->links.stalls_said.said_ns && n->now_ns - n->links.stalls_said.said_ns < REFUSED_NS))
         return;
-    node_say(n, "cluster: a link was heard, but its messages stood still: ",
-             "it begins anew (are long frames lost, or is memory short?)");
+    node_say(n, "cluster: a link has stalled: ", "restarting it (are long frames lost, or is memory short?)");
     n->links.stalls_said.count = count;
     n->links.stalls_said.said_ns = n->now_ns;
 }

@@ -342,7 +342,7 @@ static bool take_in(const struct members_view *v, struct members_decision *d)
         if (!safe(v, &c))
             continue;
         struct text t = text_begin(d->why, sizeof(d->why));
-        put_node(&t, "", log, " is taken in");
+        put_node(&t, "", log, " is joining");
         return decided(d, &c);
     }
     return false;
@@ -459,7 +459,7 @@ static bool grow(const struct members_view *v, struct members_decision *d)
     uint32_t found = choose(v, best, wanted);
     if (found < wanted) {
         if (found)
-            put_node(&t, "", best[0], " stays a learner: an even number of voters bears no more failures");
+            put_node(&t, "", best[0], " stays a learner: an even number of voters tolerates no more failures");
         return false;
     }
     const struct members_log *last = best[wanted - 1];
@@ -568,7 +568,7 @@ static bool leave_memory(const struct members_view *v, struct members_decision *
     if (enough && (even || old[1]))
         return give_up(v, d, old);
     if (enough)
-        put_node(&t, "", old[0], " has no disk and keeps its vote: an even number of voters bears fewer failures");
+        put_node(&t, "", old[0], " has no disk and keeps its vote: an even number of voters tolerates fewer failures");
     return false;
 }
 
@@ -587,14 +587,14 @@ void members_decide(const struct members_view *v, struct members_decision *d)
     memset(d, 0, sizeof(*d));
     struct text t = text_begin(d->why, sizeof(d->why));
     if (v->busy || raft_conf_is_joint(v->conf)) {
-        text_put(&t, "a change is under way");
+        text_put(&t, "a change is in progress");
         return;
     }
     if (take_in(v, d))
         return;
     const struct members_log *late = unsettled(v);
     if (late) {
-        put_node(&t, "waiting for ", late, " to learn of the last change");
+        put_node(&t, "waiting for ", late, " to apply the last change");
         return;
     }
     bool (*const rules[])(const struct members_view *v, struct members_decision *d) = {by_wish, replace, leave_memory,
@@ -652,7 +652,7 @@ static err_t check_away(const struct members_view *v, const struct members_log *
         return refuse(t, E_CONFLICT, why);
     if (raft_conf_is_joint(&next)) {
         if (raft_conf_apply(&next, &leave, &after, NULL) != E_OK)
-            return refuse(t, E_CONFLICT, "a change is under way");
+            return refuse(t, E_CONFLICT, "a change is in progress");
         next = after;
     }
     return has_quorum(v, &next, log) ? E_OK : refuse_quorum(v, t, &next, log);
@@ -667,14 +667,14 @@ static err_t check_promotion(const struct members_view *v, const struct members_
     if (!log->durable && v->disks >= MEMBERS_DISKS)
         return refuse(t, E_CONFLICT, "it has no disk, and three nodes with disks exist");
     if (log->small)
-        return refuse(t, E_CONFLICT, "its log disk has no room for the tables");
+        return refuse(t, E_CONFLICT, "its log disk is too small for the tables");
     if (!log->caught_up) {
         text_put(t, "it has not caught up: ");
         text_number(t, log->behind);
         return refuse(t, E_CONFLICT, " entries behind");
     }
     if (members_voters(v, v->conf, RAFT_VOTER, NULL) >= RAFT_VOTERS_MAX)
-        return refuse(t, E_CONFLICT, "there are as many voters as there can be");
+        return refuse(t, E_CONFLICT, "the cluster has the maximum number of voters");
     return E_OK;
 }
 
@@ -685,11 +685,11 @@ err_t members_check(const struct members_view *v, uint32_t number, enum tables_w
     if (!log)
         return refuse(&t, E_NOT_FOUND, "no such node is a member");
     if (v->busy || raft_conf_is_joint(v->conf))
-        return refuse(&t, E_BUSY, "a change is under way");
+        return refuse(&t, E_BUSY, "a change is in progress");
     if (log->wish == TABLES_WISH_REMOVED && wish != TABLES_WISH_NONE && wish != TABLES_WISH_REMOVED)
-        return refuse(&t, E_NOT_FOUND, "it was removed: `nodes add` takes it back");
+        return refuse(&t, E_NOT_FOUND, "it was removed: `nodes add` readmits it");
     if (log->wish == TABLES_WISH_DRAINED && wish == TABLES_WISH_VOTER)
-        return refuse(&t, E_CONFLICT, "it is drained: `nodes add` takes it back");
+        return refuse(&t, E_CONFLICT, "it is drained: `nodes add` readmits it");
     if (wish == TABLES_WISH_VOTER)
         return check_promotion(v, log, &t);
     return wish == TABLES_WISH_NONE ? E_OK : check_away(v, log, wish, &t);

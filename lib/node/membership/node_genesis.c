@@ -113,7 +113,7 @@ static void start(struct node *n)
 {
     bool begins = n->stage == STAGE_PREPARED;
     n->stage = STAGE_STARTED;
-    node_say(n, "cluster: this node's log takes part now", "");
+    node_say(n, "cluster: this node's log is active", "");
     if (begins)
         say_new(n);
     record(n, true);
@@ -334,8 +334,7 @@ static bool join(struct node *n, const struct other *o)
     bool ours = n->stage == STAGE_PREPARED && same_id(o->hello.cluster_id, n->cluster_id);
     if (n->stage == STAGE_PREPARED && !ours && o->hello.led)
         n->problem =
-            "this disk was prepared for a cluster that never began, and there is another one: `raft wipe` gives "
-            "it up";
+            "this disk was prepared for a cluster that never began, and there is another one: `raft wipe` discards it";
     if (!ours &&
         (n->stage == STAGE_PREPARED || !o->hello.led || same_id(o->hello.cluster_id, n->recovery.left_cluster_id)))
         return false;

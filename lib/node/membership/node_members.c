@@ -261,7 +261,7 @@ void node_take_removed(struct node *n, struct wire_reader *r)
     if (!wire_done(r) || !same_id(cluster_id, n->cluster_id))
         return;
     if (!n->members.removed_told_ns)
-        node_say(n, "cluster: this node was removed; `nodes add` on another node takes it back", "");
+        node_say(n, "cluster: this node was removed; `nodes add` on another node readmits it", "");
     n->members.removed_told_ns = n->now_ns;
 }
 
@@ -346,7 +346,7 @@ static void take_ask(struct node *n, const struct members_ask *a)
         char words[MEMBERS_WORDS_BYTES];
         struct text t;
         begin_words(a, &t, words);
-        text_put(&t, "a change is under way: of node ");
+        text_put(&t, "a change is in progress for node ");
         text_number(&t, now->number);
         answer(n, a, E_BUSY, 0, words);
         return;
@@ -406,8 +406,8 @@ static const char *came_true(const struct node *n, const struct members_log *log
 static const char *few_voters(const struct members_view *v)
 {
     uint32_t voters = members_voters(v, v->conf, RAFT_VOTER, NULL);
-    return voters == 1   ? "; one voter is left: if it fails, nothing can be decided"
-           : voters == 2 ? "; two voters are left: if one fails, nothing can be decided"
+    return voters == 1   ? "; one voter is left: if it fails, nothing can be committed"
+           : voters == 2 ? "; two voters are left: if one fails, nothing can be committed"
                          : "";
 }
 
@@ -579,9 +579,9 @@ void node_members_end(struct node *n)
     for (uint32_t i = 0; i < NODE_ASKS_MAX; i++) {
         struct members_request *r = &n->members.requests[i];
         if (r->id && r->sent_ns)
-            end_request(n, r, E_UNKNOWN, "this node takes no part any more; it may yet happen: see `nodes`");
+            end_request(n, r, E_UNKNOWN, "this node is out of service; it may yet happen: see `nodes`");
         else if (r->id)
-            end_request(n, r, E_NOT_DELIVERED, "this node takes no part any more");
+            end_request(n, r, E_NOT_DELIVERED, "this node is out of service");
     }
 }
 
@@ -685,8 +685,8 @@ enum kept node_kept(const struct node *n, const struct raft_conf *conf)
 void node_put_voters(const struct node *n, struct text *t)
 {
     static const char *const kept_words[] = {
-        [KEPT_NOTHING] = "; no voter has a disk: what they hold is gone when they are off together",
-        [KEPT_TOO_FEW] = "; no majority has disks: when they were off together only `raft recover` goes on",
+        [KEPT_NOTHING] = "; no voter has a disk: the tables are lost if all lose power",
+        [KEPT_TOO_FEW] = "; no majority has disks: `raft recover` is needed if all lose power",
         [KEPT_MAJORITY] = ""};
     const char *words;
     if (!n->raft_running || no_raft_conf(n))

@@ -39,7 +39,7 @@ void node_id_leave(struct node *n)
     n->config.voter = 0; /* that place is the other's */
     n->links.twin = n->links.namesake = (struct twin){0};
     node_identity_changed(n);
-    node_say(n, "cluster: the node that this machine was runs on another one now: ", "this one is to be another node");
+    node_say(n, "cluster: this machine's identity moved with its disk: ", "it joins as a new node");
 }
 
 void node_moved_found(struct node *n)
@@ -53,17 +53,16 @@ void node_moved_found(struct node *n)
 static const char *not_listened_for(const struct node *n)
 {
     if (n->links.peer_state == 2 && !n->links.unplugged)
-        return n->moved.alone
-                   ? "this machine has no network address yet, so the one that the log belongs to would not be heard: "
-                     "ask again ten seconds after it has one. If nobody gives it any, set `address` in shoal.conf, "
-                     "or pull the network cable for ten seconds"
-                   : "this machine has no network address yet, so nobody else is heard: ask again ten seconds after "
-                     "it has one. If nobody gives it any, set `address` in shoal.conf";
+        return n->moved.alone ? "this machine has no network address yet, so it cannot detect the log's previous "
+                                "machine: retry ten seconds after it has one. Without DHCP, set `address` in "
+                                "shoal.conf, or pull the network cable for ten seconds"
+                              : "this machine has no network address yet, so it cannot detect other nodes: retry ten "
+                                "seconds after it has one. Without DHCP, set `address` in shoal.conf";
     bool deaf = n->links.unplugged && n->moved.alone;
     uint64_t since_ns = deaf ? n->links.unplugged_ns : node_listens(n) ? n->links.network_ns : n->now_ns;
     return n->now_ns - since_ns >= RECOVER_QUIET_NS
                ? NULL
-               : "it is not known yet who else is there: ask again in ten seconds, when the network is up";
+               : "still looking for other nodes: retry in ten seconds, when the network is up";
 }
 
 /* Why the log stays where it is; NULL: it may come here. Where several were moved at once, others wait likewise. */
@@ -74,13 +73,13 @@ static const char *not_to_be_moved(struct node *n)
     char missing[160];
     struct text key = text_begin(missing, sizeof(missing));
     if (node_put_key_missing(n, &key))
-        return "the others have another cluster key, so nobody knows who is there: `key enter` first";
+        return "the others have another cluster key, so they cannot be identified: run `key enter` first";
     const char *deaf = not_listened_for(n);
     if (deaf)
         return deaf;
     const struct other *o = node_other_by_raft(n, n->moved.node_id[0]);
     return o && o->hello.trouble != TROUBLE_MOVED
-               ? "the machine that this log belongs to is there: this is a copy, or that one is to be switched off"
+               ? "the log's previous machine is running: this is a copy, or that machine must be powered off"
                : NULL;
 }
 
@@ -96,8 +95,8 @@ err_t node_moved(struct node *n, bool acts, struct text *t)
     text_number(t, n->moved.number);
     text_put(t,
              ", which ran on another machine. This machine takes its place, with its number, its tables and its vote.\n"
-             "The other machine must stay off as long as it has such a log: the two could decide two things at once, "
-             "and what was acknowledged would be lost. With a blank disk it joins as another node.\n");
+             "The other machine must stay off as long as it has such a log: the two could commit conflicting entries "
+             "and lose acknowledged writes. With a blank disk it joins as another node.\n");
     if (!acts)
         return E_OK;
     n->moved.taken = true;

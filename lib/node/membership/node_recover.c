@@ -60,7 +60,7 @@ const char *node_refused_note(const struct node *n, const struct refused *r)
                                         [KIN_LATER] = "refused: of a later epoch; `raft wipe` here joins that",
                                         [KIN_BESIDE] = "refused: recovered beside this one; `raft wipe` ends one"};
     if (r->reason == LINK_FALSE_LOG)
-        return "refused: it has not the key of the log it names";
+        return "refused: it lacks the key of the log it names";
     return r->reason == LINK_OLD_KEY ? "refused: its key was dropped; `key enter` there"
                                      : words[node_kin(n, r->cluster_id)];
 }
@@ -204,7 +204,7 @@ static void put_log_end(struct text *t, const struct recover_member *m)
     text_put(t, " of term ");
     text_number(t, m->last_term);
     text_put(t, m->durable ? "" : ", in memory only");
-    text_put(t, m->harmed ? ", and is HARMED: it lost entries that it had" : "");
+    text_put(t, m->harmed ? ", and is DAMAGED: it lost entries" : "");
     text_put(t, m->amiss ? ", and cannot be used now: see `nodes`" : "");
 }
 
@@ -236,7 +236,7 @@ static const char *verdict_words(enum recover_verdict verdict)
     case RECOVER_YES:
         return "";
     case RECOVER_NOT_STARTED:
-        return "this node takes part in no cluster: there is nothing here to recover from";
+        return "this node is in no cluster: there is nothing here to recover from";
     case RECOVER_NOT_HEALTHY:
         return "this node's log cannot be used, or is being written: see `status`";
     case RECOVER_NO_NETWORK:
@@ -253,7 +253,7 @@ static const char *verdict_words(enum recover_verdict verdict)
     case RECOVER_SOON:
         return "heard less than 10 s ago, or starting: it may be back in a moment. Wait, and look again";
     case RECOVER_BETTER:
-        return "another node has a better log, or is to be taken of equal ones: recover there";
+        return "another node has the newest log: run `raft recover` there";
     }
     return "";
 }
@@ -262,9 +262,10 @@ static void put_harm(struct node *n, struct text *t)
 {
     if (!node_repairing(n))
         return;
-    text_put(t, "This log is HARMED: its disk lost entries that it had, acknowledged ones too, up to ");
+    text_put(t, "This log is DAMAGED: its disk lost entries, acknowledged ones too, up to ");
     text_number(t, node_repairing(n));
-    text_put(t, " at least.\nThey are gone for good if you go on; a voter that may yet come back may have them.\n");
+    text_put(t, " at least.\n"
+                "They are lost permanently if you continue; a voter that may yet come back may have them.\n");
 }
 
 static void put_risk(struct node *n, struct text *t)
@@ -275,13 +276,13 @@ static void put_risk(struct node *n, struct text *t)
     text_number(t, s.applied);
     text_put(t, ", the last is ");
     text_number(t, s.last);
-    text_put(t,
-             ".\nWhat may be lost: anything newer that only the lost voters have, acknowledged though it was.\n"
-             "This node cannot see whether they live elsewhere and go on without it: make sure that they do not, and\n"
-             "that they never come back with their disks. What they do then is refused here, and not merged.\n"
-             "All sessions, locks and registered names end. Fences given from now on are above all earlier ones.\n"
-             "Nothing on other disks is touched");
-    text_put(t, n->durable ? "; this disk keeps what it had of the old epoch as long as there is room.\n"
+    text_put(t, ".\n"
+                "What may be lost: anything newer that only the lost voters have, acknowledged though it was.\n"
+                "This node cannot see whether they are still running elsewhere: make sure that they are not, and\n"
+                "that they never come back with their disks. What they do then is refused here, and not merged.\n"
+                "All sessions, locks and registered names end. Fences given from now on are above all earlier ones.\n"
+                "Nothing on other disks is touched");
+    text_put(t, n->durable ? "; this disk keeps what it had of the old epoch while it has space.\n"
                            : ". This log is in memory only, and so is what comes of it.\n");
 }
 
@@ -312,7 +313,7 @@ static err_t say_recover(struct node *n, struct text *t)
         text_put(
             t,
             "Refused: a machine has a log disk that came from another one, or is still reading its disk. If that was\n"
-            "moved there, say `raft moved` there first, else `raft wipe`\n");
+            "moved there, run `raft moved` there first, else `raft wipe`\n");
         return E_CONFLICT;
     }
     if (verdict == RECOVER_YES) {
@@ -461,16 +462,16 @@ static const char *not_to_be_wiped(const struct node *n)
 {
     const struct recover_view *v = &n->recovery.view;
     if (n->log.log_known && n->log.phase != LOG_PHASE_READY)
-        return "the log disk is being read, or its server is away: nobody knows yet what would be given up";
+        return "the log disk is being read, or its server is away: its contents are not known yet";
     bool left =
         !no_id(n->recovery.left_cluster_id); /* the epoch that it was given up for may be gone, and this one there */
     bool none = n->stage == STAGE_BLANK && n->log.log_state != LOG_DAMAGED && n->trouble != TROUBLE_MOVED && !left;
     if (n->recovery.adopting || n->genesis.recording || n->recovery.wipe || !n->log.log_known || none)
-        return "there is no log here that could be given up now";
+        return "there is no log here that can be wiped now";
     if (!v->started || v->newer)
         return NULL;
     if (v->leader)
-        return "this log takes part in the cluster, and a leader is heard";
+        return "this log is active in the cluster, and a leader is heard";
     return v->conf->count && recover_majority(v) ? "a majority of the voters is heard: it will elect a leader by itself"
                                                  : NULL;
 }
@@ -489,7 +490,7 @@ static err_t say_wipe(struct node *n, struct text *t)
         text_put(t, "\n");
         return E_CONFLICT;
     }
-    text_put(t, "This node gives up its log (");
+    text_put(t, "This node discards its log (");
     text_hex(t, own_or_moved(n)[0]);
     text_put(t,
              "), restarts, and joins a cluster with a leader as a new member, without a vote.\n"
@@ -519,7 +520,7 @@ static void forget_log(struct node *n)
 static void wipe(struct node *n)
 {
     n->problem = NULL;
-    node_fail_as(n, TROUBLE_NONE, "it gives up its log by hand, and restarts then");
+    node_fail_as(n, TROUBLE_NONE, "it is wiping its log and will reboot");
     drop_writes(n);
     forget_log(n);
     n->recovery.wipe = WIPE_WRITING;
@@ -532,10 +533,9 @@ static void wipe(struct node *n)
 void node_wiped(struct node *n, bool durable)
 {
     n->recovery.wipe = durable ? WIPE_DURABLE : WIPE_FAILED;
-    n->problem = durable
-                     ? "this machine to restart: its log is given up"
-                     : "a restart by hand: the log disk did not say that the log is given up, so it may be there yet";
-    node_say(n, "cluster: the log is to be given up by hand: ", durable ? "it is" : "the disk did not take it");
+    n->problem = durable ? "this machine to restart: its log is wiped"
+                         : "a manual reboot: the log disk did not confirm the wipe, so the log may still exist";
+    node_say(n, "cluster: wiping the log: ", durable ? "it is" : "the disk write failed");
 }
 
 enum wipe_state node_wipe_state(const struct node *n)

@@ -162,8 +162,8 @@ static const char *membership(const struct raft_member *m)
 
 static void put_note(struct node *n, struct cluster_node *row)
 {
-    static const char *const wishes[TABLES_WISHES] = {"", "votes by hand", "does not vote by hand", "drained",
-                                                      "removed"};
+    static const char *const wishes[TABLES_WISHES] = {"", "promoted by an operator", "demoted by an operator",
+                                                      "drained", "removed"};
     enum trouble trouble = trouble_of(n, row);
     const struct tables_node *known = n->tables ? tables_node(n->tables, row->node) : NULL;
     struct text t = text_begin(row->note, sizeof(row->note));
@@ -189,7 +189,7 @@ static void put_note(struct node *n, struct cluster_node *row)
     }
     if (old_log_votes(n, row)) {
         text_put(&t, t.used ? ", " : "");
-        text_put(&t, "its log was lost: takes part without a vote");
+        text_put(&t, "its log was lost: runs without a vote");
     }
 }
 

@@ -30,9 +30,9 @@ const char *node_trouble_note(enum trouble trouble)
                                                      "its log disk is full",
                                                      "refused: its log disk is an older image",
                                                      "refused: its log disk is another machine's",
-                                                     "its log disk is damaged: takes part without a vote",
-                                                     "its log disk is missing: takes part without a vote",
-                                                     "its log disk fails: takes no part",
-                                                     "its tables are not the leader's: takes no part"};
+                                                     "its log disk is damaged: runs without a vote",
+                                                     "its log disk is missing: runs without a vote",
+                                                     "its log disk fails: out of service",
+                                                     "its tables are not the leader's: out of service"};
     return words[trouble];
 }

@@ -8,7 +8,7 @@
 void node_full_begin(struct node *n)
 {
     if (!n->space.full_said)
-        node_say(n, "cluster: the log disk is full: ", "a snapshot makes room");
+        node_say(n, "cluster: the log disk is full: ", "a snapshot will free space");
     n->space.full_said = n->space.full = true;
     n->hello_changed = true;
     n->space.full_retry_ns = n->now_ns + RETRY_NS;
@@ -42,7 +42,7 @@ void node_full_over(struct node *n)
         return;
     n->space.full_said = false;
     n->hello_changed = true;
-    node_say(n, "cluster: the log disk has room again", "");
+    node_say(n, "cluster: the log disk has free space again", "");
 }
 
 /* The log up to here can go: it is in the snapshot, it is on the disk, and what waits does not begin before it. */

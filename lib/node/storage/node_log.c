@@ -322,7 +322,7 @@ void node_log_attach(struct node *n, enum log_state state)
     else if (state == LOG_VALID)
         open_log(n, LOG_PHASE_REOPENING);
     else
-        node_fail(n, "the log disk was there and now is not");
+        node_fail(n, "the log disk has disappeared");
 }
 
 /* What was not answered is asked again, in its order. A snapshot is written from its beginning: the parts that were

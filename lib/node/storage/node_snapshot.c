@@ -157,7 +157,7 @@ static void capture_slice(struct node *n)
     err_t err =
         tables_capture(n->tables, n->record, n->config.slice_bytes ? n->config.slice_bytes : SLICE_BYTES, &bytes);
     if (err == E_CORRUPT) /* the log before it would be cut, and with it what could repair them */
-        node_fail_as(n, TROUBLE_DIFFERS, "memory did not keep its tables");
+        node_fail_as(n, TROUBLE_DIFFERS, "its tables are corrupt in memory");
     if ((err != E_OK && err != E_AGAIN) || !keep_captured(n, bytes)) {
         node_snapshot_cancel_capture(n);
     } else if (err == E_OK) {

@@ -388,9 +388,9 @@ static void test_tables_are_compared(void)
     CHECK(lab_all_members(7)); /* equal ones go on */
     uint32_t bad = (lab_leader() + 1) % 3;
     damage_memory(bad);
-    for (uint32_t i = 0; i < 10 && !strstr(lab_status(bad).waiting, "not those of the leader"); i++)
+    for (uint32_t i = 0; i < 10 && !strstr(lab_status(bad).waiting, "differ from the leader"); i++)
         lab_run(1000);
-    CHECK(strstr(lab_status(bad).waiting, "not those of the leader"));
+    CHECK(strstr(lab_status(bad).waiting, "differ from the leader"));
     CHECK_EQUAL(lab_put((bad + 1) % 3, "key", "other"), E_OK); /* the others go on */
     lab_stop();
 }
@@ -417,7 +417,7 @@ static void test_tables_are_compared_after_every_entry(void)
     damage_memory(bad);
     tables_hash_again(t, 100);
     lab_run(6000);
-    CHECK(strstr(lab_status(bad).waiting, "not those of the leader"));
+    CHECK(strstr(lab_status(bad).waiting, "differ from the leader"));
     lab_stop();
 }
 
@@ -431,7 +431,7 @@ static void test_bad_memory_is_not_saved(void)
     damage_memory(0);
     lab.machines[0].n->snapshot.snapshot_wanted = true; /* as a full log does */
     lab_run(10);
-    CHECK(strstr(lab_status(0).waiting, "memory did not keep"));
+    CHECK(strstr(lab_status(0).waiting, "corrupt in memory"));
     lab_power_cut(0);
     lab_power_on(0, false);
     CHECK(lab_until_members(1, 20000));

@@ -314,7 +314,7 @@ static void test_a_learner_with_a_small_disk(void)
     CHECK(strstr(lab_status(3).waiting, "the tables do not fit on it"));
     CHECK(note_says(1, 3, "full") && rests(3));
     CHECK_EQUAL(lab_members(1, CLUSTER_MEMBERS_PROMOTE, 4), E_CONFLICT);
-    CHECK(strstr(lab.machines[1].members.words, "its log disk has no room for the tables"));
+    CHECK(strstr(lab.machines[1].members.words, "its log disk is too small for the tables"));
     CHECK_EQUAL(put_big(1, 40), E_OK);
     for (int i = 0; i <= 40; i++) {
         char key[16];
@@ -505,7 +505,7 @@ static void test_a_moved_disk_goes_on(void)
     CHECK(lab_until_members(7, 20000));
     CHECK(strstr(lab_status(3).waiting, "raft moved"));
     CHECK_EQUAL(lab_recover(3, MOVED_DO), E_CONFLICT);
-    CHECK(strstr(lab.text, "not known yet who else"));
+    CHECK(strstr(lab.text, "still looking for other nodes"));
     lab_run(11000);
     CHECK_EQUAL(lab_recover(3, MOVED_DO), E_CONFLICT);
     CHECK(strstr(lab.text, "this is a copy"));

@@ -103,7 +103,7 @@ static void test_what_is_not_blank(void)
         CHECK(lab_until_members(7, 20000));
         struct cluster_node row;
         CHECK(!lab_status(2).voter && !lab_status(2).durable && lab_has(2, "k", "v"));
-        CHECK(node_row(lab.machines[0].n, 3, &row) && strstr(row.note, "takes part without a vote"));
+        CHECK(node_row(lab.machines[0].n, 3, &row) && strstr(row.note, "runs without a vote"));
         CHECK(strstr(row.note, states[s] == LOG_ABSENT ? "missing" : "damaged"));
         lab_stop();
     }
@@ -230,7 +230,7 @@ static void test_a_cold_start_in_memory_says_what_is_gone(void)
     CHECK_EQUAL(clusters(), 1);
     CHECK(lab_status(0).cluster_id[0] != first && !lab_has(0, "k", "v"));
     for (uint32_t i = 0; i < 3; i++)
-        CHECK(says_new(i) && says(i, gone) && strstr(lab_status(i).voters, "gone when they are off together"));
+        CHECK(says_new(i) && says(i, gone) && strstr(lab_status(i).voters, "lost if all lose power"));
     lab_power_on(3, false); /* a later one joins what is there: nothing is new */
     CHECK(lab_until_members(15, 20000));
     CHECK(!says(3, "a new cluster") && !says(3, gone));
@@ -245,7 +245,7 @@ static void test_one_disk_is_no_majority(void)
     CHECK(lab_until_members(7, 20000));
     CHECK_EQUAL(lab_put(0, "k", "v"), E_OK);
     for (uint32_t i = 0; i < 3; i++)
-        CHECK(!says(i, "gone") && strstr(lab_status(i).voters, "only `raft recover` goes on"));
+        CHECK(!says(i, "gone") && strstr(lab_status(i).voters, "`raft recover` is needed"));
     for (uint32_t i = 0; i < 3; i++)
         lab_power_cut(i);
     begin_with_disks(1, true);

@@ -229,7 +229,7 @@ static void give_up(uint32_t machine)
 {
     if (lab_wipe(machine) == E_OK)
         return;
-    CHECK(strstr(lab_status(machine).waiting, "restart by hand"));
+    CHECK(strstr(lab_status(machine).waiting, "manual reboot"));
     CHECK_EQUAL(lab_recover(machine, WIPE_LOOK), E_CONFLICT);
     lab_power_cut(machine);
     lab_power_on(machine, false);

@@ -124,7 +124,7 @@ static void test_another_claims_a_log(void)
                 continue;
             CHECK(lab_status(i).frames_false_log > 0);
             CHECK(node_row(node(i), victim + 1, &row) && row.state == 4 &&
-                  strstr(row.note, "has not the key of the log"));
+                  strstr(row.note, "lacks the key of the log"));
         }
         CHECK_EQUAL(lab_put(one, "without it", "yes"), E_OK);
         CHECK(lab_all_members(others));

@@ -472,7 +472,7 @@ static void test_one_change_at_a_time(void)
     lab.machines[a].members = (struct lab_members){.token = 1000001};
     lab_run(100);
     CHECK_EQUAL(lab_members(b, CLUSTER_MEMBERS_REMOVE, b + 1), E_BUSY);
-    CHECK(strstr(second->members.words, "under way"));
+    CHECK(strstr(second->members.words, "in progress"));
     lab_run(20000);
     CHECK(lab.machines[a].members.done && !lab.machines[a].members.err);
     CHECK(lab_until_voters(ALL & ~(1u << a), ALL & ~(1u << a), 1000));

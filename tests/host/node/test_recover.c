@@ -342,7 +342,7 @@ static void test_the_best_log_is_named(void)
     memset(lab.cut, 0, sizeof(lab.cut));
     lab_run(20000);
     CHECK_EQUAL(lab_recover(4, RECOVER_DO), E_CONFLICT);
-    CHECK(strstr(lab.text, "better log") && strstr(lab.text, "node 4 (log"));
+    CHECK(strstr(lab.text, "newest log") && strstr(lab.text, "node 4 (log"));
     CHECK_EQUAL(lab_recover(3, RECOVER_DO), E_OK);
     CHECK(lab_until_members(8, 20000));
     CHECK(lab_has(3, "kept", "yes"));
@@ -440,7 +440,7 @@ static void test_given_up_it_is_no_machines(void)
     for (uint32_t i = 0; i < 3; i++)
         lab_power_on(i, i == 0);
     CHECK(lab_until_members(7, 30000));
-    CHECK(!strstr(lab.machines[2].log, "sealed under a cluster key"));
+    CHECK(!strstr(lab.machines[2].log, "encrypted under a cluster key"));
     lab_stop();
 }
 
@@ -804,9 +804,9 @@ static void test_beside_a_harmed_log(void)
     lab_run(15000);
     CHECK_EQUAL(lab_leader(), LAB_NODES);
     CHECK_EQUAL(lab_recover(1, RECOVER_DO), E_CONFLICT);
-    CHECK(strstr(lab.text, "better log") && strstr(lab.text, "node 1 (log"));
+    CHECK(strstr(lab.text, "newest log") && strstr(lab.text, "node 1 (log"));
     CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
-    CHECK(strstr(lab.text, "HARMED: it lost entries"));
+    CHECK(strstr(lab.text, "DAMAGED: it lost entries"));
     CHECK(lab_until_members(1, 20000));
     CHECK(lab_has(0, "kept", "yes"));
     lab_stop();
@@ -824,7 +824,7 @@ static void test_from_a_harmed_log(void)
     lab_power_on(0, false);
     lab_run(15000);
     CHECK_EQUAL(lab_recover(0, RECOVER_LOOK), E_OK);
-    CHECK(strstr(lab.text, "This log is HARMED"));
+    CHECK(strstr(lab.text, "This log is DAMAGED"));
     CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
     CHECK(lab_until_members(1, 20000));
     CHECK(lab_has(0, "kept", "yes") && !lab.machines[0].disk.damaged_index);

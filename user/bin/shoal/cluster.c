@@ -19,7 +19,7 @@ handle_t cluster_handle(void)
 {
     handle_t cluster = shoal_cluster();
     if (!cluster)
-        fail("this program was given no way to the cluster");
+        fail("this program has no handle to the cluster service");
     return cluster;
 }
 

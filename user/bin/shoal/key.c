@@ -23,7 +23,7 @@ static int ask(uint32_t act, const uint8_t *secret)
                             text, sizeof text - 1, &length);
     text[length] = 0;
     if (err == E_BUSY)
-        return fail("a change is under way: `key` shows it, `key drop` or `key cancel` ends it");
+        return fail("a change is in progress: `key` shows it, `key drop` or `key cancel` ends it");
     if (err)
         return fail("%s", words_for(err));
     if (refused)
@@ -90,7 +90,7 @@ static int ask_with_key(uint32_t act)
 
 static bool under_way(void)
 {
-    return strstr(text, "no change under way") == NULL;
+    return strstr(text, "no change in progress") == NULL;
 }
 
 static unsigned long generation(void)

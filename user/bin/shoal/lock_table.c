@@ -37,13 +37,13 @@ static void show_waiting(const struct shoal_waits *w, uint32_t at)
         printf("%-12s %s\n", holder_text(w->rows[before].process_id),
                w->rows[before].fence ? "holds it" : "waits before it");
     else
-        printf("%-12s %s\n", "-", row->mode == CLUSTER_BARRIER ? "others have to come" : "nobody yet holds it");
+        printf("%-12s %s\n", "-", row->mode == CLUSTER_BARRIER ? "more must arrive" : "nobody yet holds it");
 }
 
 /* 1.3 waits for b, which 2.4 has before it; 2.4 waits for a, which ... Or 2.4 runs 2.5 under b, and that waits. */
 static void show_circle(const struct shoal_waits *w, const uint32_t *rows, uint32_t count)
 {
-    printf("a circle: nobody in it gets on unless one of them is ended (`kill`):\n");
+    printf("deadlock: none of these can continue until one is killed:\n");
     for (uint32_t i = 0; i < count; i++) {
         const struct cluster_lock_request *row = &w->rows[rows[i]], *next = &w->rows[rows[(i + 1) % count]];
         uint64_t before = w->rows[shoal_waits_for(w, rows[i])].process_id;
@@ -72,7 +72,7 @@ int list_waits(handle_t cluster)
 {
     struct shoal_waits *waits = malloc(sizeof *waits);
     if (!waits)
-        return fail("there is no memory left");
+        return fail("out of memory");
     err_t err = shoal_waits_read(waits, cluster, shoal_in_ms(30000));
     if (!err)
         show_waits(waits);

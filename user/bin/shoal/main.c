@@ -103,6 +103,6 @@ int main(int argc, char **argv)
             return status;
         return errno == EPIPE ? 1 : fail("cannot write the output: %s", strerror(errno));
     }
-    fprintf(stderr, "shoal: '%s' is none of its commands; `help` lists them\n", name);
+    fprintf(stderr, "shoal: '%s' is not one of its commands; `help` lists them\n", name);
     return 2;
 }

@@ -30,9 +30,9 @@ bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
     if (read_number(text, out) && *out >= min && *out <= max)
         return true;
     if (max == UINT64_MAX)
-        snprintf(number_fault, sizeof number_fault, "'%.20s' is no number; ", text);
+        snprintf(number_fault, sizeof number_fault, "'%.20s' is not a number; ", text);
     else
-        snprintf(number_fault, sizeof number_fault, "'%.20s' is no number from %llu to %llu; ", text,
+        snprintf(number_fault, sizeof number_fault, "'%.20s' is not a number from %llu to %llu; ", text,
                  (unsigned long long)min, (unsigned long long)max);
     return false;
 }

@@ -184,7 +184,7 @@ int kill_run(int argc, char **argv)
         return usage();
     for (int i = first; i < argc; i++) {
         if (!parse_process_id(argv[i], &id))
-            return fail("'%s' is no process; it is written like 2.17", argv[i]), 2;
+            return fail("'%s' is not a process id such as 2.17", argv[i]), 2;
         result |= kill_one(id, (uint32_t)signal);
     }
     return result;
