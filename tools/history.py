@@ -3,7 +3,7 @@
 
     history.py RECORD [--keep HISTORY]
 
-RECORD is what tools/shoalnemesis/record.py wrote. The history, in the form of docs/012-interfaces-for-tools.md, goes beside it
+RECORD is what tools/shoalnemesis/record.py wrote. The history, in the form of docs/internals/tool-interfaces.md, goes beside it
 (or to HISTORY) and to build/host/linear. Ends with 0: sound; 1: it is not; 3: the search was given up.
 
 Time. Each machine has a clock of its own, which may stand still (the machine is stopped) and need not run at the host's

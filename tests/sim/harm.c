@@ -1,5 +1,5 @@
 /* What goes bad on a disk at rest: superblocks, groups of the log, the snapshot. Whether that may happen at all is the
- * atlas's to say; here only what the store must notice goes bad (docs/004-log.md). */
+ * atlas's to say; here only what the store must notice goes bad (docs/internals/log.md). */
 #include "sim.h"
 
 static uint8_t *group_at(struct platter *d, const struct store_group *group)

@@ -13,7 +13,7 @@ static FILE *written; /* NULL: nobody wants it */
 
 #define STEPS_MAX 5000000u
 
-/* ---- as text: docs/012-interfaces-for-tools.md ---- */
+/* ---- as text: docs/internals/tool-interfaces.md ---- */
 
 static const char *const call_names[] = {
     [LINEAR_READ] = "read",     [LINEAR_WRITE] = "write",     [LINEAR_CAS] = "cas",         [LINEAR_DELETE] = "delete",

@@ -1,5 +1,5 @@
 /* What happened, one line of JSON an event, in one order over all nodes: the fields and names that trace validation
- * against etcd's TLA+ specification reads. docs/012-interfaces-for-tools.md says what is as there, and what is not. */
+ * against etcd's TLA+ specification reads. docs/internals/tool-interfaces.md says what is as there, and what is not. */
 #include <unistd.h>
 
 #include "sim.h"

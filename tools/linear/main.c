@@ -1,4 +1,4 @@
-/* linear HISTORY.ndjson: is what clients saw linearizable? The format is that of docs/012-interfaces-for-tools.md: one
+/* linear HISTORY.ndjson: is what clients saw linearizable? The format is that of docs/internals/tool-interfaces.md: one
  * event a line, in real order, object by object ("k"). Ends with 0: it is; 1: it is not; 2: that is no history; 3: the
  * search was given up. */
 #include <stdio.h>

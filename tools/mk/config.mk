@@ -18,7 +18,7 @@ CLANG_INCLUDE = $(eval CLANG_INCLUDE := $$(shell $(CLANG) -print-resource-dir)/i
 WARN := -Wall -Wextra -Werror -Wno-unused-parameter -Wmissing-prototypes -Wstrict-prototypes -Wvla -Wundef
 
 # The kernel, and each server and driver with its libraries, are optimised as a whole when they are linked: an emulator pays for
-# each call from file to file anew after a switch of address spaces (docs/009). What did not change comes from the cache.
+# each call from file to file anew after a switch of address spaces (docs/reference/performance.md). What did not change comes from the cache.
 WHOLE := -flto=thin
 WHOLE_LDFLAGS := --thinlto-cache-dir=$(BUILD)/lto --thinlto-cache-policy=cache_size_bytes=1g
 

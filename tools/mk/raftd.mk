@@ -1,4 +1,4 @@
-# raftd-host: lib/raft behind a line protocol, for tools (docs/012-interfaces-for-tools.md). The core's objects are the
+# raftd-host: lib/raft behind a line protocol, for tools (docs/internals/tool-interfaces.md). The core's objects are the
 # simulator's; what is around them is built with the sanitizers in tests/host.
 RAFTD := $(BUILD)/host/raftd-host
 RAFTD_SOURCES := $(wildcard tools/raft/*.c) $(wildcard lib/raft/src/*.c)

@@ -1,5 +1,5 @@
-/* raftd-host: one node of lib/raft behind lines on stdin and stdout; docs/012-interfaces-for-tools.md is the reference.
- * Each line is a verb and, if need be, a JSON object; each is answered by one line, {"ok":true,...} or
+/* raftd-host: one node of lib/raft behind lines on stdin and stdout; docs/internals/tool-interfaces.md is the
+ * reference. Each line is a verb and, if need be, a JSON object; each is answered by one line, {"ok":true,...} or
  * {"ok":false,"error":"..."}. Time passes only by `tick`. */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-"""The host's half of the agent protocol on COM2 (docs/001-architecture.md, "Text channels for tools")."""
+"""The host's half of the agent protocol on COM2 (docs/internals/architecture.md, "The agent protocol")."""
 import re
 
 HEADER = re.compile(rb"\x02 (\d{1,10}) (?:(out|exit) (-?\d{1,10})|(ready))\r?\n")

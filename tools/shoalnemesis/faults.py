@@ -211,7 +211,7 @@ STOPS = {"pause", "slow_clock"}
 WAITS_FOR_DISK = STOPS | {"stalled_disk"}
 NEED_SHELL = {"transfer", "member_change", "service_ends"}
 VOTES_MISSING = LOSE_DISK | {"member_change"}
-# An older image is known by the logs of those that saw the newer one (docs/004-log.md): nothing else may keep them from it.
+# An older image is known by the logs of those that saw the newer one (docs/internals/log.md): nothing else may keep them from it.
 # Nothing is left to harm while all are off.
 ALONE = {"older_image", "older_image_and_all_off", "power_cut_of_all"}
 GROUPS = (POWER, LINKS, DISKS, STOPS, NEED_SHELL)

@@ -3,7 +3,8 @@
  * the disk has acknowledged a flush. The kernel makes record checksums and keeps entries until `done`; after a restart
  * of logstore the kernel attaches again and resends from the first entry not known durable.
  *
- * On disk (format in docs/004-log.md): two superblock copies, then a circular record area, then two snapshot areas.
+ * On disk (format in docs/internals/log.md): two superblock copies, then a circular record area, then two snapshot
+ * areas.
  */
 #pragma once
 

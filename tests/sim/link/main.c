@@ -1,8 +1,8 @@
 /* Sealed sessions simulated: the same lib/link and lib/seal as Shoal runs, on machines whose clocks differ, that stand
  * still, restart and lack memory, over a wire that belongs to an enemy, while the cluster's key is changed again and
- * again. A seed is a minute of that, and then a while in which the enemy only adds frames. docs/008-links.md lists the
- * promises. The first seed that breaks one ends the run; its words and exit statuses are those of the simulator of
- * consensus (1: too little happened). */
+ * again. A seed is a minute of that, and then a while in which the enemy only adds frames. docs/internals/links.md
+ * lists the promises. The first seed that breaks one ends the run; its words and exit statuses are those of the
+ * simulator of consensus (1: too little happened). */
 #include <signal.h>
 #include <stdarg.h>
 #include <time.h>

@@ -1,6 +1,6 @@
 /* load NAME SEED: clients that work on the cluster without pause, and tell on standard output what they did and saw, an
- * event a line, in the form of docs/012-interfaces-for-tools.md with this machine's clock in "at". What they do is told
- * by lines on standard input:
+ * event a line, in the form of docs/internals/tool-interfaces.md with this machine's clock in "at". What they do is
+ * told by lines on standard input:
  *
  *   mark NUMBER GENERATION   "mark" is answered with a line and the moment it was taken; from now on they work on the
  * keys of that generation. Before the first one they wait. stop                     each finishes what it has begun

@@ -1,4 +1,4 @@
-/* The agent: commands for tools over a terminal line, one at a time (docs/001-architecture.md, "Text channels for
+/* The agent: commands for tools over a terminal line, one at a time (docs/internals/architecture.md, "Text channels for
  * tools"). The first thread reads the line; each command runs in a shell of its own whose output a second thread
  * carries back. */
 #include "agent.h"

@@ -1,4 +1,4 @@
-/* The log's format on disk; docs/004-log.md explains it. Little-endian. */
+/* The log's format on disk; docs/internals/log.md explains it. Little-endian. */
 #pragma once
 
 #include <abi/logstore.h>

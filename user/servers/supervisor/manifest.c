@@ -363,7 +363,7 @@ static const char *take_line(const struct line *line, struct manifest *m, uint32
         return line->count == 2 && word_is(&line->words[1], "jobs-budget") ? NULL : "handle jobs-budget";
     }
     *word = 0;
-    return "a keyword of a manifest (docs/001-architecture.md)";
+    return "a keyword of a manifest (docs/internals/architecture.md)";
 }
 
 static void set_defaults(const char *name, struct manifest *m)

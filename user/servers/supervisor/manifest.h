@@ -1,5 +1,5 @@
 /* A service's manifest (svc/NAME in the bundle) and etc/supervisor.conf, as text and as structs. The grammar is in
- * docs/001-architecture.md. Strict: an unknown or malformed line is an error that names the line. Pure: no system
+ * docs/internals/architecture.md. Strict: an unknown or malformed line is an error that names the line. Pure: no system
  * calls. */
 #pragma once
 
