@@ -136,7 +136,7 @@ def parse_conf(texts):
 def settings_of(options):
     settings = {"nodes": options.n, "boot": options.boot, "mem": options.mem, "smp": options.smp, "accel": options.accel,
                 "conf": parse_conf(options.conf), "capture": options.capture, "logs": options.logs, "direct": options.direct,
-                "nic": options.nic, "disk_model": options.disk,
+                "nic": options.nic, "disk_model": options.disk, "disk_size": options.disk_size, "keep": options.keep,
                 "diskless": [int(n) for n in options.diskless.split(",") if n]}
     if options.seed is not None:
         settings["seed"] = options.seed
@@ -399,6 +399,14 @@ def simple(method, *names):
     return run
 
 
+def parse_disk_size(text: str) -> int:
+    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?([MGT])(?:I?B)?", text.upper())
+    mebibytes = int(float(match[1]) * 1024 ** "MGT".index(match[2])) if match else 0
+    if not 64 <= mebibytes <= 8 << 20:
+        raise argparse.ArgumentTypeError(f"'{text}': expected a size from 64M to 8T, with the unit M, G or T")
+    return mebibytes << 20
+
+
 def add_up_options(parser):
     parser.add_argument("-n", type=int, default=3, help="how many nodes (3)")
     parser.add_argument("--boot", default="uefi", choices=("uefi", "pxe", "pvh"), help="the door (uefi)")
@@ -410,6 +418,10 @@ def add_up_options(parser):
                         help="one more line of shoal.conf, for all nodes or one")
     parser.add_argument("--nic", choices=models.NICS, default="virtio", help="NIC model (igb needs QEMU 8 or later)")
     parser.add_argument("--disk", choices=models.DISKS, default="virtio", help="disk model; -4k has 4096-byte sectors")
+    parser.add_argument("--disk-size", type=parse_disk_size, metavar="SIZE",
+                        help="of each new disk, such as 512M or 20G (1G); kept disks keep their size")
+    parser.add_argument("--keep", action="store_true",
+                        help="keep the disks, and so /data, in the cluster's folder (--dir) until you delete it")
     parser.add_argument("--diskless", default="", metavar="N,N", help="nodes without a log disk")
     parser.add_argument("--direct", action="store_true",
                         help="QEMU's own disks and network: faster, and nothing can be harmed but power")

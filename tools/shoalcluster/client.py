@@ -17,7 +17,7 @@ from .remote import RemoteAccess
 
 DEFAULTS = {"nodes": 3, "boot": "pvh", "mem": 128, "smp": "1", "cpu": "max", "accel": "auto", "diskless": [], "conf": [],
             "capture": None, "logs": None, "node_settings": {}, "tftp": None, "direct": False,
-            "nic": "virtio", "disk_model": "virtio", "disk_size": None, "partition": True}
+            "nic": "virtio", "disk_model": "virtio", "disk_size": None, "partition": True, "keep": False}
 KEY_BYTES = 32
 COMMAND_LIMIT_S = 60.0
 
@@ -142,7 +142,9 @@ class Cluster(RemoteAccess):
             settings["capture"] = os.path.abspath(settings["capture"])
         if os.path.exists(old):
             with open(old) as stream:
-                settings["uuid"] = json.load(stream)["uuid"]
+                earlier = json.load(stream)
+            settings["uuid"] = earlier["uuid"]
+            settings["keep"] = settings["keep"] or earlier.get("keep", False)
         settings.setdefault("uuid", str(uuid.uuid4()))
         with open(old, "w") as stream:
             json.dump(settings, stream, indent=1)
@@ -198,6 +200,9 @@ class Cluster(RemoteAccess):
     def remove_leftovers(folder):
         """A folder whose keeper was killed: nothing runs any more, only files are left."""
         if os.path.exists(os.path.join(folder, "settings.json")):
+            with open(os.path.join(folder, "settings.json")) as stream:
+                if '"keep": true' in stream.read():  # a killed runner may have left the file incomplete
+                    raise ClusterError(f"the cluster is down, and --keep keeps its disks; to remove them, delete {folder}")
             shutil.rmtree(folder)
             return True
         return False

@@ -4,6 +4,7 @@ import errno
 import os
 import random
 import time
+from collections.abc import Iterator
 
 SECTOR = 512
 FATES = ("kept", "dropped", "torn")
@@ -21,6 +22,18 @@ def runs(sectors):
         parts.append(data)
     if parts:
         yield first, b"".join(parts)
+
+
+def data_offsets(file: int, size: int, step: int) -> Iterator[int]:
+    """Like range(0, size, step), without the steps that lie wholly in a hole."""
+    offset = 0
+    try:
+        while (offset := os.lseek(file, offset, os.SEEK_DATA) // step * step) < size:
+            yield offset
+            offset += step
+    except OSError as error:
+        if error.errno != errno.ENXIO:
+            raise
 
 
 class Disk:
@@ -154,7 +167,7 @@ class Disk:
         try:
             os.ftruncate(target, 0)
             os.ftruncate(target, self.size)
-            for offset in range(0, self.size, 1 << 20):
+            for offset in data_offsets(source, self.size, 1 << 20):
                 data = os.pread(source, 1 << 20, offset)
                 if data.count(0) != len(data):
                     os.pwrite(target, data, offset)

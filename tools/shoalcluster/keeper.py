@@ -70,7 +70,7 @@ class Keeper:
         self.disks = direct.Disks() if self.direct else Helper("disks", "nbd", folder, "disks")
         self.host_link = hostlink.HostLink(folder, self.plug_host)
         self.ending = asyncio.Event()
-        self.keep = False
+        self.keep = self.settings.get("keep", False)
         self.genesis_given, self.formatted = set(), set()
 
     # ---- start ----
@@ -392,7 +392,7 @@ class Keeper:
             self.watchers.discard(queue)
 
     async def op_down(self, _reader, _writer, keep=False):
-        self.keep = keep
+        self.keep = self.keep or keep
         await self.stop_all()
         asyncio.get_running_loop().call_soon(self.ending.set)
         return {}
