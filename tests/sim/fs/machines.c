@@ -158,6 +158,7 @@ void power_off(uint32_t node)
     host_log(n->fs, "power off");
     end_tasks_of(n->fs);
     n->fs = NULL;
+    n->lease_expired = false;
     n->lease = 0;
     settle_disk(&n->disk, kept_percents[below(4)]);
     if (n->disk.in_memory)
@@ -166,8 +167,10 @@ void power_off(uint32_t node)
 
 static void expire_lease(struct node *n)
 {
-    if (n->isolated && host_now() - n->isolated_at > LEASE_LENGTH)
+    if (n->isolated && host_now() - n->isolated_at > LEASE_LENGTH && n->lease) {
         n->lease = 0;
+        n->lease_expired = true;
+    }
 }
 
 void isolate(uint32_t node, bool isolated)
@@ -226,6 +229,9 @@ err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
 err_t host_lease_hold(struct fs *fs)
 {
     TRY(reach_raft(fs));
+    if (world.nodes[fs->node].lease_expired)
+        fs->lease_lost_at = host_now();
+    world.nodes[fs->node].lease_expired = false;
     world.nodes[fs->node].lease = fs->incarnation;
     return E_OK;
 }

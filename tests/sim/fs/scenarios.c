@@ -124,6 +124,14 @@ void scenario_fencing(void)
     EXPECT_ERROR(opener_sync(&a), E_STALE_FENCE);
     expect_file(on(3), "file", fresh);
 
+    OK(opener_write(&a, 0, stale, NO_FENCE)); /* a task's last write, before the task restarts on another node */
+    isolate(1, true);
+    pause_for(5 * SECOND);
+    OK(write_file(on(2), "file", 0, fresh));
+    isolate(1, false);
+    EXPECT_ERROR(opener_sync(&a), E_IO);
+    expect_file(on(3), "file", fresh);
+
     struct slice both = pattern(3, 20000); /* two nodes write halves of one chunk */
     OK(opener_write(&a, 0, (struct slice){both.at, 10000}, NO_FENCE));
     OK(opener_write(&b, 10000, slice_from(both, 10000), NO_FENCE));

@@ -27,7 +27,7 @@ struct disk {
 struct node {
     struct fs *fs; /* NULL while it is off */
     struct disk disk;
-    bool isolated, drained;
+    bool isolated, drained, lease_expired;
     uint64_t lease, isolated_at;
     const char *domain;
 };

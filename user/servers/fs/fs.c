@@ -5,6 +5,7 @@
 #define ID_RANGE_BITS    32
 #define IDS_RESERVED     (1u << 24)
 #define RANGES_PER_EPOCH 1024ull
+#define PROMPT_CHANGE    (2 * SECOND) /* shorter than any lease, so such a change needs no check */
 
 struct PACKED id_ranges {
     struct record_header header;
@@ -46,6 +47,7 @@ static err_t claim_id_range(struct fs *fs)
     if (!err) {
         fs->ids.next = ranges.last << ID_RANGE_BITS;
         fs->ids.end = (ranges.last + 1) << ID_RANGE_BITS;
+        host_lease_hold(fs); /* a server that writes must be able to tell when its lease ends */
     }
     return err;
 }
@@ -66,6 +68,14 @@ uint64_t fs_take_ids(struct fs *fs, uint32_t count)
     ASSERT(fs->ids.end - fs->ids.next >= count);
     fs->ids.next += count;
     return fs->ids.next - count;
+}
+
+err_t fs_check_lease(struct fs *fs, uint64_t began)
+{
+    if (host_now() - began < PROMPT_CHANGE)
+        return E_OK;
+    err_t err = host_lease_hold(fs);
+    return (err && err != E_FULL) || fs->lease_lost_at > began ? E_IO : E_OK;
 }
 
 void mutex_lock(struct mutex *mutex)

@@ -22,6 +22,7 @@ struct fs {
     uint32_t node;
     uint64_t incarnation; /* random; names this run of the server */
     uint64_t last_token;
+    uint64_t lease_lost_at; /* set by host_lease_hold: the last lease had ended by this time */
     char domain[32];
     struct ring *ring; /* NULL before first use; replaced whenever a task blocks */
     struct mutex creating;
@@ -92,6 +93,9 @@ uint64_t fs_token(struct fs *fs);
 /* Ids name registers and chunks and are never reused. An operation reserves before it takes any. */
 err_t fs_reserve_ids(struct fs *fs);
 uint64_t fs_take_ids(struct fs *fs, uint32_t count);
+
+/* Fails if the node's lease ended after a change began. Its locks and tasks may then have passed to another node. */
+err_t fs_check_lease(struct fs *fs, uint64_t began);
 
 void mutex_lock(struct mutex *mutex);
 void mutex_unlock(struct mutex *mutex);

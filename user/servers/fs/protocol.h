@@ -18,7 +18,7 @@ enum rpc_op {
     /* Served by any server. */
     RPC_RING = 1,    /* an encoded ring -> nothing */
     RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node */
-    RPC_SWEEP = 3,   /* `object` is an enum fs_activity */
+    RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up */
     RPC_REPORT = 4,  /* the caller's ring -> struct report, the ring on its disk */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring. */
     RPC_READ = 16,           /* a known ballot -> struct paxos_acceptor, the value unless it has that ballot */

@@ -9,6 +9,7 @@
 #define FENCES_MAX         8u
 
 struct commit {
+    uint64_t began, base_version;
     bool resizes;
     uint64_t bytes; /* the new size */
     struct fence fence;
@@ -16,10 +17,13 @@ struct commit {
 };
 
 /* The checks hold at the moment of the swap, because it compares the whole inode. */
-static err_t check_fences(const struct file *file, struct fence fence, struct array *fences)
+static err_t check_fences(const struct file *file, const struct commit *commit, struct array *fences)
 {
+    struct fence fence = commit->fence;
     if (locks_lost(file))
         return E_STALE_FENCE;
+    if (file->inode.value->history.version != commit->base_version)
+        TRY(fs_check_lease(file->fs, commit->began));
     if (file->uploaded && file->upload_generation != file->inode.fields.generation)
         return E_IO;
     if (fence.token)
@@ -81,7 +85,7 @@ static err_t try_commit(struct file *file, void *context)
     next.fields.bytes = commit->resizes ? commit->bytes : file_size(file, &next);
     inode_mark_modified(&next);
     err_t outcome = E_CONFLICT;
-    err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit->fence, &fences);
+    err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit, &fences);
     next.fences = array_slice(&fences);
     if (!err)
         err = build_manifest(file, &change, &scratch);
@@ -120,7 +124,7 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
 
 err_t file_commit(struct file *file)
 {
-    struct commit commit = {.fence = file->fence};
+    struct commit commit = {file->commit_at - COMMIT_DELAY, file->base_version, .fence = file->fence};
     if (!file->commit_at)
         return E_OK;
     reaper_throttle(file->fs);
@@ -132,7 +136,8 @@ err_t file_commit(struct file *file)
 
 err_t file_resize(struct file *file, uint64_t bytes, struct fence fence)
 {
-    struct commit commit = {.resizes = true, .bytes = bytes, .fence = fence};
+    struct commit commit = {host_now(), file->inode.value->history.version, .resizes = true, .bytes = bytes,
+                            .fence = fence};
     TRY(fs_reserve_ids(file->fs));
     TRY(file_commit(file));
     return end_writes(file, file_retry(file, try_commit, &commit), true);
@@ -149,6 +154,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     file->fence = fence;
     if (!file->commit_at) {
         file->commit_at = host_now() + COMMIT_DELAY;
+        file->base_version = file->inode.value->history.version;
         host_wake(&file->fs->files.dirtied);
     }
     err_t err = E_OK;

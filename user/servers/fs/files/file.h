@@ -26,6 +26,7 @@ struct file {
     uint64_t refreshed_at;
 
     uint64_t commit_at;    /* 0: nothing to commit */
+    uint64_t base_version; /* of the inode at the first uncommitted write */
     struct array blocks;   /* ordered by index */
     uint64_t end;          /* of the data in `blocks` */
     struct array appended; /* goes wherever the file ends at commit time; excludes `blocks` */

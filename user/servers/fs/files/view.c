@@ -117,6 +117,7 @@ err_t view_commit(struct view *view)
     struct array writes = {0};
     TRY(fs_reserve_ids(view->fs));
     TRY(view_validate(view));
+    TRY(fs_check_lease(view->fs, view->began));
     for (struct view_item *item = view->items; item; item = item->next) {
         if (item->changed) {
             struct record_write write = {item->inode.value, inode_encode(&item->inode)};
@@ -165,9 +166,10 @@ static void view_end(struct view *view)
 err_t view_run(struct fs *fs, err_t (*operation)(struct view *, void *), void *context)
 {
     TRY(volume_open(fs));
+    uint64_t began = host_now();
     struct retry retry = retry_for(CONTENTION_PATIENCE);
     for (uint32_t dangling = 0; dangling < DANGLING_ATTEMPTS;) {
-        struct view view = {.fs = fs, .uncached = retry.attempts > 0};
+        struct view view = {.fs = fs, .began = began, .uncached = retry.attempts > 0};
         err_t err = confirm(&view, operation(&view, context));
         view_end(&view);
         if (err != E_CONFLICT && err != E_GONE)

@@ -6,6 +6,7 @@
 
 struct view {
     struct fs *fs;
+    uint64_t began;
     bool uncached, committed;
     struct view_item *items;
     struct array buffers;

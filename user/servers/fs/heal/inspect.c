@@ -90,6 +90,10 @@ err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *stor
     err = survey_take(fs, &survey, NULL);
     list_stores(fs->ring, &survey, store_rows);
     *status = summarize(fs->ring, store_rows);
+    EACH (const struct surveyed, row, survey) { /* a node without a store may know of a repair that is due */
+        if (status->health == FS_HEALTHY && row->report.row.activity == FS_REPAIR)
+            status->health = FS_REPAIRING;
+    }
     array_free(&survey);
     return err;
 }

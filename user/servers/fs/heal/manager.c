@@ -14,6 +14,7 @@ struct absence {
 struct manager {
     struct fs *fs;
     uint64_t nodes_digest, review_at;
+    uint32_t lowest_node; /* of those that are up */
     struct absence absences[FS_STORES_MAX];
 };
 
@@ -143,13 +144,38 @@ static bool nodes_changed(struct manager *m)
     struct array nodes = {0};
     uint64_t previous = m->nodes_digest;
     m->nodes_digest = 0;
+    m->lowest_node = m->fs->node;
     host_nodes(m->fs, &nodes);
     EACH (const struct node_state, node, nodes) {
+        if (node->up && node->node < m->lowest_node)
+            m->lowest_node = node->node;
         uint64_t state[] = {node->node, node->up, node->drained, node->removed, node->boot};
         m->nodes_digest = checksum(SLICE_OF(state), m->nodes_digest);
     }
     array_free(&nodes);
     return m->nodes_digest != previous;
+}
+
+/* Leaves the review to the lowest-numbered node, so that not every node surveys every other. */
+static bool delegate(struct manager *m)
+{
+    struct fs *fs = m->fs;
+    struct call call;
+    struct event answered = {0};
+    if (m->lowest_node == fs->node)
+        return false;
+    bool missed = fs->rpc.missed_write;
+    struct buffer *ring = ring_encode(fs->ring);
+    fs->manager.review = fs->rpc.missed_write = false;
+    rpc_start(fs, &call, &answered, m->lowest_node, (struct rpc_header){.op = missed ? RPC_SWEEP : RPC_RING}, ring);
+    bool taken = rpc_wait(&call, host_now() + RPC_PATIENCE) == E_OK;
+    rpc_end(fs, &call);
+    buffer_drop(ring);
+    fs->rpc.missed_write |= missed && !taken;
+    m->review_at = host_now() + REVIEW_INTERVAL;
+    if (taken) /* this node stops observing, so what it saw of absent stores no longer counts */
+        memset(m->absences, 0, sizeof m->absences);
+    return taken;
 }
 
 static bool holds_locks(const struct fs *fs)
@@ -170,11 +196,12 @@ void manager_task(struct fs *fs)
     struct manager m = {.fs = fs};
     for (;;) {
         pause_for(TICK);
-        if (nodes_changed(&m)) /* a node that died or returned may have left writes short of a replica */
+        bool changed = nodes_changed(&m);
+        if (changed) /* a node that died or returned may have left writes short of a replica */
             fs->manager.review = fs->rpc.missed_write = true;
-        if (fs->manager.review || fs->rpc.missed_write || host_now() >= m.review_at)
+        if ((fs->manager.review || fs->rpc.missed_write || host_now() >= m.review_at) && !delegate(&m))
             review(&m);
-        if (holds_locks(fs))
+        if (holds_locks(fs) || (changed && fs->ids.end))
             host_lease_hold(fs);
     }
 }

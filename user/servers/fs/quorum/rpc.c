@@ -157,7 +157,7 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
         reply = open_inodes(fs, buffer_slice(request->body));
     } else if (request->header.op == RPC_SWEEP) {
         sweep_request(fs, (enum fs_activity)min64(request->header.object, FS_SCRUB));
-        manager_request_review(fs);
+        fs->rpc.missed_write |= request->header.object == FS_IDLE;
     }
     rpc_make_reply(request, err, reply);
     rpc_send(fs, request);
@@ -165,7 +165,7 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
 
 void rpc_receive(struct fs *fs, struct envelope *envelope)
 {
-    if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_RING)
+    if (envelope->header.op == RPC_REPORT || envelope->header.op == RPC_RING || envelope->header.op == RPC_SWEEP)
         ring_learn(fs, buffer_slice(envelope->body), !fs->ring);
     if (envelope->header.op == RPC_REPLY)
         receive_reply(fs, envelope);

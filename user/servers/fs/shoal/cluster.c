@@ -9,6 +9,7 @@
 #define RING_KEY        ".shoal/fs/ring"
 #define LEASE_KEY       ".shoal/fs/lease/%016llx"
 #define LEASE_KEY_BYTES 48u
+#define NODE_LEASE      (5 * SECOND)
 #define SERVICE         os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
 
 enum { NODE_UP = 1, NODE_REMOVED = 3 };
@@ -16,6 +17,7 @@ enum { NODE_UP = 1, NODE_REMOVED = 3 };
 static struct {
     struct mutex mutex;
     uint64_t session, confirmed_at;
+    uint64_t doubted_since; /* every attempt to confirm it since then has failed; 0: none has */
 } lease;
 
 static err_t learn_own_number(void)
@@ -121,8 +123,10 @@ static err_t take_lease(struct fs *fs)
     if (!lease.session)
         TRY(UNLOCKED(cluster_session_open(SERVICE, &lease.session)));
     err_t err = UNLOCKED(cluster_put_owned(SERVICE, lease.session, 0, key, "", 0, NULL, NULL));
-    if (err == E_NO_SESSION)
+    if (err == E_NO_SESSION) {
         lease.session = 0;
+        fs->lease_lost_at = min64(host_now(), lease.doubted_since + NODE_LEASE);
+    }
     return err;
 }
 
@@ -131,12 +135,16 @@ err_t host_lease_hold(struct fs *fs)
     struct retry retry = retry_for(PATIENCE);
     mutex_lock(&lease.mutex);
     err_t err = lease.confirmed_at && host_now() - lease.confirmed_at < SECOND ? E_OK : E_AGAIN;
-    while (err && retry_again(&retry)) {
+    while (err && err != E_FULL && retry_again(&retry)) {
+        if (!lease.doubted_since)
+            lease.doubted_since = host_now();
         err = host_lease_check(fs, fs->incarnation);
         if (err == E_NOT_FOUND)
             err = take_lease(fs);
         lease.confirmed_at = err ? 0 : host_now();
     }
+    if (!err)
+        lease.doubted_since = 0;
     mutex_unlock(&lease.mutex);
     return err;
 }

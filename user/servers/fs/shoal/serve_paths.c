@@ -17,13 +17,29 @@ static err_t on_open(struct request *r, const struct names_open_in *in, struct n
     return badge_create(&opener, &out->file);
 }
 
-/* `ls -l /` neither creates the file system nor waits for the cluster to form. */
+static bool root_is_reachable(void)
+{
+    struct array nodes = {0};
+    uint32_t up = 0;
+    if (!the_fs.ring)
+        return false;
+    struct placement placement = ring_place(the_fs.ring, ROOT_INODE);
+    host_nodes(&the_fs, &nodes);
+    EACH (const struct node_state, node, nodes) {
+        for (uint32_t i = 0; i < placement.count; i++)
+            up |= (uint32_t)(node->up && node->node == placement.replicas[i].node) << i;
+    }
+    array_free(&nodes);
+    return paxos_is_quorum(placement.config, up);
+}
+
+/* `ls -l /` neither creates the file system nor waits for a quorum. */
 static err_t attributes_of(struct request *r, const char *absolute, struct file_attributes *attributes)
 {
     const char *path;
     TRY(request_path(r, absolute, &path));
     *attributes = (struct file_attributes){FILE_DIRECTORY, 0777, 1, .device = FILE_DEVICE_DATA, .inode = ROOT_INODE};
-    return !*path && !the_fs.ring ? E_OK : path_describe(&the_fs, path, attributes);
+    return !*path && !root_is_reachable() ? E_OK : path_describe(&the_fs, path, attributes);
 }
 
 static err_t on_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out)
