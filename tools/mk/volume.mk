@@ -36,7 +36,8 @@ $(FS_SIM): $(FS_SIM_OBJECTS) $(BUILD)/sim/tools/linear/linear.o
 $(HASHRING_SIM): $(BUILD)/sim/tests/sim/hashring/balance.o $(BUILD)/sim/lib/hashring/src/hashring.o
 	@$(CLANG) $^ -lm -o $@
 -include $(FS_SIM_OBJECTS:.o=.d)
-SIM_TESTS += $(FS_SIM),--seeds,30
+SIM_TESTS += $(FS_SIM),--seeds,20 $(HASHRING_SIM)
+LONG_TESTS += $(FS_SIM),--seed,21,--seeds,200
 
 .PHONY: sim-fs mutants-fs
 sim-fs: $(FS_SIM)
@@ -45,3 +46,9 @@ mutants-fs: $(FS_SIM)
 	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
 	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
 	  --patches tests/sim/fs/mutants --seeds 200
+
+# BENCH_FS_ARGS="--only peer --divide 10" makes a short trial run.
+BENCH_TARGETS += bench-fs
+.PHONY: bench-fs
+bench-fs: build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.files $(BENCH_FS_ARGS)

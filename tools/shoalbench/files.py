@@ -1,0 +1,78 @@
+"""Measures /data beside a three-replica MooseFS, and at scale on small nodes. Exits with 1 if a target is missed."""
+import argparse
+import functools
+import os
+import sys
+import tempfile
+from collections.abc import Callable
+
+from shoalcluster import paths
+
+from . import fleet, linux_cluster, moosefs
+from .compare import DISKS, MACHINE
+
+PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
+UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
+LINEAR_RATIO = 0.75  # the rate at full size, over the rate at a tenth of it
+HANG_S = 6 * 3600
+Rates = dict[str, float]
+
+
+def measure(run: Callable[[int, str], str], mebibytes: int, files: int) -> Rates:
+    """Node 2 writes and node 3 reads, so that no client cache answers."""
+    folder, rates = f"/data/{mebibytes}-{files}", {}
+    run(2, f"mkdir {folder}")
+    for node, mode, path, count in ((2, "write", f"{folder}/large", mebibytes), (3, "read", f"{folder}/large", mebibytes),
+                                    (2, "create", folder, files), (3, "stat", folder, files)):
+        rates[mode] = count * 1e6 / int(run(node, f"fs_load {mode} {path} {count}").split()[-1])
+        fleet.log(f"{mode} {count}: {rates[mode]:.1f} {UNITS[mode]}")
+    return rates
+
+
+def measure_shoal(memory: object, *sizes: tuple[int, int]) -> tuple[list[Rates], int]:
+    """The rates at each size, and the number of elections meanwhile."""
+    with tempfile.TemporaryDirectory(prefix="shoal-files", dir=DISKS) as folder, \
+            fleet.Fleet("files", folder=f"{folder}/c", direct=True, mem=memory, disk_size=4 << 30,
+                        build=os.path.join(paths.build_folder(), "testing")) as cluster:
+        for node in fleet.NODES:
+            cluster.wait_shell(node)
+        cluster.wait_quorum(fleet.NODES)
+        term = fleet.wait_leadership(cluster)[1]
+        rates = [measure(functools.partial(fleet.run, cluster, limit=HANG_S), *size) for size in sizes]
+        return rates, fleet.wait_leadership(cluster)[1] - term
+
+
+def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections: int) -> bool:
+    print(title)
+    missed = [mode for mode in rates if rates[mode] < targets[mode] * baseline[mode]]
+    for mode, rate in rates.items():
+        print(f"  {mode:7} {rate:9.1f} against {baseline[mode]:9.1f} {UNITS[mode]:8} ratio {rate / baseline[mode]:5.2f}, "
+              f"target {targets[mode]:.2f}{'  MISSED' if mode in missed else ''}")
+    print(f"  elections {elections}, target 0{'  MISSED' if elections else ''}")
+    return not missed and not elections
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--only", choices=("peer", "scale"))
+    parser.add_argument("--divide", type=int, default=1, help="divide all sizes, for a trial run")
+    options = parser.parse_args()
+
+    def size(mebibytes: int, files: int) -> tuple[int, int]:
+        return max(mebibytes // options.divide, 1), max(files // options.divide, 1)
+
+    met = True
+    if options.only != "scale":
+        with linux_cluster.running(moosefs.build()) as peer:
+            theirs = measure(peer.run, *size(64, 1000))
+        (ours,), elections = measure_shoal(MACHINE["mem"], size(64, 1000))
+        met &= report("/data against MooseFS", ours, theirs, PEER_RATIOS, elections)
+    if options.only != "peer":
+        (tenth, full), elections = measure_shoal(256, size(102, 10000), size(1024, 100000))
+        title = "{} MiB and {} files on 256 MiB nodes, against a tenth of that".format(*size(1024, 100000))
+        met &= report(title, full, tenth, dict.fromkeys(UNITS, LINEAR_RATIO), elections)
+    return 0 if met else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
