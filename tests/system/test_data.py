@@ -43,8 +43,8 @@ def wait_healthy(cluster, after_epoch=0):
     cluster.wait_until(healthy, "/data is healthy", HANG_S, pause_s=1)
 
 
-def cut_all_power(cluster):
-    for node in NODES:
+def cut_all_power(cluster, running=NODES):
+    for node in running:
         cluster.kill(node)
     for node in NODES:
         cluster.power_on(node)
@@ -87,6 +87,14 @@ def test_flock_excludes_other_nodes(cluster):
     assert run(cluster, 2, "cat /data/counter") == "12\n"
 
 
+def test_shell_redirections_and_programs(cluster):
+    run(cluster, 1, "echo one > /data/lines; seq 2 3 >> /data/lines; on 3 echo four >> /data/lines")
+    assert run(cluster, 2, "cd /data; wc -l < lines; cat lines; cd /").split() == ["4", "one", "2", "3", "four"]
+    run(cluster, 1, "cp /bin/fs_load /data/program; printf '#!/bin/sh\\necho ran\\n' > /data/script; chmod +x /data/script")
+    assert run(cluster, 2, "/data/script; on 3 /data/script") == "ran\nran\n"
+    run(cluster, 2, "/data/program write /tmp/out 1 && on 3 /data/program read /tmp/out 1")
+
+
 @pytest.mark.parametrize("command, message", [
     ("fs where /tmp", "not under /data"), ("fs check /data/none", "No such file"), ("fs frobnicate", "usage"),
     ("fs abandon 2", "--accept-data-loss"), ("fs abandon 2 --accept-data-loss", "is up"), ("df /none", "No such file")])
@@ -111,7 +119,7 @@ def test_power_cuts_of_one_and_of_all_nodes_during_writes(cluster, background):
     wait_for_more_files()
     cluster.kill(3)
     wait_for_more_files()
-    cut_all_power(cluster)
+    cut_all_power(cluster, running=(2, 1))
     assert isinstance(writer.exception(HANG_S), ClusterError)
     run(cluster, 3, f"fs_load verify /data/stream {closed()}")
     assert " 0 damaged" in run(cluster, 2, "fs scrub")

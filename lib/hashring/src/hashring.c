@@ -86,9 +86,9 @@ uint32_t hashring_prepare(struct hashring_node *nodes, uint32_t count)
     for (uint32_t i = 0; i < count; i++) {
         /* Correcting fully for a domain's weight would move keys to a new node's neighbours as well. */
         bool full = nodes[i].rate * replicas >= total;
-        uint64_t weight = full ? 5 * nodes[i].rate : 4 * nodes[i].rate + nodes[i].weight; /* in fifths */
-        uint64_t rate = full ? RATE_FULL : exponential((weight * replicas << 26) / (5 * total) << 6);
-        nodes[i].rate = (uint64_t)((wide_t)rate * (5 * ONE * nodes[i].weight / weight) >> 32) + 1;
+        uint64_t weight = full ? 4 * nodes[i].rate : 3 * nodes[i].rate + nodes[i].weight; /* in quarters */
+        uint64_t rate = full ? RATE_FULL : exponential((weight * replicas << 26) / (4 * total) << 6);
+        nodes[i].rate = (uint64_t)((wide_t)rate * (4 * ONE * nodes[i].weight / weight) >> 32) + 1;
         nodes[i].seed = mix(nodes[i].id + 0x9e3779b97f4a7c15ull);
     }
     return domains;

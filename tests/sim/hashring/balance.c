@@ -66,7 +66,7 @@ static bool mapping_is_unchanged(void)
         for (uint32_t i = hashring_place(nodes, 10, key, replicas); i > 0; i--)
             digest = digest * 31 + replicas[i - 1];
     printf("mapping digest %08x\n", digest);
-    return digest == 0xdfe93716;
+    return digest == 0x35cd0a13;
 }
 
 int main(void)
