@@ -35,3 +35,8 @@ $(BUILD)/root/share/web/dygraph.js.gz: $(DYGRAPHS)
 $(BUILD)/root/share/web/%: $(ACCESS)/web/%
 	@install -D -m 644 $< $@
 ROOT_FILES += $(addprefix $(BUILD)/root/share/web/,dygraph.js.gz $(notdir $(wildcard $(ACCESS)/web/*)))
+
+.PHONY: bench-access
+BENCH_TARGETS += bench-access
+bench-access: setup-bench $(BUILD)/shoal.img
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.access

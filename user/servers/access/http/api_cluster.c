@@ -49,7 +49,7 @@ static void write_node(struct json *j, const struct cluster_node *node)
     json_object(j, NULL);
     json_uint(j, "node", node->node);
     JSON_FIELD(j, "name", node->name);
-    json_string(j, "address", address_text(ntohl(node->ipv4), address));
+    json_string(j, "address", node->ipv4 ? address_text(ntohl(node->ipv4), address) : "");
     json_string(j, "state", states[node->state < COUNT_OF(states) ? node->state : 0]);
     json_bool(j, "leader", node->leader);
     json_bool(j, "voter", node->voter);

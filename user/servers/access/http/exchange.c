@@ -2,6 +2,7 @@
 #include "access.h"
 #include "http.h"
 
+#include <abi/system_keys.h>
 #include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
@@ -122,5 +123,5 @@ void json_fence(struct json *j, uint64_t fence)
 
 bool is_internal(const char *name)
 {
-    return strncmp(name, ".shoal/", strlen(".shoal/")) == 0;
+    return is_system_key(name, strlen(name));
 }

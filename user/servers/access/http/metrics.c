@@ -165,7 +165,16 @@ static void write_jobs(struct page *p, const cJSON *jobs)
     }
 }
 
-static void write_fs(struct page *p, const cJSON *fs) {}
+static void write_fs(struct page *p, const cJSON *fs)
+{
+    static const char *const states[] = {"unused", "healthy", "repairing", "degraded", "unavailable"};
+    family(p, "fs_health", "1 for the current state of the cluster file system.");
+    for (size_t i = 0; i < COUNT_OF(states); i++)
+        SAMPLE(p, strcmp(text_of(fs, "health"), states[i]) == 0, "state", states[i]);
+    METRIC(p, "fs_size_bytes", number_of(fs, "total_bytes"), "Capacity of the cluster file system.");
+    METRIC(p, "fs_free_bytes", number_of(fs, "free_bytes"), "Free space in the cluster file system.");
+    METRIC(p, "fs_available_replicas", number_of(fs, "available_replicas"), "Replicas that can be reached.");
+}
 
 /* Writes metrics from the JSON response of another route. Its failure does not fail the scrape. */
 static bool write_from(struct page *p, enum role role, handler *source, void (*convert)(struct page *, const cJSON *))

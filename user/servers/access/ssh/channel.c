@@ -11,8 +11,10 @@
 #include <libssh/server.h>
 #include <os/log.h>
 #include <os/syscall.h>
+#include <pty.h>
 #include <shoal/fd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -25,7 +27,7 @@ static struct channel {
     enum role role;
     struct sftp_server *sftp;
     struct spawned program;
-    bool program_ended, client_closed;
+    bool has_terminal, program_ended, client_closed;
     int streams[STREAMS];         /* our ends of the program's descriptors 0 to 2; -1 when closed */
     int program_streams[STREAMS]; /* its ends, until it starts */
     char *input;                  /* received, and not yet written to the program */
@@ -64,14 +66,46 @@ static err_t open_pipes(struct channel *c)
     return E_OK;
 }
 
+static int on_resize(ssh_session session, ssh_channel ssh, int columns, int rows, int width, int height, void *context)
+{
+    const struct channel *c = context;
+    struct winsize size = {.ws_col = (unsigned short)columns, .ws_row = (unsigned short)rows};
+    return ioctl(c->streams[STDOUT_FILENO], TIOCSWINSZ, &size);
+}
+
+static int on_terminal(ssh_session session, ssh_channel ssh, const char *type, int columns, int rows, int width,
+                       int height, void *context)
+{
+    struct channel *c = context;
+    if (is_started(c) || c->has_terminal ||
+        openpty(&c->streams[STDIN_FILENO], &c->program_streams[STDIN_FILENO], NULL, NULL, NULL))
+        return SSH_ERROR;
+    c->has_terminal = true;
+    c->streams[STDOUT_FILENO] = dup(c->streams[STDIN_FILENO]);
+    setenv("TERM", type, 1);
+    if (columns > 0 && rows > 0)
+        on_resize(session, ssh, columns, rows, width, height, c);
+    return SSH_OK;
+}
+
+int terminal_main(int argc, char **argv)
+{
+    if (argc > 0 && login_tty(STDIN_FILENO) == 0)
+        execv(argv[0], argv);
+    perror("cannot start the shell");
+    return 126;
+}
+
 /* A NULL command starts a shell that reads its commands from the channel. */
 static int on_exec(ssh_session session, ssh_channel ssh, const char *command, void *context)
 {
     struct channel *c = context;
     if (is_started(c))
         return SSH_ERROR;
-    struct spawn spawn = {.arguments = (char *[]){"/bin/sh", command ? "-c" : NULL, (char *)command, NULL}};
-    err_t err = open_pipes(c);
+    char *option = command ? "-c" : NULL; /* no login shell: it would run a .profile that any user can write */
+    char *on_a_terminal[] = {ACCESS_PROGRAM, "--terminal", "/bin/sh", option, (char *)command, NULL};
+    struct spawn spawn = {.arguments = c->has_terminal ? on_a_terminal : on_a_terminal + 2};
+    err_t err = c->has_terminal ? E_OK : open_pipes(c);
     for (uint32_t i = 0; i < STREAMS; i++)
         os_spawn_fd(&spawn, i, shoal_fd_handle(c->program_streams[i]));
     if (!err)
@@ -119,6 +153,8 @@ ssh_channel channel_open(ssh_session session, enum role role)
                               .program_streams = {-1, -1, -1},
                               .callbacks = {.size = sizeof c->callbacks,
                                             .userdata = c,
+                                            .channel_pty_request_function = on_terminal,
+                                            .channel_pty_window_change_function = on_resize,
                                             .channel_exec_request_function = on_exec,
                                             .channel_shell_request_function = on_shell,
                                             .channel_subsystem_request_function = on_subsystem,
@@ -198,6 +234,8 @@ static bool move_output(struct channel *c, int stream)
     if (!readable && !c->program_ended) /* afterwards, background programs do not keep the channel open */
         return false;
     ssize_t bytes = readable ? read(*fd, chunk, window < sizeof chunk ? window : sizeof chunk) : 0;
+    if (bytes < 0 && errno == EAGAIN) /* ^C can discard a terminal's output after the poll */
+        return true;
     if (bytes <= 0)
         close_stream(fd);
     else if (stream == STDERR_FILENO)

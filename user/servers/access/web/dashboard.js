@@ -49,7 +49,7 @@ function loadJobs() {
   if (!selectedJob) return;
   load("#tasks", `jobs/${selectedJob}`, views.tasks);
   load("#placement", `jobs/${selectedJob}/why`, views.placement);
-  load("#log", `jobs/${selectedJob}/logs`, views.log);
+  load("#log", `jobs/${selectedJob}/logs?rank=${$("#rank").value || 0}`, views.log);
 }
 
 function showCluster(status, nodes) {
@@ -62,7 +62,7 @@ function showCluster(status, nodes) {
   plot(status, nodes);
   loadJobs();
   load("#locks", "locks", (locks) => views.locks(locks, nodes));
-  load("#storage", "fs", views.storage);
+  load("#storage", "fs", (fs) => views.storage(fs, nodes));
 }
 
 async function refresh() {
@@ -101,6 +101,7 @@ const actions = {
   stop: (job) => confirm(`Stop job ${job}?`) && post("#job-message", `jobs/${job}/stop`, () => `Stopping job ${job}.`),
   show(job, name) {
     selectedJob = selectedJob === job ? null : job;
+    $("#rank").value = 0;
     $("#job-title").textContent = `Tasks of ${name}`;
     for (const panel of ["#tasks", "#placement", "#log"]) update($(panel), []);
     for (const card of document.querySelectorAll(".detail")) card.hidden = !selectedJob;
@@ -122,6 +123,7 @@ $("#sign-in").onsubmit = (event) => {
   useToken(event.target.token.value.trim());
   event.target.reset();
 };
+$("#rank").oninput = loadJobs;
 $("#sign-out").onclick = () => useToken("");
 
 function signInFromLink() {

@@ -78,7 +78,7 @@ components:
       properties:
         node: {type: integer}
         name: {type: string}
-        address: {type: string}
+        address: {type: string, description: Empty while there is no link to the node}
         state: {type: string, enum: [up, down, removed, refused, unknown]}
         leader: {type: boolean}
         voter: {type: boolean}
@@ -318,5 +318,18 @@ paths:
     get:
       summary: The state of the cluster file system, as `fs status --json` prints it
       responses:
-        "200": {description: The state, content: {application/json: {schema: {type: object}}}}
+        "200":
+          description: The state
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [health, stores]
+                properties:
+                  health: {type: string, enum: [unused, healthy, repairing, degraded, unavailable]}
+                  replicas: {type: integer}
+                  available_replicas: {type: integer}
+                  total_bytes: {type: integer}
+                  free_bytes: {type: integer}
+                  stores: {type: array, items: {type: object, properties: {node: {type: integer}, state: {type: string}}}}
         default: *error

@@ -92,8 +92,7 @@ export const tasks = (job) => table(job.tasks, "No task is running.", {
 
 export const placement = (why) => [note(why.reason), ...table(why.nodes, "", {
   "Node": (node) => node.name,
-  "Tasks": (node) => node.tasks,
-  "Placement": (node) => node.verdict,
+  "Next task": (node) => node.verdict,
 })];
 
 export const log = (text) => [element("span", {}, text.slice(-LOG_CHARACTERS_SHOWN) || "No output.")];
@@ -106,4 +105,19 @@ export const locks = (rows, members) => table(rows, "No locks are held.", {
   "Waiters": (lock) => lock.waiters.map(({node}) => nameOf(members, node)).join(", "),
 });
 
-export const storage = (fs) => [element("dl", {}, facts({"State": state(fs.state)}))];
+export function storage(fs, members) {
+  if (fs.health === "unused") return [note("/data has not been used yet.")];
+  const summary = facts({
+    "Health": state(fs.health),
+    "Replicas": `${fs.available_replicas} of ${fs.replicas}`,
+    [fs.in_memory ? "Free (in memory)" : "Free"]: `${size(fs.free_bytes)} of ${size(fs.total_bytes)}`,
+  });
+  return [element("dl", {}, summary), ...table(fs.stores, "", {
+    "Node": (store) => nameOf(members, store.node),
+    "State": (store) => state(store.state),
+    "Activity": (store) => store.activity,
+    "Free": (store) => size(store.free_bytes),
+    "Damaged": (store) => store.damaged,
+    "Repaired": (store) => store.repaired,
+  })];
+}

@@ -1,0 +1,186 @@
+"""The HTTPS API and the metrics."""
+import base64
+import concurrent.futures
+import re
+import shutil
+from urllib.parse import quote
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+
+from access_clients import HANG_S, OPENAPI, TOP, Api, booted, ok, run, runner, shell
+
+AWKWARD = "<b>\"é\\ $(x) ?&#%\n"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_api", 3) as started:
+        yield started
+
+
+@pytest.fixture
+def api(cluster):
+    return Api(cluster)
+
+
+@pytest.fixture
+def user(cluster):
+    return Api(cluster, 2, shell(cluster, "access add-token user").strip())
+
+
+def samples(api):
+    return {(sample.name, *sample.labels.values()): sample.value
+            for family in text_string_to_metric_families(api("GET", "/metrics")) for sample in family.samples}
+
+
+def test_openapi_has_every_route_and_parameter():
+    source = (TOP / "user/servers/access/http/routes.c").read_text()
+    documented = {(method.upper(), re.sub(r"{\w+}", "*", path),
+                   " ".join(each["name"] for each in operation.get("parameters", []) if each["in"] == "query"))
+                  for path, item in OPENAPI["paths"].items() for method, operation in item.items() if method != "parameters"}
+    assert set(re.findall(r'{"([A-Z]+)", "(\S+)", "(.*?)"', source)) == documented
+
+
+def test_curl_trusts_the_cluster_authority(cluster, tmp_path):
+    (tmp_path / "ca.pem").write_text(shell(cluster, "access certificate"))
+    url = ok(runner(cluster, "url", 3)).strip()
+    assert ok(run("curl", "-sS", "--noproxy", "*", "--cacert", tmp_path / "ca.pem", f"{url}/healthz")) == "ok\n"
+
+
+def test_nodes_and_metrics(api):
+    assert {node["name"]: node["address"] for node in api("GET", "/v1/nodes")} == {f"node{n}": f"10.0.0.{n}" for n in (1, 2, 3)}
+    revision = api("PUT", "/v1/keys/counted", "")["revision"]
+    assert samples(api)["shoal_raft_commit_index",] >= revision
+
+
+def test_keys_keep_any_name_and_value(api, user):
+    path, value = "/v1/keys/k/" + quote(AWKWARD), bytes(range(256))
+    revision = api("PUT", path + "?if_revision=0", value)["revision"]
+    found = user("GET", path)
+    assert (found["key"], found["revision"], base64.b64decode(found["value_base64"])) == ("k/" + AWKWARD, revision, value)
+    api("PUT", path + "?if_revision=0", "other", expect=412)
+    api("PUT", "/v1/keys/k/z", iter([b"chun", b"ked"]))
+    assert api("GET", "/v1/keys?prefix=k/&limit=1")["more"]
+    assert [key["bytes"] for key in api("GET", "/v1/keys?prefix=k/&after=k/" + quote(AWKWARD))["keys"]] == [7]
+    user("DELETE", f"{path}?if_revision={revision}")
+    api("GET", path, expect=404)
+
+
+def test_watch_resumes_on_another_node(api, user):
+    position = api("GET", "/v1/watch?prefix=w/&wait_ms=100")
+    api("PUT", "/v1/keys/w/a", "1")
+    api("PUT", "/v1/keys/elsewhere", "2")
+    api("DELETE", "/v1/keys/w/a")
+    seen = position["changes"]
+    while len(seen) < 2:
+        position = user("GET", "/v1/watch?prefix=w/&revision={revision}&part={part}".format(**position))
+        assert position["changes"]
+        seen += position["changes"]
+    assert [(change["type"], change.get("value")) for change in seen] == [("put", "1"), ("delete", None)]
+
+
+def test_lock_queues_and_fences(cluster, api, user):
+    first = api("POST", "/v1/locks/db?ttl_ms=60000")
+    user("POST", "/v1/locks/db", expect=409)
+    assert user("PUT", f"/v1/leases/{first['lease']}") == first
+    fenced_write = f"/v1/keys/row?lock=db&fence={first['fence']}"
+    api("PUT", fenced_write, "in time")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        second = pool.submit(user, "POST", "/v1/locks/db?wait_ms=60000")
+        cluster.wait_until(lambda: api("GET", "/v1/locks")[0]["waiters"], "the second client queues", HANG_S)
+        api("DELETE", f"/v1/leases/{first['lease']}")
+    assert int(second.result()["fence"]) > int(first["fence"])
+    api("PUT", fenced_write, "too late", expect=412)
+    assert api("GET", "/v1/keys/row")["value"] == "in time"
+
+
+def test_lease_expires(cluster, api):
+    lease = api("POST", "/v1/locks/brief?ttl_ms=1000")["lease"]
+    shell(cluster, "lock brief -- true")
+    api("PUT", f"/v1/leases/{lease}", expect=404)
+
+
+def test_job_life_cycle(cluster, api, user):
+    command = ["sh", "-c", 'printf %s "$0"; get .shoal/access/tls-key || echo refused; sleep 999', AWKWARD]
+    job = user("POST", "/v1/jobs", {"name": "talk", "command": command, "restart": "always", "cpu": 0.25}, expect=201)
+    cluster.wait_until(lambda: "refused" in api("GET", "/v1/jobs/talk/logs?rank=0"), "the task has run", HANG_S)
+    assert AWKWARD in api("GET", f"/v1/jobs/{job['id']}/logs")
+    api("POST", "/v1/jobs/talk/scale?count=2")
+    cluster.wait_until(lambda: api("GET", "/v1/jobs/talk")["running"] == 2, "two tasks run", HANG_S)
+    assert [node["name"] for node in api("GET", "/v1/jobs/talk/why")["nodes"]] == ["node1", "node2", "node3"]
+    assert samples(api)["shoal_job_tasks", str(job["id"]), "talk", "running"] == 2
+    user("POST", "/v1/jobs/talk/stop")
+    cluster.wait_until(lambda: api("GET", "/v1/jobs")[0]["state"] == "stopped", "the job stops", HANG_S)
+    api("GET", "/v1/jobs/unknown", expect=404)
+    assert "count" in api("POST", "/v1/jobs", "command = true\r\ncount = many\r\n", expect=400)["error"]
+
+
+def test_file_system_state(cluster, user):
+    shell(cluster, "echo text >/data/file")
+    assert len(user("GET", "/v1/fs")["stores"]) == 3
+    assert samples(user)["shoal_fs_free_bytes",] > 0
+
+
+def test_user_role_reaches_no_secret(cluster, api, user):
+    since = api("PUT", "/v1/keys/.shoal/access/probe", "secret")["revision"]
+    user("POST", "/v1/nodes/3/drain", expect=403)
+    for method in ("GET", "PUT", "DELETE"):
+        user(method, "/v1/keys/.shoal/access/probe", expect=403)
+    api("PUT", "/v1/keys/.shoal/after", "public")
+    assert [change["value"] for change in user("GET", f"/v1/watch?prefix=.shoal/a&revision={since}")["changes"]] == ["public"]
+
+
+def test_revoked_token_is_refused_and_logged(cluster, user):
+    assert user("GET", "/v1/status")["token_role"] == "user"
+    shell(cluster, "access remove user")
+    user("GET", "/v1/status", expect=401)
+    user("GET", "/metrics", expect=401, Authorization="")
+    assert "refused a token from 10.0.0.253" in shell(cluster, "log https", 2)
+    cluster.wait_until(lambda: user.request("GET", "/v1/status")[0] == 429, "the rate limit applies", HANG_S, 0)
+
+
+def test_bad_requests_name_the_cause(api):
+    for method, path, body, status, cause in [
+            ("PUT", "/v1/keys/a", "x" * 3801, 413, "3800"), ("PUT", "/v1/keys/a", "x" * 17000, 413, "16384"),
+            ("PUT", "/v1/keys/a?if_revison=1", "", 400, "if_revison"), ("PUT", "/v1/keys/a?fence=1", "", 400, "together"),
+            ("GET", "/v1/keys/a%00", None, 400, "zero"), ("GET", "/v1/keys/%z", None, 400, "percent"),
+            ("GET", "/" + "x" * 3000, None, 414, "2048"), ("POST", "/v1/locks/a?ttl_ms=-1", "", 400, "ttl_ms"),
+            ("POST", "/v1/jobs", "{]", 400, "JSON"), ("POST", "/v1/jobs", {"command": ["true"], "cuont": 1}, 400, "cuont"),
+            ("POST", "/v1/status", "", 405, "method"), ("GET", "/missing", None, 404, "path")]:
+        assert cause in api(method, path, body, expect=status)["error"]
+    api("GET", "/v1/status", expect=431, Padding="x" * 9000)
+    api("GET", "/v1/keys/a", expect=404)
+
+
+@pytest.mark.long
+def test_promtool_accepts_the_metrics(api, tmp_path):
+    if not shutil.which("promtool"):  # installing the package would also start a Prometheus server
+        package = "promtool" if ok(run("apt-cache", "madison", "promtool")) else "prometheus"
+        ok(run("apt-get", "download", package, cwd=tmp_path))
+        ok(run("dpkg-deb", "-x", next(tmp_path.glob("*.deb")), tmp_path))
+    ok(run(shutil.which("promtool") or tmp_path / "usr/bin/promtool", "check", "metrics", stdin=api("GET", "/metrics").encode()))
+
+
+@pytest.mark.long
+def test_operators_certificate(tmp_path):
+    pem = ok(run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "-", "-subj", "/CN=own",
+                 "-addext", "subjectAltName=IP:127.0.0.1"))
+    (tmp_path / "own.pem").write_text(pem)
+    with booted("test_api_certificate", 1) as single:
+        assert single.ssh(1, "access set-certificate", b"text").returncode == 2
+        ok(single.ssh(1, "access set-certificate", pem.encode()))
+        assert ok(run("curl", "-sS", "--noproxy", "*", "--cacert", tmp_path / "own.pem", f"{single.url()}/healthz")) == "ok\n"
+
+
+def test_isolated_node_answers_and_its_lease_ends(cluster, api):
+    isolated = Api(cluster, 3, shell(cluster, "access add-token monitor").strip())
+    lost = isolated("POST", "/v1/locks/isolated?ttl_ms=2000")
+    cluster.cut(3)
+    cluster.wait_until(lambda: isolated.request("GET", "/healthz")[0] == 503, "node 3 reports no quorum", HANG_S)
+    assert samples(isolated)["shoal_raft_quorum",] == 0
+    isolated("PUT", "/v1/keys/a", "", expect=503)
+    assert ok(cluster.ssh(3, "echo here")) == "here\n"
+    cluster.wait_until(lambda: api.request("POST", "/v1/locks/isolated?wait_ms=30000")[0] == 200, "the lock is free", HANG_S)
+    api("PUT", f"/v1/keys/a?lock=isolated&fence={lost['fence']}", "", expect=412)
+    cluster.heal()

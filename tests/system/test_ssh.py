@@ -1,0 +1,157 @@
+"""SSH, scp and sftp with the stock OpenSSH clients, and the runner's commands that use them."""
+import os
+import random
+import select
+import signal
+import socket
+import subprocess
+import termios
+
+import pytest
+
+from access_clients import HANG_S, booted, ok, run, runner, shell
+
+DATA = random.Random(1).randbytes(3_000_000)  # more than an SSH window
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_ssh", 1) as started:
+        yield started
+
+
+class Visitor:
+    """Someone with a key of their own, who checks the host key."""
+
+    def __init__(self, cluster, folder, kind="ed25519"):
+        key, known = folder / "key", folder / "known_hosts"
+        ok(run("ssh-keygen", "-t", kind, "-N", "", "-f", key))
+        known.write_text("shoal " + shell(cluster, "access host-key"))
+        self.public = key.with_suffix(".pub").read_bytes()
+        self.ssh = ["ssh", "-F", "/dev/null", "-i", key, "-p", cluster.forward(1, 22), f"-oUserKnownHostsFile={known}",
+                    "-oHostKeyAlias=shoal", "-oBatchMode=yes", "-oIdentitiesOnly=yes", "127.0.0.1"]
+
+    def __call__(self, command):
+        return run(*self.ssh, command)
+
+
+def test_command_has_stdin_stderr_and_status(cluster):
+    done = runner(cluster, "exec", "-i", 1, "cat; cat /missing; exit 7", stdin=DATA)
+    assert (done.returncode, done.stdout == DATA) == (7, True)
+    assert b"/missing" in done.stderr
+
+
+def test_interactive_shell(cluster):
+    def converse(keys, expected):
+        os.write(master, keys)
+        seen = b""
+        while expected not in seen:
+            assert select.select([master], [], [], HANG_S)[0], seen
+            seen += os.read(master, 1)
+
+    master, slave = os.openpty()
+    termios.tcsetwinsize(master, (31, 101))
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1"], stdin=slave, stdout=slave) as client:
+        try:
+            os.close(slave)
+            converse(b"", b"node1$ ")
+            converse(b"stty size\r", b"31 101")
+            termios.tcsetwinsize(master, (40, 120))
+            client.send_signal(signal.SIGWINCH)
+            converse(b"until stty size | grep 120; do :; done\r", b"40 120")
+            converse(b"(echo $((6000 * 7)); exec sleep 999)\r", b"42000")
+            converse(b"\x03", b"node1$ ")
+            os.write(master, b"exit $?\r")
+            assert client.wait(HANG_S) == 128 + signal.SIGINT
+        finally:
+            client.kill()
+            os.close(master)
+
+
+def test_unread_input_does_not_block(cluster):
+    assert ok(cluster.ssh(1, "echo done", DATA)) == "done\n"
+
+
+def test_directory_round_trip(cluster, tmp_path):
+    files = {"data": DATA, "empty": b"", "a b/naïve $(x)'.txt": b"\r\n"}
+    for name, content in files.items():
+        (tmp_path / "tree" / name).parent.mkdir(exist_ok=True)
+        (tmp_path / "tree" / name).write_bytes(content)
+    (tmp_path / "tree/data").chmod(0o755)
+    ok(runner(cluster, "cp", "-r", "tree", "1:/tmp/copy", cwd=tmp_path))
+    ok(runner(cluster, "cp", "-r", "node1:/tmp/copy", "back:up", cwd=tmp_path))
+    assert all((tmp_path / "back:up" / name).read_bytes() == content for name, content in files.items())
+    assert (tmp_path / "back:up/data").stat().st_mode & 0o100
+
+
+@pytest.mark.parametrize("arguments, cause", [
+    (["1:/tmp/missing", "."], "No such file"), ([".", "1:/tmp"], "use -r"), (["a", "b"], "NODE:PATH"),
+    ([__file__, "9:/tmp"], "no node 9"), ([__file__, "1:/bin/"], "Permission denied")])
+def test_copy_errors_name_the_cause(cluster, tmp_path, arguments, cause):
+    done = runner(cluster, "cp", *arguments, cwd=tmp_path)
+    assert done.returncode and cause in done.stderr.decode()
+
+
+def test_sftp_with_the_printed_configuration(cluster, tmp_path):
+    (tmp_path / "config").write_text(ok(runner(cluster, "ssh-config")))
+    (tmp_path / "a").write_text("12345")
+    batch = b"mkdir d\nput a d/a\nrename d/a d/b\nchmod 600 d/b\nls -l d\nget d/b\nrm d/b\nrmdir d\n"
+    assert "-rw-------" in ok(run("sftp", "-F", "config", "-b", "-", "node1", stdin=batch, cwd=tmp_path))
+    assert (tmp_path / "b").read_text() == "12345"
+
+
+@pytest.mark.parametrize("kind", ["ed25519", "ecdsa", "rsa"])
+def test_only_listed_keys_log_in(cluster, tmp_path, kind):
+    visitor = Visitor(cluster, tmp_path, kind)
+    assert b"Permission denied (publickey)" in visitor("true").stderr
+    assert "refused key " + ok(run("ssh-keygen", "-lf", tmp_path / "key")).split()[1] in shell(cluster, "log ssh")
+    ok(cluster.ssh(1, "access add-key visitor", b"\xef\xbb\xbf" + visitor.public.replace(b"\n", b"\r\n")))
+    assert ok(visitor("echo $SHOAL_ROLE")) == "user\n"
+    shell(cluster, "access remove visitor")
+    assert visitor("true").returncode == 255
+
+
+def test_user_role_works_but_cannot_administer(cluster, tmp_path):
+    user = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key user", user.public))
+    assert "blue" in ok(user("put colour blue && lock l -- run get colour"))
+    for command in ["poweroff", "on 1 reboot", "service stop net", "nodes drain 1", "key show", "access add-token x",
+                    "get .shoal/access/host-key", "del .shoal/access/host-key", "put .shoal/access/credentials/token/0 x"]:
+        assert user(command).returncode in (1, 2, 125, 126), command
+    assert "access" not in ok(user("keys .shoal/"))
+    assert "access" in shell(cluster, "keys .shoal/")
+
+
+def test_disconnect_ends_the_command(cluster):
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", "sleep 987"], stdin=subprocess.DEVNULL) as client:
+        try:
+            cluster.wait_until(lambda: "sleep" in shell(cluster, "ps"), "the command runs", HANG_S)
+        finally:
+            client.terminate()
+    cluster.wait_until(lambda: "sleep" not in shell(cluster, "ps"), "the command ends", HANG_S)
+
+
+def test_login_works_after_the_network_server_restarts(cluster):
+    shell(cluster, "service stop net")
+    cluster.wait_until(lambda: cluster.ssh(1, "true").returncode == 0, "a login succeeds", HANG_S)
+
+
+def test_host_key_and_user_keys_survive_a_power_cut(cluster, tmp_path):
+    visitor = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key admin --role admin", visitor.public))
+    cluster.restart(1)
+    cluster.wait_quorum([1])
+    assert "admin" in ok(visitor("access list"))
+
+
+@pytest.mark.long
+def test_silent_client_is_disconnected(cluster):
+    with socket.create_connection(("127.0.0.1", cluster.forward(1, 22)), HANG_S) as silent:
+        assert silent.makefile("rb").read().startswith(b"SSH-2.0")
+    assert "no login within" in shell(cluster, "log ssh")
+
+
+@pytest.mark.long
+def test_direct_network():
+    with booted("test_ssh_direct", 1, direct=True) as direct:
+        assert direct.ssh(1, "cat", DATA).stdout == DATA
