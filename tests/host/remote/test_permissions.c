@@ -50,7 +50,7 @@ static void test_every_operation_needs_its_classes(void)
 #define NEEDS(op, OP, classes)             {CLUSTER_OP_##OP, classes},
 #define NEEDS_NAME(op, OP, classes, field) NEEDS(op, OP, classes)
 #define NEEDS_STEPS                        NEEDS_NAME
-#include "permissions.def"
+#include "service/permissions.def"
 #undef NEEDS_STEPS
 #undef NEEDS
 #undef NEEDS_NAME
