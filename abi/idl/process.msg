@@ -137,3 +137,16 @@ op kernel_log 42 "The kernel log from position on; no text is the end"
   in  u64 position
   out u64 next
   out bytes text[3900]
+
+op launch 50 "prepare, control.arguments, give, limits, tree and start in one round trip. `plan` is a struct launch_plan. Unless `started`, the caller continues on `control`"
+  in  bytes plan[64]
+  in  string path[255]
+  in  bytes strings[3600]
+  in  handle first
+  in  handle second
+  in  handle third
+  in  handle fourth
+  out handle control
+  out u64 process_id
+  out bool started
+  fail E_NO_ENTRY, E_BAD_IMAGE, E_NO_MEMORY, E_FULL

@@ -1,4 +1,5 @@
 /* Starting programs at a process server. */
+#include <abi/launch.h>
 #include <abi/posix.h>
 #include <base/format.h>
 #include <idl/control.h>
@@ -6,6 +7,7 @@
 #include <os/service.h>
 #include <os/spawn.h>
 #include <os/startup.h>
+#include <os/stub.h>
 #include <os/syscall.h>
 
 #include "private.h"
@@ -83,12 +85,13 @@ static handle_t startup_handle_for(const struct spawn *s, uint32_t slot)
     return slot == STARTUP_CLUSTER && !s->handles[slot] ? os_startup_handle(STARTUP_CLUSTER) : s->handles[slot];
 }
 
-static err_t send_handles(const struct spawn *s, handle_t control)
+/* `given`: a bit for each slot that is filled already. */
+static err_t send_handles(const struct spawn *s, handle_t control, uint32_t given)
 {
     err_t err = E_OK;
     for (uint32_t i = STARTUP_BUDGET + 1; !err && i < STARTUP_HANDLES; i++) {
         handle_t handle = startup_handle_for(s, i);
-        if (handle)
+        if (handle && !(given >> i & 1))
             err = control_give(control, s->deadline, i, handle);
         if (err == E_GONE && !s->handles[i])
             err = E_OK; /* who gave it to this program has ended; should it be the server, the next call says so */
@@ -103,42 +106,122 @@ static bool is_remote(handle_t h)
 }
 
 /* Another node's server does not know the caller, so it is told what the child inherits. */
-static err_t send_tree(const struct spawn *s, handle_t control)
+static struct launch_plan plan_for(const struct spawn *s, bool remote)
 {
-    uint32_t flags = (s->contained ? TREE_CONTAINED : 0) | (s->leased ? TREE_LEASED : 0), group = 0, session = 0;
-    bool required = flags || s->cpu_millis, fenced = false;
-    if (os_startup_handle(STARTUP_CONTROL) && is_remote(control))
-        (void)process_identity(os_startup_handle(STARTUP_CONTROL), s->deadline, 0, NULL, &group, &session, &fenced);
-    if (!required && !group)
-        return E_OK;
+    struct launch_plan plan = {.memory_bytes = s->memory_bytes,
+                               .flags = s->detached ? 0 : PROCESS_ATTACHED,
+                               .argc = count_words(s->arguments),
+                               .envc = count_words(s->environment),
+                               .tree_flags = (s->contained ? TREE_CONTAINED : 0) | (s->leased ? TREE_LEASED : 0),
+                               .cpu_millis = s->cpu_millis};
+    bool fenced = false;
+    if (remote && os_startup_handle(STARTUP_CONTROL))
+        (void)process_identity(os_startup_handle(STARTUP_CONTROL), s->deadline, 0, NULL, &plan.group, &plan.session,
+                               &fenced);
     if (fenced)
-        flags |= TREE_CONTAINED | TREE_LEASED | TREE_RENEWED;
-    err_t err = control_tree(control, s->deadline, flags, s->cpu_millis, group, session);
+        plan.tree_flags |= TREE_CONTAINED | TREE_LEASED | TREE_RENEWED;
+    return plan;
+}
+
+static err_t send_tree(const struct spawn *s, const struct launch_plan *plan, handle_t control)
+{
+    bool required = s->contained || s->leased || s->cpu_millis;
+    if (!required && !plan->group)
+        return E_OK;
+    err_t err = control_tree(control, s->deadline, plan->tree_flags, plan->cpu_millis, plan->group, plan->session);
     if (err == E_BAD_SYSCALL && !required) /* a node that runs an older release */
         return E_OK;
-    return !err && fenced ? renewal_add(control) : err;
+    return !err && (plan->tree_flags & TREE_RENEWED) ? renewal_add(control) : err;
+}
+
+static err_t spawn_in_steps(const struct spawn *s, const struct launch_plan *plan, struct spawned *spawned)
+{
+    err_t err = process_prepare(s->service, s->deadline, s->path, plan->flags, &spawned->control, &spawned->process_id);
+    if (!err)
+        err = send_words(s, spawned->control);
+    if (!err)
+        err = send_handles(s, spawned->control, 0);
+    if (!err && s->memory_bytes)
+        err = control_limits(spawned->control, s->deadline, s->memory_bytes, PRIORITY_NORMAL);
+    if (!err)
+        err = send_tree(s, plan, spawned->control);
+    return err ? err : control_start(spawned->control, s->deadline);
+}
+
+/* Appends the words with their terminators. False: they do not fit. */
+static bool pack_words(char *to, uint32_t *used, char *const *words)
+{
+    for (; words && *words; words++) {
+        const char *text = *words;
+        do {
+            if (*used == PROCESS_LAUNCH_STRINGS_MAX)
+                return false;
+            to[(*used)++] = *text;
+        } while (*text++);
+    }
+    return true;
+}
+
+/* Chooses up to four distinct handles, and returns the slots that they fill. Clears plan->start if others remain. */
+static uint32_t pack_handles(const struct spawn *s, struct launch_plan *plan, handle_t handles[IPC_HANDLES_MAX])
+{
+    struct handle_info packed[IPC_HANDLES_MAX] = {0}, info;
+    uint32_t given = 0;
+    for (uint32_t slot = STARTUP_BUDGET + 1; slot < STARTUP_HANDLES; slot++) {
+        const handle_t handle = startup_handle_for(s, slot);
+        if (!handle)
+            continue;
+        uint32_t i = os_handle_info(handle, &info) == E_OK && (info.rights & RIGHT_DUP) ? 0 : IPC_HANDLES_MAX;
+        while (i < IPC_HANDLES_MAX && plan->slots[i] && __builtin_memcmp(&packed[i], &info, sizeof info) != 0)
+            i++;
+        if (i == IPC_HANDLES_MAX) {
+            plan->start = false;
+            continue;
+        }
+        packed[i] = info;
+        handles[i] = handle;
+        plan->slots[i] |= 1u << slot;
+        given |= 1u << slot;
+    }
+    for (uint32_t i = 1; i < IPC_HANDLES_MAX; i++)
+        if (!plan->slots[i])
+            handles[i] = handles[0]; /* the message always has four */
+    return given;
+}
+
+/* Usually one round trip. E_BAD_SYSCALL: nothing was done, because the request does not fit or the server is older. */
+static err_t spawn_at_once(const struct spawn *s, struct launch_plan plan, struct spawned *spawned)
+{
+    char strings[PROCESS_LAUNCH_STRINGS_MAX], *directory[] = {s->directory ? (char *)s->directory : "/", NULL};
+    handle_t handles[IPC_HANDLES_MAX] = {0};
+    bool started = false;
+    plan.start = !(plan.tree_flags & TREE_RENEWED);
+    uint32_t used = 0, given = pack_handles(s, &plan, handles);
+    if (!given || stub_length(s->path) > PROCESS_LAUNCH_PATH_MAX || !pack_words(strings, &used, s->arguments) ||
+        !pack_words(strings, &used, s->environment) || !pack_words(strings, &used, directory))
+        return E_BAD_SYSCALL;
+    err_t err = process_launch(s->service, s->deadline, &plan, sizeof plan, s->path, strings, used, handles[0],
+                               handles[1], handles[2], handles[3], &spawned->control, &spawned->process_id, &started);
+    if (err || started)
+        return err;
+    err = send_handles(s, spawned->control, given);
+    if (!err && (plan.tree_flags & TREE_RENEWED))
+        err = renewal_add(spawned->control);
+    return err ? err : control_start(spawned->control, s->deadline);
 }
 
 err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
 {
-    struct spawned spawned;
-    err_t err = process_prepare(s->service, s->deadline, s->path, s->detached ? 0 : PROCESS_ATTACHED, &spawned.control,
-                                &spawned.process_id);
-    if (err)
-        return err;
-    err = send_words(s, spawned.control);
+    struct spawned spawned = {0};
+    const bool remote = is_remote(s->service);
+    const struct launch_plan plan = plan_for(s, remote);
+    err_t err = remote ? spawn_at_once(s, plan, &spawned) : E_BAD_SYSCALL;
+    if (!spawned.control && (err == E_BAD_SYSCALL || err == E_GONE)) /* the steps tolerate a dead cluster handle */
+        err = spawn_in_steps(s, &plan, &spawned);
     if (!err)
-        err = send_handles(s, spawned.control);
-    if (!err && s->memory_bytes)
-        err = control_limits(spawned.control, s->deadline, s->memory_bytes, PRIORITY_NORMAL);
-    if (!err)
-        err = send_tree(s, spawned.control);
-    if (!err)
-        err = control_start(spawned.control, s->deadline);
-    if (err)
-        os_handle_close(spawned.control);
-    else
         *spawned_out = spawned;
+    else if (spawned.control)
+        os_handle_close(spawned.control);
     return err;
 }
 

@@ -177,6 +177,7 @@ static err_t handle_loaded(struct request *r, const struct process_loaded_in *in
 
 const struct process_server process_handlers = {
     .prepare = handle_prepare,
+    .launch = serve_launch,
     .list = handle_list,
     .kill = handle_kill,
     .find = handle_find,
