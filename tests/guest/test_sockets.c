@@ -254,13 +254,98 @@ static void test_text(void)
     CHECK(!strcmp(data, "fe80::1%lo") && !strcmp(data + 50, "8080"));
 }
 
+static void test_many(void)
+{
+    enum { CONNECTIONS = 1500 };
+    static int fds[CONNECTIONS][2];
+    struct place place;
+    int listener = bound("127.0.0.1", SOCK_STREAM, &place), number;
+    CHECK(setrlimit(RLIMIT_NOFILE, &(struct rlimit){4096, 4096}) == 0);
+    for (int i = 0; i < CONNECTIONS; i++) {
+        connect_pair(listener, place, fds[i]);
+        CHECK(write(fds[i][0], &i, sizeof i) == sizeof i);
+    }
+    for (int i = 0; i < CONNECTIONS; i++)
+        CHECK(read(fds[i][1], &number, sizeof number) == sizeof number && number == i);
+}
+
+/* The child of test_exec. */
+static void echo_inherited(void)
+{
+    int pending;
+    CHECK(option(40, SOL_SOCKET, SO_TYPE) == SOCK_SEQPACKET && await(40, POLLIN) == POLLIN);
+    CHECK(ioctl(40, FIONREAD, &pending) == 0 && pending == 60000);
+    CHECK(read(40, data, sizeof data) == pending && write(40, data, 60000) == pending);
+}
+
+static void test_exec(void)
+{
+    int fds[2], status;
+    CHECK(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) == 0 && await(fds[0], POLLOUT) == POLLOUT);
+    CHECK(write(fds[0], data, 60000) == 60000);
+    if (fork() == 0) {
+        CHECK(await(fds[1], POLLIN) == POLLIN && read(fds[1], data, sizeof data) == 60000 && dup2(fds[1], 40) == 40);
+        _exit(execlp(program, program, "inherited", NULL));
+    }
+    CHECK(close(fds[1]) == 0 && write(fds[0], pattern, 60000) == 60000 && (await(fds[0], POLLIN) & POLLIN));
+    CHECK(read(fds[0], data, sizeof data) == 60000 && !memcmp(data, pattern, 60000));
+    CHECK(wait(&status) > 0 && status == 0 && read(fds[0], data, 1) == 0);
+}
+
+static void caught(int number) {}
+
+static void test_signals(void)
+{
+    int fds[2];
+    sigset_t alarm_only, before;
+    fd_set readable;
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, fds) == 0);
+    CHECK(sigaction(SIGALRM, &(struct sigaction){.sa_handler = caught}, NULL) == 0);
+    CHECK(setitimer(ITIMER_REAL, &(struct itimerval){{0, 100000}, {0, 100000}}, NULL) == 0);
+    FAILS(recv(fds[0], data, 1, 0), EINTR);
+    FAILS(poll(&(struct pollfd){.fd = fds[0], .events = POLLIN}, 1, -1), EINTR);
+    CHECK(sigemptyset(&alarm_only) == 0 && sigaddset(&alarm_only, SIGALRM) == 0);
+    CHECK(sigprocmask(SIG_BLOCK, &alarm_only, &before) == 0);
+    FD_ZERO(&readable);
+    FD_SET(fds[0], &readable);
+    FD_SET(fds[1], &readable);
+    FAILS(pselect(fds[1] + 1, &readable, NULL, NULL, NULL, &before), EINTR);
+    CHECK(poll(NULL, 0, 150) == 0 && write(fds[1], "x", 1) == 1);
+    CHECK(select(fds[1] + 1, &readable, NULL, NULL, NULL) == 1 && !FD_ISSET(fds[1], &readable));
+    CHECK(read(fds[0], data, 9) == 1);
+}
+
+/* test_sockets serve, and test_sockets dial ADDRESS on another node: a stream and a full-size datagram. */
+static void serve(void)
+{
+    struct place place = place_at("::", "7100");
+    int listener = socket(AF_INET6, SOCK_STREAM, 0), datagrams = socket(AF_INET6, SOCK_DGRAM, 0);
+    CHECK(setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0);
+    CHECK(bind(listener, AT(place)) == 0 && bind(datagrams, AT(place)) == 0 && listen(listener, 1) == 0);
+    CHECK(write(STDOUT_FILENO, "\n", 1) == 1);
+    int fd = accept(listener, NULL, NULL);
+    CHECK(read(datagrams, data, sizeof data) == 65479 && write(fd, data, 65479) == 65479);
+}
+
+static int dial(const char *host)
+{
+    struct place place = place_at(host, "7100");
+    int fd = socket(place.address.ss_family, SOCK_STREAM, 0);
+    CHECK(getchar() == '\n' && connect(fd, AT(place)) == 0);
+    CHECK(sendto(socket(place.address.ss_family, SOCK_DGRAM, 0), pattern, 65479, 0, AT(place)) == 65479);
+    CHECK(recv(fd, data, sizeof data, MSG_WAITALL) == 65479 && !memcmp(data, pattern, 65479));
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     static const struct {
         const char *name;
         void (*run)(void);
-    } groups[] = {{"ipv4", test_ipv4},   {"ipv6", test_ipv6},     {"pairs", test_pairs},
-                  {"paths", test_paths}, {"errors", test_errors}, {"text", test_text}};
+    } groups[] = {{"ipv4", test_ipv4},       {"ipv6", test_ipv6},     {"pairs", test_pairs},
+                  {"paths", test_paths},     {"errors", test_errors}, {"text", test_text},
+                  {"many", test_many},       {"exec", test_exec},     {"inherited", echo_inherited},
+                  {"signals", test_signals}, {"serve", serve}};
     program = argv[0];
     for (size_t i = 0; i < sizeof pattern; i++)
         pattern[i] = (char)(i % 251);
@@ -269,5 +354,5 @@ int main(int argc, char **argv)
             groups[i].run();
             return 0;
         }
-    return 2;
+    return argc == 3 ? dial(argv[2]) : 2;
 }

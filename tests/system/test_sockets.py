@@ -1,4 +1,5 @@
 """Sockets as programs see them. tests/guest/test_sockets.c runs on Shoal and, as the oracle, on the host."""
+import re
 import socket
 import struct
 import subprocess
@@ -11,13 +12,13 @@ from shoalcluster.client import Cluster
 
 import strangers
 
-GROUPS = ["ipv4", "ipv6", "pairs", "paths", "errors", "text"]
+GROUPS = ["ipv4", "ipv6", "pairs", "paths", "errors", "text", "many", "exec", "signals"]
 
 
 @pytest.fixture(scope="module")
 def cluster():
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
-        running = Cluster.up(folder=f"{folder}/c", attached=True, nodes=2, boot="pvh", accel="tcg")
+        running = Cluster.up(folder=f"{folder}/c", attached=True, nodes=2, mem=256, boot="pvh", accel="tcg")
         try:
             for node in (1, 2):
                 running.wait_shell(node, HANG_S)
@@ -62,6 +63,23 @@ def test_a_remote_program_uses_the_network_of_its_node(cluster):
     assert address(1, "on 2 ifconfig") == address(2, "ifconfig") != address(1, "ifconfig")
     assert address(1, "on 2 sh -c 'export SHOAL_NET=caller; ifconfig'") == address(1, "ifconfig")
     assert run(cluster, 1, "cd /tmp; on 2 test_sockets paths") == ""
+
+
+@pytest.mark.parametrize("label", ["address", "ipv6"])
+def test_between_nodes(cluster, label):
+    def address(node):
+        return cluster.wait_until(lambda: re.search(rf"^{label} +(\S+)", run(cluster, node, "ifconfig"), re.M), label)[1]
+
+    assert address(1) != address(2)
+    assert run(cluster, 1, f"on 2 test_sockets serve | test_sockets dial {address(2)}") == ""
+
+
+def test_a_signal_interrupts_a_remote_read(cluster):
+    assert run(cluster, 1, "on 2 sh -c 'export SHOAL_NET=caller; test_sockets signals'") == ""
+
+
+def test_500_remote_processes_lose_no_output(cluster):
+    assert run(cluster, 1, "crowd 2 500") == ""
 
 
 def test_an_address_conflict_is_reported(cluster):

@@ -7,20 +7,26 @@
 #include <os/syscall.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/select.h>
 #include <sys/time.h>
 
-#include "libc.h"
+#include "process.h"
 
 #define READ_EVENTS  (POLLIN | POLLRDNORM)
 #define WRITE_EVENTS (POLLOUT | POLLWRNORM)
 
 /* One for each thread that ever polled; it lives as long as the process. */
 static __thread handle_t notification;
+static __thread uint64_t notification_owner; /* a forked child must not share its parent's */
 
 static err_t notification_get(void)
 {
-    return notification ? E_OK : os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &notification);
+    if (notification && notification_owner == os_startup()->process_id)
+        return E_OK;
+    notification = HANDLE_NONE;
+    notification_owner = os_startup()->process_id;
+    return os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &notification);
 }
 
 static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
@@ -57,80 +63,101 @@ static int look_all(struct pollfd *fds, nfds_t count, bool wait)
     return ready;
 }
 
-static int poll_until(struct pollfd *fds, nfds_t count, uint64_t deadline)
+/* Runs between blocking_begin and blocking_end. Only the wait is interruptible: servers answer file.poll at once. */
+static err_t await_events(struct pollfd *fds, nfds_t count, uint64_t deadline, int *ready_out)
 {
+    volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
     uint64_t bits;
-    if (libc_result(notification_get()))
-        return -1;
-    os_wait(notification, UINT64_MAX, DEADLINE_POLL, &bits); /* signals that an earlier poll did not wait for */
-    for (;;) {
-        int ready = look_all(fds, count, deadline != DEADLINE_POLL);
-        if (ready || deadline == DEADLINE_POLL)
-            return ready;
-        err_t err = os_wait(notification, UINT64_MAX, deadline, &bits);
-        if (err == E_TIMED_OUT)
+    err_t err = notification_get();
+    if (err == E_OK)
+        os_wait(notification, UINT64_MAX, DEADLINE_POLL, &bits); /* left over from an earlier poll */
+    while (err == E_OK) {
+        control->interrupt = INTERRUPT_NEVER;
+        *ready_out = look_all(fds, count, deadline != DEADLINE_POLL);
+        control->interrupt = INTERRUPT_PARKED;
+        if (*ready_out)
+            break;
+        err = control->due ? E_INTERRUPTED : os_wait(notification, UINT64_MAX, deadline, &bits);
+        if (err == E_TIMED_OUT && deadline != DEADLINE_POLL) { /* one last look */
             deadline = DEADLINE_POLL;
-        else if (err != E_OK)
-            return libc_result(err);
+            err = E_OK;
+        }
     }
+    return err == E_TIMED_OUT ? E_OK : err;
+}
+
+int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, const sigset_t *mask)
+{
+    if (count > limit_of(RLIMIT_NOFILE) || (timeout && (timeout->tv_sec < 0 || !timespec_valid(timeout))))
+        return libc_fail(EINVAL);
+    const uint64_t deadline = !timeout                              ? DEADLINE_NEVER
+                              : timeout->tv_sec || timeout->tv_nsec ? deadline_after(timeout)
+                                                                    : DEADLINE_POLL;
+    int ready = 0;
+    err_t err;
+    do {
+        blocking_begin();
+        uint64_t before = mask ? signals_mask(UINT64_MAX, *mask & ~SIGNAL_BIT(SIGNAL_CANCEL)) : 0;
+        err = await_events(fds, count, deadline, &ready);
+        blocking_end(err);
+        if (mask)
+            signals_mask(UINT64_MAX, before);
+    } while (err == E_INTERRUPTED && !blocking_was_handled());
+    return err ? libc_result(err) : ready;
 }
 
 int poll(struct pollfd *fds, nfds_t count, int timeout_ms)
 {
-    return poll_until(fds, count,
-                      timeout_ms < 0    ? DEADLINE_NEVER
-                      : timeout_ms == 0 ? DEADLINE_POLL
-                                        : os_deadline_ms((uint64_t)timeout_ms));
+    const struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
+    return ppoll(fds, count, timeout_ms < 0 ? NULL : &timeout, NULL);
 }
 
-static nfds_t gather(int count, const fd_set *readable, const fd_set *writable, struct pollfd *fds)
-{
-    nfds_t used = 0;
-    for (int fd = 0; fd < count; fd++) {
-        short events = (short)((readable && FD_ISSET(fd, readable) ? POLLIN : 0) |
-                               (writable && FD_ISSET(fd, writable) ? POLLOUT : 0));
-        if (events)
-            fds[used++] = (struct pollfd){.fd = fd, .events = events};
-    }
-    return used;
-}
+enum { SETS = 3 };
+static const short asked[SETS] = {POLLIN, POLLOUT, POLLPRI};
+static const short reported[SETS] = {POLLIN | POLLHUP | POLLERR, POLLOUT | POLLHUP | POLLERR, POLLPRI};
 
-static int scatter(const struct pollfd *fds, nfds_t count, fd_set *readable, fd_set *writable)
+/* Clears the bits of descriptors that are not ready, and counts the rest. */
+static int report(const struct pollfd *fds, int count, fd_set *const sets[SETS])
 {
     int bits = 0;
-    for (nfds_t i = 0; i < count; i++) {
-        if (fds[i].revents & POLLNVAL) {
-            errno = EBADF;
-            return -1;
+    for (int fd = 0; fd < count; fd++)
+        if (fds[fd].revents & POLLNVAL)
+            return libc_fail(EBADF);
+    for (int fd = 0; fd < count; fd++)
+        for (int i = 0; i < SETS; i++) {
+            if ((fds[fd].events & asked[i]) && (fds[fd].revents & reported[i]))
+                bits++;
+            else if (sets[i])
+                FD_CLR(fd, sets[i]);
         }
-        if ((fds[i].events & POLLIN) && (fds[i].revents & (POLLIN | POLLHUP | POLLERR)))
-            FD_SET(fds[i].fd, readable), bits++;
-        if ((fds[i].events & POLLOUT) && (fds[i].revents & (POLLOUT | POLLERR)))
-            FD_SET(fds[i].fd, writable), bits++;
-    }
     return bits;
+}
+
+int pselect(int count, fd_set *readable, fd_set *writable, fd_set *exceptional, const struct timespec *timeout,
+            const sigset_t *mask)
+{
+    fd_set *const sets[SETS] = {readable, writable, exceptional};
+    struct pollfd fds[FD_SETSIZE];
+    nfds_t used = 0;
+    if (count < 0 || count > FD_SETSIZE)
+        return libc_fail(EINVAL);
+    for (int fd = 0; fd < count; fd++) {
+        fds[fd] = (struct pollfd){.fd = -1};
+        for (int i = 0; i < SETS; i++)
+            if (sets[i] && FD_ISSET(fd, sets[i]))
+                fds[fd].events |= asked[i];
+        if (fds[fd].events & ~POLLPRI) { /* no file has exceptional conditions */
+            fds[fd].fd = fd;
+            used = (nfds_t)fd + 1;
+        }
+    }
+    return ppoll(fds, used, timeout, mask) < 0 ? -1 : report(fds, count, sets);
 }
 
 int select(int count, fd_set *readable, fd_set *writable, fd_set *exceptional, struct timeval *timeout)
 {
-    struct pollfd fds[FD_SETSIZE];
-    uint64_t deadline = DEADLINE_NEVER;
-    if (count < 0 || count > FD_SETSIZE) {
-        errno = EINVAL;
-        return -1;
-    }
-    if (timeout) {
-        uint64_t us = (uint64_t)timeout->tv_sec * 1000000 + (uint64_t)timeout->tv_usec;
-        deadline = us ? os_clock(CLOCK_ID_MONOTONIC_NS) + us * 1000 : DEADLINE_POLL;
-    }
-    nfds_t used = gather(count, readable, writable, fds);
-    if (poll_until(fds, used, deadline) < 0)
-        return -1;
-    if (readable)
-        FD_ZERO(readable);
-    if (writable)
-        FD_ZERO(writable);
-    if (exceptional)
-        FD_ZERO(exceptional);
-    return scatter(fds, used, readable, writable);
+    struct timespec span = {0};
+    if (timeout)
+        span = (struct timespec){timeout->tv_sec + timeout->tv_usec / 1000000, timeout->tv_usec % 1000000 * 1000};
+    return pselect(count, readable, writable, exceptional, timeout ? &span : NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* Waiting for descriptors. */
 #pragma once
 
+#include <sys/select.h>
+
 typedef unsigned int nfds_t;
 
 struct pollfd {
@@ -23,6 +25,7 @@ struct pollfd {
 extern "C" {
 #endif
 int poll(struct pollfd *fds, nfds_t count, int timeout_ms);
+int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, const sigset_t *mask);
 #ifdef __cplusplus
 }
 #endif
