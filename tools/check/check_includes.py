@@ -14,7 +14,7 @@ COMPILER = {"stdint.h", "stddef.h", "stdbool.h", "stdarg.h", "limits.h", "stdato
 
 # <first/...> -> what it belongs to. What is not listed is the C library's.
 OWNERS = {"abi": "abi", "base": "base", "wire": "wire", "raft": "raft", "tables": "tables", "seal": "seal", "link": "link",
-          "member": "member", "node": "node", "remote": "remote", "history": "history", "kernel": "kernel", "os": "libos", "idl": "libos",
+          "node": "node", "remote": "remote", "history": "history", "kernel": "kernel", "os": "libos", "idl": "libos",
           "hashring": "hashring", "paxos": "paxos",
           "driver": "driver", "lwip": "lwip", "netif": "lwip", "arch": "lwip", "bearssl.h": "bearssl", "cli": "userlib",
           "bundle": "userlib", "plain": "userlib", "efi.h": "gnuefi", "efilib.h": "gnuefi", "test": "testlib",
@@ -34,11 +34,10 @@ ROWS = [
     ("lib/tables/", PURE | {"wire", "tables"}),
     ("lib/seal/", PURE | {"wire", "seal", "bearssl"}),
     ("lib/link/", PURE | {"wire", "seal", "link"}),
-    ("lib/member/", PURE | {"wire", "member"}),
     ("lib/node/", PURE | {"wire", "raft", "tables", "seal", "link", "node"}),
     ("lib/sched/", PURE | {"wire", "sched"}),
     ("lib/*/", PURE | {"wire"}),
-    ("kernel/cluster/", PURE | {"kernel", "wire", "raft", "tables", "seal", "link", "member", "node", "remote"}),
+    ("kernel/cluster/", PURE | {"kernel", "wire", "raft", "tables", "seal", "link", "node", "remote"}),
     ("kernel/", PURE | {"kernel", "seal"}),
     ("drivers/lib/", PROGRAM | {"driver"}),
     ("drivers/*/", PROGRAM | {"driver"}),

@@ -3,7 +3,7 @@
 BENCH_ARGS ?=
 .PHONY: bench
 bench: setup-bench
-	@$(MAKE) --no-print-directory -s build $(BENCH_RAFT) $(MEMBER_SIM)
+	@$(MAKE) --no-print-directory -s build $(BENCH_RAFT)
 	@status=0; $(PYTHON) tools/bench.py $(BENCH_ARGS) || status=1; \
 	  for target in $(if $(BENCH_ARGS),,$(BENCH_TARGETS)); do $(MAKE) --no-print-directory -s $$target || status=1; done; \
 	  exit $$status

@@ -10,12 +10,12 @@ FUZZ_RUNS_node := 100   # each begins a cluster
 FUZZ_RUNS_disk := 260   # the corpus counts among them
 FUZZ_SECONDS ?= 600
 FUZZ_NAMES := $(patsubst tests/host/fuzz/fuzz_%.c,%,$(wildcard tests/host/fuzz/fuzz_*.c))
-FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c lib/member/src/*.c) \
+FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c) \
   $(wildcard lib/base/*.c) $(NODE_SOURCES) $(addprefix user/servers/logstore/,superblock.c groups.c scan.c) \
   $(addprefix kernel/cluster/,remote/remote_wire.c service/permissions.c) \
   $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c)
 FUZZ_CFLAGS = $(HOST_CFLAGS) \
-  -Iabi/include $(foreach l,base wire raft tables seal link member node,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
+  -Iabi/include $(foreach l,base wire raft tables seal link node,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
   -Ikernel/include -Itests/host/include -Itests/host/node -I$(GEN) -I$(FUZZ) -isystem $(THIRD)/bearssl/src/inc
 FUZZ_OBJECTS := $(FUZZ_SOURCES:%.c=$(FUZZ)/obj/%.o)
 FUZZ_PROGRAMS := $(FUZZ_NAMES:%=$(FUZZ)/fuzz_%)

@@ -4,7 +4,7 @@
 #                                  $(SIM) --shrink S makes a failing one small
 #   make mutants [ONLY=PART] [KEEP=FOLDER]  every planted bug of tests/sim/mutants must be found within 1,000 seeds
 SIM := $(BUILD)/sim/simulate
-SIM_SOURCES := $(wildcard tests/sim/*.c $(patsubst %,lib/%/src/*.c,raft tables link seal member sched)) $(NODE_SOURCES) \
+SIM_SOURCES := $(wildcard tests/sim/*.c $(patsubst %,lib/%/src/*.c,raft tables link seal sched)) $(NODE_SOURCES) \
   $(addprefix user/servers/logstore/,superblock.c groups.c scan.c snapshot.c adopt.c serve.c) \
   $(addprefix lib/base/,logformat.c ring.c format.c) tools/linear/linear.c
 SIM_OBJECTS := $(SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
@@ -73,16 +73,3 @@ bench-raft: $(BENCH_RAFT)
 $(BENCH_RAFT): tests/bench/host/bench_raft.c $(wildcard lib/raft/src/*.[ch] lib/raft/include/raft/*.h)
 	@mkdir -p $(@D)
 	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -fuse-ld=lld -s $(filter %.c,$^) -o $@
-
-# The membership layer: tests/sim/member with the same lib/member as Shoal runs.
-#   make sim-member NODES=N [SEEDS=N] [SEED=FIRST] [MEMBER_ARGS="--only failure --crashes 100"]    (tests/sim/member/main.c)
-MEMBER_SIM := $(BUILD)/sim/member
-MEMBER_SIM_OBJECTS := $(patsubst %.c,$(BUILD)/sim/%.o,$(wildcard tests/sim/member/*.c lib/member/src/*.c))
-NODES ?= 1000
-$(MEMBER_SIM): $(MEMBER_SIM_OBJECTS)
-	@$(CLANG) $^ -lm -o $@
--include $(MEMBER_SIM_OBJECTS:.o=.d)
-SIM_TESTS += $(MEMBER_SIM),--nodes,1000,--brief,--crashes,3,--seconds,20
-.PHONY: sim-member
-sim-member: $(MEMBER_SIM)
-	@$(MEMBER_SIM) --nodes $(NODES) --seeds $(if $(filter command% environment,$(origin SEEDS)),$(SEEDS),1) --seed $(SEED) $(MEMBER_ARGS)

@@ -100,7 +100,8 @@ def measure_side(side: Side, options: argparse.Namespace, results: Results) -> N
         if "{mib}" in measure.command:
             results[Measure(f"{measure.name}, host CPU time per MiB", "", "cpu_us")].append(row["cpu_us"])
     leader = side.leader()
-    results[FAILOVER].append(fleet.json_lines(side.run_across_power_cut(leader % 3 + 1, FAILOVER.command, leader))[-1][FAILOVER.key])
+    printed = side.run_across_power_cut(leader % 3 + 1, FAILOVER.command, leader)
+    results[FAILOVER].append(fleet.json_lines(printed)[-1][FAILOVER.key])
 
 
 def table(ours: Results, theirs: Results) -> str:
@@ -110,7 +111,8 @@ def table(ours: Results, theirs: Results) -> str:
         ratio = linux / shoal if measure.key.endswith("_us") else shoal / linux
         target = f"{measure.target:g}: {'met' if ratio >= measure.target else 'missed'}" if measure.command else ""
         digits = 1 if measure.key == "mb_s" else 0
-        text += f"| {measure.name} | {UNITS[measure.key]} | {shoal:,.{digits}f} | {linux:,.{digits}f} | {ratio:.1f} | {target} |\n"
+        text += f"| {measure.name} | {UNITS[measure.key]} | {shoal:,.{digits}f} | {linux:,.{digits}f} "
+        text += f"| {ratio:.1f} | {target} |\n"
     return text
 
 

@@ -109,7 +109,8 @@ def main() -> int:
     for name in sys.argv[1:] or parts:
         for figure in parts[name]():
             missed = not figure.least <= figure.value <= figure.most
-            print(f"{figure.name}: {figure.value:.2f}" + f"  MISSED (target {figure.least or figure.most:g})" * missed, flush=True)
+            verdict = f"  MISSED (target {figure.least or figure.most:g})" if missed else ""
+            print(f"{figure.name}: {figure.value:.2f}{verdict}", flush=True)
             status |= missed
     return status
 
