@@ -232,6 +232,26 @@ static uint64_t applied(const struct node *n)
     return s.applied;
 }
 
+#define LOADS_PER_ROUND 7u
+
+/* In a large cluster a follower reports to the other followers in turn, so its idle traffic does not grow. Leases rest
+ * on the reports to the leader, which are never skipped. */
+static void send_load(struct node *n, const uint8_t *report, size_t bytes)
+{
+    struct raft_status s = {.applied = 0};
+    const uint32_t rounds = (n->others_end + LOADS_PER_ROUND - 1) / LOADS_PER_ROUND;
+    if (n->raft_running)
+        raft_status(n->raft, &s);
+    const bool follows = s.leader.log && s.leader.node != s.id.node;
+    link_stretch(n->link, rounds);
+    n->links.load_round++;
+    for (uint32_t i = 0; i < n->others_end; i++) {
+        const struct other *o = &n->others[i];
+        if (o->session && (!follows || o->node_id[0] == s.leader.node || (i + n->links.load_round) % rounds == 0))
+            link_send_datagram(n->link, i, o->session, report, bytes);
+    }
+}
+
 static void send_loads(struct node *n)
 {
     uint8_t bytes[LOAD_BYTES];
@@ -246,10 +266,7 @@ static void send_loads(struct node *n)
     wire_put_u64(&w, n->now_ns);
     wire_put_u64(&w, applied(n));
     node_members_words(n, &w);
-    for (uint32_t i = 0; i < n->others_end; i++) {
-        if (n->others[i].session)
-            link_send_datagram(n->link, i, n->others[i].session, bytes, w.used);
-    }
+    send_load(n, bytes, w.used);
 }
 
 static void take_load(struct node *n, struct other *o, const struct link_event *event)

@@ -68,6 +68,7 @@ struct node_links {
     uint64_t unplugged_ns; /* since when */
     uint32_t peer_state, ipv4;
     uint64_t load_due_ns, hello_due_ns;
+    uint32_t load_round;
     struct refused { /* who was turned away lately; reason: enum link_refusal */
         uint64_t node_id[2], cluster_id[2], at_ns;
         uint32_t reason;
