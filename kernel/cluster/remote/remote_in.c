@@ -1,7 +1,8 @@
 /* Calls of a peer to objects here. A slot with a kernel-owned call stands in for the far thread. */
 #include "remote_private.h"
 
-#define REPLY_KEY (1ull << 32) /* keeps passed Replies apart from the peer's call numbers */
+#define SECOND_LOOK_NS 2000000ull
+#define REPLY_KEY      (1ull << 32) /* keeps passed Replies apart from the peer's call numbers */
 
 static struct remote_call_in *slot_make(struct remote_peer *p, uint64_t key)
 {
@@ -22,6 +23,8 @@ static struct remote_call_in *slot_of(struct call *c)
 static void slot_free(struct remote_call_in *s)
 {
     remote_refs_drop(s->call.refs, IPC_HANDLES_MAX); /* the call ended before its receiver took them */
+    if (s->second_look.armed)
+        timer_disarm(&s->second_look);
     if (s->inline_bytes)
         remote_free(s->inline_bytes, s->inline_length);
     if (s->lent)
@@ -187,13 +190,24 @@ bool remote_receive_cancel(struct remote_peer *p, const struct remote_message *m
     return true;
 }
 
+static void interrupt_if_parked(struct timer *second_look)
+{
+    struct remote_call_in *s = container_of(second_look, struct remote_call_in, second_look);
+    if (!call_try_interrupt(&s->call))
+        return;
+    (void)refuse(s->peer, (uint32_t)s->entry.key, E_INTERRUPTED);
+    cancel(s);
+}
+
+/* Looks twice, because the network server is always busy now: it has just delivered this message. */
 bool remote_receive_interrupt(struct remote_peer *p, const struct remote_message *m)
 {
     struct remote_call_in *s = remote_map_find(&p->in, m->call);
-    if (!s || !call_try_interrupt(&s->call))
-        return true;
-    cancel(s);
-    return refuse(p, m->call, E_INTERRUPTED);
+    if (s && !s->second_look.armed) {
+        timer_arm(&s->second_look, time_now_ns() + SECOND_LOOK_NS, interrupt_if_parked);
+        interrupt_if_parked(&s->second_look);
+    }
+    return true;
 }
 
 void remote_calls_in_end(struct remote_peer *p)

@@ -66,6 +66,7 @@ struct remote_call_out {
 struct remote_call_in {
     struct remote_entry entry; /* by the peer's number of the call */
     struct call call;
+    struct timer second_look; /* after REMOTE_INTERRUPT */
     struct remote_peer *peer;
     uint64_t far_target;          /* if it stands for a Reply that was passed to us */
     uint8_t *inline_bytes, *lent; /* lent: the range, then which of it was written */

@@ -111,6 +111,11 @@ void panic(const char *format, ...)
     abort();
 }
 
+uint64_t time_now_ns(void)
+{
+    return 0;
+}
+
 void timer_arm(struct timer *t, uint64_t at_ns, void (*fire)(struct timer *t))
 {
     abort();
