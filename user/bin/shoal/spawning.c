@@ -132,16 +132,15 @@ int tell_end(const char *where, const char *name, err_t err, const struct spawn_
 /* Ends what runs under a lock when that is lost. */
 struct warden {
     handle_t lock, control;
-    const char *name;
-    bool ended; /* the program did: the lock is given back, or about to be */
+    _Atomic bool lost;
 };
 
 static void warden_thread(void *argument)
 {
-    const struct warden *w = argument;
-    if (os_fence_lost(w->lock, DEADLINE_NEVER) != E_STALE_FENCE || __atomic_load_n(&w->ended, __ATOMIC_ACQUIRE))
+    struct warden *w = argument;
+    if (os_fence_lost(w->lock, DEADLINE_NEVER) != E_STALE_FENCE)
         return;
-    fail("the lock is lost, since this node's lease ended; %s is ended", w->name);
+    w->lost = true;
     control_kill(w->control, DEADLINE_NEVER, SIGKILL);
 }
 
@@ -154,12 +153,13 @@ int spawn_and_wait(handle_t service, const char *where, char **words, handle_t l
     if (err)
         return tell_start(where, words[0], err);
     static struct warden warden; /* outlives this: its thread does, until the lock is let go of */
-    warden = (struct warden){lock, spawned.control, words[0], false};
+    warden = (struct warden){lock, spawned.control, false};
     struct os_thread *thread;
     if (lock && os_thread_create(warden_thread, &warden, 16384, PRIORITY_NORMAL, &thread) != E_OK)
         fail("out of memory: %s will not be told if the lock is lost", words[0]);
     err = os_spawn_wait(&spawned, DEADLINE_NEVER, &end);
-    __atomic_store_n(&warden.ended, true, __ATOMIC_RELEASE);
+    if (warden.lost || (lock && end.cause == EXIT_FENCED)) /* the kernel may end it before the warden runs */
+        fail("the lock is lost, since this node's lease ended; %s is ended", words[0]);
     if (!err && end.cause == EXIT_KILLED && (end.code == SIGINT || end.code == SIGPIPE) && where[0]) {
         signal((int)end.code, SIG_DFL); /* the shell must see the same end as for a local program */
         raise((int)end.code);
