@@ -1,4 +1,5 @@
 /* job wait, job stop and job scale. */
+#include <jobs/nodes.h>
 #include <unistd.h>
 
 #include "jobs.h"
@@ -74,8 +75,9 @@ int await_idle_node(uint32_t node)
 int job_wait(const struct job_flags *flags, char **words)
 {
     uint32_t node = flags->node ? cluster_node_number(flags->node) : 0;
+    struct cluster_node members[NODES_MAX];
     int result = 0;
-    if (flags->node && (node < 1 || node > NODES_MAX))
+    if (flags->node && (node < 1 || node > NODES_MAX || (!nodes_read(members) && !members[node - 1].node)))
         return fail("%s: no such node; `nodes` lists them", flags->node), STATUS_USAGE;
     for (struct job_row job; *words; words++) {
         int status = job_lookup(*words, &job);

@@ -7,12 +7,13 @@
 
 #include "runner.h"
 
-#define CONNECT_MS   1000u
-#define SYNC_MS      5000u
-#define LINGER_MS    20u   /* reports wait this long for those of other tasks, to share a commit */
-#define GRACE_MS     5000u /* between SIGTERM and SIGKILL */
-#define SYSTEM_BYTES (24ull << 20)
-#define REPORTS_MAX  (SCHEDULER_SYNC_REPORTS_MAX / sizeof(struct task_report))
+#define CONNECT_MS    1000u
+#define SYNC_MS       5000u
+#define LINGER_MS     20u   /* reports wait this long for those of other tasks, to share a commit */
+#define LINGER_MAX_MS 200u  /* while tasks keep starting and ending */
+#define GRACE_MS      5000u /* between SIGTERM and SIGKILL */
+#define SYSTEM_BYTES  (24ull << 20)
+#define REPORTS_MAX   (SCHEDULER_SYNC_REPORTS_MAX / sizeof(struct task_report))
 
 struct runner runner;
 
@@ -132,8 +133,7 @@ static uint64_t supervise(struct task *task, uint64_t now)
     if (!task->kill_at && (task->row.stop || now >= task->timeout_at)) {
         task->timed_out = !task->row.stop;
         task->kill_at = os_deadline_ms(GRACE_MS);
-        if (control_signal(task->process.control, DEADLINE_NEVER, SIGTERM))
-            (void)control_kill(task->process.control, DEADLINE_NEVER, SIGTERM);
+        (void)control_signal(task->process.control, DEADLINE_NEVER, SIGTERM);
     } else if (task->kill_at && now >= task->kill_at) {
         task->kill_at = os_deadline_ms(GRACE_MS);
         (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
@@ -141,21 +141,24 @@ static uint64_t supervise(struct task *task, uint64_t now)
     return task->kill_at ? task->kill_at : task->timeout_at;
 }
 
-/* Returns the tasks' next deadline, and advances *sync_at if there is something to report. */
-static uint64_t review_tasks(uint64_t *sync_at)
+/* Returns the tasks' next deadline, and sets when to send their reports. */
+static uint64_t review_tasks(uint64_t *report_at_out)
 {
-    uint64_t now = now_ns(), next = DEADLINE_NEVER;
-    bool news = false, all_done = true;
+    uint64_t now = now_ns(), next = DEADLINE_NEVER, oldest = DEADLINE_NEVER, newest = 0;
+    bool all_done = true, starting = false;
     os_mutex_lock(&runner.lock);
     for (struct task *task = runner.tasks; task; task = task->next) {
-        news |= has_news(task);
+        oldest = has_news(task) ? earlier(oldest, task->changed_at) : oldest;
+        newest = task->changed_at > newest ? task->changed_at : newest;
         all_done &= task->phase == PHASE_DONE;
+        starting |= task->phase <= PHASE_STARTING;
         if (task->phase == PHASE_RUNNING)
             next = earlier(next, supervise(task, now));
     }
     os_mutex_unlock(&runner.lock);
-    if (news && scheduler)
-        *sync_at = earlier(*sync_at, all_done ? now : now + LINGER_MS * 1000000ull);
+    uint64_t quiet_at = all_done ? now : starting ? DEADLINE_NEVER : newest + LINGER_MS * 1000000ull;
+    bool reports = oldest != DEADLINE_NEVER && scheduler;
+    *report_at_out = reports ? earlier(quiet_at, oldest + LINGER_MAX_MS * 1000000ull) : DEADLINE_NEVER;
     return next;
 }
 
@@ -183,12 +186,13 @@ void runner_thread(void)
     (void)store_remove_tree(STAGING_ROOT);
     register_node();
     for (uint64_t sync_at = 0;;) {
-        uint64_t events = 0, deadline = earlier(review_tasks(&sync_at), jobs_expire());
-        if (os_wait(job_server.runner_events, UINT32_MAX, earlier(deadline, sync_at), &events))
+        uint64_t events = 0, report_at, deadline = earlier(review_tasks(&report_at), jobs_expire());
+        uint64_t due = earlier(sync_at, report_at);
+        if (os_wait(job_server.runner_events, UINT32_MAX, earlier(deadline, due), &events))
             events = 0;
         if (events & RUNNER_NEW_SCHEDULER)
             disconnect();
-        if (events & (RUNNER_NEW_SCHEDULER | RUNNER_ALLOCATIONS) || now_ns() >= sync_at)
+        if (events & (RUNNER_NEW_SCHEDULER | RUNNER_ALLOCATIONS) || now_ns() >= due)
             sync_at = synchronize();
     }
 }

@@ -39,7 +39,7 @@ struct task {
     uint64_t badge; /* of its output stream */
     enum phase phase, sent, acknowledged;
     struct spawned process;
-    uint64_t timeout_at;
+    uint64_t changed_at, timeout_at;
     uint64_t kill_at; /* 0: it has not been told to terminate */
     bool timed_out, log_settled, log_lost;
     struct spawn_end end;

@@ -13,6 +13,7 @@ static void enter_phase(struct task *task, enum phase phase)
 {
     os_mutex_lock(&runner.lock);
     task->phase = phase;
+    task->changed_at = now_ns();
     os_mutex_unlock(&runner.lock);
     if (phase != PHASE_STORING)
         os_signal(job_server.runner_events, RUNNER_TASKS);
