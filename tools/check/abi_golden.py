@@ -40,7 +40,7 @@ def record_fields(node, prefix=""):
         elif child["kind"] == "FieldDecl":
             name = child.get("name")
             unnamed = "unnamed" in child["type"]["qualType"]
-            if name:
+            if name and not child["type"]["qualType"].endswith("[]"):  # a flexible array has no size
                 yield prefix + name
             if unnamed and last_record is not None and "[" not in child["type"]["qualType"]:
                 yield from record_fields(last_record, f"{prefix}{name}." if name else prefix)
