@@ -336,7 +336,7 @@ def command_disk(options):
     answer = cluster.disk("counts" if what == "show" else what, node, **arguments)
     if "places" in answer:
         done = "bytes flipped" if what == "damage" else "sectors spoiled"
-        print(f"{done} at {', '.join(map(str, answer['places'])) or '(nothing is there to harm)'}")
+        print(f"{done} at {', '.join(map(str, answer['places'])) or '(no data to damage)'}")
     if what == "show":
         counts = answer["counts"]
         print(f"{', '.join(answer['words']) or 'healthy'}; {counts['reads']} reads, {counts['writes']} writes, "
@@ -358,14 +358,14 @@ def add_disk_options(command):
     fail.add_argument("--times", type=int, help="so many; without it, all until `heal`")
     kind("full", "writes that reach beyond this byte find no room").add_argument("offset", type=int)
     for harm in (kind("damage", "flip a byte in sectors that hold something, on the medium itself"),
-                 kind("spoil", "sectors that hold something cannot be read until they are written anew")):
+                 kind("spoil", "used sectors are unreadable until they are rewritten")):
         harm.add_argument("--area", choices=("superblocks", "log", "snapshots", "all"), help="where (log)")
         harm.add_argument("--range", type=int, nargs=2, metavar=("FROM", "TO"), help="or between these bytes")
         harm.add_argument("--count", type=int, help="how many sectors (1)")
         harm.add_argument("--seed", type=int, help="which (1)")
-    kind("save", "keep an image of what it holds for good now").add_argument("image", metavar="NAME")
+    kind("save", "save an image of its flushed contents").add_argument("image", metavar="NAME")
     kind("restore", "it becomes that older image again; the node is off").add_argument("image", metavar="NAME")
-    kind("heal", "undo slow, stall, fail and full; harmed and spoiled sectors stay as they are")
+    kind("heal", "undo slow, stall, fail and full; damaged and spoiled sectors stay as they are")
     kind("show", "what is wrong with it, and what it has done")
 
 
@@ -409,7 +409,7 @@ def parse_disk_size(text: str) -> int:
 
 def add_up_options(parser):
     parser.add_argument("-n", type=int, default=3, help="how many nodes (3)")
-    parser.add_argument("--boot", default="uefi", choices=("uefi", "pxe", "pvh"), help="the door (uefi)")
+    parser.add_argument("--boot", default="uefi", choices=("uefi", "pxe", "pvh"), help="boot method (uefi)")
     parser.add_argument("--mem", type=int, default=128, help="MiB a node (128)")
     parser.add_argument("--smp", default="1", help="CPUs a node (1)")
     parser.add_argument("--accel", default="auto", choices=("auto", "kvm", "tcg"), help="auto: KVM if it really runs a guest")
@@ -424,7 +424,7 @@ def add_up_options(parser):
                         help="keep the disks, and so /data, in the cluster's folder (--dir) until you delete it")
     parser.add_argument("--diskless", default="", metavar="N,N", help="nodes without a log disk")
     parser.add_argument("--direct", action="store_true",
-                        help="QEMU's own disks and network: faster, and nothing can be harmed but power")
+                        help="QEMU's own disks and network: faster, but the only fault is a power cut")
     parser.add_argument("--capture", metavar="FILE", help="write all frames to a pcap file, from power-on")
     parser.add_argument("--logs", metavar="FOLDER", help="keep the console logs there, NODE.log")
     parser.add_argument("--limit", type=float, default=READY_LIMIT_S, help="seconds after which a silent node is given up")
@@ -485,7 +485,7 @@ def build_parser():
                        ("reorder", "keep frames between two nodes back, so that others overtake them")):
         add(name, simple(name, "a", "b", "percent", "one_way"), text, pair,
             lambda c: c.add_argument("percent", type=float), flag("--one-way", "only from A to B"))
-    add("disk", command_disk, "make a node's log disk slow, full, failing or harmed; keep and put back images of it",
+    add("disk", command_disk, "make a node's log disk slow, full, failing or damaged; save and restore its image",
         add_disk_options)
     add("replay", command_replay, "send the cluster's latest own frames between two nodes once more", pair,
         flag("--one-way", "only from A to B"))

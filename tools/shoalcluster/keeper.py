@@ -292,7 +292,7 @@ class Keeper:
     async def op_image(self, _reader, _writer, node, name, restore):
         """Saves or restores an image of a node's disk, under a name; the node is off while its disk is replaced."""
         if not IMAGE_NAME.fullmatch(name):
-            raise ClusterError(f"'{name}' is no name for an image: letters, digits, - and _")
+            raise ClusterError(f"'{name}' is not a valid image name: letters, digits, - and _")
         if self.direct:
             direct.refuse("disks")
         path = os.path.join(self.folder, f"node{self.node(node).number}", f"image-{name}")

@@ -25,7 +25,7 @@ def image_folder() -> str:
 def default_folder(name):
     """The state folder of a cluster by name: private to the user, gone with `down`."""
     if not re.fullmatch(r"[A-Za-z0-9_.-]{1,32}", name):
-        raise ClusterError(f"'{name}' is no name for a cluster: 1 to 32 letters, digits, '_', '.', '-'")
+        raise ClusterError(f"'{name}' is not a valid cluster name: 1 to 32 letters, digits, '_', '.', '-'")
     runtime = os.environ.get("XDG_RUNTIME_DIR")
     if runtime and os.access(runtime, os.W_OK):
         return os.path.join(runtime, f"shoal-{name}")

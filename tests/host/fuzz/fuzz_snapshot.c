@@ -2,7 +2,7 @@
  * the first byte is odd the hash at the end is mended, so that what is before it decides. */
 #include <tables/tables.h>
 
-#include "../host/tables/mend.h"
+#include "../tables/mend.h"
 #include "fuzz.h"
 
 static void *chunks[64];
