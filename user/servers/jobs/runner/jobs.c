@@ -16,7 +16,8 @@ static err_t fetch(handle_t scheduler, uint64_t deadline, struct local_job *job)
         return err ? err : E_BAD_MESSAGE;
     if (sched_item_next(&job->spec, SCHED_FILE, NULL))
         snprintf(job->directory, sizeof job->directory, STAGING_ROOT "/%llu", (unsigned long long)job->id);
-    return cluster_narrow(job_server.cluster, deadline, job->spec.classes, job->spec.prefix, &job->cluster);
+    uint32_t classes = job->spec.classes & ~(uint32_t)CLUSTER_MAY_SERVE; /* an admin can write specifications */
+    return cluster_narrow(job_server.cluster, deadline, classes, job->spec.prefix, &job->cluster);
 }
 
 err_t job_acquire(handle_t scheduler, uint64_t deadline, uint64_t id, struct local_job **job_out)
