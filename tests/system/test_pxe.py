@@ -109,7 +109,8 @@ def test_secure_boot(rack, changed):
     """With the distribution's public test key, whose passphrase is its name."""
     key, signed, disk = rack.folder / "db.key", rack.folder / "signed", rack.folder / "stick.img"
     certificate = pathlib.Path(glob.glob("/usr/share/ovmf/*snakeoil.pem")[0])
-    subprocess.run(["openssl", "rsa", "-in", certificate.with_suffix(".key"), "-passin", "pass:snakeoil", "-out", key], check=True)
+    subprocess.run(["openssl", "rsa", "-in", certificate.with_suffix(".key"), "-passin", "pass:snakeoil", "-out", key],
+                   check=True)
     subprocess.run([f"{paths.TOP}/tools/pxe", "sign", signed, "--sign-key", key, "--sign-cert", certificate], check=True)
     others = {"shoal.img": mkimage.build(mkimage.parse((signed / "shoal.img").read_bytes())[:-1]),
               "shoal.conf": b"run = key show\n", "BOOTX64.EFI": pathlib.Path(paths.build_folder(), "BOOTX64.EFI").read_bytes()}

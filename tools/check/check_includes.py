@@ -27,7 +27,7 @@ PROGRAM = {"abi", "base", "libos", "libc", "userlib", "sched"}
 # The longest prefix wins. "*": a component of its own for each folder there.
 ROWS = [
     ("abi/", {"abi"}),
-    ("boot/", {"abi", "base", "gnuefi"}),
+    ("boot/", {"abi", "base", "seal", "gnuefi"}),
     ("lib/base/", PURE),
     ("lib/wire/", PURE | {"wire"}),
     ("lib/raft/", PURE | {"wire", "raft"}),
