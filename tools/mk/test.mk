@@ -33,7 +33,7 @@ test-sim: setup-test $$(call test_programs,$$(SIM_TESTS))
 	@$(PYTHON) tools/check/testrun.py run sim $(SIM_TESTS)
 test-guest: setup-test build
 	@$(PYTHON) tools/check/testrun.py run --limit 300 guest $(GUEST_TESTS)
-test-system: setup-test build
+test-system: setup-test build $(BUILD)/sdk.stamp
 	@$(PYTHON) tools/check/testrun.py run --limit 3600 system $(SYSTEM_TESTS)
 
 # A sample of every layer, for use between edits.
