@@ -20,25 +20,24 @@ static inline uint32_t rotate(uint32_t x, int n)
 static inline uint32_t load_big(const uint8_t *p)
 {
     uint32_t v;
-    memcpy(&v, p, sizeof v);
+    __builtin_memcpy(&v, p, sizeof v); /* a freestanding build would call memcpy */
     return __builtin_bswap32(v);
 }
 
-static void schedule(uint32_t w[64], const uint8_t block[64])
+static inline __attribute__((always_inline)) uint32_t schedule(uint32_t w[64], const uint8_t block[64], int i)
 {
-    for (int i = 0; i < 16; i++)
-        w[i] = load_big(block + 4 * i);
-    for (int i = 16; i < 64; i++) {
-        uint32_t a = w[i - 15], b = w[i - 2];
-        w[i] =
-            w[i - 16] + (rotate(a, 7) ^ rotate(a, 18) ^ a >> 3) + w[i - 7] + (rotate(b, 17) ^ rotate(b, 19) ^ b >> 10);
-    }
+    if (i < 16)
+        return w[i] = load_big(block + 4 * i);
+    uint32_t a = w[i - 15], b = w[i - 2];
+    return w[i] = w[i - 16] + (rotate(a, 7) ^ rotate(a, 18) ^ a >> 3) + w[i - 7] +
+                  (rotate(b, 17) ^ rotate(b, 19) ^ b >> 10);
 }
 
 /* One round; the caller turns the letters instead of moving eight words. */
 #define ROUND(a, b, c, d, e, f, g, h, i)                                                                               \
     do {                                                                                                               \
-        h += (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + (g ^ (e & (f ^ g))) + round_constants[i] + w[i];         \
+        h += (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + (g ^ (e & (f ^ g))) + round_constants[i] +               \
+             schedule(w, block, i);                                                                                    \
         d += h;                                                                                                        \
         h += (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) | (c & (a | b)));                               \
     } while (0)
@@ -47,7 +46,7 @@ static void compress(uint32_t state[8], const uint8_t block[64])
 {
     uint32_t w[64], a = state[0], b = state[1], c = state[2], d = state[3], e = state[4], f = state[5], g = state[6],
                     h = state[7];
-    schedule(w, block);
+#pragma GCC unroll 8
     for (int i = 0; i < 64; i += 8) {
         ROUND(a, b, c, d, e, f, g, h, i);
         ROUND(h, a, b, c, d, e, f, g, i + 1);
