@@ -43,3 +43,16 @@ def test_programs_on_other_nodes(joined):
     say("for n in 1 2 3; do yes 'update t set n = n + 1;' | head -n 5 | "
         "on $n sqlite3 -cmd '.timeout 250000' shared.db & done; wait")
     assert say("sqlite3 shared.db 'select n from t; pragma integrity_check'") == "15\nok\n"
+
+
+def test_a_redirection_whose_data_is_lost_fails(node):
+    cluster = node()
+    cluster.wait_shell(1, HANG_S)
+    cluster.wait_quorum((1,), HANG_S)
+    assert cluster.exec(1, "echo kept > /data/kept && cat /data/kept", limit=HANG_S).text == "kept\n"
+    since = cluster.type(1, "{ echo lost; read -p $((6 * 111)) x; } > /data/lost; echo status=$?\r")
+    cluster.expect(1, "666", since=since, limit=HANG_S)
+    assert cluster.exec(1, "service stop fs", limit=HANG_S).status == 0
+    cluster.type(1, "\r")
+    assert cluster.expect(1, r"status=(\d)", since=since, limit=HANG_S)["groups"] == ["1"]
+    cluster.expect(1, "sh: write error", since=since, limit=HANG_S)

@@ -83,8 +83,8 @@ def test_commands(machine, command, status, says):
     ("on", 2, "expected: on NODE PROGRAM"),
     ("lock x", 2, "expected: lock"),
     ("run -n 0 true", 2, "invalid count '0'"),
-    ("lock --delay 100 x -- true", 2, "'100' is no number from 0 to 60; expected: lock"),
-    ("sem x 99999999999999999999999 -- true", 2, "is no number from 1 to"),
+    ("lock --delay 100 x -- true", 2, "'100' is not a number from 0 to 60; expected: lock"),
+    ("sem x 99999999999999999999999 -- true", 2, "is not a number from 1 to"),
     ("exit x", 2, "Illegal number"),
     *((f"{writer} > /dev/full", 1, "No space left") for writer in
       ("echo x", "ls /bin", "seq 3", "date", "env", "wc /dev/null", "awk 'BEGIN {print 1}'", "help", "sqlite3 :memory: 'select 1'")),

@@ -60,6 +60,6 @@ int main(int argc, char **argv)
         for (const struct test *test = *group; test->name; test++)
             if (selected(test->name, argc, argv))
                 run(test);
-    printf("test_posix: %d checks, %d failed\n", checks, failures);
+    printf("test_posix: %d passed, %d failed\n", checks - failures, failures);
     return failures != 0;
 }

@@ -15,6 +15,8 @@ add_hooks() {
     replace shell/ash.c 'nonblock_immune_read(g_parsefile->pf_fd, buf, IBUFSIZ - 1);' \
         '({ int n = shell_read_script(g_parsefile->pf_fd, buf, IBUFSIZ - 1, g_parsefile->linno);
             if (n < 0) { exitstatus = 126; ash_msg_and_raise(EXERROR, "cannot read the script: %s", strerror(errno)); } n; });'
+    replace shell/ash.c 'if (copy == CLOSED) {' 'if (copy != EMPTY) shell_end_redirection(drop ? copy : fd); if (copy == CLOSED) {'
+    replace shell/ash.c ' setstatus:' ' setstatus: status = shell_final_status(status);'
     replace shell/ash.c 'return kill_main(' 'return shell_kill('
     replace shell/ash.c 'if (nextopt("r") !=' 'if ((c = shell_hash_files(argv)) >= 0) return c; if (nextopt("r") !='
     replace shell/ash.c 'execve(cmd, argv, envp)' 'shell_execute(cmd, argv, envp)'

@@ -20,3 +20,7 @@ int shell_wait(int *status, int options);
 
 /* script.c: reads commands, without a byte order mark and with CRLF changed to LF. */
 int shell_read_script(int fd, char *to, int room, int line_number);
+
+/* redirect.c: commits what was written to the descriptor. If that fails, the command's final status is not 0. */
+void shell_end_redirection(int fd);
+int shell_final_status(int status);
