@@ -55,7 +55,7 @@ def test_nodes_and_metrics(api):
 
 
 def test_keys_keep_any_name_and_value(api, user):
-    path, value = "/v1/keys/k/" + quote(AWKWARD), bytes(range(256))
+    path, value = "/v1/keys/k/" + quote(AWKWARD), bytes(range(256)) * 256
     revision = api("PUT", path + "?if_revision=0", value)["revision"]
     found = user("GET", path)
     assert (found["key"], found["revision"], base64.b64decode(found["value_base64"])) == ("k/" + AWKWARD, revision, value)
@@ -142,7 +142,7 @@ def test_revoked_token_is_refused_and_logged(cluster, user):
 
 def test_bad_requests_name_the_cause(api):
     for method, path, body, status, cause in [
-            ("PUT", "/v1/keys/a", "x" * 3801, 413, "3800"), ("PUT", "/v1/keys/a", "x" * 17000, 413, "16384"),
+            ("PUT", "/v1/keys/a", "x" * 65537, 413, "65536"),
             ("PUT", "/v1/keys/a?if_revison=1", "", 400, "if_revison"), ("PUT", "/v1/keys/a?fence=1", "", 400, "together"),
             ("GET", "/v1/keys/a%00", None, 400, "zero"), ("GET", "/v1/keys/%z", None, 400, "percent"),
             ("GET", "/" + "x" * 3000, None, 414, "2048"), ("POST", "/v1/locks/a?ttl_ms=-1", "", 400, "ttl_ms"),

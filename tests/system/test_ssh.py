@@ -123,12 +123,23 @@ def test_user_role_works_but_cannot_administer(cluster, tmp_path):
 
 
 def test_disconnect_ends_the_command(cluster):
-    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", "sleep 987"], stdin=subprocess.DEVNULL) as client:
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", "sleep 987; true"], stdin=subprocess.DEVNULL) as client:
         try:
             cluster.wait_until(lambda: "sleep" in shell(cluster, "ps"), "the command runs", HANG_S)
         finally:
             client.terminate()
     cluster.wait_until(lambda: "sleep" not in shell(cluster, "ps"), "the command ends", HANG_S)
+
+
+def test_background_program_outlives_the_session(cluster):
+    ok(cluster.ssh(1, "mkfifo go; (read word <go; put survivor $word) >/dev/null 2>&1 &"))
+    cluster.wait_until(lambda: "access" not in shell(cluster, "ps"), "the connection's server ends", HANG_S)
+    shell(cluster, "echo alive >/tmp/go")
+    cluster.wait_until(lambda: "alive" in cluster.exec(1, "get survivor").text, "the program continues", HANG_S)
+
+
+def test_command_has_its_own_process_group(cluster):
+    assert cluster.ssh(1, "kill 0; sleep 999").returncode == 128 + signal.SIGTERM
 
 
 def test_login_works_after_the_network_server_restarts(cluster):

@@ -76,11 +76,12 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
 }
 
 /* A tree ends with its root, and a session with a leader that is a service or has a terminal. setsid and nohup
- * exempt a process. */
+ * exempt a process. So does the normal exit of a detached root, such as the shell of an SSH command. */
 void group_hang_up(const struct child *ended)
 {
     bool whole_session = ended->terminal || child_is_service(ended);
-    if (!whole_session && !ended->root)
+    bool whole_tree = ended->root && (ended->attached || ended->cause != EXIT_EXITED);
+    if (!whole_session && !whole_tree)
         return;
     for_each_child(c)
     {

@@ -4,18 +4,24 @@
 #include <idl/cluster.h>
 #include <mbedtls/base64.h>
 #include <shoal/txn.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { PAGE_KEYS = 1000, WATCH_WAIT_MS = 30000 };
 
 /* `value` is convenient for text; `value_base64` is exact for any bytes. */
-static void write_value(struct json *j, const void *value, size_t bytes)
+static void write_value(struct exchange *x, const void *value, size_t bytes)
 {
-    unsigned char encoded[CLUSTER_WATCH_NEXT_CHANGES_MAX / 3 * 4 + 8];
-    size_t length = 0;
-    mbedtls_base64_encode(encoded, sizeof encoded, &length, value, bytes);
-    json_text(j, "value", value, bytes);
-    json_text(j, "value_base64", encoded, length);
+    size_t capacity = (bytes + 2) / 3 * 4 + 1, length = 0;
+    unsigned char *encoded = malloc(capacity);
+    if (!encoded) {
+        succeeded(x, E_NO_MEMORY);
+        return;
+    }
+    mbedtls_base64_encode(encoded, capacity, &length, value, bytes);
+    json_text(&x->json, "value", value, bytes);
+    json_text(&x->json, "value_base64", encoded, length);
+    free(encoded);
 }
 
 static void begin_key(struct json *j, const char *key, uint64_t revision)
@@ -54,13 +60,13 @@ void api_keys(struct exchange *x)
 
 void api_key_get(struct exchange *x)
 {
-    char value[SHOAL_VALUE_MAX];
+    char value[SHOAL_LARGE_VALUE_MAX];
     size_t bytes;
     uint64_t revision;
     if (!succeeded(x, shoal_get(x->cluster, api_deadline(), x->name, value, sizeof value, &bytes, &revision)))
         return;
     begin_key(&x->json, x->name, revision);
-    write_value(&x->json, value, bytes);
+    write_value(x, value, bytes);
     json_end(&x->json);
 }
 
@@ -114,10 +120,7 @@ static void change(struct exchange *x, bool remove)
 
 void api_key_put(struct exchange *x)
 {
-    if (x->body_bytes > SHOAL_VALUE_MAX)
-        refuse(x, 413, "a value has at most %u bytes", SHOAL_VALUE_MAX);
-    else
-        change(x, false);
+    change(x, false);
 }
 
 void api_key_delete(struct exchange *x)
@@ -139,8 +142,9 @@ static err_t watch_advance(struct watch *w, handle_t cluster, uint64_t deadline)
 }
 
 /* Returns whether it wrote any. */
-static bool write_changes(struct json *j, const struct watch *w)
+static bool write_changes(struct exchange *x, const struct watch *w)
 {
+    struct json *j = &x->json;
     bool any = false;
     for (size_t at = 0; at < w->bytes;) {
         const struct cluster_change *c = (const void *)(w->changes + at);
@@ -153,7 +157,7 @@ static bool write_changes(struct json *j, const struct watch *w)
         begin_key(j, key, c->revision);
         json_string(j, "type", c->kind == CLUSTER_CHANGE_PUT ? "put" : "delete");
         if (c->kind == CLUSTER_CHANGE_PUT && !c->left_out)
-            write_value(j, name + c->name_bytes, c->value_bytes);
+            write_value(x, name + c->name_bytes, c->value_bytes);
         json_end(j);
         any = true;
     }
@@ -177,7 +181,7 @@ void api_watch(struct exchange *x)
     json_array(&x->json, "changes");
     do
         err = watch_advance(&w, x->cluster, deadline);
-    while (!err && !w.oldest && !write_changes(&x->json, &w));
+    while (!err && !w.oldest && !write_changes(x, &w));
     json_end(&x->json);
     json_uint(&x->json, "revision", w.revision);
     json_uint(&x->json, "part", w.part);

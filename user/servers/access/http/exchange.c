@@ -31,6 +31,7 @@ bool succeeded(struct exchange *x, err_t err)
         {E_NOT_FOUND, 404, "not found"},
         {E_BUSY, 409, "the lock is held"},
         {E_WRONG_TYPE, 409, "the name is in use by a semaphore, election or barrier"},
+        {E_NOT_SUPPORTED, 409, "the cluster's upgrade is not finalized"},
         {E_CONFLICT, 412, "the condition does not hold; nothing was changed"},
         {E_TOO_LONG, 413, "the name or value is too long"},
         {E_NOT_DELIVERED, 503, "this node has no quorum or is overloaded; nothing was changed"},

@@ -6,7 +6,7 @@
 #include <cli/json.h>
 
 #define URL_BYTES_MAX  2048
-#define BODY_BYTES_MAX 16384
+#define BODY_BYTES_MAX 65536 /* the largest value of a key, and the capacity of a pipe */
 #define WAIT_MS_MAX    60000u
 #define TYPE_JSON      "application/json"
 #define TYPE_TEXT      "text/plain; charset=utf-8"

@@ -105,6 +105,7 @@ static int on_exec(ssh_session session, ssh_channel ssh, const char *command, vo
     char *option = command ? "-c" : NULL; /* no login shell: it would run a .profile that any user can write */
     char *on_a_terminal[] = {ACCESS_PROGRAM, "--terminal", "/bin/sh", option, (char *)command, NULL};
     struct spawn spawn = {.arguments = c->has_terminal ? on_a_terminal : on_a_terminal + 2};
+    spawn.detached = !c->has_terminal; /* gives it a session of its own; terminal_main() makes one itself */
     err_t err = c->has_terminal ? E_OK : open_pipes(c);
     for (uint32_t i = 0; i < STREAMS; i++)
         os_spawn_fd(&spawn, i, shoal_fd_handle(c->program_streams[i]));
@@ -167,21 +168,32 @@ ssh_channel channel_open(ssh_session session, enum role role)
 
 /* ---- the end ---- */
 
+static void kill_program(const struct channel *c)
+{
+    if (c->program.control && !c->program_ended)
+        control_kill(c->program.control, DEADLINE_NEVER, SIGKILL);
+}
+
 /* A program that still runs is killed. Its slot stays taken until it has ended, because it will signal the slot's bit.
  */
 static void channel_release(struct channel *c)
 {
+    kill_program(c);
     close_streams(c->streams);
     close_streams(c->program_streams);
     free(c->input);
     if (c->sftp)
         sftp_stop(c->sftp);
-    if (c->program.control && !c->program_ended)
-        control_kill(c->program.control, DEADLINE_NEVER, SIGKILL);
     ssh_remove_channel_callbacks(c->ssh, &c->callbacks);
     ssh_channel_close(c->ssh);
     ssh_channel_free(c->ssh);
     c->ssh = NULL;
+}
+
+void channels_kill_programs(void)
+{
+    for (const struct channel *c = channels; c < channels + CHANNELS_MAX; c++)
+        kill_program(c);
 }
 
 static void channel_exit(struct channel *c, int status)

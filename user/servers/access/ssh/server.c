@@ -134,6 +134,7 @@ int ssh_main(int argc, char **argv)
         os_log("ssh: key exchange with %s failed", client.address);
         return 1;
     }
+    atexit(channels_kill_programs);
     serve(session, event);
     return 0;
 }

@@ -18,6 +18,7 @@ bool server_poll(int fd, uint32_t events);
 ssh_channel channel_open(ssh_session session, enum role role);
 /* Moves data on all channels; `signalled` are the Notification's bits. Returns whether anything happened. */
 bool channels_step(uint64_t signalled);
+void channels_kill_programs(void);
 
 /* sftp.c */
 struct sftp_server;

@@ -256,8 +256,9 @@ paths:
       responses: {"200": *key, default: *error}
     put:
       summary: Set a key to the request body
+      description: With a lock and fence, the names and the value together must fit into a transaction of 3,800 bytes.
       parameters: [*if_revision, *lock, *fence]
-      requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary, maxLength: 3800}}}}
+      requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary, maxLength: 65536}}}}
       responses: {"200": *key, default: *error}
     delete:
       summary: Delete a key

@@ -19,6 +19,7 @@ function draw(id, colors, valuesOf, top = null) {
   graphs.set(id, new Dygraph(document.getElementById(id), options.file, {
     ...options,
     valueRange: [0, top],
+    includeZero: true,
     legend: "never",
     showLabelsOnHighlight: false,
     interactionModel: {},
