@@ -42,6 +42,8 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
 {
     struct sata_disk *disk = context;
     const struct block_hardware *unit = &units[disk - disks];
+    if (unit->sectors == 0)
+        return E_IO;
     uint8_t code = kind == BLOCK_READ ? ATA_READ : kind == BLOCK_FLUSH ? ATA_FLUSH : ATA_WRITE;
     commands[slot] =
         (struct ata_command){code, (uint16_t)(bytes / unit->sector_bytes), bytes, block_lba(unit, sector), data};
@@ -86,16 +88,21 @@ static void set_text(char *to, const uint16_t *words, uint32_t count)
     block_set_text(to, swapped, 2 * count);
 }
 
+static struct block_hardware *next_unit(void)
+{
+    units[disk_count] = (struct block_hardware){
+        .context = &disks[disk_count], .times_out = true, .submit = submit, .interrupt = interrupt};
+    return &units[disk_count];
+}
+
 static err_t add_disk(struct port *port)
 {
-    struct block_hardware *unit = &units[disk_count];
+    struct block_hardware *unit = next_unit();
     const uint16_t *id = port_identify(port);
     uint32_t sector_words = BLOCK_SECTOR_BYTES / 2;
     uint64_t blocks;
     if (!id)
         return E_IO;
-    *unit = (struct block_hardware){
-        .context = &disks[disk_count], .times_out = true, .submit = submit, .interrupt = interrupt};
     set_text(unit->serial, id + ID_SERIAL, 10);
     set_text(unit->identity, id + ID_MODEL, 20);
     memcpy(&blocks, id + ID_BLOCKS, sizeof blocks);
@@ -137,10 +144,9 @@ static void stop_ports(void)
         driver_sleep_us(DETECT_US);
 }
 
-/* A disk that does not answer is an error only if there is no other: the driver then restarts and tries it again. */
-static err_t find_disks(void)
+/* A disk that does not answer may hold the log, so it is listed, with no sectors. */
+static void find_disks(void)
 {
-    bool failed = false;
     for (struct port *port = ports; port < ports + port_count; port++) {
         err_t err = port_start(port, self);
         if (err == E_OK)
@@ -148,11 +154,13 @@ static err_t find_disks(void)
         if (err == E_OK || err == E_NOT_FOUND)
             continue;
         os_log("%s: the disk on port %u is not used: %s", self->name, port->number, os_error_text(err));
-        failed |= err != E_NOT_SUPPORTED;
         port_stop(port);
+        if (err != E_NOT_SUPPORTED) {
+            next_unit();
+            disks[disk_count++].port = port;
+        }
     }
     reg_write(&regs, IS, UINT32_MAX);
-    return failed && disk_count == 0 ? E_IO : E_OK;
 }
 
 const char driver_name[] = "ahci";
@@ -167,7 +175,7 @@ err_t driver_main(struct driver *driver)
     stop_ports();
     err = driver_enable(driver);
     if (err == E_OK)
-        err = find_disks();
+        find_disks();
     if (err == E_OK && disk_count > 0) {
         err = driver_irq(driver, 0);
         reg_set(&regs, GHC, GHC_INTERRUPTS);

@@ -26,7 +26,7 @@ def attached(path, model):
 
 
 def boot(node, extra, setting="auto"):
-    return node(diskless=[1], conf=[(0, f"disk = {setting}")], node_settings={"1": {"extra": extra}})
+    return node(diskless=[1], conf=[(0, f"disk = {setting}"), (0, "genesis = yes")], node_settings={"1": {"extra": extra}})
 
 
 def listed(cluster):
@@ -37,7 +37,6 @@ def partitions(path):
     return subprocess.run(["partx", "-rgo", "START,SECTORS,NAME,TYPE", path], check=True, capture_output=True, text=True).stdout
 
 
-@pytest.mark.long
 def test_a_file_system_is_erased_only_on_request(node, tmp_path):
     image = blank(tmp_path / "ext4")
     subprocess.run(["/sbin/mkfs.ext4", "-q", "-E", "offset=1048576", image, "8M"], check=True)
@@ -53,6 +52,7 @@ def test_a_file_system_is_erased_only_on_request(node, tmp_path):
         assert image.read_bytes() == before
         cluster.expect(1, "Type disk0", cluster.type(1, "disk init ext4\r"), HANG_S)
         cluster.expect(1, outcome + r"[^$]*\$ ", cluster.type(1, answer + "\r"), HANG_S)
+    cluster.restart(1)
     until(cluster, 1, "put a 1 && status", "durable")
     assert "this node uses it" in cluster.exec(1, "disk init --yes disk0", limit=HANG_S).text
     gpt.partition(blank(tmp_path / "host"))
@@ -73,7 +73,6 @@ def test_selection_by_serial_among_the_disks_of_several_controllers(node, tmp_pa
     assert {name: not gpt.is_empty(tmp_path / name) for name in devices} == used
 
 
-@pytest.mark.long
 def test_a_whole_disk_log_stays_as_it_is(node, tmp_path):
     cluster = node(disk_size=32 << 20, node_settings={"1": {"extra": attached(blank(tmp_path / "second"), "nvme")}})
     until(cluster, 1, "put a kept && echo stored", "stored")

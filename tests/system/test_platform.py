@@ -28,11 +28,10 @@ def run_once(config, *arguments):
     return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=HANG_S).stdout.decode(errors="replace")
 
 
-@pytest.mark.long
 def test_a_second_root_bus_with_many_functions(node):
     filler = [f"pci-testdev,addr={8 + n // 8:x}.{n % 8},multifunction=on" for n in range(72)]
-    cluster = boot(node, devices(*filler, "pxb-pcie,id=root,bus_nr=128", "pcie-root-port,id=port,bus=root,chassis=1",
-                                 "vmxnet3,bus=port,romfile="))
+    cluster = boot(node, devices(*filler, "pxb-pcie,id=second,bus_nr=128", "pcie-root-port,id=uplink,bus=second,chassis=1",
+                                 "vmxnet3,bus=uplink,romfile="))
     until(cluster, 1, "hw", r"^0000:81:00.0 +15ad:07b0 +network +vmxnet3-0 +running: 52:54")
     assert [row["state"] for row in json.loads(say(cluster, 1, "hw --json")) if row["id"] == "1b36:0005"] == ["unsupported"] * 72
     cluster.qmp(1, "system_powerdown")

@@ -19,7 +19,7 @@ enum {
 enum { TCTL_ENABLE = 2, TCTL_PAD = 8, TCTL_COLLISIONS_MASK = 0x3ffff0, TCTL_COLLISIONS = 15 << 4 | 63 << 12 };
 enum { MDIC_PHY = 1 << 21, MDIC_WRITE = 1 << 26, MDIC_READ = 2 << 26, MDIC_READY = 1 << 28, MDIC_ERROR = 1 << 30 };
 enum { PHY_RESTART = 1 << 9, PHY_POWER_DOWN = 1 << 11, PHY_NEGOTIATE = 1 << 12 };
-enum { DRAIN_US = 10000, RESET_US = 25000, RESET_MS = 1000, MDIO_MS = 100 };
+enum { DRAIN_US = 10000, RESET_US = 25000, RESET_MS = 1000, MDIO_MS = 100, LINK_SEEN_MS = 10 };
 
 void gigabit_stop(const struct registers *r)
 {
@@ -51,11 +51,11 @@ static bool access_phy(const struct registers *r, uint32_t request)
 
 void gigabit_wake_phy(const struct registers *r)
 {
-    if (!access_phy(r, MDIC_READ))
+    reg_set(r, CTRL, CTRL_LINK_UP); /* STATUS shows the PHY's link only with this */
+    if (reg_wait(r, STATUS, STATUS_LINK, STATUS_LINK, LINK_SEEN_MS) || !access_phy(r, MDIC_READ))
         return;
     uint32_t control = reg_read(r, MDIC) & 0xffff;
-    if ((control & (PHY_POWER_DOWN | PHY_NEGOTIATE)) != PHY_NEGOTIATE)
-        access_phy(r, MDIC_WRITE | (control & ~PHY_POWER_DOWN) | PHY_NEGOTIATE | PHY_RESTART);
+    access_phy(r, MDIC_WRITE | (control & ~PHY_POWER_DOWN) | PHY_NEGOTIATE | PHY_RESTART);
 }
 
 void gigabit_start(const struct registers *r)

@@ -136,7 +136,9 @@ static void map_physical(const struct boot_info *info)
     for (uint32_t i = 0; i < info->memory_count; i++) {
         const struct boot_memory *m = &info->memory[i];
         uint64_t from = m->base & ~(PAGE_BYTES - 1), to = (m->base + m->bytes + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1);
-        if (m->kind == BOOT_MEMORY_RESERVED || m->bytes == 0)
+        /* With several disks SeaBIOS reserves more than QEMU expects, and QEMU loads the bundle's end there. */
+        bool has_bundle = from < info->bundle_base + info->bundle_bytes && info->bundle_base < to;
+        if ((m->kind == BOOT_MEMORY_RESERVED && !has_bundle) || m->bytes == 0)
             continue;
         if (from < end)
             from = end;

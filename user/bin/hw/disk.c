@@ -4,10 +4,8 @@
 #include <abi/hardware.h>
 #include <cli/json.h>
 #include <idl/disks.h>
-#include <idl/supervisor.h>
 #include <os/log.h>
 #include <os/service.h>
-#include <os/startup.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -144,26 +142,12 @@ static int refuse(const struct disk_row *row, err_t err)
     return fail("cannot initialise %s: %s", name_of(row).bytes, reasons[err] ? reasons[err] : os_error_text(err));
 }
 
-/* The servers look for their partitions when they start. The file server keeps running: it may hold files in memory. */
-static void start_using(const struct disk_row *row, bool had_log)
-{
-    handle_t supervisor = os_startup_handle(STARTUP_SUPERVISOR);
-    if (!row->in_use) {
-        puts("The `disk` setting in shoal.conf does not select this disk.");
-        return;
-    }
-    if (!had_log && row->partition_bytes[DISK_ROLE_LOG])
-        supervisor_stop(supervisor, DEADLINE_NEVER, "logstore");
-    if (!had_log)
-        puts("/data uses the new data partition after the next reboot.");
-}
-
 static int initialise(const char *word, bool confirmed)
 {
     const struct disk_row *row = find(word);
     if (!row)
         return 1;
-    bool had_log = row->in_use;
+    bool was_in_use = row->in_use;
     if (row->read_only || (row->in_use && row->content != DISK_CHECKING))
         return refuse(row, row->read_only ? E_READ_ONLY : E_BUSY);
     if (!confirmed && !confirm(row))
@@ -174,7 +158,10 @@ static int initialise(const char *word, bool confirmed)
     if (err != E_OK)
         return refuse(row, err);
     print_table(row, 1);
-    start_using(row, had_log);
+    if (!row->in_use)
+        puts("The `disk` setting in shoal.conf does not select this disk.");
+    else if (!was_in_use)
+        puts("Run `reboot` to start using it.");
     return 0;
 }
 

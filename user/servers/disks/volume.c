@@ -80,7 +80,7 @@ static struct extent data_area(const struct volume *v)
 
 void volume_probe(struct volume *v)
 {
-    *v = (struct volume){.medium = v->medium, .content = DISK_FOREIGN};
+    *v = (struct volume){.medium = v->medium, .content = v->medium.bytes ? DISK_FOREIGN : DISK_UNREADABLE};
     if (v->medium.bytes < 2 * MIB)
         return;
     err_t err = gpt_read(&v->medium, &v->gpt);

@@ -26,7 +26,7 @@ void gigabit_stop(const struct registers *r);
 /* Also resets the MAC. The PHY is not reset, so a link that a BMC shares stays up. */
 err_t gigabit_reset(const struct registers *r);
 
-/* Powers the PHY up and starts negotiation if the firmware left it off. The caller owns the MDIO bus. */
+/* Powers the PHY up and starts negotiation unless the link is up. The caller owns the MDIO bus. */
 void gigabit_wake_phy(const struct registers *r);
 
 /* Lets the MAC follow the PHY, and starts the receiver and the transmitter. */
