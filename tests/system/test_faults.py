@@ -72,6 +72,7 @@ def clean_restart(harmed):
     with pytest.raises(Exception, match="lost while the command ran|restarted"):
         harmed.run(victim, "reboot")
     harmed.cluster.wait_shell(victim, HANG_S)
+    harmed.cluster.wait_quorum(ALL, HANG_S)
     harmed.start_client(victim)
 
 
