@@ -12,6 +12,8 @@ EXEMPT = frozenset(Path(__file__).with_name("lint_exempt.txt").read_text().split
 LINE_LENGTH = 130
 MODULE_FOLDERS = "tools:tools/build:tools/check"
 PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|fshort-wchar|m(sse|ssse|aes|pclmul|avx))")
+HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-Iuser/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
+              "-Iuser/bin/bench", "-Ibuild/gen"]
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
 
 
@@ -67,10 +69,10 @@ def lint_c(top: str, names: list[str]) -> list[str]:
     files = [name for name in names if name.endswith(".c") and name not in EXEMPT]
     headers = "|".join(re.escape(name) for name in names if name.endswith(".h") and name not in EXEMPT)
     flags = compile_flags(top, files)
-    host = ["-D_GNU_SOURCE=", "-Iabi/include", "-Iuser/sdk/include", "-Iuser/libos/include", "-Ilib/base/include", "-Ibuild/gen"]
 
     def tidy(name: str) -> list[str]:
-        lines = findings(top, ["clang-tidy", "--quiet", f"--header-filter={headers}", name, "--", "-w", *flags.get(name, host)])
+        own = flags.get(name, HOST_FLAGS)
+        lines = findings(top, ["clang-tidy", "--quiet", f"--header-filter={headers}", name, "--", "-w", *own])
         return [line for line in lines if "error:" in line] or lines
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:

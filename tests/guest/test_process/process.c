@@ -53,7 +53,8 @@ static void exec_keeps_pid_descriptors_and_signals(void)
 {
     char bytes[2];
     CHECK(pipe(ends) == 0 && status_of(in_child(exec_from_second_thread), 0) == 0 && close(ends[1]) == 0);
-    CHECK(read(ends[0], bytes, 2) == 1 && read(ends[0], bytes, 2) == 0);
+    CHECK(read(ends[0], bytes, 2) == 1);
+    CHECK(read(ends[0], bytes, 2) == 0);
 }
 
 static void exec_reports_errors(void)

@@ -18,7 +18,8 @@ static void test_spread_pack_and_queue(void)
     CHECK_EQUAL(job(id).running, 3);
     CHECK_STRING(job(id).reason, "not enough free memory (3 nodes)");
     CHECK_EQUAL(job(submit("")).running, 1); /* small jobs pass it */
-    CHECK(exit_all(id, 0) == 3 && exit_all(id, 0) == 1 && job(id).state == JOB_SUCCEEDED);
+    CHECK(exit_all(id, 0) == 3);
+    CHECK(exit_all(id, 0) == 1 && job(id).state == JOB_SUCCEEDED);
 }
 
 static void test_local_input_is_preferred(void)
