@@ -68,6 +68,7 @@ class Life:
     def __init__(self, name, node):
         self.name, self.node = name, node
         self.line = None
+        self.stopping = False  # later marks would reach the shell
         self.acknowledged, self.finished = 0, threading.Event()
 
 
@@ -94,7 +95,7 @@ class Recorder:
         while not self.ending.wait(MARK_S):
             self.mark += 1
             for life in list(self.lives.values()):
-                if life.line:
+                if life.line and not life.stopping:
                     self.write({"h": now(), "life": life.name, "mark": self.mark, "generation": self.generation()})
                     life.line.type(f"mark {self.mark} {self.generation()}\r")
 
@@ -137,6 +138,7 @@ class Recorder:
     def stop(self):
         """All clients end what they are at."""
         for life in self.lives.values():
+            life.stopping = True
             life.line.type("stop\r")
         for node, life in list(self.lives.items()):
             if not life.finished.wait(self.limit_s):

@@ -172,11 +172,20 @@ static int run_final(const char *generations)
     return 0;
 }
 
+static struct termios original_terminal;
+
+static void restore_terminal(void)
+{
+    (void)tcsetattr(0, TCSANOW, &original_terminal);
+}
+
 static void hush_terminal(void)
 {
     struct termios t;
     if (tcgetattr(0, &t))
         return;
+    original_terminal = t;
+    atexit(restore_terminal);
     t.c_lflag &= ~(tcflag_t)ECHO;
     (void)tcsetattr(0, TCSANOW, &t);
 }
