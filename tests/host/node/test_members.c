@@ -373,7 +373,7 @@ static void test_a_hung_voter(void)
         CHECK_EQUAL(lab_members(other, CLUSTER_MEMBERS_REMOVE, leader + 1), E_CONFLICT);
         CHECK(said(other, "would leave no quorum: 1 of 2 voters would be heard, 2 are needed"));
         CHECK_EQUAL(lab_members(other, CLUSTER_MEMBERS_REMOVE, hung + 1), E_OK);
-        CHECK(said(other, "is removed; two voters are left: if one fails, nothing can be decided"));
+        CHECK(said(other, "is removed; two voters are left: if one fails, nothing can be committed"));
         CHECK(lab_until_voters(7 & ~(1u << hung), 7 & ~(1u << hung), 5000));
         CHECK_EQUAL(lab_put(other, "goes", "on"), E_OK);
         lab_stop();

@@ -507,7 +507,7 @@ static void test_the_best_log_is_not_in_the_configuration(void)
     lab_power_cut(2);
     lab_run(15000);
     CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_CONFLICT);
-    CHECK(strstr(lab.text, "recover there: node 4"));
+    CHECK(strstr(lab.text, "`raft recover` there: node 4"));
     CHECK_EQUAL(lab_recover(3, RECOVER_DO), E_OK);
     CHECK(lab_until_members(8, 20000));
     CHECK(lab_has(3, "later", "yes"));
