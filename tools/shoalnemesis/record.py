@@ -17,6 +17,7 @@ import time
 from shoalcluster.client import Connection
 
 MARK_S = 0.1          # between marks
+UNANSWERED_MARKS = 20  # intervals after which a mark counts as lost
 GENERATION_MARKS = 80  # the clients work on other keys after so many: operations without an outcome pile up on none
 
 
@@ -68,6 +69,7 @@ class Life:
     def __init__(self, name, node):
         self.name, self.node = name, node
         self.line = None
+        self.next_mark = 0  # one mark is in flight at a time, so that `stop` does not queue behind many
         self.stopping = False  # later marks would reach the shell
         self.acknowledged, self.finished = 0, threading.Event()
 
@@ -95,7 +97,8 @@ class Recorder:
         while not self.ending.wait(MARK_S):
             self.mark += 1
             for life in list(self.lives.values()):
-                if life.line and not life.stopping:
+                if life.line and not life.stopping and self.mark >= life.next_mark:
+                    life.next_mark = self.mark + UNANSWERED_MARKS
                     self.write({"h": now(), "life": life.name, "mark": self.mark, "generation": self.generation()})
                     life.line.type(f"mark {self.mark} {self.generation()}\r")
 
@@ -113,6 +116,8 @@ class Recorder:
         self.write({"h": read_at, "life": life.name, "line": line})
         if '"t":"ok"' in line:
             life.acknowledged += 1
+        elif '"t":"mark"' in line and f'"m":{life.next_mark - UNANSWERED_MARKS},' in line:
+            life.next_mark = 0
         elif '"t":"finished"' in line:
             life.finished.set()
 
