@@ -136,10 +136,12 @@ def boot_damaged(data, at):
         return boot_refused("", image=file.name)
 
 
-def test_a_damaged_part_is_named():
+@pytest.mark.parametrize("step", [20, pytest.param(1, marks=pytest.mark.long)])
+def test_a_damaged_part_is_named(step):
     data, _, rows = parts()
     assert len(rows) > 10
     places = sorted({(at, size) for _, at, size in rows if size})  # equal parts share their bytes
+    places = places[:-1:step] + places[-1:]
     with concurrent.futures.ThreadPoolExecutor(min(8, os.cpu_count())) as several:
         texts = several.map(lambda place: boot_damaged(data, place[0] + place[1] // 2), places)
         for (at, _), text in zip(places, texts):

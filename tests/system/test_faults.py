@@ -299,6 +299,7 @@ def test_history_is_sound_through_faults(harmed, kind):
 
 # ---- several at once ----
 
+@pytest.mark.long
 def test_history_is_sound_through_several_faults_at_once(logs):
     """A short round of `make nemesis`."""
     assert rounds.run_round(SEED, ROUND_S, logs)
@@ -316,6 +317,7 @@ def cut_all_and_judge(cluster, logs):
     return harmed.judge()
 
 
+@pytest.mark.long
 def test_a_logstore_that_does_not_flush_is_found_out(start, logs, tmp_path):
     top = tree.copy(tmp_path / "tree")
     subprocess.run(["patch", "-s", "-p1", "-i", str(MUTANTS / "logstore-does-not-flush.patch")], cwd=top, check=True)

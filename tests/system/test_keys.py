@@ -60,7 +60,7 @@ def absent_node_is_refused_and_enrolled(harmed):
                                                                 harmed.run(3, "status").text, re.M))
     harmed.until("node 1 shows it as refused", lambda: re.search(r"^\s*3\s.*refused.*its key was dropped",
                                                                  harmed.run(1, "nodes").text, re.M))
-    assert "turned away: it has a cluster key that was dropped" in harmed.run(1, "log").text
+    assert "rejected: it has a cluster key that was dropped" in harmed.run(1, "log").text
     assert "the key of this node is not valid any more" in harmed.run(3, "log").text
     assert "dropped key" in harmed.run(2, "nodes").text
     key = harmed.run(2, "key show").text.strip()
