@@ -224,6 +224,8 @@ def test_interrupt_on_the_console(tmp_path):
 def test_editing_on_the_console(tmp_path):
     with Machine(tmp_path) as one:
         one.expect(r"\$ ")
+        one.type("stty -echo\r")
+        one.expect(r"-echo\n.*\$ ")
         one.type("ech\t a b\x7fc\r")
         one.expect(r"\na c\n")
         one.type("\x1b[A\r")

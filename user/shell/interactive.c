@@ -12,12 +12,14 @@
 
 #define ANSWER_MS 500 /* the prompt must appear even if the cluster does not answer */
 
-/* A program that was killed or stopped may have left the terminal in raw mode. */
+/* Undoes the settings of a program that was killed or stopped, or that left echo or line mode off. */
 static void repair_terminal(int last_status)
 {
     static struct termios settings;
     static bool saved;
-    if (saved && last_status > 128)
+    struct termios now;
+    bool usable = tcgetattr(STDIN_FILENO, &now) == 0 && now.c_lflag & ECHO && now.c_lflag & ICANON;
+    if (saved && (last_status > 128 || !usable))
         tcsetattr(STDIN_FILENO, TCSANOW, &settings);
     else
         saved = tcgetattr(STDIN_FILENO, &settings) == 0;
