@@ -97,13 +97,13 @@ def test_errors_say_what_was_expected(machine, command, status, says):
 def test_examples_of_help(machine):
     """Those that need no other machine work; none names a command that is not there."""
     alone = {"nodes", "allow", "on", "run", "placements", "lock", "sem", "barrier", "elect", "txn", "put", "get", "keys", "del", "key",
-             "raft", "ping"}
+             "raft", "ping", "fs", "access"}
     examples = machine.output("help --examples").splitlines()
     assert len(examples) > 40
     for example in examples:
         status, text = machine.run(example)
         assert "not found" not in text and "is not known" not in text, f"{example}: {text}"
-        if example.split()[0] not in alone:
+        if alone.isdisjoint(command.split()[0] for command in example.split(" | ")):
             assert status == 0, f"{example}: status {status}\n{text}"
 
 
