@@ -1,4 +1,5 @@
 """gdb commands for Shoal; tools/debug.py loads this."""
+import filecmp
 import glob
 import os
 
@@ -13,6 +14,11 @@ def programs():
     for path in glob.glob(f"{BUILD}/user/programs/*/*"):
         if os.path.isfile(path):
             found.setdefault(os.path.basename(path), path)
+    for name, path in list(found.items()):  # a multi-call program has many names
+        installed = f"{BUILD}/root/bin/{name}"
+        for alias in glob.glob(f"{BUILD}/root/bin/*") if os.path.exists(installed) else ():
+            if filecmp.cmp(installed, alias, shallow=False):
+                found.setdefault(os.path.basename(alias), path)
     return found
 
 

@@ -19,7 +19,7 @@ def test_symbols_of_kernel_and_program_and_nothing_left(tmp_path):
     done = subprocess.run(command, capture_output=True, text=True, timeout=HANG_S, stdin=subprocess.DEVNULL, check=False)
     said = done.stdout + done.stderr
     assert done.returncode == 0, said
-    assert "symbols of " in said and "/bin/wc" in said, said
+    assert "symbols of " in said and "/bin/busybox" in said, said
     assert "#0  kernel_main (" in said, said
     assert re.search(r"#\d  .*os_main \(startup=.*\n(.*\n)?#\d  .* in _start \(\)", said), said
     assert "luaL_newstate in section .text" in said, said
