@@ -1,5 +1,4 @@
 """gdb commands for Shoal; tools/debug.py loads this."""
-import filecmp
 import glob
 import os
 
@@ -14,11 +13,10 @@ def programs():
     for path in glob.glob(f"{BUILD}/user/programs/*/*"):
         if os.path.isfile(path):
             found.setdefault(os.path.basename(path), path)
-    for name, path in list(found.items()):  # a multi-call program has many names
-        installed = f"{BUILD}/root/bin/{name}"
-        for alias in glob.glob(f"{BUILD}/root/bin/*") if os.path.exists(installed) else ():
-            if filecmp.cmp(installed, alias, shallow=False):
-                found.setdefault(os.path.basename(alias), path)
+    for listing in glob.glob(f"{BUILD}/root/bin/*.names"):  # the other names of a multi-call program
+        with open(listing) as stream:
+            for alias in stream.read().split():
+                found.setdefault(alias, found[os.path.basename(listing).removesuffix(".names")])
     return found
 
 
