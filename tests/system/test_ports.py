@@ -37,8 +37,18 @@ def check_redis(say):
     assert say(serve + "r eval \"return redis.call('get', 'sum') * 2\" 0; r shutdown; wait") == "40200\n"
 
 
+def check_sqlite(say):
+    assert "TOTAL" in say("on 2 speedtest1 --size 1 speed.db")
+    assert say("sqlite3 speed.db 'pragma integrity_check'") == "ok\n"
+
+
+CHECKS = {"redis": check_redis, "zlib bzip2": check_compressors, "sqlite3": check_sqlite, "curl": check_curl}
+
+
 @pytest.mark.long
-def test_ports(tmp_path, start):
+@pytest.mark.parametrize("ports", CHECKS)
+def test_ports(tmp_path, start, monkeypatch, ports):
+    monkeypatch.setenv("PORTS", ports)
     make("ports")
     cluster = start(nodes=2, build=image_with(tmp_path, (BUILD / "ports" / "bin").iterdir()))
     for node in (1, 2):
@@ -50,8 +60,4 @@ def test_ports(tmp_path, start):
         assert result.status == 0, f"{command}: {result}"
         return result.text
 
-    check_compressors(say)
-    check_curl(say)
-    check_redis(say)
-    assert "TOTAL" in say("on 2 speedtest1 --size 1 speed.db")
-    assert say("sqlite3 speed.db 'pragma integrity_check'") == "ok\n"
+    CHECKS[ports](say)
