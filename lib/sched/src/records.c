@@ -24,15 +24,22 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(64, job->submitted_s)                                                                                        \
     FIELD(64, job->finished_s)                                                                                         \
     FIELD(64, job->failed_dependency)                                                                                  \
-    FIELD(32, job->count) FIELD(32, job->next_rank) FIELD(32, job->allocations) FIELD(32, job->succeeded)              \
-        FIELD(32, job->failed) FIELD(32, job->lost) FIELD(32, job->logs_lost) FIELD(32, job->ended_below)              \
-            FIELD(8, job->stopped) FIELD(8, job->finished)
+    FIELD(32, job->count)                                                                                              \
+    FIELD(32, job->next_rank)                                                                                          \
+    FIELD(32, job->allocations)                                                                                        \
+    FIELD(32, job->succeeded)                                                                                          \
+    FIELD(32, job->failed)                                                                                             \
+    FIELD(32, job->lost)                                                                                               \
+    FIELD(32, job->logs_lost) FIELD(32, job->ended_below) FIELD(8, job->stopped) FIELD(8, job->finished)
 #define TASK_FIELDS(FIELD)                                                                                             \
     FIELD(64, task->row.fence)                                                                                         \
     FIELD(64, task->row.process_id)                                                                                    \
     FIELD(32, task->row.allocation)                                                                                    \
-    FIELD(32, task->row.count) FIELD(32, task->row.attempt) FIELD(32, task->row.node) FIELD(32, task->row.neighbours)  \
-        FIELD(32, task->row.code) FIELD(32, task->failures) FIELD(8, task->row.cause) FIELD(8, task->row.stop)
+    FIELD(32, task->row.count)                                                                                         \
+    FIELD(32, task->row.attempt)                                                                                       \
+    FIELD(32, task->row.node)                                                                                          \
+    FIELD(32, task->row.neighbours)                                                                                    \
+    FIELD(32, task->row.code) FIELD(32, task->failures) FIELD(8, task->row.cause) FIELD(8, task->row.stop)
 #define NODE_FIELDS(FIELD) FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
 #define PUT(bits, member)  wire_put_u##bits(&w, member);
 #define GET(bits, member)  (member) = wire_get_u##bits(r);
