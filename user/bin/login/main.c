@@ -29,6 +29,7 @@ static int run_configured(const char *command)
 {
     int ended = system(command);
     int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
+    sleep(1); /* the console cannot report when its buffers are sent, and the power-off would cut them */
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, 0, (uint64_t)status, 0, 0);
     return status;
 }
