@@ -151,6 +151,7 @@ static err_t commit_after_collection(struct slice data, bool isolated)
     isolate(3, isolated);
     OK(sweep_everywhere(on(1), FS_REPAIR));
     pause_for(40 * SECOND);
+    world.nodes[3].isolated_at = host_now(); /* keeps its lease, so that only the generation stops the commit */
     isolate(3, false);
     mutex_unlock(&o.file->mutex);
     return opener_close(&o);
