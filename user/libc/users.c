@@ -156,3 +156,9 @@ int initgroups(const char *user, gid_t group)
 {
     return setgroups(1, &group);
 }
+
+/* newlib's glob asks before it trusts $HOME. No program runs with another user's id. */
+int issetugid(void)
+{
+    return 0;
+}
