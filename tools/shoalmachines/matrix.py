@@ -32,8 +32,9 @@ class Machine:
                 "conf": RESTRICTIONS[self.interrupts], "node_settings": {str(node): own for node in NODES}}
 
 
-QUICK = [Machine("e1000e", "nvme-4k", iommu=True), Machine("vmxnet3", "ahci"), Machine("e1000", "virtio-scsi", "INTx")]
+QUICK = [Machine("e1000e", "nvme-4k", "MSI", iommu=True), Machine("vmxnet3", "ahci"), Machine("e1000", "virtio-scsi", "INTx")]
 MATRIX = QUICK + [
+    Machine("e1000e", "nvme-4k", iommu=True),  # QEMU 7.2 can abort when this NIC's driver is killed with MSI-X on
     Machine("igb", "nvme"),
     Machine("igb", "ahci", "MSI", iommu=True),
     Machine("virtio", "virtio-4k", iommu=True),
