@@ -11,6 +11,7 @@ void pace_start(struct session *s)
 {
     s->window = WINDOW_FIRST;
     s->threshold = WINDOW;
+    s->ack_after = WINDOW_LEAST;
     s->timeout_ns = TIMEOUT_FIRST_NS;
 }
 
@@ -64,4 +65,17 @@ void pace_lost(struct session *s, uint64_t now_ns, bool timed_out)
     s->threshold = s->window / 2 > WINDOW_LEAST ? s->window / 2 : WINDOW_LEAST;
     s->window = timed_out ? WINDOW_LEAST : s->threshold;
     s->credit = 0;
+}
+
+/* An acknowledgement goes out at once when ack_after fragments have come. More than the peer's window would stall it,
+ * so the count grows no faster than that window can, and starts again at any sign of loss. */
+void pace_received(struct session *s, bool in_order)
+{
+    if (!in_order) {
+        s->ack_after = WINDOW_LEAST;
+        s->ack_credit = 0;
+    } else if (s->ack_after < WINDOW / 2 && ++s->ack_credit >= s->ack_after) {
+        s->ack_after++;
+        s->ack_credit = 0;
+    }
 }

@@ -122,13 +122,14 @@ void receive_fragment(struct link *l, struct peer *p, uint32_t channel, struct w
     struct receiving *q = &p->session.receiving[channel];
     uint32_t ahead = sequence - q->next_sequence;
     owe_ack(&p->session, q);
+    pace_received(&p->session, ahead == 0);
     if (ahead == 0 && !q->held[sequence % WINDOW]) {
         take_in_turn(l, p, channel, sequence, message_bytes, data, bytes);
     } else if (ahead == 0) {
         release_held(l, p, channel);
     } else if (ahead < WINDOW) {
         hold(l, q, sequence, message_bytes, data, bytes);
-        p->session.acks_owed = ACK_AFTER; /* a gap: tell at once */
+        p->session.acks_owed = p->session.ack_after; /* a gap: tell at once */
     }
 }
 

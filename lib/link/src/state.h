@@ -9,10 +9,8 @@
 #include <seal/transport.h>
 #include <wire/wire.h>
 
-#define WINDOW       128u /* fragments of a channel under way, at most */
-#define WINDOW_LEAST 4u
-#define ACK_AFTER                                                                                                      \
-    WINDOW_LEAST /* fragments are acknowledged at once; later, and who has that window would stand still */
+#define WINDOW        128u /* fragments of a channel under way, at most */
+#define WINDOW_LEAST  4u
 #define FRAGMENT_MAX  1336u
 #define QUEUE_MAX     (512u * 1024u) /* bytes queued on one channel of one session */
 #define EVENTS_MAX    256u
@@ -93,6 +91,7 @@ struct session {
     bool has_twin;       /* it did */
     uint64_t ack_due_ns; /* UINT64_MAX: nothing to acknowledge */
     uint32_t acks_owed;
+    uint32_t ack_after, ack_credit; /* see pace_received() */
     struct sending sending[LINK_CHANNELS];
     struct receiving receiving[LINK_CHANNELS];
     struct datagram *datagrams;
@@ -299,5 +298,6 @@ bool stall_found(const struct link *l, struct session *s, uint64_t now_ns);
 /* pace.c: how much may be under way, and when what is lost is known to be */
 void pace_start(struct session *s);
 void pace_measured(struct session *s, uint64_t rtt_ns);
+void pace_received(struct session *s, bool in_order);
 void pace_arrived(struct session *s);
 void pace_lost(struct session *s, uint64_t now_ns, bool timed_out);
