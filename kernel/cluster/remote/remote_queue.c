@@ -1,7 +1,8 @@
 /* Messages that wait for the cluster thread to hand them to the link. */
 #include "remote_private.h"
 
-#define HEADER_ROOM 512u /* the longest message without inline bytes and data */
+#define HEADER_ROOM      512u /* the longest message without inline bytes and data */
+#define RELEASE_DELAY_NS 2000000ull
 
 static size_t size_of(const struct remote_message *m)
 {
@@ -24,11 +25,21 @@ static struct remote_queued *refused(struct remote_peer *p, bool always)
     return NULL;
 }
 
-static struct remote_queued *append(struct remote_peer *p, struct remote_queued *q)
+static void wake_for_releases(struct timer *timer)
 {
+    remote_wake_thread();
+}
+
+/* A release is usually followed by a call or an answer, and waits briefly to share its frame. */
+static struct remote_queued *append(struct remote_peer *p, struct remote_queued *q, enum remote_kind kind)
+{
+    static struct timer releases;
     list_append(&p->queue, &q->node);
     p->queued_bytes += q->room;
-    remote_wake_thread();
+    if (kind != REMOTE_RELEASE)
+        remote_wake_thread();
+    else if (!releases.armed)
+        timer_arm(&releases, time_now_ns() + RELEASE_DELAY_NS, wake_for_releases);
     return q;
 }
 
@@ -43,7 +54,7 @@ static struct remote_queued *try(struct remote_peer *p, const struct remote_mess
     q->data = (uint8_t *)(q + 1);
     q->bytes = remote_encode(m, q->data, room);
     assert(q->bytes > 0);
-    return append(p, q);
+    return append(p, q, m->kind);
 }
 
 static bool is_spare(const struct remote_peer *p, const struct remote_queued *q)
@@ -60,7 +71,7 @@ static struct remote_queued *try_spare(struct remote_peer *p, const struct remot
     if (!p->up || !bytes)
         return NULL;
     s->queued = (struct remote_queued){.bytes = bytes, .room = sizeof s->data, .data = s->data};
-    return append(p, &s->queued);
+    return append(p, &s->queued, m->kind);
 }
 
 struct remote_queued *remote_enqueue(struct remote_peer *p, const struct remote_message *m, bool always)

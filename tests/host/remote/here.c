@@ -116,10 +116,7 @@ uint64_t time_now_ns(void)
     return 0;
 }
 
-void timer_arm(struct timer *t, uint64_t at_ns, void (*fire)(struct timer *t))
-{
-    abort();
-}
+void timer_arm(struct timer *t, uint64_t at_ns, void (*fire)(struct timer *t)) {}
 void timer_disarm(struct timer *t) {}
 
 uint32_t cpu_count(void)
