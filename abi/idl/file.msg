@@ -109,3 +109,8 @@ op flags 18 "Replace the open flags in `mask` (only OPEN_APPEND can change) and 
 op path 19 "The absolute path of an open directory, for fchdir and the *at calls"
   out string path[1023]
   fail E_NOT_DIRECTORY, E_NO_ENTRY
+
+op unread 20 "Put the first `count` lent bytes back at the front of the pipe that they were read from. Optional"
+  in   u32 count
+  lend in data
+  fail E_FULL, E_RANGE, E_NOT_SUPPORTED

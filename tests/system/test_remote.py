@@ -2,6 +2,8 @@
 import os
 import re
 
+import pytest
+
 HANG_S = float(os.environ.get("HANG_S", "300"))  # limits only detect hangs
 ALL = (1, 2, 3)
 INTERACTIVE = ("edit", "reboot", "poweroff", "exit")
@@ -139,3 +141,19 @@ def test_the_main_story(start):
     cluster.expect(1, "node 3 was lost", since=before, limit=HANG_S)
     assert text(cluster, 1, "echo still here") == "still here\n"
     cluster.wait_until(lambda: re.search(r"node3 +not heard", text(cluster, 1, "nodes")), "nodes tells of node 3", HANG_S)
+
+
+READS = 3507  # by `shared_input read`
+
+
+def frames_from_reader(cluster):
+    return sum(link["passed"] for link in cluster.switch("links")["links"] if (link["from"], link["to"]) == (3, 1))
+
+
+@pytest.mark.parametrize("command", ["shared_input write | {readers}", "shared_input write > /tmp/blocks; {readers} < /tmp/blocks"])
+def test_input_that_was_read_ahead_is_given_back(joined, command):
+    before = frames_from_reader(joined)
+    result = joined.exec(1, command.format(readers="(on 3 shared_input read && shared_input rest)"), limit=300)
+    joined.exec(1, "rm -f /tmp/blocks")
+    assert (result.status, result.text) == (0, "")
+    assert frames_from_reader(joined) - before < READS * 0.8

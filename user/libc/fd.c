@@ -39,6 +39,7 @@ static void set(int fd, struct open_file *file, bool close_on_exec)
 
 err_t descriptors_copy(struct descriptors *out, int at_least)
 {
+    read_ahead_end_all();
     int count = end > at_least ? end : at_least;
     *out = (struct descriptors){calloc((size_t)count + 1, sizeof *out->at), 0};
     if (!out->at)
@@ -64,12 +65,14 @@ void descriptors_free(struct descriptors *d)
 void file_release(struct open_file *file)
 {
     if (__atomic_sub_fetch(&file->refs, 1, __ATOMIC_ACQ_REL) == 0) {
+        if (file->ahead)
+            read_ahead_end(file);
         os_handle_close(file->handle);
         free(file);
     }
 }
 
-struct open_file *file_of(int fd)
+struct open_file *file_for_reading(int fd)
 {
     struct open_file *file = NULL;
     libc_lock();
@@ -78,6 +81,14 @@ struct open_file *file_of(int fd)
     libc_unlock();
     if (!file)
         errno = EBADF;
+    return file;
+}
+
+struct open_file *file_of(int fd)
+{
+    struct open_file *file = file_for_reading(fd);
+    if (file && (file->ahead || file->read_in_a_row))
+        read_ahead_end(file);
     return file;
 }
 

@@ -81,6 +81,8 @@ void sync(void)
 
 err_t file_closing(struct open_file *file)
 {
+    if (file->ahead)
+        read_ahead_end(file);
     err_t err = commit_if_modified(file);
     if (took_record_locks && file_kind(file) == FILE_REGULAR)
         (void)file_lock(file->handle, DEADLINE_NEVER, FILE_UNLOCKED, false, (uint64_t)getpid(), 0, UINT64_MAX);
@@ -89,6 +91,7 @@ err_t file_closing(struct open_file *file)
 
 int files_exiting(int status)
 {
+    read_ahead_end_all();
     err_t err = files_commit();
     if (took_record_locks)
         (void)for_each_file(file_closing);

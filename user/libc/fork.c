@@ -80,6 +80,7 @@ static err_t start_child(const struct new_child *child, handle_t process, handle
 static pid_t fork_held(void)
 {
     struct new_child child;
+    read_ahead_end_all();
     if (libc_result(child_create(&child)))
         return -1;
     __malloc_lock(_REENT);

@@ -74,7 +74,7 @@ static int io_result(err_t err)
 /* The open file if it is a socket, which has its own blocking and errors; otherwise NULL. */
 static struct open_file *socket_at(int fd)
 {
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_reading(fd);
     if (!file || file_kind(file) == FILE_SOCKET)
         return file;
     file_release(file);
@@ -115,17 +115,21 @@ static void shield_regular(const struct open_file *file)
 
 static err_t read_once(int fd, uint64_t offset, void *to, size_t bytes, size_t *done)
 {
-    struct open_file *file = file_of(fd);
+    struct open_file *file = file_for_reading(fd);
+    bool complete = false;
     if (!file)
         return E_BAD_HANDLE;
     shield_regular(file);
     err_t err = (file->flags & O_ACCMODE) == O_WRONLY ? E_ACCESS : E_OK;
     if (!err && bytes && file->kind == FILE_TERMINAL)
         err = terminal_before_read(file, fd);
-    if (!err)
+    if (!err && offset == FILE_OFFSET_OWN)
+        err = read_ahead_take(file, to, bytes, done, &complete);
+    if (!err && !complete)
         err = read_all(file, offset, to, bytes, done);
     else if (err == E_TIMED_OUT)
         err = E_OK;
+    file->read_in_a_row += (uint32_t)*done;
     file_release(file);
     return err;
 }

@@ -25,10 +25,13 @@ int libc_result(err_t err);
 struct open_file {
     uint32_t refs;
     handle_t handle;
-    uint32_t kind;    /* enum file_kind; 0: inherited, not asked yet */
-    int flags;        /* O_ACCMODE | O_APPEND | O_NONBLOCK */
-    uint32_t device;  /* enum file_device; 0: not known */
-    bool uncommitted; /* written since the last sync */
+    uint32_t kind;          /* enum file_kind; 0: inherited, not asked yet */
+    int flags;              /* O_ACCMODE | O_APPEND | O_NONBLOCK */
+    uint32_t device;        /* enum file_device; 0: not known */
+    bool uncommitted;       /* written since the last sync */
+    bool lost_input;        /* what was read ahead could not be given back */
+    uint32_t read_in_a_row; /* bytes since anything else was done with it */
+    struct read_ahead *ahead;
 };
 
 void fd_start(void);
@@ -36,6 +39,8 @@ void fd_start(void);
 int fd_end(void);
 /* A held reference, to be given back with file_release; NULL with errno EBADF. */
 struct open_file *file_of(int fd);
+/* The same, but a read-ahead goes on. */
+struct open_file *file_for_reading(int fd);
 void file_release(struct open_file *file);
 /* A descriptor for a new open file, at least `lowest`; takes the handle over, also on failure (-1 and errno). */
 int fd_open(handle_t handle, uint32_t kind, int flags, int lowest);
@@ -44,6 +49,13 @@ bool fd_closes_on_exec(int fd);
 void fd_set_close_on_exec(int fd, bool on);
 /* For O_NONBLOCK: E_OK if `events` (POLL_*) hold now, else E_AGAIN. */
 err_t file_ready(struct open_file *file, uint32_t events);
+
+/* --- read-ahead --- */
+/* Serves a read at the file's own position, as far as it can. Unless *complete_out, the caller reads the rest. */
+err_t read_ahead_take(struct open_file *file, void *to, size_t bytes, size_t *done_out, bool *complete_out);
+/* Gives back what was read ahead. */
+void read_ahead_end(struct open_file *file);
+void read_ahead_end_all(void);
 
 /* --- paths --- */
 void path_start(void);

@@ -174,10 +174,24 @@ _Noreturn void os_thread_exit(void)
     os_exit(0, 0);
 }
 
+static bool had_threads;
+static void (*before_second_thread)(void);
+
+bool os_thread_is_alone(void (*before_another)(void))
+{
+    before_second_thread = had_threads ? NULL : before_another;
+    return !had_threads;
+}
+
 err_t os_thread_create(void (*entry)(void *), void *argument, uint64_t stack_bytes, uint32_t priority,
                        struct os_thread **thread_out)
 {
     struct os_memory area;
+    if (!had_threads) {
+        had_threads = true;
+        if (before_second_thread)
+            before_second_thread();
+    }
     detached_reap();
     err_t err = thread_area(stack_bytes ? stack_bytes : OS_STACK_BYTES, &area);
     if (err != E_OK)

@@ -34,11 +34,34 @@ static void test_order(void)
                 CHECK_EQUAL(out[i], (uint8_t)((taken + i) * 31 >> 3));
             taken += done;
         }
-        CHECK(pool.used <= PIPE_PAGES);
+        CHECK(pool.used <= PIPE_PAGES + 1);
         CHECK_EQUAL(pipe_filled(&p), put - taken);
     }
     pipe_clear(&p, &pool);
     CHECK_EQUAL(pool.used, 0);
+}
+
+static void test_untake(void)
+{
+    static uint8_t in[2 * PIPE_BYTES], out[2 * PIPE_BYTES];
+    struct pipe p = {0};
+    set_up(40);
+    for (uint32_t i = 0; i < sizeof in; i++)
+        in[i] = (uint8_t)(i * 31 >> 3);
+    CHECK_EQUAL(pipe_untake(&p, &pool, in, 1), E_RANGE);
+    for (uint32_t round = 0; round < 100; round++) { /* at every place in the ring */
+        CHECK_EQUAL(pipe_put(&p, &pool, in, 1237), 1237);
+        CHECK_EQUAL(pipe_take(&p, &pool, out, 1237), 1237);
+        CHECK_EQUAL(pipe_put(&p, &pool, in, PIPE_BYTES), PIPE_BYTES);
+        CHECK_EQUAL(pipe_take(&p, &pool, out, PIPE_BYTES), PIPE_BYTES);
+        CHECK_EQUAL(pipe_put(&p, &pool, in + PIPE_BYTES, PIPE_BYTES), PIPE_BYTES);
+        CHECK_EQUAL(pipe_untake(&p, &pool, in, PIPE_BYTES), E_OK);
+        CHECK_EQUAL(pipe_room(&p), 0);
+        CHECK_EQUAL(pipe_untake(&p, &pool, in, 1), E_FULL);
+        CHECK_EQUAL(pipe_take(&p, &pool, out, sizeof out), sizeof out);
+        CHECK(memcmp(in, out, sizeof in) == 0);
+        CHECK_EQUAL(pool.used, 0);
+    }
 }
 
 static void test_pool_runs_out(void)
@@ -56,6 +79,7 @@ static void test_pool_runs_out(void)
 int main(void)
 {
     RUN(test_order);
+    RUN(test_untake);
     RUN(test_pool_runs_out);
     free(memory);
     return 0;

@@ -106,6 +106,17 @@ static err_t file_handle_read_bulk(struct request *r, const struct file_read_bul
     return err;
 }
 
+static err_t file_handle_unread(struct request *r, const struct file_unread_in *in, struct file_unread_out *out)
+{
+    struct open_file *file;
+    err_t err = file_for(r, OPEN_READ, &file);
+    if (err)
+        return err;
+    if (!is_pipe(file))
+        return E_NOT_SUPPORTED;
+    return in->count <= in->data_length ? pipes_unread(file, r, in->count) : E_RANGE;
+}
+
 /* ---- writing ---- */
 
 static err_t write_moving(struct open_file *file, uint64_t offset, const void *from, uint32_t count,
@@ -369,4 +380,5 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .lock = locks_set,
                                           .lock_test = locks_test,
                                           .flags = file_handle_flags,
-                                          .path = file_handle_path};
+                                          .path = file_handle_path,
+                                          .unread = file_handle_unread};

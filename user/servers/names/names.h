@@ -136,6 +136,7 @@ err_t pipes_write(struct open_file *file, struct request *r, const struct file_w
                   struct file_write_out *out);
 err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out);
 err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t length, uint32_t *written_out);
+err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count);
 uint32_t pipes_ready(const struct open_file *file, uint32_t events);
 void pipes_end_closed(struct open_file *file);
 /* Some callers have given up: lets go of those. */

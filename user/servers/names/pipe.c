@@ -12,7 +12,7 @@ uint32_t pipe_put(struct pipe *p, struct pages *pool, const void *from, uint32_t
 {
     uint32_t done = 0;
     while (done < count && pipe_room(p) > 0) {
-        uint32_t *page = &p->pages[p->written / PAGE_BYTES % PIPE_PAGES];
+        uint32_t *page = &p->pages[p->written / PAGE_BYTES % PIPE_RING_PAGES];
         uint32_t in_page = (uint32_t)(p->written % PAGE_BYTES);
         if (*page == PAGE_REF_NONE && (*page = pages_take(pool)) == PAGE_REF_NONE)
             break;
@@ -28,14 +28,13 @@ uint32_t pipe_take(struct pipe *p, struct pages *pool, void *to, uint32_t count)
 {
     uint32_t done = 0;
     while (done < count && pipe_filled(p) > 0) {
-        uint32_t *page = &p->pages[p->taken / PAGE_BYTES % PIPE_PAGES];
+        uint32_t *page = &p->pages[p->taken / PAGE_BYTES % PIPE_RING_PAGES];
         uint32_t in_page = (uint32_t)(p->taken % PAGE_BYTES);
         uint32_t part = smallest(count - done, (uint32_t)PAGE_BYTES - in_page, pipe_filled(p));
         memcpy((uint8_t *)to + done, (uint8_t *)pages_at(pool, *page) + in_page, part);
         p->taken += part;
         done += part;
-        /* The writer may be in this very page again, a whole ring further on: then it stays. */
-        if (p->taken % PAGE_BYTES == 0 && p->written - p->taken <= PIPE_BYTES - PAGE_BYTES) {
+        if (p->taken % PAGE_BYTES == 0) {
             pages_give(pool, *page);
             *page = PAGE_REF_NONE;
         }
@@ -45,9 +44,27 @@ uint32_t pipe_take(struct pipe *p, struct pages *pool, void *to, uint32_t count)
     return done;
 }
 
+err_t pipe_untake(struct pipe *p, struct pages *pool, const void *from, uint32_t count)
+{
+    if (count > p->taken)
+        return E_RANGE;
+    if (count > 2 * PIPE_BYTES - pipe_filled(p))
+        return E_FULL;
+    while (count > 0) {
+        uint32_t *page = &p->pages[(p->taken - 1) / PAGE_BYTES % PIPE_RING_PAGES];
+        uint32_t end = (uint32_t)((p->taken - 1) % PAGE_BYTES) + 1, part = count < end ? count : end;
+        if (*page == PAGE_REF_NONE && (*page = pages_take(pool)) == PAGE_REF_NONE)
+            return E_FULL;
+        count -= part;
+        memcpy((uint8_t *)pages_at(pool, *page) + end - part, (const uint8_t *)from + count, part);
+        p->taken -= part;
+    }
+    return E_OK;
+}
+
 void pipe_clear(struct pipe *p, struct pages *pool)
 {
-    for (uint32_t i = 0; i < PIPE_PAGES; i++) {
+    for (uint32_t i = 0; i < PIPE_RING_PAGES; i++) {
         if (p->pages[i] != PAGE_REF_NONE)
             pages_give(pool, p->pages[i]);
         p->pages[i] = PAGE_REF_NONE;

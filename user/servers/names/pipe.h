@@ -6,10 +6,12 @@
 
 #define PIPE_PAGES 16u
 #define PIPE_BYTES (PIPE_PAGES * PAGE_BYTES)
+/* A full pipe can take as much again back from a reader. One more page keeps the first and the last page apart. */
+#define PIPE_RING_PAGES (2 * PIPE_PAGES + 1)
 
 struct pipe {
     uint64_t written, taken; /* since its beginning */
-    uint32_t pages[PIPE_PAGES];
+    uint32_t pages[PIPE_RING_PAGES];
 };
 
 static inline uint32_t pipe_filled(const struct pipe *p)
@@ -18,10 +20,12 @@ static inline uint32_t pipe_filled(const struct pipe *p)
 }
 static inline uint32_t pipe_room(const struct pipe *p)
 {
-    return (uint32_t)(PIPE_BYTES - (p->written - p->taken));
+    return pipe_filled(p) < PIPE_BYTES ? (uint32_t)PIPE_BYTES - pipe_filled(p) : 0;
 }
 
 /* Both return how many bytes were moved; less than asked for when the pipe is full (or the pool is), or drained. */
 uint32_t pipe_put(struct pipe *p, struct pages *pool, const void *from, uint32_t count);
 uint32_t pipe_take(struct pipe *p, struct pages *pool, void *to, uint32_t count);
+/* Undoes the taking of the last `count` bytes. E_RANGE: fewer were taken. E_FULL: there is no room for all of them. */
+err_t pipe_untake(struct pipe *p, struct pages *pool, const void *from, uint32_t count);
 void pipe_clear(struct pipe *p, struct pages *pool);

@@ -237,6 +237,15 @@ err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t length
     return err;
 }
 
+err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
+{
+    err_t err = count ? lent_read(r->reply, 0, names_bulk, count) : E_OK;
+    if (!err)
+        err = pipe_untake(&pipe_of(file)->pipe, &names.pages, names_bulk, count);
+    advance(file->index);
+    return err;
+}
+
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     struct pipe_state *p = pipe_of(file);

@@ -1,0 +1,114 @@
+/* Read-ahead on files and pipes of another node, where each call is a round trip. Other processes may share the open
+ * file, so what the program has not read goes back to the server before anything else is done with the file. Only a
+ * process with one thread reads ahead. */
+#include <fcntl.h>
+#include <idl/file.h>
+#include <os/memory.h>
+#include <os/syscall.h>
+#include <os/thread.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "process.h"
+
+enum { BEGIN_AFTER_BYTES = 128 * 1024, READ_BYTES_MIN = 512, READ_BYTES_MAX = IPC_LENT_MAX / 4, BUFFERS = 4 };
+
+struct read_ahead {
+    struct open_file *file; /* NULL: free */
+    struct os_memory memory;
+    uint32_t start, end; /* of the bytes that the program has not read */
+};
+
+static struct read_ahead buffers[BUFFERS];
+
+static err_t give_back(const struct read_ahead *a)
+{
+    const uint32_t count = a->end - a->start;
+    uint64_t position;
+    if (a->file->kind == FILE_REGULAR)
+        return file_seek(a->file->handle, DEADLINE_NEVER, -(int64_t)count, SEEK_CUR, &position);
+    return file_unread(a->file->handle, DEADLINE_NEVER, count, a->memory.handle, a->start, count ? count : 1);
+}
+
+void read_ahead_end(struct open_file *file)
+{
+    signals_hold();
+    struct read_ahead *a = file->ahead;
+    if (a) {
+        file->lost_input = a->start < a->end && give_back(a) != E_OK;
+        os_memory_destroy(&a->memory);
+        *a = (struct read_ahead){0};
+    }
+    file->ahead = NULL;
+    file->read_in_a_row = 0;
+    signals_release();
+}
+
+void read_ahead_end_all(void)
+{
+    for (int i = 0; i < BUFFERS; i++)
+        if (buffers[i].file)
+            read_ahead_end(buffers[i].file);
+}
+
+static bool is_remote_stream(const struct open_file *file)
+{
+    struct handle_info info;
+    return (file->kind == FILE_REGULAR || file->kind == FILE_PIPE) && !(file->flags & O_NONBLOCK) &&
+           os_handle_info(file->handle, &info) == E_OK && info.remote;
+}
+
+static void begin(struct open_file *file)
+{
+    struct read_ahead *a = buffers;
+    while (a < buffers + BUFFERS && a->file)
+        a++;
+    if (a == buffers + BUFFERS || !is_remote_stream(file) || !os_thread_is_alone(read_ahead_end_all) ||
+        os_memory_create(IPC_LENT_MAX, 0, &a->memory) != E_OK)
+        return;
+    a->file = file;
+    file->ahead = a;
+    if (give_back(a) != E_OK) /* of nothing: the server must be able to do it */
+        read_ahead_end(file);
+}
+
+/* A multiple of the program's reads, so that records of that size stay whole. */
+static err_t fill(struct read_ahead *a, size_t read_bytes)
+{
+    const uint32_t wanted = (uint32_t)(IPC_LENT_MAX / read_bytes * read_bytes);
+    uint32_t count = 0;
+    err_t err = file_read_bulk(a->file->handle, DEADLINE_NEVER, FILE_OFFSET_OWN, a->memory.handle, 0, wanted, &count);
+    if (!err && count > wanted)
+        err = E_BAD_MESSAGE;
+    a->start = 0;
+    a->end = err ? 0 : count;
+    return err;
+}
+
+static bool is_worth_it(size_t bytes)
+{
+    return bytes >= READ_BYTES_MIN && bytes <= READ_BYTES_MAX;
+}
+
+err_t read_ahead_take(struct open_file *file, void *to, size_t bytes, size_t *done_out, bool *complete_out)
+{
+    *done_out = 0;
+    *complete_out = false;
+    if (file->lost_input) {
+        file->lost_input = false;
+        return E_IO;
+    }
+    if (!file->ahead && is_worth_it(bytes) && file->read_in_a_row >= BEGIN_AFTER_BYTES) {
+        file->read_in_a_row = 0;
+        begin(file);
+    }
+    struct read_ahead *a = file->ahead;
+    if (!a || (a->start == a->end && !is_worth_it(bytes)))
+        return E_OK;
+    err_t err = a->start == a->end ? fill(a, bytes) : E_OK;
+    *done_out = bytes < a->end - a->start ? bytes : a->end - a->start;
+    memcpy(to, (const char *)a->memory.at + a->start, *done_out);
+    a->start += (uint32_t)*done_out;
+    *complete_out = file->kind == FILE_PIPE || *done_out == bytes || a->end == 0;
+    return err;
+}
