@@ -1,6 +1,9 @@
 /* What the leader does beside leading: cluster time and leases, members, placing jobs. */
 #include "../node_state.h"
 
+#define QUIET_HEARTBEATS 3u
+#define QUIET_LEAST_NS   300000000ull
+
 static bool propose_at(struct node *n, const struct tables_op *op, uint64_t *index_out, uint64_t *term_out)
 {
     size_t bytes = tables_encode(op, n->record, TABLES_ENTRY_MAX);
@@ -50,15 +53,55 @@ static uint64_t who_is_present(struct node *n, uint64_t max_age_ns)
     return nodes;
 }
 
-static void renew(struct node *n, uint64_t cluster_ns)
+/* Those of `nodes` that have answered nothing for a few heartbeats. They may have failed since their last report. */
+static uint64_t who_is_quiet(struct node *n, uint64_t nodes)
 {
+    const uint64_t heartbeats_ns = QUIET_HEARTBEATS * n->config.heartbeat_ns;
+    const uint64_t limit_ns = heartbeats_ns > QUIET_LEAST_NS ? heartbeats_ns : QUIET_LEAST_NS;
+    uint64_t quiet = 0;
+    for (; nodes; nodes &= nodes - 1) {
+        const uint32_t bit = (uint32_t)__builtin_ctzll(nodes);
+        const struct tables_node *row = tables_node(n->tables, bit + 1);
+        const struct other *o = row ? present(n, row) : NULL;
+        struct link_peer_view view;
+        if (o && link_peer(n->link, node_other_slot(n, o), &view) && n->now_ns - view.heard_ns > limit_ns)
+            quiet |= 1ull << bit;
+    }
+    return quiet;
+}
+
+static void note_running_out(struct node *n, uint64_t renewed, uint64_t cluster_ns)
+{
+    for (uint32_t i = 1; i <= NODES_MAX; i++) {
+        const struct tables_node *row = tables_node(n->tables, i);
+        const uint64_t bit = 1ull << (i - 1);
+        if (!row || !row->live || (renewed & bit))
+            n->lead.running_out &= ~bit;
+        else if (tables_lease_end(n->tables, row) > cluster_ns)
+            n->lead.running_out |= bit;
+    }
+}
+
+/* Returns the nodes that were left out for being quiet. */
+static uint64_t renew(struct node *n, uint64_t cluster_ns)
+{
+    const uint64_t reporting = who_is_present(n, lease_renew_ns(n->tables)), quiet = who_is_quiet(n, reporting);
     struct tables_op op;
     struct tables_log_end ends[TABLES_LOG_ENDS_MAX];
     uint64_t index, term;
-    lease_renewal(n->tables, who_is_present(n, lease_renew_ns(n->tables)), cluster_ns, &op);
+    lease_renewal(n->tables, reporting & ~quiet, cluster_ns, &op);
+    note_running_out(n, op.renew.nodes, cluster_ns);
     node_seen_tell(n, ends, &op);
     if (propose_at(n, &op, &index, &term))
         node_lease_renewed(n, index, term);
+    return quiet;
+}
+
+/* A quiet node that speaks again cannot wait for the next regular renewal. */
+static void renew_for_quiet(struct node *n)
+{
+    if (who_is_quiet(n, n->lead.quiet) != n->lead.quiet)
+        n->lead.quiet &= renew(n, node_cluster_now(n));
 }
 
 static void expire(struct node *n, uint64_t nodes, uint64_t cluster_ns, uint64_t term)
@@ -190,7 +233,7 @@ static void begin_leading(struct node *n)
 {
     n->lead.leading = true;
     lease_clock_begin(&n->lead.lead_clock, n->tables, n->now_ns);
-    n->lead.renew_due_ns = 0;
+    n->lead.renew_due_ns = n->lead.running_out = 0;
 }
 
 void node_lead_run(struct node *n)
@@ -209,14 +252,24 @@ void node_lead_run(struct node *n)
         begin_leading(n);
     node_members_lead(n, begins);
     place(n);
-    if (n->now_ns < n->lead.renew_due_ns)
+    if (n->now_ns < n->lead.renew_due_ns) {
+        renew_for_quiet(n);
         return;
+    }
     uint64_t nodes = who_may_be_alive(n), cluster_ns = node_cluster_now(n);
-    renew(n, cluster_ns);
+    n->lead.quiet = renew(n, cluster_ns);
     expire(n, nodes, cluster_ns, s.term);
     n->lead.renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
     tell_room(n);
     tell_lease(n);
+}
+
+/* Its lease may be over, or end before the next renewal. A lease that ended unobserved waits for that renewal: this
+ * machine may have been paused, and the link may come back. */
+void node_lead_link_ended(struct node *n, uint32_t number)
+{
+    if (number && n->lead.running_out >> (number - 1) & 1)
+        n->lead.renew_due_ns = 0;
 }
 
 uint64_t node_lead_deadline(const struct node *n)

@@ -9,8 +9,11 @@ struct node_lead {
     bool leading;
     struct lease_clock lead_clock;
     uint64_t renew_due_ns;
+    uint64_t quiet;       /* bit n-1: node n was left out of the last renewal only because it had just been silent */
+    uint64_t running_out; /* the nodes that have been left out since a time when their lease still ran */
 };
 
 uint64_t node_cluster_now(struct node *n);
 void node_lead_run(struct node *n);
+void node_lead_link_ended(struct node *n, uint32_t number);
 uint64_t node_lead_deadline(const struct node *n);

@@ -375,6 +375,7 @@ static void link_down(struct node *n, struct other *o)
         n->hooks.session_end(n->hooks.context, o->number);
     if (n->raft_running && o->heard)
         raft_unreachable(n->raft, raft_id_of(o->node_id, o->hello.log_id));
+    node_lead_link_ended(n, o->number);
     memset(o, 0, sizeof(*o));
 }
 

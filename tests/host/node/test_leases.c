@@ -16,20 +16,20 @@ static err_t ask_for_lock(uint32_t machine, struct tables_result *result)
                        result);
 }
 
-/* The leader renews every 2 s those that it heard since; so a lease ends at most 7 s after its node was last heard, and
- * then at once. By its own clock the node relies on it for less than 5 s. */
+/* A lease ends at most 5.3 s after its node failed, be it a follower or the leader. By its own clock the node relies on
+ * it for less than 5 s. */
 static void test_the_lock_of_a_dead_node(void)
 {
     struct tables_result result;
-    for (uint64_t seed = 1; seed <= 8; seed++) {
+    for (uint64_t seed = 1; seed <= 16; seed++) {
         lab_start(3, seed);
         for (uint32_t i = 0; i < 3; i++)
             lab_power_on(i, true);
         CHECK(lab_until_members(7, 30000));
-        uint32_t dead = (lab_leader() + 1) % 3, waits = lab_leader();
+        uint32_t dead = (lab_leader() + seed % 2) % 3, waits = (lab_leader() + 2) % 3;
         CHECK_EQUAL(ask_for_lock(dead, &result), E_OK);
         CHECK(result.value != 0);
-        lab_run(2000 + seed * 270);
+        lab_run(2000 + seed * 135);
         CHECK_EQUAL(ask_for_lock(waits, &result), E_OK);
         CHECK_EQUAL(result.value, 0);
         uint64_t surely_until = node_lease_until(lab.machines[dead].n), off_ns = lab.now_ns;
@@ -39,9 +39,29 @@ static void test_the_lock_of_a_dead_node(void)
             lab_run(50);
         CHECK(lab.machines[waits].granted > before);
         CHECK(lab.now_ns > surely_until);
-        CHECK(lab.now_ns - off_ns < 7500 * MS);
+        CHECK(lab.now_ns - off_ns < 5500 * MS);
         lab_stop();
     }
+}
+
+/* A renewal that falls into a short silence is made up for, before the node has to doubt its lease. */
+static void test_a_short_silence(void)
+{
+    lab_start(3, 3);
+    for (uint32_t i = 0; i < 3; i++)
+        lab_power_on(i, true);
+    CHECK(lab_until_members(7, 30000));
+    lab_run(4000);
+    const uint32_t leader = lab_leader(), quiet = (leader + 1) % 3;
+    uint32_t left_out = 0;
+    for (uint32_t step = 0; step < 600; step++) {
+        lab.cut[quiet][leader] = step % 27 < 6;
+        lab_run(100);
+        left_out += lab.machines[leader].n->lead.quiet != 0;
+        CHECK(node_lease_until(lab.machines[quiet].n) > lab.now_ns);
+    }
+    CHECK(left_out > 0);
+    lab_stop();
 }
 
 /* Nobody was dead: all machines, or the only voter, stood still together for longer than a lease. */
@@ -101,6 +121,7 @@ int main(void)
 {
     RUN(test_time_that_nobody_was_there);
     RUN(test_the_lock_of_a_dead_node);
+    RUN(test_a_short_silence);
     RUN(test_a_new_leader_first_applies);
     return 0;
 }
