@@ -31,7 +31,7 @@ $(PRINTF_OBJS): $(NEWLIB_STAMP) $(FLAGS) tools/mk/libc_parts.mk
 
 # Parts of newlib with small repairs. _GLIBC_EXTENSION gives fopen the mode letter e.
 REPAIRED := string/strerror string/strsignal time/tzset_r time/tzvars stdio/flags \
-  $(addprefix stdlib/,setenv_r strtol strtoul strtoll strtoull strtoimax strtoumax)
+  $(addprefix stdlib/,ldtoa setenv_r strtol strtoul strtoll strtoull strtoimax strtoumax)
 REPAIRED_OBJS := $(REPAIRED:%=$(USER)/obj/newlib/%.o)
 $(REPAIRED_OBJS): $(USER)/obj/newlib/%.o: user/libc/repairs.sed $(NEWLIB_STAMP) $(FLAGS)
 	@mkdir -p $(@D)

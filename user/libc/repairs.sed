@@ -15,3 +15,6 @@ s/neg = 0, any, cutlim;/& if (base < 0 || base == 1 || base > 36) { errno = EINV
 
 # setenv: an empty name is an error.
 s/if (strchr(name, '='))/if (!name || !*name || strchr(name, '='))/
+
+# The digits of a long double: the converter that newlib 4 prefers takes values beyond a double's range for infinite.
+s/^#ifndef _USE_GDTOA/#if 1/

@@ -44,6 +44,7 @@ static void long_doubles(void)
     CHECK(fabsl(4 * atanl(one) - 3.14159265358979323846L) < 1e-18L &&
           fabsl(expl(one) - 2.71828182845904523536L) < 1e-18L);
     CHECK(fabsl(powl(sinl(one), 2) + powl(cosl(one), 2) - 1) < 1e-18L && fabsl(logl(expl(3 * one)) - 3) < 1e-18L);
+    CHECK(isfinite(1e4000L * one) && !isinf(1e4000L * one) && isnormal(1e-4000L * one));
     CHECK(lrintl(2.5L * one) == 2 && lroundl(2.5L * one) == 3 && nextafterl(one, 2) == 1 + 0x1p-63L);
     CHECK(lgammal(-one / 2) > 0 && signgam == -1 && sqrtl(4 * one) == 2 && sqrtl(2 * one) != (double)sqrtl(2 * one));
 }

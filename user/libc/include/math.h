@@ -1,6 +1,11 @@
 /* newlib's, with the long double functions. */
 #pragma once
 #include_next <math.h>
+
+/* With clang, newlib's macro converts a long double to double first. */
+#undef fpclassify
+#define fpclassify(x) __builtin_fpclassify(FP_NAN, FP_INFINITE, FP_NORMAL, FP_SUBNORMAL, FP_ZERO, x)
+
 long double acosl(long double);
 long double acoshl(long double);
 long double asinl(long double);
