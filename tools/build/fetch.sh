@@ -65,13 +65,22 @@ prepare_apt() {
     apt_get update && touch "$apt/updated"
 }
 
+# apt_get source, which fails only if the mirror lacks a file. Any other error ends the fetch, since it may pass.
+get_source() {
+    local output
+    output=$(LC_ALL=C apt_get --only-source source "$@" 2>&1) && return
+    echo "$output"
+    grep -Eq ' (404|410) |File not found' <<<"$output" || exit 1
+    return 1
+}
+
 # Unpacks the newest revision into src, and writes its name to the file `version`. A mirror can list a revision that it does
 # not serve whole. Then an older one is used, or at last an upstream archive alone. apt checks each file against the signed index.
 download() {
     local package=$1 version versions
     mapfile -t versions < <(apt_tool apt-cache showsrc --only-source "$package" | sed -n 's/^Version: //p' | sort -urV)
     for version in "${versions[@]}"; do
-        if apt_get --download-only --only-source source "$package=$version"; then
+        if get_source --download-only "$package=$version"; then
             [ "$version" = "${versions[0]}" ] ||
                 echo "fetch: WARNING: $package ${versions[0]} is not available; using $version, which may lack security fixes" >&3
             basename ./*.dsc .dsc >version
@@ -81,7 +90,7 @@ download() {
         rm -f ./*
     done
     for version in "${versions[@]}"; do
-        if apt_get --tar-only --only-source source "$package=$version"; then
+        if get_source --tar-only "$package=$version"; then
             echo "fetch: WARNING: the distribution's patches for $package $version are not available; building without them" >&3
             version=${version#*:}
             echo "${package}_${version%-*}" >version
