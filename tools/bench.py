@@ -27,6 +27,7 @@ from shoalbench import compare, failover  # noqa: E402
 from shoalbench.fleet import (FAILURES, NODES, Background, Fleet, json_lines, leader_of, leadership, log, run,  # noqa: E402
                               wait_members)
 from shoalcluster.node import die_with_parent  # noqa: E402
+from shoalcluster.qemu import COUNT_INSTRUCTIONS  # noqa: E402
 
 BUILD = ROOT / "build"
 CLK_TCK = os.sysconf("SC_CLK_TCK")
@@ -77,7 +78,7 @@ def counted(cluster, work):
 def part_kernel(_):
     """Instructions in the kernel, counted by the processor's time stamp under icount."""
     command = ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display",
-               "none", "-serial", "stdio", "-no-reboot", "-icount", "shift=0,sleep=off", "-device",
+               "none", "-serial", "stdio", "-no-reboot", *COUNT_INSTRUCTIONS, "-device",
                "isa-debug-exit,iobase=0xf4,iosize=4", "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "testing/shoal.img"),
                "-append", "init=test/bench_kernel;panic=exit"]
     done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=900)

@@ -1,5 +1,5 @@
-/* shared_input write: writes numbered blocks. shared_input read: reads them in short reads, and hands its input to other
- * readers in between. shared_input rest: checks that the last blocks are still there. */
+/* shared_input write: writes numbered blocks. shared_input read: reads them in short reads, and hands its input to
+ * other readers in between. shared_input rest: checks that the last blocks are still there. */
 #include <poll.h>
 #include <pthread.h>
 #include <stdint.h>

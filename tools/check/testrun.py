@@ -155,6 +155,7 @@ def boot_command(kind, words):
                "-initrd", f"{build}/testing/shoal.img"]
     if machine["clock"] == "instructions":
         command[command.index("-accel") + 1] = "tcg"
+        command[command.index("-cpu") + 1] += ",x2apic=off"  # under -icount, QEMU 10 aborts when the x2APIC's timer is read
         command += ["-icount", "shift=0,sleep=off"]
     return command, lines
 

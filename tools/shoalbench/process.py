@@ -7,6 +7,7 @@ import subprocess
 import sys
 
 from shoalcluster import paths
+from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
 from .fleet import Fleet
 
@@ -23,7 +24,7 @@ def run_alone(command: str, memory_mib: int = 128, count_instructions: bool = Fa
             "-kernel", os.path.join(build, "kernel.elf"), "-initrd", os.path.join(build, "testing", "shoal.img"),
             "-append", f"panic=exit;disk=none;run=sleep 2 && {command} "]
     if count_instructions:
-        qemu += ["-icount", "shift=0,sleep=off"]  # one instruction is one nanosecond
+        qemu += COUNT_INSTRUCTIONS
     return subprocess.run(qemu, capture_output=True, text=True, errors="replace", stdin=subprocess.DEVNULL, timeout=1800).stdout
 
 

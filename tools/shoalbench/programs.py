@@ -10,6 +10,7 @@ from pathlib import Path
 
 from shoalbench import linux_image
 from shoalcluster import paths
+from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
 TARGET_RATIO = 1.2
 WORKLOADS = {"speedtest1": "speedtest1 --size 5 /tmp/speed.db", "lua": "lua /bin/workload.lua"}
@@ -23,7 +24,7 @@ def boot(kernel: Path, image: Path, arguments: str) -> dict[str, float]:
     """Millions of instructions for each workload."""
     output = subprocess.run(
         ["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display", "none",
-         "-serial", "stdio", "-no-reboot", "-icount", "shift=0,sleep=off", "-device", "isa-debug-exit,iobase=0xf4,iosize=4",
+         "-serial", "stdio", "-no-reboot", *COUNT_INSTRUCTIONS, "-device", "isa-debug-exit,iobase=0xf4,iosize=4",
          "-kernel", kernel, "-initrd", image, "-append", arguments],
         stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=1800).stdout
     results = {name: 1000 * float(seconds) for name, seconds in re.findall(r"RESULT (\w+) ([\d.]+) 0\b", output)}

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from shoalcluster import paths
 from shoalcluster.client import Cluster
+from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
 from . import fleet
 from .peers import ShoalCluster, shoal_running
@@ -45,7 +46,7 @@ def frames(cluster: Cluster) -> int:
 
 
 def ipc() -> Iterator[Figure]:
-    counts = {row["figure"]: row["instructions"] for row in guest_rows("bench_kernel", "-icount", "shift=0,sleep=off")}
+    counts = {row["figure"]: row["instructions"] for row in guest_rows("bench_kernel", *COUNT_INSTRUCTIONS)}
     yield Figure("null system call, instructions", counts["null system call"], most=86)
     yield Figure("call and reply, instructions", counts["call and reply, 4 words"], most=446)
 

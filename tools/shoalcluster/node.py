@@ -84,12 +84,12 @@ class Node:
         if self.why == "cut":
             self.note("power cut")
             await self.set_state("off", "power cut")
+        elif status > 0 and status % 2:  # first: QEMU 10 also reports this as a shutdown
+            self.note(f"the guest exited with code {status >> 1}")
+            await self.set_state("off", f"the guest exited with code {status >> 1}")
         elif self.why == "guest-shutdown":
             self.note("powered itself off")
             await self.set_state("off", "powered itself off")
-        elif status > 0 and status % 2:
-            self.note(f"left the emulator with code {status >> 1}")
-            await self.set_state("off", f"left the emulator with code {status >> 1}")
         else:
             self.note(f"QEMU ended with status {status}")
             await self.set_state("off", f"QEMU ended with status {status}: {self.qemu_words()}")

@@ -12,6 +12,8 @@ from .paths import ClusterError, build_folder
 
 QEMU = os.environ.get("SHOAL_QEMU", "qemu-system-x86_64")
 DEBUG_EXIT = ["-device", "isa-debug-exit,iobase=0xf4,iosize=4"]
+# One instruction is one nanosecond. Under -icount, QEMU 10 aborts when the x2APIC's timer is read.
+COUNT_INSTRUCTIONS = ["-icount", "shift=0,sleep=off", "-global", "max-x86_64-cpu.x2apic=off"]
 FIRMWARE = [("/usr/share/OVMF/OVMF_CODE.fd", "/usr/share/OVMF/OVMF_VARS.fd"),
             ("/usr/share/OVMF/OVMF_CODE_4M.fd", "/usr/share/OVMF/OVMF_VARS_4M.fd")]
 PROBE_LIMIT_S = 10.0

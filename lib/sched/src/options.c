@@ -124,7 +124,7 @@ static bool set_timeout(struct sched_draft *d, const char *value)
 
 static bool set_restart(struct sched_draft *d, const char *value)
 {
-    for (d->spec.restart = JOB_RESTART_NEVER; d->spec.restart <= JOB_RESTART_ALWAYS; d->spec.restart++)
+    for (d->spec.restart = JOB_RESTART_NEVER; d->spec.restart <= (uint8_t)JOB_RESTART_ALWAYS; d->spec.restart++)
         if (matches(value, sched_restart_text(d->spec.restart)))
             return true;
     return false;

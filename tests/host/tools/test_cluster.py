@@ -125,7 +125,7 @@ def test_own_end_and_own_restart_are_told_apart(cluster):
     with pytest.raises(ClusterError, match="lost"):
         cluster.exec(1, "leave", limit=HANG_S)
     cluster.wait_until(lambda: state_of(cluster, 1)["state"] == "off", "node 1 off", HANG_S)
-    assert state_of(cluster, 1)["why"] == "left the emulator with code 5"
+    assert state_of(cluster, 1)["why"] == "the guest exited with code 5"
     with pytest.raises(ClusterError, match="restarted"):
         cluster.exec(2, "restart", limit=HANG_S)
     assert cluster.exec(2, "echo anew", limit=HANG_S).text == "anew"
