@@ -78,7 +78,7 @@ def test_commands(machine, command, status, says):
     (". /etc", 126, "Is a directory"),
     ("head -n x /etc/supervisor.conf", 1, "invalid number 'x'"),
     ("date now", 1, "invalid date"),
-    ("echo >&3", 1, "3: Bad file"),
+    ("echo >&3", 1, "Bad file descriptor"),
     ("on two true", 125, "'two' is not a node"),
     pytest.param(f"echo {'a' * 70000}", 126, "a command is at most 65536 bytes", id="a command of 70000 bytes"),
     ("cd /nope", 2, "No such file"),
