@@ -78,6 +78,14 @@ static void send_hello(struct node *n, const struct other *o)
     node_send_control(n, o, CONTROL_HELLO, bytes, w.used);
 }
 
+#define PEERS_PER_ROUND 7u
+
+/* By this factor periodic messages to all peers are rarer, so that a node's idle traffic does not grow. */
+static uint32_t rounds_of(const struct node *n)
+{
+    return n->others_end ? (n->others_end + PEERS_PER_ROUND - 1) / PEERS_PER_ROUND : 1;
+}
+
 void node_hello_all(struct node *n)
 {
     for (uint32_t i = 0; i < n->others_end; i++) {
@@ -86,7 +94,7 @@ void node_hello_all(struct node *n)
     }
     n->hello_changed = false;
     bool well = node_state(n) == CLUSTER_MEMBER && node_log_usable(n);
-    n->links.hello_due_ns = n->now_ns + (well ? 30 : 1) * HELLO_NS;
+    n->links.hello_due_ns = n->now_ns + (well ? 30 * rounds_of(n) : 1) * HELLO_NS;
 }
 
 /* A build of level 1 says nothing of it, and a later one may say more than is known here. */
@@ -232,14 +240,12 @@ static uint64_t applied(const struct node *n)
     return s.applied;
 }
 
-#define LOADS_PER_ROUND 7u
-
 /* In a large cluster a follower reports to the other followers in turn, so its idle traffic does not grow. Leases rest
  * on the reports to the leader, which are never skipped. */
 static void send_load(struct node *n, const uint8_t *report, size_t bytes)
 {
     struct raft_status s = {.applied = 0};
-    const uint32_t rounds = (n->others_end + LOADS_PER_ROUND - 1) / LOADS_PER_ROUND;
+    const uint32_t rounds = rounds_of(n);
     if (n->raft_running)
         raft_status(n->raft, &s);
     const bool follows = s.leader.log && s.leader.node != s.id.node;
