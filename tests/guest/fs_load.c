@@ -1,7 +1,7 @@
 /* File system workloads for tests and benchmarks. Plain POSIX, so that it also runs on the Linux peer.
  *
  *     fs_load write|read FILE MIB          a checked pattern; prints "MODE COUNT MICROSECONDS"
- *     fs_load create|stat DIRECTORY COUNT  files of 1,000 bytes
+ *     fs_load create|stat DIRECTORY COUNT [PROCESSES]  files of 1,000 bytes
  *     fs_load stream|verify DIRECTORY COUNT  files of varying size; `stream` prints each number once it is closed
  *     fs_load count FILE TIMES             increments a number under flock
  */
@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -64,6 +65,23 @@ static void step(const char *mode, const char *path, unsigned long number)
         dprintf(STDOUT_FILENO, "closed %lu\n", number);
 }
 
+static void steps(const char *mode, const char *path, unsigned long count, unsigned long processes)
+{
+    unsigned long own = processes - 1;
+    pid_t child = 1;
+    while (own > 0 && (child = fork()) > 0)
+        own--;
+    if (child < 0)
+        err(1, "fork");
+    for (unsigned long number = own; number < count; number += processes)
+        step(mode, path, number);
+    if (child == 0)
+        exit(0);
+    for (int status; wait(&status) > 0;)
+        if (status)
+            exit(1);
+}
+
 static long microseconds(void)
 {
     struct timespec now;
@@ -73,15 +91,14 @@ static long microseconds(void)
 
 int main(int argc, char **argv)
 {
-    if (argc != 4)
-        errx(2, "usage: fs_load MODE PATH COUNT");
+    if (argc != 4 && argc != 5)
+        errx(2, "usage: fs_load MODE PATH COUNT [PROCESSES]");
     unsigned long count = strtoul(argv[3], NULL, 10);
     long started = microseconds();
     if (!strcmp(argv[1], "write") || !strcmp(argv[1], "read"))
         transfer(argv[2], (uint64_t)count << 20, !strcmp(argv[1], "write"));
     else
-        for (unsigned long number = 0; number < count; number++)
-            step(argv[1], argv[2], number);
+        steps(argv[1], argv[2], count, argc == 5 ? strtoul(argv[4], NULL, 10) : 1);
     printf("%s %lu %ld\n", argv[1], count, microseconds() - started);
     return 0;
 }

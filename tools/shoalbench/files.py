@@ -15,23 +15,24 @@ PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
 UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
 LINEAR_RATIO = 0.75  # the rate at full size, over the rate at a tenth of it
 PEER_MEMORY = 2048  # MiB on both sides; MooseFS runs out of memory with 1,024
+SCALE_PROCESSES = 8  # that create and stat the files of the scale run
 SETTLE_S = 5  # a new file system starts with a repair pass
 HANG_S = 6 * 3600
 Rates = dict[str, float]
 
 
-def measure(run: Callable[[int, str], str], mebibytes: int, files: int) -> Rates:
+def measure(run: Callable[[int, str], str], mebibytes: int, files: int, processes: int = 1) -> Rates:
     """Node 2 writes and node 3 reads, so that no client cache answers."""
     folder, rates = f"/data/{mebibytes}-{files}", {}
     run(2, f"mkdir {folder} && sleep {SETTLE_S}")
     for node, mode, path, count in ((2, "write", f"{folder}/large", mebibytes), (3, "read", f"{folder}/large", mebibytes),
                                     (2, "create", folder, files), (3, "stat", folder, files)):
-        rates[mode] = count * 1e6 / int(run(node, f"fs_load {mode} {path} {count}").split()[-1])
+        rates[mode] = count * 1e6 / int(run(node, f"fs_load {mode} {path} {count} {processes}").split()[-1])
         fleet.log(f"{mode} {count}: {rates[mode]:.1f} {UNITS[mode]}")
     return rates
 
 
-def measure_shoal(memory: object, *sizes: tuple[int, int]) -> tuple[list[Rates], int]:
+def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -> tuple[list[Rates], int]:
     """The rates at each size, and the number of elections meanwhile."""
     with tempfile.TemporaryDirectory(prefix="shoal-files", dir=DISKS) as folder, \
             fleet.Fleet("files", folder=f"{folder}/c", direct=True, mem=memory, disk_size=4 << 30,
@@ -40,7 +41,8 @@ def measure_shoal(memory: object, *sizes: tuple[int, int]) -> tuple[list[Rates],
             cluster.wait_shell(node)
         cluster.wait_quorum(fleet.NODES)
         term = fleet.wait_leadership(cluster)[1]
-        rates = [measure(functools.partial(fleet.run, cluster, limit=HANG_S), *size) for size in sizes]
+        rates = [measure(functools.partial(fleet.run, cluster, limit=HANG_S), mebibytes, files, processes)
+                 for mebibytes, files in sizes]
         return rates, fleet.wait_leadership(cluster)[1] - term
 
 
@@ -73,7 +75,8 @@ def main() -> int:
         met &= report("/data against MooseFS", ours, theirs, PEER_RATIOS, elections)
     if options.only != "peer":
         large = size(options.mebibytes, options.files)
-        (tenth, full), elections = measure_shoal(256, (max(large[0] // 10, 1), max(large[1] // 10, 1)), large)
+        (tenth, full), elections = measure_shoal(256, (max(large[0] // 10, 1), max(large[1] // 10, 1)), large,
+                                                 processes=SCALE_PROCESSES)
         title = "{} MiB and {} files on 256 MiB nodes, against a tenth of that".format(*large)
         met &= report(title, full, tenth, dict.fromkeys(UNITS, LINEAR_RATIO), elections)
     return 0 if met else 1

@@ -126,8 +126,8 @@ def describe_host(kernel: Path) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="fresh clusters per side")
-    parser.add_argument("--ms", type=int, default=4000, help="duration of each put, get and lock load")
-    parser.add_argument("--mib", type=int, default=64, help="size of each transfer")
+    parser.add_argument("--ms", type=int, default=2000, help="duration of each put, get and lock load")
+    parser.add_argument("--mib", type=int, default=32, help="size of each transfer")
     parser.add_argument("--print-only", action="store_true", help=f"leave {MANUAL.name} unchanged")
     options = parser.parse_args()
     image = linux_image.build()

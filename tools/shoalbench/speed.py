@@ -1,4 +1,5 @@
 """make bench-speed: checks the targets for IPC, remote streams, remote spawn, the switch and idle traffic."""
+import statistics
 import subprocess
 import sys
 import time
@@ -12,8 +13,9 @@ from shoalcluster.qemu import COUNT_INSTRUCTIONS
 from . import fleet
 from .peers import ShoalCluster, shoal_running
 
-MIB = 16
-SPAWNS = 200
+MIB = 8
+RUNS = 5  # alternating, because the host's speed varies
+SPAWNS = 100
 IDLE_S = 30
 
 
@@ -41,6 +43,12 @@ def result(shoal: ShoalCluster, command: str, key: str) -> float:
     return float(fleet.json_lines(shoal.run(1, command))[-1][key])
 
 
+def medians(shoal: ShoalCluster, commands: list[tuple[str, str]]) -> list[float]:
+    """Of each command, under its key."""
+    runs = [[result(shoal, command, key) for command, key in commands] for _ in range(RUNS)]
+    return [statistics.median(values) for values in zip(*runs)]
+
+
 def frames(cluster: Cluster) -> int:
     return sum(link["passed"] for link in cluster.switch("links")["links"] if link["from"] and link["to"])
 
@@ -58,21 +66,22 @@ def pairs() -> Iterator[Figure]:
 
 def streams() -> Iterator[Figure]:
     with shoal_running(direct=True) as shoal:
-        tcp = result(shoal, f"bench tcp-bulk {MIB} 1 2", "mbit_s") / 8
         shoal.run(1, f"bench source {MIB} 64 > /tmp/data")
         for name, command in (("pipe", "bench source {0} {1} | on 2 bench drain {1}"),
                               ("file", "on 2 bench drain {1} < /tmp/data")):
-            large, small, stdio = (result(shoal, command.format(MIB, kib), "mb_s") for kib in (64, 4, 0))
+            tcp_mbit, large, small, stdio = medians(shoal, [(f"bench tcp-bulk {MIB} 1 2", "mbit_s"),
+                                                            *((command.format(MIB, kib), "mb_s") for kib in (64, 4, 0))])
             yield Figure(f"remote {name}, MB/s", large)
-            yield Figure(f"remote {name}, share of the TCP rate", large / tcp, least=0.5)
+            yield Figure(f"remote {name}, share of the TCP rate", large * 8 / tcp_mbit, least=0.5)
             yield Figure(f"remote {name}, 4 KiB calls, share of the 64 KiB rate", small / large, least=0.7)
             yield Figure(f"remote {name}, stdio, share of the 64 KiB rate", stdio / large, least=0.7)
 
 
 def spawn() -> Iterator[Figure]:
     with shoal_running() as shoal:
-        call, before = result(shoal, f"bench remote-null {SPAWNS} 1 2", "p50_us"), frames(shoal.cluster)
-        taken = result(shoal, f"bench spawn {SPAWNS} 1 2", "p50_us")
+        call, taken = medians(shoal, [(f"bench {name} {SPAWNS} 1 2", "p50_us") for name in ("remote-null", "spawn")])
+        before = frames(shoal.cluster)
+        shoal.run(1, f"bench spawn {SPAWNS} 1 2")
         yield Figure("remote spawn, frames", (frames(shoal.cluster) - before) / SPAWNS, most=6)
         yield Figure("remote spawn, times a remote call", taken / call, most=3)
 
