@@ -82,6 +82,7 @@ struct sock {
     };
     struct chunk *input, *input_last;
     uint32_t input_bytes, input_chunks;
+    uint32_t window_closed;       /* TCP: received bytes that the window does not offer again yet */
     struct operation *waiting[2]; /* by direction, oldest first */
     struct poller *pollers;
     struct parcel *parcels;                    /* being packed or unpacked */

@@ -1,7 +1,7 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "socket.h"
 
-enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_MSS };
+enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_MSS, UNREAD_FREE_BYTES = TCP_WND };
 
 static void forget_pcb(struct sock *s)
 {
@@ -41,6 +41,19 @@ static void peer_finished(struct sock *s)
     }
 }
 
+/* Input beyond UNREAD_FREE_BYTES shrinks the window. Up to there it stays open, so the peer sends while the program
+ * reads. */
+static void open_window(struct sock *s)
+{
+    const uint32_t free_bytes = heap_is_low() ? 0 : UNREAD_FREE_BYTES;
+    const uint32_t closed = s->input_bytes > free_bytes ? s->input_bytes - free_bytes : 0;
+    while (s->tcp && s->window_closed > closed) {
+        u16_t part = (u16_t)LWIP_MIN(s->window_closed - closed, UINT16_MAX);
+        tcp_recved(s->tcp, part);
+        s->window_closed -= part;
+    }
+}
+
 static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, lwip_err_t err)
 {
     struct sock *s = context;
@@ -56,7 +69,9 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
         return ERR_MEM;
     else
         s->error = E_FULL;
+    s->window_closed += p->tot_len;
     pbuf_free(p);
+    open_window(s);
     return ERR_OK;
 }
 
@@ -133,7 +148,8 @@ static void close_socket(struct sock *s)
     if (!s->tcp)
         return;
     forget_pcb(s);
-    const bool reset = s->state == SOCKET_CONNECTED && s->settings[SOCKET_LINGER] == 1;
+    const bool unread = s->input_bytes > 0 && (s->tcp->state == ESTABLISHED || s->tcp->state == CLOSE_WAIT);
+    const bool reset = s->state == SOCKET_CONNECTED && (unread || s->settings[SOCKET_LINGER] == 1);
     if (reset || tcp_close(s->tcp) != ERR_OK)
         tcp_abort(s->tcp);
 }
@@ -243,11 +259,8 @@ static void consumed(struct sock *s, uint32_t bytes)
 {
     if (s->state == SOCKET_LISTENING)
         regulate(s);
-    while (s->tcp && bytes > 0) {
-        u16_t part = (u16_t)LWIP_MIN(bytes, UINT16_MAX);
-        tcp_recved(s->tcp, part);
-        bytes -= part;
-    }
+    else
+        open_window(s);
 }
 
 /* The program wants more and has not answered, so a delayed ACK would only stall a peer that uses Nagle's algorithm. */
