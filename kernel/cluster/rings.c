@@ -175,7 +175,7 @@ static void drop_peer(void)
     uint64_t flags = cluster_enter();
     let_go(&cluster.peer);
     cluster_leave(flags);
-    count_fault(&cluster.broken, "broke its rings: they are not used any more");
+    count_fault(&cluster.broken, "corrupted its rings, which are now disabled");
 }
 
 /* E_OK: *d is a whole datagram. E_AGAIN: none. E_TOO_LONG: what was there is no record, and is gone. E_BAD_MESSAGE: the
@@ -279,7 +279,7 @@ static void drop_log(void)
     uint64_t flags = cluster_enter();
     let_go(&cluster.log);
     cluster_leave(flags);
-    klog("cluster: logstore's rings are broken: waiting for it to come back");
+    klog("cluster: logstore's rings are corrupt: waiting for its restart");
     node_log_detach(cluster.node);
 }
 

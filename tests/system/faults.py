@@ -16,7 +16,7 @@ ALL = (1, 2, 3)
 FOREVER_S = 1000000
 WORDS_S = 30.0
 SEED = 1
-NODE_ROW = re.compile(r"^\s*(\d+)\*?\s+\S+\s+(up|not heard|removed|refused)\s+(leader|voter|learner)", re.M)
+NODE_ROW = re.compile(r"^\s*(\d+)\*?\s+\S+\s+(up|down|removed|refused)\s+(leader|voter|learner)", re.M)
 
 
 class Harmed:
@@ -106,8 +106,8 @@ class Harmed:
 
     def gone_as_seen_by(self, observers, victim):
         for node in observers:
-            self.until(f"node {node} shows that node {victim} is not heard",
-                       lambda: self.rows(node).get(victim, ("", ""))[0] == "not heard")
+            self.until(f"node {node} shows that node {victim} is down",
+                       lambda: self.rows(node).get(victim, ("", ""))[0] == "down")
 
     def waits(self, node):
         """The minority side: it works here, says what it waits for, and acknowledges nothing."""

@@ -38,7 +38,7 @@ def a_guard_holds_while_the_lock_is_held(joined):
     joined.type(3, "\x03")
     joined.expect(3, r"(?s)\^C.*\$ ", since, HANG_S)
     say(joined, 3, f"txn if lock guard {fence} then put guarded yes")
-    assert "not free" in say(joined, 2, "lock --wait 1 guard -- echo no", status=1)
+    assert "timed out" in say(joined, 2, "lock --wait 1 guard -- echo no", status=1)
     joined.wait_until(lambda: re.search(r"^guard +exclusive +1 +0 ", say(joined, 2, "lock --list"), re.M),
                       "who gave up is not in line any more", HANG_S)
     joined.type(1, "\x03")
@@ -61,9 +61,9 @@ def waiting_can_end(joined):
         joined.type(1, {"two": "sem two 2 -- sem two 2 -- sleep 1000\n", "boss": "elect boss other -- sleep 1000\n"}[name])
         joined.wait_until(lambda held={"two": "2", "boss": "1"}[name], name=name: re.search(
             rf"^{name} +\S+ +{held} +0 ", say(joined, 2, "lock --list"), re.M), f"{name} is held", HANG_S)
-        assert "not free in that time" in say(joined, 3, command, status=1)
+        assert "timed out" in say(joined, 3, command, status=1)
         joined.type(1, "\x03")
-    assert "not free in that time" in say(joined, 3, "barrier --wait 1 lonely 2", status=1)
+    assert "timed out" in say(joined, 3, "barrier --wait 1 lonely 2", status=1)
     joined.wait_until(lambda: "lonely" not in say(joined, 3, "lock --list"), "who gave up is not in line any more", HANG_S)
     assert "expected" in say(joined, 3, "barrier --never lonely 2", status=2)
 

@@ -234,7 +234,7 @@ def failing_flush(harmed):
 def disk_without_room(harmed):
     victim = harmed.follower()
     harmed.cluster.disk("full", victim, **{"from": 0})
-    harmed.until("it says what it waits for", lambda: "the log server, which ended" in harmed.run(victim, "status").text)
+    harmed.until("it says what it waits for", lambda: "the log server, which has exited" in harmed.run(victim, "status").text)
     harmed.progress(others(victim))
     harmed.cluster.disk("heal", victim)
 

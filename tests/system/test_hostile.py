@@ -16,7 +16,7 @@ MODES = {"drop": (None, None), "delay": (None, None), "double": ("replayed", "re
          "replay": ("replayed", "replayed"), "forge": ("wrong key", None), "redirect": (None, None),
          "records": ("malformed records", None), "lies": (None, None), "signal": (None, None), "indices": ("broken rings", None),
          "scribble": ("broken rings", None), "attach": (None, None), "all": (None, None)}
-TOLD = ("the network server sent a malformed datagram: refused", "the network server broke its rings: they are not used any more")
+TOLD = ("the network server sent a malformed datagram: refused", "the network server corrupted its rings, which are now disabled")
 
 
 def hostile_build(folder):

@@ -30,7 +30,7 @@ def others(*without):
 
 def rows(cluster, node):
     """{number: state} as `nodes` there shows it."""
-    return {int(n): state for n, state in re.findall(r"^\s*(\d+)\*?\s+\S+\s+(up|not heard|\S+)", run(cluster, node, "nodes").text,
+    return {int(n): state for n, state in re.findall(r"^\s*(\d+)\*?\s+\S+\s+(\S+)", run(cluster, node, "nodes").text,
                                                      re.M)}
 
 

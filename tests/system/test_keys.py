@@ -34,7 +34,7 @@ def boots_with(harmed, node, key):
 def rotate_under_load(harmed):
     before = agreed(harmed, 1)
     done = harmed.run(2, "key rotate")
-    assert done.status == 0 and done.text.endswith("kept on the log disk, encrypted under the key that this machine boots with\n"), done
+    assert done.status == 0 and done.text.endswith("on the log disk, encrypted under the boot key\n"), done
     until_changed(harmed, ALL, 2)
     harmed.progress(ALL)
     assert [agreed(harmed, node) for node in ALL] == [before] * 3  # nobody was missed for long enough to be replaced
@@ -61,13 +61,13 @@ def absent_node_is_refused_and_enrolled(harmed):
     harmed.until("node 1 shows it as refused", lambda: re.search(r"^\s*3\s.*refused.*its key was dropped",
                                                                  harmed.run(1, "nodes").text, re.M))
     assert "rejected: it has a cluster key that was dropped" in harmed.run(1, "log").text
-    assert "the key of this node is not valid any more" in harmed.run(3, "log").text
+    assert "cluster key is no longer valid" in harmed.run(3, "log").text
     assert "dropped key" in harmed.run(2, "nodes").text
     key = harmed.run(2, "key show").text.strip()
     assert re.fullmatch(KEY_HEX, key)
     wrong = os.urandom(32).hex()
     refused = harmed.run(1, f"echo {wrong} | key enter")
-    assert refused.status != 0 and "another one" in refused.text, refused
+    assert refused.status != 0 and "neither the cluster key" in refused.text, refused
     assert harmed.run(3, "echo 12 | key enter").status != 0
     assert harmed.run(3, f"echo {key} | key enter").status == 0
     harmed.cluster.wait_quorum(ALL, HANG_S)

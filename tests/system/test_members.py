@@ -6,7 +6,7 @@ from shoalcluster.paths import ClusterError
 
 HANG_S = float(os.environ.get("HANG_S", "300"))  # limits only detect hangs
 ALL = (1, 2, 3, 4, 5)
-ROW = re.compile(r"^\s*(\d+)\*?\s+\S+\s+(up|not heard|removed)\s+(leader|voter|learner)\s.* ago +\d+% +\d+ +\S+  (.*)$", re.M)
+ROW = re.compile(r"^\s*(\d+)\*?\s+\S+\s+(up|down|removed)\s+(leader|voter|learner)\s.* ago +\d+% +\d+ +\S+  (.*)$", re.M)
 
 
 class Five:
@@ -69,11 +69,11 @@ def test_votes_on_disks_and_in_memory_are_told_apart(start):
 def grows(five):
     """The first configuration has three voters; the other two prove themselves, and the leader says so."""
     five.until("the leader says what comes", lambda: re.search(
-        r"^voters: .*(become voters in \d+ s|waiting for node|5, 5 heard)", five.done(1, "nodes"), re.M))
+        r"^voters: .*(become voters in \d+ s|waiting for node|5, 5 up)", five.done(1, "nodes"), re.M))
     five.until_voters(1, ALL)
     for node in ALL:
         five.until(f"node {node} says that nothing is left to do", lambda: re.search(
-            r"^voters +5, 5 heard, 3 needed; nothing to change$", five.done(node, "raft"), re.M))
+            r"^voters +5, 5 up, 3 needed; no change pending$", five.done(node, "raft"), re.M))
     assert len(re.findall(r"^  node \d  log [0-9a-f]{16}  voter, durable", five.done(1, "raft"), re.M)) == 5
 
 
@@ -87,7 +87,7 @@ def blank_disk_is_replaced(five):
 
 def transfer(five):
     target = 2 if five.leader(1) != 2 else 3
-    assert "leads" in five.done(4, f"raft transfer {target}")
+    assert "now the leader" in five.done(4, f"raft transfer {target}")
     five.until("node 1 shows it", lambda: five.leader(1) == target)
 
 
@@ -102,7 +102,7 @@ def drain_of_the_leader(five):
 
 
 def remove_and_add(five):
-    assert "is removed" in five.done(1, "nodes remove 2")
+    assert "node 2: removed" in five.done(1, "nodes remove 2")
     five.until_voters(1, (1, 3, 4, 5))
     assert five.rows(1)[2][0] == "removed"
     five.until("node 2 says so", lambda: re.search(r"^waiting .*removed from the cluster", five.done(2, "status"), re.M))
@@ -113,7 +113,7 @@ def remove_and_add(five):
     assert five.run(2, "get without2").status != 0
     assert "such" in five.refused(1, "nodes promote 9")
     assert "removed" in five.refused(1, "nodes promote 2")
-    assert "takes part" in five.done(1, "nodes add 2")
+    assert "in service" in five.done(1, "nodes add 2")
     five.cluster.wait_quorum([2], HANG_S)
     assert five.until("node 2 reads", lambda: five.run(2, "get without2").text) == "3\n"
     five.until_voters(1, ALL)
@@ -130,7 +130,7 @@ def votes_by_wish(five):
 def quorum_is_not_given_away(five):
     for node in (4, 5):
         five.cluster.kill(node)
-    five.until("they are missed", lambda: [five.rows(1)[n][0] for n in (4, 5)] == ["not heard"] * 2)
+    five.until("they are missed", lambda: [five.rows(1)[n][0] for n in (4, 5)] == ["down"] * 2)
     assert "would leave no quorum: 2 of 5" in five.refused(1, "nodes drain 3")
     five.write(1, "still")
     for node in (4, 5):

@@ -24,7 +24,7 @@ def test_different_machines_in_one_cluster(start):
     cluster = start(nodes=3, node_settings={"1": {"smp": "1"}, "2": {"smp": "2"}, "3": {"smp": "4", "mem": 256}})
     for node, cpus in ((1, 1), (2, 2), (3, 4)):
         cluster.wait_shell(node, HANG_S)
-        assert f"{cpus} CPUs" in cluster.exec(node, "status", limit=HANG_S).text
+        assert f"{cpus} CPU{'s' * (cpus > 1)}," in cluster.exec(node, "status", limit=HANG_S).text
 
 
 def test_clocks_drift_as_the_configuration_says(start):
@@ -153,7 +153,7 @@ def test_run_at_a_terminal_is_the_shell_of_node_1_while_that_lives(tmp_path_fact
     child, terminal = pty.fork()
     if child == 0:
         os.execv(sys.executable, [sys.executable, TOOL, "--dir", folder, "run", "-n", "2", "--boot", "pvh", "--accel", "tcg"])
-    read_until(terminal, rb"leaves and ends the nodes[\s\S]*\$ ")
+    read_until(terminal, rb"ends the cluster[\s\S]*\$ ")
     os.write(terminal, b"echo to$((1))gether\r")
     read_until(terminal, rb"\r?\nto\S*gether")
     subprocess.run([sys.executable, TOOL, "--dir", folder, "kill", "1"], check=True, timeout=HANG_S)

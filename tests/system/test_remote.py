@@ -140,7 +140,7 @@ def test_the_main_story(start):
     cluster.kill(3)
     cluster.expect(1, "node 3 was lost", since=before, limit=HANG_S)
     assert text(cluster, 1, "echo still here") == "still here\n"
-    cluster.wait_until(lambda: re.search(r"node3 +not heard", text(cluster, 1, "nodes")), "nodes tells of node 3", HANG_S)
+    cluster.wait_until(lambda: re.search(r"node3 +down", text(cluster, 1, "nodes")), "nodes tells of node 3", HANG_S)
 
 
 READS = 3507  # by `shared_input read`

@@ -29,11 +29,16 @@ def test_any_node_can_be_inspected(joined):
     assert {row["node"] for row in json.loads(output(joined, "ps -a --json"))} == {1, 2, 3}
     assert "no such node" in joined.exec(1, "status nowhere", limit=HANG_S).text
     assert output(joined, "nodes --help").startswith("nodes [--json]")
+    assert "9.9: no such node" in joined.exec(1, "kill 9.9", limit=HANG_S).text
+    overview = output(joined, "help").splitlines()
+    assert len(overview) < 24 and max(map(len, overview)) < 80 and "nodes raft" in overview[0]
+    assert "send ICMP echo requests" in output(joined, "help --all")
 
     joined.kill(2)
     joined.kill(3)
     joined.wait_until(lambda: reason(joined) == "no_leader", "the reason code", HANG_S)
     assert "Start or reconnect" in output(joined, "status")
+    assert "waiting for a leader" in joined.exec(1, "get x", limit=HANG_S).text
 
 
 def test_genesis_without_a_usable_disk_names_the_disk(node):
@@ -45,3 +50,4 @@ def test_users_boot_no_test_program():
     names = {part.name for part in mkimage.parse(mkimage.read_file(f"{paths.build_folder()}/shoal.img"))}
     assert "example/lock" in names
     assert not [name for name in names if name.startswith(("test/", "sym/test/", "bin/test_", "bin/fence_", "bin/hostile"))]
+    assert "bin/load" not in names

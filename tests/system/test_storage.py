@@ -24,7 +24,7 @@ def test_recovery_by_hand(joined):
     say(cluster, 2, "put kept yes")
     earlier = fence(cluster, 2)
     refused = run(cluster, 1, "raft recover")
-    assert refused.status == 1 and "a majority of the voters lives" in refused.text
+    assert refused.status == 1 and "the cluster has a leader" in refused.text
 
     cluster.kill(2)
     cluster.kill(3)
@@ -32,8 +32,8 @@ def test_recovery_by_hand(joined):
     asked = run(cluster, 1, "raft recover")  # there is no terminal to type at
     assert asked.status == 1 and "no terminal to confirm on" in asked.text and "nothing was done" in asked.text
     assert len(re.findall(r"node \d \(log [0-9a-f]{16}\)  voter    LOST", asked.text)) == 2, asked.text
-    assert "cannot see whether they are still running elsewhere" in asked.text, asked.text
-    assert "better log" in asked.text and "sessions, locks and registered names end" in asked.text
+    assert "Make sure that those voters are off" in asked.text, asked.text
+    assert "newer log" in asked.text and "sessions, locks and registered names end" in asked.text
     name = cluster.status()["name"]
     assert run(cluster, 1, "raft recover --yes-lose-data another").status == 1
     say(cluster, 1, f"raft recover --yes-lose-data {name}")

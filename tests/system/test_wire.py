@@ -1,5 +1,6 @@
 """What the wire, or who carries the frames, can do to a cluster of three: old frames come again, frames come altered, in
 another order, not at all, or from strangers; and others fill it. Members go on, and it can be seen what was refused."""
+import collections
 import os
 import re
 import time
@@ -21,9 +22,9 @@ def run(cluster, node, command):
 def refused(cluster, node):
     """{why: how many frames} as `status` there shows it."""
     text = run(cluster, node, "status").text
-    line = re.search(r"^links .*frames refused: (.*)$", text, re.M)
+    line = re.search(r"^links +[^;\n]*(.*)$", text, re.M)
     assert line, text
-    return {why: int(count) for count, why in re.findall(r"(\d+) ([a-z ]+)", line[1])}
+    return collections.Counter({why: int(count) for count, why in re.findall(r"(\d+) ([a-z -]+) \(last from", line[1])})
 
 
 def works(cluster, tag):
@@ -52,7 +53,7 @@ def frames_that_come_again_are_refused_and_counted(joined):
         joined.wait_until(lambda: refused(joined, node)["replayed"] > before[node], f"node {node} counts them", HANG_S)
     assert refused(joined, 3)["replayed"] == before[3]
     for node in (1, 2):
-        joined.wait_until(lambda: re.search(r"frames were refused: \d+ played again, the last from 10\.0\.0\.\d+",
+        joined.wait_until(lambda: re.search(r"frames were refused: \d+ replayed, the last from 10\.0\.0\.\d+",
                                             run(joined, node, "log").text), f"node {node} tells of them", HANG_S)
     works(joined, "again")
 
@@ -96,11 +97,11 @@ def strangers_are_refused_counted_and_told(joined):
     """Each kind at all nodes, while all write."""
     name = joined.status()["name"]
     kinds = {"wrong key": (strangers.cluster_frame(name, strangers.HELLO, strangers.HELLO_BYTES), 5),
-             "foreign": (strangers.cluster_frame("elsewhere", strangers.HELLO, strangers.HELLO_BYTES), 5),
+             "other cluster": (strangers.cluster_frame("elsewhere", strangers.HELLO, strangers.HELLO_BYTES), 5),
              "damaged": (os.urandom(300), 5),
-             "excess": (strangers.cluster_frame(name, strangers.HELLO + 1, strangers.HANDSHAKE_BYTES), 4000)}
-    told = {"wrong key": "made with another key", "foreign": "of another cluster", "damaged": "damaged or altered",
-            "excess": "too many hellos"}
+             "rate-limited": (strangers.cluster_frame(name, strangers.HELLO + 1, strangers.HANDSHAKE_BYTES), 4000)}
+    told = {"wrong key": "with a different cluster key", "other cluster": "from another cluster", "damaged": "damaged or altered",
+            "rate-limited": "over the handshake rate limit"}
     for kind, (frame, times) in kinds.items():
         before = {node: refused(joined, node)[kind] for node in ALL}
         strangers.send(joined, frame, times)

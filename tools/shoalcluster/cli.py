@@ -27,6 +27,10 @@ STOPPED = re.compile(r"\*\*\* what to do: |Press a key to restart the machine") 
 WHY = re.compile(r"the boot stops: |Shoal cannot start|\*\*\* panic")
 
 
+def counted(count: int, noun: str) -> str:
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
 def folder_of(options):
     return paths.check_folder(options.dir or paths.default_folder(options.name))
 
@@ -76,12 +80,12 @@ def wait_for_shells(cluster, nodes, limit):
         while True:
             row = connection.answer()
             if row is None:
-                raise ClusterError("the cluster went down meanwhile")
+                raise ClusterError("the cluster was shut down")
             progress.update(row)
             if STOPPED.search(row["line"]):
                 raise ClusterError(f"node {row['node']} stopped while starting: {stop_words(row['log'])}")
             if row["restarts"] >= RESTARTS_MOST and not row["shell"]:
-                raise ClusterError(f"node {row['node']} restarts again and again: {stop_words(row['log'])}")
+                raise ClusterError(f"node {row['node']} keeps restarting: {stop_words(row['log'])}")
             rows = progress.rows.values()
             gone = [r for r in rows if r["state"] == "off" and r["boots"]]
             if gone:
@@ -107,11 +111,11 @@ def stop_words(log):
     return "\n".join(lines[start:start + 4]).strip()
 
 
-def wait_for_quorum(cluster, nodes):
+def wait_for_quorum(cluster, nodes, limit=QUORUM_LIMIT_S):
     """A cluster without a quorum is still worth talking to: then this only says what it waits for."""
     if cluster.exec(1, "raft", limit=QUORUM_LIMIT_S).status == COMMAND_NOT_FOUND:
         return
-    end = time.monotonic() + QUORUM_LIMIT_S
+    end = time.monotonic() + min(limit, QUORUM_LIMIT_S)
     waiting = {n: "" for n in range(1, nodes + 1)}
     while waiting and time.monotonic() < end:
         for number in list(waiting):
@@ -121,7 +125,7 @@ def wait_for_quorum(cluster, nodes):
         if waiting:
             time.sleep(QUORUM_PAUSE_S)
     for number, what in waiting.items():
-        print(f"node {number} is not in the cluster yet: {what}", file=sys.stderr)
+        print(f"node {number} is not in the cluster yet; it waits for {what}", file=sys.stderr)
 
 
 def parse_conf(texts):
@@ -151,7 +155,7 @@ def start(options, attached):
     try:
         if options.wait:
             wait_for_shells(cluster, options.n, options.limit)
-            wait_for_quorum(cluster, options.n)
+            wait_for_quorum(cluster, options.n, options.limit)
     except ClusterError as error:
         if not attached:
             raise ClusterError(f"{error}\nthe cluster is still there ({cluster.folder}): `tools/cluster status`, `log NODE`, "
@@ -181,8 +185,8 @@ def command_up(options):
     started = time.monotonic()
     cluster = start(options, attached=False)
     status = cluster.status()
-    print(f"{options.n} nodes up in {time.monotonic() - started:.1f} s ({status['accel']}, seed {status['seed']}) in "
-          f"{cluster.folder}")
+    print(f"{counted(options.n, 'node')} {'up' if options.wait else 'powered on'} in {time.monotonic() - started:.1f} s "
+          f"({status['accel']}, seed {status['seed']}) in {cluster.folder}")
     which = f"--dir {shlex.quote(options.dir)} " if options.dir else f"--name {options.name} " * (options.name != "shoal")
     print(f"next: tools/cluster {which}console 1 · ssh 1 · url --login · exec 1 'nodes' · status · down")
     return 0
@@ -216,7 +220,7 @@ def command_run(options):
         if script:
             return run_script(cluster, script)
         print(cli_remote.directions(cluster), file=sys.stderr)
-        print("This is the shell of node 1. `help` shows what it can do; `poweroff` or ^] leaves and ends the nodes.",
+        print("This is the shell of node 1. `help` lists the commands; `poweroff` or Ctrl-] ends the cluster.",
               file=sys.stderr)
         try:
             stay_at_a_console(cluster)
@@ -296,7 +300,7 @@ def command_exec(options):
 
 
 def command_console(options):
-    print("^] leaves the console", file=sys.stderr)
+    print("Ctrl-] leaves the console", file=sys.stderr)
     attach_console(cluster_of(options), options.node)
     return 0
 
@@ -318,8 +322,8 @@ def command_status(options):
     for row in status["nodes"]:
         state = f"{row['state']} ({row['why']})" if row["why"] else row["state"]
         up = f"{row['seconds']:.0f} s" if row["seconds"] is not None else "-"
-        print(f"node {row['node']:2}  {state:24} {row['address']:12} up {up:>7}  {row['boots']} power-ons, {row['restarts']} "
-              f"restarts  {row['line'][:60]}")
+        print(f"node {row['node']:2}  {state:24} {row['address']:12} up {up:>7}  {counted(row['boots'], 'power-on')}, "
+              f"{counted(row['restarts'], 'restart')}  {row['line'][:60]}")
     for link in status["links"]:
         print(link_words(link))
     for number, words in status["disks"].items():
@@ -416,7 +420,7 @@ def add_up_options(parser):
     parser.add_argument("--boot", default="uefi", choices=("uefi", "pxe", "pvh"), help="boot method (uefi)")
     parser.add_argument("--mem", type=int, default=128, help="memory per node in MiB (128)")
     parser.add_argument("--smp", default="1", help="CPUs per node (1)")
-    parser.add_argument("--accel", default="auto", choices=("auto", "kvm", "tcg"), help="auto: KVM if it really runs a guest")
+    parser.add_argument("--accel", default="auto", choices=("auto", "kvm", "tcg"), help="accelerator; auto uses KVM if a probe boots under it")
     parser.add_argument("--seed", type=int, help="seed for frame loss and torn writes")
     parser.add_argument("--conf", action="append", default=[], metavar="'[N:]key = value'",
                         help="one more line of shoal.conf, for all nodes or one")
@@ -437,8 +441,8 @@ def add_up_options(parser):
 
 def build_parser():
     parser = argparse.ArgumentParser(prog="cluster", description=__doc__)
-    parser.add_argument("--name", default="shoal", help="which cluster (shoal)")
-    parser.add_argument("--dir", help="its folder, instead of one made from the name")
+    parser.add_argument("--name", default="shoal", help="name of the cluster (shoal)")
+    parser.add_argument("--dir", help="folder of the cluster, instead of one derived from the name")
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
     def add(name, handler, text, *arguments):
@@ -465,12 +469,12 @@ def build_parser():
         return lambda command: command.add_argument(name, action="store_true", help=text)
 
     add("up", command_up, "start machines and wait for their shells", add_up_options)
-    add("run", command_run, "up, then the console of node 1 (or a script of commands); leaving ends the nodes",
+    add("run", command_run, "start a cluster, open node 1's shell or run a script, then shut it down",
         add_up_options, lambda c: c.add_argument("script", nargs="?", help="commands for node 1's shell; - is standard input"))
     add("exec", command_exec, "run a command in a node's shell; exits with its status", node,
         lambda c: c.add_argument("text", metavar="COMMAND"), flag("-i", "forward standard input (over SSH)"))
     cli_remote.add_commands(add, cluster_of)
-    add("console", command_console, "use a node's console; ^] leaves", node)
+    add("console", command_console, "use a node's console; Ctrl-] leaves", node)
     add("status", command_status, "show the state of the machines", flag("--json", "print JSON"))
     add("kill", simple("kill", "node"), "cut a node's power", node)
     add("pause", simple("pause", "node"), "stop a node's CPUs", node)
@@ -479,11 +483,11 @@ def build_parser():
         flag("--blank-disk", "with a new, empty log disk"))
     add("cut", simple("cut", "a", "b", "one_way"), "block all frames between two nodes", pair, flag("--one-way", "only from A to B"))
     add("heal", simple("heal", "a", "b"), "undo cut, drop, delay, alter, double and reorder: everywhere, of one node, or of one link", optional_pair)
-    add("drop", simple("drop", "a", "b", "percent", "one_way"), "lose frames between two nodes", pair,
+    add("drop", simple("drop", "a", "b", "percent", "one_way"), "drop a percentage of the frames between two nodes", pair,
         lambda c: c.add_argument("percent", type=float), flag("--one-way", "only from A to B"))
     add("delay", simple("delay", "a", "b", "ms"), "delay frames between two nodes", pair,
         lambda c: c.add_argument("ms", type=float))
-    add("alter", simple("alter", "a", "b", "percent", "one_way"), "flip a bit in the cluster's own frames between two nodes",
+    add("alter", simple("alter", "a", "b", "percent", "one_way"), "flip a bit in cluster frames between two nodes",
         pair, lambda c: c.add_argument("percent", type=float), flag("--one-way", "only from A to B"))
     for name, text in (("double", "deliver frames between two nodes twice"),
                        ("reorder", "reorder frames between two nodes")):
@@ -491,7 +495,7 @@ def build_parser():
             lambda c: c.add_argument("percent", type=float), flag("--one-way", "only from A to B"))
     add("disk", command_disk, "make a node's log disk slow, full, failing or damaged; save and restore its image",
         add_disk_options)
-    add("replay", command_replay, "send the cluster's latest own frames between two nodes once more", pair,
+    add("replay", command_replay, "resend the latest cluster frames between two nodes", pair,
         flag("--one-way", "only from A to B"))
     add("log", command_log, "print a node's console log", node)
     add("down", command_down, "end all machines and processes of the cluster and remove its files",

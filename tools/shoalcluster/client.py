@@ -63,7 +63,7 @@ class Connection:
     def last_answer(self):
         answer = self.answer()
         if answer is None:
-            raise ClusterError("the cluster went down meanwhile")
+            raise ClusterError("the cluster was shut down")
         if not answer.get("ok"):
             raise ClusterError(answer["error"])
         return answer
@@ -302,7 +302,7 @@ class Cluster(RemoteAccess):
             while True:
                 answer = connection.answer()
                 if answer is None:
-                    raise ClusterError("the cluster went down meanwhile")
+                    raise ClusterError("the cluster was shut down")
                 if "out" in answer:
                     (on_output or output.append)(base64.b64decode(answer["out"]))
                 elif not answer["ok"]:
@@ -359,5 +359,5 @@ class Cluster(RemoteAccess):
             if value:
                 return value
             if time.monotonic() > end:
-                raise ClusterError(f"{what}: not so after {limit:.0f} s")
+                raise ClusterError(f"{what}: timed out after {limit:.0f} s")
             time.sleep(pause_s)

@@ -9,8 +9,7 @@ GROUP = "230.0.0.2"
 
 
 def refuse(what):
-    raise ClusterError(f"this cluster has QEMU's own disks and network (`up --direct`), and no {what} of the runner's that "
-                       "could do that: start it without --direct")
+    raise ClusterError(f"this needs the runner's {what}, which `up --direct` does not use: start the cluster without --direct")
 
 
 def check(settings):
@@ -18,9 +17,9 @@ def check(settings):
     if not settings["direct"]:
         return
     if settings["boot"] == "pxe":
-        raise ClusterError("--direct has no server to boot from over the network: take --boot uefi or pvh")
+        raise ClusterError("--direct cannot boot over the network: use --boot uefi or pvh")
     if settings["capture"]:
-        raise ClusterError("--direct has no switch that could --capture frames")
+        raise ClusterError("--direct cannot --capture frames: omit one of the two")
 
 
 class Network:

@@ -37,7 +37,7 @@ def firmware():
     for code, variables in FIRMWARE:
         if os.path.exists(code) and os.path.exists(variables):
             return code, variables
-    raise ClusterError("no UEFI firmware here: install the package ovmf, or boot with --boot pvh")
+    raise ClusterError("no UEFI firmware found: install the package ovmf, or boot with --boot pvh")
 
 
 def firmware_arguments(own_variables=None):
@@ -161,7 +161,7 @@ def choose_accel(wanted, boot):
     works = os.access("/dev/kvm", os.R_OK | os.W_OK) and runs_tiny_guest("kvm") and (
         boot == "pvh" or runs_firmware("kvm"))
     if wanted == "kvm" and not works:
-        raise ClusterError("--accel kvm: KVM is not there or does not run a guest; use tcg")
+        raise ClusterError("--accel kvm: KVM is unavailable or cannot run a guest; use --accel tcg")
     return "kvm" if works else "tcg"
 
 

@@ -24,7 +24,7 @@ static int ping(handle_t net, const char *name, uint32_t ipv4, long count, long 
         if (err == E_OK)
             printf("%ld bytes from %s: seq=%ld time=%lu us\n", bytes, name, n, (unsigned long)(round_trip_ns / 1000));
         else
-            printf("%s: seq=%ld %s\n", name, n, os_error_text(err));
+            printf("%s: seq=%ld %s\n", name, n, err == E_TIMED_OUT ? "timed out" : os_error_text(err));
         answered += err == E_OK;
         fflush(stdout);
         if (err == E_GONE)

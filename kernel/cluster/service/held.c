@@ -160,7 +160,7 @@ static void fence_tree(struct process *p)
 static void lose(struct held *h)
 {
     end(h, E_STALE_FENCE);
-    klog("cluster: a lock of this node is lost: its lease had ended, or it was taken away (fence %llu)",
+    klog("cluster: this node lost a lock: its lease expired, or the lock was revoked (fence %llu)",
          (unsigned long long)h->fence.value);
     budget_each_process(fence_tree);
 }
@@ -218,7 +218,7 @@ void cluster_held_run(void)
     cluster.lease_until_ns = until;
     bool unsure = any_held() && time_now_ns() >= until;
     if (unsure != cluster.frozen) {
-        klog(unsure ? "cluster: the lease may be over: processes that hold locks are frozen"
+        klog(unsure ? "cluster: the lease may have expired: processes that hold locks are frozen"
                     : "cluster: frozen processes resume");
         set_frozen(unsure);
     } else if (unsure && cluster.held_since) {

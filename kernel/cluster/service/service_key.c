@@ -66,7 +66,7 @@ static void end(struct request *r, uint64_t action)
     uint64_t ready;
     bool majority = node_keys_majority(cluster.node, &ready);
     if (!t || !tables_cluster_key(t)->next_id)
-        answer_words(r, true, "no change of the key is in progress here\n");
+        answer_words(r, true, "no key change is in progress\n");
     else if (action == TABLES_KEY_DROP_NOW && !majority)
         answer_words(r, true,
                      "fewer than half of the voters have the new key; dropping the old one would lose the quorum\n");
@@ -88,9 +88,9 @@ static void enter(struct request *r, const uint8_t secret[NODE_KEY_BYTES])
         answer_state(r);
     else
         answer_words(r, true,
-                     err == E_EXISTS ? "this node has that key\n"
+                     err == E_EXISTS ? "this node already has that key\n"
                      : err == E_FULL ? "this node has two keys already: `key` shows them\n"
-                                     : "the cluster's key is another one, and no change to this one is in progress\n");
+                                     : "that is neither the cluster key nor its replacement\n");
 }
 
 static void show(struct request *r)

@@ -29,8 +29,7 @@ static void begin_recover(struct request *r)
 /* Only what is on the disk is said to be given up. */
 static void look_at_wipe(struct request *r)
 {
-    static const char failed[] = "The log disk write failed: this node is out of service until it is rebooted, and "
-                                 "then it shows what is there.\n";
+    static const char failed[] = "The log disk write failed. Reboot this node and check `status`.\n";
     enum wipe_state state = node_wipe_state(cluster.node);
     if (state == WIPE_DURABLE)
         ANSWER(r, recover, .refused = 0);

@@ -251,7 +251,7 @@ static bool apply_one(struct node *n, uint64_t index)
     bool data = e.type == RAFT_ENTRY_DATA;
     err_t err = tables_apply(n->tables, e.index, e.term, data ? e.data : NULL, data ? e.length : 0, &result);
     if (err != E_OK) {
-        node_fail(n, err == E_NOT_SUPPORTED ? NODE_TOO_OLD : "no memory for the cluster's tables");
+        node_fail(n, err == E_NOT_SUPPORTED ? NODE_TOO_OLD : "out of memory for the cluster's tables");
         return false;
     }
     node_compare_applied(n);

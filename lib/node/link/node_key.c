@@ -243,7 +243,7 @@ static void take_offered(struct node *n)
 static void drop_and_say(struct node *n, uint64_t id)
 {
     drop(n, id);
-    node_say(n, "cluster: a key of the cluster is not valid any more: ", "this node has wiped it");
+    node_say(n, "cluster: an old cluster key was dropped: ", "this node has erased it");
 }
 
 /* By this node's tables, however old they are: what it had before the key that they call valid is not. */
@@ -327,8 +327,7 @@ static bool next_is_lost(struct node *n)
 
 static void give_up_lost(struct node *n)
 {
-    node_say(n, "cluster: the key rotation is cancelled: ",
-             "only a node that is gone had the new one; `key rotate` begins another");
+    node_say(n, "cluster: the key rotation is cancelled: ", "only a lost node had the new key; run `key rotate` again");
     propose(n, TABLES_KEY_CANCEL);
 }
 
@@ -482,8 +481,7 @@ bool node_keys_majority(struct node *n, uint64_t *ready_out)
 void node_keys_told_dropped(struct node *n)
 {
     if (!n->keys.told_ns || n->now_ns - n->keys.told_ns >= TOLD_NS)
-        node_say(n, "cluster: the other nodes say that the key of this node is not valid any more: ",
-                 "`key enter` gives it the new one");
+        node_say(n, "cluster: this node's cluster key is no longer valid: ", "`key enter` gives it the new one");
     n->keys.told_ns = n->now_ns;
 }
 
@@ -498,11 +496,9 @@ bool node_put_key_missing(const struct node *n, struct text *t)
 {
     bool dropped = !n->keys.count || (told_dropped(n) && n->keys.begun), another = !dropped && hears_another_key(n);
     if (dropped)
-        text_put(t, "the new cluster key: the one that this node has was dropped while it was away; `key enter` gives "
-                    "it the new one, `key show` on another node shows that");
+        text_put(t, "the new cluster key (`key enter`): this node's key was dropped");
     if (another)
-        text_put(t, "nodes with its cluster key: those that it hears have another. If it was changed, `key enter` "
-                    "gives it the new one, `key show` there shows that");
+        text_put(t, "the cluster key (`key enter`): the reachable nodes have a different one");
     return dropped || another;
 }
 
@@ -511,13 +507,13 @@ static void put_source(const struct node *n, struct text *t, const struct node_k
     text_put(t, "  key ");
     text_hex(t, k->id);
     if (k->id == n->keys.boot_id)
-        text_put(t, "  the one that this machine boots with\n");
+        text_put(t, "  from the boot source\n");
     else if (!k->kept)
-        text_put(t, "  entered by hand, in memory only: put it where this machine boots from\n");
+        text_put(t, "  entered, in memory only: add it to the boot source\n");
     else if (n->durable)
-        text_put(t, "  kept on the log disk, encrypted under the key that this machine boots with\n");
+        text_put(t, "  on the log disk, encrypted under the boot key\n");
     else
-        text_put(t, "  in memory only (no disk): put it where this machine boots from\n");
+        text_put(t, "  in memory only (no disk): add it to the boot source\n");
 }
 
 static void put_awaited(struct node *n, struct text *t)
@@ -548,7 +544,7 @@ size_t node_keys_text(struct node *n, char *to, size_t room)
     text_put(&t, k->next_id && k->leaked ? ", after a leak: `key enter` on each node\n" : "\n");
     if (k->next_id)
         put_awaited(n, &t);
-    text_put(&t, n->keys.count ? "this node has\n" : "this node has no key: `key enter` gives it one\n");
+    text_put(&t, n->keys.count ? "keys of this node:\n" : "this node has no key: `key enter` gives it one\n");
     for (uint32_t i = 0; i < n->keys.count; i++)
         put_source(n, &t, &n->keys.held[i]);
     return t.used;

@@ -436,10 +436,10 @@ static void refused(struct node *n, const struct link_event *event)
 {
     static const char *const why[] = {
         [LINK_SAME_NODE] = "it has the same node id as this one (cloned disk or placeholder UUID?)",
-        [LINK_OTHER_CLUSTER] = "its log is of another cluster of this name and key, or of an older epoch of this one",
+        [LINK_OTHER_CLUSTER] = "it is in another cluster with this name and key, or in an older epoch",
         [LINK_OLD_KEY] = "it has a cluster key that was dropped; `key enter` there gives it the new one",
-        [LINK_FALSE_LOG] = "it has the cluster key, and not the key of the log it names",
-        [LINK_TWIN] = "it has the node id of another that is there (cloned machine or placeholder UUID?)"};
+        [LINK_FALSE_LOG] = "it has the cluster key but the wrong log key",
+        [LINK_TWIN] = "it has the node id of another running node (cloned machine or placeholder UUID?)"};
     uint64_t *said_ns = &n->links.turned_away_said_ns[event->reason];
     if (event->reason == LINK_SAME_NODE)
         note_twin(n, !(event->flags & IDENTITY_MOVED) != node_id_is_own(n) ? &n->links.namesake : &n->links.twin);
@@ -466,13 +466,10 @@ static void put_address(struct text *t, uint32_t ipv4)
 
 static void say_refused(struct node *n, const struct link_statistics *s, uint32_t which, uint64_t count)
 {
-    static const char *const why[SEAL_COUNTERS] = {"made with another key",
-                                                   "played again",
-                                                   "damaged or altered",
-                                                   "of another cluster",
-                                                   "made with a dropped key",
-                                                   "too many hellos",
-                                                   "made without the key of the log they name"};
+    static const char *const why[SEAL_COUNTERS] = {"with a different cluster key", "replayed",
+                                                   "damaged or altered",           "from another cluster",
+                                                   "with a dropped key",           "over the handshake rate limit",
+                                                   "with the wrong log key"};
     char words[96];
     struct text t = text_begin(words, sizeof(words));
     text_number(&t, count - n->links.refused_said[which].count);

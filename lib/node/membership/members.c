@@ -109,7 +109,7 @@ static bool awaits(struct text *t, const struct members_log *log)
 {
     if (log->good_since_ns != MEMBERS_NEVER)
         return false;
-    put_node(t, "waiting for ", log, log->heard ? " to catch up" : " to be heard");
+    put_node(t, "waiting for ", log, log->heard ? " to catch up" : " to come up");
     return true;
 }
 
@@ -262,7 +262,7 @@ static bool hands_over(const struct members_view *v, const struct members_log *l
     if (!raft_id_equal(log->id, v->self) || !members_successor(v))
         return false;
     d->hand_over = true;
-    put_node(&t, "", log, " is to give up its vote: hands its leadership over first");
+    put_node(&t, "", log, " transfers its leadership before it gives up its vote");
     return true;
 }
 
@@ -272,12 +272,12 @@ static bool wish_away(const struct members_view *v, const struct members_log *lo
     bool remove = log->wish == TABLES_WISH_REMOVED;
     struct raft_conf_change c = remove ? removal(v, log) : demotion(v, log);
     if (log->wish == TABLES_WISH_DRAINED && !members_substitute(v, log)) {
-        put_node(&t, "", log, " is drained and keeps its vote: no other node can take it");
+        put_node(&t, "", log, " is drained and keeps its vote: there is no learner to replace it");
         return false;
     }
     if (!safe_to_take(v, &c)) {
-        put_node(&t, "", log, remove ? " is to be removed" : " is to give up its vote");
-        text_put(&t, ": waits until that leaves a quorum");
+        put_node(&t, "", log, remove ? " will be removed" : " will give up its vote");
+        text_put(&t, " once that leaves a quorum");
         return false;
     }
     if (!remove && hands_over(v, log, d))
@@ -291,13 +291,13 @@ static bool wish_promotion(const struct members_view *v, const struct members_lo
     struct text t = text_begin(d->why, sizeof(d->why));
     struct raft_conf_change c = {.mode = RAFT_CHANGE_JOINT};
     if (!log->heard || !log->caught_up) {
-        put_node(&t, "waiting for ", log, log->heard ? " to catch up" : " to be heard");
+        put_node(&t, "waiting for ", log, log->heard ? " to catch up" : " to come up");
         return false;
     }
     add(&c, RAFT_ADD_VOTER, log->id);
     add_removals(v, &c, log->id, true);
     if (!safe(v, &c)) {
-        put_node(&t, "", log, " is to become a voter: waits until that leaves a quorum");
+        put_node(&t, "", log, " will become a voter once that leaves a quorum");
         return false;
     }
     put_node(&t, "", log, " becomes a voter");
@@ -383,7 +383,7 @@ static bool when_due(const struct members_view *v, struct members_decision *d, s
     if (v->now_ns < at)
         put_seconds(t, at - v->now_ns);
     else
-        text_put(t, ": waits until that leaves a quorum");
+        text_put(t, " once that leaves a quorum");
     return false;
 }
 
@@ -397,7 +397,7 @@ static bool replace(const struct members_view *v, struct members_decision *d)
         if (!now)
             continue;
         if (now->good_since_ns == MEMBERS_NEVER) {
-            put_node(&t, "waiting for ", now, " to catch up: it gets its vote back");
+            put_node(&t, "waiting for ", now, " to catch up and get its vote back");
             return false;
         }
         uint64_t at = later(due(v, now), old->silent_since_ns + v->hold_ns);
@@ -607,7 +607,7 @@ void members_decide(const struct members_view *v, struct members_decision *d)
             break; /* the next leader goes on from here */
     }
     t = text_begin(d->why, sizeof(d->why));
-    text_put(&t, waits[0] ? waits : "nothing to change");
+    text_put(&t, waits[0] ? waits : "no change pending");
 }
 
 /* ---- may an operator wish that ---- */
@@ -627,11 +627,11 @@ static err_t refuse_quorum(const struct members_view *v, struct text *t, const s
     heard -= self && self->flags & RAFT_VOTER && without->heard;
     for (uint32_t i = 0; i < v->count; i++)
         memory = memory || (is_voter(v, &v->logs[i]) && v->logs[i].heard && !v->logs[i].durable);
-    text_put(t, memory ? "that would break the majority of memory voters: " : "that would leave no quorum: ");
+    text_put(t, memory ? "that would leave no quorum of diskless voters: " : "that would leave no quorum: ");
     text_number(t, heard);
     text_put(t, " of ");
     text_number(t, count);
-    text_put(t, memory ? " voters with their log would be left, " : " voters would be heard, ");
+    text_put(t, memory ? " voters with their log would be left, " : " voters would be up, ");
     text_number(t, count / 2 + 1);
     text_put(t, " are needed");
     return E_CONFLICT;
@@ -663,7 +663,7 @@ static err_t check_promotion(const struct members_view *v, const struct members_
     if (is_voter(v, log))
         return E_OK;
     if (!log->heard)
-        return refuse(t, E_CONFLICT, "it is not heard");
+        return refuse(t, E_CONFLICT, "it is down or unreachable");
     if (!log->durable && v->disks >= MEMBERS_DISKS)
         return refuse(t, E_CONFLICT, "it has no disk, and three nodes with disks exist");
     if (log->small)
@@ -683,13 +683,13 @@ err_t members_check(const struct members_view *v, uint32_t number, enum tables_w
     struct text t = text_begin(why, MEMBERS_WHY_BYTES);
     const struct members_log *log = members_of_node(v, number);
     if (!log)
-        return refuse(&t, E_NOT_FOUND, "no such node is a member");
+        return refuse(&t, E_NOT_FOUND, "no such node; `nodes` lists the members");
     if (v->busy || raft_conf_is_joint(v->conf))
         return refuse(&t, E_BUSY, "a change is in progress");
     if (log->wish == TABLES_WISH_REMOVED && wish != TABLES_WISH_NONE && wish != TABLES_WISH_REMOVED)
-        return refuse(&t, E_NOT_FOUND, "it was removed: `nodes add` readmits it");
+        return refuse(&t, E_NOT_FOUND, "it was removed: run `nodes add` first");
     if (log->wish == TABLES_WISH_DRAINED && wish == TABLES_WISH_VOTER)
-        return refuse(&t, E_CONFLICT, "it is drained: `nodes add` readmits it");
+        return refuse(&t, E_CONFLICT, "it is drained: run `nodes undrain` first");
     if (wish == TABLES_WISH_VOTER)
         return check_promotion(v, log, &t);
     return wish == TABLES_WISH_NONE ? E_OK : check_away(v, log, wish, &t);
@@ -700,13 +700,13 @@ err_t members_check_transfer(const struct members_view *v, uint32_t number, char
     struct text t = text_begin(why, MEMBERS_WHY_BYTES);
     const struct members_log *log = members_of_node(v, number);
     if (!log || log->wish == TABLES_WISH_REMOVED)
-        return refuse(&t, E_NOT_FOUND, "no such node is a member");
+        return refuse(&t, E_NOT_FOUND, "no such node; `nodes` lists the members");
     if (!is_voter(v, log))
         return refuse(&t, E_CONFLICT, "it is not a voter");
     if (log->wish == TABLES_WISH_DRAINED)
         return refuse(&t, E_CONFLICT, "it is drained");
     if (!log->heard)
-        return refuse(&t, E_CONFLICT, "it is not heard");
+        return refuse(&t, E_CONFLICT, "it is down or unreachable");
     if (!log->caught_up)
         return refuse(&t, E_CONFLICT, "it has not caught up");
     return E_OK;

@@ -388,17 +388,17 @@ static const char *came_true(const struct node *n, const struct members_log *log
         return NULL;
     switch (wish) {
     case TABLES_WISH_VOTER:
-        return votes ? "is a voter" : NULL;
+        return votes ? "now a voter" : NULL;
     case TABLES_WISH_LEARNER:
-        return votes ? NULL : "is a learner";
+        return votes ? NULL : "now a learner";
     case TABLES_WISH_DRAINED:
         if (leads || (votes && members_substitute(v, log)))
             return NULL;
-        return votes ? "is drained; it keeps its vote: no other node can take it" : "is drained";
+        return votes ? "drained; it keeps its vote because there is no learner to replace it" : "drained";
     case TABLES_WISH_REMOVED:
-        return flags ? NULL : "is removed";
+        return flags ? NULL : "removed";
     default:
-        return flags || !log->heard ? "takes part" : NULL;
+        return flags || !log->heard ? "in service" : NULL;
     }
 }
 
@@ -406,8 +406,8 @@ static const char *came_true(const struct node *n, const struct members_log *log
 static const char *few_voters(const struct members_view *v)
 {
     uint32_t voters = members_voters(v, v->conf, RAFT_VOTER, NULL);
-    return voters == 1   ? "; one voter is left: if it fails, nothing can be committed"
-           : voters == 2 ? "; two voters are left: if one fails, nothing can be committed"
+    return voters == 1   ? "; one voter is left: if it fails, the cluster loses its quorum"
+           : voters == 2 ? "; two voters are left: if one fails, the cluster loses its quorum"
                          : "";
 }
 
@@ -454,7 +454,7 @@ static void ask_transfer(struct node *n, const struct raft_status *s, struct mem
     char why[MEMBERS_WHY_BYTES];
     const struct members_log *log = members_of_node(&n->members.view, a->number);
     if (log && raft_id_equal(log->id, s->id)) {
-        finish(n, E_OK, s->applied, "leads");
+        finish(n, E_OK, s->applied, "now the leader");
         return;
     }
     err_t err = members_check_transfer(&n->members.view, a->number, why);
@@ -463,7 +463,7 @@ static void ask_transfer(struct node *n, const struct raft_status *s, struct mem
     else if (!a->wished)
         a->wished = raft_transfer(n->raft, log->id) == E_OK;
     else if (!s->transferring)
-        finish(n, E_TIMED_OUT, 0, "did not take over in time");
+        finish(n, E_TIMED_OUT, 0, "timed out before it became the leader");
 }
 
 /* What is asked for goes on, or is answered. */
@@ -568,7 +568,7 @@ void node_members_run(struct node *n)
         else if (!r->answered && n->now_ns - r->leader_ns >= NO_LEADER_NS)
             end_request(n, r, E_NOT_DELIVERED, "no leader is reachable");
         else if (n->now_ns - r->since_ns >= ASKER_WAITS_NS)
-            end_request(n, r, E_UNKNOWN, "the leader does not answer; it may yet happen: see `nodes`");
+            end_request(n, r, E_UNKNOWN, "the leader does not answer; the change may still take effect: see `nodes`");
         else if (!r->answered)
             ask_leader(n, &s, r);
     }
@@ -579,7 +579,7 @@ void node_members_end(struct node *n)
     for (uint32_t i = 0; i < NODE_ASKS_MAX; i++) {
         struct members_request *r = &n->members.requests[i];
         if (r->id && r->sent_ns)
-            end_request(n, r, E_UNKNOWN, "this node is out of service; it may yet happen: see `nodes`");
+            end_request(n, r, E_UNKNOWN, "this node is out of service; the change may still take effect: see `nodes`");
         else if (r->id)
             end_request(n, r, E_NOT_DELIVERED, "this node is out of service");
     }
@@ -650,7 +650,7 @@ static void put_half(const struct node *n, struct text *t, uint32_t half, const 
     text_put(t, what);
     text_put(t, ", ");
     text_number(t, heard);
-    text_put(t, " heard, ");
+    text_put(t, " up, ");
     if (lost) {
         text_number(t, lost);
         text_put(t, " with their log lost, ");
@@ -719,11 +719,11 @@ bool node_put_lost_majority(const struct node *n, struct text *t)
     }
     if (voters - lost > voters / 2)
         return false;
-    text_put(t, "the state is lost: of ");
-    text_number(t, voters);
-    text_put(t, " voters ");
+    text_put(t, "recovery: ");
     text_number(t, lost);
-    text_put(t, " came back without their log; last applied entry ");
+    text_put(t, " of ");
+    text_number(t, voters);
+    text_put(t, " voters lost their logs; last applied entry ");
     text_number(t, s.applied);
     text_put(t, "; lost logs");
     for (uint32_t i = 0; i < conf->count; i++) {

@@ -53,11 +53,8 @@ void node_moved_found(struct node *n)
 static const char *not_listened_for(const struct node *n)
 {
     if (n->links.peer_state == 2 && !n->links.unplugged)
-        return n->moved.alone ? "this machine has no network address yet, so it cannot detect the log's previous "
-                                "machine: retry ten seconds after it has one. Without DHCP, set `address` in "
-                                "shoal.conf, or pull the network cable for ten seconds"
-                              : "this machine has no network address yet, so it cannot detect other nodes: retry ten "
-                                "seconds after it has one. Without DHCP, set `address` in shoal.conf";
+        return n->moved.alone ? "this machine has no network address yet: set `address`, or pull the network cable"
+                              : "this machine has no network address yet: start DHCP, or set `address`";
     bool deaf = n->links.unplugged && n->moved.alone;
     uint64_t since_ns = deaf ? n->links.unplugged_ns : node_listens(n) ? n->links.network_ns : n->now_ns;
     return n->now_ns - since_ns >= RECOVER_QUIET_NS
@@ -69,7 +66,7 @@ static const char *not_listened_for(const struct node *n)
 static const char *not_to_be_moved(struct node *n)
 {
     if (n->trouble != TROUBLE_MOVED || n->log.phase != LOG_PHASE_READY)
-        return "there is no log of another machine here, or it is being read";
+        return "this node has no other machine's log disk, or is still reading it";
     char missing[160];
     struct text key = text_begin(missing, sizeof(missing));
     if (node_put_key_missing(n, &key))
@@ -86,17 +83,14 @@ static const char *not_to_be_moved(struct node *n)
 err_t node_moved(struct node *n, bool acts, struct text *t)
 {
     const char *why = not_to_be_moved(n);
-    text_put(t, why ? "Refused: " : "The log on this disk is that of node ");
+    text_put(t, why ? "Refused: " : "This disk has the log of node ");
     if (why) {
         text_put(t, why);
         text_put(t, "\n");
         return E_CONFLICT;
     }
     text_number(t, n->moved.number);
-    text_put(t,
-             ", which ran on another machine. This machine takes its place, with its number, its tables and its vote.\n"
-             "The other machine must stay off as long as it has such a log: the two could commit conflicting entries "
-             "and lose acknowledged writes. With a blank disk it joins as another node.\n");
+    text_put(t, ", which ran on another machine.\n");
     if (!acts)
         return E_OK;
     n->moved.taken = true;

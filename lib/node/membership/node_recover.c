@@ -55,12 +55,12 @@ static bool hears_later_epoch(const struct node *n)
 
 const char *node_refused_note(const struct node *n, const struct refused *r)
 {
-    static const char *const words[] = {[KIN_STRANGER] = "refused: of another cluster of this name and key",
-                                        [KIN_EARLIER] = "refused: of an older epoch; `raft wipe` there ends that",
-                                        [KIN_LATER] = "refused: of a later epoch; `raft wipe` here joins that",
-                                        [KIN_BESIDE] = "refused: recovered beside this one; `raft wipe` ends one"};
+    static const char *const words[] = {[KIN_STRANGER] = "refused: in another cluster with this name and key",
+                                        [KIN_EARLIER] = "refused: older epoch; run `raft wipe` there",
+                                        [KIN_LATER] = "refused: later epoch; run `raft wipe` here",
+                                        [KIN_BESIDE] = "refused: recovered separately; `raft wipe` one side"};
     if (r->reason == LINK_FALSE_LOG)
-        return "refused: it lacks the key of the log it names";
+        return "refused: it has the wrong log key";
     return r->reason == LINK_OLD_KEY ? "refused: its key was dropped; `key enter` there"
                                      : words[node_kin(n, r->cluster_id)];
 }
@@ -216,14 +216,14 @@ static void put_member(struct node *n, struct text *t, const struct recover_memb
                 : raft_conf_member(n->recovery.view.conf, m->id) ? "  learner  "
                                                                  : "  outside  ");
     if (m->self || m->heard) {
-        text_put(t, m->self ? "this one; " : "heard; ");
+        text_put(t, m->self ? "this node; " : "up; ");
         put_log_end(t, m);
     } else if (m->unsure) {
-        text_put(t, "heard; it has not said yet what its log is");
+        text_put(t, "up; its log is not known yet");
     } else if (m->silent_ns == UINT64_MAX) {
-        text_put(t, "LOST: its node is there without this log");
+        text_put(t, "LOST: the node is up without this log");
     } else {
-        text_put(t, "LOST: not heard for ");
+        text_put(t, "LOST: unreachable for ");
         text_number(t, m->silent_ns / SECOND_NS);
         text_put(t, " s");
     }
@@ -236,22 +236,21 @@ static const char *verdict_words(enum recover_verdict verdict)
     case RECOVER_YES:
         return "";
     case RECOVER_NOT_STARTED:
-        return "this node is in no cluster: there is nothing here to recover from";
+        return "this node is in no cluster, so it has no log to recover from";
     case RECOVER_NOT_HEALTHY:
         return "this node's log cannot be used, or is being written: see `status`";
     case RECOVER_NO_NETWORK:
-        return "this node has no network: it cannot see whether others live";
+        return "this node has no network: it cannot check for other nodes";
     case RECOVER_NO_EPOCH:
-        return "there is no number left for another epoch";
+        return "the epoch numbers are exhausted";
     case RECOVER_NEWER:
-        return "a later epoch of this cluster is heard: it was recovered elsewhere. See `raft wipe`";
+        return "the cluster was already recovered: `raft wipe` joins its later epoch";
     case RECOVER_LEADER:
-        return "a majority of the voters lives: it has a leader, or had one a moment ago. If the others have just "
-               "died, look again in 10 s";
+        return "the cluster has a leader; if the voters have just failed, retry in 10 s";
     case RECOVER_MAJORITY:
-        return "a majority of the voters is heard: it will elect a leader by itself";
+        return "a majority of the voters is up and will elect a leader";
     case RECOVER_SOON:
-        return "heard less than 10 s ago, or starting: it may be back in a moment. Wait, and look again";
+        return "retry in 10 s; a node was just up, or is starting";
     case RECOVER_BETTER:
         return "another node has the newest log: run `raft recover` there";
     }
@@ -262,10 +261,9 @@ static void put_harm(struct node *n, struct text *t)
 {
     if (!node_repairing(n))
         return;
-    text_put(t, "This log is DAMAGED: its disk lost entries, acknowledged ones too, up to ");
+    text_put(t, "This log is DAMAGED: its disk lost acknowledged entries up to at least ");
     text_number(t, node_repairing(n));
-    text_put(t, " at least.\n"
-                "They are lost permanently if you continue; a voter that may yet come back may have them.\n");
+    text_put(t, ". Recovery loses them permanently.\n");
 }
 
 static void put_risk(struct node *n, struct text *t)
@@ -276,14 +274,7 @@ static void put_risk(struct node *n, struct text *t)
     text_number(t, s.applied);
     text_put(t, ", the last is ");
     text_number(t, s.last);
-    text_put(t, ".\n"
-                "What may be lost: anything newer that only the lost voters have, acknowledged though it was.\n"
-                "This node cannot see whether they are still running elsewhere: make sure that they are not, and\n"
-                "that they never come back with their disks. What they do then is refused here, and not merged.\n"
-                "All sessions, locks and registered names end. Fences given from now on are above all earlier ones.\n"
-                "Nothing on other disks is touched");
-    text_put(t, n->durable ? "; this disk keeps what it had of the old epoch while it has space.\n"
-                           : ". This log is in memory only, and so is what comes of it.\n");
+    text_put(t, n->durable ? ".\n" : ". The recovered log is in memory only.\n");
 }
 
 /* Such a log may be the best there is, or make a majority. */
@@ -310,14 +301,11 @@ static err_t say_recover(struct node *n, struct text *t)
     for (uint32_t i = 0; i < v->count; i++)
         put_member(n, t, &v->members[i]);
     if (verdict == RECOVER_YES && moved_log_waits(n)) {
-        text_put(
-            t,
-            "Refused: a machine has a log disk that came from another one, or is still reading its disk. If that was\n"
-            "moved there, run `raft moved` there first, else `raft wipe`\n");
+        text_put(t, "Refused: a node is reading its log, or has a moved disk: `raft moved` there first\n");
         return E_CONFLICT;
     }
     if (verdict == RECOVER_YES) {
-        text_put(t, "No other reachable node has a better log than this one.\n");
+        text_put(t, "No other reachable node has a newer log.\n");
         put_harm(n, t);
         put_risk(n, t);
         return E_OK;
@@ -420,12 +408,12 @@ static void begin_recovery(struct node *n)
     n->hooks.replaced(n->hooks.context);
     node_tables_replaced(n);
     if (!recovered || !node_snapshot_take(n, &label)) {
-        node_recover_failed(n, "no memory to recover the tables");
+        node_recover_failed(n, "out of memory recovering the tables");
         return;
     }
     n->snapshot.saving = true;
     n->hello_changed = true;
-    node_say(n, "cluster: recovering by hand: ", "a new epoch begins with this log");
+    node_say(n, "cluster: manual recovery: ", "a new epoch begins with this log");
     if (!n->durable)
         node_recover_adopted(n);
 }
@@ -462,18 +450,17 @@ static const char *not_to_be_wiped(const struct node *n)
 {
     const struct recover_view *v = &n->recovery.view;
     if (n->log.log_known && n->log.phase != LOG_PHASE_READY)
-        return "the log disk is being read, or its server is away: its contents are not known yet";
+        return "the log disk is being read, or the log server is down; see `status`";
     bool left =
         !no_id(n->recovery.left_cluster_id); /* the epoch that it was given up for may be gone, and this one there */
     bool none = n->stage == STAGE_BLANK && n->log.log_state != LOG_DAMAGED && n->trouble != TROUBLE_MOVED && !left;
     if (n->recovery.adopting || n->genesis.recording || n->recovery.wipe || !n->log.log_known || none)
-        return "there is no log here that can be wiped now";
+        return "this node has no log that can be wiped now";
     if (!v->started || v->newer)
         return NULL;
     if (v->leader)
-        return "this log is active in the cluster, and a leader is heard";
-    return v->conf->count && recover_majority(v) ? "a majority of the voters is heard: it will elect a leader by itself"
-                                                 : NULL;
+        return "this log is in use and the cluster has a leader";
+    return v->conf->count && recover_majority(v) ? "a majority of the voters is up and will elect a leader" : NULL;
 }
 
 static const uint64_t *own_or_moved(const struct node *n)
@@ -492,10 +479,7 @@ static err_t say_wipe(struct node *n, struct text *t)
     }
     text_put(t, "This node discards its log (");
     text_hex(t, own_or_moved(n)[0]);
-    text_put(t,
-             "), restarts, and joins a cluster with a leader as a new member, without a vote.\n"
-             "What only this log has is lost at once, and all that runs on this machine ends.\n"
-             "If a majority of the old voters is gone, look at `raft recover` first: this may be the best log left.\n");
+    text_put(t, ").\n");
     return E_OK;
 }
 
@@ -535,7 +519,7 @@ void node_wiped(struct node *n, bool durable)
     n->recovery.wipe = durable ? WIPE_DURABLE : WIPE_FAILED;
     n->problem = durable ? "this machine to restart: its log is wiped"
                          : "a manual reboot: the log disk did not confirm the wipe, so the log may still exist";
-    node_say(n, "cluster: wiping the log: ", durable ? "it is" : "the disk write failed");
+    node_say(n, "cluster: wiping the log: ", durable ? "done" : "the disk write failed");
 }
 
 enum wipe_state node_wipe_state(const struct node *n)

@@ -157,7 +157,7 @@ static const char *membership(const struct raft_member *m)
         return "";
     if (m->flags & RAFT_LEARNER_NEXT || m->flags == RAFT_VOTER_OLD)
         return "is giving up its vote";
-    return m->flags == RAFT_VOTER ? "" : m->flags & RAFT_VOTER_OLD ? "joint" : "";
+    return m->flags == RAFT_VOTER ? "" : m->flags & RAFT_VOTER_OLD ? "its vote is changing" : "";
 }
 
 static void put_note(struct node *n, struct cluster_node *row)
@@ -189,7 +189,7 @@ static void put_note(struct node *n, struct cluster_node *row)
     }
     if (old_log_votes(n, row)) {
         text_put(&t, t.used ? ", " : "");
-        text_put(&t, "its log was lost: runs without a vote");
+        text_put(&t, "its log was lost; cannot vote");
     }
 }
 
@@ -350,7 +350,9 @@ size_t node_raft_text(struct node *n, char *to, size_t room)
     if (n->raft_running && n->consensus.was_role == RAFT_LEADER) {
         text_put(&t, "elected      in ");
         text_number(&t, n->consensus.election_ns / 1000);
-        text_put(&t, " us\n");
+        text_put(&t, " us (");
+        text_number(&t, n->consensus.election_ns / 1000000);
+        text_put(&t, " ms from candidate to leader)\n");
     }
     put_line(&t, "last entry   ", s.last_index);
     put_line(&t, "durable      ", s.durable_index);

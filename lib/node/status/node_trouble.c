@@ -26,13 +26,13 @@ enum trouble node_trouble(const struct node *n)
 const char *node_trouble_note(enum trouble trouble)
 {
     static const char *const words[TROUBLE_COUNT] = {"",
-                                                     "its log lost entries: fetches them, no vote until then",
+                                                     "repairing its log; cannot vote until done",
                                                      "its log disk is full",
                                                      "refused: its log disk is an older image",
                                                      "refused: its log disk is another machine's",
-                                                     "its log disk is damaged: runs without a vote",
-                                                     "its log disk is missing: runs without a vote",
-                                                     "its log disk fails: out of service",
-                                                     "its tables are not the leader's: out of service"};
+                                                     "its log disk is damaged; cannot vote",
+                                                     "its log disk is missing; cannot vote",
+                                                     "out of service: its log disk failed",
+                                                     "out of service: its tables differ from the leader's"};
     return words[trouble];
 }

@@ -24,7 +24,7 @@ static void put_voters(struct text *t, uint32_t heard, uint32_t all)
     text_number(t, heard);
     text_put(t, " of ");
     text_number(t, all);
-    text_put(t, " heard");
+    text_put(t, " up");
 }
 
 /* Logs that vote, not machines: one whose log was lost is heard and yet does not count. */
@@ -68,7 +68,7 @@ static enum cluster_reason before_start(const struct node *n, struct text *t)
     if (o && !o->hello.led)
         return because(t, CLUSTER_REASON_NO_LEADER, "the cluster to have a leader that can add this node");
     if (o && same_id(o->hello.cluster_id, n->recovery.left_cluster_id))
-        return because(t, CLUSTER_REASON_OLD_EPOCH, "a later epoch of the cluster than the reachable one");
+        return because(t, CLUSTER_REASON_OLD_EPOCH, "a node of the recovered cluster");
     if (n->stage == STAGE_PREPARED || (n->config.genesis && n->config.voter)) {
         text_put(t, n->stage == STAGE_PREPARED ? "all voters to record the new cluster; "
                                                : "all voters of the new cluster; ");
@@ -79,7 +79,7 @@ static enum cluster_reason before_start(const struct node *n, struct text *t)
         return because(t, CLUSTER_REASON_NO_LOG_DISK, "a usable log disk, or a cluster to join without a vote");
     if (n->log.log_state == LOG_DAMAGED)
         return because(t, CLUSTER_REASON_NO_LOG_DISK, "a cluster to join without a vote: the log disk is damaged");
-    text_put(t, n->log.log_state == LOG_NONE ? "a cluster to join (the log is in memory, so what it held before is gone"
+    text_put(t, n->log.log_state == LOG_NONE ? "a cluster to join (the log is in memory and starts empty"
                                              : "a cluster to join (the log is blank");
     return because(t, CLUSTER_REASON_NO_CLUSTER,
                    n->config.genesis ? "; `voters` does not name this machine)" : "; genesis is not set)");
@@ -94,9 +94,9 @@ static bool log_server_gone(const struct node *n)
 static enum cluster_reason for_disk(const struct node *n, struct text *t)
 {
     if (log_server_gone(n)) {
-        text_put(t, "the log server, which ended ");
+        text_put(t, "the log server, which has exited ");
         text_number(t, n->log.log_ends);
-        return because(t, CLUSTER_REASON_LOG_SERVER_DOWN, " times");
+        return because(t, CLUSTER_REASON_LOG_SERVER_DOWN, n->log.log_ends == 1 ? " time" : " times");
     }
     if (node_repairing(n)) {
         text_put(t, "the leader to resend lost entries up to ");

@@ -402,10 +402,9 @@ static void reopened(struct node *n)
 {
     bool ours = same_id(n->log.reading.log_id, n->trouble == TROUBLE_MOVED ? n->moved.log_id : n->log_id);
     if (!ours)
-        node_fail(n, "the log disk is not the one that was there before: restart this node");
+        node_fail(n, "the log disk was replaced: restart this node");
     else if (n->log.reading.last_index < least_end(n))
-        node_fail_as(n, TROUBLE_OLDER,
-                     "the log disk lost entries while this node ran: restart it to have them fetched");
+        node_fail_as(n, TROUBLE_OLDER, "the log disk lost entries while this node ran: restart it to repair the log");
 }
 
 /* A damaged log whose end nobody knows any more is damaged all the same. */
@@ -483,7 +482,7 @@ static bool take_snapshot_part(struct node *n, const struct log_message *answer,
         answer->bytes > PIECE_BYTES || answer->bytes > n->log.superblock.snapshot_bytes - n->log.load_offset)
         return false;
     if (!node_pieces_write(n, &n->snapshot.incoming, n->log.load_offset, data, answer->bytes)) {
-        node_fail(n, "no memory for the snapshot on the log disk");
+        node_fail(n, "out of memory for the snapshot on the log disk");
         return true;
     }
     n->log.load_offset += answer->bytes;
@@ -635,7 +634,7 @@ void node_log_record(struct node *n, bool format)
     q->head.index = format ? 0 : LOG_META_WHOLE;
     q->recorded = true;
     if (!own_data(n, q, payload, bytes))
-        node_fail(n, "no memory for a log write");
+        node_fail(n, "out of memory for a log write");
 }
 
 void node_log_give_up(struct node *n)
@@ -655,7 +654,7 @@ void node_log_adopt(struct node *n, const uint8_t sha256[32])
     size_t bytes = encode_superblock(n, data + 32);
     struct log_request *q = node_log_queue(n, LOG_ADOPT);
     if (!own_data(n, q, data, 32 + bytes))
-        node_fail(n, "no memory for a log write");
+        node_fail(n, "out of memory for a log write");
 }
 
 static uint32_t checksum_before(const struct node *n, uint64_t index)
@@ -700,7 +699,7 @@ static struct log_request *append(struct node *n, uint64_t first, uint64_t last)
         q->head.offset = from;
         q->head.index = at - 1;
         if (!own_data(n, q, n->record, bytes)) {
-            node_fail(n, "no memory for a log write");
+            node_fail(n, "out of memory for a log write");
             return q;
         }
     }
@@ -714,7 +713,7 @@ static struct log_request *meta(struct node *n)
     size_t bytes = encode_superblock(n, payload);
     q->head.index = node_repairing(n) ? 0 : LOG_META_WHOLE;
     if (!own_data(n, q, payload, bytes))
-        node_fail(n, "no memory for a log write");
+        node_fail(n, "out of memory for a log write");
     return q;
 }
 

@@ -123,5 +123,5 @@ void node_take_older(struct node *n, struct wire_reader *r)
         return;
     raft_status(n->raft, &s);
     if (s.last < index || (raft_term_at(n->raft, s.last, &last_term) && last_term < term))
-        node_fail_as(n, TROUBLE_OLDER, "the log on the disk ends before what others saw of it: it is an older image");
+        node_fail_as(n, TROUBLE_OLDER, "the log on the disk lacks entries that it acknowledged: it is an older image");
 }

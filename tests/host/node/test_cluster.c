@@ -133,7 +133,7 @@ static void test_blank_disk_comes_back_and_votes_again(void)
     CHECK(!s.voter && s.durable && s.role == 1 && s.node == 3);
     CHECK(lab_has(2, "k", "v"));
     struct cluster_node row;
-    CHECK(node_row(lab.machines[0].n, 3, &row) && strstr(row.note, "without a vote"));
+    CHECK(node_row(lab.machines[0].n, 3, &row) && strstr(row.note, "cannot vote"));
     CHECK(lab_until_said(0, "node 3 gets its vote back in"));
     CHECK(lab_until_voters(7, 7, 60000));
     lab_power_cut(2); /* and its new log is good */

@@ -111,7 +111,7 @@ static void test_no_vote_on_that_basis(void)
     lab_power_on(behind, false);
     lab_run(20000);
     CHECK(lab_leader() == LAB_NODES);
-    CHECK(note_says(victim, victim, "lost entries") && note_says(behind, victim, "lost entries"));
+    CHECK(note_says(victim, victim, "repairing its log") && note_says(behind, victim, "repairing its log"));
     lab_power_on(leader, false);
     CHECK(until_whole(victim, 30000));
     CHECK(lab_has(victim, "kept", "yes") && note_says(behind, victim, "") && !note_says(behind, victim, "lost"));
@@ -852,7 +852,7 @@ static void test_another_log_is_not_written(void)
     put_many(0, 5);
     lab_log_restart(victim);
     lab_run(1000);
-    CHECK(strstr(lab_status(victim).waiting, "not the one that was there") && rests(victim));
+    CHECK(strstr(lab_status(victim).waiting, "the log disk was replaced") && rests(victim));
     CHECK_EQUAL(m->disk.record_count, image.record_count);
     CHECK(m->disk.payload_bytes == image.payload_bytes && !memcmp(m->disk.payload, image.payload, image.payload_bytes));
     disk_blank(&image);

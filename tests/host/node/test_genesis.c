@@ -76,7 +76,7 @@ static void test_no_second_one_beside_the_first(void)
     CHECK_EQUAL(clusters(), 1);
     CHECK_EQUAL(lab_status(1).cluster_id[0], cluster);
     CHECK_EQUAL(lab_leader(), LAB_NODES); /* one of three is no majority: it waits, and says so */
-    CHECK(strstr(lab_status(1).waiting, "came back without their log"));
+    CHECK(strstr(lab_status(1).waiting, "lost their logs"));
     lab_stop();
 }
 
@@ -103,7 +103,7 @@ static void test_what_is_not_blank(void)
         CHECK(lab_until_members(7, 20000));
         struct cluster_node row;
         CHECK(!lab_status(2).voter && !lab_status(2).durable && lab_has(2, "k", "v"));
-        CHECK(node_row(lab.machines[0].n, 3, &row) && strstr(row.note, "runs without a vote"));
+        CHECK(node_row(lab.machines[0].n, 3, &row) && strstr(row.note, "cannot vote"));
         CHECK(strstr(row.note, states[s] == LOG_ABSENT ? "missing" : "damaged"));
         lab_stop();
     }
@@ -222,7 +222,7 @@ static void test_a_cold_start_in_memory_says_what_is_gone(void)
     begin_with_disks(0, false); /* nobody told them to begin: they do not, and say why */
     lab_run(10000);
     for (uint32_t i = 0; i < 3; i++) {
-        CHECK(strstr(lab_status(i).waiting, "in memory, so what it held before is gone"));
+        CHECK(strstr(lab_status(i).waiting, "in memory and starts empty"));
         lab_power_cut(i);
     }
     begin_with_disks(0, true);
@@ -251,7 +251,7 @@ static void test_one_disk_is_no_majority(void)
     begin_with_disks(1, true);
     lab_run(20000);
     CHECK(clusters() <= 1 && lab_leader() == LAB_NODES);
-    CHECK(strstr(lab_status(0).waiting, "of 3 voters 2 came back without their log"));
+    CHECK(strstr(lab_status(0).waiting, "2 of 3 voters lost their logs"));
     CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
     CHECK(lab_until_members(7, 20000));
     CHECK(lab_has(2, "k", "v"));

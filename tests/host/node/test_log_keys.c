@@ -123,8 +123,7 @@ static void test_another_claims_a_log(void)
             if (i == victim)
                 continue;
             CHECK(lab_status(i).frames_false_log > 0);
-            CHECK(node_row(node(i), victim + 1, &row) && row.state == 4 &&
-                  strstr(row.note, "lacks the key of the log"));
+            CHECK(node_row(node(i), victim + 1, &row) && row.state == 4 && strstr(row.note, "the wrong log key"));
         }
         CHECK_EQUAL(lab_put(one, "without it", "yes"), E_OK);
         CHECK(lab_all_members(others));

@@ -140,7 +140,7 @@ static void test_three_disks_begin_alone(void)
         uint32_t machines = cases[i].machines, disks = cases[i].disks, all = (1u << machines) - 1;
         begin_named(machines, disks, 150 + i);
         CHECK(lab_until_voters(all, disks, 1));
-        CHECK(lab_until_said(machines - 1, "nothing to change"));
+        CHECK(lab_until_said(machines - 1, "no change pending"));
         for (uint32_t node = 0; node < machines; node++)
             CHECK_EQUAL(row_of(0, node).durable, disks >> node & 1);
         lab_run(60000);
@@ -167,7 +167,7 @@ static void test_votes_in_memory_go_when_a_third_disk_comes(void)
         CHECK_EQUAL(lab_members(0, CLUSTER_MEMBERS_TRANSFER, leads + 1), E_OK);
         CHECK(lab_until_voters(all, 7, 150000));
         CHECK(lab_leader() < 3);
-        CHECK(lab_until_said(leads, "nothing to change"));
+        CHECK(lab_until_said(leads, "no change pending"));
         CHECK_EQUAL(lab_put(leads, "kept", "on disks"), E_OK);
         all_off_and_on(machines);
         CHECK(lab_has(leads, "kept", "on disks"));
@@ -264,7 +264,7 @@ static void test_remove_and_add_again(void)
         uint32_t victim = seed % 2 ? until_leader() : (until_leader() + 1) % 5;
         uint32_t asks = seed % 4 < 2 ? victim : (victim + 1) % 5, rest = ALL & ~(1u << victim);
         CHECK_EQUAL(lab_members(asks, CLUSTER_MEMBERS_REMOVE, victim + 1), E_OK);
-        CHECK(said(asks, "is removed"));
+        CHECK(said(asks, " removed"));
         CHECK(lab_until_voters(rest, rest, 5000));
         uint32_t leader = until_leader();
         CHECK(leader != victim); /* also when it led */
@@ -319,7 +319,7 @@ static void test_drain_of_the_leader(void)
         uint32_t leader = until_leader(), asks = seed & 1 ? leader : (leader + 1) % 3,
                  rest = ALL >> 1 & ~(1u << leader);
         CHECK_EQUAL(lab_members(asks, CLUSTER_MEMBERS_DRAIN, leader + 1), E_OK);
-        CHECK(said(asks, "is drained"));
+        CHECK(said(asks, ": drained"));
         CHECK(lab_until_voters(15, rest, 5000)); /* node 4 has its vote */
         CHECK(lab_leader() != leader && row_of(asks, leader).state == 1);
         CHECK(strstr(row_of(asks, leader).note, "drained"));
@@ -371,9 +371,9 @@ static void test_a_hung_voter(void)
         CHECK_EQUAL(lab_members(leader, CLUSTER_MEMBERS_TRANSFER, other + 1), E_OK);
         lab_run(15000);
         CHECK_EQUAL(lab_members(other, CLUSTER_MEMBERS_REMOVE, leader + 1), E_CONFLICT);
-        CHECK(said(other, "would leave no quorum: 1 of 2 voters would be heard, 2 are needed"));
+        CHECK(said(other, "would leave no quorum: 1 of 2 voters would be up, 2 are needed"));
         CHECK_EQUAL(lab_members(other, CLUSTER_MEMBERS_REMOVE, hung + 1), E_OK);
-        CHECK(said(other, "is removed; two voters are left: if one fails, nothing can be committed"));
+        CHECK(said(other, "removed; two voters are left: if one fails, the cluster loses its quorum"));
         CHECK(lab_until_voters(7 & ~(1u << hung), 7 & ~(1u << hung), 5000));
         CHECK_EQUAL(lab_put(other, "goes", "on"), E_OK);
         lab_stop();
@@ -393,7 +393,7 @@ static void test_a_disk_is_lost_as_a_vote_is_taken(void)
         CHECK_EQUAL(row_of(leader, lost).state, 1); /* up, as far as is known */
         disk_blank(&lab.machines[lost].disk);
         CHECK_EQUAL(lab_members(leader, CLUSTER_MEMBERS_REMOVE, leaves + 1), E_TIMED_OUT);
-        CHECK(said(leader, "is to be removed: waits until that leaves a quorum"));
+        CHECK(said(leader, "will be removed once that leaves a quorum"));
         CHECK_EQUAL(lab_put(leader, "goes", "on"), E_OK);
         lab_power_on(lost, false);
         CHECK(lab_until_voters(7 & ~(1u << leaves), 7 & ~(1u << leaves), 60000));
@@ -412,7 +412,7 @@ static void test_a_voter_under_repair_does_not_count(void)
     lab_power_on(harmed, false);
     lab_run(6000);
     CHECK_EQUAL(lab_members(leader, CLUSTER_MEMBERS_REMOVE, leaves + 1), E_CONFLICT);
-    CHECK(said(leader, "would leave no quorum: 1 of 2 voters would be heard, 2 are needed"));
+    CHECK(said(leader, "would leave no quorum: 1 of 2 voters would be up, 2 are needed"));
     while (lab.machines[harmed].disk.damaged_index)
         CHECK_EQUAL(lab_put(leader, "some", "value"), E_OK);
     lab_run(1000);
@@ -426,9 +426,9 @@ static void test_promote_demote_and_refusals(void)
     CHECK_EQUAL(lab_members(1, CLUSTER_MEMBERS_REMOVE, 9), E_NOT_FOUND);
     CHECK(said(1, "no such node"));
     CHECK_EQUAL(lab_members(1, CLUSTER_MEMBERS_PROMOTE, 4), E_OK);
-    CHECK(lab_until_voters(15, 15, 1000) && said(1, "is a voter"));
+    CHECK(lab_until_voters(15, 15, 1000) && said(1, "now a voter"));
     CHECK_EQUAL(lab_members(3, CLUSTER_MEMBERS_DEMOTE, 4), E_OK);
-    CHECK(lab_until_voters(15, 7, 1000) && said(3, "is a learner"));
+    CHECK(lab_until_voters(15, 7, 1000) && said(3, "now a learner"));
     lab_power_on(4, false);
     CHECK(lab_until_members(ALL, 20000));
     lab_run(60000);
@@ -436,7 +436,7 @@ static void test_promote_demote_and_refusals(void)
     cut_off(4, true);
     lab_run(6000);
     CHECK_EQUAL(lab_members(2, CLUSTER_MEMBERS_PROMOTE, 5), E_CONFLICT);
-    CHECK(said(2, "not heard"));
+    CHECK(said(2, "down or unreachable"));
     cut_off(4, false);
     uint32_t leader = until_leader();
     CHECK_EQUAL(lab_members(leader, CLUSTER_MEMBERS_DEMOTE, leader + 1), E_OK);
@@ -580,7 +580,7 @@ static void test_memory_voters_that_lose_the_majority(void)
     lab_power_cut(0);
     lab_run(6000);
     CHECK_EQUAL(lab_members(2, CLUSTER_MEMBERS_DRAIN, 2), E_CONFLICT);
-    CHECK(said(2, "would break the majority of memory voters"));
+    CHECK(said(2, "would leave no quorum of diskless voters"));
     lab_power_cut(1);
     uint64_t applied = lab_status(2).applied;
     char lost[2][17];
@@ -594,7 +594,7 @@ static void test_memory_voters_that_lose_the_majority(void)
     struct cluster_status s = lab_status(2);
     char words[64];
     snprintf(words, sizeof(words), "last applied entry %llu;", (unsigned long long)s.applied);
-    CHECK(strstr(s.waiting, "of 3 voters 2 came back without their log") && strstr(s.waiting, words));
+    CHECK(strstr(s.waiting, "2 of 3 voters lost their logs") && strstr(s.waiting, words));
     CHECK(strstr(s.waiting, lost[0]) && strstr(s.waiting, lost[1]));
     CHECK_EQUAL(s.applied, applied);
     CHECK(!s.quorum && lab_leader() == LAB_NODES);

@@ -250,7 +250,7 @@ static void test_refused_while_a_majority_lives(void)
 {
     begin(1);
     CHECK_EQUAL(lab_recover(0, RECOVER_LOOK), E_CONFLICT);
-    CHECK(strstr(lab.text, "a majority of the voters lives"));
+    CHECK(strstr(lab.text, "the cluster has a leader"));
     lab_power_cut(2);
     lab_run(15000);
     CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_CONFLICT);
@@ -266,7 +266,7 @@ static void test_a_new_epoch(void)
         uint64_t fence = lock(1, "L"), old = lab_status(0).cluster_id[0];
         lose_the_others(0);
         CHECK_EQUAL(lab_recover(0, RECOVER_LOOK), E_OK);
-        CHECK(strstr(lab.text, "LOST: not heard for") && strstr(lab.text, "the last is"));
+        CHECK(strstr(lab.text, "LOST: unreachable for") && strstr(lab.text, "the last is"));
         CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
         CHECK(lab_until_members(1, 20000));
         CHECK(lab_has(0, "kept", "yes") && lab_status(0).voter && lab_status(0).cluster_id[0] != old);
@@ -484,9 +484,9 @@ static void test_two_at_once(void)
         uint32_t taken = again ? 3 : 4, other = again ? 4 : 3;
         lab_run(6000);
         CHECK_EQUAL(lab_recover(other, RECOVER_DO), E_CONFLICT); /* and later */
-        CHECK(strstr(lab.text, "a later epoch"));
+        CHECK(strstr(lab.text, "already recovered"));
         CHECK(strstr(lab_status(other).waiting, "another epoch are refused"));
-        CHECK(note_says(other, taken, "of a later epoch") && note_says(taken, other, "of an older epoch"));
+        CHECK(note_says(other, taken, "later epoch") && note_says(taken, other, "older epoch"));
         CHECK(lab_until_members(1u << taken, 20000));
         CHECK(lab_has(taken, "kept", "yes"));
         lab_stop();
@@ -524,10 +524,10 @@ static void test_only_who_was_removed_is_left(void)
     CHECK_EQUAL(lab_members(left, CLUSTER_MEMBERS_REMOVE, left + 1), E_OK);
     lab_run(2000);
     CHECK_EQUAL(lab_recover(left, RECOVER_LOOK), E_CONFLICT);
-    CHECK(strstr(lab.text, "a majority of the voters"));
+    CHECK(strstr(lab.text, "the cluster has a leader"));
     lose(15 & ~(1u << left));
     CHECK_EQUAL(lab_recover(left, RECOVER_LOOK), E_OK);
-    CHECK(strstr(lab.text, "  outside  this one"));
+    CHECK(strstr(lab.text, "  outside  this node"));
     CHECK_EQUAL(lab_recover(left, RECOVER_DO), E_OK);
     CHECK(lab_until_members(1u << left, 20000));
     CHECK(lab_has(left, "kept", "yes") && lab_status(left).voter);
@@ -587,7 +587,7 @@ static void test_the_old_majority_comes_back(void)
         CHECK(lock(1, "M") < lock(0, "L") && lock(0, "M") > fence);
         CHECK(lab_has(0, "kept", "in the new one"));
         lab_run(2000);
-        CHECK(note_says(1, 0, "of a later epoch"));
+        CHECK(note_says(1, 0, "later epoch"));
         CHECK_EQUAL(lab_recover(0, WIPE_DO), E_CONFLICT); /* it is the later one */
         for (uint32_t i = 1; i < 3; i++) {
             CHECK_EQUAL(lab_recover(i, RECOVER_DO), E_CONFLICT);
@@ -609,7 +609,7 @@ static void test_not_right_after_a_start(void)
     lab_power_on(0, false);
     lab_run(4000);
     CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_CONFLICT);
-    CHECK(strstr(lab.text, "Wait, and look again"));
+    CHECK(strstr(lab.text, "a node was just up"));
     lab_power_on(1, false);
     CHECK(lab_until_members(3, 20000));
     lab_power_cut(1);
@@ -716,7 +716,7 @@ static void test_it_fails(void)
         lab.machines[0].disk.snapshot_room = how == 1 ? 30000 : 0;
         CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
         lab_run(1000);
-        CHECK(strstr(lab_status(0).waiting, how == 0 ? "no memory to recover" : "do not fit on the log disk"));
+        CHECK(strstr(lab_status(0).waiting, how == 0 ? "out of memory recovering" : "do not fit on the log disk"));
         CHECK_EQUAL(lab_status(0).cluster_id[0], id);
         lab.machines[0].no_memory = false;
         lab_power_on(3, false);

@@ -487,7 +487,7 @@ static void test_votes_stay_while_one_is_missing(void)
         nodes[3].silent_since_ns = now_ns;
         for (uint32_t i = 0; i < 300; i++)
             CHECK(!live_on());
-        CHECK(strstr(decision.why, "waiting for node 3 to be heard"));
+        CHECK(strstr(decision.why, "waiting for node 3 to come up"));
         nodes[3].up = true;
         nodes[3].good_since_ns = now_ns;
         for (uint32_t i = 0; i < 18; i++)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cluster_json.h"
 
@@ -44,11 +45,41 @@ uint32_t cluster_node_number(const char *word)
     return node;
 }
 
+const char *node_error_text(uint32_t node, err_t err)
+{
+    static struct cluster_node nodes[NODES_MAX];
+    struct cluster_status status;
+    if (err != E_NOT_DELIVERED || !cluster_status_read(&status) || status.state != CLUSTER_MEMBER)
+        return words_for(err);
+    uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        if (nodes[i].node == node)
+            return nodes[i].state == 1 ? words_for(err) : "the node is down or cut off; see `nodes`";
+    }
+    return "no such node; `nodes` lists them";
+}
+
+const char *waiting_text(const struct cluster_status *s)
+{
+    static char text[sizeof s->waiting + 32];
+    bool stopped = s->reason == CLUSTER_REASON_LOG_OUTDATED || s->reason == CLUSTER_REASON_LOG_MOVED ||
+                   s->reason == CLUSTER_REASON_TABLES_DIFFER || s->reason == CLUSTER_REASON_STOPPED;
+    snprintf(text, sizeof text, "%s%s", stopped ? "this node is out of service: " : "waiting for ", s->waiting);
+    return text;
+}
+
+void warn_without_quorum(void)
+{
+    struct cluster_status status;
+    if (isatty(STDERR_FILENO) && cluster_status_read(&status) && !status.quorum && status.waiting[0])
+        fail("warning: this node has no quorum: %s (see `status`)", waiting_text(&status));
+}
+
 /* ---- nodes ---- */
 
 static const char *node_state(const struct cluster_node *n)
 {
-    static const char *const words[] = {"?", "up", "not heard", "removed", "refused"};
+    static const char *const words[] = {"?", "up", "down", "removed", "refused"};
     return words[n->state < 5 ? n->state : 0];
 }
 
@@ -66,14 +97,13 @@ static void show_node(const struct cluster_node *n, uint32_t self)
            n->free_bytes ? size_text(n->free_bytes) : "-", n->note);
 }
 
-/* Who is no member cannot have a row: what it sent has a line. */
-static void show_refused(const struct cluster_status *s)
+bool show_refused_frames(const struct cluster_status *s, const char *heading)
 {
     const uint64_t counts[] = {s->frames_wrong_key, s->frames_replayed, s->frames_damaged,  s->frames_foreign,
                                s->frames_old_key,   s->frames_excess,   s->frames_false_log};
-    static const char *const words[] = {"wrong key",   "replayed", "damaged",  "foreign",
-                                        "dropped key", "excess",   "false log"};
-    const char *before = "refused frames: ";
+    static const char *const words[] = {"wrong key",   "replayed",     "damaged",      "other cluster",
+                                        "dropped key", "rate-limited", "wrong log key"};
+    const char *before = heading;
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         uint32_t from = s->refused_ipv4[i];
         if (!counts[i])
@@ -82,7 +112,13 @@ static void show_refused(const struct cluster_status *s)
                from >> 8 & 255, from >> 16 & 255, from >> 24);
         before = ", ";
     }
-    if (before[0] == ',')
+    return before != heading;
+}
+
+/* Who is no member cannot have a row: what it sent has a line. */
+static void show_refused(const struct cluster_status *s)
+{
+    if (show_refused_frames(s, "refused frames: "))
         putchar('\n');
     if (s->carrier_malformed || s->carrier_broken)
         printf("refused from this node's network server: %llu malformed records, broken rings %llu times\n",
@@ -119,7 +155,7 @@ static int show_nodes(bool as_json)
     for (uint32_t i = 0; i < count; i++)
         show_node(&nodes[i], status.node);
     if (count == 0)
-        printf("none but this one: %s\n", status.waiting[0] ? status.waiting : "the cluster has no other nodes");
+        printf("no members are known: %s\n", status.waiting[0] ? waiting_text(&status) : "this node runs alone");
     if (status.voters[0])
         printf("voters: %.256s\n", status.voters);
     versions_summarize(&versions);
@@ -140,7 +176,7 @@ static int change_members(uint32_t action, const char *which)
     char words[CLUSTER_MEMBERS_WORDS_MAX + 1];
     uint32_t result, node = cluster_node_number(which);
     if (!node)
-        return fail("%s: there is no such node", which);
+        return fail("%s: there is no such node; `nodes` lists them", which);
     err_t err = cluster_members(cluster_handle(), shoal_in_ms(90000), action, node, &result, words);
     if (err)
         return fail("%s: %s", which, words_for(err));

@@ -120,6 +120,7 @@ int elect_run(int argc, char **argv)
         return show_elected(cluster, argv[1]);
     if (argc < 5 || strcmp(argv[3], "--") != 0)
         return usage();
+    warn_without_quorum();
     err_t err = shoal_elect(cluster, deadline, argv[1], argv[2], strlen(argv[2]), &hold);
     if (err)
         return tell_lock(argv[1], err);

@@ -8,7 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PAGES "/share/help"
+#define PAGES         "/share/help"
+#define TITLE_COLUMNS 22
+#define LINE_COLUMNS  79
 
 enum line_kind { LINE_TITLE, LINE_NAME, LINE_USAGE, LINE_EXAMPLE, LINE_SUMMARY, LINE_DETAIL };
 
@@ -17,7 +19,22 @@ struct reader {
     const char *wanted;
     char command[32];
     bool has_summary, found;
+    size_t column;
 };
+
+/* The names alone, a line per page, so that all fit on a 24-line console. */
+static void show_names(struct reader *r, enum line_kind kind, const char *text)
+{
+    bool wraps = kind == LINE_NAME && r->column + 1 + strlen(text) > LINE_COLUMNS;
+    if (kind == LINE_TITLE || wraps) {
+        printf("%s%-*s", r->column ? "\n" : "", TITLE_COLUMNS, wraps ? "" : text);
+        r->column = TITLE_COLUMNS;
+    }
+    if (kind == LINE_NAME) {
+        printf(" %s", text);
+        r->column += 1 + strlen(text);
+    }
+}
 
 static void show_overview(struct reader *r, enum line_kind kind, const char *text)
 {
@@ -92,16 +109,19 @@ static bool read_pages(struct reader *r)
 
 int help_run(int argc, char **argv)
 {
-    struct reader r = {.show = show_overview, .wanted = argv[1]};
+    struct reader r = {.show = show_names, .wanted = argv[1]};
     if (argc > 2)
         return usage();
     if (argc == 2)
-        r.show = strcmp(argv[1], "--examples") == 0 ? show_examples : show_command;
+        r.show = strcmp(argv[1], "--examples") == 0 ? show_examples
+                 : strcmp(argv[1], "--all") == 0    ? show_overview
+                                                    : show_command;
     if (!read_pages(&r))
         return fail("cannot read %s", PAGES);
     if (r.show == show_command && !r.found)
         return fail("no help page for %s; try `%s --help`, or `help` for the list", argv[1], argv[1]);
     if (argc == 1)
-        puts("`help COMMAND` shows usage and examples. Tab completes, Ctrl-C interrupts, Ctrl-D ends input.");
+        puts("\n\n`help COMMAND` shows usage and examples; `help --all` summarizes each command.\n"
+             "Tab completes, Ctrl-C interrupts, Ctrl-D ends input.");
     return 0;
 }

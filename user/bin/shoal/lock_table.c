@@ -60,9 +60,9 @@ static void show_waiting(const struct shoal_waits *w, uint32_t at)
     printf("%-12s %-24.64s %-9s ", holder_text(row->process_id), row->name, mode_text(row->mode));
     if (before < w->count)
         printf("%-12s %s\n", holder_text(w->rows[before].process_id),
-               w->rows[before].fence ? "holds it" : "waits before it");
+               w->rows[before].fence ? "holds it" : "is ahead in the queue");
     else
-        printf("%-12s %s\n", "-", row->mode == CLUSTER_BARRIER ? "more must arrive" : "it has no holder yet");
+        printf("%-12s %s\n", "-", row->mode == CLUSTER_BARRIER ? "the barrier is not full" : "it has no holder yet");
 }
 
 /* 1.3 waits for b, which 2.4 has before it; 2.4 waits for a, which ... Or 2.4 runs 2.5 under b, and that waits. */

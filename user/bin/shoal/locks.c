@@ -16,8 +16,8 @@
 int tell_lock(const char *name, err_t err)
 {
     return fail("%s: %s", name,
-                err == E_TIMED_OUT    ? "not free in that time"
-                : err == E_BUSY       ? "held by another"
+                err == E_TIMED_OUT    ? "timed out"
+                : err == E_BUSY       ? "held by another process"
                 : err == E_WRONG_TYPE ? "the name is in use for another kind of lock"
                 : err == E_CONFLICT   ? "the current holders use a different count"
                 : err == E_FULL       ? "the lock table is full, or too many locks have a delay"
@@ -86,6 +86,7 @@ int lock_run(int argc, char **argv)
     if (!parse_lock(argc, argv, &wanted))
         return usage();
     uint64_t deadline = wanted.wait_seconds ? shoal_in_ms(wanted.wait_seconds * 1000) : SHOAL_NEVER;
+    warn_without_quorum();
     err_t err = shoal_lock(cluster, deadline, wanted.name, &wanted.options, &hold);
     return err ? tell_lock(wanted.name, err) : let_go(&hold, run_under(&hold, wanted.program));
 }
@@ -116,6 +117,7 @@ int sem_run(int argc, char **argv)
     if (!take_wait(&argc, &argv, &deadline) || argc < 5 || !parse_number(argv[2], 1, SHOAL_PERMITS_MAX, &permits) ||
         strcmp(argv[3], "--") != 0)
         return usage();
+    warn_without_quorum();
     err_t err = shoal_semaphore(cluster, deadline, argv[1], (uint32_t)permits, &hold);
     return err ? tell_lock(argv[1], err) : let_go(&hold, run_under(&hold, argv + 4));
 }
@@ -128,6 +130,7 @@ int barrier_run(int argc, char **argv)
         return 1;
     if (!take_wait(&argc, &argv, &deadline) || argc != 3 || !parse_number(argv[2], 1, SHOAL_PARTIES_MAX, &parties))
         return usage();
+    warn_without_quorum();
     err_t err = shoal_barrier(cluster, deadline, argv[1], (uint32_t)parties);
     return err ? tell_lock(argv[1], err) : 0;
 }

@@ -12,7 +12,7 @@ static const struct {
     command_run *run;
     const char *usage;
 } commands[] = {
-    {"help", help_run, "help [COMMAND]"},
+    {"help", help_run, "help [--all | COMMAND]"},
     {"nodes", nodes_run, "nodes [add|undrain|promote|demote|drain|remove NODE]"},
     {"status", status_run, "status [--json] [NODE]"},
     {"raft", raft_run, "raft [transfer NODE | recover | wipe | moved]"},
@@ -83,12 +83,14 @@ const char *words_for(err_t err)
     struct cluster_status status;
     if (err == E_NO_RIGHT)
         return "permission denied: this needs the admin role, or a permission that `allow` does not list";
+    if (err == E_TIMED_OUT)
+        return "timed out";
     if ((err != E_NOT_DELIVERED && err != E_UNKNOWN) || !cluster_status_read(&status) ||
         (status.state == CLUSTER_MEMBER && !status.waiting[0]))
         return os_error_text(err);
     snprintf(text, sizeof text, "%s%sthe cluster is not ready: %s (see `status`)",
              err == E_UNKNOWN ? os_error_text(err) : "", err == E_UNKNOWN ? "; " : "",
-             status.waiting[0] ? status.waiting : "this node is alone");
+             status.waiting[0] ? waiting_text(&status) : "this node is alone");
     return text;
 }
 

@@ -22,8 +22,10 @@ bool node_view_open(const char *node, struct node_view *view)
     if (!err)
         err = process_machine(view->server, node_view_deadline(), &view->uptime_ns, &view->system, sizeof view->system,
                               &system_bytes, &view->cluster, sizeof view->cluster, &cluster_bytes);
-    if (err)
-        fail("%s%s does not answer: %s", node ? "node " : "the process server", node ? node : "", words_for(err));
+    if (err && node)
+        fail("node %s: %s", node, node_error_text(number, err));
+    else if (err)
+        fail("the process server does not answer: %s", words_for(err));
     view->has_cluster = cluster_bytes > 0;
     return !err;
 }

@@ -103,7 +103,7 @@ static int show_node(uint32_t node, uint32_t self, const struct cluster_node *ro
         return fail("no answer from node %u", node);
     printf("%u.?        no answer from node %u", node, node);
     if (row)
-        printf(", heard %s ago", duration_text(row->last_heard_ns));
+        printf(", last seen %s ago", duration_text(row->last_heard_ns));
     putchar('\n');
     return 1;
 }
@@ -165,6 +165,7 @@ static int kill_one(uint64_t id, uint32_t signal)
                     : err == E_ACCESS && PROCESS_ID_SERIAL(id) >= PROCESS_SERIAL_FIRST
                         ? "permission denied: it belongs to an admin"
                     : err == E_ACCESS ? "the node's supervisor runs it; `service stop NAME` ends it"
+                    : node            ? node_error_text(node, err)
                                       : words_for(err));
     return 0;
 }
@@ -214,9 +215,10 @@ int top_run(int argc, char **argv)
     struct system_info system = view.system;
     uint64_t up = view.uptime_ns, all = up * system.cpus;
     uint64_t busy = all > system.idle_ns ? all - system.idle_ns : 0; /* idle time is the TSC's, which may leap */
-    printf("up %s, %u CPUs, busy %u %% since power-on; memory %s of %s used, %s free\n", duration_text(up), system.cpus,
-           (unsigned)(up ? busy * 100 / all : 0), size_text(system.usable_bytes - system.free_bytes),
-           size_text(system.usable_bytes), size_text(system.free_bytes));
+    printf("up %s, %u CPU%s, busy %u %% since power-on; memory %s of %s used, %s free\n", duration_text(up),
+           system.cpus, system.cpus == 1 ? "" : "s", (unsigned)(up ? busy * 100 / all : 0),
+           size_text(system.usable_bytes - system.free_bytes), size_text(system.usable_bytes),
+           size_text(system.free_bytes));
     printf("PROCESS    CALLER     MEMORY       TIME THREADS COMMAND          STATE\n");
     return show_processes(view.server) ? fail("the process server does not answer") : 0;
 }

@@ -10,15 +10,25 @@
 struct by_hand {
     const char *word;
     uint32_t look, act; /* enum recover_act of the kernel: op recover of abi/idl/cluster.msg */
-    const char *consent, *done;
+    const char *consent, *warning, *done;
 };
 
 static const struct by_hand kinds[] = {
     {"recover", 0, 1, "--yes-lose-data",
+     "What may be lost: acknowledged writes that only the lost voters have.\n"
+     "Make sure that those voters are off and never return with their disks; their writes are not merged.\n"
+     "All sessions, locks and registered names end. Fencing tokens keep rising. No other node's disk is changed.\n",
      "A new epoch begins: `raft` shows it. Other nodes join after `raft wipe` on each of them.\n"},
     {"wipe", 2, 3, "--yes-lose-data",
+     "It then restarts, which ends all its programs, and joins a cluster that has a leader as a learner.\n"
+     "Entries that only this log has are lost. If a majority of the voters is lost, check `raft recover` first:\n"
+     "this may be the newest log.\n",
      "The log is wiped. This machine now restarts and joins the cluster that it finds.\n"},
-    {"moved", 4, 5, "--yes-not-copied", "This machine has taken over the log; see `status`.\n"}};
+    {"moved", 4, 5, "--yes-not-copied",
+     "This machine takes over that node's number, tables and vote.\n"
+     "The other machine must stay off while it has a copy of this log: the two could commit conflicting entries\n"
+     "and lose acknowledged writes. With a blank disk it joins as a new node.\n",
+     "This machine has taken over the log; see `status`.\n"}};
 
 static const struct by_hand *kind_of(const char *word)
 {
@@ -67,6 +77,7 @@ int raft_by_hand_run(int argc, char **argv)
     handle_t cluster = cluster_handle();
     if (!cluster || ask(cluster, kind->look, "", true) != 0)
         return 1;
+    fputs(kind->warning, stdout);
     const char *consent = given ? argv[3] : typed_name();
     if (!consent)
         return fail("no terminal to confirm on; use `raft %s %s CLUSTER`: nothing was done", kind->word, kind->consent);

@@ -35,6 +35,12 @@ uint32_t cluster_nodes_read(struct cluster_node *nodes, uint32_t room);
 uint32_t cluster_node_number(const char *word);
 /* Deadline for one question to another node or to the quorum. */
 uint64_t soon(void);
+void warn_without_quorum(void); /* on a terminal, before a wait that may have no end */
+const char *node_error_text(uint32_t node,
+                            err_t err); /* words_for(), but tells an unknown node from one that is down */
+const char *waiting_text(const struct cluster_status *s); /* s->waiting as a clause */
+/* Prints the heading and the nonzero counters, without a newline. Returns false if all are zero. */
+bool show_refused_frames(const struct cluster_status *s, const char *heading);
 
 /* spawning.c: the process service of a node; the own one needs no cluster. */
 err_t node_processes(uint32_t node, handle_t *service);

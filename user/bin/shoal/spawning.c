@@ -105,6 +105,8 @@ int tell_start(const char *where, const char *name, err_t err)
 {
     if (err == E_NO_ENTRY)
         return fail("%s: no such program%s%s", name, where[0] ? " for " : "", where), 127;
+    if (err == E_NOT_DELIVERED && where[0])
+        return fail("%s cannot be reached, so %s was not started; see `nodes`", where, name), 125;
     if (err == E_UNKNOWN || err == E_GONE || err == E_TIMED_OUT || err == E_NOT_DELIVERED)
         return fail("%s%s: %s", where[0] ? where : "the process server",
                     err == E_TIMED_OUT ? " does not answer" : " was lost, or cannot be reached",

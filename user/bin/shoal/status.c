@@ -11,12 +11,23 @@
 
 static const char *const service_states[] = {"waiting", "running", "restarting", "ended", "failed"};
 
+static void show_raft(const struct cluster_status *s)
+{
+    static const char *const roles[] = {"no role", "learner", "follower", "candidate", "leader"};
+    char leader[24] = "no leader";
+    if (s->leader)
+        snprintf(leader, sizeof leader, "leader %u", s->leader);
+    printf("node        %u, %s, %s, %s; %s, term %llu, applied %llu of %llu%s\n", s->node, WORD_OF(roles, s->role),
+           s->voter ? "votes" : "does not vote", s->durable ? "durable" : "in memory", leader,
+           (unsigned long long)s->term, (unsigned long long)s->applied, (unsigned long long)s->last_index,
+           s->quorum ? "" : "; NO QUORUM");
+}
+
 static void show_cluster(const struct node_view *view)
 {
     static const char *const states[] = {"alone",   "waiting for the log",    "looking for other nodes",
                                          "joining", "creating a new cluster", "waiting for a leader or catching up",
                                          "member"};
-    static const char *const roles[] = {"no role", "learner", "follower", "candidate", "leader"};
     struct cluster_status s = view->cluster;
     if (!view->has_cluster) {
         printf("cluster     no cluster service answers\n");
@@ -33,24 +44,19 @@ static void show_cluster(const struct node_view *view)
     if (s.reason)
         printf("reason      %s. %s\n", reason_of(&s).code, reason_of(&s).advice);
     if (s.node)
-        printf("node        %u, %s, %s, %s; leader %u, term %llu, applied %llu of %llu%s\n", s.node,
-               roles[s.role < 5 ? s.role : 0], s.voter ? "votes" : "does not vote", s.durable ? "durable" : "in memory",
-               s.leader, (unsigned long long)s.term, (unsigned long long)s.applied, (unsigned long long)s.last_index,
-               s.quorum ? "" : "; NO QUORUM");
-    printf("links       %u of %u nodes up; frames refused: %llu wrong key, %llu replayed, %llu damaged, %llu foreign, "
-           "%llu dropped key, %llu excess, %llu false log\n",
-           s.nodes_up, s.nodes_known, (unsigned long long)s.frames_wrong_key, (unsigned long long)s.frames_replayed,
-           (unsigned long long)s.frames_damaged, (unsigned long long)s.frames_foreign,
-           (unsigned long long)s.frames_old_key, (unsigned long long)s.frames_excess,
-           (unsigned long long)s.frames_false_log);
+        show_raft(&s);
+    printf("links       %u of %u node%s up", s.nodes_up, s.nodes_known, s.nodes_known == 1 ? "" : "s");
+    show_refused_frames(&s, "; frames refused: ");
+    putchar('\n');
 }
 
 static void show_machine(const struct node_view *view)
 {
     struct system_info info = view->system;
-    printf("machine     Shoal %.32s, up %s, %u CPUs%s, %s of %s memory used\n", info.version,
-           duration_text(view->uptime_ns), info.cpus, info.cpus_failed ? " (more did not start)" : "",
-           size_text(info.usable_bytes - info.free_bytes), size_text(info.usable_bytes));
+    printf("machine     Shoal %.32s, up %s, %u CPU%s%s, %s of %s memory used\n", info.version,
+           duration_text(view->uptime_ns), info.cpus, info.cpus == 1 ? "" : "s",
+           info.cpus_failed ? " (more did not start)" : "", size_text(info.usable_bytes - info.free_bytes),
+           size_text(info.usable_bytes));
     printf("protection  %s, %s\n", info.dma_protected ? "DMA protected" : "DMA unprotected",
            info.has_entropy ? "entropy available" : "NO ENTROPY: no links to other nodes");
 }

@@ -32,8 +32,8 @@ int net_address(const char *program, handle_t net, const char *name, uint32_t *i
         return 0;
     }
     if (err != E_OK)
-        fprintf(stderr, "%s: %s: not a node, a running job, an address like 10.0.0.1 or a known name: %s\n", program,
-                name, os_error_text(err));
+        fprintf(stderr, "%s: %s: unknown host: %s\n", program, name,
+                err == E_NOT_FOUND ? "expected a node, a running job, a DNS name or an address" : os_error_text(err));
     return err == E_OK ? 0 : 1;
 }
 
