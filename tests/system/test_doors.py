@@ -8,7 +8,7 @@ import machine
 from shoalcluster import qemu
 
 HANG_S = float(os.environ.get("HANG_S", "300"))  # limits only detect hangs
-KERNEL_RUNS = r"Shoal: \d+ MiB of memory, boot method (\w+)"
+KERNEL_RUNS = r"Shoal: \d+ MiB of memory, boot method (\w+)\s"
 SCREEN = {"1": {"extra": ["-device", "VGA"]}}
 
 

@@ -68,7 +68,7 @@ def test_join_by_every_door(start, logs, boot):
     capture = logs / "power-on.pcap"
     cluster = start(nodes=3, boot=boot, capture=str(capture))
     for node in ALL:
-        assert cluster.expect(node, r"Shoal: \d+ MiB of memory, boot method (\w+)", limit=HANG_S)["groups"] == [boot]
+        assert cluster.expect(node, r"Shoal: \d+ MiB of memory, boot method (\w+)\s", limit=HANG_S)["groups"] == [boot]
         cluster.wait_shell(node, HANG_S)
         assert run(cluster, node, f"echo node {node}").text == f"node {node}\n"
         assert run(cluster, node, "false").status == 1
