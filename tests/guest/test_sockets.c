@@ -123,6 +123,9 @@ static void check_tcp(const char *host)
     CHECK(fcntl(other, F_GETFD) == FD_CLOEXEC);
     CHECK(setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger)) == 0 && close(fd) == 0);
     FAILS(read(other, data, 1), ECONNRESET);
+    connect_pair(listener, place, fds);
+    CHECK(write(fds[0], "unread", 6) == 6 && await(fds[1], POLLIN) == POLLIN && close(fds[1]) == 0);
+    FAILS(read(fds[0], data, 1), ECONNRESET);
 }
 
 static void check_messages(int from, int to, ssize_t most)
