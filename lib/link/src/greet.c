@@ -247,13 +247,18 @@ static void note_seen(struct peer *p, uint64_t now_ns, struct link_address from)
         p->address = from; /* there is no better */
 }
 
+static bool is_shunned(const struct peer *p, uint64_t now_ns, const struct seal_identity *identity)
+{
+    return now_ns < p->shunned_until_ns && id_equal(p->shunned_boot, identity->boot_id);
+}
+
 /* A hello can be an old one played again: it starts a handshake at most, and changes nothing of a session that stands.
  * The handshake names that session: who has not restarted gives it fresh keys, and nothing is lost. */
 static void take_good_hello(struct link *l, uint64_t now_ns, struct link_address from, const struct seal_secret *secret,
                             const struct seal_identity *identity)
 {
     struct peer *p = peer_acceptable(l, identity) ? peer_make(l, identity) : NULL;
-    if (!p)
+    if (!p || is_shunned(p, now_ns, identity))
         return;
     bool same_boot = id_equal(p->identity.boot_id, identity->boot_id);
     if (!p->session.own || same_boot)
@@ -311,6 +316,8 @@ static bool attempt_is_new(const struct peer *p, const struct seal_identity *ide
 
 static bool gives_way(struct link *l, struct peer *p, uint64_t now_ns, const struct seal_identity *another)
 {
+    if (is_shunned(p, now_ns, another))
+        return false;
     if (session_gives_way(p, now_ns, another))
         return true;
     if (p->session.has_twin) {

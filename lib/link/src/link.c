@@ -285,6 +285,16 @@ void link_drop(struct link *l, uint32_t peer, uint32_t session)
         session_end(l, p);
 }
 
+void link_shun(struct link *l, uint64_t now_ns, uint32_t peer, uint32_t session)
+{
+    struct peer *p = peer_at(l, peer, session);
+    if (!p)
+        return;
+    memcpy(p->shunned_boot, p->identity.boot_id, sizeof(p->shunned_boot));
+    p->shunned_until_ns = now_ns + l->config.silence_ns;
+    session_end(l, p);
+}
+
 void link_statistics(const struct link *l, struct link_statistics *statistics)
 {
     *statistics = l->statistics;

@@ -160,6 +160,7 @@ struct peer {
     uint64_t heard_ns;   /* when a session last proved that it is there; 0: none did */
     uint64_t seen_ns;    /* the same, or a hello or handshake came, maybe an old one played again */
     uint64_t greeted_ns; /* when it last got a hello of its own */
+    uint64_t shunned_boot[2], shunned_until_ns;
     bool hello_owed;
     struct link_address hello_to;
 };

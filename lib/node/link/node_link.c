@@ -397,7 +397,7 @@ static void make_way(struct node *n, const struct link_event *event)
     bool blank = o->hello.ready && o->hello.stage != STAGE_STARTED && !no_id(n->cluster_id) &&
                  same_id(event->cluster_id, n->cluster_id);
     if (refused || blank)
-        link_drop(n->link, node_other_slot(n, o), o->session);
+        link_shun(n->link, n->now_ns, node_other_slot(n, o), o->session);
 }
 
 #define TWIN_EVERY_NS (15 * SECOND_NS) /* it says hello more often */

@@ -648,7 +648,7 @@ static void test_twins_do_not_join_anew(void)
 /* Who restarts may meet the twin first. It must not take a member's place: not its sessions, and not its vote. */
 static void test_twins_of_members_never_join(void)
 {
-    for (uint64_t seed = 40; seed < 48; seed++) {
+    for (uint64_t seed = 40; seed < 52; seed++) {
         begin(seed, 1024);
         lab_power_cut(2);
         disk_copy(&lab.machines[3].disk, &lab.machines[2].disk);

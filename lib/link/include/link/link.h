@@ -166,6 +166,8 @@ err_t link_send(struct link *l, uint32_t peer, uint32_t session, uint32_t channe
 err_t link_send_datagram(struct link *l, uint32_t peer, uint32_t session, const void *data, size_t bytes);
 /* Ends a session from this side; LINK_DOWN follows. */
 void link_drop(struct link *l, uint32_t peer, uint32_t session);
+/* The same, and that boot is ignored for silence_ns, so that another machine with its node id can connect first. */
+void link_shun(struct link *l, uint64_t now_ns, uint32_t peer, uint32_t session);
 
 bool link_peer(const struct link *l, uint32_t peer, struct link_peer_view *view_out);
 void link_statistics(const struct link *l, struct link_statistics *statistics_out);
