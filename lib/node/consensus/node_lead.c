@@ -53,55 +53,61 @@ static uint64_t who_is_present(struct node *n, uint64_t max_age_ns)
     return nodes;
 }
 
-/* Those of `nodes` that have answered nothing for a few heartbeats. They may have failed since their last report. */
-static uint64_t who_is_quiet(struct node *n, uint64_t nodes)
+/* Those that were heard within a few heartbeats. The others may have failed since their last report. */
+static uint64_t who_answers(struct node *n)
 {
-    const uint64_t heartbeats_ns = QUIET_HEARTBEATS * n->config.heartbeat_ns;
-    const uint64_t limit_ns = heartbeats_ns > QUIET_LEAST_NS ? heartbeats_ns : QUIET_LEAST_NS;
-    uint64_t quiet = 0;
-    for (; nodes; nodes &= nodes - 1) {
-        const uint32_t bit = (uint32_t)__builtin_ctzll(nodes);
-        const struct tables_node *row = tables_node(n->tables, bit + 1);
-        const struct other *o = row ? present(n, row) : NULL;
-        struct link_peer_view view;
-        if (o && link_peer(n->link, node_other_slot(n, o), &view) && n->now_ns - view.heard_ns > limit_ns)
-            quiet |= 1ull << bit;
-    }
-    return quiet;
-}
-
-static void note_running_out(struct node *n, uint64_t renewed, uint64_t cluster_ns)
-{
+    uint64_t limit_ns = QUIET_HEARTBEATS * n->config.heartbeat_ns, nodes = 0;
+    limit_ns = limit_ns > QUIET_LEAST_NS ? limit_ns : QUIET_LEAST_NS;
+    limit_ns = limit_ns < lease_renew_ns(n->tables) ? limit_ns : lease_renew_ns(n->tables);
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         const struct tables_node *row = tables_node(n->tables, i);
-        const uint64_t bit = 1ull << (i - 1);
-        if (!row || !row->live || (renewed & bit))
-            n->lead.running_out &= ~bit;
-        else if (tables_lease_end(n->tables, row) > cluster_ns)
-            n->lead.running_out |= bit;
+        const struct other *o = row ? present(n, row) : NULL;
+        struct link_peer_view view;
+        bool heard = o && link_peer(n->link, node_other_slot(n, o), &view) && n->now_ns - view.heard_ns <= limit_ns;
+        if (heard || (row && is_self(n, row)))
+            nodes |= 1ull << (i - 1);
     }
+    return nodes;
 }
 
-/* Returns the nodes that were left out for being quiet. */
-static uint64_t renew(struct node *n, uint64_t cluster_ns)
+static uint64_t who_reports(struct node *n)
 {
-    const uint64_t reporting = who_is_present(n, lease_renew_ns(n->tables)), quiet = who_is_quiet(n, reporting);
+    return who_is_present(n, lease_renew_ns(n->tables));
+}
+
+static void note_renewed(struct node *n, uint64_t renewed, uint64_t cluster_ns)
+{
+    uint64_t live = 0, running = 0;
+    for (uint32_t i = 1; i <= NODES_MAX; i++) {
+        const struct tables_node *row = tables_node(n->tables, i);
+        if (row && row->live) {
+            live |= 1ull << (i - 1);
+            running |= (uint64_t)(tables_lease_end(n->tables, row) > cluster_ns) << (i - 1);
+        }
+    }
+    n->lead.running_out = (n->lead.running_out | running) & live & ~renewed;
+    n->lead.unheard &= live & ~renewed;
+    n->lead.unreported &= live & ~(renewed & who_reports(n));
+}
+
+static void renew(struct node *n, uint64_t cluster_ns)
+{
     struct tables_op op;
     struct tables_log_end ends[TABLES_LOG_ENDS_MAX];
     uint64_t index, term;
-    lease_renewal(n->tables, reporting & ~quiet, cluster_ns, &op);
-    note_running_out(n, op.renew.nodes, cluster_ns);
+    lease_renewal(n->tables, who_answers(n), cluster_ns, &op);
+    note_renewed(n, op.renew.nodes, cluster_ns);
     node_seen_tell(n, ends, &op);
     if (propose_at(n, &op, &index, &term))
         node_lease_renewed(n, index, term);
-    return quiet;
 }
 
-/* A quiet node that speaks again cannot wait for the next regular renewal. */
-static void renew_for_quiet(struct node *n)
+/* A node counts its lease from its report, so one that was left out, or renewed on an old report, cannot wait for the
+ * next regular renewal. */
+static void renew_for_late_nodes(struct node *n)
 {
-    if (who_is_quiet(n, n->lead.quiet) != n->lead.quiet)
-        n->lead.quiet &= renew(n, node_cluster_now(n));
+    if (n->lead.unreported && (who_answers(n) & (n->lead.unheard | (n->lead.unreported & who_reports(n)))))
+        renew(n, node_cluster_now(n));
 }
 
 static void expire(struct node *n, uint64_t nodes, uint64_t cluster_ns, uint64_t term)
@@ -242,6 +248,10 @@ void node_lead_run(struct node *n)
     if (!n->raft_running)
         return;
     raft_status(n->raft, &s);
+    if (s.leader.log && s.term != n->lead.reported_term) { /* a new leader needs a recent report to renew this node */
+        n->lead.reported_term = s.term;
+        n->links.load_due_ns = 0;
+    }
     if (s.role != RAFT_LEADER || tables_applied_term(n->tables) != s.term) {
         n->lead.leading = false;
         lease_clock_follow(&n->lead.lead_clock, n->tables, n->now_ns);
@@ -253,11 +263,12 @@ void node_lead_run(struct node *n)
     node_members_lead(n, begins);
     place(n);
     if (n->now_ns < n->lead.renew_due_ns) {
-        renew_for_quiet(n);
+        renew_for_late_nodes(n);
         return;
     }
     uint64_t nodes = who_may_be_alive(n), cluster_ns = node_cluster_now(n);
-    n->lead.quiet = renew(n, cluster_ns);
+    n->lead.unheard = n->lead.unreported = UINT64_MAX;
+    renew(n, cluster_ns);
     expire(n, nodes, cluster_ns, s.term);
     n->lead.renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
     tell_room(n);

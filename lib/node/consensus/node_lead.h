@@ -9,7 +9,9 @@ struct node_lead {
     bool leading;
     struct lease_clock lead_clock;
     uint64_t renew_due_ns;
-    uint64_t quiet;       /* bit n-1: node n was left out of the last renewal only because it had just been silent */
+    uint64_t reported_term;
+    /* Bit n-1: since the last regular renewal was due, node n was not renewed; not renewed on a recent report. */
+    uint64_t unheard, unreported;
     uint64_t running_out; /* the nodes that have been left out since a time when their lease still ran */
 };
 

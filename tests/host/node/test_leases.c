@@ -54,10 +54,10 @@ static void test_a_short_silence(void)
     lab_run(4000);
     const uint32_t leader = lab_leader(), quiet = (leader + 1) % 3;
     uint32_t left_out = 0;
-    for (uint32_t step = 0; step < 600; step++) {
-        lab.cut[quiet][leader] = step % 27 < 6;
+    for (uint32_t step = 0; step < 1200; step++) {
+        lab.cut[quiet][leader] = step % 53 < 6 + step / 53 % 3 * 6;
         lab_run(100);
-        left_out += lab.machines[leader].n->lead.quiet != 0;
+        left_out += lab.machines[leader].n->lead.unheard != 0;
         CHECK(node_lease_until(lab.machines[quiet].n) > lab.now_ns);
     }
     CHECK(left_out > 0);
