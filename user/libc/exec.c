@@ -67,7 +67,7 @@ static err_t execute(const struct program_request *request, bool report)
     struct program p;
     signals_hold();
     err_t err = program_load(&p, request, os_budget());
-    if (!err && files_commit()) /* the new program could not report the loss */
+    if (!err && (files_commit() || read_ahead_finish())) /* the new program could not report the loss */
         err = E_IO;
     if (!err)
         err = become(&p, report);

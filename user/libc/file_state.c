@@ -86,18 +86,18 @@ err_t file_closing(struct open_file *file)
     err_t err = commit_if_modified(file);
     if (took_record_locks && file_kind(file) == FILE_REGULAR)
         (void)file_lock(file->handle, DEADLINE_NEVER, FILE_UNLOCKED, false, (uint64_t)getpid(), 0, UINT64_MAX);
-    return err;
+    return file->lost_input ? E_IO : err;
 }
 
 int files_exiting(int status)
 {
-    read_ahead_end_all();
-    err_t err = files_commit();
+    const err_t unread = read_ahead_finish(), err = files_commit();
     if (took_record_locks)
         (void)for_each_file(file_closing);
-    if (!err)
+    if (!err && !unread)
         return status;
-    const char *parts[] = {getprogname(), ": write error: ", strerror(libc_errno(err)), "\n"};
+    const char *what = err ? ": write error: " : ": cannot return unread input: ";
+    const char *parts[] = {getprogname(), what, strerror(libc_errno(err ? err : unread)), "\n"};
     struct iovec line[4];
     for (int i = 0; i < 4; i++)
         line[i] = (struct iovec){(void *)parts[i], strlen(parts[i])};

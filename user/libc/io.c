@@ -153,7 +153,7 @@ static ssize_t read_at(int fd, uint64_t offset, void *to, size_t bytes)
 /* Everything, unless an error comes; what was written before it counts. */
 static err_t write_all(struct open_file *file, uint64_t offset, const char *from, size_t bytes, size_t *done)
 {
-    err_t err = E_OK;
+    err_t err = file->lost_input ? E_IO : E_OK;
     while (err == E_OK && *done < bytes) {
         uint32_t count = 0;
         if (file->flags & O_NONBLOCK)
@@ -327,7 +327,7 @@ off_t lseek(int fd, off_t offset, int whence)
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
-    err_t err = file_seek(file->handle, DEADLINE_NEVER, offset, (uint32_t)whence, &position);
+    err_t err = file->lost_input ? E_IO : file_seek(file->handle, DEADLINE_NEVER, offset, (uint32_t)whence, &position);
     file_release(file);
     if (err == E_PIPE || err == E_NOT_SUPPORTED || err == E_BAD_SYSCALL) {
         errno = ESPIPE;

@@ -29,7 +29,7 @@ struct open_file {
     int flags;              /* O_ACCMODE | O_APPEND | O_NONBLOCK */
     uint32_t device;        /* enum file_device; 0: not known */
     bool uncommitted;       /* written since the last sync */
-    bool lost_input;        /* what was read ahead could not be given back */
+    bool lost_input;        /* what was read ahead could not be given back, so its position is wrong */
     uint32_t read_in_a_row; /* bytes since anything else was done with it */
     struct read_ahead *ahead;
 };
@@ -56,6 +56,8 @@ err_t read_ahead_take(struct open_file *file, void *to, size_t bytes, size_t *do
 /* Gives back what was read ahead. */
 void read_ahead_end(struct open_file *file);
 void read_ahead_end_all(void);
+/* The same before exit or exec. E_IO: this process has lost input at some time. */
+err_t read_ahead_finish(void);
 
 /* --- paths --- */
 void path_start(void);

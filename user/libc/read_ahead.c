@@ -20,6 +20,7 @@ struct read_ahead {
 };
 
 static struct read_ahead buffers[BUFFERS];
+static bool lost_any;
 
 static err_t give_back(const struct read_ahead *a)
 {
@@ -35,7 +36,12 @@ void read_ahead_end(struct open_file *file)
     signals_hold();
     struct read_ahead *a = file->ahead;
     if (a) {
-        file->lost_input = a->start < a->end && give_back(a) != E_OK;
+        volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
+        const uint32_t interrupt = control->interrupt;
+        control->interrupt = INTERRUPT_NEVER;
+        if (a->start < a->end && give_back(a) != E_OK)
+            file->lost_input = lost_any = true;
+        control->interrupt = interrupt;
         os_memory_destroy(&a->memory);
         *a = (struct read_ahead){0};
     }
@@ -49,6 +55,12 @@ void read_ahead_end_all(void)
     for (int i = 0; i < BUFFERS; i++)
         if (buffers[i].file)
             read_ahead_end(buffers[i].file);
+}
+
+err_t read_ahead_finish(void)
+{
+    read_ahead_end_all();
+    return lost_any ? E_IO : E_OK;
 }
 
 static bool is_remote_stream(const struct open_file *file)
@@ -94,10 +106,8 @@ err_t read_ahead_take(struct open_file *file, void *to, size_t bytes, size_t *do
 {
     *done_out = 0;
     *complete_out = false;
-    if (file->lost_input) {
-        file->lost_input = false;
+    if (file->lost_input)
         return E_IO;
-    }
     if (!file->ahead && is_worth_it(bytes) && file->read_in_a_row >= BEGIN_AFTER_BYTES) {
         file->read_in_a_row = 0;
         begin(file);
