@@ -1,5 +1,6 @@
 /* What a program may ask about system and user, and small POSIX functions that newlib leaves out. */
 #include <abi/ids.h>
+#include <abi/version.h>
 #include <err.h>
 #include <errno.h>
 #include <os/startup.h>
@@ -44,7 +45,8 @@ gid_t getegid(void)
 
 int uname(struct utsname *name)
 {
-    *name = (struct utsname){.sysname = "Shoal", .release = "1", .version = "Shoal", .machine = "x86_64"};
+    *name =
+        (struct utsname){.sysname = "Shoal", .release = SHOAL_RELEASE_TEXT, .version = "Shoal", .machine = "x86_64"};
     return gethostname(name->nodename, sizeof name->nodename);
 }
 
