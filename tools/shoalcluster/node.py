@@ -79,7 +79,7 @@ class Node:
             await asyncio.wait({self.qmp_ended}, timeout=QMP_LAST_WORDS_S)
         self.process = self.qmp = None
         self.ready.clear()
-        self.end_request("lost")
+        self.end_request("it is powered off")
         await self.on_change(self, "ended")
         if self.why == "cut":
             self.note("power cut")
@@ -234,7 +234,7 @@ class Node:
         finally:
             if self.agent_writer is writer:
                 self.agent_writer = None
-                self.end_request("lost")
+                self.end_request("its serial line closed")
             writer.close()
 
     def agent_event(self, event):
