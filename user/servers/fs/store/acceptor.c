@@ -19,6 +19,21 @@ static uint64_t row_checksum(const struct buffer *row, uint64_t id)
     return checksum(slice_from(buffer_slice(row), sizeof(uint64_t)), id);
 }
 
+/* Most reads only validate a directory that the reader has cached. The states of such registers stay in memory, because
+ * their rows are scattered over an index that is far larger than its page cache. */
+static struct register_state *state_of(const struct store *s, uint64_t id)
+{
+    return &s->states[checksum(SLICE_OF(id), 0) % s->state_count];
+}
+
+static void change_row(struct store *s, enum statement statement, uint64_t id, struct slice row)
+{
+    struct register_state *state = state_of(s, id);
+    if (state->id == id)
+        state->id = 0;
+    index_change(s, statement, id, row, 0);
+}
+
 static struct stored load(struct store *s, uint64_t id)
 {
     struct register_row head = {.acceptor.promised = s->totals.floor};
@@ -35,7 +50,7 @@ static err_t save(struct store *s, const struct stored *r, struct slice value, b
     struct register_row head = {.acceptor = r->acceptor};
     struct buffer *row = buffer_join(SLICE_OF(head), value);
     ((struct register_row *)row->data)->checksum = row_checksum(row, r->id);
-    index_change(s, SQL_REGISTER_PUT, r->id, buffer_slice(row), 0);
+    change_row(s, SQL_REGISTER_PUT, r->id, buffer_slice(row));
     buffer_drop(row);
     s->totals.registers += !r->row;
     return E_OK;
@@ -48,7 +63,7 @@ static void purge(struct store *s, const struct stored *r, struct paxos_ballot b
         return;
     if (paxos_compare(r->acceptor.promised, s->totals.floor) > 0)
         s->totals.floor = r->acceptor.promised;
-    index_change(s, SQL_REGISTER_DELETE, r->id, NO_BYTES, 0);
+    change_row(s, SQL_REGISTER_DELETE, r->id, NO_BYTES);
     s->totals.registers--;
 }
 
@@ -63,10 +78,19 @@ err_t acceptor_serve(struct store *s, const struct envelope *request, struct buf
     }
     if (!slice_get(body, &ballot, sizeof ballot))
         return E_BAD_MESSAGE;
+    struct register_state *state = state_of(s, request->header.object);
+    if (op == RPC_READ && state->id && state->id == request->header.object &&
+        !paxos_compare(ballot, state->acceptor.accepted)) {
+        *reply = buffer_join(SLICE_OF(state->acceptor), NO_BYTES);
+        return E_OK;
+    }
     struct stored r = load(s, request->header.object);
     err_t err = E_OK;
     if (op == RPC_READ) {
-        returned = paxos_compare(ballot, r.acceptor.accepted) ? r.value : NO_BYTES;
+        if (paxos_compare(ballot, r.acceptor.accepted))
+            returned = r.value;
+        else if (r.row)
+            *state = (struct register_state){r.id, r.acceptor};
     } else if (op == RPC_PREPARE) {
         err = paxos_prepare(&r.acceptor, ballot) ? save(s, &r, r.value, true) : E_CONFLICT;
         returned = err ? NO_BYTES : r.value;

@@ -2,6 +2,8 @@
 #include "store/store.h"
 
 #define LOG_FRAMES_MAX 256u
+#define STATES_SHARE   64u /* of the server's memory */
+#define STATES_MAX     (1u << 18)
 
 static const char schema[] = "BEGIN;"
                              "CREATE TABLE meta (id INTEGER PRIMARY KEY, row BLOB);"
@@ -36,6 +38,8 @@ static void execute(struct store *s, const char *sql)
 void index_open(struct store *s, bool create)
 {
     int checksum_bytes = sizeof(uint64_t);
+    s->state_count = 1 + min64(host_memory_bytes() / STATES_SHARE / sizeof *s->states, STATES_MAX);
+    s->states = allocate(s->state_count * sizeof *s->states);
     partition_attach(s, create);
     if (check(s, sqlite3_open_v2("index", &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, s->partition.name)))
         return;
@@ -66,6 +70,8 @@ void index_close(struct store *s)
     }
     sqlite3_close(s->db);
     s->db = NULL;
+    release(s->states);
+    s->states = NULL;
     partition_detach(s);
 }
 

@@ -38,6 +38,12 @@ struct partition {
     bool window_dirty;
 };
 
+/* A register's row without its value. */
+struct register_state {
+    uint64_t id; /* 0: free */
+    struct paxos_acceptor acceptor;
+};
+
 struct store {
     struct fs *fs;
     uint64_t id, bytes;
@@ -48,6 +54,8 @@ struct store {
     sqlite3 *db; /* NULL unless mounted */
     sqlite3_stmt *statements[STATEMENT_COUNT];
     struct store_totals totals, committed_totals;
+    struct register_state *states; /* see acceptor.c; NULL unless mounted */
+    size_t state_count;
     bool in_transaction, wrote_chunks, freed_blocks;
 };
 
