@@ -109,6 +109,7 @@ struct remote_peer {
     bool broken; /* something that must not be lost was: the session has to end */
     uint64_t boot[2];
     struct list queue;
+    struct timer release_delay;    /* armed while the queue holds only releases, which wait */
     struct remote_queued *fetched; /* handed to the link, not yet taken over by it */
     struct remote_spare spares[REMOTE_SPARES];
     size_t queued_bytes, vital_bytes;

@@ -33,13 +33,15 @@ static void wake_for_releases(struct timer *timer)
 /* A release is usually followed by a call or an answer, and waits briefly to share its frame. */
 static struct remote_queued *append(struct remote_peer *p, struct remote_queued *q, enum remote_kind kind)
 {
-    static struct timer releases;
+    if (kind != REMOTE_RELEASE) {
+        if (p->release_delay.armed)
+            timer_disarm(&p->release_delay);
+        remote_wake_thread();
+    } else if (list_empty(&p->queue)) {
+        timer_arm(&p->release_delay, time_now_ns() + RELEASE_DELAY_NS, wake_for_releases);
+    }
     list_append(&p->queue, &q->node);
     p->queued_bytes += q->room;
-    if (kind != REMOTE_RELEASE)
-        remote_wake_thread();
-    else if (!releases.armed)
-        timer_arm(&releases, time_now_ns() + RELEASE_DELAY_NS, wake_for_releases);
     return q;
 }
 
@@ -143,7 +145,7 @@ const uint8_t *remote_next_outgoing(uint32_t node, size_t *bytes_out)
         return (const uint8_t *)"";
     remote_calls_admit(p);
     if (!p->fetched) {
-        struct list *first = list_pop(&p->queue);
+        struct list *first = p->release_delay.armed ? NULL : list_pop(&p->queue);
         if (!first)
             return NULL;
         p->fetched = container_of(first, struct remote_queued, node);
