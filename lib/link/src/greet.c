@@ -54,7 +54,9 @@ void greet_owe(struct peer *p, struct link_address to)
 
 static void end_round(struct link *l, uint64_t now_ns)
 {
-    l->hello_due_ns = now_ns + l->config.hello_ns * (l->seeking ? 1 : 10);
+    const uint32_t settled =
+        l->stretch_ns ? 14 : 10; /* every node receives each hello, so a large cluster sends fewer */
+    l->hello_due_ns = now_ns + l->config.hello_ns * (l->seeking ? 1 : settled);
     for (uint32_t i = 0; i < l->peer_end; i++) { /* broadcasts do not reach everywhere */
         if (l->peers[i] && !l->peers[i]->session.own)
             greet_owe(l->peers[i], l->peers[i]->address);
