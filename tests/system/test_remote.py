@@ -65,6 +65,8 @@ def test_a_megabyte_of_input_goes_through_a_far_program(joined):
     assert len(expected) > 1 << 20
     assert text(joined, 1, "seq 170000 | on 3 wc -c").split() == [str(len(expected))]
     assert text(joined, 1, "seq 170000 | on 3 hash").split()[0] == text(joined, 1, "seq 170000 | hash").split()[0]
+    rest = "seq 100000 > /tmp/s; cat /tmp/s | {{ {} head -c 409600 | wc -c; wc -c; }}"
+    assert text(joined, 1, rest.format("on 2")) == text(joined, 1, rest.format(""))
 
 
 def test_control_c_ends_a_far_program(joined):

@@ -103,7 +103,8 @@ int fstat(int fd, struct stat *status)
     if (err)
         return libc_result(err);
     fill_status(status, &a);
-    if (remote && a.kind != FILE_TERMINAL) /* each call is a round trip, so stdio should make few */
+    /* Each call is a round trip, so stdio should make few. But what it buffers of a pipe is lost to the next reader. */
+    if (remote && a.kind != FILE_TERMINAL && !(a.kind == FILE_PIPE && fd == STDIN_FILENO))
         status->st_blksize = IPC_LENT_MAX;
     return 0;
 }
