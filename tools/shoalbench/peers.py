@@ -112,7 +112,7 @@ def table(ours: Results, theirs: Results) -> str:
         target = f"{measure.target:g}: {'met' if ratio >= measure.target else 'missed'}" if measure.command else ""
         digits = 1 if measure.key == "mb_s" else 0
         text += f"| {measure.name} | {UNITS[measure.key]} | {shoal:,.{digits}f} | {linux:,.{digits}f} "
-        text += f"| {ratio:.1f} | {target} |\n"
+        text += f"| {ratio:.{2 if ratio < 2 else 1}f} | {target} |\n"
     return text
 
 
