@@ -43,9 +43,10 @@ err_t os_thread_join(struct os_thread *thread, uint64_t deadline);
 /* Nobody will join it: its memory is given back some time after its end. */
 void os_thread_detach(struct os_thread *thread);
 
-/* Ends the calling thread; the process goes on even when it was the first. */
 /* For the C library. True if the process has never started a thread; `before_another` is then called before it does. */
 bool os_thread_is_alone(void (*before_another)(void));
+
+/* Ends the calling thread; the process goes on even when it was the first. */
 _Noreturn void os_thread_exit(void);
 
 /* For fork: the calling thread is now the only one of a new process. */
