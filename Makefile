@@ -1,7 +1,13 @@
-# Shoal. The rules live in tools/mk, one file a part; `make help` lists what there is.
+# Shoal. `make help` lists the targets. General rules are in tools/mk, and each component's are in its own rules.mk.
 .DEFAULT_GOAL := help
-FIRST := $(addprefix tools/mk/,config.mk idl.mk user.mk program.mk)   # what the others are made of
-include $(FIRST) $(filter-out $(FIRST),$(sort $(wildcard tools/mk/*.mk)))
+include $(addprefix tools/mk/,config.mk third_party.mk archive.mk program.mk bearssl.mk)
+
+# A component may use the variables of those before it.
+COMPONENTS := abi lib/* boot kernel user/libos user/libc user/lib/* drivers net user/servers/* user/ports/* user/* tests/* tools/*
+first_of_each = $(if $(1),$(firstword $(1)) $(call first_of_each,$(filter-out $(firstword $(1)),$(1))))
+include $(call first_of_each,$(foreach folder,$(COMPONENTS),$(sort $(wildcard $(folder)/rules.mk))))
+
+include $(addprefix tools/mk/,image.mk setup.mk run.mk test.mk dist.mk)
 
 .PHONY: help
 help:

@@ -2,12 +2,15 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DELETE_ON_ERROR:
+.SECONDEXPANSION:
 MAKEFLAGS += --no-builtin-rules --no-builtin-variables
 
 BUILD := build
 THIRD := $(BUILD)/third_party
 GEN   := $(BUILD)/gen
 USER  := $(BUILD)/user
+IMAGE := $(BUILD)/shoal.img
+TESTING := $(BUILD)/testing
 PYTHON := /usr/bin/python3
 
 CLANG := clang
@@ -40,12 +43,10 @@ HOST_CFLAGS = -std=gnu11 -O1 -g -fsanitize=address,undefined -fno-sanitize-recov
 
 NODE_SOURCES := $(wildcard lib/node/*.c lib/node/*/*.c)
 
-PARTS_BUILD :=   # targets that `make build` makes; each part adds its own
-
 # Flags are an input as well: an object that was made with others would link all the same. What the files say counts, not when
 # they were written: a change of branches and back changes nothing.
 FLAGS := $(BUILD)/flags
-FLAGS_FROM := $(addprefix tools/mk/,config.mk bearssl.mk kernel.mk user.mk program.mk services_drivers.mk)
+FLAGS_FROM := $(addprefix tools/mk/,config.mk archive.mk program.mk bearssl.mk)
 FLAGS_WRITE := mkdir -p $(BUILD) && cat $(FLAGS_FROM) >$(FLAGS).$$$$.new && mv $(FLAGS).$$$$.new $(FLAGS)
 $(shell cat $(FLAGS_FROM) | cmp -s - $(FLAGS) || { $(FLAGS_WRITE); })
 $(FLAGS): ; @$(FLAGS_WRITE)

@@ -5,9 +5,6 @@
 # with a rule that makes the file. Programs need the execute permission (install -m 755).
 # ADD='FILE...' puts programs that were built elsewhere (`make sdk`) into the bundle, as bin/NAME: make run ADD=../hello
 # Symbol tables for backtraces go to build/root/sym/PATH.
-.SECONDEXPANSION:
-
-IMAGE := $(BUILD)/shoal.img
 KERNEL_ELF := $(BUILD)/kernel.elf
 ROOT_FILES ?=
 ADD ?=
@@ -29,7 +26,6 @@ $(IMAGE): tools/build/mkimage.py $(KERNEL_PLAIN) $$(PRODUCT_FILES) $(BUILD)/root
 	  $(foreach file,$(ADD),--file bin/$(notdir $(file))=$(file))
 
 # build/testing has the same boot files as build/, with the test programs in its bundle.
-TESTING := $(BUILD)/testing
 $(TESTING)/shoal.img: tools/build/mkimage.py $(KERNEL_PLAIN) $$(ROOT_FILES) $(BUILD)/root.list
 	@mkdir -p $(@D)
 	@ln -sf ../kernel.elf ../BOOTX64.EFI ../shoal.conf $(@D)

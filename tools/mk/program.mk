@@ -6,14 +6,6 @@
 PROGRAM_LD := user/libos/program.ld
 PROGRAM_LDFLAGS := $(WHOLE_LDFLAGS) -static -nostdlib --gc-sections -z max-page-size=4096 -z noexecstack --build-id=none -T $(PROGRAM_LD)
 
-PLAIN_OBJS := $(patsubst %.c,$(USER)/obj/%.o,$(wildcard user/lib/plain/*.c))
-$(PLAIN_OBJS): USER_INCLUDE := -Iuser/lib/plain/include -fno-builtin $(WHOLE)
-$(USER)/libplain.a: $(PLAIN_OBJS)
-	@rm -f $@
-	@llvm-ar rcs $@ $^
--include $(PLAIN_OBJS:.o=.d)
-$(PLAIN_OBJS): $(FLAGS)
-
 # The same source can be in several programs with different flags: objects lie below the program's own folder.
 define PROGRAM_OBJECT
 $(USER)/programs/$(1).dir/$(2:.c=.o): $(2) $$(FLAGS) | $$(IDL_STAMP)
@@ -46,3 +38,28 @@ define C_PROGRAM
 $(call PROGRAM,$(1),$(2),$(3) $(USER_INCLUDE_C),$(4) $(USER)/libshoal.a $(NEWLIB_LIBS) $(LIBGCC))
 $(2:%.c=$(USER)/programs/$(1).dir/%.o): | $(NEWLIB_STAMP)
 endef
+
+# Programs in user/bin and tests/guest are found by being there: NAME.c or NAME/*.c becomes bin/NAME.
+# A folder of several files may have a rules.mk that sets, for its NAME:
+#   PROGRAM_SRCS_NAME    more sources
+#   PROGRAM_FLAGS_NAME   more flags: -I of what it may see beyond abi, lib/base, libos and libc
+#   PROGRAM_LIBS_NAME    more archives (with a rule of their own)
+#   PROGRAM_NEEDS_NAME   files that must exist before anything of it is compiled
+folders_with_c = $(sort $(patsubst $(1)/%/,%,$(dir $(wildcard $(1)/*/*.c))))
+
+# $(1) name, $(2) sources, $(3) flags, $(4) archives.
+define FOUND_PROGRAM
+$(call C_PROGRAM,bin/$(1),$(2) $(PROGRAM_SRCS_$(1)),$(3) $(PROGRAM_FLAGS_$(1)),$(4) $(PROGRAM_LIBS_$(1)))
+$(patsubst %.c,$(USER)/programs/bin/$(1).dir/%.o,$(2) $(PROGRAM_SRCS_$(1))): | $(PROGRAM_NEEDS_$(1))
+endef
+
+# $(1) name in the bundle, $(2) file
+define BUNDLE_FILE
+$(BUILD)/root/$(1): $(2)
+	@mkdir -p $$(@D)
+	@cp $$< $$@
+ROOT_FILES += $(BUILD)/root/$(1)
+endef
+
+# $(1) folder: each NAME.svc in it is svc/NAME in the bundle.
+manifests = $(foreach file,$(wildcard $(1)/*.svc),$(eval $(call BUNDLE_FILE,svc/$(basename $(notdir $(file))),$(file))))

@@ -1,6 +1,6 @@
 # Tests. A part adds to these lists; tools/check/testrun.py tells what an entry may be, counts, and keeps the logs.
 #
-#     HOST_TESTS is filled by tools/mk/host.mk: tests/host/AREA/test_*.c and tests/host/**/test_*.py
+#     HOST_TESTS is filled by tests/host/rules.mk: tests/host/AREA/test_*.c and tests/host/**/test_*.py
 #     SIM_TESTS    += $(BUILD)/sim/simulate,--seeds,1000  (arguments follow after commas)
 #     GUEST_TESTS  += init:bin/test_ipc run:bin/test_stdio,smp=2   programs of the bundle, booted through the PVH door
 #     SYSTEM_TESTS is every file of tests/system, each by itself: while the machines of one wait, those of another compute

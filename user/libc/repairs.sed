@@ -1,4 +1,4 @@
-# Changes to the newlib sources that tools/mk/libc_parts.mk compiles again.
+# Changes to the newlib sources that user/libc/rules.mk compiles again.
 
 # strerror, strsignal and the default time zone: today's wording.
 s/Not owner/Operation not permitted/

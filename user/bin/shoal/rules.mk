@@ -1,1 +1,16 @@
 PROGRAM_FLAGS_shoal += -Ilib/wire/include
+PROGRAM_SRCS_shoal += $(wildcard user/bin/shoal/jobs/*.c)
+PROGRAM_FLAGS_shoal += $(JOBS_INCLUDE)
+PROGRAM_LIBS_shoal += $(USER)/libjobs.a
+
+# One program under the names of its commands; the bundle holds it once.
+SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname \
+  job placements allow txn watch sem barrier elect key upgrade backup restore
+define SHOAL_COMMAND
+$(BUILD)/root/bin/$(1): $(BUILD)/root/bin/shoal
+	@cp $$< $$@
+$(BUILD)/root/sym/bin/$(1): $(BUILD)/root/sym/bin/shoal
+	@cp $$< $$@
+ROOT_FILES += $(BUILD)/root/bin/$(1) $(BUILD)/root/sym/bin/$(1)
+endef
+$(foreach name,$(SHOAL_COMMANDS),$(eval $(call SHOAL_COMMAND,$(name))))

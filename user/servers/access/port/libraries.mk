@@ -1,4 +1,4 @@
-# Builds $(OUT)/libraries.a for tools/mk/access.mk. The lists cover libssh 0.10 and 0.11 and Mbed TLS 2.28 and 3.6: a name
+# Builds $(OUT)/libraries.a for user/servers/access/rules.mk. The lists cover libssh 0.10 and 0.11 and Mbed TLS 2.28 and 3.6: a name
 # that a version does not have is skipped.
 LIBSSH := agent auth base64 bignum bind bind_config buffer callbacks chachapoly channels client config config_parser connect \
   connector crypto_common curve25519 dh dh_key ecdh ecdh_mbedcrypto error getrandom_mbedcrypto init kdf kex \

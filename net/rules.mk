@@ -1,0 +1,23 @@
+# The network server: lwIP from the distribution's source with the port, and our own two parts.
+LWIP := $(THIRD)/lwip/src
+LWIP_CORE := altcp altcp_alloc altcp_tcp def dns inet_chksum init ip mem memp netif pbuf raw stats sys tcp tcp_in tcp_out \
+  timeouts udp ipv4/dhcp ipv4/etharp ipv4/icmp ipv4/ip4 ipv4/ip4_addr ipv4/ip4_frag \
+  $(addprefix ipv6/,ethip6 icmp6 inet6 ip6 ip6_addr ip6_frag nd6)
+LWIP_SOURCES := $(LWIP_CORE:%=$(LWIP)/src/core/%.c) $(LWIP)/src/netif/ethernet.c
+LWIP_FLAGS := $(WHOLE) -isystem net/port/include -isystem $(LWIP)/src/include
+LWIP_OBJS := $(LWIP_SOURCES:$(LWIP)/%.c=$(USER)/lwip/%.o)
+
+$(LWIP_SOURCES): $(LWIP).stamp ;
+$(LWIP_OBJS): $(USER)/lwip/%.o: $(LWIP)/%.c $(LWIP).stamp net/port/include/lwipopts.h
+	@mkdir -p $(@D)
+	@$(CLANG) $(USER_CFLAGS) $(LWIP_FLAGS) -Iuser/lib/plain/include -MMD -MP -c $< -o $@
+-include $(LWIP_OBJS:.o=.d)
+$(LWIP_OBJS): $(FLAGS) net/rules.mk
+$(USER)/liblwip.a: $(LWIP_OBJS)
+	@rm -f $@
+	@llvm-ar rcs $@ $^
+
+NET_SOURCES := $(wildcard net/server/*.c net/peer/*.c net/port/*.c)
+$(NET_SOURCES:%.c=$(USER)/programs/bin/net.dir/%.o): | $(LWIP).stamp
+$(eval $(call PROGRAM,bin/net,$(NET_SOURCES),$(LWIP_FLAGS) -Iuser/lib/plain/include,$(USER)/liblwip.a $(USER)/libplain.a))
+$(call manifests,net/server)

@@ -1,0 +1,12 @@
+# Programs that test the running kernel from inside: tests/guest/kernel/test_*.c, each the first process of a machine of its own.
+GUEST_SOURCES := $(wildcard tests/guest/kernel/test_*.c)
+GUEST_PROGRAMS := $(GUEST_SOURCES:tests/guest/kernel/%.c=test/%)
+GUEST_CPUS ?= 4
+$(foreach source,$(GUEST_SOURCES),$(eval $(call PLAIN_PROGRAM,$(source:tests/guest/kernel/%.c=test/%),$(source) tests/guest/kernel/guest.c,)))
+# Once on one CPU, once on several that really run side by side, and by turns, where they meet at finer points.
+GUEST_TESTS += $(foreach program,$(GUEST_PROGRAMS),init:$(program) init:$(program),smp=$(GUEST_CPUS),threads=single)
+GUEST_TESTS += $(foreach program,$(GUEST_PROGRAMS),init:$(program),smp=$(GUEST_CPUS))
+# Who is starved by whom shows only where the host's own scheduling cannot help.
+GUEST_TESTS += init:test/test_sched,clock=instructions
+
+$(eval $(call PLAIN_PROGRAM,test/dma_confinement,tests/guest/kernel/dma_confinement.c tests/guest/kernel/guest.c,))

@@ -1,0 +1,31 @@
+# The simulator of /data.
+#   make sim-fs [SEEDS=N] [SEED=FIRST]   tests/sim/fs;  $(FS_SIM) --seed S --trace replays one
+#   make mutants-fs [ONLY=PART]          the simulator must find every mutant of tests/sim/fs/mutants
+FS_SIM := $(BUILD)/sim/fs
+FS_SIM_SOURCES := $(FS_CORE) lib/base/format.c $(wildcard tests/sim/fs/*.c)
+FS_SIM_OBJECTS := $(FS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
+FS_SIM_CFLAGS := $(FS_INCLUDE) -isystem $(abspath $(THIRD))/xxhash/src -D_GNU_SOURCE -fno-strict-aliasing
+HASHRING_SIM := $(BUILD)/sim/hashring
+$(FS_SIM_OBJECTS) $(BUILD)/sim/tests/sim/hashring/balance.o: SIM_CFLAGS += $(FS_SIM_CFLAGS)
+$(FS_SIM_OBJECTS): | $(THIRD)/xxhash/src.stamp
+$(FS_SIM): $(FS_SIM_OBJECTS) $(BUILD)/sim/tools/linear/linear.o
+	@$(CLANG) $^ -lsqlite3 -o $@
+$(HASHRING_SIM): $(BUILD)/sim/tests/sim/hashring/balance.o $(BUILD)/sim/lib/hashring/src/hashring.o
+	@$(CLANG) $^ -lm -o $@
+-include $(FS_SIM_OBJECTS:.o=.d)
+# A partition of each format; `$(FS_SIM) --fixture - | xz` writes one of the current format.
+FS_FIXTURE := $(BUILD)/sim/data-1.img
+$(FS_SIM): | $(FS_FIXTURE)
+$(FS_FIXTURE): tests/sim/fs/fixtures/data-1.img.xz
+	@mkdir -p $(@D)
+	@xz -dc $< >$@
+SIM_TESTS += $(FS_SIM),--seeds,20 $(FS_SIM),--fixture,$(FS_FIXTURE) $(HASHRING_SIM)
+LONG_TESTS += $(FS_SIM),--seed,21,--seeds,200 $(FS_SIM),--files,100000
+
+.PHONY: sim-fs mutants-fs
+sim-fs: $(FS_SIM)
+	@$(FS_SIM) --seeds $(SEEDS) --seed $(SEED)
+mutants-fs: $(FS_SIM)
+	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
+	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \
+	  --patches tests/sim/fs/mutants --seeds 200

@@ -1,0 +1,48 @@
+# The simulator: tests/sim with the same lib/, logstore and lib/node sources as Shoal runs, optimised, assertions on.
+#   make test-sim                  400 seeds, as part of the tests
+#   make sim SEEDS=N [SEED=FIRST]  any number;  $(SIM) --seed S --trace replays one and tells what happened;
+#                                  $(SIM) --shrink S makes a failing one small
+#   make mutants [ONLY=PART] [KEEP=FOLDER]  every planted bug of tests/sim/mutants must be found within 1,000 seeds
+#   JOBS=N                         seeds that run side by side; one per core by default
+SIM := $(BUILD)/sim/simulate
+SIM_SOURCES := $(wildcard tests/sim/*.c $(patsubst %,lib/%/src/*.c,raft tables link seal sched)) $(NODE_SOURCES) \
+  $(addprefix user/servers/logstore/,superblock.c groups.c scan.c snapshot.c adopt.c serve.c) \
+  $(addprefix lib/base/,logformat.c ring.c format.c) tools/linear/linear.c
+SIM_OBJECTS := $(SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
+SIM_CFLAGS = -std=gnu11 -O2 -g -fno-omit-frame-pointer $(WARN) -Iabi/include $(patsubst %,-I%,$(wildcard lib/*/include)) \
+  -Iuser/servers/logstore -Itools/linear -Ilib/node -isystem $(abspath $(THIRD))/bearssl/src/inc
+# The calls that the simulator intercepts: tests/sim/wrap.h.
+SIM_LDFLAGS = -fuse-ld=lld $(shell sed -n 's/^PROBE(\(.*\));/-Wl,--wrap=\1/p' tests/sim/*.c)
+SEEDS ?= 1000
+SEED  ?= 1
+
+$(BUILD)/sim/%.o: %.c tests/sim/rules.mk
+	@mkdir -p $(@D)
+	@$(CLANG) $(SIM_CFLAGS) -MMD -MP -c $< -o $@
+$(SIM_OBJECTS): | $(BUILD)/host/bearssl.a
+$(SIM): $(SIM_OBJECTS) $(BUILD)/host/bearssl.a
+	@$(CLANG) $(SIM_LDFLAGS) $^ -o $@
+-include $(SIM_OBJECTS:.o=.d)
+
+# make explore [STATES=N]         every order of events of three nodes within bounds: tests/sim/explore/explore.c
+EXPLORE := $(BUILD)/sim/explore
+STATES ?= 20000000
+$(EXPLORE): $(BUILD)/sim/tests/sim/explore/explore.o $(patsubst %.c,$(BUILD)/sim/%.o,$(wildcard lib/raft/src/*.c))
+	@$(CLANG) $^ -o $@
+-include $(BUILD)/sim/tests/sim/explore/explore.d
+.PHONY: explore
+explore: $(EXPLORE)
+	@$(EXPLORE) --states $(STATES)
+
+SIM_TESTS += $(SIM),--seeds,400 $(EXPLORE),--states,300000,--depth,16,--crashes,0,--copies,0 \
+  $(EXPLORE),--states,150000,--depth,14
+.PHONY: sim mutants
+sim: $(SIM)
+	@$(SIM) --seeds $(SEEDS) --seed $(SEED) $(JOBS:%=--jobs %)
+ONLY ?=
+mutants: $(SIM)
+	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --flags '$(SIM_CFLAGS) $(SIM_LDFLAGS)' \
+	  --sources '$(SIM_SOURCES)' --objects $(BUILD)/sim --library $(BUILD)/host/bearssl.a --only '$(ONLY)' $(KEEP:%=--keep '%') \
+	  $(JOBS:%=--jobs %)
+
+include $(wildcard tests/sim/*/rules.mk)

@@ -1,0 +1,40 @@
+# Objects and archives of user space.
+NEWLIB := $(BUILD)/newlib
+NEWLIB_STAMP := $(BUILD)/newlib.stamp
+NEWLIB_LIBS := $(NEWLIB)/lib/libposix.a $(NEWLIB)/lib/libc.a $(NEWLIB)/lib/libm.a
+
+# What each component may see.
+USER_INCLUDE_BASE := -Iabi/include -Ilib/base/include
+USER_INCLUDE_OS := $(USER_INCLUDE_BASE) -Iuser/libos/include -I$(GEN)
+USER_INCLUDE_C := -isystem user/libc/newlib -isystem user/libc/include -isystem $(NEWLIB)/include
+USER_COMPILE = $(CLANG) $(USER_CFLAGS) $(WARN) $(USER_INCLUDE) -MMD -MP -c $< -o $@
+
+$(USER)/obj/gen/%.o: $(GEN)/%.c
+	@mkdir -p $(@D)
+	@$(USER_COMPILE)
+$(USER)/obj/%.o: %.c
+	@mkdir -p $(@D)
+	@$(USER_COMPILE)
+$(USER)/obj/%.o: %.S
+	@mkdir -p $(@D)
+	@$(USER_COMPILE)
+
+# $(1) sources -> their objects.
+user_objs = $(patsubst $(USER)/obj/$(GEN)/%,$(USER)/obj/gen/%,$(patsubst %,$(USER)/obj/%.o,$(basename $(1))))
+
+# $(1) archive below $(USER), $(2) sources, $(3) include flags, $(4) what must exist first.
+define USER_ARCHIVE
+$(call user_objs,$(2)): USER_INCLUDE := $(3)
+$(call user_objs,$(2)): $(FLAGS) | $(4)
+$(USER)/$(1): $(call user_objs,$(2))
+	@mkdir -p $$(@D)
+	@rm -f $$@
+	@llvm-ar rcs $$@ $$^
+-include $(patsubst %.o,%.d,$(call user_objs,$(2)))
+endef
+
+# Servers on the data path use no vector registers unless they ask for them: a thread that touches one pays for a trap
+# and for saving the extended state at every switch.
+INTEGER_ONLY := lwip obj/user/libos obj/user/lib/plain obj/gen obj/lib/base obj/drivers/lib \
+  $(patsubst %,programs/bin/%.dir,net virtio_net names)
+$(foreach folder,$(INTEGER_ONLY),$(USER)/$(folder)/%.o): USER_CFLAGS += -mno-implicit-float

@@ -1,0 +1,78 @@
+# make bench: figures as a table and as build/bench.json, then each target that a part adds to BENCH_TARGETS.
+# BENCH_ARGS="--only kernel,idle" runs only those parts of the table.
+BENCH_ARGS ?=
+.PHONY: bench
+bench: setup-bench
+	@$(MAKE) --no-print-directory -s build $(BENCH_RAFT)
+	@status=0; $(PYTHON) tools/bench.py $(BENCH_ARGS) || status=1; \
+	  for target in $(if $(BENCH_ARGS),,$(BENCH_TARGETS)); do $(MAKE) --no-print-directory -s $$target || status=1; done; \
+	  exit $$status
+
+BENCH_TARGETS += bench-drivers
+.PHONY: bench-drivers
+bench-drivers: build
+	@PYTHONPATH=tools SHOAL_IMAGE_DIR=$(TESTING) $(PYTHON) -m shoalbench.drivers
+
+.PHONY: bench-access
+BENCH_TARGETS += bench-access
+bench-access: setup-bench $(BUILD)/shoal.img
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.access
+
+BENCH_TARGETS += bench-jobs
+.PHONY: bench-jobs
+bench-jobs: build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.jobs $(JOBS_ARGS)
+
+# BENCH_FS_ARGS="--only peer --divide 10" makes a short trial run.
+BENCH_TARGETS += bench-fs
+.PHONY: bench-fs
+bench-fs: build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.files $(BENCH_FS_ARGS)
+
+# What the core costs, without any I/O: optimised as a whole, as it is in the kernel.
+BENCH_RAFT := $(BUILD)/bench/raft
+.PHONY: bench-raft
+bench-raft: $(BENCH_RAFT)
+	@$(BENCH_RAFT)
+$(BENCH_RAFT): tests/bench/host/bench_raft.c $(wildcard lib/raft/src/*.[ch] lib/raft/include/raft/*.h)
+	@mkdir -p $(@D)
+	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -fuse-ld=lld -s $(filter %.c,$^) -o $@
+
+.PHONY: bench-process
+BENCH_TARGETS += bench-process
+bench-process: build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.process
+
+# The put rate with 100 MB stored, and the number of keys and locks that 2 GiB nodes hold.
+CAPACITY_ARGS ?=
+.PHONY: bench-capacity
+bench-capacity: build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.capacity $(CAPACITY_ARGS)
+BENCH_TARGETS += bench-capacity
+
+# make bench-speed: the targets for IPC and for moving data (SPEED_ARGS="ipc streams" runs only those parts).
+# make bench-peers: the comparison with Linux; rewrites its table in docs/reference/performance.md (PEER_ARGS=--help).
+BENCH_TARGETS += bench-speed
+.PHONY: bench-speed bench-peers
+bench-speed: setup
+	@$(MAKE) --no-print-directory -s build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.speed $(SPEED_ARGS)
+bench-peers: setup-bench
+	@$(MAKE) --no-print-directory -s build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.peers $(PEER_ARGS)
+
+# make bench-programs: SQLite and Lua beside the same sources on Linux with glibc.
+LINUX_PROGRAMS := $(BUILD)/bench-programs/linux/bin
+
+$(LINUX_PROGRAMS)/speedtest1: $(BUILD)/sqlite/sqlite3.c
+	@mkdir -p $(@D)
+	@$(CLANG) -O2 -w -static $$(grep -o -- '-D[A-Z_=0-9]*' user/ports/sqlite3/archive.sh) -I$(<D) $< \
+	  $(THIRD)/sqlite3/src/test/speedtest1.c -lm -o $@
+$(LINUX_PROGRAMS)/lua: $(LUA_SRCS) $(LUA_HEADER)
+	@mkdir -p $(@D)
+	@$(CLANG) -O2 -static $(LUA_FLAGS) $(LUA_SRCS) -lm -o $@
+
+.PHONY: bench-programs
+bench-programs: $(IMAGE) $(BUILD)/ports/sqlite3.stamp $(LINUX_PROGRAMS)/speedtest1 $(LINUX_PROGRAMS)/lua
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.programs
+BENCH_TARGETS += bench-programs

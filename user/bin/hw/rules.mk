@@ -1,0 +1,4 @@
+# `disk` and `hw` are one program.
+$(BUILD)/root/bin/disk $(BUILD)/root/sym/bin/disk: %/disk: %/hw
+	@cp $< $@
+ROOT_FILES += $(addprefix $(BUILD)/root/,bin/disk sym/bin/disk)

@@ -1,0 +1,35 @@
+# bin/access: the SSH and HTTPS servers and the command that manages their credentials. They are one executable so that the
+# image holds the cryptography once. The libraries are configured by the headers in user/servers/access/port.
+ACCESS := user/servers/access
+ACCESS_OUT := $(USER)/access
+ACCESS_STAMPS := $(patsubst %,$(THIRD)/%/src.stamp,libssh mbedtls cjson http-parser bearssl)
+ACCESS_INCLUDE := -I$(ACCESS)/port -DMBEDTLS_CONFIG_FILE='<mbedtls_options.h>' -DWITH_SERVER=1 -isystem $(ACCESS_OUT) \
+  $(patsubst %,-isystem $(THIRD)/%,libssh/src/include mbedtls/src/include cjson/src http-parser/src bearssl/src/inc)
+
+$(ACCESS_OUT)/libssh/libssh_version.h: $(THIRD)/libssh/src.stamp
+	@mkdir -p $(@D)
+	@IFS='_.-' read -r _ major minor patch _ <$(THIRD)/libssh/version; \
+	  sed "s/@libssh_VERSION_MAJOR@/$$major/; s/@libssh_VERSION_MINOR@/$$minor/; s/@libssh_VERSION_PATCH@/$$patch/" \
+	  $(THIRD)/libssh/src/include/libssh/libssh_version.h.cmake >$@
+
+# A second make builds the libraries: their lists of files are known only after they are fetched.
+$(ACCESS_OUT)/libraries.a: $(ACCESS_STAMPS) $(ACCESS_OUT)/libssh/libssh_version.h $(wildcard $(ACCESS)/port/*.h) \
+    $(ACCESS)/port/libraries.mk $(NEWLIB_STAMP) $(FLAGS)
+	@$(MAKE) --no-print-directory -f $(ACCESS)/port/libraries.mk THIRD=$(THIRD) OUT=$(ACCESS_OUT) INPUTS='$^' \
+	  COMPILE="$(CLANG) $(USER_CFLAGS) $(ACCESS_INCLUDE) $(USER_INCLUDE_C)"
+
+ACCESS_SOURCES := $(wildcard $(ACCESS)/*.c $(ACCESS)/*/*.c)
+$(eval $(call C_PROGRAM,bin/access,$(ACCESS_SOURCES),-D_GNU_SOURCE -I$(ACCESS) $(ACCESS_INCLUDE) \
+  -Iuser/sdk/include -Iuser/lib/cli/include,$(ACCESS_OUT)/libraries.a $(USER)/libcli.a $(USER)/libcluster.a))
+$(ACCESS_SOURCES:%.c=$(USER)/programs/bin/access.dir/%.o): $(ACCESS_OUT)/libraries.a
+
+$(call manifests,$(ACCESS))
+
+# The dashboard and the API description. The plotting library comes from Debian's libjs-dygraphs.
+DYGRAPHS ?= /usr/share/javascript/dygraphs/dygraph.min.js
+$(BUILD)/root/share/web/dygraph.js.gz: $(DYGRAPHS)
+	@mkdir -p $(@D)
+	@gzip -9n <$< >$@
+$(BUILD)/root/share/web/%: $(ACCESS)/web/%
+	@install -D -m 644 $< $@
+ROOT_FILES += $(addprefix $(BUILD)/root/share/web/,dygraph.js.gz $(notdir $(wildcard $(ACCESS)/web/*)))

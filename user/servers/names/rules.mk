@@ -1,0 +1,3 @@
+# The file server for the bundle, /tmp, devices and pipes.
+$(eval $(call PLAIN_PROGRAM,bin/names,$(wildcard user/servers/names/*.c) $(BUNDLE_TREE),$(BUNDLE_INCLUDE)))
+$(call manifests,user/servers/names)
