@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-#include "files.h"
+#include "files/files.h"
 
 #define ENTROPY_BYTES_MAX 256u
 

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "files/files.h"
 
 struct constant {
     int name;

@@ -9,7 +9,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 /* Most processes do neither, and then close and exit cost no calls. */
 static bool took_record_locks, wrote_durable_files;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 struct pthread_block {
     struct os_thread *thread;

@@ -10,7 +10,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
-#include "files.h"
+#include "files/files.h"
 
 #define NS_PER_S 1000000000ull
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 enum { BEGIN_AFTER_BYTES = 128 * 1024, READ_BYTES_MIN = 512, READ_BYTES_MAX = IPC_LENT_MAX / 4, BUFFERS = 4 };
 

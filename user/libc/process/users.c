@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "files/files.h"
 
 static char *no_members[] = {NULL};
 static struct passwd root_user = {

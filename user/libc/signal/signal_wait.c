@@ -2,7 +2,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 int sigsuspend(const sigset_t *mask)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/lock.h>
 
-#include "process.h"
+#include "process/process.h"
 
 struct __lock {
     struct os_mutex mutex;

@@ -11,8 +11,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "process.h"
-#include "socket_private.h"
+#include "net/socket_private.h"
+#include "process/process.h"
 
 static struct os_mutex transfer_lock;
 static struct os_memory transfer;

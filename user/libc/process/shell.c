@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "files/files.h"
 #include "spawn_private.h"
 
 #define SHELL "/bin/sh"

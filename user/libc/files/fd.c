@@ -10,7 +10,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 static struct descriptor table[FDS_MAX];
 static int end;        /* no descriptor from here on was ever open */

@@ -9,7 +9,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 #define NAME_BYTES (NAME_MAX + sizeof "/tmp/")
 

@@ -5,7 +5,7 @@
 #include <semaphore.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 #define MUTEX_SHARED 0x100   /* in the type of a mutex and its attributes */
 #define COND_SHARED  0x100ul /* in the clock of the attributes */

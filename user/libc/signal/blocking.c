@@ -1,6 +1,6 @@
 /* When signal handlers run: never inside the library's locks, and after a blocking call has released what it held. */
 
-#include "process.h"
+#include "process/process.h"
 
 __thread uint32_t handlers_run;
 void (*cancellation_test)(void);

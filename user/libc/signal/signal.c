@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 #define USER_SIGNALS (SIGNAL_BIT(NSIG) - 2)
 

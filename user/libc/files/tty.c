@@ -12,8 +12,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "process.h"
-#include "socket_private.h"
+#include "net/socket_private.h"
+#include "process/process.h"
 
 _Static_assert(sizeof(struct termios) == sizeof(struct terminal_settings) && ICANON == TTY_ICANON && VSUSP == TTY_VSUSP,
                "the terminal service takes a struct termios");

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 static uint64_t process_ns(void)
 {

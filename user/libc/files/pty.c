@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 #define SLAVE_PREFIX "/dev/pts/"
 

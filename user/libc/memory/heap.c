@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "process/process.h"
 
 /* Below what the kernel chooses from when it places mappings, so that growth never meets one. */
 #define HEAP_VA        0x0000080000000000ull

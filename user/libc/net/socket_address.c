@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/un.h>
 
-#include "files.h"
+#include "files/files.h"
 #include "socket_private.h"
 
 #define HEADER_BYTES offsetof(struct sockaddr_un, sun_path)

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "process.h"
+#include "process/process.h"
 
 #define FILE_BYTES_MAX (4ull << 30)
 #define LOCK_MS        10000u /* after that the holder is taken to have been killed */

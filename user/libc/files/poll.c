@@ -14,7 +14,7 @@
 #include <sys/select.h>
 #include <sys/time.h>
 
-#include "process.h"
+#include "process/process.h"
 
 #define READ_EVENTS  (POLLIN | POLLRDNORM)
 #define WRITE_EVENTS (POLLOUT | POLLWRNORM)
