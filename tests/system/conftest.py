@@ -9,14 +9,13 @@ import tempfile
 import pytest
 
 TOP = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path[:0] = [str(TOP / "tools"), str(TOP / "tools" / "build"), str(TOP / "tests" / "system")]
+sys.path[:0] = [str(TOP / "tools"), str(TOP / "tools" / "build"), str(TOP / "tests" / "system" / "support")]
 
 from shoalcluster import paths  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
+from limits import HANG_S  # noqa: E402
 
 os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")  # the image with the test programs
-
-HANG_S = 300.0  # limits only detect hangs
 
 
 @pytest.fixture

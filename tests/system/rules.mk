@@ -1,10 +1,10 @@
 # Programs that only the system tests use.
 test-system: $(BUILD)/host/linear
 
-# For tests/system/test_hostile.py: the same server with a hostile part in net/peer's place. It is in no bundle but the
+# For tests/system/cluster/test_hostile.py: the same server with a hostile part in net/peer's place. It is in no bundle but the
 # test's.
 HOSTILE := $(USER)/programs/test/hostile_net
-HOSTILE_SOURCES := $(wildcard net/server/*.c net/port/*.c tests/system/hostile/*.c)
+HOSTILE_SOURCES := $(wildcard net/server/*.c net/port/*.c tests/system/cluster/hostile/*.c)
 $(HOSTILE_SOURCES:%.c=$(HOSTILE).dir/%.o): | $(LWIP).stamp
 $(foreach source,$(HOSTILE_SOURCES),\
   $(eval $(call PROGRAM_OBJECT,test/hostile_net,$(source),$(LWIP_FLAGS) -Iuser/lib/plain/include)))
@@ -14,6 +14,6 @@ $(BUILD)/hostile_net: $(HOSTILE)
 	@llvm-objcopy --strip-all $< $@
 build: $(BUILD)/hostile_net
 
-# For tests/system/test_firmware.py: starts the loader as some firmware does.
-$(BUILD)/boot/odd_firmware.efi: $(BOOT_OUT)/tests/system/firmware/odd_firmware.o $(BOOT_OUT)/boot/switch_paging.o
+# For tests/system/boot/test_firmware.py: starts the loader as some firmware does.
+$(BUILD)/boot/odd_firmware.efi: $(BOOT_OUT)/tests/system/boot/firmware/odd_firmware.o $(BOOT_OUT)/boot/switch_paging.o
 build: $(BUILD)/boot/odd_firmware.efi

@@ -8,9 +8,10 @@ HOST_TESTS   ?=
 SIM_TESTS    ?=
 GUEST_TESTS  ?=
 # The longest first, or the last of them would run alone in the end.
-SYSTEM_FIRST := $(patsubst %,tests/system/test_%.py,faults fences joined doors members hostile calls howto drivers)
-SYSTEM_FILES := $(wildcard tests/system/test_*.py)
-SYSTEM_TESTS ?= $(patsubst %,pytest:%,$(wildcard $(SYSTEM_FIRST)) $(filter-out $(SYSTEM_FIRST),$(SYSTEM_FILES)))
+SYSTEM_FIRST := $(foreach name,faults data jobs fences joined doors members hostile calls drivers,\
+  $(wildcard tests/system/*/test_$(name).py))
+SYSTEM_FILES := $(wildcard tests/system/*/test_*.py)
+SYSTEM_TESTS ?= $(patsubst %,pytest:%,$(SYSTEM_FIRST) $(filter-out $(SYSTEM_FIRST),$(SYSTEM_FILES)))
 
 TEST_PARTS := host sim guest system
 # The files among a list's entries: what has to be made before they can run.
@@ -38,7 +39,7 @@ test-system: setup-test build $(BUILD)/sdk.stamp
 
 # A sample of every layer, for use between edits.
 QUICK_TESTS = $(foreach area,base cli raft seal servers tables,$(HOST_PROGRAMS_$(area))) $(SIM),--seeds,20 \
-  $(GUEST_PROGRAMS:%=init:%) run:test_libc $(patsubst %,pytest:tests/system/test_%.py,shell tables)
+  $(GUEST_PROGRAMS:%=init:%) run:test_libc $(patsubst %,pytest:tests/system/%.py,programs/test_shell cluster/test_tables)
 # Python tests marked `long`, and the entries that parts add to LONG_TESTS.
 LONG_FILES = $(shell grep -rl --include='test_*.py' 'mark\.long' tests)
 

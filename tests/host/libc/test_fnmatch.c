@@ -5,7 +5,7 @@
 
 int shoal_fnmatch(const char *pattern, const char *text, int flags);
 #define fnmatch shoal_fnmatch
-#include <libc/fnmatch.c>
+#include <libc/text/fnmatch.c>
 #undef fnmatch
 
 #define PICK(list) (list)[(size_t)rand() % (sizeof(list) / sizeof *(list))]

@@ -1,0 +1,128 @@
+"""The dashboard in headless Chromium, and a web service that is run and watched from the host."""
+import os
+import shutil
+
+import pytest
+from selenium import webdriver
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.by import By
+
+from access_clients import HANG_S, TOP, Api, booted, ok, run, runner
+
+MARKUP = "<img src=x><b>bold"
+CHROMIUM_FLAGS = ["headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-sync",
+                  "disable-component-update", "disable-dev-shm-usage", "no-proxy-server", "ignore-certificate-errors",
+                  "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "window-size=1280,1300"]
+
+
+class Page:
+    def __init__(self, cluster):
+        options = webdriver.ChromeOptions()
+        options.binary_location = shutil.which("chromium")
+        for flag in CHROMIUM_FLAGS + (["no-sandbox"] if os.geteuid() == 0 else []):
+            options.add_argument(f"--{flag}")
+        self.cluster = cluster
+        self.browser = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
+
+    def open(self, node):
+        self.browser.get(ok(runner(self.cluster, "url", "--login", node)).strip())
+        self.shows("#where", f"served by node{node}")
+
+    def find(self, selector):
+        return self.browser.find_element(By.CSS_SELECTOR, selector)
+
+    def shows(self, selector, text):
+        try:
+            self.cluster.wait_until(lambda: text in self.find(selector).text, f"{selector} shows {text!r}", HANG_S)
+        finally:
+            print(f"{selector}: {self.find(selector).text!r}")
+
+    def submit(self, form, **fields):
+        for name, value in fields.items():
+            self.find(f"{form} [name={name}]").send_keys(value)
+        self.find(f"{form} button").click()
+
+    def confirm(self, selector):
+        self.find(selector).click()
+        self.browser.switch_to.alert.accept()
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_dashboard", 3) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def page(cluster):
+    opened = Page(cluster)
+    yield opened
+    opened.browser.quit()
+
+
+def test_sign_in(cluster, page):
+    page.browser.get(cluster.url(1))
+    page.submit("#sign-in", token="wrong")
+    page.shows("#banner", "not valid")
+    page.submit("#sign-in", token=cluster.token())
+    page.shows("#nodes", "10.0.0.3")
+    assert page.find("#plot-cpu canvas").size["width"] > 100
+    assert [line for line in page.browser.get_log("browser") if line["level"] == "SEVERE" and line["source"] != "network"] == []
+
+
+def test_job_is_submitted_and_stopped_and_text_stays_text(cluster, page):
+    Api(cluster)("POST", "/v1/locks/" + MARKUP.replace(" ", "%20") + "?ttl_ms=60000")
+    page.open(1)
+    page.shows("#locks", MARKUP)
+    page.submit("#submit", name="markup", command=f"sh -c 'echo \"{MARKUP}\"; sleep 999'")
+    page.shows("#jobs", "markup running")
+    page.find("#jobs [name=show]").click()
+    page.shows("#log", MARKUP)
+    assert page.browser.find_elements(By.CSS_SELECTOR, "img, b") == []
+    page.confirm("#jobs [name=stop]")
+    page.shows("#jobs", "markup stopped")
+
+
+def test_drain_and_resume(page):
+    page.open(1)
+    page.confirm("[name=drain][value='3']")
+    page.shows("#nodes", "Resume")
+    page.find("[name=resume]").click()
+    page.cluster.wait_until(lambda: "Resume" not in page.find("#nodes").text, "node 3 takes work again", HANG_S)
+
+
+def serving_node(cluster, nodes):
+    """Waits until one of the nodes serves the page, and the service's name leads there on all of them."""
+    def serves(node):
+        address = ok(runner(cluster, "forward", node, 8080)).strip()
+        return run("curl", "-m5", "--noproxy", "*", address).stdout == b"Hello from node%d\n" % node
+
+    found = cluster.wait_until(lambda: next(filter(serves, nodes), None), "the service answers", HANG_S)
+    cluster.wait_until(lambda: {cluster.exec(node, "/tmp/resolve web").text for node in nodes} == {f"10.0.0.{found}\n"},
+                       "the name resolves", HANG_S)
+    return found
+
+
+def test_web_service_moves_when_its_node_loses_power(cluster, page, tmp_path, logs):
+    ok(run("make", "-s", "build/sdk.stamp", cwd=TOP))
+    ok(run(TOP / "build/sdk/bin/shoal-cc", "-s", TOP / "tests/system/access/web_service.c", "-o", tmp_path / "web"))
+    for node, name in [(1, "web"), (1, "resolve"), (2, "resolve"), (3, "resolve")]:
+        cluster.copy_in(node, tmp_path / "web", f"/tmp/{name}")
+    ok(runner(cluster, "ssh", 1, "run --job --name web --restart always /tmp/web"))
+    first = serving_node(cluster, {1, 2, 3})
+    assert f"Hello from node{first}" in cluster.exec(1, r"printf 'GET / HTTP/1.0\r\n\r\n' | nc web 8080").text
+    viewer, other = {1, 2, 3} - {first}
+    page.open(viewer)
+    page.shows("#jobs", "web running")
+    page.find("#jobs [name=show]").click()
+    page.shows("#tasks", f"node{first} running")
+
+    cluster.kill(first)
+    page.shows("#raft", "2 of 3")
+    page.shows("#tasks", f"node{serving_node(cluster, {viewer, other})} running")
+    page.shows("#storage", "Replicas")
+    page.shows("#raft", "degraded")
+    page.browser.save_screenshot(str(logs / "dashboard.png"))
+
+    cluster.kill(other)
+    page.shows("#banner", f"node{viewer} has no quorum")

@@ -1,0 +1,151 @@
+"""The key commands, backup and restore, and the rolling upgrade."""
+import json
+import pathlib
+import re
+import subprocess
+import sys
+
+import pytest
+
+from limits import HANG_S
+
+TOP = pathlib.Path(__file__).resolve().parents[3]
+NUMBERS = "".join(f"{i}\n" for i in range(1, 12001))
+
+
+def say(cluster, node, command, status=0):
+    result = cluster.exec(node, command, limit=HANG_S)
+    assert result.status == status, result
+    return result.text
+
+
+def ready(cluster):
+    cluster.wait_shell(1, HANG_S)
+    cluster.wait_quorum((1,), HANG_S)
+    return cluster
+
+
+def fence(cluster):
+    return int(say(cluster, 1, "lock gate -- sh -c 'echo $FENCE'"))
+
+
+def attempts(cluster, job):
+    """Of the job's running tasks."""
+    shown = cluster.exec(1, f"job show {job} --json", limit=HANG_S)
+    return [task["attempt"] for task in json.loads(shown.text)["tasks"] if task["state"] == "running"] if not shown.status else []
+
+
+def image_with(folder, files):
+    """An image that has these files under /etc."""
+    build, arguments = TOP / "build", []
+    for name, data in files.items():
+        (folder / name).write_bytes(data)
+        arguments += ["--file", f"etc/{name}={folder / name}"]
+    subprocess.run([sys.executable, TOP / "tools/build/mkimage.py", "-o", folder / "shoal.img", "--kernel",
+                    build / "kernel/plain.elf", "--root", build / "root", *arguments], check=True)
+    (folder / "kernel.elf").symlink_to(build / "kernel.elf")
+    return str(folder)
+
+
+def test_key_commands(node):
+    cluster = ready(node())
+    say(cluster, 1, "seq 12000 | put a/large - && put --literal a/dash - && put 'b\"' x && put .shoal/test 1")
+    assert say(cluster, 1, "get --raw a/large") == NUMBERS
+    assert "65536" in say(cluster, 1, "seq 20000 | put a/large -", status=1)
+    assert say(cluster, 1, "get --prefix a/d") == "a/dash\t-\n"
+    listed = [(row["key"], row["bytes"]) for row in json.loads(say(cluster, 1, "keys --json"))]
+    assert listed == [("a/dash", 1), ("a/large", len(NUMBERS)), ('b"', 1)]
+    assert say(cluster, 1, "del --prefix a/; del --prefix .") == "2\n0\n"
+    assert "refusing" in say(cluster, 1, "del --prefix ''", status=1)
+    assert [row["key"] for row in json.loads(say(cluster, 1, "keys --json"))] == ['b"']
+    assert "node 9 is not a member" in say(cluster, 1, "upgrade --force 9", status=1)
+    listing = say(cluster, 1, "nodes").splitlines()
+    assert listing[0].split() == "NODE NAME STATE ROLE LOG ADDRESS HEARD BUSY PROCS FREE NOTE".split()  # as in release 0.1
+    assert re.fullmatch(r"versions: \d+\.\d+\+[0-9a-f]{8} on node 1", listing[-1])
+    say(cluster, 1, "allow --under a/ read admin key -- backup /tmp/b", status=1)
+    assert "fewer than 3 voters" in say(cluster, 1, "upgrade", status=1)
+
+
+def test_backup_into_a_new_cluster(node, tmp_path):
+    old = ready(node())
+    say(old, 1, "seq 12000 | put z - && seq 3000 | put a - && put empty '' && put --sequence queue/ one")
+    say(old, 1, "run --job --name done --wait true && run --job --name service --restart always sleep 10000")
+    say(old, 1, "run --job --name queued --after service true")
+    old.wait_until(lambda: attempts(old, "service") == [1], "the service runs", HANG_S)
+    everything = say(old, 1, "get --prefix ''")
+    say(old, 1, "put --ephemeral session yes -- backup /tmp/b && backup --local | restore --check -")
+    backup = old.exec(1, "cat /tmp/b", limit=HANG_S).output
+    later_fence = fence(old)
+    old.down()
+    files = {"good": backup, "short": backup[:-40], "changed": backup.replace(b"11111", b"22222"), "text": b"hello"}
+    new = ready(node(build=image_with(tmp_path, files)))
+    for name, cause in (("short", "truncated"), ("changed", "checksum"), ("text", "not a Shoal backup")):
+        assert cause in say(new, 1, f"restore /etc/{name}", status=1)
+    assert "restored 4 keys" in say(new, 1, "restore /etc/good")
+    assert say(new, 1, "get --prefix ''") == everything
+    assert fence(new) > later_fence
+    assert say(new, 1, "put --sequence queue/ two") == "queue/000000000002\n"
+    new.wait_until(lambda: attempts(new, "service") == [2], "the service runs again", HANG_S)
+    say(new, 1, "job wait done && run --job --name later --wait true")
+    jobs = {row["name"]: (row["id"], row["state"]) for row in json.loads(say(new, 1, "job list --json"))}
+    assert jobs == {"done": (1, "succeeded"), "service": (2, "running"), "queued": (3, "pending"), "later": (4, "succeeded")}
+    assert "not new" in say(new, 1, "restore /etc/good", status=1)
+
+
+def restarts(cluster):
+    return [row["restarts"] for row in cluster.status()["nodes"]]
+
+
+@pytest.mark.long
+def test_upgrade_without_disks_keeps_keys_and_files(start):
+    cluster = start(nodes=3, diskless=[1, 2, 3])
+    for number in (1, 2, 3):
+        cluster.wait_shell(number, HANG_S)
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    say(cluster, 1, "put colour blue && seq 12000 > /data/numbers")
+    cluster.wait_until(lambda: "healthy, 3 replicas in memory" in say(cluster, 1, "fs status"), "/data is replicated", HANG_S)
+    say(cluster, 1, "upgrade")
+    cluster.wait_until(lambda: all(restarts(cluster)), "the last node reboots", HANG_S)
+    assert say(ready(cluster), 1, "get colour && cat /data/numbers") == "blue\n" + NUMBERS
+
+
+@pytest.mark.long
+def test_upgrade_reboots_each_node_and_stops_at_a_failure(joined):
+    say(joined, 1, "put colour blue && seq 12000 > /data/numbers")
+    assert "node 3: runs 0." in say(joined, 1, "upgrade")
+    joined.wait_until(lambda: all(restarts(joined)), "the last node reboots", HANG_S)
+    assert say(ready(joined), 1, "get colour") == "blue\n"
+    assert say(joined, 1, "cat /data/numbers") == NUMBERS
+    assert "drained" not in say(joined, 1, "nodes")
+    joined.wait_until(lambda: "healthy" in say(joined, 1, "fs status"), "/data is repaired", HANG_S)
+    failed = say(joined, 1, "upgrade --wait 1", status=1)
+    assert "stopped at node 2" in failed and "node 3" not in failed
+    assert "run `nodes undrain 2`" in failed and ", drained" in say(joined, 1, "upgrade status")
+
+
+@pytest.mark.long
+def test_upgrade_reboots_nothing_if_a_voter_fails_during_the_drain(joined):
+    say(joined, 1, "run --job --name busy --node 2 sleep 10000")
+    joined.wait_until(lambda: attempts(joined, "busy"), "the task runs", HANG_S)
+    since = joined.type(1, "upgrade\n")
+    joined.expect(1, "waiting for 1 task", since, HANG_S)
+    joined.kill(3)
+    joined.wait_until(lambda: joined.exec(1, "job stop busy", limit=HANG_S).status == 0, "the job stops", HANG_S)
+    joined.expect(1, "node 2: waiting for (3 voters|/data)", since, HANG_S)
+    joined.type(1, "\x03")
+    joined.expect(1, "node 2 stays drained", since, HANG_S)
+    assert not any(restarts(joined))
+
+
+def test_watch_warns_without_a_quorum(start):
+    cluster = start(nodes=3)
+    for number in (1, 2, 3):
+        cluster.wait_shell(number, HANG_S)
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    since = cluster.type(3, "watch --from 1 p/\n")
+    say(cluster, 1, "put p/first 1")
+    cluster.expect(3, "put p/first", since, HANG_S)
+    cluster.cut(3)
+    cluster.expect(3, "no quorum", since, HANG_S)
+    cluster.heal()
+    cluster.expect(3, "quorum restored", since, HANG_S)

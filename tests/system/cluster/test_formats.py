@@ -1,0 +1,50 @@
+"""Log disks that released versions wrote open whole, before and after the new format level is finalized."""
+import json
+import pathlib
+import struct
+import tarfile
+import tempfile
+
+import pytest
+from shoalcluster.client import Cluster
+from limits import HANG_S
+
+FIXTURES = sorted((pathlib.Path(__file__).parents[2] / "upgrade" / "fixtures").glob("*.tar.xz"))
+EXPECTED = {"colour": "blue", "queue/000000000001": "first", "list": "a,b,", "checked": "yes"}
+SNAPSHOT_CURRENT_AT = 136  # in the superblock
+
+
+def say(cluster, node, command, status=0):
+    result = cluster.exec(node, command, limit=HANG_S)
+    assert result.status == status, result
+    return result.text
+
+
+@pytest.fixture(params=FIXTURES, ids=lambda path: path.name)
+def cluster(request, logs):
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        with tarfile.open(request.param) as tar:
+            tar.extractall(folder)
+        disk = pathlib.Path(folder, "node1", "disk.img").read_bytes()
+        assert bool(struct.unpack_from("<I", disk, SNAPSHOT_CURRENT_AT)[0]) == ("snapshot" in request.param.name)
+        started = Cluster.up(folder=folder, attached=True, nodes=1, accel="tcg", logs=str(logs))
+        yield started
+        started.down(keep=True)
+
+
+def check_state(cluster, level):
+    cluster.wait_shell(1, HANG_S)
+    cluster.wait_quorum((1,), HANG_S)
+    rows = json.loads(say(cluster, 1, "get --json --prefix ''"))
+    assert {row["key"]: row["value"] for row in rows if row["key"] != "filler"} == EXPECTED
+    assert json.loads(say(cluster, 1, "upgrade status --json"))["level"] == level
+
+
+def test_a_released_disk_opens(cluster):
+    check_state(cluster, 2)
+    assert "upgrade finalize" in say(cluster, 1, "seq 2000 | put filler -", status=1)
+    say(cluster, 1, "upgrade finalize")
+    say(cluster, 1, "seq 2000 | put filler -")
+    cluster.restart(1)
+    check_state(cluster, 3)
+    assert say(cluster, 1, "put --sequence queue/ second") == "queue/000000000002\n"

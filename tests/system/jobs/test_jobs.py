@@ -1,0 +1,286 @@
+"""Jobs and foreground programs on three default nodes. The tests share one cluster."""
+import collections
+import contextlib
+import json
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+
+import pytest
+
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+from limits import HANG_S
+
+TOP = pathlib.Path(__file__).resolve().parents[3]
+NODES = (1, 2, 3)
+
+
+class Shell:
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+    def __call__(self, command, node=1, status=0):
+        result = self.cluster.exec(node, command, limit=HANG_S)
+        assert result.status == status, (command, result)
+        return result.text
+
+    def json(self, command, node=1):
+        return json.loads(self(f"{command} --json", node))
+
+    def until(self, condition, what):
+        return self.cluster.wait_until(condition, what, HANG_S)
+
+    def write(self, path, text, node=1):
+        self(f"echo {shlex.quote(text)} > {path}", node)
+
+    def running(self, job, count, node=1):
+        """Waits until exactly `count` tasks run, and returns their nodes."""
+        def nodes():
+            tasks = self.json(f"job show {job}", node)["tasks"]
+            return [t["state"] for t in tasks] == ["running"] * count and sorted(t["node"] for t in tasks)
+        return self.until(nodes, f"{count} tasks of {job} run")
+
+    def all_ready(self):
+        self.cluster.wait_quorum(NODES, HANG_S)
+        self.until(lambda: [n["state"] for n in self.json("job nodes")] == ["ready"] * 3, "all nodes take tasks")
+
+
+@contextlib.contextmanager
+def booted(name, **options):
+    logs = pathlib.Path(paths.build_folder(), "test", "system", name)
+    shutil.rmtree(logs, ignore_errors=True)
+    logs.mkdir(parents=True)
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        cluster = Cluster.up(folder=f"{folder}/c", attached=True, logs=str(logs), nodes=3, boot="pvh", accel="tcg", **options)
+        try:
+            for node in NODES:
+                cluster.wait_shell(node, HANG_S)
+            cluster.wait_quorum(NODES, HANG_S)
+            shell = Shell(cluster)
+            assert shell.json("job list") == []
+            shell.all_ready()
+            yield shell
+        finally:
+            cluster.down()
+
+
+@pytest.fixture(scope="module")
+def sh():
+    with booted("test_jobs") as shell:
+        yield shell
+
+
+def test_foreground_output_is_whole_lines(sh):
+    assert collections.Counter(sh("run -n 6 seq 3000").split()) == {str(n): 6 for n in range(1, 3001)}
+    assert sorted(sh("on --label all uname -n").splitlines()) == [f"node{n}: node{n}" for n in NODES]
+    assert sorted(sh("on node2,3 echo -n x").split()) == ["x", "x"]
+    assert sorted(sh("run -n 2 --label --node node3 sh -c 'echo $SHOAL_COUNT $SHOAL_NODE'").splitlines()) == ["0: 2 3", "1: 2 3"]
+    sh("run -n 3 false", status=1)
+    assert sh("on 2 'uname -n | cat'; run --node 3 'uname -n'") == "node2\nnode3\n"
+    assert "10.0.0.2" in sh("on 2 ifconfig") and "10.0.0.1" in sh("on --net caller 2 ifconfig")
+    full = sh("cat /dev/zero > /tmp/full; run -n 2 seq 9999 > /tmp/y; echo $?; rm /tmp/full /tmp/y")
+    assert full.endswith("run: cannot write the output: No space left on device\n1\n")
+
+
+def test_foreground_bursts_spread_and_all_start(sh):
+    assert len(set(re.findall(r"node\d", sh("run uname -n & " * 6 + "wait", node=2)))) == 3
+    assert sh("run -n 50 barrier everyone 50") == ""
+
+
+def test_bad_input_submits_nothing(sh):
+    before = len(sh.json("job list"))
+    sh.write("/tmp/bad.job", "command = true\nmem = lots")
+    for command, status, message in [
+        ("job submit /tmp/bad.job", 2, "/tmp/bad.job: line 2: invalid mem 'lots'"),
+        ("run --job --restart sometimes true", 2, "never, on-failure or always"),
+        ("run --job --file /tmp/missing true", 2, "/tmp/missing: No such file"),
+        ("run --job --after nothing true", 3, "nothing: no such job"),
+        ("run --job nothing", 127, "nothing: no such program"),
+        ("run --job --mem 1G true", 1, "needs 1024M"),
+        ("run --job --require gpu true", 1, "no node meets"),
+        ("run --name a true", 2, "--name needs `run --job`"),
+        ("allow read -- run --job true", 1, "permission denied"),
+        ("job plan -n 5 --mem 60M true", 0, "3 of 5 tasks fit"),
+    ]:
+        assert message in sh(command, status=status)
+    assert len(sh.json("job list")) == before
+
+
+def test_work_that_does_not_fit_queues(sh):
+    sh("run --job --name gate -n 3 --mem 60M barrier gate 4")
+    sh("run --job --name large --mem 60M true; run --job --name array -n 100 --after gate true")
+    assert sh.json("job why large", 2)["reason"] == "not enough free memory (3 nodes)"
+    assert "waiting for job" in sh("job why array", 3)
+    assert "100 succeeded" in sh("barrier gate 4; job wait gate large array", 2)
+
+
+def test_failures_retries_and_timeouts(sh):
+    assert "exit status 3" in sh("run --job --wait --name bad --restart on-failure --retries 1 exit 3", status=1)
+    assert [(t["attempt"], t["status"]) for t in sh.json("job show bad")["tasks"]] == [(2, 3)]
+    assert "did not succeed" in sh("run --job --wait --after bad true", status=1)
+    assert "timed out" in sh("run --job --wait --timeout 100ms sleep 1000", status=1)
+
+
+def test_services_scale_drain_and_yield(sh):
+    sh("run --job --name web --restart always --cpu 0.5 sleep 1000; job scale web 3")
+    assert sh.running("web", 3) == [1, 2, 3]
+    assert "permission denied" in sh("allow read -- job stop web", status=1)
+    sh("run --job --name batch --node 3 barrier batch 2")
+    sh.running("batch", 1)
+    sh("nodes drain --no-wait 3")
+    assert sh("nodes drain 3 2>&1 | { grep -m 1 -c waiting; barrier batch 2; cat; }").startswith("1\n")
+    assert sh.json("job nodes")[2]["state"] == "drained" and sh.json("job show batch")["state"] == "succeeded"
+    sh("nodes drain --wait 3; job wait --node node3")
+    assert 3 not in sh.running("web", 3) and "node3" not in sh("run -n 3 uname -n")
+    sh("job label node2 disk=ssd; run --job --wait --name urgent --priority 5 --cpu 1 --require disk=ssd true")
+    assert sh.json("job show urgent")["tasks"][0]["node"] == 2
+    sh("nodes undrain 3; job scale web 1")
+    sh.running("web", 1)
+    assert sh.json("job stop web", 3)["state"] == "stopped"
+    sh.all_ready()
+
+
+def test_a_memory_limit_covers_descendants(sh):
+    hog = """sh -c "lua -e 'local s = string.rep(1, 12e6)' || exit 9" """
+    assert re.search("exit status 9|out of memory", sh(f"run --job --wait --mem 8M {hog}", status=1))
+    sh(f"run --job --wait --mem 60M {hog}")
+
+
+def test_scripts_and_inputs_travel(sh):
+    sh.write("/tmp/w.lua", "print(os.getenv('SHOAL_RANK'), os.getenv('SHOAL_COUNT'), os.getenv('SHOAL_ATTEMPT'))")
+    sh("run -n 3 --job --wait lua /tmp/w.lua")
+    assert sh("job logs lua", 2) == "0\t3\t1\n1\t3\t1\n2\t3\t1\n"
+    sh.write("/tmp/show", "#!/usr/bin/env lua\nprint(io.open('input'):read())")
+    sh.write("/tmp/input", "hello")
+    sh.write("/tmp/show.job", "count = 2\r\nfile = input\r\ncommand = ./show\r")
+    sh("job submit /tmp/show.job && rm /tmp/show /tmp/input && job wait show")
+    assert sh("job logs --label show", 3) == "0: hello\n1: hello\n"
+    sh("cp /tmp/w.lua /tmp/in; run -n 3 --job --wait --name line --file /tmp/in 'lua /tmp/w.lua 2>&1 | cut -f2; wc -l < /tmp/in'")
+    assert sh("job logs line") == "3\n1\n" * 3
+    assert "/tmp/w.lua exists only on this node" in sh("job plan -n 2 wc /tmp/w.lua")
+    utf16 = "".join(f"\\{byte:03o}" for byte in "count = 2\r\ncommand = true\r\n".encode("utf-16"))
+    assert "2 of 2 tasks fit" in sh(f"printf '{utf16}' | job plan -")
+
+
+def test_the_job_messages_of_release_0_1_cover_all_jobs(sh):
+    old, new = int(sh("job_messages submit 'exit 4'")), json.loads(sh("run --job --json sleep 1000"))["id"]
+    sh(f"job scale {new} 30")
+    assert old > new
+    sh.until(lambda: sh(f"job_messages list {old}", 2) == "0 3 1 4 exit 4\n", "the kernel's job has ended")
+    sh.until(lambda: sh(f"job_messages list {new}", 2) == "".join(f"{n} 2 0 0 sleep 1000\n" for n in range(30)), "all run")
+    assert sh("placements").count(f" {new}.0 ") == 1
+    sh(f"allow read jobs -- job_messages kill {new}", status=1)
+    assert "30 cancelled" in sh(f"job_messages kill {new} && job wait {new}", 3, status=1)
+    assert sh(f"job_messages list {new}") == "".join(f"{n} 3 2 15 sleep 1000\n" for n in range(30))
+    sh(f"job_messages kill {new + 1}", status=1)
+
+
+def test_logs_follow_and_are_bounded(sh):
+    sh("run --job --name talk --node 2 'echo first; barrier talk 2; echo second'")
+    sh.until(lambda: sh("job logs talk") == "first\n", "a running task's output is visible")
+    assert sh("job logs -f talk | { read line; echo $line; barrier talk 2; cat; }") == "first\nsecond\n"
+    sh("""run --job --wait --name loud lua -e 'for i = 1, 1500 do print(("x"):rep(999)) end print("last")'""")
+    assert "bytes were dropped" in sh("job logs loud > /tmp/loud")
+    size, last = sh("wc -c < /tmp/loud; tail -n 1 /tmp/loud; rm /tmp/loud").split()
+    assert 1 << 19 < int(size) <= 1 << 20 and last == "last"
+
+
+def test_an_isolated_node_stops_everything_under_its_lease(sh):
+    """The isolated node is the scheduler. Descendants of a task, a lock holder and a key's owner append to its files."""
+    lost = int(re.search(r"\((\d)\.", sh("elect .shoal/jobs/scheduler"))[1])
+    other = lost % 3 + 1
+    sh("put .shoal/jobs/stray x && put .shoal/jobs/j/1 $(seq -s , 2000)")  # the next scheduler skips them
+    sh.write("/tmp/writer", "sh -c \"while true; do echo x >> /tmp/$1.out; sleep 0.3; done\" & wait", lost)
+    sh("run --job --name moves -n 3 --restart on-failure sh /tmp/writer task; run --job --name once -n 3 sleep 1000", lost)
+    assert sh.running("moves", 3) == sh.running("once", 3) == [1, 2, 3]
+    sh.cluster.type(lost, "lock B -- sh /tmp/writer lock 2> /tmp/l.err & "
+                          "put --ephemeral e x -- sh /tmp/writer key 2> /tmp/k.err &\n")
+    sizes = "wc -c /tmp/task.out /tmp/lock.out /tmp/key.out"
+    sh.until(lambda: sh.cluster.exec(lost, sizes).status == 0, "all three write")
+    try:
+        for node in set(NODES) - {lost}:
+            sh.cluster.cut(lost, node)
+        sh.until(lambda: sh.cluster.exec(other, "lock B -- true").status == 0, "another node gets the lock")
+        frozen = sh(sizes, lost)
+        assert lost not in sh.running("moves", 3, other)
+        assert "2 killed, 0 had ended, 1 lost" in sh("kill --job once", other)
+        assert [t["status"] for t in sh.json("job show once", other)["tasks"] if t["state"] == "lost"] == [None]
+        assert sh("run -n 2 uname -n", lost) == f"node{lost}\n" * 2
+        sh("job stop moves", other)
+    finally:
+        sh.cluster.heal()
+    sh.until(lambda: sh("cat /tmp/l.err /tmp/k.err", lost).count("lease") >= 2, "both commands name the cause")
+    sh.all_ready()
+    assert sh(sizes, lost) == frozen and "sleep" not in sh("ps")
+
+
+def test_a_word_count_survives_the_loss_of_its_submitter(sh, tmp_path):
+    """The README's example."""
+    subprocess.run(["make", "-s", "sdk"], cwd=TOP, check=True, stdout=subprocess.DEVNULL)
+    program, book = tmp_path / "wordcount", tmp_path / "book.txt"
+    compiler = f"{paths.build_folder()}/sdk/bin/shoal-cc"
+    subprocess.run([compiler, "-O2", TOP / "user/sdk/examples/wordcount.c", "-o", program], check=True)
+    patterns = ("docs/**/*.md", "lib/**/*.c", "kernel/**/*.c", "user/**/*.c")
+    book.write_bytes(b"".join(path.read_bytes() for pattern in patterns for path in sorted(TOP.glob(pattern))))
+    assert book.stat().st_size > 2e6
+    for file in (program, book):
+        sh.cluster.copy_in(1, str(file), f"/tmp/{file.name}")
+    sh("run --job --name words -n 200 --cpu 1 --restart on-failure --file /tmp/book.txt /tmp/wordcount /tmp/book.txt")
+    done = sh.cluster.wait_until(lambda: (n := sh.json("job show words", 2)["succeeded"]) >= 10 and n,
+                                 "tasks finish", HANG_S, 0.05)
+    sh.cluster.kill(1)
+    try:
+        assert done < 200
+        assert "200 succeeded" in sh("job wait words", 2)
+        assert int(sh("job logs words | awk '{ sum += $1 } END { print sum }'", 2)) == len(book.read_bytes().split())
+    finally:
+        sh.cluster.restart(1)
+
+
+@pytest.mark.long
+def test_jobs_survive_a_power_cut_of_all_nodes(sh):
+    sh.all_ready()
+    sh("run --job --name kept -n 3 --restart always sleep 1000")
+    sh.running("kept", 3)
+    for action in (sh.cluster.kill, sh.cluster.restart):
+        for node in NODES:
+            action(node)
+    sh.all_ready()
+    sh.running("kept", 3)
+    assert all(task["attempt"] > 1 for task in sh.json("job show kept")["tasks"])
+    sh("job stop kept")
+
+
+@pytest.mark.long
+def test_500_remote_programs_lose_no_output(sh):
+    sh.all_ready()
+    assert sorted(map(int, sh("run -n 500 --require node!=1 sh -c 'echo $SHOAL_RANK'").split())) == list(range(500))
+
+
+@pytest.mark.long
+def test_old_jobs_inputs_and_logs_are_collected(sh):
+    sh.all_ready()
+    sh.write("/tmp/old.sh", "echo old")
+    sh("run --job --wait --name old sh /tmp/old.sh; run --job --name hold barrier hold 2")
+    sh("run --job --name new --after hold sh /tmp/old.sh; echo 'echo other' > /tmp/other.sh; run --job --wait sh /tmp/other.sh")
+    sh("for i in $(seq 1010); do run --job true; done > /dev/null")
+    sh.until(lambda: len(sh.json("job list")) == 1002, "1,000 finished jobs remain")
+    sh("job show old", status=3)
+    needed = sh("sha256sum < /tmp/old.sh").split()[0]
+    sh.until(lambda: sh("find /data/.jobs -type f") == f"/data/.jobs/blobs/{needed}\n", "only the pending job's input remains")
+    assert sh("barrier hold 2; job wait new > /dev/null; job logs new") == "old\n"
+
+
+@pytest.mark.long
+def test_a_diskless_cluster_keeps_a_job_when_a_node_is_lost():
+    with booted("test_jobs_diskless", diskless=list(NODES)) as sh:
+        sh.write("/tmp/rank.sh", "sleep 0.2; echo $SHOAL_RANK")
+        sh("run --job --name ranks -n 40 --cpu 1 --restart on-failure sh /tmp/rank.sh")
+        sh.until(lambda: sh.json("job show ranks", 2)["succeeded"], "a task finishes")
+        sh.cluster.kill(1)
+        assert "40 succeeded" in sh("job wait ranks", 2)
+        assert sh("job logs ranks", 3).split() == [str(rank) for rank in range(40)]

@@ -1,0 +1,79 @@
+"""Signals, job control and process trees across nodes."""
+import os
+import re
+import tempfile
+
+import pytest
+
+from shoalcluster.client import Cluster
+from limits import HANG_S
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        started = Cluster.up(folder=os.path.join(folder, "c"), attached=True, nodes=3, boot="pvh", accel="tcg")
+        try:
+            for node in (1, 2, 3):
+                started.wait_shell(node, HANG_S)
+            started.wait_quorum((1, 2, 3), HANG_S)
+            yield started
+        finally:
+            started.down()
+
+
+def say(cluster, node, command):
+    result = cluster.exec(node, command, HANG_S)
+    assert result.status == 0, result
+    return result.text
+
+
+def await_text(cluster, node, command, pattern):
+    cluster.wait_until(lambda: re.search(pattern, cluster.exec(node, command, HANG_S).text, re.M), pattern, HANG_S)
+    return re.search(pattern, say(cluster, node, command), re.M)
+
+
+def grows(cluster, node, path):
+    before, after = say(cluster, node, f"echo >> {path}; wc -c < {path}; sleep 1; wc -c < {path}").split()
+    return before != after
+
+
+def test_job_control_of_a_remote_program(cluster):
+    assert "1 passed" in say(cluster, 1, "sh -c 'export TEST_NODE=2; test_process job_control_and_hangup'")
+
+
+def test_a_signal_crosses_nodes(cluster):
+    cluster.type(2, "test_process --await > /tmp/signal\r")
+    pid = await_text(cluster, 2, "cat /tmp/signal", r"pid (\d+)\n")[1]
+    say(cluster, 1, f"test_process --kill {pid}")
+    await_text(cluster, 2, "cat /tmp/signal", "signal 30")
+
+
+def test_a_remote_program_is_told_to_be_out_of_memory(cluster):
+    result = cluster.exec(1, "run --mem 8M test_process --touch 20", HANG_S)
+    assert result.status == 137 and "out of memory" in result.text, result
+
+
+def test_remote_descendants_of_a_lock_run_only_while_they_are_renewed(cluster):
+    cluster.type(1, "lock A -- on 2 test_process --two-ticking >> /tmp/ticks &\r")
+    cluster.wait_until(lambda: grows(cluster, 1, "/tmp/ticks"), "it runs", HANG_S)
+    proxy = await_text(cluster, 1, "ps", r"^(1\.\d+) .* on +running")[1]
+    say(cluster, 1, f"/bin/kill -STOP {proxy}")
+    cluster.wait_until(lambda: not grows(cluster, 1, "/tmp/ticks"), "it is frozen", HANG_S)
+    say(cluster, 1, f"/bin/kill -CONT {proxy}")
+    cluster.wait_until(lambda: grows(cluster, 1, "/tmp/ticks"), "it runs again", HANG_S)
+    say(cluster, 1, f"/bin/kill -KILL {proxy}")
+    cluster.wait_until(lambda: "test_process" not in say(cluster, 2, "ps"), "all of it has ended", HANG_S)
+
+
+def test_descendants_never_run_again_after_a_lock_is_lost(cluster):
+    cluster.type(3, "lock B -- sh -c 'test_process --two-ticking >> /tmp/ticks; true' 2> /tmp/why &\r")
+    cluster.wait_until(lambda: grows(cluster, 3, "/tmp/ticks"), "it runs", HANG_S)
+    cluster.cut(3, 1)
+    cluster.cut(3, 2)
+    cluster.wait_until(lambda: cluster.exec(1, "lock B -- true", HANG_S).status == 0, "node 1 has the lock", HANG_S)
+    size = say(cluster, 3, "wc -c < /tmp/ticks")
+    cluster.heal()
+    await_text(cluster, 3, "cat /tmp/why", "lost")
+    cluster.wait_until(lambda: "test_process" not in cluster.exec(3, "ps", HANG_S).text, "all of it has ended", HANG_S)
+    assert say(cluster, 3, "wc -c < /tmp/ticks") == size

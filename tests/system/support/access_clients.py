@@ -1,0 +1,82 @@
+"""A shared cluster and clients for the tests of remote access."""
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+import ssl
+import subprocess
+import tempfile
+
+import jsonschema
+import yaml
+
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+from limits import HANG_S
+
+TOP = pathlib.Path(paths.TOP)
+OPENAPI = yaml.safe_load((TOP / "user/servers/access/web/openapi.yaml").read_text())
+
+
+@contextlib.contextmanager
+def booted(name, nodes, **settings):
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        cluster = Cluster.up(folder=f"{folder}/c", attached=True, nodes=nodes, boot="pvh", accel="tcg",
+                             logs=f"{paths.build_folder()}/test/system/{name}", **settings)
+        try:
+            cluster.wait_quorum(range(1, nodes + 1))
+            yield cluster
+        finally:
+            cluster.down()
+
+
+def run(*command, stdin=b"", **options):
+    return subprocess.run(list(map(str, command)), input=stdin, capture_output=True, timeout=HANG_S, check=False, **options)
+
+
+def ok(done):
+    assert done.returncode == 0, done.stderr
+    return done.stdout.decode()
+
+
+def runner(cluster, *arguments, **options):
+    return run(TOP / "tools/cluster", "--dir", cluster.folder, *arguments, **options)
+
+
+def shell(cluster, command, node=1):
+    result = cluster.exec(node, command, limit=HANG_S)
+    assert result.status == 0, result
+    return result.text
+
+
+def check_against_openapi(method, path, status, body):
+    """The most specific documented path must describe the response."""
+    found = [name for name in OPENAPI["paths"] if re.fullmatch(re.sub(r"{\w+}", ".+", name), path.partition("?")[0])]
+    operation = OPENAPI["paths"][max(found, key=len)].get(method.lower()) if found else None
+    described = operation["responses"][str(status)] if status < 400 else OPENAPI["components"]["responses"]["Error"]
+    jsonschema.validate(body, dict(described["content"]["application/json"]["schema"], components=OPENAPI["components"]))
+
+
+class Api:
+    """One HTTPS connection that verifies the node's certificate, and every JSON response against the OpenAPI file."""
+
+    def __init__(self, cluster, node=1, token=None):
+        context = ssl.create_default_context(cadata=shell(cluster, "access certificate", node))
+        self.connection = http.client.HTTPSConnection("127.0.0.1", cluster.forward(node, 443), context=context, timeout=HANG_S)
+        self.token = token or cluster.token()
+
+    def request(self, method, path, body=None, **headers):
+        data = json.dumps(body) if isinstance(body, dict) else body
+        self.connection.request(method, path, data, {"Authorization": f"Bearer {self.token}", **headers})
+        response = self.connection.getresponse()
+        content = response.read().decode()
+        if response.headers["Content-Type"] == "application/json":
+            content = json.loads(content)
+            check_against_openapi(method, path, response.status, content)
+        return response.status, content
+
+    def __call__(self, method, path, body=None, expect=200, **headers):
+        status, content = self.request(method, path, body, **headers)
+        assert status == expect, content
+        return content
