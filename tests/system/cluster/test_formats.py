@@ -46,5 +46,5 @@ def test_a_released_disk_opens(cluster):
     say(cluster, 1, "upgrade finalize")
     say(cluster, 1, "seq 2000 | put filler -")
     cluster.restart(1)
-    check_state(cluster, 3)
+    check_state(cluster, 4)
     assert say(cluster, 1, "put --sequence queue/ second") == "queue/000000000002\n"

@@ -39,7 +39,7 @@
  * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
  * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
  * docs/reference/formats.md. */
-#define TABLES_LEVEL_NOW 3u
+#define TABLES_LEVEL_NOW 4u
 
 /* Memory comes in chunks of TABLES_CHUNK_BYTES, aligned to 16, as it is needed: at most five fourths of what is live
  * and four chunks, besides what one entry changes. */
