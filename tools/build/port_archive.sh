@@ -25,7 +25,7 @@ if [ ! -e "$out/done" ]; then
     rm -rf "$out" && mkdir -p "$out"
     export CC="$*"
     # The include flags are relative to the top of the tree.
-    ln -s "$PWD/user" "$PWD/build" "$out"
+    ln -s "$PWD/user" "$PWD/tools" "$PWD/build" "$out"
     (unset MAKEFLAGS MAKELEVEL MFLAGS && cd "$out" && bash -eu -o pipefail "user/ports/$name/archive.sh") >"$out.log" 2>&1 || {
         tail -n 30 "$out.log" >&2
         echo "$name: building failed; the whole output is in $out.log" >&2

@@ -1,5 +1,4 @@
 # Sources of others: $(THIRD)/NAME/src, unpacked from the distribution's source packages. Depend on $(THIRD)/NAME/src.stamp.
-$(THIRD)/%/src.stamp: tools/build/fetch.sh
+$(THIRD)/%/src.stamp:
 	@tools/build/fetch.sh $*
-	@touch -c $@
 .PRECIOUS: $(THIRD)/%/src.stamp

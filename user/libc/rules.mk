@@ -27,15 +27,15 @@ $(MUSL_OBJS): $(USER)/obj/musl/%.o: $(THIRD)/musl/src.stamp $(FLAGS) $(wildcard 
 	@$(CLANG) $(USER_CFLAGS) -w -D_GNU_SOURCE $(MUSL_FLAGS) $(USER_INCLUDE_C) -iquote $(MUSL)/src/internal \
 	  -iquote $(MUSL)/arch/generic -include user/libc/musl/adapt.h -c $(MUSL)/src/$*.c -o $@
 
-# newlib's printf with numbered arguments, long double and %m. It takes the address of a va_list parameter, which on x86-64 is
-# already a pointer to the list.
+# newlib's printf with numbered arguments, long double and %m.
+NEWLIB_REPAIR := user/libc/repair.sh tools/build/edit_source.sh
 NEWLIB_STDIO := $(THIRD)/newlib/src/newlib/libc/stdio
 PRINTF_OBJS := $(addprefix $(USER)/obj/newlib/,vfprintf.o svfprintf.o svfiprintf.o)
 $(USER)/obj/newlib/svfiprintf.o: PRINTF_FLAGS := -DSTRING_ONLY -DINTEGER_ONLY # defines the tables that all three use
 $(USER)/obj/newlib/svfprintf.o: PRINTF_FLAGS := -DSTRING_ONLY
-$(PRINTF_OBJS): $(NEWLIB_STAMP) $(FLAGS) user/libc/rules.mk
+$(PRINTF_OBJS): $(NEWLIB_REPAIR) $(NEWLIB_STAMP) $(FLAGS) user/libc/rules.mk
 	@mkdir -p $(@D)
-	@sed 's/fmt_anchor, &ap,/fmt_anchor, (va_list *)ap,/' $(NEWLIB_STDIO)/vfprintf.c >$(@:.o=.c)
+	@$< $(NEWLIB_STDIO)/vfprintf.c $(@:.o=.c)
 	@$(CLANG) $(USER_CFLAGS) -w -fno-builtin -D_COMPILING_NEWLIB -D_LIBC -D_WANT_IO_POS_ARGS -D_GLIBC_EXTENSION $(PRINTF_FLAGS) \
 	  -D_WANT_IO_LONG_DOUBLE -D_ldtoa_r=libc_decimal_digits \
 	  -isystem user/libc/newlib -isystem $(NEWLIB)/include -iquote $(NEWLIB_STDIO) -c $(@:.o=.c) -o $@
@@ -44,9 +44,9 @@ $(PRINTF_OBJS): $(NEWLIB_STAMP) $(FLAGS) user/libc/rules.mk
 REPAIRED := string/strerror string/strsignal time/tzset_r time/tzvars stdio/flags \
   $(addprefix stdlib/,ldtoa setenv_r strtol strtoul strtoll strtoull strtoimax strtoumax)
 REPAIRED_OBJS := $(REPAIRED:%=$(USER)/obj/newlib/%.o)
-$(REPAIRED_OBJS): $(USER)/obj/newlib/%.o: user/libc/repairs.sed $(NEWLIB_STAMP) $(FLAGS)
+$(REPAIRED_OBJS): $(USER)/obj/newlib/%.o: $(NEWLIB_REPAIR) $(NEWLIB_STAMP) $(FLAGS)
 	@mkdir -p $(@D)
-	@sed -f $< $(NEWLIB_STDIO)/../$*.c >$(@:.o=.c)
+	@$< $(NEWLIB_STDIO)/../$*.c $(@:.o=.c)
 	@$(CLANG) $(USER_CFLAGS) -w -D_COMPILING_NEWLIB -D_GLIBC_EXTENSION -isystem user/libc/newlib -isystem $(NEWLIB)/include \
 	  -iquote $(NEWLIB_STDIO)/../$(*D) -c $(@:.o=.c) -o $@
 

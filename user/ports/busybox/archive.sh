@@ -1,14 +1,7 @@
 # BusyBox as one archive, with calls to the cluster's additions to the shell. Run by tools/build/port_archive.sh.
+. tools/build/edit_source.sh
 port=user/ports/busybox
 cp -r build/third_party/busybox/src/. .
-
-# replace FILE OLD NEW. Unlike a patch it needs no context, so it fits several releases.
-replace() {
-    local text
-    text=$(<"$1")
-    [[ $text == *"$2"* ]] || { echo "$1 does not contain: $2" >&2; exit 1; }
-    printf '%s\n' "${text//"$2"/"$3"}" >"$1"
-}
 
 add_hooks() {
     sed -i "1i #include \"../$port/hooks.h\"" \
@@ -48,12 +41,12 @@ add_names() {
 }
 
 describe_platform() {
-    sed -i -E '/^#define HAVE_(MNTENT_H|SYS_STATFS_H|NET_ETHERNET_H|SETBIT|XTABS) /d' include/platform.h
-    sed -i -E '/ (get_console|get_volsize|login|getpty|xconnect|inet_common|makedev)\.o/d' libbb/Kbuild.src
+    delete_lines include/platform.h '#define HAVE_'{MNTENT_H,SYS_STATFS_H,NET_ETHERNET_H,SETBIT,XTABS}' '
+    delete_lines libbb/Kbuild.src ' '{get_console,get_volsize,login,getpty,xconnect,inet_common,makedev}.o
     replace networking/hostname.c 'sethostname(s, strlen(s))' '(errno = EPERM)'
     replace coreutils/nproc.c 'opts & (1 << 1)' 0 # --all reads /sys
-    sed -i '/<sys.syscall.h>/d' coreutils/date.c
-    sed -i '/MI_ENTRY("flusho"/d' coreutils/stty.c
+    delete_lines coreutils/date.c '<sys/syscall.h>'
+    delete_lines coreutils/stty.c 'MI_ENTRY("flusho"'
     replace include/libbb.h '"PATH=/sbin:/usr/sbin:/bin:/usr/bin"' '"PATH=/bin"'
     replace include/libbb.h '#include <stdarg.h>' $'#include <stdarg.h>\n#define itoa bb_itoa\n#define utoa bb_utoa' # newlib's differ
 }
@@ -63,6 +56,7 @@ configure() {
     make HOSTCFLAGS=-w allnoconfig >/dev/null
     set -f
     for option in $(tr a-z A-Z <$port/applets) $(grep -v '^#' $port/options); do
+        grep -q "CONFIG_${option%%=*}[ =]" .config || { echo "BusyBox has no option $option" >&2; exit 1; }
         case $option in
         *=*) echo "s|^CONFIG_${option%%=*}=.*|CONFIG_$option|" ;;
         *) echo "s|^# \(CONFIG_$option\) is not set|\1=y|" ;;
