@@ -288,6 +288,7 @@ def test_the_example_driver_gives_random_bytes(nodes):
     again = node.run("head -n 20 /svc/random > /tmp/d; hash /tmp/d")[1]
     assert text.split()[0] != again.split()[0]
 
+
 CLUSTER_OF_ONE = "cluster = test\nvoters = 52:54:00:00:00:01\naddress = 10.0.0.1/24"
 
 

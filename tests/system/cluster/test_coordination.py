@@ -191,6 +191,7 @@ def a_circle_through_programs_is_shown(joined):
         joined.wait_until(lambda node=node: f"nested{node}" in say(joined, 3, "keys nested"), "it goes on", HANG_S)
     assert len(say(joined, 3, "lock --waits").splitlines()) == 1
 
+
 EXAMPLES = {
     "lock": r"held, fence \d+\nreleased: success\n",
     "locks": r"example/locks: held by 1, awaited by 0\n",

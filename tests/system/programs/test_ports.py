@@ -42,6 +42,7 @@ def check_sqlite(say):
     assert "TOTAL" in say("on 2 speedtest1 --size 1 --exclusive speed.db")
     assert say("sqlite3 speed.db 'pragma integrity_check'") == "ok\n"
 
+
 CHECKS = {"redis": check_redis, "zlib bzip2": check_compressors, "sqlite3": check_sqlite, "curl": check_curl}
 
 

@@ -144,6 +144,7 @@ def test_the_main_story(start):
     assert text(cluster, 1, "echo still here") == "still here\n"
     cluster.wait_until(lambda: re.search(r"node3 +down", text(cluster, 1, "nodes")), "nodes tells of node 3", HANG_S)
 
+
 READS = 3507  # by `shared_input read`
 
 
