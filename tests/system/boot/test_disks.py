@@ -92,7 +92,6 @@ def test_a_large_blank_disk_gets_its_data_partition_later(node, tmp_path):
     until(cluster, 1, "disk list", r"4096 .* log 162M, data 136M \(in use\)")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("model", ["nvme", "ahci", "virtio-scsi"])
 def test_errors_and_time_outs(node, model):
     cluster = node(disk_model=model)

@@ -96,7 +96,6 @@ def restarts(cluster):
     return [row["restarts"] for row in cluster.status()["nodes"]]
 
 
-@pytest.mark.long
 def test_upgrade_without_disks_keeps_keys_and_files(start):
     cluster = start(nodes=3, diskless=[1, 2, 3])
     for number in (1, 2, 3):
@@ -109,7 +108,6 @@ def test_upgrade_without_disks_keeps_keys_and_files(start):
     assert say(ready(cluster), 1, "get colour && cat /data/numbers") == "blue\n" + NUMBERS
 
 
-@pytest.mark.long
 def test_upgrade_reboots_each_node_and_stops_at_a_failure(joined):
     say(joined, 1, "put colour blue && seq 12000 > /data/numbers")
     assert "node 3: runs 0." in say(joined, 1, "upgrade")
@@ -123,7 +121,6 @@ def test_upgrade_reboots_each_node_and_stops_at_a_failure(joined):
     assert "run `nodes undrain 2`" in failed and ", drained" in say(joined, 1, "upgrade status")
 
 
-@pytest.mark.long
 def test_upgrade_reboots_nothing_if_a_voter_fails_during_the_drain(joined):
     say(joined, 1, "run --job --name busy --node 2 sleep 10000")
     joined.wait_until(lambda: attempts(joined, "busy"), "the task runs", HANG_S)

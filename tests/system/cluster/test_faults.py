@@ -299,7 +299,6 @@ def test_history_is_sound_through_faults(harmed, kind):
 
 # ---- several at once ----
 
-@pytest.mark.long
 def test_history_is_sound_through_several_faults_at_once(logs):
     """A short round of `make nemesis`."""
     assert rounds.run_round(SEED, ROUND_S, logs)

@@ -83,7 +83,7 @@ class Stopped:
             os.kill(self.pid, signal.SIGCONT)
 
 
-@pytest.mark.parametrize("how", ["qmp", pytest.param("sigstop", marks=pytest.mark.long)])
+@pytest.mark.parametrize("how", ["qmp", "sigstop"])
 def test_what_a_stopped_holder_does_late_has_no_effect(joined, logs, how):
     holder = next(node for node in (1, 2) if node != leader_of(joined, 1))
     heir = 3 - holder

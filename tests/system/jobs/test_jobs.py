@@ -241,7 +241,6 @@ def test_a_word_count_survives_the_loss_of_its_submitter(sh, tmp_path):
         sh.cluster.restart(1)
 
 
-@pytest.mark.long
 def test_jobs_survive_a_power_cut_of_all_nodes(sh):
     sh.all_ready()
     sh("run --job --name kept -n 3 --restart always sleep 1000")
@@ -255,7 +254,6 @@ def test_jobs_survive_a_power_cut_of_all_nodes(sh):
     sh("job stop kept")
 
 
-@pytest.mark.long
 def test_500_remote_programs_lose_no_output(sh):
     sh.all_ready()
     assert sorted(map(int, sh("run -n 500 --require node!=1 sh -c 'echo $SHOAL_RANK'").split())) == list(range(500))
@@ -275,7 +273,6 @@ def test_old_jobs_inputs_and_logs_are_collected(sh):
     assert sh("barrier hold 2; job wait new > /dev/null; job logs new") == "old\n"
 
 
-@pytest.mark.long
 def test_a_diskless_cluster_keeps_a_job_when_a_node_is_lost():
     with booted("test_jobs_diskless", diskless=list(NODES)) as sh:
         sh.write("/tmp/rank.sh", "sleep 0.2; echo $SHOAL_RANK")

@@ -163,7 +163,6 @@ def make_tarball(path):
     return texts
 
 
-@pytest.mark.long
 def test_tarball_job_and_database_survive_a_lost_disk_and_a_blackout(cluster, background, tmp_path):
     committed, stop = [], []
 
@@ -204,7 +203,6 @@ def test_tarball_job_and_database_survive_a_lost_disk_and_a_blackout(cluster, ba
     assert ", 3 replicas" in run(cluster, 2, "fs status")
 
 
-@pytest.mark.long
 def test_key_rotation_server_restart_and_partition(cluster):
     run(cluster, 1, "mkdir /data/later; key rotate; fs_load stream /data/later 2")
     run(cluster, 2, "service stop fs")
@@ -220,7 +218,6 @@ def test_key_rotation_server_restart_and_partition(cluster):
     run(cluster, 3, "fs_load verify /data/later 4")
 
 
-@pytest.mark.long
 def test_a_paused_task_cannot_write_after_its_successor(joined):
     """On a new cluster: the shared one has a replaced disk, whose node may not vote yet."""
     cluster = joined
@@ -251,7 +248,6 @@ def test_a_diskless_node_stores_in_memory_until_it_is_full(node):
     run(cluster, 1, "rm /data/large && fs_load write /data/small 2 && fs_load read /data/small 2")
 
 
-@pytest.mark.long
 def test_the_runner_keeps_disks():
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
         def runner(script, *options):
