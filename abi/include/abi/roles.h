@@ -1,11 +1,53 @@
-/* The user role. A server that tells it from the admin role publishes a second endpoint, with USER_SERVICE_PREFIX
- * before its name. A program of the role only ever gets these. docs/internals/roles.md has the design. */
+/* Roles and accounts. Each is one user id: 0 for the admin role, OWNER_USER_ROLE for the user role, or an account's.
+ * The group id equals the user id.
+ *
+ * A server that tells them apart publishes a second endpoint, with USER_SERVICE_PREFIX before its name. A program
+ * without the admin role only ever gets that one, with a badge that names its account. docs/internals/roles.md has the
+ * design. */
 #pragma once
 
+#include <abi/cluster.h>
 #include <abi/types.h>
+
+#define OWNER_ADMIN         0u
+#define OWNER_ACCOUNT_FIRST 40000u /* above the ids that archives from other systems usually have */
+#define OWNER_ACCOUNT_LAST  59999u
+#define OWNER_USER_ROLE     65534u
 
 #define USER_SERVICE_PREFIX "user-"
 #define BADGE_USER_ROLE     (1ull << 62)
-#define OWNER_USER_ROLE     65534u     /* the user id of the role's files */
 #define MODE_USER_OWNS      (1u << 31) /* inside a file server: in the mode of a file that the role creates */
 #define LABEL_USER_ROLE     (1u << 31) /* in the label of the Budget of each of its processes */
+
+/* Where an account's id is, both in a badge with BADGE_USER_ROLE and in the classes of a cluster handle. */
+#define ACCOUNT_SHIFT 16
+#define ACCOUNT_BITS  (0xffffu << ACCOUNT_SHIFT)
+
+static inline bool user_is_account(uint32_t user)
+{
+    return user >= OWNER_ACCOUNT_FIRST && user <= OWNER_ACCOUNT_LAST;
+}
+
+static inline uint64_t badge_of_user(uint32_t user)
+{
+    return user == OWNER_ADMIN ? 0 : BADGE_USER_ROLE | (user == OWNER_USER_ROLE ? 0 : user << ACCOUNT_SHIFT);
+}
+
+static inline uint32_t badge_user(uint64_t badge)
+{
+    uint32_t account = (uint32_t)badge >> ACCOUNT_SHIFT;
+    return !(badge & BADGE_USER_ROLE) ? OWNER_ADMIN : account ? account : OWNER_USER_ROLE;
+}
+
+/* 0: the handle is not an account's. */
+static inline uint32_t cluster_account(uint32_t classes)
+{
+    return classes >> ACCOUNT_SHIFT;
+}
+
+static inline uint32_t cluster_user(uint32_t classes)
+{
+    return cluster_account(classes)      ? cluster_account(classes)
+           : classes & CLUSTER_MAY_ADMIN ? OWNER_ADMIN
+                                         : OWNER_USER_ROLE;
+}
