@@ -6,7 +6,6 @@
  * design. */
 #pragma once
 
-#include <abi/cluster.h>
 #include <abi/types.h>
 
 #define OWNER_ADMIN         0u
@@ -39,6 +38,8 @@ static inline uint32_t badge_user(uint64_t badge)
     return !(badge & BADGE_USER_ROLE) ? OWNER_ADMIN : account ? account : OWNER_USER_ROLE;
 }
 
+#define CLASS_ADMIN (1u << 9) /* CLUSTER_MAY_ADMIN, without the rest of abi/cluster.h */
+
 /* 0: the handle is not an account's. */
 static inline uint32_t cluster_account(uint32_t classes)
 {
@@ -47,7 +48,5 @@ static inline uint32_t cluster_account(uint32_t classes)
 
 static inline uint32_t cluster_user(uint32_t classes)
 {
-    return cluster_account(classes)      ? cluster_account(classes)
-           : classes & CLUSTER_MAY_ADMIN ? OWNER_ADMIN
-                                         : OWNER_USER_ROLE;
+    return cluster_account(classes) ? cluster_account(classes) : classes & CLASS_ADMIN ? OWNER_ADMIN : OWNER_USER_ROLE;
 }

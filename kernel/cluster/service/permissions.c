@@ -1,6 +1,7 @@
 /* Permissions of handles to the cluster service: narrowing, and the one check before any operation runs. */
 #include "permissions.h"
 
+#include <abi/roles.h>
 #include <abi/system_keys.h>
 #include <base/mem.h>
 #include <base/transaction.h>
@@ -14,6 +15,7 @@ _Static_assert((0u
 #undef CLUSTER_CLASS
 _Static_assert(CLUSTER_NARROW_PREFIX_MAX == CLUSTER_PREFIX_MAX && CLUSTER_PERMISSIONS_PREFIX_MAX == CLUSTER_PREFIX_MAX,
                "one length of prefixes");
+_Static_assert(CLASS_ADMIN == CLUSTER_MAY_ADMIN && !(ACCOUNT_BITS & CLUSTER_MAY_ALL), "abi/roles.h");
 
 const struct permissions permissions_all = {.classes = CLUSTER_MAY_ALL};
 
