@@ -1,13 +1,8 @@
 /* The commands `fs` and `df`. Each function returns an exit status. */
 #pragma once
 
-#include <abi/fs.h>
+#include <control/storage.h>
 #include <idl/fs.h>
-
-struct status_report {
-    struct fs_status status;
-    struct fs_store_row stores[3 * FS_STORES_MAX];
-};
 
 struct size_text {
     char text[24];
@@ -15,8 +10,7 @@ struct size_text {
 
 /* These two end the program if the file server does not answer. The report is valid until the next call. */
 handle_t file_server(void);
-const struct status_report *fetch_status(void);
-const char *explain(err_t err);
+const struct control_storage *fetch_status(void);
 struct size_text human_size(uint64_t bytes);
 void print_replicas(const struct fs_status *status);
 

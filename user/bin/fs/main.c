@@ -23,13 +23,6 @@ handle_t file_server(void)
     return server;
 }
 
-const char *explain(err_t err)
-{
-    if (err == E_IO)
-        return "too few replicas can be reached; see `fs status`";
-    return err == E_CROSS_DEVICE ? "not under /data" : os_error_text(err);
-}
-
 static int abandon_command(const char *number, bool accepted)
 {
     char *end;
@@ -47,7 +40,7 @@ static int abandon_command(const char *number, bool accepted)
     if (err == E_NOT_FOUND)
         errx(1, "node %lu stores no part of /data; see `fs status`", node);
     if (err)
-        errx(1, "%s", explain(err));
+        errx(1, "%s", control_storage_error_text(err));
     printf("abandoned the store of node %lu; run `fs check` after the repair\n", node);
     return 0;
 }

@@ -35,7 +35,7 @@ static char *resolve(const char *path)
     if (!resolved)
         err(1, "%s", path);
     if (strncmp(resolved, "/data", 5) != 0 || (resolved[5] && resolved[5] != '/'))
-        errx(1, "%s: %s", path, explain(E_CROSS_DEVICE));
+        errx(1, "%s: %s", path, control_storage_error_text(E_CROSS_DEVICE));
     return resolved;
 }
 
@@ -58,7 +58,7 @@ int where_command(const char *path)
     err_t err = each_piece(resolved, false, print_piece, NULL);
     free(resolved);
     if (err)
-        errx(1, "%s: %s", path, explain(err));
+        errx(1, "%s: %s", path, control_storage_error_text(err));
     return 0;
 }
 
@@ -85,7 +85,7 @@ static err_t check_file(const char *path, struct findings *total)
     if (err == E_NO_ENTRY)
         return err;
     if (err)
-        printf("%s: %s\n", path, explain(err));
+        printf("%s: %s\n", path, control_storage_error_text(err));
     else if (file.damaged)
         printf("%s: damaged: chunks without a good copy: %lu\n", path, file.damaged);
     else if (file.degraded)

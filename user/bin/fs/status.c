@@ -3,27 +3,16 @@
 
 #include <cli/json.h>
 #include <err.h>
-#include <os/memory.h>
 #include <unistd.h>
 
-static const char *const healths[] = {"unused", "healthy", "repairing", "degraded", "unavailable"};
-static const char *const states[] = {"", "up", "joining", "leaving", "down", "failed", "lost", "spare", "foreign"};
-static const char *const activities[] = {"idle", "repair", "scrub"};
-
-#define NAME_OF(names, value) ((value) < sizeof(names) / sizeof *(names) ? (names)[value] : "unknown")
-
-const struct status_report *fetch_status(void)
+const struct control_storage *fetch_status(void)
 {
-    static struct os_memory memory;
-    err_t err = memory.at ? E_OK : os_memory_create(sizeof(struct status_report), 0, &memory);
-    if (!err)
-        err = fs_status(file_server(), DEADLINE_NEVER, memory.handle, 0, sizeof(struct status_report));
-    if (err)
-        errx(1, "%s", explain(err));
-    struct status_report *report = memory.at;
-    if (report->status.store_count > sizeof report->stores / sizeof *report->stores)
-        report->status.store_count = sizeof report->stores / sizeof *report->stores;
-    return report;
+    static struct control_storage report;
+    struct control c;
+    control_open(&c, HANDLE_NONE, DEADLINE_NEVER);
+    if (control_storage_read(&c, &report))
+        errx(1, "%s", c.error);
+    return &report;
 }
 
 struct size_text human_size(uint64_t bytes)
@@ -44,54 +33,15 @@ void print_replicas(const struct fs_status *status)
     printf("%u replica%s%s", status->replicas, status->replicas == 1 ? "" : "s", status->in_memory ? " in memory" : "");
 }
 
-static void print_store_json(struct json *j, const struct fs_store_row *row)
-{
-    json_object(j, NULL);
-    json_uint(j, "node", row->node);
-    json_string(j, "state", NAME_OF(states, row->state));
-    json_string(j, "activity", NAME_OF(activities, row->activity));
-    json_string(j, "domain", row->domain[0] ? row->domain : NULL);
-    json_uint(j, "total_bytes", row->total_bytes);
-    json_uint(j, "free_bytes", row->free_bytes);
-    json_uint(j, "registers", row->registers);
-    json_uint(j, "chunks", row->chunks);
-    json_uint(j, "visited", row->visited);
-    json_uint(j, "incomplete", row->incomplete);
-    json_uint(j, "damaged", row->damaged);
-    json_uint(j, "repaired", row->repaired);
-    json_uint(j, "corrupt", row->corrupt);
-    json_uint(j, "collected", row->collected);
-    json_end(j);
-}
-
-static void print_json(const struct status_report *report)
-{
-    const struct fs_status *s = &report->status;
-    struct json j = {.out = stdout};
-    json_object(&j, NULL);
-    json_string(&j, "health", NAME_OF(healths, s->health));
-    json_uint(&j, "epoch", s->epoch);
-    json_uint(&j, "replicas", s->replicas);
-    json_uint(&j, "available_replicas", s->available_replicas);
-    json_bool(&j, "in_memory", s->in_memory);
-    json_uint(&j, "total_bytes", s->total_bytes);
-    json_uint(&j, "free_bytes", s->free_bytes);
-    json_array(&j, "stores");
-    for (uint32_t i = 0; i < s->store_count; i++)
-        print_store_json(&j, &report->stores[i]);
-    json_end(&j);
-    json_end(&j);
-}
-
 static void print_store(const struct fs_store_row *row)
 {
     if (!row->total_bytes) {
-        printf("%4u %s\n", row->node, NAME_OF(states, row->state));
+        printf("%4u %s\n", row->node, control_store_state_text(row->state));
         return;
     }
-    printf("%4u %-7s %-8s %7s %7s %9lu %8lu %8lu %s", row->node, NAME_OF(states, row->state),
+    printf("%4u %-7s %-8s %7s %7s %9lu %8lu %8lu %s", row->node, control_store_state_text(row->state),
            row->domain[0] ? row->domain : "-", human_size(row->total_bytes).text, human_size(row->free_bytes).text,
-           row->registers, row->chunks, row->repaired, NAME_OF(activities, row->activity));
+           row->registers, row->chunks, row->repaired, control_store_activity_text(row->activity));
     if (row->activity && row->visited < row->registers + row->chunks)
         printf(" %lu%%", 100 * row->visited / (row->registers + row->chunks));
     if (row->incomplete)
@@ -103,15 +53,15 @@ static void print_store(const struct fs_store_row *row)
 
 int status_command(bool json)
 {
-    const struct status_report *report = fetch_status();
+    const struct control_storage *report = fetch_status();
     const struct fs_status *s = &report->status;
     if (json) {
-        print_json(report);
+        control_storage_json(&(struct json){.out = stdout}, report);
     } else if (!s->epoch) {
         puts(s->health == FS_UNUSED ? "/data: unused; it is created on first use"
                                     : "/data: unavailable; this node is not in a cluster with a quorum (see `status`)");
     } else {
-        printf("/data: %s, ", NAME_OF(healths, s->health));
+        printf("/data: %s, ", control_storage_health_text(s->health));
         print_replicas(s);
         printf(", %s free of %s, epoch %u\n", human_size(s->free_bytes).text, human_size(s->total_bytes).text,
                s->epoch);
@@ -125,10 +75,10 @@ int status_command(bool json)
 /* Sums the rows of the stores that are up; the activity is FS_SCRUB while any of them scrubs. */
 static struct fs_store_row scrub_totals(void)
 {
-    const struct status_report *report = fetch_status();
+    const struct control_storage *report = fetch_status();
     struct fs_store_row sum = {0};
     if (report->status.health == FS_UNAVAILABLE)
-        errx(1, "%s", explain(E_IO));
+        errx(1, "%s", control_storage_error_text(E_IO));
     for (const struct fs_store_row *row = report->stores; row < report->stores + report->status.store_count; row++) {
         if (row->state >= FS_STORE_DOWN)
             continue;
@@ -147,7 +97,7 @@ int scrub_command(bool wait)
     struct fs_store_row before = scrub_totals(), now;
     err_t err = fs_scrub(file_server(), DEADLINE_NEVER);
     if (err)
-        errx(1, "%s", explain(err));
+        errx(1, "%s", control_storage_error_text(err));
     if (!wait)
         return 0;
     for (unsigned polls = 1; (now = scrub_totals()).activity; polls++) {

@@ -9,8 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cluster_json.h"
-
 uint64_t soon(void)
 {
     return shoal_in_ms(5000);
@@ -61,11 +59,8 @@ const char *node_error_text(uint32_t node, err_t err)
 
 const char *waiting_text(const struct cluster_status *s)
 {
-    static char text[sizeof s->waiting + 32];
-    bool stopped = s->reason == CLUSTER_REASON_LOG_OUTDATED || s->reason == CLUSTER_REASON_LOG_MOVED ||
-                   s->reason == CLUSTER_REASON_TABLES_DIFFER || s->reason == CLUSTER_REASON_STOPPED;
-    snprintf(text, sizeof text, "%s%s", stopped ? "this node is out of service: " : "waiting for ", s->waiting);
-    return text;
+    static char text[CONTROL_TEXT_BYTES];
+    return control_waiting_text(s, text);
 }
 
 void warn_without_quorum(void)
@@ -83,7 +78,7 @@ static const char *node_state(const struct cluster_node *n)
     return words[n->state < 5 ? n->state : 0];
 }
 
-static struct versions versions;
+static struct control_versions versions;
 
 static void show_node(const struct cluster_node *n, uint32_t self)
 {
@@ -125,31 +120,18 @@ static void show_refused(const struct cluster_status *s)
                (unsigned long long)s->carrier_malformed, (unsigned long long)s->carrier_broken);
 }
 
-static int show_nodes_json(const struct cluster_node *nodes, uint32_t count, uint32_t self)
-{
-    struct json j = {.out = stdout};
-    json_array(&j, NULL);
-    for (uint32_t i = 0; i < count; i++) {
-        json_object(&j, NULL);
-        cluster_node_json(&j, &nodes[i]);
-        json_string(&j, "version", version_text(versions_find(&versions, nodes[i].node)));
-        json_bool(&j, "self", nodes[i].node == self);
-        json_end(&j);
-    }
-    json_end(&j);
-    return 0;
-}
-
 static int show_nodes(bool as_json)
 {
     static struct cluster_node nodes[NODES_MAX];
     struct cluster_status status;
+    if (as_json && control_nodes_write(control(), &(struct json){.out = stdout}, CONTROL_COMMANDS))
+        return fail("%s", control()->error);
+    if (as_json)
+        return 0;
     if (!cluster_status_read(&status))
         return fail("the cluster service does not answer");
     uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
-    (void)versions_read(&versions);
-    if (as_json)
-        return show_nodes_json(nodes, count, status.node);
+    (void)control_versions_read(shoal_cluster(), &versions);
     printf(
         "NODE  NAME           STATE      ROLE     LOG      ADDRESS              HEARD     BUSY PROCS     FREE  NOTE\n");
     for (uint32_t i = 0; i < count; i++)
@@ -173,15 +155,9 @@ static const struct {
 
 static int change_members(uint32_t action, const char *which)
 {
-    char words[CLUSTER_MEMBERS_WORDS_MAX + 1];
-    uint32_t result, node = cluster_node_number(which);
-    if (!node)
-        return fail("%s: there is no such node; `nodes` lists them", which);
-    err_t err = cluster_members(cluster_handle(), shoal_in_ms(90000), action, node, &result, words);
-    if (err)
-        return fail("%s: %s", which, words_for(err));
-    if (result)
-        return fail("%s", words);
+    char words[CONTROL_TEXT_BYTES];
+    if (control_node_change(control(), which, action, words))
+        return fail("%s", control()->error);
     puts(words);
     return 0;
 }
@@ -227,7 +203,7 @@ static int show_raft_json(void)
     struct cluster_status status;
     if (!cluster_status_read(&status))
         return fail("the cluster service does not answer");
-    cluster_status_json(&(struct json){.out = stdout}, NULL, &status);
+    control_status_json(&(struct json){.out = stdout}, NULL, &status);
     return 0;
 }
 

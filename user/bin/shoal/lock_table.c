@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster_json.h"
-
 static const char *mode_text(uint32_t mode)
 {
     static const char *const words[] = {"?", "exclusive", "shared", "semaphore", "election", "barrier"};

@@ -79,19 +79,8 @@ int usage(void)
 
 const char *words_for(err_t err)
 {
-    static char text[300];
-    struct cluster_status status;
-    if (err == E_NO_RIGHT)
-        return "permission denied: this needs the admin role, or a permission that `allow` does not list";
-    if (err == E_TIMED_OUT)
-        return "timed out";
-    if ((err != E_NOT_DELIVERED && err != E_UNKNOWN) || !cluster_status_read(&status) ||
-        (status.state == CLUSTER_MEMBER && !status.waiting[0]))
-        return os_error_text(err);
-    snprintf(text, sizeof text, "%s%sthe cluster is not ready: %s (see `status`)",
-             err == E_UNKNOWN ? os_error_text(err) : "", err == E_UNKNOWN ? "; " : "",
-             status.waiting[0] ? waiting_text(&status) : "this node is alone");
-    return text;
+    static char text[CONTROL_TEXT_BYTES];
+    return control_error_text(shoal_cluster(), err, text);
 }
 
 int main(int argc, char **argv)

@@ -19,7 +19,6 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "cluster_json.h"
 #include "node_view.h"
 
 static const char *end_words(const struct process_row *row)

@@ -1,7 +1,7 @@
 PROGRAM_FLAGS_shoal += -Ilib/wire/include
 PROGRAM_SRCS_shoal += $(wildcard user/bin/shoal/jobs/*.c)
-PROGRAM_FLAGS_shoal += $(JOBS_INCLUDE)
-PROGRAM_LIBS_shoal += $(USER)/libjobs.a
+PROGRAM_FLAGS_shoal += $(CONTROL_INCLUDE)
+PROGRAM_LIBS_shoal += $(CONTROL_LIBS)
 
 # One program under the names of its commands; the bundle holds it once.
 SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname \

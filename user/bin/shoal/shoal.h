@@ -4,6 +4,7 @@
 
 #include <abi/cluster.h>
 #include <abi/types.h>
+#include <control/cluster.h>
 #include <os/log.h>
 #include <os/spawn.h>
 #include <shoal/cluster.h>
@@ -25,6 +26,9 @@ const char *command_name(void);
 
 /* Words for an error; for a cluster call that came too early, what the cluster waits for. */
 const char *words_for(err_t err);
+
+/* The commands' state in the control library. */
+struct control *control(void);
 
 /* cluster.c: HANDLE_NONE, after telling why, if there is no cluster service. */
 handle_t cluster_handle(void);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster_json.h"
 #include "node_view.h"
 
 static const char *const service_states[] = {"waiting", "running", "restarting", "ended", "failed"};
@@ -42,7 +41,7 @@ static void show_cluster(const struct node_view *view)
     if (s.waiting[0])
         printf("waiting     %s\n", s.waiting);
     if (s.reason)
-        printf("reason      %s. %s\n", reason_of(&s).code, reason_of(&s).advice);
+        printf("reason      %s. %s\n", control_reason_of(&s).code, control_reason_of(&s).advice);
     if (s.node)
         show_raft(&s);
     printf("links       %u of %u node%s up", s.nodes_up, s.nodes_known, s.nodes_known == 1 ? "" : "s");
@@ -130,7 +129,7 @@ static int show_json(const struct node_view *view)
     json_bool(&j, "dma_protected", view->system.dma_protected);
     json_bool(&j, "entropy", view->system.has_entropy);
     if (view->has_cluster)
-        cluster_status_json(&j, "cluster", &view->cluster);
+        control_status_json(&j, "cluster", &view->cluster);
     int status = show_services(view, &j, "services");
     json_end(&j);
     return status;

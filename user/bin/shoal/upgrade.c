@@ -27,7 +27,7 @@ struct upgrade {
 
 /* What this node knows of the others at one moment. */
 struct survey {
-    struct versions versions;
+    struct control_versions versions;
     struct cluster_node nodes[NODES_MAX];
     uint32_t count, ready_voters;
     uint32_t unready; /* the first member that is not ready; 0: none */
@@ -35,23 +35,23 @@ struct survey {
 
 static bool is_ready(const struct survey *s, uint32_t node)
 {
-    const struct cluster_version *row = versions_find(&s->versions, node);
+    const struct cluster_version *row = control_versions_find(&s->versions, node);
     return row && row->joined;
 }
 
 static bool is_member(const struct survey *s, uint32_t node)
 {
-    const struct cluster_version *row = versions_find(&s->versions, node);
+    const struct cluster_version *row = control_versions_find(&s->versions, node);
     return row && row->role != CLUSTER_MEMBERS_REMOVE;
 }
 
 static void survey(struct survey *s)
 {
     s->count = cluster_nodes_read(s->nodes, NODES_MAX);
-    (void)versions_read(&s->versions); /* then no node counts as ready */
+    (void)control_versions_read(shoal_cluster(), &s->versions); /* then no node counts as ready */
     s->ready_voters = s->unready = 0;
     for (const struct cluster_node *n = s->nodes; n < s->nodes + s->count; n++) {
-        const struct cluster_version *row = versions_find(&s->versions, n->node);
+        const struct cluster_version *row = control_versions_find(&s->versions, n->node);
         if (is_ready(s, n->node))
             s->ready_voters += n->voter;
         else if (!s->unready && !(row && row->role == CLUSTER_MEMBERS_REMOVE))
@@ -219,7 +219,7 @@ static int upgrade_node(const struct upgrade *u, struct survey *s, uint32_t node
 {
     if (!is_member(s, node) || !(u->selected >> (node - 1) & 1))
         return 0;
-    uint32_t role = versions_find(&s->versions, node)->role;
+    uint32_t role = control_versions_find(&s->versions, node)->role;
     if (await_redundancy(u, s, node) || drain(u, node) || await_redundancy(u, s, node)) /* a drain can take hours */
         return 1;
     if (node == u->self) { /* this program ends with the reboot, so the role is restored before it */
@@ -228,7 +228,7 @@ static int upgrade_node(const struct upgrade *u, struct survey *s, uint32_t node
     }
     if (reboot_node(node) || await_rejoin(u, s, row_of(s, node)) || restore_role(node, role))
         return 1;
-    printf("node %u: runs %s\n", node, version_text(versions_find(&s->versions, node)));
+    printf("node %u: runs %s\n", node, version_text(control_versions_find(&s->versions, node)));
     return 0;
 }
 
@@ -308,7 +308,7 @@ static int finalize(void)
         err_t err = cluster_finalize(shoal_cluster(), SHOAL_NEVER);
         survey(&s);
         const struct cluster_version *own =
-            cluster_status_read(&status) ? versions_find(&s.versions, status.node) : NULL;
+            cluster_status_read(&status) ? control_versions_find(&s.versions, status.node) : NULL;
         if (!err && own && s.versions.level == own->level)
             break;
         if (err == E_BUSY && own)

@@ -7,34 +7,13 @@
 #include <idl/cluster.h>
 #include <stdio.h>
 
-err_t versions_read(struct versions *out)
-{
-    uint32_t bytes = 0;
-    err_t err = cluster_versions(shoal_cluster(), SHOAL_NEVER, &out->level, out->rows, sizeof out->rows, &bytes);
-    out->count = err ? 0 : bytes / sizeof out->rows[0];
-    return err;
-}
-
-const struct cluster_version *versions_find(const struct versions *v, uint32_t node)
-{
-    for (uint32_t i = 0; i < v->count; i++)
-        if (v->rows[i].node == node)
-            return &v->rows[i];
-    return NULL;
-}
-
 const char *version_text(const struct cluster_version *row)
 {
-    static char text[32];
-    if (!row || !row->release)
-        return "-";
-    int used = snprintf(text, sizeof text, "%u.%u", row->release >> 16, row->release & 0xffff);
-    if (row->image)
-        snprintf(text + used, sizeof text - (size_t)used, "+%08x", row->image);
-    return text;
+    static char text[CONTROL_VERSION_BYTES];
+    return control_version_text(row, text);
 }
 
-static uint64_t nodes_with_image(const struct versions *v, const struct cluster_version *like)
+static uint64_t nodes_with_image(const struct control_versions *v, const struct cluster_version *like)
 {
     uint64_t nodes = 0;
     for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++)
@@ -43,7 +22,7 @@ static uint64_t nodes_with_image(const struct versions *v, const struct cluster_
     return nodes;
 }
 
-void versions_summarize(const struct versions *v)
+void versions_summarize(const struct control_versions *v)
 {
     uint64_t shown = 0;
     for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++) {
@@ -59,7 +38,7 @@ void versions_summarize(const struct versions *v)
         putchar('\n');
 }
 
-static void show_json(const struct versions *v)
+static void show_json(const struct control_versions *v)
 {
     struct json j = {.out = stdout};
     json_object(&j, NULL);
@@ -81,7 +60,7 @@ static void show_json(const struct versions *v)
     json_end(&j);
 }
 
-static void show_table(const struct versions *v)
+static void show_table(const struct control_versions *v)
 {
     bool any_newer = false, all_newer = true;
     printf("NODE  VERSION        LEVEL  ABI  STATE\n");
@@ -102,8 +81,8 @@ static void show_table(const struct versions *v)
 
 int versions_show(bool as_json)
 {
-    struct versions v;
-    err_t err = versions_read(&v);
+    struct control_versions v;
+    err_t err = control_versions_read(shoal_cluster(), &v);
     if (err)
         return fail("%s", words_for(err));
     (as_json ? show_json : show_table)(&v);

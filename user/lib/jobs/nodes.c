@@ -8,8 +8,12 @@ enum { MEMBER_UP = 1, MEMBER_REMOVED = 3 };
 
 err_t nodes_read(struct cluster_node members[NODES_MAX])
 {
+    return nodes_read_from(os_startup_handle(STARTUP_CLUSTER), members);
+}
+
+err_t nodes_read_from(handle_t cluster, struct cluster_node members[NODES_MAX])
+{
     struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
-    handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     memset(members, 0, NODES_MAX * sizeof members[0]);
     for (uint32_t position = 0, next, bytes;; position = next) {
         err_t err = cluster_nodes(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes);

@@ -24,10 +24,10 @@ static err_t await_finish(struct job_row *job)
 {
     bool terminal = isatty(STDERR_FILENO), warned = false;
     err_t err = E_OK;
-    while (!job_is_finished(job) && err != E_NOT_FOUND && err != E_NO_RIGHT) {
+    while (!control_job_is_finished(job) && err != E_NOT_FOUND && err != E_NO_RIGHT) {
         if (terminal && job->name[0])
             draw_progress(job);
-        err = job_refresh(job, terminal ? PROGRESS_MS : RECHECK_MS);
+        err = control_job_refresh(control(), job, terminal ? PROGRESS_MS : RECHECK_MS);
         if (err && err != E_NOT_FOUND && !warned)
             fail("still waiting: %s", words_for(err));
         if (err)
@@ -42,18 +42,19 @@ static err_t await_finish(struct job_row *job)
 static void print_failure(const struct task_row *task, void *context)
 {
     uint32_t *shown = context;
-    if (task_status(task) != 0 && (*shown)++ < FAILURES_SHOWN)
-        fail("rank %u on node %u: %s", task->rank, task->node, task_why(task));
+    char why[CONTROL_TEXT_BYTES];
+    if (control_task_status(task) != 0 && (*shown)++ < FAILURES_SHOWN)
+        fail("rank %u on node %u: %s", task->rank, task->node, control_task_why_text(task, why));
 }
 
 int await_success(struct job_row *job, bool json)
 {
     err_t err = await_finish(job);
     if (err)
-        return client_fail(err);
+        return report(err);
     job_print_summary(job, json);
     if (job->state == JOB_FAILED && !json && job->failed)
-        (void)each_task(job->id, print_failure, &(uint32_t){0});
+        (void)control_tasks_each(control(), job->id, print_failure, &(uint32_t){0});
     else if (job->state == JOB_FAILED && !json)
         fail("%s", job->reason);
     if (job->state == JOB_FAILED && !json && job->failed)
@@ -71,7 +72,7 @@ int job_wait(const struct job_flags *flags, char **words)
     if (flags->node && (node < 1 || node > NODES_MAX || (!nodes_read(members) && !members[node - 1].node)))
         return fail("%s: no such node; `nodes` lists them", flags->node), STATUS_USAGE;
     for (struct job_row job; *words; words++) {
-        int status = job_lookup(*words, &job);
+        int status = report(control_job_find(control(), *words, &job));
         if (!status)
             status = await_success(&job, flags->json);
         result = status ? status : result;
@@ -79,28 +80,21 @@ int job_wait(const struct job_flags *flags, char **words)
     return node && await_idle_node(node) ? 1 : result;
 }
 
-static err_t request_stop(struct job_row *job)
-{
-    err_t err = SCHEDULER_CALL(stop, job->id);
-    return err ? err : job_refresh(job, 0);
-}
-
 int stop_and_await(struct job_row *job)
 {
-    err_t err = request_stop(job);
+    err_t err = control_job_stop(control(), job);
     if (!err)
         err = await_finish(job);
-    return err ? client_fail(err) : 0;
+    return report(err);
 }
 
 static int stop_one(const struct job_flags *flags, const char *word)
 {
     struct job_row job;
-    int status = job_lookup(word, &job);
+    int status = report(control_job_find(control(), word, &job));
     if (status)
         return status;
-    err_t err = flags->no_wait ? request_stop(&job) : E_OK;
-    status = err ? client_fail(err) : flags->no_wait ? 0 : stop_and_await(&job);
+    status = flags->no_wait ? report(control_job_stop(control(), &job)) : stop_and_await(&job);
     if (!status)
         job_print_summary(&job, flags->json);
     return status;
@@ -118,19 +112,15 @@ int job_stop(const struct job_flags *flags, char **words)
 
 int job_scale(const struct job_flags *flags, char **words)
 {
-    char refusal[JOB_TEXT_MAX + 1] = "";
     struct job_row job;
     uint64_t count;
     if (!read_number(words[1], &count) || count > JOB_TASKS_MAX)
         return fail("invalid count '%s': expected a number from 0 to %u", words[1], JOB_TASKS_MAX), STATUS_USAGE;
-    int status = job_lookup(words[0], &job);
+    int status = report(control_job_find(control(), words[0], &job));
     if (status)
         return status;
-    err_t err = SCHEDULER_CALL(scale, job.id, (uint32_t)count, refusal);
-    if (!err)
-        err = job_refresh(&job, 0);
-    if (err || refusal[0])
-        return err ? client_fail(err) : fail("%s: %s", words[0], refusal);
-    job_print_summary(&job, flags->json);
-    return 0;
+    status = report(control_job_scale(control(), &job, (uint32_t)count));
+    if (!status)
+        job_print_summary(&job, flags->json);
+    return status;
 }

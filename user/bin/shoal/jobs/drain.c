@@ -14,10 +14,10 @@ static int await_idle_until(uint32_t number, uint64_t deadline)
     const struct job_node_row *node = &nodes[number - 1];
     uint64_t informed_at = os_deadline_ms(NEWS_MS);
     for (uint32_t shown = 0;; usleep(POLL_MS * 1000)) {
-        err_t err = scheduler_nodes_read(nodes);
+        err_t err = control_job_nodes(control(), JOB_INTENT_QUERY, nodes);
         uint64_t now = os_deadline_ms(0);
         if (err)
-            return err == E_NOT_FOUND ? 0 : client_fail(err);
+            return err == E_NOT_FOUND ? 0 : report(err);
         if (!node->tasks && (node->drained || now >= informed_at))
             return 0;
         const char *tasks = node->tasks == 1 ? "task" : "tasks";

@@ -1,5 +1,6 @@
 /* Several foreground programs at once. A second thread receives their output and passes it on by whole lines. A program
  * is awaited once both its streams are closed, so a running one costs no thread and no pending call. */
+#include <cli/lines.h>
 #include <errno.h>
 #include <jobs/sink.h>
 #include <os/serve.h>

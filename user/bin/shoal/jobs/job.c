@@ -27,10 +27,10 @@ static int read_flag(struct job_flags *flags, char **word)
     const struct {
         const char *name;
         bool *value;
-    } switches[] = {{"-f", &flags->follow},
-                    {"--follow", &flags->follow},
-                    {"--label", &flags->label},
-                    {"--all", &flags->all},
+    } switches[] = {{"-f", &flags->logs.follow},
+                    {"--follow", &flags->logs.follow},
+                    {"--label", &flags->logs.label},
+                    {"--all", &flags->logs.all},
                     {"--no-wait", &flags->no_wait}};
     uint64_t rank;
     for (size_t i = 0; i < sizeof switches / sizeof switches[0]; i++)
@@ -39,7 +39,7 @@ static int read_flag(struct job_flags *flags, char **word)
     if (word[1] && strcmp(*word, "--node") == 0)
         flags->node = word[1];
     else if (word[1] && strcmp(*word, "--rank") == 0 && read_number(word[1], &rank) && rank < JOB_TASKS_MAX)
-        flags->rank = (uint32_t)rank;
+        flags->logs.rank = (uint32_t)rank;
     else
         return 0;
     return 2;
@@ -47,7 +47,7 @@ static int read_flag(struct job_flags *flags, char **word)
 
 static int run_subcommand(const struct subcommand *sub, int count, char **words)
 {
-    struct job_flags flags = {.rank = UINT32_MAX, .json = json_take_flag(&count, words)};
+    struct job_flags flags = {.logs.rank = CONTROL_ALL_RANKS, .json = json_take_flag(&count, words)};
     int kept = 0;
     bool options = true;
     for (int i = 1, used = 1; i < count; i += used, used = 1) {

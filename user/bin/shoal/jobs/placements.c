@@ -5,6 +5,7 @@
 #include "jobs.h"
 
 #define KILL_WAIT_MS 10000u
+#define PATIENCE_MS  60000u /* for an election */
 
 static err_t each_kernel_row(uint64_t job, void (*visit)(const struct cluster_job *row, void *context), void *context)
 {
@@ -67,6 +68,7 @@ struct listing {
 static void print_task(const struct task_row *task, void *context)
 {
     const struct listing *listing = context;
+    char why[CONTROL_TEXT_BYTES];
     struct cluster_job row = {.job = task->job,
                               .instance = task->rank,
                               .node = task->node,
@@ -75,9 +77,9 @@ static void print_task(const struct task_row *task, void *context)
                               .stopping = task->stop && task->state != TASK_WAITING,
                               .process_id = task->process_id};
     if (task->state == TASK_ENDED)
-        row.code = task->cause == EXIT_KILLED ? task->code : (uint32_t)task_status(task);
+        row.code = task->cause == EXIT_KILLED ? task->code : (uint32_t)control_task_status(task);
     snprintf(row.command, sizeof row.command, "%s", listing->job->command);
-    snprintf(row.why, sizeof row.why, "%s", task_why(task));
+    snprintf(row.why, sizeof row.why, "%s", control_task_why_text(task, why));
     print_row(&row, listing->json);
 }
 
@@ -86,12 +88,12 @@ static void print_job(const struct job_row *job, void *context)
     struct listing *listing = context;
     listing->job = job;
     if (!listing->err || listing->err == E_NOT_FOUND)
-        listing->err = each_task(job->id, print_task, listing);
-    if (!job_pending_tasks(job))
+        listing->err = control_tasks_each(control(), job->id, print_task, listing);
+    if (!control_job_pending(job))
         return;
     struct cluster_job rest = {.job = job->id, .instance = job->count - 1};
     snprintf(rest.command, sizeof rest.command, "%s", job->command);
-    snprintf(rest.why, sizeof rest.why, "%u pending: %s", job_pending_tasks(job), job->reason);
+    snprintf(rest.why, sizeof rest.why, "%u pending: %s", control_job_pending(job), job->reason);
     print_row(&rest, listing->json);
 }
 
@@ -109,7 +111,7 @@ int jobs_run(int argc, char **argv)
         puts("JOB          NODE STATE    STATUS PROCESS    COMMAND                          WHY");
     err_t err = each_kernel_row(0, print_row, listing.json);
     if (!err)
-        err = each_job(print_job, &listing);
+        err = control_jobs_each(control(), print_job, &listing);
     if (listing.json)
         json_end(&j);
     if (!err && listing.err != E_NOT_FOUND)
@@ -144,9 +146,8 @@ static err_t kill_kernel_job(struct job_row *job)
 static int kill_job(const char *word)
 {
     struct job_row job = {0}, kernel_job = {.id = sched_job_id(word)};
-    uint32_t bytes;
-    err_t err = SCHEDULER_CALL(find, kernel_job.id, word, &job, sizeof job, &bytes);
-    if (!err && job_is_finished(&job) && kernel_job.id)
+    err_t err = control_job_find(control(), word, &job);
+    if (!err && control_job_is_finished(&job) && kernel_job.id)
         (void)each_kernel_row(kernel_job.id, count_kernel_row, &kernel_job);
     if (err == E_NOT_FOUND || kernel_job.running) {
         job = kernel_job;

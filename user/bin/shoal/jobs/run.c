@@ -246,9 +246,9 @@ static int run_several(struct placement *p, bool label, char **words)
 static int run_foreground(const struct run_flags *flags, char **words)
 {
     struct placement p = {.spec = flags->draft.spec, .demand.spec = &p.spec};
-    err_t err = needs_labels(&p.spec) ? scheduler_nodes_read(p.nodes) : E_OK;
+    err_t err = needs_labels(&p.spec) ? control_job_nodes(control(), JOB_INTENT_QUERY, p.nodes) : E_OK;
     if (err && err != E_NOT_FOUND)
-        return client_fail(err);
+        return report(err);
     if (!p.spec.memory_bytes)
         p.spec.memory_bytes = PROCESS_BYTES;
     survey(&p);

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #define JSON_DEPTH_MAX 16
 
@@ -34,6 +35,10 @@ void json_uint(struct json *j, const char *key, uint64_t value);
 void json_int(struct json *j, const char *key, int64_t value);
 void json_bool(struct json *j, const char *key, bool value);
 void json_null(struct json *j, const char *key);
+
+/* A character array of a row; it need not be terminated. */
+#define JSON_FIELD(j, key, field) json_text(j, key, field, strnlen(field, sizeof(field)))
+#define WORD_OF(words, index)     ((index) < sizeof(words) / sizeof((words)[0]) ? (words)[index] : "unknown")
 
 /* Removes `--json` from the arguments before any `--`. Returns whether it was there. */
 bool json_take_flag(int *argc, char **argv);

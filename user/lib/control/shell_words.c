@@ -1,5 +1,5 @@
 /* Finds the literal words of a shell command line, so that the files they name can travel with a job. */
-#include "jobs.h"
+#include "private.h"
 
 #define DELIMITERS " \t\n|&;<>()"
 

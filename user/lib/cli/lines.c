@@ -1,5 +1,6 @@
 /* Merges the output of several sources into one stream, optionally with a label before each line. */
-#include "jobs.h"
+#include <cli/lines.h>
+#include <string.h>
 
 size_t lines_complete(const char *bytes, size_t count)
 {

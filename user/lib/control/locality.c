@@ -4,7 +4,9 @@
 #include <jobs/store.h>
 #include <shoal/fd.h>
 
-#include "jobs.h"
+#include "private.h"
+
+#define HINT_MS 5000u
 
 static void add_holders(handle_t fs, const struct input *input, uint64_t held[NODES_MAX])
 {
@@ -13,14 +15,14 @@ static void add_holders(handle_t fs, const struct input *input, uint64_t held[NO
     uint32_t bytes;
     store_input_path(input->hash, stored);
     const char *path = input->hash[0] ? stored : input->path;
-    if (!path_is_shared(path) || fs_holders(fs, soon(), path, rows, sizeof rows, &bytes))
+    if (!path_is_shared(path) || fs_holders(fs, os_deadline_ms(HINT_MS), path, rows, sizeof rows, &bytes))
         return;
     for (uint32_t i = 0; i < bytes / sizeof rows[0]; i++)
         if (rows[i].node >= 1 && rows[i].node <= NODES_MAX)
             held[rows[i].node - 1] += rows[i].bytes;
 }
 
-uint64_t locality_of(const struct submission *s)
+uint64_t locality_of(const struct control_submission *s)
 {
     enum { WORTHWHILE_BYTES = 1 << 20 }; /* for smaller inputs, load matters more */
     uint64_t held[NODES_MAX] = {0}, most = 0, nodes = 0;

@@ -1,19 +1,15 @@
-/* The cluster's state as JSON, for `nodes`, `raft` and `status`. */
-#include "cluster_json.h"
+/* The cluster's state as JSON. */
+#include <control/cluster.h>
 
-#include <string.h>
-
-#include "shoal.h"
-
-static const struct reason reasons[] = {
+static const struct control_reason reasons[] = {
 #define REASON(name, number, code, advice) [number] = {code, advice},
 #include "../../../abi/cluster_reasons.def"
 #undef REASON
 };
 
-struct reason reason_of(const struct cluster_status *s)
+struct control_reason control_reason_of(const struct cluster_status *s)
 {
-    return s->reason < sizeof reasons / sizeof reasons[0] ? reasons[s->reason] : (struct reason){"unknown", ""};
+    return s->reason < sizeof reasons / sizeof reasons[0] ? reasons[s->reason] : (struct control_reason){"unknown", ""};
 }
 
 static void refused_frames_json(struct json *j, const struct cluster_status *s)
@@ -29,7 +25,7 @@ static void refused_frames_json(struct json *j, const struct cluster_status *s)
     json_end(j);
 }
 
-void cluster_status_json(struct json *j, const char *key, const struct cluster_status *s)
+void control_status_json(struct json *j, const char *key, const struct cluster_status *s)
 {
     static const char *const states[] = {"local", "log", "link", "join", "genesis", "follow", "member"};
     static const char *const roles[] = {"none", "learner", "follower", "candidate", "leader"};
@@ -41,7 +37,7 @@ void cluster_status_json(struct json *j, const char *key, const struct cluster_s
     json_string(j, "id", s->cluster_id[0] | s->cluster_id[1] ? id : NULL);
     json_uint(j, "node", s->node);
     json_string(j, "state", WORD_OF(states, s->state));
-    json_string(j, "reason", reason_of(s).code);
+    json_string(j, "reason", control_reason_of(s).code);
     JSON_FIELD(j, "waiting", s->waiting);
     json_string(j, "role", WORD_OF(roles, s->role));
     json_bool(j, "voter", s->voter);
@@ -59,20 +55,26 @@ void cluster_status_json(struct json *j, const char *key, const struct cluster_s
     json_end(j);
 }
 
-void cluster_node_json(struct json *j, const struct cluster_node *n)
+void control_node_json(struct json *j, const struct cluster_node *n, enum control_dialect dialect)
 {
-    static const char *const states[] = {"unknown", "up", "unreachable", "removed", "refused"};
+    const char *const states[] = {"unknown", "up", dialect == CONTROL_API ? "down" : "unreachable", "removed",
+                                  "refused"};
+    const uint8_t *ip = (const uint8_t *)&n->ipv4; /* network order */
+    bool api = dialect == CONTROL_API;
+    char address[16] = "";
+    if (n->ipv4)
+        snprintf(address, sizeof address, "%u.%u.%u.%u", ip[0], ip[1], ip[2], ip[3]);
     json_uint(j, "node", n->node);
     JSON_FIELD(j, "name", n->name);
     json_string(j, "state", WORD_OF(states, n->state));
     json_bool(j, "leader", n->leader);
     json_bool(j, "voter", n->voter);
     json_bool(j, "durable", n->durable);
-    json_string(j, "address", n->ipv4 ? address_text(n->ipv4) : NULL);
+    json_string(j, "address", n->ipv4 || api ? address : NULL);
     json_uint(j, "cpus", n->cpus);
     if (n->last_heard_ns != UINT64_MAX)
         json_uint(j, "last_heard_ms", n->last_heard_ns / 1000000);
-    if (n->free_bytes) {
+    if (n->free_bytes || api) {
         json_uint(j, "free_bytes", n->free_bytes);
         json_uint(j, "busy_percent", n->busy_percent);
         json_uint(j, "processes", n->running);

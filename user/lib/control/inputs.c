@@ -4,7 +4,7 @@
 #include <jobs/store.h>
 #include <sys/stat.h>
 
-#include "jobs.h"
+#include "private.h"
 
 #define HASH_BYTES (SCHED_HASH_CHARS + 1)
 
@@ -42,7 +42,7 @@ static const char *base_name(const char *path)
     return slash ? slash + 1 : path;
 }
 
-static const struct input *find_input(const struct submission *s, const char *word)
+static const struct input *find_input(const struct control_submission *s, const char *word)
 {
     const struct input *found = NULL;
     for (const struct input *input = s->inputs; input < s->inputs + s->input_count && !found; input++) {
@@ -53,7 +53,7 @@ static const struct input *find_input(const struct submission *s, const char *wo
     return found;
 }
 
-static bool add_copy(struct submission *s, struct input *input)
+static bool add_copy(struct control_submission *s, struct input *input)
 {
     char item[HASH_BYTES + STORE_PATH_MAX];
     for (const struct input *other = s->inputs; other < input; other++)
@@ -68,7 +68,7 @@ static bool add_copy(struct submission *s, struct input *input)
 
 /* Code is copied unless the image has it, so that editing it does not affect a queued job. Data is copied unless it is
  * on the cluster file system. */
-static bool add_input(struct submission *s, const char *word, bool is_code)
+static bool add_input(struct control_submission *s, const char *word, bool is_code)
 {
     struct stat status;
     if (find_input(s, word))
@@ -76,7 +76,8 @@ static bool add_input(struct submission *s, const char *word, bool is_code)
     if (s->input_count == INPUTS_MAX)
         return sched_draft_fail(&s->draft, "too many files; pack them with tar, or keep them in " STORE_MOUNT);
     struct input *input = &s->inputs[s->input_count++];
-    *input = (struct input){.path = absolute_path(s->base, word), .name = base_name(word)};
+    *input = (struct input){.path = absolute_path(s->base, word)};
+    strlcpy(input->name, base_name(word), sizeof input->name);
     if (!input->path || stat(input->path, &status) != 0)
         return sched_draft_fail(&s->draft, "%s: %s", word, strerror(errno));
     if (!S_ISREG(status.st_mode))
@@ -84,7 +85,7 @@ static bool add_input(struct submission *s, const char *word, bool is_code)
     return (is_code ? is_in_image(input->path) : path_is_shared(input->path)) || add_copy(s, input);
 }
 
-static bool is_local_file(const struct submission *s, const char *word)
+static bool is_local_file(const struct control_submission *s, const char *word)
 {
     struct stat status;
     char *path = word[0] && word[0] != '-' ? absolute_path(s->base, word) : NULL;
@@ -93,20 +94,23 @@ static bool is_local_file(const struct submission *s, const char *word)
     return local;
 }
 
-static void warn_if_local(const struct submission *s, const char *word)
+static void warn_if_local(const struct control_submission *s, const char *word)
 {
     if (is_local_file(s, word))
-        fail("warning: %s exists only on this node; declare it with --file to send it with the job", word);
+        control_warn(s->control, "warning: %s exists only on this node; declare it with --file to send it with the job",
+                     word);
 }
 
 /* The copy that a word of a command line stands for, or NULL. Sets s->draft.error on failure. */
-static const struct input *copy_for_word(struct submission *s, const struct shell_word *word)
+static const struct input *copy_for_word(struct control_submission *s, const struct shell_word *word)
 {
     char text[STORE_PATH_MAX];
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
         if (text[0] != '/' && !path_is_shared(s->base))
-            fail("warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT, text);
+            control_warn(s->control,
+                         "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,
+                         text);
         return NULL;
     }
     bool is_path = strchr(text, '/') || strchr(text, '.'); /* else it is looked up in $PATH */
@@ -119,7 +123,7 @@ static const struct input *copy_for_word(struct submission *s, const struct shel
 }
 
 /* Adds the line of `sh -c LINE`, with the paths of inputs replaced by those of their copies. */
-static bool add_line(struct submission *s, const char *line)
+static bool add_line(struct control_submission *s, const char *line)
 {
     char *changed = NULL;
     size_t bytes;
@@ -142,7 +146,7 @@ static bool add_line(struct submission *s, const char *line)
     return added;
 }
 
-static bool add_argument(struct submission *s, const char *word)
+static bool add_argument(struct control_submission *s, const char *word)
 {
     const struct input *input = find_input(s, word);
     if (!input)
@@ -184,7 +188,7 @@ static bool needs_shell(const char *path)
     return memcmp(head, "\177ELF", 4) != 0 && memcmp(head, "#!", 2) != 0 && memcmp(head, "\xef\xbb\xbf#!", 5) != 0;
 }
 
-static bool add_program(struct submission *s, const char *program)
+static bool add_program(struct control_submission *s, const char *program)
 {
     char path[STORE_PATH_MAX];
     struct stat status;
@@ -205,34 +209,34 @@ static bool add_program(struct submission *s, const char *program)
     return add_argument(s, program);
 }
 
-int inputs_resolve(struct submission *s, const struct sched_spec *source)
+err_t inputs_resolve(struct control_submission *s, const struct sched_spec *source)
 {
     const char *word = sched_item_next(source, SCHED_ARG, NULL), *script = script_of(source, word);
     bool shell = strcmp(base_name(word), "sh") == 0, is_line = false;
     if (!add_program(s, word))
-        return STATUS_NO_PROGRAM;
+        return E_NO_ENTRY;
     SCHED_EACH_ITEM(path, source, SCHED_FILE)
     {
         if (!add_input(s, path, false))
-            return STATUS_USAGE;
+            return E_INVALID;
     }
     if (script && !add_input(s, script, true))
-        return STATUS_USAGE;
+        return E_INVALID;
     while ((word = sched_item_next(source, SCHED_ARG, word))) {
         if (!(is_line ? add_line : add_argument)(s, word))
-            return STATUS_USAGE;
+            return E_INVALID;
         is_line = shell && !script && strcmp(word, "-c") == 0;
     }
-    return 0;
+    return E_OK;
 }
 
-int inputs_upload(struct submission *s)
+err_t inputs_upload(struct control_submission *s)
 {
     for (const struct input *input = s->inputs; input < s->inputs + s->input_count; input++) {
         int error = input->hash[0] ? store_put_input(input->hash, input->path, s->draft.spec.token) : 0;
         if (error)
-            return fail("cannot store %s in " STORE_MOUNT ": %s", input->path,
-                        error == EBADMSG ? "it changed while it was read" : strerror(error));
+            return control_fail(s->control, E_IO, "cannot store %s in " STORE_MOUNT ": %s", input->path,
+                                error == EBADMSG ? "it changed while it was read" : strerror(error));
     }
-    return 0;
+    return E_OK;
 }

@@ -1,0 +1,16 @@
+/* Output of several sources on one stream. A source that follows an unfinished line starts a new one. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+struct lines {
+    FILE *out;
+    uint64_t source;
+    bool mid_line;
+};
+
+void lines_write(struct lines *lines, uint64_t source, const char *label, const char *bytes, size_t count);
+/* The length of the complete lines at the start. */
+size_t lines_complete(const char *bytes, size_t count);

@@ -1,0 +1,42 @@
+/* The cluster's status, its nodes and their versions. */
+#pragma once
+
+#include <abi/version.h>
+#include <control/control.h>
+
+struct control_reason {
+    const char *code, *advice;
+};
+struct control_reason control_reason_of(const struct cluster_status *s);
+/* s->waiting as a clause. */
+const char *control_waiting_text(const struct cluster_status *s, char text[CONTROL_TEXT_BYTES]);
+void control_status_json(struct json *j, const char *key, const struct cluster_status *s);
+
+#define CONTROL_VERSION_BYTES 32u
+
+struct control_versions {
+    uint32_t level, count; /* the cluster's committed format level; rows */
+    struct cluster_version rows[NODES_MAX];
+};
+
+/* There are no rows after an error. */
+err_t control_versions_read(handle_t cluster, struct control_versions *out);
+/* NULL: none. */
+const struct cluster_version *control_versions_find(const struct control_versions *v, uint32_t node);
+/* "0.2+1a2b3c4d"; "-" for NULL or an unreachable node. */
+const char *control_version_text(const struct cluster_version *row, char text[CONTROL_VERSION_BYTES]);
+
+/* Release 0.2's API describes a node that is not heard as "down" with an empty address and zero load. Its commands say
+ * "unreachable", with a null address and no load. Both stay. */
+enum control_dialect { CONTROL_COMMANDS, CONTROL_API };
+
+/* Writes members into an open object. */
+void control_node_json(struct json *j, const struct cluster_node *n, enum control_dialect dialect);
+/* Writes the array of all nodes as this node sees them. Needs no quorum. */
+err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect);
+
+/* By name or number. */
+err_t control_node_find(struct control *c, const char *word, uint32_t *node_out);
+/* Changes what a node is in the cluster. `message_out` says what was done. */
+err_t control_node_change(struct control *c, const char *word, enum cluster_members action,
+                          char message_out[CONTROL_TEXT_BYTES]);

@@ -1,0 +1,98 @@
+/* Jobs, their tasks, and the nodes as the scheduler sees them. Calls are repeated across failovers. */
+#pragma once
+
+#include <control/control.h>
+#include <sched/place.h>
+
+typedef void control_job_visit(const struct job_row *job, void *context);
+typedef void control_task_visit(const struct task_row *task, void *context);
+
+/* ---- jobs.c ---- */
+
+/* `word` is an id or a name. */
+err_t control_job_find(struct control *c, const char *word, struct job_row *job_out);
+/* Reads the job with job->id again, after waiting up to `wait_ms` for it to finish. */
+err_t control_job_refresh(struct control *c, struct job_row *job, uint32_t wait_ms);
+/* Waits until the job has finished. E_TIMED_OUT: it has not by `deadline`; `job` is up to date. */
+err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline);
+err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context);
+err_t control_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context);
+
+struct control_spec {
+    struct sched_spec spec; /* points into `encoded` */
+    uint8_t encoded[JOB_SPEC_MAX];
+};
+err_t control_job_spec(struct control *c, uint64_t job, struct control_spec *out);
+
+/* These two do not wait for the tasks. They update `job`. */
+err_t control_job_stop(struct control *c, struct job_row *job);
+err_t control_job_scale(struct control *c, struct job_row *job, uint32_t count);
+
+/* What each node can do for the pending tasks of a job, or for a specification. */
+struct control_fit {
+    struct job_fit_row rows[NODES_MAX];
+    uint32_t count, startable;
+    char refusal[JOB_TEXT_MAX + 1]; /* why the specification would be rejected */
+};
+err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *out);
+err_t control_spec_fit(struct control *c, const struct sched_spec *spec, struct control_fit *out);
+
+/* Node n is at index n-1. With JOB_INTENT_QUERY, E_NOT_FOUND means that the cluster has never had a job. */
+err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_node_row nodes_out[NODES_MAX]);
+/* `changes` ends with NULL; each is KEY=VALUE or KEY-. */
+err_t control_node_label(struct control *c, const char *node, char *const *changes);
+
+/* ---- job_text.c ---- */
+
+#define CONTROL_COMMAND_BYTES (4 * SCHED_ITEMS_MAX)
+
+static inline bool control_job_is_finished(const struct job_row *job)
+{
+    return job->state >= JOB_SUCCEEDED;
+}
+
+uint32_t control_job_pending(const struct job_row *job);
+const char *control_job_state_text(const struct job_row *job);
+const char *control_job_node_state_text(const struct job_node_row *node);
+const char *control_task_state_text(struct control *c, const struct task_row *task);
+/* Empty if the node is not a member. */
+const char *control_node_name_text(struct control *c, uint32_t node);
+/* How its last attempt ended, or why it is where it is. */
+const char *control_task_why_text(const struct task_row *task, char text[CONTROL_TEXT_BYTES]);
+/* "2.17"; NULL if it has no process. */
+const char *control_task_process_text(const struct task_row *task, char text[CONTROL_TEXT_BYTES]);
+/* As a shell would report it; -1: unknown. */
+int control_task_status(const struct task_row *task);
+
+/* The options that can be repeated. An item's value starts `skip` bytes into it. The last entry has no key. */
+struct control_spec_list {
+    const char *key;
+    char tag;
+    uint32_t skip;
+};
+extern const struct control_spec_list control_spec_lists[];
+
+/* ---- job_json.c. The functions that end in _write ask the scheduler. ---- */
+
+void control_job_json(struct json *j, const struct job_row *job);
+err_t control_jobs_write(struct control *c, struct json *j);
+/* The job with its options and tasks. */
+err_t control_job_write(struct control *c, struct json *j, const struct job_row *job);
+void control_why_json(struct json *j, const struct job_row *job, const struct control_fit *fit);
+void control_plan_json(struct json *j, const struct sched_spec *spec, const struct control_fit *fit);
+void control_job_nodes_json(struct json *j, const struct job_node_row nodes[NODES_MAX]);
+
+/* ---- logs.c ---- */
+
+#define CONTROL_ALL_RANKS UINT32_MAX
+
+struct control_log_query {
+    uint32_t rank;
+    bool follow; /* until the job has finished */
+    bool all;    /* earlier attempts too */
+    bool label;  /* the rank before each line */
+    bool json;   /* one object per line */
+};
+
+/* E_IO: output is missing. What there is has been written, and warnings have said what is not. */
+err_t control_job_logs(struct control *c, const struct job_row *job, const struct control_log_query *query, FILE *out);

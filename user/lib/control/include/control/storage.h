@@ -1,0 +1,20 @@
+/* The state of the cluster file system. */
+#pragma once
+
+#include <abi/fs.h>
+#include <control/control.h>
+
+struct control_storage {
+    struct fs_status status;
+    struct fs_store_row stores[3 * FS_STORES_MAX];
+};
+
+/* Asks the file server of this node. */
+err_t control_storage_read(struct control *c, struct control_storage *out);
+void control_storage_json(struct json *j, const struct control_storage *storage);
+
+const char *control_storage_health_text(uint32_t health);
+const char *control_store_state_text(uint32_t state);
+const char *control_store_activity_text(uint32_t activity);
+/* Words for an error of the file server. */
+const char *control_storage_error_text(err_t err);

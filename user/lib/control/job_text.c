@@ -1,0 +1,103 @@
+/* The words for the states of jobs and tasks. */
+#include "private.h"
+
+#include <jobs/nodes.h>
+#include <os/log.h>
+#include <os/spawn.h>
+
+enum { STATUS_TIMED_OUT = 124, STATUS_NOT_STARTED = 126 };
+
+const struct control_spec_list control_spec_lists[] = {{"file", SCHED_FILE, SCHED_HASH_CHARS},
+                                                       {"after", SCHED_AFTER, 0},
+                                                       {"require", SCHED_REQUIRE, 0},
+                                                       {"avoid", SCHED_AVOID, 0},
+                                                       {"env", SCHED_ENV, 0},
+                                                       {0}};
+
+uint32_t control_job_pending(const struct job_row *job)
+{
+    return job->count - job->running - job->succeeded - job->failed - job->cancelled;
+}
+
+const char *control_job_state_text(const struct job_row *job)
+{
+    static const char *const texts[] = {"pending", "running", "stopping", "succeeded", "failed", "stopped"};
+    return WORD_OF(texts, job->state);
+}
+
+const char *control_job_node_state_text(const struct job_node_row *node)
+{
+    return !node->up ? "down" : !node->drained ? "ready" : node->tasks ? "draining" : "drained";
+}
+
+static const struct cluster_node *member(struct control *c, uint32_t node)
+{
+    static const struct cluster_node unknown;
+    if (!c->members && (c->members = malloc(NODES_MAX * sizeof *c->members)))
+        (void)nodes_read_from(c->cluster, c->members);
+    return c->members && node >= 1 && node <= NODES_MAX ? &c->members[node - 1] : &unknown;
+}
+
+const char *control_node_name_text(struct control *c, uint32_t node)
+{
+    return member(c, node)->name;
+}
+
+int control_task_status(const struct task_row *task)
+{
+    if (task->state != TASK_ENDED || task->cause == EXIT_NODE_LOST)
+        return -1;
+    if (task->cause >= TASK_TIMED_OUT)
+        return task->cause == TASK_TIMED_OUT ? STATUS_TIMED_OUT : STATUS_NOT_STARTED;
+    return (int)os_spawn_status(&(struct spawn_end){task->cause, task->code, 0});
+}
+
+const char *control_task_state_text(struct control *c, const struct task_row *task)
+{
+    if (task->state == TASK_WAITING)
+        return "pending";
+    if (task->state != TASK_ENDED && member(c, task->node)->state > 1)
+        return "unknown"; /* its node does not answer, and its lease has not ended */
+    if (task->state != TASK_ENDED)
+        return task->stop ? "stopping" : task->state == TASK_PLACED ? "starting" : "running";
+    if (task->cause == EXIT_NODE_LOST)
+        return "lost";
+    return task->stop ? "stopped" : control_task_status(task) ? "failed" : "succeeded";
+}
+
+static void describe_end(const struct task_row *task, char *to, uint32_t capacity)
+{
+    if (task->cause == EXIT_EXITED)
+        snprintf(to, capacity, "exit status %u", task->code);
+    else if (task->cause == TASK_TIMED_OUT)
+        snprintf(to, capacity, "timed out");
+    else if (task->cause == EXIT_FAULT)
+        snprintf(to, capacity, "crashed; the log of node %u has the report", task->node);
+    else if (task->cause == TASK_NOT_STARTED)
+        snprintf(to, capacity, "not started: %s",
+                 task->code == E_NO_MEMORY ? "out of memory" : os_error_text(task->code));
+    else if (task->cause == TASK_NO_INPUT)
+        snprintf(to, capacity, "cannot fetch its inputs: %s", strerror((int)task->code));
+    else
+        os_spawn_end_text(&(struct spawn_end){task->cause, task->code, 0}, to, capacity);
+}
+
+const char *control_task_why_text(const struct task_row *task, char text[CONTROL_TEXT_BYTES])
+{
+    static const char *const stops[] = {"", "the job was stopped", "the job was scaled down",
+                                        "preempted by a job of higher priority", "its node is drained"};
+    uint32_t used = 0;
+    if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_DRAIN)
+        return stops[task->stop];
+    if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
+        used = (uint32_t)snprintf(text, CONTROL_TEXT_BYTES, "placed beside %u other task%s%s", task->neighbours,
+                                  task->neighbours == 1 ? "" : "s", task->cause ? "; previous attempt: " : "");
+    describe_end(task, text + used, CONTROL_TEXT_BYTES - used);
+    return text;
+}
+
+const char *control_task_process_text(const struct task_row *task, char text[CONTROL_TEXT_BYTES])
+{
+    snprintf(text, CONTROL_TEXT_BYTES, "%u.%u", PROCESS_ID_NODE(task->process_id), PROCESS_ID_SERIAL(task->process_id));
+    return task->process_id ? text : NULL;
+}
