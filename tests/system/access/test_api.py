@@ -2,6 +2,9 @@
 import base64
 import concurrent.futures
 import contextlib
+import http.client
+import json
+import random
 import re
 import shutil
 import socket
@@ -11,7 +14,7 @@ from urllib.parse import quote
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from access_clients import HANG_S, OPENAPI, TOP, Api, booted, ok, run, runner, shell
+from access_clients import HANG_S, OPENAPI, TOP, Api, booted, check_against_openapi, ok, run, runner, shell
 
 AWKWARD = "<b>\"é\\ $(x) ?&#%\n"
 
@@ -117,6 +120,77 @@ def test_job_life_cycle(cluster, api, user):
     cluster.wait_until(lambda: api("GET", "/v1/jobs")[0]["state"] == "stopped", "the job stops", HANG_S)
     api("GET", "/v1/jobs/unknown", expect=404)
     assert "count" in api("POST", "/v1/jobs", "command = true\r\ncount = many\r\n", expect=400)["error"]
+
+
+def test_commands_print_the_json_of_the_api(cluster, api):
+    api("POST", "/v1/jobs", {"name": "same", "command": ["exit 3"], "count": 2}, expect=201)
+    assert api("GET", "/v1/jobs/same/wait")["state"] == "failed"
+    for command, path in [("job list", "jobs"), ("job show same", "jobs/same"), ("job why same", "jobs/same/why")]:
+        assert json.loads(shell(cluster, f"{command} --json")) == api("GET", f"/v1/{path}")
+    for command, path in [("job nodes", "capacity"), ("nodes", "nodes"), ("fs status", "fs")]:
+        check_against_openapi("GET", f"/v1/{path}", 200, json.loads(shell(cluster, f"{command} --json")))
+
+
+def test_uploaded_program_runs_with_every_kind_of_option(api, user):
+    user("POST", "/v1/files/data/work/bin")
+    user("PUT", "/v1/files/data/work/bin/greet?mode=755", b'#!/bin/sh\necho "$GREETING" $SHOAL_NODE; seq $1\n', expect=201)
+    user("POST", "/v1/nodes/3/labels", {"disk": "fast"}, expect=403)
+    assert api("POST", "/v1/nodes/3/labels", {"disk": "fast", "old": None})[2]["labels"] == {"disk": "fast"}
+    job = {"name": "greet", "command": ["bin/greet", 60000], "env": {"GREETING": AWKWARD}, "require": ["disk=fast"],
+           "per_node": 1}
+    assert [node["tasks"] for node in user("POST", "/v1/plan?directory=/data/work", job)["nodes"]] == [0, 0, 1]
+    assert user("POST", "/v1/jobs?directory=/data/work", job, expect=201)["warnings"] == []
+    expected = f"{AWKWARD} 3\n" + "".join(f"{n}\n" for n in range(1, 60001))
+    assert user("GET", "/v1/jobs/greet/logs?follow=1") == expected
+    assert user("GET", "/v1/jobs/greet/wait")["state"] == "succeeded"
+    assert "".join(json.loads(line)["text"] for line in api("GET", "/v1/jobs/greet/logs?json=1").splitlines()) == expected
+    assert "result" in user("POST", "/v1/jobs", "command = echo >result", expect=201)["warnings"][0]
+
+
+@pytest.mark.parametrize("role", ["api", "user"])
+def test_files_go_up_and_down(role, request):
+    client, content = request.getfixturevalue(role), random.Random(1).randbytes(400_000)
+    folder = f"/v1/files/data/{role}-files"
+    path = f"{folder}/{quote(AWKWARD)}"
+    client("PUT", path, b"x", expect=404)
+    client("POST", folder)
+    assert client("PUT", path, content, expect=201)["bytes"] == len(content)
+    assert client("GET", path) == content
+    assert client("GET", f"{path}?offset=399990") == content[-10:]
+    client("PUT", path, iter([b"chun", b"ked"]))
+    client("PUT", f"{folder}/empty", b"", expect=201)
+    assert client("GET", f"{folder}/empty") == b""
+
+    client.connection.request("PUT", path, content[:100_000],
+                              {"Authorization": f"Bearer {client.token}", "Content-Length": 200_000})
+    client.connection.close()
+    client.cluster.wait_until(lambda: len(client("GET", folder)) == 2, "the broken upload is removed", HANG_S)
+    assert client("GET", path) == b"chunked"
+    client("DELETE", folder, expect=409)
+    client("DELETE", path)
+    client("GET", path, expect=404)
+    client("GET", "/v1/files/dev/zero", expect=409)
+
+
+def test_files_have_the_tokens_role(api, user):
+    api("PUT", "/v1/files/data/private?mode=600", b"secret", expect=201)
+    for method in ("GET", "PUT", "DELETE"):
+        user(method, "/v1/files/data/private", b"", expect=403)
+    assert "denied" in user("POST", "/v1/jobs", {"command": ["sh", "/data/private"]}, expect=400)["error"]
+    assert api("GET", "/v1/files/data/private") == b"secret"
+
+
+@pytest.mark.parametrize("path, first_answer",
+                         [("/v1/files/tmp/awaited", 100), ("/v1/keys/awaited", 100), ("/v1/files/no/such", 404)])
+def test_body_is_asked_for_unless_it_is_refused(api, path, first_answer):
+    api.connection.connect()
+    link = api.connection.sock
+    link.sendall(f"PUT {path} HTTP/1.1\r\nAuthorization: Bearer {api.token}\r\n"
+                 "Expect: 100-continue\r\nContent-Length: 2\r\n\r\n".encode())
+    assert link.recv(1000).startswith(b"HTTP/1.1 %d" % first_answer)
+    if first_answer == http.client.CONTINUE:
+        link.sendall(b"ok")
+        assert link.recv(1000).startswith(b"HTTP/1.1 20")
 
 
 def test_file_system_state(cluster, user):

@@ -50,12 +50,27 @@ def shell(cluster, command, node=1):
     return result.text
 
 
+def closed(schema):
+    """The schema in JSON Schema's terms, and with no place for a field that it does not describe."""
+    if not isinstance(schema, dict):
+        return schema
+    result = {key: closed(value) for key, value in schema.items()}
+    if schema.get("type") == "object" and "properties" in schema:
+        result.setdefault("additionalProperties", False)
+    if schema.get("nullable"):
+        result["type"] = [schema["type"], "null"]
+    return result
+
+
+SCHEMAS = {"schemas": closed(OPENAPI["components"]["schemas"])}
+
+
 def check_against_openapi(method, path, status, body):
     """The most specific documented path must describe the response."""
     found = [name for name in OPENAPI["paths"] if re.fullmatch(re.sub(r"{\w+}", ".+", name), path.partition("?")[0])]
     operation = OPENAPI["paths"][max(found, key=len)].get(method.lower()) if found else None
     described = operation["responses"][str(status)] if status < 400 else OPENAPI["components"]["responses"]["Error"]
-    jsonschema.validate(body, dict(described["content"]["application/json"]["schema"], components=OPENAPI["components"]))
+    jsonschema.validate(body, dict(closed(described["content"]["application/json"]["schema"]), components=SCHEMAS))
 
 
 class Api:
@@ -64,13 +79,16 @@ class Api:
     def __init__(self, cluster, node=1, token=None):
         context = ssl.create_default_context(cadata=shell(cluster, "access certificate", node))
         self.connection = http.client.HTTPSConnection("127.0.0.1", cluster.forward(node, 443), context=context, timeout=HANG_S)
+        self.cluster = cluster
         self.token = token or cluster.token()
 
     def request(self, method, path, body=None, **headers):
         data = json.dumps(body) if isinstance(body, dict) else body
         self.connection.request(method, path, data, {"Authorization": f"Bearer {self.token}", **headers})
         response = self.connection.getresponse()
-        content = response.read().decode()
+        content = response.read()
+        if response.headers["Content-Type"] != "application/octet-stream":
+            content = content.decode()
         if response.headers["Content-Type"] == "application/json":
             content = json.loads(content)
             check_against_openapi(method, path, response.status, content)

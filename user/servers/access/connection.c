@@ -8,7 +8,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
-enum { NO_DELAY = 1, KEEP_ALIVE = 2, CONNECTIONS_MAX = 250, STACK_BYTES = 128 << 10 };
+enum { NO_DELAY = 1, KEEP_ALIVE = 2, CONNECTIONS_MAX = 250, STACK_BYTES = 256 << 10 };
 
 char *address_text(uint32_t ipv4, char text[ADDRESS_TEXT_BYTES])
 {

@@ -20,7 +20,7 @@ $(ACCESS_OUT)/libraries.a: $(ACCESS_STAMPS) $(ACCESS_OUT)/libssh/libssh_version.
 
 ACCESS_SOURCES := $(wildcard $(ACCESS)/*.c $(ACCESS)/*/*.c)
 $(eval $(call C_PROGRAM,bin/access,$(ACCESS_SOURCES),-D_GNU_SOURCE -I$(ACCESS) $(ACCESS_INCLUDE) \
-  -Iuser/sdk/include -Iuser/lib/cli/include,$(ACCESS_OUT)/libraries.a $(USER)/libcli.a $(USER)/libcluster.a))
+  $(CONTROL_INCLUDE),$(ACCESS_OUT)/libraries.a $(CONTROL_LIBS)))
 $(ACCESS_SOURCES:%.c=$(USER)/programs/bin/access.dir/%.o): $(ACCESS_OUT)/libraries.a
 
 $(call manifests,$(ACCESS))

@@ -1,120 +1,126 @@
-/* /v1/jobs: the `job` and `run --job` commands, which check the input and write the JSON. */
-#include "access.h"
+/* /v1/jobs, /v1/capacity and the labels of nodes. */
 #include "http.h"
 
 #include <cJSON.h>
+#include <control/jobs.h>
 #include <string.h>
 
-enum { ARGUMENTS_MAX = 256, NUMBER_BYTES = 32 };
-
-struct arguments {
-    char *words[ARGUMENTS_MAX + 1], numbers[ARGUMENTS_MAX][NUMBER_BYTES];
-    size_t count;
-};
-
-static void run_on_job(struct exchange *x, char *verb, char *first, char *second)
+static bool find_job(struct exchange *x, struct job_row *job_out)
 {
-    if (x->name[0] == '-')
-        refuse(x, 404, "no such job");
-    else
-        command_run(x, (char *[]){"/bin/job", verb, x->name, first, second, NULL}, "", x->json.out);
+    return controlled(x, control_job_find(&x->control, x->name, job_out));
+}
+
+static void answer_job(struct exchange *x, err_t err, const struct job_row *job)
+{
+    if (controlled(x, err))
+        control_job_json(&x->json, job);
 }
 
 void api_jobs(struct exchange *x)
 {
-    command_run(x, (char *[]){"/bin/job", "list", "--json", NULL}, "", x->json.out);
+    controlled(x, control_jobs_write(&x->control, &x->json));
 }
 
 void api_job_show(struct exchange *x)
 {
-    run_on_job(x, "show", "--json", NULL);
+    struct job_row job;
+    if (find_job(x, &job))
+        controlled(x, control_job_write(&x->control, &x->json, &job));
 }
 
 void api_job_why(struct exchange *x)
 {
-    run_on_job(x, "why", "--json", NULL);
+    struct job_row job;
+    struct control_fit fit;
+    if (find_job(x, &job) && controlled(x, control_job_fit(&x->control, job.id, &fit)))
+        control_why_json(&x->json, &job, &fit);
+}
+
+void api_job_wait(struct exchange *x)
+{
+    struct job_row job;
+    uint64_t wait_ms = WAIT_MS_MAX / 2;
+    if (!query_number(x, "wait_ms", 0, WAIT_MS_MAX, &wait_ms) || !find_job(x, &job))
+        return;
+    x->control.deadline += wait_ms * 1000000;
+    err_t err = control_job_wait(&x->control, &job, shoal_in_ms(wait_ms));
+    answer_job(x, err == E_TIMED_OUT ? E_OK : err, &job);
 }
 
 void api_job_stop(struct exchange *x)
 {
-    run_on_job(x, "stop", "--no-wait", "--json");
-}
-
-void api_job_logs(struct exchange *x)
-{
-    char rank[SHOAL_KEY_MAX + 1];
-    x->type = TYPE_TEXT;
-    if (query_number(x, "rank", 0, UINT32_MAX, &(uint64_t){0}) && query_text(x, "rank", rank))
-        run_on_job(x, "logs", rank[0] ? "--rank" : NULL, rank);
+    struct job_row job;
+    if (find_job(x, &job))
+        answer_job(x, control_job_stop(&x->control, &job), &job);
 }
 
 void api_job_scale(struct exchange *x)
 {
-    char count[SHOAL_KEY_MAX + 1];
-    if (query_number(x, "count", 0, UINT32_MAX, &(uint64_t){0}) && query_text(x, "count", count))
-        run_on_job(x, "scale", count, "--json");
+    struct job_row job;
+    uint64_t count = UINT64_MAX;
+    if (!query_number(x, "count", 0, JOB_TASKS_MAX, &count))
+        return;
+    if (count == UINT64_MAX)
+        refuse(x, 400, "the parameter count is missing");
+    else if (find_job(x, &job))
+        answer_job(x, control_job_scale(&x->control, &job, (uint32_t)count), &job);
 }
 
-/* Adds the flag, if there is one, and a string or number. */
-static bool add_value(struct exchange *x, struct arguments *a, char *flag, const cJSON *value)
+static void note_missing(void *context, const char *text)
 {
-    if (a->count + 2 > ARGUMENTS_MAX)
-        return refuse(x, 400, "a job has at most %d options and arguments", ARGUMENTS_MAX);
-    if (!cJSON_IsString(value) && !cJSON_IsNumber(value))
-        return refuse(x, 400, "%s must be a string or a number", value->string ? value->string : "an array element");
-    if (flag)
-        a->words[a->count++] = flag;
-    snprintf(a->numbers[a->count], NUMBER_BYTES, "%.15g", value->valuedouble);
-    a->words[a->count] = cJSON_IsString(value) ? value->valuestring : a->numbers[a->count];
-    a->count++;
-    return true;
+    struct exchange *x = context;
+    if (!x->missing[0])
+        strlcpy(x->missing, text, sizeof x->missing);
 }
 
-static bool add_option(struct exchange *x, struct arguments *a, const cJSON *field)
+void api_job_logs(struct exchange *x)
 {
-    static const struct {
-        char *field, *flag;
-    } options[] = {{"name", "--name"},   {"count", "-n"},           {"mem", "--mem"},
-                   {"cpu", "--cpu"},     {"restart", "--restart"},  {"timeout", "--timeout"},
-                   {"after", "--after"}, {"priority", "--priority"}};
-    for (size_t i = 0; i < COUNT_OF(options); i++)
-        if (strcmp(options[i].field, field->string) == 0)
-            return add_value(x, a, options[i].flag, field);
-    return refuse(x, 400, "unknown field '%s'", field->string);
+    struct job_row job;
+    struct control_log_query query = {0};
+    uint64_t rank = CONTROL_ALL_RANKS;
+    if (!query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) || !query_flag(x, "all", &query.all) ||
+        !query_flag(x, "label", &query.label) || !query_flag(x, "json", &query.json) ||
+        !query_flag(x, "follow", &query.follow) || !find_job(x, &job))
+        return;
+    query.rank = (uint32_t)rank;
+    x->type = query.json ? TYPE_JSON_LINES : TYPE_TEXT;
+    x->control.deadline = DEADLINE_NEVER;
+    x->control.warn = note_missing;
+    x->control.context = x;
+    x->endless = query.follow;
+    if (query.follow && (query.rank == CONTROL_ALL_RANKS || query.rank < job.count))
+        response_stream(x);
+    err_t err = control_job_logs(&x->control, &job, &query, x->json.out);
+    if (err == E_IO)
+        note_missing(x, x->control.error);
+    else
+        controlled(x, err);
 }
 
-static bool submit_json(struct exchange *x, const cJSON *job)
+void api_capacity(struct exchange *x)
 {
-    struct arguments a = {.words = {"/bin/run", "--job", "--json"}, .count = 3};
-    const cJSON *command = cJSON_GetObjectItemCaseSensitive(job, "command");
-    for (const cJSON *field = job->child; field; field = field->next)
-        if (field != command && !add_option(x, &a, field))
-            return false;
-    if (!cJSON_IsArray(command) || !command->child)
-        return refuse(x, 400, "command must be an array: the program and its arguments");
-    for (const cJSON *word = command->child; word; word = word->next)
-        if (!add_value(x, &a, word == command->child ? "--" : NULL, word))
-            return false;
-    return command_run(x, a.words, "", x->json.out);
+    struct job_node_row nodes[NODES_MAX];
+    if (controlled(x, control_job_nodes(&x->control, JOB_INTENT_CHANGE, nodes)))
+        control_job_nodes_json(&x->json, nodes);
 }
 
-/* The body is a JSON object or the text of a job file. */
-void api_job_submit(struct exchange *x)
+/* The body maps each label to its new value, or to null. */
+void api_node_labels(struct exchange *x)
 {
-    const char *end = x->body;
-    x->status = 201;
-    if (strlen(x->body) != x->body_bytes) {
-        refuse(x, 400, "the body must be UTF-8 text without zero bytes");
-    } else if (strstr(x->body, "\\u0000") && !strstr(x->body, "\\\\u0000")) { /* cJSON would cut the string there */
-        refuse(x, 400, "a string must not contain \\u0000");
-    } else if (x->body[strspn(x->body, " \t\r\n\xef\xbb\xbf")] != '{') {
-        command_run(x, (char *[]){"/bin/job", "submit", "--json", "-", NULL}, x->body, x->json.out);
-    } else {
-        cJSON *job = cJSON_ParseWithOpts(x->body, &end, true);
-        if (job)
-            submit_json(x, job);
+    enum { CHANGES_MAX = 32 };
+    char texts[CHANGES_MAX][JOB_LABELS_MAX + 2], *changes[CHANGES_MAX + 1] = {0};
+    cJSON *labels = body_json(x);
+    size_t count = 0;
+    for (const cJSON *label = labels ? labels->child : NULL; label && !x->error[0]; label = label->next, count++) {
+        if (count == CHANGES_MAX)
+            refuse(x, 400, "change at most %d labels at once", CHANGES_MAX);
+        else if ((!cJSON_IsString(label) && !cJSON_IsNull(label)) || strchr(label->string, '='))
+            refuse(x, 400, "%s: a label has a name without '=', and a string or null as its value", label->string);
         else
-            refuse(x, 400, "invalid JSON at byte %ld", end - x->body);
-        cJSON_Delete(job);
+            snprintf(changes[count] = texts[count], sizeof texts[0], "%s%s%s", label->string,
+                     cJSON_IsNull(label) ? "-" : "=", cJSON_IsNull(label) ? "" : label->valuestring);
     }
+    cJSON_Delete(labels);
+    if (!x->error[0] && controlled(x, control_node_label(&x->control, x->name, changes)))
+        api_capacity(x);
 }

@@ -1,8 +1,9 @@
-/* Error responses and query parameters. */
+/* Error responses, bodies and query parameters. */
 #include "access.h"
 #include "http.h"
 
 #include <abi/system_keys.h>
+#include <cJSON.h>
 #include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
@@ -46,7 +47,81 @@ bool succeeded(struct exchange *x, err_t err)
     return err == E_OK || refuse(x, 500, "%s", shoal_error_text(err));
 }
 
-bool url_decode(struct exchange *x, const char *from, size_t bytes, char to[SHOAL_KEY_MAX + 1])
+bool controlled(struct exchange *x, err_t err)
+{
+    if (succeeded(x, err == E_NO_ENTRY ? E_INVALID : err == E_CONFLICT || err == E_IO ? E_BUSY : err))
+        return true;
+    return refuse(x, x->status, "%s", x->control.error);
+}
+
+static ssize_t write_body(void *exchange, const char *bytes, size_t count)
+{
+    struct exchange *x = exchange;
+    return x->transport->write(x, bytes, count) ? (ssize_t)count : -1;
+}
+
+bool response_open(struct exchange *x)
+{
+    x->json.out = fopencookie(x, "w", (cookie_io_functions_t){.write = write_body});
+    if (!x->json.out)
+        return succeeded(x, E_NO_MEMORY);
+    setvbuf(x->json.out, NULL, _IOFBF, 8192);
+    return true;
+}
+
+void response_stream(struct exchange *x)
+{
+    x->streamed = true;
+    (void)x->transport->write(x, "", 0); /* a later write fails too */
+}
+
+bool body_collect(struct exchange *x)
+{
+    char part[PART_BYTES];
+    for (ssize_t count = 1; count > 0;) {
+        if (x->announced_bytes <= BODY_BYTES_MAX && (count = x->transport->read(x, part)) < 0)
+            return false;
+        if (x->announced_bytes > BODY_BYTES_MAX || x->body_bytes + (size_t)count > BODY_BYTES_MAX)
+            return refuse(x, 413, "the request body exceeds %d bytes", BODY_BYTES_MAX);
+        char *grown = realloc(x->body, x->body_bytes + (size_t)count + 1);
+        if (!grown)
+            return succeeded(x, E_NO_MEMORY);
+        x->body = grown;
+        memcpy(x->body + x->body_bytes, part, (size_t)count);
+        x->body_bytes += (size_t)count;
+        x->body[x->body_bytes] = 0;
+    }
+    return true;
+}
+
+/* cJSON would cut a string there. */
+static bool has_escaped_zero(const char *text)
+{
+    for (; (text = strchr(text, '\\')) && text[1]; text += 2)
+        if (strncmp(text + 1, "u0000", strlen("u0000")) == 0)
+            return true;
+    return false;
+}
+
+cJSON *body_json(struct exchange *x)
+{
+    const char *end = x->body;
+    if (strlen(x->body) != x->body_bytes)
+        return refuse(x, 400, "the body must be UTF-8 text without zero bytes"), NULL;
+    if (has_escaped_zero(x->body))
+        return refuse(x, 400, "a string must not contain \\u0000"), NULL;
+    cJSON *value = cJSON_ParseWithOpts(x->body, &end, true);
+    if (cJSON_IsObject(value))
+        return value;
+    if (value)
+        refuse(x, 400, "the body must be a JSON object");
+    else
+        refuse(x, 400, "invalid JSON at byte %ld", end - x->body);
+    cJSON_Delete(value);
+    return NULL;
+}
+
+bool url_decode(struct exchange *x, const char *from, size_t bytes, char *to, size_t capacity)
 {
     size_t used = 0;
     for (size_t i = 0; i < bytes; i++) {
@@ -57,8 +132,8 @@ bool url_decode(struct exchange *x, const char *from, size_t bytes, char to[SHOA
             c = (char)strtol((char[]){from[i + 1], from[i + 2], 0}, NULL, 16);
             i += 2;
         }
-        if (c == 0 || used == SHOAL_KEY_MAX)
-            return refuse(x, 400, "a name has at most %u bytes and no zero byte", SHOAL_KEY_MAX);
+        if (c == 0 || used == capacity - 1)
+            return refuse(x, 400, "a name has at most %lu bytes and no zero byte", capacity - 1);
         to[used++] = c;
     }
     to[used] = 0;
@@ -98,7 +173,7 @@ static const char *query_find(const struct exchange *x, const char *name)
 bool query_text(struct exchange *x, const char *name, char value[SHOAL_KEY_MAX + 1])
 {
     const char *found = query_find(x, name);
-    return url_decode(x, found, found ? strcspn(found, "&") : 0, value);
+    return url_decode(x, found, found ? strcspn(found, "&") : 0, value, SHOAL_KEY_MAX + 1);
 }
 
 bool query_number(struct exchange *x, const char *name, uint64_t least, uint64_t most, uint64_t *value)
@@ -113,6 +188,14 @@ bool query_number(struct exchange *x, const char *name, uint64_t least, uint64_t
         return refuse(x, 400, "%s must be a number from %llu to %llu", name, (unsigned long long)least,
                       (unsigned long long)most);
     return true;
+}
+
+bool query_flag(struct exchange *x, const char *name, bool *value)
+{
+    uint64_t number = *value;
+    bool valid = query_number(x, name, 0, 1, &number);
+    *value = number == 1;
+    return valid;
 }
 
 void json_fence(struct json *j, uint64_t fence)

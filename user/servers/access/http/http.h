@@ -3,43 +3,79 @@
 
 #include "credentials.h"
 
-#include <cli/json.h>
+#include <control/control.h>
+#include <sys/types.h>
 
-#define URL_BYTES_MAX  2048
-#define BODY_BYTES_MAX 65536 /* the largest value of a key, and the capacity of a pipe */
-#define WAIT_MS_MAX    60000u
-#define TYPE_JSON      "application/json"
-#define TYPE_TEXT      "text/plain; charset=utf-8"
+#define URL_BYTES_MAX   2048
+#define BODY_BYTES_MAX  65536 /* the largest value of a key; uploads have no limit */
+#define PART_BYTES      32768 /* of an upload or a download, moved at once */
+#define WAIT_MS_MAX     60000u
+#define TYPE_JSON       "application/json"
+#define TYPE_TEXT       "text/plain; charset=utf-8"
+#define TYPE_JSON_LINES "application/x-ndjson"
+#define TYPE_BYTES      "application/octet-stream"
+
+struct exchange;
+
+/* Where a request comes from and its response goes: a client's connection, or for a worker the server. */
+struct transport {
+    /* The next part of the request's body. 0 is its end; -1 comes with an error response. */
+    ssize_t (*read)(struct exchange *x, char part[PART_BYTES]);
+    /* A part of the response's body, which may be empty. False: the receiver is gone. */
+    bool (*write)(struct exchange *x, const char *bytes, size_t count);
+    /* Whether the client has hung up. NULL in a worker, which the server ends then. */
+    bool (*is_closed)(struct exchange *x);
+};
 
 struct exchange {
+    const struct transport *transport;
+    void *context; /* the transport's */
     uint32_t peer; /* IPv4, host byte order */
     const char *method;
     char url[URL_BYTES_MAX + 1], authorization[256];
-    char *body; /* ends with 0 */
+    char *body; /* ends with 0; NULL for an upload */
     size_t body_bytes;
+    uint64_t announced_bytes; /* Content-Length, or 0 */
 
     /* Set by the router. */
     const char *query;
     char name[SHOAL_KEY_MAX + 1]; /* what the route's `*` matched, decoded */
     enum role role;
     handle_t cluster; /* the role's handle */
+    struct control control;
 
+    /* A response is held back until it is complete, long or `streamed`. An error that comes later cuts it off. */
     int status;
     const char *type;
     bool gzipped;
-    char error[256];  /* if not empty, the response is {"error": ...} and `json` is discarded */
-    struct json json; /* the response body; json.out also takes plain text */
+    bool streamed;
+    bool endless;      /* it may pause for any time, and ends when the client hangs up */
+    uint64_t length;   /* of a streamed body; 0: not known */
+    char missing[200]; /* if not empty, the body is valid but incomplete for this reason */
+    char error[512];   /* if not empty, the response is {"error": ...} and `json` is discarded */
+    struct json json;  /* the response body; json.out also takes plain text */
 };
 
 /* exchange.c. The functions that return bool return false after they have set an error response. */
 bool refuse(struct exchange *x, int status, const char *format, ...) __attribute__((format(printf, 3, 4)));
 bool succeeded(struct exchange *x, err_t err);
-bool url_decode(struct exchange *x, const char *from, size_t bytes, char to[SHOAL_KEY_MAX + 1]);
+/* For a result of the control library. */
+bool controlled(struct exchange *x, err_t err);
+/* Opens x->json.out, which passes what is written to the transport. */
+bool response_open(struct exchange *x);
+/* Sends the status and the headers now, and the body as it is written. */
+void response_stream(struct exchange *x);
+/* Reads the whole body into x->body. */
+bool body_collect(struct exchange *x);
+bool url_decode(struct exchange *x, const char *from, size_t bytes, char *to, size_t capacity);
 /* Fails if the query has a parameter that is not in the space-separated list. */
 bool query_check(struct exchange *x, const char *known);
-/* An absent parameter gives an empty text, or leaves the number unchanged. */
+/* An absent parameter gives an empty text, or leaves the number or flag unchanged. */
 bool query_text(struct exchange *x, const char *name, char value[SHOAL_KEY_MAX + 1]);
 bool query_number(struct exchange *x, const char *name, uint64_t least, uint64_t most, uint64_t *value);
+bool query_flag(struct exchange *x, const char *name, bool *value);
+/* The body as a JSON object, which the caller deletes; NULL after an error. */
+struct cJSON *body_json(struct exchange *x);
 /* Fences are strings in JSON: they can exceed the 53 bits that JavaScript numbers keep. */
 void json_fence(struct json *j, uint64_t fence);
 /* Whether a key or lock belongs to Shoal's own servers. */
@@ -50,17 +86,22 @@ static inline uint64_t api_deadline(void)
     return shoal_in_ms(CLUSTER_LIMIT_MS);
 }
 
-/* command.c: runs a program with the request's role and writes its standard output to `out`. */
-bool command_run(struct exchange *x, char *const arguments[], const char *input, FILE *out);
+/* worker.c: has a process with the request's role answer it. */
+void worker_run(struct exchange *x, uint32_t route_index);
 
 /* routes.c */
 void route(struct exchange *x);
+/* Calls the handler in this process. */
+void route_handle(struct exchange *x, uint32_t route_index);
 
 typedef void handler(struct exchange *x);
-handler api_health, api_status, api_nodes, api_node_drain, api_node_resume, api_fs;
+handler api_health, api_status, api_nodes, api_fs;
+handler api_node_drain, api_node_resume, api_node_promote, api_node_demote, api_node_remove;
 handler api_keys, api_key_get, api_key_put, api_key_delete, api_watch;
 handler api_locks, api_lock_acquire, api_lease_renew, api_lease_release;
-handler api_jobs, api_job_submit, api_job_show, api_job_why, api_job_logs, api_job_stop, api_job_scale;
+handler api_jobs, api_job_show, api_job_why, api_job_logs, api_job_wait, api_job_stop, api_job_scale;
+handler api_job_submit, api_job_plan, api_capacity, api_node_labels;
+handler api_file_get, api_file_put, api_file_delete, api_directory_make;
 handler api_metrics;
 
 /* metrics.c */

@@ -177,14 +177,16 @@ static void write_fs(struct page *p, const cJSON *fs)
 }
 
 /* Writes metrics from the JSON response of another route. Its failure does not fail the scrape. */
-static bool write_from(struct page *p, enum role role, handler *source, void (*convert)(struct page *, const cJSON *))
+static bool write_from(struct page *p, handle_t cluster, handler *source, void (*convert)(struct page *, const cJSON *))
 {
     char *text = NULL;
     size_t bytes = 0;
-    struct exchange inner = {.role = role, .json.out = open_memstream(&text, &bytes)};
+    struct exchange inner = {.json.out = open_memstream(&text, &bytes)};
     if (!inner.json.out)
         return false;
+    control_open(&inner.control, cluster, api_deadline());
     source(&inner);
+    control_close(&inner.control);
     cJSON *value = fclose(inner.json.out) || inner.error[0] ? NULL : cJSON_ParseWithLength(text, bytes);
     free(text);
     if (!value)
@@ -205,8 +207,8 @@ void api_metrics(struct exchange *x)
     write_raft(&p, &status);
     write_nodes(&p, x->cluster);
     bool locks = status.quorum && write_locks(&p, x->cluster);
-    bool jobs = locks && write_from(&p, x->role, api_jobs, write_jobs);
-    bool fs = locks && write_from(&p, x->role, api_fs, write_fs);
+    bool jobs = locks && write_from(&p, x->cluster, api_jobs, write_jobs);
+    bool fs = locks && write_from(&p, x->cluster, api_fs, write_fs);
     family(&p, "collector_success", "Whether a group of cluster-wide metrics could be read.");
     SAMPLE(&p, locks, "collector", "locks");
     SAMPLE(&p, jobs, "collector", "jobs");

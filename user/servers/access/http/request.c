@@ -2,7 +2,7 @@
 #include "request.h"
 
 #include <limits.h>
-#include <stdlib.h>
+#include <os/log.h>
 #include <string.h>
 
 #define IDLE_LIMIT_MS 75000u /* longer than Prometheus's default scrape interval */
@@ -17,7 +17,7 @@ static bool append(char *text, size_t capacity, const char *more, size_t bytes)
 
 static struct exchange *exchange_of(http_parser *parser)
 {
-    return ((struct reader *)parser->data)->exchange;
+    return ((struct connection *)parser->data)->exchange;
 }
 
 static int on_url(http_parser *parser, const char *at, size_t bytes)
@@ -29,67 +29,64 @@ static int on_url(http_parser *parser, const char *at, size_t bytes)
 
 static int on_header_name(http_parser *parser, const char *at, size_t bytes)
 {
-    struct reader *r = parser->data;
-    if (r->in_header_value)
-        r->header[0] = 0;
-    r->in_header_value = false;
-    append(r->header, sizeof r->header, at, bytes);
+    struct connection *c = parser->data;
+    if (c->request.in_header_value)
+        c->request.header[0] = 0;
+    c->request.in_header_value = false;
+    append(c->request.header, sizeof c->request.header, at, bytes);
     return 0;
 }
 
 static int on_header_value(http_parser *parser, const char *at, size_t bytes)
 {
-    struct reader *r = parser->data;
-    r->in_header_value = true;
-    if (strcasecmp(r->header, "Authorization") == 0)
-        append(r->exchange->authorization, sizeof r->exchange->authorization, at, bytes);
+    struct connection *c = parser->data;
+    c->request.in_header_value = true;
+    if (strcasecmp(c->request.header, "Authorization") == 0)
+        append(c->exchange->authorization, sizeof c->exchange->authorization, at, bytes);
+    else if (strcasecmp(c->request.header, "Expect") == 0)
+        append(c->request.expect, sizeof c->request.expect, at, bytes);
     return 0;
-}
-
-static bool body_fits(struct exchange *x, uint64_t bytes)
-{
-    return bytes <= BODY_BYTES_MAX || refuse(x, 413, "the request body exceeds %d bytes", BODY_BYTES_MAX);
 }
 
 static int on_body(http_parser *parser, const char *at, size_t bytes)
 {
-    struct exchange *x = exchange_of(parser);
-    char *grown = body_fits(x, x->body_bytes + bytes) ? realloc(x->body, x->body_bytes + bytes + 1) : NULL;
-    if (!grown)
-        return -1;
-    memcpy(grown + x->body_bytes, at, bytes);
-    x->body = grown;
-    x->body_bytes += bytes;
-    x->body[x->body_bytes] = 0;
+    struct incoming *request = &((struct connection *)parser->data)->request;
+    OS_ASSERT(request->part && request->part_bytes + bytes <= PART_BYTES);
+    memcpy(request->part + request->part_bytes, at, bytes);
+    request->part_bytes += bytes;
     return 0;
 }
 
+/* Pausing leaves the body in the input until the request has been routed. */
 static int on_headers_end(http_parser *parser)
 {
-    struct exchange *x = exchange_of(parser);
-    x->method = http_method_str(parser->method == HTTP_HEAD ? HTTP_GET : parser->method);
-    return parser->content_length == ULLONG_MAX || body_fits(x, parser->content_length) ? on_body(parser, "", 0) : -1;
+    struct connection *c = parser->data;
+    c->exchange->method = http_method_str(parser->method == HTTP_HEAD ? HTTP_GET : parser->method);
+    c->exchange->announced_bytes = parser->content_length == ULLONG_MAX ? 0 : parser->content_length;
+    c->request.has_head = true;
+    http_parser_pause(parser, 1);
+    return 0;
 }
 
 /* Pausing leaves pipelined requests in the input. */
 static int on_request_end(http_parser *parser)
 {
-    struct reader *r = parser->data;
-    r->complete = true;
+    struct connection *c = parser->data;
+    c->request.complete = true;
     http_parser_pause(parser, 1);
     return 0;
 }
 
-static bool fill(struct reader *r)
+static bool fill(struct connection *c)
 {
-    if (r->input_at == r->input_end) {
-        r->input_at = 0;
-        r->input_end = tls_read(&r->tls, r->input, sizeof r->input);
+    if (c->input_at == c->input_end) {
+        c->input_at = 0;
+        c->input_end = tls_read(&c->tls, c->input, sizeof c->input);
     }
-    return r->input_end > 0;
+    return c->input_end > 0;
 }
 
-static void parse(struct reader *r)
+static void parse(struct connection *c)
 {
     static const http_parser_settings callbacks = {.on_url = on_url,
                                                    .on_header_field = on_header_name,
@@ -97,27 +94,51 @@ static void parse(struct reader *r)
                                                    .on_headers_complete = on_headers_end,
                                                    .on_body = on_body,
                                                    .on_message_complete = on_request_end};
-    r->input_at += http_parser_execute(&r->parser, &callbacks, r->input + r->input_at, r->input_end - r->input_at);
-    enum http_errno error = HTTP_PARSER_ERRNO(&r->parser);
-    if (error != HPE_OK && !r->complete && !r->exchange->error[0])
-        refuse(r->exchange, error == HPE_HEADER_OVERFLOW ? 431 : 400, "%s", http_errno_description(error));
+    c->input_at += http_parser_execute(&c->parser, &callbacks, c->input + c->input_at, c->input_end - c->input_at);
+    enum http_errno error = HTTP_PARSER_ERRNO(&c->parser);
+    if (error != HPE_OK && error != HPE_PAUSED && !c->exchange->error[0])
+        refuse(c->exchange, error == HPE_HEADER_OVERFLOW ? 431 : 400, "%s", http_errno_description(error));
 }
 
-bool request_read(struct reader *r, struct exchange *x)
+static void read_more(struct connection *c)
 {
-    http_parser_init(&r->parser, HTTP_REQUEST);
-    r->parser.data = r;
-    r->exchange = x;
-    r->complete = false;
-    r->tls.deadline = shoal_in_ms(IDLE_LIMIT_MS);
-    if (!fill(r))
+    if (fill(c))
+        parse(c);
+    else
+        refuse(c->exchange, 408, "the request was not complete within %u s", TRANSFER_LIMIT_MS / 1000);
+}
+
+bool request_read_head(struct connection *c, struct exchange *x)
+{
+    http_parser_init(&c->parser, HTTP_REQUEST);
+    c->parser.data = c;
+    c->exchange = x;
+    c->request = (struct incoming){0};
+    c->tls.deadline = shoal_in_ms(IDLE_LIMIT_MS);
+    if (!fill(c))
         return false;
-    r->tls.deadline = shoal_in_ms(TRANSFER_LIMIT_MS);
-    while (!r->complete && !x->error[0]) {
-        if (fill(r))
-            parse(r);
-        else
-            refuse(x, 408, "the request was not complete within %u s", TRANSFER_LIMIT_MS / 1000);
-    }
+    c->tls.deadline = shoal_in_ms(TRANSFER_LIMIT_MS);
+    while (!c->request.has_head && !x->error[0])
+        read_more(c);
+    if (!x->error[0])
+        http_parser_pause(&c->parser, 0);
     return true;
+}
+
+/* A client that sent `Expect: 100-continue` is asked for the body only here, so it sends none that is refused. */
+ssize_t request_read_body(struct exchange *x, char part[PART_BYTES])
+{
+    static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    struct connection *c = x->context;
+    struct incoming *request = &c->request;
+    c->tls.deadline = shoal_in_ms(TRANSFER_LIMIT_MS);
+    if (strcasecmp(request->expect, "100-continue") == 0 && c->parser.http_minor > 0)
+        (void)tls_write(&c->tls, go_on, strlen(go_on)); /* after a failure, reading fails too */
+    request->expect[0] = 0;
+    request->part = part;
+    request->part_bytes = 0;
+    while (!request->complete && !x->error[0] && request->part_bytes + sizeof c->input <= PART_BYTES)
+        read_more(c);
+    request->part = NULL;
+    return x->error[0] ? -1 : (ssize_t)request->part_bytes;
 }

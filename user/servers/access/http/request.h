@@ -1,4 +1,4 @@
-/* Reads the HTTP/1.1 requests of one connection. */
+/* One connection: request.c reads its HTTP/1.1 requests, and response.c sends the responses. */
 #pragma once
 
 #include "http.h"
@@ -6,17 +6,37 @@
 
 #include <http_parser.h>
 
-#define TRANSFER_LIMIT_MS 30000u /* for a handshake, a request or a response */
+#define TRANSFER_LIMIT_MS 30000u /* for a handshake, a request, or a part of an upload or a response */
 
-struct reader {
+struct connection {
     struct tls tls;
     http_parser parser;
     struct exchange *exchange;
-    char input[2048], header[32];
+    char input[4096];
     size_t input_at, input_end;
-    bool in_header_value, complete;
+
+    struct incoming {
+        char header[32], expect[16];
+        bool in_header_value, has_head, complete;
+        char *part; /* where the body's next bytes go */
+        size_t part_bytes;
+    } request;
+
+    struct outgoing {
+        char *held;
+        size_t held_bytes;
+        uint64_t sent_bytes;
+        bool has_head, chunked, keep, broken;
+    } response;
 };
 
-/* Reads the next request into `x`. Returns false if the connection ended first. An invalid request sets an error
- * response in `x` and leaves reader->complete false. */
-bool request_read(struct reader *reader, struct exchange *x);
+/* Reads the next request up to its body. Returns false if the connection ended first. An invalid request sets an error
+ * response in `x`. */
+bool request_read_head(struct connection *c, struct exchange *x);
+
+/* The functions of struct transport. x->context is the connection. */
+ssize_t request_read_body(struct exchange *x, char part[PART_BYTES]);
+bool response_write(struct exchange *x, const char *bytes, size_t count);
+
+/* Sends what is left of the response. Returns whether the connection stays open. */
+bool response_finish(struct exchange *x);

@@ -9,11 +9,23 @@
 #include <string.h>
 
 enum { REQUESTS_PER_SECOND = 500, FAILURES_PER_SECOND = 2, FAILURES_BURST = 20, PEER_BUCKETS = 251 };
-enum needs { NOTHING, TOKEN, QUORUM /* and a token */ };
+#define CONTROL_LIMIT_MS 30000u
+
+enum needs {
+    NOTHING = 0,
+    TOKEN = 1,
+    QUORUM = 2 | TOKEN,
+    ROLE_FILES = 4, /* opens files, so a worker answers unless the token has the server's own role */
+    WORKER = 8,     /* can take much memory or time, so a worker always answers */
+    PATH = 16,      /* its `*` is a file's path, which the handler decodes */
+    UPLOAD = 32,    /* the handler reads the body, which has no limit */
+    JOB_FILES = QUORUM | ROLE_FILES,
+    FILES = TOKEN | ROLE_FILES | PATH,
+};
 
 static const struct route {
     const char *method, *pattern, *parameters;
-    enum needs needs;
+    uint32_t needs;
     handler *handle;
 } routes[] = {
     {"GET", "/healthz", "", NOTHING, api_health},
@@ -22,13 +34,20 @@ static const struct route {
     {"GET", "/v1/nodes", "", TOKEN, api_nodes},
     {"POST", "/v1/nodes/*/drain", "", QUORUM, api_node_drain},
     {"POST", "/v1/nodes/*/resume", "", QUORUM, api_node_resume},
-    {"GET", "/v1/jobs", "", QUORUM, api_jobs},
-    {"POST", "/v1/jobs", "", QUORUM, api_job_submit},
-    {"GET", "/v1/jobs/*/logs", "rank", QUORUM, api_job_logs},
+    {"POST", "/v1/nodes/*/promote", "", QUORUM, api_node_promote},
+    {"POST", "/v1/nodes/*/demote", "", QUORUM, api_node_demote},
+    {"POST", "/v1/nodes/*/remove", "", QUORUM, api_node_remove},
+    {"POST", "/v1/nodes/*/labels", "", QUORUM, api_node_labels},
+    {"GET", "/v1/capacity", "", QUORUM, api_capacity},
+    {"POST", "/v1/plan", "directory", JOB_FILES, api_job_plan},
+    {"GET", "/v1/jobs", "", JOB_FILES, api_jobs},
+    {"POST", "/v1/jobs", "directory", JOB_FILES, api_job_submit},
+    {"GET", "/v1/jobs/*/logs", "rank all label json follow", QUORUM | WORKER, api_job_logs},
     {"GET", "/v1/jobs/*/why", "", QUORUM, api_job_why},
+    {"GET", "/v1/jobs/*/wait", "wait_ms", QUORUM, api_job_wait},
     {"POST", "/v1/jobs/*/stop", "", QUORUM, api_job_stop},
     {"POST", "/v1/jobs/*/scale", "count", QUORUM, api_job_scale},
-    {"GET", "/v1/jobs/*", "", QUORUM, api_job_show},
+    {"GET", "/v1/jobs/*", "", JOB_FILES, api_job_show},
     {"GET", "/v1/keys", "prefix after limit", QUORUM, api_keys},
     {"GET", "/v1/keys/*", "", QUORUM, api_key_get},
     {"PUT", "/v1/keys/*", "if_revision lock fence", QUORUM, api_key_put},
@@ -39,6 +58,10 @@ static const struct route {
     {"PUT", "/v1/leases/*", "", QUORUM, api_lease_renew},
     {"DELETE", "/v1/leases/*", "", QUORUM, api_lease_release},
     {"GET", "/v1/fs", "", QUORUM, api_fs},
+    {"GET", "/v1/files/*", "offset", FILES, api_file_get},
+    {"PUT", "/v1/files/*", "mode", FILES | UPLOAD, api_file_put},
+    {"POST", "/v1/files/*", "mode", FILES, api_directory_make},
+    {"DELETE", "/v1/files/*", "", FILES, api_file_delete},
 };
 
 static const struct asset {
@@ -92,23 +115,43 @@ static bool matches(const char *pattern, const char *path)
            strcmp(path + strlen(path) - strlen(tail), tail) == 0;
 }
 
-static void follow(struct exchange *x, const struct route *r)
+void route_handle(struct exchange *x, uint32_t route_index)
+{
+    OS_ASSERT(route_index < COUNT_OF(routes));
+    control_open(&x->control, x->cluster, shoal_in_ms(CONTROL_LIMIT_MS));
+    routes[route_index].handle(x);
+    control_close(&x->control);
+}
+
+static bool decode_name(struct exchange *x, const struct route *r)
 {
     const char *star = strchr(r->pattern, '*');
-    if ((r->needs != NOTHING && !authenticate(x)) || !query_check(x, r->parameters))
+    return !star || r->needs & PATH ||
+           url_decode(x, x->url + (star - r->pattern), strlen(x->url) - strlen(r->pattern) + 1, x->name,
+                      sizeof x->name);
+}
+
+static void follow(struct exchange *x, const struct route *r)
+{
+    if ((!(r->needs & UPLOAD) && !body_collect(x)) || (r->needs & TOKEN && !authenticate(x)) ||
+        !query_check(x, r->parameters) || !decode_name(x, r))
         return;
-    if (star && !url_decode(x, x->url + (star - r->pattern), strlen(x->url) - strlen(r->pattern) + 1, x->name))
-        return;
-    if (r->needs == QUORUM && !has_quorum())
+    if ((r->needs & QUORUM) == QUORUM && !has_quorum())
         refuse(x, 503, "this node has no quorum; try another node");
+    else if (r->needs & WORKER || (r->needs & ROLE_FILES && x->role != ROLE_ADMIN))
+        worker_run(x, (uint32_t)(r - routes));
     else
-        r->handle(x);
+        route_handle(x, (uint32_t)(r - routes));
 }
 
 static void send_asset(struct exchange *x, const struct asset *asset)
 {
     char path[64], chunk[4000];
     snprintf(path, sizeof path, "/share/web/%s", asset->file);
+    if (!body_collect(x))
+        return;
+    x->type = asset->type;
+    x->gzipped = strstr(path, ".gz") != NULL;
     FILE *file = fopen(path, "r");
     for (size_t bytes; file && (bytes = fread(chunk, 1, sizeof chunk, file));)
         fwrite(chunk, 1, bytes, x->json.out);
@@ -116,8 +159,6 @@ static void send_asset(struct exchange *x, const struct asset *asset)
         refuse(x, 500, "cannot read %s", path);
     if (file)
         fclose(file);
-    x->type = asset->type;
-    x->gzipped = strstr(path, ".gz") != NULL;
 }
 
 static void split_query(struct exchange *x)

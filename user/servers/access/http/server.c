@@ -4,6 +4,8 @@
 #include "rate.h"
 #include "request.h"
 
+#include <abi/file.h>
+#include <idl/file.h>
 #include <idl/socket.h>
 #include <os/log.h>
 #include <os/startup.h>
@@ -13,72 +15,40 @@
 
 #define CONNECTION_BYTES (1u << 20)
 #define EXIT_AFTER_MS    120000u
-#define FIXED_HEADERS                                                                                                  \
-    "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"                                                   \
-    "Content-Security-Policy: default-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; "                   \
-    "frame-ancestors 'none'\r\n"
 
 static _Atomic uint32_t connections;
 
-static void replace_body_with_error(struct exchange *x)
+/* During a response, whatever can be read is taken for the end: a TLS alert or the closing of the socket. */
+static bool is_closed(struct exchange *x)
 {
-    rewind(x->json.out);
-    x->json = (struct json){.out = x->json.out};
-    x->type = TYPE_JSON;
-    x->gzipped = false;
-    json_object(&x->json, NULL);
-    json_string(&x->json, "error", x->error);
-    json_end(&x->json);
+    const struct connection *c = x->context;
+    uint32_t ready = 0;
+    return file_poll(c->tls.socket, DEADLINE_NEVER, POLL_READABLE, 0, HANDLE_NONE, &ready) ||
+           ready & (POLL_READABLE | POLL_HANGUP);
 }
 
 /* Returns whether the connection stays open. */
-static bool respond(struct reader *r, const struct exchange *x, const char *body, size_t bytes)
+static bool answer(struct exchange *x)
 {
-    char head[512];
-    bool keep = r->complete && http_should_keep_alive(&r->parser);
-    const char *extra = x->gzipped         ? "Content-Encoding: gzip\r\n"
-                        : x->status == 401 ? "WWW-Authenticate: Bearer\r\n"
-                        : x->status == 429 ? "Retry-After: 1\r\n"
-                                           : "";
-    int length = snprintf(
-        head, sizeof head,
-        "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %lu\r\nConnection: %s\r\n%s" FIXED_HEADERS "\r\n",
-        x->status, http_status_str((enum http_status)x->status), x->type, bytes, keep ? "keep-alive" : "close", extra);
-    OS_ASSERT(length < (int)sizeof head);
-    metrics_count_response(x->status);
-    r->tls.deadline = shoal_in_ms(TRANSFER_LIMIT_MS);
-    return tls_write(&r->tls, head, (size_t)length) &&
-           (r->parser.method == HTTP_HEAD || tls_write(&r->tls, body, bytes)) && keep;
-}
-
-static bool answer(struct reader *r, struct exchange *x)
-{
-    char *body = NULL;
-    size_t bytes = 0;
-    x->json.out = open_memstream(&body, &bytes);
-    if (!x->json.out)
-        return false;
-    if (r->complete)
+    if (!x->error[0] && response_open(x)) {
         route(x);
-    if (ferror(x->json.out))
-        succeeded(x, E_NO_MEMORY);
-    if (x->error[0])
-        replace_body_with_error(x);
-    bool keep = fclose(x->json.out) == 0 && respond(r, x, body, bytes);
-    free(body);
-    return keep;
+        if (fclose(x->json.out) != 0)
+            succeeded(x, E_NO_MEMORY);
+    }
+    return response_finish(x);
 }
 
 static void *serve_connection(void *socket)
 {
-    struct reader reader = {.tls = {.socket = (handle_t)(uintptr_t)socket, .deadline = shoal_in_ms(TRANSFER_LIMIT_MS)}};
-    uint32_t peer = connection_prepare(reader.tls.socket);
-    for (bool keep = tls_handshake(&reader.tls); keep;) {
-        struct exchange x = {.peer = peer, .status = 200, .type = TYPE_JSON};
-        keep = request_read(&reader, &x) && answer(&reader, &x);
+    static const struct transport to_client = {request_read_body, response_write, is_closed};
+    struct connection c = {.tls = {.socket = (handle_t)(uintptr_t)socket, .deadline = shoal_in_ms(TRANSFER_LIMIT_MS)}};
+    uint32_t peer = connection_prepare(c.tls.socket);
+    for (bool keep = tls_handshake(&c.tls); keep;) {
+        struct exchange x = {.transport = &to_client, .context = &c, .peer = peer, .status = 200, .type = TYPE_JSON};
+        keep = request_read_head(&c, &x) && answer(&x);
         free(x.body);
     }
-    tls_close(&reader.tls);
+    tls_close(&c.tls);
     connections--;
     return NULL;
 }

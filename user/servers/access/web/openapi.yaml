@@ -14,6 +14,9 @@ components:
   parameters:
     node: &node {name: node, in: path, required: true, description: Number or name, schema: {type: string}}
     job: &job {name: job, in: path, required: true, description: Id or name, schema: {type: string}}
+    directory: &directory
+      {name: directory, in: query, description: Where relative paths start, schema: {type: string, default: /tmp}}
+    mode: &mode {name: mode, in: query, description: Permission bits in octal, schema: {type: string, example: "755"}}
     prefix: &prefix {name: prefix, in: query, schema: {type: string}}
     if_revision: &if_revision
       {name: if_revision, in: query, description: The key must have this revision; 0 means absent, schema: {type: integer}}
@@ -22,7 +25,7 @@ components:
   responses:
     Error: &error
       description: >
-        400 invalid input; 401 missing or invalid token; 403 needs the admin role, also to stop an admin's job; 404 not found; 409 lock held or change
+        400 invalid input; 401 missing or invalid token; 403 permission denied; 404 not found; 409 lock held or change
         refused; 410 watch history compacted; 412 condition failed; 408, 413, 414, 429 and 431 over a limit; 503 no quorum,
         nothing changed; 504 outcome unknown; 507 full.
       content:
@@ -30,6 +33,14 @@ components:
           schema: {type: object, required: [error], properties: {error: {type: string}}}
     Text: &text {description: Plain text, content: {text/plain: {schema: {type: string}}}}
     Done: &done {description: The change is committed, content: {application/json: {schema: {type: object}}}}
+    Message: &message
+      description: The change is committed
+      content: {application/json: {schema: {type: object, required: [message], properties: {message: {type: string}}}}}
+    Job: &one_job {description: The job, content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}}
+    File: &file {description: The file, content: {application/json: {schema: {$ref: "#/components/schemas/File"}}}}
+    Capacity: &capacity
+      description: What `job nodes --json` prints
+      content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Capacity"}}}}
     Key: &key {description: The key, content: {application/json: {schema: {$ref: "#/components/schemas/Key"}}}}
     Lease: &lease
       description: The lock is held
@@ -42,6 +53,12 @@ components:
               lease: {type: string, description: The secret that renews and releases the lock}
               fence: {$ref: "#/components/schemas/Fence"}
               ttl_ms: {type: integer}
+  requestBodies:
+    Submission: &submission
+      required: true
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Submission"}}
+        text/plain: {schema: {type: string, description: A job file}}
   schemas:
     Fence: {type: string, pattern: "^[0-9]+$", description: A 64-bit fencing token that grows with every grant}
     Key:
@@ -63,15 +80,30 @@ components:
         quorum: {type: boolean}
         waiting_for: {type: string}
         token_role: {type: string, enum: [user, admin]}
-        raft:
-          type: object
-          properties:
-            role: {type: string, enum: [none, learner, follower, candidate, leader]}
-            leader: {type: integer, description: 0 if unknown}
-            term: {type: integer}
-            commit_index: {type: integer}
-            applied_index: {type: integer}
-            durable_index: {type: integer}
+        raft: {$ref: "#/components/schemas/Raft"}
+    Raft:
+      type: object
+      description: What `raft --json` prints
+      properties:
+        name: {type: string}
+        id: {type: string, nullable: true}
+        node: {type: integer}
+        state: {type: string}
+        reason: {type: string}
+        waiting: {type: string}
+        role: {type: string, enum: [none, learner, follower, candidate, leader]}
+        voter: {type: boolean}
+        durable: {type: boolean}
+        quorum: {type: boolean}
+        leader: {type: integer, description: 0 if unknown}
+        term: {type: integer}
+        last_index: {type: integer}
+        commit_index: {type: integer}
+        applied_index: {type: integer}
+        durable_index: {type: integer}
+        nodes_known: {type: integer}
+        nodes_up: {type: integer}
+        frames_refused: {type: object, additionalProperties: {type: integer}}
     Node:
       type: object
       required: [node, name, address, state]
@@ -88,11 +120,41 @@ components:
         free_bytes: {type: integer}
         processes: {type: integer}
         note: {type: string}
+        last_heard_ms: {type: integer}
+        version: {type: string}
+        self: {type: boolean, description: It answered this request}
+    Capacity:
+      type: object
+      required: [node, name, state]
+      properties:
+        node: {type: integer}
+        name: {type: string}
+        state: {type: string, enum: [ready, draining, drained, down]}
+        tasks: {type: integer}
+        memory_bytes: {type: integer}
+        memory_reserved: {type: integer}
+        millicores: {type: integer}
+        millicores_reserved: {type: integer}
+        slots: {type: integer}
+        slots_used: {type: integer}
+        labels: {type: object, additionalProperties: {type: string}}
+    File:
+      type: object
+      required: [name, type, bytes]
+      properties:
+        name: {type: string, description: The path; in a directory's list only its last part}
+        type: {type: string, enum: [file, directory, link, other]}
+        bytes: {type: integer}
+        mode: {type: string, description: Octal}
+        user: {type: integer}
+        modified: {type: integer, description: Unix time}
     Submission:
       type: object
-      description: The fields are the options of `run --job`. Paths are those of the node that gets the request.
+      description: >
+        Every key of a job file is a field, with `-` or `_`. An array repeats an option. Paths are those of the node that
+        gets the request.
       required: [command]
-      additionalProperties: false
+      additionalProperties: true
       properties:
         command: {type: array, minItems: 1, items: {type: string}, example: [sleep, "60"]}
         name: {type: string}
@@ -101,12 +163,15 @@ components:
         cpu: {type: number}
         restart: {type: string, enum: [never, on-failure, always]}
         timeout: {type: string, example: 10m}
-        after: {type: string}
+        after: {oneOf: [{type: string}, {type: array, items: {type: string}}]}
         priority: {type: integer}
+        file: {type: array, items: {type: string}}
+        env: {type: object, additionalProperties: {type: string}}
     Job:
       type: object
       required: [id]
-      properties:
+      description: Options and tasks are included only when one job is asked for
+      properties: &job_fields
         id: {type: integer}
         name: {type: string}
         state: {type: string, enum: [pending, running, stopping, succeeded, failed, stopped]}
@@ -115,31 +180,77 @@ components:
         running: {type: integer}
         succeeded: {type: integer}
         failed: {type: integer}
+        cancelled: {type: integer}
+        logs_lost: {type: integer, description: Attempts whose output could not be stored}
+        priority: {type: integer}
+        restart: {type: string, enum: [never, on-failure, always]}
         command: {type: string}
         reason: {type: string}
-        nodes: {type: array, items: {type: integer}, description: Where tasks run now; only in lists}
-        tasks:
-          type: array
-          description: Running tasks and recent failures; not in lists
-          items:
-            type: object
-            properties:
-              rank: {type: integer}
-              attempt: {type: integer}
-              node: {type: integer}
-              node_name: {type: string}
-              state: {type: string}
-              why: {type: string}
+        submitted: {type: integer, description: Unix time}
+        finished: {type: integer, description: Unix time; 0 until then}
+        nodes: {type: array, items: {type: integer}, description: Where tasks run now}
+        memory_bytes: {type: integer}
+        millicores: {type: integer}
+        timeout_ms: {type: integer}
+        per_node: {type: integer}
+        placement: {type: string, enum: [spread, pack]}
+        file: &texts {type: array, items: {type: string}}
+        after: *texts
+        require: *texts
+        avoid: *texts
+        env: *texts
+        warnings: {type: array, items: {type: string}, description: Only in the response to a submission}
+        tasks: {type: array, description: Running tasks and recent failures, items: {$ref: "#/components/schemas/Task"}}
+    Task:
+      type: object
+      properties:
+        rank: {type: integer}
+        attempt: {type: integer}
+        node: {type: integer}
+        node_name: {type: string}
+        state: {type: string}
+        status: {type: integer, nullable: true, description: As a shell would report it}
+        process: {type: string, nullable: true}
+        why: {type: string}
     Placement:
       type: object
       required: [reason, nodes]
       properties:
-        reason: {type: string}
+        <<: *job_fields
         nodes:
           type: array
           items:
             type: object
             properties: {node: {type: integer}, name: {type: string}, tasks: {type: integer}, verdict: {type: string}}
+    Storage:
+      type: object
+      required: [health, stores]
+      properties:
+        health: {type: string, enum: [unused, healthy, repairing, degraded, unavailable]}
+        epoch: {type: integer}
+        replicas: {type: integer}
+        available_replicas: {type: integer}
+        in_memory: {type: boolean}
+        total_bytes: {type: integer}
+        free_bytes: {type: integer}
+        stores: {type: array, items: {$ref: "#/components/schemas/Store"}}
+    Store:
+      type: object
+      properties:
+        node: {type: integer}
+        state: {type: string}
+        activity: {type: string}
+        domain: {type: string, nullable: true}
+        total_bytes: {type: integer}
+        free_bytes: {type: integer}
+        registers: {type: integer}
+        chunks: {type: integer}
+        visited: {type: integer}
+        incomplete: {type: integer}
+        damaged: {type: integer}
+        repaired: {type: integer}
+        corrupt: {type: integer}
+        collected: {type: integer}
     Lock:
       type: object
       required: [name, mode, holders, waiters]
@@ -181,12 +292,46 @@ paths:
     post:
       summary: Move work and leadership off a node (admin role)
       parameters: [*node]
-      responses: {"200": *done, default: *error}
+      responses: {"200": *message, default: *error}
   /v1/nodes/{node}/resume:
     post:
       summary: Undo a drain (admin role)
       parameters: [*node]
-      responses: {"200": *done, default: *error}
+      responses: {"200": *message, default: *error}
+  /v1/nodes/{node}/promote:
+    post:
+      summary: Make a node a voter (admin role)
+      parameters: [*node]
+      responses: {"200": *message, default: *error}
+  /v1/nodes/{node}/demote:
+    post:
+      summary: Make a node a learner (admin role)
+      parameters: [*node]
+      responses: {"200": *message, default: *error}
+  /v1/nodes/{node}/remove:
+    post:
+      summary: Remove a node from the cluster (admin role)
+      parameters: [*node]
+      responses: {"200": *message, default: *error}
+  /v1/nodes/{node}/labels:
+    post:
+      summary: Set labels of a node, or remove those whose value is null (admin role)
+      parameters: [*node]
+      requestBody: {content: {application/json: {schema: {type: object, additionalProperties: {type: string, nullable: true}}}}}
+      responses: {"200": *capacity, default: *error}
+  /v1/capacity:
+    get:
+      summary: The nodes' capacity, reservations and labels
+      responses: {"200": *capacity, default: *error}
+  /v1/plan:
+    post:
+      summary: Where a job would start; nothing is submitted
+      parameters: [*directory]
+      requestBody: *submission
+      responses:
+        "200": &placement
+          {description: The reasons, content: {application/json: {schema: {$ref: "#/components/schemas/Placement"}}}}
+        default: *error
   /v1/jobs:
     get:
       summary: List jobs
@@ -197,14 +342,9 @@ paths:
         default: *error
     post:
       summary: Submit a job, which runs with the token's role
-      requestBody:
-        required: true
-        content:
-          application/json: {schema: {$ref: "#/components/schemas/Submission"}}
-          text/plain: {schema: {type: string, description: A job file}}
-      responses:
-        "201": &one_job {description: The job, content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}}
-        default: *error
+      parameters: [*directory]
+      requestBody: *submission
+      responses: {"201": *one_job, default: *error}
   /v1/jobs/{job}:
     get:
       summary: A job and its tasks
@@ -213,25 +353,45 @@ paths:
   /v1/jobs/{job}/logs:
     get:
       summary: The output of a job or of one task
-      parameters: [*job, {name: rank, in: query, schema: {type: integer}}]
-      responses: {"200": *text, default: *error}
+      description: >
+        A response of more than 256 KiB, or one that follows, is streamed. If output is then missing, the connection is
+        closed before the last chunk.
+      parameters:
+        - *job
+        - {name: rank, in: query, schema: {type: integer}}
+        - {name: all, in: query, description: Include earlier attempts, schema: &flag {type: integer, enum: [0, 1], default: 0}}
+        - {name: label, in: query, description: Start each line with its rank, schema: *flag}
+        - {name: json, in: query, description: One JSON object per line, schema: *flag}
+        - {name: follow, in: query, description: Continue until the job has finished, schema: *flag}
+      responses:
+        "200": &log
+          description: The output
+          content: {text/plain: {schema: {type: string}}, application/x-ndjson: {schema: {type: string}}}
+        "206":
+          <<: *log
+          description: Part of the output is missing
+          headers: {Shoal-Missing: {description: The first cause, schema: {type: string}}}
+        default: *error
   /v1/jobs/{job}/why:
     get:
       summary: Why a job's tasks are, or are not, on each node
       parameters: [*job]
-      responses:
-        "200": {description: The reasons, content: {application/json: {schema: {$ref: "#/components/schemas/Placement"}}}}
-        default: *error
+      responses: {"200": *placement, default: *error}
+  /v1/jobs/{job}/wait:
+    get:
+      summary: The job, once it has finished or the time has passed
+      parameters: [*job, {name: wait_ms, in: query, schema: {type: integer, maximum: 60000, default: 30000}}]
+      responses: {"200": *one_job, default: *error}
   /v1/jobs/{job}/stop:
     post:
       summary: Stop a job without waiting for its tasks
       parameters: [*job]
-      responses: {"200": *done, default: *error}
+      responses: {"200": *one_job, default: *error}
   /v1/jobs/{job}/scale:
     post:
       summary: Change the number of tasks
       parameters: [*job, {name: count, in: query, required: true, schema: {type: integer}}]
-      responses: {"200": *done, default: *error}
+      responses: {"200": *one_job, default: *error}
   /v1/keys:
     get:
       summary: List keys in byte order
@@ -305,7 +465,7 @@ paths:
         - {name: name, in: path, required: true, schema: {type: string, maxLength: 255}}
         - {name: ttl_ms, in: query, schema: {type: integer, minimum: 1000, maximum: 60000, default: 15000}}
         - {name: wait_ms, in: query, description: How long to queue, schema: {type: integer, maximum: 60000, default: 0}}
-        - {name: shared, in: query, schema: {type: integer, enum: [0, 1], default: 0}}
+        - {name: shared, in: query, schema: *flag}
       responses: {"200": *lease, default: *error}
   /v1/leases/{lease}:
     parameters:
@@ -320,18 +480,31 @@ paths:
     get:
       summary: The state of the cluster file system, as `fs status --json` prints it
       responses:
-        "200":
-          description: The state
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [health, stores]
-                properties:
-                  health: {type: string, enum: [unused, healthy, repairing, degraded, unavailable]}
-                  replicas: {type: integer}
-                  available_replicas: {type: integer}
-                  total_bytes: {type: integer}
-                  free_bytes: {type: integer}
-                  stores: {type: array, items: {type: object, properties: {node: {type: integer}, state: {type: string}}}}
+        "200": {description: The state, content: {application/json: {schema: {$ref: "#/components/schemas/Storage"}}}}
         default: *error
+  /v1/files/{path}:
+    parameters:
+      - {name: path, in: path, required: true, description: A path on the node, example: data/input.csv, schema: {type: string}}
+    get:
+      summary: Download a file, or list a directory
+      parameters: [{name: offset, in: query, description: The first byte to send, schema: {type: integer}}]
+      responses:
+        "200":
+          description: The file's bytes, or the directory's entries
+          content:
+            application/octet-stream: {schema: {type: string, format: binary}}
+            application/json: {schema: {type: array, items: {$ref: "#/components/schemas/File"}}}
+        default: *error
+    put:
+      summary: Upload a file of any size
+      description: The file is replaced in one step, once the upload is complete and durable. A failure changes nothing.
+      parameters: [*mode]
+      requestBody: {content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+      responses: {"200": *file, "201": *file, default: *error}
+    post:
+      summary: Create a directory and its missing parents
+      parameters: [*mode]
+      responses: {"200": *file, default: *error}
+    delete:
+      summary: Remove a file or an empty directory
+      responses: {"200": *file, default: *error}

@@ -1,0 +1,224 @@
+/* /v1/files: the rest of the URL is a path on the node. These handlers run in a process with the token's role. */
+#include "access.h"
+#include "http.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ROUTE "/v1/files"
+
+static bool path_of(struct exchange *x, char path[PATH_MAX])
+{
+    const char *encoded = x->url + strlen(ROUTE);
+    return url_decode(x, encoded, strlen(encoded), path, PATH_MAX);
+}
+
+static bool refuse_errno(struct exchange *x, const char *path)
+{
+    static const struct {
+        int error, status;
+    } statuses[] = {{ENOENT, 404}, {ENOTDIR, 404}, {EACCES, 403},    {EPERM, 403},        {EROFS, 403},
+                    {EEXIST, 409}, {EISDIR, 409},  {ENOTEMPTY, 409}, {ENAMETOOLONG, 400}, {ELOOP, 400},
+                    {EINVAL, 400}, {ENOSPC, 507},  {ENOMEM, 507},    {EFBIG, 413},        {EIO, 503}};
+    int status = 500;
+    for (size_t i = 0; i < COUNT_OF(statuses); i++)
+        status = statuses[i].error == errno ? statuses[i].status : status;
+    return refuse(x, status, "%s: %s", path, strerror(errno));
+}
+
+static void write_entry(struct json *j, const char *name, const struct stat *status)
+{
+    char mode[8];
+    snprintf(mode, sizeof mode, "%o", (unsigned)(status->st_mode & 07777));
+    json_object(j, NULL);
+    json_string(j, "name", name);
+    json_string(j, "type",
+                S_ISREG(status->st_mode)   ? "file"
+                : S_ISDIR(status->st_mode) ? "directory"
+                : S_ISLNK(status->st_mode) ? "link"
+                                           : "other");
+    json_uint(j, "bytes", (uint64_t)status->st_size);
+    json_string(j, "mode", mode);
+    json_uint(j, "user", status->st_uid);
+    json_int(j, "modified", status->st_mtime);
+    json_end(j);
+}
+
+static void answer_entry(struct exchange *x, const char *path)
+{
+    struct stat status;
+    if (stat(path, &status) == 0)
+        write_entry(&x->json, path, &status);
+    else
+        refuse_errno(x, path);
+}
+
+static void list_directory(struct exchange *x, const char *path)
+{
+    DIR *directory = opendir(path);
+    if (!directory) {
+        refuse_errno(x, path);
+        return;
+    }
+    json_array(&x->json, NULL);
+    for (const struct dirent *entry; errno = 0, (entry = readdir(directory));) {
+        struct stat status;
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        if (fstatat(dirfd(directory), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+            write_entry(&x->json, entry->d_name, &status);
+        else if (errno != ENOENT) /* else it was removed meanwhile */
+            break;
+    }
+    if (errno)
+        refuse_errno(x, path);
+    json_end(&x->json);
+    closedir(directory);
+}
+
+/* Sends the bytes that the file had when it was opened. */
+static void send_file(struct exchange *x, const char *path, int fd, uint64_t offset)
+{
+    char part[PART_BYTES];
+    struct stat status;
+    if (fstat(fd, &status) != 0) {
+        refuse_errno(x, path);
+        return;
+    }
+    x->type = TYPE_BYTES;
+    x->length = offset < (uint64_t)status.st_size ? (uint64_t)status.st_size - offset : 0;
+    for (uint64_t left = x->length; left;) {
+        ssize_t count = pread(fd, part, left < sizeof part ? left : sizeof part, status.st_size - (off_t)left);
+        if (count < 0)
+            refuse_errno(x, path);
+        else if (count == 0)
+            refuse(x, 409, "%s: it became shorter while it was read", path);
+        if (count <= 0 || !x->transport->write(x, part, (size_t)count))
+            return;
+        left -= (uint64_t)count;
+    }
+}
+
+void api_file_get(struct exchange *x)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    uint64_t offset = 0;
+    int fd = -1;
+    if (!path_of(x, path) || !query_number(x, "offset", 0, INT64_MAX, &offset))
+        return;
+    if (stat(path, &status) != 0 || (S_ISREG(status.st_mode) && (fd = open(path, O_RDONLY | O_NONBLOCK)) < 0))
+        refuse_errno(x, path);
+    else if (S_ISDIR(status.st_mode))
+        list_directory(x, path);
+    else if (fd < 0)
+        refuse(x, 409, "%s: not a regular file", path);
+    else
+        send_file(x, path, fd, offset);
+    if (fd >= 0)
+        close(fd);
+}
+
+static bool query_mode(struct exchange *x, mode_t *mode)
+{
+    char text[SHOAL_KEY_MAX + 1];
+    if (!query_text(x, "mode", text))
+        return false;
+    if (strlen(text) > 4 || text[strspn(text, "01234567")])
+        return refuse(x, 400, "mode must be an octal number such as 755");
+    *mode = text[0] ? (mode_t)strtoul(text, NULL, 8) : *mode;
+    return true;
+}
+
+static bool receive_into(struct exchange *x, const char *path, int fd)
+{
+    char part[PART_BYTES];
+    ssize_t count;
+    while ((count = x->transport->read(x, part)) > 0) {
+        for (ssize_t done = 0, written; done < count; done += written)
+            if ((written = write(fd, part + done, (size_t)(count - done))) < 0)
+                return refuse_errno(x, path);
+    }
+    return count == 0 && (fsync(fd) == 0 || refuse_errno(x, path));
+}
+
+/* The upload goes to a new file beside `path`, which replaces it only when it is complete and durable. */
+static bool replace(struct exchange *x, const char *path, mode_t mode, const struct stat *old)
+{
+    char partial[PATH_MAX + 32];
+    snprintf(partial, sizeof partial, "%.*s/partial-upload-XXXXXX", (int)(strrchr(path, '/') - path), path);
+    int fd = mkstemp(partial);
+    if (fd < 0)
+        return refuse_errno(x, path);
+    if (old)
+        (void)fchown(fd, old->st_uid, old->st_gid); /* only an admin can */
+    bool done = receive_into(x, path, fd) && (fchmod(fd, mode) == 0 || refuse_errno(x, path));
+    if (close(fd) != 0 && done)
+        done = refuse_errno(x, path);
+    done = done && (rename(partial, path) == 0 || refuse_errno(x, path));
+    if (!done)
+        unlink(partial);
+    return done;
+}
+
+void api_file_put(struct exchange *x)
+{
+    char path[PATH_MAX], target[PATH_MAX];
+    struct stat old;
+    if (!path_of(x, path))
+        return;
+    bool exists = realpath(path, target) && stat(target, &old) == 0;
+    mode_t mode = exists ? old.st_mode & 0777 : 0644;
+    x->status = exists ? 200 : 201;
+    if (exists ? !S_ISREG(old.st_mode) : path[strlen(path) - 1] == '/')
+        refuse(x, 409, "%s: not a regular file", path);
+    else if (query_mode(x, &mode) && replace(x, exists ? target : path, mode, exists ? &old : NULL))
+        answer_entry(x, path);
+}
+
+static bool make_directory(const char *path, mode_t mode)
+{
+    struct stat status;
+    if (mkdir(path, mode) == 0)
+        return true;
+    int error = errno;
+    bool exists = stat(path, &status) == 0 && S_ISDIR(status.st_mode);
+    errno = error;
+    return exists;
+}
+
+/* As `mkdir -p`. */
+void api_directory_make(struct exchange *x)
+{
+    char path[PATH_MAX];
+    mode_t mode = 0755;
+    if (!path_of(x, path) || !query_mode(x, &mode))
+        return;
+    for (char *slash = path; (slash = strchr(slash + 1, '/')) && slash[1]; *slash = '/') {
+        *slash = 0;
+        if (!make_directory(path, 0755)) {
+            refuse_errno(x, path);
+            return;
+        }
+    }
+    if (make_directory(path, mode) || refuse_errno(x, path))
+        answer_entry(x, path);
+}
+
+void api_file_delete(struct exchange *x)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    if (!path_of(x, path))
+        return;
+    if (lstat(path, &status) != 0 || (S_ISDIR(status.st_mode) ? rmdir(path) : unlink(path)) != 0)
+        refuse_errno(x, path);
+    else
+        write_entry(&x->json, path, &status);
+}

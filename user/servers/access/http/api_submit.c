@@ -1,0 +1,129 @@
+/* POST /v1/jobs and /v1/plan. The body is a job file, or a JSON object with the same keys. */
+#include "http.h"
+
+#include <cJSON.h>
+#include <control/submit.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { NUMBER_BYTES = 32 };
+
+/* NULL after an error. */
+static char *scalar_text(struct exchange *x, const char *field, const cJSON *value, char number[NUMBER_BYTES])
+{
+    if (cJSON_IsString(value))
+        return value->valuestring;
+    if (cJSON_IsNumber(value))
+        snprintf(number, NUMBER_BYTES, "%.15g", value->valuedouble);
+    else if (cJSON_IsBool(value))
+        strlcpy(number, cJSON_IsTrue(value) ? "true" : "false", NUMBER_BYTES);
+    else
+        return refuse(x, 400, "%s must be a string or a number", field), NULL;
+    return number;
+}
+
+/* An array repeats the option. So does an object, with NAME=VALUE for each member. `per_node` means `per-node`. */
+static bool add_option(struct exchange *x, struct sched_draft *draft, const cJSON *field)
+{
+    char key[48], number[NUMBER_BYTES], pair[SCHED_ITEMS_MAX + 1];
+    bool repeats = cJSON_IsArray(field) || cJSON_IsObject(field);
+    strlcpy(key, field->string, sizeof key);
+    for (char *at = key; (at = strchr(at, '_'));)
+        *at = '-';
+    for (const cJSON *value = repeats ? field->child : field; value; value = repeats ? value->next : NULL) {
+        const char *text = scalar_text(x, field->string, value, number);
+        if (!text)
+            return false;
+        if (cJSON_IsObject(field))
+            snprintf(pair, sizeof pair, "%s=%s", value->string, text);
+        if (!sched_draft_option(draft, key, cJSON_IsObject(field) ? pair : text))
+            return refuse(x, 400, "%s", draft->error);
+    }
+    return true;
+}
+
+static bool add_command(struct exchange *x, struct sched_draft *draft, const cJSON *command)
+{
+    char number[NUMBER_BYTES];
+    if (!cJSON_IsArray(command) || !command->child)
+        return refuse(x, 400, "command must be an array: the program and its arguments");
+    for (const cJSON *word = command->child; word; word = word->next) {
+        char *text = scalar_text(x, "an element of command", word, number);
+        if (!text)
+            return false;
+        if (!command->child->next)
+            return controlled(x, control_draft_command(&x->control, draft, (char *[]){text, NULL}));
+        if (!sched_draft_add(draft, SCHED_ARG, text))
+            return refuse(x, 400, "%s", draft->error);
+    }
+    return true;
+}
+
+static bool read_json(struct exchange *x, struct sched_draft *draft)
+{
+    cJSON *job = body_json(x);
+    const cJSON *command = cJSON_GetObjectItemCaseSensitive(job, "command");
+    bool valid = job != NULL;
+    for (const cJSON *field = job ? job->child : NULL; field && valid; field = field->next)
+        valid = field == command || add_option(x, draft, field);
+    valid = valid && add_command(x, draft, command);
+    cJSON_Delete(job);
+    return valid;
+}
+
+static bool read_job_file(struct exchange *x, struct sched_draft *draft)
+{
+    if (!x->body_bytes)
+        return refuse(x, 400, "the body must be a JSON object or a job file");
+    FILE *file = fmemopen(x->body, x->body_bytes, "r");
+    if (!file)
+        return succeeded(x, E_NO_MEMORY);
+    err_t err = control_draft_file(&x->control, draft, file, "");
+    fclose(file);
+    return controlled(x, err);
+}
+
+/* NULL after an error. */
+static struct control_submission *read_submission(struct exchange *x)
+{
+    char directory[SHOAL_KEY_MAX + 1];
+    struct control_submission *s = NULL;
+    struct sched_draft draft;
+    bool is_json = x->body[strspn(x->body, " \t\r\n\xef\xbb\xbf")] == '{';
+    sched_draft_init(&draft);
+    x->control.deadline = DEADLINE_NEVER; /* inputs may be large */
+    if (query_text(x, "directory", directory) && (is_json ? read_json : read_job_file)(x, &draft))
+        controlled(x, control_submission_make(&x->control, &draft, directory[0] ? directory : ".", &s));
+    return s;
+}
+
+static void add_warning(void *json, const char *text)
+{
+    json_string(json, NULL, text);
+}
+
+void api_job_submit(struct exchange *x)
+{
+    uint64_t id = 0;
+    x->status = 201;
+    x->control.warn = add_warning;
+    x->control.context = &x->json;
+    json_object(&x->json, NULL);
+    json_array(&x->json, "warnings");
+    struct control_submission *s = read_submission(x);
+    if (s && controlled(x, control_submit(&x->control, s, &id))) {
+        json_end(&x->json);
+        control_submitted_json(&x->json, s, id);
+        json_end(&x->json);
+    }
+    control_submission_free(s);
+}
+
+void api_job_plan(struct exchange *x)
+{
+    struct control_fit fit;
+    struct control_submission *s = read_submission(x);
+    if (s && controlled(x, control_spec_fit(&x->control, control_submission_spec(s), &fit)))
+        control_plan_json(&x->json, control_submission_spec(s), &fit);
+    control_submission_free(s);
+}
