@@ -66,6 +66,13 @@ def test_every_class_and_prefix_is_enforced(joined):
     assert say(joined, 1, "allow --under app/ status nodes -- on 3 authority widen") == "never wider\n"
     assert permitted(say(joined, 1, "authority bare 3")) == set()
 
+    # Without the class admin it has the user role, on its own node as on the others.
+    say(joined, 1, "umask 77; echo hidden >/tmp/secret; echo hidden >/data/secret")
+    for reader in ("cat", "on 1 cat", "on 2 cat"):
+        text = run(joined, 1, f"allow status read nodes -- {reader} /tmp/secret /data/secret").text
+        assert text.count("Permission denied") == 2, (reader, text)
+        assert say(joined, 1, f"allow status nodes admin -- {reader} /tmp/secret /data/secret") == "hidden\n" * 2
+
     # A job has what its submitter had, wherever it is placed.
     job = re.search(r"job (\d+)", say(joined, 2, "allow jobs read --under app/ -- run -n 3 --job allow"))[1]
     done = re.compile(rf"^\s*{job}\.\d\s+(\d)\s+ended\s+0\s", re.M)

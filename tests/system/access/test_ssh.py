@@ -180,6 +180,13 @@ def test_user_role_cannot_disturb_an_admins_work(cluster, user):
     shell(cluster, f"kill -0 {pid} && job stop kept")
 
 
+def test_only_an_admin_writes_to_the_kernel_log(cluster, user):
+    shell(cluster, "log_line from-the-admin")
+    assert b"from-the-user" in user("log_line from-the-user").stderr
+    log = ok(user("log"))
+    assert "from-the-admin" in log and "log_line: from-the-user" not in log
+
+
 def test_user_role_opens_only_its_own_terminal(cluster, user):
     with subprocess.Popen([*cluster.openssh("ssh", 1), "-tt", "node1", "tty; read line"], stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE) as admin:

@@ -28,6 +28,7 @@ extern char **environ;
 /* What programs started here may ask of the cluster, when it is less than this one may. */
 static handle_t permitted_handle;
 static bool permitted_nothing;
+static handle_t permitted_names; /* likewise their name space */
 
 struct start_options start_options;
 
@@ -40,7 +41,7 @@ static void fill_spawn(struct spawn *s, handle_t service, const char *path, char
                         .environment = environ,
                         .directory = getcwd(cwd, sizeof cwd),
                         .deadline = os_deadline_ms(START_MS)};
-    s->handles[STARTUP_NAMES] = os_startup_handle(STARTUP_NAMES);
+    s->handles[STARTUP_NAMES] = permitted_names ? permitted_names : os_startup_handle(STARTUP_NAMES);
     s->handles[STARTUP_CLUSTER] = permitted_handle;
     s->no_cluster = permitted_nothing;
     for (uint32_t fd = 0; fd < 3; fd++)
@@ -214,11 +215,19 @@ static int show_permissions(handle_t cluster)
     return 0;
 }
 
-static int run_narrowed(handle_t narrowed, char **words)
+/* Other nodes and the scheduler give the user role to whoever lacks the class admin, so this node does too. */
+static int run_narrowed(handle_t narrowed, uint32_t wanted, char **words)
 {
+    struct spawn as_user = {.deadline = os_deadline_ms(START_MS)};
     permitted_handle = narrowed;
     permitted_nothing = !narrowed;
-    return run_here(words, HANDLE_NONE);
+    if (wanted & CLUSTER_MAY_ADMIN)
+        return run_here(words, HANDLE_NONE);
+    err_t err = os_spawn_role(&as_user, true);
+    if (err)
+        return tell_start("", words[0], err);
+    permitted_names = as_user.handles[STARTUP_NAMES];
+    return spawn_and_wait(as_user.service, "", words, HANDLE_NONE);
 }
 
 int allow_run(int argc, char **argv)
@@ -247,7 +256,7 @@ int allow_run(int argc, char **argv)
         return fail("%s", err == E_NO_RIGHT ? "this program does not have those permissions; `allow` lists its own"
                                             : words_for(err)),
                126;
-    return run_narrowed(narrowed, argv + i + 1);
+    return run_narrowed(narrowed, wanted, argv + i + 1);
 }
 
 /* ---- other nodes ---- */

@@ -49,7 +49,7 @@ err_t role_become_user(void)
 
 err_t role_spawn(enum role role, struct spawn *spawn, struct spawned *spawned_out)
 {
-    uint32_t rights = RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO | RIGHT_LOG | (role == ROLE_ADMIN ? RIGHT_POWER : 0);
+    uint32_t rights = RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO | (role == ROLE_ADMIN ? RIGHT_LOG | RIGHT_POWER : 0);
     spawn->path = spawn->path ? spawn->path : spawn->arguments[0];
     spawn->environment = environ;
     spawn->directory = "/tmp";
