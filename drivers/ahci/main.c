@@ -66,7 +66,10 @@ static void complete(struct sata_disk *disk)
                commands[slot].lba);
     if (--disk->count > 0)
         port_issue(disk->port, &commands[disk->queue[disk->first % BLOCK_SLOTS]]);
-    block_done(slot, err);
+    if (err != E_OK && commands[slot].code != ATA_FLUSH) /* a failed flush has dropped the sector that it names */
+        block_retry(slot, BLOCK_TRANSIENT);
+    else
+        block_done(slot, err);
 }
 
 /* A port's causes are cleared before its bit in IS. One that came in between sets the bit again. */

@@ -3,7 +3,7 @@
 #include <idl/block.h>
 #include <os/syscall.h>
 
-enum { WAITING_MAX = 64, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TIMEOUT_TICKS = 4 };
+enum { WAITING_MAX = 64, RANGES_MAX = 4 * BLOCK_UNITS_MAX, TICK_MS = 5000 };
 
 /* The sectors that an endpoint may reach. Its badge is the index; range 0 is all of the first disk. */
 struct range {
@@ -26,12 +26,15 @@ struct disk {
     struct driver *driver;
     uint32_t unit_count;
     struct range ranges[RANGES_MAX];
-    bool lost, timer_set;
+    bool lost;
+    uint32_t timer_ms; /* what the timer was set to; 0: it is not running */
     struct {
         struct os_memory memory;
         uint64_t bus;
         bool busy;
-        uint32_t ticks; /* of the timer since the request began */
+        bool paused;        /* busy, but not at the hardware: it waits for another attempt */
+        uint32_t waited_ms; /* since the request began; too high by up to one tick */
+        uint32_t retries;
         struct block_request request;
     } slots[BLOCK_SLOTS];
     struct block_request waiting[WAITING_MAX]; /* a ring */
@@ -58,23 +61,23 @@ static bool is_write(enum block_kind kind)
 }
 
 /* The timer runs only while requests are in flight. */
-static void set_timer(void)
+static void set_timer(uint32_t ms)
 {
-    if (disk.timer_set || !disk.hardware->times_out)
+    if (disk.timer_ms && disk.timer_ms <= ms)
         return;
-    disk.timer_set = true;
-    driver_timer(disk.driver, BLOCK_TIMEOUT_MS / TIMEOUT_TICKS);
+    disk.timer_ms = ms;
+    driver_timer(disk.driver, ms);
 }
 
-static void check_timeouts(void)
+static void check_timeouts(uint32_t elapsed_ms)
 {
-    disk.timer_set = false;
     for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
-        if (!disk.slots[n].busy)
+        if (!disk.slots[n].busy || !disk.hardware->times_out)
             continue;
-        if (++disk.slots[n].ticks > TIMEOUT_TICKS)
+        disk.slots[n].waited_ms += elapsed_ms;
+        if (disk.slots[n].waited_ms >= BLOCK_TIMEOUT_MS + TICK_MS && !disk.slots[n].paused)
             driver_restart(disk.driver, "a request timed out");
-        set_timer();
+        set_timer(TICK_MS);
     }
 }
 
@@ -93,6 +96,12 @@ static const struct range *range_of(const struct request *r)
     return &disk.ranges[r->badge];
 }
 
+static err_t submit(uint32_t n, const struct block_request *request)
+{
+    const struct block_hardware *unit = request->unit;
+    return unit->submit(unit->context, n, request->kind, request->sector, disk.slots[n].bus, request->bytes);
+}
+
 static err_t start_in_slot(uint32_t n, const struct block_request *request)
 {
     err_t err = E_OK;
@@ -101,12 +110,12 @@ static err_t start_in_slot(uint32_t n, const struct block_request *request)
     if (is_write(request->kind))
         err = lent_read(request->reply, 0, disk.slots[n].memory.at, request->bytes);
     if (err == E_OK)
-        err = request->unit->submit(request->unit->context, n, request->kind, request->sector, disk.slots[n].bus,
-                                    request->bytes);
+        err = submit(n, request);
     disk.slots[n].busy = err == E_OK;
     disk.slots[n].request = *request;
-    disk.slots[n].ticks = 0;
-    set_timer();
+    disk.slots[n].waited_ms = disk.slots[n].retries = 0;
+    if (disk.hardware->times_out)
+        set_timer(TICK_MS);
     return err;
 }
 
@@ -126,7 +135,8 @@ static bool may_start(void)
 
 static void start_waiting(void)
 {
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+    const uint32_t slots = disk.hardware->slots ? disk.hardware->slots : BLOCK_SLOTS;
+    for (uint32_t n = 0; n < slots; n++) {
         while (!disk.slots[n].busy && may_start()) {
             struct block_request request = disk.waiting[disk.waiting_first];
             disk.waiting_first = (disk.waiting_first + 1) % WAITING_MAX;
@@ -242,16 +252,22 @@ static err_t handle_commit(struct request *r, const struct block_commit_in *in, 
  * what had ended before it began. */
 static err_t flush_written(uint32_t n)
 {
-    const struct block_hardware *unit = disk.slots[n].request.unit;
-    disk.slots[n].request.kind = BLOCK_FLUSH;
-    return disk.lost ? E_IO : unit->submit(unit->context, n, BLOCK_FLUSH, 0, disk.slots[n].bus, 0);
+    struct block_request *request = &disk.slots[n].request;
+    request->kind = BLOCK_FLUSH;
+    request->sector = request->bytes = 0;
+    return disk.lost ? E_IO : submit(n, request);
+}
+
+static struct block_request *request_in_flight(uint32_t n)
+{
+    if (n >= BLOCK_SLOTS || !disk.slots[n].busy || disk.slots[n].paused)
+        driver_restart(disk.driver, "the device completed a request that was not in flight");
+    return &disk.slots[n].request;
 }
 
 void block_done(uint32_t n, err_t err)
 {
-    if (n >= BLOCK_SLOTS || !disk.slots[n].busy)
-        driver_restart(disk.driver, "the device completed a request that was not in flight");
-    struct block_request *request = &disk.slots[n].request;
+    struct block_request *request = request_in_flight(n);
     if (err == E_OK && request->kind == BLOCK_READ)
         err = lent_write(request->reply, 0, disk.slots[n].memory.at, request->bytes);
     if (err == E_OK && request->op == BLOCK_OP_COMMIT && request->kind == BLOCK_WRITE) {
@@ -263,21 +279,57 @@ void block_done(uint32_t n, err_t err)
     answer(request, err);
 }
 
+void block_done_in_cache(uint32_t n)
+{
+    request_in_flight(n)->kind = BLOCK_WRITE;
+    block_done(n, E_OK);
+}
+
+void block_retry(uint32_t n, enum block_failure failure)
+{
+    request_in_flight(n);
+    disk.slots[n].retries += failure == BLOCK_TRANSIENT;
+    if (disk.slots[n].retries > BLOCK_RETRIES || disk.slots[n].waited_ms >= BLOCK_TIMEOUT_MS) {
+        block_done(n, E_IO);
+        return;
+    }
+    disk.slots[n].paused = true;
+    set_timer(BLOCK_PAUSE_MS);
+}
+
 void block_lost(void)
 {
     disk.lost = true;
-    for (uint32_t n = 0; n < BLOCK_SLOTS; n++)
+    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+        disk.slots[n].paused = false;
         if (disk.slots[n].busy)
             block_done(n, E_IO);
+    }
     start_waiting();
+}
+
+static void resume_paused(void)
+{
+    for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
+        if (!disk.slots[n].paused)
+            continue;
+        disk.slots[n].paused = false;
+        if (submit(n, &disk.slots[n].request) != E_OK)
+            block_done(n, E_IO);
+    }
 }
 
 static void notified(void *context, uint64_t bits)
 {
     driver_irq_again(disk.driver, bits);
+    const uint32_t elapsed_ms = bits & DRIVER_TIMER_BIT ? disk.timer_ms : 0;
+    if (elapsed_ms) {
+        disk.timer_ms = 0;
+        resume_paused(); /* first, so that a request that fails below has a whole pause */
+    }
     disk.hardware->interrupt(disk.hardware->context, bits);
-    if (bits & DRIVER_TIMER_BIT)
-        check_timeouts();
+    if (elapsed_ms)
+        check_timeouts(elapsed_ms);
     start_waiting();
 }
 

@@ -20,6 +20,9 @@ enum { CC_ENABLE = 1, CC_ENTRY_SIZES = 6 << 16 | 4 << 20, CSTS_READY = 1, CSTS_F
 enum { ADMIN_CREATE_SQ = 1, ADMIN_CREATE_CQ = 5, ADMIN_IDENTIFY = 6, ADMIN_SET_FEATURES = 9, FEATURE_QUEUES = 7 };
 enum { IDENTIFY_NAMESPACE = 0, IDENTIFY_CONTROLLER = 1, IDENTIFY_ACTIVE = 2 };
 enum { IO_FLUSH = 0, IO_WRITE = 1, IO_READ = 2 };
+enum { IO_FORCE_UNIT_ACCESS = 1 << 30, CAP_MAX_ENTRIES = 0xffff /* less one */ };
+enum { STATUS_TYPE = 7 << 8, STATUS_MEDIA = 2 << 8, STATUS_CODE = 0x7ff, STATUS_DO_NOT_RETRY = 1 << 14 };
+enum { STATUS_INTERRUPTED = 0x21, STATUS_NOT_READY = 0x82 };
 enum { QUEUE_CONTIGUOUS = 1, QUEUE_INTERRUPTS = 2 };
 enum { CONTROLLER_SERIAL = 4, CONTROLLER_MODEL = 24, CONTROLLER_MAX_TRANSFER = 77, CONTROLLER_CACHE = 525 };
 enum { NAMESPACE_FORMAT = 26, NAMESPACE_ATTRIBUTES = 99, NAMESPACE_FORMATS = 128 };
@@ -53,7 +56,9 @@ static uint64_t dma_bus;
 static struct driver *self;
 static struct registers regs;
 static uint32_t doorbell_stride;
+static uint32_t entries[2] = {ENTRIES, ENTRIES}; /* of each queue; a power of two */
 static uint32_t submitted[2], completed[2]; /* running counts */
+static bool is_flush[BLOCK_SLOTS];
 static struct block_hardware units[BLOCK_UNITS_MAX];
 static uint32_t namespace_ids[BLOCK_UNITS_MAX], unit_count;
 
@@ -61,19 +66,19 @@ static uint32_t namespace_ids[BLOCK_UNITS_MAX], unit_count;
 
 static void send(uint32_t queue, const struct command *command)
 {
-    dma->queues[queue].commands[submitted[queue]++ % ENTRIES] = *command;
-    reg_write(&regs, DOORBELLS + 2 * queue * doorbell_stride, submitted[queue] % ENTRIES);
+    dma->queues[queue].commands[submitted[queue]++ % entries[queue]] = *command;
+    reg_write(&regs, DOORBELLS + 2 * queue * doorbell_stride, submitted[queue] % entries[queue]);
 }
 
 static bool take(uint32_t queue, uint32_t *id_out, uint32_t *status_out)
 {
-    volatile struct completion *entry = &dma->queues[queue].completions[completed[queue] % ENTRIES];
+    volatile struct completion *entry = &dma->queues[queue].completions[completed[queue] % entries[queue]];
     uint32_t status = entry->status;
-    if ((status & 1) == completed[queue] / ENTRIES % 2)
+    if ((status & 1) == completed[queue] / entries[queue] % 2)
         return false;
     *id_out = entry->id;
     *status_out = status >> 1;
-    reg_write(&regs, DOORBELLS + (2 * queue + 1) * doorbell_stride, ++completed[queue] % ENTRIES);
+    reg_write(&regs, DOORBELLS + (2 * queue + 1) * doorbell_stride, ++completed[queue] % entries[queue]);
     __atomic_thread_fence(__ATOMIC_ACQUIRE);
     return true;
 }
@@ -117,18 +122,35 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
         command.prp[1] = further_pages(slot, data, bytes);
         memcpy(command.words, &lba, sizeof lba);
         command.words[2] = bytes / unit->sector_bytes - 1;
+        if (kind == BLOCK_COMMIT) /* a virtual disk may have gained a cache since it was identified */
+            command.words[2] |= IO_FORCE_UNIT_ACCESS;
     }
+    is_flush[slot] = kind == BLOCK_FLUSH;
     send(IO, &command);
     return E_OK;
+}
+
+static void fail(uint32_t slot, uint32_t status)
+{
+    bool busy = (status & STATUS_CODE) == STATUS_NOT_READY || (status & STATUS_CODE) == STATUS_INTERRUPTED;
+    bool cache_lost = slot < BLOCK_SLOTS && is_flush[slot] && (status & STATUS_TYPE) == STATUS_MEDIA;
+    bool final = (status & STATUS_DO_NOT_RETRY) || cache_lost;
+    if (final || !busy)
+        os_log("%s: a command failed with status 0x%x", self->name, status);
+    if (final)
+        block_done(slot, E_IO);
+    else
+        block_retry(slot, busy ? BLOCK_BUSY : BLOCK_TRANSIENT);
 }
 
 static void interrupt(void *context, uint64_t bits)
 {
     uint32_t slot, status;
     while (take(IO, &slot, &status)) {
-        if (status != 0)
-            os_log("%s: a command failed with status 0x%x", self->name, status);
-        block_done(slot, status == 0 ? E_OK : E_IO);
+        if (status == 0)
+            block_done(slot, E_OK);
+        else
+            fail(slot, status);
     }
     if ((bits & DRIVER_TIMER_BIT) && (reg_read(&regs, CSTS) & CSTS_FATAL))
         driver_restart(self, "the controller reports a fatal error");
@@ -144,8 +166,11 @@ static err_t reset(void)
     uint32_t high = reg_read(&regs, CAP_HIGH);
     if (high == UINT32_MAX)
         return E_IO; /* still in a function reset, or removed */
-    if (!(high & CAP_HIGH_NVM) || (high & CAP_HIGH_MIN_PAGE) || (reg_read(&regs, CAP) & 0xffff) < ENTRIES - 1)
+    uint32_t most = (reg_read(&regs, CAP) & CAP_MAX_ENTRIES) + 1; /* it does not apply to the admin queue */
+    if (!(high & CAP_HIGH_NVM) || (high & CAP_HIGH_MIN_PAGE) || most < 2)
         return E_NOT_SUPPORTED;
+    while (entries[IO] > most)
+        entries[IO] /= 2;
     doorbell_stride = 4u << (high & 15);
     if ((reg_read(&regs, CC) & CC_ENABLE) && !(reg_read(&regs, CSTS) & CSTS_FATAL))
         wait_ready(CSTS_READY); /* disabling a controller that is still starting is undefined */
@@ -155,7 +180,7 @@ static err_t reset(void)
 
 static err_t start_queues(void)
 {
-    const uint32_t io_queue = (ENTRIES - 1) << 16 | IO;
+    const uint32_t io_queue = (entries[IO] - 1) << 16 | IO;
     reg_write(&regs, AQA, (ENTRIES - 1) << 16 | (ENTRIES - 1));
     reg_write64(&regs, ASQ, BUS(queues[ADMIN].commands));
     reg_write64(&regs, ACQ, BUS(queues[ADMIN].completions));
@@ -198,6 +223,7 @@ static err_t find_namespaces(void)
 {
     struct block_hardware controller = {.times_out = true, .submit = submit, .interrupt = interrupt};
     uint32_t ids[BLOCK_UNITS_MAX] = {1}; /* NVMe 1.0 has no list */
+    controller.slots = entries[IO] > BLOCK_SLOTS ? BLOCK_SLOTS : entries[IO] - 1; /* a full queue has one free entry */
     if (!identify(IDENTIFY_CONTROLLER, 0))
         return E_IO;
     uint32_t max_transfer = dma->identity[CONTROLLER_MAX_TRANSFER];

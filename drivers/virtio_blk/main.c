@@ -28,10 +28,12 @@ static struct slot_frame *frames;
 static uint64_t frames_bus;
 
 /* Writes that begin and end while the cache is off are durable. That spares a request for the flush, and its interrupt.
- */
+ * The host can turn the cache on without notice, as QEMU does in a migration, so the setting is read back after each
+ * commit. */
 static struct {
     bool off;
     bool commits[BLOCK_SLOTS];
+    bool exposed[BLOCK_SLOTS]; /* the commit was in flight when the cache was found on */
     uint32_t under_way;
 } cache;
 
@@ -76,7 +78,30 @@ static err_t note_begin(uint32_t slot, enum block_kind kind)
 static void note_end(uint32_t slot)
 {
     cache.under_way -= cache.commits[slot];
-    cache.commits[slot] = false;
+    cache.commits[slot] = cache.exposed[slot] = false;
+}
+
+static bool commit_needs_flush(uint32_t slot)
+{
+    uint8_t on;
+    if (!cache.commits[slot])
+        return false;
+    virtio_config(&virtio, CONFIG_CACHE, &on, sizeof on);
+    if (on) {
+        cache.off = false;
+        __builtin_memcpy(cache.exposed, cache.commits, sizeof cache.exposed);
+    }
+    return cache.exposed[slot];
+}
+
+static void complete(uint32_t slot)
+{
+    bool written = frames[slot].status == STATUS_OK, in_cache = written && commit_needs_flush(slot);
+    note_end(slot);
+    if (in_cache)
+        block_done_in_cache(slot);
+    else
+        block_done(slot, written ? E_OK : E_IO);
 }
 
 static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
@@ -92,15 +117,11 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
 
 static void interrupt(void *context, uint64_t bits)
 {
-    struct slot_frame *frame;
     void *cookie;
     uint32_t length;
     err_t err;
-    while ((err = virtqueue_take(&virtio.queues[QUEUE], &cookie, &length)) == E_OK) {
-        frame = cookie;
-        note_end((uint32_t)(frame - frames));
-        block_done((uint32_t)(frame - frames), frame->status == STATUS_OK ? E_OK : E_IO);
-    }
+    while ((err = virtqueue_take(&virtio.queues[QUEUE], &cookie, &length)) == E_OK)
+        complete((uint32_t)((struct slot_frame *)cookie - frames));
     if (err == E_BAD_MESSAGE) {
         os_log("virtio_blk: the device corrupted its queue");
         block_lost();

@@ -17,8 +17,9 @@ enum {
 enum { READ_CAPACITY = 0x10, PAGE_SERIAL = 0x80, ALL_MODE_PAGES = 0x3f, WRITE_PROTECTED = 0x80, TYPE_DISK = 0 };
 enum { STATUS_CHECK_CONDITION = 2, STATUS_BUSY = 8, STATUS_TASK_SET_FULL = 0x28 };
 enum { RESPONSE_RESET = 4, RESPONSE_BUSY = 5 };
-enum { SENSE_DESCRIPTOR = 0x72, KEY_UNIT_ATTENTION = 6, CODE_RESET = 0x29 };
-enum { RESPONSE_PENDING = 0xff, TRIES_MAX = 8, CDB_BYTES = 16, ANSWER_BYTES = 248, TARGETS_MAX = 256 };
+enum { SENSE_DESCRIPTOR = 0x72, KEY_NOT_READY = 2, KEY_UNIT_ATTENTION = 6, KEY_ABORTED = 11 };
+enum { CODE_BECOMING_READY = 0x04, CODE_RESET = 0x29 };
+enum { RESPONSE_PENDING = 0xff, PROBE_TRIES = 50, CDB_BYTES = 16, ANSWER_BYTES = 248, TARGETS_MAX = 256 };
 
 struct address {
     uint8_t one, target, lun_high, lun_low, zero[4];
@@ -46,7 +47,7 @@ _Static_assert(sizeof *dma <= PAGE_BYTES, "one page");
 
 static struct chain {
     struct virtqueue_piece pieces[3];
-    uint32_t count, tries;
+    uint32_t count;
 } chains[BLOCK_SLOTS];
 
 static struct virtio virtio;
@@ -79,9 +80,9 @@ static void prepare(uint32_t slot, const struct address *address, const uint8_t 
     memcpy(dma->requests[slot].cdb, cdb, CDB_BYTES);
     dma->responses[slot] = (struct scsi_response){.response = RESPONSE_PENDING};
     if (data.length > 0 && !data.device_writes)
-        chains[slot] = (struct chain){{request, data, response}, 3, 0};
+        chains[slot] = (struct chain){{request, data, response}, 3};
     else
-        chains[slot] = (struct chain){{request, response, data}, data.length > 0 ? 3 : 2, 0};
+        chains[slot] = (struct chain){{request, response, data}, data.length > 0 ? 3 : 2};
 }
 
 static bool succeeded(uint32_t slot)
@@ -99,13 +100,19 @@ static uint32_t sense_of(uint32_t slot)
                                                     : (r->sense[2] & 15u) << 8 | r->sense[12];
 }
 
-/* A unit attention reports an event in place of running the command. */
-static bool should_repeat(uint32_t slot)
+static bool is_busy(uint32_t slot)
 {
     const struct scsi_response *r = &dma->responses[slot];
-    bool busy = r->response == RESPONSE_BUSY ||
-                (r->response == 0 && (r->status == STATUS_BUSY || r->status == STATUS_TASK_SET_FULL));
-    return (busy || sense_of(slot) >> 8 == KEY_UNIT_ATTENTION) && ++chains[slot].tries < TRIES_MAX;
+    return r->response == RESPONSE_BUSY || sense_of(slot) == (KEY_NOT_READY << 8 | CODE_BECOMING_READY) ||
+           (r->response == 0 && (r->status == STATUS_BUSY || r->status == STATUS_TASK_SET_FULL));
+}
+
+/* A unit attention reports an event in place of running the command. QEMU reports the host's I/O errors as aborted
+ * commands, so such a flush may have lost data. */
+static bool is_transient(uint32_t slot)
+{
+    const uint32_t key = sense_of(slot) >> 8;
+    return key == KEY_UNIT_ATTENTION || (key == KEY_ABORTED && dma->requests[slot].cdb[0] != SYNCHRONIZE_CACHE);
 }
 
 static err_t send(uint32_t slot)
@@ -131,13 +138,18 @@ static void complete(uint32_t slot)
 {
     if (dma->responses[slot].response == RESPONSE_RESET || sense_of(slot) == (KEY_UNIT_ATTENTION << 8 | CODE_RESET))
         driver_restart(virtio.driver, "a disk was reset and may have lost its cache");
-    if (should_repeat(slot) && send(slot) == E_OK)
+    if (is_busy(slot)) {
+        block_retry(slot, BLOCK_BUSY);
         return;
+    }
     bool good = succeeded(slot) && dma->responses[slot].residual == 0;
     if (!good)
         os_log("%s: a command failed with response %u, sense 0x%x", virtio.driver->name, dma->responses[slot].response,
                sense_of(slot));
-    block_done(slot, good ? E_OK : E_IO);
+    if (is_transient(slot))
+        block_retry(slot, BLOCK_TRANSIENT);
+    else
+        block_done(slot, good ? E_OK : E_IO);
 }
 
 static void interrupt(void *context, uint64_t bits)
@@ -156,8 +168,12 @@ static bool ask(const struct address *address, const uint8_t cdb[CDB_BYTES])
 {
     memset(dma->answer, 0, ANSWER_BYTES);
     prepare(0, address, cdb, (struct virtqueue_piece){BUS(answer), ANSWER_BYTES, true});
-    while (virtio_request(&virtio, REQUESTS, chains[0].pieces, chains[0].count) == E_OK && should_repeat(0))
-        continue;
+    for (uint32_t tries = 0; tries < PROBE_TRIES; tries++) {
+        if (virtio_request(&virtio, REQUESTS, chains[0].pieces, chains[0].count) || !(is_busy(0) || is_transient(0)))
+            break;
+        if (is_busy(0))
+            driver_sleep_us(BLOCK_PAUSE_MS * 1000);
+    }
     return succeeded(0);
 }
 

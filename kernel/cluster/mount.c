@@ -170,7 +170,7 @@ static void restart_if_wanted(uint64_t now)
         return;
     klog("cluster: this machine restarts: %s", wiped ? "its log was wiped" : "an upgrade was requested");
     cluster_enter();
-    arch_power(true, 0);
+    arch_shut_down(true, 0);
 }
 
 /* ---- the thread ---- */

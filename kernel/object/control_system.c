@@ -132,7 +132,7 @@ err_t control_SYSTEM_POWER(struct control *c)
 {
     if (c->a > 1 || c->b >> 32)
         return E_RANGE;
-    arch_power(c->a == 1, (uint32_t)c->b);
+    arch_shut_down(c->a == 1, (uint32_t)c->b);
 }
 
 err_t control_SYSTEM_PANIC(struct control *c)

@@ -59,7 +59,7 @@ void power_button_interrupt(void)
         port_out16(port, PM1_POWER_BUTTON); /* a pending press would wake the machine again */
         console_serial_taken(1, false);
         klog("power: the power button was pressed");
-        arch_power(false, 0);
+        arch_shut_down(false, 0);
     }
     if (++unclaimed == UNCLAIMED_MAX) {
         ioapic_mask_isa(acpi.fadt.sci_line, true);

@@ -36,6 +36,7 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
 
 static uint32_t ending; /* which slot ends with the next interrupt; BLOCK_SLOTS: the device is lost */
 static err_t ending_with;
+enum { TRANSIENT = E_COUNT, BUSY, IN_CACHE }; /* further values of ending_with */
 
 static void interrupt(void *context, uint64_t bits)
 {
@@ -47,7 +48,12 @@ static void interrupt(void *context, uint64_t bits)
     }
     CHECK(slots[ending].kind != 0);
     slots[ending].kind = 0;
-    block_done(ending, ending_with);
+    if (ending_with == TRANSIENT || ending_with == BUSY)
+        block_retry(ending, ending_with == BUSY ? BLOCK_BUSY : BLOCK_TRANSIENT);
+    else if (ending_with == IN_CACHE)
+        block_done_in_cache(ending);
+    else
+        block_done(ending, ending_with);
 }
 
 static struct block_hardware hardware = {.sectors = 1000, .submit = submit, .interrupt = interrupt};
@@ -92,11 +98,13 @@ void driver_irq_again(struct driver *driver, uint64_t bits) {}
 
 static uint64_t caller_badge;
 static bool timer_set;
+static uint32_t timer_ms;
 static jmp_buf restarted;
 
 void driver_timer(struct driver *driver, uint32_t ms)
 {
     timer_set = true;
+    timer_ms = ms;
 }
 
 void driver_restart(const struct driver *driver, const char *reason)
@@ -323,8 +331,50 @@ static void test_a_stuck_request_restarts_the_driver(void)
     if (!setjmp(restarted))
         for (; ticks < 100; ticks++)
             tick();
-    CHECK_EQUAL(ticks, 4);
+    CHECK_EQUAL(ticks * timer_ms, 60000);
     end_slot(slot_of(BLOCK_READ, 2), E_OK);
+}
+
+static void test_a_commit_that_met_a_cache_is_flushed(void)
+{
+    hardware.commits = true;
+    handle_t commit = ask(BLOCK_OP_COMMIT, 7, 512);
+    end_slot(slot_of(BLOCK_COMMIT, 7), IN_CACHE);
+    CHECK_EQUAL(answers[commit], NOT_YET);
+    end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+    CHECK_EQUAL(answers[commit], E_OK);
+    hardware.commits = false;
+}
+
+/* Fails each attempt of a write in that way. Returns the number of attempts. */
+static uint32_t attempts_until_error(err_t failure)
+{
+    handle_t write = ask(BLOCK_OP_WRITE, 3, 512);
+    for (uint32_t attempts = 1;; attempts++) {
+        end_slot(slot_of(BLOCK_WRITE, 3), failure);
+        CHECK_EQUAL(under_way(BLOCK_WRITE), 0); /* not before a pause */
+        if (answers[write] == E_IO)
+            return attempts;
+        CHECK_EQUAL(timer_ms, BLOCK_PAUSE_MS);
+        tick();
+    }
+}
+
+static void test_retries_are_bounded(void)
+{
+    CHECK_EQUAL(attempts_until_error(TRANSIENT), 6);
+    CHECK_EQUAL(attempts_until_error(BUSY), 601);
+}
+
+static void test_a_flush_waits_for_a_retried_write(void)
+{
+    handle_t write = ask(BLOCK_OP_WRITE, 3, 512), flush = ask(BLOCK_OP_FLUSH, 0, 0);
+    end_slot(slot_of(BLOCK_WRITE, 3), TRANSIENT);
+    tick();
+    CHECK_EQUAL(under_way(BLOCK_FLUSH), 0);
+    end_slot(slot_of(BLOCK_WRITE, 3), E_OK);
+    end_slot(slot_of(BLOCK_FLUSH, 0), E_OK);
+    CHECK(answers[write] == E_OK && answers[flush] == E_OK);
 }
 
 /* The last test: nothing comes after that. */
@@ -348,6 +398,9 @@ int main(void)
     RUN(test_data_goes_both_ways);
     RUN(test_a_range_confines_its_client);
     RUN(test_a_stuck_request_restarts_the_driver);
+    RUN(test_a_commit_that_met_a_cache_is_flushed);
+    RUN(test_retries_are_bounded);
+    RUN(test_a_flush_waits_for_a_retried_write);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }

@@ -1,6 +1,8 @@
 """Which disks a node uses, and the `disk` command."""
 import json
 import pathlib
+import re
+import shutil
 import subprocess
 import time
 
@@ -8,7 +10,7 @@ import pytest
 from shoalcluster import gpt, models
 from shoalmachines.matrix import HANG_S, say, until
 
-STALL_S = 35  # longer than the drivers' time-out; QEMU freezes in the reset, so there is no event to wait for
+STALL_S = 80  # longer than the drivers' time-out; QEMU freezes in the reset, so there is no event to wait for
 
 
 def blank(path, mib=16):
@@ -93,14 +95,57 @@ def test_a_large_blank_disk_gets_its_data_partition_later(node, tmp_path):
 
 
 @pytest.mark.parametrize("model", ["nvme", "ahci", "virtio-scsi"])
-def test_errors_and_time_outs(node, model):
+def test_a_failed_write_is_retried_and_a_failed_flush_is_reported(node, model):
     cluster = node(disk_model=model)
-    cluster.wait_quorum([1], HANG_S)
-    cluster.disk("fail", 1, kind="write", times=1)
-    until(cluster, 1, "put a 1 && log", "command.* failed")
+    until(cluster, 1, "put a 0 && echo stored", "stored")
+    cluster.disk("fail", 1, kind="write", times=3)
+    log = say(cluster, 1, "put a 1 && log")
+    assert len(re.findall("command.* failed", log)) == 3 and "the disk failed" not in log
+    cluster.disk("fail", 1, kind="flush", times=1)
+    until(cluster, 1, "put a 2 && log", "logstore: the disk failed")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("model", ["nvme", "ahci", "virtio-scsi"])
+def test_time_outs(node, model):
+    cluster = node(disk_model=model)
+    until(cluster, 1, "put a 1 && echo stored", "stored")
     cluster.disk("stall", 1)
     cluster.type(1, "put b 2\r")
     time.sleep(STALL_S)
     cluster.disk("heal", 1)
     until(cluster, 1, "put c 3 && log", "a request timed out; resetting the device")
     assert say(cluster, 1, "get a") == "1\n"
+
+
+def test_commits_are_durable_after_a_migration(node, tmp_path):
+    """The new QEMU starts with its write cache on, whatever the guest had set."""
+    def move_disk(source, target):
+        shutil.copyfile(*(pathlib.Path(cluster.folder, "node1", "disk.img") for cluster in (source, target)))
+
+    first = node(disk_size=32 << 20)
+    until(first, 1, "put a before && echo stored", "stored")
+    first.qmp(1, "migrate", uri=f"exec:cat >{tmp_path}/part && mv {tmp_path}/part {tmp_path}/state")
+    first.wait_until((tmp_path / "state").exists, "the machine is saved", HANG_S)
+    first.disk("flush", 1)
+    first.kill(1)
+    second = node(disk_size=32 << 20, power=False, node_settings={"1": {"extra": ["-incoming", f"exec:cat {tmp_path}/state"]}})
+    move_disk(first, second)
+    second.disk("fate", 1, fate="dropped")
+    second.power_on(1)
+    until(second, 1, "put a after && echo stored", "stored")
+    second.kill(1)
+    move_disk(second, first)
+    first.restart(1)
+    until(first, 1, "get a", "^(before|after)$")
+    assert say(first, 1, "get a") == "after\n"
+
+
+def test_nvme_gets_notice_of_a_power_off(node, tmp_path):
+    trace = tmp_path / "trace"
+    cluster = node(disk_model="nvme", node_settings={"1": {"extra": ["-trace", "pci_nvme_mmio_shutdown_set", "-D", str(trace)]}})
+    cluster.wait_quorum([1], HANG_S)
+    cluster.expect(1, r"node1\$ ", limit=HANG_S)
+    assert "shutdown" not in trace.read_text()
+    cluster.type(1, "poweroff\r")
+    cluster.wait_until(lambda: "shutdown_set" in trace.read_text(), "the controller is told", HANG_S)

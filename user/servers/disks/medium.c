@@ -9,7 +9,7 @@
 #include <os/syscall.h>
 #include <string.h>
 
-enum { BLOCK_SECTOR = 512, TIMEOUT_MS = 30000 };
+enum { BLOCK_SECTOR = 512, TIMEOUT_MS = 90000 };
 
 static const struct os_memory *buffer(void)
 {

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { PART_BYTES = 65536, PATIENCE_MS = 30000 /* longer than any disk takes; then it counts as failed */ };
+enum { PART_BYTES = 65536, PATIENCE_MS = 90000 /* longer than the drivers' time-out; then it counts as failed */ };
 
 static handle_t driver;
 static struct os_memory part;

@@ -8,7 +8,9 @@
 #define BLOCK_SLOTS        8u     /* requests in flight */
 #define BLOCK_SLOT_BYTES   65536u /* data of one */
 #define BLOCK_UNITS_MAX    32u    /* disks of one controller */
-#define BLOCK_TIMEOUT_MS   20000u
+#define BLOCK_TIMEOUT_MS   60000u /* clients wait longer than this */
+#define BLOCK_RETRIES      5u
+#define BLOCK_PAUSE_MS     100u /* before a request is submitted again */
 #define BLOCK_TEXT_BYTES   41u
 
 enum block_kind {
@@ -22,6 +24,7 @@ struct block_hardware {
     void *context;
     uint64_t sectors;      /* of BLOCK_SECTOR_BYTES, like every sector number here */
     uint32_t sector_bytes; /* the disk's logical sector size; 0 means 512 */
+    uint32_t slots;        /* requests that the controller takes at once; 0 means BLOCK_SLOTS */
     bool times_out;        /* a request that takes BLOCK_TIMEOUT_MS restarts the driver */
     bool read_only;
     bool commits; /* BLOCK_COMMIT may be submitted; otherwise a write and a flush are */
@@ -35,6 +38,18 @@ struct block_hardware {
 
 /* The request in `slot` ended with E_OK or E_IO. Called from within `interrupt`. */
 void block_done(uint32_t slot, err_t err);
+
+/* In place of block_done: the BLOCK_COMMIT in `slot` was written, but perhaps only to a cache. A flush follows. */
+void block_done_in_cache(uint32_t slot);
+
+enum block_failure {
+    BLOCK_TRANSIENT, /* an error that may pass: BLOCK_RETRIES more attempts */
+    BLOCK_BUSY       /* the disk did not run the request: attempts until BLOCK_TIMEOUT_MS */
+};
+
+/* In place of block_done: the request is submitted again after a pause, or ends with E_IO. Never for a flush that the
+ * medium failed: the disk may have dropped the data, and the next flush would succeed without it. */
+void block_retry(uint32_t slot, enum block_failure failure);
 
 /* All requests in flight end with E_IO, and every later one: the device is lost. */
 void block_lost(void);
