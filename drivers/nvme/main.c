@@ -57,7 +57,7 @@ static struct driver *self;
 static struct registers regs;
 static uint32_t doorbell_stride;
 static uint32_t entries[2] = {ENTRIES, ENTRIES}; /* of each queue; a power of two */
-static uint32_t submitted[2], completed[2]; /* running counts */
+static uint32_t submitted[2], completed[2];      /* running counts */
 static bool is_flush[BLOCK_SLOTS];
 static struct block_hardware units[BLOCK_UNITS_MAX];
 static uint32_t namespace_ids[BLOCK_UNITS_MAX], unit_count;
@@ -165,7 +165,7 @@ static err_t reset(void)
 {
     uint32_t high = reg_read(&regs, CAP_HIGH);
     if (high == UINT32_MAX)
-        return E_IO; /* still in a function reset, or removed */
+        return E_IO;                                              /* still in a function reset, or removed */
     uint32_t most = (reg_read(&regs, CAP) & CAP_MAX_ENTRIES) + 1; /* it does not apply to the admin queue */
     if (!(high & CAP_HIGH_NVM) || (high & CAP_HIGH_MIN_PAGE) || most < 2)
         return E_NOT_SUPPORTED;
@@ -222,7 +222,7 @@ static void add_namespace(const struct block_hardware *controller, uint32_t id)
 static err_t find_namespaces(void)
 {
     struct block_hardware controller = {.times_out = true, .submit = submit, .interrupt = interrupt};
-    uint32_t ids[BLOCK_UNITS_MAX] = {1}; /* NVMe 1.0 has no list */
+    uint32_t ids[BLOCK_UNITS_MAX] = {1};                                          /* NVMe 1.0 has no list */
     controller.slots = entries[IO] > BLOCK_SLOTS ? BLOCK_SLOTS : entries[IO] - 1; /* a full queue has one free entry */
     if (!identify(IDENTIFY_CONTROLLER, 0))
         return E_IO;
