@@ -159,7 +159,11 @@ bool sched_admits(const struct sched *s, const struct sched_spec *spec, char ref
         if (!sched_find(s, sched_job_id(item)))
             REFUSE(refusal, "after %s: no such job", item);
     }
-    if (same && !same->finished)
+    if (sched_spec_level(spec) > SCHED_LEVEL_FIRST && sched_spec_level(spec) > s->level)
+        REFUSE(refusal, "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
+    else if (!sched_spec_encode(spec, (uint8_t[JOB_SPEC_MAX]){0}))
+        REFUSE(refusal, "the command and options are too long; put them in a script");
+    else if (same && !same->finished)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (s->queue_count == SCHED_QUEUE_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);

@@ -1,8 +1,17 @@
 /* The stored format of a specification. The kernel links this file, so it uses no strchr() or strspn(). */
+#include <base/format.h>
 #include <sched/spec.h>
 #include <wire/wire.h>
 
 #define SPEC_VERSION 1u
+#define NUMBER_TAG   '#'
+
+static void put_number(struct wire_writer *w, char key, uint32_t value)
+{
+    char item[sizeof "#k4294967295"];
+    if (value)
+        wire_put_bytes(w, item, (size_t)base_format(item, sizeof item, "%c%c%u", NUMBER_TAG, key, value) + 1);
+}
 
 uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX])
 {
@@ -24,6 +33,8 @@ uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MA
     wire_put_u32(&w, spec->classes);
     wire_put_u8(&w, (uint8_t)prefix_bytes);
     wire_put_bytes(&w, spec->prefix, prefix_bytes);
+#define PUT_NUMBER(key, member) put_number(&w, key, spec->member);
+    SCHED_NUMBERS(PUT_NUMBER)
     wire_put_bytes(&w, spec->items, spec->items_bytes);
     return w.failed ? 0 : (uint32_t)w.used;
 }
@@ -52,24 +63,58 @@ static bool item_is_valid(char tag, const char *text)
         return text[0] && !text[sched_name_span(text)] && strlen(text) <= JOB_NAME_MAX;
     case SCHED_FILE:
         return span(text, "0123456789abcdef", true) >= SCHED_HASH_CHARS && is_file_name(text + SCHED_HASH_CHARS);
+    case SCHED_IMAGE:
+        return span(text, "0123456789abcdef", true) >= SCHED_HASH_CHARS;
+    case SCHED_PATH:
+        return text[0] == '/';
     case SCHED_FILE_ARG:
+    case SCHED_LIST:
         return is_file_name(text);
     case SCHED_AFTER:
+    case SCHED_AFTER_ANY:
         return sched_job_id(text) != 0;
     default:
         return true;
     }
 }
 
+static uint32_t *number_of(struct sched_spec *spec, char key)
+{
+#define FIND_NUMBER(own_key, member)                                                                                   \
+    if (key == (own_key))                                                                                              \
+        return &spec->member;
+    SCHED_NUMBERS(FIND_NUMBER)
+    return NULL;
+}
+
+/* Moves the leading numbers from the items to their fields. An unknown one stays, for sched_spec_level(). */
+static bool take_numbers(struct sched_spec *spec)
+{
+    if (!spec->items_bytes || spec->items[spec->items_bytes - 1])
+        return false;
+    for (uint32_t *field;
+         spec->items_bytes && spec->items[0] == NUMBER_TAG && (field = number_of(spec, spec->items[1]));) {
+        uint32_t bytes = (uint32_t)strlen(spec->items) + 1;
+        uint64_t value = sched_job_id(spec->items + 2);
+        if (!value || value > UINT32_MAX)
+            return false;
+        *field = (uint32_t)value;
+        spec->items += bytes;
+        spec->items_bytes -= bytes;
+    }
+    return true;
+}
+
 static bool items_are_valid(const struct sched_spec *spec)
 {
-    if (!spec->items_bytes || spec->items_bytes > SCHED_ITEMS_MAX || spec->items[spec->items_bytes - 1])
+    if (spec->items_bytes > SCHED_ITEMS_MAX)
         return false;
     for (const char *at = spec->items; at < spec->items + spec->items_bytes; at += strlen(at) + 1)
         if (!at[0] || !item_is_valid(at[0], at + 1))
             return false;
     return sched_item_next(spec, SCHED_NAME, NULL) &&
-           (sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL));
+           (sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL) ||
+            sched_item_next(spec, SCHED_IMAGE, NULL));
 }
 
 bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec)
@@ -77,6 +122,7 @@ bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec
     struct wire_reader r = wire_reader(from, bytes);
     if (wire_get_u8(&r) != SPEC_VERSION)
         return false;
+    *spec = (struct sched_spec){0};
     spec->token = wire_get_u64(&r);
     spec->memory_bytes = wire_get_u64(&r);
     spec->timeout_ms = wire_get_u64(&r);
@@ -95,7 +141,45 @@ bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec
     spec->items_bytes = (uint32_t)wire_left(&r);
     spec->items = (const char *)wire_take(&r, spec->items_bytes);
     return wire_done(&r) && prefix_bytes && !spec->prefix[prefix_bytes - 1] && spec->count &&
-           spec->count <= JOB_TASKS_MAX && spec->restart <= JOB_RESTART_ALWAYS && items_are_valid(spec);
+           spec->count <= JOB_TASKS_MAX && spec->restart <= JOB_RESTART_ALWAYS && take_numbers(spec) &&
+           items_are_valid(spec);
+}
+
+static uint32_t level_of_tag(char tag)
+{
+    switch (tag) {
+    case SCHED_NAME:
+    case SCHED_ARG:
+    case SCHED_FILE_ARG:
+    case SCHED_FILE:
+    case SCHED_ENV:
+    case SCHED_DIRECTORY:
+    case SCHED_REQUIRE:
+    case SCHED_AVOID:
+    case SCHED_AFTER:
+        return SCHED_LEVEL_FIRST;
+    case SCHED_AFTER_ANY:
+    case SCHED_IMAGE:
+    case SCHED_LIST:
+    case SCHED_PATH:
+    case SCHED_HEALTH:
+    case SCHED_CRON:
+        return SCHED_LEVEL_HISTORY;
+    default:
+        return SCHED_LEVEL_UNKNOWN;
+    }
+}
+
+uint32_t sched_spec_level(const struct sched_spec *spec)
+{
+#define OR_NUMBER(key, member) || spec->member
+    uint32_t level = false SCHED_NUMBERS(OR_NUMBER) ? SCHED_LEVEL_HISTORY : SCHED_LEVEL_FIRST;
+    SCHED_EACH_ITEM(item, spec, 0)
+    {
+        uint32_t own = level_of_tag(sched_item_tag(item));
+        level = own > level ? own : level;
+    }
+    return level;
 }
 
 const char *sched_item_next(const struct sched_spec *spec, char tag, const char *item)

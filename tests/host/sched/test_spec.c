@@ -86,6 +86,28 @@ static void test_stored_format(void)
     CHECK(!sched_spec_decode(encoded, sched_spec_encode(&d.spec, encoded), &spec));
 }
 
+/* Release 0.2 wrote these bytes for `run --job -n 2 --name a true`. */
+static void test_new_fields_extend_format_1(void)
+{
+    static const uint8_t released[] = {1,   [33] = 2, [41] = 0xff, 0xff, 0xff, 0xff, [55] = 1, [60] = 1, 0,
+                                       'n', 'a',      0,           'a',  't',  'r',  'u',      'e',      0};
+    uint8_t encoded[JOB_SPEC_MAX];
+    struct sched_spec spec;
+    parse("name=a\ncount=2\ncommand=true");
+    CHECK(sched_spec_encode(&d.spec, encoded) == sizeof released && memcmp(encoded, released, sizeof released) == 0);
+    CHECK_EQUAL(sched_spec_level(&d.spec), SCHED_LEVEL_FIRST);
+    d.spec.mpi = 1;
+    d.spec.grace_ms = UINT32_MAX;
+    CHECK(sched_spec_decode(encoded, sched_spec_encode(&d.spec, encoded), &spec));
+    CHECK(spec.mpi && spec.grace_ms == UINT32_MAX && spec.items_bytes == d.spec.items_bytes);
+    CHECK_EQUAL(sched_spec_level(&spec), SCHED_LEVEL_HISTORY);
+    world_reset();
+    s->level = SCHED_LEVEL_FIRST;
+    CHECK(!sched_admits(s, &spec, world.refusal) && strstr(world.refusal, "upgrade finalize"));
+    sched_draft_add(&d, '?', "from a later release");
+    CHECK_EQUAL(sched_spec_level(&d.spec), SCHED_LEVEL_UNKNOWN);
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1) {
@@ -99,5 +121,6 @@ int main(int argc, char **argv)
     RUN(test_files_as_people_save_them);
     RUN(test_errors_name_line_and_cause);
     RUN(test_stored_format);
+    RUN(test_new_fields_extend_format_1);
     return 0;
 }

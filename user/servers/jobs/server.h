@@ -56,6 +56,8 @@ static inline uint64_t now_ns(void)
 }
 
 /* watch.c */
+/* The cluster's format level, as far as this node knows. It never falls. */
+uint32_t format_level(void);
 void head_thread(void);
 
 /* standing.c. False: there is no open connection for a client with these classes. */

@@ -27,6 +27,17 @@ static bool watch_next(struct watch *w)
     }
 }
 
+uint32_t format_level(void)
+{
+    static _Atomic uint32_t known;
+    uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
+    uint32_t level, bytes;
+    if (known < SCHED_LEVEL_HISTORY &&
+        !cluster_versions(job_server.cluster, DEADLINE_NEVER, &level, rows, sizeof rows, &bytes) && level > known)
+        known = level;
+    return known;
+}
+
 static void election_thread(void)
 {
     static struct watch w = {.watched = CLUSTER_WATCH_ELECTIONS, .prefix = SCHED_KEY_PREFIX};

@@ -84,6 +84,7 @@ struct sched {
     struct sched_host host;
     uint64_t now_ms, now_s; /* monotonic and Unix time; set by the host */
     uint64_t syncing;       /* bit of the node whose request the host is answering; the head need not name it */
+    uint32_t level;         /* the cluster's format level; set by the host */
     uint64_t position;
     /* sched_clear() resets everything from here on. */
     err_t error;

@@ -1,4 +1,7 @@
-/* A job's specification: its stored format, and how flags and job files describe it. */
+/* A job's specification: its stored format, and how flags and job files describe it.
+ *
+ * The format is fixed fields followed by tagged items. It grows only by new tags and new SCHED_NUMBERS, which older
+ * releases skip. sched_spec_level() keeps such a specification out of a cluster that may still run one of them. */
 #pragma once
 
 #include <abi/job.h>
@@ -6,6 +9,11 @@
 #define SCHED_ITEMS_MAX     3200u /* leaves space in JOB_SPEC_MAX for the fixed fields and the prefix */
 #define SCHED_HASH_CHARS    64u
 #define SCHED_RETRIES_UNSET UINT32_MAX
+
+/* Format levels of the cluster. */
+#define SCHED_LEVEL_FIRST   3u /* records 1 */
+#define SCHED_LEVEL_HISTORY 4u /* records 2, the history, streamed logs, and the tags and numbers marked so */
+#define SCHED_LEVEL_UNKNOWN UINT32_MAX
 
 /* The strings of a specification. Each is stored as its tag, its text and a zero byte. */
 enum sched_tag {
@@ -17,8 +25,29 @@ enum sched_tag {
     SCHED_DIRECTORY = 'd',
     SCHED_REQUIRE = 'r', /* KEY, KEY=VALUE or KEY!=VALUE */
     SCHED_AVOID = 'v',   /* a job name */
-    SCHED_AFTER = 'w'    /* in a draft, a job name or id; submitted, an id */
+    SCHED_AFTER = 'w',   /* in a draft, a job name or id; submitted, an id */
+    /* From SCHED_LEVEL_HISTORY on: */
+    SCHED_AFTER_ANY = 'W', /* as SCHED_AFTER, whatever the outcome */
+    SCHED_IMAGE = 'i',     /* in a draft, a name; submitted, the SHA-256 in hex followed by the name */
+    SCHED_LIST = 'l',      /* the lines of --each: in a draft, a path; submitted, the name of an input */
+    SCHED_PATH = 'p',      /* the absolute path at which tasks see the preceding SCHED_FILE */
+    SCHED_HEALTH = 'h',    /* a command line */
+    SCHED_CRON = 'c'
 };
+
+/* Optional numbers, from SCHED_LEVEL_HISTORY on: NUMBER(key, member). Each that is not 0 is stored ahead of the items,
+ * as an item with the tag '#', the key and decimal digits. */
+#define SCHED_NUMBERS(NUMBER)                                                                                          \
+    NUMBER('g', grace_ms)                                                                                              \
+    NUMBER('h', health_wait_ms)                                                                                        \
+    NUMBER('r', max_running)                                                                                           \
+    NUMBER('f', max_fails)                                                                                             \
+    NUMBER('o', overlap)                                                                                               \
+    NUMBER('v', version)                                                                                               \
+    NUMBER('m', mpi)
+
+/* May a service's task and its replacement run at the same time? Jobs of release 0.2 have UNSET, which means no. */
+enum sched_overlap { SCHED_OVERLAP_UNSET, SCHED_OVERLAP_YES, SCHED_OVERLAP_NO };
 
 struct sched_spec {
     uint64_t token;        /* identifies one submission across retries */
@@ -32,8 +61,13 @@ struct sched_spec {
     int32_t priority;
     uint8_t restart; /* enum job_restart */
     bool pack;
-    bool named;       /* the user chose the name, so no other unfinished job may have it */
-    uint32_t classes; /* with `prefix`: the submitter's permissions */
+    bool named;                        /* the user chose the name, so no other unfinished job may have it */
+    uint32_t classes;                  /* with `prefix`: the submitter's permissions */
+    uint32_t grace_ms, health_wait_ms; /* 0: the default */
+    uint32_t max_running, max_fails;   /* 0: no limit */
+    uint32_t overlap;                  /* enum sched_overlap */
+    uint32_t version;                  /* set by the scheduler at an update */
+    uint32_t mpi;                      /* 1: the ranks start, fail and restart together */
     uint32_t items_bytes;
     const char *prefix, *items;
 };
@@ -42,6 +76,8 @@ struct sched_spec {
 uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX]);
 /* The result points into `from`. False: malformed, or of a newer format. */
 bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec_out);
+/* The lowest format level at which every node understands it. */
+uint32_t sched_spec_level(const struct sched_spec *spec);
 
 /* The text of the item after `item` (NULL: the first) that has this tag (0: any). NULL: no more. */
 const char *sched_item_next(const struct sched_spec *spec, char tag, const char *item);

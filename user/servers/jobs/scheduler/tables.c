@@ -108,6 +108,7 @@ void tables_load(void)
 
 void tables_read_members(void)
 {
+    sched->level = format_level();
     while (nodes_read(members))
         pause_ms(RETRY_MS);
     for (uint32_t i = 0; i < NODES_MAX; i++) {
