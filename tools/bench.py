@@ -2,11 +2,10 @@
 """make bench: the figures of Shoal, as a table and as JSON in build/bench.json. What each means: docs/reference/performance.md.
 
     bench.py [--only PART,...] [--cuts N] [--timers H/E,...] [--minutes N] [--runs N] [--out FILE]
-             [--peer SCRIPT [--rounds N] [--seconds N]]
 
 Counts (instructions, frames, bytes, log writes, flushes) repeat; times are of this machine at this moment, so only
-ratios to a peer measured beside them mean anything. The machine's load before and after is kept with each part. With --peer
-each part that another system has a match for is measured by turns with it, and ratios are printed.
+ratios to a peer measured beside them mean anything. The machine's load before and after is kept with each part.
+`make bench-peers` measures Linux beside Shoal.
 """
 import argparse
 import json
@@ -23,7 +22,7 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tools"))
-from shoalbench import compare, failover  # noqa: E402
+from shoalbench import failover  # noqa: E402
 from shoalbench.fleet import (FAILURES, NODES, Background, Fleet, json_lines, leader_of, leadership, log, run,  # noqa: E402
                               wait_members)
 from shoalcluster.node import die_with_parent  # noqa: E402
@@ -284,13 +283,9 @@ def table(title, rows):
 
 
 def measure(name, options):
-    compared = options.peer and name in compare.PARTS
-    part = {"what": " ".join((compare.PARTS if compared else PARTS)[name].__doc__.split()), "load_before": os.getloadavg()[0]}
+    part = {"what": " ".join(PARTS[name].__doc__.split()), "load_before": os.getloadavg()[0]}
     log(f"{name}: {part['what']}")
-    if compared:
-        part["rounds"], part["rows"] = compare.PARTS[name](options, PARTS[name])
-    else:
-        part["rows"] = PARTS[name](options)
+    part["rows"] = PARTS[name](options)
     part["load_after"] = os.getloadavg()[0]
     table(f"{name}: {part['what']} (load {part['load_before']:.1f} to {part['load_after']:.1f})", part["rows"])
     return part
@@ -299,20 +294,13 @@ def measure(name, options):
 def arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", default=",".join(PARTS), help=f"parts, with commas between: {', '.join(PARTS)}")
-    parser.add_argument("--cuts", type=int, default=11, help="power cuts of the leader to measure (in each round)")
+    parser.add_argument("--cuts", type=int, default=11, help="power cuts of the leader to measure")
     parser.add_argument("--timers", default="100/1000", help="heartbeat/election milliseconds to cut at, with commas between")
     parser.add_argument("--minutes", type=float, default=1, help="how long a busy host is watched for elections")
     parser.add_argument("--runs", type=int, default=3, help="boots by each method, and bulk transfers")
-    parser.add_argument("--peer", metavar="SCRIPT", help="another system's benchmark, run alternately: "
-                        f"{', '.join(compare.PARTS)}")
-    parser.add_argument("--rounds", type=int, default=3, help="turns of each side, beside a peer")
-    parser.add_argument("--seconds", type=float, default=4, help="how long each load on the tables lasts, beside a peer")
     parser.add_argument("--out", default=str(BUILD / "bench.json"))
     options = parser.parse_args()
     options.only = options.only.split(",")
-    options.peer = options.peer and os.path.abspath(options.peer)
-    if options.peer and not os.access(options.peer, os.X_OK):
-        parser.error(f"--peer {options.peer}: there is no such program")
     for name in options.only:
         if name not in PARTS:
             parser.error(f"{name}: no such part; there are {', '.join(PARTS)}")

@@ -1,4 +1,4 @@
-"""Power cuts of the leader: how long no put was acknowledged. What counts is said here for Shoal and for a peer alike."""
+"""Power cuts of the leader: how long no put was acknowledged."""
 import json
 import re
 import statistics

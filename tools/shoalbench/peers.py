@@ -14,7 +14,7 @@ from typing import NamedTuple
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from . import compare, fleet, linux_cluster, linux_image
+from . import fleet, linux_cluster, linux_image
 
 MANUAL = Path(paths.TOP, "docs/reference/performance.md")
 MARKER = "<!-- bench-peers -->\n"
@@ -135,7 +135,7 @@ def main() -> None:
     ours: Results = defaultdict(list)
     theirs: Results = defaultdict(list)
     for _ in range(options.rounds):
-        with shoal_running(**compare.SETTINGS) as shoal:
+        with shoal_running(accel="tcg", cpu="max", mem=512, direct=True) as shoal:
             measure_side(shoal, options, ours)
         with linux_cluster.running(image) as linux:
             measure_side(linux, options, theirs)

@@ -43,16 +43,11 @@ def on_shoal() -> dict[str, float]:
 
 
 def on_linux() -> dict[str, float]:
-    tree, root, image = linux_image.unpack_packages(BUILD / "linux"), FOLDER / "linux", FOLDER / "initramfs"
-    busybox = linux_image.program(tree, "busybox")
-    for path in (busybox, LUA_WORKLOAD):
+    root = linux_image.new_root("programs", "#!/bin/busybox sh\n/bin/busybox --install -s /bin\nmount -t devtmpfs dev /dev\n"
+                                f"{SCRIPT}sleep 1\nreboot -f\n", [])
+    for path in (LUA_WORKLOAD, *FOLDER.glob("linux/bin/*")):
         shutil.copy(path, root / "bin")
-    (root / "init").write_text("#!/bin/busybox sh\n/bin/busybox --install -s /bin\nmkdir /tmp\nmount -t devtmpfs dev /dev\n"
-                               f"{SCRIPT}sleep 1\nreboot -f\n")
-    (root / "init").chmod(0o755)
-    names = "".join(f"{path.relative_to(root)}\n" for path in sorted(root.rglob("*")))
-    image.write_bytes(subprocess.check_output([busybox, "cpio", "-o", "-H", "newc"], cwd=root, input=names.encode()))
-    return boot(next(tree.glob("boot/vmlinuz-*")), image, "console=ttyS0 quiet panic=-1")
+    return boot(linux_image.kernel(), linux_image.pack(root), "console=ttyS0 quiet panic=-1")
 
 
 def main() -> int:
