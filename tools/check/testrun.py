@@ -16,6 +16,7 @@ a line "N passed, N failed" (cmocka's and test/check.h's own lines are understoo
 build/test/KIND/NAME.log; what a python test prints after "figure: " is shown also when it passed. Limits only detect hangs.
 """
 import argparse
+import collections
 import concurrent.futures
 import contextlib
 import json
@@ -41,9 +42,9 @@ SEED_LINE = re.compile(r"\bseed[ =:]+((?:0x)?[0-9a-fA-F]+)\b")
 
 
 class Outcome:
-    def __init__(self, name, log, passed, failed, why="", seed="", figures=(), seconds=0.0):
+    def __init__(self, name, log, passed, failed, why="", seed="", figures=(), seconds=0.0, skipped=0):
         self.name, self.log, self.passed, self.failed, self.why, self.seed = name, log, passed, failed, why, seed
-        self.figures, self.seconds = figures, seconds
+        self.figures, self.seconds, self.skipped = figures, seconds, skipped
 
 
 def count_checks(text):
@@ -125,9 +126,10 @@ def run_pytest(words, name, log, limit):
     outcomes = []
     for case in xml.etree.ElementTree.parse(report).getroot().iter("testcase"):
         bad = case.find("failure") if case.find("failure") is not None else case.find("error")
-        if case.find("skipped") is not None:
-            continue
         label = f"{case.get('classname')}::{case.get('name')}"
+        if (skip := case.find("skipped")) is not None:
+            outcomes.append(Outcome(label, log, 0, 0, skip.get("message") or "no reason given", skipped=1))
+            continue
         why = "" if bad is None else (bad.get("message") or "").strip().split("\n")[0][:200]
         seeds = SEED_LINE.findall("" if bad is None else (bad.text or ""))
         outcomes.append(Outcome(label, log, int(bad is None), int(bad is not None), why, seeds[-1] if seeds else "",
@@ -198,7 +200,9 @@ def run_entry(entry, folder, limit):
     if kind != "pytest":
         outcomes[0].seconds = seconds
     passed, failed = sum(o.passed for o in outcomes), sum(o.failed for o in outcomes)
-    print(f"  {'FAIL' if failed else 'ok  '} {name}: {passed} passed, {failed} failed ({seconds:.1f} s)", flush=True)
+    skipped = sum(o.skipped for o in outcomes)
+    print(f"  {'FAIL' if failed else 'skip' if skipped and not passed else 'ok  '} {name}: {passed} passed, {failed} failed"
+          f"{f', {skipped} skipped' if skipped else ''} ({seconds:.1f} s)", flush=True)
     for figure in (figure for outcome in outcomes for figure in outcome.figures):
         print(f"       {figure}", flush=True)
     return outcomes
@@ -224,6 +228,15 @@ def print_failures(outcomes, tail):
             shown.add(outcome["log"])
 
 
+def print_skips(rows: list[dict]) -> None:
+    names = collections.defaultdict(list)
+    for row in rows:
+        if row.get("skipped"):
+            names[row["why"]].append(row["name"])
+    for reason, skipped in names.items():
+        print(f"{len(skipped)} SKIPPED: {reason}", *skipped, sep="\n       ")
+
+
 def run_kind(options):
     folder = os.path.join(RESULTS, options.kind)
     os.makedirs(folder, exist_ok=True)
@@ -238,6 +251,7 @@ def run_kind(options):
     rows = [vars(outcome) for outcome in outcomes]
     with open(result, "w") as stream:
         json.dump(rows, stream, indent=1)
+    print_skips(rows)
     print_failures(rows, TAIL_LINES)
     failed = sum(row["failed"] for row in rows)
     print(f"{options.kind}: {sum(row['passed'] for row in rows)} passed, {failed} failed")
@@ -261,6 +275,7 @@ def summary(options):
             rows.append({"name": f"test-{kind}", "passed": 0, "failed": 1, "seed": "", "log": "the output above",
                          "why": "it did not get as far as running its tests"})
     print_slowest(rows)
+    print_skips(rows)
     print_failures(rows, SUMMARY_TAIL_LINES)
     failed = sum(row["failed"] for row in rows)
     print(f"{sum(row['passed'] for row in rows)} passed, {failed} failed")

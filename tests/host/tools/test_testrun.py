@@ -90,6 +90,13 @@ def test_planted_pytest_failure(tmp_path):
     assert status == 1 and "test_bad" in text and "planted" in text and text.endswith("1 passed, 1 failed\n")
 
 
+def test_skips_are_counted_and_named_with_their_reason(tmp_path):
+    (tmp_path / "test_x.py").write_text("import pytest\ndef test_good():\n    pass\n\n"
+                                        "@pytest.mark.skipif(True, reason='needs root')\ndef test_rack():\n    pass\n")
+    status, text = run(tmp_path, "system", f"pytest:{tmp_path}/test_x.py")
+    assert status == 0 and "1 SKIPPED: needs root\n" in text and text.endswith("test_rack\n1 passed, 0 failed\n")
+
+
 def test_figures_of_what_passed_are_shown(tmp_path):
     folder = tmp_path / "figures"
     folder.mkdir()
