@@ -17,19 +17,22 @@ from shoalcluster import agent  # noqa: E402
 from limits import HANG_S  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("BUILD", "build"))
+CAPTURED_BYTES = 16 + 14  # of a frame in a capture file: its record and its Ethernet header
+POLL_S = 0.1
 
 
 class Node:
     """One machine. COM1 goes to a file, COM2 is the agent's."""
 
     def __init__(self, name, folder, config, *arguments):
-        self.console = folder / f"{name}.log"
+        self.console, self.keyboard = folder / f"{name}.log", folder / f"{name}.keys"
         self.next_id = 0
         self.decoder = agent.Decoder()
         config += "\nagent = com2"
         self.process = subprocess.Popen(
             ["qemu-system-x86_64", "-name", name, "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256",
-             "-nodefaults", "-display", "none", "-no-reboot", "-serial", f"file:{self.console}", "-serial", "stdio",
+             "-nodefaults", "-display", "none", "-no-reboot", "-serial", "chardev:com1", "-serial", "stdio",
+             "-chardev", f"socket,id=com1,path={self.keyboard},server=on,wait=off,logfile={self.console}",
              "-kernel", str(BUILD / "kernel.elf"), "-initrd", str(BUILD / "testing/shoal.img"),
              "-fw_cfg", f"name=opt/shoal/conf,string={config.replace(',', ',,')}", *arguments],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -50,6 +53,9 @@ class Node:
             data = os.read(self.process.stdout.fileno(), 65536)
             assert data, "the machine ended:\n" + self.console.read_text(errors="replace")
             self.events += self.decoder.feed(data)
+
+    def has_output(self, limit_s):
+        return bool(select.select([self.process.stdout], [], [], limit_s)[0])
 
     def start(self, command):
         self.next_id += 1
@@ -82,7 +88,7 @@ class Node:
             if re.search(wanted, text):
                 return text
             assert time.monotonic() < end, text
-            self.run("sleep 1")
+            self.has_output(POLL_S)
 
     def end(self):
         self.process.kill()
@@ -119,11 +125,13 @@ def free_port(kind=socket.SOCK_STREAM):
 
 
 @pytest.fixture
-def pair(nodes):
+def pair(nodes, tmp_path):
     """Two nodes on one wire."""
     port = free_port()
     first = nodes("one", "address = 10.0.0.1/24", *card(f"socket,listen=127.0.0.1:{port}", 1))
-    second = nodes("two", "address = 10.0.0.2/24", *card(f"socket,connect=127.0.0.1:{port}", 2))
+    second = nodes("two", "address = 10.0.0.2/24", *card(f"socket,connect=127.0.0.1:{port}", 2),
+                   "-object", f"filter-dump,id=dump,netdev=n0,maxlen=14,file={tmp_path}/frames")
+    second.capture = tmp_path / "frames"
     first.until("ifconfig", r"10\.0\.0\.1, link up")
     second.until("ifconfig", r"10\.0\.0\.2, link up")
     return first, second
@@ -152,10 +160,10 @@ def test_services_are_found_however_long_it_takes(nodes):
     node.start("""lua -e 'print() local e = os.time() + 20 while os.time() < e do assert(io.open("/svc/net")):close() end'""")
     node.wait_for(lambda event: event[0] == "out")
     for _ in range(20):
-        if node.events or select.select([node.process.stdout], [], [], 0.05)[0]:
+        if node.events or node.has_output(0.05):
             break
         node.process.send_signal(signal.SIGSTOP)
-        time.sleep(1.05)
+        time.sleep(1.05)  # the fault itself: longer than a lookup's first deadline
         node.process.send_signal(signal.SIGCONT)
     assert node.finish() == (0, "")
 
@@ -216,10 +224,23 @@ def test_ping_both_ways_and_an_absent_machine(pair):
     assert status == 1 and "0 of 1 answered" in text
 
 
+def blast(first, second, mebibytes, meanwhile=""):
+    """Sends from the second node to the first, once that listens. After 1,000 frames, `meanwhile` is typed at the sender."""
+    first.start("blast -l 5000")
+    second.start(f"while blast 10.0.0.1 5000 {mebibytes} > /tmp/sent 2>&1; status=$?; grep -q refused /tmp/sent; do :; done; "
+                 "cat /tmp/sent; exit $status")
+    end = time.monotonic() + HANG_S
+    while second.capture.stat().st_size < 1000 * CAPTURED_BYTES and not second.has_output(POLL_S):
+        assert time.monotonic() < end
+    with socket.socket(socket.AF_UNIX) as keyboard:
+        keyboard.connect(str(second.keyboard))
+        keyboard.sendall(meanwhile.encode() + b"\r")
+        return second.finish()
+
+
 def test_a_hundred_megabytes_arrive_as_they_were(pair):
     first, second = pair
-    first.start("blast -l 5000")
-    status, text = second.run("sleep 1; blast 10.0.0.1 5000 100")
+    status, text = blast(first, second, 100)
     assert status == 0, text
     status, other = first.finish()
     assert status == 0, other
@@ -229,8 +250,7 @@ def test_a_hundred_megabytes_arrive_as_they_were(pair):
 
 def test_a_killed_card_driver_costs_a_pause(pair):
     first, second = pair
-    first.start("blast -l 5000")
-    status, text = second.run("sh -c 'sleep 3; service stop virtio_net0' & sleep 1; blast 10.0.0.1 5000 30")
+    status, text = blast(first, second, 30, "service stop virtio_net0")
     assert status == 0, text
     status, other = first.finish()
     assert status == 0, other
@@ -240,8 +260,7 @@ def test_a_killed_card_driver_costs_a_pause(pair):
 
 def test_a_killed_network_server_refuses_honestly_and_comes_back(pair):
     first, second = pair
-    first.start("blast -l 5000")
-    status, text = second.run("sh -c 'sleep 3; service stop net' & sleep 1; blast 10.0.0.1 5000 2000")
+    status, text = blast(first, second, 2000, "service stop net")
     assert status != 0 and "blast: sending" in text
     second.until("service", r"net +running +[\d.]+ +1 ")
     second.until("ifconfig", r"10\.0\.0\.2, link up")

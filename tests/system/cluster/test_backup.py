@@ -5,8 +5,6 @@ import re
 import subprocess
 import sys
 
-import pytest
-
 from limits import HANG_S
 
 TOP = pathlib.Path(__file__).resolve().parents[3]

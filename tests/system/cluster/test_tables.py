@@ -22,16 +22,23 @@ def test_servers_under_the_cluster_die(joined):
 
 
 def test_lock_of_a_dead_node_comes_free(joined):
-    joined.type(3, "lock treasure -- sleep 1000\n")
+    joined.type(3, "lock treasure -- cat\n")
     joined.wait_until(lambda: "treasure" in say(joined, 1, "lock --list"), "the lock is held", HANG_S)
     joined.kill(3)
     assert say(joined, 1, "lock treasure -- echo mine").strip() == "mine"
 
 
 def test_locks_stand_in_line_across_nodes(joined):
-    joined.type(1, "lock gate -- sleep 3\n")
-    joined.wait_until(lambda: "gate" in say(joined, 2, "lock --list"), "the lock is held", HANG_S)
-    assert say(joined, 2, "lock gate -- echo after").strip() == "after"
+    def wait_for_row(holders, waiters):
+        row = re.compile(rf"gate +exclusive +{holders} +{waiters} ")
+        joined.wait_until(lambda: row.search(say(joined, 3, "lock --list")), row.pattern, HANG_S)
+
+    joined.type(1, "lock gate -- cat\n")
+    wait_for_row(1, 0)
+    since = joined.type(2, "lock gate -- echo after; echo status $?\n")
+    wait_for_row(1, 1)
+    joined.type(1, "\x04")
+    joined.expect(2, r"\nafter\s+status 0", since, HANG_S)
     assert "gate" not in say(joined, 3, "lock --list")
 
 
