@@ -1,15 +1,17 @@
-# make test-upgrade: builds the previous release from Git, and upgrades a cluster of it (tests/upgrade).
-RELEASE_COMMIT := 51179c4
-RELEASE := $(BUILD)/release-$(RELEASE_COMMIT)
+# make test-upgrade: builds each release from Git, and upgrades a cluster of it (test_release.py).
+RELEASES := 0.1 0.2
+RELEASE_COMMIT_0.1 := 51179c4
+RELEASE_COMMIT_0.2 := aaf531ed
 
-$(RELEASE).stamp: | setup-test
-	@git cat-file -e $(RELEASE_COMMIT) || { echo 'test-upgrade needs a Git clone that has commit $(RELEASE_COMMIT)'; exit 1; }
-	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/build $(THIRD)
-	@git archive $(RELEASE_COMMIT) | tar -x -C $(RELEASE)
-	@ln -s $(abspath $(THIRD)) $(RELEASE)/build/third_party
-	@$(MAKE) --no-print-directory -C $(RELEASE) image build/sdk.stamp
+$(BUILD)/release-%.stamp: | setup-test
+	@git cat-file -e $(RELEASE_COMMIT_$*) || \
+	  { echo 'test-upgrade needs a Git clone that has commit $(RELEASE_COMMIT_$*)'; exit 1; }
+	@rm -rf $(basename $@) && mkdir -p $(basename $@)/build $(THIRD)
+	@git archive $(RELEASE_COMMIT_$*) | tar -x -C $(basename $@)
+	@ln -s $(abspath $(THIRD)) $(basename $@)/build/third_party
+	@tools/build/build.sh $(MAKE) -C $(basename $@) image build/sdk.stamp
 	@touch $@
 
 .PHONY: test-upgrade
-test-upgrade: setup-test build $(RELEASE).stamp
-	@SHOAL_RELEASE_BUILD=$(abspath $(RELEASE))/build $(PYTHON) tools/check/testrun.py run --limit 3600 upgrade pytest:tests/upgrade
+test-upgrade: setup-test build $(RELEASES:%=$(BUILD)/release-%.stamp)
+	@$(PYTHON) tools/check/testrun.py run --limit 3600 upgrade $(RELEASES:%=pytest:tests/upgrade,-k,%)

@@ -1,10 +1,11 @@
-"""A cluster of the previous release is upgraded node by node under writes, rolled back, upgraded again and finalized.
-Programs that were built with that release's SDK run on it. Run by `make test-upgrade`."""
+"""A cluster of each release is upgraded node by node under writes to keys and /data, rolled back, upgraded again and
+finalized. Programs that were built with that release's SDK run on it. Run by `make test-upgrade`."""
 import contextlib
+import hashlib
 import itertools
 import json
-import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -13,11 +14,12 @@ import threading
 import pytest
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(TOP / "tools"))
+sys.path[:0] = [str(TOP / "tools"), str(TOP / "tests/system/support")]
 
+from limits import HANG_S  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 
-HANG_S = 300.0  # limits only detect hangs
+LEVELS = {"0.1": 2, "0.2": 3}
 NODES = (1, 2, 3)
 EXAMPLES = ("keys", "lock", "txn", "session", "watch", "election", "nodes")
 
@@ -28,31 +30,44 @@ def say(cluster, node, command, status=0):
     return result.text
 
 
+@pytest.fixture(params=LEVELS)
+def version(request):
+    return request.param
+
+
 @pytest.fixture
-def images(tmp_path):
+def images(version, tmp_path):
     """The released build, and this one with the release's examples as /bin/old-NAME."""
-    release, build, files = pathlib.Path(os.environ["SHOAL_RELEASE_BUILD"]), TOP / "build", []
+    release, build, files = TOP / f"build/release-{version}/build", TOP / "build", []
     for name in EXAMPLES:
         subprocess.run([release / "sdk/bin/shoal-cc", "-s", release / f"sdk/examples/{name}.c", "-o", tmp_path / name],
                        check=True)
         files += ["--file", f"bin/old-{name}={tmp_path / name}"]
     for name in ("sh", "lua", "wc"):
-        files += ["--file", f"bin/old-{name}={release / 'root/bin' / name}"]
+        program = release / "root/bin" / name
+        files += ["--file", f"old/{name}={program if program.exists() else release / 'root/bin/busybox'}"]
     subprocess.run([sys.executable, TOP / "tools/build/mkimage.py", "-o", tmp_path / "shoal.img", "--kernel",
                     build / "kernel/plain.elf", "--root", build / "root", *files], check=True)
     (tmp_path / "kernel.elf").symlink_to(build / "kernel.elf")
     return {"old": release, "new": tmp_path}
 
 
+def lines(number):
+    """The length of a file: small ones live in their register, and the others in chunks."""
+    return (10, 2000, 15000)[number % 3] + number
+
+
 class Rollout:
     """A cluster whose nodes boot from a link that can be pointed at either image."""
 
-    def __init__(self, folder, images):
+    def __init__(self, folder, images, version):
         self.images, self.link = images, pathlib.Path(folder, "boot")
         self.link.symlink_to(images["old"])
         self.cluster = Cluster.up(folder=f"{folder}/c", attached=True, accel="tcg", build=str(self.link),
-                                  logs=str(TOP / "build/test/upgrade/consoles"))
-        self.acknowledged, self.numbers = set(), itertools.count()
+                                  mem=192, logs=str(TOP / f"build/test/upgrade/consoles-{version}"))
+        self.acknowledged, self.files, self.numbers = set(), set(), itertools.count()
+        self.old_has_data = version != "0.1"
+        self.with_data = set(NODES if self.old_has_data else ())
 
     def wait(self, nodes):
         for node in nodes:
@@ -62,22 +77,28 @@ class Rollout:
     def boot(self, node, image):
         self.link.unlink()
         self.link.symlink_to(self.images[image])
+        (self.with_data.add if image == "new" or self.old_has_data else self.with_data.discard)(node)
         self.cluster.restart(node)
 
     def write_until(self, node, stop):
         while not stop.wait(0.05):
-            key = f"w/{next(self.numbers)}"
+            number = next(self.numbers)
+            key = f"w/{number}"
+            if node in self.with_data and self.cluster.exec(node, f"seq {lines(number)} > /data/w{number}", HANG_S).status == 0:
+                self.files.add(number)
             if self.cluster.exec(node, f"put {key} 1", limit=HANG_S).status == 0:
                 self.acknowledged.add(key)
 
     @contextlib.contextmanager
     def writes(self, node):
-        stop, before = threading.Event(), len(self.acknowledged)
+        stop, before = threading.Event(), (len(self.acknowledged), len(self.files))
         writer = threading.Thread(target=self.write_until, args=(node, stop))
         writer.start()
         try:
             yield
-            self.cluster.wait_until(lambda: len(self.acknowledged) > before, "a write succeeds", HANG_S)
+            self.cluster.wait_until(lambda: len(self.acknowledged) > before[0], "a put succeeds", HANG_S)
+            if node in self.with_data:
+                self.cluster.wait_until(lambda: len(self.files) > before[1], "a file is written", HANG_S)
         finally:
             stop.set()
             writer.join()
@@ -92,6 +113,21 @@ class Rollout:
         self.wait(NODES)
         for node in NODES:
             assert self.acknowledged <= set(say(self.cluster, node, "keys w/").split())
+        if self.with_data == set(NODES):
+            self.wait_healthy()
+        for node in self.with_data if self.files else ():
+            self.check_files(node)
+
+    def wait_healthy(self):
+        """An operator takes the next node down only when /data can spare it."""
+        self.cluster.wait_until(lambda: json.loads(say(self.cluster, 1, "fs status --json"))["health"] in ("healthy", "unused"),
+                                "/data is healthy", HANG_S)
+
+    def check_files(self, node):
+        found = dict(line.split()[::-1] for line in say(self.cluster, node, "md5sum /data/w*").splitlines())
+        for number in self.files:
+            text = "".join(f"{line}\n" for line in range(1, lines(number) + 1))
+            assert found[f"/data/w{number}"] == hashlib.md5(text.encode()).hexdigest()
 
     def restart_all(self):
         for node in NODES:
@@ -102,9 +138,9 @@ class Rollout:
 
 
 @pytest.fixture
-def rollout(images):
+def rollout(images, version):
     with tempfile.TemporaryDirectory(prefix="shoal-u") as folder:
-        started = Rollout(folder, images)
+        started = Rollout(folder, images, version)
         started.wait(NODES)
         yield started
         started.cluster.down()
@@ -113,20 +149,25 @@ def rollout(images):
 def run_old_programs(cluster):
     for name in EXAMPLES:
         say(cluster, 2, f"old-{name}")
-    assert say(cluster, 2, "old-sh -c 'old-lua -e \"print(6 * 7)\" > /tmp/x; cat /tmp/x; cat /tmp/x | old-wc'").split() == [
+    assert say(cluster, 2, "/old/sh -c '/old/lua -e \"print(6 * 7)\" > /tmp/x; cat /tmp/x; cat /tmp/x | /old/wc'").split() == [
         "42", "1", "1", "3"]
+    assert say(cluster, 3, "/old/sh -c 'echo old program > /data/old'; cat /data/old") == "old program\n"
 
 
-def test_upgrade_rollback_and_finalize(rollout):
+def test_upgrade_rollback_and_finalize(rollout, version):
     cluster = rollout.cluster
     rollout.replace(1, "new")
-    assert "supports only format level 2" in say(cluster, 1, "upgrade finalize", status=1)
+    assert f"supports only format level {LEVELS[version]}" in say(cluster, 1, "upgrade finalize", status=1)
     assert say(cluster, 1, "on 2 echo old") + say(cluster, 2, "on 1 echo new") == "old\nnew\n"
     since = cluster.type(1, "upgrade 2\n")
-    cluster.expect(1, "reboot it now", since, HANG_S)
-    rollout.replace(2, "new")
-    cluster.expect(1, r"node 2: runs [\d.]+\+", since, HANG_S)
-    assert "0.1 on node 3" in say(cluster, 1, "nodes")
+    if version == "0.1":  # it cannot be rebooted remotely
+        cluster.expect(1, "reboot it now", since, HANG_S)
+        rollout.replace(2, "new")
+    with rollout.writes(3):
+        cluster.expect(1, r"node 2: runs [\d.]+\+", since, HANG_S)
+    if version != "0.1":  # the runner loads an image only at power-on
+        rollout.replace(2, "new")
+    assert re.search(rf"{version}\S* on node 3", say(cluster, 1, "nodes"))
     rollout.replace(3, "new")
     rollout.restart_all()  # no node has a snapshot yet
 
@@ -136,11 +177,12 @@ def test_upgrade_rollback_and_finalize(rollout):
 
     cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
     rollout.restart_all()
-    assert json.loads(say(cluster, 3, "upgrade status --json"))["level"] == 3
+    assert json.loads(say(cluster, 3, "upgrade status --json"))["level"] > LEVELS[version]
     run_old_programs(cluster)
 
     rollout.boot(3, "old")  # too late: it must leave its disk alone
     cluster.wait_shell(3, HANG_S)
-    cluster.wait_until(lambda: "another version" in say(cluster, 3, "log"), "the disk is refused", HANG_S)
+    cluster.wait_until(lambda: re.search("another version|newer than this image", say(cluster, 3, "log; status")),
+                       "the disk is refused", HANG_S)
     rollout.replace(3, "new")
     assert "learner" not in say(cluster, 1, "nodes")

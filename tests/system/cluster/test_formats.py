@@ -1,4 +1,4 @@
-"""Log disks that released versions wrote open whole, before and after the new format level is finalized."""
+"""Log disks of release 0.1 open whole, before and after the new format level is finalized."""
 import json
 import pathlib
 import struct
@@ -9,7 +9,7 @@ import pytest
 from shoalcluster.client import Cluster
 from limits import HANG_S
 
-FIXTURES = sorted((pathlib.Path(__file__).parents[2] / "upgrade" / "fixtures").glob("*.tar.xz"))
+FIXTURES = sorted((pathlib.Path(__file__).parents[2] / "upgrade" / "fixtures").glob("0.1-*.tar.xz"))
 EXPECTED = {"colour": "blue", "queue/000000000001": "first", "list": "a,b,", "checked": "yes"}
 SNAPSHOT_CURRENT_AT = 136  # in the superblock
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Records the log disks that tests/system/cluster/test_formats.py opens. Usage: make_fixtures.py RELEASE BUILD_FOLDER
+"""Records log disks of release 0.1 for test_formats.py. Usage: record_log_disks.py RELEASE BUILD_FOLDER
 
 Each archive is the folder of a one-node cluster: its disk, its UUID and a throwaway cluster key."""
 import io

@@ -1,0 +1,139 @@
+"""What a release stored opens whole, before and after `upgrade finalize`. tests/upgrade/record_release.py records it."""
+import json
+import pathlib
+import subprocess
+import tempfile
+import time
+
+import pytest
+from access_clients import TOP, Api, ok, run, shell
+from limits import HANG_S
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+from shoalpxe import protocol
+from shoalpxe.registry import Registry
+from shoalpxe.state import State
+
+NODES = (1, 2, 3)
+LEVELS = {"0.2": 3}
+
+
+@pytest.fixture(scope="module", params=LEVELS)
+def release(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def recorded(release):
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        subprocess.run(["tar", "-xf", TOP / f"tests/upgrade/fixtures/{release}-cluster.tar.xz", "--no-same-owner", "-C", folder],
+                       check=True)
+        yield pathlib.Path(folder)
+
+
+@pytest.fixture(scope="module")
+def answers(recorded):
+    return json.loads((recorded / "answers.json").read_text())
+
+
+@pytest.fixture(scope="module")
+def clocks(answers):
+    """Settings that put every node's clock one day after the recording, so that its jobs never grow too old to be kept."""
+    day_after = time.gmtime(json.loads(answers["printed"]["job show done --json"])["finished"] + 24 * 3600)
+    return {str(node): {"extra": ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S", day_after)]} for node in NODES}
+
+
+def released_part(now, then):
+    """A JSON value without the fields that were added since the release."""
+    if isinstance(now, dict) and isinstance(then, dict):
+        return {name: released_part(value, then[name]) for name, value in now.items() if name in then}
+    if isinstance(now, list) and isinstance(then, list) and len(now) == len(then):
+        return list(map(released_part, now, then))
+    return now
+
+
+def check_answers(cluster, node, printed):
+    for question, then in printed.items():
+        now = shell(cluster, question, node)
+        if question.endswith("--json"):
+            assert released_part(json.loads(now), json.loads(then)) == json.loads(then), question
+        else:
+            assert now == then, question
+
+
+def check_credentials(cluster, recorded, answers):
+    hosts = recorded / "known_hosts"
+    hosts.write_text(f"node {answers['host_key']}\n")
+    ssh = ["ssh", "-F", "none", "-p", cluster.forward(1, 22), "-i", recorded / "user_key", "-oIdentitiesOnly=yes",
+           "-oBatchMode=yes", "-oHostKeyAlias=node", f"-oUserKnownHostsFile={hosts}", "127.0.0.1"]
+    assert ok(run(*ssh, "get colour")) == "blue\n"
+    assert run(*ssh, "key show").returncode == 1
+    assert Api(cluster, token=answers["token"])("GET", "/v1/keys/colour")["value"] == "blue"
+    return ssh
+
+
+def wait_ready(cluster, nodes=NODES):
+    for node in nodes:
+        cluster.wait_shell(node, HANG_S)
+    cluster.wait_quorum(nodes, HANG_S)
+
+
+def wait_service(cluster, after_attempt):
+    """Returns the highest attempt, once both tasks have started again."""
+    def attempts():
+        tasks = json.loads(shell(cluster, "job show service --json"))["tasks"]
+        again = [task["attempt"] for task in tasks if task["state"] == "running" and task["attempt"] > after_attempt]
+        return len(again) == 2 and min(again)
+    return cluster.wait_until(attempts, "the service runs again", HANG_S)
+
+
+def level(cluster):
+    return json.loads(shell(cluster, "upgrade status --json"))["level"]
+
+
+def test_the_disks_open(release, recorded, answers, clocks, logs):
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=clocks)
+    try:
+        wait_ready(cluster)
+        assert level(cluster) == LEVELS[release]
+        attempt = wait_service(cluster, 1)
+        check_answers(cluster, 2, answers["printed"])
+        ssh = check_credentials(cluster, recorded, answers)
+        assert ok(run(*ssh, "cat /data/mine")) == "user\n" and b"denied" in run(*ssh, "cat /data/tree/secret").stderr
+
+        cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
+        shell(cluster, "seq 5000 > /data/new")
+        for action in (cluster.kill, cluster.power_on):
+            for node in NODES:
+                action(node)
+        wait_ready(cluster)
+        assert level(cluster) > LEVELS[release]
+        wait_service(cluster, attempt)
+        check_answers(cluster, 3, answers["printed"])
+        shell(cluster, "seq 5000 | cmp - /data/new")
+        assert shell(cluster, "barrier gate 2; job wait queued > /dev/null; job logs queued") == "rank 0\ncarried\n"
+    finally:
+        cluster.down(keep=True)
+
+
+def test_the_backup_restores(recorded, answers, clocks, node):
+    cluster = node(node_settings={"1": clocks["1"]})
+    wait_ready(cluster, (1,))
+    cluster.copy_in(1, recorded / "tables.bak", "/tmp/tables.bak")
+    shell(cluster, "restore /tmp/tables.bak")
+    check_answers(cluster, 1, {question: printed for question, printed in answers["printed"].items()
+                               if question.startswith(("get ", "access "))})
+    wait_service(cluster, 1)
+    jobs = {job["name"]: job["state"] for job in json.loads(shell(cluster, "job list --json"))}
+    assert (jobs["done"], jobs["failed"], jobs["queued"]) == ("succeeded", "failed", "pending")
+    check_credentials(cluster, recorded, answers)
+
+
+def test_the_pxe_state_opens(recorded, answers):
+    state = State(recorded / "pxe", pathlib.Path(paths.build_folder()))
+    assert state.cluster_key.hex() == answers["pxe_cluster_key"]
+    assert protocol.public_bytes(state.identity).hex() == answers["pxe_identity"]
+    machines = [bytes([number] * 6).hex(":") for number in range(1, 5)]
+    assert state.formed and state.voters == machines[:3]
+    rows = Registry(state, dict, print).table()
+    assert [row.split()[:2] for row in rows] == [[f"node{number}", mac] for number, mac in enumerate(machines, 1)]
