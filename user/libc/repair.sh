@@ -33,6 +33,9 @@ ldtoa) # newlib 4 prefers a converter that takes values beyond a double's range 
 vfprintf) # it takes the address of a va_list parameter, which on x86-64 is already a pointer to the list
     replace "$file" 'fmt_anchor, &ap,' 'fmt_anchor, (va_list *)ap,'
     ;;
+fopen) # "a+" reads from the start, as with glibc and musl
+    replace "$file" 'if (fp->_flags & __SAPP)' 'if ((fp->_flags & (__SAPP | __SRW)) == __SAPP)'
+    ;;
 flags) ;; # only compiled with other flags
 *) echo "repair.sh: no repair is known for $1" >&2; exit 1 ;;
 esac

@@ -41,7 +41,7 @@ $(PRINTF_OBJS): $(NEWLIB_REPAIR) $(NEWLIB_STAMP) $(FLAGS) user/libc/rules.mk
 	  -isystem user/libc/newlib -isystem $(NEWLIB)/include -iquote $(NEWLIB_STDIO) -c $(@:.o=.c) -o $@
 
 # Parts of newlib with small repairs. _GLIBC_EXTENSION gives fopen the mode letter e.
-REPAIRED := string/strerror string/strsignal time/tzset_r time/tzvars stdio/flags \
+REPAIRED := string/strerror string/strsignal time/tzset_r time/tzvars stdio/flags stdio/fopen \
   $(addprefix stdlib/,ldtoa setenv_r strtol strtoul strtoll strtoull strtoimax strtoumax)
 REPAIRED_OBJS := $(REPAIRED:%=$(USER)/obj/newlib/%.o)
 $(REPAIRED_OBJS): $(USER)/obj/newlib/%.o: $(NEWLIB_REPAIR) $(NEWLIB_STAMP) $(FLAGS)

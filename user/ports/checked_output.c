@@ -1,6 +1,7 @@
-/* Linked into the image's commands, many of which never check their output: a failed write to standard output gives a
- * message and a non-zero status. */
+/* Linked into the image's commands, many of which never check their output: a failed write to standard output or to a
+ * file gives a message and a non-zero status. */
 #include <errno.h>
+#include <shoal/fd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,9 +9,12 @@
 
 static void check_output(int status, void *unused)
 {
-    if ((fflush(stdout) == 0 && !ferror(stdout)) || errno == EPIPE)
+    int error = status ? 0 : shoal_take_write_error(); /* a command that failed has said why */
+    if ((fflush(stdout) || ferror(stdout)) && errno != EPIPE && !error)
+        error = errno ? errno : EIO;
+    if (!error)
         return;
-    fprintf(stderr, "%s: write error: %s\n", getprogname(), strerror(errno ? errno : EIO));
+    fprintf(stderr, "%s: write error: %s\n", getprogname(), strerror(error));
     fflush(NULL);
     _exit(status > 0 && status < 126 ? status : EXIT_FAILURE);
 }

@@ -1,6 +1,7 @@
 /* A write to /data can fail as late as close. The shell ends a redirection with dup2, which would lose that error. */
 #include <errno.h>
 #include <hooks.h>
+#include <shoal/fd.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +20,10 @@ void shell_end_redirection(int fd)
 
 int shell_final_status(int status)
 {
-    bool failed = data_lost && status == 0;
+    int error = shoal_take_write_error();
+    if (error && !data_lost && status == 0) /* as when `exec` replaces a redirection */
+        fprintf(stderr, "sh: write error: %s\n", strerror(error));
+    bool failed = (data_lost || error) && status == 0;
     data_lost = false;
     return failed ? 1 : status;
 }

@@ -205,7 +205,7 @@ static int duplicate(int from, int to, bool close_on_exec)
         set(to, file, close_on_exec);
     libc_unlock();
     if (before && from != to)
-        (void)file_closing(before);
+        file_replaced(before);
     if (from == to)
         file_release(file);
     else if (before)

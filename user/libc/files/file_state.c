@@ -1,6 +1,7 @@
 /* State of an open file that its server keeps: length, locks, the append flag and uncommitted data. */
 #include <fcntl.h>
 #include <idl/file.h>
+#include <shoal/fd.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +21,9 @@ static err_t commit(struct open_file *file)
 {
     file->uncommitted = false;
     err_t err = file_sync(file->handle, DEADLINE_NEVER);
-    return err == E_BAD_SYSCALL && file_kind(file) == FILE_REGULAR ? E_OK : err;
+    if (file_kind(file) != FILE_REGULAR)
+        return err;
+    return err == E_BAD_SYSCALL ? E_OK : write_error_returned(err);
 }
 
 err_t file_modified(struct open_file *file)
@@ -66,17 +69,55 @@ static err_t commit_if_modified(struct open_file *file)
     return file->uncommitted ? commit(file) : E_OK;
 }
 
-err_t files_commit(void)
+static err_t commit_all(void)
 {
     err_t mapped = shared_maps_flush ? shared_maps_flush() : E_OK;
     err_t written = wrote_durable_files ? for_each_file(commit_if_modified) : E_OK;
     return mapped ? mapped : written;
 }
 
+static void print_error(const char *what, err_t err)
+{
+    const char *parts[] = {getprogname(), what, strerror(libc_errno(err)), "\n"};
+    struct iovec line[4];
+    for (int i = 0; i < 4; i++)
+        line[i] = (struct iovec){(void *)parts[i], strlen(parts[i])};
+    (void)writev(STDERR_FILENO, line, 4);
+}
+
+err_t files_commit(void)
+{
+    write_error_unreported(commit_all());
+    err_t err = write_error_take_unreported();
+    if (err)
+        print_error(": write error: ", err);
+    return err;
+}
+
+static err_t leave_to_parent(struct open_file *file)
+{
+    file->uncommitted = false;
+    return E_OK;
+}
+
+void files_forked(void)
+{
+    if (wrote_durable_files)
+        (void)for_each_file(leave_to_parent);
+    wrote_durable_files = false;
+    (void)shoal_take_write_error();
+}
+
 /* Closed files are durable already. */
 void sync(void)
 {
-    (void)files_commit();
+    write_error_unreported(commit_all());
+}
+
+void file_replaced(struct open_file *file)
+{
+    write_error_unreported(commit_if_modified(file));
+    (void)file_closing(file);
 }
 
 err_t file_closing(struct open_file *file)
@@ -94,15 +135,9 @@ int files_exiting(int status)
     const err_t unread = read_ahead_finish(), err = files_commit();
     if (took_record_locks)
         (void)for_each_file(file_closing);
-    if (!err && !unread)
-        return status;
-    const char *what = err ? ": write error: " : ": cannot return unread input: ";
-    const char *parts[] = {getprogname(), what, strerror(libc_errno(err ? err : unread)), "\n"};
-    struct iovec line[4];
-    for (int i = 0; i < 4; i++)
-        line[i] = (struct iovec){(void *)parts[i], strlen(parts[i])};
-    (void)writev(STDERR_FILENO, line, 4);
-    return status ? status : EXIT_FAILURE;
+    if (unread && !err)
+        print_error(": cannot return unread input: ", unread);
+    return status & 0xff || (!err && !unread) ? status : EXIT_FAILURE;
 }
 
 /* ---- length and position ---- */

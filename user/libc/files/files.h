@@ -52,7 +52,20 @@ int file_set_append(struct open_file *file, bool append);
 err_t file_modified(struct open_file *file);
 /* Before a descriptor gives up its reference: commits data and releases record locks. */
 err_t file_closing(struct open_file *file);
-/* Commits what this process wrote through descriptors and shared mappings. Returns the first error. */
+/* The same for dup2, which cannot return an error. */
+void file_replaced(struct open_file *file);
+/* Before exit or exec: commits what this process wrote through descriptors and shared mappings. If that fails, or an
+ * earlier loss was never reported, prints the error and returns it. */
 err_t files_commit(void);
+/* In a new child: what the parent wrote, and its errors, are the parent's to report. */
+void files_forked(void);
 /* file_closing for every descriptor, after files_commit. Returns the exit status, which is not 0 if data was lost. */
 int files_exiting(int status);
+
+/* --- write_errors.c. E_OK is ignored. --- */
+void write_errors_start(void);
+/* Notes an error that the present call returns to the program. Returns `err`. */
+err_t write_error_returned(err_t err);
+/* Notes an error that the present call cannot return. */
+void write_error_unreported(err_t err);
+err_t write_error_take_unreported(void);

@@ -53,16 +53,36 @@ static err_t read_some(struct open_file *file, uint64_t offset, void *to, size_t
     return file_read(file->handle, DEADLINE_NEVER, offset, inline_bytes, to, inline_bytes, count_out);
 }
 
+static err_t write_through(const struct os_memory *memory, struct open_file *file, uint64_t offset, const void *from,
+                           size_t bytes, uint32_t *count_out)
+{
+    memcpy(memory->at, from, bytes);
+    return file_write_bulk(file->handle, DEADLINE_NEVER, offset, memory->handle, 0, bytes, count_out);
+}
+
+/* An append is atomic only as one message. The transfer Memory may stay busy for any time, with a read from a pipe, so
+ * a write to a regular file then gets a Memory of its own. */
 static err_t write_some(struct open_file *file, uint64_t offset, const void *from, size_t bytes, uint32_t *count_out)
 {
-    uint32_t inline_bytes = bytes < FILE_WRITE_DATA_MAX ? (uint32_t)bytes : FILE_WRITE_DATA_MAX;
-    if (bytes <= FILE_WRITE_DATA_MAX || !transfer_take())
-        return file_write(file->handle, DEADLINE_NEVER, offset, from, inline_bytes, count_out);
+    struct os_memory own;
+    err_t err;
     bytes = bytes < IPC_LENT_MAX ? bytes : IPC_LENT_MAX;
-    memcpy(transfer.at, from, bytes);
-    err_t err = file_write_bulk(file->handle, DEADLINE_NEVER, offset, transfer.handle, 0, bytes, count_out);
-    os_mutex_unlock(&transfer_lock);
-    return err;
+    if (bytes <= FILE_WRITE_DATA_MAX)
+        return file_write(file->handle, DEADLINE_NEVER, offset, from, (uint32_t)bytes, count_out);
+    if (transfer_take()) {
+        err = write_through(&transfer, file, offset, from, bytes, count_out);
+        os_mutex_unlock(&transfer_lock);
+        return err;
+    }
+    bool may_append = offset == FILE_OFFSET_OWN && file_kind(file) == FILE_REGULAR;
+    if (may_append && os_memory_create(bytes, 0, &own) == E_OK) {
+        err = write_through(&own, file, offset, from, bytes, count_out);
+        os_memory_destroy(&own);
+        return err;
+    }
+    if (may_append && file->flags & O_APPEND)
+        return E_NO_MEMORY;
+    return file_write(file->handle, DEADLINE_NEVER, offset, from, FILE_WRITE_DATA_MAX, count_out);
 }
 
 /* E_ACCESS: not open in that direction. */
@@ -166,6 +186,8 @@ static err_t write_all(struct open_file *file, uint64_t offset, const char *from
         if (err == E_OK)
             *done += count;
     }
+    if (err && err != E_ACCESS && err != E_INTERRUPTED && file_kind(file) == FILE_REGULAR)
+        (void)write_error_returned(err);
     err_t not_durable = *done ? file_modified(file) : E_OK;
     if (not_durable)
         *done = 0;

@@ -59,6 +59,7 @@ static void become_child(const struct new_child *child)
     os_startup_set(STARTUP_THREAD, os_self()->handle);
     os_forked(PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid)));
     children_usage = (struct children_usage){0};
+    files_forked();
     if (shared_maps_forked)
         shared_maps_forked();
     if (pthreads_forked)

@@ -33,6 +33,15 @@ add_hooks() {
         '= expected == SHELL_WORD_NODE ? shell_complete_node(match_buf, add_match) : complete_cmd_dir_file('
 }
 
+# /data may report a failed write only at close. These commands would go on to replace a file, or to call it saved.
+check_closes() {
+    replace editors/sed.c 'fclose(G.nonstdout);' \
+        'if (ferror(G.nonstdout) || fclose(G.nonstdout)) bb_perror_msg_and_die("%s: write error", *argv);'
+    replace editors/vi.c 'charcnt = full_write(fd, first, cnt);' \
+        'charcnt = full_write(fd, first, cnt);
+         if (charcnt != cnt || (fsync(fd) && errno != EINVAL)) { int e = errno; close(fd); errno = e; return -1; }'
+}
+
 # `edit` and `hash` are Shoal's older names.
 add_names() {
     echo '//applet:IF_VI(APPLET_ODDNAME(edit, vi, BB_DIR_BIN, BB_SUID_DROP, vi))' >>editors/vi.c
@@ -67,6 +76,7 @@ configure() {
 }
 
 add_hooks
+check_closes
 add_names
 describe_platform
 export KCONFIG_NOTIMESTAMP=1

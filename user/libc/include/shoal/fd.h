@@ -9,6 +9,10 @@ int shoal_fd_open(handle_t file);
 /* The Endpoint behind a descriptor; it stays the descriptor's. HANDLE_NONE and errno EBADF if there is none. */
 handle_t shoal_fd_handle(int fd);
 
+/* The errno value of the last write, fsync or close that failed to store data in a regular file since the previous
+ * call; 0 if there was none. The caller reports it: exit no longer does. */
+int shoal_take_write_error(void);
+
 /* The service behind /data on the node that this process runs on. The caller closes the handle. */
 err_t shoal_data_service(handle_t *service_out);
 
