@@ -1,5 +1,5 @@
-/* Unix permissions for one unprivileged user. Every directory counts as sticky. The checks can go by path because
- * servers never follow symbolic links. */
+/* Unix permissions for unprivileged users. A user's only group has the user's id. Every directory counts as sticky.
+ * Servers never follow symbolic links, so a path names each directory that leads to a file. */
 #include <base/mem.h>
 #include <idl/names_codec.h>
 #include <os/owners.h>
@@ -11,19 +11,29 @@ enum { MAY_SEARCH = 1, MAY_WRITE = 2, MAY_READ = 4 };
 #define JOB_STORE  "/data/.jobs"
 #define JOB_INPUTS JOB_STORE "/blobs"
 
+/* Only the admin role adds images, which run with the role of whoever uses them. */
+#define IMAGE_STORE "/data/.images"
+
+struct asker {
+    uint32_t user;
+    struct owners_tree tree;
+};
+
 struct place {
+    uint32_t user;
     struct file_attributes directory, file;
     bool exists, is_input, is_store, is_reserved;
 };
 
-static bool is_users(const struct file_attributes *a)
+static bool owns(uint32_t user, const struct file_attributes *a)
 {
-    return a->user == OWNER_USER_ROLE;
+    return a->user == user;
 }
 
-static bool permits(const struct file_attributes *a, uint32_t wanted)
+static bool permits(uint32_t user, const struct file_attributes *a, uint32_t wanted)
 {
-    return is_users(a) || (a->mode & wanted) == wanted;
+    uint32_t as_other = a->mode, as_group = a->group == user ? a->mode >> 3 : 0;
+    return owns(user, a) || ((as_other | as_group) & wanted) == wanted;
 }
 
 /* Compares paths without regard to repeated and final slashes. */
@@ -56,15 +66,16 @@ static err_t enter(struct place *p)
     if (p->file.kind != FILE_DIRECTORY)
         return p->file.kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
     p->directory = p->file;
-    return permits(&p->directory, MAY_SEARCH) ? E_OK : E_ACCESS;
+    return permits(p->user, &p->directory, MAY_SEARCH) ? E_OK : E_ACCESS;
 }
 
 /* Succeeds also if only the last name is missing. */
-static err_t find(const char *path, owners_describe *describe, struct place *p)
+static err_t find(const char *path, const struct asker *asker, struct place *p)
 {
     char walked[NAMES_OPEN_PATH_MAX + 1] = "";
     size_t used = 0;
-    *p = (struct place){.file = {.kind = FILE_DIRECTORY, .mode = 0555}, .exists = true, .is_store = is_store(path)};
+    *p = (struct place){
+        .user = asker->user, .file = {.kind = FILE_DIRECTORY, .mode = 0555}, .exists = true, .is_store = is_store(path)};
     if (path[0] != '/')
         return E_INVALID;
     while (*path) {
@@ -80,7 +91,8 @@ static err_t find(const char *path, owners_describe *describe, struct place *p)
             p->is_reserved = same_path(walked, "/tmp") && is_reserved_in_tmp(path + 1, length - 1);
             memcpy(walked + used, path, length);
             used += length;
-            err = describe(walked, &p->file);
+            p->is_reserved |= same_path(walked, IMAGE_STORE);
+            err = asker->tree.describe(asker->tree.context, walked, &p->file);
             if (err && err != E_NO_ENTRY)
                 return err;
             p->exists = !err;
@@ -94,19 +106,19 @@ static bool may_add(const struct place *p, uint32_t kind)
 {
     if (p->is_store || p->is_input)
         return kind == (p->is_store ? FILE_DIRECTORY : FILE_REGULAR);
-    return !p->is_reserved && permits(&p->directory, MAY_WRITE);
+    return !p->is_reserved && permits(p->user, &p->directory, MAY_WRITE);
 }
 
 static bool may_remove(const struct place *p)
 {
-    bool added_it = p->is_input || p->file.kind == FILE_ENDPOINT || permits(&p->directory, MAY_WRITE);
-    return is_users(&p->directory) || (is_users(&p->file) && added_it);
+    bool added_it = p->is_input || p->file.kind == FILE_ENDPOINT || permits(p->user, &p->directory, MAY_WRITE);
+    return owns(p->user, &p->directory) || (owns(p->user, &p->file) && added_it);
 }
 
-static err_t check_open(const struct names_open_in *in, owners_describe *describe)
+static err_t check_open(const struct names_open_in *in, const struct asker *asker)
 {
     struct place p;
-    err_t err = find(in->path, describe, &p);
+    err_t err = find(in->path, asker, &p);
     if (err)
         return err;
     if (!p.exists)
@@ -118,55 +130,55 @@ static err_t check_open(const struct names_open_in *in, owners_describe *describ
     bool reads = in->flags & OPEN_READ || !writes;
     if (p.file.kind == FILE_SYMLINK)
         return E_SYMLINK;
-    return permits(&p.file, (writes ? MAY_WRITE : 0) | (reads ? MAY_READ : 0)) ? E_OK : E_ACCESS;
+    return permits(asker->user, &p.file, (writes ? MAY_WRITE : 0) | (reads ? MAY_READ : 0)) ? E_OK : E_ACCESS;
 }
 
-static err_t check_new(const char *path, uint32_t kind, owners_describe *describe)
+static err_t check_new(const char *path, uint32_t kind, const struct asker *asker)
 {
     struct place p;
-    err_t err = find(path, describe, &p);
+    err_t err = find(path, asker, &p);
     return err ? err : p.exists ? E_EXISTS : may_add(&p, kind) ? E_OK : E_ACCESS;
 }
 
-static err_t find_existing(const char *path, owners_describe *describe, struct place *p)
+static err_t find_existing(const char *path, const struct asker *asker, struct place *p)
 {
-    err_t err = find(path, describe, p);
+    err_t err = find(path, asker, p);
     return err ? err : p->exists ? E_OK : E_NO_ENTRY;
 }
 
-static err_t check_unlink(const char *path, owners_describe *describe)
+static err_t check_unlink(const char *path, const struct asker *asker)
 {
     struct place p;
-    err_t err = find_existing(path, describe, &p);
+    err_t err = find_existing(path, asker, &p);
     return err ? err : may_remove(&p) ? E_OK : E_ACCESS;
 }
 
-static err_t check_rename(const struct names_rename_in *in, owners_describe *describe)
+static err_t check_rename(const struct names_rename_in *in, const struct asker *asker)
 {
     struct place from, to;
-    err_t err = find_existing(in->from, describe, &from);
+    err_t err = find_existing(in->from, asker, &from);
     if (!err)
-        err = find(in->to, describe, &to);
+        err = find(in->to, asker, &to);
     if (err)
         return err;
     bool allowed = may_remove(&from) && (!to.exists || may_remove(&to)) && may_add(&to, from.file.kind);
     return allowed && !to.is_store && to.is_input == from.is_input ? E_OK : E_ACCESS;
 }
 
-static err_t check_link(const struct names_link_in *in, owners_describe *describe)
+static err_t check_link(const struct names_link_in *in, const struct asker *asker)
 {
     struct place from;
-    err_t err = find_existing(in->from, describe, &from);
-    return err ? err : is_users(&from.file) ? check_new(in->to, FILE_SYMLINK, describe) : E_NOT_PERMITTED;
+    err_t err = find_existing(in->from, asker, &from);
+    return err ? err : owns(asker->user, &from.file) ? check_new(in->to, FILE_SYMLINK, asker) : E_NOT_PERMITTED;
 }
 
-static err_t check_change(const struct names_change_in *in, owners_describe *describe)
+static err_t check_change(const struct names_change_in *in, const struct asker *asker)
 {
     struct place p;
-    err_t err = find_existing(in->path, describe, &p);
+    err_t err = find_existing(in->path, asker, &p);
     if (!err && p.file.kind == FILE_SYMLINK && !(in->which & CHANGE_LINK))
         return E_SYMLINK;
-    return err ? err : is_users(&p.file) ? E_OK : E_NOT_PERMITTED;
+    return err ? err : owns(asker->user, &p.file) ? E_OK : E_NOT_PERMITTED;
 }
 
 #define CHECK(OP, op, verdict)                                                                                         \
@@ -176,17 +188,20 @@ static err_t check_change(const struct names_change_in *in, owners_describe *des
         return err ? err : (verdict);                                                                                  \
     }
 
-err_t owners_check(const struct msg *request, owners_describe *describe)
+err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree tree)
 {
+    const struct asker *asker = &(struct asker){user, tree};
+    if (!user)
+        return E_OK;
     switch (TAG_OP(request->tag)) {
-        CHECK(OPEN, open, check_open(&in, describe))
-        CHECK(UNLINK, unlink, check_unlink(in.path, describe))
-        CHECK(MKDIR, mkdir, check_new(in.path, FILE_DIRECTORY, describe))
-        CHECK(MKNOD, mknod, check_new(in.path, FILE_PIPE, describe))
-        CHECK(SYMLINK, symlink, check_new(in.path, FILE_SYMLINK, describe))
-        CHECK(RENAME, rename, check_rename(&in, describe))
-        CHECK(LINK, link, check_link(&in, describe))
-        CHECK(CHANGE, change, check_change(&in, describe))
+        CHECK(OPEN, open, check_open(&in, asker))
+        CHECK(UNLINK, unlink, check_unlink(in.path, asker))
+        CHECK(MKDIR, mkdir, check_new(in.path, FILE_DIRECTORY, asker))
+        CHECK(MKNOD, mknod, check_new(in.path, FILE_PIPE, asker))
+        CHECK(SYMLINK, symlink, check_new(in.path, FILE_SYMLINK, asker))
+        CHECK(RENAME, rename, check_rename(&in, asker))
+        CHECK(LINK, link, check_link(&in, asker))
+        CHECK(CHANGE, change, check_change(&in, asker))
     case NAMES_OP_STAT:
     case NAMES_OP_ATTRIBUTES:
     case NAMES_OP_READLINK:
@@ -199,9 +214,10 @@ err_t owners_check(const struct msg *request, owners_describe *describe)
     }
 }
 
-uint32_t owners_new_mode(uint64_t badge, const char *path, uint32_t mode)
+uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode)
 {
-    if (badge != BADGE_USER_ROLE)
-        return mode & ~MODE_USER_OWNS;
-    return is_store(path) ? 0755 : mode | MODE_USER_OWNS;
+    if (!user || !is_store(path))
+        return user;
+    *mode = 0755;
+    return 0;
 }

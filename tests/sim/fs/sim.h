@@ -2,6 +2,7 @@
  * tasks, the network, disks, and Raft as an ideal service that only the majority side can reach. */
 #pragma once
 
+#include "as_admin.h"
 #include "files/directory.h"
 #include "files/opener.h"
 #include "files/paths.h"

@@ -1,7 +1,7 @@
 # /data: the file server bin/fsd.
 FS := user/servers/fs
 FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store quorum files heal,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c)
-FS_INCLUDE := -I$(FS) -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
+FS_INCLUDE := -I$(FS) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
 
 # SQLite as the store's index: one thread, no operating system, and only what the store's statements need.
 FS_SQLITE_FLAGS := -w -Os -DSQLITE_OS_OTHER -DSQLITE_THREADSAFE=0 -DSQLITE_TEMP_STORE=3 -DSQLITE_DEFAULT_MEMSTATUS=0 \

@@ -63,16 +63,17 @@ struct file_attributes attributes_of_file(const struct open_file *file)
     return attributes;
 }
 
-err_t attributes_change(uint32_t n, const struct file_change_in *change, bool by_user)
+err_t attributes_change(uint32_t n, const struct file_change_in *change, uint32_t user)
 {
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
     if (change->which >= 2 * CHANGE_LINK)
         return E_INVALID;
-    if (by_user && node->user != OWNER_USER_ROLE)
+    uint32_t which = change->which;
+    if (owners_check_change(user, node->user, change->user, &which))
         return E_NOT_PERMITTED;
     if (change->which & CHANGE_MODE)
         node->mode = change->mode & 07777;
-    if (change->which & CHANGE_USER && !by_user)
+    if (which & CHANGE_USER)
         node->user = change->user;
     if (change->which & CHANGE_GROUP)
         node->group = change->group;

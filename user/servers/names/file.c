@@ -195,7 +195,7 @@ static err_t file_handle_change(struct request *r, const struct file_change_in *
     if (file->kind == OPEN_PART || file->kind == OPEN_BUNDLE_LIST)
         return E_READ_ONLY;
     uint32_t node = is_pipe(file) ? names.pipes[file->index].node : file->index;
-    return node == MEMFS_NONE ? E_INVALID : attributes_change(node, in, file->by_user);
+    return node == MEMFS_NONE ? E_INVALID : attributes_change(node, in, file->user);
 }
 
 /* Files in memory have no slower copy to update. */

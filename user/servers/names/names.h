@@ -29,7 +29,7 @@ enum open_kind {
 struct open_file {
     uint8_t kind;
     uint8_t flags; /* enum open_flags */
-    bool by_user;  /* opened by the user role */
+    uint32_t user; /* who opened it; 0: the admin role */
     uint32_t index;
     uint64_t position;
     char path[BUNDLE_NAME_MAX + 1];
@@ -77,7 +77,7 @@ struct names {
     struct bundle_tree bundle;
     uint32_t waiters_end, polls_end; /* entries from here on are free */
     uint64_t order;
-    bool for_user; /* the request of the names service at hand comes from the user role */
+    uint32_t user; /* who makes the request of the names service at hand; 0: the admin role */
     struct open_file files[NAMES_FILES_MAX];
     struct pipe_state pipes[NAMES_PIPES_MAX];
     struct waiter waiters[NAMES_WAITERS_MAX];
@@ -96,7 +96,7 @@ extern struct names names;
 
 /* names.msg: tree.c. file.msg: file.c. */
 extern const struct names_server tree_handlers;
-/* Checks the permissions of the user role, then calls the handler. */
+/* Checks the caller's permissions, then calls the handler. No other request runs in between. */
 err_t tree_dispatch(const void *handlers, struct request *r);
 extern const struct file_server file_handlers;
 
@@ -112,7 +112,7 @@ struct file_attributes attributes_of_node(uint32_t node);
 struct file_attributes attributes_of_part(const struct bundle_part *part);
 struct file_attributes attributes_of_bundle_directory(const char *path);
 struct file_attributes attributes_of_file(const struct open_file *file);
-err_t attributes_change(uint32_t node, const struct file_change_in *change, bool by_user);
+err_t attributes_change(uint32_t node, const struct file_change_in *change, uint32_t user);
 
 /* locks.c */
 err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);

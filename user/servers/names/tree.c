@@ -38,7 +38,7 @@ static bool is_bindable(const char *path)
 
 static err_t take_path(struct request *r, const char *text, struct path *out)
 {
-    return r->badge == 0 || names.for_user ? path_normalize(text, out) : E_ACCESS;
+    return r->badge == 0 || names.user ? path_normalize(text, out) : E_ACCESS;
 }
 
 /* ---- services and devices ---- */
@@ -64,8 +64,8 @@ static err_t create_node(const char *path, enum file_kind kind, uint32_t mode, u
     err_t err = memfs_find_parent(&names.fs, path, &dir, &name);
     if (!err)
         err = memfs_create(&names.fs, dir, name, kind, mode, now_ns(), node_out);
-    if (!err && names.for_user)
-        names.fs.nodes[*node_out].user = OWNER_USER_ROLE;
+    if (!err)
+        names.fs.nodes[*node_out].user = names.fs.nodes[*node_out].group = names.user;
     return err;
 }
 
@@ -139,7 +139,7 @@ static err_t open_link(const struct memfs_node *node, struct names_open_out *out
     if (link->endpoint)
         return E_OK;
     out->file_give = true;
-    err_t err = names.for_user ? find_service(USER_SERVICE_PREFIX, link, &out->file) : E_ACCESS;
+    err_t err = names.user ? find_service(USER_SERVICE_PREFIX, link, &out->file) : E_ACCESS;
     if (err == E_ACCESS) /* both roles use the same endpoint */
         err = find_service("", link, &out->file);
     return err == E_NOT_FOUND || err == E_ACCESS ? E_NO_ENTRY : err;
@@ -202,13 +202,12 @@ static err_t open_bundle(const struct path *path, uint32_t flags, struct names_o
     return E_OK;
 }
 
-/* Whether the user role has taken a name in a directory that it shares with the admin role. An admin who means to
- * create a file must not get one that users can change. */
+/* Whether another user has taken a name in a shared directory. */
 static bool is_planted(uint32_t n)
 {
     const struct memfs_node *directory = &names.fs.nodes[names.fs.nodes[n].parent];
-    return !names.for_user && names.fs.nodes[memfs_content(&names.fs, n)].user == OWNER_USER_ROLE &&
-           directory->user != OWNER_USER_ROLE && directory->mode & 01000;
+    uint32_t owner = names.fs.nodes[memfs_content(&names.fs, n)].user;
+    return owners_distrust(names.user, owner) && directory->user != owner && directory->mode & 01000;
 }
 
 /* The node to open; made if that is asked for. */
@@ -435,7 +434,7 @@ static err_t tree_change(struct request *r, const struct names_change_in *in, st
         return E_SYMLINK;
     return attributes_change(
         node, &(struct file_change_in){in->which, in->mode, in->user, in->group, in->accessed_ns, in->modified_ns},
-        names.for_user);
+        names.user);
 }
 
 static err_t tree_link(struct request *r, const struct names_link_in *in, struct names_link_out *out)
@@ -496,16 +495,21 @@ static err_t tree_bind(struct request *r, const struct names_bind_in *in, struct
 
 static err_t tree_pipe(struct request *r, const struct names_pipe_in *in, struct names_pipe_out *out)
 {
-    if (r->badge != 0 && !names.for_user)
+    if (r->badge != 0 && !names.user)
         return E_ACCESS;
     out->read_end_give = out->write_end_give = true;
     return pipes_make(&out->read_end, &out->write_end);
 }
 
+static err_t describe_for_check(void *unused, const char *path, struct file_attributes *out)
+{
+    return attributes_of_path(path, out);
+}
+
 err_t tree_dispatch(const void *handlers, struct request *r)
 {
-    names.for_user = r->badge == BADGE_USER_ROLE;
-    err_t err = names.for_user ? owners_check(&r->in, attributes_of_path) : E_OK;
+    names.user = badge_user(r->badge);
+    err_t err = owners_check(&r->in, names.user, (struct owners_tree){describe_for_check, NULL});
     return err ? err : names_dispatch(handlers, r);
 }
 

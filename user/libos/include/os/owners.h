@@ -1,4 +1,5 @@
-/* The permissions of the user role in a file server. The admin role may do anything with any file. */
+/* The permissions of the user role and of accounts in a file server. `user` is a user id; 0, the admin role, may do
+ * anything with any file. */
 #pragma once
 
 #include <abi/file.h>
@@ -6,11 +7,34 @@
 
 struct msg;
 
-/* The attributes of a canonical path, without following a final symbolic link. */
-typedef err_t owners_describe(const char *path, struct file_attributes *attributes_out);
+/* The files as the request will find them. The server must carry the request out on the same objects that it has
+ * described, or check again: a name can lead to another file at any time. */
+struct owners_tree {
+    /* The attributes of a canonical path, without following a final symbolic link. */
+    err_t (*describe)(void *context, const char *path, struct file_attributes *attributes_out);
+    void *context;
+};
 
-/* Whether the user role may make this request of the names service. E_ACCESS, or the error of a path in it. */
-err_t owners_check(const struct msg *request, owners_describe *describe);
+/* Whether the user may make this request of the names service. E_ACCESS, or the error of a path in it. */
+err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree tree);
 
-/* The mode of a file that a caller with this badge creates, with MODE_USER_OWNS if it is to belong to the user role. */
-uint32_t owners_new_mode(uint64_t badge, const char *path, uint32_t mode);
+/* The owner and group of a file that the user creates. May also change its mode. */
+uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode);
+
+/* Whether the user may set the attributes that `which` selects on a file of that owner. Programs of the user role take
+ * themselves for root, so their chown succeeds, and is taken out of `which`. */
+static inline err_t owners_check_change(uint32_t user, uint32_t owner, uint32_t new_owner, uint32_t *which)
+{
+    if (!user)
+        return E_OK;
+    bool gives_away = *which & CHANGE_USER && new_owner != owner;
+    *which &= ~(uint32_t)CHANGE_USER;
+    return user != owner || (gives_away && user != OWNER_USER_ROLE) ? E_NOT_PERMITTED : E_OK;
+}
+
+/* Whether a file of that owner, in a directory that all share, could be a trap. Who means to create a file there must
+ * not get one that another user can change. */
+static inline bool owners_distrust(uint32_t user, uint32_t owner)
+{
+    return owner != user && (owner == OWNER_USER_ROLE || user_is_account(owner));
+}

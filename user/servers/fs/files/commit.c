@@ -13,7 +13,8 @@ struct commit {
     bool resizes;
     uint64_t bytes; /* the new size */
     struct fence fence;
-    bool maybe_applied;
+    const struct attribute_change *change; /* may be NULL */
+    bool changed, maybe_applied;
 };
 
 /* The checks hold at the moment of the swap, because it compares the whole inode. */
@@ -81,7 +82,8 @@ static err_t try_commit(struct file *file, void *context)
         blocks_write(file, next.fields.bytes, array_slice(&file->appended), false);
     }
     next.fields.bytes = commit->resizes ? commit->bytes : file_size(file, &next);
-    inode_mark_modified(&next);
+    next.fields.modified_ns = next.fields.changed_ns = commit->resizes ? host_calendar_time() : file->written_ns;
+    commit->changed = commit->change && inode_change(&next, commit->change) == E_OK;
     err_t outcome = E_CONFLICT;
     err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit, &fences);
     next.fences = array_slice(&fences);
@@ -121,16 +123,26 @@ static err_t end_writes(struct file *file, err_t err, bool maybe_applied)
     return err;
 }
 
-err_t file_commit(struct file *file)
+static err_t commit_writes(struct file *file, struct commit *commit)
 {
-    struct commit commit = {file->lease, .fence = file->fence};
     if (!file->commit_at)
         return E_OK;
     reaper_throttle(file->fs);
     err_t err = uploads_wait(file->fs, &file->uploads);
     if (!err)
-        err = file_retry(file, try_commit, &commit);
-    return end_writes(file, err, commit.maybe_applied);
+        err = file_retry(file, try_commit, commit);
+    return end_writes(file, err, commit->maybe_applied);
+}
+
+err_t file_commit(struct file *file)
+{
+    return commit_writes(file, &(struct commit){file->lease, .fence = file->fence});
+}
+
+bool file_commit_and_change(struct file *file, const struct attribute_change *change)
+{
+    struct commit commit = {file->lease, .fence = file->fence, .change = change};
+    return commit_writes(file, &commit) == E_OK && commit.changed;
 }
 
 err_t file_resize(struct file *file, uint64_t bytes, struct fence fence)
@@ -152,6 +164,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
         memcmp(&fence, &file->fence, sizeof fence) != 0)
         file_commit(file); /* a failure reaches those writers through `failures` */
     file->fence = fence;
+    file->written_ns = host_calendar_time();
     if (!file->commit_at) {
         file->commit_at = host_now() + COMMIT_DELAY;
         file->lease = lease;

@@ -32,6 +32,7 @@ struct file {
     uint64_t read_end, prefetched_end; /* the offset after the last read; the block after the last prefetched */
 
     uint64_t commit_at;    /* 0: nothing to commit */
+    uint64_t written_ns;   /* the calendar time of the last uncommitted write */
     uint32_t lease;        /* its generation at the first uncommitted write */
     struct array blocks;   /* ordered by index */
     uint64_t end;          /* of the data in `blocks` */
@@ -72,6 +73,9 @@ void blocks_clear(struct file *file, bool delete_uploaded);
 /* commit.c. `offset` FILE_OFFSET_OWN appends. */
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence);
 err_t file_commit(struct file *file);
+/* Commits, and makes the change in the same swap. False if it was not made: it is not permitted, there was nothing to
+ * commit, or the commit failed. */
+bool file_commit_and_change(struct file *file, const struct attribute_change *change);
 err_t file_resize(struct file *file, uint64_t bytes, struct fence fence);
 
 /* locks.c. E_AGAIN if another lock conflicts. */

@@ -2,12 +2,13 @@
 #include "files/inode.h"
 #include "files/tree.h"
 
+#include <os/owners.h>
+
 #define PARTS (sizeof((struct inode *)0)->parts / sizeof(struct slice))
 
 struct inode inode_new(uint32_t type, uint32_t mode)
 {
     struct inode inode = {.fields = {.header = {RECORD_VERSION, (uint8_t)type}, .mode = mode & 07777}};
-    inode.fields.user = mode & MODE_USER_OWNS ? OWNER_USER_ROLE : 0;
     for (size_t i = 0; i < PARTS; i++)
         inode.parts[i] = NO_BYTES;
     return inode;
@@ -82,6 +83,25 @@ err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct
 void inode_mark_modified(struct inode *inode)
 {
     inode->fields.modified_ns = inode->fields.changed_ns = host_calendar_time();
+}
+
+err_t inode_change(struct inode *inode, const struct attribute_change *change)
+{
+    const struct file_attributes *values = change->values;
+    uint32_t which = change->which;
+    TRY(owners_check_change(change->user, inode->fields.user, values->user, &which));
+    if (which & CHANGE_MODE)
+        inode->fields.mode = values->mode & 07777;
+    if (which & CHANGE_USER)
+        inode->fields.user = values->user;
+    if (which & CHANGE_GROUP)
+        inode->fields.group = values->group;
+    if (which & CHANGE_ACCESSED)
+        inode->fields.accessed_ns = values->accessed_ns;
+    if (which & CHANGE_MODIFIED)
+        inode->fields.modified_ns = values->modified_ns;
+    inode->fields.changed_ns = host_calendar_time();
+    return E_OK;
 }
 
 const struct link *inode_find_link(const struct inode *inode, uint64_t link)

@@ -54,6 +54,13 @@ struct inode {
     };
 };
 
+/* A request to set the attributes that `which` selects (enum file_change). */
+struct attribute_change {
+    uint32_t user; /* who asks */
+    uint32_t which;
+    const struct file_attributes *values;
+};
+
 struct inode inode_new(uint32_t type, uint32_t mode);
 /* Borrows from `value`. E_GONE if the inode does not exist. */
 err_t inode_decode(struct value *value, struct inode *inode);
@@ -64,5 +71,7 @@ err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode);
 err_t inode_swap(struct fs *fs, const struct inode *inode, struct terms terms, struct value **result);
 err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct value **result);
 void inode_mark_modified(struct inode *inode);
+/* E_NOT_PERMITTED leaves the inode as it is. The swap that follows compares the owner that was checked. */
+err_t inode_change(struct inode *inode, const struct attribute_change *change);
 const struct link *inode_find_link(const struct inode *inode, uint64_t link);
 struct file_attributes inode_attributes(const struct inode *inode);

@@ -1,6 +1,7 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
-#include "files/paths.h"
+
+#include <os/owners.h>
 
 #define SIZE_LIFETIME (SECOND / 2) /* for which an open file trusts the size that it knows */
 
@@ -13,8 +14,7 @@ struct read_request {
 };
 
 struct change_request {
-    uint32_t which;
-    const struct file_attributes *values;
+    struct attribute_change change;
     uint32_t lease;
 };
 
@@ -48,26 +48,27 @@ static err_t check_kind(uint32_t kind, uint32_t flags)
     return flags & OPEN_DIRECTORY ? E_NOT_DIRECTORY : E_OK;
 }
 
-/* Whether the user role has taken a name in the root, which it shares with the admin role. An admin who means to create
- * a file must not get one that users can change. */
-static bool is_planted(const struct inode *inode, const char *path, uint32_t flags)
+/* Whether another user has taken a name in the root, which all share. */
+static bool is_planted(const struct inode *inode, const char *path, uint32_t user)
 {
     path += strspn(path, "/");
-    return !(flags & OPEN_BY_USER) && inode->fields.user == OWNER_USER_ROLE && !path[strcspn(path, "/")];
+    return owners_distrust(user, inode->fields.user) && !path[strcspn(path, "/")];
 }
 
-err_t opener_open(struct fs *fs, const char *path, uint32_t flags, uint32_t mode, struct fence fence, struct opener *o)
+err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
+                  struct fence fence, struct opener *o)
 {
     struct inode inode = {0};
     bool creates = flags & OPEN_CREATE && !(flags & OPEN_DIRECTORY);
-    err_t err = creates ? path_create(fs, path, FILE_REGULAR, mode, NO_BYTES, &inode) : path_lookup(fs, path, &inode);
+    err_t err = creates ? path_create(fs, caller, path, FILE_REGULAR, mode, NO_BYTES, &inode)
+                        : path_lookup(fs, caller, path, &inode);
     bool created = creates && !err;
     if (!err || (err == E_EXISTS && !(flags & OPEN_EXCLUSIVE)))
-        err = err && is_planted(&inode, path, flags) ? E_ACCESS : check_kind(inode.fields.header.type, flags);
+        err = err && is_planted(&inode, path, caller->user) ? E_ACCESS : check_kind(inode.fields.header.type, flags);
     struct file *file = err ? NULL : file_acquire(fs, &inode);
     value_drop(inode.value);
     TRY(err);
-    *o = (struct opener){file, fs_token(fs), 0, flags, file->failures, file->failures};
+    *o = (struct opener){file, fs_token(fs), 0, flags, file->failures, file->failures, caller->user};
     if (flags & OPEN_TRUNCATE && flags & OPEN_WRITE && !created && (err = opener_truncate(o, 0, fence)))
         file_put(file);
     return err;
@@ -170,7 +171,7 @@ static struct file_attributes with_uncommitted(const struct file *file, const st
     struct file_attributes attributes = inode_attributes(inode);
     if (file && file->commit_at) {
         attributes.bytes = max64(attributes.bytes, file_size(file, &file->inode));
-        attributes.modified_ns = attributes.changed_ns = host_calendar_time();
+        attributes.modified_ns = attributes.changed_ns = file->written_ns;
     }
     return attributes;
 }
@@ -185,7 +186,7 @@ err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
 err_t path_describe(struct fs *fs, const char *path, struct file_attributes *attributes)
 {
     struct inode inode;
-    TRY(path_lookup(fs, path, &inode));
+    TRY(path_lookup(fs, ADMIN, path, &inode));
     const struct file *file = file_find(fs, inode.value->id);
     bool overtaken = file && file->inode.value->history.version > inode.value->history.version;
     *attributes = with_uncommitted(file, overtaken ? &file->inode : &inode);
@@ -197,27 +198,15 @@ static err_t try_change(struct file *file, void *context)
 {
     const struct change_request *r = context;
     struct inode next = file->inode;
-    if (r->which & CHANGE_MODE)
-        next.fields.mode = r->values->mode & 07777;
-    if (r->which & CHANGE_USER)
-        next.fields.user = r->values->user;
-    if (r->which & CHANGE_GROUP)
-        next.fields.group = r->values->group;
-    if (r->which & CHANGE_ACCESSED)
-        next.fields.accessed_ns = r->values->accessed_ns;
-    if (r->which & CHANGE_MODIFIED)
-        next.fields.modified_ns = r->values->modified_ns;
-    next.fields.changed_ns = host_calendar_time();
+    TRY(inode_change(&next, &r->change));
     return file_swap(file, &next, (struct terms){.lease = r->lease});
 }
 
 err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values)
 {
-    struct change_request r = {which, values, o->file->fs->lease.generation};
+    struct change_request r = {{o->user, which, values}, o->file->fs->lease.generation};
     struct file *file = enter(o);
-    if (which & CHANGE_MODIFIED) /* a later commit would overwrite the time */
-        file_commit(file);
-    return leave(o, file_retry(file, try_change, &r));
+    return leave(o, file_commit_and_change(file, &r.change) ? E_OK : file_retry(file, try_change, &r));
 }
 
 static bool holds_flock(const struct opener *o, uint8_t type)

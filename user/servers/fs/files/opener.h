@@ -2,9 +2,9 @@
 #pragma once
 
 #include "files/file.h"
+#include "files/paths.h"
 
 #define OPEN_LINK_ITSELF (1u << 31)
-#define OPEN_BY_USER     (1u << 30) /* the user role */
 
 enum lock_call {
     LOCK_TEST, /* as locks_test */
@@ -17,9 +17,11 @@ struct opener {
     uint64_t id, position;
     uint32_t flags; /* enum open_flags */
     uint32_t failures_told_to_write, failures_told_to_sync;
+    uint32_t user; /* who opened it */
 };
 
-err_t opener_open(struct fs *fs, const char *path, uint32_t flags, uint32_t mode, struct fence fence, struct opener *o);
+err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
+                  struct fence fence, struct opener *o);
 err_t opener_close(struct opener *o);
 err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count);
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct fence fence);

@@ -9,6 +9,7 @@
 #define NESTING_MAX 4096u
 
 struct path_request {
+    const struct caller *caller;
     const char *path, *to;
     bool directory;
     struct inode prototype;
@@ -54,16 +55,38 @@ static err_t inode_at(struct view *view, const struct slot *slot, struct inode *
     return slot->entry ? view_get(view, slot->entry->inode, inode) : E_NO_ENTRY;
 }
 
-static err_t lookup_step(struct view *view, void *context)
+err_t path_attributes_in(struct view *view, const char *path, struct file_attributes *attributes)
 {
-    struct path_request *r = context;
     struct slot slot;
     struct inode *inode;
-    TRY(walk(view, r->path, &slot));
+    TRY(walk(view, path, &slot));
     TRY(inode_at(view, &slot, &inode));
+    *attributes = inode_attributes(inode);
+    return E_OK;
+}
+
+/* Every step finds its first path with this. */
+static err_t check_and_walk(struct view *view, const struct path_request *r, struct slot *slot)
+{
+    if (r->caller->permit)
+        TRY(r->caller->permit(r->caller, view));
+    return walk(view, r->path, slot);
+}
+
+static err_t take_found(struct view *view, const struct slot *slot, struct path_request *r)
+{
+    struct inode *inode;
+    TRY(inode_at(view, slot, &inode));
     TRY(view_validate(view));
     r->found = value_hold(inode->value);
     return E_OK;
+}
+
+static err_t lookup_step(struct view *view, void *context)
+{
+    struct slot slot;
+    TRY(check_and_walk(view, context, &slot));
+    return take_found(view, &slot, context);
 }
 
 /* The inode is written after the shard was read. Garbage collection relies on that order: it changes the shard before
@@ -73,9 +96,9 @@ static err_t create_step(struct view *view, void *context)
     struct path_request *r = context;
     struct slot slot;
     struct value *created = NULL;
-    TRY(walk(view, r->path, &slot));
+    TRY(check_and_walk(view, r, &slot));
     if (slot.entry) {
-        TRY(lookup_step(view, r));
+        TRY(take_found(view, &slot, r));
         return E_EXISTS;
     }
     TRY(directory_make_room(view, &slot));
@@ -120,7 +143,7 @@ static err_t remove_step(struct view *view, void *context)
     struct path_request *r = context;
     struct slot slot;
     r->unlinked.id = 0;
-    TRY(walk(view, r->path, &slot));
+    TRY(check_and_walk(view, r, &slot));
     TRY(slot.entry ? detach(view, &slot, r->directory, r) : E_NO_ENTRY);
     directory_remove(view, &slot);
     return view_commit(view);
@@ -142,7 +165,7 @@ static err_t link_step(struct view *view, void *context)
     const struct path_request *r = context;
     struct slot from, to;
     struct inode *inode;
-    TRY(walk(view, r->path, &from));
+    TRY(check_and_walk(view, r, &from));
     TRY(inode_at(view, &from, &inode));
     TRY(walk(view, r->to, &to));
     if (to.entry)
@@ -177,7 +200,7 @@ static err_t rename_step(struct view *view, void *context)
     r->unlinked.id = 0;
     if (r->directory)
         TRY(view_get(view, RENAME_REGISTER, &order));
-    TRY(walk(view, r->path, &from));
+    TRY(check_and_walk(view, r, &from));
     TRY(walk(view, r->to, &to));
     TRY(inode_at(view, &from, &inode));
     if (!from.shard || !to.shard)
@@ -212,14 +235,16 @@ static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct pat
     return err;
 }
 
-err_t path_lookup(struct fs *fs, const char *path, struct inode *inode)
+err_t path_lookup(struct fs *fs, const struct caller *caller, const char *path, struct inode *inode)
 {
-    return run(fs, lookup_step, &(struct path_request){.path = path}, inode);
+    return run(fs, lookup_step, &(struct path_request){caller, .path = path}, inode);
 }
 
-err_t path_create(struct fs *fs, const char *path, uint32_t kind, uint32_t mode, struct slice data, struct inode *inode)
+err_t path_create(struct fs *fs, const struct caller *caller, const char *path, uint32_t kind, uint32_t mode,
+                  struct slice data, struct inode *inode)
 {
-    struct path_request r = {.path = path, .prototype = inode_new(kind, mode)};
+    struct path_request r = {caller, .path = path, .prototype = inode_new(kind, mode)};
+    r.prototype.fields.user = r.prototype.fields.group = caller->owner;
     inode_mark_modified(&r.prototype);
     r.prototype.fields.accessed_ns = r.prototype.fields.modified_ns;
     r.prototype.fields.bytes = data.bytes;
@@ -231,19 +256,19 @@ err_t path_create(struct fs *fs, const char *path, uint32_t kind, uint32_t mode,
     return run(fs, create_step, &r, inode);
 }
 
-err_t path_remove(struct fs *fs, const char *path, bool directory)
+err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory)
 {
-    return run(fs, remove_step, &(struct path_request){.path = path, .directory = directory}, NULL);
+    return run(fs, remove_step, &(struct path_request){caller, .path = path, .directory = directory}, NULL);
 }
 
-err_t path_link(struct fs *fs, const char *from, const char *to)
+err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to)
 {
-    return run(fs, link_step, &(struct path_request){.path = from, .to = to}, NULL);
+    return run(fs, link_step, &(struct path_request){caller, .path = from, .to = to}, NULL);
 }
 
-err_t path_rename(struct fs *fs, const char *from, const char *to)
+err_t path_rename(struct fs *fs, const struct caller *caller, const char *from, const char *to)
 {
-    return run(fs, rename_step, &(struct path_request){.path = from, .to = to}, NULL);
+    return run(fs, rename_step, &(struct path_request){caller, .path = from, .to = to}, NULL);
 }
 
 static err_t ancestry_step(struct view *view, void *context)

@@ -32,10 +32,8 @@ struct fence request_fence(const struct request *r)
     return r->fence.shared ? (struct fence){0} : (struct fence){r->fence.lock[0], r->fence.value};
 }
 
-err_t request_path(const struct request *r, const char *absolute, const char **path)
+err_t path_below_mount(const char *absolute, const char **path)
 {
-    if (r->badge && r->badge != BADGE_USER_ROLE)
-        return E_ACCESS;
     if (strncmp(absolute, MOUNT_POINT, strlen(MOUNT_POINT)) != 0)
         return E_CROSS_DEVICE;
     *path = absolute + strlen(MOUNT_POINT);
@@ -60,9 +58,8 @@ static err_t dispatch(const void *handlers, struct request *r)
     const struct service *service = handlers;
     bool on_file = service->handlers == &file_handlers;
     begin_work();
-    err_t err = on_file ? badge_hold(r->badge) : r->badge & ~BADGE_USER_ROLE ? E_BAD_SYSCALL : E_OK;
-    if (!err && r->badge == BADGE_USER_ROLE && service->handlers == &path_handlers)
-        err = owners_check(&r->in, paths_describe);
+    bool is_open_file = r->badge && !badge_user(r->badge);
+    err_t err = on_file ? badge_hold(r->badge) : is_open_file ? E_BAD_SYSCALL : E_OK;
     if (!err) {
         err = service->dispatch(service->handlers, r);
         if (on_file)

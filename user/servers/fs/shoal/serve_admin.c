@@ -6,18 +6,18 @@
 
 #include <abi/cluster.h>
 
-static err_t look_up(struct request *r, const char *absolute, struct inode *inode)
+static err_t look_up(const char *absolute, struct inode *inode)
 {
     const char *path;
-    TRY(request_path(r, absolute, &path));
-    return path_lookup(&the_fs, path, inode);
+    TRY(path_below_mount(absolute, &path));
+    return path_lookup(&the_fs, ADMIN, path, inode);
 }
 
 static err_t on_holders(struct request *r, const struct fs_holders_in *in, struct fs_holders_out *out)
 {
     struct inode inode;
     struct array rows = {0};
-    TRY(look_up(r, in->path, &inode));
+    TRY(look_up(in->path, &inode));
     err_t err = inode.fields.header.type == FILE_SYMLINK ? E_SYMLINK : inspect_holders(&the_fs, &inode, &rows);
     value_drop(inode.value);
     out->rows = request_output(r, &rows, &out->rows_length);
@@ -28,7 +28,7 @@ static err_t on_where(struct request *r, const struct fs_where_in *in, struct fs
 {
     struct inode inode;
     struct array rows = {0};
-    TRY(look_up(r, in->path, &inode));
+    TRY(look_up(in->path, &inode));
     out->next = in->position;
     err_t err = inspect_pieces(&the_fs, &inode, in->verify, &out->next, &rows);
     value_drop(inode.value);

@@ -148,14 +148,6 @@ static err_t on_path(struct request *r, const struct file_path_in *in, struct fi
     return err;
 }
 
-err_t change_as_opener(struct opener *opener, uint32_t which, const struct file_attributes *values)
-{
-    if (!(opener->flags & OPEN_BY_USER))
-        return opener_change(opener, which, values);
-    bool owns = opener->file->inode.fields.user == OWNER_USER_ROLE;
-    return owns ? opener_change(opener, which & ~(uint32_t)CHANGE_USER, values) : E_NOT_PERMITTED;
-}
-
 static err_t on_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
     struct file_attributes values = {.mode = in->mode,
@@ -163,7 +155,7 @@ static err_t on_change(struct request *r, const struct file_change_in *in, struc
                                      .group = in->group,
                                      .accessed_ns = in->accessed_ns,
                                      .modified_ns = in->modified_ns};
-    return change_as_opener(opener_of(r), in->which, &values);
+    return opener_change(opener_of(r), in->which, &values);
 }
 
 static err_t on_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)
@@ -176,7 +168,7 @@ static err_t on_flags(struct request *r, const struct file_flags_in *in, struct 
     struct opener *opener = opener_of(r);
     uint32_t mask = in->mask & OPEN_APPEND;
     opener->flags = (opener->flags & ~mask) | (in->value & mask);
-    out->flags = opener->flags & ~OPEN_BY_USER;
+    out->flags = opener->flags;
     return E_OK;
 }
 

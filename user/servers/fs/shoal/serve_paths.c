@@ -5,25 +5,46 @@
 
 #define BYTES_PER_FILE 512u /* roughly what an empty file takes in the index */
 
-static uint32_t role_flag(const struct request *r)
+static err_t describe_in_view(void *view, const char *absolute, struct file_attributes *attributes)
 {
-    return r->badge == BADGE_USER_ROLE ? OPEN_BY_USER : 0;
+    const char *path;
+    TRY(path_below_mount(absolute, &path));
+    return path_attributes_in(view, path, attributes);
 }
 
-err_t paths_describe(const char *absolute, struct file_attributes *attributes)
+static err_t permit(const struct caller *caller, struct view *view)
 {
-    size_t skipped = strlen(MOUNT_POINT);
-    bool is_below = strncmp(absolute, MOUNT_POINT, skipped) == 0 && (!absolute[skipped] || absolute[skipped] == '/');
-    return is_below ? path_describe(&the_fs, absolute + skipped, attributes) : E_CROSS_DEVICE;
+    return owners_check(caller->request, caller->user, (struct owners_tree){describe_in_view, view});
+}
+
+static struct caller caller_of(const struct request *r)
+{
+    return (struct caller){.user = badge_user(r->badge), .permit = permit, .request = &r->in};
+}
+
+static struct caller creator_of(const struct request *r, const char *absolute, uint32_t *mode)
+{
+    struct caller caller = caller_of(r);
+    caller.owner = owners_of_new_file(caller.user, absolute, mode);
+    return caller;
+}
+
+static err_t create(const struct request *r, const char *absolute, uint32_t kind, uint32_t mode, struct slice data)
+{
+    const char *path;
+    struct caller caller = creator_of(r, absolute, &mode);
+    TRY(path_below_mount(absolute, &path));
+    return path_create(&the_fs, &caller, path, kind, mode, data, NULL);
 }
 
 static err_t on_open(struct request *r, const struct names_open_in *in, struct names_open_out *out)
 {
     const char *path;
     struct opener opener;
-    TRY(request_path(r, in->path, &path));
-    uint32_t flags = (in->flags & ~OPEN_LINK_ITSELF) | role_flag(r);
-    TRY(opener_open(&the_fs, path, flags, owners_new_mode(r->badge, in->path, in->mode), request_fence(r), &opener));
+    TRY(path_below_mount(in->path, &path));
+    uint32_t mode = in->mode;
+    struct caller caller = creator_of(r, in->path, &mode);
+    TRY(opener_open(&the_fs, &caller, path, in->flags & ~OPEN_LINK_ITSELF, mode, request_fence(r), &opener));
     out->kind = opener.file->inode.fields.header.type;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
@@ -47,10 +68,10 @@ static bool root_is_reachable(void)
 }
 
 /* `ls -l /` neither creates the file system nor waits for a quorum. */
-static err_t attributes_of(struct request *r, const char *absolute, struct file_attributes *attributes)
+static err_t attributes_of(const char *absolute, struct file_attributes *attributes)
 {
     const char *path;
-    TRY(request_path(r, absolute, &path));
+    TRY(path_below_mount(absolute, &path));
     *attributes = (struct file_attributes){FILE_DIRECTORY, 0777, 1, .device = FILE_DEVICE_DATA, .inode = ROOT_INODE};
     return !*path && !root_is_reachable() ? E_OK : path_describe(&the_fs, path, attributes);
 }
@@ -58,7 +79,7 @@ static err_t attributes_of(struct request *r, const char *absolute, struct file_
 static err_t on_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out)
 {
     struct file_attributes a;
-    TRY(attributes_of(r, in->path, &a));
+    TRY(attributes_of(in->path, &a));
     *out = (struct names_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
     return a.kind == FILE_SYMLINK ? E_SYMLINK : E_OK;
 }
@@ -66,37 +87,38 @@ static err_t on_stat(struct request *r, const struct names_stat_in *in, struct n
 static err_t on_attributes(struct request *r, const struct names_attributes_in *in, struct names_attributes_out *out)
 {
     *out = (struct names_attributes_out){request_scratch(r), sizeof(struct file_attributes)};
-    return attributes_of(r, in->path, request_scratch(r));
+    return attributes_of(in->path, request_scratch(r));
 }
 
 static err_t on_unlink(struct request *r, const struct names_unlink_in *in, struct names_unlink_out *out)
 {
     const char *path;
-    TRY(request_path(r, in->path, &path));
-    return path_remove(&the_fs, path, in->directory);
+    TRY(path_below_mount(in->path, &path));
+    struct caller caller = caller_of(r);
+    return path_remove(&the_fs, &caller, path, in->directory);
 }
 
 static err_t on_mkdir(struct request *r, const struct names_mkdir_in *in, struct names_mkdir_out *out)
 {
-    const char *path;
-    TRY(request_path(r, in->path, &path));
-    return path_create(&the_fs, path, FILE_DIRECTORY, owners_new_mode(r->badge, in->path, in->mode), NO_BYTES, NULL);
+    return create(r, in->path, FILE_DIRECTORY, in->mode, NO_BYTES);
 }
 
 static err_t on_rename(struct request *r, const struct names_rename_in *in, struct names_rename_out *out)
 {
     const char *from, *to;
-    TRY(request_path(r, in->from, &from));
-    TRY(request_path(r, in->to, &to));
-    return path_rename(&the_fs, from, to);
+    TRY(path_below_mount(in->from, &from));
+    TRY(path_below_mount(in->to, &to));
+    struct caller caller = caller_of(r);
+    return path_rename(&the_fs, &caller, from, to);
 }
 
 static err_t on_link(struct request *r, const struct names_link_in *in, struct names_link_out *out)
 {
     const char *from, *to;
-    TRY(request_path(r, in->from, &from));
-    TRY(request_path(r, in->to, &to));
-    return path_link(&the_fs, from, to);
+    TRY(path_below_mount(in->from, &from));
+    TRY(path_below_mount(in->to, &to));
+    struct caller caller = caller_of(r);
+    return path_link(&the_fs, &caller, from, to);
 }
 
 static err_t on_change(struct request *r, const struct names_change_in *in, struct names_change_out *out)
@@ -108,30 +130,27 @@ static err_t on_change(struct request *r, const struct names_change_in *in, stru
                                      .group = in->group,
                                      .accessed_ns = in->accessed_ns,
                                      .modified_ns = in->modified_ns};
-    TRY(request_path(r, in->path, &path));
-    uint32_t flags = (in->which & CHANGE_LINK ? OPEN_LINK_ITSELF : 0) | role_flag(r);
-    TRY(opener_open(&the_fs, path, flags, 0, request_fence(r), &opener));
-    err_t err = change_as_opener(&opener, in->which, &values);
+    TRY(path_below_mount(in->path, &path));
+    struct caller caller = caller_of(r);
+    uint32_t flags = in->which & CHANGE_LINK ? OPEN_LINK_ITSELF : 0;
+    TRY(opener_open(&the_fs, &caller, path, flags, 0, request_fence(r), &opener));
+    err_t err = opener_change(&opener, in->which, &values);
     opener_close(&opener);
     return err;
 }
 
 static err_t on_symlink(struct request *r, const struct names_symlink_in *in, struct names_symlink_out *out)
 {
-    const char *path;
     struct slice target = {in->target, in->target_length};
-    TRY(request_path(r, in->path, &path));
-    return target.bytes
-               ? path_create(&the_fs, path, FILE_SYMLINK, owners_new_mode(r->badge, in->path, 0777), target, NULL)
-               : E_NO_ENTRY;
+    return target.bytes ? create(r, in->path, FILE_SYMLINK, 0777, target) : E_NO_ENTRY;
 }
 
 static err_t on_readlink(struct request *r, const struct names_readlink_in *in, struct names_readlink_out *out)
 {
     const char *path;
     struct inode inode;
-    TRY(request_path(r, in->path, &path));
-    TRY(path_lookup(&the_fs, path, &inode));
+    TRY(path_below_mount(in->path, &path));
+    TRY(path_lookup(&the_fs, ADMIN, path, &inode));
     out->target = memcpy(request_scratch(r), inode.data.at, inode.data.bytes);
     out->target_length = (uint32_t)inode.data.bytes;
     value_drop(inode.value);
@@ -144,7 +163,7 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
     struct fs_status s;
     struct array rows = {0};
     TRY(volume_open(&the_fs));
-    TRY(attributes_of(r, in->path, &attributes));
+    TRY(attributes_of(in->path, &attributes));
     reaper_flush(&the_fs);
     err_t err = inspect_status(&the_fs, &s, &rows);
     array_free(&rows);

@@ -54,17 +54,12 @@ void *request_scratch(const struct request *r); /* IPC_LENT_MAX bytes, valid unt
 const void *request_output(const struct request *r, struct array *bytes, uint32_t *length);
 struct fence request_fence(const struct request *r);
 /* Strips "/data". */
-err_t request_path(const struct request *r, const char *absolute, const char **path);
-
-/* serve_paths.c */
-err_t paths_describe(const char *absolute, struct file_attributes *attributes);
+err_t path_below_mount(const char *absolute, const char **path);
 
 /* serve_files.c: a badge names an open file, which lives while it has handles or calls. */
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
 void badge_release(uint64_t badge);
-/* opener_change, within the rights of the role that opened the file. */
-err_t change_as_opener(struct opener *opener, uint32_t which, const struct file_attributes *values);
 struct opener *badge_opener(uint64_t badge); /* of one that is held */
 
 /* serve_locks.c */
