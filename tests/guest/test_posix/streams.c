@@ -70,5 +70,60 @@ static void devices(void)
     close(noise);
 }
 
-const struct test stream_tests[] = {
-    {"regular_files", regular_files}, {"pipes", pipes}, {"named_pipes", named_pipes}, {"devices", devices}, {0}};
+enum { RECORD_BYTES = 9000, RECORDS_EACH = 40, APPENDERS = 4 };
+
+static void *append_records(void *letter)
+{
+    char record[RECORD_BYTES];
+    memset(record, *(char *)letter, sizeof record);
+    int fd = open("log", O_WRONLY | O_APPEND), done = 0;
+    while (done < RECORDS_EACH && write(fd, record, sizeof record) == sizeof record)
+        done++;
+    return close(fd) == 0 && done == RECORDS_EACH ? letter : NULL;
+}
+
+static void appends_of_threads(void)
+{
+    static char letters[APPENDERS] = {'a', 'b', 'c', 'd'}, record[RECORD_BYTES];
+    pthread_t threads[APPENDERS];
+    void *result = NULL;
+    int fd = create("log", ""), whole = 0;
+    for (int i = 0; i < APPENDERS; i++)
+        CHECK(pthread_create(&threads[i], NULL, append_records, &letters[i]) == 0);
+    for (int i = 0; i < APPENDERS; i++)
+        CHECK(pthread_join(threads[i], &result) == 0 && result);
+    while (read(fd, record, sizeof record) == sizeof record)
+        whole += memcmp(record, record + 1, sizeof record - 1) == 0;
+    CHECK(whole == APPENDERS * RECORDS_EACH && close(fd) == 0);
+}
+
+static void append_mode_reads_from_the_start(void)
+{
+    char line[16] = "";
+    CHECK(close(create("list", "first\n")) == 0);
+    FILE *list = fopen("list", "a+");
+    CHECK(fgets(line, sizeof line, list) && strcmp(line, "first\n") == 0);
+    CHECK(fseek(list, 0, SEEK_SET) == 0 && fputs("second\n", list) >= 0 && fclose(list) == 0);
+    CHECK(holds("list", "first\nsecond\n"));
+    list = fopen("list", "a");
+    CHECK(ftell(list) == 13 && fclose(list) == 0);
+}
+
+static void a_write_sets_the_time_once(void)
+{
+    struct stat written = {0}, later = {0}, closed = {0};
+    int fd = create("file", "text");
+    CHECK(fstat(fd, &written) == 0 && usleep(20000) == 0 && stat("file", &later) == 0);
+    CHECK(close(fd) == 0 && stat("file", &closed) == 0);
+    CHECK(memcmp(&written.st_mtim, &later.st_mtim, sizeof later.st_mtim) == 0);
+    CHECK(memcmp(&written.st_mtim, &closed.st_mtim, sizeof closed.st_mtim) == 0);
+}
+
+const struct test stream_tests[] = {{"regular_files", regular_files},
+                                    {"pipes", pipes},
+                                    {"named_pipes", named_pipes},
+                                    {"devices", devices},
+                                    {"appends_of_threads", appends_of_threads},
+                                    {"append_mode", append_mode_reads_from_the_start},
+                                    {"write_time", a_write_sets_the_time_once},
+                                    {0}};

@@ -1,11 +1,10 @@
 /* The SFTP subsystem (version 3), which `sftp` and `scp` use. libssh decodes the requests; this file carries them out.
  */
-#include "ssh.h"
+#include "sftp_packets.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libssh/sftp.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* libssh 0.11 deprecates sftp_server_init(), but 0.10 has no replacement. */
+/* libssh 0.11 deprecates parts of its server interface, but 0.10 has no replacement. */
 #pragma clang diagnostic ignored "-Wdeprecated-declarations"
 
 enum { OPEN_MAX_FILES = 64, READ_BYTES_MAX = 65536, NAMES_PER_REPLY = 64 };
@@ -49,6 +48,8 @@ static struct sftp_attributes_struct attributes_of(const struct stat *s)
     return (struct sftp_attributes_struct){.flags = SSH_FILEXFER_ATTR_SIZE | SSH_FILEXFER_ATTR_UIDGID |
                                                     SSH_FILEXFER_ATTR_PERMISSIONS | SSH_FILEXFER_ATTR_ACMODTIME,
                                            .size = (uint64_t)s->st_size,
+                                           .uid = s->st_uid,
+                                           .gid = s->st_gid,
                                            .permissions = s->st_mode,
                                            .atime = (uint32_t)s->st_atime,
                                            .mtime = (uint32_t)s->st_mtime};
@@ -66,6 +67,16 @@ static mode_t requested_mode(sftp_client_message request, mode_t otherwise)
     return request->attr->flags & SSH_FILEXFER_ATTR_PERMISSIONS ? request->attr->permissions & 0777 : otherwise;
 }
 
+/* For the user role, chown to another user succeeds without effect. A client must be told. */
+static int set_owner(sftp_attributes wanted, const char *path, int fd)
+{
+    struct stat s;
+    if (fd < 0 ? chown(path, wanted->uid, wanted->gid) || stat(path, &s)
+               : fchown(fd, wanted->uid, wanted->gid) || fstat(fd, &s))
+        return errno;
+    return wanted->uid == (uint32_t)-1 || s.st_uid == wanted->uid ? 0 : EPERM;
+}
+
 /* `fd` is -1 if the request names a path. */
 static int set_attributes(sftp_client_message request, const char *path, int fd)
 {
@@ -80,7 +91,7 @@ static int set_attributes(sftp_client_message request, const char *path, int fd)
     if (wanted->flags & SSH_FILEXFER_ATTR_ACMODTIME &&
         (fd < 0 ? utimensat(AT_FDCWD, path, times, 0) : futimens(fd, times)))
         return errno;
-    return 0;
+    return wanted->flags & SSH_FILEXFER_ATTR_UIDGID ? set_owner(wanted, path, fd) : 0;
 }
 
 /* ---- open files and directories ---- */
@@ -94,9 +105,9 @@ static int open_flags(uint32_t flags)
 
 static int close_entry(struct sftp_entry *entry)
 {
-    if (entry->failure == ENOSPC && entry->was_empty) /* a useless part would keep the file system full */
-        unlink(entry->path);
     int error = errno_of(entry->directory ? closedir(entry->directory) : close(entry->fd));
+    if ((entry->failure == ENOSPC || error == ENOSPC) && entry->was_empty)
+        unlink(entry->path); /* a useless part would keep the file system full */
     free(entry->path);
     entry->path = NULL;
     return error;
@@ -155,6 +166,18 @@ static int write_file(sftp_client_message request, struct sftp_entry *entry)
     return entry->failure;
 }
 
+struct id_text {
+    char text[12];
+};
+
+static struct id_text id_text(uint32_t id)
+{
+    struct id_text result = {"root"};
+    if (id)
+        snprintf(result.text, sizeof result.text, "%u", id);
+    return result;
+}
+
 /* Adds a name with its line for `ls -l`. */
 static void add_name(sftp_client_message request, const char *name, const struct stat *s)
 {
@@ -165,7 +188,8 @@ static void add_name(sftp_client_message request, const char *name, const struct
         if (!(s->st_mode & S_IRUSR >> bit))
             mode[bit + 1] = '-';
     strftime(date, sizeof date, "%b %e %H:%M", gmtime(&s->st_mtime));
-    snprintf(line, sizeof line, "%s   1 root     root     %10lld %s %s", mode, (long long)s->st_size, date, name);
+    snprintf(line, sizeof line, "%s   1 %-8s %-8s %10lld %s %s", mode, id_text(s->st_uid).text, id_text(s->st_gid).text,
+             (long long)s->st_size, date, name);
     sftp_reply_names_add(request, name, line, &attributes);
 }
 
@@ -255,11 +279,12 @@ static int read_link(sftp_client_message request)
 
 static int serve_extension(sftp_client_message request)
 {
-    if (strcmp(request->submessage, "posix-rename@openssh.com") == 0)
+    if (strcmp(request->submessage, SFTP_RENAME) == 0)
         return errno_of(rename(request->filename, sftp_client_message_get_data(request)));
-    if (strcmp(request->submessage, "hardlink@openssh.com") == 0)
+    if (strcmp(request->submessage, SFTP_HARD_LINK) == 0)
         return errno_of(link(request->filename, sftp_client_message_get_data(request)));
-    return ENOSYS;
+    int error = strcmp(request->submessage, SFTP_STATVFS) == 0 ? sftp_reply_statvfs(request) : ENOSYS;
+    return error ? error : REPLIED;
 }
 
 static int serve_path(struct sftp_server *server, sftp_client_message request)
@@ -337,7 +362,7 @@ static void explain_failure(struct sftp_server *server, int error)
 bool sftp_step(struct sftp_server *server)
 {
     if (!server->initialised) {
-        server->initialised = sftp_server_init(server->session) == SSH_OK;
+        server->initialised = sftp_exchange_versions(server->session);
         return server->initialised;
     }
     sftp_client_message request = sftp_get_client_message(server->session);

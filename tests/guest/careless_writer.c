@@ -1,0 +1,41 @@
+/* careless_writer HOW FILE: writes to the file and never looks at a result that could say that the data was lost. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+static char data[40000];
+
+/* The child must leave the error to its parent, which does check. */
+static int close_after_a_child(int fd)
+{
+    int status = 0;
+    if (fork() == 0)
+        _exit(0);
+    wait(&status);
+    if (status || close(fd) == 0)
+        return 0;
+    perror("close");
+    return 1;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 3)
+        return 2;
+    const char *how = argv[1];
+    int fd = open(argv[2], O_WRONLY | O_CREAT | O_TRUNC, 0644);
+    if (strcmp(how, "stream") == 0) {
+        fwrite(data, 1, sizeof data, fdopen(fd, "w"));
+        return 0;
+    }
+    (void)write(fd, data, sizeof data);
+    if (strcmp(how, "dup2") == 0)
+        dup2(STDERR_FILENO, fd);
+    if (strcmp(how, "sync") == 0)
+        sync();
+    if (strcmp(how, "exec") == 0)
+        return execlp("true", "true", NULL);
+    return strcmp(how, "fork") == 0 ? close_after_a_child(fd) : 0;
+}

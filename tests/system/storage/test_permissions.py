@@ -1,0 +1,52 @@
+"""Both file servers check permissions on the file that a request uses."""
+import pytest
+
+from access_clients import booted, ok, run, runner, shell
+from limits import HANG_S
+
+USER = "allow status read nodes -- on 2"
+RACE = """
+lua -e 'for i = 1, 60 do local f = io.open("f", "w") if f then f:close() end os.rename("secret", "f") os.rename("f", "secret") end
+        io.open("done", "w"):close()' &
+lua -e 'local reads = 0
+        repeat local f = io.open("f") if f then reads = reads + #(f:read("a") or "") f:close() end until io.open("done")
+        print(reads)'
+wait
+"""
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_permissions", 2, mem=256) as started:
+        yield started
+
+
+@pytest.mark.parametrize("folder", ["/data/w", "/tmp/w"])
+def test_renaming_during_open_reveals_no_file_of_the_admin(cluster, folder):
+    shell(cluster, f"mkdir -m 777 {folder}; cat > {folder}/race <<'END'{RACE}END")
+    shell(cluster, f"{USER} mkdir {folder}/u; (umask 077; echo ADMIN > {folder}/u/secret)")
+    assert "Permission denied" in cluster.exec(1, f"{USER} cat {folder}/u/secret", limit=HANG_S).text
+    assert shell(cluster, f"(cd {folder}/u; {USER} sh ../race)") == "0\n"
+    assert shell(cluster, f"cat {folder}/u/secret") == "ADMIN\n"
+
+
+@pytest.mark.parametrize("folder", ["/data/g", "/tmp/g"])
+def test_the_group_bits_apply_to_the_users_group(cluster, folder):
+    shell(cluster, f"mkdir {folder}; echo shared > {folder}/f; chmod 640 {folder}/f")
+    assert cluster.exec(1, f"{USER} cat {folder}/f", limit=HANG_S).status != 0
+    assert shell(cluster, f"chgrp 65534 {folder}/f; {USER} cat {folder}/f") == "shared\n"
+    assert "not permitted" in cluster.exec(1, f"{USER} chmod 666 {folder}/f", limit=HANG_S).text
+
+
+def test_only_the_admin_role_creates_the_image_store(cluster):
+    for command in ("mkdir /data/.images", "sh -c 'mkdir /data/mine && mv /data/mine /data/.images'"):
+        assert "Permission denied" in cluster.exec(1, f"{USER} {command}", limit=HANG_S).text
+
+
+def test_sftp_changes_owners_and_shows_space(cluster, tmp_path):
+    (tmp_path / "config").write_text(ok(runner(cluster, "ssh-config")))
+    shell(cluster, "touch /data/owned")
+    batch = b"chown 1234 /data/owned\nchgrp 99 /data/owned\ndf /data\n"
+    listing = ok(run("sftp", "-F", "config", "-b", "-", "node1", stdin=batch, cwd=tmp_path))
+    assert shell(cluster, "stat -c %u:%g /data/owned") == "1234:99\n"
+    assert listing.splitlines()[-1].split()[0] == shell(cluster, "df /data").splitlines()[-1].split("replicas)")[-1].split()[0]
