@@ -42,6 +42,21 @@ check_closes() {
          if (charcnt != cnt || (fsync(fd) && errno != EINVAL)) { int e = errno; close(fd); errno = e; return -1; }'
 }
 
+# Each call on /data is a round trip to other nodes.
+save_calls() {
+    local file=archival/libarchive/data_extract_all.c
+    sed -i "1i #include \"../../$port/hooks.h\"" $file
+    replace $file 'int dst_fd;' 'int dst_fd = -1; struct shell_attributes a = {0};'
+    replace $file 'bb_make_directory(' 'if (shell_is_new_directory(dst_name)) bb_make_directory('
+    replace $file 'close(dst_fd);' ''
+    replace $file 'chown(dst_name,' 'if (dst_fd >= 0) a.has_owner = 1, a.user = uid, a.group = gid; else chown(dst_name,'
+    replace $file 'chmod(dst_name,' 'if (dst_fd >= 0) a.has_mode = 1, a.mode = file_header->mode; else chmod(dst_name,'
+    replace $file 'utimes(dst_name,' 'if (dst_fd >= 0) a.has_time = 1, a.time = file_header->mtime; else utimes(dst_name,'
+    replace $file ' ret: ;' \
+        ' ret: if (dst_fd >= 0 && (shell_set_attributes(dst_fd, &a), close(dst_fd))) bb_perror_msg_and_die("%s: write error", dst_name);'
+    replace libbb/remove_file.c 'access(path, W_OK) < 0' '!(path_stat.st_mode & S_IWUSR) && access(path, W_OK) < 0'
+}
+
 # `edit` and `hash` are Shoal's older names.
 add_names() {
     echo '//applet:IF_VI(APPLET_ODDNAME(edit, vi, BB_DIR_BIN, BB_SUID_DROP, vi))' >>editors/vi.c
@@ -77,6 +92,7 @@ configure() {
 
 add_hooks
 check_closes
+save_calls
 add_names
 describe_platform
 export KCONFIG_NOTIMESTAMP=1
