@@ -49,4 +49,4 @@ def test_sftp_changes_owners_and_shows_space(cluster, tmp_path):
     batch = b"chown 1234 /data/owned\nchgrp 99 /data/owned\ndf /data\n"
     listing = ok(run("sftp", "-F", "config", "-b", "-", "node1", stdin=batch, cwd=tmp_path))
     assert shell(cluster, "stat -c %u:%g /data/owned") == "1234:99\n"
-    assert listing.splitlines()[-1].split()[0] == shell(cluster, "df /data").splitlines()[-1].split("replicas)")[-1].split()[0]
+    assert listing.splitlines()[-1].split()[0] == shell(cluster, "df /data").splitlines()[-1].split()[1]

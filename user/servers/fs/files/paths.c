@@ -7,6 +7,8 @@
 
 #define LINKS_MAX   1000u
 #define NESTING_MAX 4096u
+/* An intent holds a register's old and new value, and must fit in one message. */
+#define TRANSACTION_INODE_BYTES_MAX (BODY_BYTES_MAX / 2 - 1024)
 
 struct path_request {
     const struct caller *caller;
@@ -149,10 +151,29 @@ static err_t remove_step(struct view *view, void *context)
     return view_commit(view);
 }
 
+/* For an inode with too many links and locks for a transaction: it gains the new link before the entries change, and
+ * loses the old one afterwards. As in create_step, that comes after the shard was read. */
+static err_t attach_in_steps(struct view *view, struct inode *inode, struct link link, const struct link *replaced)
+{
+    struct garbage unused = {GARBAGE_LINK, inode->value->id, link.id};
+    view_splice(view, &inode->links, (struct slice){inode->links.at, 0}, SLICE_OF(link));
+    inode->fields.changed_ns = host_calendar_time();
+    TRY(view_validate(view));
+    TRY(inode_swap(view->fs, inode, (struct terms){.lease = view->lease}, NULL));
+    err_t err = view_commit(view);
+    if (!err)
+        unused.detail = replaced ? replaced->id : 0;
+    if ((!err || !view->committed) && unused.detail && reaper_drop_link(view->fs, unused, true) != E_OK)
+        reaper_add(view->fs, unused);
+    return err;
+}
+
 /* Gives the inode an entry, in place of the link `replaced` unless that is NULL, and commits. */
 static err_t attach(struct view *view, const struct slot *slot, struct inode *inode, const struct link *replaced)
 {
     struct link link = directory_set(view, slot, inode->value->id, inode->fields.header.type);
+    if (inode->value->payload.bytes > TRANSACTION_INODE_BYTES_MAX)
+        return attach_in_steps(view, inode, link, replaced);
     view_splice(view, &inode->links, replaced ? SLICE_OF(*replaced) : (struct slice){inode->links.at, 0},
                 SLICE_OF(link));
     inode->fields.changed_ns = host_calendar_time();
