@@ -279,11 +279,11 @@ static int read_link(sftp_client_message request)
 
 static int serve_extension(sftp_client_message request)
 {
-    if (strcmp(request->submessage, SFTP_RENAME) == 0)
+    if (strcmp(request->submessage, EXTENSION_RENAME) == 0)
         return errno_of(rename(request->filename, sftp_client_message_get_data(request)));
-    if (strcmp(request->submessage, SFTP_HARD_LINK) == 0)
+    if (strcmp(request->submessage, EXTENSION_HARD_LINK) == 0)
         return errno_of(link(request->filename, sftp_client_message_get_data(request)));
-    int error = strcmp(request->submessage, SFTP_STATVFS) == 0 ? sftp_reply_statvfs(request) : ENOSYS;
+    int error = strcmp(request->submessage, EXTENSION_STATVFS) == 0 ? sftp_reply_statvfs(request) : ENOSYS;
     return error ? error : REPLIED;
 }
 

@@ -39,7 +39,7 @@ static bool take_string(ssh_buffer packet, char text[PATH_MAX])
 
 bool sftp_exchange_versions(sftp_session session)
 {
-    static const char *const extensions[] = {SFTP_RENAME, "1", SFTP_HARD_LINK, "1", SFTP_STATVFS, "2"};
+    static const char *const extensions[] = {EXTENSION_RENAME, "1", EXTENSION_HARD_LINK, "1", EXTENSION_STATVFS, "2"};
     sftp_packet request = sftp_packet_read(session); /* the session owns it */
     ssh_buffer reply = request && request->type == SSH_FXP_INIT ? ssh_buffer_new() : NULL;
     bool good = reply && add_u32(reply, PROTOCOL_VERSION);

@@ -5,9 +5,9 @@
 
 #include <libssh/sftp.h>
 
-#define SFTP_RENAME    "posix-rename@openssh.com"
-#define SFTP_HARD_LINK "hardlink@openssh.com"
-#define SFTP_STATVFS   "statvfs@openssh.com"
+#define EXTENSION_RENAME    "posix-rename@openssh.com"
+#define EXTENSION_HARD_LINK "hardlink@openssh.com"
+#define EXTENSION_STATVFS   "statvfs@openssh.com"
 
 /* Reads the client's first packet and answers it. Blocks. */
 bool sftp_exchange_versions(sftp_session session);
