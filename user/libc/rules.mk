@@ -47,7 +47,8 @@ REPAIRED_OBJS := $(REPAIRED:%=$(USER)/obj/newlib/%.o)
 $(REPAIRED_OBJS): $(USER)/obj/newlib/%.o: $(NEWLIB_REPAIR) $(NEWLIB_STAMP) $(FLAGS)
 	@mkdir -p $(@D)
 	@$< $(NEWLIB_STDIO)/../$*.c $(@:.o=.c)
-	@$(CLANG) $(USER_CFLAGS) -w -D_COMPILING_NEWLIB -D_GLIBC_EXTENSION -isystem user/libc/newlib -isystem $(NEWLIB)/include \
+	@$(CLANG) $(USER_CFLAGS) -w -D_COMPILING_NEWLIB -D_GLIBC_EXTENSION -DREENTRANT_SYSCALLS_PROVIDED -DMISSING_SYSCALL_NAMES \
+	  -isystem user/libc/newlib -isystem $(NEWLIB)/include \
 	  -iquote $(NEWLIB_STDIO)/../$(*D) -c $(@:.o=.c) -o $@
 
 $(USER)/libshoal.a: $(MUSL_OBJS) $(PRINTF_OBJS) $(REPAIRED_OBJS)
