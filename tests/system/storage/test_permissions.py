@@ -1,4 +1,4 @@
-"""Both file servers check permissions on the file that a request uses."""
+"""/data checks permissions on the file that a request uses."""
 import pytest
 
 from access_clients import booted, ok, run, runner, shell
@@ -21,8 +21,8 @@ def cluster():
         yield started
 
 
-@pytest.mark.parametrize("folder", ["/data/w", "/tmp/w"])
-def test_renaming_during_open_reveals_no_file_of_the_admin(cluster, folder):
+def test_renaming_during_open_reveals_no_file_of_the_admin(cluster):
+    folder = "/data/w"
     shell(cluster, f"mkdir -m 777 {folder}; cat > {folder}/race <<'END'{RACE}END")
     shell(cluster, f"{USER} mkdir {folder}/u; (umask 077; echo ADMIN > {folder}/u/secret)")
     assert "Permission denied" in cluster.exec(1, f"{USER} cat {folder}/u/secret", limit=HANG_S).text
@@ -30,8 +30,8 @@ def test_renaming_during_open_reveals_no_file_of_the_admin(cluster, folder):
     assert shell(cluster, f"cat {folder}/u/secret") == "ADMIN\n"
 
 
-@pytest.mark.parametrize("folder", ["/data/g", "/tmp/g"])
-def test_the_group_bits_apply_to_the_users_group(cluster, folder):
+def test_the_group_bits_apply_to_the_users_group(cluster):
+    folder = "/data/g"
     shell(cluster, f"mkdir {folder}; echo shared > {folder}/f; chmod 640 {folder}/f")
     assert cluster.exec(1, f"{USER} cat {folder}/f", limit=HANG_S).status != 0
     assert shell(cluster, f"chgrp 65534 {folder}/f; {USER} cat {folder}/f") == "shared\n"

@@ -137,7 +137,8 @@ int files_exiting(int status)
         (void)for_each_file(file_closing);
     if (unread && !err)
         print_error(": cannot return unread input: ", unread);
-    return status & 0xff || (!err && !unread) ? status : EXIT_FAILURE;
+    bool lost = err || unread || write_error_of_exit();
+    return lost && !(status & 0xff) ? EXIT_FAILURE : status;
 }
 
 /* ---- length and position ---- */

@@ -69,3 +69,5 @@ err_t write_error_returned(err_t err);
 /* Notes an error that the present call cannot return. */
 void write_error_unreported(err_t err);
 err_t write_error_take_unreported(void);
+/* What exit has printed before it closed the streams. */
+err_t write_error_of_exit(void);
