@@ -28,3 +28,11 @@ op abandon 5 "Stop counting a lost node's store in quorums. Writes that only aba
 op fence 6 "For job runners, before they start a task whose node was lost: replicas that this node uses from now on reject changes of nodes whose lease has ended. Needs the class serve"
   in  handle authority
   fail E_IO, E_NO_RIGHT
+
+op depart 7 "Before a node is drained or removed (`how`: enum fs_depart), and until it may go: whether /data can do without it (`verdict`: enum fs_departure), and why. Needs the class admin"
+  in  u32 node
+  in  u32 how
+  in  handle authority
+  out u32 verdict
+  out string words[159]
+  fail E_IO, E_NO_RIGHT, E_INVALID, E_NOT_DELIVERED

@@ -58,6 +58,19 @@ struct fs_store_row {
 
 enum fs_copy { FS_COPY_NONE = 0, FS_COPY_GOOD = 1, FS_COPY_MISSING = 2, FS_COPY_CORRUPT = 3, FS_COPY_UNREACHABLE = 4 };
 
+enum fs_depart {
+    FS_DEPART_DRAIN = 1,
+    FS_DEPART_REMOVE = 2,
+    FS_DEPART_KEEP_DATA = 3 /* it will return: neither its drain nor its next reboot moves data */
+};
+
+enum fs_departure {
+    FS_DEPARTURE_READY = 1,   /* it can be switched off and wiped */
+    FS_DEPARTURE_MOVING = 2,  /* its data moves while it is drained */
+    FS_DEPARTURE_WAITING = 3, /* the other stores must finish a repair first */
+    FS_DEPARTURE_REFUSED = 4
+};
+
 #define FS_PIECE_INODE UINT64_MAX
 
 struct fs_piece {

@@ -68,6 +68,8 @@ int status_command(bool json)
         puts("NODE STATE   DOMAIN      SIZE    FREE REGISTERS   CHUNKS REPAIRED ACTIVITY");
         for (uint32_t i = 0; i < s->store_count; i++)
             print_store(&report->stores[i]);
+        if (s->health == FS_UNAVAILABLE)
+            puts("Bring the missing stores back. For each that is permanently lost, run `fs abandon NUMBER`.");
     }
     return 0;
 }

@@ -148,9 +148,10 @@ static int show_nodes(bool as_json)
 static const struct {
     const char *word;
     uint32_t action; /* enum cluster_members */
-} members_words[] = {{"add", CLUSTER_MEMBERS_ADD},          {"undrain", CLUSTER_MEMBERS_ADD},
-                     {"promote", CLUSTER_MEMBERS_PROMOTE},  {"demote", CLUSTER_MEMBERS_DEMOTE},
-                     {"drain", CLUSTER_MEMBERS_DRAIN},      {"remove", CLUSTER_MEMBERS_REMOVE},
+} members_words[] = {{"add", CLUSTER_MEMBERS_ADD},
+                     {"undrain", CLUSTER_MEMBERS_ADD},
+                     {"promote", CLUSTER_MEMBERS_PROMOTE},
+                     {"demote", CLUSTER_MEMBERS_DEMOTE},
                      {"transfer", CLUSTER_MEMBERS_TRANSFER}};
 
 static int change_members(uint32_t action, const char *which)
@@ -170,24 +171,10 @@ static int members_run(const char *word, const char *which)
     return usage();
 }
 
-static int drain_run(int count, char **words)
-{
-    bool flag_first = words[0][0] == '-';
-    const char *flag = count == 2 ? words[!flag_first] : "", *which = words[count == 2 && flag_first];
-    bool wait = strcmp(flag, "--wait") == 0, no_wait = strcmp(flag, "--no-wait") == 0;
-    if (which[0] == '-' || count != 1 + (wait || no_wait))
-        return usage();
-    if (!cluster_handle() || change_members(CLUSTER_MEMBERS_DRAIN, which))
-        return 1;
-    fflush(stdout);
-    uint32_t node = cluster_node_number(which);
-    return no_wait || !node ? 0 : wait ? await_idle_node(node) : await_drain(node);
-}
-
 int nodes_run(int argc, char **argv)
 {
-    if (argc > 2 && strcmp(argv[1], "drain") == 0)
-        return drain_run(argc - 2, argv + 2);
+    if (argc > 2 && (strcmp(argv[1], "drain") == 0 || strcmp(argv[1], "remove") == 0))
+        return departure_run(argc, argv);
     bool as_json = argc == 2 && json_take_flag(&argc, argv);
     if ((argc != 1 && argc != 3) || (argc == 3 && strcmp(argv[1], "transfer") == 0))
         return usage();

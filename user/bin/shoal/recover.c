@@ -1,4 +1,5 @@
 /* raft recover, raft wipe, raft moved: what is so, what may be lost, consent, and then the act. */
+#include "recover_data.h"
 #include "shoal.h"
 
 #include <idl/cluster.h>
@@ -17,6 +18,7 @@ static const struct by_hand kinds[] = {
     {"recover", 0, 1, "--yes-lose-data",
      "What may be lost: acknowledged writes that only the lost voters have.\n"
      "Make sure that those voters are off and never return with their disks; their writes are not merged.\n"
+     "If /data has no quorum without the lost voters, their stores are abandoned, with the writes that only they have.\n"
      "All sessions, locks and registered names end. Fencing tokens keep rising. No other node's disk is changed.\n",
      "A new epoch begins: `raft` shows it. Other nodes join after `raft wipe` on each of them.\n"},
     {"wipe", 2, 3, "--yes-lose-data",
@@ -83,8 +85,15 @@ int raft_by_hand_run(int argc, char **argv)
         return fail("no terminal to confirm on; use `raft %s %s CLUSTER`: nothing was done", kind->word, kind->consent);
     if (!consent[0])
         return fail("nothing was typed: nothing was done");
+    struct lost_nodes lost;
+    bool recovers = kind == kind_of("recover");
+    if (recovers)
+        data_note_lost(&lost);
     if (ask(cluster, kind->act, consent, false) != 0)
         return 1;
     printf("%s", kind->done);
+    fflush(stdout);
+    if (recovers)
+        data_recover(&lost);
     return 0;
 }

@@ -49,6 +49,9 @@ bool show_refused_frames(const struct cluster_status *s, const char *heading);
 /* spawning.c: the process service of a node; the own one needs no cluster. */
 err_t node_processes(uint32_t node, handle_t *service);
 
+/* departure.c: `nodes drain` and `nodes remove`. */
+command_run departure_run;
+
 /* status.c */
 int list_services(bool as_json);
 

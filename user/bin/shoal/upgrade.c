@@ -2,13 +2,9 @@
 #include "shoal.h"
 #include "versions.h"
 
-#include <abi/fs.h>
 #include <cli/json.h>
+#include <control/storage.h>
 #include <idl/cluster.h>
-#include <idl/fs.h>
-#include <os/memory.h>
-#include <os/syscall.h>
-#include <shoal/fd.h>
 #include <shoal/lock.h>
 #include <signal.h>
 #include <stdio.h>
@@ -116,6 +112,8 @@ static int restore_role(uint32_t node, uint32_t role)
 
 static int drain(const struct upgrade *u, uint32_t node)
 {
+    if (control_storage_keep(control(), node) && !u->force)
+        return fail("%s", control()->error);
     printf("node %u: draining\n", node);
     snprintf(drain_notice, sizeof drain_notice, "upgrade: node %u stays drained; run `nodes undrain %u`\n", node, node);
     int refused = set_role(node, CLUSTER_MEMBERS_DRAIN);
@@ -169,27 +167,16 @@ static int await_voters(const struct upgrade *u, struct survey *s, uint32_t node
     }
 }
 
-/* Data that moves off a drained node has all its replicas, so that counts as healthy. */
+/* Release 0.2 moves data off every drained node. That data has all its replicas, so it counts as healthy. */
 static enum fs_health data_health(uint32_t node)
 {
-    static struct os_memory memory;
-    const struct {
-        struct fs_status status;
-        struct fs_store_row stores[FS_STORES_MAX];
-    } * report;
-    handle_t server;
-    if ((!memory.at && os_memory_create(sizeof *report, 0, &memory)) || shoal_data_service(&server))
+    static struct control_storage report;
+    if (control_storage_read(control(), &report))
         return FS_UNAVAILABLE;
-    err_t err = fs_status(server, shoal_in_ms(MEMBERS_MS), memory.handle, 0, sizeof *report);
-    os_handle_close(server);
-    if (err)
-        return FS_UNAVAILABLE;
-    report = memory.at;
-    for (uint32_t i = 0; report->status.health == FS_REPAIRING && i < report->status.store_count && i < FS_STORES_MAX;
-         i++)
-        if (report->stores[i].node == node && report->stores[i].state == FS_STORE_LEAVING)
+    for (uint32_t i = 0; report.status.health == FS_REPAIRING && i < report.status.store_count; i++)
+        if (report.stores[i].node == node && report.stores[i].state == FS_STORE_LEAVING)
             return FS_HEALTHY;
-    return report->status.health;
+    return report.status.health;
 }
 
 /* Replicas that the previous node missed or kept in memory must be restored before the next node goes. A repair may

@@ -2,6 +2,7 @@
 #include "private.h"
 
 #include <control/cluster.h>
+#include <control/storage.h>
 #include <shoal/nodes.h>
 
 #define MEMBERS_MS 90000u
@@ -80,15 +81,25 @@ err_t control_node_find(struct control *c, const char *word, uint32_t *node_out)
     return E_OK;
 }
 
-err_t control_node_change(struct control *c, const char *word, enum cluster_members action,
-                          char message_out[CONTROL_TEXT_BYTES])
+err_t control_node_change_unchecked(struct control *c, uint32_t node, enum cluster_members action,
+                                    char message_out[CONTROL_TEXT_BYTES])
 {
-    uint32_t node, result = E_OK;
-    err_t err = control_node_find(c, word, &node);
-    if (!err)
-        err = cluster_result(
-            c, word, cluster_members(c->cluster, deadline_in(c, MEMBERS_MS), action, node, &result, message_out));
+    char number[12];
+    uint32_t result = E_OK;
+    snprintf(number, sizeof number, "%u", node);
+    err_t err = cluster_result(
+        c, number, cluster_members(c->cluster, deadline_in(c, MEMBERS_MS), action, node, &result, message_out));
     if (err || !result)
         return err;
     return control_fail(c, result == E_NOT_FOUND ? E_NOT_FOUND : E_CONFLICT, "%s", message_out);
+}
+
+err_t control_node_change(struct control *c, const char *word, enum cluster_members action,
+                          char message_out[CONTROL_TEXT_BYTES])
+{
+    uint32_t node;
+    err_t err = control_node_find(c, word, &node);
+    if (!err && (action == CLUSTER_MEMBERS_DRAIN || action == CLUSTER_MEMBERS_REMOVE))
+        err = control_storage_release(c, node, action == CLUSTER_MEMBERS_DRAIN ? FS_DEPART_DRAIN : FS_DEPART_REMOVE);
+    return err ? err : control_node_change_unchecked(c, node, action, message_out);
 }

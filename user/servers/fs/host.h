@@ -58,6 +58,10 @@ err_t host_disk_flush(struct fs *fs);
 err_t host_nodes(struct fs *fs, struct array *node_states);
 err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision); /* E_NOT_FOUND if there is none */
 err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision);
+/* The mark that a node keeps its data, with the boot in which it was set. E_NOT_FOUND if there is none. */
+err_t host_keep_get(struct fs *fs, uint32_t node, uint64_t *boot);
+err_t host_keep_put(struct fs *fs, uint32_t node, uint64_t boot);
+err_t host_keep_delete(struct fs *fs, uint32_t node);
 /* The cluster's lock service; these block. A grant ends with this server or with its node's lease, but never freezes
  * it. Deadline 0 only tries: E_BUSY if the lock is taken. */
 err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t deadline, struct grant *grant);

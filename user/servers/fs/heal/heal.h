@@ -43,6 +43,7 @@ err_t sweep_everywhere(struct fs *fs, enum fs_activity activity);
 struct surveyed {
     struct node_state node;
     struct report report; /* zero if the node did not answer */
+    bool keeps_data;      /* see departure_find_kept */
 };
 
 /* Fills `survey` with a struct surveyed for each node. `newest_ring`, unless NULL, gets the newest on any disk. */
@@ -56,6 +57,26 @@ enum fs_store_state survey_state(const struct array *survey, const struct ring *
 /* `overdue` marks current members that have been away too long. False if nothing should change. */
 bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
                     struct ring *next);
+
+/* Only chooses next->target. Returns the bytes that other stores lack, if a store stays for that reason. */
+uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+                     struct ring *next);
+
+/* ---- capacity.c ---- */
+
+/* The bytes that the target members lack: to begin the move from the current ones, or to go on with it. */
+uint64_t capacity_lacking(const struct ring *planned, const struct array *survey, bool begun);
+
+/* ---- departure.c: nodes that an operator takes away. Both functions block. ---- */
+
+struct departure {
+    enum fs_departure verdict;
+    char words[160]; /* the reason; may be empty */
+};
+
+err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct departure *departure);
+/* Marks the drained or silent nodes that are expected back. They do not count as drained. */
+err_t departure_find_kept(struct fs *fs, struct array *survey);
 
 /* ---- manager.c ---- */
 

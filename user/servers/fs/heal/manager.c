@@ -4,10 +4,12 @@
 
 #define TICK            (2 * SECOND)
 #define REVIEW_INTERVAL (30 * SECOND)
-#define ABSENCE_LIMIT   (60 * SECOND) /* after which a store's data is copied elsewhere */
+#define ABSENCE_LIMIT   (60 * SECOND)   /* after which a store's data is copied elsewhere */
+#define REBOOT_LIMIT    (1800 * SECOND) /* the same for a node that keeps its data */
 
 struct absence {
     uint64_t store, since;
+    bool announced;
 };
 
 struct manager {
@@ -94,9 +96,10 @@ static bool track_absences(struct manager *m, const struct array *survey, bool *
         const struct member *member = &ring->current.at[i];
         bool up = survey_state(survey, ring, member) == FS_STORE_UP;
         if (up || m->absences[i].store != member->store)
-            m->absences[i] = (struct absence){up ? 0 : member->store, host_now()};
-        overdue[i] =
-            host_now() - m->absences[i].since >= ABSENCE_LIMIT || (!up && !members_find(&ring->target, member->store));
+            m->absences[i] = (struct absence){.store = up ? 0 : member->store, .since = host_now()};
+        m->absences[i].announced |= survey_of_member(survey, member)->keeps_data;
+        uint64_t limit = m->absences[i].announced ? REBOOT_LIMIT : ABSENCE_LIMIT;
+        overdue[i] = host_now() - m->absences[i].since >= limit || (!up && !members_find(&ring->target, member->store));
         all_up &= up;
     }
     return all_up;
@@ -121,7 +124,7 @@ static void review(struct manager *m)
     bool overdue[FS_STORES_MAX] = {0};
     uint32_t epoch = fs->ring->epoch;
     fs->manager.review = false;
-    bool valid = survey_take(fs, &survey, NULL) == E_OK && fs->ring->epoch == epoch;
+    bool valid = !survey_take(fs, &survey, NULL) && !departure_find_kept(fs, &survey) && fs->ring->epoch == epoch;
     bool all_up = valid && track_absences(m, &survey, overdue), leads = valid, starting = false;
     EACH (const struct surveyed, row, survey) {
         leads &= !row->report.row.node || row->node.node >= fs->node;

@@ -1,4 +1,7 @@
-/* Chooses the ring's members, and decides when a change is complete. */
+/* Chooses the ring's members, and decides when a change is complete. A store that is drained, overdue or removed
+ *   - leaves the target only if three others remain, or it is removed, and only if the others have room for its data;
+ *   - returns to the target if they run out of room during the move;
+ *   - leaves the ring only once every object is on all of its new replicas. */
 #include "heal/heal.h"
 
 #define WEIGHT_UNIT  (16u << 20)
@@ -57,6 +60,15 @@ static bool may_return(const struct plan *p, const struct member *member)
            survey_state(p->survey, p->ring, member) != FS_STORE_UP;
 }
 
+/* A drained node that has left the ring may be wiped at any time, so it is not taken back. */
+static void add_drained(const struct plan *p, const struct members *members)
+{
+    EACH (const struct surveyed, row, *p->survey) {
+        if (p->next->target.count < HASHRING_REPLICAS && (!members->count || members_on_node(members, row->node.node)))
+            add_store(p, row);
+    }
+}
+
 /* Drained and overdue stores stay only while the others are too few for all replicas. */
 static void choose_target(const struct plan *p, const bool *overdue)
 {
@@ -70,13 +82,36 @@ static void choose_target(const struct plan *p, const bool *overdue)
     for (uint32_t i = 0; i < current->count; i++)
         if (may_return(p, &current->at[i]) && !overdue[i])
             add_member(target, current->at[i]);
-    EACH (const struct surveyed, row, *p->survey) {
-        if (target->count < HASHRING_REPLICAS)
-            add_store(p, row);
-    }
+    add_drained(p, &p->ring->target);
+    add_drained(p, current);
     for (uint32_t i = 0; i < current->count && target->count < HASHRING_REPLICAS; i++)
         if (may_return(p, &current->at[i]))
             add_member(target, current->at[i]);
+}
+
+/* Whether the target drops a current member that could as well stay. A store that must be rebuilt cannot. */
+static bool leaves_by_choice(const struct plan *p, const struct member *member)
+{
+    const struct members *target = &p->next->target;
+    return p->wants_memory == p->ring->in_memory && !member->abandoned && !members_find(target, member->store) &&
+           !members_on_node(target, member->node) &&
+           (!is_lost(p, member) || survey_of_member(p->survey, member)->node.removed);
+}
+
+/* Takes back the stores whose move has `begun`, or would begin now, if it does not fit. Returns the bytes that lack. */
+static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
+{
+    const struct members *current = &p->next->current;
+    bool leaves[FS_STORES_MAX] = {0}, any = false;
+    for (uint32_t i = 0; i < current->count; i++) {
+        leaves[i] = leaves_by_choice(p, &current->at[i]) && begun == !members_find(&p->ring->target, current->at[i].store);
+        any |= leaves[i];
+    }
+    uint64_t lacking = any && p->next->target.count ? capacity_lacking(p->next, p->survey, begun) : 0;
+    for (uint32_t i = 0; lacking && i < current->count; i++)
+        if (leaves[i])
+            add_member(&p->next->target, current->at[i]);
+    return lacking;
 }
 
 /* A lost store is abandoned without the operator only if nothing can be saved by waiting: it was in memory, or it was
@@ -110,24 +145,52 @@ static bool data_has_moved(const struct plan *p)
     return 2 * members_overlap(current, unswept) <= members_replicas(current) - members_overlap(current, abandoned);
 }
 
-bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
-                    struct ring *next)
+/* A majority is enough to go on, but a store that could stay goes only when nothing is short of a replica. */
+static bool replicas_are_complete(const struct plan *p)
+{
+    const struct members *current = &p->ring->current;
+    bool gives_up_copies = false, incomplete = false;
+    for (const struct member *member = current->at; member < current->at + current->count; member++) {
+        const struct report *report = &survey_of_member(p->survey, member)->report;
+        gives_up_copies |= leaves_by_choice(p, member) && !is_lost(p, member);
+        incomplete |= report->store == member->store && !member->abandoned && report->row.incomplete;
+    }
+    return !gives_up_copies || !incomplete;
+}
+
+static struct plan begin_plan(const struct ring *ring, const struct array *survey, struct ring *next)
 {
     struct plan p = {ring, survey, next, ring->in_memory};
     EACH (const struct surveyed, row, *survey) {
         if (is_usable(ring, &row->report) && !(row->report.flags & REPORT_IN_MEMORY))
             p.wants_memory = false;
     }
+    return p;
+}
+
+uint64_t plan_target(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+                     struct ring *next)
+{
+    struct plan p = begin_plan(ring, survey, next);
     *next = *ring;
     next->epoch++;
     update_current(&p);
     choose_target(&p, overdue);
+    uint64_t lacking = keep_unless_it_fits(&p, false);
+    return lacking + keep_unless_it_fits(&p, true);
+}
+
+bool plan_next_ring(const struct ring *ring, const struct array *survey, const bool overdue[FS_STORES_MAX],
+                    struct ring *next)
+{
+    struct plan p = begin_plan(ring, survey, next);
+    plan_target(ring, survey, overdue, next);
     if (!next->target.count)
         return false;
     if (ring->current.count) {
         if (!members_equal(&next->current, &ring->current) || !members_equal(&next->target, &ring->target))
             return true;
-        if (!ring_changing(ring) || !data_has_moved(&p))
+        if (!ring_changing(ring) || !data_has_moved(&p) || !replicas_are_complete(&p))
             return false;
     }
     next->current = next->target;

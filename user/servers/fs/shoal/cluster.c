@@ -2,11 +2,14 @@
 #include "shoal/server.h"
 
 #include <abi/cluster.h>
+#include <base/format.h>
 #include <idl/cluster.h>
 #include <os/fence.h>
 #include <os/setting.h>
+#include <stdlib.h>
 
 #define RING_KEY ".shoal/fs/ring"
+#define ANY_REVISION UINT64_MAX
 #define SERVICE  os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
 
 enum { NODE_UP = 1, NODE_REMOVED = 3 };
@@ -95,6 +98,34 @@ err_t host_ring_get(struct fs *fs, struct buffer **ring, uint64_t *revision)
 err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
 {
     return UNLOCKED(cluster_put(SERVICE, if_revision, RING_KEY, ring.at, (uint32_t)ring.bytes, NULL));
+}
+
+static struct lock_name keep_key(uint32_t node)
+{
+    return fs_lock_name("keep", 0, node);
+}
+
+err_t host_keep_get(struct fs *fs, uint32_t node, uint64_t *boot)
+{
+    char text[CLUSTER_GET_VALUE_MAX + 1];
+    uint32_t length;
+    TRY(UNLOCKED(cluster_get(SERVICE, keep_key(node).text, NULL, text, sizeof text - 1, &length)));
+    text[length] = 0;
+    *boot = strtoull(text, NULL, 16);
+    return E_OK;
+}
+
+err_t host_keep_put(struct fs *fs, uint32_t node, uint64_t boot)
+{
+    char text[17];
+    base_format(text, sizeof text, "%016llx", (unsigned long long)boot);
+    return UNLOCKED(cluster_put(SERVICE, ANY_REVISION, keep_key(node).text, text, sizeof text - 1, NULL));
+}
+
+err_t host_keep_delete(struct fs *fs, uint32_t node)
+{
+    err_t err = UNLOCKED(cluster_del(SERVICE, ANY_REVISION, keep_key(node).text, NULL));
+    return err == E_NOT_FOUND ? E_OK : err;
 }
 
 err_t host_lock(struct fs *fs, struct lock_name name, bool shared, uint64_t deadline, struct grant *grant)

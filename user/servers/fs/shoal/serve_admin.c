@@ -66,7 +66,21 @@ static err_t on_fence(struct request *r, const struct fs_fence_in *in, struct fs
     return lease_fence_others(&the_fs);
 }
 
+static err_t on_depart(struct request *r, const struct fs_depart_in *in, struct fs_depart_out *out)
+{
+    struct departure *departure = request_scratch(r);
+    TRY(cluster_require(in->authority, CLUSTER_MAY_ADMIN));
+    if (in->how < FS_DEPART_DRAIN || in->how > FS_DEPART_KEEP_DATA)
+        return E_INVALID;
+    TRY(departure_ask(&the_fs, in->node, in->how, departure));
+    out->verdict = departure->verdict;
+    out->words = departure->words;
+    out->words_length = (uint32_t)strlen(departure->words);
+    return E_OK;
+}
+
 const struct fs_server admin_handlers = {.holders = on_holders,
+                                         .depart = on_depart,
                                          .status = on_status,
                                          .where = on_where,
                                          .scrub = on_scrub,

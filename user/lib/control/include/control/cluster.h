@@ -37,6 +37,9 @@ err_t control_nodes_write(struct control *c, struct json *j, enum control_dialec
 
 /* By name or number. */
 err_t control_node_find(struct control *c, const char *word, uint32_t *node_out);
-/* Changes what a node is in the cluster. `message_out` says what was done. */
+/* Changes what a node is in the cluster, whatever that does to /data. `message_out` says what was done. */
+err_t control_node_change_unchecked(struct control *c, uint32_t node, enum cluster_members action,
+                                    char message_out[CONTROL_TEXT_BYTES]);
+/* The same, after control_storage_release for a drain or a removal. */
 err_t control_node_change(struct control *c, const char *word, enum cluster_members action,
                           char message_out[CONTROL_TEXT_BYTES]);

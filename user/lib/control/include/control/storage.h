@@ -13,6 +13,13 @@ struct control_storage {
 err_t control_storage_read(struct control *c, struct control_storage *out);
 void control_storage_json(struct json *j, const struct control_storage *storage);
 
+/* Neither the node's drain nor its next reboot will move data. */
+err_t control_storage_keep(struct control *c, uint32_t node);
+/* E_CONFLICT if /data cannot do without the node. For a removal, it also waits until the node's data is elsewhere. */
+err_t control_storage_release(struct control *c, uint32_t node, enum fs_depart how);
+/* Waits until a drained node can be switched off and wiped. E_TIMED_OUT at the deadline. */
+err_t control_storage_await_drain(struct control *c, uint32_t node, uint64_t deadline);
+
 const char *control_storage_health_text(uint32_t health);
 const char *control_store_state_text(uint32_t state);
 const char *control_store_activity_text(uint32_t activity);

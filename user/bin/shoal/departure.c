@@ -1,0 +1,71 @@
+/* `nodes drain` and `nodes remove`. */
+#include "shoal.h"
+
+#include <control/cluster.h>
+#include <control/storage.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SCRIPT_MS 20000 /* scripts for release 0.1 rely on `nodes drain` to return */
+
+struct departure {
+    const char *which;
+    uint32_t node;
+    bool wait, no_wait, keep_data, force;
+};
+
+static err_t change(const struct departure *d, enum cluster_members action)
+{
+    char words[CONTROL_TEXT_BYTES];
+    err_t err = d->keep_data || d->force ? control_node_change_unchecked(control(), d->node, action, words)
+                                         : control_node_change(control(), d->which, action, words);
+    if (!err)
+        puts(words);
+    fflush(stdout);
+    return err;
+}
+
+static int drain(const struct departure *d)
+{
+    bool typed = isatty(STDOUT_FILENO) && getpgrp() == getpid(); /* only an interactive shell gives it its own group */
+    if ((d->keep_data && control_storage_keep(control(), d->node)) || change(d, CLUSTER_MEMBERS_DRAIN))
+        return fail("%s", control()->error);
+    uint64_t deadline = d->wait || typed ? DEADLINE_NEVER : shoal_in_ms(SCRIPT_MS);
+    if (d->no_wait)
+        return 0;
+    if (d->wait ? await_idle_node(d->node) : await_drain(d->node))
+        return 1;
+    err_t err = d->keep_data ? E_OK : control_storage_await_drain(control(), d->node, deadline);
+    if (err != E_TIMED_OUT)
+        return err ? fail("%s", control()->error) : 0;
+    fail("warning: %s; `nodes drain --wait %u` waits until it does not", control()->error, d->node);
+    return 0;
+}
+
+int departure_run(int argc, char **argv)
+{
+    struct departure d = {0};
+    bool drains = strcmp(argv[1], "drain") == 0;
+    for (int i = 2; i < argc; i++) {
+        if (drains && strcmp(argv[i], "--wait") == 0)
+            d.wait = true;
+        else if (drains && strcmp(argv[i], "--no-wait") == 0)
+            d.no_wait = true;
+        else if (drains && strcmp(argv[i], "--keep-data") == 0)
+            d.keep_data = true;
+        else if (!drains && strcmp(argv[i], "--force") == 0)
+            d.force = true;
+        else if (argv[i][0] != '-' && !d.which)
+            d.which = argv[i];
+        else
+            return usage();
+    }
+    if (!d.which || (d.wait && d.no_wait))
+        return usage();
+    if (!cluster_handle())
+        return 1;
+    if (control_node_find(control(), d.which, &d.node) || (!drains && change(&d, CLUSTER_MEMBERS_REMOVE)))
+        return fail("%s", control()->error);
+    return drains ? drain(&d) : 0;
+}

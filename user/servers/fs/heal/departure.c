@@ -1,0 +1,159 @@
+/* Tells `nodes drain` and `nodes remove` whether /data can do without a node. They ask before they change anything, and
+ * again until the answer is FS_DEPARTURE_READY, which means that the node may be switched off and wiped:
+ *   - its store has left the ring, which it does only once the others have all replicas; or
+ *   - no store can take its place, and the others are a majority that is up, is not drained and has everything; or
+ *   - its store is down or lost already, and /data has a quorum without it.
+ * The answer changes nothing: the manager moves the data of drained nodes. */
+#include "heal/heal.h"
+
+#include <base/format.h>
+
+#define SAY(d, what, ...) (base_format((d)->words, sizeof(d)->words, __VA_ARGS__), (void)((d)->verdict = (what)))
+
+struct inquiry {
+    const struct ring *ring;
+    struct array survey;
+    uint32_t node;
+    bool removes;
+    bool absent[FS_STORES_MAX]; /* by current member */
+    bool repairing;
+};
+
+static bool is_up(const struct inquiry *q, const struct member *member)
+{
+    return survey_state(&q->survey, q->ring, member) == FS_STORE_UP;
+}
+
+static bool has_quorum(const struct inquiry *q)
+{
+    bool missing[FS_STORES_MAX] = {0}, abandoned[FS_STORES_MAX] = {0};
+    const struct members *current = &q->ring->current;
+    for (uint32_t i = 0; i < current->count; i++) {
+        abandoned[i] = current->at[i].abandoned;
+        missing[i] = q->absent[i] && !abandoned[i];
+    }
+    uint32_t down = members_overlap(current, missing);
+    return !down || 2 * down + members_overlap(current, abandoned) < members_replicas(current);
+}
+
+static void judge_absent(const struct inquiry *q, const struct member *member, struct departure *d)
+{
+    const struct surveyed *row = survey_of_member(&q->survey, member);
+    bool mirrored = q->ring->current.count == 2 && q->absent[0] != q->absent[1]; /* every write is on both */
+    if (row->node.up && !row->report.row.node)
+        SAY(d, FS_DEPARTURE_REFUSED, "its file server does not answer; see `fs status`");
+    else if (!has_quorum(q) && !(mirrored && q->removes))
+        SAY(d, FS_DEPARTURE_REFUSED, "/data has no quorum without its store; bring it back, or see `fs abandon`");
+}
+
+/* The store stays in the ring, so all depends on the others in it. */
+static void judge_irreplaceable(const struct inquiry *q, const struct members *target, struct departure *d)
+{
+    uint32_t others = target->count - 1;
+    for (const struct member *other = target->at; other < target->at + target->count; other++) {
+        bool drained = survey_of_member(&q->survey, other)->node.drained;
+        if (other->node != q->node && (drained || !is_up(q, other))) {
+            SAY(d, FS_DEPARTURE_REFUSED, "no other store can take its part of /data, and node %u %s", other->node,
+                drained ? "is drained too" : "has no working store");
+            return;
+        }
+    }
+    if (!others)
+        SAY(d, FS_DEPARTURE_REFUSED, "it has the only copy of /data; first add a node with a disk");
+    else if (others == 1 && !q->removes)
+        SAY(d, FS_DEPARTURE_REFUSED, "/data has two stores and needs both; first add a node with a disk");
+    else if (q->repairing || ring_changing(q->ring) || !members_equal(&q->ring->current, target))
+        SAY(d, FS_DEPARTURE_WAITING, "waiting until the other stores have all of /data");
+    else
+        SAY(d, FS_DEPARTURE_READY, "no other store can take its part of /data, which has %u replica%s without it",
+            others, others == 1 ? "" : "s");
+}
+
+static void judge_present(struct inquiry *q, struct departure *d)
+{
+    struct ring *next = allocate(sizeof *next);
+    EACH (struct surveyed, row, q->survey) {
+        row->node.drained |= row->node.node == q->node;
+    }
+    uint64_t lacking = plan_target(q->ring, &q->survey, q->absent, next);
+    if (!has_quorum(q))
+        SAY(d, FS_DEPARTURE_REFUSED, "/data has no quorum, so its data cannot be copied; see `fs status`");
+    else if (!members_on_node(&next->target, q->node))
+        SAY(d, FS_DEPARTURE_MOVING, "copying its part of /data to the other stores; see `fs status`");
+    else if (lacking)
+        SAY(d, FS_DEPARTURE_REFUSED, "the other stores lack about %llu MiB for its part of /data; delete files or add a disk",
+            (unsigned long long)(lacking >> 20) + 1);
+    else
+        judge_irreplaceable(q, &next->target, d);
+    release(next);
+}
+
+static void judge(struct inquiry *q, struct departure *d)
+{
+    const struct member *member = members_on_node(&q->ring->target, q->node);
+    member = member ? member : members_on_node(&q->ring->current, q->node);
+    for (uint32_t i = 0; i < q->ring->current.count; i++)
+        q->absent[i] = !is_up(q, &q->ring->current.at[i]);
+    if (member && is_up(q, member))
+        judge_present(q, d);
+    else if (member && !member->abandoned)
+        judge_absent(q, member, d);
+}
+
+static err_t inquire(struct fs *fs, uint32_t node, bool removes, struct departure *d)
+{
+    struct inquiry q = {.node = node, .removes = removes};
+    struct fs_status status;
+    struct array rows = {0};
+    err_t err = inspect_status(fs, &status, &rows);
+    if (!err)
+        err = survey_take(fs, &q.survey, NULL);
+    q.ring = fs->ring;
+    q.repairing = status.health == FS_REPAIRING || status.epoch != q.ring->epoch;
+    if (!err)
+        judge(&q, d);
+    array_free(&rows);
+    array_free(&q.survey);
+    return err;
+}
+
+static err_t keep_data(struct fs *fs, uint32_t node)
+{
+    struct array nodes = {0};
+    err_t err = host_nodes(fs, &nodes);
+    EACH (const struct node_state, state, nodes) {
+        if (!err && state->node == node)
+            err = host_keep_put(fs, node, state->boot);
+    }
+    array_free(&nodes);
+    return err;
+}
+
+err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct departure *d)
+{
+    uint64_t boot;
+    *d = (struct departure){.verdict = FS_DEPARTURE_READY};
+    if (how == FS_DEPART_KEEP_DATA)
+        return keep_data(fs, node);
+    err_t err = ring_refresh(fs);
+    TRY(err == E_NOT_FOUND ? E_OK : err ? err : inquire(fs, node, how == FS_DEPART_REMOVE, d));
+    if (d->verdict == FS_DEPARTURE_REFUSED)
+        return E_OK;
+    err = host_keep_get(fs, node, &boot);
+    return err == E_NOT_FOUND ? E_OK : err ? err : host_keep_delete(fs, node);
+}
+
+/* A mark lasts while the node is drained, or until it has restarted. */
+err_t departure_find_kept(struct fs *fs, struct array *survey)
+{
+    EACH (struct surveyed, row, *survey) {
+        uint64_t boot;
+        if (row->node.removed || (row->report.row.node && !row->node.drained))
+            continue;
+        err_t err = host_keep_get(fs, row->node.node, &boot);
+        TRY(err == E_NOT_FOUND ? E_OK : err);
+        row->keeps_data = !err && (row->node.drained || row->node.boot == boot);
+        row->node.drained &= !row->keeps_data;
+    }
+    return E_OK;
+}
