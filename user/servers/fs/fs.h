@@ -75,6 +75,12 @@ struct fs {
     } files;
 
     struct {
+        struct value *spare;    /* a pending record that no intent names */
+        uint64_t spare_until;   /* after which another server may have aborted it */
+        struct value *finished; /* a record that no intent names any more */
+    } transactions;
+
+    struct {
         struct array queue;
         uint64_t queued, finished;
         struct event work, progress;

@@ -79,15 +79,25 @@ err_t directory_find_link(struct view *view, const struct link *link, struct slo
 static err_t create_children(struct fs *fs, const struct slot *slot, uint64_t first)
 {
     const struct entry *e = next_entry(slot->shard, NULL);
+    struct buffer *encoded[SHARD_FANOUT];
+    struct swap swaps[SHARD_FANOUT];
     for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
         struct inode child = inode_new(RECORD_SHARD, 0);
         child.fields.parent = slot->shard->value->id;
         child.data.at = e;
         for (; e && child_index(e->hash, slot->depth) == i; e = next_entry(slot->shard, e))
             child.data.bytes += entry_slice(e).bytes;
-        TRY(inode_create(fs, first + i, &child, NULL));
+        encoded[i] = inode_encode(&child);
+        swaps[i] = (struct swap){.id = first + i, .payload = buffer_slice(encoded[i]), .terms = {.growth = true}};
     }
-    return E_OK;
+    register_swap_many(fs, swaps, SHARD_FANOUT);
+    err_t err = E_OK;
+    for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
+        err = err ? err : swaps[i].err;
+        value_drop(swaps[i].result);
+        buffer_drop(encoded[i]);
+    }
+    return err;
 }
 
 err_t directory_make_room(struct view *view, const struct slot *slot)

@@ -1,6 +1,10 @@
 /* Transactions. The server creates a pending transaction record, replaces each register's value with an intent that
  * holds both the old and the new value, and commits by swapping the transaction record. Deleting a pending record
- * aborts. Whoever meets an intent can finish the work. */
+ * aborts. Whoever meets an intent can finish the work.
+ *   - The record exists before any intent names it, because a missing record means an abort.
+ *   - A committed record is deleted only when no intent names it.
+ * A series of transactions takes three steps for each: the intents also delete the previous record, and their
+ * replacement also creates the next. */
 #include "files/record.h"
 #include "heal/heal.h"
 
@@ -13,7 +17,7 @@ struct PACKED intent {
     uint32_t old_bytes;
 };
 
-/* Followed by the ids of its registers. */
+/* Once it is committed, it is followed by the ids of its registers. */
 struct PACKED transaction {
     struct record_header header;
     uint8_t committed;
@@ -45,13 +49,18 @@ static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
     return E_IO;
 }
 
-/* A conflict means that somebody else has done it. */
-static err_t replace_intent(struct fs *fs, const struct value *value, bool committed)
+static struct slice outcome_of_intent(const struct value *value, bool committed)
 {
     const struct intent *intent = value->payload.at;
     struct slice both = slice_from(value->payload, sizeof *intent);
     struct slice old = {both.at, min64(intent->old_bytes, both.bytes)};
-    err_t err = register_swap(fs, value, committed ? slice_from(both, old.bytes) : old, HOUSEKEEPING, NULL);
+    return committed ? slice_from(both, old.bytes) : old;
+}
+
+/* A conflict means that somebody else has done it. */
+static err_t replace_intent(struct fs *fs, const struct value *value, bool committed)
+{
+    err_t err = register_swap(fs, value, outcome_of_intent(value, committed), HOUSEKEEPING, NULL);
     return err == E_CONFLICT ? E_OK : err;
 }
 
@@ -79,46 +88,116 @@ err_t record_read(struct fs *fs, uint64_t id, struct value **value)
     return E_IO;
 }
 
-static err_t place_intent(struct fs *fs, uint64_t transaction, const struct record_write *write, struct terms terms,
-                          struct value **placed)
+static const struct transaction pending = {{RECORD_VERSION, RECORD_TRANSACTION}, false};
+
+static struct value *take(struct value **place)
 {
-    struct intent intent = {{RECORD_VERSION, RECORD_INTENT}, transaction, (uint32_t)write->expected->payload.bytes};
-    struct array payload = {0};
-    array_add(&payload, SLICE_OF(intent));
-    array_add(&payload, write->expected->payload);
-    array_add(&payload, buffer_slice(write->payload));
-    err_t err = register_swap(fs, write->expected, array_slice(&payload), terms, placed);
-    array_free(&payload);
+    struct value *value = *place;
+    *place = NULL;
+    return value;
+}
+
+static err_t begin_transaction(struct fs *fs, struct terms terms, struct value **record)
+{
+    if (fs->transactions.spare && host_now() < fs->transactions.spare_until) {
+        *record = take(&fs->transactions.spare);
+        return E_OK;
+    }
+    value_drop(take(&fs->transactions.finished)); /* the series has ended, and the reaper deletes its last record */
+    return register_create(fs, fs_take_ids(fs, 1), SLICE_OF(pending), terms, record);
+}
+
+/* Sets intents[i] for each that was placed. An error other than a conflict comes first. */
+static err_t place_intents(struct fs *fs, uint64_t transaction, struct slice writes, struct terms terms,
+                           struct value **intents)
+{
+    struct array swaps = {0}, payloads = {0};
+    struct value *finished = take(&fs->transactions.finished);
+    EACH (const struct record_write, write, writes) {
+        struct intent head = {{RECORD_VERSION, RECORD_INTENT}, transaction, (uint32_t)write->expected->payload.bytes};
+        struct array payload = {0};
+        array_add(&payload, SLICE_OF(head));
+        array_add(&payload, write->expected->payload);
+        array_add(&payload, buffer_slice(write->payload));
+        array_add(&payloads, SLICE_OF(payload));
+        struct swap swap = {.expected = write->expected, .payload = array_slice(&payload), .terms = terms};
+        array_add(&swaps, SLICE_OF(swap));
+    }
+    struct swap deletion = {.expected = finished, .payload = NO_BYTES};
+    if (finished)
+        array_add(&swaps, SLICE_OF(deletion));
+    struct swap *swap = swaps.at;
+    register_swap_many(fs, swap, swaps.bytes / sizeof *swap);
+    err_t err = E_OK;
+    EACH (struct array, payload, payloads) {
+        err = swap->err && (!err || err == E_CONFLICT) ? swap->err : err;
+        *intents++ = swap->result;
+        swap++;
+        array_free(payload);
+    }
+    value_drop(finished ? swap->result : NULL);
+    value_drop(finished);
+    array_free(&payloads);
+    array_free(&swaps);
     return err;
 }
 
-/* Replaces *record, or creates it if that is NULL. */
-static err_t write_transaction(struct fs *fs, struct slice writes, bool committed, struct terms terms,
-                               struct value **record)
+static err_t commit_transaction(struct fs *fs, struct slice writes, struct terms terms, struct value **record)
 {
-    struct transaction head = {{RECORD_VERSION, RECORD_TRANSACTION}, committed};
+    struct transaction head = {pending.header, true};
     struct array payload = {0};
     struct value *old = *record;
     array_add(&payload, SLICE_OF(head));
     EACH (const struct record_write, write, writes) {
         array_add(&payload, SLICE_OF(write->expected->id));
     }
-    err_t err = old ? register_swap(fs, old, array_slice(&payload), terms, record)
-                    : register_create(fs, fs_take_ids(fs, 1), array_slice(&payload), terms, record);
+    err_t err = register_swap(fs, old, array_slice(&payload), terms, record);
     if (!err)
         value_drop(old);
     array_free(&payload);
     return err;
 }
 
-static err_t run_transaction(struct fs *fs, struct slice writes, struct terms terms, struct value **record,
-                             struct value **intents)
+/* Takes the value. The reaper deletes a spare that stays unused. */
+static void keep_spare(struct fs *fs, struct value *spare, uint64_t created_at)
 {
-    TRY(write_transaction(fs, writes, false, terms, record));
-    EACH (const struct record_write, write, writes) {
-        TRY(place_intent(fs, (*record)->id, write, terms, intents++));
+    if (!spare)
+        return;
+    if (fs->transactions.spare)
+        reaper_add(fs, (struct garbage){GARBAGE_REGISTER, fs->transactions.spare->id, 0});
+    value_drop(fs->transactions.spare);
+    fs->transactions.spare = spare;
+    fs->transactions.spare_until = created_at + PENDING_PATIENCE / 4;
+    reaper_add(fs, (struct garbage){GARBAGE_SPARE, spare->id, 0});
+}
+
+bool transaction_drop_spare(struct fs *fs, uint64_t id)
+{
+    bool unused = fs->transactions.spare && fs->transactions.spare->id == id;
+    if (unused)
+        value_drop(take(&fs->transactions.spare));
+    return unused;
+}
+
+/* Returns whether none of the intents is left. */
+static bool replace_intents(struct fs *fs, struct value **intents, size_t count, bool committed)
+{
+    struct swap *swaps = allocate((count + 1) * sizeof *swaps);
+    size_t placed = 0;
+    for (size_t i = 0; i < count; i++)
+        if (intents[i])
+            swaps[placed++] = (struct swap){.expected = intents[i], .payload = outcome_of_intent(intents[i], committed)};
+    swaps[placed] = (struct swap){.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}};
+    uint64_t started = host_now();
+    register_swap_many(fs, swaps, placed + 1);
+    keep_spare(fs, swaps[placed].result, started);
+    bool replaced = true;
+    for (size_t i = 0; i < placed; i++) {
+        replaced &= !swaps[i].err || swaps[i].err == E_CONFLICT;
+        value_drop(swaps[i].result);
     }
-    return write_transaction(fs, writes, true, terms, record);
+    release(swaps);
+    return replaced;
 }
 
 err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
@@ -127,15 +206,21 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
     size_t count = writes.bytes / sizeof *first;
     if (count == 1)
         return register_swap(fs, first->expected, buffer_slice(first->payload), terms, NULL);
-    struct value *record = NULL, **intents = allocate(count * sizeof(struct value *));
-    err_t err = run_transaction(fs, writes, terms, &record, intents);
-    bool tidy = record && (!err || err == E_CONFLICT); /* after other errors the outcome is unknown */
-    for (size_t i = 0; i < count && intents[i]; i++) {
-        tidy = tidy && replace_intent(fs, intents[i], !err) == E_OK;
-        value_drop(intents[i]);
-    }
-    if (tidy)
+    struct value *record;
+    TRY(begin_transaction(fs, terms, &record));
+    struct value **intents = allocate(count * sizeof(struct value *));
+    err_t err = place_intents(fs, record->id, writes, terms, intents);
+    bool aborted = err == E_FULL;
+    if (!err)
+        err = commit_transaction(fs, writes, terms, &record);
+    bool decided = !err || err == E_CONFLICT || aborted; /* after other errors the outcome is unknown */
+    if (decided && replace_intents(fs, intents, count, !err)) {
         reaper_add(fs, (struct garbage){GARBAGE_REGISTER, record->id, 0});
+        value_drop(fs->transactions.finished);
+        fs->transactions.finished = value_hold(record);
+    }
+    for (size_t i = 0; i < count; i++)
+        value_drop(intents[i]);
     value_drop(record);
     release(intents);
     return err;

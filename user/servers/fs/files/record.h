@@ -23,5 +23,7 @@ uint32_t record_type(const struct value *value);
 err_t record_read(struct fs *fs, uint64_t id, struct value **value);
 /* Makes all writes, or none (E_CONFLICT). Needs reserved ids. */
 err_t records_swap(struct fs *fs, struct slice writes, struct terms terms);
+/* For a record that was made for a later transaction: true, and no transaction will use it, unless one already has. */
+bool transaction_drop_spare(struct fs *fs, uint64_t id);
 /* Finishes or aborts a transaction whose server may have died. */
 err_t transaction_recover(struct fs *fs, const struct value *transaction);

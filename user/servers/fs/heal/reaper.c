@@ -5,6 +5,7 @@
 #define BATCH_DELAY     (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
 #define RECHECK_DELAY   (5 * SECOND)        /* for unlinked files that are still open */
 #define BATCH_ITEMS     256u
+#define GROUP_REGISTERS 32u /* that are deleted with one flush */
 #define BACKLOG_ITEMS   1024u
 #define QUEUE_ITEMS_MAX 16384u
 
@@ -114,9 +115,92 @@ static bool contains(const struct array *ids, uint64_t id)
     return false;
 }
 
+/* Whether the whole register goes. If it is an inode, `inode` borrows from the value. */
+static bool is_deletable(struct garbage garbage, struct value *value, struct inode *inode)
+{
+    *inode = inode_new(RECORD_NONE, 0);
+    if (garbage.kind == GARBAGE_REGISTER)
+        return true;
+    return inode_decode(value, inode) == E_OK && inode->links.bytes == sizeof(struct link) &&
+           inode_find_link(inode, garbage.detail);
+}
+
+/* The usual cases, in a few round trips for the whole group: registers, and inodes that lose their only link and are
+ * not open. Adds all else to `left`. The ids differ. */
+static err_t delete_group(struct fs *fs, struct slice group, struct array *left)
+{
+    const struct garbage *items = group.at;
+    size_t count = group.bytes / sizeof *items, swap_count = 0, deleted_count = 0;
+    uint64_t ids[GROUP_REGISTERS], deleted[GROUP_REGISTERS];
+    struct value *values[GROUP_REGISTERS];
+    struct swap swaps[GROUP_REGISTERS];
+    struct array chunks = {0};
+    struct inode inode;
+    for (size_t i = 0; i < count; i++)
+        ids[i] = items[i].id;
+    err_t err = register_read_many(fs, ids, count, values);
+    for (size_t i = 0; i < count && !err; i++)
+        if (is_deletable(items[i], values[i], &inode) && values[i]->payload.bytes)
+            swaps[swap_count++] = (struct swap){.expected = values[i], .payload = NO_BYTES};
+    register_swap_many(fs, swaps, swap_count);
+    for (size_t i = 0, at = 0; i < count && !err; i++) {
+        err_t outcome = is_deletable(items[i], values[i], &inode) ? E_OK : E_CONFLICT;
+        if (!outcome && values[i]->payload.bytes)
+            outcome = swaps[at++].err;
+        if (outcome)
+            array_add(left, SLICE_OF(items[i]));
+        else if (inode.fields.level)
+            delete_trees(fs, inode.roots, inode.fields.level);
+        else
+            array_add(&chunks, inode.roots);
+        if (!outcome)
+            deleted[deleted_count++] = ids[i];
+    }
+    chunks_delete(fs, array_slice(&chunks));
+    register_forget_many(fs, deleted, deleted_count);
+    for (size_t i = 0; i < count; i++) {
+        value_drop(values[i]);
+        value_drop(i < swap_count ? swaps[i].result : NULL);
+    }
+    array_free(&chunks);
+    return err;
+}
+
+static bool is_in_group(const struct array *group, uint64_t id)
+{
+    EACH (const struct garbage, garbage, *group) {
+        if (garbage->id == id)
+            return true;
+    }
+    return false;
+}
+
+/* Adds what must be deleted one by one to `left`. */
+static err_t delete_in_groups(struct fs *fs, struct slice batch, const struct array *open, struct array *left)
+{
+    struct array group = {0};
+    err_t err = E_OK;
+    EACH (const struct garbage, item, batch) {
+        struct garbage garbage = *item;
+        if (garbage.kind == GARBAGE_SPARE && transaction_drop_spare(fs, garbage.id))
+            garbage.kind = GARBAGE_REGISTER;
+        if (err || (garbage.kind != GARBAGE_LINK && garbage.kind != GARBAGE_REGISTER))
+            continue;
+        array_add(contains(open, garbage.id) || is_in_group(&group, garbage.id) ? left : &group, SLICE_OF(garbage));
+        if (group.bytes == GROUP_REGISTERS * sizeof garbage) {
+            err = delete_group(fs, array_slice(&group), left);
+            group.bytes = 0;
+        }
+    }
+    if (!err && group.bytes)
+        err = delete_group(fs, array_slice(&group), left);
+    array_free(&group);
+    return err;
+}
+
 static void reap_batch(struct fs *fs, struct slice batch, struct array *still_open)
 {
-    struct array chunks = {0}, inodes = {0}, open = {0};
+    struct array chunks = {0}, inodes = {0}, open = {0}, left = {0};
     EACH (const struct garbage, garbage, batch) {
         if (garbage->kind == GARBAGE_LINK)
             array_add(&inodes, SLICE_OF(garbage->id));
@@ -127,19 +211,17 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
     }
     chunks_delete(fs, array_slice(&chunks));
     find_open_inodes(fs, array_slice(&inodes), &open);
-    EACH (const struct garbage, garbage, batch) {
-        err_t err = E_OK;
-        if (garbage->kind == GARBAGE_LINK)
-            err = reaper_drop_link(fs, *garbage, contains(&open, garbage->id));
-        else if (garbage->kind == GARBAGE_REGISTER)
-            err = delete_register(fs, garbage->id);
+    err_t err = delete_in_groups(fs, batch, &open, &left);
+    EACH (const struct garbage, garbage, left) {
+        if (err == E_IO)
+            break;
+        err = garbage->kind == GARBAGE_LINK ? reaper_drop_link(fs, *garbage, contains(&open, garbage->id))
+                                            : delete_register(fs, garbage->id);
         if (err == E_BUSY && !contains(still_open, garbage->id))
             array_add(still_open, SLICE_OF(garbage->id));
-        if (err == E_IO) {
-            fs->rpc.missed_write = true; /* a sweep takes over once the quorum is back */
-            break;
-        }
     }
+    fs->rpc.missed_write |= err == E_IO; /* a sweep takes over once the quorum is back */
+    array_free(&left);
     array_free(&chunks);
     array_free(&inodes);
     array_free(&open);

@@ -1,4 +1,7 @@
-/* The Paxos proposer. */
+/* The Paxos proposer. It runs a batch of proposals in step: all send a phase's requests before any waits for replies.
+ *   - A server has one proposal at a time for each register, so it never uses a ballot for two values.
+ *   - An accept needs a quorum's promise for its ballot, unless nobody else writes the id.
+ *   - A program's change is sent only in an epoch in which the node's lease was confirmed. */
 #include "quorum/register.h"
 #include "quorum/lease.h"
 
@@ -11,6 +14,9 @@ struct claim {
     uint64_t id;
 };
 
+enum phase { PHASE_NONE, PHASE_PREPARE, PHASE_ACCEPT };
+
+/* Must not move while a phase is in flight. */
 struct proposal {
     struct fs *fs;
     uint64_t id;
@@ -21,6 +27,11 @@ struct proposal {
     bool unused_id, sent;
     enum paxos_decision decision;
     struct value *chosen;
+    err_t err; /* E_AGAIN: it needs another round */
+    struct claim claim;
+    enum phase phase; /* whose requests are in flight */
+    struct paxos_ballot ballot;
+    struct fanout requests;
 };
 
 static err_t remember(struct fs *fs, uint64_t id, struct paxos_ballot ballot, struct slice encoded, struct value **out)
@@ -68,9 +79,24 @@ static struct paxos_ballot new_ballot(struct fs *fs)
     return (struct paxos_ballot){fs->ring->epoch, fs->registers.round, fs->incarnation};
 }
 
-static err_t run_accept(struct proposal *p, struct paxos_ballot ballot, struct slice encoded)
+static void begin_phase(struct proposal *p, enum phase phase, enum rpc_op op, struct paxos_ballot ballot,
+                        struct slice encoded)
 {
-    struct fanout f;
+    ASSERT(p->phase == PHASE_NONE);
+    p->phase = phase;
+    p->ballot = ballot;
+    fanout_begin(&p->requests, p->fs, op, p->id, buffer_join(SLICE_OF(ballot), encoded));
+    fanout_send(&p->requests, fanout_all(&p->requests));
+}
+
+static void end_phase(struct proposal *p)
+{
+    fanout_end(&p->requests);
+    p->phase = PHASE_NONE;
+}
+
+static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct slice encoded)
+{
     if (ballot.epoch != p->fs->ring->epoch)
         return E_AGAIN;
     bool own = p->decision == PAXOS_PROPOSE;
@@ -78,16 +104,22 @@ static err_t run_accept(struct proposal *p, struct paxos_ballot ballot, struct s
         return E_AGAIN;
     p->sent |= own;
     p->fs->registers.round = max64(p->fs->registers.round, paxos_next(ballot).round);
-    fanout_begin(&f, p->fs, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, p->id,
-                 buffer_join(SLICE_OF(ballot), encoded));
-    fanout_send(&f, fanout_all(&f));
-    err_t err = fanout_wait_quorum(&f);
-    count_votes(&f);
-    fanout_end(&f);
-    TRY(err);
-    TRY(remember(p->fs, p->id, ballot, encoded, &p->chosen));
-    p->chosen->promised = true;
+    begin_phase(p, PHASE_ACCEPT, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
     return E_OK;
+}
+
+/* Blocks. */
+static err_t finish_accept(struct proposal *p)
+{
+    struct slice encoded = slice_from(buffer_slice(p->requests.body), sizeof p->ballot);
+    err_t err = fanout_wait_quorum(&p->requests);
+    count_votes(&p->requests);
+    if (!err)
+        err = remember(p->fs, p->id, p->ballot, encoded, &p->chosen);
+    if (!err)
+        p->chosen->promised = true;
+    end_phase(p);
+    return err;
 }
 
 static err_t propose_on(struct proposal *p, struct paxos_ballot ballot, struct slice current)
@@ -96,7 +128,7 @@ static err_t propose_on(struct proposal *p, struct paxos_ballot ballot, struct s
     if (!paxos_history_decode(&history, current.at, current.bytes))
         return E_CORRUPT;
     p->decision = p->expected ? paxos_decide(&history, &p->expected->history, p->change, p->sent) : PAXOS_APPLIED;
-    return run_accept(p, ballot, p->decision == PAXOS_PROPOSE ? buffer_slice(p->encoded) : current);
+    return begin_accept(p, ballot, p->decision == PAXOS_PROPOSE ? buffer_slice(p->encoded) : current);
 }
 
 /* Paxos may go on from any quorum of promises. A half-finished change of an earlier epoch may be that of a fenced node,
@@ -114,17 +146,19 @@ static uint32_t voter_to_follow(struct fanout *f, struct paxos_votes votes)
     return paxos_newest(&votes);
 }
 
-static err_t run_both_phases(struct proposal *p)
+/* Blocks, and then begins the accept phase. */
+static err_t finish_prepare(struct proposal *p)
 {
-    struct fanout f;
-    struct paxos_ballot ballot = new_ballot(p->fs);
-    fanout_begin(&f, p->fs, RPC_PREPARE, p->id, buffer_join(SLICE_OF(ballot), NO_BYTES));
-    fanout_send(&f, fanout_all(&f));
-    err_t err = fanout_wait_quorum(&f);
-    struct paxos_votes votes = count_votes(&f);
+    struct fanout *f = &p->requests;
+    err_t err = fanout_wait_quorum(f);
+    struct paxos_votes votes = count_votes(f);
+    if (!err && !votes.voters)
+        err = E_CORRUPT;
+    struct buffer *reply = err ? NULL : buffer_hold(f->calls[voter_to_follow(f, votes)].reply);
+    end_phase(p);
     if (!err)
-        err = votes.voters ? propose_on(p, ballot, value_in_reply(&f, voter_to_follow(&f, votes))) : E_CORRUPT;
-    fanout_end(&f);
+        err = propose_on(p, p->ballot, slice_from(buffer_slice(reply), sizeof(struct paxos_acceptor)));
+    buffer_drop(reply);
     return err;
 }
 
@@ -132,14 +166,14 @@ static err_t run_both_phases(struct proposal *p)
 static err_t try_one_phase(struct proposal *p)
 {
     if (p->unused_id)
-        return run_accept(p, new_ballot(p->fs), buffer_slice(p->encoded));
+        return begin_accept(p, new_ballot(p->fs), buffer_slice(p->encoded));
     struct value *cached = p->expected ? register_cached(p->fs, p->id) : NULL;
     err_t err = E_AGAIN;
     if (cached && cached->history.version > p->expected->history.version) {
         err = E_CONFLICT;
     } else if (cached && cached->promised && value_same(cached, p->expected)) {
         cached->promised = false;
-        err = run_accept(p, paxos_next(cached->ballot), buffer_slice(p->encoded));
+        err = begin_accept(p, paxos_next(cached->ballot), buffer_slice(p->encoded));
     }
     value_drop(cached);
     return err;
@@ -159,66 +193,138 @@ static err_t check_lease(const struct proposal *p, bool always, uint64_t deadlin
     return lease && (always || !lease_is_confirmed(p->fs, lease)) ? lease_confirm(p->fs, lease, deadline) : E_OK;
 }
 
-static err_t propose(struct proposal *p, uint64_t started)
+/* All or none, so that two batches cannot wait for each other. Blocks. */
+static bool claim_all(struct fs *fs, struct proposal *batch, size_t count, uint64_t deadline)
 {
-    struct retry retry = {.deadline = started + PATIENCE};
-    struct claim claim = {.id = p->id};
-    while (*find_claim(p->fs, p->id)) {
-        if (host_now() >= retry.deadline)
-            return E_IO;
-        host_wait(&p->fs->registers.unclaimed, retry.deadline);
+    for (size_t i = 0; i < count;) {
+        if (!*find_claim(fs, batch[i++].id))
+            continue;
+        if (host_now() >= deadline)
+            return false;
+        host_wait(&fs->registers.unclaimed, deadline);
+        i = 0;
     }
-    *find_claim(p->fs, p->id) = &claim;
-    bool foreign = p->expected && p->expected->history.count && p->expected->history.changes[0].writer != p->fs->node;
-    err_t err = check_lease(p, foreign, retry.deadline);
-    if (!err)
-        err = try_one_phase(p);
-    while (err == E_AGAIN && retry_again(&retry))
-        if (!(err = check_lease(p, false, retry.deadline)))
-            err = run_both_phases(p);
-    *find_claim(p->fs, p->id) = claim.next;
-    host_wake(&p->fs->registers.unclaimed);
-    return err == E_AGAIN ? E_IO : err;
+    for (struct proposal *p = batch; p < batch + count; p++) {
+        struct claim **link = find_claim(fs, p->id);
+        ASSERT(!*link);
+        p->claim.id = p->id;
+        *link = &p->claim;
+    }
+    return true;
 }
 
-static err_t change(struct proposal *p, struct slice payload, struct value **result)
+/* Blocks. Returns whether a proposal needs another round. */
+static bool finish_round(struct proposal *batch, size_t count)
 {
-    p->change = (struct paxos_change){p->fs->node, fs_token(p->fs)};
+    bool again = false;
+    for (struct proposal *p = batch; p < batch + count; p++)
+        if (p->phase == PHASE_PREPARE)
+            p->err = finish_prepare(p);
+    for (struct proposal *p = batch; p < batch + count; p++) {
+        if (p->phase == PHASE_ACCEPT)
+            p->err = finish_accept(p);
+        again |= p->err == E_AGAIN;
+    }
+    return again;
+}
+
+static bool changes_foreign_value(const struct proposal *p)
+{
+    return p->expected && p->expected->history.count && p->expected->history.changes[0].writer != p->fs->node;
+}
+
+/* Blocks. Sets each proposal's `err`. */
+static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_t started)
+{
+    struct retry retry = {.deadline = started + PATIENCE};
+    struct proposal *end = batch + count, *p;
+    bool claimed = claim_all(fs, batch, count, retry.deadline);
+    for (p = batch; p < end; p++)
+        p->err = claimed ? check_lease(p, changes_foreign_value(p), retry.deadline) : E_IO;
+    for (p = batch; p < end; p++)
+        if (!p->err)
+            p->err = try_one_phase(p);
+    while (finish_round(batch, count) && retry_again(&retry))
+        for (p = batch; p < end; p++)
+            if (p->err == E_AGAIN && !(p->err = check_lease(p, false, retry.deadline)))
+                begin_phase(p, PHASE_PREPARE, RPC_PREPARE, new_ballot(fs), NO_BYTES);
+    for (p = batch; p < end && claimed; p++) {
+        *find_claim(fs, p->id) = p->claim.next;
+        p->err = p->err == E_AGAIN ? E_IO : p->err;
+    }
+    host_wake(&fs->registers.unclaimed);
+}
+
+static void begin_change(struct fs *fs, const struct swap *swap, struct proposal *p)
+{
+    static const struct value nothing;
+    p->fs = fs;
+    p->id = swap->expected ? swap->expected->id : swap->id;
+    p->expected = swap->expected ? swap->expected : &nothing;
+    p->unused_id = !swap->expected;
+    p->terms = swap->terms;
+    p->change = (struct paxos_change){fs->node, fs_token(fs)};
     struct paxos_history history = paxos_history_extend(&p->expected->history, p->change);
-    p->encoded = buffer_join((struct slice){&history, paxos_history_bytes(&history)}, payload);
-    err_t err = propose(p, host_now());
-    if (!err && p->decision >= PAXOS_CONFLICT)
-        err = p->decision == PAXOS_CONFLICT ? E_CONFLICT : E_IO;
-    if (!err && result && paxos_same_value(&p->chosen->history, &history))
-        *result = value_hold(p->chosen);
-    else if (!err &&
-             result) /* already overwritten: the caller gets its own value, under a ballot that no replica has */
-        err = remember(p->fs, p->id, new_ballot(p->fs), buffer_slice(p->encoded), result);
-    value_drop(p->chosen);
-    buffer_drop(p->encoded);
-    return err;
+    p->encoded = buffer_join((struct slice){&history, paxos_history_bytes(&history)}, swap->payload);
+}
+
+/* If the value is already overwritten, the caller gets it under a ballot that no replica has. */
+static err_t take_result(const struct proposal *p, struct value **result)
+{
+    struct paxos_history history = paxos_history_extend(&p->expected->history, p->change);
+    TRY(p->err);
+    if (p->decision >= PAXOS_CONFLICT)
+        return p->decision == PAXOS_CONFLICT ? E_CONFLICT : E_IO;
+    if (!paxos_same_value(&p->chosen->history, &history))
+        return remember(p->fs, p->id, new_ballot(p->fs), buffer_slice(p->encoded), result);
+    *result = value_hold(p->chosen);
+    return E_OK;
+}
+
+void register_swap_many(struct fs *fs, struct swap *swaps, size_t count)
+{
+    if (!count)
+        return;
+    struct proposal *batch = allocate(count * sizeof *batch);
+    for (size_t i = 0; i < count; i++)
+        begin_change(fs, &swaps[i], &batch[i]);
+    propose(fs, batch, count, host_now());
+    for (size_t i = 0; i < count; i++) {
+        swaps[i].result = NULL;
+        swaps[i].err = take_result(&batch[i], &swaps[i].result);
+        value_drop(batch[i].chosen);
+        buffer_drop(batch[i].encoded);
+    }
+    release(batch);
+}
+
+static err_t swap_one(struct fs *fs, struct swap swap, struct value **result)
+{
+    register_swap_many(fs, &swap, 1);
+    if (result && !swap.err)
+        *result = swap.result;
+    else
+        value_drop(swap.result);
+    return swap.err;
 }
 
 err_t register_swap(struct fs *fs, const struct value *expected, struct slice payload, struct terms terms,
                     struct value **result)
 {
-    struct proposal p = {fs, expected->id, expected, .terms = terms};
-    return change(&p, payload, result);
+    return swap_one(fs, (struct swap){.expected = expected, .payload = payload, .terms = terms}, result);
 }
 
 err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct terms terms, struct value **result)
 {
-    static const struct value nothing;
-    struct proposal p = {fs, id, &nothing, .terms = terms, .unused_id = true};
-    return change(&p, payload, result);
+    return swap_one(fs, (struct swap){.id = id, .payload = payload, .terms = terms}, result);
 }
 
 static err_t settle(struct fs *fs, uint64_t id, uint64_t started, struct value **value)
 {
     struct proposal p = {.fs = fs, .id = id};
-    err_t err = propose(&p, started);
+    propose(fs, &p, 1, started);
     *value = p.chosen;
-    return err;
+    return p.err;
 }
 
 static void begin_read(struct fanout *f, struct fs *fs, uint64_t id, const struct value *known)
@@ -286,13 +392,23 @@ err_t register_read(struct fs *fs, uint64_t id, struct value **value)
     return register_read_many(fs, &id, 1, value);
 }
 
-uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f)
+static void begin_survey(struct fs *fs, uint64_t id, struct fanout *f)
 {
     begin_read(f, fs, id, NULL);
     fanout_send(f, fanout_all(f));
+}
+
+static uint32_t finish_survey(struct fanout *f)
+{
     fanout_wait_all(f);
     struct paxos_votes votes = count_votes(f);
     return votes.voters ? paxos_agreeing(&votes, paxos_newest(&votes)) : 0;
+}
+
+uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f)
+{
+    begin_survey(fs, id, f);
+    return finish_survey(f);
 }
 
 err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete)
@@ -319,18 +435,36 @@ err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *co
     return E_OK;
 }
 
-void register_forget(struct fs *fs, uint64_t id)
+/* Ends the survey. */
+static void purge_if_deleted(struct fanout *f)
 {
-    struct fanout f;
+    struct fs *fs = f->fs;
     struct value *value = NULL;
-    uint32_t newest = register_survey(fs, id, &f);
-    bool unanimous = newest == fanout_all(&f) && f.header.epoch == fs->ring->epoch && !ring_changing(fs->ring) &&
-                     take_agreed(&f, NULL, &value) == E_OK;
-    fanout_end(&f);
+    uint32_t newest = finish_survey(f);
+    bool unanimous = newest == fanout_all(f) && f->header.epoch == fs->ring->epoch && !ring_changing(fs->ring) &&
+                     take_agreed(f, NULL, &value) == E_OK;
+    fanout_end(f);
     if (unanimous && !value->payload.bytes) {
-        fanout_begin(&f, fs, RPC_PURGE, id, buffer_join(SLICE_OF(value->ballot), NO_BYTES));
-        fanout_send(&f, fanout_all(&f));
-        fanout_end(&f);
+        fanout_begin(f, fs, RPC_PURGE, value->id, buffer_join(SLICE_OF(value->ballot), NO_BYTES));
+        fanout_send(f, fanout_all(f));
+        fanout_end(f);
     }
     value_drop(value);
+}
+
+void register_forget_many(struct fs *fs, const uint64_t *ids, size_t count)
+{
+    if (!count)
+        return;
+    struct fanout *surveys = allocate(count * sizeof *surveys);
+    for (size_t i = 0; i < count; i++)
+        begin_survey(fs, ids[i], &surveys[i]);
+    for (size_t i = 0; i < count; i++)
+        purge_if_deleted(&surveys[i]);
+    release(surveys);
+}
+
+void register_forget(struct fs *fs, uint64_t id)
+{
+    register_forget_many(fs, &id, 1);
 }

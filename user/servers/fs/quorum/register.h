@@ -24,6 +24,16 @@ struct terms {
 
 #define HOUSEKEEPING ((struct terms){0})
 
+/* One change of a batch. */
+struct swap {
+    const struct value *expected; /* NULL: the first write to the new id `id` */
+    uint64_t id;
+    struct slice payload;
+    struct terms terms;
+    err_t err;            /* as of register_swap */
+    struct value *result; /* NULL after an error */
+};
+
 struct value *value_hold(struct value *value);
 void value_drop(struct value *value); /* accepts NULL */
 bool value_same(const struct value *a, const struct value *b);
@@ -42,9 +52,14 @@ err_t register_swap(struct fs *fs, const struct value *expected, struct slice pa
 /* The first write to a new id. */
 err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct terms terms, struct value **result);
 
+/* Changes different registers concurrently, so that they share round trips and flushes. Each change succeeds or fails
+ * by itself. The caller drops the results. */
+void register_swap_many(struct fs *fs, struct swap *swaps, size_t count);
+
 /* Asks every replica; `f` ends up holding their replies. Returns those that have the newest value. */
 uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f);
 /* Reads, and rewrites the value if a reachable replica lacks it. `complete`: all target replicas now have it. */
 err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete);
 /* Removes the rows of a deleted register, if all its replicas agree that it is deleted. */
 void register_forget(struct fs *fs, uint64_t id);
+void register_forget_many(struct fs *fs, const uint64_t *ids, size_t count);
