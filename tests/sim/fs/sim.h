@@ -103,3 +103,6 @@ void scenario_collection(void);
 void scenario_large(void);
 void scenario_membership(void);
 void scenario_memory(void);
+void scenario_departure(void);
+void scenario_crowded_departure(void);
+void scenario_names(void);
