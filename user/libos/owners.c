@@ -74,8 +74,10 @@ static err_t find(const char *path, const struct asker *asker, struct place *p)
 {
     char walked[NAMES_OPEN_PATH_MAX + 1] = "";
     size_t used = 0;
-    *p = (struct place){
-        .user = asker->user, .file = {.kind = FILE_DIRECTORY, .mode = 0555}, .exists = true, .is_store = is_store(path)};
+    *p = (struct place){.user = asker->user,
+                        .file = {.kind = FILE_DIRECTORY, .mode = 0555},
+                        .exists = true,
+                        .is_store = is_store(path)};
     if (path[0] != '/')
         return E_INVALID;
     while (*path) {

@@ -28,7 +28,8 @@ static err_t change(int fd, uint32_t which, const struct shell_attributes *a)
 void shell_set_attributes(int fd, const struct shell_attributes *a)
 {
     bool time_fits = a->time < INT64_MAX / NS_PER_S && a->time > INT64_MIN / NS_PER_S;
-    uint32_t which = (a->has_mode ? CHANGE_MODE : 0) | (a->has_time && time_fits ? CHANGE_ACCESSED | CHANGE_MODIFIED : 0);
+    uint32_t which =
+        (a->has_mode ? CHANGE_MODE : 0) | (a->has_time && time_fits ? CHANGE_ACCESSED | CHANGE_MODIFIED : 0);
     if (!a->has_owner || change(fd, which | CHANGE_USER | CHANGE_GROUP, a) == E_NOT_PERMITTED)
         (void)change(fd, which, a);
 }

@@ -20,11 +20,18 @@ static uint64_t seed = 1;
 
 static struct scenario scenario_of_seed(void)
 {
-    static const struct scenario directed[] = {
-        {"fencing", scenario_fencing},       {"collection", scenario_collection}, {"corruption", scenario_corruption},
-        {"membership", scenario_membership}, {"memory", scenario_memory},         {"full disk", scenario_full_disk},
-        {"large", scenario_large},           {"locks", scenario_locks},           {"succession", scenario_succession},
-        {"departure", scenario_departure}, {"crowded departure", scenario_crowded_departure}, {"names", scenario_names}};
+    static const struct scenario directed[] = {{"fencing", scenario_fencing},
+                                               {"collection", scenario_collection},
+                                               {"corruption", scenario_corruption},
+                                               {"membership", scenario_membership},
+                                               {"memory", scenario_memory},
+                                               {"full disk", scenario_full_disk},
+                                               {"large", scenario_large},
+                                               {"locks", scenario_locks},
+                                               {"succession", scenario_succession},
+                                               {"departure", scenario_departure},
+                                               {"crowded departure", scenario_crowded_departure},
+                                               {"names", scenario_names}};
     uint64_t index = (seed - 1) % CYCLE;
     if (world.files)
         return (struct scenario){"scale", scenario_scale};

@@ -18,7 +18,8 @@ static const struct by_hand kinds[] = {
     {"recover", 0, 1, "--yes-lose-data",
      "What may be lost: acknowledged writes that only the lost voters have.\n"
      "Make sure that those voters are off and never return with their disks; their writes are not merged.\n"
-     "If /data has no quorum without the lost voters, their stores are abandoned, with the writes that only they have.\n"
+     "If /data has no quorum without the lost voters, their stores are abandoned, with the writes that only they "
+     "have.\n"
      "All sessions, locks and registered names end. Fencing tokens keep rising. No other node's disk is changed.\n",
      "A new epoch begins: `raft` shows it. Other nodes join after `raft wipe` on each of them.\n"},
     {"wipe", 2, 3, "--yes-lose-data",

@@ -186,7 +186,8 @@ static bool replace_intents(struct fs *fs, struct value **intents, size_t count,
     size_t placed = 0;
     for (size_t i = 0; i < count; i++)
         if (intents[i])
-            swaps[placed++] = (struct swap){.expected = intents[i], .payload = outcome_of_intent(intents[i], committed)};
+            swaps[placed++] =
+                (struct swap){.expected = intents[i], .payload = outcome_of_intent(intents[i], committed)};
     swaps[placed] = (struct swap){.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}};
     uint64_t started = host_now();
     register_swap_many(fs, swaps, placed + 1);

@@ -81,7 +81,8 @@ static void judge_present(struct inquiry *q, struct departure *d)
     else if (!members_on_node(&next->target, q->node))
         SAY(d, FS_DEPARTURE_MOVING, "copying its part of /data to the other stores; see `fs status`");
     else if (lacking)
-        SAY(d, FS_DEPARTURE_REFUSED, "the other stores lack about %llu MiB for its part of /data; delete files or add a disk",
+        SAY(d, FS_DEPARTURE_REFUSED,
+            "the other stores lack about %llu MiB for its part of /data; delete files or add a disk",
             (unsigned long long)(lacking >> 20) + 1);
     else
         judge_irreplaceable(q, &next->target, d);

@@ -7,8 +7,8 @@
  */
 
 enum garbage_kind {
-    GARBAGE_CHUNKS,  /* detail: how many levels of the manifest below the chunk go with it */
-    GARBAGE_LINK,    /* id: an inode; detail: a link that has no entry, or 0 */
+    GARBAGE_CHUNKS,   /* detail: how many levels of the manifest below the chunk go with it */
+    GARBAGE_LINK,     /* id: an inode; detail: a link that has no entry, or 0 */
     GARBAGE_REGISTER, /* nothing refers to it */
     GARBAGE_SPARE     /* a transaction record, unless a transaction has taken it by then */
 };

@@ -60,11 +60,11 @@ static bool may_return(const struct plan *p, const struct member *member)
            survey_state(p->survey, p->ring, member) != FS_STORE_UP;
 }
 
-/* A drained node that has left the ring may be wiped at any time, so it is not taken back. */
+/* Those of `members`; NULL: any. */
 static void add_drained(const struct plan *p, const struct members *members)
 {
     EACH (const struct surveyed, row, *p->survey) {
-        if (p->next->target.count < HASHRING_REPLICAS && (!members->count || members_on_node(members, row->node.node)))
+        if (p->next->target.count < HASHRING_REPLICAS && (!members || members_on_node(members, row->node.node)))
             add_store(p, row);
     }
 }
@@ -84,6 +84,7 @@ static void choose_target(const struct plan *p, const bool *overdue)
             add_member(target, current->at[i]);
     add_drained(p, &p->ring->target);
     add_drained(p, current);
+    add_drained(p, NULL); /* last, because a node that has left the ring may be wiped at any time */
     for (uint32_t i = 0; i < current->count && target->count < HASHRING_REPLICAS; i++)
         if (may_return(p, &current->at[i]))
             add_member(target, current->at[i]);
@@ -104,7 +105,8 @@ static uint64_t keep_unless_it_fits(const struct plan *p, bool begun)
     const struct members *current = &p->next->current;
     bool leaves[FS_STORES_MAX] = {0}, any = false;
     for (uint32_t i = 0; i < current->count; i++) {
-        leaves[i] = leaves_by_choice(p, &current->at[i]) && begun == !members_find(&p->ring->target, current->at[i].store);
+        leaves[i] =
+            leaves_by_choice(p, &current->at[i]) && begun == !members_find(&p->ring->target, current->at[i].store);
         any |= leaves[i];
     }
     uint64_t lacking = any && p->next->target.count ? capacity_lacking(p->next, p->survey, begun) : 0;

@@ -8,9 +8,9 @@
 #include <os/setting.h>
 #include <stdlib.h>
 
-#define RING_KEY ".shoal/fs/ring"
+#define RING_KEY     ".shoal/fs/ring"
 #define ANY_REVISION UINT64_MAX
-#define SERVICE  os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
+#define SERVICE      os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(5000)
 
 enum { NODE_UP = 1, NODE_REMOVED = 3 };
 
