@@ -41,7 +41,7 @@ def test_a_drained_and_a_removed_node_can_be_switched_off_at_once(start):
 def test_raft_recover_brings_data_back(start):
     cluster, digest = with_files(start, 3)
     cluster.wait_until(lambda: status(cluster)["health"] == "healthy", "/data is healthy", HANG_S)
-    name = json.loads(shell(cluster, "status --json"))["name"]
+    name = json.loads(shell(cluster, "raft --json"))["name"]
     cluster.kill(2)
     cluster.kill(3)
     cluster.wait_until(lambda: "fs abandon" in shell(cluster, "fs status"), "/data is unavailable", HANG_S)
