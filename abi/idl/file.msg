@@ -114,3 +114,12 @@ op unread 20 "Put the first `count` lent bytes back at the front of the pipe tha
   in   u32 count
   lend in data
   fail E_FULL, E_RANGE, E_NOT_SUPPORTED
+
+op memory 21 "The Memory that holds a regular file, at least its bytes from `first` on for `length`; `flags` are enum file_map. Optional"
+  in  u32 flags
+  in  u64 first
+  in  u64 length
+  out handle memory
+  out u64 offset
+  out u64 bytes
+  fail E_NOT_SUPPORTED, E_NODE_BOUND, E_BUSY, E_FULL, E_TOO_BIG, E_READ_ONLY, E_IO

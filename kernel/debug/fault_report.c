@@ -11,10 +11,15 @@
 #define FRAMES_MAX 16u
 
 static const char *const kinds[] = {
-    [FAULT_READ] = "read of forbidden memory",      [FAULT_WRITE] = "write to forbidden memory",
-    [FAULT_EXEC] = "execution of forbidden memory", [FAULT_INSTRUCTION] = "undefined or privileged instruction",
-    [FAULT_ARITHMETIC] = "arithmetic error",        [FAULT_BREAKPOINT] = "breakpoint",
-    [FAULT_ALIGNMENT] = "misaligned access",        [FAULT_PROTECTION] = "protection fault",
+    [FAULT_READ] = "read of forbidden memory",
+    [FAULT_WRITE] = "write to forbidden memory",
+    [FAULT_EXEC] = "execution of forbidden memory",
+    [FAULT_INSTRUCTION] = "undefined or privileged instruction",
+    [FAULT_ARITHMETIC] = "arithmetic error",
+    [FAULT_BREAKPOINT] = "breakpoint",
+    [FAULT_ALIGNMENT] = "misaligned access",
+    [FAULT_PROTECTION] = "protection fault",
+    [FAULT_BUS] = "access beyond the end of a mapped file, or its file system is full",
 };
 
 struct names {

@@ -8,18 +8,29 @@
 #include <kernel/sched.h>
 
 #define EAGER_COPY_PAGES 64u /* up to here, copying at once is cheaper than the faults of copying on access */
+#define SLOT_DIRTY       2u
 
 struct list memory_deferred = LIST_INIT(memory_deferred); /* large Memory that is being freed */
 
+static uint64_t leaves_for(uint64_t pages)
+{
+    return pages ? (pages + MEMORY_LEAF_PAGES - 1) / MEMORY_LEAF_PAGES : 1;
+}
+
 static uint64_t leaf_count(const struct memory *m)
 {
-    return (m->pages + MEMORY_LEAF_PAGES - 1) / MEMORY_LEAF_PAGES;
+    return leaves_for(m->pages);
+}
+
+static uint64_t frame_of(uint64_t slot)
+{
+    return slot & ~(PAGE_BYTES - 1);
 }
 
 static size_t leaf_bytes(const struct memory *m, uint64_t leaf)
 {
     uint64_t rest = m->pages - leaf * MEMORY_LEAF_PAGES;
-    return (rest < MEMORY_LEAF_PAGES ? rest : MEMORY_LEAF_PAGES) * sizeof(uint64_t);
+    return (rest < MEMORY_LEAF_PAGES && !(m->flags & MEMORY_FILE) ? rest : MEMORY_LEAF_PAGES) * sizeof(uint64_t);
 }
 
 /* What a Memory of so many pages costs beside its shell. */
@@ -70,7 +81,8 @@ static void frame_release(struct memory *m, uint64_t *slot)
 {
     if (!*slot)
         return;
-    page_release(*slot - 1);
+    page_release(frame_of(*slot));
+    m->dirty -= (*slot & SLOT_DIRTY) != 0;
     *slot = 0;
     m->resident--;
     if (m->by_use)
@@ -79,9 +91,10 @@ static void frame_release(struct memory *m, uint64_t *slot)
 
 err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
 {
-    assert(index < m->pages);
     if (m->object.dead)
         return E_GONE;
+    if (index >= m->pages) /* a MEMORY_FILE can shrink at any time */
+        return E_RANGE;
     if (m->borrowed || (m->flags & MEMORY_DMA)) {
         *phys_out = m->base + index * PAGE_BYTES;
         return E_OK;
@@ -90,15 +103,25 @@ err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out)
     if (!slot)
         return E_NO_MEMORY;
     if (*slot) {
-        uint64_t own = page_unshare(*slot - 1);
+        uint64_t own = page_unshare(frame_of(*slot));
         if (own == PAGE_NONE)
             return E_NO_MEMORY;
-        *slot = own + 1;
+        *slot += own - frame_of(*slot);
     } else if (!frame_install(m, slot, page_alloc())) {
         return E_NO_MEMORY;
     }
-    *phys_out = *slot - 1;
+    *phys_out = frame_of(*slot);
     return E_OK;
+}
+
+uint64_t memory_resident_frame(const struct memory *m, uint64_t index)
+{
+    if (index >= m->pages || m->object.dead)
+        return PAGE_NONE;
+    if (!memory_is_paged(m))
+        return m->base + index * PAGE_BYTES;
+    const uint64_t *leaf = m->leaves[index / MEMORY_LEAF_PAGES];
+    return leaf && leaf[index % MEMORY_LEAF_PAGES] ? frame_of(leaf[index % MEMORY_LEAF_PAGES]) : PAGE_NONE;
 }
 
 void *memory_page_address(struct memory *m, uint64_t index)
@@ -142,7 +165,8 @@ static err_t memory_shell(struct budget *b, uint64_t bytes, struct memory **out)
 
 err_t memory_create(struct budget *b, uint64_t bytes, uint32_t flags, struct memory **out)
 {
-    if (flags & ~(uint32_t)(MEMORY_DMA | MEMORY_SHARED))
+    bool file = flags == (MEMORY_FILE | MEMORY_SHARED) && (b->flags & BUDGET_BY_USE);
+    if (!file && (flags & ~(uint32_t)(MEMORY_DMA | MEMORY_SHARED)))
         return E_INVALID;
     struct memory *m;
     err_t err = memory_shell(b, bytes, &m);
@@ -176,6 +200,8 @@ err_t memory_borrow(struct budget *b, uint64_t base, uint64_t bytes, uint32_t pa
 
 err_t memory_seal(struct memory *m)
 {
+    if (m->flags & MEMORY_FILE) /* one writer could stop all others */
+        return E_NOT_SUPPORTED;
     if (m->writable_regions)
         return E_BUSY;
     m->sealed = true;
@@ -260,7 +286,9 @@ err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t
 
 static err_t copy_user_piece(struct memory *m, uint64_t offset, uint64_t user, uint64_t n, bool to_user)
 {
-    uint8_t *page = memory_page_address(m, offset / PAGE_BYTES);
+    bool hole = to_user && (m->flags & MEMORY_FILE) && !m->object.dead &&
+                memory_resident_frame(m, offset / PAGE_BYTES) == PAGE_NONE;
+    uint8_t *page = hole ? phys_to_virt(page_of_zeros) : memory_page_address(m, offset / PAGE_BYTES);
     if (!page)
         return m->object.dead ? E_GONE : E_NO_MEMORY;
     page += offset % PAGE_BYTES;
@@ -292,7 +320,33 @@ err_t memory_copy_user(struct memory *m, uint64_t offset, uint64_t user, uint64_
     return E_OK;
 }
 
-/* ---- the end ---- */
+/* ---- files ---- */
+
+void memory_mark_dirty(struct memory *m, uint64_t index)
+{
+    uint64_t *slot = frame_slot(m, index);
+    m->dirty += !(*slot & SLOT_DIRTY);
+    *slot |= SLOT_DIRTY;
+}
+
+uint64_t memory_take_dirty(struct memory *m, uint64_t first, uint64_t most_pages)
+{
+    uint64_t count = 0, index = first;
+    for (; m->dirty && index < m->pages && count < most_pages; index++) {
+        uint64_t *leaf = m->leaves[index / MEMORY_LEAF_PAGES];
+        if (leaf && (leaf[index % MEMORY_LEAF_PAGES] & SLOT_DIRTY)) {
+            leaf[index % MEMORY_LEAF_PAGES] -= SLOT_DIRTY;
+            m->dirty--;
+            count++;
+        } else if (count) {
+            break;
+        } else if (!leaf) {
+            index |= MEMORY_LEAF_PAGES - 1;
+        }
+    }
+    memory_hide(m, index - count, count); /* the next store faults */
+    return count ? (index - count) << 32 | count : 0;
+}
 
 static void free_leaf(struct memory *m, uint64_t leaf)
 {
@@ -304,7 +358,37 @@ static void free_leaf(struct memory *m, uint64_t leaf)
         frame_release(m, &slots[i]);
     kfree(slots, bytes);
     m->leaves[leaf] = NULL;
+    if (m->by_use)
+        object_uncharge(&m->object, bytes);
 }
+
+err_t memory_resize(struct memory *m, uint64_t bytes)
+{
+    if (!(m->flags & MEMORY_FILE) || bytes > MEMORY_BYTES_MAX)
+        return m->flags & MEMORY_FILE ? E_RANGE : E_NOT_SUPPORTED;
+    uint64_t pages = (bytes + PAGE_BYTES - 1) / PAGE_BYTES, **leaves = m->leaves;
+    size_t before = leaf_count(m) * sizeof(*leaves), after = leaves_for(pages) * sizeof(*leaves);
+    if (after != before && !(leaves = kalloc(after)))
+        return E_NO_MEMORY;
+    if (after > before && !charge_use(m, after - before)) {
+        kfree(leaves, after);
+        return E_NO_MEMORY;
+    }
+    if (pages < m->pages)
+        memory_discard(m, pages, m->pages - pages);
+    for (uint64_t leaf = leaves_for(pages); leaf < leaf_count(m); leaf++)
+        free_leaf(m, leaf);
+    if (after != before) {
+        __builtin_memcpy(leaves, m->leaves, after < before ? after : before);
+        kfree(m->leaves, before);
+        object_uncharge(&m->object, after < before ? before - after : 0);
+    }
+    m->leaves = leaves;
+    m->pages = pages;
+    return E_OK;
+}
+
+/* ---- the end ---- */
 
 static void free_finish(struct memory *m)
 {

@@ -25,21 +25,23 @@ static uint8_t access_of(uint32_t rights)
 err_t sys_vm_map(struct trap_frame *f)
 {
     struct process *p;
-    struct memory *m;
+    struct memory *m = NULL;
     uint64_t offset = f->rdx, flags = f->r9;
     f->rdx = 0;
     if (flags >> 32)
         return E_INVALID;
     uint32_t rights =
         (flags & VM_READ ? RIGHT_READ : 0) | (flags & VM_WRITE ? RIGHT_WRITE : 0) | (flags & VM_EXEC ? RIGHT_EXEC : 0);
+    bool private = flags & VM_PRIVATE, zeros = private && f->rsi == HANDLE_NONE;
     err_t err = decode_process(f->rdi, &p);
-    if (err == E_OK)
-        err = handle_object(self(), f->rsi, OBJECT_MEMORY, rights, &m);
-    if (err == E_OK)
-        err = vm_map(p, m, offset, f->r10, f->r8, (uint32_t)flags, &f->rdx);
-    if (err == E_OK && (flags & VM_CHANGEABLE))
-        vm_region(p, f->rdx)->allowed = access_of(handle_entry(&self()->handles, (handle_t)f->rsi)->rights);
-    return err;
+    if (err == E_OK && !zeros)
+        err = handle_object(self(), f->rsi, OBJECT_MEMORY, private ? RIGHT_READ | (rights & RIGHT_EXEC) : rights, &m);
+    if (err != E_OK)
+        return err;
+    rights =
+        zeros ? RIGHTS_ALL : handle_entry(&self()->handles, (handle_t)f->rsi)->rights | (private ? RIGHT_WRITE : 0);
+    return vm_map_allowing(p, m, offset, f->r10, f->r8, (uint32_t)flags, flags & VM_CHANGEABLE ? access_of(rights) : 0,
+                           &f->rdx);
 }
 
 err_t sys_vm_unmap(struct trap_frame *f)

@@ -6,12 +6,13 @@
 
 static uint64_t own_bytes(const struct budget *b)
 {
-    uint64_t bytes = b->used;
+    uint64_t bytes = b->used - b->cow_bytes;
     list_for_each(node, &b->children) bytes -= container_of(node, struct budget, sibling)->used;
     return bytes;
 }
 
-/* One that is ending already counts: its memory is about to be free, and no second process has to end. */
+/* Pages shared since fork count half, so that a process that copies them outweighs one that does not.
+ * One that is ending already counts: its memory is about to be free, and no second process has to end. */
 static struct process *largest_program(struct budget *top)
 {
     struct process *largest = NULL;
@@ -19,7 +20,8 @@ static struct process *largest_program(struct budget *top)
     budget_for_each_process(p, top)
     {
         const struct budget *b = p->object.budget;
-        uint64_t bytes = (b->flags & BUDGET_PROGRAMS) && p->started && !p->ended ? own_bytes(b) : 0;
+        uint64_t bytes =
+            (b->flags & BUDGET_PROGRAMS) && p->started && !p->ended ? own_bytes(b) + p->cow_pages * PAGE_BYTES / 2 : 0;
         if (bytes > most) {
             most = bytes;
             largest = p;

@@ -3,6 +3,7 @@
 #include <base/mem.h>
 #include <kernel/arch.h>
 #include <kernel/debug.h>
+#include <kernel/init.h>
 #include <kernel/mm.h>
 #include <kernel/mm_init.h>
 
@@ -156,25 +157,29 @@ uint64_t mm_root_budget_bytes(void)
 
 /* ---- pages with several owners ---- */
 
-static uint8_t *other_owners; /* per page; allocated when the first large process forks */
+static uint16_t *other_owners; /* per page */
+uint64_t page_of_zeros;
+
+static void sharing_init(void)
+{
+    uint64_t table = page_alloc_contiguous((page_limit * sizeof *other_owners + PAGE_BYTES - 1) / PAGE_BYTES, 0);
+    page_of_zeros = page_alloc();
+    assert(table != PAGE_NONE && page_of_zeros != PAGE_NONE);
+    other_owners = phys_to_virt(table);
+}
+INIT_HOOK(INIT_MEMORY, sharing_init);
 
 bool page_share(uint64_t phys)
 {
-    static bool tried;
-    if (!tried) {
-        uint64_t table = page_alloc_contiguous((page_limit + PAGE_BYTES - 1) / PAGE_BYTES, 0);
-        other_owners = table == PAGE_NONE ? NULL : phys_to_virt(table);
-        tried = true;
-    }
-    if (!other_owners || other_owners[phys / PAGE_BYTES] == UINT8_MAX)
+    if (other_owners[phys / PAGE_BYTES] == UINT16_MAX)
         return false;
     other_owners[phys / PAGE_BYTES]++;
     return true;
 }
 
-static bool is_shared(uint64_t phys)
+bool page_is_shared(uint64_t phys)
 {
-    return other_owners && other_owners[phys / PAGE_BYTES];
+    return other_owners[phys / PAGE_BYTES];
 }
 
 uint64_t page_copy(uint64_t phys)
@@ -187,7 +192,7 @@ uint64_t page_copy(uint64_t phys)
 
 uint64_t page_unshare(uint64_t phys)
 {
-    if (!is_shared(phys))
+    if (!page_is_shared(phys))
         return phys;
     uint64_t copy = page_copy(phys);
     if (copy != PAGE_NONE)
@@ -197,7 +202,7 @@ uint64_t page_unshare(uint64_t phys)
 
 void page_release(uint64_t phys)
 {
-    if (is_shared(phys))
+    if (page_is_shared(phys))
         other_owners[phys / PAGE_BYTES]--;
     else
         page_free(phys);

@@ -1,5 +1,6 @@
 /* PROCESS_CLONE. The copy has the same addresses and handle numbers. Memory and Notifications on the caller's own
- * Budget are private and are copied; all other objects are shared. The kernel lock is held throughout. */
+ * Budget are private and are copied; all other objects are shared. The pages of VM_PRIVATE regions are copied on write.
+ * The kernel lock is held throughout. */
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
@@ -72,22 +73,44 @@ static void forget_copies(const struct clone *c)
     }
 }
 
+/* The parent, if charging it in place of `b` escapes no limit. */
+static struct budget *equivalent_parent(const struct budget *b)
+{
+    return (b->flags & BUDGET_BY_USE) && b->limit == b->parent->limit ? b->parent : NULL;
+}
+
+static bool can_pay_for(const struct budget *payer, const struct budget *b)
+{
+    while (b && b != payer)
+        b = equivalent_parent(b);
+    return b != NULL;
+}
+
+/* Without a common payer, as when a server starts a program, the copy gets private pages of its own at once. */
+static void choose_cow_payer(const struct clone *c)
+{
+    struct budget *payer = c->from->cow_payer ? c->from->cow_payer : c->from->object.budget;
+    while (payer && !can_pay_for(payer, c->to->object.budget))
+        payer = c->from->cow_payer ? NULL : equivalent_parent(payer);
+    if (payer)
+        c->from->cow_payer = c->to->cow_payer = payer;
+}
+
 static err_t copy_regions(const struct clone *c)
 {
+    err_t err = E_OK;
+    choose_cow_payer(c);
     list_for_each(node, &c->from->regions)
     {
         struct region *r = container_of(node, struct region, node);
-        struct object *memory;
-        if (r->pinned)
-            continue;
-        err_t err = memory_for(c, r->memory, &memory);
-        if (err == E_OK)
-            err = vm_copy_region(c->to, r, container_of(memory, struct memory, object));
-        if (err != E_OK)
-            return err;
+        struct object *memory = NULL;
+        if (err == E_OK && !r->pinned && r->memory)
+            err = memory_for(c, r->memory, &memory);
+        if (err == E_OK && !r->pinned)
+            err = vm_copy_region(c->to, r, memory ? container_of(memory, struct memory, object) : NULL);
     }
-    c->to->map_hint = c->from->map_hint;
-    return E_OK;
+    arch_aspace_flush(&c->from->aspace, 0, USER_END);
+    return err;
 }
 
 static err_t copy_handle(const struct clone *c, uint32_t index)

@@ -22,3 +22,20 @@ err_t control_MEMORY_SEAL(struct control *c)
 {
     return memory_seal(memory_of(c));
 }
+
+err_t control_MEMORY_USERS(struct control *c)
+{
+    c->value = c->object->refs - 1;
+    return E_OK;
+}
+
+err_t control_MEMORY_RESIZE(struct control *c)
+{
+    return memory_resize(memory_of(c), c->a);
+}
+
+err_t control_MEMORY_TAKE_DIRTY(struct control *c)
+{
+    c->value = memory_take_dirty(memory_of(c), c->a / PAGE_BYTES, c->b / PAGE_BYTES);
+    return E_OK;
+}

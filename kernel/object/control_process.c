@@ -156,6 +156,26 @@ err_t control_PROCESS_REPLACE(struct control *c)
     return err == E_OK ? process_replace(image, &request) : err;
 }
 
+err_t control_PROCESS_REGION(struct control *c)
+{
+    const struct region *r = region_above(process_of(c), c->a);
+    if (!r)
+        return E_NOT_FOUND;
+    struct region_info info = {.start = r->start, .end = r->end, .flags = r->flags | (r->private ? VM_PRIVATE : 0)};
+    if (r->memory) {
+        info.memory = r->memory->object.serial;
+        info.offset = r->offset;
+        info.memory_flags = r->memory->flags;
+    }
+    return copy_to_user(c->b, &info, sizeof(info));
+}
+
+err_t control_PROCESS_REMAP(struct control *c)
+{
+    c->value = c->d;
+    return vm_remap(process_of(c), c->a, c->b, c->c, &c->value);
+}
+
 err_t control_PROCESS_PAGES(struct control *c)
 {
     object_get(c->object); /* the kernel lock is released between pieces */

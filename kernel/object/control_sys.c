@@ -3,7 +3,7 @@
 
 #include "control_local.h"
 
-#define OPS_OF_A_TYPE 16u
+#define OPS_OF_A_TYPE 48u
 
 struct control_row {
     uint32_t right;

@@ -6,7 +6,6 @@
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
-#define MAP_BASE        0x0000100000000000ull
 #define TEAR_DOWN_DEPTH 4u
 
 err_t process_create(struct budget *b, const char *name, uint32_t priority_max, struct process **out)
@@ -20,7 +19,6 @@ err_t process_create(struct budget *b, const char *name, uint32_t priority_max, 
     list_init(&p->frozen_threads);
     list_init(&p->watches);
     list_init(&p->reap_node);
-    p->map_hint = MAP_BASE;
     p->priority_max = priority_max;
     for (size_t i = 0; i < PROCESS_NAME_MAX && name[i]; i++)
         p->name[i] = name[i];

@@ -16,7 +16,7 @@ struct futex_key {
 static struct futex_key key_of(struct process *p, uint64_t address)
 {
     const struct region *r = p->maps_shared ? vm_region(p, address) : NULL;
-    if (r && (r->memory->flags & MEMORY_SHARED))
+    if (r && !r->private && (r->memory->flags & MEMORY_SHARED))
         return (struct futex_key){r->memory->object.serial, r->offset + (address - r->start)};
     return (struct futex_key){p->object.serial, address};
 }

@@ -29,8 +29,7 @@ static err_t map_copy(const struct load *load, handle_t process, uint64_t addres
     err_t err = os_create(load->budget, OBJECT_MEMORY, bytes, 0, 0, &memory);
     if (err != E_OK)
         return err;
-    if (from_bytes)
-        err = os_memory_rw(memory, 0, (void *)from, from_bytes, IPC_LEND_OUT, &done);
+    err = os_memory_rw(memory, 0, (void *)from, from_bytes, IPC_LEND_OUT, &done);
     if (err == E_OK && done != from_bytes)
         err = E_NO_MEMORY;
     if (err == E_OK)
@@ -39,18 +38,27 @@ static err_t map_copy(const struct load *load, handle_t process, uint64_t addres
     return err;
 }
 
+static err_t map_zeros(handle_t process, uint64_t address, uint64_t bytes, uint32_t vm_flags)
+{
+    uint64_t at;
+    return os_vm_map(process, HANDLE_NONE, 0, bytes, address, vm_flags | VM_PRIVATE | VM_FIXED | VM_CHANGEABLE, &at);
+}
+
 static err_t map_segment(const struct load *load, handle_t process, const struct elf_segment *s)
 {
-    uint64_t shared = pages_up(s->file_bytes), at;
+    /* The last page of data is copied, because the rest of it must be zero. */
+    uint64_t end = pages_up(s->file_bytes), shared = s->vm_flags & VM_WRITE ? s->file_bytes & ~(PAGE_BYTES - 1) : end,
+             at;
+    uint32_t private = s->vm_flags & VM_WRITE ? VM_PRIVATE | VM_CHANGEABLE : 0;
     err_t err = E_OK;
-    if (s->vm_flags & VM_WRITE)
-        return map_copy(load, process, s->address, s->bytes, (const uint8_t *)load->image + s->file_offset,
-                        s->file_bytes, s->vm_flags);
     if (shared)
         err = os_vm_map(process, load->memory, load->memory_offset + s->file_offset, shared, s->address,
-                        s->vm_flags | VM_FIXED, &at);
-    if (err == E_OK && s->bytes > shared)
-        err = map_copy(load, process, s->address + shared, s->bytes - shared, NULL, 0, s->vm_flags);
+                        s->vm_flags | VM_FIXED | private, &at);
+    if (err == E_OK && end > shared)
+        err = map_copy(load, process, s->address + shared, PAGE_BYTES,
+                       (const uint8_t *)load->image + s->file_offset + shared, s->file_bytes - shared, s->vm_flags);
+    if (err == E_OK && s->bytes > end)
+        err = map_zeros(process, s->address + end, s->bytes - end, s->vm_flags);
     return err;
 }
 
@@ -60,7 +68,7 @@ static err_t map_program(const struct load *load, handle_t process, const struct
     for (uint32_t i = 0; err == E_OK && i < plan->count; i++)
         err = map_segment(load, process, &plan->segments[i]);
     if (err == E_OK)
-        err = map_copy(load, process, STACK_HIGH - stack_bytes(load), stack_bytes(load), NULL, 0, VM_READ | VM_WRITE);
+        err = map_zeros(process, STACK_HIGH - stack_bytes(load), stack_bytes(load), VM_READ | VM_WRITE);
     return err;
 }
 

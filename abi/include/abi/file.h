@@ -45,6 +45,13 @@ enum file_change {
     CHANGE_LINK = 32 /* change a final symbolic link itself */
 };
 
+/* file.memory answers with the Memory, the offset of the file's first byte in it, and the file's size. Without
+ * FILE_MAP_SHARED the contents never change, and E_BUSY says that the file is mapped shared. */
+enum file_map {
+    FILE_MAP_SHARED = 1, /* the Memory and the file are one; it is writable if the open file is */
+    FILE_MAP_STORES = 2  /* the caller is about to map it writable */
+};
+
 enum file_lock_type { FILE_UNLOCKED = 0, FILE_LOCK_SHARED = 1, FILE_LOCK_EXCLUSIVE = 2 };
 /* As a lock's owner: the open file owns the lock (flock). Such locks never conflict with record locks. */
 #define FILE_LOCK_FLOCK 0

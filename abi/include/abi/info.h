@@ -40,7 +40,8 @@ enum fault_kind {
     FAULT_ARITHMETIC = 5,
     FAULT_BREAKPOINT = 6,
     FAULT_ALIGNMENT = 7,
-    FAULT_PROTECTION = 8 /* any other */
+    FAULT_PROTECTION = 8, /* any other */
+    FAULT_BUS = 9         /* a mapped file has no such page, or no room for it */
 };
 
 struct process_info {

@@ -36,7 +36,7 @@ enum {
 
 static inline uint32_t signal_of_fault(uint32_t fault_kind)
 {
-    static const uint8_t numbers[] = {SIGNAL_ILL, SIGNAL_FPE, SIGNAL_TRAP, SIGNAL_BUS};
+    static const uint8_t numbers[] = {SIGNAL_ILL, SIGNAL_FPE, SIGNAL_TRAP, SIGNAL_BUS, SIGNAL_SEGV, SIGNAL_BUS};
     uint32_t index = fault_kind - FAULT_INSTRUCTION;
     return index < sizeof numbers ? numbers[index] : SIGNAL_SEGV;
 }

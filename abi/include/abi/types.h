@@ -70,7 +70,7 @@ enum futex_op {
 enum vm_flags {
     VM_READ = 1,
     VM_WRITE = 2,
-    VM_EXEC = 4, /* never with VM_WRITE */
+    VM_EXEC = 4, /* with VM_WRITE only if VM_WRITE_EXEC is given */
     VM_FIXED = 8 /* at this address exactly; E_EXISTS if anything is there */
 };
 

@@ -107,77 +107,90 @@ static uint64_t *make_entry(struct arch_aspace *as, uint64_t address)
     return &t[index_at(address, 0)];
 }
 
+static uint64_t encode(uint64_t phys, uint32_t flags)
+{
+    uint64_t marks = (uint64_t)(flags & PAGE_PRIVATE) << PTE_MARK_SHIFT;
+    if (flags & PAGE_READ)
+        return phys | marks | pte_bits(flags) | PTE_USER;
+    return marks ? phys | marks : 0;
+}
+
+static struct page_entry decode(uint64_t address, uint64_t e)
+{
+    uint32_t flags = (uint32_t)((e & PTE_PRIVATE) >> PTE_MARK_SHIFT);
+    if (e & PTE_PRESENT)
+        flags |= PAGE_READ | (e & PTE_WRITE ? PAGE_WRITE : 0) | (e & PTE_NX ? 0 : PAGE_EXEC) |
+                 (e & PTE_PCD   ? PAGE_DEVICE
+                  : e & PTE_PWT ? PAGE_COMBINE
+                                : 0);
+    return (struct page_entry){address, e & PTE_ADDRESS, flags};
+}
+
 err_t arch_aspace_map(struct arch_aspace *as, uint64_t address, uint64_t phys, uint32_t page_flags)
 {
     assert(address < USER_END && address % PAGE_BYTES == 0 && phys % PAGE_BYTES == 0);
-    assert(!(page_flags & PAGE_WRITE && page_flags & PAGE_EXEC));
     uint64_t *e = make_entry(as, address);
     if (!e)
         return E_NO_MEMORY;
-    *e = phys | pte_bits(page_flags) | PTE_USER;
+    *e = encode(phys, page_flags);
     return E_OK;
 }
 
-static uint32_t flags_of(uint64_t e)
+void arch_aspace_fill(struct arch_aspace *as, uint64_t address, const uint64_t *frames, uint64_t count,
+                      uint32_t page_flags)
 {
-    uint32_t flags = PAGE_READ | (e & PTE_WRITE ? PAGE_WRITE : 0) | (e & PTE_NX ? 0 : PAGE_EXEC);
-    if (e & PTE_PCD)
-        return flags | PAGE_DEVICE;
-    return e & PTE_PWT ? flags | PAGE_COMBINE : flags;
+    uint64_t *e = make_entry(as, address), bits = encode(0, page_flags);
+    assert(e && index_at(address, 0) + count <= TABLE_ENTRIES);
+    for (uint64_t i = 0; i < count; i++)
+        if (!e[i] && frames[i] != PAGE_NONE)
+            e[i] = frames[i] | bits;
 }
 
-bool arch_aspace_lookup(const struct arch_aspace *as, uint64_t address, uint64_t *phys_out, uint32_t *flags_out)
+struct page_entry arch_aspace_lookup(const struct arch_aspace *as, uint64_t address)
+{
+    uint32_t missing;
+    const uint64_t *e = find_entry(as, address, &missing);
+    return decode(address, e ? *e : 0);
+}
+
+/* The entries from `address` to *stop_out, which lie in one table; NULL where whole tables are missing. */
+static uint64_t *find_run(const struct arch_aspace *as, uint64_t address, uint64_t end, uint64_t *stop_out)
 {
     uint32_t missing;
     uint64_t *e = find_entry(as, address, &missing);
-    if (!e || !(*e & PTE_PRESENT))
-        return false;
-    *phys_out = (*e & PTE_ADDRESS) | address % PAGE_BYTES;
-    *flags_out = flags_of(*e);
-    return true;
-}
-
-/* Calls act on every present page of the range; whole missing tables are skipped. */
-static void each_page(struct arch_aspace *as, uint64_t address, uint64_t bytes, uint64_t (*act)(uint64_t, uint64_t),
-                      uint64_t argument)
-{
-    uint64_t end = address + bytes;
+    uint64_t span = PAGE_BYTES << (9 * (missing ? missing : 1)); /* what one table shows, or would show */
+    uint64_t stop = (address & ~(span - 1)) + span;
     assert(end <= USER_END);
-    while (address < end) {
-        uint32_t missing;
-        uint64_t *e = find_entry(as, address, &missing);
-        uint64_t span = PAGE_BYTES << (9 * (missing ? missing : 1)); /* what one table shows, or would show */
-        uint64_t stop = (address & ~(span - 1)) + span;
-        stop = stop < end ? stop : end;
-        for (; e && address < stop; address += PAGE_BYTES, e++)
-            if (*e & PTE_PRESENT)
-                *e = act(*e, argument);
-        address = stop;
+    *stop_out = stop < end ? stop : end;
+    return e;
+}
+
+uint64_t arch_aspace_visit(struct arch_aspace *as, uint64_t address, uint64_t end, bool only_private,
+                           page_visitor *visit, void *context)
+{
+    uint64_t wanted = only_private ? PTE_PRIVATE : UINT64_MAX;
+    for (uint64_t stop; address < end; address = stop) {
+        for (uint64_t *e = find_run(as, address, end, &stop); e && address < stop; address += PAGE_BYTES, e++) {
+            if (!(*e & wanted))
+                continue;
+            struct page_entry entry = decode(address, *e);
+            uint32_t before = entry.flags;
+            bool more = visit(&entry, context);
+            if (entry.flags != before)
+                *e = encode(entry.phys, entry.flags);
+            if (!more)
+                return address;
+        }
     }
-}
-
-static uint64_t act_unmap(uint64_t e, uint64_t argument)
-{
-    return 0;
-}
-
-static uint64_t act_protect(uint64_t e, uint64_t bits)
-{
-    return (e & ~(PTE_WRITE | PTE_NX)) | (bits & (PTE_WRITE | PTE_NX));
+    return end;
 }
 
 void arch_aspace_unmap(struct arch_aspace *as, uint64_t address, uint64_t bytes)
 {
-    each_page(as, address, bytes, act_unmap, 0);
-}
-
-/* Without PAGE_READ the pages are taken out: x86 has no page that is there but not readable. */
-void arch_aspace_protect(struct arch_aspace *as, uint64_t address, uint64_t bytes, uint32_t page_flags)
-{
-    if (page_flags & PAGE_READ)
-        each_page(as, address, bytes, act_protect, pte_bits(page_flags));
-    else
-        each_page(as, address, bytes, act_unmap, 0);
+    for (uint64_t end = address + bytes, stop; address < end; address = stop)
+        for (uint64_t *e = find_run(as, address, end, &stop); e && address < stop; address += PAGE_BYTES, e++)
+            if (!(*e & PTE_PRIVATE))
+                *e = 0;
 }
 
 void arch_aspace_flush(struct arch_aspace *as, uint64_t address, uint64_t bytes)

@@ -122,20 +122,20 @@ static const struct fixup *find_fixup(uint64_t ip)
 static void copy_fault(struct trap_frame *f, uint64_t address)
 {
     const struct fixup *x = find_fixup(f->rip);
-    bool memory;
     if (!x || address >= USER_END || !kernel_lock_held())
         kernel_fault(f, address);
-    if (!vm_fault(address, f->error & PF_WRITE, false, &memory))
+    if (vm_fault(address, f->error & PF_WRITE, false) != E_OK)
         f->rip = x->resume_ip;
 }
 
 static void user_page_fault(struct trap_frame *f, uint64_t address)
 {
-    bool memory = false;
-    if (address < USER_END && vm_fault(address, f->error & PF_WRITE, f->error & PF_EXEC, &memory))
+    err_t err = vm_fault(address, f->error & PF_WRITE, f->error & PF_EXEC);
+    if (err == E_OK)
         return;
     trace(TRACE_FAULT, address, f->rip);
-    trap_user_fault(f, fault_kind(f), address, f->error | (memory ? FAULT_NO_MEMORY : 0));
+    trap_user_fault(f, err == E_RANGE ? FAULT_BUS : fault_kind(f), address,
+                    f->error | (err == E_NO_MEMORY ? FAULT_NO_MEMORY : 0));
 }
 
 static void user_exception(struct trap_frame *f, uint64_t address)

@@ -141,6 +141,15 @@ struct arch_aspace {
 };
 
 enum { PAGE_READ = 1, PAGE_WRITE = 2, PAGE_EXEC = 4, PAGE_DEVICE = 8 /* uncached */, PAGE_COMBINE = 16 };
+/* Marks that the processor ignores. An entry with one keeps its page also without PAGE_READ. */
+enum { PAGE_OWN = 32, PAGE_COW = 64, PAGE_PRIVATE = PAGE_OWN | PAGE_COW };
+
+struct page_entry {
+    uint64_t address, phys;
+    uint32_t flags; /* 0: empty */
+};
+/* May change e->flags. False: stop at this entry. */
+typedef bool page_visitor(struct page_entry *e, void *context);
 
 err_t arch_aspace_init(struct arch_aspace *as);
 void arch_aspace_free(struct arch_aspace *as); /* the tables, not the pages mapped; unloads it from every CPU first */
@@ -148,9 +157,14 @@ void arch_aspace_free(struct arch_aspace *as); /* the tables, not the pages mapp
 /* How many new table pages mapping `address` would need (0..3); lets the caller charge first. */
 uint32_t arch_aspace_tables_needed(const struct arch_aspace *as, uint64_t address);
 err_t arch_aspace_map(struct arch_aspace *as, uint64_t address, uint64_t phys, uint32_t page_flags); /* replaces */
-bool arch_aspace_lookup(const struct arch_aspace *as, uint64_t address, uint64_t *phys_out, uint32_t *flags_out);
-void arch_aspace_unmap(struct arch_aspace *as, uint64_t address, uint64_t bytes);
-void arch_aspace_protect(struct arch_aspace *as, uint64_t address, uint64_t bytes, uint32_t page_flags);
+/* Fills the empty entries of a run within one existing table. A frame may be PAGE_NONE. */
+void arch_aspace_fill(struct arch_aspace *as, uint64_t address, const uint64_t *frames, uint64_t count,
+                      uint32_t page_flags);
+struct page_entry arch_aspace_lookup(const struct arch_aspace *as, uint64_t address);
+void arch_aspace_unmap(struct arch_aspace *as, uint64_t address, uint64_t bytes); /* leaves PAGE_PRIVATE entries */
+/* Visits the entries that are not empty, or only the PAGE_PRIVATE ones. Returns where it stopped. */
+uint64_t arch_aspace_visit(struct arch_aspace *as, uint64_t address, uint64_t end, bool only_private,
+                           page_visitor *visit, void *context);
 /* No CPU uses old translations of the range when it returns. Kernel lock held (waiting CPUs answer while they spin). */
 void arch_aspace_flush(struct arch_aspace *as, uint64_t address, uint64_t bytes);
 
@@ -196,9 +210,9 @@ void syscall_dispatch(struct trap_frame *frame);
  * (EXIT_MEMORY); the low 32 bits are the processor's error code. */
 void trap_user_fault(struct trap_frame *frame, enum fault_kind kind, uint64_t address, uint64_t error);
 #define FAULT_NO_MEMORY (1ull << 32)
-/* Page fault of the current thread's user code or of copy_*_user on its behalf: true if the page is there now.
- * write/exec say what was tried; *memory_out (always written): it failed since the Budget could not pay. */
-bool vm_fault(uint64_t address, bool write, bool exec, bool *memory_out);
+/* Page fault of the current thread's user code or of copy_*_user on its behalf; write and exec say what was tried.
+ * E_OK: the page is there now. E_NO_MEMORY: the Budget could not pay. E_RANGE: FAULT_BUS. */
+err_t vm_fault(uint64_t address, bool write, bool exec);
 void sched_timer_tick(uint64_t now_ns); /* the one-shot timer of this CPU fired */
 void sched_check(void); /* on every way out of the kernel, a thread's first way to user mode included: it ends the
                          * thread if it is to die, and switches when another should run */

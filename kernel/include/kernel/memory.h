@@ -9,7 +9,7 @@ struct device;
 
 /* Frames of up to 512 pages lie in one array; larger Memory has an array of such arrays. */
 #define MEMORY_LEAF_PAGES 512u
-#define MEMORY_PAGES_MAX  (MEMORY_LEAF_PAGES * 8192ull) /* 16 GiB */
+#define MEMORY_PAGES_MAX  (MEMORY_BYTES_MAX / PAGE_BYTES)
 
 struct memory {
     struct object object;
@@ -22,7 +22,8 @@ struct memory {
     uint8_t page_flags;              /* PAGE_DEVICE or PAGE_COMBINE for device memory */
     uint64_t base;                   /* borrowed or contiguous: first physical address */
     uint64_t hole_first, hole_pages; /* pages of it that nobody may see (MSI-X tables) */
-    uint64_t **leaves;               /* frame + 1 per page; 0: not there yet */
+    uint64_t **leaves;               /* per page: frame + 1, plus SLOT_DIRTY; 0: not there yet */
+    uint64_t dirty;                  /* pages with SLOT_DIRTY */
     struct list regions;             /* struct region.memory_node */
     uint32_t writable_regions;
     struct device *dma_device; /* was told a bus address of it */
@@ -36,12 +37,16 @@ struct region {
     struct list node; /* process.regions */
     struct list memory_node;
     struct process *process;
-    struct memory *memory;
-    uint64_t start, end; /* addresses */
-    uint64_t offset;     /* of `start` in the Memory */
-    uint32_t flags;      /* VM_READ | VM_WRITE | VM_EXEC */
-    uint8_t allowed;     /* what vm_protect may grant to a VM_CHANGEABLE region, else 0 */
-    bool pinned;         /* an IPC buffer: stays as long as its thread */
+    struct memory *memory; /* NULL: zeros, and the region is private */
+    uint64_t start, end;   /* addresses */
+    uint64_t offset;       /* of `start` in the Memory */
+    uint32_t flags;        /* VM_READ | VM_WRITE | VM_EXEC */
+    uint8_t allowed;       /* what vm_protect may grant to a VM_CHANGEABLE region, else 0 */
+    bool pinned;           /* an IPC buffer: stays as long as its thread */
+    bool private;          /* VM_PRIVATE */
+    uint8_t height;        /* the rest is its node of process.region_tree */
+    struct region *child[2];
+    uint64_t low, high, gap;
 };
 
 err_t memory_create(struct budget *b, uint64_t bytes, uint32_t flags, struct memory **out);
@@ -50,6 +55,11 @@ err_t memory_create(struct budget *b, uint64_t bytes, uint32_t flags, struct mem
 err_t memory_borrow(struct budget *b, uint64_t base, uint64_t bytes, uint32_t page_flags, struct memory **out);
 /* Physical address of page `index`, brought in if need be. E_NO_MEMORY when the machine is out of pages. */
 err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out);
+uint64_t memory_resident_frame(const struct memory *m, uint64_t index); /* PAGE_NONE if it is not there */
+/* Of a MEMORY_FILE. The page is resident. */
+void memory_mark_dirty(struct memory *m, uint64_t index);
+uint64_t memory_take_dirty(struct memory *m, uint64_t first, uint64_t most_pages); /* as MEMORY_TAKE_DIRTY */
+err_t memory_resize(struct memory *m, uint64_t bytes);
 /* Copies to or from kernel memory. The range must lie inside. */
 err_t memory_read(struct memory *m, uint64_t offset, void *to, uint64_t bytes);
 err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t bytes);
@@ -78,15 +88,22 @@ static inline void memory_deferred_free(void)
 }
 
 /* ---- address spaces ---- */
-err_t vm_map(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address, uint32_t flags,
-             uint64_t *address_out);
+err_t vm_map_allowing(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address,
+                      uint32_t flags, uint8_t allowed, uint64_t *address_out);
+static inline err_t vm_map(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address,
+                           uint32_t flags, uint64_t *address_out)
+{
+    return vm_map_allowing(p, m, offset, bytes, address, flags, 0, address_out);
+}
+err_t vm_remap(struct process *p, uint64_t address, uint64_t bytes, uint64_t new_bytes, uint64_t *to);
 err_t vm_map_pinned(struct process *p, struct memory *m, uint64_t address, uint64_t *address_out);
 err_t vm_unmap(struct process *p, uint64_t address, uint64_t bytes);
 err_t vm_protect(struct process *p, uint64_t address, uint64_t bytes, uint32_t flags);
-struct region *vm_region(struct process *p, uint64_t address); /* NULL: not mapped */
+struct region *vm_region(struct process *p, uint64_t address);          /* NULL: not mapped */
+struct region *region_above(const struct process *p, uint64_t address); /* the first that ends above it, or NULL */
 err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action);
-/* Gives `p` a region like `like` that shows `m`. */
-err_t vm_copy_region(struct process *p, const struct region *like, struct memory *m);
+/* Gives `p` a region like `from`, one of the current process, that shows `m`. The caller flushes its own TLB. */
+err_t vm_copy_region(struct process *p, struct region *from, struct memory *m);
 /* Replaces the unpinned regions of `p` with those of `image`, which is on the same Budget and never ran. */
 err_t vm_replace(struct process *p, struct process *image);
 void region_drop(struct region *r);

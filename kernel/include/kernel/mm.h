@@ -13,8 +13,10 @@ uint64_t page_alloc_dirty(void);                                /* the same, wit
 uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below); /* zeroed, naturally ascending; below 0: anywhere */
 void page_free(uint64_t phys);
 void page_free_contiguous(uint64_t phys, uint64_t pages);
-/* A page can have several owners, none of whom may access it before page_unshare. False: copy it instead. */
+/* A page can have several owners, none of whom may write it before page_unshare. False: copy it instead. */
 bool page_share(uint64_t phys);
+bool page_is_shared(uint64_t phys);
+extern uint64_t page_of_zeros;        /* never written */
 uint64_t page_unshare(uint64_t phys); /* the page or a copy, for this owner alone; PAGE_NONE when out */
 uint64_t page_copy(uint64_t phys);
 void page_release(uint64_t phys); /* frees it unless it has other owners */

@@ -74,6 +74,7 @@ struct budget {
     struct wait_queue destroy_waiters;
     uint64_t label;
     uint64_t limit, used, peak;
+    uint64_t cow_bytes; /* of `used`: pages that processes of its subtree share since PROCESS_CLONE */
     uint32_t child_count;
     uint32_t process_count; /* not ended */
     uint32_t busy;          /* processes not torn down and threads not freed: destroying waits for them */

@@ -14,12 +14,13 @@ struct process {
     struct arch_aspace aspace;
     struct handle_table handles;
     struct list regions; /* struct region.node, by rising address */
-    struct region *region_hint;
-    uint64_t map_hint;          /* where the search for free addresses begins */
-    struct list threads;        /* struct thread.process_node */
-    struct list frozen_threads; /* struct thread.wait_node: stopped on their way to user mode */
-    uint32_t thread_count;      /* created and not yet freed by the reaper */
-    uint32_t live_threads;      /* started and not ended */
+    struct region *region_tree;
+    uint64_t own_pages, cow_pages; /* private pages; see page_entries.c */
+    struct budget *cow_payer;      /* NULL until it first takes part in a PROCESS_CLONE */
+    struct list threads;           /* struct thread.process_node */
+    struct list frozen_threads;    /* struct thread.wait_node: stopped on their way to user mode */
+    uint32_t thread_count;         /* created and not yet freed by the reaper */
+    uint32_t live_threads;         /* started and not ended */
     uint32_t priority_max;
     bool ending;    /* no new threads, mappings or handles */
     bool started;   /* some thread of it was started */

@@ -1,6 +1,8 @@
 /* What each call says to nonsense. One row a refusal; none of them may leave anything behind. */
 #include "guest.h"
 
+#include <abi/paging.h>
+
 #define KERNEL_POINTER 0xffffffff80200000ull
 #define UNMAPPED       0x7f0000000000ull
 
@@ -216,6 +218,14 @@ static const struct row rows[] = {
     {"vm_map: no right to read", SYS_vm_map, {H(SELF), H(BARE_MEMORY), V(0), V(4096), V(0), V(1)}, E_NO_RIGHT},
     {"vm_map: no access", SYS_vm_map, {H(SELF), H(MEMORY), V(0), V(4096), V(0), V(0)}, E_INVALID},
     {"vm_map: write and execute", SYS_vm_map, {H(SELF), H(MEMORY), V(0), V(4096), V(0), V(6)}, E_INVALID},
+    {"vm_map: write and execute outside a program",
+     SYS_vm_map,
+     {H(SELF), V(0), V(0), V(4096), V(0), V(6 | VM_PRIVATE | VM_WRITE_EXEC)},
+     E_NO_RIGHT},
+    {"vm_map: private copy of what it may not read",
+     SYS_vm_map,
+     {H(SELF), H(BARE_MEMORY), V(0), V(4096), V(0), V(VM_WRITE | VM_PRIVATE)},
+     E_NO_RIGHT},
     {"vm_map: unknown flag", SYS_vm_map, {H(SELF), H(MEMORY), V(0), V(4096), V(0), V(17)}, E_INVALID},
     {"vm_map: huge flags", SYS_vm_map, {H(SELF), H(MEMORY), V(0), V(4096), V(0), V(1ull << 32 | 1)}, E_INVALID},
     {"vm_map: nothing", SYS_vm_map, {H(SELF), H(MEMORY), V(0), V(0), V(0), V(1)}, E_INVALID},

@@ -1,5 +1,7 @@
-/* Runs all cases, or the one named. */
+/* Runs all cases, or those that match a pattern. */
 #include "test.h"
+
+#include <fnmatch.h>
 
 char *self = "/bin/test_process";
 volatile sig_atomic_t seen[NSIG];
@@ -56,7 +58,7 @@ void write_file(const char *path, const char *text, mode_t mode)
 int main(int argc, char **argv)
 {
     static const struct test_case *const groups[] = {
-        process_cases, signal_cases, terminal_cases, memory_cases, thread_cases,
+        process_cases, signal_cases, terminal_cases, memory_cases, thread_cases, mapping_cases,
 #ifdef __shoal__
         tree_cases,
 #endif
@@ -73,7 +75,7 @@ int main(int argc, char **argv)
     CHECK(mkdtemp(scratch) && chdir(scratch) == 0);
     for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
         for (const struct test_case *c = groups[i]; c->name; c++) {
-            if (argc > 1 && strcmp(argv[1], c->name) != 0)
+            if (argc > 1 && fnmatch(argv[1], c->name, 0) != 0)
                 continue;
             int status = status_of(in_child(c->run), 0);
             dprintf(report, status ? "FAILED %s: status %#x\n" : "ok %s\n", c->name, status);

@@ -80,6 +80,24 @@ static int run_two(void (*run)(void))
     return status_of(-1, 0) >> 16;
 }
 
+/* Eight children read 6 MiB of their parent's, and one copies it. Returns how that one ended. */
+static int share_six(void)
+{
+    volatile char *heap = sbrk(0);
+    touch_megabytes(6);
+    for (int child = 0; child <= 8; child++) {
+        pid_t pid = fork();
+        for (int at = 0; !pid && at < 6 << 20; at += 4096)
+            CHECK((child < 8 ? heap[at] : heap[at]++) == 1);
+        if (!pid)
+            raise(SIGSTOP);
+        int status = status_of(pid, WUNTRACED);
+        if (!WIFSTOPPED(status))
+            return child == 8 && waitpid(-1, NULL, WNOHANG) == 0 ? status >> 16 : 1;
+    }
+    return 0;
+}
+
 int act(int argc, char **argv)
 {
     const char *role = argv[1];
@@ -91,6 +109,8 @@ int act(int argc, char **argv)
         return getpgrp() != getpid() || write(9, "x", 1) != 1;
     if (strcmp(role, "--two-large") == 0)
         return run_two(touch_six_and_idle);
+    if (strcmp(role, "--share") == 0)
+        return share_six();
     if (strcmp(role, "--two-spinning") == 0)
         return run_two(spin);
     if (strcmp(role, "--two-ticking") == 0)

@@ -55,6 +55,46 @@ static void the_memory_limit_covers_descendants(void)
     CHECK(end.cause == EXIT_EXITED && end.code == EXIT_MEMORY);
 }
 
+static void pages_shared_by_fork_are_charged_once(void)
+{
+    struct spawn_end end = finish(start((struct spawn){.memory_bytes = 10 << 20}, "--share", NULL));
+    CHECK(end.cause == EXIT_EXITED && end.code == EXIT_MEMORY);
+    end = finish(start((struct spawn){.memory_bytes = 16 << 20}, "--share", NULL));
+    CHECK(end.cause == EXIT_EXITED && end.code == 0);
+}
+
+static void mapped_files_cost_their_pages_once(void)
+{
+    enum { BYTES = 4 << 20 };
+    static char ones[BYTES / 64];
+    int fd = open("file", O_RDWR | O_CREAT | O_TRUNC, 0644);
+    for (int i = 0; i < 64; i++)
+        CHECK(write(fd, memset(ones, 1, sizeof ones), sizeof ones) == sizeof ones);
+    long before = free_pages();
+    for (int i = 0; i < 20; i++) {
+        const volatile char *at = mmap(NULL, BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE, fd, 0);
+        for (int offset = 0; offset < BYTES; offset += 4096)
+            CHECK(at[offset] == 1);
+    }
+    CHECK(before - free_pages() < BYTES / 4096 && unlink("file") == 0);
+}
+
+static void fill_sparse_file(void)
+{
+    int fd = open("file", O_RDWR | O_CREAT | O_TRUNC, 0644);
+    CHECK(unlink("file") == 0 && ftruncate(fd, 3ull << 30) == 0);
+    for (volatile char *at = mmap(NULL, 3ull << 30, PROT_WRITE, MAP_SHARED, fd, 0);; at += 4096)
+        *at = 1;
+}
+
+static void a_mapping_that_fills_tmp_ends_only_its_program(void)
+{
+    pid_t bystander = in_child(idle);
+    CHECK(WTERMSIG(status_of(in_child(fill_sparse_file), 0)) == SIGBUS);
+    write_file("file", "there is room again", 0644);
+    CHECK(kill(bystander, SIGTERM) == 0 && status_of(bystander, 0) == SIGTERM);
+}
+
 /* A host that stalls the emulator adds to the tree's debt, so this waits until the share is right. */
 static void the_cpu_limit_covers_descendants(void)
 {
@@ -134,6 +174,9 @@ int report_leaks(long spawns)
 const struct test_case tree_cases[] = {
     CASE(a_program_gets_most_of_the_node_and_no_more),
     CASE(the_memory_limit_covers_descendants),
+    CASE(pages_shared_by_fork_are_charged_once),
+    CASE(mapped_files_cost_their_pages_once),
+    CASE(a_mapping_that_fills_tmp_ends_only_its_program),
     CASE(the_cpu_limit_covers_descendants),
     CASE(freezing_and_killing_reach_other_sessions),
     CASE(a_full_process_table_is_an_error),

@@ -1,4 +1,4 @@
-/* sbrk: one region that grows upward, a Memory at a time. The steps grow with the heap, so that a large one needs few.
+/* sbrk: one region that grows upward. The steps grow with the heap, so that a large one needs few.
  */
 #include <abi/paging.h>
 #include <errno.h>
@@ -11,39 +11,48 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "process/process.h"
+#include "memory/mapping.h"
 
 /* Below what the kernel chooses from when it places mappings, so that growth never meets one. */
-#define HEAP_VA        0x0000080000000000ull
-#define HEAP_BYTES     0x0000040000000000ull
-#define STEP_BYTES     (256ull * 1024)
-#define STEP_BYTES_MAX (1ull << 30)
+#define HEAP_VA      0x0000080000000000ull
+#define HEAP_BYTES   0x0000040000000000ull
+#define STEP_BYTES   (256ull * 1024)
+#define MAPPINGS_END 0x0000700000000000ull
 
 static uint64_t heap_end = HEAP_VA;    /* what the program has */
 static uint64_t heap_mapped = HEAP_VA; /* what is mapped */
 
-uint64_t memory_mapped_bytes;
+/* The heap, and the mappings that the kernel placed. */
+static uint64_t counted_bytes(bool only_data)
+{
+    uint64_t total = heap_end - HEAP_VA;
+    for (struct region_info r = {.end = HEAP_VA + HEAP_BYTES}; region_next(r.end, MAPPINGS_END, &r);)
+        if (!only_data || ((r.flags & VM_WRITE) && (r.flags & VM_PRIVATE)))
+            total += r.end - r.start;
+    return total;
+}
+
+static bool within_limit(int resource, uint64_t bytes)
+{
+    uint64_t limit = limit_of(resource);
+    return limit == RLIM_INFINITY || (bytes <= limit && counted_bytes(resource == RLIMIT_DATA) <= limit - bytes);
+}
 
 /* Pages are charged when they are touched. Only a request that could never be met fails here. */
-bool memory_may_grow(uint64_t bytes)
+bool memory_may_grow(uint64_t bytes, bool needs_pages)
 {
     struct budget_info budget = {.limit_bytes = UINT64_MAX};
-    uint64_t total = heap_end - HEAP_VA + memory_mapped_bytes + bytes;
-    if (bytes > STEP_BYTES)
+    if (needs_pages && bytes > STEP_BYTES)
         os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
-    return bytes <= budget.limit_bytes && total <= limit_of(RLIMIT_AS) && total <= limit_of(RLIMIT_DATA);
+    return bytes <= budget.limit_bytes && within_limit(RLIMIT_AS, bytes) &&
+           (!needs_pages || within_limit(RLIMIT_DATA, bytes));
 }
 
 static err_t heap_grow(uint64_t least)
 {
-    handle_t memory;
     uint64_t at, bytes = (least + (heap_mapped - HEAP_VA) / 2 + STEP_BYTES - 1) & ~(STEP_BYTES - 1);
-    bytes = bytes < STEP_BYTES_MAX ? bytes : STEP_BYTES_MAX;
-    err_t err = os_create(os_budget(), OBJECT_MEMORY, bytes, 0, 0, &memory);
-    if (err != E_OK)
-        return err;
-    err = os_vm_map(os_process(), memory, 0, bytes, heap_mapped, VM_READ | VM_WRITE | VM_FIXED | VM_CHANGEABLE, &at);
-    os_handle_close(memory);
+    err_t err = os_vm_map(os_process(), HANDLE_NONE, 0, bytes, heap_mapped,
+                          VM_READ | VM_WRITE | VM_PRIVATE | VM_FIXED | VM_CHANGEABLE, &at);
     if (err == E_OK)
         heap_mapped += bytes;
     return err;
@@ -51,11 +60,10 @@ static err_t heap_grow(uint64_t least)
 
 static bool extend(uint64_t bytes)
 {
-    if (bytes > HEAP_VA + HEAP_BYTES - heap_end || !memory_may_grow(bytes))
+    if (bytes > HEAP_VA + HEAP_BYTES - heap_end || !memory_may_grow(bytes, true))
         return false;
-    while (heap_end + bytes > heap_mapped)
-        if (heap_grow(heap_end + bytes - heap_mapped) != E_OK)
-            return false;
+    if (heap_end + bytes > heap_mapped && heap_grow(heap_end + bytes - heap_mapped) != E_OK)
+        return false;
     heap_end += bytes;
     return true;
 }

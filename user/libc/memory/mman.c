@@ -1,35 +1,29 @@
-/* Memory mappings. A private mapping of a file is a copy made by mmap. */
-#include <abi/paging.h>
-#include <fcntl.h>
-#include <os/memory.h>
-#include <sys/mman.h>
+/* Memory mappings. The kernel's regions are the only record of what is mapped. */
+#include <stdarg.h>
+#include <string.h>
 #include <unistd.h>
 
-#include "process/process.h"
+#include "memory/mapping.h"
 
 #define KNOWN_FLAGS                                                                                                    \
-    (MAP_SHARED | MAP_PRIVATE | MAP_FIXED | MAP_ANONYMOUS | MAP_NORESERVE | MAP_POPULATE | MAP_STACK |                 \
-     MAP_FIXED_NOREPLACE)
-#define BYTES_MAX (16ull << 30) /* of one Memory */
+    (MAP_TYPE | MAP_FIXED | MAP_ANONYMOUS | MAP_32BIT | MAP_DENYWRITE | MAP_EXECUTABLE | MAP_LOCKED | MAP_NORESERVE |  \
+     MAP_POPULATE | MAP_NONBLOCK | MAP_STACK | MAP_FIXED_NOREPLACE)
+#define KNOWN_PROTECTION (PROT_READ | PROT_WRITE | PROT_EXEC)
+#define LOW_FIRST        (1ull << 30) /* where MAP_32BIT goes */
+#define LOW_END          (2ull << 30)
 
-struct mapping {
-    uint64_t at, bytes, offset;
-    int protection, flags, fd;
-};
+static bool lock_future; /* mlockall */
 
-static uint64_t copies_low = UINT64_MAX, copies_high; /* bounds of all private mappings of files */
+static void *map_failed(int error)
+{
+    errno = error;
+    return MAP_FAILED;
+}
 
 static uint32_t access_of(int protection)
 {
-    return (protection ? VM_READ : 0) | (protection & PROT_WRITE ? VM_WRITE : 0) |
-           (protection & PROT_EXEC ? VM_EXEC : 0);
-}
-
-static int check_protection(int protection)
-{
-    if (protection & ~(PROT_READ | PROT_WRITE | PROT_EXEC))
-        return libc_fail(EINVAL);
-    return (protection & PROT_WRITE) && (protection & PROT_EXEC) ? libc_fail(ENOTSUP) : 0;
+    uint32_t access = (protection ? VM_READ : 0) | (protection & PROT_WRITE ? VM_WRITE : 0);
+    return protection & PROT_EXEC ? access | VM_EXEC | VM_WRITE_EXEC : access;
 }
 
 static int on_pages(const void *at, size_t bytes, enum pages_action action)
@@ -41,97 +35,87 @@ static int on_pages(const void *at, size_t bytes, enum pages_action action)
                : 0;
 }
 
-static void count_mapped(uint64_t added, uint64_t removed)
+err_t mapping_place(struct mapping *m, handle_t memory, uint64_t offset, uint64_t bytes)
 {
-    libc_lock();
-    memory_mapped_bytes = added + (memory_mapped_bytes > removed ? memory_mapped_bytes - removed : 0);
-    libc_unlock();
+    uint32_t place = m->flags & MAP_FIXED_NOREPLACE ? VM_FIXED : m->flags & MAP_FIXED ? VM_REPLACE : 0;
+    uint32_t flags = access_of(m->protection) | VM_CHANGEABLE | place;
+    flags |= memory && (m->flags & MAP_SHARED) ? 0 : VM_PRIVATE;
+    err_t err = E_OK;
+    uint64_t at = 0;
+    bool leaves = place == VM_REPLACE && views_leave(m->at, bytes, &err);
+    if (!err)
+        err = os_vm_map(os_process(), memory, offset, bytes, m->at, flags, &at);
+    if (err == E_BAD_POINTER && !place) /* it was only a hint */
+        err = os_vm_map(os_process(), memory, offset, bytes, 0, flags, &at);
+    if (leaves)
+        views_left(!err);
+    if (!err)
+        m->at = at;
+    return !err || err == E_EXISTS ? err : err == E_NO_RIGHT ? E_ACCESS : E_NO_MEMORY;
 }
 
-static int map_zeros(struct mapping *m, uint32_t access)
+static int map_zeros(struct mapping *m)
 {
-    handle_t memory;
-    uint32_t flags = access | VM_CHANGEABLE | (m->flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) ? VM_FIXED : 0);
-    if (os_create(os_budget(), OBJECT_MEMORY, m->bytes, m->flags & MAP_SHARED ? MEMORY_SHARED : 0, 0, &memory))
+    handle_t memory = HANDLE_NONE;
+    if ((m->flags & MAP_SHARED) && os_create(os_budget(), OBJECT_MEMORY, m->bytes, MEMORY_SHARED, 0, &memory))
         return libc_fail(ENOMEM);
-    if (m->flags & MAP_FIXED)
-        munmap((void *)m->at, m->bytes);
-    err_t err = os_vm_map(os_process(), memory, 0, m->bytes, m->at, flags, &m->at);
-    if (err == E_BAD_POINTER && !(flags & VM_FIXED)) /* it was only a hint */
-        err = os_vm_map(os_process(), memory, 0, m->bytes, 0, flags, &m->at);
-    os_handle_close(memory);
-    if (err)
-        return libc_fail(err == E_EXISTS ? EEXIST : ENOMEM);
-    count_mapped(m->bytes, 0);
-    return 0;
+    err_t err = mapping_place(m, memory, 0, m->bytes);
+    if (memory)
+        os_handle_close(memory);
+    return libc_result(err);
 }
 
-static int fill(const struct mapping *m, struct open_file *file, const struct stat *status)
+static bool is_zero_device(int fd)
 {
-    if (m->flags & MAP_SHARED)
-        return libc_result(shared_map(file, status, m->offset, m->bytes, m->at, access_of(m->protection)));
-    libc_lock();
-    copies_low = m->at < copies_low ? m->at : copies_low;
-    copies_high = m->at + m->bytes > copies_high ? m->at + m->bytes : copies_high;
-    libc_unlock();
-    return pread(m->fd, (void *)m->at, m->bytes, (off_t)m->offset) < 0
-               ? -1
-               : mprotect((void *)m->at, m->bytes, m->protection);
+    struct stat status, zero;
+    return fstat(fd, &status) == 0 && S_ISCHR(status.st_mode) && stat("/dev/zero", &zero) == 0 &&
+           zero.st_ino == status.st_ino && zero.st_dev == status.st_dev;
 }
 
-static bool is_zero_device(const struct stat *status)
+static int map(struct mapping *m, int fd)
 {
-    struct stat zero;
-    return S_ISCHR(status->st_mode) && stat("/dev/zero", &zero) == 0 && zero.st_ino == status->st_ino &&
-           zero.st_dev == status->st_dev;
-}
-
-static int map_file(struct mapping *m, struct open_file *file)
-{
-    struct stat status;
-    int mode = file->flags & O_ACCMODE;
-    if (fstat(m->fd, &status))
-        return -1;
-    if (mode == O_WRONLY ||
-        ((m->flags & MAP_SHARED) && (m->protection & PROT_WRITE) && (mode != O_RDWR || (file->flags & O_APPEND))))
-        return libc_fail(EACCES);
-    if (!S_ISREG(status.st_mode))
-        return is_zero_device(&status) ? map_zeros(m, access_of(m->protection)) : libc_fail(ENODEV);
-    if (map_zeros(m, VM_READ | VM_WRITE))
-        return -1;
-    if (fill(m, file, &status) == 0)
-        return 0;
-    munmap((void *)m->at, m->bytes);
-    return -1;
-}
-
-static int map(struct mapping *m)
-{
-    bool reserves_only = m->protection == PROT_NONE || (m->flags & MAP_NORESERVE);
-    if (m->bytes == 0 || m->bytes > BYTES_MAX || (!reserves_only && !memory_may_grow(m->bytes)))
+    bool needs_pages =
+        (m->flags & MAP_SHARED ? m->flags & MAP_ANONYMOUS : m->protection & PROT_WRITE) && !(m->flags & MAP_NORESERVE);
+    if (m->bytes == 0 || !memory_may_grow(m->bytes, needs_pages))
         return libc_fail(ENOMEM);
     if (m->flags & MAP_ANONYMOUS)
-        return map_zeros(m, access_of(m->protection));
-    struct open_file *file = file_of(m->fd);
-    if (!file)
-        return -1;
-    int result = map_file(m, file);
-    file_release(file);
-    return result;
+        return map_zeros(m);
+    if (map_file(m, fd) == 0)
+        return 0;
+    return errno == ENODEV && is_zero_device(fd) ? map_zeros(m) : -1;
+}
+
+static int map_low(struct mapping *m, int fd)
+{
+    struct region_info r;
+    m->flags |= MAP_FIXED_NOREPLACE;
+    for (m->at = LOW_FIRST; m->bytes <= LOW_END && m->at <= LOW_END - m->bytes;) {
+        if (region_next(m->at, m->at + m->bytes, &r))
+            m->at = r.end;
+        else if (map(m, fd) == 0)
+            return 0;
+        else if (errno != EEXIST) /* otherwise another thread was quicker */
+            return -1;
+    }
+    return libc_fail(ENOMEM);
 }
 
 void *mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t offset)
 {
-    struct mapping m = {(uint64_t)at & ~(PAGE_BYTES - 1), pages_up(bytes), (uint64_t)offset, protection, flags, fd};
-    bool misplaced = (flags & (MAP_FIXED | MAP_FIXED_NOREPLACE)) && m.at != (uint64_t)at;
-    if (!bytes || offset < 0 || m.offset % PAGE_BYTES || misplaced || (flags & ~KNOWN_FLAGS) ||
-        !(flags & MAP_SHARED) == !(flags & MAP_PRIVATE)) {
-        errno = EINVAL;
+    struct mapping m = {(uint64_t)at & ~(PAGE_BYTES - 1), pages_up(bytes), (uint64_t)offset, protection, flags};
+    bool fixed = flags & (MAP_FIXED | MAP_FIXED_NOREPLACE);
+    int type = flags & MAP_TYPE;
+    if (flags & MAP_HUGETLB) /* there are no huge pages */
+        return map_failed(ENOMEM);
+    if (flags & ~KNOWN_FLAGS)
+        return map_failed(type == MAP_SHARED_VALIDATE ? EOPNOTSUPP : EINVAL);
+    if (!bytes || offset < 0 || m.offset % PAGE_BYTES || (fixed && m.at != (uint64_t)at) ||
+        (protection & ~KNOWN_PROTECTION) || !type || type > MAP_SHARED_VALIDATE ||
+        (type == MAP_SHARED_VALIDATE && (flags & MAP_ANONYMOUS)))
+        return map_failed(EINVAL);
+    if ((flags & MAP_32BIT) && !fixed ? map_low(&m, fd) : map(&m, fd))
         return MAP_FAILED;
-    }
-    if (check_protection(protection) || map(&m))
-        return MAP_FAILED;
-    if (flags & MAP_POPULATE)
+    if ((flags & (MAP_POPULATE | MAP_LOCKED)) || lock_future)
         (void)os_pages_commit((void *)m.at, m.bytes);
     return (void *)m.at;
 }
@@ -140,25 +124,79 @@ int munmap(void *at, size_t bytes)
 {
     if ((uint64_t)at % PAGE_BYTES || pages_up(bytes) == 0)
         return libc_fail(EINVAL);
-    err_t not_written = shared_maps_sync((uint64_t)at, pages_up(bytes), true);
+    err_t not_written = E_OK;
+    bool leaves = views_leave((uint64_t)at, pages_up(bytes), &not_written);
     err_t err = os_vm_unmap(os_process(), (uint64_t)at, pages_up(bytes));
-    if (!err)
-        count_mapped(0, pages_up(bytes));
+    if (leaves)
+        views_left(!err);
     return libc_result(err && err != E_NOT_FOUND ? err : not_written);
+}
+
+static void *remap(uint64_t at, uint64_t bytes, uint64_t new_bytes, uint64_t to)
+{
+    struct region_info r;
+    int64_t added = (int64_t)(new_bytes - bytes);
+    if (!region_next(at, at + 1, &r) || r.end - at < bytes)
+        return map_failed(EFAULT);
+    uint64_t offset = r.offset + (at - r.start) + bytes;
+    bool private = r.flags & VM_PRIVATE; /* of a file, it has only the part that was first asked for */
+    if (added && ((private && r.memory) || !memory_may_grow((uint64_t)added, private && (r.flags & VM_WRITE)) ||
+                  views_grow(&r, offset, added)))
+        return map_failed(ENOMEM);
+    struct sys_result moved = {E_OK, 0};
+    bool leaves = to > REMAP_ANYWHERE && views_leave(to, new_bytes, &moved.err);
+    if (!moved.err)
+        moved = os_control(os_process(), OP_PROCESS_REMAP, at, bytes, new_bytes, to);
+    if (leaves)
+        views_left(!moved.err);
+    if (moved.err && added)
+        (void)views_grow(&r, offset, -added);
+    return moved.err ? map_failed(moved.err == E_INVALID ? EINVAL : ENOMEM) : (void *)moved.value;
+}
+
+void *mremap(void *at, size_t bytes, size_t new_bytes, int flags, ...)
+{
+    uint64_t from = (uint64_t)at, to = flags & MREMAP_MAYMOVE ? REMAP_ANYWHERE : REMAP_IN_PLACE;
+    struct region_info r;
+    bytes = pages_up(bytes);
+    new_bytes = pages_up(new_bytes);
+    if (flags & MREMAP_FIXED) {
+        va_list arguments;
+        va_start(arguments, flags);
+        to = (uint64_t)va_arg(arguments, void *);
+        va_end(arguments);
+        if (!(flags & MREMAP_MAYMOVE) || !to || to % PAGE_BYTES || (to < from + bytes && from < to + new_bytes))
+            return map_failed(EINVAL);
+    }
+    if ((flags & ~(MREMAP_MAYMOVE | MREMAP_FIXED)) || from % PAGE_BYTES || !bytes || !new_bytes ||
+        new_bytes > INT64_MAX)
+        return map_failed(EINVAL);
+    if (!region_next(from, from + 1, &r))
+        return map_failed(EFAULT);
+    if (new_bytes < bytes && munmap((char *)at + new_bytes, bytes - new_bytes))
+        return MAP_FAILED;
+    if (new_bytes <= bytes && !(flags & MREMAP_FIXED))
+        return at;
+    return remap(from, new_bytes < bytes ? new_bytes : bytes, new_bytes, to);
 }
 
 int mprotect(void *at, size_t bytes, int protection)
 {
-    if (check_protection(protection) || on_pages(at, bytes, PAGES_CHECK))
-        return -1;
-    return bytes ? libc_result(os_vm_protect(os_process(), (uint64_t)at, pages_up(bytes), access_of(protection))) : 0;
+    if (protection & ~KNOWN_PROTECTION)
+        return libc_fail(EINVAL);
+    if (on_pages(at, bytes, PAGES_CHECK) || !bytes)
+        return bytes || (uint64_t)at % PAGE_BYTES ? -1 : 0;
+    err_t err = protection & PROT_WRITE ? views_allow_stores((uint64_t)at, pages_up(bytes)) : E_OK;
+    if (!err)
+        err = os_vm_protect(os_process(), (uint64_t)at, pages_up(bytes), access_of(protection));
+    return libc_result(err == E_NO_RIGHT ? E_ACCESS : err);
 }
 
 int msync(void *at, size_t bytes, int flags)
 {
     if ((flags & ~(MS_ASYNC | MS_SYNC | MS_INVALIDATE)) || ((flags & MS_ASYNC) && (flags & MS_SYNC)))
         return libc_fail(EINVAL);
-    return on_pages(at, bytes, PAGES_CHECK) ? -1 : libc_result(shared_maps_sync((uint64_t)at, pages_up(bytes), false));
+    return on_pages(at, bytes, PAGES_CHECK) ? -1 : libc_result(views_sync((uint64_t)at, pages_up(bytes)));
 }
 
 int posix_madvise(void *at, size_t bytes, int advice)
@@ -168,18 +206,39 @@ int posix_madvise(void *at, size_t bytes, int advice)
     return on_pages(at, bytes, PAGES_CHECK) ? errno : 0;
 }
 
-/* A private copy of a file could not be read again, so MADV_DONTNEED is rejected where there may be one. */
 int madvise(void *at, size_t bytes, int advice)
 {
-    int error = posix_madvise(at, bytes, advice);
-    if (error || advice != MADV_DONTNEED)
-        return error ? libc_fail(error) : 0;
-    if ((uint64_t)at < copies_high && (uint64_t)at + bytes > copies_low)
+    switch (advice) {
+    case MADV_DONTNEED:
+    case MADV_FREE:
+        return on_pages(at, bytes, PAGES_CHECK) ? -1 : on_pages(at, bytes, PAGES_DISCARD);
+    case MADV_POPULATE_READ:
+    case MADV_POPULATE_WRITE:
+        return on_pages(at, bytes, PAGES_COMMIT);
+    case MADV_NORMAL:
+    case MADV_RANDOM:
+    case MADV_SEQUENTIAL:
+    case MADV_WILLNEED:
+    case MADV_DOFORK:     /* it is always so */
+    case MADV_NOHUGEPAGE: /* likewise */
+    case MADV_DONTDUMP:   /* there are no core files */
+    case MADV_DODUMP:
+        return on_pages(at, bytes, PAGES_CHECK);
+    default:
         return libc_fail(EINVAL);
-    return on_pages(at, bytes, PAGES_DISCARD);
+    }
 }
 
-/* Nothing is ever paged out, so resident is locked. */
+/* Nothing is ever paged out, so no mapped page has to be read from a disk. */
+int mincore(void *at, size_t bytes, unsigned char *resident)
+{
+    if (on_pages(at, bytes, PAGES_CHECK))
+        return -1;
+    memset(resident, 1, pages_up(bytes) / PAGE_BYTES);
+    return 0;
+}
+
+/* For the same reason, resident is locked. */
 int mlock(const void *at, size_t bytes)
 {
     size_t skew = (uint64_t)at % PAGE_BYTES;
@@ -190,4 +249,23 @@ int munlock(const void *at, size_t bytes)
 {
     size_t skew = (uint64_t)at % PAGE_BYTES;
     return on_pages((const char *)at - skew, bytes + skew, PAGES_CHECK);
+}
+
+int mlockall(int flags)
+{
+    if (!(flags & (MCL_CURRENT | MCL_FUTURE)) || (flags & ~(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT)))
+        return libc_fail(EINVAL);
+    lock_future = (flags & (MCL_FUTURE | MCL_ONFAULT)) == MCL_FUTURE;
+    if ((flags & (MCL_CURRENT | MCL_ONFAULT)) != MCL_CURRENT)
+        return 0;
+    for (struct region_info r = {0}; region_next(r.end, UINT64_MAX, &r);)
+        if (!r.memory && mlock((void *)r.start, r.end - r.start))
+            return -1;
+    return 0;
+}
+
+int munlockall(void)
+{
+    lock_future = false;
+    return 0;
 }

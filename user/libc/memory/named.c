@@ -1,4 +1,5 @@
-/* Named shared memory and semaphores: hidden files in /tmp, mapped with MAP_SHARED. */
+/* Named shared memory and semaphores: files in /dev/shm, mapped with MAP_SHARED. */
+#define _GNU_SOURCE
 #include <base/format.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -11,7 +12,7 @@
 
 #include "process/process.h"
 
-#define NAME_BYTES (NAME_MAX + sizeof "/tmp/")
+#define NAME_BYTES (NAME_MAX + sizeof "/dev/shm/")
 
 static struct open_semaphore {
     sem_t *at;
@@ -21,36 +22,48 @@ static struct open_semaphore {
 } * semaphores;
 static struct os_mutex lock;
 
-static int path_of(const char *kind, const char *name, char path[NAME_BYTES])
+static int path_of(const char *prefix, const char *name, char path[NAME_BYTES])
 {
     name += strspn(name, "/");
     if (!*name || strchr(name, '/'))
         return libc_fail(EINVAL);
-    return (size_t)base_format(path, NAME_BYTES, "/tmp/.%s.%s", kind, name) < NAME_BYTES ? 0 : libc_fail(ENAMETOOLONG);
+    return (size_t)base_format(path, NAME_BYTES, "/dev/shm/%s%s", prefix, name) < NAME_BYTES ? 0
+                                                                                             : libc_fail(ENAMETOOLONG);
 }
 
 int shm_open(const char *name, int flags, mode_t mode)
 {
     char path[NAME_BYTES];
-    return path_of("shm", name, path) ? -1 : open(path, flags | O_CLOEXEC | O_NOFOLLOW, mode);
+    return path_of("", name, path) ? -1 : open(path, flags | O_CLOEXEC | O_NOFOLLOW, mode);
 }
 
 int shm_unlink(const char *name)
 {
     char path[NAME_BYTES];
-    return path_of("shm", name, path) ? -1 : unlink(path);
+    return path_of("", name, path) ? -1 : unlink(path);
+}
+
+int memfd_create(const char *name, unsigned flags)
+{
+    char path[] = "/dev/shm/.memfd-XXXXXX";
+    if (flags & ~(unsigned)(MFD_CLOEXEC | MFD_ALLOW_SEALING))
+        return libc_fail(EINVAL);
+    int fd = mkostemp(path, flags & MFD_CLOEXEC ? O_CLOEXEC : 0);
+    if (fd >= 0)
+        unlink(path);
+    return fd;
 }
 
 int sem_unlink(const char *name)
 {
     char path[NAME_BYTES];
-    return path_of("sem", name, path) ? -1 : unlink(path);
+    return path_of(".sem.", name, path) ? -1 : unlink(path);
 }
 
 /* The name appears only once the value is in place. */
 static int create(const char *path, va_list arguments)
 {
-    char draft[] = "/tmp/.sem-XXXXXX";
+    char draft[] = "/dev/shm/.sem-XXXXXX";
     mode_t mode = va_arg(arguments, mode_t);
     sem_t initial;
     int fd = sem_init(&initial, true, va_arg(arguments, unsigned)) ? -1 : mkstemp(draft);
@@ -92,7 +105,7 @@ sem_t *sem_open(const char *name, int flags, ...)
 {
     char path[NAME_BYTES];
     va_list arguments;
-    if (path_of("sem", name, path))
+    if (path_of(".sem.", name, path))
         return SEM_FAILED;
     va_start(arguments, flags);
     int error = flags & O_CREAT ? create(path, arguments) : 0;

@@ -79,9 +79,8 @@ void limits_apply(handle_t process);
 uint32_t thread_priority(void);
 
 /* --- heap.c --- */
-/* May that much more private memory be mapped? */
-bool memory_may_grow(uint64_t bytes);
-extern uint64_t memory_mapped_bytes;
+/* May that much more be mapped? `needs_pages`: it is meant to be written, so the process will pay for it. */
+bool memory_may_grow(uint64_t bytes, bool needs_pages);
 
 /* --- program.c: what exec and posix_spawn share --- */
 struct descriptor {
@@ -139,13 +138,6 @@ err_t terminal_query(handle_t terminal, struct terminal_state *out);
 /* Before changing a terminal: a background process stops with SIGTTOU. */
 err_t terminal_await_foreground(handle_t terminal, struct terminal_state *state);
 int terminal_result(err_t err);
-
-/* --- shared_map.c: MAP_SHARED of a file --- */
-/* Replaces the mapping at `at`. */
-err_t shared_map(struct open_file *file, const struct stat *status, uint64_t offset, uint64_t bytes, uint64_t at,
-                 uint32_t access);
-/* Exchanges changed pages with the files mapped in the range; with `forget`, for the last time. */
-err_t shared_maps_sync(uint64_t at, uint64_t bytes, bool forget);
 
 /* --- linked only if the program uses them --- */
 err_t shared_maps_flush(void) __attribute__((weak));

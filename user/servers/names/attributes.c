@@ -9,21 +9,23 @@
 
 struct file_attributes attributes_of_node(uint32_t n)
 {
-    const struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
+    struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
     uint64_t data_pages = (node->bytes + PAGE_BYTES - 1) / PAGE_BYTES; /* page_count includes index pages */
-    return (struct file_attributes){.kind = node->kind,
-                                    .mode = node->mode,
-                                    .links = node->links,
-                                    .user = node->user,
-                                    .group = node->group,
-                                    .device = FILE_DEVICE_MEMORY,
-                                    .inode = node->inode,
-                                    .bytes = node->bytes,
-                                    .allocated_bytes =
-                                        (node->page_count < data_pages ? node->page_count : data_pages) * PAGE_BYTES,
-                                    .accessed_ns = node->accessed_ns,
-                                    .modified_ns = node->modified_ns,
-                                    .changed_ns = node->changed_ns};
+    mapping_note_stores(node);
+    return (struct file_attributes){
+        .kind = node->kind,
+        .mode = node->mode,
+        .links = node->links,
+        .user = node->user,
+        .group = node->group,
+        .device = FILE_DEVICE_MEMORY,
+        .inode = node->inode,
+        .bytes = node->bytes,
+        .allocated_bytes = node->memory ? mapping_resident_bytes(node)
+                                        : (node->page_count < data_pages ? node->page_count : data_pages) * PAGE_BYTES,
+        .accessed_ns = node->accessed_ns,
+        .modified_ns = node->modified_ns,
+        .changed_ns = node->changed_ns};
 }
 
 struct file_attributes attributes_of_part(const struct bundle_part *part)
@@ -71,6 +73,7 @@ err_t attributes_change(uint32_t n, const struct file_change_in *change, uint32_
     uint32_t which = change->which;
     if (owners_check_change(user, node->user, change->user, &which))
         return E_NOT_PERMITTED;
+    mapping_note_stores(node); /* or they would later overwrite a time that is set now */
     if (change->which & CHANGE_MODE)
         node->mode = change->mode & 07777;
     if (which & CHANGE_USER)

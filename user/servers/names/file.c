@@ -381,4 +381,5 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .lock_test = locks_test,
                                           .flags = file_handle_flags,
                                           .path = file_handle_path,
-                                          .unread = file_handle_unread};
+                                          .unread = file_handle_unread,
+                                          .memory = mapping_serve};

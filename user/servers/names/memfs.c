@@ -78,7 +78,9 @@ static void node_free_if_unused(struct memfs *fs, uint32_t n)
     struct memfs_node *node = &fs->nodes[n];
     if (node->links > 0 || node->holds > 0)
         return;
-    memfs_truncate(fs, n, 0, node->modified_ns);
+    if (node->memory)
+        fs->memory_ops->close(node);
+    memfs_free_pages(fs, n);
     if (fs->freed)
         fs->freed(node);
     fs->node_count--;
@@ -310,6 +312,10 @@ uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *t
     if (offset >= node->bytes)
         return 0;
     count = min_u32(count, node->bytes - offset);
+    if (node->memory) {
+        fs->memory_ops->read(node, offset, to, count);
+        return count;
+    }
     for (uint32_t done = 0; done < count;) {
         uint32_t in_page = (uint32_t)((offset + done) % PAGE_BYTES);
         uint32_t part = min_u32(count - done, PAGE_BYTES - in_page);
@@ -323,14 +329,10 @@ uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *t
     return count;
 }
 
-err_t memfs_write(struct memfs *fs, uint32_t n, uint64_t offset, const void *from, uint32_t count, uint64_t now_ns,
-                  uint32_t *written_out)
+uint32_t memfs_write_pages(struct memfs *fs, uint32_t n, uint64_t offset, const void *from, uint32_t count)
 {
     struct memfs_node *node = &fs->nodes[n];
     uint32_t done = 0, used_before = fs->pages->used;
-    *written_out = 0;
-    if (count > 0 && (offset >= MEMFS_FILE_MAX || count > MEMFS_FILE_MAX - offset))
-        return E_TOO_BIG;
     while (done < count) {
         uint32_t in_page = (uint32_t)((offset + done) % PAGE_BYTES);
         uint32_t part = min_u32(count - done, PAGE_BYTES - in_page);
@@ -341,6 +343,18 @@ err_t memfs_write(struct memfs *fs, uint32_t n, uint64_t offset, const void *fro
         done += part;
     }
     node->page_count += fs->pages->used - used_before;
+    return done;
+}
+
+err_t memfs_write(struct memfs *fs, uint32_t n, uint64_t offset, const void *from, uint32_t count, uint64_t now_ns,
+                  uint32_t *written_out)
+{
+    struct memfs_node *node = &fs->nodes[n];
+    *written_out = 0;
+    if (count > 0 && (offset >= MEMFS_FILE_MAX || count > MEMFS_FILE_MAX - offset))
+        return E_TOO_BIG;
+    uint32_t done =
+        node->memory ? fs->memory_ops->write(node, offset, from, count) : memfs_write_pages(fs, n, offset, from, count);
     if (done == 0 && count > 0)
         return E_FULL;
     if (done > 0 && offset + done > node->bytes)
@@ -384,11 +398,20 @@ static void pages_cut(struct memfs *fs, struct memfs_node *node, uint64_t first)
         slot_give(fs, &node->table);
 }
 
+void memfs_free_pages(struct memfs *fs, uint32_t n)
+{
+    pages_cut(fs, &fs->nodes[n], 0);
+    fs->nodes[n].page_count = 0;
+}
+
 err_t memfs_truncate(struct memfs *fs, uint32_t n, uint64_t bytes, uint64_t now_ns)
 {
     struct memfs_node *node = &fs->nodes[n];
     if (bytes > MEMFS_FILE_MAX)
         return E_TOO_BIG;
+    err_t err = node->memory ? fs->memory_ops->truncate(node, bytes) : E_OK;
+    if (err)
+        return err;
     if (bytes <= node->bytes) { /* a write that found no room may have left tables beyond the end */
         uint32_t used_before = fs->pages->used;
         pages_cut(fs, node, (bytes + PAGE_BYTES - 1) / PAGE_BYTES);

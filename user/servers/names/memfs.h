@@ -18,6 +18,7 @@
 struct memfs_node {
     uint8_t kind; /* enum file_kind; 0: free */
     bool linked;
+    bool shared; /* see `memory` */
     uint16_t mode;
     uint32_t parent, first_child, last_child, next, previous;
     uint32_t same_hash; /* next in its hash bucket; MEMFS_ROOT ends the chain */
@@ -27,8 +28,18 @@ struct memfs_node {
     uint64_t sequence; /* rises with each link; readdir goes by it */
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
     uint32_t direct[MEMFS_DIRECT], table; /* table: page of refs to pages of refs */
+    handle_t memory; /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
+};
+
+/* For a node with `memory`. The caller updates its size and times. */
+struct memfs_memory_ops {
+    void (*read)(const struct memfs_node *node, uint64_t offset, void *to, uint32_t count);
+    uint32_t (*write)(struct memfs_node *node, uint64_t offset, const void *from,
+                      uint32_t count); /* returns how much */
+    err_t (*truncate)(struct memfs_node *node, uint64_t bytes);
+    void (*close)(struct memfs_node *node);
 };
 
 struct memfs {
@@ -38,7 +49,8 @@ struct memfs {
     uint64_t sequence;
     uint32_t node_limit, node_count;
     struct memfs_node *nodes;
-    uint32_t *buckets;                            /* node_limit of them, by directory and name */
+    uint32_t *buckets; /* node_limit of them, by directory and name */
+    const struct memfs_memory_ops *memory_ops;
     void (*freed)(const struct memfs_node *node); /* optional: releases what the tag stands for */
 };
 
@@ -79,6 +91,9 @@ uint32_t memfs_read(const struct memfs *fs, uint32_t node, uint64_t offset, void
 err_t memfs_write(struct memfs *fs, uint32_t node, uint64_t offset, const void *from, uint32_t count, uint64_t now_ns,
                   uint32_t *written_out);
 err_t memfs_truncate(struct memfs *fs, uint32_t node, uint64_t bytes, uint64_t now_ns);
+/* For moving contents to and from `memory`: these change only the node's pages. */
+uint32_t memfs_write_pages(struct memfs *fs, uint32_t node, uint64_t offset, const void *from, uint32_t count);
+void memfs_free_pages(struct memfs *fs, uint32_t node);
 
 /* The first entry whose sequence is at least `position`; MEMFS_NONE at the end. */
 uint32_t memfs_entry(const struct memfs *fs, uint32_t dir, uint64_t position);

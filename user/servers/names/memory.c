@@ -1,6 +1,7 @@
 /* Memory for files and pipes: up to half of the machine's, taken when it is written and returned when it is freed. */
 #include "names.h"
 
+#include <abi/paging.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -21,7 +22,7 @@ static bool commit_chunk(void *at)
 {
     handle_t memory;
     uint64_t address;
-    if (os_create(os_budget(), OBJECT_MEMORY, CHUNK_BYTES, 0, 0, &memory) != E_OK)
+    if (os_create(names.contents_budget, OBJECT_MEMORY, CHUNK_BYTES, 0, 0, &memory) != E_OK)
         return false;
     err_t err = os_vm_map(os_process(), memory, 0, CHUNK_BYTES, (uint64_t)at, VM_READ | VM_WRITE | VM_FIXED, &address);
     os_handle_close(memory);
@@ -48,6 +49,8 @@ void memory_init(void)
     if (os_pages(MEMFS_STORAGE_BYTES(node_limit), &nodes) != E_OK)
         os_panic("names: no memory for the file table");
     bytes = smaller(bytes - MEMFS_STORAGE_BYTES(node_limit), POOL_BYTES_MAX);
+    if (os_create(os_budget(), OBJECT_BUDGET, bytes, 1, BUDGET_BY_USE | BUDGET_PROGRAMS, &names.contents_budget))
+        os_panic("names: no Budget for files");
     pages_init(&names.pages, (void *)POOL_ADDRESS, bytes - bytes % CHUNK_BYTES);
     names.pages.commit = commit_chunk;
     names.pages.release = release_chunk;
@@ -57,4 +60,14 @@ void memory_init(void)
             os_panic("names: no memory for pipes");
     memfs_init(&names.fs, &names.pages, nodes, node_limit);
     names.fs.reserve = names.pages.limit / 16;
+    names.fs.memory_ops = &mapping_ops;
+}
+
+uint64_t memory_free_bytes(void)
+{
+    struct budget_info budget = {0};
+    os_control(names.contents_budget, OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
+    uint64_t left = pages_left(&names.pages), reserve = names.fs.reserve; /* mapped files are not in the pool */
+    return smaller(left > reserve ? left - reserve : 0, (budget.limit_bytes - budget.used_bytes) / PAGE_BYTES) *
+           PAGE_BYTES;
 }

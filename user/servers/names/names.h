@@ -73,6 +73,7 @@ struct link {
 
 struct names {
     handle_t endpoint, notification;
+    handle_t contents_budget; /* pays for the page pool and for mapped files, so that they cannot starve the server */
     struct pages pages;
     struct bundle_tree bundle;
     uint32_t waiters_end, polls_end; /* entries from here on are free */
@@ -106,6 +107,14 @@ void tree_add_service(const char *path, const char *service);
 
 /* memory.c: sets up names.pages and names.fs. */
 void memory_init(void);
+uint64_t memory_free_bytes(void); /* for files */
+
+/* mapping.c */
+extern const struct memfs_memory_ops mapping_ops;
+err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
+/* Updates the node's times if a mapping has stored to it. */
+void mapping_note_stores(struct memfs_node *node);
+uint64_t mapping_resident_bytes(const struct memfs_node *node);
 
 /* attributes.c */
 struct file_attributes attributes_of_node(uint32_t node);

@@ -321,13 +321,12 @@ static err_t tree_space(struct request *r, const struct names_space_in *in, stru
     err_t err = describe(r, in->path, &attributes);
     if (err)
         return err;
-    uint32_t left = pages_left(&names.pages), reserve = names.fs.reserve;
     if (attributes.device == FILE_DEVICE_BUNDLE)
         *out = (struct names_space_out){
             .total_bytes = names.bundle.bytes, .total_files = names.bundle.count, .read_only = true};
     else
-        *out = (struct names_space_out){.total_bytes = (names.pages.limit - reserve) * PAGE_BYTES,
-                                        .free_bytes = left > reserve ? (left - reserve) * PAGE_BYTES : 0,
+        *out = (struct names_space_out){.total_bytes = (names.pages.limit - names.fs.reserve) * PAGE_BYTES,
+                                        .free_bytes = memory_free_bytes(),
                                         .total_files = names.fs.node_limit,
                                         .free_files = names.fs.node_limit - names.fs.node_count};
     return E_OK;

@@ -1,0 +1,192 @@
+/* file.memory. At its first mapping a file's contents move from the page pool into a Memory of their own, which read
+ * and write use from then on. That Memory is in one of two states:
+ *   - shared: given out for MAP_SHARED. Every change to the file shows in it.
+ *   - not shared: given out for private mappings and program text, which must not change. If anybody still uses it,
+ *     the file continues in a copy before it changes or is shared. */
+#include "names.h"
+
+#include <abi/paging.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <string.h>
+
+#define MEMORIES_MAX  4096u /* each takes a handle; beyond that, unused ones move back to the pool */
+#define READER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
+
+static const uint8_t zeros[PAGE_BYTES];
+static uint32_t memory_count;
+
+static bool is_in_use(const struct memfs_node *node)
+{
+    return os_control(node->memory, OP_MEMORY_USERS, 0, 0, 0, 0).value > 0;
+}
+
+static err_t resize(handle_t memory, uint64_t bytes)
+{
+    return os_control(memory, OP_MEMORY_RESIZE, bytes, 0, 0, 0).err ? E_FULL : E_OK;
+}
+
+static uint32_t put(handle_t memory, uint64_t offset, const void *from, uint32_t count)
+{
+    uint64_t done = 0;
+    os_memory_rw(memory, offset, (void *)from, count, IPC_LEND_OUT, &done);
+    return (uint32_t)done;
+}
+
+static void read_memory(const struct memfs_node *node, uint64_t offset, void *to, uint32_t count)
+{
+    uint64_t done;
+    os_memory_rw(node->memory, offset, to, count, IPC_LEND_IN, &done); /* holes need no memory, so this cannot fail */
+}
+
+static void close_memory(struct memfs_node *node)
+{
+    os_handle_close(node->memory);
+    node->memory = HANDLE_NONE;
+    node->shared = false;
+    memory_count--;
+}
+
+/* Reads the page at `offset`. Returns its length, or 0 if it holds only zeros. */
+static uint32_t read_page(const struct memfs_node *node, uint64_t offset, uint8_t page[PAGE_BYTES])
+{
+    uint32_t count = memfs_read(&names.fs, node->content, offset, page, PAGE_BYTES);
+    return memcmp(page, zeros, count) ? count : 0;
+}
+
+/* Gives the file a new Memory with its first `bytes`. Nothing changes on failure. */
+static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
+{
+    uint8_t page[PAGE_BYTES];
+    handle_t memory;
+    if (os_create(names.contents_budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
+        return E_FULL;
+    err_t err = resize(memory, bytes);
+    for (uint64_t at = 0; !err && at < bytes && (node->memory || node->page_count); at += PAGE_BYTES) {
+        uint32_t count = read_page(node, at, page);
+        err = put(memory, at, page, count) == count ? E_OK : E_FULL;
+    }
+    if (err) {
+        os_handle_close(memory);
+        return err;
+    }
+    if (node->memory)
+        close_memory(node);
+    memfs_free_pages(&names.fs, node->content);
+    node->memory = memory;
+    memory_count++;
+    return E_OK;
+}
+
+static void move_to_pool(struct memfs_node *node)
+{
+    uint8_t page[PAGE_BYTES];
+    for (uint64_t at = 0; at < node->bytes; at += PAGE_BYTES) {
+        uint32_t count = read_page(node, at, page);
+        if (memfs_write_pages(&names.fs, node->content, at, page, count) != count) {
+            memfs_free_pages(&names.fs, node->content);
+            return;
+        }
+    }
+    mapping_note_stores(node);
+    close_memory(node);
+}
+
+static bool make_room(void)
+{
+    static uint32_t next;
+    for (uint32_t i = 0; memory_count == MEMORIES_MAX && i < names.fs.next_new; i++) {
+        struct memfs_node *node = &names.fs.nodes[next++ % names.fs.next_new];
+        if (node->memory && !is_in_use(node))
+            move_to_pool(node);
+    }
+    return memory_count < MEMORIES_MAX;
+}
+
+/* Before a change that keeps the first `bytes`. */
+static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
+{
+    return !node->shared && is_in_use(node) ? move_to_new_memory(node, bytes) : E_OK;
+}
+
+static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
+{
+    bool grows = offset + count > node->bytes;
+    if (!count || leave_private_users(node, node->bytes) || (grows && resize(node->memory, offset + count)))
+        return 0;
+    uint32_t done = put(node->memory, offset, from, count);
+    if (grows && done < count)
+        resize(node->memory, done && offset + done > node->bytes ? offset + done : node->bytes);
+    return done;
+}
+
+static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
+{
+    uint64_t kept = bytes < node->bytes ? bytes : node->bytes;
+    if (!bytes && (!node->shared || !is_in_use(node))) {
+        close_memory(node);
+        return E_OK;
+    }
+    if (leave_private_users(node, kept) || resize(node->memory, bytes))
+        return E_FULL;
+    put(node->memory, kept, zeros, (uint32_t)(-kept % PAGE_BYTES)); /* fails only for a hole */
+    return E_OK;
+}
+
+const struct memfs_memory_ops mapping_ops = {
+    .read = read_memory, .write = write_memory, .truncate = truncate_memory, .close = close_memory};
+
+void mapping_note_stores(struct memfs_node *node)
+{
+    uint64_t run = 0;
+    while (node->shared &&
+           (run = os_control(node->memory, OP_MEMORY_TAKE_DIRTY, DIRTY_OFFSET(run) + DIRTY_BYTES(run), UINT64_MAX, 0, 0)
+                      .value))
+        node->modified_ns = node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
+}
+
+uint64_t mapping_resident_bytes(const struct memfs_node *node)
+{
+    struct memory_info info = {0};
+    os_control(node->memory, OP_MEMORY_INFO, (uint64_t)&info, 0, 0, 0);
+    return info.resident_bytes;
+}
+
+static err_t memory_of_node(struct memfs_node *node, bool shared)
+{
+    err_t err = E_OK;
+    if (!node->memory)
+        err = make_room() ? move_to_new_memory(node, node->bytes) : E_FULL;
+    else if (shared)
+        err = leave_private_users(node, node->bytes);
+    else if (node->shared && is_in_use(node))
+        err = E_BUSY;
+    if (!err && !shared)
+        mapping_note_stores(node);
+    if (!err)
+        node->shared = shared;
+    return err;
+}
+
+err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
+{
+    const struct open_file *file = open_of_badge(r->badge);
+    if (!file || r->remote)
+        return file ? E_NODE_BOUND : E_BAD_HANDLE;
+    if (file->kind != OPEN_PART && (file->kind != OPEN_MEMORY || names.fs.nodes[file->index].kind != FILE_REGULAR))
+        return E_NOT_SUPPORTED;
+    if (!(file->flags & OPEN_READ))
+        return E_ACCESS;
+    out->memory_give = true;
+    if (file->kind == OPEN_PART) {
+        out->offset = names.bundle.parts[file->index].offset;
+        out->bytes = names.bundle.parts[file->index].bytes;
+        return os_handle_dup(os_startup_handle(STARTUP_BUNDLE), READER_RIGHTS, &out->memory);
+    }
+    struct memfs_node *node = &names.fs.nodes[file->index];
+    bool shared = in->flags & FILE_MAP_SHARED;
+    bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
+    err_t err = memory_of_node(node, shared);
+    out->bytes = node->bytes;
+    return err ? err : os_handle_dup(node->memory, READER_RIGHTS | (stores ? RIGHT_WRITE : 0), &out->memory);
+}
