@@ -1,4 +1,5 @@
-/* Concurrent clients under power cuts, torn writes, lost disks, partitions, message loss and ring changes. */
+/* Concurrent clients under power cuts, garbled writes, failing transfers, partitions, message loss and ring changes.
+ * Each seed adds one kind of lasting fault, of which three replicas must survive any number. */
 #include "linear.h"
 #include "sim.h"
 
@@ -8,6 +9,16 @@
 #define SHARED_BYTES   70000u
 #define OPS_MAX        8192u
 #define RECORD_BYTES   200u
+
+enum ordeal {
+    LOST_DISK,
+    UPGRADE,     /* a lost disk too, with stores of format 1 that are converted at some time */
+    DECAY,       /* bad sectors on two disks */
+    AMNESIA,     /* one disk is rolled back, or loses both copies of a structure */
+    NEARLY_FULL, /* on three nodes */
+    RESHAPING,   /* nodes are drained and taken back in quick succession */
+    ORDEALS
+};
 
 struct history {
     struct linear_op ops[OPS_MAX];
@@ -22,6 +33,7 @@ struct PACKED number_record {
 static struct history histories[REGISTERS + 1];
 static uint64_t moment, last_number, appends, creations, highest_count;
 static bool append_acknowledged[OPS_MAX], created[OPS_MAX], filled[OPS_MAX], stopping, uses_flock;
+static enum ordeal ordeal;
 static uint32_t clients[NODES_MAX + 1];
 static const char *const token_places[] = {"a/token", "b/token", "b/other"};
 
@@ -120,7 +132,7 @@ static void move_token(struct fs *fs)
 {
     for (int from = 0; from < 3; from++) {
         err_t err = path_rename(fs, token_places[from], token_places[below(3)]);
-        OK(err == E_NO_ENTRY || err == E_IO ? E_OK : err);
+        OK(err == E_NO_ENTRY || err == E_IO || (err == E_FULL && ordeal == NEARLY_FULL) ? E_OK : err);
     }
 }
 
@@ -176,6 +188,7 @@ static void restore_everything(void)
     for (uint32_t node = 1; node <= world.count; node++) {
         isolate(node, false);
         world.nodes[node].disk.broken = false;
+        world.nodes[node].disk.error_percent = world.nodes[node].disk.flushes_until_cut = 0;
         if (!on(node)) {
             power_on(node);
             start_clients(node);
@@ -183,21 +196,74 @@ static void restore_everything(void)
     }
 }
 
+/* Two bad copies of one thing may be all that were acknowledged. So each disk loses the same copy of every structure,
+ * and each body is hit on one disk only. */
+static void decay(void)
+{
+    struct place place;
+    uint32_t node = 1 + (uint32_t)below(2);
+    enum structure kind = (enum structure)below(STRUCTURES);
+    if (pick_structure(node, kind, &place) && (kind < REGISTER_BODY || place.id % 2 == node % 2))
+        damage_block(node, place.blocks[place.blocks[1] && node == 2], SECTOR_FLIPPED + below(4));
+}
+
+/* The log is destroyed in its middle: a group at its end is recognised only once it has been marked. */
+static void cause_amnesia(void)
+{
+    static uint8_t *image;
+    struct array places = {0};
+    enum structure kind = below(2) ? LOG_GROUP : INNER_PAGE + below(3);
+    power_off(1);
+    if (!image) {
+        image = take_image(1);
+    } else if (below(2)) {
+        restore_image(1, image);
+    } else {
+        size_t count = find_structures(1, kind, &places), spared = kind == LOG_GROUP;
+        if (count > spared)
+            destroy_structure(1, ((const struct place *)places.at)[below(count - spared)]);
+    }
+    array_free(&places);
+    if (below(2)) {
+        power_on(1);
+        start_clients(1);
+    }
+}
+
 /* One disk is lost at most: a second loss before the repair is beyond three replicas. */
-static void inject_fault(void)
+static void inject_lasting_fault(uint32_t node)
 {
     static bool disk_lost;
+    if (ordeal == UPGRADE && below(2)) {
+        world.level = 4;
+    } else if (ordeal <= UPGRADE && !disk_lost) {
+        power_off(node);
+        blank_disk(node);
+        disk_lost = true;
+    } else if (ordeal == DECAY) {
+        for (int i = 0; i < 6; i++)
+            decay();
+    } else if (ordeal == AMNESIA) {
+        cause_amnesia();
+    }
+    for (int i = 0; ordeal == RESHAPING && i < 4; i++) {
+        world.nodes[1 + below(world.count)].drained ^= true;
+        pause_for(below(4 * SECOND));
+    }
+}
+
+static void inject_fault(void)
+{
     uint32_t node = 1 + (uint32_t)below(world.count);
-    uint64_t kind = below(12);
+    uint64_t kind = below(18);
     if (kind == 0) {
         for (node = 1; node <= world.count; node++)
             power_off(node);
         restore_everything();
-    } else if (kind <= 2) {
+    } else if (kind == 1) {
         power_off(node);
-        if (kind == 1 && !disk_lost)
-            blank_disk(node);
-        disk_lost |= kind == 1;
+    } else if (kind == 2) {
+        world.nodes[node].disk.flushes_until_cut = 1 + (uint32_t)below(40);
     } else if (kind == 3) {
         isolate(node, true);
     } else if (kind <= 5) {
@@ -207,6 +273,11 @@ static void inject_fault(void)
         world.delay_percent = (uint32_t)below(30);
     } else if (kind == 7) {
         world.nodes[node].disk.broken = true;
+    } else if (kind == 8) {
+        world.nodes[node].disk.error_percent = (uint32_t)below(10);
+        world.nodes[node].disk.failing_reads = (uint32_t)below(20);
+    } else if (kind <= 12) {
+        inject_lasting_fault(node);
     } else {
         restore_everything();
     }
@@ -255,13 +326,21 @@ void scenario_faults(void)
 {
     struct fs_store_row sum;
     uses_flock = below(2);
-    start_cluster(3 + (uint32_t)below(4), 64 << 20, false);
+    ordeal = (enum ordeal)below(ORDEALS);
+    world.level = ordeal == UPGRADE ? 3 : 4;
+    if (ordeal == NEARLY_FULL)
+        start_cluster(3, 8 << 20, false);
+    else
+        start_cluster(3 + (uint32_t)below(4), ordeal == UPGRADE ? 64 << 20 : 24 << 20, false);
+    host_log(on(1), "ordeal %u on %u nodes", ordeal, world.count);
     OK(make_directory(on(1), "a"));
     OK(make_directory(on(2), "b"));
     OK(write_file(on(3), token_places[0], 0, pattern(0, 10)));
     overwrite_shared(on(1));
     append_record(on(1));
     count_under_lock(on(1));
+    if (ordeal == NEARLY_FULL)
+        OK(write_file(on(1), "filler", 0, pattern(0, (6600 + below(500)) << 10)));
     for (uint32_t node = 1; node <= world.count; node++)
         start_clients(node);
     for (int i = 0; i < 24; i++) {
@@ -273,6 +352,8 @@ void scenario_faults(void)
     for (uint32_t node = 1; node <= world.count; node++)
         while (clients[node])
             pause_for(SECOND);
+    if (ordeal == NEARLY_FULL)
+        OK(path_remove(on(1), "filler", false));
     await_health(on(1));
     EXPECT(status_of(on(1), &sum).replicas == 3);
     OK(sweep_everywhere(on(1), FS_SCRUB));

@@ -24,6 +24,7 @@ void scenario_fencing(void)
     OK(opener_write(&b, 0, fresh, NO_FENCE));
     OK(lock_range(&b, FILE_UNLOCKED, 0, UINT64_MAX));
     isolate(1, false);
+    pause_for(SECOND); /* it learns that its lease has ended, so only the lock stands in the way */
     OK(opener_write(&a, 0, stale, NO_FENCE));
     EXPECT_ERROR(opener_sync(&a), E_STALE_FENCE);
     expect_file(on(3), "file", fresh);

@@ -85,6 +85,8 @@ struct fs_status status_of(struct fs *fs, struct fs_store_row *sum)
     EACH (const struct fs_store_row, row, rows) {
         host_log(fs, "store %u: state %u, activity %u, %lu registers, %lu chunks, %lu incomplete, %lu damaged",
                  row->node, row->state, row->activity, row->registers, row->chunks, row->incomplete, row->damaged);
+        if (row->state == FS_STORE_SPARE) /* it keeps what it had when it left */
+            continue;
         sum->registers += row->registers;
         sum->chunks += row->chunks;
         sum->activity |= row->activity;

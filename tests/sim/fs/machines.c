@@ -1,9 +1,11 @@
-/* Simulated disks, network, node table and ring key. */
+/* Simulated machines, network, node table and keys. */
 #include "sim.h"
 
 #include <stdarg.h>
 
-#define SECTOR 512u
+struct mark {
+    uint64_t store, stamp;
+};
 
 struct packet {
     struct packet *next;
@@ -12,7 +14,7 @@ struct packet {
     struct envelope *envelope;
 };
 
-struct world world = {.server_bytes = 256u << 10};
+struct world world = {.server_bytes = 256u << 10, .level = 4};
 static struct packet *packets; /* ordered by arrival */
 static struct event packet_sent;
 
@@ -73,69 +75,6 @@ static void network_task(struct fs *unused)
     }
 }
 
-err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory)
-{
-    *bytes = world.nodes[fs->node].disk.bytes;
-    *in_memory = world.nodes[fs->node].disk.in_memory;
-    return E_OK;
-}
-
-static err_t check_transfer(const struct disk *disk, uint64_t offset, size_t bytes)
-{
-    EXPECT(offset % 4096 == 0 && bytes % 4096 == 0 && bytes <= CHUNK_BYTES && offset + bytes <= disk->bytes);
-    world.transfers++;
-    pause_for(below(MILLISECOND / 4));
-    return disk->broken ? E_IO : E_OK;
-}
-
-err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes)
-{
-    struct disk *disk = &world.nodes[fs->node].disk;
-    TRY(check_transfer(disk, offset, bytes));
-    memcpy(to, disk->cache + offset, bytes);
-    return E_OK;
-}
-
-err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes)
-{
-    struct disk *disk = &world.nodes[fs->node].disk;
-    TRY(check_transfer(disk, offset, bytes));
-    memcpy(disk->cache + offset, from, bytes);
-    for (uint64_t sector = offset; sector < offset + bytes; sector += SECTOR)
-        array_add(&disk->unflushed, SLICE_OF(sector));
-    return E_OK;
-}
-
-static void settle_disk(struct disk *disk, uint64_t kept_percent)
-{
-    EACH (const uint64_t, sector, disk->unflushed) {
-        if (kept_percent == 100 || below(100) < kept_percent)
-            memcpy(disk->medium + *sector, disk->cache + *sector, SECTOR);
-        else
-            memcpy(disk->cache + *sector, disk->medium + *sector, SECTOR);
-    }
-    disk->unflushed.bytes = 0;
-}
-
-err_t host_disk_flush(struct fs *fs)
-{
-    struct disk *disk = &world.nodes[fs->node].disk;
-    pause_for(below(20 * MILLISECOND));
-    world.flushes++;
-    if (!disk->broken)
-        settle_disk(disk, 100);
-    return disk->broken ? E_IO : E_OK;
-}
-
-void blank_disk(uint32_t node)
-{
-    struct disk *disk = &world.nodes[node].disk;
-    free(disk->cache);
-    free(disk->medium);
-    disk->cache = calloc(1, disk->bytes);
-    disk->medium = calloc(1, disk->bytes);
-}
-
 static void join_task(struct fs *fs)
 {
     while (!fs->ring && ring_refresh(fs) != E_NOT_FOUND)
@@ -152,7 +91,6 @@ void power_on(uint32_t node)
 
 void power_off(uint32_t node)
 {
-    static const uint64_t kept_percents[] = {0, 50, 97, 100};
     struct node *n = &world.nodes[node];
     if (!n->fs)
         return;
@@ -160,9 +98,24 @@ void power_off(uint32_t node)
     end_tasks_of(n->fs);
     n->fs = NULL;
     expire_grants();
-    settle_disk(&n->disk, kept_percents[below(4)]);
+    disk_lose_power(&n->disk);
     if (n->disk.in_memory)
         blank_disk(node);
+}
+
+static void power_cut_task(struct fs *unused)
+{
+    for (uint32_t node = 1; node <= world.count; node++) {
+        if (world.nodes[node].doomed)
+            power_off(node);
+        world.nodes[node].doomed = false;
+    }
+}
+
+void cut_power_soon(uint32_t node)
+{
+    world.nodes[node].doomed = true;
+    host_spawn(NULL, power_cut_task);
 }
 
 void isolate(uint32_t node, bool isolated)
@@ -215,5 +168,34 @@ err_t host_ring_put(struct fs *fs, struct slice ring, uint64_t if_revision)
         return E_CONFLICT;
     world.ring = buffer_join(ring, NO_BYTES);
     world.ring_revision++;
+    return reach_raft(fs);
+}
+
+uint32_t host_format_level(struct fs *fs)
+{
+    return world.level;
+}
+
+static struct mark *find_mark(uint64_t store)
+{
+    EACH (struct mark, mark, world.marks) {
+        if (mark->store == store)
+            return mark;
+    }
+    return NULL;
+}
+
+err_t host_mark_get(struct fs *fs, uint64_t store, uint64_t *mark)
+{
+    TRY(reach_raft(fs));
+    *mark = find_mark(store) ? find_mark(store)->stamp : 0;
+    return *mark ? E_OK : E_NOT_FOUND;
+}
+
+err_t host_mark_put(struct fs *fs, uint64_t store, uint64_t stamp)
+{
+    struct mark first = {store, stamp};
+    TRY(reach_raft(fs));
+    *(find_mark(store) ? find_mark(store) : (struct mark *)array_add(&world.marks, SLICE_OF(first))) = first;
     return reach_raft(fs);
 }

@@ -1,6 +1,6 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
- *     fs [--seed FIRST] [--seeds COUNT] [--trace] [--stop] [--fixture FILE|-] [--files COUNT] */
+ *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--files COUNT] */
 #include "sim.h"
 
 #include <sqlite3.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #define NOT_CORRECT 129 /* as tools/check/mutants.py expects */
-#define CYCLE       50u
+#define CYCLE       100u
 
 struct scenario {
     const char *name;
@@ -18,28 +18,53 @@ struct scenario {
 
 static uint64_t seed = 1;
 
+static const struct scenario directed[] = {{"fencing", scenario_fencing},
+                                           {"collection", scenario_collection},
+                                           {"corruption", scenario_corruption},
+                                           {"membership", scenario_membership},
+                                           {"memory", scenario_memory},
+                                           {"full disk", scenario_full_disk},
+                                           {"large", scenario_large},
+                                           {"locks", scenario_locks},
+                                           {"succession", scenario_succession},
+                                           {"departure", scenario_departure},
+                                           {"crowded departure", scenario_crowded_departure},
+                                           {"names", scenario_names},
+                                           {"bad sectors", scenario_bad_sectors},
+                                           {"read errors", scenario_read_errors},
+                                           {"forgetting", scenario_forgetting},
+                                           {"lost pages", scenario_lost_pages},
+                                           {"leaving", scenario_leaving},
+                                           {"last copy", scenario_last_copy},
+                                           {"late erasing", scenario_late_erasing},
+                                           {"space", scenario_space},
+                                           {"conversion", scenario_conversion},
+                                           {"repair cost", scenario_repair_cost}};
+static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
+static const char *only; /* the name of the scenario for all seeds */
+
+static struct scenario scenario_named(const char *name)
+{
+    for (size_t i = 0; i < sizeof directed / sizeof *directed; i++)
+        if (!strcmp(name, directed[i].name))
+            return directed[i];
+    if (strcmp(name, random_faults.name) && strcmp(name, model.name))
+        fail("there is no scenario '%s'", name);
+    return strcmp(name, model.name) ? random_faults : model;
+}
+
 static struct scenario scenario_of_seed(void)
 {
-    static const struct scenario directed[] = {{"fencing", scenario_fencing},
-                                               {"collection", scenario_collection},
-                                               {"corruption", scenario_corruption},
-                                               {"membership", scenario_membership},
-                                               {"memory", scenario_memory},
-                                               {"full disk", scenario_full_disk},
-                                               {"large", scenario_large},
-                                               {"locks", scenario_locks},
-                                               {"succession", scenario_succession},
-                                               {"departure", scenario_departure},
-                                               {"crowded departure", scenario_crowded_departure},
-                                               {"names", scenario_names}};
     uint64_t index = (seed - 1) % CYCLE;
     if (world.files)
         return (struct scenario){"scale", scenario_scale};
     if (world.fixture)
         return (struct scenario){"fixture", strcmp(world.fixture, "-") ? fixture_check : fixture_write};
+    if (only)
+        return scenario_named(only);
     if (index < sizeof directed / sizeof *directed)
         return directed[index];
-    return seed % 4 ? (struct scenario){"faults", scenario_faults} : (struct scenario){"model", scenario_model};
+    return seed % 4 ? random_faults : model;
 }
 
 void fail(const char *format, ...)
@@ -92,6 +117,8 @@ int main(int argc, char **argv)
         stop |= !strcmp(argv[i], "--stop");
         if (!strcmp(argv[i - 1], "--seed"))
             seed = strtoull(argv[i], NULL, 10);
+        if (!strcmp(argv[i - 1], "--scenario"))
+            only = argv[i];
         if (!strcmp(argv[i - 1], "--files"))
             world.files = strtoull(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--fixture"))

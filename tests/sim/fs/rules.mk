@@ -1,5 +1,6 @@
 # The simulator of /data.
 #   make sim-fs [SEEDS=N] [SEED=FIRST]   tests/sim/fs;  $(FS_SIM) --seed S --trace replays one
+#   make sim-fs-sanitized                the same under ASan and UBSan
 #   make mutants-fs [ONLY=PART]          the simulator must find every mutant of tests/sim/fs/mutants
 FS_SIM := $(BUILD)/sim/fs
 FS_SIM_SOURCES := $(FS_CORE) lib/base/format.c $(wildcard tests/sim/fs/*.c)
@@ -10,21 +11,31 @@ $(FS_SIM_OBJECTS) $(BUILD)/sim/tests/sim/hashring/balance.o: SIM_CFLAGS += $(FS_
 $(FS_SIM_OBJECTS): | $(THIRD)/xxhash/src.stamp
 $(FS_SIM): $(FS_SIM_OBJECTS) $(BUILD)/sim/tools/linear/linear.o
 	@$(CLANG) $^ -lsqlite3 -o $@
+# The same under ASan and UBSan.
+FS_SANITIZED := $(BUILD)/sim/fs-sanitized
+FS_SANITIZED_OBJECTS := $(FS_SIM_SOURCES:%.c=$(FS_SANITIZED).dir/%.o)
+$(FS_SANITIZED).dir/%.o: %.c tests/sim/fs/rules.mk | $(THIRD)/xxhash/src.stamp
+	@mkdir -p $(@D)
+	@$(CLANG) $(SIM_CFLAGS) $(FS_SIM_CFLAGS) $(HOST_CFLAGS) -MMD -MP -c $< -o $@
+$(FS_SANITIZED): $(FS_SANITIZED_OBJECTS) $(BUILD)/sim/tools/linear/linear.o
+	@$(CLANG) $(HOST_CFLAGS) $^ -lsqlite3 -o $@
 $(HASHRING_SIM): $(BUILD)/sim/tests/sim/hashring/balance.o $(BUILD)/sim/lib/hashring/src/hashring.o
 	@$(CLANG) $^ -lm -o $@
--include $(FS_SIM_OBJECTS:.o=.d)
+-include $(FS_SIM_OBJECTS:.o=.d) $(FS_SANITIZED_OBJECTS:.o=.d)
 # A partition of each format; `$(FS_SIM) --fixture - | xz` writes one of the current format.
 FS_FIXTURE := $(BUILD)/sim/data-1.img
 $(FS_SIM): | $(FS_FIXTURE)
 $(FS_FIXTURE): tests/sim/fs/fixtures/data-1.img.xz
 	@mkdir -p $(@D)
 	@xz -dc $< >$@
-SIM_TESTS += $(FS_SIM),--seeds,20 $(FS_SIM),--fixture,$(FS_FIXTURE) $(HASHRING_SIM)
-LONG_TESTS += $(FS_SIM),--seed,21,--seeds,200 $(FS_SIM),--files,100000
+SIM_TESTS += $(FS_SIM),--seeds,32 $(FS_SIM),--fixture,$(FS_FIXTURE) $(HASHRING_SIM)
+LONG_TESTS += $(FS_SIM),--seed,33,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 
-.PHONY: sim-fs mutants-fs
+.PHONY: sim-fs sim-fs-sanitized mutants-fs
 sim-fs: $(FS_SIM)
 	@$(FS_SIM) --seeds $(SEEDS) --seed $(SEED)
+sim-fs-sanitized: $(FS_SANITIZED)
+	@$(FS_SANITIZED) --seeds $(SEEDS) --seed $(SEED)
 mutants-fs: $(FS_SIM)
 	@$(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
 	  --flags '$(SIM_CFLAGS) $(FS_SIM_CFLAGS) -lsqlite3' --sources '$(FS_SIM_SOURCES) tools/linear/linear.c' \

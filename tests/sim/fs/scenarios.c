@@ -36,6 +36,7 @@ void scenario_corruption(void)
 {
     struct slice data = pattern(7, 50000), small = pattern(8, 500);
     struct array read = {0};
+    world.level = 3 + (uint32_t)below(2);
     start_cluster(3, 16 << 20, false);
     OK(write_file(on(1), "small", 0, small));
     for (int i = 0; i < 200; i++) /* moves the small file from the log to the index */
@@ -50,10 +51,13 @@ void scenario_corruption(void)
     await_health(on(1));
 
     uint64_t old_store = store_on(3);
-    memset(world.nodes[3].disk.cache + (4 << 20) + 8192, 0x55, 65536);
-    memset(world.nodes[3].disk.cache + 8192, 0x55, 4096);
+    power_off(3);
+    for (uint64_t block = 0; block < 16; block++) /* the superblocks, or the index of format 1 */
+        damage_block(3, block + (world.level < 4 ? 1026 : 0), SECTOR_GARBLED);
+    damage_block(3, 2, SECTOR_GARBLED);
     restart_all();
     expect_file(on(3), "small", small);
+    pause_for(30 * SECOND);
     await_health(on(1));
     EXPECT(store_on(3) && store_on(3) != old_store);
 
@@ -239,6 +243,7 @@ void scenario_membership(void)
     OK(volume_abandon(on(1), 5));
     expect_samples(3);
 
+    world.marks.bytes = 0;
     world.ring = NULL; /* the cluster's tables are lost, the data partitions are not */
     restart_all();
     OK(volume_open(on(1)));

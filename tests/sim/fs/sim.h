@@ -6,7 +6,7 @@
 #include "files/directory.h"
 #include "files/opener.h"
 #include "files/paths.h"
-#include "heal/heal.h"
+#include "heal/sweep.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,11 +18,47 @@
 #define EXPECT_ERROR(call, expected) expect_error(call, expected, __FILE_NAME__, __LINE__)
 #define OK(call)                     EXPECT_ERROR(call, E_OK)
 
+enum sector_fault {
+    SECTOR_GOOD,
+    SECTOR_FLIPPED, /* one bit */
+    SECTOR_GARBLED,
+    SECTOR_REMAPPED_BY_WRITE, /* unreadable until then */
+    SECTOR_DEAD,              /* reads and writes fail */
+    SECTOR_UNREADABLE         /* writes seem to work */
+};
+
+struct bad_block {
+    uint64_t offset;
+    enum sector_fault kind;
+};
+
+enum structure {
+    SUPERBLOCK,
+    LOG_GROUP,
+    BITMAP,
+    INNER_PAGE,
+    REGISTER_PAGE,
+    CHUNK_PAGE,
+    REGISTER_BODY,
+    CHUNK_BODY,
+    STRUCTURES
+};
+
+struct place {
+    uint64_t blocks[2]; /* of its copies; the second may be 0 */
+    uint64_t id;        /* of its first object, or 0 */
+};
+
 struct disk {
     uint8_t *cache, *medium;
     uint64_t bytes;
     struct array unflushed; /* sector offsets */
     bool in_memory, broken;
+    struct array bad_blocks;
+    uint32_t failing_reads;     /* the next so many */
+    uint32_t error_percent;     /* of all transfers */
+    uint32_t flushes_until_cut; /* not 0: the power fails during that flush */
+    uint64_t written_bytes;
 };
 
 struct node {
@@ -30,6 +66,7 @@ struct node {
     struct disk disk;
     bool isolated, drained;
     bool unaware; /* it is not told when its grants end */
+    bool doomed;
     uint64_t isolated_at;
     const char *domain;
 };
@@ -43,6 +80,8 @@ struct world {
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
     struct buffer *ring;
     uint64_t ring_revision;
+    struct array marks;
+    uint32_t level;      /* the cluster's format level */
     const char *fixture; /* a partition to check, or "-" to write a new one to standard output */
     bool trace;
 };
@@ -62,10 +101,25 @@ uint64_t below(uint64_t limit);
 void start_cluster(uint32_t nodes, uint64_t disk_bytes, bool in_memory);
 void power_on(uint32_t node);
 void power_off(uint32_t node);
-void blank_disk(uint32_t node);
+void cut_power_soon(uint32_t node); /* for the node's own tasks */
 void isolate(uint32_t node, bool isolated);
 struct fs *on(uint32_t node);
 err_t reach_raft(const struct fs *fs);
+
+/* disks.c */
+void blank_disk(uint32_t node);
+void disk_lose_power(struct disk *disk);
+uint8_t *take_image(uint32_t node);
+void restore_image(uint32_t node, const uint8_t *image);
+void damage_block(uint32_t node, uint64_t block, enum sector_fault fault);
+
+/* structures.c */
+size_t find_structures(uint32_t node, enum structure kind, struct array *places);
+bool pick_structure(uint32_t node, enum structure kind, struct place *place);
+void destroy_structure(uint32_t node, struct place place); /* all its copies */
+
+/* space.c */
+uint64_t reboot_missing_ten_files(void);
 
 /* locks.c */
 void expire_grants(void); /* those of servers that are off, or isolated for longer than a lease */
@@ -106,3 +160,13 @@ void scenario_memory(void);
 void scenario_departure(void);
 void scenario_crowded_departure(void);
 void scenario_names(void);
+void scenario_bad_sectors(void);
+void scenario_read_errors(void);
+void scenario_forgetting(void);
+void scenario_lost_pages(void);
+void scenario_leaving(void);
+void scenario_space(void);
+void scenario_conversion(void);
+void scenario_repair_cost(void);
+void scenario_last_copy(void);
+void scenario_late_erasing(void);

@@ -44,12 +44,16 @@ struct fs {
         struct call *pending;
         bool suspect[SUSPECT_SLOTS]; /* by node: slow or failing, so asked last */
         bool missed_write;           /* a replica may lack something */
+        bool missed_delete[SUSPECT_SLOTS];
     } rpc;
 
     struct {
         bool started;
         struct queue inbox;
-        struct event arrived, drained;
+        struct event arrived, drained, committed;
+        struct store *store; /* NULL until the task has started */
+        bool awaits_erasing;
+        uint32_t erasable_epoch; /* in which all members had verified all their objects */
     } replica;
 
     struct {
@@ -88,9 +92,17 @@ struct fs {
 
     struct {
         enum fs_activity wanted;
+        bool wants_full, wants_scrub, gives_up;
+        uint64_t audit_at, audited_at;
         uint32_t swept_epoch;
+        uint32_t fenced_doubts; /* the store's `doubts_raised` when recall last began an epoch */
+        bool recall_stuck;
+        bool unreadable; /* some register has no quorum of readable copies */
         struct fs_store_row progress;
         struct event work;
+        bool mends;
+        struct array noted; /* objects with a bad local copy */
+        struct event damage;
     } sweep;
 
     struct {

@@ -18,21 +18,43 @@ enum rpc_op {
     /* Served by any server. */
     RPC_RING = 1,    /* an encoded ring -> nothing */
     RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node */
-    RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up */
+    RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
+                      * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
     RPC_REPORT = 4,  /* the caller's ring -> struct report, the ring on its disk */
-    /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring. */
+    /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
+     * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
+     * Release 0.2 answers operations 22 to 24 and from 48 on with E_NOT_SUPPORTED. */
     RPC_READ = 16,           /* a known ballot -> struct paxos_acceptor, the value unless it has that ballot */
     RPC_PREPARE = 17,        /* ballot -> struct paxos_acceptor, the value; or E_CONFLICT and the acceptor */
     RPC_ACCEPT = 18,         /* ballot, value -> struct paxos_acceptor, also with E_CONFLICT */
     RPC_ACCEPT_GROWTH = 19,  /* the same, but may not use the space reserved for deleting */
     RPC_PURGE = 20,          /* ballot -> nothing; forgets the register unless it accepted a higher one */
-    RPC_SCAN_REGISTERS = 21, /* nothing -> ids above `object` */
+    RPC_SCAN_REGISTERS = 21, /* the last id of interest -> ids above `object`; E_BUSY if some may be missing */
+    RPC_RESTORE = 22,        /* ballot, value -> nothing; replaces an unreadable value of that ballot */
+    RPC_PEEK = 23,           /* local; any ballot -> as RPC_READ, but also in doubt */
+    RPC_ADOPT = 24,          /* local; ballot, value -> nothing; replaces a register that is in doubt */
     RPC_PUT = 32,            /* chunk -> nothing */
     RPC_GET = 33,            /* nothing -> chunk */
     RPC_HAS = 34,
     RPC_VERIFY = 35,
     RPC_DELETE = 36,
-    RPC_SCAN_CHUNKS = 37 /* nothing -> headers of chunks above `object` */
+    RPC_SCAN_CHUNKS = 37, /* nothing -> headers of chunks above `object` */
+    RPC_COMPARE = 48,     /* struct compared, of the table `object` -> for each a byte: 1 if the store has it */
+    RPC_LIST = 49,        /* local; struct selection -> struct listed */
+    RPC_COMMIT = 50       /* local; makes the store's state durable */
+};
+
+enum sweep_kind {
+    SWEEP_CATCH_UP = 1, /* repair what changed recently */
+    SWEEP_FULL = 2,
+    SWEEP_SCRUB = 3,
+    SWEEP_AUDIT = 4,  /* look for garbage, in the background */
+    SWEEP_GIVE_UP = 5 /* stop waiting for lost registers; take the newest copies that are left */
+};
+
+struct PACKED compared {
+    uint64_t id;
+    struct paxos_ballot accepted; /* of a register */
 };
 
 struct PACKED rpc_header {
@@ -56,7 +78,12 @@ struct PACKED chunk_header {
     uint64_t index; /* among the file's chunks of this level */
 };
 
-enum report_flags { REPORT_MOUNTED = 1, REPORT_IN_MEMORY = 2, REPORT_CORRUPT = 4 };
+enum report_flags {
+    REPORT_MOUNTED = 1,
+    REPORT_IN_MEMORY = 2,
+    REPORT_CORRUPT = 4,
+    REPORT_STUCK = 8 /* it has lost registers that it cannot get back from the other replicas */
+};
 
 struct report {
     uint64_t store, volume; /* 0: none */

@@ -33,11 +33,16 @@ err_t collect_register(struct fs *fs, struct value *value);
 /* `owner` caches the inode between calls; it must have been read after the chunk was listed. */
 err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct inode *owner, bool *is_garbage);
 
-/* ---- sweep.c: visits every object of the local store ---- */
+/* ---- sweep.c, visit.c, recall.c: repair the objects of the local store ---- */
 
 void sweep_task(struct fs *fs);
-void sweep_request(struct fs *fs, enum fs_activity activity);
-err_t sweep_everywhere(struct fs *fs, enum fs_activity activity);
+void sweep_request(struct fs *fs, enum sweep_kind kind);
+void sweep_serve(struct fs *fs, const struct rpc_header *request);
+void sweep_note_damage(struct fs *fs, uint32_t table, uint64_t id); /* the local copy is bad */
+/* These block until the request is delivered. */
+err_t sweep_on_node(struct fs *fs, uint32_t node, enum sweep_kind kind);
+err_t sweep_everywhere(struct fs *fs, enum fs_activity activity); /* visits every object */
+err_t sweep_catch_up_everywhere(struct fs *fs);
 
 /* ---- survey.c: the state of all stores ---- */
 

@@ -11,6 +11,8 @@ static struct fs_store_row member_row(const struct ring *ring, const struct arra
     struct fs_store_row row =
         report->store == member->store ? report->row : (struct fs_store_row){.node = member->node};
     row.state = survey_state(survey, ring, member);
+    if (row.state == FS_STORE_UP && report->flags & REPORT_STUCK)
+        row.state = FS_STORE_FAILED;
     if (row.state == FS_STORE_UP && report->swept_epoch != ring->epoch && !row.activity)
         row.activity = FS_REPAIR;
     if (row.state == FS_STORE_UP && !members_find(&ring->current, member->store))

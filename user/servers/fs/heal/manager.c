@@ -59,6 +59,9 @@ err_t volume_open(struct fs *fs)
 static err_t publish_abandoned(struct fs *fs, const struct array *survey, const struct member *member)
 {
     const bool overdue[FS_STORES_MAX] = {0};
+    if (member && survey_state(survey, fs->ring, member) == FS_STORE_UP &&
+        survey_of_member(survey, member)->report.flags & REPORT_STUCK)
+        return sweep_on_node(fs, member->node, SWEEP_GIVE_UP);
     if (!member || survey_state(survey, fs->ring, member) == FS_STORE_UP)
         return member ? E_BUSY : E_NOT_FOUND;
     struct ring *marked = memcpy(allocate(sizeof *marked), fs->ring, sizeof *marked), *next = allocate(sizeof *next);
@@ -135,7 +138,7 @@ static void review(struct manager *m)
     array_free(&survey);
     if (all_up && fs->rpc.missed_write) {
         fs->rpc.missed_write = false;
-        sweep_everywhere(fs, FS_REPAIR);
+        sweep_catch_up_everywhere(fs);
     }
     bool settled = all_up && !starting && !ring_changing(fs->ring);
     m->review_at = host_now() + (settled ? REVIEW_INTERVAL : TICK / 2) * (leads ? 1 : 10);

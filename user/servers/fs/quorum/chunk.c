@@ -214,6 +214,13 @@ err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk)
     return E_OK;
 }
 
+static void note_missed_deletes(const struct fanout *f)
+{
+    for (uint32_t i = 0; i < f->placement.count; i++)
+        if (f->sent >> i & 1 && f->calls[i].err)
+            f->fs->rpc.missed_delete[f->placement.replicas[i].node % SUSPECT_SLOTS] = true;
+}
+
 void chunks_delete(struct fs *fs, struct slice ids)
 {
     struct fanout *deletes = allocate(SCAN_BATCH * sizeof *deletes);
@@ -226,6 +233,7 @@ void chunks_delete(struct fs *fs, struct slice ids)
         }
         for (size_t i = 0; i < count; i++) {
             fanout_wait_responsive(&deletes[i], deletes[i].started + RPC_PATIENCE);
+            note_missed_deletes(&deletes[i]);
             fanout_end(&deletes[i]);
         }
     }

@@ -411,26 +411,64 @@ uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f)
     return finish_survey(f);
 }
 
-err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete)
+/* A replica whose value is unreadable gets it from one that accepted the same ballot. Returns whether one did. */
+static bool restore_unreadable(const struct fanout *survey)
 {
-    *value = NULL;
-    *complete = false;
-    for (int survey = 0; survey < 2; survey++) {
-        struct fanout f;
-        struct value *agreed = NULL;
-        uint32_t newest = register_survey(fs, id, &f);
-        err_t err = newest == fanout_with(&f, E_OK) ? take_agreed(&f, NULL, &agreed) : E_AGAIN;
-        *complete = !err && !(f.placement.config.target & ~newest);
-        fanout_end(&f);
-        if (!err) {
-            value_drop(*value);
-            *value = agreed;
+    bool restored = false;
+    struct paxos_votes votes = count_votes(survey);
+    for (uint32_t bad = 0; bad < survey->placement.count; bad++) {
+        struct paxos_acceptor acceptor;
+        if (!(fanout_with(survey, E_CORRUPT) >> bad & 1) ||
+            !slice_get(buffer_slice(survey->calls[bad].reply), &acceptor, sizeof acceptor))
+            continue;
+        for (uint32_t i = 0; i < survey->placement.count; i++) {
+            struct fanout f;
+            if (!(votes.voters >> i & 1) || paxos_compare(votes.accepted[i], acceptor.accepted) != 0)
+                continue;
+            fanout_begin(&f, survey->fs, RPC_RESTORE, survey->header.object,
+                         buffer_join(SLICE_OF(acceptor.accepted), value_in_reply(survey, i)));
+            fanout_send(&f, f.header.epoch == survey->header.epoch ? 1u << bad : 0);
+            fanout_wait_responsive(&f, f.started + RPC_PATIENCE);
+            restored |= fanout_with(&f, E_OK) != 0;
+            survey->fs->sweep.progress.repaired += fanout_with(&f, E_OK) != 0;
+            fanout_end(&f);
             break;
         }
-        if (!*value) {
-            TRY(settle(fs, id, f.started, value));
-            fs->sweep.progress.repaired++;
-        }
+    }
+    return restored;
+}
+
+/* E_AGAIN: a replica that answered lacks the value. */
+static err_t survey_for_repair(struct fs *fs, uint64_t id, struct value **agreed, bool *complete)
+{
+    struct fanout f;
+    uint32_t newest = register_survey(fs, id, &f);
+    if (restore_unreadable(&f)) {
+        fanout_end(&f);
+        newest = register_survey(fs, id, &f);
+    }
+    uint32_t readable = fanout_with(&f, E_OK), unreadable = fanout_with(&f, E_CORRUPT);
+    err_t err = E_AGAIN;
+    if (!paxos_is_quorum(f.placement.config, readable))
+        err = (readable | unreadable) == fanout_all(&f) ? E_CORRUPT : E_IO;
+    else if (newest == readable && !unreadable)
+        err = take_agreed(&f, NULL, agreed);
+    *complete = !err && !(f.placement.config.target & ~newest);
+    fanout_end(&f);
+    return err;
+}
+
+err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete)
+{
+    struct value *agreed = *value = NULL;
+    err_t err = survey_for_repair(fs, id, value, complete);
+    if (err != E_AGAIN)
+        return err;
+    TRY(settle(fs, id, host_now(), value));
+    fs->sweep.progress.repaired++;
+    if (survey_for_repair(fs, id, &agreed, complete) == E_OK) {
+        value_drop(*value);
+        *value = agreed;
     }
     return E_OK;
 }

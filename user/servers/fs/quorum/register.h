@@ -58,7 +58,8 @@ void register_swap_many(struct fs *fs, struct swap *swaps, size_t count);
 
 /* Asks every replica; `f` ends up holding their replies. Returns those that have the newest value. */
 uint32_t register_survey(struct fs *fs, uint64_t id, struct fanout *f);
-/* Reads, and rewrites the value if a reachable replica lacks it. `complete`: all target replicas now have it. */
+/* Reads, and rewrites the value if a reachable replica lacks it. `complete`: all target replicas now have it.
+ * Does not wait for a quorum. E_CORRUPT: all replicas answer, but too few can read the value. */
 err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete);
 /* Removes the rows of a deleted register, if all its replicas agree that it is deleted. */
 void register_forget(struct fs *fs, uint64_t id);

@@ -143,7 +143,7 @@ void ring_learn(struct fs *fs, struct slice bytes, bool authoritative)
         return;
     }
     fs->ring = ring;
-    sweep_request(fs, FS_REPAIR);
+    sweep_request(fs, SWEEP_CATCH_UP);
     manager_request_review(fs);
     if (!old)
         fs_start_tasks(fs);

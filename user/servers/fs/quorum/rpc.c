@@ -90,7 +90,7 @@ static void complete(struct fs *fs, uint64_t id, err_t err, struct buffer *reply
     }
 }
 
-static void cancel(struct fs *fs, const struct call *call)
+void rpc_cancel(struct fs *fs, const struct call *call)
 {
     if (call->pending)
         complete(fs, call->id, E_TIMED_OUT, NULL);
@@ -98,7 +98,7 @@ static void cancel(struct fs *fs, const struct call *call)
 
 void rpc_end(struct fs *fs, struct call *call)
 {
-    cancel(fs, call);
+    rpc_cancel(fs, call);
     buffer_drop(call->reply);
     call->reply = NULL;
 }
@@ -156,8 +156,7 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
     } else if (request->header.op == RPC_IS_OPEN) {
         reply = open_inodes(fs, buffer_slice(request->body));
     } else if (request->header.op == RPC_SWEEP) {
-        sweep_request(fs, (enum fs_activity)min64(request->header.object, FS_SCRUB));
-        fs->rpc.missed_write |= request->header.object == FS_IDLE;
+        sweep_serve(fs, &request->header);
     }
     rpc_make_reply(request, err, reply);
     rpc_send(fs, request);
@@ -192,7 +191,7 @@ err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body
     }
     EACH (struct call, call, *calls) {
         rpc_wait(call, deadline);
-        cancel(fs, call);
+        rpc_cancel(fs, call);
     }
     return err;
 }

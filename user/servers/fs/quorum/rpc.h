@@ -52,6 +52,7 @@ void rpc_peer_failed(struct fs *fs, uint32_t node);
 void rpc_start(struct fs *fs, struct call *call, struct event *answered, uint32_t node, struct rpc_header header,
                struct buffer *body);
 err_t rpc_wait(struct call *call, uint64_t deadline);
+void rpc_cancel(struct fs *fs, const struct call *call); /* keeps a reply that has come */
 void rpc_end(struct fs *fs, struct call *call);
 void rpc_notify(struct fs *fs, uint32_t node, struct rpc_header header, struct buffer *body);
 /* Turns a request into its reply, which takes `body`. rpc_send then takes the envelope. */

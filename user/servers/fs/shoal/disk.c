@@ -6,7 +6,7 @@
 #include <idl/disks.h>
 #include <os/memory.h>
 
-#define DISK_PATIENCE_MS 30000u
+#define DISK_PATIENCE_MS 90000u /* longer than the drivers retry */
 #define SECTOR           512u
 #define BUDGET_SHARE     3u /* a store in memory may fill this fraction of the server's Budget */
 

@@ -1,70 +1,146 @@
-/* The Paxos acceptor: one row of the index for each register. */
+/* The Paxos acceptor: one record for each register.
+ *
+ * 1. No reply leaves before the state that it reports is durable (replica.c).
+ * 2. The store does not answer for a register that is in doubt, and does not list a range that has one.
+ * 3. If only a value is unreadable, the ballots still hold. The store accepts, but answers neither read nor prepare.
+ * 4. A purged register leaves its promise in the floor, so a delayed accept cannot bring an old value back.
+ * 5. A record from before the store last left the ring counts as absent. The store rejoined as an empty acceptor. */
+#include "heal/heal.h"
 #include "store/store.h"
-
-/* Followed by the accepted value. */
-struct PACKED register_row {
-    uint64_t checksum; /* of the rest, seeded with the id */
-    struct paxos_acceptor acceptor;
-};
 
 struct stored {
     uint64_t id;
-    struct buffer *row; /* NULL if there is none */
+    bool exists, unreadable;
+    struct buffer *record;
     struct paxos_acceptor acceptor;
     struct slice value;
 };
 
-static uint64_t row_checksum(const struct buffer *row, uint64_t id)
-{
-    return checksum(slice_from(buffer_slice(row), sizeof(uint64_t)), id);
-}
-
 /* Most reads only validate a directory that the reader has cached. The states of such registers stay in memory, because
- * their rows are scattered over an index that is far larger than its page cache. */
+ * their records are scattered over an index that is far larger than its page cache. */
 static struct register_state *state_of(const struct store *s, uint64_t id)
 {
     return &s->states[checksum(SLICE_OF(id), 0) % s->state_count];
 }
 
-static void change_row(struct store *s, enum statement statement, uint64_t id, struct slice row)
+static void forget_state(struct store *s, uint64_t id)
 {
-    struct register_state *state = state_of(s, id);
-    if (state->id == id)
-        state->id = 0;
-    index_change(s, statement, id, row, 0);
+    if (state_of(s, id)->id == id)
+        state_of(s, id)->id = 0;
 }
 
-static struct stored load(struct store *s, uint64_t id)
+static bool in_doubt(const struct store *s, uint64_t id)
 {
-    struct register_row head = {.acceptor.promised = s->totals.floor};
-    struct buffer *row = index_query(s, SQL_REGISTER_GET, id);
-    if (row && (!slice_get(buffer_slice(row), &head, sizeof head) || head.checksum != row_checksum(row, id)))
-        s->failed = s->corrupt = true;
-    return (struct stored){id, row, head.acceptor, slice_from(buffer_slice(row), sizeof head)};
+    return doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, id, id});
 }
 
-static err_t save(struct store *s, const struct stored *r, struct slice value, bool use_reserve)
+static bool is_void(const struct store *s, struct paxos_acceptor acceptor)
 {
-    if ((!r->row || value.bytes > r->value.bytes) && !space_index_has_room(s, use_reserve))
-        return E_FULL;
-    struct register_row head = {.acceptor = r->acceptor};
-    struct buffer *row = buffer_join(SLICE_OF(head), value);
-    ((struct register_row *)row->data)->checksum = row_checksum(row, r->id);
-    change_row(s, SQL_REGISTER_PUT, r->id, buffer_slice(row));
-    buffer_drop(row);
-    s->totals.registers += !r->row;
-    return E_OK;
+    return acceptor.promised.epoch < s->state.left_epoch;
 }
 
-/* The floor keeps the row's promise, so a delayed accept cannot bring an old value back. */
-static void purge(struct store *s, const struct stored *r, struct paxos_ballot ballot)
+static struct stored load(struct store *s, uint64_t id, bool with_value)
 {
-    if (!r->row || paxos_compare(r->acceptor.accepted, ballot) > 0)
-        return;
-    if (paxos_compare(r->acceptor.promised, s->totals.floor) > 0)
-        s->totals.floor = r->acceptor.promised;
-    change_row(s, SQL_REGISTER_DELETE, r->id, NO_BYTES);
-    s->totals.registers--;
+    struct listed found;
+    struct stored r = {.id = id, .acceptor.promised = s->state.floor, .value = NO_BYTES};
+    err_t err = s->format->get(s, TABLE_REGISTERS, id, &found, with_value ? &r.record : NULL);
+    r.exists = !err || err == E_CORRUPT;
+    if (r.exists && !is_void(s, found.head.acceptor)) {
+        r.acceptor = found.head.acceptor;
+        r.unreadable = err == E_CORRUPT;
+        r.value = slice_from(buffer_slice(r.record), sizeof r.acceptor);
+    }
+    return r;
+}
+
+static err_t save(struct store *s, const struct stored *r, struct slice value, enum room room)
+{
+    ASSERT(paxos_compare(r->acceptor.promised, r->acceptor.accepted) >= 0 && !is_void(s, r->acceptor));
+    struct buffer *record = buffer_join(SLICE_OF(r->acceptor), value);
+    forget_state(s, r->id);
+    err_t err = store_put(s, TABLE_REGISTERS, r->id, buffer_slice(record), room);
+    buffer_drop(record);
+    return err;
+}
+
+static void purge(struct store *s, const struct stored *r)
+{
+    if (paxos_compare(r->acceptor.promised, s->state.floor) > 0)
+        s->state.floor = r->acceptor.promised;
+    forget_state(s, r->id);
+    store_remove(s, TABLE_REGISTERS, r->id);
+}
+
+/* The promises that the store forgot were all made in epochs that it has since closed. */
+static err_t adopt(struct store *s, struct stored *r, struct paxos_ballot ballot, struct slice value)
+{
+    struct paxos_ballot opening = {.epoch = s->state.epoch};
+    if (!value.bytes) {
+        if (r->exists)
+            purge(s, r);
+        store_change_state(s);
+        return E_OK;
+    }
+    r->acceptor = (struct paxos_acceptor){ballot.epoch == opening.epoch ? paxos_next(ballot) : opening, ballot};
+    return save(s, r, value, ROOM_RESERVE);
+}
+
+static err_t vote(struct store *s, enum rpc_op op, struct stored *r, struct paxos_ballot ballot, struct slice value,
+                  struct slice *returned)
+{
+    bool same_ballot = paxos_compare(ballot, r->acceptor.accepted) == 0;
+    ASSERT(!in_doubt(s, r->id));
+    if (r->unreadable && (op == RPC_READ || op == RPC_PREPARE)) {
+        sweep_note_damage(s->fs, TABLE_REGISTERS, r->id);
+        return E_CORRUPT;
+    }
+    switch (op) {
+    case RPC_READ:
+        if (!same_ballot)
+            *returned = r->value;
+        else if (r->exists)
+            *state_of(s, r->id) = (struct register_state){r->id, r->acceptor};
+        return E_OK;
+    case RPC_PREPARE:
+        TRY(paxos_prepare(&r->acceptor, ballot) ? save(s, r, r->value, ROOM_RESERVE) : E_CONFLICT);
+        *returned = r->value;
+        return E_OK;
+    case RPC_ACCEPT:
+    case RPC_ACCEPT_GROWTH:
+        TRY(paxos_accept(&r->acceptor, ballot) ? E_OK : E_CONFLICT);
+        return save(s, r, value, op == RPC_ACCEPT ? ROOM_RESERVE : ROOM_ORDINARY);
+    case RPC_RESTORE:
+        return r->unreadable && same_ballot ? save(s, r, value, ROOM_RESERVE) : E_OK;
+    case RPC_PURGE:
+        if (r->exists && paxos_compare(r->acceptor.accepted, ballot) <= 0)
+            purge(s, r);
+        return E_OK;
+    default:
+        return E_NOT_SUPPORTED;
+    }
+}
+
+static err_t scan(struct store *s, uint64_t after, struct slice body, struct buffer **reply)
+{
+    struct array rows = {0}, ids = {0};
+    uint64_t last = UINT64_MAX;
+    slice_get(body, &last, sizeof last);
+    s->format->list(s, (struct selection){after, 0, UINT64_MAX, SCAN_BATCH, TABLE_REGISTERS, false}, &rows);
+    EACH (const struct listed, row, rows) {
+        array_add(&ids, SLICE_OF(row->id));
+        if (ids.bytes == SCAN_BATCH * sizeof row->id)
+            last = min64(last, row->id);
+    }
+    *reply = buffer_join(array_slice(&ids), NO_BYTES);
+    array_free(&rows);
+    array_free(&ids);
+    return after < last && doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, after + 1, last}) ? E_BUSY : E_OK;
+}
+
+bool acceptor_has(struct store *s, uint64_t id, struct paxos_ballot accepted)
+{
+    struct stored r = load(s, id, false);
+    return !in_doubt(s, id) && paxos_compare(r.acceptor.accepted, accepted) == 0;
 }
 
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply)
@@ -72,37 +148,28 @@ err_t acceptor_serve(struct store *s, const struct envelope *request, struct buf
     struct paxos_ballot ballot;
     struct slice body = buffer_slice(request->body), returned = NO_BYTES;
     enum rpc_op op = request->header.op;
-    if (op == RPC_SCAN_REGISTERS) {
-        *reply = index_query(s, SQL_REGISTER_SCAN, request->header.object);
-        return E_OK;
-    }
-    if (!slice_get(body, &ballot, sizeof ballot))
+    uint64_t id = request->header.object;
+    if (op == RPC_SCAN_REGISTERS)
+        return scan(s, id, body, reply);
+    if (!id || !slice_get(body, &ballot, sizeof ballot))
         return E_BAD_MESSAGE;
-    struct register_state *state = state_of(s, request->header.object);
-    if (op == RPC_READ && state->id && state->id == request->header.object &&
-        !paxos_compare(ballot, state->acceptor.accepted)) {
+    const struct register_state *state = state_of(s, id);
+    if (op == RPC_READ && state->id == id && !paxos_compare(ballot, state->acceptor.accepted) && !in_doubt(s, id) &&
+        !is_void(s, state->acceptor)) {
         *reply = buffer_join(SLICE_OF(state->acceptor), NO_BYTES);
         return E_OK;
     }
-    struct stored r = load(s, request->header.object);
+    struct stored r = load(s, id, op == RPC_READ || op == RPC_PREPARE || op == RPC_RESTORE || op == RPC_PEEK);
     err_t err = E_OK;
-    if (op == RPC_READ) {
-        if (paxos_compare(ballot, r.acceptor.accepted))
-            returned = r.value;
-        else if (r.row)
-            *state = (struct register_state){r.id, r.acceptor};
-    } else if (op == RPC_PREPARE) {
-        err = paxos_prepare(&r.acceptor, ballot) ? save(s, &r, r.value, true) : E_CONFLICT;
-        returned = err ? NO_BYTES : r.value;
-    } else if (op == RPC_ACCEPT || op == RPC_ACCEPT_GROWTH) {
-        struct slice value = slice_from(body, sizeof ballot);
-        err = paxos_accept(&r.acceptor, ballot) ? save(s, &r, value, op == RPC_ACCEPT) : E_CONFLICT;
-    } else if (op == RPC_PURGE) {
-        purge(s, &r, ballot);
-    } else {
-        err = E_NOT_SUPPORTED;
-    }
+    if (s->failed)
+        err = E_IO;
+    else if (op == RPC_PEEK)
+        returned = r.value;
+    else if (op == RPC_ADOPT)
+        err = in_doubt(s, id) ? adopt(s, &r, ballot, slice_from(body, sizeof ballot)) : E_CONFLICT;
+    else
+        err = in_doubt(s, id) ? E_BUSY : vote(s, op, &r, ballot, slice_from(body, sizeof ballot), &returned);
     *reply = buffer_join(SLICE_OF(r.acceptor), returned);
-    buffer_drop(r.row);
+    buffer_drop(r.record);
     return err;
 }

@@ -1,13 +1,21 @@
-/* Serves requests in batches, with one commit for each batch. A reply waits until what it reports is durable. */
+/* Serves requests in batches, with one commit for each batch.
+ *
+ * 1. A reply waits until what it reports is durable. Only removals are committed later: if one is lost, garbage stays.
+ * 2. The store serves only the epoch that it has saved. Saving it closes the earlier ones, also after a crash.
+ * 3. A store that the ring has left out keeps its data. It is erased only if it cannot rejoin otherwise, and only after
+ *    every member has verified all of its objects on all their replicas. */
 #include "store/replica.h"
+#include "heal/heal.h"
 #include "store/store.h"
 
-#define BATCH_REQUESTS 32u
-#define REMOUNT_DELAY  SECOND
+#define BATCH_REQUESTS   64u
+#define REMOUNT_DELAY    SECOND
+#define REMOVAL_DELAY    (SECOND / 2)
+#define UPGRADE_INTERVAL (10 * SECOND)
 
 struct replica {
     struct store store;
-    uint64_t mount_after;
+    uint64_t mount_after, upgrade_after;
     err_t mount_error;
 };
 
@@ -15,51 +23,72 @@ static const char *explain(err_t err)
 {
     switch (err) {
     case E_CORRUPT:
-        return "its index is corrupt";
+        return "its superblocks or its index are corrupt";
     case E_NOT_SUPPORTED:
         return "it has a newer format";
     case E_RANGE:
         return "it is too small";
+    case E_NO_MEMORY:
+        return "this node has too little memory for its size";
     default:
         return "the disk reports errors";
     }
 }
 
-/* A finished ring change has copied all data to the remaining members. A store that it left out can start again as an
- * empty one with a new identity. */
-static bool is_obsolete(const struct store *s)
+static bool is_left_out(const struct store *s)
 {
     const struct ring *ring = s->fs->ring;
-    if (!ring || ring_changing(ring) || ring_has_store(ring, s->id))
-        return false;
-    if (s->volume)
-        return s->volume == ring->volume && s->epoch < ring->epoch;
-    return s->corrupt && !members_on_node(&ring->current, s->fs->node);
+    return ring && s->state.volume == ring->volume && s->state.epoch < ring->epoch && !ring_has_store(ring, s->id);
+}
+
+/* Release 0.2 knows no `left_epoch`, so a store of its format can rejoin only as an empty one. */
+static bool needs_erasing(const struct store *s)
+{
+    const struct ring *ring = s->fs->ring;
+    if (is_left_out(s))
+        return s->corrupt || (s->format && s->format->version == 1);
+    return ring && s->corrupt && !s->state.volume && !ring_has_store(ring, s->id) &&
+           !members_on_node(&ring->current, s->fs->node);
 }
 
 static void prepare_store(struct replica *r)
 {
     struct store *s = &r->store;
+    struct fs *fs = s->fs;
     if (host_now() < r->mount_after)
         return;
-    err_t err = s->db ? E_OK : store_mount(s);
-    if (is_obsolete(s))
+    err_t err = s->format ? E_OK : store_mount(s);
+    if (needs_erasing(s) && fs->replica.erasable_epoch == fs->ring->epoch) {
+        host_log(fs, "erasing the data partition; other stores have all its data");
         err = store_erase(s);
+    }
+    fs->replica.awaits_erasing = needs_erasing(s);
     if (err && err != E_AGAIN && err != r->mount_error)
-        host_log(s->fs, "cannot use the data partition: %s", explain(err));
+        host_log(fs, "cannot use the data partition: %s", explain(err));
     r->mount_error = err;
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
+    if (!err && host_now() >= r->upgrade_after) {
+        uint64_t started = host_now();
+        store_upgrade(s);
+        r->upgrade_after = host_now() + UPGRADE_INTERVAL + 100 * (host_now() - started); /* if it found no room */
+    }
 }
 
-/* Saving an epoch closes the earlier ones: the store rejects their requests from then on, also after a crash. */
 static void synchronize_ring(struct store *s)
 {
     const struct ring *ring = s->fs->ring;
-    if (!ring || !s->db || (s->volume ? s->volume != ring->volume : !ring_has_store(ring, s->id)))
+    struct store_state *state = &s->state;
+    if (!ring || !s->format || (state->volume ? state->volume != ring->volume : !ring_has_store(ring, s->id)))
         return;
-    if (ring->epoch > s->epoch && ring_has_store(ring, s->id)) {
+    if (ring->epoch > state->epoch && ring_has_store(ring, s->id)) {
         store_save_ring(s, ring);
-    } else if (ring->epoch < s->epoch) {
+    } else if (is_left_out(s) && !needs_erasing(s)) {
+        state->left_epoch = ring->epoch;
+        state->doubt_count = 0;
+        state->sweep = (struct sweep_state){0};
+        s->doubts_raised++;
+        store_save_ring(s, ring);
+    } else if (ring->epoch < state->epoch) {
         struct buffer *saved = store_load_ring(s);
         ring_learn(s->fs, buffer_slice(saved), false);
         buffer_drop(saved);
@@ -69,31 +98,59 @@ static void synchronize_ring(struct store *s)
 static struct buffer *make_report(struct store *s)
 {
     struct fs *fs = s->fs;
-    struct buffer *ring = s->db ? store_load_ring(s) : NULL;
-    struct report report = {s->id, s->volume, 0, fs->sweep.swept_epoch, fs->sweep.progress};
-    report.flags =
-        (s->db ? REPORT_MOUNTED : 0) | (s->in_memory ? REPORT_IN_MEMORY : 0) | (s->corrupt ? REPORT_CORRUPT : 0);
+    struct buffer *ring = s->format ? store_load_ring(s) : NULL;
+    struct usage usage = s->format ? s->format->usage(s) : (struct usage){0};
+    struct report report = {s->id, s->state.volume, 0, fs->sweep.swept_epoch, fs->sweep.progress};
+    report.flags = (s->format ? REPORT_MOUNTED : 0) | (s->in_memory ? REPORT_IN_MEMORY : 0) |
+                   (s->corrupt || needs_erasing(s) ? REPORT_CORRUPT : 0);
     report.row.node = fs->node;
-    report.row.activity = (uint32_t)max64(report.row.activity, fs->sweep.wanted);
-    if (fs->rpc.missed_write && !report.row.activity)
-        report.row.activity = FS_REPAIR;
+    report.row.activity = fs->sweep.wanted || fs->rpc.missed_write ? FS_REPAIR : report.row.activity;
+    if (fs->sweep.wants_scrub && !report.row.activity)
+        report.row.activity = FS_SCRUB;
+    if (s->state.doubt_count)
+        report.swept_epoch = 0;
+    if (fs->sweep.unreadable || (s->state.doubt_count && fs->sweep.recall_stuck))
+        report.flags |= REPORT_STUCK;
     memcpy(report.row.domain, fs->domain, sizeof fs->domain);
-    if (s->db) {
-        report.row.total_bytes = space_total(s);
-        report.row.free_bytes = space_free(s);
-        report.row.registers = s->totals.registers;
-        report.row.chunks = s->totals.chunks;
-    }
+    report.row.total_bytes = usage.total_bytes;
+    report.row.free_bytes = usage.free_bytes;
+    report.row.registers = usage.registers;
+    report.row.chunks = usage.chunks;
     struct buffer *reply = buffer_join(SLICE_OF(report), buffer_slice(ring));
     buffer_drop(ring);
     return reply;
 }
 
+static err_t list(struct store *s, struct slice body, struct buffer **reply)
+{
+    struct selection selection;
+    struct array rows = {0};
+    if (!slice_get(body, &selection, sizeof selection) || selection.table >= TABLE_COUNT)
+        return E_BAD_MESSAGE;
+    s->format->list(s, selection, &rows);
+    *reply = buffer_join(array_slice(&rows), NO_BYTES);
+    array_free(&rows);
+    return E_OK;
+}
+
+static struct buffer *compare(struct store *s, enum table table, struct slice body)
+{
+    struct buffer *same = buffer_new(body.bytes / sizeof(struct compared));
+    uint8_t *answer = same->data;
+    EACH (const struct compared, item, body) {
+        struct listed found;
+        *answer++ = table == TABLE_REGISTERS ? acceptor_has(s, item->id, item->accepted)
+                                             : s->format->get(s, TABLE_CHUNKS, item->id, &found, NULL) == E_OK;
+    }
+    return same;
+}
+
 static err_t serve(struct store *s, const struct envelope *request, struct buffer **reply)
 {
+    enum rpc_op op = request->header.op;
     synchronize_ring(s);
     const struct ring *ring = s->fs->ring;
-    if (request->header.op == RPC_REPORT) {
+    if (op == RPC_REPORT) {
         *reply = make_report(s);
         return E_OK;
     }
@@ -101,11 +158,24 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
         *reply = ring ? ring_encode(ring) : NULL;
         return E_STALE_FENCE;
     }
-    if (!s->db)
+    if (!s->format)
         return E_IO;
-    if (request->header.store != s->id || s->epoch != ring->epoch)
+    if (request->header.store != s->id || s->state.epoch != ring->epoch)
         return E_GONE;
-    return request->header.op < RPC_PUT ? acceptor_serve(s, request, reply) : chunks_serve(s, request, reply);
+    if ((op == RPC_LIST || op == RPC_PEEK || op == RPC_ADOPT) && request->node != s->fs->node)
+        return E_NOT_SUPPORTED;
+    switch (op) {
+    case RPC_LIST:
+        return list(s, buffer_slice(request->body), reply);
+    case RPC_COMPARE:
+        *reply = compare(s, (enum table)request->header.object, buffer_slice(request->body));
+        return E_OK;
+    case RPC_COMMIT:
+        store_change_state(s);
+        return E_OK;
+    default:
+        return op < RPC_PUT ? acceptor_serve(s, request, reply) : chunks_serve(s, request, reply);
+    }
 }
 
 static void serve_batch(struct store *s)
@@ -118,12 +188,12 @@ static void serve_batch(struct store *s)
         host_wake(&fs->replica.drained);
         err_t err = serve(s, envelope, &reply);
         rpc_make_reply(envelope, err, reply);
-        if (s->in_transaction || s->failed)
+        if (s->urgent || s->failed)
             queue_push(&held, envelope);
         else
             rpc_send(fs, envelope);
     }
-    if (s->db)
+    if (s->urgent)
         store_commit(s);
     while ((envelope = queue_pop(&held))) {
         if (s->failed)
@@ -135,15 +205,23 @@ static void serve_batch(struct store *s)
 static void replica_task(struct fs *fs)
 {
     struct replica r = {.store.fs = fs};
-    for (;;) {
-        while (!fs->replica.inbox.first)
-            host_wait(&fs->replica.arrived, DEADLINE_NEVER);
+    struct store *s = fs->replica.store = &r.store;
+    host_spawn(fs, mark_task);
+    for (uint64_t commit_at = DEADLINE_NEVER;;) {
+        uint32_t doubts_raised = s->doubts_raised;
+        while (!fs->replica.inbox.first && host_now() < commit_at)
+            host_wait(&fs->replica.arrived, commit_at);
+        if (host_now() >= commit_at)
+            store_commit(s);
         prepare_store(&r);
-        serve_batch(&r.store);
-        if (r.store.failed) {
-            store_close(&r.store);
+        serve_batch(s);
+        if (s->failed) {
+            store_close(s);
             r.mount_after = host_now() + REMOUNT_DELAY;
         }
+        commit_at = s->changed ? min64(commit_at, host_now() + REMOVAL_DELAY) : DEADLINE_NEVER;
+        if (s->doubts_raised != doubts_raised && s->state.doubt_count)
+            sweep_request(fs, SWEEP_CATCH_UP);
     }
 }
 
@@ -159,4 +237,18 @@ void replica_submit(struct fs *fs, struct envelope *request)
     fs->replica.started = true;
     queue_push(&fs->replica.inbox, request);
     host_wake(&fs->replica.arrived);
+}
+
+err_t replica_call(struct fs *fs, struct rpc_header header, struct slice body, struct buffer **reply)
+{
+    struct call call;
+    struct event answered = {0};
+    struct buffer *request = buffer_join(body, NO_BYTES);
+    rpc_start(fs, &call, &answered, fs->node, header, request);
+    err_t err = rpc_wait(&call, host_now() + PATIENCE);
+    if (reply)
+        *reply = err ? NULL : buffer_hold(call.reply);
+    rpc_end(fs, &call);
+    buffer_drop(request);
+    return err;
 }

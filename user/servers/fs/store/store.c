@@ -1,151 +1,197 @@
-/* Formats, mounts and commits the store. */
+/* Formats, mounts and commits the store, whatever its format. */
 #include "store/store.h"
 
-#define STORE_VERSION  1u
-#define STORE_MAGIC    "SHOALDAT"
-#define LOG_BYTES      (4u << 20)
 #define DISK_BYTES_MIN (8u << 20)
+#define FORMAT2_LEVEL  4u
+#define STATES_SHARE   64u /* of the server's memory */
+#define STATES_MAX     (1u << 18)
 
-struct PACKED superblock {
-    uint64_t checksum; /* of the rest */
-    char magic[8];
-    uint32_t version;
-    uint64_t id, bytes, log_bytes;
-};
+/* In the block after the superblocks while they are first written. If they are torn then, nothing is lost. */
+static const char formatting[] = "Shoal is formatting this partition.";
 
-static uint64_t superblock_checksum(const struct superblock *super)
+static uint64_t superblock_checksum(const void *block, size_t bytes)
 {
-    return checksum(slice_from(SLICE_OF(*super), sizeof super->checksum), 0);
+    return checksum(slice_from((struct slice){block, bytes}, sizeof(uint64_t)), 0);
 }
 
-/* Writes `content` to the start of each of the first blocks. */
-static err_t write_first_blocks(struct store *s, size_t count, struct slice content)
+bool superblock_is_valid(const void *block, size_t bytes)
 {
-    uint8_t *blocks = allocate(count * BLOCK_BYTES);
-    for (size_t i = 0; i < count; i++)
-        memcpy(blocks + i * BLOCK_BYTES, content.at, content.bytes);
-    err_t err = host_disk_write(s->fs, 0, blocks, count * BLOCK_BYTES);
-    release(blocks);
-    return err ? err : host_disk_flush(s->fs);
+    return ((const struct superblock *)block)->checksum == superblock_checksum(block, bytes);
 }
 
-/* E_NOT_FOUND only if both copies are blank. */
-static err_t read_superblock(struct store *s, struct superblock *super)
+void superblock_seal(struct store *s, struct superblock *super, uint32_t version, size_t bytes)
 {
-    static const struct superblock blank;
-    uint8_t *block = allocate(BLOCK_BYTES);
-    err_t result = E_NOT_FOUND;
-    for (uint64_t copy = 0; copy < 2 && result; copy++) {
-        err_t err = host_disk_read(s->fs, copy * BLOCK_BYTES, block, BLOCK_BYTES);
-        memcpy(super, block, sizeof *super);
-        if (err)
-            result = E_IO;
-        else if (super->checksum == superblock_checksum(super))
-            result = E_OK;
-        else if (result != E_IO && memcmp(super, &blank, sizeof blank) != 0)
-            result = E_CORRUPT;
-    }
-    release(block);
-    return result;
+    *super = (struct superblock){.version = version, .id = s->id, .bytes = s->bytes};
+    memcpy(super->magic, STORE_MAGIC, sizeof super->magic);
+    super->checksum = superblock_checksum(super, bytes);
 }
 
-static err_t format(struct store *s)
+static err_t write_durably(struct store *s, uint64_t block, struct slice bytes)
 {
-    struct superblock super = {.version = STORE_VERSION, .id = host_random() | 1, .bytes = s->bytes};
+    return medium_write(s, block, bytes) ? E_IO : medium_flush(s);
+}
+
+static err_t create(struct store *s)
+{
+    static const uint8_t zeros[SUPERBLOCKS * BLOCK_BYTES];
     if (!s->in_memory && s->bytes < DISK_BYTES_MIN)
         return E_RANGE;
-    s->id = s->volume = s->epoch = 0;
-    s->totals = s->committed_totals = (struct store_totals){0};
-    s->partition.log_bytes = super.log_bytes = s->in_memory ? 0 : LOG_BYTES;
-    TRY(write_first_blocks(s, 3, NO_BYTES)); /* the third is the header of any earlier log */
-    index_open(s, true);
-    index_change(s, SQL_META_PUT, META_TOTALS, SLICE_OF(s->totals), 0);
-    store_commit(s);
-    memcpy(super.magic, STORE_MAGIC, sizeof super.magic);
-    super.checksum = superblock_checksum(&super);
-    TRY(s->failed ? E_IO : write_first_blocks(s, 2, SLICE_OF(super)));
-    s->id = super.id;
-    return E_OK;
+    TRY(write_durably(s, SUPERBLOCKS, SLICE_OF(formatting)));
+    TRY(write_durably(s, 0, SLICE_OF(zeros)));
+    s->id = host_random() | 1;
+    s->state = (struct store_state){0};
+    s->durable_stamp = 0;
+    s->corrupt = false;
+    TRY(s->in_memory || host_format_level(s->fs) >= FORMAT2_LEVEL ? format2_create(s) : format1_create(s));
+    return write_durably(s, SUPERBLOCKS, (struct slice){zeros, BLOCK_BYTES});
 }
 
-static err_t load(struct store *s, const struct superblock *super)
+/* E_NOT_FOUND only if both superblocks are blank, or were being written for the first time. */
+static err_t load(struct store *s, uint8_t *blocks)
 {
-    if (super->version != STORE_VERSION)
-        return E_NOT_SUPPORTED;
-    s->id = super->id;
-    if (super->bytes > s->bytes)
-        return E_RANGE;
-    s->bytes = super->bytes;
-    s->partition.log_bytes = super->log_bytes;
-    TRY(host_disk_flush(s->fs)); /* an earlier server may have died before its flush */
-    index_open(s, false);
-    if (!index_get(s, SQL_META_GET, META_TOTALS, &s->totals, sizeof s->totals))
-        return s->failed && !s->corrupt ? E_IO : E_CORRUPT;
-    s->committed_totals = s->totals;
-    struct buffer *encoded = store_load_ring(s);
-    struct ring *ring = ring_decode(buffer_slice(encoded));
-    s->volume = ring ? ring->volume : 0;
-    s->epoch = ring ? ring->epoch : 0;
-    err_t err = encoded && !ring ? E_NOT_SUPPORTED : E_OK;
-    release(ring);
-    buffer_drop(encoded);
-    return s->failed ? E_IO : err;
+    static const struct superblock blank;
+    bool is_blank = true, is_newer = false;
+    TRY(medium_flush(s)); /* an earlier server may have died before its flush */
+    for (uint64_t i = 0; i <= SUPERBLOCKS; i++) {
+        const struct superblock *super = (struct superblock *)(blocks + i * BLOCK_BYTES);
+        if (medium_read(s, i, blocks + i * BLOCK_BYTES, 1) != E_OK)
+            memset(blocks + i * BLOCK_BYTES, 0xff, BLOCK_BYTES);
+        is_blank &= i == SUPERBLOCKS || memcmp(super, &blank, sizeof blank) == 0;
+        is_newer |= i < SUPERBLOCKS && !memcmp(super->magic, STORE_MAGIC, sizeof super->magic) && super->version > 2;
+    }
+    if (s->failed)
+        return E_IO;
+    if (is_blank || memcmp(blocks + SUPERBLOCKS * BLOCK_BYTES, formatting, sizeof formatting) == 0)
+        return E_NOT_FOUND;
+    err_t err = format2_load(s, blocks);
+    if (err == E_NOT_FOUND)
+        err = format1_load(s, blocks);
+    return err != E_NOT_FOUND ? err : is_newer ? E_NOT_SUPPORTED : E_CORRUPT;
+}
+
+static err_t open_disk(struct store *s)
+{
+    TRY(host_disk_open(s->fs, &s->bytes, &s->in_memory));
+    s->bytes -= s->bytes % BLOCK_BYTES;
+    return s->bytes > SUPERBLOCKS * BLOCK_BYTES ? E_OK : E_RANGE;
+}
+
+static err_t finish_mount(struct store *s, err_t err)
+{
+    s->corrupt |= err == E_CORRUPT;
+    if (err) {
+        store_close(s);
+        return err;
+    }
+    s->state_count = 1 + min64(host_memory_bytes() / STATES_SHARE / sizeof *s->states, STATES_MAX);
+    s->states = allocate(s->state_count * sizeof *s->states);
+    s->durable_stamp = s->state.stamp;
+    s->doubts_raised++;
+    return E_OK;
 }
 
 err_t store_mount(struct store *s)
 {
-    struct superblock super;
-    TRY(host_disk_open(s->fs, &s->bytes, &s->in_memory));
-    s->bytes -= s->bytes % BLOCK_BYTES;
-    err_t err = read_superblock(s, &super);
+    uint64_t previous = s->id;
+    TRY(open_disk(s));
+    uint8_t *blocks = allocate((SUPERBLOCKS + 1) * BLOCK_BYTES);
+    err_t err = load(s, blocks);
+    release(blocks);
+    if (s->id != previous)
+        s->durable_stamp = 0;
     if (err == E_NOT_FOUND)
-        err = format(s);
+        err = create(s);
     else if (!err)
-        err = load(s, &super);
-    s->corrupt |= err == E_CORRUPT;
-    if (err)
-        store_close(s);
-    return err;
+        err = mark_check(s);
+    return finish_mount(s, err);
 }
 
 void store_close(struct store *s)
 {
-    if (s->partition.window)
-        index_close(s);
-    s->failed = s->in_transaction = s->wrote_chunks = s->freed_blocks = false;
+    if (s->format)
+        s->format->close(s);
+    release(s->states);
+    s->states = NULL;
+    s->format = NULL;
+    s->failed = s->changed = s->urgent = false;
 }
 
 err_t store_erase(struct store *s)
 {
     store_close(s);
-    TRY(write_first_blocks(s, 2, NO_BYTES));
-    s->corrupt = false;
-    return store_mount(s);
+    TRY(open_disk(s));
+    return finish_mount(s, create(s));
 }
 
-/* Chunk data reaches the medium before the index rows that name it. */
+/* A store does not serve while it is converted, so stores take turns. */
+void store_upgrade(struct store *s)
+{
+    struct grant turn;
+    struct lock_name name = fs_lock_name("convert", 0, 0);
+    if (s->format->version != 1 || s->corrupt || host_format_level(s->fs) < FORMAT2_LEVEL ||
+        host_lock(s->fs, name, false, 0, &turn) != E_OK)
+        return;
+    store_commit(s);
+    if (format2_convert(s) == E_OK)
+        host_log(s->fs, "the data partition now has format 2");
+    host_unlock(s->fs, name, turn);
+}
+
+static void begin_change(struct store *s)
+{
+    ASSERT(s->format);
+    s->state.stamp += s->state.stamp == s->durable_stamp;
+    s->changed = true;
+}
+
+err_t store_put(struct store *s, enum table table, uint64_t id, struct slice record, enum room room)
+{
+    ASSERT(id && record.bytes >= head_bytes(table));
+    begin_change(s);
+    err_t err = s->format->put(s, table, id, record, room);
+    s->urgent |= !err;
+    return s->failed ? E_IO : err;
+}
+
+void store_remove(struct store *s, enum table table, uint64_t id)
+{
+    begin_change(s);
+    s->format->remove(s, table, id);
+}
+
+void store_change_state(struct store *s)
+{
+    s->changed = s->urgent = true;
+}
+
 void store_commit(struct store *s)
 {
-    if (s->wrote_chunks && host_disk_flush(s->fs) != E_OK)
-        s->failed = true;
-    if (memcmp(&s->totals, &s->committed_totals, sizeof s->totals) != 0)
-        index_change(s, SQL_META_PUT, META_TOTALS, SLICE_OF(s->totals), 0);
-    if (s->in_transaction)
-        index_run(s, SQL_COMMIT);
-    s->committed_totals = s->totals;
-    s->in_transaction = s->wrote_chunks = s->freed_blocks = false;
+    if (!s->changed || s->failed)
+        return;
+    s->changed = s->urgent = false;
+    s->format->commit(s);
+    if (s->failed)
+        return;
+    s->durable_stamp = s->state.stamp;
+    host_wake(&s->fs->replica.committed);
 }
 
 struct buffer *store_load_ring(struct store *s)
 {
-    return index_query(s, SQL_META_GET, META_RING);
+    struct listed found;
+    struct buffer *encoded = NULL;
+    s->format->get(s, TABLE_RING, RING_ID, &found, &encoded);
+    return encoded;
 }
 
+/* The state alone closes the earlier epochs. The ring is a copy for the day on which the cluster's tables are lost. */
 void store_save_ring(struct store *s, const struct ring *ring)
 {
     struct buffer *encoded = ring_encode(ring);
-    s->volume = ring->volume;
-    s->epoch = ring->epoch;
-    index_change(s, SQL_META_PUT, META_RING, buffer_slice(encoded), 0);
+    ASSERT(ring->epoch >= s->state.epoch);
+    s->state.volume = ring->volume;
+    s->state.epoch = ring->epoch;
+    store_put(s, TABLE_RING, RING_ID, buffer_slice(encoded), ROOM_RESERVE);
+    store_change_state(s);
     buffer_drop(encoded);
 }

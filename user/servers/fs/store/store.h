@@ -1,44 +1,102 @@
-/* This node's store: registers and chunks on the data partition, indexed by SQLite. Only the replica task uses it.
+/* This node's store: the registers and chunks on the data partition. Only the replica task reads or writes the disk.
  *
- *     | 2 superblocks | write-ahead log | index, growing up ... chunk slots, growing down |
+ * A format keeps records in tables, and one struct store_state. It obeys these rules:
  *
- * Changes are durable after store_commit. An index error sets `failed`; the store must then be closed. */
+ * 1. A change is durable after store_commit. A power cut may garble all that was written since the last flush.
+ * 2. A record comes back as it was written, or with E_CORRUPT. If the format may have lost records, it calls doubt_add
+ *    before it returns, and no commit hides the loss without also saving the doubt.
+ * 3. An error of the whole disk sets `failed`. The store must then be closed, and nothing since the last commit may be
+ *    acknowledged. */
 #pragma once
 
 #include "fs.h"
 
-#include <sqlite3.h>
+#define BLOCK_BYTES     4096u
+#define TRANSFER_BLOCKS (CHUNK_BYTES / BLOCK_BYTES)
+#define DOUBTS_MAX      16u
+#define STORE_MAGIC     "SHOALDAT"
+#define RING_ID         1u /* the one record of TABLE_RING */
+#define SUPERBLOCKS     2u /* at the start of the partition, in every format */
 
-#define BLOCK_BYTES 4096u
-#define SLOT_BLOCKS (CHUNK_BYTES / BLOCK_BYTES)
-#define LOG_OFFSET  (2ull * BLOCK_BYTES)
+enum table { TABLE_RING, TABLE_REGISTERS, TABLE_CHUNKS, TABLE_COUNT };
 
-enum statement {
-#define STATEMENT(name, sql) SQL_##name,
-#include "statements.def"
-#undef STATEMENT
-    STATEMENT_COUNT
+/* The ids from `first` to `last`, of which the store may have forgotten some. */
+struct PACKED doubt {
+    uint8_t table;
+    uint64_t first, last;
 };
 
-struct PACKED store_totals {
-    uint64_t slots, used_blocks, registers, chunks;
-    struct paxos_ballot floor; /* promised for every register that has no row */
+/* How far repair has come; see heal/sweep.c. */
+struct PACKED sweep_state {
+    uint64_t members; /* a digest of the ring's members, for which the rest holds */
+    uint64_t clean;   /* records up to this stamp are on all their replicas, as far as `pass` and `after` have come */
+    uint64_t after;
+    uint8_t pass;
 };
 
-/* SQLite's view of the partition. */
-struct partition {
-    sqlite3_vfs vfs;
-    char name[24];
-    uint64_t log_bytes, index_bytes;
-    bool log_exists;
-    /* Gathers small sequential writes. It starts on a block boundary. */
-    uint8_t *window;
-    uint64_t window_offset;
-    size_t window_bytes;
-    bool window_dirty;
+struct PACKED store_state {
+    uint64_t stamp;  /* of the last commit; rises with every commit that changes a record */
+    uint64_t volume; /* 0: never a member */
+    uint32_t epoch;
+    uint32_t left_epoch;       /* the ring last went on without this store in this epoch; older registers are void */
+    struct paxos_ballot floor; /* promised for every register that has no record */
+    struct sweep_state sweep;
+    uint8_t doubt_count;
+    struct doubt doubts[DOUBTS_MAX];
 };
 
-/* A register's row without its value. */
+/* A record is a head, whose size depends on the table, and a body. */
+union record_head {
+    struct paxos_acceptor acceptor;
+    struct chunk_header chunk;
+};
+
+struct PACKED listed {
+    uint64_t id;
+    uint32_t body_bytes;
+    union record_head head;
+};
+
+/* Selects up to `limit` records above `after` whose stamps are above `since`, up to `until`. A format without stamps
+ * takes all records as that recent. */
+struct PACKED selection {
+    uint64_t after, since, until;
+    uint32_t limit;
+    uint8_t table;
+    uint8_t scrubs; /* read and repair every copy of the index on the way */
+};
+
+struct usage {
+    uint64_t total_bytes, free_bytes, registers, chunks;
+};
+
+enum room { ROOM_ORDINARY, ROOM_RESERVE /* may use the space that is kept for deleting */ };
+
+struct store;
+
+/* All of these block. */
+struct format {
+    uint32_t version;
+    /* E_NOT_FOUND, or the head. The body too, unless `record` is NULL; E_CORRUPT if only the head is readable. The
+     * caller checks the body of a chunk. */
+    err_t (*get)(struct store *s, enum table table, uint64_t id, struct listed *found, struct buffer **record);
+    err_t (*put)(struct store *s, enum table table, uint64_t id, struct slice record, enum room room); /* or E_FULL */
+    void (*remove)(struct store *s, enum table table, uint64_t id);
+    void (*list)(struct store *s, struct selection selection, struct array *listed);
+    struct usage (*usage)(struct store *s);
+    void (*commit)(struct store *s);
+    void (*close)(struct store *s);
+};
+
+/* The start of each superblock. The checksum covers the rest of the format's superblock. */
+struct PACKED superblock {
+    uint64_t checksum;
+    char magic[8];
+    uint32_t version;
+    uint64_t id, bytes;
+};
+
+/* A register's record without its value. */
 struct register_state {
     uint64_t id; /* 0: free */
     struct paxos_acceptor acceptor;
@@ -47,51 +105,70 @@ struct register_state {
 struct store {
     struct fs *fs;
     uint64_t id, bytes;
-    uint64_t volume; /* of the ring on the disk; 0: never a member */
-    uint32_t epoch;
-    bool in_memory, failed, corrupt;
-    struct partition partition;
-    sqlite3 *db; /* NULL unless mounted */
-    sqlite3_stmt *statements[STATEMENT_COUNT];
-    struct store_totals totals, committed_totals;
-    struct register_state *states; /* see acceptor.c; NULL unless mounted */
+    const struct format *format; /* NULL unless mounted */
+    struct format1 *v1;
+    struct format2 *v2;
+    struct store_state state;
+    uint64_t durable_stamp;
+    uint32_t doubts_raised; /* rises with each new doubt and each mount */
+    bool in_memory, failed;
+    bool corrupt;                  /* it cannot be mounted, or is of format 1 and has a bad page */
+    bool changed;                  /* there is something to commit */
+    bool urgent;                   /* replies must wait for that commit */
+    struct register_state *states; /* see acceptor.c */
     size_t state_count;
-    bool in_transaction, wrote_chunks, freed_blocks;
 };
 
-enum meta_key { META_TOTALS = 1, META_RING = 2 };
+static inline size_t head_bytes(enum table table)
+{
+    return table == TABLE_REGISTERS ? sizeof(struct paxos_acceptor)
+           : table == TABLE_CHUNKS  ? sizeof(struct chunk_header)
+                                    : 0;
+}
 
-/* store.c. Mounting formats a blank partition. */
+static inline uint64_t blocks_for(uint64_t bytes)
+{
+    return (bytes + BLOCK_BYTES - 1) / BLOCK_BYTES;
+}
+
+/* medium.c; these block. Transfers are retried. E_CORRUPT: the sectors are bad, but the disk works. E_IO: it does not,
+ * and `failed` is set. A write pads its last block with zeros. */
+err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks);
+err_t medium_write(struct store *s, uint64_t block, struct slice bytes);
+err_t medium_flush(struct store *s);
+
+/* store.c; these block. Mounting formats a blank partition. */
 err_t store_mount(struct store *s);
 void store_close(struct store *s);
 err_t store_erase(struct store *s);
+void store_upgrade(struct store *s); /* to the newest format that the cluster allows */
+err_t store_put(struct store *s, enum table table, uint64_t id, struct slice record, enum room room);
+void store_remove(struct store *s, enum table table, uint64_t id); /* no reply waits for it to be durable */
+void store_change_state(struct store *s);                          /* after `state` was changed; does not block */
 void store_commit(struct store *s);
 struct buffer *store_load_ring(struct store *s);
 void store_save_ring(struct store *s, const struct ring *ring);
+bool superblock_is_valid(const void *block, size_t bytes);
+void superblock_seal(struct store *s, struct superblock *super, uint32_t version, size_t bytes);
 
-/* index.c: runs a statement with parameters ?1 = key, ?2 = bytes, ?3 = number. */
-void index_open(struct store *s, bool create);
-void index_close(struct store *s);
-void index_run(struct store *s, enum statement statement);
-void index_change(struct store *s, enum statement statement, uint64_t key, struct slice bytes, uint64_t number);
-/* The first column of all rows, joined; integers take 8 bytes. NULL if there is no row. */
-struct buffer *index_query(struct store *s, enum statement statement, uint64_t key);
-bool index_get(struct store *s, enum statement statement, uint64_t key, void *to, size_t bytes);
+/* The formats; these block. `blocks` holds the superblocks. E_NOT_FOUND: none of them is of this format. */
+err_t format1_create(struct store *s);
+err_t format1_load(struct store *s, const uint8_t *blocks);
+err_t format2_create(struct store *s);
+err_t format2_load(struct store *s, const uint8_t *blocks);
+err_t format2_convert(struct store *s);
 
-/* partition.c */
-void partition_attach(struct store *s, bool blank);
-void partition_detach(struct store *s);
+/* doubt.c */
+void doubt_add(struct store *s, struct doubt doubt);
+void doubt_everything(struct store *s);
+bool doubt_overlaps(const struct store *s, struct doubt range);
+void doubt_remove(struct store *s, struct doubt range);
 
-/* space.c: blocks are numbered from the end of the partition, by slot. */
-uint64_t space_index_start(const struct store *s);
-uint64_t space_index_end(const struct store *s);
-bool space_index_has_room(struct store *s, bool use_reserve);
-uint64_t space_total(const struct store *s);
-uint64_t space_free(const struct store *s);
-uint64_t space_offset(const struct store *s, uint64_t block);
-err_t space_allocate(struct store *s, uint32_t blocks, uint64_t *first);
-void space_release(struct store *s, uint64_t first, uint32_t blocks);
+/* mark.c */
+err_t mark_check(struct store *s); /* blocks */
+void mark_task(struct fs *fs);
 
 /* acceptor.c and chunks.c: one request each, as described in protocol.h. */
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply);
+bool acceptor_has(struct store *s, uint64_t id, struct paxos_ballot accepted);
 err_t chunks_serve(struct store *s, const struct envelope *request, struct buffer **reply);

@@ -1,9 +1,7 @@
 /* The SQLite database that indexes a store. */
-#include "store/store.h"
+#include "store/format1/format1.h"
 
 #define LOG_FRAMES_MAX 256u
-#define STATES_SHARE   64u /* of the server's memory */
-#define STATES_MAX     (1u << 18)
 
 static const char schema[] = "BEGIN;"
                              "CREATE TABLE meta (id INTEGER PRIMARY KEY, row BLOB);"
@@ -22,8 +20,8 @@ static const char *const sources[] = {
 static int check(struct store *s, int result)
 {
     if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE) {
+        s->corrupt |= !s->failed && (result == SQLITE_CORRUPT || result == SQLITE_NOTADB);
         s->failed = true;
-        s->corrupt |= result == SQLITE_CORRUPT || result == SQLITE_NOTADB;
     }
     return result;
 }
@@ -31,54 +29,50 @@ static int check(struct store *s, int result)
 static void execute(struct store *s, const char *sql)
 {
     if (!s->failed)
-        check(s, sqlite3_exec(s->db, sql, NULL, NULL, NULL));
+        check(s, sqlite3_exec(s->v1->db, sql, NULL, NULL, NULL));
 }
 
 /* Exclusive locking lets SQLite use a write-ahead log without shared memory. */
 void index_open(struct store *s, bool create)
 {
     int checksum_bytes = sizeof(uint64_t);
-    s->state_count = 1 + min64(host_memory_bytes() / STATES_SHARE / sizeof *s->states, STATES_MAX);
-    s->states = allocate(s->state_count * sizeof *s->states);
     partition_attach(s, create);
-    if (check(s, sqlite3_open_v2("index", &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, s->partition.name)))
+    if (check(s,
+              sqlite3_open_v2("index", &s->v1->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, s->v1->partition.name)))
         return;
-    sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    sqlite3_db_config(s->v1->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     execute(s, "PRAGMA locking_mode = EXCLUSIVE");
     if (create) {
         execute(s, "PRAGMA page_size = 4096");
-        sqlite3_file_control(s->db, NULL, SQLITE_FCNTL_RESERVE_BYTES, &checksum_bytes);
-    }
-    if (create || s->in_memory)
+        sqlite3_file_control(s->v1->db, NULL, SQLITE_FCNTL_RESERVE_BYTES, &checksum_bytes);
         execute(s, "PRAGMA journal_mode = MEMORY");
-    if (create)
         execute(s, schema);
-    if (create && !s->in_memory)
+        index_change(s, SQL_META_PUT, META_TOTALS, SLICE_OF(s->v1->totals), 0);
+        format1_commit(s);
         execute(s, "PRAGMA journal_mode = WAL");
+    }
     execute(
         s,
         "PRAGMA synchronous = FULL; PRAGMA secure_delete = OFF; PRAGMA temp_store = MEMORY; PRAGMA cache_spill = OFF");
-    execute(s, s->in_memory ? "PRAGMA cache_size = 32" : "PRAGMA cache_size = 384");
-    sqlite3_wal_autocheckpoint(s->db, LOG_FRAMES_MAX);
+    execute(s, "PRAGMA cache_size = 384");
+    sqlite3_wal_autocheckpoint(s->v1->db, LOG_FRAMES_MAX);
 }
 
 void index_close(struct store *s)
 {
     for (int i = 0; i < STATEMENT_COUNT; i++) {
-        sqlite3_finalize(s->statements[i]);
-        s->statements[i] = NULL;
+        sqlite3_finalize(s->v1->statements[i]);
+        s->v1->statements[i] = NULL;
     }
-    sqlite3_close(s->db);
-    s->db = NULL;
-    release(s->states);
-    s->states = NULL;
+    sqlite3_close(s->v1->db);
+    s->v1->db = NULL;
     partition_detach(s);
 }
 
 static sqlite3_stmt *prepare(struct store *s, enum statement statement, uint64_t key)
 {
-    sqlite3_stmt **prepared = &s->statements[statement];
-    if (s->failed || (!*prepared && check(s, sqlite3_prepare_v2(s->db, sources[statement], -1, prepared, NULL))))
+    sqlite3_stmt **prepared = &s->v1->statements[statement];
+    if (s->failed || (!*prepared && check(s, sqlite3_prepare_v2(s->v1->db, sources[statement], -1, prepared, NULL))))
         return NULL;
     if (sqlite3_bind_parameter_count(*prepared) >= 1)
         sqlite3_bind_int64(*prepared, 1, (int64_t)key);
@@ -92,9 +86,9 @@ void index_run(struct store *s, enum statement statement)
 
 void index_change(struct store *s, enum statement statement, uint64_t key, struct slice bytes, uint64_t number)
 {
-    if (!s->in_transaction)
+    if (!s->v1->in_transaction)
         index_run(s, SQL_BEGIN);
-    s->in_transaction = true;
+    s->v1->in_transaction = true;
     sqlite3_stmt *prepared = prepare(s, statement, key);
     if (!prepared)
         return;

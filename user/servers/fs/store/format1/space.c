@@ -1,6 +1,6 @@
 /* Allocates disk space. A chunk takes consecutive blocks within one 64 KiB slot. The table `slots` has a mask of free
  * blocks for each slot that has any, so memory use does not grow with the disk. */
-#include "store/store.h"
+#include "store/format1/format1.h"
 
 #define ALL_FREE       0xffffu
 #define MARGIN_BYTES   (24ull * BLOCK_BYTES) /* more than one request can add to the index */
@@ -8,12 +8,12 @@
 
 uint64_t space_index_start(const struct store *s)
 {
-    return LOG_OFFSET + s->partition.log_bytes;
+    return LOG_OFFSET + s->v1->partition.log_bytes;
 }
 
 uint64_t space_index_end(const struct store *s)
 {
-    return s->bytes - s->totals.slots * CHUNK_BYTES;
+    return s->bytes - s->v1->totals.slots * CHUNK_BYTES;
 }
 
 /* Kept free so that files can be deleted and renamed on a full disk. */
@@ -29,10 +29,15 @@ static uint64_t pragma_bytes(struct store *s, enum statement statement)
     return pages * BLOCK_BYTES;
 }
 
+uint64_t space_index_used_end(struct store *s)
+{
+    return space_index_start(s) + pragma_bytes(s, SQL_PAGE_COUNT);
+}
+
 static bool gap_is_at_least(struct store *s, uint64_t bytes)
 {
     uint64_t limit = space_index_end(s) - space_index_start(s);
-    if (!s->in_memory && s->partition.index_bytes + s->partition.log_bytes + bytes <= limit)
+    if (s->v1->partition.index_bytes + s->v1->partition.log_bytes + bytes <= limit)
         return true; /* even if the log holds only new pages */
     return pragma_bytes(s, SQL_PAGE_COUNT) + bytes <= limit;
 }
@@ -51,8 +56,8 @@ uint64_t space_total(const struct store *s)
 
 uint64_t space_free(const struct store *s)
 {
-    uint64_t index_excess = max64(s->partition.index_bytes, s->bytes / INDEX_FRACTION) - s->bytes / INDEX_FRACTION;
-    return space_total(s) - min64(space_total(s), s->totals.used_blocks * BLOCK_BYTES + index_excess);
+    uint64_t index_excess = max64(s->v1->partition.index_bytes, s->bytes / INDEX_FRACTION) - s->bytes / INDEX_FRACTION;
+    return space_total(s) - min64(space_total(s), s->v1->totals.used_blocks * BLOCK_BYTES + index_excess);
 }
 
 uint64_t space_offset(const struct store *s, uint64_t block)
@@ -79,14 +84,14 @@ err_t space_allocate(struct store *s, uint32_t blocks, uint64_t *first)
 {
     uint64_t slot;
     uint32_t mask = ALL_FREE, run = (1u << blocks) - 1, shift = 0;
-    if (s->freed_blocks) /* after a crash they would still belong to their old chunks */
-        store_commit(s);
+    if (s->v1->freed_blocks) /* after a crash they would still belong to their old chunks */
+        format1_commit(s);
     if (!space_index_has_room(s, false))
         return E_FULL;
     if (index_get(s, SQL_SLOT_FIND, blocks, &slot, sizeof slot))
         mask = free_mask(s, slot);
-    else if (s->totals.slots * CHUNK_BYTES < space_total(s) && gap_is_at_least(s, reserve_bytes(s) + CHUNK_BYTES))
-        slot = s->totals.slots++;
+    else if (s->v1->totals.slots * CHUNK_BYTES < space_total(s) && gap_is_at_least(s, reserve_bytes(s) + CHUNK_BYTES))
+        slot = s->v1->totals.slots++;
     else
         return E_FULL;
     while (shift < SLOT_BLOCKS && (mask >> shift & run) != run)
@@ -94,7 +99,7 @@ err_t space_allocate(struct store *s, uint32_t blocks, uint64_t *first)
     if (s->failed || shift == SLOT_BLOCKS)
         return E_IO;
     set_free_mask(s, slot, mask & ~(run << shift));
-    s->totals.used_blocks += blocks;
+    s->v1->totals.used_blocks += blocks;
     *first = slot * SLOT_BLOCKS + shift;
     return E_OK;
 }
@@ -104,8 +109,8 @@ void space_release(struct store *s, uint64_t first, uint32_t blocks)
 {
     uint64_t slot = first / SLOT_BLOCKS;
     set_free_mask(s, slot, free_mask(s, slot) | ((1u << blocks) - 1) << first % SLOT_BLOCKS);
-    s->totals.used_blocks -= blocks;
-    s->freed_blocks = true;
-    for (int i = 0; i < 512 && s->totals.slots && free_mask(s, s->totals.slots - 1) == ALL_FREE; i++)
-        set_free_mask(s, --s->totals.slots, 0);
+    s->v1->totals.used_blocks -= blocks;
+    s->v1->freed_blocks = true;
+    for (int i = 0; i < 512 && s->v1->totals.slots && free_mask(s, s->v1->totals.slots - 1) == ALL_FREE; i++)
+        set_free_mask(s, --s->v1->totals.slots, 0);
 }

@@ -1,7 +1,7 @@
 /* An SQLite VFS that maps the database and its write-ahead log to regions of the partition, and keeps a checksum in
  * the last 8 bytes of every page. File sizes are not stored: the database header has a page count, and log recovery
  * stops at the first invalid frame. */
-#include "store/store.h"
+#include "store/format1/format1.h"
 
 #define WINDOW_BYTES      CHUNK_BYTES
 #define PAGE_COUNT_OFFSET 28
@@ -15,13 +15,11 @@ struct region {
 
 static err_t write_window(struct store *s)
 {
-    struct partition *p = &s->partition;
+    struct partition *p = &s->v1->partition;
     size_t partial = p->window_bytes % BLOCK_BYTES, whole = p->window_bytes - partial;
     if (!p->window_dirty)
         return E_OK;
-    if (partial)
-        memset(p->window + p->window_bytes, 0, BLOCK_BYTES - partial);
-    TRY(host_disk_write(s->fs, p->window_offset, p->window, whole + (partial ? BLOCK_BYTES : 0)));
+    TRY(medium_write(s, p->window_offset / BLOCK_BYTES, (struct slice){p->window, p->window_bytes}));
     memmove(p->window, p->window + whole, partial);
     p->window_offset += whole;
     p->window_bytes = partial;
@@ -33,13 +31,13 @@ static err_t write_window(struct store *s)
  * with cache_spill off, SQLite does not rewrite frames. */
 static err_t write_bytes(struct store *s, uint64_t offset, struct slice bytes)
 {
-    struct partition *p = &s->partition;
+    struct partition *p = &s->v1->partition;
     if (offset != p->window_offset + p->window_bytes) {
         TRY(write_window(s));
         p->window_bytes = offset % BLOCK_BYTES;
         p->window_offset = offset - p->window_bytes;
         if (p->window_bytes)
-            TRY(host_disk_read(s->fs, p->window_offset, p->window, BLOCK_BYTES));
+            TRY(medium_read(s, p->window_offset / BLOCK_BYTES, p->window, 1));
     }
     while (bytes.bytes) {
         size_t part = min64(bytes.bytes, WINDOW_BYTES - p->window_bytes);
@@ -55,18 +53,17 @@ static err_t write_bytes(struct store *s, uint64_t offset, struct slice bytes)
 
 static err_t read_bytes(struct store *s, uint64_t offset, void *to, size_t bytes)
 {
-    struct partition *p = &s->partition;
+    struct partition *p = &s->v1->partition;
     if (offset < p->window_offset + p->window_bytes && offset + bytes > p->window_offset)
         TRY(write_window(s));
     size_t skip = offset % BLOCK_BYTES, span = (skip + bytes + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
     if (span > CHUNK_BYTES)
         return E_RANGE;
     uint8_t *blocks = host_resize(NULL, span);
-    err_t err = host_disk_read(s->fs, offset - skip, blocks, span);
+    err_t err = medium_read(s, offset / BLOCK_BYTES, blocks, span / BLOCK_BYTES);
     if (!err)
         memcpy(to, blocks + skip, bytes);
-    else if (err == E_IO && host_disk_read(s->fs, 0, blocks, BLOCK_BYTES) == E_OK)
-        s->corrupt = true; /* a bad sector on a disk that otherwise works */
+    s->corrupt |= err == E_CORRUPT;
     release(blocks);
     return err;
 }
@@ -83,10 +80,16 @@ static uint64_t page_checksum(const void *page, int64_t offset)
     return checksum((struct slice){page, PAGE_BODY_BYTES}, (uint64_t)offset);
 }
 
+static bool page_is_valid(const void *page, int64_t offset)
+{
+    uint64_t sum = page_checksum(page, offset);
+    return memcmp((const uint8_t *)page + PAGE_BODY_BYTES, &sum, sizeof sum) == 0;
+}
+
 static int region_size(sqlite3_file *file, sqlite3_int64 *bytes)
 {
     const struct region *r = (struct region *)file;
-    *bytes = (int64_t)(r->is_log ? r->store->partition.log_bytes : r->store->partition.index_bytes);
+    *bytes = (int64_t)(r->is_log ? r->store->v1->partition.log_bytes : r->store->v1->partition.index_bytes);
     return SQLITE_OK;
 }
 
@@ -105,11 +108,8 @@ static int region_read(sqlite3_file *file, void *to, int bytes, sqlite3_int64 of
         return SQLITE_IOERR_SHORT_READ;
     }
     err_t err = read_bytes(r->store, region_start(r) + (uint64_t)offset, to, (size_t)bytes);
-    if (!err && !r->is_log && bytes == BLOCK_BYTES) {
-        uint64_t sum = page_checksum(to, offset);
-        if (memcmp((uint8_t *)to + PAGE_BODY_BYTES, &sum, sizeof sum) != 0)
-            return SQLITE_CORRUPT;
-    }
+    if (!err && !r->is_log && bytes == BLOCK_BYTES && !page_is_valid(to, offset))
+        return SQLITE_CORRUPT;
     return result_of(r->store, err);
 }
 
@@ -117,7 +117,7 @@ static err_t write_page(struct store *s, const void *page, int64_t offset)
 {
     uint64_t sum = page_checksum(page, offset), at = space_index_start(s) + (uint64_t)offset;
     TRY(write_bytes(s, at, (struct slice){page, PAGE_BODY_BYTES}));
-    s->partition.index_bytes = max64(s->partition.index_bytes, (uint64_t)offset + BLOCK_BYTES);
+    s->v1->partition.index_bytes = max64(s->v1->partition.index_bytes, (uint64_t)offset + BLOCK_BYTES);
     return write_bytes(s, at + PAGE_BODY_BYTES, SLICE_OF(sum));
 }
 
@@ -138,7 +138,7 @@ static int region_sync(sqlite3_file *file, int flags)
 {
     struct store *s = ((struct region *)file)->store;
     err_t err = s->failed ? E_IO : write_window(s);
-    return result_of(s, err ? err : host_disk_flush(s->fs));
+    return result_of(s, err ? err : medium_flush(s));
 }
 
 static int region_truncate(sqlite3_file *file, sqlite3_int64 bytes)
@@ -146,7 +146,7 @@ static int region_truncate(sqlite3_file *file, sqlite3_int64 bytes)
     struct region *r = (struct region *)file;
     if (r->is_log)
         return SQLITE_IOERR_TRUNCATE;
-    r->store->partition.index_bytes = (uint64_t)bytes;
+    r->store->v1->partition.index_bytes = (uint64_t)bytes;
     return SQLITE_OK;
 }
 
@@ -176,9 +176,10 @@ static int region_sector_size(sqlite3_file *file)
     return BLOCK_BYTES;
 }
 
+/* No POWERSAFE_OVERWRITE: SQLite then pads each commit, so that the next one does not rewrite its last block. */
 static int region_characteristics(sqlite3_file *file)
 {
-    return SQLITE_IOCAP_POWERSAFE_OVERWRITE;
+    return 0;
 }
 
 static int vfs_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *granted)
@@ -213,7 +214,7 @@ static int vfs_delete(sqlite3_vfs *vfs, const char *name, int sync)
 static int vfs_access(sqlite3_vfs *vfs, const char *name, int flags, int *exists)
 {
     const struct store *s = vfs->pAppData;
-    *exists = s->partition.log_exists && strstr(name, "-wal");
+    *exists = s->v1->partition.log_exists && strstr(name, "-wal");
     return SQLITE_OK;
 }
 
@@ -230,10 +231,21 @@ static int vfs_random(sqlite3_vfs *vfs, int bytes, char *to)
     return bytes;
 }
 
+/* A first page that a power cut tore is in the log, with the true size. */
+static uint64_t stored_index_bytes(struct store *s)
+{
+    uint32_t pages = 0;
+    uint8_t *page = allocate(BLOCK_BYTES);
+    result_of(s, read_bytes(s, space_index_start(s), page, BLOCK_BYTES));
+    if (page_is_valid(page, 0))
+        memcpy(&pages, page + PAGE_COUNT_OFFSET, sizeof pages);
+    release(page);
+    return pages ? (uint64_t)__builtin_bswap32(pages) * BLOCK_BYTES : s->bytes - space_index_start(s);
+}
+
 void partition_attach(struct store *s, bool blank)
 {
-    struct partition *p = &s->partition;
-    uint32_t pages = 0;
+    struct partition *p = &s->v1->partition;
     *p = (struct partition){.vfs = {.iVersion = 1,
                                     .szOsFile = sizeof(struct region),
                                     .mxPathname = 64,
@@ -245,19 +257,16 @@ void partition_attach(struct store *s, bool blank)
                                     .xFullPathname = vfs_full_path,
                                     .xRandomness = vfs_random},
                             .log_bytes = p->log_bytes,
-                            .log_exists = !blank && !s->in_memory,
+                            .log_exists = !blank,
                             .window = allocate(WINDOW_BYTES)};
-    if (!blank && !result_of(s, read_bytes(s, space_index_start(s) + PAGE_COUNT_OFFSET, &pages, sizeof pages)) &&
-        !pages)
-        s->failed = s->corrupt = true;
-    p->index_bytes = (uint64_t)__builtin_bswap32(pages) * BLOCK_BYTES;
+    p->index_bytes = blank ? 0 : stored_index_bytes(s);
     sqlite3_snprintf(sizeof p->name, p->name, "%llx", (unsigned long long)s->fs->incarnation);
     sqlite3_vfs_register(&p->vfs, true);
 }
 
 void partition_detach(struct store *s)
 {
-    sqlite3_vfs_unregister(&s->partition.vfs);
-    release(s->partition.window);
-    s->partition.window = NULL;
+    sqlite3_vfs_unregister(&s->v1->partition.vfs);
+    release(s->v1->partition.window);
+    s->v1->partition.window = NULL;
 }

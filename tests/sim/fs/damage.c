@@ -1,0 +1,364 @@
+/* Scenarios for bad sectors, failed reads, and stores that have forgotten acknowledged writes. */
+#include "sim.h"
+
+#define SAMPLES 60u
+
+static struct name sample_name(uint64_t number)
+{
+    struct name name;
+    snprintf(name.text, sizeof name.text, "sample %lu", number);
+    return name;
+}
+
+/* In the index, in a body of its own, and in chunks. */
+static struct slice sample(uint64_t number)
+{
+    static const size_t sizes[] = {1000, 2900, 1100, 9000, 1000, 70000};
+    return pattern(number, sizes[number % 6]);
+}
+
+static void restart(uint32_t node)
+{
+    power_off(node);
+    power_on(node);
+}
+
+static void restart_everything(void)
+{
+    for (uint32_t node = 1; node <= world.count; node++)
+        power_off(node);
+    for (uint32_t node = 1; node <= world.count; node++)
+        power_on(node);
+}
+
+static void scrub(void)
+{
+    OK(volume_open(on(1)));
+    OK(sweep_everywhere(on(1), FS_SCRUB));
+    await_health(on(1));
+}
+
+/* The scrub moves the samples from the log to the index. */
+static void start_with_samples(uint32_t nodes)
+{
+    start_cluster(nodes, 16 << 20, false);
+    for (uint64_t i = 0; i < SAMPLES; i++)
+        OK(write_file(on(1), sample_name(i).text, 0, sample(i)));
+    scrub();
+}
+
+static void expect_samples(uint32_t node)
+{
+    for (uint64_t i = 0; i < SAMPLES; i++)
+        expect_file(on(node), sample_name(i).text, sample(i));
+}
+
+static void expect_all_copies(void)
+{
+    for (uint64_t i = 0; i < SAMPLES; i++) {
+        struct inode inode;
+        struct array pieces = {0};
+        uint64_t position = 0;
+        OK(path_lookup(on(1), sample_name(i).text, &inode));
+        OK(inspect_pieces(on(1), &inode, true, &position, &pieces));
+        EACH (const struct fs_piece, piece, pieces) {
+            for (uint32_t copy = 0; copy < 3; copy++)
+                EXPECT(piece->copies[copy] == FS_COPY_GOOD);
+        }
+        array_free(&pieces);
+        value_drop(inode.value);
+    }
+}
+
+static void damage_same_object(uint32_t node, enum structure kind, uint64_t id, enum sector_fault fault)
+{
+    struct array places = {0};
+    EXPECT(find_structures(node, kind, &places));
+    struct place chosen = ((const struct place *)places.at)[places.bytes / sizeof chosen - 1];
+    EACH (const struct place, place, places) {
+        chosen = id && place->id == id ? *place : chosen;
+    }
+    damage_block(node, chosen.blocks[chosen.blocks[1] && kind != SUPERBLOCK ? below(2) : 0], fault);
+    array_free(&places);
+}
+
+/* One bad sector in each structure, in the same object on two disks. No store is replaced, or stops voting. */
+void scenario_bad_sectors(void)
+{
+    start_with_samples(3);
+    uint32_t epoch = on(1)->ring->epoch;
+    for (enum structure kind = 0; kind < STRUCTURES; kind++) {
+        struct place place;
+        enum sector_fault fault = SECTOR_FLIPPED + below(kind == LOG_GROUP ? 4 : 5);
+        do { /* a checkpoint may just have emptied the log */
+            OK(write_file(on(1), "recent", 0, pattern(kind, 100)));
+            pause_for(SECOND);
+        } while (!pick_structure(2, kind, &place) || !pick_structure(1, kind, &place));
+        damage_same_object(1, kind, place.id, fault);
+        damage_same_object(2, kind, place.id, fault);
+        world.nodes[3].disk.failing_reads = (uint32_t)below(12);
+        restart_everything();
+        if (below(2))
+            expect_samples(1 + (uint32_t)below(3));
+        expect_file(on(2), "recent", pattern(kind, 100));
+        await_health(on(1));
+        scrub();
+        expect_all_copies();
+    }
+    EXPECT(on(1)->ring->epoch == epoch);
+    expect_no_garbage(on(1), 0);
+}
+
+/* Passing errors on two disks, while the third has a bad sector that nobody has read. Nothing may be given up. */
+void scenario_read_errors(void)
+{
+    struct slice data = pattern(1, 1 << 20);
+    world.level = 3 + (uint32_t)below(2);
+    start_with_samples(3);
+    OK(write_file(on(1), "large", 0, data));
+    await_health(on(1));
+    uint32_t epoch = on(1)->ring->epoch;
+    const struct disk *third = &world.nodes[3].disk;
+    const uint8_t *at = memmem(third->medium, third->bytes, slice_from(data, 3 * CHUNK_BYTES).at, 64);
+    damage_block(3, (uint64_t)(at - third->medium) / BLOCK_BYTES, SECTOR_UNREADABLE);
+    for (uint32_t failures = 1; failures < 40; failures += 1 + (uint32_t)below(6)) {
+        restart_everything();
+        pause_for(below(2) * 3 * SECOND);
+        world.nodes[1].disk.failing_reads = world.nodes[2].disk.failing_reads = failures;
+        expect_file(on(2), sample_name(failures).text, sample(failures));
+        world.nodes[1].disk.failing_reads = world.nodes[2].disk.failing_reads = 0;
+    }
+    expect_file(on(3), "large", data);
+    expect_samples(1);
+    await_health(on(1));
+    EXPECT(on(1)->ring->epoch == epoch);
+}
+
+enum forgetting {
+    ROLLED_BACK,
+    ROLLED_BACK_WHILE_RUNNING,
+    LOG_DESTROYED,
+    LAST_GROUP_DESTROYED,
+    PAGE_DESTROYED,
+    FORGETTINGS
+};
+
+static void destroy_all(uint32_t node, enum structure kind, size_t first, size_t spared)
+{
+    struct array places = {0};
+    size_t count = find_structures(node, kind, &places);
+    EXPECT(count > spared);
+    for (size_t i = min64(first, count - 1); i < count - spared; i++)
+        destroy_structure(node, ((const struct place *)places.at)[i]);
+    array_free(&places);
+}
+
+/* Nodes 1 and 2 acknowledge a write, and node 2 forgets it. With node 3 it would be a majority for the old value. */
+static void forget_a_write(enum forgetting how)
+{
+    struct slice old = pattern(how, 100), new = pattern(how + 100, 100), data = pattern(how, 20000);
+    struct array read = {0};
+    OK(write_file(on(1), "balance", 0, old));
+    OK(write_file(on(1), "deleted", 0, old));
+    scrub();
+    if (how == ROLLED_BACK)
+        power_off(2);
+    uint8_t *image = take_image(2);
+    if (how == ROLLED_BACK)
+        power_on(2);
+    OK(path_remove(on(1), "deleted", false));
+    OK(write_file(on(1), "chunks", 0, data));
+    await_health(on(1));
+    power_off(3);
+    OK(write_file(on(1), "balance", 0, new));
+    if (how == LOG_DESTROYED)
+        OK(write_file(on(1), "later", 0, new));
+    if (how == PAGE_DESTROYED)
+        restart(2); /* takes a checkpoint */
+    if (how != ROLLED_BACK && how != LOG_DESTROYED)
+        pause_for(6 * SECOND);
+    power_off(1);
+    power_off(2);
+    if (how == LOG_DESTROYED) /* the log shows it by itself */
+        world.marks.bytes = 0;
+    if (how <= ROLLED_BACK_WHILE_RUNNING)
+        restore_image(2, image);
+    else if (how == PAGE_DESTROYED)
+        destroy_all(2, REGISTER_PAGE, 0, 0);
+    else
+        destroy_all(2, LOG_GROUP, how == LOG_DESTROYED ? 0 : SIZE_MAX, how == LOG_DESTROYED);
+    free(image);
+    power_on(2);
+    power_on(3);
+    pause_for(below(20 * SECOND));
+    if (below(2))
+        restart(2);
+    EXPECT_ERROR(read_file(on(2), "balance", &read), E_IO);
+    power_on(1);
+    expect_file(on(1), "balance", new);
+    await_health(on(1));
+    power_off(1);
+    expect_file(on(3), "balance", new);
+    expect_file(on(2), "chunks", data);
+    EXPECT_ERROR(read_file(on(2), "deleted", &read), E_NO_ENTRY);
+    power_on(1);
+    await_health(on(1));
+    expect_all_copies();
+}
+
+/* A promise is forgotten too. A proposal that was overtaken must not be accepted afterwards. */
+static void forget_a_promise(void)
+{
+    struct call call;
+    struct event answered = {0};
+    struct paxos_ballot low = {on(1)->ring->epoch, 1, 1}, high = {low.epoch, 2, 1};
+    struct rpc_header header = {.op = RPC_PREPARE, .epoch = low.epoch, .object = 77};
+    header.store = members_on_node(&on(1)->ring->current, 2)->store;
+    power_off(2);
+    uint8_t *image = take_image(2);
+    power_on(2);
+    await_health(on(1));
+    OK(replica_call(on(2), header, SLICE_OF(high), NULL));
+    power_off(2);
+    restore_image(2, image);
+    power_on(2);
+    await_health(on(1));
+    header.op = RPC_ACCEPT;
+    rpc_start(on(1), &call, &answered, 2, header, buffer_join(SLICE_OF(low), NO_BYTES));
+    EXPECT_ERROR(rpc_wait(&call, host_now() + SECOND), E_STALE_FENCE);
+    free(image);
+}
+
+void scenario_forgetting(void)
+{
+    start_with_samples(3);
+    for (enum forgetting how = 0; how < FORGETTINGS; how++)
+        forget_a_write(how);
+    forget_a_promise();
+    expect_no_garbage(on(1), 0);
+}
+
+static void destroy_page(uint32_t node, enum structure kind, size_t index)
+{
+    struct array places = {0};
+    EXPECT(find_structures(node, kind, &places) > index);
+    destroy_structure(node, ((const struct place *)places.at)[index]);
+    array_free(&places);
+}
+
+/* Two stores lose different pages, and heal. Then both forget everything, which only the operator may forgive. */
+void scenario_lost_pages(void)
+{
+    struct fs_store_row sum;
+    struct array read = {0};
+    start_with_samples(3);
+    destroy_page(1, REGISTER_PAGE, 3);
+    destroy_page(2, REGISTER_PAGE, 8);
+    destroy_page(3, CHUNK_PAGE, 0);
+    restart_everything();
+    expect_samples(3);
+    await_health(on(1));
+    scrub();
+    expect_all_copies();
+
+    destroy_all(2, INNER_PAGE, 0, 0);
+    destroy_all(3, INNER_PAGE, 0, 0);
+    restart_everything();
+    EXPECT_ERROR(read_file(on(1), sample_name(1).text, &read), E_IO);
+    EXPECT(status_of(on(1), &sum).health == FS_UNAVAILABLE);
+    EXPECT_ERROR(volume_abandon(on(1), 1), E_BUSY);
+    OK(volume_abandon(on(1), 2));
+    await_health(on(1));
+    expect_all_copies();
+    expect_samples(2);
+}
+
+/* Two of a chunk's copies are bad, and the only good one is on the store that leaves. */
+void scenario_leaving(void)
+{
+    struct array places = {0};
+    start_with_samples(4);
+    for (uint32_t node = 1; node <= 3; node++) {
+        find_structures(node, CHUNK_BODY, &places);
+        EACH (const struct place, place, places) {
+            struct placement placement = ring_place(on(1)->ring, place->id);
+            for (uint32_t i = 0; i < placement.count; i++)
+                if (placement.replicas[i].node == 4)
+                    damage_block(node, place->blocks[0], SECTOR_GARBLED);
+        }
+    }
+    for (uint64_t block = 150; block < 600; block += 7) /* new copies land on some of these */
+        if (!memcmp(world.nodes[1].disk.medium + block * BLOCK_BYTES, (uint8_t[64]){0}, 64))
+            damage_block(1, block, SECTOR_UNREADABLE);
+    world.nodes[4].drained = true;
+    await_health(on(1));
+    EXPECT(on(1)->ring->current.count == 3);
+    power_off(4);
+    restart(1);
+    expect_samples(1);
+
+    for (uint64_t i = 0; i < SAMPLES; i++) /* the store that left still has them, and must not bring them back */
+        OK(path_remove(on(1), sample_name(i).text, false));
+    expect_no_garbage(on(1), 0);
+    uint64_t ghost = fs_take_ids(on(1), 1);
+    world.nodes[4].drained = false;
+    power_on(4);
+    await_health(on(1));
+    EXPECT(on(1)->ring->current.count == 4);
+    for (uint64_t id = ghost & ~(uint64_t)UINT32_MAX; id < ghost; id++) {
+        struct value *value;
+        OK(register_read(on(4), id, &value));
+        EXPECT(!value->payload.bytes);
+    }
+    expect_no_garbage(on(1), 0);
+}
+
+/* A store that can rejoin only as an empty one has the last good copy of a chunk. It is erased once that is deleted. */
+void scenario_last_copy(void)
+{
+    struct slice data = pattern(1000, 5000);
+    world.level = 3;
+    start_with_samples(3);
+    OK(write_file(on(1), "rare", 0, data));
+    await_health(on(1));
+    uint64_t identity = on(3)->replica.store->id;
+    for (uint32_t node = 1; node <= 2; node++) {
+        const struct disk *disk = &world.nodes[node].disk;
+        const uint8_t *at = memmem(disk->medium, disk->bytes, data.at, 64);
+        damage_block(node, (uint64_t)(at - disk->medium) / BLOCK_BYTES, SECTOR_GARBLED);
+    }
+    power_off(3);
+    damage_block(3, 0, SECTOR_GARBLED);
+    damage_block(3, 1, SECTOR_GARBLED);
+    uint8_t *image = take_image(3);
+    power_on(3);
+    pause_for(200 * SECOND);
+    EXPECT(!memcmp(image, world.nodes[3].disk.medium, world.nodes[3].disk.bytes));
+    OK(path_remove(on(1), "rare", false));
+    reaper_flush(on(1));
+    scrub();
+    pause_for(60 * SECOND);
+    await_health(on(1));
+    EXPECT(on(1)->ring->current.count == 3 && on(3)->replica.store->id != identity);
+    expect_all_copies();
+    free(image);
+}
+
+/* A store of format 1 that was evicted is not erased while a member is down. */
+void scenario_late_erasing(void)
+{
+    world.level = 3;
+    start_with_samples(4);
+    uint64_t identity = on(4)->replica.store->id;
+    power_off(4);
+    await_health(on(1));
+    power_off(3);
+    power_on(4);
+    pause_for(40 * SECOND);
+    EXPECT(on(4)->replica.store->id == identity);
+    power_on(3);
+    pause_for(40 * SECOND);
+    await_health(on(1));
+    EXPECT(on(1)->ring->current.count == 4 && on(4)->replica.store->id != identity);
+    expect_all_copies();
+}

@@ -1,0 +1,141 @@
+/* Simulated disks and their faults. */
+#include "sim.h"
+
+#define SECTOR 512u
+
+static struct disk *disk_of(const struct fs *fs)
+{
+    return &world.nodes[fs->node].disk;
+}
+
+err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory)
+{
+    *bytes = disk_of(fs)->bytes;
+    *in_memory = disk_of(fs)->in_memory;
+    return E_OK;
+}
+
+static err_t check_transfer(struct disk *disk, uint64_t offset, size_t bytes, bool writes)
+{
+    EXPECT(offset % BLOCK_BYTES == 0 && bytes % BLOCK_BYTES == 0 && bytes <= CHUNK_BYTES &&
+           offset + bytes <= disk->bytes);
+    world.transfers++;
+    pause_for(below(MILLISECOND / 4));
+    if (disk->broken || (disk->error_percent && below(100) < disk->error_percent))
+        return E_IO;
+    if (!writes && disk->failing_reads) {
+        disk->failing_reads--;
+        return E_IO;
+    }
+    EACH (struct bad_block, bad, disk->bad_blocks) {
+        if (bad->offset - offset >= bytes || bad->kind == SECTOR_GOOD)
+            continue;
+        if (!writes || bad->kind == SECTOR_DEAD)
+            return E_IO;
+        if (bad->kind == SECTOR_REMAPPED_BY_WRITE)
+            bad->kind = SECTOR_GOOD;
+    }
+    return E_OK;
+}
+
+err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes)
+{
+    TRY(check_transfer(disk_of(fs), offset, bytes, false));
+    memcpy(to, disk_of(fs)->cache + offset, bytes);
+    return E_OK;
+}
+
+err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes)
+{
+    struct disk *disk = disk_of(fs);
+    TRY(check_transfer(disk, offset, bytes, true));
+    memcpy(disk->cache + offset, from, bytes);
+    disk->written_bytes += bytes;
+    for (uint64_t sector = offset; sector < offset + bytes; sector += SECTOR)
+        array_add(&disk->unflushed, SLICE_OF(sector));
+    return E_OK;
+}
+
+static void settle(struct disk *disk, uint64_t kept_percent, uint64_t garbled_percent)
+{
+    EACH (const uint64_t, sector, disk->unflushed) {
+        if (garbled_percent && below(100) < garbled_percent)
+            memset(disk->cache + *sector, (int)below(256), SECTOR);
+        else if (kept_percent < 100 && below(100) >= kept_percent)
+            memcpy(disk->cache + *sector, disk->medium + *sector, SECTOR);
+        memcpy(disk->medium + *sector, disk->cache + *sector, SECTOR);
+    }
+    disk->unflushed.bytes = 0;
+}
+
+err_t host_disk_flush(struct fs *fs)
+{
+    struct disk *disk = disk_of(fs);
+    if (disk->flushes_until_cut && --disk->flushes_until_cut == 0)
+        cut_power_soon(fs->node);
+    pause_for(MILLISECOND + below(19 * MILLISECOND));
+    world.flushes++;
+    if (!disk->broken)
+        settle(disk, 100, 0);
+    return disk->broken ? E_IO : E_OK;
+}
+
+void disk_lose_power(struct disk *disk)
+{
+    static const uint64_t kept_percents[] = {0, 50, 97, 100}, garbled_percents[] = {0, 3, 30};
+    settle(disk, kept_percents[below(4)], garbled_percents[below(3)]);
+    disk->flushes_until_cut = 0;
+}
+
+void blank_disk(uint32_t node)
+{
+    struct disk *disk = &world.nodes[node].disk;
+    free(disk->cache);
+    free(disk->medium);
+    disk->cache = calloc(1, disk->bytes);
+    disk->medium = calloc(1, disk->bytes);
+    disk->bad_blocks.bytes = 0;
+}
+
+/* Leaves pages that are zero on both sides untouched, which keeps the simulator small and quick. */
+static void copy_image(uint8_t *to, const uint8_t *from, uint64_t bytes)
+{
+    for (uint64_t at = 0; at < bytes; at += BLOCK_BYTES)
+        if (memcmp(to + at, from + at, BLOCK_BYTES) != 0)
+            memcpy(to + at, from + at, BLOCK_BYTES);
+}
+
+uint8_t *take_image(uint32_t node)
+{
+    const struct disk *disk = &world.nodes[node].disk;
+    uint8_t *image = calloc(1, disk->bytes);
+    copy_image(image, disk->medium, disk->bytes);
+    return image;
+}
+
+void restore_image(uint32_t node, const uint8_t *image)
+{
+    struct disk *disk = &world.nodes[node].disk;
+    EXPECT(!on(node));
+    copy_image(disk->medium, image, disk->bytes);
+    copy_image(disk->cache, image, disk->bytes);
+}
+
+void damage_block(uint32_t node, uint64_t block, enum sector_fault fault)
+{
+    struct disk *disk = &world.nodes[node].disk;
+    struct bad_block bad = {block * BLOCK_BYTES, fault};
+    if (world.trace)
+        printf("%9.3f node %u: fault %u in block %lu\n", (double)host_now() / SECOND, node, fault, block);
+    if (fault == SECTOR_FLIPPED) {
+        uint64_t at = bad.offset + below(below(2) ? 64 : BLOCK_BYTES); /* most structures are short */
+        uint8_t bit = (uint8_t)(1u << below(8));
+        disk->cache[at] ^= bit;
+        disk->medium[at] ^= bit;
+    } else if (fault == SECTOR_GARBLED) {
+        memset(disk->cache + bad.offset, 0x55, BLOCK_BYTES);
+        memset(disk->medium + bad.offset, 0x55, BLOCK_BYTES);
+    } else {
+        array_add(&disk->bad_blocks, SLICE_OF(bad));
+    }
+}

@@ -1,0 +1,118 @@
+/* Scenarios for free space, for the conversion of format 1, and for what operations and repair cost. */
+#include "sim.h"
+
+#define DISK_BYTES (16u << 20)
+
+static struct name file_name(const char *prefix, uint64_t number)
+{
+    struct name name;
+    snprintf(name.text, sizeof name.text, "in/%s%lu", prefix, number);
+    return name;
+}
+
+static uint64_t used_percent(void)
+{
+    struct fs_store_row sum;
+    struct fs_status status = status_of(on(1), &sum);
+    return 100 - 100 * status.free_bytes / status.total_bytes;
+}
+
+/* Returns how many files fitted. */
+static uint64_t fill(const char *prefix, size_t bytes)
+{
+    struct slice data = pattern(bytes, bytes);
+    uint64_t count = 0;
+    err_t err;
+    while (!(err = write_file(on(1), file_name(prefix, count).text, 0, data)))
+        count++;
+    EXPECT_ERROR(err, E_FULL);
+    EXPECT(used_percent() >= 95);
+    return count;
+}
+
+void scenario_space(void)
+{
+    static const size_t sizes[] = {4097, 9000, 33000, 65537, 200000};
+    size_t bytes = sizes[below(sizeof sizes / sizeof *sizes)];
+    start_cluster(1, DISK_BYTES, false);
+    OK(make_directory(on(1), "in"));
+    uint64_t count = fill("first", bytes);
+    EXPECT(count * blocks_for(bytes) * BLOCK_BYTES >= DISK_BYTES / 100 * 80);
+    for (uint64_t i = 0; i < count; i += 2) /* leaves holes of that size all over the disk */
+        OK(path_remove(on(1), file_name("first", i).text, false));
+    reaper_flush(on(1));
+    EXPECT(fill("large", 131072) * 131072 >= DISK_BYTES / 100 * 35);
+    expect_no_garbage(on(1), 0);
+    OK(make_directory(on(1), "in"));
+    EXPECT(fill("small", 2900) * BLOCK_BYTES >= DISK_BYTES / 100 * 80);
+    expect_no_garbage(on(1), 0);
+    EXPECT(used_percent() <= 1);
+}
+
+static void restart_after_cut(uint32_t node)
+{
+    power_off(node);
+    power_on(node);
+}
+
+/* The power fails at some flush of the conversion. A disk without room for the new index stays as it is. */
+void scenario_conversion(void)
+{
+    enum { FILES = 40 };
+    world.level = 3;
+    start_cluster(1, DISK_BYTES, false);
+    OK(make_directory(on(1), "in"));
+    for (uint64_t i = 0; i < FILES; i++)
+        OK(write_file(on(1), file_name("file", i).text, 0, pattern(i, 10 + i * i * 50)));
+    uint64_t fillers = 0;
+    while (write_file(on(1), file_name("filler", fillers).text, 0, pattern(0, 300000)) == E_OK)
+        fillers++;
+    for (uint32_t flushes = 1; on(1)->replica.store->format->version == 1; flushes++) {
+        EXPECT(flushes < 10);
+        world.level = 4;
+        world.nodes[1].disk.flushes_until_cut = flushes;
+        for (int i = 0; i < 60 && on(1); i++)
+            pause_for(SECOND);
+        world.level = 3;
+        restart_after_cut(1);
+        for (uint64_t i = 0; i < FILES; i++)
+            expect_file(on(1), file_name("file", i).text, pattern(i, 10 + i * i * 50));
+    }
+    EXPECT(fill("more", 300000) >= 10); /* the old log is free now */
+    for (uint64_t i = 0; i < fillers; i++)
+        expect_file(on(1), file_name("filler", i).text, pattern(0, 300000));
+    expect_no_garbage(on(1), 0);
+    EXPECT(used_percent() <= 1);
+}
+
+/* Repair after a reboot must not depend on how much is stored. Returns the time until all is healthy. */
+uint64_t reboot_missing_ten_files(void)
+{
+    struct fs_store_row sum;
+    await_health(on(1));
+    pause_for(10 * SECOND);
+    power_off(3);
+    for (uint64_t i = 0; i < 10; i++)
+        OK(write_file(on(1), file_name("missed", i).text, 0, pattern(i, 8000)));
+    pause_for(5 * SECOND);
+    uint64_t started = host_now(), operations = world.messages + world.transfers;
+    power_on(3);
+    do
+        pause_for(SECOND);
+    while (status_of(on(1), &sum).health != FS_HEALTHY);
+    operations = world.messages + world.transfers - operations;
+    host_log(on(1), "healthy after %lu messages and transfers", operations);
+    EXPECT(operations < 2500);
+    EXPECT(sum.chunks % 3 == 0 && sum.registers % 3 == 0 && sum.chunks >= 30);
+    return host_now() - started;
+}
+
+void scenario_repair_cost(void)
+{
+    world.server_bytes = 16 << 20;
+    start_cluster(3, DISK_BYTES, false);
+    OK(make_directory(on(1), "in"));
+    for (uint64_t i = 0; i < 600; i++)
+        OK(write_file(on(1), file_name("file", i).text, 0, pattern(i, 100)));
+    EXPECT(reboot_missing_ten_files() < 10 * SECOND);
+}

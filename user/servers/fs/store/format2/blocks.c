@@ -1,0 +1,176 @@
+/* Allocates blocks. A body takes one run if there is one, and otherwise any free blocks, so no space is unusable. */
+#include "store/format2/format2.h"
+
+#define BITS_PER_BLOCK (8ull * BLOCK_BYTES)
+#define WRITE_ATTEMPTS 8u
+#define UNREADABLE_MAX 1024u
+
+static bool in_use(const struct format2 *v2, uint64_t block)
+{
+    return v2->bitmap[block / 8] >> block % 8 & 1;
+}
+
+static void set_in_use(struct format2 *v2, uint64_t block, bool used)
+{
+    ASSERT(block < v2->blocks);
+    if (in_use(v2, block) == used)
+        return;
+    v2->bitmap[block / 8] ^= (uint8_t)(1u << block % 8);
+    v2->bitmap_sums[block / BITS_PER_BLOCK] = 0;
+    v2->free_blocks += used ? -1ull : 1;
+}
+
+uint64_t bitmap_blocks(const struct format2 *v2)
+{
+    return (v2->blocks + BITS_PER_BLOCK - 1) / BITS_PER_BLOCK;
+}
+
+void blocks_claim(struct format2 *v2, struct run run)
+{
+    for (uint64_t i = 0; i < run.count; i++)
+        set_in_use(v2, run.first + i, true);
+}
+
+void bitmap_reset(struct format2 *v2)
+{
+    memset(v2->bitmap, 0, bitmap_blocks(v2) * BLOCK_BYTES);
+    memset(v2->bitmap_sums, 0, bitmap_blocks(v2) * sizeof *v2->bitmap_sums);
+    v2->free_blocks = v2->blocks;
+    blocks_claim(v2, (struct run){0, SUPERBLOCKS + COPIES * v2->super.log_blocks});
+    if (v2->super.bitmap_first)
+        blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
+}
+
+static struct slice bitmap_block(const struct format2 *v2, uint64_t index)
+{
+    return (struct slice){v2->bitmap + index * BLOCK_BYTES, BLOCK_BYTES};
+}
+
+static uint64_t bitmap_checksum(const struct format2 *v2)
+{
+    return checksum((struct slice){v2->bitmap_sums, bitmap_blocks(v2) * sizeof *v2->bitmap_sums}, 0);
+}
+
+bool bitmap_load(struct store *s)
+{
+    struct format2 *v2 = s->v2;
+    if (medium_read(s, v2->super.bitmap_first, v2->bitmap, bitmap_blocks(v2)) != E_OK)
+        return false;
+    v2->free_blocks = v2->blocks;
+    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
+        struct slice words = bitmap_block(v2, i);
+        v2->bitmap_sums[i] = checksum(words, i) | 1;
+        EACH (const uint64_t, word, words) {
+            v2->free_blocks -= (uint64_t)__builtin_popcountll(*word);
+        }
+    }
+    return bitmap_checksum(v2) == v2->super.bitmap_checksum;
+}
+
+static bool is_unreadable(const struct format2 *v2, struct run run)
+{
+    EACH (const struct run, bad, v2->unreadable) {
+        if (bad->first < run.first + run.count && run.first < bad->first + bad->count)
+            return true;
+    }
+    return false;
+}
+
+void blocks_release(struct format2 *v2, struct run run)
+{
+    if (is_unreadable(v2, run))
+        return;
+    array_add(&v2->released, SLICE_OF(run));
+    v2->released_blocks += run.count;
+}
+
+/* The caller allocates nothing more until the superblocks are durable. */
+void bitmap_save(struct store *s)
+{
+    struct format2 *v2 = s->v2;
+    EACH (const struct run, run, v2->released) {
+        for (uint64_t i = 0; i < run->count; i++)
+            set_in_use(v2, run->first + i, false);
+        v2->cursors[LOWEST_BLOCK] = min64(v2->cursors[LOWEST_BLOCK], run->first);
+        v2->cursors[LOWEST_RUN] = min64(v2->cursors[LOWEST_RUN], run->first - run->first % TRANSFER_BLOCKS);
+        v2->cursors[HIGHEST_END] = max64(v2->cursors[HIGHEST_END], run->first + run->count);
+    }
+    array_free(&v2->released);
+    v2->released_blocks = 0;
+    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
+        if (!v2->bitmap_sums[i]) {
+            v2->bitmap_sums[i] = checksum(bitmap_block(v2, i), i) | 1;
+            medium_write(s, v2->super.bitmap_first + i, bitmap_block(v2, i)); /* if not, the next mount rebuilds it */
+        }
+    }
+    v2->super.bitmap_checksum = bitmap_checksum(v2);
+}
+
+uint64_t blocks_find_run(const struct format2 *v2, uint64_t count)
+{
+    for (uint64_t block = 0, length = 0; block < v2->blocks; block++) {
+        length = in_use(v2, block) ? 0 : length + 1;
+        if (length == count)
+            return block + 1 - count;
+    }
+    return 0;
+}
+
+static uint64_t next_free_run(struct format2 *v2)
+{
+    _Static_assert(TRANSFER_BLOCKS == 16, "a run is two bytes of the bitmap");
+    uint64_t *at = &v2->cursors[LOWEST_RUN];
+    while (*at + TRANSFER_BLOCKS <= v2->blocks && (v2->bitmap[*at / 8] || v2->bitmap[*at / 8 + 1]))
+        *at += TRANSFER_BLOCKS;
+    return *at + TRANSFER_BLOCKS <= v2->blocks ? *at : 0;
+}
+
+static struct extent allocate_extent(struct format2 *v2, uint64_t wanted, enum placing placing)
+{
+    struct extent extent = {wanted > TRANSFER_BLOCKS / 2 ? next_free_run(v2) : 0, 0};
+    uint64_t *low = &v2->cursors[LOWEST_BLOCK], *end = &v2->cursors[HIGHEST_END];
+    ASSERT(v2->free_blocks);
+    if (placing == PLACE_HIGH) {
+        while (in_use(v2, *end - 1))
+            *end -= *end % 8 == 0 && v2->bitmap[*end / 8 - 1] == 0xff ? 8 : 1;
+        extent.first = *end - 1;
+    } else if (!extent.first) {
+        while (in_use(v2, *low))
+            *low += *low % 8 == 0 && v2->bitmap[*low / 8] == 0xff ? 8 : 1;
+        extent.first = *low;
+    }
+    for (uint64_t at = extent.first; extent.count < wanted && at < v2->blocks && !in_use(v2, at); at++, extent.count++)
+        set_in_use(v2, at, true);
+    return extent;
+}
+
+/* Blocks that cannot be written stay in use, and belong to nothing. */
+size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placing, struct extent *extents)
+{
+    size_t count = 0;
+    ASSERT(blocks_for(bytes.bytes) <= EXTENTS_MAX);
+    for (uint32_t failures = 0; bytes.bytes && !s->failed;) {
+        if (!s->v2->free_blocks || failures == WRITE_ATTEMPTS) {
+            s->failed = true;
+            break;
+        }
+        struct extent extent = allocate_extent(s->v2, min64(blocks_for(bytes.bytes), TRANSFER_BLOCKS), placing);
+        struct slice part = {bytes.at, min64(bytes.bytes, (uint64_t)extent.count * BLOCK_BYTES)};
+        if (medium_write(s, extent.first, part) == E_OK) {
+            extents[count++] = extent;
+            bytes = slice_from(bytes, part.bytes);
+        } else {
+            failures++;
+        }
+    }
+    return s->failed ? 0 : count;
+}
+
+err_t blocks_read_extent(struct store *s, struct extent extent, void *to)
+{
+    struct run run = {extent.first, extent.count};
+    err_t err = medium_read(s, run.first, to, run.count);
+    if (err == E_CORRUPT && !is_unreadable(s->v2, run) && s->v2->unreadable.bytes < UNREADABLE_MAX * sizeof run)
+        array_add(&s->v2->unreadable, SLICE_OF(run));
+    return err;
+}

@@ -1,0 +1,153 @@
+/* Creates and loads a store of format 2, and takes its checkpoints.
+ *
+ * A checkpoint writes new pages and flushes. It then writes and flushes each superblock in turn. Until both are
+ * durable, neither the log nor a released block is reused, so either superblock alone leads to every commit. */
+#include "store/format2/format2.h"
+
+#define LOG_SHARE       64u /* of the disk, for each copy */
+#define LOG_BLOCKS_MIN  32u
+#define LOG_BLOCKS_MAX  256u
+#define BITMAP_SHARE    4u /* of the server's memory, at most */
+#define CACHE_SHARE     32u
+#define CACHE_PAGES_MIN 8u
+#define CACHE_PAGES_MAX 8192u
+
+static uint64_t blocks_max(void)
+{
+    return host_memory_bytes() / BITMAP_SHARE * 8;
+}
+
+err_t format2_open(struct store *s, const struct superblock2 *super)
+{
+    uint64_t blocks = s->bytes / BLOCK_BYTES;
+    if (blocks > 2 * blocks_max())
+        return E_NO_MEMORY;
+    struct format2 *v2 = s->v2 = allocate(sizeof *v2);
+    if (super)
+        v2->super = *super;
+    else
+        v2->super.log_blocks = (uint32_t)min64(max64(blocks / LOG_SHARE, LOG_BLOCKS_MIN), LOG_BLOCKS_MAX);
+    v2->blocks = v2->cursors[HIGHEST_END] = blocks;
+    v2->bitmap = allocate(bitmap_blocks(v2) * BLOCK_BYTES);
+    v2->bitmap_sums = allocate(bitmap_blocks(v2) * sizeof *v2->bitmap_sums);
+    v2->cache_pages = min64(max64(host_memory_bytes() / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
+    v2->cache = allocate(v2->cache_pages * sizeof *v2->cache);
+    bitmap_reset(v2);
+    return E_OK;
+}
+
+static void drop_changes(struct format2 *v2)
+{
+    for (enum table table = 0; table < TABLE_COUNT; table++) {
+        EACH (struct change, change, v2->changes[table]) {
+            buffer_drop(change->cell);
+        }
+        array_free(&v2->changes[table]);
+        v2->added[table] = 0;
+    }
+    array_free(&v2->group);
+    v2->changed_bytes = v2->promised_blocks = 0;
+}
+
+void format2_close(struct store *s)
+{
+    struct format2 *v2 = s->v2;
+    drop_changes(v2);
+    for (size_t i = 0; i < v2->cache_pages; i++)
+        buffer_drop(v2->cache[i].page);
+    array_free(&v2->released);
+    array_free(&v2->unreadable);
+    array_free(&v2->flaws);
+    release(v2->cache);
+    release(v2->bitmap);
+    release(v2->bitmap_sums);
+    release(v2);
+    s->v2 = NULL;
+}
+
+void changes_merge(struct store *s)
+{
+    for (enum table table = 0; table < TABLE_COUNT; table++)
+        if (s->v2->changes[table].bytes)
+            tree_merge(s, table, array_slice(&s->v2->changes[table]));
+    drop_changes(s->v2);
+}
+
+/* One superblock that cannot be written does not stop the store. If the other is lost too, the mark shows it. */
+void checkpoint(struct store *s)
+{
+    struct format2 *v2 = s->v2;
+    uint32_t written = 0;
+    changes_merge(s);
+    bitmap_save(s);
+    medium_flush(s);
+    v2->super.checkpoint++;
+    v2->super.salt = host_random();
+    v2->super.state = s->state;
+    superblock_seal(s, &v2->super.common, format2.version, sizeof v2->super);
+    for (uint64_t copy = 0; copy < SUPERBLOCKS; copy++)
+        written += medium_write(s, copy, SLICE_OF(v2->super)) == E_OK && medium_flush(s) == E_OK;
+    s->failed |= !written;
+    v2->log_used = v2->log_groups = 0;
+}
+
+/* Storing a record again, or removing one that is not there, replaces all pages on its path. A lost page is thereby
+ * dropped, after its doubt has been noted. */
+void mend_flaws(struct store *s)
+{
+    struct format2 *v2 = s->v2;
+    checkpoint(s);
+    for (size_t i = 0; i < v2->flaws.bytes / sizeof(struct flaw) && !s->failed; i++) {
+        struct flaw flaw = ((const struct flaw *)v2->flaws.at)[i];
+        struct change change = {flaw.id, tree_get(s, flaw.table, flaw.id)};
+        if (!change.cell)
+            change.cell = cell_new((struct cell){.id = flaw.id, .kind = CELL_REMOVED}, NO_BYTES, NO_BYTES);
+        tree_merge(s, flaw.table, SLICE_OF(change));
+        buffer_drop(change.cell);
+        checkpoint(s);
+    }
+    array_free(&v2->flaws);
+}
+
+err_t format2_create(struct store *s)
+{
+    if (s->bytes / BLOCK_BYTES > blocks_max()) {
+        s->bytes = blocks_max() * BLOCK_BYTES;
+        host_log(s->fs, "this node's memory suffices for %llu GiB of the data partition",
+                 (unsigned long long)(s->bytes >> 30));
+    }
+    TRY(format2_open(s, NULL));
+    s->format = &format2;
+    s->v2->super.bitmap_first = blocks_find_run(s->v2, bitmap_blocks(s->v2));
+    bitmap_reset(s->v2);
+    checkpoint(s);
+    return s->failed ? E_IO : E_OK;
+}
+
+err_t format2_load(struct store *s, const uint8_t *blocks)
+{
+    const struct superblock2 *newest = NULL;
+    for (size_t copy = 0; copy < SUPERBLOCKS; copy++) {
+        const struct superblock2 *super = (const void *)(blocks + copy * BLOCK_BYTES);
+        if (super->common.version == format2.version && superblock_is_valid(super, sizeof *super) &&
+            (!newest || super->checkpoint > newest->checkpoint))
+            newest = super;
+    }
+    if (!newest)
+        return E_NOT_FOUND;
+    s->id = newest->common.id;
+    if (newest->common.bytes > s->bytes)
+        return E_RANGE;
+    s->bytes = newest->common.bytes;
+    s->state = newest->state;
+    TRY(format2_open(s, newest));
+    s->format = &format2;
+    /* A checkpoint that was cut short left the other superblock behind, and that one needs blocks that are free now. */
+    if (memcmp(blocks, blocks + BLOCK_BYTES, sizeof *newest) != 0) {
+        medium_write(s, (const uint8_t *)newest == blocks, SLICE_OF(*newest));
+        medium_flush(s);
+    }
+    log_replay(s);
+    mend_flaws(s);
+    return s->failed ? E_IO : E_OK;
+}

@@ -1,0 +1,170 @@
+/* Store format 2. Each table is a copy-on-write B-tree. Changes since the last checkpoint are in memory and in a log.
+ *
+ *     | 2 superblocks | log | second copy of the log | bitmap, pages and bodies, in any order |
+ *
+ * 1. No write touches a block that the last checkpoint or an acknowledged commit needs. Blocks that a change releases
+ *    become free with the next checkpoint.
+ * 2. Superblocks, pages and the log have two copies. A bad sector therefore costs at most one body.
+ * 3. A page's checksum is in its parent, so a lost or misplaced write is noticed. The parent also knows which ids a
+ *    page covers. If both copies are bad, only those ids are in doubt.
+ * 4. The bitmap is a cache. If its checksum is wrong, it is rebuilt from the trees.
+ * 5. A change is admitted only if the free blocks suffice for the checkpoint that will contain it. */
+#pragma once
+
+#include "store/store.h"
+
+#define COPIES      2u
+#define EXTENTS_MAX 17u /* the blocks of the largest body */
+#define CELL_MAX    ((BLOCK_BYTES - sizeof(uint16_t)) / 3)
+
+/* A page is the length of its cells, in 16 bits, and the cells in the order of their ids. */
+enum cell_kind {
+    CELL_REMOVED, /* not in pages */
+    CELL_INLINE,  /* head, body. One above CELL_MAX is only in the log; the checkpoint places its body */
+    CELL_PLACED,  /* head, struct body */
+    CELL_CHILD    /* struct child. It covers the ids up to the next cell's; the first one also all lower ids */
+};
+
+struct PACKED cell {
+    uint64_t id;
+    uint64_t stamp; /* of a child: the highest below it */
+    uint32_t bytes;
+    uint8_t kind;
+    uint8_t payload[];
+};
+
+struct PACKED extent {
+    uint64_t first;
+    uint8_t count;
+};
+
+/* Only the extents in use are stored. */
+struct PACKED body {
+    uint64_t checksum; /* 0 for a chunk, whose head has one */
+    uint32_t bytes;
+    struct extent extents[EXTENTS_MAX];
+};
+
+struct PACKED child {
+    uint64_t blocks[COPIES];
+    uint64_t checksum, records;
+};
+
+struct PACKED tree {
+    uint8_t height; /* 0: empty; 1: the root is a leaf */
+    struct child root;
+};
+
+struct PACKED superblock2 {
+    struct superblock common;
+    uint64_t checkpoint; /* counts them */
+    uint64_t salt;       /* random; seeds the checksums of the log that follows this checkpoint */
+    uint32_t log_blocks;
+    uint64_t bitmap_first, bitmap_checksum;
+    struct tree trees[TABLE_COUNT];
+    struct store_state state;
+};
+
+struct run {
+    uint64_t first, count;
+};
+
+struct cached_page {
+    uint64_t block, checksum;
+    struct buffer *page;
+};
+
+struct change {
+    uint64_t id;
+    struct buffer *cell;
+};
+
+/* A record that leads to a page with a bad copy. */
+struct flaw {
+    enum table table;
+    uint64_t id;
+};
+
+/* Nothing is free below the first cursor, no aligned run of TRANSFER_BLOCKS below the second, and nothing from the
+ * third on. */
+enum { LOWEST_BLOCK, LOWEST_RUN, HIGHEST_END, CURSORS };
+
+struct format2 {
+    struct superblock2 super; /* as the next checkpoint will write it */
+    uint64_t blocks;
+
+    uint8_t *bitmap;       /* 1: in use */
+    uint64_t *bitmap_sums; /* of each block of the bitmap on the disk; 0: it must be written */
+    uint64_t free_blocks;  /* without the released ones */
+    uint64_t cursors[CURSORS];
+    struct array released; /* struct run */
+    uint64_t released_blocks;
+    struct array unreadable; /* struct run: never reused */
+
+    struct array changes[TABLE_COUNT]; /* ordered by id */
+    int64_t added[TABLE_COUNT];        /* records, by the changes */
+    uint64_t changed_bytes;            /* of the cells in `changes` */
+    uint64_t promised_blocks;          /* more than the checkpoint can need */
+    struct array flaws;
+
+    struct array group; /* the changes since the last commit, as they will be logged */
+    uint32_t log_used, log_groups;
+
+    struct cached_page *cache;
+    size_t cache_pages;
+};
+
+static inline struct slice cell_slice(const struct cell *cell)
+{
+    return (struct slice){cell, sizeof *cell + cell->bytes};
+}
+
+#define EACH_CELL(item, cells)                                                                                         \
+    for (const struct cell *item = (cells).at;                                                                         \
+         item && (size_t)((const char *)item - (const char *)(cells).at) < (cells).bytes;                              \
+         item = (const struct cell *)(item->payload + item->bytes))
+
+/* blocks.c */
+enum placing { PLACE_LOW, PLACE_HIGH /* far from the first copy */ };
+uint64_t bitmap_blocks(const struct format2 *v2);
+void bitmap_reset(struct format2 *v2);
+bool bitmap_load(struct store *s);
+void bitmap_save(struct store *s); /* frees the released blocks first */
+void blocks_claim(struct format2 *v2, struct run run);
+void blocks_release(struct format2 *v2, struct run run);
+uint64_t blocks_find_run(const struct format2 *v2, uint64_t count); /* 0: none */
+/* Block. Write to free blocks, and return how many extents that took. 0: `failed` is set. */
+size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placing, struct extent *extents);
+err_t blocks_read_extent(struct store *s, struct extent extent, void *to);
+
+/* cells.c */
+struct buffer *cell_new(struct cell cell, struct slice first, struct slice second);
+struct listed cell_describe(enum table table, const struct cell *cell);
+struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64_t stamp, struct slice record);
+err_t cell_read(struct store *s, enum table table, const struct cell *cell, struct buffer **record);
+void cell_each_run(struct format2 *v2, enum table table, const struct cell *cell,
+                   void (*action)(struct format2 *, struct run));
+
+/* tree.c; these block. */
+struct buffer *tree_get(struct store *s, enum table table, uint64_t id); /* the cell, or NULL */
+/* Calls `visit` for the selected cells until it returns false. `until` and `limit` are left to it. */
+void tree_walk(struct store *s, struct selection selection, bool (*visit)(void *, const struct cell *), void *context);
+void tree_claim_blocks(struct store *s, enum table table);
+void tree_merge(struct store *s, enum table table, struct slice changes);
+
+/* log.c; these block. */
+void log_add(struct format2 *v2, enum table table, const struct cell *cell);
+bool log_write(struct store *s); /* false if the log has no room */
+void log_replay(struct store *s);
+
+/* records.c; these block. */
+extern const struct format format2;
+void changes_apply(struct store *s, enum table table, struct buffer *cell); /* takes the cell */
+bool changes_have_room(const struct format2 *v2, uint64_t body_blocks);
+
+/* checkpoint.c; these block. */
+err_t format2_open(struct store *s, const struct superblock2 *super); /* NULL: a new, empty one */
+void format2_close(struct store *s);
+void changes_merge(struct store *s);
+void checkpoint(struct store *s);
+void mend_flaws(struct store *s);

@@ -1,0 +1,133 @@
+/* The log: one group for each commit since the last checkpoint.
+ *
+ * 1. A group starts on a new block and is written to both copies, with one flush. One good copy is enough.
+ * 2. A group is written only after the one before it is durable. If a later group exists, a missing one was therefore
+ *    acknowledged, and the store is in doubt. Otherwise the log ends in a torn write. (If both copies of the last
+ *    group are damaged later, the store's mark shows it.)
+ * 3. The data of a chunk shares the flush of its group. The last group's chunks may be torn, so they are verified.
+ * 4. Every mount ends with a checkpoint and a new salt, so no group is ever appended to a torn log. */
+#include "heal/heal.h"
+#include "quorum/chunk.h"
+#include "store/format2/format2.h"
+
+/* Followed by the changes: for each a byte with its table, and its cell. */
+struct PACKED group {
+    uint64_t checksum; /* of the rest and the changes, seeded with the salt */
+    uint32_t number, bytes;
+    struct store_state state;
+};
+
+static uint64_t log_start(const struct format2 *v2, uint32_t copy)
+{
+    return SUPERBLOCKS + (uint64_t)copy * v2->super.log_blocks;
+}
+
+static uint64_t group_checksum(const struct format2 *v2, const struct group *group)
+{
+    return checksum(slice_from((struct slice){group, group->bytes}, sizeof group->checksum), v2->super.salt);
+}
+
+void log_add(struct format2 *v2, enum table table, const struct cell *cell)
+{
+    uint8_t table_byte = (uint8_t)table;
+    array_grow(&v2->group, sizeof(struct group));
+    array_add(&v2->group, SLICE_OF(table_byte));
+    array_add(&v2->group, cell_slice(cell));
+}
+
+bool log_write(struct store *s)
+{
+    struct format2 *v2 = s->v2;
+    array_grow(&v2->group, sizeof(struct group));
+    uint64_t blocks = blocks_for(v2->group.bytes);
+    if (v2->log_used + blocks > v2->super.log_blocks)
+        return false;
+    struct group *group = v2->group.at;
+    *group = (struct group){0, v2->log_groups, (uint32_t)v2->group.bytes, s->state};
+    group->checksum = group_checksum(v2, group);
+    for (uint32_t copy = 0; copy < COPIES; copy++)
+        if (medium_write(s, log_start(v2, copy) + v2->log_used, array_slice(&v2->group)) != E_OK)
+            return false; /* a checkpoint needs neither block */
+    medium_flush(s);
+    v2->log_used += (uint32_t)blocks;
+    v2->log_groups++;
+    array_free(&v2->group);
+    return true;
+}
+
+/* What cannot be read stays zero. */
+static uint8_t *read_log(struct store *s, uint32_t copy)
+{
+    uint32_t blocks = s->v2->super.log_blocks;
+    uint8_t *log = allocate((size_t)blocks * BLOCK_BYTES);
+    if (medium_read(s, log_start(s->v2, copy), log, blocks) == E_CORRUPT)
+        for (size_t i = 0; i < blocks; i++)
+            if (medium_read(s, log_start(s->v2, copy) + i, log + i * BLOCK_BYTES, 1) != E_OK)
+                memset(log + i * BLOCK_BYTES, 0, BLOCK_BYTES);
+    return log;
+}
+
+static const struct group *group_at(const struct format2 *v2, uint8_t *const logs[COPIES], size_t block)
+{
+    for (uint32_t copy = 0; copy < COPIES; copy++) {
+        const struct group *group = (const struct group *)(logs[copy] + block * BLOCK_BYTES);
+        if (group->bytes >= sizeof *group && block + blocks_for(group->bytes) <= v2->super.log_blocks &&
+            group->checksum == group_checksum(v2, group))
+            return group;
+    }
+    return NULL;
+}
+
+static bool is_torn(struct store *s, enum table table, const struct cell *cell)
+{
+    struct buffer *chunk = NULL;
+    if (table != TABLE_CHUNKS || cell->kind != CELL_PLACED)
+        return false;
+    bool torn = cell_read(s, table, cell, &chunk) != E_OK || !chunk_is_valid(chunk, cell->id);
+    buffer_drop(chunk);
+    return torn;
+}
+
+/* A bad chunk in the last group may also have been acknowledged and damaged since, so it is fetched again. */
+static void replay(struct store *s, const struct group *group, bool is_last)
+{
+    for (const uint8_t *at = (const uint8_t *)(group + 1); at < (const uint8_t *)group + group->bytes;) {
+        enum table table = *at;
+        const struct cell *cell = (const struct cell *)(at + 1);
+        if (is_last && is_torn(s, table, cell))
+            sweep_note_damage(s->fs, table, cell->id);
+        else
+            changes_apply(s, table, buffer_join(cell_slice(cell), NO_BYTES));
+        at = cell->payload + cell->bytes;
+    }
+}
+
+void log_replay(struct store *s)
+{
+    uint8_t *logs[COPIES] = {read_log(s, 0), read_log(s, 1)};
+    const struct group *last = NULL;
+    uint32_t count = 0;
+    for (size_t block = 0; block < s->v2->super.log_blocks; block++) {
+        const struct group *group = group_at(s->v2, logs, block);
+        last = group ? group : last;
+        count += group != NULL;
+    }
+    if (last)
+        s->state = last->state;
+    if (last && last->number + 1 != count && !s->failed) {
+        host_log(s->fs, "both copies of the log are damaged; recent changes must come from other stores");
+        doubt_everything(s);
+    }
+    if (!bitmap_load(s)) {
+        bitmap_reset(s->v2);
+        for (enum table table = 0; table < TABLE_COUNT; table++)
+            tree_claim_blocks(s, table);
+    }
+    for (size_t block = 0; block < s->v2->super.log_blocks; block++) {
+        const struct group *group = group_at(s->v2, logs, block);
+        if (group)
+            replay(s, group, group == last);
+    }
+    release(logs[0]);
+    release(logs[1]);
+}

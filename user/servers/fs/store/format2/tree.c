@@ -1,0 +1,286 @@
+/* The trees on the disk. They change only in tree_merge, which writes new pages and leaves the old ones as they are. */
+#include "store/format2/format2.h"
+
+#define PAGE_ROOM (BLOCK_BYTES - sizeof(uint16_t))
+#define FLAWS_MAX 64u
+
+/* A page, and the ids that it covers. */
+struct node {
+    enum table table;
+    uint8_t height;     /* 1: a leaf */
+    struct child child; /* no blocks: a page without cells */
+    uint64_t first, last;
+};
+
+struct walk {
+    struct store *store;
+    struct selection selection;
+    bool claims;
+    bool (*visit)(void *, const struct cell *);
+    void *context;
+};
+
+static struct node root_of(const struct store *s, enum table table)
+{
+    struct tree tree = s->v2->super.trees[table];
+    return (struct node){table, tree.height ? tree.height : 1, tree.root, 0, UINT64_MAX};
+}
+
+static struct node child_of(const struct node *parent, struct slice cells, const struct cell *cell)
+{
+    const struct cell *next = (const struct cell *)(cell->payload + cell->bytes);
+    bool is_last = (const char *)next == (const char *)cells.at + cells.bytes;
+    ASSERT(cell->kind == CELL_CHILD && parent->height > 1);
+    return (struct node){parent->table, parent->height - 1, *(const struct child *)cell->payload,
+                         cell == cells.at ? parent->first : cell->id, is_last ? parent->last : next->id - 1};
+}
+
+static struct slice cells_of(const struct buffer *page)
+{
+    uint16_t bytes = 0;
+    slice_get(buffer_slice(page), &bytes, sizeof bytes);
+    return (struct slice){slice_from(buffer_slice(page), sizeof bytes).at, bytes};
+}
+
+static struct cached_page *cache_slot(const struct store *s, const struct child *child)
+{
+    return &s->v2->cache[child->checksum % s->v2->cache_pages];
+}
+
+static void cache_page(struct store *s, const struct child *child, struct buffer *page)
+{
+    struct cached_page *slot = cache_slot(s, child);
+    buffer_drop(slot->page);
+    *slot = (struct cached_page){child->blocks[0], child->checksum, buffer_hold(page)};
+}
+
+static struct buffer *read_copy(struct store *s, const struct child *child, uint32_t copy)
+{
+    struct buffer *page = buffer_new(BLOCK_BYTES);
+    if (blocks_read_extent(s, (struct extent){child->blocks[copy], 1}, page->data) == E_OK &&
+        checksum(buffer_slice(page), 0) == child->checksum)
+        return page;
+    buffer_drop(page);
+    return NULL;
+}
+
+/* False if it was known. */
+static bool note_flaw(struct store *s, const struct node *node)
+{
+    struct flaw flaw = {node->table, node->first};
+    EACH (const struct flaw, known, s->v2->flaws) {
+        if (known->table == flaw.table && known->id == flaw.id)
+            return false;
+    }
+    if (s->v2->flaws.bytes < FLAWS_MAX * sizeof flaw)
+        array_add(&s->v2->flaws, SLICE_OF(flaw));
+    s->fs->sweep.progress.corrupt++;
+    store_change_state(s); /* the commit mends it */
+    return true;
+}
+
+/* NULL if the page is empty or lost. */
+static struct buffer *load(struct store *s, const struct node *node, bool scrubs)
+{
+    const struct cached_page *slot = cache_slot(s, &node->child);
+    bool cached = slot->block == node->child.blocks[0] && slot->checksum == node->child.checksum, flawed = false;
+    struct buffer *page = cached ? buffer_hold(slot->page) : NULL;
+    if (!node->child.blocks[0] || (page && !scrubs))
+        return page;
+    for (uint32_t copy = 0; copy < COPIES && (!page || scrubs); copy++) {
+        struct buffer *read = read_copy(s, &node->child, copy);
+        flawed |= !read;
+        if (page)
+            buffer_drop(read);
+        else
+            page = read;
+    }
+    if (flawed && !s->failed && note_flaw(s, node) && !page)
+        host_log(s->fs, "both copies of an index page are bad; its objects must come from other stores");
+    if (page)
+        cache_page(s, &node->child, page);
+    else if (!s->failed)
+        doubt_add(s, (struct doubt){(uint8_t)node->table, node->first, node->last});
+    return page;
+}
+
+struct buffer *tree_get(struct store *s, enum table table, uint64_t id)
+{
+    struct buffer *found = NULL;
+    for (struct node node = root_of(s, table); node.height;) {
+        struct buffer *page = load(s, &node, false);
+        struct slice cells = cells_of(page);
+        const struct cell *best = NULL;
+        EACH_CELL(cell, cells)
+        {
+            if (best && cell->id > id)
+                break;
+            best = cell;
+        }
+        if (best && node.height == 1 && best->id == id)
+            found = buffer_join(cell_slice(best), NO_BYTES);
+        node = best && node.height > 1 ? child_of(&node, cells, best) : (struct node){0};
+        buffer_drop(page);
+    }
+    return found;
+}
+
+static bool walk_node(const struct walk *w, const struct node *node)
+{
+    struct buffer *page = load(w->store, node, w->selection.scrubs);
+    struct slice cells = cells_of(page);
+    bool goes_on = !w->store->failed;
+    for (uint32_t copy = 0; copy < COPIES && w->claims && node->child.blocks[0]; copy++)
+        blocks_claim(w->store->v2, (struct run){node->child.blocks[copy], 1});
+    EACH_CELL(cell, cells)
+    {
+        if (!goes_on || (w->selection.since && cell->stamp <= w->selection.since))
+            continue;
+        if (node->height > 1) {
+            struct node child = child_of(node, cells, cell);
+            goes_on = child.last <= w->selection.after || walk_node(w, &child);
+        } else if (w->claims) {
+            cell_each_run(w->store->v2, node->table, cell, blocks_claim);
+        } else if (cell->id > w->selection.after) {
+            goes_on = w->visit(w->context, cell);
+        }
+    }
+    buffer_drop(page);
+    return goes_on;
+}
+
+void tree_walk(struct store *s, struct selection selection, bool (*visit)(void *, const struct cell *), void *context)
+{
+    struct node root = root_of(s, selection.table);
+    walk_node(&(struct walk){s, selection, false, visit, context}, &root);
+}
+
+void tree_claim_blocks(struct store *s, enum table table)
+{
+    struct node root = root_of(s, table);
+    walk_node(&(struct walk){.store = s, .claims = true}, &root);
+}
+
+static void write_page(struct store *s, struct slice cells, struct array *parent)
+{
+    struct cell reference = {((const struct cell *)cells.at)->id, 0, sizeof(struct child), CELL_CHILD};
+    struct child child = {0};
+    uint16_t bytes = (uint16_t)cells.bytes;
+    struct buffer *page = buffer_new(BLOCK_BYTES);
+    memset(page->data, 0, BLOCK_BYTES);
+    memcpy(page->data, &bytes, sizeof bytes);
+    memcpy(page->data + sizeof bytes, cells.at, cells.bytes);
+    EACH_CELL(cell, cells)
+    {
+        ASSERT(cell == cells.at || cell->id > reference.id);
+        reference.stamp = max64(reference.stamp, cell->stamp);
+        child.records += cell->kind == CELL_CHILD ? ((const struct child *)cell->payload)->records : 1;
+    }
+    child.checksum = checksum(buffer_slice(page), 0);
+    for (uint32_t copy = 0; copy < COPIES; copy++) {
+        struct extent extent = {0};
+        blocks_write_new(s, buffer_slice(page), copy ? PLACE_HIGH : PLACE_LOW, &extent);
+        child.blocks[copy] = extent.first;
+    }
+    cache_page(s, &child, page);
+    buffer_drop(page);
+    array_add(parent, SLICE_OF(reference));
+    array_add(parent, SLICE_OF(child));
+}
+
+/* Spreads the cells evenly over as few pages as they need, and empties the array. */
+static void write_pages(struct store *s, struct array *cells, struct array *parent)
+{
+    for (struct slice rest = array_slice(cells); rest.bytes;) {
+        size_t share = rest.bytes / ((rest.bytes + PAGE_ROOM - 1) / PAGE_ROOM), taken = 0;
+        EACH_CELL(cell, rest)
+        {
+            ASSERT(cell_slice(cell).bytes <= CELL_MAX);
+            if (taken >= share || taken + cell_slice(cell).bytes > PAGE_ROOM)
+                break;
+            taken += cell_slice(cell).bytes;
+        }
+        write_page(s, (struct slice){rest.at, taken}, parent);
+        rest = slice_from(rest, taken);
+    }
+    array_free(cells);
+}
+
+/* Removes the changes up to the id `last` from the front of the list, and returns them. */
+static struct slice take_changes(struct slice *changes, uint64_t last)
+{
+    struct slice taken = {changes->at, 0};
+    for (; changes->bytes && ((const struct change *)changes->at)->id <= last; taken.bytes += sizeof(struct change))
+        *changes = slice_from(*changes, sizeof(struct change));
+    return taken;
+}
+
+/* Returns whether one of the changes has that id. */
+static bool add_changes(struct store *s, enum table table, struct slice changes, uint64_t id, struct array *merged)
+{
+    bool has_id = false;
+    EACH (const struct change, change, changes) {
+        const struct cell *cell = (const struct cell *)change->cell->data;
+        has_id = cell->id == id;
+        if (cell_slice(cell).bytes > CELL_MAX) {
+            struct buffer *placed =
+                cell_place(s, table, cell->id, cell->stamp, (struct slice){cell->payload, cell->bytes});
+            array_add(merged, buffer_slice(placed));
+            buffer_drop(placed);
+        } else if (cell->kind != CELL_REMOVED) {
+            array_add(merged, cell_slice(cell));
+        }
+    }
+    return has_id;
+}
+
+/* Releases the page, and adds the cells that replace its own to `merged`. Children that are rewritten and adjacent
+ * share their new pages, and a remainder that is too small takes in the next child. So the tree also shrinks. */
+static void merge_node(struct store *s, const struct node *node, struct slice changes, struct array *merged)
+{
+    struct buffer *page = load(s, node, false);
+    struct slice cells = cells_of(page);
+    struct array below = {0};
+    for (uint32_t copy = 0; copy < COPIES && node->child.blocks[0]; copy++)
+        blocks_release(s->v2, (struct run){node->child.blocks[copy], 1});
+    EACH_CELL(cell, cells)
+    {
+        if (node->height == 1) {
+            if (!add_changes(s, node->table, take_changes(&changes, cell->id), cell->id, merged))
+                array_add(merged, cell_slice(cell));
+            continue;
+        }
+        struct node child = child_of(node, cells, cell);
+        struct slice its_changes = take_changes(&changes, child.last);
+        if (its_changes.bytes || (below.bytes && below.bytes < CELL_MAX)) {
+            merge_node(s, &child, its_changes, &below);
+        } else {
+            write_pages(s, &below, merged);
+            array_add(merged, cell_slice(cell));
+        }
+    }
+    if (node->height == 1)
+        add_changes(s, node->table, changes, 0, merged);
+    else if (changes.bytes) /* the page was lost */
+        merge_node(s, &(struct node){.table = node->table, .height = node->height - 1}, changes, &below);
+    write_pages(s, &below, merged);
+    buffer_drop(page);
+}
+
+void tree_merge(struct store *s, enum table table, struct slice changes)
+{
+    struct node root = root_of(s, table);
+    struct array cells = {0};
+    uint8_t height = root.height;
+    merge_node(s, &root, changes, &cells);
+    for (; cells.bytes && (height == 1 || cells.bytes > sizeof(struct cell) + sizeof(struct child)); height++) {
+        struct array above = {0};
+        write_pages(s, &cells, &above);
+        cells = above;
+    }
+    struct tree tree = {0};
+    if (cells.bytes)
+        tree = (struct tree){height - 1, *(const struct child *)((const struct cell *)cells.at)->payload};
+    s->v2->super.trees[table] = tree;
+    array_free(&cells);
+}

@@ -1,0 +1,62 @@
+/* Disk transfers. An error is taken for a bad sector only if it recurs while other transfers succeed. */
+#include "store/store.h"
+
+#define ATTEMPTS      8u
+#define BAD_SECTOR_AT 5u /* failures, each after a transfer elsewhere that succeeded */
+#define RETRY_DELAY   (2 * MILLISECOND)
+
+static bool disk_works(struct store *s, uint64_t suspect)
+{
+    uint8_t *probe = host_resize(NULL, BLOCK_BYTES);
+    uint64_t blocks = s->bytes / BLOCK_BYTES;
+    err_t err =
+        host_disk_read(s->fs, (suspect + 1 + host_random() % (blocks - 1)) % blocks * BLOCK_BYTES, probe, BLOCK_BYTES);
+    release(probe);
+    return err == E_OK;
+}
+
+static err_t transfer(struct store *s, uint64_t block, void *to, const void *from, size_t blocks)
+{
+    uint64_t offset = block * BLOCK_BYTES;
+    size_t bytes = blocks * BLOCK_BYTES;
+    ASSERT(blocks && blocks <= TRANSFER_BLOCKS && offset + bytes <= s->bytes);
+    for (uint32_t attempt = 0, alone = 0; attempt < ATTEMPTS && !s->failed; attempt++) {
+        err_t err = to ? host_disk_read(s->fs, offset, to, bytes) : host_disk_write(s->fs, offset, from, bytes);
+        if (!err)
+            return E_OK;
+        if (err != E_IO) /* the driver has ended, or does not answer */
+            break;
+        if (alone == BAD_SECTOR_AT)
+            return E_CORRUPT;
+        pause_for(RETRY_DELAY << attempt);
+        alone += disk_works(s, block);
+    }
+    s->failed = true;
+    return E_IO;
+}
+
+err_t medium_read(struct store *s, uint64_t block, void *to, size_t blocks)
+{
+    for (size_t done = 0; done < blocks; done += TRANSFER_BLOCKS)
+        TRY(transfer(s, block + done, (uint8_t *)to + done * BLOCK_BYTES, NULL, min64(blocks - done, TRANSFER_BLOCKS)));
+    return E_OK;
+}
+
+err_t medium_write(struct store *s, uint64_t block, struct slice bytes)
+{
+    for (; bytes.bytes; block += TRANSFER_BLOCKS, bytes = slice_from(bytes, CHUNK_BYTES)) {
+        size_t part = min64(bytes.bytes, CHUNK_BYTES), blocks = blocks_for(part);
+        void *padded = part % BLOCK_BYTES ? memcpy(allocate(blocks * BLOCK_BYTES), bytes.at, part) : NULL;
+        err_t err = transfer(s, block, NULL, padded ? padded : bytes.at, blocks);
+        release(padded);
+        TRY(err);
+    }
+    return E_OK;
+}
+
+/* Not retried: a disk may drop the data that it failed to flush, and then report success. */
+err_t medium_flush(struct store *s)
+{
+    s->failed = s->failed || host_disk_flush(s->fs) != E_OK;
+    return s->failed ? E_IO : E_OK;
+}
