@@ -1,3 +1,11 @@
+/* No thread runs while the registers hold another's values, because a processor may let code read them speculatively
+ * before it raises #NM.
+ *
+ * - A user thread runs either with its own state loaded, or with the initial state loaded and CR0.TS set.
+ * - After a use (#NM) its state is loaded at its next EAGER_SWITCHES switches. Then it has to use the registers again,
+ *   so that a thread that only exchanges messages pays nothing.
+ * - A kernel thread leaves the registers as they are; they were saved when their owner left the CPU.
+ * - CR0.TS is set exactly while fpu_owner is NULL. The pointer is only compared: its thread may be gone. */
 #include "fpu.h"
 
 #include <base/mem.h>
@@ -9,9 +17,9 @@
 
 #define XCR0_WANTED   0xe7ull /* x87, SSE, AVX, AVX-512: an area below one page */
 #define XCR0_AVX      0x04ull
+#define EAGER_SWITCHES 8
 #define FCW_DEFAULT   0x37f
 #define MXCSR_DEFAULT 0x1f80
-#define MXCSR_OFFSET  24
 
 static uint64_t xcr0;
 static bool has_avx2;
@@ -25,10 +33,29 @@ static void xcr0_load(void)
     assert(cpuid(0xd, 0).b <= PAGE_BYTES);
 }
 
-static void set_task_switched(struct machine_cpu *m)
+/* What a thread starts with. The XSAVE header is zero, which means the initial state of every component. */
+static _Alignas(PAGE_BYTES) const struct {
+    struct {
+        uint16_t control_word, unused[11];
+        uint32_t mxcsr;
+        uint8_t registers[484];
+    } legacy;
+    uint8_t header_and_components[PAGE_BYTES - 512]; /* XRSTOR may read the components */
+} initial = {.legacy = {.control_word = FCW_DEFAULT, .mxcsr = MXCSR_DEFAULT}};
+
+static struct arch_thread cipher; /* owns the registers after arch_vector_begin() */
+
+static void disable(struct machine_cpu *m)
 {
     cr0_write(cr0_read() | CR0_TS);
-    m->fpu_enabled = false;
+    m->fpu_owner = NULL;
+}
+
+static void enable(struct machine_cpu *m, struct arch_thread *owner)
+{
+    if (!m->fpu_owner)
+        __asm__ volatile("clts" ::: "memory");
+    m->fpu_owner = owner;
 }
 
 void fpu_init(void)
@@ -37,7 +64,7 @@ void fpu_init(void)
     cr4_write(cr4_read() | CR4_OSFXSR | CR4_OSXMMEXCPT | (features.xsave ? CR4_OSXSAVE : 0));
     if (features.xsave)
         xcr0_load();
-    set_task_switched(machine_this());
+    disable(machine_this());
 }
 
 static void save(void *area)
@@ -56,12 +83,35 @@ static void load(const void *area)
         __asm__ volatile("fxrstor64 (%0)" ::"r"(area) : "memory");
 }
 
-void fpu_switch_out(struct machine_cpu *m, struct arch_thread *from)
+static bool is_loaded(const struct machine_cpu *m, const struct arch_thread *t)
 {
-    assert(m->fpu_enabled && m->fpu_owner == from);
-    save(from->fpu);
+    return m->fpu_owner == t && t->fpu_cpu == m->cpu.index;
+}
+
+static void give_registers(struct machine_cpu *m, struct arch_thread *t)
+{
+    enable(m, t);
+    load(t->fpu);
+    t->fpu_cpu = m->cpu.index;
     m->cpu.counters[COUNTER_FPU_SWITCHES]++;
-    set_task_switched(m);
+}
+
+void fpu_switch(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to)
+{
+    if (is_loaded(m, from)) {
+        save(from->fpu);
+        m->cpu.counters[COUNTER_FPU_SWITCHES]++;
+    }
+    if (!to->frame || is_loaded(m, to))
+        return;
+    if (to->fpu_credit) {
+        to->fpu_credit--;
+        give_registers(m, to);
+    } else if (m->fpu_owner) {
+        load(&initial);
+        disable(m);
+        m->cpu.counters[COUNTER_FPU_SWITCHES]++;
+    }
 }
 
 static bool make_area(struct arch_thread *t)
@@ -69,9 +119,7 @@ static bool make_area(struct arch_thread *t)
     uint64_t page = page_alloc();
     if (page == PAGE_NONE)
         return false;
-    t->fpu = phys_to_virt(page);
-    *(uint16_t *)t->fpu = FCW_DEFAULT;
-    *(uint32_t *)((char *)t->fpu + MXCSR_OFFSET) = MXCSR_DEFAULT;
+    t->fpu = memcpy(phys_to_virt(page), &initial, sizeof initial.legacy);
     return true;
 }
 
@@ -79,48 +127,37 @@ bool fpu_use(void)
 {
     struct machine_cpu *m = machine_this();
     struct arch_thread *t = m->running;
-    assert(t && !m->fpu_enabled);
+    assert(t && t->frame);
     if (!t->fpu && !make_area(t))
         return false;
-    __asm__ volatile("clts");
-    m->fpu_enabled = true;
-    if (m->fpu_owner == t && t->fpu_cpu == m->cpu.index)
-        return true; /* nobody used the registers since it was saved */
-    load(t->fpu);
-    m->fpu_owner = t;
-    t->fpu_cpu = m->cpu.index;
-    m->cpu.counters[COUNTER_FPU_SWITCHES]++;
+    if (!is_loaded(m, t))
+        give_registers(m, t);
+    t->fpu_credit = EAGER_SWITCHES;
     return true;
 }
 
-/* While TS is set, the last user's state has been saved, so the registers are free. */
+/* While a kernel thread runs, the last user's state has been saved, so the registers are free. */
 bool arch_vector_begin(void)
 {
     uint64_t flags = arch_irq_save();
     struct machine_cpu *m = machine_this();
-    if (!has_avx2 || m->fpu_enabled) {
+    if (!has_avx2 || (m->running && m->running->frame)) {
         arch_irq_restore(flags);
         return false;
     }
     flags_before_vectors[m->cpu.index] = flags;
-    m->fpu_owner = NULL;
-    __asm__ volatile("clts" ::: "memory");
+    enable(m, &cipher);
     return true;
 }
 
 void arch_vector_end(void)
 {
-    struct machine_cpu *m = machine_this();
     __asm__ volatile("vzeroall" ::: "memory"); /* they held keys */
-    set_task_switched(m);
-    arch_irq_restore(flags_before_vectors[m->cpu.index]);
+    arch_irq_restore(flags_before_vectors[cpu_this()->index]);
 }
 
 void fpu_forget(struct arch_thread *t)
 {
-    for (uint32_t i = 0; i < machine_cpu_count; i++)
-        if (machine_cpus[i].fpu_owner == t)
-            machine_cpus[i].fpu_owner = NULL;
     if (t->fpu)
         page_free((uint64_t)t->fpu - PHYSMAP_BASE);
     t->fpu = NULL;

@@ -33,7 +33,6 @@ struct machine_cpu {
     struct arch_thread *running;   /* NULL before the first switch */
     uint64_t fs_base;              /* what was last loaded; user mode may have made it 0 since */
     struct arch_thread *fpu_owner; /* whose state the registers hold; see fpu.c */
-    bool fpu_enabled;              /* TS is clear */
     bool waits_for_lock;           /* between flush_wait_begin() and _end(): cannot go on without the kernel lock */
     bool flush_asked;              /* it has not answered the current request */
     bool flush_owed;               /* flush everything when that wait is over; kernel lock held */

@@ -88,20 +88,22 @@ always_inline void load_aspace(struct cpu *cpu, struct arch_aspace *as)
     cr3_write(as->root_phys);
 }
 
-always_inline void load_user_thread(struct machine_cpu *m, const struct arch_thread *to)
+always_inline void load_user_thread(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to)
 {
     m->tss.rsp[0] = m->cpu.kernel_entry_sp = (uint64_t)(to->frame + 1);
     /* User mode can make the base 0 behind our back, by loading FS, but nothing else: every selector's base is 0. So
      * only from 0 to 0 is there nothing to do. */
-    if (m->fs_base | to->fs_base)
+    const uint64_t bases = m->fs_base | to->fs_base;
+    if (likely(!(bases | fpu_in_use(m, to)))) /* one branch for both keeps the fast path of messages short */
+        return;
+    if (bases)
         load_fs_base(m, to->fs_base);
+    if (fpu_in_use(m, to))
+        fpu_switch(m, from, to);
 }
 
-always_inline void change_running(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to,
-                                  struct arch_aspace *as)
+always_inline void change_running(struct machine_cpu *m, struct arch_thread *to, struct arch_aspace *as)
 {
-    if (unlikely(m->fpu_enabled))
-        fpu_switch_out(m, from);
     load_aspace(&m->cpu, as);
     m->running = to;
 }
@@ -112,9 +114,11 @@ always_inline void switch_but_stack(struct machine_cpu *m, struct arch_thread *f
 {
     assert(m->cpu.lock_depth == 1);
     m->cpu.counters[COUNTER_CONTEXT_SWITCHES]++;
-    change_running(m, from, to, as);
+    change_running(m, to, as);
     if (to->frame)
-        load_user_thread(m, to);
+        load_user_thread(m, from, to);
+    else if (m->fpu_owner == from)
+        fpu_switch(m, from, to);
 }
 
 void arch_switch(struct arch_thread *from, struct arch_thread *to, struct arch_aspace *as)
@@ -143,8 +147,8 @@ inlined_at_link void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *
 {
     struct machine_cpu *m = (struct machine_cpu *)cpu;
     from->kernel_sp = (uint64_t)from->frame - sizeof(struct switch_frame);
-    change_running(m, from, to, as);
-    load_user_thread(m, to);
+    change_running(m, to, as);
+    load_user_thread(m, from, to);
     syscall_deliver(to->frame, from->frame);
 }
 

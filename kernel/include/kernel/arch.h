@@ -37,6 +37,7 @@ struct arch_thread {
     struct trap_frame *frame; /* user registers; NULL for kernel threads */
     uint64_t fs_base, gs_base;
     void *fpu;        /* extended state area, one page; NULL until the first use of the FPU */
+    uint64_t fpu_credit; /* switches at which it is still loaded in advance */
     uint32_t fpu_cpu; /* CPU whose registers hold it, or CPUS_MAX */
 };
 

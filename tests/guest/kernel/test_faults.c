@@ -233,6 +233,42 @@ static void fpu_state(void)
     CHECK_EQ(fpu_errors, 0);
 }
 
+enum { SECRET_ROUNDS = 200 };
+static volatile bool secrets_done;
+
+/* In assembly, so that no compiled code touches the vector registers. */
+static void yields_without_the_fpu(void *argument, struct ipc_buffer *ipc)
+{
+    __asm__ volatile("1: mov %1, %%eax; syscall; cmpb $0, %0; je 1b" ::"m"(secrets_done), "i"(SYS_yield)
+                     : "rax", "rcx", "rdx", "rsi", "rdi", "r8", "r9", "r10", "r11", "memory");
+}
+
+static void yields_with_a_secret(void *argument, struct ipc_buffer *ipc)
+{
+    uint64_t before = os_control(guest.system, OP_SYSTEM_COUNTER, COUNTER_FPU_SWITCHES, 0, 0, 0).value;
+    for (uint32_t i = 0; i < SECRET_ROUNDS; i++) {
+        __asm__ volatile("pcmpeqd %%xmm5, %%xmm5" ::: "memory");
+        os_yield();
+    }
+    *(uint64_t *)argument = os_control(guest.system, OP_SYSTEM_COUNTER, COUNTER_FPU_SWITCHES, 0, 0, 0).value - before;
+    secrets_done = true;
+}
+
+/* Each round saves the secret, overwrites it and loads it again. A lazy kernel would only save it. */
+static void fpu_is_switched_eagerly(void)
+{
+    struct guest_thread t[2];
+    uint64_t transfers = 0;
+    for (uint32_t i = 0; i < 2; i++) {
+        guest_thread_create(&t[i], i, i ? yields_with_a_secret : yields_without_the_fpu, &transfers);
+        guest_thread_pin(&t[i], 0);
+        guest_thread_run(&t[i]);
+    }
+    for (uint32_t i = 0; i < 2; i++)
+        guest_thread_join(&t[i]);
+    CHECK(transfers >= 3 * SECRET_ROUNDS);
+}
+
 const struct guest_test guest_tests[] = {
     {"text is read-only", text_is_read_only},
     {"data does not run", data_does_not_run},
@@ -242,5 +278,6 @@ const struct guest_test guest_tests[] = {
     {"a fault handler refuses", fault_refused},
     {"page tables beyond the Budget", out_of_budget},
     {"extended registers", fpu_state},
+    {"extended registers are switched eagerly", fpu_is_switched_eagerly},
 };
 const uint32_t guest_test_count = sizeof(guest_tests) / sizeof(guest_tests[0]);
