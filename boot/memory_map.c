@@ -1,5 +1,7 @@
 #include "memory_map.h"
 
+#include <base/memory_ranges.h>
+
 #define PAGE       4096ull
 #define RANGES_MAX 1024u
 
@@ -15,6 +17,8 @@ enum {
     EFI_ACPI_RECLAIM = 9,
     EFI_ACPI_NVS = 10
 };
+
+enum { EFI_WRITE_BACK = 0x8, EFI_SPECIFIC_PURPOSE = 0x40000 }; /* attributes */
 
 struct efi_descriptor {
     uint32_t type, pad;
@@ -42,37 +46,12 @@ static uint32_t kind_of(uint32_t efi_type)
     }
 }
 
-static void sort(struct boot_memory *map, uint32_t count)
+/* Memory that cannot be cached, or that the firmware sets aside for a special purpose, is not for general use. */
+static uint32_t kind_of_range(const struct efi_descriptor *d)
 {
-    for (uint32_t i = 1; i < count; i++) {
-        struct boot_memory moving = map[i];
-        uint32_t j = i;
-        for (; j > 0 && map[j - 1].base > moving.base; j--)
-            map[j] = map[j - 1];
-        map[j] = moving;
-    }
-}
-
-/* Neighbours of one kind become one. Of two that overlap (firmware does that) the later is cut at the earlier's end. */
-static uint32_t merge(struct boot_memory *map, uint32_t count)
-{
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        struct boot_memory next = map[i];
-        uint64_t end = kept ? map[kept - 1].base + map[kept - 1].bytes : 0;
-        if (kept && next.base < end) {
-            uint64_t overlap = end - next.base;
-            if (overlap >= next.bytes)
-                continue;
-            next.base += overlap;
-            next.bytes -= overlap;
-        }
-        if (kept && next.base == end && map[kept - 1].kind == next.kind)
-            map[kept - 1].bytes += next.bytes;
-        else
-            map[kept++] = next;
-    }
-    return kept;
+    const uint32_t kind = kind_of(d->type);
+    const bool ordinary = (d->attributes & EFI_WRITE_BACK) && !(d->attributes & EFI_SPECIFIC_PURPOSE);
+    return kind == BOOT_MEMORY_USABLE && !ordinary ? BOOT_MEMORY_RESERVED : kind;
 }
 
 static void drop_smallest_usable(struct boot_memory *map, uint32_t *count)
@@ -90,7 +69,7 @@ static void drop_smallest_usable(struct boot_memory *map, uint32_t *count)
 uint32_t memory_map_convert(const void *descriptors, uint64_t bytes, uint64_t stride, struct boot_memory *map,
                             uint32_t max)
 {
-    static struct boot_memory all[RANGES_MAX];
+    static struct boot_memory given[RANGES_MAX], all[2 * RANGES_MAX];
     uint32_t count = 0;
     if (stride < sizeof(struct efi_descriptor))
         return 0;
@@ -98,10 +77,9 @@ uint32_t memory_map_convert(const void *descriptors, uint64_t bytes, uint64_t st
         const struct efi_descriptor *d = (const void *)((const uint8_t *)descriptors + at);
         if (d->pages == 0 || d->pages > (UINT64_MAX - d->physical) / PAGE)
             continue;
-        all[count++] = (struct boot_memory){d->physical, d->pages * PAGE, kind_of(d->type), 0};
+        given[count++] = (struct boot_memory){d->physical, d->pages * PAGE, kind_of_range(d), 0};
     }
-    sort(all, count);
-    count = merge(all, count);
+    count = memory_ranges_resolve(given, count, all, 2 * RANGES_MAX);
     while (count > max)
         drop_smallest_usable(all, &count);
     for (uint32_t i = 0; i < count; i++)

@@ -1,6 +1,7 @@
 # The UEFI loader build/BOOTX64.EFI (GNU-EFI) and the boot disk build/disk.img, made without root.
 BOOT_OUT := $(BUILD)/boot
 BOOT_SRCS := $(wildcard boot/*.c) lib/base/bundle.c lib/base/config.c lib/base/format.c lib/base/saved_text.c lib/base/sha256.c \
+  lib/base/memory_ranges.c \
   lib/seal/src/primitives.c $(BEARSSL_SRCS)
 BOOT_OBJS := $(BOOT_SRCS:%.c=$(BOOT_OUT)/%.o) $(BOOT_OUT)/boot/switch_paging.o
 # Distributions put these in different places.

@@ -3,6 +3,7 @@
 #include "pvh.h"
 
 #include <base/mem.h>
+#include <base/memory_ranges.h>
 #include <kernel/boot.h>
 #include <kernel/debug.h>
 
@@ -46,11 +47,12 @@ static uint32_t memory_kind(uint32_t e820_type)
 
 static void take_memory(struct boot_info *info, const struct hvm_start_info *start)
 {
+    static struct boot_memory given[BOOT_MEMORY_MAX];
     const struct hvm_memory *map = phys_to_virt(start->memory_map);
     uint32_t count = start->memory_map_count < BOOT_MEMORY_MAX ? start->memory_map_count : BOOT_MEMORY_MAX;
     for (uint32_t i = 0; i < count; i++)
-        info->memory[i] = (struct boot_memory){map[i].base, map[i].bytes, memory_kind(map[i].type), 0};
-    info->memory_count = count;
+        given[i] = (struct boot_memory){map[i].base, map[i].bytes, memory_kind(map[i].type), 0};
+    info->memory_count = memory_ranges_resolve(given, count, info->memory, BOOT_MEMORY_MAX);
 }
 
 /* `;` separates configuration lines on the kernel command line. */

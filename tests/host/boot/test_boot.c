@@ -231,6 +231,8 @@ static void test_bad_elf_is_refused(void)
 
 /* ---- the memory map ---- */
 
+enum { WB = 0x8, SPECIFIC_PURPOSE = 0x40000 };
+
 struct descriptor {
     uint32_t type, pad;
     uint64_t physical, virtual, pages, attributes, extra;
@@ -239,19 +241,36 @@ struct descriptor {
 static void test_memory_map(void)
 {
     struct descriptor d[] = {
-        {7, 0, 0x100000, 0, 16, 0, 0}, {2, 0, 0x110000, 0, 1, 0, 0}, {4, 0, 0x0, 0, 0x9f, 0, 0},
-        {3, 0, 0x111000, 0, 1, 0, 0},  {7, 0, 0x112000, 0, 2, 0, 0}, {9, 0, 0x200000, 0, 1, 0, 0},
+        {7, 0, 0x100000, 0, 16, WB, 0}, {2, 0, 0x110000, 0, 1, WB, 0}, {4, 0, 0x0, 0, 0x9f, WB, 0},
+        {3, 0, 0x111000, 0, 1, WB, 0},  {7, 0, 0x112000, 0, 2, WB, 0}, {9, 0, 0x200000, 0, 1, 0, 0},
         {5, 0, 0x201000, 0, 1, 0, 0},  {0, 0, 0x113000, 0, 2, 0, 0}, {11, 0, UINT64_MAX - 4095, 0, 8, 0, 0}};
     struct boot_memory map[16];
     uint32_t count = memory_map_convert(d, sizeof d, sizeof *d, map, 16);
     static const struct boot_memory expected[] = {
         {0x0, 0x9f000, BOOT_MEMORY_USABLE, 0},       {0x100000, 0x10000, BOOT_MEMORY_USABLE, 0},
-        {0x110000, 0x1000, BOOT_MEMORY_LOADER, 0},   {0x111000, 0x3000, BOOT_MEMORY_USABLE, 0},
-        {0x114000, 0x1000, BOOT_MEMORY_RESERVED, 0}, {0x200000, 0x1000, BOOT_MEMORY_ACPI, 0},
+        {0x110000, 0x1000, BOOT_MEMORY_LOADER, 0},   {0x111000, 0x2000, BOOT_MEMORY_USABLE, 0},
+        {0x113000, 0x2000, BOOT_MEMORY_RESERVED, 0}, {0x200000, 0x1000, BOOT_MEMORY_ACPI, 0},
         {0x201000, 0x1000, BOOT_MEMORY_FIRMWARE, 0}};
     CHECK_EQUAL(count, 7);
     CHECK(memcmp(map, expected, sizeof expected) == 0);
     CHECK_EQUAL(memory_map_convert(d, sizeof d, 16, map, 16), 0);
+}
+
+static void test_only_ordinary_unreserved_memory_is_usable(void)
+{
+    struct descriptor d[] = {{7, 0, 0x0, 0, 16, WB, 0},
+                             {0, 0, 0x4000, 0, 1, 0, 0},   /* inside the first */
+                             {10, 0, 0x0, 0, 1, 0, 0},     /* at its beginning */
+                             {7, 0, 0x10000, 0, 1, 0, 0},  /* not cacheable */
+                             {7, 0, 0x11000, 0, 1, WB | SPECIFIC_PURPOSE, 0}};
+    static const struct boot_memory expected[] = {{0x0, 0x1000, BOOT_MEMORY_FIRMWARE, 0},
+                                                  {0x1000, 0x3000, BOOT_MEMORY_USABLE, 0},
+                                                  {0x4000, 0x1000, BOOT_MEMORY_RESERVED, 0},
+                                                  {0x5000, 0xb000, BOOT_MEMORY_USABLE, 0},
+                                                  {0x10000, 0x2000, BOOT_MEMORY_RESERVED, 0}};
+    struct boot_memory map[16];
+    CHECK_EQUAL(memory_map_convert(d, sizeof d, sizeof *d, map, 16), 5);
+    CHECK(memcmp(map, expected, sizeof expected) == 0);
 }
 
 static void test_memory_map_overflow_gives_up_small_usable_ranges(void)
@@ -259,7 +278,7 @@ static void test_memory_map_overflow_gives_up_small_usable_ranges(void)
     struct descriptor d[40];
     struct boot_memory map[30];
     for (uint32_t i = 0; i < 40; i++)
-        d[i] = (struct descriptor){i % 2 ? 0 : 7, 0, i * 0x10000ull, 0, i % 2 ? 1 : 1 + i % 8, 0, 0};
+        d[i] = (struct descriptor){i % 2 ? 0 : 7, 0, i * 0x10000ull, 0, i % 2 ? 1 : 1 + i % 8, WB, 0};
     CHECK_EQUAL(memory_map_convert(d, sizeof d, sizeof *d, map, 30), 30);
     uint32_t reserved = 0;
     for (uint32_t i = 0; i < 30; i++)
@@ -339,6 +358,7 @@ int main(void)
     RUN(test_elf_is_placed);
     RUN(test_bad_elf_is_refused);
     RUN(test_memory_map);
+    RUN(test_only_ordinary_unreserved_memory_is_usable);
     RUN(test_memory_map_overflow_gives_up_small_usable_ranges);
     RUN(test_smbios_uuid);
     RUN(test_smbios_entry);
