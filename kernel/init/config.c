@@ -34,6 +34,10 @@ void boot_config_init(void)
     if (err)
         boot_stop("the configuration is too long", "shorten shoal.conf to less than 16 KiB");
     apply();
+    if (config_replaced_line(&config, "ssh_key")) /* appended settings replace other keys on purpose */
+        klog("warning: configuration line %u is ignored: only the last ssh_key line counts; list all keys there, "
+             "separated by commas",
+             config_replaced_line(&config, "ssh_key"));
 }
 
 const char *config_get(const char *key)

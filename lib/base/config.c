@@ -371,6 +371,16 @@ static void normalize(const struct key *k, char *value, size_t length)
             value[(size_t)(entry.p - value) + i] = ':';
 }
 
+/* Whether a later value says all that the earlier one did. Free text may repeat it within a list. */
+static bool keeps(const struct key *k, const char *later, const char *earlier)
+{
+    const size_t length = strlen(earlier), room = strlen(later);
+    for (size_t at = 0; at + length <= room && (k->kind == CONFIG_TEXT || length == room); at++)
+        if (memcmp(later + at, earlier, length) == 0)
+            return true;
+    return false;
+}
+
 static bool store(struct config *c, const struct key *k, struct piece value, struct config_error *e)
 {
     char *copy = c->pool + c->used;
@@ -383,7 +393,11 @@ static bool store(struct config *c, const struct key *k, struct piece value, str
         return false;
     if (k->kind == CONFIG_MACHINES && !check_no_repeats((struct piece){copy, value.n}, e))
         return false;
-    c->values[k - keys] = copy;
+    const size_t place = (size_t)(k - keys);
+    if (c->values[place] && !c->replaced[place] && !keeps(k, copy, c->values[place]))
+        c->replaced[place] = c->lines[place];
+    c->values[place] = copy;
+    c->lines[place] = e->line;
     c->used += (uint32_t)value.n + 1;
     return true;
 }
@@ -468,6 +482,12 @@ const char *config_value(const struct config *c, const char *key)
 {
     const struct key *k = find_key((struct piece){key, strlen(key)});
     return k ? c->values[k - keys] : NULL;
+}
+
+uint32_t config_replaced_line(const struct config *c, const char *key)
+{
+    const struct key *k = find_key((struct piece){key, strlen(key)});
+    return k ? c->replaced[k - keys] : 0;
 }
 
 bool config_at(const struct config *c, uint32_t place, const char **key_out, const char **value_out)

@@ -2,10 +2,12 @@
  *
  *     check-config FILE          prints the settings in their normal spelling
  *     check-config --key FILE    prints the key in hexadecimal
+ *     check-config --image NAME  checks the bundle on standard input; NAME is for messages
  */
 #include "check_ssh_key.h"
 
 #include <arpa/inet.h>
+#include <base/bundle.h>
 #include <base/config.h>
 #include <base/saved_text.h>
 #include <errno.h>
@@ -61,9 +63,14 @@ static int check_config(const char *path, const char *text, size_t bytes)
         return fail(path, conflict(&config));
     if (gateway_is_unreachable(&config))
         fprintf(stderr, "%s: warning: the gateway is outside the subnet of `address`\n", path);
-    for (uint32_t place = 0; config_at(&config, place, &key, &value); place++)
+    for (uint32_t place = 0; config_at(&config, place, &key, &value); place++) {
+        if (config_replaced_line(&config, key))
+            fprintf(stderr, "%s:%u: warning: this line is ignored, because only the last `%s` line counts%s\n", path,
+                    config_replaced_line(&config, key), key,
+                    strcmp(key, "ssh_key") == 0 ? "; list all keys there, separated by commas" : "");
         if (value)
             printf("%s = %s\n", key, value);
+    }
     return 0;
 }
 
@@ -78,12 +85,30 @@ static int check_key(const char *path, const char *file, size_t bytes)
     return 0;
 }
 
+static int check_image(const char *name)
+{
+    enum { PIECE_BYTES = 16 << 20 };
+    static char *image;
+    char what[200];
+    size_t bytes = 0;
+    while (!feof(stdin) && !ferror(stdin)) {
+        char *larger = realloc(image, bytes + PIECE_BYTES);
+        if (!larger)
+            return fail(name, strerror(ENOMEM));
+        image = larger;
+        bytes += fread(image + bytes, 1, PIECE_BYTES, stdin);
+    }
+    return bundle_check(image, bytes, what, sizeof what) == E_OK ? 0 : fail(name, what);
+}
+
 int main(int argc, char **argv)
 {
     static char file[3 * CONFIG_BYTES_MAX], text[2 * sizeof file];
     bool is_key = argc == 3 && strcmp(argv[1], "--key") == 0;
+    if (argc == 3 && strcmp(argv[1], "--image") == 0)
+        return check_image(argv[2]);
     if (argc != 2 && !is_key)
-        return fail("usage", "check-config [--key] FILE");
+        return fail("usage", "check-config [--key | --image] FILE");
     const char *path = argv[argc - 1];
     FILE *stream = fopen(path, "rb");
     if (!stream)

@@ -1,4 +1,4 @@
-"""Reads shoal.conf and shoal.key through check-config, the host build of the parser that machines use."""
+"""Reads shoal.conf, shoal.key and shoal.img through check-config, the host build of the parser that machines use."""
 import subprocess
 import sys
 from pathlib import Path
@@ -8,11 +8,11 @@ from . import PxeError
 Settings = dict[str, str]
 
 
-def _check(build: Path, *arguments: str) -> str:
+def _check(build: Path, *arguments: str, data: bytes = b"") -> str:
     checker = build.resolve() / "check-config"
     if not checker.exists():
         raise PxeError(f"{checker} is missing; run `make build` first")
-    done = subprocess.run([str(checker), *arguments], capture_output=True, check=False)
+    done = subprocess.run([str(checker), *arguments], input=data, capture_output=True, check=False)
     if done.returncode:
         raise PxeError(done.stderr.decode(errors="replace").strip())
     sys.stderr.write(done.stderr.decode(errors="replace"))  # warnings
@@ -26,6 +26,13 @@ def read(build: Path, path: Path) -> Settings:
 
 def read_key(build: Path, path: Path) -> bytes:
     return bytes.fromhex(_check(build, "--key", str(path)))
+
+
+def read_image(build: Path, path: Path) -> bytes:
+    """The bytes that were checked are returned, since the file may be changing."""
+    image = path.read_bytes()
+    _check(build, "--image", str(path), data=image)
+    return image
 
 
 def render(settings: Settings) -> str:

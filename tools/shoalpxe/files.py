@@ -1,12 +1,28 @@
 """The folder of served files. It follows the build and the configuration, and never holds a secret."""
 import dataclasses
+import struct
 from pathlib import Path
 
-from . import config
+from . import PxeError, config
 from .signing import Signer
 from .state import write_atomically
 
 LOADER, BUNDLE, CONFIG, BIOS_NOTICE = NAMES = ("BOOTX64.EFI", "shoal.img", "shoal.conf", "bios-notice.0")
+
+
+def read_loader(path: Path) -> bytes:
+    """Checks that it is a PE file that holds all of its sections."""
+    data = path.read_bytes()
+    try:
+        header, = struct.unpack_from("<I", data, 0x3c)
+        signature, sections, optional_bytes = struct.unpack_from("<4s2xH12xH2x", data, header)
+        table = header + 24 + optional_bytes
+        end = max(sum(struct.unpack_from("<16xII", data, table + 40 * n)) for n in range(sections))
+        if signature == b"PE\0\0" and end <= len(data):
+            return data
+    except (struct.error, ValueError):
+        pass
+    raise PxeError(f"{path}: truncated, or not a UEFI program")
 
 
 @dataclasses.dataclass
@@ -27,7 +43,8 @@ class BootFiles:
             return False
         self.stamps = stamps
         settings = config.read(self.build, self.config_path)
-        files = {name: (self.build / name).read_bytes() for name in (LOADER, BUNDLE, BIOS_NOTICE)}
+        files = {LOADER: read_loader(self.build / LOADER), BUNDLE: config.read_image(self.build, self.build / BUNDLE),
+                 BIOS_NOTICE: (self.build / BIOS_NOTICE).read_bytes()}
         files[CONFIG] = config.render(settings | self.added).encode(errors="surrogateescape")
         if self.signer:
             files[LOADER] = self.signer.sign(files[LOADER], files[BUNDLE], files[CONFIG])

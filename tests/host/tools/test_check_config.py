@@ -88,3 +88,9 @@ def test_a_boot_disk_with_the_key_is_private_and_replaces_no_device(tmp_path):
     assert (tmp_path / "disk.img").stat().st_mode & 0o077 == 0
     done = subprocess.run([f"{paths.TOP}/tools/mkdisk.sh", tmp_path / "device", *inputs], capture_output=True, text=True)
     assert "not a regular file" in done.stderr and (tmp_path / "device").is_fifo()
+
+
+@pytest.mark.parametrize("second, warns", [(SSH_KEY.replace("me@", "you@"), True), (f"{SSH_KEY}, {SSH_KEY}", False)])
+def test_a_dropped_ssh_key_line_gets_a_warning(check, second, warns):
+    done = check(f"node = a\nssh_key = {SSH_KEY}\nssh_key = {second}\n")
+    assert done.returncode == 0 and (":2: warning: this line is ignored" in done.stderr) == warns

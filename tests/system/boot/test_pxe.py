@@ -2,6 +2,7 @@
 import glob
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -85,8 +86,9 @@ def test_a_failed_network_boot_is_repeated_unattended(rack):
     build.mkdir()
     for name in ("BOOTX64.EFI", "bios-notice.0", "check-config", "shoal.img"):
         shutil.copy(f"{paths.build_folder()}/{name}", build)
-    os.truncate(build / "shoal.img", 100000)
     server = rack.serve("--dhcp", "server", "--build", build)
+    served = re.search(r"TFTP root is (\S+)", (rack.folder / "state/dnsmasq.log").read_text())[1]
+    os.truncate(f"{served}/shoal.img", 100000)  # behind the server's check
     machine = rack.power_on(1, FIRMWARE_NIC)
     machine.expect("restarts by itself")
     shutil.copy(f"{paths.build_folder()}/shoal.img", build)

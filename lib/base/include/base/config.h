@@ -10,6 +10,8 @@
 
 struct config {
     const char *values[CONFIG_KEYS_MAX]; /* by the key's place in the list; NULL: not given. Into pool */
+    uint32_t lines[CONFIG_KEYS_MAX];     /* on which they stand */
+    uint32_t replaced[CONFIG_KEYS_MAX];  /* the first line whose value a later line dropped; 0: none */
     uint32_t used;
     char pool[CONFIG_BYTES_MAX];
 };
@@ -25,6 +27,8 @@ err_t config_parse(const char *text, size_t bytes, struct config *out, struct co
 
 /* Value of a key; NULL: not given, or no such key. */
 const char *config_value(const struct config *c, const char *key);
+/* The first line for a key whose value a later line dropped; 0: none. */
+uint32_t config_replaced_line(const struct config *c, const char *key);
 /* Value of a key that takes numbers. False, and *out as it was: not given. */
 bool config_number(const struct config *c, const char *key, int64_t *out);
 /* Name and value of the key at that place of the list; value NULL: not given. False past the last. */
