@@ -187,6 +187,7 @@ void node_run(struct node *n, uint64_t now_ns)
     node_genesis_run(n);
     node_log_run(n);
     node_raft_run(n);
+    node_recover_run(n); /* with the log applied, so that an admin can still log in */
     node_lead_run(n);
     node_members_run(n);
     node_keys_run(n);

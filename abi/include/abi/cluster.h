@@ -57,7 +57,10 @@ struct cluster_status {
     /* Who sent the last of each, in network order; 0: nobody did: wrong key, replayed, damaged, foreign, old key,
      * excess, false log */
     uint32_t refused_ipv4[7];
-    uint32_t reserved2;
+    /* These four are 0 in the status of a node that runs release 0.2. */
+    uint8_t cannot_commit; /* 1: no quorum, not a member, or its log is failing */
+    uint8_t log_failing;   /* 1: its log disk fails, stalls or is missing, or its log was refused */
+    uint8_t log_used_percent, tables_used_percent; /* users' keys stop growing at 100 % of the tables */
     uint64_t frames_false_log;                  /* made without the key that is pinned to the log they name */
     uint64_t carrier_malformed, carrier_broken; /* by the network server: records that are none; rings that cannot be */
 };
@@ -80,7 +83,8 @@ struct cluster_node {
     uint64_t last_heard_ns; /* how long ago */
     uint64_t match_index;   /* leader only */
     uint64_t free_bytes;
-    uint32_t running, cpus, busy_percent, reserved;
+    uint32_t running, cpus, busy_percent;
+    uint32_t log_failing; /* as in struct cluster_status */
     char name[32];
     char note[64];
 };

@@ -205,7 +205,7 @@ void cluster_held_recheck(void)
     while ((node = list_pop(&unchecked))) {
         struct held *h = container_of(node, struct held, all);
         list_append(&cluster.held, node);
-        if (!t || !tables_request(t, h->ticket, &view))
+        if (!t || node_superseded(cluster.node) || !tables_request(t, h->ticket, &view))
             lose(h);
     }
     cluster_leave(flags);
@@ -214,6 +214,8 @@ void cluster_held_recheck(void)
 void cluster_held_run(void)
 {
     uint64_t until = node_lease_until(cluster.node);
+    if (node_superseded(cluster.node))
+        cluster_held_recheck();
     uint64_t flags = cluster_enter();
     cluster.lease_until_ns = until;
     bool unsure = any_held() && time_now_ns() >= until;

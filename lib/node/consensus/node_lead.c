@@ -16,13 +16,20 @@ static bool propose(struct node *n, const struct tables_op *op)
     return propose_at(n, op, &index, &term);
 }
 
-/* Heard, with the boot that the tables know. */
+/* Such a node cannot apply the renewal of its lease, so its work is frozen. Its locks and tasks must go to others. */
+static bool applies_nothing(const struct other *o)
+{
+    const enum trouble trouble = o->hello.trouble;
+    return o->hello.log_failing || trouble == TROUBLE_FAILED || trouble == TROUBLE_OLDER || trouble == TROUBLE_DIFFERS;
+}
+
+/* Heard and in service, with the boot that the tables know. */
 static const struct other *present(struct node *n, const struct tables_node *row)
 {
     for (uint32_t i = 0; i < n->others_end; i++) {
         const struct other *o = &n->others[i];
         if (o->session && same_id(o->node_id, row->node_id) && same_id(o->boot_id, row->boot_id))
-            return o;
+            return applies_nothing(o) ? NULL : o;
     }
     return NULL;
 }

@@ -31,7 +31,7 @@ void node_lease_run(struct node *n)
 {
     const struct tables_node *own = node_own_row(n);
     uint64_t term;
-    if (!own || !own->live || !same_id(own->boot_id, n->config.boot_id))
+    if (node_superseded(n) || !own || !own->live || !same_id(own->boot_id, n->config.boot_id))
         return;
     if (raft_term_at(n->raft, own->renewal, &term)) /* else it is compacted already: the next one will do */
         lease_stands(&n->lease, own->renewal, term, tables_lease_ns(n->tables));

@@ -76,7 +76,7 @@ static uint64_t oldest_sequence(const struct node *n)
 err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
 {
     struct pending *p = find_free(n);
-    if (!n->raft_running || !n->proposals.applied_join)
+    if (!n->raft_running || !n->proposals.applied_join || node_log_failing(n))
         return E_NOT_DELIVERED;
     if (!tables_supports(n->tables, op->kind))
         return E_NOT_SUPPORTED;
@@ -100,7 +100,7 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op)
 
 err_t node_read(struct node *n, uint64_t token)
 {
-    return n->raft_running ? raft_read(n->raft, token) : E_NOT_DELIVERED;
+    return n->raft_running && !node_log_failing(n) ? raft_read(n->raft, token) : E_NOT_DELIVERED;
 }
 
 /* Its sequence is never used: the tables' window goes over it. */

@@ -65,7 +65,7 @@ static void send_hello(struct node *n, const struct other *o)
     wire_put_u8(&w, (uint8_t)n->config.voter);
     wire_put_u8(&w, (uint8_t)node_number(n));
     wire_put_u8(&w,
-                (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 | n->consensus.was_led << 3));
+                (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 | n->consensus.was_led << 3 | node_log_failing(n) << 4));
     wire_put_u32(&w, node_trouble(n));
     wire_put_u64(&w, cluster_known ? n->cluster_id[0] : 0);
     wire_put_u64(&w, cluster_known ? n->cluster_id[1] : 0);
@@ -110,6 +110,7 @@ static bool read_hello(struct wire_reader *r, struct hello *h)
     h->durable = flags >> 1 & 1;
     h->ready = flags >> 2 & 1;
     h->led = flags >> 3 & 1;
+    h->log_failing = flags >> 4 & 1;
     for (int i = 0; i < 2; i++)
         h->cluster_id[i] = wire_get_u64(r);
     for (int i = 0; i < 2; i++)

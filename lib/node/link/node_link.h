@@ -37,6 +37,7 @@ struct hello {
     uint64_t last_term, last_index; /* of its log */
     bool genesis, durable, ready;   /* ready: its log is open, so log_id is valid */
     bool led;                       /* it hears a leader, or is one */
+    bool log_failing;               /* a flag, because release 0.2 rejects a hello with an unknown trouble */
     uint32_t level;                 /* of its build, see tables.h */
     uint64_t snapshot_room;         /* on its disk and in its memory; 0: any */
     uint64_t cluster_id[2], log_id[2];

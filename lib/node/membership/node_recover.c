@@ -4,7 +4,7 @@
  * Recovering: every entry of this log is taken for committed, since any may have been acknowledged. The tables that
  * come of it, under a new cluster id and the next epoch, and with no node live, become a snapshot; with it the log is
  * adopted in one write. This node is then the only voter. Logs of the old epoch are of another cluster, and refused as
- * such.
+ * such. A node of the old epoch that hears the new one stops for the rest of its boot, even if it has a quorum.
  *
  * Wiping: the log on the disk is replaced by one that belongs to nothing, and then the machine is to be restarted. What
  * ran here under the old cluster has no part in the next: its programs, locks, sessions and jobs end with the boot. */
@@ -26,6 +26,20 @@ void node_recover_saw(struct node *n, const uint64_t cluster_id[2])
     uint32_t epoch = epoch_of(cluster_id);
     if (n->stage == STAGE_STARTED && node_kin(n, cluster_id) != KIN_STRANGER && epoch > n->recovery.epoch_seen)
         n->recovery.epoch_seen = epoch;
+}
+
+void node_recover_run(struct node *n)
+{
+    if (!n->raft_running || n->recovery.epoch_seen <= n->epoch)
+        return;
+    n->recovery.superseded = true;
+    n->lease.until_ns = 0;
+    node_fail_as(n, TROUBLE_NONE, "the cluster was recovered without it and has a later epoch: see `raft wipe`");
+}
+
+bool node_superseded(const struct node *n)
+{
+    return n->recovery.superseded;
 }
 
 static bool lately(const struct node *n, const struct refused *r)
@@ -161,7 +175,7 @@ static void look(struct node *n)
     memset(v, 0, sizeof(*v));
     v->started = n->raft_running && n->stage == STAGE_STARTED;
     v->network = node_listens(n);
-    v->newer = hears_later_epoch(n);
+    v->newer = n->recovery.superseded || hears_later_epoch(n);
     v->epoch_left = later(n->epoch, n->recovery.epoch_seen) < EPOCH_MAX;
     if (!v->started)
         return;

@@ -24,6 +24,7 @@ static inline uint64_t with_epoch(uint64_t second_half, uint32_t epoch)
 
 struct node_recovery {
     bool adopting;                 /* the recovered state goes to the log */
+    bool superseded;               /* stopped, because a later epoch was heard */
     uint32_t drawn;                /* ids drawn anew in this boot */
     enum wipe_state wipe;          /* but for WIPE_NONE nothing comes after it in this boot */
     uint32_t epoch_seen;           /* the latest of this cluster that was heard, also of those turned away */
@@ -37,6 +38,7 @@ void node_recover_adopted(struct node *n);                           /* the reco
 void node_recover_failed(struct node *n, const char *why);           /* or cannot be */
 void node_wiped(struct node *n, bool durable);                       /* what became of giving the log up */
 void node_recover_saw(struct node *n, const uint64_t cluster_id[2]); /* of a node that was turned away */
+void node_recover_run(struct node *n);
 enum kin node_kin(const struct node *n, const uint64_t cluster_id[2]);
 const struct refused *node_refused(const struct node *n, const uint64_t node_id[2]); /* NULL: not lately, or
                                                                                         for its node id alone */

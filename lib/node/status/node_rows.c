@@ -83,6 +83,20 @@ static void count_nodes(struct node *n, struct cluster_status *s)
     }
 }
 
+/* Repair and a full disk are not failures: the disk works. */
+static bool is_log_failure(enum trouble trouble)
+{
+    return trouble != TROUBLE_NONE && trouble != TROUBLE_REPAIR && trouble != TROUBLE_FULL;
+}
+
+static void put_health(const struct node *n, struct cluster_status *s)
+{
+    s->log_failing = node_log_failing(n) || is_log_failure(node_trouble(n));
+    s->cannot_commit = !s->quorum || !n->proposals.applied_join || node_log_failing(n) || n->space.full_said;
+    s->log_used_percent = n->log.used_percent;
+    s->tables_used_percent = n->tables ? (uint8_t)tables_used_percent(n->tables) : 0;
+}
+
 void node_status(struct node *n, struct cluster_status *s)
 {
     memset(s, 0, sizeof(*s));
@@ -102,6 +116,7 @@ void node_status(struct node *n, struct cluster_status *s)
         put_raft(n, s);
     t = text_begin(s->voters, sizeof(s->voters));
     node_put_voters(n, &t);
+    put_health(n, s);
     put_links(n, s);
     count_nodes(n, s);
 }
@@ -140,6 +155,23 @@ static enum trouble trouble_of(struct node *n, const struct cluster_node *row)
     return o && o->heard ? o->hello.trouble : TROUBLE_NONE;
 }
 
+static bool log_fails_at(struct node *n, const struct cluster_node *row)
+{
+    const struct other *o = other_with(n, row->node_id);
+    return same_id(row->node_id, n->config.node_id) ? node_log_failing(n) : o && o->heard && o->hello.log_failing;
+}
+
+static bool name_is_shared(const struct node *n, const struct cluster_node *row)
+{
+    for (uint32_t i = 1; n->tables && i <= NODES_MAX; i++) {
+        const struct tables_node *other = tables_node(n->tables, i);
+        if (other && i != row->node && other->wish != TABLES_WISH_REMOVED &&
+            memcmp(other->name, row->name, sizeof(row->name)) == 0)
+            return true;
+    }
+    return false;
+}
+
 static bool old_log_votes(struct node *n, const struct cluster_node *row)
 {
     const struct raft_conf *conf = n->raft_running ? raft_conf_now(n->raft) : NULL;
@@ -173,6 +205,17 @@ static void put_note(struct node *n, struct cluster_node *row)
         text_put(&t, wishes[known->wish]);
     if (known && known->wish == TABLES_WISH_REMOVED)
         row->state = 3;
+    row->log_failing = log_fails_at(n, row) || is_log_failure(trouble);
+    if (node_superseded(n) && same_id(row->node_id, n->config.node_id)) {
+        text_put(&t, t.used ? ", " : "");
+        text_put(&t, "out of service: older epoch; run `raft wipe`");
+        return;
+    }
+    if (log_fails_at(n, row)) {
+        text_put(&t, t.used ? ", " : "");
+        text_put(&t, "out of service: its log disk fails or stalls");
+        return;
+    }
     if (trouble != TROUBLE_NONE) {
         text_put(&t, t.used ? ", " : "");
         text_put(&t, node_trouble_note(trouble));
@@ -191,6 +234,8 @@ static void put_note(struct node *n, struct cluster_node *row)
         text_put(&t, t.used ? ", " : "");
         text_put(&t, "its log was lost; cannot vote");
     }
+    if (!t.used && name_is_shared(n, row))
+        text_put(&t, "another node has the same name");
 }
 
 static void put_heard(struct node *n, const struct other *o, struct cluster_node *row)

@@ -98,6 +98,8 @@ static enum cluster_reason for_disk(const struct node *n, struct text *t)
         text_number(t, n->log.log_ends);
         return because(t, CLUSTER_REASON_LOG_SERVER_DOWN, n->log.log_ends == 1 ? " time" : " times");
     }
+    if (node_log_failing(n))
+        return because(t, CLUSTER_REASON_LOG_FAILING, "the log disk to complete a write");
     if (node_repairing(n)) {
         text_put(t, "the leader to resend lost entries up to ");
         text_number(t, node_repairing(n));
@@ -132,6 +134,8 @@ static enum cluster_reason in_cluster(struct node *n, struct text *t)
 {
     struct raft_status s;
     raft_status(n->raft, &s);
+    if (node_log_failing(n))
+        return for_disk(n, t);
     if (!node_listens(n) && !(s.role == RAFT_LEADER && n->proposals.applied_join))
         return for_network(n, t);
     if (node_is_removed(n))
@@ -165,7 +169,7 @@ enum cluster_reason node_waiting(struct node *n, struct text *t)
 {
     enum cluster_state state = node_state(n);
     if (n->problem)
-        return because(t, stopped_by(n->trouble), n->problem);
+        return because(t, node_superseded(n) ? CLUSTER_REASON_SUPERSEDED : stopped_by(n->trouble), n->problem);
     if (state != CLUSTER_MEMBER && node_put_key_missing(n, t))
         return CLUSTER_REASON_KEY_MISSING;
     if (n->recovery.adopting)

@@ -4,6 +4,8 @@
 #include "../node_state.h"
 
 #define SUPERBLOCK_MAGIC 0x4c414f53u
+#define STALL_NS         (10 * SECOND_NS)
+#define STALL_ENDED_NS   (3 * SECOND_NS) /* once logstore has ended, as it does after a disk error */
 
 /* ---- the superblock's payload ---- */
 
@@ -330,6 +332,7 @@ void node_log_attach(struct node *n, enum log_state state)
 void node_log_detach(struct node *n)
 {
     n->log.log_ends += n->log.phase != LOG_PHASE_NONE;
+    n->log.ended_since_write = true;
     n->hello_changed |= n->log.phase != LOG_PHASE_NONE; /* nothing is promised until it is back */
     n->log.phase = LOG_PHASE_NONE;
     node_log_drop_snapshot(n);
@@ -614,6 +617,9 @@ bool node_log_answer(struct node *n, const struct log_message *answer, const uin
     if (!q || !q->sent || answer->serial != q->head.serial)
         return answer->serial <= n->log.serial; /* of a request made before */
     if (answer->op == LOG_DONE) {
+        n->log.waiting_since_ns = 0;
+        n->log.ended_since_write = false;
+        n->log.used_percent = (uint8_t)(answer->reserved < 100 ? answer->reserved : 100);
         take_room(n, answer);
         if (q->head.op == LOG_APPEND && answer->serial > n->log.compact_serial)
             node_full_usage(n, answer->reserved);
@@ -780,10 +786,34 @@ void node_log_persist(struct node *n, const struct raft_persist *p)
     last->persist = p->id;
 }
 
+/* The log is failing while writes wait and none completes. A full disk has its own handling. */
+static void watch_progress(struct node *n)
+{
+    struct node_log *log = &n->log;
+    if (!n->raft_running || !log->queue.count || n->space.full_said)
+        log->waiting_since_ns = 0;
+    else if (!log->waiting_since_ns)
+        log->waiting_since_ns = n->now_ns;
+    const uint64_t limit_ns = log->ended_since_write ? STALL_ENDED_NS : STALL_NS;
+    const bool failing = log->waiting_since_ns && n->now_ns - log->waiting_since_ns >= limit_ns;
+    if (failing == log->failing)
+        return;
+    log->failing = failing;
+    n->hello_changed = true;
+    if (n->raft_running && !n->space.full_said)
+        node_say(n, "cluster: the log disk ", failing ? "fails or stalls: this node refuses requests" : "works again");
+}
+
+bool node_log_failing(const struct node *n)
+{
+    return n->log.failing;
+}
+
 /* A node with a problem writes nothing more: its disk may be another's, or what is to be written incomplete. Only
  * giving the log up can be asked of it. */
 void node_log_run(struct node *n)
 {
+    watch_progress(n);
     if (n->log.phase != LOG_PHASE_READY || (n->problem && n->recovery.wipe != WIPE_WRITING))
         return;
     node_full_run(n);

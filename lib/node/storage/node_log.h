@@ -45,6 +45,10 @@ struct node_log {
     struct log_queue ahead;       /* while the disk is full: what makes room, before all that waits for room */
     uint64_t disk_last;           /* the log on the disk ends there, by what was answered */
     uint32_t log_ends;            /* how often logstore ended while this node ran */
+    uint64_t waiting_since_ns;    /* requests have waited since then, and none was done; 0: none waits */
+    bool ended_since_write;       /* logstore ended, and no request was done since */
+    bool failing;                 /* see watch_progress() */
+    uint8_t used_percent;         /* of the disk's record area */
     uint64_t serial, open_serial; /* of the last request; of the reading under way */
     uint64_t compact_serial;      /* of the newest LOG_COMPACT */
     bool opened;

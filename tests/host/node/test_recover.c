@@ -458,11 +458,14 @@ static void test_given_up_for_an_epoch_that_is_gone(void)
     CHECK(lab_until_members(1, 20000));
     for (uint32_t i = 1; i < 4; i++)
         lab_power_on(i, false);
-    CHECK(lab_until_members(15, 30000));
-    lab_run(3000);
+    lab_run(6000);
     lab.cut[0][3] = lab.cut[3][0] = true;
     CHECK_EQUAL(lab_wipe(3), E_OK);
     lab_power_cut(0);
+    for (uint32_t i = 1; i < 3; i++) { /* they stopped when they heard the later epoch */
+        lab_power_cut(i);
+        lab_power_on(i, false);
+    }
     CHECK(!lab_until_members(14, 20000));
     CHECK(lab_status(3).reason == CLUSTER_REASON_OLD_EPOCH);
     CHECK_EQUAL(lab_wipe(3), E_OK);
@@ -485,7 +488,7 @@ static void test_two_at_once(void)
         lab_run(6000);
         CHECK_EQUAL(lab_recover(other, RECOVER_DO), E_CONFLICT); /* and later */
         CHECK(strstr(lab.text, "already recovered"));
-        CHECK(strstr(lab_status(other).waiting, "another epoch are refused"));
+        CHECK_EQUAL(lab_status(other).reason, CLUSTER_REASON_SUPERSEDED);
         CHECK(note_says(other, taken, "later epoch") && note_says(taken, other, "older epoch"));
         CHECK(lab_until_members(1u << taken, 20000));
         CHECK(lab_has(taken, "kept", "yes"));
@@ -563,14 +566,14 @@ static void test_nobody_is_claimed_by_the_old_epoch(void)
         lab_power_on(0, false);
         CHECK(lab_until_members(11, 30000));
         CHECK(lab_has(3, "kept", "yes") && lab_status(1).log_id[0] != log);
-        CHECK(!lab_status(2).quorum && strstr(lab_status(2).waiting, "another epoch are refused"));
+        CHECK(!lab_status(2).quorum && lab_status(2).reason == CLUSTER_REASON_SUPERSEDED);
         lab_check_equal(11);
         lab_stop();
     }
 }
 
-/* A majority that was thought lost comes back and leads its epoch beside the new one. Neither learns of the other but
- * in words, and each of the old ones can be given up; what is left of them does not claim it again. */
+/* A majority that was thought lost comes back and leads its epoch beside the new one, but only until it hears of that.
+ * Each of the old ones can be given up; what is left of them does not claim it again. */
 static void test_the_old_majority_comes_back(void)
 {
     for (uint64_t seed = 77; seed < 83; seed++) {
@@ -580,14 +583,20 @@ static void test_the_old_majority_comes_back(void)
         CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
         CHECK(lab_until_members(1, 20000));
         CHECK_EQUAL(lab_put(0, "kept", "in the new one"), E_OK);
+        lab.cut[0][1] = lab.cut[1][0] = lab.cut[0][2] = lab.cut[2][0] = true;
         lab_power_on(1, false);
         lab_power_on(2, false);
         CHECK(lab_until_members(7, 30000));
         CHECK_EQUAL(lab_put(2, "kept", "in the old one"), E_OK);
         CHECK(lock(1, "M") < lock(0, "L") && lock(0, "M") > fence);
         CHECK(lab_has(0, "kept", "in the new one"));
-        lab_run(2000);
-        CHECK(note_says(1, 0, "later epoch"));
+        memset(lab.cut, 0, sizeof(lab.cut));
+        lab_run(6000);
+        CHECK(note_says(1, 0, "later epoch") && note_says(1, 1, "out of service"));
+        for (uint32_t i = 1; i < 3; i++) {
+            CHECK_EQUAL(lab_put(i, "kept", "refused"), E_NOT_DELIVERED);
+            CHECK(lab_status(i).cannot_commit && node_lease_until(lab.machines[i].n) == 0);
+        }
         CHECK_EQUAL(lab_recover(0, WIPE_DO), E_CONFLICT); /* it is the later one */
         for (uint32_t i = 1; i < 3; i++) {
             CHECK_EQUAL(lab_recover(i, RECOVER_DO), E_CONFLICT);

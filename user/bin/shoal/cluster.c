@@ -38,8 +38,12 @@ uint32_t cluster_nodes_read(struct cluster_node *nodes, uint32_t room)
 
 uint32_t cluster_node_number(const char *word)
 {
+    struct control c;
     uint32_t node = 0;
-    (void)shoal_node_number(shoal_cluster(), SHOAL_NEVER, word, &node);
+    control_open(&c, shoal_cluster(), SHOAL_NEVER);
+    if (control_node_find(&c, word, &node) == E_CONFLICT)
+        exit(fail("%s", c.error));
+    control_close(&c);
     return node;
 }
 

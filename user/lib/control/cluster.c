@@ -12,7 +12,7 @@ _Static_assert(CLUSTER_MEMBERS_WORDS_MAX < CONTROL_TEXT_BYTES, "the message of c
 const char *control_waiting_text(const struct cluster_status *s, char text[CONTROL_TEXT_BYTES])
 {
     bool stopped = s->reason == CLUSTER_REASON_LOG_OUTDATED || s->reason == CLUSTER_REASON_LOG_MOVED ||
-                   s->reason == CLUSTER_REASON_TABLES_DIFFER || s->reason == CLUSTER_REASON_STOPPED;
+                   s->reason == CLUSTER_REASON_TABLES_DIFFER || s->reason == CLUSTER_REASON_STOPPED || s->reason == CLUSTER_REASON_SUPERSEDED;
     snprintf(text, CONTROL_TEXT_BYTES, "%s%s", stopped ? "this node is out of service: " : "waiting for ", s->waiting);
     return text;
 }
@@ -76,7 +76,10 @@ err_t control_nodes_write(struct control *c, struct json *j, enum control_dialec
 
 err_t control_node_find(struct control *c, const char *word, uint32_t *node_out)
 {
-    if (shoal_node_number(c->cluster, c->deadline, word, node_out))
+    err_t err = shoal_node_number(c->cluster, c->deadline, word, node_out);
+    if (err == E_CONFLICT)
+        return control_fail(c, err, "several nodes are named %s; give a number from `nodes`", word);
+    if (err)
         return control_fail(c, E_NOT_FOUND, "%s: there is no such node; `nodes` lists them", word);
     return E_OK;
 }

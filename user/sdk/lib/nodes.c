@@ -3,6 +3,7 @@
 #include <shoal/nodes.h>
 
 #define NODES_PAGE (CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node))
+#define NODE_REMOVED 3u /* cluster_node.state */
 
 err_t shoal_nodes(handle_t cluster, uint64_t deadline, struct cluster_node *rows, uint32_t room, uint32_t *count_out)
 {
@@ -37,12 +38,21 @@ err_t shoal_node_number(handle_t cluster, uint64_t deadline, const char *word, u
     if (is_number(word, node_out))
         return E_OK;
     err_t err = shoal_nodes(cluster, deadline, rows, NODES_MAX, &count);
+    uint32_t members = 0;
+    *node_out = 0;
     for (uint32_t i = 0; i < count; i++) {
         if (strncmp(rows[i].name, word, sizeof rows[i].name) != 0)
             continue;
-        *node_out = rows[i].node;
-        return E_OK;
+        members += rows[i].state != NODE_REMOVED;
+        if (!*node_out || rows[i].state != NODE_REMOVED)
+            *node_out = rows[i].node;
     }
+    if (members > 1) {
+        *node_out = 0;
+        return E_CONFLICT;
+    }
+    if (*node_out)
+        return E_OK;
     if (strncmp(word, "node", 4) == 0 && is_number(word + 4, node_out))
         return E_OK;
     *node_out = 0;

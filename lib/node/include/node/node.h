@@ -106,6 +106,10 @@ err_t node_propose(struct node *n, uint64_t token, struct tables_op *op);
 err_t node_read(struct node *n, uint64_t token);
 /* It takes no part until it is restarted: who waited here was answered, and whoever asks is refused. */
 bool node_stopped(const struct node *n);
+/* It is stopped because it heard of a later recovery epoch: its locks and leases are void. */
+bool node_superseded(const struct node *n);
+/* Its log completes no writes. Until it does again, nothing is applied here, and requests are refused. */
+bool node_log_failing(const struct node *n);
 /* Takes a proposal back that is only here: it is never applied. False: it was sent, and may be. */
 bool node_withdraw(struct node *n, uint64_t token);
 

@@ -9,5 +9,6 @@ err_t shoal_nodes(handle_t cluster, uint64_t deadline, struct cluster_node *rows
                   uint32_t *count_out);
 
 /* The number of the node that a person calls "3", "node3" or by its name.
- *   E_NOT_FOUND   no node is called so (a number from 1 to NODES_MAX is always taken for one) */
+ *   E_NOT_FOUND   no node is called so (a number from 1 to NODES_MAX is always taken for one)
+ *   E_CONFLICT    several members have that name */
 err_t shoal_node_number(handle_t cluster, uint64_t deadline, const char *word, uint32_t *node_out);
