@@ -6,7 +6,6 @@ import http.client
 import json
 import random
 import re
-import shutil
 import socket
 import ssl
 from urllib.parse import quote
@@ -14,7 +13,7 @@ from urllib.parse import quote
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from access_clients import HANG_S, OPENAPI, TOP, Api, booted, check_against_openapi, ok, run, runner, shell
+from access_clients import HANG_S, OPENAPI, TOP, Api, booted, check_against_openapi, ok, promtool, run, runner, shell
 
 AWKWARD = "<b>\"é\\ $(x) ?&#%\n"
 
@@ -262,12 +261,8 @@ def test_limits_refuse_and_leave_raft_alone(cluster, api):
 
 
 @pytest.mark.long
-def test_promtool_accepts_the_metrics(api, tmp_path):
-    if not shutil.which("promtool"):  # installing the package would also start a Prometheus server
-        package = "promtool" if ok(run("apt-cache", "madison", "promtool")) else "prometheus"
-        ok(run("apt-get", "download", package, cwd=tmp_path))
-        ok(run("dpkg-deb", "-x", next(tmp_path.glob("*.deb")), tmp_path))
-    ok(run(shutil.which("promtool") or tmp_path / "usr/bin/promtool", "check", "metrics", stdin=api("GET", "/metrics").encode()))
+def test_promtool_accepts_the_metrics(api):
+    ok(run(promtool(), "check", "metrics", stdin=api("GET", "/metrics").encode()))
 
 
 @pytest.mark.long

@@ -4,6 +4,7 @@ import http.client
 import json
 import pathlib
 import re
+import shutil
 import ssl
 import subprocess
 import tempfile
@@ -38,6 +39,17 @@ def run(*command, stdin=b"", **options):
 def ok(done):
     assert done.returncode == 0, done.stderr
     return done.stdout.decode()
+
+
+def promtool():
+    """Unpacked once, since installing the package would also start a Prometheus server."""
+    kept = pathlib.Path(paths.build_folder(), "promtool")
+    if not shutil.which("promtool") and not kept.exists():
+        with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
+            ok(run("apt-get", "download", "promtool" if ok(run("apt-cache", "madison", "promtool")) else "prometheus", cwd=folder))
+            ok(run("dpkg-deb", "-x", next(pathlib.Path(folder).glob("*.deb")), folder))
+            pathlib.Path(folder, "usr/bin/promtool").rename(kept)
+    return shutil.which("promtool") or kept
 
 
 def runner(cluster, *arguments, **options):

@@ -2,6 +2,7 @@
 #include "shoal.h"
 #include "versions.h"
 
+#include <control/health.h>
 #include <idl/cluster.h>
 #include <shoal/nodes.h>
 #include <stdio.h>
@@ -136,6 +137,7 @@ static int show_nodes(bool as_json)
         return fail("the cluster service does not answer");
     uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
     (void)control_versions_read(shoal_cluster(), &versions);
+    control_note_storage(shoal_cluster(), &status, nodes, count);
     printf(
         "NODE  NAME           STATE      ROLE     LOG      ADDRESS              HEARD     BUSY PROCS     FREE  NOTE\n");
     for (uint32_t i = 0; i < count; i++)

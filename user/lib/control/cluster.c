@@ -3,6 +3,7 @@
 
 #include <control/cluster.h>
 #include <control/storage.h>
+#include <control/health.h>
 #include <shoal/nodes.h>
 
 #define MEMBERS_MS 90000u
@@ -62,6 +63,7 @@ err_t control_nodes_write(struct control *c, struct json *j, enum control_dialec
     if (err)
         return cluster_result(c, "the cluster service does not answer", err);
     (void)control_versions_read(c->cluster, &versions);
+    control_note_storage(c->cluster, &status, nodes, count);
     json_array(j, NULL);
     for (uint32_t i = 0; i < count; i++) {
         json_object(j, NULL);

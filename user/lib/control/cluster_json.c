@@ -43,6 +43,8 @@ void control_status_json(struct json *j, const char *key, const struct cluster_s
     json_bool(j, "voter", s->voter);
     json_bool(j, "durable", s->durable);
     json_bool(j, "quorum", s->quorum);
+    json_bool(j, "can_commit", s->quorum && !s->cannot_commit);
+    json_bool(j, "log_failing", s->log_failing);
     json_uint(j, "leader", s->leader);
     json_uint(j, "term", s->term);
     json_uint(j, "last_index", s->last_index);
@@ -70,6 +72,7 @@ void control_node_json(struct json *j, const struct cluster_node *n, enum contro
     json_bool(j, "leader", n->leader);
     json_bool(j, "voter", n->voter);
     json_bool(j, "durable", n->durable);
+    json_bool(j, "log_failing", n->log_failing);
     json_string(j, "address", n->ipv4 || api ? address : NULL);
     json_uint(j, "cpus", n->cpus);
     if (n->last_heard_ns != UINT64_MAX)

@@ -2,15 +2,51 @@
 #include "http.h"
 
 #include <control/cluster.h>
+#include <control/health.h>
 #include <control/storage.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+
+#define STORAGE_CHECK_MS 2000u
+
+/* The check asks every node, and anybody may call /healthz, so its result is kept for a while. */
+static bool storage_is_unavailable(void)
+{
+    static _Atomic uint64_t valid_until;
+    static _Atomic bool unavailable;
+    uint64_t until = valid_until;
+    if (shoal_now_ns() >= until && atomic_compare_exchange_strong(&valid_until, &until, shoal_in_ms(STORAGE_CHECK_MS))) {
+        struct control c;
+        control_open(&c, shoal_cluster(), api_deadline());
+        err_t err = control_storage_check(&c);
+        control_close(&c);
+        if (err != E_TIMED_OUT)
+            unavailable = err != E_OK;
+    }
+    return unavailable;
+}
+
+/* NULL: there is none. */
+static const char *health_fault(void)
+{
+    struct cluster_status s;
+    if (shoal_cluster_status(shoal_cluster(), api_deadline(), &s))
+        return "no quorum";
+    if (s.cannot_commit && s.log_failing)
+        return "the log disk fails";
+    if (!s.quorum)
+        return "no quorum";
+    if (s.cannot_commit)
+        return "cannot commit";
+    return storage_is_unavailable() ? "/data is unavailable" : NULL;
+}
 
 void api_health(struct exchange *x)
 {
-    bool quorum = has_quorum();
-    x->status = quorum ? 200 : 503;
+    const char *fault = health_fault();
+    x->status = fault ? 503 : 200;
     x->type = TYPE_TEXT;
-    fputs(quorum ? "ok\n" : "no quorum\n", x->json.out);
+    fprintf(x->json.out, "%s\n", fault ? fault : "ok");
 }
 
 void api_status(struct exchange *x)

@@ -67,6 +67,7 @@ static void write_machine(struct page *p)
     family(p, "build_info", "The version that this node runs.");
     SAMPLE(p, 1, "version", m.version);
     METRIC(p, "uptime_seconds", shoal_now_ns() / NS_PER_S, "Time since this node booted.");
+    METRIC(p, "time_seconds", os_clock(CLOCK_ID_REALTIME_NS) / NS_PER_S, "This node's clock, since 1970.");
     METRIC(p, "cpus", m.cpus, "Running CPUs.");
     METRIC(p, "cpu_idle_seconds_total", m.idle_ns / NS_PER_S, "Idle time, summed over CPUs.");
     METRIC(p, "memory_bytes", m.usable_bytes, "Usable memory.");
@@ -85,6 +86,10 @@ static void write_raft(struct page *p, const struct cluster_status *s)
     METRIC(p, "raft_leader", s->role == RAFT_LEADER, "Whether this node is the leader.");
     METRIC(p, "raft_voter", s->voter, "Whether this node votes.");
     METRIC(p, "raft_durable", s->durable, "Whether this node's log is on a disk.");
+    METRIC(p, "raft_can_commit", s->quorum && !s->cannot_commit, "Whether this node can commit changes.");
+    METRIC(p, "raft_log_failing", s->log_failing, "Whether this node's log disk fails, stalls or is missing.");
+    METRIC(p, "raft_log_used_ratio", s->log_used_percent / 100.0, "Used part of the log disk's record area.");
+    METRIC(p, "tables_used_ratio", s->tables_used_percent / 100.0, "Used part of the capacity for keys.");
     METRIC(p, "raft_term", s->term, "Current term.");
     METRIC(p, "raft_commit_index", s->commit, "Last committed entry.");
     METRIC(p, "raft_applied_index", s->applied, "Last applied entry.");
@@ -110,6 +115,10 @@ static void write_nodes(struct page *p, handle_t cluster)
     for (const struct cluster_node *n = nodes; n < nodes + count; n++)
         if (n->node && n->state != NODE_REMOVED)
             SAMPLE(p, n->state == NODE_UP, "node", utoa(n->node, number, 10), "name", n->name);
+    family(p, "node_log_failing", "Whether a member's log disk fails, stalls or is missing.");
+    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
+        if (n->node && n->state != NODE_REMOVED)
+            SAMPLE(p, n->log_failing, "node", utoa(n->node, number, 10), "name", n->name);
 }
 
 static bool write_locks(struct page *p, handle_t cluster)
@@ -165,6 +174,20 @@ static void write_jobs(struct page *p, const cJSON *jobs)
     }
 }
 
+/* A node whose disk was replaced has two rows, of which the lost one is left out. */
+static void write_stores(struct page *p, const cJSON *stores, const char *name, const char *field, const char *help)
+{
+    uint8_t written[NODES_MAX + 1] = {0};
+    family(p, name, help);
+    for (const cJSON *store = stores ? stores->child : NULL; store; store = store->next) {
+        const unsigned node = (unsigned)number_of(store, "node");
+        const char *state = text_of(store, "state");
+        char number[12];
+        if (strcmp(state, "lost") != 0 && node <= NODES_MAX && !written[node]++)
+            SAMPLE(p, field ? number_of(store, field) : strcmp(state, "failed") == 0, "node", utoa(node, number, 10));
+    }
+}
+
 static void write_fs(struct page *p, const cJSON *fs)
 {
     static const char *const states[] = {"unused", "healthy", "repairing", "degraded", "unavailable"};
@@ -174,6 +197,10 @@ static void write_fs(struct page *p, const cJSON *fs)
     METRIC(p, "fs_size_bytes", number_of(fs, "total_bytes"), "Capacity of the cluster file system.");
     METRIC(p, "fs_free_bytes", number_of(fs, "free_bytes"), "Free space in the cluster file system.");
     METRIC(p, "fs_available_replicas", number_of(fs, "available_replicas"), "Replicas that can be reached.");
+    const cJSON *stores = cJSON_GetObjectItem(fs, "stores");
+    write_stores(p, stores, "fs_store_failed", NULL, "Whether a node's data partition reports errors.");
+    write_stores(p, stores, "fs_store_size_bytes", "total_bytes", "Capacity of a node's data partition.");
+    write_stores(p, stores, "fs_store_free_bytes", "free_bytes", "Free space in a node's data partition.");
 }
 
 /* Writes metrics from the JSON response of another route. Its failure does not fail the scrape. */
@@ -206,7 +233,7 @@ void api_metrics(struct exchange *x)
     write_machine(&p);
     write_raft(&p, &status);
     write_nodes(&p, x->cluster);
-    bool locks = status.quorum && write_locks(&p, x->cluster);
+    bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);
     bool jobs = locks && write_from(&p, x->cluster, api_jobs, write_jobs);
     bool fs = locks && write_from(&p, x->cluster, api_fs, write_fs);
     family(&p, "collector_success", "Whether a group of cluster-wide metrics could be read.");

@@ -92,6 +92,8 @@ components:
         reason: {type: string}
         waiting: {type: string}
         role: {type: string, enum: [none, learner, follower, candidate, leader]}
+        can_commit: {type: boolean}
+        log_failing: {type: boolean}
         voter: {type: boolean}
         durable: {type: boolean}
         quorum: {type: boolean}
@@ -115,6 +117,7 @@ components:
         leader: {type: boolean}
         voter: {type: boolean}
         durable: {type: boolean}
+        log_failing: {type: boolean}
         cpus: {type: integer}
         busy_percent: {type: integer}
         free_bytes: {type: integer}
@@ -267,7 +270,7 @@ components:
 paths:
   /healthz:
     get:
-      summary: Whether this node has a quorum
+      summary: Whether this node can commit and serve /data
       security: []
       responses: {"200": *text, "503": *text, default: *error}
   /metrics:

@@ -58,7 +58,7 @@ export function nodes(rows, isAdmin) {
     "Address": (node) => node.address,
     "State": (node) => state(node.state),
     "Raft": (node) => node.leader ? "leader" : node.voter ? "voter" : "learner",
-    "Log": (node) => node.durable ? "disk" : "memory",
+    "Log": (node) => node.log_failing ? state("failed") : node.durable ? "disk" : "memory",
     "CPU": whenUp((node) => `${node.busy_percent}% of ${node.cpus}`),
     "Free memory": whenUp((node) => size(node.free_bytes)),
     "Processes": whenUp((node) => node.processes),
