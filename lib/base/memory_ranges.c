@@ -31,7 +31,8 @@ static struct boot_memory stretch_at(const struct boot_memory *ranges, uint32_t 
 uint32_t memory_ranges_resolve(const struct boot_memory *ranges, uint32_t count, struct boot_memory *out, uint32_t room)
 {
     uint32_t used = 0, kind_before = NO_KIND;
-    for (struct boot_memory s = stretch_at(ranges, count, 0); s.bytes; s = stretch_at(ranges, count, s.base + s.bytes)) {
+    for (struct boot_memory s = stretch_at(ranges, count, 0); s.bytes;
+         s = stretch_at(ranges, count, s.base + s.bytes)) {
         if (s.kind != NO_KIND && s.kind == kind_before)
             out[used - 1].bytes += s.bytes;
         else if (s.kind != NO_KIND && used == room)

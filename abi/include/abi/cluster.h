@@ -61,7 +61,7 @@ struct cluster_status {
     uint8_t cannot_commit; /* 1: no quorum, not a member, or its log is failing */
     uint8_t log_failing;   /* 1: its log disk fails, stalls or is missing, or its log was refused */
     uint8_t log_used_percent, tables_used_percent; /* users' keys stop growing at 100 % of the tables */
-    uint64_t frames_false_log;                  /* made without the key that is pinned to the log they name */
+    uint64_t frames_false_log;                     /* made without the key that is pinned to the log they name */
     uint64_t carrier_malformed, carrier_broken; /* by the network server: records that are none; rings that cannot be */
 };
 

@@ -15,11 +15,11 @@
 #include "cpu.h"
 #include "features.h"
 
-#define XCR0_WANTED   0xe7ull /* x87, SSE, AVX, AVX-512: an area below one page */
-#define XCR0_AVX      0x04ull
+#define XCR0_WANTED    0xe7ull /* x87, SSE, AVX, AVX-512: an area below one page */
+#define XCR0_AVX       0x04ull
 #define EAGER_SWITCHES 8
-#define FCW_DEFAULT   0x37f
-#define MXCSR_DEFAULT 0x1f80
+#define FCW_DEFAULT    0x37f
+#define MXCSR_DEFAULT  0x1f80
 
 static uint64_t xcr0;
 static bool has_avx2;

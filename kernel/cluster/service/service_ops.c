@@ -148,7 +148,8 @@ void service_ask_read(struct request *r)
         r->give_up_ns = time_now_ns() + READ_PATIENCE_NS;
     if (err == E_OK)
         r->phase = PHASE_READ;
-    else if (!cluster.node || node_stopped(cluster.node) || node_log_failing(cluster.node) || time_now_ns() >= r->give_up_ns)
+    else if (!cluster.node || node_stopped(cluster.node) || node_log_failing(cluster.node) ||
+             time_now_ns() >= r->give_up_ns)
         cluster_answer(r, E_NOT_DELIVERED, NULL);
     else
         r->phase = PHASE_ASK_READ;

@@ -36,9 +36,9 @@ struct arch_thread {
     uint64_t stack_base;      /* lowest usable address of the kernel stack */
     struct trap_frame *frame; /* user registers; NULL for kernel threads */
     uint64_t fs_base, gs_base;
-    void *fpu;        /* extended state area, one page; NULL until the first use of the FPU */
+    void *fpu;           /* extended state area, one page; NULL until the first use of the FPU */
     uint64_t fpu_credit; /* switches at which it is still loaded in advance */
-    uint32_t fpu_cpu; /* CPU whose registers hold it, or CPUS_MAX */
+    uint32_t fpu_cpu;    /* CPU whose registers hold it, or CPUS_MAX */
 };
 
 /* Pages that arch may take for a thread (kernel stack, extended state), charged by the caller when it makes one. */

@@ -64,8 +64,8 @@ static void send_hello(struct node *n, const struct other *o)
     wire_put_u8(&w, (uint8_t)(n->recovery.adopting ? STAGE_BLANK : n->stage));
     wire_put_u8(&w, (uint8_t)n->config.voter);
     wire_put_u8(&w, (uint8_t)node_number(n));
-    wire_put_u8(&w,
-                (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 | n->consensus.was_led << 3 | node_log_failing(n) << 4));
+    wire_put_u8(&w, (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 |
+                              n->consensus.was_led << 3 | node_log_failing(n) << 4));
     wire_put_u32(&w, node_trouble(n));
     wire_put_u64(&w, cluster_known ? n->cluster_id[0] : 0);
     wire_put_u64(&w, cluster_known ? n->cluster_id[1] : 0);

@@ -28,21 +28,21 @@ uint64_t tables_snapshot_most(const struct tables *t)
            (uint64_t)t->segments.count * OF_SEGMENT + (settings_present(t) ? OF_SETTINGS : 0);
 }
 
-static uint64_t room_for_keys(const struct tables *t, uint64_t room)
+static uint64_t users_bytes(const struct tables *t, uint64_t room)
 {
     return room / 8 * (t->level >= 3 ? 6 : 7);
 }
 
 bool tables_fit(const struct tables *t, uint64_t room)
 {
-    return !room || tables_snapshot_most(t) < room_for_keys(t, room);
+    return !room || tables_snapshot_most(t) < users_bytes(t, room);
 }
 
 uint32_t tables_used_percent(const struct tables *t)
 {
     if (!tables_fit(t, t->room))
         return 100;
-    return t->room ? (uint32_t)(tables_snapshot_most(t) * 100 / room_for_keys(t, t->room)) : 0;
+    return t->room ? (uint32_t)(tables_snapshot_most(t) * 100 / users_bytes(t, t->room)) : 0;
 }
 
 bool tables_can_store(const struct tables *t, uint64_t room)

@@ -243,7 +243,7 @@ static void test_memory_map(void)
     struct descriptor d[] = {
         {7, 0, 0x100000, 0, 16, WB, 0}, {2, 0, 0x110000, 0, 1, WB, 0}, {4, 0, 0x0, 0, 0x9f, WB, 0},
         {3, 0, 0x111000, 0, 1, WB, 0},  {7, 0, 0x112000, 0, 2, WB, 0}, {9, 0, 0x200000, 0, 1, 0, 0},
-        {5, 0, 0x201000, 0, 1, 0, 0},  {0, 0, 0x113000, 0, 2, 0, 0}, {11, 0, UINT64_MAX - 4095, 0, 8, 0, 0}};
+        {5, 0, 0x201000, 0, 1, 0, 0},   {0, 0, 0x113000, 0, 2, 0, 0},  {11, 0, UINT64_MAX - 4095, 0, 8, 0, 0}};
     struct boot_memory map[16];
     uint32_t count = memory_map_convert(d, sizeof d, sizeof *d, map, 16);
     static const struct boot_memory expected[] = {
@@ -259,9 +259,9 @@ static void test_memory_map(void)
 static void test_only_ordinary_unreserved_memory_is_usable(void)
 {
     struct descriptor d[] = {{7, 0, 0x0, 0, 16, WB, 0},
-                             {0, 0, 0x4000, 0, 1, 0, 0},   /* inside the first */
-                             {10, 0, 0x0, 0, 1, 0, 0},     /* at its beginning */
-                             {7, 0, 0x10000, 0, 1, 0, 0},  /* not cacheable */
+                             {0, 0, 0x4000, 0, 1, 0, 0},  /* inside the first */
+                             {10, 0, 0x0, 0, 1, 0, 0},    /* at its beginning */
+                             {7, 0, 0x10000, 0, 1, 0, 0}, /* not cacheable */
                              {7, 0, 0x11000, 0, 1, WB | SPECIFIC_PURPOSE, 0}};
     static const struct boot_memory expected[] = {{0x0, 0x1000, BOOT_MEMORY_FIRMWARE, 0},
                                                   {0x1000, 0x3000, BOOT_MEMORY_USABLE, 0},

@@ -17,7 +17,8 @@ static bool lock_is_held(uint32_t machine)
 static void stall_and_recover(bool at_leader, bool log_server_ends)
 {
     struct tables_result result;
-    struct tables_op lock = {.kind = TABLES_LOCK, .lock = {.mode = TABLES_EXCLUSIVE, .process_id = 1, .name = {"L", 1}}};
+    struct tables_op lock = {.kind = TABLES_LOCK,
+                             .lock = {.mode = TABLES_EXCLUSIVE, .process_id = 1, .name = {"L", 1}}};
     lab_start(3, 5);
     for (uint32_t i = 0; i < 3; i++)
         lab_power_on(i, true);

@@ -13,7 +13,8 @@ _Static_assert(CLUSTER_MEMBERS_WORDS_MAX < CONTROL_TEXT_BYTES, "the message of c
 const char *control_waiting_text(const struct cluster_status *s, char text[CONTROL_TEXT_BYTES])
 {
     bool stopped = s->reason == CLUSTER_REASON_LOG_OUTDATED || s->reason == CLUSTER_REASON_LOG_MOVED ||
-                   s->reason == CLUSTER_REASON_TABLES_DIFFER || s->reason == CLUSTER_REASON_STOPPED || s->reason == CLUSTER_REASON_SUPERSEDED;
+                   s->reason == CLUSTER_REASON_TABLES_DIFFER || s->reason == CLUSTER_REASON_STOPPED ||
+                   s->reason == CLUSTER_REASON_SUPERSEDED;
     snprintf(text, CONTROL_TEXT_BYTES, "%s%s", stopped ? "this node is out of service: " : "waiting for ", s->waiting);
     return text;
 }

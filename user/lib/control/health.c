@@ -15,7 +15,7 @@ static err_t read_promptly(struct control *c, struct control_storage **out)
         return control_fail(c, E_NO_MEMORY, "out of memory");
     c->deadline = deadline_in(c, STORAGE_LIMIT_MS);
     err_t err = control_storage_read(c, *out);
-    const bool late = err && shoal_now_ns() >= c->deadline;
+    const bool late = err && os_clock(CLOCK_ID_MONOTONIC_NS) >= c->deadline;
     c->deadline = deadline;
     if (err)
         (*out)->status.store_count = 0;

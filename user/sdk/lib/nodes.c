@@ -2,7 +2,7 @@
 
 #include <shoal/nodes.h>
 
-#define NODES_PAGE (CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node))
+#define NODES_PAGE   (CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node))
 #define NODE_REMOVED 3u /* cluster_node.state */
 
 err_t shoal_nodes(handle_t cluster, uint64_t deadline, struct cluster_node *rows, uint32_t room, uint32_t *count_out)

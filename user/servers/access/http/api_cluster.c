@@ -15,7 +15,8 @@ static bool storage_is_unavailable(void)
     static _Atomic uint64_t valid_until;
     static _Atomic bool unavailable;
     uint64_t until = valid_until;
-    if (shoal_now_ns() >= until && atomic_compare_exchange_strong(&valid_until, &until, shoal_in_ms(STORAGE_CHECK_MS))) {
+    if (shoal_now_ns() >= until &&
+        atomic_compare_exchange_strong(&valid_until, &until, shoal_in_ms(STORAGE_CHECK_MS))) {
         struct control c;
         control_open(&c, shoal_cluster(), api_deadline());
         err_t err = control_storage_check(&c);
