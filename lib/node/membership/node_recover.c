@@ -4,7 +4,7 @@
  * Recovering: every entry of this log is taken for committed, since any may have been acknowledged. The tables that
  * come of it, under a new cluster id and the next epoch, and with no node live, become a snapshot; with it the log is
  * adopted in one write. This node is then the only voter. Logs of the old epoch are of another cluster, and refused as
- * such. A node of the old epoch that hears the new one stops for the rest of its boot, even if it has a quorum.
+ * such. A node of the old epoch that hears the new one stops, even if it has a quorum.
  *
  * Wiping: the log on the disk is replaced by one that belongs to nothing, and then the machine is to be restarted. What
  * ran here under the old cluster has no part in the next: its programs, locks, sessions and jobs end with the boot. */
@@ -173,17 +173,17 @@ static void look(struct node *n)
     struct recover_view *v = &n->recovery.view;
     enum trouble trouble = node_trouble(n);
     memset(v, 0, sizeof(*v));
-    v->started = n->raft_running && n->stage == STAGE_STARTED;
+    v->started = (n->raft_running || n->recovery.superseded) && n->stage == STAGE_STARTED;
     v->network = node_listens(n);
-    v->newer = n->recovery.superseded || hears_later_epoch(n);
+    v->newer = hears_later_epoch(n);
     v->epoch_left = later(n->epoch, n->recovery.epoch_seen) < EPOCH_MAX;
     if (!v->started)
         return;
     v->epoch_left &=
         (tables_next_fence(n->tables) >> 56) + later(n->epoch, n->recovery.epoch_seen) - n->epoch < EPOCH_MAX;
     raft_status(n->raft, &s);
-    v->leader = s.leader.log != 0;
-    v->leads = s.role == RAFT_LEADER;
+    v->leader = n->raft_running && s.leader.log != 0;
+    v->leads = n->raft_running && s.role == RAFT_LEADER;
     v->healthy = (trouble == TROUBLE_NONE || trouble == TROUBLE_FULL || trouble == TROUBLE_REPAIR || !n->durable) &&
                  !n->snapshot.installing && n->log.phase == LOG_PHASE_READY;
     v->conf = raft_conf_now(n->raft);
@@ -411,6 +411,9 @@ static void begin_recovery(struct node *n)
     raft_status(n->raft, &s);
     struct raft_snapshot label = new_label(n, &s);
     bool applied = apply_rest(n);
+    if (n->recovery.superseded) /* the later epoch is lost too; the new one will be later still */
+        n->problem = NULL;
+    n->recovery.superseded = false;
     n->recovery.adopting = true;
     draw_epoch(n);
     drop_writes(n);
@@ -470,7 +473,7 @@ static const char *not_to_be_wiped(const struct node *n)
     bool none = n->stage == STAGE_BLANK && n->log.log_state != LOG_DAMAGED && n->trouble != TROUBLE_MOVED && !left;
     if (n->recovery.adopting || n->genesis.recording || n->recovery.wipe || !n->log.log_known || none)
         return "this node has no log that can be wiped now";
-    if (!v->started || v->newer)
+    if (!v->started || v->newer || n->recovery.superseded)
         return NULL;
     if (v->leader)
         return "this log is in use and the cluster has a leader";
@@ -501,8 +504,8 @@ static err_t say_wipe(struct node *n, struct text *t)
 static void forget_log(struct node *n)
 {
     memset(n->recovery.left_cluster_id, 0, sizeof(n->recovery.left_cluster_id));
-    if (n->recovery.view
-            .newer) /* what is left of the old epoch may be heard first, and may have had a leader a moment ago */
+    /* What is left of the old epoch may be heard first, and may have had a leader a moment ago. */
+    if (n->recovery.view.newer || n->recovery.superseded)
         memcpy(n->recovery.left_cluster_id, n->cluster_id, sizeof(n->cluster_id));
     n->stage = STAGE_BLANK;
     n->log.hard_state = (struct raft_hard_state){.term = 0};

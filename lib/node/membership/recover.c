@@ -75,7 +75,7 @@ enum recover_verdict recover_judge(const struct recover_view *v, uint32_t *which
 {
     const struct recover_member *self = v->started ? self_of(v) : NULL;
     if (!self)
-        return v->newer ? RECOVER_NEWER : RECOVER_NOT_STARTED;
+        return RECOVER_NOT_STARTED;
     if (!v->network)
         return RECOVER_NO_NETWORK;
     if (v->newer)

@@ -33,7 +33,7 @@ static void stall_and_recover(bool at_leader, bool log_server_ends)
     lab_run(log_server_ends ? 7000 : 14000);
     CHECK(lab_status(sick).cannot_commit && lab_status(sick).log_failing && !lab_status(well).log_failing);
     CHECK(row_at(well, sick).log_failing && strstr(row_at(well, sick).note, "log disk fails"));
-    CHECK_EQUAL(lab_put(sick, "a", "refused"), E_NOT_DELIVERED);
+    CHECK_EQUAL(node_propose(lab.machines[sick].n, 1, &lock), E_NOT_DELIVERED);
     CHECK_EQUAL(node_read(lab.machines[sick].n, 1), E_NOT_DELIVERED);
     lab_run(30000);
     CHECK(!lock_is_held(well));

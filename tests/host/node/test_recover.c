@@ -594,7 +594,7 @@ static void test_the_old_majority_comes_back(void)
         lab_run(6000);
         CHECK(note_says(1, 0, "later epoch") && note_says(1, 1, "out of service"));
         for (uint32_t i = 1; i < 3; i++) {
-            CHECK_EQUAL(lab_put(i, "kept", "refused"), E_NOT_DELIVERED);
+            CHECK_EQUAL(node_propose(lab.machines[i].n, 1, &(struct tables_op){.kind = TABLES_LOCK}), E_NOT_DELIVERED);
             CHECK(lab_status(i).cannot_commit && node_lease_until(lab.machines[i].n) == 0);
         }
         CHECK_EQUAL(lab_recover(0, WIPE_DO), E_CONFLICT); /* it is the later one */

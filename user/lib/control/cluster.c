@@ -2,8 +2,8 @@
 #include "private.h"
 
 #include <control/cluster.h>
-#include <control/storage.h>
 #include <control/health.h>
+#include <control/storage.h>
 #include <shoal/nodes.h>
 
 #define MEMBERS_MS 90000u
