@@ -39,7 +39,7 @@ def await_health(cluster, api, status, text):
 
 
 def await_note(cluster, node, text):
-    cluster.wait_until(lambda: text in json.loads(shell(cluster, "nodes --json"))[node - 1]["note"], f"a note says {text}", HANG_S)
+    cluster.wait_until(lambda: text in json.loads(shell(cluster, "nodes --json"))[node - 1]["note"], f"the note {text}", HANG_S)
 
 
 def test_alerts_for_clocks_and_capacity():
@@ -78,7 +78,8 @@ def test_a_recovery_stops_the_old_majority_and_reports_data(cluster, tmp_path):
     cluster.wait_until(lambda: cluster.exec(2, "put old 1", limit=HANG_S).status == 0, "the majority goes on", HANG_S)
     shell(cluster, "run --job --node 2 --restart always sleep 9876", 2)
     cluster.wait_until(lambda: "sleep" in cluster.exec(2, "ps", limit=HANG_S).text, "the service runs", HANG_S)
-    cluster.wait_until(lambda: cluster.exec(1, f"raft recover --yes-lose-data {name}", limit=HANG_S).status == 0, "recovery", HANG_S)
+    recover = f"raft recover --yes-lose-data {name}"
+    cluster.wait_until(lambda: cluster.exec(1, recover, limit=HANG_S).status == 0, "node 1 is recovered", HANG_S)
     cluster.heal()
     for node in (2, 3):
         cluster.wait_until(lambda n=node: "superseded" in cluster.exec(n, "raft --json", limit=HANG_S).text, "it stops", HANG_S)

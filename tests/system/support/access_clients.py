@@ -46,7 +46,8 @@ def promtool():
     kept = pathlib.Path(paths.build_folder(), "promtool")
     if not shutil.which("promtool") and not kept.exists():
         with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
-            ok(run("apt-get", "download", "promtool" if ok(run("apt-cache", "madison", "promtool")) else "prometheus", cwd=folder))
+            package = "promtool" if ok(run("apt-cache", "madison", "promtool")) else "prometheus"
+            ok(run("apt-get", "download", package, cwd=folder))
             ok(run("dpkg-deb", "-x", next(pathlib.Path(folder).glob("*.deb")), folder))
             pathlib.Path(folder, "usr/bin/promtool").rename(kept)
     return shutil.which("promtool") or kept
