@@ -9,7 +9,7 @@
 #include <wire/wire.h>
 
 enum { PART_HEAD = 1, PART_KEY = 4, PART_END = 10, PART_SEGMENT = 11, PART_SETTINGS = 12 };
-enum { LEVEL_NEWEST = 3, RECORD_MAX = 8192, SEGMENTS_PER_KEY = 16, FENCE_EPOCH_SHIFT = 56, FENCE_INDEX_SHIFT = 12 };
+enum { LEVEL_NEWEST = 4, RECORD_MAX = 8192, SEGMENTS_PER_KEY = 16, FENCE_EPOCH_SHIFT = 56, FENCE_INDEX_SHIFT = 12 };
 
 static const char damaged[] = "the backup is damaged";
 static const char too_new[] = "a newer version of Shoal wrote this backup";
