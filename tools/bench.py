@@ -87,14 +87,9 @@ def part_kernel(_):
     return rows
 
 
-def beside(options):
-    """Settings of a cluster that is compared with a peer's."""
-    return compare.SETTINGS if options.peer else {}
-
-
-def boot_once(door, settings):
+def boot_once(door):
     """Seconds from the moment before the first machine is switched on."""
-    with Fleet(f"boot-{door}", boot=door, nodes=3, power=False, **settings) as cluster:
+    with Fleet(f"boot-{door}", boot=door, nodes=3, power=False) as cluster:
         begin = time.monotonic()
         for node in NODES:
             cluster.power_on(node)
@@ -108,8 +103,7 @@ def part_boot(options):
     """Power-on of three machines to the first one's shell, and to all three members with a leader; best and median."""
     rows = []
     for door in ("pvh", "uefi", "pxe"):
-        settings = {} if door == "pxe" else beside(options)  # which only the runner's switch serves
-        runs = [boot_once(door, settings) for _ in range(options.runs)]
+        runs = [boot_once(door) for _ in range(options.runs)]
         for what, times in zip(("shell", "quorum", "quorum, since the kernels' start"), zip(*runs)):
             rows.append({"door": door, "to": what, "runs": len(times), "best_s": round(min(times), 2),
                          "median_s": round(statistics.median(times), 2)})
@@ -154,19 +148,18 @@ def part_tables(_):
 def part_remote(options):
     """The smallest answered call, and a program that does nothing started and awaited: here, and on another node."""
     rows = []
-    cost = (lambda _, work: work()) if options.peer else counted  # beside a peer there is no switch that counts
-    with Fleet("remote", nodes=3, **beside(options)) as cluster:
+    with Fleet("remote", nodes=3) as cluster:
         wait_members(cluster)
         for operation in ("remote-null", "spawn"):
             for node in (1, 3):
-                rows += cost(cluster, lambda: json_lines(run(cluster, 1, f"bench {operation} 300 1 {node}")))
+                rows += counted(cluster, lambda: json_lines(run(cluster, 1, f"bench {operation} 300 1 {node}")))
                 rows[-1]["where"] = "here" if node == 1 else "on another node"
     return rows
 
 
 def part_net(options):
     """Round trips of 64 bytes between two nodes, and TCP bulk (best of the runs), all through lwIP and sockets."""
-    with Fleet("net", nodes=3, **beside(options)) as cluster:
+    with Fleet("net", nodes=3) as cluster:
         wait_members(cluster)
         Background(cluster, 2, "bench serve", limit=3600).until("serving")
         rows = [row for operation in ("icmp", "udp", "tcp")

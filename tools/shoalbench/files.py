@@ -9,7 +9,6 @@ from collections.abc import Callable
 from shoalcluster import paths
 
 from . import fleet, linux_cluster, moosefs
-from .compare import DISKS
 
 PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
 UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
@@ -34,7 +33,7 @@ def measure(run: Callable[[int, str], str], mebibytes: int, files: int, processe
 
 def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -> tuple[list[Rates], int]:
     """The rates at each size, and the number of elections meanwhile."""
-    with tempfile.TemporaryDirectory(prefix="shoal-files", dir=DISKS) as folder, \
+    with tempfile.TemporaryDirectory(prefix="shoal-files", dir=fleet.DISKS) as folder, \
             fleet.Fleet("files", folder=f"{folder}/c", direct=True, mem=memory, disk_size=4 << 30,
                         build=os.path.join(paths.build_folder(), "testing")) as cluster:
         for node in fleet.NODES:

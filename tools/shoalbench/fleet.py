@@ -11,6 +11,8 @@ from shoalcluster import paths
 from shoalcluster.client import Cluster
 
 NODES = (1, 2, 3)
+MACHINE = {"accel": "tcg", "cpu": "max", "mem": 512}  # of both sides of a comparison
+DISKS = "/var/tmp"  # where both sides' disks are: the folders that clusters have otherwise may be memory
 FAILURES = (paths.ClusterError, RuntimeError, OSError, subprocess.SubprocessError)  # of one measurement; others go on
 
 

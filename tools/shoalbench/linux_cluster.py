@@ -10,8 +10,7 @@ from pathlib import Path
 from shoalcluster.direct import GROUP
 from shoalcluster.node import die_with_parent
 
-from .compare import DISKS, MACHINE
-from .fleet import NODES
+from .fleet import DISKS, MACHINE, NODES
 
 HANG_S = 600
 END = "@@END "
