@@ -14,7 +14,7 @@ PERIOD_S=2
 show() {
     local made
     while sleep "$PERIOD_S"; do
-        made=$(find "$BUILD" -newer "$1" -name '*.o' -not -path '*/build-*' | wc -l)
+        made=$(find "$BUILD" -newer "$1" -name '*.o' -not -path '*/build-*' 2>/dev/null | wc -l) # files vanish meanwhile
         printf '\r\033[Kbuild: %d files compiled, %d s\r' "$made" "$SECONDS"
     done
 }

@@ -235,8 +235,8 @@ def command_run(options):
 
 def stay_at_a_console(cluster):
     """At node 1's, and at another's when that machine is lost: the cluster outlives it, and so does who watches that."""
-    node = 1
-    while not attach_console(cluster, node):
+    node, fresh = 1, True
+    while not attach_console(cluster, node, fresh):
         rows = {row["node"]: row for row in cluster.status()["nodes"]}
         if rows[node]["why"] == "powered itself off":
             break
@@ -245,14 +245,17 @@ def stay_at_a_console(cluster):
               (f"This is the shell of node {heir}." if heir else "It was the last."), file=sys.stderr)
         if not heir:
             break
-        node = heir
+        node, fresh = heir, False
 
 
-def attach_console(cluster, node):
-    """The terminal becomes the machine's console, until ^] (True) or until the machine is off."""
+def attach_console(cluster, node, fresh=False):
+    """The terminal becomes the machine's console, until ^] (True) or until the machine is off.
+    fresh: shows a new prompt in place of the console's last lines."""
     with Connection(cluster.control_path()) as connection:
-        connection.send("console", node=node)
+        connection.send("console", node=node, **({"replay": 0} if fresh else {}))
         connection.last_answer()
+        if fresh:
+            connection.socket.sendall(b"\r")
         raw = sys.stdin.isatty()
         saved = termios.tcgetattr(sys.stdin) if raw else None
         try:
