@@ -14,6 +14,7 @@ MODULE_FOLDERS = "tools:tools/build:tools/check"
 PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|fshort-wchar|m(sse|ssse|aes|pclmul|avx))")
 HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-Iuser/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
               "-Iuser/bin/bench", "-Ibuild/gen"]
+SHELL_SCRIPT = re.compile(rb"#!.*\b(ba)?sh$")
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
 
 
@@ -49,6 +50,16 @@ def check_types(top: str, names: list[str]) -> list[str]:
     mypy = [sys.executable, "-m", "mypy", "--cache-dir=build/check/mypy", "--disallow-untyped-defs", "--follow-imports=silent",
             "--ignore-missing-imports", "--scripts-are-modules", "--no-error-summary"]
     return findings(top, mypy + files) if files else []
+
+
+def lint_shell(top: str, names: list[str]) -> list[str]:
+    def is_shell(name: str) -> bool:
+        if not Path(top, name).is_file():
+            return False
+        with Path(top, name).open("rb") as stream:
+            return name.endswith(".sh") or bool(SHELL_SCRIPT.match(stream.readline(80)))
+    files = [name for name in names if name not in EXEMPT and "/corpus/" not in name and is_shell(name)]
+    return findings(top, ["shellcheck", "--shell=bash", "--severity=warning", "--format=gcc", *files]) if files else []
 
 
 def compile_flags(top: str, files: list[str]) -> dict[str, list[str]]:

@@ -108,3 +108,11 @@ def test_changed_contract(tree, path, old, new, shown):
         (tree / "abi/include/abi/bundle.h").read_text().replace("_Static_assert(sizeof(struct bundle_part)", "//"))
     status, text = run(tree, "abi")
     assert status == 1 and shown in text and "contract changed" in text
+
+
+def test_shell_scripts_are_linted_with_and_without_an_ending(tree):
+    (tree / "good.sh").write_text('cd "$1" || exit\n')
+    assert run(tree, "shell") == (0, "check shell: ok\n")
+    (tree / "tool").write_text("#!/bin/sh\nrm $(cat list)\n")
+    status, text = run(tree, "shell")
+    assert status == 1 and "tool:2:" in text
