@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
-CONTENTS = ["README.md", "CHANGELOG.md", "LICENSE", "docs", "user/servers/access/web/openapi.yaml",
+CONTENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "docs", "user/servers/access/web/openapi.yaml",
             "tools/cluster", "tools/shoalcluster", "tools/pxe", "tools/shoalpxe", "tools/mkdisk.sh", "tools/build/mkdisk.sh",
             "tools/build/mkimage.py", "build/BOOTX64.EFI", "build/kernel.elf", "build/shoal.img", "build/shoal.conf",
             "build/disk.img", "build/bios-notice.0", "build/check-config", "build/sdk"]

@@ -105,14 +105,15 @@ def measure_side(side: Side, options: argparse.Namespace, results: Results) -> N
 
 
 def table(ours: Results, theirs: Results) -> str:
-    text = "| Measure | Unit | Shoal | Linux | Times better | Target |\n|---|---|--:|--:|--:|---|\n"
+    text = "| Measure | Unit | Shoal | Linux | Times better |\n|---|---|--:|--:|--:|\n"
     for measure in ours:
         shoal, linux = statistics.median(ours[measure]), statistics.median(theirs[measure])
         ratio = linux / shoal if measure.key.endswith("_us") else shoal / linux
-        target = f"{measure.target:g}: {'met' if ratio >= measure.target else 'missed'}" if measure.command else ""
+        if measure.command and ratio < measure.target:
+            fleet.log(f"{measure.name}: {ratio:.2f} times better, below the target of {measure.target:g}")
         digits = 1 if measure.key == "mb_s" else 0
         text += f"| {measure.name} | {UNITS[measure.key]} | {shoal:,.{digits}f} | {linux:,.{digits}f} "
-        text += f"| {ratio:.{2 if ratio < 2 else 1}f} | {target} |\n"
+        text += f"| {ratio:.{2 if ratio < 2 else 1}f} |\n"
     return text
 
 
@@ -135,7 +136,7 @@ def main() -> None:
     ours: Results = defaultdict(list)
     theirs: Results = defaultdict(list)
     for _ in range(options.rounds):
-        with shoal_running(accel="tcg", cpu="max", mem=512, direct=True) as shoal:
+        with shoal_running(**fleet.MACHINE, direct=True) as shoal:
             measure_side(shoal, options, ours)
         with linux_cluster.running(image) as linux:
             measure_side(linux, options, theirs)
