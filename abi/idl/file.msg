@@ -47,6 +47,12 @@ op readdir 8 "Entries from position on: each u32 kind, u32 name length, name pad
   out bytes entries[3900]
   fail E_NOT_DIRECTORY
 
+op list 40 "As readdir, with a u64 inode number after each padded name. Optional"
+  in  u64 position
+  out u64 next
+  out bytes entries[3900]
+  fail E_NOT_DIRECTORY
+
 op terminal_get 9 "E_NOT_SUPPORTED unless it is a terminal"
   out u32 mode
   out u32 columns

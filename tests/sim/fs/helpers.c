@@ -62,7 +62,7 @@ size_t list_names(struct fs *fs, const char *path, struct array *names)
     OK(path_describe(fs, path, &directory));
     do {
         entries.bytes = 0;
-        OK(directory_list(fs, directory.inode, &position, &entries));
+        OK(directory_list(fs, directory.inode, false, &position, &entries));
         EXPECT(entries.bytes <= 3900);
         uint32_t head[2];
         for (struct slice rest = array_slice(&entries); slice_get(rest, head, sizeof head);) {

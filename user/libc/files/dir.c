@@ -5,15 +5,19 @@
 #include <idl/file.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "libc.h"
+
+#define UNKNOWN_INODE ((ino_t)-1) /* 0 would mean a deleted entry */
 
 struct libc_dir {
     int fd;
     uint32_t length, at; /* of what is in `entries` */
     uint64_t next;       /* position of what comes after them */
     long count;          /* of entries returned, "." and ".." included */
+    bool without_inodes; /* its server does not list them */
     struct dirent entry;
     _Alignas(8) uint8_t entries[FILE_READDIR_ENTRIES_MAX];
 };
@@ -50,13 +54,18 @@ static err_t refill(DIR *dir)
     if (!file)
         return E_BAD_HANDLE;
     dir->at = dir->length = 0;
-    err_t err = file_readdir(file->handle, DEADLINE_NEVER, dir->next, &dir->next, dir->entries, sizeof dir->entries,
-                             &dir->length);
+    err_t err = dir->without_inodes ? E_BAD_SYSCALL
+                                    : file_list(file->handle, DEADLINE_NEVER, dir->next, &dir->next, dir->entries,
+                                                sizeof dir->entries, &dir->length);
+    dir->without_inodes = err == E_BAD_SYSCALL;
+    if (dir->without_inodes)
+        err = file_readdir(file->handle, DEADLINE_NEVER, dir->next, &dir->next, dir->entries, sizeof dir->entries,
+                           &dir->length);
     file_release(file);
     return err;
 }
 
-/* One entry out of the buffer: u32 kind, u32 name length, name padded to 4. */
+/* One entry out of the buffer: u32 kind, u32 name length, name padded to 4, perhaps u64 inode. */
 static err_t take_entry(DIR *dir)
 {
     static const unsigned char types[] = {
@@ -67,23 +76,30 @@ static err_t take_entry(DIR *dir)
         return E_BAD_MESSAGE;
     memcpy(&kind, dir->entries + dir->at, 4);
     memcpy(&length, dir->entries + dir->at + 4, 4);
-    uint32_t padded = (length + 3) & ~3u;
-    if (length > MAXNAMLEN || padded > left - 8)
+    const uint32_t padded = (length + 3) & ~3u, inode_bytes = dir->without_inodes ? 0 : sizeof dir->entry.d_ino;
+    if (length > MAXNAMLEN || padded + inode_bytes > left - 8)
         return E_BAD_MESSAGE;
+    dir->entry.d_ino = UNKNOWN_INODE;
+    memcpy(&dir->entry.d_ino, dir->entries + dir->at + 8 + padded, inode_bytes);
     dir->entry.d_type = kind < sizeof types ? types[kind] : DT_UNKNOWN;
     dir->entry.d_namlen = (unsigned char)length;
     memcpy(dir->entry.d_name, dir->entries + dir->at + 8, length);
     dir->entry.d_name[length] = 0;
-    dir->at += 8 + padded;
+    dir->at += 8 + padded + inode_bytes;
     dir->count++;
     return E_OK;
 }
 
 struct dirent *readdir(DIR *dir)
 {
-    if (dir->count < 2) { /* servers list neither these nor inode numbers; 0 would mean a deleted entry */
-        dir->entry = (struct dirent){.d_ino = (ino_t)-1, .d_type = DT_DIR, .d_namlen = (unsigned char)++dir->count};
+    if (dir->count < 2) { /* servers do not list these */
+        struct stat status;
+        const int error = errno;
+        dir->entry = (struct dirent){.d_type = DT_DIR, .d_namlen = (unsigned char)++dir->count};
         memset(dir->entry.d_name, '.', dir->entry.d_namlen);
+        const int failed = dir->count == 1 ? fstat(dir->fd, &status) : fstatat(dir->fd, "..", &status, 0);
+        dir->entry.d_ino = failed || !status.st_ino ? UNKNOWN_INODE : status.st_ino;
+        errno = error;
         return &dir->entry;
     }
     err_t err = dir->at == dir->length ? refill(dir) : E_OK;
@@ -132,11 +148,16 @@ int dirfd(DIR *dir)
     return dir->fd;
 }
 
-int closedir(DIR *dir)
+int fdclosedir(DIR *dir)
 {
     int fd = dir->fd;
     free(dir);
-    return close(fd);
+    return fd;
+}
+
+int closedir(DIR *dir)
+{
+    return close(fdclosedir(dir));
 }
 
 int alphasort(const struct dirent **a, const struct dirent **b)

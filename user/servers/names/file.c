@@ -1,6 +1,7 @@
 /* Open files: the file service. */
 #include "names.h"
 
+#include <base/format.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -266,52 +267,72 @@ static err_t file_handle_truncate(struct request *r, const struct file_truncate_
 
 /* ---- directories ---- */
 
-/* Appends one entry to names_bulk; false if it does not fit. */
-static bool add_entry(uint32_t *used, enum file_kind kind, const char *name)
+/* The answer to readdir or list, in names_bulk. */
+struct listing {
+    uint64_t position;
+    uint32_t used;
+    bool with_inodes;
+};
+
+/* False if it does not fit. */
+static bool add_entry(struct listing *l, enum file_kind kind, const char *name, uint64_t inode)
 {
-    uint32_t head[2] = {kind, (uint32_t)strlen(name)}, padded = (head[1] + 3) & ~3u;
-    if (*used + sizeof head + padded > FILE_READDIR_ENTRIES_MAX)
+    const uint32_t head[2] = {kind, (uint32_t)strlen(name)}, padded = (head[1] + 3) & ~3u;
+    const uint32_t inode_bytes = l->with_inodes ? sizeof inode : 0;
+    uint8_t *to = (uint8_t *)names_bulk + l->used;
+    if (l->used + sizeof head + padded + inode_bytes > FILE_READDIR_ENTRIES_MAX)
         return false;
-    memcpy(names_bulk + *used, head, sizeof head);
-    memset(names_bulk + *used + sizeof head, 0, padded);
-    memcpy(names_bulk + *used + sizeof head, name, head[1]);
-    *used += (uint32_t)sizeof head + padded;
+    memcpy(to, head, sizeof head);
+    memset(to + sizeof head, 0, padded);
+    memcpy(to + sizeof head, name, head[1]);
+    memcpy(to + sizeof head + padded, &inode, inode_bytes);
+    l->used += (uint32_t)sizeof head + padded + inode_bytes;
     return true;
 }
 
-static void list_memory(uint32_t dir, uint64_t base, uint64_t *position, uint32_t *used)
+static void list_memory(uint32_t dir, uint64_t base, struct listing *l)
 {
-    for (uint32_t n = memfs_entry(&names.fs, dir, *position - base); n != MEMFS_NONE; n = names.fs.nodes[n].next) {
-        if (!add_entry(used, names.fs.nodes[n].kind, names.fs.nodes[n].name))
+    for (uint32_t n = memfs_entry(&names.fs, dir, l->position - base); n != MEMFS_NONE; n = names.fs.nodes[n].next) {
+        const uint64_t inode = names.fs.nodes[memfs_content(&names.fs, n)].inode;
+        if (!add_entry(l, names.fs.nodes[n].kind, names.fs.nodes[n].name, inode))
             return;
-        *position = base + names.fs.nodes[n].sequence + 1;
+        l->position = base + names.fs.nodes[n].sequence + 1;
     }
 }
 
 /* The root lists the bundle's directories, then those in memory. */
 #define ROOT_MEMORY_BASE (1ull << 32)
 
-static void list_bundle(const struct open_file *file, uint64_t *position, uint32_t *used)
+static uint64_t bundle_inode(const char *directory, const char *name)
+{
+    char path[2 * BUNDLE_NAME_MAX + 2];
+    base_format(path, sizeof path, "%s/%s", directory[1] ? directory : "", name);
+    const struct bundle_part *part = bundle_tree_find(&names.bundle, path);
+    return (part ? attributes_of_part(part) : attributes_of_bundle_directory(path)).inode;
+}
+
+static void list_bundle(const struct open_file *file, struct listing *l)
 {
     struct bundle_tree_entry entry;
-    while (*position < ROOT_MEMORY_BASE) {
-        uint64_t next = *position;
+    while (l->position < ROOT_MEMORY_BASE) {
+        uint64_t next = l->position;
         if (!bundle_tree_entry(&names.bundle, file->path, &next, &entry))
             break;
         bool hidden =
             file->path[1] == 0 && memfs_child(&names.fs, MEMFS_ROOT, entry.name, strlen(entry.name)) != MEMFS_NONE;
-        if (!hidden && !add_entry(used, entry.directory ? FILE_DIRECTORY : FILE_REGULAR, entry.name))
+        if (!hidden && !add_entry(l, entry.directory ? FILE_DIRECTORY : FILE_REGULAR, entry.name,
+                                  bundle_inode(file->path, entry.name)))
             return;
-        *position = next;
+        l->position = next;
     }
     if (file->path[1] != 0)
         return;
-    if (*position < ROOT_MEMORY_BASE)
-        *position = ROOT_MEMORY_BASE;
-    list_memory(MEMFS_ROOT, ROOT_MEMORY_BASE, position, used);
+    if (l->position < ROOT_MEMORY_BASE)
+        l->position = ROOT_MEMORY_BASE;
+    list_memory(MEMFS_ROOT, ROOT_MEMORY_BASE, l);
 }
 
-static err_t file_handle_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)
+static err_t list(struct request *r, struct listing *l)
 {
     struct open_file *file;
     err_t err = file_for(r, 0, &file);
@@ -319,13 +340,27 @@ static err_t file_handle_readdir(struct request *r, const struct file_readdir_in
         return err;
     if (!is_directory(file))
         return E_NOT_DIRECTORY;
-    out->next = in->position;
-    out->entries = names_bulk;
     if (file->kind == OPEN_MEMORY)
-        list_memory(file->index, 0, &out->next, &out->entries_length);
+        list_memory(file->index, 0, l);
     else
-        list_bundle(file, &out->next, &out->entries_length);
+        list_bundle(file, l);
     return E_OK;
+}
+
+static err_t file_handle_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)
+{
+    struct listing l = {.position = in->position};
+    const err_t err = list(r, &l);
+    *out = (struct file_readdir_out){.next = l.position, .entries = names_bulk, .entries_length = l.used};
+    return err;
+}
+
+static err_t file_handle_list(struct request *r, const struct file_list_in *in, struct file_list_out *out)
+{
+    struct listing l = {.position = in->position, .with_inodes = true};
+    const err_t err = list(r, &l);
+    *out = (struct file_list_out){.next = l.position, .entries = names_bulk, .entries_length = l.used};
+    return err;
 }
 
 /* ---- poll ---- */
@@ -370,6 +405,7 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .seek = file_handle_seek,
                                           .truncate = file_handle_truncate,
                                           .readdir = file_handle_readdir,
+                                          .list = file_handle_list,
                                           .terminal_get = no_terminal_get,
                                           .terminal_set = no_terminal_set,
                                           .terminal_owner = no_terminal_owner,

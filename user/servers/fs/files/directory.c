@@ -8,6 +8,7 @@
 struct listing {
     uint64_t directory, position, next;
     struct array *entries;
+    bool with_inodes;
 };
 
 static struct slice entry_slice(const struct entry *entry)
@@ -177,20 +178,23 @@ static err_t list_shard(struct view *view, void *context)
     TRY(descend(view, directory, l->position, &slot));
     for (const struct entry *e = NULL; (e = next_entry(slot.shard, e));) {
         uint32_t head[2] = {e->kind, e->name_bytes};
+        uint64_t inode = e->inode;
         if (e->hash >= l->position) {
             array_add(l->entries, SLICE_OF(head));
             array_add(l->entries, (struct slice){e->name, e->name_bytes});
             array_grow(l->entries, (l->entries->bytes + 3) & ~3ull);
+            if (l->with_inodes)
+                array_add(l->entries, SLICE_OF(inode));
         }
     }
     l->next = (l->position | ((1ull << (HASH_BITS - SHARD_BITS * slot.depth)) - 1)) + 1;
     return E_OK;
 }
 
-err_t directory_list(struct fs *fs, uint64_t directory, uint64_t *position, struct array *entries)
+err_t directory_list(struct fs *fs, uint64_t directory, bool with_inodes, uint64_t *position, struct array *entries)
 {
     while (!entries->bytes && !(*position >> HASH_BITS)) {
-        struct listing listing = {directory, *position, 0, entries};
+        struct listing listing = {directory, *position, 0, entries, with_inodes};
         TRY(view_run(fs, list_shard, &listing));
         *position = listing.next;
     }

@@ -32,4 +32,4 @@ err_t directory_require_empty(struct view *view, struct inode *directory);
 struct link directory_set(struct view *view, const struct slot *slot, uint64_t inode, uint32_t kind);
 void directory_remove(struct view *view, const struct slot *slot);
 /* Appends entries in the format of file.readdir, from `position` on; none at the end. */
-err_t directory_list(struct fs *fs, uint64_t directory, uint64_t *position, struct array *entries);
+err_t directory_list(struct fs *fs, uint64_t directory, bool with_inodes, uint64_t *position, struct array *entries);

@@ -133,7 +133,17 @@ static err_t on_readdir(struct request *r, const struct file_readdir_in *in, str
     struct array entries = {0};
     TRY(require_directory(r));
     out->next = in->position;
-    err_t err = directory_list(&the_fs, opener_of(r)->file->id, &out->next, &entries);
+    err_t err = directory_list(&the_fs, opener_of(r)->file->id, false, &out->next, &entries);
+    out->entries = request_output(r, &entries, &out->entries_length);
+    return err;
+}
+
+static err_t on_list(struct request *r, const struct file_list_in *in, struct file_list_out *out)
+{
+    struct array entries = {0};
+    TRY(require_directory(r));
+    out->next = in->position;
+    err_t err = directory_list(&the_fs, opener_of(r)->file->id, true, &out->next, &entries);
     out->entries = request_output(r, &entries, &out->entries_length);
     return err;
 }
@@ -193,6 +203,7 @@ const struct file_server file_handlers = {.read = on_read,
                                           .seek = on_seek,
                                           .truncate = on_truncate,
                                           .readdir = on_readdir,
+                                          .list = on_list,
                                           .path = on_path,
                                           .change = on_change,
                                           .sync = on_sync,
