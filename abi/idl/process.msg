@@ -141,6 +141,10 @@ op kernel_log 42 "The kernel log from position on; no text is the end"
   out u64 next
   out bytes text[3900]
 
+op unsupported 45 "Log, once, a call or flag that the Linux runtime does not support"
+  in  string text[79]
+  fail E_FULL, E_INVALID
+
 op launch 50 "prepare, control.arguments, give, limits, tree and start in one round trip. `plan` is a struct launch_plan. Unless `started`, the caller continues on `control`"
   in  bytes plan[64]
   in  string path[255]

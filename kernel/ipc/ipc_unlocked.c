@@ -65,7 +65,7 @@ void sys_call_unlocked(struct trap_frame *f)
 {
     struct cpu *cpu = begin(f);
     struct thread *t = cpu->current;
-    REQUIRE(!t->pending);
+    REQUIRE(!t->attention);
     struct call *c = &t->call;
     const struct handle_entry *h = entry_of(process_of(cpu, t), f->rdi);
     struct endpoint *e = endpoint_of(cpu, h, RIGHT_CALL);
@@ -104,7 +104,7 @@ void sys_reply_recv_unlocked(struct trap_frame *f)
 {
     struct cpu *cpu = begin(f);
     struct thread *t = cpu->current;
-    REQUIRE(!t->pending);
+    REQUIRE(!t->attention);
     struct process *p = process_of(cpu, t);
     const struct handle_entry *h = entry_of(p, f->r15);
     struct endpoint *e = endpoint_of(cpu, h, RIGHT_RECV);

@@ -78,7 +78,7 @@ err_t control_PROCESS_WATCH(struct control *c)
     struct process *p = process_of(c);
     err_t err = control_watch(c, &p->watches, p->ended);
     if (err == E_OK && !p->ended)
-        container_of(p->watches.prev, struct watch, subject_node)->stops = c->c == 1;
+        container_of(p->watches.prev, struct watch, subject_node)->also = c->c;
     return err;
 }
 

@@ -17,8 +17,7 @@ err_t control_PROCESS_SIGNAL(struct control *c)
 {
     if (!is_signal(c->a))
         return E_INVALID;
-    signal_send(object_process(c->object), NULL, (uint32_t)c->a, c->b);
-    return E_OK;
+    return signal_send(object_process(c->object), NULL, (uint32_t)c->a, c->b, c->c == SIGNAL_MERGE);
 }
 
 err_t control_PROCESS_ACTIONS(struct control *c)
@@ -82,8 +81,7 @@ err_t control_THREAD_SIGNAL(struct control *c)
     struct thread *t = living_thread(c);
     if (!t || !is_signal(c->a))
         return t ? E_INVALID : E_GONE;
-    signal_send(t->process, t, (uint32_t)c->a, c->b);
-    return E_OK;
+    return signal_send(t->process, t, (uint32_t)c->a, c->b, c->c == SIGNAL_MERGE);
 }
 
 err_t control_THREAD_MASK(struct control *c)
@@ -111,7 +109,8 @@ err_t control_THREAD_RESUME(struct control *c)
 err_t control_THREAD_TAKE_SIGNAL(struct control *c)
 {
     uint32_t number = 0;
-    err_t err = c->object == &thread_current()->object ? signal_take(c->a, c->b, &number) : E_INVALID;
+    uint64_t detail = 0;
+    err_t err = c->object == &thread_current()->object ? signal_take(c->a, c->b, &number, &detail) : E_INVALID;
     c->value = number;
-    return err == E_OK ? copy_to_user(c->c, &c->self->signals.details[number], sizeof(uint64_t)) : err;
+    return err == E_OK ? copy_to_user(c->c, &detail, sizeof detail) : err;
 }

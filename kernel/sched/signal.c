@@ -1,4 +1,5 @@
 /* Signals: default actions, interrupting waits, and entering and leaving handlers. */
+#include <abi/signal_watch.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
@@ -22,24 +23,17 @@ static uint64_t deliverable(const struct thread *t)
     return pending_for(t) & ~t->signals.mask & t->process->signals.caught;
 }
 
-/* Removes the lowest of `set` from what is pending. */
-static uint32_t dequeue(struct thread *t, uint64_t set)
-{
-    uint32_t number = (uint32_t)__builtin_ctzll(set);
-    if (t->signals.pending & SIGNAL_BIT(number))
-        t->signals.pending &= ~SIGNAL_BIT(number);
-    else
-        t->process->signals.pending &= ~SIGNAL_BIT(number);
-    return number;
-}
-
-static void discard(struct process *p, uint64_t set)
-{
-    p->signals.pending &= ~set;
-    list_for_each(node, &p->threads) container_of(node, struct thread, process_node)->signals.pending &= ~set;
-}
-
 /* ---- default actions ---- */
+
+static void tell_watches(struct process *p, uint64_t kind, uint64_t bits)
+{
+    list_for_each(node, &p->watches)
+    {
+        const struct watch *w = container_of(node, struct watch, subject_node);
+        if (w->also == kind && (w->bits & bits))
+            notification_signal(w->notification, w->bits & bits);
+    }
+}
 
 static void set_stopped(struct process *p, uint32_t stop_signal)
 {
@@ -48,12 +42,7 @@ static void set_stopped(struct process *p, uint32_t stop_signal)
     p->signals.stop_signal = stop_signal;
     p->signals.stop_changes++;
     process_update_frozen(p);
-    list_for_each(node, &p->watches)
-    {
-        const struct watch *w = container_of(node, struct watch, subject_node);
-        if (w->stops)
-            notification_signal(w->notification, w->bits);
-    }
+    tell_watches(p, WATCH_STOPS, UINT64_MAX);
 }
 
 static void act_by_default(struct process *p, uint32_t number)
@@ -103,8 +92,9 @@ void signal_review(struct process *p)
             continue;
         if ((pending_for(t) & t->signals.awaited) && t->state == THREAD_WAITING)
             sched_cancel(t, E_OK);
-        for (uint64_t set; (set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | p->signals.caught));) {
-            act_by_default(p, dequeue(t, set));
+        for (uint64_t set, detail;
+             (set = pending_for(t) & ~(t->signals.mask | t->signals.awaited | p->signals.caught));) {
+            act_by_default(p, signal_dequeue(t, set, &detail));
             if (p->ending)
                 return;
         }
@@ -117,37 +107,39 @@ void signal_review(struct process *p)
     }
 }
 
-void signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail)
+err_t signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge)
 {
     if (p->ending)
-        return;
+        return E_OK;
     if (number == SIGNAL_CONT) {
-        discard(p, STOPPING);
+        signal_discard(p, NULL, STOPPING);
         set_stopped(p, 0);
     } else if (SIGNAL_BIT(number) & STOPPING) {
-        discard(p, SIGNAL_BIT(SIGNAL_CONT));
+        signal_discard(p, NULL, SIGNAL_BIT(SIGNAL_CONT));
     }
-    *(t ? &t->signals.pending : &p->signals.pending) |= SIGNAL_BIT(number);
-    p->signals.details[number] = detail;
+    const err_t err = signal_enqueue(p, t, number, detail, merge);
     signal_review(p);
+    if (!p->ending)
+        tell_watches(p, WATCH_SIGNALS, (t ? t->signals.pending : p->signals.pending) & SIGNAL_BIT(number));
+    return err;
 }
 
 void signal_set_mask(struct thread *t, uint64_t mask)
 {
-    t->signals.mask = mask & ~UNCATCHABLE & (SIGNAL_BIT(SIGNAL_COUNT) - 2);
+    t->signals.mask = mask & ~UNCATCHABLE;
     if (pending_for(t))
         signal_review(t->process);
 }
 
 void signal_set_actions(struct process *p, uint64_t ignored, uint64_t caught)
 {
-    discard(p, ignored & ~p->signals.ignored);
+    signal_discard(p, NULL, ignored & ~p->signals.ignored);
     p->signals.ignored = ignored & ~UNCATCHABLE;
     p->signals.caught = caught & ~ignored & ~UNCATCHABLE;
     signal_review(p);
 }
 
-err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out)
+err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out, uint64_t *detail_out)
 {
     struct thread *t = thread_current();
     struct wait_queue alone;
@@ -157,7 +149,7 @@ err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out)
     while (err == E_OK && !(pending_for(t) & t->signals.awaited))
         err = deadline_ns == DEADLINE_POLL ? E_TIMED_OUT : wait_queue_block(&alone, deadline_ns);
     if (err == E_OK)
-        *number_out = dequeue(t, pending_for(t) & t->signals.awaited);
+        *number_out = signal_dequeue(t, pending_for(t) & t->signals.awaited, detail_out);
     t->signals.awaited = 0;
     signal_review(t->process);
     return err;
@@ -206,20 +198,39 @@ void signal_deliver(struct thread *t)
     volatile struct signal_control *control = signal_control_of(t->ipc);
     bool stack_good = !t->signals.resume_from || leave_handler(t);
     t->pending &= ~(uint32_t)THREAD_SIGNALLED;
-    if (deliverable(t) && control->held) {
+    if (deliverable(t) && (control->held || t->in_guest)) {
         control->due = true;
+        if (t->in_guest)
+            guest_interrupt(t);
     } else if (deliverable(t) && stack_good) {
-        uint32_t number = dequeue(t, deliverable(t));
-        stack_good = enter_handler(t, number, 0, t->process->signals.details[number]);
+        uint64_t detail;
+        uint32_t number = signal_dequeue(t, deliverable(t), &detail);
+        stack_good = enter_handler(t, number, 0, detail);
     }
     if (!stack_good)
         process_kill(t->process, EXIT_KILLED, SIGNAL_SEGV);
+}
+
+static bool skip_probe(struct thread *t)
+{
+    const struct signal_control control = *signal_control_of(t->ipc);
+    uint64_t *ip = &t->arch.frame->rip;
+    if (*ip < control.probe_start || *ip >= control.probe_end || control.probe_end >= USER_END)
+        return false;
+    *ip = control.probe_end;
+    return true;
 }
 
 bool signal_fault(enum fault_kind kind, uint64_t address)
 {
     struct thread *t = thread_current();
     uint32_t number = signal_of_fault(kind);
-    return (t->process->signals.caught & ~t->signals.mask & SIGNAL_BIT(number)) &&
-           enter_handler(t, number, kind, address);
+    if (skip_probe(t))
+        return true;
+    if (!(t->process->signals.caught & ~t->signals.mask & SIGNAL_BIT(number)))
+        return false;
+    if (!t->in_guest)
+        return enter_handler(t, number, kind, address);
+    guest_fault(t, kind, address);
+    return true;
 }

@@ -113,6 +113,7 @@ void thread_release(struct thread *t)
     p->ended_cpu_ns += sched_thread_ns(t);
     p->object.budget->ended_cpu_ns += sched_thread_ns(t);
     timer_disarm(&t->signals.retry);
+    signal_discard(p, t, UINT64_MAX);
     t->object.budget->busy--;
     watch_fire_all(&t->watches);
     object_put(&p->object);

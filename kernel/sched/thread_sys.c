@@ -1,4 +1,5 @@
 /* exit, yield, clock. */
+#include <abi/guest.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 #include <kernel/syscall.h>
@@ -21,6 +22,13 @@ err_t sys_yield(struct trap_frame *f)
     return E_OK;
 }
 
+static err_t copy_course(uint64_t to)
+{
+    struct clock_course course;
+    time_course(&course);
+    return copy_to_user(to, &course, sizeof course);
+}
+
 err_t sys_clock(struct trap_frame *f)
 {
     uint64_t clock = f->rdi;
@@ -32,6 +40,6 @@ err_t sys_clock(struct trap_frame *f)
     else if (clock == CLOCK_ID_THREAD_NS)
         f->rdx = sched_thread_ns(thread_current());
     else
-        return E_INVALID;
+        return clock == CLOCK_ID_COURSE ? copy_course(f->rsi) : E_INVALID;
     return E_OK;
 }

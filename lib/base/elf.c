@@ -1,24 +1,6 @@
 /* Reading program files. */
 #include <base/elf.h>
 
-struct elf_header {
-    uint8_t ident[16];
-    uint16_t type, machine;
-    uint32_t version;
-    uint64_t entry, program_offset, section_offset;
-    uint32_t flags;
-    uint16_t header_bytes, program_entry_bytes, program_count, section_entry_bytes, section_count, names_index;
-};
-_Static_assert(sizeof(struct elf_header) == 64, "ELF header");
-
-struct elf_program {
-    uint32_t type, flags;
-    uint64_t offset, address, physical, file_bytes, memory_bytes, align;
-};
-_Static_assert(sizeof(struct elf_program) == 56, "ELF program header");
-
-enum { ELF_EXECUTABLE = 2, ELF_X86_64 = 62, ELF_LOAD = 1, ELF_X = 1, ELF_W = 2, ELF_R = 4 };
-
 static const char *check_header(const struct elf_header *h, uint64_t image_bytes)
 {
     static const uint8_t ident[7] = {0x7f, 'E', 'L', 'F', 2, 1, 1};

@@ -1,5 +1,6 @@
 /* From Shoal's errors to POSIX's. */
 #include <errno.h>
+#include <shoal/runtime.h>
 
 #include "libc.h"
 
@@ -67,4 +68,9 @@ int libc_result(err_t err)
         return 0;
     errno = libc_errno(err);
     return -1;
+}
+
+int shoal_errno(err_t err)
+{
+    return err ? libc_errno(err) : 0;
 }

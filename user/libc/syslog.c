@@ -1,6 +1,8 @@
 /* syslog writes to the node's log, or to standard error if the process may not write there. */
+#include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/runtime.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,4 +55,9 @@ void syslog(int priority, const char *format, ...)
     va_start(arguments, format);
     vsyslog(priority, format, arguments);
     va_end(arguments);
+}
+
+void shoal_log_unsupported(const char *text)
+{
+    (void)process_unsupported(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, text);
 }

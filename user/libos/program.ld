@@ -12,7 +12,7 @@ PHDRS
 
 SECTIONS
 {
-    . = 0x400000;
+    . = DEFINED(program_start) ? program_start : 0x400000;
     .text : ALIGN(4096) { *(.text.start) *(.text .text.*) } :text
     . = ALIGN(4096);
     .rodata : ALIGN(4096) { *(.rodata .rodata.*) *(.eh_frame*) } :constants

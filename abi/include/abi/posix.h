@@ -21,7 +21,18 @@ enum tree_flags {
 };
 #define TREE_RENEWAL_MS 1000u
 
-#define INHERITED_LIMITS 16
+#define INHERITED_LIMITS 12
+
+struct inherited_ids {
+    uint32_t real, effective, saved;
+};
+
+/* What Linux programs pass on. Releases before 0.3 fill it with ones. */
+struct inherited_user {
+    struct inherited_ids user, group;
+    uint32_t group_count, groups[8];
+    int32_t trace_fd; /* -1: not traced */
+};
 
 struct inherited_descriptor {
     uint32_t fd;
@@ -32,8 +43,10 @@ struct inherited_descriptor {
 /* Optional. Follows the working directory in the startup block, at the next multiple of 8 bytes. */
 struct inherited {
     uint64_t limits[INHERITED_LIMITS][2];
+    struct inherited_user user;
     uint16_t umask;
     int16_t nice;
     uint32_t descriptor_count;
     struct inherited_descriptor descriptors[];
 };
+_Static_assert(offsetof(struct inherited, umask) == 256, "programs of every release read it");

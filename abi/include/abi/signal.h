@@ -25,14 +25,50 @@ enum {
     SIGNAL_TTOU = 22,
     SIGNAL_XCPU = 24,
     SIGNAL_WINCH = 28,
-    SIGNAL_CANCEL = 32, /* the C library's own, for pthread_cancel */
-    SIGNAL_COUNT = 33
+    SIGNAL_CANCEL = 32,       /* the C library's own, for pthread_cancel */
+    SIGNAL_QUEUED_FIRST = 32, /* from here on each sending is delivered, up to SIGNAL_QUEUE_MAX for a process */
+    SIGNAL_COUNT = 65
 };
-#define SIGNAL_BIT(number) (1ull << (number))
+#define SIGNAL_BIT(number) (1ull << (number) % 64) /* signal 64 has bit 0 */
+#define SIGNAL_QUEUE_MAX   1024u
+/* Argument c of PROCESS_SIGNAL and THREAD_SIGNAL: fail with E_EXISTS if this sending is still pending. */
+#define SIGNAL_MERGE 1u
+
+/* Of a set that is not empty. */
+static inline uint32_t signal_lowest(uint64_t set)
+{
+    return set > 1 ? (uint32_t)__builtin_ctzll(set & ~1ull) : 64;
+}
 
 /* The detail word of a signal: the sender's pid, and a value. The kernel does not interpret it. */
 #define SIGNAL_DETAIL(pid, value) ((uint64_t)(uint32_t)(value) << 32 | (uint32_t)(pid))
 #define SIGNAL_QUEUED             0x80000000u /* added to the pid by sigqueue */
+
+/* The detail of a signal from the process itself needs no pid, so it has room for a pointer. Bits 0 to 23 continue the
+ * value of bits 32 to 63, bits 24 to 29 are a reason, and bit 30 marks this format. */
+#define SIGNAL_OWN 0x40000000u
+enum { SIGNAL_OWN_TIMER = 2 /* the value is the timer */, SIGNAL_OWN_REASONS = 64 };
+
+static inline uint64_t signal_own_detail(uint32_t reason, uint64_t value)
+{
+    return SIGNAL_DETAIL(SIGNAL_OWN | reason << 24 | (value >> 32 & 0xffffff), value);
+}
+
+static inline bool signal_is_own(uint64_t detail)
+{
+    return detail & SIGNAL_OWN;
+}
+
+static inline uint32_t signal_own_reason(uint64_t detail)
+{
+    return (detail >> 24) % SIGNAL_OWN_REASONS;
+}
+
+/* Extends the sign of the 56 bits. */
+static inline uint64_t signal_own_value(uint64_t detail)
+{
+    return (uint64_t)((int64_t)(detail << 40) >> 8) | detail >> 32;
+}
 
 static inline uint32_t signal_of_fault(uint32_t fault_kind)
 {
@@ -69,6 +105,8 @@ struct signal_control {
     uint32_t interrupt; /* enum signal_interrupt */
     uint32_t reserved;
     uint64_t stack_low, stack_bytes; /* the alternate stack */
+    uint64_t probe_start,
+        probe_end; /* after a fault of an instruction in this range, the thread continues at its end */
 };
 #define SIGNAL_CONTROL_OFFSET 2048u
 

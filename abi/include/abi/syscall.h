@@ -5,5 +5,5 @@ enum syscall_number {
 #define SYSCALL(name, number, text) SYS_##name = number,
 #include "../../syscalls.def"
 #undef SYSCALL
-    SYS_COUNT = 21
+    SYS_COUNT = 22
 };

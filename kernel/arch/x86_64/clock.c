@@ -2,6 +2,7 @@
  * keeps time, by the HPET, between whose readings the TSC fills in (course.h). */
 #include "clock.h"
 
+#include <abi/guest.h>
 #include <kernel/arch.h>
 #include <kernel/bundle.h>
 #include <kernel/debug.h>
@@ -160,6 +161,14 @@ uint64_t time_now_ns(void)
         tsc = course_now(&c);
     }
     return course_ns(&c, tsc);
+}
+
+void time_course(struct clock_course *out)
+{
+    struct course c;
+    const uint64_t offset = time_realtime_offset_ns();
+    (void)course_now(&c);
+    *out = (struct clock_course){c.tsc, c.span_ticks, c.ns, c.ns_per_tick, offset};
 }
 
 uint64_t arch_ticks_to_ns(uint64_t ticks)

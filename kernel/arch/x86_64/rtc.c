@@ -88,6 +88,11 @@ void rtc_init(void)
     boot_realtime_ns = seconds * 1000000000 - time_now_ns();
 }
 
+uint64_t time_realtime_offset_ns(void)
+{
+    return boot_realtime_ns;
+}
+
 uint64_t time_realtime_ns(void)
 {
     return boot_realtime_ns + time_now_ns();

@@ -1,7 +1,9 @@
 /* System calls: the registers that lead to syscall_entry, and what wraps every call. */
+#include <abi/syscall.h>
 #include <kernel/sched.h>
 
 #include "cpu.h"
+#include "guest.h"
 #include "lock.h"
 
 extern char syscall_entry[];
@@ -20,14 +22,19 @@ void syscall_init(void)
 
 void syscall_enter(struct trap_frame *frame)
 {
-    lock_take(cpu_this());
+    struct cpu *cpu = cpu_this();
+    if (cpu->current->in_guest)
+        guest_call(cpu->current, frame);
+    if (frame->rax == SYS_enter)
+        guest_enter(cpu->current, frame);
+    lock_take(cpu);
     syscall_dispatch(frame);
 }
 
 void syscall_yield(struct trap_frame *frame)
 {
     struct cpu *cpu = cpu_this();
-    if (sched_has_rival(cpu))
+    if (sched_has_rival(cpu) || cpu->current->in_guest)
         arch_unlocked_abandon();
     frame->rax = E_OK;
     cpu->counters[COUNTER_SYSRETS]++;

@@ -140,6 +140,7 @@ syscall_locked:
 syscall_resume:
     /* Here goes on who rested: see arch_rest(). Of the registers it has nothing but rsp. */
     call syscall_leave
+syscall_left:
     /* The frame may have been replaced by one that did not come from a system call: then rcx and r11 matter. */
     cmpl $0x100, FRAME_VECTOR(%rsp)
     jne trap_return
@@ -162,6 +163,12 @@ syscall_return:
     movq FRAME_RSP - FRAME_R11(%rsp), %rsp
     swapgs
     sysretq
+
+/* syscall_finish(frame): returns from a system call that took no lock. */
+    .globl syscall_finish
+syscall_finish:
+    movq %rdi, %rsp
+    jmp syscall_left
 
 /* syscall_deliver(to, from): returns to the frame `to` with the message in the frame `from`. Once the unlocked section
  * has ended, `from` may belong to another CPU. */

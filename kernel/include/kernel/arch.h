@@ -39,6 +39,8 @@ struct arch_thread {
     void *fpu;           /* extended state area, one page; NULL until the first use of the FPU */
     uint64_t fpu_credit; /* switches at which it is still loaded in advance */
     uint32_t fpu_cpu;    /* CPU whose registers hold it, or CPUS_MAX */
+
+    uint64_t host_ip, host_sp, host_fs_base; /* where its `enter` returns to */
 };
 
 /* Pages that arch may take for a thread (kernel stack, extended state), charged by the caller when it makes one. */
@@ -177,6 +179,9 @@ err_t copy_to_user(uint64_t to, const void *from, size_t bytes);
 /* ---- time ---- */
 uint64_t time_now_ns(void); /* monotonic, the same on all CPUs to within a microsecond */
 uint64_t time_realtime_ns(void);
+uint64_t time_realtime_offset_ns(void);
+struct clock_course;
+void time_course(struct clock_course *out);
 /* The raw counter behind it; in line, so that a trace event costs next to nothing. */
 static inline uint64_t arch_ticks(void)
 {

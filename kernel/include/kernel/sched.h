@@ -35,7 +35,13 @@ struct thread {
     uint8_t rest;            /* enum thread_rest */
     bool started;            /* has run, or is a kernel thread: it unwinds by itself when it is to die */
     uint8_t priority;
-    uint32_t pending;  /* THREAD_DYING, THREAD_INTERRUPTED, THREAD_FROZEN */
+    union {
+        struct {
+            uint16_t pending;  /* THREAD_DYING, THREAD_INTERRUPTED, THREAD_FROZEN, THREAD_SIGNALLED */
+            uint16_t in_guest; /* it runs foreign code; changed by itself alone, without the lock */
+        };
+        uint32_t attention; /* both at once, for the IPC fast paths */
+    };
     uint32_t cpu;      /* where it runs, waits to run, or ran last */
     uint64_t affinity; /* bit per CPU */
     struct list run_node;
@@ -119,6 +125,9 @@ err_t thread_start(struct thread *t, uint64_t ip, uint64_t sp, uint64_t arg);
 /* Of a thread that is current, new or suspended. */
 void thread_registers_get(const struct thread *t, struct thread_registers *out);
 err_t thread_registers_set(struct thread *t, const struct thread_registers *r);
+/* The current thread is in guest mode, and its `enter` returns. */
+void guest_interrupt(struct thread *t);
+void guest_fault(struct thread *t, enum fault_kind kind, uint64_t address);
 /* The current thread waits for that long, or until it is interrupted. */
 void thread_pause(uint64_t ns);
 void thread_interrupt(struct thread *t);

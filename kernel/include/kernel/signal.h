@@ -11,7 +11,8 @@ struct notification;
 struct process_signals {
     uint64_t pending, ignored, caught, on_stack;
     uint64_t entry;
-    uint64_t details[SIGNAL_COUNT];
+    uint64_t details[SIGNAL_QUEUED_FIRST];
+    struct queued_signal *queue; /* oldest first */
     uint32_t stop_signal, stop_changes;
     struct notification *group; /* holds a reference */
     struct timer alarm, cpu_timer;
@@ -26,17 +27,24 @@ struct thread_signals {
     uint64_t retry_ns;
 };
 
-/* `t` NULL: for any thread of the process. */
-void signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail);
+/* `t` NULL: for any thread of the process. E_AGAIN: the queue is full. `merge`: see SIGNAL_MERGE. */
+err_t signal_send(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge);
 /* Acts on pending signals after a mask, an action or the set of threads has changed. */
 void signal_review(struct process *p);
 void signal_set_mask(struct thread *t, uint64_t mask);
 void signal_set_actions(struct process *p, uint64_t ignored, uint64_t caught);
-err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out);
+err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out, uint64_t *detail_out);
 /* The current thread is about to return to user mode with THREAD_SIGNALLED. */
 void signal_deliver(struct thread *t);
 /* True if a handler takes the current thread's fault. */
 bool signal_fault(enum fault_kind kind, uint64_t address);
+
+/* ---- what is pending ---- */
+err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, uint64_t detail, bool merge);
+/* Removes the lowest of `set`, all of which are pending for `t`. */
+uint32_t signal_dequeue(struct thread *t, uint64_t set, uint64_t *detail_out);
+/* `only`: a thread that ends; NULL: for the process and all threads. */
+void signal_discard(struct process *p, const struct thread *only, uint64_t set);
 
 /* ---- sources ---- */
 void signal_alarm(struct process *p, uint64_t deadline_ns, uint64_t interval_ns);

@@ -269,7 +269,7 @@ static const struct row rows[] = {
     {"memory_rw: into text", SYS_memory_rw, {H(MEMORY), V(0), V(0x400000), V(8), V(1)}, E_BAD_POINTER},
     {"memory_rw: sealed", SYS_memory_rw, {H(SEALED), V(0), P, V(8), V(2)}, E_NO_RIGHT},
     {"exit: what", SYS_exit, {V(2), V(0)}, E_INVALID},
-    {"clock: which", SYS_clock, {V(3)}, E_INVALID},
+    {"clock: which", SYS_clock, {V(4)}, E_INVALID},
     {"futex: operation", SYS_futex, {V(2), P, V(0)}, E_INVALID},
     {"futex: crooked", SYS_futex, {V(FUTEX_OP_WAIT), V(0x400001), V(0)}, E_INVALID},
     {"futex: unmapped", SYS_futex, {V(FUTEX_OP_WAIT), V(UNMAPPED), V(0)}, E_BAD_POINTER},
@@ -382,6 +382,8 @@ static uint64_t random_argument(void)
 static bool too_wild(uint64_t call, uint64_t a, uint64_t b)
 {
     if (call <= SYS_reply_recv || call == SYS_exit || call == SYS_handle_close || call == SYS_wait || call == SYS_futex)
+        return true;
+    if (call == SYS_enter) /* the guest would fault at address 0 */
         return true;
     if (call == SYS_vm_unmap || call == SYS_vm_protect || call == SYS_vm_map)
         return a == handles[SELF];

@@ -5,6 +5,7 @@
 #include <idl/file.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/runtime.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -19,6 +20,11 @@ static int first_free; /* none below is free */
 int fd_end(void)
 {
     return end;
+}
+
+int shoal_fd_end(void)
+{
+    return fd_end();
 }
 
 int getdtablesize(void)

@@ -62,6 +62,8 @@ static void become_child(const struct new_child *child)
     files_forked();
     if (shared_maps_forked)
         shared_maps_forked();
+    if (timers_forked)
+        timers_forked();
     if (pthreads_forked)
         pthreads_forked();
 }

@@ -3,6 +3,7 @@
 #include <idl/file.h>
 #include <idl/process.h>
 #include <os/service.h>
+#include <shoal/runtime.h>
 #include <unistd.h>
 
 #include "process.h"
@@ -128,15 +129,20 @@ static err_t send_to_node(pid_t which, uint32_t number, uint64_t detail)
     return err;
 }
 
-static int send_signal(pid_t which, int number, uint64_t detail)
+int shoal_signal_send(pid_t which, int number, uint64_t detail)
 {
-    if (number < 0 || number >= NSIG)
+    if (number < 0 || number >= SIGNAL_COUNT)
         return libc_fail(EINVAL);
     if (which == getpid())
         return number ? libc_result(os_control(os_process(), OP_PROCESS_SIGNAL, (uint64_t)number, detail, 0, 0).err)
                       : 0;
     err_t err = process_signal(libc_process_server(), DEADLINE_NEVER, which, (uint32_t)number, detail);
     return process_result(err == E_NODE_BOUND ? send_to_node(which, (uint32_t)number, detail) : err);
+}
+
+static int send_signal(pid_t which, int number, uint64_t detail)
+{
+    return number < NSIG ? shoal_signal_send(which, number, detail) : libc_fail(EINVAL);
 }
 
 int kill(pid_t pid, int number)

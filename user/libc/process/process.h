@@ -19,6 +19,11 @@ static inline uint64_t pages_up(uint64_t bytes)
     return (bytes + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1);
 }
 
+static inline struct timespec timespec_of_ns(uint64_t ns)
+{
+    return (struct timespec){.tv_sec = (time_t)(ns / NS_PER_S), .tv_nsec = (long)(ns % NS_PER_S)};
+}
+
 static inline bool timespec_valid(const struct timespec *time)
 {
     return time->tv_nsec >= 0 && time->tv_nsec < (long)NS_PER_S;
@@ -60,7 +65,6 @@ struct process_state process_own_state(void);
 void signal_catch_cancel(void (*handler)(int));
 /* A new program keeps an ignored SIGCHLD, unless `reset`, but not its flags. `child`: HANDLE_NONE for this process. */
 void signal_pass_child_options(handle_t child, bool reset);
-void signal_describe(siginfo_t *info, uint32_t number, uint64_t detail);
 
 /* --- wait.c --- */
 void child_describe(siginfo_t *info, uint32_t cause, uint32_t code);
@@ -120,6 +124,14 @@ int program_errno(err_t err);
 /* Tries each directory of PATH until `attempt` returns something other than "not here". Both return an errno value. */
 int program_search(const char *name, int (*attempt)(const char *path, void *context), void *context);
 
+/* --- linux_program.c --- */
+/* E_LINUX_PROGRAM: it is one, and nothing keeps it from starting. E_OK: it is none. */
+#define E_LINUX_PROGRAM E_WRONG_TYPE
+err_t linux_program_check_file(handle_t file, uint64_t bytes);
+err_t linux_program_check_image(const void *image, uint64_t bytes);
+/* Makes the runtime the image. Its first argument must be the path of the Linux program. */
+err_t linux_runtime_open(struct load *load);
+
 /* --- fork.c --- */
 struct new_child {
     uint32_t pid;
@@ -142,5 +154,7 @@ int terminal_result(err_t err);
 /* --- linked only if the program uses them --- */
 err_t shared_maps_flush(void) __attribute__((weak));
 void poll_thread_ended(void) __attribute__((weak));
+void timers_forked(void) __attribute__((weak));
+union sigval timer_value(timer_t id) __attribute__((weak));
 void pthreads_forked(void) __attribute__((weak));
 void shared_maps_forked(void) __attribute__((weak));

@@ -5,6 +5,7 @@
 #include <idl/names.h>
 #include <idl/process.h>
 #include <os/spawn.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -43,8 +44,10 @@ static err_t request_image(handle_t server, const char *absolute, void *context)
         return err;
     os_handle_close(load->memory); /* of an earlier try */
     load->memory_offset = 0;
-    err = load->image_bytes ? os_create(load->budget, OBJECT_MEMORY, load->image_bytes, MEMORY_SHARED, 0, &load->memory)
-                            : E_BAD_IMAGE;
+    load->memory = HANDLE_NONE;
+    err = load->image_bytes ? linux_program_check_file(file, load->image_bytes) : E_BAD_IMAGE;
+    if (!err)
+        err = os_create(load->budget, OBJECT_MEMORY, load->image_bytes, MEMORY_SHARED, 0, &load->memory);
     if (!err)
         err = read_whole(file, load);
     os_handle_close(file);
@@ -95,7 +98,7 @@ static err_t open_image(struct load *load, const char *path, bool check_mode)
                                 : E_BAD_IMAGE;
     load->image = (const void *)at;
     load->name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
-    return err;
+    return err ? err : linux_program_check_image(load->image, load->image_bytes);
 }
 
 /* ---- #! ---- */
@@ -104,6 +107,7 @@ static err_t open_image(struct load *load, const char *path, bool check_mode)
 struct interpreters {
     char lines[INTERPRETERS_MAX + 1][LINE_BYTES];
     char *words[2 * INTERPRETERS_MAX + 2], **first;
+    const char *program; /* the path of the file that is open */
 };
 
 /* Copies what follows "#!", without a byte order mark, carriage return or trailing blanks. False: no such line. */
@@ -133,9 +137,9 @@ static err_t open_interpreter(struct load *load, char *line, struct interpreters
         *--list->first = gap + strspn(gap, " \t");
     *gap = 0;
     *--list->first = path;
-    err_t err = open_image(load, path, false);
+    err_t err = open_image(load, list->program = path, false);
     if (err == E_NO_ENTRY && strncmp(path, "/usr/", 5) == 0 && strstr(path, "/bin/")) /* all programs are in /bin */
-        err = open_image(load, strstr(path, "/bin/"), false);
+        err = open_image(load, list->program = strstr(path, "/bin/"), false);
     return err;
 }
 
@@ -143,7 +147,7 @@ static err_t open_program(struct load *load, const struct program_request *reque
 {
     list->first = &list->words[2 * INTERPRETERS_MAX + 1];
     *list->first = NULL;
-    err_t err = open_image(load, request->path, request->check_mode);
+    err_t err = open_image(load, list->program = request->path, request->check_mode);
     for (int depth = 0; !err && interpreter_line(load, list->lines[depth]); depth++) {
         if (depth == 0)
             *--list->first = (char *)request->path;
@@ -169,19 +173,21 @@ static char *pack(char *to, char *const *words)
     return to;
 }
 
-static err_t pack_strings(struct program *p, char *const *front, const struct program_request *request)
+static err_t pack_strings(struct program *p, char *const *for_runtime, char *const *front,
+                          const struct program_request *request)
 {
     char *const *arguments = request->arguments;
     if (*front && arguments && *arguments)
         arguments++; /* the script's path replaces argv[0] */
-    size_t arguments_bytes = measure(front, &p->load.argc) + measure(arguments, &p->load.argc);
+    size_t arguments_bytes =
+        measure(for_runtime, &p->load.argc) + measure(front, &p->load.argc) + measure(arguments, &p->load.argc);
     size_t environment_bytes = measure(request->environment, &p->load.envc);
     if (arguments_bytes + environment_bytes > STARTUP_BYTES_MAX - PAGE_BYTES)
         return E_TOO_BIG;
     p->strings = malloc(arguments_bytes + environment_bytes + 1);
     if (!p->strings)
         return E_NO_MEMORY;
-    pack(pack(pack(p->strings, front), arguments), request->environment);
+    pack(pack(pack(pack(p->strings, for_runtime), front), arguments), request->environment);
     p->load.arguments = p->strings;
     p->load.arguments_bytes = (uint32_t)arguments_bytes;
     p->load.environment = p->strings + arguments_bytes;
@@ -200,8 +206,13 @@ err_t program_load(struct program *p, const struct program_request *request, han
                             .stack_bytes = stack > STACK_BYTES_MIN ? stack : STACK_BYTES_MIN,
                             .directory = getcwd(p->directory, sizeof p->directory)};
     err_t err = open_program(&p->load, request, &list);
+    const bool is_linux = err == E_LINUX_PROGRAM;
+    if (is_linux) {
+        close_image(&p->load);
+        err = linux_runtime_open(&p->load);
+    }
     if (!err)
-        err = pack_strings(p, list.first, request);
+        err = pack_strings(p, (char *[]){is_linux ? (char *)list.program : NULL, NULL}, list.first, request);
     if (!err)
         err = os_load_image(&p->load, &p->loaded, NULL);
     close_image(&p->load);
@@ -233,6 +244,7 @@ err_t program_finish(struct program *p, const struct descriptors *d, handle_t pr
     if (!p->inherited)
         return E_NO_MEMORY;
     limits_save(p->inherited);
+    p->inherited->user = *shoal_inherited_user();
     p->inherited->descriptor_count = 0;
     for (int fd = 0; !err && fd < d->count; fd++)
         if (d->at[fd].file && !d->at[fd].close_on_exec)

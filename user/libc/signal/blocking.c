@@ -1,5 +1,7 @@
 /* When signal handlers run: never inside the library's locks, and after a blocking call has released what it held. */
 
+#include <shoal/runtime.h>
+
 #include "process/process.h"
 
 __thread uint32_t handlers_run;
@@ -45,6 +47,14 @@ bool blocking_end(err_t err)
     if (err == E_INTERRUPTED && depth == 0 && cancellation_test)
         cancellation_test();
     return err == E_INTERRUPTED && !(handlers_run & HANDLER_INTERRUPTS);
+}
+
+err_t shoal_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadline)
+{
+    blocking_begin();
+    const err_t err = signal_control_of(os_ipc_buffer())->due ? E_INTERRUPTED : os_futex_wait(word, expected, deadline);
+    blocking_end(err);
+    return err;
 }
 
 bool blocking_was_handled(void)

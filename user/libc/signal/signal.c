@@ -3,6 +3,7 @@
 #include <cpuid.h>
 #include <idl/process.h>
 #include <setjmp.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -34,7 +35,7 @@ static void load_inherited(void)
         return;
     loaded = true;
     ignored = process_own_state().ignored;
-    for (int number = 1; number < NSIG; number++)
+    for (int number = 1; number < SIGNAL_COUNT; number++)
         actions[number].sa_handler = ignored & SIGNAL_BIT(number) ? SIG_IGN : SIG_DFL;
     __cpuid(1, a, b, c, d);
     signal_has_xsave = c & bit_OSXSAVE;
@@ -76,13 +77,19 @@ void signal_pass_child_options(handle_t child, bool reset)
         (void)process_child_options(child ? child : libc_process_server(), DEADLINE_NEVER, kept);
 }
 
+struct sigaction shoal_signal_action(int number, const struct sigaction *action)
+{
+    const struct sigaction old = exchange(number, action);
+    if (action && number == SIGCHLD)
+        (void)process_child_options(libc_process_server(), DEADLINE_NEVER, child_options_of(action));
+    return old;
+}
+
 int sigaction(int number, const struct sigaction *action, struct sigaction *before)
 {
     if (number <= 0 || number >= NSIG || (action && (number == SIGKILL || number == SIGSTOP)))
         return libc_fail(EINVAL);
-    struct sigaction old = exchange(number, action);
-    if (action && number == SIGCHLD)
-        (void)process_child_options(libc_process_server(), DEADLINE_NEVER, child_options_of(action));
+    struct sigaction old = shoal_signal_action(number, action);
     if (before)
         *before = old;
     return 0;
@@ -133,12 +140,17 @@ int sigaltstack(const stack_t *stack, stack_t *before)
 
 /* ---- running handlers ---- */
 
-void signal_describe(siginfo_t *info, uint32_t number, uint64_t detail)
+void shoal_signal_describe(siginfo_t *info, int number, uint64_t detail)
 {
     uint32_t sender = (uint32_t)detail, value = (uint32_t)(detail >> 32);
     *info = (siginfo_t){
-        .si_signo = (int)number, .si_code = sender ? SI_USER : SI_KERNEL, .si_pid = (pid_t)(sender & ~SIGNAL_QUEUED)};
-    if (sender & SIGNAL_QUEUED) {
+        .si_signo = number, .si_code = sender ? SI_USER : SI_KERNEL, .si_pid = (pid_t)(sender & ~SIGNAL_QUEUED)};
+    if (signal_is_own(detail)) {
+        const bool timer = signal_own_reason(detail) == SIGNAL_OWN_TIMER && timer_value;
+        info->si_pid = getpid();
+        info->si_code = timer ? SI_TIMER : SI_USER;
+        info->si_value = timer ? timer_value(signal_own_value(detail)) : info->si_value;
+    } else if (sender & SIGNAL_QUEUED) {
         info->si_code = SI_QUEUE;
         info->si_value.sival_int = (int)value;
     } else if (number == SIGCHLD && value) {
@@ -165,7 +177,7 @@ static void call_with_info(const struct sigaction *action, struct signal_frame *
     if (frame->fault)
         describe_fault(&info, frame);
     else
-        signal_describe(&info, frame->number, frame->detail);
+        shoal_signal_describe(&info, (int)frame->number, frame->detail);
     sigaltstack(NULL, &context.uc_stack);
     memcpy(&context.uc_mcontext, &frame->registers, sizeof frame->registers);
     action->sa_sigaction(info.si_signo, &info, &context);

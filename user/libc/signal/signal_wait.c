@@ -1,4 +1,5 @@
 /* Waiting for signals, and the alarm timer. */
+#include <shoal/runtime.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -27,22 +28,25 @@ int pause(void)
     return sigsuspend(&(sigset_t){signals_mask(0, 0)});
 }
 
-int sigtimedwait(const sigset_t *set, siginfo_t *info, const struct timespec *timeout)
+int shoal_signal_take(uint64_t set, uint64_t deadline, uint64_t *detail_out)
 {
     struct sys_result r;
+    do {
+        blocking_begin();
+        r = os_control(os_self()->handle, OP_THREAD_TAKE_SIGNAL, set, deadline, (uint64_t)detail_out, 0);
+    } while (blocking_end(r.err) && !blocking_was_handled());
+    return r.err ? libc_result(r.err == E_TIMED_OUT ? E_AGAIN : r.err) : (int)r.value;
+}
+
+int sigtimedwait(const sigset_t *set, siginfo_t *info, const struct timespec *timeout)
+{
     if (timeout && (!timespec_valid(timeout) || timeout->tv_sec < 0))
         return libc_fail(EINVAL);
     uint64_t detail = 0, deadline = timeout ? deadline_after(timeout) : DEADLINE_NEVER;
-    do {
-        blocking_begin();
-        r = os_control(os_self()->handle, OP_THREAD_TAKE_SIGNAL, *set & ~SIGNAL_BIT(SIGNAL_CANCEL), deadline,
-                       (uint64_t)&detail, 0);
-    } while (blocking_end(r.err) && !blocking_was_handled());
-    if (r.err)
-        return libc_result(r.err == E_TIMED_OUT ? E_AGAIN : r.err);
-    if (info)
-        signal_describe(info, (uint32_t)r.value, detail);
-    return (int)r.value;
+    const int number = shoal_signal_take(*set & ~SIGNAL_BIT(SIGNAL_CANCEL), deadline, &detail);
+    if (number > 0 && info)
+        shoal_signal_describe(info, number, detail);
+    return number;
 }
 
 int sigwaitinfo(const sigset_t *set, siginfo_t *info)
@@ -75,10 +79,33 @@ static bool span_of(const struct timeval *from, struct timespec *to)
     return from->tv_sec >= 0 && from->tv_usec >= 0 && from->tv_usec < 1000000;
 }
 
+/* ITIMER_VIRTUAL and ITIMER_PROF both count the CPU time of the process. With `value` NULL, only reads. */
+static int exchange_cpu_timer(int which, const struct itimerspec *value, struct itimerval *before)
+{
+    static struct {
+        pid_t owner; /* a forked child has no timers */
+        timer_t id;
+    } timers[2];
+    const bool profiles = which == ITIMER_PROF;
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = profiles ? SIGPROF : SIGVTALRM};
+    struct itimerspec old;
+    if (!profiles && which != ITIMER_VIRTUAL)
+        return libc_fail(EINVAL);
+    if (timers[profiles].owner != getpid() && timer_create(CLOCK_PROCESS_CPUTIME_ID, &event, &timers[profiles].id))
+        return -1;
+    timers[profiles].owner = getpid();
+    if (value ? timer_settime(timers[profiles].id, 0, value, &old) : timer_gettime(timers[profiles].id, &old))
+        return -1;
+    if (before)
+        *before = (struct itimerval){timeval_of(deadline_of(CLOCK_MONOTONIC, &old.it_interval)),
+                                     timeval_of(deadline_of(CLOCK_MONOTONIC, &old.it_value))};
+    return 0;
+}
+
 int getitimer(int which, struct itimerval *value)
 {
     if (which != ITIMER_REAL)
-        return libc_fail(EINVAL);
+        return exchange_cpu_timer(which, NULL, value);
     struct process_state state = process_own_state();
     uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
     value->it_value = timeval_of(state.alarm_ns > now ? state.alarm_ns - now : state.alarm_ns != 0);
@@ -89,8 +116,10 @@ int getitimer(int which, struct itimerval *value)
 int setitimer(int which, const struct itimerval *restrict value, struct itimerval *restrict before)
 {
     struct timespec first, interval;
-    if (which != ITIMER_REAL || !span_of(&value->it_value, &first) || !span_of(&value->it_interval, &interval))
+    if (!span_of(&value->it_value, &first) || !span_of(&value->it_interval, &interval))
         return libc_fail(EINVAL);
+    if (which != ITIMER_REAL)
+        return exchange_cpu_timer(which, &(struct itimerspec){.it_interval = interval, .it_value = first}, before);
     if (before)
         getitimer(which, before);
     uint64_t deadline = first.tv_sec || first.tv_nsec ? deadline_after(&first) : 0;

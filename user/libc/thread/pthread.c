@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <os/thread.h>
 #include <pthread.h>
-#include <reent.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -94,18 +94,12 @@ void pthread_exit(void *result)
     if (block != &foreign && __atomic_sub_fetch(&living, 1, __ATOMIC_ACQ_REL) == 0)
         exit(0);
     signals_mask(0, UINT64_MAX);
-    if (poll_thread_ended)
-        poll_thread_ended();
     block->result = result;
     if (__atomic_fetch_or(&block->state, THREAD_ENDED, __ATOMIC_ACQ_REL) & THREAD_DETACHED)
         block_free(block);
     else
         os_futex_wake(&block->state, UINT32_MAX);
-#if __NEWLIB__ * 100 + __NEWLIB_MINOR__ < 403
-    _REENT->__sdidinit = 0; /* the streams are the process's: they stay open */
-#endif
-    _reclaim_reent(_REENT);
-    os_thread_exit();
+    shoal_thread_exit();
 }
 
 static void begin(void *argument)

@@ -4,6 +4,7 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/runtime.h>
 #include <sys/time.h>
 #include <sys/times.h>
 #include <time.h>
@@ -17,29 +18,24 @@ static uint64_t process_ns(void)
     return os_control(os_process(), OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK ? info.cpu_ns : 0;
 }
 
-static struct timespec timespec_of(uint64_t ns)
-{
-    return (struct timespec){.tv_sec = (time_t)(ns / NS_PER_S), .tv_nsec = (long)(ns % NS_PER_S)};
-}
-
 int clock_gettime(clockid_t clock, struct timespec *now)
 {
     switch (clock) {
     case CLOCK_REALTIME:
     case CLOCK_REALTIME_COARSE:
-        *now = timespec_of(os_clock(CLOCK_ID_REALTIME_NS));
+        *now = timespec_of_ns(os_clock(CLOCK_ID_REALTIME_NS));
         return 0;
     case CLOCK_MONOTONIC:
     case CLOCK_MONOTONIC_RAW:
     case CLOCK_MONOTONIC_COARSE:
     case CLOCK_BOOTTIME:
-        *now = timespec_of(os_clock(CLOCK_ID_MONOTONIC_NS));
+        *now = timespec_of_ns(os_clock(CLOCK_ID_MONOTONIC_NS));
         return 0;
     case CLOCK_PROCESS_CPUTIME_ID:
-        *now = timespec_of(process_ns());
+        *now = timespec_of_ns(process_ns());
         return 0;
     case CLOCK_THREAD_CPUTIME_ID:
-        *now = timespec_of(os_clock(CLOCK_ID_THREAD_NS));
+        *now = timespec_of_ns(os_clock(CLOCK_ID_THREAD_NS));
         return 0;
     default:
         errno = EINVAL;
@@ -91,6 +87,16 @@ uint64_t deadline_after(const struct timespec *span)
     return length > UINT64_MAX - now ? DEADLINE_NEVER : now + length;
 }
 
+uint64_t shoal_deadline_at(clockid_t clock, const struct timespec *time)
+{
+    return deadline_of(clock, time);
+}
+
+uint64_t shoal_deadline_after(const struct timespec *span)
+{
+    return deadline_after(span);
+}
+
 static int sleep_until(uint64_t deadline)
 {
     uint32_t never_woken = 0;
@@ -114,7 +120,7 @@ int clock_nanosleep(clockid_t clock, int flags, const struct timespec *wanted, s
     int error = sleep_until(deadline);
     if (error && left) {
         uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
-        *left = timespec_of(deadline > now ? deadline - now : 0);
+        *left = timespec_of_ns(deadline > now ? deadline - now : 0);
     }
     return error;
 }

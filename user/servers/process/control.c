@@ -66,7 +66,7 @@ static err_t handle_start(struct request *r, const struct control_start_in *in, 
     if (err)
         return err;
     bool reports = !c->preparation->handles[STARTUP_CONTROL]; /* bin/loader needs this server's endpoint for that */
-    if (bundle_image(c->preparation->path, &image) && image.length >= 4 && memcmp(image.bytes, "\177ELF", 4) == 0)
+    if (bundle_program(c->preparation->path, &image))
         return child_start(c, &image);
     if (!c->preparation->handles[STARTUP_NAMES])
         return E_NO_ENTRY;

@@ -59,7 +59,8 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
 err_t serve_signal(struct request *r, const struct process_signal_in *in, struct process_signal_out *out)
 {
     const struct child *sender = child_calling(r);
-    if (in->number >= SIGNAL_CANCEL || in->which > INT32_MAX || in->which < -INT32_MAX || (!sender && in->which == 0))
+    if (in->number == SIGNAL_CANCEL || in->number >= SIGNAL_COUNT || in->which > INT32_MAX || in->which < -INT32_MAX ||
+        (!sender && in->which == 0))
         return E_INVALID;
     if (in->which > 0)
         return signal_one(r, in);

@@ -51,8 +51,7 @@ err_t serve_launch(struct request *r, const struct process_launch_in *in, struct
     r->badge = control.badge; /* from here on the caller acts as the child's owner */
     err = configure(r, in, plan);
     /* Other programs go through bin/loader, whose result is the answer to control.start. */
-    bool starts =
-        plan->start && bundle_image(in->path, &image) && image.length >= 4 && memcmp(image.bytes, "\177ELF", 4) == 0;
+    bool starts = plan->start && bundle_program(in->path, &image);
     if (!err && starts)
         err = child_start(child_by_badge(r->badge), &image);
     if (err)

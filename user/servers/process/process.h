@@ -165,6 +165,8 @@ err_t words_append(struct preparation *p, const char *strings, uint32_t bytes, u
 /* start.c */
 err_t child_start(struct child *c, const struct image *image);
 /* The bundle's file at this path, if it has one. */
+/* As bundle_image, for a program that needs no loader: neither a script nor a Linux program. */
+bool bundle_program(const char *path, struct image *image_out);
 bool bundle_image(const char *path, struct image *image_out);
 err_t child_start_loader(struct child *c);
 struct preparation *preparation_take(void);

@@ -213,4 +213,5 @@ const struct process_server process_handlers = {
     .machine = inspect_machine,
     .services = inspect_services,
     .kernel_log = inspect_log,
+    .unsupported = log_unsupported,
 };

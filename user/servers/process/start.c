@@ -1,6 +1,7 @@
 /* From a preparation and an image to a running process. */
 #include "process.h"
 
+#include <base/elf.h>
 #include <os/load.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -45,6 +46,15 @@ bool bundle_image(const char *path, struct image *image_out)
         *image_out = (struct image){server_state.bundle_memory, part->offset,
                                     bundle_tree_bytes(&server_state.bundle, part), part->bytes};
     return part != NULL;
+}
+
+bool bundle_program(const char *path, struct image *image_out)
+{
+    struct elf_linux headers;
+    if (!bundle_image(path, image_out) || image_out->length < 4 || memcmp(image_out->bytes, "\177ELF", 4) != 0)
+        return false;
+    const struct elf_source file = elf_in_memory(image_out->bytes, image_out->length);
+    return elf_linux_read(&file, &headers) == E_WRONG_TYPE;
 }
 
 /* What every process of this node has, unless its starter gave something else. Of the cluster it has what it was given:

@@ -1,0 +1,78 @@
+/* Linux programs in exec and posix_spawn: they start as the runtime (user/linux), which then loads them. */
+#include <fcntl.h>
+#include <idl/file.h>
+#include <idl/process.h>
+#include <shoal/fd.h>
+#include <shoal/runtime.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "process.h"
+
+#define RUNTIME_PATH "/lib/linux" /* in the boot bundle */
+
+static err_t check(struct elf_source file)
+{
+    struct file_attributes interpreter = {.kind = FILE_REGULAR};
+    struct elf_linux headers;
+    err_t err = elf_linux_read(&file, &headers);
+    if (err)
+        return err == E_WRONG_TYPE ? E_OK : err;
+    if (*headers.interpreter)
+        err = path_attributes(AT_FDCWD, headers.interpreter, true, &interpreter);
+    return err ? err : interpreter.kind == FILE_REGULAR ? E_LINUX_PROGRAM : E_ACCESS;
+}
+
+static err_t read_handle(const void *file, void *to, uint32_t bytes, uint64_t offset)
+{
+    uint32_t count = 0;
+    const err_t err = file_read(*(const handle_t *)file, DEADLINE_NEVER, offset, bytes, to, bytes, &count);
+    return !err && count != bytes ? E_BAD_IMAGE : err;
+}
+
+err_t linux_program_check_file(handle_t file, uint64_t bytes)
+{
+    return check((struct elf_source){read_handle, &file, bytes});
+}
+
+err_t linux_program_check_image(const void *image, uint64_t bytes)
+{
+    return check(elf_in_memory(image, bytes));
+}
+
+err_t linux_runtime_open(struct load *load)
+{
+    uint64_t at = 0;
+    err_t err = process_image(libc_process_server(), DEADLINE_NEVER, RUNTIME_PATH, &load->memory_offset,
+                              &load->image_bytes, &load->memory);
+    if (!err)
+        err = os_vm_map(os_process(), load->memory, load->memory_offset, pages_up(load->image_bytes), 0, VM_READ, &at);
+    load->image = (const void *)at;
+    load->stack_bytes = LOAD_STACK_BYTES; /* the program gets a stack of its own */
+    return err == E_NO_ENTRY ? E_BAD_IMAGE : err;
+}
+
+int shoal_linux_program(int fd, struct elf_linux *out)
+{
+    struct stat status;
+    const handle_t file = shoal_fd_handle(fd);
+    if (fstat(fd, &status))
+        return -1;
+    const err_t err = elf_linux_read(&(struct elf_source){read_handle, &file, (uint64_t)status.st_size}, out);
+    return libc_result(err == E_WRONG_TYPE ? E_BAD_IMAGE : err);
+}
+
+struct inherited_user *shoal_inherited_user(void)
+{
+    static struct inherited_user user;
+    static bool known;
+    if (known)
+        return &user;
+    const struct inherited *from = os_inherited();
+    if (from && from->user.user.real != UINT32_MAX)
+        user = from->user;
+    else
+        user = (struct inherited_user){{getuid(), getuid(), getuid()}, {getgid(), getgid(), getgid()}, .trace_fd = -1};
+    known = true;
+    return &user;
+}

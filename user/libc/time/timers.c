@@ -1,0 +1,223 @@
+/* POSIX timers. One thread, started with the first timer, sends their signals. A timer has at most one signal pending;
+ * further expiries count as overruns. A forked child has neither timers nor the thread. */
+#include <limits.h>
+#include <shoal/runtime.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "process/process.h"
+
+#define TIMERS_MAX      4096u
+#define CPU_CHECK_NS    1000000ull /* a CPU clock is read at most this often */
+#define CPU_SPEED_MAX   8          /* how much faster than time a process's CPU clock is assumed to run */
+#define INTERVAL_MIN_NS 50000ull   /* between two signals of one timer */
+
+struct timer {
+    bool used;
+    clockid_t clock;
+    handle_t clock_thread, target;
+    int number; /* 0: no signal */
+    union sigval value;
+    uint64_t due_ns, interval_ns; /* of its clock; 0: disarmed */
+    uint64_t overruns;            /* of the signal that was sent last */
+};
+
+static struct os_mutex lock;
+static struct os_cond changed;
+static struct timer *timers;
+static size_t capacity;
+static bool thread_runs;
+
+static void timers_lock(void)
+{
+    signals_hold();
+    os_mutex_lock(&lock);
+}
+
+static void timers_unlock(void)
+{
+    os_mutex_unlock(&lock);
+    signals_release();
+}
+
+void timers_forked(void)
+{
+    lock = (struct os_mutex){0};
+    timers = NULL; /* another thread may have been moving them */
+    capacity = 0;
+    thread_runs = false;
+}
+
+static uint64_t ns_of(const struct timespec *time)
+{
+    return MIN(deadline_of(CLOCK_MONOTONIC, time), INT64_MAX);
+}
+
+static uint64_t clock_now(const struct timer *t)
+{
+    struct thread_info thread = {0};
+    struct timespec now;
+    if (t->clock != CLOCK_THREAD_CPUTIME_ID)
+        return clock_gettime(t->clock, &now) ? 0 : ns_of(&now);
+    os_control(t->clock_thread, OP_THREAD_INFO, (uint64_t)&thread, 0, 0, 0);
+    return thread.cpu_ns;
+}
+
+/* Returns how often it has expired. */
+static uint64_t advance(struct timer *t, uint64_t now)
+{
+    if (!t->due_ns || now < t->due_ns)
+        return 0;
+    const uint64_t expiries = t->interval_ns ? (now - t->due_ns) / t->interval_ns + 1 : 1;
+    t->due_ns = t->interval_ns ? t->due_ns + expiries * t->interval_ns : 0;
+    return expiries;
+}
+
+/* Sends the signal if it is due. Returns the time left on its clock. */
+static uint64_t run(struct timer *t)
+{
+    const uint64_t now = clock_now(t), expiries = advance(t, now);
+    if (expiries && t->number) {
+        const err_t err = os_control(t->target ? t->target : os_process(),
+                                     t->target ? OP_THREAD_SIGNAL : OP_PROCESS_SIGNAL, (uint64_t)t->number,
+                                     signal_own_detail(SIGNAL_OWN_TIMER, (uint64_t)(t - timers)), SIGNAL_MERGE, 0)
+                              .err;
+        t->overruns = err ? t->overruns + expiries : expiries - 1;
+    }
+    return t->due_ns ? t->due_ns - now : 0;
+}
+
+static uint64_t pause_for(const struct timer *t, uint64_t left)
+{
+    if (t->clock == CLOCK_PROCESS_CPUTIME_ID || t->clock == CLOCK_THREAD_CPUTIME_ID)
+        return MAX(t->clock == CLOCK_PROCESS_CPUTIME_ID ? left / CPU_SPEED_MAX : left, CPU_CHECK_NS);
+    return MAX(left, INTERVAL_MIN_NS);
+}
+
+static void send_signals(void *unused)
+{
+    os_mutex_lock(&lock);
+    for (;;) {
+        uint64_t pause = INT64_MAX;
+        for (struct timer *t = timers; t < timers + capacity; t++) {
+            const uint64_t left = t->due_ns && t->number ? run(t) : 0;
+            pause = left ? MIN(pause, pause_for(t, left)) : pause;
+        }
+        os_cond_wait(&changed, &lock, pause == INT64_MAX ? DEADLINE_NEVER : os_clock(CLOCK_ID_MONOTONIC_NS) + pause);
+    }
+}
+
+static struct timer *unused_timer(void)
+{
+    for (struct timer *t = timers; t < timers + capacity; t++)
+        if (!t->used)
+            return t;
+    struct timer *more = capacity < TIMERS_MAX ? realloc(timers, (capacity + 1) * sizeof *more) : NULL;
+    if (!more)
+        return NULL;
+    timers = more;
+    timers[capacity] = (struct timer){0};
+    return &timers[capacity++];
+}
+
+int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t thread, timer_t *id_out)
+{
+    const bool signals = !event || event->sigev_notify == SIGEV_SIGNAL;
+    const int number = !signals ? 0 : event ? event->sigev_signo : SIGALRM;
+    if (clock_getres(clock, NULL) || (signals && (number <= 0 || number >= SIGNAL_COUNT)))
+        return libc_fail(EINVAL);
+    if (!signals && event->sigev_notify != SIGEV_NONE)
+        return libc_fail(event->sigev_notify == SIGEV_THREAD ? ENOTSUP : EINVAL);
+    timers_lock();
+    thread_runs = thread_runs || shoal_thread_start(send_signals, NULL) == 0;
+    struct timer *t = thread_runs ? unused_timer() : NULL;
+    if (t) {
+        *id_out = (timer_t)(t - timers);
+        *t = (struct timer){
+            true,   clock,  os_self()->handle,
+            thread, number, .value = event ? event->sigev_value : (union sigval){.sival_ptr = (void *)*id_out}};
+    }
+    timers_unlock();
+    return t ? 0 : libc_fail(EAGAIN);
+}
+
+int timer_create(clockid_t clock, struct sigevent *restrict event, timer_t *restrict id)
+{
+    if (event && event->sigev_notify == SIGEV_SIGNAL && event->sigev_signo >= NSIG)
+        return libc_fail(EINVAL);
+    return shoal_timer_create(clock, event, HANDLE_NONE, id);
+}
+
+/* Returns with the lock held, or NULL with errno. */
+static struct timer *take(timer_t id)
+{
+    timers_lock();
+    if (id < capacity && timers[id].used)
+        return &timers[id];
+    timers_unlock();
+    errno = EINVAL;
+    return NULL;
+}
+
+static struct itimerspec setting_of(struct timer *t)
+{
+    const uint64_t left = run(t);
+    return (struct itimerspec){.it_interval = timespec_of_ns(t->interval_ns), .it_value = timespec_of_ns(left)};
+}
+
+int timer_settime(timer_t id, int flags, const struct itimerspec *restrict value, struct itimerspec *restrict before)
+{
+    const struct timespec *first = &value->it_value, *interval = &value->it_interval;
+    if (!timespec_valid(first) || !timespec_valid(interval) || first->tv_sec < 0 || interval->tv_sec < 0)
+        return libc_fail(EINVAL);
+    struct timer *t = take(id);
+    if (!t)
+        return -1;
+    if (before)
+        *before = setting_of(t);
+    t->due_ns = ns_of(first) ? ns_of(first) + (flags & TIMER_ABSTIME ? 0 : clock_now(t)) : 0;
+    t->interval_ns = t->due_ns ? ns_of(interval) : 0;
+    t->overruns = 0;
+    os_cond_signal(&changed);
+    timers_unlock();
+    return 0;
+}
+
+int timer_gettime(timer_t id, struct itimerspec *value)
+{
+    struct timer *t = take(id);
+    if (!t)
+        return -1;
+    *value = setting_of(t);
+    timers_unlock();
+    return 0;
+}
+
+int timer_getoverrun(timer_t id)
+{
+    const struct timer *t = take(id);
+    if (!t)
+        return -1;
+    const int overruns = (int)MIN(t->overruns, INT_MAX);
+    timers_unlock();
+    return overruns;
+}
+
+int timer_delete(timer_t id)
+{
+    struct timer *t = take(id);
+    if (!t)
+        return -1;
+    t->used = false; /* the value stays, for a signal that is pending */
+    t->due_ns = 0;
+    timers_unlock();
+    return 0;
+}
+
+union sigval timer_value(timer_t id)
+{
+    timers_lock();
+    const union sigval value = id < capacity ? timers[id].value : (union sigval){0};
+    timers_unlock();
+    return value;
+}
