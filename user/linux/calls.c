@@ -1,0 +1,142 @@
+/* The loop of every thread: run the guest, then handle its system call, signal or fault. */
+#include <os/syscall.h>
+#include <os/thread.h>
+#include <signal.h>
+#include <stdio.h>
+
+#include "linux.h"
+
+_Static_assert(SYS_enter == 21, "guest.S");
+
+struct sys_result guest_run(void *xmm);
+
+#define CALL(number, name) extern const struct call call_##name __attribute__((weak));
+#include "calls.def"
+#undef CALL
+
+static const struct call *const calls[] = {
+#define CALL(number, name) [number] = &call_##name,
+#include "calls.def"
+#undef CALL
+};
+
+static const char *const names[] = {
+#define CALL(number, name) [number] = #name,
+#include "calls.def"
+#undef CALL
+};
+
+typedef long call_function(uint64_t, uint64_t, uint64_t, uint64_t, uint64_t, uint64_t);
+
+static const struct call *call_of(long number)
+{
+    return (unsigned long)number < COUNT_OF(calls) ? calls[number] : NULL;
+}
+
+static const char *name_of(long number)
+{
+    return (unsigned long)number < COUNT_OF(names) && names[number] ? names[number] : "unknown";
+}
+
+long unsupported(int error, const char *what, unsigned long value)
+{
+    static char last[SHOAL_UNSUPPORTED_BYTES]; /* spares the server a loop of one failing call */
+    char text[sizeof last] = "";
+    snprintf(text, sizeof text, "%s: %s %#lx", name_of(task.call_number), what, value);
+    if (__builtin_memcmp(text, last, sizeof last) != 0)
+        shoal_log_unsupported(text);
+    __builtin_memcpy(last, text, sizeof last);
+    if (tracing)
+        trace_note("not supported: %s", text);
+    return -error;
+}
+
+_Noreturn void call_fail(int error)
+{
+    longjmp(task.call_failed, error);
+}
+
+void call_restart(void)
+{
+    enum { SYSCALL_INSTRUCTION_BYTES = 2 };
+    task.guest->registers.rax = (uint64_t)task.call_number;
+    task.guest->registers.rip -= SYSCALL_INSTRUCTION_BYTES;
+}
+
+static __attribute__((noinline)) void finish_slowly(long value)
+{
+    struct thread_registers *r = &task.guest->registers;
+    const bool interrupted = value == -EINTR || value == -EINTR_ALWAYS;
+    if (tracing && value != -NO_RESULT)
+        trace_call(name_of(task.call_number), call_of(task.call_number), r, &value);
+    if (value != -NO_RESULT && !interrupted)
+        r->rax = (uint64_t)(value < 0 && value > -4096 ? -linux_errno((int)-value) : value);
+    if (interrupted) {
+        signals_deliver((int)-value);
+    } else if (task.mask_is_temporary) {
+        task.mask_is_temporary = false;
+        signals_set_mask(task.mask_before_wait);
+    }
+}
+
+/* These may not return, so they are also shown before they run. */
+static __attribute__((noinline)) void trace_early(long number)
+{
+    const struct call *call = call_of(number);
+    if (call == &call_exit || call == &call_exit_group || call == &call_execve || call == &call_rt_sigreturn)
+        trace_call(name_of(number), call, &task.guest->registers, NULL);
+}
+
+static inline void serve_call(struct thread_registers *r)
+{
+    const long number = task.call_number = (int)r->rax;
+    const struct call *call = call_of(number);
+    if (tracing)
+        trace_early(number);
+    const long value = call ? ((call_function *)call->function)(r->rdi, r->rsi, r->rdx, r->r10, r->r8, r->r9)
+                            : unsupported(ENOSYS, "system call", (unsigned long)number);
+    if (value < 0 || tracing || task.mask_is_temporary)
+        finish_slowly(value);
+    else
+        r->rax = (uint64_t)value;
+}
+
+_Noreturn void calls_serve(void)
+{
+    const int error = setjmp(task.call_failed);
+    if (error)
+        finish_slowly(-error);
+    for (;;) {
+        const struct sys_result stop = guest_run(task.xmm);
+        if (stop.err) /* it was to continue at an address that no process can have */
+            signal_die(SIGSEGV);
+        if (stop.value == GUEST_CALL)
+            serve_call(&task.guest->registers);
+        else if (stop.value == GUEST_FAULT)
+            signals_deliver_fault();
+        else
+            signals_deliver(0);
+    }
+}
+
+/* Programs try these and fall back to older calls, so they fail without a log line. */
+#define OPTIONAL(name, error)                                                                                          \
+    LINUX_CALL(name, void)                                                                                             \
+    {                                                                                                                  \
+        return -(error);                                                                                               \
+    }
+OPTIONAL(rseq, ENOSYS)
+OPTIONAL(clone3, ENOSYS)
+OPTIONAL(copy_file_range, ENOSYS)
+OPTIONAL(getxattr, ENOTSUP)
+OPTIONAL(lgetxattr, ENOTSUP)
+OPTIONAL(fgetxattr, ENOTSUP)
+OPTIONAL(listxattr, ENOTSUP)
+OPTIONAL(llistxattr, ENOTSUP)
+OPTIONAL(flistxattr, ENOTSUP)
+OPTIONAL(setxattr, ENOTSUP)
+OPTIONAL(lsetxattr, ENOTSUP)
+OPTIONAL(fsetxattr, ENOTSUP)
+OPTIONAL(removexattr, ENOTSUP)
+OPTIONAL(lremovexattr, ENOTSUP)
+OPTIONAL(fremovexattr, ENOTSUP)

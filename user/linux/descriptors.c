@@ -1,0 +1,215 @@
+/* Duplicating, closing and locking descriptors, their flags, and the runtime's notes about them. */
+#include <fcntl.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "files.h"
+
+/* ---- notes ---- */
+
+static struct note **notes; /* by descriptor; under the runtime's lock */
+static int note_capacity;
+
+struct note *note_of(int fd)
+{
+    if (fd < 0 || fd >= __atomic_load_n(&note_capacity, __ATOMIC_RELAXED))
+        return NULL;
+    runtime_lock();
+    struct note *note = notes[fd];
+    runtime_unlock();
+    return note;
+}
+
+static bool notes_reach(int fd)
+{
+    const int capacity = 2 * fd + 1;
+    struct note **more = fd < note_capacity ? NULL : realloc(notes, (size_t)capacity * sizeof *more);
+    if (more) {
+        memset(more + note_capacity, 0, (size_t)(capacity - note_capacity) * sizeof *more);
+        notes = more;
+        __atomic_store_n(&note_capacity, capacity, __ATOMIC_RELAXED);
+    }
+    return fd < note_capacity;
+}
+
+struct note *note_add(int fd, struct note note)
+{
+    runtime_lock();
+    struct note *added = notes_reach(fd) ? notes[fd] : NULL;
+    if (!added && fd < note_capacity && (added = notes[fd] = malloc(sizeof *added)))
+        *added = note;
+    runtime_unlock();
+    return added;
+}
+
+pid_t note_input_owner(int fd)
+{
+    runtime_lock();
+    const pid_t owner = fd < note_capacity && notes[fd] && notes[fd]->signals_input ? notes[fd]->input_owner : 0;
+    runtime_unlock();
+    return owner;
+}
+
+handle_t descriptor_handle(int fd)
+{
+    handle_t handle;
+    return os_handle_dup(shoal_fd_handle(fd), RIGHTS_ALL, &handle) == E_OK ? handle : HANDLE_NONE;
+}
+
+static void note_remove(int fd)
+{
+    if (fd < 0 || fd >= __atomic_load_n(&note_capacity, __ATOMIC_RELAXED))
+        return;
+    runtime_lock();
+    struct note *note = notes[fd];
+    notes[fd] = NULL;
+    runtime_unlock();
+    if (note && note->directory)
+        fdclosedir(note->directory);
+    if (note && note->signals)
+        signal_file_release(note->signals);
+    free(note);
+}
+
+static long duplicated(int from, int to)
+{
+    if (to < 0 || to == from)
+        return result(to);
+    note_remove(to);
+    const struct note *note = note_of(from);
+    if (!note || note->kind == NOTE_DIRECTORY)
+        return to;
+    struct note copy = {.kind = note->kind, .signals = note->signals};
+    strcpy(copy.proc, note->proc);
+    if (note_add(to, copy)) {
+        if (copy.signals)
+            signal_file_hold(copy.signals);
+        return to;
+    }
+    close(to);
+    return -ENOMEM;
+}
+
+/* ---- duplicating and closing ---- */
+
+LINUX_CALL(close, int fd)
+{
+    if (trace_owns(fd))
+        return -EBADF;
+    note_remove(fd);
+    return result(close(fd));
+}
+
+LINUX_CALL(close_range, unsigned first, unsigned last, unsigned flags)
+{
+    enum { ON_EXEC = 4 };
+    if (first > last || (flags & ~ON_EXEC))
+        return first > last ? -EINVAL : unsupported(EINVAL, "flags", flags);
+    for (unsigned fd = first; fd <= last && fd < (unsigned)shoal_fd_end(); fd++)
+        if (!trace_owns((int)fd))
+            (void)(flags ? fcntl((int)fd, F_SETFD, (long)FD_CLOEXEC) : linux_close((int)fd));
+    return 0;
+}
+
+LINUX_CALL(dup, int fd)
+{
+    return duplicated(fd, dup(fd));
+}
+
+LINUX_CALL(dup2, int from, int to)
+{
+    return duplicated(from, dup2(from, to));
+}
+
+LINUX_CALL(dup3, int from, int to, int flags)
+{
+    return duplicated(from, dup3(from, to, descriptor_flags(flags)));
+}
+
+LINUX_CALL(pipe2, int *ends, int flags)
+{
+    return result(pipe2(writable(ends, 2 * sizeof *ends), descriptor_flags(flags)));
+}
+
+LINUX_CALL(pipe, int *ends)
+{
+    return linux_pipe2(ends, 0);
+}
+
+/* ---- flags and locks ---- */
+
+struct linux_flock {
+    int16_t type, whence;
+    int64_t start, length;
+    pid_t pid;
+};
+
+static long lock_records(int fd, int command, struct linux_flock *lock)
+{
+    static const short types[] = {F_RDLCK, F_WRLCK, F_UNLCK};
+    if ((uint16_t)(command == F_GETLK ? OUT(lock) : IN(lock))->type >= COUNT_OF(types))
+        return -EINVAL;
+    struct flock native = {
+        .l_type = types[lock->type], .l_whence = lock->whence, .l_start = lock->start, .l_len = lock->length};
+    if (fcntl(fd, command, &native))
+        return -errno;
+    if (command == F_GETLK)
+        *lock =
+            (struct linux_flock){native.l_type - F_RDLCK, native.l_whence, native.l_start, native.l_len, native.l_pid};
+    return 0;
+}
+
+enum { LINUX_O_APPEND = 0x400, LINUX_O_ASYNC = 0x2000, LINUX_O_DIRECT = 0x4000 };
+
+static long get_status_flags(int fd)
+{
+    const struct note *note = note_of(fd);
+    const int flags = fcntl(fd, F_GETFL);
+    return flags < 0 ? -errno : open_flags_to_linux(flags) | (note && note->signals_input ? LINUX_O_ASYNC : 0);
+}
+
+static long set_status_flags(int fd, uint64_t flags)
+{
+    const long native = (flags & LINUX_O_APPEND ? O_APPEND : 0) | (flags & LINUX_O_NONBLOCK ? O_NONBLOCK : 0);
+    if (flags & LINUX_O_DIRECT)
+        return unsupported(EINVAL, "flag", LINUX_O_DIRECT);
+    return fcntl(fd, F_SETFL, native) ? -errno : sigio_enable(fd, flags & LINUX_O_ASYNC);
+}
+
+LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
+{
+    enum { GETLK = 5, SETLK = 6, SETLKW = 7, SETOWN = 8, GETOWN = 9, OFD_GETLK = 36, DUPFD_CLOEXEC = 1030 };
+    switch (command) {
+    case F_DUPFD:
+    case DUPFD_CLOEXEC:
+        return duplicated(fd, fcntl(fd, command == F_DUPFD ? F_DUPFD : F_DUPFD_CLOEXEC, argument));
+    case F_GETFD:
+    case F_SETFD:
+        return trace_owns(fd) ? -EBADF : result(fcntl(fd, command, argument));
+    case F_GETFL:
+        return get_status_flags(fd);
+    case F_SETFL:
+        return set_status_flags(fd, argument);
+    case SETOWN:
+        return sigio_set_owner(fd, (pid_t)argument);
+    case GETOWN:
+        return note_of(fd) ? note_of(fd)->input_owner : fcntl(fd, F_GETFD) < 0 ? -EBADF : 0;
+    case GETLK:
+    case SETLK:
+    case SETLKW:
+        return lock_records(fd, F_GETLK + command - GETLK, (struct linux_flock *)argument);
+    case OFD_GETLK: /* how programs ask whether they must use flock instead */
+        return -EINVAL;
+    default:
+        return fcntl(fd, F_GETFD) < 0 ? -EBADF : unsupported(EINVAL, "command", (unsigned)command);
+    }
+}
+
+LINUX_CALL(flock, int fd, int operation)
+{
+    return result(flock(fd, operation));
+}

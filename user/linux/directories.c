@@ -1,0 +1,76 @@
+/* Reading directories. The position of a descriptor is the number of entries read, and is kept in its note. */
+#include <string.h>
+#include <unistd.h>
+
+#include "files.h"
+
+struct linux_dirent {
+    uint64_t inode;
+    int64_t next;
+    uint16_t bytes;
+    uint8_t type;
+    char name[];
+};
+
+static struct note *directory_note(int fd)
+{
+    struct note *note = note_of(fd);
+    if (note && note->kind != NOTE_DIRECTORY && note->kind != NOTE_PROC_DIRECTORY)
+        call_fail(ENOTDIR);
+    if (note)
+        return note;
+    DIR *directory = fdopendir(fd);
+    if (!directory)
+        call_fail(errno);
+    note = note_add(fd, (struct note){.kind = NOTE_DIRECTORY, .directory = directory});
+    if (!note || note->directory != directory)
+        fdclosedir(directory);
+    if (!note)
+        call_fail(ENOMEM);
+    return note;
+}
+
+/* The entry at the position; NULL at the end, and with errno after an error. */
+static const struct dirent *peek(struct note *note, struct dirent *buffer)
+{
+    errno = 0;
+    if (note->kind == NOTE_PROC_DIRECTORY)
+        return proc_list(note->proc, note->position, buffer) ? buffer : NULL;
+    return note->unread ? note->unread : (note->unread = readdir(note->directory));
+}
+
+LINUX_CALL(getdents64, int fd, void *to, int capacity)
+{
+    char *next = writable(to, (unsigned)capacity), *end = next + (unsigned)capacity;
+    struct note *note = directory_note(fd);
+    struct dirent buffer;
+    const struct dirent *entry;
+    while ((entry = peek(note, &buffer))) {
+        const size_t bytes = (offsetof(struct linux_dirent, name) + entry->d_namlen + 1 + 7) & ~7ul;
+        if (bytes > (size_t)(end - next))
+            break;
+        struct linux_dirent *record = memset(next, 0, bytes);
+        record->inode = entry->d_ino;
+        record->next = ++note->position;
+        record->bytes = (uint16_t)bytes;
+        record->type = entry->d_type;
+        memcpy(record->name, entry->d_name, entry->d_namlen);
+        note->unread = NULL;
+        next += bytes;
+    }
+    return next != to ? next - (char *)to : entry ? -EINVAL : -errno;
+}
+
+long directory_seek(struct note *note, off_t offset, int whence)
+{
+    if (whence == SEEK_CUR && offset == 0)
+        return note->position;
+    if (whence != SEEK_SET || offset < 0)
+        return -EINVAL;
+    if (note->directory) {
+        rewinddir(note->directory);
+        seekdir(note->directory, offset);
+    }
+    note->unread = NULL;
+    return note->position = offset;
+}

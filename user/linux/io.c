@@ -1,0 +1,176 @@
+/* Reading, writing, seeking and syncing. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "files.h"
+
+#define TRANSFER_BYTES_MAX 0x7ffff000u /* of one call, as on Linux */
+
+static size_t limited(size_t bytes)
+{
+    if ((ssize_t)bytes < 0)
+        call_fail(EINVAL);
+    return MIN(bytes, TRANSFER_BYTES_MAX);
+}
+
+LINUX_CALL(read, int fd, void *to, size_t bytes)
+{
+    const struct note *note = note_of(fd);
+    writable(to, limited(bytes));
+    return note && note->signals ? signal_file_read(note->signals, fd, to, bytes)
+                                 : result(read(fd, to, limited(bytes)));
+}
+
+LINUX_CALL(write, int fd, const void *from, size_t bytes)
+{
+    return result(write(fd, readable(from, limited(bytes)), limited(bytes)));
+}
+
+LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
+{
+    return result(pread(fd, writable(to, limited(bytes)), limited(bytes), offset));
+}
+
+LINUX_CALL(pwrite64, int fd, const void *from, size_t bytes, off_t offset)
+{
+    return result(pwrite(fd, readable(from, limited(bytes)), limited(bytes), offset));
+}
+
+LINUX_CALL(readv, int fd, const struct iovec *pieces, int count)
+{
+    return result(readv(fd, guest_pieces(pieces, count, true), count));
+}
+
+LINUX_CALL(writev, int fd, const struct iovec *pieces, int count)
+{
+    return result(writev(fd, guest_pieces(pieces, count, false), count));
+}
+
+LINUX_CALL(preadv, int fd, const struct iovec *pieces, int count, off_t offset)
+{
+    return result(preadv(fd, guest_pieces(pieces, count, true), count, offset));
+}
+
+LINUX_CALL(pwritev, int fd, const struct iovec *pieces, int count, off_t offset)
+{
+    return result(pwritev(fd, guest_pieces(pieces, count, false), count, offset));
+}
+
+LINUX_CALL(preadv2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, unsigned flags)
+{
+    if (flags)
+        return unsupported(EOPNOTSUPP, "flags", flags);
+    return offset == -1 ? linux_readv(fd, pieces, count) : linux_preadv(fd, pieces, count, offset);
+}
+
+LINUX_CALL(pwritev2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, unsigned flags)
+{
+    if (flags)
+        return unsupported(EOPNOTSUPP, "flags", flags);
+    return offset == -1 ? linux_writev(fd, pieces, count) : linux_pwritev(fd, pieces, count, offset);
+}
+
+/* Returns how much it wrote; an error only if that is nothing. */
+static long copy_range(int to, int from, off_t start, size_t bytes)
+{
+    const size_t capacity = MIN(bytes, IPC_LENT_MAX);
+    char *buffer = malloc(capacity + 1);
+    size_t done = 0;
+    ssize_t got = 0, put = buffer ? 0 : -1;
+    while (put == got && done < bytes &&
+           (got = put = pread(from, buffer, MIN(bytes - done, capacity), start + (off_t)done)) > 0) {
+        put = write(to, buffer, (size_t)got);
+        done += put > 0 ? (size_t)put : 0;
+    }
+    const int error = put >= 0 ? 0 : errno == ESPIPE ? EINVAL : errno;
+    free(buffer);
+    return done ? (long)done : -error;
+}
+
+LINUX_CALL(sendfile, int to, int from, off_t *offset, size_t bytes)
+{
+    const off_t start = offset ? *OUT(offset) : lseek(from, 0, SEEK_CUR);
+    if (start < 0)
+        return offset || errno == ESPIPE ? -EINVAL : -errno;
+    const long done = copy_range(to, from, start, limited(bytes));
+    if (done > 0 && offset)
+        *offset = start + done;
+    else if (done > 0)
+        lseek(from, start + done, SEEK_SET);
+    return done;
+}
+
+/* No server reports holes, so all of a file is data. */
+static long seek_data_or_hole(int fd, off_t offset, bool hole)
+{
+    struct stat status;
+    if (fstat(fd, &status))
+        return -errno;
+    if (S_ISREG(status.st_mode) && (offset < 0 || offset >= status.st_size))
+        return -ENXIO;
+    return result(lseek(fd, hole ? status.st_size : offset, SEEK_SET));
+}
+
+LINUX_CALL(lseek, int fd, off_t offset, int whence)
+{
+    enum { DATA = 3, HOLE = 4 };
+    struct note *note = note_of(fd);
+    if (note && (note->kind == NOTE_DIRECTORY || note->kind == NOTE_PROC_DIRECTORY))
+        return directory_seek(note, offset, whence);
+    if (whence == DATA || whence == HOLE)
+        return seek_data_or_hole(fd, offset, whence == HOLE);
+    return whence < 0 || whence > HOLE ? -EINVAL : result(lseek(fd, offset, whence));
+}
+
+LINUX_CALL(ftruncate, int fd, off_t bytes)
+{
+    return result(ftruncate(fd, bytes));
+}
+
+/* No server reserves space. C libraries and databases then write the blocks themselves. */
+LINUX_CALL(fallocate, int fd, unsigned mode, off_t offset, off_t bytes)
+{
+    struct stat status;
+    if (fstat(fd, &status))
+        return -errno;
+    return offset < 0 || bytes <= 0 ? -EINVAL : S_ISFIFO(status.st_mode) ? -ESPIPE : -EOPNOTSUPP;
+}
+
+LINUX_CALL(fadvise64, int fd, off_t offset, off_t bytes, int advice)
+{
+    return -posix_fadvise(fd, offset, bytes, advice);
+}
+
+LINUX_CALL(fsync, int fd)
+{
+    return result(fsync(fd));
+}
+
+LINUX_CALL(fdatasync, int fd)
+{
+    return result(fdatasync(fd));
+}
+
+/* Starting the write-back promises nothing, so only waiting for it has to sync. */
+LINUX_CALL(sync_file_range, int fd, off_t offset, off_t bytes, unsigned flags)
+{
+    enum { WAIT_BEFORE = 1, WRITE = 2, WAIT_AFTER = 4 };
+    if (offset < 0 || bytes < 0 || (flags & ~(WAIT_BEFORE | WRITE | WAIT_AFTER)))
+        return -EINVAL;
+    return flags & (WAIT_BEFORE | WAIT_AFTER) ? result(fdatasync(fd))
+                                              : -posix_fadvise(fd, offset, bytes, POSIX_FADV_NORMAL);
+}
+
+LINUX_CALL(sync, void)
+{
+    sync();
+    return 0;
+}
+
+LINUX_CALL(syncfs, int fd)
+{
+    return fcntl(fd, F_GETFD) < 0 ? -errno : linux_sync();
+}

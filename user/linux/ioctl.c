@@ -1,0 +1,115 @@
+/* ioctl. The terminal flags and most requests have Linux's values already. */
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "files.h"
+
+enum {
+    TCGETS = 0x5401,
+    TCSETS = 0x5402, /* and the next two: when the output has drained, and after a flush */
+    TCSBRK = 0x5409,
+    TCXONC = 0x540a,
+    TCFLSH = 0x540b,
+    TCSBRKP = 0x5425,
+    FIOASYNC = 0x5452,
+    TIOCGPTPEER = 0x5441,
+    FICLONE = 0x40049409,
+    TIOCSPTLCK = 0x40045431
+};
+#define TIOCGPTN 0x80045430u
+
+struct linux_termios {
+    uint32_t input, output, control, local;
+    uint8_t discipline, keys[19];
+};
+
+/* Linux keeps an index into this table in the control flags; bit 12 stands for 15 more. */
+static const speed_t speeds[] = {0,    50,   75,   110,  134,   150,   200,   300,    600,   1200,
+                                 1800, 2400, 4800, 9600, 19200, 38400, 57600, 115200, 230400};
+enum { SPEED_LOW_BITS = 0xf, SPEED_EXTENDED = 0x1000, SPEED_BITS = SPEED_LOW_BITS | SPEED_EXTENDED };
+
+static long get_settings(int fd, struct linux_termios *out)
+{
+    struct termios s;
+    uint32_t index = 0;
+    if (tcgetattr(fd, &s))
+        return -errno;
+    while (index < COUNT_OF(speeds) - 1 && speeds[index] < s.c_ospeed)
+        index++;
+    const uint32_t speed = index > SPEED_LOW_BITS ? SPEED_EXTENDED | (index - SPEED_LOW_BITS) : index;
+    *OUT(out) = (struct linux_termios){s.c_iflag, s.c_oflag, (s.c_cflag & ~SPEED_BITS) | speed, s.c_lflag, 0, {0}};
+    memcpy(out->keys, s.c_cc, sizeof out->keys);
+    return 0;
+}
+
+static long set_settings(int fd, int when, const struct linux_termios *in)
+{
+    const uint32_t index = (in->control & SPEED_LOW_BITS) + (in->control & SPEED_EXTENDED ? SPEED_LOW_BITS : 0);
+    struct termios s = {in->input, in->output, in->control & ~SPEED_BITS, in->local, {0}, 0, 0};
+    cfsetspeed(&s, speeds[index < COUNT_OF(speeds) ? index : COUNT_OF(speeds) - 1]);
+    memcpy(s.c_cc, in->keys, sizeof in->keys);
+    return result(tcsetattr(fd, when, &s));
+}
+
+static long other_end(int fd, unsigned request, void *argument)
+{
+    char name[TTY_NAME_MAX];
+    if (ptsname_r(fd, name, sizeof name))
+        return -errno;
+    if (request == TIOCGPTPEER)
+        return result(open(name, O_RDWR | O_NOCTTY | ((uint64_t)argument & LINUX_O_CLOEXEC ? O_CLOEXEC : 0)));
+    *OUT((unsigned *)argument) = (unsigned)strtoul(strrchr(name, '/') + 1, NULL, 10);
+    return 0;
+}
+
+LINUX_CALL(ioctl, int fd, unsigned request, void *argument)
+{
+    int *number = argument;
+    switch (request) {
+    case TCGETS:
+        return get_settings(fd, argument);
+    case TCSETS + TCSANOW:
+    case TCSETS + TCSADRAIN:
+    case TCSETS + TCSAFLUSH:
+        return set_settings(fd, (int)request - TCSETS, IN((struct linux_termios *)argument));
+    case TCSBRK:
+    case TCSBRKP:
+        return result(tcdrain(fd));
+    case TCXONC:
+        return result(tcflow(fd, (int)(long)argument));
+    case TCFLSH:
+        return result(tcflush(fd, (int)(long)argument));
+    case TIOCGPTN:
+    case TIOCGPTPEER:
+        return other_end(fd, request, argument);
+    case TIOCSPTLCK:
+        return *IN(number) ? unsupported(EINVAL, "request", request) : result(unlockpt(fd));
+    case TIOCGWINSZ:
+        return result(ioctl(fd, request, OUT((struct winsize *)argument)));
+    case TIOCSWINSZ:
+        return result(ioctl(fd, request, IN((struct winsize *)argument)));
+    case TIOCGPGRP:
+    case TIOCGSID:
+    case FIONREAD:
+        return result(ioctl(fd, request, OUT(number)));
+    case TIOCSPGRP:
+    case FIONBIO:
+        return result(ioctl(fd, request, IN(number)));
+    case FIOASYNC:
+        return sigio_enable(fd, *IN(number));
+    case TIOCSCTTY:
+    case TIOCNOTTY:
+    case FIOCLEX:
+    case FIONCLEX:
+        return result(ioctl(fd, request, NULL));
+    case FICLONE: /* cp tries it first */
+        return -EOPNOTSUPP;
+    default:
+        return fcntl(fd, F_GETFD) < 0 ? -EBADF : unsupported(ENOTTY, "request", request);
+    }
+}

@@ -1,0 +1,180 @@
+/* Routing netlink, as far as it lists interfaces and their addresses. The descriptor is a Unix datagram socket that is
+ * connected to itself, and the answer to a request is sent to it at once. */
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "sockets.h"
+
+#define ANSWER_BYTES 2048u /* two interfaces with five addresses each take less than half */
+
+enum { MESSAGE_ERROR = 2, MESSAGE_DONE = 3, NEW_LINK = 16, GET_LINK = 18, NEW_ADDRESS = 20, GET_ADDRESS = 22 };
+enum { FLAG_MULTIPART = 2, FLAG_DUMP = 0x300 };
+
+struct netlink_address {
+    uint8_t length, family; /* as in a struct sockaddr */
+    uint16_t padding;
+    uint32_t port, groups;
+};
+
+struct header {
+    uint32_t bytes;
+    uint16_t type, flags;
+    uint32_t sequence, port;
+};
+
+struct request {
+    struct header header;
+    uint8_t family;
+};
+
+struct answer {
+    const struct request *request;
+    struct header *last;
+    size_t bytes;
+    _Alignas(4) uint8_t data[ANSWER_BYTES];
+};
+
+long netlink_open(int type, int protocol)
+{
+    struct sockaddr_storage name;
+    socklen_t length = sizeof name;
+    if (protocol != 0)
+        return unsupported(EPROTONOSUPPORT, "netlink protocol", (unsigned)protocol);
+    const int fd = socket(AF_UNIX, SOCK_DGRAM | (type & (SOCK_NONBLOCK | SOCK_CLOEXEC)), 0);
+    if (fd < 0)
+        return -errno;
+    if (!bind_unused_name(fd) && !getsockname(fd, (struct sockaddr *)&name, &length) &&
+        !connect(fd, (struct sockaddr *)&name, length) && note_add(fd, (struct note){.kind = NOTE_NETLINK}))
+        return fd;
+    const int error = errno;
+    close(fd);
+    return -error;
+}
+
+bool is_netlink(int fd)
+{
+    const struct note *note = note_of(fd);
+    return note && note->kind == NOTE_NETLINK;
+}
+
+/* Nothing announces changes, so no group can be joined. */
+long netlink_bind(const void *address, socklen_t bytes)
+{
+    const struct netlink_address *a = address;
+    return bytes < sizeof *a ? -EINVAL : a->groups ? unsupported(EPERM, "netlink groups", a->groups) : 0;
+}
+
+socklen_t netlink_address(struct sockaddr_storage *address, bool own)
+{
+    const struct netlink_address a = {.family = LINUX_AF_NETLINK, .port = own ? (uint32_t)getpid() : 0};
+    memcpy(address, &a, sizeof a);
+    return sizeof a;
+}
+
+/* ---- answers ---- */
+
+static void append(struct answer *a, const void *from, size_t bytes)
+{
+    memcpy(a->data + a->bytes, from, bytes);
+    a->bytes += (bytes + 3) & ~3ul;
+    a->last->bytes = (uint32_t)(a->data + a->bytes - (uint8_t *)a->last);
+}
+
+static void add_message(struct answer *a, uint16_t type, const void *body, size_t bytes)
+{
+    const struct header header = {0, type, type == MESSAGE_ERROR ? 0 : FLAG_MULTIPART, a->request->header.sequence,
+                                  (uint32_t)getpid()};
+    a->last = (struct header *)(a->data + a->bytes);
+    append(a, &header, sizeof header);
+    append(a, body, bytes);
+}
+
+static void add_attribute(struct answer *a, uint16_t type, const void *value, size_t bytes)
+{
+    const uint16_t header[2] = {(uint16_t)(sizeof header + bytes), type};
+    append(a, header, sizeof header);
+    append(a, value, bytes);
+}
+
+static void add_link(struct answer *a, const struct ifaddrs *i)
+{
+    enum { ETHERNET = 1, LOOPBACK = 772, HARDWARE_ADDRESS = 1, NAME = 3, MTU = 4 };
+    const struct if_data *data = i->ifa_data;
+    const struct {
+        uint16_t family, type;
+        uint32_t index, flags, changed;
+    } link = {AF_UNSPEC, i->ifa_flags & IFF_LOOPBACK ? LOOPBACK : ETHERNET, if_nametoindex(i->ifa_name), i->ifa_flags,
+              0};
+    add_message(a, NEW_LINK, &link, sizeof link);
+    add_attribute(a, NAME, i->ifa_name, strlen(i->ifa_name) + 1);
+    add_attribute(a, MTU, &data->ifi_mtu, sizeof data->ifi_mtu);
+    add_attribute(a, HARDWARE_ADDRESS, data->ifi_address, sizeof data->ifi_address);
+}
+
+static const uint8_t *bytes_of(const struct sockaddr *address)
+{
+    return address->sa_family == AF_INET ? (const uint8_t *)&((const struct sockaddr_in *)address)->sin_addr
+                                         : ((const struct sockaddr_in6 *)address)->sin6_addr.s6_addr;
+}
+
+static void add_address(struct answer *a, const struct ifaddrs *i)
+{
+    enum { PERMANENT = 0x80, SCOPE_LINK = 253, SCOPE_HOST = 254, ADDRESS = 1, LOCAL = 2, LABEL = 3, BROADCAST = 4 };
+    const bool is_ipv4 = i->ifa_addr->sa_family == AF_INET;
+    const size_t bytes = is_ipv4 ? sizeof(struct in_addr) : sizeof(struct in6_addr);
+    struct {
+        uint8_t family, prefix_bits, flags, scope;
+        uint32_t index;
+    } address = {i->ifa_addr->sa_family, 0, PERMANENT, i->ifa_flags & IFF_LOOPBACK ? SCOPE_HOST : 0,
+                 if_nametoindex(i->ifa_name)};
+    for (size_t at = 0; at < bytes; at++)
+        address.prefix_bits += __builtin_popcount(bytes_of(i->ifa_netmask)[at]);
+    if (!is_ipv4 && IN6_IS_ADDR_LINKLOCAL(bytes_of(i->ifa_addr)))
+        address.scope = SCOPE_LINK;
+    add_message(a, NEW_ADDRESS, &address, sizeof address);
+    add_attribute(a, ADDRESS, bytes_of(i->ifa_addr), bytes);
+    if (!is_ipv4)
+        return;
+    add_attribute(a, LOCAL, bytes_of(i->ifa_addr), bytes);
+    add_attribute(a, LABEL, i->ifa_name, strlen(i->ifa_name) + 1);
+    if (i->ifa_broadaddr)
+        add_attribute(a, BROADCAST, bytes_of(i->ifa_broadaddr), bytes);
+}
+
+/* Returns an errno value. */
+static int add_listing(struct answer *a)
+{
+    const struct request *r = a->request;
+    struct ifaddrs *all;
+    if ((r->header.type != GET_LINK && r->header.type != GET_ADDRESS) || !(r->header.flags & FLAG_DUMP))
+        return (int)-unsupported(EOPNOTSUPP, "netlink request", r->header.type);
+    if (getifaddrs(&all))
+        return errno;
+    for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+        if (r->header.type == GET_LINK && !i->ifa_addr)
+            add_link(a, i);
+        if (r->header.type == GET_ADDRESS && i->ifa_addr && (!r->family || r->family == i->ifa_addr->sa_family))
+            add_address(a, i);
+    }
+    freeifaddrs(all);
+    add_message(a, MESSAGE_DONE, &(int){0}, sizeof(int));
+    return 0;
+}
+
+long netlink_request(int fd, const struct iovec *pieces, int count)
+{
+    struct request request = {0};
+    struct answer answer = {.request = &request};
+    if (count != 1 || pieces->iov_len <= sizeof request.header)
+        return -EINVAL;
+    memcpy(&request, pieces->iov_base, sizeof request.header + sizeof request.family);
+    const int error = add_listing(&answer);
+    if (error) {
+        add_message(&answer, MESSAGE_ERROR, &(int){-linux_errno(error)}, sizeof(int));
+        append(&answer, &request.header, sizeof request.header);
+    }
+    return send(fd, answer.data, answer.bytes, MSG_DONTWAIT) < 0 ? -ENOBUFS : (long)pieces->iov_len;
+}

@@ -1,0 +1,258 @@
+/* Calls that name files: opening, creating, linking, renaming and removing them, and the working directory. */
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "files.h"
+
+enum { LINUX_O_LARGEFILE = 0x8000, LINUX_O_DIRECT = 0x4000, LINUX_O_PATH = 0x200000, LINUX_O_TMPFILE = 0x400000 };
+
+static const struct flag_pair open_flags[] = {{1, O_WRONLY},
+                                              {2, O_RDWR},
+                                              {0x40, O_CREAT},
+                                              {0x80, O_EXCL},
+                                              {0x100, O_NOCTTY},
+                                              {0x200, O_TRUNC},
+                                              {0x400, O_APPEND},
+                                              {LINUX_O_NONBLOCK, O_NONBLOCK},
+                                              {0x101000, O_SYNC},
+                                              {0x10000, O_DIRECTORY},
+                                              {0x20000, O_NOFOLLOW},
+                                              {LINUX_O_CLOEXEC, O_CLOEXEC},
+                                              {0}};
+
+int open_flags_to_linux(int flags)
+{
+    return flags_to_linux(open_flags, (unsigned)flags) | LINUX_O_LARGEFILE;
+}
+
+struct place place_at(int directory, const char *path, unsigned flags)
+{
+    struct place place;
+    place.fd = -1;
+    place.proc[0] = 0;
+    place.directory = directory == LINUX_AT_FDCWD ? AT_FDCWD : directory < 0 ? -1 : directory;
+    place.path = guest_string(path);
+    if (!*path && (flags & LINUX_AT_EMPTY_PATH)) {
+        if (place.directory == -1)
+            call_fail(EBADF);
+        place.fd = place.directory == AT_FDCWD ? -1 : directory;
+        place.path = ".";
+    }
+    if (*path)
+        proc_locate(&place, !(flags & LINUX_AT_SYMLINK_NOFOLLOW));
+    return place;
+}
+
+const char *place_path(const struct place *place)
+{
+    if (place->proc[0])
+        call_fail(EACCES);
+    return place->path;
+}
+
+/* For a name that is created or removed. */
+static struct place name_at(int directory, const char *path)
+{
+    const struct place place = place_at(directory, path, LINUX_AT_SYMLINK_NOFOLLOW);
+    if (place.proc[0])
+        call_fail(EROFS);
+    return place;
+}
+
+static bool has_own_ids(void)
+{
+    return user()->user.effective || user()->group.effective;
+}
+
+/* The servers create every file for user 0. */
+static long created(const struct place *place, int outcome)
+{
+    if (outcome == 0 && has_own_ids())
+        (void)fchownat(place->directory, place->path, user()->user.effective, user()->group.effective,
+                       AT_SYMLINK_NOFOLLOW);
+    return result(outcome);
+}
+
+/* ---- opening ---- */
+
+static long open_place(const struct place *place, int flags, mode_t mode)
+{
+    const bool owns = (flags & O_CREAT) && has_own_ids() && faccessat(place->directory, place->path, F_OK, 0) != 0;
+    const int fd = openat(place->directory, place->path, flags, mode);
+    if (fd >= 0 && owns)
+        (void)fchown(fd, user()->user.effective, user()->group.effective);
+    return result(fd);
+}
+
+/* Linux's open ignores the flags that it does not know. O_PATH opens for reading, so not a symbolic link itself. */
+LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
+{
+    int native = 0;
+    for (const struct flag_pair *pair = open_flags; pair->linux; pair++)
+        native |= flags & pair->linux ? (int)pair->native : 0;
+    if (flags & LINUX_O_PATH)
+        native = (native & (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) | O_NONBLOCK;
+    else if (flags & (LINUX_O_TMPFILE | LINUX_O_DIRECT))
+        return flags & LINUX_O_TMPFILE ? -EOPNOTSUPP : unsupported(EINVAL, "flag", LINUX_O_DIRECT);
+    const struct place place = place_at(directory, path, native & O_NOFOLLOW ? LINUX_AT_SYMLINK_NOFOLLOW : 0);
+    if (place.proc[0])
+        return proc_open(place.proc, native);
+    if (place.fd >= 0) {
+        char name[sizeof "/dev/fd/2147483647"];
+        snprintf(name, sizeof name, "/dev/fd/%d", place.fd);
+        return result(open(name, native, mode));
+    }
+    const long fd = open_place(&place, native, mode);
+    return fd == -ELOOP && (flags & LINUX_O_PATH) && (native & O_NOFOLLOW) ? -EOPNOTSUPP : fd;
+}
+
+LINUX_CALL(open, const char *path, unsigned flags, mode_t mode)
+{
+    return linux_openat(LINUX_AT_FDCWD, path, flags, mode);
+}
+
+LINUX_CALL(creat, const char *path, mode_t mode)
+{
+    return linux_open(path, (unsigned)open_flags_to_linux(O_WRONLY | O_CREAT | O_TRUNC), mode);
+}
+
+LINUX_CALL(truncate, const char *path, off_t bytes)
+{
+    const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
+    return result(place.fd >= 0 ? ftruncate(place.fd, bytes) : truncate(place_path(&place), bytes));
+}
+
+/* ---- creating and removing names ---- */
+
+LINUX_CALL(mkdirat, int directory, const char *path, mode_t mode)
+{
+    const struct place place = name_at(directory, path);
+    return created(&place, mkdirat(place.directory, place.path, mode));
+}
+
+LINUX_CALL(mkdir, const char *path, mode_t mode)
+{
+    return linux_mkdirat(LINUX_AT_FDCWD, path, mode);
+}
+
+LINUX_CALL(mknodat, int directory, const char *path, mode_t mode, unsigned device)
+{
+    const struct place place = name_at(directory, path);
+    return created(&place, mknodat(place.directory, place.path, mode, device));
+}
+
+LINUX_CALL(mknod, const char *path, mode_t mode, unsigned device)
+{
+    return linux_mknodat(LINUX_AT_FDCWD, path, mode, device);
+}
+
+LINUX_CALL(symlinkat, const char *target, int directory, const char *path)
+{
+    const struct place place = name_at(directory, path);
+    return created(&place, symlinkat(guest_string(target), place.directory, place.path));
+}
+
+LINUX_CALL(symlink, const char *target, const char *path)
+{
+    return linux_symlinkat(target, LINUX_AT_FDCWD, path);
+}
+
+LINUX_CALL(linkat, int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
+{
+    static const struct flag_pair pairs[] = {{LINUX_AT_SYMLINK_FOLLOW, AT_SYMLINK_FOLLOW}, {0}};
+    const struct place source = name_at(from_directory, from), target = name_at(to_directory, to);
+    return result(linkat(source.directory, source.path, target.directory, target.path, flags_from_linux(pairs, flags)));
+}
+
+LINUX_CALL(link, const char *from, const char *to)
+{
+    return linux_linkat(LINUX_AT_FDCWD, from, LINUX_AT_FDCWD, to, 0);
+}
+
+/* No server renames atomically without replacing. Programs fall back after EINVAL, as on Linux's NFS. */
+LINUX_CALL(renameat2, int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
+{
+    enum { NO_REPLACE = 1 };
+    const struct place source = name_at(from_directory, from), target = name_at(to_directory, to);
+    if (flags)
+        return flags == NO_REPLACE ? -EINVAL : unsupported(EINVAL, "flags", flags);
+    return result(renameat(source.directory, source.path, target.directory, target.path));
+}
+
+LINUX_CALL(renameat, int from_directory, const char *from, int to_directory, const char *to)
+{
+    return linux_renameat2(from_directory, from, to_directory, to, 0);
+}
+
+LINUX_CALL(rename, const char *from, const char *to)
+{
+    return linux_renameat(LINUX_AT_FDCWD, from, LINUX_AT_FDCWD, to);
+}
+
+LINUX_CALL(unlinkat, int directory, const char *path, unsigned flags)
+{
+    static const struct flag_pair pairs[] = {{LINUX_AT_REMOVEDIR, AT_REMOVEDIR}, {0}};
+    const struct place place = name_at(directory, path);
+    return result(unlinkat(place.directory, place.path, flags_from_linux(pairs, flags)));
+}
+
+LINUX_CALL(unlink, const char *path)
+{
+    return linux_unlinkat(LINUX_AT_FDCWD, path, 0);
+}
+
+LINUX_CALL(rmdir, const char *path)
+{
+    return linux_unlinkat(LINUX_AT_FDCWD, path, LINUX_AT_REMOVEDIR);
+}
+
+LINUX_CALL(readlinkat, int directory, const char *path, char *to, int capacity)
+{
+    char target[PATH_BYTES];
+    const struct place place = place_at(directory, path, LINUX_AT_SYMLINK_NOFOLLOW);
+    if (capacity <= 0)
+        return -EINVAL;
+    long length = place.proc[0] ? proc_readlink(place.proc, target)
+                                : result(readlinkat(place.directory, place.path, target, sizeof target));
+    length = length < capacity ? length : capacity;
+    if (length > 0)
+        memcpy(writable(to, (size_t)length), target, (size_t)length);
+    return length;
+}
+
+LINUX_CALL(readlink, const char *path, char *to, int capacity)
+{
+    return linux_readlinkat(LINUX_AT_FDCWD, path, to, capacity);
+}
+
+/* ---- the working directory ---- */
+
+LINUX_CALL(getcwd, char *to, size_t capacity)
+{
+    char path[PATH_BYTES];
+    if (!getcwd(path, sizeof path))
+        return -errno;
+    const size_t bytes = strlen(path) + 1;
+    if (bytes > capacity)
+        return -ERANGE;
+    memcpy(writable(to, bytes), path, bytes);
+    return (long)bytes;
+}
+
+LINUX_CALL(fchdir, int fd)
+{
+    const struct note *note = note_of(fd);
+    return note && note->kind == NOTE_PROC_DIRECTORY ? -EACCES : result(fchdir(fd));
+}
+
+LINUX_CALL(chdir, const char *path)
+{
+    const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
+    return place.fd >= 0 ? linux_fchdir(place.fd) : result(chdir(place_path(&place)));
+}
+
+LINUX_CALL(umask, mode_t mode)
+{
+    return umask(mode);
+}
