@@ -13,6 +13,8 @@ import termios
 import time
 import tty
 
+from shoalimages import cli as image_cli
+
 from . import badness, cli_remote, models, paths, preflight
 from .client import Cluster, Connection
 from .paths import ClusterError
@@ -477,6 +479,7 @@ def build_parser():
     add("exec", command_exec, "run a command in a node's shell; exits with its status", node,
         lambda c: c.add_argument("text", metavar="COMMAND"), flag("-i", "forward standard input (over SSH)"))
     cli_remote.add_commands(add, cluster_of)
+    add("image", lambda options: image_cli.run(options, cluster_of), "add, list and remove container images", image_cli.add_options)
     add("console", command_console, "use a node's console; Ctrl-] leaves", node)
     add("status", command_status, "show the state of the machines", flag("--json", "print JSON"))
     add("kill", simple("kill", "node"), "cut a node's power", node)

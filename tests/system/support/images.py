@@ -1,0 +1,84 @@
+"""Debian images for tests. Each is built once for a machine, without running the packages' scripts, and cached."""
+import fcntl
+import hashlib
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from shoalcluster.paths import TOP
+from shoalimages import cli, imagefile, sources
+
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "shoal", "test-images")
+RECIPE = 1  # raise it when a change here makes cached images wrong
+SHELL = ("bash", "dash", "coreutils", "grep", "sed", "findutils", "tar", "gzip", "libc-bin", "base-passwd")
+PYTHON = (*SHELL, "python3", "python3-numpy")
+UNUSED = ["usr/share/doc", "usr/share/man", "usr/share/info", "usr/share/locale", "usr/lib/x86_64-linux-gnu/gconv", "var/cache",
+          "var/lib/apt", "usr/lib/python3/dist-packages/numpy/**/tests"]
+# What the packages' scripts would have made: a link and the pattern of its target.
+LINKS = {"usr/lib/x86_64-linux-gnu/libblas.so.3": "usr/lib/x86_64-linux-gnu/blas/libblas.so.3",
+         "usr/lib/x86_64-linux-gnu/liblapack.so.3": "usr/lib/x86_64-linux-gnu/lapack/liblapack.so.3",
+         "usr/bin/cc": "usr/bin/gcc", "usr/bin/awk": "usr/bin/mawk", "usr/bin/java": "usr/lib/jvm/java-*/bin/java",
+         "etc/passwd": "usr/share/base-passwd/passwd.master", "etc/group": "usr/share/base-passwd/group.master",
+         "etc/nsswitch.conf": "usr/share/libc-bin/nsswitch.conf"}
+
+
+def finish_root(root):
+    for pattern in UNUSED:
+        for folder in list(root.glob(pattern)):
+            shutil.rmtree(folder)
+    for link, pattern in LINKS.items():
+        target = next(root.glob(pattern), None)
+        if target and not os.path.lexists(root / link):
+            (root / link).symlink_to("/" / target.relative_to(root))
+    for name in ("bin", "sbin", "lib", "lib64"):  # Debian 13's packages leave these links to base-files
+        if not os.path.lexists(root / name):
+            (root / name).symlink_to(f"usr/{name}")
+    if libraries := list(root.glob("usr/lib/python3*")):
+        subprocess.run(["/usr/bin/python3", "-m", "compileall", "-qq", "-s", root, "-p", "/", *libraries], check=False)
+    subprocess.run(["/sbin/ldconfig", "-r", root], check=False)
+
+
+def debian_image(packages=PYTHON):
+    """The file of an image with these packages and what they depend on."""
+    key = hashlib.sha256(repr((RECIPE, imagefile.VERSION, sources.debian_mirrors()[0], sorted(packages))).encode())
+    image = CACHE / f"{packages[-1]}-{key.hexdigest()[:16]}.img"
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with image.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not image.exists():
+            with cli.work_folder() as work:
+                sources.bootstrap_debian(list(packages), Path(work, "root.tar"), variant="extract")
+                root, config = sources.unpack(f"{work}/root.tar", Path(work), insecure=False)
+                finish_root(root)
+                imagefile.write(root, config, image, keep_owners=False)
+    return image
+
+
+def registry_program():
+    """Debian's docker-registry, only unpacked: installing it would start a service that the network can reach."""
+    program = CACHE / "docker-registry"
+    if not program.exists():
+        CACHE.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=CACHE) as work:
+            subprocess.run(["apt-get", "-qq", "download", "docker-registry"], cwd=work, check=True)
+            subprocess.run(["dpkg-deb", "--extract", *Path(work).glob("*.deb"), f"{work}/files"], check=True)
+            Path(work, "files/usr/bin/docker-registry").replace(program)
+    return program
+
+
+def image_tool(cluster, *words):
+    """Runs `tools/cluster image`."""
+    return subprocess.run([f"{TOP}/tools/cluster", "--dir", cluster.folder, "image", *map(str, words)], capture_output=True,
+                          text=True, check=False)
+
+
+def add_image(cluster, name, *source):
+    done = image_tool(cluster, "add", name, *source)
+    assert done.returncode == 0, done.stderr
+
+
+if __name__ == "__main__":
+    print(debian_image((*SHELL, *sys.argv[1:]) if sys.argv[1:] else PYTHON))

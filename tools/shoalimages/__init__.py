@@ -1,0 +1,1 @@
+"""Builds container images for Shoal and adds them to a cluster."""
