@@ -61,9 +61,6 @@ err_t read_ahead_finish(void);
 
 /* --- paths --- */
 void path_start(void);
-const char *path_cwd(void);
-/* Makes `path` absolute and takes . and .. out. -1 and errno when it is too long or empty. */
-int path_absolute(const char *path, char absolute[PATH_MAX_BYTES]);
 handle_t libc_names(void);
 /* The Endpoint behind /svc/NAME; the caller's. */
 err_t libc_service(const char *name, handle_t *handle_out);

@@ -24,7 +24,13 @@ enum open_flags {
     OPEN_NO_WAIT = 128 /* a named pipe opens without its other end; other files ignore it */
 };
 
-enum file_device { FILE_DEVICE_BUNDLE = 1, FILE_DEVICE_MEMORY = 2, FILE_DEVICE_PIPES = 3, FILE_DEVICE_DATA = 4 };
+enum file_device {
+    FILE_DEVICE_BUNDLE = 1,
+    FILE_DEVICE_MEMORY = 2,
+    FILE_DEVICE_PIPES = 3,
+    FILE_DEVICE_DATA = 4,
+    FILE_DEVICE_IMAGE = 5
+};
 
 struct file_attributes {
     uint32_t kind; /* enum file_kind */

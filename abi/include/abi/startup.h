@@ -27,8 +27,13 @@ enum startup_handle {
     STARTUP_BUNDLE = 10,    /* Memory of the boot bundle; supervisor, names and process server only */
     STARTUP_CLUSTER = 11,   /* Endpoint of the cluster service with this process's permissions */
     STARTUP_FDS = 12,       /* first of 4 more inherited file descriptors, 3..6 */
-    STARTUP_EXTRA = 16      /* first of the handles named by a server's manifest (devices, peers), in its order */
+    STARTUP_EXTRA = 16,     /* first of the handles named by a server's manifest (devices, peers), in its order */
+    STARTUP_DIRECTORY = 22, /* the working directory, open */
+    STARTUP_ROOT = 23       /* the image that it runs in (abi/idl/images.msg) */
 };
+
+/* In fd_mask. A program of release 0.2 passes STARTUP_DIRECTORY on even after chdir, but without this bit. */
+#define STARTUP_DIRECTORY_IS_CURRENT (1u << 31)
 
 struct startup {
     uint64_t magic;

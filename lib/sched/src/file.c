@@ -115,5 +115,6 @@ bool sched_draft_file(struct sched_draft *d, char *text, uint32_t bytes, uint32_
         text = next;
     }
     *line_out = 0;
-    return sched_item_next(&d->spec, SCHED_ARG, NULL) || sched_draft_fail(d, "there is no `command = ...` line");
+    return sched_item_next(&d->spec, SCHED_ARG, NULL) || sched_item_next(&d->spec, SCHED_IMAGE, NULL) ||
+           sched_draft_fail(d, "there is no `command = ...` line");
 }

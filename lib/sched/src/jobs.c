@@ -14,7 +14,7 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     queue_remove(s, job);
     store_job(s, job);
     s->finishes++;
-    s->garbage += sched_item_next(&job->spec, SCHED_FILE, NULL) != NULL;
+    s->garbage += sched_item_next(&job->spec, SCHED_FILE, NULL) || sched_item_next(&job->spec, SCHED_IMAGE, NULL);
     s->dependency_news = true;
 }
 

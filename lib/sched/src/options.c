@@ -190,6 +190,11 @@ static bool add_file(struct sched_draft *d, const char *value)
     return sched_draft_add(d, SCHED_FILE, value);
 }
 
+static bool set_image(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_IMAGE, value);
+}
+
 static const struct option {
     const char *key;
     bool (*set)(struct sched_draft *d, const char *value);
@@ -212,6 +217,7 @@ static const struct option {
     {"after", add_after, true, "a job's name or id"},
     {"env", add_env, true, "NAME=VALUE"},
     {"file", add_file, true, "a path"},
+    {"image", set_image, false, "a name that `image list` shows, or none"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 

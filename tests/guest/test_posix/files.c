@@ -103,6 +103,26 @@ static void directories(void)
     CHECK(count == 4 && closedir(list) == 0);
 }
 
-const struct test file_tests[] = {{"attributes", attributes},         {"hard_links", hard_links},
-                                  {"symbolic_links", symbolic_links}, {"path_errors", path_errors},
-                                  {"directories", directories},       {0}};
+/* The working directory is a directory, not a name: after a log rotation, files still go into it. */
+static void working_directory(void)
+{
+    char before[1024], after[1024];
+    CHECK(getcwd(before, sizeof before) && mkdir("logs", 0755) == 0 && mkdir("logs/current", 0755) == 0);
+    CHECK(chdir("logs/current") == 0 && rename("../current", "../old") == 0 && mkdir("../current", 0755) == 0);
+    CHECK(close(create("result", "kept")) == 0 && holds("../old/result", "kept"));
+    CHECK(rename("../../logs", "../../archive") == 0 && holds("result", "kept"));
+    CHECK(getcwd(after, sizeof after) && strcmp(after + strlen(before), "/archive/old") == 0);
+    CHECK(system("mv ../old ../older && exec test -f result") == 0);
+    CHECK(unlink("result") == 0 && rmdir("../older") == 0);
+    FAILS(creat("late", 0644), ENOENT);
+    CHECK(!getcwd(after, sizeof after) && errno == ENOENT);
+    CHECK(chdir("..") == 0 && chdir("..") == 0);
+}
+
+const struct test file_tests[] = {{"attributes", attributes},
+                                  {"hard_links", hard_links},
+                                  {"symbolic_links", symbolic_links},
+                                  {"path_errors", path_errors},
+                                  {"directories", directories},
+                                  {"working_directory", working_directory},
+                                  {0}};

@@ -13,10 +13,11 @@ FUZZ_NAMES := $(patsubst tests/host/fuzz/fuzz_%.c,%,$(wildcard tests/host/fuzz/f
 FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c) \
   $(wildcard lib/base/*.c) $(NODE_SOURCES) $(addprefix user/servers/logstore/,superblock.c groups.c scan.c) \
   $(addprefix kernel/cluster/,remote/remote_wire.c service/permissions.c) \
+  $(addprefix user/lib/images/,erofs.c file.c) user/servers/images/dns_message.c \
   $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c)
 FUZZ_CFLAGS = $(HOST_CFLAGS) \
   -Iabi/include $(foreach l,base wire raft tables seal link node,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
-  -Ikernel/include -Itests/host/include -Itests/host/node -I$(GEN) -I$(FUZZ) -isystem $(THIRD)/bearssl/src/inc
+  $(IMAGES_INCLUDE) -Iuser/servers/images -Ikernel/include -Itests/host/include -Itests/host/node -I$(GEN) -I$(FUZZ) -isystem $(THIRD)/bearssl/src/inc
 FUZZ_OBJECTS := $(FUZZ_SOURCES:%.c=$(FUZZ)/obj/%.o)
 FUZZ_PROGRAMS := $(FUZZ_NAMES:%=$(FUZZ)/fuzz_%)
 
@@ -32,7 +33,7 @@ $(FUZZ)/codecs.h: $(IDL_STAMP)
 $(FUZZ)/libfuzzed.a: $(FUZZ_OBJECTS)
 	@rm -f $@; ar rcs $@ $^
 $(FUZZ_PROGRAMS): $(FUZZ)/fuzz_%: $(FUZZ)/obj/tests/host/fuzz/fuzz_%.o $(FUZZ)/libfuzzed.a $(BUILD)/host/bearssl.a
-	@$(CLANG) -no-pie -fsanitize=fuzzer,address,undefined $^ -o $@
+	@$(CLANG) -no-pie -fsanitize=fuzzer,address,undefined $^ -lz -o $@
 -include $(FUZZ_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
 .SECONDARY: $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.o)
 

@@ -82,7 +82,8 @@ struct start_options {
     handle_t output, errors; /* instead of this program's own */
     uint64_t memory_bytes;
     uint32_t cpu_millis;
-    bool leased; /* its process tree is frozen while this node's lease is uncertain */
+    bool leased;    /* its process tree is frozen while this node's lease is uncertain */
+    char **command; /* of `on` and `run`: what is started for the program's words. NULL: they run in this root */
 };
 extern struct start_options start_options;
 

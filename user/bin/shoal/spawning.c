@@ -7,6 +7,7 @@
 #include <idl/cluster.h>
 #include <idl/control.h>
 #include <idl/process.h>
+#include <images/start.h>
 #include <os/fence.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -14,6 +15,7 @@
 #include <os/syscall.h>
 #include <os/thread.h>
 #include <shoal/cluster.h>
+#include <shoal/mounts.h>
 #include <shoal/spawn.h>
 #include <signal.h>
 #include <stdio.h>
@@ -39,7 +41,7 @@ static void fill_spawn(struct spawn *s, handle_t service, const char *path, char
                         .path = path,
                         .arguments = words,
                         .environment = environ,
-                        .directory = getcwd(cwd, sizeof cwd),
+                        .directory = shoal_directory_name(cwd),
                         .deadline = os_deadline_ms(START_MS)};
     s->handles[STARTUP_NAMES] = permitted_names ? permitted_names : os_startup_handle(STARTUP_NAMES);
     s->handles[STARTUP_CLUSTER] = permitted_handle;
@@ -61,8 +63,8 @@ static bool program_path(const char *name, char *path, size_t room)
     char cwd[1024] = "";
     if (!strchr(name, '/'))
         return (size_t)snprintf(path, room, "/bin/%s", name) < room;
-    if (name[0] != '/' && !getcwd(cwd, sizeof cwd))
-        return false;
+    if (name[0] != '/')
+        shoal_directory_name(cwd);
     return (size_t)snprintf(path, room, "%s%s%s", cwd, cwd[0] ? "/" : "", name) < room;
 }
 
@@ -88,10 +90,18 @@ static err_t spawn_script(const struct spawn *program, struct spawned *spawned)
 err_t start_program(handle_t service, char **words, handle_t lock, struct spawned *spawned)
 {
     char path[1024];
+    image_hash hash;
     struct spawn s;
-    if (!program_path(words[0], path, sizeof path))
-        return E_TOO_LONG;
-    fill_spawn(&s, service, path, words);
+    const bool inherits_image = !start_options.command && image_current(hash);
+    char **command = image_command(inherits_image ? hash : NULL, IMAGE_INHERITED, NULL,
+                                   start_options.command ? start_options.command : words);
+    if (!command || !program_path(command[0], path, sizeof path)) {
+        free(command);
+        return command ? E_TOO_LONG : E_NO_MEMORY;
+    }
+    fill_spawn(&s, service, path, command);
+    if (inherits_image && !permitted_names) /* a program with another role gets a layer of its own */
+        s.handles[STARTUP_ROOT] = shoal_root();
     s.handles[STARTUP_EXTRA] = lock;
     s.contained |= lock != HANDLE_NONE;
     err_t err = os_spawn(&s, spawned);
@@ -99,11 +109,14 @@ err_t start_program(handle_t service, char **words, handle_t lock, struct spawne
         err = spawn_script(&s, spawned);
     if (!err)
         shoal_spawn_forward(spawned);
+    free(command);
     return err;
 }
 
 int tell_start(const char *where, const char *name, err_t err)
 {
+    if (err == E_NO_ENTRY && start_options.command && strcmp(start_options.command[0], IMAGE_PROGRAM) == 0)
+        return fail("%s runs a release without images; see `upgrade status`", where[0] ? where : "the node"), 125;
     if (err == E_NO_ENTRY)
         return fail("%s: no such program%s%s", name, where[0] ? " for " : "", where), 127;
     if (err == E_NOT_DELIVERED && where[0])

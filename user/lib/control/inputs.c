@@ -1,5 +1,6 @@
 /* Decides which files travel with a job: its program, an interpreter's script, and the `file` options. An argument
  * that names one of them is replaced by the path of the task's copy. */
+#include <abi/mounts.h>
 #include <errno.h>
 #include <jobs/store.h>
 #include <sys/stat.h>
@@ -89,7 +90,8 @@ static bool is_local_file(const struct control_submission *s, const char *word)
 {
     struct stat status;
     char *path = word[0] && word[0] != '-' ? absolute_path(s->base, word) : NULL;
-    bool local = path && is_under(path, "/tmp") && stat(path, &status) == 0 && S_ISREG(status.st_mode);
+    bool local = path && (is_under(path, "/tmp") || is_under(path, MOUNT_OUTSIDE "/tmp")) && stat(path, &status) == 0 &&
+                 S_ISREG(status.st_mode);
     free(path);
     return local;
 }
@@ -177,6 +179,30 @@ static const char *script_of(const struct sched_spec *source, const char *progra
     return word;
 }
 
+/* In a container image, any file but those of /tmp and /data may be the image's, whatever this node has there. */
+static bool may_be_in_container(const struct control_submission *s, const char *word)
+{
+    if (!sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL))
+        return false;
+    char *path = absolute_path(s->base, word);
+    bool is_outside = path && (path_is_shared(path) || is_local_file(s, word));
+    free(path);
+    return !is_outside;
+}
+
+/* The script in `python3 [-FLAG...] SCRIPT` and the like, if only this node has it. */
+static const char *local_script_of(const struct control_submission *s, const struct sched_spec *source,
+                                   const char *word)
+{
+    static const char *const interpreters[] = {"python", "bash", "perl", "ruby", "node", "Rscript"};
+    bool is_interpreter = false;
+    for (size_t i = 0; i < sizeof interpreters / sizeof *interpreters; i++)
+        is_interpreter |= strncmp(base_name(word), interpreters[i], strlen(interpreters[i])) == 0;
+    while (is_interpreter && (word = sched_item_next(source, SCHED_ARG, word)) && word[0] == '-')
+        continue;
+    return is_interpreter && word && is_local_file(s, word) ? word : NULL;
+}
+
 static bool needs_shell(const char *path)
 {
     char head[8] = "";
@@ -195,6 +221,9 @@ static bool add_program(struct control_submission *s, const char *program)
     if (strcmp(program, "exit") == 0 || strcmp(program, "exec") == 0) /* built into the shell */
         return sched_draft_add(&s->draft, SCHED_ARG, "sh") && sched_draft_add(&s->draft, SCHED_ARG, "-c") &&
                sched_draft_add(&s->draft, SCHED_ARG, "$0 \"$@\"") && sched_draft_add(&s->draft, SCHED_ARG, program);
+    if (strchr(program, '/') ? may_be_in_container(s, program)
+                             : sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL) != NULL)
+        return sched_draft_add(&s->draft, SCHED_ARG, program);
     if (!strchr(program, '/')) {
         snprintf(path, sizeof path, "/bin/%s", program);
         if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
@@ -211,16 +240,18 @@ static bool add_program(struct control_submission *s, const char *program)
 
 err_t inputs_resolve(struct control_submission *s, const struct sched_spec *source)
 {
-    const char *word = sched_item_next(source, SCHED_ARG, NULL), *script = script_of(source, word);
-    bool shell = strcmp(base_name(word), "sh") == 0, is_line = false;
-    if (!add_program(s, word))
+    const char *word = sched_item_next(source, SCHED_ARG, NULL), *script = word ? script_of(source, word) : NULL;
+    bool shell = word && strcmp(base_name(word), "sh") == 0, is_line = false;
+    if (word && !script)
+        script = local_script_of(s, source, word);
+    if (word && !add_program(s, word))
         return E_NO_ENTRY;
     SCHED_EACH_ITEM(path, source, SCHED_FILE)
     {
         if (!add_input(s, path, false))
             return E_INVALID;
     }
-    if (script && !add_input(s, script, true))
+    if (script && !may_be_in_container(s, script) && !add_input(s, script, true))
         return E_INVALID;
     while ((word = sched_item_next(source, SCHED_ARG, word))) {
         if (!(is_line ? add_line : add_argument)(s, word))

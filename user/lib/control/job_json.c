@@ -1,6 +1,8 @@
 /* Jobs as JSON, for `--json` and for the API. user/servers/access/web/openapi.yaml describes every field. */
 #include "private.h"
 
+#include <images/start.h>
+
 struct writer {
     struct control *control;
     struct json *json;
@@ -91,6 +93,10 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "timeout_ms", spec->timeout_ms);
     json_uint(j, "per_node", spec->per_node);
     json_string(j, "placement", spec->pack ? "pack" : "spread");
+    image_hash hash;
+    const char *image = sched_item_next(spec, SCHED_IMAGE, NULL);
+    json_string(j, "image", image ? image + SCHED_HASH_CHARS : NULL);
+    json_string(j, "image_hash", image_spec_hash(spec, hash) ? hash : NULL);
     for (const struct control_spec_list *list = control_spec_lists; list->key; list++) {
         json_array(j, list->key);
         SCHED_EACH_ITEM(item, spec, list->tag)

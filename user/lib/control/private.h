@@ -69,3 +69,8 @@ bool shell_word_next(const char *line, struct shell_word *word);
 
 /* locality.c: the mask of the nodes that store most of the inputs. */
 uint64_t locality_of(const struct control_submission *s);
+
+/* ---- images.c ---- */
+
+/* Adds the image that `source` names, or else the submitter's own, by its hash. */
+err_t image_add_to_job(struct control_submission *s, const struct sched_spec *source);

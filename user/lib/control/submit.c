@@ -13,9 +13,9 @@ static err_t draft_result(struct control *c, const struct sched_draft *d)
 
 err_t control_draft_command(struct control *c, struct sched_draft *d, char *const *words)
 {
-    if (!words[0])
+    if (!words[0] && !sched_item_next(&d->spec, SCHED_IMAGE, NULL))
         sched_draft_fail(d, "the command is empty");
-    else if (!words[1] && (!strchr(words[0], '/') || access(words[0], F_OK) != 0))
+    else if (words[0] && !words[1] && (!strchr(words[0], '/') || access(words[0], F_OK) != 0))
         sched_draft_command(d, words[0]);
     else
         while (*words && sched_draft_add(d, SCHED_ARG, *words))
@@ -55,11 +55,13 @@ err_t control_draft_file(struct control *c, struct sched_draft *d, FILE *file, c
     return d->error[0] ? control_fail(c, E_INVALID, "%s%s%s", name, separator, d->error) : E_OK;
 }
 
-/* The first word of the command, without its directory. */
+/* The first word of the command, without its directory; else the image. */
 static bool add_default_name(struct sched_draft *d, const struct sched_spec *source)
 {
     char name[JOB_NAME_MAX + 1];
-    const char *program = sched_item_next(source, SCHED_ARG, NULL), *slash = strrchr(program, '/');
+    const char *program = sched_item_next(source, SCHED_ARG, NULL);
+    program = program ? program : sched_item_next(source, SCHED_IMAGE, NULL);
+    const char *slash = strrchr(program, '/');
     program = slash ? slash + 1 : program;
     snprintf(name, sizeof name, "%.*s", (int)sched_name_span(program), program);
     return sched_draft_add(d, SCHED_NAME, name[strspn(name, "0123456789")] ? name : "job");
@@ -83,7 +85,7 @@ static err_t add_options(struct control_submission *s, const struct sched_spec *
         char tag = sched_item_tag(item);
         if (tag == SCHED_AFTER)
             err = add_dependency(s, item);
-        else if (tag != SCHED_ARG && tag != SCHED_FILE && !sched_draft_add(&s->draft, tag, item))
+        else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_IMAGE && !sched_draft_add(&s->draft, tag, item))
             err = E_INVALID;
     }
     if (!err && !source->named && !add_default_name(&s->draft, source))
@@ -109,7 +111,9 @@ static err_t resolve(struct control_submission *s, const struct sched_spec *sour
     spec->token = new_token(s);
     if (spec->retries != SCHED_RETRIES_UNSET && spec->restart == JOB_RESTART_NEVER)
         return sched_draft_fail(&s->draft, "retries needs restart on-failure or always"), E_INVALID;
-    err_t err = inputs_resolve(s, source);
+    err_t err = image_add_to_job(s, source);
+    if (!err)
+        err = inputs_resolve(s, source);
     return err ? err : add_options(s, source);
 }
 
@@ -171,7 +175,8 @@ static err_t commit(struct control *c, struct control_submission *s, uint64_t *j
 
 err_t control_submit(struct control *c, struct control_submission *s, uint64_t *job_out)
 {
-    bool uploads = sched_item_next(&s->draft.spec, SCHED_FILE, NULL);
+    bool uploads =
+        sched_item_next(&s->draft.spec, SCHED_FILE, NULL) || sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL);
     if (uploads)
         scheduler_close(c);
     c->intent = uploads ? JOB_INTENT_UPLOAD : JOB_INTENT_CHANGE;

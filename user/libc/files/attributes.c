@@ -273,7 +273,9 @@ static err_t request_space(handle_t server, const char *absolute, void *context)
 static int describe_device(dev_t device, struct statvfs *out)
 {
     struct names_space_out s;
-    const char *root = device == FILE_DEVICE_DATA ? "/data" : device == FILE_DEVICE_BUNDLE ? "/" : "/tmp";
+    const char *root = device == FILE_DEVICE_DATA                                    ? "/data"
+                       : device == FILE_DEVICE_BUNDLE || device == FILE_DEVICE_IMAGE ? "/"
+                                                                                     : "/tmp";
     if (libc_result(mount_call(root, request_space, &s)))
         return -1;
     *out = (struct statvfs){.f_bsize = PAGE_BYTES,

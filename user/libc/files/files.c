@@ -30,6 +30,7 @@ mode_t file_creation_mode(mode_t requested)
 struct opening {
     uint32_t flags, mode, kind, device;
     handle_t handle;
+    char special[32]; /* the path led to this descriptor or terminal */
 };
 
 static uint32_t open_flags(int flags)
@@ -44,6 +45,8 @@ static err_t request_open(handle_t server, const char *absolute, void *context)
 {
     struct opening *o = context;
     err_t err;
+    if (file_descriptor_named(absolute) >= 0 || tty_is_path(absolute))
+        return strlcpy(o->special, absolute, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
     if (mount_is_data(absolute)) { /* a disk is not a slow device: signals do not interrupt it */
         o->device = FILE_DEVICE_DATA;
         return names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);
@@ -94,11 +97,26 @@ static int adopt(const struct opening *o, int flags)
     return libc_fail(error);
 }
 
+/* A descriptor's name or a terminal. */
+static int open_special(const char *path, int flags)
+{
+    int named = file_descriptor_named(path);
+    if (named >= 0 && fcntl(named, F_GETFD) < 0)
+        return libc_fail(ENOENT);
+    if (flags & O_CREAT && flags & O_EXCL)
+        return libc_fail(EEXIST);
+    if (named >= 0)
+        return fcntl(named, flags & O_CLOEXEC ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
+    return flags & O_DIRECTORY ? libc_fail(ENOTDIR) : tty_open(path, flags);
+}
+
 static int open_named(int directory, const char *path, int flags, mode_t mode)
 {
     struct opening o = {.flags = open_flags(flags), .mode = file_creation_mode(mode)};
     bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
-    return libc_result(path_call(directory, path, follow, request_open, &o)) ? -1 : adopt(&o, flags);
+    if (libc_result(path_call(directory, path, follow, request_open, &o)))
+        return -1;
+    return o.special[0] ? open_special(o.special, flags) : adopt(&o, flags);
 }
 
 static int open_path(int directory, const char *path, int flags, va_list arguments)
@@ -109,16 +127,9 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
         return libc_fail(EINVAL);
     if (flags & O_CREAT && path[strlen(path) - 1] == '/')
         return libc_fail(EISDIR);
-    int named = file_descriptor_named(path);
-    if (named < 0 && !tty_is_path(path))
-        return open_named(directory, path, flags, flags & O_CREAT ? va_arg(arguments, mode_t) : 0);
-    if (named >= 0 && fcntl(named, F_GETFD) < 0)
-        return libc_fail(ENOENT);
-    if (flags & O_CREAT && flags & O_EXCL)
-        return libc_fail(EEXIST);
-    if (named >= 0)
-        return fcntl(named, flags & O_CLOEXEC ? F_DUPFD_CLOEXEC : F_DUPFD, 0L);
-    return flags & O_DIRECTORY ? libc_fail(ENOTDIR) : tty_open(path, flags);
+    if (file_descriptor_named(path) >= 0 || tty_is_path(path))
+        return open_special(path, flags);
+    return open_named(directory, path, flags, flags & O_CREAT ? va_arg(arguments, mode_t) : 0);
 }
 
 int openat(int directory, const char *path, int flags, ...)
@@ -245,7 +256,7 @@ int symlink(const char *target, const char *path)
 
 static err_t request_readlink(handle_t server, const char *absolute, void *target)
 {
-    return mount_readlink(absolute, target);
+    return names_readlink(server, DEADLINE_NEVER, absolute, target);
 }
 
 ssize_t readlinkat(int directory, const char *restrict path, char *restrict to, size_t room)
@@ -336,8 +347,8 @@ static int give_name(path_request *request, int from_directory, const char *from
     if (!err)
         err = path_resolve_at(to_directory, to, false, target);
     if (!err)
-        err = mount_is_data(source) == mount_is_data(target) ? check_final_slash(source, to) : E_CROSS_DEVICE;
-    return libc_result(err ? err : mount_call(source, request, target));
+        err = check_final_slash(source, to);
+    return libc_result(err ? err : mount_call_pair(source, target, request));
 }
 
 int renameat(int from_directory, const char *from, int to_directory, const char *to)

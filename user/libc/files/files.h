@@ -17,14 +17,33 @@ static inline int libc_fail(int error)
 typedef err_t path_request(handle_t server, const char *absolute, void *context);
 
 /* --- mounts.c --- */
+void mounts_start(void);
 /* The name space of the node that the process runs on; the handle stays libc's. */
 handle_t mount_local_names(void);
 bool mount_is_data(const char *absolute);
 /* Sends the request to the server of the path's file system. */
 err_t mount_call(const char *absolute, path_request *request, void *context);
+/* The same for a request with two paths; the second is its context. E_CROSS_DEVICE: their servers differ. */
+err_t mount_call_pair(const char *from, const char *to, path_request *request);
+/* What the inherited name space, and so the boot bundle, calls a path. NULL: it belongs to another server. */
+const char *mount_inherited_path(const char *absolute);
+/* Turns the path that its server gave for an open directory into this process's path. */
+err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES]);
 /* Describes a final symbolic link itself. */
 err_t mount_attributes(const char *absolute, struct file_attributes *attributes_out);
 err_t mount_readlink(const char *absolute, char target[PATH_MAX_BYTES]);
+
+/* --- cwd.c --- */
+void cwd_start(void);
+/* Blocks. The working directory's present path; after an error, its last known one. E_NO_ENTRY: it was removed. With
+ * a deadline, a directory that is not open yet stays so. */
+err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES]);
+/* Asks no server. Returns `absolute`. */
+char *cwd_last_name(char absolute[PATH_MAX_BYTES]);
+/* The name is to be looked up again, because the mount table has changed. */
+void cwd_forget(void);
+/* Blocks. The present path of an open directory. */
+err_t directory_path(handle_t directory, uint64_t deadline, char absolute[PATH_MAX_BYTES]);
 
 /* --- path.c. `directory` is a descriptor or AT_FDCWD; `follow` applies to a final symbolic link. --- */
 /* The canonical path without symbolic links. Its last name need not exist. */

@@ -1,11 +1,23 @@
-/* The mount table. /data belongs to the fs service of the node that the process runs on, and all other paths to the
- * name space that it inherited. */
+/* The mount table: which server has a canonical path, and by which name. The first line that fits counts.
+ *
+ *     a file of MOUNT_BINDS      the other file's path is looked up instead
+ *     /data                      the fs service of the node that the process runs on
+ *     /dev/shm                   that node's name space, because Memory cannot cross nodes
+ *   in an image (STARTUP_ROOT):
+ *     /dev, /svc                 that node's name space
+ *     /tmp/.jobs, /shoal/PATH    the inherited name space, as /tmp/.jobs and /PATH
+ *     anything else              the root
+ *   otherwise:
+ *     anything else              the inherited name space (STARTUP_NAMES) */
+#include <abi/mounts.h>
+#include <idl/images.h>
 #include <idl/names.h>
 #include <idl/process.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
+#include <shoal/mounts.h>
 #include <string.h>
 
 #include "files.h"
@@ -14,12 +26,108 @@
 #define CONNECT_TRIES    100
 #define CONNECT_PAUSE_MS 50
 
+enum server { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT };
+
+struct route {
+    enum server server;
+    const char *path;
+};
+
 static handle_t data_server, local_names;
+static char *binds, *binds_end; /* pairs of strings */
+
+#define IS_UNDER(path, directory)                                                                                      \
+    (strncmp(path, directory, sizeof(directory) - 1) == 0 &&                                                           \
+     ((path)[sizeof(directory) - 1] == 0 || (path)[sizeof(directory) - 1] == '/'))
+
+/* ---- routing ---- */
+
+static const char *next_string(const char *text)
+{
+    return text + strlen(text) + 1;
+}
+
+void mounts_start(void)
+{
+    const struct startup *startup = os_startup();
+    const char *variable = (const char *)startup + startup->envv_offset;
+    uint32_t left = startup->envc;
+    for (; left && strncmp(variable, MOUNT_BINDS "=", sizeof MOUNT_BINDS) != 0; left--)
+        variable = next_string(variable);
+    binds = binds_end = left ? strdup(variable + sizeof MOUNT_BINDS) : NULL;
+    for (char *middle, *end; binds && (middle = strchr(binds_end, '\n')) && (end = strchr(middle + 1, '\n'));) {
+        *middle = *end = 0;
+        binds_end = end + 1;
+    }
+}
+
+static const char *bound_file(const char *absolute)
+{
+    for (const char *path = binds; path != binds_end; path = next_string(next_string(path)))
+        if (strcmp(path, absolute) == 0)
+            return next_string(path);
+    return absolute;
+}
+
+static bool leads_to_bound_file(const char *absolute)
+{
+    const size_t length = strlen(absolute);
+    for (const char *path = binds; path != binds_end; path = next_string(next_string(path)))
+        if (strncmp(path, absolute, length) == 0 && path[length] == '/')
+            return true;
+    return false;
+}
 
 bool mount_is_data(const char *absolute)
 {
-    return strncmp(absolute, "/data", 5) == 0 && (absolute[5] == 0 || absolute[5] == '/');
+    return IS_UNDER(absolute, MOUNT_DATA);
 }
+
+static struct handle_info info_of(handle_t handle)
+{
+    struct handle_info info = {0};
+    os_handle_info(handle, &info);
+    return info;
+}
+
+static struct route route_of(const char *absolute)
+{
+    const bool in_image = shoal_root() != HANDLE_NONE;
+    const char *path = bound_file(absolute);
+    if (mount_is_data(path))
+        return (struct route){DATA, path};
+    if (IS_UNDER(path, MOUNT_SHARED_MEMORY) ||
+        (in_image && (IS_UNDER(path, MOUNT_DEVICES) || IS_UNDER(path, MOUNT_SERVICES))))
+        return (struct route){info_of(libc_names()).remote ? LOCAL_NAMES : INHERITED_NAMES, path};
+    if (!in_image || IS_UNDER(path, MOUNT_JOBS))
+        return (struct route){INHERITED_NAMES, path};
+    if (!IS_UNDER(path, MOUNT_OUTSIDE))
+        return (struct route){ROOT, path};
+    path += strlen(MOUNT_OUTSIDE);
+    return (struct route){mount_is_data(path) ? DATA : INHERITED_NAMES, *path ? path : "/"};
+}
+
+const char *mount_inherited_path(const char *absolute)
+{
+    const struct route route = route_of(absolute);
+    return route.server == INHERITED_NAMES ? route.path : NULL;
+}
+
+err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
+{
+    const size_t prefix = strlen(MOUNT_OUTSIDE);
+    if (!shoal_root() || route_of(path).server != ROOT || info_of(directory).serial == info_of(shoal_root()).serial)
+        return E_OK;
+    const size_t length = path[1] ? strlen(path) : 0;
+    if (prefix + length >= PATH_MAX_BYTES)
+        return E_TOO_LONG;
+    memmove(path + prefix, path, length);
+    memcpy(path, MOUNT_OUTSIDE, prefix);
+    path[prefix + length] = 0;
+    return E_OK;
+}
+
+/* ---- servers ---- */
 
 static bool swap(handle_t *cache, handle_t from, handle_t to)
 {
@@ -40,6 +148,7 @@ void shoal_mounts_forget(void)
     os_handle_close(data_server);
     os_handle_close(local_names);
     data_server = local_names = HANDLE_NONE;
+    cwd_forget();
 }
 
 err_t shoal_data_service(handle_t *service_out)
@@ -57,14 +166,36 @@ static handle_t connect_data_server(void)
     return __atomic_load_n(&data_server, __ATOMIC_ACQUIRE);
 }
 
-err_t mount_call(const char *absolute, path_request *request, void *context)
+handle_t shoal_root(void)
 {
-    if (!mount_is_data(absolute))
-        return request(libc_names(), absolute, context);
+    return os_startup_handle(STARTUP_ROOT);
+}
+
+err_t shoal_root_enter(const char *hash)
+{
+    handle_t service, root;
+    err_t err =
+        names_open(mount_local_names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/images", &service, NULL, NULL);
+    if (err)
+        return err == E_NO_ENTRY ? E_NO_DEVICE : err;
+    err = images_mount(service, DEADLINE_NEVER, hash, mount_local_names(), &root);
+    os_handle_close(service);
+    if (err)
+        return err;
+    os_handle_close(shoal_root());
+    os_startup_set(STARTUP_ROOT, root);
+    cwd_forget();
+    return E_OK;
+}
+
+/* ---- requests ---- */
+
+static err_t call_data(const char *path, path_request *request, void *context)
+{
     for (int tries = 0; tries < CONNECT_TRIES; tries++) {
         uint32_t never_woken = 0;
         handle_t server = connect_data_server();
-        err_t err = server ? request(server, absolute, context) : E_GONE;
+        err_t err = server ? request(server, path, context) : E_GONE;
         if (err != E_GONE)
             return err;
         if (server && swap(&data_server, server, HANDLE_NONE))
@@ -72,6 +203,37 @@ err_t mount_call(const char *absolute, path_request *request, void *context)
         os_futex_wait(&never_woken, 0, os_deadline_ms(CONNECT_PAUSE_MS));
     }
     return E_NO_DEVICE;
+}
+
+/* A root has its named pipes in the node's name space. */
+static err_t call_root(const char *path, path_request *request, void *context)
+{
+    char stored[IMAGES_LOCATE_STORED_MAX + 1];
+    err_t err = request(shoal_root(), path, context);
+    if (err != E_NODE_BOUND)
+        return err;
+    err = images_locate(shoal_root(), DEADLINE_NEVER, path, stored);
+    return err ? err : request(mount_local_names(), stored, context);
+}
+
+static err_t call_route(struct route route, path_request *request, void *context)
+{
+    if (route.server == DATA)
+        return call_data(route.path, request, context);
+    if (route.server == ROOT)
+        return call_root(route.path, request, context);
+    return request(route.server == LOCAL_NAMES ? mount_local_names() : libc_names(), route.path, context);
+}
+
+err_t mount_call(const char *absolute, path_request *request, void *context)
+{
+    return call_route(route_of(absolute), request, context);
+}
+
+err_t mount_call_pair(const char *from, const char *to, path_request *request)
+{
+    const struct route source = route_of(from), target = route_of(to);
+    return source.server == target.server ? call_route(source, request, (void *)target.path) : E_CROSS_DEVICE;
 }
 
 static err_t request_attributes(handle_t server, const char *absolute, void *context)
@@ -88,9 +250,13 @@ static err_t request_attributes(handle_t server, const char *absolute, void *con
 
 err_t mount_attributes(const char *absolute, struct file_attributes *attributes_out)
 {
-    if (strcmp(absolute, "/data") == 0 && !connect_data_server()) /* listing the root must not wait */
+    if (strcmp(absolute, MOUNT_DATA) == 0 && !connect_data_server()) /* listing the root must not wait */
         return request_attributes(libc_names(), absolute, attributes_out);
-    return mount_call(absolute, request_attributes, attributes_out);
+    err_t err = mount_call(absolute, request_attributes, attributes_out);
+    if (err != E_NO_ENTRY || !leads_to_bound_file(absolute))
+        return err;
+    *attributes_out = (struct file_attributes){.kind = FILE_DIRECTORY, .mode = 0555, .links = 1};
+    return E_OK;
 }
 
 static err_t request_readlink(handle_t server, const char *absolute, void *target)

@@ -1,7 +1,6 @@
-/* Paths: made absolute here, from a working directory that is only text, and cleared of symbolic links. */
+/* Paths: made absolute, and cleared of symbolic links. */
 #define _GNU_SOURCE
 #include <fcntl.h>
-#include <idl/file.h>
 #include <idl/names.h>
 #include <limits.h>
 #include <os/startup.h>
@@ -13,19 +12,10 @@
 
 #include "files.h"
 
-static char cwd[PATH_MAX_BYTES] = "/";
-
 void path_start(void)
 {
-    const struct startup *startup = os_startup();
-    const char *given = (const char *)startup + startup->cwd_offset;
-    if (startup->cwd_offset && given[0] == '/' && strlen(given) < sizeof cwd)
-        strcpy(cwd, given);
-}
-
-const char *path_cwd(void)
-{
-    return cwd;
+    mounts_start();
+    cwd_start();
 }
 
 handle_t libc_names(void)
@@ -63,29 +53,6 @@ static bool append(char absolute[PATH_MAX_BYTES], size_t *length, const char *pa
     return true;
 }
 
-int path_absolute(const char *path, char absolute[PATH_MAX_BYTES])
-{
-    size_t length = 0;
-    bool fits = true;
-    if (!path || !*path) {
-        errno = path ? ENOENT : EFAULT;
-        return -1;
-    }
-    if (*path != '/') {
-        libc_lock();
-        fits = append(absolute, &length, cwd);
-        libc_unlock();
-    }
-    if (!fits || !append(absolute, &length, path)) {
-        errno = ENAMETOOLONG;
-        return -1;
-    }
-    if (length == 0)
-        absolute[length++] = '/';
-    absolute[length] = 0;
-    return 0;
-}
-
 /* Puts the directory that `path` is relative to into `absolute`, where the root has length 0. */
 static err_t start_at(int directory, const char *path, char absolute[PATH_MAX_BYTES], size_t *length)
 {
@@ -94,12 +61,15 @@ static err_t start_at(int directory, const char *path, char absolute[PATH_MAX_BY
         return path ? E_NO_ENTRY : E_BAD_POINTER;
     strcpy(absolute, "/");
     if (*path != '/' && directory == AT_FDCWD) {
-        getcwd(absolute, PATH_MAX_BYTES);
+        err = cwd_name(DEADLINE_NEVER, absolute);
+        if (err == E_NO_ENTRY && strcspn(path, "/") == 2 && strncmp(path, "..", 2) == 0)
+            err = E_OK; /* a removed directory can still be left */
     } else if (*path != '/') {
         struct open_file *file = file_of(directory);
         if (!file)
             return E_BAD_HANDLE;
-        err = file_kind(file) == FILE_DIRECTORY ? file_path(file->handle, DEADLINE_NEVER, absolute) : E_NOT_DIRECTORY;
+        err = file_kind(file) == FILE_DIRECTORY ? directory_path(file->handle, DEADLINE_NEVER, absolute)
+                                                : E_NOT_DIRECTORY;
         file_release(file);
     }
     *length = absolute[1] ? strlen(absolute) : 0;
@@ -224,50 +194,4 @@ char *realpath(const char *restrict path, char *restrict resolved)
         libc_result(mount_attributes(absolute, &attributes)))
         return NULL;
     return resolved ? strcpy(resolved, absolute) : strdup(absolute);
-}
-
-static int enter(int directory, const char *path)
-{
-    char absolute[PATH_MAX_BYTES];
-    struct file_attributes attributes;
-    if (libc_result(path_resolve_at(directory, path, true, absolute)) ||
-        libc_result(mount_attributes(absolute, &attributes)))
-        return -1;
-    if (attributes.kind != FILE_DIRECTORY)
-        return libc_fail(ENOTDIR);
-    libc_lock();
-    strcpy(cwd, absolute);
-    libc_unlock();
-    return 0;
-}
-
-int chdir(const char *path)
-{
-    return enter(AT_FDCWD, path);
-}
-
-int fchdir(int fd)
-{
-    return fd < 0 ? libc_fail(EBADF) : enter(fd, ".");
-}
-
-char *getcwd(char *to, size_t room)
-{
-    char copy[PATH_MAX_BYTES];
-    libc_lock();
-    strcpy(copy, cwd);
-    libc_unlock();
-    if (!to && !room)
-        return strdup(copy);
-    if (strlen(copy) >= room) {
-        errno = room ? ERANGE : EINVAL;
-        return NULL;
-    }
-    to = to ? to : malloc(room);
-    return to ? strcpy(to, copy) : NULL;
-}
-
-char *get_current_dir_name(void)
-{
-    return getcwd(NULL, 0);
 }

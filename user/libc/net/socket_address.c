@@ -86,6 +86,16 @@ static int locate(const struct socket_address *address, char absolute[PATH_MAX_B
     return path_resolve(path, absolute);
 }
 
+static err_t request_socket_name(handle_t server, const char *absolute, void *reference)
+{
+    return names_mknod(server, DEADLINE_NEVER, FILE_SOCKET, file_creation_mode(0777), absolute, *(handle_t *)reference);
+}
+
+static err_t request_reference(handle_t server, const char *absolute, void *reference)
+{
+    return names_open(server, DEADLINE_NEVER, OPEN_READ | OPEN_NO_WAIT, 0, absolute, reference, NULL, NULL);
+}
+
 int socket_create_path(struct open_file *file, const struct socket_address *address)
 {
     char path[PATH_MAX_BYTES];
@@ -99,7 +109,7 @@ int socket_create_path(struct open_file *file, const struct socket_address *addr
     err_t err = socket_reference(file->handle, DEADLINE_NEVER, &reference);
     if (err != E_OK)
         return socket_errno(err);
-    err = names_mknod(libc_names(), DEADLINE_NEVER, FILE_SOCKET, file_creation_mode(0777), path, reference);
+    err = mount_call(path, request_socket_name, &reference);
     os_handle_close(reference);
     return err == E_OK ? 0 : err == E_EXISTS ? EADDRINUSE : libc_errno(err);
 }
@@ -113,7 +123,7 @@ int socket_destination(const struct sockaddr *address, socklen_t length, struct 
         return error;
     if (locate(address_out, path))
         return errno;
-    err_t err = names_open(libc_names(), DEADLINE_NEVER, OPEN_READ | OPEN_NO_WAIT, 0, path, &reference, NULL, NULL);
+    err_t err = mount_call(path, request_reference, &reference);
     if (err != E_OK)
         return err == E_NO_DEVICE || err == E_GONE ? ECONNREFUSED : libc_errno(err);
     err = socket_token(reference, DEADLINE_NEVER, &address_out->token);

@@ -55,8 +55,11 @@ static err_t request_image(handle_t server, const char *absolute, void *context)
 }
 
 /* The pages of a program in this node's boot bundle are shared, not copied. */
-static err_t find_in_bundle(struct load *load, const char *path)
+static err_t find_in_bundle(struct load *load, const char *absolute)
 {
+    const char *path = mount_inherited_path(absolute);
+    if (!path)
+        return E_NO_ENTRY;
     return process_image(libc_process_server(), DEADLINE_NEVER, path, &load->memory_offset, &load->image_bytes,
                          &load->memory);
 }
@@ -204,7 +207,7 @@ err_t program_load(struct program *p, const struct program_request *request, han
                             .level = 9,
                             .priority = PRIORITY_NORMAL,
                             .stack_bytes = stack > STACK_BYTES_MIN ? stack : STACK_BYTES_MIN,
-                            .directory = getcwd(p->directory, sizeof p->directory)};
+                            .directory = cwd_last_name(p->directory)};
     err_t err = open_program(&p->load, request, &list);
     const bool is_linux = err == E_LINUX_PROGRAM;
     if (is_linux) {
@@ -262,6 +265,7 @@ void program_pass_handles(struct program *p)
         p->load.handles[slots[i]] = os_startup_handle(slots[i]);
     for (uint32_t slot = STARTUP_EXTRA; slot < STARTUP_HANDLES; slot++)
         p->load.handles[slot] = os_startup_handle(slot);
+    p->load.fd_mask |= STARTUP_DIRECTORY_IS_CURRENT;
 }
 
 void program_free(struct program *p)

@@ -1,7 +1,13 @@
 /* `run` and `on`. Foreground programs are placed by the scheduler's library from this node's view of the cluster, so
  * they need no quorum and make no reservation in the tables. */
+#include <abi/mounts.h>
+#include <control/images.h>
+#include <errno.h>
 #include <idl/jobs.h>
+#include <images/start.h>
 #include <jobs/nodes.h>
+#include <jobs/store.h>
+#include <shoal/mounts.h>
 #include <unistd.h>
 
 #include "jobs.h"
@@ -48,7 +54,41 @@ static char **as_command(char **words)
 {
     static char *line[] = {"sh", "-c", NULL, NULL};
     line[2] = words[0];
-    return !words[1] && strpbrk(words[0], " \t\n") && access(words[0], F_OK) != 0 ? line : words;
+    return words[0] && !words[1] && strpbrk(words[0], " \t\n") && access(words[0], F_OK) != 0 ? line : words;
+}
+
+static bool has_command(const struct run_flags *flags, char **words)
+{
+    const char *image = sched_item_next(&flags->draft.spec, SCHED_IMAGE, NULL);
+    return words[0] || (image && strcmp(image, IMAGE_NONE) != 0);
+}
+
+/* Of an image's directories, only those in /data have the same name outside. */
+static bool leave_image(void)
+{
+    char directory[STORE_PATH_MAX];
+    shoal_directory_name(directory);
+    bool is_shared = strncmp(directory, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0 || strcmp(directory, MOUNT_DATA) == 0;
+    return (is_shared || chdir("/tmp") == 0) && setenv("PATH", "/bin", 1) == 0;
+}
+
+/* Sets start_options.command. Returns words whose first names the program in messages, or NULL after an error. */
+static char **choose_image(const struct sched_spec *spec, char **words)
+{
+    static char image[IMAGE_HASH_CHARS + sizeof(image_hash)], *default_command[2];
+    const char *name = sched_item_next(spec, SCHED_IMAGE, NULL);
+    const bool is_none = name && strcmp(name, IMAGE_NONE) == 0;
+    if (is_none && shoal_root() && !leave_image())
+        return fail("cannot leave the image: %s", strerror(errno)), NULL;
+    if (name && !is_none && control_image_resolve(control(), name, image))
+        return fail("%s", control()->error), NULL;
+    if (name ? !is_none : image_current(image))
+        strlcat(image, name ? name : "", sizeof image);
+    start_options.command = image_command(image[0] ? image : NULL, name ? IMAGE_FRESH : IMAGE_INHERITED, spec, words);
+    if (!start_options.command)
+        return fail("out of memory"), NULL;
+    default_command[0] = (char *)name;
+    return words[0] ? words : default_command;
 }
 
 /* One program that uses the caller's descriptors directly. */
@@ -125,9 +165,11 @@ int on_run(int argc, char **argv)
     char **words = target && *target ? flags_read(&flags, target + 1) : target;
     if (!words || !apply_flags(&flags))
         return STATUS_USAGE;
-    if (!*words || flags.job || spec->count > 1 || spec->per_node || sched_item_next(spec, SCHED_REQUIRE, NULL))
+    if (!*target || !has_command(&flags, words) || flags.job || spec->count > 1 || spec->per_node ||
+        sched_item_next(spec, SCHED_REQUIRE, NULL))
         return usage();
-    words = as_command(words);
+    if (!(words = choose_image(spec, as_command(words))))
+        return STATUS_NO_NODE;
     if (flags.label || strcmp(*target, "all") == 0 || strchr(*target, ','))
         return on_several(*target, flags.label, words);
     uint32_t node = cluster_node_number(*target);
@@ -269,9 +311,12 @@ int run_run(int argc, char **argv)
     struct run_flags flags = {0};
     sched_draft_init(&flags.draft);
     char **words = flags_read(&flags, argv + 1);
-    if (!words || !*words)
+    if (!words || !has_command(&flags, words))
         return words ? usage() : STATUS_USAGE;
     if (flags.job)
         return submit_words(&flags, words, false);
-    return apply_flags(&flags) ? run_foreground(&flags, as_command(words)) : STATUS_USAGE;
+    if (!apply_flags(&flags))
+        return STATUS_USAGE;
+    words = choose_image(&flags.draft.spec, as_command(words));
+    return words ? run_foreground(&flags, words) : STATUS_NO_NODE;
 }

@@ -89,6 +89,9 @@ static err_t show_text(const struct job_row *job, const struct sched_spec *spec)
         printf("timeout    %s\n", duration_text(spec->timeout_ms * 1000000));
     if (spec->per_node)
         printf("per-node   %u\n", spec->per_node);
+    const char *image = sched_item_next(spec, SCHED_IMAGE, NULL);
+    if (image)
+        printf("image      %.12s %s\n", image, image + SCHED_HASH_CHARS);
     for (const struct control_spec_list *list = control_spec_lists; list->key; list++) {
         SCHED_EACH_ITEM(item, spec, list->tag)
         {

@@ -1,7 +1,8 @@
-/* /v1/jobs, /v1/capacity and the labels of nodes. */
+/* /v1/jobs, /v1/images, /v1/capacity and the labels of nodes. */
 #include "http.h"
 
 #include <cJSON.h>
+#include <control/images.h>
 #include <control/jobs.h>
 #include <string.h>
 
@@ -14,6 +15,11 @@ static void answer_job(struct exchange *x, err_t err, const struct job_row *job)
 {
     if (controlled(x, err))
         control_job_json(&x->json, job);
+}
+
+void api_images(struct exchange *x)
+{
+    controlled(x, control_images_write(&x->control, &x->json));
 }
 
 void api_jobs(struct exchange *x)

@@ -45,6 +45,8 @@ static bool add_option(struct exchange *x, struct sched_draft *draft, const cJSO
 static bool add_command(struct exchange *x, struct sched_draft *draft, const cJSON *command)
 {
     char number[NUMBER_BYTES];
+    if (!command && sched_item_next(&draft->spec, SCHED_IMAGE, NULL))
+        return true; /* the image has a default */
     if (!cJSON_IsArray(command) || !command->child)
         return refuse(x, 400, "command must be an array: the program and its arguments");
     for (const cJSON *word = command->child; word; word = word->next) {

@@ -40,6 +40,7 @@ static const struct route {
     {"POST", "/v1/nodes/*/labels", "", QUORUM, api_node_labels},
     {"GET", "/v1/capacity", "", QUORUM, api_capacity},
     {"POST", "/v1/plan", "directory", JOB_FILES, api_job_plan},
+    {"GET", "/v1/images", "", JOB_FILES, api_images},
     {"GET", "/v1/jobs", "", JOB_FILES, api_jobs},
     {"POST", "/v1/jobs", "directory", JOB_FILES, api_job_submit},
     {"GET", "/v1/jobs/*/logs", "rank all label json follow", QUORUM | WORKER, api_job_logs},

@@ -155,12 +155,12 @@ components:
       type: object
       description: >
         Every key of a job file is a field, with `-` or `_`. An array repeats an option. Paths are those of the node that
-        gets the request.
-      required: [command]
+        gets the request. `command` may be left out if `image` is given.
       additionalProperties: true
       properties:
         command: {type: array, minItems: 1, items: {type: string}, example: [sleep, "60"]}
         name: {type: string}
+        image: {type: string}
         count: {type: integer}
         mem: {type: string, example: 16M}
         cpu: {type: number}
@@ -197,6 +197,8 @@ components:
         timeout_ms: {type: integer}
         per_node: {type: integer}
         placement: {type: string, enum: [spread, pack]}
+        image: {type: string, nullable: true, description: The image's name at submission; empty if it was inherited}
+        image_hash: {type: string, nullable: true}
         file: &texts {type: array, items: {type: string}}
         after: *texts
         require: *texts
@@ -334,6 +336,24 @@ paths:
       responses:
         "200": &placement
           {description: The reasons, content: {application/json: {schema: {$ref: "#/components/schemas/Placement"}}}}
+        default: *error
+  /v1/images:
+    get:
+      summary: List container images
+      responses:
+        "200":
+          description: The images, by name
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    name: {type: string, nullable: true, description: "Null: it was removed, and is kept for a job"}
+                    hash: {type: string}
+                    bytes: {type: integer}
+                    added_s: {type: integer, description: Unix time}
         default: *error
   /v1/jobs:
     get:

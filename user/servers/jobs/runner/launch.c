@@ -1,5 +1,6 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
 #include <base/format.h>
+#include <images/start.h>
 #include <jobs/sink.h>
 
 #include "runner.h"
@@ -114,9 +115,11 @@ err_t task_launch(struct task *task)
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = make_arguments(&words, job);
     s.environment = make_environment(&words, task);
-    OS_ASSERT(s.arguments[0]);
-    base_format(path, sizeof path, "%s%s", s.arguments[0][0] == '/' ? "" : "/bin/", s.arguments[0]);
-    err_t err = spawn_with_handles(&s, task);
+    char **command = image_task_command(&job->spec, s.arguments);
+    if ((s.arguments = command))
+        base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
+    err_t err = command ? spawn_with_handles(&s, task) : E_NO_MEMORY;
+    free(command);
     free(words.vectors);
     return err;
 }

@@ -1,5 +1,7 @@
-/* Removes stored inputs that no unfinished job uses, and the logs of collected jobs. A sweep works on a snapshot in its
- * own thread. Sweeping inputs and uploading exclude each other, so no input is removed before its job is submitted. */
+/* Removes stored inputs and removed images that no unfinished job uses, and the logs of collected jobs. A sweep works
+ * on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is removed before its
+ * job is submitted. */
+#include <images/store.h>
 #include <jobs/store.h>
 #include <stdatomic.h>
 
@@ -57,6 +59,7 @@ static void sweep_thread(void)
 {
     qsort(snapshot.used, snapshot.count, sizeof snapshot.used[0], compare);
     int error = store_sweep_inputs(input_is_used, NULL);
+    (void)image_sweep(input_is_used, NULL); /* `image remove` reports what is wrong with that store */
     uploads = 0;
     if (!error)
         error = store_sweep_logs(log_is_used, NULL);
@@ -73,9 +76,10 @@ static bool take_snapshot(void)
     snapshot.count = 0;
     for (uint32_t i = 0; snapshot.used && i < sched->job_count; i++) {
         snapshot.used[snapshot.count++] = sched->jobs[i]->id;
-        SCHED_EACH_ITEM(hash, &sched->jobs[i]->spec, SCHED_FILE)
+        SCHED_EACH_ITEM(hash, &sched->jobs[i]->spec, 0)
         {
-            if (!sched->jobs[i]->finished)
+            if (!sched->jobs[i]->finished &&
+                (sched_item_tag(hash) == SCHED_FILE || sched_item_tag(hash) == SCHED_IMAGE))
                 snapshot.used[snapshot.count++] = hash_prefix(hash);
         }
     }

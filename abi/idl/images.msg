@@ -1,0 +1,19 @@
+service images 0x2800 level 5 "Container images on this node. A root is an image with a private writable layer; its endpoint also serves `names`"
+
+op mount 1 "A new root, of the image with this hash. It ends with its last handle and open file. `names` is the caller's handle to this node's name space, whose role the layer gets"
+  in  string hash[64]
+  in  handle names
+  out handle root
+  fail E_NO_ENTRY, E_ACCESS, E_CORRUPT, E_BAD_IMAGE, E_NOT_SUPPORTED, E_IO, E_FULL, E_NO_MEMORY
+
+op identity 2 "On a root: the hash of its image"
+  out string hash[64]
+
+op config 3 "On a root: the image's configuration from `offset` on (images/file.h); no bytes is the end"
+  in  u32 offset
+  out bytes text[3900]
+
+op locate 4 "On a root, after `names.open` gave E_NODE_BOUND: the path in this node's name space at which a named pipe opens"
+  in  string path[1023]
+  out string stored[63]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK

@@ -1,0 +1,19 @@
+/* DNS queries of programs in images: any bytes are ignored, or answered within one message. */
+#include "dns_message.h"
+#include "fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
+{
+    static const uint8_t address[16];
+    struct dns_message m = {.length = bytes < DNS_MESSAGE_BYTES ? (uint32_t)bytes : DNS_MESSAGE_BYTES};
+    enum dns_result result;
+    memcpy(m.bytes, data, m.length);
+    if (!dns_begin_answer(&m, &result))
+        return 0;
+    MUST(m.length <= bytes && strlen(m.name) <= DNS_NAME_MAX);
+    for (int i = 0; result == DNS_FOUND && i < 64; i++)
+        dns_add_address(&m, address);
+    dns_set_result(&m, result);
+    MUST(m.length <= DNS_MESSAGE_BYTES && !dns_begin_answer(&m, &result)); /* an answer is never answered */
+    return 0;
+}

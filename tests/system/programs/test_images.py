@@ -1,0 +1,318 @@
+"""Container images: adding them from each kind of source, and running SDK programs in them."""
+import gzip
+import hashlib
+import io
+import json
+import os
+import shutil
+import socket
+import struct
+import subprocess
+import tarfile
+import tempfile
+from pathlib import Path
+
+import pytest
+from images import add_image, image_tool, registry_program
+from limits import HANG_S
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+from shoalimages import imagefile
+
+APPLETS = ["sh", "cat", "echo", "ls"]
+
+
+@pytest.fixture(scope="module")
+def work():
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        yield Path(folder)
+
+
+@pytest.fixture(scope="module")
+def root(work):
+    """A small root with Shoal's own BusyBox, laid out as Debian's."""
+    root = work / "root"
+    for folder in ("usr/bin", "etc/conf.d", "app", "var/log", "many"):
+        (root / folder).mkdir(parents=True)
+    (root / "bin").symlink_to("usr/bin")
+    shutil.copy(Path(paths.build_folder(), "root/bin/busybox"), root / "usr/bin")
+    for name in APPLETS:
+        (root / "usr/bin" / name).symlink_to("busybox")
+    (root / "etc/version").write_text("one\n")
+    (root / "etc/conf.d/a").write_text("a\n")
+    (root / "etc/shared").symlink_to("/data")
+    (root / "var/log/access.log").symlink_to("/dev/stdout")
+    (root / "app/random").write_bytes(hashlib.shake_128(b"").digest(300_001))
+    for number in range(600):
+        (root / "many" / f"file-number-{number}").write_text(str(number))
+    return root
+
+
+@pytest.fixture(scope="module")
+def cluster(work, root):
+    logs = Path(paths.build_folder(), "test", "system", "test_images")
+    shutil.rmtree(logs, ignore_errors=True)
+    cluster = Cluster.up(folder=str(work / "c"), attached=True, nodes=2, boot="pvh", accel="tcg", logs=str(logs))
+    try:
+        for number in (1, 2):
+            cluster.wait_shell(number, HANG_S)
+        cluster.wait_quorum((1, 2), HANG_S)
+        add_image(cluster, "box", root, "--env", "COLOUR=red")
+        yield cluster
+    finally:
+        cluster.down()
+
+
+def sh(cluster, command, status=0):
+    done = cluster.exec(1, command, HANG_S)
+    assert done.status == status, done.text
+    return done.text.strip()
+
+
+def inside(cluster, script, where="on 2", status=0):
+    return sh(cluster, f"{where} --image box sh -ec \"$(cat <<'END'\n{script}\nEND\n)\"", status)
+
+
+def listed(cluster):
+    return {image["name"]: image for image in json.loads(sh(cluster, "image list --json"))}
+
+
+# ---- running ----
+
+def test_a_program_sees_the_images_files(cluster, root):
+    digest = hashlib.sha256((root / "app/random").read_bytes()).hexdigest()
+    assert inside(cluster, "cat /etc/version /many/file-number-599; echo; ls /many | wc -l; sha256sum </app/random").split() == [
+        "one", "599", "600", digest, "-"]
+    assert inside(cluster, "ls /").split() == "app bin data dev etc many proc shoal svc sys tmp usr var".split()
+
+
+def test_a_layer_takes_every_change_and_is_private(cluster):
+    assert inside(cluster, """
+        echo two >>/etc/version; cat /etc/version
+        mv /etc/conf.d /etc/moved; cat /etc/moved/a; ls /etc/conf.d 2>/dev/null || echo gone
+        mkdir /etc/conf.d; ls /etc/conf.d | wc -l
+        rm -r /many; mkdir /many; ls /many | wc -l
+        ln /app/random /app/twin; chmod 600 /app/twin; stat -c '%a %h %s' /app/random
+        mkfifo /tmp/fifo; echo through >/tmp/fifo & cat /tmp/fifo
+        echo mine >/tmp/private""").split() == "one two a gone 0 0 600 2 300001 through".split()
+    assert inside(cluster, "cat /etc/version; ls /tmp /etc/conf.d").split() == ["one", "/etc/conf.d:", "a", "/tmp:"]
+    cluster.wait_until(lambda: cluster.exec(2, "ls /tmp/.layers /tmp/private | grep -c '^[0-9]'").text.endswith("0\n"),
+                       "the layers to go", HANG_S)
+
+
+def test_a_layer_is_a_posix_file_system(cluster):
+    assert "0 failed" in inside(cluster, "test_posix /app", "on 1")
+
+
+def test_a_program_has_data_the_callers_files_and_shoals_commands(cluster):
+    sh(cluster, "echo outside >/tmp/note; mkdir -p /data/project")
+    assert inside(cluster, """
+        cat /shoal/tmp/note; echo shared >/etc/shared/project/result; echo linked >/var/log/access.log
+        put colour $COLOUR; echo held >/tmp/state; lock door -- cat /tmp/state
+        cd /app; on 1 sh -c 'cat /etc/version; pwd; echo $COLOUR; cat /tmp/state 2>/dev/null || echo fresh'
+        on 1 --image none sh -c 'test ! -e /etc/version && pwd'
+        cd /shoal/share/help; cd ../text; pwd -P""").split() == (
+            "outside linked held one /app red fresh /tmp /shoal/share/text".split())
+    assert sh(cluster, "cat /data/project/result; get colour").split() == ["shared", "red"]
+    assert sh(cluster, "cd /data/project; run --image box pwd; cd /tmp; run --image box cat note").split() == [
+        "/data/project", "outside"]
+
+
+def test_missing_images_and_programs_are_named(cluster):
+    assert "nothing: no such image" in sh(cluster, "on 2 --image nothing ls", 125)
+    assert "nothing: no such image" in sh(cluster, "run --job --image nothing ls", 2)
+    assert "absent: no such program in the image" in sh(cluster, "on 2 --image box absent", 127)
+    assert "no default command" in sh(cluster, "run --image box", 2)
+
+
+def test_a_user_runs_images_but_cannot_change_them(cluster):
+    user = "allow status read nodes --"
+    assert sh(cluster, f"{user} on 2 --image box sh -c 'echo x >/etc/version; cat /etc/version'") == "x"
+    assert "permission denied" in sh(cluster, f"{user} image remove box", 1)
+    assert "permission denied" in sh(cluster, f"{user} image import box /data/.images/box", 1)
+    sh(cluster, "echo s >/data/secret; chmod 600 /data/secret")
+    assert "ermission denied" in sh(cluster, f"{user} on 2 --image box cat /data/secret", 1)
+
+
+# ---- jobs ----
+
+def test_a_job_keeps_the_content_that_it_was_submitted_with(cluster, root, work):
+    (work / "small/etc").mkdir(parents=True)
+    for version in ("old", "new"):
+        (work / "small/etc/version").write_text(f"{version}\n")
+        add_image(cluster, "app", work / "small")
+        if version == "old":
+            sh(cluster, "run --job --name gate 'until get open; do sleep 0.2; done'")
+            sh(cluster, "printf 'name = kept\\nimage = app\\nafter = gate\\ncommand = cat /etc/version\\n' | job submit -")
+            kept = listed(cluster)["app"]["hash"]
+    assert sh(cluster, "run --image app cat /etc/version; image remove app") == "new"
+    assert {name: image["hash"] for name, image in listed(cluster).items() if name != "box"} == {None: kept}
+    assert json.loads(sh(cluster, "job show --json kept"))["image_hash"] == kept
+    assert sh(cluster, "put open 1; job wait kept >/dev/null; job logs kept") == "old"
+    add_image(cluster, "app", work / "small")
+    sh(cluster, "image remove app")
+    assert list(listed(cluster)) == ["box"]
+
+
+def test_a_job_takes_its_script_along_and_inherits_an_image(cluster):
+    sh(cluster, "echo 'cat /etc/version; echo $COLOUR' >/tmp/script.sh")
+    assert sh(cluster, "run --job --wait --name script --node 2 --image box --env COLOUR=blue sh /tmp/script.sh >/dev/null; "
+                       "job logs script").split() == ["one", "blue"]
+    assert inside(cluster, "run --job --wait --name heir cat /etc/version >/dev/null; job logs heir") == "one"
+
+
+# ---- sources ----
+
+def tar_of(files):
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w") as archive:
+        for name, data in files.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(data)
+            archive.addfile(member, io.BytesIO(data))
+    return stream.getvalue()
+
+
+def write_layout(folder, architecture="amd64"):
+    """An OCI layout of two layers. The second deletes a file of the first."""
+    def blob(kind, data):
+        digest = hashlib.sha256(data).hexdigest()
+        (folder / "blobs/sha256" / digest).write_bytes(data)
+        return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": f"sha256:{digest}", "size": len(data)}
+
+    (folder / "blobs/sha256").mkdir(parents=True)
+    layers = [tar_of({"srv/kept": b"kept\n", "srv/deleted": b""}), tar_of({"srv/.wh.deleted": b"", "srv/added": b""})]
+    config = {"architecture": architecture, "os": "linux",
+              "config": {"Env": ["GREETING=hello wörld"], "WorkingDir": "/srv", "Cmd": ["default"],
+                         "Entrypoint": ["sh", "-c", 'echo "$GREETING" $PWD * $0']},
+              "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers]}}
+    manifest = {"schemaVersion": 2, "config": blob("config.v1+json", json.dumps(config).encode()),
+                "layers": [blob("layer.v1.tar+gzip", gzip.compress(layer)) for layer in layers]}
+    (folder / "index.json").write_text(json.dumps(
+        {"schemaVersion": 2, "manifests": [blob("manifest.v1+json", json.dumps(manifest).encode())]}))
+    (folder / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}')
+    return folder
+
+
+@pytest.fixture(scope="module")
+def layout(work):
+    return write_layout(work / "layout")
+
+
+@pytest.fixture
+def registry(cluster, work):
+    """The address of a registry on loopback."""
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        port = probe.getsockname()[1]
+    settings = work / "registry.yml"
+    settings.write_text(json.dumps({"version": "0.1", "storage": {"filesystem": {"rootdirectory": str(work / "registry")}},
+                                    "http": {"addr": f"127.0.0.1:{port}"}}))
+    with subprocess.Popen([registry_program(), "serve", settings], stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT) as server:
+        def listens():
+            with socket.socket() as client:
+                return client.connect_ex(("127.0.0.1", port)) == 0
+        try:
+            cluster.wait_until(listens, "the registry", HANG_S)
+            yield f"127.0.0.1:{port}"
+        finally:
+            server.terminate()
+
+
+def check_layered(cluster, *source):
+    add_image(cluster, "layered", *source)
+    assert sh(cluster, "on 2 --image layered; on 2 --image layered word; image remove layered").splitlines() == [
+        "hello wörld /srv added kept default", "hello wörld /srv added kept word"]
+
+
+def test_an_oci_layout_brings_its_environment_entry_point_and_directory(cluster, layout):
+    check_layered(cluster, layout)
+
+
+def test_a_docker_save_archive(cluster, layout, work):
+    subprocess.run(["skopeo", "copy", "-q", f"oci:{layout}", f"docker-archive:{work}/saved.tar:app:latest"], check=True)
+    (work / "app:1 saved.tgz").write_bytes(gzip.compress((work / "saved.tar").read_bytes()))
+    check_layered(cluster, work / "app:1 saved.tgz")
+
+
+def test_a_registry(cluster, layout, registry):
+    reference = f"docker://{registry}/team/app:1"
+    subprocess.run(["skopeo", "copy", "-q", "--dest-tls-verify=false", f"oci:{layout}", reference], check=True)
+    check_layered(cluster, reference, "--insecure")
+    missing = image_tool(cluster, "add", "app", f"docker://{registry}/team/app:2", "--insecure")
+    assert missing.returncode and "manifest unknown" in missing.stderr
+
+
+def test_a_tarball_goes_to_a_real_cluster_over_ssh(cluster, work):
+    (work / "root.tar.gz").write_bytes(gzip.compress(tar_of({"./etc/version": b"packed\n"})))
+    ssh = " ".join([*cluster.openssh("ssh")[1:], "node2"])
+    subprocess.run([f"{paths.TOP}/tools/cluster", "--name", "absent", "image", "add", "--ssh", ssh, "packed",
+                    work / "root.tar.gz"], check=True)
+    assert "packed" in image_tool(cluster, "list").stdout
+    assert sh(cluster, "run --image packed cat /etc/version") == "packed"
+    assert image_tool(cluster, "remove", "packed").returncode == 0
+
+
+@pytest.mark.long
+def test_debian_packages(cluster):
+    add_image(cluster, "debian", "--debian", "mawk")
+    assert sh(cluster, "run --image debian awk 'BEGIN { print 6 * 7 }'; image remove debian") == "42"
+
+
+# ---- bad images ----
+
+@pytest.fixture(scope="module")
+def good(work, root):
+    imagefile.write(root, imagefile.Config(), work / "good.img", keep_owners=False)
+    return (work / "good.img").read_bytes()
+
+
+def patched(data, offset, new):
+    return data[:offset] + new + data[offset + len(new):]
+
+
+def test_bad_images_are_refused_with_their_cause(cluster, good, work):
+    cases = {"ends too early": good[:-1],
+             "does not match its hash": patched(good, len(good) // 2, bytes([good[len(good) // 2] ^ 1])),
+             "index fails its checksum": patched(good, 72, b"\xff"),
+             "not an image file": b"hello",
+             "cannot read": patched(good, 8, struct.pack("<I", 2)),
+             "another architecture": patched(good, 68, struct.pack("<I", 183)),
+             "too large": patched(good, 56, struct.pack("<Q", 1 << 40))}
+    for cause, data in cases.items():
+        done = cluster.ssh(1, "image import box", data, HANG_S)
+        assert done.returncode == 1 and cause in done.stderr.decode(), (cause, done.stderr)
+    assert sh(cluster, "ls -A /data/.images | grep -c partial; run --image box cat /etc/version").split() == ["0", "one"]
+
+
+def test_an_image_larger_than_data_is_refused_before_it_is_sent(cluster):
+    blocks = 1 << 16
+    start = 72 + 8 * blocks
+    index = imagefile.SIZES.pack(start + (blocks << 16), blocks << 16, 0, 62) + struct.pack(
+        f"<{blocks}Q", *(start + ((n + 1) << 16) for n in range(blocks)))
+    head = imagefile.IDENTITY.pack(imagefile.MAGIC, 1, imagefile.zlib.crc32(index), bytes(32))
+    assert b"it needs 4097 MiB, and /data has" in cluster.ssh(1, "image import huge", head + index, HANG_S).stderr
+
+
+def test_the_tool_names_what_is_wrong_with_a_source(work):
+    (work / "arm/bin").mkdir(parents=True)
+    (work / "arm/bin/sh").write_bytes(b"\x7fELF\x02\x01" + bytes(12) + struct.pack("<H", 183))
+    (work / "text").write_text("not an archive\n" * 100)
+    (work / "sparse").mkdir()
+    with (work / "sparse/file").open("w") as sparse:
+        sparse.truncate(33 << 30)
+    for source, cause in ((work / "arm", "is for arm64"), (write_layout(work / "arm-layout", "arm64"), "is for linux/arm64"),
+                          (work / "text", "neither a tarball nor an image"), (work / "sparse", "too large"),
+                          ("python:3", "docker://")):
+        done = subprocess.run([f"{paths.TOP}/tools/cluster", "image", "build", work / "out", source], capture_output=True,
+                              text=True, check=False)
+        assert done.returncode == 1 and cause in done.stderr and not os.path.exists(work / "out"), done.stderr
+
+
+def test_an_image_damaged_in_data_gives_errors_until_it_is_added_again(cluster, good, work):
+    add_image(cluster, "fragile", work / "good.img")
+    sh(cluster, f"dd if=/dev/zero of=/data/.images/fragile bs=1000 seek=80 count={len(good) // 1000 - 80} conv=notrunc")
+    done = cluster.exec(1, "on 2 --image fragile cat /app/random >/dev/null", HANG_S)
+    assert done.status and ("damaged" in done.text or "I/O error" in done.text), done.text
+    assert "is damaged; add the image again" in sh(cluster, "log --node 2")
+    add_image(cluster, "fragile", work / "good.img")
+    assert sh(cluster, "on 2 --image fragile cat /app/random | wc -c; image remove fragile") == "300001"

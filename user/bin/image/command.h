@@ -1,0 +1,27 @@
+/* The subcommands of `image`. Each returns the exit status. */
+#pragma once
+
+#include <err.h>
+#include <errno.h>
+#include <images/start.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { STATUS_USAGE = 2, STATUS_NO_IMAGE = 125, STATUS_CANNOT_RUN = 126, STATUS_NO_PROGRAM = 127 };
+
+/* main.c */
+int usage(void);
+
+/* import.c. `path` NULL: standard input. */
+int import_command(const char *name, const char *path);
+
+/* manage.c */
+int list_command(bool json);
+int remove_command(char **names);
+/* Deletes what is neither named nor needed by a job, as far as that is possible now. */
+void sweep(void);
+
+/* run.c. Returns only after a failure. */
+int run_command(char **words);

@@ -1,0 +1,2 @@
+PROGRAM_FLAGS_image += $(CONTROL_INCLUDE)
+PROGRAM_LIBS_image += $(CONTROL_LIBS) $(USER)/libinflate.a

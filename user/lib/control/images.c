@@ -1,0 +1,170 @@
+/* Finding, listing and removing images. */
+#include "private.h"
+
+#include <control/images.h>
+#include <errno.h>
+#include <images/start.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static err_t store_result(struct control *c, const char *name, int error)
+{
+    const err_t err = error == ENOENT ? E_NOT_FOUND : error == EACCES ? E_NO_RIGHT : E_IO;
+    return error ? control_fail(c, err, "%s%s%s", name, name[0] ? ": " : "", image_store_error(error)) : E_OK;
+}
+
+err_t control_image_resolve(struct control *c, const char *name, image_hash hash_out)
+{
+    return store_result(c, name, image_resolve(name, hash_out));
+}
+
+err_t image_add_to_job(struct control_submission *s, const struct sched_spec *source)
+{
+    char item[IMAGE_HASH_CHARS + sizeof(image_hash)];
+    const char *name = sched_item_next(source, SCHED_IMAGE, NULL);
+    if (name ? strcmp(name, IMAGE_NONE) == 0 : !image_current(item))
+        return sched_item_next(source, SCHED_ARG, NULL) ? E_OK
+                                                        : control_fail(s->control, E_INVALID, "the command is empty");
+    err_t err = name ? control_image_resolve(s->control, name, item) : E_OK;
+    if (err)
+        return err == E_NOT_FOUND ? E_INVALID : err;
+    strlcat(item, name ? name : "", sizeof item);
+    return sched_draft_add(&s->draft, SCHED_IMAGE, item) ? E_OK : E_INVALID;
+}
+
+/* ---- listing ---- */
+
+struct listing {
+    struct control_image *images;
+    size_t count;
+};
+
+static int collect(const char *name, const char *hash, void *context)
+{
+    struct listing *listing = context;
+    char path[IMAGE_PATH_MAX];
+    struct stat content, link;
+    image_path(hash, path);
+    if (stat(path, &content) != 0)
+        return errno == ENOENT ? 0 : errno;
+    image_path(name ? name : hash, path);
+    struct control_image *more = realloc(listing->images, (listing->count + 1) * sizeof *more);
+    if (!more)
+        return ENOMEM;
+    listing->images = more;
+    struct control_image *image = &more[listing->count++];
+    *image = (struct control_image){.bytes = (uint64_t)content.st_size,
+                                    .added_s = lstat(path, &link) == 0 ? link.st_mtime : content.st_mtime};
+    strlcpy(image->name, name ? name : "", sizeof image->name);
+    strlcpy(image->hash, hash, sizeof image->hash);
+    return 0;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct control_image *)a)->name, ((const struct control_image *)b)->name);
+}
+
+static bool has_name(const struct listing *listing, const char *hash)
+{
+    for (size_t i = 0; i < listing->count; i++)
+        if (listing->images[i].name[0] && strcmp(listing->images[i].hash, hash) == 0)
+            return true;
+    return false;
+}
+
+err_t control_images_each(struct control *c, control_image_visit *visit, void *context)
+{
+    struct listing listing = {0};
+    int error = image_each(collect, &listing);
+    if (listing.count)
+        qsort(listing.images, listing.count, sizeof *listing.images, by_name);
+    for (size_t i = 0; !error && i < listing.count; i++)
+        if (listing.images[i].name[0] || !has_name(&listing, listing.images[i].hash))
+            visit(&listing.images[i], context);
+    free(listing.images);
+    return store_result(c, "", error);
+}
+
+static void image_json(const struct control_image *image, void *j)
+{
+    json_object(j, NULL);
+    json_string(j, "name", image->name[0] ? image->name : NULL);
+    json_string(j, "hash", image->hash);
+    json_uint(j, "bytes", image->bytes);
+    json_int(j, "added_s", image->added_s);
+    json_end(j);
+}
+
+err_t control_images_write(struct control *c, struct json *j)
+{
+    json_array(j, NULL);
+    err_t err = control_images_each(c, image_json, j);
+    json_end(j);
+    return err;
+}
+
+/* ---- removing ---- */
+
+struct search {
+    struct control *control;
+    const char *removed; /* the hash whose user is wanted, or NULL */
+    uint64_t user;       /* a job that needs it */
+    const char *hash;    /* being looked for */
+    bool found;
+    err_t err;
+};
+
+static void check_job(const struct job_row *job, void *context)
+{
+    struct search *s = context;
+    struct control_spec spec;
+    image_hash hash;
+    if (s->found || s->err || control_job_is_finished(job))
+        return;
+    err_t err = control_job_spec(s->control, job->id, &spec);
+    s->err = err == E_NOT_FOUND ? E_OK : err;
+    s->found = !err && image_spec_hash(&spec.spec, hash) && strcmp(hash, s->hash) == 0;
+    if (s->found && s->removed && strcmp(hash, s->removed) == 0)
+        s->user = job->id;
+}
+
+/* In doubt it is. */
+static bool is_needed(const char *hash, void *context)
+{
+    struct search *s = context;
+    s->hash = hash;
+    s->found = false;
+    err_t err = s->err ? s->err : control_jobs_each(s->control, check_job, s);
+    s->err = s->err ? s->err : err == E_NOT_FOUND ? E_OK : err;
+    return s->found || s->err;
+}
+
+static err_t sweep(struct search *s)
+{
+    int error = image_sweep(is_needed, s);
+    return s->err ? s->err : store_result(s->control, "", error);
+}
+
+err_t control_images_sweep(struct control *c)
+{
+    return sweep(&(struct search){.control = c});
+}
+
+err_t control_image_remove(struct control *c, const char *name)
+{
+    char path[IMAGE_PATH_MAX];
+    image_hash hash;
+    struct search search = {.control = c, .removed = hash};
+    err_t err = image_is_hash(name) ? control_fail(c, E_INVALID, "give the image's name, not its hash")
+                                    : control_image_resolve(c, name, hash);
+    image_path(name, path);
+    if (err || unlink(path) != 0)
+        return err ? err : store_result(c, name, errno);
+    if (sweep(&search))
+        control_warn(c, "%s is removed, but its space is freed later: %s", name, c->error);
+    else if (search.user)
+        control_warn(c, "%s is removed; its content stays until job %llu has ended", name,
+                     (unsigned long long)search.user);
+    return E_OK;
+}

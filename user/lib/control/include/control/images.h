@@ -1,0 +1,24 @@
+/* The cluster's container images. */
+#pragma once
+
+#include <control/control.h>
+#include <images/store.h>
+
+struct control_image {
+    char name[IMAGE_NAME_MAX + 1]; /* empty: it was removed, and is kept for a job */
+    image_hash hash;
+    uint64_t bytes;
+    int64_t added_s;
+};
+
+typedef void control_image_visit(const struct control_image *image, void *context);
+
+/* E_NOT_FOUND: no such image. */
+err_t control_image_resolve(struct control *c, const char *name, image_hash hash_out);
+/* In the order of their names. */
+err_t control_images_each(struct control *c, control_image_visit *visit, void *context);
+err_t control_images_write(struct control *c, struct json *j);
+/* Removes the name. The content goes too, unless it has another name or an unfinished job needs it. */
+err_t control_image_remove(struct control *c, const char *name);
+/* Deletes the content that has no name and that no unfinished job needs. */
+err_t control_images_sweep(struct control *c);

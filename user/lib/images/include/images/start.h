@@ -1,0 +1,27 @@
+/* Starting programs in images. A program is started as `image run`, which enters the image and then becomes it. */
+#pragma once
+
+#include <images/store.h>
+#include <sched/spec.h>
+
+#define IMAGE_PROGRAM "/bin/image"
+
+enum image_start {
+    IMAGE_FRESH,          /* the image's environment, directory and entry point apply */
+    IMAGE_NO_ENTRY_POINT, /* the first two apply */
+    IMAGE_INHERITED       /* the caller is in the image, and passes on its own */
+};
+
+/* The command that runs `words` in an image; with `hash` NULL, just `words`. A name may follow the hash. The variables
+ * of `spec`, which may be NULL, override the image's. The caller frees the vector, which points into the arguments.
+ * NULL: out of memory. */
+char **image_command(const char *hash, enum image_start start, const struct sched_spec *spec, char *const *words);
+
+/* The same for a task of a submitted job. */
+char **image_task_command(const struct sched_spec *spec, char *const *words);
+
+/* Blocks. False: this process is in no image. */
+bool image_current(image_hash hash_out);
+
+/* The image of a submitted job. False: it has none. */
+bool image_spec_hash(const struct sched_spec *spec, image_hash hash_out);

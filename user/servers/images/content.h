@@ -1,0 +1,34 @@
+/* The images that are in use on this node, and their caches: unpacked blocks, and whole files in Memory. All roots of
+ * an image share them. Safe for threads; whatever reads /data blocks, and does so without the caches' lock. */
+#pragma once
+
+#include <images/erofs.h>
+#include <images/store.h>
+#include <os/sync.h>
+
+struct content {
+    image_hash hash;
+    struct image_header *index;
+    struct erofs fs;
+    uint64_t serial; /* unique since the server started */
+    /* Private to content.c. */
+    struct content *next;
+    uint32_t users;
+    uint64_t unused_since_ns;
+    struct os_mutex reading; /* guards `fd` and `packed` */
+    int fd;
+    uint8_t *packed;
+    struct os_mutex loading; /* one file at a time, so that none is loaded twice */
+    struct block **blocks;
+    struct loaded_file *files;
+};
+
+extern uint64_t content_node_bytes; /* the memory of the node */
+
+/* Before each content_open, one caller at a time. A node that uses no image pays for nothing. */
+err_t content_start(void);
+/* Blocks. Errors as for images.mount. */
+err_t content_open(const char *hash, bool by_user, struct content **content_out);
+void content_close(struct content *c);
+/* Blocks. A new handle to a sealed Memory that holds the file. */
+err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out);

@@ -1,0 +1,202 @@
+/* file.msg for directories, and for files that are read from the image. Such a file keeps the image's bytes even if
+ * its name is written later. */
+#include "server.h"
+
+#include <string.h>
+
+static struct object *file_of(const struct request *r)
+{
+    return worker_of(r)->object;
+}
+
+static bool is_directory(const struct object *file)
+{
+    return file->entry->attributes.kind == FILE_DIRECTORY;
+}
+
+/* ---- bytes ---- */
+
+static err_t read_to_scratch(struct request *r, uint64_t offset, uint64_t wanted, uint32_t *count_out)
+{
+    const struct object *file = file_of(r);
+    const struct erofs_data *data = &file->entry->data;
+    if (is_directory(file) || !(file->flags & OPEN_READ))
+        return is_directory(file) ? E_IS_DIRECTORY : E_ACCESS;
+    offset = offset == FILE_OFFSET_OWN ? file->position : offset;
+    offset = offset < data->bytes ? offset : data->bytes;
+    *count_out = (uint32_t)(wanted < data->bytes - offset ? wanted : data->bytes - offset);
+    return erofs_read(&file->layer->content->fs, data, offset, worker_of(r)->scratch, *count_out);
+}
+
+static err_t serve_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
+{
+    uint32_t wanted = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
+    err_t err = read_to_scratch(r, in->offset, wanted, &out->data_length);
+    out->data = worker_of(r)->scratch;
+    if (!err && in->offset == FILE_OFFSET_OWN)
+        file_of(r)->position += out->data_length;
+    return err;
+}
+
+static err_t serve_read_bulk(struct request *r, const struct file_read_bulk_in *in, struct file_read_bulk_out *out)
+{
+    uint64_t wanted = in->data_length < IPC_LENT_MAX ? in->data_length : IPC_LENT_MAX;
+    err_t err = read_to_scratch(r, in->offset, wanted, &out->count);
+    if (!err)
+        err = lent_write(r->reply, 0, worker_of(r)->scratch, out->count);
+    if (!err && in->offset == FILE_OFFSET_OWN)
+        file_of(r)->position += out->count;
+    return err;
+}
+
+static err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
+{
+    const struct object *file = file_of(r);
+    const struct entry *e = file->entry;
+    if (is_directory(file) || !e->data.bytes || r->remote)
+        return E_NOT_SUPPORTED;
+    if (in->flags & FILE_MAP_STORES || !(file->flags & OPEN_READ))
+        return E_ACCESS;
+    *out = (struct file_memory_out){.memory_give = true, .bytes = e->data.bytes};
+    return content_memory(file->layer->content, e->attributes.inode, &e->data, &out->memory);
+}
+
+static err_t serve_seek(struct request *r, const struct file_seek_in *in, struct file_seek_out *out)
+{
+    struct object *file = file_of(r);
+    const uint64_t bases[] = {0, file->position, file->entry->data.bytes};
+    int64_t position;
+    if (in->whence >= sizeof bases / sizeof *bases)
+        return E_INVALID;
+    if (__builtin_add_overflow((int64_t)bases[in->whence], in->offset, &position) || position < 0)
+        return E_RANGE;
+    file->position = out->position = (uint64_t)position;
+    return E_OK;
+}
+
+static err_t refuse_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
+{
+    return E_ACCESS;
+}
+
+static err_t refuse_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
+{
+    return E_ACCESS;
+}
+
+static err_t refuse_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
+{
+    return E_ACCESS;
+}
+
+/* ---- directories ---- */
+
+static err_t serve_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)
+{
+    const struct object *file = file_of(r);
+    const struct entry *hint = NULL;
+    struct erofs_entry e;
+    char *entries = worker_of(r)->scratch;
+    err_t err = is_directory(file) ? E_OK : E_NOT_DIRECTORY;
+    *out = (struct file_readdir_out){.next = in->position, .entries = entries};
+    for (uint64_t next = in->position; !err && !(err = entry_next(file->layer, file->entry, &next, &hint, &e));) {
+        const uint32_t head[2] = {e.kind, (uint32_t)strlen(e.name)}, padded = (head[1] + 3) & ~3u;
+        if (out->entries_length + sizeof head + padded > FILE_READDIR_ENTRIES_MAX)
+            break;
+        memcpy(entries + out->entries_length, head, sizeof head);
+        strncpy(entries + out->entries_length + sizeof head, e.name, padded);
+        out->entries_length += (uint32_t)sizeof head + padded;
+        out->next = next;
+    }
+    return err == E_NO_ENTRY || out->entries_length ? E_OK : err;
+}
+
+static err_t serve_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
+{
+    const struct object *file = file_of(r);
+    if (!is_directory(file))
+        return E_NOT_DIRECTORY;
+    out->path = entry_path(file->layer, file->entry, worker_of(r)->scratch);
+    if (!out->path)
+        return E_NO_ENTRY;
+    out->path_length = (uint32_t)strlen(out->path);
+    return E_OK;
+}
+
+/* ---- attributes and state ---- */
+
+static err_t serve_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
+{
+    const struct file_attributes *a = &file_of(r)->entry->attributes;
+    *out = (struct file_stat_out){a->kind, a->mode, a->bytes, a->modified_ns, a->inode};
+    return E_OK;
+}
+
+static err_t serve_attributes(struct request *r, const struct file_attributes_in *in, struct file_attributes_out *out)
+{
+    out->attributes_length = sizeof(struct file_attributes);
+    out->attributes = memcpy(worker_of(r)->scratch, &file_of(r)->entry->attributes, out->attributes_length);
+    return E_OK;
+}
+
+static err_t serve_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
+{
+    return entry_change(layer_of(r), file_of(r)->entry, in);
+}
+
+/* A layer has no slower copy to update. */
+static err_t serve_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)
+{
+    return E_OK;
+}
+
+/* Nobody can hold an exclusive lock, so a shared one needs no record. */
+static err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
+{
+    return in->type == FILE_LOCK_SHARED || in->type == FILE_UNLOCKED ? E_OK : E_NOT_SUPPORTED;
+}
+
+static err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
+{
+    out->held_type = FILE_UNLOCKED;
+    return E_OK;
+}
+
+static err_t serve_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)
+{
+    struct object *file = file_of(r);
+    if (in->mask & ~(uint32_t)OPEN_APPEND)
+        return E_INVALID;
+    out->flags = file->flags = (file->flags & ~in->mask) | (in->value & in->mask);
+    return E_OK;
+}
+
+static err_t serve_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
+{
+    out->ready = in->events & (POLL_READABLE | POLL_WRITABLE);
+    return E_OK;
+}
+
+static err_t no_terminal(struct request *r, const struct file_terminal_get_in *in, struct file_terminal_get_out *out)
+{
+    return E_NOT_SUPPORTED;
+}
+
+const struct file_server file_handlers = {.read = serve_read,
+                                          .read_bulk = serve_read_bulk,
+                                          .memory = serve_memory,
+                                          .seek = serve_seek,
+                                          .write = refuse_write,
+                                          .write_bulk = refuse_write_bulk,
+                                          .truncate = refuse_truncate,
+                                          .readdir = serve_readdir,
+                                          .path = serve_path,
+                                          .stat = serve_stat,
+                                          .attributes = serve_attributes,
+                                          .change = serve_change,
+                                          .sync = serve_sync,
+                                          .lock = serve_lock,
+                                          .lock_test = serve_lock_test,
+                                          .flags = serve_flags,
+                                          .poll = serve_poll,
+                                          .terminal_get = no_terminal};

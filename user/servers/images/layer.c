@@ -1,0 +1,371 @@
+/* The tree of a layer's entries. */
+#include "layer.h"
+
+#include <os/syscall.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BUCKETS_FIRST   256u
+#define LOOKED_UP_MAX   4096u
+#define ENTRIES_SHARE   64u /* a layer's entries take at most about 1/64 of the node's memory */
+#define ENTRIES_MIN     (4 * LOOKED_UP_MAX)
+#define ADDED_POSITIONS (1ull << 40) /* of a listing: the image's names come first, then the added ones by sequence */
+#define NEW_INODES      (1ull << 62) /* of new directories; those of an image are its serial << 32 | its own number */
+
+uint64_t layer_inode_number(const struct layer *l, uint64_t in_image)
+{
+    return l->content->serial << 32 | in_image;
+}
+
+/* ---- the hash table and the lists of children ---- */
+
+static struct entry **bucket_of(const struct layer *l, const struct entry *directory, const char *name)
+{
+    uint32_t hash = (uint32_t)((uintptr_t)directory >> 4) * 2654435761u;
+    while (*name)
+        hash = (hash ^ (uint8_t)*name++) * 16777619u;
+    return &l->buckets[(hash ^ hash >> 16) & (l->bucket_count - 1)];
+}
+
+static void hash_in(struct layer *l, struct entry *e)
+{
+    struct entry **bucket = bucket_of(l, e->parent, e->name);
+    e->chain = *bucket;
+    *bucket = e;
+}
+
+/* Without memory for a larger table, the chains get longer. */
+static void grow_table(struct layer *l)
+{
+    struct entry **old = l->buckets, **larger = calloc(2ull * l->bucket_count, sizeof(struct entry *));
+    if (!larger)
+        return;
+    l->buckets = larger;
+    l->bucket_count *= 2;
+    for (uint32_t i = 0; i < l->bucket_count / 2; i++) {
+        for (struct entry *e = old[i], *next; e; e = next) {
+            next = e->chain;
+            hash_in(l, e);
+        }
+    }
+    free(old);
+}
+
+static void attach(struct layer *l, struct entry *e, struct entry *directory)
+{
+    if (++l->entry_count > l->bucket_count)
+        grow_table(l);
+    e->parent = directory;
+    e->sequence = ++l->sequence;
+    e->next = NULL;
+    e->previous = directory->last;
+    *(directory->last ? &directory->last->next : &directory->first) = e;
+    directory->last = e;
+    hash_in(l, e);
+}
+
+static void detach(struct layer *l, struct entry *e)
+{
+    struct entry **link = bucket_of(l, e->parent, e->name);
+    while (*link != e)
+        link = &(*link)->chain;
+    *link = e->chain;
+    *(e->previous ? &e->previous->next : &e->parent->first) = e->next;
+    *(e->next ? &e->next->previous : &e->parent->last) = e->previous;
+    e->parent = NULL;
+    l->entry_count--;
+}
+
+static void entry_free(struct entry *e)
+{
+    free(e->name);
+    free(e);
+}
+
+/* An open entry is freed when it is closed. */
+static void discard(struct layer *l, struct entry *e)
+{
+    detach(l, e);
+    if (!e->opens)
+        entry_free(e);
+}
+
+void entry_close(struct entry *e)
+{
+    if (--e->opens == 0 && !e->parent && e->name)
+        entry_free(e);
+}
+
+static struct entry *entry_new(const char *name)
+{
+    struct entry *e = calloc(1, sizeof *e);
+    if (e && (e->name = strdup(name)))
+        return e;
+    free(e);
+    return NULL;
+}
+
+struct entry *entry_known(const struct layer *l, const struct entry *directory, const char *name)
+{
+    struct entry *e = *bucket_of(l, directory, name);
+    while (e && (e->parent != directory || strcmp(e->name, name) != 0))
+        e = e->chain;
+    return e;
+}
+
+/* ---- looking up ---- */
+
+static err_t read_inode(const struct layer *l, uint64_t inode, struct entry *e)
+{
+    err_t err = erofs_inode(&l->content->fs, inode, &e->attributes, &e->data);
+    e->attributes.device = FILE_DEVICE_IMAGE;
+    e->attributes.inode = layer_inode_number(l, inode);
+    if (e->attributes.kind == FILE_DIRECTORY)
+        e->attributes.links = 1; /* which tells `find` that subdirectories are not counted */
+    return err;
+}
+
+err_t entry_child(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out)
+{
+    uint64_t inode;
+    struct entry *e = *entry_out = entry_known(l, directory, name);
+    if (e)
+        return e->removed ? E_NO_ENTRY : E_OK;
+    err_t err = erofs_lookup(&l->content->fs, &directory->data, name, &inode);
+    if (err || !(e = entry_new(name)))
+        return err ? err : E_NO_MEMORY;
+    if ((err = read_inode(l, inode, e))) {
+        entry_free(e);
+        return err;
+    }
+    e->shadows = true;
+    attach(l, e, directory);
+    l->looked_up++;
+    *entry_out = e;
+    return E_OK;
+}
+
+void layer_trim(struct layer *l)
+{
+    if (l->looked_up < LOOKED_UP_MAX)
+        return;
+    l->looked_up = 0;
+    for (uint32_t i = 0; i < l->bucket_count; i++) {
+        for (struct entry *e = l->buckets[i], *next; e; e = next) {
+            next = e->chain;
+            if (!e->changed && !e->opens && !e->first)
+                discard(l, e);
+        }
+    }
+}
+
+const char *entry_path(const struct layer *l, const struct entry *e, char buffer[LAYER_PATH_BYTES])
+{
+    char *at = buffer + LAYER_PATH_BYTES - 1;
+    for (*at = 0; e != l->root; e = e->parent) {
+        size_t length = strlen(e->name);
+        if (!e->parent || (size_t)(at - buffer) <= length)
+            return NULL;
+        at = memcpy(at - length, e->name, length);
+        *--at = '/';
+    }
+    return *at ? at : "/";
+}
+
+/* ---- listing ---- */
+
+/* Mount points below the top level may not exist on their server. */
+static bool is_listed(const struct layer *l, const struct entry *e)
+{
+    return !e->removed && (!e->mount_point || e->parent == l->root);
+}
+
+static err_t describe(const struct layer *l, const struct entry *e, struct erofs_entry *out)
+{
+    struct file_attributes attributes;
+    out->kind = e->attributes.kind;
+    out->inode = entry_attributes(l, e, &attributes) == E_OK ? attributes.inode : NEW_INODES;
+    strcpy(out->name, e->name);
+    return E_OK;
+}
+
+/* *hint is NULL, or what the previous call of this request left there. */
+err_t entry_next(struct layer *l, const struct entry *directory, uint64_t *position, const struct entry **hint,
+                 struct erofs_entry *out)
+{
+    while (*position < ADDED_POSITIONS) {
+        err_t err = erofs_next(&l->content->fs, &directory->data, position, out);
+        if (err == E_NO_ENTRY) {
+            *position = ADDED_POSITIONS;
+            break;
+        }
+        const struct entry *e = err ? NULL : entry_known(l, directory, out->name);
+        if (!e) {
+            out->inode = layer_inode_number(l, out->inode);
+            return err;
+        }
+        if (is_listed(l, e))
+            return describe(l, e, out);
+    }
+    for (const struct entry *e = *hint ? *hint : directory->first; e; e = e->next) {
+        if (e->shadows || !is_listed(l, e) || e->sequence < *position - ADDED_POSITIONS)
+            continue;
+        *position = ADDED_POSITIONS + e->sequence + 1;
+        *hint = e;
+        return describe(l, e, out);
+    }
+    return E_NO_ENTRY;
+}
+
+/* ---- changing ---- */
+
+static void mark_modified(struct entry *e)
+{
+    e->attributes.modified_ns = e->attributes.changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    e->changed = true;
+}
+
+/* Gives a detached entry its place. The name is free there, or only hidden. */
+static void place(struct layer *l, struct entry *e, struct entry *directory)
+{
+    struct entry *hiding = entry_known(l, directory, e->name);
+    e->shadows = hiding != NULL;
+    e->changed = true;
+    if (hiding)
+        discard(l, hiding);
+    attach(l, e, directory);
+    mark_modified(directory);
+}
+
+static bool has_capacity(const struct layer *l)
+{
+    return l->entry_count < ENTRIES_MIN || l->entry_count < content_node_bytes / ENTRIES_SHARE / sizeof(struct entry);
+}
+
+err_t entry_create(struct layer *l, struct entry *directory, const char *name, uint32_t kind, uint32_t mode,
+                   struct entry **entry_out)
+{
+    static uint64_t created;
+    struct entry *e = *entry_out = has_capacity(l) ? entry_new(name) : NULL;
+    if (!e)
+        return E_FULL;
+    e->attributes = (struct file_attributes){.kind = kind,
+                                             .mode = mode & 07777,
+                                             .links = 1,
+                                             .device = FILE_DEVICE_IMAGE,
+                                             .inode = NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED)};
+    mark_modified(e);
+    e->attributes.accessed_ns = e->attributes.modified_ns;
+    place(l, e, directory);
+    return E_OK;
+}
+
+/* Prepares what must take the entry's place when it leaves, so that leaving cannot fail. */
+static err_t prepare_leaving(const struct entry *e, struct entry **hiding_out)
+{
+    *hiding_out = NULL;
+    if (!e->parent || e->mount_point)
+        return E_BUSY;
+    if (e->shadows && !(*hiding_out = entry_new(e->name)))
+        return E_NO_MEMORY;
+    return E_OK;
+}
+
+static void leave(struct layer *l, struct entry *e, struct entry *hiding)
+{
+    struct entry *directory = e->parent;
+    detach(l, e);
+    mark_modified(directory);
+    if (!hiding)
+        return;
+    hiding->changed = hiding->shadows = hiding->removed = true;
+    attach(l, hiding, directory);
+}
+
+static err_t require_empty(struct layer *l, const struct entry *directory)
+{
+    struct erofs_entry first;
+    const struct entry *hint = NULL;
+    uint64_t position = 0;
+    err_t err = entry_next(l, directory, &position, &hint, &first);
+    return err == E_NO_ENTRY ? E_OK : err ? err : E_NOT_EMPTY;
+}
+
+err_t entry_remove(struct layer *l, struct entry *e)
+{
+    struct entry *hiding;
+    err_t err = e->attributes.kind == FILE_DIRECTORY ? require_empty(l, e) : E_OK;
+    if (err || (err = prepare_leaving(e, &hiding)))
+        return err;
+    for (struct entry *child = e->first, *next; child; child = next) {
+        next = child->next;
+        discard(l, child);
+    }
+    leave(l, e, hiding);
+    if (e->stored)
+        stored_unlink(l, e->stored);
+    e->stored = e->attributes.links = 0;
+    if (e->attributes.kind == FILE_DIRECTORY)
+        e->data = (struct erofs_data){0};
+    if (!e->opens)
+        entry_free(e);
+    return E_OK;
+}
+
+err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name)
+{
+    struct entry *hiding, *replaced;
+    char *new_name = strdup(name);
+    err_t err = prepare_leaving(e, &hiding);
+    if (!err)
+        err = new_name ? entry_child(l, directory, name, &replaced) : E_NO_MEMORY;
+    if (!err)
+        err = entry_remove(l, replaced);
+    if (err && err != E_NO_ENTRY) {
+        if (hiding)
+            entry_free(hiding);
+        free(new_name);
+        return err;
+    }
+    leave(l, e, hiding);
+    free(e->name);
+    e->name = new_name;
+    place(l, e, directory);
+    return E_OK;
+}
+
+/* ---- the layer ---- */
+
+err_t layer_create(struct content *content, handle_t names, uint32_t user, struct layer **layer_out)
+{
+    struct layer *l = *layer_out = calloc(1, sizeof *l);
+    if (!l) {
+        content_close(content);
+        os_handle_close(names);
+        return E_NO_MEMORY;
+    }
+    l->content = content;
+    l->names = names;
+    l->root = calloc(1, sizeof *l->root);
+    l->buckets = calloc(BUCKETS_FIRST, sizeof(struct entry *));
+    l->bucket_count = l->buckets ? BUCKETS_FIRST : 0;
+    err_t err = l->root && l->buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
+    if (err || (err = stored_begin(l, user)) || (err = layer_furnish(l)))
+        layer_destroy(l);
+    return err;
+}
+
+void layer_destroy(struct layer *l)
+{
+    stored_end(l);
+    for (uint32_t i = 0; i < l->bucket_count; i++) {
+        for (struct entry *e = l->buckets[i], *next; e; e = next) {
+            next = e->chain;
+            entry_free(e);
+        }
+    }
+    content_close(l->content);
+    free(l->buckets);
+    free(l->root);
+    free(l);
+}

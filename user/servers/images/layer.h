@@ -1,0 +1,94 @@
+/* A root: an image with a private writable layer.
+ *
+ * The layer is a tree of entries that overlays the image. Looking a name up adds an entry for it, so every operation
+ * works on entries; those that only repeat the image are dropped again when there are many. Directories and changed
+ * attributes live in their entries. Any other file that is created or written is "stored": it is a file with a number
+ * as its name, in the layer's own directory of the node's name space, and programs get that server's handles for it.
+ *
+ * One request at a time works on a layer, under its mutex. Functions that look at the image block. */
+#pragma once
+
+#include "content.h"
+
+#include <abi/ipc.h>
+
+#define LAYER_PATH_BYTES  1024u
+#define STORED_PATH_BYTES 64u
+
+struct entry {
+    struct entry *parent;                  /* NULL: the root, or an entry that was removed while open */
+    struct entry *first, *last;            /* children, in the order of `sequence` */
+    struct entry *previous, *next, *chain; /* siblings; the hash chain */
+    uint64_t sequence;
+    char *name;
+    uint32_t opens;
+    bool changed;     /* it differs from the image */
+    bool shadows;     /* the image's directory has this name too */
+    bool removed;     /* it only hides that name */
+    bool mount_point; /* libc sends its paths to another server */
+    uint64_t stored;  /* the number of its stored file, or 0. Of `attributes`, only the kind then counts */
+    struct file_attributes attributes;
+    struct erofs_data data; /* in the image; empty for a new directory */
+};
+
+struct layer {
+    struct os_mutex mutex;
+    uint32_t badges; /* its root handle and open files */
+    struct content *content;
+    handle_t names;  /* the node's name space, with the layer's role */
+    uint64_t number; /* of its directory there; 0: none yet */
+    uint64_t sequence;
+    struct entry *root, **buckets;
+    uint32_t bucket_count, entry_count, looked_up;
+};
+
+/* ---- layer.c: the tree ---- */
+
+/* Takes `content` and `names` over. `user` is who `names` stands for. */
+err_t layer_create(struct content *content, handle_t names, uint32_t user, struct layer **layer_out);
+void layer_destroy(struct layer *l);
+/* Between requests: drops entries that can be looked up again, if there are many. */
+void layer_trim(struct layer *l);
+uint64_t layer_inode_number(const struct layer *l, uint64_t in_image);
+
+/* The entry that the layer has for a name, also a `removed` one, or NULL. */
+struct entry *entry_known(const struct layer *l, const struct entry *directory, const char *name);
+/* E_NO_ENTRY. */
+err_t entry_child(struct layer *l, struct entry *directory, const char *name, struct entry **entry_out);
+/* Adds a name that entry_child did not find. The caller stores the file, unless it is a directory. */
+err_t entry_create(struct layer *l, struct entry *directory, const char *name, uint32_t kind, uint32_t mode,
+                   struct entry **entry_out);
+/* E_NOT_EMPTY, E_BUSY. */
+err_t entry_remove(struct layer *l, struct entry *e);
+/* Replaces what has the name. */
+err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name);
+void entry_close(struct entry *e);
+/* Written at the end of `buffer`. NULL: it has none, or none that fits. */
+const char *entry_path(const struct layer *l, const struct entry *e, char buffer[LAYER_PATH_BYTES]);
+/* The directory's entry at or after *position, which starts at 0 and is moved on. E_NO_ENTRY: the end. */
+err_t entry_next(struct layer *l, const struct entry *directory, uint64_t *position, const struct entry **hint,
+                 struct erofs_entry *out);
+
+/* ---- stored.c: files in the name space ---- */
+
+struct file_change_in;
+
+/* The user that a handle to this node's name space stands for. E_ACCESS: it is no such handle. */
+err_t stored_user_of(handle_t names, uint32_t *user_out);
+/* Removes what an earlier server left. */
+void stored_clean_up(void);
+err_t stored_begin(struct layer *l, uint32_t user);
+void stored_end(struct layer *l);
+void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PATH_BYTES]);
+void stored_unlink(const struct layer *l, uint64_t number);
+/* Copies a file of the image into the layer, unless it is there. `empty` leaves its bytes out. */
+err_t stored_copy_up(struct layer *l, struct entry *e, bool empty);
+/* These work on any entry, stored or not. */
+err_t entry_attributes(const struct layer *l, const struct entry *e, struct file_attributes *attributes_out);
+err_t entry_change(const struct layer *l, struct entry *e, const struct file_change_in *change);
+err_t entry_readlink(const struct layer *l, const struct entry *e, char target_out[LAYER_PATH_BYTES]);
+
+/* ---- furnish.c ---- */
+
+/* Adds the mount points, /tmp and the resolver's files. */
+err_t layer_furnish(struct layer *l);

@@ -1,0 +1,145 @@
+/* The image server: mounting, and a pool of workers that grows while all of them are busy. */
+#include "server.h"
+
+#include <abi/roles.h>
+#include <os/log.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <os/thread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define WORKERS_MAX     64u
+#define WORKER_PRIORITY 18u
+
+static uint32_t workers = 1, busy_workers;
+
+static void worker_thread(void *worker);
+
+/* ---- images.msg ---- */
+
+static err_t start_helpers(void)
+{
+    static struct os_mutex starting;
+    os_mutex_lock(&starting);
+    err_t err = content_start();
+    dns_start();
+    os_mutex_unlock(&starting);
+    return err;
+}
+
+static err_t serve_mount(struct request *r, const struct images_mount_in *in, struct images_mount_out *out)
+{
+    struct content *content;
+    struct layer *l;
+    uint32_t user;
+    err_t err = stored_user_of(in->names, &user);
+    if (err == E_ACCESS &&
+        names_stat(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, "/", NULL, NULL, NULL, NULL, NULL) == E_GONE)
+        os_panic("images: the name space was restarted, and the layers are lost");
+    if (err || (err = start_helpers()) || (err = content_open(in->hash, user != OWNER_ADMIN, &content)) ||
+        (err = layer_create(content, request_take(r, in->names), user, &l)))
+        return err;
+    out->root_give = true;
+    if ((err = object_create(l, NULL, 0, &out->root)))
+        layer_destroy(l);
+    return err;
+}
+
+static err_t serve_identity(struct request *r, const struct images_identity_in *in, struct images_identity_out *out)
+{
+    *out = (struct images_identity_out){strcpy(worker_of(r)->scratch, layer_of(r)->content->hash), IMAGE_HASH_CHARS};
+    return E_OK;
+}
+
+static err_t serve_config(struct request *r, const struct images_config_in *in, struct images_config_out *out)
+{
+    const struct image_header *index = layer_of(r)->content->index;
+    if (in->offset > index->config_bytes)
+        return E_RANGE;
+    uint32_t left = index->config_bytes - in->offset;
+    out->text_length = left < IMAGES_CONFIG_TEXT_MAX ? left : IMAGES_CONFIG_TEXT_MAX;
+    out->text = memcpy(worker_of(r)->scratch, image_config(index) + in->offset, out->text_length);
+    return E_OK;
+}
+
+static const struct images_server image_handlers = {
+    .mount = serve_mount, .identity = serve_identity, .config = serve_config, .locate = serve_locate};
+
+/* ---- workers ---- */
+
+static void add_worker(void)
+{
+    struct os_thread *thread;
+    struct worker *worker = malloc(sizeof *worker);
+    if (worker && os_thread_create(worker_thread, worker, 0, WORKER_PRIORITY, &thread) == E_OK)
+        return;
+    free(worker);
+    __atomic_sub_fetch(&workers, 1, __ATOMIC_RELAXED);
+}
+
+static void begin_work(void)
+{
+    uint32_t all = __atomic_add_fetch(&busy_workers, 1, __ATOMIC_RELAXED);
+    if (all < WORKERS_MAX &&
+        __atomic_compare_exchange_n(&workers, &all, all + 1, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED))
+        add_worker();
+}
+
+static void end_work(void)
+{
+    __atomic_sub_fetch(&busy_workers, 1, __ATOMIC_RELAXED);
+}
+
+/* Open files take the file service, roots the other two, and the published endpoint only `mount`. */
+static err_t dispatch_to(struct object *o, const struct service *service, struct request *r)
+{
+    worker_of(r)->object = o;
+    if (!o)
+        return TAG_OP(r->in.tag) == IMAGES_OP_MOUNT ? service->dispatch(service->handlers, r) : E_BAD_SYSCALL;
+    if ((service->handlers == &file_handlers) != (o->entry != NULL))
+        return E_BAD_SYSCALL;
+    os_mutex_lock(&o->layer->mutex);
+    layer_trim(o->layer);
+    err_t err = service->dispatch(service->handlers, r);
+    os_mutex_unlock(&o->layer->mutex);
+    return err;
+}
+
+static err_t dispatch(const void *service, struct request *r)
+{
+    struct object *o = object_hold(r->badge);
+    begin_work();
+    err_t err = dispatch_to(o, service, r);
+    if (o)
+        object_release(o);
+    end_work();
+    return err == E_GONE ? E_IO : err; /* to a client, E_GONE means that this server has ended */
+}
+
+static void on_closed(struct server *server, uint64_t badge)
+{
+    begin_work();
+    object_closed(badge);
+    end_work();
+}
+
+static void worker_thread(void *worker)
+{
+    static const struct service inner[] = {NAMES_SERVED_BY(&path_handlers), FILE_SERVED_BY(&file_handlers),
+                                           IMAGES_SERVED_BY(&image_handlers)};
+    struct service outer[sizeof inner / sizeof *inner];
+    struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
+    for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)
+        outer[server.service_count++] = (struct service){s->number, dispatch, s};
+    os_panic("images: %s", os_error_text(os_serve(&server)));
+}
+
+int main(void)
+{
+    static struct worker first;
+    stored_clean_up();
+    if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_endpoint) || os_publish("images", server_endpoint))
+        os_panic("images: cannot start");
+    worker_thread(&first);
+}

@@ -1,0 +1,118 @@
+/* The table of badges. A badge is a slot's generation << 32 | its index + 1. The generation keeps a request that is
+ * still on its way to a worker from finding the slot's next object. */
+#include "server.h"
+
+#include <stdlib.h>
+
+#define OPEN_FILES_MAX 16384u /* of one root */
+#define CALLER_RIGHTS  (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
+
+struct slot {
+    struct object *object;
+    uint32_t generation;
+    uint32_t next_free; /* an index + 1, or 0 */
+};
+
+handle_t server_endpoint;
+
+static struct os_mutex lock;
+static struct slot *slots;
+static uint32_t slot_count, first_free;
+
+static bool grow(void)
+{
+    uint32_t count = slot_count * 2 + 64;
+    struct slot *more = realloc(slots, count * sizeof *more);
+    if (!more)
+        return false;
+    for (slots = more; slot_count < count; first_free = ++slot_count)
+        slots[slot_count] = (struct slot){.next_free = first_free};
+    return true;
+}
+
+/* 0: no memory. */
+static uint64_t enter(struct object *o)
+{
+    uint64_t badge = 0;
+    os_mutex_lock(&lock);
+    if (first_free || grow()) {
+        struct slot *s = &slots[first_free - 1];
+        badge = (uint64_t)s->generation << 32 | first_free;
+        first_free = s->next_free;
+        s->object = o;
+    }
+    os_mutex_unlock(&lock);
+    return badge;
+}
+
+/* With the lock. */
+static struct slot *slot_of(uint64_t badge)
+{
+    uint32_t index = (uint32_t)badge - 1;
+    return index < slot_count && slots[index].object && slots[index].generation == badge >> 32 ? &slots[index] : NULL;
+}
+
+static struct object *take_out(uint64_t badge)
+{
+    os_mutex_lock(&lock);
+    struct slot *s = slot_of(badge);
+    struct object *o = s ? s->object : NULL;
+    if (s) {
+        *s = (struct slot){NULL, s->generation + 1, first_free};
+        first_free = (uint32_t)badge;
+    }
+    os_mutex_unlock(&lock);
+    return o;
+}
+
+err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *handle_out)
+{
+    struct object *o = l->badges <= OPEN_FILES_MAX ? malloc(sizeof *o) : NULL;
+    if (!o)
+        return E_FULL;
+    *o = (struct object){.layer = l, .entry = e, .flags = flags, .holds = 1};
+    uint64_t badge = enter(o);
+    err_t err = badge ? os_handle_mint(server_endpoint, badge, CALLER_RIGHTS, handle_out) : E_NO_MEMORY;
+    if (err) {
+        take_out(badge);
+        free(o);
+        return err;
+    }
+    l->badges++;
+    if (e)
+        e->opens++;
+    return E_OK;
+}
+
+struct object *object_hold(uint64_t badge)
+{
+    os_mutex_lock(&lock);
+    const struct slot *s = slot_of(badge);
+    struct object *o = s ? s->object : NULL;
+    if (o)
+        __atomic_add_fetch(&o->holds, 1, __ATOMIC_RELAXED);
+    os_mutex_unlock(&lock);
+    return o;
+}
+
+void object_release(struct object *o)
+{
+    struct layer *l = o->layer;
+    if (__atomic_sub_fetch(&o->holds, 1, __ATOMIC_ACQ_REL))
+        return;
+    os_mutex_lock(&l->mutex);
+    if (o->entry)
+        entry_close(o->entry);
+    bool was_last = --l->badges == 0;
+    os_mutex_unlock(&l->mutex);
+    free(o);
+    if (was_last)
+        layer_destroy(l);
+}
+
+void object_closed(uint64_t badge)
+{
+    struct object *o = take_out(badge);
+    if (o)
+        object_release(o);
+}

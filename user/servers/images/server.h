@@ -1,0 +1,55 @@
+/* Between the files of the image server. */
+#pragma once
+
+#include "layer.h"
+
+#include <idl/file.h>
+#include <idl/images.h>
+#include <idl/names.h>
+#include <os/serve.h>
+#include <os/syscall.h>
+
+#define DNS_ADDRESS "127.0.0.53"
+
+/* What a badge stands for: a root, or a directory or a file of the image that is open in one. */
+struct object {
+    struct layer *layer;
+    struct entry *entry; /* NULL: the root itself */
+    uint64_t position;
+    uint32_t flags; /* enum open_flags */
+    uint32_t holds; /* its handles count as one, and so does each request in progress */
+};
+
+/* A thread that serves. Handlers run with the mutex of their object's layer. */
+struct worker {
+    struct object *object;
+    _Alignas(8) char scratch[IPC_LENT_MAX]; /* for the answer */
+};
+
+static inline struct worker *worker_of(const struct request *r)
+{
+    return r->server->context;
+}
+
+static inline struct layer *layer_of(const struct request *r)
+{
+    return worker_of(r)->object->layer;
+}
+
+/* objects.c */
+extern handle_t server_endpoint;
+/* With the layer's mutex, unless the layer is new. The handle is to be given away. */
+err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *handle_out);
+/* NULL: no such object. */
+struct object *object_hold(uint64_t badge);
+/* These two take the layer's mutex, and destroy the layer with its last object. */
+void object_release(struct object *o);
+void object_closed(uint64_t badge);
+
+/* paths.c, files.c */
+extern const struct names_server path_handlers;
+extern const struct file_server file_handlers;
+err_t serve_locate(struct request *r, const struct images_locate_in *in, struct images_locate_out *out);
+
+/* dns.c: starts to answer on DNS_ADDRESS, unless it does. */
+void dns_start(void);

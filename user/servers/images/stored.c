@@ -1,0 +1,215 @@
+/* A layer's stored files: LAYERS/LAYER/FILE in the node's name space, both named by numbers. Requests for a layer
+ * are made with its creator's handle, so its files belong to that user, and nothing in it can act for the admin. */
+#include "layer.h"
+
+#include <abi/roles.h>
+#include <base/format.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <idl/file.h>
+#include <idl/names.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LAYERS "/tmp/.layers"
+
+static void layer_path(const struct layer *l, char path_out[STORED_PATH_BYTES])
+{
+    base_format(path_out, STORED_PATH_BYTES, LAYERS "/%llu", (unsigned long long)l->number);
+}
+
+void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PATH_BYTES])
+{
+    base_format(path_out, STORED_PATH_BYTES, LAYERS "/%llu/%llu", (unsigned long long)l->number,
+                (unsigned long long)number);
+}
+
+void stored_unlink(const struct layer *l, uint64_t number)
+{
+    char path[STORED_PATH_BYTES];
+    stored_path(l, number, path);
+    (void)names_unlink(l->names, DEADLINE_NEVER, false, path);
+}
+
+/* ---- the layer's directory ---- */
+
+/* Removes a directory and its files, with the rights of `names`. */
+static void remove_directory(handle_t names, const char *path, uint32_t depth)
+{
+    char inner[STORED_PATH_BYTES];
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+    DIR *entries = fd < 0 ? NULL : fdopendir(fd);
+    for (const struct dirent *e; entries && (e = readdir(entries));) {
+        if (e->d_name[0] == '.' || (size_t)base_format(inner, sizeof inner, "%s/%s", path, e->d_name) >= sizeof inner)
+            continue;
+        if (e->d_type == DT_DIR && depth)
+            remove_directory(names, inner, depth - 1);
+        else
+            (void)names_unlink(names, DEADLINE_NEVER, false, inner);
+    }
+    if (entries)
+        closedir(entries);
+    else if (fd >= 0)
+        close(fd);
+    (void)rmdir(path);
+}
+
+void stored_clean_up(void)
+{
+    remove_directory(os_startup_handle(STARTUP_NAMES), LAYERS, 1);
+}
+
+err_t stored_user_of(handle_t names, uint32_t *user_out)
+{
+    struct handle_info given, own;
+    if (os_handle_info(names, &given) || os_handle_info(os_startup_handle(STARTUP_NAMES), &own) || given.remote ||
+        given.serial != own.serial || !(given.rights & RIGHT_CALL) || (given.badge && !(given.badge & BADGE_USER_ROLE)))
+        return E_ACCESS;
+    *user_out = badge_user(given.badge);
+    return E_OK;
+}
+
+err_t stored_begin(struct layer *l, uint32_t user)
+{
+    static uint64_t last_number;
+    const handle_t admin = os_startup_handle(STARTUP_NAMES);
+    char path[STORED_PATH_BYTES];
+    err_t err = names_mkdir(admin, DEADLINE_NEVER, 0711, LAYERS);
+    if (err && err != E_EXISTS)
+        return err;
+    do {
+        l->number = __atomic_add_fetch(&last_number, 1, __ATOMIC_RELAXED);
+        layer_path(l, path);
+    } while ((err = names_mkdir(admin, DEADLINE_NEVER, 0700, path)) == E_EXISTS);
+    if (err)
+        l->number = 0;
+    return err ? err : names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, user, 0, 0, 0, path);
+}
+
+void stored_end(struct layer *l)
+{
+    char path[STORED_PATH_BYTES];
+    layer_path(l, path);
+    if (l->number)
+        remove_directory(l->names, path, 0);
+    os_handle_close(l->names);
+}
+
+/* ---- any entry ---- */
+
+err_t entry_attributes(const struct layer *l, const struct entry *e, struct file_attributes *attributes_out)
+{
+    char path[STORED_PATH_BYTES];
+    uint8_t bytes[NAMES_ATTRIBUTES_ATTRIBUTES_MAX];
+    *attributes_out = e->attributes;
+    if (!e->stored)
+        return E_OK;
+    stored_path(l, e->stored, path);
+    err_t err = names_attributes(l->names, DEADLINE_NEVER, path, bytes, sizeof bytes, NULL);
+    if (!err)
+        memcpy(attributes_out, bytes, sizeof *attributes_out);
+    return err;
+}
+
+static err_t change_stored(const struct layer *l, uint64_t number, const struct file_change_in *c)
+{
+    char path[STORED_PATH_BYTES];
+    stored_path(l, number, path);
+    return names_change(l->names, DEADLINE_NEVER, c->which | CHANGE_LINK, c->mode, c->user, c->group, c->accessed_ns,
+                        c->modified_ns, path);
+}
+
+err_t entry_change(const struct layer *l, struct entry *e, const struct file_change_in *change)
+{
+    struct file_attributes *a = &e->attributes;
+    if (change->which >= 2 * CHANGE_LINK)
+        return E_INVALID;
+    if (e->stored)
+        return change_stored(l, e->stored, change);
+    a->mode = change->which & CHANGE_MODE ? change->mode & 07777 : a->mode;
+    a->user = change->which & CHANGE_USER ? change->user : a->user;
+    a->group = change->which & CHANGE_GROUP ? change->group : a->group;
+    a->accessed_ns = change->which & CHANGE_ACCESSED ? change->accessed_ns : a->accessed_ns;
+    a->modified_ns = change->which & CHANGE_MODIFIED ? change->modified_ns : a->modified_ns;
+    a->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    e->changed = true;
+    return E_OK;
+}
+
+err_t entry_readlink(const struct layer *l, const struct entry *e, char target_out[LAYER_PATH_BYTES])
+{
+    char path[STORED_PATH_BYTES];
+    if (e->attributes.kind != FILE_SYMLINK)
+        return E_INVALID;
+    if (!e->stored)
+        return erofs_readlink(&l->content->fs, &e->data, target_out);
+    stored_path(l, e->stored, path);
+    return names_readlink(l->names, DEADLINE_NEVER, path, target_out);
+}
+
+/* ---- copying up ---- */
+
+static err_t copy_bytes(const struct layer *l, const struct erofs_data *data, handle_t file)
+{
+    uint8_t buffer[FILE_WRITE_DATA_MAX];
+    err_t err = E_OK;
+    uint32_t written = 0;
+    for (uint64_t offset = 0; !err && offset < data->bytes; offset += written) {
+        uint32_t part = data->bytes - offset < sizeof buffer ? (uint32_t)(data->bytes - offset) : sizeof buffer;
+        err = erofs_read(&l->content->fs, data, offset, buffer, part);
+        if (!err)
+            err = file_write(file, DEADLINE_NEVER, offset, buffer, part, &written);
+    }
+    return err;
+}
+
+static err_t make_copy(const struct layer *l, const struct entry *e, bool empty, const char *path)
+{
+    char target[LAYER_PATH_BYTES];
+    handle_t file;
+    err_t err;
+    switch (e->attributes.kind) {
+    case FILE_REGULAR:
+        err =
+            names_open(l->names, DEADLINE_NEVER, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, 0, path, &file, NULL, NULL);
+        if (err)
+            return err;
+        err = empty ? E_OK : copy_bytes(l, &e->data, file);
+        os_handle_close(file);
+        return err;
+    case FILE_SYMLINK:
+        err = entry_readlink(l, e, target);
+        return err ? err : names_symlink(l->names, DEADLINE_NEVER, target, path);
+    case FILE_PIPE:
+        return names_mknod(l->names, DEADLINE_NEVER, FILE_PIPE, 0, path, HANDLE_NONE);
+    default:
+        return E_NOT_PERMITTED;
+    }
+}
+
+err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
+{
+    char path[STORED_PATH_BYTES];
+    const struct file_attributes *a = &e->attributes;
+    const struct file_change_in all = {CHANGE_MODE | CHANGE_USER | CHANGE_GROUP | CHANGE_ACCESSED | CHANGE_MODIFIED,
+                                       a->mode,
+                                       a->user,
+                                       a->group,
+                                       a->accessed_ns,
+                                       a->modified_ns};
+    if (e->stored)
+        return E_OK;
+    const uint64_t number = ++l->sequence;
+    stored_path(l, number, path);
+    err_t err = make_copy(l, e, empty, path);
+    if (err || (err = change_stored(l, number, &all))) {
+        stored_unlink(l, number);
+        return err;
+    }
+    e->stored = number;
+    e->changed = true;
+    return E_OK;
+}
