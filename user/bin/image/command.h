@@ -25,3 +25,6 @@ void sweep(void);
 
 /* run.c. Returns only after a failure. */
 int run_command(char **words);
+
+/* user.c. USER or USER:GROUP, each a name of the image or a number. */
+void become_user(const char *text);

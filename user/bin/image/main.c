@@ -7,7 +7,7 @@ static const char usage_text[] =
     "usage: image list [--json]\n"
     "       image remove NAME...\n"
     "       image import NAME [FILE]\n"
-    "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] NAME [ARG...]\n";
+    "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER] NAME [ARG...]\n";
 
 int usage(void)
 {

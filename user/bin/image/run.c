@@ -16,7 +16,7 @@
 struct options {
     char **variables; /* NAME=VALUE, until `variables_end` */
     char **variables_end;
-    char *entry_point, *directory;
+    char *entry_point, *directory, *user;
     bool inherit; /* the caller was in this image: its environment and directory stay, and a root that it passed on */
 };
 
@@ -201,6 +201,8 @@ static char **read_options(struct options *o, char **words)
             o->entry_point = value;
         else if ((value = value_of(&words, "--directory")))
             o->directory = value;
+        else if ((value = value_of(&words, "--user")))
+            o->user = value;
         else if ((value = value_of(&words, "--env")) && strchr(value, '='))
             *o->variables_end++ = value;
         else
@@ -217,6 +219,9 @@ int run_command(char **words)
         return usage();
     shoal_directory_name(callers);
     enter(*words++, &o);
+    char *user = o.user ? o.user : next_item(IMAGE_USER, NULL);
+    if (user)
+        become_user(user);
     apply_environment(&o);
     if (!o.inherit)
         apply_directory(&o, callers);

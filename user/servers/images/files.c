@@ -91,24 +91,38 @@ static err_t refuse_truncate(struct request *r, const struct file_truncate_in *i
 
 /* ---- directories ---- */
 
-static err_t serve_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)
+/* Each entry ends with `inode_bytes` of its inode number. */
+static err_t list(struct request *r, uint32_t inode_bytes, uint64_t *position, uint32_t *used)
 {
     const struct object *file = file_of(r);
     const struct entry *hint = NULL;
     struct erofs_entry e;
-    char *entries = worker_of(r)->scratch;
     err_t err = is_directory(file) ? E_OK : E_NOT_DIRECTORY;
-    *out = (struct file_readdir_out){.next = in->position, .entries = entries};
-    for (uint64_t next = in->position; !err && !(err = entry_next(file->layer, file->entry, &next, &hint, &e));) {
+    *used = 0;
+    for (uint64_t next = *position; !err && !(err = entry_next(file->layer, file->entry, &next, &hint, &e));) {
         const uint32_t head[2] = {e.kind, (uint32_t)strlen(e.name)}, padded = (head[1] + 3) & ~3u;
-        if (out->entries_length + sizeof head + padded > FILE_READDIR_ENTRIES_MAX)
+        char *at = worker_of(r)->scratch + *used;
+        if (*used + sizeof head + padded + inode_bytes > FILE_READDIR_ENTRIES_MAX)
             break;
-        memcpy(entries + out->entries_length, head, sizeof head);
-        strncpy(entries + out->entries_length + sizeof head, e.name, padded);
-        out->entries_length += (uint32_t)sizeof head + padded;
-        out->next = next;
+        memcpy(at, head, sizeof head);
+        strncpy(at + sizeof head, e.name, padded);
+        memcpy(at + sizeof head + padded, &e.inode, inode_bytes);
+        *used += (uint32_t)sizeof head + padded + inode_bytes;
+        *position = next;
     }
-    return err == E_NO_ENTRY || out->entries_length ? E_OK : err;
+    return err == E_NO_ENTRY || *used ? E_OK : err;
+}
+
+static err_t serve_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)
+{
+    *out = (struct file_readdir_out){.next = in->position, .entries = worker_of(r)->scratch};
+    return list(r, 0, &out->next, &out->entries_length);
+}
+
+static err_t serve_list(struct request *r, const struct file_list_in *in, struct file_list_out *out)
+{
+    *out = (struct file_list_out){.next = in->position, .entries = worker_of(r)->scratch};
+    return list(r, sizeof(uint64_t), &out->next, &out->entries_length);
 }
 
 static err_t serve_path(struct request *r, const struct file_path_in *in, struct file_path_out *out)
@@ -190,6 +204,7 @@ const struct file_server file_handlers = {.read = serve_read,
                                           .write_bulk = refuse_write_bulk,
                                           .truncate = refuse_truncate,
                                           .readdir = serve_readdir,
+                                          .list = serve_list,
                                           .path = serve_path,
                                           .stat = serve_stat,
                                           .attributes = serve_attributes,
