@@ -8,6 +8,8 @@ machines alike has none.
 import threading
 import time
 
+from shoalcluster import gpt
+
 SHORT_STOP_S = 0.02
 OLDER_S = 6.0  # each node says once a second how far it is, and every 2 s that is logged; an older image is known by it
 MEMBER_CHANGES = (("demote", "promote"), ("drain", "undrain"), ("remove", "add"))
@@ -169,6 +171,46 @@ def damaged_log(field, victim):
     return lambda: field.power_on(victim)
 
 
+def failing_reads(field, victim):
+    field.cluster.disk("fail", victim, kind="read", times=field.random.choice((1, 3, 20)))
+    return lambda: field.cluster.disk("heal", victim)
+
+
+def harm_data_partition(field, victim, how: str):
+    """While it is off, so that no cache hides the harm."""
+    start, size = gpt.find(f"{field.cluster.folder}/node{victim}/disk.img", gpt.DATA_TYPE)
+    field.cut_power(victim)
+    field.cluster.disk(how, victim, range=(start, start + size), count=field.random.choice((1, 4, 16)),
+                       seed=field.random.randrange(1000))
+    field.files.needs_scrub = True
+    return lambda: field.power_on(victim)
+
+
+def flipped_data(field, victim):
+    return harm_data_partition(field, victim, "damage")
+
+
+def unreadable_data(field, victim):
+    return harm_data_partition(field, victim, "spoil")
+
+
+def drain_and_wipe(field, victim):
+    """What `nodes drain --wait` promises: its disk can be lost as soon as the command has succeeded."""
+    asked = field.random.choice(field.others(victim))
+    drained = field.run(asked, f"nodes drain --wait {victim}").status == 0
+
+    def undrain():
+        field.wait_until(f"node {victim} takes part again", lambda: field.try_run(asked, f"nodes undrain {victim}"))
+
+    def end():
+        field.power_on(victim, blank_disk=True)
+        undrain()
+    if not drained:
+        raise Refused(undrain)
+    field.cut_power(victim)
+    return end
+
+
 def transfer(field, victim):
     """Leadership goes there, if it can and is not there."""
     if field.leader() == victim or not field.try_run(field.random.choice(field.nodes), f"raft transfer {victim}"):
@@ -198,14 +240,17 @@ def service_ends(field, victim):
 FAULTS = {fault.__name__: fault for fault in (
     power_cut, power_cut_of_all, reset, pause, slow_clock, cut_off, not_heard, hears_nothing, one_link, one_way_of_one_link, bad_links,
     slow_disk, stalled_disk, full_disk, failing_flush, blank_disk, older_image, older_image_and_all_off, damaged_log, transfer,
-    member_change, service_ends)}
+    member_change, service_ends, failing_reads, flipped_data, unreadable_data, drain_and_wipe)}
+# Drawn only in a round with the /data workload.
+FOR_DATA = {"failing_reads", "flipped_data", "unreadable_data", "drain_and_wipe"}
 # They take a disk away, or part of it: one machine at a time, not while another one's disk is not whole again, and not
 # while there are only two voters: of two none may be lost.
-LOSE_DISK = {"blank_disk", "older_image", "older_image_and_all_off", "damaged_log"}
+LOSE_DISK = {"blank_disk", "older_image", "older_image_and_all_off", "damaged_log", "flipped_data", "unreadable_data",
+             "drain_and_wipe"}
 # These power their victim off; what else is to happen to it must not need it.
 POWER = {"power_cut", "power_cut_of_all", "reset", *LOSE_DISK}
 LINKS = {"cut_off", "not_heard", "hears_nothing", "one_link", "one_way_of_one_link", "bad_links"}
-DISKS = {"slow_disk", "stalled_disk", "full_disk", "failing_flush"}
+DISKS = {"slow_disk", "stalled_disk", "full_disk", "failing_flush", "failing_reads"}
 STOPS = {"pause", "slow_clock"}
 # QEMU stops a machine when its disk has answered, and not before.
 WAITS_FOR_DISK = STOPS | {"stalled_disk"}
@@ -213,7 +258,7 @@ NEED_SHELL = {"transfer", "member_change", "service_ends"}
 VOTES_MISSING = LOSE_DISK | {"member_change"}
 # An older image is known by the logs of those that saw the newer one (docs/internals/log.md): nothing else may keep them from it.
 # Nothing is left to harm while all are off.
-ALONE = {"older_image", "older_image_and_all_off", "power_cut_of_all"}
+ALONE = {"older_image", "older_image_and_all_off", "power_cut_of_all", "drain_and_wipe"}
 GROUPS = (POWER, LINKS, DISKS, STOPS, NEED_SHELL)
 
 
@@ -224,12 +269,12 @@ def end_leases(chosen):
     return [victim for name, victim in chosen if name == "member_change"]
 
 
-def draw(random, nodes, leader):
+def draw(random, nodes, leader, with_data=False):
     """One to three faults at once, [(name, victim)]: several may hit one machine, but none twice in the same way. The leader is
     hit more often than others, and so is who was hit already."""
     chosen = []
     for _ in range(random.choice((1, 2, 2, 3))):
-        name = random.choice(list(FAULTS))
+        name = random.choice([name for name in FAULTS if with_data or name not in FOR_DATA])
         victim = random.choice([*nodes, *nodes, leader, leader, *(there for _, there in chosen for _ in range(4))])
         group = next(g for g in GROUPS if name in g)
         if name in ALONE:

@@ -13,7 +13,7 @@ import history
 from shoalcluster.client import Cluster
 from shoalcluster.paths import ClusterError
 
-from . import faults
+from . import faults, files
 from .record import Recorder, now
 
 HANG_S = float(os.environ.get("HANG_S", "300"))
@@ -32,6 +32,7 @@ class Field:
     def __init__(self, cluster, recorder, nodes, draw, say):
         self.cluster, self.recorder, self.random, self.say = cluster, recorder, draw, say
         self.nodes = list(nodes)
+        self.files = None  # the /data workload, if the round has one
 
     def others(self, *without):
         return [node for node in self.nodes if node not in without]
@@ -93,11 +94,13 @@ class Field:
             self.wait_until(f"node {node} votes", lambda: VOTES.search(self.run(node, "status").text))
         for node in self.nodes:
             self.wait_acknowledged([node], 10)
+        if self.files:
+            self.files.whole()
 
     def keep_words(self, folder):
         for node in self.nodes:
             with open(folder / f"words{node}", "w") as stream:
-                for command in ("nodes", "status", "ps", "raft", "lock --list", "log"):
+                for command in ("nodes", "status", "ps", "raft", "lock --list", "fs status", "log"):
                     try:
                         stream.write(f"$ {command}\n{self.cluster.exec(node, command, limit=WORDS_S).text}\n")
                     except ClusterError as error:
@@ -127,10 +130,10 @@ def record_faults(field, began, chosen, happened):
         field.recorder.fault(began, ", ".join(words), leases)
 
 
-def episode(field):
+def episode(field, with_data=False):
     """A few faults at once, for a while; then all is healed, in any order, and must be well again. -> the kinds that happened"""
     leader = field.leader()
-    chosen = faults.draw(field.random, field.nodes, leader)
+    chosen = faults.draw(field.random, field.nodes, leader, with_data)
     lasts = field.random.uniform(*field.random.choice((SHORT_S, LONG_S)))
     words = ", ".join(f"{name} {victim}" for name, victim in chosen)
     field.say(f"{words}; {lasts:.0f} s; {leader} leads")
@@ -180,7 +183,7 @@ def power_on(cluster, nodes):
     cluster.wait_quorum(nodes, HANG_S)
 
 
-def run_round(seed, seconds, folder, build=None, out=sys.stdout):
+def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False):
     """True: the history is sound, and all was well after each episode. All that is known of it stays in the folder."""
     folder = pathlib.Path(folder)
     shutil.rmtree(folder, ignore_errors=True)
@@ -200,14 +203,20 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout):
         field = Field(cluster, recorder, nodes, random.Random(seed), say)
         for node in nodes:
             recorder.start(node)
+        if with_data:
+            field.files = files.Workload(cluster, field.nodes, seed, HANG_S)
+            field.files.start()
         field.whole()
         say(f"{len(nodes)} nodes vote; {', '.join(f'{node}: {line}' for node, line in drifts(seed, nodes)) or 'true clocks'}")
         episodes, kinds = 0, collections.Counter()
         while episodes == 0 or time.monotonic() < started + seconds:
-            kinds.update(episode(field))
+            kinds.update(episode(field, with_data))
             episodes += 1
         recorder.stop()
         recorder.read_all(field.random.choice(nodes))
+        if field.files:
+            field.files.finish(field.random.choice(nodes))
+            say(field.files.summary())
     except BaseException as error:
         say(f"FAILED: {error!r}")
         if field:
@@ -217,6 +226,8 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout):
             raise
         return False
     finally:
+        if field and field.files:
+            field.files.ending.set()
         if recorder:
             recorder.close()
         cluster.down()
@@ -231,4 +242,6 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout):
     print(f"  {words.splitlines()[-1]}", file=out, flush=True)
     if status:
         print(words, file=out, flush=True)
-    return status == 0
+    if field.files:
+        print(f"  {field.files.summary()}", file=out, flush=True)
+    return status == 0 and not (field.files and field.files.problems)
