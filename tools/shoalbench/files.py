@@ -1,14 +1,17 @@
-"""Measures /data beside a three-replica MooseFS, and at scale on small nodes. Exits with 1 if a target is missed."""
+"""Measures /data beside a three-replica MooseFS and release 0.2, and at scale on small nodes. Exits with 1 if a target is
+missed."""
 import argparse
+import contextlib
 import functools
 import os
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from shoalcluster import paths
+from shoalcluster.client import Cluster
 
-from . import fleet, linux_cluster, moosefs
+from . import fleet, linux_cluster, moosefs, small_files
 
 PEER_RATIOS = {"write": 1.0, "read": 1.0, "create": 3.0, "stat": 3.0}
 UNITS = {"write": "MiB/s", "read": "MiB/s", "create": "files/s", "stat": "files/s"}
@@ -16,6 +19,7 @@ LINEAR_RATIO = 0.75  # the rate at full size, over the rate at a tenth of it
 PEER_MEMORY = 2048  # MiB on both sides; MooseFS runs out of memory with 1,024
 SCALE_PROCESSES = 8  # that create and stat the files of the scale run
 SETTLE_S = 5  # a new file system starts with a repair pass
+STORED_FILES, STORED_FILES_RELEASE = 20000, 1600  # while a node catches up; the release's time grows with them
 HANG_S = 6 * 3600
 Rates = dict[str, float]
 
@@ -31,14 +35,31 @@ def measure(run: Callable[[int, str], str], mebibytes: int, files: int, processe
     return rates
 
 
-def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -> tuple[list[Rates], int]:
-    """The rates at each size, and the number of elections meanwhile."""
+@contextlib.contextmanager
+def running(memory: object, build: str | None = None) -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory(prefix="shoal-files", dir=fleet.DISKS) as folder, \
             fleet.Fleet("files", folder=f"{folder}/c", direct=True, mem=memory, disk_size=4 << 30,
-                        build=os.path.join(paths.build_folder(), "testing")) as cluster:
+                        build=build or os.path.join(paths.build_folder(), "testing")) as cluster:
         for node in fleet.NODES:
             cluster.wait_shell(node)
         cluster.wait_quorum(fleet.NODES)
+        yield cluster
+
+
+def compare_small_files(release: str, divide: int, with_peer: bool) -> bool:
+    theirs: small_files.Figures = {}
+    if with_peer:
+        with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
+            theirs = small_files.measure_times(peer.run, divide)
+    with running(PEER_MEMORY, release) as cluster:
+        before = small_files.measure(cluster, divide, STORED_FILES_RELEASE)
+    with running(PEER_MEMORY) as cluster:
+        return small_files.report(small_files.measure(cluster, divide, STORED_FILES), before, theirs)
+
+
+def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -> tuple[list[Rates], int]:
+    """The rates at each size, and the number of elections meanwhile."""
+    with running(memory) as cluster:
         term = fleet.wait_leadership(cluster)[1]
         rates = [measure(functools.partial(fleet.run, cluster, limit=HANG_S), mebibytes, files, processes)
                  for mebibytes, files in sizes]
@@ -57,7 +78,10 @@ def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=("peer", "scale"))
+    parser.add_argument("--only", choices=("peer", "small", "scale"))
+    parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
+                        help="the build folder of release 0.2")
+    parser.add_argument("--no-moosefs", action="store_true", help="in the part `small`")
     parser.add_argument("--divide", type=int, default=1, help="divide all sizes, for a trial run")
     parser.add_argument("--mebibytes", type=int, default=1024, help="of the scale run's file")
     parser.add_argument("--files", type=int, default=100000, help="in the scale run")
@@ -67,12 +91,14 @@ def main() -> int:
         return max(mebibytes // options.divide, 1), max(files // options.divide, 1)
 
     met = True
-    if options.only != "scale":
+    if options.only in (None, "small"):
+        met &= compare_small_files(options.release, options.divide, not options.no_moosefs)
+    if options.only in (None, "peer"):
         with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
             theirs = measure(peer.run, *size(32, 300))
         (ours,), elections = measure_shoal(PEER_MEMORY, size(32, 300))
         met &= report("/data against MooseFS", ours, theirs, PEER_RATIOS, elections)
-    if options.only != "peer":
+    if options.only in (None, "scale"):
         large = size(options.mebibytes, options.files)
         (tenth, full), elections = measure_shoal(256, (max(large[0] // 10, 1), max(large[1] // 10, 1)), large,
                                                  processes=SCALE_PROCESSES)

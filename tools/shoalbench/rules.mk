@@ -26,7 +26,7 @@ bench-jobs: build
 # BENCH_FS_ARGS="--only peer --divide 10" makes a short trial run.
 BENCH_TARGETS += bench-fs
 .PHONY: bench-fs
-bench-fs: build
+bench-fs: build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.files $(BENCH_FS_ARGS)
 
 # What the core costs, without any I/O: optimised as a whole, as it is in the kernel.
