@@ -110,9 +110,9 @@ static int restore_role(uint32_t node, uint32_t role)
     return 0;
 }
 
-static int drain(const struct upgrade *u, uint32_t node)
+static int drain(const struct upgrade *u, uint32_t node, uint32_t role)
 {
-    if (control_storage_keep(control(), node) && !u->force)
+    if (role != CLUSTER_MEMBERS_DRAIN && control_storage_keep(control(), node) && !u->force)
         return fail("%s", control()->error);
     printf("node %u: draining\n", node);
     snprintf(drain_notice, sizeof drain_notice, "upgrade: node %u stays drained; run `nodes undrain %u`\n", node, node);
@@ -207,7 +207,8 @@ static int upgrade_node(const struct upgrade *u, struct survey *s, uint32_t node
     if (!is_member(s, node) || !(u->selected >> (node - 1) & 1))
         return 0;
     uint32_t role = control_versions_find(&s->versions, node)->role;
-    if (await_redundancy(u, s, node) || drain(u, node) || await_redundancy(u, s, node)) /* a drain can take hours */
+    if (await_redundancy(u, s, node) || drain(u, node, role) ||
+        await_redundancy(u, s, node)) /* a drain can take hours */
         return 1;
     if (node == u->self) { /* this program ends with the reboot, so the role is restored before it */
         printf("node %u: this is the last node. Run `upgrade status` when it is back\n", node);

@@ -144,12 +144,13 @@ err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct dep
     return err == E_NOT_FOUND ? E_OK : err ? err : host_keep_delete(fs, node);
 }
 
-/* A mark lasts while the node is drained, or until it has restarted. */
+/* A mark lasts while the node is drained, or until it has restarted. It brings back no store that is leaving. */
 err_t departure_find_kept(struct fs *fs, struct array *survey)
 {
     EACH (struct surveyed, row, *survey) {
         uint64_t boot;
-        if (row->node.removed || (row->report.row.node && !row->node.drained))
+        bool would_stay = row->report.row.node && !row->node.drained;
+        if (would_stay || row->node.removed || !members_on_node(&fs->ring->target, row->node.node))
             continue;
         err_t err = host_keep_get(fs, row->node.node, &boot);
         TRY(err == E_NOT_FOUND ? E_OK : err);
