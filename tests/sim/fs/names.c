@@ -1,4 +1,4 @@
-/* Operations on names: who may make them while others rename, and their largest inode. */
+/* Operations on names: their flushes, who may make them while others rename, and their largest inode. */
 #include "sim.h"
 
 #define USER 65534u
@@ -68,9 +68,46 @@ static void rename_the_largest_inode(void)
     OK(opener_close(&o));
 }
 
+static double flushes_each(uint32_t count)
+{
+    pause_for(2 * SECOND); /* for the reaper */
+    double each = (double)world.flushes / world.count / count;
+    world.flushes = 0;
+    return each;
+}
+
+static void count_flushes(void)
+{
+    enum { FILES = 60 };
+    struct name from, to;
+    OK(make_directory(on(1), "from"));
+    OK(make_directory(on(1), "to"));
+    await_health(on(1));
+    flushes_each(1);
+    for (uint32_t i = 0; i < FILES; i++) {
+        snprintf(from.text, sizeof from.text, "from/%u", i);
+        OK(write_file(on(1), from.text, 0, pattern(i, 1000)));
+    }
+    double create = flushes_each(FILES);
+    for (uint32_t i = 0; i < FILES; i++) {
+        snprintf(from.text, sizeof from.text, "from/%u", i);
+        snprintf(to.text, sizeof to.text, "to/%u", i);
+        OK(path_rename(on(1), from.text, to.text));
+    }
+    double rename = flushes_each(FILES);
+    for (uint32_t i = 0; i < FILES; i++) {
+        snprintf(to.text, sizeof to.text, "to/%u", i);
+        OK(path_remove(on(1), to.text, false));
+    }
+    double unlink = flushes_each(FILES);
+    host_log(on(1), "flushes on each replica: create %.2f, rename %.2f, unlink %.2f", create, rename, unlink);
+    EXPECT(create < 3.5 && rename < 5 && unlink < 1.5);
+}
+
 void scenario_names(void)
 {
     start_cluster(3, 16 << 20, false);
+    count_flushes();
     open_during_renames();
     rename_the_largest_inode();
 }
