@@ -110,6 +110,7 @@ def measure(cluster: Cluster, divide: int, stored: int) -> Figures:
     await_health(cluster)
     figures = measure_times(lambda node, command: fleet.run(cluster, node, command, HANG_S), divide)
     figures |= measure_costs(cluster, max(200 // divide, 50))
+    fleet.log(", ".join(f"{name} {figure:.1f}" for name, figure in figures.items()))
     return figures | {"catch_up": measure_catch_up(cluster, stored // divide)}
 
 
