@@ -9,13 +9,27 @@ struct file *file_find(struct fs *fs, uint64_t id)
     return file;
 }
 
+static bool same_bytes(struct slice a, struct slice b)
+{
+    return a.bytes == b.bytes && memcmp(a.at, b.at, a.bytes) == 0;
+}
+
+/* Takes over the inode's reference to its value. */
+static void replace_inode(struct file *file, const struct inode *inode)
+{
+    const struct inode *old = &file->inode;
+    if (old->fields.bytes != inode->fields.bytes || !same_bytes(old->roots, inode->roots) || !same_bytes(old->data, inode->data))
+        file->overtaken++;
+    value_drop(old->value);
+    file->inode = *inode;
+}
+
 void file_adopt(struct file *file, struct value *value)
 {
     struct inode inode;
     if (value->history.version > file->inode.value->history.version && inode_decode(value, &inode) == E_OK) {
         value_hold(value);
-        value_drop(file->inode.value);
-        file->inode = inode;
+        replace_inode(file, &inode);
     }
 }
 
@@ -57,8 +71,7 @@ err_t file_refresh(struct file *file)
     struct inode inode;
     err_t err = inode_read(file->fs, file->id, &inode);
     TRY(err == E_GONE ? E_NO_ENTRY : err);
-    value_drop(file->inode.value);
-    file->inode = inode;
+    replace_inode(file, &inode);
     file->refreshed_at = host_now();
     return E_OK;
 }
@@ -90,7 +103,9 @@ err_t file_swap(struct file *file, const struct inode *next, struct terms terms)
 {
     struct value *written;
     TRY(inode_swap(file->fs, next, terms, &written));
+    uint32_t overtaken = file->overtaken;
     file_adopt(file, written);
+    file->overtaken = overtaken;
     file->refreshed_at = host_now();
     value_drop(written);
     return E_OK;

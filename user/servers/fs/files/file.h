@@ -21,6 +21,16 @@ struct file_grant {
     bool is_flock;
 };
 
+struct file;
+
+/* For a file that is mapped into memory; see shoal/mirror.c. */
+struct mirror_ops {
+    void (*written)(struct file *file, uint64_t offset, struct slice data);
+    void (*resized)(struct file *file);
+    void (*read)(struct file *file, uint64_t offset, uint8_t *to, size_t bytes); /* adds stores to what was read */
+    err_t (*sync)(struct file *file); /* commits stores; counts a failure in `failures` */
+};
+
 struct file {
     struct file *next;
     struct fs *fs;
@@ -44,6 +54,10 @@ struct file {
     uint32_t upload_generation; /* of the first uploaded block */
     uint32_t failures;          /* commits that lost writes */
     err_t last_failure;
+
+    uint32_t overtaken; /* how often other contents arrived than those that this node committed */
+    struct mirrors *mirrors; /* NULL: it is not mapped */
+    const struct mirror_ops *mirror_ops;
 
     struct array locks;     /* struct range_lock: those of this node */
     struct array grants;    /* struct file_grant: the cluster locks under which they are held */

@@ -112,6 +112,8 @@ err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, u
     err_t err = file_retry(file, try_read, &r);
     if (!err)
         blocks_read_ahead(file, r.offset, r.count);
+    if (!err && file->mirrors)
+        file->mirror_ops->read(file, r.offset, to, r.count);
     if (!err && offset == FILE_OFFSET_OWN)
         o->position += r.count;
     *count = r.count;
@@ -134,6 +136,8 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     if (err || !data.bytes)
         return leave(o, err);
     err = file_buffer_write(file, own && !appends ? o->position : offset, data, fence);
+    if (!err && file->mirrors)
+        file->mirror_ops->written(file, appends ? file_size(file, &file->inode) - data.bytes : own ? o->position : offset, data);
     if (err)
         o->failures_told_to_write = file->failures;
     else if (own)
@@ -156,12 +160,17 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
 err_t opener_truncate(struct opener *o, uint64_t bytes, struct fence fence)
 {
     TRY(check_access(o, OPEN_WRITE));
-    return leave(o, file_resize(enter(o), bytes, fence));
+    err_t err = file_resize(enter(o), bytes, fence);
+    if (!err && o->file->mirrors)
+        o->file->mirror_ops->resized(o->file);
+    return leave(o, err);
 }
 
 err_t opener_sync(struct opener *o)
 {
-    file_commit(enter(o));
+    if (enter(o)->mirrors)
+        o->file->mirror_ops->sync(o->file);
+    file_commit(o->file);
     o->failures_told_to_write = o->file->failures;
     return leave(o, untold_failure(o->file, &o->failures_told_to_sync));
 }

@@ -211,4 +211,5 @@ const struct file_server file_handlers = {.read = on_read,
                                           .lock_test = serve_lock_test,
                                           .flags = on_flags,
                                           .poll = on_poll,
+                                          .memory = serve_memory,
                                           .terminal_get = on_terminal_get};

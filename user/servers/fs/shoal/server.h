@@ -33,6 +33,7 @@ void tasks_lock(void);
 void tasks_unlock(void);
 err_t tasks_relock(err_t result);
 err_t task_start(void (*task)(void *), void *argument);
+uint64_t mirrors_bytes_max(void); /* of the Budget, beside host_memory_bytes */
 void random_bytes(void *to, size_t bytes);
 
 /* cluster.c */
@@ -61,6 +62,9 @@ err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
 void badge_release(uint64_t badge);
 struct opener *badge_opener(uint64_t badge); /* of one that is held */
+
+/* mirror.c */
+err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
 
 /* serve_locks.c */
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);

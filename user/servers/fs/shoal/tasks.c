@@ -114,12 +114,23 @@ void *host_resize(void *memory, size_t bytes)
     return resized;
 }
 
-uint64_t host_memory_bytes(void)
+static uint64_t budget_bytes(void)
 {
     static struct budget_info budget;
     if (!budget.limit_bytes)
         os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
     return budget.limit_bytes;
+}
+
+/* fs.svc grants 80 % of the machine: 30 % for the server, and 50 % for files that programs map. */
+uint64_t host_memory_bytes(void)
+{
+    return budget_bytes() / 8 * 3;
+}
+
+uint64_t mirrors_bytes_max(void)
+{
+    return budget_bytes() - host_memory_bytes();
 }
 
 uint64_t host_now(void)
