@@ -129,3 +129,28 @@ op memory 21 "The Memory that holds a regular file, at least its bytes from `fir
   out u64 offset
   out u64 bytes
   fail E_NOT_SUPPORTED, E_NODE_BOUND, E_BUSY, E_FULL, E_TOO_BIG, E_READ_ONLY, E_IO
+
+op watch 22 "Change the subscription `key` of this file in the set `token` (enum watch_action). `server` tells servers apart. Optional"
+  in  u32 action
+  in  u64 token
+  in  u32 key
+  in  u32 events
+  in  u64 data
+  out u64 server
+  out optional handle set
+  fail E_NOT_SUPPORTED, E_EXISTS, E_NO_ENTRY, E_FULL
+
+op collect 23 "Of a set: up to `most` struct watch_event, and whether it has more. If it has none, it signals `bits` once when that changes"
+  in  u32 most
+  in  u64 bits
+  in  optional handle notification
+  out bool more
+  out bytes events[2048]
+  fail E_FULL
+
+op timer 24 "Of a timer: when it was to expire, and a new setting (enum timer_action). A time of 0 stops it"
+  in  u32 action
+  in  u64 time_ns
+  in  u64 interval_ns
+  out u64 left_ns
+  out u64 was_interval_ns

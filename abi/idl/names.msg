@@ -88,3 +88,9 @@ op mknod 14 "Make a named pipe (FILE_PIPE) or the name of a Unix socket (FILE_SO
   in  string path[1023]
   in  optional handle endpoint
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL
+
+op counter 24 "A file whose reads and writes are 64-bit counts (enum counter_type). They never wait, and give E_AGAIN instead"
+  in  u32 type
+  in  u32 count
+  out handle file
+  fail E_FULL

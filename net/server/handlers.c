@@ -64,7 +64,13 @@ static err_t handle_stat(struct request *r, const struct file_stat_in *in, struc
 static err_t handle_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
 {
     struct sock *s = sock_of(r->badge);
-    return s ? waiting_poll(s, r, in->notification, in->events, in->bits, &out->ready) : E_INVALID;
+    return s ? waiting_poll(s, r, in, &out->ready) : E_INVALID;
+}
+
+static err_t handle_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
+{
+    struct sock *s = sock_of(r->badge);
+    return s ? watch_serve(&s->watchers, r, in, out) : E_NOT_SUPPORTED;
 }
 
 const struct file_server file_handlers = {.read = handle_read,
@@ -72,7 +78,8 @@ const struct file_server file_handlers = {.read = handle_read,
                                           .write = handle_write,
                                           .write_bulk = handle_write_bulk,
                                           .stat = handle_stat,
-                                          .poll = handle_poll};
+                                          .poll = handle_poll,
+                                          .watch = handle_watch};
 
 /* ---- messages with IPv4 addresses in words ---- */
 

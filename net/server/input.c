@@ -30,6 +30,7 @@ void input_commit(struct sock *s, struct chunk *chunk, uint32_t bytes)
     }
     chunk->end += bytes;
     s->input_bytes += bytes;
+    s->edges |= POLL_READABLE;
     sock_touch(s);
 }
 

@@ -164,6 +164,8 @@ _Noreturn void os_main(const struct startup *startup)
     server.endpoint = net.endpoint;
     err_t err = os_server_bind(&server, net.notification);
     if (err == E_OK)
+        err = watches_start(&server, &waiting_watch_ops);
+    if (err == E_OK)
         err = os_publish("net", net.endpoint);
     watch_card(NULL);
     after(&server);

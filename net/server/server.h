@@ -3,6 +3,7 @@
 
 #include <abi/peer.h>
 #include <os/serve.h>
+#include <os/watch.h>
 #include <port/lwip.h>
 
 /* Bits of the server's Notification. Cards and the kernel both say "look at your rings". */
@@ -59,6 +60,7 @@ err_t sockets_create_original(uint32_t type, handle_t *handle_out);
 err_t sockets_create_pair(uint32_t type, handle_t *first_out, handle_t *second_out);
 bool sockets_progress(void); /* serves the callers of sockets that changed; false if none had */
 void sockets_closed(uint64_t badge);
+extern const struct watch_ops waiting_watch_ops;
 void sockets_cancelled(void);
 uint32_t sockets_used(void);
 extern const struct socket_server socket_handlers;

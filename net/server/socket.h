@@ -7,6 +7,7 @@
 #include "server.h"
 
 #include <abi/socket.h>
+#include <os/watch.h>
 #include <port/heap.h>
 
 #define SOCKET_SETTINGS    (SOCKET_LATE_ACK + 1)
@@ -67,7 +68,7 @@ struct sock {
     enum socket_type type;
     enum socket_state state;
     err_t error; /* pending; reported once */
-    bool touched, bound, input_ended, output_ended;
+    bool touched, bound, input_ended, output_ended, end_told;
     struct socket_address local, peer;
     uint32_t settings[SOCKET_SETTINGS];
     union {
@@ -84,7 +85,8 @@ struct sock {
     uint32_t input_bytes, input_chunks;
     uint32_t window_closed;       /* TCP: received bytes that the window does not offer again yet */
     struct operation *waiting[2]; /* by direction, oldest first */
-    struct poller *pollers;
+    struct watch_source watchers;
+    uint32_t edges;                            /* POLL_* that count as new when the watchers are next told */
     struct parcel *parcels;                    /* being packed or unpacked */
     struct sock *unaccepted, *unaccepted_last; /* a listener's queue; its members link through `unaccepted` */
     uint32_t unaccepted_count, backlog;
@@ -117,8 +119,7 @@ void input_clear(struct sock *s);
 /* waiting.c */
 err_t operation_run(struct request *r, enum direction direction, struct operation *op);
 err_t operation_data(const struct operation *op, void *to, uint32_t bytes);
-err_t waiting_poll(struct sock *s, struct request *r, handle_t notification, uint32_t events, uint64_t bits,
-                   uint32_t *ready_out);
+err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in *in, uint32_t *ready_out);
 void waiting_serve(struct sock *s);
 void waiting_end(struct sock *s);
 

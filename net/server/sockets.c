@@ -167,6 +167,7 @@ struct sock *sock_add_connection(struct sock *listener)
     s->bound = true;
     (listener->unaccepted_count++ ? listener->unaccepted_last : listener)->unaccepted = s;
     listener->unaccepted_last = s;
+    listener->edges |= POLL_READABLE;
     sock_touch(listener);
     return s;
 }

@@ -6,15 +6,6 @@
 
 #include <string.h>
 
-enum { POLLERS_MAX = 256 };
-
-struct poller {
-    struct poller *next;
-    handle_t notification;
-    uint32_t events;
-    uint64_t bits, serial;
-};
-
 /* A waiting operation, with copies of what it pointed to in the request. */
 struct parked {
     struct operation op;
@@ -92,6 +83,10 @@ err_t operation_run(struct request *r, enum direction direction, struct operatio
     op->message = TAG_OP(r->in.tag);
     op->reply = request_keep(r);
     err_t err = op->attempt(s, op);
+    if (direction == OUTPUT) { /* watchers must see a full buffer, so that its draining is an edge */
+        watch_changed(&s->watchers, 0);
+        s->edges |= err == E_AGAIN ? POLL_WRITABLE : 0;
+    }
     if (err == E_AGAIN && !(op->flags & SOCKET_NO_WAIT)) {
         if (direction == INPUT)
             starve(s);
@@ -143,54 +138,37 @@ static uint32_t readiness(struct sock *s)
     return ready;
 }
 
-static void wake(struct poller **link)
+static uint32_t ready_for_watch(uint64_t badge)
 {
-    struct poller *poller = *link;
-    *link = poller->next;
-    os_signal(poller->notification, poller->bits);
-    os_handle_close(poller->notification);
-    heap_free(poller);
+    struct sock *s = sock_of(badge);
+    return readiness(s) | (s->input_ended ? POLL_INPUT_ENDED : 0);
 }
 
-err_t waiting_poll(struct sock *s, struct request *r, handle_t notification, uint32_t events, uint64_t bits,
-                   uint32_t *ready_out)
+static void starved_for_watch(uint64_t badge)
 {
-    struct handle_info info;
-    events |= POLL_HANGUP | SOCKET_POLL_ERROR;
-    *ready_out = readiness(s);
-    if (!notification || (*ready_out & events))
+    starve(sock_of(badge));
+}
+
+const struct watch_ops waiting_watch_ops = {.ready = ready_for_watch, .starved = starved_for_watch};
+
+err_t waiting_poll(struct sock *s, struct request *r, const struct file_poll_in *in, uint32_t *ready_out)
+{
+    *ready_out = readiness(s) | (s->input_ended ? in->events & POLL_INPUT_ENDED : 0);
+    if (!in->notification || (*ready_out & (in->events | POLL_HANGUP | SOCKET_POLL_ERROR)))
         return E_OK;
-    err_t err = os_handle_info(notification, &info);
-    if (err != E_OK || info.type != OBJECT_NOTIFICATION)
-        return err != E_OK ? err : E_WRONG_TYPE;
     starve(s);
-    struct poller **link = &s->pollers;
-    uint32_t others = 0;
-    for (; *link && (*link)->serial != info.serial; link = &(*link)->next)
-        others++;
-    if (!*link) {
-        *link = heap_allocate(sizeof **link);
-        if (!*link)
-            return E_FULL;
-        **link = (struct poller){.notification = request_take(r, notification), .serial = info.serial};
-    }
-    (*link)->events |= events;
-    (*link)->bits |= bits;
-    if (others >= POLLERS_MAX)
-        wake(&s->pollers); /* the oldest has probably stopped waiting; if not, it polls again */
-    return E_OK;
+    return watch_poll(&s->watchers, r, in);
 }
 
 void waiting_serve(struct sock *s)
 {
     serve_queue(s, &s->waiting[OUTPUT]);
     serve_queue(s, &s->waiting[INPUT]);
-    uint32_t ready = s->pollers ? readiness(s) : 0;
-    for (struct poller **link = &s->pollers; *link;)
-        if (ready & (*link)->events)
-            wake(link);
-        else
-            link = &(*link)->next;
+    if (s->input_ended && !s->end_told) /* unread input does not hide its end */
+        s->edges |= POLL_READABLE;
+    s->end_told = s->input_ended;
+    watch_changed(&s->watchers, s->edges);
+    s->edges = 0;
 }
 
 void waiting_end(struct sock *s)
@@ -198,6 +176,5 @@ void waiting_end(struct sock *s)
     for (int direction = INPUT; direction <= OUTPUT; direction++)
         while (s->waiting[direction])
             unpark(&s->waiting[direction], E_GONE);
-    while (s->pollers)
-        wake(&s->pollers);
+    watch_forget_all(&s->watchers);
 }

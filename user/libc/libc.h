@@ -32,6 +32,7 @@ struct open_file {
     bool lost_input;        /* what was read ahead could not be given back, so its position is wrong */
     uint32_t read_in_a_row; /* bytes since anything else was done with it */
     struct read_ahead *ahead;
+    struct epoll *epoll; /* if it is an epoll instance */
 };
 
 void fd_start(void);
@@ -49,6 +50,8 @@ bool fd_closes_on_exec(int fd);
 void fd_set_close_on_exec(int fd, bool on);
 /* For O_NONBLOCK: E_OK if `events` (POLL_*) hold now, else E_AGAIN. */
 err_t file_ready(struct open_file *file, uint32_t events);
+/* Blocks until they may hold. Between blocking_begin and blocking_end. */
+err_t file_await(struct open_file *file, uint32_t events);
 
 /* --- read-ahead --- */
 /* Serves a read at the file's own position, as far as it can. Unless *complete_out, the caller reads the rest. */

@@ -209,6 +209,7 @@ err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree 
     case NAMES_OP_READLINK:
     case NAMES_OP_SPACE:
     case NAMES_OP_PIPE:
+    case NAMES_OP_COUNTER:
     case NAMES_OP_BIND: /* only adds a name under /dev or /svc */
         return E_OK;
     default:

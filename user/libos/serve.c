@@ -100,7 +100,9 @@ static err_t serve_call(struct server *s, struct request *r)
 {
     const struct service *service = service_of(s, TAG_OP(r->in.tag));
     reply_begin(&r->answer);
-    err_t err = service ? service->dispatch(service->handlers, r) : E_BAD_SYSCALL;
+    err_t err;
+    if (!s->filter || !s->filter->call(r, &err))
+        err = service ? service->dispatch(service->handlers, r) : E_BAD_SYSCALL;
     OS_ASSERT((err == REPLY_LATER) == (r->reply == HANDLE_NONE));
     for (uint32_t i = 0; i < IPC_HANDLES_MAX; i++)
         if (r->handles[i])
@@ -111,7 +113,7 @@ static err_t serve_call(struct server *s, struct request *r)
 /* What the kernel itself says. Returns the answer to a fault; anything else has none. */
 static err_t serve_kernel(struct server *s, const struct message *m, uint64_t badge)
 {
-    if (TAG_OP(m->tag) == IPC_CLOSED && s->closed)
+    if (TAG_OP(m->tag) == IPC_CLOSED && !(s->filter && s->filter->closed(badge)) && s->closed)
         s->closed(s, badge);
     if (TAG_OP(m->tag) == IPC_FAULT && s->fault)
         return s->fault(s, badge, m->words);

@@ -10,7 +10,8 @@ enum file_kind {
     FILE_PIPE = 4,
     FILE_ENDPOINT = 5,
     FILE_SOCKET = 6,
-    FILE_SYMLINK = 7
+    FILE_SYMLINK = 7,
+    FILE_COUNTER = 8 /* see names.counter */
 };
 
 enum open_flags {
@@ -62,8 +63,27 @@ enum file_lock_type { FILE_UNLOCKED = 0, FILE_LOCK_SHARED = 1, FILE_LOCK_EXCLUSI
 /* As a lock's owner: the open file owns the lock (flock). Such locks never conflict with record locks. */
 #define FILE_LOCK_FLOCK 0
 
-#define FILE_OFFSET_OWN UINT64_MAX
+#define FILE_OFFSET_OWN     UINT64_MAX
+#define FILE_OFFSET_NO_WAIT (UINT64_MAX - 1) /* of a pipe: E_AGAIN instead of waiting; E_INVALID before release 0.3 */
 /* RAW: no line editing, no ^C; a line feed that arrives is delivered as what the Enter key sends, a carriage return.
  * BINARY (with RAW): every byte passes unchanged, in both directions. */
 enum { TERMINAL_RAW = 1, TERMINAL_NO_ECHO = 2, TERMINAL_BINARY = 4 };
-enum { POLL_READABLE = 1, POLL_WRITABLE = 2, POLL_HANGUP = 4 };
+enum { POLL_READABLE = 1, POLL_WRITABLE = 2, POLL_HANGUP = 4, POLL_INPUT_ENDED = 16 /* of a socket */ };
+
+enum watch_action {
+    WATCH_ADD = 1,    /* E_NO_ENTRY if the file's server has no such set */
+    WATCH_REMOVE = 2, /* also of a set: whichever file has the key */
+    WATCH_CHANGE = 3,
+    WATCH_OPEN_SET = 4 /* makes the set if need be. It ends with its last handle */
+};
+/* With POLL_* in the events of file.watch. */
+enum { WATCH_EDGE = 0x100, WATCH_ONCE = 0x200 };
+
+struct watch_event {
+    uint64_t data;
+    uint32_t key, events;
+};
+#define WATCH_EVENTS_MAX 128u /* in one answer */
+
+enum counter_type { COUNTER_EVENTS = 1, COUNTER_SEMAPHORE = 2, COUNTER_TIMER = 3, COUNTER_REALTIME_TIMER = 4 };
+enum timer_action { TIMER_GET = 0, TIMER_SET_AFTER = 1, TIMER_SET_AT = 2 };

@@ -276,6 +276,29 @@ static void mapped_privately_it_never_changes(void)
 }
 #endif
 
+/* A command writes 'r' at offset 100 while the page has stores on both sides of it. */
+int store_around(const char *command)
+{
+    int fd = file_of_pages(1);
+    char *at = map(PAGE, WRITABLE, MAP_SHARED, fd);
+    at[0] = at[200] = '!';
+    CHECK(system(command) == 0 && msync(at, PAGE, MS_SYNC) == 0 && at[100] == 'r' && at[200] == '!');
+    return munmap(at, PAGE);
+}
+
+/* Stores do not fit until a command has made room. */
+int store_when_full(const char *command)
+{
+    const size_t bytes = 2 << 20;
+    int fd = open(file_name(), O_RDWR);
+    char *at = memset(map(bytes, WRITABLE, MAP_SHARED, fd), '!', bytes);
+    FAILS(msync(at, bytes, MS_SYNC), ENOSPC);
+    CHECK(at[0] == '!' && system(command) == 0);
+    while (msync(at, bytes, MS_SYNC))
+        CHECK(errno == ENOSPC && usleep(200000) == 0);
+    return munmap(at, bytes);
+}
+
 const struct test_case mapping_cases[] = {
     CASE(a_terabyte_is_reserved_and_forked),
     CASE(generations_keep_their_own_pages),

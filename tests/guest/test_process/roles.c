@@ -115,6 +115,10 @@ int act(int argc, char **argv)
         return run_two(spin);
     if (strcmp(role, "--two-ticking") == 0)
         return run_two(tick);
+    if (strcmp(role, "--store-around") == 0)
+        return store_around(argv[2]);
+    if (strcmp(role, "--store-when-full") == 0)
+        return store_when_full(argv[2]);
     if (strcmp(role, "--lines") == 0)
         return read_lines();
     if (strcmp(role, "--await") == 0)

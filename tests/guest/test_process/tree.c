@@ -63,7 +63,7 @@ static void pages_shared_by_fork_are_charged_once(void)
     CHECK(end.cause == EXIT_EXITED && end.code == 0);
 }
 
-static void mapped_files_cost_their_pages_once(void)
+static void private_mappings_share_the_pages_of_a_file(void)
 {
     enum { BYTES = 4 << 20 };
     static char ones[BYTES / 64];
@@ -175,7 +175,7 @@ const struct test_case tree_cases[] = {
     CASE(a_program_gets_most_of_the_node_and_no_more),
     CASE(the_memory_limit_covers_descendants),
     CASE(pages_shared_by_fork_are_charged_once),
-    CASE(mapped_files_cost_their_pages_once),
+    CASE(private_mappings_share_the_pages_of_a_file),
     CASE(a_mapping_that_fills_tmp_ends_only_its_program),
     CASE(the_cpu_limit_covers_descendants),
     CASE(freezing_and_killing_reach_other_sessions),

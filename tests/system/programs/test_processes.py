@@ -42,6 +42,30 @@ def test_job_control_of_a_remote_program(cluster):
     assert "1 passed" in say(cluster, 1, "sh -c 'export TEST_NODE=2; test_process job_control_and_hangup'")
 
 
+def test_mappings_of_data(cluster):
+    assert "6 passed, 0 failed" in say(cluster, 1, "env TEST_FILE=/data/mapped test_process 'mapped_*'")
+
+
+def test_mappings_of_another_nodes_tmp(cluster):
+    assert "2 passed, 0 failed" in say(cluster, 1, "on 2 test_process 'mapped_[ah]*'")
+
+
+def test_stores_to_a_mapping_keep_what_another_node_wrote(cluster):
+    say(cluster, 1, "echo 'printf r | dd of=/data/mapped bs=1 seek=100 conv=notrunc' > /data/record")
+    say(cluster, 1, "env TEST_FILE=/data/mapped test_process --store-around 'on 2 sh /data/record'")
+    assert say(cluster, 3, "tr -d a < /data/mapped").strip() == "!r!"
+
+
+def test_a_running_program_in_data_can_be_replaced(cluster):
+    say(cluster, 2, "cp /bin/test_process /data/program")
+    cluster.type(2, "/data/program --await > /tmp/replaced &\r")
+    pid = await_text(cluster, 2, "cat /tmp/replaced", r"pid (\d+)\n")[1]
+    say(cluster, 2, "echo '#!/bin/echo new' > /data/program")
+    assert "new /data/program" in say(cluster, 2, "/data/program")
+    say(cluster, 2, f"test_process --kill {pid}")
+    await_text(cluster, 2, "cat /tmp/replaced", "signal 30")
+
+
 def test_a_signal_crosses_nodes(cluster):
     cluster.type(2, "test_process --await > /tmp/signal\r")
     pid = await_text(cluster, 2, "cat /tmp/signal", r"pid (\d+)\n")[1]

@@ -249,6 +249,15 @@ def test_a_diskless_node_stores_in_memory_until_it_is_full(node):
     run(cluster, 1, "rm /data/large && fs_load write /data/small 2 && fs_load read /data/small 2")
 
 
+def test_stores_to_a_mapping_wait_for_room(node):
+    cluster = ready(node(diskless=[1]), (1,))
+    run(cluster, 1, "truncate -s 2M /data/mapped")
+    fill = "for n in $(seq 99); do fs_load write /data/large$n 1 || break; done"
+    assert "No space left" in cluster.exec(1, f"sh -c '{fill}'", limit=HANG_S).text
+    run(cluster, 1, "env TEST_FILE=/data/mapped test_process --store-when-full 'rm /data/large*'")
+    assert run(cluster, 1, "tr -cd '!' < /data/mapped | wc -c").strip() == str(2 << 20)
+
+
 def test_the_runner_keeps_disks():
     with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
         def runner(script, *options):

@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "process/process.h"
+#include "files/readiness.h"
 
 static struct descriptor table[FDS_MAX];
 static int end;        /* no descriptor from here on was ever open */
@@ -73,6 +73,8 @@ void file_release(struct open_file *file)
     if (__atomic_sub_fetch(&file->refs, 1, __ATOMIC_ACQ_REL) == 0) {
         if (file->ahead)
             read_ahead_end(file);
+        if (file->epoll)
+            epoll_free(file->epoll);
         os_handle_close(file->handle);
         free(file);
     }

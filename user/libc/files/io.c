@@ -43,12 +43,7 @@ static err_t read_bulk(struct open_file *file, uint64_t offset, void *to, size_t
 static err_t read_some(struct open_file *file, uint64_t offset, void *to, size_t bytes, uint32_t *count_out)
 {
     uint32_t inline_bytes = bytes < FILE_READ_DATA_MAX ? (uint32_t)bytes : FILE_READ_DATA_MAX;
-    if (file->flags & O_NONBLOCK) {
-        err_t err = file_ready(file, POLL_READABLE);
-        if (err != E_OK)
-            return err;
-    }
-    if (bytes > FILE_READ_DATA_MAX && transfer_take())
+    if (bytes > FILE_READ_DATA_MAX && file->kind != FILE_COUNTER && transfer_take())
         return read_bulk(file, offset, to, bytes, count_out);
     return file_read(file->handle, DEADLINE_NEVER, offset, inline_bytes, to, inline_bytes, count_out);
 }
@@ -85,6 +80,34 @@ static err_t write_some(struct open_file *file, uint64_t offset, const void *fro
     return file_write(file->handle, DEADLINE_NEVER, offset, from, FILE_WRITE_DATA_MAX, count_out);
 }
 
+static err_t move_some(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
+                       uint32_t *count_out)
+{
+    return writes ? write_some(file, offset, data, bytes, count_out) : read_some(file, offset, data, bytes, count_out);
+}
+
+/* One read or write, which waits unless the file is O_NONBLOCK. */
+static err_t move_once(struct open_file *file, uint64_t offset, void *data, size_t bytes, bool writes,
+                       uint32_t *count_out)
+{
+    const uint32_t event = writes ? POLL_WRITABLE : POLL_READABLE;
+    err_t err = E_OK;
+    if (file->epoll)
+        return E_INVALID;
+    if (file->kind == FILE_COUNTER) { /* its server never waits */
+        while ((err = move_some(file, offset, data, bytes, writes, count_out)) == E_AGAIN &&
+               !(file->flags & O_NONBLOCK))
+            if ((err = file_await(file, event)))
+                break;
+        return err;
+    }
+    if ((file->flags & O_NONBLOCK) && file->kind == FILE_PIPE &&
+        (err = move_some(file, FILE_OFFSET_NO_WAIT, data, bytes, writes, count_out)) != E_INVALID)
+        return err;
+    err = (file->flags & O_NONBLOCK) && file->kind != FILE_REGULAR ? file_ready(file, event) : E_OK;
+    return err ? err : move_some(file, offset, data, bytes, writes, count_out);
+}
+
 /* E_ACCESS: not open in that direction. */
 static int io_result(err_t err)
 {
@@ -115,8 +138,8 @@ static err_t read_all(struct open_file *file, uint64_t offset, char *to, size_t 
 {
     while (*done < bytes) {
         uint32_t count = 0;
-        err_t err =
-            read_some(file, offset == FILE_OFFSET_OWN ? offset : offset + *done, to + *done, bytes - *done, &count);
+        err_t err = move_once(file, offset == FILE_OFFSET_OWN ? offset : offset + *done, to + *done, bytes - *done,
+                              false, &count);
         if (err)
             return *done ? E_OK : err;
         *done += count;
@@ -176,11 +199,8 @@ static err_t write_all(struct open_file *file, uint64_t offset, const char *from
     err_t err = file->lost_input ? E_IO : E_OK;
     while (err == E_OK && *done < bytes) {
         uint32_t count = 0;
-        if (file->flags & O_NONBLOCK)
-            err = file_ready(file, POLL_WRITABLE);
-        if (err == E_OK)
-            err = write_some(file, offset == FILE_OFFSET_OWN ? offset : offset + *done, from + *done, bytes - *done,
-                             &count);
+        err = move_once(file, offset == FILE_OFFSET_OWN ? offset : offset + *done, (char *)from + *done, bytes - *done,
+                        true, &count);
         if (err == E_OK && (count == 0 || count > bytes - *done))
             err = E_IO;
         if (err == E_OK)

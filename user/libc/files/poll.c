@@ -1,4 +1,5 @@
-/* poll and select: every descriptor's server is asked to signal one Notification, which is then waited for. */
+/* poll and select: every descriptor's server is asked to signal one Notification, which is then waited for. epoll waits
+ * in the same way. */
 #include <abi/socket.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,8 +15,9 @@
 #include <sys/select.h>
 #include <sys/time.h>
 
-#include "process/process.h"
+#include "files/readiness.h"
 
+#define RECHECK_MS   5000u /* a server that ends signals nobody */
 #define READ_EVENTS  (POLLIN | POLLRDNORM)
 #define WRITE_EVENTS (POLLOUT | POLLWRNORM)
 
@@ -40,8 +42,9 @@ void poll_thread_ended(void)
 
 static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
 {
-    uint32_t ready = 0,
-             events = (p->events & READ_EVENTS ? POLL_READABLE : 0) | (p->events & WRITE_EVENTS ? POLL_WRITABLE : 0);
+    uint32_t ready = 0, events = (p->events & READ_EVENTS ? POLL_READABLE : 0) |
+                                 (p->events & WRITE_EVENTS ? POLL_WRITABLE : 0) |
+                                 (p->events & POLLRDHUP ? POLL_INPUT_ENDED : 0);
     p->revents = 0;
     if (p->fd < 0)
         return;
@@ -50,56 +53,68 @@ static void look(struct pollfd *p, uint64_t bit, handle_t signal_to)
         p->revents = POLLNVAL;
         return;
     }
-    err_t err = file_poll(file->handle, DEADLINE_NEVER, events, bit, signal_to, &ready);
+    err_t err = E_OK;
+    if (file->epoll)
+        ready = epoll_ready(file->epoll, bit, signal_to);
+    else
+        err = file_poll(file->handle, DEADLINE_NEVER, events, bit, signal_to, &ready);
     if (ready & POLL_HANGUP && file->kind == FILE_PIPE && (file->flags & O_ACCMODE) == O_WRONLY) /* no reader */
         ready = (ready & ~POLL_HANGUP) | SOCKET_POLL_ERROR;
     file_release(file);
     if (err == E_NOT_SUPPORTED || err == E_BAD_SYSCALL) /* files: always ready */
-        ready = events;
+        ready = events & ~(uint32_t)POLL_INPUT_ENDED;
     else if (err != E_OK)
         p->revents = POLLERR;
     p->revents |= (ready & POLL_READABLE ? p->events & READ_EVENTS : 0) |
                   (ready & POLL_WRITABLE ? p->events & WRITE_EVENTS : 0) | (ready & POLL_HANGUP ? POLLHUP : 0) |
-                  (ready & SOCKET_POLL_ERROR ? POLLERR : 0);
+                  (ready & SOCKET_POLL_ERROR ? POLLERR : 0) | (ready & POLL_INPUT_ENDED ? POLLRDHUP : 0);
 }
 
-static int look_all(struct pollfd *fds, nfds_t count, bool wait)
+struct poll_request {
+    struct pollfd *fds;
+    nfds_t count;
+};
+
+static int look_all(void *context, handle_t signal_to, uint64_t signalled)
 {
+    const struct poll_request *request = context;
     int ready = 0;
-    for (nfds_t i = 0; i < count; i++) {
-        /* Once something is ready nobody needs to signal any more. */
-        look(&fds[i], 1ull << i % 62, wait && !ready ? notification : HANDLE_NONE);
-        ready += fds[i].revents != 0;
+    for (nfds_t i = 0; i < request->count; i++) {
+        uint64_t bit = 1ull << i % 62;
+        if (!(signalled & bit))
+            continue;
+        look(&request->fds[i], bit,
+             ready ? HANDLE_NONE : signal_to); /* once something is ready, nobody needs to signal */
+        ready += request->fds[i].revents != 0;
     }
     return ready;
 }
 
-/* Runs between blocking_begin and blocking_end. Only the wait is interruptible: servers answer file.poll at once. */
-static err_t await_events(struct pollfd *fds, nfds_t count, uint64_t deadline, int *ready_out)
+/* Runs between blocking_begin and blocking_end. Only the wait is interruptible: servers answer at once. */
+static err_t await_events(readiness_look *look_at, void *context, uint64_t deadline, int *ready_out)
 {
     volatile struct signal_control *control = signal_control_of(os_ipc_buffer());
-    uint64_t bits;
-    err_t err = notification_get();
-    if (err == E_OK)
-        os_wait(notification, UINT64_MAX, DEADLINE_POLL, &bits); /* left over from an earlier poll */
-    while (err == E_OK) {
+    err_t err = deadline == DEADLINE_POLL ? E_OK : notification_get();
+    for (uint64_t bits = UINT64_MAX; err == E_OK;) {
         control->interrupt = INTERRUPT_NEVER;
-        *ready_out = look_all(fds, count, deadline != DEADLINE_POLL);
+        *ready_out = look_at(context, deadline == DEADLINE_POLL ? HANDLE_NONE : notification, bits);
         control->interrupt = INTERRUPT_PARKED;
-        if (*ready_out)
-            break;
-        err = control->due ? E_INTERRUPTED : os_wait(notification, UINT64_MAX, deadline, &bits);
-        if (err == E_TIMED_OUT && deadline != DEADLINE_POLL) { /* one last look */
-            deadline = DEADLINE_POLL;
+        if (*ready_out || deadline == DEADLINE_POLL)
+            return *ready_out || !control->due ? E_OK : E_INTERRUPTED;
+        uint64_t until = MIN(deadline, os_deadline_ms(RECHECK_MS));
+        err = control->due ? E_INTERRUPTED : os_wait(notification, UINT64_MAX, until, &bits);
+        if (err == E_TIMED_OUT) {
+            deadline = until == deadline ? DEADLINE_POLL : deadline; /* one last look */
+            bits = UINT64_MAX;
             err = E_OK;
         }
     }
-    return err == E_TIMED_OUT ? E_OK : err;
+    return err;
 }
 
-int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, const sigset_t *mask)
+int readiness_wait(readiness_look *look_at, void *context, const struct timespec *timeout, const sigset_t *mask)
 {
-    if (count > limit_of(RLIMIT_NOFILE) || (timeout && (timeout->tv_sec < 0 || !timespec_valid(timeout))))
+    if (timeout && (timeout->tv_sec < 0 || !timespec_valid(timeout)))
         return libc_fail(EINVAL);
     const uint64_t deadline = !timeout                              ? DEADLINE_NEVER
                               : timeout->tv_sec || timeout->tv_nsec ? deadline_after(timeout)
@@ -109,12 +124,37 @@ int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, cons
     do {
         blocking_begin();
         uint64_t before = mask ? signals_mask(UINT64_MAX, *mask & ~SIGNAL_BIT(SIGNAL_CANCEL)) : 0;
-        err = await_events(fds, count, deadline, &ready);
+        err = await_events(look_at, context, deadline, &ready);
         blocking_end(err);
         if (mask)
             signals_mask(UINT64_MAX, before);
     } while (err == E_INTERRUPTED && !blocking_was_handled());
     return err ? libc_result(err) : ready;
+}
+
+struct file_request {
+    struct open_file *file;
+    uint32_t events;
+};
+
+static int look_at_file(void *context, handle_t signal_to, uint64_t signalled)
+{
+    const struct file_request *request = context;
+    uint32_t ready = 0;
+    return file_poll(request->file->handle, DEADLINE_NEVER, request->events, 1, signal_to, &ready) || ready;
+}
+
+err_t file_await(struct open_file *file, uint32_t events)
+{
+    int ready;
+    return await_events(look_at_file, &(struct file_request){file, events}, DEADLINE_NEVER, &ready);
+}
+
+int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, const sigset_t *mask)
+{
+    if (count > limit_of(RLIMIT_NOFILE))
+        return libc_fail(EINVAL);
+    return readiness_wait(look_all, &(struct poll_request){fds, count}, timeout, mask);
 }
 
 int poll(struct pollfd *fds, nfds_t count, int timeout_ms)

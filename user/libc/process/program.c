@@ -35,6 +35,17 @@ static err_t read_whole(handle_t file, const struct load *load)
     return os_control(load->memory, OP_MEMORY_SEAL, 0, 0, 0, 0).err;
 }
 
+/* All who run a file share its pages, unless its server cannot hand them out. */
+static err_t share_or_read(handle_t file, struct load *load)
+{
+    if (file_memory(file, DEADLINE_NEVER, 0, 0, load->image_bytes, &load->memory, &load->memory_offset,
+                    &load->image_bytes) == E_OK)
+        return E_OK;
+    load->memory_offset = 0;
+    err_t err = os_create(load->budget, OBJECT_MEMORY, load->image_bytes, MEMORY_SHARED, 0, &load->memory);
+    return err ? err : read_whole(file, load);
+}
+
 static err_t request_image(handle_t server, const char *absolute, void *context)
 {
     struct load *load = context;
@@ -43,13 +54,10 @@ static err_t request_image(handle_t server, const char *absolute, void *context)
     if (err)
         return err;
     os_handle_close(load->memory); /* of an earlier try */
-    load->memory_offset = 0;
     load->memory = HANDLE_NONE;
     err = load->image_bytes ? linux_program_check_file(file, load->image_bytes) : E_BAD_IMAGE;
     if (!err)
-        err = os_create(load->budget, OBJECT_MEMORY, load->image_bytes, MEMORY_SHARED, 0, &load->memory);
-    if (!err)
-        err = read_whole(file, load);
+        err = share_or_read(file, load);
     os_handle_close(file);
     return err;
 }

@@ -8,6 +8,7 @@
 #include <idl/terminal.h>
 #include <os/serve.h>
 #include <os/sync.h>
+#include <os/watch.h>
 
 #define LINES         3u
 #define SCREEN_LINE   2u
@@ -39,13 +40,6 @@ struct waiter {
     uint64_t order;
 };
 
-struct poll {
-    handle_t notification;
-    uint32_t events;
-    bool master;
-    uint64_t bits, serial;
-};
-
 struct terminal {
     struct line line;
     handle_t owner; /* who is told of ^C */
@@ -56,10 +50,10 @@ struct terminal {
     handle_t foreground_signals, leader_signals;
     uint32_t slaves; /* open ones, of a pseudo-terminal */
     bool slaves_closed, master_closed;
-    bool of_user;                    /* a pseudo-terminal that the user role may open */
-    uint32_t waiters_end, polls_end; /* none is in use from there on */
+    bool of_user;         /* a pseudo-terminal that the user role may open */
+    uint32_t waiters_end; /* none is in use from there on */
     struct waiter waiters[WAITERS_MAX];
-    struct poll polls[WAITERS_MAX];
+    struct watch_source watchers;
     uint8_t data[WAITERS_MAX][FILE_WRITE_DATA_MAX]; /* of each WAITER_WRITE */
 };
 
@@ -73,6 +67,7 @@ extern struct console console;
 
 /* The file service on the terminals; the badge is the terminal's number + 1. */
 extern const struct file_server terminal_handlers;
+extern const struct watch_ops terminal_watch_ops;
 /* The line has moved: answers who can be answered, tells who asked to be told. */
 void terminal_advance(struct terminal *t);
 void terminals_drop_cancelled(void);

@@ -40,6 +40,8 @@ _Noreturn void os_main(const struct startup *startup)
                             .notified = on_notified};
     if (!err)
         err = os_server_bind(&server, console.notification);
+    if (!err)
+        err = watches_start(&server, &terminal_watch_ops);
     for (uint32_t i = 0; i < LINES && !err; i++)
         err = terminal_make(i);
     if (!err)

@@ -43,9 +43,10 @@ static void replace(handle_t *slot, handle_t handle)
     *slot = handle;
 }
 
-/* Its waiters and polls were answered at the hang-up. */
+/* Its waiters were answered at the hang-up. */
 static void destroy(struct terminal *t)
 {
+    watch_forget_all(&t->watchers);
     replace(&t->owner, HANDLE_NONE);
     replace(&t->foreground_signals, HANDLE_NONE);
     replace(&t->leader_signals, HANDLE_NONE);

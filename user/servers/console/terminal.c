@@ -133,17 +133,12 @@ static bool advance_one(struct terminal *t)
     return true;
 }
 
-static void polls_check(struct terminal *t)
+static uint32_t ready_for_watch(uint64_t badge)
 {
-    for (uint32_t i = t->polls_end; i-- > 0;) {
-        struct poll *p = &t->polls[i];
-        if (!(ready_events(t, p->master) & (p->events | POLL_HANGUP)))
-            continue;
-        os_signal(p->notification, p->bits);
-        os_handle_close(p->notification);
-        *p = t->polls[--t->polls_end];
-    }
+    return ready_events(console.terminals[(uint32_t)badge - 1], badge & BADGE_MASTER);
 }
+
+const struct watch_ops terminal_watch_ops = {.ready = ready_for_watch};
 
 void terminal_advance(struct terminal *t)
 {
@@ -155,7 +150,7 @@ void terminal_advance(struct terminal *t)
         terminal_send_signals(t, events);
     while (t->waiters_end && advance_one(t)) {
     }
-    polls_check(t);
+    watch_changed(&t->watchers, 0);
 }
 
 void terminal_changed(struct terminal *t, uint32_t events)
@@ -299,29 +294,10 @@ static err_t handle_owner(struct request *r, const struct file_terminal_owner_in
     return E_OK;
 }
 
-static err_t poll_add(struct terminal *t, struct request *r, const struct file_poll_in *in)
+static err_t handle_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
 {
-    struct handle_info info;
-    bool master = r->badge & BADGE_MASTER;
-    err_t err = os_handle_info(in->notification, &info);
-    if (err || info.type != OBJECT_NOTIFICATION)
-        return err ? err : E_WRONG_TYPE;
-    for (struct poll *p = t->polls; p < t->polls + t->polls_end; p++) {
-        if (p->serial != info.serial || p->master != master)
-            continue;
-        p->events |= in->events;
-        p->bits |= in->bits;
-        return E_OK;
-    }
-    if (t->polls_end == WAITERS_MAX) { /* most have timed out; a caller that still waits asks again */
-        struct poll *evicted = &t->polls[++console.order % WAITERS_MAX];
-        os_signal(evicted->notification, evicted->bits);
-        os_handle_close(evicted->notification);
-        *evicted = t->polls[--t->polls_end];
-    }
-    t->polls[t->polls_end++] =
-        (struct poll){request_take(r, in->notification), in->events, master, in->bits, info.serial};
-    return E_OK;
+    struct terminal *t = terminal_of(r);
+    return t ? watch_serve(&t->watchers, r, in, out) : E_NOT_SUPPORTED;
 }
 
 static err_t handle_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
@@ -330,7 +306,7 @@ static err_t handle_poll(struct request *r, const struct file_poll_in *in, struc
     if (!t)
         return E_BAD_HANDLE;
     out->ready = ready_events(t, r->badge & BADGE_MASTER) & (in->events | POLL_HANGUP);
-    return out->ready || !in->notification ? E_OK : poll_add(t, r, in);
+    return out->ready ? E_OK : watch_poll(&t->watchers, r, in);
 }
 
 const struct file_server terminal_handlers = {.read = handle_read,
@@ -344,4 +320,5 @@ const struct file_server terminal_handlers = {.read = handle_read,
                                               .terminal_get = handle_get,
                                               .terminal_set = handle_set,
                                               .terminal_owner = handle_owner,
-                                              .poll = handle_poll};
+                                              .poll = handle_poll,
+                                              .watch = handle_watch};

@@ -4,8 +4,9 @@
 #include <os/syscall.h>
 
 /* Inode numbers are unique in this server: memory counts from 1, and the bundle uses 1 << 32 and 2 << 32. */
-#define PART_INODES (1ull << 32)
-#define PIPE_INODES (3ull << 32)
+#define PART_INODES    (1ull << 32)
+#define PIPE_INODES    (3ull << 32)
+#define COUNTER_INODES (4ull << 32)
 
 struct file_attributes attributes_of_node(uint32_t n)
 {
@@ -54,6 +55,12 @@ struct file_attributes attributes_of_file(const struct open_file *file)
         return attributes_of_part(&names.bundle.parts[file->index]);
     if (file->kind == OPEN_BUNDLE_LIST)
         return attributes_of_bundle_directory(file->path);
+    if (file->kind == OPEN_COUNTER)
+        return (struct file_attributes){.kind = FILE_COUNTER,
+                                        .mode = 0600,
+                                        .links = 1,
+                                        .device = FILE_DEVICE_PIPES,
+                                        .inode = COUNTER_INODES + (uint64_t)(file - names.files)};
     if (file->kind != OPEN_PIPE)
         return attributes_of_node(file->index);
     const struct pipe_state *pipe = &names.pipes[file->index];

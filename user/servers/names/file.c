@@ -84,6 +84,8 @@ static err_t file_handle_read(struct request *r, const struct file_read_in *in, 
         return err;
     if (is_pipe(file))
         return pipes_read(file, r, in, out);
+    if (file->kind == OPEN_COUNTER)
+        return counters_read(file, in->count, out);
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
     out->data = names_bulk;
     return read_moving(file, in->offset, names_bulk, count, &out->data_length);
@@ -97,7 +99,9 @@ static err_t file_handle_read_bulk(struct request *r, const struct file_read_bul
     if (err)
         return err;
     if (is_pipe(file))
-        return in->offset == FILE_OFFSET_OWN ? pipes_read_bulk(file, r, in->data_length, &out->count) : E_INVALID;
+        return pipes_read_bulk(file, r, in->offset, in->data_length, &out->count);
+    if (file->kind == OPEN_COUNTER)
+        return E_INVALID;
     bool own = in->offset == FILE_OFFSET_OWN;
     err = read_at(file, own ? file->position : in->offset, names_bulk, (uint32_t)in->data_length, &out->count);
     if (!err)
@@ -146,6 +150,8 @@ static err_t file_handle_write(struct request *r, const struct file_write_in *in
         return err;
     if (is_pipe(file))
         return pipes_write(file, r, in, out);
+    if (file->kind == OPEN_COUNTER)
+        return counters_write(file, in, out);
     return write_moving(file, in->offset, in->data, in->data_length, &out->written);
 }
 
@@ -157,7 +163,7 @@ static err_t file_handle_write_bulk(struct request *r, const struct file_write_b
     if (err)
         return err;
     if (is_pipe(file))
-        return in->offset == FILE_OFFSET_OWN ? pipes_write_bulk(file, r, in->data_length, &out->written) : E_INVALID;
+        return pipes_write_bulk(file, r, in->offset, in->data_length, &out->written);
     err = lent_read(r->reply, 0, names_bulk, in->data_length);
     return err ? err : write_moving(file, in->offset, names_bulk, (uint32_t)in->data_length, &out->written);
 }
@@ -195,6 +201,8 @@ static err_t file_handle_change(struct request *r, const struct file_change_in *
         return E_BAD_HANDLE;
     if (file->kind == OPEN_PART || file->kind == OPEN_BUNDLE_LIST)
         return E_READ_ONLY;
+    if (file->kind == OPEN_COUNTER)
+        return E_INVALID;
     uint32_t node = is_pipe(file) ? names.pipes[file->index].node : file->index;
     return node == MEMFS_NONE ? E_INVALID : attributes_change(node, in, file->user);
 }
@@ -205,7 +213,7 @@ static err_t file_handle_sync(struct request *r, const struct file_sync_in *in, 
     const struct open_file *file = open_of_badge(r->badge);
     if (!file)
         return E_BAD_HANDLE;
-    return is_pipe(file) || file->kind == OPEN_DEVICE ? E_INVALID : E_OK;
+    return is_pipe(file) || file->kind == OPEN_DEVICE || file->kind == OPEN_COUNTER ? E_INVALID : E_OK;
 }
 
 static err_t file_handle_flags(struct request *r, const struct file_flags_in *in, struct file_flags_out *out)
@@ -363,22 +371,6 @@ static err_t file_handle_list(struct request *r, const struct file_list_in *in, 
     return err;
 }
 
-/* ---- poll ---- */
-
-static err_t file_handle_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
-{
-    struct open_file *file;
-    err_t err = file_for(r, 0, &file);
-    if (err)
-        return err;
-    if (!is_pipe(file)) {
-        out->ready = in->events & (POLL_READABLE | POLL_WRITABLE);
-        return E_OK;
-    }
-    out->ready = pipes_ready(file, in->events);
-    return out->ready || !in->notification ? E_OK : polls_add((uint32_t)r->badge, in, r);
-}
-
 static err_t no_terminal_get(struct request *r, const struct file_terminal_get_in *in,
                              struct file_terminal_get_out *out)
 {
@@ -409,7 +401,9 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .terminal_get = no_terminal_get,
                                           .terminal_set = no_terminal_set,
                                           .terminal_owner = no_terminal_owner,
-                                          .poll = file_handle_poll,
+                                          .poll = polls_poll,
+                                          .watch = polls_watch,
+                                          .timer = counters_timer,
                                           .attributes = file_handle_attributes,
                                           .change = file_handle_change,
                                           .sync = file_handle_sync,

@@ -16,6 +16,8 @@ static void on_notified(struct server *s, uint64_t bits)
         pipes_drop_cancelled();
         locks_advance();
     }
+    if (bits & BIT_TIMERS)
+        counters_alarm();
 }
 
 static void on_closed(struct server *s, uint64_t badge)
@@ -65,6 +67,8 @@ _Noreturn void os_main(const struct startup *startup)
                             .notified = on_notified,
                             .closed = on_closed};
     err_t err = os_server_bind(&server, names.notification);
+    if (!err)
+        err = watches_start(&server, &polls_ops);
     if (!err)
         err = os_publish_for_users("names", names.endpoint);
     if (!err)

@@ -9,11 +9,11 @@
 #include <idl/names.h>
 #include <os/owners.h>
 #include <os/serve.h>
+#include <os/watch.h>
 
 #define NAMES_FILES_MAX   16384u
 #define NAMES_PIPES_MAX   4096u
 #define NAMES_WAITERS_MAX 4096u
-#define NAMES_POLLS_MAX   4096u
 #define NAMES_LINKS_MAX   64u
 
 enum open_kind {
@@ -22,7 +22,17 @@ enum open_kind {
     OPEN_PART,        /* index: bundle part */
     OPEN_BUNDLE_LIST, /* a directory of the bundle: path */
     OPEN_PIPE,        /* index: pipe; the flags tell which end */
-    OPEN_DEVICE       /* index: memfs node, whose tag tells which */
+    OPEN_COUNTER,
+    OPEN_DEVICE /* index: memfs node, whose tag tells which */
+};
+
+#define BIT_TIMERS 1u /* of names.notification */
+
+struct counter {
+    uint32_t type; /* enum counter_type */
+    uint64_t count, deadline_ns, interval_ns;
+    struct open_file *next, **link; /* among the armed timers; link NULL: it is not */
+    struct watch_source watchers;
 };
 
 /* An open file. Its endpoint's badge is its index + 1; badge 0 is the name space itself. */
@@ -32,13 +42,18 @@ struct open_file {
     uint32_t user; /* who opened it; 0: the admin role */
     uint32_t index;
     uint64_t position;
-    char path[BUNDLE_NAME_MAX + 1];
+    union {
+        char path[BUNDLE_NAME_MAX + 1];
+        struct counter counter;
+    };
 };
 
 struct pipe_state {
     uint32_t readers, writers; /* free when both are 0 */
     uint32_t waiting;          /* waiters */
     bool had_writer;
+    bool written; /* since its watchers were last told */
+    struct watch_source watchers;
     uint32_t node; /* of a named pipe, whose tag is then this pipe + 1; else MEMFS_NONE */
     struct pipe pipe;
 };
@@ -55,15 +70,6 @@ struct waiter {
     uint64_t order;
 };
 
-/* One registered `poll`: signalled once. */
-struct poll {
-    uint32_t file; /* index + 1; 0: free */
-    uint32_t events;
-    uint64_t bits;
-    uint64_t serial; /* of the Notification: the same one polled again replaces the old entry */
-    handle_t notification;
-};
-
 /* What a node of kind service or terminal stands for: a bound endpoint, or a service that is asked for when opened. */
 struct link {
     bool used;
@@ -76,13 +82,12 @@ struct names {
     handle_t contents_budget; /* pays for the page pool and for mapped files, so that they cannot starve the server */
     struct pages pages;
     struct bundle_tree bundle;
-    uint32_t waiters_end, polls_end; /* entries from here on are free */
+    uint32_t waiters_end; /* entries from here on are free */
     uint64_t order;
     uint32_t user; /* who makes the request of the names service at hand; 0: the admin role */
     struct open_file files[NAMES_FILES_MAX];
     struct pipe_state pipes[NAMES_PIPES_MAX];
     struct waiter waiters[NAMES_WAITERS_MAX];
-    struct poll polls[NAMES_POLLS_MAX];
     struct link links[NAMES_LINKS_MAX];
     struct memfs fs;
 };
@@ -143,8 +148,9 @@ err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct 
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out);
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in,
                   struct file_write_out *out);
-err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out);
-err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t length, uint32_t *written_out);
+err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length, uint32_t *count_out);
+err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length,
+                       uint32_t *written_out);
 err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count);
 uint32_t pipes_ready(const struct open_file *file, uint32_t events);
 void pipes_end_closed(struct open_file *file);
@@ -152,10 +158,19 @@ void pipes_end_closed(struct open_file *file);
 void pipes_drop_cancelled(void);
 
 /* polls.c */
-err_t polls_add(uint32_t badge, const struct file_poll_in *in, struct request *r);
-/* Tells whoever polls an end of this pipe what has become true. */
-void polls_check_pipe(uint32_t pipe);
-void polls_forget(uint32_t badge);
+extern const struct watch_ops polls_ops;
+err_t polls_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out);
+err_t polls_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out);
+void polls_forget(struct open_file *file, uint64_t badge);
+
+/* counters.c */
+err_t counters_make(struct request *r, const struct names_counter_in *in, struct names_counter_out *out);
+err_t counters_read(struct open_file *file, uint32_t bytes, struct file_read_out *out);
+err_t counters_write(struct open_file *file, const struct file_write_in *in, struct file_write_out *out);
+err_t counters_timer(struct request *r, const struct file_timer_in *in, struct file_timer_out *out);
+uint32_t counters_ready(const struct open_file *file);
+void counters_alarm(void); /* at BIT_TIMERS */
+void counters_closed(struct open_file *file);
 
 /* Room for one bulk transfer, for whoever is at work. */
 extern uint8_t names_bulk[IPC_LENT_MAX];

@@ -36,7 +36,9 @@ void open_closed(uint64_t badge)
     if (!file)
         return;
     locks_file_closed((uint32_t)badge);
-    polls_forget((uint32_t)badge);
+    polls_forget(file, badge);
+    if (file->kind == OPEN_COUNTER)
+        counters_closed(file);
     if (file->kind == OPEN_MEMORY)
         memfs_release(&names.fs, file->index);
     if (file->kind == OPEN_PIPE)

@@ -96,9 +96,12 @@ static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct reque
     return &names.waiters[i];
 }
 
-static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint32_t count, const void *data, struct request *r)
+static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint32_t count, const void *data,
+                        struct request *r)
 {
     uint32_t page = PAGE_REF_NONE;
+    if (offset == FILE_OFFSET_NO_WAIT)
+        return E_AGAIN;
     if (data && (page = pages_take(&names.pages)) == PAGE_REF_NONE)
         return E_FULL;
     struct waiter *w = waiter_make(op, pipe, r);
@@ -143,6 +146,7 @@ static err_t put_bytes(struct pipe_state *p, const void *from, uint32_t count, u
     if (!p->readers)
         return E_PIPE;
     *written_out = pipe_put(&p->pipe, &names.pages, from, count);
+    p->written |= *written_out > 0;
     return *written_out == 0 && count > 0 ? E_FULL : E_OK; /* there was room: the page pool is used up */
 }
 
@@ -207,7 +211,8 @@ static void advance(uint32_t pipe)
 {
     while (advance_side(pipe, true) || advance_side(pipe, false)) {
     }
-    polls_check_pipe(pipe);
+    watch_changed(&names.pipes[pipe].watchers, names.pipes[pipe].written ? POLL_READABLE : 0);
+    names.pipes[pipe].written = false;
 }
 
 /* ---- the operations ---- */
@@ -216,10 +221,10 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
 {
     struct pipe_state *p = pipe_of(file);
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
-    if (in->offset != FILE_OFFSET_OWN)
+    if (in->offset < FILE_OFFSET_NO_WAIT)
         return E_INVALID;
     if (!can_read(p) || waiter_first(file->index, true))
-        return waiter_add(WAITER_READ, file->index, count, NULL, r);
+        return waiter_add(WAITER_READ, file->index, in->offset, count, NULL, r);
     static uint8_t data[FILE_READ_DATA_MAX]; /* not names_bulk: advance uses that */
     out->data = data;
     out->data_length = pipe_take(&p->pipe, &names.pages, data, count);
@@ -227,11 +232,13 @@ err_t pipes_read(struct open_file *file, struct request *r, const struct file_re
     return E_OK;
 }
 
-err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out)
+err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length, uint32_t *count_out)
 {
     struct pipe_state *p = pipe_of(file);
+    if (offset < FILE_OFFSET_NO_WAIT)
+        return E_INVALID;
     if (!can_read(p) || waiter_first(file->index, true))
-        return waiter_add(WAITER_READ_BULK, file->index, (uint32_t)length, NULL, r);
+        return waiter_add(WAITER_READ_BULK, file->index, offset, (uint32_t)length, NULL, r);
     err_t err = take_lent(p, r->reply, (uint32_t)length, count_out);
     advance(file->index);
     return err;
@@ -249,20 +256,23 @@ err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     struct pipe_state *p = pipe_of(file);
-    if (in->offset != FILE_OFFSET_OWN)
+    if (in->offset < FILE_OFFSET_NO_WAIT)
         return E_INVALID;
     if (!can_write(p, in->data_length) || waiter_first(file->index, false))
-        return waiter_add(WAITER_WRITE, file->index, in->data_length, in->data, r);
+        return waiter_add(WAITER_WRITE, file->index, in->offset, in->data_length, in->data, r);
     err_t err = put_bytes(p, in->data, in->data_length, &out->written);
     advance(file->index);
     return err;
 }
 
-err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t length, uint32_t *written_out)
+err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length,
+                       uint32_t *written_out)
 {
     struct pipe_state *p = pipe_of(file);
+    if (offset < FILE_OFFSET_NO_WAIT)
+        return E_INVALID;
     if (!can_write(p, (uint32_t)length) || waiter_first(file->index, false))
-        return waiter_add(WAITER_WRITE_BULK, file->index, (uint32_t)length, NULL, r);
+        return waiter_add(WAITER_WRITE_BULK, file->index, offset, (uint32_t)length, NULL, r);
     err_t err = put_lent(p, r->reply, (uint32_t)length, written_out);
     advance(file->index);
     return err;

@@ -1,68 +1,50 @@
-/* Registered polls: a Notification to signal, once, when a pipe's end becomes ready. */
+/* Readiness of pipes and counters. All other files are always ready. */
 #include "names.h"
 
-#include <os/syscall.h>
+#include <abi/socket.h>
 
-static void poll_free(struct poll *p)
+static struct watch_source *source_of(struct open_file *file)
 {
-    os_handle_close(p->notification);
-    p->file = 0;
+    return file->kind == OPEN_PIPE      ? &names.pipes[file->index].watchers
+           : file->kind == OPEN_COUNTER ? &file->counter.watchers
+                                        : NULL;
 }
 
-/* Entries outlast a poll that timed out, and its process. A caller that still waits is woken and asks again. */
-static struct poll *poll_evict(void)
+static uint32_t ready_for_watch(uint64_t badge)
 {
-    static uint32_t next;
-    struct poll *p = &names.polls[next++ % NAMES_POLLS_MAX];
-    os_signal(p->notification, p->bits);
-    poll_free(p);
-    return p;
+    const struct open_file *file = open_of_badge(badge);
+    if (file->kind == OPEN_COUNTER)
+        return counters_ready(file);
+    uint32_t ready = pipes_ready(file, POLL_READABLE | POLL_WRITABLE);
+    if (!(ready & POLL_HANGUP))
+        return ready;
+    if (!(file->flags & OPEN_READ)) /* without a reader, a write fails */
+        return (ready & ~(uint32_t)POLL_HANGUP) | SOCKET_POLL_ERROR;
+    return pipe_filled(&names.pipes[file->index].pipe) ? ready : POLL_HANGUP;
 }
 
-err_t polls_add(uint32_t badge, const struct file_poll_in *in, struct request *r)
+const struct watch_ops polls_ops = {.ready = ready_for_watch};
+
+err_t polls_poll(struct request *r, const struct file_poll_in *in, struct file_poll_out *out)
 {
-    struct handle_info info;
-    struct poll *place = NULL;
-    err_t err = os_handle_info(in->notification, &info);
-    if (err)
-        return err;
-    if (info.type != OBJECT_NOTIFICATION)
-        return E_WRONG_TYPE;
-    for (uint32_t i = 0; i < names.polls_end; i++) {
-        struct poll *p = &names.polls[i];
-        if (p->file == badge && p->serial == info.serial) {
-            poll_free(p);
-            place = p;
-            break;
-        }
-        if (p->file == 0 && !place)
-            place = p;
-    }
-    if (!place && names.polls_end < NAMES_POLLS_MAX)
-        place = &names.polls[names.polls_end++];
-    if (!place)
-        place = poll_evict();
-    *place = (struct poll){badge, in->events, in->bits, info.serial, request_take(r, in->notification)};
-    return E_OK;
+    struct open_file *file = open_of_badge(r->badge);
+    if (!file)
+        return E_BAD_HANDLE;
+    if (file->kind == OPEN_PIPE)
+        out->ready = pipes_ready(file, in->events);
+    else
+        out->ready = in->events & (file->kind == OPEN_COUNTER ? counters_ready(file) : POLL_READABLE | POLL_WRITABLE);
+    return out->ready || !source_of(file) ? E_OK : watch_poll(source_of(file), r, in);
 }
 
-void polls_check_pipe(uint32_t pipe)
+err_t polls_watch(struct request *r, const struct file_watch_in *in, struct file_watch_out *out)
 {
-    for (uint32_t i = 0; i < names.polls_end; i++) {
-        struct poll *p = &names.polls[i];
-        const struct open_file *file = p->file ? open_of_badge(p->file) : NULL;
-        if (!file || file->index != pipe || !pipes_ready(file, p->events))
-            continue;
-        os_signal(p->notification, p->bits);
-        poll_free(p);
-    }
+    struct open_file *file = open_of_badge(r->badge);
+    return !file ? E_BAD_HANDLE : source_of(file) ? watch_serve(source_of(file), r, in, out) : E_NOT_SUPPORTED;
 }
 
-void polls_forget(uint32_t badge)
+void polls_forget(struct open_file *file, uint64_t badge)
 {
-    for (uint32_t i = 0; i < names.polls_end; i++)
-        if (names.polls[i].file == badge)
-            poll_free(&names.polls[i]);
-    while (names.polls_end > 0 && !names.polls[names.polls_end - 1].file)
-        names.polls_end--;
+    if (source_of(file))
+        watch_forget(source_of(file), badge);
 }

@@ -20,6 +20,7 @@ struct pollfd {
 #define POLLRDBAND 0x080
 #define POLLWRNORM 0x100
 #define POLLWRBAND 0x200
+#define POLLRDHUP  0x2000
 
 #ifdef __cplusplus
 extern "C" {

@@ -29,6 +29,12 @@ struct service {
     const void *handlers;
 };
 
+/* Sees calls and closed badges before the server's own handlers. True: it has dealt with them. */
+struct server_filter {
+    bool (*call)(struct request *r, err_t *err_out);
+    bool (*closed)(uint64_t badge);
+};
+
 struct server {
     handle_t endpoint;
     const struct service *services;
@@ -37,9 +43,10 @@ struct server {
     void (*closed)(struct server *s, uint64_t badge);  /* no handle with this badge is left; may be NULL */
     /* A thread of a process faulted whose faults come here; words as with IPC_FAULT. E_OK resumes it. May be NULL. */
     err_t (*fault)(struct server *s, uint64_t badge, const uint64_t words[IPC_WORDS_MAX]);
-    void (*after)(struct server *s); /* a message was worked, the answer is about to leave; may be NULL */
-    void *context;                   /* the server's own */
-    bool stop;                       /* set by a handler: os_serve returns after this answer */
+    void (*after)(struct server *s);    /* a message was worked, the answer is about to leave; may be NULL */
+    void *context;                      /* the server's own */
+    bool stop;                          /* set by a handler: os_serve returns after this answer */
+    const struct server_filter *filter; /* may be NULL */
 };
 
 struct request {

@@ -18,7 +18,8 @@ static bool same_bytes(struct slice a, struct slice b)
 static void replace_inode(struct file *file, const struct inode *inode)
 {
     const struct inode *old = &file->inode;
-    if (old->fields.bytes != inode->fields.bytes || !same_bytes(old->roots, inode->roots) || !same_bytes(old->data, inode->data))
+    if (old->fields.bytes != inode->fields.bytes || !same_bytes(old->roots, inode->roots) ||
+        !same_bytes(old->data, inode->data))
         file->overtaken++;
     value_drop(old->value);
     file->inode = *inode;

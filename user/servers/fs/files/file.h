@@ -55,7 +55,7 @@ struct file {
     uint32_t failures;          /* commits that lost writes */
     err_t last_failure;
 
-    uint32_t overtaken; /* how often other contents arrived than those that this node committed */
+    uint32_t overtaken;      /* how often other contents arrived than those that this node committed */
     struct mirrors *mirrors; /* NULL: it is not mapped */
     const struct mirror_ops *mirror_ops;
 

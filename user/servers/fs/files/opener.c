@@ -137,7 +137,11 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
         return leave(o, err);
     err = file_buffer_write(file, own && !appends ? o->position : offset, data, fence);
     if (!err && file->mirrors)
-        file->mirror_ops->written(file, appends ? file_size(file, &file->inode) - data.bytes : own ? o->position : offset, data);
+        file->mirror_ops->written(file,
+                                  appends ? file_size(file, &file->inode) - data.bytes
+                                  : own   ? o->position
+                                          : offset,
+                                  data);
     if (err)
         o->failures_told_to_write = file->failures;
     else if (own)

@@ -4,9 +4,9 @@
  *   - The shared mirror serves MAP_SHARED. Writes on this node go into it as well, and reads see its stores. What other
  *     nodes wrote arrives at the next file.memory, which msync sends.
  *
- * Once it is mapped writable, the shared mirror has a twin: its contents without the uncommitted stores. Only bytes that
- * differ from the twin are committed, so stores do not undo what another node wrote to the same page. The twin changes
- * only after a commit succeeds, so a failed one is repeated by the next sync.
+ * Once it is mapped writable, the shared mirror has a twin: its contents without the uncommitted stores. Only bytes
+ * that differ from the twin are committed, so stores do not undo what another node wrote to the same page. The twin
+ * changes only after a commit succeeds, so a failed one is repeated by the next sync.
  *
  * The caller holds file->mutex throughout, and whatever reads or commits the file blocks. */
 #include "shoal/server.h"
@@ -177,7 +177,7 @@ static err_t load(struct file *file, const struct mirror *m, uint64_t offset, ui
             blocks_read_ahead(file, r.offset, r.bytes);
         for (size_t at = 0; !err && at < r.bytes; at += PAGE_BYTES)
             err = update_page(m, r.offset + at, (struct slice){(uint8_t *)r.to + at, min64(r.bytes - at, PAGE_BYTES)},
-m->twin && r.offset + at < stored_end);
+                              m->twin && r.offset + at < stored_end);
     }
     release(r.to);
     return err;
@@ -251,7 +251,8 @@ static err_t commit_batch(struct mirrors *ms)
     for (uint64_t bytes = 0; kept > 0 && bytes < BATCH_BYTES;)
         bytes += DIRTY_BYTES(runs[--kept]);
     for (const uint64_t *run = runs + kept; run < runs + count; run++)
-        for (uint64_t at = DIRTY_OFFSET(*run); at < min64(DIRTY_OFFSET(*run) + DIRTY_BYTES(*run), m->bytes); at += PAGE_BYTES)
+        for (uint64_t at = DIRTY_OFFSET(*run); at < min64(DIRTY_OFFSET(*run) + DIRTY_BYTES(*run), m->bytes);
+             at += PAGE_BYTES)
             find_stores(m, at, &stores);
     err_t err = E_OK;
     uint64_t offset;
@@ -291,7 +292,9 @@ static err_t write_back(struct file *file)
     ms->written_back_at = host_now();
     err_t err = commit_pending(ms);
     for (uint64_t run = 0; !err && ms->shared.memory;) {
-        run = os_control(ms->shared.memory, OP_MEMORY_TAKE_DIRTY, DIRTY_OFFSET(run) + DIRTY_BYTES(run), CHUNK_BYTES, 0, 0).value;
+        run =
+            os_control(ms->shared.memory, OP_MEMORY_TAKE_DIRTY, DIRTY_OFFSET(run) + DIRTY_BYTES(run), CHUNK_BYTES, 0, 0)
+                .value;
         if (!run)
             break;
         array_add(&ms->pending, SLICE_OF(run));
@@ -322,8 +325,9 @@ static void on_written(struct file *file, uint64_t offset, struct slice data)
     struct mirror *m = &file->mirrors->shared;
     uint64_t first = max64(offset, m->low), end = min64(offset + data.bytes, m->high);
     forget(&file->mirrors->snapshot);
-    if (m->memory && (resize(m, max64(m->bytes, end)) ||
-                      (first < end && show(m, first, (struct slice){slice_from(data, first - offset).at, end - first}))))
+    if (m->memory &&
+        (resize(m, max64(m->bytes, end)) ||
+         (first < end && show(m, first, (struct slice){slice_from(data, first - offset).at, end - first}))))
         end_at(file, first);
 }
 
@@ -340,7 +344,8 @@ static void on_read(struct file *file, uint64_t offset, uint8_t *to, size_t byte
 {
     const struct mirror *m = &file->mirrors->shared;
     uint8_t page[PAGE_BYTES], twin[PAGE_BYTES];
-    for (uint64_t at = max64(offset, m->low), end = min64(offset + bytes, m->bytes); m->twin && at < end; at += PAGE_BYTES) {
+    for (uint64_t at = max64(offset, m->low), end = min64(offset + bytes, m->bytes); m->twin && at < end;
+         at += PAGE_BYTES) {
         size_t part = min64(end - at, PAGE_BYTES);
         get(m->memory, at, page, part);
         get(m->twin, at, twin, part);
@@ -350,7 +355,8 @@ static void on_read(struct file *file, uint64_t offset, uint8_t *to, size_t byte
     }
 }
 
-static const struct mirror_ops ops = {.written = on_written, .resized = on_resized, .read = on_read, .sync = write_back};
+static const struct mirror_ops ops = {
+    .written = on_written, .resized = on_resized, .read = on_read, .sync = write_back};
 
 /* ---- lifetime ---- */
 
@@ -439,7 +445,8 @@ static err_t prepare_snapshot(struct mirrors *ms, uint64_t low, uint64_t high)
 {
     struct mirror *m = &ms->snapshot;
     TRY(write_back(ms->file));
-    if (m->seen != unseen_changes(ms->file) || low < m->low || min64(high, file_size(ms->file, &ms->file->inode)) > m->high)
+    if (m->seen != unseen_changes(ms->file) || low < m->low ||
+        min64(high, file_size(ms->file, &ms->file->inode)) > m->high)
         forget(m);
     ms->used_at = host_now();
     err_t err = m->memory ? E_OK : extend(ms->file, m, low, high);
@@ -464,7 +471,8 @@ static err_t prepare(struct file *file, const struct file_memory_in *in, bool st
     uint64_t low = page_floor(in->first), size = file_size(file, &file->inode);
     if (low >= MEMORY_BYTES_MAX || (in->length > MEMORY_BYTES_MAX - in->first && size > MEMORY_BYTES_MAX))
         return E_TOO_BIG;
-    uint64_t high = min64(page_floor(in->first + min64(in->length, MEMORY_BYTES_MAX) + PAGE_BYTES - 1), MEMORY_BYTES_MAX);
+    uint64_t high =
+        min64(page_floor(in->first + min64(in->length, MEMORY_BYTES_MAX) + PAGE_BYTES - 1), MEMORY_BYTES_MAX);
     TRY(attach(file));
     return in->flags & FILE_MAP_SHARED ? prepare_shared(file->mirrors, low, high, stores)
                                        : prepare_snapshot(file->mirrors, low, high);
@@ -474,7 +482,8 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
 {
     const struct opener *o = badge_opener(r->badge);
     struct file *file = o->file;
-    bool shared = in->flags & FILE_MAP_SHARED, writable = shared && (o->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
+    bool shared = in->flags & FILE_MAP_SHARED,
+         writable = shared && (o->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
     bool stores = writable && (in->flags & FILE_MAP_STORES);
     if (r->remote || file->inode.fields.header.type != FILE_REGULAR)
         return r->remote ? E_NODE_BOUND : E_NOT_SUPPORTED;
@@ -490,7 +499,8 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
         const struct mirror *m = shared ? &file->mirrors->shared : &file->mirrors->snapshot;
         if (stores)
             file->mirrors->fence = request_fence(r);
-        *out = (struct file_memory_out){.memory_give = true, .bytes = shared ? file_size(file, &file->inode) : m->bytes};
+        *out =
+            (struct file_memory_out){.memory_give = true, .bytes = shared ? file_size(file, &file->inode) : m->bytes};
         err = os_handle_dup(m->memory, READER_RIGHTS | (writable ? RIGHT_WRITE : 0), &out->memory);
     }
     mutex_unlock(&file->mutex);

@@ -1,0 +1,33 @@
+/* Readiness, for servers whose files can make a caller wait: file.poll, file.watch and file.collect.
+ *
+ * The server keeps a struct watch_source in each such object, and calls watch_changed whenever the object may have
+ * become ready or ceased to be. Everything else happens here, on the thread that serves. */
+#pragma once
+
+#include <abi/file.h>
+#include <idl/file.h>
+#include <os/serve.h>
+
+struct watch_source {
+    struct watch *first; /* zero to begin with */
+};
+
+struct watch_ops {
+    uint32_t (*ready)(uint64_t badge); /* POLL_* that hold for the open file */
+    void (*starved)(uint64_t badge);   /* its program is about to wait for input; may be NULL */
+};
+
+/* Before os_serve. Badges with WATCH_SET_BADGE then never reach the server's own handlers. */
+err_t watches_start(struct server *server, const struct watch_ops *ops);
+#define WATCH_SET_BADGE (1ull << 61)
+
+/* The rest of file.poll, if nothing that was asked for holds now. */
+err_t watch_poll(struct watch_source *source, struct request *r, const struct file_poll_in *in);
+err_t watch_serve(struct watch_source *source, struct request *r, const struct file_watch_in *in,
+                  struct file_watch_out *out);
+
+/* `fresh`: POLL_* that are an edge even if they held before, as when more input arrives. */
+void watch_changed(struct watch_source *source, uint32_t fresh);
+/* The open file has closed: ends its subscriptions, and wakes those who poll it. */
+void watch_forget(struct watch_source *source, uint64_t badge);
+void watch_forget_all(struct watch_source *source);
