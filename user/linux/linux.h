@@ -250,6 +250,7 @@ void futexes_release_robust(void);
 pid_t fork_and_wait(void);
 void vfork_child_exits(void);
 void vfork_forget(void);
+long parent_death_signal_set(uint64_t signal);
 _Noreturn void process_exit(int status);
 struct inherited_user *user(void);
 /* End the call with EINVAL if the clock or the time is invalid. */

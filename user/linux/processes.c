@@ -12,6 +12,36 @@
      CLONE_UNTRACED | CLONE_CHILD_SETTID)
 #define LINUX_SIGCHLD 17
 
+/* ---- PR_SET_PDEATHSIG. The process server reports no such event, so a thread asks it at intervals. ---- */
+
+#define PARENT_CHECK_NS 500000000
+
+static int parent_death_signal;
+static pid_t watched_parent; /* 0: there is no thread */
+
+static void watch_parent(void *unused)
+{
+    while (getppid() == watched_parent)
+        nanosleep(&(struct timespec){0, PARENT_CHECK_NS}, NULL);
+    (void)shoal_signal_send(getpid(), parent_death_signal, SIGNAL_DETAIL(watched_parent, 0));
+    watched_parent = 0;
+    shoal_thread_exit();
+}
+
+long parent_death_signal_set(uint64_t signal)
+{
+    if (signal >= SIGNAL_COUNT)
+        return -EINVAL;
+    parent_death_signal = signal_from_linux((int)signal);
+    if (!signal || __atomic_exchange_n(&watched_parent, getppid(), __ATOMIC_ACQ_REL) ||
+        !shoal_thread_start(watch_parent, NULL))
+        return 0;
+    watched_parent = 0;
+    return -ENOMEM;
+}
+
+/* ---- creating ---- */
+
 static pid_t fork_locked(void)
 {
     runtime_lock();
@@ -31,6 +61,7 @@ static long create_process(const struct clone_request *request)
     if (pid != 0)
         return result(pid);
     *task.guest = state;
+    parent_death_signal = watched_parent = 0;
     task_forked();
     signalfds_forked();
     sigio_forked();

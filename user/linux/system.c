@@ -258,10 +258,12 @@ static long set_name(const char *name)
 /* No program dumps core or gains privileges at exec, whatever the options say. */
 LINUX_CALL(prctl, int option, uint64_t argument)
 {
-    enum { GET_DUMPABLE = 3, SET_DUMPABLE = 4, SET_NAME = 15, GET_NAME = 16, CAPBSET_READ = 23 };
+    enum { SET_PDEATHSIG = 1, GET_DUMPABLE = 3, SET_DUMPABLE = 4, SET_NAME = 15, GET_NAME = 16, CAPBSET_READ = 23 };
     enum { SET_NO_NEW_PRIVS = 38, GET_NO_NEW_PRIVS = 39, LAST_CAPABILITY = 40 };
     static bool dumpable = true;
     switch (option) {
+    case SET_PDEATHSIG:
+        return parent_death_signal_set(argument);
     case GET_DUMPABLE:
         return dumpable;
     case SET_DUMPABLE:
