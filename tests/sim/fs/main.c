@@ -37,6 +37,7 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"leaving", scenario_leaving},
                                            {"last copy", scenario_last_copy},
                                            {"late erasing", scenario_late_erasing},
+                                           {"small writes", scenario_small_writes},
                                            {"space", scenario_space},
                                            {"conversion", scenario_conversion},
                                            {"repair cost", scenario_repair_cost}};

@@ -126,14 +126,16 @@ void scenario_collection(void)
     uint32_t count;
     start_cluster(3, 16 << 20, false);
     OK(commit_after_collection(data, false));
-    EXPECT_ERROR(commit_after_collection(pattern(2, CHUNK_BYTES), true), E_IO);
-    expect_file(on(1), "file", data);
+    OK(commit_after_collection(pattern(2, CHUNK_BYTES), true)); /* by uploading the chunk again */
+    power_off(3);
+    expect_file(on(1), "file", pattern(2, CHUNK_BYTES));
+    power_on(3);
 
     OK(opener_open(on(2), "file", OPEN_READ, 0, NO_FENCE, &reader));
     OK(path_remove(on(1), "file", false));
     await_health(on(1));
     OK(opener_read(&reader, 0, &first, sizeof first, &count));
-    EXPECT(first == 1);
+    EXPECT(first == 2);
     OK(opener_close(&reader));
 
     for (size_t i = 0; i < sizeof directories / sizeof *directories; i++)

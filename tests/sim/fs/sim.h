@@ -169,4 +169,5 @@ void scenario_space(void);
 void scenario_conversion(void);
 void scenario_repair_cost(void);
 void scenario_last_copy(void);
+void scenario_small_writes(void);
 void scenario_late_erasing(void);

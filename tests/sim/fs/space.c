@@ -116,3 +116,42 @@ void scenario_repair_cost(void)
         OK(write_file(on(1), file_name("file", i).text, 0, pattern(i, 100)));
     EXPECT(reboot_missing_ten_files() < 10 * SECOND);
 }
+
+static uint64_t bytes_per_small_write(struct opener *o, struct array *expected, bool appends)
+{
+    enum { WRITES = 400, BYTES = 100 };
+    uint64_t before = world.nodes[2].disk.written_bytes;
+    for (uint64_t i = 0; i < WRITES; i++) {
+        uint64_t offset = appends ? expected->bytes : below(expected->bytes - BYTES);
+        struct slice data = pattern(host_random(), BYTES);
+        array_grow(expected, offset + BYTES);
+        memcpy((uint8_t *)expected->at + offset, data.at, BYTES);
+        OK(opener_write(o, offset, data, NO_FENCE));
+        OK(opener_sync(o));
+    }
+    pause_for(2 * SECOND);
+    uint64_t each = (world.nodes[2].disk.written_bytes - before) / WRITES;
+    host_log(on(2), "%lu bytes written for each %s", each, appends ? "append" : "overwrite");
+    return each;
+}
+
+void scenario_small_writes(void)
+{
+    struct opener o;
+    struct array expected = {0};
+    array_add(&expected, pattern(1, 6 << 20));
+    start_cluster(3, 64 << 20, false);
+    OK(write_file(on(1), "large", 0, array_slice(&expected)));
+    OK(opener_open(on(1), "large", OPEN_WRITE, 0, NO_FENCE, &o));
+    EXPECT(bytes_per_small_write(&o, &expected, false) <= 16 << 10);
+    EXPECT(bytes_per_small_write(&o, &expected, true) <= 16 << 10);
+    OK(opener_close(&o));
+    OK(sweep_everywhere(on(1), FS_REPAIR)); /* must not take a delta's base for garbage */
+    await_health(on(1));
+    expect_file(on(3), "large", array_slice(&expected));
+    OK(path_remove(on(2), "large", false));
+    reaper_flush(on(2));
+    struct fs_store_row sum;
+    status_of(on(1), &sum);
+    EXPECT(sum.chunks == 0);
+}

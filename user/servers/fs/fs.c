@@ -33,6 +33,13 @@ void fs_start_tasks(struct fs *fs)
     host_spawn(fs, write_back_task);
 }
 
+bool fs_has_level(struct fs *fs, uint32_t level)
+{
+    if (fs->level < level)
+        fs->level = host_format_level(fs);
+    return fs->level >= level;
+}
+
 uint64_t fs_token(struct fs *fs)
 {
     return ++fs->last_token;

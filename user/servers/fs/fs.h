@@ -12,6 +12,9 @@
 #define PREFETCHED_CHUNKS   16u
 #define SUSPECT_SLOTS       256u
 
+/* The cluster's format levels from which these may be written. */
+enum { LEVEL_STORE_FORMAT2 = 4, LEVEL_PATCHES = 4 };
+
 /* Registers with fixed ids. */
 enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };
 
@@ -24,6 +27,7 @@ struct fs {
     uint32_t node;
     uint64_t incarnation; /* random; names this run of the server */
     uint64_t last_token;
+    uint32_t level; /* the highest format level that the cluster was seen to have */
     char domain[32];
     struct ring *ring; /* NULL before first use; replaced whenever a task blocks */
     struct mutex creating;
@@ -119,6 +123,7 @@ struct retry {
 /* `fs` starts out zeroed. `domain` may be NULL. */
 void fs_init(struct fs *fs, uint32_t node, const char *domain);
 void fs_start_tasks(struct fs *fs);
+bool fs_has_level(struct fs *fs, uint32_t level); /* blocks */
 /* A number that no other call on any node returns. */
 uint64_t fs_token(struct fs *fs);
 /* Ids name registers and chunks and are never reused. An operation reserves before it takes any. */

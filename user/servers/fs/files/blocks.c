@@ -1,5 +1,6 @@
 /* A file's contents as this node sees them: committed chunks with uncommitted writes on top. */
 #include "files/file.h"
+#include "files/patch.h"
 #include "heal/heal.h"
 
 #define READ_AHEAD 8u /* blocks */
@@ -75,6 +76,22 @@ static err_t upload_block(struct file *file, struct block *block, struct slice d
     return file->uploads.err;
 }
 
+err_t blocks_upload_again(struct file *file)
+{
+    EACH (struct block, block, file->blocks) {
+        struct buffer *chunk;
+        uint64_t old = block->chunk;
+        if (!old)
+            continue;
+        TRY(read_uploaded(file, block, &chunk));
+        upload_block(file, block, chunk_data(chunk));
+        buffer_drop(chunk);
+        reaper_add(file->fs, (struct garbage){GARBAGE_CHUNKS, old, 0});
+    }
+    file->upload_generation = file->inode.fields.generation;
+    return uploads_wait(file->fs, &file->uploads);
+}
+
 err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload)
 {
     file->end = max64(file->end, offset + data.bytes);
@@ -107,19 +124,30 @@ static err_t read_block(struct file *file, uint64_t index, size_t start, uint8_t
 {
     size_t position;
     const struct block *block = find(file, index, &position);
-    struct buffer *chunk = NULL;
-    uint64_t id = 0;
+    struct buffer *chunk = NULL, *delta = NULL;
+    uint64_t id = 0, offset = index * CHUNK_BYTES + start;
     if (block && block->chunk)
         TRY(read_uploaded(file, block, &chunk));
     else
         TRY(tree_find(file->fs, &file->inode, 0, index, &id));
-    if (id)
-        TRY(chunk_read(file->fs, id, &chunk));
+    if (id & CHUNK_DELTA) {
+        TRY(chunk_read(file->fs, chunk_id(id), &delta));
+        id = delta_base(delta);
+    }
+    err_t err = id ? chunk_read(file->fs, id, &chunk) : E_OK;
+    if (err) {
+        buffer_drop(delta);
+        return err;
+    }
     struct slice base = slice_from(!chunk && index == 0 ? file->inode.data : chunk_data(chunk), start);
     size_t present = min64(base.bytes, bytes);
     memcpy(to, base.at, present);
     memset(to + present, 0, bytes - present);
+    patches_apply(delta_patches(delta), offset, to, bytes);
+    if (!block || !block->chunk)
+        patches_apply(file->inode.patches, offset, to, bytes);
     buffer_drop(chunk);
+    buffer_drop(delta);
     if (block)
         overlay(block, start, to, bytes);
     return E_OK;
@@ -147,7 +175,7 @@ void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes)
         if (tree_find(file->fs, &file->inode, 0, file->prefetched_end, &id) != E_OK)
             return;
         if (id)
-            chunk_prefetch(file->fs, id);
+            chunk_prefetch(file->fs, chunk_id(id));
     }
 }
 

@@ -23,8 +23,6 @@ static err_t check_fences(const struct file *file, const struct commit *commit, 
     struct fence fence = commit->fence;
     if (locks_lost(file))
         return E_STALE_FENCE;
-    if (file->uploaded && file->upload_generation != file->inode.fields.generation)
-        return E_IO;
     if (fence.token)
         array_add(fences, SLICE_OF(fence));
     EACH (const struct fence, seen, file->inode.fences) {
@@ -35,40 +33,6 @@ static err_t check_fences(const struct file *file, const struct commit *commit, 
             array_add(fences, SLICE_OF(*seen));
     }
     return E_OK;
-}
-
-static err_t compose(struct file *file, uint64_t offset, size_t bytes, struct array *data)
-{
-    array_grow(data, bytes);
-    data->bytes = bytes;
-    return blocks_read(file, offset, data->at, bytes);
-}
-
-static err_t build_manifest(struct file *file, struct tree_change *change, struct array *scratch)
-{
-    uint64_t bytes = change->inode->fields.bytes;
-    if (bytes <= INLINE_BYTES_MAX) {
-        TRY(compose(file, 0, bytes, scratch));
-        change->inode->data = array_slice(scratch);
-        return file->inode.roots.bytes ? tree_change_apply(change) : E_OK;
-    }
-    bool shrinks = bytes < file->inode.fields.bytes;
-    change->cut = shrinks ? (bytes + CHUNK_BYTES - 1) / CHUNK_BYTES : UINT64_MAX;
-    change->inode->data = NO_BYTES;
-    if (file->inode.data.bytes)
-        blocks_get(file, 0);
-    if (shrinks && bytes % CHUNK_BYTES) /* or the cut bytes would return when the file grows */
-        blocks_get(file, bytes / CHUNK_BYTES);
-    EACH (const struct block, block, file->blocks) {
-        struct tree_leaf leaf = {block->index, block->chunk};
-        uint64_t offset = block->index * CHUNK_BYTES;
-        if (!leaf.chunk) {
-            TRY(compose(file, offset, min64(bytes - offset, CHUNK_BYTES), scratch));
-            leaf.chunk = tree_change_upload(change, 0, block->index, array_slice(scratch));
-        }
-        array_add(&change->leaves, SLICE_OF(leaf));
-    }
-    return tree_change_apply(change);
 }
 
 static err_t try_commit(struct file *file, void *context)
@@ -87,11 +51,13 @@ static err_t try_commit(struct file *file, void *context)
     err_t outcome = E_CONFLICT;
     err_t err = next.fields.bytes > FILE_BYTES_MAX ? E_TOO_BIG : check_fences(file, commit, &fences);
     next.fences = array_slice(&fences);
+    if (!err && file->uploaded && file->upload_generation != next.fields.generation)
+        err = blocks_upload_again(file);
     if (!err)
-        err = build_manifest(file, &change, &scratch);
+        err = manifest_build(file, &change, &scratch);
+    bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
     if (!err)
-        err = outcome =
-            file_swap(file, &next, (struct terms){next.data.bytes > file->inode.fields.bytes, commit->lease});
+        err = outcome = file_swap(file, &next, (struct terms){grows, commit->lease});
     commit->maybe_applied = outcome != E_CONFLICT;
     tree_change_end(&change, outcome);
     array_free(&fences);

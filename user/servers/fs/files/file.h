@@ -82,7 +82,12 @@ struct block *blocks_get(struct file *file, uint64_t index);
 err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload);
 err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
 void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes); /* if reads are sequential */
+/* The collector may be deleting the uploaded blocks, which are of an earlier generation. E_IO if one is gone. */
+err_t blocks_upload_again(struct file *file);
 void blocks_clear(struct file *file, bool delete_uploaded);
+
+/* manifest.c. Completes change->inode, which then borrows from `scratch`. */
+err_t manifest_build(struct file *file, struct tree_change *change, struct array *scratch);
 
 /* commit.c. `offset` FILE_OFFSET_OWN appends. */
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence);

@@ -27,6 +27,8 @@ err_t inode_decode(struct value *value, struct inode *inode)
     struct slice rest = slice_from(value->payload, sizeof inode->fields);
     for (size_t i = 0; i < PARTS; i++) {
         uint16_t bytes;
+        if (&inode->parts[i] == &inode->patches && !rest.bytes)
+            break;
         if (!slice_get(rest, &bytes, sizeof bytes) || rest.bytes - sizeof bytes < bytes)
             return E_CORRUPT;
         inode->parts[i] = (struct slice){slice_from(rest, sizeof bytes).at, bytes};
@@ -42,6 +44,8 @@ struct buffer *inode_encode(const struct inode *inode)
         return NULL;
     for (size_t i = 0; i < PARTS; i++) {
         ASSERT(inode->parts[i].bytes <= UINT16_MAX);
+        if (&inode->parts[i] == &inode->patches && !inode->patches.bytes)
+            break;
         uint16_t bytes = (uint16_t)inode->parts[i].bytes;
         array_add(&parts, SLICE_OF(bytes));
         array_add(&parts, inode->parts[i]);
@@ -125,7 +129,7 @@ struct file_attributes inode_attributes(const struct inode *inode)
         .device = FILE_DEVICE_DATA,
         .inode = inode->value->id,
         .bytes = f->bytes,
-        .allocated_bytes = inode->data.bytes + min64(f->chunks * CHUNK_BYTES, f->bytes),
+        .allocated_bytes = inode->data.bytes + min64(f->chunks * CHUNK_BYTES + inode->patches.bytes, f->bytes),
         .accessed_ns = f->accessed_ns,
         .modified_ns = f->modified_ns,
         .changed_ns = f->changed_ns};

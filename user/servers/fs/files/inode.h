@@ -47,10 +47,11 @@ struct inode {
     union {
         struct {
             struct slice links, locks, fences;
-            struct slice roots; /* chunk ids; 0 is a hole */
-            struct slice data;  /* a small file, a link's target, or directory entries */
+            struct slice roots;   /* chunk ids; 0 is a hole */
+            struct slice data;    /* a small file, a link's target, or directory entries */
+            struct slice patches; /* see patch.h; the part is left out if it is empty */
         };
-        struct slice parts[5];
+        struct slice parts[6];
     };
 };
 

@@ -104,7 +104,9 @@ static err_t rewrite_ids(struct tree_change *change, struct array *ids, uint32_t
         } else if (level > 0 && (has_leaf || (*id && end > change->cut))) {
             TRY(rewrite_node(change, id, level, first + i, leaves));
         } else if (has_leaf) {
-            note(&change->obsolete, *id, 0);
+            bool keeps_base = leaf->chunk & CHUNK_DELTA;
+            if (!keeps_base || *id & CHUNK_DELTA)
+                note(&change->obsolete, keeps_base ? chunk_id(*id) : *id, 0);
             change->inode->fields.chunks += !*id;
             *id = leaf->chunk;
             *leaves = slice_from(*leaves, sizeof *leaf);

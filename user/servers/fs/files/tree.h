@@ -25,7 +25,7 @@ struct tree_change {
     struct array roots;
 };
 
-/* `id` is 0 for a hole. */
+/* `id` is 0 for a hole. That of a leaf may have CHUNK_DELTA. */
 err_t tree_find(struct fs *fs, const struct inode *inode, uint32_t level, uint64_t index, uint64_t *id);
 /* Advances to the first data chunk at or after leaf->index. leaf->chunk is 0 if there is none. */
 err_t tree_next(struct fs *fs, const struct inode *inode, struct tree_leaf *leaf);

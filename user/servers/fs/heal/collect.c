@@ -89,7 +89,7 @@ static err_t start_generation(struct fs *fs, struct inode *inode)
 
 err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct inode *owner, bool *is_garbage)
 {
-    uint64_t referenced;
+    uint64_t referenced, base;
     *is_garbage = false;
     if (!owner->value || owner->value->id != chunk->inode) {
         value_drop(owner->value);
@@ -99,7 +99,10 @@ err_t collect_chunk(struct fs *fs, const struct chunk_header *chunk, struct inod
             return *is_garbage ? E_OK : err;
     }
     TRY(tree_find(fs, owner, chunk->level, chunk->index, &referenced));
-    if (referenced == chunk->id)
+    if (chunk_id(referenced) == chunk->id)
+        return E_OK;
+    TRY(chunk_base(fs, referenced, &base));
+    if (base == chunk->id)
         return E_OK;
     if (chunk->generation == owner->fields.generation)
         TRY(start_generation(fs, owner));

@@ -120,6 +120,8 @@ err_t inspect_holders(struct fs *fs, const struct inode *inode, struct array *ho
         credit(fs, holders, inode->value->id, inode->data.bytes);
     for (uint64_t offset = 0, id; offset < bytes; offset += stride) {
         TRY(tree_find(fs, inode, 0, offset / CHUNK_BYTES, &id));
+        if (id & CHUNK_DELTA)
+            TRY(chunk_base(fs, id, &id));
         if (id)
             credit(fs, holders, id, min64(stride, bytes - offset));
     }
@@ -141,6 +143,15 @@ static void add_piece(struct array *pieces, struct fanout *f, uint64_t offset, u
     fanout_end(f);
 }
 
+static void add_chunk(struct fs *fs, struct array *pieces, uint64_t id, uint64_t index, bool verify)
+{
+    struct fanout f;
+    fanout_begin(&f, fs, verify ? RPC_VERIFY : RPC_HAS, id, NULL);
+    fanout_send(&f, fanout_all(&f));
+    fanout_wait_all(&f);
+    add_piece(pieces, &f, index * CHUNK_BYTES, fanout_with(&f, E_OK));
+}
+
 err_t inspect_pieces(struct fs *fs, const struct inode *inode, bool verify, uint64_t *position, struct array *pieces)
 {
     struct fanout f;
@@ -151,10 +162,12 @@ err_t inspect_pieces(struct fs *fs, const struct inode *inode, bool verify, uint
         TRY(tree_next(fs, inode, &leaf));
         if (!leaf.chunk)
             break;
-        fanout_begin(&f, fs, verify ? RPC_VERIFY : RPC_HAS, leaf.chunk, NULL);
-        fanout_send(&f, fanout_all(&f));
-        fanout_wait_all(&f);
-        add_piece(pieces, &f, leaf.index * CHUNK_BYTES, fanout_with(&f, E_OK));
+        uint64_t base;
+        add_chunk(fs, pieces, chunk_id(leaf.chunk), leaf.index, verify);
+        if (chunk_base(fs, leaf.chunk, &base) == E_OK && base) {
+            add_chunk(fs, pieces, base, leaf.index, verify);
+            i++;
+        }
     }
     *position = leaf.chunk ? leaf.index : 0;
     return E_OK;

@@ -41,6 +41,18 @@ struct slice chunk_data(const struct buffer *chunk)
     return slice_from(buffer_slice(chunk), sizeof(struct chunk_header));
 }
 
+uint64_t delta_base(const struct buffer *delta)
+{
+    uint64_t base = 0;
+    slice_get(chunk_data(delta), &base, sizeof base);
+    return base;
+}
+
+struct slice delta_patches(const struct buffer *delta)
+{
+    return slice_from(chunk_data(delta), sizeof(uint64_t));
+}
+
 /* Puts the chunk first, and evicts the entry at `slot`. */
 static void cache_promote(struct fs *fs, struct buffer *chunk, uint32_t slot)
 {
@@ -214,6 +226,16 @@ err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk)
     return E_OK;
 }
 
+err_t chunk_base(struct fs *fs, uint64_t reference, uint64_t *base)
+{
+    struct buffer *delta = NULL;
+    if (reference & CHUNK_DELTA)
+        TRY(chunk_read(fs, chunk_id(reference), &delta));
+    *base = delta_base(delta);
+    buffer_drop(delta);
+    return E_OK;
+}
+
 static void note_missed_deletes(const struct fanout *f)
 {
     for (uint32_t i = 0; i < f->placement.count; i++)
@@ -221,14 +243,14 @@ static void note_missed_deletes(const struct fanout *f)
             f->fs->rpc.missed_delete[f->placement.replicas[i].node % SUSPECT_SLOTS] = true;
 }
 
-void chunks_delete(struct fs *fs, struct slice ids)
+static void delete_chunks(struct fs *fs, struct slice ids)
 {
     struct fanout *deletes = allocate(SCAN_BATCH * sizeof *deletes);
     const struct packed_id *next = ids.at;
     for (size_t left = ids.bytes / sizeof *next, count; left; left -= count, next += count) {
         count = min64(left, SCAN_BATCH);
         for (size_t i = 0; i < count; i++) {
-            fanout_begin(&deletes[i], fs, RPC_DELETE, next[i].id, NULL);
+            fanout_begin(&deletes[i], fs, RPC_DELETE, chunk_id(next[i].id), NULL);
             fanout_send(&deletes[i], next[i].id ? fanout_all(&deletes[i]) : 0);
         }
         for (size_t i = 0; i < count; i++) {
@@ -238,4 +260,20 @@ void chunks_delete(struct fs *fs, struct slice ids)
         }
     }
     release(deletes);
+}
+
+void chunks_delete(struct fs *fs, struct slice ids)
+{
+    struct array bases = {0};
+    EACH (const struct packed_id, reference, ids) {
+        uint64_t base;
+        err_t err = chunk_base(fs, reference->id, &base);
+        if (err == E_IO)
+            break;
+        if (!err && base)
+            array_add(&bases, SLICE_OF(base));
+    }
+    delete_chunks(fs, array_slice(&bases));
+    delete_chunks(fs, ids);
+    array_free(&bases);
 }

@@ -3,6 +3,14 @@
 
 #include "fs.h"
 
+/* Set in a manifest on the id of a delta, which stands for itself and its base. See files/patch.h. */
+#define CHUNK_DELTA (1ull << 63)
+
+static inline uint64_t chunk_id(uint64_t reference)
+{
+    return reference & ~CHUNK_DELTA;
+}
+
 /* Chunks on their way to their replicas. */
 struct uploads {
     struct upload *first;
@@ -13,6 +21,9 @@ struct buffer *chunk_make(struct chunk_header header, struct slice data);
 bool chunk_is_valid(const struct buffer *chunk, uint64_t id);
 struct slice chunk_data(const struct buffer *chunk); /* empty for NULL */
 
+uint64_t delta_base(const struct buffer *delta);
+struct slice delta_patches(const struct buffer *delta); /* empty for NULL */
+
 /* Takes the chunk. Blocks only while too many are in flight. */
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk);
 /* Returns once all are durable on a quorum. */
@@ -22,6 +33,8 @@ err_t uploads_wait(struct fs *fs, struct uploads *uploads);
  * so it was probably deleted. */
 err_t chunk_fetch(struct fs *fs, uint64_t id, struct buffer **chunk);
 err_t chunk_read(struct fs *fs, uint64_t id, struct buffer **chunk); /* the same, through the cache */
-void chunk_prefetch(struct fs *fs, uint64_t id);                     /* for a later chunk_read; does not block */
-/* Best effort: garbage collection finds what this misses. */
+/* The base of a reference with CHUNK_DELTA; 0 for any other. */
+err_t chunk_base(struct fs *fs, uint64_t reference, uint64_t *base);
+void chunk_prefetch(struct fs *fs, uint64_t id); /* for a later chunk_read; does not block */
+/* Also deletes the bases of references with CHUNK_DELTA. Best effort: garbage collection finds what this misses. */
 void chunks_delete(struct fs *fs, struct slice ids);

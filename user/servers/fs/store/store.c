@@ -2,7 +2,6 @@
 #include "store/store.h"
 
 #define DISK_BYTES_MIN (8u << 20)
-#define FORMAT2_LEVEL  4u
 #define STATES_SHARE   64u /* of the server's memory */
 #define STATES_MAX     (1u << 18)
 
@@ -42,7 +41,7 @@ static err_t create(struct store *s)
     s->state = (struct store_state){0};
     s->durable_stamp = 0;
     s->corrupt = false;
-    TRY(s->in_memory || host_format_level(s->fs) >= FORMAT2_LEVEL ? format2_create(s) : format1_create(s));
+    TRY(s->in_memory || fs_has_level(s->fs, LEVEL_STORE_FORMAT2) ? format2_create(s) : format1_create(s));
     return write_durably(s, SUPERBLOCKS, (struct slice){zeros, BLOCK_BYTES});
 }
 
@@ -128,7 +127,7 @@ void store_upgrade(struct store *s)
 {
     struct grant turn;
     struct lock_name name = fs_lock_name("convert", 0, 0);
-    if (s->format->version != 1 || s->corrupt || host_format_level(s->fs) < FORMAT2_LEVEL ||
+    if (s->format->version != 1 || s->corrupt || !fs_has_level(s->fs, LEVEL_STORE_FORMAT2) ||
         host_lock(s->fs, name, false, 0, &turn) != E_OK)
         return;
     store_commit(s);
