@@ -105,6 +105,14 @@ void scenario_bad_sectors(void)
         scrub();
         expect_all_copies();
     }
+    OK(write_file(on(1), "recent", 0, pattern(STRUCTURES, 100)));
+    for (uint64_t block = 0; block <= SUPERBLOCKS + 64; block++) { /* the start of two disks, with log and bitmap */
+        damage_block(1, block, SECTOR_GARBLED);
+        damage_block(2, block, SECTOR_GARBLED);
+    }
+    restart_everything();
+    expect_file(on(2), "recent", pattern(STRUCTURES, 100));
+    await_health(on(1));
     EXPECT(on(1)->ring->epoch == epoch);
     expect_no_garbage(on(1), 0);
 }
@@ -138,6 +146,7 @@ enum forgetting {
     ROLLED_BACK,
     ROLLED_BACK_WHILE_RUNNING,
     LOG_DESTROYED,
+    LOG_UNREADABLE,
     LAST_GROUP_DESTROYED,
     PAGE_DESTROYED,
     FORGETTINGS
@@ -153,11 +162,23 @@ static void destroy_all(uint32_t node, enum structure kind, size_t first, size_t
     array_free(&places);
 }
 
+static void make_log_unreadable(uint32_t node)
+{
+    struct array places = {0};
+    EXPECT(find_structures(node, LOG_GROUP, &places));
+    EACH (const struct place, place, places) {
+        damage_block(node, place->blocks[0], SECTOR_REMAPPED_BY_WRITE);
+        damage_block(node, place->blocks[1], SECTOR_REMAPPED_BY_WRITE);
+    }
+    array_free(&places);
+}
+
 /* Nodes 1 and 2 acknowledge a write, and node 2 forgets it. With node 3 it would be a majority for the old value. */
 static void forget_a_write(enum forgetting how)
 {
     struct slice old = pattern(how, 100), new = pattern(how + 100, 100), data = pattern(how, 20000);
     struct array read = {0};
+    bool log_shows_it = how == LOG_DESTROYED || how == LOG_UNREADABLE;
     OK(write_file(on(1), "balance", 0, old));
     OK(write_file(on(1), "deleted", 0, old));
     scrub();
@@ -175,16 +196,18 @@ static void forget_a_write(enum forgetting how)
         OK(write_file(on(1), "later", 0, new));
     if (how == PAGE_DESTROYED)
         restart(2); /* takes a checkpoint */
-    if (how != ROLLED_BACK && how != LOG_DESTROYED)
+    if (how != ROLLED_BACK && !log_shows_it)
         pause_for(6 * SECOND);
     power_off(1);
     power_off(2);
-    if (how == LOG_DESTROYED) /* the log shows it by itself */
+    if (log_shows_it)
         world.marks.bytes = 0;
     if (how <= ROLLED_BACK_WHILE_RUNNING)
         restore_image(2, image);
     else if (how == PAGE_DESTROYED)
         destroy_all(2, REGISTER_PAGE, 0, 0);
+    else if (how == LOG_UNREADABLE)
+        make_log_unreadable(2);
     else
         destroy_all(2, LOG_GROUP, how == LOG_DESTROYED ? 0 : SIZE_MAX, how == LOG_DESTROYED);
     free(image);
@@ -271,6 +294,9 @@ void scenario_lost_pages(void)
     await_health(on(1));
     expect_all_copies();
     expect_samples(2);
+    expect_no_garbage(on(1), 0);
+    struct fs_status status = status_of(on(1), &sum); /* also the blocks that only lost pages named are free */
+    EXPECT(status.free_bytes > status.total_bytes / 100 * 98);
 }
 
 /* Two of a chunk's copies are bad, and the only good one is on the store that leaves. */

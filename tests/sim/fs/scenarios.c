@@ -55,6 +55,8 @@ void scenario_corruption(void)
     for (uint64_t block = 0; block < 16; block++) /* the superblocks, or the index of format 1 */
         damage_block(3, block + (world.level < 4 ? 1026 : 0), SECTOR_GARBLED);
     damage_block(3, 2, SECTOR_GARBLED);
+    if (world.level >= 4)
+        damage_block(3, world.nodes[3].disk.bytes / BLOCK_BYTES - 1, SECTOR_GARBLED);
     restart_all();
     expect_file(on(3), "small", small);
     pause_for(30 * SECOND);

@@ -47,12 +47,12 @@ size_t find_structures(uint32_t node, enum structure kind, struct array *places)
         return 0;
     add(&search, SUPERBLOCK, (struct place){{0, 1}, 0});
     add(&search, BITMAP, (struct place){{super->bitmap_first}, 0});
-    for (uint64_t block = SUPERBLOCKS; block < SUPERBLOCKS + super->log_blocks; block++) {
-        const uint8_t *group = search.disk + block * BLOCK_BYTES;
+    for (uint64_t block = 0; block < super->log_blocks; block++) {
+        const uint8_t *group = search.disk + (super->log_first[0] + block) * BLOCK_BYTES;
         uint32_t bytes = ((const uint32_t *)group)[3]; /* see log.c */
         if (bytes > sizeof(uint64_t) && bytes <= super->log_blocks * BLOCK_BYTES &&
             *(const uint64_t *)group == checksum(slice_from((struct slice){group, bytes}, 8), super->salt))
-            add(&search, LOG_GROUP, (struct place){{block, block + super->log_blocks}, 0});
+            add(&search, LOG_GROUP, (struct place){{super->log_first[0] + block, super->log_first[1] + block}, 0});
     }
     for (enum table table = 0; table < TABLE_COUNT; table++)
         if (super->trees[table].height)

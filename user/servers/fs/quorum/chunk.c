@@ -1,4 +1,9 @@
-/* Writes chunks to a quorum and reads them from the nearest good replica. */
+/* Writes chunks to a quorum and reads them from the nearest good replica.
+ *
+ * 1. An id is used for one content only. Any copy whose checksum is right is therefore current, and a read needs no
+ *    quorum.
+ * 2. A chunk is durable on a quorum before an inode names it.
+ * 3. A chunk is deleted only when no inode names it or ever can (heal/collect.c). */
 #include "quorum/chunk.h"
 #include "heal/heal.h"
 

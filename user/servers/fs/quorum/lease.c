@@ -1,4 +1,8 @@
-/* The node's lease, as a cluster lock. */
+/* The node's lease, as a cluster lock.
+ *
+ * 1. A program's change is proposed only in an epoch in which a linearizable read has confirmed the lease.
+ * 2. A successor begins a new epoch before it acts, so the old holder must confirm again, and fails.
+ * 3. The generation rises when the lease is lost. A change that began in an earlier one is never proposed. */
 #include "quorum/lease.h"
 
 static struct lock_name lease_name(const struct fs *fs)

@@ -438,6 +438,16 @@ static bool restore_unreadable(const struct fanout *survey)
     return restored;
 }
 
+/* The replicas that accepted the ballot or a later one. */
+static uint32_t not_behind(const struct fanout *survey, struct paxos_ballot ballot)
+{
+    struct paxos_votes votes = count_votes(survey);
+    uint32_t replicas = 0;
+    for (uint32_t i = 0; i < survey->placement.count; i++)
+        replicas |= (uint32_t)(paxos_compare(votes.accepted[i], ballot) >= 0) << i;
+    return replicas & votes.voters;
+}
+
 /* E_AGAIN: a replica that answered lacks the value. */
 static err_t survey_for_repair(struct fs *fs, uint64_t id, struct value **agreed, bool *complete)
 {
@@ -460,16 +470,16 @@ static err_t survey_for_repair(struct fs *fs, uint64_t id, struct value **agreed
 
 err_t register_repair(struct fs *fs, uint64_t id, struct value **value, bool *complete)
 {
-    struct value *agreed = *value = NULL;
+    struct fanout f;
+    *value = NULL;
     err_t err = survey_for_repair(fs, id, value, complete);
     if (err != E_AGAIN)
         return err;
     TRY(settle(fs, id, host_now(), value));
     fs->sweep.progress.repaired++;
-    if (survey_for_repair(fs, id, &agreed, complete) == E_OK) {
-        value_drop(*value);
-        *value = agreed;
-    }
+    register_survey(fs, id, &f); /* a busy register may have moved on, so the replicas need not agree */
+    *complete = !(f.placement.config.target & ~not_behind(&f, (*value)->ballot));
+    fanout_end(&f);
     return E_OK;
 }
 

@@ -1,4 +1,9 @@
-/* Encoding, lookup and distribution of the ring. */
+/* Encoding, lookup and distribution of the ring.
+ *
+ * 1. An epoch has one ring: Raft's compare-and-swap commits it before anybody uses it.
+ * 2. A server's epoch never falls, and a store serves one epoch only. All votes of a quorum are of the same ring.
+ * 3. The current members change only to a target that has all their data on a quorum (heal/plan.c). Until then every
+ *    quorum is a majority of both. */
 #include "heal/heal.h"
 
 #define RING_VERSION 1u
@@ -173,6 +178,7 @@ err_t ring_publish(struct fs *fs, const struct ring *next)
         return err;
     if (fs->ring && (fs->ring->volume != next->volume || fs->ring->epoch >= next->epoch))
         return E_CONFLICT;
+    ASSERT(next->current.count && next->target.count);
     struct buffer *bytes = ring_encode(next);
     err = host_ring_put(fs, buffer_slice(bytes), revision);
     if (!err) {

@@ -35,6 +35,11 @@ static const char *explain(err_t err)
     }
 }
 
+static bool is_corrupt(const struct store *s)
+{
+    return s->corrupt || s->unmountable;
+}
+
 static bool is_left_out(const struct store *s)
 {
     const struct ring *ring = s->fs->ring;
@@ -46,8 +51,8 @@ static bool needs_erasing(const struct store *s)
 {
     const struct ring *ring = s->fs->ring;
     if (is_left_out(s))
-        return s->corrupt || (s->format && s->format->version == 1);
-    return ring && s->corrupt && !s->state.volume && !ring_has_store(ring, s->id) &&
+        return is_corrupt(s) || (s->format && s->format->version == 1);
+    return ring && is_corrupt(s) && !s->state.volume && !ring_has_store(ring, s->id) &&
            !members_on_node(&ring->current, s->fs->node);
 }
 
@@ -102,7 +107,7 @@ static struct buffer *make_report(struct store *s)
     struct usage usage = s->format ? s->format->usage(s) : (struct usage){0};
     struct report report = {s->id, s->state.volume, 0, fs->sweep.swept_epoch, fs->sweep.progress};
     report.flags = (s->format ? REPORT_MOUNTED : 0) | (s->in_memory ? REPORT_IN_MEMORY : 0) |
-                   (s->corrupt || needs_erasing(s) ? REPORT_CORRUPT : 0);
+                   (is_corrupt(s) || needs_erasing(s) ? REPORT_CORRUPT : 0);
     report.row.node = fs->node;
     report.row.activity = fs->sweep.wanted || fs->rpc.missed_write ? FS_REPAIR : report.row.activity;
     if (fs->sweep.wants_scrub && !report.row.activity)

@@ -65,7 +65,7 @@ static err_t load(struct store *s, uint8_t *blocks)
     err_t err = format2_load(s, blocks);
     if (err == E_NOT_FOUND)
         err = format1_load(s, blocks);
-    return err != E_NOT_FOUND ? err : is_newer ? E_NOT_SUPPORTED : E_CORRUPT;
+    return err != E_NOT_FOUND ? err : is_newer ? E_NOT_SUPPORTED : format2_load_third(s, blocks);
 }
 
 static err_t open_disk(struct store *s)
@@ -77,7 +77,7 @@ static err_t open_disk(struct store *s)
 
 static err_t finish_mount(struct store *s, err_t err)
 {
-    s->corrupt |= err == E_CORRUPT;
+    s->unmountable = err == E_CORRUPT;
     if (err) {
         store_close(s);
         return err;

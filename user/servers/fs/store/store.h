@@ -112,7 +112,8 @@ struct store {
     uint64_t durable_stamp;
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;
-    bool corrupt;                  /* it cannot be mounted, or is of format 1 and has a bad page */
+    bool unmountable;              /* its superblocks are bad */
+    bool corrupt;                  /* it is of format 1 and has a bad page */
     bool changed;                  /* there is something to commit */
     bool urgent;                   /* replies must wait for that commit */
     struct register_state *states; /* see acceptor.c */
@@ -156,6 +157,7 @@ err_t format1_create(struct store *s);
 err_t format1_load(struct store *s, const uint8_t *blocks);
 err_t format2_create(struct store *s);
 err_t format2_load(struct store *s, const uint8_t *blocks);
+err_t format2_load_third(struct store *s, const uint8_t *blocks); /* if those are bad; E_CORRUPT if it is too */
 err_t format2_convert(struct store *s);
 
 /* doubt.c */

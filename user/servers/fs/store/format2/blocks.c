@@ -36,7 +36,15 @@ void bitmap_reset(struct format2 *v2)
     memset(v2->bitmap, 0, bitmap_blocks(v2) * BLOCK_BYTES);
     memset(v2->bitmap_sums, 0, bitmap_blocks(v2) * sizeof *v2->bitmap_sums);
     v2->free_blocks = v2->blocks;
-    blocks_claim(v2, (struct run){0, SUPERBLOCKS + COPIES * v2->super.log_blocks});
+    v2->cursors[LOWEST_BLOCK] = v2->cursors[LOWEST_RUN] = 0;
+    v2->cursors[HIGHEST_END] = v2->blocks;
+    blocks_claim(v2, (struct run){0, SUPERBLOCKS});
+    blocks_claim(v2, (struct run){v2->super.third_superblock, 1});
+    for (uint32_t copy = 0; copy < COPIES; copy++)
+        blocks_claim(v2, (struct run){v2->super.log_first[copy], v2->super.log_blocks});
+    EACH (const struct run, run, v2->unreadable) {
+        blocks_claim(v2, *run);
+    }
     if (v2->super.bitmap_first)
         blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
 }

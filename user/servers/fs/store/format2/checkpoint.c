@@ -1,7 +1,7 @@
 /* Creates and loads a store of format 2, and takes its checkpoints.
  *
- * A checkpoint writes new pages and flushes. It then writes and flushes each superblock in turn. Until both are
- * durable, neither the log nor a released block is reused, so either superblock alone leads to every commit. */
+ * A checkpoint writes new pages and flushes. It then writes the first superblock, flushes, and writes the others. Until
+ * all are durable, neither the log nor a released block is reused, so any superblock alone leads to every commit. */
 #include "store/format2/format2.h"
 
 #define LOG_SHARE       64u /* of the disk, for each copy */
@@ -17,17 +17,20 @@ static uint64_t blocks_max(void)
     return host_memory_bytes() / BITMAP_SHARE * 8;
 }
 
+struct superblock2 format2_layout(const struct store *s)
+{
+    uint32_t log_blocks = (uint32_t)min64(max64(s->bytes / BLOCK_BYTES / LOG_SHARE, LOG_BLOCKS_MIN), LOG_BLOCKS_MAX);
+    return (struct superblock2){.log_blocks = log_blocks, .log_first = {SUPERBLOCKS, SUPERBLOCKS + log_blocks}};
+}
+
 err_t format2_open(struct store *s, const struct superblock2 *super)
 {
     uint64_t blocks = s->bytes / BLOCK_BYTES;
     if (blocks > 2 * blocks_max())
         return E_NO_MEMORY;
     struct format2 *v2 = s->v2 = allocate(sizeof *v2);
-    if (super)
-        v2->super = *super;
-    else
-        v2->super.log_blocks = (uint32_t)min64(max64(blocks / LOG_SHARE, LOG_BLOCKS_MIN), LOG_BLOCKS_MAX);
-    v2->blocks = v2->cursors[HIGHEST_END] = blocks;
+    v2->super = *super;
+    v2->blocks = blocks;
     v2->bitmap = allocate(bitmap_blocks(v2) * BLOCK_BYTES);
     v2->bitmap_sums = allocate(bitmap_blocks(v2) * sizeof *v2->bitmap_sums);
     v2->cache_pages = min64(max64(host_memory_bytes() / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
@@ -58,6 +61,7 @@ void format2_close(struct store *s)
     array_free(&v2->released);
     array_free(&v2->unreadable);
     array_free(&v2->flaws);
+    array_free(&v2->lost);
     release(v2->cache);
     release(v2->bitmap);
     release(v2->bitmap_sums);
@@ -73,7 +77,7 @@ void changes_merge(struct store *s)
     drop_changes(s->v2);
 }
 
-/* One superblock that cannot be written does not stop the store. If the other is lost too, the mark shows it. */
+/* A superblock that cannot be written does not stop the store. If the others are then lost, the mark shows it. */
 void checkpoint(struct store *s)
 {
     struct format2 *v2 = s->v2;
@@ -85,15 +89,19 @@ void checkpoint(struct store *s)
     v2->super.salt = host_random();
     v2->super.state = s->state;
     superblock_seal(s, &v2->super.common, format2.version, sizeof v2->super);
-    for (uint64_t copy = 0; copy < SUPERBLOCKS; copy++)
-        written += medium_write(s, copy, SLICE_OF(v2->super)) == E_OK && medium_flush(s) == E_OK;
+    for (uint64_t copy = 0; copy < SUPERBLOCKS; copy++) {
+        if (copy && v2->super.third_superblock)
+            written += medium_write(s, v2->super.third_superblock, SLICE_OF(v2->super)) == E_OK;
+        written += medium_write(s, copy, SLICE_OF(v2->super)) == E_OK;
+        medium_flush(s);
+    }
     s->failed |= !written;
     v2->log_used = v2->log_groups = 0;
 }
 
 /* Storing a record again, or removing one that is not there, replaces all pages on its path. A lost page is thereby
  * dropped, after its doubt has been noted. */
-void mend_flaws(struct store *s)
+static void replace_flawed_pages(struct store *s)
 {
     struct format2 *v2 = s->v2;
     checkpoint(s);
@@ -109,6 +117,15 @@ void mend_flaws(struct store *s)
     array_free(&v2->flaws);
 }
 
+/* Only a walk of the trees finds the blocks that a lost page named. It may find more flaws. */
+void mend_flaws(struct store *s)
+{
+    for (replace_flawed_pages(s); s->v2->lost.bytes && !s->failed; replace_flawed_pages(s)) {
+        array_free(&s->v2->lost);
+        trees_rebuild_bitmap(s);
+    }
+}
+
 err_t format2_create(struct store *s)
 {
     if (s->bytes / BLOCK_BYTES > blocks_max()) {
@@ -116,11 +133,46 @@ err_t format2_create(struct store *s)
         host_log(s->fs, "this node's memory suffices for %llu GiB of the data partition",
                  (unsigned long long)(s->bytes >> 30));
     }
-    TRY(format2_open(s, NULL));
+    struct superblock2 super = format2_layout(s);
+    super.third_superblock = s->bytes / BLOCK_BYTES - 1;
+    super.log_first[1] = super.third_superblock - super.log_blocks;
+    TRY(format2_open(s, &super));
     s->format = &format2;
     s->v2->super.bitmap_first = blocks_find_run(s->v2, bitmap_blocks(s->v2));
     bitmap_reset(s->v2);
     checkpoint(s);
+    return s->failed ? E_IO : E_OK;
+}
+
+static bool is_superblock(const struct superblock2 *super)
+{
+    return super->common.version == format2.version && superblock_is_valid(super, sizeof *super);
+}
+
+/* A checkpoint that was cut short left other superblocks behind, and those need blocks that are free now. */
+static void spread_superblock(struct store *s, const struct superblock2 *newest, const uint8_t *blocks)
+{
+    for (size_t copy = 0; copy < SUPERBLOCKS; copy++)
+        if (memcmp(blocks + copy * BLOCK_BYTES, newest, sizeof *newest) != 0)
+            medium_write(s, copy, SLICE_OF(*newest));
+    medium_flush(s);
+    if (newest->third_superblock)
+        medium_write(s, newest->third_superblock, SLICE_OF(*newest));
+    medium_flush(s);
+}
+
+static err_t load_from(struct store *s, const struct superblock2 *newest, const uint8_t *blocks)
+{
+    s->id = newest->common.id;
+    if (newest->common.bytes > s->bytes)
+        return E_RANGE;
+    s->bytes = newest->common.bytes;
+    s->state = newest->state;
+    TRY(format2_open(s, newest));
+    s->format = &format2;
+    spread_superblock(s, newest, blocks);
+    log_replay(s);
+    mend_flaws(s);
     return s->failed ? E_IO : E_OK;
 }
 
@@ -129,25 +181,18 @@ err_t format2_load(struct store *s, const uint8_t *blocks)
     const struct superblock2 *newest = NULL;
     for (size_t copy = 0; copy < SUPERBLOCKS; copy++) {
         const struct superblock2 *super = (const void *)(blocks + copy * BLOCK_BYTES);
-        if (super->common.version == format2.version && superblock_is_valid(super, sizeof *super) &&
-            (!newest || super->checkpoint > newest->checkpoint))
+        if (is_superblock(super) && (!newest || super->checkpoint > newest->checkpoint))
             newest = super;
     }
-    if (!newest)
-        return E_NOT_FOUND;
-    s->id = newest->common.id;
-    if (newest->common.bytes > s->bytes)
-        return E_RANGE;
-    s->bytes = newest->common.bytes;
-    s->state = newest->state;
-    TRY(format2_open(s, newest));
-    s->format = &format2;
-    /* A checkpoint that was cut short left the other superblock behind, and that one needs blocks that are free now. */
-    if (memcmp(blocks, blocks + BLOCK_BYTES, sizeof *newest) != 0) {
-        medium_write(s, (const uint8_t *)newest == blocks, SLICE_OF(*newest));
-        medium_flush(s);
-    }
-    log_replay(s);
-    mend_flaws(s);
-    return s->failed ? E_IO : E_OK;
+    return newest ? load_from(s, newest, blocks) : E_NOT_FOUND;
+}
+
+err_t format2_load_third(struct store *s, const uint8_t *blocks)
+{
+    uint64_t last = min64(s->bytes / BLOCK_BYTES, blocks_max()) - 1;
+    struct superblock2 *third = allocate(BLOCK_BYTES);
+    bool found = medium_read(s, last, third, 1) == E_OK && is_superblock(third) && third->third_superblock == last;
+    err_t err = found ? load_from(s, third, blocks) : s->failed ? E_IO : E_CORRUPT;
+    release(third);
+    return err;
 }

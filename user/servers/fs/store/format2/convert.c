@@ -86,7 +86,8 @@ static err_t build(struct store *s)
 
 err_t format2_convert(struct store *s)
 {
-    err_t err = format2_open(s, NULL);
+    struct superblock2 layout = format2_layout(s);
+    err_t err = format2_open(s, &layout);
     if (!err && (err = build(s)))
         format2_close(s);
     if (err == E_FULL || err == E_NO_MEMORY)

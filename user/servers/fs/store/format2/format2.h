@@ -1,6 +1,8 @@
 /* Store format 2. Each table is a copy-on-write B-tree. Changes since the last checkpoint are in memory and in a log.
  *
- *     | 2 superblocks | log | second copy of the log | bitmap, pages and bodies, in any order |
+ *     | 2 superblocks | log | bitmap, pages and bodies, in any order | second log | third superblock |
+ *
+ * A store that was converted from format 1 has the second log after the first, and no third superblock.
  *
  * 1. No write touches a block that the last checkpoint or an acknowledged commit needs. Blocks that a change releases
  *    become free with the next checkpoint.
@@ -60,6 +62,8 @@ struct PACKED superblock2 {
     uint64_t checkpoint; /* counts them */
     uint64_t salt;       /* random; seeds the checksums of the log that follows this checkpoint */
     uint32_t log_blocks;
+    uint64_t log_first[COPIES];
+    uint64_t third_superblock; /* 0: none */
     uint64_t bitmap_first, bitmap_checksum;
     struct tree trees[TABLE_COUNT];
     struct store_state state;
@@ -106,6 +110,7 @@ struct format2 {
     uint64_t changed_bytes;            /* of the cells in `changes` */
     uint64_t promised_blocks;          /* more than the checkpoint can need */
     struct array flaws;
+    struct array lost; /* struct child: pages of which both copies are bad */
 
     struct array group; /* the changes since the last commit, as they will be logged */
     uint32_t log_used, log_groups;
@@ -149,7 +154,7 @@ void cell_each_run(struct format2 *v2, enum table table, const struct cell *cell
 struct buffer *tree_get(struct store *s, enum table table, uint64_t id); /* the cell, or NULL */
 /* Calls `visit` for the selected cells until it returns false. `until` and `limit` are left to it. */
 void tree_walk(struct store *s, struct selection selection, bool (*visit)(void *, const struct cell *), void *context);
-void tree_claim_blocks(struct store *s, enum table table);
+void trees_rebuild_bitmap(struct store *s); /* as of the last checkpoint */
 void tree_merge(struct store *s, enum table table, struct slice changes);
 
 /* log.c; these block. */
@@ -163,7 +168,8 @@ void changes_apply(struct store *s, enum table table, struct buffer *cell); /* t
 bool changes_have_room(const struct format2 *v2, uint64_t body_blocks);
 
 /* checkpoint.c; these block. */
-err_t format2_open(struct store *s, const struct superblock2 *super); /* NULL: a new, empty one */
+err_t format2_open(struct store *s, const struct superblock2 *super);
+struct superblock2 format2_layout(const struct store *s); /* of an empty store, with both logs at the start */
 void format2_close(struct store *s);
 void changes_merge(struct store *s);
 void checkpoint(struct store *s);

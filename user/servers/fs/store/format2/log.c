@@ -2,8 +2,8 @@
  *
  * 1. A group starts on a new block and is written to both copies, with one flush. One good copy is enough.
  * 2. A group is written only after the one before it is durable. If a later group exists, a missing one was therefore
- *    acknowledged, and the store is in doubt. Otherwise the log ends in a torn write. (If both copies of the last
- *    group are damaged later, the store's mark shows it.)
+ *    acknowledged, and the store is in doubt. So it is if the end of the log cannot be read. Otherwise the log ends in
+ * a torn write. (If both copies of the last group are damaged later, the store's mark shows it.)
  * 3. The data of a chunk shares the flush of its group. The last group's chunks may be torn, so they are verified.
  * 4. Every mount ends with a checkpoint and a new salt, so no group is ever appended to a torn log. */
 #include "heal/heal.h"
@@ -16,11 +16,6 @@ struct PACKED group {
     uint32_t number, bytes;
     struct store_state state;
 };
-
-static uint64_t log_start(const struct format2 *v2, uint32_t copy)
-{
-    return SUPERBLOCKS + (uint64_t)copy * v2->super.log_blocks;
-}
 
 static uint64_t group_checksum(const struct format2 *v2, const struct group *group)
 {
@@ -46,7 +41,7 @@ bool log_write(struct store *s)
     *group = (struct group){0, v2->log_groups, (uint32_t)v2->group.bytes, s->state};
     group->checksum = group_checksum(v2, group);
     for (uint32_t copy = 0; copy < COPIES; copy++)
-        if (medium_write(s, log_start(v2, copy) + v2->log_used, array_slice(&v2->group)) != E_OK)
+        if (medium_write(s, v2->super.log_first[copy] + v2->log_used, array_slice(&v2->group)) != E_OK)
             return false; /* a checkpoint needs neither block */
     medium_flush(s);
     v2->log_used += (uint32_t)blocks;
@@ -55,15 +50,18 @@ bool log_write(struct store *s)
     return true;
 }
 
-/* What cannot be read stays zero. */
-static uint8_t *read_log(struct store *s, uint32_t copy)
+/* Counts for each block the copies that cannot be read. These stay zero. */
+static uint8_t *read_log(struct store *s, uint32_t copy, uint8_t *unreadable)
 {
     uint32_t blocks = s->v2->super.log_blocks;
     uint8_t *log = allocate((size_t)blocks * BLOCK_BYTES);
-    if (medium_read(s, log_start(s->v2, copy), log, blocks) == E_CORRUPT)
-        for (size_t i = 0; i < blocks; i++)
-            if (medium_read(s, log_start(s->v2, copy) + i, log + i * BLOCK_BYTES, 1) != E_OK)
+    if (medium_read(s, s->v2->super.log_first[copy], log, blocks) == E_CORRUPT)
+        for (size_t i = 0; i < blocks; i++) {
+            if (medium_read(s, s->v2->super.log_first[copy] + i, log + i * BLOCK_BYTES, 1) != E_OK) {
                 memset(log + i * BLOCK_BYTES, 0, BLOCK_BYTES);
+                unreadable[i]++;
+            }
+        }
     return log;
 }
 
@@ -104,30 +102,34 @@ static void replay(struct store *s, const struct group *group, bool is_last)
 
 void log_replay(struct store *s)
 {
-    uint8_t *logs[COPIES] = {read_log(s, 0), read_log(s, 1)};
+    uint8_t *unreadable = allocate(s->v2->super.log_blocks + 1);
+    uint8_t *logs[COPIES] = {read_log(s, 0, unreadable), read_log(s, 1, unreadable)};
+    size_t end = 0;
     const struct group *last = NULL;
     uint32_t count = 0;
     for (size_t block = 0; block < s->v2->super.log_blocks; block++) {
         const struct group *group = group_at(s->v2, logs, block);
-        last = group ? group : last;
-        count += group != NULL;
+        if (group) {
+            last = group;
+            end = block + blocks_for(group->bytes);
+            count++;
+        }
     }
     if (last)
         s->state = last->state;
-    if (last && last->number + 1 != count && !s->failed) {
+    bool has_gap = last && last->number + 1 != count;
+    if ((has_gap || unreadable[end] == COPIES) && !s->failed) {
         host_log(s->fs, "both copies of the log are damaged; recent changes must come from other stores");
         doubt_everything(s);
     }
-    if (!bitmap_load(s)) {
-        bitmap_reset(s->v2);
-        for (enum table table = 0; table < TABLE_COUNT; table++)
-            tree_claim_blocks(s, table);
-    }
+    if (!bitmap_load(s))
+        trees_rebuild_bitmap(s);
     for (size_t block = 0; block < s->v2->super.log_blocks; block++) {
         const struct group *group = group_at(s->v2, logs, block);
         if (group)
             replay(s, group, group == last);
     }
+    release(unreadable);
     release(logs[0]);
     release(logs[1]);
 }

@@ -206,7 +206,8 @@ static struct usage usage(struct store *s)
 {
     const struct format2 *v2 = s->v2;
     uint64_t kept = kept_free(v2, ROOM_ORDINARY), unused = v2->free_blocks + v2->released_blocks;
-    uint64_t total = v2->blocks - SUPERBLOCKS - COPIES * v2->super.log_blocks - bitmap_blocks(v2) - kept;
+    uint64_t total = v2->blocks - SUPERBLOCKS - (v2->super.third_superblock != 0) - COPIES * v2->super.log_blocks -
+                     bitmap_blocks(v2) - kept;
     for (enum table table = 0; table < TABLE_COUNT; table++) {
         uint64_t page_bytes = 0;
         EACH (const struct change, change, v2->changes[table]) {

@@ -2,7 +2,6 @@
 #include "store/format2/format2.h"
 
 #define PAGE_ROOM (BLOCK_BYTES - sizeof(uint16_t))
-#define FLAWS_MAX 64u
 
 /* A page, and the ids that it covers. */
 struct node {
@@ -64,19 +63,33 @@ static struct buffer *read_copy(struct store *s, const struct child *child, uint
     return NULL;
 }
 
-/* False if it was known. */
-static bool note_flaw(struct store *s, const struct node *node)
+static void note_flaw(struct store *s, const struct node *node)
 {
     struct flaw flaw = {node->table, node->first};
     EACH (const struct flaw, known, s->v2->flaws) {
         if (known->table == flaw.table && known->id == flaw.id)
-            return false;
+            return;
     }
-    if (s->v2->flaws.bytes < FLAWS_MAX * sizeof flaw)
-        array_add(&s->v2->flaws, SLICE_OF(flaw));
+    array_add(&s->v2->flaws, SLICE_OF(flaw));
     s->fs->sweep.progress.corrupt++;
     store_change_state(s); /* the commit mends it */
-    return true;
+}
+
+/* A lost page stays lost, because the blocks that it names may be reused. */
+static bool is_lost(const struct store *s, const struct child *child)
+{
+    EACH (const struct child, lost, s->v2->lost) {
+        if (memcmp(lost, child, sizeof *child) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void note_loss(struct store *s, const struct node *node)
+{
+    host_log(s->fs, "both copies of an index page are bad; its objects must come from other stores");
+    array_add(&s->v2->lost, SLICE_OF(node->child));
+    doubt_add(s, (struct doubt){(uint8_t)node->table, node->first, node->last});
 }
 
 /* NULL if the page is empty or lost. */
@@ -85,7 +98,7 @@ static struct buffer *load(struct store *s, const struct node *node, bool scrubs
     const struct cached_page *slot = cache_slot(s, &node->child);
     bool cached = slot->block == node->child.blocks[0] && slot->checksum == node->child.checksum, flawed = false;
     struct buffer *page = cached ? buffer_hold(slot->page) : NULL;
-    if (!node->child.blocks[0] || (page && !scrubs))
+    if (!node->child.blocks[0] || (page ? !scrubs : is_lost(s, &node->child)))
         return page;
     for (uint32_t copy = 0; copy < COPIES && (!page || scrubs); copy++) {
         struct buffer *read = read_copy(s, &node->child, copy);
@@ -95,12 +108,12 @@ static struct buffer *load(struct store *s, const struct node *node, bool scrubs
         else
             page = read;
     }
-    if (flawed && !s->failed && note_flaw(s, node) && !page)
-        host_log(s->fs, "both copies of an index page are bad; its objects must come from other stores");
+    if (flawed && !s->failed)
+        note_flaw(s, node);
     if (page)
         cache_page(s, &node->child, page);
     else if (!s->failed)
-        doubt_add(s, (struct doubt){(uint8_t)node->table, node->first, node->last});
+        note_loss(s, node);
     return page;
 }
 
@@ -155,10 +168,14 @@ void tree_walk(struct store *s, struct selection selection, bool (*visit)(void *
     walk_node(&(struct walk){s, selection, false, visit, context}, &root);
 }
 
-void tree_claim_blocks(struct store *s, enum table table)
+void trees_rebuild_bitmap(struct store *s)
 {
-    struct node root = root_of(s, table);
-    walk_node(&(struct walk){.store = s, .claims = true}, &root);
+    ASSERT(!s->v2->released.bytes && !s->v2->promised_blocks);
+    bitmap_reset(s->v2);
+    for (enum table table = 0; table < TABLE_COUNT; table++) {
+        struct node root = root_of(s, table);
+        walk_node(&(struct walk){.store = s, .claims = true}, &root);
+    }
 }
 
 static void write_page(struct store *s, struct slice cells, struct array *parent)
