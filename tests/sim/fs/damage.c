@@ -1,7 +1,10 @@
 /* Scenarios for bad sectors, failed reads, and stores that have forgotten acknowledged writes. */
 #include "sim.h"
+#include "store/format2/format2.h"
 
-#define SAMPLES 60u
+#define SAMPLES       60u
+#define FIRST_COUNTER 100u
+#define COUNTERS      20u
 
 static struct name sample_name(uint64_t number)
 {
@@ -78,8 +81,26 @@ static void damage_same_object(uint32_t node, enum structure kind, uint64_t id, 
     EACH (const struct place, place, places) {
         chosen = id && place->id == id ? *place : chosen;
     }
-    damage_block(node, chosen.blocks[chosen.blocks[1] && kind != SUPERBLOCK ? below(2) : 0], fault);
+    damage_block(node, chosen.blocks[chosen.blocks[1] && node == 2 ? below(2) : 0], fault);
     array_free(&places);
+}
+
+/* The blocks that the repair writes to are bad as well. */
+static void repair_onto_bad_sectors(void)
+{
+    struct place place;
+    const struct format2 *v2 = on(3)->replica.store->v2;
+    scrub();
+    EXPECT(pick_structure(3, CHUNK_BODY, &place));
+    damage_block(3, place.blocks[0], SECTOR_GARBLED);
+    for (uint64_t block = 0, single = 0, runs = 0; !runs; block++) {
+        bool starts_run = block % 16 == 0 && !v2->bitmap[block / 8] && !v2->bitmap[block / 8 + 1];
+        if (starts_run || (!(v2->bitmap[block / 8] >> block % 8 & 1) && single++ < 3))
+            damage_block(3, block, SECTOR_UNREADABLE);
+        runs += starts_run;
+    }
+    scrub();
+    expect_all_copies();
 }
 
 /* One bad sector in each structure, in the same object on two disks. No store is replaced, or stops voting. */
@@ -105,8 +126,9 @@ void scenario_bad_sectors(void)
         scrub();
         expect_all_copies();
     }
+    repair_onto_bad_sectors();
     OK(write_file(on(1), "recent", 0, pattern(STRUCTURES, 100)));
-    for (uint64_t block = 0; block <= SUPERBLOCKS + 64; block++) { /* the start of two disks, with log and bitmap */
+    for (uint64_t block = 0; block <= SUPERBLOCKS + 65; block++) { /* the start of two disks, with log and bitmap */
         damage_block(1, block, SECTOR_GARBLED);
         damage_block(2, block, SECTOR_GARBLED);
     }
@@ -197,7 +219,7 @@ static void forget_a_write(enum forgetting how)
     if (how == PAGE_DESTROYED)
         restart(2); /* takes a checkpoint */
     if (how != ROLLED_BACK && !log_shows_it)
-        pause_for(6 * SECOND);
+        pause_for(SECOND + SECOND / 4);
     power_off(1);
     power_off(2);
     if (log_shows_it)
@@ -299,9 +321,22 @@ void scenario_lost_pages(void)
     EXPECT(status.free_bytes > status.total_bytes / 100 * 98);
 }
 
+/* Registers that the collector leaves alone. */
+static void set_counters(struct slice payload)
+{
+    for (uint64_t id = FIRST_COUNTER; id < FIRST_COUNTER + COUNTERS; id++) {
+        struct value *value;
+        OK(register_read(on(1), id, &value));
+        OK(register_swap(on(1), value, payload, HOUSEKEEPING, NULL));
+        pause_for(SECOND / 10);
+        register_forget(on(1), id);
+    }
+}
+
 /* Two of a chunk's copies are bad, and the only good one is on the store that leaves. */
 void scenario_leaving(void)
 {
+    const struct record_header counter = {RECORD_VERSION, RECORD_COUNTER};
     struct array places = {0};
     start_with_samples(4);
     for (uint32_t node = 1; node <= 3; node++) {
@@ -313,9 +348,7 @@ void scenario_leaving(void)
                     damage_block(node, place->blocks[0], SECTOR_GARBLED);
         }
     }
-    for (uint64_t block = 150; block < 600; block += 7) /* new copies land on some of these */
-        if (!memcmp(world.nodes[1].disk.medium + block * BLOCK_BYTES, (uint8_t[64]){0}, 64))
-            damage_block(1, block, SECTOR_UNREADABLE);
+    set_counters(SLICE_OF(counter));
     world.nodes[4].drained = true;
     await_health(on(1));
     EXPECT(on(1)->ring->current.count == 3);
@@ -323,15 +356,15 @@ void scenario_leaving(void)
     restart(1);
     expect_samples(1);
 
-    for (uint64_t i = 0; i < SAMPLES; i++) /* the store that left still has them, and must not bring them back */
-        OK(path_remove(on(1), sample_name(i).text, false));
-    expect_no_garbage(on(1), 0);
-    uint64_t ghost = fs_take_ids(on(1), 1);
+    set_counters(NO_BYTES); /* the store that left still has them, and must not bring them back */
+    power_off(3);
     world.nodes[4].drained = false;
     power_on(4);
+    pause_for(30 * SECOND);
+    power_on(3);
     await_health(on(1));
     EXPECT(on(1)->ring->current.count == 4);
-    for (uint64_t id = ghost & ~(uint64_t)UINT32_MAX; id < ghost; id++) {
+    for (uint64_t id = FIRST_COUNTER; id < FIRST_COUNTER + COUNTERS; id++) {
         struct value *value;
         OK(register_read(on(4), id, &value));
         EXPECT(!value->payload.bytes);

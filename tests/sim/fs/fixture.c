@@ -1,4 +1,4 @@
-/* A stored partition of each released format must stay readable. */
+/* A stored partition of each released format must stay readable. Format 1 is converted, unless the level is 3. */
 #include "sim.h"
 
 #define DISK_BYTES  (8u << 20)
@@ -21,6 +21,28 @@ static struct name split_name(uint32_t number)
     return name;
 }
 
+/* A delta, and a patch in the inode. */
+static struct slice patched_sample(void)
+{
+    struct slice data = sample(70000);
+    memcpy((uint8_t *)data.at + 1000, sample(5000).at, 5000);
+    memcpy((uint8_t *)data.at + 2001, "patch", 5);
+    return data;
+}
+
+static void write_patched(void)
+{
+    struct opener o;
+    OK(write_file(on(1), "patched", 0, sample(70000)));
+    OK(opener_open(on(1), "patched", OPEN_WRITE, 0, NO_FENCE, &o));
+    OK(opener_write(&o, 1000, sample(5000), NO_FENCE));
+    OK(opener_sync(&o));
+    OK(opener_write(&o, 2001, (struct slice){"patch", 5}, NO_FENCE));
+    OK(opener_sync(&o));
+    EXPECT(o.file->inode.patches.bytes && ((const struct packed_id *)o.file->inode.roots.at)->id & CHUNK_DELTA);
+    OK(opener_close(&o));
+}
+
 /* Ends with a power cut, so that the log has frames and the inode has a lock. */
 void fixture_write(void)
 {
@@ -30,6 +52,9 @@ void fixture_write(void)
     for (uint32_t i = 0; i < SPLIT_FILES; i++)
         OK(write_file(on(1), split_name(i).text, 0, sample(i + 1)));
     OK(write_file(on(1), "chunks", 0, sample(70000)));
+    write_patched();
+    OK(sweep_everywhere(on(1), FS_SCRUB)); /* takes a checkpoint */
+    await_health(on(1));
     OK(path_link(on(1), "chunks", "split/hard"));
     OK(path_create(on(1), "soft", FILE_SYMLINK, 0777, (struct slice){"chunks", 6}, NULL));
     OK(opener_open(on(1), "sparse", OPEN_WRITE | OPEN_CREATE, 0640, NO_FENCE, &o));
@@ -66,6 +91,8 @@ void fixture_check(void)
     start_cluster(1, DISK_BYTES, false);
     EXPECT(image && fread(disk->cache, DISK_BYTES, 1, image) == 1);
     memcpy(disk->medium, disk->cache, DISK_BYTES);
+    if (((const struct superblock *)disk->cache)->version > 1)
+        expect_file(on(1), "patched", patched_sample());
     EXPECT(list_names(on(1), "split", &names) == SPLIT_FILES + 1);
     for (uint32_t i = 0; i < SPLIT_FILES; i++)
         expect_file(on(1), split_name(i).text, sample(i + 1));

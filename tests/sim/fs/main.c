@@ -1,6 +1,7 @@
 /* Runs seeds, each in a process of its own. The seed also selects the scenario.
  *
- *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--files COUNT] */
+ *     fs [--seed FIRST] [--seeds COUNT] [--scenario NAME] [--trace] [--stop] [--fixture FILE|-] [--level N] [--files
+ * COUNT] */
 #include "sim.h"
 
 #include <sqlite3.h>
@@ -38,6 +39,8 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"last copy", scenario_last_copy},
                                            {"late erasing", scenario_late_erasing},
                                            {"small writes", scenario_small_writes},
+                                           {"power cuts", scenario_power_cuts},
+                                           {"missed deletion", scenario_missed_deletion},
                                            {"space", scenario_space},
                                            {"conversion", scenario_conversion},
                                            {"repair cost", scenario_repair_cost}};
@@ -120,6 +123,8 @@ int main(int argc, char **argv)
             seed = strtoull(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--scenario"))
             only = argv[i];
+        if (!strcmp(argv[i - 1], "--level"))
+            world.level = (uint32_t)strtoul(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--files"))
             world.files = strtoull(argv[i], NULL, 10);
         if (!strcmp(argv[i - 1], "--fixture"))

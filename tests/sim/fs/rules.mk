@@ -23,13 +23,14 @@ $(HASHRING_SIM): $(BUILD)/sim/tests/sim/hashring/balance.o $(BUILD)/sim/lib/hash
 	@$(CLANG) $^ -lm -o $@
 -include $(FS_SIM_OBJECTS:.o=.d) $(FS_SANITIZED_OBJECTS:.o=.d)
 # A partition of each format; `$(FS_SIM) --fixture - | xz` writes one of the current format.
-FS_FIXTURE := $(BUILD)/sim/data-1.img
-$(FS_SIM): | $(FS_FIXTURE)
-$(FS_FIXTURE): tests/sim/fs/fixtures/data-1.img.xz
+FS_FIXTURES := $(BUILD)/sim/data-1.img $(BUILD)/sim/data-2.img
+$(FS_SIM): | $(FS_FIXTURES)
+$(FS_FIXTURES): $(BUILD)/sim/%: tests/sim/fs/fixtures/%.xz
 	@mkdir -p $(@D)
 	@xz -dc $< >$@
-SIM_TESTS += $(FS_SIM),--seeds,32 $(FS_SIM),--fixture,$(FS_FIXTURE) $(HASHRING_SIM)
-LONG_TESTS += $(FS_SIM),--seed,33,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
+SIM_TESTS += $(FS_SIM),--seeds,36 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
+  $(HASHRING_SIM)
+LONG_TESTS += $(FS_SIM),--seed,37,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 
 .PHONY: sim-fs sim-fs-sanitized mutants-fs
 sim-fs: $(FS_SIM)

@@ -46,5 +46,8 @@ void scenario_scale(void)
     world.server_bytes = SERVER_BYTES;
     start_cluster(3, (16 << 20) + world.files * 4096, false);
     struct cost tenth = fill_directory("tenth", world.files / 10), full = fill_directory("full", world.files);
+    uint64_t seconds = reboot_missing_ten_files() / SECOND;
+    printf("healthy %lu simulated seconds after a reboot that missed ten files\n", seconds);
+    EXPECT(seconds < 15);
     EXPECT(full.create * LINEAR_RATIO <= tenth.create && full.stat * LINEAR_RATIO <= tenth.stat);
 }

@@ -169,5 +169,7 @@ void scenario_space(void);
 void scenario_conversion(void);
 void scenario_repair_cost(void);
 void scenario_last_copy(void);
+void scenario_missed_deletion(void);
+void scenario_power_cuts(void);
 void scenario_small_writes(void);
 void scenario_late_erasing(void);

@@ -89,12 +89,13 @@ void scenario_conversion(void)
 uint64_t reboot_missing_ten_files(void)
 {
     struct fs_store_row sum;
+    make_directory(on(1), "in");
     await_health(on(1));
     pause_for(10 * SECOND);
     power_off(3);
     for (uint64_t i = 0; i < 10; i++)
         OK(write_file(on(1), file_name("missed", i).text, 0, pattern(i, 8000)));
-    pause_for(5 * SECOND);
+    pause_for(20 * SECOND);
     uint64_t started = host_now(), operations = world.messages + world.transfers;
     power_on(3);
     do
@@ -154,4 +155,27 @@ void scenario_small_writes(void)
     struct fs_store_row sum;
     status_of(on(1), &sum);
     EXPECT(sum.chunks == 0);
+}
+
+/* Space returns without a sweep by hand if a store missed the deletion, or if the deleting server lost power. */
+void scenario_missed_deletion(void)
+{
+    struct fs_store_row sum;
+    start_cluster(3, DISK_BYTES, false);
+    for (uint32_t round = 0; round < 2; round++) {
+        OK(write_file(on(1), "large", 0, pattern(1, 1 << 20)));
+        await_health(on(1));
+        if (round == 0)
+            isolate(3, true);
+        OK(path_remove(on(1), "large", false));
+        if (round == 0) {
+            reaper_flush(on(1));
+            isolate(3, false);
+        } else {
+            restart_after_cut(1);
+        }
+        pause_for(150 * SECOND);
+        status_of(on(2), &sum);
+        EXPECT(sum.chunks == 0);
+    }
 }

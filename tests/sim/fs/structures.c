@@ -41,12 +41,14 @@ size_t find_structures(uint32_t node, enum structure kind, struct array *places)
     const struct search search = {world.nodes[node].disk.medium, kind, places};
     const struct superblock2 *super = (const void *)search.disk;
     places->bytes = 0;
-    if (!superblock_is_valid(super, sizeof *super))
-        super = (const void *)(search.disk + BLOCK_BYTES);
+    const struct superblock2 *second = (const void *)(search.disk + BLOCK_BYTES);
+    if (!superblock_is_valid(super, sizeof *super) ||
+        (superblock_is_valid(second, sizeof *second) && second->checkpoint > super->checkpoint))
+        super = second;
     if (!superblock_is_valid(super, sizeof *super))
         return 0;
     add(&search, SUPERBLOCK, (struct place){{0, 1}, 0});
-    add(&search, BITMAP, (struct place){{super->bitmap_first}, 0});
+    add(&search, BITMAP, (struct place){{super->bitmap_first + super->checkpoint % COPIES}, 0});
     for (uint64_t block = 0; block < super->log_blocks; block++) {
         const uint8_t *group = search.disk + (super->log_first[0] + block) * BLOCK_BYTES;
         uint32_t bytes = ((const uint32_t *)group)[3]; /* see log.c */

@@ -11,7 +11,7 @@
 #include "heal/sweep.h"
 
 #define MINUTE           (60 * SECOND)
-#define FIRST_AUDIT      (10 * MINUTE)
+#define FIRST_AUDIT      MINUTE
 #define AUDIT_INTERVAL   (6 * 60 * MINUTE)
 #define AUDIT_REST       MINUTE
 #define AUDIT_SLOWDOWN   4u
@@ -29,9 +29,24 @@ struct schedule {
     uint64_t repair_at, retry_delay, follow_at, scrub_at;
     uint64_t followed_stamp; /* durable at the last catch-up in the background */
     bool auditing, scrubbing;
+    bool after_restart;       /* the audit looks for what this server meant to delete before it ended */
+    uint64_t collected;       /* when the audit began */
     struct sweep_state audit; /* its position */
     uint64_t audit_damaged;
 };
+
+static struct rpc_header request_for(enum sweep_kind kind)
+{
+    return (struct rpc_header){.op = RPC_SWEEP, .epoch = kind, .object = kind == SWEEP_SCRUB ? FS_SCRUB : FS_REPAIR};
+}
+
+static err_t broadcast(struct fs *fs, enum sweep_kind kind)
+{
+    struct array calls = {0};
+    err_t err = rpc_broadcast(fs, request_for(kind), NULL, &calls);
+    rpc_broadcast_end(fs, &calls);
+    return err;
+}
 
 static uint64_t members_digest(const struct ring *ring)
 {
@@ -53,7 +68,7 @@ static err_t advance(struct sweep *s, struct sweep_state *position)
     struct selection selection = {position->after, 0, UINT64_MAX, SCAN_BATCH, (uint8_t)table, s->scrubs && leading};
     TRY(sweep_ask(s, RPC_LIST, 0, SLICE_OF(selection), &rows));
     struct slice listed = buffer_slice(rows);
-    s->collects_registers = leading;
+    s->collects_registers = leading || s->collects_all;
     EACH (const struct listed, object, listed) {
         if (!check_epoch(s) && (sweep_own_replica(s, object->id) == 1) == leading)
             visit(s, table, object);
@@ -190,6 +205,7 @@ static void start_audit(struct schedule *plan, bool scrubs)
     plan->scrubbing = scrubs;
     plan->audit = (struct sweep_state){0};
     plan->audit_damaged = 0;
+    plan->collected = plan->fs->sweep.progress.collected;
     plan->fs->sweep.audit_at = host_now() + AUDIT_INTERVAL;
     plan->fs->sweep.progress.visited = 0;
     if (scrubs) {
@@ -207,6 +223,7 @@ static uint64_t continue_audit(struct schedule *plan)
     struct sweep s = sweep_begin(fs);
     uint64_t started = host_now();
     s.scrubs = plan->scrubbing;
+    s.collects_all = plan->after_restart;
     if (s.store && advance(&s, &plan->audit) != E_OK)
         return host_now() + RETRY_DELAY;
     plan->audit_damaged += s.damaged - s.unreadable;
@@ -218,7 +235,9 @@ static uint64_t continue_audit(struct schedule *plan)
     if (fs->sweep.progress.activity == FS_SCRUB)
         fs->sweep.progress.activity = FS_IDLE;
     fs->sweep.audited_at = host_now();
-    plan->auditing = plan->scrubbing = false;
+    if (plan->after_restart && fs->sweep.progress.collected != plan->collected)
+        broadcast(fs, SWEEP_AUDIT); /* the other stores have more of it */
+    plan->auditing = plan->scrubbing = plan->after_restart = false;
     return 0;
 }
 
@@ -255,8 +274,13 @@ static void ask_for_audits(struct fs *fs)
 void sweep_task(struct fs *fs)
 {
     struct schedule plan = {.fs = fs, .retry_delay = RETRY_DELAY, .scrub_at = host_now() + SCRUB_INTERVAL};
-    fs->sweep.audit_at = host_now() + FIRST_AUDIT;
+    fs->sweep.audit_at = host_now() + AUDIT_INTERVAL;
     for (uint64_t audit_resumes = 0;;) {
+        if (fs->replica.store && fs->replica.store->inherited) {
+            fs->replica.store->inherited = false;
+            fs->sweep.audit_at = min64(fs->sweep.audit_at, host_now() + FIRST_AUDIT);
+            plan.after_restart = true;
+        }
         if (fs->sweep.wanted || host_now() >= plan.repair_at) {
             repair(&plan);
         } else if (fs->sweep.wants_scrub || host_now() >= plan.scrub_at) {
@@ -300,11 +324,6 @@ void sweep_serve(struct fs *fs, const struct rpc_header *request)
         sweep_request(fs, request->object == FS_REPAIR ? SWEEP_FULL : SWEEP_SCRUB);
 }
 
-static struct rpc_header request_for(enum sweep_kind kind)
-{
-    return (struct rpc_header){.op = RPC_SWEEP, .epoch = kind, .object = kind == SWEEP_SCRUB ? FS_SCRUB : FS_REPAIR};
-}
-
 err_t sweep_on_node(struct fs *fs, uint32_t node, enum sweep_kind kind)
 {
     struct call call;
@@ -313,14 +332,6 @@ err_t sweep_on_node(struct fs *fs, uint32_t node, enum sweep_kind kind)
     err_t err = rpc_wait(&call, host_now() + RPC_PATIENCE);
     rpc_end(fs, &call);
     return err ? E_IO : E_OK;
-}
-
-static err_t broadcast(struct fs *fs, enum sweep_kind kind)
-{
-    struct array calls = {0};
-    err_t err = rpc_broadcast(fs, request_for(kind), NULL, &calls);
-    rpc_broadcast_end(fs, &calls);
-    return err;
 }
 
 err_t sweep_everywhere(struct fs *fs, enum fs_activity activity)

@@ -11,6 +11,7 @@ struct sweep {
     uint64_t store;
     uint32_t epoch;
     bool scrubs;
+    bool collects_all; /* also registers whose first replica is elsewhere */
     bool collects_registers;
     struct inode owner;        /* of the last chunk */
     uint64_t unreadable_owner; /* so that its other chunks do not each wait for it */

@@ -3,6 +3,35 @@
 #include "quorum/chunk.h"
 #include "store/store.h"
 
+#define BAD_CHUNKS_MAX 4096u
+
+static uint64_t *find_bad(const struct store *s, uint64_t id)
+{
+    EACH (uint64_t, bad, s->bad_chunks) {
+        if (*bad == id)
+            return bad;
+    }
+    return NULL;
+}
+
+static void set_bad(struct store *s, uint64_t id, bool is_bad)
+{
+    uint64_t *known = find_bad(s, id);
+    if (known && !is_bad) {
+        s->bad_chunks.bytes -= sizeof id;
+        *known = ((const uint64_t *)s->bad_chunks.at)[s->bad_chunks.bytes / sizeof id];
+    } else if (!known && is_bad && s->bad_chunks.bytes < BAD_CHUNKS_MAX * sizeof id) {
+        array_add(&s->bad_chunks, SLICE_OF(id));
+    }
+}
+
+err_t chunks_have(struct store *s, uint64_t id)
+{
+    struct listed found;
+    TRY(s->format->get(s, TABLE_CHUNKS, id, &found, NULL));
+    return find_bad(s, id) ? E_CORRUPT : E_OK;
+}
+
 /* `reply` NULL: verify the chunk here. Otherwise the reader does. */
 static err_t get(struct store *s, uint64_t id, struct buffer **reply)
 {
@@ -15,6 +44,8 @@ static err_t get(struct store *s, uint64_t id, struct buffer **reply)
         *reply = chunk;
     else
         buffer_drop(chunk);
+    if (err == E_CORRUPT || (!err && !reply))
+        set_bad(s, id, err == E_CORRUPT);
     s->fs->sweep.progress.corrupt += err == E_CORRUPT;
     return err;
 }
@@ -27,6 +58,8 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
     if (old != E_NOT_FOUND && old != E_CORRUPT)
         return old;
     err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), old == E_CORRUPT ? ROOM_RESERVE : ROOM_ORDINARY);
+    if (!err)
+        set_bad(s, id, false);
     if (err == E_FULL)
         sweep_request(s->fs, SWEEP_AUDIT); /* it may find garbage */
     return err;
@@ -57,10 +90,11 @@ err_t chunks_serve(struct store *s, const struct envelope *request, struct buffe
     case RPC_VERIFY:
         return get(s, id, NULL);
     case RPC_HAS:
-        return s->format->get(s, TABLE_CHUNKS, id, &found, NULL);
+        return chunks_have(s, id);
     case RPC_DELETE:
         if (s->format->get(s, TABLE_CHUNKS, id, &found, NULL) == E_OK)
             store_remove(s, TABLE_CHUNKS, id);
+        set_bad(s, id, false);
         return E_OK;
     case RPC_SCAN_CHUNKS:
         *reply = scan(s, id);

@@ -3,11 +3,13 @@
  * 1. A mark is a stamp that was durable. A store whose stamp is below its mark has therefore forgotten something.
  * 2. Each mount starts a new series of stamps, above the mark, and marks it before the store serves. An image from
  *    before a mount is therefore always detected.
- * 3. While the store is changed, its mark follows within MARK_INTERVAL. */
+ * 3. The mark follows as soon as the store is quiet, and within MARK_INTERVAL if it is not. */
 #include "store/store.h"
 
 #define SERIES_BITS   40 /* the low bits of a stamp count the commits of one mount */
-#define MARK_DELAY    (SECOND / 2)
+#define QUIET_TIME    (SECOND / 10)
+#define MARK_COST     SECOND /* marks are this far apart on average, to spare Raft */
+#define MARK_BURST    8u
 #define MARK_INTERVAL (5 * SECOND)
 
 static err_t put_mark(struct store *s)
@@ -40,11 +42,17 @@ err_t mark_check(struct store *s)
 void mark_task(struct fs *fs)
 {
     struct store *s = fs->replica.store;
-    for (uint64_t marked = 0;; pause_for(MARK_INTERVAL - MARK_DELAY)) {
+    for (uint64_t marked = 0, paid_until = 0, stamp;;) {
         while (!s->format || s->in_memory || !s->state.volume || s->durable_stamp == marked)
             host_wait(&fs->replica.committed, DEADLINE_NEVER);
-        pause_for(MARK_DELAY);
-        uint64_t stamp = s->durable_stamp;
+        uint64_t deadline = host_now() + MARK_INTERVAL;
+        do {
+            stamp = s->durable_stamp;
+            pause_for(QUIET_TIME);
+        } while ((s->durable_stamp != stamp && host_now() < deadline) ||
+                 paid_until > host_now() + MARK_BURST * MARK_COST);
+        paid_until = max64(paid_until, host_now()) + MARK_COST;
+        stamp = s->durable_stamp;
         if (put_mark(s) == E_OK)
             marked = stamp;
     }

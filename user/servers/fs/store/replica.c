@@ -143,9 +143,8 @@ static struct buffer *compare(struct store *s, enum table table, struct slice bo
     struct buffer *same = buffer_new(body.bytes / sizeof(struct compared));
     uint8_t *answer = same->data;
     EACH (const struct compared, item, body) {
-        struct listed found;
-        *answer++ = table == TABLE_REGISTERS ? acceptor_has(s, item->id, item->accepted)
-                                             : s->format->get(s, TABLE_CHUNKS, item->id, &found, NULL) == E_OK;
+        *answer++ =
+            table == TABLE_REGISTERS ? acceptor_has(s, item->id, item->accepted) : chunks_have(s, item->id) == E_OK;
     }
     return same;
 }

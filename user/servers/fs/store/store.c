@@ -96,8 +96,10 @@ err_t store_mount(struct store *s)
     uint8_t *blocks = allocate((SUPERBLOCKS + 1) * BLOCK_BYTES);
     err_t err = load(s, blocks);
     release(blocks);
-    if (s->id != previous)
+    if (s->id != previous) {
         s->durable_stamp = 0;
+        s->inherited = true;
+    }
     if (err == E_NOT_FOUND)
         err = create(s);
     else if (!err)

@@ -112,12 +112,14 @@ struct store {
     uint64_t durable_stamp;
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;
+    bool inherited;                /* an earlier server formatted it */
     bool unmountable;              /* its superblocks are bad */
     bool corrupt;                  /* it is of format 1 and has a bad page */
     bool changed;                  /* there is something to commit */
     bool urgent;                   /* replies must wait for that commit */
     struct register_state *states; /* see acceptor.c */
     size_t state_count;
+    struct array bad_chunks; /* ids of copies that were found bad, so that repair does not count them */
 };
 
 static inline size_t head_bytes(enum table table)
@@ -173,4 +175,5 @@ void mark_task(struct fs *fs);
 /* acceptor.c and chunks.c: one request each, as described in protocol.h. */
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply);
 bool acceptor_has(struct store *s, uint64_t id, struct paxos_ballot accepted);
+err_t chunks_have(struct store *s, uint64_t id); /* without reading its data */
 err_t chunks_serve(struct store *s, const struct envelope *request, struct buffer **reply);

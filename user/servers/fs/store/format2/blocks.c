@@ -16,7 +16,7 @@ static void set_in_use(struct format2 *v2, uint64_t block, bool used)
     if (in_use(v2, block) == used)
         return;
     v2->bitmap[block / 8] ^= (uint8_t)(1u << block % 8);
-    v2->bitmap_sums[block / BITS_PER_BLOCK] = 0;
+    v2->sums[block / BITS_PER_BLOCK].in_memory = 0;
     v2->free_blocks += used ? -1ull : 1;
 }
 
@@ -34,7 +34,7 @@ void blocks_claim(struct format2 *v2, struct run run)
 void bitmap_reset(struct format2 *v2)
 {
     memset(v2->bitmap, 0, bitmap_blocks(v2) * BLOCK_BYTES);
-    memset(v2->bitmap_sums, 0, bitmap_blocks(v2) * sizeof *v2->bitmap_sums);
+    memset(v2->sums, 0, bitmap_blocks(v2) * sizeof *v2->sums);
     v2->free_blocks = v2->blocks;
     v2->cursors[LOWEST_BLOCK] = v2->cursors[LOWEST_RUN] = 0;
     v2->cursors[HIGHEST_END] = v2->blocks;
@@ -46,7 +46,7 @@ void bitmap_reset(struct format2 *v2)
         blocks_claim(v2, *run);
     }
     if (v2->super.bitmap_first)
-        blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
+        blocks_claim(v2, (struct run){v2->super.bitmap_first, COPIES * bitmap_blocks(v2)});
 }
 
 static struct slice bitmap_block(const struct format2 *v2, uint64_t index)
@@ -54,25 +54,33 @@ static struct slice bitmap_block(const struct format2 *v2, uint64_t index)
     return (struct slice){v2->bitmap + index * BLOCK_BYTES, BLOCK_BYTES};
 }
 
-static uint64_t bitmap_checksum(const struct format2 *v2)
+static uint64_t bitmap_checksum(struct format2 *v2)
 {
-    return checksum((struct slice){v2->bitmap_sums, bitmap_blocks(v2) * sizeof *v2->bitmap_sums}, 0);
+    uint64_t sum = 0;
+    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
+        if (!v2->sums[i].in_memory)
+            v2->sums[i].in_memory = checksum(bitmap_block(v2, i), i) | 1;
+        sum += v2->sums[i].in_memory;
+    }
+    return sum;
 }
 
 bool bitmap_load(struct store *s)
 {
     struct format2 *v2 = s->v2;
-    if (medium_read(s, v2->super.bitmap_first, v2->bitmap, bitmap_blocks(v2)) != E_OK)
+    uint64_t copy = v2->super.checkpoint % COPIES;
+    if (medium_read(s, v2->super.bitmap_first + copy * bitmap_blocks(v2), v2->bitmap, bitmap_blocks(v2)) != E_OK ||
+        bitmap_checksum(v2) != v2->super.bitmap_checksum)
         return false;
     v2->free_blocks = v2->blocks;
     for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
         struct slice words = bitmap_block(v2, i);
-        v2->bitmap_sums[i] = checksum(words, i) | 1;
+        v2->sums[i].on_disk[copy] = v2->sums[i].in_memory;
         EACH (const uint64_t, word, words) {
             v2->free_blocks -= (uint64_t)__builtin_popcountll(*word);
         }
     }
-    return bitmap_checksum(v2) == v2->super.bitmap_checksum;
+    return true;
 }
 
 static bool is_unreadable(const struct format2 *v2, struct run run)
@@ -92,10 +100,8 @@ void blocks_release(struct format2 *v2, struct run run)
     v2->released_blocks += run.count;
 }
 
-/* The caller allocates nothing more until the superblocks are durable. */
-void bitmap_save(struct store *s)
+void blocks_free_released(struct format2 *v2)
 {
-    struct format2 *v2 = s->v2;
     EACH (const struct run, run, v2->released) {
         for (uint64_t i = 0; i < run->count; i++)
             set_in_use(v2, run->first + i, false);
@@ -105,13 +111,19 @@ void bitmap_save(struct store *s)
     }
     array_free(&v2->released);
     v2->released_blocks = 0;
-    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
-        if (!v2->bitmap_sums[i]) {
-            v2->bitmap_sums[i] = checksum(bitmap_block(v2, i), i) | 1;
-            medium_write(s, v2->super.bitmap_first + i, bitmap_block(v2, i)); /* if not, the next mount rebuilds it */
-        }
-    }
+}
+
+/* If a write fails, the next mount rebuilds the bitmap. */
+void bitmap_save(struct store *s)
+{
+    struct format2 *v2 = s->v2;
+    uint64_t copy = v2->super.checkpoint % COPIES, first = v2->super.bitmap_first + copy * bitmap_blocks(v2);
     v2->super.bitmap_checksum = bitmap_checksum(v2);
+    for (uint64_t i = 0; i < bitmap_blocks(v2); i++) {
+        struct bitmap_sums *sums = &v2->sums[i];
+        if (sums->on_disk[copy] != sums->in_memory && medium_write(s, first + i, bitmap_block(v2, i)) == E_OK)
+            sums->on_disk[copy] = sums->in_memory;
+    }
 }
 
 uint64_t blocks_find_run(const struct format2 *v2, uint64_t count)

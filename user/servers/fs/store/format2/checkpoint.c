@@ -32,7 +32,7 @@ err_t format2_open(struct store *s, const struct superblock2 *super)
     v2->super = *super;
     v2->blocks = blocks;
     v2->bitmap = allocate(bitmap_blocks(v2) * BLOCK_BYTES);
-    v2->bitmap_sums = allocate(bitmap_blocks(v2) * sizeof *v2->bitmap_sums);
+    v2->sums = allocate(bitmap_blocks(v2) * sizeof *v2->sums);
     v2->cache_pages = min64(max64(host_memory_bytes() / CACHE_SHARE / BLOCK_BYTES, CACHE_PAGES_MIN), CACHE_PAGES_MAX);
     v2->cache = allocate(v2->cache_pages * sizeof *v2->cache);
     bitmap_reset(v2);
@@ -64,7 +64,7 @@ void format2_close(struct store *s)
     array_free(&v2->lost);
     release(v2->cache);
     release(v2->bitmap);
-    release(v2->bitmap_sums);
+    release(v2->sums);
     release(v2);
     s->v2 = NULL;
 }
@@ -83,9 +83,10 @@ void checkpoint(struct store *s)
     struct format2 *v2 = s->v2;
     uint32_t written = 0;
     changes_merge(s);
+    blocks_free_released(v2);
+    v2->super.checkpoint++;
     bitmap_save(s);
     medium_flush(s);
-    v2->super.checkpoint++;
     v2->super.salt = host_random();
     v2->super.state = s->state;
     superblock_seal(s, &v2->super.common, format2.version, sizeof v2->super);
@@ -138,7 +139,7 @@ err_t format2_create(struct store *s)
     super.log_first[1] = super.third_superblock - super.log_blocks;
     TRY(format2_open(s, &super));
     s->format = &format2;
-    s->v2->super.bitmap_first = blocks_find_run(s->v2, bitmap_blocks(s->v2));
+    s->v2->super.bitmap_first = blocks_find_run(s->v2, COPIES * bitmap_blocks(s->v2));
     bitmap_reset(s->v2);
     checkpoint(s);
     return s->failed ? E_IO : E_OK;

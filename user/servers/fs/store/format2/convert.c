@@ -37,7 +37,7 @@ static err_t copy_cell(struct store *s, enum table table, struct buffer *cell)
 {
     if (!changes_have_room(s->v2, MARGIN_BLOCKS)) {
         changes_merge(s);
-        bitmap_save(s);
+        blocks_free_released(s->v2);
     }
     bool fits = changes_have_room(s->v2, MARGIN_BLOCKS);
     changes_apply(s, table, cell);
@@ -73,9 +73,9 @@ static err_t build(struct store *s)
     struct run old_index = {log_end, index_end - log_end}; /* with the rest of its log */
     blocks_claim(v2, old_index);
     TRY(each_cell(s, TABLE_CHUNKS, claim_data));
-    if (!(v2->super.bitmap_first = blocks_find_run(v2, bitmap_blocks(v2))))
+    if (!(v2->super.bitmap_first = blocks_find_run(v2, COPIES * bitmap_blocks(v2))))
         return E_FULL;
-    blocks_claim(v2, (struct run){v2->super.bitmap_first, bitmap_blocks(v2)});
+    blocks_claim(v2, (struct run){v2->super.bitmap_first, COPIES * bitmap_blocks(v2)});
     TRY(each_cell(s, TABLE_CHUNKS, copy_cell));
     TRY(each_cell(s, TABLE_REGISTERS, copy_cell));
     struct buffer *ring = inline_cell(s, TABLE_RING, RING_ID);

@@ -9,7 +9,8 @@
  * 2. Superblocks, pages and the log have two copies. A bad sector therefore costs at most one body.
  * 3. A page's checksum is in its parent, so a lost or misplaced write is noticed. The parent also knows which ids a
  *    page covers. If both copies are bad, only those ids are in doubt.
- * 4. The bitmap is a cache. If its checksum is wrong, it is rebuilt from the trees.
+ * 4. Checkpoints write two bitmaps alternately. The bitmap is only a cache: if its checksum is wrong, it is rebuilt
+ * from the trees.
  * 5. A change is admitted only if the free blocks suffice for the checkpoint that will contain it. */
 #pragma once
 
@@ -73,6 +74,11 @@ struct run {
     uint64_t first, count;
 };
 
+struct bitmap_sums {
+    uint64_t in_memory; /* 0: changed since it was computed */
+    uint64_t on_disk[COPIES];
+};
+
 struct cached_page {
     uint64_t block, checksum;
     struct buffer *page;
@@ -97,9 +103,9 @@ struct format2 {
     struct superblock2 super; /* as the next checkpoint will write it */
     uint64_t blocks;
 
-    uint8_t *bitmap;       /* 1: in use */
-    uint64_t *bitmap_sums; /* of each block of the bitmap on the disk; 0: it must be written */
-    uint64_t free_blocks;  /* without the released ones */
+    uint8_t *bitmap;          /* 1: in use */
+    struct bitmap_sums *sums; /* for each block of the bitmap */
+    uint64_t free_blocks;     /* without the released ones */
     uint64_t cursors[CURSORS];
     struct array released; /* struct run */
     uint64_t released_blocks;
@@ -134,9 +140,10 @@ enum placing { PLACE_LOW, PLACE_HIGH /* far from the first copy */ };
 uint64_t bitmap_blocks(const struct format2 *v2);
 void bitmap_reset(struct format2 *v2);
 bool bitmap_load(struct store *s);
-void bitmap_save(struct store *s); /* frees the released blocks first */
+void bitmap_save(struct store *s);
 void blocks_claim(struct format2 *v2, struct run run);
 void blocks_release(struct format2 *v2, struct run run);
+void blocks_free_released(struct format2 *v2); /* no superblock may need them when the next block is allocated */
 uint64_t blocks_find_run(const struct format2 *v2, uint64_t count); /* 0: none */
 /* Block. Write to free blocks, and return how many extents that took. 0: `failed` is set. */
 size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placing, struct extent *extents);

@@ -1,7 +1,7 @@
 /* The records of format 2: the changes in memory, on top of the trees. Decides whether a change fits. */
 #include "store/format2/format2.h"
 
-#define CHANGES_MAX    4096u
+#define CHANGES_MAX    1024u
 #define CHANGED_SHARE  16u /* of the server's memory */
 #define CHANGED_MIN    (256u << 10)
 #define NEW_ROOT_PAGES TABLE_COUNT
@@ -207,7 +207,7 @@ static struct usage usage(struct store *s)
     const struct format2 *v2 = s->v2;
     uint64_t kept = kept_free(v2, ROOM_ORDINARY), unused = v2->free_blocks + v2->released_blocks;
     uint64_t total = v2->blocks - SUPERBLOCKS - (v2->super.third_superblock != 0) - COPIES * v2->super.log_blocks -
-                     bitmap_blocks(v2) - kept;
+                     COPIES * bitmap_blocks(v2) - kept;
     for (enum table table = 0; table < TABLE_COUNT; table++) {
         uint64_t page_bytes = 0;
         EACH (const struct change, change, v2->changes[table]) {
