@@ -157,3 +157,9 @@ op launch 50 "prepare, control.arguments, give, limits, tree and start in one ro
   out u64 process_id
   out bool started
   fail E_NO_ENTRY, E_BAD_IMAGE, E_NO_MEMORY, E_FULL
+
+op reserve 60 "Makes a running process tree batch work, which yields to logins, and guarantees it this much; either may be 0. Admin role only"
+  in  u64 process_id
+  in  u64 memory_bytes
+  in  u32 cpu_millis
+  fail E_NOT_FOUND, E_ACCESS, E_INVALID

@@ -1,4 +1,5 @@
-/* A page fault found no memory: the largest program below the exhausted Budget ends. */
+/* A page fault found no memory: the largest program below the exhausted Budget ends. If the node itself is exhausted,
+ * tasks within their reservation and small programs of sessions go last, and a task counts and ends as a whole. */
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
@@ -9,6 +10,16 @@ static uint64_t own_bytes(const struct budget *b)
     uint64_t bytes = b->used - b->cow_bytes;
     list_for_each(node, &b->children) bytes -= container_of(node, struct budget, sibling)->used;
     return bytes;
+}
+
+/* Of a program that uses `bytes` on an exhausted node; the highest goes first. */
+static uint64_t exposure(const struct budget *b, uint64_t bytes)
+{
+    const uint64_t exposed = 1ull << 63;
+    const struct budget *sharer = b->sharer;
+    if (!sharer->share.batch)
+        return bytes | (sharer->used >= SHARE_SMALL_BYTES ? exposed : 0);
+    return share_covers(b, 0) ? sharer->used : (sharer->used - sharer->share.reserved_bytes) | exposed;
 }
 
 /* Pages shared since fork count half, so that a process that copies them outweighs one that does not.
@@ -22,6 +33,8 @@ static struct process *largest_program(struct budget *top)
         const struct budget *b = p->object.budget;
         uint64_t bytes =
             (b->flags & BUDGET_PROGRAMS) && p->started && !p->ended ? own_bytes(b) + p->cow_pages * PAGE_BYTES / 2 : 0;
+        if (bytes && top == &root_budget)
+            bytes = exposure(b, bytes);
         if (bytes > most) {
             most = bytes;
             largest = p;
@@ -37,7 +50,12 @@ bool out_of_memory_resolve(void)
         memory_deferred_work();
         return true;
     }
-    if (!victim || victim == thread_current()->process)
+    if (!victim)
+        return false;
+    struct budget *sharer = victim->object.budget->sharer;
+    if (budget_exhausted == &root_budget && sharer->share.batch)
+        tree_kill(sharer, EXIT_MEMORY, EXIT_MEMORY_NODE);
+    if (victim == thread_current()->process)
         return false;
     process_kill(victim, EXIT_MEMORY, 0);
     thread_pause(RETRY_NS);

@@ -7,7 +7,7 @@
 #include <kernel/sched.h>
 
 #define RESERVE_MIN_BYTES (8ull << 20)
-#define SMALL_BYTES       (1ull << 20) /* programs below this, such as ps and kill, may use half of the reserve */
+#define SMALL_BYTES       (1ull << 20) /* a program below this, such as ps or kill */
 #define DEPTH_MAX         64u          /* of BUDGET_BY_USE Budgets: it bounds the cost of a charge */
 
 struct budget root_budget;
@@ -48,6 +48,18 @@ bool budget_reserve_intact(uint64_t bytes)
     return node_has(bytes + reserve_bytes);
 }
 
+/* How much of the reserve a program must leave. A login, or a task within its reservation, gets far enough to cause a
+ * page fault, which frees memory. */
+static uint64_t reserve_kept_from(const struct budget *b, uint64_t bytes)
+{
+    const struct budget *sharer = b->sharer;
+    if (sharer->share.batch)
+        return share_covers(b, bytes) ? reserve_bytes / 2 : reserve_bytes;
+    if (sharer->used + bytes < SHARE_SMALL_BYTES && b->used + bytes < SMALL_BYTES)
+        return reserve_bytes / 4;
+    return b->used + bytes < SMALL_BYTES ? reserve_bytes / 2 : reserve_bytes;
+}
+
 static struct budget *first_exhausted(struct budget *b, uint64_t bytes)
 {
     for (struct budget *at = b; at; at = next_payer(at))
@@ -55,7 +67,7 @@ static struct budget *first_exhausted(struct budget *b, uint64_t bytes)
             return at;
     if (!(b->flags & BUDGET_PROGRAMS) || !(b->flags & BUDGET_BY_USE))
         return NULL;
-    return node_has(bytes + (b->used + bytes < SMALL_BYTES ? reserve_bytes / 2 : reserve_bytes)) ? NULL : &root_budget;
+    return node_has(bytes + reserve_kept_from(b, bytes)) ? NULL : &root_budget;
 }
 
 static void add_use(struct budget *b, uint64_t bytes)
@@ -129,6 +141,7 @@ err_t budget_create(struct budget *parent, uint64_t bytes, uint64_t label, uint6
     b->limit = bytes < parent->limit ? bytes : parent->limit;
     b->flags = (uint8_t)(flags | (parent->flags & BUDGET_PROGRAMS));
     tree_begin(b);
+    share_begin(b);
     list_insert_before(next ? &next->sibling : &parent->children, &b->sibling);
     parent->child_count++;
     object_get(&b->object); /* it stays until it is destroyed, also when no handle is left */
@@ -295,6 +308,7 @@ static void budget_init(void)
     object_type_register(OBJECT_BUDGET, &budget_ops);
     object_init(&root_budget.object, OBJECT_BUDGET);
     budget_lists_init(&root_budget);
+    share_begin(&root_budget);
     root_budget.limit = mm_root_budget_bytes();
     reserve_bytes = root_budget.limit / 32 > RESERVE_MIN_BYTES ? root_budget.limit / 32 : RESERVE_MIN_BYTES;
     reserve_bytes = reserve_bytes < root_budget.limit / 8 ? reserve_bytes : root_budget.limit / 8;

@@ -54,6 +54,21 @@ err_t control_BUDGET_CPU(struct control *c)
     return E_OK;
 }
 
+/* An operation of the parent, because a program can manage its own Budget. */
+err_t control_BUDGET_RESERVE(struct control *c)
+{
+    struct budget *child;
+    err_t err = handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_MANAGE, &child);
+    if (err != E_OK)
+        return err;
+    if (child->parent != budget_of(c) || child->sharer != child)
+        return E_INVALID;
+    if (c->c >> 32)
+        return E_RANGE;
+    share_reserve(child, c->b, (uint32_t)c->c);
+    return E_OK;
+}
+
 err_t control_BUDGET_FREEZE(struct control *c)
 {
     if (budget_of(c) == &root_budget)

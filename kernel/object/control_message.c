@@ -21,6 +21,17 @@ err_t control_REPLY_INFO(struct control *c)
     return E_OK;
 }
 
+err_t control_REPLY_SHARE(struct control *c)
+{
+    const struct call *call = reply_call(c->object);
+    if (!call)
+        return E_GONE;
+    const struct budget *b = call->thread ? call->thread->process->object.budget->sharer : NULL;
+    c->value = b ? b->object.serial << SHARE_ID_SHIFT | (b->share.batch ? SHARE_IS_BATCH : 0)
+                 : call->sender_node << SHARE_ID_SHIFT | SHARE_IS_REMOTE;
+    return E_OK;
+}
+
 err_t control_NOTIFICATION_TIMER(struct control *c)
 {
     return notification_timer(container_of(c->object, struct notification, object), c->a, c->b);

@@ -57,6 +57,14 @@ err_t control_PROCESS_ALARM(struct control *c)
     return E_OK;
 }
 
+err_t control_PROCESS_NICE(struct control *c)
+{
+    if (c->a > NICE_MAX)
+        return E_RANGE;
+    object_process(c->object)->nice = (uint8_t)c->a;
+    return E_OK;
+}
+
 err_t control_PROCESS_CPU_LIMIT(struct control *c)
 {
     struct process *p = object_process(c->object);

@@ -1,6 +1,6 @@
 /* Who runs where: a ready queue per CPU and priority, direct hand-over for messages, stealing when idle. A slice is
  * timed only while another thread of the same priority waits for this CPU, so an idle or single-threaded machine has no
- * tick. */
+ * tick. Queues are first in, first out, except that share.c orders the one of PRIORITY_NORMAL. */
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/process.h>
@@ -17,6 +17,8 @@
 struct sched_cpu {
     struct cpu *cpu;               /* NULL: it does not schedule yet */
     struct list ready[PRIORITIES]; /* cpu->ready says which are not empty */
+    uint32_t sharing;              /* threads in the queue of PRIORITY_NORMAL */
+    enum share_rank top_rank;      /* their highest, when each was last looked at */
     bool rotate;                   /* the slice of the current thread is over */
     uint64_t timer_at_ns;          /* what the one-shot timer is set to */
     struct thread idle;
@@ -34,6 +36,17 @@ always_inline bool is_idle(const struct cpu *c)
 static int top_priority(const struct cpu *c)
 {
     return c->ready ? 31 - __builtin_clz(c->ready) : -1;
+}
+
+always_inline bool is_sharing(const struct thread *t)
+{
+    return t->priority == PRIORITY_NORMAL;
+}
+
+/* Whether a thread in this CPU's queue has a higher rank than `t`. */
+static bool is_outranked(uint32_t cpu, const struct thread *t)
+{
+    return is_sharing(t) && cpus[cpu].top_rank != RANK_FAIR && cpus[cpu].top_rank > share_rank(t, arch_ticks());
 }
 
 /* ---- the one-shot timer ---- */
@@ -110,6 +123,11 @@ static void enqueue(struct thread *t, uint32_t cpu, bool first)
     struct list *queue = &cpus[cpu].ready[t->priority];
     t->cpu = cpu;
     t->state = THREAD_READY;
+    if (is_sharing(t)) {
+        const enum share_rank rank = share_rank(t, arch_ticks());
+        cpus[cpu].sharing++;
+        cpus[cpu].top_rank = rank > cpus[cpu].top_rank ? rank : cpus[cpu].top_rank;
+    }
     if (first) {
         list_prepend(queue, &t->run_node);
     } else {
@@ -122,6 +140,8 @@ static void enqueue(struct thread *t, uint32_t cpu, bool first)
 static void dequeue(struct thread *t)
 {
     list_remove(&t->run_node);
+    if (is_sharing(t) && --cpus[t->cpu].sharing == 0)
+        cpus[t->cpu].top_rank = RANK_FAIR;
     if (list_empty(&cpus[t->cpu].ready[t->priority]))
         cpus[t->cpu].cpu->ready &= ~(1u << t->priority);
 }
@@ -138,6 +158,28 @@ static bool may_run_on(const struct thread *t, uint32_t cpu)
     return t->affinity >> cpu % 64 & 1;
 }
 
+static bool runs_lower_rank(uint32_t cpu, enum share_rank rank, uint64_t now_ticks)
+{
+    const struct thread *running = cpus[cpu].cpu->current;
+    return cpus[cpu].top_rank < rank && is_sharing(running) && share_rank(running, now_ticks) < rank;
+}
+
+/* All CPUs are busy. One where `t` would run at once is best, and then one with a clearly shorter queue. */
+static uint32_t choose_busy_cpu(const struct thread *t, uint32_t best)
+{
+    const uint64_t now = arch_ticks();
+    const enum share_rank rank = share_rank(t, now);
+    if (runs_lower_rank(best, rank, now))
+        return best;
+    for (uint32_t cpu = 0; cpu < online_count; cpu++) {
+        if (may_run_on(t, cpu) && runs_lower_rank(cpu, rank, now))
+            return cpu;
+        if (may_run_on(t, cpu) && rank == RANK_FAIR && cpus[cpu].sharing + 1 < cpus[best].sharing)
+            best = cpu;
+    }
+    return best;
+}
+
 static uint32_t choose_cpu(const struct thread *t)
 {
     bool last_allowed = may_run_on(t, t->cpu);
@@ -146,7 +188,8 @@ static uint32_t choose_cpu(const struct thread *t)
     for (uint32_t cpu = 0; cpu < online_count; cpu++)
         if (may_run_on(t, cpu) && has_nothing_to_do(cpu))
             return cpu;
-    return last_allowed ? t->cpu : (uint32_t)__builtin_ctzll(t->affinity & online);
+    const uint32_t usual = last_allowed ? t->cpu : (uint32_t)__builtin_ctzll(t->affinity & online);
+    return is_sharing(t) ? choose_busy_cpu(t, usual) : usual;
 }
 
 /* `t` was just queued at that CPU: makes it look at its queue if `t` should run, and time the slice of its equal. */
@@ -155,9 +198,10 @@ static void poke(uint32_t cpu, const struct thread *t)
     struct cpu *c = cpus[cpu].cpu;
     const struct thread *running = c->current;
     bool here = c == cpu_this();
-    if (!is_idle(c) && (t->priority < running->priority || (t->priority == running->priority && c->slice_end_ticks)))
+    bool equal = t->priority == running->priority && !is_outranked(cpu, running);
+    if (!is_idle(c) && (t->priority < running->priority || (equal && c->slice_end_ticks)))
         return;
-    if (here && !is_idle(c) && t->priority == running->priority && running->state == THREAD_RUNNING) {
+    if (here && !is_idle(c) && equal && running->state == THREAD_RUNNING) {
         slice_begin(c);
         return;
     }
@@ -166,8 +210,15 @@ static void poke(uint32_t cpu, const struct thread *t)
         cpu_interrupt(cpu);
 }
 
+static void charge(struct thread *t)
+{
+    if (is_sharing(t))
+        share_charge(t, cpus[t->cpu].sharing > 0);
+}
+
 static void make_ready(struct thread *t)
 {
+    charge(t);
     uint32_t cpu = choose_cpu(t);
     enqueue(t, cpu, false);
     poke(cpu, t);
@@ -198,10 +249,35 @@ static struct thread *steal(uint32_t cpu)
     return best;
 }
 
+/* The first in the order of shares, which takes a look at each. Of equals, the one nearest to the head. */
+static struct thread *choose_sharing(struct sched_cpu *sc)
+{
+    const uint64_t now = arch_ticks();
+    struct thread *best = NULL;
+    enum share_rank best_rank = RANK_FAIR, others = RANK_FAIR;
+    list_for_each(node, &sc->ready[PRIORITY_NORMAL])
+    {
+        struct thread *t = container_of(node, struct thread, run_node);
+        enum share_rank rank = share_rank(t, now), loser = rank;
+        if (!best || share_precedes(t, rank, best, best_rank)) {
+            loser = best_rank;
+            best = t;
+            best_rank = rank;
+        }
+        others = loser > others ? loser : others;
+    }
+    assert(best);
+    sc->top_rank = others;
+    share_chosen(best, best_rank);
+    return best;
+}
+
 static struct thread *pick(struct cpu *c)
 {
     struct thread *t;
-    if (c->ready)
+    if (top_priority(c) == PRIORITY_NORMAL)
+        t = choose_sharing(&cpus[c->index]);
+    else if (c->ready)
         t = container_of(cpus[c->index].ready[top_priority(c)].next, struct thread, run_node);
     else
         t = steal(c->index);
@@ -269,6 +345,30 @@ uint64_t sched_idle_ns(void)
     return arch_ticks_span_ns(ticks);
 }
 
+/* The current thread joins this CPU's queue, and the first of that runs. If that is another, it may move on. */
+static void give_way(struct cpu *c, struct thread *t, bool slice_over)
+{
+    account(c);
+    if (slice_over)
+        charge(t);
+    enqueue(t, c->index, !slice_over);
+    struct thread *next = pick(c);
+    if (next == t) {
+        t->state = THREAD_RUNNING;
+        slice_time(c, t);
+        return;
+    }
+    if (online_count > 1) {
+        dequeue(t);
+        if (choose_cpu(t) == c->index)
+            enqueue(t, c->index, !slice_over);
+        else
+            make_ready(t); /* another CPU would not come for it */
+    }
+    trace(TRACE_SWITCH, (uint64_t)next, (uint64_t)t);
+    switch_to(c, next);
+}
+
 /* The current thread could go on: whether and how it leaves its CPU to others. */
 static void reconsider(struct cpu *c, struct thread *t, bool slice_over)
 {
@@ -279,13 +379,8 @@ static void reconsider(struct cpu *c, struct thread *t, bool slice_over)
     } else if (!(t->affinity & c->bit)) {
         make_ready(t);
         run_next();
-    } else if (top > t->priority || (top == t->priority && slice_over)) {
-        account(c);
-        if (choose_cpu(t) == c->index)
-            enqueue(t, c->index, !slice_over);
-        else
-            make_ready(t); /* another has nothing to do: it sleeps, and would not come for it */
-        run_next();
+    } else if (top > t->priority || (top == t->priority && (slice_over || is_outranked(c->index, t)))) {
+        give_way(c, t, slice_over);
     } else if (top == t->priority && !c->slice_end_ticks) {
         slice_begin(c);
     }
@@ -366,7 +461,8 @@ err_t sched_block(uint64_t deadline_ns)
  * whether it goes on at once all the same, before its equals, since its slice is not over. */
 static bool may_pass(const struct cpu *c, const struct thread *next)
 {
-    return (next->affinity & c->bit) && top_priority(c) <= next->priority && slice_left_ticks(next) > 0;
+    return (next->affinity & c->bit) && top_priority(c) <= next->priority && slice_left_ticks(next) > 0 &&
+           !is_outranked(c->index, next);
 }
 
 err_t sched_block_switch(uint64_t deadline_ns, struct thread *next, err_t next_result)
@@ -419,8 +515,11 @@ void sched_yield(void)
         return;
     t->arch.frame->rax = E_OK;
     account(c);
+    charge(t);
+    struct thread *next = pick(c); /* before it joins the queue, where its share might put it first */
     enqueue(t, c->index, false);
-    rest_for_next(c, t);
+    trace(TRACE_SWITCH, (uint64_t)next, (uint64_t)t);
+    rest_for(c, t, next);
 }
 
 static __attribute__((noinline)) _Noreturn void rest_and_choose(struct cpu *c, struct thread *t, struct thread *next)
@@ -491,6 +590,8 @@ void sched_unready(struct thread *t)
 
 _Noreturn void sched_leave(void)
 {
+    account(cpu_this());
+    charge(thread_current());
     run_next();
     panic("an ended thread was switched to");
 }
@@ -555,6 +656,7 @@ void sched_cpu_init(void)
 static void sched_init(void)
 {
     slice_ticks = arch_ns_to_ticks(SLICE_NS) - arch_ns_to_ticks(0);
+    share_init(slice_ticks);
     sched_cpu_init();
     reaper_start();
 }

@@ -24,6 +24,7 @@ void thread_init_plain(struct thread *t, const char *name)
 
 struct thread *kthread_start(const char *name, void (*entry)(void *), void *arg, uint32_t priority)
 {
+    assert(priority != PRIORITY_NORMAL); /* it has no share */
     struct thread *t = kalloc(sizeof(*t));
     if (!t || arch_thread_init(&t->arch, entry, arg) != E_OK)
         panic("no memory for kernel thread %s", name);

@@ -11,6 +11,7 @@
 #include <abi/paging.h>
 #include <abi/types.h>
 #include <kernel/list.h>
+#include <kernel/share.h>
 #include <kernel/timer.h>
 
 /* A plain queue of waiting threads; see sched.h. */
@@ -86,6 +87,8 @@ struct budget {
     uint64_t sampled_ns, sampled_cpu_ns;
     int64_t credit_ns;
     struct timer cpu_timer, freeze_timer;
+    struct budget *sharer; /* itself, or the ancestor whose share it belongs to */
+    struct share share;    /* if it is its own sharer */
 };
 extern struct budget root_budget;
 err_t budget_charge(struct budget *b, uint64_t bytes); /* E_NO_MEMORY */

@@ -22,6 +22,7 @@ struct process {
     uint32_t thread_count;         /* created and not yet freed by the reaper */
     uint32_t live_threads;         /* started and not ended */
     uint32_t priority_max;
+    uint8_t nice;   /* up to NICE_MAX */
     bool ending;    /* no new threads, mappings or handles */
     bool started;   /* some thread of it was started */
     bool ended;     /* torn down; `cause` is final */

@@ -51,6 +51,8 @@ struct thread {
     uint64_t wait_result;
     uint64_t cpu_ticks;        /* processor time, up to the last switch */
     uint64_t slice_base_ticks; /* what that was when its time slice began */
+    uint64_t charged_ticks;    /* what that was at the last share_charge() */
+    uint64_t virtual_ticks;    /* its place in its share */
     struct list process_node;
     struct list watches;    /* struct watch.subject_node */
     struct ipc_buffer *ipc; /* first page of its IPC buffer, through the physmap; NULL for kernel threads */

@@ -71,7 +71,7 @@ static void become_child(const struct new_child *child)
 static err_t start_child(const struct new_child *child, handle_t process, handle_t thread)
 {
     limits_apply(process);
-    os_control(thread, OP_THREAD_PRIORITY, thread_priority(), 0, 0, 0); /* a server's own may be higher */
+    os_control(thread, OP_THREAD_PRIORITY, PRIORITY_NORMAL, 0, 0, 0); /* a server's own may be higher */
     err_t err = process_attach(child->self, DEADLINE_NEVER, process, thread);
     if (err)
         os_control(process, OP_PROCESS_KILL, EXIT_KILLED, SIGKILL, 0, 0);

@@ -53,6 +53,8 @@ void limits_apply(handle_t process)
 {
     os_control(process, OP_PROCESS_CPU_LIMIT, ns_of(limits[RLIMIT_CPU].rlim_cur), ns_of(limits[RLIMIT_CPU].rlim_max), 0,
                0);
+    if (nice_value > 0)
+        os_control(process, OP_PROCESS_NICE, (uint64_t)nice_value, 0, 0, 0);
 }
 
 uint64_t limit_of(int resource)
@@ -102,12 +104,6 @@ int getrusage(int who, struct rusage *usage)
     return 0;
 }
 
-/* Priorities are strict: a nice process runs only when no ordinary one is ready. */
-uint32_t thread_priority(void)
-{
-    return PRIORITY_NORMAL - (nice_value > 0);
-}
-
 static int check_self(int which, id_t who)
 {
     if (which < PRIO_PROCESS || which > PRIO_USER)
@@ -127,7 +123,7 @@ int setpriority(int which, id_t who, int value)
     if (value < nice_value)
         return libc_fail(EACCES);
     nice_value = value < PRIO_MAX ? value : PRIO_MAX - 1;
-    return libc_result(os_control(os_self()->handle, OP_THREAD_PRIORITY, thread_priority(), 0, 0, 0).err);
+    return libc_result(os_control(os_process(), OP_PROCESS_NICE, (uint64_t)nice_value, 0, 0, 0).err);
 }
 
 int nice(int increment)

@@ -80,7 +80,6 @@ uint64_t limit_of(int resource); /* the soft one */
 void limits_start(void);
 void limits_save(struct inherited *to);
 void limits_apply(handle_t process);
-uint32_t thread_priority(void);
 
 /* --- heap.c --- */
 /* May that much more be mapped? `needs_pages`: it is meant to be written, so the process will pay for it. */

@@ -63,7 +63,6 @@ static err_t apply_attributes(const struct __posix_spawnattr *a, const struct ne
     err_t err = E_OK;
     os_control(loaded->process, OP_PROCESS_ACTIONS, ignored, 0, 0, 0);
     os_control(loaded->thread, OP_THREAD_MASK, 0, mask & ~SIGNAL_BIT(SIGNAL_CANCEL), 0, 0);
-    os_control(loaded->thread, OP_THREAD_PRIORITY, thread_priority(), 0, 0, 0);
     limits_apply(loaded->process);
     signal_pass_child_options(child->self, !(ignored & SIGNAL_BIT(SIGCHLD)));
     if (a->flags & POSIX_SPAWN_SETSID)

@@ -8,7 +8,7 @@ int shoal_thread_start(void (*entry)(void *), void *argument)
 {
     struct os_thread *thread;
     const uint64_t mask = signals_mask(0, UINT64_MAX);
-    const err_t err = os_thread_create(entry, argument, 0, thread_priority(), &thread);
+    const err_t err = os_thread_create(entry, argument, 0, PRIORITY_NORMAL, &thread);
     signals_mask(UINT64_MAX, mask);
     if (err)
         return libc_fail(EAGAIN);

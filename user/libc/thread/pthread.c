@@ -120,7 +120,7 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*
     size_t stack_bytes = attributes && attributes->stack_bytes ? attributes->stack_bytes : DEFAULT_STACK_BYTES;
     __atomic_add_fetch(&living, 1, __ATOMIC_RELAXED);
     uint64_t mask = block->mask = signals_mask(0, UINT64_MAX); /* no handler runs before it knows itself */
-    err_t err = os_thread_create(begin, block, stack_bytes + MINSIGSTKSZ, thread_priority(), &block->thread);
+    err_t err = os_thread_create(begin, block, stack_bytes + MINSIGSTKSZ, PRIORITY_NORMAL, &block->thread);
     signals_mask(UINT64_MAX, mask);
     if (err != E_OK) {
         __atomic_sub_fetch(&living, 1, __ATOMIC_RELAXED);

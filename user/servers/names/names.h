@@ -3,6 +3,7 @@
 
 #include "memfs.h"
 #include "pipe.h"
+#include "ration.h"
 #include <bundle/tree.h>
 
 #include <idl/file.h>
@@ -11,10 +12,12 @@
 #include <os/serve.h>
 #include <os/watch.h>
 
-#define NAMES_FILES_MAX   16384u
-#define NAMES_PIPES_MAX   4096u
-#define NAMES_WAITERS_MAX 4096u
-#define NAMES_LINKS_MAX   64u
+#define NAMES_FILES_RATIONED 1024u
+#define NAMES_PIPES_RATIONED 256u /* and as many waiters */
+#define NAMES_FILES_MAX      (16384u + NAMES_FILES_RATIONED)
+#define NAMES_PIPES_MAX      (4096u + NAMES_PIPES_RATIONED)
+#define NAMES_WAITERS_MAX    (4096u + NAMES_PIPES_RATIONED)
+#define NAMES_LINKS_MAX      64u
 
 enum open_kind {
     OPEN_NONE = 0,

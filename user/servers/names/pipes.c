@@ -12,13 +12,29 @@ static struct pipe_state *pipe_of(const struct open_file *file)
     return &names.pipes[file->index];
 }
 
+static bool pipe_is_used(uint32_t index)
+{
+    return names.pipes[index].readers || names.pipes[index].writers;
+}
+
+static bool waiter_is_used(uint32_t index)
+{
+    return names.waiters[index].op != WAITER_NONE;
+}
+
+static uint64_t pipe_holders[NAMES_PIPES_RATIONED], waiter_holders[NAMES_PIPES_RATIONED];
+static const struct ration pipe_ration = {NAMES_PIPES_MAX - NAMES_PIPES_RATIONED, NAMES_PIPES_RATIONED, pipe_holders,
+                                          pipe_is_used};
+static const struct ration waiter_ration = {NAMES_WAITERS_MAX - NAMES_PIPES_RATIONED, NAMES_PIPES_RATIONED,
+                                            waiter_holders, waiter_is_used};
+
 /* Prepares a free pipe; it stays free until an end is opened. */
 static err_t find_free(uint32_t *pipe_out)
 {
     uint32_t i = 0;
-    while (i < NAMES_PIPES_MAX && (names.pipes[i].readers || names.pipes[i].writers))
+    while (i < NAMES_PIPES_MAX && pipe_is_used(i))
         i++;
-    if (i == NAMES_PIPES_MAX)
+    if (!ration_grants(&pipe_ration, i))
         return E_FULL;
     names.pipes[i] = (struct pipe_state){.node = MEMFS_NONE};
     *pipe_out = i;
@@ -85,9 +101,9 @@ static void waiter_free(struct waiter *w)
 static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct request *r)
 {
     uint32_t i = 0;
-    while (i < names.waiters_end && names.waiters[i].op != WAITER_NONE)
+    while (i < names.waiters_end && waiter_is_used(i))
         i++;
-    if (i == NAMES_WAITERS_MAX)
+    if (!ration_grants(&waiter_ration, i))
         return NULL;
     names.waiters_end += i == names.waiters_end;
     names.pipes[pipe].waiting++;

@@ -3,8 +3,6 @@
 
 #include <os/syscall.h>
 
-#define RESERVED_ENTRIES 16u /* for commands typed into a shell, when programs have filled the table */
-
 static bool is_process(handle_t handle, struct handle_info *info)
 {
     return os_handle_info(handle, info) == E_OK && info->type == OBJECT_PROCESS && (info->rights & RIGHT_MANAGE);
@@ -29,21 +27,13 @@ err_t serve_introduce(struct request *r, const struct process_introduce_in *in, 
     return child_mint(c, BADGE_SELF | (caller_is_user(r) ? BADGE_USER_ROLE : 0), &out->self);
 }
 
-/* A service, or a shell: the leader of a session that has a terminal or that a service started. */
-static bool may_use_reserve(const struct child *c)
-{
-    return child_is_service(c) || c->terminal ||
-           (c->parent && c->parent < PROCESS_SERIAL_FIRST && c->session == c->pid);
-}
-
 err_t serve_create(struct request *r, const struct process_create_in *in, struct process_create_out *out)
 {
     struct child *parent = child_calling(r);
     if (!parent || parent->state != CHILD_RUNNING)
         return E_ACCESS;
-    uint32_t limit = server_state.capacity - (may_use_reserve(parent) ? 0 : RESERVED_ENTRIES);
     struct child *c =
-        server_state.count < limit && server_state.count < in->process_limit ? child_add(CHILD_CREATED, 0) : NULL;
+        caller_may_add_process(r) && server_state.count < in->process_limit ? child_add(CHILD_CREATED, 0) : NULL;
     if (!c)
         return E_AGAIN;
     child_inherit(c, parent);

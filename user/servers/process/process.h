@@ -198,6 +198,11 @@ void child_signal(const struct child *c, uint32_t number, uint64_t detail);
 void group_listen(struct child *c); /* subscribes it to the terminal signals of its group */
 void group_hang_up(const struct child *ended);
 
+/* reserve.c */
+PROCESS_HANDLER(reserve);
+/* False if the table is nearly full, and what is left is not for this caller. */
+bool caller_may_add_process(const struct request *r);
+
 /* shared.c */
 PROCESS_HANDLER(shared);
 void shared_token_closed(uint32_t index);

@@ -20,7 +20,8 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
         return E_INVALID;
     if (strncmp(in->path, "/bin/", 5) == 0 && !bundle_image(in->path, &image))
         return E_NO_ENTRY;
-    struct child *c = child_make(in->path, in->flags, r->remote ? r->sender_node : 0);
+    struct child *c =
+        caller_may_add_process(r) ? child_make(in->path, in->flags, r->remote ? r->sender_node : 0) : NULL;
     if (!c)
         return E_FULL;
     c->of_user = caller_is_user(r);
@@ -205,6 +206,7 @@ const struct process_server process_handlers = {
     .set_terminal = serve_set_terminal,
     .terminal = serve_terminal,
     .shared = serve_shared,
+    .reserve = serve_reserve,
     .terminals = handle_terminals,
     .user_service = handle_user_service,
     .image = handle_image,

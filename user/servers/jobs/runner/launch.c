@@ -121,5 +121,7 @@ err_t task_launch(struct task *task)
     err_t err = command ? spawn_with_handles(&s, task) : E_NO_MEMORY;
     free(command);
     free(words.vectors);
+    if (!err)
+        task_reserve(task);
     return err;
 }

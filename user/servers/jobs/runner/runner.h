@@ -79,3 +79,6 @@ void output_free(struct output *output);
 
 /* archive.c: returns when the task's log is durable, or cannot be stored. */
 void archive_log(struct task *task);
+
+/* reserve.c: right after the task's start. */
+void task_reserve(const struct task *task);

@@ -1,0 +1,135 @@
+/* Which thread of PRIORITY_NORMAL runs next. Each server and each top-level process tree has a share.
+ *
+ * - A share with a reservation has RANK_RESERVED while it has used less than its rate.
+ * - Other batch work has RANK_FAIR, as has any share beyond its rate.
+ * - A share that is not batch work has a small rate with a large burst, which covers a login or a short command.
+ *   All such shares together go before reservations for URGENT_MILLIS of the node, and before RANK_FAIR for
+ *   PROMPT_MILLIS, so that a stream of logins starves nobody.
+ * - In RANK_FAIR the share that has used the least time goes first, and in other ranks the one with the most credit.
+ *   In a share the thread that has used the least goes first. A nice thread's time counts more.
+ *
+ * Time is charged when a thread joins a queue or ends, never on the fast path of messages. Time without a rival is
+ * mostly forgiven. Sleeping earns at most one slice. */
+#include <kernel/process.h>
+#include <kernel/sched.h>
+
+enum { MILLIS = 1000, SESSION_MILLIS = 100, URGENT_MILLIS = 100, PROMPT_MILLIS = 600 };
+/* In slices, how far paid_until_ticks may be ahead of now. A burst is this times the rate: 2 s for a session. */
+enum { RESERVED_WINDOW = 10, SESSION_WINDOW = 2000, URGENT_WINDOW = 3000, PROMPT_WINDOW = 500 };
+enum { CHARGE_MAX_SLICES = 2, LEAD_MAX_SLICES = 150 };
+
+/* Sixteenths of the cost at nice 0: each step costs a quarter more, as on Linux. */
+static const uint16_t nice_cost[NICE_MAX + 1] = {16,  20,  25,  31,  39,  49,  61,  76,  95,  119,
+                                                 149, 186, 233, 291, 364, 455, 568, 711, 888, 1110};
+
+static uint64_t slice;
+static uint64_t fair_clock; /* virtual_ticks of the share that was chosen last in RANK_FAIR */
+static uint64_t urgent_paid_until_ticks, prompt_paid_until_ticks;
+
+void share_init(uint64_t slice_ticks)
+{
+    slice = slice_ticks;
+}
+
+/* The supervisor's Budgets are children of the root, and the process server's trees are children of one of those. */
+void share_begin(struct budget *b)
+{
+    const bool own = !b->parent || !b->parent->parent || !b->parent->parent->parent;
+    b->sharer = own ? b : b->parent->sharer;
+    b->share.virtual_ticks = fair_clock + slice; /* or a stream of short tasks would starve the long ones */
+}
+
+void share_reserve(struct budget *b, uint64_t bytes, uint32_t millis)
+{
+    b->share.batch = true;
+    b->share.reserved_bytes = bytes;
+    b->share.reserved_millis = millis;
+    b->share.paid_until_ticks = 0;
+}
+
+bool share_covers(const struct budget *b, uint64_t bytes)
+{
+    const uint64_t reserved = b->sharer->share.reserved_bytes;
+    return reserved && bytes <= reserved && b->sharer->used <= reserved - bytes;
+}
+
+static struct share *share_of(const struct thread *t)
+{
+    return &t->process->object.budget->sharer->share;
+}
+
+/* Virtual times wrap around. */
+static bool is_before(uint64_t a, uint64_t b)
+{
+    return (int64_t)(a - b) < 0;
+}
+
+enum share_rank share_rank(const struct thread *t, uint64_t now_ticks)
+{
+    const struct share *s = share_of(t);
+    if (s->batch)
+        return s->reserved_millis && s->paid_until_ticks < now_ticks + RESERVED_WINDOW * slice ? RANK_RESERVED
+                                                                                               : RANK_FAIR;
+    if (t->process->nice || s->paid_until_ticks >= now_ticks + SESSION_WINDOW * slice)
+        return RANK_FAIR;
+    if (urgent_paid_until_ticks < now_ticks + URGENT_WINDOW * slice)
+        return RANK_URGENT;
+    return prompt_paid_until_ticks < now_ticks + PROMPT_WINDOW * slice ? RANK_PROMPT : RANK_FAIR;
+}
+
+static void pay(uint64_t *paid_until_ticks, uint64_t now_ticks, uint64_t ran_ticks, uint64_t millis)
+{
+    *paid_until_ticks = (*paid_until_ticks > now_ticks ? *paid_until_ticks : now_ticks) + ran_ticks * MILLIS / millis;
+}
+
+static void pay_for_rank(struct share *s, enum share_rank rank, uint64_t now, uint64_t ran_ticks, bool contested)
+{
+    pay(&s->paid_until_ticks, now, ran_ticks, s->batch ? s->reserved_millis : SESSION_MILLIS);
+    if (contested && rank == RANK_URGENT)
+        pay(&urgent_paid_until_ticks, now, ran_ticks, (uint64_t)URGENT_MILLIS * cpu_count());
+    if (contested && rank != RANK_RESERVED)
+        pay(&prompt_paid_until_ticks, now, ran_ticks, (uint64_t)PROMPT_MILLIS * cpu_count());
+}
+
+/* Adds a cost, and keeps the time near its clock. */
+static uint64_t advanced(uint64_t virtual_ticks, uint64_t cost, uint64_t clock)
+{
+    const uint64_t least = clock - slice, most = clock + LEAD_MAX_SLICES * slice;
+    virtual_ticks += cost;
+    return is_before(virtual_ticks, least) ? least : is_before(most, virtual_ticks) ? most : virtual_ticks;
+}
+
+void share_charge(struct thread *t, bool contested)
+{
+    struct share *s = share_of(t);
+    uint64_t ran = t->cpu_ticks - t->charged_ticks;
+    ran = ran < CHARGE_MAX_SLICES * slice ? ran : CHARGE_MAX_SLICES * slice;
+    t->charged_ticks = t->cpu_ticks;
+    const uint64_t cost = ran * nice_cost[t->process->nice] / nice_cost[0];
+    const uint64_t now = arch_ticks();
+    const enum share_rank rank = share_rank(t, now);
+    t->virtual_ticks = advanced(t->virtual_ticks, cost, s->thread_clock);
+    s->virtual_ticks = advanced(s->virtual_ticks, rank == RANK_FAIR ? cost : 0, fair_clock);
+    if (rank != RANK_FAIR)
+        pay_for_rank(s, rank, now, ran, contested);
+}
+
+bool share_precedes(const struct thread *a, enum share_rank a_rank, const struct thread *b, enum share_rank b_rank)
+{
+    const struct share *sa = share_of(a), *sb = share_of(b);
+    if (a_rank != b_rank)
+        return a_rank > b_rank;
+    if (sa == sb)
+        return is_before(a->virtual_ticks, b->virtual_ticks);
+    return a_rank == RANK_FAIR ? is_before(sa->virtual_ticks, sb->virtual_ticks)
+                               : sa->paid_until_ticks < sb->paid_until_ticks;
+}
+
+void share_chosen(const struct thread *t, enum share_rank rank)
+{
+    struct share *s = share_of(t);
+    if (is_before(s->thread_clock, t->virtual_ticks))
+        s->thread_clock = t->virtual_ticks;
+    if (rank == RANK_FAIR && is_before(fair_clock, s->virtual_ticks))
+        fair_clock = s->virtual_ticks;
+}

@@ -1,0 +1,53 @@
+"""A crowded node: reservations hold, shares are fair, and an admin can log in."""
+import subprocess
+
+import pytest
+
+from access_clients import HANG_S, booted, ok, shell
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_crowded", 1) as started:
+        yield started
+
+
+def await_log(cluster, job, text):
+    cluster.wait_until(lambda: text in cluster.exec(1, f"job logs {job}", limit=HANG_S).text, f"{job} says {text}", HANG_S)
+
+
+def test_a_cpu_reservation_holds_beside_busy_tasks(cluster):
+    shell(cluster, "run --job --name busy -n 3 'hog cpu 999 & hog cpu 999 & echo started; hog cpu 999'")
+    await_log(cluster, "busy", "started")
+    shell(cluster, "run --job --name half --cpu 0.6 --wait hog cpu 3")
+    percent = int(shell(cluster, "job logs half"))
+    assert ok(cluster.ssh(1, "job stop busy >/dev/null; echo in")) == "in\n"
+    assert percent >= 45  # a fair share would be 25, and an equal one for each process 10
+
+
+def test_nice_is_a_share(cluster):
+    shell(cluster, "run --job --name nice --wait 'hog cpu 2 5 >/tmp/nice & hog cpu 2 >/tmp/plain; wait'")
+    nice, plain = map(int, shell(cluster, "cat /tmp/nice /tmp/plain").split())
+    assert 0 < 1.5 * nice < plain < 6 * nice  # the weights are 1 to 3
+
+
+def test_memory_is_taken_from_work_without_a_reservation(cluster):
+    shell(cluster, "run --job --name kept --mem 60M hog memory 52 999")
+    await_log(cluster, "kept", "full")
+    ended = shell(cluster, "for i in 1 2 3 4; do (hog memory 20 1 >/dev/null; echo $?) & done; wait")
+    assert "137" in ended.split()
+    assert " running " in shell(cluster, "job list | grep kept")
+    shell(cluster, "job stop kept")
+
+
+@pytest.mark.parametrize("what", ["files", "pipes", "processes"])
+def test_an_admin_logs_in_while_a_program_leaks(cluster, what):
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", f"exec hog {what}"], stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE) as leaking:
+        try:
+            assert leaking.stdout.readline() == b"full\n"
+            assert ok(cluster.ssh(1, "echo in | cat >/tmp/in; cat /tmp/in")) == "in\n"
+            ok(cluster.ssh(1, "/bin/kill -9 $(ps | awk '/ hog / {print $1}'); true"))
+        finally:
+            leaking.kill()
+    cluster.wait_until(lambda: "hog" not in shell(cluster, "ps"), "it has ended", HANG_S)

@@ -1,0 +1,17 @@
+/* Tells the node that a task is batch work, and what it has reserved. */
+#include <idl/process.h>
+#include <os/log.h>
+
+#include "runner.h"
+
+void task_reserve(const struct task *task)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    handle_t service = HANDLE_NONE;
+    err_t err = os_spawn_service(os_deadline_ms(CONNECT_MS), &service);
+    if (!err)
+        err = process_reserve(service, DEADLINE_NEVER, task->process.process_id, spec->memory_bytes, spec->millicores);
+    os_handle_close(service);
+    if (err && err != E_NOT_FOUND) /* it may have ended already */
+        os_log("jobs: a task runs without its reservation: %s", os_error_text(err));
+}
