@@ -139,10 +139,10 @@ LINUX_CALL(sigaltstack, const struct alternate_stack *stack, struct alternate_st
 
 /* ---- frames ---- */
 
-#define FOR_EACH_REGISTER(X)                                                                                           \
-    X(r8)                                                                                                              \
-    X(r9)                                                                                                              \
-    X(r10) X(r11) X(r12) X(r13) X(r14) X(r15) X(rdi) X(rsi) X(rbp) X(rbx) X(rdx) X(rax) X(rcx) X(rsp) X(rip) X(rflags)
+/* clang-format off */
+#define FOR_EACH_REGISTER(X) \
+    X(r8) X(r9) X(r10) X(r11) X(r12) X(r13) X(r14) X(r15) X(rdi) X(rsi) X(rbp) X(rbx) X(rdx) X(rax) X(rcx) X(rsp) X(rip) X(rflags)
+/* clang-format on */
 #define DECLARE(name) uint64_t name;
 #define COPY(name)    to->name = from->name;
 

@@ -71,10 +71,11 @@ static time_t vdso_time(time_t *copy)
 }
 
 enum { DT_HASH = 4, DT_STRTAB = 5, DT_SYMTAB = 6, DT_STRSZ = 10, DT_SYMENT = 11, DT_SONAME = 14 };
+enum { DT_VERSYM = 0x6ffffff0, DT_VERDEF = 0x6ffffffc, DT_VERDEFNUM = 0x6ffffffd };
 enum { SYMBOLS = 4, GLOBAL_FUNCTION = 0x12 };
 
 struct names {
-    char none[1], library[16], clock_gettime[21], gettimeofday[20], time[12];
+    char none[1], library[16], version[10], clock_gettime[21], gettimeofday[20], time[12];
 };
 
 struct symbol {
@@ -84,6 +85,16 @@ struct symbol {
     uint64_t value, bytes;
 };
 
+/* A version definition with its one name. Go does not start without them. */
+struct version {
+    uint16_t revision, is_base, index, name_count;
+    uint32_t name_hash, names_offset, next_offset, name, next_name;
+};
+
+#define VERSION(index, field, hash, next)                                                                              \
+    {                                                                                                                  \
+        1, (index) == 1, index, 1, hash, offsetof(struct version, name), next, offsetof(struct names, field), 0        \
+    }
 #define SYMBOL(name)                                                                                                   \
     {                                                                                                                  \
         offsetof(struct names, name), GLOBAL_FUNCTION, 0, 1, (uint64_t)vdso_##name, 0                                  \
@@ -92,11 +103,13 @@ struct symbol {
 static const struct image {
     struct elf_header header;
     struct elf_program segments[2];
-    uint64_t dynamic[7][2];
+    uint64_t dynamic[10][2];
     struct symbol symbols[SYMBOLS];
     struct {
         uint32_t bucket_count, chain_count, bucket, chain[SYMBOLS];
     } hash;
+    struct version versions[2];
+    uint16_t symbol_versions[SYMBOLS];
     struct names names;
 } image __attribute__((aligned(4096))) = {
     .header = {.ident = {0x7f, 'E', 'L', 'F', 2, 1, 1},
@@ -115,10 +128,15 @@ static const struct image {
                 {DT_STRTAB, (uint64_t)&image.names},
                 {DT_SYMTAB, (uint64_t)image.symbols},
                 {DT_STRSZ, sizeof image.names},
-                {DT_SYMENT, sizeof image.symbols[0]}},
+                {DT_SYMENT, sizeof image.symbols[0]},
+                {DT_VERSYM, (uint64_t)image.symbol_versions},
+                {DT_VERDEF, (uint64_t)image.versions},
+                {DT_VERDEFNUM, COUNT_OF(image.versions)}},
     .symbols = {{0}, SYMBOL(clock_gettime), SYMBOL(gettimeofday), SYMBOL(time)},
     .hash = {1, SYMBOLS, 1, {0, 2, 3, 0}}, /* one chain of all symbols */
-    .names = {"", "linux-vdso.so.1", "__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"}};
+    .versions = {VERSION(1, library, 0x0deebfa1, sizeof(struct version)), VERSION(2, version, 0x03ae75f6, 0)},
+    .symbol_versions = {0, 2, 2, 2},
+    .names = {"", "linux-vdso.so.1", "LINUX_2.6", "__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"}};
 
 const void *vdso_image(void)
 {
