@@ -57,3 +57,8 @@ op renew 13 "Let a TREE_RENEWED tree run for another TREE_RENEWAL_MS"
 
 op stops 14 "Signal the stop signal's bit whenever the process stops, except through `signal`"
   in  handle notification
+
+op terminate 20 "Send a signal to the process and all its descendants. From then on they may outlive it, until `kill`. Signal 0 only counts them"
+  in  u32 number
+  out u32 running
+  fail E_INVALID

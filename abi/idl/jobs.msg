@@ -20,3 +20,13 @@ op balance 3 "Choose among equally good nodes (bit n-1: node n) for a foreground
   in  u64 nodes
   out u32 node
   fail E_INVALID
+
+op runs 4 "The output of an allocation that is not stored yet, as whole runs of <jobs/log.h>, from the run that holds `offset` or from the oldest. start: the offset of the first"
+  in  u64 job
+  in  u32 allocation
+  in  u64 offset
+  in  handle authority
+  out u64 start
+  out bool more
+  out bytes runs[3900]
+  fail E_NOT_FOUND, E_NO_RIGHT

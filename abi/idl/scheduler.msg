@@ -69,3 +69,71 @@ op sync 12 "For job servers: commit struct task_report rows, and get the struct 
   out bytes rows[2800]
   out bytes spec[1024]
   fail E_NO_RIGHT, E_FULL
+
+op news 20 "As `sync`, with struct task_news rows and the node's measurements: the memory that its tasks use or could use, and whether they keep its CPUs busy"
+  in  u32 node
+  in  u64 fence
+  in  u64 position
+  in  u64 memory_bytes
+  in  bool saturated
+  in  bytes news[3840]
+  out u64 next
+  out bool more
+  out bytes rows[2800]
+  out bytes spec[1024]
+  fail E_NO_RIGHT, E_FULL
+
+op summaries 21 "As `list`, with struct job_summary"
+  in  u64 after
+  out bytes rows[3900]
+
+op summary 22 "As `find`, with struct job_summary"
+  in  u64 job
+  in  string name[63]
+  out bytes row[512]
+  fail E_NOT_FOUND
+
+op version 23 "As `spec`, for the version that a task runs"
+  in  u64 job
+  in  u32 version
+  out bytes spec[3400]
+  fail E_NOT_FOUND
+
+op flush 24 "Until the history in /data has all attempts and jobs that have ended"
+  fail E_IO, E_FULL
+
+op stop_rank 25 "Stop one rank, which then counts as failed"
+  in  u64 job
+  in  u32 rank
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT
+
+op retry 26 "Queue the failed ranks `first` + n again for which bit n is set. `first` is a multiple of JOB_RETRY_RANKS"
+  in  u64 job
+  in  u32 first
+  in  bytes ranks[512]
+  out u32 queued
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT
+
+op update 27 "Begin to replace the tasks of a service that is still at `version`. `authority` needs all of the job's permissions"
+  in  u64 job
+  in  u32 version
+  in  bytes spec[3400]
+  in  handle authority
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT, E_BAD_MESSAGE
+
+op remove 28 "Remove a finished job from the tables and the history, with its logs"
+  in  u64 job
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT, E_AGAIN
+
+op evict 29 "Stop the service tasks on a drained node that their constraints keep from every other node"
+  in  u32 node
+  fail E_NO_RIGHT
+
+op resolve 30 "The u32 numbers of the nodes on which the newest job with a name has healthy tasks. Each call starts with the next one"
+  in  string name[63]
+  out bytes nodes[256]
+  fail E_NOT_FOUND

@@ -113,7 +113,7 @@ static void load(struct scheduler *s, const struct tables *t)
     struct tables_key_view key;
     if (s->state == NULL) {
         s->state = calloc(1, sizeof(*s->state));
-        s->state->host = (struct sched_host){s, malloc, free, queue_batch};
+        s->state->host = (struct sched_host){.context = s, .allocate = malloc, .release = free, .commit = queue_batch};
         s->batches = calloc(BATCHES_MAX, sizeof(*s->batches));
     }
     sched_clear(s->state);

@@ -53,7 +53,20 @@ err_t os_scheduler_connect(handle_t cluster, enum job_intent intent, uint64_t de
     }
 }
 
-static err_t find_job(handle_t cluster, const char *name, uint64_t deadline, struct job_row *job_out)
+/* A scheduler of release 0.2 knows neither health nor rotation. */
+static err_t nodes_of_row(handle_t scheduler, const char *name, uint64_t deadline, uint32_t nodes_out[NODES_MAX],
+                          uint32_t *count_out)
+{
+    struct job_row job;
+    uint32_t bytes;
+    err_t err = scheduler_find(scheduler, deadline, 0, name, &job, sizeof job, &bytes);
+    for (*count_out = 0; !err && job.nodes; job.nodes &= job.nodes - 1)
+        nodes_out[(*count_out)++] = (uint32_t)__builtin_ctzll(job.nodes) + 1;
+    return err;
+}
+
+static err_t find_nodes(handle_t cluster, const char *name, uint64_t deadline, uint32_t nodes_out[NODES_MAX],
+                        uint32_t *count_out)
 {
     struct cluster_status status;
     handle_t scheduler;
@@ -63,25 +76,50 @@ static err_t find_job(handle_t cluster, const char *name, uint64_t deadline, str
     err_t err = os_scheduler_connect(cluster, JOB_INTENT_QUERY, deadline, &scheduler);
     if (err)
         return err;
-    err = scheduler_find(scheduler, deadline, 0, name, job_out, sizeof *job_out, &bytes);
+    err = scheduler_resolve(scheduler, deadline, name, nodes_out, NODES_MAX * sizeof nodes_out[0], &bytes);
+    *count_out = err ? 0 : bytes / (uint32_t)sizeof nodes_out[0];
+    if (err == E_BAD_SYSCALL)
+        err = nodes_of_row(scheduler, name, deadline, nodes_out, count_out);
     os_handle_close(scheduler);
     return err == E_TOO_LONG ? E_NOT_FOUND : err;
 }
 
-err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, uint32_t capacity, uint32_t *count_out)
+static bool has_name(const struct cluster_node *node, const char *name)
+{
+    for (size_t i = 0; i < sizeof node->name && node->name[i] == name[i]; i++)
+        if (!name[i])
+            return true;
+    return false;
+}
+
+/* Node n is at index n-1. E_NOT_FOUND: one of them has this name, which then is no job's. */
+static err_t read_addresses(handle_t cluster, const char *name, uint64_t deadline, uint32_t ipv4_out[NODES_MAX])
 {
     struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
-    struct job_row job;
-    handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    err_t err = find_job(cluster, name, deadline, &job);
-    *count_out = 0;
-    for (uint32_t position = 0, next = 0, bytes = 0; !err; position = next) {
-        err = cluster_nodes(cluster, deadline, position, &next, rows, sizeof rows, &bytes);
-        for (uint32_t i = 0; !err && i < bytes / sizeof rows[0] && *count_out < capacity; i++)
-            if (rows[i].node && rows[i].ipv4 && job.nodes >> (rows[i].node - 1) & 1)
-                ipv4_out[(*count_out)++] = rows[i].ipv4;
-        if (!bytes || next <= position)
-            break;
+    for (uint32_t position = 0, next = 0, bytes = 0;; position = next) {
+        err_t err =
+            cluster ? cluster_nodes(cluster, deadline, position, &next, rows, sizeof rows, &bytes) : E_NOT_FOUND;
+        for (uint32_t i = 0; !err && i < bytes / sizeof rows[0]; i++) {
+            if (rows[i].ipv4 && has_name(&rows[i], name))
+                return E_NOT_FOUND;
+            if (rows[i].node >= 1 && rows[i].node <= NODES_MAX)
+                ipv4_out[rows[i].node - 1] = rows[i].ipv4;
+        }
+        if (err || !bytes || next <= position)
+            return err;
     }
+}
+
+err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, uint32_t capacity, uint32_t *count_out)
+{
+    uint32_t addresses[NODES_MAX] = {0}, nodes[NODES_MAX], count = 0;
+    handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
+    err_t err = read_addresses(cluster, name, deadline, addresses);
+    if (!err)
+        err = find_nodes(cluster, name, deadline, nodes, &count);
+    *count_out = 0;
+    for (uint32_t i = 0; !err && i < count && *count_out < capacity; i++)
+        if (nodes[i] >= 1 && nodes[i] <= NODES_MAX && addresses[nodes[i] - 1])
+            ipv4_out[(*count_out)++] = addresses[nodes[i] - 1];
     return err ? err : *count_out ? E_OK : E_NOT_FOUND;
 }

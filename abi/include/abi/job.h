@@ -34,13 +34,47 @@ struct job_row {
     char reason[128]; /* why tasks are pending, or why the job failed */
 };
 
+/* Where a service's last update stands. */
+enum job_update { JOB_UPDATE_NONE, JOB_UPDATE_ROLLING, JOB_UPDATE_REVERTING, JOB_UPDATE_DONE, JOB_UPDATE_REVERTED };
+
+/* A job as scheduler.summaries and the history describe it. */
+struct job_summary {
+    struct job_row row;
+    uint64_t token;              /* with the id, it names the job in /data, also after the tables were restored */
+    uint64_t started_s;          /* of its first task; 0: not yet */
+    uint64_t cpu_ms, peak_bytes; /* the sum and the largest of its ended attempts */
+    uint32_t classes;            /* of its submitter; cluster_user() gives the owner */
+    uint32_t update;             /* enum job_update */
+    uint32_t version;            /* of the specification that new tasks get */
+    uint32_t in_tables;          /* 0: only the history has it */
+};
+
 enum task_state { TASK_WAITING, TASK_PLACED, TASK_RUNNING, TASK_ENDED };
 
 /* Why the scheduler asked a task to stop. */
-enum task_stop { TASK_STOP_NONE, TASK_STOP_JOB, TASK_STOP_SCALE, TASK_STOP_PREEMPT, TASK_STOP_DRAIN };
+enum task_stop {
+    TASK_STOP_NONE,
+    TASK_STOP_JOB,
+    TASK_STOP_SCALE,
+    TASK_STOP_PREEMPT,
+    TASK_STOP_DRAIN,
+    TASK_STOP_RANK,
+    TASK_STOP_UPDATE,
+    TASK_STOP_GANG /* another rank of an MPI job has failed */
+};
 
 /* Causes in addition to enum exit_cause. */
-enum task_cause { TASK_TIMED_OUT = 64, TASK_NOT_STARTED = 65 /* code: err_t */, TASK_NO_INPUT = 66 /* code: errno */ };
+enum task_cause {
+    TASK_TIMED_OUT = 64,
+    TASK_NOT_STARTED = 65 /* code: err_t */,
+    TASK_NO_INPUT = 66 /* code: errno */,
+    TASK_UNHEALTHY = 67
+};
+
+enum task_flags {
+    TASK_HEALTHY = 1,  /* its last health check passed */
+    TASK_SUCCESSOR = 2 /* it runs beside the task of the same rank that it will replace */
+};
 
 /* One rank of a job, with its current or last allocation. */
 struct task_row {
@@ -49,10 +83,11 @@ struct task_row {
     uint64_t process_id; /* 0: not started */
     uint32_t allocation; /* unique and increasing within the job */
     uint32_t rank, count, attempt;
-    uint32_t node;
-    uint32_t neighbours; /* tasks on the node when this one was placed */
+    uint32_t node;       /* 0: the rank was stopped before it started */
+    uint16_t neighbours; /* tasks on the node when this one was placed */
+    uint16_t version;    /* of its job's specification */
     uint32_t code;       /* with `cause`: how the last attempt ended */
-    uint8_t cause, state, stop, reserved;
+    uint8_t cause, state, stop, flags;
 };
 
 /* From a node to the scheduler: an allocation has started (cause 0) or ended. */
@@ -61,6 +96,35 @@ struct task_report {
     uint32_t allocation, code;
     uint32_t cause, log_lost;
 };
+
+struct task_usage {
+    uint64_t started_ms, ended_ms; /* Unix time; 0: unknown */
+    uint64_t cpu_ms, peak_bytes;
+};
+
+/* A report with measurements. */
+struct task_news {
+    struct task_report report;
+    struct task_usage usage;
+    uint64_t memory_bytes; /* in use now */
+    uint64_t healthy;
+};
+
+enum attempt_outcome {
+    ATTEMPT_SUCCEEDED,
+    ATTEMPT_FAILED, /* and with it the rank */
+    ATTEMPT_REPEATED,
+    ATTEMPT_CANCELLED
+};
+
+/* An ended attempt, as the history keeps it. The fields are those of struct task_row. */
+struct task_attempt {
+    struct task_usage usage;
+    uint32_t rank, allocation, attempt, node, code;
+    uint8_t cause, stop, outcome, log_lost;
+};
+
+#define JOB_RETRY_RANKS 4096u /* in one call of scheduler.retry */
 
 struct job_node_row {
     uint64_t memory_bytes, memory_reserved;

@@ -16,10 +16,31 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
     demand_of(s, &job->spec, job, &demand);
     if (job->awaits)
         base_format(to, capacity, "waiting for job %llu", (unsigned long long)job->awaits);
+    else if (job->spec.max_running && job->allocated >= job->spec.max_running)
+        base_format(to, capacity, "at its limit of %u running tasks", job->spec.max_running);
+    else if (job_awaits_history(s, job))
+        base_format(to, capacity, "waiting for the history to be stored in /data; see `fs status`");
+    else if (job->spec.mpi && !job->waiting && sched_best(s->nodes, &demand))
+        base_format(to, capacity, "waiting until all %u ranks fit at once", job->count);
     else if (job->waiting && sched_best(s->nodes, &demand))
         base_format(to, capacity, "%u in restart back-off", job->waiting);
     else
         sched_obstacles(s->nodes, &demand, to, capacity);
+}
+
+static void periodic_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
+{
+    char time[PERIODIC_TIME_BYTES];
+    const struct sched_job *last = sched_find(s, job->last_run);
+    uint64_t due_s = periodic_due(job);
+    periodic_time_text(due_s, time);
+    if (due_s + 60 < s->now_s)
+        base_format(to, capacity, "the run of %s UTC is overdue: the queue is full, or no node can run it", time);
+    else if (last && !last->finished)
+        base_format(to, capacity, "next run at %s UTC, if job %llu has finished by then", time,
+                    (unsigned long long)last->id);
+    else
+        base_format(to, capacity, "next run at %s UTC", time);
 }
 
 static void reason_of(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
@@ -30,8 +51,14 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
     else if (job->failed_dependency)
         base_format(to, capacity, "job %llu (%s), on which it depends, did not succeed",
                     (unsigned long long)job->failed_dependency, dependency ? dependency->name : "removed");
-    else if (job_pending(job))
+    else if (job->periodic && !job->stopped && !job->awaits)
+        periodic_reason(s, job, to, capacity);
+    else if (job_pending(job) || (job->awaits && !job->stopped))
         pending_reason(s, job, to, capacity);
+    else if (job->previous && !job->stopped)
+        base_format(to, capacity, job->update == JOB_UPDATE_ROLLING ? "updating" : "the update has failed; going back");
+    else if (job_has_too_many_failures(job))
+        base_format(to, capacity, "%u of %u tasks failed, so no more are started", job->failed, job->count);
     else if (job->failed)
         base_format(to, capacity, "%u of %u tasks failed", job->failed, job->count);
     else if (!job->count && !job->stopped)
@@ -52,15 +79,28 @@ void sched_describe(const struct sched *s, const struct sched_job *job, struct j
                             .priority = job->spec.priority,
                             .lost = job->lost};
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
-        row->running += task_is_allocated(task) && task->row.rank < job->next_rank;
-        if (task->row.state == TASK_RUNNING && !task->row.stop && s->nodes[task->row.node - 1].up)
+        row->running += task_is_allocated(task) && task->row.rank < job->next_rank && task != job->successor;
+        if (task_is_ready(task) && s->nodes[task->row.node - 1].up)
             row->nodes |= sched_node_bit(task->row.node);
     }
-    if (job->stopped)
+    if (job->stopped || job_has_too_many_failures(job))
         row->cancelled = job->count - job->succeeded - job->failed - row->running;
     base_format(row->name, sizeof row->name, "%s", job->name);
     sched_spec_command(&job->spec, row->command, sizeof row->command);
     reason_of(s, job, row->reason, sizeof row->reason);
+}
+
+void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary)
+{
+    *summary = (struct job_summary){.token = job->spec.token,
+                                    .started_s = job->started_s,
+                                    .cpu_ms = job->cpu_ms,
+                                    .peak_bytes = job->peak_bytes,
+                                    .classes = job->spec.classes,
+                                    .update = job->update,
+                                    .version = job->version,
+                                    .in_tables = true};
+    sched_describe(s, job, &summary->row);
 }
 
 uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job,

@@ -3,11 +3,24 @@
 
 #define ENDED_ROWS_MAX 4096u /* finished jobs are collected early beyond this */
 
-#define REFUSE(refusal, ...) base_format(refusal, JOB_TEXT_MAX + 1, __VA_ARGS__)
+bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1])
+{
+    refusal[0] = 0;
+    if (s->level < SCHED_LEVEL_HISTORY)
+        REFUSE(refusal, "%s needs a newer format level; finish the upgrade with `upgrade finalize`", what);
+    return !refusal[0];
+}
 
 void job_finish_if_done(struct sched *s, struct sched_job *job)
 {
-    if (job->finished || job->allocated || job->waiting || job_pending(job) || (!job->count && !job->stopped))
+    for (struct sched_task *task = job->tasks, *next; task && job_has_too_many_failures(job) && job->waiting;
+         task = next) {
+        next = task->next;
+        if (task->row.state == TASK_WAITING)
+            task_give_up(s, task, task->row.stop ? TASK_STOP_RANK : TASK_STOP_NONE);
+    }
+    bool endless = (!job->count || job->periodic) && !job->stopped;
+    if (job->finished || job->allocated || job->waiting || job_pending(job) || endless)
         return;
     job->finished = true;
     job->finished_s = s->now_s;
@@ -15,7 +28,7 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     store_job(s, job);
     s->finishes++;
     s->garbage += sched_item_next(&job->spec, SCHED_FILE, NULL) || sched_item_next(&job->spec, SCHED_IMAGE, NULL);
-    s->dependency_news = true;
+    s->dependency_news = s->archive_news = true;
 }
 
 /* Stops the tasks that the job no longer wants. This can span batches, so it is repeated after loading. */
@@ -27,7 +40,7 @@ static void trim(struct sched *s, struct sched_job *job)
             continue;
         if (task_is_allocated(task))
             task_request_stop(s, task, job->stopped ? TASK_STOP_JOB : TASK_STOP_SCALE);
-        else if (task->row.state == TASK_WAITING)
+        else if (task->row.state == TASK_WAITING || task->row.rank >= job->count)
             erase_task(s, task);
     }
     job_finish_if_done(s, job);
@@ -42,11 +55,54 @@ void sched_stop(struct sched *s, struct sched_job *job)
     trim(s, job);
 }
 
+/* A rank that has not started gets an ended row. It counts as failed when its turn comes. */
+static void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank)
+{
+    struct sched_task *task = task_add(s, job, rank);
+    if (!task)
+        return;
+    task->row.stop = TASK_STOP_RANK;
+    task->row.cause = EXIT_KILLED;
+    task->archive = ARCHIVE_DONE;
+    task_set_state(s, task, TASK_ENDED);
+    store_task(s, task);
+}
+
+void sched_stop_rank(struct sched *s, struct sched_job *job, uint32_t rank, char refusal[JOB_TEXT_MAX + 1])
+{
+    if (!level_allows(s, "stopping one rank", refusal) || job->finished || job->stopped)
+        return;
+    struct sched_task *task = task_find(job, rank);
+    if (rank >= job->count) {
+        REFUSE(refusal, "it has no rank %u: it has %u tasks", rank, job->count);
+    } else if (job->spec.mpi || job->periodic) {
+        REFUSE(refusal, "%s job can only be stopped as a whole", job->periodic ? "a periodic" : "an MPI");
+    } else if (!task && rank >= job->next_rank) {
+        stop_unstarted_rank(s, job, rank);
+    } else if (!task && retry_has(job, rank)) {
+        REFUSE(refusal, "rank %u is queued by `job retry` and can be stopped once it has started", rank);
+    } else if (task && rank >= job->next_rank && task_is_allocated(task)) {
+        REFUSE(refusal, "an earlier task of rank %u is still stopping; try again", rank);
+    } else if (task && task->row.state == TASK_WAITING) {
+        task_give_up(s, task, TASK_STOP_RANK);
+        job_finish_if_done(s, job);
+    } else {
+        for (; task && task->row.rank == rank && task_is_allocated(task); task = task->next) {
+            task->row.stop = TASK_STOP_NONE; /* it must not be queued again for an earlier reason */
+            task_request_stop(s, task, TASK_STOP_RANK);
+        }
+    }
+}
+
 void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;
     if (job->finished || job->stopped)
         REFUSE(refusal, "the job %s", job->finished ? "has finished" : "is stopping");
+    else if (job->spec.mpi || job->periodic)
+        REFUSE(refusal, "%s job cannot be scaled", job->periodic ? "a periodic" : "an MPI");
+    else if (count > job->spec.count && sched_item_next(&job->spec, SCHED_LIST, NULL))
+        REFUSE(refusal, "its list has only %u lines", job->spec.count);
     else if (count > JOB_TASKS_MAX)
         REFUSE(refusal, "a job has at most %u tasks", JOB_TASKS_MAX);
     else if (count < job->ended_below)
@@ -62,6 +118,11 @@ void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char re
 
 /* ---- dependencies ---- */
 
+static bool is_dependency(const char *item)
+{
+    return sched_item_tag(item) == SCHED_AFTER || sched_item_tag(item) == SCHED_AFTER_ANY;
+}
+
 static bool finished_badly(const struct sched_job *job)
 {
     return job->finished && (job->stopped || job->failed);
@@ -72,12 +133,12 @@ static void check_dependencies(struct sched *s, struct sched_job *job)
 {
     job->awaits = 0;
     job->progress_ms = s->now_ms;
-    SCHED_EACH_ITEM(item, &job->spec, SCHED_AFTER)
+    SCHED_EACH_ITEM(item, &job->spec, 0)
     {
-        const struct sched_job *other = sched_find(s, sched_job_id(item));
+        const struct sched_job *other = is_dependency(item) ? sched_find(s, sched_job_id(item)) : NULL;
         if (other && !other->finished)
             job->awaits = other->id;
-        if (other && finished_badly(other)) {
+        if (other && finished_badly(other) && sched_item_tag(item) == SCHED_AFTER) {
             job->failed_dependency = other->id;
             sched_stop(s, job);
             return;
@@ -97,9 +158,9 @@ void jobs_check_dependencies(struct sched *s)
 /* A rank that has started and has not ended needs a row. Without one, its outcome is unknown. */
 static void fail_missing_tasks(struct sched_job *job)
 {
-    uint32_t known = job->succeeded + job->failed;
+    uint32_t known = job->succeeded + job->failed + job->requeued;
     for (const struct sched_task *task = job->tasks; task; task = task->next)
-        known += task->row.state != TASK_ENDED && task->row.rank < job->next_rank;
+        known += task->row.state != TASK_ENDED && task->row.rank < job->next_rank && task != job->successor;
     if (!job->finished && !job->stopped && known < job->next_rank) {
         job->failed += job->next_rank - known;
         job->ended_below = job->next_rank;
@@ -113,9 +174,12 @@ void sched_loaded(struct sched *s)
         s->garbage += s->jobs[i]->finished && sched_item_next(&s->jobs[i]->spec, SCHED_FILE, NULL);
         fail_missing_tasks(s->jobs[i]);
         trim(s, s->jobs[i]);
-        if (!s->jobs[i]->finished)
+        service_loaded(s, s->jobs[i]);
+        if (!s->jobs[i]->finished && !s->jobs[i]->next_rank &&
+            !s->jobs[i]->last_run) /* one that has started no longer waits */
             check_dependencies(s, s->jobs[i]);
     }
+    s->archive_news = true;
 }
 
 /* ---- collection and submission ---- */
@@ -131,11 +195,28 @@ static struct sched_job *first_finished(const struct sched *s)
     for (uint32_t i = 0, left = s->job_count - s->queue_count; left; i++) {
         struct sched_job *job = s->jobs[i];
         left -= job->finished;
-        if (job->finished && (!first || job->finished_s < first->finished_s))
+        if (job->finished && (job->archived || !sched_keeps_history(s)) &&
+            (!first || job->finished_s < first->finished_s))
             first = job;
     }
-    ASSERT(first);
     return first;
+}
+
+void sched_remove(struct sched *s, struct sched_job *job)
+{
+    ASSERT(job->finished);
+    jobs_check_dependencies(s);
+    while (job->tasks)
+        erase_task(s, job->tasks);
+    erase_job(s, job);
+    s->garbage++;
+}
+
+void sched_expire(struct sched *s, uint64_t before_s)
+{
+    for (uint32_t i = s->job_count; i--;)
+        if (s->jobs[i]->archived && s->jobs[i]->finished_s < before_s)
+            sched_remove(s, s->jobs[i]);
 }
 
 void sched_collect(struct sched *s, uint32_t keep)
@@ -143,10 +224,9 @@ void sched_collect(struct sched *s, uint32_t keep)
     jobs_check_dependencies(s);
     while (s->job_count - s->queue_count > (is_crowded(s) ? keep / 16 : keep)) {
         struct sched_job *job = first_finished(s);
-        while (job->tasks)
-            erase_task(s, job->tasks);
-        erase_job(s, job);
-        s->garbage++;
+        if (!job)
+            break;
+        sched_remove(s, job);
     }
 }
 
@@ -154,10 +234,12 @@ bool sched_admits(const struct sched *s, const struct sched_spec *spec, char ref
 {
     const struct sched_job *same = spec->named ? sched_find_name(s, sched_item_next(spec, SCHED_NAME, NULL)) : NULL;
     refusal[0] = 0;
-    SCHED_EACH_ITEM(item, spec, SCHED_AFTER)
+    SCHED_EACH_ITEM(item, spec, 0)
     {
-        if (!sched_find(s, sched_job_id(item)))
+        if (is_dependency(item) && !sched_find(s, sched_job_id(item)))
             REFUSE(refusal, "after %s: no such job", item);
+        if (sched_item_tag(item) == SCHED_CRON && !sched_cron_next(item, s->now_s))
+            REFUSE(refusal, "invalid cron '%.70s'", item);
     }
     if (sched_spec_level(spec) > SCHED_LEVEL_FIRST && sched_spec_level(spec) > s->level)
         REFUSE(refusal, "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
@@ -165,14 +247,20 @@ bool sched_admits(const struct sched *s, const struct sched_spec *spec, char ref
         REFUSE(refusal, "the command and options are too long; put them in a script");
     else if (same && !same->finished)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
+    else if (s->queue_count < SCHED_QUEUE_MAX && s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX)
+        REFUSE(refusal, "too many finished jobs wait to be stored in /data; free space there, or use `job remove`");
     else if (s->queue_count == SCHED_QUEUE_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);
-    return !refusal[0] && !sched_never_fits(s->nodes, spec, refusal);
+    return !refusal[0] && !sched_never_fits(s->nodes, spec, refusal) && (!spec->mpi || gang_admits(s, spec, refusal));
 }
 
-uint64_t sched_submit(struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refusal[JOB_TEXT_MAX + 1])
 {
     uint8_t encoded[JOB_SPEC_MAX];
+    struct sched_spec copy = *given, *spec = &copy;
+    spec->version = 0;
+    if (s->level >= SCHED_LEVEL_HISTORY && spec->restart == JOB_RESTART_ALWAYS && !spec->overlap)
+        spec->overlap = SCHED_OVERLAP_YES;
     refusal[0] = 0;
     for (uint32_t i = 0; spec->token && i < s->job_count; i++)
         if (s->jobs[i]->spec.token == spec->token)
@@ -184,7 +272,7 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *spec, char refus
     if (!job)
         return 0;
     job->count = spec->count;
-    job->submitted_s = s->now_s;
+    job->submitted_s = job->cron_s = s->now_s;
     queue_add(s, job);
     store_submission(s, job);
     check_dependencies(s, job);

@@ -60,6 +60,21 @@ static bool load_spec(struct sched *s, uint64_t id, const void *value, uint32_t 
     return valid;
 }
 
+static bool load_staged_version(struct sched *s, struct sched_job *job, const void *value, uint32_t bytes)
+{
+    struct sched_spec spec;
+    if (job->damage == DAMAGE_SPEC || bytes > JOB_SPEC_MAX || !sched_spec_decode(value, bytes, &spec))
+        return false;
+    job->previous = version_make(s, value, bytes);
+    return job->previous;
+}
+
+static bool load_retry(struct sched *s, struct sched_job *job, uint32_t first, const uint8_t *value, uint32_t bytes)
+{
+    return bytes == RETRY_BYTES && value[0] == RECORD_VERSION && first % JOB_RETRY_RANKS == 0 &&
+           retry_load(s, job, first, value + 1);
+}
+
 static bool load_counters(struct sched *s, struct sched_job *job, const void *value, uint32_t bytes)
 {
     struct sched_job read = *job;
@@ -68,15 +83,22 @@ static bool load_counters(struct sched *s, struct sched_job *job, const void *va
         return false;
     *job = read;
     job->damage = DAMAGE_NONE;
+    if (job->previous && job->version != job->spec.version)
+        job_swap_versions(job);
     if (!job->finished)
         queue_add(s, job);
     return true;
 }
 
-static bool load_task(struct sched *s, struct sched_job *job, uint32_t rank, const void *value, uint32_t bytes)
+static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_t rank, const void *value,
+                      uint32_t bytes)
 {
     struct sched_task read = {.row = {.job = job->id, .rank = rank}};
     if (job->damage || !record_task_read(value, bytes, &read) || (job->finished && read.row.state != TASK_ENDED))
+        return false;
+    const struct sched_task *replaced = kind == 'u' ? task_find(job, rank) : NULL;
+    if (!(read.row.flags & TASK_SUCCESSOR) != (kind == 't') ||
+        (kind == 'u' && (job->successor || !replaced || !task_is_allocated(replaced) || !task_is_allocated(&read))))
         return false;
     struct sched_task *task = task_add(s, job, rank);
     if (!task)
@@ -84,7 +106,9 @@ static bool load_task(struct sched *s, struct sched_job *job, uint32_t rank, con
     task->row = read.row;
     task->row.state = TASK_WAITING;
     task->failures = read.failures;
-    task->placed_ms = s->now_ms;
+    task->evictions = read.evictions;
+    task->archive = job->archived || rank >= job->next_rank ? ARCHIVE_DONE : ARCHIVE_NONE;
+    task->placed_ms = task->ready_ms = s->now_ms;
     task_set_state(s, task, read.row.state);
     return true;
 }
@@ -100,12 +124,17 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
         return true; /* for sched_halt() */
     case 'j':
         return load_spec(s, id, value, bytes);
+    case 'k':
+        return job && load_staged_version(s, job, value, bytes);
+    case 'r':
+        return job && load_retry(s, job, rank, value, bytes);
     case 'n':
         return id <= NODES_MAX && load_node(&s->nodes[id - 1], value, bytes);
     case 's':
         return job && load_counters(s, job, value, bytes);
     case 't':
-        return job && load_task(s, job, rank, value, bytes);
+    case 'u':
+        return job && load_task(s, job, kind, rank, value, bytes);
     default:
         return strcmp(key, SCHED_HEAD_KEY) == 0 && load_head(s, value, bytes);
     }

@@ -115,11 +115,67 @@ static bool set_cpu(struct sched_draft *d, const char *value)
     return true;
 }
 
-static bool set_timeout(struct sched_draft *d, const char *value)
+bool sched_read_time(const char *text, uint64_t *ms_out)
 {
     static const struct unit units[] = {{"", 1000},     {"ms", 1},      {"s", 1000},     {"m", 60000},
                                         {"min", 60000}, {"h", 3600000}, {"d", 86400000}, {0}};
-    return read_quantity(value, units, &d->spec.timeout_ms) && d->spec.timeout_ms;
+    return read_quantity(text, units, ms_out);
+}
+
+static bool set_timeout(struct sched_draft *d, const char *value)
+{
+    return sched_read_time(value, &d->spec.timeout_ms) && d->spec.timeout_ms;
+}
+
+/* At most a day. The field's 0 means the default, so a time of 0 becomes 1 ms. */
+static bool read_wait(const char *text, uint32_t *ms_out)
+{
+    uint64_t ms;
+    if (!sched_read_time(text, &ms) || ms > 86400000)
+        return false;
+    *ms_out = ms ? (uint32_t)ms : 1;
+    return true;
+}
+
+static bool set_grace(struct sched_draft *d, const char *value)
+{
+    return read_wait(value, &d->spec.grace_ms);
+}
+
+static bool set_health_wait(struct sched_draft *d, const char *value)
+{
+    return read_wait(value, &d->spec.health_wait_ms) && d->spec.health_wait_ms >= 1000;
+}
+
+static bool set_health(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_HEALTH, value);
+}
+
+static bool set_overlap(struct sched_draft *d, const char *value)
+{
+    d->spec.overlap = matches(value, "yes") ? SCHED_OVERLAP_YES : SCHED_OVERLAP_NO;
+    return matches(value, "yes") || matches(value, "no");
+}
+
+static bool set_max_running(struct sched_draft *d, const char *value)
+{
+    return read_integer(value, 1, JOB_TASKS_MAX, &d->spec.max_running);
+}
+
+static bool set_max_fails(struct sched_draft *d, const char *value)
+{
+    return read_integer(value, 1, JOB_TASKS_MAX, &d->spec.max_fails);
+}
+
+static bool set_cron(struct sched_draft *d, const char *value)
+{
+    return sched_cron_next(value, 0) && sched_draft_add(d, SCHED_CRON, value);
+}
+
+static bool set_each(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_LIST, value);
 }
 
 static bool set_restart(struct sched_draft *d, const char *value)
@@ -179,6 +235,11 @@ static bool add_after(struct sched_draft *d, const char *value)
     return is_name(value) && sched_draft_add(d, SCHED_AFTER, value);
 }
 
+static bool add_after_any(struct sched_draft *d, const char *value)
+{
+    return is_name(value) && sched_draft_add(d, SCHED_AFTER_ANY, value);
+}
+
 static bool add_env(struct sched_draft *d, const char *value)
 {
     uint32_t span = sched_name_span(value);
@@ -218,8 +279,46 @@ static const struct option {
     {"env", add_env, true, "NAME=VALUE"},
     {"file", add_file, true, "a path"},
     {"image", set_image, false, "a name that `image list` shows, or none"},
+    {"each", set_each, false, "the path of a file with one line for each task"},
+    {"max-running", set_max_running, false, "a number from 1 to 1000000"},
+    {"max-fails", set_max_fails, false, "a number from 1 to 1000000"},
+    {"after-any", add_after_any, true, "a job's name or id"},
+    {"cron", set_cron, false, "minute, hour, day, month and weekday that occur, such as '30 2 * * mon-fri', or @daily"},
+    {"grace", set_grace, false, "a time of at most a day, such as 500ms, 30s or 5m"},
+    {"health", set_health, false, "a command line that succeeds while the task is healthy"},
+    {"health-wait", set_health_wait, false, "a time from a second to a day, such as 30s or 5m"},
+    {"overlap", set_overlap, false, "yes or no"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
+
+_Static_assert(sizeof options / sizeof options[0] <= 32, "`given` has a bit for each option");
+
+bool sched_draft_has(const struct sched_draft *d, const char *key)
+{
+    for (uint32_t i = 0; i < sizeof options / sizeof options[0]; i++)
+        if (matches(key, options[i].key))
+            return d->given >> i & 1;
+    return false;
+}
+
+bool sched_draft_check(struct sched_draft *d)
+{
+    const struct sched_spec *spec = &d->spec;
+    bool service = spec->restart == JOB_RESTART_ALWAYS, health = sched_item_next(spec, SCHED_HEALTH, NULL);
+    if (spec->retries != SCHED_RETRIES_UNSET && spec->restart == JOB_RESTART_NEVER)
+        return sched_draft_fail(d, "retries needs restart on-failure or always");
+    if (!service && (health || spec->overlap))
+        return sched_draft_fail(d, "%s needs restart always", health ? "health" : "overlap");
+    if (spec->health_wait_ms && !health)
+        return sched_draft_fail(d, "health-wait needs health");
+    if (service && (spec->max_fails || spec->max_running || sched_item_next(spec, SCHED_CRON, NULL)))
+        return sched_draft_fail(d, "a service cannot have cron, max-running or max-fails");
+    if (spec->mpi && (spec->max_running || spec->max_fails))
+        return sched_draft_fail(d, "an MPI job cannot have max-running or max-fails");
+    if (sched_draft_has(d, "count") && sched_draft_has(d, "each"))
+        return sched_draft_fail(d, "each sets the number of tasks; leave out the count");
+    return true;
+}
 
 bool sched_draft_option(struct sched_draft *d, const char *key, const char *value)
 {

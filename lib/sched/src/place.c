@@ -43,7 +43,13 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_NO_MEMORY;
     if (node->millicores_reserved + spec->millicores > node->millicores)
         return SCHED_NO_CPU;
-    return !spec->millicores && node->slots_used >= node->slots ? SCHED_NO_SLOT : SCHED_FITS;
+    if (!spec->millicores && node->slots_used >= node->slots)
+        return SCHED_NO_SLOT;
+    if (demand->set_aside & sched_node_bit(node->node))
+        return SCHED_SET_ASIDE;
+    if (demand->memory_in_use & sched_node_bit(node->node))
+        return SCHED_MEMORY_IN_USE;
+    return demand->cpu_in_use & sched_node_bit(node->node) ? SCHED_CPU_IN_USE : SCHED_FITS;
 }
 
 const char *sched_verdict_text(uint32_t verdict)
@@ -61,18 +67,23 @@ const char *sched_verdict_text(uint32_t verdict)
         [SCHED_NO_MEMORY] = "not enough free memory",
         [SCHED_NO_CPU] = "not enough free CPU",
         [SCHED_NO_SLOT] = "no free task slot",
+        [SCHED_SET_ASIDE] = "set aside after failures",
+        [SCHED_MEMORY_IN_USE] = "memory in use by other tasks",
+        [SCHED_CPU_IN_USE] = "CPUs busy with this job",
     };
     return verdict < SCHED_VERDICTS ? texts[verdict] : "unknown";
 }
 
-/* Lower is better. Spread: fewest tasks of this job per CPU, then local input, then fewest tasks per CPU. Pack: local
- * input, then most tasks per CPU. */
+/* Lower is better. Spread: fewest tasks of this job per CPU, then not disliked, then local input, then fewest tasks per
+ * CPU. Pack: not disliked, then local input, then most tasks per CPU. */
 static uint64_t score(const struct job_node_row *node, const struct sched_demand *demand)
 {
     uint64_t own = demand->own[node->node - 1] * 1000000ull / node->millicores;
     uint64_t load = node->tasks * 1000000ull / node->millicores;
     uint64_t remote = !(demand->spec->preferred & sched_node_bit(node->node));
-    return demand->spec->pack ? remote << 32 | (UINT32_MAX - load) : own << 33 | remote << 32 | load;
+    uint64_t disliked = (demand->disliked & sched_node_bit(node->node)) != 0;
+    uint64_t preference = disliked << 33 | remote << 32;
+    return demand->spec->pack ? preference | (UINT32_MAX - load) : own << 34 | preference | load;
 }
 
 uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand *demand)

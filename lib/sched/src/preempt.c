@@ -1,9 +1,14 @@
 /* Making capacity for a blocked job: by stopping tasks of lower priority, or by letting a node run empty. */
 #include "private.h"
 
+/* Only an admin's job preempts an admin's. Between other owners, only a job that has lowered its priority yields. */
 static bool is_victim(const struct sched_task *task, const struct sched_spec *spec)
 {
-    return !task->row.stop && task->job->spec.priority < spec->priority;
+    const struct sched_spec *other = &task->job->spec;
+    uint32_t owner = cluster_user(spec->classes), victim = cluster_user(other->classes);
+    if (task->row.stop || (owner && !victim))
+        return false;
+    return other->priority < (owner == victim ? spec->priority : priority_among_owners(spec));
 }
 
 static bool is_batch(const struct sched_task *task, const struct sched_spec *spec)
@@ -22,7 +27,7 @@ static uint32_t node_without(const struct sched *s, const struct job_node_row *n
         struct job_node_row node = nodes[i];
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (leaves(task, demand->spec))
-                sched_release(&node, &task->job->spec);
+                sched_release(&node, task_spec(task));
         if (sched_fit(&node, demand) == SCHED_FITS)
             best = node.node;
     }
@@ -37,7 +42,7 @@ uint64_t hold_for(const struct sched *s, const struct sched_demand *demand)
 
 static bool frees(const struct sched_task *task, enum sched_verdict shortage)
 {
-    return shortage == SCHED_NO_MEMORY || (shortage == SCHED_NO_CPU) == (task->job->spec.millicores != 0);
+    return shortage == SCHED_NO_MEMORY || (shortage == SCHED_NO_CPU) == (task_spec(task)->millicores != 0);
 }
 
 /* Stops tasks until one of the job's fits: the lowest priority first, and among those the newest. */
@@ -50,7 +55,7 @@ static void evict(struct sched *s, struct job_node_row *node, const struct sched
                 (!victim || task->job->spec.priority <= victim->job->spec.priority))
                 victim = task;
         ASSERT(victim);
-        sched_release(node, &victim->job->spec);
+        sched_release(node, task_spec(victim));
         task_request_stop(s, victim, TASK_STOP_PREEMPT);
     }
 }
@@ -63,7 +68,7 @@ uint64_t preempt_for(struct sched *s, struct sched_demand *demand, uint32_t coun
     for (uint32_t i = 0; i < NODES_MAX; i++)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (task->row.stop)
-                sched_release(&future[i], &task->job->spec);
+                sched_release(&future[i], task_spec(task));
     for (;;) {
         count -= sched_fill(future, demand, count);
         uint32_t node = count ? node_without(s, future, demand, is_victim) : 0;

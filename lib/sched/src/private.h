@@ -1,20 +1,35 @@
 /* Shared by the parts of the scheduler's state machine. */
 #pragma once
 
+#include <abi/info.h>
+#include <abi/roles.h>
+#include <abi/share.h>
 #include <base/assert.h>
 #include <base/format.h>
 #include <sched/sched.h>
 #include <string.h>
 
+#define REFUSE(refusal, ...) base_format(refusal, JOB_TEXT_MAX + 1, __VA_ARGS__)
+
+#define UNARCHIVED_MAX 2048u /* no new rank of a batch job starts while the history needs this many rows */
+
 /* state.c: the containers. A NULL result sets s->error. */
+void *state_allocate(struct sched *s, size_t bytes); /* zeroed */
+struct sched_version *version_make(struct sched *s, const void *encoded, uint32_t bytes);
+void version_free(struct sched *s, struct sched_version *version);
 struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes);
+/* Exchanges `current` and `previous`. The job must not be in the queue. */
+void job_swap_versions(struct sched_job *job);
 void job_remove(struct sched *s, struct sched_job *job);
 void queue_add(struct sched *s, struct sched_job *job);
 void queue_remove(struct sched *s, struct sched_job *job);
-struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t rank); /* TASK_WAITING */
+/* TASK_WAITING. If the rank has a task, the new one is its successor. */
+struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t rank);
+struct sched_task *task_find(const struct sched_job *job, uint32_t rank); /* never a successor */
 void task_remove(struct sched *s, struct sched_task *task);
 /* Also updates the job's counters and the node's reservations. */
 void task_set_state(struct sched *s, struct sched_task *task, enum task_state state);
+void task_set_archive(struct sched *s, struct sched_task *task, enum sched_archive archive);
 /* Makes sched_changes() return an allocated task again. */
 void task_announce(struct sched *s, struct sched_task *task);
 
@@ -23,32 +38,120 @@ static inline bool task_is_allocated(const struct sched_task *task)
     return task->row.state == TASK_PLACED || task->row.state == TASK_RUNNING;
 }
 
+static inline const struct sched_spec *task_spec(const struct sched_task *task)
+{
+    return &sched_version(task->job, task->row.version)->spec;
+}
+
 /* records.c: each call is atomic. */
 void store_submission(struct sched *s, const struct sched_job *job);
 void store_job(struct sched *s, const struct sched_job *job);
 void store_task(struct sched *s, const struct sched_task *task); /* with its job's counters */
 void store_node(struct sched *s, uint32_t node);
-void erase_task(struct sched *s, struct sched_task *task); /* with its job's counters; frees it */
-void erase_job(struct sched *s, struct sched_job *job);    /* frees it */
+void store_staged_version(struct sched *s, const struct sched_job *job); /* `current`, with the counters */
+void store_only_version(struct sched *s, const struct sched_job *job);   /* likewise; then deletes the staged one */
+/* With the job's counters and, unless it is NULL, a task. Deletes an empty record. */
+void store_retry(struct sched *s, const struct sched_job *job, const struct sched_retry *retry,
+                 const struct sched_task *task);
+void promote_successor(struct sched *s, struct sched_task *replaced); /* frees `replaced` */
+void erase_task(struct sched *s, struct sched_task *task);            /* with its job's counters; frees it */
+void erase_job(struct sched *s, struct sched_job *job);               /* frees it; not atomic if it has retries */
 
 /* tasks.c */
 void task_allocate(struct sched *s, struct sched_task *task, uint32_t node);
+void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t node);
 void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop reason);
 void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code);
+/* Counts a task that is not allocated as failed. */
+void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reason);
 
 /* jobs.c */
 void job_finish_if_done(struct sched *s, struct sched_job *job);
 void jobs_check_dependencies(struct sched *s);
+/* False, with a refusal, below SCHED_LEVEL_HISTORY. */
+bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
+
+static inline bool job_is_service(const struct sched_job *job)
+{
+    return job->spec.restart == JOB_RESTART_ALWAYS;
+}
+
+static inline bool job_has_too_many_failures(const struct sched_job *job)
+{
+    return job->spec.max_fails && job->failed >= job->spec.max_fails;
+}
 
 static inline uint32_t job_pending(const struct sched_job *job)
 {
-    return job->stopped ? 0 : job->count - job->next_rank + job->waiting;
+    bool starts = !job->stopped && !job->periodic && !job_has_too_many_failures(job);
+    return starts ? job->count - job->next_rank + job->waiting + job->requeued : 0;
 }
 
-/* plan.c. `job` is NULL for a specification that has not been submitted. */
+static inline bool job_awaits_history(const struct sched *s, const struct sched_job *job)
+{
+    return sched_keeps_history(s) && s->unarchived >= UNARCHIVED_MAX && !job_is_service(job);
+}
+
+/* archive.c */
+enum attempt_outcome task_outcome(const struct sched_task *ended);
+/* Queues the task's last attempt for the history. False: it was not queued. */
+bool archive_attempt(struct sched *s, const struct sched_task *task, enum attempt_outcome outcome);
+/* Erases the rows of ended tasks that neither `job show` nor the history needs. */
+void job_shed_rows(struct sched *s, struct sched_job *job);
+
+/* demand.c. `job` is NULL for a specification that has not been submitted. */
 void demand_of(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
                struct sched_demand *demand_out);
+/* Accounts for a task that was just allocated. */
+void demand_add(struct sched *s, struct sched_demand *demand, const struct sched_task *task);
+/* Whether a node outside the mask could take a task once it has capacity. */
+bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, uint64_t nodes);
+void loads_derive(struct sched *s);
+/* Updates the job's estimate and experience from an attempt that ended by itself. */
+void learn_from(const struct sched *s, const struct sched_task *task);
+
+/* start.c. The node for a job's next task; 0: none. */
+uint32_t choose_node(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand);
+/* Allocates up to *limit tasks and lowers *limit. Returns how many are ready and found no node. */
+uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit);
+
+/* gang.c: MPI jobs. gang_start() returns how many tasks found no node. */
+bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+/* The nodes to keep from later jobs so that all its ranks will fit. */
+uint64_t gang_hold(struct sched *s, const struct sched_job *job, const struct sched_demand *demand);
+void gang_review(struct sched *s, struct sched_job *job);
+uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand);
+
+/* retry.c. Allocates the lowest rank in job->retries. */
+struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t node);
+bool retry_has(const struct sched_job *job, uint32_t rank);
+bool retry_load(struct sched *s, struct sched_job *job, uint32_t first, const void *bits);
+
+/* services.c */
+bool task_is_ready(const struct sched_task *task);
+void service_review(struct sched *s, struct sched_job *job);
+void service_loaded(const struct sched *s, struct sched_job *job);
+/* An attempt has ended by itself. */
+void service_task_ended(struct sched *s, const struct sched_task *task);
+void services_drain(struct sched *s, uint32_t node);
+
+/* periodic.c */
+#define PERIODIC_TIME_BYTES sizeof "YYYYMMDD-HHMM"
+void periodic_run(struct sched *s);
+uint64_t periodic_due(const struct sched_job *job);
+void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES]);
 
 /* preempt.c. Both return the nodes to keep from the jobs that come later in the queue. */
 uint64_t preempt_for(struct sched *s, struct sched_demand *demand, uint32_t count);
 uint64_t hold_for(const struct sched *s, const struct sched_demand *demand);
+
+/* The priority with which a job competes with those of other owners: only an admin's can exceed the default. */
+static inline int32_t priority_among_owners(const struct sched_spec *spec)
+{
+    return cluster_user(spec->classes) && spec->priority > 0 ? 0 : spec->priority;
+}
+
+static inline bool ran_out_of_node_memory(const struct task_row *row)
+{
+    return row->cause == EXIT_MEMORY && row->code == EXIT_MEMORY_NODE;
+}

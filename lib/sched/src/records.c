@@ -48,10 +48,10 @@ err_t sched_commit(struct sched *s)
     return s->error;
 }
 
-/* Ensures that two records with `bytes` of values, and the head, go into one batch. */
-static void begin_atomic(struct sched *s, uint32_t bytes)
+/* Ensures that `count` records with `bytes` of values, and the head, go into one batch. */
+static void begin_atomic(struct sched *s, uint32_t count, uint32_t bytes)
 {
-    uint32_t records = s->batch.count + 3;
+    uint32_t records = s->batch.count + count + 1;
     if (records > SCHED_BATCH_RECORDS ||
         records * SCHED_RECORD_BYTES + s->batch.used + bytes + HEAD_BYTES > SCHED_BATCH_BYTES)
         (void)sched_commit(s); /* s->error keeps the result */
@@ -59,37 +59,108 @@ static void begin_atomic(struct sched *s, uint32_t bytes)
 
 /* ---- writing ---- */
 
+static uint8_t row_version(const struct sched *s)
+{
+    return s->level >= SCHED_LEVEL_HISTORY ? ROW_VERSION : RECORD_VERSION;
+}
+
 static void put_counters(struct sched *s, const struct sched_job *job)
 {
     uint8_t value[ROW_BYTES];
-    struct wire_writer w = begin_value(value, sizeof value);
+    struct wire_writer w = wire_writer(value, sizeof value);
+    wire_put_u8(&w, row_version(s));
     JOB_FIELDS(PUT)
+    if (row_version(s) == ROW_VERSION) {
+        JOB_FIELDS_2(PUT)
+    }
     end_value(s, record_key('s', job->id, 0), &w);
+}
+
+static struct sched_record task_key(const struct sched_task *task)
+{
+    return record_key(task->row.flags & TASK_SUCCESSOR ? 'u' : 't', task->row.job, task->row.rank);
+}
+
+static void put_task(struct sched *s, const struct sched_task *task)
+{
+    uint8_t value[TASK_BYTES];
+    struct wire_writer w = wire_writer(value, sizeof value);
+    wire_put_u8(&w, row_version(s));
+    TASK_FIELDS(PUT)
+    if (row_version(s) == ROW_VERSION) {
+        TASK_FIELDS_2(PUT)
+    }
+    end_value(s, task_key(task), &w);
+    if (task_is_allocated(task))
+        s->batch.changed_nodes |= sched_node_bit(task->row.node);
+}
+
+static void put_current_version(struct sched *s, char kind, const struct sched_job *job)
+{
+    batch_set(&s->batch, record_key(kind, job->id, 0), job->current->encoded, job->current->bytes);
 }
 
 void store_submission(struct sched *s, const struct sched_job *job)
 {
-    begin_atomic(s, job->spec_bytes + ROW_BYTES);
-    batch_set(&s->batch, record_key('j', job->id, 0), job->encoded, job->spec_bytes);
+    begin_atomic(s, 2, job->current->bytes + ROW_BYTES);
+    put_current_version(s, 'j', job);
     put_counters(s, job);
+}
+
+void store_staged_version(struct sched *s, const struct sched_job *job)
+{
+    begin_atomic(s, 2, job->current->bytes + ROW_BYTES);
+    put_current_version(s, 'k', job);
+    put_counters(s, job);
+}
+
+/* A successor finishes this if it stops in between: `k` then equals `j`, or is not the current version. */
+void store_only_version(struct sched *s, const struct sched_job *job)
+{
+    store_submission(s, job);
+    begin_atomic(s, 1, 0);
+    batch_set(&s->batch, record_key('k', job->id, 0), "", 0);
 }
 
 void store_job(struct sched *s, const struct sched_job *job)
 {
-    begin_atomic(s, ROW_BYTES);
+    begin_atomic(s, 1, ROW_BYTES);
     put_counters(s, job);
 }
 
 void store_task(struct sched *s, const struct sched_task *task)
 {
-    uint8_t value[ROW_BYTES];
-    struct wire_writer w = begin_value(value, sizeof value);
-    TASK_FIELDS(PUT)
-    begin_atomic(s, 2 * ROW_BYTES);
+    begin_atomic(s, 2, ROW_BYTES + TASK_BYTES);
     put_counters(s, task->job);
-    end_value(s, record_key('t', task->row.job, task->row.rank), &w);
-    if (task_is_allocated(task))
-        s->batch.changed_nodes |= sched_node_bit(task->row.node);
+    put_task(s, task);
+}
+
+void store_retry(struct sched *s, const struct sched_job *job, const struct sched_retry *retry,
+                 const struct sched_task *task)
+{
+    uint8_t value[RETRY_BYTES], any = 0;
+    struct wire_writer w = begin_value(value, sizeof value);
+    wire_put_bytes(&w, retry->bits, sizeof retry->bits);
+    for (size_t i = 0; i < sizeof retry->bits; i++)
+        any |= retry->bits[i];
+    begin_atomic(s, 3, RETRY_BYTES + ROW_BYTES + TASK_BYTES);
+    batch_set(&s->batch, record_key('r', job->id, retry->first), value, any ? sizeof value : 0);
+    put_counters(s, job);
+    if (task)
+        put_task(s, task);
+}
+
+void promote_successor(struct sched *s, struct sched_task *replaced)
+{
+    struct sched_job *job = replaced->job;
+    struct sched_task *task = job->successor;
+    task_remove(s, replaced);
+    begin_atomic(s, 3, ROW_BYTES + TASK_BYTES);
+    batch_set(&s->batch, task_key(task), "", 0);
+    task->row.flags &= (uint8_t)~TASK_SUCCESSOR;
+    job->successor = NULL;
+    put_counters(s, job);
+    put_task(s, task);
 }
 
 void store_node(struct sched *s, uint32_t node)
@@ -99,21 +170,27 @@ void store_node(struct sched *s, uint32_t node)
     struct wire_writer w = begin_value(value, sizeof value);
     NODE_FIELDS(PUT)
     wire_put_bytes(&w, row->labels, strlen(row->labels));
-    begin_atomic(s, NODE_BYTES);
+    begin_atomic(s, 1, NODE_BYTES);
     end_value(s, record_key('n', node, 0), &w);
 }
 
 void erase_task(struct sched *s, struct sched_task *task)
 {
-    begin_atomic(s, ROW_BYTES);
+    begin_atomic(s, 2, ROW_BYTES);
     put_counters(s, task->job);
-    batch_set(&s->batch, record_key('t', task->row.job, task->row.rank), "", 0);
+    batch_set(&s->batch, task_key(task), "", 0);
     task_remove(s, task);
 }
 
 void erase_job(struct sched *s, struct sched_job *job)
 {
-    begin_atomic(s, 0);
+    for (const struct sched_retry *retry = job->retries; retry; retry = retry->next) {
+        begin_atomic(s, 1, 0);
+        batch_set(&s->batch, record_key('r', job->id, retry->first), "", 0);
+    }
+    begin_atomic(s, 3, 0);
+    if (job->previous)
+        batch_set(&s->batch, record_key('k', job->id, 0), "", 0);
     batch_set(&s->batch, record_key('j', job->id, 0), "", 0);
     batch_set(&s->batch, record_key('s', job->id, 0), "", 0);
     job_remove(s, job);
@@ -128,7 +205,7 @@ void sched_halt(struct sched *s, const char *key)
     struct sched_job *job = sched_find(s, id);
     if (job)
         sched_stop(s, job);
-    begin_atomic(s, 0);
+    begin_atomic(s, 1, 0);
     batch_set(&s->batch, record_key('h', id, 0), "", 0);
 }
 

@@ -3,7 +3,7 @@
 
 #define JOB_POINTER_BYTES sizeof(struct sched_job *)
 
-static void *allocate(struct sched *s, size_t bytes)
+void *state_allocate(struct sched *s, size_t bytes)
 {
     void *block = s->host.allocate(bytes);
     if (!block)
@@ -43,26 +43,78 @@ struct sched_job *sched_find_name(const struct sched *s, const char *name)
     return finished;
 }
 
-struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes)
+struct sched_version *version_make(struct sched *s, const void *encoded, uint32_t bytes)
 {
-    ASSERT(s->job_count < SCHED_QUEUE_MAX + SCHED_HISTORY_MAX && sched_index(s, id) == s->job_count);
-    struct sched_job *job = allocate(s, sizeof *job + bytes);
-    if (!job)
+    struct sched_version *version = state_allocate(s, sizeof *version + bytes);
+    if (!version)
         return NULL;
-    memcpy(job->encoded, encoded, bytes);
-    if (!sched_spec_decode(job->encoded, bytes, &job->spec)) {
-        s->host.release(job);
+    memcpy(version->encoded, encoded, bytes);
+    if (!sched_spec_decode(version->encoded, bytes, &version->spec)) {
+        s->host.release(version);
         s->error = E_CORRUPT;
         return NULL;
     }
-    job->id = id;
-    job->spec_bytes = bytes;
+    version->bytes = bytes;
+    s->spec_bytes += bytes;
+    return version;
+}
+
+void version_free(struct sched *s, struct sched_version *version)
+{
+    if (!version)
+        return;
+    s->spec_bytes -= version->bytes;
+    s->host.release(version);
+}
+
+const struct sched_version *sched_version(const struct sched_job *job, uint32_t number)
+{
+    return job->previous && number != job->spec.version ? job->previous : job->current;
+}
+
+static void adopt_current(struct sched_job *job)
+{
+    job->spec = job->current->spec;
+    job->version = (uint16_t)job->spec.version;
     job->name = sched_item_next(&job->spec, SCHED_NAME, NULL);
     job->constrained = sched_item_next(&job->spec, SCHED_REQUIRE, NULL);
+    job->periodic = sched_item_next(&job->spec, SCHED_CRON, NULL);
+}
+
+void job_swap_versions(struct sched_job *job)
+{
+    struct sched_version *other = job->previous;
+    job->previous = job->current;
+    job->current = other;
+    adopt_current(job);
+}
+
+struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes)
+{
+    ASSERT(s->job_count < SCHED_QUEUE_MAX + SCHED_HISTORY_MAX && sched_index(s, id) == s->job_count);
+    struct sched_version *version = version_make(s, encoded, bytes);
+    struct sched_job *job = version ? state_allocate(s, sizeof *job) : NULL;
+    if (!job) {
+        version_free(s, version);
+        return NULL;
+    }
+    job->id = id;
+    job->current = version;
     job->progress_ms = s->now_ms;
+    adopt_current(job);
     s->jobs[s->job_count++] = job;
-    s->spec_bytes += bytes;
     return job;
+}
+
+static void job_free(struct sched *s, struct sched_job *job)
+{
+    for (struct sched_retry *retry = job->retries, *next; retry; retry = next) {
+        next = retry->next;
+        s->host.release(retry);
+    }
+    version_free(s, job->current);
+    version_free(s, job->previous);
+    s->host.release(job);
 }
 
 void job_remove(struct sched *s, struct sched_job *job)
@@ -70,15 +122,19 @@ void job_remove(struct sched *s, struct sched_job *job)
     uint32_t i = sched_index(s, job->id);
     ASSERT(!job->tasks && s->jobs[i] == job);
     memmove(s->jobs + i, s->jobs + i + 1, (--s->job_count - i) * JOB_POINTER_BYTES);
-    s->spec_bytes -= job->spec_bytes;
-    s->host.release(job);
+    job_free(s, job);
+}
+
+static bool goes_before(const struct sched_job *a, const struct sched_job *b)
+{
+    return a->spec.priority != b->spec.priority ? a->spec.priority > b->spec.priority : a->id < b->id;
 }
 
 void queue_add(struct sched *s, struct sched_job *job)
 {
     ASSERT(s->queue_count < SCHED_QUEUE_MAX);
     uint32_t i = s->queue_count++;
-    for (; i && s->queue[i - 1]->spec.priority < job->spec.priority; i--)
+    for (; i && goes_before(job, s->queue[i - 1]); i--)
         s->queue[i] = s->queue[i - 1];
     s->queue[i] = job;
     s->avoiding += sched_item_next(&job->spec, SCHED_AVOID, NULL) != NULL;
@@ -110,12 +166,13 @@ static void enter_state(struct sched *s, struct sched_task *task)
     } else if (task->row.state == TASK_ENDED) {
         task->job->ended++;
         s->ended_rows++;
+        s->unarchived += task->archive != ARCHIVE_DONE;
     } else {
         task->job->allocated++;
         task->position = ++s->position;
         task->next_on_node = NULL;
         *node_link(s, task->row.node, NULL) = task;
-        sched_reserve(&s->nodes[task->row.node - 1], &task->job->spec);
+        sched_reserve(&s->nodes[task->row.node - 1], task_spec(task));
     }
 }
 
@@ -126,10 +183,11 @@ static void leave_state(struct sched *s, struct sched_task *task)
     } else if (task->row.state == TASK_ENDED) {
         task->job->ended--;
         s->ended_rows--;
+        s->unarchived -= task->archive != ARCHIVE_DONE;
     } else {
         task->job->allocated--;
         *node_link(s, task->row.node, task) = task->next_on_node;
-        sched_release(&s->nodes[task->row.node - 1], &task->job->spec);
+        sched_release(&s->nodes[task->row.node - 1], task_spec(task));
     }
 }
 
@@ -145,21 +203,39 @@ void task_announce(struct sched *s, struct sched_task *task)
     task_set_state(s, task, task->row.state);
 }
 
-static struct sched_task **rank_link(struct sched_job *job, uint32_t rank)
+void task_set_archive(struct sched *s, struct sched_task *task, enum sched_archive archive)
 {
-    struct sched_task **link = &job->tasks;
-    while (*link && (*link)->row.rank < rank)
-        link = &(*link)->next;
-    return link;
+    ASSERT(task->row.state == TASK_ENDED);
+    leave_state(s, task);
+    task->archive = archive;
+    enter_state(s, task);
+}
+
+struct sched_task *task_find(const struct sched_job *job, uint32_t rank)
+{
+    struct sched_task *task = job->tasks;
+    while (task && task->row.rank < rank)
+        task = task->next;
+    return task && task->row.rank == rank ? task : NULL;
 }
 
 struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t rank)
 {
-    struct sched_task **link = rank_link(job, rank), *task = allocate(s, sizeof *task);
-    ASSERT(!*link || (*link)->row.rank != rank);
+    struct sched_task **link = &job->tasks, *task = state_allocate(s, sizeof *task);
     if (!task)
         return NULL;
-    *task = (struct sched_task){.row = {.job = job->id, .rank = rank}, .job = job, .next = *link};
+    while (*link && (*link)->row.rank < rank)
+        link = &(*link)->next;
+    if (*link && (*link)->row.rank == rank) {
+        ASSERT(!job->successor);
+        job->successor = task;
+        task->row.flags = TASK_SUCCESSOR;
+        link = &(*link)->next;
+    }
+    task->row.job = job->id;
+    task->row.rank = rank;
+    task->job = job;
+    task->next = *link;
     *link = task;
     enter_state(s, task);
     return task;
@@ -167,8 +243,13 @@ struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t ran
 
 void task_remove(struct sched *s, struct sched_task *task)
 {
+    struct sched_task **link = &task->job->tasks;
+    while (*link != task)
+        link = &(*link)->next;
+    *link = task->next;
+    if (task->job->successor == task)
+        task->job->successor = NULL;
     leave_state(s, task);
-    *rank_link(task->job, task->row.rank) = task->next;
     s->host.release(task);
 }
 
@@ -177,7 +258,7 @@ void sched_clear(struct sched *s)
     for (uint32_t i = 0; i < s->job_count; i++) {
         while (s->jobs[i]->tasks)
             task_remove(s, s->jobs[i]->tasks);
-        s->host.release(s->jobs[i]);
+        job_free(s, s->jobs[i]);
     }
     memset((char *)s + offsetof(struct sched, error), 0, sizeof *s - offsetof(struct sched, error));
 }

@@ -4,11 +4,16 @@
 #define ID_DIGITS   12u
 #define RANK_DIGITS 5u
 
+static bool has_rank(char kind)
+{
+    return kind == 'r' || kind == 't' || kind == 'u';
+}
+
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank)
 {
     struct sched_record record = {0};
     int used = base_format(record.key, sizeof record.key, SCHED_KEY_PREFIX "%c/%012llx", kind, (unsigned long long)id);
-    if (kind == 't')
+    if (has_rank(kind))
         base_format(record.key + used, sizeof record.key - (size_t)used, ".%05x", rank);
     return record;
 }
@@ -31,7 +36,7 @@ char record_key_read(const char *key, uint64_t *id_out, uint32_t *rank_out)
     if (!name[0] || name[1] != '/' || !read_hex(name + 2, ID_DIGITS, id_out) || !*id_out)
         return 0;
     const char *rest = name + 2 + ID_DIGITS;
-    if (name[0] == 't' ? *rest != '.' || !read_hex(rest + 1, RANK_DIGITS, &rank) || rest[1 + RANK_DIGITS] : *rest)
+    if (has_rank(name[0]) ? *rest != '.' || !read_hex(rest + 1, RANK_DIGITS, &rank) || rest[1 + RANK_DIGITS] : *rest)
         return 0;
     *rank_out = (uint32_t)rank;
     return name[0];
@@ -42,8 +47,11 @@ bool record_counters_read(const void *value, uint32_t bytes, struct sched_job *j
     struct wire_reader r = wire_reader(value, bytes);
     uint32_t version = wire_get_u8(&r);
     JOB_FIELDS(GET)
-    return version == RECORD_VERSION && wire_done(&r) && job->count <= JOB_TASKS_MAX && job->next_rank <= job->count &&
-           (uint64_t)job->succeeded + job->failed <= job->next_rank;
+    if (version == ROW_VERSION) {
+        JOB_FIELDS_2(GET)
+    }
+    return version >= RECORD_VERSION && version <= ROW_VERSION && wire_done(&r) && job->count <= JOB_TASKS_MAX &&
+           job->next_rank <= job->count && (uint64_t)job->succeeded + job->failed <= job->next_rank;
 }
 
 bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task)
@@ -51,6 +59,9 @@ bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task
     struct wire_reader r = wire_reader(value, bytes);
     uint32_t version = wire_get_u8(&r);
     TASK_FIELDS(GET)
-    return version == RECORD_VERSION && wire_done(&r) && task->row.state <= TASK_ENDED && task->row.node >= 1 &&
-           task->row.node <= NODES_MAX;
+    if (version == ROW_VERSION) {
+        TASK_FIELDS_2(GET)
+    }
+    return version >= RECORD_VERSION && version <= ROW_VERSION && wire_done(&r) && task->row.state <= TASK_ENDED &&
+           (task->row.node || !task_is_allocated(task)) && task->row.node <= NODES_MAX;
 }

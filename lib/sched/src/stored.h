@@ -3,11 +3,15 @@
  *     h/ID        a request to stop a job, from cluster.job_kill
  *     head        the last job id, and the nodes whose allocations the batch changed
  *     j/ID        a specification
+ *     k/ID        during an update, the new specification
  *     n/NODE      a node's size and labels
+ *     r/ID.RANK   a bit for each rank from RANK on that `job retry` has queued
  *     s/ID        a job's counters
  *     t/ID.RANK   a task
+ *     u/ID.RANK   its successor
  *
- * In key order, the records of a job follow the records that they refer to. */
+ * In key order, the records of a job follow the records that they refer to. Version 2 of `s`, `t` and `u` appends
+ * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. */
 #pragma once
 
 #include <wire/wire.h>
@@ -15,8 +19,11 @@
 #include "private.h"
 
 #define RECORD_VERSION 1u
+#define ROW_VERSION    2u
 #define HEAD_BYTES     17u
-#define ROW_BYTES      72u /* upper bound for a job's counters and for a task */
+#define ROW_BYTES      106u /* a job's counters */
+#define TASK_BYTES     50u
+#define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
 #define NODE_BYTES     (17u + JOB_LABELS_MAX)
 
 _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <= SCHED_BATCH_BYTES,
@@ -41,14 +48,24 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(32, task->row.count)                                                                                         \
     FIELD(32, task->row.attempt)                                                                                       \
     FIELD(32, task->row.node)                                                                                          \
-    FIELD(32, task->row.neighbours)                                                                                    \
+    FIELD(16, task->row.neighbours)                                                                                    \
+    FIELD(16, task->row.version)                                                                                       \
     FIELD(32, task->row.code)                                                                                          \
     FIELD(32, task->failures) FIELD(8, task->row.cause) FIELD(8, task->row.stop) FIELD(8, task->row.state)
-#define NODE_FIELDS(FIELD) FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
-#define PUT(bits, member)  wire_put_u##bits(&w, member);
-#define GET(bits, member)  (member) = wire_get_u##bits(&r);
+#define JOB_FIELDS_2(FIELD)                                                                                            \
+    FIELD(64, job->started_s)                                                                                          \
+    FIELD(64, job->cpu_ms)                                                                                             \
+    FIELD(64, job->peak_bytes)                                                                                         \
+    FIELD(64, job->cron_s)                                                                                             \
+    FIELD(64, job->last_run)                                                                                           \
+    FIELD(16, job->version)                                                                                            \
+    FIELD(16, job->versions) FIELD(8, job->update) FIELD(8, job->archived) FIELD(8, job->retried)
+#define TASK_FIELDS_2(FIELD) FIELD(8, task->row.flags) FIELD(8, task->evictions)
+#define NODE_FIELDS(FIELD)   FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
+#define PUT(bits, member)    wire_put_u##bits(&w, member);
+#define GET(bits, member)    (member) = wire_get_u##bits(&r);
 
-/* stored.c. The rank counts only for a task. */
+/* stored.c. The rank counts only for the kinds that have one. */
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank);
 /* The kind of a key that record_key() can make; else 0. */
 char record_key_read(const char *key, uint64_t *id_out, uint32_t *rank_out);

@@ -1,6 +1,4 @@
 /* The life of a task: allocation, stop requests, and what follows the end of an attempt. */
-#include <abi/info.h>
-
 #include "private.h"
 
 #define BACKOFF_FIRST_MS 250u
@@ -8,23 +6,35 @@
 #define RERUN_MS         1000u  /* after a service exits with status 0 */
 #define STABLE_MS        60000u /* a service that ran for this long starts with no failures again */
 #define BATCH_RETRIES    3u
-#define SERVICE_RETRIES  10u
+#define EVICTIONS_MAX    8u /* of one rank, by nodes that run out of memory */
 #define START_RETRIES    6u /* under any restart policy, since the program has not run */
 
-void task_allocate(struct sched *s, struct sched_task *task, uint32_t node)
+void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t node)
 {
     struct task_row *row = &task->row;
     ASSERT(row->state == TASK_WAITING && s->fences[node - 1]);
     row->node = node;
     row->fence = s->fences[node - 1];
-    row->neighbours = s->nodes[node - 1].tasks;
+    row->neighbours = (uint16_t)s->nodes[node - 1].tasks;
+    row->version = task->job->version;
+    row->flags &= TASK_SUCCESSOR;
     row->allocation = ++task->job->allocations;
     row->count = task->job->count;
     row->attempt++;
     row->process_id = 0;
     row->stop = TASK_STOP_NONE;
     task->placed_ms = task->job->progress_ms = s->now_ms;
+    task->usage = (struct task_usage){0};
+    task->memory_bytes = 0;
+    task->log_lost = false;
+    if (!task->job->started_s)
+        task->job->started_s = s->now_s;
     task_set_state(s, task, TASK_PLACED);
+}
+
+void task_allocate(struct sched *s, struct sched_task *task, uint32_t node)
+{
+    task_allocate_unstored(s, task, node);
     store_task(s, task);
 }
 
@@ -39,28 +49,43 @@ void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop 
 
 static void requeue(struct sched *s, struct sched_task *task, uint64_t delay_ms)
 {
+    (void)archive_attempt(s, task, ATTEMPT_REPEATED);
     task->due_ms = s->now_ms + delay_ms;
     task_set_state(s, task, TASK_WAITING);
     store_task(s, task);
 }
 
-/* A large job keeps rows only for its latest failures. */
+/* The row of a large job's success goes at once, unless it cancels a failure in the history or the rank may run again.
+ */
 static void retire(struct sched *s, struct sched_task *task, bool failed)
 {
     struct sched_job *job = task->job;
+    bool queued = archive_attempt(s, task, task_outcome(task));
     if (task->row.rank >= job->ended_below)
         job->ended_below = task->row.rank + 1;
-    if (!failed && job->count > SCHED_SMALL_JOB) {
+    if (!failed && job->count > SCHED_SMALL_JOB && !job->retried && !job->spec.mpi) {
         erase_task(s, task);
         return;
     }
     task_set_state(s, task, TASK_ENDED);
+    task_set_archive(s, task, queued ? ARCHIVE_QUEUED : ARCHIVE_NONE);
     store_task(s, task);
-    for (struct sched_task *old = job->tasks, *next; old && job->ended > SCHED_SMALL_JOB; old = next) {
-        next = old->next;
-        if (old->row.state == TASK_ENDED)
-            erase_task(s, old);
-    }
+}
+
+static void fail(struct sched *s, struct sched_task *task)
+{
+    task->job->failed++;
+    task->job->lost += task->row.cause == EXIT_NODE_LOST;
+    retire(s, task, true);
+}
+
+void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reason)
+{
+    ASSERT(!task_is_allocated(task));
+    task->row.stop = (uint8_t)reason;
+    if (task_outcome(task) != ATTEMPT_FAILED)
+        task->row.stop = TASK_STOP_RANK;
+    fail(s, task);
 }
 
 static uint32_t retry_limit(const struct sched_task *task)
@@ -70,7 +95,7 @@ static uint32_t retry_limit(const struct sched_task *task)
     if (spec->restart == JOB_RESTART_NEVER)
         limit = 0;
     else if (limit == SCHED_RETRIES_UNSET)
-        limit = spec->restart == JOB_RESTART_ALWAYS ? SERVICE_RETRIES : BATCH_RETRIES;
+        limit = spec->restart == JOB_RESTART_ALWAYS ? UINT32_MAX : BATCH_RETRIES;
     if (cause == TASK_NOT_STARTED && (code == E_FULL || (code == E_NO_MEMORY && !spec->memory_bytes)))
         return UINT32_MAX; /* programs outside the scheduler have filled the node */
     bool transient = cause == TASK_NO_INPUT || (cause == TASK_NOT_STARTED && code != E_NO_ENTRY && code != E_BAD_IMAGE);
@@ -84,18 +109,53 @@ static uint64_t backoff_ms(const struct sched_task *task)
     return task->failures > 7 ? BACKOFF_MAX_MS : BACKOFF_FIRST_MS << (task->failures - 1);
 }
 
+/* A task that had its node to itself and took most of it would not fit anywhere else either. */
+static bool was_crowded_out(const struct sched *s, const struct sched_task *task)
+{
+    const struct job_node_row *node = &s->nodes[task->row.node - 1];
+    bool too_large = !task->row.neighbours && node->tasks == 1 && task->usage.peak_bytes > node->memory_bytes / 2;
+    return ran_out_of_node_memory(&task->row) && !too_large && task->evictions < EVICTIONS_MAX;
+}
+
 static void attempt_failed(struct sched *s, struct sched_task *task)
 {
     struct sched_job *job = task->job;
-    if (job->spec.restart == JOB_RESTART_ALWAYS && s->now_ms - task->placed_ms >= STABLE_MS)
-        task->failures = 0;
-    if (!job->stopped && ++task->failures <= retry_limit(task)) {
+    if (job_is_service(job) && s->now_ms - task->placed_ms >= STABLE_MS)
+        task->failures = task->evictions = 0;
+    if (!job->stopped && was_crowded_out(s, task))
+        requeue(s, task, (uint64_t)BACKOFF_FIRST_MS << task->evictions++);
+    else if (!job->stopped && task->row.version != job->version) /* the version that failed is on its way out */
+        requeue(s, task, 0);
+    else if (!job->stopped && ++task->failures <= retry_limit(task))
         requeue(s, task, backoff_ms(task));
-        return;
+    else
+        fail(s, task);
+}
+
+static void settle(struct sched *s, struct sched_task *task, bool succeeded)
+{
+    struct sched_job *job = task->job;
+    if (job->successor && job->successor->row.rank == task->row.rank) {
+        (void)archive_attempt(s, task, ATTEMPT_REPEATED);
+        (task == job->successor ? erase_task : promote_successor)(s, task);
+    } else if (task->row.rank >= job->next_rank) { /* scaled away */
+        (void)archive_attempt(s, task, ATTEMPT_CANCELLED);
+        erase_task(s, task);
+    } else if (task->row.stop == TASK_STOP_RANK) {
+        fail(s, task);
+    } else if (job->stopped && task->row.cause != EXIT_NODE_LOST) {
+        retire(s, task, false);
+    } else if (!job->stopped && task->row.stop) {
+        requeue(s, task, 0);
+    } else if (!succeeded) {
+        attempt_failed(s, task);
+    } else if (job_is_service(job)) {
+        task->failures = 0;
+        requeue(s, task, RERUN_MS);
+    } else {
+        job->succeeded++;
+        retire(s, task, false);
     }
-    job->failed++;
-    job->lost += task->row.cause == EXIT_NODE_LOST;
-    retire(s, task, true);
 }
 
 void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code)
@@ -103,42 +163,59 @@ void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32
     struct sched_job *job = task->job;
     task->row.cause = (uint8_t)cause;
     task->row.code = code;
-    if (task->row.rank >= job->next_rank) { /* scaled away */
-        erase_task(s, task);
-    } else if (job->stopped && cause != EXIT_NODE_LOST) {
-        retire(s, task, false);
-    } else if (!job->stopped && task->row.stop) {
-        requeue(s, task, 0);
-    } else if (cause != EXIT_EXITED || code != 0) {
-        attempt_failed(s, task);
-    } else if (job->spec.restart == JOB_RESTART_ALWAYS) {
-        task->failures = 0;
-        requeue(s, task, RERUN_MS);
-    } else {
-        job->succeeded++;
-        retire(s, task, false);
+    if (!task->usage.ended_ms)
+        task->usage.ended_ms = s->now_s * 1000;
+    job->cpu_ms += task->usage.cpu_ms;
+    if (task->usage.peak_bytes > job->peak_bytes)
+        job->peak_bytes = task->usage.peak_bytes;
+    if (!task->row.stop && cause != EXIT_NODE_LOST) {
+        learn_from(s, task);
+        service_task_ended(s, task);
     }
+    settle(s, task, cause == EXIT_EXITED && code == 0);
+    job_shed_rows(s, job);
     job_finish_if_done(s, job);
 }
 
-void sched_report(struct sched *s, uint32_t node, uint64_t fence, const struct task_report *report)
+static void still_running(struct sched *s, struct sched_task *task, const struct task_news *news, bool starts)
 {
+    bool health_changes = !(task->row.flags & TASK_HEALTHY) != !news->healthy;
+    if (health_changes)
+        task->row.flags ^= TASK_HEALTHY;
+    if (starts || health_changes)
+        task->ready_ms = s->now_ms;
+    if (news->memory_bytes > task->job->estimate_bytes)
+        task->job->estimate_bytes = news->memory_bytes;
+    /* Only a small job stores its starts, for cluster.job_list. Nodes report the others again to the next scheduler. */
+    if (health_changes || (starts && task->job->count <= SCHED_SMALL_JOB))
+        store_task(s, task);
+}
+
+void sched_news(struct sched *s, uint32_t node, uint64_t fence, const struct task_news *news)
+{
+    const struct task_report *report = &news->report;
     struct sched_task *task = s->on_node[node - 1];
     while (task && (task->row.job != report->job || task->row.allocation != report->allocation))
         task = task->next_on_node;
     if (!task || task->row.fence != fence)
         return;
-    /* Only a small job stores its starts, for cluster.job_list. Nodes report the others again to the next scheduler. */
-    bool stores_start = task->row.state == TASK_PLACED && task->job->count <= SCHED_SMALL_JOB;
+    bool starts = task->row.state == TASK_PLACED;
     task->row.state = TASK_RUNNING;
     task->row.process_id = report->process_id;
+    task->usage = news->usage;
+    task->memory_bytes = news->memory_bytes;
     if (report->cause == EXIT_RUNNING) {
-        if (stores_start)
-            store_task(s, task);
+        still_running(s, task, news, starts);
         return;
     }
-    task->job->logs_lost += report->log_lost != 0;
+    task->log_lost = report->log_lost != 0;
+    task->job->logs_lost += task->log_lost;
     task_ended(s, task, report->cause, report->code);
+}
+
+void sched_report(struct sched *s, uint32_t node, uint64_t fence, const struct task_report *report)
+{
+    sched_news(s, node, fence, &(struct task_news){.report = *report});
 }
 
 uint32_t sched_changes(const struct sched *s, uint32_t node, uint64_t fence, uint64_t *position, struct task_row *rows,

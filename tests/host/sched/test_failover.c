@@ -82,6 +82,8 @@ static void step(bool faults)
     char options[128];
     uint32_t n = 1 + draw(NODES);
     s->now_ms += draw(500);
+    if (sched_keeps_history(s) && draw(8) == 0)
+        archive();
     if (faults && draw(5) == 0) {
         world.fail_at = world.commits + 1 + draw(3);
         world.applied = draw(2);
@@ -104,7 +106,7 @@ int main(int argc, char **argv)
 {
     for (uint64_t seed = 1; seed <= (argc > 1 ? strtoull(argv[1], NULL, 10) : 200); seed++) {
         printf("seed %" PRIu64 "\n", seed);
-        world_reset();
+        (seed % 2 ? world_reset : world_with_history)();
         memset(&model, 0, sizeof model);
         model.random = seed;
         model.last_fence = NODES;

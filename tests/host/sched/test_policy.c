@@ -1,12 +1,6 @@
 /* Placement, queueing, restarts, preemption, dependencies and limits of lib/sched. */
 #include "world.h"
 
-static void pass_time(uint64_t ms)
-{
-    s->now_ms += ms;
-    plan();
-}
-
 static void test_spread_pack_and_queue(void)
 {
     world_reset();

@@ -55,6 +55,10 @@ static void test_errors_name_line_and_cause(void)
                                            {"name=", "1: name needs a value"},
                                            {"require=a==b", "1: invalid require"},
                                            {"env=A", "1: invalid env"},
+                                           {"cron=daily", "1: invalid cron"},
+                                           {"grace=2d", "1: invalid grace"},
+                                           {"max-fails=0", "1: invalid max-fails"},
+                                           {"overlap=maybe", "1: invalid overlap"},
                                            {"command=echo 'a", "1: the command has an unterminated"},
                                            {"", "0: there is no `command"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)

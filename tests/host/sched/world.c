@@ -86,6 +86,7 @@ bool plan(void)
 void failover(void)
 {
     sched_clear(s);
+    world.queued_failures = world.queued_jobs = 0;
     world.skipped = 0;
     for (uint32_t i = 0; i < world.keys; i++)
         world.skipped += sched_load(s, stored[i]->key, stored[i]->value, stored[i]->bytes) == E_CORRUPT;
@@ -99,11 +100,48 @@ void world_reset(void)
     while (world.keys)
         free(stored[--world.keys]);
     world = (struct world){.fences = {0, 1, 2, 3}};
-    s->host = (struct sched_host){NULL, malloc, free, commit};
+    s->host = (struct sched_host){.allocate = malloc, .release = free, .commit = commit};
+    s->level = SCHED_LEVEL_FIRST;
     failover();
 }
 
-uint64_t submit(const char *options)
+static bool archive_attempt(const struct sched_job *of, const struct task_attempt *attempt)
+{
+    world.queued_failures += attempt->outcome == ATTEMPT_FAILED;
+    return true;
+}
+
+static bool archive_job(const struct sched_job *of)
+{
+    world.queued_jobs++;
+    return true;
+}
+
+void world_with_history(void)
+{
+    world_reset();
+    s->level = SCHED_LEVEL_HISTORY;
+    s->host.archive_attempt = archive_attempt;
+    s->host.archive_job = archive_job;
+}
+
+void archive(void)
+{
+    sched_archive_begin(s);
+    world.stored_failures += world.queued_failures;
+    world.stored_jobs += world.queued_jobs;
+    world.queued_failures = world.queued_jobs = 0;
+    sched_archive_end(s);
+    plan();
+}
+
+void pass_time(uint64_t ms)
+{
+    s->now_ms += ms;
+    plan();
+}
+
+const struct sched_spec *spec_of(const char *options)
 {
     static struct sched_draft d;
     char text[256];
@@ -112,7 +150,13 @@ uint64_t submit(const char *options)
         *at = '\n';
     sched_draft_init(&d);
     CHECK(sched_draft_file(&d, text, bytes, &line) && (d.spec.named || sched_draft_add(&d, SCHED_NAME, "job")));
-    uint64_t id = sched_submit(s, &d.spec, world.refusal);
+    d.spec.classes = world.classes;
+    return &d.spec;
+}
+
+uint64_t submit(const char *options)
+{
+    uint64_t id = sched_submit(s, spec_of(options), world.refusal);
     plan();
     return id;
 }
@@ -159,4 +203,24 @@ uint32_t exit_all(uint64_t id, uint32_t status)
 uint32_t obey_stops(void)
 {
     return end_tasks(0, EXIT_KILLED, 15);
+}
+
+void tell(const struct sched_task *task, struct task_news news)
+{
+    news.report.job = task->row.job;
+    news.report.allocation = task->row.allocation;
+    sched_news(s, task->row.node, task->row.fence, &news);
+}
+
+uint32_t exit_on(uint32_t node, uint64_t id, uint32_t status)
+{
+    uint32_t ended = 0;
+    for (const struct sched_task *task = s->on_node[node - 1], *next; task; task = next) {
+        next = task->next_on_node;
+        ended += task->row.job == id;
+        if (task->row.job == id)
+            tell(task, (struct task_news){.report = {.cause = EXIT_EXITED, .code = status}});
+    }
+    plan();
+    return ended;
 }

@@ -179,14 +179,10 @@ def test_the_job_messages_of_release_0_1_cover_all_jobs(sh):
     sh(f"job_messages kill {new + 1}", status=1)
 
 
-def test_logs_follow_and_are_bounded(sh):
+def test_logs_follow(sh):
     sh("run --job --name talk --node 2 'echo first; barrier talk 2; echo second'")
     sh.until(lambda: sh("job logs talk") == "first\n", "a running task's output is visible")
     assert sh("job logs -f talk | { read line; echo $line; barrier talk 2; cat; }") == "first\nsecond\n"
-    sh("""run --job --wait --name loud lua -e 'for i = 1, 1500 do print(("x"):rep(999)) end print("last")'""")
-    assert "bytes were dropped" in sh("job logs loud > /tmp/loud")
-    size, last = sh("wc -c < /tmp/loud; tail -n 1 /tmp/loud; rm /tmp/loud").split()
-    assert 1 << 19 < int(size) <= 1 << 20 and last == "last"
 
 
 def test_an_isolated_node_stops_everything_under_its_lease(sh):
@@ -260,16 +256,16 @@ def test_500_remote_programs_lose_no_output(sh):
 
 
 @pytest.mark.long
-def test_old_jobs_inputs_and_logs_are_collected(sh):
+def test_old_jobs_stay_in_the_history_and_their_inputs_are_collected(sh):
     sh.all_ready()
     sh.write("/tmp/old.sh", "echo old")
     sh("run --job --wait --name old sh /tmp/old.sh; run --job --name hold barrier hold 2")
     sh("run --job --name new --after hold sh /tmp/old.sh; echo 'echo other' > /tmp/other.sh; run --job --wait sh /tmp/other.sh")
     sh("for i in $(seq 1010); do run --job true; done > /dev/null")
-    sh.until(lambda: len(sh.json("job list")) == 1002, "1,000 finished jobs remain")
-    sh("job show old", status=3)
+    sh.until(lambda: " old " not in sh("placements") and len(sh.json("job list --state active")) == 2, "the jobs have finished")
+    assert len(sh.json("job list --name true")) >= 1010 and sh("job logs old") == "old\n"
     needed = sh("sha256sum < /tmp/old.sh").split()[0]
-    sh.until(lambda: sh("find /data/.jobs -type f") == f"/data/.jobs/blobs/{needed}\n", "only the pending job's input remains")
+    sh.until(lambda: sh("find /data/.jobs/blobs -type f") == f"/data/.jobs/blobs/{needed}\n", "only the pending job's input remains")
     assert sh("barrier hold 2; job wait new > /dev/null; job logs new") == "old\n"
 
 

@@ -99,6 +99,8 @@ int run_while_key_exists(const char *key, char **words);
 command_run job_run, kill_jobs;
 /* Waits until the node runs no task of any job. Returns an exit status. */
 int await_idle_node(uint32_t node);
+/* The same, and stops the tasks of services that cannot run elsewhere until the node is undrained. */
+int await_node_for_reboot(uint32_t node);
 /* The same for `nodes drain`: with a time limit unless the command was typed at a terminal. */
 int await_drain(uint32_t node);
 

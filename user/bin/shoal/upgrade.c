@@ -117,7 +117,7 @@ static int drain(const struct upgrade *u, uint32_t node, uint32_t role)
     printf("node %u: draining\n", node);
     snprintf(drain_notice, sizeof drain_notice, "upgrade: node %u stays drained; run `nodes undrain %u`\n", node, node);
     int refused = set_role(node, CLUSTER_MEMBERS_DRAIN);
-    return !u->force && (refused || await_idle_node(node));
+    return !u->force && (refused || await_node_for_reboot(node));
 }
 
 static int reboot_node(uint32_t node)

@@ -103,6 +103,8 @@ err_t scheduler_result(struct control *c, err_t err)
         return control_fail(c, err,
                             "permission denied; only its owner or an admin can change a job, and `allow` lists this "
                             "program's permissions");
+    if (err == E_BAD_SYSCALL)
+        return control_fail(c, err, "the scheduler still runs an older release; finish the upgrade first");
     if (err == E_FULL || err == E_NO_MEMORY)
         return control_fail(c, err, "the scheduler is out of %s",
                             err == E_FULL ? "space in the cluster's tables" : "memory");

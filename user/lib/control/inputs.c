@@ -1,9 +1,12 @@
-/* Decides which files travel with a job: its program, an interpreter's script, and the `file` options. An argument
- * that names one of them is replaced by the path of the task's copy. */
+/* Decides which files travel with a job: its program, an interpreter's script, and the `file` options. A task sees its
+ * copy under the file's own path. An argument that names the file is replaced by the path of the copy all the same,
+ * which nodes of release 0.2 need. */
 #include <abi/mounts.h>
+#include <base/saved_text.h>
 #include <errno.h>
 #include <jobs/store.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "private.h"
 
@@ -54,6 +57,34 @@ static const struct input *find_input(const struct control_submission *s, const 
     return found;
 }
 
+#define HEAD_BYTES 256u
+
+static void read_head(const char *path, char head[HEAD_BYTES])
+{
+    memset(head, 0, HEAD_BYTES);
+    FILE *file = fopen(path, "r");
+    if (file) {
+        (void)fread(head, 1, HEAD_BYTES - 1, file);
+        fclose(file);
+    }
+}
+
+static bool can_show_at_path(const struct control_submission *s, const struct input *input)
+{
+    return s->level >= SCHED_LEVEL_HISTORY && input->hash[0] && strcmp(base_name(input->path), input->name) == 0 &&
+           !strchr(input->path, '\n');
+}
+
+/* A script in /data finds its neighbours through $0, so it runs under its own path. */
+static bool is_shared_script(const struct input *input)
+{
+    char head[HEAD_BYTES];
+    if (!path_is_shared(input->path))
+        return false;
+    read_head(input->path, head);
+    return memcmp(head, "\177ELF", 4) != 0;
+}
+
 static bool add_copy(struct control_submission *s, struct input *input)
 {
     char item[HASH_BYTES + STORE_PATH_MAX];
@@ -63,6 +94,7 @@ static bool add_copy(struct control_submission *s, struct input *input)
     int error = store_hash_file(input->path, input->hash);
     if (error)
         return sched_draft_fail(&s->draft, "%s: %s", input->path, strerror(error));
+    input->keeps_path = can_show_at_path(s, input) && is_shared_script(input);
     snprintf(item, sizeof item, "%s%s", input->hash, input->name);
     return sched_draft_add(&s->draft, SCHED_FILE, item);
 }
@@ -109,7 +141,7 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     char text[STORE_PATH_MAX];
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
-        if (text[0] != '/' && !path_is_shared(s->base))
+        if (text[0] == '/' ? is_under(text, "/tmp") : !path_is_shared(s->base))
             control_warn(s->control,
                          "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,
                          text);
@@ -121,7 +153,8 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     const struct input *input = word->role != WORD_CODE || is_path ? find_input(s, text) : NULL;
     if (!input && word->role != WORD_CODE)
         warn_if_local(s, text);
-    return input && input->hash[0] ? input : NULL;
+    bool finds_it = input && input->keeps_path && (text[0] == '/' || path_is_shared(s->base));
+    return input && input->hash[0] && !finds_it ? input : NULL;
 }
 
 /* Adds the line of `sh -c LINE`, with the paths of inputs replaced by those of their copies. */
@@ -153,7 +186,7 @@ static bool add_argument(struct control_submission *s, const char *word)
     const struct input *input = find_input(s, word);
     if (!input)
         warn_if_local(s, word);
-    if (input && input->hash[0])
+    if (input && input->hash[0] && !input->keeps_path)
         return sched_draft_add(&s->draft, SCHED_FILE_ARG, input->name);
     return sched_draft_add(&s->draft, SCHED_ARG, input && word[0] != '/' ? input->path : word);
 }
@@ -203,20 +236,27 @@ static const char *local_script_of(const struct control_submission *s, const str
     return is_interpreter && word && is_local_file(s, word) ? word : NULL;
 }
 
-static bool needs_shell(const char *path)
+/* The text after `#!`; NULL if the file does not start with that. */
+static char *interpreter_line(char *head)
 {
-    char head[8] = "";
-    FILE *file = fopen(path, "r");
-    if (file) {
-        (void)fread(head, 1, sizeof head - 1, file);
-        fclose(file);
-    }
-    return memcmp(head, "\177ELF", 4) != 0 && memcmp(head, "#!", 2) != 0 && memcmp(head, "\xef\xbb\xbf#!", 5) != 0;
+    head += saved_utf8_mark(head, HEAD_BYTES);
+    return memcmp(head, "#!", 2) == 0 ? head + 2 + strspn(head + 2, " \t") : NULL;
+}
+
+/* A task would only report that some file is missing. */
+static bool has_interpreter(struct control_submission *s, const char *program, char *line)
+{
+    line[strcspn(line, " \t\r\n")] = 0;
+    bool is_elsewhere = path_is_shared(line) || sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL);
+    if (line[0] != '/' || is_elsewhere || access(line, F_OK) == 0 || errno != ENOENT)
+        return true;
+    return sched_draft_fail(&s->draft, "%s: its interpreter %s does not exist%s", program, line,
+                            strcmp(base_name(line), "bash") == 0 ? "; /bin/sh runs most bash scripts" : "");
 }
 
 static bool add_program(struct control_submission *s, const char *program)
 {
-    char path[STORE_PATH_MAX];
+    char path[STORE_PATH_MAX], head[HEAD_BYTES];
     struct stat status;
     if (strcmp(program, "exit") == 0 || strcmp(program, "exec") == 0) /* built into the shell */
         return sched_draft_add(&s->draft, SCHED_ARG, "sh") && sched_draft_add(&s->draft, SCHED_ARG, "-c") &&
@@ -233,14 +273,33 @@ static bool add_program(struct control_submission *s, const char *program)
     if (!add_input(s, program, true))
         return false;
     const struct input *input = find_input(s, program);
-    if (input && input->hash[0] && needs_shell(input->path) && !sched_draft_add(&s->draft, SCHED_ARG, "sh"))
+    if (!input || !input->hash[0])
+        return add_argument(s, program);
+    read_head(input->path, head);
+    char *line = interpreter_line(head);
+    if (line ? !has_interpreter(s, program, line)
+             : memcmp(head, "\177ELF", 4) != 0 && !sched_draft_add(&s->draft, SCHED_ARG, "sh"))
         return false;
     return add_argument(s, program);
+}
+
+static bool add_list(struct control_submission *s, const char *path)
+{
+    if (s->input_count == INPUTS_MAX)
+        return sched_draft_fail(&s->draft, "too many files; pack them with tar, or keep them in " STORE_MOUNT);
+    if (!each_prepare(s, path))
+        return false;
+    struct input *input = &s->inputs[s->input_count++];
+    *input = (struct input){.path = strdup(s->list_path)};
+    snprintf(input->name, sizeof input->name, "%.200s.lines", base_name(path));
+    return input->path ? add_copy(s, input) && sched_draft_add(&s->draft, SCHED_LIST, input->name)
+                       : sched_draft_fail(&s->draft, "out of memory");
 }
 
 err_t inputs_resolve(struct control_submission *s, const struct sched_spec *source)
 {
     const char *word = sched_item_next(source, SCHED_ARG, NULL), *script = word ? script_of(source, word) : NULL;
+    const char *list = sched_item_next(source, SCHED_LIST, NULL);
     bool shell = word && strcmp(base_name(word), "sh") == 0, is_line = false;
     if (word && !script)
         script = local_script_of(s, source, word);
@@ -251,14 +310,30 @@ err_t inputs_resolve(struct control_submission *s, const struct sched_spec *sour
         if (!add_input(s, path, false))
             return E_INVALID;
     }
-    if (script && !may_be_in_container(s, script) && !add_input(s, script, true))
+    if ((script && !may_be_in_container(s, script) && !add_input(s, script, true)) || (list && !add_list(s, list)))
         return E_INVALID;
-    while ((word = sched_item_next(source, SCHED_ARG, word))) {
+    while (word && (word = sched_item_next(source, SCHED_ARG, word))) {
         if (!(is_line ? add_line : add_argument)(s, word))
             return E_INVALID;
         is_line = shell && !script && strcmp(word, "-c") == 0;
     }
     return E_OK;
+}
+
+/* A job that fits without the paths is not refused for them. */
+bool inputs_add_paths(struct control_submission *s)
+{
+    for (const struct input *input = s->inputs; input < s->inputs + s->input_count; input++) {
+        bool fits = s->draft.spec.items_bytes + strlen(input->path) + sizeof "p" < SCHED_ITEMS_MAX;
+        if (!can_show_at_path(s, input))
+            continue;
+        if (!fits && !input->keeps_path)
+            control_warn(s->control, "warning: the job has too many options for %s to keep its path; use $SHOAL_FILES",
+                         input->path);
+        else if (!sched_draft_add(&s->draft, SCHED_PATH, input->path))
+            return false;
+    }
+    return true;
 }
 
 err_t inputs_upload(struct control_submission *s)

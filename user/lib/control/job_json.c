@@ -44,43 +44,97 @@ void control_job_json(struct json *j, const struct job_row *job)
     json_end(j);
 }
 
-/* The array opens with its first element, so nothing is written if the scheduler cannot be reached. */
-static void list_element(const struct job_row *job, void *context)
+static void summary_members(struct json *j, const struct job_summary *job)
 {
-    struct json *j = context;
-    if (!j->depth)
-        json_array(j, NULL);
-    control_job_json(j, job);
+    char owner[CONTROL_TEXT_BYTES];
+    job_members(j, &job->row);
+    json_string(j, "owner", control_job_owner_text(job, owner));
+    json_uint(j, "started", job->started_s);
+    json_uint(j, "cpu_ms", job->cpu_ms);
+    json_uint(j, "peak_bytes", job->peak_bytes);
+    json_uint(j, "version", job->version);
+    json_string(j, "update", control_job_update_text(job));
+    running_nodes(j, &job->row);
 }
 
-err_t control_jobs_write(struct control *c, struct json *j)
+void control_summary_json(struct json *j, const struct job_summary *job)
 {
-    err_t err = control_jobs_each(c, list_element, j);
-    if (!err && !j->depth)
+    json_object(j, NULL);
+    summary_members(j, job);
+    json_string(j, "command", job->row.command);
+    json_end(j);
+}
+
+/* An array opens with its first element, so nothing is written if the scheduler cannot be reached. */
+static struct json *in_array(struct json *j)
+{
+    if (!j->depth)
         json_array(j, NULL);
-    if (j->depth)
-        json_end(j);
+    return j;
+}
+
+static err_t end_array(struct json *j, err_t err)
+{
+    if (j->depth || !err || err == E_IO)
+        json_end(in_array(j));
     return err;
 }
 
-static void task_json(const struct task_row *task, void *context)
+static void list_element(const struct job_summary *job, void *j)
 {
-    const struct writer *w = context;
-    struct json *j = w->json;
+    control_summary_json(in_array(j), job);
+}
+
+err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *filter)
+{
+    return end_array(j, control_jobs_query(c, filter, list_element, j));
+}
+
+static void task_members(struct control *c, struct json *j, const struct task_row *task)
+{
     char text[CONTROL_TEXT_BYTES];
-    json_object(j, NULL);
     json_uint(j, "rank", task->rank);
     json_uint(j, "attempt", task->attempt);
     json_uint(j, "node", task->node);
-    json_string(j, "node_name", control_node_name_text(w->control, task->node));
-    json_string(j, "state", control_task_state_text(w->control, task));
+    json_string(j, "node_name", control_node_name_text(c, task->node));
+    json_string(j, "state", control_task_state_text(c, task));
     if (control_task_status(task) < 0)
         json_null(j, "status");
     else
         json_int(j, "status", control_task_status(task));
-    json_string(j, "process", control_task_process_text(task, text));
     json_string(j, "why", control_task_why_text(task, text));
+}
+
+static void task_json(struct control *c, struct json *j, const struct task_row *task)
+{
+    char text[CONTROL_TEXT_BYTES];
+    json_object(j, NULL);
+    task_members(c, j, task);
+    json_string(j, "process", control_task_process_text(task, text));
+    json_uint(j, "version", task->version);
+    json_bool(j, "healthy", task->state == TASK_RUNNING && task->flags & TASK_HEALTHY);
     json_end(j);
+}
+
+static void attempt_json(const struct task_attempt *attempt, void *context)
+{
+    const struct writer *w = context;
+    const struct task_row task = control_attempt_row(attempt);
+    struct json *j = in_array(w->json);
+    json_object(j, NULL);
+    task_members(w->control, j, &task);
+    json_string(j, "outcome", control_attempt_outcome_text(attempt));
+    json_uint(j, "started_ms", attempt->usage.started_ms);
+    json_uint(j, "ended_ms", attempt->usage.ended_ms);
+    json_uint(j, "cpu_ms", attempt->usage.cpu_ms);
+    json_uint(j, "peak_bytes", attempt->usage.peak_bytes);
+    json_bool(j, "log_lost", attempt->log_lost);
+    json_end(j);
+}
+
+err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank)
+{
+    return end_array(j, control_attempts_each(c, job, rank, attempt_json, &(struct writer){c, j}));
 }
 
 static void spec_members(struct json *j, const struct sched_spec *spec)
@@ -92,6 +146,13 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "millicores", spec->millicores);
     json_uint(j, "timeout_ms", spec->timeout_ms);
     json_uint(j, "per_node", spec->per_node);
+    json_uint(j, "grace_ms", spec->grace_ms ? spec->grace_ms : SCHED_GRACE_MS);
+    json_uint(j, "max_running", spec->max_running);
+    json_uint(j, "max_fails", spec->max_fails);
+    json_string(j, "each", sched_item_next(spec, SCHED_LIST, NULL));
+    json_string(j, "cron", sched_item_next(spec, SCHED_CRON, NULL));
+    json_string(j, "health", sched_item_next(spec, SCHED_HEALTH, NULL));
+    json_bool(j, "overlap", spec->overlap == SCHED_OVERLAP_YES);
     json_string(j, "placement", spec->pack ? "pack" : "spread");
     image_hash hash;
     const char *image = sched_item_next(spec, SCHED_IMAGE, NULL);
@@ -107,21 +168,36 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     }
 }
 
-err_t control_job_write(struct control *c, struct json *j, const struct job_row *job)
+static void ranks_members(struct control *c, struct json *j, const struct control_ranks *ranks)
+{
+    json_array(j, "failed_ranks");
+    for (uint32_t first = 0, last; control_ranks_next_failed(ranks, &first, &last); first = last + 1) {
+        json_array(j, NULL);
+        json_uint(j, NULL, first);
+        json_uint(j, NULL, last);
+        json_end(j);
+    }
+    json_end(j);
+    json_array(j, "tasks");
+    for (uint32_t i = 0; i < ranks->count; i++)
+        task_json(c, j, &ranks->tasks[i]);
+    json_end(j);
+}
+
+err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job)
 {
     struct control_spec stored;
-    err_t err = control_job_spec(c, job->id, &stored);
-    if (err)
+    struct control_ranks ranks;
+    err_t err = control_job_spec(c, job->row.id, &stored);
+    if (err || (err = control_ranks_read(c, job, &ranks)))
         return err;
     json_object(j, NULL);
-    job_members(j, job);
+    summary_members(j, job);
     spec_members(j, &stored.spec);
-    running_nodes(j, job);
-    json_array(j, "tasks");
-    err = control_tasks_each(c, job->id, task_json, &(struct writer){c, j});
+    ranks_members(c, j, &ranks);
     json_end(j);
-    json_end(j);
-    return err;
+    control_ranks_free(&ranks);
+    return E_OK;
 }
 
 static void fits_json(struct json *j, const struct control_fit *fit)

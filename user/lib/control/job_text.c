@@ -1,14 +1,18 @@
 /* The words for the states of jobs and tasks. */
 #include "private.h"
 
+#include <abi/roles.h>
+#include <abi/share.h>
 #include <jobs/nodes.h>
 #include <os/log.h>
 #include <os/spawn.h>
+#include <pwd.h>
 
 enum { STATUS_TIMED_OUT = 124, STATUS_NOT_STARTED = 126 };
 
 const struct control_spec_list control_spec_lists[] = {{"file", SCHED_FILE, SCHED_HASH_CHARS},
                                                        {"after", SCHED_AFTER, 0},
+                                                       {"after_any", SCHED_AFTER_ANY, 0},
                                                        {"require", SCHED_REQUIRE, 0},
                                                        {"avoid", SCHED_AVOID, 0},
                                                        {"env", SCHED_ENV, 0},
@@ -23,6 +27,31 @@ const char *control_job_state_text(const struct job_row *job)
 {
     static const char *const texts[] = {"pending", "running", "stopping", "succeeded", "failed", "stopped"};
     return WORD_OF(texts, job->state);
+}
+
+const char *control_job_update_text(const struct job_summary *job)
+{
+    static const char *const texts[] = {NULL, "rolling", "reverting", "done", "reverted"};
+    return WORD_OF(texts, job->update);
+}
+
+const char *control_job_owner_text(const struct job_summary *job, char text[CONTROL_TEXT_BYTES])
+{
+    uint32_t owner = cluster_user(job->classes);
+    if (!user_is_account(owner))
+        return owner == OWNER_ADMIN ? "admin" : "user";
+    const struct passwd *account = getpwuid(owner);
+    if (account)
+        snprintf(text, CONTROL_TEXT_BYTES, "%s", account->pw_name);
+    else
+        snprintf(text, CONTROL_TEXT_BYTES, "%u", owner);
+    return text;
+}
+
+const char *control_attempt_outcome_text(const struct task_attempt *attempt)
+{
+    static const char *const texts[] = {"succeeded", "failed", "repeated", "cancelled"};
+    return WORD_OF(texts, attempt->outcome);
 }
 
 const char *control_job_node_state_text(const struct job_node_row *node)
@@ -47,6 +76,8 @@ int control_task_status(const struct task_row *task)
 {
     if (task->state != TASK_ENDED || task->cause == EXIT_NODE_LOST)
         return -1;
+    if (task->cause == TASK_UNHEALTHY)
+        return 1;
     if (task->cause >= TASK_TIMED_OUT)
         return task->cause == TASK_TIMED_OUT ? STATUS_TIMED_OUT : STATUS_NOT_STARTED;
     return (int)os_spawn_status(&(struct spawn_end){task->cause, task->code, 0});
@@ -71,6 +102,12 @@ static void describe_end(const struct task_row *task, char *to, uint32_t capacit
         snprintf(to, capacity, "exit status %u", task->code);
     else if (task->cause == TASK_TIMED_OUT)
         snprintf(to, capacity, "timed out");
+    else if (task->cause == TASK_UNHEALTHY)
+        snprintf(to, capacity, "failed its health check");
+    else if (task->cause == EXIT_MEMORY && task->code == EXIT_MEMORY_NODE)
+        snprintf(to, capacity, "out of memory: its node had none left");
+    else if (!task->node)
+        snprintf(to, capacity, "stopped before it started");
     else if (task->cause == EXIT_FAULT)
         snprintf(to, capacity, "crashed; the log of node %u has the report", task->node);
     else if (task->cause == TASK_NOT_STARTED)
@@ -84,13 +121,21 @@ static void describe_end(const struct task_row *task, char *to, uint32_t capacit
 
 const char *control_task_why_text(const struct task_row *task, char text[CONTROL_TEXT_BYTES])
 {
-    static const char *const stops[] = {"", "the job was stopped", "the job was scaled down",
-                                        "preempted by a job of higher priority", "its node is drained"};
+    static const char *const stops[] = {"",
+                                        "the job was stopped",
+                                        "the job was scaled down",
+                                        "preempted by a job of higher priority",
+                                        "its node is drained",
+                                        "the rank was stopped",
+                                        "replaced by another task",
+                                        "another rank has failed"};
     uint32_t used = 0;
-    if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_DRAIN)
+    if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_GANG)
         return stops[task->stop];
     if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
-        used = (uint32_t)snprintf(text, CONTROL_TEXT_BYTES, "placed beside %u other task%s%s", task->neighbours,
+        used = (uint32_t)snprintf(text, CONTROL_TEXT_BYTES, "%s%splaced beside %u other task%s%s",
+                                  task->flags & TASK_HEALTHY ? "healthy; " : "",
+                                  task->flags & TASK_SUCCESSOR ? "replacement; " : "", task->neighbours,
                                   task->neighbours == 1 ? "" : "s", task->cause ? "; previous attempt: " : "");
     describe_end(task, text + used, CONTROL_TEXT_BYTES - used);
     return text;

@@ -1,280 +1,294 @@
-/* A job's output. Each round lists the attempts, both stored and running, and prints what is new in order of rank. */
-#include <cli/lines.h>
+/* A job's output. Each round lists the attempts, both running and stored, and prints what is new in order of rank.
+ *
+ * A node releases output once it has stored it. So when a running attempt's node no longer has the next byte, the store
+ * is scanned again before that counts as a gap. */
+#include "log_reader.h"
+
 #include <errno.h>
 #include <idl/jobs.h>
 #include <jobs/store.h>
-#include <sys/stat.h>
-
-#include "private.h"
 
 #define FOLLOW_MS 400u
+#define READS_MAX 300u /* more than a node holds for a task, so that a fast writer cannot keep a round going */
 
-struct segment {
-    struct segment *next;
-    FILE *file; /* open during a round */
-    long scanned;
-    char path[];
-};
+/* ---- stored output ---- */
 
-struct attempt {
-    struct store_log_record record;
-    const struct segment *segment; /* NULL: it is running */
-    long offset;
-    uint32_t node;
-};
-
-/* How much of a rank's output has been printed. */
-struct cursor {
-    uint64_t offset;
-    uint32_t allocation;
-};
-
-struct reader {
-    struct control *control;
-    const struct control_log_query *query;
-    struct job_row job;
-    struct segment *segments;
-    struct attempt *attempts;
-    struct cursor *cursors;
-    size_t count, capacity, cursor_count;
-    struct lines lines;
-    bool moved; /* a task ended during the round, so its log is in the store now */
-    bool incomplete, out_of_memory;
-};
-
-#define MISSING(r, ...) ((r)->incomplete = true, control_warn((r)->control, __VA_ARGS__))
-
-/* As realloc(), and notes a failure. */
-static void *resize(struct reader *r, void *block, size_t bytes)
+static int print_record(struct reader *r, struct cursor *cursor, struct segment *segment,
+                        const struct log_record *record, long at)
 {
-    block = realloc(block, bytes);
-    r->out_of_memory |= !block;
-    return block;
-}
-
-static void add_attempt(struct reader *r, const struct attempt *attempt)
-{
-    if (r->query->rank != CONTROL_ALL_RANKS && r->query->rank != attempt->record.rank)
-        return;
-    if (r->count == r->capacity) {
-        struct attempt *grown = resize(r, r->attempts, (r->capacity * 2 + 64) * sizeof *attempt);
-        if (!grown)
-            return;
-        r->attempts = grown;
-        r->capacity = r->capacity * 2 + 64;
+    char text[LOG_RUN_MAX];
+    uint64_t offset = record->offset;
+    int error = 0;
+    print_text(r, cursor, record->allocation, LOG_STDOUT, offset, "", 0);
+    for (long end = at + record->bytes; at < end && !error && !ferror(r->lines.out);) {
+        struct log_run run = {LOG_STDOUT, end - at < LOG_RUN_MAX ? (uint32_t)(end - at) : LOG_RUN_MAX};
+        if (record->magic != LOG_FORMAT_1) {
+            if ((error = index_read(r, segment, at, text, LOG_RUN_HEADER)))
+                break;
+            run = log_run_read(text);
+            at += LOG_RUN_HEADER;
+        }
+        error = run.bytes > LOG_RUN_MAX || at + run.bytes > end ? EBADMSG : index_read(r, segment, at, text, run.bytes);
+        if (!error)
+            print_text(r, cursor, record->allocation, run.stream, offset, text, run.bytes);
+        at += run.bytes;
+        offset += run.bytes;
     }
-    r->attempts[r->count++] = *attempt;
+    return error;
 }
 
-static void add_running(const struct task_row *task, void *r)
+static void print_extent(struct reader *r, struct cursor *cursor, struct extent e, bool *has_last)
 {
-    if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
-        add_attempt(
-            r, &(struct attempt){.record = {.rank = task->rank, .allocation = task->allocation}, .node = task->node});
-}
-
-static struct segment *segment_at(struct reader *r, const char *path)
-{
-    for (struct segment *known = r->segments; known; known = known->next)
-        if (strcmp(known->path, path) == 0)
-            return known;
-    struct segment *segment = resize(r, NULL, sizeof *segment + strlen(path) + 1);
-    if (!segment)
-        return NULL;
-    *segment = (struct segment){.next = r->segments};
-    memcpy(segment->path, path, strlen(path) + 1);
-    return r->segments = segment;
-}
-
-/* A partial record at the end is being written, or was written again to another segment. */
-static int add_stored(const char *path, void *r)
-{
-    struct segment *segment = segment_at(r, path);
-    if (!segment)
-        return ENOMEM;
-    struct attempt a = {.segment = segment};
-    struct stat status;
-    FILE *file = segment->file = fopen(path, "r");
-    if (!file || fstat(fileno(file), &status) != 0)
-        return errno;
-    while (fseek(file, segment->scanned, SEEK_SET) == 0 && fread(&a.record, sizeof a.record, 1, file) == 1) {
-        a.offset = segment->scanned + (long)sizeof a.record;
-        if (a.record.magic != STORE_LOG_MAGIC || a.record.rank >= JOB_TASKS_MAX)
-            return EBADMSG;
-        if (a.offset + a.record.bytes > status.st_size)
+    struct log_record record;
+    int error = 0;
+    for (long at = e.from; at < e.to && !error; at += (long)sizeof record + record.bytes) {
+        if ((error = index_read(r, e.segment, at, &record, sizeof record)))
             break;
-        segment->scanned = a.offset + a.record.bytes;
-        add_attempt(r, &a);
+        if (record.allocation != e.allocation)
+            continue;
+        if (record.offset + record.bytes >= cursor->offset)
+            error = print_record(r, cursor, e.segment, &record, at + (long)sizeof record);
+        *has_last |= record.magic == LOG_LAST;
+        cursor->open = record.magic == LOG_FORMAT_2 && !*has_last;
     }
-    return ferror(file) ? errno : 0;
-}
-
-static struct cursor *cursor_of(struct reader *r, size_t rank)
-{
-    if (rank >= r->cursor_count) {
-        size_t count = rank * 2 + 1;
-        struct cursor *grown = resize(r, r->cursors, count * sizeof r->cursors[0]);
-        if (!grown)
-            return NULL;
-        r->cursors = grown;
-        memset(r->cursors + r->cursor_count, 0, (count - r->cursor_count) * sizeof r->cursors[0]);
-        r->cursor_count = count;
-    }
-    return &r->cursors[rank];
-}
-
-static void print(struct reader *r, uint32_t rank, uint64_t start, const char *bytes, size_t count)
-{
-    struct cursor *cursor = &r->cursors[rank];
-    struct json j = {.out = r->lines.out};
-    char label[12] = "";
-    if (start > cursor->offset)
-        control_warn(r->control,
-                     "rank %u: %llu bytes were dropped because the log is limited; write large results to " STORE_MOUNT,
-                     rank, (unsigned long long)(start - cursor->offset));
-    cursor->offset = start + count;
-    if (r->query->label)
-        snprintf(label, sizeof label, "%u", rank);
-    if (!r->query->json) {
-        lines_write(&r->lines, cursor->allocation, label, bytes, count);
-    } else if (count) {
-        json_object(&j, NULL);
-        json_uint(&j, "rank", rank);
-        json_uint(&j, "offset", start);
-        json_text(&j, "text", bytes, count);
-        json_end(&j);
+    if (error) {
+        print_gap(r, cursor, "cannot read its log: %s", strerror(error));
+        cursor->open = false;
     }
 }
 
-static void print_stored(struct reader *r, const struct attempt *a, const struct cursor *cursor)
+/* The offset after an extent's text. After an error it is too low, and printing will report that. */
+static uint64_t extent_end(struct reader *r, struct extent e)
 {
-    uint64_t skip = cursor->offset > a->record.dropped ? cursor->offset - a->record.dropped : 0;
-    if (skip >= a->record.bytes)
-        return;
-    size_t count = a->record.bytes - skip;
-    char *bytes = resize(r, NULL, count);
-    if (!bytes)
-        return;
-    if (fseek(a->segment->file, a->offset + (long)skip, SEEK_SET) == 0 && fread(bytes, count, 1, a->segment->file) == 1)
-        print(r, a->record.rank, a->record.dropped + skip, bytes, count);
-    else
-        MISSING(r, "rank %u: cannot read its log: %s", a->record.rank, strerror(errno));
-    free(bytes);
+    struct log_record record, last = {0};
+    uint8_t header[LOG_RUN_HEADER];
+    long content = 0;
+    for (long at = e.from; at < e.to && !index_read(r, e.segment, at, &record, sizeof record);
+         at += (long)sizeof record + record.bytes) {
+        last = record.allocation == e.allocation ? record : last;
+        content = record.allocation == e.allocation ? at + (long)sizeof record : content;
+    }
+    if (last.magic == LOG_FORMAT_1)
+        return last.offset + last.bytes;
+    for (long at = content; at < content + last.bytes && !index_read(r, e.segment, at, header, sizeof header);) {
+        last.offset += log_run_read(header).bytes;
+        at += LOG_RUN_HEADER + log_run_read(header).bytes;
+    }
+    return last.offset;
 }
 
-static err_t read_running(struct reader *r, handle_t server, const struct attempt *a, const struct cursor *cursor)
+static void scan(struct reader *r)
 {
-    enum { READS_MAX = 300 }; /* more than a full log, so that a fast writer cannot keep this going */
-    char bytes[JOBS_OUTPUT_DATA_MAX];
+    int error = index_scan(r);
+    if (error == EACCES)
+        r->denied = true;
+    else if (error && (!r->query->follow || control_job_is_finished(&r->job.row)))
+        print_gap(r, NULL, "cannot read the logs in " STORE_MOUNT ": %s", strerror(error));
+}
+
+static int compare(const void *left, const void *right)
+{
+    const struct extent *a = left, *b = right;
+    if (a->rank != b->rank || a->allocation != b->allocation)
+        return (a->rank != b->rank ? a->rank < b->rank : a->allocation < b->allocation) ? -1 : 1;
+    return a->offset != b->offset ? (a->offset < b->offset ? -1 : 1) : 0;
+}
+
+/* Prints what an attempt has stored since the round began. */
+static void catch_up(struct reader *r, struct cursor *cursor, uint32_t allocation, bool *has_last)
+{
+    scan(r);
+    qsort(r->extents + r->sorted, r->count - r->sorted, sizeof r->extents[0], compare);
+    for (size_t i = r->sorted; i < r->count; i++)
+        if (r->extents[i].allocation == allocation)
+            print_extent(r, cursor, r->extents[i], has_last);
+}
+
+/* ---- output that is still on its node ---- */
+
+struct live {
     uint64_t start;
-    for (uint32_t reads = 0, count = sizeof bytes; count == sizeof bytes && reads < READS_MAX; reads++) {
-        err_t err = jobs_output(server, deadline_in(r->control, CALL_MS), r->job.id, a->record.allocation,
-                                cursor->offset, r->control->cluster, &start, bytes, sizeof bytes, &count);
+    uint32_t bytes;
+    bool more;
+    char runs[LOG_RUN_HEADER + JOBS_RUNS_RUNS_MAX];
+};
+
+static err_t read_live(struct reader *r, handle_t server, uint32_t allocation, uint64_t offset, struct live *l)
+{
+    struct control *c = r->control;
+    err_t err = jobs_runs(server, deadline_in(c, CALL_MS), r->job.row.id, allocation, offset, c->cluster, &l->start,
+                          &l->more, l->runs, JOBS_RUNS_RUNS_MAX, &l->bytes);
+    if (err != E_BAD_SYSCALL)
+        return err;
+    /* A node of release 0.2 sends plain text. */
+    err = jobs_output(server, deadline_in(c, CALL_MS), r->job.row.id, allocation, offset, c->cluster, &l->start,
+                      l->runs + LOG_RUN_HEADER, JOBS_OUTPUT_DATA_MAX, &l->bytes);
+    l->more = l->bytes > LOG_RUN_MAX;
+    l->bytes = l->more ? LOG_RUN_MAX : l->bytes;
+    log_run_write(l->runs, (struct log_run){LOG_STDOUT, l->bytes});
+    l->bytes += LOG_RUN_HEADER;
+    return err;
+}
+
+static err_t print_live(struct reader *r, handle_t server, struct cursor *cursor, uint32_t allocation, bool *has_last)
+{
+    struct live l = {.more = true};
+    for (uint32_t reads = 0; l.more && reads < READS_MAX; reads++) {
+        err_t err = read_live(r, server, allocation, cursor->offset, &l);
+        bool has_ended = err == E_NOT_FOUND; /* or has not begun; the next round of a follower sees to it */
+        if (has_ended ? !r->query->follow : !err && l.start > cursor->offset)
+            catch_up(r, cursor, allocation, has_last);
         if (err)
-            return err;
-        size_t complete = lines_complete(bytes, count);
-        bool by_lines = count == sizeof bytes ? complete > sizeof bytes - 256 : r->query->follow && r->job.count > 1;
-        print(r, a->record.rank, start, bytes, by_lines ? complete : count);
+            return has_ended ? E_OK : err;
+        for (uint32_t at = 0; at + LOG_RUN_HEADER <= l.bytes;) {
+            struct log_run run = log_run_read(l.runs + at);
+            at += LOG_RUN_HEADER;
+            if (run.bytes > LOG_RUN_MAX || at + run.bytes > l.bytes)
+                return E_BAD_MESSAGE;
+            print_text(r, cursor, allocation, run.stream, l.start, l.runs + at, run.bytes);
+            at += run.bytes;
+            l.start += run.bytes;
+        }
     }
     return E_OK;
 }
 
-static void print_running(struct reader *r, const struct attempt *a, const struct cursor *cursor,
-                          uint64_t *silent_nodes)
+static void print_running(struct reader *r, struct cursor *cursor, struct extent e, bool *has_last)
 {
     handle_t server;
-    if (*silent_nodes & sched_node_bit(a->node))
+    if (r->silent_nodes & sched_node_bit(e.node))
         return;
-    err_t err = cluster_jobs_server(r->control->cluster, deadline_in(r->control, CALL_MS), a->node, &server);
+    err_t err = cluster_jobs_server(r->control->cluster, deadline_in(r->control, CALL_MS), e.node, &server);
     if (!err) {
-        err = read_running(r, server, a, cursor);
+        err = print_live(r, server, cursor, e.allocation, has_last);
         os_handle_close(server);
     }
-    r->moved |= err == E_NOT_FOUND;
-    if (!err || err == E_NOT_FOUND)
+    r->denied |= err == E_NO_RIGHT;
+    if (!err || r->denied)
         return;
-    *silent_nodes |= sched_node_bit(a->node);
+    r->silent_nodes |= sched_node_bit(e.node);
     if (!r->query->follow)
-        MISSING(r, "node %u does not answer; the output of its running tasks is missing", a->node);
+        print_gap(r, NULL, "node %u does not answer; the last output of its running tasks is missing", e.node);
 }
 
-/* By rank, then by attempt; the stored log of an attempt comes last, since it is complete. */
-static uint64_t sort_key(const struct attempt *a)
+/* ---- rounds ---- */
+
+static void note_task(const struct task_row *task, void *context)
 {
-    return (uint64_t)a->record.rank << 33 | (uint64_t)a->record.allocation << 1 | (a->segment != NULL);
+    struct reader *r = context;
+    if (task->allocation > r->newest_listed)
+        r->newest_listed = task->allocation;
+    if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
+        index_add(r, &(struct extent){task->rank, task->allocation, UINT64_MAX, NULL, {.node = task->node}, 0});
+    r->rank_was_lost |= task->rank == r->query->rank && task->state == TASK_ENDED && task->cause == EXIT_NODE_LOST;
 }
 
-static int compare(const void *a, const void *b)
+static struct cursor *follow_cursor(struct reader *r, size_t allocation)
 {
-    return (sort_key(a) > sort_key(b)) - (sort_key(a) < sort_key(b));
-}
-
-static void print_attempts(struct reader *r, bool all)
-{
-    uint64_t silent_nodes = 0;
-    qsort(r->attempts, r->count, sizeof r->attempts[0], compare);
-    for (const struct attempt *a = r->attempts, *end = a + r->count; a < end && !ferror(r->lines.out); a++) {
-        struct cursor *cursor = cursor_of(r, a->record.rank);
-        if (!cursor)
-            return;
-        if ((!all && a + 1 < end && a[1].record.rank == a->record.rank) || a->record.allocation < cursor->allocation)
-            continue;
-        if (a->record.allocation > cursor->allocation)
-            *cursor = (struct cursor){.allocation = a->record.allocation};
-        if (a->segment)
-            print_stored(r, a, cursor);
-        else
-            print_running(r, a, cursor, &silent_nodes);
+    if (allocation >= r->cursor_count) {
+        size_t count = allocation + allocation / 2 + 1;
+        struct cursor *cursors = realloc(r->cursors, count * sizeof *cursors);
+        r->out_of_memory |= !cursors;
+        if (!cursors)
+            return NULL;
+        memset(cursors + r->cursor_count, 0, (count - r->cursor_count) * sizeof *cursors);
+        r->cursors = cursors;
+        r->cursor_count = count;
     }
+    return &r->cursors[allocation];
 }
 
-static err_t print_round(struct reader *r, uint64_t token, bool all)
+static void end_attempt(struct reader *r, struct cursor *cursor, uint32_t allocation)
 {
-    r->count = 0;
-    r->moved = false;
-    err_t err = control_tasks_each(r->control, r->job.id, add_running, r);
-    int error = err ? 0 : store_log_segments(r->job.id, token, add_stored, r);
-    if (error && (!r->query->follow || control_job_is_finished(&r->job)))
-        MISSING(r, "cannot read the logs in " STORE_MOUNT ": %s", strerror(error));
+    print_held(r, cursor, allocation);
+    if (cursor->open)
+        print_gap(r, cursor, "the end of its output is missing: its node was lost, or could not store it");
+    cursor->open = false;
+}
+
+/* The extents from `first` up to `end` are those of one attempt. */
+static void print_attempt(struct reader *r, size_t first, size_t end, bool is_shown)
+{
+    const struct extent last = r->extents[end - 1];
+    struct cursor own = {0}, *cursor = r->query->follow ? follow_cursor(r, last.allocation) : &own;
+    bool has_last = false;
+    if (!cursor || (cursor->skipped |= !is_shown))
+        return;
+    cursor->rank = last.rank;
+    size_t stored = end - first - !last.segment;
+    if (r->query->tail_bytes && stored && !r->rounds) {
+        uint64_t bytes = extent_end(r, r->extents[first + stored - 1]);
+        cursor->offset = bytes > r->query->tail_bytes ? bytes - r->query->tail_bytes : 0;
+    }
+    for (size_t i = first; i < end && r->extents[i].segment; i++)
+        print_extent(r, cursor, r->extents[i], &has_last);
+    if (!last.segment && !has_last)
+        print_running(r, cursor, last, &has_last);
+    /* An attempt that is newer than the list of tasks may be running too. */
+    bool may_run = !control_job_is_finished(&r->job.row) && (!last.segment || last.allocation > r->newest_listed);
+    if (!r->query->follow && may_run)
+        cursor->open = false;
+    if (has_last || !r->query->follow)
+        end_attempt(r, cursor, last.allocation);
+}
+
+static err_t print_round(struct reader *r, bool all)
+{
+    if (r->sorted)
+        memmove(r->extents, r->extents + r->sorted, (r->count -= r->sorted) * sizeof r->extents[0]);
+    r->silent_nodes = 0;
+    err_t err = r->job.in_tables ? table_tasks_each(r->control, r->job.row.id, note_task, r) : E_OK;
+    if (err && err != E_NOT_FOUND)
+        return err;
+    scan(r);
+    r->sorted = r->count;
     if (r->count)
-        print_attempts(r, all);
-    for (struct segment *segment = r->segments; segment; segment = segment->next) {
-        if (segment->file)
-            fclose(segment->file);
-        segment->file = NULL;
+        qsort(r->extents, r->count, sizeof r->extents[0], compare);
+    for (size_t first = 0, end; first < r->sorted && !ferror(r->lines.out) && !r->denied; first = end) {
+        for (end = first + 1; end < r->sorted && r->extents[end].allocation == r->extents[first].allocation;)
+            end++;
+        bool is_latest = end == r->sorted || r->extents[end].rank != r->extents[first].rank;
+        print_attempt(r, first, end, all || is_latest || !r->extents[end - 1].segment);
     }
-    return err;
+    index_close_files(r);
+    if (r->denied)
+        return control_fail(r->control, E_NO_RIGHT, "permission denied: job %llu belongs to another owner",
+                            (unsigned long long)r->job.row.id);
+    return r->out_of_memory ? control_fail(r->control, E_NO_MEMORY, "out of memory") : E_OK;
 }
 
 static err_t print_rounds(struct reader *r)
 {
-    struct control_spec stored;
-    err_t err = control_job_spec(r->control, r->job.id, &stored);
-    for (bool first = true; !err; first = false) {
-        err = print_round(r, stored.spec.token, r->query->all || !first);
-        if (r->out_of_memory)
-            return control_fail(r->control, E_NO_MEMORY, "out of memory");
-        bool again = !control_job_is_finished(&r->job) && (r->query->follow || (first && r->moved));
-        if (err || !again || (r->query->follow && fflush(r->lines.out) != 0))
+    err_t err = control_summary_refresh(r->control, &r->job);
+    for (; !err; r->rounds++) {
+        err = print_round(r, r->query->all || r->rounds);
+        if (err || !r->query->follow || control_job_is_finished(&r->job.row) || fflush(r->lines.out) != 0)
             break;
-        err = control_job_refresh(r->control, &r->job, r->query->follow ? FOLLOW_MS : 0);
+        err = control_job_refresh(r->control, &r->job.row, FOLLOW_MS);
+    }
+    for (uint32_t i = 0; i < r->cursor_count; i++) {
+        r->cursors[i].open &= !err && control_job_is_finished(&r->job.row);
+        end_attempt(r, &r->cursors[i], i);
     }
     return err;
 }
 
 err_t control_job_logs(struct control *c, const struct job_row *job, const struct control_log_query *query, FILE *out)
 {
-    struct reader r = {.control = c, .query = query, .job = *job, .lines.out = out};
+    struct reader r = {.control = c, .query = query, .job.row = *job, .lines.out = out};
     if (query->rank != CONTROL_ALL_RANKS && query->rank >= job->count)
         return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->name, query->rank, job->count);
     err_t err = print_rounds(&r);
-    if (r.job.logs_lost)
-        MISSING(&r, "the output of %u attempts could not be stored; their nodes' logs say why", r.job.logs_lost);
+    if (!err && r.job.row.logs_lost)
+        print_gap(&r, NULL, "the output of %u attempts could not be stored whole; their nodes' logs say why",
+                  r.job.row.logs_lost);
+    if (!err && (query->rank == CONTROL_ALL_RANKS ? r.job.row.lost : r.rank_was_lost))
+        print_gap(&r, NULL, "tasks were lost with their nodes; the last seconds of their output may be missing");
     for (struct segment *next; r.segments; r.segments = next) {
         next = r.segments->next;
         free(r.segments);
     }
-    free(r.attempts);
+    free(r.extents);
     free(r.cursors);
     return err || !r.incomplete ? err : control_fail(c, E_IO, "the output is incomplete");
 }

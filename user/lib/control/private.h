@@ -4,6 +4,7 @@
 #include <control/submit.h>
 #include <idl/cluster.h>
 #include <idl/scheduler.h>
+#include <jobs/store.h>
 #include <os/service.h>
 #include <os/syscall.h>
 #include <stdlib.h>
@@ -33,10 +34,18 @@ err_t scheduler_refusal(struct control *c, const char *subject, const char *refu
         do {                                                                                                           \
             err_ = scheduler_open(c, deadline_);                                                                       \
             if (!err_)                                                                                                 \
-                err_ = scheduler_##op((c)->scheduler, deadline_in(c, CALL_MS), __VA_ARGS__);                           \
+                err_ = scheduler_##op((c)->scheduler, deadline_in(c, CALL_MS), ##__VA_ARGS__);                         \
         } while (scheduler_retries(c, err_, deadline_));                                                               \
         scheduler_result(c, err_);                                                                                     \
     })
+
+/* ---- jobs.c ---- */
+
+/* Only the rows in the tables. */
+err_t table_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context);
+err_t table_summaries_each(struct control *c, control_summary_visit *visit, void *context);
+/* An errno value of <jobs/history.h> as E_IO. */
+err_t history_result(struct control *c, int error);
 
 /* ---- inputs.c ---- */
 
@@ -46,18 +55,31 @@ struct control_submission {
     struct control *control;
     struct sched_draft draft; /* with inputs and dependencies resolved */
     char *base;               /* the directory of relative paths */
+    uint32_t level;           /* the cluster's format level; 0: unknown */
+    uint64_t updated_job;     /* 0: it is a new job */
+    uint32_t updated_version;
+    char list_path[48]; /* a temporary file with the lines of --each */
     uint32_t input_count;
     struct input {
         char *path;
         char name[256];
         char hash[SCHED_HASH_CHARS + 1]; /* empty: it is read in place */
+        bool keeps_path;                 /* the command names it by its own path, which then must show the copy */
     } inputs[INPUTS_MAX];
 };
 
 /* Adds the command and the inputs of `source` to s->draft, which gets the text of any error. */
 err_t inputs_resolve(struct control_submission *s, const struct sched_spec *source);
+/* Makes the copies appear under their own paths. Call it last. */
+bool inputs_add_paths(struct control_submission *s);
 err_t inputs_upload(struct control_submission *s);
 bool path_is_shared(const char *path);
+
+/* each.c: writes the lines of the file to s->list_path, and sets the count. Errors go to s->draft. */
+bool each_prepare(struct control_submission *s, const char *path);
+
+/* update.c: adds what `changes` leaves out from `old` to `d`, which holds the resolved changes. */
+bool update_merge(struct sched_draft *d, const struct sched_draft *changes, const struct sched_spec *old);
 
 /* shell_words.c: advances to the next word without quotes or expansions. Start with a zeroed one. */
 struct shell_word {

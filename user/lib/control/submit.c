@@ -37,6 +37,18 @@ static void parse_job_file(struct sched_draft *d, char *text, size_t bytes, uint
     free(utf8);
 }
 
+/* Shells remove such quotes, and job files never have. */
+static void warn_of_quotes(struct control *c, const struct sched_spec *spec)
+{
+    SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
+    {
+        const char *value = strchr(variable, '=') + 1;
+        if ((value[0] == '"' || value[0] == '\'') && value[1] && value[strlen(value) - 1] == value[0])
+            control_warn(c, "warning: the quotes stay in the value of %.*s; write the line without them",
+                         (int)(value - 1 - variable), variable);
+    }
+}
+
 err_t control_draft_file(struct control *c, struct sched_draft *d, FILE *file, const char *name)
 {
     const char *separator = name[0] ? ": " : "";
@@ -50,6 +62,8 @@ err_t control_draft_file(struct control *c, struct sched_draft *d, FILE *file, c
     else
         parse_job_file(d, text, bytes, &line);
     free(text);
+    if (!d->error[0])
+        warn_of_quotes(c, &d->spec);
     if (line)
         return control_fail(c, E_INVALID, "%s%sline %u: %s", name, separator, line, d->error);
     return d->error[0] ? control_fail(c, E_INVALID, "%s%s%s", name, separator, d->error) : E_OK;
@@ -67,15 +81,19 @@ static bool add_default_name(struct sched_draft *d, const struct sched_spec *sou
     return sched_draft_add(d, SCHED_NAME, name[strspn(name, "0123456789")] ? name : "job");
 }
 
-static err_t add_dependency(struct control_submission *s, const char *word)
+/* The scheduler no longer knows a job that only the history has, so its outcome is checked here. */
+static err_t add_dependency(struct control_submission *s, char tag, const char *word)
 {
-    struct job_row job;
+    struct job_summary job;
     char id[24];
-    err_t err = control_job_find(s->control, word, &job);
+    err_t err = control_job_summary(s->control, word, &job);
     if (err)
         return err;
-    snprintf(id, sizeof id, "%llu", (unsigned long long)job.id);
-    return sched_draft_add(&s->draft, SCHED_AFTER, id) ? E_OK : E_INVALID;
+    if (!job.in_tables && tag == SCHED_AFTER && job.row.state != JOB_SUCCEEDED)
+        return control_fail(s->control, E_CONFLICT, "not submitted: job %s, on which it depends, did not succeed",
+                            word);
+    snprintf(id, sizeof id, "%llu", (unsigned long long)job.row.id);
+    return !job.in_tables || sched_draft_add(&s->draft, tag, id) ? E_OK : E_INVALID;
 }
 
 static err_t add_options(struct control_submission *s, const struct sched_spec *source)
@@ -83,14 +101,16 @@ static err_t add_options(struct control_submission *s, const struct sched_spec *
     err_t err = E_OK;
     for (const char *item = NULL; !err && (item = sched_item_next(source, 0, item));) {
         char tag = sched_item_tag(item);
-        if (tag == SCHED_AFTER)
-            err = add_dependency(s, item);
-        else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_IMAGE && !sched_draft_add(&s->draft, tag, item))
+        if (tag == SCHED_AFTER || tag == SCHED_AFTER_ANY)
+            err = add_dependency(s, tag, item);
+        else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_LIST && tag != SCHED_IMAGE &&
+                 !sched_draft_add(&s->draft, tag, item))
             err = E_INVALID;
     }
-    if (!err && !source->named && !add_default_name(&s->draft, source))
+    if (!err && !source->named && !s->updated_job && !add_default_name(&s->draft, source))
         err = E_INVALID;
-    if (!err && path_is_shared(s->base) && !sched_draft_add(&s->draft, SCHED_DIRECTORY, s->base))
+    bool keeps_directory = s->updated_job && !sched_item_next(source, SCHED_ARG, NULL);
+    if (!err && !keeps_directory && path_is_shared(s->base) && !sched_draft_add(&s->draft, SCHED_DIRECTORY, s->base))
         err = E_INVALID;
     return err;
 }
@@ -102,31 +122,57 @@ static uint64_t new_token(const struct control_submission *s)
     return os_clock(CLOCK_ID_REALTIME_NS) ^ (os_startup()->process_id * spread + (uintptr_t)s) * spread;
 }
 
-static err_t resolve(struct control_submission *s, const struct sched_spec *source)
+static uint32_t format_level(const struct control *c)
+{
+    uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
+    uint32_t level, bytes;
+    return cluster_versions(c->cluster, deadline_in(c, CALL_MS), &level, rows, sizeof rows, &bytes) ? 0 : level;
+}
+
+/* `kept`: of a service that is updated, what the draft does not replace. */
+static err_t resolve(struct control_submission *s, const struct sched_draft *source, const struct sched_spec *kept)
 {
     struct sched_spec *spec = &s->draft.spec;
-    *spec = *source;
+    *spec = source->spec;
     spec->items = s->draft.items;
     spec->items_bytes = 0;
     spec->token = new_token(s);
-    if (spec->retries != SCHED_RETRIES_UNSET && spec->restart == JOB_RESTART_NEVER)
-        return sched_draft_fail(&s->draft, "retries needs restart on-failure or always"), E_INVALID;
-    err_t err = image_add_to_job(s, source);
+    s->draft.given = source->given;
+    s->level = format_level(s->control);
+    bool keeps_image = kept && !sched_draft_has(source, "image");
+    const char *image = keeps_image ? sched_item_next(kept, SCHED_IMAGE, NULL) : NULL;
+    if (image && !sched_draft_add(&s->draft, SCHED_IMAGE, image)) /* a new command is looked up in it */
+        return E_INVALID;
+    err_t err = keeps_image ? E_OK : image_add_to_job(s, &source->spec);
     if (!err)
-        err = inputs_resolve(s, source);
-    return err ? err : add_options(s, source);
+        err = inputs_resolve(s, &source->spec);
+    if (!err)
+        err = add_options(s, &source->spec);
+    if (err || (kept && !update_merge(&s->draft, source, kept)) || !sched_draft_check(&s->draft))
+        return err ? err : E_INVALID;
+    if (!inputs_add_paths(s))
+        return E_INVALID;
+    if (s->level && sched_spec_level(spec) > s->level) /* a scheduler of release 0.2 would ignore the option */
+        return control_fail(
+            s->control, E_CONFLICT,
+            "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
+    if (!sched_spec_encode(spec, (uint8_t[JOB_SPEC_MAX]){0}))
+        return sched_draft_fail(&s->draft, "the command and options are too long; put them in a script"), E_INVALID;
+    return E_OK;
 }
 
-err_t control_submission_make(struct control *c, const struct sched_draft *draft, const char *directory,
-                              struct control_submission **out)
+static err_t make(struct control *c, const struct job_summary *updated, const struct sched_spec *kept,
+                  const struct sched_draft *draft, const char *directory, struct control_submission **out)
 {
     struct control_submission *s = calloc(1, sizeof *s);
     *out = NULL;
     if (!s)
         return control_fail(c, E_NO_MEMORY, "out of memory");
     s->control = c;
+    s->updated_job = updated ? updated->row.id : 0;
+    s->updated_version = updated ? updated->version : 0;
     s->base = realpath(directory, NULL);
-    err_t err = s->base ? resolve(s, &draft->spec) : control_fail(c, E_IO, "%s: %s", directory, strerror(errno));
+    err_t err = s->base ? resolve(s, draft, kept) : control_fail(c, E_IO, "%s: %s", directory, strerror(errno));
     if (err && s->draft.error[0])
         control_fail(c, err, "%s", s->draft.error);
     if (err)
@@ -134,6 +180,34 @@ err_t control_submission_make(struct control *c, const struct sched_draft *draft
     else
         *out = s;
     return err;
+}
+
+err_t control_submission_make(struct control *c, const struct sched_draft *draft, const char *directory,
+                              struct control_submission **out)
+{
+    return make(c, NULL, NULL, draft, directory, out);
+}
+
+static err_t make_update(struct control *c, const struct job_summary *job, const struct sched_draft *draft, bool merge,
+                         const char *directory, struct control_submission **out)
+{
+    struct control_spec old;
+    char name[1 + sizeof job->row.name];
+    *out = NULL;
+    if (job->row.restart != JOB_RESTART_ALWAYS)
+        return scheduler_refusal(c, job->row.name,
+                                 "it is not a service; `job retry` runs the failed ranks of a job again");
+    if (control_job_is_finished(&job->row))
+        return scheduler_refusal(c, job->row.name, "the job has finished");
+    if (merge) {
+        err_t err = control_job_spec(c, job->row.id, &old);
+        return err ? err : make(c, job, &old.spec, draft, directory, out);
+    }
+    /* All that it keeps is its name, and that it is a service. */
+    uint32_t bytes = (uint32_t)snprintf(name, sizeof name, "%c%s", SCHED_NAME, job->row.name) + 1;
+    old.spec = (struct sched_spec){
+        .restart = JOB_RESTART_ALWAYS, .retries = SCHED_RETRIES_UNSET, .items = name, .items_bytes = bytes};
+    return make(c, job, &old.spec, draft, directory, out);
 }
 
 const struct sched_spec *control_submission_spec(const struct control_submission *s)
@@ -147,6 +221,8 @@ void control_submission_free(struct control_submission *s)
         return;
     for (uint32_t i = 0; i < s->input_count; i++)
         free(s->inputs[i].path);
+    if (s->list_path[0])
+        unlink(s->list_path);
     free(s->base);
     free(s);
 }
@@ -165,12 +241,17 @@ static err_t commit(struct control *c, struct control_submission *s, uint64_t *j
             return err;
         s->draft.spec.preferred = locality_of(s);
         deadline = deadline ? deadline : deadline_in(c, PATIENCE_MS);
-        err = scheduler_submit(c->scheduler, deadline_in(c, CALL_MS), encoded,
-                               sched_spec_encode(&s->draft.spec, encoded), c->cluster, job_out, refusal);
+        uint32_t bytes = sched_spec_encode(&s->draft.spec, encoded);
+        *job_out = s->updated_job;
+        err = s->updated_job ? scheduler_update(c->scheduler, deadline_in(c, CALL_MS), s->updated_job,
+                                                s->updated_version, encoded, bytes, c->cluster, refusal)
+                             : scheduler_submit(c->scheduler, deadline_in(c, CALL_MS), encoded, bytes, c->cluster,
+                                                job_out, refusal);
     } while (scheduler_retries(c, err, deadline));
     if (scheduler_result(c, err) && deadline && !c->scheduler)
-        return control_fail(c, E_UNKNOWN, "the job may have been submitted; check `job list`: %s", c->error);
-    return err ? err : scheduler_refusal(c, "not submitted", refusal);
+        return control_fail(c, E_UNKNOWN, "the job may have been %s; check `job list`: %s",
+                            s->updated_job ? "updated" : "submitted", c->error);
+    return err ? err : scheduler_refusal(c, s->updated_job ? "not updated" : "not submitted", refusal);
 }
 
 err_t control_submit(struct control *c, struct control_submission *s, uint64_t *job_out)
@@ -185,4 +266,18 @@ err_t control_submit(struct control *c, struct control_submission *s, uint64_t *
         scheduler_close(c);
     c->intent = JOB_INTENT_QUERY;
     return err;
+}
+
+err_t control_job_update(struct control *c, struct job_summary *job, const struct sched_draft *draft, bool merge,
+                         const char *directory)
+{
+    struct control_submission *s;
+    uint64_t id;
+    err_t err = make_update(c, job, draft, merge, directory, &s);
+    if (!err)
+        err = control_submit(c, s, &id);
+    control_submission_free(s);
+    if (!err && sched_draft_has(draft, "count"))
+        err = control_job_scale(c, &job->row, draft->spec.count);
+    return err ? err : control_summary_refresh(c, job);
 }

@@ -1,4 +1,5 @@
 /* Inputs and logs of jobs as files under /data/.jobs. */
+#include <abi/roles.h>
 #include <base/sha256.h>
 #include <dirent.h>
 #include <errno.h>
@@ -9,16 +10,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ROOT        STORE_MOUNT "/.jobs"
-#define INPUTS      ROOT "/blobs"
-#define LOGS        ROOT "/logs"
+#define INPUTS      STORE_ROOT "/blobs"
+#define LOGS        STORE_ROOT "/logs"
 #define BLOCK_BYTES 65536u
-#define SEGMENT_MAX (64l << 20)
 
-/* Opens a file for writing, and creates missing directories below the mount point. */
-static int create(char *path, int flags)
+static int create(char *path, int flags, mode_t mode)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | flags, 0644);
+    int fd = open(path, O_WRONLY | O_CREAT | flags, mode);
     if (fd >= 0 || errno != ENOENT)
         return fd;
     for (char *slash = path + strlen(STORE_MOUNT); (slash = strchr(slash + 1, '/'));) {
@@ -28,11 +26,34 @@ static int create(char *path, int flags)
         if (failed)
             return -1;
     }
-    return open(path, O_WRONLY | O_CREAT | flags, 0644);
+    return open(path, O_WRONLY | O_CREAT | flags, mode);
 }
 
-static int write_all(int fd, const char *bytes, size_t count)
+/* Directories stay the admin's, so that nobody else can place a link where a job server will write. */
+int store_restrict(int fd, uint32_t reader)
 {
+    struct stat status;
+    if (fstat(fd, &status) != 0)
+        return errno;
+    if (status.st_gid == OWNER_USER_ROLE || geteuid() != OWNER_ADMIN)
+        return 0;
+    return fchown(fd, user_is_account(reader) ? reader : OWNER_ADMIN, OWNER_USER_ROLE) == 0 ? 0 : errno;
+}
+
+int store_create(char *path, int flags, uint32_t reader)
+{
+    int fd = create(path, flags, reader == STORE_ANYONE ? 0644 : 0640);
+    int error = fd >= 0 && reader != STORE_ANYONE ? store_restrict(fd, reader) : 0;
+    if (!error)
+        return fd;
+    close(fd);
+    errno = error;
+    return -1;
+}
+
+int store_write_all(int fd, const void *from, size_t count)
+{
+    const char *bytes = from;
     for (ssize_t written; count; bytes += written, count -= (size_t)written)
         if ((written = write(fd, bytes, count)) <= 0)
             return written ? errno : ENOSPC;
@@ -51,7 +72,7 @@ static int read_through(const char *path, int out, char hash_out[SCHED_HASH_CHAR
     int error = block ? 0 : ENOMEM;
     sha256_begin(&state);
     for (ssize_t count; !error && (count = read(in, block, BLOCK_BYTES)) != 0;) {
-        error = count < 0 ? errno : out >= 0 ? write_all(out, block, (size_t)count) : 0;
+        error = count < 0 ? errno : out >= 0 ? store_write_all(out, block, (size_t)count) : 0;
         if (!error)
             sha256_add(&state, block, (size_t)count);
     }
@@ -91,7 +112,7 @@ int store_put_input(const char *hash, const char *path, uint64_t token)
     if (stat(stored, &status) == 0)
         return 0;
     snprintf(partial, sizeof partial, INPUTS "/partial-%llx", (unsigned long long)token);
-    int out = errno == ENOENT ? create(partial, O_TRUNC) : -1;
+    int out = errno == ENOENT ? store_create(partial, O_TRUNC, STORE_ANYONE) : -1;
     if (out < 0)
         return errno;
     int error = copy_checked(path, out, hash);
@@ -110,8 +131,7 @@ int store_get_input(const char *hash, const char *path)
     return out < 0 ? errno : copy_checked(stored, out, hash);
 }
 
-/* A missing directory has no entries. */
-static int each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context)
+int store_each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context)
 {
     DIR *entries = opendir(directory);
     if (!entries)
@@ -139,7 +159,7 @@ static int remove_entry(const char *path, void *context)
 {
     if (unlink(path) == 0 || errno == ENOENT)
         return 0;
-    int error = errno == EISDIR || errno == EPERM ? each_entry(path, remove_entry, NULL) : errno;
+    int error = errno == EISDIR || errno == EPERM ? store_each_entry(path, remove_entry, NULL) : errno;
     return error ? error : rmdir(path) == 0 ? 0 : errno;
 }
 
@@ -149,24 +169,24 @@ int store_remove_tree(const char *path)
 }
 
 struct sweep {
-    bool (*is_used)(const char *name, void *context);
+    bool (*is_used)(const char *path, void *context);
     void *context;
 };
 
 static int sweep_entry(const char *path, void *context)
 {
     const struct sweep *sweep = context;
-    return sweep->is_used(strrchr(path, '/') + 1, sweep->context) ? 0 : store_remove_tree(path);
+    return sweep->is_used(path, sweep->context) ? 0 : store_remove_tree(path);
 }
 
-int store_sweep_inputs(bool (*is_used)(const char *name, void *context), void *context)
+int store_sweep_inputs(bool (*is_used)(const char *path, void *context), void *context)
 {
-    return each_entry(INPUTS, sweep_entry, &(struct sweep){is_used, context});
+    return store_each_entry(INPUTS, sweep_entry, &(struct sweep){is_used, context});
 }
 
-int store_sweep_logs(bool (*is_used)(const char *name, void *context), void *context)
+int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context)
 {
-    return each_entry(LOGS, sweep_entry, &(struct sweep){is_used, context});
+    return store_each_entry(LOGS, sweep_entry, &(struct sweep){is_used, context});
 }
 
 /* The token keeps jobs apart that got the same id before and after the tables were restored. */
@@ -176,28 +196,37 @@ static size_t log_directory(uint64_t job, uint64_t token, char path_out[STORE_PA
                             (unsigned long long)token);
 }
 
-int store_log_append(uint64_t job, uint64_t token, const char *writer, FILE **segment_out)
+int store_log_append(uint64_t job, uint64_t token, const char *writer, uint32_t reader, FILE **segment_out)
 {
     char path[STORE_PATH_MAX];
     size_t used = log_directory(job, token, path);
     snprintf(path + used, sizeof path - used, "/%s", writer);
-    int fd = create(path, 0); /* no O_APPEND: there is one writer, so the records can be committed together */
+    int fd =
+        store_create(path, 0, reader); /* no O_APPEND: there is one writer, so the records can be committed together */
     if (fd < 0)
         return errno;
-    off_t size = lseek(fd, 0, SEEK_END);
-    *segment_out = size >= 0 && size < SEGMENT_MAX ? fdopen(fd, "w") : NULL;
+    *segment_out = lseek(fd, 0, SEEK_END) >= 0 ? fdopen(fd, "w") : NULL;
     if (*segment_out) {
         setvbuf(*segment_out, NULL, _IOFBF, BLOCK_BYTES);
         return 0;
     }
-    int error = size >= SEGMENT_MAX ? EFBIG : errno;
+    int error = errno;
     close(fd);
     return error;
+}
+
+int store_log_remove(uint64_t job, uint64_t token, const char *writer)
+{
+    char path[STORE_PATH_MAX];
+    size_t used = log_directory(job, token, path);
+    if (writer)
+        snprintf(path + used, sizeof path - used, "/%s", writer);
+    return store_remove_tree(path);
 }
 
 int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context)
 {
     char path[STORE_PATH_MAX];
     log_directory(job, token, path);
-    return each_entry(path, visit, context);
+    return store_each_entry(path, visit, context);
 }

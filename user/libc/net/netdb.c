@@ -54,6 +54,12 @@ static bool parse_numeric(const char *name, struct host *host)
     return true;
 }
 
+static bool is_job(const char *name, struct host *host)
+{
+    return os_job_addresses(name, os_deadline_ms(JOB_LOOKUP_MS), host->job_nodes, NODES_MAX, &host->job_node_count) ==
+           E_OK;
+}
+
 static int ask_server(const char *name, const struct addrinfo *hints, struct host *host)
 {
     handle_t net;
@@ -62,9 +68,9 @@ static int ask_server(const char *name, const struct addrinfo *hints, struct hos
         return EAI_NONAME;
     if (shoal_network(&net) != E_OK)
         return EAI_FAIL;
-    err_t err = net_resolve(net, DEADLINE_NEVER, name, &ipv4);
-    if (err == E_NOT_FOUND && os_job_addresses(name, os_deadline_ms(JOB_LOOKUP_MS), host->job_nodes, NODES_MAX,
-                                               &host->job_node_count) == E_OK) {
+    bool is_label = !strchr(name, '.'); /* a job goes ahead of DNS, but cannot take over a domain name */
+    err_t err = is_label && is_job(name, host) ? E_NOT_FOUND : net_resolve(net, DEADLINE_NEVER, name, &ipv4);
+    if (host->job_node_count || (err && !is_label && is_job(name, host))) {
         ipv4 = ntohl(host->job_nodes[0]);
         err = E_OK;
     }
@@ -72,7 +78,8 @@ static int ask_server(const char *name, const struct addrinfo *hints, struct hos
         host->ipv4.family = SOCKET_IPV4;
         memcpy(host->ipv4.ip, &(uint32_t){htonl(ipv4)}, sizeof ipv4);
     }
-    if ((hints->ai_family == AF_INET6 || (hints->ai_family == AF_UNSPEC && err == E_NOT_FOUND)) &&
+    if (!host->job_node_count &&
+        (hints->ai_family == AF_INET6 || (hints->ai_family == AF_UNSPEC && err == E_NOT_FOUND)) &&
         net_resolve_ipv6(net, DEADLINE_NEVER, name, host->ipv6.ip, sizeof host->ipv6.ip, NULL) == E_OK)
         host->ipv6.family = SOCKET_IPV6;
     os_handle_close(net);

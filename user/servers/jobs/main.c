@@ -46,7 +46,19 @@ static err_t handle_connect(struct request *r, const struct jobs_connect_in *in,
 
 static err_t handle_output(struct request *r, const struct jobs_output_in *in, struct jobs_output_out *out)
 {
-    return classes_of(in->authority) ? output_read(in, out) : E_NO_RIGHT;
+    uint32_t classes = classes_of(in->authority);
+    return classes ? output_read(classes, in, out) : E_NO_RIGHT;
+}
+
+static err_t handle_runs(struct request *r, const struct jobs_runs_in *in, struct jobs_runs_out *out)
+{
+    uint32_t classes = classes_of(in->authority);
+    return classes ? output_read_runs(classes, in, out) : E_NO_RIGHT;
+}
+
+static void on_notified(struct server *s, uint64_t events)
+{
+    sink_resume(s->context);
 }
 
 static err_t handle_balance(struct request *r, const struct jobs_balance_in *in, struct jobs_balance_out *out)
@@ -66,6 +78,8 @@ static err_t offer(void)
     if (!err)
         err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.scheduler_events);
     if (!err)
+        err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &job_server.output_events);
+    if (!err)
         err = os_handle_dup(job_server.endpoint, CALL_RIGHTS, &callable);
     return err ? err : cluster_node_offer(job_server.cluster, DEADLINE_NEVER, "jobs", callable);
 }
@@ -73,15 +87,20 @@ static err_t offer(void)
 int main(void)
 {
     static const struct jobs_server handlers = {
-        .connect = handle_connect, .output = handle_output, .balance = handle_balance};
+        .connect = handle_connect, .output = handle_output, .runs = handle_runs, .balance = handle_balance};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers)};
-    static struct sink sink = {output_write};
+    static struct sink sink = {.write = output_write, .is_full = output_is_full};
     job_server.cluster = os_startup_handle(STARTUP_CLUSTER);
     if (!job_server.cluster)
         return 0;
     err_t err = offer();
-    struct server server = {
-        .endpoint = job_server.endpoint, .services = services, .service_count = 2, .context = &sink};
+    struct server server = {.endpoint = job_server.endpoint,
+                            .services = services,
+                            .service_count = 2,
+                            .notified = on_notified,
+                            .context = &sink};
+    if (!err)
+        err = os_server_bind(&server, job_server.output_events);
     if (!err)
         err = thread_start(head_thread) ? os_serve(&server) : E_NO_MEMORY;
     server_restart(os_error_text(err));

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <abi/cluster.h>
+#include <abi/roles.h>
 #include <idl/cluster.h>
 #include <idl/jobs.h>
 #include <idl/scheduler.h>
@@ -33,7 +34,7 @@ struct registration {
 
 struct job_server {
     handle_t cluster, endpoint;
-    handle_t runner_events, scheduler_events; /* Notifications */
+    handle_t runner_events, scheduler_events, output_events; /* Notifications */
     uint32_t node;
     _Atomic bool active;
     _Atomic uint32_t scheduler_node; /* 0: none */
@@ -41,7 +42,8 @@ struct job_server {
 extern struct job_server job_server;
 
 enum runner_event { RUNNER_ALLOCATIONS = 1, RUNNER_NEW_SCHEDULER = 2, RUNNER_TASKS = 4 };
-enum scheduler_event { SCHEDULER_REGISTRATIONS = 1, SCHEDULER_TIMER = 2, SCHEDULER_HALTS = 4 };
+enum scheduler_event { SCHEDULER_REGISTRATIONS = 1, SCHEDULER_TIMER = 2, SCHEDULER_HALTS = 4, SCHEDULER_HISTORY = 8 };
+enum output_event { OUTPUT_ROOM = 1 };
 
 /* threads.c */
 bool thread_start(void (*entry)(void));
@@ -53,6 +55,17 @@ _Noreturn void server_restart(const char *why);
 static inline uint64_t now_ns(void)
 {
     return os_clock(CLOCK_ID_MONOTONIC_NS);
+}
+
+static inline uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* An account sees the environment and the output of its own jobs only. */
+static inline bool may_look_into(uint32_t classes, uint32_t job_classes)
+{
+    return !cluster_account(classes) || cluster_user(classes) == cluster_user(job_classes);
 }
 
 /* watch.c */
@@ -70,7 +83,10 @@ uint32_t balance_choose(uint64_t nodes);
 /* runner/ */
 void runner_thread(void);
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
-err_t output_read(const struct jobs_output_in *in, struct jobs_output_out *out);
+bool output_is_full(uint64_t badge);
+/* `classes` are the caller's. */
+err_t output_read(uint32_t classes, const struct jobs_output_in *in, struct jobs_output_out *out);
+err_t output_read_runs(uint32_t classes, const struct jobs_runs_in *in, struct jobs_runs_out *out);
 
 /* scheduler/ */
 void scheduler_thread(void);

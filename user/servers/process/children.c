@@ -280,9 +280,10 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
     c->members++; /* keeps the entry while others are told */
     preparation_free(c);
     note_usage(c);
-    if (c->tree_flags & TREE_CONTAINED)
+    if ((c->tree_flags & TREE_CONTAINED) && !c->terminating)
         kill_tree(c, SIGNAL_KILL);
-    group_hang_up(c);
+    if (!c->terminating)
+        group_hang_up(c);
     drop(&c->process);
     drop(&c->terminal);
     drop(&c->stops);
@@ -300,7 +301,7 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
 
 err_t child_kill(struct child *c, uint32_t code)
 {
-    if (c->state == CHILD_RUNNING && (c->tree_flags & TREE_CONTAINED))
+    if (c->terminating ? c->budget != HANDLE_NONE : c->state == CHILD_RUNNING && (c->tree_flags & TREE_CONTAINED))
         return kill_tree(c, code);
     if (c->state == CHILD_RUNNING)
         return os_control(c->process, OP_PROCESS_KILL, EXIT_KILLED, code, 0, 0).err;

@@ -152,6 +152,28 @@ static err_t handle_signal(struct request *r, const struct control_signal_in *in
     return E_OK;
 }
 
+static err_t handle_terminate(struct request *r, const struct control_terminate_in *in,
+                              struct control_terminate_out *out)
+{
+    struct child *root = child_of(r);
+    if (!root || r->badge & BADGE_FOUND)
+        return root ? E_ACCESS : E_GONE;
+    if (in->number >= SIGNAL_CANCEL || !(root->tree_flags & TREE_CONTAINED))
+        return E_INVALID;
+    root->terminating |= in->number != 0;
+    for_each_child(c)
+    {
+        if (c->state != CHILD_RUNNING || !child_is_within(c, root))
+            continue;
+        out->running++;
+        if (in->number)
+            child_signal(c, in->number, 0);
+        if (in->number && c->stop_signal)
+            child_signal(c, SIGNAL_CONT, 0);
+    }
+    return E_OK;
+}
+
 static err_t run_until(const struct request *r, uint64_t deadline)
 {
     const struct child *c = child_of(r);
@@ -207,6 +229,7 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .detach = handle_detach,
                                                 .tree = handle_tree,
                                                 .signal = handle_signal,
+                                                .terminate = handle_terminate,
                                                 .freeze = handle_freeze,
                                                 .usage = handle_usage,
                                                 .renew = handle_renew,

@@ -35,6 +35,7 @@ struct child {
     bool owned;             /* the handle that `prepare` gave is still somewhere */
     bool keep;              /* nobody owns it, but its end is kept for whoever asks (found again after a restart) */
     bool root;              /* of a tree: made by `prepare`; the Budgets of its descendants are inside its own */
+    bool terminating;       /* control.terminate was called: its end leaves its descendants alone */
     bool fenced;            /* runs under a lock or lease */
     bool of_user;           /* has the user role */
     uint32_t serial;        /* of its process id, and label of its Budget */

@@ -23,15 +23,22 @@ enum sched_verdict {
     SCHED_NO_MEMORY,
     SCHED_NO_CPU,
     SCHED_NO_SLOT,
+    /* from what the job's tasks did */
+    SCHED_SET_ASIDE,
+    SCHED_MEMORY_IN_USE,
+    SCHED_CPU_IN_USE,
     SCHED_VERDICTS
 };
 
 /* A job as placement sees it. Masks have bit n-1 for node n. */
 struct sched_demand {
     const struct sched_spec *spec;
-    uint64_t avoided;        /* nodes that run a job it must not share a node with */
-    uint64_t held;           /* nodes kept free for a job ahead of it */
-    uint32_t own[NODES_MAX]; /* its tasks on each node */
+    uint64_t avoided;                   /* nodes that run a job it must not share a node with */
+    uint64_t held;                      /* nodes kept free for a job ahead of it */
+    uint64_t set_aside;                 /* nodes that fail its tasks */
+    uint64_t disliked;                  /* nodes to take only if no other has as few of its tasks */
+    uint64_t memory_in_use, cpu_in_use; /* nodes that are full by measured use */
+    uint32_t own[NODES_MAX];            /* its tasks on each node */
 };
 
 static inline uint64_t sched_node_bit(uint32_t node)

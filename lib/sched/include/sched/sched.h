@@ -30,12 +30,20 @@ struct sched_record {
     uint32_t bytes; /* 0: delete the key */
 };
 
+struct sched_job;
+
 struct sched_host {
     void *context;
     void *(*allocate)(size_t bytes); /* may return NULL */
     void (*release)(void *block);
     err_t (*commit)(void *context, const struct sched_record *records, uint32_t count);
+    /* Both queue a record for the history. False: the queue is full. NULL: there is no history. */
+    bool (*archive_attempt)(const struct sched_job *job, const struct task_attempt *attempt);
+    bool (*archive_job)(const struct sched_job *job);
 };
+
+/* How far an ended task or a finished job has come on its way into the history. */
+enum sched_archive { ARCHIVE_NONE, ARCHIVE_QUEUED, ARCHIVE_WRITING, ARCHIVE_DONE };
 
 struct sched_task {
     struct task_row row;
@@ -43,9 +51,54 @@ struct sched_task {
     struct sched_task *next;         /* of the job, by rank */
     struct sched_task *next_on_node; /* while allocated, by position */
     uint32_t failures;               /* consecutive */
+    uint8_t evictions;               /* ends because its node ran out of memory */
     /* Not stored: */
+    bool log_lost;
+    enum sched_archive archive;
     uint64_t position; /* of its last change, for sched_changes() */
     uint64_t placed_ms, due_ms;
+    uint64_t ready_ms;     /* when it last started or became healthy */
+    uint64_t memory_bytes; /* as last measured */
+    struct task_usage usage;
+};
+
+/* One specification of a job. */
+struct sched_version {
+    struct sched_spec spec;
+    uint32_t bytes;
+    uint8_t encoded[];
+};
+
+/* Failed ranks that `job retry` has queued and that have no row yet. */
+struct sched_retry {
+    struct sched_retry *next; /* by rank */
+    uint32_t first;           /* a multiple of JOB_RETRY_RANKS */
+    uint8_t bits[JOB_RETRY_RANKS / 8];
+};
+
+/* What a job's attempts say about the nodes. */
+struct sched_experience {
+    uint64_t succeeded;          /* nodes on which a task has */
+    uint64_t until_ms;           /* when the failures stop counting */
+    uint8_t failures[NODES_MAX]; /* since each node's last success */
+};
+
+/* An owner's part of a planning pass. */
+struct sched_share {
+    struct sched_share *next;
+    uint32_t owner, blocked;
+    uint64_t used;                    /* millionths of the cluster */
+    struct sched_job *job, *last_job; /* its part of the queue that is still to be planned */
+    const struct sched_job *last_blocked;
+};
+
+/* What a node has measured. */
+struct sched_load {
+    uint64_t memory_bytes; /* that its tasks use or could use; 0: unknown */
+    bool saturated;        /* its tasks keep its CPUs busy */
+    /* Derived in each pass: */
+    uint64_t expected_bytes;
+    uint32_t unreserved; /* batch tasks without a memory limit */
 };
 
 /* The record of a job that could not be loaded. */
@@ -59,18 +112,34 @@ struct sched_job {
     uint32_t succeeded, failed, lost, logs_lost;
     uint32_t ended_below; /* no rank from this one on has ended */
     bool stopped, finished;
+    uint64_t started_s, cpu_ms, peak_bytes;
+    uint64_t cron_s, last_run;  /* of a periodic job: the time up to which it has run, and the id of that run */
+    uint16_t version, versions; /* the number of `current`, and the highest so far */
+    uint8_t update;             /* enum job_update */
+    bool archived, retried;
     /* Not stored: */
     uint32_t allocated, waiting, ended; /* its rows */
     uint64_t awaits;                    /* id of an unfinished dependency */
     uint64_t progress_ms;               /* when it last got capacity, or began to need it */
     uint64_t held;                      /* nodes that the last plan kept from it */
     bool constrained;                   /* by labels */
+    bool periodic, archiving;
     enum sched_damage damage;
+    uint64_t estimate_bytes; /* what a task is expected to use; 0: unknown */
+    uint64_t step_ms;        /* when the current step of an update began */
+    uint64_t move_due_ms;    /* after a successor has failed */
+    uint32_t serving;        /* ready tasks that an update must keep */
+    uint32_t turn;           /* of name lookups */
+    uint32_t requeued;       /* ranks in `retries` */
+    struct sched_retry *retries;
+    struct sched_task *successor;
+    struct sched_experience experience;
+    struct sched_share share; /* in the first job of each owner */
+    struct sched_job *next_of_owner;
     struct sched_task *tasks;
     const char *name;
-    struct sched_spec spec;
-    uint32_t spec_bytes;
-    uint8_t encoded[];
+    struct sched_spec spec;                   /* that of `current` */
+    struct sched_version *current, *previous; /* what new tasks run; during an update, what it replaces */
 };
 
 struct sched_batch {
@@ -94,9 +163,13 @@ struct sched {
     uint32_t avoiding;    /* unfinished jobs with an anti-affinity rule */
     uint32_t finishes;    /* counts jobs that finish */
     uint32_t garbage;     /* counts events after which stored inputs or logs may be unused */
+    uint32_t unarchived;  /* ended tasks whose rows the history still needs */
+    uint64_t cron_s;      /* when periodic jobs were last checked */
+    bool archive_news;    /* sched_archive_begin() has work */
     bool dependency_news; /* a job has finished since dependencies were checked */
     struct job_node_row nodes[NODES_MAX];
     struct job_node_row scratch[NODES_MAX];
+    struct sched_load loads[NODES_MAX];
     uint64_t fences[NODES_MAX]; /* of each node's registration; 0: none */
     struct sched_task *on_node[NODES_MAX];
     struct sched_job *jobs[SCHED_QUEUE_MAX + SCHED_HISTORY_MAX]; /* by id */
@@ -129,13 +202,38 @@ void sched_wake_nodes(struct sched *s);
 void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char refusal_out[JOB_TEXT_MAX + 1]);
 /* A report about an allocation that no longer exists is ignored. */
 void sched_report(struct sched *s, uint32_t node, uint64_t fence, const struct task_report *report);
-/* Removes the jobs that finished first until at most `keep` finished ones remain. */
+void sched_news(struct sched *s, uint32_t node, uint64_t fence, const struct task_news *news);
+void sched_stop_rank(struct sched *s, struct sched_job *job, uint32_t rank, char refusal_out[JOB_TEXT_MAX + 1]);
+/* Queues the failed ranks `first` + n again for which bit n is set. Returns how many. */
+uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, const uint8_t bits[JOB_RETRY_RANKS / 8],
+                     char refusal_out[JOB_TEXT_MAX + 1]);
+/* Begins to replace a service's tasks. The job keeps its name, token, permissions and count. */
+void sched_update(struct sched *s, struct sched_job *job, const struct sched_spec *spec,
+                  char refusal_out[JOB_TEXT_MAX + 1]);
+/* Stops the service tasks on a drained node that no other node may take. They start again once it is undrained. */
+void sched_evict(struct sched *s, uint32_t node);
+/* Removes a finished job from the tables. */
+void sched_remove(struct sched *s, struct sched_job *job);
+/* Removes the archived jobs that finished before this time. */
+void sched_expire(struct sched *s, uint64_t before_s);
+/* Removes the jobs that finished first until at most `keep` finished ones remain. It spares those that the history
+ * still needs. */
 void sched_collect(struct sched *s, uint32_t keep);
 
 /* Replaces lost tasks, places pending ones, preempts, collects old jobs, and commits. Invalidates pointers to jobs. */
 err_t sched_plan(struct sched *s);
 /* Commits without planning. */
 err_t sched_commit(struct sched *s);
+
+/* ---- the history: between these two calls, the host makes all records durable that it has queued ---- */
+
+void sched_archive_begin(struct sched *s);
+void sched_archive_end(struct sched *s);
+
+static inline bool sched_keeps_history(const struct sched *s)
+{
+    return s->level >= SCHED_LEVEL_HISTORY && s->host.archive_job;
+}
 
 /* ---- queries ---- */
 
@@ -145,6 +243,11 @@ struct sched_job *sched_find(const struct sched *s, uint64_t id);
 /* The newest unfinished job with this name, else the newest finished one. */
 struct sched_job *sched_find_name(const struct sched *s, const char *name);
 void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row_out);
+void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
+/* The nodes that a job's name stands for. */
+uint64_t sched_serving(const struct sched *s, const struct sched_job *job);
+/* The specification with this number, else the current one. */
+const struct sched_version *sched_version(const struct sched_job *job, uint32_t number);
 /* Where the pending tasks of `job`, or with NULL those of a new job, could start now. Returns the number of rows. */
 uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
                        struct job_fit_row rows_out[NODES_MAX]);

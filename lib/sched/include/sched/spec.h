@@ -6,9 +6,12 @@
 
 #include <abi/job.h>
 
-#define SCHED_ITEMS_MAX     3200u /* leaves space in JOB_SPEC_MAX for the fixed fields and the prefix */
-#define SCHED_HASH_CHARS    64u
-#define SCHED_RETRIES_UNSET UINT32_MAX
+#define SCHED_ITEMS_MAX      3200u /* leaves space in JOB_SPEC_MAX for the fixed fields and the prefix */
+#define SCHED_HASH_CHARS     64u
+#define SCHED_RETRIES_UNSET  UINT32_MAX
+#define SCHED_LINE_MAX       4096u /* bytes of a line of --each */
+#define SCHED_GRACE_MS       5000u
+#define SCHED_HEALTH_WAIT_MS 60000u
 
 /* Format levels of the cluster. */
 #define SCHED_LEVEL_FIRST   3u /* records 1 */
@@ -30,7 +33,7 @@ enum sched_tag {
     SCHED_AFTER_ANY = 'W', /* as SCHED_AFTER, whatever the outcome */
     SCHED_IMAGE = 'i',     /* in a draft, a name; submitted, the SHA-256 in hex followed by the name */
     SCHED_LIST = 'l',      /* the lines of --each: in a draft, a path; submitted, the name of an input */
-    SCHED_PATH = 'p',      /* the absolute path at which tasks see the preceding SCHED_FILE */
+    SCHED_PATH = 'p',      /* an absolute path at which tasks see the input that has its last name */
     SCHED_HEALTH = 'h',    /* a command line */
     SCHED_CRON = 'c'
 };
@@ -95,6 +98,10 @@ const char *sched_restart_text(uint32_t restart);
 uint64_t sched_job_id(const char *word);
 /* Length of the leading run of characters that job names and labels may contain. */
 uint32_t sched_name_span(const char *text);
+/* A time such as 500ms, 30s or 2h. Without a unit it is in seconds. */
+bool sched_read_time(const char *text, uint64_t *ms_out);
+/* The first minute after `after_s` that a cron expression matches, in Unix time. 0: it is invalid or never matches. */
+uint64_t sched_cron_next(const char *expression, uint64_t after_s);
 
 /* A specification being built. Functions that return false have set `error`. */
 struct sched_draft {
@@ -109,6 +116,10 @@ bool sched_draft_fail(struct sched_draft *d, const char *format, ...) __attribut
 bool sched_draft_add(struct sched_draft *d, char tag, const char *text);
 /* One option, named as in a job file: the flag without its dashes. */
 bool sched_draft_option(struct sched_draft *d, const char *key, const char *value);
+/* Whether the option was given. */
+bool sched_draft_has(const struct sched_draft *d, const char *key);
+/* Checks the options against each other. */
+bool sched_draft_check(struct sched_draft *d);
 /* A command line. It is split into words, or given to `sh -c` if it uses shell syntax other than quotes. */
 bool sched_draft_command(struct sched_draft *d, const char *line);
 /* A job file. Modifies `text`, which needs one spare byte at its end. *line_out: where the error is; 0: on no line. */

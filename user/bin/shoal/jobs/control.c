@@ -1,4 +1,4 @@
-/* job wait, job stop and job scale. */
+/* job wait, job stop, job scale, job retry and job remove. */
 #include <jobs/nodes.h>
 #include <jobs/store.h>
 #include <unistd.h>
@@ -7,6 +7,7 @@
 
 #define PROGRESS_MS    500u
 #define RECHECK_MS     5000u /* notices a scheduler that was replaced without closing the connection */
+#define RANK_POLL_MS   100u
 #define BAR_WIDTH      24u
 #define FAILURES_SHOWN 3u
 
@@ -60,7 +61,7 @@ int await_success(struct job_row *job, bool json)
     if (job->state == JOB_FAILED && !json && job->failed)
         fail("`job logs %llu` prints the output", (unsigned long long)job->id);
     if (job->logs_lost && !json)
-        fail("warning: the output of %u attempts could not be stored in " STORE_MOUNT, job->logs_lost);
+        fail("warning: the output of %u attempts could not be stored whole in " STORE_MOUNT, job->logs_lost);
     return job->state != JOB_SUCCEEDED;
 }
 
@@ -88,13 +89,35 @@ int stop_and_await(struct job_row *job)
     return report(err);
 }
 
+static void note_if_running(const struct task_row *task, void *context)
+{
+    struct task_row *wanted = context;
+    if (task->rank == wanted->rank && task->state != TASK_ENDED)
+        wanted->state = task->state;
+}
+
+static int stop_rank(const struct job_flags *flags, struct job_row *job)
+{
+    err_t err = control_job_stop_rank(control(), job, flags->logs.rank);
+    while (!err && !flags->no_wait) {
+        struct task_row task = {.rank = flags->logs.rank, .state = TASK_ENDED};
+        if ((err = control_tasks_each(control(), job->id, note_if_running, &task)) || task.state == TASK_ENDED)
+            break;
+        usleep(RANK_POLL_MS * 1000);
+    }
+    return report(err ? err : control_job_refresh(control(), job, 0));
+}
+
 static int stop_one(const struct job_flags *flags, const char *word)
 {
     struct job_row job;
     int status = report(control_job_find(control(), word, &job));
     if (status)
         return status;
-    status = flags->no_wait ? report(control_job_stop(control(), &job)) : stop_and_await(&job);
+    if (flags->logs.rank != CONTROL_ALL_RANKS)
+        status = stop_rank(flags, &job);
+    else
+        status = flags->no_wait ? report(control_job_stop(control(), &job)) : stop_and_await(&job);
     if (!status)
         job_print_summary(&job, flags->json);
     return status;
@@ -123,4 +146,31 @@ int job_scale(const struct job_flags *flags, char **words)
     if (!status)
         job_print_summary(&job, flags->json);
     return status;
+}
+
+int job_retry(const struct job_flags *flags, char **words)
+{
+    struct job_summary job;
+    uint32_t queued = 0;
+    err_t err = control_job_summary(control(), words[0], &job);
+    if (err || (err = control_job_retry(control(), &job, &queued)))
+        return report(err);
+    if (!flags->json)
+        printf("queued %u failed rank%s again\n", queued, queued == 1 ? "" : "s");
+    job_print_summary(&job.row, flags->json);
+    return 0;
+}
+
+int job_remove(const struct job_flags *flags, char **words)
+{
+    int result = 0;
+    for (struct job_row job; *words; words++) {
+        err_t err = control_job_find(control(), *words, &job);
+        if (!err)
+            err = control_job_remove(control(), &job);
+        if (!err && flags->json)
+            job_print_summary(&job, true);
+        result = err ? report(err) : result;
+    }
+    return result;
 }

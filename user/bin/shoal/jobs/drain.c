@@ -8,7 +8,7 @@
 #define SCRIPT_MS 20000u /* scripts for release 0.1 rely on `nodes drain` to return while endless jobs run */
 
 /* Returns an exit status. Reaching the deadline gives a warning and status 0. */
-static int await_idle_until(uint32_t number, uint64_t deadline)
+static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
 {
     struct job_node_row nodes[NODES_MAX];
     const struct job_node_row *node = &nodes[number - 1];
@@ -20,6 +20,8 @@ static int await_idle_until(uint32_t number, uint64_t deadline)
             return err == E_NOT_FOUND ? 0 : report(err);
         if (!node->tasks && (node->drained || now >= informed_at))
             return 0;
+        if (evicts)
+            (void)control_node_evict(control(), number); /* a scheduler of release 0.2 cannot */
         const char *tasks = node->tasks == 1 ? "task" : "tasks";
         if (now >= deadline) {
             fail("warning: %s still runs %u %s; `nodes drain --wait %u` waits until it is empty", node->name,
@@ -34,12 +36,17 @@ static int await_idle_until(uint32_t number, uint64_t deadline)
 
 int await_idle_node(uint32_t node)
 {
-    return await_idle_until(node, DEADLINE_NEVER);
+    return await_idle_until(node, DEADLINE_NEVER, false);
+}
+
+int await_node_for_reboot(uint32_t node)
+{
+    return await_idle_until(node, DEADLINE_NEVER, true);
 }
 
 int await_drain(uint32_t node)
 {
     bool typed = isatty(STDOUT_FILENO) && getpgrp() == getpid(); /* only an interactive shell gives it its own group */
-    (void)await_idle_until(node, typed ? DEADLINE_NEVER : os_deadline_ms(SCRIPT_MS));
+    (void)await_idle_until(node, typed ? DEADLINE_NEVER : os_deadline_ms(SCRIPT_MS), false);
     return 0;
 }

@@ -7,6 +7,8 @@ static bool *switch_named(struct run_flags *flags, const char *word)
         return &flags->job;
     if (strcmp(word, "--json") == 0)
         return &flags->json;
+    if (flags->updates && strcmp(word, "--no-wait") == 0)
+        return &flags->no_wait;
     if (strcmp(word, "--wait") == 0)
         return &flags->wait;
     return strcmp(word, "--label") == 0 ? &flags->label : NULL;
@@ -14,13 +16,16 @@ static bool *switch_named(struct run_flags *flags, const char *word)
 
 static bool set_option(struct run_flags *flags, const char *key, const char *value)
 {
-    static const char *const job_only[] = {"name",     "timeout", "restart", "retries",
-                                           "priority", "avoid",   "after",   "file"};
+    static const char *const job_only[] = {"name",  "timeout", "restart", "retries",     "priority",  "avoid",
+                                           "after", "file",    "each",    "max-running", "max-fails", "after-any",
+                                           "cron",  "grace",   "health",  "health-wait", "overlap"};
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++)
         if (strcasecmp(key, job_only[i]) == 0)
             flags->job_only = job_only[i];
     if (strcasecmp(key, "command") == 0)
         return sched_draft_fail(&flags->draft, "the command follows the flags, without --command");
+    if (flags->updates && strcmp(key, "from") == 0)
+        return *(flags->from = value) || sched_draft_fail(&flags->draft, "from needs a value: a job file");
     if (strcmp(key, "net") != 0)
         return sched_draft_option(&flags->draft, key, value);
     flags->caller_net = strcmp(value, "caller") == 0;

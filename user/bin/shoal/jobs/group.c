@@ -94,7 +94,7 @@ static void on_closed(struct server *server, uint64_t badge)
 static void *output_thread(void *unused)
 {
     static const struct service service = FILE_SERVED_BY(&sink_handlers);
-    struct sink sink = {on_write};
+    struct sink sink = {.write = on_write};
     struct server server = {
         .endpoint = group.endpoint, .services = &service, .service_count = 1, .closed = on_closed, .context = &sink};
     exit(fail("cannot receive output: %s", os_error_text(os_serve(&server))));

@@ -26,6 +26,8 @@ void *resize(void *block, size_t bytes);
 struct run_flags {
     struct sched_draft draft;
     bool job, json, label, wait, caller_net;
+    bool updates, no_wait; /* `job update` also takes --no-wait and --from */
+    const char *from;
     const char *job_only; /* an option that was given and needs --job */
 };
 
@@ -36,16 +38,24 @@ char **flags_read(struct run_flags *flags, char **words);
 
 int submit_words(struct run_flags *flags, char **words, bool dry_run);
 int submit_file(struct run_flags *flags, const char *path, bool dry_run);
+/* Adds a job file to the draft. `-` is standard input. */
+int read_job_file(struct sched_draft *draft, const char *path);
 
 /* ---- the subcommands of `job` ---- */
 
 struct job_flags {
-    bool json, no_wait;
+    bool json, no_wait, is_long;
+    struct control_job_filter filter;
     struct control_log_query logs;
     const char *node;
 };
 
+/* update.c. The words follow the subcommand. */
+int job_update(char **words);
+int job_restart(const struct job_flags *flags, char **words);
+
 /* show.c */
+int job_attempts(const struct job_flags *flags, char **words);
 int job_list(const struct job_flags *flags, char **words);
 int job_show(const struct job_flags *flags, char **words);
 int job_logs(const struct job_flags *flags, char **words);
@@ -61,6 +71,8 @@ int explain_spec(const struct sched_spec *spec, bool json);
 /* control.c */
 int job_wait(const struct job_flags *flags, char **words);
 int job_stop(const struct job_flags *flags, char **words);
+int job_retry(const struct job_flags *flags, char **words);
+int job_remove(const struct job_flags *flags, char **words);
 int job_scale(const struct job_flags *flags, char **words);
 int await_success(struct job_row *job, bool json);
 int stop_and_await(struct job_row *job);

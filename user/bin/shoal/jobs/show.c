@@ -1,4 +1,4 @@
-/* job list, job show and job logs. */
+/* job list, job show, job attempts and job logs. */
 #include <time.h>
 
 #include "jobs.h"
@@ -25,54 +25,164 @@ void job_print_summary(const struct job_row *job, bool json)
     putchar('\n');
 }
 
-static void list_heading(bool *has_heading)
+struct table {
+    const char *heading; /* NULL: it has been printed */
+    bool is_long;
+};
+
+static void table_begin(struct table *table)
 {
-    if (!*has_heading)
-        puts("   ID NAME             STATE     PENDING RUNNING    DONE FAILED  COMMAND");
-    *has_heading = true;
+    if (table->heading)
+        puts(table->heading);
+    table->heading = NULL;
 }
 
-static void list_line(const struct job_row *job, void *has_heading)
+#define CELL_BYTES 32u
+
+static const char *time_cell(uint64_t unix_s, char text[CELL_BYTES])
 {
-    list_heading(has_heading);
-    printf("%5llu %-16s %-9s %7u %7u %7u %6u  %s\n", (unsigned long long)job->id, job->name,
-           control_job_state_text(job), control_job_pending(job), job->running, job->succeeded, job->failed,
-           job->command);
+    time_t seconds = (time_t)unix_s;
+    return seconds && strftime(text, CELL_BYTES, "%Y-%m-%d %H:%M:%S", gmtime(&seconds)) ? text : "-";
 }
+
+static const char *duration_cell(uint64_t ms, char text[CELL_BYTES])
+{
+    unsigned long long s = ms / 1000;
+    if (s < 60)
+        snprintf(text, CELL_BYTES, "%llu.%02us", s, (unsigned)(ms % 1000 / 10));
+    else
+        snprintf(text, CELL_BYTES, "%llu:%02llu:%02llu", s / 3600, s / 60 % 60, s % 60);
+    return text;
+}
+
+/* Clocks of different nodes can disagree. */
+static uint64_t elapsed(uint64_t from, uint64_t to)
+{
+    return from && to > from ? to - from : 0;
+}
+
+static void list_line(const struct job_summary *summary, void *context)
+{
+    struct table *table = context;
+    const struct job_row *job = &summary->row;
+    char owner[CONTROL_TEXT_BYTES], submitted[CELL_BYTES], duration[CELL_BYTES], cpu[CELL_BYTES];
+    table_begin(table);
+    printf("%5llu %-16s %-9s %7u %7u %7u %6u  ", (unsigned long long)job->id, job->name, control_job_state_text(job),
+           control_job_pending(job), job->running, job->succeeded, job->failed);
+    if (table->is_long)
+        printf(
+            "%-10s %-19s %9s %9s %7s  ", control_job_owner_text(summary, owner), time_cell(job->submitted_s, submitted),
+            duration_cell(1000 * elapsed(summary->started_s, job->finished_s ? job->finished_s : (uint64_t)time(NULL)),
+                          duration),
+            duration_cell(summary->cpu_ms, cpu), size_text(summary->peak_bytes));
+    puts(job->command);
+}
+
+#define LIST_HEADING "   ID NAME             STATE     PENDING RUNNING    DONE FAILED  "
 
 int job_list(const struct job_flags *flags, char **words)
 {
-    bool has_heading = false;
+    struct table table = {flags->is_long ? LIST_HEADING
+                              "OWNER      SUBMITTED (UTC)       ELAPSED       CPU    PEAK  COMMAND"
+                                         : LIST_HEADING "COMMAND",
+                          flags->is_long};
     if (flags->json)
-        return report(control_jobs_write(control(), &(struct json){.out = stdout}));
-    err_t err = control_jobs_each(control(), list_line, &has_heading);
+        return report(control_jobs_write(control(), &(struct json){.out = stdout}, &flags->filter));
+    err_t err = control_jobs_query(control(), &flags->filter, list_line, &table);
     if (!err)
-        list_heading(&has_heading);
+        table_begin(&table);
     return report(err);
 }
 
-static void task_line(const struct task_row *task, void *context)
+static const char *node_cell(uint32_t node)
 {
-    bool *has_heading = context;
+    const char *name = control_node_name_text(control(), node);
+    return name[0] ? name : node ? node_text(node) : "-";
+}
+
+static void attempt_line(const struct task_attempt *a, void *table)
+{
+    const struct task_row task = control_attempt_row(a);
+    char started[CELL_BYTES], duration[CELL_BYTES], cpu[CELL_BYTES], why[CONTROL_TEXT_BYTES];
+    bool measured = a->usage.started_ms;
+    table_begin(table);
+    printf("%6u %7u %-12s %-9s %-19s %9s %9s %7s  %s%s\n", a->rank, a->attempt, node_cell(a->node),
+           control_task_state_text(control(), &task), time_cell(a->usage.started_ms / 1000, started),
+           measured ? duration_cell(elapsed(a->usage.started_ms, a->usage.ended_ms), duration) : "-",
+           measured ? duration_cell(a->usage.cpu_ms, cpu) : "-", measured ? size_text(a->usage.peak_bytes) : "-",
+           control_task_why_text(&task, why), a->log_lost ? "; output is missing" : "");
+}
+
+int job_attempts(const struct job_flags *flags, char **words)
+{
+    struct table table = {
+        .heading = "  RANK ATTEMPT NODE         STATE     STARTED (UTC)         ELAPSED       CPU    PEAK  DETAIL"};
+    struct job_summary job;
+    err_t err = control_job_summary(control(), words[0], &job);
+    if (!err && flags->json)
+        return report(control_attempts_write(control(), &(struct json){.out = stdout}, &job, flags->logs.rank));
+    if (!err && !(err = control_attempts_each(control(), &job, flags->logs.rank, attempt_line, &table)))
+        table_begin(&table);
+    return report(err);
+}
+
+static void task_line(const struct task_row *task)
+{
     char id[CONTROL_TEXT_BYTES], why[CONTROL_TEXT_BYTES];
-    const char *process = control_task_process_text(task, id), *node = control_node_name_text(control(), task->node);
-    if (!*has_heading)
-        puts("\n  RANK ATTEMPT NODE         STATE     PROCESS   DETAIL");
-    *has_heading = true;
-    printf("%6u %7u %-12s %-9s %-9s %s\n", task->rank, task->attempt, node[0] ? node : node_text(task->node),
+    const char *process = control_task_process_text(task, id);
+    printf("%6u %7u %-12s %-9s %-9s %s\n", task->rank, task->attempt, node_cell(task->node),
            control_task_state_text(control(), task), process ? process : "-", control_task_why_text(task, why));
 }
 
-static void print_time(const char *key, time_t seconds)
+static err_t show_ranks(const struct job_summary *job)
 {
-    char text[32];
-    if (seconds && strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", gmtime(&seconds)))
-        printf("%-10s %s\n", key, text);
+    struct control_ranks ranks;
+    const char *separator = "failed     ";
+    err_t err = control_ranks_read(control(), job, &ranks);
+    for (uint32_t first = 0, last; control_ranks_next_failed(&ranks, &first, &last); first = last + 1, separator = ",")
+        printf(first == last ? "%s%u" : "%s%u-%u", separator, first, last);
+    if (ranks.failed_count)
+        putchar('\n');
+    if (ranks.count)
+        puts("\n  RANK ATTEMPT NODE         STATE     PROCESS   DETAIL");
+    for (uint32_t i = 0; i < ranks.count; i++)
+        task_line(&ranks.tasks[i]);
+    control_ranks_free(&ranks);
+    return err;
 }
 
-static err_t show_text(const struct job_row *job, const struct sched_spec *spec)
+static void print_time(const char *key, uint64_t unix_s)
 {
-    char command[CONTROL_COMMAND_BYTES];
+    char text[CELL_BYTES];
+    if (unix_s)
+        printf("%-10s %s UTC\n", key, time_cell(unix_s, text));
+}
+
+static void print_if_set(const char *key, const char *value)
+{
+    if (value)
+        printf("%-10s %s\n", key, value);
+}
+
+static void show_arrays_and_services(const struct job_summary *job, const struct sched_spec *spec)
+{
+    print_if_set("each", sched_item_next(spec, SCHED_LIST, NULL));
+    if (spec->max_running)
+        printf("max-running %u\n", spec->max_running);
+    if (spec->max_fails)
+        printf("max-fails  %u\n", spec->max_fails);
+    print_if_set("cron", sched_item_next(spec, SCHED_CRON, NULL));
+    print_if_set("grace", spec->grace_ms ? duration_text(spec->grace_ms * 1000000ull) : NULL);
+    print_if_set("health", sched_item_next(spec, SCHED_HEALTH, NULL));
+    print_if_set("overlap", spec->overlap == SCHED_OVERLAP_NO ? "no" : NULL);
+    if (job->update)
+        printf("update     %s; version %u\n", control_job_update_text(job), job->version);
+}
+
+static err_t show_text(const struct job_summary *summary, const struct sched_spec *spec)
+{
+    const struct job_row *job = &summary->row;
+    char command[CONTROL_COMMAND_BYTES], text[CONTROL_TEXT_BYTES];
     sched_spec_command(spec, command, sizeof command);
     job_print_summary(job, false);
     if (job->reason[0])
@@ -98,20 +208,26 @@ static err_t show_text(const struct job_row *job, const struct sched_spec *spec)
             printf("%-10s %s\n", list->key, item + list->skip);
         }
     }
-    print_time("submitted", (time_t)job->submitted_s);
-    print_time("finished", (time_t)job->finished_s);
-    return control_tasks_each(control(), job->id, task_line, &(bool){false});
+    show_arrays_and_services(summary, spec);
+    printf("owner      %s\n", control_job_owner_text(summary, text));
+    print_time("submitted", job->submitted_s);
+    print_time("started", summary->started_s);
+    print_time("finished", job->finished_s);
+    if (summary->peak_bytes)
+        printf("used       %s of CPU time, and at most %s of memory for a task\n", duration_cell(summary->cpu_ms, text),
+               size_text(summary->peak_bytes));
+    return show_ranks(summary);
 }
 
 int job_show(const struct job_flags *flags, char **words)
 {
-    struct job_row job;
+    struct job_summary job;
     struct control_spec stored;
-    err_t err = control_job_find(control(), words[0], &job);
+    err_t err = control_job_summary(control(), words[0], &job);
     if (!err && flags->json)
         return report(control_job_write(control(), &(struct json){.out = stdout}, &job));
     if (!err)
-        err = control_job_spec(control(), job.id, &stored);
+        err = control_job_spec(control(), job.row.id, &stored);
     return report(err ? err : show_text(&job, &stored.spec));
 }
 

@@ -42,15 +42,25 @@ int submit_words(struct run_flags *flags, char **words, bool dry_run)
     return status ? status : submit(flags, "", ".", dry_run);
 }
 
+static const char *file_name(const char *path)
+{
+    return strcmp(path, "-") == 0 ? "standard input" : path;
+}
+
+int read_job_file(struct sched_draft *draft, const char *path)
+{
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");
+    if (!file)
+        return fail("%s: %s", path, strerror(errno)), STATUS_USAGE;
+    int status = report(control_draft_file(control(), draft, file, file_name(path)));
+    fclose(file);
+    return status;
+}
+
 int submit_file(struct run_flags *flags, const char *path, bool dry_run)
 {
     char directory[STORE_PATH_MAX];
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");
-    const char *name = file == stdin ? "standard input" : path;
-    if (!file)
-        return fail("%s: %s", path, strerror(errno)), STATUS_USAGE;
-    int status = report(control_draft_file(control(), &flags->draft, file, name));
-    fclose(file);
+    int status = read_job_file(&flags->draft, path);
     snprintf(directory, sizeof directory, "%s", path);
-    return status ? status : submit(flags, name, dirname(directory), dry_run);
+    return status ? status : submit(flags, file_name(path), dirname(directory), dry_run);
 }

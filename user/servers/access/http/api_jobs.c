@@ -22,16 +22,77 @@ void api_images(struct exchange *x)
     controlled(x, control_images_write(&x->control, &x->json));
 }
 
+static bool find_summary(struct exchange *x, struct job_summary *job_out)
+{
+    return controlled(x, control_job_summary(&x->control, x->name, job_out));
+}
+
+static void note_missing(void *context, const char *text)
+{
+    struct exchange *x = context;
+    if (!x->missing[0])
+        strlcpy(x->missing, text, sizeof x->missing);
+}
+
+/* From here on, a warning means that the response is incomplete. */
+static void watch_for_gaps(struct exchange *x)
+{
+    x->control.warn = note_missing;
+    x->control.context = x;
+}
+
+/* E_IO means that what there is has been written. */
+static void answer_partly(struct exchange *x, err_t err)
+{
+    if (err == E_IO)
+        note_missing(x, x->control.error);
+    else
+        controlled(x, err);
+}
+
 void api_jobs(struct exchange *x)
 {
-    controlled(x, control_jobs_write(&x->control, &x->json));
+    char state[SHOAL_KEY_MAX + 1], name[SHOAL_KEY_MAX + 1], owner[SHOAL_KEY_MAX + 1], text[SHOAL_KEY_MAX + 1];
+    uint64_t since_s = 0, last = 0;
+    if (!query_text(x, "state", state) || !query_text(x, "name", name) || !query_text(x, "owner", owner) ||
+        !query_text(x, "text", text) || !query_number(x, "since", 0, INT64_MAX, &since_s) ||
+        !query_number(x, "last", 1, UINT32_MAX, &last))
+        return;
+    const struct control_job_filter filter = {
+        state[0] ? state : NULL, name[0] ? name : NULL, owner[0] ? owner : NULL, text[0] ? text : NULL, since_s,
+        (uint32_t)last};
+    answer_partly(x, control_jobs_write(&x->control, &x->json, &filter));
 }
 
 void api_job_show(struct exchange *x)
 {
+    struct job_summary job;
+    watch_for_gaps(x);
+    if (find_summary(x, &job))
+        controlled(x, control_job_write(&x->control, &x->json, &job));
+}
+
+void api_job_attempts(struct exchange *x)
+{
+    struct job_summary job;
+    uint64_t rank = CONTROL_ALL_RANKS;
+    if (query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) && find_summary(x, &job))
+        answer_partly(x, control_attempts_write(&x->control, &x->json, &job, (uint32_t)rank));
+}
+
+void api_job_retry(struct exchange *x)
+{
+    struct job_summary job;
+    uint32_t queued;
+    if (find_summary(x, &job) && controlled(x, control_job_retry(&x->control, &job, &queued)))
+        control_summary_json(&x->json, &job);
+}
+
+void api_job_remove(struct exchange *x)
+{
     struct job_row job;
     if (find_job(x, &job))
-        controlled(x, control_job_write(&x->control, &x->json, &job));
+        answer_job(x, control_job_remove(&x->control, &job), &job);
 }
 
 void api_job_why(struct exchange *x)
@@ -56,8 +117,13 @@ void api_job_wait(struct exchange *x)
 void api_job_stop(struct exchange *x)
 {
     struct job_row job;
-    if (find_job(x, &job))
-        answer_job(x, control_job_stop(&x->control, &job), &job);
+    uint64_t rank = CONTROL_ALL_RANKS;
+    if (!query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) || !find_job(x, &job))
+        return;
+    answer_job(x,
+               rank == CONTROL_ALL_RANKS ? control_job_stop(&x->control, &job)
+                                         : control_job_stop_rank(&x->control, &job, (uint32_t)rank),
+               &job);
 }
 
 void api_job_scale(struct exchange *x)
@@ -72,13 +138,6 @@ void api_job_scale(struct exchange *x)
         answer_job(x, control_job_scale(&x->control, &job, (uint32_t)count), &job);
 }
 
-static void note_missing(void *context, const char *text)
-{
-    struct exchange *x = context;
-    if (!x->missing[0])
-        strlcpy(x->missing, text, sizeof x->missing);
-}
-
 void api_job_logs(struct exchange *x)
 {
     struct job_row job;
@@ -86,21 +145,18 @@ void api_job_logs(struct exchange *x)
     uint64_t rank = CONTROL_ALL_RANKS;
     if (!query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) || !query_flag(x, "all", &query.all) ||
         !query_flag(x, "label", &query.label) || !query_flag(x, "json", &query.json) ||
-        !query_flag(x, "follow", &query.follow) || !find_job(x, &job))
+        !query_flag(x, "follow", &query.follow) || !query_flag(x, "stdout", &query.only_stdout) ||
+        !query_flag(x, "stderr", &query.only_stderr) ||
+        !query_number(x, "tail_bytes", 1, INT64_MAX, &query.tail_bytes) || !find_job(x, &job))
         return;
     query.rank = (uint32_t)rank;
     x->type = query.json ? TYPE_JSON_LINES : TYPE_TEXT;
     x->control.deadline = DEADLINE_NEVER;
-    x->control.warn = note_missing;
-    x->control.context = x;
+    watch_for_gaps(x);
     x->endless = query.follow;
     if (query.follow && (query.rank == CONTROL_ALL_RANKS || query.rank < job.count))
         response_stream(x);
-    err_t err = control_job_logs(&x->control, &job, &query, x->json.out);
-    if (err == E_IO)
-        note_missing(x, x->control.error);
-    else
-        controlled(x, err);
+    answer_partly(x, control_job_logs(&x->control, &job, &query, x->json.out));
 }
 
 void api_capacity(struct exchange *x)

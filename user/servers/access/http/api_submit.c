@@ -1,4 +1,4 @@
-/* POST /v1/jobs and /v1/plan. The body is a job file, or a JSON object with the same keys. */
+/* Submissions, plans and updates. The body is a job file, or a JSON object with the same keys. */
 #include "http.h"
 
 #include <cJSON.h>
@@ -61,14 +61,15 @@ static bool add_command(struct exchange *x, struct sched_draft *draft, const cJS
     return true;
 }
 
-static bool read_json(struct exchange *x, struct sched_draft *draft)
+static bool read_json(struct exchange *x, struct sched_draft *draft, bool needs_command)
 {
     cJSON *job = body_json(x);
     const cJSON *command = cJSON_GetObjectItemCaseSensitive(job, "command");
     bool valid = job != NULL;
     for (const cJSON *field = job ? job->child : NULL; field && valid; field = field->next)
         valid = field == command || add_option(x, draft, field);
-    valid = valid && add_command(x, draft, command);
+    if (command || needs_command)
+        valid = valid && add_command(x, draft, command);
     cJSON_Delete(job);
     return valid;
 }
@@ -85,17 +86,27 @@ static bool read_job_file(struct exchange *x, struct sched_draft *draft)
     return controlled(x, err);
 }
 
+static bool read_draft(struct exchange *x, struct sched_draft *draft, bool needs_command,
+                       char directory[SHOAL_KEY_MAX + 1])
+{
+    bool is_json = x->body[strspn(x->body, " \t\r\n\xef\xbb\xbf")] == '{';
+    sched_draft_init(draft);
+    x->control.deadline = DEADLINE_NEVER; /* inputs may be large */
+    if (!query_text(x, "directory", directory))
+        return false;
+    if (!directory[0])
+        strcpy(directory, ".");
+    return is_json ? read_json(x, draft, needs_command) : read_job_file(x, draft);
+}
+
 /* NULL after an error. */
 static struct control_submission *read_submission(struct exchange *x)
 {
     char directory[SHOAL_KEY_MAX + 1];
     struct control_submission *s = NULL;
     struct sched_draft draft;
-    bool is_json = x->body[strspn(x->body, " \t\r\n\xef\xbb\xbf")] == '{';
-    sched_draft_init(&draft);
-    x->control.deadline = DEADLINE_NEVER; /* inputs may be large */
-    if (query_text(x, "directory", directory) && (is_json ? read_json : read_job_file)(x, &draft))
-        controlled(x, control_submission_make(&x->control, &draft, directory[0] ? directory : ".", &s));
+    if (read_draft(x, &draft, true, directory))
+        controlled(x, control_submission_make(&x->control, &draft, directory, &s));
     return s;
 }
 
@@ -128,4 +139,29 @@ void api_job_plan(struct exchange *x)
     if (s && controlled(x, control_spec_fit(&x->control, control_submission_spec(s), &fit)))
         control_plan_json(&x->json, control_submission_spec(s), &fit);
     control_submission_free(s);
+}
+
+static void update(struct exchange *x, const struct sched_draft *draft, bool merge, const char *directory)
+{
+    struct job_summary job;
+    err_t err = control_job_summary(&x->control, x->name, &job);
+    if (controlled(x, err ? err : control_job_update(&x->control, &job, draft, merge, directory)))
+        control_summary_json(&x->json, &job);
+}
+
+/* PUT replaces all options, and POST only those that it has. */
+void api_job_update(struct exchange *x)
+{
+    char directory[SHOAL_KEY_MAX + 1];
+    struct sched_draft draft;
+    bool merge = strcmp(x->method, "POST") == 0;
+    if (read_draft(x, &draft, !merge, directory))
+        update(x, &draft, merge, directory);
+}
+
+void api_job_restart(struct exchange *x)
+{
+    struct sched_draft draft;
+    sched_draft_init(&draft);
+    update(x, &draft, true, ".");
 }

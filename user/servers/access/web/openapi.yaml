@@ -192,6 +192,20 @@ components:
         submitted: {type: integer, description: Unix time}
         finished: {type: integer, description: Unix time; 0 until then}
         nodes: {type: array, items: {type: integer}, description: Where tasks run now}
+        owner: {type: string, description: "`admin`, `user` or an account"}
+        started: {type: integer, description: Unix time of its first task; 0 until then}
+        cpu_ms: {type: integer, description: Of the attempts that have ended}
+        peak_bytes: {type: integer, description: The most memory that one of them used}
+        version: {type: integer, description: 0 as submitted; each update has a new number}
+        update: {type: string, nullable: true, description: "`rolling`, `reverting`, `done` or `reverted`"}
+        grace_ms: {type: integer}
+        max_running: {type: integer}
+        max_fails: {type: integer}
+        each: {type: string, nullable: true}
+        cron: {type: string, nullable: true}
+        health: {type: string, nullable: true}
+        overlap: {type: boolean}
+        failed_ranks: {type: array, description: "Ranges as [first, last]", items: {type: array, items: {type: integer}}}
         memory_bytes: {type: integer}
         millicores: {type: integer}
         timeout_ms: {type: integer}
@@ -201,11 +215,12 @@ components:
         image_hash: {type: string, nullable: true}
         file: &texts {type: array, items: {type: string}}
         after: *texts
+        after_any: *texts
         require: *texts
         avoid: *texts
         env: *texts
         warnings: {type: array, items: {type: string}, description: Only in the response to a submission}
-        tasks: {type: array, description: Running tasks and recent failures, items: {$ref: "#/components/schemas/Task"}}
+        tasks: {type: array, description: Running and failed tasks; all of a small job, items: {$ref: "#/components/schemas/Task"}}
     Task:
       type: object
       properties:
@@ -217,6 +232,24 @@ components:
         status: {type: integer, nullable: true, description: As a shell would report it}
         process: {type: string, nullable: true}
         why: {type: string}
+        version: {type: integer}
+        healthy: {type: boolean, description: Its last health check passed}
+    Attempt:
+      type: object
+      properties:
+        rank: {type: integer}
+        attempt: {type: integer}
+        node: {type: integer}
+        node_name: {type: string}
+        state: {type: string}
+        status: {type: integer, nullable: true}
+        why: {type: string}
+        outcome: {type: string, enum: [succeeded, failed, repeated, cancelled]}
+        started_ms: {type: integer, description: Unix time; 0 if the measurements were lost}
+        ended_ms: {type: integer}
+        cpu_ms: {type: integer}
+        peak_bytes: {type: integer}
+        log_lost: {type: boolean}
     Placement:
       type: object
       required: [reason, nodes]
@@ -357,11 +390,19 @@ paths:
         default: *error
   /v1/jobs:
     get:
-      summary: List jobs
+      summary: List jobs, with those of the history
+      parameters:
+        - {name: state, in: query, description: "A state, `active` or `finished`", schema: {type: string}}
+        - {name: name, in: query, description: A shell pattern, schema: {type: string}}
+        - {name: owner, in: query, schema: {type: string}}
+        - {name: text, in: query, description: A part of the name or the command, schema: {type: string}}
+        - {name: since, in: query, description: Unix time; leaves out the jobs that finished earlier, schema: {type: integer}}
+        - {name: last, in: query, description: Only this many with the highest ids, schema: {type: integer}}
       responses:
-        "200":
+        "200": &jobs
           description: The jobs
           content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Job"}}}}
+        "206": {<<: *jobs, description: The history cannot be read}
         default: *error
     post:
       summary: Submit a job, which runs with the token's role
@@ -372,7 +413,44 @@ paths:
     get:
       summary: A job and its tasks
       parameters: [*job]
+      responses: {"200": *one_job, "206": {<<: *one_job, description: Ranks are missing}, default: *error}
+    put:
+      summary: Begin a rolling update that replaces all of a service's options
+      parameters: [*job, *directory]
+      requestBody: *submission
       responses: {"200": *one_job, default: *error}
+    delete:
+      summary: Remove a finished job with its history and logs
+      parameters: [*job]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/update:
+    post:
+      summary: Begin a rolling update that changes some of a service's options
+      parameters: [*job, *directory]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, description: Fields of a Submission}}}
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/restart:
+    post:
+      summary: Begin to replace a service's tasks one by one
+      parameters: [*job]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/retry:
+    post:
+      summary: Queue the failed ranks again
+      parameters: [*job]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/attempts:
+    get:
+      summary: The attempts that have ended
+      parameters: [*job, &rank {name: rank, in: query, schema: {type: integer}}]
+      responses:
+        "200": &attempts
+          description: The attempts
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Attempt"}}}}
+        "206": {<<: *attempts, description: Some are missing}
+        default: *error
   /v1/jobs/{job}/logs:
     get:
       summary: The output of a job or of one task
@@ -381,11 +459,14 @@ paths:
         closed before the last chunk.
       parameters:
         - *job
-        - {name: rank, in: query, schema: {type: integer}}
+        - *rank
         - {name: all, in: query, description: Include earlier attempts, schema: &flag {type: integer, enum: [0, 1], default: 0}}
         - {name: label, in: query, description: Start each line with its rank, schema: *flag}
         - {name: json, in: query, description: One JSON object per line, schema: *flag}
         - {name: follow, in: query, description: Continue until the job has finished, schema: *flag}
+        - {name: stdout, in: query, description: Only standard output, schema: *flag}
+        - {name: stderr, in: query, description: Only standard error, schema: *flag}
+        - {name: tail_bytes, in: query, description: Only about this much from the end of each attempt, schema: {type: integer}}
       responses:
         "200": &log
           description: The output
@@ -407,8 +488,8 @@ paths:
       responses: {"200": *one_job, default: *error}
   /v1/jobs/{job}/stop:
     post:
-      summary: Stop a job without waiting for its tasks
-      parameters: [*job]
+      summary: Stop a job or one rank, without waiting for the tasks
+      parameters: [*job, *rank]
       responses: {"200": *one_job, default: *error}
   /v1/jobs/{job}/scale:
     post:

@@ -1,5 +1,4 @@
 /* The specifications and input files of the jobs that have tasks on this node. */
-#include <abi/roles.h>
 #include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,30 +9,36 @@
 
 static struct local_job *jobs;
 
-static err_t fetch(handle_t scheduler, uint64_t deadline, struct local_job *job)
+static err_t fetch(handle_t scheduler, uint64_t deadline, uint32_t version, struct local_job *job)
 {
-    uint32_t bytes = runner.offered.job == job->id ? runner.offered.bytes : 0;
+    uint32_t bytes = runner.offered.job == job->id && runner.offered.version == version ? runner.offered.bytes : 0;
     memcpy(job->encoded, runner.offered.encoded, bytes);
-    err_t err = bytes ? E_OK : scheduler_spec(scheduler, deadline, job->id, job->encoded, sizeof job->encoded, &bytes);
+    err_t err =
+        bytes ? E_OK
+              : scheduler_version(scheduler, deadline, job->id, version, job->encoded, sizeof job->encoded, &bytes);
+    if (err == E_BAD_SYSCALL) /* a scheduler of release 0.2 */
+        err = scheduler_spec(scheduler, deadline, job->id, job->encoded, sizeof job->encoded, &bytes);
     if (err || !sched_spec_decode(job->encoded, bytes, &job->spec))
         return err ? err : E_BAD_MESSAGE;
+    job->spec.version = version;
     if (sched_item_next(&job->spec, SCHED_FILE, NULL))
-        snprintf(job->directory, sizeof job->directory, STAGING_ROOT "/%llu", (unsigned long long)job->id);
+        snprintf(job->directory, sizeof job->directory, version ? STAGING_ROOT "/%llu-%u" : STAGING_ROOT "/%llu",
+                 (unsigned long long)job->id, version);
     uint32_t classes = job->spec.classes & ~(uint32_t)CLUSTER_MAY_SERVE; /* an admin can write specifications */
     return cluster_narrow(job_server.cluster, deadline, classes, job->spec.prefix, &job->cluster);
 }
 
-err_t job_acquire(handle_t scheduler, uint64_t deadline, uint64_t id, struct local_job **job_out)
+err_t job_acquire(handle_t scheduler, uint64_t deadline, const struct task_row *row, struct local_job **job_out)
 {
     struct local_job *job = jobs;
-    while (job && job->id != id)
+    while (job && (job->id != row->job || job->spec.version != row->version))
         job = job->next;
     if (!job) {
         job = calloc(1, sizeof *job);
         if (!job)
             return E_NO_MEMORY;
-        job->id = id;
-        err_t err = fetch(scheduler, deadline, job);
+        job->id = row->job;
+        err_t err = fetch(scheduler, deadline, row->version, job);
         if (err) {
             free(job);
             return err;
@@ -65,18 +70,19 @@ uint64_t jobs_expire(void)
             (void)store_remove_tree(job->directory);
         os_handle_close(job->cluster);
         *link = job->next;
+        free(job->list_offsets);
         free(job);
     }
     return next;
 }
 
-static int copy_inputs(const struct local_job *job)
+static int copy_inputs(struct local_job *job)
 {
     char path[STORE_PATH_MAX];
-    uid_t owner = job->spec.classes & CLUSTER_MAY_ADMIN ? 0 : OWNER_USER_ROLE;
+    uid_t owner = cluster_user(job->spec.classes);
     (void)mkdir(STAGING_ROOT, 0755);
     (void)store_remove_tree(job->directory); /* an earlier server may have left it to the user role */
-    if (mkdir(job->directory, 0755) != 0)
+    if (mkdir(job->directory, 0750) != 0)
         return errno;
     SCHED_EACH_ITEM(input, &job->spec, SCHED_FILE)
     {
@@ -85,7 +91,8 @@ static int copy_inputs(const struct local_job *job)
         if (error || chown(path, owner, 0) != 0)
             return error ? error : errno;
     }
-    return chown(job->directory, owner, 0) != 0 ? errno : 0;
+    int error = list_index(job);
+    return error ? error : chown(job->directory, owner, 0) != 0 ? errno : 0;
 }
 
 int job_stage(struct local_job *job)

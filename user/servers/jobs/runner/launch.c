@@ -1,12 +1,14 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
+#include <abi/mounts.h>
 #include <base/format.h>
 #include <images/start.h>
 #include <jobs/sink.h>
+#include <unistd.h>
 
 #include "runner.h"
 
 #define START_MS      120000u
-#define VARIABLES_MAX 10u /* that the runner sets */
+#define VARIABLES_MAX 16u /* that the runner sets, with the words around a health check */
 #define WORD_EXTRA    96u /* the most that formatting adds to an item, and the longest of those variables */
 
 /* Null-terminated vectors and their strings, in one allocation. */
@@ -15,14 +17,14 @@ struct words {
     char *text, *end;
 };
 
-static bool words_init(struct words *w, const struct sched_spec *spec)
+static bool words_init(struct words *w, const struct sched_spec *spec, const char *line)
 {
     size_t count = VARIABLES_MAX + 2;
     SCHED_EACH_ITEM(item, spec, 0)
     {
         count++;
     }
-    size_t bytes = count * (sizeof(char *) + WORD_EXTRA) + spec->items_bytes;
+    size_t bytes = count * (sizeof(char *) + WORD_EXTRA) + 2 * spec->items_bytes + (line ? strlen(line) : 0);
     w->vectors = w->next = malloc(bytes);
     if (!w->vectors)
         return false;
@@ -55,7 +57,30 @@ static char **make_arguments(struct words *w, const struct local_job *job)
     return vector;
 }
 
-static char **make_environment(struct words *w, const struct task *task)
+static char **make_check_arguments(struct words *w, const struct local_job *job)
+{
+    char **vector = w->next;
+    add(w, "sh");
+    add(w, "-c");
+    add(w, "%s", sched_item_next(&job->spec, SCHED_HEALTH, NULL));
+    *w->next++ = NULL;
+    return vector;
+}
+
+static void add_binds(struct words *w, const struct local_job *job)
+{
+    if (!sched_item_next(&job->spec, SCHED_PATH, NULL))
+        return;
+    add(w, MOUNT_BINDS "=");
+    SCHED_EACH_ITEM(path, &job->spec, SCHED_PATH)
+    {
+        char *end = w->text - 1;
+        w->text += base_format(end, (size_t)(w->end - end), "%s\n%s%s\n", path, job->directory, strrchr(path, '/'));
+        OS_ASSERT(w->text <= w->end);
+    }
+}
+
+static char **make_environment(struct words *w, const struct task *task, const char *item)
 {
     const struct sched_spec *spec = &task->job->spec;
     char **vector = w->next;
@@ -66,8 +91,12 @@ static char **make_environment(struct words *w, const struct task *task)
     add(w, "SHOAL_COUNT=%u", task->row.count);
     add(w, "SHOAL_ATTEMPT=%u", task->row.attempt);
     add(w, "SHOAL_NODE=%u", task->row.node);
+    add(w, "SHOAL_SCRATCH=%s", task->scratch);
+    if (item)
+        add(w, "SHOAL_ITEM=%s", item);
     if (task->job->directory[0])
         add(w, "SHOAL_FILES=%s", task->job->directory);
+    add_binds(w, task->job);
     SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
     {
         has_path |= strncmp(variable, "PATH=", 5) == 0;
@@ -79,49 +108,61 @@ static char **make_environment(struct words *w, const struct task *task)
     return vector;
 }
 
-static err_t spawn_with_handles(struct spawn *s, struct task *task)
+static err_t spawn_with_handles(struct spawn *s, const struct task *task, bool is_check, struct spawned *process_out)
 {
-    handle_t stream = HANDLE_NONE;
+    handle_t output = HANDLE_NONE, errors = HANDLE_NONE;
+    s->handles[STARTUP_CLUSTER] = task->job->cluster;
     err_t err = os_spawn_role(s, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
     if (!err)
-        err = sink_open(job_server.endpoint, task->badge, &stream);
+        err = sink_open(job_server.endpoint, is_check ? BADGE_DISCARDS : task->badge + LOG_STDOUT, &output);
+    if (!err)
+        err = sink_open(job_server.endpoint, is_check ? BADGE_DISCARDS : task->badge + LOG_STDERR, &errors);
     for (uint32_t fd = 0; fd < 3; fd++)
-        os_spawn_fd(s, fd, stream);
-    s->handles[STARTUP_CLUSTER] = task->job->cluster;
+        os_spawn_fd(s, fd, fd == STDERR_FILENO ? errors : output);
     s->handles[STARTUP_EXTRA] = runner.registration;
     if (!err)
-        err = os_spawn(s, &task->process);
-    os_handle_close(stream);
+        err = os_spawn(s, process_out);
+    os_handle_close(output);
+    os_handle_close(errors);
     os_handle_close(s->handles[STARTUP_NAMES]);
     os_handle_close(s->service);
     return err;
 }
 
-err_t task_launch(struct task *task)
+/* A health check sees what its task sees, and is outside the task's limits. */
+static err_t launch(const struct task *task, const char *item, bool is_check, struct spawned *process_out)
 {
     const struct local_job *job = task->job;
     const char *directory = sched_item_next(&job->spec, SCHED_DIRECTORY, NULL);
     char path[STORE_PATH_MAX];
     struct words words;
-    if (!words_init(&words, &job->spec))
+    if (!words_init(&words, &job->spec, item))
         return E_NO_MEMORY;
     struct spawn s = {.path = path,
-                      .directory = directory           ? directory
-                                   : job->directory[0] ? job->directory
-                                                       : "/tmp",
+                      .directory = directory ? directory : task->scratch,
                       .contained = true,
-                      .cpu_millis = job->spec.millicores,
-                      .memory_bytes = job->spec.memory_bytes,
+                      .cpu_millis = is_check ? 0 : job->spec.millicores,
+                      .memory_bytes = is_check ? 0 : job->spec.memory_bytes,
                       .deadline = os_deadline_ms(START_MS)};
-    s.arguments = make_arguments(&words, job);
-    s.environment = make_environment(&words, task);
+    s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, job);
+    s.environment = make_environment(&words, task, item);
     char **command = image_task_command(&job->spec, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
-    err_t err = command ? spawn_with_handles(&s, task) : E_NO_MEMORY;
+    err_t err = command ? spawn_with_handles(&s, task, is_check, process_out) : E_NO_MEMORY;
     free(command);
     free(words.vectors);
-    if (!err)
+    if (!err && !is_check)
         task_reserve(task);
     return err;
+}
+
+err_t task_launch(struct task *task, const char *item)
+{
+    return launch(task, item, false, &task->process);
+}
+
+err_t health_check_launch(const struct task *task, const char *item, struct spawned *check_out)
+{
+    return launch(task, item, true, check_out);
 }

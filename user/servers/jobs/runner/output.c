@@ -1,59 +1,102 @@
-/* The output of running tasks. The newest part is kept in memory; a task never waits for a reader. */
+/* The output of running tasks, until archive.c has stored it. A task whose buffer is full waits. Only after /data has
+ * failed for a while is the oldest output dropped instead, which the log's offsets show. */
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "runner.h"
 
 #define OUTPUT_MIN      4096u
-#define OUTPUT_MAX      (1u << 20)
+#define OUTPUT_BATCH    (128u << 10) /* is stored at once */
+#define OUTPUT_DELAY_MS 2000u        /* less waits this long */
+#define OUTPUT_MAX      (448u << 10) /* the write that fills it may add 64 KiB */
 #define NODE_OUTPUT_MAX (8u << 20)
+#define COPY_MAX        (1u << 20)
 #define COPIES_MAX      128u
 #define COPIED_MAX      (2u << 20)
 
+/* Release 0.2 shows only one record of an attempt. Until the upgrade is finalized, output is stored when the task ends
+ * or when there is more of it than that release kept. */
+#define OUTPUT_MAX_FORMAT_1 ((1u << 20) + (16u << 10))
+
 static uint32_t node_bytes;
 
-static void grow(struct output *o)
+static bool is_full(const struct output *o)
 {
-    uint32_t capacity = o->capacity ? o->capacity * 2 : OUTPUT_MIN;
-    bool allowed = !o->capacity || (capacity <= OUTPUT_MAX && node_bytes + o->capacity <= NODE_OUTPUT_MAX);
-    char *bytes = allowed ? realloc(o->bytes, capacity) : NULL;
-    if (!bytes)
-        return;
+    uint32_t most = format_level() >= SCHED_LEVEL_HISTORY ? OUTPUT_MAX : OUTPUT_MAX_FORMAT_1;
+    return o->used >= (node_bytes < NODE_OUTPUT_MAX ? most : OUTPUT_MIN);
+}
+
+static bool make_room(struct output *o, uint32_t bytes)
+{
+    uint32_t capacity = o->capacity ? o->capacity : OUTPUT_MIN;
+    while (capacity - o->used < bytes)
+        capacity += capacity < OUTPUT_BATCH ? capacity : OUTPUT_BATCH;
+    char *runs = capacity == o->capacity ? o->runs : realloc(o->runs, capacity);
+    if (!runs)
+        return false;
     node_bytes += capacity - o->capacity;
-    o->bytes = bytes;
+    o->runs = runs;
     o->capacity = capacity;
+    return true;
 }
 
-/* Drops about a quarter, up to the end of a line. */
-static void drop_oldest(struct output *o)
+/* Where the first run starts that ends after `offset`. *start_out: its offset. */
+static uint32_t find_run(const struct output *o, uint64_t offset, uint64_t *start_out)
 {
-    const char *newline = memchr(o->bytes + o->used / 4, '\n', o->used / 4);
-    uint32_t count = newline ? (uint32_t)(newline + 1 - o->bytes) : o->used / 4;
-    o->used -= count;
-    o->dropped += count;
-    memmove(o->bytes, o->bytes + count, o->used);
-}
-
-static err_t append(struct output *o, const char *bytes, uint32_t count)
-{
-    for (uint32_t part; count; bytes += part, count -= part) {
-        if (o->used == o->capacity)
-            grow(o);
-        if (!o->bytes)
-            return E_FULL;
-        if (o->used == o->capacity)
-            drop_oldest(o);
-        part = count < o->capacity - o->used ? count : o->capacity - o->used;
-        memcpy(o->bytes + o->used, bytes, part);
-        o->used += part;
+    uint32_t at = 0;
+    *start_out = o->start;
+    for (struct log_run run; at < o->used && *start_out + (run = log_run_read(o->runs + at)).bytes <= offset;) {
+        *start_out += run.bytes;
+        at += LOG_RUN_HEADER + run.bytes;
     }
-    return E_OK;
+    return at;
 }
 
-void output_free(struct output *o)
+void output_release(struct output *o, uint64_t offset)
 {
+    uint32_t count = find_run(o, offset, &o->start);
+    o->used -= count;
+    o->open_run = 0;
+    if (o->used) {
+        memmove(o->runs, o->runs + count, o->used);
+        return;
+    }
     node_bytes -= o->capacity;
-    free(o->bytes);
+    free(o->runs);
+    o->runs = NULL;
+    o->capacity = 0;
+}
+
+void output_schedule(struct output *o)
+{
+    if (o->used && format_level() >= SCHED_LEVEL_HISTORY)
+        archive_by(o, os_deadline_ms(o->used >= OUTPUT_BATCH ? 0 : OUTPUT_DELAY_MS));
+}
+
+static err_t append(struct output *o, enum log_stream stream, const char *bytes, uint32_t count)
+{
+    if (runner.dropping && is_full(o)) {
+        output_release(o, o->start + (o->end - o->start) / 2 + LOG_RUN_MAX);
+        o->lost = true;
+    }
+    if (!make_room(o, count + LOG_RUN_HEADER * (count / LOG_RUN_MAX + 2)))
+        return E_FULL;
+    for (uint32_t part; count; bytes += part, count -= part) {
+        struct log_run run = o->open_run ? log_run_read(o->runs + o->open_run - 1) : (struct log_run){0};
+        if (!o->open_run || run.stream != stream || run.bytes == LOG_RUN_MAX) {
+            run = (struct log_run){stream, 0};
+            o->open_run = o->used + 1;
+            o->used += LOG_RUN_HEADER;
+        }
+        part = count < LOG_RUN_MAX - run.bytes ? count : LOG_RUN_MAX - run.bytes;
+        run.bytes += part;
+        log_run_write(o->runs + o->open_run - 1, run);
+        memcpy(o->runs + o->used, bytes, part);
+        o->used += part;
+        o->end += part;
+    }
+    output_schedule(o);
+    return E_OK;
 }
 
 /* ---- small jobs also write the start of their output to /tmp/job-ID.RANK; the oldest copies are removed ---- */
@@ -72,8 +115,9 @@ static struct copy *copy_find(const char *path)
     return NULL;
 }
 
-static void write_copy(const struct task_row *row, bool first, const char *bytes, uint32_t count)
+static void write_copy(const struct task *task, bool first, const char *bytes, uint32_t count)
 {
+    const struct task_row *row = &task->row;
     struct copy fresh = {0};
     snprintf(fresh.path, sizeof fresh.path, "/tmp/job-%llu.%u", (unsigned long long)row->job, row->rank);
     while (copy_count == COPIES_MAX || copied_bytes > COPIED_MAX) {
@@ -84,10 +128,10 @@ static void write_copy(const struct task_row *row, bool first, const char *bytes
     if (first && !copy_find(fresh.path))
         copies[copy_count++] = fresh;
     struct copy *copy = copy_find(fresh.path);
-    int fd = copy && copy->bytes < OUTPUT_MAX ? open(copy->path, O_WRONLY | O_CREAT | O_APPEND, 0644) : -1;
+    int fd = copy && copy->bytes < COPY_MAX ? open(copy->path, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW, 0640) : -1;
     if (fd < 0)
         return;
-    if (write(fd, bytes, count) > 0) {
+    if ((!first || !store_restrict(fd, cluster_user(task->job->spec.classes))) && write(fd, bytes, count) > 0) {
         copy->bytes += count;
         copied_bytes += count;
     }
@@ -96,40 +140,87 @@ static void write_copy(const struct task_row *row, bool first, const char *bytes
 
 /* ---- requests ---- */
 
-err_t output_write(uint64_t badge, const char *bytes, uint32_t count)
+/* NULL: the task has ended. */
+static struct task *writer_of(uint64_t badge)
+{
+    struct task *task = runner.tasks;
+    while (task && task->badge != badge - badge % BADGE_STEP)
+        task = task->next;
+    return task && !task->output.closed ? task : NULL;
+}
+
+bool output_is_full(uint64_t badge)
 {
     os_mutex_lock(&runner.lock);
-    struct task *task = runner.tasks;
-    while (task && task->badge != badge)
-        task = task->next;
-    bool first = task && !task->output.used;
-    err_t err = task && task->phase <= PHASE_RUNNING ? append(&task->output, bytes, count) : E_PIPE;
+    struct task *task = writer_of(badge);
+    bool full = task && !runner.dropping && is_full(&task->output);
+    if (full)
+        archive_by(&task->output, now_ns());
+    os_mutex_unlock(&runner.lock);
+    return full;
+}
+
+err_t output_write(uint64_t badge, const char *bytes, uint32_t count)
+{
+    if (badge == BADGE_DISCARDS || !count)
+        return E_OK;
+    os_mutex_lock(&runner.lock);
+    struct task *task = writer_of(badge);
+    bool first = task && !task->output.end;
+    err_t err = task ? append(&task->output, badge % BADGE_STEP, bytes, count) : E_PIPE;
     if (!err && task->row.count <= SCHED_SMALL_JOB)
-        write_copy(&task->row, first, bytes, count);
+        write_copy(task, first, bytes, count);
     os_mutex_unlock(&runner.lock);
     return err;
 }
 
-static void read_part(const struct output *o, uint64_t offset, struct jobs_output_out *out)
+/* The answer points into a static buffer: only the server's first thread calls this. */
+err_t output_read_runs(uint32_t classes, const struct jobs_runs_in *in, struct jobs_runs_out *out)
 {
-    static char data[JOBS_OUTPUT_DATA_MAX];
-    out->start = offset > o->dropped ? offset : o->dropped;
-    out->data = data;
-    uint64_t at = out->start - o->dropped;
-    if (at >= o->used)
-        return;
-    out->data_length = (uint32_t)(o->used - at < sizeof data ? o->used - at : sizeof data);
-    memcpy(data, o->bytes + at, out->data_length);
-}
-
-err_t output_read(const struct jobs_output_in *in, struct jobs_output_out *out)
-{
+    static char runs[JOBS_RUNS_RUNS_MAX];
     os_mutex_lock(&runner.lock);
     const struct task *task = runner.tasks;
     while (task && (task->row.job != in->job || task->row.allocation != in->allocation))
         task = task->next;
-    if (task)
-        read_part(&task->output, in->offset, out);
+    err_t err = !task ? E_NOT_FOUND : may_look_into(classes, task->job->spec.classes) ? E_OK : E_NO_RIGHT;
+    *out = (struct jobs_runs_out){.runs = runs};
+    for (uint32_t at = err ? 0 : find_run(&task->output, in->offset, &out->start);
+         !err && at < task->output.used && !out->more;) {
+        uint32_t bytes = LOG_RUN_HEADER + log_run_read(task->output.runs + at).bytes;
+        out->more = out->runs_length + bytes > sizeof runs;
+        if (!out->more)
+            memcpy(runs + out->runs_length, task->output.runs + at, bytes);
+        out->runs_length += out->more ? 0 : bytes;
+        at += bytes;
+    }
     os_mutex_unlock(&runner.lock);
-    return task ? E_OK : E_NOT_FOUND;
+    return err;
+}
+
+/* For the commands of release 0.2, which take a full answer to mean that there is more. */
+err_t output_read(uint32_t classes, const struct jobs_output_in *in, struct jobs_output_out *out)
+{
+    static char data[JOBS_OUTPUT_DATA_MAX];
+    struct jobs_runs_in query = {.job = in->job, .allocation = in->allocation, .offset = in->offset};
+    struct jobs_runs_out part = {.more = true};
+    *out = (struct jobs_output_out){.start = in->offset, .data = data};
+    while (part.more && out->data_length < sizeof data) {
+        err_t err = output_read_runs(classes, &query, &part);
+        if (err || (part.start > query.offset && out->data_length))
+            return out->data_length ? E_OK : err;
+        if (part.start > query.offset)
+            out->start = query.offset = part.start;
+        for (const char *at = part.runs;
+             at < (const char *)part.runs + part.runs_length && query.offset >= part.start;) {
+            struct log_run run = log_run_read(at);
+            uint64_t skip = query.offset - part.start,
+                     count = earlier(run.bytes - skip, sizeof data - out->data_length);
+            memcpy(data + out->data_length, at + LOG_RUN_HEADER + skip, count);
+            out->data_length += (uint32_t)count;
+            query.offset += count;
+            part.start += run.bytes;
+            at += LOG_RUN_HEADER + run.bytes;
+        }
+    }
+    return E_OK;
 }

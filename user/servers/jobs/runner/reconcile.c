@@ -10,40 +10,40 @@
 #define SYNC_MS       5000u
 #define LINGER_MS     20u   /* reports wait this long for those of other tasks, to share a commit */
 #define LINGER_MAX_MS 200u  /* while tasks keep starting and ending */
-#define GRACE_MS      5000u /* between SIGTERM and SIGKILL */
+#define HANDOVER_MS   1000u /* a service's task that is replaced still answers those who have just looked up its name */
 #define SYSTEM_BYTES  (24ull << 20)
-#define REPORTS_MAX   (SCHEDULER_SYNC_REPORTS_MAX / sizeof(struct task_report))
+#define NEWS_MAX      (SCHEDULER_NEWS_NEWS_MAX / sizeof(struct task_news))
 
 struct runner runner;
 
 static handle_t scheduler;
 static uint64_t position;
-
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
+static struct node_load load;
 
 static bool has_news(const struct task *task)
 {
-    return task->phase == PHASE_DONE || (task->phase == PHASE_RUNNING && task->acknowledged != PHASE_RUNNING);
+    bool changed = task->acknowledged != PHASE_RUNNING || task->changes != task->changes_acknowledged;
+    return task->phase == PHASE_DONE || (task->phase == PHASE_RUNNING && changed);
 }
 
-static uint32_t collect_reports(struct task_report reports[REPORTS_MAX])
+static uint32_t collect_news(struct task_news news[NEWS_MAX])
 {
     uint32_t count = 0;
     os_mutex_lock(&runner.lock);
     for (struct task *task = runner.tasks; task; task = task->next) {
         task->sent = task->acknowledged;
-        if (!has_news(task) || count == REPORTS_MAX)
+        task->changes_sent = task->changes_acknowledged;
+        if (!has_news(task) || count == NEWS_MAX)
             continue;
         task->sent = task->phase;
-        reports[count++] = (struct task_report){.job = task->row.job,
-                                                .process_id = task->process.process_id,
-                                                .allocation = task->row.allocation,
-                                                .cause = task->phase == PHASE_DONE ? task->end.cause : EXIT_RUNNING,
-                                                .code = task->end.code,
-                                                .log_lost = task->log_lost};
+        task->changes_sent = task->changes;
+        const struct task_report report = {.job = task->row.job,
+                                           .process_id = task->process.process_id,
+                                           .allocation = task->row.allocation,
+                                           .cause = task->phase == PHASE_DONE ? task->end.cause : EXIT_RUNNING,
+                                           .code = task->end.code,
+                                           .log_lost = task->output.lost};
+        news[count++] = (struct task_news){report, task->usage, task->memory_bytes, task->healthy};
     }
     os_mutex_unlock(&runner.lock);
     return count;
@@ -54,13 +54,14 @@ static void acknowledge_reports(void)
     os_mutex_lock(&runner.lock);
     for (struct task **link = &runner.tasks, *task; (task = *link);) {
         task->acknowledged = task->sent;
+        task->changes_acknowledged = task->changes_sent;
         if (task->acknowledged != PHASE_DONE) {
             link = &task->next;
             continue;
         }
         *link = task->next;
         job_release(task->job);
-        output_free(&task->output);
+        output_release(&task->output, task->output.end);
         free(task);
     }
     os_mutex_unlock(&runner.lock);
@@ -70,13 +71,13 @@ static err_t add_task(struct task **end, const struct task_row *row)
 {
     static uint64_t last_badge;
     struct task *task = calloc(1, sizeof *task);
-    err_t err = task ? job_acquire(scheduler, os_deadline_ms(SYNC_MS), row->job, &task->job) : E_NO_MEMORY;
+    err_t err = task ? job_acquire(scheduler, os_deadline_ms(SYNC_MS), row, &task->job) : E_NO_MEMORY;
     if (err) {
         free(task);
         return err;
     }
     task->row = *row;
-    task->badge = ++last_badge;
+    task->badge = last_badge += BADGE_STEP;
     os_mutex_lock(&runner.lock);
     *end = task;
     worker_assign(task);
@@ -84,7 +85,7 @@ static err_t add_task(struct task **end, const struct task_row *row)
     return E_OK;
 }
 
-static err_t accept_allocation(const struct task_row *row)
+static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler)
 {
     struct task **link = &runner.tasks;
     while (*link && ((*link)->row.job != row->job || (*link)->row.allocation != row->allocation))
@@ -92,7 +93,7 @@ static err_t accept_allocation(const struct task_row *row)
     if (!*link)
         return add_task(link, row);
     __atomic_store_n(&(*link)->row.stop, row->stop, __ATOMIC_RELAXED);
-    if (row->state == TASK_PLACED) /* a new scheduler does not know that it has started */
+    if (row->state == TASK_PLACED || is_new_scheduler) /* it does not know of the start, or of the measurements */
         (*link)->acknowledged = PHASE_QUEUED;
     return E_OK;
 }
@@ -104,42 +105,75 @@ static void disconnect(void)
     position = 0;
 }
 
+struct answer {
+    struct task_row rows[SCHEDULER_NEWS_ROWS_MAX / sizeof(struct task_row)];
+    uint32_t bytes;
+    bool more;
+};
+
+static err_t exchange(const struct task_news *news, uint32_t count, struct answer *a)
+{
+    struct offered_spec *offered = &runner.offered;
+    struct task_report reports[NEWS_MAX];
+    err_t err =
+        scheduler_news(scheduler, os_deadline_ms(SYNC_MS), job_server.node, runner.fence, position, load.memory_bytes,
+                       load.saturated, news, count * (uint32_t)sizeof news[0], &position, &a->more, a->rows,
+                       sizeof a->rows, &a->bytes, offered->encoded, sizeof offered->encoded, &offered->bytes);
+    if (err != E_BAD_SYSCALL)
+        return err;
+    for (uint32_t i = 0; i < count; i++) /* for a scheduler of release 0.2 */
+        reports[i] = news[i].report;
+    return scheduler_sync(scheduler, os_deadline_ms(SYNC_MS), job_server.node, runner.fence, position, reports,
+                          count * (uint32_t)sizeof reports[0], &position, &a->more, a->rows, sizeof a->rows, &a->bytes,
+                          offered->encoded, sizeof offered->encoded, &offered->bytes);
+}
+
 /* One exchange. Returns when the next is due. */
 static uint64_t synchronize(void)
 {
-    static struct task_report reports[REPORTS_MAX];
-    static struct task_row rows[SCHEDULER_SYNC_ROWS_MAX / sizeof(struct task_row)];
-    uint32_t bytes = 0;
-    bool more = false;
+    static struct task_news news[NEWS_MAX];
+    static struct answer answer;
     if (!scheduler &&
         os_scheduler_connect(job_server.cluster, JOB_INTENT_CHANGE, os_deadline_ms(CONNECT_MS), &scheduler))
         return os_deadline_ms(RETRY_MS);
-    uint32_t count = collect_reports(reports);
-    err_t err = scheduler_sync(scheduler, os_deadline_ms(SYNC_MS), job_server.node, runner.fence, position, reports,
-                               count * (uint32_t)sizeof reports[0], &position, &more, rows, sizeof rows, &bytes,
-                               runner.offered.encoded, sizeof runner.offered.encoded, &runner.offered.bytes);
-    runner.offered.job = rows[0].job;
+    bool is_new_scheduler = position == 0;
+    err_t err = exchange(news, collect_news(news), &answer);
+    runner.offered.job = answer.rows[0].job;
+    runner.offered.version = answer.rows[0].version;
     if (!err)
         acknowledge_reports();
-    for (uint32_t i = 0; !err && i < bytes / sizeof rows[0]; i++)
-        err = accept_allocation(&rows[i]);
+    for (uint32_t i = 0; !err && i < answer.bytes / sizeof answer.rows[0]; i++)
+        err = accept_allocation(&answer.rows[i], is_new_scheduler);
     if (err)
         disconnect();
-    return err ? os_deadline_ms(RETRY_MS) : more ? 0 : DEADLINE_NEVER;
+    return err ? os_deadline_ms(RETRY_MS) : answer.more ? 0 : DEADLINE_NEVER;
 }
 
-/* Enforces a running task's stop request and time limit. Returns its next deadline. */
+static void terminate(struct task *task)
+{
+    uint32_t running, grace_ms = task->job->spec.grace_ms;
+    task->kill_at = os_deadline_ms(grace_ms ? grace_ms : SCHED_GRACE_MS);
+    if (control_terminate(task->process.control, DEADLINE_NEVER, SIGTERM, &running) !=
+        E_OK) /* its process server was restarted */
+        (void)control_signal(task->process.control, DEADLINE_NEVER, SIGTERM);
+}
+
+/* Enforces a running task's stop request, time limit and health. Returns its next deadline. */
 static uint64_t supervise(struct task *task, uint64_t now)
 {
-    if (!task->kill_at && (task->row.stop || now >= task->timeout_at)) {
-        task->timed_out = !task->row.stop;
-        task->kill_at = os_deadline_ms(GRACE_MS);
-        (void)control_signal(task->process.control, DEADLINE_NEVER, SIGTERM);
+    if (!task->terminate_at && (task->row.stop || task->stop_cause || now >= task->timeout_at)) {
+        bool hands_over = task->row.stop == TASK_STOP_DRAIN || task->row.stop == TASK_STOP_UPDATE;
+        if (!task->row.stop && !task->stop_cause)
+            task->stop_cause = TASK_TIMED_OUT;
+        task->terminate_at = now + (hands_over ? HANDOVER_MS * 1000000ull : 0);
+    }
+    if (task->terminate_at && !task->kill_at && now >= task->terminate_at) {
+        terminate(task);
     } else if (task->kill_at && now >= task->kill_at) {
-        task->kill_at = os_deadline_ms(GRACE_MS);
+        task->kill_at = os_deadline_ms(SCHED_GRACE_MS);
         (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
     }
-    return task->kill_at ? task->kill_at : task->timeout_at;
+    return task->kill_at ? task->kill_at : task->terminate_at ? task->terminate_at : task->timeout_at;
 }
 
 /* Returns the tasks' next deadline, and sets when to send their reports. */
@@ -186,9 +220,13 @@ void runner_thread(void)
 {
     (void)store_remove_tree(STAGING_ROOT);
     register_node();
+    if (!thread_start(archive_thread))
+        server_restart("out of memory");
     for (uint64_t sync_at = 0;;) {
-        uint64_t events = 0, report_at, deadline = earlier(review_tasks(&report_at), jobs_expire());
-        uint64_t due = earlier(sync_at, report_at);
+        bool load_changed;
+        uint64_t events = 0, report_at, deadline = earlier(measure_tasks(&load, &load_changed), jobs_expire());
+        deadline = earlier(deadline, review_tasks(&report_at));
+        uint64_t due = load_changed && scheduler ? 0 : earlier(sync_at, report_at);
         if (os_wait(job_server.runner_events, UINT32_MAX, earlier(deadline, due), &events))
             events = 0;
         if (events & RUNNER_NEW_SCHEDULER)

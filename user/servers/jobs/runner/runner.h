@@ -1,7 +1,9 @@
-/* The runner: one thread reconciles this node's tasks with the scheduler, and a worker thread takes each task from its
- * inputs to its stored log. A task stays in the list until the scheduler has committed its end. */
+/* The runner: one thread reconciles this node's tasks with the scheduler, a worker thread takes each task from its
+ * inputs to its end, and one thread stores the logs. A task stays in the list until the scheduler has committed its
+ * end. */
 #pragma once
 
+#include <jobs/log.h>
 #include <jobs/store.h>
 #include <os/spawn.h>
 
@@ -9,7 +11,11 @@
 
 #define STAGING_ROOT "/tmp/.jobs"
 
-/* What the tasks of one job on this node share. */
+/* A stream's badge is its task's, plus an enum log_stream. */
+#define BADGE_STEP     2u
+#define BADGE_DISCARDS 1u /* of a stream that belongs to no task */
+
+/* What the tasks of one version of a job on this node share. */
 struct local_job {
     struct local_job *next;
     uint64_t id;
@@ -18,7 +24,8 @@ struct local_job {
     handle_t cluster; /* with the submitter's permissions */
     struct os_mutex staging;
     bool staged;
-    char directory[40]; /* of its inputs; empty if it has none */
+    char directory[48];     /* of its inputs; empty if it has none */
+    uint32_t *list_offsets; /* of every LIST_STEP-th line of --each */
     struct sched_spec spec;
     uint8_t encoded[JOB_SPEC_MAX];
 };
@@ -26,15 +33,20 @@ struct local_job {
 /* The specification that came with an answer to scheduler.sync. */
 struct offered_spec {
     uint64_t job;
+    uint32_t version;
     uint32_t bytes; /* 0: none */
     uint8_t encoded[SCHEDULER_SYNC_SPEC_MAX];
 };
 
-/* The newest output of a task. */
+/* The output of a task that is not stored yet. */
 struct output {
-    char *bytes;
+    char *runs;
     uint32_t used, capacity;
-    uint64_t dropped;
+    uint32_t open_run;   /* where the last run starts, plus 1, if more text may join it; else 0 */
+    uint64_t start, end; /* offsets in the attempt's output */
+    uint64_t sent;       /* `end` when the archive last took a copy */
+    uint64_t due_at;     /* when to store it; 0: there is nothing to store */
+    bool closed, sent_last, settled, lost;
 };
 
 enum phase { PHASE_QUEUED, PHASE_STARTING, PHASE_RUNNING, PHASE_STORING, PHASE_DONE };
@@ -43,12 +55,18 @@ struct task {
     struct task *next, *next_in_batch;
     struct local_job *job;
     struct task_row row;
-    uint64_t badge; /* of its output stream */
+    uint64_t badge;
     enum phase phase, sent, acknowledged;
     struct spawned process;
     uint64_t changed_at, timeout_at;
-    uint64_t kill_at; /* 0: it has not been told to terminate */
-    bool timed_out, log_settled, log_lost;
+    uint64_t kill_at;      /* 0: it has not been told to terminate */
+    uint64_t terminate_at; /* 0: it has not been asked to stop */
+    uint32_t stop_cause;   /* TASK_TIMED_OUT or TASK_UNHEALTHY, if the runner itself stops it */
+    bool healthy;
+    uint32_t changes, changes_sent, changes_acknowledged; /* of its health or its memory */
+    uint64_t memory_bytes, cpu_ns;                        /* as last measured */
+    struct task_usage usage;
+    char scratch[48];
     struct spawn_end end;
     struct output output;
 };
@@ -59,25 +77,51 @@ struct runner {
     handle_t registration;
     uint64_t fence;
     struct offered_spec offered;
+    bool dropping; /* logs cannot be stored, and tasks no longer wait for that */
 };
 extern struct runner runner;
 
 /* jobs.c: for the runner's thread, except job_stage(), which returns an errno value. */
-err_t job_acquire(handle_t scheduler, uint64_t deadline, uint64_t id, struct local_job **job_out);
+err_t job_acquire(handle_t scheduler, uint64_t deadline, const struct task_row *row, struct local_job **job_out);
 void job_release(struct local_job *job);
 uint64_t jobs_expire(void); /* returns when to call it again */
 int job_stage(struct local_job *job);
 
+/* files.c: these block, and return errno values. */
+#define LIST_STEP 256u
+int list_index(struct local_job *job);
+/* The task's line of --each. The caller frees it. */
+int list_item(const struct task *task, char **item_out);
+int scratch_make(struct task *task);
+
 /* worker.c: finds a thread for a queued task. The caller holds the lock. */
 void worker_assign(struct task *task);
 
-/* launch.c */
-err_t task_launch(struct task *task);
+/* launch.c: both block. */
+err_t task_launch(struct task *task, const char *item);
+err_t health_check_launch(const struct task *task, const char *item, struct spawned *check_out);
+
+/* health.c: checks a running task until it has ended or is to be stopped. */
+void health_watch(struct task *task, const char *item);
+
+/* measure.c */
+struct node_load {
+    uint64_t memory_bytes; /* that the tasks use or could use; 0: there are none */
+    bool saturated;
+};
+/* Measures the running tasks if that is due, and returns when it is next. True in *changed_out: so has `load`. */
+uint64_t measure_tasks(struct node_load *load, bool *changed_out);
+void measure_end(struct task *task);
 
 /* output.c: the caller holds the lock. */
-void output_free(struct output *output);
+void output_release(struct output *output, uint64_t offset); /* the runs that end at or before it */
+void output_schedule(struct output *output);                 /* tells the archive when to store what there is */
 
-/* archive.c: returns when the task's log is durable, or cannot be stored. */
+/* archive.c */
+void archive_thread(void);
+/* The caller holds the lock. */
+void archive_by(struct output *output, uint64_t deadline);
+/* Blocks until the ended task's log is durable, or cannot be stored. */
 void archive_log(struct task *task);
 
 /* reserve.c: right after the task's start. */

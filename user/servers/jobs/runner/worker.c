@@ -1,12 +1,15 @@
 /* Worker threads. Each runs one task at a time, and exits after a while without one. */
+#include <idl/control.h>
 #include <idl/fs.h>
 #include <shoal/fd.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include "runner.h"
 
-#define IDLE_MS  10000u
-#define FENCE_MS 10000u
+#define IDLE_MS        10000u
+#define FENCE_MS       10000u
+#define DESCENDANTS_MS 20u
 
 static struct os_cond queued;
 static uint32_t available; /* idle workers, less the queued tasks */
@@ -32,34 +35,54 @@ static void fence_lost_attempt(void)
     os_handle_close(fs);
 }
 
-static struct spawn_end execute(struct task *task)
+/* The other processes of a task that is being stopped have the rest of its grace period. */
+static void await_descendants(const struct task *task)
+{
+    os_mutex_lock(&runner.lock);
+    bool terminating = task->kill_at;
+    os_mutex_unlock(&runner.lock);
+    for (uint32_t running;
+         terminating && !control_terminate(task->process.control, DEADLINE_NEVER, 0, &running) && running;)
+        pause_ms(DESCENDANTS_MS);
+}
+
+static struct spawn_end execute(struct task *task, const char *item)
 {
     struct spawn_end end;
-    int error = job_stage(task->job);
-    if (error)
-        return (struct spawn_end){.cause = TASK_NO_INPUT, .code = (uint32_t)error};
     if (__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
         return (struct spawn_end){.cause = EXIT_KILLED, .code = SIGTERM};
     if (task->row.cause == EXIT_NODE_LOST)
         fence_lost_attempt();
-    err_t err = task_launch(task);
+    err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
     task->timeout_at = task->job->spec.timeout_ms ? os_deadline_ms(task->job->spec.timeout_ms) : DEADLINE_NEVER;
     enter_phase(task, PHASE_RUNNING);
+    if (sched_item_next(&task->job->spec, SCHED_HEALTH, NULL))
+        health_watch(task, item);
     while ((err = os_spawn_wait(&task->process, DEADLINE_NEVER, &end)) == E_FULL)
         pause_ms(RETRY_MS);
+    await_descendants(task);
     return err ? (struct spawn_end){.cause = EXIT_KILLED, .code = SIGKILL} : end;
 }
 
 static void run(struct task *task)
 {
-    task->end = execute(task);
+    char *item = NULL;
+    task->usage.started_ms = os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
+    int error = job_stage(task->job);
+    if (!error)
+        error = list_item(task, &item);
+    task->end = error ? (struct spawn_end){.cause = TASK_NO_INPUT, .code = (uint32_t)error} : execute(task, item);
+    free(item);
     enter_phase(task, PHASE_STORING);
+    measure_end(task);
     os_handle_close(task->process.control);
-    if (task->timed_out)
-        task->end = (struct spawn_end){.cause = TASK_TIMED_OUT};
+    if (task->stop_cause)
+        task->end = (struct spawn_end){.cause = task->stop_cause};
     archive_log(task);
+    if (task->scratch[0] && rmdir(task->scratch) != 0)
+        (void)store_remove_tree(task->scratch);
     enter_phase(task, PHASE_DONE);
 }
 

@@ -58,7 +58,7 @@ static void waiters_check(bool some_cancelled)
 
 static void set_timer(void)
 {
-    uint64_t due_ms = sweep_run();
+    uint64_t due_ms = earlier(sweep_run(), history_run());
     if (sched->queue_count && members_due_ms < due_ms)
         due_ms = members_due_ms;
     if (sched->due_ms < due_ms)
@@ -111,13 +111,16 @@ static void on_notified(struct server *s, uint64_t events)
 {
     if (events & NOTIFY_REPLY_CANCELLED)
         waiters_check(true);
-    if (!(events & (SCHEDULER_REGISTRATIONS | SCHEDULER_TIMER | SCHEDULER_HALTS)))
+    if (!(events & (SCHEDULER_REGISTRATIONS | SCHEDULER_TIMER | SCHEDULER_HALTS | SCHEDULER_HISTORY)))
         return;
     change_begin();
     if (events & SCHEDULER_REGISTRATIONS)
         (void)tables_read_registrations();
     if (events & SCHEDULER_HALTS)
         tables_read_halts();
+    if (events & SCHEDULER_HISTORY)
+        history_written();
+    sweep_expire();
     (void)change_end(); /* the timer tries again */
 }
 
@@ -146,7 +149,8 @@ static void take_over(uint64_t *fence)
     sched = calloc(1, sizeof *sched);
     if (!sched)
         server_restart("out of memory");
-    sched->host = (struct sched_host){fence, malloc, free, tables_commit};
+    sched->host = (struct sched_host){.context = fence, .allocate = malloc, .release = free, .commit = tables_commit};
+    history_start();
     change_begin();
     tables_load();
     for (uint64_t limit = os_deadline_ms(REGISTER_WAIT_MS); !tables_read_registrations() && now_ns() < limit;)

@@ -12,6 +12,9 @@ static union {
     struct task_row tasks[ROWS_OF(struct task_row)];
     struct job_node_row nodes[ROWS_OF(struct job_node_row)];
     struct job_fit_row fits[NODES_MAX];
+    struct job_summary summaries[ROWS_OF(struct job_summary)];
+    uint32_t numbers[NODES_MAX];
+    uint8_t spec[JOB_SPEC_MAX];
 } rows;
 
 static err_t handle_submit(struct request *r, const struct scheduler_submit_in *in, struct scheduler_submit_out *out)
@@ -65,14 +68,80 @@ static err_t handle_tasks(struct request *r, const struct scheduler_tasks_in *in
     return E_OK;
 }
 
+static err_t handle_summary(struct request *r, const struct scheduler_summary_in *in, struct scheduler_summary_out *out)
+{
+    const struct sched_job *job = in->job ? sched_find(sched, in->job) : sched_find_name(sched, in->name);
+    if (!job)
+        return E_NOT_FOUND;
+    sched_summarize(sched, job, rows.summaries);
+    out->row = rows.summaries;
+    out->row_length = sizeof rows.summaries[0];
+    return E_OK;
+}
+
+static err_t handle_summaries(struct request *r, const struct scheduler_summaries_in *in,
+                              struct scheduler_summaries_out *out)
+{
+    uint32_t count = 0;
+    for (uint32_t i = sched_index(sched, in->after + 1); i < sched->job_count && count < ROWS_OF(struct job_summary);
+         i++)
+        sched_summarize(sched, sched->jobs[i], &rows.summaries[count++]);
+    ANSWER_ROWS(out, rows.summaries, count);
+    return E_OK;
+}
+
+/* The encoded specification as the caller may see it. */
+static const void *spec_for(const struct request *r, const struct sched_version *version, uint32_t *bytes_out)
+{
+    static struct sched_draft visible;
+    *bytes_out = version->bytes;
+    if (may_look_into((uint32_t)r->badge, version->spec.classes))
+        return version->encoded;
+    visible.spec = version->spec;
+    visible.spec.items = visible.items;
+    visible.spec.items_bytes = 0;
+    SCHED_EACH_ITEM(item, &version->spec, 0)
+    {
+        if (sched_item_tag(item) != SCHED_ENV)
+            (void)sched_draft_add(&visible, sched_item_tag(item), item);
+    }
+    *bytes_out = sched_spec_encode(&visible.spec, rows.spec);
+    return rows.spec;
+}
+
 static err_t handle_spec(struct request *r, const struct scheduler_spec_in *in, struct scheduler_spec_out *out)
 {
     const struct sched_job *job = sched_find(sched, in->job);
-    if (!job)
+    if (job)
+        out->spec = spec_for(r, job->current, &out->spec_length);
+    return job ? E_OK : E_NOT_FOUND;
+}
+
+static err_t handle_version(struct request *r, const struct scheduler_version_in *in, struct scheduler_version_out *out)
+{
+    const struct sched_job *job = sched_find(sched, in->job);
+    if (job)
+        out->spec = spec_for(r, sched_version(job, in->version), &out->spec_length);
+    return job ? E_OK : E_NOT_FOUND;
+}
+
+static err_t handle_resolve(struct request *r, const struct scheduler_resolve_in *in, struct scheduler_resolve_out *out)
+{
+    struct sched_job *job = sched_find_name(sched, in->name);
+    uint64_t nodes = job ? sched_serving(sched, job) : 0;
+    uint32_t count = (uint32_t)__builtin_popcountll(nodes);
+    if (!count)
         return E_NOT_FOUND;
-    out->spec = job->encoded;
-    out->spec_length = job->spec_bytes;
+    for (uint32_t at = count - job->turn++ % count; nodes; nodes &= nodes - 1)
+        rows.numbers[at++ % count] = (uint32_t)__builtin_ctzll(nodes) + 1;
+    out->nodes = rows.numbers;
+    out->nodes_length = count * (uint32_t)sizeof rows.numbers[0];
     return E_OK;
+}
+
+static err_t handle_flush(struct request *r, const struct scheduler_flush_in *in, struct scheduler_flush_out *out)
+{
+    return history_flush(r);
 }
 
 static err_t handle_wait(struct request *r, const struct scheduler_wait_in *in, struct scheduler_wait_out *out)
@@ -83,32 +152,120 @@ static err_t handle_wait(struct request *r, const struct scheduler_wait_in *in, 
     return !job ? E_NOT_FOUND : job->finished ? E_OK : waiter_add(r, job->id);
 }
 
-/* Only an admin may stop an admin's job, or make it run again. */
-static bool may_change(const struct request *r, const struct sched_job *job)
+/* An admin may change any job, and anybody else only their own. */
+bool may_change(uint32_t classes, uint32_t job_classes)
 {
-    uint32_t needed = CLUSTER_MAY_JOBS | (job->spec.classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY));
-    return (r->badge & needed) == needed;
+    uint32_t needed = CLUSTER_MAY_JOBS | (job_classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY));
+    return (classes & needed) == needed &&
+           (cluster_user(classes) == OWNER_ADMIN || cluster_user(classes) == cluster_user(job_classes));
+}
+
+/* Begins a change of a job, unless it returns an error. */
+static err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out)
+{
+    *job_out = sched_find(sched, id);
+    if (!*job_out || !may_change((uint32_t)r->badge, (*job_out)->spec.classes))
+        return *job_out ? E_NO_RIGHT : E_NOT_FOUND;
+    change_begin();
+    refusal[0] = 0;
+    return E_OK;
 }
 
 static err_t handle_stop(struct request *r, const struct scheduler_stop_in *in, struct scheduler_stop_out *out)
 {
-    struct sched_job *job = sched_find(sched, in->job);
-    if (!job || !may_change(r, job))
-        return job ? E_NO_RIGHT : E_NOT_FOUND;
-    change_begin();
+    struct sched_job *job;
+    err_t err = job_to_change(r, in->job, &job);
+    if (err)
+        return err;
     sched_stop(sched, job);
     (void)sched_commit(sched); /* on its own, so that it succeeds when the tables have no space for new tasks */
     return change_end();
 }
 
+static err_t handle_stop_rank(struct request *r, const struct scheduler_stop_rank_in *in,
+                              struct scheduler_stop_rank_out *out)
+{
+    struct sched_job *job;
+    err_t err = job_to_change(r, in->job, &job);
+    if (err)
+        return err;
+    sched_stop_rank(sched, job, in->rank, refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
 static err_t handle_scale(struct request *r, const struct scheduler_scale_in *in, struct scheduler_scale_out *out)
 {
-    struct sched_job *job = sched_find(sched, in->job);
-    if (!job || !may_change(r, job))
-        return job ? E_NO_RIGHT : E_NOT_FOUND;
-    change_begin();
+    struct sched_job *job;
+    err_t err = job_to_change(r, in->job, &job);
+    if (err)
+        return err;
     sched_scale(sched, job, in->count, refusal);
     ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
+static err_t handle_retry(struct request *r, const struct scheduler_retry_in *in, struct scheduler_retry_out *out)
+{
+    struct sched_job *job;
+    err_t err = in->ranks_length == JOB_RETRY_RANKS / 8 ? job_to_change(r, in->job, &job) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    out->queued = sched_retry(sched, job, in->first, in->ranks, refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
+/* The new code runs with the job's permissions, so the caller must have them all. */
+static bool has_permissions_of(handle_t authority, const struct sched_spec *spec)
+{
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    uint32_t classes, needed = spec->classes & CLUSTER_MAY_ALL & ~(uint32_t)CLUSTER_MAY_SERVE;
+    return !cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, authority, &classes, prefix) &&
+           (classes & needed) == needed && strncmp(spec->prefix, prefix, strlen(prefix)) == 0;
+}
+
+static err_t handle_update(struct request *r, const struct scheduler_update_in *in, struct scheduler_update_out *out)
+{
+    struct sched_job *job = sched_find(sched, in->job);
+    struct sched_spec spec;
+    if (!sched_spec_decode(in->spec, in->spec_length, &spec))
+        return E_BAD_MESSAGE;
+    err_t err = job && !has_permissions_of(in->authority, &job->spec) ? E_NO_RIGHT : job_to_change(r, in->job, &job);
+    if (err)
+        return err;
+    tables_read_members();
+    if (job->version == in->version)
+        sched_update(sched, job, &spec, refusal);
+    else
+        snprintf(refusal, sizeof refusal, "an update has begun meanwhile; `job show` says where it stands");
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
+static err_t handle_remove(struct request *r, const struct scheduler_remove_in *in, struct scheduler_remove_out *out)
+{
+    struct sched_job *job;
+    struct job_summary summary;
+    err_t err = history_can_remove() ? job_to_change(r, in->job, &job) : E_AGAIN;
+    if (err)
+        return err == E_NOT_FOUND ? history_remove_later(r, in->job, NULL) : err;
+    if (!job->finished) {
+        ANSWER_REFUSAL(out, "it has not finished; stop it first");
+        return E_OK;
+    }
+    sched_summarize(sched, job, &summary);
+    sched_remove(sched, job);
+    err = change_end();
+    return err ? err : history_remove_later(r, in->job, &summary);
+}
+
+static err_t handle_evict(struct request *r, const struct scheduler_evict_in *in, struct scheduler_evict_out *out)
+{
+    if (!(r->badge & CLUSTER_MAY_ADMIN) || in->node < 1 || in->node > NODES_MAX)
+        return r->badge & CLUSTER_MAY_ADMIN ? E_INVALID : E_NO_RIGHT;
+    change_begin();
+    sched_evict(sched, in->node);
     return change_end();
 }
 
@@ -151,35 +308,61 @@ static err_t handle_label(struct request *r, const struct scheduler_label_in *in
 
 /* Reports and the placements that follow normally share a commit. After a failure, the reports go first: they never
  * need more space in the tables. */
-static err_t apply_reports(const struct scheduler_sync_in *in)
+static err_t apply_news(const struct scheduler_news_in *in)
 {
     static err_t last_result;
-    const struct task_report *reports = in->reports;
+    const struct task_news *news = in->news;
+    struct sched_load *load = &sched->loads[in->node - 1];
+    bool has_room = load->saturated > in->saturated || load->memory_bytes < in->memory_bytes;
+    load->memory_bytes = in->memory_bytes;
+    load->saturated = in->saturated;
+    if (!in->news_length && !has_room)
+        return E_OK;
     change_begin();
     sched->syncing = sched_node_bit(in->node);
-    for (uint32_t i = 0; i < in->reports_length / sizeof reports[0]; i++)
-        sched_report(sched, in->node, in->fence, &reports[i]);
+    for (uint32_t i = 0; i < in->news_length / sizeof news[0]; i++)
+        sched_news(sched, in->node, in->fence, &news[i]);
     bool committed = last_result && sched_commit(sched) == E_OK;
     last_result = change_end();
     sched->syncing = 0;
     return committed ? E_OK : last_result;
 }
 
-static err_t handle_sync(struct request *r, const struct scheduler_sync_in *in, struct scheduler_sync_out *out)
+static err_t handle_news(struct request *r, const struct scheduler_news_in *in, struct scheduler_news_out *out)
 {
     if (!(r->badge & CLUSTER_MAY_SERVE))
         return E_NO_RIGHT;
     if (in->node < 1 || in->node > NODES_MAX)
         return E_INVALID;
-    err_t err = in->reports_length ? apply_reports(in) : E_OK;
+    err_t err = apply_news(in);
     out->next = in->position;
-    const uint32_t capacity = SCHEDULER_SYNC_ROWS_MAX / sizeof(struct task_row);
+    const uint32_t capacity = SCHEDULER_NEWS_ROWS_MAX / sizeof(struct task_row);
     uint32_t count = sched_changes(sched, in->node, in->fence, &out->next, rows.tasks, capacity);
-    const struct sched_job *first = count ? sched_find(sched, rows.tasks[0].job) : NULL;
+    const struct sched_version *first =
+        count ? sched_version(sched_find(sched, rows.tasks[0].job), rows.tasks[0].version) : NULL;
     out->more = count == capacity;
     ANSWER_ROWS(out, rows.tasks, count);
     out->spec = first ? (const void *)first->encoded : "";
-    out->spec_length = first && first->spec_bytes <= SCHEDULER_SYNC_SPEC_MAX ? first->spec_bytes : 0;
+    out->spec_length = first && first->bytes <= SCHEDULER_NEWS_SPEC_MAX ? first->bytes : 0;
+    return err;
+}
+
+/* From a node of release 0.2. */
+static err_t handle_sync(struct request *r, const struct scheduler_sync_in *in, struct scheduler_sync_out *out)
+{
+    static struct task_news news[SCHEDULER_SYNC_REPORTS_MAX / sizeof(struct task_report)];
+    const struct task_report *reports = in->reports;
+    struct scheduler_news_in request = {.node = in->node, .fence = in->fence, .position = in->position, .news = news};
+    struct scheduler_news_out answer = {0};
+    for (uint32_t i = 0; i < in->reports_length / sizeof reports[0]; i++, request.news_length += sizeof news[0])
+        news[i] = (struct task_news){.report = reports[i]};
+    err_t err = handle_news(r, &request, &answer);
+    *out = (struct scheduler_sync_out){.next = answer.next,
+                                       .more = answer.more,
+                                       .rows = answer.rows,
+                                       .rows_length = answer.rows_length,
+                                       .spec = answer.spec,
+                                       .spec_length = answer.spec_length};
     return err;
 }
 
@@ -196,4 +379,15 @@ const struct scheduler_server scheduler_handlers = {
     .nodes = handle_nodes,
     .label = handle_label,
     .sync = handle_sync,
+    .news = handle_news,
+    .summaries = handle_summaries,
+    .summary = handle_summary,
+    .version = handle_version,
+    .flush = handle_flush,
+    .stop_rank = handle_stop_rank,
+    .retry = handle_retry,
+    .update = handle_update,
+    .remove = handle_remove,
+    .evict = handle_evict,
+    .resolve = handle_resolve,
 };

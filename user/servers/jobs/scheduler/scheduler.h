@@ -25,9 +25,27 @@ void tables_read_members(void);
 /* False: a node that is up has not registered. */
 bool tables_read_registrations(void);
 
+/* history.c */
+void history_start(void);
+/* Starts a write if one is due. Returns when to call it again, in milliseconds. */
+uint64_t history_run(void);
+/* After SCHEDULER_HISTORY, between change_begin() and change_end(). */
+void history_written(void);
+err_t history_flush(struct request *r);
+/* Removes a job's files and then answers. With NULL it looks the job up, and checks the caller's rights. */
+bool history_can_remove(void);
+err_t history_remove_later(struct request *r, uint64_t id, const struct job_summary *job);
+/* Held by the thread that changes the history's files. */
+extern struct os_mutex history_files;
+
+/* requests.c */
+bool may_change(uint32_t classes, uint32_t job_classes);
+
 /* sweep.c */
 bool upload_begin(void);
 void upload_end(void);
 void sweep_request(void);
+/* Removes expired jobs from the tables if that is due. Between change_begin() and change_end(). */
+void sweep_expire(void);
 /* Starts a sweep if one is due. Returns when to call it again, in milliseconds. */
 uint64_t sweep_run(void);

@@ -1,20 +1,28 @@
-/* Removes stored inputs and removed images that no unfinished job uses, and the logs of collected jobs. A sweep works
- * on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is removed before its
- * job is submitted. */
+/* Removes stored inputs and removed images that no job can use any more, and expired jobs with their logs. A sweep
+ * works on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is removed
+ * before its job is submitted.
+ */
+#include <errno.h>
 #include <images/store.h>
-#include <jobs/store.h>
+#include <jobs/history.h>
+#include <os/setting.h>
 #include <stdatomic.h>
+#include <sys/stat.h>
 
 #include "scheduler.h"
 
 #define SWEEP_DELAY_MS 30000u
+#define EXPIRY_MS      3600000u
+#define HISTORY_DAYS   30u
 #define SWEEPING       (-1)
 
 static atomic_int uploads; /* open upload connections, or SWEEPING */
 static atomic_bool running;
-static uint64_t due_ms = UINT64_MAX;
+static uint64_t due_ms = UINT64_MAX, expiry_due_ms;
+static uint64_t expired_s; /* not 0: the next sweep removes the jobs that finished before this time */
 static struct {
-    uint64_t last_id;
+    uint64_t last_id, expired_s;
+    bool has_history;
     uint64_t *used; /* sorted: job ids, and the first 64 bits of input hashes; a collision only keeps a file */
     size_t count;
 } snapshot;
@@ -43,29 +51,125 @@ static uint64_t hash_prefix(const char *hash)
     return strtoull(digits, NULL, 16);
 }
 
-static bool input_is_used(const char *name, void *context)
+static bool is_used(uint64_t number)
 {
-    uint64_t prefix = hash_prefix(name);
-    return bsearch(&prefix, snapshot.used, snapshot.count, sizeof prefix, compare);
+    return bsearch(&number, snapshot.used, snapshot.count, sizeof number, compare);
 }
 
-static bool log_is_used(const char *name, void *context)
+static bool image_is_used(const char *hash, void *context)
 {
-    uint64_t id = strtoull(name, NULL, 10);
-    return id > snapshot.last_id || bsearch(&id, snapshot.used, snapshot.count, sizeof id, compare);
+    return is_used(hash_prefix(hash));
 }
+
+static bool input_is_used(const char *path, void *context)
+{
+    return is_used(hash_prefix(strrchr(path, '/') + 1));
+}
+
+static bool is_in_tables(uint64_t id)
+{
+    return id > snapshot.last_id || is_used(id);
+}
+
+/* ---- expiry ---- */
+
+struct expiry {
+    struct job_summary *expired; /* of one group */
+    uint32_t expired_count;
+    uint64_t *kept; /* sorted: the ids that stay in the history */
+    size_t kept_count;
+    int error;
+};
+
+static void remove_expired(struct expiry *e)
+{
+    os_mutex_lock(&history_files);
+    if (e->expired_count && !e->error)
+        e->error = history_remove(e->expired, e->expired_count);
+    os_mutex_unlock(&history_files);
+    e->expired_count = 0;
+}
+
+static void sort_out(const struct job_summary *job, void *context)
+{
+    struct expiry *e = context;
+    if (e->expired_count == HISTORY_GROUP ||
+        (e->expired_count && e->expired[0].row.id / HISTORY_GROUP != job->row.id / HISTORY_GROUP))
+        remove_expired(e);
+    if (job->row.finished_s < snapshot.expired_s && !is_used(job->row.id)) {
+        e->expired[e->expired_count++] = *job;
+        return;
+    }
+    uint64_t *kept =
+        e->kept_count % HISTORY_GROUP ? e->kept : realloc(e->kept, (e->kept_count + HISTORY_GROUP) * sizeof *kept);
+    if (!kept) {
+        e->error = ENOMEM;
+        return;
+    }
+    kept[e->kept_count++] = job->row.id;
+    e->kept = kept;
+}
+
+/* Logs without a job are left by a scheduler that ended halfway, or by the loss of the tables. They expire too. */
+static bool log_is_used(const char *path, void *context)
+{
+    const struct expiry *e = context;
+    uint64_t id = strtoull(strrchr(path, '/') + 1, NULL, 10);
+    struct stat status;
+    if (is_in_tables(id) || !e)
+        return is_in_tables(id);
+    return (e->kept && bsearch(&id, e->kept, e->kept_count, sizeof id, compare)) || stat(path, &status) != 0 ||
+           (uint64_t)status.st_mtime >= snapshot.expired_s;
+}
+
+static int expire(void)
+{
+    struct expiry e = {.expired = malloc(HISTORY_GROUP * sizeof *e.expired)};
+    int error = e.expired ? history_jobs(sort_out, &e) : ENOMEM;
+    remove_expired(&e);
+    if (!error)
+        error = e.error ? e.error : store_sweep_logs(log_is_used, &e);
+    free(e.expired);
+    free(e.kept);
+    return error;
+}
+
+void sweep_expire(void)
+{
+    const char *setting = os_setting("job_history_days");
+    uint64_t kept_s = (setting ? strtoull(setting, NULL, 10) : HISTORY_DAYS) * 86400;
+    if (sched->now_ms < expiry_due_ms || !sched_keeps_history(sched) || !sched->last_id)
+        return;
+    expiry_due_ms = sched->now_ms + EXPIRY_MS;
+    expired_s = sched->now_s > kept_s ? sched->now_s - kept_s : 0;
+    sched_expire(sched, expired_s);
+    sweep_request();
+}
+
+/* ---- sweeping ---- */
 
 static void sweep_thread(void)
 {
     qsort(snapshot.used, snapshot.count, sizeof snapshot.used[0], compare);
     int error = store_sweep_inputs(input_is_used, NULL);
-    (void)image_sweep(input_is_used, NULL); /* `image remove` reports what is wrong with that store */
+    (void)image_sweep(image_is_used, NULL); /* `image remove` reports what is wrong with that store */
     uploads = 0;
-    if (!error)
+    if (!error && !snapshot.has_history) /* then a job's logs go when it leaves the tables */
         error = store_sweep_logs(log_is_used, NULL);
+    if (!error && snapshot.expired_s)
+        error = expire();
     if (error)
-        os_log("jobs: cannot remove old inputs and logs: %s", strerror(error));
+        os_log("jobs: cannot remove old inputs, logs and jobs: %s", strerror(error));
     running = false;
+}
+
+static void note_inputs(const struct sched_spec *spec)
+{
+    SCHED_EACH_ITEM(hash, spec, 0)
+    {
+        if (sched_item_tag(hash) == SCHED_FILE || sched_item_tag(hash) == SCHED_IMAGE)
+            snapshot.used[snapshot.count++] = hash_prefix(hash);
+    }
 }
 
 static bool take_snapshot(void)
@@ -73,15 +177,16 @@ static bool take_snapshot(void)
     free(snapshot.used);
     snapshot.used = calloc(1 + sched->job_count + sched->spec_bytes / SCHED_HASH_CHARS, sizeof snapshot.used[0]);
     snapshot.last_id = sched->last_id;
-    snapshot.count = 0;
+    snapshot.has_history = sched_keeps_history(sched);
+    snapshot.expired_s = expired_s;
+    snapshot.count = expired_s = 0;
     for (uint32_t i = 0; snapshot.used && i < sched->job_count; i++) {
-        snapshot.used[snapshot.count++] = sched->jobs[i]->id;
-        SCHED_EACH_ITEM(hash, &sched->jobs[i]->spec, 0)
-        {
-            if (!sched->jobs[i]->finished &&
-                (sched_item_tag(hash) == SCHED_FILE || sched_item_tag(hash) == SCHED_IMAGE))
-                snapshot.used[snapshot.count++] = hash_prefix(hash);
-        }
+        const struct sched_job *job = sched->jobs[i];
+        snapshot.used[snapshot.count++] = job->id;
+        if (!job->finished || (job->failed && !job->stopped)) /* `job retry` needs them */
+            note_inputs(&job->spec);
+        if (!job->finished && job->previous)
+            note_inputs(&job->previous->spec);
     }
     return snapshot.used;
 }
@@ -113,5 +218,5 @@ uint64_t sweep_run(void)
     garbage_seen = sched->garbage;
     if (sched->now_ms >= due_ms)
         due_ms = sweep_start() ? UINT64_MAX : sched->now_ms + SWEEP_DELAY_MS;
-    return due_ms;
+    return expiry_due_ms ? earlier(due_ms, expiry_due_ms) : due_ms;
 }

@@ -9,12 +9,15 @@ typedef void control_task_visit(const struct task_row *task, void *context);
 
 /* ---- jobs.c ---- */
 
-/* `word` is an id or a name. */
+/* `word` is an id or a name. A job that has left the tables is found in the history, by all functions. */
+err_t control_job_summary(struct control *c, const char *word, struct job_summary *job_out);
+err_t control_summary_refresh(struct control *c, struct job_summary *job); /* by job->row.id */
 err_t control_job_find(struct control *c, const char *word, struct job_row *job_out);
 /* Reads the job with job->id again, after waiting up to `wait_ms` for it to finish. */
 err_t control_job_refresh(struct control *c, struct job_row *job, uint32_t wait_ms);
 /* Waits until the job has finished. E_TIMED_OUT: it has not by `deadline`; `job` is up to date. */
 err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline);
+/* Only the jobs in the tables: all unfinished ones, and those that finished last. */
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context);
 err_t control_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context);
 
@@ -27,6 +30,11 @@ err_t control_job_spec(struct control *c, uint64_t job, struct control_spec *out
 /* These two do not wait for the tasks. They update `job`. */
 err_t control_job_stop(struct control *c, struct job_row *job);
 err_t control_job_scale(struct control *c, struct job_row *job, uint32_t count);
+err_t control_job_stop_rank(struct control *c, struct job_row *job, uint32_t rank);
+/* Removes a finished job with its history and logs. */
+err_t control_job_remove(struct control *c, const struct job_row *job);
+/* Stops the service tasks on a drained node that their constraints keep from every other node. */
+err_t control_node_evict(struct control *c, uint32_t node);
 
 /* What each node can do for the pending tasks of a job, or for a specification. */
 struct control_fit {
@@ -42,6 +50,51 @@ err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_no
 /* `changes` ends with NULL; each is KEY=VALUE or KEY-. */
 err_t control_node_label(struct control *c, const char *node, char *const *changes);
 
+/* ---- job_list.c ---- */
+
+typedef void control_summary_visit(const struct job_summary *job, void *context);
+
+/* Zeroed, it matches all jobs. */
+struct control_job_filter {
+    const char *state; /* a state, `active` or `finished` */
+    const char *name;  /* a shell pattern */
+    const char *owner;
+    const char *text; /* a part of the name or the command */
+    uint64_t since_s; /* it is unfinished, or finished at this time or later */
+    uint32_t last;    /* only this many, with the highest ids */
+};
+
+/* The jobs of the tables and of the history, by id. E_IO: the history could not be read; the others were visited. */
+err_t control_jobs_query(struct control *c, const struct control_job_filter *filter, control_summary_visit *visit,
+                         void *context);
+
+/* ---- job_ranks.c ---- */
+
+#define CONTROL_RANKS_MAX 10000u
+
+/* A job's tasks in the tables, and what the history adds: its failed ranks or, for a small job, all. */
+struct control_ranks {
+    struct task_row *tasks; /* by rank; at most CONTROL_RANKS_MAX from the history */
+    uint32_t count;
+    uint8_t *failed; /* a bit for each rank */
+    uint32_t rank_count, failed_count;
+};
+
+/* If the history is needed and cannot be read, this warns, and `failed_count` is below the job's. */
+err_t control_ranks_read(struct control *c, const struct job_summary *job, struct control_ranks *out);
+void control_ranks_free(struct control_ranks *ranks);
+/* The next run of failed ranks from *first on. False: there is none. */
+bool control_ranks_next_failed(const struct control_ranks *ranks, uint32_t *first, uint32_t *last_out);
+
+typedef void control_attempt_visit(const struct task_attempt *attempt, void *context);
+/* The attempts that have ended, of one rank or CONTROL_ALL_RANKS. E_IO: some are missing. */
+err_t control_attempts_each(struct control *c, const struct job_summary *job, uint32_t rank,
+                            control_attempt_visit *visit, void *context);
+struct task_row control_attempt_row(const struct task_attempt *attempt);
+
+/* Queues the failed ranks again, and updates `job`. */
+err_t control_job_retry(struct control *c, struct job_summary *job, uint32_t *queued_out);
+
 /* ---- job_text.c ---- */
 
 #define CONTROL_COMMAND_BYTES (4 * SCHED_ITEMS_MAX)
@@ -51,6 +104,15 @@ static inline bool control_job_is_finished(const struct job_row *job)
     return job->state >= JOB_SUCCEEDED;
 }
 
+static inline bool control_job_is_updating(const struct job_summary *job)
+{
+    return job->row.state < JOB_STOPPING && (job->update == JOB_UPDATE_ROLLING || job->update == JOB_UPDATE_REVERTING);
+}
+
+/* NULL: it has had none. */
+const char *control_job_update_text(const struct job_summary *job);
+const char *control_job_owner_text(const struct job_summary *job, char text[CONTROL_TEXT_BYTES]);
+const char *control_attempt_outcome_text(const struct task_attempt *attempt);
 uint32_t control_job_pending(const struct job_row *job);
 const char *control_job_state_text(const struct job_row *job);
 const char *control_job_node_state_text(const struct job_node_row *node);
@@ -75,9 +137,11 @@ extern const struct control_spec_list control_spec_lists[];
 /* ---- job_json.c. The functions that end in _write ask the scheduler. ---- */
 
 void control_job_json(struct json *j, const struct job_row *job);
-err_t control_jobs_write(struct control *c, struct json *j);
+void control_summary_json(struct json *j, const struct job_summary *job);
+err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *filter);
+err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank);
 /* The job with its options and tasks. */
-err_t control_job_write(struct control *c, struct json *j, const struct job_row *job);
+err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job);
 void control_why_json(struct json *j, const struct job_row *job, const struct control_fit *fit);
 void control_plan_json(struct json *j, const struct sched_spec *spec, const struct control_fit *fit);
 void control_job_nodes_json(struct json *j, const struct job_node_row nodes[NODES_MAX]);
@@ -92,6 +156,8 @@ struct control_log_query {
     bool all;    /* earlier attempts too */
     bool label;  /* the rank before each line */
     bool json;   /* one object per line */
+    bool only_stdout, only_stderr;
+    uint64_t tail_bytes; /* not 0: of what each attempt has stored, only this much at the end */
 };
 
 /* E_IO: output is missing. What there is has been written, and warnings have said what is not. */

@@ -1,11 +1,13 @@
-/* Durable storage for the inputs and the finished logs of jobs, on the cluster file system. Functions return 0 or an
+/* Durable storage for the inputs and the logs of jobs, on the cluster file system. Functions return 0 or an
  * errno value. */
 #pragma once
 
 #include <sched/spec.h>
 #include <stdio.h>
 
-#define STORE_MOUNT    "/data"
+#ifndef STORE_MOUNT /* host tests have their own */
+#define STORE_MOUNT "/data"
+#endif
 #define STORE_PATH_MAX 1024u
 
 /* ---- inputs, named by their SHA-256 in hex ---- */
@@ -16,24 +18,33 @@ int store_hash_file(const char *path, char hash_out[SCHED_HASH_CHARS + 1]);
 int store_put_input(const char *hash, const char *path, uint64_t token);
 int store_get_input(const char *hash, const char *path);
 void store_input_path(const char *hash, char path_out[STORE_PATH_MAX]);
-int store_sweep_inputs(bool (*is_used)(const char *name, void *context), void *context);
+int store_sweep_inputs(bool (*is_used)(const char *path, void *context), void *context);
 
-/* ---- logs: a directory per job, a segment file per writer, a record per attempt that wrote output ---- */
+/* ---- logs: a directory per job and a segment file per writer, in the format of log.h ---- */
 
-#define STORE_LOG_MAGIC 0x31474f4cu /* "LOG1" */
-
-struct store_log_record {
-    uint32_t magic, rank, allocation;
-    uint32_t bytes;   /* of output, which follows */
-    uint64_t dropped; /* bytes before those that were not kept */
-};
-
-/* Opens a segment for appending; its records are durable once fclose() succeeds. EFBIG: it has reached its limit. */
-int store_log_append(uint64_t job, uint64_t token, const char *writer, FILE **segment_out);
+/* Opens a segment for appending; its records are durable once fclose() succeeds. A new one gets `reader`, as for
+ * store_restrict(). */
+int store_log_append(uint64_t job, uint64_t token, const char *writer, uint32_t reader, FILE **segment_out);
 /* Calls `visit` with the path of each of a job's segments, until it returns an error. */
 int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context);
+/* One segment or, with NULL, all. */
+int store_log_remove(uint64_t job, uint64_t token, const char *writer);
 /* The name of a job's directory starts with its id. */
-int store_sweep_logs(bool (*is_used)(const char *name, void *context), void *context);
+int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context);
 
+/* ---- files ---- */
+
+#define STORE_ROOT STORE_MOUNT "/.jobs"
+
+#define STORE_ANYONE UINT32_MAX
+
+/* Opens a file for writing, and creates it and missing directories if need be. Returns -1 with errno. A new file is
+ * readable by the roles and, if it is an account, by `reader`; with STORE_ANYONE, by all accounts. */
+int store_create(char *path, int flags, uint32_t reader);
+/* Gives an open file those permissions. */
+int store_restrict(int fd, uint32_t reader);
+int store_write_all(int fd, const void *bytes, size_t count);
+/* Calls `visit` with the path of each entry, until it returns an error. A missing directory has no entries. */
+int store_each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context);
 /* Removes a file, or a directory with its contents. */
 int store_remove_tree(const char *path);

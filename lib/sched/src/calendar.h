@@ -1,0 +1,26 @@
+/* Dates in UTC. */
+#pragma once
+
+#include <stdint.h>
+
+#define DAY_MINUTES 1440u
+
+struct date {
+    uint32_t year, month, day;
+};
+
+/* The date that is `days` after 1 January 1970. */
+static inline struct date date_of(uint64_t days)
+{
+    static const uint8_t lengths[12] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    for (uint32_t year = 1970;; year++) {
+        uint32_t leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0), month = 0;
+        if (days >= 365 + leap) {
+            days -= 365 + leap;
+            continue;
+        }
+        for (uint32_t length; days >= (length = lengths[month] + (month == 1 ? leap : 0)); month++)
+            days -= length;
+        return (struct date){year, month + 1, (uint32_t)days + 1};
+    }
+}

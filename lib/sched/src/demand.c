@@ -1,0 +1,147 @@
+/* What placement knows of a job beyond its specification: where its tasks are, which nodes fail them, and which nodes
+ * are full by measured use. None of this is stored; the next scheduler learns it again. */
+#include "private.h"
+
+#define UNKNOWN_TASK_BYTES (1ull << 20)
+#define BUSY_TASKS_PER_CPU 2u /* of one job; more would only slow each other down */
+#define FAILURES_UNPROVEN  3u /* in a row set a node aside on which no task of the job has succeeded */
+#define FAILURES_PROVEN    10u
+#define SET_ASIDE_MS       600000u /* after the job's last failure */
+
+static bool avoids(const struct sched_spec *spec, const char *name)
+{
+    SCHED_EACH_ITEM(item, spec, SCHED_AVOID)
+    {
+        if (strcmp(item, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static uint64_t nodes_to_avoid(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job)
+{
+    const char *name = sched_item_next(spec, SCHED_NAME, NULL);
+    uint64_t nodes = 0;
+    for (uint32_t n = 1; n <= NODES_MAX; n++)
+        for (const struct sched_task *task = s->on_node[n - 1]; task; task = task->next_on_node)
+            if (task->job != job && (avoids(spec, task->job->name) || avoids(&task->job->spec, name)))
+                nodes |= sched_node_bit(n);
+    return nodes;
+}
+
+/* ---- measured use ---- */
+
+static uint64_t estimate_of(const struct sched_job *job)
+{
+    return job && job->estimate_bytes ? job->estimate_bytes : UNKNOWN_TASK_BYTES;
+}
+
+/* A task that is smaller than its job's estimate may still grow to it. */
+static void add_to_load(struct sched_load *load, const struct sched_task *task)
+{
+    uint64_t reserved = task_spec(task)->memory_bytes, estimate = estimate_of(task->job);
+    bool is_service = job_is_service(task->job);
+    if (reserved)
+        load->expected_bytes += reserved;
+    else
+        load->expected_bytes +=
+            task->memory_bytes > estimate || (is_service && task->memory_bytes) ? task->memory_bytes : estimate;
+    load->unreserved += !reserved && !is_service;
+}
+
+void loads_derive(struct sched *s)
+{
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        s->loads[i].expected_bytes = s->loads[i].unreserved = 0;
+        for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
+            add_to_load(&s->loads[i], task);
+    }
+}
+
+/* Measured use only ever delays a task until batch tasks end, so a wrong estimate cannot keep it pending forever. */
+static void mark_use(const struct sched *s, const struct sched_job *job, struct sched_demand *demand, uint32_t node)
+{
+    const struct sched_load *load = &s->loads[node - 1];
+    const struct job_node_row *row = &s->nodes[node - 1];
+    uint64_t capacity = load->memory_bytes ? load->memory_bytes : row->memory_bytes;
+    if (demand->spec->restart == JOB_RESTART_ALWAYS || demand->spec->mpi)
+        return;
+    if (!demand->spec->memory_bytes && load->unreserved && load->expected_bytes + estimate_of(job) > capacity)
+        demand->memory_in_use |= sched_node_bit(node);
+    if (!demand->spec->millicores && load->saturated &&
+        demand->own[node - 1] * 1000 >= BUSY_TASKS_PER_CPU * row->millicores)
+        demand->cpu_in_use |= sched_node_bit(node);
+}
+
+/* ---- nodes that fail tasks ---- */
+
+bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, uint64_t nodes)
+{
+    for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
+        if (!node->node || (nodes | demand->set_aside) & sched_node_bit(node->node))
+            continue;
+        enum sched_verdict verdict = sched_fit(node, demand);
+        if (verdict == SCHED_FITS || verdict > SCHED_DRAINED)
+            return true;
+    }
+    return false;
+}
+
+/* A node is set aside only while another, which has run a task of the job successfully, remains. */
+static uint64_t nodes_set_aside(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand)
+{
+    const struct sched_experience *e = &job->experience;
+    uint64_t failing = 0;
+    if (s->now_ms >= e->until_ms)
+        return 0;
+    for (uint32_t n = 1; n <= NODES_MAX; n++)
+        if (e->failures[n - 1] >= (e->succeeded & sched_node_bit(n) ? FAILURES_PROVEN : FAILURES_UNPROVEN))
+            failing |= sched_node_bit(n);
+    return failing && demand_has_other_node(s, demand, failing | ~e->succeeded) ? failing : 0;
+}
+
+void learn_from(const struct sched *s, const struct sched_task *task)
+{
+    struct sched_job *job = task->job;
+    uint8_t *failures = &job->experience.failures[task->row.node - 1];
+    uint64_t peak = task->usage.peak_bytes;
+    if (ran_out_of_node_memory(&task->row))
+        peak += peak / 2; /* it wanted more than it got */
+    if (peak)
+        job->estimate_bytes =
+            peak > job->estimate_bytes ? peak : job->estimate_bytes - (job->estimate_bytes - peak) / 8;
+    if (job_is_service(job) || job->spec.mpi || ran_out_of_node_memory(&task->row))
+        return;
+    if (task_outcome(task) == ATTEMPT_SUCCEEDED) {
+        job->experience.succeeded |= sched_node_bit(task->row.node);
+        *failures = 0;
+    } else {
+        job->experience.until_ms = s->now_ms + SET_ASIDE_MS;
+        *failures += *failures < UINT8_MAX;
+    }
+}
+
+/* ---- the demand ---- */
+
+void demand_of(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+               struct sched_demand *demand)
+{
+    *demand = (struct sched_demand){.spec = spec, .held = job ? job->held : 0};
+    for (const struct sched_task *task = job ? job->tasks : NULL; task; task = task->next)
+        if (task_is_allocated(task))
+            demand->own[task->row.node - 1]++;
+    if (!job || s->avoiding)
+        demand->avoided = nodes_to_avoid(s, spec, job);
+    if (job)
+        demand->set_aside = nodes_set_aside(s, job, demand);
+    for (uint32_t n = 1; n <= NODES_MAX; n++)
+        if (s->on_node[n - 1])
+            mark_use(s, job, demand, n);
+}
+
+void demand_add(struct sched *s, struct sched_demand *demand, const struct sched_task *task)
+{
+    demand->own[task->row.node - 1]++;
+    add_to_load(&s->loads[task->row.node - 1], task);
+    mark_use(s, task->job, demand, task->row.node);
+}

@@ -1,0 +1,154 @@
+/* Owners, admission by measured use, and nodes that fail tasks. */
+#include "world.h"
+
+#define MIB   (1ull << 20)
+#define ADMIN CLASS_ADMIN
+#define USER  0u
+#define ANN   (OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT)
+#define BOB   ((OWNER_ACCOUNT_FIRST + 1) << ACCOUNT_SHIFT)
+
+static uint64_t submit_as(uint32_t classes, const char *options)
+{
+    world.classes = classes;
+    return submit(options);
+}
+
+static void test_who_preempts_whom(void)
+{
+    static const struct {
+        uint32_t victim;
+        int priority;
+        uint32_t other;
+        bool preempts;
+    } cases[] = {{ADMIN, 0, USER, false}, {ADMIN, -9, ANN, false}, {ADMIN, 0, ADMIN, true}, {USER, 0, ADMIN, true},
+                 {USER, 0, USER, true},   {ANN, 0, BOB, false},    {ANN, -1, BOB, true},    {ANN, 0, ANN, true}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char options[64];
+        world_reset();
+        snprintf(options, sizeof options, "count=3;cpu=1;restart=always;priority=%d", cases[i].priority);
+        submit_as(cases[i].victim, options);
+        submit_as(cases[i].other, "cpu=1;priority=1");
+        CHECK_EQUAL(obey_stops(), cases[i].preempts);
+    }
+}
+
+static void test_owners_get_equal_shares(void)
+{
+    world_with_history();
+    uint64_t first = submit_as(ANN, "count=100000;priority=1000"), second = submit_as(ANN, "count=100000"),
+             other = submit_as(BOB, "count=100000");
+    CHECK_EQUAL(job(first).running, 48);
+    for (uint32_t round = 0; round < 60; round++) {
+        exit_on(round % NODES + 1, first, 0);
+        exit_on(round % NODES + 1, other, 0);
+    }
+    CHECK(job(first).running == 24 && job(other).running == 24 && !job(second).running);
+    CHECK(job(other).succeeded > job(first).succeeded * 3 / 4);
+}
+
+static void test_a_long_queue_does_not_block_another_owner(void)
+{
+    world_with_history();
+    for (uint32_t i = 0; i < 300; i++)
+        submit_as(ANN, i % 2 ? "cpu=1" : "cpu=0.9");
+    uint64_t other = submit_as(BOB, "cpu=1");
+    exit_all(1, 0);
+    CHECK_EQUAL(job(other).running, 1);
+}
+
+static void test_tasks_are_admitted_by_measured_memory(void)
+{
+    world_reset();
+    uint64_t id = submit("count=200");
+    tell(s->on_node[0], (struct task_news){.memory_bytes = 30 * MIB});
+    CHECK(exit_all(id, 0) == 48 && job(id).running == 9);
+    CHECK_STRING(job(id).reason, "memory in use by other tasks (3 nodes)");
+    CHECK_EQUAL(job(submit("")).running, 1);
+    tell(s->on_node[0], (struct task_news){.memory_bytes = 500 * MIB});
+    exit_all(id + 1, 0);
+    CHECK(exit_all(id, 0) == 9 && job(id).running == 3); /* an estimate never keeps a job off an empty node */
+}
+
+static void test_a_busy_node_gets_no_more_of_the_same_job(void)
+{
+    world_reset();
+    uint64_t id = submit("count=200");
+    s->loads[0].saturated = true;
+    CHECK(exit_all(id, 0) == 48 && tasks_on(1, id) == 2 && tasks_on(2, id) == 16);
+    CHECK_EQUAL(tasks_on(1, submit("")), 1);
+}
+
+static void run_out_of_memory(uint64_t id, uint32_t code, uint64_t peak_bytes)
+{
+    tell(sched_find(s, id)->tasks,
+         (struct task_news){.report = {.cause = EXIT_MEMORY, .code = code}, .usage.peak_bytes = peak_bytes});
+    pass_time(60000);
+}
+
+static void test_only_overcommit_queues_a_task_again(void)
+{
+    world_with_history();
+    uint64_t crowded = submit(""), over_its_limit = submit("mem=8M"), too_large = submit("");
+    run_out_of_memory(too_large, EXIT_MEMORY_NODE, 90 * MIB);
+    run_out_of_memory(crowded, EXIT_MEMORY_NODE, 10 * MIB);
+    run_out_of_memory(over_its_limit, 0, 8 * MIB);
+    CHECK(job(crowded).running == 1 && job(over_its_limit).failed == 1 && job(too_large).failed == 1);
+    for (uint32_t i = 0; i < 8; i++) {
+        failover();
+        CHECK_EQUAL(job(crowded).running, 1);
+        run_out_of_memory(crowded, EXIT_MEMORY_NODE, 10 * MIB);
+    }
+    CHECK_EQUAL(job(crowded).state, JOB_FAILED);
+}
+
+static void test_a_retry_waits_for_another_node(void)
+{
+    world_reset();
+    uint64_t id = submit("count=3;cpu=1;restart=on-failure");
+    exit_on(3, id, 1);
+    pass_time(1000);
+    CHECK_EQUAL(tasks_on(3, id), 0);
+    exit_on(1, id, 0);
+    CHECK_EQUAL(tasks_on(1, id), 1);
+    exit_on(1, id, 1);
+    world.drained[3] = true;
+    pass_time(31000); /* node 2 stays busy */
+    CHECK_EQUAL(tasks_on(1, id), 1);
+    uint64_t pinned = submit("node=n2;restart=on-failure");
+    exit_all(pinned, 1);
+    pass_time(250);
+    CHECK_EQUAL(tasks_on(2, pinned), 1);
+}
+
+static void test_a_node_that_fails_tasks_is_set_aside(void)
+{
+    for (uint32_t retries = 0; retries < 2; retries++) {
+        world_reset();
+        uint64_t id = submit(retries ? "count=60;cpu=1;restart=on-failure;retries=1" : "count=60;cpu=1");
+        uint32_t failures = 0;
+        for (uint32_t round = 0; round < 100; round++) {
+            failures += exit_on(3, id, 1);
+            exit_on(1, id, 0);
+            exit_on(2, id, 0);
+            pass_time(1000);
+        }
+        CHECK(failures == 3 && job(id).succeeded == (retries ? 60 : 57));
+    }
+    uint64_t hopeless = submit("count=60;cpu=1");
+    while (exit_all(hopeless, 1))
+        continue;
+    CHECK_EQUAL(job(hopeless).failed, 60);
+}
+
+int main(void)
+{
+    RUN(test_who_preempts_whom);
+    RUN(test_owners_get_equal_shares);
+    RUN(test_a_long_queue_does_not_block_another_owner);
+    RUN(test_tasks_are_admitted_by_measured_memory);
+    RUN(test_a_busy_node_gets_no_more_of_the_same_job);
+    RUN(test_only_overcommit_queues_a_task_again);
+    RUN(test_a_retry_waits_for_another_node);
+    RUN(test_a_node_that_fails_tasks_is_set_aside);
+    return 0;
+}

@@ -1,0 +1,173 @@
+"""Logs, the history, failures, arrays and services on three default nodes. The tests share one cluster."""
+import json
+
+import pytest
+
+from test_jobs import NODES, booted
+
+
+@pytest.fixture(scope="module")
+def sh():
+    with booted("test_results") as shell:
+        yield shell
+
+
+def test_output_is_whole_and_its_streams_are_separable(sh):
+    sh("run --job --wait --name big 'echo before >&2; seq 300000; echo after >&2'")
+    assert sh("job logs --stdout big | sha256sum", 2) == sh("seq 300000 | sha256sum")
+    assert sh("job logs --stderr big", 3) == "before\nafter\n"
+    assert sh("job logs big | sed -n '1,2p'; job logs --tail-bytes 13 big") == "before\n1\n300000\nafter\n"
+    assert json.loads(sh("job logs --json --stderr big | tail -n 1"))["stream"] == "stderr"
+
+
+def test_the_output_of_running_tasks_is_whole(sh):
+    sh("run --job --name many -n 12 --node 2 'seq 20000; barrier many 13'")
+    sh.until(lambda: sh("job logs many | wc -l") == "240000\n", "all lines are visible")
+    assert sh("barrier many 13; job logs -f --label many | grep -c '^[0-9]*: [0-9]*$'") == "240000\n"
+
+
+def test_every_failed_rank_is_kept_and_retried(sh):
+    sh("run --job --wait --name odd -n 200 '[ -e /data/fixed ] || exit $((SHOAL_RANK % 2)); echo $SHOAL_RANK'", status=1)
+    assert len(sh.json("job attempts odd", 2)) == 200
+    job = sh.json("job show odd", 3)
+    assert job["failed_ranks"] == [[rank, rank] for rank in range(1, 200, 2)]
+    assert [task["rank"] for task in job["tasks"]] == list(range(1, 200, 2))
+    assert "queued 100 failed ranks" in sh("touch /data/fixed; job retry odd && job wait odd")
+    assert sh("job logs odd").split() == [str(rank) for rank in range(1, 200, 2)]
+    first, second = sh.json("job attempts --rank 7 odd")
+    assert (first["outcome"], first["status"], second["outcome"], second["attempt"]) == ("failed", 1, "succeeded", 2)
+    assert 0 < first["started_ms"] <= first["ended_ms"] and first["peak_bytes"] > 0 and first["node"] in NODES
+
+
+def test_jobs_are_filtered_and_removed(sh):
+    sh("run --job --wait --name keep.1 echo kept; run --job --wait --name keep.2 'echo gone; exit 1'", status=1)
+    for flags, names in [("", ["keep.1", "keep.2"]), ("--state failed", ["keep.2"]), ("--last 1", ["keep.2"]),
+                         ("--state active", []), ("--owner user", []), ("--since 1h --owner admin", ["keep.1", "keep.2"])]:
+        assert [job["name"] for job in sh.json(f"job list --name 'keep.*' {flags}")] == names
+    assert "invalid state" in sh("job list --state done", status=2)
+    gone = sh.json("job attempts keep.2 > /dev/null; job remove keep.2")["id"]
+    sh("job show keep.2", status=3)
+    assert f" {gone}-" not in sh("echo '' $(ls /data/.jobs/logs)") and sh("job logs keep.1") == "kept\n"
+
+
+def test_each_line_gets_a_task_and_a_scratch_directory(sh):
+    sh("""printf '\\357\\273\\277a b\\r\\n\\r\\n$(c) "d"\\r\\nlast' > /tmp/list""")
+    sh("""run --job --wait --name each --node 2 --each /tmp/list 'echo "$SHOAL_ITEM" > part; barrier each 3; cat part'""")
+    assert sh("job logs each") == 'a b\n$(c) "d"\nlast\n'
+    sh.until(lambda: sh("ls /tmp/.jobs", 2) == "", "the scratch directories are removed")
+    sh("seq 600 > /tmp/list; run --job --wait --name far --each /tmp/list '[ $SHOAL_ITEM = $((SHOAL_RANK + 1)) ]'")
+
+
+def test_inputs_appear_under_their_own_paths(sh):
+    sh.write("'/tmp/a b'", "hello")
+    sh("""run --job --wait --name quoted --node 3 --file '/tmp/a b' 'cat "/tmp/a b"'; mkdir /data/project""")
+    sh.write("/data/project/lib.sh", "greeting=sourced")
+    sh.write("/data/project/main.sh", '#!/bin/sh\n. "$(dirname "$0")/lib.sh"; echo $greeting')
+    sh("run --job --name gate barrier script 2; run --job --name script --after gate /data/project/main.sh")
+    sh("rm /data/project/main.sh; barrier script 2; job wait script")
+    assert sh("job logs quoted; job logs script") == "hello\nsourced\n"
+
+
+def test_one_rank_is_stopped_and_all_its_processes_get_the_grace_period(sh):
+    sh.write("/data/child", 'trap "sleep 1; echo saved; exit" TERM; echo ready; while :; do sleep 0.2; done')
+    sh("run --job --name grace -n 2 --grace 5m 'cd /data; sh child; echo after'")
+    sh.until(lambda: sh("job logs grace") == "ready\n" * 2, "both tasks run")
+    assert "1 failed, 1 running" in sh("job stop --rank 1 grace")
+    assert sh("job logs --stdout --rank 1 grace") == "ready\nsaved\n"
+    sh("job stop grace; run --job --name deaf --grace 100ms 'trap : TERM; echo ready; while :; do sleep 0.2; done'")
+    sh.until(lambda: sh("job logs deaf") == "ready\n", "the task runs")
+    sh("job stop deaf")
+    assert sh.json("job show deaf")["tasks"][0]["status"] == 137
+
+
+def test_mistakes_are_named(sh):
+    sh.write("/tmp/bash.sh", "#!/bin/no-bash\ntrue")
+    sh.write("/tmp/quotes.job", 'env = GREETING="hello world"\ncommand = true')
+    for command, status, message in [
+        ("run --job /tmp/bash.sh", 127, "its interpreter /bin/no-bash does not exist"),
+        ("job plan /tmp/quotes.job", 0, "the quotes stay in the value of GREETING"),
+        ("job plan -n 1 'echo r > /tmp/result'", 0, "/tmp/result is written to temporary storage"),
+        ("run --job --each /dev/null true", 2, "the list is empty"),
+        ("run --job --each /tmp/bash.sh -n 2 true", 2, "leave out the count"),
+        ("run --job --health true true", 2, "health needs restart always"),
+        ("run --job --cron '0 0 31 2 *' true", 2, "invalid cron"),
+        ("run --job --wait --name once true; job restart once", 1, "not a service"),
+        ("job retry once", 1, "no rank has failed"),
+    ]:
+        assert message in sh(command, status=status)
+
+
+def test_a_web_service_is_updated_reverted_and_drained_without_a_failed_request(sh):
+    sh("run --job --name web --restart always --env V=1 --health 'web get localhost' 'exec web serve $V'")
+    fetch = "web get web"
+    sh.until(lambda: sh.cluster.exec(1, fetch).status == 0, "the service answers")
+    sh(f"run --job --name client 'until [ -e /data/enough ]; do {fetch} || echo failed; sleep 0.05; done'")
+    sh.until(lambda: sh("job logs client"), "the client runs")
+    assert sh.json("job update web --env V=2")["update"] == "done"
+    assert "back at its previous version" in sh("job update web --env V=3 'exit 1'", status=1)
+    node = next(task["node"] for task in sh.json("job show web")["tasks"])
+    sh(f"nodes drain --no-wait {node}")
+    sh.until(lambda: node not in sh.running("web", 1), "the task has moved")
+    sh(f"nodes undrain {node}; touch /data/enough; job wait client")
+    assert set(sh("job logs client").split()) == {"1", "2"}
+    sh.write("/tmp/web.job", "count = 2\ncommand = web serve 4")
+    job = sh.json("job update web --from /tmp/web.job > /dev/null; job show web")
+    assert (job["count"], job["env"], job["health"], sh(fetch)) == (2, [], None, "4\n")
+    sh("job stop web")
+
+
+def test_names_rotate_over_healthy_tasks(sh):
+    sh("run --job --name pair -n 3 --restart always --health '[ $SHOAL_NODE != 3 ]' 'web serve $SHOAL_NODE'")
+    sh.until(lambda: [task["healthy"] for task in sh.json("job show pair")["tasks"]].count(True) == 2, "two are healthy")
+    found = sh("for i in 1 2 3 4; do web get pair; done").split()
+    assert sorted(found) == ["1", "1", "2", "2"] and found[0] != found[1]
+    sh("job stop pair; run --job --name sick --restart always --retries 0 --health false --health-wait 1s sleep 9999")
+    assert "failed its health check" in sh("job wait sick", status=1)
+
+
+def test_output_survives_its_node_and_the_gap_is_reported(sh):
+    sh("run --job --name cut --node 3 'echo stored; sleep 9999'")
+    job = sh.json("job show cut")["id"]
+    sh.until(lambda: sh.cluster.exec(3, f"grep -q stored /data/.jobs/logs/{job}-*/*").status == 0
+             and sh.cluster.exec(2, f"grep -q stored /data/.jobs/logs/{job}-*/*").status == 0, "the line is stored")
+    sh.cluster.kill(3)
+    try:
+        sh("job wait cut", status=1)
+        assert sh("job logs cut 2> /dev/null", status=1) == "stored\n"
+        assert "the end of its output is missing" in sh("job logs --json cut 2> /dev/null", status=1)
+    finally:
+        sh.cluster.restart(3)
+    sh.all_ready()
+
+
+@pytest.mark.long
+def test_later_jobs_do_not_push_out_results(sh):
+    sh("for i in $(seq 70); do run --job --name b$i -n 64 echo result $i; done > /dev/null; job wait b70 b69 b68")
+    sh.until(lambda: " b1 " not in sh("placements") and sh.cluster.exec(1, "job retry b1").status, "b1 has finished")
+    assert sh("job logs b1 | grep -c 'result 1'", 2) == "64\n"
+    assert [task["status"] for task in sh.json("job show b1")["tasks"]] == [0] * 64
+    sh("run --job --wait --after b1 true; job remove b1")
+    sh("job show b1", status=3)
+
+
+@pytest.mark.long
+def test_a_per_node_service_does_not_block_an_upgrade(sh):
+    sh("run --job --name agent -n 3 --per-node 1 --restart always sleep 9999")
+    sh.running("agent", 3)
+    sh("upgrade 2")
+    assert sh.running("agent", 3) == [1, 2, 3]
+    sh("job stop agent")
+
+
+@pytest.mark.long
+def test_a_full_data_is_reported_and_the_history_catches_up():
+    with booted("test_results_full", disk_size=128 << 20) as sh:
+        sh("run --job --wait --name first true; job attempts first")
+        sh("dd if=/dev/zero of=/data/fill bs=64k; for i in $(seq 999); do "
+           "dd if=/dev/zero of=/data/fill$i bs=8k count=1 || break; done; true")
+        assert "could not be stored" in sh("run --job --wait --name loud seq 300000")
+        assert "incomplete" in sh("job logs loud > /dev/null", status=1)
+        sh("rm /data/fill*")
+        sh.until(lambda: sh.cluster.exec(1, "job attempts loud").status == 0, "the history is stored")
+        sh("run --job --wait --name again seq 300000")
+        assert sh("job logs again | wc -l") == "300000\n"

@@ -1,0 +1,64 @@
+/* job update and job restart. */
+#include <jobs/store.h>
+#include <libgen.h>
+#include <unistd.h>
+
+#include "jobs.h"
+
+#define POLL_US 250000u
+
+static int await_update(struct job_summary *job, bool json, bool no_wait)
+{
+    err_t err = E_OK;
+    while (!err && !no_wait && control_job_is_updating(job)) {
+        usleep(POLL_US);
+        err = control_summary_refresh(control(), job);
+    }
+    if (err)
+        return report(err);
+    if (json)
+        control_summary_json(&(struct json){.out = stdout}, job);
+    else
+        job_print_summary(&job->row, false);
+    if (no_wait || job->update == JOB_UPDATE_DONE)
+        return 0;
+    if (job->update != JOB_UPDATE_REVERTED)
+        return fail("%s has ended during the update", job->row.name);
+    return fail("the new tasks did not become healthy, so %s is back at its previous version; see `job attempts %s` "
+                "and `job logs --all %s`",
+                job->row.name, job->row.name, job->row.name);
+}
+
+static int update(const char *word, const struct run_flags *flags)
+{
+    char directory[STORE_PATH_MAX];
+    struct job_summary job;
+    snprintf(directory, sizeof directory, "%s", flags->from ? flags->from : ".");
+    err_t err = control_job_summary(control(), word, &job);
+    if (!err)
+        err = control_job_update(control(), &job, &flags->draft, !flags->from, dirname(directory));
+    return err ? report(err) : await_update(&job, flags->json, flags->no_wait);
+}
+
+int job_update(char **words)
+{
+    struct run_flags flags = {.updates = true};
+    sched_draft_init(&flags.draft);
+    char **job = flags_read(&flags, words), **command = job && *job ? flags_read(&flags, job + 1) : NULL;
+    if (!command && (!job || *job))
+        return STATUS_USAGE;
+    if (!command || (flags.from ? *command != NULL : !*command && !flags.draft.given))
+        return fail("expected: job update [--json] [--no-wait] JOB [OPTION...] [PROGRAM [ARG...]], or JOB --from FILE"),
+               STATUS_USAGE;
+    int status = flags.from ? read_job_file(&flags.draft, flags.from)
+                 : *command ? report(control_draft_command(control(), &flags.draft, command))
+                            : 0;
+    return status ? status : update(*job, &flags);
+}
+
+int job_restart(const struct job_flags *given, char **words)
+{
+    struct run_flags flags = {.json = given->json, .no_wait = given->no_wait};
+    sched_draft_init(&flags.draft);
+    return update(words[0], &flags);
+}

@@ -1,0 +1,121 @@
+/* Finds the stored records of a job's output. The index grows with the attempts, not with the records. */
+#include "log_reader.h"
+
+#include <errno.h>
+#include <jobs/store.h>
+#include <sys/stat.h>
+
+#define OPEN_FILES_MAX 64u
+#define RECENT         256u
+
+void index_add(struct reader *r, const struct extent *extent)
+{
+    if (r->query->rank != CONTROL_ALL_RANKS && r->query->rank != extent->rank)
+        return;
+    if (r->count == r->capacity) {
+        size_t capacity = r->capacity + r->capacity / 2 + 64;
+        struct extent *extents = realloc(r->extents, capacity * sizeof *extents);
+        r->out_of_memory |= !extents;
+        if (!extents)
+            return;
+        r->extents = extents;
+        r->capacity = capacity;
+    }
+    r->extents[r->count++] = *extent;
+}
+
+void index_close_files(struct reader *r)
+{
+    for (struct segment *segment = r->segments; segment; segment = segment->next) {
+        if (segment->file)
+            fclose(segment->file);
+        segment->file = NULL;
+    }
+    r->open_files = 0;
+}
+
+static int open_segment(struct reader *r, struct segment *segment)
+{
+    if (segment->file)
+        return 0;
+    if (r->open_files == OPEN_FILES_MAX)
+        index_close_files(r);
+    segment->file = fopen(segment->path, "r");
+    r->open_files += segment->file != NULL;
+    return segment->file ? 0 : errno;
+}
+
+int index_read(struct reader *r, struct segment *segment, long position, void *to, size_t bytes)
+{
+    int error = open_segment(r, segment);
+    if (error)
+        return error;
+    if (ftell(segment->file) != position && fseek(segment->file, position, SEEK_SET) != 0)
+        return errno;
+    return fread(to, 1, bytes, segment->file) == bytes ? 0 : ferror(segment->file) ? errno : EBADMSG;
+}
+
+static struct segment *segment_at(struct reader *r, const char *path)
+{
+    for (struct segment *known = r->segments; known; known = known->next)
+        if (strcmp(known->path, path) == 0)
+            return known;
+    struct segment *segment = malloc(sizeof *segment + strlen(path) + 1);
+    if (!segment)
+        return NULL;
+    *segment = (struct segment){.next = r->segments};
+    memcpy(segment->path, path, strlen(path) + 1);
+    return r->segments = segment;
+}
+
+static int scan_records(struct reader *r, struct segment *segment, long size)
+{
+    size_t recent[RECENT] = {0}; /* by allocation: its extent of this scan, plus 1 */
+    for (struct log_record record; size - segment->scanned >= (long)sizeof record;) {
+        int error = index_read(r, segment, segment->scanned, &record, sizeof record);
+        if (error)
+            return error;
+        if ((record.magic != LOG_FORMAT_1 && record.magic != LOG_FORMAT_2 && record.magic != LOG_LAST) ||
+            record.rank >= JOB_TASKS_MAX)
+            return EBADMSG;
+        long end = segment->scanned + (long)sizeof record + record.bytes;
+        if (end > size)
+            break;
+        size_t *known = &recent[record.allocation % RECENT], before = r->count;
+        if (*known && r->extents[*known - 1].allocation == record.allocation)
+            r->extents[*known - 1].to = end;
+        else
+            index_add(
+                r, &(struct extent){record.rank, record.allocation, record.offset, segment, {segment->scanned}, end});
+        *known = r->count > before ? r->count : *known;
+        segment->scanned = end;
+    }
+    return 0;
+}
+
+struct scan {
+    struct reader *reader;
+    int error; /* the first; one bad segment does not hide the others */
+};
+
+static int scan_segment(const char *path, void *context)
+{
+    struct scan *scan = context;
+    struct segment *segment = segment_at(scan->reader, path);
+    struct stat status;
+    int error = segment ? open_segment(scan->reader, segment) : ENOMEM;
+    if (!error)
+        error =
+            fstat(fileno(segment->file), &status) == 0 ? scan_records(scan->reader, segment, status.st_size) : errno;
+    if (error != ENOENT && !scan->error) /* a writer removes an empty segment after a failure */
+        scan->error = error;
+    return 0;
+}
+
+int index_scan(struct reader *r)
+{
+    struct scan scan = {r, 0};
+    index_close_files(r); /* an open file may show older data */
+    int error = store_log_segments(r->job.row.id, r->job.token, scan_segment, &scan);
+    return error ? error : scan.error;
+}

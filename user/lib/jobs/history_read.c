@@ -1,0 +1,232 @@
+/* Reads the history. */
+#include <abi/roles.h>
+#include <base/crc32c.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "history_format.h"
+
+#define FRAME_MAX 8192u
+
+uint32_t frame_crc(const struct frame *frame)
+{
+    return crc32c(0, (const char *)frame + sizeof frame->crc, sizeof *frame - sizeof frame->crc + frame->bytes);
+}
+
+void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t owner, char path[STORE_PATH_MAX])
+{
+    unsigned long long group = id / HISTORY_GROUP;
+    if (kind == FRAME_OWN_ATTEMPT)
+        snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/attempts/%llu-%llx", (unsigned long long)id,
+                 (unsigned long long)token);
+    else if (kind == FRAME_SPEC)
+        snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/specs/%llu.%u", group, owner);
+    else
+        snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/%s/%llu", kind == FRAME_JOB ? "jobs" : "attempts", group);
+}
+
+struct scan {
+    int (*visit)(const struct frame *frame, void *context);
+    void *context;
+    int error;
+    bool damaged;
+};
+
+/* Returns how many bytes it has used. After damage, it tries each multiple of 8 as the start of a frame. */
+static size_t scan_block(struct scan *scan, const char *block, size_t bytes, bool is_last)
+{
+    size_t at = 0;
+    while (!scan->error && bytes - at >= (is_last ? sizeof(struct frame) : FRAME_MAX)) {
+        const struct frame *frame = (const void *)(block + at);
+        bool intact =
+            frame->version == FRAME_VERSION && frame_size(frame) <= bytes - at && frame->crc == frame_crc(frame);
+        scan->damaged |= !intact;
+        scan->error = intact ? scan->visit(frame, scan->context) : 0;
+        at += intact ? frame_size(frame) : 8;
+    }
+    scan->damaged |= is_last && at < bytes;
+    return at;
+}
+
+int frames_read(const char *path, int (*visit)(const struct frame *frame, void *context), void *context)
+{
+    int fd = open(path, O_RDONLY);
+    if (fd < 0)
+        return errno == ENOENT ? 0 : errno;
+    char *block = malloc(APPEND_BYTES + FRAME_MAX);
+    struct scan scan = {visit, context, block ? 0 : ENOMEM, false};
+    for (size_t bytes = 0; !scan.error;) {
+        ssize_t count = read(fd, block + bytes, APPEND_BYTES);
+        if (count < 0) {
+            scan.error = errno;
+            break;
+        }
+        bytes += (size_t)count;
+        size_t used = scan_block(&scan, block, bytes, count == 0);
+        memmove(block, block + used, bytes -= used);
+        if (count == 0)
+            break;
+    }
+    free(block);
+    close(fd);
+    return scan.error ? scan.error : scan.damaged ? EBADMSG : 0;
+}
+
+/* Returns the new block, or NULL with the old one unchanged. */
+static void *with_one_more(void *block, size_t count, size_t bytes)
+{
+    return count & (count - 1) ? block : realloc(block, (count ? 2 * count : 1) * bytes);
+}
+
+/* ---- jobs ---- */
+
+struct group {
+    struct job_summary *jobs; /* by id */
+    size_t count;
+};
+
+static int add_job(const struct frame *frame, void *context)
+{
+    struct group *g = context;
+    size_t at = g->count;
+    if (frame->kind != FRAME_JOB || frame->bytes < sizeof *g->jobs)
+        return 0;
+    while (at && g->jobs[at - 1].row.id > frame->job)
+        at--;
+    for (size_t same = at; same && g->jobs[same - 1].row.id == frame->job; same--) {
+        if (g->jobs[same - 1].token == frame->token) {
+            memcpy(&g->jobs[same - 1], frame + 1, sizeof *g->jobs);
+            return 0;
+        }
+    }
+    struct job_summary *jobs = with_one_more(g->jobs, g->count, sizeof *jobs);
+    if (!jobs)
+        return ENOMEM;
+    memmove(jobs + at + 1, jobs + at, (g->count++ - at) * sizeof *jobs);
+    memcpy(jobs + at, frame + 1, sizeof *jobs);
+    g->jobs = jobs;
+    return 0;
+}
+
+static int visit_group(uint64_t id, history_job_visit *visit, void *context)
+{
+    char path[STORE_PATH_MAX];
+    struct group g = {0};
+    history_path(FRAME_JOB, id, 0, 0, path);
+    int error = frames_read(path, add_job, &g);
+    for (size_t i = 0; i < g.count; i++)
+        visit(&g.jobs[i], context);
+    free(g.jobs);
+    return error;
+}
+
+struct groups {
+    uint64_t *numbers;
+    size_t count;
+};
+
+static int add_group(const char *path, void *context)
+{
+    struct groups *groups = context;
+    char *end;
+    uint64_t number = strtoull(strrchr(path, '/') + 1, &end, 10);
+    if (*end) /* a replacement that is being written */
+        return 0;
+    uint64_t *numbers = with_one_more(groups->numbers, groups->count, sizeof number);
+    if (!numbers)
+        return ENOMEM;
+    numbers[groups->count++] = number;
+    groups->numbers = numbers;
+    return 0;
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+int history_jobs(history_job_visit *visit, void *context)
+{
+    struct groups groups = {0};
+    int error = store_each_entry(HISTORY_ROOT "/jobs", add_group, &groups);
+    if (groups.count)
+        qsort(groups.numbers, groups.count, sizeof groups.numbers[0], compare_numbers);
+    for (size_t i = 0; i < groups.count && (!error || error == EBADMSG); i++) {
+        int own = visit_group(groups.numbers[i] * HISTORY_GROUP, visit, context);
+        error = own ? own : error;
+    }
+    free(groups.numbers);
+    return error;
+}
+
+struct search {
+    uint64_t id;
+    struct job_summary *job;
+    bool found;
+};
+
+static void keep_match(const struct job_summary *job, void *context)
+{
+    struct search *search = context;
+    if (job->row.id != search->id)
+        return;
+    *search->job = *job;
+    search->found = true;
+}
+
+int history_find(uint64_t id, struct job_summary *job_out)
+{
+    struct search search = {id, job_out, false};
+    int error = visit_group(id, keep_match, &search);
+    return search.found && (!error || error == EBADMSG) ? 0 : error ? error : ENOENT;
+}
+
+/* ---- what belongs to one job ---- */
+
+struct part {
+    const struct job_summary *job;
+    uint8_t *encoded;
+    uint32_t bytes;
+    history_attempt_visit *visit;
+    void *context;
+};
+
+static int visit_part(const struct frame *frame, void *context)
+{
+    struct part *part = context;
+    const struct spec_header *header = (const void *)(frame + 1);
+    if (frame->job != part->job->row.id || frame->token != part->job->token)
+        return 0;
+    if (part->visit && frame->bytes >= sizeof(struct task_attempt))
+        part->visit((const void *)(frame + 1), part->context);
+    if (part->encoded && frame->bytes >= sizeof *header && header->bytes <= JOB_SPEC_MAX &&
+        header->bytes <= frame->bytes - sizeof *header)
+        memcpy(part->encoded, header + 1, part->bytes = header->bytes);
+    return 0;
+}
+
+static int read_part(enum frame_kind kind, struct part *part)
+{
+    char path[STORE_PATH_MAX];
+    history_path(kind, part->job->row.id, part->job->token, cluster_user(part->job->classes), path);
+    return frames_read(path, visit_part, part);
+}
+
+int history_spec(const struct job_summary *job, uint8_t encoded_out[JOB_SPEC_MAX], uint32_t *bytes_out)
+{
+    struct part part = {.job = job, .encoded = encoded_out};
+    int error = read_part(FRAME_SPEC, &part);
+    *bytes_out = part.bytes;
+    return part.bytes ? 0 : error ? error : ENOENT;
+}
+
+int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context)
+{
+    struct part part = {.job = job, .visit = visit, .context = context};
+    int error = read_part(FRAME_ATTEMPT, &part), own = read_part(FRAME_OWN_ATTEMPT, &part);
+    return error ? error : own;
+}

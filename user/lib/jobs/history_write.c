@@ -1,0 +1,198 @@
+/* Appends to the history, and removes jobs from it. */
+#include <abi/roles.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "history_format.h"
+
+#define EACH_FRAME(frame, from, batch)                                                                                 \
+    for (struct frame *frame = (void *)(from); (uint8_t *)frame < (batch)->bytes + (batch)->used;                      \
+         frame = (void *)((uint8_t *)frame + frame_size(frame)))
+
+/* Returns the zeroed content. The caller has checked that it fits. */
+static void *add_frame(struct history_batch *batch, enum frame_kind kind, uint64_t id, uint64_t token, size_t bytes)
+{
+    struct frame *frame = (void *)(batch->bytes + batch->used);
+    *frame = (struct frame){0, (uint16_t)bytes, FRAME_VERSION, (uint8_t)kind, id, token};
+    batch->used += frame_size(frame);
+    return memset(frame + 1, 0, frame_size(frame) - sizeof *frame);
+}
+
+bool history_add_attempt(struct history_batch *batch, uint64_t id, uint64_t token, bool alone,
+                         const struct task_attempt *attempt)
+{
+    if (batch->capacity - batch->used < sizeof(struct frame) + sizeof *attempt)
+        return false;
+    memcpy(add_frame(batch, alone ? FRAME_OWN_ATTEMPT : FRAME_ATTEMPT, id, token, sizeof *attempt), attempt,
+           sizeof *attempt);
+    return true;
+}
+
+bool history_add_job(struct history_batch *batch, const struct job_summary *job, const void *spec, uint32_t spec_bytes)
+{
+    const size_t padding = 7;
+    if (batch->capacity - batch->used <
+        2 * sizeof(struct frame) + sizeof *job + sizeof(struct spec_header) + spec_bytes + padding)
+        return false;
+    struct spec_header *header = add_frame(batch, FRAME_SPEC, job->row.id, job->token, sizeof *header + spec_bytes);
+    *header = (struct spec_header){cluster_user(job->classes), spec_bytes};
+    memcpy(header + 1, spec, spec_bytes);
+    struct job_summary *stored = add_frame(batch, FRAME_JOB, job->row.id, job->token, sizeof *job);
+    *stored = *job;
+    stored->in_tables = false;
+    return true;
+}
+
+void history_forget(struct history_batch *batch, uint64_t id)
+{
+    EACH_FRAME(frame, batch->bytes, batch)
+    {
+        if (frame->job == id)
+            frame->kind = FRAME_VOID;
+    }
+}
+
+/* ---- appending ---- */
+
+static uint32_t reader_of(const struct frame *frame)
+{
+    return frame->kind == FRAME_SPEC ? ((const struct spec_header *)(frame + 1))->owner : STORE_ANYONE;
+}
+
+static bool share_a_file(const struct frame *a, const struct frame *b)
+{
+    uint64_t group = a->kind == FRAME_OWN_ATTEMPT ? 1 : HISTORY_GROUP;
+    return a->kind == b->kind && a->job / group == b->job / group && reader_of(a) == reader_of(b);
+}
+
+/* Appends `first` and as many later frames of its file as one atomic write takes, and voids them. */
+static int append(struct history_batch *batch, struct frame *first, uint8_t block[APPEND_BYTES])
+{
+    char path[STORE_PATH_MAX];
+    const struct frame *last = first;
+    size_t used = 0;
+    EACH_FRAME(frame, first, batch)
+    {
+        if (!share_a_file(first, frame))
+            continue;
+        if (used + frame_size(frame) > APPEND_BYTES)
+            break;
+        frame->crc = frame_crc(frame);
+        memcpy(block + used, frame, frame_size(frame));
+        used += frame_size(frame);
+        last = frame;
+    }
+    history_path(first->kind, first->job, first->token, reader_of(first), path);
+    int fd = store_create(path, O_APPEND, reader_of(first));
+    if (fd < 0)
+        return errno;
+    int error = store_write_all(fd, block, used);
+    if (close(fd) != 0 && !error)
+        error = errno;
+    if (error)
+        return error;
+    EACH_FRAME(frame, first, batch)
+    {
+        if (frame <= last && share_a_file((const void *)block, frame))
+            frame->kind = FRAME_VOID;
+    }
+    return 0;
+}
+
+int history_write(struct history_batch *batch)
+{
+    uint8_t *block = malloc(APPEND_BYTES);
+    int error = block ? 0 : ENOMEM;
+    for (uint32_t kind = FRAME_VOID + 1; kind < FRAME_KINDS; kind++) {
+        EACH_FRAME(frame, batch->bytes, batch)
+        {
+            if (!error && frame->kind == kind)
+                error = append(batch, frame, block);
+        }
+    }
+    free(block);
+    if (!error)
+        batch->used = 0;
+    return error;
+}
+
+/* ---- removing ---- */
+
+struct filter {
+    const struct job_summary *jobs;
+    uint32_t count;
+    FILE *out; /* NULL: it only counts */
+    uint64_t kept, removed;
+};
+
+static int filter_frame(const struct frame *frame, void *context)
+{
+    struct filter *f = context;
+    for (const struct job_summary *job = f->jobs; job < f->jobs + f->count; job++) {
+        if (job->row.id == frame->job && job->token == frame->token) {
+            f->removed++;
+            return 0;
+        }
+    }
+    f->kept++;
+    return !f->out || fwrite(frame, frame_size(frame), 1, f->out) == 1 ? 0 : errno;
+}
+
+/* Damaged frames are dropped with the removed ones. */
+static int filter_file(const char *path, struct filter *f)
+{
+    int error = frames_read(path, filter_frame, f);
+    return error == EBADMSG ? 0 : error;
+}
+
+static int replace_file(const char *path, uint32_t reader, struct filter *f)
+{
+    char partial[STORE_PATH_MAX + sizeof "~"];
+    snprintf(partial, sizeof partial, "%s~", path);
+    int fd = store_create(partial, O_TRUNC, reader);
+    if (fd < 0)
+        return errno;
+    f->out = fdopen(fd, "w");
+    int error = f->out ? filter_file(path, f) : ENOMEM;
+    if ((f->out ? fclose(f->out) : close(fd)) != 0 && !error)
+        error = errno;
+    if (!error && rename(partial, path) != 0)
+        error = errno;
+    if (error)
+        unlink(partial);
+    return error;
+}
+
+/* Removes all `jobs` from the file of this kind that holds `job`. */
+static int remove_from(enum frame_kind kind, const struct job_summary *job, const struct job_summary *jobs,
+                       uint32_t count)
+{
+    char path[STORE_PATH_MAX];
+    struct filter f = {.jobs = jobs, .count = count};
+    history_path(kind, job->row.id, job->token, cluster_user(job->classes), path);
+    int error = kind == FRAME_OWN_ATTEMPT ? 0 : filter_file(path, &f);
+    if (error || (f.kept && !f.removed))
+        return error;
+    if (!f.kept)
+        return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
+    return replace_file(path, kind == FRAME_SPEC ? cluster_user(job->classes) : STORE_ANYONE, &f);
+}
+
+int history_remove(const struct job_summary *jobs, uint32_t count)
+{
+    int error = 0;
+    for (uint32_t i = 0; i < count && !error; i++) { /* first what frees space without needing any */
+        error = store_log_remove(jobs[i].row.id, jobs[i].token, NULL);
+        if (!error)
+            error = remove_from(FRAME_OWN_ATTEMPT, &jobs[i], jobs, count);
+    }
+    for (uint32_t i = 0; i < count && !error; i++)
+        if (!i || cluster_user(jobs[i].classes) != cluster_user(jobs[i - 1].classes))
+            error = remove_from(FRAME_SPEC, &jobs[i], jobs, count);
+    if (!error)
+        error = remove_from(FRAME_ATTEMPT, jobs, jobs, count);
+    return error ? error : remove_from(FRAME_JOB, jobs, jobs, count);
+}

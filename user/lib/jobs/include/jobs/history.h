@@ -1,0 +1,51 @@
+/* The history of jobs, in /data/.jobs/history. Functions block, and return 0 or an errno value.
+ *
+ * The elected scheduler is the only writer. It appends records, and may append one twice: the later one counts. It
+ * removes records by replacing their file. A reader skips a damaged record, visits the others and returns EBADMSG.
+ *
+ * Jobs share files by groups of HISTORY_GROUP ids, so that neither writing nor listing costs a file for each:
+ *
+ *     jobs/GROUP           a struct job_summary for each finished job
+ *     specs/GROUP.OWNER    their specifications, which other accounts cannot read
+ *     attempts/GROUP       a struct task_attempt for each ended attempt
+ *     attempts/ID-TOKEN    the same for one large job or service */
+#pragma once
+
+#include <jobs/store.h>
+
+#define HISTORY_GROUP 256u
+
+/* ---- reading ---- */
+
+typedef void history_job_visit(const struct job_summary *job, void *context);
+typedef void history_attempt_visit(const struct task_attempt *attempt, void *context);
+
+/* In order of id. */
+int history_jobs(history_job_visit *visit, void *context);
+/* These two return ENOENT if there is none. */
+int history_find(uint64_t id, struct job_summary *job_out);
+int history_spec(const struct job_summary *job, uint8_t encoded_out[JOB_SPEC_MAX], uint32_t *bytes_out);
+/* In the order in which they ended. */
+int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context);
+
+/* ---- writing ---- */
+
+/* Records that wait to be written. */
+struct history_batch {
+    uint8_t *bytes; /* aligned to 8 */
+    uint32_t used, capacity;
+};
+
+/* These two do not block. False: the batch is full. `alone`: the job has many attempts, and gets its own file; it must
+ * be the same for all of them. */
+bool history_add_attempt(struct history_batch *batch, uint64_t id, uint64_t token, bool alone,
+                         const struct task_attempt *attempt);
+bool history_add_job(struct history_batch *batch, const struct job_summary *job, const void *spec, uint32_t spec_bytes);
+/* Takes a job's records out of the batch. Does not block. */
+void history_forget(struct history_batch *batch, uint64_t id);
+/* Empties the batch. After an error, the next call continues with what is left. */
+int history_write(struct history_batch *batch);
+
+/* Removes jobs of one group with their logs. It can be repeated after an error: a job is listed until the rest is gone.
+ */
+int history_remove(const struct job_summary *jobs, uint32_t count);

@@ -1,0 +1,80 @@
+/* What the tasks use. The scheduler admits tasks without reservations by it, so it is told of every large change. */
+#include <idl/control.h>
+
+#include "runner.h"
+
+#define INTERVAL_MS        1000u
+#define SPARE_BYTES        (8ull << 20) /* of the free memory are left to the node's servers and logins */
+#define BUSY_PERCENT       90u
+#define BUSY_TASKS_PER_CPU 2u
+#define BUSY_TASK_NS       10000000u /* of CPU time in an interval */
+
+static uint64_t unix_ms(void)
+{
+    return os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
+}
+
+/* By more than an eighth, and more than noise. */
+static bool differs(uint64_t a, uint64_t b)
+{
+    uint64_t difference = a > b ? a - b : b - a;
+    return difference > b / 8 && difference > 256u << 10;
+}
+
+void measure_end(struct task *task)
+{
+    uint64_t memory_bytes, peak_bytes = 0, cpu_ns = 0;
+    if (task->process.control)
+        (void)control_usage(task->process.control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns);
+    os_mutex_lock(&runner.lock);
+    task->usage = (struct task_usage){task->usage.started_ms, unix_ms(), cpu_ns / 1000000, peak_bytes};
+    os_mutex_unlock(&runner.lock);
+}
+
+/* Returns the memory that it uses. The caller holds the lock. */
+static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
+{
+    uint64_t memory_bytes, peak_bytes, cpu_ns;
+    if (control_usage(task->process.control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns))
+        return 0;
+    *busy_tasks += task->cpu_ns && cpu_ns - task->cpu_ns >= BUSY_TASK_NS;
+    task->cpu_ns = cpu_ns;
+    task->usage.cpu_ms = cpu_ns / 1000000;
+    task->usage.peak_bytes = peak_bytes;
+    if (differs(memory_bytes, task->memory_bytes)) {
+        task->memory_bytes = memory_bytes;
+        task->changes++;
+    }
+    return memory_bytes;
+}
+
+uint64_t measure_tasks(struct node_load *load, bool *changed_out)
+{
+    static uint64_t measured_at, idle_ns;
+    struct system_info system = {0};
+    uint64_t now = now_ns(), used = 0, due = measured_at + INTERVAL_MS * 1000000ull;
+    uint32_t busy_tasks = 0;
+    *changed_out = false;
+    if (!runner.tasks) {
+        *load = (struct node_load){0};
+        measured_at = 0;
+        return DEADLINE_NEVER;
+    }
+    if (measured_at && now < due)
+        return due;
+    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
+    os_mutex_lock(&runner.lock);
+    for (struct task *task = runner.tasks; task && measured_at; task = task->next)
+        used += task->phase == PHASE_RUNNING ? measure_task(task, &busy_tasks) : 0;
+    os_mutex_unlock(&runner.lock);
+    bool is_busy = (system.idle_ns - idle_ns) * 100 <= (now - measured_at) * system.cpus * (100 - BUSY_PERCENT);
+    struct node_load fresh = {used + system.free_bytes > SPARE_BYTES ? used + system.free_bytes - SPARE_BYTES : 1,
+                              is_busy && busy_tasks >= BUSY_TASKS_PER_CPU * system.cpus};
+    *changed_out =
+        measured_at && (differs(fresh.memory_bytes, load->memory_bytes) || fresh.saturated != load->saturated);
+    if (*changed_out || !measured_at)
+        *load = fresh;
+    measured_at = now;
+    idle_ns = system.idle_ns;
+    return now + INTERVAL_MS * 1000000ull;
+}

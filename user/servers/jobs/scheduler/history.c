@@ -1,0 +1,195 @@
+/* The scheduler's side of the history. Its thread never waits for /data: it queues records, and hands them to a writer
+ * thread in batches. The writer tries a batch until it is stored, and removes jobs in between. */
+#include <errno.h>
+#include <jobs/history.h>
+
+#include "scheduler.h"
+
+#define BATCH_BYTES  (512u << 10)
+#define DELAY_MS     2000u /* records wait this long for others, unless there are many or a client asks */
+#define MANY_ROWS    512u
+#define AGAIN_MS     2000u
+#define FLUSHES_MAX  64u
+#define REMOVALS_MAX 16u
+
+struct removal {
+    handle_t reply;
+    uint32_t classes; /* the caller's */
+    bool known;       /* else only the id of `job` is */
+    struct job_summary job;
+};
+
+struct os_mutex history_files;
+
+/* Only the scheduler's thread uses these. */
+static struct history_batch queue;
+static uint64_t due_ms = UINT64_MAX, rounds_begun, rounds_ended;
+static struct flush {
+    handle_t reply;
+    uint64_t round;
+} flushes[FLUSHES_MAX];
+static uint32_t flush_count;
+
+static struct {
+    struct os_mutex lock;
+    struct os_cond work;
+    struct history_batch batch; /* the writer's while `writing` */
+    bool writing;
+    _Atomic int error; /* of the last try */
+    struct removal removals[REMOVALS_MAX];
+    _Atomic uint32_t removal_count;
+} shared;
+
+/* ---- the writer ---- */
+
+static void remove_job(struct removal *removal, bool owns_batch)
+{
+    char refusal[JOB_TEXT_MAX + 1] = "";
+    int error = removal->known ? 0 : history_find(removal->job.row.id, &removal->job);
+    err_t err = error == ENOENT                                               ? E_NOT_FOUND
+                : error || may_change(removal->classes, removal->job.classes) ? E_OK
+                                                                              : E_NO_RIGHT;
+    if (!err && !error && owns_batch)
+        history_forget(&shared.batch, removal->job.row.id);
+    if (!err && !error)
+        error = history_remove(&removal->job, 1);
+    if (error)
+        snprintf(refusal, sizeof refusal, "cannot remove its files in " STORE_ROOT ": %s", strerror(error));
+    scheduler_remove_reply(
+        removal->reply, err,
+        &(struct scheduler_remove_out){.refusal = refusal, .refusal_length = (uint32_t)strlen(refusal)});
+}
+
+static void write_batch(void)
+{
+    int error = history_write(&shared.batch);
+    if (error && !shared.error)
+        os_log("jobs: cannot store the history; finished jobs stay in the tables: %s", strerror(error));
+    shared.error = error;
+}
+
+static void writer_thread(void)
+{
+    os_mutex_lock(&shared.lock);
+    for (uint64_t again_at = 0;;) {
+        while (!shared.removal_count && (!shared.writing || now_ns() < again_at))
+            os_cond_wait(&shared.work, &shared.lock, shared.writing ? again_at : DEADLINE_NEVER);
+        bool removes = shared.removal_count, writing = shared.writing;
+        struct removal removal = removes ? shared.removals[--shared.removal_count] : (struct removal){0};
+        os_mutex_unlock(&shared.lock);
+        os_mutex_lock(&history_files);
+        if (removes)
+            remove_job(&removal, writing);
+        else
+            write_batch();
+        os_mutex_unlock(&history_files);
+        os_mutex_lock(&shared.lock);
+        if (removes)
+            continue;
+        shared.writing = shared.error != 0;
+        again_at = shared.error ? os_deadline_ms(AGAIN_MS) : 0;
+        os_signal(job_server.scheduler_events, SCHEDULER_HISTORY);
+    }
+}
+
+/* ---- the scheduler's thread ---- */
+
+static bool queue_attempt(const struct sched_job *job, const struct task_attempt *attempt)
+{
+    bool alone = job->spec.count > SCHED_SMALL_JOB || job->spec.restart == JOB_RESTART_ALWAYS;
+    return history_add_attempt(&queue, job->id, job->spec.token, alone, attempt);
+}
+
+static bool queue_job(const struct sched_job *job)
+{
+    struct job_summary summary;
+    sched_summarize(sched, job, &summary);
+    return history_add_job(&queue, &summary, job->current->encoded, job->current->bytes);
+}
+
+void history_start(void)
+{
+    queue = (struct history_batch){.bytes = malloc(BATCH_BYTES), .capacity = BATCH_BYTES};
+    shared.batch = (struct history_batch){.bytes = malloc(BATCH_BYTES), .capacity = BATCH_BYTES};
+    if (!queue.bytes || !shared.batch.bytes || !thread_start(writer_thread))
+        server_restart("out of memory");
+    sched->host.archive_attempt = queue_attempt;
+    sched->host.archive_job = queue_job;
+}
+
+static bool has_news(void)
+{
+    return sched_keeps_history(sched) && (sched->archive_news || queue.used);
+}
+
+static void begin_round(void)
+{
+    sched_archive_begin(sched);
+    os_mutex_lock(&shared.lock);
+    struct history_batch empty = shared.batch;
+    shared.batch = queue;
+    shared.writing = true;
+    queue = empty;
+    os_cond_signal(&shared.work);
+    os_mutex_unlock(&shared.lock);
+    rounds_begun++;
+    due_ms = UINT64_MAX;
+}
+
+uint64_t history_run(void)
+{
+    if (!has_news())
+        return UINT64_MAX;
+    due_ms = earlier(due_ms, sched->now_ms + DELAY_MS);
+    if (rounds_begun != rounds_ended)
+        return UINT64_MAX;
+    if (sched->now_ms >= due_ms || flush_count || queue.used >= BATCH_BYTES / 2 || sched->unarchived >= MANY_ROWS)
+        begin_round();
+    return due_ms;
+}
+
+void history_written(void)
+{
+    os_mutex_lock(&shared.lock);
+    bool failed = shared.writing && shared.error, ended = !shared.writing && rounds_ended != rounds_begun;
+    os_mutex_unlock(&shared.lock);
+    if (ended) {
+        rounds_ended++;
+        sched_archive_end(sched);
+    }
+    for (uint32_t i = flush_count; i--;) {
+        if (!failed && flushes[i].round > rounds_ended && (has_news() || rounds_ended != rounds_begun))
+            continue;
+        scheduler_flush_reply(flushes[i].reply, failed ? E_IO : E_OK, &(struct scheduler_flush_out){0});
+        flushes[i] = flushes[--flush_count];
+    }
+}
+
+err_t history_flush(struct request *r)
+{
+    uint64_t round = rounds_begun + has_news();
+    if (round == rounds_ended || shared.error || flush_count == FLUSHES_MAX)
+        return round == rounds_ended ? E_OK : shared.error ? E_IO : E_FULL;
+    flushes[flush_count++] = (struct flush){request_keep(r), round};
+    (void)history_run();
+    return REPLY_LATER;
+}
+
+bool history_can_remove(void)
+{
+    return shared.removal_count < REMOVALS_MAX;
+}
+
+err_t history_remove_later(struct request *r, uint64_t id, const struct job_summary *job)
+{
+    OS_ASSERT(history_can_remove());
+    if (job)
+        history_forget(&queue, id);
+    os_mutex_lock(&shared.lock);
+    shared.removals[shared.removal_count] = (struct removal){request_keep(r), (uint32_t)r->badge, job != NULL,
+                                                             job ? *job : (struct job_summary){.row.id = id}};
+    shared.removal_count++;
+    os_cond_signal(&shared.work);
+    os_mutex_unlock(&shared.lock);
+    return REPLY_LATER;
+}
