@@ -265,7 +265,8 @@ def test_old_jobs_stay_in_the_history_and_their_inputs_are_collected(sh):
     sh.until(lambda: " old " not in sh("placements") and len(sh.json("job list --state active")) == 2, "the jobs have finished")
     assert len(sh.json("job list --name true")) >= 1010 and sh("job logs old") == "old\n"
     needed = sh("sha256sum < /tmp/old.sh").split()[0]
-    sh.until(lambda: sh("find /data/.jobs/blobs -type f") == f"/data/.jobs/blobs/{needed}\n", "only the pending job's input remains")
+    sh.until(lambda: sh("find /data/.jobs/blobs -type f") == f"/data/.jobs/blobs/{needed}\n",
+             "only the pending job's input remains")
     assert sh("barrier hold 2; job wait new > /dev/null; job logs new") == "old\n"
 
 

@@ -80,6 +80,12 @@ def test_one_rank_is_stopped_and_all_its_processes_get_the_grace_period(sh):
     assert sh.json("job show deaf")["tasks"][0]["status"] == 137
 
 
+def test_an_array_without_flags_fits_by_measured_memory(sh):
+    """Each task fits on a node, and the eight that start on each do not."""
+    hold = """lua -e 'local t = {} for i = 1, 64 do t[i] = ("x"):rep(1 << 18) end os.execute("sleep 2")'"""
+    assert "24 succeeded" in sh(f"run --job --wait -n 24 {hold}")
+
+
 def test_mistakes_are_named(sh):
     sh.write("/tmp/bash.sh", "#!/bin/no-bash\ntrue")
     sh.write("/tmp/quotes.job", 'env = GREETING="hello world"\ncommand = true')
@@ -143,7 +149,8 @@ def test_output_survives_its_node_and_the_gap_is_reported(sh):
 @pytest.mark.long
 def test_later_jobs_do_not_push_out_results(sh):
     sh("for i in $(seq 70); do run --job --name b$i -n 64 echo result $i; done > /dev/null; job wait b70 b69 b68")
-    sh.until(lambda: " b1 " not in sh("placements") and sh.cluster.exec(1, "job retry b1").status, "b1 has finished")
+    key = f".shoal/jobs/j/{sh.json('job show b1')['id']:012x}"
+    sh.until(lambda: sh.cluster.exec(1, f"get {key}").status, "b1 has left the tables")
     assert sh("job logs b1 | grep -c 'result 1'", 2) == "64\n"
     assert [task["status"] for task in sh.json("job show b1")["tasks"]] == [0] * 64
     sh("run --job --wait --after b1 true; job remove b1")
