@@ -99,3 +99,7 @@ struct machine {
     uint64_t boot_id[2];
 };
 struct machine machine_now(void);
+
+/* --- interfaces.c --- */
+bool is_interface_request(unsigned request);
+long interface_request(unsigned request, void *argument);

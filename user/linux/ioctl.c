@@ -110,6 +110,9 @@ LINUX_CALL(ioctl, int fd, unsigned request, void *argument)
     case FICLONE: /* cp tries it first */
         return -EOPNOTSUPP;
     default:
-        return fcntl(fd, F_GETFD) < 0 ? -EBADF : unsupported(ENOTTY, "request", request);
+        if (fcntl(fd, F_GETFD) < 0)
+            return -EBADF;
+        return is_interface_request(request) ? interface_request(request, argument)
+                                             : unsupported(ENOTTY, "request", request);
     }
 }

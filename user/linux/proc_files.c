@@ -3,9 +3,11 @@
 #include <cpuid.h>
 #include <fcntl.h>
 #include <idl/file.h>
+#include <idl/net.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
+#include <shoal/network.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -284,6 +286,26 @@ static void write_boot_id(FILE *to, int unused)
             low << 16 >> 16);
 }
 
+/* Addresses are printed as they lie in memory, in network byte order. */
+static void write_routes(FILE *to, int unused)
+{
+    enum { UP = 1, GATEWAY = 2 };
+    char text[NET_STATUS_TEXT_MAX + 1];
+    uint32_t address = 0, mask = 0, gateway = 0;
+    handle_t net;
+    if (shoal_network(&net) == E_OK) {
+        (void)net_status(net, DEADLINE_NEVER, &address, &mask, &gateway, NULL, text);
+        os_handle_close(net);
+    }
+    fputs("Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n", to);
+    if (gateway)
+        fprintf(to, "eth0\t00000000\t%08X\t%04X\t0\t0\t0\t00000000\t0\t0\t0\n", __builtin_bswap32(gateway),
+                UP | GATEWAY);
+    if (address)
+        fprintf(to, "eth0\t%08X\t00000000\t%04X\t0\t0\t0\t%08X\t0\t0\t0\n", __builtin_bswap32(address & mask), UP,
+                __builtin_bswap32(mask));
+}
+
 static void write_number(FILE *to, int number)
 {
     fprintf(to, "%d\n", number);
@@ -319,6 +341,7 @@ const struct proc_file proc_files[] = {
     {"/proc/filesystems", .text = "nodev\tproc\nnodev\tsysfs\nnodev\ttmpfs\nnodev\tshoal\n"},
     {"/proc/meminfo", .write = write_memory},
     {"/proc/mounts", .text = MOUNTS},
+    {"/proc/net/route", .write = write_routes},
     {"/proc/self/auxv", .write = write_auxiliary},
     {"/proc/self/cmdline", .write = write_arguments},
     {"/proc/self/comm", .write = write_name},
@@ -343,6 +366,8 @@ const struct proc_file proc_files[] = {
     {"/proc/sys/vm/overcommit_memory", .text = "0\n"},
     {"/proc/uptime", .write = write_uptime},
     {"/proc/version", .text = "Linux version " LINUX_RELEASE " (Shoal)\n"},
+    {"/sys/class/net/eth0", .text = "../../devices/virtual/net/eth0", .is_link = true},
+    {"/sys/class/net/lo", .text = "../../devices/virtual/net/lo", .is_link = true},
     {CPU "cpu#/online", .text = "1\n"},
     {CPU "cpu#/topology/core_cpus", .write = write_one_cpu_mask},
     {CPU "cpu#/topology/core_id", .write = write_number},
@@ -354,4 +379,6 @@ const struct proc_file proc_files[] = {
     {CPU "online", .write = write_cpu_list},
     {CPU "possible", .write = write_cpu_list},
     {CPU "present", .write = write_cpu_list},
+    {"/sys/devices/virtual/net/eth0/ifindex", .text = "2\n"},
+    {"/sys/devices/virtual/net/lo/ifindex", .text = "1\n"},
     {0}};

@@ -149,7 +149,7 @@ LINUX_CALL(getpeername, int fd, void *address, int *bytes)
 
 /* ---- options ---- */
 
-enum { LINUX_SOL_SOCKET = 1, LINUX_SO_ERROR = 4 };
+enum { LINUX_SOL_SOCKET = 1, LINUX_SO_ERROR = 4, LINUX_SOL_IP = 0, LINUX_IP_RECVERR = 11 };
 
 /* The options of the other levels have Linux's numbers. */
 static void translate_option(int *level, int *name)
@@ -184,6 +184,9 @@ LINUX_CALL(setsockopt, int fd, int level, int option, const void *value, int byt
     int native_level = level, native = option;
     if (bytes < 0)
         return -EINVAL;
+    /* glibc's resolver gives up without it, although it never reads the error queue. Here that queue stays empty. */
+    if (level == LINUX_SOL_IP && option == LINUX_IP_RECVERR)
+        return result(getsockopt(fd, SOL_SOCKET, SO_TYPE, &native, &(socklen_t){sizeof native}));
     translate_option(&native_level, &native);
     return option_result(setsockopt(fd, native_level, native, readable(value, (size_t)bytes), (socklen_t)bytes), level,
                          option);

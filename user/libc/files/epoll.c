@@ -183,7 +183,10 @@ int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
         return libc_fail(EFAULT);
     struct open_file *instance = file_of(epoll), *file = instance ? file_of(fd) : NULL;
     err_t err = file ? E_INVALID : E_BAD_HANDLE;
-    if (file && instance->epoll && !file->epoll && operation >= EPOLL_CTL_ADD && operation <= EPOLL_CTL_MOD) {
+    /* An instance cannot report another's events, but it can hold one of which none are asked. */
+    const bool can_watch =
+        file && (!file->epoll || (file != instance && (operation == EPOLL_CTL_DEL || !event->events)));
+    if (can_watch && instance->epoll && operation >= EPOLL_CTL_ADD && operation <= EPOLL_CTL_MOD) {
         enter(instance->epoll);
         err = change(instance->epoll, (enum watch_action)operation, fd, file,
                      operation == EPOLL_CTL_DEL ? &(struct epoll_event){0} : event);
