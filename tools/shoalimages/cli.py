@@ -21,8 +21,7 @@ ClusterOf = Callable[[argparse.Namespace], RemoteAccess]
 
 
 def work_folder() -> tempfile.TemporaryDirectory[str]:
-    """/tmp is often in memory, and too small for a root."""
-    return tempfile.TemporaryDirectory(prefix="shoal-image-", dir=os.environ.get("TMPDIR") or "/var/tmp")
+    return tempfile.TemporaryDirectory(prefix="shoal-image-", dir=programs.SCRATCH)
 
 
 def apply_options(config: imagefile.Config, options: argparse.Namespace) -> None:

@@ -10,6 +10,7 @@ from shoalcluster.paths import TOP, ClusterError
 
 PACKAGE_SETS = {"mkfs.erofs": "images", "skopeo": "images-oci", "umoci": "images-oci", "mmdebstrap": "images-debian"}
 ERROR_LINES = 8
+SCRATCH = os.environ.get("TMPDIR") or "/var/tmp"  # /tmp is often in memory, and too small for a root
 
 
 def say(text: str) -> None:
@@ -55,5 +56,6 @@ def output_of(command: Sequence[str], failure: str, environment: dict[str, str] 
 def run_visibly(command: Sequence[str], failure: str) -> None:
     """Runs a program that shows its own progress and errors."""
     require(command[0])
-    if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=False).returncode:
+    if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=False,
+                      env={**os.environ, "TMPDIR": SCRATCH}).returncode:
         raise ClusterError(f"{failure}; {command[0]} gives the cause above")

@@ -13,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from images import add_image, image_tool, registry_program
+from images import add_image, debian_image, image_tool, registry_program
 from limits import HANG_S
 from shoalcluster import paths
 from shoalcluster.client import Cluster
@@ -316,3 +316,27 @@ def test_an_image_damaged_in_data_gives_errors_until_it_is_added_again(cluster, 
     assert "is damaged; add the image again" in sh(cluster, "log --node 2")
     add_image(cluster, "fragile", work / "good.img")
     assert sh(cluster, "on 2 --image fragile cat /app/random | wc -c; image remove fragile") == "300001"
+
+
+# ---- Linux programs ----
+
+@pytest.mark.long
+def test_a_numpy_job_array_survives_a_power_cut(start):
+    cluster = start(nodes=3)
+    for number in (1, 2, 3):
+        cluster.wait_shell(number, HANG_S)
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    add_image(cluster, "py", debian_image())
+    assert sh(cluster, "image run py getent hosts node2").split()[1] == "node2"
+    sh(cluster, """mkdir /data/work; cd /data/work; for n in 0 1 2; do seq $((n + 10)) >$n.in; done; cat >sum.py <<'END'
+import os, subprocess, numpy
+rank = os.environ["SHOAL_RANK"]
+subprocess.run(["sh", "-c", f"put started/{rank} $SHOAL_NODE; until get go; do sleep 1; done >/dev/null 2>&1"], check=True)
+numpy.savetxt(f"{rank}.out", [numpy.loadtxt(f"{rank}.in").sum()], fmt="%d")
+END
+run --job --name sums -n 3 --restart on-failure --image py python3 sum.py""")
+    cluster.wait_until(lambda: sh(cluster, "keys started/").count("started") == 3 or "Error" in sh(cluster, "job logs sums"),
+                       "the tasks to start", HANG_S)
+    cluster.kill(3)
+    cluster.wait_until(lambda: cluster.exec(1, "put go 1", HANG_S).status == 0, "a leader", HANG_S)
+    assert sh(cluster, "job wait sums >/dev/null; job logs sums; cat /data/work/?.out").split()[-3:] == ["55", "66", "78"]

@@ -5,12 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BUCKETS_FIRST   256u
-#define LOOKED_UP_MAX   4096u
-#define ENTRIES_SHARE   64u /* a layer's entries take at most about 1/64 of the node's memory */
-#define ENTRIES_MIN     (4 * LOOKED_UP_MAX)
-#define ADDED_POSITIONS (1ull << 40) /* of a listing: the image's names come first, then the added ones by sequence */
-#define NEW_INODES      (1ull << 62) /* of new directories; those of an image are its serial << 32 | its own number */
+#define BUCKETS_FIRST     256u
+#define LOOKED_UP_MAX     4096u
+#define ENTRIES_SHARE     64u /* a layer's entries take at most about 1/64 of the node's memory */
+#define ALL_ENTRIES_SHARE 16u /* and those of all layers 1/16, so that the server stays within its limit */
+#define ENTRIES_MIN       (2 * LOOKED_UP_MAX)
+#define ADDED_POSITIONS   (1ull << 40) /* of a listing: the image's names come first, then the added ones by sequence */
+#define NEW_INODES        (1ull << 62) /* of new directories; those of an image are its serial << 32 | its own number */
+
+static uint64_t all_entries; /* atomic */
 
 uint64_t layer_inode_number(const struct layer *l, uint64_t in_image)
 {
@@ -78,6 +81,7 @@ static void detach(struct layer *l, struct entry *e)
 
 static void entry_free(struct entry *e)
 {
+    __atomic_sub_fetch(&all_entries, 1, __ATOMIC_RELAXED);
     free(e->name);
     free(e);
 }
@@ -99,8 +103,10 @@ void entry_close(struct entry *e)
 static struct entry *entry_new(const char *name)
 {
     struct entry *e = calloc(1, sizeof *e);
-    if (e && (e->name = strdup(name)))
+    if (e && (e->name = strdup(name))) {
+        __atomic_add_fetch(&all_entries, 1, __ATOMIC_RELAXED);
         return e;
+    }
     free(e);
     return NULL;
 }
@@ -237,9 +243,13 @@ static void place(struct layer *l, struct entry *e, struct entry *directory)
     mark_modified(directory);
 }
 
+/* A small layer can always grow, so that one program cannot stop the others. */
 static bool has_capacity(const struct layer *l)
 {
-    return l->entry_count < ENTRIES_MIN || l->entry_count < content_node_bytes / ENTRIES_SHARE / sizeof(struct entry);
+    const uint64_t fitting = content_node_bytes / sizeof(struct entry);
+    return l->entry_count < ENTRIES_MIN ||
+           (l->entry_count < fitting / ENTRIES_SHARE &&
+            __atomic_load_n(&all_entries, __ATOMIC_RELAXED) < fitting / ALL_ENTRIES_SHARE);
 }
 
 err_t entry_create(struct layer *l, struct entry *directory, const char *name, uint32_t kind, uint32_t mode,

@@ -9,7 +9,7 @@
 #include <os/serve.h>
 #include <os/syscall.h>
 
-#define DNS_ADDRESS "127.0.0.53"
+#define DNS_ADDRESS "127.0.0.1"
 
 /* What a badge stands for: a root, or a directory or a file of the image that is open in one. */
 struct object {
