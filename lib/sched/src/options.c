@@ -256,6 +256,12 @@ static bool set_image(struct sched_draft *d, const char *value)
     return sched_draft_add(d, SCHED_IMAGE, value);
 }
 
+static bool set_mpi(struct sched_draft *d, const char *value)
+{
+    d->spec.mpi = matches(value, "yes") || matches(value, "true");
+    return d->spec.mpi || matches(value, "no") || matches(value, "false");
+}
+
 static const struct option {
     const char *key;
     bool (*set)(struct sched_draft *d, const char *value);
@@ -288,6 +294,7 @@ static const struct option {
     {"health", set_health, false, "a command line that succeeds while the task is healthy"},
     {"health-wait", set_health_wait, false, "a time from a second to a day, such as 30s or 5m"},
     {"overlap", set_overlap, false, "yes or no"},
+    {"mpi", set_mpi, false, "yes or no"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 

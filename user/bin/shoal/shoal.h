@@ -83,6 +83,7 @@ struct start_options {
     uint64_t memory_bytes;
     uint32_t cpu_millis;
     bool leased;    /* its process tree is frozen while this node's lease is uncertain */
+    bool contained; /* none of its descendants outlives it */
     char **command; /* of `on` and `run`: what is started for the program's words. NULL: they run in this root */
 };
 extern struct start_options start_options;

@@ -54,7 +54,8 @@ static void fill_spawn(struct spawn *s, handle_t service, const char *path, char
         os_spawn_fd(s, 2, start_options.errors);
     s->memory_bytes = start_options.memory_bytes;
     s->cpu_millis = start_options.cpu_millis;
-    s->contained = s->leased = start_options.leased;
+    s->leased = start_options.leased;
+    s->contained = start_options.leased || start_options.contained;
 }
 
 /* /bin/NAME, or the path made absolute. */

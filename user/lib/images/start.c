@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OWN_WORDS_MAX 7u /* with the final NULL */
+#define OWN_WORDS_MAX 8u /* with the final NULL */
 
 static const char *next_variable(const struct sched_spec *spec, const char *variable)
 {
@@ -23,8 +23,12 @@ char **image_command(const char *hash, enum image_start start, const struct sche
     const char **command = calloc(capacity, sizeof *command), **at = command;
     if (!command)
         return NULL;
-    if (!hash)
-        return memcpy(command, words, count * sizeof *at);
+    if (spec && spec->mpi)
+        *at++ = MPI_PROGRAM;
+    if (!hash) {
+        memcpy(at, words, count * sizeof *at);
+        return (char **)command;
+    }
     *at++ = IMAGE_PROGRAM;
     *at++ = "run";
     if (start != IMAGE_FRESH)
@@ -40,10 +44,13 @@ char **image_command(const char *hash, enum image_start start, const struct sche
 }
 
 /* An image without a name is the one that the submitter ran in. */
-char **image_task_command(const struct sched_spec *spec, char *const *words)
+char **image_task_command(const struct sched_spec *spec, bool is_check, char *const *words)
 {
     const char *item = sched_item_next(spec, SCHED_IMAGE, NULL);
-    return image_command(item, item && item[IMAGE_HASH_CHARS] ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, spec, words);
+    struct sched_spec own = *spec;
+    own.mpi = spec->mpi && !is_check;
+    return image_command(item, item && item[IMAGE_HASH_CHARS] && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own,
+                         words);
 }
 
 bool image_current(image_hash hash_out)

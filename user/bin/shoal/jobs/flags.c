@@ -58,6 +58,8 @@ char **flags_read(struct run_flags *flags, char **words)
             return words + 1;
         if (flag)
             *flag = true;
+        else if (strcmp(*words, "--mpi") == 0)
+            flags->draft.spec.mpi = true;
         else if (!(words = read_option(flags, words)))
             return fail("%s", flags->draft.error), NULL;
     }

@@ -165,7 +165,7 @@ int on_run(int argc, char **argv)
     char **words = target && *target ? flags_read(&flags, target + 1) : target;
     if (!words || !apply_flags(&flags))
         return STATUS_USAGE;
-    if (!*target || !has_command(&flags, words) || flags.job || spec->count > 1 || spec->per_node ||
+    if (!*target || !has_command(&flags, words) || flags.job || spec->mpi || spec->count > 1 || spec->per_node ||
         sched_item_next(spec, SCHED_REQUIRE, NULL))
         return usage();
     if (!(words = choose_image(spec, as_command(words))))
@@ -285,6 +285,44 @@ static int run_several(struct placement *p, bool label, char **words)
     return reap_all(words[0], p->status);
 }
 
+/* ---- MPI: the ranks wait for each other before their programs start, and end with this process ---- */
+
+static int start_ranks(struct placement *p, bool label, char **words)
+{
+    for (uint32_t rank = 0; rank < p->spec.count; rank++) {
+        uint32_t node = choose(p);
+        if (!node && rank)
+            return fail("MPI needs all %u ranks at once, and only %u fit; none was started", p->spec.count, rank),
+                   STATUS_NO_NODE;
+        if (!node)
+            return tell_no_node(p);
+        set_number("SHOAL_RANK", rank);
+        set_number("SHOAL_NODE", node);
+        err_t err = group_start(node, label ? getenv("SHOAL_RANK") : "", words);
+        if (err)
+            return tell_start(node_text(node), words[0], err);
+        sched_reserve(&p->nodes[node - 1], &p->spec);
+        p->demand.own[node - 1]++;
+    }
+    return 0;
+}
+
+static int run_mpi(struct placement *p, bool label, char **words)
+{
+    char world[40];
+    if (!p->quorum)
+        return fail("MPI ranks meet through the cluster's keys, which need a quorum; see `status`"), STATUS_NO_NODE;
+    snprintf(world, sizeof world, "run-%llx-%llx", (unsigned long long)os_startup()->process_id,
+             (unsigned long long)os_clock(CLOCK_ID_REALTIME_NS));
+    setenv("SHOAL_MPI_WORLD", world, 1);
+    start_options.contained = true;
+    int status = start_ranks(p, label, words);
+    for (uint32_t node; !status && group_running();)
+        if ((status = group_reap(words[0], &node)) && group_running())
+            fail("a rank on node %u failed with status %d; the other ranks are ended", node, status);
+    return status;
+}
+
 static int run_foreground(const struct run_flags *flags, char **words)
 {
     struct placement p = {.spec = flags->draft.spec, .demand.spec = &p.spec};
@@ -295,6 +333,8 @@ static int run_foreground(const struct run_flags *flags, char **words)
         p.spec.memory_bytes = PROCESS_BYTES;
     survey(&p);
     set_number("SHOAL_COUNT", p.spec.count);
+    if (p.spec.mpi)
+        return run_mpi(&p, flags->label, words);
     if (p.spec.count > 1 || flags->label)
         return run_several(&p, flags->label, words);
     uint32_t node = choose(&p);

@@ -146,7 +146,7 @@ static err_t launch(const struct task *task, const char *item, bool is_check, st
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, job);
     s.environment = make_environment(&words, task, item);
-    char **command = image_task_command(&job->spec, s.arguments);
+    char **command = image_task_command(&job->spec, is_check, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
     err_t err = command ? spawn_with_handles(&s, task, is_check, process_out) : E_NO_MEMORY;

@@ -5,6 +5,7 @@
 #include <sched/spec.h>
 
 #define IMAGE_PROGRAM "/bin/image"
+#define MPI_PROGRAM   "/bin/mpi-rank" /* goes in front of an MPI rank's command */
 
 enum image_start {
     IMAGE_FRESH,          /* the image's environment, directory and entry point apply */
@@ -17,8 +18,8 @@ enum image_start {
  * NULL: out of memory. */
 char **image_command(const char *hash, enum image_start start, const struct sched_spec *spec, char *const *words);
 
-/* The same for a task of a submitted job. */
-char **image_task_command(const struct sched_spec *spec, char *const *words);
+/* The same for a task of a submitted job, or for its health check. */
+char **image_task_command(const struct sched_spec *spec, bool is_check, char *const *words);
 
 /* Blocks. False: this process is in no image. */
 bool image_current(image_hash hash_out);

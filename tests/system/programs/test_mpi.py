@@ -1,0 +1,102 @@
+"""`run --mpi`: ranks that speak PMI-1 from a shell script, and Debian's MPICH."""
+import json
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+from images import SHELL, add_image, debian_image
+from limits import HANG_S
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+
+LIBRARY = r"""
+ask() { echo "cmd=$*" >&$PMI_FD; read -r answer <&$PMI_FD; value=${answer##*=}; }
+begin() { ask init pmi_version=1 pmi_subversion=1; ask get_my_kvsname; space=$value; }
+ring() {
+    ask put kvsname=$space key=rank-$PMI_RANK value=$((PMI_RANK * PMI_RANK))
+    ask barrier_in
+    ask get kvsname=$space key=rank-$(((PMI_RANK + 1) % PMI_SIZE))
+}
+"""
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    logs = Path(paths.build_folder(), "test", "system", "test_mpi")
+    shutil.rmtree(logs, ignore_errors=True)
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        cluster = Cluster.up(folder=f"{folder}/c", attached=True, nodes=3, boot="pvh", accel="tcg", mem=256,
+                             logs=str(logs))
+        try:
+            for number in (1, 2, 3):
+                cluster.wait_shell(number, HANG_S)
+            cluster.wait_quorum((1, 2, 3), HANG_S)
+            yield cluster
+        finally:
+            cluster.down()
+
+
+def ranks(cluster, flags, script):
+    return cluster.exec(1, f"cat >/tmp/rank.sh <<'END'\n{LIBRARY}{script}\nEND\nrun --mpi {flags} sh /tmp/rank.sh", HANG_S)
+
+
+def assert_all_ended(cluster):
+    cluster.wait_until(lambda: "mpi" not in cluster.exec(1, "ps -a; keys mpi/", HANG_S).text, "the ranks to end", HANG_S)
+
+
+def test_ranks_exchange_keys_and_learn_their_nodes(cluster):
+    done = ranks(cluster, "-n 6", """begin; ring; next=$value
+        ask get kvsname=$space key=absent; case $answer in *rc=0*) exit 9; esac
+        ask get kvsname=$space key=PMI_process_mapping; echo $PMI_RANK $next $SHOAL_NODE $value; ask finalize""")
+    rows = sorted(line.split() for line in done.text.splitlines())
+    assert done.status == 0 and [int(row[1]) for row in rows] == [1, 4, 9, 16, 25, 0], done.text
+    blocks = json.loads(rows[0][3].replace("vector,", "").replace("(", "[").replace(")", "]"))
+    mapped = [first + node for first, nodes, each in blocks for node in range(nodes) for _ in range(each)]
+    assert len(mapped) == 6 and len(set(zip(mapped, (row[2] for row in rows)))) == len(set(mapped)) == 3
+    assert_all_ended(cluster)
+
+
+@pytest.mark.parametrize(("failure", "status", "words"), [
+    ("begin; exit 7", 7, "the other ranks are ended"), ("begin; ask abort exitcode=5", 5, "rank 2 aborted"),
+    ("begin; exit 0", 1, "rank 2 ended without MPI_Finalize"), ("exit 0", 1, "rank 2 ended without MPI_Init")])
+def test_a_failed_rank_ends_the_others(cluster, failure, status, words):
+    done = ranks(cluster, "-n 3", f"if [ $PMI_RANK = 2 ]; then {failure}; fi; begin; ring; sleep 1000")
+    assert done.status == status and words in done.text, done.text
+    assert_all_ended(cluster)
+
+
+def test_no_rank_starts_unless_all_fit(cluster):
+    done = ranks(cluster, "-n 4 --cpu 1", "echo running")
+    assert done.status == 125 and "running" not in done.text and "all 4 ranks" in done.text, done.text
+
+
+def test_a_job_restarts_all_ranks_together(cluster):
+    done = ranks(cluster, "--job --wait --name ring -n 3 --restart on-failure", """begin; ring
+        if get failed >/dev/null 2>&1; then echo $SHOAL_ATTEMPT $value; ask finalize; exit; fi
+        ask barrier_in; [ $PMI_RANK != 1 ] || { put failed 1; exit 3; }; sleep 1000""")
+    assert done.status == 0, done.text
+    rows = [line.split() for line in cluster.exec(1, "job logs ring", HANG_S).text.splitlines()]
+    assert sorted(row[1] for row in rows) == ["0", "1", "4"] and len({row[0] for row in rows}) == 1, rows
+
+
+@pytest.fixture(scope="module")
+def mpich(cluster):
+    add_image(cluster, "mpich", debian_image((*SHELL, "netpipe-mpich2")))
+
+
+@pytest.mark.long
+def test_mpich_gives_the_hosts_result_on_three_nodes(cluster, mpich, tmp_path):
+    source = Path(__file__).with_name("linux") / "mpi_primes.c"
+    subprocess.run(["gcc", "-O2", "-fPIE", "-pie", source, "-o", tmp_path / "primes"], check=True)
+    cluster.copy_in(1, tmp_path / "primes", "/data/primes")
+    count = sum(all(n % divisor for divisor in range(2, int(n ** 0.5) + 1)) for n in range(2, 20000))
+    done = cluster.exec(1, "run --mpi -n 6 --image mpich env LD_PRELOAD=libmpich.so.12 /data/primes 20000", HANG_S)
+    assert (done.status, done.text) == (0, f"6 ranks: {count} primes, {count} around the ring\n")
+
+
+@pytest.mark.long
+def test_netpipe_checks_messages_between_two_nodes(cluster, mpich):
+    done = cluster.exec(1, "run --mpi -n 2 --image mpich NPmpich2 -i -n 3 -u 300000 -o /tmp/out", HANG_S)
+    assert done.status == 0 and done.text.count("Integrity check passed") > 20 and "failed" not in done.text, done.text

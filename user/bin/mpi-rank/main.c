@@ -1,0 +1,140 @@
+/* mpi-rank PROGRAM [ARG...]: one rank of `run --mpi`. It waits for the other ranks, starts the program, serves it PMI,
+ * and ends as the program does. Whoever started the ranks ends all of them when one fails. */
+#include "pmi.h"
+
+#include <cli/exec.h>
+#include <err.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <shoal/spawn.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+static const int stop_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+static volatile sig_atomic_t stopped_by;
+
+static const char *variable(const char *name)
+{
+    const char *value = getenv(name);
+    if (!value)
+        errx(2, "%s is not set; start MPI programs with `run --mpi`", name);
+    return value;
+}
+
+static uint32_t number(const char *name)
+{
+    return (uint32_t)strtoul(variable(name), NULL, 10);
+}
+
+static void set_number(const char *name, uint32_t value)
+{
+    char text[12];
+    snprintf(text, sizeof text, "%u", value);
+    if (setenv(name, text, 1) != 0)
+        err(1, "%s", name);
+}
+
+/* A foreground run names its world; a job's is its attempt. */
+static const char *world_name(void)
+{
+    static char name[48];
+    if (getenv("SHOAL_MPI_WORLD"))
+        snprintf(name, sizeof name, "%s", getenv("SHOAL_MPI_WORLD"));
+    else
+        snprintf(name, sizeof name, "job-%s-%s", variable("SHOAL_JOB"), variable("SHOAL_ATTEMPT"));
+    unsetenv("SHOAL_MPI_WORLD");
+    return name;
+}
+
+/* For UCX, which carries the messages of Debian's MPICH. Its shared memory needs /proc/PID/fd or segments that can be
+ * attached after their removal, and its adaptive progress waits for one epoll instance with another. */
+static void set_transport_defaults(void)
+{
+    if (setenv("UCX_TLS", "self,tcp", 0) || setenv("UCX_NET_DEVICES", "eth0", 0) ||
+        setenv("UCX_ADAPTIVE_PROGRESS", "n", 0))
+        err(126, "environment");
+}
+
+static _Noreturn void become_program(const struct world *w, int socket, char **words)
+{
+    set_number("PMI_FD", (uint32_t)socket);
+    set_number("PMI_RANK", w->rank);
+    set_number("PMI_SIZE", w->size);
+    set_transport_defaults();
+    if (w->rank && close(STDIN_FILENO) == 0) /* as with mpiexec, only rank 0 has the input */
+        (void)open("/dev/null", O_RDONLY);
+    exec_command(words);
+    err(errno == ENOENT ? 127 : 126, "%s", words[0]);
+}
+
+static void *pmi_thread(void *pmi)
+{
+    pmi_serve(pmi);
+    return NULL;
+}
+
+/* The program gets the same signals, and may take its time. */
+static void note_signal(int number)
+{
+    if (number != SIGUSR1 && number != SIGUSR2)
+        stopped_by = number;
+}
+
+static void set_handlers(void (*handler)(int))
+{
+    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++)
+        sigaction(stop_signals[i], &(struct sigaction){.sa_handler = handler, .sa_flags = SA_RESTART}, NULL);
+}
+
+/* Returns the program's wait status. */
+static int run_program(struct pmi *p, char **words)
+{
+    int ends[2], status;
+    pthread_t thread;
+    sigset_t all;
+    if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0 || fcntl(ends[0], F_SETFD, FD_CLOEXEC) != 0)
+        err(126, "socketpair");
+    pid_t child = fork();
+    if (child == 0)
+        become_program(&p->world, ends[1], words);
+    close(ends[1]);
+    p->socket = ends[0];
+    set_handlers(note_signal);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &all); /* the PMI thread takes no signal */
+    if (child < 0 || (errno = pthread_create(&thread, NULL, pmi_thread, p)))
+        err(126, "%s", words[0]);
+    pthread_sigmask(SIG_SETMASK, &all, NULL);
+    if (waitpid(child, &status, 0) < 0)
+        err(125, "%s", words[0]);
+    set_handlers(SIG_DFL);
+    return status;
+}
+
+int main(int argc, char **argv)
+{
+    static struct pmi p;
+    char unused[PMI_VALUE_BYTES];
+    if (argc < 2)
+        errx(2, "start MPI programs with `run --mpi`");
+    p.world = (struct world){.rank = number("SHOAL_RANK"), .size = number("SHOAL_COUNT"), .name = world_name()};
+    world_join(&p.world, number("SHOAL_NODE"));
+    int status = run_program(&p, argv + 1);
+    if (WIFSIGNALED(status) && WEXITCAUSE(status) == EXIT_MEMORY)
+        warnx("rank %u ran out of memory", p.world.rank);
+    if (WIFSIGNALED(status))
+        raise(WTERMSIG(status));
+    if (status || stopped_by)
+        _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+    if (p.state == PMI_STARTED)
+        errx(1, "rank %u ended without MPI_Finalize", p.world.rank);
+    world_barrier(&p.world);
+    if (p.state == PMI_UNUSED && world_get(&p.world, PMI_IN_USE, unused))
+        errx(1, "rank %u ended without MPI_Init, while others wait for it", p.world.rank);
+    return 0;
+}

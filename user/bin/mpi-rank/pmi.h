@@ -1,0 +1,21 @@
+/* PMI-1, by which an MPI library learns its rank and exchanges addresses with the others. Each request and each answer
+ * is one line of KEY=VALUE words, the first of which is `cmd`. */
+#pragma once
+
+#include "world.h"
+
+#include <stdatomic.h>
+
+/* A key that exists once any rank has begun to use PMI. No PMI key contains a space. */
+#define PMI_IN_USE "in use"
+
+enum pmi_state { PMI_UNUSED, PMI_STARTED, PMI_FINISHED };
+
+struct pmi {
+    struct world world;
+    int socket;
+    _Atomic enum pmi_state state;
+};
+
+/* Blocks until the socket is closed. Ends the process if the rank aborts. */
+void pmi_serve(struct pmi *p);

@@ -1,0 +1,106 @@
+#include "world.h"
+
+#include <err.h>
+#include <shoal/barrier.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATIENCE_MS 60000u /* for an election */
+#define START_MS    600000u
+#define RETRY_US    200000u
+#define STATUS_LOST 125
+
+typedef char key_name[SHOAL_KEY_MAX + 1];
+
+/* Whether to repeat a call, which must be harmless to repeat. E_NOT_FOUND is an answer. */
+static bool repeats(const struct world *w, err_t err, uint64_t deadline)
+{
+    if (!err || err == E_NOT_FOUND)
+        return false;
+    if ((err != E_NOT_DELIVERED && shoal_outcome(err) != SHOAL_UNKNOWN) || shoal_now_ns() >= deadline)
+        errx(STATUS_LOST, "rank %u cannot reach the others through the cluster's keys: %s", w->rank,
+             shoal_error_text(err));
+    usleep(RETRY_US);
+    return true;
+}
+
+static const char *name_of(const struct world *w, const char *kind, const char *key, key_name name_out)
+{
+    snprintf(name_out, sizeof(key_name), "%s%s%s", w->prefix, kind, key);
+    return name_out;
+}
+
+static void put(const struct world *w, const char *name, const char *value)
+{
+    const uint64_t deadline = shoal_in_ms(PATIENCE_MS);
+    while (repeats(w, shoal_put_ephemeral(&w->session, deadline, name, value, strlen(value), NULL), deadline))
+        continue;
+}
+
+static void await_all(const struct world *w, uint64_t deadline)
+{
+    key_name name;
+    err_t err;
+    while ((err = shoal_barrier(shoal_cluster(), deadline, name_of(w, "barrier", "", name), w->size)) ==
+               E_NOT_DELIVERED &&
+           repeats(w, err, deadline))
+        continue;
+    if (err)
+        errx(STATUS_LOST, "rank %u gave up waiting for the others: %s", w->rank, shoal_error_text(err));
+}
+
+void world_join(struct world *w, uint32_t node)
+{
+    const uint64_t deadline = shoal_in_ms(PATIENCE_MS);
+    char permitted[CLUSTER_PREFIX_MAX + 1], place[24];
+    key_name name;
+    uint32_t classes;
+    while (repeats(w, shoal_cluster_permits(shoal_cluster(), deadline, &classes, permitted), deadline) ||
+           repeats(w, shoal_session_open(shoal_cluster(), deadline, &w->session), deadline))
+        continue;
+    snprintf(w->prefix, sizeof w->prefix, "%smpi/%.48s/", permitted, w->name);
+    snprintf(place, sizeof place, "%u-%u", w->rank, node);
+    put(w, name_of(w, "node/", place, name), "");
+    await_all(w, shoal_in_ms(START_MS));
+}
+
+void world_barrier(const struct world *w)
+{
+    await_all(w, SHOAL_NEVER);
+}
+
+void world_put(const struct world *w, const char *key, const char *value)
+{
+    key_name name;
+    put(w, name_of(w, "key/", key, name), value);
+}
+
+bool world_get(const struct world *w, const char *key, char value_out[PMI_VALUE_BYTES])
+{
+    const uint64_t deadline = shoal_in_ms(PATIENCE_MS);
+    key_name name;
+    size_t bytes = 0;
+    err_t err;
+    name_of(w, "key/", key, name);
+    do
+        err = shoal_get(shoal_cluster(), deadline, name, value_out, PMI_VALUE_BYTES - 1, &bytes, NULL);
+    while (repeats(w, err, deadline));
+    value_out[err ? 0 : bytes] = 0;
+    return !err;
+}
+
+void world_nodes(const struct world *w, uint32_t *nodes_out)
+{
+    const uint64_t deadline = shoal_in_ms(PATIENCE_MS);
+    struct shoal_keys keys;
+    struct shoal_key key;
+    key_name prefix;
+    unsigned rank, node;
+    for (err_t err = shoal_keys_begin(&keys, shoal_cluster(), name_of(w, "node/", "", prefix)); err != E_NOT_FOUND;) {
+        (void)repeats(w, err, deadline);
+        err = shoal_keys_next(&keys, deadline, &key);
+        if (!err && sscanf(key.name + strlen(prefix), "%u-%u", &rank, &node) == 2 && rank < w->size)
+            nodes_out[rank] = node;
+    }
+}

@@ -1,0 +1,25 @@
+/* What the ranks of one MPI run share: keys and a barrier of the cluster, below mpi/WORLD/. There is no central
+ * process. A rank's keys end with it, so every rank stays until all have finished. Every function blocks, and ends the
+ * process with a message if the cluster refuses. */
+#pragma once
+
+#include <shoal/keys.h>
+
+#define PMI_KEY_BYTES   64u
+#define PMI_VALUE_BYTES 1024u
+
+struct world {
+    const char *name;
+    uint32_t rank, size;
+    struct shoal_session session;
+    char prefix[CLUSTER_PREFIX_MAX + 64];
+};
+
+/* Returns once all ranks have joined. */
+void world_join(struct world *w, uint32_t node);
+void world_barrier(const struct world *w);
+void world_put(const struct world *w, const char *key, const char *value);
+/* False: no such key. */
+bool world_get(const struct world *w, const char *key, char value_out[PMI_VALUE_BYTES]);
+/* Fills in the node of each rank. */
+void world_nodes(const struct world *w, uint32_t *nodes_out);
