@@ -92,8 +92,10 @@ def test_mpich_gives_the_hosts_result_on_three_nodes(cluster, mpich, tmp_path):
     subprocess.run(["gcc", "-O2", "-fPIE", "-pie", source, "-o", tmp_path / "primes"], check=True)
     cluster.copy_in(1, tmp_path / "primes", "/data/primes")
     count = sum(all(n % divisor for divisor in range(2, int(n ** 0.5) + 1)) for n in range(2, 20000))
-    done = cluster.exec(1, "run --mpi -n 6 --image mpich env LD_PRELOAD=libmpich.so.12 /data/primes 20000", HANG_S)
-    assert (done.status, done.text) == (0, f"6 ranks: {count} primes, {count} around the ring\n")
+    command = """sh -c 'LD_PRELOAD="$LD_PRELOAD libmpich.so.12" exec /data/primes 20000'"""
+    for _ in range(3):  # without the preloaded library, most runs hang in MPI_Finalize
+        done = cluster.exec(1, f"run --mpi -n 6 --image mpich {command}", HANG_S)
+        assert (done.status, done.text) == (0, f"6 ranks: {count} primes, {count} around the ring\n")
 
 
 @pytest.mark.long

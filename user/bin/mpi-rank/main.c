@@ -2,6 +2,7 @@
  * and ends as the program does. Whoever started the ranks ends all of them when one fails. */
 #include "pmi.h"
 
+#include <abi/mounts.h>
 #include <cli/exec.h>
 #include <err.h>
 #include <errno.h>
@@ -11,6 +12,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -60,12 +62,25 @@ static void set_transport_defaults(void)
         err(126, "environment");
 }
 
+/* See preload/finalize.c. The path is valid in an image, which a dynamic program needs. */
+static void preload_library(void)
+{
+    char list[1024];
+    const char *others = getenv("LD_PRELOAD");
+    if ((size_t)snprintf(list, sizeof list, MOUNT_OUTSIDE "/lib/mpi-finalize.so %s", others ? others : "") >=
+            sizeof list ||
+        setenv("LD_PRELOAD", list, 1) != 0)
+        errx(126, "cannot extend LD_PRELOAD");
+}
+
 static _Noreturn void become_program(const struct world *w, int socket, char **words)
 {
     set_number("PMI_FD", (uint32_t)socket);
     set_number("PMI_RANK", w->rank);
     set_number("PMI_SIZE", w->size);
     set_transport_defaults();
+    if (strcmp(words[0], "/bin/image") == 0)
+        preload_library();
     if (w->rank && close(STDIN_FILENO) == 0) /* as with mpiexec, only rank 0 has the input */
         (void)open("/dev/null", O_RDONLY);
     exec_command(words);
