@@ -80,8 +80,8 @@ def test_files_are_the_same_on_every_node(cluster):
 
 
 def test_posix_semantics(cluster):
-    run(cluster, 2, "test_posix /data attributes hard_links symbolic_links path_errors directories regular_files "
-                    "appends_of_threads append_mode write_time")
+    run(cluster, 2, "test_posix /data attributes hard_links symbolic_links path_errors directories working_directory "
+                    "regular_files appends_of_threads append_mode write_time")
 
 
 def test_flock_excludes_other_nodes(cluster):
