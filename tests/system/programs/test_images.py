@@ -13,6 +13,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from access_clients import Api
 from images import add_image, debian_image, image_tool, registry_program
 from limits import HANG_S
 from shoalcluster import paths
@@ -159,6 +160,15 @@ def test_a_job_takes_its_script_along_and_inherits_an_image(cluster):
     assert sh(cluster, "run --job --wait --name script --node 2 --image box --env COLOUR=blue sh /tmp/script.sh >/dev/null; "
                        "job logs script").split() == ["one", "blue"]
     assert inside(cluster, "run --job --wait --name heir cat /etc/version >/dev/null; job logs heir") == "one"
+
+
+def test_the_api_lists_images_and_runs_jobs_in_them(cluster):
+    api = Api(cluster)
+    assert [image["name"] for image in api("GET", "/v1/images")] == ["box"]
+    api("POST", "/v1/jobs", {"name": "posted", "image": "box", "command": ["cat", "/etc/version"]}, expect=201)
+    assert api("GET", "/v1/jobs/posted")["image"] == "box"
+    assert sh(cluster, "job wait posted >/dev/null; job logs posted") == "one"
+    assert "no such image" in api("POST", "/v1/jobs", {"image": "nothing"}, expect=400)["error"]
 
 
 # ---- sources ----
