@@ -4,8 +4,8 @@ port=user/ports/busybox
 cp -r build/third_party/busybox/src/. .
 
 add_hooks() {
-    sed -i "1i #include \"../$port/hooks.h\"" \
-        shell/ash.c libbb/lineedit.c editors/awk.c $(grep -rl sched_getaffinity coreutils libbb)
+    grep -rl sched_getaffinity coreutils libbb |
+        xargs sed -i "1i #include \"../$port/hooks.h\"" shell/ash.c libbb/lineedit.c editors/awk.c
     replace editors/awk.c 'parse_program(s);' 'parse_program(shell_plain_text(s));'
     replace shell/ash.c 'nonblock_immune_read(g_parsefile->pf_fd, buf, IBUFSIZ - 1);' \
         '({ int n = shell_read_script(g_parsefile->pf_fd, buf, IBUFSIZ - 1, g_parsefile->linno);
