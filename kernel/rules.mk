@@ -5,12 +5,11 @@
 KERNEL_OUT := $(BUILD)/kernel
 KERNEL_LIBS ?= base wire seal link raft tables node
 KERNEL_SRCS := $(sort $(shell find kernel -name '*.c' -o -name '*.S') $(wildcard $(foreach l,$(KERNEL_LIBS),lib/$(l)/*.c lib/$(l)/*/*.c)))
-KERNEL_SRCS += $(addprefix lib/sched/src/,listing.c spec.c stored.c)
 ifeq ($(CLUSTER),no)
-KERNEL_SRCS := $(filter-out kernel/cluster/% lib/node/% lib/sched/%,$(KERNEL_SRCS))
+KERNEL_SRCS := $(filter-out kernel/cluster/% lib/node/%,$(KERNEL_SRCS))
 endif
 KERNEL_OBJS := $(patsubst %,$(KERNEL_OUT)/%.o,$(basename $(KERNEL_SRCS))) $(call bearssl_objs,$(KERNEL_OUT)/bearssl)
-KERNEL_INCLUDES = -isystem lib/base/freestanding -isystem $(THIRD)/bearssl/src/inc -I$(GEN) -Ikernel/include -Iabi/include $(foreach l,$(KERNEL_LIBS) sched,-Ilib/$(l)/include) $(KERNEL_INCLUDES_EXTRA)
+KERNEL_INCLUDES = -isystem lib/base/freestanding -isystem $(THIRD)/bearssl/src/inc -I$(GEN) -Ikernel/include -Iabi/include $(foreach l,$(KERNEL_LIBS),-Ilib/$(l)/include) $(KERNEL_INCLUDES_EXTRA)
 
 $(eval $(call BEARSSL_RULES,$(KERNEL_OUT)/bearssl,$$(KERNEL_CFLAGS) -isystem lib/base/freestanding))
 

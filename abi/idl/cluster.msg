@@ -82,7 +82,7 @@ op node_offer 13 "Offer an endpoint of this node for node_service"
   in  handle endpoint
   fail E_NO_RIGHT
 
-op job_submit 14 "A job row: command line and how many; it is placed once. It may ask of this service what the handle permits"
+op job_submit 14 "Submit a job to the scheduler: a command line and how many tasks; they are not retried. It may ask of this service what the handle permits"
   in  u32 count
   in  string command[1023]
   out u64 job
@@ -239,10 +239,23 @@ op records 102 "Keys with a prefix, after `after`, with their values: each u16 k
   out bytes rows[3900]
   fail E_NO_RIGHT
 
-op job_table 103 "As job_list, without the scheduler's jobs: only those of job_submit"
+op job_table 103 "As job_list, without the scheduler's jobs: only those that job_submit created on nodes of releases 0.1 and 0.2"
   in  u64 job
   in  u32 instance
   out bytes rows[3900]
+
+op job_relay 104 "For the job server: answer the job_submit, job_list or job_kill with this token (0: none), and wait for the next, which comes with its caller's permissions. `number` is its count or instance"
+  in  u64 token
+  in  u32 result
+  in  u64 submitted
+  in  bytes rows[3900]
+  out u64 next
+  out u32 op
+  out u32 classes
+  out u64 job
+  out u32 number
+  out string prefix[63]
+  out string command[1023]
 
 op versions 110 "struct cluster_version rows of abi/version.h, and the cluster's committed format level; served here"
   out u32 level

@@ -1,20 +1,42 @@
-/* Operations on jobs: of those who submit them, and of the process servers that carry them out. */
+/* The job table. Only nodes of releases 0.1 and 0.2 add to it; its jobs run to their end during and after an upgrade. */
 #include <abi/info.h>
 
 #include "service_private.h"
 
-static void begin_job_submit(struct request *r)
+static bool next_row(const struct tables *t, uint64_t job, uint32_t instance, struct cluster_job *row)
 {
-    DECODE(job_submit, r)
-    service_propose(r, &(struct tables_op){.kind = TABLES_JOB_SUBMIT,
-                                           .job_submit = {in.count, r->permitted.classes,
-                                                          text_of(r->permitted.prefix, r->permitted.prefix_bytes),
-                                                          text_of(in.command, in.command_length)}});
+    const struct tables_job *j = tables_job_next(t, job ? job - 1 : 0);
+    if (j && j->job == job && instance >= j->count)
+        j = tables_job_next(t, job);
+    if (!j)
+        return false;
+    instance = j->job == job ? instance : 0;
+    const struct tables_instance *i = &j->instances[instance];
+    *row = (struct cluster_job){.job = j->job,
+                                .instance = instance,
+                                .node = i->node,
+                                .state = i->state,
+                                .cause = i->cause,
+                                .code = i->code,
+                                .stopping = i->stop != 0,
+                                .fence = i->fence,
+                                .process_id = i->process_id};
+    service_copy_text(row->command, sizeof(row->command), j->command, j->command_bytes);
+    service_copy_text(row->why, sizeof(row->why), i->why, sizeof(i->why));
+    return true;
 }
 
-static void finish_job_submit(struct request *r, const struct tables_result *result)
+static void read_job_table(struct request *r, const struct tables *t)
 {
-    ANSWER(r, job_submit, .job = result->value);
+    DECODE(job_table, r)
+    uint32_t used = 0;
+    for (struct cluster_job row; used + sizeof row <= ROWS_MAX && next_row(t, in.job, in.instance, &row);
+         used += sizeof row) {
+        memcpy(service_rows + used, &row, sizeof row);
+        in.job = row.job;
+        in.instance = row.instance + 1;
+    }
+    ANSWER(r, job_table, .rows = service_rows, .rows_length = used);
 }
 
 /* ---- for the process server ---- */
@@ -159,6 +181,6 @@ static void begin_job_report(struct request *r)
 }
 
 const struct service_op service_job_stop_next_op = {.begin = begin_waiting, .recheck = look_for_stop};
-const struct service_op service_job_submit_op = {.begin = begin_job_submit, .finish = finish_job_submit};
+const struct service_op service_job_table_op = {.begin = service_ask_read, .read = read_job_table};
 const struct service_op service_job_next_op = {.begin = begin_waiting, .recheck = look_for_placement};
 const struct service_op service_job_report_op = {.begin = begin_job_report};

@@ -56,6 +56,7 @@ static const struct service_op *const service_ops[] = {
     RULE(PERMISSIONS_OF, permissions_of),
     RULE(RECORDS, records),
     RULE(JOB_TABLE, job_table),
+    RULE(JOB_RELAY, job_relay),
 };
 #define OPS (sizeof(service_ops) / sizeof(service_ops[0]))
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/cluster.h>
+#include <abi/roles.h>
 #include <idl/cluster_codec.h>
 
 #include "../cluster.h"
@@ -32,7 +33,7 @@ extern const struct service_op service_name_register_op, service_name_lookup_op,
 extern const struct service_op service_job_submit_op, service_job_list_op, service_job_next_op, service_job_report_op,
     service_job_kill_op, service_job_stop_next_op;
 extern const struct service_op service_jobs_server_op, service_permissions_of_op, service_records_op,
-    service_job_table_op;
+    service_job_table_op, service_job_relay_op;
 extern const struct service_op service_derive_key_op;
 extern const struct service_op service_recover_op, service_key_op;
 extern const struct service_op service_permissions_op, service_narrow_op;

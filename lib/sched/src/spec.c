@@ -1,4 +1,4 @@
-/* The stored format of a specification. The kernel links this file, so it uses no strchr() or strspn(). */
+/* The stored format of a specification. */
 #include <base/format.h>
 #include <sched/spec.h>
 #include <wire/wire.h>

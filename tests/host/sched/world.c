@@ -55,18 +55,6 @@ void overwrite(const char *name, const char *value)
     world.damaged++;
 }
 
-static bool next_record(const void *context, const char *prefix, const char *after, struct sched_record *record_out)
-{
-    for (uint32_t i = 0; i < world.keys; i++) {
-        *record_out = *stored[i];
-        if (strcmp(stored[i]->key, after) > 0 && strncmp(stored[i]->key, prefix, strlen(prefix)) == 0)
-            return true;
-    }
-    return false;
-}
-
-const struct sched_store store = {next_record, NULL};
-
 bool plan(void)
 {
     for (uint32_t n = 1; n <= NODES; n++) {

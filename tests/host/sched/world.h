@@ -4,7 +4,7 @@
 #include <abi/info.h>
 #include <abi/roles.h>
 #include <abi/share.h>
-#include <sched/listing.h>
+#include <sched/sched.h>
 #include <test/check.h>
 
 #define NODES 3u
@@ -24,7 +24,6 @@ struct world {
 extern struct world world;
 extern struct sched *const s;
 
-extern const struct sched_store store;
 
 /* A cluster at the format level of release 0.2. */
 void world_reset(void);

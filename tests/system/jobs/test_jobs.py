@@ -169,8 +169,8 @@ def test_scripts_and_inputs_travel(sh):
 def test_the_job_messages_of_release_0_1_cover_all_jobs(sh):
     old, new = int(sh("job_messages submit 'exit 4'")), json.loads(sh("run --job --json sleep 1000"))["id"]
     sh(f"job scale {new} 30")
-    assert old > new
-    sh.until(lambda: sh(f"job_messages list {old}", 2) == "0 3 1 4 exit 4\n", "the kernel's job has ended")
+    assert json.loads(sh(f"job show --json {old}"))["command"] == "sh -c 'exit 4'"
+    sh.until(lambda: sh(f"job_messages list {old}", 2) == "0 3 1 4 exit 4\n", "the job has ended")
     sh.until(lambda: sh(f"job_messages list {new}", 2) == "".join(f"{n} 2 0 0 sleep 1000\n" for n in range(30)), "all run")
     assert sh("placements").count(f" {new}.0 ") == 1
     sh(f"allow read jobs -- job_messages kill {new}", status=1)

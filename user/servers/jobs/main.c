@@ -102,6 +102,6 @@ int main(void)
     if (!err)
         err = os_server_bind(&server, job_server.output_events);
     if (!err)
-        err = thread_start(head_thread) ? os_serve(&server) : E_NO_MEMORY;
+        err = thread_start(head_thread) && thread_start(released_thread) ? os_serve(&server) : E_NO_MEMORY;
     server_restart(os_error_text(err));
 }

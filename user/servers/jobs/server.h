@@ -77,6 +77,9 @@ void head_thread(void);
 void standing_thread(void);
 bool standing_copy(uint32_t classes, handle_t *connection_out);
 
+/* released.c */
+void released_thread(void);
+
 /* balance.c */
 uint32_t balance_choose(uint64_t nodes);
 

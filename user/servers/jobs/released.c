@@ -1,0 +1,189 @@
+/* Answers cluster.job_submit, job_list and job_kill, the job messages of release 0.1, which the kernel relays. It acts
+ * as a client of the scheduler with each caller's permissions. Rows have that release's states and causes. */
+#include <abi/info.h>
+#include <control/submit.h>
+
+#include "server.h"
+
+#define ANSWER_MS      25000u       /* less than the kernel waits */
+#define NAME           "job_submit" /* of the jobs that the message creates */
+#define TERMINATED     15u          /* SIGTERM */
+#define NOT_STARTED    126u
+#define FENCE_OF_TASKS (1ull << 63) /* apart from the fences of the kernel's table */
+#define ROWS           (CLUSTER_JOB_LIST_ROWS_MAX / sizeof(struct cluster_job))
+
+struct question {
+    uint64_t job;
+    uint32_t op, classes, number;
+    char prefix[CLUSTER_PREFIX_MAX + 1], command[CLUSTER_JOB_RELAY_COMMAND_MAX + 1];
+};
+
+struct answer {
+    uint64_t submitted;
+    uint32_t count;
+    struct cluster_job rows[ROWS];
+};
+
+static err_t submit(struct control *c, const struct question *q, struct answer *a)
+{
+    struct sched_draft draft;
+    struct control_submission *s;
+    if (!q->number || q->number > JOB_TASKS_MAX || !q->command[0])
+        return E_INVALID;
+    sched_draft_init(&draft);
+    draft.spec.count = q->number;
+    bool fits = sched_draft_add(&draft, SCHED_NAME, NAME) && sched_draft_add(&draft, SCHED_ARG, "sh") &&
+                sched_draft_add(&draft, SCHED_ARG, "-c") && sched_draft_add(&draft, SCHED_ARG, q->command) &&
+                sched_draft_add(&draft, SCHED_DIRECTORY, "/tmp");
+    OS_ASSERT(fits);
+    err_t err = control_submission_verbatim(c, &draft, &s);
+    if (!err)
+        err = control_submit(c, s, &a->submitted);
+    control_submission_free(s);
+    return err == E_CONFLICT ? E_FULL : err;
+}
+
+/* One job's rows from a rank on. A small job has a row for every rank. A large one has a row for each task that the
+ * scheduler has one for, and its last rank stands for those that have not started. */
+struct listing {
+    struct answer *answer;
+    const struct job_row *job;
+    uint32_t rank; /* the next to list */
+    char command[sizeof(((struct cluster_job *)0)->command)];
+};
+
+/* NULL: the answer is full. */
+static struct cluster_job *add_row(struct listing *l, uint32_t rank)
+{
+    l->rank = rank + 1;
+    if (l->answer->count == ROWS)
+        return NULL;
+    struct cluster_job *row = &l->answer->rows[l->answer->count++];
+    *row = (struct cluster_job){.job = l->job->id, .instance = rank};
+    memcpy(row->command, l->command, sizeof row->command);
+    return row;
+}
+
+static void add_unstarted(struct listing *l, uint32_t rank)
+{
+    struct cluster_job *row = add_row(l, rank);
+    if (row && l->job->state >= JOB_STOPPING) {
+        row->state = TASK_ENDED;
+        row->cause = EXIT_KILLED;
+    }
+}
+
+static void add_unstarted_below(struct listing *l, uint32_t end)
+{
+    while (l->job->count <= SCHED_SMALL_JOB && l->rank < end && l->rank < l->job->count)
+        add_unstarted(l, l->rank);
+}
+
+static void add_task(const struct task_row *task, void *listing)
+{
+    struct listing *l = listing;
+    if (task->rank < l->rank)
+        return;
+    add_unstarted_below(l, task->rank);
+    struct cluster_job *row = add_row(l, task->rank);
+    if (!row || task->state == TASK_WAITING)
+        return;
+    row->state = task->state;
+    row->node = task->node;
+    row->stopping = task->stop != TASK_STOP_NONE;
+    row->process_id = task->process_id;
+    row->fence = FENCE_OF_TASKS | row->job << 32 | task->allocation;
+    if (task->state != TASK_ENDED)
+        return;
+    bool timed_out = task->cause == TASK_TIMED_OUT, not_started = task->cause > TASK_TIMED_OUT;
+    row->cause = timed_out ? EXIT_KILLED : not_started ? EXIT_EXITED : task->cause;
+    row->code = timed_out ? TERMINATED : not_started ? NOT_STARTED : task->code;
+}
+
+/* A job of cluster.job_submit shows its command line as it was given. */
+static void describe_command(struct control *c, struct listing *l)
+{
+    struct control_spec stored;
+    const char *text = l->job->command;
+    if (strcmp(l->job->name, NAME) == 0 && !control_job_spec(c, l->job->id, &stored))
+        SCHED_EACH_ITEM(argument, &stored.spec, SCHED_ARG)
+        {
+            text = argument;
+        }
+    snprintf(l->command, sizeof l->command, "%s", text);
+}
+
+static err_t list_job(struct control *c, const struct job_row *job, uint32_t rank, struct answer *a)
+{
+    struct listing l = {.answer = a, .job = job, .rank = rank};
+    describe_command(c, &l);
+    err_t err = control_tasks_each(c, job->id, add_task, &l);
+    if (err)
+        return err == E_NOT_FOUND ? E_OK : err;
+    add_unstarted_below(&l, job->count);
+    if (l.rank < job->count && (control_job_pending(job) || job->cancelled))
+        add_unstarted(&l, job->count - 1);
+    return E_OK;
+}
+
+/* Merges the scheduler's jobs with the kernel's table. If both have an id, it means the kernel's job. */
+static err_t list(struct control *c, const struct question *q, struct answer *a)
+{
+    struct cluster_job old[ROWS];
+    struct job_row job;
+    uint32_t bytes;
+    err_t err = cluster_job_table(c->cluster, c->deadline, q->job, 0, old, sizeof old, &bytes);
+    bool shadowed = !err && bytes && old[0].job == q->job;
+    if (shadowed)
+        err = cluster_job_table(c->cluster, c->deadline, q->job, q->number, old, sizeof old, &bytes);
+    uint32_t old_count = err ? 0 : bytes / (uint32_t)sizeof old[0];
+    for (uint64_t after = shadowed || !q->job ? q->job : q->job - 1; !err && a->count < ROWS; after = job.id) {
+        err = control_job_next(c, after, &job);
+        if (err || (old_count && job.id >= old[0].job))
+            break;
+        err = list_job(c, &job, job.id == q->job ? q->number : 0, a);
+    }
+    if (err && err != E_NOT_FOUND)
+        return err;
+    for (uint32_t i = 0; i < old_count && a->count < ROWS && (err || old[i].job <= job.id); i++)
+        a->rows[a->count++] = old[i];
+    return E_OK;
+}
+
+static err_t answer(const struct question *q, struct answer *a)
+{
+    struct control c;
+    handle_t caller;
+    err_t err = cluster_narrow(job_server.cluster, DEADLINE_NEVER, q->classes, q->prefix, &caller);
+    if (err)
+        return err;
+    control_open(&c, caller, os_deadline_ms(ANSWER_MS));
+    if (q->op == CLUSTER_OP_JOB_SUBMIT)
+        err = submit(&c, q, a);
+    else if (q->op == CLUSTER_OP_JOB_LIST)
+        err = list(&c, q, a);
+    else
+        err = q->job ? control_job_stop(&c, &(struct job_row){.id = q->job}) : E_NOT_FOUND;
+    control_close(&c);
+    os_handle_close(caller);
+    return err;
+}
+
+void released_thread(void)
+{
+    static struct question q;
+    static struct answer a;
+    uint64_t token = 0;
+    for (err_t result = E_OK;;) {
+        err_t err = cluster_job_relay(job_server.cluster, DEADLINE_NEVER, token, result, a.submitted, a.rows,
+                                      a.count * (uint32_t)sizeof a.rows[0], &token, &q.op, &q.classes, &q.job, &q.number,
+                                      q.prefix, q.command);
+        a.count = 0;
+        if (err) {
+            token = 0;
+            pause_ms(RETRY_MS);
+        } else {
+            result = answer(&q, &a);
+        }
+    }
+}
