@@ -4,10 +4,19 @@ SDK_INCLUDE := -Iuser/sdk/include
 $(eval $(call USER_ARCHIVE,libcluster.a,$(wildcard user/sdk/lib/*.c),$(SDK_INCLUDE) $(USER_INCLUDE_C) $(USER_INCLUDE_OS),$(IDL_STAMP) $(NEWLIB_STAMP)))
 build: $(USER)/libcluster.a
 
+# <shoal/jobs.h> is the control library as one object. Only its shoal_ names stay global, so that a program can have its own
+# json_object() or use a library that has one.
+$(eval $(call USER_ARCHIVE,libsdkjobs.a,$(wildcard user/sdk/jobs/*.c),$(CONTROL_INCLUDE) $(USER_INCLUDE_C) $(USER_INCLUDE_OS),$(IDL_STAMP) $(NEWLIB_STAMP)))
+$(USER)/libshoaljobs.a: $(USER)/libsdkjobs.a $(filter-out %/libcluster.a,$(CONTROL_LIBS))
+	@$(LLD) -r --whole-archive $< --no-whole-archive $(filter-out $<,$^) -o $(@:.a=.o)
+	@llvm-objcopy --wildcard --keep-global-symbol='shoal_*' $(@:.a=.o)
+	@rm -f $@
+	@llvm-ar rcs $@ $(@:.a=.o)
+
 # The bundle stays in every node's memory, so it holds the examples as one program under all their names.
 EXAMPLES := $(sort $(basename $(notdir $(wildcard user/sdk/examples/*.c))))
 $(eval $(call C_PROGRAM,example/nodes,user/sdk/examples.c $(EXAMPLES:%=user/sdk/examples/%.c),$(SDK_INCLUDE) $$(EXAMPLE_FLAGS),\
-  $(USER)/libcluster.a))
+  $(USER)/libshoaljobs.a $(USER)/libcluster.a))
 $(USER)/programs/example/nodes.dir/user/sdk/examples/%.o: EXAMPLE_FLAGS = -Dmain=example_$(basename $(@F)) -Wno-missing-prototypes
 $(USER)/programs/example/nodes.dir/user/sdk/examples.o: EXAMPLE_FLAGS = -D'EXAMPLES=$(foreach name,$(EXAMPLES),EXAMPLE($(name)))'
 $(USER)/programs/example/nodes.dir/user/sdk/examples.o: user/sdk/examples
@@ -20,7 +29,7 @@ ROOT_FILES += $(BUILD)/root/example/nodes.names
 # What a program may include, each as its own includes expect it: abi/include names abi/*.def by ../../, and the headers of
 # libc/newlib and libc/include go on with those of the same name in libc/base.
 SDK := $(BUILD)/sdk
-SDK_LIBS := $(USER)/libcluster.a $(USER)/libshoal.a $(USER)/native/libos.a $(USER)/native/libbase.a $(NEWLIB_LIBS) $(LIBGCC)
+SDK_LIBS := $(USER)/libshoaljobs.a $(USER)/libcluster.a $(USER)/libshoal.a $(USER)/native/libos.a $(USER)/native/libbase.a $(NEWLIB_LIBS) $(LIBGCC)
 SDK_SOURCES := $(shell find user/sdk abi lib/base/include user/libos/include user/libc/newlib user/libc/include -type f)
 
 # libos and libbase as machine code. The tree's own archives hold LLVM bitcode, which every link would compile again.

@@ -166,6 +166,12 @@ def test_scripts_and_inputs_travel(sh):
     assert "2 of 2 tasks fit" in sh(f"printf '{utf16}' | job plan -")
 
 
+def test_the_sdk_submits_and_reads_a_job(sh):
+    output = "".join(f"hello from {rank}\n" for rank in range(4))
+    assert sh("/example/jobs") == output + "rank 2 failed with status 1\n3 of 4 succeeded\n"
+    assert "permission denied" in sh("allow read -- /example/jobs", status=1)
+
+
 def test_the_job_messages_of_release_0_1_cover_all_jobs(sh):
     old, new = int(sh("job_messages submit 'exit 4'")), json.loads(sh("run --job --json sleep 1000"))["id"]
     sh(f"job scale {new} 30")

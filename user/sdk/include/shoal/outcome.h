@@ -11,7 +11,7 @@
  * Functions that only read never say `unknown`: they say E_TIMED_OUT, and nothing has happened.
  *
  * All functions of <shoal/...> may be called from any thread; each waits, at most until its deadline (deadline.h), and
- * holds up the calling thread alone. None may be called from a signal handler. None allocates: memory is the caller's.
+ * holds up the calling thread alone. None may be called from a signal handler. Only jobs.h allocates memory.
  */
 #pragma once
 
