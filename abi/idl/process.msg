@@ -123,8 +123,13 @@ op shared 23 "The Memory that MAP_SHARED mappings of one file use on this node; 
   out handle token
   fail E_FULL, E_ACCESS
 
-op user_service 30 "This endpoint with only the rights of the user role, which the processes started through it get too"
+op user_service 30 "This endpoint with only the rights of the user role, or of the caller's account, which the processes started through it get too"
   out handle endpoint
+
+op login 31 "This endpoint with the rights of the account that `authority`, a handle to the cluster service, belongs to"
+  in  handle authority
+  out handle endpoint
+  fail E_ACCESS
 
 op machine 40 "This node's struct system_info and struct cluster_status; `cluster` is empty without a cluster service"
   out u64 uptime_ns

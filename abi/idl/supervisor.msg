@@ -27,6 +27,12 @@ op services 7 "Servers, drivers and shells of this node from position on, as str
   out u32 next
   out bytes rows[3600]
 
+op find_for 8 "As find, for an endpoint of os_publish_for_users(). It gets the badge of this user id (abi/roles.h)"
+  in  string name[31]
+  in  u32 user
+  out handle endpoint
+  fail E_NOT_FOUND, E_ACCESS, E_INVALID
+
 op driver 16 "Name of the index-th driver of a device class, for lookup. The caller's manifest must name the class as a peer"
   in  string device_class[31]
   in  u32 index

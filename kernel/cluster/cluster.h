@@ -110,7 +110,7 @@ struct request {
     uint64_t serial;                 /* of the calling process */
     struct tables_position position; /* WATCH_NEXT: nothing before it is of interest */
     uint32_t state;                  /* WAIT_STATE */
-    bool fetched; /* JOB_SUBMIT, JOB_LIST, JOB_KILL: by the job server */
+    bool fetched;                    /* JOB_SUBMIT, JOB_LIST, JOB_KILL: by the job server */
     bool offers;                     /* KEY: a key, with its proposal */
     struct msg in;                   /* the message as it came; handles are indices + 1 into refs */
     handle_t in_handles[IPC_HANDLES_MAX];

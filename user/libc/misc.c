@@ -25,24 +25,6 @@ ssize_t getdelim(char **line, size_t *room, int end, FILE *stream)
     return __getdelim(line, room, end, stream);
 }
 
-/* There is one user. */
-uid_t getuid(void)
-{
-    return 0;
-}
-uid_t geteuid(void)
-{
-    return 0;
-}
-gid_t getgid(void)
-{
-    return 0;
-}
-gid_t getegid(void)
-{
-    return 0;
-}
-
 int uname(struct utsname *name)
 {
     *name =

@@ -20,15 +20,17 @@ err_t os_publish(const char *name, handle_t endpoint)
 err_t os_publish_for_users(const char *name, handle_t endpoint)
 {
     char user_name[SUPERVISOR_PUBLISH_NAME_MAX + 1];
-    handle_t badged;
     base_format(user_name, sizeof user_name, USER_SERVICE_PREFIX "%s", name);
-    err_t err =
-        os_handle_mint(endpoint, BADGE_USER_ROLE, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &badged);
-    if (err != E_OK)
-        return err;
-    err = os_publish(user_name, badged);
-    os_handle_close(badged);
-    return err;
+    return supervisor_publish(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, user_name, endpoint);
+}
+
+err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out)
+{
+    char user_name[SUPERVISOR_PUBLISH_NAME_MAX + 1];
+    handle_t supervisor = os_startup_handle(STARTUP_SUPERVISOR);
+    base_format(user_name, sizeof user_name, "%s%s", user == OWNER_ADMIN ? "" : USER_SERVICE_PREFIX, name);
+    return user_is_account(user) ? supervisor_find_for(supervisor, DEADLINE_NEVER, user_name, user, endpoint_out)
+                                 : supervisor_find(supervisor, DEADLINE_NEVER, user_name, endpoint_out);
 }
 
 err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out)

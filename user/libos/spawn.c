@@ -4,6 +4,7 @@
 #include <base/format.h>
 #include <idl/control.h>
 #include <idl/process.h>
+#include <os/account.h>
 #include <os/service.h>
 #include <os/spawn.h>
 #include <os/startup.h>
@@ -23,11 +24,17 @@ err_t os_spawn_service(uint64_t deadline, handle_t *service_out)
 
 err_t os_spawn_role(struct spawn *s, bool user)
 {
-    handle_t own;
-    err_t err = os_spawn_service(s->deadline, user ? &own : &s->service);
-    if (!err && user) {
-        err = process_user_service(own, s->deadline, &s->service);
-        os_handle_close(own);
+    handle_t service, cluster = s->handles[STARTUP_CLUSTER];
+    err_t err = os_spawn_service(s->deadline, &service);
+    if (!err && user && cluster)
+        err = os_login(cluster, s->deadline, &service);
+    if (err)
+        return err;
+    if (user) {
+        err = process_user_service(service, s->deadline, &s->service);
+        os_handle_close(service);
+    } else {
+        s->service = service;
     }
     return err ? err : process_names(s->service, s->deadline, &s->handles[STARTUP_NAMES]);
 }

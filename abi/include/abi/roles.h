@@ -11,12 +11,22 @@
 #define OWNER_ADMIN         0u
 #define OWNER_ACCOUNT_FIRST 40000u /* above the ids that archives from other systems usually have */
 #define OWNER_ACCOUNT_LAST  59999u
+#define OWNER_UNPROVEN      65533u /* an account on another node, until it has called process.login */
 #define OWNER_USER_ROLE     65534u
 
 #define USER_SERVICE_PREFIX "user-"
 #define BADGE_USER_ROLE     (1ull << 62)
 #define MODE_USER_OWNS      (1u << 31) /* inside a file server: in the mode of a file that the role creates */
 #define LABEL_USER_ROLE     (1u << 31) /* in the label of the Budget of each of its processes */
+#define LABEL_ACCOUNT       (1u << 30) /* with it: the label's upper half is an account's id */
+#define LOGIN_SERVICE       USER_SERVICE_PREFIX "login" /* what cluster.node_service gives an account for "process" */
+
+/* Cluster keys: an account's name under its id, and its id under its name. They are never deleted. */
+#define ACCOUNT_NAME_KEYS ".shoal/accounts/name/"
+#define ACCOUNT_ID_KEYS   ".shoal/accounts/id/"
+#define ACCOUNT_NAME_MAX  63u
+#define ACCOUNT_HOMES     "/data/home"
+#define ROLES_HOME        "/tmp" /* of the admin role and the user role */
 
 /* Where an account's id is, both in a badge with BADGE_USER_ROLE and in the classes of a cluster handle. */
 #define ACCOUNT_SHIFT 16

@@ -19,16 +19,19 @@ _Static_assert(CLASS_ADMIN == CLUSTER_MAY_ADMIN && !(ACCOUNT_BITS & CLUSTER_MAY_
 
 const struct permissions permissions_all = {.classes = CLUSTER_MAY_ALL};
 
-/* Names with this prefix hold the credentials for remote access. Who can write them can become an admin. */
-static bool is_credential(const char *name, uint32_t bytes)
+#define HAS_PREFIX(name, bytes, prefix) ((bytes) >= sizeof(prefix) - 1 && memcmp(name, prefix, sizeof(prefix) - 1) == 0)
+
+/* Who can write the credentials for remote access can become an admin. The scheduler's keys hold the environment of
+ * every job. */
+static bool is_hidden(const struct permissions *p, const char *name, uint32_t bytes)
 {
-    static const char prefix[] = ".shoal/access/";
-    return bytes >= sizeof(prefix) - 1 && memcmp(name, prefix, sizeof(prefix) - 1) == 0;
+    return (!(p->classes & CLUSTER_MAY_KEY) && HAS_PREFIX(name, bytes, ".shoal/access/")) ||
+           (cluster_account(p->classes) && HAS_PREFIX(name, bytes, ".shoal/jobs/"));
 }
 
 bool permissions_cover(const struct permissions *p, const char *name, uint32_t bytes)
 {
-    if (!(p->classes & CLUSTER_MAY_KEY) && is_credential(name, bytes))
+    if (is_hidden(p, name, bytes))
         return false;
     return bytes >= p->prefix_bytes && memcmp(name, p->prefix, p->prefix_bytes) == 0;
 }
@@ -41,9 +44,16 @@ bool permissions_equal(const struct permissions *a, const struct permissions *b)
 err_t permissions_narrow(const struct permissions *own, uint32_t classes, const char *prefix, uint32_t prefix_bytes,
                          struct permissions *out)
 {
-    struct permissions narrowed = {.classes = classes, .prefix_bytes = prefix_bytes};
-    if (classes & ~CLUSTER_MAY_ALL || prefix_bytes > CLUSTER_PREFIX_MAX)
+    const uint32_t privileges = CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY | CLUSTER_MAY_SERVE;
+    uint32_t account = cluster_account(classes);
+    /* A handle never loses its account, and only an admin can give it one. */
+    struct permissions narrowed = {.classes = classes | (own->classes & ACCOUNT_BITS), .prefix_bytes = prefix_bytes};
+    classes &= ~ACCOUNT_BITS;
+    if (classes & ~CLUSTER_MAY_ALL || prefix_bytes > CLUSTER_PREFIX_MAX ||
+        (account && (!user_is_account(account) || classes & privileges)))
         return E_INVALID;
+    if (account && account != cluster_account(own->classes) && !(own->classes & CLUSTER_MAY_ADMIN))
+        return E_NO_RIGHT;
     for (uint32_t i = 0; i < prefix_bytes; i++) {
         if (!prefix[i])
             return E_INVALID;

@@ -5,7 +5,7 @@
 #include <base/msg.h>
 
 struct permissions {
-    uint32_t classes; /* enum cluster_class */
+    uint32_t classes; /* enum cluster_class, and ACCOUNT_BITS of abi/roles.h */
     uint32_t prefix_bytes;
     char prefix[CLUSTER_PREFIX_MAX + 1]; /* zero behind prefix_bytes, so that two can be compared as bytes */
 };

@@ -113,7 +113,9 @@ static void begin_relayed(struct request *r)
         service_ask_read(r);
 }
 
-const struct service_op service_job_submit_op = {.begin = begin_relayed, .read = await_server, .recheck = check_patience};
+const struct service_op service_job_submit_op = {
+    .begin = begin_relayed, .read = await_server, .recheck = check_patience};
 const struct service_op service_job_list_op = {.begin = begin_relayed, .read = await_server, .recheck = check_patience};
-const struct service_op service_job_kill_op = {.begin = begin_relayed, .read = read_job_kill, .recheck = check_patience};
+const struct service_op service_job_kill_op = {
+    .begin = begin_relayed, .read = read_job_kill, .recheck = check_patience};
 const struct service_op service_job_relay_op = {.begin = begin_job_relay, .recheck = look_for_request};

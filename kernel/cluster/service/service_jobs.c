@@ -1,4 +1,5 @@
-/* The job table. Only nodes of releases 0.1 and 0.2 add to it; its jobs run to their end during and after an upgrade. */
+/* The job table. Only nodes of releases 0.1 and 0.2 add to it; its jobs run to their end during and after an upgrade.
+ */
 #include <abi/info.h>
 
 #include "service_private.h"

@@ -223,10 +223,18 @@ static void begin_node_service(struct request *r)
 {
     DECODE(node_service, r)
     const char *name = in.name;
-    if (!(r->permitted.classes & CLUSTER_MAY_ADMIN)) /* these two act on the processes and files of others */
-        name = __builtin_strcmp(name, "process") == 0 ? USER_SERVICE_PREFIX "process"
-               : __builtin_strcmp(name, "names") == 0 ? USER_SERVICE_PREFIX "names"
-                                                      : name;
+    /* These two act on the processes and files of others. */
+    bool process = __builtin_strcmp(name, "process") == 0, names = __builtin_strcmp(name, "names") == 0;
+    size_t prefix_bytes = sizeof(USER_SERVICE_PREFIX) - 1;
+    bool of_users = in.name_length >= prefix_bytes && memcmp(name, USER_SERVICE_PREFIX, prefix_bytes) == 0;
+    if (cluster_account(r->permitted.classes) && (names || of_users)) {
+        cluster_answer(r, E_NO_RIGHT, NULL);
+        return;
+    }
+    if (cluster_account(r->permitted.classes) && process)
+        name = LOGIN_SERVICE;
+    else if (!(r->permitted.classes & CLUSTER_MAY_ADMIN) && (process || names))
+        name = process ? USER_SERVICE_PREFIX "process" : USER_SERVICE_PREFIX "names";
     service_find_offer(r, in.node, name);
 }
 

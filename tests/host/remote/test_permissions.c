@@ -1,4 +1,5 @@
 /* Permissions only ever shrink, and every operation asks for its own class and, where it has a name, for the prefix. */
+#include <abi/roles.h>
 #include <abi/transaction.h>
 
 #include "service/permissions.h"
@@ -155,8 +156,24 @@ static void test_system_keys_belong_to_servers(void)
     CHECK_EQUAL(put(&server, ".shoal/jobs/1"), E_OK);
 }
 
+static void test_a_handle_keeps_its_account(void)
+{
+    const uint32_t first = OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT, second = (OWNER_ACCOUNT_FIRST + 1) << ACCOUNT_SHIFT;
+    struct permissions account = narrowed(CLUSTER_MAY_READ | first, ""), user = narrowed(CLUSTER_MAY_READ, ""), less;
+    CHECK_EQUAL(permissions_narrow(&account, 0, "", 0, &less), E_OK);
+    CHECK_EQUAL(cluster_user(less.classes), OWNER_ACCOUNT_FIRST);
+    CHECK_EQUAL(permissions_narrow(&account, account.classes, "", 0, &less), E_OK);
+    CHECK_EQUAL(permissions_narrow(&account, second, "", 0, &less), E_NO_RIGHT);
+    CHECK_EQUAL(permissions_narrow(&user, first, "", 0, &less), E_NO_RIGHT);
+    CHECK_EQUAL(permissions_narrow(&permissions_all, CLUSTER_MAY_ADMIN | first, "", 0, &less), E_INVALID);
+    CHECK_EQUAL(permissions_narrow(&permissions_all, OWNER_USER_ROLE << ACCOUNT_SHIFT, "", 0, &less), E_INVALID);
+    CHECK_EQUAL(list(&account, ".shoal/jobs/j/"), E_NO_RIGHT);
+    CHECK_EQUAL(list(&account, ACCOUNT_NAME_KEYS), E_OK);
+}
+
 int main(void)
 {
+    RUN(test_a_handle_keeps_its_account);
     RUN(test_never_wider);
     RUN(test_every_operation_needs_its_classes);
     RUN(test_the_classes_of_what_matters);

@@ -24,7 +24,6 @@ struct world {
 extern struct world world;
 extern struct sched *const s;
 
-
 /* A cluster at the format level of release 0.2. */
 void world_reset(void);
 void world_with_history(void);

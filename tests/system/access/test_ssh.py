@@ -10,7 +10,7 @@ import termios
 
 import pytest
 
-from access_clients import HANG_S, Api, booted, ok, run, runner, shell
+from access_clients import HANG_S, Api, Visitor, booted, ok, run, runner, shell
 
 DATA = random.Random(1).randbytes(3_000_000)  # more than an SSH window
 
@@ -19,24 +19,6 @@ DATA = random.Random(1).randbytes(3_000_000)  # more than an SSH window
 def cluster():
     with booted("test_ssh", 1) as started:
         yield started
-
-
-class Visitor:
-    """Someone with a key of their own, who checks the host key."""
-
-    def __init__(self, cluster, folder, kind="ed25519"):
-        key, known = folder / "key", folder / "known_hosts"
-        ok(run("ssh-keygen", "-t", kind, "-N", "", "-f", key))
-        known.write_text("shoal " + shell(cluster, "access host-key"))
-        self.public = key.with_suffix(".pub").read_bytes()
-        self.ssh = ["ssh", "-F", "/dev/null", "-i", key, "-p", cluster.forward(1, 22), f"-oUserKnownHostsFile={known}",
-                    "-oHostKeyAlias=shoal", "-oBatchMode=yes", "-oIdentitiesOnly=yes", "127.0.0.1"]
-
-    def __call__(self, command):
-        return run(*self.ssh, command)
-
-    def copy(self, local, remote):
-        return run("scp", *["-P" if word == "-p" else word for word in self.ssh[1:-1]], local, f"127.0.0.1:{remote}")
 
 
 @pytest.fixture(scope="module")
@@ -50,6 +32,23 @@ def test_command_has_stdin_stderr_and_status(cluster):
     done = runner(cluster, "exec", "-i", 1, "cat; cat /missing; exit 7", stdin=DATA)
     assert (done.returncode, done.stdout == DATA) == (7, True)
     assert b"/missing" in done.stderr
+
+
+def test_command_ends_when_its_output_is_closed(cluster):
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", "yes"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as client:
+        try:
+            assert client.stdout.readline() == b"y\n"
+            client.stdout.close()
+            assert client.wait(HANG_S) == 128 + signal.SIGPIPE
+        finally:
+            client.kill()
+
+
+def test_home_is_writable(cluster, user, tmp_path):
+    (tmp_path / "sent").write_text("text\n")
+    ok(user.copy(tmp_path / "sent", "~/"))
+    assert ok(user("cat ~/sent; rm $HOME/sent")) == "text\n"
+    ok(cluster.ssh(1, "mkdir -p ~/.ansible/tmp && rmdir ~root/.ansible/tmp"))
 
 
 def test_interactive_shell(cluster):

@@ -111,3 +111,21 @@ class Api:
         status, content = self.request(method, path, body, **headers)
         assert status == expect, content
         return content
+
+
+class Visitor:
+    """Someone with a key of their own, who checks the host key."""
+
+    def __init__(self, cluster, folder, kind="ed25519"):
+        key, known = folder / "key", folder / "known_hosts"
+        ok(run("ssh-keygen", "-t", kind, "-N", "", "-f", key))
+        known.write_text("shoal " + shell(cluster, "access host-key"))
+        self.public = key.with_suffix(".pub").read_bytes()
+        self.ssh = ["ssh", "-F", "/dev/null", "-i", key, "-p", cluster.forward(1, 22), f"-oUserKnownHostsFile={known}",
+                    "-oHostKeyAlias=shoal", "-oBatchMode=yes", "-oIdentitiesOnly=yes", "127.0.0.1"]
+
+    def __call__(self, command):
+        return run(*self.ssh, command)
+
+    def copy(self, local, remote):
+        return run("scp", *["-P" if word == "-p" else word for word in self.ssh[1:-1]], local, f"127.0.0.1:{remote}")

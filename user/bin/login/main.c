@@ -40,7 +40,7 @@ static int run_configured(const char *command)
 int main(int argc, char **argv)
 {
     setenv("PATH", "/bin", 0);
-    setenv("HOME", "/", 0);
+    setenv("HOME", "/tmp", 0);
     if (argc > 1 && strcmp(argv[1], "--agent") == 0)
         return agent_run();
     if (chdir("/tmp") != 0)

@@ -8,6 +8,7 @@
 #include <idl/control.h>
 #include <idl/process.h>
 #include <images/start.h>
+#include <os/account.h>
 #include <os/fence.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -282,5 +283,5 @@ err_t node_processes(uint32_t node, handle_t *service)
     cluster_status_read(&status);
     if (status.node == node)
         return os_spawn_service(soon(), service);
-    return cluster ? cluster_node_service(cluster, soon(), node, "process", service) : E_NOT_SUPPORTED;
+    return cluster ? os_node_processes(cluster, soon(), node, service) : E_NOT_SUPPORTED;
 }

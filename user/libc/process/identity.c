@@ -1,7 +1,7 @@
 /* Process ids, groups and sessions, and sending signals. */
-#include <idl/cluster.h>
 #include <idl/file.h>
 #include <idl/process.h>
+#include <os/account.h>
 #include <os/service.h>
 #include <shoal/runtime.h>
 #include <unistd.h>
@@ -121,7 +121,7 @@ static err_t send_to_node(pid_t which, uint32_t number, uint64_t detail)
     uint64_t deadline = os_deadline_ms(REMOTE_MS);
     if (node > NODES_MAX)
         return E_NOT_FOUND;
-    err_t err = cluster ? cluster_node_service(cluster, deadline, node, "process", &service) : E_ACCESS;
+    err_t err = cluster ? os_node_processes(cluster, deadline, node, &service) : E_ACCESS;
     if (err)
         return err;
     err = process_signal(service, deadline, which, number, detail);

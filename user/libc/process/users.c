@@ -1,38 +1,89 @@
-/* The user and group databases. Shoal has one user, root; authority comes from handles, not from user ids. */
+/* The user and group databases: root, and the cluster's accounts, each with a group of its own. Authority comes from
+ * handles, not from user ids, so a process of the user role is root too. */
 #include <grp.h>
+#include <os/account.h>
+#include <os/startup.h>
 #include <pwd.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "files/files.h"
 
+#define HOME_BYTES (sizeof ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX)
+#define NO_USER    ((uid_t)-1)
+
 static char *no_members[] = {NULL};
-static struct passwd root_user = {
-    .pw_name = "root", .pw_passwd = "*", .pw_comment = "", .pw_gecos = "root", .pw_dir = "/", .pw_shell = "/bin/sh"};
+static struct passwd root_user = {.pw_name = "root",
+                                  .pw_passwd = "*",
+                                  .pw_comment = "",
+                                  .pw_gecos = "root",
+                                  .pw_dir = ROLES_HOME,
+                                  .pw_shell = "/bin/sh"};
 static struct group root_group = {.gr_name = "root", .gr_passwd = "*", .gr_mem = no_members};
 static bool user_listed, group_listed;
 
-struct passwd *getpwuid(uid_t user)
+uid_t getuid(void)
 {
-    return user == 0 ? &root_user : NULL;
+    return os_account();
 }
 
-struct passwd *getpwnam(const char *name)
+uid_t geteuid(void)
 {
-    return strcmp(name, root_user.pw_name) == 0 ? &root_user : NULL;
+    return getuid();
 }
 
-/* The strings are constants, so the reentrant functions need none of the caller's buffer. */
+gid_t getgid(void)
+{
+    return getuid();
+}
+
+gid_t getegid(void)
+{
+    return getuid();
+}
+
+static uid_t id_of(const char *name)
+{
+    uint32_t account;
+    if (strcmp(name, root_user.pw_name) == 0)
+        return 0;
+    return os_account_id(os_startup_handle(STARTUP_CLUSTER), name, &account) ? NO_USER : account;
+}
+
+/* The buffer gets an account's home, whose last part is its name. */
 int getpwuid_r(uid_t user, struct passwd *entry, char *buffer, size_t room, struct passwd **result)
 {
+    char name[ACCOUNT_NAME_MAX + 1];
     *entry = root_user;
     *result = user == 0 ? entry : NULL;
+    if (user == 0 || os_account_name(os_startup_handle(STARTUP_CLUSTER), user, name))
+        return 0;
+    if (sizeof ACCOUNT_HOMES + strlen(name) >= room)
+        return ERANGE;
+    entry->pw_uid = entry->pw_gid = user;
+    entry->pw_dir = strcpy(buffer, ACCOUNT_HOMES "/");
+    entry->pw_name = entry->pw_gecos = strcpy(buffer + sizeof ACCOUNT_HOMES, name);
+    *result = entry;
     return 0;
 }
 
 int getpwnam_r(const char *name, struct passwd *entry, char *buffer, size_t room, struct passwd **result)
 {
-    return getpwuid_r(getpwnam(name) ? 0 : (uid_t)-1, entry, buffer, room, result);
+    return getpwuid_r(id_of(name), entry, buffer, room, result);
+}
+
+struct passwd *getpwuid(uid_t user)
+{
+    static struct passwd entry;
+    static char buffer[HOME_BYTES];
+    struct passwd *result;
+    getpwuid_r(user, &entry, buffer, sizeof buffer, &result);
+    return result;
+}
+
+struct passwd *getpwnam(const char *name)
+{
+    return getpwuid(id_of(name));
 }
 
 struct passwd *getpwent(void)
@@ -52,26 +103,32 @@ void endpwent(void)
     setpwent();
 }
 
-struct group *getgrgid(gid_t group)
-{
-    return group == 0 ? &root_group : NULL;
-}
-
-struct group *getgrnam(const char *name)
-{
-    return strcmp(name, root_group.gr_name) == 0 ? &root_group : NULL;
-}
-
 int getgrgid_r(gid_t group, struct group *entry, char *buffer, size_t room, struct group **result)
 {
-    *entry = root_group;
-    *result = group == 0 ? entry : NULL;
-    return 0;
+    struct passwd user, *found;
+    int error = getpwuid_r(group, &user, buffer, room, &found);
+    *entry = (struct group){.gr_name = user.pw_name, .gr_passwd = "*", .gr_gid = user.pw_gid, .gr_mem = no_members};
+    *result = found ? entry : NULL;
+    return error;
 }
 
 int getgrnam_r(const char *name, struct group *entry, char *buffer, size_t room, struct group **result)
 {
-    return getgrgid_r(getgrnam(name) ? 0 : (gid_t)-1, entry, buffer, room, result);
+    return getgrgid_r(id_of(name), entry, buffer, room, result);
+}
+
+struct group *getgrgid(gid_t group)
+{
+    static struct group entry;
+    static char buffer[HOME_BYTES];
+    struct group *result;
+    getgrgid_r(group, &entry, buffer, sizeof buffer, &result);
+    return result;
+}
+
+struct group *getgrnam(const char *name)
+{
+    return getgrgid(id_of(name));
 }
 
 struct group *getgrent(void)
@@ -93,12 +150,16 @@ void endgrent(void)
 
 char *getlogin(void)
 {
-    return root_user.pw_name;
+    const struct passwd *user = getpwuid(getuid());
+    return user ? user->pw_name : NULL;
 }
 
 int getlogin_r(char *name, size_t room)
 {
-    return strlcpy(name, getlogin(), room) < room ? 0 : ERANGE;
+    char buffer[HOME_BYTES];
+    struct passwd entry, *user;
+    getpwuid_r(getuid(), &entry, buffer, sizeof buffer, &user);
+    return !user ? ENOENT : strlcpy(name, user->pw_name, room) < room ? 0 : ERANGE;
 }
 
 int getgroups(int room, gid_t groups[])
@@ -119,7 +180,7 @@ int getgrouplist(const char *user, gid_t group, gid_t *groups, int *count)
 /* Changing to another id fails: a program must not believe that it has dropped privileges. */
 int setuid(uid_t user)
 {
-    return user == 0 ? 0 : libc_fail(EINVAL);
+    return user == getuid() ? 0 : libc_fail(getuid() ? EPERM : EINVAL);
 }
 
 int seteuid(uid_t user)
@@ -139,7 +200,7 @@ int setegid(gid_t group)
 
 int setreuid(uid_t real, uid_t effective)
 {
-    return setuid((real == (uid_t)-1 ? 0 : real) | (effective == (uid_t)-1 ? 0 : effective));
+    return (real != NO_USER && setuid(real)) || (effective != NO_USER && setuid(effective)) ? -1 : 0;
 }
 
 int setregid(gid_t real, gid_t effective)
@@ -149,7 +210,7 @@ int setregid(gid_t real, gid_t effective)
 
 int setgroups(int count, const gid_t *groups)
 {
-    return count == 0 || (count == 1 && groups[0] == 0) ? 0 : libc_fail(EINVAL);
+    return count == 0 || (count == 1 && groups[0] == getgid()) ? 0 : libc_fail(EINVAL);
 }
 
 int initgroups(const char *user, gid_t group)

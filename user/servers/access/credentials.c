@@ -11,7 +11,7 @@
 
 enum { DIGEST_BYTES = 32, READ_LIMIT_MS = 2000, RSA_2048_BASE64_BYTES = 368 };
 
-static const struct identity configured_admin = {ROLE_ADMIN, "shoal.conf"};
+static const struct identity configured_admin = {.role = ROLE_ADMIN, .name = "shoal.conf"};
 
 bool has_quorum(void)
 {
@@ -123,10 +123,12 @@ bool token_generate(char token[DIGEST_TEXT_BYTES])
 
 struct identity identity_read(const char *cluster_key)
 {
-    struct identity who = {ROLE_NONE, ""};
+    struct identity who = {.role = ROLE_NONE};
     char record[SECRET_BYTES], role[8];
-    if (secret_read(cluster_key, record) == E_OK && sscanf(record, "%7s %63s", role, who.name) == 2)
+    if (secret_read(cluster_key, record) == E_OK && sscanf(record, "%7s %63s %u", role, who.name, &who.account) >= 2)
         who.role = role_parse(role);
+    if ((who.role == ROLE_ACCOUNT) != user_is_account(who.account))
+        who.role = ROLE_NONE;
     return who;
 }
 
@@ -163,7 +165,7 @@ struct identity identity_of_ssh_key(ssh_key key)
 {
     char digest[DIGEST_TEXT_BYTES];
     if (!public_key_digest(key, digest))
-        return (struct identity){ROLE_NONE, ""};
+        return (struct identity){.role = ROLE_NONE};
     return is_configured_key(digest) ? configured_admin : identity_stored("ssh", digest);
 }
 

@@ -14,20 +14,14 @@
 #define SECRET_TLS_CUSTOM ACCESS_PREFIX "tls-custom"
 #define PUBLIC_AUTHORITY  ".shoal/tls-authority" /* its certificate alone, which the user role can read */
 #define SECRET_BYTES      (SHOAL_VALUE_MAX + 1)
-#define IDENTITY_NAME_MAX 63
 #define DIGEST_TEXT_BYTES 65
 #define CLUSTER_LIMIT_MS  10000u
-
-struct identity {
-    enum role role; /* ROLE_NONE: unknown */
-    char name[IDENTITY_NAME_MAX + 1];
-};
 
 struct identity identity_of_ssh_key(ssh_key key);
 struct identity identity_of_token(const char *token);
 /* Whether this node's own copy of the credentials has the token. It costs the cluster nothing. */
 bool token_is_plausible(const char *token);
-/* Reads the record "ROLE NAME" at a cluster key. */
+/* Reads the record "ROLE NAME" or "account NAME ID" at a cluster key. */
 struct identity identity_read(const char *cluster_key);
 
 /* Parses "TYPE BASE64 [COMMENT]". Returns NULL if it is no public key. */

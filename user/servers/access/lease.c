@@ -45,8 +45,8 @@ static err_t start_holder(const struct lease_request *request, int result_fd)
         return E_NO_MEMORY;
     os_spawn_fd(&spawn, STDIN_FILENO, shoal_fd_handle(input[0]));
     os_spawn_fd(&spawn, STDOUT_FILENO, shoal_fd_handle(result_fd));
-    err_t err = write(input[1], request, sizeof *request) == sizeof *request ? role_spawn(ROLE_ADMIN, &spawn, &holder)
-                                                                             : E_NO_MEMORY;
+    err_t err =
+        write(input[1], request, sizeof *request) == sizeof *request ? role_spawn_admin(&spawn, &holder) : E_NO_MEMORY;
     close(input[0]);
     close(input[1]);
     if (!err)

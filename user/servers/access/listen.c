@@ -19,9 +19,6 @@
 
 enum { SSH_PORT = 22, HTTPS_PORT = 443, KIND_TCP = 1, REUSE_ADDRESS = 3, BACKLOG = 64, RETRY_US = 200000 };
 #define SSH_CONNECTION_BYTES (4u << 20)
-#define USER_CLASSES                                                                                                   \
-    (CLUSTER_MAY_STATUS | CLUSTER_MAY_READ | CLUSTER_MAY_WRITE | CLUSTER_MAY_LOCKS | CLUSTER_MAY_NAMES |               \
-     CLUSTER_MAY_SESSIONS | CLUSTER_MAY_NODES | CLUSTER_MAY_JOBS)
 
 static handle_t user_cluster;
 static _Atomic uint32_t ssh_connections;
@@ -63,7 +60,7 @@ static bool run_server(char *option, handle_t socket, handle_t listening)
     spawn.handles[STARTUP_USER_CLUSTER] = user_cluster;
     spawn.handles[STARTUP_LISTENING] = listening;
     os_spawn_fd(&spawn, 0, socket);
-    err_t err = role_spawn(ROLE_ADMIN, &spawn, &server);
+    err_t err = role_spawn_admin(&spawn, &server);
     os_handle_close(socket);
     if (err) {
         os_log("access: cannot start the %s server: %s", option + 2, os_error_text(err));
@@ -123,7 +120,7 @@ int listen_main(int argc, char **argv)
 {
     unsetenv("run"); /* the configured command is for the console's shell only */
     setenv("PATH", "/bin", 0);
-    setenv("HOME", "/", 0);
+    setenv("HOME", ROLES_HOME, 0);
     shoal_cluster_narrow(shoal_cluster(), DEADLINE_NEVER, USER_CLASSES, "", &user_cluster);
     if (!connection_start_thread(listen_for_https, HANDLE_NONE))
         return 1;

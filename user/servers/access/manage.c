@@ -1,5 +1,6 @@
 /* The `access` command: manages SSH keys, API tokens and the servers' own keys for the whole cluster. */
 #include "access.h"
+#include "accounts.h"
 #include "certificate.h"
 
 #include <cli/json.h>
@@ -19,7 +20,7 @@ static const char usage[] =
     "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
     "       access set-certificate                      use the PEM key and certificate on stdin for HTTPS\n"
     "       access reset-server-keys                    discard the host key and the certificates\n"
-    "ROLE is user (the default) or admin.\n";
+    "ROLE is user (the default), admin, or account, which gives NAME its own user id and a home in /data/home.\n";
 
 struct arguments {
     struct identity who;
@@ -49,9 +50,12 @@ static const char *read_input(void)
 
 static void store(const char *kind, const char *digest, const struct identity *who)
 {
-    char key[SHOAL_KEY_MAX + 1], record[IDENTITY_NAME_MAX + 8];
+    char key[SHOAL_KEY_MAX + 1], record[ACCOUNT_NAME_MAX + 24];
     snprintf(key, sizeof key, CREDENTIAL_PREFIX "%s/%s", kind, digest);
-    snprintf(record, sizeof record, "%s %s", role_name(who->role), who->name);
+    if (who->role == ROLE_ACCOUNT)
+        snprintf(record, sizeof record, "account %s %u", who->name, account_obtain(who->name));
+    else
+        snprintf(record, sizeof record, "%s %s", role_name(who->role), who->name);
     err_t error =
         shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), key, record, strlen(record), SHOAL_ABSENT, NULL);
     struct identity known = error == E_CONFLICT ? identity_read(key) : *who;
@@ -117,7 +121,7 @@ static const char *next_credential(struct shoal_keys *keys)
 static void show_credential(struct json *j, const char *name, enum role role, const char *credential)
 {
     if (!j) {
-        printf("%-20s %-6s %s\n", name, role_name(role), credential);
+        printf("%-20s %-7s %s\n", name, role_name(role), credential);
         return;
     }
     json_object(j, NULL);
@@ -135,7 +139,7 @@ static void list(const struct arguments *arguments)
     if (j)
         json_array(j, NULL);
     else
-        printf("%-20s %-6s %s\n", "NAME", "ROLE", "CREDENTIAL");
+        printf("%-20s %-7s %s\n", "NAME", "ROLE", "CREDENTIAL");
     if (getenv("ssh_key"))
         show_credential(j, "(shoal.conf)", ROLE_ADMIN, "ssh_key");
     if (getenv("api_token_sha256"))
@@ -234,7 +238,7 @@ static void parse_name(const char *name, struct identity *who)
 {
     if (!name[0] || name[strspn(name, NAME_CHARACTERS)] ||
         strlcpy(who->name, name, sizeof who->name) >= sizeof who->name)
-        errx(2, "a name has 1 to %d letters, digits or characters of '_.@-'", IDENTITY_NAME_MAX);
+        errx(2, "a name has 1 to %d letters, digits or characters of '_.@-'", ACCOUNT_NAME_MAX);
 }
 
 static void parse_arguments(char **argv, struct arguments *arguments)
@@ -243,7 +247,7 @@ static void parse_arguments(char **argv, struct arguments *arguments)
         if (strcmp(*argv, "--role") == 0) {
             arguments->who.role = argv[1] ? role_parse(*++argv) : ROLE_NONE;
             if (arguments->who.role == ROLE_NONE)
-                errx(2, "--role takes user or admin");
+                errx(2, "--role takes user, account or admin");
         } else if (strcmp(*argv, "--json") == 0) {
             arguments->as_json = true;
         } else if (**argv == '-') {

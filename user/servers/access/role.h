@@ -1,22 +1,36 @@
-/* Roles, and starting a program with the capability handles of one. */
+/* Roles and accounts, and starting a program with the capability handles of one. */
 #pragma once
 
+#include <abi/roles.h>
 #include <os/spawn.h>
 
-enum role { ROLE_NONE, ROLE_USER, ROLE_ADMIN };
+enum role { ROLE_NONE, ROLE_USER, ROLE_ADMIN, ROLE_ACCOUNT };
+
+struct identity {
+    enum role role;   /* ROLE_NONE: unknown */
+    uint32_t account; /* the user id, with ROLE_ACCOUNT */
+    char name[ACCOUNT_NAME_MAX + 1];
+    handle_t cluster; /* from role_open() until role_close() */
+};
 
 /* The listener passes the user role's cluster handle to the servers in this startup slot. A narrowed handle ends with
  * the process that made it, and a user's background programs can outlive their connection. */
 #define STARTUP_USER_CLUSTER (STARTUP_EXTRA + 1)
+#define USER_CLASSES                                                                                                   \
+    (CLUSTER_MAY_STATUS | CLUSTER_MAY_READ | CLUSTER_MAY_WRITE | CLUSTER_MAY_LOCKS | CLUSTER_MAY_NAMES |               \
+     CLUSTER_MAY_SESSIONS | CLUSTER_MAY_NODES | CLUSTER_MAY_JOBS)
 
 const char *role_name(enum role role);
 enum role role_parse(const char *name);
 
-/* The role's handle to the cluster service. The caller does not close it. */
-handle_t role_cluster(enum role role);
+/* Sets who->cluster. The process must have the admin role. */
+err_t role_open(struct identity *who);
+void role_close(struct identity *who);
 
-/* Gives up this process's own admin handles, so that the files and terminals that it opens have a user's rights. */
-err_t role_become_user(void);
+/* Gives up this process's own admin handles, so that it opens files and terminals with the rights of `who`. */
+err_t role_become(const struct identity *who);
 
-/* Adds the role's handles to `spawn` and starts it on this node. spawn->arguments[0] is the default path. */
-err_t role_spawn(enum role role, struct spawn *spawn, struct spawned *spawned_out);
+/* Adds the handles of `who` to `spawn` and starts it on this node. spawn->arguments[0] is the default path. */
+err_t role_spawn(const struct identity *who, struct spawn *spawn, struct spawned *spawned_out);
+/* The same with this process's admin role. */
+err_t role_spawn_admin(struct spawn *spawn, struct spawned *spawned_out);

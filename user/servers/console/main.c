@@ -22,7 +22,7 @@ static void on_notified(struct server *s, uint64_t bits)
 
 static void on_closed(struct server *s, uint64_t badge)
 {
-    if (badge != BADGE_USER_ROLE)
+    if (!(badge & BADGE_USER_ROLE))
         terminal_closed(badge);
 }
 

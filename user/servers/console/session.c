@@ -1,6 +1,7 @@
 /* The terminal service: settings, the foreground group, and creating and closing pseudo-terminals. */
 #include "console.h"
 
+#include <abi/roles.h>
 #include <abi/signal.h>
 #include <base/format.h>
 #include <os/memory.h>
@@ -169,6 +170,12 @@ static err_t handle_foreground(struct request *r, const struct terminal_foregrou
     return E_OK;
 }
 
+/* Only the admin role has the endpoint without a badge. A terminal's own handle proves no user id. */
+static uint32_t caller_user(const struct request *r)
+{
+    return !r->badge || r->badge & BADGE_USER_ROLE ? badge_user(r->badge) : OWNER_UNPROVEN;
+}
+
 static err_t handle_create(struct request *r, const struct terminal_create_in *in, struct terminal_create_out *out)
 {
     uint32_t number = TERMINAL_FIRST_PTY;
@@ -177,7 +184,7 @@ static err_t handle_create(struct request *r, const struct terminal_create_in *i
     err_t err = number < TERMINALS_MAX ? terminal_make(number) : E_FULL;
     if (err)
         return err;
-    console.terminals[number]->of_user = r->badge != 0;
+    console.terminals[number]->user = caller_user(r);
     out->master_give = true;
     err = os_handle_mint(console.endpoint, (number + 1) | BADGE_MASTER, FILE_RIGHTS, &out->master);
     if (err)
@@ -191,7 +198,7 @@ static err_t handle_open(struct request *r, const struct terminal_open_in *in, s
         in->number >= TERMINAL_FIRST_PTY && in->number < TERMINALS_MAX ? console.terminals[in->number] : NULL;
     if (!t || t->master_closed)
         return E_NO_ENTRY;
-    if (r->badge != 0 && !t->of_user) /* only the admin role has the endpoint without a badge */
+    if (caller_user(r) != OWNER_ADMIN && caller_user(r) != t->user)
         return E_ACCESS;
     err_t err = os_handle_mint(console.endpoint, in->number + 1, FILE_RIGHTS, &out->slave);
     if (err)

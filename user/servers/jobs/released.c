@@ -176,8 +176,8 @@ void released_thread(void)
     uint64_t token = 0;
     for (err_t result = E_OK;;) {
         err_t err = cluster_job_relay(job_server.cluster, DEADLINE_NEVER, token, result, a.submitted, a.rows,
-                                      a.count * (uint32_t)sizeof a.rows[0], &token, &q.op, &q.classes, &q.job, &q.number,
-                                      q.prefix, q.command);
+                                      a.count * (uint32_t)sizeof a.rows[0], &token, &q.op, &q.classes, &q.job,
+                                      &q.number, q.prefix, q.command);
         a.count = 0;
         if (err) {
             token = 0;

@@ -24,7 +24,9 @@ struct child *child_by_serial(uint32_t serial)
 
 uint64_t child_label(const struct child *c)
 {
-    return c->job_fence << 32 | (c->of_user ? LABEL_USER_ROLE : 0) | c->serial;
+    if (user_is_account(c->user))
+        return (uint64_t)c->user << 32 | LABEL_USER_ROLE | LABEL_ACCOUNT | c->serial;
+    return c->job_fence << 32 | (c->user == OWNER_ADMIN ? 0 : LABEL_USER_ROLE) | c->serial;
 }
 
 /* One that an earlier process server started is known by half of its fence until the job is learned. */
@@ -73,10 +75,10 @@ err_t child_mint(const struct child *c, uint64_t kind, handle_t *out)
 
 struct child *child_by_badge(uint64_t badge)
 {
+    badge &= ~(BADGE_FOUND | BADGE_SELF | BADGE_USER_ROLE | ACCOUNT_BITS);
     uint32_t index = (uint32_t)badge - 1;
     struct child *c = index < server_state.end ? &server_state.children[index] : NULL;
-    return c && c->state != CHILD_FREE && badge_of(c) == (badge & ~(BADGE_FOUND | BADGE_SELF | BADGE_USER_ROLE)) ? c
-                                                                                                                 : NULL;
+    return c && c->state != CHILD_FREE && badge_of(c) == badge ? c : NULL;
 }
 
 struct child *child_calling(const struct request *r)
@@ -85,15 +87,17 @@ struct child *child_calling(const struct request *r)
     return c && c->state != CHILD_ENDED ? c : NULL;
 }
 
-bool caller_is_user(const struct request *r)
+uint32_t caller_user(const struct request *r)
 {
     const struct child *c = child_by_badge(r->badge); /* the caller, or a process that it controls */
-    return r->badge & BADGE_USER_ROLE || (r->badge && (!c || c->of_user));
+    if (!r->badge || r->badge & BADGE_USER_ROLE)
+        return badge_user(r->badge);
+    return c ? c->user : OWNER_UNPROVEN;
 }
 
 bool caller_may_disturb(const struct request *r, const struct child *c)
 {
-    return c->of_user || !caller_is_user(r);
+    return caller_user(r) == OWNER_ADMIN || caller_user(r) == c->user;
 }
 
 bool child_is_within(const struct child *c, const struct child *root)

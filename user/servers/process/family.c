@@ -24,7 +24,7 @@ err_t serve_introduce(struct request *r, const struct process_introduce_in *in, 
         child_running(c, request_take(r, in->process));
     }
     out->self_give = true;
-    return child_mint(c, BADGE_SELF | (caller_is_user(r) ? BADGE_USER_ROLE : 0), &out->self);
+    return child_mint(c, BADGE_SELF | badge_of_user(caller_user(r)), &out->self);
 }
 
 err_t serve_create(struct request *r, const struct process_create_in *in, struct process_create_out *out)
@@ -37,12 +37,12 @@ err_t serve_create(struct request *r, const struct process_create_in *in, struct
     if (!c)
         return E_AGAIN;
     child_inherit(c, parent);
-    c->of_user = caller_is_user(r);
+    c->user = caller_user(r);
     c->parent = parent->pid;
     c->child_options = parent->child_options;
     err_t err = child_make_budget(c);
     if (!err)
-        err = child_mint(c, BADGE_SELF, &out->self);
+        err = child_mint(c, BADGE_SELF | badge_of_user(c->user), &out->self);
     if (err) {
         child_kill(c, SIGNAL_KILL);
         return err;

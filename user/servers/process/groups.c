@@ -96,10 +96,10 @@ void group_hang_up(const struct child *ended)
 
 /* ---- signals from a terminal ---- */
 
-/* The roles never share a Notification, even in one group. */
+/* Different user ids never share a Notification, even in one group. */
 static bool listens_with(const struct child *c, uint32_t group, const struct child *peer)
 {
-    return in_group(c, group, peer->origin) && c->of_user == peer->of_user;
+    return in_group(c, group, peer->origin) && c->user == peer->user;
 }
 
 static handle_t signals_of(uint32_t group, const struct child *peer)

@@ -145,6 +145,10 @@ static void offer(void)
         cluster_node_offer(cluster(), os_deadline_ms(CLUSTER_MS), USER_SERVICE_PREFIX "process", own);
         os_handle_close(own);
     }
+    if (os_handle_mint(server_state.endpoint, badge_of_user(OWNER_UNPROVEN), CALLER_RIGHTS, &own) == E_OK) {
+        cluster_node_offer(cluster(), os_deadline_ms(CLUSTER_MS), LOGIN_SERVICE, own);
+        os_handle_close(own);
+    }
     if (os_handle_dup(server_state.endpoint, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &own) == E_OK) {
         err_t err = cluster_node_offer(cluster(), os_deadline_ms(CLUSTER_MS), "process", own);
         if (err && err != E_NOT_SUPPORTED && err != E_BAD_SYSCALL)
@@ -327,7 +331,7 @@ static err_t start_placed(struct child *c)
 {
     struct image image;
     struct preparation *p = c->preparation;
-    c->of_user = placement.of_user;
+    c->user = placement.of_user ? OWNER_USER_ROLE : OWNER_ADMIN;
     c->job = placement.job;
     c->job_instance = placement.instance;
     c->job_fence = placement.fence;

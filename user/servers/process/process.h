@@ -37,7 +37,7 @@ struct child {
     bool root;              /* of a tree: made by `prepare`; the Budgets of its descendants are inside its own */
     bool terminating;       /* control.terminate was called: its end leaves its descendants alone */
     bool fenced;            /* runs under a lock or lease */
-    bool of_user;           /* has the user role */
+    uint32_t user;          /* abi/roles.h */
     uint32_t serial;        /* of its process id, and label of its Budget */
     uint32_t kernel_serial; /* of its Process, since it runs: what the tables of the cluster know it by */
     uint32_t cause, code;
@@ -100,7 +100,7 @@ struct process_server_state {
 extern struct process_server_state server_state;
 
 /* Badges: 0 the process service; index + 1 a child's owner; the same with BADGE_FOUND somebody who found it by number.
- */
+ * The bits of badge_of_user() may be added to any of them. */
 #define BADGE_FOUND  (1ull << 32)
 #define BADGE_SELF   (1ull << 60) /* the process itself */
 #define BADGE_SHARED (1ull << 61) /* with an index: a token of process.shared */
@@ -132,8 +132,8 @@ err_t child_mint(const struct child *c, uint64_t kind, handle_t *out);
 struct child *child_by_badge(uint64_t badge);
 struct child *child_by_pid(uint32_t pid);
 struct child *child_calling(const struct request *r); /* NULL: the caller is not a known process */
-bool caller_is_user(const struct request *r);
-/* The user role may signal and end only its own processes. */
+uint32_t caller_user(const struct request *r);
+/* Only an admin may signal and end the processes of another user id. */
 bool caller_may_disturb(const struct request *r, const struct child *c);
 bool child_is_within(const struct child *c, const struct child *root);
 bool child_is_wanted(const struct child *c); /* it runs, or somebody may ask how it ended */

@@ -48,24 +48,32 @@ static bool restore(struct child *c, handle_t process)
     return true;
 }
 
+/* Not from the note, which a process can write. It can also label the Budgets inside its own. */
+static uint32_t user_of(uint64_t label, const struct child *root)
+{
+    if (root && root->user != OWNER_ADMIN)
+        return root->user;
+    return label & LABEL_ACCOUNT ? (uint32_t)(label >> 32) : label & LABEL_USER_ROLE ? OWNER_USER_ROLE : OWNER_ADMIN;
+}
+
 static void recover_below(handle_t budget, struct child *root);
 
 /* A Budget without a known Process belongs to a root that has ended, or to a start that did not finish. */
 static void recover_one(handle_t budget, uint64_t label, struct child *root)
 {
-    struct child *c = child_add(CHILD_ENDED, PID_SERIAL(label & ~LABEL_USER_ROLE));
+    struct child *c = child_add(CHILD_ENDED, PID_SERIAL(label & ~(LABEL_USER_ROLE | LABEL_ACCOUNT)));
     if (!c) {
         os_handle_close(budget);
         return;
     }
     c->budget = budget;
-    c->of_user = label & LABEL_USER_ROLE || (root && root->of_user); /* not from the note, which a process can write */
+    c->user = user_of(label, root);
     c->tree = root;
     if (root)
         root->members++;
     struct sys_result first = os_control(budget, OP_BUDGET_PROCESS, 0, 0, 0, 0);
     if (!first.err && restore(c, (handle_t)first.value))
-        c->job_fence = label >> 32;
+        c->job_fence = label & LABEL_ACCOUNT ? 0 : label >> 32;
     else if (!first.err)
         os_handle_close((handle_t)first.value);
     if (c->serial >= server_state.next_serial)

@@ -1,6 +1,8 @@
 /* The process service: what concerns no single child yet. */
 #include "process.h"
 
+#include <abi/cluster.h>
+#include <idl/cluster.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -14,7 +16,7 @@
 static err_t handle_prepare(struct request *r, const struct process_prepare_in *in, struct process_prepare_out *out)
 {
     struct image image;
-    if (r->badge & ~BADGE_USER_ROLE && !(r->badge & BADGE_SELF))
+    if ((r->badge & ~(BADGE_USER_ROLE | ACCOUNT_BITS) && !(r->badge & BADGE_SELF)) || caller_user(r) == OWNER_UNPROVEN)
         return E_ACCESS;
     if (in->path[0] != '/' || in->flags & ~(uint32_t)PROCESS_ATTACHED)
         return E_INVALID;
@@ -24,7 +26,7 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
         caller_may_add_process(r) ? child_make(in->path, in->flags, r->remote ? r->sender_node : 0) : NULL;
     if (!c)
         return E_FULL;
-    c->of_user = caller_is_user(r);
+    c->user = caller_user(r);
     if (child_calling(r))
         child_inherit(c, child_calling(r));
     err_t err = child_mint(c, 0, &out->control);
@@ -98,7 +100,7 @@ static err_t handle_find(struct request *r, const struct process_find_in *in, st
     if (!c || child_is_service(c) || child_id(c) != in->process_id)
         return E_NOT_FOUND;
     out->control_give = true;
-    return child_mint(c, BADGE_FOUND | (caller_is_user(r) ? BADGE_USER_ROLE : 0), &out->control);
+    return child_mint(c, BADGE_FOUND | badge_of_user(caller_user(r)), &out->control);
 }
 
 static err_t handle_number(struct request *r, const struct process_number_in *in, struct process_number_out *out)
@@ -144,25 +146,52 @@ static err_t handle_load(struct request *r, const struct process_load_in *in, st
     return E_OK;
 }
 
+/* Waits until the service is published, which a server does for the admin role last. */
+static err_t lookup_for(const struct request *r, const char *name, handle_t *endpoint_out)
+{
+    uint32_t user = caller_user(r);
+    err_t err = user == OWNER_UNPROVEN ? E_ACCESS : os_lookup(name, os_deadline_ms(LOOKUP_MS), endpoint_out);
+    if (err || user == OWNER_ADMIN)
+        return err;
+    os_handle_close(*endpoint_out);
+    *endpoint_out = HANDLE_NONE;
+    return os_find_for(name, user, endpoint_out);
+}
+
 static err_t handle_names(struct request *r, const struct process_names_in *in, struct process_names_out *out)
 {
     out->names_give = true;
-    return os_lookup(caller_is_user(r) ? USER_SERVICE_PREFIX "names" : "names", os_deadline_ms(LOOKUP_MS), &out->names);
+    return lookup_for(r, "names", &out->names);
 }
 
 static err_t handle_terminals(struct request *r, const struct process_terminals_in *in,
                               struct process_terminals_out *out)
 {
     out->terminals_give = true;
-    return os_lookup(caller_is_user(r) ? USER_SERVICE_PREFIX "pty" : "pty", os_deadline_ms(LOOKUP_MS), &out->terminals);
+    return lookup_for(r, "pty", &out->terminals);
 }
 
 static err_t handle_user_service(struct request *r, const struct process_user_service_in *in,
                                  struct process_user_service_out *out)
 {
     uint64_t identity = r->badge & BADGE_SELF ? r->badge : 0;
+    uint32_t user = caller_user(r) == OWNER_ADMIN ? OWNER_USER_ROLE : caller_user(r);
     out->endpoint_give = true;
-    return os_handle_mint(server_state.endpoint, identity | BADGE_USER_ROLE, CALLER_RIGHTS, &out->endpoint);
+    return os_handle_mint(server_state.endpoint, identity | badge_of_user(user), CALLER_RIGHTS, &out->endpoint);
+}
+
+static err_t handle_login(struct request *r, const struct process_login_in *in, struct process_login_out *out)
+{
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    uint32_t classes = 0, user = caller_user(r);
+    uint64_t identity = r->badge & BADGE_SELF ? r->badge : 0;
+    err_t err =
+        cluster_permissions_of(os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER, in->authority, &classes, prefix);
+    uint32_t account = cluster_account(classes);
+    if (err || !account || (user != OWNER_ADMIN && user != account && r->badge != badge_of_user(OWNER_UNPROVEN)))
+        return err ? err : E_ACCESS;
+    out->endpoint_give = true;
+    return os_handle_mint(server_state.endpoint, identity | badge_of_user(account), CALLER_RIGHTS, &out->endpoint);
 }
 
 static err_t handle_image(struct request *r, const struct process_image_in *in, struct process_image_out *out)
@@ -209,6 +238,7 @@ const struct process_server process_handlers = {
     .reserve = serve_reserve,
     .terminals = handle_terminals,
     .user_service = handle_user_service,
+    .login = handle_login,
     .image = handle_image,
     .loaded = handle_loaded,
     .number = handle_number,

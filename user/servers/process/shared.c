@@ -8,7 +8,7 @@
 static struct shared_file {
     uint64_t device, inode;
     handle_t memory;
-    bool of_user;    /* the roles share no Memory, because this server cannot check who may write the file */
+    uint32_t user;   /* user ids share no Memory, because this server cannot check who may write the file */
     uint32_t tokens; /* 0: free */
 } files[FILES_MAX];
 
@@ -29,14 +29,14 @@ err_t serve_shared(struct request *r, const struct process_shared_in *in, struct
     struct shared_file *f = find_or_free(in->device, in->inode);
     if (r->remote || !f)
         return r->remote ? E_NODE_BOUND : E_FULL;
-    if (f->tokens && f->of_user != caller_is_user(r))
+    if (f->tokens && f->user != caller_user(r))
         return E_ACCESS;
     err_t err =
         os_handle_mint(server_state.endpoint, BADGE_SHARED | (uint64_t)(f - files), RIGHT_TRANSFER, &out->token);
     if (err)
         return err;
     if (!f->tokens)
-        *f = (struct shared_file){in->device, in->inode, request_take(r, in->fresh), caller_is_user(r), 0};
+        *f = (struct shared_file){in->device, in->inode, request_take(r, in->fresh), caller_user(r), 0};
     f->tokens++;
     out->token_give = true;
     out->memory = f->memory;

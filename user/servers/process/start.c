@@ -62,7 +62,7 @@ bool bundle_program(const char *path, struct image *image_out)
 static err_t give_own(struct child *c)
 {
     handle_t *slot = &c->preparation->handles[STARTUP_CONTROL];
-    return *slot ? E_OK : child_mint(c, BADGE_SELF, slot);
+    return *slot ? E_OK : child_mint(c, BADGE_SELF | badge_of_user(c->user), slot);
 }
 
 static uint32_t descriptor_mask(const struct preparation *p)

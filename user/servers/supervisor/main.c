@@ -81,6 +81,13 @@ static err_t handle_find(struct request *r, const struct supervisor_find_in *in,
     return out->endpoint ? E_OK : E_NOT_FOUND;
 }
 
+static err_t handle_find_for(struct request *r, const struct supervisor_find_for_in *in,
+                             struct supervisor_find_for_out *out)
+{
+    out->endpoint_give = true;
+    return may_lookup(caller_of(r), in->name) ? published_mint(in->name, in->user, &out->endpoint) : E_ACCESS;
+}
+
 static void fill_row(uint32_t index, struct service_row *row)
 {
     const struct instance *instance = &supervisor.instances[index];
@@ -176,6 +183,7 @@ const struct supervisor_server supervisor_handlers = {.publish = handle_publish,
                                                       .stop = handle_stop,
                                                       .state = handle_state,
                                                       .find = handle_find,
+                                                      .find_for = handle_find_for,
                                                       .driver = handle_driver,
                                                       .device = handle_device};
 

@@ -1,6 +1,7 @@
 /* Endpoints by name, and the callers that wait for one. */
 #include "supervisor.h"
 
+#include <abi/roles.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -34,6 +35,29 @@ handle_t published_find(const char *name)
 static bool is_alive(const struct instance *instance)
 {
     return instance->state != INSTANCE_ENDED && instance->state != INSTANCE_FAILED;
+}
+
+static err_t mint(handle_t source, uint32_t user, handle_t *endpoint_out)
+{
+    return os_handle_mint(source, badge_of_user(user), RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO,
+                          endpoint_out);
+}
+
+err_t published_mint(const char *name, uint32_t user, handle_t *endpoint_out)
+{
+    const struct published *entry = entry_of(name);
+    if (user != OWNER_USER_ROLE && !user_is_account(user))
+        return E_INVALID;
+    return entry && entry->source ? mint(entry->source, user, endpoint_out) : E_NOT_FOUND;
+}
+
+static void withdraw(struct published *entry)
+{
+    if (entry->endpoint)
+        os_handle_close(entry->endpoint);
+    if (entry->source)
+        os_handle_close(entry->source);
+    entry->endpoint = entry->source = HANDLE_NONE;
 }
 
 bool published_possible(const char *name)
@@ -71,8 +95,12 @@ err_t published_add(uint32_t instance, const char *name, handle_t endpoint)
             entry = &supervisor.published[i];
     if (!entry)
         return E_FULL;
-    if (entry->endpoint)
-        os_handle_close(entry->endpoint);
+    handle_t source = strncmp(name, USER_SERVICE_PREFIX, strlen(USER_SERVICE_PREFIX)) == 0 ? endpoint : HANDLE_NONE;
+    err_t err = source ? mint(source, OWNER_USER_ROLE, &endpoint) : E_OK;
+    if (err)
+        return err;
+    withdraw(entry);
+    entry->source = source;
     entry->instance = instance;
     entry->endpoint = endpoint;
     strcpy(entry->name, name);
@@ -84,10 +112,8 @@ void published_drop(uint32_t instance)
 {
     for (uint32_t i = 0; i < PUBLISHED_MAX; i++) {
         struct published *entry = &supervisor.published[i];
-        if (!entry->endpoint || entry->instance != instance)
-            continue;
-        os_handle_close(entry->endpoint);
-        entry->endpoint = HANDLE_NONE;
+        if (entry->instance == instance)
+            withdraw(entry);
     }
     answer_lookups(); /* those that wait for what can no longer come */
 }

@@ -48,6 +48,7 @@ struct published {
     char name[MANIFEST_NAME_MAX + 4];
     uint32_t instance;
     handle_t endpoint; /* HANDLE_NONE: free */
+    handle_t source;   /* of a service for users: the handle from which badges are minted */
 };
 
 struct waiting_lookup {
@@ -92,6 +93,8 @@ void instances_wake(void);
 
 /* published.c */
 handle_t published_find(const char *name);
+/* A new handle with the badge of the user role or of an account. */
+err_t published_mint(const char *name, uint32_t user, handle_t *endpoint_out);
 err_t published_add(uint32_t instance, const char *name, handle_t endpoint);
 void published_drop(uint32_t instance);
 /* Can anything that is configured still offer this name? */

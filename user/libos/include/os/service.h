@@ -5,8 +5,10 @@
 
 /* Offers `endpoint` under the name of this process's manifest. The supervisor gets its own, call-only handle. */
 err_t os_publish(const char *name, handle_t endpoint);
-/* Publishes the endpoint with BADGE_USER_ROLE, as the user role's version of the service (abi/roles.h). */
+/* Lets the supervisor hand out the endpoint with the badges of the user role and of accounts (abi/roles.h). */
 err_t os_publish_for_users(const char *name, handle_t endpoint);
+/* The endpoint of a service for a user id, at once. E_ACCESS: the manifest does not name that version as a peer. */
+err_t os_find_for(const char *name, uint32_t user, handle_t *endpoint_out);
 
 /* Waits until it is there. The handle is the caller's. */
 err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out);

@@ -35,8 +35,8 @@ struct spawn_end {
 /* The process service of this node. The handle is the caller's. */
 err_t os_spawn_service(uint64_t deadline, handle_t *service_out);
 
-/* Fills in `service` and the name space of this node, with the user role or else the caller's own. The caller closes
- * both. */
+/* Fills in `service` and the name space of this node, with the user role or else the caller's own. If
+ * handles[STARTUP_CLUSTER] is an account's, `user` means that account. The caller closes both. */
 err_t os_spawn_role(struct spawn *s, bool user);
 
 /* Fills in the slot of descriptor 0..6. */

@@ -61,7 +61,8 @@ void api_status(struct exchange *x)
     json_uint(j, "node", s.node);
     json_bool(j, "quorum", s.quorum);
     JSON_FIELD(j, "waiting_for", s.waiting);
-    json_string(j, "token_role", role_name(x->role));
+    json_string(j, "token_role", role_name(x->who.role));
+    json_string(j, "token_name", x->who.name);
     control_status_json(j, "raft", &s);
     json_end(j);
 }

@@ -40,8 +40,8 @@ struct exchange {
     /* Set by the router. */
     const char *query;
     char name[SHOAL_KEY_MAX + 1]; /* what the route's `*` matched, decoded */
-    enum role role;
-    handle_t cluster; /* the role's handle */
+    struct identity who;
+    handle_t cluster; /* who.cluster; in a worker its own */
     struct control control;
 
     /* A response is held back until it is complete, long or `streamed`. An error that comes later cuts it off. */

@@ -102,10 +102,11 @@ static bool authenticate(struct exchange *x)
     const char *token = x->authorization + strlen(scheme);
     if (!token_is_plausible(token) && !admit(failures, x->peer, FAILURES_PER_SECOND, FAILURES_BURST))
         return refuse(x, 429, "too many invalid tokens"); /* before the read that involves the leader */
-    x->role = identity_of_token(token).role;
-    if (x->role != ROLE_NONE) {
-        x->cluster = role_cluster(x->role);
-        return true;
+    x->who = identity_of_token(token);
+    if (x->who.role != ROLE_NONE) {
+        err_t err = role_open(&x->who);
+        x->cluster = x->who.cluster;
+        return succeeded(x, err);
     }
     os_log("https: refused a token from %s", address_text(x->peer, address));
     return refuse(x, 401, "invalid token");
@@ -145,7 +146,7 @@ static void follow(struct exchange *x, const struct route *r)
         return;
     if ((r->needs & QUORUM) == QUORUM && !has_quorum())
         refuse(x, 503, "this node has no quorum; try another node");
-    else if (r->needs & WORKER || (r->needs & ROLE_FILES && x->role != ROLE_ADMIN))
+    else if (r->needs & WORKER || (r->needs & ROLE_FILES && x->who.role != ROLE_ADMIN))
         worker_run(x, (uint32_t)(r - routes));
     else
         route_handle(x, (uint32_t)(r - routes));

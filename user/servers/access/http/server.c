@@ -32,6 +32,7 @@ static bool answer(struct exchange *x)
 {
     if (!x->error[0] && response_open(x)) {
         route(x);
+        role_close(&x->who);
         if (fclose(x->json.out) != 0)
             succeeded(x, E_NO_MEMORY);
     }

@@ -55,7 +55,7 @@ struct worker {
     int to, from;
 };
 
-static err_t start(struct worker *w, enum role role)
+static err_t start(struct worker *w, const struct identity *who)
 {
     struct spawn spawn = {.arguments = (char *[]){ACCESS_PROGRAM, "--request", NULL}};
     int input[2] = {-1, -1}, output[2] = {-1, -1};
@@ -63,7 +63,7 @@ static err_t start(struct worker *w, enum role role)
     os_spawn_fd(&spawn, STDIN_FILENO, shoal_fd_handle(input[0]));
     os_spawn_fd(&spawn, STDOUT_FILENO, shoal_fd_handle(output[1]));
     if (!err)
-        err = role_spawn(role, &spawn, &w->process);
+        err = role_spawn(who, &spawn, &w->process);
     close(input[0]);
     close(output[1]);
     w->to = input[1];
@@ -145,7 +145,7 @@ void worker_run(struct exchange *x, uint32_t route_index)
     memcpy(order.name, x->name, sizeof order.name);
     if (++running > RUNNING_MAX) {
         refuse(x, 429, "more than %d job and file requests at once", RUNNING_MAX);
-    } else if (succeeded(x, start(&w, x->role))) {
+    } else if (succeeded(x, start(&w, &x->who))) {
         if (write_all(w.to, &order, sizeof order))
             write_all(w.to, x->body, x->body_bytes);
         relay(x, &w);

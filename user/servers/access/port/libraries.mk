@@ -25,6 +25,7 @@ OPTIONS := -w -g0 -fno-vectorize -fno-slp-vectorize -D_GNU_SOURCE -DCJSON_NESTIN
 
 # libssh expects POSIX's strerror_r. newlib's GNU variant fills the buffer too, and libssh uses only the buffer.
 $(OUT)/libssh/src/src/misc.o: OPTIONS += -Wno-int-conversion
+$(OUT)/libssh/src/src/channels.o: OPTIONS += -Dssh_message_handle_channel_request=on_channel_request
 
 $(OUT)/libraries.a: $(OBJECTS)
 	@rm -f $@

@@ -9,6 +9,7 @@
 #include <idl/control.h>
 #include <libssh/callbacks.h>
 #include <libssh/server.h>
+#include <limits.h>
 #include <os/log.h>
 #include <os/syscall.h>
 #include <pty.h>
@@ -24,7 +25,7 @@ enum { STREAMS = 3, CHUNK_BYTES = 32000, STATUS_UNKNOWN = 255 };
 static struct channel {
     ssh_channel ssh; /* NULL: this slot is free */
     struct ssh_channel_callbacks_struct callbacks;
-    enum role role;
+    const struct identity *who;
     struct sftp_server *sftp;
     struct spawned program;
     bool has_terminal, program_ended, client_closed;
@@ -104,13 +105,15 @@ static int on_exec(ssh_session session, ssh_channel ssh, const char *command, vo
         return SSH_ERROR;
     char *option = command ? "-c" : NULL; /* no login shell: it would run a .profile that any user can write */
     char *on_a_terminal[] = {ACCESS_PROGRAM, "--terminal", "/bin/sh", option, (char *)command, NULL};
-    struct spawn spawn = {.arguments = c->has_terminal ? on_a_terminal : on_a_terminal + 2};
+    char directory[PATH_MAX];
+    struct spawn spawn = {.arguments = c->has_terminal ? on_a_terminal : on_a_terminal + 2,
+                          .directory = getcwd(directory, sizeof directory)};
     spawn.detached = !c->has_terminal; /* gives it a session of its own; terminal_main() makes one itself */
     err_t err = c->has_terminal ? E_OK : open_pipes(c);
     for (uint32_t i = 0; i < STREAMS; i++)
         os_spawn_fd(&spawn, i, shoal_fd_handle(c->program_streams[i]));
     if (!err)
-        err = role_spawn(c->role, &spawn, &c->program);
+        err = role_spawn(c->who, &spawn, &c->program);
     if (!err)
         err = control_watch(c->program.control, DEADLINE_NEVER, server_notification(), 1ull << (c - channels));
     close_streams(c->program_streams);
@@ -143,13 +146,26 @@ static void on_close(ssh_session session, ssh_channel ssh, void *context)
     c->client_closed = true;
 }
 
-ssh_channel channel_open(ssh_session session, enum role role)
+int ssh_message_handle_channel_request(ssh_session, ssh_channel, ssh_buffer, const char *, uint8_t); /* libssh's */
+
+/* "End of write": the client can deliver no more output, so the program gets SIGPIPE when it writes. */
+int on_channel_request(ssh_session session, ssh_channel ssh, ssh_buffer packet, const char *request, uint8_t want_reply)
+{
+    if (want_reply || strcmp(request, "eow@openssh.com") != 0)
+        return ssh_message_handle_channel_request(session, ssh, packet, request, want_reply);
+    for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++)
+        if (c->ssh == ssh && !c->sftp)
+            close_stream(&c->streams[STDOUT_FILENO]);
+    return SSH_OK;
+}
+
+ssh_channel channel_open(ssh_session session, const struct identity *who)
 {
     for (struct channel *c = channels; c < channels + CHANNELS_MAX; c++) {
         if (c->ssh || c->program.control)
             continue;
         *c = (struct channel){.ssh = ssh_channel_new(session),
-                              .role = role,
+                              .who = who,
                               .streams = {-1, -1, -1},
                               .program_streams = {-1, -1, -1},
                               .callbacks = {.size = sizeof c->callbacks,

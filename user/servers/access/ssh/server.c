@@ -6,6 +6,7 @@
 
 #include <abi/file.h>
 #include <abi/socket.h>
+#include <errno.h>
 #include <idl/file.h>
 #include <libssh/callbacks.h>
 #include <libssh/server.h>
@@ -14,11 +15,15 @@
 #include <os/syscall.h>
 #include <shoal/fd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10 };
 #define KEY_EXCHANGES "curve25519-sha256,curve25519-sha256@libssh.org,ecdh-sha2-nistp256"
+/* OpenSSH's client reports that its output was closed only to a server whose name begins like this. */
+#define SOFTWARE "OpenSSH_compatible Shoal"
 
 static struct {
     char address[ADDRESS_TEXT_BYTES];
@@ -50,6 +55,18 @@ static void log_refusal(ssh_key key)
     ssh_clean_pubkey_hash(&hash);
 }
 
+/* Without /data the session stays in /tmp. */
+static void enter_home(const char *name)
+{
+    char home[sizeof ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
+    snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
+    setenv("HOME", home, 1);
+    setenv("USER", name, 1);
+    setenv("LOGNAME", name, 1);
+    if (chdir(home) != 0)
+        os_log("ssh: %s: %s", home, strerror(errno));
+}
+
 /* The key alone decides the role. A client first asks without a signature whether a key would be accepted. */
 static int on_public_key(ssh_session session, const char *user, ssh_key key, char signature, void *context)
 {
@@ -62,9 +79,11 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
         return SSH_AUTH_DENIED;
     }
     if (signature == SSH_PUBLICKEY_STATE_VALID) {
-        if (who.role == ROLE_USER && role_become_user() != E_OK)
+        if (role_open(&who) || (who.role != ROLE_ADMIN && role_become(&who)))
             return SSH_AUTH_DENIED;
         client.who = who;
+        if (who.role == ROLE_ACCOUNT)
+            enter_home(who.name);
         setenv("SHOAL_ROLE", role_name(who.role), 1);
         os_log("ssh: accepted the key of %s (%s) from %s", who.name, role_name(who.role), client.address);
     }
@@ -73,7 +92,7 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
 
 static ssh_channel on_channel(ssh_session session, void *context)
 {
-    return client.who.role == ROLE_NONE ? NULL : channel_open(session, client.who.role);
+    return client.who.role == ROLE_NONE ? NULL : channel_open(session, &client.who);
 }
 
 static bool handshake(ssh_session session, ssh_key host_key)
@@ -85,7 +104,7 @@ static bool handshake(ssh_session session, ssh_key host_key)
     if (!options || ssh_bind_options_set(options, SSH_BIND_OPTIONS_PROCESS_CONFIG, &(bool){false}) ||
         ssh_bind_options_set(options, SSH_BIND_OPTIONS_IMPORT_KEY, host_key) ||
         ssh_bind_options_set(options, SSH_BIND_OPTIONS_KEY_EXCHANGE, KEY_EXCHANGES) ||
-        ssh_bind_accept_fd(options, session, 0))
+        ssh_bind_options_set(options, SSH_BIND_OPTIONS_BANNER, SOFTWARE) || ssh_bind_accept_fd(options, session, 0))
         return false;
     ssh_bind_free(options);
     ssh_set_server_callbacks(session, &callbacks);

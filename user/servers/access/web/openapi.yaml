@@ -79,7 +79,8 @@ components:
         node: {type: integer}
         quorum: {type: boolean}
         waiting_for: {type: string}
-        token_role: {type: string, enum: [user, admin]}
+        token_role: {type: string, enum: [user, account, admin]}
+        token_name: {type: string}
         raft: {$ref: "#/components/schemas/Raft"}
     Raft:
       type: object
