@@ -2,7 +2,6 @@
 #include "names.h"
 
 #include <base/format.h>
-#include <idl/supervisor.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -124,13 +123,6 @@ void tree_init(void)
     create_symlink("/usr/bin", "/bin");
 }
 
-static err_t find_service(const char *prefix, const struct link *link, handle_t *endpoint_out)
-{
-    char name[sizeof link->service];
-    base_format(name, sizeof name, "%s%s", prefix, link->service);
-    return supervisor_find(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, name, endpoint_out);
-}
-
 static err_t open_link(const struct memfs_node *node, struct names_open_out *out)
 {
     const struct link *link = &names.links[node->tag];
@@ -139,9 +131,9 @@ static err_t open_link(const struct memfs_node *node, struct names_open_out *out
     if (link->endpoint)
         return E_OK;
     out->file_give = true;
-    err_t err = names.user ? find_service(USER_SERVICE_PREFIX, link, &out->file) : E_ACCESS;
-    if (err == E_ACCESS) /* both roles use the same endpoint */
-        err = find_service("", link, &out->file);
+    err_t err = os_find_for(link->service, names.user, &out->file);
+    if (err == E_ACCESS && names.user != OWNER_ADMIN) /* everybody uses the same endpoint */
+        err = os_find_for(link->service, OWNER_ADMIN, &out->file);
     return err == E_NOT_FOUND || err == E_ACCESS ? E_NO_ENTRY : err;
 }
 
