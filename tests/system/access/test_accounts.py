@@ -1,0 +1,86 @@
+"""Accounts: user ids, homes, and what one account cannot do to another."""
+import pytest
+
+from access_clients import HANG_S, Api, Visitor, booted, ok, shell
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with booted("test_accounts", 2) as started:
+        yield started
+
+
+def invite(cluster, folders, name, role):
+    visitor = Visitor(cluster, folders.mktemp(name))
+    ok(cluster.ssh(1, f"access add-key {name} --role {role}", visitor.public))
+    return visitor
+
+
+@pytest.fixture(scope="module")
+def alice(cluster, tmp_path_factory):
+    return invite(cluster, tmp_path_factory, "alice", "account")
+
+
+@pytest.fixture(scope="module")
+def bob(cluster, alice, tmp_path_factory):
+    return invite(cluster, tmp_path_factory, "bob", "account")
+
+
+@pytest.fixture(scope="module")
+def user(cluster, tmp_path_factory):
+    return invite(cluster, tmp_path_factory, "anyone", "user")
+
+
+def refused(done):
+    return done.returncode != 0 and any(word in done.stderr.lower() for word in (b"denied", b"not permitted"))
+
+
+def test_an_account_has_an_id_and_a_home_on_every_node(cluster, alice, bob, user, tmp_path):
+    (tmp_path / "sent").write_text("text\n")
+    ok(alice.copy(tmp_path / "sent", "~/"))
+    assert ok(alice("whoami; pwd; id -u; on 2 id -u; cat ~/sent; mkdir ~/.config; echo ~bob")).split() == [
+        "alice", "/data/home/alice", "40000", "40000", "text", "/data/home/bob"]
+    assert shell(cluster, "stat -c '%U %a' /data/home/alice /data/home/bob").split() == ["alice", "700", "bob", "700"]
+    assert shell(cluster, "stat -c %u /data/home/alice/sent", 2) == "40000\n"
+    for command in ("cat /data/home/alice/sent", "on 2 cat /data/home/alice/sent", "allow status -- ls /data/home/alice"):
+        assert refused(bob(command)), command
+    assert refused(user("cat /data/home/alice/sent"))
+    ok(alice("echo mine >/tmp/alices"))
+    assert refused(bob("rm /tmp/alices"))
+
+
+def test_a_token_acts_as_its_account(cluster, alice, bob):
+    api = Api(cluster, 2, shell(cluster, "access add-token bob --role account").strip())
+    assert [api("GET", "/v1/status")[field] for field in ("token_role", "token_name")] == ["account", "bob"]
+    assert api("PUT", "/v1/files/data/home/bob/note", b"note", expect=201)["user"] == 40001
+    assert ok(bob("cat note")) == "note"
+    api("GET", "/v1/files/data/home/alice", expect=403)
+
+
+def test_only_its_owner_signals_a_process(cluster, alice, bob, user):
+    ok(alice("(trap '' HUP; exec sleep 999) >/dev/null 2>&1 & echo $! >/data/alices.pid"))
+    ok(user("(trap '' HUP; exec sleep 999) >/dev/null 2>&1 & echo $! >/data/users.pid"))
+    for _ in ("before", "after a restart of the process server"):
+        for other in (bob, user):
+            assert refused(other("kill -0 $(cat /data/alices.pid)"))
+            assert refused(other("on 2 sh -c 'kill -0 $(cat /data/alices.pid)'"))
+        assert refused(alice("on 2 sh -c 'kill -0 $(cat /data/users.pid)'"))
+        ok(alice("on 2 sh -c 'kill -0 $(cat /data/alices.pid)'"))
+        shell(cluster, "service stop process")
+        cluster.wait_until(lambda: alice("on 2 on 1 true").returncode == 0, "the process server is back", HANG_S)
+    ok(alice("kill $(cat /data/alices.pid)"))
+
+
+def test_a_background_program_keeps_its_cluster_handle(cluster, alice):
+    ok(alice("(until [ -e /tmp/go ]; do sleep 0.1; done; put left behind) >/dev/null 2>&1 &"))
+    shell(cluster, "touch /tmp/go")
+    cluster.wait_until(lambda: cluster.exec(1, "get left").text == "behind\n", "the key is written", HANG_S)
+
+
+def test_a_name_keeps_its_id_and_bad_names_are_refused(cluster, alice, bob, user):
+    shell(cluster, "access add-token carol --role account && access remove carol && access add-token dave --role account")
+    shell(cluster, "access add-token carol --role account")
+    assert shell(cluster, "id -u carol; id -u dave").split() == ["40002", "40003"]
+    for name in ("root", "..", "123"):
+        assert cluster.exec(1, f"access add-token {name} --role account").status == 2
+    assert "admin role" in alice("access add-token eve --role account").stderr.decode()
