@@ -28,8 +28,8 @@ static uint32_t read_number(const char *key, uint64_t *revision_out)
 {
     char digits[16] = "";
     uint32_t bytes;
-    err_t error = cluster_get(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), key, revision_out, digits, sizeof digits - 1,
-                              &bytes);
+    err_t error = cluster_get(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), key, revision_out, digits,
+                              sizeof digits - 1, &bytes);
     if (error == E_NOT_FOUND)
         return *revision_out = 0;
     check(error);
@@ -84,8 +84,8 @@ uint32_t account_obtain(const char *name)
     char id_key[sizeof ACCOUNT_ID_KEYS + ACCOUNT_NAME_MAX], home[sizeof ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
     uint64_t revision;
     uint32_t id;
-    if (name[0] == '.' || !name[strspn(name, "0123456789")] || strcmp(name, "root") == 0 || role_parse(name) == ROLE_ADMIN ||
-        role_parse(name) == ROLE_USER)
+    if (name[0] == '.' || !name[strspn(name, "0123456789")] || strcmp(name, "root") == 0 ||
+        role_parse(name) == ROLE_ADMIN || role_parse(name) == ROLE_USER)
         errx(2, "an account's name cannot be root, admin, user or a number, or begin with a dot");
     check(control_versions_read(shoal_cluster(), &versions));
     if (versions.level < ACCOUNTS_LEVEL)
