@@ -51,7 +51,7 @@ struct terminal {
     uint32_t slaves; /* open ones, of a pseudo-terminal */
     bool slaves_closed, master_closed;
     uint32_t waiters_end; /* none is in use from there on */
-    uint32_t user;                   /* who, besides an admin, may open this pseudo-terminal */
+    uint32_t user;        /* who, besides an admin, may open this pseudo-terminal */
     struct waiter waiters[WAITERS_MAX];
     struct watch_source watchers;
     uint8_t data[WAITERS_MAX][FILE_WRITE_DATA_MAX]; /* of each WAITER_WRITE */

@@ -10,7 +10,7 @@ enum { RATIONED_ENTRIES = 32, ADMIN_ENTRIES = 16, SMALL_TREE = 8 };
 err_t serve_reserve(struct request *r, const struct process_reserve_in *in, struct process_reserve_out *out)
 {
     const struct child *c = child_by_serial(PROCESS_ID_SERIAL(in->process_id));
-    if (caller_is_user(r))
+    if (caller_user(r) != OWNER_ADMIN)
         return E_ACCESS;
     if (!c || !c->budget)
         return E_NOT_FOUND;
@@ -39,7 +39,7 @@ bool caller_may_add_process(const struct request *r)
     if (left > RATIONED_ENTRIES)
         return true;
     const uint64_t share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0).value;
-    if (left <= ADMIN_ENTRIES && (caller_is_user(r) || share & (SHARE_IS_BATCH | SHARE_IS_REMOTE)))
+    if (left <= ADMIN_ENTRIES && (caller_user(r) != OWNER_ADMIN || share & (SHARE_IS_BATCH | SHARE_IS_REMOTE)))
         return false;
-    return !caller || (caller->terminal && !caller_is_user(r)) || is_in_small_tree(caller);
+    return !caller || (caller->terminal && caller_user(r) == OWNER_ADMIN) || is_in_small_tree(caller);
 }
