@@ -4,10 +4,12 @@
 #include <abi/roles.h>
 #include <abi/share.h>
 #include <jobs/nodes.h>
+#include <os/account.h>
 #include <os/log.h>
 #include <os/spawn.h>
-#include <pwd.h>
+#include <shoal/cluster.h>
 
+enum { KNOWN_OWNERS = 16 };
 enum { STATUS_TIMED_OUT = 124, STATUS_NOT_STARTED = 126 };
 
 const struct control_spec_list control_spec_lists[] = {{"file", SCHED_FILE, SCHED_HASH_CHARS},
@@ -40,9 +42,16 @@ const char *control_job_owner_text(const struct job_summary *job, char text[CONT
     uint32_t owner = cluster_user(job->classes);
     if (!user_is_account(owner))
         return owner == OWNER_ADMIN ? "admin" : "user";
-    const struct passwd *account = getpwuid(owner);
-    if (account)
-        snprintf(text, CONTROL_TEXT_BYTES, "%s", account->pw_name);
+    /* An account's name never changes, and a list may ask for it thousands of times. */
+    static _Thread_local struct {
+        uint32_t user;
+        char name[ACCOUNT_NAME_MAX + 1];
+    } known[KNOWN_OWNERS];
+    uint32_t i = owner % KNOWN_OWNERS;
+    if (known[i].user != owner)
+        known[i].user = os_account_name(shoal_cluster(), owner, known[i].name) ? 0 : owner;
+    if (known[i].user == owner)
+        strlcpy(text, known[i].name, CONTROL_TEXT_BYTES);
     else
         snprintf(text, CONTROL_TEXT_BYTES, "%u", owner);
     return text;

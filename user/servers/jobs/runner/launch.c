@@ -3,12 +3,13 @@
 #include <base/format.h>
 #include <images/start.h>
 #include <jobs/sink.h>
+#include <os/account.h>
 #include <unistd.h>
 
 #include "runner.h"
 
 #define START_MS      120000u
-#define VARIABLES_MAX 16u /* that the runner sets, with the words around a health check */
+#define VARIABLES_MAX 18u /* that the runner sets, with the words around a health check */
 #define WORD_EXTRA    96u /* the most that formatting adds to an item, and the longest of those variables */
 
 /* Null-terminated vectors and their strings, in one allocation. */
@@ -80,11 +81,31 @@ static void add_binds(struct words *w, const struct local_job *job)
     }
 }
 
+static bool sets_variable(const struct sched_spec *spec, const char *name_and_equals)
+{
+    SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
+    {
+        if (strncmp(variable, name_and_equals, strlen(name_and_equals)) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void add_account(struct words *w, const struct sched_spec *spec)
+{
+    char name[ACCOUNT_NAME_MAX + 1];
+    if (os_account_name(job_server.cluster, cluster_account(spec->classes), name))
+        return;
+    if (!sets_variable(spec, "HOME="))
+        add(w, "HOME=" ACCOUNT_HOMES "/%s", name);
+    if (!sets_variable(spec, "USER="))
+        add(w, "USER=%s", name);
+}
+
 static char **make_environment(struct words *w, const struct task *task, const char *item)
 {
     const struct sched_spec *spec = &task->job->spec;
     char **vector = w->next;
-    bool has_path = false;
     add(w, "SHOAL_JOB=%llu", (unsigned long long)task->row.job);
     add(w, "SHOAL_JOB_NAME=%s", sched_item_next(spec, SCHED_NAME, NULL));
     add(w, "SHOAL_RANK=%u", task->row.rank);
@@ -99,10 +120,10 @@ static char **make_environment(struct words *w, const struct task *task, const c
     add_binds(w, task->job);
     SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
     {
-        has_path |= strncmp(variable, "PATH=", 5) == 0;
         add(w, "%s", variable);
     }
-    if (!has_path)
+    add_account(w, spec);
+    if (!sets_variable(spec, "PATH="))
         add(w, "PATH=/bin");
     *w->next++ = NULL;
     return vector;

@@ -3,7 +3,7 @@
  * Rules for the whole library:
  *   - A struct control holds the caller's handle and all state. One thread uses it at a time. Files are opened with
  *     the role of the process.
- *   - Nothing prints to the standard streams, exits, or keeps state in a static variable.
+ *   - Nothing prints to the standard streams, exits, or shares state between threads.
  *   - A function that returns an error has put a sentence for people into `error`. These errors have a fixed meaning:
  *       E_INVALID        bad input                        E_NO_RIGHT        permission denied
  *       E_NO_ENTRY       a job's program is missing       E_CONFLICT        refused in the present state
