@@ -1,4 +1,6 @@
 """Accounts: user ids, homes, and what one account cannot do to another."""
+import json
+
 import pytest
 
 from access_clients import HANG_S, Api, Visitor, booted, ok, shell
@@ -75,6 +77,24 @@ def test_a_background_program_keeps_its_cluster_handle(cluster, alice):
     ok(alice("(until [ -e /tmp/go ]; do sleep 0.1; done; put left behind) >/dev/null 2>&1 &"))
     shell(cluster, "touch /tmp/go")
     cluster.wait_until(lambda: cluster.exec(1, "get left").text == "behind\n", "the key is written", HANG_S)
+
+
+def test_jobs_belong_to_their_account(cluster, alice, bob, user):
+    ok(alice("run --job --name hers --env SECRET=swordfish -n 2 'echo $SECRET $(id -u) $HOME; sleep 999'"))
+    cluster.wait_until(lambda: alice("job logs hers").stdout == b"swordfish 40000 /data/home/alice\n" * 2, "both run", HANG_S)
+    assert [job["owner"] for job in json.loads(ok(bob("job list --json"))) if job["name"] == "hers"] == ["alice"]
+    assert "SECRET=swordfish" in ok(alice("job show hers"))
+    for other in (bob, user):
+        assert refused(other("job stop hers"))
+        assert refused(other("job scale hers 1"))
+    assert refused(bob("job logs hers"))
+    ok(alice("job stop hers"))
+    assert refused(bob("job logs hers"))
+    seen = bob("job show hers; job show --json hers; get --prefix .shoal/; grep -rs sword /data; on all grep -rs sword /tmp")
+    assert b"sword" not in seen.stdout
+    assert "swordfish" in ok(alice("job logs hers"))
+    ok(user("run --job --name shared --wait echo private"))
+    assert refused(bob("job logs shared"))
 
 
 def test_a_name_keeps_its_id_and_bad_names_are_refused(cluster, alice, bob, user):
