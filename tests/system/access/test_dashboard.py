@@ -7,7 +7,7 @@ from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 
-from access_clients import HANG_S, TOP, Api, booted, ok, run, runner
+from access_clients import HANG_S, TOP, Api, booted, ok, run, runner, shell
 
 MARKUP = "<img src=x><b>bold"
 CHROMIUM_FLAGS = ["headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-sync",
@@ -81,6 +81,31 @@ def test_job_is_submitted_and_stopped_and_text_stays_text(cluster, page):
     assert page.browser.find_elements(By.CSS_SELECTOR, "img, b") == []
     page.confirm("#jobs [name=stop]")
     page.shows("#jobs", "markup stopped")
+
+
+def test_jobs_are_found_and_lead_to_the_log_of_a_failed_rank(cluster, page, logs):
+    alice, bob = (Api(cluster, 1, shell(cluster, f"access add-token {name} --role account").strip()) for name in ("alice", "bob"))
+    convert = "echo reading part $SHOAL_RANK; test $((SHOAL_RANK % 7)) != 4 || { echo line 212: unexpected end of file >&2; exit 1; }"
+    alice("POST", "/v1/jobs", {"name": "convert", "count": 20, "command": [convert]}, expect=201)
+    bob("POST", "/v1/jobs", {"name": "primes", "count": 3, "command": ["lua", "/share/lua/primes.lua"]}, expect=201)
+    bob("POST", "/v1/jobs", {"name": "sweep", "count": 40, "max_running": 4, "mem": "16M", "command": ["sleep", "4"]}, expect=201)
+    alice("POST", "/v1/jobs", {"name": "cache", "count": 2, "restart": "always", "cpu": 0.25, "command": ["sleep", "999"]}, expect=201)
+    page.open(1)
+    page.shows("#jobs", "convert failed alice 20/20 0 3")
+    page.shows("#owners", "bob")
+    page.find("#filter [name=text]").send_keys("conv")
+    cluster.wait_until(lambda: "primes" not in page.find("#jobs").text, "the search applies", HANG_S)
+    page.find("#jobs [name=show]").click()
+    page.shows("#log", "reading part 4")
+    page.find("#tasks .ranks [value='18']").click()
+    page.shows("#log", "reading part 18")
+    page.shows("#attempts", "exit status 1")
+    page.find("#filter [name=text]").clear()
+    page.shows("#jobs", "primes succeeded bob")
+    page.browser.save_screenshot(str(logs / "jobs.png"))
+    page.find("#jobs [name=retry]").click()
+    page.shows("#attempts", "2 node")
+    shell(cluster, "job stop sweep cache")
 
 
 def test_drain_and_resume(page):

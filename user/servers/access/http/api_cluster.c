@@ -4,6 +4,7 @@
 #include <control/cluster.h>
 #include <control/health.h>
 #include <control/storage.h>
+#include <os/syscall.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -62,6 +63,7 @@ void api_status(struct exchange *x)
     json_bool(j, "quorum", s.quorum);
     JSON_FIELD(j, "waiting_for", s.waiting);
     json_string(j, "token_role", role_name(x->who.role));
+    json_uint(j, "time_ms", os_clock(CLOCK_ID_REALTIME_NS) / 1000000);
     json_string(j, "token_name", x->who.name);
     control_status_json(j, "raft", &s);
     json_end(j);

@@ -77,6 +77,7 @@ static const struct asset {
     {"/", "index.html", "text/html; charset=utf-8"},      {"/dashboard.css", "dashboard.css", "text/css"},
     {"/dashboard.js", "dashboard.js", "text/javascript"}, {"/plots.js", "plots.js", "text/javascript"},
     {"/views.js", "views.js", "text/javascript"},         {"/dygraph.js", "dygraph.js.gz", "text/javascript"},
+    {"/jobs.js", "jobs.js", "text/javascript"},           {"/elements.js", "elements.js", "text/javascript"},
     {"/openapi.yaml", "openapi.yaml", TYPE_TEXT},
 };
 

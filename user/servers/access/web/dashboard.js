@@ -1,24 +1,33 @@
 // Signs in, polls the API and carries out the operator's actions.
+import {note} from "./elements.js";
+import * as jobs from "./jobs.js";
 import {plot} from "./plots.js";
 import * as views from "./views.js";
 
 const POLL_MS = 2000;
 const STATUS_LIMIT_MS = 10000;
 const ACTION_LIMIT_MS = 70000;
+const ACTIVE_JOBS = 1000;
+const FINISHED_JOBS = 100;
+const LOG_BYTES_SHOWN = 65536;
 const $ = (selector) => document.querySelector(selector);
 const loading = new Set();
 let selectedJob = null;
+let rankIsChosen = false;
 let members = [];
+let clockOffset = 0;
 let storageHealth = "unknown";
 
-async function api(path, options = {}, limit = ACTION_LIMIT_MS) {
+async function request(path, options = {}, limit = ACTION_LIMIT_MS) {
   const headers = {Authorization: `Bearer ${sessionStorage.token}`};
   const response = await fetch(`v1/${path}`, {...options, headers, signal: AbortSignal.timeout(limit)});
   const body = await (response.headers.get("Content-Type") === "application/json" ? response.json() : response.text());
   if (response.status === 401) useToken("", "The token is not valid.");
   if (!response.ok) throw new Error(body.error);
-  return body;
+  return [body, response.headers.get("Shoal-Missing")];
 }
+
+const api = async (...call) => (await request(...call))[0];
 
 function warn(text) {
   $("#banner").textContent = text;
@@ -37,29 +46,74 @@ function update(parent, children) {
 }
 
 // Each panel loads by itself: one that waits for a lost node does not delay the others.
-async function load(selector, path, view) {
+async function load(selector, path, view, fetchPath = request) {
   $(selector).dataset.path = path;
-  if (loading.has(path)) return;
-  loading.add(path);
-  if (!$(selector).hasChildNodes()) update($(selector), [views.note("Loading…")]);
-  const content = await api(path).then(view).catch((error) => [views.note(`Unavailable: ${error.message}`)]);
-  loading.delete(path);
+  if (loading.has(selector + path)) return;
+  loading.add(selector + path);
+  if (!$(selector).hasChildNodes()) update($(selector), [note("Loading…")]);
+  const content = await fetchPath(path).then((answer) => view(...answer)).catch((error) => [note(`Unavailable: ${error.message}`)]);
+  loading.delete(selector + path);
   if ($(selector).dataset.path === path) update($(selector), content);
 }
 
+function chooseRank(rank) {
+  rankIsChosen = true;
+  $("#rank").value = rank;
+  loadLog();
+}
+
+function loadLog() {
+  const rank = $("#rank").value || 0;
+  load("#attempts", `jobs/${selectedJob}/attempts?rank=${rank}`, jobs.attempts);
+  load("#log", `jobs/${selectedJob}/logs?rank=${rank}&tail_bytes=${LOG_BYTES_SHOWN}`, jobs.log);
+}
+
+// The log starts at the first failed rank.
+function showJob(job) {
+  if (String(job.id) === selectedJob && !rankIsChosen && job.failed_ranks.length) chooseRank(job.failed_ranks[0][0]);
+  return jobs.tasks(job);
+}
+
+function showUse(rows) {
+  update($("#summary"), jobs.summary(rows, members, storageHealth));
+  // Asking for the capacity would start the scheduler of a cluster that has never had a job.
+  if (rows.length) load("#capacity", "capacity", jobs.capacity);
+  else update($("#capacity"), [note("No jobs.")]);
+  return jobs.owners(rows);
+}
+
+// An old service must not drop out behind newer jobs, so unfinished jobs are asked for by themselves.
+async function recentJobs() {
+  const active = await api(`jobs?state=active&last=${ACTIVE_JOBS}`);
+  const finished = await api(`jobs?state=finished&last=${FINISHED_JOBS}`);
+  return [[...new Map([...active, ...finished].map((job) => [job.id, job])).values()]];
+}
+
 function loadJobs() {
-  load("#jobs", "jobs", (jobs) => views.jobs(jobs, members));
+  const filter = String(new URLSearchParams([...new FormData($("#filter"))].filter(([, value]) => value)));
+  const showList = (rows) => jobs.list(rows, Boolean(filter), Date.now() + clockOffset);
+  const showBoth = (rows) => {
+    update($("#owners"), showUse(rows));
+    return showList(rows);
+  };
+  if (filter) {
+    load("#owners", "recent", showUse, recentJobs);
+    load("#jobs", `jobs?last=${FINISHED_JOBS}&${filter}`, showList);
+  } else {
+    load("#jobs", "recent", showBoth, recentJobs);
+  }
   if (!selectedJob) return;
-  load("#tasks", `jobs/${selectedJob}`, views.tasks);
-  load("#placement", `jobs/${selectedJob}/why`, views.placement);
-  load("#log", `jobs/${selectedJob}/logs?rank=${$("#rank").value || 0}`, views.log);
+  load("#tasks", `jobs/${selectedJob}`, showJob);
+  load("#placement", `jobs/${selectedJob}/why`, jobs.placement);
+  loadLog();
 }
 
 function showCluster(status, nodes) {
   const name = views.nameOf(nodes, status.node);
   warn(status.quorum ? "" : `${name} has no quorum. Its view may be out of date, and it cannot make changes. ` +
     (status.waiting_for && `Waiting for: ${status.waiting_for}`));
-  $("#where").textContent = `cluster ${status.cluster} · served by ${name} · ${status.token_role} role`;
+  $("#where").textContent = `cluster ${status.cluster} · served by ${name} · ${status.token_role === "account" ? `account ${status.token_name}` : `${status.token_role} role`}`;
+  clockOffset = status.time_ms - Date.now();
   members = nodes;
   update($("#raft"), views.raft(status, nodes, status.quorum ? storageHealth : "unknown"));
   update($("#nodes"), views.nodes(nodes, status.token_role === "admin"));
@@ -106,11 +160,14 @@ const actions = {
     post("#node-message", `nodes/${node}/drain`, (result) => result.message),
   resume: (node) => post("#node-message", `nodes/${node}/resume`, (result) => result.message),
   stop: (job) => confirm(`Stop job ${job}?`) && post("#job-message", `jobs/${job}/stop`, () => `Stopping job ${job}.`),
+  retry: (job) => post("#job-message", `jobs/${job}/retry`, () => `Running the failed ranks of job ${job} again.`),
+  rank: chooseRank,
   show(job, name) {
     selectedJob = selectedJob === job ? null : job;
     $("#rank").value = 0;
-    $("#job-title").textContent = `Tasks of ${name}`;
-    for (const panel of ["#tasks", "#placement", "#log"]) update($(panel), []);
+    rankIsChosen = false;
+    $("#job-title").textContent = `Job ${job}: ${name}`;
+    for (const panel of ["#tasks", "#placement", "#attempts", "#log"]) update($(panel), []);
     for (const card of document.querySelectorAll(".detail")) card.hidden = !selectedJob;
     $("#job-title").scrollIntoView({block: "nearest"});
     loadJobs();
@@ -130,7 +187,9 @@ $("#sign-in").onsubmit = (event) => {
   useToken(event.target.token.value.trim());
   event.target.reset();
 };
-$("#rank").oninput = loadJobs;
+$("#rank").oninput = ({target}) => chooseRank(target.value);
+$("#filter").oninput = loadJobs;
+$("#filter").onsubmit = (event) => event.preventDefault();
 $("#sign-out").onclick = () => useToken("");
 
 function signInFromLink() {

@@ -80,6 +80,7 @@ components:
         quorum: {type: boolean}
         waiting_for: {type: string}
         token_role: {type: string, enum: [user, account, admin]}
+        time_ms: {type: integer, description: This node's Unix time}
         token_name: {type: string}
         raft: {$ref: "#/components/schemas/Raft"}
     Raft:

@@ -1,37 +1,6 @@
-// Turns API responses into elements. Strings always become text nodes, never markup.
+// Turns API responses about the cluster into elements.
+import {button, element, facts, note, size, state, table} from "./elements.js";
 import {nodeColour} from "./plots.js";
-
-const ROWS_SHOWN = 50;
-const LOG_CHARACTERS_SHOWN = 65536;
-const TONES = {
-  good: ["up", "yes", "running", "succeeded", "healthy"],
-  bad: ["down", "no", "refused", "failed", "lost", "unavailable"],
-};
-
-function element(tag, properties, ...children) {
-  const made = Object.assign(document.createElement(tag), properties);
-  made.append(...children.flat().map((child) => child ?? ""));
-  return made;
-}
-
-export const note = (text) => element("p", {className: "muted"}, text);
-const state = (word) => element("span", {className: Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? "warn"}, word);
-// dashboard.js handles the click: `name` is the action and `value` its target.
-const button = (text, name, value, className = "") => element("button", {type: "button", name, value, className}, text);
-const facts = (pairs) => Object.entries(pairs).map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value)));
-
-function size(bytes) {
-  const unit = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
-  return `${Number((bytes / 1024 ** unit).toFixed(1))} ${["B", "KiB", "MiB", "GiB", "TiB"][unit]}`;
-}
-
-// `columns` maps each heading to a function of the row.
-function table(rows, whenEmpty, columns, limit = ROWS_SHOWN) {
-  if (!rows.length) return [note(whenEmpty)];
-  const line = (tag, cells) => element("tr", {}, cells.map((cell) => element(tag, {}, cell)));
-  const body = rows.slice(0, limit).map((row) => line("td", Object.values(columns).map((cell) => cell(row))));
-  return [element("table", {}, line("th", Object.keys(columns)), body), note(rows.length > limit ? `${rows.length - limit} more` : "")];
-}
 
 export const nameOf = (nodes, number) => nodes.find((node) => node.node === number)?.name || `node ${number}`;
 
@@ -66,40 +35,6 @@ export function nodes(rows, isAdmin) {
     "": (node) => isAdmin ? action(node) : "",
   }, rows.length);
 }
-
-export function jobs(rows, members) {
-  const active = (job) => ["pending", "running"].includes(job.state);
-  const ended = (job) => job.succeeded + job.failed;
-  return table([...rows].sort((a, b) => active(b) - active(a) || b.id - a.id), "No jobs.", {
-    "Id": (job) => job.id,
-    "Job": (job) => button(job.name || job.id, "show", job.id, "link"),
-    "State": (job) => state(job.state),
-    "Progress": (job) => job.restart === "always" ? "service" :
-      [element("progress", {max: job.count || 1, value: ended(job), className: job.failed ? "bad" : ""}), `${ended(job)}/${job.count}`],
-    "Running": (job) => job.running,
-    "Failed": (job) => job.failed,
-    "Nodes": (job) => job.nodes.map((node) => nameOf(members, node)).join(", "),
-    "Submitted": (job) => new Date(job.submitted * 1000).toLocaleString(),
-    "Command": (job) => element("code", {}, job.command),
-    "Reason": (job) => job.reason,
-    "": (job) => active(job) ? button("Stop", "stop", job.id) : "",
-  });
-}
-
-export const tasks = (job) => table(job.tasks, "No task is running.", {
-  "Rank": (task) => task.rank,
-  "Attempt": (task) => task.attempt,
-  "Node": (task) => task.node_name,
-  "State": (task) => state(task.state),
-  "Reason": (task) => task.why,
-});
-
-export const placement = (why) => [note(why.reason), ...table(why.nodes, "", {
-  "Node": (node) => node.name,
-  "Next task": (node) => node.verdict,
-})];
-
-export const log = (text) => [element("span", {}, text.slice(-LOG_CHARACTERS_SHOWN) || "No output.")];
 
 export const locks = (rows, members) => table(rows, "No locks are held.", {
   "Lock": (lock) => lock.name,

@@ -1,0 +1,114 @@
+// Turns API responses about jobs into elements.
+import {button, duration, element, facts, note, size, state, table} from "./elements.js";
+
+const ROWS_SHOWN = 200;
+const RANKS_SHOWN = 100;
+const ATTEMPTS_SHOWN = 5;
+
+export const isActive = (job) => ["pending", "running", "stopping"].includes(job.state);
+const sum = (rows, read) => rows.reduce((total, row) => total + read(row), 0);
+const unlessZero = (value, format) => value ? format(value) : "–";
+const meter = (value, max, text, className = "") => [element("progress", {value, max: max || 1, className}), text];
+
+// `now` is the cluster's clock in ms, which may differ from the browser's.
+const runTime = (job, now) => job.started ? duration((job.finished * 1000 || now) - job.started * 1000) : "–";
+
+function progress(job) {
+  const ended = job.succeeded + job.failed;
+  if (job.restart === "always") return `service, ${job.running} of ${job.count} up`;
+  return meter(ended, job.count, `${ended}/${job.count}`, job.failed ? "bad" : "");
+}
+
+export function summary(rows, nodes, storageHealth) {
+  const up = nodes.filter((node) => node.state === "up");
+  const cpus = sum(up, (node) => node.cpus);
+  const inState = (word) => rows.filter((job) => job.state === word).length;
+  return facts({
+    "Running jobs": inState("running"),
+    "Pending jobs": inState("pending"),
+    "Running tasks": sum(rows, (job) => job.running),
+    "Pending tasks": sum(rows.filter(isActive), (job) => job.pending),
+    "Recently failed jobs": element("span", {className: inState("failed") ? "bad" : ""}, inState("failed")),
+    "CPU use": `${Math.round(sum(up, (node) => node.busy_percent * node.cpus) / (cpus || 1))}% of ${cpus}`,
+    "Nodes up": `${up.length} of ${nodes.filter((node) => node.state !== "removed").length}`,
+    "Storage": storageHealth === "unused" ? storageHealth : state(storageHealth),
+  });
+}
+
+export function list(rows, isFiltered, now) {
+  const action = (job) => isActive(job) ? button("Stop", "stop", job.id) : job.failed ? button("Retry", "retry", job.id) : "";
+  return table([...rows].sort((a, b) => isActive(b) - isActive(a) || b.id - a.id), isFiltered ? "No job matches." : "No jobs.", {
+    "Id": (job) => job.id,
+    "Job": (job) => button(job.name || job.id, "show", job.id, "link"),
+    "State": (job) => state(job.state),
+    "Owner": (job) => job.owner,
+    "Progress": progress,
+    "Running": (job) => job.running,
+    "Failed": (job) => element("span", {className: job.failed ? "bad" : ""}, job.failed),
+    "Submitted": (job) => element("span", {title: new Date(job.submitted * 1000).toLocaleString()},
+      `${duration(now - job.submitted * 1000)} ago`),
+    "Duration": (job) => runTime(job, now),
+    "CPU time": (job) => unlessZero(job.cpu_ms, duration),
+    "Peak memory": (job) => unlessZero(job.peak_bytes, size),
+    "Command": (job) => element("code", {className: "clipped", title: job.command}, job.command),
+    "": action,
+  }, ROWS_SHOWN);
+}
+
+export function owners(rows) {
+  const groups = [...new Set(rows.map((job) => job.owner))].sort().map((name) => ({name, jobs: rows.filter((job) => job.owner === name)}));
+  const running = (jobs) => sum(jobs, (job) => job.running);
+  return table(groups, "No jobs.", {
+    "Owner": ({name}) => name,
+    "Running tasks": ({jobs}) => meter(running(jobs), running(rows), running(jobs)),
+    "Pending tasks": ({jobs}) => sum(jobs.filter(isActive), (job) => job.pending),
+    "Recent jobs": ({jobs}) => jobs.length,
+    "Their CPU time": ({jobs}) => unlessZero(sum(jobs, (job) => job.cpu_ms), duration),
+  });
+}
+
+export const capacity = (rows) => table(rows, "No node has registered.", {
+  "Node": (node) => node.name,
+  "Tasks": (node) => node.tasks,
+  "CPUs": (node) => meter(node.millicores_reserved, node.millicores, `${node.millicores_reserved / 1000} of ${node.millicores / 1000}`),
+  "Memory": (node) => meter(node.memory_reserved, node.memory_bytes, `${size(node.memory_reserved)} of ${size(node.memory_bytes)}`),
+}, rows.length);
+
+// `runs` are pairs of a first and a last rank.
+function failedRanks(runs, count) {
+  const ranks = runs.slice(0, RANKS_SHOWN).flatMap(([first, last]) =>
+    Array.from({length: Math.min(last - first + 1, RANKS_SHOWN)}, (_, index) => first + index)).slice(0, RANKS_SHOWN);
+  const links = ranks.map((rank) => button(rank, "rank", rank, "link"));
+  return element("p", {className: "ranks"}, count ? ["Failed ranks:", ...links, count > ranks.length ? `and ${count - ranks.length} more` : ""] : []);
+}
+
+export function tasks(job) {
+  const rows = [...job.tasks].sort((a, b) => (a.state === "succeeded") - (b.state === "succeeded") || a.rank - b.rank);
+  return [element("p", {}, element("code", {}, job.command)), note(job.reason), failedRanks(job.failed_ranks, job.failed),
+    element("div", {className: "scrolls"}, table(rows, "No task is running.", {
+      "Rank": (task) => button(task.rank, "rank", task.rank, "link"),
+      "Attempt": (task) => task.attempt,
+      "Node": (task) => task.node_name,
+      "State": (task) => state(task.state),
+      "Detail": (task) => task.why,
+    }))];
+}
+
+export const attempts = (rows) => table([...rows].sort((a, b) => b.attempt - a.attempt), "", {
+  "Attempt": (attempt) => attempt.attempt,
+  "Node": (attempt) => attempt.node_name,
+  "Duration": (attempt) => attempt.started_ms && attempt.ended_ms ? duration(attempt.ended_ms - attempt.started_ms) : "–",
+  "CPU time": (attempt) => unlessZero(attempt.cpu_ms, duration),
+  "Peak memory": (attempt) => unlessZero(attempt.peak_bytes, size),
+  "End": (attempt) => attempt.why,
+}, ATTEMPTS_SHOWN);
+
+export const placement = (why) => !why.pending ? [] : table(why.nodes, "", {
+  "Node": (node) => node.name,
+  "Next task": (node) => node.verdict,
+});
+
+export const log = (text, missing) => [
+  element("span", {className: "bad"}, missing ? `Some output is missing: ${missing}\n` : ""),
+  element("span", {}, text || "No output."),
+];
