@@ -194,11 +194,11 @@ static void memory_files_have_a_name_or_none(void)
     const int files[] = {shm_open(name, O_RDWR | O_CREAT, 0600), memfd_create("test", MFD_CLOEXEC)};
     CHECK(access(path, F_OK) == 0 && shm_unlink(name) == 0);
     for (int i = 0; i < 2; i++) {
-        CHECK(ftruncate(files[i], 1 << 30) == 0);
+        CHECK(write(files[i], "x", 1) == 1 && ftruncate(files[i], 1 << 30) == 0);
         char *one = map(1 << 30, WRITABLE, MAP_SHARED, files[i]), *two = map(1 << 30, PROT_READ, MAP_SHARED, files[i]);
         CHECK(close(files[i]) == 0);
         one[1 << 29] = 3;
-        CHECK(two[1 << 29] == 3);
+        CHECK(two[1 << 29] == 3 && two[0] == 'x');
     }
 }
 

@@ -29,7 +29,8 @@ static err_t resize(handle_t memory, uint64_t bytes)
 static uint32_t put(handle_t memory, uint64_t offset, const void *from, uint32_t count)
 {
     uint64_t done = 0;
-    os_memory_rw(memory, offset, (void *)from, count, IPC_LEND_OUT, &done);
+    if (count)
+        os_memory_rw(memory, offset, (void *)from, count, IPC_LEND_OUT, &done);
     return (uint32_t)done;
 }
 
@@ -50,6 +51,8 @@ static void close_memory(struct memfs_node *node)
 /* Reads the page at `offset`. Returns its length, or 0 if it holds only zeros. */
 static uint32_t read_page(const struct memfs_node *node, uint64_t offset, uint8_t page[PAGE_BYTES])
 {
+    if (!node->memory && !memfs_has_page(&names.fs, node->content, offset))
+        return 0;
     uint32_t count = memfs_read(&names.fs, node->content, offset, page, PAGE_BYTES);
     return memcmp(page, zeros, count) ? count : 0;
 }

@@ -301,6 +301,11 @@ static uint32_t page_of(const struct memfs *fs, uint32_t n, uint64_t index)
     return slot ? *slot : PAGE_REF_NONE;
 }
 
+bool memfs_has_page(const struct memfs *fs, uint32_t n, uint64_t offset)
+{
+    return page_of(fs, n, offset / PAGE_BYTES) != PAGE_REF_NONE;
+}
+
 static uint32_t min_u32(uint64_t a, uint64_t b)
 {
     return (uint32_t)(a < b ? a : b);

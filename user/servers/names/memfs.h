@@ -94,6 +94,7 @@ err_t memfs_truncate(struct memfs *fs, uint32_t node, uint64_t bytes, uint64_t n
 /* For moving contents to and from `memory`: these change only the node's pages. */
 uint32_t memfs_write_pages(struct memfs *fs, uint32_t node, uint64_t offset, const void *from, uint32_t count);
 void memfs_free_pages(struct memfs *fs, uint32_t node);
+bool memfs_has_page(const struct memfs *fs, uint32_t node, uint64_t offset);
 
 /* The first entry whose sequence is at least `position`; MEMFS_NONE at the end. */
 uint32_t memfs_entry(const struct memfs *fs, uint32_t dir, uint64_t position);
