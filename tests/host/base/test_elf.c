@@ -102,10 +102,62 @@ static void test_noise(void)
     }
 }
 
+/* ---- Linux programs ---- */
+
+static err_t read_linux(size_t bytes, struct elf_linux *out)
+{
+    const struct elf_source source = elf_in_memory(file + sizeof file - bytes, bytes); /* ASan sees a read beyond it */
+    memmove(file + sizeof file - bytes, file, bytes);
+    return elf_linux_read(&source, out);
+}
+
+static void make_dynamic(void)
+{
+    const size_t third = PHEADERS + 2 * PHEADER_BYTES;
+    make();
+    put(56, 3, 2);
+    put(third, ELF_INTERPRETER, 4), put(third + 8, 1000, 8), put(third + 32, sizeof "/ld", 8);
+    memcpy(file + 1000, "/ld", sizeof "/ld");
+}
+
+static void test_linux(void)
+{
+    struct elf_linux e;
+    make_dynamic();
+    CHECK_EQUAL(read_linux(sizeof file, &e), E_OK);
+    CHECK(e.low == 0x400000 && e.high == 0x404000 && !e.movable && strcmp(e.interpreter, "/ld") == 0);
+    CHECK_EQUAL(read_linux(4100, &e), E_BAD_IMAGE); /* truncated */
+    make_dynamic(), put(1003, 'x', 1);
+    CHECK_EQUAL(read_linux(sizeof file, &e), E_BAD_IMAGE); /* the interpreter's name has no end */
+    make_dynamic(), put(18, 183, 2);
+    CHECK_EQUAL(read_linux(sizeof file, &e), E_WRONG_TYPE); /* another processor */
+    make(), put_segment(0, 5, 8192, 0x400000, 4096, 4096);
+    CHECK_EQUAL(read_linux(sizeof file, &e), E_WRONG_TYPE); /* as the SDK links */
+}
+
+static void test_linux_noise(void)
+{
+    struct random r = {12};
+    struct elf_linux e;
+    for (int round = 0; round < 20000; round++) {
+        make_dynamic();
+        for (uint32_t n = 1 + random_below(&r, 4); n > 0; n--)
+            file[16 + random_below(&r, PHEADERS + 3 * PHEADER_BYTES - 16)] = (uint8_t)random_below(&r, 256);
+        if (read_linux(random_below(&r, 4) ? sizeof file : random_below(&r, sizeof file), &e) != E_OK)
+            continue;
+        CHECK(e.low <= e.entry && e.entry < e.high && memchr(e.interpreter, 0, sizeof e.interpreter));
+        for (const struct elf_program *p = e.headers; p < e.headers + e.count; p++)
+            CHECK(p->type != ELF_LOAD || !p->memory_bytes ||
+                  (p->address >= e.low && p->address + p->memory_bytes <= e.high));
+    }
+}
+
 int main(void)
 {
     RUN(test_good);
     RUN(test_refusals);
     RUN(test_noise);
+    RUN(test_linux);
+    RUN(test_linux_noise);
     return 0;
 }

@@ -1,0 +1,476 @@
+/* A Linux program that checks what is special about Linux's system calls. It is built for Linux, with glibc and with
+ * musl, and must pass there as on Shoal. Usage: calls [TEST...] */
+#define _GNU_SOURCE
+#include <arpa/inet.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ifaddrs.h>
+#include <poll.h>
+#include <pthread.h>
+#include <sched.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <sys/uio.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <ucontext.h>
+#include <unistd.h>
+
+#define CHECK(condition)      check(condition, #condition, __LINE__)
+#define FAILS(call, expected) check((call) == -1 && errno == (expected), #call " fails with " #expected, __LINE__)
+#define WAIT_MS               60000
+
+static int checks, failures;
+static char *own_path;
+
+static void check(bool good, const char *text, int line)
+{
+    checks++;
+    failures += !good;
+    if (!good)
+        fprintf(stderr, "calls.c:%d: failed: %s (errno: %s)\n", line, text, strerror(errno));
+}
+
+static void handle(int number, void (*handler)(int, siginfo_t *, void *), int flags)
+{
+    CHECK(sigaction(number, &(struct sigaction){.sa_sigaction = handler, .sa_flags = SA_SIGINFO | flags}, NULL) == 0);
+}
+
+static sigset_t block(int number)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, number);
+    CHECK(sigprocmask(SIG_BLOCK, &set, NULL) == 0);
+    return set;
+}
+
+static int status_of(pid_t child)
+{
+    int status = -1;
+    CHECK(waitpid(child, &status, 0) == child);
+    return status;
+}
+
+static volatile int handled;
+static siginfo_t last;
+
+static void count(int number, siginfo_t *info, void *context)
+{
+    last = *info;
+    handled++;
+}
+
+/* ---- pointers and unknown calls ---- */
+
+static void bad_pointers(void)
+{
+    char *pages = mmap(NULL, 16 * 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
+         *hole = pages + 4096;
+    const int zero = open("/dev/zero", O_RDONLY);
+    int ends[2];
+    CHECK(pipe(ends) == 0 && mprotect(hole, 4096, PROT_NONE) == 0 && mprotect(hole + 4096, 14 * 4096, PROT_READ) == 0);
+    memset(pages, 'x', 4096);
+    FAILS(read(zero, hole, 1), EFAULT);
+    FAILS(read(zero, hole + 4096, 14 * 4096), EFAULT);
+    FAILS(write(ends[1], hole, 10), EFAULT);
+    FAILS(writev(ends[1], &(struct iovec){hole, 1}, 1), EFAULT);
+    FAILS(open(hole - 10, O_RDONLY), EFAULT);
+    FAILS(syscall(SYS_stat, "/", hole), EFAULT);
+    FAILS(syscall(SYS_pipe, 0x8000000000000000), EFAULT);
+    FAILS(syscall(SYS_execve, own_path, (char *[]){hole, NULL}, NULL), EFAULT);
+    FAILS(syscall(SYS_clock_gettime, CLOCK_MONOTONIC, hole), EFAULT);
+    FAILS(syscall(999), ENOSYS);
+    FAILS(syscall(-1), ENOSYS);
+    FAILS(pipe2(ends, O_APPEND), EINVAL);
+}
+
+/* ---- signals ---- */
+
+static void realtime_signals_queue(void)
+{
+    const sigset_t set = block(SIGRTMAX);
+    siginfo_t info;
+    for (long i = 0; i < 3; i++)
+        CHECK(sigqueue(getpid(), SIGRTMAX, (union sigval){.sival_ptr = (char *)&info + i}) == 0);
+    for (long i = 0; i < 3; i++)
+        CHECK(sigwaitinfo(&set, &info) == 64 && info.si_code == SI_QUEUE &&
+              info.si_value.sival_ptr == (char *)&info + i);
+    FAILS(sigtimedwait(&set, &info, &(struct timespec){0}), EAGAIN);
+    const int deadly[] = {SIGUSR1, SIGBUS, SIGPWR, SIGRTMIN + 3};
+    for (size_t i = 0; i < sizeof deadly / sizeof *deadly; i++) {
+        const pid_t child = fork();
+        if (child == 0)
+            pause();
+        CHECK(kill(child, deadly[i]) == 0 && (status_of(child) & 0x7f) == deadly[i]);
+    }
+}
+
+static void interrupted_calls(void)
+{
+    const struct itimerval often = {{0, 5000}, {0, 5000}};
+    struct timespec left;
+    int ends[2];
+    char byte;
+    CHECK(pipe(ends) == 0);
+    handle(SIGALRM, count, 0);
+    CHECK(setitimer(ITIMER_REAL, &often, NULL) == 0);
+    FAILS(read(ends[0], &byte, 1), EINTR);
+    handle(SIGALRM, count, SA_RESTART);
+    FAILS(nanosleep(&(struct timespec){100, 0}, &left), EINTR);
+    FAILS(poll(NULL, 0, -1), EINTR);
+    CHECK(left.tv_sec > 50);
+    if (fork() == 0)
+        _exit(usleep(100000) || write(ends[1], "x", 1) != 1);
+    CHECK(read(ends[0], &byte, 1) == 1 && byte == 'x');
+    sigset_t none, now;
+    sigemptyset(&none);
+    block(SIGALRM);
+    handled = 0;
+    FAILS(sigsuspend(&none), EINTR);
+    CHECK(handled > 0 && sigprocmask(SIG_BLOCK, NULL, &now) == 0 && sigismember(&now, SIGALRM));
+}
+
+static void skip_instruction(int number, siginfo_t *info, void *context)
+{
+    greg_t *registers = ((ucontext_t *)context)->uc_mcontext.gregs;
+    last = *info;
+    registers[REG_RIP] += 2;
+    registers[REG_RAX] = 42;
+}
+
+static sigjmp_buf escape;
+
+static void leave(int number, siginfo_t *info, void *context)
+{
+    siglongjmp(escape, 1);
+}
+
+static int recurse(volatile char *before)
+{
+    volatile char here[1000] = {*before};
+    return here[0] ? 0 : recurse(here) + here[1];
+}
+
+static void faults(void)
+{
+    static char stack[65536];
+    long value = 24;
+    handle(SIGSEGV, skip_instruction, 0);
+    handle(SIGILL, skip_instruction, 0);
+    __asm__ volatile("movl (%%rax), %%eax" : "+a"(value) : : "memory");
+    CHECK(value == 42 && last.si_code == SEGV_MAPERR && last.si_addr == (void *)24);
+    __asm__ volatile("ud2" : "=a"(value) : : "memory");
+    CHECK(value == 42 && last.si_signo == SIGILL);
+    CHECK(sigaltstack(&(stack_t){stack, 0, sizeof stack}, NULL) == 0);
+    handle(SIGSEGV, leave, SA_ONSTACK);
+    CHECK(sigsetjmp(escape, 1) || recurse(&(char){0}));
+}
+
+__attribute__((target("avx"))) static void clobber_vectors(int number, siginfo_t *info, void *context)
+{
+    __asm__ volatile("vzeroall");
+    handled++;
+}
+
+/* The registers keep their values through handlers and through system calls. */
+__attribute__((target("avx"))) static void vectors_in_a_signal_storm(void)
+{
+    const uint64_t pattern[4] = {1, 2, 3, 4};
+    uint64_t seen[4];
+    if (!__builtin_cpu_supports("avx"))
+        return;
+    handle(SIGALRM, clobber_vectors, 0);
+    CHECK(setitimer(ITIMER_REAL, &(struct itimerval){{0, 2000}, {0, 2000}}, NULL) == 0);
+    __asm__ volatile(
+        "vmovdqu %1, %%ymm0; 1: movl %3, %%eax; syscall; movl $2000, %%ecx; 2: loop 2b; cmpl $50, %2; jl 1b;"
+        "vmovdqu %%ymm0, %0"
+        : "=m"(seen)
+        : "m"(pattern), "m"(handled), "i"(SYS_getppid)
+        : "rax", "rcx", "r11", "xmm0", "memory");
+    CHECK(memcmp(seen, pattern, sizeof seen) == 0);
+}
+
+static void timers(void)
+{
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGRTMIN, .sigev_value.sival_ptr = &event};
+    const sigset_t set = block(SIGRTMIN);
+    struct itimerspec setting = {{0, 1000000}, {0, 1000000}};
+    siginfo_t info;
+    timer_t timer;
+    CHECK(timer_create(CLOCK_MONOTONIC, &event, &timer) == 0 && timer_settime(timer, 0, &setting, NULL) == 0);
+    for (int tries = 0; tries < 100 && timer_getoverrun(timer) < 1; tries++) {
+        usleep(50000);
+        CHECK(sigwaitinfo(&set, &info) == SIGRTMIN && info.si_code == SI_TIMER && info.si_value.sival_ptr == &event);
+    }
+    CHECK(timer_getoverrun(timer) > 0 && timer_gettime(timer, &setting) == 0 && setting.it_interval.tv_nsec == 1000000);
+    CHECK(timer_delete(timer) == 0);
+    handle(SIGPROF, count, 0);
+    CHECK(setitimer(ITIMER_PROF, &(struct itimerval){.it_value = {0, 10000}}, NULL) == 0);
+    while (!handled)
+        continue;
+}
+
+static void signal_descriptors(void)
+{
+    const sigset_t set = block(SIGUSR1);
+    struct signalfd_siginfo info;
+    struct pollfd readable = {signalfd(-1, &set, SFD_NONBLOCK), POLLIN, 0};
+    FAILS(read(readable.fd, &info, sizeof info), EAGAIN);
+    CHECK(raise(SIGUSR1) == 0 && poll(&readable, 1, 0) == 1);
+    CHECK(read(readable.fd, &info, sizeof info) == sizeof info && info.ssi_signo == SIGUSR1);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(kill(getppid(), SIGUSR1) || poll(&readable, 1, WAIT_MS) != 1 ||
+              read(readable.fd, &info, sizeof info) < 0);
+    while (poll(&readable, 1, WAIT_MS) == 1 && read(readable.fd, &info, sizeof info) < 0)
+        continue;
+    CHECK(info.ssi_pid == (uint32_t)child && kill(child, SIGUSR1) == 0 && status_of(child) == 0);
+}
+
+static void input_signals(void)
+{
+    const sigset_t set = block(SIGIO);
+    int ends[2], number, on = 1;
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 && ioctl(ends[0], FIOASYNC, &on) == 0);
+    CHECK(fcntl(ends[0], F_SETOWN, getpid()) == 0 && (fcntl(ends[0], F_GETFL) & O_ASYNC));
+    CHECK(write(ends[1], "x", 1) == 1 && sigwait(&set, &number) == 0);
+}
+
+/* ---- threads and processes ---- */
+
+static pthread_mutex_t mutex;
+static pthread_cond_t turn = PTHREAD_COND_INITIALIZER;
+static int counter;
+
+static void *take_turns(void *own)
+{
+    for (int round = 0; round < 50; round++) {
+        pthread_mutex_lock(&mutex);
+        while (counter % 4 != (long)own)
+            pthread_cond_wait(&turn, &mutex);
+        counter++;
+        pthread_cond_broadcast(&turn);
+        pthread_mutex_unlock(&mutex);
+    }
+    return (void *)syscall(SYS_gettid);
+}
+
+static void *lock_and_end(void *unused)
+{
+    pthread_mutex_lock(&mutex);
+    return NULL;
+}
+
+static void *wait_for_ever(void *unused)
+{
+    pause();
+    return NULL;
+}
+
+static void threads(void)
+{
+    pthread_mutexattr_t attributes;
+    pthread_t all[4];
+    void *results[4];
+    pthread_mutexattr_init(&attributes);
+    for (int protocol = PTHREAD_PRIO_NONE; protocol <= PTHREAD_PRIO_INHERIT; protocol++) {
+        CHECK(pthread_mutexattr_setprotocol(&attributes, protocol) == 0 &&
+              pthread_mutex_init(&mutex, &attributes) == 0);
+        for (long i = 0; i < 4; i++)
+            CHECK(pthread_create(&all[i], NULL, take_turns, (void *)i) == 0);
+        for (int i = 0; i < 4; i++)
+            CHECK(pthread_join(all[i], &results[i]) == 0 && (long)results[i] != getpid());
+    }
+    CHECK(counter == 400 && results[0] != results[1]);
+    pthread_mutexattr_init(&attributes);
+    CHECK(pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST) == 0 &&
+          pthread_mutex_init(&mutex, &attributes) == 0);
+    CHECK(pthread_create(all, NULL, lock_and_end, NULL) == 0 && pthread_join(all[0], NULL) == 0);
+    CHECK(pthread_mutex_lock(&mutex) == EOWNERDEAD);
+    CHECK(pthread_create(all, NULL, wait_for_ever, NULL) == 0 && pthread_cancel(all[0]) == 0);
+    CHECK(pthread_join(all[0], results) == 0 && results[0] == PTHREAD_CANCELED);
+}
+
+static void spawning(void)
+{
+    static char *arguments[] = {"other name", "--name", NULL};
+    volatile int error = 0;
+    pid_t child;
+    CHECK(posix_spawn(&child, "/no/such/program", NULL, NULL, arguments, environ) == ENOENT);
+    CHECK(posix_spawn(&child, "/proc/self/exe", NULL, NULL, arguments, environ) == 0 && status_of(child) == 7 << 8);
+    if ((child = vfork()) == 0) {
+        execv("/", arguments);
+        error = errno;
+        _exit(1);
+    }
+    CHECK(error == EACCES && status_of(child) == 1 << 8);
+}
+
+static void user_ids(void)
+{
+    char name[] = "/tmp/idsXXXXXX";
+    struct stat status;
+    if (geteuid() != 0)
+        return;
+    CHECK(setgid(70) == 0 && seteuid(71) == 0 && getuid() == 0 && seteuid(0) == 0 && setuid(72) == 0);
+    FAILS(setuid(0), EPERM);
+    CHECK(fstat(mkstemp(name), &status) == 0 && status.st_uid == 72 && status.st_gid == 70 && unlink(name) == 0);
+    fflush(NULL);
+    const pid_t child = fork();
+    if (child == 0)
+        execl("/proc/self/exe", "calls", "--user", NULL);
+    CHECK(status_of(child) == 72 << 8);
+}
+
+/* ---- the machine ---- */
+
+static int64_t ns_of(struct timespec time)
+{
+    return time.tv_sec * 1000000000 + time.tv_nsec;
+}
+
+static void clocks(void)
+{
+    struct timespec fast, slow, after;
+    bool ordered = true;
+    CHECK(getauxval(AT_SYSINFO_EHDR) != 0);
+    for (int i = 0; i < 2000; i++) {
+        const clockid_t clock = i % 2 ? CLOCK_MONOTONIC : CLOCK_REALTIME;
+        ordered &=
+            !clock_gettime(clock, &fast) && !syscall(SYS_clock_gettime, clock, &slow) && !clock_gettime(clock, &after);
+        ordered &= ns_of(fast) <= ns_of(slow) && ns_of(slow) <= ns_of(after);
+    }
+    CHECK(ordered);
+}
+
+static int count_entries(const char *path, const char *prefix)
+{
+    DIR *directory = opendir(path);
+    int found = 0;
+    for (struct dirent *entry; directory && (entry = readdir(directory));)
+        found += !strncmp(entry->d_name, prefix, strlen(prefix)) && strchr("0123456789", entry->d_name[strlen(prefix)]);
+    CHECK(directory && closedir(directory) == 0);
+    return found;
+}
+
+static void proc_and_sys(void)
+{
+    char text[1024] = "";
+    pthread_attr_t attributes;
+    cpu_set_t cpus;
+    size_t bytes;
+    void *low;
+    CHECK(sched_getaffinity(0, sizeof cpus, &cpus) == 0 && CPU_COUNT(&cpus) == sysconf(_SC_NPROCESSORS_ONLN));
+    CHECK(count_entries("/sys/devices/system/cpu", "cpu") >= CPU_COUNT(&cpus) &&
+          count_entries("/proc/self/task", "") == 1);
+    const int before = count_entries("/proc/self/fd", ""), fd = open("/proc/self/cmdline", O_RDONLY);
+    CHECK(count_entries("/proc/self/fd", "") == before + 1 && read(fd, text, sizeof text) > 0 &&
+          !strcmp(text, own_path));
+    CHECK(readlink("/proc/self/exe", text, sizeof text) > 0 && text[0] == '/');
+    CHECK(pthread_getattr_np(pthread_self(), &attributes) == 0 &&
+          pthread_attr_getstack(&attributes, &low, &bytes) == 0);
+    CHECK((size_t)(text - (char *)low) < bytes);
+    FAILS(open("/proc/self/missing", O_RDONLY), ENOENT);
+}
+
+static void inode_numbers(void)
+{
+    char name[] = "/tmp/inodesXXXXXX";
+    struct stat status;
+    int entries = 0;
+    CHECK(mkdtemp(name) && chdir(name) == 0 && close(creat("file", 0600)) == 0 && symlink("file", "link") == 0);
+    DIR *directory = opendir(".");
+    for (struct dirent *entry; (entry = readdir(directory)); entries++)
+        CHECK(lstat(entry->d_name, &status) == 0 && status.st_ino == entry->d_ino);
+    CHECK(entries == 4 && unlink("file") == 0 && unlink("link") == 0 && rmdir(name) == 0);
+}
+
+static void network(void)
+{
+    struct sockaddr_un name = {AF_UNIX, ""};
+    socklen_t bytes = sizeof name;
+    struct ifaddrs *list = NULL;
+    bool loopback = false;
+    CHECK(getifaddrs(&list) == 0);
+    for (const struct ifaddrs *i = list; i; i = i->ifa_next)
+        loopback |= !strcmp(i->ifa_name, "lo") && i->ifa_addr && i->ifa_addr->sa_family == AF_INET &&
+                    ((struct sockaddr_in *)i->ifa_addr)->sin_addr.s_addr == htonl(INADDR_LOOPBACK);
+    CHECK(loopback);
+    const int fd = socket(AF_UNIX, SOCK_DGRAM, 0);
+    CHECK(bind(fd, (struct sockaddr *)&name, sizeof(sa_family_t)) == 0);
+    CHECK(getsockname(fd, (struct sockaddr *)&name, &bytes) == 0 && bytes == 8 && name.sun_family == AF_UNIX);
+}
+
+#define TEST(name)                                                                                                     \
+    {                                                                                                                  \
+#name, name                                                                                                    \
+    }
+static const struct {
+    const char *name;
+    void (*run)(void);
+} tests[] = {TEST(bad_pointers),
+             TEST(realtime_signals_queue),
+             TEST(interrupted_calls),
+             TEST(faults),
+             TEST(vectors_in_a_signal_storm),
+             TEST(timers),
+             TEST(signal_descriptors),
+             TEST(input_signals),
+             TEST(threads),
+             TEST(spawning),
+             TEST(user_ids),
+             TEST(clocks),
+             TEST(proc_and_sys),
+             TEST(inode_numbers),
+             TEST(network)};
+
+static bool selected(const char *name, char **argv)
+{
+    bool found = !argv[1];
+    while (*++argv)
+        found |= strcmp(*argv, name) == 0;
+    return found;
+}
+
+int main(int argc, char **argv)
+{
+    int run = 0, failed = 0;
+    own_path = argv[0];
+    if (argc == 2 && strcmp(argv[1], "--name") == 0)
+        return strcmp(argv[0], "other name") == 0 ? 7 : 1;
+    if (argc == 2 && strcmp(argv[1], "--user") == 0)
+        return (int)geteuid();
+    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
+        if (!selected(tests[i].name, argv))
+            continue;
+        const pid_t child = fork();
+        if (child == 0) {
+            tests[i].run();
+            exit(failures != 0);
+        }
+        const int status = status_of(child);
+        if (status)
+            fprintf(stderr, "%s: status %#x\n", tests[i].name, status);
+        run++;
+        failed += status != 0;
+    }
+    printf("%d tests, %d failed\n", run, failed);
+    return failed != 0;
+}

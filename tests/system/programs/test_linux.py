@@ -1,0 +1,94 @@
+"""Linux executables without an image: built here with glibc and musl, and added to the boot bundle."""
+import re
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from limits import HANG_S
+from sdk_build import TOP, image_with
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+
+CALLS = [TOP / "tests/system/programs/linux/calls.c"]
+GLIBC = ["ld-linux-x86-64.so.2", "libc.so.6", "libgcc_s.so.1"]
+IN_BIN = ["-Wl,--dynamic-linker=/bin/ld-linux-x86-64.so.2,-rpath,/bin,--disable-new-dtags"]
+BUILDS = {"glibc-static": ["gcc", "-static", *CALLS],
+          "glibc-dynamic": ["gcc", *IN_BIN, *CALLS],
+          "musl-static": ["musl-gcc", "-static", *CALLS],
+          "musl-dynamic": ["musl-gcc", "-Wl,--dynamic-linker=/bin/ld-musl-x86_64.so.1", *CALLS],
+          "no-interpreter": ["gcc", *CALLS]}
+
+
+@pytest.fixture(scope="module")
+def programs():
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as name:
+        folder = Path(name, "bin")
+        folder.mkdir()
+        for program, command in BUILDS.items():
+            subprocess.run([*command, "-w", "-s", "-pthread", "-o", folder / program], check=True)
+        for library in GLIBC:
+            shutil.copy(Path("/lib/x86_64-linux-gnu", library), folder)
+        shutil.copy("/lib/ld-musl-x86_64.so.1", folder)
+        (folder / "truncated").write_bytes((folder / "musl-static").read_bytes()[:6000])
+        (folder / "truncated").chmod(0o755)
+        yield folder
+
+
+@pytest.fixture(scope="module")
+def cluster(programs):
+    logs = Path(paths.build_folder(), "test", "system", "test_linux")
+    shutil.rmtree(logs, ignore_errors=True)
+    cluster = Cluster.up(folder=str(programs.parent / "c"), attached=True, nodes=2, smp="2", boot="pvh", accel="tcg",
+                         logs=str(logs), build=image_with(programs.parent, list(programs.iterdir())))
+    try:
+        cluster.wait_shell(1, HANG_S)
+        cluster.wait_quorum((1, 2), HANG_S)
+        yield cluster
+    finally:
+        cluster.down()
+
+
+def sh(cluster, command, status=0):
+    done = cluster.exec(1, command, HANG_S)
+    assert done.status == status, f"{command}: {done.text}"
+    return done.text
+
+
+@pytest.mark.parametrize("program", ["glibc-static", "musl-static"])
+def test_the_checks_pass_on_linux(programs, program):
+    subprocess.run([programs / program], check=True, timeout=HANG_S)
+
+
+@pytest.mark.parametrize("program", ["glibc-static", "glibc-dynamic", "musl-static", "musl-dynamic"])
+def test_the_checks_pass_on_shoal(cluster, program):
+    assert re.fullmatch(r"[1-9]\d+ tests, 0 failed\n", sh(cluster, program))
+
+
+@pytest.mark.parametrize("way", ["{}", "{} | cat", "on 2 {}", "run {}", "run --mem 16M {}", "lock linux -- {}",
+                                 "cp /bin/musl-static /data/m && on 2 /data/m clocks",
+                                 "run --job --wait --name linux {} && job logs linux"])
+def test_it_runs_wherever_an_sdk_program_does(cluster, way):
+    assert "1 tests, 0 failed" in sh(cluster, way.format("glibc-dynamic clocks"))
+
+
+def test_it_can_be_the_interpreter_of_a_script(cluster):
+    assert sh(cluster, "echo '#!/bin/musl-dynamic clocks' > /tmp/s; chmod +x /tmp/s; /tmp/s") == "1 tests, 0 failed\n"
+
+
+def test_a_program_that_cannot_start_says_why(cluster):
+    assert "not found" in sh(cluster, "no-interpreter", 127)
+    assert "another system" in sh(cluster, "on 2 truncated", 126)
+
+
+def test_trace_follows_children_and_shows_errors(cluster):
+    lines = sh(cluster, "trace -o /tmp/trace sh -c 'musl-static spawning' && cat /tmp/trace")
+    assert re.search(r'^\[\d+\] execve\(path="/no/such/program", .*\) = ENOENT$', lines, re.M)
+    assert re.search(r"^\[\d+\] exit_group\(status=7\)$", lines, re.M)
+
+
+def test_an_unknown_call_is_logged_once(cluster):
+    sh(cluster, "musl-static bad_pointers && glibc-static bad_pointers")
+    assert sh(cluster, "log").count("not supported for Linux programs: unknown: system call 0x3e7") == 1

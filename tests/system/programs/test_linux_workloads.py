@@ -1,0 +1,67 @@
+"""Unmodified programs from Debian's packages do real work, each in an image. The scripts are in linux/."""
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from images import PYTHON, SHELL, add_image, debian_image
+from limits import HANG_S
+from sdk_build import TOP
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+
+SCRIPTS = TOP / "tests/system/programs/linux"
+long = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    logs = Path(paths.build_folder(), "test", "system", "test_linux_workloads")
+    shutil.rmtree(logs, ignore_errors=True)
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        cluster = Cluster.up(folder=f"{folder}/c", attached=True, nodes=1, mem=1024, smp="2", boot="pvh", accel="tcg",
+                             direct=True, disk_size=4 << 30, logs=str(logs))
+        try:
+            cluster.wait_shell(1, HANG_S)
+            cluster.wait_quorum((1,), HANG_S)
+            yield cluster
+        finally:
+            cluster.down()
+
+
+def tool(cluster, *words):
+    return subprocess.run([TOP / "tools/cluster", "--dir", cluster.folder, *words], check=True, timeout=HANG_S,
+                          stdout=subprocess.PIPE, text=True).stdout
+
+
+def image_of(cluster, packages):
+    name = packages[-1]
+    if name not in cluster.exec(1, "image list", HANG_S).text:
+        add_image(cluster, name, debian_image(packages))
+    return name
+
+
+@pytest.mark.parametrize("command, packages", [
+    ("bash shell.sh", PYTHON),
+    ("python3 science.py", PYTHON),
+    pytest.param("bash compile.sh", (*SHELL, "make", "libc6-dev", "gcc"), marks=long),
+    pytest.param("bash etcd.sh", (*SHELL, "etcd-client", "etcd-server"), marks=long),
+    pytest.param("bash nginx.sh", (*SHELL, "nginx"), marks=long),
+    pytest.param("node server.js", (*SHELL, "nodejs"), marks=long),
+    pytest.param("java Work.java", (*SHELL, "default-jdk-headless"), marks=long),
+], ids=lambda value: value.split()[1] if isinstance(value, str) else "image")
+def test_workload(cluster, command, packages):
+    program, script = command.split()
+    tool(cluster, "cp", SCRIPTS / script, f"1:/data/{script}")
+    done = cluster.exec(1, f"image run {image_of(cluster, packages)} {program} /data/{script}", 3 * HANG_S)
+    assert (done.status, done.text.splitlines()[-1:]) == (0, ["all done"]), done.text + cluster.exec(1, "log | grep Linux").text
+
+
+def test_the_posix_checks_pass_as_a_linux_program(cluster, tmp_path):
+    sources = (TOP / "tests/guest/test_posix").glob("*.c")
+    subprocess.run(["gcc", "-w", "-pthread", *sources, "-lm", "-o", tmp_path / "posix"], check=True)
+    tool(cluster, "cp", tmp_path / "posix", "1:/tmp/posix")
+    done = cluster.exec(1, f"chmod +x /tmp/posix; image run {image_of(cluster, PYTHON)} /shoal/tmp/posix /tmp", HANG_S)
+    assert ", 0 failed" in done.text, done.text
