@@ -18,7 +18,7 @@ const char *shell_script_error(int error)
 {
     static char text[96];
     if (error == ENOEXEC)
-        return "a program for another system, such as Linux; build it with the SDK's shoal-cc";
+        return "a damaged program, or one for another system; build it with the SDK's shoal-cc or for x86-64 Linux";
     snprintf(text, sizeof text, "cannot read the script: %s", strerror(error));
     return text;
 }
