@@ -49,13 +49,15 @@ def image_of(cluster, packages):
     pytest.param("bash compile.sh", (*SHELL, "make", "libc6-dev", "gcc"), marks=long),
     pytest.param("bash etcd.sh", (*SHELL, "etcd-client", "etcd-server"), marks=long),
     pytest.param("bash nginx.sh", (*SHELL, "nginx"), marks=long),
+    pytest.param("bash postgresql.sh", (*SHELL, "postgresql"), marks=long),
     pytest.param("node server.js", (*SHELL, "nodejs"), marks=long),
     pytest.param("java Work.java", (*SHELL, "default-jdk-headless"), marks=long),
 ], ids=lambda value: value.split()[1] if isinstance(value, str) else "image")
 def test_workload(cluster, command, packages):
     program, script = command.split()
+    user = "--user 65534" if script == "postgresql.sh" else ""
     tool(cluster, "cp", SCRIPTS / script, f"1:/data/{script}")
-    done = cluster.exec(1, f"image run {image_of(cluster, packages)} {program} /data/{script}", 3 * HANG_S)
+    done = cluster.exec(1, f"image run {user} {image_of(cluster, packages)} {program} /data/{script}", 3 * HANG_S)
     assert (done.status, done.text.splitlines()[-1:]) == (0, ["all done"]), done.text + cluster.exec(1, "log | grep Linux").text
 
 

@@ -4,6 +4,7 @@
 #include <idl/names.h>
 #include <limits.h>
 #include <reent.h>
+#include <shoal/mounts.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,11 +48,10 @@ static err_t request_open(handle_t server, const char *absolute, void *context)
     err_t err;
     if (file_descriptor_named(absolute) >= 0 || tty_is_path(absolute))
         return strlcpy(o->special, absolute, sizeof o->special) < sizeof o->special ? E_OK : E_NO_ENTRY;
-    if (mount_is_data(absolute)) { /* a disk is not a slow device: signals do not interrupt it */
-        o->device = FILE_DEVICE_DATA;
+    o->device = mount_is_data(absolute) ? FILE_DEVICE_DATA : FILE_DEVICE_MEMORY;
+    /* These servers hold a call while they work on it, and never wait for a named pipe: signals must not cancel it. */
+    if (o->device == FILE_DEVICE_DATA || server == shoal_root())
         return names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);
-    }
-    o->device = FILE_DEVICE_MEMORY;
     do {
         blocking_begin();
         err = names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);

@@ -3,6 +3,7 @@ import asyncio
 import concurrent.futures
 import multiprocessing
 import os
+import signal
 import subprocess
 from typing import Any
 
@@ -31,6 +32,15 @@ def use_processes(method: str) -> None:
     assert {queue.get(), queue.get()} == {child.pid for child in children} and total.value == 100
 
 
+def create_files_among_signals() -> None:
+    """A signal must not abandon an open that the server completes: the second try would find the file."""
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.setitimer(signal.ITIMER_REAL, 0.002, 0.002)
+    for number in range(500):
+        os.close(os.open(f"/tmp/new{number}", os.O_WRONLY | os.O_CREAT | os.O_EXCL))
+    signal.setitimer(signal.ITIMER_REAL, 0)
+
+
 async def use_sockets() -> None:
     async def shout(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write((await reader.readline()).upper())
@@ -52,6 +62,7 @@ if __name__ == "__main__":
     with concurrent.futures.ThreadPoolExecutor(3) as threads:
         assert [round(total, 6) for total in threads.map(solve, (10, 20, 50))] == [45, 190, 1225]
     assert int(subprocess.check_output(["nproc"])) == os.cpu_count() == len(os.sched_getaffinity(0))
+    create_files_among_signals()
     use_processes("fork")
     use_processes("spawn")
     asyncio.run(use_sockets())
