@@ -75,7 +75,7 @@ def c_program(structs, constants, defines):
     lines = ["#include <stdio.h>"]
     body = []
     for name in sorted(defines):
-        if defines[name].startswith('"'):
+        if '"' in defines[name] and not defines[name].startswith("'"):
             body.append(f'printf("define {name} \\"%s\\"\\n", {name});')
         else:
             body.append(f'printf("define {name} %llu\\n", (unsigned long long)({name}));')

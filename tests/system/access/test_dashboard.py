@@ -85,11 +85,13 @@ def test_job_is_submitted_and_stopped_and_text_stays_text(cluster, page):
 
 def test_jobs_are_found_and_lead_to_the_log_of_a_failed_rank(cluster, page, logs):
     alice, bob = (Api(cluster, 1, shell(cluster, f"access add-token {name} --role account").strip()) for name in ("alice", "bob"))
-    convert = "echo reading part $SHOAL_RANK; test $((SHOAL_RANK % 7)) != 4 || { echo line 212: unexpected end of file >&2; exit 1; }"
+    convert = ("echo reading part $SHOAL_RANK; "
+               "test $((SHOAL_RANK % 7)) != 4 || { echo line 212: unexpected end of file >&2; exit 1; }")
     alice("POST", "/v1/jobs", {"name": "convert", "count": 20, "command": [convert]}, expect=201)
     bob("POST", "/v1/jobs", {"name": "primes", "count": 3, "command": ["lua", "/share/lua/primes.lua"]}, expect=201)
     bob("POST", "/v1/jobs", {"name": "sweep", "count": 40, "max_running": 4, "mem": "16M", "command": ["sleep", "4"]}, expect=201)
-    alice("POST", "/v1/jobs", {"name": "cache", "count": 2, "restart": "always", "cpu": 0.25, "command": ["sleep", "999"]}, expect=201)
+    alice("POST", "/v1/jobs", {"name": "cache", "count": 2, "restart": "always", "cpu": 0.25, "command": ["sleep", "999"]},
+          expect=201)
     page.open(1)
     page.shows("#jobs", "convert failed alice 20/20 0 3")
     page.shows("#owners", "bob")

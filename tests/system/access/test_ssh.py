@@ -35,7 +35,8 @@ def test_command_has_stdin_stderr_and_status(cluster):
 
 
 def test_command_ends_when_its_output_is_closed(cluster):
-    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", "yes"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as client:
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", "yes"], stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE) as client:
         try:
             assert client.stdout.readline() == b"y\n"
             client.stdout.close()
