@@ -3,6 +3,7 @@
 #include "http.h"
 
 #include <cJSON.h>
+#include <control/jobs.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/locks.h>
@@ -150,6 +151,19 @@ static const char *text_of(const cJSON *object, const char *field)
     return text ? text : "";
 }
 
+static void list_job(const struct job_row *job, void *json)
+{
+    control_job_json(json, job);
+}
+
+/* Without the history, which a scrape must not read. */
+static void list_table_jobs(struct exchange *x)
+{
+    json_array(&x->json, NULL);
+    controlled(x, control_jobs_each(&x->control, list_job, &x->json));
+    json_end(&x->json);
+}
+
 static void write_jobs(struct page *p, const cJSON *jobs)
 {
     static const char *const states[] = {"pending", "running", "succeeded", "failed", "stopping", "stopped"};
@@ -208,7 +222,7 @@ static bool write_from(struct page *p, handle_t cluster, handler *source, void (
 {
     char *text = NULL;
     size_t bytes = 0;
-    struct exchange inner = {.json.out = open_memstream(&text, &bytes)};
+    struct exchange inner = {.query = "", .json.out = open_memstream(&text, &bytes)};
     if (!inner.json.out)
         return false;
     control_open(&inner.control, cluster, api_deadline());
@@ -234,7 +248,7 @@ void api_metrics(struct exchange *x)
     write_raft(&p, &status);
     write_nodes(&p, x->cluster);
     bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);
-    bool jobs = locks && write_from(&p, x->cluster, api_jobs, write_jobs);
+    bool jobs = locks && write_from(&p, x->cluster, list_table_jobs, write_jobs);
     bool fs = locks && write_from(&p, x->cluster, api_fs, write_fs);
     family(&p, "collector_success", "Whether a group of cluster-wide metrics could be read.");
     SAMPLE(&p, locks, "collector", "locks");
