@@ -211,7 +211,8 @@ EXAMPLES = {
 
 
 def the_examples_of_the_sdk_do_what_they_say(joined):
-    assert {path.stem for path in (TOP / "user" / "sdk" / "examples").glob("*.c")} == set(EXAMPLES)
+    elsewhere = {"jobs"}  # in test_jobs.py; the scheduler that it starts would add keys and elections here
+    assert {path.stem for path in (TOP / "user" / "sdk" / "examples").glob("*.c")} == set(EXAMPLES) | elsewhere
     for name, expected in EXAMPLES.items():
         text = say(joined, 2, f"/example/{name}")
         assert re.fullmatch(expected, text), f"{name}: {text}"
