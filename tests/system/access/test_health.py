@@ -71,8 +71,28 @@ def test_a_failing_disk(cluster, tmp_path):
     shell(cluster, "put a 1", 3)
 
 
-def test_a_recovery_stops_the_old_majority_and_reports_data(cluster, tmp_path):
-    api, name = Api(cluster, 1), cluster.status()["name"]
+def change_votes(cluster, action):
+    for node in (2, 3):
+        cluster.wait_until(lambda n=node: cluster.exec(1, f"nodes {action} {n}", limit=HANG_S).status == 0, action, HANG_S)
+
+
+def test_data_without_a_quorum(cluster, tmp_path):
+    """As the only voter, node 1 can commit without the others, but cannot serve /data."""
+    change_votes(cluster, "demote")
+    cluster.cut(1, 2)
+    cluster.cut(1, 3)
+    try:
+        await_note(cluster, 1, "cannot serve /data")
+        api = Api(cluster, 1)
+        await_health(cluster, api, 503, "/data is unavailable")
+        assert {"ShoalDataUnavailable", "ShoalNodeDown"} <= firing(api, tmp_path)
+    finally:
+        cluster.heal()
+        change_votes(cluster, "promote")
+
+
+def test_a_recovery_stops_the_old_majority(cluster):
+    name = cluster.status()["name"]
     cluster.cut(1, 2)
     cluster.cut(1, 3)
     cluster.wait_until(lambda: cluster.exec(2, "put old 1", limit=HANG_S).status == 0, "the majority goes on", HANG_S)
@@ -86,8 +106,3 @@ def test_a_recovery_stops_the_old_majority_and_reports_data(cluster, tmp_path):
         assert "out of service" in cluster.exec(node, "put old 2", limit=HANG_S).text
     cluster.wait_until(lambda: "sleep" not in cluster.exec(2, "ps", limit=HANG_S).text, "the service has ended", HANG_S)
     assert "raft wipe" in ok(cluster.ssh(2, "nodes"))
-
-    api.connection.close()
-    await_health(cluster, api, 503, "/data is unavailable")
-    await_note(cluster, 1, "cannot serve /data")
-    assert "ShoalDataUnavailable" in firing(api, tmp_path)
