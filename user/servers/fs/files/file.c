@@ -19,7 +19,7 @@ static void replace_inode(struct file *file, const struct inode *inode)
 {
     const struct inode *old = &file->inode;
     if (old->fields.bytes != inode->fields.bytes || !same_bytes(old->roots, inode->roots) ||
-        !same_bytes(old->data, inode->data))
+        !same_bytes(old->data, inode->data) || !same_bytes(old->patches, inode->patches))
         file->overtaken++;
     value_drop(old->value);
     file->inode = *inode;
