@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from test_jobs import NODES, booted
+from job_cluster import NODES, booted
 
 
 @pytest.fixture(scope="module")

@@ -1,0 +1,62 @@
+"""Three default nodes that take jobs, and a shell on them."""
+import contextlib
+import json
+import pathlib
+import shlex
+import shutil
+import tempfile
+
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+from limits import HANG_S
+
+NODES = (1, 2, 3)
+
+
+class Shell:
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+    def __call__(self, command, node=1, status=0):
+        result = self.cluster.exec(node, command, limit=HANG_S)
+        assert result.status == status, (command, result)
+        return result.text
+
+    def json(self, command, node=1):
+        return json.loads(self(f"{command} --json", node))
+
+    def until(self, condition, what):
+        return self.cluster.wait_until(condition, what, HANG_S)
+
+    def write(self, path, text, node=1):
+        self(f"echo {shlex.quote(text)} > {path}", node)
+
+    def running(self, job, count, node=1):
+        """Waits until exactly `count` tasks run, and returns their nodes."""
+        def nodes():
+            tasks = self.json(f"job show {job}", node)["tasks"]
+            return [t["state"] for t in tasks] == ["running"] * count and sorted(t["node"] for t in tasks)
+        return self.until(nodes, f"{count} tasks of {job} run")
+
+    def all_ready(self):
+        self.cluster.wait_quorum(NODES, HANG_S)
+        self.until(lambda: [n["state"] for n in self.json("job nodes")] == ["ready"] * 3, "all nodes take tasks")
+
+
+@contextlib.contextmanager
+def booted(name, **options):
+    logs = pathlib.Path(paths.build_folder(), "test", "system", name)
+    shutil.rmtree(logs, ignore_errors=True)
+    logs.mkdir(parents=True)
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as folder:
+        cluster = Cluster.up(folder=f"{folder}/c", attached=True, logs=str(logs), nodes=3, boot="pvh", accel="tcg", **options)
+        try:
+            for node in NODES:
+                cluster.wait_shell(node, HANG_S)
+            cluster.wait_quorum(NODES, HANG_S)
+            shell = Shell(cluster)
+            assert shell.json("job list") == []
+            shell.all_ready()
+            yield shell
+        finally:
+            cluster.down()
