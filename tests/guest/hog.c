@@ -46,8 +46,10 @@ static int take_one(const char *what)
     if (strcmp(what, "pipes") == 0)
         return pipe(ends);
     pid_t child = fork();
-    while (child == 0)
-        pause();
+    if (child == 0) {
+        for (;;)
+            pause();
+    }
     return child;
 }
 

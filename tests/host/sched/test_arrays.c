@@ -58,7 +58,8 @@ static void test_retry_runs_each_failed_rank_once(void)
     uint64_t id = submit("count=5000");
     while (exit_all(id, 1))
         archive();
-    CHECK(retry_all(id) == 5000 && retry_all(id) == 0 && job(id).failed == 0);
+    CHECK(retry_all(id) == 5000);
+    CHECK(retry_all(id) == 0 && job(id).failed == 0);
     uint32_t runs = 0;
     for (uint32_t ended; (ended = exit_all(id, 0)); runs += ended) {
         if (runs % 1000 < 48)

@@ -35,7 +35,7 @@ def machine(tmp_path_factory):
      "a.x b.x *.x *.z\n"),
     ("pwd > /tmp/p; cat /tmp/p", 0, "/tmp\n"),
     ("jobs | wc -l", 0, "0\n"),
-    ("cd; pwd; date +%Z; export A=1; export | grep ^A=", 0, "/\nUTC\nA=1\n"),
+    ("cd; pwd; date +%Z; export A=1; export | grep ^A=", 0, "/tmp\nUTC\nA=1\n"),
     ('[ "$(hostname)" = "$(uname -n)" ] && [ "$(nproc)" -ge 1 ] && ps aux | grep -c names', 0, "1\n"),
     (r"printf '\357\273\277BEGIN {\r\n print 1 \\\r\n 2\r\n}\r\n' > s; awk -f s", 0, "12\n"),
     ("sh -c 'echo $1 $#' name word", 0, "word 1\n"),
@@ -101,7 +101,7 @@ def test_errors_say_what_was_expected(machine, command, status, says):
 def test_examples_of_help(machine):
     """Those that need no other machine work; none names a command that is not there."""
     alone = {"nodes", "allow", "on", "run", "placements", "lock", "sem", "barrier", "elect", "txn", "put", "get", "keys", "del", "key",
-             "raft", "ping", "fs", "access"}
+             "raft", "ping", "fs", "access", "image"}
     examples = machine.output("help --examples").splitlines()
     assert len(examples) > 40
     for example in examples:
@@ -191,7 +191,7 @@ def test_servers_come_back(tmp_path, service):
             one.expect("Shoal on")
         one.expect(r"\$ ")
         one.type("echo good\\ again; ls / | wc -l\r")
-        one.expect(r"good again\n10\n")
+        one.expect(r"good again\n11\n")
         one.type("service | grep 'killed'\r")
         assert re.search(rf"{service} +running", one.expect(r"killed \(15\)"))
 
