@@ -162,6 +162,7 @@ def test_output_is_not_held_back_by_what_stays_behind(machine):
 
 
 def test_no_process_is_left(machine):
+    machine.output("while ps | grep -q ' sleep '; do :; done")  # a killed process ends when it next gets the CPU
     rows = machine.output("ps").splitlines()[1:]
     names = {row.split()[-2] for row in rows}
     assert {"shell", "agent"} <= names <= {"shell", "agent", "ps", "sh"}, rows
