@@ -29,15 +29,19 @@ static bool is_outdated(const struct sched_task *task)
 /* A task without a health check may not listen yet, so it counts only once it has settled or if there is no other. */
 uint64_t sched_serving(const struct sched *s, const struct sched_job *job)
 {
-    uint64_t ready = 0, proven = 0;
+    uint64_t ready = 0, proven = 0, heard = 0;
     for (const struct sched_task *task = job->tasks; task; task = task->next) {
-        if (!task_is_ready(task) || !s->nodes[task->row.node - 1].up)
+        if (!task_is_ready(task))
             continue;
-        ready |= sched_node_bit(task->row.node);
+        uint64_t node = sched_node_bit(task->row.node);
+        ready |= node;
+        heard |= s->nodes[task->row.node - 1].up ? node : 0;
         if (task->row.flags & TASK_HEALTHY || is_settled(s, task) || !job_is_service(job))
-            proven |= sched_node_bit(task->row.node);
+            proven |= node;
     }
-    return proven ? proven : ready;
+    if (heard) /* else a node that still has its lease may only be slow */
+        ready &= heard;
+    return ready & proven ? ready & proven : ready;
 }
 
 /* ---- successors ---- */

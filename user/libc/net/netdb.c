@@ -16,8 +16,9 @@
 #define AI_KNOWN (AI_PASSIVE | AI_CANONNAME | AI_NUMERICHOST | AI_NUMERICSERV | AI_V4MAPPED | AI_ALL | AI_ADDRCONFIG)
 #define NI_KNOWN (NI_NUMERICHOST | NI_NUMERICSERV | NI_NOFQDN | NI_NAMEREQD | NI_DGRAM | NI_NUMERICSCOPE)
 
-#define LISTED_MAX    16u /* addresses from gethostbyname */
-#define JOB_LOOKUP_MS 2000
+#define LISTED_MAX      16u /* addresses from gethostbyname */
+#define JOB_LOOKUP_MS   2000
+#define JOB_PATIENCE_MS 15000 /* if DNS does not have the name either; longer than a failover */
 
 /* An unused address has no family. */
 struct host {
@@ -54,10 +55,13 @@ static bool parse_numeric(const char *name, struct host *host)
     return true;
 }
 
-static bool is_job(const char *name, struct host *host)
+/* E_NOT_FOUND: it is no job's name, as far as this program may know. E_AGAIN: the scheduler did not answer in time. */
+static err_t find_job(const char *name, uint64_t wait_ms, struct host *host)
 {
-    return os_job_addresses(name, os_deadline_ms(JOB_LOOKUP_MS), host->job_nodes, NODES_MAX, &host->job_node_count) ==
-           E_OK;
+    err_t err = os_job_addresses(name, os_deadline_ms(wait_ms), host->job_nodes, NODES_MAX, &host->job_node_count);
+    bool is_silent =
+        err == E_NOT_DELIVERED || err == E_UNKNOWN || err == E_TIMED_OUT || err == E_GONE || err == E_DROPPED;
+    return !err ? E_OK : is_silent ? E_AGAIN : E_NOT_FOUND;
 }
 
 static int ask_server(const char *name, const struct addrinfo *hints, struct host *host)
@@ -69,10 +73,15 @@ static int ask_server(const char *name, const struct addrinfo *hints, struct hos
     if (shoal_network(&net) != E_OK)
         return EAI_FAIL;
     bool is_label = !strchr(name, '.'); /* a job goes ahead of DNS, but cannot take over a domain name */
-    err_t err = is_label && is_job(name, host) ? E_NOT_FOUND : net_resolve(net, DEADLINE_NEVER, name, &ipv4);
-    if (host->job_node_count || (err && !is_label && is_job(name, host))) {
+    err_t job = is_label ? find_job(name, JOB_LOOKUP_MS, host) : E_NOT_FOUND;
+    err_t err = job ? net_resolve(net, DEADLINE_NEVER, name, &ipv4) : E_OK;
+    if (err && (!is_label || job == E_AGAIN))
+        job = find_job(name, is_label ? JOB_PATIENCE_MS : JOB_LOOKUP_MS, host);
+    if (!job) {
         ipv4 = ntohl(host->job_nodes[0]);
         err = E_OK;
+    } else if (err && is_label && job == E_AGAIN) {
+        err = E_AGAIN;
     }
     if (err == E_OK) {
         host->ipv4.family = SOCKET_IPV4;
