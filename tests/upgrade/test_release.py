@@ -130,6 +130,9 @@ class Rollout:
             assert found[f"/data/w{number}"] == hashlib.md5(text.encode()).hexdigest()
 
     def restart_all(self):
+        if not self.old_has_data:  # the log fills a disk of release 0.1, so /data is in memory, and must say so
+            assert "in memory" in say(self.cluster, 1, "df /data")
+            self.files.clear()
         for node in NODES:
             self.cluster.kill(node)
         for node in NODES:
@@ -146,12 +149,13 @@ def rollout(images, version):
         started.cluster.down()
 
 
-def run_old_programs(cluster):
+def run_old_programs(cluster, with_data):
     for name in EXAMPLES:
         say(cluster, 2, f"old-{name}")
     assert say(cluster, 2, "/old/sh -c '/old/lua -e \"print(6 * 7)\" > /tmp/x; cat /tmp/x; cat /tmp/x | /old/wc'").split() == [
         "42", "1", "1", "3"]
-    assert say(cluster, 3, "/old/sh -c 'echo old program > /data/old'; cat /data/old") == "old program\n"
+    if with_data:
+        assert say(cluster, 3, "/old/sh -c 'echo old program > /data/old'; cat /data/old") == "old program\n"
 
 
 def test_upgrade_rollback_and_finalize(rollout, version):
@@ -178,7 +182,7 @@ def test_upgrade_rollback_and_finalize(rollout, version):
     cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
     rollout.restart_all()
     assert json.loads(say(cluster, 3, "upgrade status --json"))["level"] > LEVELS[version]
-    run_old_programs(cluster)
+    run_old_programs(cluster, rollout.old_has_data)
 
     rollout.boot(3, "old")  # too late: it must leave its disk alone
     cluster.wait_shell(3, HANG_S)
