@@ -144,7 +144,7 @@ def settings_of(options):
     settings = {"nodes": options.n, "boot": options.boot, "mem": options.mem, "smp": options.smp, "accel": options.accel,
                 "conf": parse_conf(options.conf), "capture": options.capture, "logs": options.logs, "direct": options.direct,
                 "nic": options.nic, "disk_model": options.disk, "disk_size": options.disk_size, "keep": options.keep,
-                "diskless": [int(n) for n in options.diskless.split(",") if n]}
+                "mtu": options.mtu, "diskless": [int(n) for n in options.diskless.split(",") if n]}
     if options.seed is not None:
         settings["seed"] = options.seed
     return settings
@@ -430,6 +430,8 @@ def add_up_options(parser):
     parser.add_argument("--conf", action="append", default=[], metavar="'[N:]key = value'",
                         help="one more line of shoal.conf, for all nodes or one")
     parser.add_argument("--nic", choices=models.NICS, default="virtio", help="NIC model (igb needs QEMU 8 or later)")
+    parser.add_argument("--mtu", type=int, metavar="BYTES",
+                        help="the network's MTU, 1280 to 9000: DHCP announces it, and the switch drops larger packets")
     parser.add_argument("--disk", choices=models.DISKS, default="virtio", help="disk model; -4k has 4096-byte sectors")
     parser.add_argument("--disk-size", type=parse_disk_size, metavar="SIZE",
                         help="size of each new disk, such as 512M or 20G (1G); kept disks keep their size")

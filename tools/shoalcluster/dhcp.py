@@ -12,6 +12,7 @@ CLIENT_ARCH_X64_UEFI = (7, 9)
 
 OPTION_NETMASK, OPTION_ROUTER, OPTION_REQUESTED, OPTION_LEASE, OPTION_TYPE = 1, 3, 50, 51, 53
 OPTION_SERVER, OPTION_VENDOR, OPTION_TFTP_SERVER, OPTION_BOOTFILE, OPTION_ARCH = 54, 60, 66, 67, 93
+OPTION_MTU, OPTION_WANTED = 26, 55
 
 
 def decode_options(raw):
@@ -34,8 +35,8 @@ def encode_options(options):
 class DhcpServer:
     """`fixed` maps a MAC (6 bytes) to its address (4 bytes); others get the next free one from `pool_first` on."""
 
-    def __init__(self, address, netmask, fixed, pool_first, bootfile=None):
-        self.address, self.netmask, self.bootfile = address, netmask, bootfile
+    def __init__(self, address, netmask, fixed, pool_first, bootfile=None, mtu=None):
+        self.address, self.netmask, self.bootfile, self.mtu = address, netmask, bootfile, mtu
         self.given = dict(fixed)
         self.next = int.from_bytes(pool_first, "big")
 
@@ -75,6 +76,8 @@ class DhcpServer:
         if reply != NAK:
             options += [(OPTION_LEASE, struct.pack(">I", LEASE_S)), (OPTION_NETMASK, self.netmask),
                         (OPTION_ROUTER, self.address)]
+            if self.mtu and OPTION_MTU in asked.get(OPTION_WANTED, b""):
+                options.append((OPTION_MTU, struct.pack(">H", self.mtu)))
             arch = asked.get(OPTION_ARCH, b"")
             if self.bootfile and len(arch) >= 2 and struct.unpack(">H", arch[:2])[0] in CLIENT_ARCH_X64_UEFI:
                 bootfile = self.bootfile.encode()

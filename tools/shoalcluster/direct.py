@@ -14,8 +14,12 @@ def refuse(what):
 
 def check(settings):
     """Says what cannot be had together before anything is started."""
+    if settings.get("mtu") is not None and not 1280 <= settings["mtu"] <= 9000:
+        raise ClusterError(f"--mtu {settings['mtu']}: expected 1280 to 9000")
     if not settings["direct"]:
         return
+    if settings.get("mtu"):
+        raise ClusterError("--direct has no switch to apply --mtu: use --conf 'mtu = BYTES'")
     if settings["boot"] == "pxe":
         raise ClusterError("--direct cannot boot over the network: use --boot uefi or pvh")
     if settings["capture"]:

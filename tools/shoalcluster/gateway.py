@@ -17,7 +17,7 @@ class Gateway:
         self.address = packets.ip_bytes(settings["address"])
         fixed = {packets.mac_bytes(mac): packets.ip_bytes(ip) for mac, ip in settings["hosts"].items()}
         self.dhcp = dhcp.DhcpServer(self.address, packets.ip_bytes(settings["netmask"]), fixed,
-                                    packets.ip_bytes(settings["pool"]), settings.get("bootfile"))
+                                    packets.ip_bytes(settings["pool"]), settings.get("bootfile"), settings.get("mtu"))
         self.tftp = tftp.TftpServer(settings.get("files", {}))
         self.ports = {}    # (client MAC, address, port) -> own port of the transfer
         self.next_port = 0

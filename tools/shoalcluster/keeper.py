@@ -80,6 +80,7 @@ class Keeper:
         names = ("BOOTX64.EFI", "shoal.img", "shoal.conf")
         files = {name: os.path.join(self.settings.get("tftp") or build, name) for name in names}
         return {"address": GATEWAY_ADDRESS, "netmask": NETMASK, "pool": POOL_ADDRESS, "files": files,
+                "mtu": self.settings.get("mtu"),
                 "hosts": {qemu.mac_of(n): qemu.address_of(n) for n in numbers},
                 "bootfile": "BOOTX64.EFI" if self.settings["boot"] == "pxe" else None}
 

@@ -1,8 +1,10 @@
 """The NIC and disk models of `tools/cluster up --nic MODEL --disk MODEL`, as QEMU devices."""
 from .paths import ClusterError
 
-NICS = {"virtio": "virtio-net-pci,disable-legacy=on", "e1000": "e1000", "e1000e": "e1000e", "igb": "igb", "vmxnet3": "vmxnet3"}
-DISKS = ("virtio", "virtio-4k", "nvme", "nvme-4k", "ahci", "virtio-scsi", "virtio-scsi-4k")
+NICS = {"virtio": "virtio-net-pci,disable-legacy=on", "virtio-legacy": "virtio-net-pci,disable-legacy=off,disable-modern=on",
+        "e1000": "e1000", "e1000e": "e1000e", "igb": "igb", "vmxnet3": "vmxnet3"}
+DISKS = ("virtio", "virtio-4k", "nvme", "nvme-4k", "ahci", "virtio-scsi", "virtio-scsi-4k", "virtio-legacy",
+         "virtio-scsi-legacy", "pvscsi")
 REPORT_ERRORS = "werror=report,rerror=report"
 
 
@@ -12,7 +14,7 @@ def nic_arguments(model: str, netdev: str, mac: str, boots: bool = False) -> lis
         raise ClusterError(f"--nic {model}: expected one of {', '.join(NICS)}")
     if boots and model == "igb":
         raise ClusterError("--nic igb: QEMU has no boot ROM for it; use --boot uefi or pvh")
-    rom = "" if boots and model != "virtio" else ",romfile="
+    rom = "" if boots and not model.startswith("virtio") else ",romfile="
     return ["-device", f"{NICS[model]},netdev={netdev},mac={mac}{rom}{',bootindex=0' if boots else ''}"]
 
 
@@ -26,11 +28,13 @@ def disk_arguments(model: str, drive: str, serial: str) -> list[str]:
         raise ClusterError(f"--disk {model}: expected one of {', '.join(DISKS)}")
     sector, controller = sector_bytes(model), f"{drive}-hba"
     disk = f"drive={drive},serial={serial},write-cache=on,logical_block_size={sector},physical_block_size={sector}"
+    virtio = "disable-legacy=off,disable-modern=on" if model.endswith("-legacy") else "disable-legacy=on"
+    scsi_disk = f"scsi-hd,bus={controller}.0,{disk},{REPORT_ERRORS}"
     devices = {
-        "virtio": [f"virtio-blk-pci,disable-legacy=on,{disk},{REPORT_ERRORS}"],
+        "virtio": [f"virtio-blk-pci,{virtio},{disk},{REPORT_ERRORS}"],
         "nvme": [f"nvme,{disk}"],
         "ahci": [f"ahci,id={controller}", f"ide-hd,bus={controller}.0,{disk},{REPORT_ERRORS}"],
-        "virtio-scsi": [f"virtio-scsi-pci,disable-legacy=on,id={controller}",
-                        f"scsi-hd,bus={controller}.0,{disk},{REPORT_ERRORS}"],
+        "virtio-scsi": [f"virtio-scsi-pci,{virtio},id={controller}", scsi_disk],
+        "pvscsi": [f"pvscsi,id={controller}", scsi_disk],
     }
-    return [word for device in devices[model.removesuffix("-4k")] for word in ("-device", device)]
+    return [word for device in devices[model.removesuffix("-4k").removesuffix("-legacy")] for word in ("-device", device)]

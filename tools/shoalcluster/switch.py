@@ -92,6 +92,7 @@ class Switch:
         self.recent = collections.deque(maxlen=RECENT_FRAMES_MAX)  # (from port, to port, frame) of the cluster
         self.capture = None
         self.gateway = gateway.Gateway(settings) if settings else None
+        self.mtu = settings.get("mtu") if settings else None
 
     def link(self, source, target):
         return self.links.get((source, target)) or self.links.setdefault((source, target), Link())
@@ -137,7 +138,8 @@ class Switch:
 
     def forward(self, source, target, raw, now):
         link = self.link(source, target)
-        if link.cut or (link.drop_percent and self.random.random() * 100 < link.drop_percent):
+        too_long = self.mtu and len(raw) > self.mtu + (18 if raw[12:14] == b"\x81\x00" else 14)  # with a VLAN tag or without
+        if link.cut or too_long or (link.drop_percent and self.random.random() * 100 < link.drop_percent):
             link.lost += 1
             return
         link.passed += 1
