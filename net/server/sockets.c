@@ -34,10 +34,18 @@ uint32_t sockets_used(void)
     return count;
 }
 
+/* Neither full buffers nor leaked sockets may lock an operator out. The access servers limit their own connections. */
+static bool may_add(const struct sock *listener)
+{
+    enum { ALWAYS_ALLOWED = 256, SSH_PORT = 22, HTTPS_PORT = 443 };
+    bool is_login = listener && listener->protocol == &tcp_protocol &&
+                    (listener->local.port == SSH_PORT || listener->local.port == HTTPS_PORT);
+    return !heap_is_low() || count < ALWAYS_ALLOWED || is_login;
+}
+
 struct sock *sock_new(enum socket_family family, enum socket_type type)
 {
-    enum { ALWAYS_ALLOWED = 256 }; /* full buffers must not lock an operator out */
-    struct sock *s = heap_is_low() && count >= ALWAYS_ALLOWED ? NULL : heap_allocate_zeroed(1, sizeof *s);
+    struct sock *s = heap_allocate_zeroed(1, sizeof *s);
     if (!s)
         return NULL;
     s->protocol = family == SOCKET_UNIX ? &unix_protocol : type == SOCKET_STREAM ? &tcp_protocol : &udp_protocol;
@@ -96,7 +104,7 @@ err_t sockets_create(uint32_t family, uint32_t type, handle_t *handle_out)
         return E_SOCKET_FAMILY;
     if (type != SOCKET_STREAM && type != SOCKET_DATAGRAM && (type != SOCKET_PACKETS || family != SOCKET_UNIX))
         return E_NOT_SUPPORTED;
-    struct sock *s = sock_new(family, type);
+    struct sock *s = may_add(NULL) ? sock_new(family, type) : NULL;
     if (!s)
         return E_FULL;
     err_t err = s->protocol->open(s);
@@ -158,7 +166,7 @@ err_t sock_take_error(struct sock *s)
 
 struct sock *sock_add_connection(struct sock *listener)
 {
-    struct sock *s = sock_new(listener->family, listener->type);
+    struct sock *s = may_add(listener) ? sock_new(listener->family, listener->type) : NULL;
     if (!s)
         return NULL;
     memcpy(s->settings, listener->settings, sizeof s->settings);

@@ -1,10 +1,12 @@
-/* hog files|pipes|processes: takes all that it can get in two processes, says so, and keeps it.
+/* hog files|pipes|sockets|terminals|processes: takes all that it can get in two processes, says so, and keeps it.
  * hog cpu SECONDS [NICE]: computes, and prints the percentage of a CPU that it got.
  * hog memory MIB SECONDS: touches that much and keeps it. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -45,6 +47,10 @@ static int take_one(const char *what)
         return open("/dev/null", O_RDONLY);
     if (strcmp(what, "pipes") == 0)
         return pipe(ends);
+    if (strcmp(what, "sockets") == 0)
+        return socket(AF_INET, SOCK_STREAM, 0);
+    if (strcmp(what, "terminals") == 0)
+        return posix_openpt(O_RDWR | O_NOCTTY);
     pid_t child = fork();
     if (child == 0) {
         for (;;)

@@ -3,7 +3,7 @@ import subprocess
 
 import pytest
 
-from access_clients import HANG_S, booted, ok, shell
+from access_clients import HANG_S, booted, ok, run, shell
 
 
 @pytest.fixture(scope="module")
@@ -40,13 +40,14 @@ def test_memory_is_taken_from_work_without_a_reservation(cluster):
     shell(cluster, "job stop kept")
 
 
-@pytest.mark.parametrize("what", ["files", "pipes", "processes"])
+@pytest.mark.parametrize("what", ["files", "pipes", "sockets", "terminals", "processes"])
 def test_an_admin_logs_in_while_a_program_leaks(cluster, what):
     with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", f"exec hog {what}"], stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE) as leaking:
         try:
             assert leaking.stdout.readline() == b"full\n"
             assert ok(cluster.ssh(1, "echo in | cat >/tmp/in; cat /tmp/in")) == "in\n"
+            assert "/dev/pts/" in ok(run(*cluster.openssh("ssh", 1), "-tt", "node1", "tty"))
             ok(cluster.ssh(1, "/bin/kill -9 $(ps | awk '/ hog / {print $1}'); true"))
         finally:
             leaking.kill()

@@ -5,6 +5,7 @@
 #include <abi/signal.h>
 #include <base/format.h>
 #include <os/memory.h>
+#include <os/ration.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -12,6 +13,7 @@
 
 #define COLUMNS      80u
 #define ROWS         24u
+#define RATIONED     64u
 #define MAPPED_BYTES ((sizeof(struct terminal) + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1))
 
 err_t terminal_make(uint32_t number)
@@ -176,12 +178,25 @@ static uint32_t caller_user(const struct request *r)
     return !r->badge || r->badge & BADGE_USER_ROLE ? badge_user(r->badge) : OWNER_UNPROVEN;
 }
 
+static bool is_used(uint32_t number)
+{
+    return console.terminals[number];
+}
+
+static bool may_create(const struct request *r, uint32_t number)
+{
+    static uint64_t holders[RATIONED];
+    static const struct ration ration = {TERMINALS_MAX - RATIONED, RATIONED, holders, is_used};
+    ration_serves(r);
+    return caller_user(r) == OWNER_UNPROVEN ? number < ration.first : ration_grants(&ration, number);
+}
+
 static err_t handle_create(struct request *r, const struct terminal_create_in *in, struct terminal_create_out *out)
 {
     uint32_t number = TERMINAL_FIRST_PTY;
-    while (number < TERMINALS_MAX && console.terminals[number])
+    while (number < TERMINALS_MAX && is_used(number))
         number++;
-    err_t err = number < TERMINALS_MAX ? terminal_make(number) : E_FULL;
+    err_t err = may_create(r, number) ? terminal_make(number) : E_FULL;
     if (err)
         return err;
     console.terminals[number]->user = caller_user(r);

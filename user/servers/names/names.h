@@ -3,12 +3,12 @@
 
 #include "memfs.h"
 #include "pipe.h"
-#include "ration.h"
 #include <bundle/tree.h>
 
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/owners.h>
+#include <os/ration.h>
 #include <os/serve.h>
 #include <os/watch.h>
 

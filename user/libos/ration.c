@@ -1,7 +1,7 @@
-#include "ration.h"
-
+/* Rations the last entries of a server's table. */
 #include <abi/roles.h>
 #include <abi/share.h>
+#include <os/ration.h>
 #include <os/syscall.h>
 
 enum { PORTIONS = 16 };
@@ -22,9 +22,10 @@ bool ration_grants(const struct ration *ration, uint32_t index)
     const bool ordinary = (request->badge & BADGE_USER_ROLE) || (share.value & (SHARE_IS_BATCH | SHARE_IS_REMOTE));
     if (share.err || place >= (ordinary ? ration->count / 2 : ration->count))
         return false;
+    const uint64_t holder = share.value << 1 | ordinary; /* the SSH servers of all roles have one share */
     uint32_t held = 0;
     for (uint32_t i = 0; i < ration->count; i++)
-        held += ration->holders[i] == share.value && ration->is_used(ration->first + i);
-    ration->holders[place] = share.value;
+        held += ration->holders[i] == holder && ration->is_used(ration->first + i);
+    ration->holders[place] = holder;
     return held < ration->count / PORTIONS;
 }
