@@ -108,13 +108,13 @@ op stop_rank 25 "Stop one rank, which then counts as failed"
   out string refusal[255]
   fail E_NOT_FOUND, E_NO_RIGHT
 
-op retry 26 "Queue the failed ranks `first` + n again for which bit n is set. `first` is a multiple of JOB_RETRY_RANKS"
+op retry 26 "Queue the failed ranks `first` + n again for which bit n is set. `first` is a multiple of JOB_RETRY_RANKS. A job of the history returns to the tables"
   in  u64 job
   in  u32 first
   in  bytes ranks[512]
   out u32 queued
   out string refusal[255]
-  fail E_NOT_FOUND, E_NO_RIGHT
+  fail E_NOT_FOUND, E_NO_RIGHT, E_AGAIN
 
 op update 27 "Begin to replace the tasks of a service that is still at `version`. `authority` needs all of the job's permissions"
   in  u64 job
@@ -136,4 +136,10 @@ op evict 29 "Stop the service tasks on a drained node that their constraints kee
 op resolve 30 "The u32 numbers of the nodes on which the newest job with a name has healthy tasks. Each call starts with the next one"
   in  string name[63]
   out bytes nodes[256]
+  fail E_NOT_FOUND
+
+op task_versions 31 "As `tasks`, with the version of each"
+  in  u64 job
+  in  u32 rank
+  out bytes rows[3900]
   fail E_NOT_FOUND

@@ -221,6 +221,6 @@ uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode)
 {
     if (!user || !is_store(path))
         return user;
-    *mode = 0755;
+    *mode = same_path(path, JOB_INPUTS) ? 0711 : 0755;
     return 0;
 }

@@ -47,6 +47,8 @@ struct job_summary {
     uint32_t update;             /* enum job_update */
     uint32_t version;            /* of the specification that new tasks get */
     uint32_t in_tables;          /* 0: only the history has it */
+    uint32_t ranks_begun;        /* the others have never started */
+    uint32_t allocations;        /* the highest so far */
 };
 
 enum task_state { TASK_WAITING, TASK_PLACED, TASK_RUNNING, TASK_ENDED };
@@ -72,8 +74,9 @@ enum task_cause {
 };
 
 enum task_flags {
-    TASK_HEALTHY = 1,  /* its last health check passed */
-    TASK_SUCCESSOR = 2 /* it runs beside the task of the same rank that it will replace */
+    TASK_HEALTHY = 1,     /* its last health check passed */
+    TASK_SUCCESSOR = 2,   /* it runs beside the task of the same rank that it will replace */
+    TASK_OUTPUT_WAITS = 4 /* /data has not taken its output for a while */
 };
 
 /* One rank of a job, with its current or last allocation. */
@@ -83,10 +86,15 @@ struct task_row {
     uint64_t process_id; /* 0: not started */
     uint32_t allocation; /* unique and increasing within the job */
     uint32_t rank, count, attempt;
-    uint32_t node;       /* 0: the rank was stopped before it started */
-    uint16_t neighbours; /* tasks on the node when this one was placed */
-    uint16_t version;    /* of its job's specification */
-    uint32_t code;       /* with `cause`: how the last attempt ended */
+    uint32_t node; /* 0: the rank was stopped before it started */
+    union {
+        uint32_t neighbours; /* from scheduler.tasks and scheduler.sync: `beside`, with no version */
+        struct {
+            uint16_t beside;  /* tasks on the node when this one was placed */
+            uint16_t version; /* of its job's specification */
+        };
+    };
+    uint32_t code; /* with `cause`: how the last attempt ended */
     uint8_t cause, state, stop, flags;
 };
 
@@ -107,7 +115,7 @@ struct task_news {
     struct task_report report;
     struct task_usage usage;
     uint64_t memory_bytes; /* in use now */
-    uint64_t healthy;
+    uint32_t healthy, output_waits;
 };
 
 enum attempt_outcome {

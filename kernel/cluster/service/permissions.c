@@ -21,11 +21,13 @@ const struct permissions permissions_all = {.classes = CLUSTER_MAY_ALL};
 
 #define HAS_PREFIX(name, bytes, prefix) ((bytes) >= sizeof(prefix) - 1 && memcmp(name, prefix, sizeof(prefix) - 1) == 0)
 
-/* Who can write the credentials for remote access can become an admin. The scheduler's keys hold the environment of
- * every job. */
+/* Who can write the credentials for remote access can become an admin. The specifications of jobs hold their
+ * environment. */
 static bool is_hidden(const struct permissions *p, const char *name, uint32_t bytes)
 {
+    bool is_spec = HAS_PREFIX(name, bytes, ".shoal/jobs/j/") || HAS_PREFIX(name, bytes, ".shoal/jobs/k/");
     return (!(p->classes & CLUSTER_MAY_KEY) && HAS_PREFIX(name, bytes, ".shoal/access/")) ||
+           (!(p->classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_SERVE)) && is_spec) ||
            (cluster_account(p->classes) && HAS_PREFIX(name, bytes, ".shoal/jobs/"));
 }
 

@@ -43,11 +43,24 @@ static void periodic_reason(const struct sched *s, const struct sched_job *job, 
         base_format(to, capacity, "next run at %s UTC", time);
 }
 
+static uint32_t tasks_with_waiting_output(const struct sched_job *job)
+{
+    uint32_t count = 0;
+    for (const struct sched_task *task = job->allocated ? job->tasks : NULL; task; task = task->next)
+        count += task_is_allocated(task) && task->row.flags & TASK_OUTPUT_WAITS;
+    return count;
+}
+
 static void reason_of(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
 {
     const struct sched_job *dependency = sched_find(s, job->failed_dependency);
+    uint32_t waiting = tasks_with_waiting_output(job);
     if (job->damage)
         base_format(to, capacity, "its record under " SCHED_KEY_PREFIX " is damaged");
+    else if (waiting)
+        base_format(to, capacity,
+                    "the output of %u task%s waits for /data, which is full or unavailable; see `fs status`", waiting,
+                    waiting == 1 ? "" : "s");
     else if (job->failed_dependency)
         base_format(to, capacity, "job %llu (%s), on which it depends, did not succeed",
                     (unsigned long long)job->failed_dependency, dependency ? dependency->name : "removed");
@@ -99,7 +112,9 @@ void sched_summarize(const struct sched *s, const struct sched_job *job, struct 
                                     .classes = job->spec.classes,
                                     .update = job->update,
                                     .version = job->version,
-                                    .in_tables = true};
+                                    .in_tables = true,
+                                    .ranks_begun = job->next_rank,
+                                    .allocations = job->allocations};
     sched_describe(s, job, &summary->row);
 }
 

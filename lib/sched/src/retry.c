@@ -74,6 +74,42 @@ struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t 
     return task;
 }
 
+struct sched_job *sched_restore(struct sched *s, const struct job_summary *past, const void *spec, uint32_t spec_bytes,
+                                char refusal[JOB_TEXT_MAX + 1])
+{
+    const struct job_row *row = &past->row;
+    struct sched_spec decoded;
+    refusal[0] = 0;
+    if (row->state != JOB_FAILED || !row->failed)
+        REFUSE(refusal, "%s", row->state == JOB_STOPPED ? "it was stopped; submit it again" : "no rank has failed");
+    else if (row->id > s->last_id) /* the tables are older than the history, so they will give out this id again */
+        REFUSE(refusal, "it ran before the cluster was restored; submit it again");
+    else if (!sched_spec_decode(spec, spec_bytes, &decoded) || row->count > JOB_TASKS_MAX ||
+             past->ranks_begun > row->count || row->succeeded >= past->ranks_begun)
+        REFUSE(refusal, "its record is damaged; submit it again");
+    else if (s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX || s->spec_bytes + spec_bytes > SCHED_SPEC_BYTES_MAX)
+        REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
+    struct sched_job *job = refusal[0] ? NULL : job_add(s, row->id, spec, spec_bytes);
+    if (!job)
+        return NULL;
+    job->submitted_s = row->submitted_s;
+    job->started_s = past->started_s;
+    job->finished_s = row->finished_s;
+    job->count = row->count;
+    job->next_rank = job->ended_below = past->ranks_begun;
+    job->allocations = past->allocations;
+    job->succeeded = row->succeeded;
+    job->failed = past->ranks_begun - row->succeeded; /* with the ranks that --max-fails kept from their retry */
+    job->lost = row->lost;
+    job->logs_lost = row->logs_lost;
+    job->cpu_ms = past->cpu_ms;
+    job->peak_bytes = past->peak_bytes;
+    job->versions = job->version;
+    job->finished = job->archived = true;
+    store_submission(s, job);
+    return job;
+}
+
 static bool may_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
 {
     const struct sched_job *same = job->spec.named ? sched_find_name(s, job->name) : job;

@@ -91,7 +91,7 @@ void job_swap_versions(struct sched_job *job)
 
 struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes)
 {
-    ASSERT(s->job_count < SCHED_QUEUE_MAX + SCHED_HISTORY_MAX && sched_index(s, id) == s->job_count);
+    ASSERT(s->job_count < SCHED_QUEUE_MAX + SCHED_HISTORY_MAX && !sched_find(s, id));
     struct sched_version *version = version_make(s, encoded, bytes);
     struct sched_job *job = version ? state_allocate(s, sizeof *job) : NULL;
     if (!job) {
@@ -102,7 +102,9 @@ struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uin
     job->current = version;
     job->progress_ms = s->now_ms;
     adopt_current(job);
-    s->jobs[s->job_count++] = job;
+    uint32_t i = sched_index(s, id);
+    memmove(s->jobs + i + 1, s->jobs + i, (s->job_count++ - i) * JOB_POINTER_BYTES);
+    s->jobs[i] = job;
     return job;
 }
 

@@ -48,7 +48,7 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(32, task->row.count)                                                                                         \
     FIELD(32, task->row.attempt)                                                                                       \
     FIELD(32, task->row.node)                                                                                          \
-    FIELD(16, task->row.neighbours)                                                                                    \
+    FIELD(16, task->row.beside)                                                                                        \
     FIELD(16, task->row.version)                                                                                       \
     FIELD(32, task->row.code)                                                                                          \
     FIELD(32, task->failures) FIELD(8, task->row.cause) FIELD(8, task->row.stop) FIELD(8, task->row.state)

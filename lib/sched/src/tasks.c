@@ -15,7 +15,7 @@ void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t n
     ASSERT(row->state == TASK_WAITING && s->fences[node - 1]);
     row->node = node;
     row->fence = s->fences[node - 1];
-    row->neighbours = (uint16_t)s->nodes[node - 1].tasks;
+    row->beside = (uint16_t)s->nodes[node - 1].tasks;
     row->version = task->job->version;
     row->flags &= TASK_SUCCESSOR;
     row->allocation = ++task->job->allocations;
@@ -113,7 +113,7 @@ static uint64_t backoff_ms(const struct sched_task *task)
 static bool was_crowded_out(const struct sched *s, const struct sched_task *task)
 {
     const struct job_node_row *node = &s->nodes[task->row.node - 1];
-    bool too_large = !task->row.neighbours && node->tasks == 1 && task->usage.peak_bytes > node->memory_bytes / 2;
+    bool too_large = !task->row.beside && node->tasks == 1 && task->usage.peak_bytes > node->memory_bytes / 2;
     return ran_out_of_node_memory(&task->row) && !too_large && task->evictions < EVICTIONS_MAX;
 }
 
@@ -182,6 +182,7 @@ static void still_running(struct sched *s, struct sched_task *task, const struct
     bool health_changes = !(task->row.flags & TASK_HEALTHY) != !news->healthy;
     if (health_changes)
         task->row.flags ^= TASK_HEALTHY;
+    task->row.flags = (uint8_t)((task->row.flags & ~TASK_OUTPUT_WAITS) | (news->output_waits ? TASK_OUTPUT_WAITS : 0));
     if (starts || health_changes)
         task->ready_ms = s->now_ms;
     if (news->memory_bytes > task->job->estimate_bytes)

@@ -94,9 +94,25 @@ static void test_removal_spares_the_neighbours(void)
     CHECK(history_remove(&last, 1) == 0 && access(JOBS_0, F_OK) != 0);
 }
 
+static void add_input(uint64_t prefix, void *sum)
+{
+    *(uint64_t *)sum += prefix;
+}
+
+static void test_inputs_are_kept_until_their_job_is_removed(void)
+{
+    const struct job_summary first = summary_of(1), second = summary_of(HISTORY_GROUP + 1);
+    uint64_t both = 0, one = 0;
+    reset();
+    CHECK(history_add_inputs(&batch, &first, (uint64_t[]){1, 2}, 2) &&
+          history_add_inputs(&batch, &second, &(uint64_t){4}, 1));
+    CHECK(history_write(&batch) == 0 && history_inputs(add_input, &both) == 0 && both == 7);
+    CHECK(history_remove(&first, 1) == 0 && history_inputs(add_input, &one) == 0 && one == 4);
+}
+
 static void test_damage_costs_one_record_and_is_reported(void)
 {
-    for (long at = 432; at < 2 * 432; at += 5) {
+    for (long at = 440; at < 2 * 440; at += 5) {
         reset();
         for (uint64_t id = 1; id <= 3; id++)
             add(summary_of(id), 0);
@@ -123,6 +139,7 @@ int main(void)
     CHECK(mkdtemp(directory) && chdir(directory) == 0);
     RUN(test_jobs_are_listed_once_and_in_order);
     RUN(test_removal_spares_the_neighbours);
+    RUN(test_inputs_are_kept_until_their_job_is_removed);
     RUN(test_damage_costs_one_record_and_is_reported);
     RUN(test_a_failed_write_is_continued);
     return store_remove_tree(directory);

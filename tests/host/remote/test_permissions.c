@@ -153,6 +153,7 @@ static void test_system_keys_belong_to_servers(void)
     CHECK_EQUAL(put(&user, ".shoal/jobs/1"), E_NO_RIGHT);
     CHECK_EQUAL(txn(&user, "app/key one", ".shoal/jobs/1"), E_NO_RIGHT);
     CHECK_EQUAL(list(&user, ".shoal/jobs/"), E_OK);
+    CHECK(!permissions_cover(&user, ".shoal/jobs/j/1", 15) && !permissions_cover(&user, ".shoal/jobs/k/1", 15));
     CHECK_EQUAL(put(&server, ".shoal/jobs/1"), E_OK);
 }
 

@@ -73,6 +73,28 @@ static void test_retry_runs_each_failed_rank_once(void)
     CHECK(retry_all(id) == 0 && strstr(world.refusal, "upgrade finalize"));
 }
 
+static void test_a_job_returns_from_the_history_for_a_retry(void)
+{
+    struct job_summary past;
+    uint8_t spec[JOB_SPEC_MAX];
+    world_with_history();
+    uint64_t id = submit("count=6;max-running=2;max-fails=2"), later = submit("after-any=1");
+    CHECK(exit_all(id, 0) == 2 && exit_all(id, 1) == 2);
+    archive();
+    sched_summarize(s, sched_find(s, id), &past);
+    uint32_t bytes = sched_spec_encode(&sched_find(s, id)->spec, spec);
+    sched_collect(s, 0);
+    CHECK(!sched_find(s, id) && sched_restore(s, &past, spec, bytes, world.refusal));
+    CHECK_EQUAL(sched_retry(s, sched_find(s, id), 0, (uint8_t[JOB_RETRY_RANKS / 8]){0x0c}, world.refusal), 2);
+    plan();
+    failover();
+    const struct task_row *first = &sched_find(s, id)->tasks->row;
+    CHECK(first->rank == 2 && first->allocation == 5 && job(later).running == 1);
+    CHECK(exit_all(id, 0) == 2 && exit_all(id, 0) == 2 && job(id).state == JOB_SUCCEEDED && job(id).succeeded == 6);
+    past.row.id = later + 1;
+    CHECK(!sched_restore(s, &past, spec, bytes, world.refusal) && strstr(world.refusal, "restored"));
+}
+
 static void test_limits_of_running_and_failed_tasks(void)
 {
     world_with_history();
@@ -198,6 +220,7 @@ int main(void)
     RUN(test_failures_stay_in_the_tables_until_they_are_archived);
     RUN(test_only_archived_jobs_leave_the_tables);
     RUN(test_retry_runs_each_failed_rank_once);
+    RUN(test_a_job_returns_from_the_history_for_a_retry);
     RUN(test_limits_of_running_and_failed_tasks);
     RUN(test_stopping_one_rank);
     RUN(test_cron_expressions);

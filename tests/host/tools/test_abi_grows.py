@@ -1,5 +1,5 @@
 """The ABI only grows. abi-released.txt is the releases' abi.txt, without counts, reserved fields, and the fields whose unused
-part now has a meaning (inherited.limits, task_row.neighbours, the end of signal_control)."""
+part now has a meaning (inherited.limits, the end of signal_control)."""
 import pathlib
 
 import check

@@ -87,14 +87,44 @@ def test_jobs_belong_to_their_account(cluster, alice, bob, user):
     for other in (bob, user):
         assert refused(other("job stop hers"))
         assert refused(other("job scale hers 1"))
-    assert refused(bob("job logs hers"))
-    ok(alice("job stop hers"))
-    assert refused(bob("job logs hers"))
-    seen = bob("job show hers; job show --json hers; get --prefix .shoal/; grep -rs sword /data; on all grep -rs sword /tmp")
-    assert b"sword" not in seen.stdout
+        assert refused(other("job logs hers"))
+    ok(alice("job stop hers; echo ': swordfish' >script; cd /tmp; run --job --wait sh ~/script; job attempts hers"))
+    for other in (bob, user):
+        assert refused(other("job logs hers"))
+        assert refused(other("ls /data/.jobs/blobs"))
+        seen = other("job show hers; job show --json hers; get --prefix .shoal/; grep -ars sword /data; on all grep -ars sword /tmp")
+        assert b"sword" not in seen.stdout
+    assert refused(alice("for file in /data/.jobs/history/specs/*.40000; do echo >>$file; done"))
     assert "swordfish" in ok(alice("job logs hers"))
     ok(user("run --job --name shared --wait echo private"))
     assert refused(bob("job logs shared"))
+    assert ok(user("job logs shared")) == "private\n"
+
+
+def test_links_in_a_tasks_directories_lead_the_job_server_nowhere(cluster, alice):
+    shell(cluster, "mkdir /tmp/kept; seq 7 9 >/tmp/kept/secret; chmod 600 /tmp/kept/secret")
+    task = "echo $SHOAL_ITEM; mkdir -p a/b; ln -s /tmp/kept a/b/link; ln -sf /tmp/kept/secret $SHOAL_FILES/list.lines"
+    ok(alice(f"cd /tmp; seq 3 >list; run --job --wait --name links --node 1 --each list --max-running 1 '{task}'"))
+    assert ok(alice("job logs links")) == "1\n2\n3\n"
+    cluster.wait_until(lambda: shell(cluster, "ls /tmp/.jobs") == "", "the directories are removed", HANG_S)
+    assert shell(cluster, "cat /tmp/kept/secret") == "7\n8\n9\n"
+
+
+def test_two_accounts_get_half_of_the_cluster_each(cluster, alice, bob):
+    def active():
+        return json.loads(shell(cluster, "job list --json --state active"))
+
+    def done():
+        jobs = active()
+        return [sum(job["succeeded"] for job in jobs if job["owner"] == owner) for owner in ("alice", "bob")]
+
+    ok(alice("run --job -n 100000 sleep 0.3"))
+    cluster.wait_until(lambda: done()[0], "the first array has the whole cluster", HANG_S)
+    ok(bob("for i in 1 2 3; do run --job -n 100000 --priority 9 sleep 0.3; done"))
+    before = cluster.wait_until(lambda: (now := done())[1] and now, "the second account's tasks run", HANG_S)
+    after = cluster.wait_until(lambda: sum(now := done()) >= sum(before) + 320 and now, "ten rounds of tasks have run", HANG_S)
+    shell(cluster, "job stop " + " ".join(str(job["id"]) for job in active()))
+    assert 0.42 < (after[0] - before[0]) / (sum(after) - sum(before)) < 0.58
 
 
 def test_a_name_keeps_its_id_and_bad_names_are_refused(cluster, alice, bob, user):

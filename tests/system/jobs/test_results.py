@@ -58,6 +58,18 @@ def test_each_line_gets_a_task_and_a_scratch_directory(sh):
     sh("seq 600 > /tmp/list; run --job --wait --name far --each /tmp/list '[ $SHOAL_ITEM = $((SHOAL_RANK + 1)) ]'")
 
 
+def test_relative_paths_lead_to_tmp_as_in_release_0_2(sh):
+    run = "run --job --wait --node 1"
+    sh(f"cd /tmp; {run} 'pwd > where'; {run} -n 3 'mkdir -p parts; echo $SHOAL_RANK > parts/$SHOAL_RANK'")
+    sh(f"cd /tmp; {run} -n 2 'echo line >> lines'; {run} -n 2 --name counts wc -l lines")
+    assert sh("cat /tmp/where /tmp/parts/*; job logs counts") == "/tmp\n0\n1\n2\n" + "2 lines\n" * 2
+    for _ in ("first", "with the file that the first left"):
+        sh(f"cd /tmp; {run} -n 6 --name apart 'echo $SHOAL_RANK > part.tmp; barrier apart 6; cat part.tmp'")
+        assert sh("job logs apart").split() == list("012345")
+    sh(f"allow read jobs -- {run} -n 2 'echo mine | tee .profile where'")
+    assert sh("cat /tmp/where; ls -A /tmp | grep -c profile", status=1) == "/tmp\n0\n"
+
+
 def test_inputs_appear_under_their_own_paths(sh):
     sh.write("'/tmp/a b'", "hello")
     sh("""run --job --wait --name quoted --node 3 --file '/tmp/a b' 'cat "/tmp/a b"'; mkdir /data/project""")
@@ -148,6 +160,8 @@ def test_output_survives_its_node_and_the_gap_is_reported(sh):
 
 @pytest.mark.long
 def test_later_jobs_do_not_push_out_results(sh):
+    sh.write("/tmp/flaky.sh", "[ $SHOAL_RANK != 1 -o -e /data/repaired ] && echo $SHOAL_RANK")
+    sh("run --job --wait --name flaky -n 3 sh /tmp/flaky.sh", status=1)
     sh("for i in $(seq 70); do run --job --name b$i -n 64 echo result $i; done > /dev/null; job wait b70 b69 b68")
     key = f".shoal/jobs/j/{sh.json('job show b1')['id']:012x}"
     sh.until(lambda: sh.cluster.exec(1, f"get {key}").status, "b1 has left the tables")
@@ -155,6 +169,13 @@ def test_later_jobs_do_not_push_out_results(sh):
     assert [task["status"] for task in sh.json("job show b1")["tasks"]] == [0] * 64
     sh("run --job --wait --after b1 true; job remove b1")
     sh("job show b1", status=3)
+    sh("echo 'echo unused' > /tmp/unused.sh; run --job --wait sh /tmp/unused.sh")
+    unused = sh("sha256sum < /tmp/unused.sh").split()[0]
+    sh.until(lambda: unused not in sh("ls /data/.jobs/blobs"), "inputs have been collected")
+    assert " flaky " not in sh("placements") and "permission denied" in sh("allow read jobs -- job retry flaky", status=1)
+    assert "3 succeeded" in sh("touch /data/repaired; job retry flaky && job wait flaky", 2)
+    assert sh("job logs flaky") == "0\n1\n2\n"
+    assert [(task["attempt"], task["status"]) for task in sh.json("job show flaky")["tasks"]] == [(1, 0), (2, 0), (1, 0)]
 
 
 @pytest.mark.long
@@ -167,14 +188,27 @@ def test_a_per_node_service_does_not_block_an_upgrade(sh):
 
 
 @pytest.mark.long
-def test_a_full_data_is_reported_and_the_history_catches_up():
-    with booted("test_results_full", disk_size=128 << 20) as sh:
+def test_a_service_keeps_its_newest_output():
+    with booted("test_results_trimmed", disk_size=128 << 20) as sh:
+        sh("run --job --name chatty --restart always 'seq 1500000; sleep 9999'")
+        sh.until(lambda: sh.cluster.exec(1, "job logs --tail-bytes 8 chatty").text.endswith("1500000\n"), "it has written 10 MB")
+        assert "keeps only its newest output" in sh("job logs chatty > /tmp/kept", status=1)
+        first = int(sh("sed -n 2p /tmp/kept"))
+        assert 900000 < first < 1150000  # 3 to 4 MiB are left
+        assert sh("sed 1d /tmp/kept | sha256sum") == sh(f"seq {first} 1500000 | sha256sum")
+
+
+def test_a_task_waits_for_space_and_loses_no_output():
+    with booted("test_results_full", disk_size=64 << 20) as sh:
         sh("run --job --wait --name first true; job attempts first")
         sh("dd if=/dev/zero of=/data/fill bs=64k; for i in $(seq 999); do "
            "dd if=/dev/zero of=/data/fill$i bs=8k count=1 || break; done; true")
-        assert "could not be stored" in sh("run --job --wait --name loud seq 300000")
-        assert "incomplete" in sh("job logs loud > /dev/null", status=1)
-        sh("rm /data/fill*")
-        sh.until(lambda: sh.cluster.exec(1, "job attempts loud").status == 0, "the history is stored")
-        sh("run --job --wait --name again seq 300000")
-        assert sh("job logs again | wc -l") == "300000\n"
+        sh("run --job --name loud --node 1 seq 300000; run --job --name brief --node 2 seq 30000")
+        sh("run --job --name stopped --node 3 seq 300000")
+        sh("run --job --name service --node 3 --restart always 'seq 300000; barrier wrote 2; sleep 9999'")
+        sh.until(lambda: all("waits for /data" in sh(f"job why {job}") for job in ("loud", "brief", "stopped")), "they wait")
+        sh("barrier wrote 2; job stop stopped service")
+        assert "incomplete" in sh("job logs stopped > /dev/null", status=1)
+        sh("rm /data/fill*; job wait loud brief")
+        assert sh("job logs loud | wc -l; job logs brief | wc -l; job logs loud > /dev/null") == "300000\n30000\n"
+        sh.until(lambda: sh.cluster.exec(1, "job attempts stopped").status == 0, "the history is stored")

@@ -23,3 +23,13 @@ void lines_write(struct lines *lines, uint64_t source, const char *label, const 
         lines->mid_line = bytes[part - 1] != '\n';
     }
 }
+
+size_t lines_unfinished_character(const char *text, size_t bytes)
+{
+    for (size_t back = 1; back <= 3 && back <= bytes; back++) {
+        uint8_t byte = (uint8_t)text[bytes - back];
+        if ((byte & 0xc0) != 0x80) /* it starts a character, whose length its leading ones give */
+            return byte >= 0xc0 && (size_t)__builtin_clz(~((uint32_t)byte << 24)) > back ? back : 0;
+    }
+    return 0;
+}

@@ -6,8 +6,10 @@
 #include <os/log.h>
 #include <shoal/cluster.h>
 #include <stdarg.h>
+#include <unistd.h>
 
-#define NO_QUORUM_MS 15000u
+#define NO_QUORUM_MS  15000u
+#define BUSY_PAUSE_US 100000u
 
 void control_open(struct control *c, handle_t cluster, uint64_t deadline)
 {
@@ -85,6 +87,10 @@ void scheduler_close(struct control *c)
 
 bool scheduler_retries(struct control *c, err_t err, uint64_t deadline)
 {
+    if (c->scheduler && err == E_AGAIN) { /* it is busy with the history's files */
+        usleep(BUSY_PAUSE_US);
+        return os_deadline_ms(0) < deadline;
+    }
     if (!c->scheduler ||
         (err != E_NOT_DELIVERED && err != E_UNKNOWN && err != E_GONE && err != E_DROPPED && err != E_TIMED_OUT))
         return false;

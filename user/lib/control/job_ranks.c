@@ -154,7 +154,7 @@ static void note_details(const struct task_attempt *attempt, void *context)
 static err_t add_history(struct control *c, struct reading *r)
 {
     struct control_ranks *ranks = r->ranks;
-    bool shows_all = !r->job->in_tables && ranks->rank_count <= SCHED_SMALL_JOB;
+    bool shows_all = ranks->rank_count <= SCHED_SMALL_JOB;
     err_t err = flush(c, r->job);
     int error = !err || err == E_IO ? history_attempts(r->job, note_outcome, r) : 0;
     for (uint32_t rank = 0; rank < ranks->rank_count && ranks->count - r->from_tables < CONTROL_RANKS_MAX; rank++)
@@ -189,7 +189,8 @@ err_t control_ranks_read(struct control *c, const struct job_summary *job, struc
     r.from_tables = ranks->count;
     if ((!err || err == E_NOT_FOUND) && !r.out_of_memory) {
         count_failed(ranks, r.from_tables);
-        if ((err || ranks->failed_count < job->row.failed) && add_history(c, &r) != E_OK)
+        bool was_restored = job->row.count <= SCHED_SMALL_JOB && r.from_tables < job->row.succeeded + job->row.failed;
+        if ((err || was_restored || ranks->failed_count < job->row.failed) && add_history(c, &r) != E_OK)
             control_warn(c, "warning: ranks are missing: %s", c->error);
         count_failed(ranks, r.from_tables);
         if (ranks->count > r.from_tables)
@@ -246,10 +247,6 @@ err_t control_job_retry(struct control *c, struct job_summary *job, uint32_t *qu
     *queued_out = 0;
     if (!job->row.failed)
         return scheduler_refusal(c, job->row.name, "no rank has failed");
-    if (!job->in_tables)
-        return scheduler_refusal(
-            c, job->row.name,
-            "too many jobs have finished since, and its inputs are gone; `job show` lists the ranks to submit again");
     err_t err = control_ranks_read(c, job, &ranks);
     if (!err)
         err = queue_failed(c, job, &ranks, queued_out);

@@ -142,10 +142,11 @@ const char *control_task_why_text(const struct task_row *task, char text[CONTROL
     if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_GANG)
         return stops[task->stop];
     if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
-        used = (uint32_t)snprintf(text, CONTROL_TEXT_BYTES, "%s%splaced beside %u other task%s%s",
+        used = (uint32_t)snprintf(text, CONTROL_TEXT_BYTES, "%s%s%splaced beside %u other task%s%s",
+                                  task->flags & TASK_OUTPUT_WAITS ? "waits to store its output; " : "",
                                   task->flags & TASK_HEALTHY ? "healthy; " : "",
-                                  task->flags & TASK_SUCCESSOR ? "replacement; " : "", task->neighbours,
-                                  task->neighbours == 1 ? "" : "s", task->cause ? "; previous attempt: " : "");
+                                  task->flags & TASK_SUCCESSOR ? "replacement; " : "", task->beside,
+                                  task->beside == 1 ? "" : "s", task->cause ? "; previous attempt: " : "");
     describe_end(task, text + used, CONTROL_TEXT_BYTES - used);
     return text;
 }

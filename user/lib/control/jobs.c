@@ -4,7 +4,6 @@
 #include <control/cluster.h>
 #include <errno.h>
 #include <jobs/history.h>
-#include <unistd.h>
 
 #define RECHECK_MS 5000u /* notices a scheduler that was replaced without closing the connection */
 
@@ -191,7 +190,9 @@ err_t table_tasks_each(struct control *c, uint64_t job, control_task_visit *visi
 {
     struct task_row rows[SCHEDULER_TASKS_ROWS_MAX / sizeof(struct task_row)];
     for (uint32_t rank = 0, bytes = sizeof rows; bytes == sizeof rows;) {
-        err_t err = SCHEDULER_CALL(c, tasks, job, rank, rows, sizeof rows, &bytes);
+        err_t err = SCHEDULER_CALL(c, task_versions, job, rank, rows, sizeof rows, &bytes);
+        if (err == E_BAD_SYSCALL) /* a scheduler of release 0.2 */
+            err = SCHEDULER_CALL(c, tasks, job, rank, rows, sizeof rows, &bytes);
         if (err)
             return err;
         for (uint32_t i = 0; i < bytes / sizeof rows[0]; rank = rows[i++].rank + 1)
@@ -236,12 +237,8 @@ err_t control_job_stop_rank(struct control *c, struct job_row *job, uint32_t ran
 
 err_t control_job_remove(struct control *c, const struct job_row *job)
 {
-    const uint32_t pause_us = 100000;
     char refusal[JOB_TEXT_MAX + 1] = "";
-    err_t err;
-    for (uint64_t deadline = deadline_in(c, PATIENCE_MS);
-         (err = SCHEDULER_CALL(c, remove, job->id, refusal)) == E_AGAIN && os_deadline_ms(0) < deadline;)
-        usleep(pause_us);
+    err_t err = SCHEDULER_CALL(c, remove, job->id, refusal);
     return err && err != E_NOT_FOUND ? err
                                      : scheduler_refusal(c, job->name, refusal); /* a repeated call finds nothing */
 }

@@ -103,11 +103,12 @@ static int scan_segment(const char *path, void *context)
     struct scan *scan = context;
     struct segment *segment = segment_at(scan->reader, path);
     struct stat status;
+    scan->reader->trimmed |= strcmp(strrchr(path, '/') + 1, STORE_LOG_TRIMMED) == 0;
     int error = segment ? open_segment(scan->reader, segment) : ENOMEM;
     if (!error)
         error =
             fstat(fileno(segment->file), &status) == 0 ? scan_records(scan->reader, segment, status.st_size) : errno;
-    if (error != ENOENT && !scan->error) /* a writer removes an empty segment after a failure */
+    if (error != ENOENT && !scan->error) /* a writer removes old segments, and an empty one after a failure */
         scan->error = error;
     return 0;
 }

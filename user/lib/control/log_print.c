@@ -77,17 +77,6 @@ static void write_whole_lines(struct reader *r, struct cursor *cursor, uint32_t 
     }
 }
 
-/* The length of an unfinished UTF-8 character at the end. */
-static size_t unfinished_character(const char *text, size_t bytes)
-{
-    for (size_t back = 1; back <= 3 && back <= bytes; back++) {
-        uint8_t byte = (uint8_t)text[bytes - back];
-        if ((byte & 0xc0) != 0x80) /* it starts a character, whose length its leading ones give */
-            return byte >= 0xc0 && (size_t)__builtin_clz(~((uint32_t)byte << 24)) > back ? back : 0;
-    }
-    return 0;
-}
-
 /* A character that two runs share goes into the second object. */
 static void write_json(struct reader *r, struct cursor *cursor, enum log_stream stream, const char *text, size_t bytes)
 {
@@ -98,7 +87,7 @@ static void write_json(struct reader *r, struct cursor *cursor, enum log_stream 
         memcpy(joined, cursor->held, before);
     memcpy(joined + before, text, bytes);
     bytes += before;
-    size_t rest = unfinished_character(joined, bytes);
+    size_t rest = lines_unfinished_character(joined, bytes);
     char *held = rest ? realloc(cursor->held, rest) : NULL;
     cursor->held_bytes = held ? (uint16_t)rest : 0;
     if (held)
@@ -116,12 +105,14 @@ void print_text(struct reader *r, struct cursor *cursor, uint32_t allocation, en
 {
     const struct control_log_query *q = r->query;
     if (offset > cursor->offset) {
-        print_gap(r, cursor, "%llu bytes were dropped because they could not be stored",
-                  (unsigned long long)(offset - cursor->offset));
+        print_gap(r, cursor, "%llu bytes were %s", (unsigned long long)(offset - cursor->offset),
+                  r->trimmed && !cursor->has_text ? "removed: a service keeps only its newest output"
+                                                  : "dropped because they could not be stored");
         cursor->offset = offset;
     }
     if (offset + bytes <= cursor->offset)
         return;
+    cursor->has_text = true;
     text += cursor->offset - offset;
     bytes -= cursor->offset - offset;
     if (q->only_stdout == q->only_stderr || q->only_stderr == (stream == LOG_STDERR)) {

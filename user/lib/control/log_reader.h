@@ -32,8 +32,9 @@ struct cursor {
     char *held; /* the start of a line, while several tasks are followed; in JSON, of a character */
     uint32_t rank;
     uint16_t held_bytes;
-    bool skipped; /* a later attempt was shown instead */
-    bool open;    /* it has stored records, but not its last */
+    bool has_text; /* some of it has been printed */
+    bool skipped;  /* a later attempt was shown instead */
+    bool open;     /* it has stored records, but not its last */
 };
 
 struct reader {
@@ -51,6 +52,7 @@ struct reader {
     uint64_t rounds, silent_nodes;
     struct lines lines;
     bool rank_was_lost; /* the one that the query names */
+    bool trimmed;       /* a service's oldest segments were removed */
     bool incomplete, denied, out_of_memory;
 };
 

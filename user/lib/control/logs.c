@@ -279,6 +279,8 @@ err_t control_job_logs(struct control *c, const struct job_row *job, const struc
     if (query->rank != CONTROL_ALL_RANKS && query->rank >= job->count)
         return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->name, query->rank, job->count);
     err_t err = print_rounds(&r);
+    if (!err && r.trimmed && !r.incomplete && !query->tail_bytes && (query->all || control_job_is_finished(&r.job.row)))
+        print_gap(&r, NULL, "earlier output was removed: a service keeps only its newest");
     if (!err && r.job.row.logs_lost)
         print_gap(&r, NULL, "the output of %u attempts could not be stored whole; their nodes' logs say why",
                   r.job.row.logs_lost);

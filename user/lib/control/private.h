@@ -19,7 +19,7 @@
 uint64_t deadline_in(const struct control *c, uint64_t ms);
 err_t scheduler_open(struct control *c, uint64_t deadline);
 void scheduler_close(struct control *c);
-/* True, after closing the connection, if the call should be made again. */
+/* True if the call should be made again. It closes a connection that has failed. */
 bool scheduler_retries(struct control *c, err_t err, uint64_t deadline);
 /* Sets c->error unless `err` is E_OK, and returns `err`. */
 err_t scheduler_result(struct control *c, err_t err);
@@ -74,6 +74,9 @@ err_t inputs_resolve(struct control_submission *s, const struct sched_spec *sour
 bool inputs_add_paths(struct control_submission *s);
 err_t inputs_upload(struct control_submission *s);
 bool path_is_shared(const char *path);
+
+/* directory.c: after inputs_resolve(). NULL: the job has none. */
+const char *directory_choose(const struct control_submission *s, const struct sched_spec *source);
 
 /* each.c: writes the lines of the file to s->list_path, and sets the count. Errors go to s->draft. */
 bool each_prepare(struct control_submission *s, const char *path);

@@ -110,7 +110,8 @@ static err_t add_options(struct control_submission *s, const struct sched_spec *
     if (!err && !source->named && !s->updated_job && !add_default_name(&s->draft, source))
         err = E_INVALID;
     bool keeps_directory = s->updated_job && !sched_item_next(source, SCHED_ARG, NULL);
-    if (!err && !keeps_directory && path_is_shared(s->base) && !sched_draft_add(&s->draft, SCHED_DIRECTORY, s->base))
+    const char *directory = err || keeps_directory ? NULL : directory_choose(s, source);
+    if (directory && !sched_draft_add(&s->draft, SCHED_DIRECTORY, directory))
         err = E_INVALID;
     return err;
 }

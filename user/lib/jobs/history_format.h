@@ -8,7 +8,7 @@
 #define APPEND_BYTES  65536u /* the file system never splits an append of up to this size */
 
 /* A job is written in this order, so a reader that finds its summary finds the rest. */
-enum frame_kind { FRAME_VOID, FRAME_ATTEMPT, FRAME_OWN_ATTEMPT, FRAME_SPEC, FRAME_JOB, FRAME_KINDS };
+enum frame_kind { FRAME_VOID, FRAME_ATTEMPT, FRAME_OWN_ATTEMPT, FRAME_SPEC, FRAME_INPUTS, FRAME_JOB, FRAME_KINDS };
 
 /* Little-endian. The content follows, padded with zeros to a multiple of 8 bytes. A later version may append fields to
  * it. */
@@ -24,7 +24,7 @@ struct spec_header {
     uint32_t owner, bytes;
 };
 
-_Static_assert(sizeof(struct frame) == 24 && sizeof(struct task_attempt) == 56 && sizeof(struct job_summary) == 408,
+_Static_assert(sizeof(struct frame) == 24 && sizeof(struct task_attempt) == 56 && sizeof(struct job_summary) == 416,
                "these are stored");
 
 static inline uint32_t frame_size(const struct frame *frame)

@@ -22,6 +22,8 @@ void history_path(enum frame_kind kind, uint64_t id, uint64_t token, uint32_t ow
     if (kind == FRAME_OWN_ATTEMPT)
         snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/attempts/%llu-%llx", (unsigned long long)id,
                  (unsigned long long)token);
+    else if (kind == FRAME_INPUTS)
+        snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/inputs");
     else if (kind == FRAME_SPEC)
         snprintf(path, STORE_PATH_MAX, HISTORY_ROOT "/specs/%llu.%u", group, owner);
     else
@@ -183,6 +185,29 @@ int history_find(uint64_t id, struct job_summary *job_out)
     struct search search = {id, job_out, false};
     int error = visit_group(id, keep_match, &search);
     return search.found && (!error || error == EBADMSG) ? 0 : error ? error : ENOENT;
+}
+
+/* ---- inputs ---- */
+
+struct inputs {
+    void (*visit)(uint64_t hash_prefix, void *context);
+    void *context;
+};
+
+static int visit_inputs(const struct frame *frame, void *context)
+{
+    const struct inputs *inputs = context;
+    const uint64_t *prefixes = (const void *)(frame + 1);
+    for (size_t i = 0; i < frame->bytes / sizeof *prefixes; i++)
+        inputs->visit(prefixes[i], inputs->context);
+    return 0;
+}
+
+int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *context)
+{
+    char path[STORE_PATH_MAX];
+    history_path(FRAME_INPUTS, 0, 0, 0, path);
+    return frames_read(path, visit_inputs, &(struct inputs){visit, context});
 }
 
 /* ---- what belongs to one job ---- */

@@ -46,6 +46,16 @@ bool history_add_job(struct history_batch *batch, const struct job_summary *job,
     return true;
 }
 
+bool history_add_inputs(struct history_batch *batch, const struct job_summary *job, const uint64_t *hash_prefixes,
+                        uint32_t count)
+{
+    size_t bytes = count * sizeof *hash_prefixes;
+    if (batch->capacity - batch->used < sizeof(struct frame) + bytes)
+        return false;
+    memcpy(add_frame(batch, FRAME_INPUTS, job->row.id, job->token, bytes), hash_prefixes, bytes);
+    return true;
+}
+
 void history_forget(struct history_batch *batch, uint64_t id)
 {
     EACH_FRAME(frame, batch->bytes, batch)
@@ -192,6 +202,8 @@ int history_remove(const struct job_summary *jobs, uint32_t count)
     for (uint32_t i = 0; i < count && !error; i++)
         if (!i || cluster_user(jobs[i].classes) != cluster_user(jobs[i - 1].classes))
             error = remove_from(FRAME_SPEC, &jobs[i], jobs, count);
+    if (!error)
+        error = remove_from(FRAME_INPUTS, jobs, jobs, count);
     if (!error)
         error = remove_from(FRAME_ATTEMPT, jobs, jobs, count);
     return error ? error : remove_from(FRAME_JOB, jobs, jobs, count);

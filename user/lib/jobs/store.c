@@ -1,4 +1,4 @@
-/* Inputs and logs of jobs as files under /data/.jobs. */
+/* The inputs of jobs, and operations on the files under /data/.jobs. */
 #include <abi/roles.h>
 #include <base/sha256.h>
 #include <dirent.h>
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define INPUTS      STORE_ROOT "/blobs"
-#define LOGS        STORE_ROOT "/logs"
+#define INPUTS_MODE 0711 /* whoever knows the hash of an input can have it delivered to a job */
 #define BLOCK_BYTES 65536u
 
 static int create(char *path, int flags, mode_t mode)
@@ -21,7 +21,7 @@ static int create(char *path, int flags, mode_t mode)
         return fd;
     for (char *slash = path + strlen(STORE_MOUNT); (slash = strchr(slash + 1, '/'));) {
         *slash = 0;
-        bool failed = mkdir(path, 0755) != 0 && errno != EEXIST;
+        bool failed = mkdir(path, strcmp(path, INPUTS) == 0 ? INPUTS_MODE : 0755) != 0 && errno != EEXIST;
         *slash = '/';
         if (failed)
             return -1;
@@ -29,15 +29,16 @@ static int create(char *path, int flags, mode_t mode)
     return open(path, O_WRONLY | O_CREAT | flags, mode);
 }
 
-/* Directories stay the admin's, so that nobody else can place a link where a job server will write. */
+/* Files and directories stay the admin's, so that nobody else can change what a job server will read or write. */
 int store_restrict(int fd, uint32_t reader)
 {
     struct stat status;
     if (fstat(fd, &status) != 0)
         return errno;
-    if (status.st_gid == OWNER_USER_ROLE || geteuid() != OWNER_ADMIN)
+    gid_t group = user_is_account(reader) ? reader : OWNER_USER_ROLE;
+    if (status.st_gid == group || geteuid() != OWNER_ADMIN)
         return 0;
-    return fchown(fd, user_is_account(reader) ? reader : OWNER_ADMIN, OWNER_USER_ROLE) == 0 ? 0 : errno;
+    return fchown(fd, OWNER_ADMIN, group) == 0 ? 0 : errno;
 }
 
 int store_create(char *path, int flags, uint32_t reader)
@@ -112,7 +113,7 @@ int store_put_input(const char *hash, const char *path, uint64_t token)
     if (stat(stored, &status) == 0)
         return 0;
     snprintf(partial, sizeof partial, INPUTS "/partial-%llx", (unsigned long long)token);
-    int out = errno == ENOENT ? store_create(partial, O_TRUNC, STORE_ANYONE) : -1;
+    int out = errno == ENOENT ? create(partial, O_TRUNC, 0600) : -1;
     if (out < 0)
         return errno;
     int error = copy_checked(path, out, hash);
@@ -168,6 +169,14 @@ int store_remove_tree(const char *path)
     return remove_entry(path, NULL);
 }
 
+/* Every request names its file by a whole path, so nobody else can put a link into a tree that they cannot enter. */
+int store_remove_users_tree(const char *path)
+{
+    if (rmdir(path) == 0 || errno == ENOENT)
+        return 0;
+    return chown(path, OWNER_ADMIN, OWNER_ADMIN) == 0 && chmod(path, 0700) == 0 ? store_remove_tree(path) : errno;
+}
+
 struct sweep {
     bool (*is_used)(const char *path, void *context);
     void *context;
@@ -179,54 +188,15 @@ static int sweep_entry(const char *path, void *context)
     return sweep->is_used(path, sweep->context) ? 0 : store_remove_tree(path);
 }
 
+int store_sweep(const char *directory, bool (*is_used)(const char *path, void *context), void *context)
+{
+    return store_each_entry(directory, sweep_entry, &(struct sweep){is_used, context});
+}
+
 int store_sweep_inputs(bool (*is_used)(const char *path, void *context), void *context)
 {
-    return store_each_entry(INPUTS, sweep_entry, &(struct sweep){is_used, context});
-}
-
-int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context)
-{
-    return store_each_entry(LOGS, sweep_entry, &(struct sweep){is_used, context});
-}
-
-/* The token keeps jobs apart that got the same id before and after the tables were restored. */
-static size_t log_directory(uint64_t job, uint64_t token, char path_out[STORE_PATH_MAX])
-{
-    return (size_t)snprintf(path_out, STORE_PATH_MAX, LOGS "/%llu-%llx", (unsigned long long)job,
-                            (unsigned long long)token);
-}
-
-int store_log_append(uint64_t job, uint64_t token, const char *writer, uint32_t reader, FILE **segment_out)
-{
-    char path[STORE_PATH_MAX];
-    size_t used = log_directory(job, token, path);
-    snprintf(path + used, sizeof path - used, "/%s", writer);
-    int fd =
-        store_create(path, 0, reader); /* no O_APPEND: there is one writer, so the records can be committed together */
-    if (fd < 0)
-        return errno;
-    *segment_out = lseek(fd, 0, SEEK_END) >= 0 ? fdopen(fd, "w") : NULL;
-    if (*segment_out) {
-        setvbuf(*segment_out, NULL, _IOFBF, BLOCK_BYTES);
-        return 0;
-    }
-    int error = errno;
-    close(fd);
-    return error;
-}
-
-int store_log_remove(uint64_t job, uint64_t token, const char *writer)
-{
-    char path[STORE_PATH_MAX];
-    size_t used = log_directory(job, token, path);
-    if (writer)
-        snprintf(path + used, sizeof path - used, "/%s", writer);
-    return store_remove_tree(path);
-}
-
-int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context)
-{
-    char path[STORE_PATH_MAX];
-    log_directory(job, token, path);
-    return store_each_entry(path, visit, context);
+    struct stat status;
+    if (stat(INPUTS, &status) == 0 && (status.st_mode & 0777) != INPUTS_MODE) /* of release 0.2 */
+        (void)chmod(INPUTS, INPUTS_MODE);
+    return store_sweep(INPUTS, is_used, context);
 }

@@ -62,10 +62,10 @@ static inline uint64_t earlier(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* An account sees the environment and the output of its own jobs only. */
+/* An account's environment and output are its own and the admins'. An account sees nobody else's. */
 static inline bool may_look_into(uint32_t classes, uint32_t job_classes)
 {
-    return !cluster_account(classes) || cluster_user(classes) == cluster_user(job_classes);
+    return cluster_user(classes) == OWNER_ADMIN || cluster_account(classes) == cluster_account(job_classes);
 }
 
 /* watch.c */

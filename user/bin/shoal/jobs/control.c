@@ -23,7 +23,7 @@ static void draw_progress(const struct job_row *job)
 /* Outlasts an outage of any length, and reports it once. */
 static err_t await_finish(struct job_row *job)
 {
-    bool terminal = isatty(STDERR_FILENO), warned = false;
+    bool terminal = isatty(STDERR_FILENO), warned = false, told = false;
     err_t err = E_OK;
     while (!control_job_is_finished(job) && err != E_NOT_FOUND && err != E_NO_RIGHT) {
         if (terminal && job->name[0])
@@ -34,6 +34,11 @@ static err_t await_finish(struct job_row *job)
         if (err)
             usleep(PROGRESS_MS * 1000);
         warned = err != E_OK;
+        if (!told && !control_job_is_finished(job) && strstr(job->reason, STORE_MOUNT)) {
+            fputs(terminal ? "\r\033[K" : "", stderr);
+            fail("%s", job->reason);
+            told = true;
+        }
     }
     if (terminal)
         fputs("\r\033[K", stderr);

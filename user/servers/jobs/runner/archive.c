@@ -2,15 +2,20 @@
  * survives its node.
  *
  * One thread takes the output that has been due for longest, and writes it with that of the job's other tasks in one
- * commit. Output leaves its buffer only once that has succeeded. If /data fails for longer than its patience, the node
- * drops output until a write succeeds again, and reports the attempts that lost some. */
+ * commit. Output leaves its buffer only once that has succeeded. While /data fails, a batch task waits.
+ * After a while a service, or a task that is to stop, goes on without its oldest output, and reports the loss. */
 #include <errno.h>
+#include <os/setting.h>
+#include <sys/statvfs.h>
 
 #include "runner.h"
 
 #define PATIENCE_MS      60000u /* for the file system to recover */
 #define FULL_PATIENCE_MS 10000u /* for space */
-#define DROPPING_MS      2000u  /* between tries for a running task, while output is dropped */
+#define FAILING_MS       2000u  /* between tries after that */
+#define SERVICE_SHARE    32u    /* a service's log may take this part of /data, within the next two limits */
+#define SERVICE_LOG_MIN  (4ull << 20)
+#define SERVICE_LOG_MAX  (1ull << 30)
 
 static struct os_cond due, settled;
 static uint32_t generation; /* a failed write may leave a partial record, so the next one starts a new segment */
@@ -18,10 +23,17 @@ static uint64_t failing_since, failed_at; /* 0: the last write succeeded */
 
 void archive_by(struct output *o, uint64_t deadline)
 {
-    if (o->due_at && (o->due_at <= deadline || (runner.dropping && !o->closed)))
+    if (o->due_at && (o->due_at <= deadline || (runner.store != STORE_WORKS && !o->closed)))
         return;
     o->due_at = deadline;
     os_cond_signal(&due);
+}
+
+bool archive_may_drop(const struct task *task)
+{
+    bool is_to_stop = task->stop_cause || __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
+    return runner.store == STORE_ABSENT ||
+           (runner.store == STORE_FAILING && (is_to_stop || task->job->spec.restart == JOB_RESTART_ALWAYS));
 }
 
 void archive_log(struct task *task)
@@ -46,7 +58,8 @@ static struct task *await_batch(void)
         for (const struct task *task = runner.tasks; task; task = task->next)
             if (task->output.due_at && (!first || task->output.due_at < first->output.due_at))
                 first = task;
-        runner.dropping &= first != NULL; /* the next output gets a try of its own */
+        if (!first) /* the next output gets a try of its own */
+            runner.store = STORE_WORKS;
         if (first && first->output.due_at <= now_ns())
             break;
     }
@@ -99,15 +112,32 @@ static int write_record(FILE *segment, struct task *task, bool is_format_1)
     return error;
 }
 
+static uint64_t service_log_bytes(void)
+{
+    static uint64_t known, until;
+    struct statvfs space;
+    const char *setting = os_setting("service_log_mib");
+    if (setting)
+        return strtoull(setting, NULL, 10) << 20;
+    if (now_ns() >= until && statvfs(STORE_MOUNT, &space) == 0 && space.f_blocks) {
+        known = earlier((uint64_t)space.f_blocks * space.f_frsize / SERVICE_SHARE, SERVICE_LOG_MAX);
+        until = os_deadline_ms(PATIENCE_MS);
+    }
+    return !known ? SERVICE_LOG_MAX : known < SERVICE_LOG_MIN ? SERVICE_LOG_MIN : known;
+}
+
 static int write_batch(struct task *batch)
 {
     const struct local_job *job = batch->job;
     bool is_format_1 = format_level() < SCHED_LEVEL_HISTORY;
-    char writer[48];
+    struct log_writer w = {.job = job->id, .token = job->spec.token, .reader = STORE_ANYONE};
     FILE *segment;
-    snprintf(writer, sizeof writer, "%u-%llx-%u", job_server.node, (unsigned long long)runner.fence, generation);
-    int error = store_log_append(job->id, job->spec.token, writer,
-                                 is_format_1 ? STORE_ANYONE : cluster_user(job->spec.classes), &segment);
+    if (!is_format_1) {
+        w.reader = cluster_user(job->spec.classes);
+        w.limit_bytes = job->spec.restart == JOB_RESTART_ALWAYS ? service_log_bytes() : 0;
+    }
+    snprintf(w.name, sizeof w.name, "%u-%llx-%u", job_server.node, (unsigned long long)runner.fence, generation);
+    int error = store_log_append(&w, &segment);
     if (error)
         return error;
     bool was_empty = ftell(segment) == 0;
@@ -115,18 +145,32 @@ static int write_batch(struct task *batch)
         error = write_record(segment, task, is_format_1);
     if (fclose(segment) != 0 && !error)
         error = errno;
-    if (error && (!was_empty || store_log_remove(job->id, job->spec.token, writer) != 0))
+    if (error && (!was_empty || store_log_remove(job->id, job->spec.token, w.segment) != 0))
         generation++;
     return error;
 }
 
-static bool is_out_of_patience(int error)
+/* The caller holds the lock. */
+static void note_result(int error, uint64_t job)
 {
-    if (!failing_since || now_ns() - failed_at > PATIENCE_MS * 1000000ull)
-        failing_since = now_ns();
+    if (!error || !failing_since || now_ns() - failed_at > PATIENCE_MS * 1000000ull)
+        failing_since = error ? now_ns() : 0;
     failed_at = now_ns();
-    uint64_t patience_ms = error == ENOENT || error == EROFS ? 0 : error == ENOSPC ? FULL_PATIENCE_MS : PATIENCE_MS;
-    return now_ns() - failing_since >= patience_ms * 1000000;
+    uint64_t patience_ms = error == ENOSPC ? FULL_PATIENCE_MS : PATIENCE_MS;
+    bool worked = runner.store == STORE_WORKS, is_late = error && failed_at - failing_since >= patience_ms * 1000000;
+    runner.store = error == ENOENT || error == EROFS ? STORE_ABSENT : is_late ? STORE_FAILING : STORE_WORKS;
+    if (worked && runner.store != STORE_WORKS)
+        os_log("jobs: cannot store a log of job %llu: %s", (unsigned long long)job, strerror(error));
+}
+
+static void set_waiting(struct task *task, bool waits)
+{
+    if (task->output.waits == waits)
+        return;
+    task->output.waits = waits;
+    task->changes++;
+    task->changed_at = now_ns();
+    os_signal(job_server.runner_events, RUNNER_TASKS);
 }
 
 static void settle(struct output *o)
@@ -137,8 +181,10 @@ static void settle(struct output *o)
     os_cond_broadcast(&settled);
 }
 
-static void stored(struct output *o)
+static void stored(struct task *task)
 {
+    struct output *o = &task->output;
+    set_waiting(task, false);
     output_release(o, o->sent);
     o->due_at = 0;
     if (o->sent_last)
@@ -149,10 +195,13 @@ static void stored(struct output *o)
         output_schedule(o);
 }
 
-static void not_stored(struct output *o)
+static void not_stored(struct task *task)
 {
-    if (!runner.dropping || !o->closed) {
-        o->due_at = os_deadline_ms(runner.dropping ? DROPPING_MS : RETRY_MS);
+    struct output *o = &task->output;
+    bool drops = archive_may_drop(task);
+    set_waiting(task, runner.store != STORE_WORKS && !drops);
+    if (!drops || !o->closed) {
+        o->due_at = os_deadline_ms(runner.store == STORE_WORKS ? RETRY_MS : FAILING_MS);
         return;
     }
     o->lost = true;
@@ -166,16 +215,10 @@ void archive_thread(void)
         struct task *batch = await_batch();
         os_mutex_unlock(&runner.lock);
         int error = write_batch(batch);
-        bool dropping = error && is_out_of_patience(error);
-        if (dropping && !runner.dropping)
-            os_log("jobs: cannot store a log of job %llu, so output is dropped: %s", (unsigned long long)batch->job->id,
-                   strerror(error));
-        if (!error)
-            failing_since = 0;
         os_mutex_lock(&runner.lock);
-        runner.dropping = dropping;
+        note_result(error, batch->job->id);
         for (struct task *task = batch; task; task = task->next_in_batch)
-            (error ? not_stored : stored)(&task->output);
+            (error ? not_stored : stored)(task);
         os_signal(job_server.output_events, OUTPUT_ROOM);
     }
 }

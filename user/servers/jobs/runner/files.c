@@ -1,24 +1,24 @@
 /* A task's own files: its scratch directory, and its line of --each. */
 #include <errno.h>
+#include <idl/names.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "runner.h"
 
-static FILE *open_list(const struct local_job *job)
-{
-    char path[STORE_PATH_MAX];
-    snprintf(path, sizeof path, "%s/%s", job->directory, sched_item_next(&job->spec, SCHED_LIST, NULL));
-    return fopen(path, "r");
-}
-
+/* The list stays open, because the job's owner can later replace it with a link. */
 int list_index(struct local_job *job)
 {
-    if (!sched_item_next(&job->spec, SCHED_LIST, NULL))
+    char path[STORE_PATH_MAX];
+    const char *name = sched_item_next(&job->spec, SCHED_LIST, NULL);
+    if (!name)
         return 0;
+    snprintf(path, sizeof path, "%s/%s", job->directory, name);
+    if (job->list)
+        fclose(job->list);
     free(job->list_offsets);
     job->list_offsets = calloc(job->spec.count / LIST_STEP + 1, sizeof job->list_offsets[0]);
-    FILE *list = job->list_offsets ? open_list(job) : NULL;
+    FILE *list = job->list = job->list_offsets ? fopen(path, "r") : NULL;
     if (!list)
         return errno;
     uint32_t lines = 0, offset = 0;
@@ -27,28 +27,27 @@ int list_index(struct local_job *job)
         if (c == '\n' && ++lines % LIST_STEP == 0)
             job->list_offsets[lines / LIST_STEP] = offset;
     }
-    int error = ferror(list) ? errno : lines < job->spec.count ? EBADMSG : 0;
-    fclose(list);
-    return error;
+    return ferror(list) ? errno : lines < job->spec.count ? EBADMSG : 0;
 }
 
 int list_item(const struct task *task, char **item_out)
 {
-    const struct local_job *job = task->job;
+    struct local_job *job = task->job;
     *item_out = NULL;
     if (!job->list_offsets)
         return 0;
     if (task->row.rank >= job->spec.count)
         return ERANGE;
     char *line = malloc(SCHED_LINE_MAX + sizeof "\n");
-    FILE *list = line ? open_list(job) : NULL;
-    int error = !list || fseek(list, job->list_offsets[task->row.rank / LIST_STEP], SEEK_SET) != 0 ? errno : 0;
+    if (!line)
+        return ENOMEM;
+    os_mutex_lock(&job->staging);
+    int error = fseek(job->list, job->list_offsets[task->row.rank / LIST_STEP], SEEK_SET) != 0 ? errno : 0;
     for (uint32_t left = task->row.rank % LIST_STEP + 1; left && !error; left--)
-        if (!fgets(line, SCHED_LINE_MAX + sizeof "\n", list) || !strchr(line, '\n'))
+        if (!fgets(line, SCHED_LINE_MAX + sizeof "\n", job->list) || !strchr(line, '\n'))
             error = EBADMSG;
-    if (list)
-        fclose(list);
-    if (error || !line) {
+    os_mutex_unlock(&job->staging);
+    if (error) {
         free(line);
         return error;
     }
@@ -83,4 +82,55 @@ int scratch_make(struct task *task)
         return errno;
     int error = link_inputs(task);
     return error ? error : owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0 ? errno : 0;
+}
+
+/* Release 0.2 ran such a job in /tmp, and its scripts look for their results there. */
+static bool leaves_files_in_tmp(const struct local_job *job)
+{
+    return !job->directory[0] && !cluster_account(job->spec.classes) &&
+           !sched_item_next(&job->spec, SCHED_IMAGE, NULL) && !sched_item_next(&job->spec, SCHED_DIRECTORY, NULL) &&
+           !job->spec.mpi;
+}
+
+const char *task_directory(const struct task *task)
+{
+    const char *given = sched_item_next(&task->job->spec, SCHED_DIRECTORY, NULL);
+    bool is_alone = task->row.count == 1 || task->job->spec.per_node == 1;
+    return given ? given : is_alone && leaves_files_in_tmp(task->job) ? "/tmp" : task->scratch;
+}
+
+struct move {
+    handle_t names; /* with the task's role. That server follows no links */
+    size_t scratch_length;
+};
+
+static int move_entry(const char *path, void *context)
+{
+    const struct move *move = context;
+    char *target = malloc(STORE_PATH_MAX);
+    if (!target)
+        return ENOMEM;
+    snprintf(target, STORE_PATH_MAX, "/tmp%s", path + move->scratch_length);
+    err_t err = names_rename(move->names, DEADLINE_NEVER, path, target);
+    free(target);
+    return err == E_NOT_EMPTY ? store_each_entry(path, move_entry, context) : 0;
+}
+
+static void move_to_tmp(const struct task *task)
+{
+    struct spawn role = {.deadline = DEADLINE_NEVER, .handles[STARTUP_CLUSTER] = task->job->cluster};
+    if (os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN)) == E_OK)
+        (void)store_each_entry(task->scratch, move_entry,
+                               &(struct move){role.handles[STARTUP_NAMES], strlen(task->scratch)});
+    os_handle_close(role.handles[STARTUP_NAMES]);
+    os_handle_close(role.service);
+}
+
+void scratch_remove(const struct task *task)
+{
+    if (!task->scratch[0] || rmdir(task->scratch) == 0)
+        return;
+    if (leaves_files_in_tmp(task->job) && task_directory(task) == task->scratch)
+        move_to_tmp(task);
+    (void)store_remove_users_tree(task->scratch);
 }

@@ -66,8 +66,10 @@ uint64_t jobs_expire(void)
             link = &job->next;
             continue;
         }
+        if (job->list)
+            fclose(job->list);
         if (job->directory[0])
-            (void)store_remove_tree(job->directory);
+            (void)store_remove_users_tree(job->directory);
         os_handle_close(job->cluster);
         *link = job->next;
         free(job->list_offsets);
@@ -81,7 +83,7 @@ static int copy_inputs(struct local_job *job)
     char path[STORE_PATH_MAX];
     uid_t owner = cluster_user(job->spec.classes);
     (void)mkdir(STAGING_ROOT, 0755);
-    (void)store_remove_tree(job->directory); /* an earlier server may have left it to the user role */
+    (void)store_remove_users_tree(job->directory); /* an earlier server may have left it to the user role */
     if (mkdir(job->directory, 0750) != 0)
         return errno;
     SCHED_EACH_ITEM(input, &job->spec, SCHED_FILE)
@@ -103,7 +105,7 @@ int job_stage(struct local_job *job)
     int error = job->staged ? 0 : copy_inputs(job);
     job->staged = !error;
     if (error)
-        (void)store_remove_tree(job->directory);
+        (void)store_remove_users_tree(job->directory);
     os_mutex_unlock(&job->staging);
     return error;
 }

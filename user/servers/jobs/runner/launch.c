@@ -154,13 +154,12 @@ static err_t spawn_with_handles(struct spawn *s, const struct task *task, bool i
 static err_t launch(const struct task *task, const char *item, bool is_check, struct spawned *process_out)
 {
     const struct local_job *job = task->job;
-    const char *directory = sched_item_next(&job->spec, SCHED_DIRECTORY, NULL);
     char path[STORE_PATH_MAX];
     struct words words;
     if (!words_init(&words, &job->spec, item))
         return E_NO_MEMORY;
     struct spawn s = {.path = path,
-                      .directory = directory ? directory : task->scratch,
+                      .directory = task_directory(task),
                       .contained = true,
                       .cpu_millis = is_check ? 0 : job->spec.millicores,
                       .memory_bytes = is_check ? 0 : job->spec.memory_bytes,

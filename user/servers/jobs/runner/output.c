@@ -1,5 +1,5 @@
-/* The output of running tasks, until archive.c has stored it. A task whose buffer is full waits. Only after /data has
- * failed for a while is the oldest output dropped instead, which the log's offsets show. */
+/* The output of running tasks, until archive.c has stored it. A task whose buffer is full waits. If archive.c allows
+ * it, the oldest output is dropped instead, which the log's offsets show. */
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -73,9 +73,10 @@ void output_schedule(struct output *o)
         archive_by(o, os_deadline_ms(o->used >= OUTPUT_BATCH ? 0 : OUTPUT_DELAY_MS));
 }
 
-static err_t append(struct output *o, enum log_stream stream, const char *bytes, uint32_t count)
+static err_t append(struct task *task, enum log_stream stream, const char *bytes, uint32_t count)
 {
-    if (runner.dropping && is_full(o)) {
+    struct output *o = &task->output;
+    if (archive_may_drop(task) && is_full(o)) {
         output_release(o, o->start + (o->end - o->start) / 2 + LOG_RUN_MAX);
         o->lost = true;
     }
@@ -153,7 +154,7 @@ bool output_is_full(uint64_t badge)
 {
     os_mutex_lock(&runner.lock);
     struct task *task = writer_of(badge);
-    bool full = task && !runner.dropping && is_full(&task->output);
+    bool full = task && !archive_may_drop(task) && is_full(&task->output);
     if (full)
         archive_by(&task->output, now_ns());
     os_mutex_unlock(&runner.lock);
@@ -167,7 +168,7 @@ err_t output_write(uint64_t badge, const char *bytes, uint32_t count)
     os_mutex_lock(&runner.lock);
     struct task *task = writer_of(badge);
     bool first = task && !task->output.end;
-    err_t err = task ? append(&task->output, badge % BADGE_STEP, bytes, count) : E_PIPE;
+    err_t err = task ? append(task, badge % BADGE_STEP, bytes, count) : E_PIPE;
     if (!err && task->row.count <= SCHED_SMALL_JOB)
         write_copy(task, first, bytes, count);
     os_mutex_unlock(&runner.lock);

@@ -4,6 +4,7 @@
 #include <os/fence.h>
 #include <os/job.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include "runner.h"
 
@@ -22,8 +23,8 @@ static struct node_load load;
 
 static bool has_news(const struct task *task)
 {
-    bool changed = task->acknowledged != PHASE_RUNNING || task->changes != task->changes_acknowledged;
-    return task->phase == PHASE_DONE || (task->phase == PHASE_RUNNING && changed);
+    bool changed = task->acknowledged != task->phase || task->changes != task->changes_acknowledged;
+    return task->phase == PHASE_DONE || ((task->phase == PHASE_RUNNING || task->output.waits) && changed);
 }
 
 static uint32_t collect_news(struct task_news news[NEWS_MAX])
@@ -43,7 +44,7 @@ static uint32_t collect_news(struct task_news news[NEWS_MAX])
                                            .cause = task->phase == PHASE_DONE ? task->end.cause : EXIT_RUNNING,
                                            .code = task->end.code,
                                            .log_lost = task->output.lost};
-        news[count++] = (struct task_news){report, task->usage, task->memory_bytes, task->healthy};
+        news[count++] = (struct task_news){report, task->usage, task->memory_bytes, task->healthy, task->output.waits};
     }
     os_mutex_unlock(&runner.lock);
     return count;
@@ -218,7 +219,8 @@ static void register_node(void)
 
 void runner_thread(void)
 {
-    (void)store_remove_tree(STAGING_ROOT);
+    if (store_remove_users_tree(STAGING_ROOT) != 0)
+        (void)chmod(STAGING_ROOT, 0755);
     register_node();
     if (!thread_start(archive_thread))
         server_restart("out of memory");

@@ -25,7 +25,8 @@ struct local_job {
     struct os_mutex staging;
     bool staged;
     char directory[48];     /* of its inputs; empty if it has none */
-    uint32_t *list_offsets; /* of every LIST_STEP-th line of --each */
+    FILE *list;             /* of --each; `staging` guards it */
+    uint32_t *list_offsets; /* of its every LIST_STEP-th line */
     struct sched_spec spec;
     uint8_t encoded[JOB_SPEC_MAX];
 };
@@ -47,6 +48,7 @@ struct output {
     uint64_t sent;       /* `end` when the archive last took a copy */
     uint64_t due_at;     /* when to store it; 0: there is nothing to store */
     bool closed, sent_last, settled, lost;
+    bool waits; /* /data has failed for a while, and none of it may be dropped */
 };
 
 enum phase { PHASE_QUEUED, PHASE_STARTING, PHASE_RUNNING, PHASE_STORING, PHASE_DONE };
@@ -63,7 +65,7 @@ struct task {
     uint64_t terminate_at; /* 0: it has not been asked to stop */
     uint32_t stop_cause;   /* TASK_TIMED_OUT or TASK_UNHEALTHY, if the runner itself stops it */
     bool healthy;
-    uint32_t changes, changes_sent, changes_acknowledged; /* of its health or its memory */
+    uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
     uint64_t memory_bytes, cpu_ns;                        /* as last measured */
     struct task_usage usage;
     char scratch[48];
@@ -77,7 +79,7 @@ struct runner {
     handle_t registration;
     uint64_t fence;
     struct offered_spec offered;
-    bool dropping; /* logs cannot be stored, and tasks no longer wait for that */
+    enum { STORE_WORKS, STORE_FAILING /* for a while */, STORE_ABSENT } store;
 };
 extern struct runner runner;
 
@@ -93,6 +95,8 @@ int list_index(struct local_job *job);
 /* The task's line of --each. The caller frees it. */
 int list_item(const struct task *task, char **item_out);
 int scratch_make(struct task *task);
+const char *task_directory(const struct task *task); /* where it starts */
+void scratch_remove(const struct task *task);
 
 /* worker.c: finds a thread for a queued task. The caller holds the lock. */
 void worker_assign(struct task *task);
@@ -119,8 +123,9 @@ void output_schedule(struct output *output);                 /* tells the archiv
 
 /* archive.c */
 void archive_thread(void);
-/* The caller holds the lock. */
+/* For these two, the caller holds the lock. */
 void archive_by(struct output *output, uint64_t deadline);
+bool archive_may_drop(const struct task *task);
 /* Blocks until the ended task's log is durable, or cannot be stored. */
 void archive_log(struct task *task);
 

@@ -80,9 +80,8 @@ static void run(struct task *task)
     os_handle_close(task->process.control);
     if (task->stop_cause)
         task->end = (struct spawn_end){.cause = task->stop_cause};
+    scratch_remove(task);
     archive_log(task);
-    if (task->scratch[0] && rmdir(task->scratch) != 0)
-        (void)store_remove_tree(task->scratch);
     enter_phase(task, PHASE_DONE);
 }
 

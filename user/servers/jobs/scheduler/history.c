@@ -1,5 +1,6 @@
 /* The scheduler's side of the history. Its thread never waits for /data: it queues records, and hands them to a writer
- * thread in batches. The writer tries a batch until it is stored, and removes jobs in between. */
+ * thread in batches. The writer tries a batch until it is stored, and in between removes jobs and reads those that
+ * `job retry` needs. */
 #include <errno.h>
 #include <jobs/history.h>
 
@@ -17,6 +18,17 @@ struct removal {
     uint32_t classes; /* the caller's */
     bool known;       /* else only the id of `job` is */
     struct job_summary job;
+};
+
+/* A call of scheduler.retry for a job that has left the tables. */
+struct recall {
+    handle_t reply;
+    uint32_t classes, first;
+    uint8_t ranks[JOB_RETRY_RANKS / 8];
+    int error;
+    struct job_summary job;
+    uint32_t spec_bytes;
+    uint8_t spec[JOB_SPEC_MAX];
 };
 
 struct os_mutex history_files;
@@ -38,6 +50,8 @@ static struct {
     _Atomic int error; /* of the last try */
     struct removal removals[REMOVALS_MAX];
     _Atomic uint32_t removal_count;
+    _Atomic enum { RECALL_NONE, RECALL_ASKED, RECALL_READ } recalling;
+    struct recall recall; /* the writer's while it is asked for */
 } shared;
 
 /* ---- the writer ---- */
@@ -68,23 +82,34 @@ static void write_batch(void)
     shared.error = error;
 }
 
+static void read_recalled(struct recall *recall)
+{
+    recall->error = history_find(recall->job.row.id, &recall->job);
+    if (!recall->error)
+        recall->error = history_spec(&recall->job, recall->spec, &recall->spec_bytes);
+    shared.recalling = RECALL_READ;
+    os_signal(job_server.scheduler_events, SCHEDULER_HISTORY);
+}
+
 static void writer_thread(void)
 {
     os_mutex_lock(&shared.lock);
     for (uint64_t again_at = 0;;) {
-        while (!shared.removal_count && (!shared.writing || now_ns() < again_at))
+        while (!shared.removal_count && shared.recalling != RECALL_ASKED && (!shared.writing || now_ns() < again_at))
             os_cond_wait(&shared.work, &shared.lock, shared.writing ? again_at : DEADLINE_NEVER);
-        bool removes = shared.removal_count, writing = shared.writing;
+        bool removes = shared.removal_count, writing = shared.writing, recalls = shared.recalling == RECALL_ASKED;
         struct removal removal = removes ? shared.removals[--shared.removal_count] : (struct removal){0};
         os_mutex_unlock(&shared.lock);
         os_mutex_lock(&history_files);
         if (removes)
             remove_job(&removal, writing);
+        else if (recalls)
+            read_recalled(&shared.recall);
         else
             write_batch();
         os_mutex_unlock(&history_files);
         os_mutex_lock(&shared.lock);
-        if (removes)
+        if (removes || recalls)
             continue;
         shared.writing = shared.error != 0;
         again_at = shared.error ? os_deadline_ms(AGAIN_MS) : 0;
@@ -103,7 +128,15 @@ static bool queue_attempt(const struct sched_job *job, const struct task_attempt
 static bool queue_job(const struct sched_job *job)
 {
     struct job_summary summary;
+    uint64_t inputs[SCHED_ITEMS_MAX / SCHED_HASH_CHARS];
+    uint32_t count = 0;
     sched_summarize(sched, job, &summary);
+    SCHED_EACH_ITEM(hash, &job->spec, SCHED_FILE)
+    {
+        inputs[count++] = hash_prefix(hash);
+    }
+    if (count && may_be_retried(job) && !history_add_inputs(&queue, &summary, inputs, count))
+        return false;
     return history_add_job(&queue, &summary, job->current->encoded, job->current->bytes);
 }
 
@@ -192,4 +225,48 @@ err_t history_remove_later(struct request *r, uint64_t id, const struct job_summ
     os_cond_signal(&shared.work);
     os_mutex_unlock(&shared.lock);
     return REPLY_LATER;
+}
+
+err_t history_retry_later(struct request *r, const struct scheduler_retry_in *in)
+{
+    if (shared.recalling != RECALL_NONE)
+        return E_AGAIN;
+    shared.recall = (struct recall){
+        .reply = request_keep(r), .classes = (uint32_t)r->badge, .first = in->first, .job.row.id = in->job};
+    memcpy(shared.recall.ranks, in->ranks, sizeof shared.recall.ranks);
+    os_mutex_lock(&shared.lock);
+    shared.recalling = RECALL_ASKED;
+    os_cond_signal(&shared.work);
+    os_mutex_unlock(&shared.lock);
+    return REPLY_LATER;
+}
+
+static err_t retry_recalled(const struct recall *recall, uint32_t *queued_out, char refusal[JOB_TEXT_MAX + 1])
+{
+    if (recall->error == ENOENT)
+        return E_NOT_FOUND;
+    if (recall->error) {
+        snprintf(refusal, JOB_TEXT_MAX + 1, "cannot read the history in " STORE_ROOT ": %s", strerror(recall->error));
+        return E_OK;
+    }
+    if (!may_change(recall->classes, recall->job.classes))
+        return E_NO_RIGHT;
+    if (sched_find(sched, recall->job.row.id)) /* a new job has got the id of one from before a restore */
+        return E_NOT_FOUND;
+    change_begin();
+    struct sched_job *job = sched_restore(sched, &recall->job, recall->spec, recall->spec_bytes, refusal);
+    *queued_out = job ? sched_retry(sched, job, recall->first, recall->ranks, refusal) : 0;
+    return change_end();
+}
+
+void history_answer_retry(void)
+{
+    char refusal[JOB_TEXT_MAX + 1] = "";
+    struct scheduler_retry_out out = {.refusal = refusal};
+    if (shared.recalling != RECALL_READ)
+        return;
+    err_t err = retry_recalled(&shared.recall, &out.queued, refusal);
+    out.refusal_length = (uint32_t)strlen(refusal);
+    scheduler_retry_reply(shared.recall.reply, err, &out);
+    shared.recalling = RECALL_NONE;
 }

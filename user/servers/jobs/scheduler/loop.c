@@ -122,6 +122,7 @@ static void on_notified(struct server *s, uint64_t events)
         history_written();
     sweep_expire();
     (void)change_end(); /* the timer tries again */
+    history_answer_retry();
 }
 
 static void on_closed(struct server *s, uint64_t badge)

@@ -55,17 +55,32 @@ static err_t handle_list(struct request *r, const struct scheduler_list_in *in, 
     return E_OK;
 }
 
+static uint32_t collect_tasks(const struct sched_job *job, uint32_t rank)
+{
+    uint32_t count = 0;
+    for (const struct sched_task *task = job ? job->tasks : NULL; task && count < ROWS_OF(struct task_row);
+         task = task->next)
+        if (task->row.rank >= rank)
+            rows.tasks[count++] = task->row;
+    return count;
+}
+
 static err_t handle_tasks(struct request *r, const struct scheduler_tasks_in *in, struct scheduler_tasks_out *out)
 {
     const struct sched_job *job = sched_find(sched, in->job);
-    uint32_t count = 0;
-    if (!job)
-        return E_NOT_FOUND;
-    for (const struct sched_task *task = job->tasks; task && count < ROWS_OF(struct task_row); task = task->next)
-        if (task->row.rank >= in->rank)
-            rows.tasks[count++] = task->row;
+    uint32_t count = collect_tasks(job, in->rank);
+    for (uint32_t i = 0; i < count; i++)
+        rows.tasks[i].version = 0;
     ANSWER_ROWS(out, rows.tasks, count);
-    return E_OK;
+    return job ? E_OK : E_NOT_FOUND;
+}
+
+static err_t handle_task_versions(struct request *r, const struct scheduler_task_versions_in *in,
+                                  struct scheduler_task_versions_out *out)
+{
+    const struct sched_job *job = sched_find(sched, in->job);
+    ANSWER_ROWS(out, rows.tasks, collect_tasks(job, in->rank));
+    return job ? E_OK : E_NOT_FOUND;
 }
 
 static err_t handle_summary(struct request *r, const struct scheduler_summary_in *in, struct scheduler_summary_out *out)
@@ -90,7 +105,7 @@ static err_t handle_summaries(struct request *r, const struct scheduler_summarie
     return E_OK;
 }
 
-/* The encoded specification as the caller may see it. */
+/* The encoded specification as the caller may see it. Whoever knows the hash of an input can have it delivered. */
 static const void *spec_for(const struct request *r, const struct sched_version *version, uint32_t *bytes_out)
 {
     static struct sched_draft visible;
@@ -102,8 +117,10 @@ static const void *spec_for(const struct request *r, const struct sched_version 
     visible.spec.items_bytes = 0;
     SCHED_EACH_ITEM(item, &version->spec, 0)
     {
-        if (sched_item_tag(item) != SCHED_ENV)
-            (void)sched_draft_add(&visible, sched_item_tag(item), item);
+        char *text = visible.items + visible.spec.items_bytes + 1;
+        if (sched_item_tag(item) != SCHED_ENV && sched_draft_add(&visible, sched_item_tag(item), item) &&
+            sched_item_tag(item) == SCHED_FILE)
+            memset(text, '0', SCHED_HASH_CHARS);
     }
     *bytes_out = sched_spec_encode(&visible.spec, rows.spec);
     return rows.spec;
@@ -210,7 +227,7 @@ static err_t handle_retry(struct request *r, const struct scheduler_retry_in *in
     struct sched_job *job;
     err_t err = in->ranks_length == JOB_RETRY_RANKS / 8 ? job_to_change(r, in->job, &job) : E_BAD_MESSAGE;
     if (err)
-        return err;
+        return err == E_NOT_FOUND ? history_retry_later(r, in) : err;
     out->queued = sched_retry(sched, job, in->first, in->ranks, refusal);
     ANSWER_REFUSAL(out, refusal);
     return change_end();
@@ -248,8 +265,14 @@ static err_t handle_remove(struct request *r, const struct scheduler_remove_in *
     struct sched_job *job;
     struct job_summary summary;
     err_t err = history_can_remove() ? job_to_change(r, in->job, &job) : E_AGAIN;
+    if (err == E_NOT_FOUND) {
+        change_begin();
+        sweep_request(); /* of its inputs */
+        (void)change_end();
+        return history_remove_later(r, in->job, NULL);
+    }
     if (err)
-        return err == E_NOT_FOUND ? history_remove_later(r, in->job, NULL) : err;
+        return err;
     if (!job->finished) {
         ANSWER_REFUSAL(out, "it has not finished; stop it first");
         return E_OK;
@@ -371,6 +394,7 @@ const struct scheduler_server scheduler_handlers = {
     .find = handle_find,
     .list = handle_list,
     .tasks = handle_tasks,
+    .task_versions = handle_task_versions,
     .spec = handle_spec,
     .wait = handle_wait,
     .stop = handle_stop,

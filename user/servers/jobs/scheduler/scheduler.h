@@ -35,13 +35,23 @@ err_t history_flush(struct request *r);
 /* Removes a job's files and then answers. With NULL it looks the job up, and checks the caller's rights. */
 bool history_can_remove(void);
 err_t history_remove_later(struct request *r, uint64_t id, const struct job_summary *job);
+/* For a job that is not in the tables. history_answer_retry() follows SCHEDULER_HISTORY, outside a change. */
+err_t history_retry_later(struct request *r, const struct scheduler_retry_in *in);
+void history_answer_retry(void);
 /* Held by the thread that changes the history's files. */
 extern struct os_mutex history_files;
 
 /* requests.c */
 bool may_change(uint32_t classes, uint32_t job_classes);
 
+/* Then it keeps its inputs. */
+static inline bool may_be_retried(const struct sched_job *job)
+{
+    return job->failed && !job->stopped;
+}
+
 /* sweep.c */
+uint64_t hash_prefix(const char *hash);
 bool upload_begin(void);
 void upload_end(void);
 void sweep_request(void);

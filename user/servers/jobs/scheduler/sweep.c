@@ -44,7 +44,7 @@ static int compare(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static uint64_t hash_prefix(const char *hash)
+uint64_t hash_prefix(const char *hash)
 {
     char digits[17];
     snprintf(digits, sizeof digits, "%s", hash);
@@ -148,10 +148,30 @@ void sweep_expire(void)
 
 /* ---- sweeping ---- */
 
+static void note_kept_input(uint64_t prefix, void *error_out)
+{
+    uint64_t *used = realloc(snapshot.used, (snapshot.count + 1) * sizeof *used);
+    if (!used) {
+        *(int *)error_out = ENOMEM;
+        return;
+    }
+    used[snapshot.count++] = prefix;
+    snapshot.used = used;
+}
+
+/* The history is read after the snapshot, so it has every job that had left the tables by then. */
+static int note_kept_inputs(void)
+{
+    int own = 0, error = snapshot.has_history ? history_inputs(note_kept_input, &own) : 0;
+    return error && error != EBADMSG ? error : own;
+}
+
 static void sweep_thread(void)
 {
+    int error = note_kept_inputs();
     qsort(snapshot.used, snapshot.count, sizeof snapshot.used[0], compare);
-    int error = store_sweep_inputs(input_is_used, NULL);
+    if (!error)
+        error = store_sweep_inputs(input_is_used, NULL);
     (void)image_sweep(image_is_used, NULL); /* `image remove` reports what is wrong with that store */
     uploads = 0;
     if (!error && !snapshot.has_history) /* then a job's logs go when it leaves the tables */
@@ -183,7 +203,7 @@ static bool take_snapshot(void)
     for (uint32_t i = 0; snapshot.used && i < sched->job_count; i++) {
         const struct sched_job *job = sched->jobs[i];
         snapshot.used[snapshot.count++] = job->id;
-        if (!job->finished || (job->failed && !job->stopped)) /* `job retry` needs them */
+        if (!job->finished || may_be_retried(job))
             note_inputs(&job->spec);
         if (!job->finished && job->previous)
             note_inputs(&job->previous->spec);

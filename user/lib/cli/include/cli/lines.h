@@ -14,3 +14,5 @@ struct lines {
 void lines_write(struct lines *lines, uint64_t source, const char *label, const char *bytes, size_t count);
 /* The length of the complete lines at the start. */
 size_t lines_complete(const char *bytes, size_t count);
+/* The length of an unfinished UTF-8 character at the end. */
+size_t lines_unfinished_character(const char *text, size_t bytes);

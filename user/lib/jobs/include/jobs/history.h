@@ -8,7 +8,8 @@
  *     jobs/GROUP           a struct job_summary for each finished job
  *     specs/GROUP.OWNER    their specifications, which other accounts cannot read
  *     attempts/GROUP       a struct task_attempt for each ended attempt
- *     attempts/ID-TOKEN    the same for one large job or service */
+ *     attempts/ID-TOKEN    the same for one large job or service
+ *     inputs               the first 64 bits of the hashes of each failed job's inputs, which `job retry` needs */
 #pragma once
 
 #include <jobs/store.h>
@@ -27,6 +28,7 @@ int history_find(uint64_t id, struct job_summary *job_out);
 int history_spec(const struct job_summary *job, uint8_t encoded_out[JOB_SPEC_MAX], uint32_t *bytes_out);
 /* In the order in which they ended. */
 int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context);
+int history_inputs(void (*visit)(uint64_t hash_prefix, void *context), void *context);
 
 /* ---- writing ---- */
 
@@ -36,11 +38,13 @@ struct history_batch {
     uint32_t used, capacity;
 };
 
-/* These two do not block. False: the batch is full. `alone`: the job has many attempts, and gets its own file; it must
- * be the same for all of them. */
+/* These three do not block. False: the batch is full. `alone`: the job has many attempts, and gets its own file; it
+ * must be the same for all of them. */
 bool history_add_attempt(struct history_batch *batch, uint64_t id, uint64_t token, bool alone,
                          const struct task_attempt *attempt);
 bool history_add_job(struct history_batch *batch, const struct job_summary *job, const void *spec, uint32_t spec_bytes);
+bool history_add_inputs(struct history_batch *batch, const struct job_summary *job, const uint64_t *hash_prefixes,
+                        uint32_t count);
 /* Takes a job's records out of the batch. Does not block. */
 void history_forget(struct history_batch *batch, uint64_t id);
 /* Empties the batch. After an error, the next call continues with what is left. */

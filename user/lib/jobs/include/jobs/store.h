@@ -22,13 +22,23 @@ int store_sweep_inputs(bool (*is_used)(const char *path, void *context), void *c
 
 /* ---- logs: a directory per job and a segment file per writer, in the format of log.h ---- */
 
-/* Opens a segment for appending; its records are durable once fclose() succeeds. A new one gets `reader`, as for
- * store_restrict(). */
-int store_log_append(uint64_t job, uint64_t token, const char *writer, uint32_t reader, FILE **segment_out);
+#define STORE_SEGMENT_BYTES 64u
+#define STORE_LOG_TRIMMED   "trimmed" /* the name of an empty segment, which says that others were removed */
+
+struct log_writer {
+    uint64_t job, token;
+    uint64_t limit_bytes;              /* of the job's log; 0: none */
+    uint32_t reader;                   /* as for store_restrict() */
+    char name[40];                     /* begins with the node's number, and has no dot */
+    char segment[STORE_SEGMENT_BYTES]; /* the name of the one that was opened */
+};
+
+/* Opens a segment for appending; its records are durable once fclose() succeeds. */
+int store_log_append(struct log_writer *writer, FILE **segment_out);
 /* Calls `visit` with the path of each of a job's segments, until it returns an error. */
 int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context);
 /* One segment or, with NULL, all. */
-int store_log_remove(uint64_t job, uint64_t token, const char *writer);
+int store_log_remove(uint64_t job, uint64_t token, const char *segment);
 /* The name of a job's directory starts with its id. */
 int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context);
 
@@ -39,7 +49,7 @@ int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *con
 #define STORE_ANYONE UINT32_MAX
 
 /* Opens a file for writing, and creates it and missing directories if need be. Returns -1 with errno. A new file is
- * readable by the roles and, if it is an account, by `reader`; with STORE_ANYONE, by all accounts. */
+ * readable by admins, and by `reader` if that is an account or else by the user role; with STORE_ANYONE, by all. */
 int store_create(char *path, int flags, uint32_t reader);
 /* Gives an open file those permissions. */
 int store_restrict(int fd, uint32_t reader);
@@ -48,3 +58,7 @@ int store_write_all(int fd, const void *bytes, size_t count);
 int store_each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context);
 /* Removes a file, or a directory with its contents. */
 int store_remove_tree(const char *path);
+/* The same for a directory in /tmp whose contents a user can change meanwhile. Its parent must be an admin's. */
+int store_remove_users_tree(const char *path);
+/* Removes the entries of a directory that are not used. */
+int store_sweep(const char *directory, bool (*is_used)(const char *path, void *context), void *context);

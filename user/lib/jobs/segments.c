@@ -1,0 +1,175 @@
+/* The segments of logs: a directory for each job, and a file for each writer.
+ *
+ * A log with a limit is written in parts, NODE-WRITER.PART. A writer that begins a part removes the job's oldest
+ * segments. It spares each node's newest, so no writer's open part is removed and no name is used twice. */
+#include <errno.h>
+#include <fcntl.h>
+#include <jobs/store.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LOGS         STORE_ROOT "/logs"
+#define BUFFER_BYTES 65536u
+#define PARTS        8u /* within the limit */
+
+/* The token keeps jobs apart that got the same id before and after the tables were restored. With an empty name, this
+ * is the directory. */
+static void segment_path(uint64_t job, uint64_t token, const char *name, char path_out[STORE_PATH_MAX])
+{
+    snprintf(path_out, STORE_PATH_MAX, LOGS "/%llu-%llx%s%s", (unsigned long long)job, (unsigned long long)token,
+             name[0] ? "/" : "", name);
+}
+
+int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context)
+{
+    char path[STORE_PATH_MAX];
+    segment_path(job, token, "", path);
+    return store_each_entry(path, visit, context);
+}
+
+int store_log_remove(uint64_t job, uint64_t token, const char *segment)
+{
+    char path[STORE_PATH_MAX];
+    segment_path(job, token, segment ? segment : "", path);
+    return store_remove_tree(path);
+}
+
+int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context)
+{
+    return store_sweep(LOGS, is_used, context);
+}
+
+/* ---- trimming ---- */
+
+struct listing {
+    struct listed {
+        char name[STORE_SEGMENT_BYTES];
+        uint64_t bytes, modified_ns;
+        unsigned long node, part;
+    } * segments;
+    size_t count;
+};
+
+static unsigned long part_of(const char *name)
+{
+    const char *dot = strchr(name, '.');
+    return dot ? strtoul(dot + 1, NULL, 10) : 0;
+}
+
+static int list_segment(const char *path, void *context)
+{
+    struct listing *l = context;
+    struct stat status;
+    const char *name = strrchr(path, '/') + 1;
+    unsigned long node = strtoul(name, NULL, 10);
+    if (node < 1 || node > NODES_MAX)
+        return 0;
+    if (stat(path, &status) != 0)
+        return errno == ENOENT ? 0 : errno;
+    struct listed *segments = realloc(l->segments, (l->count + 1) * sizeof *segments);
+    if (!segments)
+        return ENOMEM;
+    l->segments = segments;
+    struct listed *s = &segments[l->count++];
+    *s = (struct listed){.bytes = (uint64_t)status.st_size,
+                         .modified_ns = (uint64_t)status.st_mtim.tv_sec * 1000000000 + (uint64_t)status.st_mtim.tv_nsec,
+                         .node = node,
+                         .part = part_of(name)};
+    snprintf(s->name, sizeof s->name, "%s", name);
+    return 0;
+}
+
+static int newest_first(const void *left, const void *right)
+{
+    const struct listed *a = left, *b = right;
+    if (a->modified_ns != b->modified_ns)
+        return a->modified_ns > b->modified_ns ? -1 : 1;
+    return (a->part < b->part) - (a->part > b->part);
+}
+
+/* On a full file system the mark may only fit after the removal. */
+static int remove_with_mark(const struct log_writer *w, const char *name)
+{
+    char mark[STORE_PATH_MAX];
+    segment_path(w->job, w->token, STORE_LOG_TRIMMED, mark);
+    int fd = store_create(mark, 0, STORE_ANYONE), error = store_log_remove(w->job, w->token, name);
+    if (fd < 0)
+        fd = store_create(mark, 0, STORE_ANYONE);
+    return fd < 0 || close(fd) != 0 ? errno : error;
+}
+
+/* Leaves space for one more part. */
+static int trim(const struct log_writer *w)
+{
+    struct listing l = {0};
+    bool has_newer[NODES_MAX + 1] = {0};
+    uint64_t bytes = w->limit_bytes / PARTS;
+    int error = store_log_segments(w->job, w->token, list_segment, &l);
+    if (l.count)
+        qsort(l.segments, l.count, sizeof l.segments[0], newest_first);
+    for (size_t i = 0; i < l.count && !error; i++) {
+        const struct listed *s = &l.segments[i];
+        bytes += s->bytes;
+        if (bytes > w->limit_bytes && has_newer[s->node])
+            error = remove_with_mark(w, s->name);
+        has_newer[s->node] = true;
+    }
+    free(l.segments);
+    return error;
+}
+
+/* ---- appending ---- */
+
+struct last_part {
+    const char *writer;
+    unsigned long part; /* 0: there is none */
+};
+
+static int note_part(const char *path, void *context)
+{
+    struct last_part *last = context;
+    const char *name = strrchr(path, '/') + 1;
+    size_t length = strlen(last->writer);
+    if (strncmp(name, last->writer, length) == 0 && name[length] == '.' && part_of(name) > last->part)
+        last->part = part_of(name);
+    return 0;
+}
+
+static int choose_part(struct log_writer *w)
+{
+    char path[STORE_PATH_MAX];
+    struct stat status;
+    struct last_part last = {w->name, 0};
+    int error = store_log_segments(w->job, w->token, note_part, &last);
+    snprintf(w->segment, sizeof w->segment, "%s.%lu", w->name, last.part);
+    segment_path(w->job, w->token, w->segment, path);
+    if (error || (last.part && stat(path, &status) != 0))
+        return error ? error : errno;
+    if (last.part && (uint64_t)status.st_size < w->limit_bytes / PARTS)
+        return 0;
+    snprintf(w->segment, sizeof w->segment, "%s.%lu", w->name, last.part + 1);
+    return trim(w);
+}
+
+int store_log_append(struct log_writer *w, FILE **segment_out)
+{
+    char path[STORE_PATH_MAX];
+    snprintf(w->segment, sizeof w->segment, "%s", w->name);
+    int error = w->limit_bytes ? choose_part(w) : 0;
+    if (error)
+        return error;
+    segment_path(w->job, w->token, w->segment, path);
+    int fd = store_create(path, 0, w->reader); /* no O_APPEND: with one writer, the records can be committed together */
+    if (fd < 0)
+        return errno;
+    *segment_out = lseek(fd, 0, SEEK_END) >= 0 ? fdopen(fd, "w") : NULL;
+    if (*segment_out) {
+        setvbuf(*segment_out, NULL, _IOFBF, BUFFER_BYTES);
+        return 0;
+    }
+    error = errno;
+    close(fd);
+    return error;
+}
