@@ -13,7 +13,7 @@ from urllib.parse import quote
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from access_clients import HANG_S, OPENAPI, TOP, Api, booted, check_against_openapi, ok, promtool, run, runner, shell
+from access_clients import HANG_S, OPENAPI, TOP, Api, Visitor, booted, check_against_openapi, ok, promtool, run, runner, shell
 
 AWKWARD = "<b>\"é\\ $(x) ?&#%\n"
 
@@ -128,6 +128,101 @@ def test_commands_print_the_json_of_the_api(cluster, api):
         assert json.loads(shell(cluster, f"{command} --json")) == api("GET", f"/v1/{path}")
     for command, path in [("job nodes", "capacity"), ("nodes", "nodes"), ("fs status", "fs")]:
         check_against_openapi("GET", f"/v1/{path}", 200, json.loads(shell(cluster, f"{command} --json")))
+
+
+def test_failed_ranks_are_retried_and_jobs_removed(cluster, api, user):
+    user("POST", "/v1/jobs", {"name": "flaky", "count": 3, "command": ["[ $SHOAL_RANK.$SHOAL_ATTEMPT != 1.1 ]"]}, expect=201)
+    user("GET", "/v1/jobs/flaky/wait")
+    assert user("GET", "/v1/jobs/flaky")["failed_ranks"] == [[1, 1]]
+    assert [job["name"] for job in user("GET", "/v1/jobs?state=failed&owner=user&name=fl*&text=RANK&since=1&last=5")] == ["flaky"]
+    user("POST", "/v1/jobs/flaky/retry")
+    assert user("GET", "/v1/jobs/flaky/wait")["succeeded"] == 3
+    attempts = user("GET", "/v1/jobs/flaky/attempts?rank=1")
+    assert [attempt["outcome"] for attempt in attempts] == ["failed", "succeeded"]
+    assert attempts == json.loads(shell(cluster, "job attempts --json --rank 1 flaky"))
+    assert "no rank has failed" in user("POST", "/v1/jobs/flaky/retry", expect=409)["error"]
+    user("DELETE", "/v1/jobs/flaky")
+    api("GET", "/v1/jobs/flaky", expect=404)
+
+
+def test_a_service_is_updated_and_one_rank_stopped(cluster, api, user):
+    def settled(field):
+        return cluster.wait_until(lambda: (job := user("GET", "/v1/jobs/svc"))["update"] == "done" and job, "updated", HANG_S)[field]
+
+    user("POST", "/v1/jobs", {"name": "svc", "restart": "always", "env": {"A": "1"}, "command": ["sleep", "999"]}, expect=201)
+    assert user("POST", "/v1/jobs/svc/update", {"env": {"B": "2"}})["update"] == "rolling"
+    assert sorted(settled("env")) == ["A=1", "B=2"]
+    user("PUT", "/v1/jobs/svc", {"command": ["sleep", "998"]})
+    assert settled("env") == []
+    assert user("POST", "/v1/jobs/svc/restart")["version"] == 3
+    assert [task["version"] for task in settled("tasks")] == [3]
+    user("DELETE", "/v1/jobs/svc", expect=409)
+    user("POST", "/v1/jobs/svc/stop?rank=0")
+    assert user("GET", "/v1/jobs/svc/wait")["failed"] == 1
+
+
+def command(client, *words, path="/v1/commands"):
+    *output, end = map(json.loads, client("POST", path, {"command": words}).splitlines())
+    return end["status"], *("".join(part["text"] for part in output if part["stream"] == name) for name in ("stdout", "stderr"))
+
+
+def test_commands_run_with_the_tokens_role(cluster, api, user):
+    assert command(user, "printf", "%s", AWKWARD) == (0, AWKWARD, "")
+    assert command(api, "id -u; pwd >&2; yes é | head -n 9000; exit 3") == (3, "0\n" + "é\n" * 9000, "/tmp\n")
+    assert "admin role" in command(user, "access", "list")[2]
+    assert command(user, "nothing", "x")[0] == 127
+    user.connection.request("POST", "/v1/commands", '{"command": ["echo started; sleep 4321; true"]}',
+                            {"Authorization": f"Bearer {user.token}"})
+    with user.connection.getresponse() as response:
+        assert b"started" in response.readline()
+    user.connection.close()
+    cluster.wait_until(lambda: not re.search(" (sleep|env) ", shell(cluster, "ps")), "the command has ended", HANG_S)
+
+
+def test_processes_are_listed_and_signalled(cluster, api, user):
+    api("POST", "/v1/jobs", {"name": "victim", "node": 3, "command": ["sleep", "999"]}, expect=201)
+    process = cluster.wait_until(lambda: [task["process"] for task in api("GET", "/v1/jobs/victim")["tasks"] if task["process"]],
+                                 "the task runs", HANG_S)[0]
+    assert next(row for row in user("GET", "/v1/processes") if row["id"] == process)["state"] == "running"
+    assert {row["node"] for row in api("GET", "/v1/processes?all=1") if row["server"]} == {1, 2, 3}
+    user("POST", f"/v1/processes/{process}/kill", expect=403)
+    api("POST", f"/v1/processes/{process}/kill?signal=NOPE", expect=400)
+    api("POST", "/v1/processes/3.999999/kill", expect=404)
+    api("POST", f"/v1/processes/{process}/kill?signal=KILL")
+    api("GET", "/v1/jobs/victim/wait")
+    assert api("GET", "/v1/jobs/victim")["tasks"][0]["status"] == 137
+    assert user("GET", "/v1/nodes/node3/log?process=cluster") == shell(cluster, "log cluster", 3) != ""
+    api("GET", "/v1/nodes/none/log", expect=404)
+
+
+def test_backup_and_versions(cluster, api, user):
+    api("PUT", "/v1/files/tmp/tables.bak", api("GET", "/v1/backup"), expect=201)
+    assert "intact" in shell(cluster, "restore --check /tmp/tables.bak")
+    assert user("GET", "/v1/upgrade") == api("POST", "/v1/upgrade/finalize") == json.loads(shell(cluster, "upgrade status --json"))
+    for method, path in [("GET", "backup"), ("POST", "upgrade"), ("POST", "upgrade/finalize")]:
+        user(method, f"/v1/{path}", expect=403)
+    api("POST", "/v1/upgrade?node=none", expect=404)
+
+
+@pytest.mark.long
+def test_a_node_is_upgraded(api):
+    status, output, _ = command(api, path="/v1/upgrade?node=node3")
+    assert status == 0 and "node 3: runs" in output
+
+
+def test_credentials_are_added_and_revoked(cluster, api, user, tmp_path):
+    visitor = Visitor(cluster, tmp_path)
+    added = api("POST", "/v1/credentials", {"name": "carol", "role": "account", "key": visitor.public.decode()}, expect=201)
+    carol = Api(cluster, 3, api("POST", "/v1/credentials", {"name": "carol", "role": "account"}, expect=201)["token"])
+    assert ok(visitor("whoami")) == "carol\n" and command(carol, "pwd") == (0, "/data/home/carol\n", "")
+    assert added in api("GET", "/v1/credentials") == json.loads(shell(cluster, "access list --json"))
+    for body in ({}, {"name": "a b"}, {"name": "x", "role": "boss"}, {"name": "x", "key": "text"}, {"name": "x", "rol": "admin"}):
+        api("POST", "/v1/credentials", body, expect=400)
+    for method, path in [("GET", ""), ("POST", ""), ("DELETE", "/carol")]:
+        user(method, f"/v1/credentials{path}", {"name": "mine", "role": "admin"}, expect=403)
+    api("DELETE", "/v1/credentials/carol")
+    api("DELETE", "/v1/credentials/carol", expect=404)
+    carol("GET", "/v1/status", expect=401)
 
 
 def test_uploaded_program_runs_with_every_kind_of_option(api, user):

@@ -1,16 +1,7 @@
-/* A backup file: this header, a snapshot, and the SHA-256 of both. See docs/reference/formats.md. */
+/* Reading a backup file. */
 #pragma once
 
-#include <abi/types.h>
-#include <stdio.h>
-
-#define BACKUP_MAGIC   "SHOALBAK"
-#define BACKUP_VERSION 1u
-
-struct backup_header {
-    char magic[8];
-    uint64_t version, snapshot_bytes;
-};
+#include <control/backup.h>
 
 struct backup_summary {
     uint64_t revision, keys;       /* keys: those that are neither ephemeral nor system keys */

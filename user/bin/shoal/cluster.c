@@ -3,6 +3,7 @@
 #include "versions.h"
 
 #include <control/health.h>
+#include <control/processes.h>
 #include <idl/cluster.h>
 #include <shoal/nodes.h>
 #include <stdio.h>
@@ -50,16 +51,8 @@ uint32_t cluster_node_number(const char *word)
 
 const char *node_error_text(uint32_t node, err_t err)
 {
-    static struct cluster_node nodes[NODES_MAX];
-    struct cluster_status status;
-    if (err != E_NOT_DELIVERED || !cluster_status_read(&status) || status.state != CLUSTER_MEMBER)
-        return words_for(err);
-    uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
-    for (uint32_t i = 0; i < count; i++) {
-        if (nodes[i].node == node)
-            return nodes[i].state == 1 ? words_for(err) : "the node is down or cut off; see `nodes`";
-    }
-    return "no such node; `nodes` lists them";
+    static char text[CONTROL_TEXT_BYTES];
+    return control_node_error_text(control(), node, err, text);
 }
 
 const char *waiting_text(const struct cluster_status *s)

@@ -1,11 +1,8 @@
 /* This machine: log, services, power. What these need beyond other programs, the shell gives them. */
 #include "shoal.h"
 
-#include <abi/ids.h>
-#include <abi/process.h>
-#include <abi/roles.h>
 #include <cli/json.h>
-#include <idl/process.h>
+#include <control/processes.h>
 #include <idl/supervisor.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -15,8 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
-
-#include "node_view.h"
 
 static handle_t needed(enum startup_handle slot)
 {
@@ -46,66 +41,15 @@ int service_run(int argc, char **argv)
 
 /* ---- log ---- */
 
-/* What the kernel's lines about a process have: its number as label of its Budget, or its name. */
-static char user_filter[32]; /* the same for a process of the user role */
-static const char *log_filter(const char *word, const char **node)
-{
-    static char filter[32], number[12];
-    uint64_t id;
-    if (!parse_process_id(word, &id))
-        return word;
-    snprintf(number, sizeof number, "%u", PROCESS_ID_NODE(id));
-    if (PROCESS_ID_NODE(id))
-        *node = number;
-    snprintf(filter, sizeof filter, "', label %u:", PROCESS_ID_SERIAL(id));
-    snprintf(user_filter, sizeof user_filter, "', label %u:", PROCESS_ID_SERIAL(id) | LABEL_USER_ROLE);
-    return filter;
-}
-
-/* The lines that have the filter's text, each with those after it that are indented: registers and a backtrace. */
-static void show_lines(const char *text, size_t bytes, const char *filter)
-{
-    bool shown = false;
-    while (bytes > 0) {
-        const char *end = memchr(text, '\n', bytes);
-        size_t length = end ? (size_t)(end - text) + 1 : bytes;
-        char line[600];
-        snprintf(line, sizeof line, "%.*s", (int)length, text);
-        const char *said = strstr(line, "] ");
-        shown = !filter || strstr(line, filter) || (user_filter[0] && strstr(line, user_filter)) ||
-                (shown && said && strncmp(said + 2, "  ", 2) == 0);
-        if (shown)
-            fputs(line, stdout);
-        text += length;
-        bytes -= length;
-    }
-}
-
 int log_run(int argc, char **argv)
 {
-    enum { LOG_BYTES = 128 * 1024 };
-    struct node_view view;
     bool names_node = argc > 1 && strcmp(argv[1], "--node") == 0;
     int first = names_node ? 3 : 1;
     if (argc < first || argc > first + 1)
         return usage();
-    const char *node = names_node ? argv[2] : NULL, *filter = argv[first] ? log_filter(argv[first], &node) : NULL;
-    if (!node_view_open(node, &view))
-        return 1;
-    char *text = malloc(LOG_BYTES);
-    if (!text)
-        return fail("out of memory");
-    uint64_t position = 0;
-    uint32_t used = 0, length = 1;
-    err_t err = E_OK;
-    while (!err && length > 0 && used + PROCESS_KERNEL_LOG_TEXT_MAX <= LOG_BYTES) {
-        err = process_kernel_log(view.server, node_view_deadline(), position, &position, text + used, LOG_BYTES - used,
-                                 &length);
-        used += err ? 0 : length;
-    }
-    show_lines(text, used, filter);
-    free(text);
-    return err ? fail("cannot read the log: %s", words_for(err)) : 0;
+    return control_kernel_log(control(), names_node ? argv[2] : NULL, argv[first], stdout)
+               ? fail("%s", control()->error)
+               : 0;
 }
 
 /* ---- power ---- */

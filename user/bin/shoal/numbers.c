@@ -1,7 +1,5 @@
 #include "shoal.h"
 
-#include <abi/ids.h>
-#include <abi/posix.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -35,23 +33,6 @@ bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
         snprintf(number_fault, sizeof number_fault, "'%.20s' is not a number from %llu to %llu; ", text,
                  (unsigned long long)min, (unsigned long long)max);
     return false;
-}
-
-bool parse_process_id(const char *text, uint64_t *out)
-{
-    char *dot, *end;
-    unsigned long node = strtoul(text, &dot, 10);
-    if (dot != text && !*dot && node < (NODES_MAX + 1) * PID_SERIALS) { /* a pid */
-        *out = PROCESS_ID(PID_NODE(node), PID_SERIAL(node));
-        return true;
-    }
-    if (dot == text || *dot != '.' || node > NODES_MAX)
-        return false;
-    unsigned long serial = strtoul(dot + 1, &end, 10);
-    if (*end || end == dot + 1 || serial > UINT32_MAX)
-        return false;
-    *out = PROCESS_ID(node, serial);
-    return true;
 }
 
 const char *address_text(uint32_t ipv4)

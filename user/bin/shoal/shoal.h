@@ -65,8 +65,6 @@ bool read_number(const char *text, uint64_t *out);
 bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *out);
 /* What was wrong with the last number that was none, for usage(); "": nothing was. */
 const char *parse_number_fault(void);
-/* "2.17" */
-bool parse_process_id(const char *text, uint64_t *out);
 const char *address_text(uint32_t ipv4); /* from network order; "-" for none */
 const char *size_text(uint64_t bytes);
 const char *duration_text(uint64_t ns);

@@ -3,6 +3,7 @@
 #include "shoal.h"
 
 #include <abi/file.h>
+#include <control/processes.h>
 #include <errno.h>
 #include <idl/cluster.h>
 #include <idl/control.h>
@@ -278,10 +279,5 @@ int allow_run(int argc, char **argv)
 
 err_t node_processes(uint32_t node, handle_t *service)
 {
-    struct cluster_status status;
-    handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    cluster_status_read(&status);
-    if (status.node == node)
-        return os_spawn_service(soon(), service);
-    return cluster ? os_node_processes(cluster, soon(), node, service) : E_NOT_SUPPORTED;
+    return control_process_service(control(), node, service);
 }

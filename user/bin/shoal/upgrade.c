@@ -278,33 +278,12 @@ static int upgrade_all(struct upgrade *u)
 
 /* ---- finalize ---- */
 
-static int explain_refusal(const struct survey *s, uint32_t level)
-{
-    for (const struct cluster_version *row = s->versions.rows; row < s->versions.rows + s->versions.count; row++)
-        if (row->role != CLUSTER_MEMBERS_REMOVE && row->level < level)
-            return fail("node %u supports only format level %u; upgrade or remove it first", row->node, row->level);
-    if (s->unready)
-        return fail("node %u is not ready; repair or remove it first", s->unready);
-    return fail("a membership change is in progress; try again");
-}
-
 static int finalize(void)
 {
-    struct survey s;
-    struct cluster_status status;
-    for (uint64_t deadline = shoal_in_ms(SETTLE_MS);;) {
-        err_t err = cluster_finalize(shoal_cluster(), SHOAL_NEVER);
-        survey(&s);
-        const struct cluster_version *own =
-            cluster_status_read(&status) ? control_versions_find(&s.versions, status.node) : NULL;
-        if (!err && own && s.versions.level == own->level)
-            break;
-        if (err == E_BUSY && own)
-            return explain_refusal(&s, own->level);
-        if (err == E_NO_RIGHT || !keep_waiting(deadline))
-            return fail("%s", words_for(err ? err : E_UNKNOWN));
-    }
-    printf("The cluster is at format level %u.\n", s.versions.level);
+    struct control_versions versions;
+    if (control_upgrade_finalize(control(), &versions))
+        return fail("%s", control()->error);
+    printf("The cluster is at format level %u.\n", versions.level);
     return 0;
 }
 

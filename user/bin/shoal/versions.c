@@ -38,28 +38,6 @@ void versions_summarize(const struct control_versions *v)
         putchar('\n');
 }
 
-static void show_json(const struct control_versions *v)
-{
-    struct json j = {.out = stdout};
-    json_object(&j, NULL);
-    json_uint(&j, "level", v->level);
-    json_array(&j, "nodes");
-    for (const struct cluster_version *row = v->rows; row < v->rows + v->count; row++) {
-        if (row->role == CLUSTER_MEMBERS_REMOVE)
-            continue;
-        json_object(&j, NULL);
-        json_uint(&j, "node", row->node);
-        json_string(&j, "version", row->release ? version_text(row) : NULL);
-        json_uint(&j, "level", row->level);
-        json_uint(&j, "abi", row->abi);
-        json_bool(&j, "ready", row->joined);
-        json_bool(&j, "drained", row->role == CLUSTER_MEMBERS_DRAIN);
-        json_end(&j);
-    }
-    json_end(&j);
-    json_end(&j);
-}
-
 static void show_table(const struct control_versions *v)
 {
     bool any_newer = false, all_newer = true;
@@ -85,6 +63,9 @@ int versions_show(bool as_json)
     err_t err = control_versions_read(shoal_cluster(), &v);
     if (err)
         return fail("%s", words_for(err));
-    (as_json ? show_json : show_table)(&v);
+    if (as_json)
+        control_versions_json(&(struct json){.out = stdout}, &v);
+    else
+        show_table(&v);
     return 0;
 }

@@ -1,7 +1,7 @@
-/* Creates accounts, for the `access` command. */
+/* Creating accounts. */
 #pragma once
 
-#include <abi/types.h>
+#include <control/control.h>
 
-/* The user id of the account with this name, which is created with its home if it is new. Exits on an error. */
-uint32_t account_obtain(const char *name);
+/* The user id of an account, which is created with its home if it does not exist. Blocks. */
+err_t account_obtain(struct control *c, const char *name, uint32_t *id_out);

@@ -1,6 +1,7 @@
-/* /healthz, /v1/status, /v1/nodes and /v1/fs. */
+/* /healthz, /v1/status, /v1/nodes, /v1/fs, /v1/backup and /v1/upgrade. */
 #include "http.h"
 
+#include <control/backup.h>
 #include <control/cluster.h>
 #include <control/health.h>
 #include <control/storage.h>
@@ -118,4 +119,30 @@ void api_fs(struct exchange *x)
     else if (controlled(x, control_storage_read(&x->control, storage)))
         control_storage_json(&x->json, storage);
     free(storage);
+}
+
+void api_backup(struct exchange *x)
+{
+    struct control_backup backup;
+    bool local = false;
+    x->control.deadline = DEADLINE_NEVER;
+    if (!query_flag(x, "local", &local) || !controlled(x, control_backup_begin(&x->control, local, &backup)))
+        return;
+    x->type = TYPE_BYTES;
+    x->length = backup.bytes;
+    controlled(x, control_backup_write(&x->control, &backup, x->json.out));
+}
+
+void api_upgrade(struct exchange *x)
+{
+    struct control_versions versions;
+    if (succeeded(x, control_versions_read(x->cluster, &versions)))
+        control_versions_json(&x->json, &versions);
+}
+
+void api_upgrade_finalize(struct exchange *x)
+{
+    struct control_versions versions;
+    if (controlled(x, control_upgrade_finalize(&x->control, &versions)))
+        control_versions_json(&x->json, &versions);
 }

@@ -27,27 +27,13 @@ static bool find_summary(struct exchange *x, struct job_summary *job_out)
     return controlled(x, control_job_summary(&x->control, x->name, job_out));
 }
 
-static void note_missing(void *context, const char *text)
-{
-    struct exchange *x = context;
-    if (!x->missing[0])
-        strlcpy(x->missing, text, sizeof x->missing);
-}
-
-/* From here on, a warning means that the response is incomplete. */
-static void watch_for_gaps(struct exchange *x)
-{
-    x->control.warn = note_missing;
-    x->control.context = x;
-}
-
 /* E_IO means that what there is has been written. */
 static void answer_partly(struct exchange *x, err_t err)
 {
-    if (err == E_IO)
-        note_missing(x, x->control.error);
-    else
+    if (err != E_IO)
         controlled(x, err);
+    else if (!x->missing[0])
+        strlcpy(x->missing, x->control.error, sizeof x->missing);
 }
 
 void api_jobs(struct exchange *x)

@@ -54,6 +54,19 @@ bool controlled(struct exchange *x, err_t err)
     return refuse(x, x->status, "%s", x->control.error);
 }
 
+static void note_missing(void *context, const char *text)
+{
+    struct exchange *x = context;
+    if (!x->missing[0])
+        strlcpy(x->missing, text, sizeof x->missing);
+}
+
+void watch_for_gaps(struct exchange *x)
+{
+    x->control.warn = note_missing;
+    x->control.context = x;
+}
+
 static ssize_t write_body(void *exchange, const char *bytes, size_t count)
 {
     struct exchange *x = exchange;

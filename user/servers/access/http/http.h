@@ -61,6 +61,8 @@ bool refuse(struct exchange *x, int status, const char *format, ...) __attribute
 bool succeeded(struct exchange *x, err_t err);
 /* For a result of the control library. */
 bool controlled(struct exchange *x, err_t err);
+/* From here on, a warning of the control library means that the response is incomplete. */
+void watch_for_gaps(struct exchange *x);
 /* Opens x->json.out, which passes what is written to the transport. */
 bool response_open(struct exchange *x);
 /* Sends the status and the headers now, and the body as it is written. */
@@ -103,6 +105,9 @@ handler api_images, api_jobs, api_job_show, api_job_why, api_job_logs, api_job_w
 handler api_job_attempts, api_job_retry, api_job_remove, api_job_update, api_job_restart;
 handler api_job_submit, api_job_plan, api_capacity, api_node_labels;
 handler api_file_get, api_file_put, api_file_delete, api_directory_make;
+handler api_processes, api_process_kill, api_node_log, api_command;
+handler api_backup, api_upgrade, api_upgrade_start, api_upgrade_finalize;
+handler api_credentials, api_credential_add, api_credential_remove;
 handler api_metrics;
 
 /* metrics.c */

@@ -15,7 +15,7 @@ enum needs {
     NOTHING = 0,
     TOKEN = 1,
     QUORUM = 2 | TOKEN,
-    ROLE_FILES = 4, /* opens files, so a worker answers unless the token has the server's own role */
+    ROLE_FILES = 4, /* uses files or processes, so a worker answers unless the token has the server's own role */
     WORKER = 8,     /* can take much memory or time, so a worker always answers */
     PATH = 16,      /* its `*` is a file's path, which the handler decodes */
     UPLOAD = 32,    /* the handler reads the body, which has no limit */
@@ -38,6 +38,17 @@ static const struct route {
     {"POST", "/v1/nodes/*/demote", "", QUORUM, api_node_demote},
     {"POST", "/v1/nodes/*/remove", "", QUORUM, api_node_remove},
     {"POST", "/v1/nodes/*/labels", "", QUORUM, api_node_labels},
+    {"GET", "/v1/nodes/*/log", "process", TOKEN | ROLE_FILES, api_node_log},
+    {"GET", "/v1/processes", "all", TOKEN | ROLE_FILES, api_processes},
+    {"POST", "/v1/processes/*/kill", "signal", TOKEN | ROLE_FILES, api_process_kill},
+    {"POST", "/v1/commands", "", TOKEN, api_command},
+    {"GET", "/v1/backup", "local", TOKEN, api_backup},
+    {"GET", "/v1/upgrade", "", TOKEN, api_upgrade},
+    {"POST", "/v1/upgrade", "node force wait_s", TOKEN, api_upgrade_start},
+    {"POST", "/v1/upgrade/finalize", "", QUORUM, api_upgrade_finalize},
+    {"GET", "/v1/credentials", "", QUORUM | WORKER, api_credentials},
+    {"POST", "/v1/credentials", "", QUORUM | WORKER, api_credential_add},
+    {"DELETE", "/v1/credentials/*", "", QUORUM | WORKER, api_credential_remove},
     {"GET", "/v1/capacity", "", QUORUM, api_capacity},
     {"POST", "/v1/plan", "directory", JOB_FILES, api_job_plan},
     {"GET", "/v1/images", "", JOB_FILES, api_images},
@@ -127,6 +138,7 @@ static bool matches(const char *pattern, const char *path)
 void route_handle(struct exchange *x, uint32_t route_index)
 {
     OS_ASSERT(route_index < COUNT_OF(routes));
+    x->method = routes[route_index].method; /* a worker has no other */
     control_open(&x->control, x->cluster, shoal_in_ms(CONTROL_LIMIT_MS));
     routes[route_index].handle(x);
     control_close(&x->control);

@@ -38,6 +38,14 @@ components:
       content: {application/json: {schema: {type: object, required: [message], properties: {message: {type: string}}}}}
     Job: &one_job {description: The job, content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}}
     File: &file {description: The file, content: {application/json: {schema: {$ref: "#/components/schemas/File"}}}}
+    Output: &output
+      description: >
+        One JSON object per line, as the command runs: `stream` (stdout or stderr) and `text`. The last has the exit
+        `status`. The command is killed if the connection is lost.
+      content: {application/x-ndjson: {schema: {type: string}}}
+    Versions: &versions
+      description: What `upgrade status --json` prints
+      content: {application/json: {schema: {$ref: "#/components/schemas/Versions"}}}
     Capacity: &capacity
       description: What `job nodes --json` prints
       content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Capacity"}}}}
@@ -153,6 +161,42 @@ components:
         mode: {type: string, description: Octal}
         user: {type: integer}
         modified: {type: integer, description: Unix time}
+    Process:
+      type: object
+      required: [id, node, command, state]
+      properties:
+        id: {type: string, example: "2.17"}
+        node: {type: integer}
+        command: {type: string}
+        state: {type: string, enum: [preparing, running, stopped, ended]}
+        server: {type: boolean}
+        memory_bytes: {type: integer}
+        cpu_ms: {type: integer}
+        threads: {type: integer}
+    Versions:
+      type: object
+      required: [level, nodes]
+      properties:
+        level: {type: integer, description: The cluster's format level}
+        nodes:
+          type: array
+          items:
+            type: object
+            properties:
+              node: {type: integer}
+              version: {type: string, nullable: true}
+              level: {type: integer, description: The highest that its image supports}
+              abi: {type: integer}
+              ready: {type: boolean}
+              drained: {type: boolean}
+    Credential:
+      type: object
+      required: [name, role]
+      properties:
+        name: {type: string}
+        role: &role {type: string, enum: [user, account, admin]}
+        credential: {type: string, description: A key's fingerprint or the start of a token's digest}
+        token: {type: string, description: Only when it is created}
     Submission:
       type: object
       description: >
@@ -359,6 +403,86 @@ paths:
       parameters: [*node]
       requestBody: {content: {application/json: {schema: {type: object, additionalProperties: {type: string, nullable: true}}}}}
       responses: {"200": *capacity, default: *error}
+  /v1/nodes/{node}/log:
+    get:
+      summary: A node's kernel log
+      parameters: [*node, {name: process, in: query, description: Only the lines about this name or id, schema: {type: string}}]
+      responses: {"200": *text, default: *error}
+  /v1/processes:
+    get:
+      summary: The processes of all nodes
+      parameters: [{name: all, in: query, description: Servers too, schema: &flag {type: integer, enum: [0, 1], default: 0}}]
+      responses:
+        "200": &processes
+          description: What `ps --json` prints
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Process"}}}}
+        "206": {<<: *processes, description: A node does not answer}
+        default: *error
+  /v1/processes/{process}/kill:
+    post:
+      summary: Send a signal to a process
+      parameters:
+        - {name: process, in: path, required: true, schema: {type: string, example: "2.17"}}
+        - {name: signal, in: query, description: A name or number, schema: {type: string, default: TERM}}
+      responses: {"200": {<<: *done, description: The signal was sent}, default: *error}
+  /v1/commands:
+    post:
+      summary: Run a command on this node with the token's role, in its home directory and with no input
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [command]
+              properties:
+                command: {type: array, minItems: 1, items: {type: string}, description: A single string is a command line}
+      responses: {"200": *output, default: *error}
+  /v1/backup:
+    get:
+      summary: A backup of the tables, as `backup` writes it (admin role)
+      parameters: [{name: local, in: query, description: Of this node's copy; needs no quorum, schema: *flag}]
+      responses:
+        "200": {description: The backup, content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+        default: *error
+  /v1/upgrade:
+    get:
+      summary: The nodes' versions and the cluster's format level
+      responses: {"200": *versions, default: *error}
+    post:
+      summary: Reboot the nodes into their boot image one by one, this node last (admin role)
+      parameters:
+        - {name: node, in: query, description: Only this node, schema: {type: string}}
+        - {name: force, in: query, description: Even if the cluster stops meanwhile, schema: *flag}
+        - {name: wait_s, in: query, description: For a node to return, schema: {type: integer, default: 600}}
+      responses: {"200": *output, default: *error}
+  /v1/upgrade/finalize:
+    post:
+      summary: Raise the format level, after which the previous image can no longer be used (admin role)
+      responses: {"200": *versions, default: *error}
+  /v1/credentials:
+    get:
+      summary: List SSH keys and API tokens (admin role)
+      responses:
+        "200":
+          description: What `access list --json` prints
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Credential"}}}}
+        default: *error
+    post:
+      summary: Allow an SSH public key or, without `key`, create a token (admin role)
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [name], properties: {name: {type: string}, role: *role, key: {type: string}}}
+      responses:
+        "201": {description: It is stored, content: {application/json: {schema: {$ref: "#/components/schemas/Credential"}}}}
+        default: *error
+  /v1/credentials/{name}:
+    delete:
+      summary: Revoke all keys and tokens of a name (admin role)
+      parameters: [{name: name, in: path, required: true, schema: {type: string}}]
+      responses: {"200": *done, default: *error}
   /v1/capacity:
     get:
       summary: The nodes' capacity, reservations and labels
@@ -462,7 +586,7 @@ paths:
       parameters:
         - *job
         - *rank
-        - {name: all, in: query, description: Include earlier attempts, schema: &flag {type: integer, enum: [0, 1], default: 0}}
+        - {name: all, in: query, description: Include earlier attempts, schema: *flag}
         - {name: label, in: query, description: Start each line with its rank, schema: *flag}
         - {name: json, in: query, description: One JSON object per line, schema: *flag}
         - {name: follow, in: query, description: Continue until the job has finished, schema: *flag}

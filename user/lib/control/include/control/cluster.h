@@ -25,6 +25,9 @@ err_t control_versions_read(handle_t cluster, struct control_versions *out);
 const struct cluster_version *control_versions_find(const struct control_versions *v, uint32_t node);
 /* "0.2+1a2b3c4d"; "-" for NULL or an unreachable node. */
 const char *control_version_text(const struct cluster_version *row, char text[CONTROL_VERSION_BYTES]);
+void control_versions_json(struct json *j, const struct control_versions *v);
+/* Raises the cluster's format level to that of this node's image. */
+err_t control_upgrade_finalize(struct control *c, struct control_versions *versions_out);
 
 /* Release 0.2's API describes a node that is not heard as "down" with an empty address and zero load. Its commands say
  * "unreachable", with a null address and no load. Both stay. */

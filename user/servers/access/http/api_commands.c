@@ -1,0 +1,152 @@
+/* /v1/commands and the rolling upgrade: runs a command on this node with the token's role, and streams its output as
+ * JSON lines. As over SSH, the command ends when its client hangs up. */
+#include "access.h"
+#include "http.h"
+
+#include <cJSON.h>
+#include <cli/lines.h>
+#include <control/cluster.h>
+#include <fcntl.h>
+#include <idl/control.h>
+#include <os/syscall.h>
+#include <poll.h>
+#include <shoal/fd.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { RUNNING_MAX = 16, WORDS_MAX = 256, CHECK_MS = 500, STREAMS = 2, STATUS_UNKNOWN = 255 };
+
+struct stream {
+    const char *name;
+    size_t held; /* the start of a character, which the next read completes */
+    char text[4096];
+};
+
+struct command {
+    struct spawned process;
+    struct pollfd pipes[STREAMS];
+    struct stream streams[STREAMS];
+};
+
+static err_t start(struct command *c, const struct identity *who, char **words)
+{
+    char home[sizeof "HOME=" ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
+    snprintf(home, sizeof home, who->account ? "HOME=" ACCOUNT_HOMES "/%s" : "HOME=" ROLES_HOME, who->name);
+    char *arguments[WORDS_MAX + 7] = {
+        "/bin/env", home, "sh", "-c", words[1] ? "cd; exec \"$@\"" : "cd; eval \"shift; $1\"", "sh"};
+    for (size_t i = 0; words[i]; i++)
+        arguments[6 + i] = words[i];
+    struct spawn spawn = {.arguments = arguments, .contained = true};
+    int ends[1 + STREAMS] = {open("/dev/null", O_RDONLY), -1, -1};
+    for (int i = 0, pair[2]; i < STREAMS && pipe(pair) == 0; i++) {
+        c->pipes[i] = (struct pollfd){.fd = pair[0], .events = POLLIN};
+        ends[1 + i] = pair[1];
+    }
+    for (uint32_t fd = 0; fd <= STREAMS; fd++)
+        os_spawn_fd(&spawn, fd, shoal_fd_handle(ends[fd]));
+    err_t err = ends[0] < 0 || ends[STREAMS] < 0 ? E_FULL : role_spawn(who, &spawn, &c->process);
+    for (int fd = 0; fd <= STREAMS; fd++)
+        close(ends[fd]);
+    return err;
+}
+
+static void relay(struct json *j, struct pollfd *pipe, struct stream *s)
+{
+    ssize_t count = read(pipe->fd, s->text + s->held, sizeof s->text - s->held);
+    size_t bytes = s->held + (count > 0 ? (size_t)count : 0);
+    s->held = count > 0 ? lines_unfinished_character(s->text, bytes) : 0;
+    if (bytes > s->held) {
+        json_object(j, NULL);
+        json_string(j, "stream", s->name);
+        json_text(j, "text", s->text, bytes - s->held);
+        json_end(j);
+    }
+    memmove(s->text, s->text + bytes - s->held, s->held);
+    if (count <= 0) {
+        close(pipe->fd);
+        pipe->fd = -1;
+    }
+}
+
+/* False: the client has hung up. */
+static bool await_end(struct exchange *x, struct command *c, struct spawn_end *end_out)
+{
+    while (!x->transport->is_closed(x) && fflush(x->json.out) == 0) {
+        if (c->pipes[0].fd < 0 && c->pipes[1].fd < 0) {
+            uint64_t deadline = shoal_in_ms(CHECK_MS);
+            err_t err = control_wait(c->process.control, deadline, &end_out->cause, &end_out->code, &end_out->detail);
+            if (!err || shoal_now_ns() < deadline)
+                return true;
+        } else if (poll(c->pipes, STREAMS, CHECK_MS) > 0) {
+            for (int i = 0; i < STREAMS; i++)
+                if (c->pipes[i].fd >= 0 && c->pipes[i].revents)
+                    relay(&x->json, &c->pipes[i], &c->streams[i]);
+        }
+    }
+    return false;
+}
+
+/* One word is a command line. */
+static void run(struct exchange *x, char **words)
+{
+    static _Atomic uint32_t running;
+    struct command c = {.pipes = {{.fd = -1}, {.fd = -1}}, .streams = {{.name = "stdout"}, {.name = "stderr"}}};
+    struct spawn_end end = {EXIT_EXITED, STATUS_UNKNOWN, 0};
+    if (++running > RUNNING_MAX) {
+        refuse(x, 429, "more than %d commands at once", RUNNING_MAX);
+    } else if (succeeded(x, start(&c, &x->who, words))) {
+        x->type = TYPE_JSON_LINES;
+        response_stream(x);
+        if (await_end(x, &c, &end)) {
+            json_object(&x->json, NULL);
+            json_uint(&x->json, "status", os_spawn_status(&end));
+            json_end(&x->json);
+        }
+        os_handle_close(c.process.control);
+    }
+    running--;
+    for (int i = 0; i < STREAMS; i++)
+        close(c.pipes[i].fd);
+}
+
+static bool read_words(struct exchange *x, const cJSON *body, char *words[WORDS_MAX + 1])
+{
+    const cJSON *command = cJSON_GetObjectItemCaseSensitive(body, "command");
+    size_t count = 0;
+    if (!cJSON_IsArray(command) || !command->child || body->child->next)
+        return refuse(x, 400, "the only field is command, an array: the program and its arguments");
+    for (const cJSON *word = command->child; word; word = word->next) {
+        if (!cJSON_IsString(word) || count == WORDS_MAX)
+            return refuse(x, 400, "command must have at most %d strings", WORDS_MAX);
+        words[count++] = word->valuestring;
+    }
+    return true;
+}
+
+void api_command(struct exchange *x)
+{
+    char *words[WORDS_MAX + 1] = {0};
+    cJSON *body = body_json(x);
+    if (body && read_words(x, body, words))
+        run(x, words);
+    cJSON_Delete(body);
+}
+
+void api_upgrade_start(struct exchange *x)
+{
+    char node[SHOAL_KEY_MAX + 1], wait[24], *words[6] = {"upgrade", "--wait", wait};
+    uint64_t wait_s = 600;
+    uint32_t number;
+    bool force = false;
+    if (!query_text(x, "node", node) || !query_flag(x, "force", &force) ||
+        !query_number(x, "wait_s", 1, 86400, &wait_s) || !succeeded(x, x->who.role == ROLE_ADMIN ? E_OK : E_NO_RIGHT) ||
+        (node[0] && !controlled(x, control_node_find(&x->control, node, &number))))
+        return;
+    snprintf(wait, sizeof wait, "%llu", (unsigned long long)wait_s);
+    words[3] = force ? "--force" : NULL;
+    if (node[0]) {
+        snprintf(node, sizeof node, "%u", number);
+        words[3 + force] = node;
+    }
+    run(x, words);
+}
