@@ -38,8 +38,8 @@ static struct fragment *cut(struct link *l, const uint8_t *first, size_t first_b
                             size_t total, struct fragment **last_out)
 {
     struct fragment *chain = NULL, **end = &chain;
-    for (size_t offset = 0; offset < total; offset += FRAGMENT_MAX) {
-        size_t bytes = total - offset < FRAGMENT_MAX ? total - offset : FRAGMENT_MAX;
+    for (size_t offset = 0; offset < total; offset += FRAGMENT_SENT) {
+        size_t bytes = total - offset < FRAGMENT_SENT ? total - offset : FRAGMENT_SENT;
         struct fragment *f = take_spare(l, fragment_size((uint32_t)bytes));
         if (!f) {
             free_chain(l, chain);

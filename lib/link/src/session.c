@@ -339,7 +339,7 @@ size_t session_output(struct link *l, struct peer *p, uint64_t now_ns, struct li
     struct session *s = &p->session;
     if (!s->own || !frame_due(l, s, now_ns))
         return 0;
-    struct wire_writer w = wire_writer(frame + SEAL_HEADER_BYTES + 8, SEAL_DATA_MAX);
+    struct wire_writer w = wire_writer(frame + SEAL_HEADER_BYTES + 8, LINK_FRAME_SENT_MAX - SEAL_DATA_OVERHEAD);
     receive_put_acks(s, &w);
     if (misses_peer(l, s, now_ns))
         wire_put_u8(&w, CHUNK_PROBE);

@@ -11,7 +11,8 @@
 
 #define WINDOW        128u /* fragments of a channel under way, at most */
 #define WINDOW_LEAST  4u
-#define FRAGMENT_MAX  1336u
+#define FRAGMENT_MAX  1336u          /* accepted: earlier releases send this */
+#define FRAGMENT_SENT 1156u          /* with the acknowledgements of all channels it fills LINK_FRAME_SENT_MAX */
 #define QUEUE_MAX     (512u * 1024u) /* bytes queued on one channel of one session */
 #define EVENTS_MAX    256u
 #define DATAGRAMS_MAX 16u

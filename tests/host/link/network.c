@@ -257,7 +257,7 @@ static void send_all(struct node *n)
     struct link_address to;
     uint32_t count = 0;
     while ((p.bytes = (uint32_t)link_output(n->l, clock_at(n, net.now_ns), &to, p.data))) {
-        CHECK(p.bytes <= SEAL_FRAME_MAX && ++count < 5000); /* it comes to an end */
+        CHECK(p.bytes + 28 <= 1280 && ++count < 5000); /* it comes to an end */
         p.to = to.ipv4 == LINK_BROADCAST ? NODES : to.ipv4 - 1;
         CHECK(p.to == NODES || p.to < net.node_count);
         carry(&p);

@@ -25,7 +25,9 @@
 #define LINK_PEERS_MAX    NODES_MAX
 #define LINK_CHANNELS     3u
 #define LINK_MESSAGE_MAX  (128u * 1024u)
-#define LINK_DATAGRAM_MAX 1300u
+#define LINK_DATAGRAM_MAX 1152u
+/* With its IPv4 and UDP headers a frame fits an MTU of 1280, so no node needs to know the MTU of another. */
+#define LINK_FRAME_SENT_MAX 1252u
 /* A channel stands still when it has waited for one fragment so many times silence_ns; at twice that it is known. Long,
  * since on a wire that loses a third a fragment takes ten tries now and then. */
 #define LINK_STALL_SILENCES 5u
