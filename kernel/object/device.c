@@ -10,6 +10,7 @@
 struct device_object {
     struct object object;
     struct device *device;
+    uint64_t decoded_epoch; /* 1 + the device's epoch in which its ports were enabled */
 };
 
 static struct device_object objects[DEVICES_MAX];
@@ -181,11 +182,22 @@ err_t control_DEVICE_DMA(struct control *c)
     return E_OK;
 }
 
+/* A driver's first access makes a PCI function answer on its ports, so that it can be reset before DMA is allowed. */
+static void decode_ports(struct control *c)
+{
+    struct device_object *o = container_of(c->object, struct device_object, object);
+    if (o->decoded_epoch == o->device->epoch + 1ull)
+        return;
+    device_decode_memory(o->device);
+    o->decoded_epoch = o->device->epoch + 1ull;
+}
+
 err_t control_DEVICE_PORT_READ(struct control *c)
 {
     struct device *d = device_of(c);
     if (!width_ok(c->a, c->b, d->info.port_count))
         return E_RANGE;
+    decode_ports(c);
     c->value = device_port_read(d, (uint32_t)c->a, (uint32_t)c->b);
     return E_OK;
 }
@@ -197,6 +209,7 @@ err_t control_DEVICE_PORT_WRITE(struct control *c)
         return E_RANGE;
     if (d->info.kind == DEVICE_SERIAL_PORTS)
         console_serial_taken(d->info.location, true);
+    decode_ports(c);
     device_port_write(d, (uint32_t)c->a, (uint32_t)c->b, (uint32_t)c->c);
     return E_OK;
 }

@@ -144,7 +144,7 @@ void device_decode_memory(struct device *d)
     if (d->info.kind != DEVICE_PCI)
         return;
     pci_reset_finish(d);
-    pci_change(d->pci_address, PCI_COMMAND, PCI_COMMAND_MEMORY, true);
+    pci_change(d->pci_address, PCI_COMMAND, PCI_COMMAND_MEMORY | (d->info.port_count ? PCI_COMMAND_IO : 0), true);
 }
 
 void device_enable(struct device *d, bool on)

@@ -173,12 +173,25 @@ static uint32_t bar_probe(uint32_t address, uint32_t offset)
     return probed;
 }
 
+/* Only BAR 0 is offered as I/O ports: legacy virtio has its registers there. */
+static void describe_ports(uint32_t address, struct device *d, uint32_t base)
+{
+    uint32_t count = (uint16_t) - (bar_probe(address, PCI_BAR0) & ~3u);
+    if (base == 0 || base > 0x10000 - count)
+        return;
+    d->port_base = (uint16_t)base;
+    d->info.port_count = count;
+}
+
 /* Fills in BAR n; returns how many registers it takes. */
 static uint32_t describe_bar(uint32_t address, struct device *d, uint32_t n)
 {
     uint32_t offset = PCI_BAR0 + 4 * n, low = pci_read(address, offset, 4);
-    if (low & 1)
-        return 1; /* I/O ports: drivers here use memory */
+    if (low & 1) {
+        if (n == 0)
+            describe_ports(address, d, low & ~3u);
+        return 1;
+    }
     bool wide = (low >> 1 & 3) == 2 && n + 1 < DEVICE_BARS;
     uint64_t size = bar_probe(address, offset) & ~15u, base = low & ~15u;
     if (wide) {
