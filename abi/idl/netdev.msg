@@ -14,3 +14,9 @@ op link 2 "Is there a carrier?"
 op probe 8 "The NIC's address and carrier, without attaching to it"
   out u64 mac
   out u32 up
+
+op configure 9 "Prepare the NIC for an MTU and a VLAN id (0: none). Frames then hold up to mtu + 18 bytes, with their 802.1Q tag. granted: mtu, or the NIC's maximum if that is lower"
+  in  u32 mtu
+  in  u32 vlan
+  out u32 granted
+  fail E_NO_MEMORY, E_IO

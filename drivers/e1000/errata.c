@@ -75,6 +75,8 @@ void errata_apply(const struct registers *r, uint16_t device_id)
         fix_82573_and_later(r);
         fix_82574(r);
         break;
+    case 0x0d53:
+    case 0x0d55:
     case 0x156f:
     case 0x1570:
     case 0x15b7:

@@ -95,18 +95,25 @@ static bool acknowledge(const struct registers *r)
     return causes & CAUSE_LINK;
 }
 
+/* The 82573 has none. A chipset MAC needs changes in its PHY for them. */
+static bool has_jumbo_frames(uint16_t id)
+{
+    return !in_chipset && id != 0x108b && id != 0x108c && id != 0x109a;
+}
+
 const char driver_name[] = "e1000";
 
 err_t driver_main(struct driver *driver)
 {
-    static const struct intel_family family = {.rx_queue = RX_QUEUE,
-                                               .tx_queue = TX_QUEUE,
-                                               .address = RAL0,
-                                               .reset = reset,
-                                               .start = start,
-                                               .acknowledge = acknowledge,
-                                               .link_up = gigabit_link_up};
+    static struct intel_family family = {.rx_queue = RX_QUEUE,
+                                         .tx_queue = TX_QUEUE,
+                                         .address = RAL0,
+                                         .reset = reset,
+                                         .start = start,
+                                         .acknowledge = acknowledge,
+                                         .link_up = gigabit_link_up};
     express = strncmp(driver->name, "e1000e", strlen("e1000e")) == 0;
     in_chipset = is_in_chipset(&driver->info);
+    family.allow_jumbo_frames = has_jumbo_frames(driver->info.device) ? gigabit_allow_jumbo_frames : NULL;
     return intel_nic_run(driver, &family);
 }

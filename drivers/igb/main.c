@@ -1,4 +1,5 @@
 /* Intel 82576, 82580, I350, I210 and I211 with their internal copper PHY. */
+#include <driver/ethernet.h>
 #include <driver/intel_gigabit.h>
 
 enum {
@@ -9,6 +10,7 @@ enum {
     EIAC = 0x152c,
     IVAR0 = 0x1700,
     IVAR_MISC = 0x1740,
+    RLPML = 0x5004,
     SWSM = 0x5b50,
     SW_FW_SYNC = 0x5b5c,
     RX_QUEUE = 0xc000,
@@ -80,6 +82,12 @@ static bool acknowledge(const struct registers *r)
     return reg_read(r, ICR) & CAUSE_LINK;
 }
 
+static void allow_jumbo_frames(const struct registers *r)
+{
+    reg_write(r, RLPML, NETDEV_FRAME_BYTES(NETDEV_MTU_MAX) + ETHERNET_CRC_BYTES);
+    gigabit_allow_jumbo_frames(r);
+}
+
 const char driver_name[] = "igb";
 
 err_t driver_main(struct driver *driver)
@@ -91,6 +99,7 @@ err_t driver_main(struct driver *driver)
                                                .reset = reset,
                                                .start = start,
                                                .acknowledge = acknowledge,
-                                               .link_up = gigabit_link_up};
+                                               .link_up = gigabit_link_up,
+                                               .allow_jumbo_frames = allow_jumbo_frames};
     return intel_nic_run(driver, &family);
 }

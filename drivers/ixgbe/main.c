@@ -1,6 +1,7 @@
-/* Intel 82599, X540 and X550. No emulator has them: this driver has run only against the register model in
+/* Intel 82599, X540, X550, X552 and X553. No emulator has them: this driver has run only against the register model in
  * tests/host/ixgbe. An SFP+ port without link is set to 10 Gbit/s; others keep the mode that their EEPROM or PHY
  * selects. */
+#include <driver/ethernet.h>
 #include <driver/intel_nic.h>
 
 enum {
@@ -21,6 +22,7 @@ enum {
     RDRXCTL = 0x2f00,
     RXCTRL = 0x3000,
     HLREG0 = 0x4240,
+    MAXFRS = 0x4268,
     AUTOC = 0x42a0,
     LINKS = 0x42a4,
     AUTOC2 = 0x42a8,
@@ -30,7 +32,8 @@ enum {
     SECRXCTRL = 0x8d00,
     SECRXSTAT = 0x8d04,
     RAL0 = 0xa200,
-    EEC = 0x10010
+    EEC = 0x10010,
+    EEC_X553 = 0x15ff8
 };
 enum {
     CTRL_LINK_RESET = 1 << 3,
@@ -46,6 +49,7 @@ enum {
     RDRXCTL_MUST_BE_SET = 3 << 25,
     HLREG0_ADD_CRC = 1,
     HLREG0_STRIP_CRC = 2,
+    HLREG0_JUMBO = 4,
     HLREG0_PAD = 1 << 10
 };
 enum {
@@ -64,9 +68,20 @@ enum { DRAIN_US = 2000, SETTLE_US = 100000, WAIT_MS = 1000 };
 
 #define GPIE_MSIX (1u << 31 | 1u << 4)
 
+static bool is_x552(uint16_t id)
+{
+    return (id >= 0x15aa && id <= 0x15ae) || id == 0x15b0;
+}
+
+static bool is_x553(uint16_t id)
+{
+    return (id >= 0x15c2 && id <= 0x15c8) || id == 0x15ce || id == 0x15e4 || id == 0x15e5;
+}
+
+/* These have no AUTOC register, and their link is never reset. */
 static bool has_firmware_phy(uint16_t id)
 {
-    return id == 0x1528 || id == 0x1560 || id == 0x1563 || id == 0x15d1;
+    return id == 0x1528 || id == 0x1560 || id == 0x1563 || id == 0x15d1 || is_x552(id) || is_x553(id);
 }
 
 static bool has_sfp_cage(uint16_t id)
@@ -92,7 +107,7 @@ static err_t reset(struct driver *driver, const struct registers *r)
         return E_TIMED_OUT;
     driver_sleep_us(SETTLE_US);
     reg_write(r, EIMC, CAUSES_ALL);
-    bool ready = reg_wait(r, EEC, EEC_LOADED, EEC_LOADED, WAIT_MS) &&
+    bool ready = reg_wait(r, is_x553(driver->info.device) ? EEC_X553 : EEC, EEC_LOADED, EEC_LOADED, WAIT_MS) &&
                  reg_wait(r, RDRXCTL, RDRXCTL_DMA_READY, RDRXCTL_DMA_READY, WAIT_MS);
     return ready ? E_OK : E_TIMED_OUT;
 }
@@ -153,6 +168,12 @@ static bool acknowledge(const struct registers *r)
     return causes & CAUSE_LINK;
 }
 
+static void allow_jumbo_frames(const struct registers *r)
+{
+    reg_write(r, MAXFRS, (NETDEV_FRAME_BYTES(NETDEV_MTU_MAX) + ETHERNET_CRC_BYTES) << 16);
+    reg_set(r, HLREG0, HLREG0_JUMBO);
+}
+
 const char driver_name[] = "ixgbe";
 
 err_t driver_main(struct driver *driver)
@@ -164,6 +185,7 @@ err_t driver_main(struct driver *driver)
                                                .reset = reset,
                                                .start = start,
                                                .acknowledge = acknowledge,
-                                               .link_up = link_up};
+                                               .link_up = link_up,
+                                               .allow_jumbo_frames = allow_jumbo_frames};
     return intel_nic_run(driver, &family);
 }

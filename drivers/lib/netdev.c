@@ -3,6 +3,7 @@
 #include <driver/netdev.h>
 #include <idl/netdev.h>
 #include <os/syscall.h>
+#include <string.h>
 
 enum { MIN_FRAME = 14, SHARED_BYTES = sizeof(struct netdev_shared) + 2 * NETDEV_RING_BYTES };
 
@@ -13,9 +14,16 @@ struct card {
     handle_t to_client;
     struct netdev_shared *shared;
     struct ring_end rx, tx;
+    uint32_t mtu; /* that the hardware is prepared for */
 };
 
 static struct card card;
+
+/* The leading parts of the frame that is arriving. */
+static struct {
+    uint32_t bytes; /* beyond the size of `data`: the frame is too long */
+    uint8_t data[NETDEV_FRAME_BYTES(NETDEV_MTU_MAX)];
+} parts;
 
 static void detach(void)
 {
@@ -32,11 +40,30 @@ static void signal_client(uint64_t bits)
         detach();
 }
 
+void netdev_received_part(const void *part, uint32_t bytes)
+{
+    const bool fits = (uint64_t)parts.bytes + bytes <= sizeof parts.data;
+    if (fits)
+        memcpy(parts.data + parts.bytes, part, bytes);
+    parts.bytes = fits ? parts.bytes + bytes : sizeof parts.data + 1;
+}
+
+void netdev_received_bad(void)
+{
+    parts.bytes = 0;
+    if (card.memory.at)
+        card.shared->rx_dropped++;
+}
+
 bool netdev_received(const void *frame, uint32_t bytes)
 {
+    const uint32_t leading = parts.bytes;
+    const uint64_t total = (uint64_t)leading + bytes;
+    parts.bytes = 0;
     if (!card.memory.at)
         return false;
-    if (bytes < MIN_FRAME || bytes > NETDEV_FRAME_MAX || ring_put(&card.rx, frame, bytes, NULL, 0) != E_OK) {
+    if (total < MIN_FRAME || total > sizeof parts.data ||
+        ring_put(&card.rx, parts.data, leading, frame, bytes) != E_OK) {
         card.shared->rx_dropped++;
         return false;
     }
@@ -51,7 +78,7 @@ static void pump(void)
     bool sent = false;
     void *room;
     while (ring_peek(&card.tx, &bytes) == E_OK && (room = card.hardware->send_room(card.hardware->context)) != NULL) {
-        if (bytes >= MIN_FRAME && bytes <= NETDEV_FRAME_MAX) {
+        if (bytes >= MIN_FRAME && bytes <= NETDEV_FRAME_BYTES(card.mtu)) {
             ring_copy(&card.tx, 0, room, bytes);
             card.hardware->send(card.hardware->context, bytes);
             sent = true;
@@ -145,6 +172,21 @@ static err_t handle_attach(struct request *r, const struct netdev_attach_in *in,
     return E_OK;
 }
 
+/* A lower MTU limits only what the client sends: its peers may not know about it. */
+static err_t handle_configure(struct request *r, const struct netdev_configure_in *in, struct netdev_configure_out *out)
+{
+    const struct netdev_hardware *hardware = card.hardware;
+    const uint32_t most = hardware->mtu_max ? hardware->mtu_max : hardware->mtu;
+    out->granted = in->mtu < most ? in->mtu : most;
+    uint32_t mtu = out->granted;
+    if (mtu < NETDEV_MTU_DEFAULT)
+        mtu = most < NETDEV_MTU_DEFAULT ? most : NETDEV_MTU_DEFAULT;
+    err_t err = hardware->configure ? hardware->configure(hardware->context, mtu, in->vlan) : E_OK;
+    if (err == E_OK)
+        card.mtu = mtu;
+    return err;
+}
+
 static err_t handle_link(struct request *r, const struct netdev_link_in *in, struct netdev_link_out *out)
 {
     out->up = card.hardware->link_up;
@@ -160,9 +202,11 @@ static err_t handle_probe(struct request *r, const struct netdev_probe_in *in, s
 
 err_t netdev_run(struct driver *driver, struct netdev_hardware *hardware)
 {
-    static const struct netdev_server handlers = {.attach = handle_attach, .link = handle_link, .probe = handle_probe};
+    static const struct netdev_server handlers = {
+        .attach = handle_attach, .link = handle_link, .probe = handle_probe, .configure = handle_configure};
     static const struct service service = NETDEV_SERVED_BY(&handlers);
     card.driver = driver;
     card.hardware = hardware;
+    card.mtu = hardware->mtu;
     return driver_run(driver, &service, notified, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-#include <driver/virtio.h>
+#include "virtio_legacy.h"
+
 #include <os/syscall.h>
 
 enum { PCI_STATUS = 6, PCI_STATUS_CAPABILITIES = 0x10, PCI_CAPABILITIES = 0x34, PCI_CAP_VENDOR = 9 };
@@ -22,10 +23,10 @@ enum { /* common configuration */
        QUEUE_DEVICE = 48,
        COMMON_BYTES = 56
 };
-enum { STATUS_ACKNOWLEDGE = 1, STATUS_DRIVER = 2, STATUS_DRIVER_OK = 4, STATUS_FEATURES_OK = 8 };
 enum { CAPABILITIES_MAX = 48, RESET_TRIES = 1000, POLL_US = 100, POLLS_MAX = 300000 };
 
 static volatile uint8_t *interrupt_status;
+static const struct virtio *opened; /* a driver has one device */
 
 static uint8_t read8(const struct virtio *v, uint32_t at)
 {
@@ -143,11 +144,12 @@ static err_t agree_on_features(struct virtio *v, uint64_t wanted, uint64_t neede
 err_t virtio_open(struct virtio *v, struct driver *driver, uint64_t wanted, uint64_t needed)
 {
     *v = (struct virtio){.driver = driver};
-    err_t err = driver->info.kind == DEVICE_PCI ? E_OK : E_NOT_SUPPORTED;
-    if (err == E_OK)
-        err = find_structures(v);
-    if (err == E_OK)
-        err = reset(v);
+    opened = v;
+    if (driver->info.kind != DEVICE_PCI)
+        return E_NOT_SUPPORTED;
+    if (find_structures(v) != E_OK)
+        return legacy_open(v, wanted, needed);
+    err_t err = reset(v);
     if (err == E_OK)
         err = driver_enable(driver);
     if (err != E_OK)
@@ -160,7 +162,7 @@ err_t virtio_open(struct virtio *v, struct driver *driver, uint64_t wanted, uint
 
 static uint64_t acknowledge_shared(void)
 {
-    (void)*interrupt_status; /* reading it lowers the pin */
+    (void)(opened->legacy ? legacy_read(opened, LEGACY_INTERRUPT_STATUS, 1) : *interrupt_status); /* lowers the pin */
     return DRIVER_IRQ_BITS;
 }
 
@@ -181,6 +183,8 @@ err_t virtio_config_interrupt(struct virtio *v, uint32_t vector)
     err_t err = attach_vector(v, &vector);
     if (err != E_OK)
         return err;
+    if (v->legacy)
+        return legacy_set_vector(v, LEGACY_CONFIG_VECTOR, vector);
     write16(v, CONFIG_VECTOR, (uint16_t)vector);
     return read16(v, CONFIG_VECTOR) == vector ? E_OK : E_IO;
 }
@@ -216,16 +220,19 @@ err_t virtio_queue(struct virtio *v, uint32_t n, uint32_t size, uint32_t vector)
 {
     struct os_memory memory;
     uint64_t bus;
-    if (n >= VIRTIO_QUEUES_MAX || n >= read16(v, NUM_QUEUES))
+    if (n >= VIRTIO_QUEUES_MAX || (!v->legacy && n >= read16(v, NUM_QUEUES)))
         return E_RANGE;
+    err_t err = vector == VIRTIO_NO_VECTOR ? E_OK : attach_vector(v, &vector);
+    if (err != E_OK)
+        return err;
+    if (v->legacy)
+        return legacy_queue(v, n, vector);
     write16(v, QUEUE_SELECT, (uint16_t)n);
     uint32_t offered = read16(v, QUEUE_SIZE);
     if (offered == 0)
         return E_NOT_SUPPORTED;
     size = queue_size(size, offered);
-    err_t err = driver_dma(v->driver, virtqueue_bytes(size), &memory, &bus);
-    if (err == E_OK && vector != VIRTIO_NO_VECTOR)
-        err = attach_vector(v, &vector);
+    err = driver_dma(v->driver, virtqueue_bytes(size), &memory, &bus);
     if (err != E_OK)
         return err;
     virtqueue_init(&v->queues[n], size, memory.at, bus);
@@ -234,13 +241,21 @@ err_t virtio_queue(struct virtio *v, uint32_t n, uint32_t size, uint32_t vector)
 
 err_t virtio_start(struct virtio *v)
 {
+    if (v->legacy) {
+        legacy_write(v, LEGACY_STATUS, 1, STATUS_ACKNOWLEDGE | STATUS_DRIVER | STATUS_DRIVER_OK);
+        return legacy_read(v, LEGACY_STATUS, 1) & STATUS_DRIVER_OK ? E_OK : E_IO;
+    }
     write8(v, DEVICE_STATUS, STATUS_ACKNOWLEDGE | STATUS_DRIVER | STATUS_FEATURES_OK | STATUS_DRIVER_OK);
     return read8(v, DEVICE_STATUS) & STATUS_DRIVER_OK ? E_OK : E_IO;
 }
 
 void virtio_notify(struct virtio *v, uint32_t n)
 {
-    if (virtqueue_must_notify(&v->queues[n]))
+    if (!virtqueue_must_notify(&v->queues[n]))
+        return;
+    if (v->legacy)
+        legacy_write(v, LEGACY_QUEUE_NOTIFY, 2, n);
+    else
         *(volatile uint16_t *)(v->notify + v->doorbells[n]) = (uint16_t)n;
 }
 
@@ -273,6 +288,10 @@ void virtio_config(const struct virtio *v, uint32_t offset, void *to, uint32_t b
 {
     uint32_t width = bytes == 4 || bytes == 8 ? 4 : bytes == 2 ? 2 : 1;
     uint8_t *out = to, before;
+    if (v->legacy) {
+        legacy_config(v, offset, out, bytes, width);
+        return;
+    }
     do { /* the generation says whether the device changed it meanwhile */
         before = read8(v, CONFIG_GENERATION);
         for (uint32_t i = 0; i < bytes; i += width) {
@@ -284,6 +303,13 @@ void virtio_config(const struct virtio *v, uint32_t offset, void *to, uint32_t b
 
 err_t virtio_configure(struct virtio *v, uint32_t offset, uint8_t value)
 {
+    if (v->legacy) {
+        const uint32_t port = v->legacy_config + offset;
+        if (port >= v->driver->info.port_count)
+            return E_RANGE;
+        legacy_write(v, port, 1, value);
+        return legacy_read(v, port, 1) == value ? E_OK : E_IO;
+    }
     if (!v->device || offset >= v->device_bytes)
         return E_RANGE;
     v->device[offset] = value;

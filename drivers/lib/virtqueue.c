@@ -13,6 +13,11 @@ static uint32_t used_offset(uint32_t size)
     return (end + USED_ALIGN - 1) & ~(uint32_t)(USED_ALIGN - 1);
 }
 
+static uint32_t descriptors_used(uint32_t size)
+{
+    return size < VIRTQUEUE_SIZE_MAX ? size : VIRTQUEUE_SIZE_MAX;
+}
+
 uint32_t virtqueue_bytes(uint32_t size)
 {
     uint32_t end = used_offset(size) + (uint32_t)sizeof(struct virtq_used) + size * 8 + 2;
@@ -22,6 +27,7 @@ uint32_t virtqueue_bytes(uint32_t size)
 void virtqueue_init(struct virtqueue *q, uint32_t size, void *memory, uint64_t bus)
 {
     uint8_t *at = memory;
+    const uint32_t count = descriptors_used(size);
     *q = (struct virtqueue){.size = size,
                             .desc = memory,
                             .avail = (void *)(at + avail_offset(size)),
@@ -29,9 +35,9 @@ void virtqueue_init(struct virtqueue *q, uint32_t size, void *memory, uint64_t b
                             .desc_bus = bus,
                             .avail_bus = bus + avail_offset(size),
                             .used_bus = bus + used_offset(size),
-                            .free_count = (uint16_t)size};
-    for (uint32_t i = 0; i < size; i++)
-        q->next_free[i] = (uint16_t)(i + 1 < size ? i + 1 : NO_DESCRIPTOR);
+                            .free_count = (uint16_t)count};
+    for (uint32_t i = 0; i < count; i++)
+        q->next_free[i] = (uint16_t)(i + 1 < count ? i + 1 : NO_DESCRIPTOR);
 }
 
 err_t virtqueue_add(struct virtqueue *q, const struct virtqueue_piece *pieces, uint32_t count, void *cookie)
@@ -84,7 +90,8 @@ err_t virtqueue_take(struct virtqueue *q, void **cookie_out, uint32_t *length_ou
     if (index == q->used_index)
         return E_AGAIN;
     struct virtq_used_element element = q->used->ring[q->used_index & (q->size - 1)];
-    if ((uint16_t)(index - q->used_index) > q->size || element.id >= q->size || q->chain_length[element.id] == 0) {
+    if ((uint16_t)(index - q->used_index) > q->size || element.id >= descriptors_used(q->size) ||
+        q->chain_length[element.id] == 0) {
         q->broken = 1;
         return E_BAD_MESSAGE;
     }

@@ -2,14 +2,14 @@
 #include "layout.h"
 
 #include <driver/ethernet.h>
-#include <driver/netdev.h>
+#include <driver/frame_buffers.h>
 #include <driver/registers.h>
+#include <string.h>
 
-enum { RX_ENTRIES = 256, TX_ENTRIES = 128, BUFFER_BYTES = 2048, TX_DATA_BYTES = 128, MTU = 1500 };
+enum { RX_ENTRIES = 256, TX_ENTRIES = 128, TX_DATA_BYTES = 128 };
 
 /* Rings are aligned to 512 bytes. The device requires `rx_bodies` and `tx_data`, which stay empty. */
 static struct dma {
-    uint8_t rx_buffers[RX_ENTRIES][BUFFER_BYTES], tx_buffers[TX_ENTRIES][BUFFER_BYTES];
     uint8_t tx_data[TX_ENTRIES][TX_DATA_BYTES];
     volatile struct descriptor rx[RX_ENTRIES], rx_bodies[RX_ENTRIES], tx[TX_ENTRIES];
     volatile struct completion rx_done[2 * RX_ENTRIES], tx_done[TX_ENTRIES];
@@ -17,6 +17,7 @@ static struct dma {
     struct shared shared;
 } * dma;
 static uint64_t dma_bus;
+static struct frame_buffers rx_buffers, tx_buffers;
 
 static struct driver *self;
 static struct registers doorbells, control;
@@ -38,8 +39,8 @@ static uint32_t command(uint32_t code)
 static void post_receive(void)
 {
     uint32_t i = posted % RX_ENTRIES;
-    dma->rx[i].address = BUS(rx_buffers[i]);
-    __atomic_store_n(&dma->rx[i].length, BUFFER_BYTES | generation(posted++, RX_ENTRIES) << GENERATION_SHIFT,
+    dma->rx[i].address = frame_buffer_bus(&rx_buffers, i);
+    __atomic_store_n(&dma->rx[i].length, rx_buffers.each_bytes | generation(posted++, RX_ENTRIES) << GENERATION_SHIFT,
                      __ATOMIC_RELEASE);
 }
 
@@ -49,10 +50,10 @@ static bool receive_one(void)
     if (__atomic_load_n(&done->flags, __ATOMIC_ACQUIRE) >> GENERATION_SHIFT != generation(received, 2 * RX_ENTRIES))
         return false;
     uint32_t index = done->index, length = done->length, i = index & INDEX_MASK;
-    if (i >= RX_ENTRIES || (length & LENGTH_MASK) > BUFFER_BYTES)
+    if (i >= RX_ENTRIES || (length & LENGTH_MASK) > rx_buffers.each_bytes)
         driver_restart(self, "the device corrupted its receive ring");
     if ((index & RX_WHOLE_FRAME) == RX_WHOLE_FRAME && !(length & RX_ERROR))
-        netdev_received(dma->rx_buffers[i], length & LENGTH_MASK);
+        netdev_received(frame_buffer(&rx_buffers, i), length & LENGTH_MASK);
     received++;
     while (posted % RX_ENTRIES != i) /* the device may have skipped descriptors */
         post_receive();
@@ -63,14 +64,15 @@ static void *send_room(void *context)
 {
     while (sent != queued && dma->tx_done[sent % TX_ENTRIES].flags >> GENERATION_SHIFT == generation(sent, TX_ENTRIES))
         sent++;
-    return queued - sent < TX_ENTRIES - 1 ? dma->tx_buffers[queued % TX_ENTRIES] : NULL;
+    return queued - sent < TX_ENTRIES - 1 ? frame_buffer(&tx_buffers, queued % TX_ENTRIES) : NULL;
 }
 
 static void send(void *context, uint32_t bytes)
 {
     uint32_t i = queued % TX_ENTRIES;
-    uint32_t length = ethernet_pad(dma->tx_buffers[i], bytes) | generation(queued++, TX_ENTRIES) << TX_GENERATION_SHIFT;
-    dma->tx[i].address = BUS(tx_buffers[i]);
+    uint32_t length = ethernet_pad(frame_buffer(&tx_buffers, i), bytes) | generation(queued++, TX_ENTRIES)
+                                                                              << TX_GENERATION_SHIFT;
+    dma->tx[i].address = frame_buffer_bus(&tx_buffers, i);
     dma->tx[i].flags = TX_END | TX_REPORT;
     __atomic_store_n(&dma->tx[i].length, length, __ATOMIC_RELEASE);
 }
@@ -119,8 +121,10 @@ static err_t reset(void)
     return driver_enable(self);
 }
 
-static void describe_rings(void)
+static void describe_rings(uint32_t mtu)
 {
+    memset(dma, 0, sizeof *dma);
+    posted = received = queued = sent = 0;
     dma->tx_queue =
         (struct queue){.rings = {BUS(tx), BUS(tx_data), BUS(tx_done)}, .entries = {TX_ENTRIES, TX_ENTRIES, TX_ENTRIES}};
     dma->rx_queue = (struct queue){.rings = {BUS(rx), BUS(rx_bodies), BUS(rx_done)},
@@ -132,26 +136,32 @@ static void describe_rings(void)
                                   .upt_revision = 1,
                                   .queues = BUS(tx_queue),
                                   .queues_bytes = 2 * sizeof(struct queue),
-                                  .mtu = MTU,
+                                  .mtu = mtu,
                                   .rx_pieces_max = 1,
                                   .tx_queue_count = 1,
                                   .rx_queue_count = 1,
                                   .auto_mask = 1,
                                   .interrupt_count = 1,
-                                  .rx_mode = RX_UNICAST | RX_BROADCAST | RX_ALL_MULTICAST,
-                                  .vlans = {1}};
+                                  .rx_mode = RX_UNICAST | RX_BROADCAST | RX_ALL_MULTICAST};
+    memset(dma->shared.vlans, 0xff, sizeof dma->shared.vlans); /* the network server filters them */
     while (posted < RX_ENTRIES - 1)
         post_receive();
 }
 
-static err_t activate(void)
+static err_t make_rings(void)
 {
     struct os_memory memory;
     err_t err = driver_dma(self, sizeof *dma, &memory, &dma_bus);
     if (err != E_OK)
         return err;
     dma = memory.at;
-    describe_rings();
+    err = frame_buffers_fit(&rx_buffers, self, RX_ENTRIES, NETDEV_MTU_DEFAULT);
+    return err == E_OK ? frame_buffers_fit(&tx_buffers, self, TX_ENTRIES, NETDEV_MTU_DEFAULT) : err;
+}
+
+static err_t activate(uint32_t mtu)
+{
+    describe_rings(mtu);
     reg_write(&control, SHARED_LOW, (uint32_t)BUS(shared));
     reg_write(&control, SHARED_HIGH, (uint32_t)(BUS(shared) >> 32));
     if (command(COMMAND_ACTIVATE) != 0)
@@ -162,12 +172,33 @@ static err_t activate(void)
     return E_OK;
 }
 
+/* The device reads its MTU only when it is activated. Frames in flight are lost. */
+static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
+{
+    if (mtu <= dma->shared.mtu)
+        return E_OK;
+    err_t err = frame_buffers_fit(&tx_buffers, self, TX_ENTRIES, mtu);
+    if (err == E_OK)
+        err = frame_buffers_fit(&rx_buffers, self, RX_ENTRIES, mtu);
+    if (err != E_OK)
+        return err;
+    if (reset() != E_OK || activate(mtu) != E_OK)
+        driver_restart(self, "the device rejected a larger MTU");
+    netdev_carrier(command(COMMAND_GET_LINK) & 1);
+    return E_OK;
+}
+
 const char driver_name[] = "vmxnet3";
 
 err_t driver_main(struct driver *driver)
 {
-    static struct netdev_hardware hardware = {
-        .mtu = MTU, .send_room = send_room, .send = send, .send_end = send_end, .interrupt = interrupt};
+    static struct netdev_hardware hardware = {.mtu = NETDEV_MTU_DEFAULT,
+                                              .mtu_max = NETDEV_MTU_MAX,
+                                              .configure = configure,
+                                              .send_room = send_room,
+                                              .send = send,
+                                              .send_end = send_end,
+                                              .interrupt = interrupt};
     self = driver;
     err_t err = registers_map(driver, 0, &doorbells);
     if (err == E_OK)
@@ -177,7 +208,9 @@ err_t driver_main(struct driver *driver)
     if (err == E_OK)
         err = driver_irq(driver, 0);
     if (err == E_OK)
-        err = activate();
+        err = make_rings();
+    if (err == E_OK)
+        err = activate(NETDEV_MTU_DEFAULT);
     if (err != E_OK)
         return err;
     driver->acknowledge = driver_uses_msix(driver) ? NULL : lower_pin;

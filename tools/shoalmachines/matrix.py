@@ -10,7 +10,7 @@ HANG_S = 300.0
 NODES = (1, 2)
 RESTRICTIONS = {"default": [], "MSI": [(0, "restrict = nomsix")], "INTx": [(0, "restrict = nomsix, nomsi")]}
 IOMMU = ["-device", "intel-iommu", "-global", "virtio-device.iommu_platform=on"]
-DRIVERS = {"virtio": "virtio_net0", "e1000": "e1000-0", "vmxnet3": "vmxnet3-0"}
+DRIVERS = {"virtio": "virtio_net0", "virtio-legacy": "virtio_net0", "e1000": "e1000-0", "vmxnet3": "vmxnet3-0"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,6 +43,10 @@ MATRIX = QUICK + [
     Machine("e1000e", "ahci", "INTx", chipset="pc"),
     Machine("vmxnet3", "nvme", "INTx"),
     Machine("e1000", "nvme", boot="uefi"),
+    Machine("virtio-legacy", "virtio-legacy", chipset="pc"),
+    Machine("virtio-legacy", "virtio-scsi-legacy", "INTx"),
+    Machine("vmxnet3", "pvscsi"),
+    Machine("e1000", "pvscsi", "INTx", chipset="pc"),
 ]
 
 
@@ -82,7 +86,7 @@ def check_nic_survives_a_kill(cluster: Cluster, machine: Machine) -> None:
 
 def check_disk_survives_a_kill(cluster: Cluster, machine: Machine) -> None:
     """Both nodes vote, so no write is acknowledged without this disk."""
-    family = machine.disk.removesuffix("-4k").replace("-", "_")
+    family = machine.disk.removesuffix("-4k").removesuffix("-legacy").replace("-", "_")
     driver = "virtio_blk0" if family == "virtio" else family + "0"
     cluster.exec(1, f"sh -c '{'put load x; ' * 6}' & put load y; service stop {driver}; wait", limit=HANG_S)
     until(cluster, 1, "put after kill && echo stored", "stored")

@@ -9,6 +9,11 @@
 #define NETDEV_BIT_DATA   1ull
 #define NETDEV_BIT_LINK   2ull
 
+/* NETDEV_FRAME_MAX is the limit until netdev.configure sets another. */
+#define NETDEV_MTU_DEFAULT      1500u
+#define NETDEV_MTU_MAX          9000u
+#define NETDEV_FRAME_BYTES(mtu) ((mtu) + 18u) /* with the Ethernet header and a VLAN tag */
+
 struct netdev_shared {
     uint32_t version; /* 1 */
     uint32_t link_up;

@@ -13,6 +13,7 @@ enum {
     STATUS_LINK = 2,
     RCTL_ENABLE = 2,
     RCTL_ALL_MULTICAST = 1 << 4,
+    RCTL_LONG_FRAMES = 1 << 5,
     RCTL_BROADCAST = 1 << 15,
     RCTL_STRIP_CRC = 1 << 26
 };
@@ -69,4 +70,9 @@ void gigabit_start(const struct registers *r)
 bool gigabit_link_up(const struct registers *r)
 {
     return reg_read(r, STATUS) & STATUS_LINK;
+}
+
+void gigabit_allow_jumbo_frames(const struct registers *r)
+{
+    reg_set(r, RCTL, RCTL_LONG_FRAMES);
 }

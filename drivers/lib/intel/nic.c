@@ -1,5 +1,6 @@
-/* The descriptor rings of Intel NICs. Each descriptor has a fixed buffer. */
+/* The descriptor rings of Intel NICs. Each descriptor has a fixed buffer; a jumbo frame arrives in several. */
 #include <driver/ethernet.h>
+#include <driver/frame_buffers.h>
 #include <driver/intel_nic.h>
 
 enum {
@@ -30,9 +31,10 @@ struct descriptor {
 
 static struct dma {
     volatile struct descriptor rx[RX_ENTRIES], tx[TX_ENTRIES];
-    uint8_t rx_buffers[RX_ENTRIES][BUFFER_BYTES], tx_buffers[TX_ENTRIES][BUFFER_BYTES];
+    uint8_t rx_buffers[RX_ENTRIES][BUFFER_BYTES];
 } * dma;
 static uint64_t dma_bus;
+static struct frame_buffers tx_buffers;
 
 static struct {
     struct driver *driver;
@@ -40,7 +42,7 @@ static struct {
     struct registers regs;
     uint32_t received, queued, sent; /* running counts */
     uint32_t sent_at_watchdog;
-    bool in_long_frame, link_changed, watchdog_set;
+    bool link_changed, watchdog_set;
 } nic;
 
 #define BUS(member) (dma_bus + offsetof(struct dma, member))
@@ -59,10 +61,14 @@ static bool receive_one(void)
         return false;
     __atomic_thread_fence(__ATOMIC_ACQUIRE);
     uint32_t bytes = (advanced ? dma->rx[i].high : dma->rx[i].low) & 0xffff;
-    bool whole = (status & END_OF_PACKET) && !nic.in_long_frame && bytes <= BUFFER_BYTES;
-    if (whole && (advanced || !(status & LEGACY_RX_ERRORS)))
+    if (bytes > BUFFER_BYTES)
+        driver_restart(nic.driver, "the device corrupted its receive ring");
+    if (!(status & END_OF_PACKET))
+        netdev_received_part(dma->rx_buffers[i], bytes);
+    else if (advanced || !(status & LEGACY_RX_ERRORS))
         netdev_received(dma->rx_buffers[i], bytes);
-    nic.in_long_frame = !(status & END_OF_PACKET);
+    else
+        netdev_received_bad();
     post_receive(i);
     nic.received++;
     return true;
@@ -82,14 +88,14 @@ static void reclaim(void)
 static void *send_room(void *context)
 {
     reclaim();
-    return nic.queued - nic.sent < TX_ENTRIES - 1 ? dma->tx_buffers[nic.queued % TX_ENTRIES] : NULL;
+    return nic.queued - nic.sent < TX_ENTRIES - 1 ? frame_buffer(&tx_buffers, nic.queued % TX_ENTRIES) : NULL;
 }
 
 static void send(void *context, uint32_t bytes)
 {
     uint32_t i = nic.queued++ % TX_ENTRIES;
-    bytes = ethernet_pad(dma->tx_buffers[i], bytes);
-    struct descriptor d = {BUS(tx_buffers[i]), bytes | TX_END | TX_ADD_CRC | TX_REPORT, 0};
+    bytes = ethernet_pad(frame_buffer(&tx_buffers, i), bytes);
+    struct descriptor d = {frame_buffer_bus(&tx_buffers, i), bytes | TX_END | TX_ADD_CRC | TX_REPORT, 0};
     if (nic.family->advanced) {
         d.low |= TX_ADVANCED_DATA;
         d.high = bytes << TX_PAYLOAD_SHIFT;
@@ -163,6 +169,8 @@ static err_t make_rings(void)
 {
     struct os_memory memory;
     err_t err = driver_dma(nic.driver, sizeof *dma, &memory, &dma_bus);
+    if (err == E_OK)
+        err = frame_buffers_fit(&tx_buffers, nic.driver, TX_ENTRIES, NETDEV_MTU_DEFAULT);
     if (err != E_OK)
         return err;
     dma = memory.at;
@@ -184,10 +192,22 @@ static uint64_t read_mac(void)
     return mac;
 }
 
+static err_t configure(void *context, uint32_t mtu, uint32_t vlan)
+{
+    err_t err = frame_buffers_fit(&tx_buffers, nic.driver, TX_ENTRIES, mtu);
+    if (err == E_OK && mtu > NETDEV_MTU_DEFAULT)
+        nic.family->allow_jumbo_frames(&nic.regs);
+    return err;
+}
+
 err_t intel_nic_run(struct driver *driver, const struct intel_family *family)
 {
-    static struct netdev_hardware hardware = {
-        .mtu = 1500, .send_room = send_room, .send = send, .send_end = send_end, .interrupt = interrupt};
+    static struct netdev_hardware hardware = {.mtu = NETDEV_MTU_DEFAULT,
+                                              .configure = configure,
+                                              .send_room = send_room,
+                                              .send = send,
+                                              .send_end = send_end,
+                                              .interrupt = interrupt};
     nic.driver = driver;
     nic.family = family;
     driver->acknowledge = acknowledge;
@@ -202,6 +222,7 @@ err_t intel_nic_run(struct driver *driver, const struct intel_family *family)
         err = family->start(driver, &nic.regs);
     if (err != E_OK)
         return err;
+    hardware.mtu_max = family->allow_jumbo_frames ? NETDEV_MTU_MAX : NETDEV_MTU_DEFAULT;
     hardware.mac = read_mac();
     hardware.link_up = family->link_up(&nic.regs);
     write_receive_tail();

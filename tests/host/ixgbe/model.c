@@ -21,6 +21,7 @@ enum {
     RDRXCTL = 0x2f00,
     RXCTRL = 0x3000,
     HLREG0 = 0x4240,
+    MAXFRS = 0x4268,
     AUTOC = 0x42a0,
     LINKS = 0x42a4,
     AUTOC2 = 0x42a8,
@@ -35,7 +36,6 @@ enum {
     SECRXSTAT = 0x8d04,
     RAL = 0xa200,
     RAH = 0xa204,
-    EEC = 0x10010,
     BAR_BYTES = 0x20000
 };
 
@@ -43,6 +43,7 @@ enum {
 #define BIT(offset, n) (REG(offset) >> (n)&1)
 
 static uint32_t registers[BAR_BYTES / 4];
+static uint32_t eec = 0x10010;
 static uint64_t since_reset_us;
 static uint32_t enabling; /* the queue whose enable bit appears after the next wait */
 static bool uses_msix, hangs, was_reset, bus_master, interrupt;
@@ -54,6 +55,16 @@ void model_power_on(bool msix, bool reset_hangs)
     REG(RXCTRL) = 1;
     REG(RDBAL) = 0xdead0000;
     REG(EIMS) = 0xffff;
+}
+
+void model_be_x553(void)
+{
+    eec = 0x15ff8;
+}
+
+uint32_t model_frame_limit(void)
+{
+    return BIT(HLREG0, 2) ? REG(MAXFRS) >> 16 : 1518;
 }
 
 static void begin_reset(uint32_t control)
@@ -71,8 +82,8 @@ void driver_sleep_us(uint32_t us)
     since_reset_us += us;
     if (was_reset && !hangs && since_reset_us > 5000)
         REG(CTRL) = 0;
-    if (was_reset && !BIT(EEC, 9) && since_reset_us > 150000) {
-        REG(EEC) = 1 << 9;
+    if (was_reset && !BIT(eec, 9) && since_reset_us > 150000) {
+        REG(eec) = 1 << 9;
         REG(RDRXCTL) = 1 << 3 | 8 << 17;
         REG(AUTOC2) = 1 << 28;
         REG(RAL) = (uint32_t)MODEL_MAC;
@@ -110,7 +121,7 @@ uint32_t reg_read(const struct registers *r, uint32_t offset)
 static void check_order(uint32_t offset, uint32_t value)
 {
     uint32_t queue = offset & 0xf000;
-    CHECK(BIT(EEC, 9) || offset == CTRL || offset == EIMC || offset == RXCTRL);
+    CHECK(BIT(eec, 9) || offset == CTRL || offset == EIMC || offset == RXCTRL);
     if (offset == RXDCTL || offset == TXDCTL)
         CHECK(REG(queue) % 128 == 0 && REG(queue + 8) > 0 && REG(queue + 8) % 128 == 0);
     if (offset == TXDCTL && (value >> 25 & 1))

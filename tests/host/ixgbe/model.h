@@ -19,3 +19,9 @@ bool model_receive(const uint8_t *frame, uint32_t bytes, bool last_part);
 
 /* Sends the next queued frame and returns its length, or 0. */
 uint32_t model_transmit(uint8_t *frame);
+
+/* The X553 has its EEPROM control register elsewhere. */
+void model_be_x553(void);
+
+/* The longest frame that the MAC accepts, with its CRC. */
+uint32_t model_frame_limit(void);

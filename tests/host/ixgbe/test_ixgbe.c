@@ -7,12 +7,12 @@
 #include <test/check.h>
 #include <unistd.h>
 
-enum { RESTARTED = 42, ID_82599_SFP = 0x10fb, ID_X540 = 0x1528, ID_X550 = 0x1563 };
+enum { RESTARTED = 42, ID_82599_SFP = 0x10fb, ID_X540 = 0x1528, ID_X550 = 0x1563, ID_X552 = 0x15ac, ID_X553 = 0x15c8 };
 
 static struct driver self;
 static struct netdev_hardware *nic;
-static uint8_t wire[2048];
-static uint32_t frames_received;
+static uint8_t wire[9018];
+static uint32_t frames_received, leading_bytes;
 static bool hang_expected;
 
 static uint32_t length_of(uint32_t number)
@@ -22,10 +22,12 @@ static uint32_t length_of(uint32_t number)
 
 err_t driver_dma(struct driver *driver, uint64_t bytes, struct os_memory *memory_out, uint64_t *bus_out)
 {
-    static _Alignas(4096) uint8_t memory[1 << 20];
-    CHECK(bytes <= sizeof memory);
-    memory_out->at = memory;
-    *bus_out = (uint64_t)memory;
+    static _Alignas(4096) uint8_t memory[2 << 20];
+    static uint64_t used;
+    CHECK(used + bytes <= sizeof memory);
+    memory_out->at = memory + used;
+    *bus_out = (uint64_t)(memory + used);
+    used += (bytes + 4095) / 4096 * 4096;
     return E_OK;
 }
 
@@ -52,8 +54,23 @@ void netdev_carrier(bool up)
     nic->link_up = up;
 }
 
+void netdev_received_part(const void *part, uint32_t bytes)
+{
+    leading_bytes += bytes;
+}
+
+void netdev_received_bad(void)
+{
+    CHECK(false);
+}
+
 bool netdev_received(const void *frame, uint32_t bytes)
 {
+    if (leading_bytes) {
+        CHECK_EQUAL(leading_bytes + bytes, sizeof wire);
+        leading_bytes = 0;
+        return true;
+    }
     CHECK_EQUAL(bytes, length_of(frames_received));
     CHECK_EQUAL(((const uint8_t *)frame)[bytes - 1], frames_received++ % 256);
     return true;
@@ -67,7 +84,6 @@ static void deliver_interrupt(void)
 
 static void check_receiving(void)
 {
-    CHECK(model_receive(wire, 2048, false) && model_receive(wire, 100, true)); /* too long: both parts are dropped */
     for (uint32_t number = 0; number < 1000;) {
         while (model_receive(memset(wire, (int)number, sizeof wire), length_of(number), true))
             number++;
@@ -99,16 +115,38 @@ static void check_sending(void)
     }
 }
 
+static void check_jumbo_frames(void)
+{
+    CHECK(model_frame_limit() == 1518 && nic->configure(nic->context, 9000, 0) == E_OK);
+    CHECK_EQUAL(model_frame_limit(), sizeof wire + 4);
+    for (uint32_t part = 0; part < 5; part++)
+        CHECK(model_receive(wire, part < 4 ? 2048 : sizeof wire % 2048, part == 4));
+    deliver_interrupt();
+    CHECK_EQUAL(leading_bytes, 0);
+    for (int n = 0; n < 2; n++) {
+        memset(nic->send_room(nic->context), n, sizeof wire);
+        nic->send(nic->context, sizeof wire);
+    }
+    nic->send_end(nic->context);
+    for (int n = 0; n < 2; n++)
+        CHECK(model_transmit(wire) == sizeof wire && wire[0] == n && wire[sizeof wire - 1] == n);
+    deliver_interrupt();
+    nic->interrupt(nic->context, DRIVER_TIMER_BIT);
+}
+
 static void run_until_the_transmitter_hangs(uint16_t id, bool msix)
 {
     self.info.device = id;
     model_power_on(msix, false);
+    if (id == ID_X553)
+        model_be_x553();
     CHECK_EQUAL(driver_main(&self), E_OK);
     CHECK(nic->mac == MODEL_MAC && !nic->link_up && model_sfp_link_on() == (id == ID_82599_SFP));
     model_set_link(true);
     deliver_interrupt();
     CHECK(nic->link_up);
     check_receiving();
+    check_jumbo_frames();
     check_sending();
     fill_transmit_ring(0);
     hang_expected = true;
@@ -118,8 +156,8 @@ static void run_until_the_transmitter_hangs(uint16_t id, bool msix)
 /* A driver runs once per process. */
 static void test_each_family(void)
 {
-    static const uint16_t ids[] = {ID_82599_SFP, ID_X540, ID_X550};
-    for (uint32_t n = 0; n < 6; n++) {
+    static const uint16_t ids[] = {ID_82599_SFP, ID_X540, ID_X550, ID_X552, ID_X553};
+    for (uint32_t n = 0; n < 2 * sizeof ids / sizeof *ids; n++) {
         int status;
         if (fork() == 0) {
             run_until_the_transmitter_hangs(ids[n / 2], n % 2);

@@ -34,3 +34,5 @@ void gigabit_wake_phy(const struct registers *r);
 void gigabit_start(const struct registers *r);
 
 bool gigabit_link_up(const struct registers *r);
+
+void gigabit_allow_jumbo_frames(const struct registers *r);

@@ -23,6 +23,8 @@ struct intel_family {
     /* Clears the interrupt's causes. True if the link may have changed. */
     bool (*acknowledge)(const struct registers *r);
     bool (*link_up)(const struct registers *r);
+    /* Raises the limit on frames to NETDEV_MTU_MAX or more. NULL: the NIC has no jumbo frames. */
+    void (*allow_jumbo_frames)(const struct registers *r);
 };
 
 /* Sets the enable bit of an igb or ixgbe queue and waits for it. */

@@ -1,4 +1,4 @@
-/* Modern virtio over PCI: finding the structures, agreeing on features, queues with an MSI-X vector each.
+/* Virtio over PCI, modern or legacy: finding the structures, agreeing on features, queues with an MSI-X vector each.
  * Where vectors are shared, or there is only a pin, every interrupt signals all DRIVER_IRQ_BITS. */
 #pragma once
 
@@ -6,6 +6,7 @@
 #include <driver/virtqueue.h>
 
 #define VIRTIO_QUEUES_MAX        4u
+#define VIRTIO_F_ANY_LAYOUT      (1ull << 27)
 #define VIRTIO_F_VERSION_1       (1ull << 32)
 #define VIRTIO_F_ACCESS_PLATFORM (1ull << 33)
 #define VIRTIO_NO_VECTOR         0xffffu
@@ -15,16 +16,19 @@ struct virtio {
     struct os_memory bars[DEVICE_BARS];
     volatile uint8_t *common, *notify, *device; /* into the BARs */
     uint32_t notify_bytes, device_bytes, notify_multiplier;
-    uint64_t features; /* agreed */
+    bool legacy;            /* registers in I/O ports; `common` and the other pointers are NULL */
+    uint32_t legacy_config; /* port of the device's own configuration */
+    uint64_t features;      /* agreed */
     struct virtqueue queues[VIRTIO_QUEUES_MAX];
     uint32_t doorbells[VIRTIO_QUEUES_MAX]; /* offsets from notify */
 };
 
-/* Resets the device, agrees on those of `wanted` that it has (VIRTIO_F_VERSION_1 always) and stops before its queues.
- * E_NOT_SUPPORTED: no modern virtio device, or it lacks one of `needed`. */
+/* Resets the device, agrees on those of `wanted` that it has (VIRTIO_F_VERSION_1 unless legacy) and stops before its
+ * queues. E_NOT_SUPPORTED: no virtio device, or it lacks one of `needed`. */
 err_t virtio_open(struct virtio *virtio, struct driver *driver, uint64_t wanted, uint64_t needed);
 
-/* Sets queue n up with at most `size` entries; its interrupt is DRIVER_IRQ_BIT(vector), or none: VIRTIO_NO_VECTOR. */
+/* Sets queue n up with at most `size` entries, or as many as a legacy device has; its interrupt is
+ * DRIVER_IRQ_BIT(vector), or none: VIRTIO_NO_VECTOR. */
 err_t virtio_queue(struct virtio *virtio, uint32_t n, uint32_t size, uint32_t vector);
 
 /* Vector for changes of the device's configuration. */

@@ -7,7 +7,7 @@
 
 #include <abi/types.h>
 
-#define VIRTQUEUE_SIZE_MAX 256u
+#define VIRTQUEUE_SIZE_MAX 256u /* descriptors in use; a legacy device may dictate a larger ring */
 
 enum { VIRTQ_DESC_NEXT = 1, VIRTQ_DESC_WRITE = 2 };
 enum { VIRTQ_AVAIL_NO_INTERRUPT = 1 };
@@ -58,7 +58,7 @@ struct virtqueue_piece {
 /* Bytes of memory a queue of that size needs. */
 uint32_t virtqueue_bytes(uint32_t size);
 
-/* Lays a queue out in zeroed memory at a page start. size: a power of two, at most VIRTQUEUE_SIZE_MAX. */
+/* Lays a queue out in zeroed memory at a page start. size: a power of two, at most 32768. */
 void virtqueue_init(struct virtqueue *queue, uint32_t size, void *memory, uint64_t bus);
 
 /* Gives the device a buffer. E_FULL: not enough free descriptors. The cookie comes back from virtqueue_take. */

@@ -1,0 +1,203 @@
+/* A disk for each direct-access logical unit of a SCSI host adapter. */
+#include <driver/scsi.h>
+#include <os/log.h>
+#include <string.h>
+
+enum {
+    INQUIRY = 0x12,
+    MODE_SENSE = 0x1a,
+    SYNCHRONIZE_CACHE = 0x35,
+    READ_16 = 0x88,
+    WRITE_16 = 0x8a,
+    SERVICE_IN = 0x9e,
+    REPORT_LUNS = 0xa0
+};
+enum { READ_CAPACITY = 0x10, PAGE_SERIAL = 0x80, ALL_MODE_PAGES = 0x3f, WRITE_PROTECTED = 0x80, TYPE_DISK = 0 };
+enum { STATUS_CHECK_CONDITION = 2, STATUS_BUSY = 8, STATUS_TASK_SET_FULL = 0x28 };
+enum { SENSE_DESCRIPTOR = 0x72, KEY_NOT_READY = 2, KEY_UNIT_ATTENTION = 6, KEY_ABORTED = 11 };
+enum { CODE_BECOMING_READY = 0x04, CODE_RESET = 0x29 };
+enum { PROBE_TRIES = 50, ANSWER_BYTES = 248, TARGETS_MAX = 256, POLL_US = 100, POLLS_MAX = 300000 };
+
+struct address {
+    uint8_t target, lun_high, lun_low;
+};
+
+static struct driver *self;
+static const struct scsi_adapter *adapter;
+static struct block_hardware units[BLOCK_UNITS_MAX];
+static struct address addresses[BLOCK_UNITS_MAX];
+static uint32_t unit_count;
+static bool flushes[BLOCK_SLOTS];
+
+/* The scan runs one command at a time, in slot 0. */
+static struct {
+    bool running, answered;
+    struct scsi_result result;
+    struct os_memory answer;
+    uint64_t answer_bus;
+} scan;
+
+static void put_big_endian(uint8_t *to, uint32_t bytes, uint64_t value)
+{
+    for (; bytes-- > 0; value >>= 8)
+        to[bytes] = (uint8_t)value;
+}
+
+static uint64_t big_endian(const uint8_t *from, uint32_t bytes)
+{
+    uint64_t value = 0;
+    while (bytes-- > 0)
+        value = value << 8 | *from++;
+    return value;
+}
+
+static bool succeeded(const struct scsi_result *r)
+{
+    return r->delivery == SCSI_DELIVERED && r->status == 0;
+}
+
+/* Sense key << 8 | additional sense code; 0: none. */
+static uint32_t sense_of(const struct scsi_result *r)
+{
+    if (r->delivery != SCSI_DELIVERED || r->status != STATUS_CHECK_CONDITION)
+        return 0;
+    return (r->sense[0] & 0x7e) == SENSE_DESCRIPTOR ? (r->sense[1] & 15u) << 8 | r->sense[2]
+                                                    : (r->sense[2] & 15u) << 8 | r->sense[12];
+}
+
+static bool is_busy(const struct scsi_result *r)
+{
+    return r->delivery == SCSI_ADAPTER_BUSY || sense_of(r) == (KEY_NOT_READY << 8 | CODE_BECOMING_READY) ||
+           (r->delivery == SCSI_DELIVERED && (r->status == STATUS_BUSY || r->status == STATUS_TASK_SET_FULL));
+}
+
+/* A unit attention reports an event in place of running the command. QEMU reports the host's I/O errors as aborted
+ * commands, so such a flush may have lost data. */
+static bool is_transient(const struct scsi_result *r, bool is_flush)
+{
+    const uint32_t key = sense_of(r) >> 8;
+    return key == KEY_UNIT_ATTENTION || (key == KEY_ABORTED && !is_flush);
+}
+
+static err_t send(uint32_t slot, const struct address *address, const uint8_t cdb[SCSI_CDB_BYTES], uint64_t data,
+                  uint32_t bytes)
+{
+    struct scsi_command command = {.target = address->target,
+                                   .lun = {address->lun_high, address->lun_low},
+                                   .reads = cdb[0] != WRITE_16,
+                                   .data = data,
+                                   .bytes = bytes};
+    memcpy(command.cdb, cdb, SCSI_CDB_BYTES);
+    flushes[slot] = cdb[0] == SYNCHRONIZE_CACHE;
+    return adapter->send(slot, &command);
+}
+
+static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t sector, uint64_t data, uint32_t bytes)
+{
+    const struct block_hardware *unit = context;
+    if (unit->sectors == 0)
+        return E_IO;
+    uint8_t cdb[SCSI_CDB_BYTES] = {kind == BLOCK_READ ? READ_16 : kind == BLOCK_FLUSH ? SYNCHRONIZE_CACHE : WRITE_16};
+    put_big_endian(cdb + 2, 8, block_lba(unit, sector));
+    put_big_endian(cdb + 10, 4, bytes / unit->sector_bytes);
+    return send(slot, &addresses[unit - units], cdb, data, bytes);
+}
+
+void scsi_done(uint32_t slot, const struct scsi_result *r)
+{
+    if (scan.running) {
+        scan.result = *r;
+        scan.answered = true;
+        return;
+    }
+    if (r->delivery == SCSI_WAS_RESET || sense_of(r) == (KEY_UNIT_ATTENTION << 8 | CODE_RESET))
+        driver_restart(self, "a disk was reset and may have lost its cache");
+    if (is_busy(r)) {
+        block_retry(slot, BLOCK_BUSY);
+        return;
+    }
+    bool good = succeeded(r) && !r->is_short;
+    if (!good)
+        os_log("%s: a command failed with response %u, sense 0x%x", self->name, r->adapter_code, sense_of(r));
+    if (is_transient(r, flushes[slot]))
+        block_retry(slot, BLOCK_TRANSIENT);
+    else
+        block_done(slot, good ? E_OK : E_IO);
+}
+
+static void interrupt(void *context, uint64_t bits)
+{
+    adapter->collect();
+}
+
+/* Blocks. */
+static void await_answer(void)
+{
+    for (uint32_t polls = 0; adapter->collect(), !scan.answered; polls++) {
+        if (polls == POLLS_MAX)
+            driver_restart(self, "a request timed out");
+        driver_sleep_us(POLL_US);
+    }
+}
+
+/* Runs a command whose data goes to scan.answer. Blocks. */
+static bool ask(const struct address *address, const uint8_t cdb[SCSI_CDB_BYTES])
+{
+    memset(scan.answer.at, 0, ANSWER_BYTES);
+    for (uint32_t tries = 0; tries < PROBE_TRIES; tries++) {
+        scan.answered = false;
+        if (send(0, address, cdb, scan.answer_bus, ANSWER_BYTES) != E_OK)
+            return false;
+        await_answer();
+        if (is_busy(&scan.result))
+            driver_sleep_us(BLOCK_PAUSE_MS * 1000);
+        else if (!is_transient(&scan.result, false))
+            break;
+    }
+    return succeeded(&scan.result);
+}
+
+static void add_unit(struct address address)
+{
+    static const uint8_t inquiry[SCSI_CDB_BYTES] = {INQUIRY, [4] = 36};
+    static const uint8_t serial[SCSI_CDB_BYTES] = {INQUIRY, 1, PAGE_SERIAL, [4] = ANSWER_BYTES};
+    static const uint8_t mode[SCSI_CDB_BYTES] = {MODE_SENSE, 0, ALL_MODE_PAGES, [4] = 4};
+    static const uint8_t capacity[SCSI_CDB_BYTES] = {SERVICE_IN, READ_CAPACITY, [13] = 32};
+    struct block_hardware *unit = &units[unit_count];
+    const uint8_t *answer = scan.answer.at;
+    if (!ask(&address, inquiry) || answer[0] != TYPE_DISK)
+        return;
+    *unit = (struct block_hardware){.context = unit, .times_out = true, .submit = submit, .interrupt = interrupt};
+    block_set_text(unit->identity, answer + 16, 16);
+    if (ask(&address, serial))
+        block_set_text(unit->serial, answer + 4, answer[3] < ANSWER_BYTES - 4 ? answer[3] : ANSWER_BYTES - 4);
+    unit->read_only = ask(&address, mode) && (answer[2] & WRITE_PROTECTED);
+    /* A disk that does not tell its size may hold the log, so it is listed, with no sectors. */
+    if (!ask(&address, capacity) || block_set_size(unit, big_endian(answer, 8) + 1, big_endian(answer + 8, 4)))
+        addresses[unit_count++] = address;
+}
+
+static void scan_target(uint8_t target)
+{
+    static const uint8_t report[SCSI_CDB_BYTES] = {REPORT_LUNS, [9] = ANSWER_BYTES};
+    uint8_t list[ANSWER_BYTES];
+    if (!ask(&(struct address){target, 0, 0}, report))
+        return;
+    memcpy(list, scan.answer.at, sizeof list);
+    for (uint32_t at = 8; at < sizeof list && at <= big_endian(list, 4) && unit_count < BLOCK_UNITS_MAX; at += 8)
+        add_unit((struct address){target, list[at], list[at + 1]});
+}
+
+err_t scsi_run(struct driver *driver, const struct scsi_adapter *host_adapter)
+{
+    self = driver;
+    adapter = host_adapter;
+    err_t err = driver_dma(driver, PAGE_BYTES, &scan.answer, &scan.answer_bus);
+    if (err != E_OK)
+        return err;
+    scan.running = true;
+    for (uint32_t target = 0; target < adapter->targets && target < TARGETS_MAX; target++)
+        scan_target((uint8_t)target);
+    scan.running = false;
+    return block_run_units(driver, units, unit_count);
+}
