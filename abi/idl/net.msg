@@ -19,10 +19,10 @@ op ping 3 "ICMP echo; waits for the answer up to timeout_ms"
   out u64 round_trip_ns
   fail E_UNREACHABLE, E_TIMED_OUT
 
-op resolve 4 "A name to an address (node names of the cluster, dotted quads, DNS where there is a server)"
+op resolve 4 "A name to an address (node names of the cluster, dotted quads, DNS where there is a server). E_TIMED_OUT: no DNS server answered. E_AGAIN: they failed"
   in  string name[255]
   out u32 ipv4
-  fail E_NOT_FOUND
+  fail E_NOT_FOUND, E_TIMED_OUT, E_AGAIN, E_FULL
 
 op open 5 "Create a socket of a family and type of abi/socket.h"
   in  u32 family
@@ -42,4 +42,9 @@ op ipv6_addresses 7 "The usable IPv6 addresses of the NIC, 16 bytes each"
 op resolve_ipv6 8 "Look up an AAAA record"
   in  string name[255]
   out bytes address[16]
-  fail E_NOT_FOUND
+  fail E_NOT_FOUND, E_TIMED_OUT, E_AGAIN, E_FULL
+
+op interface 20 "The NIC's MTU and VLAN id (0: none), and the IPv4 addresses of the DNS servers, 4 bytes each"
+  out u32 mtu
+  out u32 vlan
+  out bytes dns[12]

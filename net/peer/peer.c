@@ -7,7 +7,6 @@
 #include <base/ring.h>
 #include <os/log.h>
 #include <os/memory.h>
-#include <os/setting.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 
@@ -177,23 +176,9 @@ static err_t make_rings(handle_t notification)
                              .err;
 }
 
-static void read_listed_peers(void)
-{
-    const char *text = os_setting("peers");
-    while (text && *text && peer.listed_count < NODES_MAX) {
-        char word[IP4ADDR_STRLEN_MAX] = "";
-        for (size_t n = 0; n + 1 < sizeof word && (*text == '.' || (*text >= '0' && *text <= '9')); n++)
-            word[n] = *text++;
-        if (!word[0])
-            text++;
-        else if (ip4addr_aton(word, &peer.listed[peer.listed_count]))
-            peer.listed_count++;
-    }
-}
-
 void peer_start(handle_t notification)
 {
-    read_listed_peers();
+    peer.listed_count = setting_addresses("peers", peer.listed, NODES_MAX);
     for (uint32_t i = 0; i < BUFFERS; i++) {
         give_back((struct pbuf *)&peer.buffers[0][i].pbuf);
         give_back((struct pbuf *)&peer.buffers[1][i].pbuf);

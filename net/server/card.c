@@ -17,7 +17,14 @@
 #include <string.h>
 
 enum { SHARED_BYTES = sizeof(struct netdev_shared) + 2 * NETDEV_RING_BYTES, INPUT_AT_ONCE = 64 };
-enum { CALL_MS = 2000 };
+enum { CALL_MS = 2000, CONFIGURE_MS = 5000, FRAME_MAX = NETDEV_FRAME_BYTES(NETDEV_MTU_MAX) };
+enum { ADDRESS_BYTES = 2 * ETH_HWADDR_LEN, VLAN_ID_MASK = 0xfff };
+
+/* The start of a frame with an 802.1Q tag. lwIP sees no tags: they are added and removed here. */
+struct tagged_head {
+    uint8_t addresses[ADDRESS_BYTES];
+    uint16_t type, tag;
+};
 
 static struct {
     handle_t driver, to_driver;
@@ -62,12 +69,19 @@ static err_t make_rings(void)
     return E_OK;
 }
 
+static err_t put_tagged(const uint8_t *frame, uint32_t bytes)
+{
+    struct tagged_head head = {.type = PP_HTONS(ETHTYPE_VLAN), .tag = lwip_htons((uint16_t)net.vlan)};
+    memcpy(head.addresses, frame, ADDRESS_BYTES);
+    return ring_put(&card.tx, &head, sizeof head, frame + ADDRESS_BYTES, bytes - ADDRESS_BYTES);
+}
+
 static lwip_err_t put_frame(const void *frame, uint32_t bytes)
 {
-    err_t err = ring_put(&card.tx, frame, bytes, NULL, 0);
+    err_t err = net.vlan ? put_tagged(frame, bytes) : ring_put(&card.tx, frame, bytes, NULL, 0);
     if (err == E_FULL) {
         card.lost++;
-        ring_producer_may_sleep(&card.tx, NETDEV_FRAME_MAX);
+        ring_producer_may_sleep(&card.tx, NETDEV_FRAME_BYTES(net.netif.mtu));
         return ERR_MEM;
     }
     return err == E_OK ? ERR_OK : ERR_IF;
@@ -82,7 +96,7 @@ static void release_ack(void)
 
 static lwip_err_t output(struct netif *netif, struct pbuf *p)
 {
-    static uint8_t joined[NETDEV_FRAME_MAX];
+    static uint8_t joined[FRAME_MAX];
     if (!net.card || p->tot_len > sizeof joined)
         return ERR_IF;
     const struct ack_frame *frame = pbuf_get_contiguous(p, joined, sizeof joined, p->tot_len, 0);
@@ -103,7 +117,7 @@ static lwip_err_t init(struct netif *netif)
     netif->output = etharp_output;
     netif->linkoutput = output;
     netif->hwaddr_len = ETH_HWADDR_LEN;
-    netif->flags = NETIF_FLAG_BROADCAST | NETIF_FLAG_ETHARP | NETIF_FLAG_ETHERNET;
+    netif->flags = NETIF_FLAG_BROADCAST | NETIF_FLAG_ETHARP | NETIF_FLAG_ETHERNET | NETIF_FLAG_MLD6;
     return ERR_OK;
 }
 
@@ -126,23 +140,34 @@ static bool is_vital(const uint8_t *frame, uint32_t bytes)
            is_vital_port(read_u16(ip + ip_bytes + 2));
 }
 
-/* Copies the ring's next frame into a pbuf. */
-static struct pbuf *take_frame(uint32_t bytes)
+/* Copies the ring's next frame into a pbuf, without the tag_bytes after its addresses. */
+static struct pbuf *take_frame(const struct tagged_head *head, uint32_t bytes, uint32_t tag_bytes)
 {
-    static uint8_t frame[NETDEV_FRAME_MAX];
-    if (bytes < SIZEOF_ETH_HDR || bytes > sizeof frame)
+    static uint8_t frame[FRAME_MAX];
+    if (bytes < SIZEOF_ETH_HDR + tag_bytes || bytes > sizeof frame)
         return NULL;
+    bytes -= tag_bytes;
     struct pbuf *p = pbuf_alloc(PBUF_RAW, (u16_t)bytes, PBUF_RAM);
-    ring_copy(&card.rx, 0, p ? p->payload : frame, bytes);
+    uint8_t *to = p ? p->payload : frame;
+    memcpy(to, head->addresses, ADDRESS_BYTES);
+    ring_copy(&card.rx, ADDRESS_BYTES + tag_bytes, to + ADDRESS_BYTES, bytes - ADDRESS_BYTES);
     return p || !is_vital(frame, bytes) ? p : peer_receive_buffer(frame, bytes);
 }
 
+/* A tag with id 0 carries only a priority, and counts as none. */
 static bool input_one(void)
 {
+    struct tagged_head head = {0};
     uint32_t bytes;
     if (ring_peek(&card.rx, &bytes) != E_OK)
         return false;
-    struct pbuf *p = take_frame(bytes);
+    ring_copy(&card.rx, 0, &head, LWIP_MIN(bytes, sizeof head));
+    const bool tagged = head.type == PP_HTONS(ETHTYPE_VLAN);
+    if ((tagged ? lwip_ntohs(head.tag) & VLAN_ID_MASK : 0u) != net.vlan) {
+        ring_drop(&card.rx, bytes);
+        return true;
+    }
+    struct pbuf *p = take_frame(&head, bytes, tagged ? SIZEOF_VLAN_HDR : 0);
     ring_drop(&card.rx, bytes);
     if (!p)
         card.lost++;
@@ -165,6 +190,11 @@ void card_input(void)
     }
 }
 
+err_t card_configure(uint32_t mtu, uint32_t *granted_out)
+{
+    return net.card ? netdev_configure(card.driver, os_deadline_ms(CONFIGURE_MS), mtu, net.vlan, granted_out) : E_GONE;
+}
+
 static void bring_up(uint64_t mac, uint32_t mtu)
 {
     if (!card.added) {
@@ -173,8 +203,8 @@ static void bring_up(uint64_t mac, uint32_t mtu)
         card.added = true;
     }
     memcpy(net.netif.hwaddr, &mac, ETH_HWADDR_LEN);
-    net.netif.mtu = (u16_t)(mtu < 1500 ? mtu : 1500);
     net.card = true;
+    mtu_start(mtu);
     netif_set_up(&net.netif);
     card_link();
     address_start();

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-enum { STREAM_CHUNK_BYTES = 23 * TCP_MSS, CHUNK_OVERHEAD = 256 };
+enum { STREAM_CHUNK_BYTES = 23 * TCP_USUAL_MSS, CHUNK_OVERHEAD = 256 };
 
 struct chunk *input_reserve(struct sock *s, uint32_t bytes, bool separate)
 {
@@ -44,7 +44,7 @@ uint32_t input_space(const struct sock *s)
 {
     uint32_t used = s->input_bytes + s->input_chunks * CHUNK_OVERHEAD, limit = s->settings[SOCKET_RECEIVE_BYTES];
     if (heap_is_low())
-        return s->input ? 0 : TCP_MSS;
+        return s->input ? 0 : TCP_USUAL_MSS;
     return used < limit ? limit - used : 0;
 }
 

@@ -76,6 +76,18 @@ static err_t handle_status(struct request *r, const struct net_status_in *in, st
     return REPLY_LATER;
 }
 
+static err_t handle_interface(struct request *r, const struct net_interface_in *in, struct net_interface_out *out)
+{
+    static uint32_t servers[DNS_MAX_SERVERS];
+    uint8_t count = 0;
+    for (; count < DNS_MAX_SERVERS && !ip_addr_isany(dns_getserver(count)); count++)
+        servers[count] = ip_addr_get_ip4_u32(dns_getserver(count));
+    *out = (struct net_interface_out){
+        .mtu = net.netif.mtu, .vlan = net.vlan, .dns = (const void *)servers, .dns_length = count * sizeof servers[0]};
+    net_interface_reply(request_keep(r), E_OK, out);
+    return REPLY_LATER;
+}
+
 static err_t handle_ping(struct request *r, const struct net_ping_in *in, struct net_ping_out *out)
 {
     return ping_request(r, in->ipv4, in->bytes, in->timeout_ms);
@@ -92,6 +104,7 @@ static const struct net_server net_handlers = {.socket = handle_socket,
                                                .resolve = handle_resolve,
                                                .open = handle_open,
                                                .pair = handle_pair,
+                                               .interface = handle_interface,
                                                .ipv6_addresses = handle_ipv6_addresses,
                                                .resolve_ipv6 = handle_resolve_ipv6};
 
@@ -126,6 +139,7 @@ static void after(struct server *server)
     peer_output();
     card_flush();
     peer_flush();
+    multicast_schedule();
     arm_timer();
 }
 
@@ -160,6 +174,8 @@ _Noreturn void os_main(const struct startup *startup)
         os_panic("net: no endpoint");
     heap_start();
     lwip_init();
+    net.vlan = setting_number("vlan");
+    resolve_start();
     peer_start(net.notification);
     server.endpoint = net.endpoint;
     err_t err = os_server_bind(&server, net.notification);

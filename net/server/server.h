@@ -14,7 +14,8 @@
 struct node_net {
     handle_t endpoint, notification;
     struct netif netif;
-    bool card; /* a driver is attached */
+    bool card;     /* a driver is attached */
+    uint32_t vlan; /* 0: frames have no tag */
 };
 
 extern struct node_net net;
@@ -34,6 +35,14 @@ void card_link(void);   /* the carrier changed */
 bool card_absent(void); /* the machine has none that a driver knows */
 const char *card_state(void);
 uint64_t card_lost(void); /* frames dropped on either side of the rings */
+/* Prepares the NIC for that MTU and for net.vlan. Blocks. */
+err_t card_configure(uint32_t mtu, uint32_t *granted_out);
+
+/* ---- config.c, mtu.c, multicast.c ---- */
+uint32_t setting_number(const char *key);                                                  /* 0: not given */
+uint32_t setting_addresses(const char *key, ip4_addr_t *addresses_out, uint32_t capacity); /* returns their number */
+void mtu_start(uint32_t nic_default); /* a driver was attached; blocks */
+void multicast_schedule(void);        /* after lwIP has run */
 
 /* ---- address.c ---- */
 void address_start(void); /* after the card is there for the first time */
@@ -49,6 +58,7 @@ const char *conflict_report(void); /* to append to the state; empty if there is 
 /* ---- ping.c, resolve.c ---- */
 err_t ping_request(struct request *r, uint32_t ipv4, uint32_t bytes, uint32_t timeout_ms);
 void ping_cancelled(void);
+void resolve_start(void);
 err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out);
 err_t resolve_ipv6_request(struct request *r, const char *name);
 void resolve_cancelled(void);

@@ -1,7 +1,7 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "socket.h"
 
-enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_MSS, UNREAD_FREE_BYTES = TCP_WND };
+enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_USUAL_MSS, UNREAD_FREE_BYTES = TCP_WND };
 
 static void forget_pcb(struct sock *s)
 {
@@ -276,7 +276,7 @@ static uint32_t send_space(const struct sock *s)
 {
     uint32_t queued = TCP_SND_BUF - s->tcp->snd_buf, limit = s->settings[SOCKET_SEND_BYTES];
     if (heap_is_low())
-        return queued ? 0 : TCP_MSS;
+        return queued ? 0 : TCP_USUAL_MSS;
     return queued < limit && tcp_sndqueuelen(s->tcp) < TCP_SND_QUEUELEN / 2 ? limit - queued : 0;
 }
 

@@ -21,13 +21,26 @@ static void print_ipv6_addresses(handle_t net)
         printf("ipv6    %s\n", inet_ntop(AF_INET6, &addresses[i], text, sizeof text));
 }
 
+static void print_interface(handle_t net)
+{
+    uint32_t mtu, vlan, dns[NET_INTERFACE_DNS_MAX / sizeof(uint32_t)], bytes;
+    if (net_interface(net, DEADLINE_NEVER, &mtu, &vlan, dns, sizeof dns, &bytes) != E_OK)
+        return;
+    printf("mtu     %u\n", (unsigned)mtu);
+    if (vlan)
+        printf("vlan    %u\n", (unsigned)vlan);
+    for (size_t i = 0; i < bytes / sizeof *dns; i++)
+        print_address("dns    ", ntohl(dns[i]));
+}
+
 int main(int argc, char **argv)
 {
     uint32_t ipv4, netmask, gateway;
     uint64_t mac;
     char text[401];
     if (argc != 1) {
-        fprintf(stderr, "usage: ifconfig     shows the address; it is set in shoal.conf (address, gateway)\n");
+        fprintf(stderr,
+                "usage: ifconfig     shows the address; it is set in shoal.conf (address, gateway, dns, mtu, vlan)\n");
         return 2;
     }
     handle_t net = net_service("ifconfig");
@@ -46,5 +59,6 @@ int main(int argc, char **argv)
            (unsigned)(mac >> 16 & 255), (unsigned)(mac >> 24 & 255), (unsigned)(mac >> 32 & 255),
            (unsigned)(mac >> 40 & 255));
     printf("state   %s\n", text);
+    print_interface(net);
     return 0;
 }

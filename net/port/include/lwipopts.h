@@ -12,7 +12,6 @@
 
 #define LWIP_IPV4                  1
 #define LWIP_IPV6                  1
-#define LWIP_IPV6_MLD              0 /* its timer would wake an idle node ten times a second */
 #define IPV6_FRAG_COPYHEADER       1
 #define LWIP_ND6_NUM_NEIGHBORS     72
 #define LWIP_ND6_NUM_DESTINATIONS  72
@@ -32,7 +31,7 @@
 #define LWIP_LOOPBACK_MAX_PBUFS    0
 #define LWIP_DHCP_DOES_ACD_CHECK   0
 #define DHCP_DOES_ARP_CHECK        0 /* server/conflict.c checks without delaying the boot */
-#define LWIP_DHCP_MAX_DNS_SERVERS  2
+#define LWIP_DHCP_MAX_DNS_SERVERS  3
 #define IP_REASSEMBLY              1
 #define IP_FRAG                    1
 #define IP_REASS_MAX_PBUFS         192
@@ -40,6 +39,15 @@
 #define SO_REUSE                   1
 #define IP_SOF_BROADCAST           0
 #define IP_SOF_BROADCAST_RECV      0
+
+#ifndef LWIP_IPV6_MLD /* off for timeouts.c alone: server/multicast.c runs the timer only when it is needed */
+#define LWIP_IPV6_MLD 1
+#endif
+
+#define DNS_MAX_SERVERS 3
+#define DNS_TABLE_SIZE  32 /* lookups in flight, and cached answers */
+
+#define LWIP_HOOK_FILENAME "port/hooks.h"
 
 #define MEM_ALIGNMENT     8
 #define MEM_LIBC_MALLOC   1
@@ -49,19 +57,21 @@
 #define ARP_TABLE_SIZE    72 /* all nodes of a cluster and some more */
 #define ARP_QUEUEING      1
 
-#define TCP_MSS             1460
-#define LWIP_WND_SCALE      1
-#define TCP_RCV_SCALE       2
-#define TCP_WND             (72 * TCP_MSS)
-#define TCP_SND_BUF         (132 * TCP_MSS)
-#define TCP_SND_QUEUELEN    528
-#define TCP_SNDLOWAT        (8 * TCP_MSS)
-#define TCP_QUEUE_OOSEQ     1
-#define TCP_OOSEQ_MAX_PBUFS 72
-#define LWIP_TCP_SACK_OUT   1
-#define LWIP_TCP_KEEPALIVE  1
-#define TCP_LISTEN_BACKLOG  1
-#define TCP_OVERSIZE        TCP_MSS
+#define TCP_MSS                  8960 /* the limit; a connection gets what the MTU and its peer allow */
+#define TCP_USUAL_MSS            1460
+#define TCP_WND_UPDATE_THRESHOLD (4 * TCP_USUAL_MSS)
+#define LWIP_WND_SCALE           1
+#define TCP_RCV_SCALE            2
+#define TCP_WND                  (72 * TCP_USUAL_MSS)
+#define TCP_SND_BUF              (132 * TCP_USUAL_MSS)
+#define TCP_SND_QUEUELEN         528
+#define TCP_SNDLOWAT             (8 * TCP_USUAL_MSS)
+#define TCP_QUEUE_OOSEQ          1
+#define TCP_OOSEQ_MAX_PBUFS      72
+#define LWIP_TCP_SACK_OUT        1
+#define LWIP_TCP_KEEPALIVE       1
+#define TCP_LISTEN_BACKLOG       1
+#define TCP_OVERSIZE             TCP_USUAL_MSS
 
 /* The driver hands over whole, checked copies, but what a card computed is not offered: software does the sums. */
 #define CHECKSUM_GEN_IP       1

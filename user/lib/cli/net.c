@@ -27,11 +27,13 @@ int net_address(const char *program, handle_t net, const char *name, uint32_t *i
     snprintf(node, sizeof node, "node%.4s", name);
     err_t err = net_resolve(net, DEADLINE_NEVER, number ? node : name, ipv4_out);
     uint32_t count;
-    if (err == E_NOT_FOUND && os_job_addresses(name, os_deadline_ms(JOB_LOOKUP_MS), ipv4_out, 1, &count) == E_OK) {
+    if (err != E_OK && os_job_addresses(name, os_deadline_ms(JOB_LOOKUP_MS), ipv4_out, 1, &count) == E_OK) {
         *ipv4_out = __builtin_bswap32(*ipv4_out);
         return 0;
     }
-    if (err != E_OK)
+    if (err == E_TIMED_OUT || err == E_AGAIN)
+        fprintf(stderr, "%s: %s: the DNS servers %s\n", program, name, err == E_AGAIN ? "failed" : "did not answer");
+    else if (err != E_OK)
         fprintf(stderr, "%s: %s: unknown host: %s\n", program, name,
                 err == E_NOT_FOUND ? "expected a node, a running job, a DNS name or an address" : os_error_text(err));
     return err == E_OK ? 0 : 1;

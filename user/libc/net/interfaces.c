@@ -10,7 +10,7 @@
 
 #include "libc.h"
 
-#define MTU_BYTES         1500
+#define DEFAULT_MTU       1500
 #define IPV6_ADDRESSES    (NET_IPV6_ADDRESSES_ADDRESSES_MAX / sizeof(struct in6_addr))
 #define IPV6_PREFIX_BYTES 8
 #define LOOPBACK_FLAGS    (IFF_UP | IFF_RUNNING | IFF_LOOPBACK)
@@ -40,12 +40,12 @@ static struct entry *add(struct list *list, unsigned flags)
     return e;
 }
 
-static void add_link(struct list *list, unsigned flags, uint64_t mac)
+static void add_link(struct list *list, unsigned flags, uint64_t mac, uint32_t mtu)
 {
     struct entry *e = add(list, flags);
     e->public.ifa_addr = e->public.ifa_netmask = NULL;
     e->public.ifa_data = &e->data;
-    e->data.ifi_mtu = MTU_BYTES;
+    e->data.ifi_mtu = mtu;
     memcpy(e->data.ifi_address, &mac, sizeof e->data.ifi_address);
 }
 
@@ -76,12 +76,14 @@ static err_t add_nic(struct list *list, handle_t net)
 {
     struct in6_addr ipv6[IPV6_ADDRESSES];
     char text[NET_STATUS_TEXT_MAX + 1];
-    uint32_t address, mask, bytes = 0;
+    uint32_t address, mask, bytes = 0, mtu = DEFAULT_MTU;
     uint64_t mac;
     err_t err = net_status(net, DEADLINE_NEVER, &address, &mask, NULL, &mac, text);
     if (err || !mac)
         return err;
-    add_link(list, NIC_FLAGS, mac);
+    uint8_t dns[NET_INTERFACE_DNS_MAX];
+    (void)net_interface(net, DEADLINE_NEVER, &mtu, NULL, dns, sizeof dns, NULL); /* an earlier release lacks it */
+    add_link(list, NIC_FLAGS, mac, mtu);
     if (address)
         add_ipv4(list, NIC_FLAGS, address, mask);
     err = net_ipv6_addresses(net, DEADLINE_NEVER, ipv6, sizeof ipv6, &bytes);
@@ -97,7 +99,7 @@ int getifaddrs(struct ifaddrs **list_out)
     handle_t net;
     err_t err = list ? shoal_network(&net) : E_NO_MEMORY;
     if (!err) {
-        add_link(list, LOOPBACK_FLAGS, 0);
+        add_link(list, LOOPBACK_FLAGS, 0, DEFAULT_MTU);
         add_ipv4(list, LOOPBACK_FLAGS, INADDR_LOOPBACK, 0xff000000);
         add_ipv6(list, LOOPBACK_FLAGS, &loopback, sizeof loopback);
         err = add_nic(list, net);

@@ -88,9 +88,13 @@ static int ask_server(const char *name, const struct addrinfo *hints, struct hos
         memcpy(host->ipv4.ip, &(uint32_t){htonl(ipv4)}, sizeof ipv4);
     }
     if (!host->job_node_count &&
-        (hints->ai_family == AF_INET6 || (hints->ai_family == AF_UNSPEC && err == E_NOT_FOUND)) &&
-        net_resolve_ipv6(net, DEADLINE_NEVER, name, host->ipv6.ip, sizeof host->ipv6.ip, NULL) == E_OK)
-        host->ipv6.family = SOCKET_IPV6;
+        (hints->ai_family == AF_INET6 || (hints->ai_family == AF_UNSPEC && err == E_NOT_FOUND))) {
+        err_t err6 = net_resolve_ipv6(net, DEADLINE_NEVER, name, host->ipv6.ip, sizeof host->ipv6.ip, NULL);
+        if (err6 == E_OK)
+            host->ipv6.family = SOCKET_IPV6;
+        else if (err6 != E_NOT_FOUND)
+            err = err6;
+    }
     os_handle_close(net);
     return err == E_OK || err == E_NOT_FOUND ? 0 : EAI_AGAIN;
 }

@@ -13,10 +13,13 @@
 #include <lwip/inet_chksum.h>
 #include <lwip/init.h>
 #include <lwip/ip.h>
+#include <lwip/mld6.h>
+#include <lwip/nd6.h>
 #include <lwip/netif.h>
 #include <lwip/pbuf.h>
 #include <lwip/priv/tcp_priv.h>
 #include <lwip/prot/dhcp.h>
+#include <lwip/prot/dns.h>
 #include <lwip/prot/ethernet.h>
 #include <lwip/prot/icmp.h>
 #include <lwip/prot/ip4.h>
