@@ -66,7 +66,7 @@ def test_relative_paths_lead_to_tmp_as_in_release_0_2(sh):
     for _ in ("first", "with the file that the first left"):
         sh(f"cd /tmp; {run} -n 6 --name apart 'echo $SHOAL_RANK > part.tmp; barrier apart 6; cat part.tmp'")
         assert sh("job logs apart").split() == list("012345")
-    sh(f"allow read jobs -- {run} -n 2 'echo mine | tee .profile where'")
+    sh(f"""allow read jobs -- {run} -n 2 'echo mine | tee .profile "where"'""")
     assert sh("cat /tmp/where; ls -A /tmp | grep -c profile", status=1) == "/tmp\n0\n"
 
 
