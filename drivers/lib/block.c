@@ -10,6 +10,7 @@ struct range {
     const struct block_hardware *unit;
     uint64_t first, sectors;
     bool is_open;
+    bool owed_error; /* a flush of the whole disk failed since its last one */
 };
 
 struct block_request {
@@ -19,6 +20,7 @@ struct block_request {
     uint64_t sector;
     uint32_t bytes;
     const struct block_hardware *unit;
+    struct range *range;
 };
 
 struct disk {
@@ -165,7 +167,8 @@ static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_
     if (disk.waiting_count == WAITING_MAX)
         return E_FULL;
     disk.waiting[(disk.waiting_first + disk.waiting_count++) % WAITING_MAX] = (struct block_request){
-        request_keep(r), op, kind, bytes ? range->first + sector : 0, (uint32_t)bytes, range->unit};
+        request_keep(r),       op, kind, bytes ? range->first + sector : 0, (uint32_t)bytes, range->unit,
+        &disk.ranges[r->badge]};
     start_waiting();
     return REPLY_LATER;
 }
@@ -218,7 +221,7 @@ static err_t handle_open(struct request *r, const struct block_open_in *in, stru
     err = driver_mint(disk.driver, badge, &out->range);
     out->range_give = err == E_OK;
     if (err == E_OK)
-        disk.ranges[badge] = (struct range){unit, in->first, in->sectors, true};
+        disk.ranges[badge] = (struct range){unit, in->first, in->sectors, true, false};
     return err;
 }
 
@@ -265,6 +268,17 @@ static struct block_request *request_in_flight(uint32_t n)
     return &disk.slots[n].request;
 }
 
+/* A disk reports lost data to one flush only. If that is a check of the whole disk, the partitions must hear of it too.
+ */
+static err_t share_flush_error(struct range *own, err_t err)
+{
+    const bool failed_for_all = err != E_OK && own->sectors == own->unit->sectors, owed = own->owed_error;
+    for (struct range *other = disk.ranges; failed_for_all && other < disk.ranges + RANGES_MAX; other++)
+        other->owed_error |= other->unit == own->unit;
+    own->owed_error = false;
+    return owed ? E_IO : err;
+}
+
 void block_done(uint32_t n, err_t err)
 {
     struct block_request *request = request_in_flight(n);
@@ -275,6 +289,8 @@ void block_done(uint32_t n, err_t err)
         if (err == E_OK)
             return;
     }
+    if (request->kind == BLOCK_FLUSH)
+        err = share_flush_error(request->range, err);
     disk.slots[n].busy = false;
     answer(request, err);
 }
@@ -353,7 +369,7 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
     disk.driver = driver;
     disk.hardware = units;
     disk.unit_count = count;
-    disk.ranges[0] = (struct range){units, 0, units->sectors, true};
+    disk.ranges[0] = (struct range){units, 0, units->sectors, true, false};
     for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
         err_t err = driver_dma(driver, BLOCK_SLOT_BYTES, &disk.slots[n].memory, &disk.slots[n].bus);
         if (err != E_OK)

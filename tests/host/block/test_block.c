@@ -377,6 +377,26 @@ static void test_a_flush_waits_for_a_retried_write(void)
     CHECK(answers[write] == E_OK && answers[flush] == E_OK);
 }
 
+static int flush_as(uint64_t badge, err_t result)
+{
+    caller_badge = badge;
+    handle_t flush = ask(BLOCK_OP_FLUSH, 0, 0);
+    caller_badge = 0;
+    end_slot(slot_of(BLOCK_FLUSH, 0), result);
+    return answers[flush];
+}
+
+static void test_a_partition_hears_of_a_failed_flush_of_the_whole_disk(void)
+{
+    static struct request r;
+    struct block_open_out out;
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 8, .sectors = 16}, &out), E_OK);
+    CHECK_EQUAL(flush_as(0, E_IO), E_IO);
+    CHECK_EQUAL(flush_as(0, E_OK), E_OK);
+    CHECK_EQUAL(flush_as(out.range, E_OK), E_IO);
+    CHECK_EQUAL(flush_as(out.range, E_OK), E_OK);
+}
+
 /* The last test: nothing comes after that. */
 static void test_a_lost_device_fails_everything(void)
 {
@@ -401,6 +421,7 @@ int main(void)
     RUN(test_a_commit_that_met_a_cache_is_flushed);
     RUN(test_retries_are_bounded);
     RUN(test_a_flush_waits_for_a_retried_write);
+    RUN(test_a_partition_hears_of_a_failed_flush_of_the_whole_disk);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }
