@@ -60,7 +60,7 @@ static const char *state_of(const struct row *row)
     return d->kind != DEVICE_PCI || is_xhci ? "unused" : "unsupported"; /* those are for a console on the screen */
 }
 
-static void describe_nic(struct row *row)
+static void describe_nic(struct row *row, bool with_address)
 {
     handle_t driver;
     uint64_t mac;
@@ -68,13 +68,16 @@ static void describe_nic(struct row *row)
     const uint8_t *b = (const uint8_t *)&mac;
     if (os_lookup(row->driver, os_deadline_ms(ANSWER_MS), &driver) != E_OK)
         return;
-    if (netdev_probe(driver, os_deadline_ms(ANSWER_MS), &mac, &up) == E_OK)
+    err_t err = netdev_probe(driver, os_deadline_ms(ANSWER_MS), &mac, &up);
+    if (err == E_OK && !with_address)
+        snprintf(row->detail, sizeof row->detail, "%s", up ? "link up" : "no link");
+    else if (err == E_OK)
         snprintf(row->detail, sizeof row->detail, "%02x:%02x:%02x:%02x:%02x:%02x, %s", b[0], b[1], b[2], b[3], b[4],
                  b[5], up ? "link up" : "no link");
     os_handle_close(driver);
 }
 
-static err_t read_row(uint32_t index, struct row *row)
+static err_t read_row(uint32_t index, struct row *row, bool with_address)
 {
     uint32_t bytes;
     err_t err = supervisor_device(os_startup_handle(STARTUP_SUPERVISOR), DEADLINE_NEVER, index, &row->state, &row->info,
@@ -85,7 +88,7 @@ static err_t read_row(uint32_t index, struct row *row)
     snprintf(row->address, sizeof row->address, "%04x:%02x:%02x.%x", at >> 16, at >> 8 & 0xff, at >> 3 & 31, at & 7);
     snprintf(row->id, sizeof row->id, "%04x:%04x", row->info.vendor, row->info.device);
     if (row->info.class_code == CLASS_NETWORK && row->state == SERVICE_RUNNING)
-        describe_nic(row);
+        describe_nic(row, with_address);
     return E_OK;
 }
 
@@ -106,26 +109,29 @@ static void write_json(struct json *j, const struct row *row)
     json_end(j);
 }
 
-int hw_run(int argc, bool json)
+int hw_list(struct json *j, const char *key, bool with_addresses)
 {
-    struct json j = {.out = stdout};
     err_t err = E_OK;
-    if (argc != 1)
-        return usage();
-    if (json)
-        json_array(&j, NULL);
+    if (j)
+        json_array(j, key);
     else
         printf(ROW_FORMAT, "ADDRESS", "PCI ID", "TYPE", "DRIVER", "STATE", "", "");
     for (uint32_t index = 0; err == E_OK; index++) {
         struct row row = {0};
-        err = read_row(index, &row);
-        if (err == E_OK && json)
-            write_json(&j, &row);
+        err = read_row(index, &row, with_addresses);
+        if (err == E_OK && j)
+            write_json(j, &row);
         else if (err == E_OK)
             printf(ROW_FORMAT, or_else(row.address, "-"), or_else(row.id, "-"), type_of(&row.info),
                    or_else(row.driver, "-"), state_of(&row), row.detail[0] ? ": " : "", row.detail);
     }
-    if (json)
-        json_end(&j);
+    if (j)
+        json_end(j);
     return err == E_NOT_FOUND ? 0 : fail("cannot list the devices: %s", os_error_text(err));
+}
+
+int hw_run(int argc, bool json)
+{
+    struct json j = {.out = stdout};
+    return argc == 1 ? hw_list(json ? &j : NULL, NULL, true) : usage();
 }

@@ -11,7 +11,8 @@ static bool is_disk;
 
 static const char *usage_text(void)
 {
-    return is_disk ? "usage: disk [list] [--json]\n       disk init [--yes] DISK|SERIAL\n" : "usage: hw [--json]\n";
+    return is_disk ? "usage: disk [list] [--json]\n       disk init [--yes] DISK|SERIAL\n"
+                   : "usage: hw [--json]\n       hw test [--json] [HOST]\n";
 }
 
 int usage(void)
@@ -41,6 +42,7 @@ int main(int argc, char **argv)
     if (!os_startup_handle(STARTUP_SUPERVISOR))
         return fail("permission denied: this needs an admin shell on the node itself");
     bool json = json_take_flag(&argc, argv);
-    int status = is_disk ? disk_run(argc, argv, json) : hw_run(argc, json);
+    const bool is_test = argc > 1 && strcmp(argv[1], "test") == 0;
+    int status = is_disk ? disk_run(argc, argv, json) : is_test ? test_run(argc, argv, json) : hw_run(argc, json);
     return fflush(stdout) == 0 && !ferror(stdout) ? status : fail("cannot write the output: %s", strerror(errno));
 }

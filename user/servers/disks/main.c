@@ -205,9 +205,32 @@ static err_t handle_init(struct request *r, const struct disks_init_in *in, stru
     return err;
 }
 
+static err_t handle_exercise(struct request *r, const struct disks_exercise_in *in, struct disks_exercise_out *out)
+{
+    static uint8_t data[MEDIUM_IO_MAX];
+    if (in->index >= inventory.count || !inventory.disks[in->index].present)
+        return E_NOT_FOUND;
+    const struct disk *disk = &inventory.disks[in->index];
+    const struct medium *m = &disk->volume.medium;
+    if (in->thousandths > 1000)
+        return E_RANGE;
+    if (m->bytes == 0)
+        return E_IO;
+    const uint32_t bytes = m->bytes < sizeof data ? (uint32_t)m->bytes : sizeof data;
+    const uint64_t sector = (m->bytes - bytes) / m->sector_bytes * in->thousandths / 1000;
+    const uint64_t start_ns = os_clock(CLOCK_ID_MONOTONIC_NS);
+    err_t err = medium_read(m, sector * m->sector_bytes, data, bytes);
+    out->read_ns = os_clock(CLOCK_ID_MONOTONIC_NS) - start_ns;
+    if (err == E_OK && !disk->read_only)
+        err = medium_flush(m);
+    out->flush_ns = os_clock(CLOCK_ID_MONOTONIC_NS) - start_ns - out->read_ns;
+    return err;
+}
+
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct disks_server handlers = {.open = handle_open, .list = handle_list, .init = handle_init};
+    static const struct disks_server handlers = {
+        .open = handle_open, .list = handle_list, .init = handle_init, .exercise = handle_exercise};
     static const struct service service = DISKS_SERVED_BY(&handlers);
     struct server server = {.services = &service, .service_count = 1, .notified = check_more};
     setting = os_setting("disk") ? os_setting("disk") : "auto";

@@ -1,0 +1,25 @@
+"""`hw test` on a healthy machine, and on the same one with faults."""
+import json
+import re
+
+from shoalmachines.matrix import HANG_S, say, until
+
+
+def test_the_report_passes_a_good_machine_and_names_faults(start):
+    cluster = start(nodes=1, smp="2")
+    cluster.wait_quorum((1,), HANG_S)
+    until(cluster, 1, "put before test && echo stored", "stored")
+    text = say(cluster, 1, "hw test")
+    print(text)
+    assert re.findall(r"^(\w+) +passed ", text, re.M) == ["cpus", "clocks", "memory", "disk0", "network"]
+    assert "2 of 2 ran" in text and "2000 echoes with the gateway" in text and "virtio_net0" in text
+    assert not re.search(r"52:54|10\.0\.0\.|shoal-log", text)
+    assert say(cluster, 1, "get before").strip() == "test"
+    assert cluster.exec(1, "hw test 1 2").status == 2
+
+    cluster.disk("fail", 1, kind="flush")
+    cluster.cut(0, 1)
+    result = cluster.exec(1, "hw test --json 2>/dev/null", limit=HANG_S)
+    results = {row["check"]: row["result"] for row in json.loads(result.text)["checks"]}
+    assert result.status == 1
+    assert results == {"cpus": "passed", "clocks": "passed", "memory": "passed", "disk0": "failed", "network": "failed"}

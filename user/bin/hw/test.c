@@ -1,0 +1,101 @@
+/* hw test: runs the checks and prints their report. */
+#include "checks.h"
+#include "commands.h"
+
+#include <cli/json.h>
+#include <cli/net.h>
+#include <cpuid.h>
+#include <os/log.h>
+#include <os/startup.h>
+#include <stdarg.h>
+
+static struct json *json; /* NULL: text */
+static unsigned failures;
+
+void report(const char *check, enum verdict verdict, const char *format, ...)
+{
+    static const char *const words[] = {"passed", "failed", "skipped"};
+    char detail[320];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(detail, sizeof detail, format, arguments);
+    va_end(arguments);
+    failures += verdict == FAILED;
+    if (!json) {
+        printf("%-8s %-8s %s\n", check, words[verdict], detail);
+        fflush(stdout); /* the next check may hang the machine */
+        return;
+    }
+    json_object(json, NULL);
+    json_string(json, "check", check);
+    json_string(json, "result", words[verdict]);
+    json_string(json, "detail", detail);
+    json_end(json);
+}
+
+static const char *processor_name(void)
+{
+    static unsigned words[13];
+    for (size_t i = 0; i < 3; i++)
+        __get_cpuid(0x80000002 + (unsigned)i, &words[4 * i], &words[4 * i + 1], &words[4 * i + 2], &words[4 * i + 3]);
+    const char *name = (const char *)words;
+    return name + strspn(name, " ");
+}
+
+static int describe_machine(const struct system_info *system)
+{
+    if (json) {
+        json_object(json, NULL);
+        JSON_FIELD(json, "version", system->version);
+        json_string(json, "processor", processor_name());
+        json_uint(json, "cpus", system->cpus);
+        json_uint(json, "memory_bytes", system->usable_bytes);
+        json_bool(json, "dma_protected", system->dma_protected);
+    } else {
+        printf("Version    %.32s\nProcessor  %s\nCPUs       %u\nMemory     %lu MiB\nDMA        %s\n\n", system->version,
+               processor_name(), (unsigned)system->cpus, (unsigned long)(system->usable_bytes >> 20),
+               system->dma_protected ? "protected" : "unprotected");
+    }
+    return hw_list(json, "devices", false);
+}
+
+static int find_host(const char *name, uint32_t *ipv4_out)
+{
+    handle_t net = net_service("hw");
+    if (!net)
+        return 1;
+    int status = net_address("hw", net, name, ipv4_out);
+    os_handle_close(net);
+    return status;
+}
+
+int test_run(int argc, char **argv, bool as_json)
+{
+    static struct json writer;
+    struct system_info system;
+    uint32_t host = 0;
+    if (argc > 3 || (argc == 3 && argv[2][0] == '-'))
+        return usage();
+    if (argc == 3 && find_host(argv[2], &host))
+        return 1;
+    err_t err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err;
+    if (err != E_OK)
+        return fail("cannot describe the machine: %s", os_error_text(err));
+    writer.out = stdout;
+    json = as_json ? &writer : NULL;
+    const int status = describe_machine(&system);
+    if (json)
+        json_array(json, "checks");
+    else
+        puts("\nCHECK    RESULT   DETAIL");
+    check_cpus(&system);
+    check_clocks(&system);
+    check_memory(&system);
+    check_disks();
+    check_network(host);
+    if (json) {
+        json_end(json);
+        json_end(json);
+    }
+    return failures ? fail("%u of the checks failed", failures) : status;
+}
