@@ -38,6 +38,8 @@ static void instances_for_devices(const struct manifest *m)
     for (uint32_t d = 0; device_at(d); d++) {
         if (!device_matches(m, device_at(d)) || (m->optional && found > 0))
             continue;
+        if (m->device_kind == DEVICE_PCI && driver_of_device(d))
+            continue;
         struct instance *instance = instance_add(m, d);
         uint32_t number = m->device_kind == DEVICE_SERIAL_PORTS ? device_at(d)->location - 1 : found;
         if (instance && !m->optional)
@@ -69,7 +71,9 @@ static void service_plan(const char *name)
     base_format(path, sizeof path, "/svc/%s", name);
     const struct bundle_part *part = bundle_tree_find(&supervisor.bundle, path);
     struct manifest *m = &supervisor.manifests[supervisor.manifest_count];
-    if (!part) {
+    if (supervisor.manifest_count == SERVICES_MAX) {
+        os_log("supervisor: more than %u services are configured; %s is not started", SERVICES_MAX, name);
+    } else if (!part) {
         os_log("supervisor: etc/supervisor.conf: there is no svc/%s in the bundle; %s is not started", name, name);
     } else if (!manifest_parse(name, bundle_tree_bytes(&supervisor.bundle, part), part->bytes, m, &error)) {
         report(path + 1, &error);
@@ -83,18 +87,27 @@ static void service_plan(const char *name)
     }
 }
 
-void plan_make(void)
+/* False if the bundle has no such list. */
+static bool list_plan(const char *path)
 {
     static struct manifest_list list;
     struct manifest_error error;
-    const struct bundle_part *part = bundle_tree_find(&supervisor.bundle, "/etc/supervisor.conf");
+    const struct bundle_part *part = bundle_tree_find(&supervisor.bundle, path);
     if (!part)
-        os_panic("supervisor: the bundle has no etc/supervisor.conf");
+        return false;
     if (!manifest_parse_list(bundle_tree_bytes(&supervisor.bundle, part), part->bytes, &list, &error)) {
-        report("etc/supervisor.conf", &error);
+        report(path + 1, &error);
         os_panic("supervisor: nothing can be started");
     }
-    devices_read();
     for (uint32_t i = 0; i < list.count; i++)
         service_plan(list.name[i]);
+    return true;
+}
+
+void plan_make(void)
+{
+    devices_read();
+    list_plan("/etc/drivers.conf"); /* only some images have these drivers; they get the first choice of devices */
+    if (!list_plan("/etc/supervisor.conf"))
+        os_panic("supervisor: the bundle has no etc/supervisor.conf");
 }
