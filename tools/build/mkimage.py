@@ -2,6 +2,7 @@
 """Makes, lists and checks the boot bundle shoal.img; the format is abi/include/abi/bundle.h.
 
     mkimage.py -o build/shoal.img --kernel build/kernel.elf --root build/root [--file NAME=PATH]... [--symbols NAME=PATH]...
+    mkimage.py -o build/shoal.img --base build/shoal.img --file NAME=PATH...
     mkimage.py --list build/shoal.img
     mkimage.py --check build/shoal.img
 
@@ -184,6 +185,9 @@ def make(options):
     if options.root:
         parts += [part for part in collect_root(options.root) if not is_excluded(part.name, options.exclude)]
     parts += [named(text, KIND_FILE) for text in options.file]
+    if options.base:
+        replaced = {part.name for part in parts}
+        parts = [part for part in parse(read_file(options.base)) if part.name not in replaced] + parts
     image = build(parts)
     temporary = options.output + ".new"
     with open(temporary, "wb") as stream:
@@ -200,6 +204,7 @@ def show(path):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("-o", "--output", help="the bundle to make")
+    parser.add_argument("--base", metavar="IMAGE", help="a bundle whose parts are kept, unless a new one has their name")
     parser.add_argument("--kernel", help="the kernel's ELF file")
     parser.add_argument("--root", help="folder whose files become parts")
     parser.add_argument("--exclude", action="append", default=[], metavar="PATTERN", help="files of --root to leave out")
