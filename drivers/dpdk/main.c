@@ -1,0 +1,37 @@
+/* From the C library's start to a served port. */
+#include "adapter.h"
+
+#include <os/log.h>
+#include <os/startup.h>
+#include <rte_errno.h>
+#include <rte_timer.h>
+#include <stdio.h>
+
+/* The driver library's os_main, renamed by rules.mk: here the C library starts first and runs DPDK's constructors. */
+_Noreturn void driver_start(const struct startup *startup);
+
+const char driver_name[] = "dpdk";
+struct driver *dpdk_driver;
+
+err_t driver_main(struct driver *driver)
+{
+    dpdk_driver = driver;
+    if (rte_timer_subsystem_init() != 0)
+        return E_NO_MEMORY;
+    int error = dpdk_pci_probe();
+    if (error == 0)
+        return dpdk_port_run();
+    if (dpdk_firmware_missing()) {
+        char reason[128];
+        snprintf(reason, sizeof reason, "needs %s", dpdk_firmware_missing());
+        os_log("%s: %s; add this firmware file to the boot image", driver->name, reason);
+        driver_unused(reason);
+    }
+    os_log("%s: the driver rejected the device: %s", driver->name, rte_strerror(abs(error)));
+    return E_IO;
+}
+
+int main(void)
+{
+    driver_start(os_startup());
+}
