@@ -11,6 +11,7 @@ NODES = (1, 2)
 RESTRICTIONS = {"default": [], "MSI": [(0, "restrict = nomsix")], "INTx": [(0, "restrict = nomsix, nomsi")]}
 IOMMU = ["-device", "intel-iommu", "-global", "virtio-device.iommu_platform=on"]
 DRIVERS = {"virtio": "virtio_net0", "virtio-legacy": "virtio_net0", "e1000": "e1000-0", "vmxnet3": "vmxnet3-0"}
+DPDK_DRIVERS = {"virtio": "dpdk_virtio0", "e1000": "dpdk_e1000-0", "e1000e": "dpdk_e1000-0", "vmxnet3": "dpdk_vmxnet3-0"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -22,14 +23,20 @@ class Machine:
     boot: str = "pvh"
     iommu: bool = False
     cpus: int = 1
+    dpdk: bool = False  # needs an image that was built with DPDK=1
 
     def __str__(self) -> str:
-        return "-".join([self.nic, self.disk, self.interrupts, self.chipset, self.boot] + ["vtd"] * self.iommu)
+        return "-".join([self.nic, self.disk, self.interrupts, self.chipset, self.boot] + ["vtd"] * self.iommu +
+                        ["dpdk"] * self.dpdk)
+
+    def nic_driver(self) -> str:
+        return DPDK_DRIVERS[self.nic] if self.dpdk else DRIVERS.get(self.nic, self.nic + "0")
 
     def settings(self) -> dict[str, Any]:
         own = {"machine": self.chipset, "extra": IOMMU if self.iommu else []}
         return {"nodes": len(NODES), "nic": self.nic, "disk_model": self.disk, "boot": self.boot, "smp": str(self.cpus),
-                "conf": RESTRICTIONS[self.interrupts], "node_settings": {str(node): own for node in NODES}}
+                "conf": RESTRICTIONS[self.interrupts] + [(0, "nic_driver = dpdk")] * self.dpdk,
+                "node_settings": {str(node): own for node in NODES}}
 
 
 QUICK = [Machine("e1000e", "nvme-4k", iommu=True), Machine("vmxnet3", "ahci"), Machine("e1000", "virtio-scsi", "INTx")]
@@ -78,7 +85,7 @@ def transfer(cluster: Cluster, mib: int, meanwhile: str = "true") -> int:
 
 
 def check_nic_survives_a_kill(cluster: Cluster, machine: Machine) -> None:
-    driver = DRIVERS.get(machine.nic, machine.nic + "0")
+    driver = machine.nic_driver()
     transfer(cluster, 4, f"sh -c 'ping 10.0.0.1 1; service stop {driver}'")
     until(cluster, 2, "service", rf"^{driver} +running +[\d.]+ +[1-9]")
     assert re.search(r"^net +running +[\d.]+ +0 ", say(cluster, 2, "service"), re.M)

@@ -2,3 +2,9 @@
 .PHONY: test-machines
 test-machines: build
 	@PYTHONPATH=tools $(PYTHON) -m shoalmachines docs/operations/hardware.md
+
+# make hardware-table: renews the manual's table of PCI ids from the manifests of all drivers.
+.PHONY: hardware-table
+hardware-table: setup
+	@tools/build/build.sh $(MAKE) DPDK=1 image
+	@PYTHONPATH=tools $(PYTHON) -m shoalmachines.devices $(BUILD)/root/svc docs/operations/hardware.md
