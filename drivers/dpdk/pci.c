@@ -58,7 +58,7 @@ int rte_pci_read_config(const struct rte_pci_device *device, void *buffer, size_
 /* Configuration space belongs to the kernel. The drivers go on without the write. */
 int rte_pci_write_config(const struct rte_pci_device *device, const void *buffer, size_t bytes, off_t offset)
 {
-    os_log("%s: unsupported request: a write to PCI configuration space at %#x", dpdk_driver->name, (unsigned)offset);
+    os_log("%s: unsupported request: a write to PCI configuration space at 0x%x", dpdk_driver->name, (unsigned)offset);
     return -1;
 }
 

@@ -28,9 +28,9 @@ def built_with_dpdk():
 def test_traffic_survives_link_loss_kills_and_a_power_cut(start, machine):
     cluster = start(**machine.settings())
     cluster.wait_quorum(matrix.NODES, HANG_S)
-    for up, state in ((False, "down"), (True, "up")):
+    for up, state in ((False, "no carrier"), (True, "link up")):
         cluster.qmp(1, "set_link", name="net", up=up)
-        until(cluster, 1, "ifconfig", f"link {state}")
+        until(cluster, 1, "ifconfig", state)
     until(cluster, 1, "ping 10.0.0.2 1", "1 of 1 answered")
     assert re.search(rf"^{machine.nic_driver()} +running +[\d.]+ +0 ", say(cluster, 1, "service"), re.M)
     matrix.check(cluster, machine)
