@@ -1,6 +1,6 @@
 # build/kernel.elf: kernel/ and the pure code of lib/ that it uses. It links without kernel/cluster as well (CLUSTER=no).
 #
-# Linked twice: tools/build/symtab.py makes the table of function names from the first link, the second puts it behind
+# Linked twice: tools/build/symtab.py and relocations.py make their tables from the first link, the second puts them behind
 # everything else, and symtab.py checks that no function moved.
 KERNEL_OUT := $(BUILD)/kernel
 KERNEL_LIBS ?= base wire seal link raft tables node
@@ -11,12 +11,18 @@ endif
 KERNEL_OBJS := $(patsubst %,$(KERNEL_OUT)/%.o,$(basename $(KERNEL_SRCS))) $(call bearssl_objs,$(KERNEL_OUT)/bearssl)
 KERNEL_INCLUDES = -isystem lib/base/freestanding -isystem $(THIRD)/bearssl/src/inc -I$(GEN) -Ikernel/include -Iabi/include $(foreach l,$(KERNEL_LIBS),-Ilib/$(l)/include) $(KERNEL_INCLUDES_EXTRA)
 
-$(eval $(call BEARSSL_RULES,$(KERNEL_OUT)/bearssl,$$(KERNEL_CFLAGS) -isystem lib/base/freestanding))
+# Indirect branches go through a thunk in trap_entry.S, which becomes a retpoline where the processor needs one.
+KERNEL_HARDENING := -fstack-protector-strong -mretpoline-external-thunk
+
+$(eval $(call BEARSSL_RULES,$(KERNEL_OUT)/bearssl,$$(KERNEL_CFLAGS) $(KERNEL_HARDENING) -isystem lib/base/freestanding))
 
 $(KERNEL_OBJS): $(FLAGS) kernel/rules.mk
 $(KERNEL_OUT)/%.o: %.c | $(IDL_STAMP) $(THIRD)/bearssl/src.stamp
 	@mkdir -p $(@D)
-	@$(CLANG) $(KERNEL_CFLAGS) $(KERNEL_INCLUDES) -MMD -MP -c $< -o $@
+	@$(CLANG) $(KERNEL_CFLAGS) $(KERNEL_HARDENING) $(KERNEL_INCLUDES) -MMD -MP -c $< -o $@
+
+# Its two functions never return, and call nothing that could want a backtrace.
+$(KERNEL_OUT)/kernel/ipc/ipc_unlocked.o: KERNEL_CFLAGS += -fomit-frame-pointer
 
 $(KERNEL_OUT)/%.o: %.S
 	@mkdir -p $(@D)
@@ -30,10 +36,12 @@ $(KERNEL_OUT)/objects.list: kernel-objects-list
 	@printf '%s\n' $(KERNEL_OBJS) >$@.new; cmp -s $@.new $@ && rm $@.new || mv $@.new $@
 .PHONY: kernel-objects-list
 
-$(BUILD)/kernel.elf: linker.ld tools/build/symtab.py $(KERNEL_OBJS) $(KERNEL_OUT)/objects.list
-	@$(KERNEL_LINK) -o $(KERNEL_OUT)/first.elf $(KERNEL_OBJS)
+$(BUILD)/kernel.elf: linker.ld tools/build/symtab.py tools/build/relocations.py $(KERNEL_OBJS) $(KERNEL_OUT)/objects.list
+	@$(KERNEL_LINK) --emit-relocs -o $(KERNEL_OUT)/first.elf $(KERNEL_OBJS)
 	@$(PYTHON) tools/build/symtab.py make $(KERNEL_OUT)/first.elf $(KERNEL_OUT)/symbols.bin
-	@printf '.section .symbols, "a", @progbits\n.incbin "$(KERNEL_OUT)/symbols.bin"\n' >$(KERNEL_OUT)/symbols.S
+	@$(PYTHON) tools/build/relocations.py $(KERNEL_OUT)/first.elf $(KERNEL_OUT)/relocations.bin
+	@printf '.section .%s, "a", @progbits\n.incbin "$(KERNEL_OUT)/%s.bin"\n' symbols symbols relocations relocations \
+	  >$(KERNEL_OUT)/symbols.S
 	@$(CLANG) $(KERNEL_CFLAGS) -c $(KERNEL_OUT)/symbols.S -o $(KERNEL_OUT)/symbols.o
 	@$(KERNEL_LINK) -o $@ $(KERNEL_OBJS) $(KERNEL_OUT)/symbols.o
 	@$(PYTHON) tools/build/symtab.py check $(KERNEL_OUT)/first.elf $@

@@ -44,7 +44,7 @@ def main():
     folder = paths.check_folder(paths.default_folder("debug"))
     socket = os.path.join(folder, "gdb")
     try:
-        cluster = Cluster.up(name="debug", nodes=1, boot="pvh", mem=options.mem, smp=options.smp, accel="tcg", attached=True,
+        cluster = Cluster.up(name="debug", nodes=1, boot="pvh", mem=options.mem, smp=options.smp, accel="tcg", attached=True, conf=[(0, "kaslr = off")],
                              logs=os.path.join(build, "debug"),
                              node_settings={"1": {"extra": ["-S", "-gdb", f"unix:{socket},server=on,wait=off"]}})
     except ClusterError as error:

@@ -146,6 +146,9 @@ op kernel_log 42 "The kernel log from position on; no text is the end"
   out u64 next
   out bytes text[3900]
 
+op protection 44 "This node's struct protection_info"
+  out bytes info[64]
+
 op unsupported 45 "Log, once, a call or flag that the Linux runtime does not support"
   in  string text[79]
   fail E_FULL, E_INVALID

@@ -7,6 +7,7 @@
 #include <kernel/panic.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
+#include <kernel/symbols.h>
 #include <kernel/trace.h>
 
 #define TRACE_EVENTS_SHOWN 12u
@@ -122,6 +123,8 @@ static _Noreturn void tell(const struct trap_frame *frame, uint64_t bp, const ch
     if (!first)
         finish();
     say_running();
+    if (kernel_slide)
+        say("kernel addresses are %lx above those of kernel.elf\n", kernel_slide);
     if (frame)
         say_registers(frame);
     if (frame)
@@ -153,4 +156,11 @@ _Noreturn void base_assert_failed(const char *condition, const char *file, int l
 void base_assert_failed(const char *condition, const char *file, int line)
 {
     panic("assertion failed: %s (%s:%d)", condition, file, line);
+}
+
+/* The compiler's stack protector. */
+_Noreturn void __stack_chk_fail(void);
+__attribute__((used)) void __stack_chk_fail(void)
+{
+    panic("a kernel function overwrote its stack canary");
 }

@@ -9,7 +9,7 @@ const char *symbol_name(uint64_t address, uint64_t *offset_out)
     const char *name = NULL;
     *offset_out = address;
     if (address >= (uint64_t)kernel_text_start && address < (uint64_t)kernel_text_end)
-        name =
-            symtab_find(kernel_symbols_start, (size_t)(kernel_symbols_end - kernel_symbols_start), address, offset_out);
+        name = symtab_find(kernel_symbols_start, (size_t)(kernel_symbols_end - kernel_symbols_start),
+                           address - kernel_slide, offset_out);
     return name ? name : "?";
 }

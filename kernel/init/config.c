@@ -20,6 +20,15 @@ static void apply(void)
         console_configure(strcmp(console, "screen") != 0, strcmp(console, "serial") != 0);
 }
 
+const char *boot_config_peek(const char *key)
+{
+    struct config_error error;
+    uint64_t bytes;
+    const char *text = boot_config_text(&bytes);
+    config_parse(text, bytes, &config, &error); /* boot_config_init() parses it again and reports errors */
+    return config_value(&config, key);
+}
+
 void boot_config_init(void)
 {
     struct config_error error;

@@ -33,8 +33,9 @@ always_inline struct process *process_of(const struct cpu *cpu, const struct thr
 /* The comparison of generations also rejects bits above the 32 of a handle. */
 always_inline struct handle_entry *entry_of(struct process *p, uint64_t handle)
 {
-    REQUIRE((uint16_t)handle < p->handles.capacity);
-    struct handle_entry *h = handle_slot(&p->handles, (uint16_t)handle);
+    uint32_t index = (uint16_t)handle;
+    REQUIRE(arch_index_below(&index, &p->handles.capacity));
+    struct handle_entry *h = handle_slot(&p->handles, index);
     REQUIRE(h->generation == handle >> HANDLE_INDEX_BITS);
     return h;
 }

@@ -1,4 +1,5 @@
 /* The System object and its operations. */
+#include <abi/protection.h>
 #include <abi/version.h>
 #include <kernel/debug.h>
 #include <kernel/device.h>
@@ -56,6 +57,11 @@ err_t control_SYSTEM_INFO(struct control *c)
         .version = SHOAL_RELEASE_TEXT,
     };
     return copy_to_user(c->a, &info, sizeof(info));
+}
+
+err_t control_SYSTEM_PROTECTION(struct control *c)
+{
+    return copy_to_user(c->a, arch_protection(), sizeof(struct protection_info));
 }
 
 err_t control_SYSTEM_DEVICE(struct control *c)

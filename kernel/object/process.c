@@ -24,9 +24,11 @@ err_t process_create(struct budget *b, const char *name, uint32_t priority_max, 
         p->name[i] = name[i];
     b->process_count++;
     b->busy++;
-    err = object_charge(&p->object, PAGE_BYTES);
-    if (err == E_OK && (err = arch_aspace_init(&p->aspace)) != E_OK)
-        object_uncharge(&p->object, PAGE_BYTES);
+    const uint64_t root_bytes = arch_aspace_root_pages() * PAGE_BYTES;
+    const uint64_t domain = b->flags & BUDGET_PROGRAMS ? b->sharer->object.serial : 0;
+    err = object_charge(&p->object, root_bytes);
+    if (err == E_OK && (err = arch_aspace_init(&p->aspace, domain)) != E_OK)
+        object_uncharge(&p->object, root_bytes);
     if (err != E_OK) {
         object_put(&p->object);
         return err;
@@ -100,7 +102,7 @@ static void release_shell_extras(struct process *p)
 {
     handle_table_free(p);
     if (p->has_aspace) {
-        uint64_t table_bytes = p->table_bytes + PAGE_BYTES;
+        uint64_t table_bytes = p->table_bytes + arch_aspace_root_pages() * PAGE_BYTES;
         arch_aspace_free(&p->aspace);
         p->has_aspace = false;
         p->table_bytes = 0;

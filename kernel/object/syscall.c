@@ -7,7 +7,7 @@
 #include <kernel/syscall.h>
 #include <kernel/system.h>
 
-static err_t (*const plain_calls[SYS_COUNT])(struct trap_frame *f) = {
+static err_t (*const plain_calls[SYS_COUNT + 1])(struct trap_frame *f) = {
     [SYS_signal] = sys_signal,
     [SYS_wait] = sys_wait,
     [SYS_handle_dup] = sys_handle_dup,
@@ -29,8 +29,9 @@ static err_t (*const plain_calls[SYS_COUNT])(struct trap_frame *f) = {
 
 static __attribute__((noinline)) void plain_call(struct trap_frame *f)
 {
-    uint64_t number = f->rax;
-    if (number >= SYS_COUNT || !plain_calls[number]) {
+    static const uint32_t count = SYS_COUNT;
+    uint32_t number = (uint32_t)f->rax;
+    if (f->rax >> 32 || !arch_index_below(&number, &count) || !plain_calls[number]) {
         f->rax = E_BAD_SYSCALL;
         return;
     }

@@ -26,12 +26,12 @@ class Figure(NamedTuple):
     most: float = float("inf")
 
 
-def guest_rows(program: str, *options: str) -> list[dict[str, Any]]:
+def guest_rows(program: str, *options: str, config: str = "") -> list[dict[str, Any]]:
     build = paths.build_folder()
     done = subprocess.run(["qemu-system-x86_64", "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults",
                            "-display", "none", "-serial", "stdio", "-no-reboot", "-device", "isa-debug-exit,iobase=0xf4,iosize=4",
                            "-kernel", f"{build}/kernel.elf", "-initrd", f"{build}/testing/shoal.img",
-                           "-append", f"init=test/{program};panic=exit", *options],
+                           "-append", f"init=test/{program};panic=exit;{config}", *options],
                           capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=900)
     rows = list(fleet.json_lines(done.stdout))
     if not rows:
@@ -57,6 +57,9 @@ def ipc() -> Iterator[Figure]:
     counts = {row["figure"]: row["instructions"] for row in guest_rows("bench_kernel", *COUNT_INSTRUCTIONS)}
     yield Figure("null system call, instructions", counts["null system call"], most=86)
     yield Figure("call and reply, instructions", counts["call and reply, 4 words"], most=446)
+    isolated = guest_rows("bench_kernel", *COUNT_INSTRUCTIONS, config="mitigations=isolation")
+    counts = {row["figure"]: row["instructions"] for row in isolated}
+    yield Figure("call and reply with page-table isolation, instructions", counts["call and reply, 4 words"], most=466)
 
 
 def pairs() -> Iterator[Figure]:

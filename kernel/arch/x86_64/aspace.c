@@ -5,8 +5,10 @@
 
 #include "cpu.h"
 #include "flush.h"
+#include "isolation.h"
 #include "machine.h"
 #include "paging.h"
+#include "protection.h"
 
 static uint32_t index_at(uint64_t address, int level)
 {
@@ -17,16 +19,33 @@ static uint64_t *table(uint64_t entry)
     return phys_to_virt(entry & PTE_ADDRESS);
 }
 
-err_t arch_aspace_init(struct arch_aspace *as)
+uint32_t arch_aspace_root_pages(void)
 {
-    memset(as, 0, sizeof *as);
+    return protection.measures & PROTECT_ISOLATION ? 2 : 1;
+}
+
+static err_t add_user_root(struct arch_aspace *as)
+{
+    as->user_root_phys = page_alloc();
+    if (as->user_root_phys == PAGE_NONE) {
+        page_free(as->root_phys);
+        memset(as, 0, sizeof *as);
+        return E_NO_MEMORY;
+    }
+    isolation_copy_kernel_half(phys_to_virt(as->user_root_phys));
+    return E_OK;
+}
+
+err_t arch_aspace_init(struct arch_aspace *as, uint64_t domain)
+{
+    *as = (struct arch_aspace){.domain = domain};
     as->root_phys = page_alloc_dirty();
     if (as->root_phys == PAGE_NONE)
         return E_NO_MEMORY;
-    as->table_pages = 1;
+    as->table_pages = arch_aspace_root_pages();
     memset(phys_to_virt(as->root_phys), 0, PAGE_BYTES / 2); /* the upper half is filled next */
     paging_copy_kernel_half(phys_to_virt(as->root_phys));
-    return E_OK;
+    return protection.measures & PROTECT_ISOLATION ? add_user_root(as) : E_OK;
 }
 
 static bool eight_empty(const uint64_t *t)
@@ -56,6 +75,8 @@ void arch_aspace_free(struct arch_aspace *as)
     flush_unload(as);
     free_tables(phys_to_virt(as->root_phys), 3, TABLE_ENTRIES / 2);
     page_free(as->root_phys);
+    if (as->user_root_phys)
+        page_free(as->user_root_phys);
     memset(as, 0, sizeof *as);
 }
 
@@ -102,6 +123,8 @@ static uint64_t *make_entry(struct arch_aspace *as, uint64_t address)
         e = &t[index_at(address, level)];
         if (!(*e & PTE_PRESENT))
             *e = pages[--missing] | PTE_PRESENT | PTE_WRITE | PTE_USER;
+        if (level == 3 && as->user_root_phys)
+            table(as->user_root_phys)[index_at(address, level)] = *e;
         t = table(*e);
     }
     return &t[index_at(address, 0)];

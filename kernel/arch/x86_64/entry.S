@@ -147,6 +147,7 @@ door_tsc:
 boot_pml4: .skip 4096
 boot_pdpt_low: .skip 4096
 boot_pdpt_high: .skip 4096
+    .globl boot_pd_high
 boot_pd_high: .skip 4096
 boot_pd_low: .skip 4 * 4096
     .balign 4096

@@ -24,8 +24,8 @@ static struct {
 
 static void flush_everything(void)
 {
-    uint64_t cr4 = cr4_read(); /* kernel pages are global: turning that off drops them too */
-    cr4_write(cr4 & ~CR4_PGE);
+    uint64_t cr4 = cr4_read(); /* kernel pages are global: any change of that drops them too */
+    cr4_write(cr4 ^ CR4_PGE);
     cr4_write(cr4);
 }
 

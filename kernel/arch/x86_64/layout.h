@@ -20,5 +20,5 @@ extern uint64_t kernel_phys_base;
 
 static inline uint64_t kernel_virt_to_phys(const void *address)
 {
-    return (uint64_t)address - KERNEL_VIRT + kernel_phys_base;
+    return (uint64_t)address - (uint64_t)kernel_image_start + kernel_phys_base;
 }

@@ -5,7 +5,7 @@
 
 #include "cpu.h"
 
-struct machine_cpu machine_cpus[CPUS_MAX];
+VISIBLE struct machine_cpu machine_cpus[CPUS_MAX];
 uint32_t machine_cpu_count = 1;
 
 void machine_init_cpu(uint32_t index)

@@ -11,6 +11,10 @@
 #define SELECTOR_USER_CODE   0x2b
 #define SELECTOR_TSS         0x30
 
+#define ENTRY_STACK_WORDS 16
+/* For data that user mode's page tables show under isolation. */
+#define VISIBLE __attribute__((section(".bss.visible")))
+
 enum { IST_DOUBLE_FAULT = 1, IST_NMI = 2, IST_MACHINE_CHECK = 3, IST_COUNT = 3 };
 
 struct tss {
@@ -27,12 +31,17 @@ enum { START_ASKED = 1, START_ARRIVED = 2, START_REFUSED = 3 };
 
 struct machine_cpu {
     struct cpu cpu; /* first: GS points here */
+    /* Under isolation, for trap_entry.S: the tables that an entry from user mode loads, and the top of entry_stack. */
+    uint64_t kernel_root_phys, entry_sp;
+    uint64_t any_root_phys; /* the kernel's own tables, for a trap that may come on either kind */
     uint32_t apic_id;
     volatile uint32_t start;
     volatile uint32_t online;
     struct arch_thread *running;   /* NULL before the first switch */
     uint64_t fs_base;              /* what was last loaded; user mode may have made it 0 since */
     struct arch_thread *fpu_owner; /* whose state the registers hold; see fpu.c */
+    uint64_t guards_branches;      /* not 0: switches call protection_switch() */
+    uint64_t last_domain;          /* of the program that ran last */
     bool waits_for_lock;           /* between flush_wait_begin() and _end(): cannot go on without the kernel lock */
     bool flush_asked;              /* it has not answered the current request */
     bool flush_owed;               /* flush everything when that wait is over; kernel lock held */
@@ -40,7 +49,8 @@ struct machine_cpu {
     uint64_t ist_stacks[IST_COUNT]; /* lowest addresses */
     uint64_t boot_stack;            /* lowest address; the idle thread's later */
     uint64_t gdt[GDT_ENTRIES];
-    struct tss tss;
+    struct tss tss, entry_tss; /* the second is the one in use under isolation */
+    _Alignas(16) uint64_t entry_stack[ENTRY_STACK_WORDS];
 };
 
 extern struct machine_cpu machine_cpus[CPUS_MAX];
@@ -59,7 +69,10 @@ void machine_init_cpu(uint32_t index);
 /* GDT, TSS, IDT, system call entry, FPU of this CPU. Needs paging and pages. */
 void descriptors_load(struct machine_cpu *m);
 bool tables_prepare(struct machine_cpu *m); /* stacks for the IST; false without memory */
+void tables_load_tss(struct machine_cpu *m, struct tss *tss);
+const void *tables_idt(void); /* one page */
 void syscall_init(void);
+void syscall_use_isolation(void);
 void fpu_init(void);
 
 /* A kernel stack with a guard page; lowest usable address, 0 without memory. */

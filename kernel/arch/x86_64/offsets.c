@@ -1,8 +1,18 @@
 #include "offsets.h"
 
+#include <abi/protection.h>
 #include <abi/syscall.h>
-#include <kernel/arch.h>
 
+#include "machine.h"
+
+_Static_assert(offsetof(struct cpu, aspace) == CPU_ASPACE_OFFSET, "offsets.h");
+_Static_assert(offsetof(struct machine_cpu, kernel_root_phys) == CPU_KERNEL_ROOT_OFFSET, "offsets.h");
+_Static_assert(offsetof(struct machine_cpu, entry_sp) == CPU_ENTRY_SP_OFFSET, "offsets.h");
+_Static_assert(offsetof(struct machine_cpu, any_root_phys) == CPU_ANY_ROOT_OFFSET, "offsets.h");
+_Static_assert(offsetof(struct arch_aspace, user_root_phys) == ASPACE_USER_ROOT_OFFSET, "offsets.h");
+_Static_assert(PROTECT_ISOLATION == MEASURE_ISOLATION && PROTECT_RETPOLINE == MEASURE_RETPOLINE &&
+                   PROTECT_BUFFERS == MEASURE_BUFFERS,
+               "offsets.h");
 _Static_assert(SYS_call == NUMBER_OF_CALL && SYS_reply_recv == NUMBER_OF_REPLY_RECV && SYS_yield == NUMBER_OF_YIELD,
                "offsets.h");
 _Static_assert(offsetof(struct cpu, unlocked) == CPU_UNLOCKED_OFFSET, "offsets.h");

@@ -4,6 +4,14 @@
 #define CPU_KERNEL_ENTRY_SP_OFFSET 8
 #define CPU_USER_SP_SCRATCH_OFFSET 16
 #define CPU_UNLOCKED_OFFSET        24
+#define CPU_ASPACE_OFFSET          80
+#define CPU_KERNEL_ROOT_OFFSET     192
+#define CPU_ENTRY_SP_OFFSET        200
+#define CPU_ANY_ROOT_OFFSET        208
+#define ASPACE_USER_ROOT_OFFSET    8
+#define MEASURE_ISOLATION          1
+#define MEASURE_RETPOLINE          2
+#define MEASURE_BUFFERS            32
 #define NUMBER_OF_CALL             0
 #define NUMBER_OF_REPLY_RECV       3
 #define NUMBER_OF_YIELD            18

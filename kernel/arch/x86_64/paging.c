@@ -43,9 +43,9 @@ static uint32_t index_at(uint64_t virt, int level)
 }
 
 /* The entry for `virt` at `level` (0 = 4 KiB pages), tables made on the way; NULL without memory. */
-static uint64_t *entry_for(uint64_t virt, int level)
+static uint64_t *entry_under(uint64_t root, uint64_t virt, int level)
 {
-    uint64_t *t = phys_to_virt(root_phys);
+    uint64_t *t = phys_to_virt(root);
     for (int l = 3; l > level; l--) {
         uint64_t *e = &t[index_at(virt, l)];
         if (!*e) {
@@ -58,6 +58,23 @@ static uint64_t *entry_for(uint64_t virt, int level)
         t = table(*e);
     }
     return &t[index_at(virt, level)];
+}
+
+static uint64_t *entry_for(uint64_t virt, int level)
+{
+    return entry_under(root_phys, virt, level);
+}
+
+bool paging_share_page(uint64_t root, uint64_t virt)
+{
+    const uint64_t directory_entry = *entry_for(virt, 1);
+    uint64_t *e = entry_under(root, virt, 0);
+    assert(directory_entry & PTE_PRESENT);
+    if (e && (directory_entry & PTE_LARGE))
+        *e = (directory_entry & ~PTE_LARGE) + virt % LARGE_BYTES;
+    else if (e)
+        *e = *entry_for(virt, 0);
+    return e != NULL;
 }
 
 static bool fits_large(uint64_t virt, uint64_t phys, uint64_t bytes)
@@ -107,7 +124,7 @@ static void map_image(void)
     map_segment(kernel_text_start, kernel_text_end, PAGE_READ | PAGE_EXEC);
     map_segment(kernel_rodata_start, kernel_rodata_end, PAGE_READ);
     map_segment(kernel_data_start, kernel_data_end, PAGE_READ | PAGE_WRITE);
-    map_segment(kernel_symbols_start, kernel_symbols_end, PAGE_READ);
+    map_segment(kernel_tables_start, kernel_symbols_end, PAGE_READ);
     *entry_for((uint64_t)boot_stack_guard, 0) = 0;
 }
 

@@ -29,5 +29,7 @@ uint64_t paging_root(void);
 bool paging_map(uint64_t virt, uint64_t phys, uint64_t bytes, uint64_t bits);
 /* One 4 KiB page of the kernel's half is no longer mapped; flushes this CPU only. Returns the physical address. */
 uint64_t paging_unmap_page(uint64_t virt);
+/* The tables under `root` show one page of the kernel's half as the kernel's own do. False without memory. */
+bool paging_share_page(uint64_t root, uint64_t virt);
 /* Fills the kernel's half of a new top-level table. */
 void paging_copy_kernel_half(uint64_t *root);

@@ -63,6 +63,24 @@ static bool add_timing_jitter(struct sha256 *mix)
     return credited == SAMPLES_NEEDED;
 }
 
+void random_early(void *to, size_t bytes)
+{
+    static const char purpose[] = "kernel address and stack canary";
+    uint64_t words[WORDS] = {0}, tsc = rdtsc();
+    uint8_t digest[SHA256_BYTES];
+    struct sha256 mix;
+    assert(bytes <= sizeof digest);
+    if (features.rdrand)
+        hardware_words(words);
+    sha256_begin(&mix);
+    sha256_add(&mix, purpose, sizeof purpose);
+    sha256_add(&mix, boot_info_get()->seed, sizeof boot_info_get()->seed);
+    sha256_add(&mix, words, sizeof words);
+    sha256_add(&mix, &tsc, sizeof tsc);
+    sha256_end(&mix, digest);
+    memcpy(to, digest, bytes);
+}
+
 void random_init(void)
 {
     struct boot_info *info = boot_info_edit();

@@ -10,10 +10,12 @@
 #include "apic.h"
 #include "clock.h"
 #include "cpu.h"
+#include "isolation.h"
 #include "layout.h"
 #include "machine.h"
 #include "machine_check.h"
 #include "paging.h"
+#include "protection.h"
 #include "tsc_sync.h"
 
 #define LOW_FIRST      0x1000u
@@ -116,13 +118,14 @@ static bool prepare_cpu(struct machine_cpu *m, uint32_t index, uint32_t id)
     m->apic_id = id;
     if (!m->boot_stack)
         m->boot_stack = stack_alloc();
-    return m->boot_stack && trace_prepare(index) && (m->ist_stacks[IST_COUNT - 1] || tables_prepare(m));
+    return m->boot_stack && trace_prepare(index) && (m->ist_stacks[IST_COUNT - 1] || tables_prepare(m)) &&
+           (!(protection.measures & PROTECT_ISOLATION) || isolation_prepare(m));
 }
 
 static void start_one(uint64_t page, uint32_t id)
 {
     struct machine_cpu *m = &machine_cpus[machine_cpu_count];
-    bool prepared = prepare_cpu(m, machine_cpu_count, id);
+    bool prepared = (id < 255 || apic_is_x2()) && prepare_cpu(m, machine_cpu_count, id);
     if (prepared)
         prepare_page(page, m);
     kernel_unlock(); /* it takes the lock to make its idle thread */
@@ -168,6 +171,7 @@ void cpu_start(uint32_t index)
     paging_load();
     descriptors_load(m);
     syscall_init();
+    protection_init_cpu(m);
     fpu_init();
     apic_init_cpu();
     tsc_sync();

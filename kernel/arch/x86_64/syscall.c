@@ -6,7 +6,7 @@
 #include "guest.h"
 #include "lock.h"
 
-extern char syscall_entry[];
+extern char syscall_entry[], syscall_entry_isolated[];
 /* Called by trap_entry.S, one after the other. A thread that rests goes on between the two. */
 void syscall_enter(struct trap_frame *frame);
 void syscall_leave(void);
@@ -18,6 +18,11 @@ void syscall_init(void)
     msr_write(MSR_STAR, (uint64_t)SELECTOR_USER_BASE << 48 | (uint64_t)SELECTOR_KERNEL_CODE << 32);
     msr_write(MSR_LSTAR, (uint64_t)syscall_entry);
     msr_write(MSR_SFMASK, RFLAGS_IF | RFLAGS_DF | RFLAGS_TF | RFLAGS_AC | RFLAGS_NT);
+}
+
+void syscall_use_isolation(void)
+{
+    msr_write(MSR_LSTAR, (uint64_t)syscall_entry_isolated);
 }
 
 void syscall_enter(struct trap_frame *frame)

@@ -4,6 +4,7 @@
 
 #include "cpu.h"
 #include "machine.h"
+#include "paging.h"
 
 #define GATE_INTERRUPT 0x8e
 #define GATE_USER      0x60 /* int3 and into from user mode */
@@ -22,7 +23,12 @@ struct table_pointer {
 } __attribute__((packed));
 
 extern char trap_entries[];
-static struct gate_entry idt[VECTORS];
+VISIBLE static _Alignas(PAGE_BYTES) struct gate_entry idt[VECTORS];
+
+const void *tables_idt(void)
+{
+    return idt;
+}
 
 static void fill_idt(void)
 {
@@ -40,15 +46,20 @@ static void fill_idt(void)
 
 static void fill_gdt(struct machine_cpu *m)
 {
-    uint64_t tss = (uint64_t)&m->tss;
     m->gdt[1] = 0x00af9b000000ffff; /* kernel code */
     m->gdt[2] = 0x00cf93000000ffff; /* kernel data */
     m->gdt[3] = 0;
     m->gdt[4] = 0x00cff3000000ffff; /* user data */
     m->gdt[5] = 0x00affb000000ffff; /* user code */
+}
+
+void tables_load_tss(struct machine_cpu *m, struct tss *to_use)
+{
+    uint64_t tss = (uint64_t)to_use;
     m->gdt[6] = (sizeof m->tss - 1) | (tss & 0xffffff) << 16 | 0x89ull << 40 | (tss >> 24 & 0xff) << 56;
     m->gdt[7] = tss >> 32;
-    m->tss.io_map = sizeof m->tss; /* no I/O ports for user mode */
+    to_use->io_map = sizeof m->tss; /* no I/O ports for user mode */
+    __asm__ volatile("ltr %w0" ::"r"(SELECTOR_TSS) : "memory");
 }
 
 bool tables_prepare(struct machine_cpu *m)
@@ -75,6 +86,7 @@ void descriptors_load(struct machine_cpu *m)
             SELECTOR_KERNEL_CODE),
         "r"(SELECTOR_KERNEL_DATA)
         : "rax", "memory");
-    __asm__ volatile("ltr %w0" ::"r"(SELECTOR_TSS));
+    tables_load_tss(m, &m->tss);
+    m->any_root_phys = paging_root();
     __asm__ volatile("lidt %0" ::"m"(idt_pointer));
 }

@@ -10,6 +10,7 @@
 #include "layout.h"
 #include "machine.h"
 #include "paging.h"
+#include "protection.h"
 
 /* What switch_stacks() pops. */
 struct switch_frame {
@@ -34,7 +35,9 @@ err_t arch_thread_init(struct arch_thread *t, void (*kernel_entry)(void *), void
     if (!kernel_entry) {
         t->frame = (struct trap_frame *)(top - sizeof(struct trap_frame));
         memset(t->frame, 0, sizeof *t->frame);
+        t->entry_sp = top;
         top = (uint64_t)t->frame;
+        t->resting_sp = top - sizeof(struct switch_frame);
     }
     struct switch_frame *s =
         (struct switch_frame *)(top - (kernel_entry ? 8 : 0)) - 1; /* calls keep 16-byte alignment */
@@ -90,13 +93,15 @@ always_inline void load_aspace(struct cpu *cpu, struct arch_aspace *as)
 
 always_inline void load_user_thread(struct machine_cpu *m, struct arch_thread *from, struct arch_thread *to)
 {
-    m->tss.rsp[0] = m->cpu.kernel_entry_sp = (uint64_t)(to->frame + 1);
+    m->tss.rsp[0] = m->cpu.kernel_entry_sp = to->entry_sp;
     /* User mode can make the base 0 behind our back, by loading FS, but nothing else: every selector's base is 0. So
      * only from 0 to 0 is there nothing to do. */
-    const uint64_t bases = m->fs_base | to->fs_base;
-    if (likely(!(bases | fpu_in_use(m, to)))) /* one branch for both keeps the fast path of messages short */
-        return;
-    if (bases)
+    if (likely(!(m->fs_base | to->fs_base | fpu_in_use(m, to) | m->guards_branches)))
+        return;                        /* one branch for all keeps the fast path of messages short */
+    __asm__ volatile("" ::: "memory"); /* so does reading them again, instead of keeping each in a register */
+    if (m->guards_branches)
+        protection_switch(m);
+    if (m->fs_base | to->fs_base)
         load_fs_base(m, to->fs_base);
     if (fpu_in_use(m, to))
         fpu_switch(m, from, to);
@@ -133,7 +138,7 @@ void arch_rest(struct arch_thread *from, struct arch_thread *to, struct arch_asp
 {
     assert(from->frame->vector == VECTOR_SYSCALL);
     switch_but_stack(machine_this(), from, to, as);
-    from->kernel_sp = (uint64_t)from->frame - sizeof(struct switch_frame);
+    from->kernel_sp = from->resting_sp;
     load_stack(to->kernel_sp);
 }
 
@@ -146,7 +151,7 @@ inlined_at_link void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *
                                            struct arch_aspace *as)
 {
     struct machine_cpu *m = (struct machine_cpu *)cpu;
-    from->kernel_sp = (uint64_t)from->frame - sizeof(struct switch_frame);
+    from->kernel_sp = from->resting_sp;
     change_running(m, to, as);
     load_user_thread(m, from, to);
     syscall_deliver(to->frame, from->frame);

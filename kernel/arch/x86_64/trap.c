@@ -42,7 +42,7 @@ struct fixup {
 extern const struct fixup fault_fixups_start[], fault_fixups_end[];
 
 void trap_dispatch(struct trap_frame *frame);          /* called by trap_entry.S */
-void trap_dispatch_paranoid(struct trap_frame *frame); /* NMI, #DB, #DF, #MC */
+void trap_dispatch_paranoid(struct trap_frame *frame); /* NMI, #DF, #MC, and #DB in the kernel */
 
 static const char *const names[EXCEPTIONS] = {
     [DIVIDE] = "divide error",
@@ -212,10 +212,6 @@ void trap_dispatch_paranoid(struct trap_frame *f)
         if (panic_in_progress())
             arch_halt();
         return; /* some firmware sends stray ones */
-    }
-    if (f->vector == DEBUG && from_user(f)) {
-        exception(f);
-        return;
     }
     if (f->vector == MACHINE_CHECK)
         machine_check_panic(f);

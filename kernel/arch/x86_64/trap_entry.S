@@ -41,7 +41,42 @@
     popq %rdi
     .endm
 
-    .text
+/* When `measure` is on, protection.c writes a jump to `target` over the five bytes at `site`. */
+    .macro DIVERT site, target, measure
+    .pushsection .diversions, "a", @progbits
+    .quad \site, \target, \measure
+    .popsection
+    .endm
+
+/* The last step to user mode. VERW makes the processor overwrite its internal buffers, so nothing may touch memory with
+ * secrets after it. */
+    .macro SWAPGS_AND instruction
+.Lsite\@:
+    swapgs
+    \instruction
+    DIVERT .Lsite\@, \instruction\()_cleared, MEASURE_BUFFERS
+    .endm
+
+    .macro RETURN_FROM_SYSCALL
+.Lreturn\@:
+    SWAPGS_AND sysretq
+    DIVERT .Lreturn\@, sysret_isolated, MEASURE_ISOLATION
+    .endm
+
+    .macro LOAD_KERNEL_ROOT scratch
+    movq %gs:CPU_KERNEL_ROOT_OFFSET, \scratch
+    movq \scratch, %cr3
+    .endm
+
+    .macro LOAD_USER_ROOT scratch
+    movq %cr3, \scratch
+    movq \scratch, %gs:CPU_KERNEL_ROOT_OFFSET
+    movq %gs:CPU_ASPACE_OFFSET, \scratch
+    movq ASPACE_USER_ROOT_OFFSET(\scratch), \scratch
+    movq \scratch, %cr3
+    .endm
+
+    .section .text.traps, "ax", @progbits
 /* 256 entries of 16 bytes each. Vectors 8, 10-14, 17, 21, 29, 30 come with an error code. */
     .globl trap_entries
     .balign 16
@@ -54,7 +89,9 @@ trap_entries:
     pushq $0
     .endif
     pushq $vector
-    .if (vector == 1) || (vector == 2) || (vector == 8) || (vector == 18)
+    .if vector == 1
+    jmp trap_debug
+    .elseif (vector == 2) || (vector == 8) || (vector == 18)
     jmp trap_paranoid
     .else
     jmp trap_common
@@ -62,25 +99,79 @@ trap_entries:
     .set vector, vector + 1
     .endr
 
+/* Offsets from rsp while only the vector, the error code and the processor's own words are on the stack. */
+#define PUSHED_CS    (FRAME_CS - FRAME_VECTOR)
+#define PUSHED_BYTES (FRAME_BYTES - FRAME_VECTOR)
+
+trap_debug:
+    testb $3, PUSHED_CS(%rsp)
+    jz trap_paranoid
 trap_common:
+    testb $3, PUSHED_CS(%rsp)
+    jz trap_fenced
+trap_from_user:
+    swapgs
+    xchgw %ax, %ax /* room for the diversion */
+trap_fenced:
+    lfence /* no speculation with the wrong GS base */
+    DIVERT trap_from_user, trap_isolated, MEASURE_ISOLATION
     PUSH_REGISTERS
     cld
-    testb $3, FRAME_CS(%rsp)
-    jz 1f
-    swapgs
-1:  movq %rsp, %rdi
+    movq %rsp, %rdi
     call trap_dispatch
     .globl trap_return
 trap_return:
-    testb $3, FRAME_CS(%rsp)
-    jz 1f
-    swapgs
-1:  POP_REGISTERS
+    POP_REGISTERS
     addq $16, %rsp
-    iretq
+    testb $3, FRAME_CS - FRAME_RIP(%rsp)
+    jz 1f
+trap_to_user:
+    SWAPGS_AND iretq
+    DIVERT trap_to_user, iret_isolated, MEASURE_ISOLATION
+1:  iretq
+
+/* On the entry stack and user mode's tables. */
+trap_isolated:
+    swapgs
+    pushq %rdi
+    LOAD_KERNEL_ROOT %rdi
+    movq %rsp, %rdi
+    movq %gs:CPU_KERNEL_SP, %rsp
+    .irp at, PUSHED_BYTES, 48, 40, 32, 24, 16, 8
+    pushq \at(%rdi)
+    .endr
+    movq (%rdi), %rdi
+    jmp trap_fenced
+
+iret_isolated:
+    pushq %rdi
+    movq %rsp, %rdi
+    movq %gs:CPU_ENTRY_SP_OFFSET, %rsp
+    .irp at, 40, 32, 24, 16, 8, 0
+    pushq \at(%rdi)
+    .endr
+    LOAD_USER_ROOT %rdi
+    popq %rdi
+    SWAPGS_AND iretq
+
+sysret_isolated:
+    movq %rsp, %gs:CPU_USER_SP
+    LOAD_USER_ROOT %rsp
+    movq %gs:CPU_USER_SP, %rsp
+    SWAPGS_AND sysretq
+
+    .irp instruction, sysretq, iretq
+\instruction\()_cleared:
+    verw kernel_data_selector(%rip)
+    swapgs
+    \instruction
+    .endr
+kernel_data_selector:
+    .short 0x10
 
 /* These can hit between a swapgs and its use, so the saved CS does not tell whose GS base is loaded: the sign does, since
- * the kernel's lies in the upper half and no process can set its own. */
+ * the kernel's lies in the upper half and no process can set its own. Under isolation, either kind of tables may be
+ * loaded too. */
 trap_paranoid:
     PUSH_REGISTERS
     cld
@@ -91,19 +182,32 @@ trap_paranoid:
     js 1f
     swapgs
     movl $1, %ebx
-1:  movq %rsp, %rdi
+1:  lfence
+    movq %cr3, %r12
+    movq %gs:CPU_ANY_ROOT_OFFSET, %rax
+    movq %rax, %cr3
+    movq %rsp, %rdi
     call trap_dispatch_paranoid
+    movq %r12, %cr3
     testl %ebx, %ebx
+    POP_REGISTERS
+    leaq 16(%rsp), %rsp
     jz 1f
+    SWAPGS_AND iretq
+1:  iretq
+
+    .globl syscall_entry_isolated
+syscall_entry_isolated:
     swapgs
-1:  POP_REGISTERS
-    addq $16, %rsp
-    iretq
+    movq %rsp, %gs:CPU_USER_SP
+    LOAD_KERNEL_ROOT %rsp
+    jmp syscall_on_kernel_root
 
     .globl syscall_entry
 syscall_entry:
     swapgs
     movq %rsp, %gs:CPU_USER_SP
+syscall_on_kernel_root:
     movq %gs:CPU_KERNEL_SP, %rsp
     pushq $0x23 /* user data */
     pushq %gs:CPU_USER_SP
@@ -161,8 +265,7 @@ syscall_return:
     movq FRAME_RIP - FRAME_R11(%rsp), %rcx
     movq FRAME_RFLAGS - FRAME_R11(%rsp), %r11
     movq FRAME_RSP - FRAME_R11(%rsp), %rsp
-    swapgs
-    sysretq
+    RETURN_FROM_SYSCALL
 
 /* syscall_finish(frame): returns from a system call that took no lock. */
     .globl syscall_finish
@@ -192,8 +295,37 @@ syscall_deliver:
     movq FRAME_RIP(%rsp), %rcx
     movq FRAME_RFLAGS(%rsp), %r11
     movq FRAME_RSP(%rsp), %rsp
-    swapgs
-    sysretq
+    RETURN_FROM_SYSCALL
+
+/* The compiler makes every indirect call and jump through this. */
+    .text
+    .globl __x86_indirect_thunk_r11
+__x86_indirect_thunk_r11:
+    jmp *%r11
+    int3
+    int3
+    DIVERT __x86_indirect_thunk_r11, retpoline, MEASURE_RETPOLINE
+/* A return is predicted to go back to its call, so speculation stays in the loop. */
+retpoline:
+    call 2f
+1:  pause
+    lfence
+    jmp 1b
+2:  movq %r11, (%rsp)
+    ret
+
+/* Fills the return predictor with harmless targets, in place of those that another process left. */
+#define RETURN_STACK_DEPTH 32
+    .globl return_stack_refill
+return_stack_refill:
+    .rept RETURN_STACK_DEPTH
+    call 1f
+    int3
+1:
+    .endr
+    addq $(RETURN_STACK_DEPTH * 8), %rsp
+    lfence
+    ret
 
 /* The first instructions of a thread, after its first switch. */
     .globl thread_enter_user

@@ -35,6 +35,8 @@ struct arch_thread {
     uint64_t kernel_sp;       /* saved while switched out */
     uint64_t stack_base;      /* lowest usable address of the kernel stack */
     struct trap_frame *frame; /* user registers; NULL for kernel threads */
+    /* Both follow from `frame`, and are kept to spare the fast path of messages the arithmetic. */
+    uint64_t entry_sp, resting_sp;
     uint64_t fs_base, gs_base;
     void *fpu;           /* extended state area, one page; NULL until the first use of the FPU */
     uint64_t fpu_credit; /* switches at which it is still loaded in advance */
@@ -109,6 +111,17 @@ _Noreturn void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *from, 
 bool arch_vector_begin(void);
 void arch_vector_end(void);
 
+struct protection_info;
+const struct protection_info *arch_protection(void);
+
+/* Whether *index is below *limit. Code that runs speculatively on a wrong guess finds *limit in *index. */
+static inline __attribute__((__always_inline__)) bool arch_index_below(uint32_t *index, const uint32_t *limit)
+{
+    bool below;
+    __asm__("cmpl %2, %1; cmovae %2, %1" : "=@ccb"(below), "+r"(*index) : "m"(*limit));
+    return below;
+}
+
 static inline void arch_relax(void)
 {
     __asm__ volatile("pause" ::: "memory");
@@ -140,7 +153,9 @@ _Noreturn void arch_rest(struct arch_thread *from, struct arch_thread *to, struc
 
 struct arch_aspace {
     uint64_t root_phys;
-    uint32_t table_pages; /* pages the tables use, charged by the caller through the callback below */
+    uint64_t user_root_phys; /* 0 without page-table isolation */
+    uint64_t domain;         /* programs of different domains share no branch predictions; 0: a server */
+    uint32_t table_pages;    /* pages the tables use, charged by the caller through the callback below */
 };
 
 enum { PAGE_READ = 1, PAGE_WRITE = 2, PAGE_EXEC = 4, PAGE_DEVICE = 8 /* uncached */, PAGE_COMBINE = 16 };
@@ -154,7 +169,8 @@ struct page_entry {
 /* May change e->flags. False: stop at this entry. */
 typedef bool page_visitor(struct page_entry *e, void *context);
 
-err_t arch_aspace_init(struct arch_aspace *as);
+uint32_t arch_aspace_root_pages(void); /* what the next takes */
+err_t arch_aspace_init(struct arch_aspace *as, uint64_t domain);
 void arch_aspace_free(struct arch_aspace *as); /* the tables, not the pages mapped; unloads it from every CPU first */
 
 /* How many new table pages mapping `address` would need (0..3); lets the caller charge first. */

@@ -17,6 +17,8 @@ struct boot_info *boot_info_edit(void); /* for the doors, and to wipe the key wh
 const char *boot_config_text(uint64_t *bytes_out);
 bool boot_config_append(const char *text, uint64_t bytes); /* false: too long */
 void boot_config_init(void);
+/* A setting before that, for use at once. */
+const char *boot_config_peek(const char *key);
 
 /* Fills in panic_base if the door did not. */
 void boot_panic_memory(struct boot_info *info);

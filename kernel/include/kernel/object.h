@@ -10,6 +10,7 @@
 #include <abi/info.h>
 #include <abi/paging.h>
 #include <abi/types.h>
+#include <kernel/arch.h>
 #include <kernel/list.h>
 #include <kernel/share.h>
 #include <kernel/timer.h>
@@ -171,7 +172,7 @@ always_inline struct handle_entry *handle_slot(struct handle_table *t, uint32_t 
 always_inline struct handle_entry *handle_entry(struct handle_table *t, handle_t h)
 {
     uint32_t index = h & 0xffff;
-    if (index >= t->capacity)
+    if (!arch_index_below(&index, &t->capacity))
         return NULL;
     struct handle_entry *e = handle_slot(t, index);
     return e->generation == h >> 16 && e->object ? e : NULL;

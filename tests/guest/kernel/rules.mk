@@ -10,3 +10,6 @@ GUEST_TESTS += $(foreach program,$(GUEST_PROGRAMS),init:$(program),smp=$(GUEST_C
 GUEST_TESTS += init:test/test_sched,clock=instructions
 
 $(eval $(call PLAIN_PROGRAM,test/dma_confinement,tests/guest/kernel/dma_confinement.c tests/guest/kernel/guest.c,))
+
+# Every way into the kernel and out of it differs under page-table isolation.
+GUEST_TESTS += $(foreach program,$(GUEST_PROGRAMS),init:$(program),smp=2,mitigations=all)

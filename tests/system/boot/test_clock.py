@@ -31,7 +31,7 @@ def leap(socket):
 
 def test_a_leap_of_the_tsc_is_no_leap_of_time(start, tmp_path):
     socket = str(tmp_path / "gdb")
-    cluster = start(nodes=1, node_settings={"1": {"extra": ["-gdb", f"unix:{socket},server=on,wait=off"]}})
+    cluster = start(nodes=1, conf=[(0, "kaslr = off")], node_settings={"1": {"extra": ["-gdb", f"unix:{socket},server=on,wait=off"]}})
     cluster.wait_shell(1, HANG_S)
     guest, host = times(cluster)
     leap(socket)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node_view.h"
+#include "protection.h"
 
 static const char *const service_states[] = {"waiting", "running", "restarting", "ended", "failed"};
 
@@ -58,6 +59,7 @@ static void show_machine(const struct node_view *view)
            size_text(info.usable_bytes));
     printf("protection  %s, %s\n", info.dma_protected ? "DMA protected" : "DMA unprotected",
            info.has_entropy ? "entropy available" : "NO ENTROPY: no links to other nodes");
+    protection_show(view, NULL);
 }
 
 static void show_service(const struct service_row *s, uint32_t node)
@@ -128,6 +130,7 @@ static int show_json(const struct node_view *view)
     json_uint(&j, "free_bytes", view->system.free_bytes);
     json_bool(&j, "dma_protected", view->system.dma_protected);
     json_bool(&j, "entropy", view->system.has_entropy);
+    protection_show(view, &j);
     if (view->has_cluster)
         control_status_json(&j, "cluster", &view->cluster);
     int status = show_services(view, &j, "services");

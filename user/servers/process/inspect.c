@@ -2,6 +2,7 @@
 #include "inspect.h"
 
 #include <abi/cluster.h>
+#include <abi/protection.h>
 #include <idl/cluster.h>
 #include <idl/supervisor.h>
 #include <os/startup.h>
@@ -39,4 +40,11 @@ err_t inspect_log(struct request *r, const struct process_kernel_log_in *in, str
     out->text = answer;
     out->text_length = (uint32_t)read.value;
     return read.err;
+}
+
+err_t inspect_protection(struct request *r, const struct process_protection_in *in, struct process_protection_out *out)
+{
+    out->info = answer;
+    out->info_length = sizeof(struct protection_info);
+    return os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_PROTECTION, (uint64_t)answer, 0, 0, 0).err;
 }

@@ -245,5 +245,6 @@ const struct process_server process_handlers = {
     .machine = inspect_machine,
     .services = inspect_services,
     .kernel_log = inspect_log,
+    .protection = inspect_protection,
     .unsupported = log_unsupported,
 };

@@ -1,0 +1,96 @@
+/* A processor counts as having a flaw of its vendor unless it says otherwise. Linux also keeps lists of models that
+ * are safe without saying so, mostly Atoms; here those get measures that they do not need. */
+#include "flaws.h"
+
+#define LEAF7_RTM        (1u << 11) /* ebx */
+#define LEAF7_MD_CLEAR   (1u << 10) /* edx */
+#define LEAF7_IBPB       (1u << 26)
+#define LEAF7_2_BHI_CTRL (1u << 4)
+
+#define CAPABILITY_RDCL_NO  (1ull << 0)
+#define CAPABILITY_IBRS_ALL (1ull << 1)
+#define CAPABILITY_SSB_NO   (1ull << 4)
+#define CAPABILITY_MDS_NO   (1ull << 5)
+#define CAPABILITY_TSX_CTRL (1ull << 7)
+#define CAPABILITY_TAA_NO   (1ull << 8)
+#define CAPABILITY_BHI_NO   (1ull << 20)
+
+#define AMD_IBPB      (1u << 12) /* leaf 0x80000008 */
+#define AMD_SSB_NO    (1u << 26)
+#define AMD_BTC_NO    (1u << 29)
+#define AMD_AUTO_IBRS (1u << 8) /* leaf 0x80000021 */
+#define AMD_SRSO_NO   (1u << 29)
+
+enum { FAMILY_BULLDOZER = 0x15, FAMILY_ZEN = 0x17, FAMILY_HYGON = 0x18 };
+
+static uint32_t amd_flaws(const struct cpu_facts *f)
+{
+    uint32_t flaws = f->leaf80000008_ebx & AMD_SSB_NO ? 0 : FLAW_STORE_BYPASS;
+    if (f->family >= FAMILY_BULLDOZER && f->family <= FAMILY_HYGON && !(f->leaf80000008_ebx & AMD_BTC_NO))
+        flaws |= FLAW_RETBLEED;
+    if (f->family >= FAMILY_ZEN && !(f->leaf80000021_eax & AMD_SRSO_NO))
+        flaws |= FLAW_SRSO;
+    return flaws;
+}
+
+static uint32_t intel_flaws(const struct cpu_facts *f)
+{
+    const uint64_t c = f->capabilities;
+    const bool tsx_aborts_leak = ((c & CAPABILITY_TSX_CTRL) || (f->leaf7_ebx & LEAF7_RTM)) && !(c & CAPABILITY_TAA_NO);
+    uint32_t flaws = c & CAPABILITY_RDCL_NO ? 0 : FLAW_MELTDOWN | FLAW_L1TF;
+    if (!(c & CAPABILITY_MDS_NO) || tsx_aborts_leak)
+        flaws |= FLAW_MDS;
+    if (!(c & CAPABILITY_SSB_NO))
+        flaws |= FLAW_STORE_BYPASS;
+    if (!(c & CAPABILITY_IBRS_ALL))
+        flaws |= FLAW_RETBLEED;
+    else if (!(c & CAPABILITY_BHI_NO))
+        flaws |= FLAW_BHI;
+    return flaws;
+}
+
+static uint32_t branch_measures(const struct cpu_facts *f)
+{
+    const bool enhanced = f->amd ? f->leaf80000021_eax & AMD_AUTO_IBRS : f->capabilities & CAPABILITY_IBRS_ALL;
+    uint32_t measures = PROTECT_RETURN_STACK | (enhanced ? PROTECT_ENHANCED_IBRS : PROTECT_RETPOLINE);
+    if ((f->leaf7_edx & LEAF7_IBPB) || (f->leaf80000008_ebx & AMD_IBPB))
+        measures |= PROTECT_BARRIER;
+    if (f->leaf7_2_edx & LEAF7_2_BHI_CTRL)
+        measures |= PROTECT_HISTORY;
+    return measures;
+}
+
+/* Two are covered in every kernel. Spectre v1: indexes and pointers from user mode are masked or fenced. L1TF: an
+ * absent page-table entry names page 0, which is never used, or a page of its own process. */
+static uint32_t covered(const struct cpu_facts *f, uint32_t measures)
+{
+    uint32_t flaws = FLAW_SPECTRE_V1 | FLAW_L1TF;
+    if (measures & PROTECT_ISOLATION)
+        flaws |= FLAW_MELTDOWN;
+    if (measures & (PROTECT_RETPOLINE | PROTECT_ENHANCED_IBRS))
+        flaws |= FLAW_SPECTRE_V2;
+    if ((measures & PROTECT_BUFFERS) && (f->leaf7_edx & LEAF7_MD_CLEAR)) /* VERW clears only with that microcode */
+        flaws |= FLAW_MDS;
+    if (measures & PROTECT_HISTORY)
+        flaws |= FLAW_BHI;
+    return flaws;
+}
+
+struct protection_info flaws_plan(const struct cpu_facts *f, uint32_t allowed, uint32_t forced)
+{
+    struct protection_info p = {0};
+    if (!f->emulated)
+        p.flaws = FLAW_SPECTRE_V1 | FLAW_SPECTRE_V2 | (f->amd ? amd_flaws(f) : intel_flaws(f));
+    const uint32_t needed = (p.flaws & FLAW_MELTDOWN ? MITIGATE_ISOLATION : 0) |
+                            (p.flaws & FLAW_SPECTRE_V2 ? MITIGATE_BRANCHES : 0) |
+                            (p.flaws & FLAW_MDS ? MITIGATE_BUFFERS : 0);
+    const uint32_t groups = forced | (allowed & needed);
+    if (groups & MITIGATE_ISOLATION)
+        p.measures |= PROTECT_ISOLATION;
+    if (groups & MITIGATE_BRANCHES)
+        p.measures |= branch_measures(f);
+    if (groups & MITIGATE_BUFFERS)
+        p.measures |= PROTECT_BUFFERS;
+    p.open = p.flaws & ~covered(f, p.measures);
+    return p;
+}

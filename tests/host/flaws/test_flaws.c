@@ -1,0 +1,61 @@
+/* The measures that the kernel chooses for kinds of processor that no emulator here presents. */
+#include "flaws.h"
+
+#include <test/check.h>
+
+enum { MD_CLEAR = 1 << 10, IBPB = 1 << 26, RTM = 1 << 11, BHI_CTRL = 1 << 4 };
+enum { RDCL_NO = 1, IBRS_ALL = 2, MDS_NO = 0x20, TAA_NO = 0x100 };
+enum { AMD_IBPB = 1 << 12, AUTO_IBRS = 1 << 8 };
+enum { ON_SWITCH = PROTECT_RETURN_STACK | PROTECT_BARRIER };
+
+static const struct cpu_facts skylake = {.family = 6, .leaf7_edx = MD_CLEAR | IBPB};
+
+static void check_plan(struct cpu_facts facts, uint32_t measures, uint32_t open)
+{
+    const struct protection_info p = flaws_plan(&facts, MITIGATE_ALL, 0);
+    CHECK_EQUAL(p.measures, measures);
+    CHECK_EQUAL(p.open, open);
+    CHECK_EQUAL(p.open & ~p.flaws, 0);
+}
+
+static void test_intel(void)
+{
+    const uint32_t old = PROTECT_ISOLATION | PROTECT_RETPOLINE | PROTECT_BUFFERS;
+    check_plan(skylake, old | ON_SWITCH, FLAW_STORE_BYPASS | FLAW_RETBLEED);
+    /* Without new microcode, VERW clears nothing. */
+    check_plan((struct cpu_facts){.family = 6}, old | PROTECT_RETURN_STACK,
+               FLAW_STORE_BYPASS | FLAW_RETBLEED | FLAW_MDS);
+    struct cpu_facts newer = {
+        .family = 6, .leaf7_ebx = RTM, .leaf7_edx = MD_CLEAR | IBPB, .capabilities = RDCL_NO | IBRS_ALL | MDS_NO};
+    check_plan(newer, PROTECT_ENHANCED_IBRS | ON_SWITCH | PROTECT_BUFFERS, FLAW_STORE_BYPASS | FLAW_BHI);
+    newer.capabilities |= TAA_NO;
+    newer.leaf7_2_edx = BHI_CTRL;
+    check_plan(newer, PROTECT_ENHANCED_IBRS | ON_SWITCH | PROTECT_HISTORY, FLAW_STORE_BYPASS);
+}
+
+static void test_amd(void)
+{
+    struct cpu_facts zen = {.amd = true, .family = 0x17, .leaf80000008_ebx = AMD_IBPB};
+    check_plan(zen, PROTECT_RETPOLINE | ON_SWITCH, FLAW_STORE_BYPASS | FLAW_RETBLEED | FLAW_SRSO);
+    zen.family = 0x19;
+    zen.leaf80000021_eax = AUTO_IBRS;
+    check_plan(zen, PROTECT_ENHANCED_IBRS | ON_SWITCH, FLAW_STORE_BYPASS | FLAW_SRSO);
+}
+
+static void test_settings(void)
+{
+    const struct cpu_facts emulated = {.amd = true, .emulated = true};
+    const struct protection_info off = flaws_plan(&skylake, 0, 0);
+    CHECK_EQUAL(off.measures, 0);
+    CHECK_EQUAL(off.open, off.flaws & ~(FLAW_SPECTRE_V1 | FLAW_L1TF));
+    check_plan(emulated, 0, 0);
+    CHECK_EQUAL(flaws_plan(&emulated, MITIGATE_ALL, MITIGATE_ISOLATION).measures, PROTECT_ISOLATION);
+}
+
+int main(void)
+{
+    RUN(test_intel);
+    RUN(test_amd);
+    RUN(test_settings);
+    return 0;
+}
