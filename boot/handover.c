@@ -57,8 +57,7 @@ void handover(EFI_HANDLE image, struct boot_info *info, UINT64 entry)
 {
     struct map map;
     UINT64 page_tables = make_page_tables();
-    void *low_code = pages_below_4g(PAGE, EfiLoaderCode);
-    CopyMem(low_code, switch_paging, (UINTN)(switch_paging_end - switch_paging));
+    void *low_code = executable_copy(switch_paging, (UINT64)(switch_paging_end - switch_paging));
     UINT64 stack_top = (UINT64)pages_below_4g(STACK_BYTES, EfiLoaderData) + STACK_BYTES;
     map_room(&map);
     EFI_STATUS status = exit_boot_services(image, &map);

@@ -31,6 +31,11 @@ struct source {
     const UINT8 *mac;          /* of the NIC that booted, or NULL */
 };
 
+/* ---- executable.c ---- */
+
+/* A read-only, executable copy below 4 GiB. */
+void *executable_copy(const void *code, UINT64 bytes);
+
 /* ---- stop.c ---- */
 
 /* Says on every console what is wrong, where, and what to do; waits for a key, then restarts the machine. */

@@ -27,6 +27,7 @@ $(BUILD)/BOOTX64.EFI $(BUILD)/boot/odd_firmware.efi:
 	  -o $(BOOT_OUT)/$(@F).so -lefi -lgnuefi
 	@objcopy -j .text -j .sdata -j .data -j .dynamic -j .dynsym -j .rel -j .rela -j '.rel.*' -j '.rela.*' -j .rodata \
 	  -j .reloc --strip-all --target=efi-app-x86_64 --subsystem=10 $(BOOT_OUT)/$(@F).so $@
+	@$(PYTHON) tools/build/nx_compatible.py $@
 
 $(BUILD)/bios-notice.0: $(BOOT_OUT)/boot/bios_notice.o
 	@ld -Ttext=0x7c00 --oformat=binary $< -o $@
