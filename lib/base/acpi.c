@@ -186,6 +186,8 @@ err_t acpi_fadt_decode(const void *table, size_t length, struct acpi_fadt *out)
     }
     if (length >= 148 && read64(p + 140))
         out->dsdt = read64(p + 140);
+    if (length >= 256 && (flags >> 20 & 1))
+        out->sleep_control = address_at(p + 244);
     return E_OK;
 }
 
@@ -292,6 +294,40 @@ err_t acpi_dmar_walk(const void *table, size_t length, void (*visit)(const struc
     for (size_t at = 48, bytes; err == E_OK && at + 4 <= length; at += bytes) {
         bytes = read16(p + at + 2);
         err = bytes < 4 || at + bytes > length ? E_BAD_MESSAGE : dmar_structure(p + at, bytes, visit);
+    }
+    return err;
+}
+
+static err_t dmar_unit(const uint8_t *e, size_t length, struct acpi_dmar_units *out)
+{
+    enum { SCOPES_AT = 16, SCOPE_IOAPIC = 3 };
+    if (length < SCOPES_AT || read64(e + 8) == 0 || out->count == ACPI_UNITS_MAX)
+        return E_BAD_MESSAGE;
+    out->bases[out->count++] = read64(e + 8);
+    for (size_t at = SCOPES_AT; at < length; at += e[at + 1]) {
+        if (at + 2 > length || e[at + 1] < 2)
+            return E_BAD_MESSAGE;
+        out->ioapics += e[at] == SCOPE_IOAPIC;
+    }
+    return E_OK;
+}
+
+err_t acpi_dmar_units(const void *table, size_t length, struct acpi_dmar_units *out)
+{
+    enum { FLAGS_AT = 37, INTERRUPT_REMAPPING = 1, X2APIC_OPT_OUT = 2, UNIT = 0 };
+    const uint8_t *p = table;
+    *out = (struct acpi_dmar_units){0};
+    err_t err = body(table, &length, "DMAR", 48);
+    if (err)
+        return err;
+    out->remaps_interrupts = p[FLAGS_AT] & INTERRUPT_REMAPPING;
+    out->avoid_x2apic = p[FLAGS_AT] & X2APIC_OPT_OUT;
+    for (size_t at = 48, bytes; err == E_OK && at + 4 <= length; at += bytes) {
+        bytes = read16(p + at + 2);
+        if (bytes < 4 || at + bytes > length)
+            return E_BAD_MESSAGE;
+        if (read16(p + at) == UNIT)
+            err = dmar_unit(p + at, bytes, out);
     }
     return err;
 }

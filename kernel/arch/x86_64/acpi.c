@@ -21,15 +21,19 @@ static const char *describe(err_t err)
     return err == E_NOT_SUPPORTED ? "not supported" : "damaged";
 }
 
+static void seek_s5(const void *table, uint32_t length, const char signature[4])
+{
+    if (!acpi.has_s5 && acpi_table_check(table, length, signature) == E_OK)
+        acpi.has_s5 = acpi_s5_find(table, length, &acpi.s5_a, &acpi.s5_b);
+}
+
 static void take_dsdt(uint64_t phys)
 {
     const void *header = phys ? kmap_device(phys, ACPI_HEADER_BYTES) : NULL;
     uint32_t length = header ? acpi_table_length(header) : 0;
     if (!length)
         return;
-    const void *table = kmap_device(phys, length);
-    if (acpi_table_check(table, length, "DSDT") == E_OK)
-        acpi.has_s5 = acpi_s5_find(table, length, &acpi.s5_a, &acpi.s5_b);
+    seek_s5(kmap_device(phys, length), length, "DSDT");
 }
 
 static err_t take(const char *name, const void *table, uint32_t length)
@@ -50,6 +54,8 @@ static err_t take(const char *name, const void *table, uint32_t length)
         acpi.has_spcr = err == E_OK;
         return err;
     }
+    if (memcmp(name, "SSDT", 4) == 0)
+        seek_s5(table, length, "SSDT");
     if (memcmp(name, "DMAR", 4) == 0)
         acpi.dmar = table;
     if (memcmp(name, "MCFG", 4) == 0)

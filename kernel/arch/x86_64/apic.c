@@ -59,10 +59,20 @@ static void reg_write(uint32_t reg, uint32_t value)
         registers[reg / 4] = value;
 }
 
-void apic_init(uint64_t madt_address)
+bool apic_is_x2(void)
+{
+    return x2;
+}
+
+/* Without interrupt remapping, x2APIC mode is defined only for virtual machines. */
+void apic_init(uint64_t madt_address, bool remapped)
 {
     uint64_t base = msr_read(MSR_APIC_BASE);
-    x2 = features.x2apic; /* firmware may have locked it on; where it exists it is the simpler of the two */
+    x2 = features.x2apic && (remapped || features.hypervisor);
+    if (!x2 && (base & APIC_X2)) { /* firmware may have locked it on */
+        klog("warning: the firmware chose x2APIC mode, but interrupts cannot be remapped; enable VT-d in its set-up");
+        x2 = true;
+    }
     if (!x2)
         registers = kmap_device(madt_address ? madt_address : base & APIC_ADDRESS, PAGE_BYTES);
     apic_init_cpu();

@@ -4,7 +4,8 @@
 #include <abi/types.h>
 
 /* Boot CPU: finds out which shape is in use (address from the MADT) and turns it on. Other CPUs: turns theirs on. */
-void apic_init(uint64_t madt_address);
+void apic_init(uint64_t madt_address, bool remapped);
+bool apic_is_x2(void);
 void apic_init_cpu(void);
 uint32_t apic_id(void);
 void apic_end(void); /* end of interrupt */

@@ -10,15 +10,15 @@
 #include "acpi.h"
 #include "apic.h"
 #include "cpu.h"
+#include "features.h"
 #include "hpet.h"
 
 #define PM_TIMER_HZ  3579545u
 #define PIT_HZ       1193182u
-#define MEASURE_MS   4u
+#define QUICK_MS     4u
+#define EXACT_MS     125u /* one tick of the PM timer is then 2 ppm */
 #define SAMPLE_TRIES 8u
-#define POLLS_MAX                                                                                                      \
-    3000000u /* far more than MEASURE_MS holds; a port read takes about a microsecond on real hardware                 \
-              */
+#define STILL_POLLS  3000000u /* a port read takes about a microsecond on real hardware */
 
 struct reference {
     const char *name;
@@ -84,9 +84,11 @@ static uint64_t wait_ticks(const struct reference *r, uint64_t from, uint64_t ti
 {
     uint64_t elapsed = 0, last = from;
     for (uint32_t polls = 0; elapsed < ticks; polls++) {
-        if (polls == POLLS_MAX)
+        if (polls == STILL_POLLS)
             return 0;
         uint64_t now = r->read();
+        if (now != last)
+            polls = 0;
         elapsed += (now - last) & r->mask;
         last = now;
     }
@@ -99,7 +101,7 @@ static bool measure_once(const struct reference *r, uint64_t hz, struct calibrat
     uint64_t last;
     apic_timer_set(UINT32_MAX);
     struct sample start = sample_take(r);
-    uint64_t elapsed = wait_ticks(r, start.reference, hz * MEASURE_MS / 1000, &last);
+    uint64_t elapsed = wait_ticks(r, start.reference, hz * out->span_ms / 1000, &last);
     struct sample end = sample_take(r);
     apic_timer_set(0);
     if (!elapsed)
@@ -114,7 +116,7 @@ static bool measure_once(const struct reference *r, uint64_t hz, struct calibrat
 /* The middle one of three: a pause of the whole machine during one of them does no harm. */
 static bool measure(const struct reference *r, struct calibration *out)
 {
-    struct calibration c[3];
+    struct calibration c[3] = {*out, *out, *out};
     uint64_t hz;
     if (!r->start(&hz))
         return false;
@@ -142,6 +144,8 @@ bool calibrate(struct calibration *out)
         {"PIT", pit_start, pit_read, 0xffff},
     };
     uint64_t exact = tsc_hz_from_cpuid();
+    /* A virtual machine's variable TSC is not the clock where there is an HPET, and such machines should boot fast. */
+    out->span_ms = exact || (features.hypervisor && !features.invariant_tsc) ? QUICK_MS : EXACT_MS;
     for (uint32_t i = 0; i < sizeof references / sizeof references[0]; i++) {
         if (!measure(&references[i], out))
             continue;

@@ -5,6 +5,7 @@
 
 struct calibration {
     uint64_t tsc_hz, apic_hz;
+    uint32_t span_ms; /* of each of three measurements */
     const char *source;
 };
 

@@ -135,8 +135,8 @@ void clock_init(void)
     if (!calibrate(&measured))
         panic("no clock on this machine works (ACPI PM timer, HPET, PIT)");
     uint64_t door_tsc = boot_info_get()->door_tsc, now = rdtsc();
-    klog("clock: TSC %lu MHz, timer %lu kHz, measured with the %s", measured.tsc_hz / 1000000, measured.apic_hz / 1000,
-         measured.source);
+    klog("clock: TSC %lu MHz, timer %lu kHz, measured with the %s over %u ms", measured.tsc_hz / 1000000,
+         measured.apic_hz / 1000, measured.source, measured.span_ms);
     if (ppm) {
         drift(&measured.tsc_hz, ppm);
         drift(&measured.apic_hz, ppm);

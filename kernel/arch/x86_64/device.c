@@ -14,6 +14,8 @@
 #include "cpu.h"
 #include "iommu.h"
 #include "pci.h"
+#include "power_button.h"
+#include "remap.h"
 #include "uart.h"
 
 #define UART_PORTS   8
@@ -110,6 +112,8 @@ static void devices_init(void)
 {
     pci_scan(add_pci);
     iommu_init();
+    remap_init();
+    power_button_init();
     add_serial_ports();
     add_ps2();
     add_framebuffer(boot_info_get());

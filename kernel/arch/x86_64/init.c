@@ -11,8 +11,8 @@
 #include "machine.h"
 #include "paging.h"
 #include "pic.h"
-#include "power_button.h"
 #include "random.h"
+#include "remap.h"
 #include "rtc.h"
 #include "uart.h"
 
@@ -46,13 +46,12 @@ static void arch_init(void)
     pic_shut();
     acpi_init();
     use_console_table();
-    apic_init(acpi.has_madt ? acpi.madt.apic_address : 0);
+    apic_init(acpi.has_madt ? acpi.madt.apic_address : 0, remap_serves_x2apic());
     machine_this()->apic_id = apic_id();
     clock_init();
     timer_init();
     rtc_init();
     random_init();
     ioapic_init();
-    power_button_init();
 }
 INIT_HOOK(INIT_ARCH, arch_init);

@@ -4,6 +4,7 @@
 #include <kernel/mm.h>
 
 #include "acpi.h"
+#include "remap.h"
 
 enum { REG_VERSION = 1, REG_PINS = 16 };
 #define PIN_MASKED     0x10000u
@@ -72,7 +73,9 @@ bool ioapic_route_isa(uint32_t isa, uint32_t vector, uint32_t apic_id, bool *lev
     if (!find_pin(o.line, &i, &pin) || apic_id > 255)
         return false;
     *level_out = o.level;
-    reg_write(i, REG_PINS + 2 * pin + 1, apic_id << 24);
+    uint32_t destination = apic_id << 24;
+    remap_pin(vector, apic_id, o.level, &destination);
+    reg_write(i, REG_PINS + 2 * pin + 1, destination);
     reg_write(i, REG_PINS + 2 * pin,
               vector | PIN_MASKED | (o.level ? PIN_LEVEL : 0) | (o.low_active ? PIN_LOW_ACTIVE : 0));
     return true;

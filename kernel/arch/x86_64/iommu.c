@@ -8,25 +8,26 @@
 
 #include "acpi.h"
 #include "pci.h"
+#include "pci_quirks.h"
 #include "vtd.h"
 
-enum { UNITS_MAX = 64, RESERVED_PAGES_MAX = 1 << 20, VENDOR_VIRTIO = 0x1af4 };
+enum { RESERVED_PAGES_MAX = 1 << 20, VENDOR_VIRTIO = 0x1af4 };
 
 struct dma_range {
     struct dma_range *next;
     uint64_t phys, pages;
 };
 
-static struct vtd_unit units[UNITS_MAX];
+static struct vtd_unit units[ACPI_UNITS_MAX];
 static uint32_t unit_count;
 static bool all_confined;
 
-static struct vtd_unit *unit_at(uint64_t base)
+struct vtd_unit *iommu_unit_at(uint64_t base)
 {
     for (uint32_t i = 0; i < unit_count; i++)
         if (units[i].base == base)
             return &units[i];
-    if (unit_count == UNITS_MAX || base == 0)
+    if (unit_count == ACPI_UNITS_MAX || base == 0)
         return NULL;
     vtd_open(&units[unit_count], base);
     return &units[unit_count++];
@@ -48,12 +49,16 @@ static bool in_scope(const struct acpi_dmar_scope *scope, uint32_t address)
            (bridge && own_bus >= bus && own_bus <= pci_read(named, PCI_SUBORDINATE_BUS, 1));
 }
 
-/* Functions behind one conventional bridge cannot be told apart, so they share a domain. */
+/* Functions behind one conventional bridge cannot be told apart, so they share a domain. So do a function 1
+ * and the function 0 that uses its id. */
 static struct iommu_domain *domain_for(struct vtd_unit *unit, const struct device *d)
 {
     for (uint32_t i = 0; d->alias_bridge && i < device_count(); i++)
         if (device_get(i)->alias_bridge == d->alias_bridge && device_get(i)->domain)
             return device_get(i)->domain;
+    for (uint32_t i = 0; d->pci_address % 8 == 1 && i < device_count(); i++)
+        if (device_get(i)->pci_address == d->pci_address - 1 && pci_uses_function_1(d->pci_address - 1))
+            return device_get(i)->domain ? device_get(i)->domain : vtd_domain_create(unit);
     return vtd_domain_create(unit);
 }
 
@@ -68,6 +73,8 @@ static void attach(struct vtd_unit *unit, struct device *d)
         return;
     }
     vtd_attach(d->domain, d->pci_address);
+    if (pci_uses_function_1(d->pci_address))
+        vtd_attach(d->domain, (d->pci_address & ~7u) | 1);
     if (d->alias_bridge) {
         vtd_attach(d->domain, d->alias_bridge);
         vtd_attach(d->domain, pci_read(d->alias_bridge, PCI_SECONDARY_BUS, 1) << 8);
@@ -85,7 +92,7 @@ static void keep_reachable(const struct acpi_dmar_scope *scope, const struct iom
 /* The table lists units first, a segment's catch-all unit last among them, and then reserved memory. */
 static void take_scope(const struct acpi_dmar_scope *scope)
 {
-    struct vtd_unit *unit = scope->reserved_memory ? NULL : unit_at(scope->base);
+    struct vtd_unit *unit = scope->reserved_memory ? NULL : iommu_unit_at(scope->base);
     for (uint32_t i = 0; i < device_count(); i++) {
         struct device *d = device_get(i);
         if (unit && !d->domain && in_scope(scope, d->pci_address))
@@ -116,15 +123,19 @@ static bool bypasses(const struct device *d)
     return true;
 }
 
+bool iommu_wanted(void)
+{
+    const char *setting = config_get("iommu");
+    return !setting || strcmp(setting, "off") != 0;
+}
+
 void iommu_init(void)
 {
     if (!acpi.dmar)
         return;
-    const char *setting = config_get("iommu");
     bool sound = acpi_dmar_walk(acpi.dmar, acpi_table_length(acpi.dmar), take_scope) == E_OK;
-    bool wanted = !setting || strcmp(setting, "off") != 0;
     for (struct vtd_unit *unit = units; unit < units + unit_count; unit++)
-        if (unit->levels && !(sound && wanted && vtd_enable(unit)))
+        if (unit->levels && !(sound && iommu_wanted() && vtd_enable(unit)))
             unit->levels = 0;
     uint32_t confined = 0;
     for (uint32_t i = 0; i < device_count(); i++) {

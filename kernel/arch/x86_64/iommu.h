@@ -7,6 +7,10 @@
 /* After the PCI scan, while the device list holds PCI functions only. */
 void iommu_init(void);
 
+bool iommu_wanted(void); /* by the configuration */
+/* Opens the unit at its first use. NULL: too many. */
+struct vtd_unit *iommu_unit_at(uint64_t base);
+
 /* Undoes every device_dma_allow() of the device. */
 void iommu_revoke(struct device *d);
 

@@ -9,6 +9,7 @@
 #include "ioapic.h"
 #include "machine.h"
 #include "pci.h"
+#include "remap.h"
 
 #define MSIX_FUNCTION_MASK 0x4000u
 #define MSIX_ENTRY_MASKED  1u
@@ -80,16 +81,19 @@ static void set_masked(struct line *l, bool masked)
         timer_arm(&poll_timer, time_now_ns() + POLL_NS, poll_lines);
 }
 
-/* 0: no CPU can be reached without interrupt remapping. */
-static uint32_t message_address(const struct device *d)
+/* 0: no CPU has an id of 8 bits. */
+static uint32_t message_address(const struct device *d, uint32_t vector)
 {
     uint32_t place = 0;
     while (device_get(place) != d)
         place++;
     for (uint32_t i = 0; i < machine_cpu_count; i++) {
         uint32_t target = machine_cpus[(place + i) % machine_cpu_count].apic_id;
-        if (target < 255)
-            return MSI_ADDRESS | target << 12;
+        uint32_t address = MSI_ADDRESS | target << 12;
+        if (target >= 255)
+            continue;
+        remap_message(vector, target, &address);
+        return address;
     }
     return 0;
 }
@@ -141,7 +145,7 @@ static bool route_pin(struct line *l)
 
 static void route_pci(struct line *l, uint32_t vector)
 {
-    uint32_t address = message_address(l->device);
+    uint32_t address = message_address(l->device, vector);
     device_decode_memory(l->device); /* the MSI-X table lies in a BAR */
     if (address && l->device->msix_capability)
         route_msix(l, address, vector);

@@ -3,7 +3,13 @@
 
 #include "pci.h"
 
-enum { VENDOR_AMD = 0x1022, VENDOR_INTEL = 0x8086, CLASS_NETWORK = 2 };
+enum {
+    VENDOR_AMD = 0x1022,
+    VENDOR_HIGHPOINT = 0x1103,
+    VENDOR_MARVELL = 0x1b4b,
+    VENDOR_INTEL = 0x8086,
+    CLASS_NETWORK = 2
+};
 
 /* `ids` ends in 0. */
 static bool is_listed(uint32_t address, uint32_t vendor, const uint16_t *ids)
@@ -29,4 +35,13 @@ bool pci_reset_is_unsafe(uint32_t address)
     bool chipset_nic = pci_read(address, PCI_VENDOR, 2) == VENDOR_INTEL &&
                        pci_read(address, PCI_CLASS, 1) == CLASS_NETWORK && !pci_capability(address, PCI_CAP_EXPRESS);
     return chipset_nic || is_listed(address, VENDOR_AMD, amd);
+}
+
+bool pci_uses_function_1(uint32_t address)
+{
+    /* Marvell's 88SE91xx and 88SE92xx SATA controllers, as on Dell's BOSS-S1, and two cards that are built on them. */
+    static const uint16_t marvell[] = {0x9120, 0x9123, 0x9125, 0x9128, 0x9130, 0x9170, 0x9172, 0x917a,
+                                       0x9182, 0x9183, 0x91a0, 0x9215, 0x9220, 0x9230, 0x9235, 0};
+    static const uint16_t highpoint[] = {0x0642, 0x0645, 0};
+    return is_listed(address, VENDOR_MARVELL, marvell) || is_listed(address, VENDOR_HIGHPOINT, highpoint);
 }

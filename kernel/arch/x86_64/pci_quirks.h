@@ -8,3 +8,6 @@ bool pci_has_false_bars(uint32_t address);
 
 /* It advertises a function-level reset that hangs the machine or leaves the function unusable. */
 bool pci_reset_is_unsafe(uint32_t address);
+
+/* Its DMA requests carry the id of function 1 of its slot. */
+bool pci_uses_function_1(uint32_t address);

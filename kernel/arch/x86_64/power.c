@@ -36,10 +36,24 @@ static void sleep_control(uint32_t port, uint8_t type)
                    (uint16_t)((port_in16((uint16_t)port) & ~PM1_TYPE_MASK) | PM1_TYPE(type) | PM1_SLEEP));
 }
 
+static void write_register(const struct acpi_address *r, uint8_t value)
+{
+    if (r->space == ACPI_IO && r->address < 0x10000)
+        port_out8((uint16_t)r->address, value);
+    else if (r->space == ACPI_PCI) /* bus 0: device in bits 32-47, function in 16-31, offset below */
+        pci_write((uint32_t)(r->address >> 32 & 31) << 3 | (uint32_t)(r->address >> 16 & 7), r->address & 0xff, 1,
+                  value);
+    else if (r->space == ACPI_MEMORY)
+        *(volatile uint8_t *)kmap_device(r->address, 1) = value;
+}
+
 static void soft_off(void)
 {
+    enum { REDUCED_TYPE_SHIFT = 2, REDUCED_SLEEP = 1 << 5 };
     if (!acpi.has_fadt || !acpi.has_s5)
         return;
+    if (acpi.fadt.sleep_control.address)
+        write_register(&acpi.fadt.sleep_control, (uint8_t)(acpi.s5_a << REDUCED_TYPE_SHIFT | REDUCED_SLEEP));
     sleep_control(acpi.fadt.pm1a_control, acpi.s5_a);
     sleep_control(acpi.fadt.pm1b_control, acpi.s5_b);
     clock_spin_us(PAUSE_US);
@@ -47,16 +61,9 @@ static void soft_off(void)
 
 static void reset_by_acpi(void)
 {
-    const struct acpi_address *r = &acpi.fadt.reset;
     if (!acpi.has_fadt || !acpi.fadt.has_reset)
         return;
-    if (r->space == ACPI_IO && r->address < 0x10000)
-        port_out8((uint16_t)r->address, acpi.fadt.reset_value);
-    else if (r->space == ACPI_PCI) /* bus 0: device in bits 32-47, function in 16-31, offset below */
-        pci_write((uint32_t)(r->address >> 32 & 31) << 3 | (uint32_t)(r->address >> 16 & 7), r->address & 0xff, 1,
-                  acpi.fadt.reset_value);
-    else if (r->space == ACPI_MEMORY)
-        *(volatile uint8_t *)kmap_device(r->address, 1) = acpi.fadt.reset_value;
+    write_register(&acpi.fadt.reset, acpi.fadt.reset_value);
     clock_spin_us(PAUSE_US);
 }
 

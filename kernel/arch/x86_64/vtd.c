@@ -23,6 +23,7 @@ enum {
     PROTECTED_MEMORY = 0x64,
     QUEUE_TAIL = 0x88,
     QUEUE_ADDRESS = 0x90,
+    INTERRUPT_TABLE = 0xb8,
     REGISTER_BYTES = 0x5000
 };
 enum {
@@ -31,17 +32,27 @@ enum {
     CAP_3_LEVELS = 1 << 9,
     CAP_4_LEVELS = 1 << 10,
     EXTENDED_COHERENT = 1,
-    EXTENDED_QUEUE = 2
+    EXTENDED_QUEUE = 2,
+    EXTENDED_REMAPS = 1 << 3,
+    EXTENDED_X2APIC = 1 << 4
 };
 enum { PRESENT = 1, READ_WRITE = 3, FAULT_OVERFLOW = 1, FAULTS_LOGGED_MAX = 64 };
-/* Invalidation descriptors of 16 bytes. Both invalidations are global. */
-enum { INVALIDATE_CONTEXTS = 1 | 1 << 4, INVALIDATE_IOTLB = 2 | 1 << 4, DRAIN_DMA = 3 << 6, DESCRIPTOR_BYTES = 16 };
+/* Invalidation descriptors of 16 bytes. All invalidations are global. */
+enum {
+    INVALIDATE_INTERRUPTS = 4,
+    INVALIDATE_CONTEXTS = 1 | 1 << 4,
+    INVALIDATE_IOTLB = 2 | 1 << 4,
+    DRAIN_DMA = 3 << 6,
+    DESCRIPTOR_BYTES = 16
+};
 
 #define TRANSLATE           (1u << 31)
 #define SET_ROOT            (1u << 30)
 #define FLUSH_WRITE_BUFFER  (1u << 27)
 #define QUEUED_INVALIDATION (1u << 26)
 #define REMAP_INTERRUPTS    (1u << 25)
+#define SET_INTERRUPT_TABLE (1u << 24)
+#define OLD_INTERRUPTS      (1u << 23) /* those that are not in the remappable format pass */
 #define LASTING_COMMANDS    0x96ffffffu
 #define TOP_BIT             (1u << 31) /* busy, valid or masked, depending on the register */
 #define WAIT_AND_WRITE_ONE  (1ull << 32 | 1 << 5 | 5)
@@ -92,10 +103,45 @@ static bool invalidate(struct vtd_unit *u, uint64_t request)
     return wait_for(&u->invalidated, 1, true);
 }
 
+static void invalidate_or_panic(struct vtd_unit *u, uint64_t request)
+{
+    if (!invalidate(u, request))
+        panic("iommu: the unit at %lx does not answer; `iommu = off` boots without it", u->base);
+}
+
 void vtd_flush(struct vtd_unit *u)
 {
-    if (!invalidate(u, INVALIDATE_IOTLB | DRAIN_DMA))
-        panic("iommu: the unit at %lx does not answer; `iommu = off` boots without it", u->base);
+    invalidate_or_panic(u, INVALIDATE_IOTLB | DRAIN_DMA);
+}
+
+void vtd_flush_interrupts(struct vtd_unit *u)
+{
+    invalidate_or_panic(u, INVALIDATE_INTERRUPTS);
+}
+
+static bool start_queue(struct vtd_unit *u)
+{
+    if (*reg32(u, STATUS) & QUEUED_INVALIDATION)
+        return true;
+    *reg64(u, QUEUE_TAIL) = 0;
+    *reg64(u, QUEUE_ADDRESS) = u->queue;
+    return u->queue && command(u, QUEUED_INVALIDATION, true);
+}
+
+uint32_t vtd_remapping_support(uint64_t base)
+{
+    const uint64_t extended = *(volatile uint64_t *)kmap_device(base + EXTENDED, sizeof extended);
+    if (extended == UINT64_MAX || !(extended & EXTENDED_QUEUE) || !(extended & EXTENDED_REMAPS))
+        return 0;
+    return VTD_REMAPS | (extended & EXTENDED_X2APIC ? VTD_REMAPS_X2APIC : 0);
+}
+
+bool vtd_remap_interrupts(struct vtd_unit *u, uint64_t table, bool x2apic)
+{
+    enum { TABLE_X2APIC = 1 << 11, TABLE_256_ENTRIES = 7 };
+    *reg64(u, INTERRUPT_TABLE) = table | (x2apic ? TABLE_X2APIC : 0) | TABLE_256_ENTRIES;
+    return start_queue(u) && command(u, SET_INTERRUPT_TABLE, true) && invalidate(u, INVALIDATE_INTERRUPTS) &&
+           command(u, OLD_INTERRUPTS, false) && command(u, REMAP_INTERRUPTS, true);
 }
 
 /* Some units read their tables from memory, past the CPU's caches. */
@@ -141,9 +187,7 @@ bool vtd_enable(struct vtd_unit *u)
     vtd_log_faults(u); /* a record left from the firmware's time would suppress further interrupts */
     *reg32(u, FAULT_CONTROL) = 0;
     *reg64(u, ROOT_ADDRESS) = u->root_table;
-    *reg64(u, QUEUE_TAIL) = 0;
-    *reg64(u, QUEUE_ADDRESS) = u->queue;
-    return command(u, QUEUED_INVALIDATION, true) && command(u, SET_ROOT, true) && invalidate(u, INVALIDATE_CONTEXTS) &&
+    return start_queue(u) && command(u, SET_ROOT, true) && invalidate(u, INVALIDATE_CONTEXTS) &&
            invalidate(u, INVALIDATE_IOTLB | DRAIN_DMA) && command(u, TRANSLATE, true);
 }
 

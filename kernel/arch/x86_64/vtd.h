@@ -33,3 +33,9 @@ void vtd_attach(const struct iommu_domain *domain, uint32_t pci_address);
 /* Takes effect after vtd_flush. False: out of memory, or beyond the unit's address width. */
 bool vtd_set_access(const struct iommu_domain *domain, uint64_t phys, uint64_t pages, bool allowed);
 void vtd_flush(struct vtd_unit *unit);
+
+enum { VTD_REMAPS = 1, VTD_REMAPS_X2APIC = 2 };
+uint32_t vtd_remapping_support(uint64_t base); /* of a unit that need not be open */
+/* `table` is one page. From here on the unit blocks interrupts that are not in the remappable format. */
+bool vtd_remap_interrupts(struct vtd_unit *unit, uint64_t table, bool x2apic);
+void vtd_flush_interrupts(struct vtd_unit *unit);

@@ -191,6 +191,10 @@ static void test_dmar(void)
     put(1, 1), put(8, 1), put(0, 4), put(0x14, 2);
     finish();
     CHECK_EQUAL(acpi_dmar_walk(table, used, note_scope), E_OK);
+    struct acpi_dmar_units units;
+    CHECK_EQUAL(acpi_dmar_units(table, used, &units), E_OK);
+    CHECK_EQUAL(units.bases[0], scopes[0].base);
+    CHECK(!units.remaps_interrupts);
     CHECK_EQUAL(scope_count, 3);
     CHECK(scopes[0].segment == 1 && scopes[0].bus == 0x80 && scopes[0].steps == 2 && scopes[0].path[0] == 2);
     CHECK(scopes[1].all_others && scopes[1].base == 0xfed91000);
@@ -221,6 +225,7 @@ static void test_noise(void)
         acpi_spcr_decode(exact, used, &(struct acpi_spcr){0});
         acpi_s5_find(exact, used, &a, &b);
         acpi_dmar_walk(exact, used, note_scope);
+        acpi_dmar_units(exact, used, &(struct acpi_dmar_units){0});
         free(exact);
     }
 }

@@ -87,6 +87,39 @@ def test_the_iommu_confines_dma(tmp_path, server_table):
     assert " 0 failed" in text and "iommu: blocked a DMA write" in text, text
 
 
+@pytest.mark.parametrize("restrict", ["", "nomsix", "nomsix,nomsi"])
+def test_interrupts_are_remapped(node, restrict):
+    """The shell's serial port, the disk, the NIC and the power button all need their interrupts."""
+    cluster = boot(node, devices("intel-iommu,intremap=on"), nic="e1000e", disk_model="ahci", smp="2",
+                   conf=[(0, f"restrict = {restrict}")] if restrict else [])
+    cluster.wait_quorum((1,), HANG_S)
+    assert "iommu: interrupts are remapped" in say(cluster, 1, "log")
+    say(cluster, 1, "put a 1")
+    until(cluster, 1, "ifconfig", r"\d+\.\d+\.\d+\.[1-9]\d*, link up")
+    cluster.qmp(1, "system_powerdown")
+    cluster.expect(1, "the power button was pressed", limit=HANG_S)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("iommu, expected", [("intremap=on,eim=on", "to x2APIC ids"), ("intremap=on,eim=off", "to xAPIC ids")])
+def test_real_hardware_uses_x2apic_only_with_remapping(iommu, expected):
+    text = run_once("run=sleep 0.1", "-smp", "2", "-cpu", "max,-hypervisor", *devices("intel-iommu," + iommu),
+                    program=emulator.program_since(emulator.FIRST_WITH_X2APIC))
+    assert "interrupts are remapped, " + expected in text and "cpu: 2 of 2 run" in text, text
+
+
+def test_real_hardware_measures_its_tsc_for_longer():
+    assert "measured with the ACPI PM timer over 125 ms" in run_once("run=true", "-cpu", "max,-hypervisor")
+
+
+def test_a_hardware_reduced_machine_powers_off():
+    command = [qemu.QEMU, "-machine", "microvm,pcie=on,rtc=on", "-cpu", "max", "-m", "256", "-nodefaults", "-display", "none",
+               *qemu.door_arguments({"boot": "pvh", "build": machine.build()}), "-append", "disk=none;run=echo ran",
+               "-serial", "stdio"]
+    text = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=HANG_S).stdout.decode(errors="replace")
+    assert "ran" in text and "cannot be turned off" not in text, text
+
+
 def test_entropy_without_rdrand_or_a_seed():
     assert "seeded from CPU timing jitter" in run_once("run=true", "-cpu", "max,-rdrand,-rdseed")
 

@@ -9,6 +9,7 @@
 #define ACPI_IOAPICS_MAX   32u
 #define ACPI_OVERRIDES_MAX 16u
 #define ACPI_ECAMS_MAX     64u
+#define ACPI_UNITS_MAX     64u
 #define ACPI_HEADER_BYTES  36u
 #define ACPI_RSDP_BYTES    36u
 
@@ -74,6 +75,7 @@ struct acpi_fadt {
     bool has_reset;
     struct acpi_address reset;
     uint8_t reset_value;
+    struct acpi_address sleep_control; /* replaces the PM1 registers on a hardware-reduced machine */
 };
 err_t acpi_fadt_decode(const void *table, size_t length, struct acpi_fadt *out);
 
@@ -89,7 +91,7 @@ struct acpi_spcr {
 /* E_NOT_SUPPORTED: the console is no 16550. */
 err_t acpi_spcr_decode(const void *table, size_t length, struct acpi_spcr *out);
 
-/* Values for SLP_TYP of soft-off, found in the DSDT's bytes without interpreting them. False: not found. */
+/* Values for SLP_TYP of soft-off, found in a DSDT's or SSDT's bytes without interpreting them. False: not found. */
 bool acpi_s5_find(const void *table, size_t length, uint8_t *a_out, uint8_t *b_out);
 
 /* One device scope of the DMAR table (VT-d specification, chapter 8), with the structure that it belongs to. */
@@ -103,3 +105,12 @@ struct acpi_dmar_scope {
 };
 /* Calls `visit` for each scope of PCI devices, in table order. */
 err_t acpi_dmar_walk(const void *table, size_t length, void (*visit)(const struct acpi_dmar_scope *scope));
+
+/* What interrupt remapping needs of the DMAR table. */
+struct acpi_dmar_units {
+    bool remaps_interrupts, avoid_x2apic;
+    uint32_t ioapics; /* how many I/O APICs the units serve */
+    uint32_t count;
+    uint64_t bases[ACPI_UNITS_MAX];
+};
+err_t acpi_dmar_units(const void *table, size_t length, struct acpi_dmar_units *out);
