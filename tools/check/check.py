@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """make check: what can be said about the source without running it.
 
-    check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy python types shell docs (all)
+    check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy python types shell javascript docs (all)
     check.py --write                      mends what can be mended: formats the source, renews the golden ABI file
 """
 import argparse
@@ -116,7 +116,8 @@ PARTS = {"format": check_format, "includes": check_includes, "static": check_sta
          "tidy": lambda top: lint.lint_c(top, sources(top, ".c", ".h")),
          "python": lambda top: lint.lint_python(top, sources(top, "")),
          "types": lambda top: lint.check_types(top, sources(top, "")),
-         "shell": lambda top: lint.lint_shell(top, sources(top, "")), "docs": check_docs}
+         "shell": lambda top: lint.lint_shell(top, sources(top, "")), "javascript": lint.lint_javascript,
+         "docs": check_docs}
 
 
 def write(top):

@@ -15,6 +15,8 @@ PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|f
 HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-Iuser/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
               "-Iuser/bin/bench", "-Ibuild/gen"]
 SHELL_SCRIPT = re.compile(rb"#!.*\b(ba)?sh$")
+# The scripts declare no types, so mismatches of inferred ones are not faults. Node's own modules are not installed.
+JAVASCRIPT_TYPES = re.compile(r"error TS(2307|2322|2339|2345|2362|2363|2365|2591|2769|2792):")
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
 
 
@@ -60,6 +62,12 @@ def lint_shell(top: str, names: list[str]) -> list[str]:
             return name.endswith(".sh") or bool(SHELL_SCRIPT.match(stream.readline(80)))
     files = [name for name in names if name not in EXEMPT and "/corpus/" not in name and is_shell(name)]
     return findings(top, ["shellcheck", "--shell=bash", "--severity=warning", "--format=gcc", *files]) if files else []
+
+
+def lint_javascript(top: str) -> list[str]:
+    """TypeScript's compiler serves as the linter, since Debian 12's ESLint cannot parse current JavaScript."""
+    lines = findings(top, ["tsc", "--pretty", "false", "--project", "tools/check/javascript"])
+    return [line for line in lines if not line.startswith(" ") and not JAVASCRIPT_TYPES.search(line)]
 
 
 def compile_flags(top: str, files: list[str]) -> dict[str, list[str]]:

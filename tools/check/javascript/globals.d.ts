@@ -1,0 +1,3 @@
+// What scripts get from outside the tree.
+declare const Dygraph: any;
+declare const process: any;
