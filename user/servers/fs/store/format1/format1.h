@@ -55,6 +55,7 @@ uint64_t format1_locate(struct store *s, uint64_t chunk);
 
 /* index.c: runs a statement with parameters ?1 = key, ?2 = bytes, ?3 = number. */
 void index_open(struct store *s, bool create);
+void index_restart_log(struct store *s);
 void index_close(struct store *s);
 void index_run(struct store *s, enum statement statement);
 void index_change(struct store *s, enum statement statement, uint64_t key, struct slice bytes, uint64_t number);

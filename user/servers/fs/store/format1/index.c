@@ -58,6 +58,12 @@ void index_open(struct store *s, bool create)
     sqlite3_wal_autocheckpoint(s->v1->db, LOG_FRAMES_MAX);
 }
 
+/* A power cut may have lost the padding after the last commit. The next commit would then rewrite that one's block. */
+void index_restart_log(struct store *s)
+{
+    execute(s, "PRAGMA wal_checkpoint");
+}
+
 void index_close(struct store *s)
 {
     for (int i = 0; i < STATEMENT_COUNT; i++) {
