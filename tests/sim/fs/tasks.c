@@ -7,15 +7,22 @@
 #define TIME_LIMIT  (SECOND * 20000)
 
 struct task {
-    struct task *next;
     struct fs *fs;
     void (*run)(struct fs *);
-    const struct event *awaited;
-    uint64_t wake_at;
-    ucontext_t context;
+    ucontext_t start;
+    void *resume[5]; /* of __builtin_setjmp */
+    bool started;
 };
 
-static struct task *tasks, *current;
+/* Kept in an array, which every wait and every wake-up searches. */
+struct sleeper {
+    const struct event *awaited;
+    uint64_t wake_at;
+    struct task *task;
+};
+
+static struct array sleepers;
+static struct task *current;
 static uint64_t now = SECOND, random_state;
 
 uint64_t host_memory_bytes(void)
@@ -52,59 +59,95 @@ void *host_resize(void *memory, size_t bytes)
     return NULL;
 }
 
+/* swapcontext makes a system call, but ASan can follow nothing else. */
+#if __has_feature(address_sanitizer)
+static void switch_tasks(struct task *from, struct task *to)
+{
+    swapcontext(&from->start, &to->start);
+}
+#else
+static __attribute__((noinline)) void resume(struct task *task)
+{
+    if (task->started)
+        __builtin_longjmp(task->resume, 1);
+    setcontext(&task->start);
+}
+
+static __attribute__((noinline)) void switch_tasks(struct task *from, struct task *to)
+{
+    from->started = true;
+    if (!__builtin_setjmp(from->resume))
+        resume(to);
+}
+#endif
+
+static void run_next_task(void)
+{
+    struct task *waiter = current;
+    struct sleeper *all = sleepers.at, *last = all + sleepers.bytes / sizeof *all - 1, *next = all;
+    for (struct sleeper *sleeper = all; sleeper <= last; sleeper++)
+        next = sleeper->wake_at < next->wake_at ? sleeper : next;
+    now = max64(now, next->wake_at);
+    EXPECT(now < TIME_LIMIT);
+    current = next->task;
+    *next = *last;
+    sleepers.bytes -= sizeof *last;
+    if (current != waiter)
+        switch_tasks(waiter, current);
+}
+
 static void task_entry(void)
 {
     current->run(current->fs);
-    host_wait(NULL, DEADLINE_NEVER);
+    run_next_task();
 }
 
 void host_spawn(struct fs *fs, void (*run)(struct fs *))
 {
     struct task *task = allocate(sizeof *task);
-    *task = (struct task){.next = tasks, .fs = fs, .run = run, .wake_at = now};
-    getcontext(&task->context);
-    task->context.uc_stack = (stack_t){.ss_sp = malloc(STACK_BYTES), .ss_size = STACK_BYTES};
-    makecontext(&task->context, task_entry, 0);
-    tasks = task;
+    struct sleeper sleeper = {NULL, now, task};
+    *task = (struct task){.fs = fs, .run = run};
+    getcontext(&task->start);
+    task->start.uc_stack = (stack_t){.ss_sp = malloc(STACK_BYTES), .ss_size = STACK_BYTES};
+    makecontext(&task->start, task_entry, 0);
+    array_add(&sleepers, SLICE_OF(sleeper));
 }
 
 void host_wait(struct event *event, uint64_t deadline)
 {
-    struct task *waiter = current;
-    waiter->awaited = event;
-    waiter->wake_at = deadline;
-    for (struct task *task = tasks; task; task = task->next)
-        if (task->wake_at < current->wake_at)
-            current = task;
-    now = max64(now, current->wake_at);
-    EXPECT(now < TIME_LIMIT);
-    current->awaited = NULL;
-    if (current != waiter)
-        swapcontext(&waiter->context, &current->context);
+    struct sleeper sleeper = {event, deadline, current};
+    event->waiters++;
+    array_add(&sleepers, SLICE_OF(sleeper));
+    run_next_task();
 }
 
 void host_wake(struct event *event)
 {
-    for (struct task *task = tasks; task; task = task->next)
-        if (task->awaited == event)
-            task->wake_at = min64(task->wake_at, now + below(50000));
+    if (!event->waiters)
+        return;
+    event->waiters = 0;
+    EACH (struct sleeper, sleeper, sleepers) {
+        if (sleeper->awaited == event)
+            sleeper->wake_at = min64(sleeper->wake_at, now + below(50000));
+    }
 }
 
 /* Their memory stays, since SQLite still lists the VFS on one of the stacks. */
 void end_tasks_of(const struct fs *fs)
 {
-    for (struct task **link = &tasks; *link;) {
-        if ((*link)->fs == fs)
-            *link = (*link)->next;
-        else
-            link = &(*link)->next;
+    struct sleeper *kept = sleepers.at;
+    EACH (const struct sleeper, sleeper, sleepers) {
+        if (sleeper->task->fs != fs)
+            *kept++ = *sleeper;
     }
+    sleepers.bytes = (size_t)((char *)kept - (char *)sleepers.at);
 }
 
 void run_tasks(uint64_t seed, void (*first)(struct fs *))
 {
+    static struct task outside;
     random_state = seed << 40;
+    current = &outside;
     host_spawn(NULL, first);
-    current = tasks;
-    setcontext(&current->context);
+    run_next_task();
 }
