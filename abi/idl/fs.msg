@@ -36,3 +36,6 @@ op depart 7 "Before a node is drained or removed (`how`: enum fs_depart), and un
   out u32 verdict
   out string words[159]
   fail E_IO, E_NO_RIGHT, E_INVALID, E_NOT_DELIVERED
+
+op medium 8 "Whether /data exists and is kept in memory, as this node last learned. Asks no other node"
+  out bool in_memory

@@ -183,6 +183,12 @@ static err_t check_change(const struct names_change_in *in, const struct asker *
     return err ? err : owns(asker->user, &p.file) ? E_OK : E_NOT_PERMITTED;
 }
 
+err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tree)
+{
+    struct place p;
+    return user ? find(path, &(struct asker){user, tree}, &p) : E_OK;
+}
+
 #define CHECK(OP, op, verdict)                                                                                         \
     case NAMES_OP_##OP: {                                                                                              \
         struct names_##op##_in in;                                                                                     \
@@ -204,10 +210,10 @@ err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree 
         CHECK(RENAME, rename, check_rename(&in, asker))
         CHECK(LINK, link, check_link(&in, asker))
         CHECK(CHANGE, change, check_change(&in, asker))
-    case NAMES_OP_STAT:
-    case NAMES_OP_ATTRIBUTES:
-    case NAMES_OP_READLINK:
-    case NAMES_OP_SPACE:
+        CHECK(STAT, stat, owners_check_search(in.path, user, tree))
+        CHECK(ATTRIBUTES, attributes, owners_check_search(in.path, user, tree))
+        CHECK(READLINK, readlink, owners_check_search(in.path, user, tree))
+        CHECK(SPACE, space, owners_check_search(in.path, user, tree))
     case NAMES_OP_PIPE:
     case NAMES_OP_COUNTER:
     case NAMES_OP_BIND: /* only adds a name under /dev or /svc */

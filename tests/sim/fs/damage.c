@@ -16,7 +16,7 @@ static struct name sample_name(uint64_t number)
 /* In the index, in a body of its own, and in chunks. */
 static struct slice sample(uint64_t number)
 {
-    static const size_t sizes[] = {1000, 2900, 1100, 9000, 1000, 70000};
+    static const size_t sizes[] = {1000, 2900, 1100, 13000, 1000, 70000};
     return pattern(number, sizes[number % 6]);
 }
 
@@ -213,13 +213,15 @@ static void forget_a_write(enum forgetting how)
     OK(write_file(on(1), "chunks", 0, data));
     await_health(on(1));
     power_off(3);
+    if (how == ROLLED_BACK_WHILE_RUNNING) { /* only the last write is lost, and no time passes after it */
+        free(image);
+        image = take_image(2);
+    }
     OK(write_file(on(1), "balance", 0, new));
     if (how == LOG_DESTROYED)
         OK(write_file(on(1), "later", 0, new));
     if (how == PAGE_DESTROYED)
         restart(2); /* takes a checkpoint */
-    if (how != ROLLED_BACK && !log_shows_it)
-        pause_for(SECOND + SECOND / 4);
     power_off(1);
     power_off(2);
     if (log_shows_it)

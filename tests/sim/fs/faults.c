@@ -116,6 +116,12 @@ static struct name created_name(uint64_t number)
     return name;
 }
 
+/* In the inode, or in a chunk. */
+static struct slice created_data(uint64_t number)
+{
+    return pattern(number, number % 2 ? 5000 : 13000);
+}
+
 static void create_exclusively(struct fs *fs)
 {
     uint64_t number = creations++ / 2;
@@ -124,7 +130,7 @@ static void create_exclusively(struct fs *fs)
         return;
     EXPECT(!created[number]);
     created[number] = true;
-    err_t err = opener_write(&o, 0, pattern(number, 5000), NO_FENCE);
+    err_t err = opener_write(&o, 0, created_data(number), NO_FENCE);
     filled[number] = !opener_close(&o) && !err;
 }
 
@@ -207,7 +213,6 @@ static void decay(void)
         damage_block(node, place.blocks[place.blocks[1] && node == 2], SECTOR_FLIPPED + below(4));
 }
 
-/* The log is destroyed in its middle: a group at its end is recognised only once it has been marked. */
 static void cause_amnesia(void)
 {
     static uint8_t *image;
@@ -219,9 +224,9 @@ static void cause_amnesia(void)
     } else if (below(2)) {
         restore_image(1, image);
     } else {
-        size_t count = find_structures(1, kind, &places), spared = kind == LOG_GROUP;
-        if (count > spared)
-            destroy_structure(1, ((const struct place *)places.at)[below(count - spared)]);
+        size_t count = find_structures(1, kind, &places);
+        if (count)
+            destroy_structure(1, ((const struct place *)places.at)[below(count)]);
     }
     array_free(&places);
     if (below(2)) {
@@ -305,10 +310,10 @@ static void check_outcome(struct fs *fs)
     uint32_t tokens = 0;
     check_log(fs);
     for (uint64_t number = 0; number < creations; number++) {
-        if (created[number])
-            OK(path_describe(fs, created_name(number).text, &attributes));
+        err_t err = path_describe(fs, created_name(number).text, &attributes);
+        OK(err == E_NO_ENTRY && !created[number] ? E_OK : err);
         if (filled[number])
-            expect_file(fs, created_name(number).text, pattern(number, 5000));
+            expect_file(fs, created_name(number).text, created_data(number));
     }
     for (int place = 0; place < 3; place++)
         tokens += path_describe(fs, token_places[place], &attributes) ? 0 : attributes.links;

@@ -46,13 +46,16 @@ void host_send(struct fs *fs, struct envelope *envelope)
     uint32_t to = envelope->node;
     world.messages++;
     EXPECT(buffer_slice(envelope->body).bytes <= BODY_BYTES_MAX);
-    if (!reaches(fs->node, to) || below(100) < world.loss_percent) {
+    bool is_lost = world.lost_object && envelope->header.object == world.lost_object;
+    if (is_lost || !reaches(fs->node, to) || below(100) < world.loss_percent) {
         envelope_free(envelope);
-        if (below(20))
+        if (!is_lost && below(20))
             rpc_peer_failed(fs, to);
         return;
     }
     uint64_t arrives_at = host_now() + below(below(100) < world.delay_percent ? 400 * MILLISECOND : MILLISECOND);
+    if (world.keeps_order)
+        arrives_at = host_now() + MILLISECOND / 2;
     struct packet *packet = allocate(sizeof *packet), **link = &packets;
     while (*link && (*link)->arrives_at <= arrives_at)
         link = &(*link)->next;

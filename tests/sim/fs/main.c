@@ -43,7 +43,9 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"missed deletion", scenario_missed_deletion},
                                            {"space", scenario_space},
                                            {"conversion", scenario_conversion},
-                                           {"repair cost", scenario_repair_cost}};
+                                           {"repair cost", scenario_repair_cost},
+                                           {"births", scenario_births},
+                                           {"interrupted renames", scenario_interrupted_renames}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

@@ -86,7 +86,7 @@ static void count_flushes(void)
     flushes_each(1);
     for (uint32_t i = 0; i < FILES; i++) {
         snprintf(from.text, sizeof from.text, "from/%u", i);
-        OK(write_file(on(1), from.text, 0, pattern(i, 1000)));
+        OK(write_file(on(1), from.text, 0, pattern(i, i % 2 ? 1000 : 8192)));
     }
     double create = flushes_each(FILES);
     for (uint32_t i = 0; i < FILES; i++) {
@@ -101,13 +101,44 @@ static void count_flushes(void)
     }
     double unlink = flushes_each(FILES);
     host_log(on(1), "flushes on each replica: create %.2f, rename %.2f, unlink %.2f", create, rename, unlink);
-    EXPECT(create < 3.5 && rename < 5 && unlink < 1.5);
+    EXPECT(create < 2.5 && rename < 3 && unlink < 1.5);
+}
+
+static void describe_around_a_commit(void)
+{
+    struct opener o;
+    struct file_attributes first, later, committed;
+    OK(opener_open(on(1), "times", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
+    OK(opener_write(&o, 0, pattern(1, 100), NO_FENCE));
+    OK(path_describe(on(1), "times", &first));
+    pause_for(SECOND / 4);
+    OK(path_describe(on(1), "times", &later));
+    OK(opener_close(&o));
+    OK(path_describe(on(2), "times", &committed));
+    EXPECT(first.modified_ns == later.modified_ns && later.modified_ns == committed.modified_ns);
+}
+
+/* Setting the mode that the file seems to have must still undo another node's change. */
+static void set_a_mode_again(void)
+{
+    struct opener o;
+    struct file_attributes attributes;
+    OK(opener_open(on(1), "mode", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
+    OK(path_change(on(2), ADMIN, "mode", CHANGE_MODE, &(struct file_attributes){.mode = 0600}));
+    OK(opener_change(&o, CHANGE_MODE, &(struct file_attributes){.mode = 0644}));
+    OK(opener_close(&o));
+    OK(path_describe(on(3), "mode", &attributes));
+    EXPECT(attributes.mode == 0644);
 }
 
 void scenario_names(void)
 {
     start_cluster(3, 16 << 20, false);
+    world.keeps_order = true;
     count_flushes();
+    world.keeps_order = false;
+    describe_around_a_commit();
+    set_a_mode_again();
     open_during_renames();
     rename_the_largest_inode();
 }

@@ -191,7 +191,7 @@ void scenario_large(void)
 static void write_samples(void)
 {
     for (uint64_t i = 0; i < 15; i++)
-        OK(write_file(on(1), numbered("", i).text, 0, pattern(i, 4000)));
+        OK(write_file(on(1), numbered("", i).text, 0, pattern(i, 13000)));
 }
 
 static void expect_samples(uint32_t stores)
@@ -204,7 +204,7 @@ static void expect_samples(uint32_t stores)
     power_off(1); /* empties its caches */
     power_on(1);
     for (uint64_t i = 0; i < 15; i++)
-        expect_file(on(1), numbered("", i).text, pattern(i, 4000));
+        expect_file(on(1), numbered("", i).text, pattern(i, 13000));
 }
 
 static void replace_disk(uint32_t node)

@@ -75,6 +75,8 @@ struct world {
     struct node nodes[NODES_MAX + 1]; /* from 1 */
     uint32_t count;
     uint32_t loss_percent, delay_percent;
+    uint64_t lost_object; /* not 0: no message about it reaches another node */
+    bool keeps_order;     /* what is sent together arrives together, as on one connection */
     uint64_t flushes, transfers, messages;
     uint64_t files;        /* of the scale scenario; 0: it does not run */
     uint64_t server_bytes; /* of memory; small by default, so that the caches evict */
@@ -160,6 +162,8 @@ void scenario_memory(void);
 void scenario_departure(void);
 void scenario_crowded_departure(void);
 void scenario_names(void);
+void scenario_births(void);
+void scenario_interrupted_renames(void);
 void scenario_bad_sectors(void);
 void scenario_read_errors(void);
 void scenario_forgetting(void);

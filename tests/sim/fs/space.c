@@ -32,12 +32,12 @@ static uint64_t fill(const char *prefix, size_t bytes)
 
 void scenario_space(void)
 {
-    static const size_t sizes[] = {4097, 9000, 33000, 65537, 200000};
+    static const size_t sizes[] = {4097, 8192, 13000, 33000, 65537, 200000};
     size_t bytes = sizes[below(sizeof sizes / sizeof *sizes)];
     start_cluster(1, DISK_BYTES, false);
     OK(make_directory(on(1), "in"));
     uint64_t count = fill("first", bytes);
-    EXPECT(count * blocks_for(bytes) * BLOCK_BYTES >= DISK_BYTES / 100 * 80);
+    EXPECT(count * bytes >= DISK_BYTES / 100 * (bytes < 8192 ? 65 : 75));
     for (uint64_t i = 0; i < count; i += 2) /* leaves holes of that size all over the disk */
         OK(path_remove(on(1), file_name("first", i).text, false));
     reaper_flush(on(1));
@@ -94,7 +94,7 @@ uint64_t reboot_missing_ten_files(void)
     pause_for(10 * SECOND);
     power_off(3);
     for (uint64_t i = 0; i < 10; i++)
-        OK(write_file(on(1), file_name("missed", i).text, 0, pattern(i, 8000)));
+        OK(write_file(on(1), file_name("missed", i).text, 0, pattern(i, 14000)));
     pause_for(20 * SECOND);
     uint64_t started = host_now(), operations = world.messages + world.transfers;
     power_on(3);
@@ -136,13 +136,32 @@ static uint64_t bytes_per_small_write(struct opener *o, struct array *expected, 
     return each;
 }
 
+/* The bytes of a mapped page that did not change keep what another node writes before the commit. */
+static void change_around_a_racing_write(void)
+{
+    struct opener o;
+    uint8_t before[200] = {0}, page[200] = {[0] = 1, [2] = 1, [199] = 1};
+    OK(write_file(on(1), "page", 0, SLICE_OF(before)));
+    OK(opener_open(on(1), "page", OPEN_WRITE, 0, NO_FENCE, &o));
+    OK(file_buffer_changes(o.file, 0, SLICE_OF(page), before, NO_FENCE));
+    page[1] = page[100] = before[1] = before[100] = 2;
+    OK(write_file(on(2), "page", 0, SLICE_OF(before)));
+    OK(opener_close(&o));
+    expect_file(on(3), "page", SLICE_OF(page));
+}
+
 void scenario_small_writes(void)
 {
     struct opener o;
     struct array expected = {0};
     array_add(&expected, pattern(1, 6 << 20));
     start_cluster(3, 64 << 20, false);
+    change_around_a_racing_write();
+    world.keeps_order = true;
+    world.flushes = 0;
     OK(write_file(on(1), "large", 0, array_slice(&expected)));
+    EXPECT(world.flushes / world.count < expected.bytes / CHUNK_BYTES / 2);
+    world.keeps_order = false;
     OK(opener_open(on(1), "large", OPEN_WRITE, 0, NO_FENCE, &o));
     EXPECT(bytes_per_small_write(&o, &expected, false) <= 16 << 10);
     EXPECT(bytes_per_small_write(&o, &expected, true) <= 16 << 10);

@@ -30,7 +30,7 @@ static void search_page(const struct search *search, enum table table, uint32_t 
         const struct body *body = (const void *)(cell->payload + head_bytes(table));
         if (cell->kind == CELL_CHILD)
             search_page(search, table, height - 1, *(const struct child *)cell->payload);
-        else if (cell->kind == CELL_PLACED)
+        else if (cell_has_blocks(cell))
             add(search, table == TABLE_CHUNKS ? CHUNK_BODY : REGISTER_BODY,
                 (struct place){{body->extents[0].first}, cell->id});
     }

@@ -38,6 +38,24 @@ def test_the_group_bits_apply_to_the_users_group(cluster):
     assert "not permitted" in cluster.exec(1, f"{USER} chmod 666 {folder}/f", limit=HANG_S).text
 
 
+@pytest.mark.parametrize("top", ["/data", "/tmp"])
+def test_a_closed_directory_hides_its_names(cluster, top):
+    user = "allow status read nodes -- on 1"
+    shell(cluster, f"mkdir -m 700 {top}/vault; touch {top}/vault/f; ln -s f {top}/vault/link")
+    commands = ["stat vault/f", "stat vault/absent", "readlink -v vault/link", "df vault/f"] + ["fs where vault/f"] * (top == "/data")
+    for command in commands:
+        assert "permission denied" in cluster.exec(1, f"(cd {top}; {user} {command})", limit=HANG_S).text.lower(), command
+    shell(cluster, f"{user} stat {top}/vault && chmod 711 {top}/vault && {user} stat {top}/vault/f")
+
+
+@pytest.mark.parametrize("top", ["/data", "/tmp"])
+def test_a_user_cannot_give_a_file_away(cluster, top):
+    user = "allow status read nodes -- on 1"
+    shell(cluster, f"{user} sh -c 'touch {top}/gift && chown $(id -u) {top}/gift'")
+    assert "not permitted" in cluster.exec(1, f"{user} chown 1234 {top}/gift", limit=HANG_S).text
+    assert shell(cluster, f"stat -c %u {top}/gift") == "65534\n"
+
+
 def test_only_the_admin_role_creates_the_image_store(cluster):
     for command in ("mkdir /data/.images", "sh -c 'mkdir /data/mine && mv /data/mine /data/.images'"):
         assert "Permission denied" in cluster.exec(1, f"{USER} {command}", limit=HANG_S).text

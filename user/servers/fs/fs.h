@@ -13,7 +13,7 @@
 #define SUSPECT_SLOTS       256u
 
 /* The cluster's format levels from which these may be written. */
-enum { LEVEL_STORE_FORMAT2 = 4, LEVEL_PATCHES = 4 };
+enum { LEVEL_STORE_FORMAT2 = 4, LEVEL_PATCHES = 4, LEVEL_BIRTHS = 4, LEVEL_WHOLE_FILES = 4 };
 
 /* Registers with fixed ids. */
 enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };
@@ -54,7 +54,8 @@ struct fs {
     struct {
         bool started;
         struct queue inbox;
-        struct event arrived, drained, committed;
+        struct queue unmarked; /* replies to RPC_MARK that wait for the mark */
+        struct event arrived, drained, committed, mark_wanted;
         struct store *store; /* NULL until the task has started */
         bool awaits_erasing;
         uint32_t erasable_epoch; /* in which all members had verified all their objects */
@@ -83,9 +84,8 @@ struct fs {
     } files;
 
     struct {
-        struct value *spare;    /* a pending record that no intent names */
-        uint64_t spare_until;   /* after which another server may have aborted it */
-        struct value *finished; /* a record that no intent names any more */
+        struct value *spare;  /* a pending record that no intent names */
+        uint64_t spare_until; /* after which another server may have aborted it */
     } transactions;
 
     struct {

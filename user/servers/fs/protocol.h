@@ -23,7 +23,7 @@ enum rpc_op {
     RPC_REPORT = 4,  /* the caller's ring -> struct report, the ring on its disk */
     /* Served by the named store in the named epoch. In another epoch: E_STALE_FENCE and the server's ring.
      * A register gives E_BUSY while it is in doubt, and E_CORRUPT with its acceptor if its value is unreadable.
-     * Release 0.2 answers operations 22 to 24 and from 48 on with E_NOT_SUPPORTED. */
+     * Release 0.2 answers operations 22 to 25 and from 48 on with E_NOT_SUPPORTED. */
     RPC_READ = 16,           /* a known ballot -> struct paxos_acceptor, the value unless it has that ballot */
     RPC_PREPARE = 17,        /* ballot -> struct paxos_acceptor, the value; or E_CONFLICT and the acceptor */
     RPC_ACCEPT = 18,         /* ballot, value -> struct paxos_acceptor, also with E_CONFLICT */
@@ -33,7 +33,8 @@ enum rpc_op {
     RPC_RESTORE = 22,        /* ballot, value -> nothing; replaces an unreadable value of that ballot */
     RPC_PEEK = 23,           /* local; any ballot -> as RPC_READ, but also in doubt */
     RPC_ADOPT = 24,          /* local; ballot, value -> nothing; replaces a register that is in doubt */
-    RPC_PUT = 32,            /* chunk -> nothing */
+    RPC_MARK = 25,           /* struct paxos_acceptor -> nothing, once the mark covers it; E_CONFLICT if it is behind */
+    RPC_PUT = 32,            /* chunk -> nothing. With `err` E_AGAIN another request follows, and may share the flush */
     RPC_GET = 33,            /* nothing -> chunk */
     RPC_HAS = 34,
     RPC_VERIFY = 35,
@@ -67,6 +68,15 @@ struct PACKED rpc_header {
 struct PACKED packed_id {
     uint64_t id;
 };
+
+static inline bool ids_contain(struct slice ids, uint64_t id)
+{
+    EACH (const struct packed_id, item, ids) {
+        if (item->id == id)
+            return true;
+    }
+    return false;
+}
 
 /* Followed by the data. The checksum covers all that comes after it. */
 struct PACKED chunk_header {

@@ -18,18 +18,21 @@ struct owners_tree {
 /* Whether the user may make this request of the names service. E_ACCESS, or the error of a path in it. */
 err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree tree);
 
+/* Whether the user may search every directory that leads to the path. */
+err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tree);
+
 /* The owner and group of a file that the user creates. May also change its mode. */
 uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode);
 
-/* Whether the user may set the attributes that `which` selects on a file of that owner. Programs of the user role take
- * themselves for root, so their chown succeeds, and is taken out of `which`. */
+/* Whether the user may set the attributes that `which` selects on a file of that owner. No user gives a file away.
+ * Programs of the user role take themselves for root, so to them 0 is their own id. */
 static inline err_t owners_check_change(uint32_t user, uint32_t owner, uint32_t new_owner, uint32_t *which)
 {
     if (!user)
         return E_OK;
-    bool gives_away = *which & CHANGE_USER && new_owner != owner;
+    bool gives_away = *which & CHANGE_USER && new_owner != owner && (new_owner || user != OWNER_USER_ROLE);
     *which &= ~(uint32_t)CHANGE_USER;
-    return user != owner || (gives_away && user != OWNER_USER_ROLE) ? E_NOT_PERMITTED : E_OK;
+    return user != owner || gives_away ? E_NOT_PERMITTED : E_OK;
 }
 
 /* Whether a file of that owner, in a directory that all share, could be a trap. Who means to create a file there must

@@ -26,23 +26,24 @@ struct block *blocks_get(struct file *file, uint64_t index)
 /* Returns the written range that now includes the data. */
 static struct byte_range fill(struct block *block, uint32_t start, struct slice data)
 {
-    struct byte_range merged = {start, start + (uint32_t)data.bytes}, *kept = block->ranges.at;
-    size_t count = 0;
+    struct byte_range merged = {start, start + (uint32_t)data.bytes}, *ranges = block->ranges.at;
+    size_t count = block->ranges.bytes / sizeof merged, end = count;
     if (start == block->data.bytes) {
         array_add(&block->data, data);
     } else {
         array_grow(&block->data, merged.end);
         memcpy((uint8_t *)block->data.at + start, data.at, data.bytes);
     }
-    EACH (const struct byte_range, range, block->ranges) {
-        if (range->end < merged.start || range->start > merged.end)
-            kept[count++] = *range;
-        else
-            merged = (struct byte_range){(uint32_t)min64(range->start, merged.start),
-                                         (uint32_t)max64(range->end, merged.end)};
-    }
-    block->ranges.bytes = count * sizeof merged;
-    array_add(&block->ranges, SLICE_OF(merged));
+    while (end > 0 && ranges[end - 1].start > merged.end)
+        end--;
+    size_t first = end;
+    for (; first > 0 && ranges[first - 1].end >= start; first--)
+        merged = (struct byte_range){(uint32_t)min64(ranges[first - 1].start, merged.start),
+                                     (uint32_t)max64(ranges[first - 1].end, merged.end)};
+    if (first < end)
+        memmove(ranges + first, ranges + end, (count - end) * sizeof merged);
+    block->ranges.bytes -= (end - first) * sizeof merged;
+    array_insert(&block->ranges, first * sizeof merged, SLICE_OF(merged));
     return merged;
 }
 

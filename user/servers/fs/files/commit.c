@@ -119,7 +119,25 @@ err_t file_resize(struct file *file, uint64_t bytes, struct fence fence)
     return end_writes(file, file_retry(file, try_commit, &commit), true);
 }
 
+static err_t write_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before)
+{
+    const uint8_t *now = data.at;
+    for (size_t first = 0, end; first < data.bytes; first = end + 1) {
+        for (end = first; end < data.bytes && now[end] != before[end];)
+            end++;
+        if (end > first)
+            TRY(blocks_write(file, offset + first, (struct slice){now + first, end - first}, true));
+    }
+    return E_OK;
+}
+
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence)
+{
+    return file_buffer_changes(file, offset, data, NULL, fence);
+}
+
+err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before,
+                          struct fence fence)
 {
     bool appends = offset == FILE_OFFSET_OWN;
     if (!appends && offset > FILE_BYTES_MAX - data.bytes)
@@ -140,7 +158,7 @@ err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, s
     if (appends)
         array_add(&file->appended, data);
     else
-        err = blocks_write(file, offset, data, true);
+        err = before ? write_changes(file, offset, data, before) : blocks_write(file, offset, data, true);
     if (err)
         return end_writes(file, err, false);
     count_buffered(file);

@@ -1,5 +1,6 @@
 /* Looks up, changes, splits, merges and lists directory shards. */
 #include "files/directory.h"
+#include "files/birth.h"
 #include "heal/heal.h"
 
 #define HASH_BITS 63u
@@ -108,6 +109,7 @@ err_t directory_make_room(struct view *view, const struct slot *slot)
         return E_OK;
     if (slot->depth == DEPTH_MAX)
         return E_FULL;
+    TRY(birth_end(view, slot->shard));
     TRY(view_validate(view));
     uint64_t first = fs_take_ids(view->fs, SHARD_FANOUT);
     err_t err = create_children(view->fs, slot, first);
@@ -142,6 +144,8 @@ err_t directory_require_empty(struct view *view, struct inode *directory)
 
 static void replace(struct view *view, const struct slot *slot, struct slice entry)
 {
+    if (slot->entry && slot->entry->inode == birth_inode(slot->shard))
+        slot->shard->birth = NO_BYTES;
     view_splice(view, &slot->shard->data, locate(slot), entry);
     view_mark_changed(slot->shard);
     if (slot->shard == slot->directory)

@@ -13,7 +13,8 @@ struct byte_range {
 struct block {
     uint64_t index;
     uint64_t chunk; /* not 0: the whole block was uploaded under this id, and `data` is empty */
-    struct array data, ranges;
+    struct array data;
+    struct array ranges; /* ordered, and apart */
 };
 
 struct file_grant {
@@ -91,6 +92,9 @@ err_t manifest_build(struct file *file, struct tree_change *change, struct array
 
 /* commit.c. `offset` FILE_OFFSET_OWN appends. */
 err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence);
+/* Writes only the bytes that differ from `before`, so that the others keep what another node writes to them. */
+err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before,
+                          struct fence fence);
 err_t file_commit(struct file *file);
 /* Commits, and makes the change in the same swap. False if it was not made: it is not permitted, there was nothing to
  * commit, or the commit failed. */

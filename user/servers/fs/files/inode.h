@@ -6,7 +6,8 @@
 #include <abi/file.h>
 #include <abi/roles.h>
 
-#define INLINE_BYTES_MAX 3000u /* of file data or directory entries in the register itself */
+#define INLINE_BYTES_MAX 3000u       /* of file data or directory entries in the register itself */
+#define WHOLE_BYTES_MAX  (12u << 10) /* of a file that got all its data in one commit */
 
 struct PACKED inode_fields {
     struct record_header header;
@@ -47,9 +48,12 @@ struct inode {
     union {
         struct {
             struct slice links, locks, fences;
-            struct slice roots;   /* chunk ids; 0 is a hole */
-            struct slice data;    /* a small file, a link's target, or directory entries */
-            struct slice patches; /* see patch.h; the part is left out if it is empty */
+            struct slice roots;       /* chunk ids; 0 is a hole */
+            struct slice data;        /* a small file, a link's target, or directory entries */
+            union {                   /* left out if it is empty */
+                struct slice patches; /* of a file; see patch.h */
+                struct slice birth;   /* of a directory or shard; see birth.c */
+            };
         };
         struct slice parts[6];
     };

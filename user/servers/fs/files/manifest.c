@@ -86,7 +86,8 @@ err_t manifest_build(struct file *file, struct tree_change *change, struct array
     struct slice patches = file->inode.patches, data;
     uint64_t bytes = next->fields.bytes;
     next->data = next->patches = NO_BYTES;
-    if (bytes <= INLINE_BYTES_MAX) {
+    bool is_whole = !file->inode.fields.bytes && file->end == bytes && bytes <= WHOLE_BYTES_MAX;
+    if (bytes <= INLINE_BYTES_MAX || (is_whole && fs_has_level(file->fs, LEVEL_WHOLE_FILES))) {
         TRY(compose(file, 0, bytes, scratch));
         next->data = array_slice(scratch);
         return file->inode.roots.bytes ? tree_change_apply(change) : E_OK;

@@ -3,7 +3,8 @@
 
 #include <os/owners.h>
 
-#define SIZE_LIFETIME (SECOND / 2) /* for which an open file trusts the size that it knows */
+#define SIZE_LIFETIME    (SECOND / 2) /* for which an open file trusts the size that it knows */
+#define CHANGE_TIME_STEP SECOND /* a change that sets nothing new moves the change time only by this much or more */
 
 enum whence { FROM_START, FROM_POSITION, FROM_END };
 
@@ -16,6 +17,7 @@ struct read_request {
 struct change_request {
     struct attribute_change change;
     uint32_t lease;
+    bool is_current; /* the file's inode was read during this request */
 };
 
 static struct file *enter(struct opener *o)
@@ -196,10 +198,10 @@ err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
     return leave(o, err);
 }
 
-err_t path_describe(struct fs *fs, const char *path, struct file_attributes *attributes)
+err_t path_describe(struct fs *fs, const struct caller *caller, const char *path, struct file_attributes *attributes)
 {
     struct inode inode;
-    TRY(path_lookup(fs, ADMIN, path, &inode));
+    TRY(path_lookup(fs, caller, path, &inode));
     const struct file *file = file_find(fs, inode.value->id);
     bool overtaken = file && file->inode.value->history.version > inode.value->history.version;
     *attributes = with_uncommitted(file, overtaken ? &file->inode : &inode);
@@ -207,19 +209,46 @@ err_t path_describe(struct fs *fs, const char *path, struct file_attributes *att
     return E_OK;
 }
 
+static bool is_needless(struct inode_fields old, const struct inode_fields *next)
+{
+    bool is_recent = next->changed_ns - old.changed_ns < CHANGE_TIME_STEP;
+    old.changed_ns = next->changed_ns;
+    return is_recent && memcmp(&old, next, sizeof old) == 0;
+}
+
+/* `tar` and `cp -p` mostly set the owner and the mode that a new file has already. */
 static err_t try_change(struct file *file, void *context)
 {
-    const struct change_request *r = context;
+    struct change_request *r = context;
     struct inode next = file->inode;
     TRY(inode_change(&next, &r->change));
-    return file_swap(file, &next, (struct terms){.lease = r->lease});
+    if (!is_needless(file->inode.fields, &next.fields))
+        return file_swap(file, &next, (struct terms){.lease = r->lease});
+    bool was_current = r->is_current;
+    r->is_current = true; /* file_retry reads it after a conflict */
+    return was_current ? E_OK : E_CONFLICT;
+}
+
+static err_t change(struct opener *o, uint32_t which, const struct file_attributes *values, bool is_current)
+{
+    struct change_request r = {{o->user, which, values}, o->file->fs->lease.generation, is_current};
+    struct file *file = enter(o);
+    return leave(o, file_commit_and_change(file, &r.change) ? E_OK : file_retry(file, try_change, &r));
 }
 
 err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values)
 {
-    struct change_request r = {{o->user, which, values}, o->file->fs->lease.generation};
-    struct file *file = enter(o);
-    return leave(o, file_commit_and_change(file, &r.change) ? E_OK : file_retry(file, try_change, &r));
+    return change(o, which, values, false);
+}
+
+err_t path_change(struct fs *fs, const struct caller *caller, const char *path, uint32_t which,
+                  const struct file_attributes *values)
+{
+    struct opener o;
+    TRY(opener_open(fs, caller, path, which & CHANGE_LINK ? OPEN_LINK_ITSELF : 0, 0, (struct fence){0}, &o));
+    err_t err = change(&o, which, values, true);
+    opener_close(&o);
+    return err;
 }
 
 static bool holds_flock(const struct opener *o, uint8_t type)

@@ -33,4 +33,6 @@ err_t opener_change(struct opener *o, uint32_t which, const struct file_attribut
 /* E_AGAIN if another lock conflicts. */
 err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call);
 /* Includes this node's uncommitted writes. */
-err_t path_describe(struct fs *fs, const char *path, struct file_attributes *attributes);
+err_t path_describe(struct fs *fs, const struct caller *caller, const char *path, struct file_attributes *attributes);
+err_t path_change(struct fs *fs, const struct caller *caller, const char *path, uint32_t which,
+                  const struct file_attributes *values);

@@ -1,6 +1,8 @@
 /* Operations on names. An inode gets a link before, or together with, its directory entry, and loses it afterwards.
- * A crash can therefore leave a link without an entry, which garbage collection removes, but never the reverse. */
+ * A crash can therefore leave a link without an entry, which garbage collection removes, but never the reverse.
+ * The exception is the newest inode of a shard; see birth.c. */
 #include "files/paths.h"
+#include "files/birth.h"
 #include "files/directory.h"
 #include "files/file.h"
 #include "heal/heal.h"
@@ -16,6 +18,7 @@ struct path_request {
     bool directory;
     struct inode prototype;
     struct value *found;
+    uint64_t rejected;       /* an inode whose entry was rejected for lack of space, and may still appear */
     struct garbage unlinked; /* a link whose entry was removed */
     bool unlink_visible;     /* somebody can still see that inode's link count */
 };
@@ -46,7 +49,7 @@ static err_t walk(struct view *view, const char *path, struct slot *slot)
             return slot->entry->kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
         if (name.bytes <= 2 && !memcmp(name.at, "..", name.bytes))
             return E_INVALID; /* libc resolves "." and ".." */
-        TRY(view_get(view, slot->entry->inode, &directory));
+        TRY(birth_get(view, slot->shard, slot->entry->inode, &directory));
         TRY(directory_find(view, directory, name, slot));
     }
     return E_OK;
@@ -54,7 +57,7 @@ static err_t walk(struct view *view, const char *path, struct slot *slot)
 
 static err_t inode_at(struct view *view, const struct slot *slot, struct inode **inode)
 {
-    return slot->entry ? view_get(view, slot->entry->inode, inode) : E_NO_ENTRY;
+    return slot->entry ? birth_get(view, slot->shard, slot->entry->inode, inode) : E_NO_ENTRY;
 }
 
 err_t path_attributes_in(struct view *view, const char *path, struct file_attributes *attributes)
@@ -101,17 +104,23 @@ static err_t create_step(struct view *view, void *context)
     TRY(check_and_walk(view, r, &slot));
     if (slot.entry) {
         TRY(take_found(view, &slot, r));
-        return E_EXISTS;
+        return slot.entry->inode == r->rejected ? E_OK : E_EXISTS;
     }
+    bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
     TRY(directory_make_room(view, &slot));
+    if (one_step)
+        TRY(birth_end(view, slot.shard));
     uint64_t id = fs_take_ids(view->fs, 1);
     struct inode inode = r->prototype;
     struct link link = directory_set(view, &slot, id, inode.fields.header.type);
     inode.links = SLICE_OF(link);
     TRY(view_validate(view));
-    err_t err = inode_create(view->fs, id, &inode, &created);
-    if (!err)
+    err_t err =
+        one_step ? birth_commit(view, slot.shard, id, &inode, &created) : inode_create(view->fs, id, &inode, &created);
+    if (!err && !one_step)
         err = view_commit(view);
+    if (err == E_FULL)
+        r->rejected = id;
     if (!view->committed)
         reaper_add(view->fs, (struct garbage){GARBAGE_REGISTER, id, 0});
     r->found = err ? NULL : value_hold(created);

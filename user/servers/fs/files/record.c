@@ -3,8 +3,8 @@
  * aborts. Whoever meets an intent can finish the work.
  *   - The record exists before any intent names it, because a missing record means an abort.
  *   - A committed record is deleted only when no intent names it.
- * A series of transactions takes three steps for each: the intents also delete the previous record, and their
- * replacement also creates the next. */
+ * A series of transactions takes two steps for each, since the commit also creates the next record. The server then
+ * treats its cached intents as their outcome, and the reaper replaces those that no later change has. */
 #include "files/record.h"
 #include "heal/heal.h"
 
@@ -49,29 +49,38 @@ static err_t await_outcome(struct fs *fs, uint64_t id, bool *committed)
     return E_IO;
 }
 
+/* As the replicas have it. */
+static struct slice stored_payload(const struct value *value)
+{
+    return slice_from(value->encoded, paxos_history_bytes(&value->history));
+}
+
+/* 0 unless the value is an intent. */
+static uint64_t transaction_of(const struct value *value)
+{
+    struct intent intent;
+    bool is_intent = slice_get(stored_payload(value), &intent, sizeof intent) &&
+                     intent.header.version == RECORD_VERSION && intent.header.type == RECORD_INTENT;
+    return is_intent ? intent.transaction : 0;
+}
+
 static struct slice outcome_of_intent(const struct value *value, bool committed)
 {
-    const struct intent *intent = value->payload.at;
-    struct slice both = slice_from(value->payload, sizeof *intent);
+    const struct intent *intent = stored_payload(value).at;
+    struct slice both = slice_from(stored_payload(value), sizeof *intent);
     struct slice old = {both.at, min64(intent->old_bytes, both.bytes)};
     return committed ? slice_from(both, old.bytes) : old;
 }
 
-/* A conflict means that somebody else has done it. */
-static err_t replace_intent(struct fs *fs, const struct value *value, bool committed)
+/* A conflict means that somebody else has replaced the intent. */
+static err_t resolve(struct fs *fs, const struct value *intent)
 {
-    err_t err = register_swap(fs, value, outcome_of_intent(value, committed), HOUSEKEEPING, NULL);
-    return err == E_CONFLICT ? E_OK : err;
-}
-
-static err_t resolve(struct fs *fs, const struct value *value)
-{
-    struct intent intent;
     bool committed;
-    if (!slice_get(value->payload, &intent, sizeof intent))
+    if (!transaction_of(intent))
         return E_CORRUPT;
-    TRY(await_outcome(fs, intent.transaction, &committed));
-    return replace_intent(fs, value, committed);
+    TRY(await_outcome(fs, transaction_of(intent), &committed));
+    err_t err = register_swap(fs, intent, outcome_of_intent(intent, committed), HOUSEKEEPING, NULL);
+    return err == E_CONFLICT ? E_OK : err;
 }
 
 err_t record_read(struct fs *fs, uint64_t id, struct value **value)
@@ -103,7 +112,6 @@ static err_t begin_transaction(struct fs *fs, struct terms terms, struct value *
         *record = take(&fs->transactions.spare);
         return E_OK;
     }
-    value_drop(take(&fs->transactions.finished)); /* the series has ended, and the reaper deletes its last record */
     return register_create(fs, fs_take_ids(fs, 1), SLICE_OF(pending), terms, record);
 }
 
@@ -112,7 +120,6 @@ static err_t place_intents(struct fs *fs, uint64_t transaction, struct slice wri
                            struct value **intents)
 {
     struct array swaps = {0}, payloads = {0};
-    struct value *finished = take(&fs->transactions.finished);
     EACH (const struct record_write, write, writes) {
         struct intent head = {{RECORD_VERSION, RECORD_INTENT}, transaction, (uint32_t)write->expected->payload.bytes};
         struct array payload = {0};
@@ -123,9 +130,6 @@ static err_t place_intents(struct fs *fs, uint64_t transaction, struct slice wri
         struct swap swap = {.expected = write->expected, .payload = array_slice(&payload), .terms = terms};
         array_add(&swaps, SLICE_OF(swap));
     }
-    struct swap deletion = {.expected = finished, .payload = NO_BYTES};
-    if (finished)
-        array_add(&swaps, SLICE_OF(deletion));
     struct swap *swap = swaps.at;
     register_swap_many(fs, swap, swaps.bytes / sizeof *swap);
     err_t err = E_OK;
@@ -135,26 +139,8 @@ static err_t place_intents(struct fs *fs, uint64_t transaction, struct slice wri
         swap++;
         array_free(payload);
     }
-    value_drop(finished ? swap->result : NULL);
-    value_drop(finished);
     array_free(&payloads);
     array_free(&swaps);
-    return err;
-}
-
-static err_t commit_transaction(struct fs *fs, struct slice writes, struct terms terms, struct value **record)
-{
-    struct transaction head = {pending.header, true};
-    struct array payload = {0};
-    struct value *old = *record;
-    array_add(&payload, SLICE_OF(head));
-    EACH (const struct record_write, write, writes) {
-        array_add(&payload, SLICE_OF(write->expected->id));
-    }
-    err_t err = register_swap(fs, old, array_slice(&payload), terms, record);
-    if (!err)
-        value_drop(old);
-    array_free(&payload);
     return err;
 }
 
@@ -179,26 +165,47 @@ bool transaction_drop_spare(struct fs *fs, uint64_t id)
     return unused;
 }
 
-/* Returns whether none of the intents is left. */
-static bool replace_intents(struct fs *fs, struct value **intents, size_t count, bool committed)
+/* Also creates the record for the next transaction. */
+static err_t commit_transaction(struct fs *fs, struct slice writes, struct terms terms, const struct value *record)
 {
-    struct swap *swaps = allocate((count + 1) * sizeof *swaps);
-    size_t placed = 0;
-    for (size_t i = 0; i < count; i++)
-        if (intents[i])
-            swaps[placed++] =
-                (struct swap){.expected = intents[i], .payload = outcome_of_intent(intents[i], committed)};
-    swaps[placed] = (struct swap){.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}};
-    uint64_t started = host_now();
-    register_swap_many(fs, swaps, placed + 1);
-    keep_spare(fs, swaps[placed].result, started);
-    bool replaced = true;
-    for (size_t i = 0; i < placed; i++) {
-        replaced &= !swaps[i].err || swaps[i].err == E_CONFLICT;
-        value_drop(swaps[i].result);
+    struct transaction head = {pending.header, true};
+    struct array payload = {0};
+    array_add(&payload, SLICE_OF(head));
+    EACH (const struct record_write, write, writes) {
+        array_add(&payload, SLICE_OF(write->expected->id));
     }
-    release(swaps);
-    return replaced;
+    struct swap swaps[] = {{.expected = record, .payload = array_slice(&payload), .terms = terms},
+                           {.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}}};
+    uint64_t started = host_now();
+    register_swap_many(fs, swaps, 2);
+    keep_spare(fs, swaps[1].result, started);
+    value_drop(swaps[0].result);
+    array_free(&payload);
+    return swaps[0].err;
+}
+
+/* Skips NULL. E_OK: none of the intents is left. */
+static err_t replace_intents(struct fs *fs, struct value *const *intents, size_t count, bool committed)
+{
+    struct array swaps = {0}, deleted = {0};
+    err_t err = E_OK;
+    for (size_t i = 0; i < count; i++) {
+        if (!intents[i])
+            continue;
+        struct swap swap = {.expected = intents[i], .payload = outcome_of_intent(intents[i], committed)};
+        array_add(&swaps, SLICE_OF(swap));
+    }
+    register_swap_many(fs, swaps.at, swaps.bytes / sizeof(struct swap));
+    EACH (const struct swap, swap, swaps) {
+        err = swap->err && swap->err != E_CONFLICT ? swap->err : err;
+        if (!swap->err && !swap->payload.bytes)
+            array_add(&deleted, SLICE_OF(swap->expected->id));
+        value_drop(swap->result);
+    }
+    register_forget_many(fs, deleted.at, deleted.bytes / sizeof(uint64_t));
+    array_free(&deleted);
+    array_free(&swaps);
+    return err;
 }
 
 err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
@@ -213,31 +220,66 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
     err_t err = place_intents(fs, record->id, writes, terms, intents);
     bool aborted = err == E_FULL;
     if (!err)
-        err = commit_transaction(fs, writes, terms, &record);
-    bool decided = !err || err == E_CONFLICT || aborted; /* after other errors the outcome is unknown */
-    if (decided && replace_intents(fs, intents, count, !err)) {
+        err = commit_transaction(fs, writes, terms, record);
+    aborted |= err == E_CONFLICT; /* after other errors the outcome is unknown */
+    if (!err)
+        reaper_add(fs, (struct garbage){GARBAGE_TRANSACTION, record->id, 0});
+    else if (aborted && replace_intents(fs, intents, count, false) == E_OK)
         reaper_add(fs, (struct garbage){GARBAGE_REGISTER, record->id, 0});
-        value_drop(fs->transactions.finished);
-        fs->transactions.finished = value_hold(record);
-    }
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        if (!err)
+            intents[i]->payload = outcome_of_intent(intents[i], true);
         value_drop(intents[i]);
+    }
     value_drop(record);
     release(intents);
     return err;
 }
 
-err_t transaction_recover(struct fs *fs, const struct value *transaction)
+/* Adds the registers that the records name, each once. */
+static err_t list_targets(struct fs *fs, struct slice transactions, struct array *targets)
+{
+    size_t count = transactions.bytes / sizeof(uint64_t);
+    struct value **records = allocate(count * sizeof(struct value *));
+    err_t err = register_read_many(fs, transactions.at, count, records);
+    for (size_t i = 0; i < count; i++) {
+        struct slice ids = err ? NO_BYTES : slice_from(records[i]->payload, sizeof(struct transaction));
+        EACH (const struct packed_id, target, ids) {
+            if (!ids_contain(array_slice(targets), target->id))
+                array_add(targets, SLICE_OF(*target));
+        }
+        value_drop(records[i]);
+    }
+    release(records);
+    return err;
+}
+
+err_t transactions_finish(struct fs *fs, struct slice transactions)
+{
+    struct array targets = {0};
+    TRY(list_targets(fs, transactions, &targets));
+    size_t count = targets.bytes / sizeof(uint64_t);
+    if (!count)
+        return E_OK;
+    struct value **values = allocate(count * sizeof(struct value *));
+    err_t err = register_read_many(fs, targets.at, count, values);
+    for (size_t i = 0; i < count && !err; i++)
+        if (!ids_contain(transactions, transaction_of(values[i])))
+            value_drop(take(&values[i]));
+    if (!err)
+        err = replace_intents(fs, values, count, true);
+    for (size_t i = 0; i < count; i++)
+        value_drop(values[i]);
+    release(values);
+    array_free(&targets);
+    return err;
+}
+
+err_t transaction_recover(struct fs *fs, uint64_t id)
 {
     bool committed;
-    TRY(await_outcome(fs, transaction->id, &committed));
-    struct slice ids = slice_from(transaction->payload, sizeof(struct transaction));
-    EACH (const struct packed_id, target, ids) {
-        struct value *value;
-        TRY(record_read(fs, target->id, &value));
-        value_drop(value);
-    }
+    TRY(await_outcome(fs, id, &committed));
     if (committed)
-        reaper_add(fs, (struct garbage){GARBAGE_REGISTER, transaction->id, 0});
+        reaper_add(fs, (struct garbage){GARBAGE_TRANSACTION, id, 0});
     return E_OK;
 }

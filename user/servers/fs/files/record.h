@@ -26,4 +26,6 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms);
 /* For a record that was made for a later transaction: true, and no transaction will use it, unless one already has. */
 bool transaction_drop_spare(struct fs *fs, uint64_t id);
 /* Finishes or aborts a transaction whose server may have died. */
-err_t transaction_recover(struct fs *fs, const struct value *transaction);
+err_t transaction_recover(struct fs *fs, uint64_t id);
+/* Replaces the intents of committed transactions, whose records may then be deleted. */
+err_t transactions_finish(struct fs *fs, struct slice transactions);

@@ -114,7 +114,28 @@ void view_splice(struct view *view, struct slice *part, struct slice removed, st
     *part = array_slice(&spliced);
 }
 
+static err_t write_changes(const struct view *view, struct slice writes, struct swap *other)
+{
+    const struct record_write *write = writes.at;
+    if (!other)
+        return records_swap(view->fs, writes, (struct terms){.lease = view->lease});
+    ASSERT(writes.bytes == sizeof *write);
+    struct swap swaps[] = {{.expected = write->expected,
+                            .payload = buffer_slice(write->payload),
+                            .terms = {other->terms.growth, view->lease}},
+                           *other};
+    register_swap_many(view->fs, swaps, 2);
+    value_drop(swaps[0].result);
+    *other = swaps[1];
+    return swaps[0].err;
+}
+
 err_t view_commit(struct view *view)
+{
+    return view_commit_beside(view, NULL);
+}
+
+err_t view_commit_beside(struct view *view, struct swap *other)
 {
     struct array writes = {0};
     TRY(fs_reserve_ids(view->fs));
@@ -125,7 +146,7 @@ err_t view_commit(struct view *view)
             array_add(&writes, SLICE_OF(write));
         }
     }
-    err_t err = records_swap(view->fs, array_slice(&writes), (struct terms){.lease = view->lease});
+    err_t err = write_changes(view, array_slice(&writes), other);
     EACH (struct record_write, write, writes) {
         buffer_drop(write->payload);
     }

@@ -26,3 +26,6 @@ void view_splice(struct view *view, struct slice *part, struct slice removed, st
 err_t view_validate(struct view *view);
 /* Writes all changed inodes atomically. */
 err_t view_commit(struct view *view);
+/* For one changed inode. Makes the other change in the same step, but not atomically; both need free space if it does.
+ */
+err_t view_commit_beside(struct view *view, struct swap *other);

@@ -53,7 +53,7 @@ err_t collect_register(struct fs *fs, struct value *value)
         return E_OK;
     }
     if (record_type(value) == RECORD_TRANSACTION)
-        return transaction_recover(fs, value);
+        return transaction_recover(fs, id);
     if (record_type(value) == RECORD_INTENT) {
         err_t err = inode_read(fs, id, &inode);
         value_drop(inode.value);

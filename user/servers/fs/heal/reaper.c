@@ -2,12 +2,13 @@
 #include "heal/heal.h"
 #include "quorum/chunk.h"
 
-#define BATCH_DELAY     (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
-#define RECHECK_DELAY   (5 * SECOND)        /* for unlinked files that are still open */
-#define BATCH_ITEMS     256u
-#define GROUP_REGISTERS 32u /* that are deleted with one flush */
-#define BACKLOG_ITEMS   1024u
-#define QUEUE_ITEMS_MAX 16384u
+#define BATCH_DELAY        (300 * MILLISECOND) /* also lets an open that raced with the unlink register itself */
+#define RECHECK_DELAY      (5 * SECOND)        /* for unlinked files that are still open */
+#define BATCH_ITEMS        256u
+#define GROUP_REGISTERS    32u /* that are deleted with one flush */
+#define GROUP_TRANSACTIONS 16u
+#define BACKLOG_ITEMS      1024u
+#define QUEUE_ITEMS_MAX    16384u
 
 void reaper_add(struct fs *fs, struct garbage garbage)
 {
@@ -106,15 +107,6 @@ void find_open_inodes(struct fs *fs, struct slice inodes, struct array *open)
     buffer_drop(body);
 }
 
-static bool contains(const struct array *ids, uint64_t id)
-{
-    EACH (const struct packed_id, item, *ids) {
-        if (item->id == id)
-            return true;
-    }
-    return false;
-}
-
 /* Whether the whole register goes. If it is an inode, `inode` borrows from the value. */
 static bool is_deletable(struct garbage garbage, struct value *value, struct inode *inode)
 {
@@ -176,17 +168,20 @@ static bool is_in_group(const struct array *group, uint64_t id)
 }
 
 /* Adds what must be deleted one by one to `left`. */
-static err_t delete_in_groups(struct fs *fs, struct slice batch, const struct array *open, struct array *left)
+static err_t delete_in_groups(struct fs *fs, struct slice batch, struct slice finished, const struct array *open,
+                              struct array *left)
 {
     struct array group = {0};
     err_t err = E_OK;
     EACH (const struct garbage, item, batch) {
         struct garbage garbage = *item;
-        if (garbage.kind == GARBAGE_SPARE && transaction_drop_spare(fs, garbage.id))
+        if ((garbage.kind == GARBAGE_SPARE && transaction_drop_spare(fs, garbage.id)) ||
+            (garbage.kind == GARBAGE_TRANSACTION && ids_contain(finished, garbage.id)))
             garbage.kind = GARBAGE_REGISTER;
         if (err || (garbage.kind != GARBAGE_LINK && garbage.kind != GARBAGE_REGISTER))
             continue;
-        array_add(contains(open, garbage.id) || is_in_group(&group, garbage.id) ? left : &group, SLICE_OF(garbage));
+        array_add(ids_contain(array_slice(open), garbage.id) || is_in_group(&group, garbage.id) ? left : &group,
+                  SLICE_OF(garbage));
         if (group.bytes == GROUP_REGISTERS * sizeof garbage) {
             err = delete_group(fs, array_slice(&group), left);
             group.bytes = 0;
@@ -198,30 +193,47 @@ static err_t delete_in_groups(struct fs *fs, struct slice batch, const struct ar
     return err;
 }
 
+/* Adds the transactions whose records can be deleted to `finished`. */
+static void finish_transactions(struct fs *fs, struct slice ids, struct array *finished)
+{
+    for (err_t err = E_OK; ids.bytes && err != E_IO; ids = slice_from(ids, GROUP_TRANSACTIONS * sizeof(uint64_t))) {
+        struct slice group = {ids.at, min64(ids.bytes, GROUP_TRANSACTIONS * sizeof(uint64_t))};
+        if (!(err = transactions_finish(fs, group)))
+            array_add(finished, group);
+        fs->rpc.missed_write |= err == E_IO;
+    }
+}
+
 static void reap_batch(struct fs *fs, struct slice batch, struct array *still_open)
 {
-    struct array chunks = {0}, inodes = {0}, open = {0}, left = {0};
+    struct array chunks = {0}, inodes = {0}, open = {0}, left = {0}, transactions = {0}, finished = {0};
     EACH (const struct garbage, garbage, batch) {
         if (garbage->kind == GARBAGE_LINK)
             array_add(&inodes, SLICE_OF(garbage->id));
+        else if (garbage->kind == GARBAGE_TRANSACTION)
+            array_add(&transactions, SLICE_OF(garbage->id));
         else if (garbage->kind == GARBAGE_CHUNKS && garbage->detail)
             delete_trees(fs, SLICE_OF(garbage->id), garbage->detail);
         else if (garbage->kind == GARBAGE_CHUNKS)
             array_add(&chunks, SLICE_OF(garbage->id));
     }
+    finish_transactions(fs, array_slice(&transactions), &finished);
     chunks_delete(fs, array_slice(&chunks));
     find_open_inodes(fs, array_slice(&inodes), &open);
-    err_t err = delete_in_groups(fs, batch, &open, &left);
+    err_t err = delete_in_groups(fs, batch, array_slice(&finished), &open, &left);
     EACH (const struct garbage, garbage, left) {
         if (err == E_IO)
             break;
-        err = garbage->kind == GARBAGE_LINK ? reaper_drop_link(fs, *garbage, contains(&open, garbage->id))
-                                            : delete_register(fs, garbage->id);
-        if (err == E_BUSY && !contains(still_open, garbage->id))
+        err = garbage->kind == GARBAGE_LINK
+                  ? reaper_drop_link(fs, *garbage, ids_contain(array_slice(&open), garbage->id))
+                  : delete_register(fs, garbage->id);
+        if (err == E_BUSY && !ids_contain(array_slice(still_open), garbage->id))
             array_add(still_open, SLICE_OF(garbage->id));
     }
     fs->rpc.missed_write |= err == E_IO; /* a sweep takes over once the quorum is back */
     array_free(&left);
+    array_free(&transactions);
+    array_free(&finished);
     array_free(&chunks);
     array_free(&inodes);
     array_free(&open);

@@ -8,11 +8,13 @@
 #include "heal/heal.h"
 
 #define UPLOADS_MAX        8u
+#define UPLOADS_PER_FLUSH  4u
 #define STRAGGLER_PATIENCE (2 * SECOND)
 
 struct upload {
     struct upload *next;
     struct fanout put;
+    bool lingers; /* its replicas wait for another request before they flush */
 };
 
 static uint64_t id_of(const struct buffer *chunk)
@@ -69,9 +71,10 @@ static void cache_promote(struct fs *fs, struct buffer *chunk, uint32_t slot)
     cache[0] = chunk;
 }
 
-static void start_put(struct fanout *put, struct fs *fs, struct buffer *chunk)
+static void start_put(struct fanout *put, struct fs *fs, struct buffer *chunk, bool lingers)
 {
     fanout_begin(put, fs, RPC_PUT, id_of(chunk), chunk);
+    put->header.err = lingers ? E_AGAIN : E_OK;
     fanout_send(put, fanout_all(put));
 }
 
@@ -79,7 +82,7 @@ static void restart_put(struct fanout *put)
 {
     struct buffer *chunk = buffer_hold(put->body);
     fanout_end(put);
-    start_put(put, put->fs, chunk);
+    start_put(put, put->fs, chunk, false);
 }
 
 /* Also waits briefly for the last replica, so that a slower disk sets the pace instead of falling behind. */
@@ -95,9 +98,30 @@ static err_t finish_put(struct fanout *put)
     return fanout_with(put, E_FULL) & put->placement.config.current ? E_FULL : E_OK;
 }
 
+/* Any request will do. */
+static void end_lingering(struct fs *fs, const struct uploads *uploads)
+{
+    struct array told = {0};
+    for (struct upload *upload = uploads->first; upload; upload = upload->next) {
+        struct rpc_header header = {
+            .op = RPC_HAS, .epoch = upload->put.header.epoch, .object = upload->put.header.object};
+        for (uint32_t i = 0; upload->lingers && i < upload->put.placement.count; i++) {
+            header.store = upload->put.placement.replicas[i].store;
+            if (ids_contain(array_slice(&told), header.store))
+                continue;
+            array_add(&told, SLICE_OF(header.store));
+            rpc_notify(fs, upload->put.placement.replicas[i].node, header, NULL);
+        }
+        upload->lingers = false;
+    }
+    array_free(&told);
+}
+
 static void finish_oldest(struct fs *fs, struct uploads *uploads)
 {
     struct upload *upload = uploads->first;
+    if (upload->lingers)
+        end_lingering(fs, uploads);
     if (!uploads->err && (uploads->err = finish_put(&upload->put)) == E_FULL) {
         reaper_flush(fs);
         restart_put(&upload->put);
@@ -112,18 +136,23 @@ static void finish_oldest(struct fs *fs, struct uploads *uploads)
 void uploads_add(struct fs *fs, struct uploads *uploads, struct buffer *chunk)
 {
     struct upload **link = &uploads->first;
-    while (*link)
-        link = &(*link)->next;
+    uint32_t lingering = 1;
+    for (; *link; link = &(*link)->next)
+        lingering += (*link)->lingers;
     *link = allocate(sizeof **link);
+    (*link)->lingers = true;
     fs->chunks.uploading++;
     cache_promote(fs, chunk, CACHED_CHUNKS - 1);
-    start_put(&(*link)->put, fs, chunk);
+    start_put(&(*link)->put, fs, chunk, true);
+    if (lingering == UPLOADS_PER_FLUSH)
+        end_lingering(fs, uploads);
     while (uploads->first && fs->chunks.uploading > UPLOADS_MAX)
         finish_oldest(fs, uploads);
 }
 
 err_t uploads_wait(struct fs *fs, struct uploads *uploads)
 {
+    end_lingering(fs, uploads);
     while (uploads->first)
         finish_oldest(fs, uploads);
     return uploads->err;

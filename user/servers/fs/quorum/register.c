@@ -1,6 +1,7 @@
 /* The Paxos proposer. It runs a batch of proposals in step: all send a phase's requests before any waits for replies.
  *   - A server has one proposal at a time for each register, so it never uses a ballot for two values.
  *   - An accept needs a quorum's promise for its ballot, unless nobody else writes the id.
+ *   - A first write that others may repeat is sent once, and they use higher ballots. So it cannot overwrite them.
  *   - A program's change is sent only in an epoch in which the node's lease was confirmed. */
 #include "quorum/register.h"
 #include "quorum/lease.h"
@@ -24,7 +25,11 @@ struct proposal {
     struct buffer *encoded;       /* the new value */
     struct paxos_change change;
     struct terms terms;
-    bool unused_id, sent;
+    bool unused_id;
+    uint32_t sent;            /* accepts of the new value that a replica may have taken */
+    struct paxos_ballot only; /* as in struct swap */
+    err_t (*check)(void *);   /* as in register_create_again, or NULL */
+    void *context;
     enum paxos_decision decision;
     struct value *chosen;
     err_t err; /* E_AGAIN: it needs another round */
@@ -73,7 +78,7 @@ static struct slice value_in_reply(const struct fanout *f, uint32_t replica)
     return slice_from(buffer_slice(f->calls[replica].reply), sizeof(struct paxos_acceptor));
 }
 
-static struct paxos_ballot new_ballot(struct fs *fs)
+struct paxos_ballot register_new_ballot(struct fs *fs)
 {
     fs->registers.round += OVERTAKE_ROUNDS;
     return (struct paxos_ballot){fs->ring->epoch, fs->registers.round, fs->incarnation};
@@ -102,17 +107,38 @@ static err_t begin_accept(struct proposal *p, struct paxos_ballot ballot, struct
     bool own = p->decision == PAXOS_PROPOSE;
     if (own && p->terms.lease && !lease_is_confirmed(p->fs, p->terms.lease))
         return E_AGAIN;
-    p->sent |= own;
+    p->sent += own;
     p->fs->registers.round = max64(p->fs->registers.round, paxos_next(ballot).round);
     begin_phase(p, PHASE_ACCEPT, own && p->terms.growth ? RPC_ACCEPT_GROWTH : RPC_ACCEPT, ballot, encoded);
     return E_OK;
+}
+
+/* Blocks. Reads and repairs go on without marks, since those need the cluster's quorum. */
+static err_t await_votes(struct proposal *p)
+{
+    struct paxos_acceptor vote = {.promised = p->ballot};
+    if (p->phase == PHASE_ACCEPT)
+        vote.accepted = p->ballot;
+    TRY(fanout_wait_quorum(&p->requests));
+    err_t err = fanout_outlast_rollback(&p->requests, vote);
+    return p->expected ? err : E_OK;
+}
+
+/* Blocks. If the register has been purged, only this tells that the change did not take effect. */
+static bool all_rejected(struct fanout *f)
+{
+    if (fanout_with(f, E_CONFLICT) && (fanout_with(f, E_CONFLICT) | fanout_pending(f)) == fanout_all(f))
+        fanout_wait_responsive(f, host_now() + HEDGE_DELAY);
+    return fanout_with(f, E_CONFLICT) == fanout_all(f);
 }
 
 /* Blocks. */
 static err_t finish_accept(struct proposal *p)
 {
     struct slice encoded = slice_from(buffer_slice(p->requests.body), sizeof p->ballot);
-    err_t err = fanout_wait_quorum(&p->requests);
+    err_t err = await_votes(p);
+    if (err && p->decision == PAXOS_PROPOSE && all_rejected(&p->requests))
+        p->sent--;
     count_votes(&p->requests);
     if (!err)
         err = remember(p->fs, p->id, p->ballot, encoded, &p->chosen);
@@ -122,12 +148,15 @@ static err_t finish_accept(struct proposal *p)
     return err;
 }
 
+/* Blocks. */
 static err_t propose_on(struct proposal *p, struct paxos_ballot ballot, struct slice current)
 {
     struct paxos_history history;
     if (!paxos_history_decode(&history, current.at, current.bytes))
         return E_CORRUPT;
-    p->decision = p->expected ? paxos_decide(&history, &p->expected->history, p->change, p->sent) : PAXOS_APPLIED;
+    p->decision = p->expected ? paxos_decide(&history, &p->expected->history, p->change, p->sent > 0) : PAXOS_APPLIED;
+    if (p->check && p->decision == PAXOS_PROPOSE)
+        TRY(p->check(p->context));
     return begin_accept(p, ballot, p->decision == PAXOS_PROPOSE ? buffer_slice(p->encoded) : current);
 }
 
@@ -150,7 +179,7 @@ static uint32_t voter_to_follow(struct fanout *f, struct paxos_votes votes)
 static err_t finish_prepare(struct proposal *p)
 {
     struct fanout *f = &p->requests;
-    err_t err = fanout_wait_quorum(f);
+    err_t err = await_votes(p);
     struct paxos_votes votes = count_votes(f);
     if (!err && !votes.voters)
         err = E_CORRUPT;
@@ -165,8 +194,10 @@ static err_t finish_prepare(struct proposal *p)
 /* The prepare phase is not needed for an id that nobody else writes, or with a promise left from the last accept. */
 static err_t try_one_phase(struct proposal *p)
 {
+    if (p->check)
+        return E_AGAIN;
     if (p->unused_id)
-        return begin_accept(p, new_ballot(p->fs), buffer_slice(p->encoded));
+        return begin_accept(p, p->only.epoch ? p->only : register_new_ballot(p->fs), buffer_slice(p->encoded));
     struct value *cached = p->expected ? register_cached(p->fs, p->id) : NULL;
     err_t err = E_AGAIN;
     if (cached && cached->history.version > p->expected->history.version) {
@@ -223,6 +254,8 @@ static bool finish_round(struct proposal *batch, size_t count)
     for (struct proposal *p = batch; p < batch + count; p++) {
         if (p->phase == PHASE_ACCEPT)
             p->err = finish_accept(p);
+        if (p->err == E_AGAIN && p->only.epoch)
+            p->err = E_IO;
         again |= p->err == E_AGAIN;
     }
     return again;
@@ -247,7 +280,7 @@ static void propose(struct fs *fs, struct proposal *batch, size_t count, uint64_
     while (finish_round(batch, count) && retry_again(&retry))
         for (p = batch; p < end; p++)
             if (p->err == E_AGAIN && !(p->err = check_lease(p, false, retry.deadline)))
-                begin_phase(p, PHASE_PREPARE, RPC_PREPARE, new_ballot(fs), NO_BYTES);
+                begin_phase(p, PHASE_PREPARE, RPC_PREPARE, register_new_ballot(fs), NO_BYTES);
     for (p = batch; p < end && claimed; p++) {
         *find_claim(fs, p->id) = p->claim.next;
         p->err = p->err == E_AGAIN ? E_IO : p->err;
@@ -262,6 +295,7 @@ static void begin_change(struct fs *fs, const struct swap *swap, struct proposal
     p->id = swap->expected ? swap->expected->id : swap->id;
     p->expected = swap->expected ? swap->expected : &nothing;
     p->unused_id = !swap->expected;
+    p->only = swap->only;
     p->terms = swap->terms;
     p->change = (struct paxos_change){fs->node, fs_token(fs)};
     struct paxos_history history = paxos_history_extend(&p->expected->history, p->change);
@@ -276,7 +310,7 @@ static err_t take_result(const struct proposal *p, struct value **result)
     if (p->decision >= PAXOS_CONFLICT)
         return p->decision == PAXOS_CONFLICT ? E_CONFLICT : E_IO;
     if (!paxos_same_value(&p->chosen->history, &history))
-        return remember(p->fs, p->id, new_ballot(p->fs), buffer_slice(p->encoded), result);
+        return remember(p->fs, p->id, register_new_ballot(p->fs), buffer_slice(p->encoded), result);
     *result = value_hold(p->chosen);
     return E_OK;
 }
@@ -317,6 +351,21 @@ err_t register_swap(struct fs *fs, const struct value *expected, struct slice pa
 err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct terms terms, struct value **result)
 {
     return swap_one(fs, (struct swap){.id = id, .payload = payload, .terms = terms}, result);
+}
+
+err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(void *), void *context)
+{
+    struct proposal p = {.check = check, .context = context};
+    struct value *result = NULL;
+    fs->registers.round = max64(fs->registers.round, first.only.round);
+    first.only = (struct paxos_ballot){0};
+    begin_change(fs, &first, &p);
+    propose(fs, &p, 1, host_now());
+    err_t err = take_result(&p, &result);
+    value_drop(result);
+    value_drop(p.chosen);
+    buffer_drop(p.encoded);
+    return err;
 }
 
 static err_t settle(struct fs *fs, uint64_t id, uint64_t started, struct value **value)

@@ -4,16 +4,18 @@
 
 #include "fs.h"
 
-/* A value that was chosen at some time. Shared and immutable. */
+/* A value that was chosen at some time. It is shared, and what it stands for never changes. */
 struct value {
     uint32_t refs;
     bool promised; /* a quorum promised this server the ballot after `ballot`, and it is unused */
+    bool born;     /* for files/birth.c: the inode whose birth this shard records is known to exist */
     bool used;     /* since the eviction hand last passed it */
     struct value *next_kept;
     uint64_t id;
     struct paxos_ballot ballot;
     struct paxos_history history;
-    struct slice encoded, payload;
+    struct slice encoded;
+    struct slice payload; /* of an intent that this server has committed, its outcome; see files/record.c */
 };
 
 /* The conditions of a change. */
@@ -28,6 +30,7 @@ struct terms {
 struct swap {
     const struct value *expected; /* NULL: the first write to the new id `id` */
     uint64_t id;
+    struct paxos_ballot only; /* not zero: that write is tried once, under this result of register_new_ballot */
     struct slice payload;
     struct terms terms;
     err_t err;            /* as of register_swap */
@@ -51,6 +54,11 @@ err_t register_swap(struct fs *fs, const struct value *expected, struct slice pa
                     struct value **result);
 /* The first write to a new id. */
 err_t register_create(struct fs *fs, uint64_t id, struct slice payload, struct terms terms, struct value **result);
+
+struct paxos_ballot register_new_ballot(struct fs *fs);
+/* Repeats a first write that was tried under `first.only`. E_CONFLICT: the register was written. An empty register may
+ * also have been deleted, so `check` is called once a quorum has promised, and its error ends the attempt. */
+err_t register_create_again(struct fs *fs, struct swap first, err_t (*check)(void *), void *context);
 
 /* Changes different registers concurrently, so that they share round trips and flushes. Each change succeeds or fails
  * by itself. The caller drops the results. */

@@ -78,4 +78,6 @@ void fanout_wait_all(struct fanout *f);
 void fanout_wait_responsive(struct fanout *f, uint64_t deadline);
 /* E_OK, E_FULL, or E_AGAIN. */
 err_t fanout_wait_quorum(struct fanout *f);
+/* Blocks. For a quorum that has reached the state `vote`: E_OK once no store can forget that unnoticed, or E_AGAIN. */
+err_t fanout_outlast_rollback(struct fanout *f, struct paxos_acceptor vote);
 void fanout_end(struct fanout *f);

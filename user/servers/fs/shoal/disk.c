@@ -6,7 +6,8 @@
 #include <idl/disks.h>
 #include <os/memory.h>
 
-#define DISK_PATIENCE_MS 90000u /* longer than the drivers retry */
+/* A driver gives up on a request after about 90 s, and this one may first wait for another. */
+#define DISK_PATIENCE_MS 200000u
 #define SECTOR           512u
 #define BUDGET_SHARE     3u /* a store in memory may fill this fraction of the server's Budget */
 

@@ -38,7 +38,7 @@ struct mirrors {
 
 struct PACKED store {
     uint64_t offset;
-    uint32_t bytes; /* which follow */
+    uint32_t bytes; /* which follow, and then the twin's */
 };
 
 struct load_request {
@@ -219,15 +219,18 @@ static void find_stores(const struct mirror *m, uint64_t offset, struct array *s
     get(m->memory, offset, page, end);
     if (m->twin)
         get(m->twin, offset, twin, end);
-    while (m->twin && first < end && page[first] == twin[first])
+    for (uint32_t i = 0; !m->twin && i < end; i++) /* every byte counts as stored */
+        twin[i] = (uint8_t)~page[i];
+    while (first < end && page[first] == twin[first])
         first++;
-    while (m->twin && first < end && page[end - 1] == twin[end - 1])
+    while (first < end && page[end - 1] == twin[end - 1])
         end--;
     struct store store = {offset + first, end - first};
     if (!store.bytes)
         return;
     array_add(stores, SLICE_OF(store));
     array_add(stores, (struct slice){page + first, store.bytes});
+    array_add(stores, (struct slice){twin + first, store.bytes});
 }
 
 static bool next_store(struct slice *rest, uint64_t *offset, struct slice *data)
@@ -237,7 +240,7 @@ static bool next_store(struct slice *rest, uint64_t *offset, struct slice *data)
         return false;
     *offset = store.offset;
     *data = (struct slice){slice_from(*rest, sizeof store).at, store.bytes};
-    *rest = slice_from(*rest, sizeof store + store.bytes);
+    *rest = slice_from(*rest, sizeof store + 2 * (size_t)store.bytes);
     return true;
 }
 
@@ -260,7 +263,7 @@ static err_t commit_batch(struct mirrors *ms)
     if (stores.bytes)
         forget(&ms->snapshot);
     for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);)
-        err = file_buffer_write(ms->file, offset, data, ms->fence);
+        err = file_buffer_changes(ms->file, offset, data, (const uint8_t *)data.at + data.bytes, ms->fence);
     if (!err)
         err = file_commit(ms->file);
     for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);)

@@ -6,18 +6,11 @@
 
 #include <abi/cluster.h>
 
-static err_t look_up(const char *absolute, struct inode *inode)
-{
-    const char *path;
-    TRY(path_below_mount(absolute, &path));
-    return path_lookup(&the_fs, ADMIN, path, inode);
-}
-
 static err_t on_holders(struct request *r, const struct fs_holders_in *in, struct fs_holders_out *out)
 {
     struct inode inode;
     struct array rows = {0};
-    TRY(look_up(in->path, &inode));
+    TRY(request_look_up(r, in->path, &inode));
     err_t err = inode.fields.header.type == FILE_SYMLINK ? E_SYMLINK : inspect_holders(&the_fs, &inode, &rows);
     value_drop(inode.value);
     out->rows = request_output(r, &rows, &out->rows_length);
@@ -28,7 +21,7 @@ static err_t on_where(struct request *r, const struct fs_where_in *in, struct fs
 {
     struct inode inode;
     struct array rows = {0};
-    TRY(look_up(in->path, &inode));
+    TRY(request_look_up(r, in->path, &inode));
     out->next = in->position;
     err_t err = inspect_pieces(&the_fs, &inode, in->verify, &out->next, &rows);
     value_drop(inode.value);
@@ -46,6 +39,12 @@ static err_t on_status(struct request *r, const struct fs_status_in *in, struct 
         err = lent_write(r->reply, 0, report.at, min64(report.bytes, in->report_length));
     array_free(&report);
     return err;
+}
+
+static err_t on_medium(struct request *r, const struct fs_medium_in *in, struct fs_medium_out *out)
+{
+    out->in_memory = the_fs.ring && the_fs.ring->in_memory;
+    return E_OK;
 }
 
 static err_t on_scrub(struct request *r, const struct fs_scrub_in *in, struct fs_scrub_out *out)
@@ -82,6 +81,7 @@ static err_t on_depart(struct request *r, const struct fs_depart_in *in, struct 
 const struct fs_server admin_handlers = {.holders = on_holders,
                                          .depart = on_depart,
                                          .status = on_status,
+                                         .medium = on_medium,
                                          .where = on_where,
                                          .scrub = on_scrub,
                                          .abandon = on_abandon,

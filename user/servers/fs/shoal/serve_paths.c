@@ -22,6 +22,19 @@ static struct caller caller_of(const struct request *r)
     return (struct caller){.user = badge_user(r->badge), .permit = permit, .request = &r->in};
 }
 
+static err_t permit_search(const struct caller *caller, struct view *view)
+{
+    return owners_check_search(caller->request, caller->user, (struct owners_tree){describe_in_view, view});
+}
+
+err_t request_look_up(const struct request *r, const char *absolute, struct inode *inode)
+{
+    const char *path;
+    struct caller caller = {.user = badge_user(r->badge), .permit = permit_search, .request = absolute};
+    TRY(path_below_mount(absolute, &path));
+    return path_lookup(&the_fs, &caller, path, inode);
+}
+
 static struct caller creator_of(const struct request *r, const char *absolute, uint32_t *mode)
 {
     struct caller caller = caller_of(r);
@@ -68,18 +81,19 @@ static bool root_is_reachable(void)
 }
 
 /* `ls -l /` neither creates the file system nor waits for a quorum. */
-static err_t attributes_of(const char *absolute, struct file_attributes *attributes)
+static err_t attributes_of(const struct request *r, const char *absolute, struct file_attributes *attributes)
 {
     const char *path;
     TRY(path_below_mount(absolute, &path));
+    struct caller caller = caller_of(r);
     *attributes = (struct file_attributes){FILE_DIRECTORY, 0777, 1, .device = FILE_DEVICE_DATA, .inode = ROOT_INODE};
-    return !*path && !root_is_reachable() ? E_OK : path_describe(&the_fs, path, attributes);
+    return !*path && !root_is_reachable() ? E_OK : path_describe(&the_fs, &caller, path, attributes);
 }
 
 static err_t on_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out)
 {
     struct file_attributes a;
-    TRY(attributes_of(in->path, &a));
+    TRY(attributes_of(r, in->path, &a));
     *out = (struct names_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
     return a.kind == FILE_SYMLINK ? E_SYMLINK : E_OK;
 }
@@ -87,7 +101,7 @@ static err_t on_stat(struct request *r, const struct names_stat_in *in, struct n
 static err_t on_attributes(struct request *r, const struct names_attributes_in *in, struct names_attributes_out *out)
 {
     *out = (struct names_attributes_out){request_scratch(r), sizeof(struct file_attributes)};
-    return attributes_of(in->path, request_scratch(r));
+    return attributes_of(r, in->path, request_scratch(r));
 }
 
 static err_t on_unlink(struct request *r, const struct names_unlink_in *in, struct names_unlink_out *out)
@@ -124,7 +138,6 @@ static err_t on_link(struct request *r, const struct names_link_in *in, struct n
 static err_t on_change(struct request *r, const struct names_change_in *in, struct names_change_out *out)
 {
     const char *path;
-    struct opener opener;
     struct file_attributes values = {.mode = in->mode,
                                      .user = in->user,
                                      .group = in->group,
@@ -132,11 +145,7 @@ static err_t on_change(struct request *r, const struct names_change_in *in, stru
                                      .modified_ns = in->modified_ns};
     TRY(path_below_mount(in->path, &path));
     struct caller caller = caller_of(r);
-    uint32_t flags = in->which & CHANGE_LINK ? OPEN_LINK_ITSELF : 0;
-    TRY(opener_open(&the_fs, &caller, path, flags, 0, request_fence(r), &opener));
-    err_t err = opener_change(&opener, in->which, &values);
-    opener_close(&opener);
-    return err;
+    return path_change(&the_fs, &caller, path, in->which, &values);
 }
 
 static err_t on_symlink(struct request *r, const struct names_symlink_in *in, struct names_symlink_out *out)
@@ -147,10 +156,8 @@ static err_t on_symlink(struct request *r, const struct names_symlink_in *in, st
 
 static err_t on_readlink(struct request *r, const struct names_readlink_in *in, struct names_readlink_out *out)
 {
-    const char *path;
     struct inode inode;
-    TRY(path_below_mount(in->path, &path));
-    TRY(path_lookup(&the_fs, ADMIN, path, &inode));
+    TRY(request_look_up(r, in->path, &inode));
     out->target = memcpy(request_scratch(r), inode.data.at, inode.data.bytes);
     out->target_length = (uint32_t)inode.data.bytes;
     value_drop(inode.value);
@@ -163,7 +170,7 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
     struct fs_status s;
     struct array rows = {0};
     TRY(volume_open(&the_fs));
-    TRY(attributes_of(in->path, &attributes));
+    TRY(attributes_of(r, in->path, &attributes));
     reaper_flush(&the_fs);
     err_t err = inspect_status(&the_fs, &s, &rows);
     array_free(&rows);

@@ -57,6 +57,9 @@ struct fence request_fence(const struct request *r);
 /* Strips "/data". */
 err_t path_below_mount(const char *absolute, const char **path);
 
+/* serve_paths.c. Needs the permission to search the path's directories. The caller drops inode->value. */
+err_t request_look_up(const struct request *r, const char *absolute, struct inode *inode);
+
 /* serve_files.c: a badge names an open file, which lives while it has handles or calls. */
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);

@@ -85,6 +85,13 @@ static err_t adopt(struct store *s, struct stored *r, struct paxos_ballot ballot
     return save(s, r, value, ROOM_RESERVE);
 }
 
+static bool has_reached(struct paxos_acceptor acceptor, struct paxos_ballot promised, struct slice rest)
+{
+    struct paxos_ballot accepted;
+    return slice_get(rest, &accepted, sizeof accepted) && paxos_compare(acceptor.promised, promised) >= 0 &&
+           paxos_compare(acceptor.accepted, accepted) >= 0;
+}
+
 static err_t vote(struct store *s, enum rpc_op op, struct stored *r, struct paxos_ballot ballot, struct slice value,
                   struct slice *returned)
 {
@@ -111,6 +118,8 @@ static err_t vote(struct store *s, enum rpc_op op, struct stored *r, struct paxo
         return save(s, r, value, op == RPC_ACCEPT ? ROOM_RESERVE : ROOM_ORDINARY);
     case RPC_RESTORE:
         return r->unreadable && same_ballot ? save(s, r, value, ROOM_RESERVE) : E_OK;
+    case RPC_MARK:
+        return has_reached(r->acceptor, ballot, value) ? E_OK : E_CONFLICT;
     case RPC_PURGE:
         if (r->exists && paxos_compare(r->acceptor.accepted, ballot) <= 0)
             purge(s, r);

@@ -3,14 +3,20 @@
  * 1. A mark is a stamp that was durable. A store whose stamp is below its mark has therefore forgotten something.
  * 2. Each mount starts a new series of stamps, above the mark, and marks it before the store serves. An image from
  *    before a mount is therefore always detected.
- * 3. The mark follows as soon as the store is quiet, and within MARK_INTERVAL if it is not. */
+ * 3. The mark follows as soon as the store is quiet, and within MARK_INTERVAL if it is not.
+ * 4. A proposer asks for the mark at once if a vote that is forgotten could change its outcome (quorum/rollback.c).
+ *    Other votes are on all replicas. They are marked before catch-up stops comparing them (heal/sweep.c). */
 #include "store/store.h"
 
 #define SERIES_BITS   40 /* the low bits of a stamp count the commits of one mount */
 #define QUIET_TIME    (SECOND / 10)
 #define MARK_COST     SECOND /* marks are this far apart on average, to spare Raft */
 #define MARK_BURST    8u
-#define MARK_INTERVAL (5 * SECOND)
+#define MARK_INTERVAL (2 * SECOND)
+
+struct marked {
+    uint64_t store, stamp;
+};
 
 static err_t put_mark(struct store *s)
 {
@@ -39,21 +45,49 @@ err_t mark_check(struct store *s)
     return s->failed ? E_IO : put_mark(s) ? E_AGAIN : E_OK;
 }
 
+void mark_then_reply(struct fs *fs, struct envelope *reply)
+{
+    queue_push(&fs->replica.unmarked, reply);
+    host_wake(&fs->replica.committed);
+    host_wake(&fs->replica.mark_wanted);
+}
+
+/* Blocks. `paid_until` is the time up to which earlier marks have used the allowance. */
+static void await_quiet(const struct store *s, uint64_t paid_until)
+{
+    uint64_t deadline = host_now() + MARK_INTERVAL;
+    while (!s->fs->replica.unmarked.first) {
+        uint64_t stamp = s->durable_stamp;
+        host_wait(&s->fs->replica.mark_wanted, host_now() + QUIET_TIME);
+        if ((s->durable_stamp == stamp || host_now() >= deadline) && paid_until <= host_now() + MARK_BURST * MARK_COST)
+            return;
+    }
+}
+
+static bool needs_mark(const struct store *s, struct marked marked)
+{
+    return !s->in_memory && s->state.volume && (s->id != marked.store || s->durable_stamp != marked.stamp);
+}
+
 void mark_task(struct fs *fs)
 {
     struct store *s = fs->replica.store;
-    for (uint64_t marked = 0, paid_until = 0, stamp;;) {
-        while (!s->format || s->in_memory || !s->state.volume || s->durable_stamp == marked)
+    struct marked marked = {0};
+    for (uint64_t paid_until = 0;;) {
+        while (!fs->replica.unmarked.first && !(s->format && needs_mark(s, marked)))
             host_wait(&fs->replica.committed, DEADLINE_NEVER);
-        uint64_t deadline = host_now() + MARK_INTERVAL;
-        do {
-            stamp = s->durable_stamp;
-            pause_for(QUIET_TIME);
-        } while ((s->durable_stamp != stamp && host_now() < deadline) ||
-                 paid_until > host_now() + MARK_BURST * MARK_COST);
-        paid_until = max64(paid_until, host_now()) + MARK_COST;
-        stamp = s->durable_stamp;
-        if (put_mark(s) == E_OK)
-            marked = stamp;
+        await_quiet(s, paid_until);
+        struct queue replies = fs->replica.unmarked;
+        struct marked next = {s->id, s->durable_stamp};
+        fs->replica.unmarked = (struct queue){0};
+        if (!replies.first)
+            paid_until = max64(paid_until, host_now()) + MARK_COST;
+        err_t err = needs_mark(s, marked) ? put_mark(s) : E_OK;
+        if (!err)
+            marked = next;
+        for (struct envelope *reply; (reply = queue_pop(&replies));) {
+            rpc_make_reply(reply, err ? E_AGAIN : E_OK, NULL);
+            rpc_send(fs, reply);
+        }
     }
 }

@@ -9,6 +9,7 @@
 #include "store/store.h"
 
 #define BATCH_REQUESTS   64u
+#define LINGER_TIME      (SECOND / 10) /* for which a batch waits for a request that was announced */
 #define REMOUNT_DELAY    SECOND
 #define REMOVAL_DELAY    (SECOND / 2)
 #define UPGRADE_INTERVAL (10 * SECOND)
@@ -185,20 +186,33 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
 static void serve_batch(struct store *s)
 {
     struct fs *fs = s->fs;
-    struct queue held = {0};
+    struct queue held = {0}, unmarked = {0};
     struct envelope *envelope;
+    uint64_t deadline = host_now() + LINGER_TIME;
     for (uint32_t i = 0; i < BATCH_REQUESTS && !s->failed && (envelope = queue_pop(&fs->replica.inbox)); i++) {
         struct buffer *reply = NULL;
         host_wake(&fs->replica.drained);
+        bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
         err_t err = serve(s, envelope, &reply);
+        bool awaits_mark = envelope->header.op == RPC_MARK && !err;
         rpc_make_reply(envelope, err, reply);
-        if (s->urgent || s->failed)
+        if (awaits_mark)
+            queue_push(&unmarked, envelope);
+        else if (s->urgent || s->failed)
             queue_push(&held, envelope);
         else
             rpc_send(fs, envelope);
+        while (lingers && !err && !fs->replica.inbox.first && host_now() < deadline)
+            host_wait(&fs->replica.arrived, deadline);
     }
     if (s->urgent)
         store_commit(s);
+    while ((envelope = queue_pop(&unmarked))) {
+        if (s->failed)
+            queue_push(&held, envelope);
+        else
+            mark_then_reply(fs, envelope);
+    }
     while ((envelope = queue_pop(&held))) {
         if (s->failed)
             rpc_make_reply(envelope, E_IO, NULL);

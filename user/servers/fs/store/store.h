@@ -171,6 +171,7 @@ void doubt_remove(struct store *s, struct doubt range);
 /* mark.c */
 err_t mark_check(struct store *s); /* blocks */
 void mark_task(struct fs *fs);
+void mark_then_reply(struct fs *fs, struct envelope *reply); /* takes the reply */
 
 /* acceptor.c and chunks.c: one request each, as described in protocol.h. */
 err_t acceptor_serve(struct store *s, const struct envelope *request, struct buffer **reply);

@@ -8,9 +8,20 @@ static const struct body *body_of(enum table table, const struct cell *cell)
     return (const struct body *)(cell->payload + head_bytes(table));
 }
 
+_Static_assert(sizeof(struct cell) + sizeof(union record_head) + sizeof(struct body) + TAIL_MAX <= CELL_MAX,
+               "a packed cell fits in a page");
+
+static struct slice tail_of(enum table table, const struct cell *cell)
+{
+    size_t bytes = cell->kind == CELL_PACKED ? body_of(table, cell)->bytes % BLOCK_BYTES : 0;
+    return (struct slice){cell->payload + cell->bytes - bytes, bytes};
+}
+
 static size_t extent_count(enum table table, const struct cell *cell)
 {
-    return cell->kind == CELL_PLACED ? (cell->bytes - head_bytes(table) - BODY_FIXED_BYTES) / sizeof(struct extent) : 0;
+    if (!cell_has_blocks(cell))
+        return 0;
+    return (cell->bytes - head_bytes(table) - BODY_FIXED_BYTES - tail_of(table, cell).bytes) / sizeof(struct extent);
 }
 
 static uint64_t body_checksum(enum table table, uint64_t id, struct slice body)
@@ -30,10 +41,10 @@ struct buffer *cell_new(struct cell cell, struct slice first, struct slice secon
 
 struct listed cell_describe(enum table table, const struct cell *cell)
 {
-    ASSERT(cell->kind == CELL_INLINE || cell->kind == CELL_PLACED);
+    ASSERT(cell->kind == CELL_INLINE || cell_has_blocks(cell));
     struct listed listed = {.id = cell->id, .body_bytes = cell->bytes - (uint32_t)head_bytes(table)};
     memcpy(&listed.head, cell->payload, head_bytes(table));
-    if (cell->kind == CELL_PLACED)
+    if (cell_has_blocks(cell))
         listed.body_bytes = body_of(table, cell)->bytes;
     return listed;
 }
@@ -42,10 +53,16 @@ struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64
 {
     struct slice data = slice_from(record, head_bytes(table));
     struct body body = {.checksum = body_checksum(table, id, data), .bytes = (uint32_t)data.bytes};
-    size_t count = blocks_write_new(s, data, PLACE_LOW, body.extents);
-    return cell_new((struct cell){.id = id, .stamp = stamp, .kind = CELL_PLACED},
-                    (struct slice){record.at, head_bytes(table)},
-                    (struct slice){&body, BODY_FIXED_BYTES + count * sizeof *body.extents});
+    size_t rest = data.bytes % BLOCK_BYTES;
+    struct slice placed = {data.at, data.bytes - (data.bytes > BLOCK_BYTES && rest <= TAIL_MAX ? rest : 0)};
+    size_t count = blocks_write_new(s, placed, PLACE_LOW, body.extents);
+    struct buffer *fixed = buffer_join((struct slice){record.at, head_bytes(table)},
+                                       (struct slice){&body, BODY_FIXED_BYTES + count * sizeof *body.extents});
+    struct buffer *cell =
+        cell_new((struct cell){.id = id, .stamp = stamp, .kind = placed.bytes < data.bytes ? CELL_PACKED : CELL_PLACED},
+                 buffer_slice(fixed), slice_from(data, placed.bytes));
+    buffer_drop(fixed);
+    return cell;
 }
 
 err_t cell_read(struct store *s, enum table table, const struct cell *cell, struct buffer **record)
@@ -62,6 +79,8 @@ err_t cell_read(struct store *s, enum table table, const struct cell *cell, stru
     err_t err = s->failed ? E_IO : E_OK;
     for (size_t i = 0; i < extent_count(table, cell) && !err; at += (size_t)body->extents[i++].count * BLOCK_BYTES)
         err = blocks_read_extent(s, body->extents[i], whole->data + at);
+    struct slice tail = tail_of(table, cell);
+    memcpy(whole->data + whole->bytes - tail.bytes, tail.at, tail.bytes);
     if (!err && body->checksum != body_checksum(table, cell->id, slice_from(buffer_slice(whole), head_bytes(table))))
         err = E_CORRUPT;
     if (err)

@@ -19,13 +19,15 @@
 #define COPIES      2u
 #define EXTENTS_MAX 17u /* the blocks of the largest body */
 #define CELL_MAX    ((BLOCK_BYTES - sizeof(uint16_t)) / 3)
+#define TAIL_MAX    1024u /* bytes of a body in a packed cell */
 
 /* A page is the length of its cells, in 16 bits, and the cells in the order of their ids. */
 enum cell_kind {
     CELL_REMOVED, /* not in pages */
     CELL_INLINE,  /* head, body. One above CELL_MAX is only in the log; the checkpoint places its body */
     CELL_PLACED,  /* head, struct body */
-    CELL_CHILD    /* struct child. It covers the ids up to the next cell's; the first one also all lower ids */
+    CELL_CHILD,   /* struct child. It covers the ids up to the next cell's; the first one also all lower ids */
+    CELL_PACKED   /* head, struct body, and the end of the body that does not fill a block */
 };
 
 struct PACKED cell {
@@ -128,6 +130,11 @@ struct format2 {
 static inline struct slice cell_slice(const struct cell *cell)
 {
     return (struct slice){cell, sizeof *cell + cell->bytes};
+}
+
+static inline bool cell_has_blocks(const struct cell *cell)
+{
+    return cell->kind == CELL_PLACED || cell->kind == CELL_PACKED;
 }
 
 #define EACH_CELL(item, cells)                                                                                         \

@@ -79,7 +79,7 @@ static const struct group *group_at(const struct format2 *v2, uint8_t *const log
 static bool is_torn(struct store *s, enum table table, const struct cell *cell)
 {
     struct buffer *chunk = NULL;
-    if (table != TABLE_CHUNKS || cell->kind != CELL_PLACED)
+    if (table != TABLE_CHUNKS || !cell_has_blocks(cell))
         return false;
     bool torn = cell_read(s, table, cell, &chunk) != E_OK || !chunk_is_valid(chunk, cell->id);
     buffer_drop(chunk);
