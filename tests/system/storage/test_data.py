@@ -244,7 +244,13 @@ def test_a_paused_task_cannot_write_after_its_successor(joined):
 def test_a_diskless_node_stores_in_memory_until_it_is_full(node):
     cluster = ready(node(diskless=[1]), (1,))
     assert status(cluster)["health"] == "unused"
+    assert "WARNING" not in run(cluster, 1, "status")
     assert "(1 replica in memory)" in run(cluster, 1, "df /data")
+    since = cluster.position(1)
+    cluster.type(1, "df\n")
+    cluster.expect(1, "a power cut loses all its files", since, HANG_S)
+    for command in ("fs status", "status", "upgrade status", "upgrade finalize"):
+        assert "a power cut loses all its files" in run(cluster, 1, command), command
     assert "No space left" in cluster.exec(1, "fs_load write /data/large 100", limit=HANG_S).text
     run(cluster, 1, "rm /data/large && fs_load write /data/small 2 && fs_load read /data/small 2")
 

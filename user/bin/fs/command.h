@@ -12,6 +12,7 @@ struct size_text {
 handle_t file_server(void);
 const struct control_storage *fetch_status(void);
 struct size_text human_size(uint64_t bytes);
+void print_warning(void); /* if /data is in memory */
 void print_replicas(const struct fs_status *status);
 
 int status_command(bool json);

@@ -49,6 +49,8 @@ static int print_file_system(const char *path, const struct df_options *options)
         putchar(')');
     }
     putchar('\n');
+    if (data && !options->portable && isatty(STDOUT_FILENO))
+        print_warning();
     return 0;
 }
 

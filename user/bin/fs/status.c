@@ -33,6 +33,14 @@ void print_replicas(const struct fs_status *status)
     printf("%u replica%s%s", status->replicas, status->replicas == 1 ? "" : "s", status->in_memory ? " in memory" : "");
 }
 
+void print_warning(void)
+{
+    const char *warning = control_storage_warning();
+    fflush(stdout);
+    if (warning)
+        fprintf(stderr, "WARNING: %s\n", warning);
+}
+
 static void print_store(const struct fs_store_row *row)
 {
     if (!row->total_bytes) {
@@ -68,6 +76,7 @@ int status_command(bool json)
         puts("NODE STATE   DOMAIN      SIZE    FREE REGISTERS   CHUNKS REPAIRED ACTIVITY");
         for (uint32_t i = 0; i < s->store_count; i++)
             print_store(&report->stores[i]);
+        print_warning();
         if (s->health == FS_UNAVAILABLE)
             puts("Bring the missing stores back. For each that is permanently lost, run `fs abandon NUMBER`.");
     }

@@ -2,6 +2,7 @@
 #include "shoal.h"
 
 #include <abi/process.h>
+#include <control/storage.h>
 #include <idl/process.h>
 #include <stdio.h>
 #include <string.h>
@@ -150,5 +151,8 @@ int status_run(int argc, char **argv)
         return show_json(&view);
     show_machine(&view);
     show_cluster(&view);
+    const char *warning = control_storage_warning();
+    if (warning)
+        printf("WARNING     %s\n", warning);
     return show_services(&view, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define POLL_US    250000
@@ -305,6 +306,24 @@ static int parse(int argc, char **argv, struct upgrade *u)
     return 0;
 }
 
+/* The log fills a disk that release 0.1 formatted. Returns `status`. */
+static int warn_of_data(int status)
+{
+    const char *warning = control_storage_warning();
+    fflush(stdout);
+    if (warning)
+        fprintf(stderr, "WARNING: %s\n", warning);
+    return status;
+}
+
+static int finalize_and_warn(void)
+{
+    if (finalize())
+        return 1;
+    statvfs("/data", &(struct statvfs){0}); /* creates it, which shows whether it gets a disk */
+    return warn_of_data(0);
+}
+
 int upgrade_run(int argc, char **argv)
 {
     struct upgrade u = {.wait_s = 600};
@@ -312,10 +331,10 @@ int upgrade_run(int argc, char **argv)
         return 1;
     if (argc > 1 && strcmp(argv[1], "status") == 0) {
         bool as_json = json_take_flag(&argc, argv);
-        return argc == 2 ? versions_show(as_json) : usage();
+        return argc != 2 ? usage() : as_json ? versions_show(true) : warn_of_data(versions_show(false));
     }
     if (argc > 1 && strcmp(argv[1], "finalize") == 0)
-        return argc == 2 ? finalize() : usage();
+        return argc == 2 ? finalize_and_warn() : usage();
     int status = parse(argc, argv, &u);
     return status ? status : upgrade_all(&u);
 }

@@ -7,6 +7,8 @@
 #include <os/memory.h>
 #include <shoal/fd.h>
 
+#define WARNING_PATIENCE_MS 1000u
+
 const char *control_storage_health_text(uint32_t health)
 {
     static const char *const healths[] = {"unused", "healthy", "repairing", "degraded", "unavailable"};
@@ -55,6 +57,19 @@ err_t control_storage_read(struct control *c, struct control_storage *out)
     err_t err = fetch(server, c->deadline, out);
     os_handle_close(server);
     return err ? control_fail(c, err, "%s", control_storage_error_text(err)) : E_OK;
+}
+
+const char *control_storage_warning(void)
+{
+    handle_t server;
+    bool in_memory = false;
+    if (shoal_data_service(&server))
+        return NULL;
+    err_t err = fs_medium(server, os_deadline_ms(WARNING_PATIENCE_MS), &in_memory);
+    os_handle_close(server);
+    return err || !in_memory ? NULL
+                             : "/data is in memory, and a power cut loses all its files. No node has a data partition; "
+                               "give one a blank disk.";
 }
 
 static void store_json(struct json *j, const struct fs_store_row *row)
