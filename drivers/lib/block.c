@@ -10,7 +10,8 @@ struct range {
     const struct block_hardware *unit;
     uint64_t first, sectors;
     bool is_open;
-    bool owed_error; /* a flush of the whole disk failed since its last one */
+    uint64_t written, flushed; /* its writes that have ended in the cache, and how many of them a flush has covered */
+    bool owed_error;           /* another range's flush failed while this one had writes in the cache */
 };
 
 struct block_request {
@@ -21,6 +22,7 @@ struct block_request {
     uint32_t bytes;
     const struct block_hardware *unit;
     struct range *range;
+    uint64_t covers; /* of a flush: range->written when it began */
 };
 
 struct disk {
@@ -115,6 +117,7 @@ static err_t start_in_slot(uint32_t n, const struct block_request *request)
         err = submit(n, request);
     disk.slots[n].busy = err == E_OK;
     disk.slots[n].request = *request;
+    disk.slots[n].request.covers = request->range->written;
     disk.slots[n].waited_ms = disk.slots[n].retries = 0;
     if (disk.hardware->times_out)
         set_timer(TICK_MS);
@@ -167,8 +170,8 @@ static err_t enter(struct request *r, uint32_t op, enum block_kind kind, uint64_
     if (disk.waiting_count == WAITING_MAX)
         return E_FULL;
     disk.waiting[(disk.waiting_first + disk.waiting_count++) % WAITING_MAX] = (struct block_request){
-        request_keep(r),       op, kind, bytes ? range->first + sector : 0, (uint32_t)bytes, range->unit,
-        &disk.ranges[r->badge]};
+        request_keep(r),        op, kind, bytes ? range->first + sector : 0, (uint32_t)bytes, range->unit,
+        &disk.ranges[r->badge], 0};
     start_waiting();
     return REPLY_LATER;
 }
@@ -221,7 +224,7 @@ static err_t handle_open(struct request *r, const struct block_open_in *in, stru
     err = driver_mint(disk.driver, badge, &out->range);
     out->range_give = err == E_OK;
     if (err == E_OK)
-        disk.ranges[badge] = (struct range){unit, in->first, in->sectors, true, false};
+        disk.ranges[badge] = (struct range){.unit = unit, .first = in->first, .sectors = in->sectors, .is_open = true};
     return err;
 }
 
@@ -258,6 +261,7 @@ static err_t flush_written(uint32_t n)
     struct block_request *request = &disk.slots[n].request;
     request->kind = BLOCK_FLUSH;
     request->sector = request->bytes = 0;
+    request->covers = request->range->written;
     return disk.lost ? E_IO : submit(n, request);
 }
 
@@ -268,14 +272,17 @@ static struct block_request *request_in_flight(uint32_t n)
     return &disk.slots[n].request;
 }
 
-/* A disk reports lost data to one flush only. If that is a check of the whole disk, the partitions must hear of it too.
+/* A disk has one cache, and reports lost data to one flush only. Every range with writes in the cache must hear of it.
  */
-static err_t share_flush_error(struct range *own, err_t err)
+static err_t share_flush_error(const struct block_request *flush, err_t err)
 {
-    const bool failed_for_all = err != E_OK && own->sectors == own->unit->sectors, owed = own->owed_error;
-    for (struct range *other = disk.ranges; failed_for_all && other < disk.ranges + RANGES_MAX; other++)
-        other->owed_error |= other->unit == own->unit;
+    struct range *own = flush->range;
+    const bool owed = own->owed_error;
+    if (own->flushed < flush->covers)
+        own->flushed = flush->covers;
     own->owed_error = false;
+    for (struct range *other = disk.ranges; err != E_OK && other < disk.ranges + RANGES_MAX; other++)
+        other->owed_error |= other->unit == own->unit && other->flushed < other->written;
     return owed ? E_IO : err;
 }
 
@@ -284,13 +291,14 @@ void block_done(uint32_t n, err_t err)
     struct block_request *request = request_in_flight(n);
     if (err == E_OK && request->kind == BLOCK_READ)
         err = lent_write(request->reply, 0, disk.slots[n].memory.at, request->bytes);
+    request->range->written += err == E_OK && request->kind == BLOCK_WRITE;
     if (err == E_OK && request->op == BLOCK_OP_COMMIT && request->kind == BLOCK_WRITE) {
         err = flush_written(n);
         if (err == E_OK)
             return;
     }
     if (request->kind == BLOCK_FLUSH)
-        err = share_flush_error(request->range, err);
+        err = share_flush_error(request, err);
     disk.slots[n].busy = false;
     answer(request, err);
 }
@@ -369,7 +377,7 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
     disk.driver = driver;
     disk.hardware = units;
     disk.unit_count = count;
-    disk.ranges[0] = (struct range){units, 0, units->sectors, true, false};
+    disk.ranges[0] = (struct range){.unit = units, .sectors = units->sectors, .is_open = true};
     for (uint32_t n = 0; n < BLOCK_SLOTS; n++) {
         err_t err = driver_dma(driver, BLOCK_SLOT_BYTES, &disk.slots[n].memory, &disk.slots[n].bus);
         if (err != E_OK)

@@ -386,15 +386,24 @@ static int flush_as(uint64_t badge, err_t result)
     return answers[flush];
 }
 
-static void test_a_partition_hears_of_a_failed_flush_of_the_whole_disk(void)
+static void test_a_failed_flush_reaches_each_partition_with_cached_writes(void)
 {
     static struct request r;
-    struct block_open_out out;
-    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 8, .sectors = 16}, &out), E_OK);
-    CHECK_EQUAL(flush_as(0, E_IO), E_IO);
-    CHECK_EQUAL(flush_as(0, E_OK), E_OK);
-    CHECK_EQUAL(flush_as(out.range, E_OK), E_IO);
-    CHECK_EQUAL(flush_as(out.range, E_OK), E_OK);
+    struct block_open_out log, data;
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 8, .sectors = 16}, &log), E_OK);
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 24, .sectors = 16}, &data), E_OK);
+    CHECK_EQUAL(flush_as(data.range, E_IO), E_IO);
+    CHECK_EQUAL(flush_as(log.range, E_OK), E_OK);
+    const uint64_t others[] = {data.range, 0}; /* 0 is the whole disk */
+    for (size_t i = 0; i < 2; i++) {
+        caller_badge = log.range;
+        ask(BLOCK_OP_WRITE, 0, 512);
+        end_slot(slot_of(BLOCK_WRITE, 8), E_OK);
+        CHECK_EQUAL(flush_as(others[i], E_IO), E_IO);
+        CHECK_EQUAL(flush_as(others[i], E_OK), E_OK);
+        CHECK_EQUAL(flush_as(log.range, E_OK), E_IO);
+        CHECK_EQUAL(flush_as(log.range, E_OK), E_OK);
+    }
 }
 
 /* The last test: nothing comes after that. */
@@ -421,7 +430,7 @@ int main(void)
     RUN(test_a_commit_that_met_a_cache_is_flushed);
     RUN(test_retries_are_bounded);
     RUN(test_a_flush_waits_for_a_retried_write);
-    RUN(test_a_partition_hears_of_a_failed_flush_of_the_whole_disk);
+    RUN(test_a_failed_flush_reaches_each_partition_with_cached_writes);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }
