@@ -18,7 +18,7 @@ class Gateway:
         fixed = {packets.mac_bytes(mac): packets.ip_bytes(ip) for mac, ip in settings["hosts"].items()}
         self.dhcp = dhcp.DhcpServer(self.address, packets.ip_bytes(settings["netmask"]), fixed,
                                     packets.ip_bytes(settings["pool"]), settings.get("bootfile"), settings.get("mtu"))
-        self.tftp = tftp.TftpServer(settings.get("files", {}))
+        self.tftp = tftp.TftpServer(settings.get("files", {}), settings.get("mtu"))
         self.ports = {}    # (client MAC, address, port) -> own port of the transfer
         self.next_port = 0
 

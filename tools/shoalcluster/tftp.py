@@ -6,6 +6,7 @@ RRQ, WRQ, DATA, ACK, ERROR, OACK = 1, 2, 3, 4, 5, 6
 RETRY_S = 1.0
 TRIES_MAX = 8
 BLKSIZE_MAX = 1468  # what fits into one Ethernet frame
+HEADER_BYTES = 32  # IPv4, UDP and TFTP
 WINDOW_MAX = 64
 SESSIONS_MAX = 256
 
@@ -63,8 +64,9 @@ class Transfer:
 class TftpServer:
     """Serves the files named in `files` (name -> path) and nothing else."""
 
-    def __init__(self, files):
+    def __init__(self, files, mtu=None):
         self.files = files
+        self.blksize_max = min(BLKSIZE_MAX, mtu - HEADER_BYTES) if mtu else BLKSIZE_MAX
         self.transfers = {}  # client's key -> Transfer
 
     def request(self, key, data, now):
@@ -91,8 +93,7 @@ class TftpServer:
         self.transfers[key] = Transfer(stream, size, self.negotiate(fields[2:], size))
         return self.transfers[key].burst(now)
 
-    @staticmethod
-    def negotiate(fields, size):
+    def negotiate(self, fields, size):
         accepted = {}
         for name, value in zip(fields[0::2], fields[1::2]):
             key = name.decode("ascii", "replace").lower()
@@ -100,7 +101,7 @@ class TftpServer:
                 continue
             number = int(value)
             if key == "blksize" and number >= 8:
-                accepted[key] = min(number, BLKSIZE_MAX)
+                accepted[key] = min(number, self.blksize_max)
             elif key == "tsize":
                 accepted[key] = size
             elif key == "windowsize" and number >= 1:
