@@ -48,6 +48,31 @@ static void open_during_renames(void)
     EXPECT(opened && refused);
 }
 
+/* The user removes, renames and truncates "f", which is at times the admin's file. */
+static void change_during_renames(void)
+{
+    const struct caller user = {.user = USER, .permit = permit_owner, .request = "f"};
+    uint32_t changed = 0, refused = 0;
+    racing = true;
+    host_spawn(on(1), swap_names);
+    for (uint32_t i = 0; i < 300; i++) {
+        struct opener o;
+        struct fs *fs = on(1 + i % 2);
+        uint32_t flags = OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE;
+        err_t err = i % 3 == 0   ? (path_remove)(fs, &user, "f", false)
+                    : i % 3 == 1 ? (path_rename)(fs, &user, "f", "taken")
+                                 : (opener_open)(fs, &user, "f", flags, 0600, NO_FENCE, &o);
+        if (!err && i % 3 == 2)
+            opener_close(&o);
+        changed += !err;
+        refused += err == E_ACCESS;
+    }
+    racing = false;
+    pause_for(5 * SECOND);
+    EXPECT(changed && refused);
+    expect_file(on(3), "secret", pattern(1, 100));
+}
+
 static void rename_the_largest_inode(void)
 {
     struct opener o;
@@ -140,5 +165,6 @@ void scenario_names(void)
     describe_around_a_commit();
     set_a_mode_again();
     open_during_renames();
+    change_during_renames();
     rename_the_largest_inode();
 }

@@ -32,9 +32,12 @@ static uint64_t fill(const char *prefix, size_t bytes)
 
 void scenario_space(void)
 {
-    static const size_t sizes[] = {4097, 8192, 13000, 33000, 65537, 200000};
+    static const size_t sizes[] = {4097, 8192, 13000, 65537, 200000};
     size_t bytes = sizes[below(sizeof sizes / sizeof *sizes)];
     start_cluster(1, DISK_BYTES, false);
+    OK(make_directory(on(1), "in"));
+    EXPECT(fill("half", 33000) * 33000 >= DISK_BYTES / 100 * 85);
+    expect_no_garbage(on(1), 0);
     OK(make_directory(on(1), "in"));
     uint64_t count = fill("first", bytes);
     EXPECT(count * bytes >= DISK_BYTES / 100 * (bytes < 8192 ? 65 : 75));
