@@ -46,15 +46,16 @@ def running(memory: object, build: str | None = None) -> Iterator[Cluster]:
         yield cluster
 
 
-def compare_small_files(release: str, divide: int, with_peer: bool) -> bool:
+def compare_small_files(release: str, divide: int, with_peer: bool, parts: list[str]) -> bool:
     theirs: small_files.Figures = {}
-    if with_peer:
+    if with_peer and "times" in parts:
         with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
             theirs = small_files.measure_times(peer.run, divide)
+        fleet.log(f"MooseFS: {small_files.summary(theirs)}")
     with running(PEER_MEMORY, release) as cluster:
-        before = small_files.measure(cluster, divide, STORED_FILES_RELEASE)
+        before = small_files.measure(cluster, divide, STORED_FILES_RELEASE, parts)
     with running(PEER_MEMORY) as cluster:
-        return small_files.report(small_files.measure(cluster, divide, STORED_FILES), before, theirs)
+        return small_files.report(small_files.measure(cluster, divide, STORED_FILES, parts), before, theirs)
 
 
 def measure_shoal(memory: object, *sizes: tuple[int, int], processes: int = 1) -> tuple[list[Rates], int]:
@@ -78,7 +79,8 @@ def report(title: str, rates: Rates, baseline: Rates, targets: Rates, elections:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", choices=("peer", "small", "scale"))
+    parser.add_argument("--only", choices=("peer", "small", *small_files.PARTS, "scale"),
+                        help="`small` has the parts " + ", ".join(small_files.PARTS))
     parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
                         help="the build folder of release 0.2")
     parser.add_argument("--no-moosefs", action="store_true", help="in the part `small`")
@@ -91,8 +93,8 @@ def main() -> int:
         return max(mebibytes // options.divide, 1), max(files // options.divide, 1)
 
     met = True
-    if options.only in (None, "small"):
-        met &= compare_small_files(options.release, options.divide, not options.no_moosefs)
+    if parts := [part for part in small_files.PARTS if options.only in (None, "small", part)]:
+        met &= compare_small_files(options.release, options.divide, not options.no_moosefs, parts)
     if options.only in (None, "peer"):
         with linux_cluster.running(moosefs.build(), PEER_MEMORY) as peer:
             theirs = measure(peer.run, *size(32, 300))

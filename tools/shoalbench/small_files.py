@@ -11,6 +11,7 @@ from . import fleet
 Figures = dict[str, float]
 Run = Callable[[int, str], str]
 
+PARTS = ("times", "costs", "repair")
 HANG_S = 6 * 3600
 IDLE_S = 4  # for which the Raft log's own disk traffic is counted
 CLEAN_UP_S = 2  # what a server deletes in the background belongs to the operation
@@ -73,10 +74,9 @@ def creating(prefix: str, count: int, size: int) -> str:
 
 
 def measure_costs(cluster: Cluster, count: int) -> Figures:
-    """After measure_times, which leaves a large file."""
-    fleet.run(cluster, 2, "mkdir /data/small /data/larger /data/moved")
+    fleet.run(cluster, 2, "mkdir /data/small /data/larger /data/moved && dd if=/dev/zero of=/data/large bs=64k count=32")
     renames = f"""lua -e 'for i = 1, {count} do assert(os.rename("/data/small/" .. i, "/data/moved/" .. i)) end'"""
-    writes = (f"for i in $(seq {count}); do dd if=/dev/zero of=/data/zeros bs=100 count=1 seek=$((i * 7919 % 20000)) "
+    writes = (f"for i in $(seq {count}); do dd if=/dev/zero of=/data/large bs=100 count=1 seek=$((i * 7919 % 20000)) "
               "conv=notrunc,fsync 2> /dev/null || exit; done")
     return {"create_1k": cost_of(cluster, "flush_operations", creating("/data/small/", count, 1000)) / count,
             "create_8k": cost_of(cluster, "flush_operations", creating("/data/larger/", count, 8000)) / count,
@@ -105,19 +105,28 @@ def measure_catch_up(cluster: Cluster, stored: int) -> float:
     return time.monotonic() - started
 
 
-def measure(cluster: Cluster, divide: int, stored: int) -> Figures:
+def summary(figures: Figures) -> str:
+    return ", ".join(f"{name} {figure:.2f}" for name, figure in figures.items())
+
+
+def measure(cluster: Cluster, divide: int, stored: int, parts: list[str]) -> Figures:
+    figures: Figures = {}
     fleet.run(cluster, 2, "df /data")
     await_health(cluster)
-    figures = measure_times(lambda node, command: fleet.run(cluster, node, command, HANG_S), divide)
-    figures |= measure_costs(cluster, max(200 // divide, 50))
-    fleet.log(", ".join(f"{name} {figure:.1f}" for name, figure in figures.items()))
-    return figures | {"catch_up": measure_catch_up(cluster, stored // divide)}
+    if "times" in parts:
+        figures |= measure_times(lambda node, command: fleet.run(cluster, node, command, HANG_S), divide)
+    if "costs" in parts:
+        figures |= measure_costs(cluster, max(200 // divide, 50))
+    if "repair" in parts:
+        figures["catch_up"] = measure_catch_up(cluster, stored // divide)
+    fleet.log(summary(figures))
+    return figures
 
 
 def report(ours: Figures, release: Figures, peer: Figures) -> bool:
     print(f"{'Small files':52} {'now':>8} {'0.2':>8} {'MooseFS':>8}  target")
     met = True
-    for name, target in TARGETS.items():
+    for name, target in ((name, target) for name, target in TARGETS.items() if name in ours):
         limit = target.at_most or release[name] / (target.times_faster or 1)
         within = round(ours[name], 1) <= limit if target.at_most else ours[name] <= limit
         theirs = f"{peer[name]:8.1f}" if name in peer else f"{'-':>8}"
