@@ -131,3 +131,7 @@ op detach 23 "Take the next descriptor out of a parcel"
   out u64 properties
   out handle file
   fail E_NOT_FOUND
+
+op take_report 24 "The oldest struct socket_report of a socket with SOCKET_REPORT_ERRORS"
+  out bytes report[768]
+  fail E_AGAIN

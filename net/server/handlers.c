@@ -239,6 +239,16 @@ static err_t handle_get(struct request *r, const struct socket_get_in *in, struc
     return s ? settings_get(s, in->which, &out->value) : E_INVALID;
 }
 
+static err_t handle_take_report(struct request *r, const struct socket_take_report_in *in,
+                                struct socket_take_report_out *out)
+{
+    static struct socket_report report;
+    struct sock *s = sock_of(r->badge);
+    out->report = (const void *)&report;
+    out->report_length = sizeof report;
+    return s ? icmp_errors_take(s, &report) : E_INVALID;
+}
+
 static err_t handle_reference(struct request *r, const struct socket_reference_in *in, struct socket_reference_out *out)
 {
     struct sock *s = sock_of(r->badge);
@@ -287,6 +297,7 @@ const struct socket_server socket_handlers = {.bind = handle_bind,
                                               .address_of = handle_address_of,
                                               .set = handle_set,
                                               .get = handle_get,
+                                              .take_report = handle_take_report,
                                               .reference = handle_reference,
                                               .token = handle_token,
                                               .attach = handle_attach,

@@ -23,6 +23,7 @@ static const struct rule {
     [SOCKET_KEEP_COUNT] = {TCP_SOCKET, 9, 1, 127, false},
     [SOCKET_HOPS] = {IP_SOCKET, 64, 1, 255, false},
     [SOCKET_TRAFFIC_CLASS] = {IP_SOCKET, 0, 0, 255, false},
+    [SOCKET_REPORT_ERRORS] = {IP_SOCKET, 0, 0, 1, true},
     [SOCKET_IPV6_ONLY] = {IPV6_SOCKET, 0, 0, 1, true},
 };
 

@@ -10,7 +10,7 @@
 #include <os/watch.h>
 #include <port/heap.h>
 
-#define SOCKET_SETTINGS    (SOCKET_LATE_ACK + 1)
+#define SOCKET_SETTINGS    (SOCKET_REPORT_ERRORS + 1)
 #define SOCKET_BACKLOG_MAX 4096u
 
 enum socket_state { SOCKET_NEW, SOCKET_CONNECTING, SOCKET_CONNECTED, SOCKET_LISTENING, SOCKET_ENDED };
@@ -85,6 +85,7 @@ struct sock {
     uint32_t input_bytes, input_chunks;
     uint32_t window_closed;       /* TCP: received bytes that the window does not offer again yet */
     struct operation *waiting[2]; /* by direction, oldest first */
+    struct report *reports;       /* UDP: ICMP errors, oldest first */
     struct watch_source watchers;
     uint32_t edges;                            /* POLL_* that count as new when the watchers are next told */
     struct parcel *parcels;                    /* being packed or unpacked */
@@ -149,6 +150,10 @@ void inet_export(const struct sock *s, const ip_addr_t *ip, uint16_t port, struc
 err_t inet_local(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
 err_t inet_destination(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
 void inet_configure(const struct sock *s, struct ip_pcb *pcb);
+
+/* icmp_errors.c */
+err_t icmp_errors_start(void); /* may be repeated */
+err_t icmp_errors_take(struct sock *s, struct socket_report *report_out);
 
 /* unix.c */
 void unix_join(struct sock *a, struct sock *b);

@@ -19,7 +19,7 @@ static void configure(struct sock *s)
 
 static err_t open_socket(struct sock *s)
 {
-    s->udp = udp_new();
+    s->udp = icmp_errors_start() == E_OK ? udp_new() : NULL;
     if (!s->udp)
         return E_FULL;
     udp_recv(s->udp, received, s);
@@ -29,6 +29,8 @@ static err_t open_socket(struct sock *s)
 
 static void close_socket(struct sock *s)
 {
+    for (struct socket_report report; icmp_errors_take(s, &report) == E_OK;)
+        continue;
     if (s->udp)
         udp_remove(s->udp);
 }

@@ -128,7 +128,7 @@ void sockets_cancelled(void)
 
 static uint32_t readiness(struct sock *s)
 {
-    uint32_t ready = s->error ? SOCKET_POLL_ERROR : 0;
+    uint32_t ready = s->error || s->reports ? SOCKET_POLL_ERROR : 0;
     if (s->input || s->unaccepted_count > 0 || s->input_ended)
         ready |= POLL_READABLE;
     if ((s->input_ended && s->output_ended) || (s->state == SOCKET_NEW && s->type != SOCKET_DATAGRAM))

@@ -1,4 +1,5 @@
 /* Sockets. Families, types and the addresses behind their first two bytes are the same on both sides. */
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -149,7 +150,7 @@ LINUX_CALL(getpeername, int fd, void *address, int *bytes)
 
 /* ---- options ---- */
 
-enum { LINUX_SOL_SOCKET = 1, LINUX_SO_ERROR = 4, LINUX_SOL_IP = 0, LINUX_IP_RECVERR = 11 };
+enum { LINUX_SOL_SOCKET = 1, LINUX_SO_ERROR = 4 };
 
 /* The options of the other levels have Linux's numbers. */
 static void translate_option(int *level, int *name)
@@ -184,9 +185,6 @@ LINUX_CALL(setsockopt, int fd, int level, int option, const void *value, int byt
     int native_level = level, native = option;
     if (bytes < 0)
         return -EINVAL;
-    /* glibc's resolver gives up without it, although it never reads the error queue. Here that queue stays empty. */
-    if (level == LINUX_SOL_IP && option == LINUX_IP_RECVERR)
-        return result(getsockopt(fd, SOL_SOCKET, SO_TYPE, &native, &(socklen_t){sizeof native}));
     translate_option(&native_level, &native);
     return option_result(setsockopt(fd, native_level, native, readable(value, (size_t)bytes), (socklen_t)bytes), level,
                          option);
@@ -232,6 +230,7 @@ static const struct flag_pair message_flags[] = {{1, MSG_OOB},
                                                  {LINUX_MSG_DONTWAIT, MSG_DONTWAIT},
                                                  {0x80, MSG_EOR},
                                                  {0x100, MSG_WAITALL},
+                                                 {0x2000, MSG_ERRQUEUE},
                                                  {0x4000, MSG_NOSIGNAL},
                                                  {LINUX_MSG_MORE, 0},
                                                  {0x40000000, MSG_CMSG_CLOEXEC},
@@ -280,7 +279,20 @@ static long send_message(int fd, const struct linux_message *message, unsigned f
     return result(sendmsg(fd, &native, flags_from_linux(message_flags, flags)));
 }
 
-/* The C library returns at most one control message, which holds descriptors. */
+/* The C library returns at most one control message: descriptors, or an error with its sender's address. */
+static void control_to_linux(void *control)
+{
+    const struct cmsghdr c = *(struct cmsghdr *)control;
+    *(struct linux_control *)control =
+        (struct linux_control){c.cmsg_len, c.cmsg_level == SOL_SOCKET ? LINUX_SOL_SOCKET : c.cmsg_level, c.cmsg_type};
+    if (c.cmsg_level == SOL_SOCKET)
+        return;
+    struct sock_extended_err *error = (struct sock_extended_err *)CMSG_DATA(control);
+    const uint16_t family = SO_EE_OFFENDER(error)->sa_family;
+    error->ee_errno = (uint32_t)linux_errno((int)error->ee_errno);
+    memcpy(SO_EE_OFFENDER(error), &family, sizeof family);
+}
+
 static long receive_message(int fd, struct linux_message *message, unsigned flags)
 {
     struct sockaddr_storage from = {0};
@@ -300,8 +312,7 @@ static long receive_message(int fd, struct linux_message *message, unsigned flag
         native.msg_namelen = 0; /* the sender has no name */
     address_to_linux(&from, native.msg_namelen, message->name, &message->name_bytes);
     if (native.msg_controllen)
-        *(struct linux_control *)message->control =
-            (struct linux_control){native.msg_controllen, LINUX_SOL_SOCKET, SCM_RIGHTS};
+        control_to_linux(message->control);
     message->control_bytes = MIN(CMSG_ALIGN(native.msg_controllen), capacity);
     message->flags = flags_to_linux(message_flags, (unsigned)native.msg_flags);
     return received;

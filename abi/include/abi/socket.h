@@ -25,6 +25,15 @@ struct socket_address {
 };
 _Static_assert(sizeof(struct socket_address) == 120, "socket_address");
 
+/* An ICMP error about a datagram that the socket sent. */
+struct socket_report {
+    struct socket_address destination, offender;
+    uint32_t error; /* an err_t */
+    uint8_t type, code, is_ipv6, reserved;
+    uint64_t bytes; /* of the datagram's data that the error quotes */
+    uint8_t data[512];
+};
+
 enum socket_flags {
     SOCKET_NO_WAIT = 1,
     SOCKET_PEEK = 2,
@@ -50,7 +59,8 @@ enum socket_setting {
     SOCKET_HOPS = 13,
     SOCKET_TRAFFIC_CLASS = 14,
     SOCKET_IPV6_ONLY = 15,
-    SOCKET_LATE_ACK = 16, /* acknowledgements wait for the answer; for peers that set SOCKET_NO_DELAY */
+    SOCKET_LATE_ACK = 16,      /* acknowledgements wait for the answer; for peers that set SOCKET_NO_DELAY */
+    SOCKET_REPORT_ERRORS = 17, /* queue ICMP errors for socket.take_report */
     /* Read-only. */
     SOCKET_ERROR = 64, /* an err_t; reading clears it */
     SOCKET_TYPE = 65,

@@ -203,7 +203,8 @@ ssize_t recvmsg(int fd, struct msghdr *message, int flags)
     struct open_file *file = socket_of(fd);
     if (!file)
         return -1;
-    ssize_t received = receive_message(file, message, flags);
+    ssize_t received =
+        flags & MSG_ERRQUEUE ? socket_receive_error(file, message) : receive_message(file, message, flags);
     file_release(file);
     return received;
 }

@@ -23,6 +23,8 @@ void socket_address_export(const struct socket_address *address, struct sockaddr
 int socket_pack(struct open_file *file, const struct msghdr *message, uint32_t *parcel_out);
 void socket_unpack(struct open_file *file, uint32_t parcel, struct msghdr *message, int flags);
 
+ssize_t socket_receive_error(struct open_file *file, struct msghdr *message);
+
 /* As readv, writev and ioctl(FIONREAD). The caller keeps its reference. */
 ssize_t socket_readv(struct open_file *file, const struct iovec *pieces, int count);
 ssize_t socket_writev(struct open_file *file, const struct iovec *pieces, int count);

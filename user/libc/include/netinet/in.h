@@ -45,9 +45,21 @@ struct sockaddr_in6 {
 
 #define IP_TOS            1
 #define IP_TTL            2
+#define IP_RECVERR        11
 #define IPV6_UNICAST_HOPS 16
+#define IPV6_RECVERR      25
 #define IPV6_V6ONLY       26
 #define IPV6_TCLASS       67
+
+/* What recvmsg gives with MSG_ERRQUEUE. The address of the error's sender follows. */
+struct sock_extended_err {
+    uint32_t ee_errno;
+    uint8_t ee_origin, ee_type, ee_code, ee_pad;
+    uint32_t ee_info, ee_data;
+};
+#define SO_EE_ORIGIN_ICMP     2
+#define SO_EE_ORIGIN_ICMP6    3
+#define SO_EE_OFFENDER(error) ((struct sockaddr *)((error) + 1))
 
 #define INADDR_ANY       ((in_addr_t)0)
 #define INADDR_LOOPBACK  ((in_addr_t)0x7f000001)

@@ -104,6 +104,7 @@ struct cmsghdr {
 #define MSG_CTRUNC       0x080
 #define MSG_EOR          0x100
 #define MSG_CMSG_CLOEXEC 0x200
+#define MSG_ERRQUEUE     0x400
 
 #define SHUT_RD   0
 #define SHUT_WR   1
