@@ -154,3 +154,9 @@ op timer 24 "Of a timer: when it was to expire, and a new setting (enum timer_ac
   in  u64 interval_ns
   out u64 left_ns
   out u64 was_interval_ns
+
+op merge 25 "Write those bytes of `data` at `offset` whose bit in `mask` is set, lowest bit first. Optional"
+  in  u64 offset
+  in  bytes data[2048]
+  in  bytes mask[256]
+  fail E_READ_ONLY, E_FULL, E_INVALID

@@ -94,3 +94,8 @@ op counter 24 "A file whose reads and writes are 64-bit counts (enum counter_typ
   in  u32 count
   out handle file
   fail E_FULL
+
+op old_memory 30 "For the process server: the Memory of a named object as programs of release 0.2 lay it out"
+  in  u64 inode
+  out handle memory
+  fail E_NO_ENTRY, E_FULL

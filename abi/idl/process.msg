@@ -123,6 +123,12 @@ op shared 23 "The Memory that MAP_SHARED mappings of one file use on this node; 
   out handle token
   fail E_FULL, E_ACCESS
 
+op write_back 24 "When the last token of this `shared` Memory closes, its stores go to `file`. It is a struct replica"
+  in  u64 device
+  in  u64 inode
+  in  handle file
+  fail E_NOT_FOUND, E_ACCESS
+
 op user_service 30 "This endpoint with only the rights of the user role, or of the caller's account, which the processes started through it get too"
   out handle endpoint
 

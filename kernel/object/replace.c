@@ -31,9 +31,10 @@ static err_t take_over(struct thread *self, struct process *image, const struct 
 {
     struct process *p = self->process;
     err_t err = image_usable(p, image) ? handle_table_retain(p, request->keep, request->keep_count) : E_INVALID;
-    if (err == E_OK)
-        err = vm_replace(p, image);
     if (err != E_OK)
+        return err;
+    futex_release_held();
+    if ((err = vm_replace(p, image)) != E_OK)
         return err;
     __builtin_memcpy(p->name, image->name, sizeof(p->name));
     *signal_control_of(self->ipc) = (struct signal_control){0};

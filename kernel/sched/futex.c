@@ -1,4 +1,5 @@
 /* Futexes: threads that wait for a word of their process's memory, in buckets by process and address. */
+#include <abi/held_locks.h>
 #include <kernel/init.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
@@ -63,6 +64,37 @@ static uint64_t futex_wake(struct process *p, uint64_t address, uint64_t count)
     return woken;
 }
 
+/* Others can only add HELD_WAITERS meanwhile, and all waiters look again. A free lock may have a waiter that this
+ * thread was about to wake. */
+static void release_lock(uint64_t address, uint32_t owner)
+{
+    uint32_t word;
+    if (address % sizeof word || copy_from_user(&word, address, sizeof word) != E_OK)
+        return;
+    if ((word & HELD_OWNER_MASK) == owner)
+        (void)copy_to_user(address, &(uint32_t){(word & HELD_WAITERS) | HELD_OWNER_DIED}, sizeof word);
+    futex_wake(thread_current()->process, address, UINT64_MAX);
+}
+
+void futex_release_held(void)
+{
+    const struct held_locks held = *held_locks_of(thread_current()->ipc);
+    struct held_list list;
+    *held_locks_of(thread_current()->ipc) = (struct held_locks){0};
+    if (held.word)
+        release_lock(held.word, held.owner);
+    if (!held.list || copy_from_user(&list, held.list, sizeof list) != E_OK)
+        return;
+    uint64_t entry = list.first & ~1ull, next;
+    for (uint32_t count = 0; count < HELD_LIST_MAX && entry != held.list; count++, entry = next & ~1ull) {
+        if (copy_from_user(&next, entry, sizeof next) != E_OK) /* first, because the next owner may change it */
+            break;
+        release_lock(entry + (uint64_t)list.word_offset, held.owner);
+    }
+    if (list.in_progress)
+        release_lock((list.in_progress & ~1ull) + (uint64_t)list.word_offset, held.owner);
+}
+
 err_t sys_futex(struct trap_frame *f)
 {
     uint64_t op = f->rdi, address = f->rsi, argument = f->rdx;
@@ -73,9 +105,12 @@ err_t sys_futex(struct trap_frame *f)
         return E_BAD_POINTER;
     if (op == FUTEX_OP_WAIT)
         return futex_wait(address, (uint32_t)argument, f->r10);
-    if (op != FUTEX_OP_WAKE)
+    if (op == FUTEX_OP_WAKE)
+        f->rdx = futex_wake(thread_current()->process, address, argument);
+    else if (op == FUTEX_OP_RELEASE_HELD)
+        futex_release_held();
+    else
         return E_INVALID;
-    f->rdx = futex_wake(thread_current()->process, address, argument);
     return E_OK;
 }
 

@@ -159,6 +159,7 @@ static void thread_ended(struct thread *t)
 
 _Noreturn void thread_exit(void)
 {
+    futex_release_held();
     thread_ended(thread_current());
     sched_leave();
 }

@@ -25,12 +25,13 @@ int libc_result(err_t err);
 struct open_file {
     uint32_t refs;
     handle_t handle;
-    uint32_t kind;          /* enum file_kind; 0: inherited, not asked yet */
-    int flags;              /* O_ACCMODE | O_APPEND | O_NONBLOCK */
-    uint32_t device;        /* enum file_device; 0: not known */
-    bool uncommitted;       /* written since the last sync */
-    bool lost_input;        /* what was read ahead could not be given back, so its position is wrong */
-    uint32_t read_in_a_row; /* bytes since anything else was done with it */
+    uint32_t kind;               /* enum file_kind; 0: inherited, not asked yet */
+    int flags;                   /* O_ACCMODE | O_APPEND | O_NONBLOCK */
+    uint32_t device;             /* enum file_device; 0: not known */
+    bool uncommitted;            /* written since the last sync */
+    bool lost_input;             /* what was read ahead could not be given back, so its position is wrong */
+    uint32_t read_in_a_row;      /* bytes since anything else was done with it */
+    struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;
     struct epoll *epoll; /* if it is an epoll instance */
 };

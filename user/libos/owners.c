@@ -215,6 +215,7 @@ err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree 
         CHECK(READLINK, readlink, owners_check_search(in.path, user, tree))
         CHECK(SPACE, space, owners_check_search(in.path, user, tree))
     case NAMES_OP_PIPE:
+    case NAMES_OP_OLD_MEMORY: /* needs a file that is open already */
     case NAMES_OP_COUNTER:
     case NAMES_OP_BIND: /* only adds a name under /dev or /svc */
         return E_OK;

@@ -70,8 +70,6 @@ static void note_remove(int fd)
     runtime_unlock();
     if (note && note->directory)
         fdclosedir(note->directory);
-    if (note && note->signals)
-        signal_file_release(note->signals);
     free(note);
 }
 
@@ -83,13 +81,10 @@ static long duplicated(int from, int to)
     const struct note *note = note_of(from);
     if (!note || note->kind == NOTE_DIRECTORY)
         return to;
-    struct note copy = {.kind = note->kind, .signals = note->signals};
+    struct note copy = {.kind = note->kind};
     strcpy(copy.proc, note->proc);
-    if (note_add(to, copy)) {
-        if (copy.signals)
-            signal_file_hold(copy.signals);
+    if (note_add(to, copy))
         return to;
-    }
     close(to);
     return -ENOMEM;
 }

@@ -32,15 +32,15 @@ struct place {
 struct place place_at(int directory, const char *path, unsigned flags);
 /* For a place that is relative to the working directory. */
 const char *place_path(const struct place *place);
+int open_flags_from_linux(unsigned flags);
 int open_flags_to_linux(int flags);
 
 /* ---- descriptors.c ---- */
 
-/* What the runtime knows about a descriptor and the C library does not. dup copies the first three fields. */
+/* What the runtime knows about a descriptor and the C library does not. dup copies the first two fields. */
 struct note {
-    enum { NOTE_PLAIN, NOTE_DIRECTORY, NOTE_PROC_DIRECTORY, NOTE_NETLINK, NOTE_SIGNALS } kind;
+    enum { NOTE_PLAIN, NOTE_DIRECTORY, NOTE_PROC_DIRECTORY, NOTE_NETLINK } kind;
     char proc[PROC_PATH_BYTES];
-    struct signal_file *signals;
     bool signals_input; /* O_ASYNC */
     pid_t input_owner;
     DIR *directory;
@@ -55,10 +55,8 @@ handle_t descriptor_handle(int fd);
 
 /* ---- signalfd.c, sigio.c ---- */
 
-void signal_file_hold(struct signal_file *file);
-void signal_file_release(struct signal_file *file);
-long signal_file_read(struct signal_file *file, int fd, void *to, size_t bytes); /* blocks */
-void signalfds_forked(void);
+/* After a read that gave `bytes`: translates what came from a signalfd. Returns `bytes`. */
+long signalfd_translate(int fd, void *data, long bytes);
 long sigio_enable(int fd, bool on);
 long sigio_set_owner(int fd, pid_t owner);
 void sigio_forked(void);

@@ -1,6 +1,8 @@
 /* Futexes. The kernel only waits and wakes. Every user of a futex must tolerate a spurious wake-up, so the operations
  * that requeue or select waiters wake them all. Locks with priority inheritance exclude, but lend no priority. */
+#include <abi/held_locks.h>
 #include <os/syscall.h>
+#include <os/thread.h>
 
 #include "linux.h"
 
@@ -19,11 +21,6 @@ enum {
     PRIVATE = 128,
     REALTIME = 256
 };
-
-#define HAS_WAITERS     0x80000000u
-#define OWNER_DIED      0x40000000u
-#define OWNER_MASK      0x3fffffffu
-#define ROBUST_LIST_MAX 2048
 
 static uint64_t deadline_at(const struct timespec *time, bool realtime)
 {
@@ -64,17 +61,17 @@ static long wake_and_change(const uint32_t *word, uint32_t count, uint32_t *othe
     return wake(word, count) + (holds[comparison] ? wake(other, other_count) : 0);
 }
 
-/* A thread that has waited keeps HAS_WAITERS set, so that its unlock wakes the next. */
+/* A thread that has waited keeps HELD_WAITERS set, so that its unlock wakes the next. */
 static long lock_owned(uint32_t *word, uint64_t deadline, bool only_try)
 {
     for (uint32_t waited = 0;;) {
         uint32_t seen = __atomic_load_n(word, __ATOMIC_RELAXED);
-        const uint32_t owner = seen & OWNER_MASK;
+        const uint32_t owner = seen & HELD_OWNER_MASK;
         if (owner == (uint32_t)task.id)
             return -EDEADLK;
         if (owner && only_try)
             return -EAGAIN;
-        const uint32_t wanted = owner ? seen | HAS_WAITERS : seen | waited | (uint32_t)task.id;
+        const uint32_t wanted = owner ? seen | HELD_WAITERS : seen | waited | (uint32_t)task.id;
         if (!__atomic_compare_exchange_n(word, &seen, wanted, false, __ATOMIC_ACQUIRE, __ATOMIC_RELAXED))
             continue;
         if (!owner)
@@ -86,13 +83,13 @@ static long lock_owned(uint32_t *word, uint64_t deadline, bool only_try)
             call_restart();
             return -NO_RESULT;
         }
-        waited = HAS_WAITERS;
+        waited = HELD_WAITERS;
     }
 }
 
 static long unlock_owned(uint32_t *word)
 {
-    if ((*word & OWNER_MASK) != (uint32_t)task.id)
+    if ((*word & HELD_OWNER_MASK) != (uint32_t)task.id)
         return -EPERM;
     __atomic_store_n(word, 0, __ATOMIC_RELEASE);
     os_futex_wake(word, UINT32_MAX);
@@ -135,56 +132,19 @@ LINUX_CALL(futex, uint32_t *word, unsigned operation, int value, const struct ti
 
 /* ---- robust mutexes ---- */
 
-/* Bit 0 of a link marks a lock with priority inheritance. */
-struct robust_head {
-    uint64_t first;
-    long word_offset;
-    uint64_t in_progress;
-};
-
-static void release_abandoned(uint64_t link, long word_offset)
-{
-    uint32_t *word = (uint32_t *)((link & ~1ull) + (uint64_t)word_offset);
-    if ((uint64_t)word % sizeof *word || !can_write(word, sizeof *word))
-        return;
-    uint32_t seen = *word;
-    while ((seen & OWNER_MASK) == (uint32_t)task.id &&
-           !__atomic_compare_exchange_n(word, &seen, (seen & HAS_WAITERS) | OWNER_DIED, false, __ATOMIC_RELEASE,
-                                        __ATOMIC_RELAXED))
-        continue;
-    os_futex_wake(word, UINT32_MAX);
-}
-
-void futexes_release_robust(void)
-{
-    const struct robust_head *head = task.robust_list;
-    if (!head || !can_read(head, sizeof *head))
-        return;
-    uint64_t link = head->first;
-    for (int count = 0; count < ROBUST_LIST_MAX; count++) {
-        const uint64_t *entry = (const uint64_t *)(link & ~1ull);
-        if (entry == &head->first || !can_read(entry, sizeof *entry))
-            break;
-        link = *entry; /* the next owner may free the entry */
-        release_abandoned((uint64_t)entry, head->word_offset);
-    }
-    if (head->in_progress)
-        release_abandoned(head->in_progress, head->word_offset);
-}
-
-LINUX_CALL(set_robust_list, struct robust_head *head, size_t bytes)
+LINUX_CALL(set_robust_list, struct held_list *head, size_t bytes)
 {
     if (bytes != sizeof *head)
         return -EINVAL;
-    task.robust_list = head;
+    held_locks_of(os_ipc_buffer())->list = (uint64_t)head;
     return 0;
 }
 
-LINUX_CALL(get_robust_list, pid_t thread, struct robust_head **head, size_t *bytes)
+LINUX_CALL(get_robust_list, pid_t thread, struct held_list **head, size_t *bytes)
 {
     if (thread && thread != task.id)
         return -EPERM;
-    *OUT(head) = task.robust_list;
+    *OUT(head) = (struct held_list *)held_locks_of(os_ipc_buffer())->list;
     *OUT(bytes) = sizeof **head;
     return 0;
 }

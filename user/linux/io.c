@@ -18,10 +18,7 @@ static size_t limited(size_t bytes)
 
 LINUX_CALL(read, int fd, void *to, size_t bytes)
 {
-    const struct note *note = note_of(fd);
-    writable(to, limited(bytes));
-    return note && note->signals ? signal_file_read(note->signals, fd, to, bytes)
-                                 : result(read(fd, to, limited(bytes)));
+    return signalfd_translate(fd, to, result(read(fd, writable(to, limited(bytes)), limited(bytes))));
 }
 
 LINUX_CALL(write, int fd, const void *from, size_t bytes)
@@ -41,7 +38,10 @@ LINUX_CALL(pwrite64, int fd, const void *from, size_t bytes, off_t offset)
 
 LINUX_CALL(readv, int fd, const struct iovec *pieces, int count)
 {
-    return result(readv(fd, guest_pieces(pieces, count, true), count));
+    guest_pieces(pieces, count, true);
+    if (count && shoal_is_signalfd(fd))
+        return linux_read(fd, pieces->iov_base, pieces->iov_len);
+    return result(readv(fd, pieces, count));
 }
 
 LINUX_CALL(writev, int fd, const struct iovec *pieces, int count)
@@ -142,6 +142,12 @@ LINUX_CALL(fallocate, int fd, unsigned mode, off_t offset, off_t bytes)
 LINUX_CALL(fadvise64, int fd, off_t offset, off_t bytes, int advice)
 {
     return -posix_fadvise(fd, offset, bytes, advice);
+}
+
+LINUX_CALL(readahead, int fd, off_t offset, size_t bytes)
+{
+    const int error = posix_fadvise(fd, offset, (off_t)bytes, POSIX_FADV_WILLNEED);
+    return error == ESPIPE ? -EINVAL : -error;
 }
 
 LINUX_CALL(fsync, int fd)

@@ -93,7 +93,6 @@ struct task {
     bool mask_is_temporary;
     struct alternate_stack alternate_stack;
     uint32_t *clear_id; /* zeroed and woken when the thread ends */
-    struct robust_head *robust_list;
     uint64_t affinity;
     char name[TASK_NAME_BYTES];
     struct task *next;
@@ -228,9 +227,6 @@ _Static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
 
 void signals_begin(void);
 uint64_t guest_signal_set(const uint64_t *linux_set, size_t set_bytes);
-uint64_t signals_pending(void); /* and blocked, for this thread */
-/* Makes the signalfds readable that have a signal for this thread. */
-void signalfds_update(void);
 void signals_set_mask(uint64_t mask);
 /* For calls that wait with a mask of their own; NULL: none. The old mask returns after the call and its handler. */
 void signals_mask_while_waiting(const uint64_t *linux_set, size_t set_bytes);
@@ -243,19 +239,24 @@ _Noreturn void signal_die(int number);
 void signals_deliver(int interrupted);
 void signals_deliver_fault(void);
 
-/* ---- futex.c, vfork.c, identity.c, time.c, system.c ---- */
+/* ---- vfork.c, processes.c, time.c, system.c ---- */
 
-void futexes_release_robust(void);
 /* Forks under the runtime's lock. The parent of a vfork blocks until the child has called exec or has ended. */
 pid_t fork_and_wait(void);
 void vfork_child_exits(void);
 void vfork_forget(void);
 long parent_death_signal_set(uint64_t signal);
 _Noreturn void process_exit(int status);
-struct inherited_user *user(void);
 /* End the call with EINVAL if the clock or the time is invalid. */
 clockid_t clock_from_linux(int clock);
 const struct timespec *guest_timespec(const struct timespec *time); /* NULL stays NULL */
+struct linux_sigevent {
+    uint64_t value;
+    int number, notify;
+    pid_t thread;
+};
+enum { LINUX_SIGEV_SIGNAL = 0, LINUX_SIGEV_NONE = 1, LINUX_SIGEV_THREAD = 2, LINUX_SIGEV_THREAD_ID = 4 };
+struct sigevent sigevent_from_linux(const struct linux_sigevent *event);
 int cpu_count(void);
 
 /* ---- trace.c ---- */

@@ -21,6 +21,15 @@ static const struct flag_pair open_flags[] = {{1, O_WRONLY},
                                               {LINUX_O_CLOEXEC, O_CLOEXEC},
                                               {0}};
 
+/* Linux's open ignores the flags that it does not know. */
+int open_flags_from_linux(unsigned flags)
+{
+    int native = 0;
+    for (const struct flag_pair *pair = open_flags; pair->linux; pair++)
+        native |= flags & pair->linux ? (int)pair->native : 0;
+    return native;
+}
+
 int open_flags_to_linux(int flags)
 {
     return flags_to_linux(open_flags, (unsigned)flags) | LINUX_O_LARGEFILE;
@@ -60,37 +69,12 @@ static struct place name_at(int directory, const char *path)
     return place;
 }
 
-static bool has_own_ids(void)
-{
-    return user()->user.effective || user()->group.effective;
-}
-
-/* The servers create every file for user 0. */
-static long created(const struct place *place, int outcome)
-{
-    if (outcome == 0 && has_own_ids())
-        (void)fchownat(place->directory, place->path, user()->user.effective, user()->group.effective,
-                       AT_SYMLINK_NOFOLLOW);
-    return result(outcome);
-}
-
 /* ---- opening ---- */
 
-static long open_place(const struct place *place, int flags, mode_t mode)
-{
-    const bool owns = (flags & O_CREAT) && has_own_ids() && faccessat(place->directory, place->path, F_OK, 0) != 0;
-    const int fd = openat(place->directory, place->path, flags, mode);
-    if (fd >= 0 && owns)
-        (void)fchown(fd, user()->user.effective, user()->group.effective);
-    return result(fd);
-}
-
-/* Linux's open ignores the flags that it does not know. O_PATH opens for reading, so not a symbolic link itself. */
+/* O_PATH opens for reading, so not a symbolic link itself. */
 LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
 {
-    int native = 0;
-    for (const struct flag_pair *pair = open_flags; pair->linux; pair++)
-        native |= flags & pair->linux ? (int)pair->native : 0;
+    int native = open_flags_from_linux(flags);
     if (flags & LINUX_O_PATH)
         native = (native & (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) | O_NONBLOCK;
     else if (flags & (LINUX_O_TMPFILE | LINUX_O_DIRECT))
@@ -103,7 +87,7 @@ LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
         snprintf(name, sizeof name, "/dev/fd/%d", place.fd);
         return result(open(name, native, mode));
     }
-    const long fd = open_place(&place, native, mode);
+    const long fd = result(openat(place.directory, place.path, native, mode));
     return fd == -ELOOP && (flags & LINUX_O_PATH) && (native & O_NOFOLLOW) ? -EOPNOTSUPP : fd;
 }
 
@@ -128,7 +112,7 @@ LINUX_CALL(truncate, const char *path, off_t bytes)
 LINUX_CALL(mkdirat, int directory, const char *path, mode_t mode)
 {
     const struct place place = name_at(directory, path);
-    return created(&place, mkdirat(place.directory, place.path, mode));
+    return result(mkdirat(place.directory, place.path, mode));
 }
 
 LINUX_CALL(mkdir, const char *path, mode_t mode)
@@ -139,7 +123,7 @@ LINUX_CALL(mkdir, const char *path, mode_t mode)
 LINUX_CALL(mknodat, int directory, const char *path, mode_t mode, unsigned device)
 {
     const struct place place = name_at(directory, path);
-    return created(&place, mknodat(place.directory, place.path, mode, device));
+    return result(mknodat(place.directory, place.path, mode, device));
 }
 
 LINUX_CALL(mknod, const char *path, mode_t mode, unsigned device)
@@ -150,7 +134,7 @@ LINUX_CALL(mknod, const char *path, mode_t mode, unsigned device)
 LINUX_CALL(symlinkat, const char *target, int directory, const char *path)
 {
     const struct place place = name_at(directory, path);
-    return created(&place, symlinkat(guest_string(target), place.directory, place.path));
+    return result(symlinkat(guest_string(target), place.directory, place.path));
 }
 
 LINUX_CALL(symlink, const char *target, const char *path)

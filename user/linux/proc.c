@@ -194,8 +194,8 @@ long proc_status(const char *path, struct stat *status)
                                        : found.file->is_link ? S_IFLNK | 0777
                                                              : S_IFREG | 0444,
                             .st_nlink = 1,
-                            .st_uid = user()->user.effective,
-                            .st_gid = user()->group.effective,
+                            .st_uid = geteuid(),
+                            .st_gid = getegid(),
                             .st_blksize = PAGE_BYTES};
     if (strcmp(path, SELF "/task") == 0) /* programs count their threads by it */
         for (int id = status->st_nlink = 2; (id = proc_next_number(SELF "/task/#", strlen(path) + 2, id)) >= 0; id++)

@@ -167,7 +167,7 @@ static void write_cpu_list(FILE *to, int unused)
 static void write_status(FILE *to, int unused)
 {
     const struct thread_facts f = facts_of(getpid());
-    const struct inherited_ids *u = &user()->user, *g = &user()->group;
+    const struct inherited_ids *u = &shoal_inherited_user()->user, *g = &shoal_inherited_user()->group;
     const uint64_t kib = own_info().memory_bytes / 1024;
     struct rusage usage;
     getrusage(RUSAGE_SELF, &usage);

@@ -63,7 +63,6 @@ static long create_process(const struct clone_request *request)
     *task.guest = state;
     parent_death_signal = watched_parent = 0;
     task_forked();
-    signalfds_forked();
     sigio_forked();
     task_apply(request);
     return 0;
@@ -113,7 +112,6 @@ LINUX_CALL(execve, const char *path, char *const *arguments, char *const *enviro
 
 _Noreturn void process_exit(int status)
 {
-    futexes_release_robust();
     vfork_child_exits();
     _exit(status & 0xff);
 }

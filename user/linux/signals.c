@@ -15,7 +15,8 @@ enum { LINUX_SIG_BLOCK = 0, LINUX_SIG_UNBLOCK = 1, LINUX_SIG_SETMASK = 2 };
 enum { LINUX_SI_USER = 0, LINUX_SI_KERNEL = 0x80, LINUX_SI_QUEUE = -1, LINUX_SI_TIMER = -2, LINUX_SI_TKILL = -6 };
 enum { LINUX_CLD_EXITED = 1 };
 
-_Static_assert(SIGNAL_OWN_TIMER == -LINUX_SI_TIMER, "the reason of an own signal is its negated si_code");
+_Static_assert(SIGNAL_OWN_TIMER == -LINUX_SI_TIMER && SIGNAL_OWN_QUEUE == -LINUX_SI_QUEUE,
+               "the reason of an own signal is its negated si_code");
 
 static struct linux_action actions[SIGNAL_COUNT]; /* by this system's numbers; under the runtime's lock */
 
@@ -29,11 +30,6 @@ static struct process_state own_state(void)
     struct process_state state = {0};
     os_control(os_process(), OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0);
     return state;
-}
-
-uint64_t signals_pending(void)
-{
-    return own_state().pending & task.mask;
 }
 
 uint64_t guest_signal_set(const uint64_t *linux_set, size_t set_bytes)
@@ -137,7 +133,7 @@ LINUX_CALL(rt_sigpending, uint64_t *set, size_t set_bytes)
 {
     if (set_bytes != sizeof *set)
         return -EINVAL;
-    *OUT(set) = signal_set_to_linux(signals_pending());
+    *OUT(set) = signal_set_to_linux(shoal_signals_pending());
     return 0;
 }
 
@@ -145,8 +141,7 @@ LINUX_CALL(rt_sigpending, uint64_t *set, size_t set_bytes)
 
 struct linux_siginfo siginfo_to_linux(const siginfo_t *info)
 {
-    struct linux_siginfo out = {
-        .number = signal_to_linux(info->si_signo), .pid = info->si_pid, .uid = user()->user.real};
+    struct linux_siginfo out = {.number = signal_to_linux(info->si_signo), .pid = info->si_pid, .uid = getuid()};
     if (info->si_signo == SIGCHLD && info->si_code >= CLD_EXITED) {
         out.code = LINUX_CLD_EXITED + info->si_code - CLD_EXITED;
         out.status = info->si_code == CLD_EXITED ? info->si_status : signal_to_linux(info->si_status);
@@ -168,7 +163,7 @@ struct linux_siginfo signal_describe_linux(int number, uint64_t detail)
     struct linux_siginfo out = {.number = signal_to_linux(number),
                                 .code = -(int)signal_own_reason(detail),
                                 .pid = getpid(),
-                                .uid = user()->user.real,
+                                .uid = getuid(),
                                 .value = signal_own_value(detail)};
     if (out.code == LINUX_SI_TIMER) {
         const int overruns = timer_getoverrun(out.value);
@@ -190,19 +185,14 @@ static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail)
         return process == id ? result(shoal_signal_send(id, number, SIGNAL_DETAIL(getpid(), 0))) : -ESRCH;
     runtime_lock();
     const struct task *target = task_find(id);
-    const err_t err = !target  ? E_GONE
-                      : number ? os_control(target->thread, OP_THREAD_SIGNAL, (uint64_t)number, detail, 0, 0).err
-                               : E_OK;
+    const long outcome = !target ? -ESRCH : number ? result(shoal_signal_thread(target->thread, number, detail)) : 0;
     runtime_unlock();
-    signalfds_update();
-    return err == E_GONE ? -ESRCH : -shoal_errno(err);
+    return outcome;
 }
 
 static long send_to_processes(pid_t which, int signal, uint64_t detail)
 {
-    const long outcome = result(shoal_signal_send(which, signal_from_linux(signal), detail));
-    signalfds_update();
-    return outcome;
+    return result(shoal_signal_send(which, signal_from_linux(signal), detail));
 }
 
 LINUX_CALL(kill, pid_t pid, int signal)

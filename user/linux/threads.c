@@ -8,12 +8,7 @@
 
 #include "linux.h"
 
-/* The first thread's id is the pid. The others' lie above all pids and are unique on the node, because a mutex in
- * shared memory names its owner. They fit a futex's 30 bits, and bit 28 is clear so that their CPU clock ids are
- * negative. */
-#define THREAD_ID_FIRST 0x28000000u
-#define THREAD_IDS      0x08000000u
-#define USER_END        0x00007ffffffff000ull
+#define USER_END 0x00007ffffffff000ull
 
 __thread struct task task;
 struct task *tasks;
@@ -38,12 +33,12 @@ struct task *task_find(pid_t id)
     return found;
 }
 
-static void begin(pid_t id, const char *name, uint64_t affinity)
+static void begin(const char *name, uint64_t affinity)
 {
     signal_control_of(os_ipc_buffer())->held = 1;
     pointers_begin_thread();
     task.guest = guest_state_of(os_ipc_buffer());
-    task.id = id;
+    task.id = (pid_t)shoal_thread_id();
     task.thread = os_self()->handle;
     task.mask = os_control(task.thread, OP_THREAD_MASK, 0, 0, 0, 0).value;
     task.affinity = affinity;
@@ -56,16 +51,15 @@ static void begin(pid_t id, const char *name, uint64_t affinity)
 
 void task_begin_first(const char *name)
 {
-    begin(getpid(), name, UINT64_MAX);
+    begin(name, UINT64_MAX);
 }
 
 void task_forked(void)
 {
     tasks = &task;
     task.next = NULL;
-    task.id = getpid();
+    task.id = (pid_t)shoal_thread_id();
     task.clear_id = NULL;
-    task.robust_list = NULL;
 }
 
 void task_apply(const struct clone_request *request)
@@ -93,9 +87,7 @@ static void thread_main(void *argument)
 {
     struct birth *birth = argument;
     const struct task *creator = birth->creator;
-    struct thread_info info = {0};
-    os_control(os_self()->handle, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0);
-    begin((pid_t)(THREAD_ID_FIRST + info.serial % THREAD_IDS), creator->name, creator->affinity);
+    begin(creator->name, creator->affinity);
     if (task.affinity != UINT64_MAX)
         os_control(task.thread, OP_THREAD_AFFINITY, task.affinity, 0, 0, 0);
     task.guest->registers = creator->guest->registers;
@@ -126,7 +118,7 @@ LINUX_CALL(exit, int status)
 {
     static int first_status; /* the process reports its first thread's */
     signals_set_mask(UINT64_MAX);
-    futexes_release_robust();
+    shoal_release_held_locks(); /* before a joiner frees their list */
     runtime_lock();
     struct task **link = &tasks;
     while (*link != &task)

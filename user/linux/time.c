@@ -134,12 +134,12 @@ LINUX_CALL(setitimer, int which, const struct itimerval *value, struct itimerval
     return result(setitimer(which, &wanted, OUT_OPTIONAL(before)));
 }
 
-struct linux_sigevent {
-    uint64_t value;
-    int number, notify;
-    pid_t thread;
-};
-enum { NOTIFY_SIGNAL = 0, NOTIFY_NONE = 1, NOTIFY_THREAD = 2, NOTIFY_THREAD_ID = 4 };
+struct sigevent sigevent_from_linux(const struct linux_sigevent *event)
+{
+    return (struct sigevent){.sigev_notify = event->notify == LINUX_SIGEV_NONE ? SIGEV_NONE : SIGEV_SIGNAL,
+                             .sigev_signo = signal_from_linux(event->number),
+                             .sigev_value.sival_ptr = (void *)event->value};
+}
 
 LINUX_CALL(timer_create, int clock, const struct linux_sigevent *event, int *id)
 {
@@ -147,16 +147,15 @@ LINUX_CALL(timer_create, int clock, const struct linux_sigevent *event, int *id)
     timer_t timer;
     OUT(id);
     const struct linux_sigevent e = event ? *IN(event) : (struct linux_sigevent){0};
-    if (e.notify < NOTIFY_SIGNAL || (e.notify > NOTIFY_THREAD && (e.notify != NOTIFY_THREAD_ID || e.thread <= 0)))
+    if (e.notify < LINUX_SIGEV_SIGNAL ||
+        (e.notify > LINUX_SIGEV_THREAD && (e.notify != LINUX_SIGEV_THREAD_ID || e.thread <= 0)))
         return -EINVAL;
-    const struct sigevent wanted = {.sigev_notify = e.notify == NOTIFY_NONE ? SIGEV_NONE : SIGEV_SIGNAL,
-                                    .sigev_signo = signal_from_linux(e.number),
-                                    .sigev_value.sival_ptr = (void *)e.value};
+    const struct sigevent wanted = sigevent_from_linux(&e);
     runtime_lock();
-    const struct task *target = e.notify == NOTIFY_THREAD_ID ? task_find(e.thread) : NULL;
+    const struct task *target = e.notify == LINUX_SIGEV_THREAD_ID ? task_find(e.thread) : NULL;
     const handle_t thread = target ? target->thread : HANDLE_NONE;
     runtime_unlock();
-    if (e.notify == NOTIFY_THREAD_ID && !thread)
+    if (e.notify == LINUX_SIGEV_THREAD_ID && !thread)
         return -EINVAL;
     if (shoal_timer_create(native, event ? &wanted : NULL, thread, &timer))
         return -errno;

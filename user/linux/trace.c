@@ -35,17 +35,17 @@ static __attribute__((format(printf, 2, 3))) void add(struct line *line, const c
 static void emit(struct line *line)
 {
     line->text[line->length++] = '\n';
-    (void)write(user()->trace_fd, line->text, line->length);
+    (void)write(shoal_inherited_user()->trace_fd, line->text, line->length);
 }
 
 void trace_begin(void)
 {
-    tracing = user()->trace_fd >= 0;
+    tracing = shoal_inherited_user()->trace_fd >= 0;
 }
 
 bool trace_owns(int fd)
 {
-    return tracing && fd == user()->trace_fd;
+    return tracing && fd == shoal_inherited_user()->trace_fd;
 }
 
 static void add_string(struct line *line, const char *text)

@@ -1,7 +1,10 @@
 /* The paths that libc's mount table knows (user/libc/files/mounts.c). */
 #pragma once
 
-#define MOUNT_DATA          "/data"
+#define MOUNT_DATA "/data"
+/* Where a file in /tmp or /dev/shm begins in its Memory. Programs of release 0.2 keep a header in front of it. */
+#define MOUNT_MEMORY_OFFSET ((8ull << 20) + 4096)
+
 #define MOUNT_SHARED_MEMORY "/dev/shm"
 
 /* Only in an image: */

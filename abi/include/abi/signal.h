@@ -47,7 +47,12 @@ static inline uint32_t signal_lowest(uint64_t set)
 /* The detail of a signal from the process itself needs no pid, so it has room for a pointer. Bits 0 to 23 continue the
  * value of bits 32 to 63, bits 24 to 29 are a reason, and bit 30 marks this format. */
 #define SIGNAL_OWN 0x40000000u
-enum { SIGNAL_OWN_TIMER = 2 /* the value is the timer */, SIGNAL_OWN_REASONS = 64 };
+enum {
+    SIGNAL_OWN_QUEUE = 1,
+    SIGNAL_OWN_TIMER = 2, /* the value is the timer */
+    SIGNAL_OWN_MESSAGE = 3,
+    SIGNAL_OWN_REASONS = 64
+};
 
 static inline uint64_t signal_own_detail(uint32_t reason, uint64_t value)
 {

@@ -63,8 +63,9 @@ enum clock_id {
 };
 
 enum futex_op {
-    FUTEX_OP_WAIT = 0,
-    /* (address, expected value, deadline): E_AGAIN if it differs */ FUTEX_OP_WAKE = 1 /* (address, count) -> woken */
+    FUTEX_OP_WAIT = 0,        /* (address, expected value, deadline): E_AGAIN if it differs */
+    FUTEX_OP_WAKE = 1,        /* (address, count) -> woken */
+    FUTEX_OP_RELEASE_HELD = 2 /* () what the thread's end would do; see abi/held_locks.h */
 };
 
 /* vm_map(process, memory, offset, length, address or 0, flags) -> address. Offsets and lengths are whole pages. */

@@ -139,6 +139,7 @@ void thread_thaw(struct thread *t);
 void thread_release(struct thread *t); /* for the reaper: gives back all but the shell */
 void thread_kill(struct thread *t);    /* it ends as soon as it can; at once if it never ran */
 _Noreturn void thread_exit(void);      /* the current thread */
+void futex_release_held(void);         /* the current thread's; see abi/held_locks.h */
 void thread_priority(struct thread *t, uint32_t priority);
 void thread_affinity(struct thread *t, uint64_t mask);
 

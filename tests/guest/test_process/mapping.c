@@ -286,6 +286,15 @@ int store_around(const char *command)
     return munmap(at, PAGE);
 }
 
+/* Nothing writes these stores back but the system. */
+int store_and_die(void)
+{
+    char *at = map(3 * PAGE, WRITABLE, MAP_SHARED, file_of_pages(3));
+    at[0] = at[2] = at[3 * PAGE - 1] = '!';
+    CHECK(pwrite(open(file_name(), O_WRONLY), "w", 1, 1) == 1);
+    return raise(SIGKILL);
+}
+
 /* Stores do not fit until a command has made room. */
 int store_when_full(const char *command)
 {

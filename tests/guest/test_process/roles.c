@@ -117,6 +117,8 @@ int act(int argc, char **argv)
         return run_two(tick);
     if (strcmp(role, "--store-around") == 0)
         return store_around(argv[2]);
+    if (strcmp(role, "--store-and-die") == 0)
+        return store_and_die();
     if (strcmp(role, "--store-when-full") == 0)
         return store_when_full(argv[2]);
     if (strcmp(role, "--lines") == 0)

@@ -46,4 +46,5 @@ int act(int argc, char **argv); /* `test_process --ROLE` */
 int report_leaks(long spawns);
 int read_lines(void);
 int store_around(const char *command);
+int store_and_die(void);
 int store_when_full(const char *command);

@@ -50,6 +50,11 @@ def test_mappings_of_another_nodes_tmp(cluster):
     assert "2 passed, 0 failed" in say(cluster, 1, "on 2 test_process 'mapped_[ah]*'")
 
 
+def test_stores_to_another_nodes_tmp_outlive_a_killed_mapper(cluster):
+    assert cluster.exec(1, "env TEST_FILE=/tmp/killed on 2 test_process --store-and-die", HANG_S).status == 128 + 9
+    await_text(cluster, 1, "tr -cd '!w' < /tmp/killed", "^!w!!$")
+
+
 def test_stores_to_a_mapping_keep_what_another_node_wrote(cluster):
     say(cluster, 1, "echo 'printf r | dd of=/data/mapped bs=1 seek=100 conv=notrunc' > /data/record")
     say(cluster, 1, "env TEST_FILE=/data/mapped test_process --store-around 'on 2 sh /data/record'")

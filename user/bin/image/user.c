@@ -1,4 +1,4 @@
-/* The user that Linux programs in an image believe they are. It changes no permission: the role does. */
+/* The user that programs in an image believe they are. It changes no permission: the role does. */
 #include "command.h"
 
 #include <shoal/runtime.h>

@@ -12,6 +12,7 @@
 #include <utime.h>
 
 #include "files.h"
+#include "process/ids.h"
 
 #define NS_PER_S 1000000000
 
@@ -117,7 +118,8 @@ int faccessat(int directory, const char *path, int wanted, int flags)
         return libc_fail(EINVAL);
     if (fstatat(directory, path, &status, flags & ~AT_EACCESS))
         return -1;
-    if (wanted & X_OK && !S_ISDIR(status.st_mode) && !(status.st_mode & 0111))
+    if ((wanted & X_OK && !S_ISDIR(status.st_mode) && !(status.st_mode & 0111)) ||
+        ids_deny(status.st_uid, status.st_mode, wanted))
         return libc_fail(EACCES);
     return wanted & W_OK && status.st_dev == FILE_DEVICE_BUNDLE ? libc_fail(EROFS) : 0;
 }
@@ -178,7 +180,7 @@ static struct file_change_in new_owner(uid_t user, gid_t group)
 
 int fchownat(int directory, const char *path, uid_t user, gid_t group, int flags)
 {
-    return change_path(directory, path, flags, new_owner(user, group));
+    return ids_may_give(user, group) ? change_path(directory, path, flags, new_owner(user, group)) : libc_fail(EPERM);
 }
 
 int chown(const char *path, uid_t user, gid_t group)
@@ -193,7 +195,7 @@ int lchown(const char *path, uid_t user, gid_t group)
 
 int fchown(int fd, uid_t user, gid_t group)
 {
-    return change_file(fd, new_owner(user, group));
+    return ids_may_give(user, group) ? change_file(fd, new_owner(user, group)) : libc_fail(EPERM);
 }
 
 /* False if the time is invalid or outside the years 1678 to 2262. */

@@ -75,6 +75,8 @@ void file_release(struct open_file *file)
             read_ahead_end(file);
         if (file->epoll)
             epoll_free(file->epoll);
+        if (file->signals)
+            signalfd_free(file->signals);
         os_handle_close(file->handle);
         free(file);
     }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "files.h"
+#include "process/ids.h"
 
 static mode_t creation_mask = 022;
 
@@ -119,6 +120,21 @@ static int open_named(int directory, const char *path, int flags, mode_t mode)
     return o.special[0] ? open_special(o.special, flags) : adopt(&o, flags);
 }
 
+/* The servers know only the account, so ids that the process has chosen apply here. */
+static int open_with_own_ids(int directory, const char *path, int flags, mode_t mode)
+{
+    static const int needed[] = {R_OK, W_OK, R_OK | W_OK};
+    struct file_attributes file;
+    const bool exists = path_attributes(directory, path, true, &file) == E_OK;
+    const int wanted = needed[flags & O_ACCMODE] | (flags & O_TRUNC ? W_OK : 0);
+    if (exists && !(flags & O_CREAT && flags & O_EXCL) && ids_deny(file.user, file.mode, wanted))
+        return libc_fail(EACCES);
+    const int fd = open_named(directory, path, flags, mode);
+    if (fd >= 0 && !exists && (flags & O_CREAT))
+        (void)fchown(fd, geteuid(), getegid());
+    return fd;
+}
+
 static int open_path(int directory, const char *path, int flags, va_list arguments)
 {
     if (!path || !*path)
@@ -129,7 +145,8 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
         return libc_fail(EISDIR);
     if (file_descriptor_named(path) >= 0 || tty_is_path(path))
         return open_special(path, flags);
-    return open_named(directory, path, flags, flags & O_CREAT ? va_arg(arguments, mode_t) : 0);
+    const mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
+    return (ids_are_changed() ? open_with_own_ids : open_named)(directory, path, flags, mode);
 }
 
 int openat(int directory, const char *path, int flags, ...)
@@ -188,7 +205,7 @@ static err_t request_mkdir(handle_t server, const char *absolute, void *mode)
 
 int mkdirat(int directory, const char *path, mode_t mode)
 {
-    return libc_result(path_call(directory, path, false, request_mkdir, &mode));
+    return ids_give_file(directory, path, libc_result(path_call(directory, path, false, request_mkdir, &mode)));
 }
 
 int mkdir(const char *path, mode_t mode)
@@ -209,7 +226,7 @@ static int create_name(int directory, const char *path, path_request *request, v
 {
     struct file_attributes attributes;
     if (!path || !*path || path[strlen(path) - 1] != '/')
-        return libc_result(path_call(directory, path, false, request, context));
+        return ids_give_file(directory, path, libc_result(path_call(directory, path, false, request, context)));
     err_t err = path_attributes(directory, path, false, &attributes);
     return libc_result(err ? err : E_EXISTS);
 }

@@ -94,6 +94,8 @@ static err_t move_once(struct open_file *file, uint64_t offset, void *data, size
     err_t err = E_OK;
     if (file->epoll)
         return E_INVALID;
+    if (file->signals)
+        return writes ? E_INVALID : signalfd_read(file, data, bytes, count_out);
     if (file->kind == FILE_COUNTER) { /* its server never waits */
         while ((err = move_some(file, offset, data, bytes, writes, count_out)) == E_AGAIN &&
                !(file->flags & O_NONBLOCK))

@@ -20,4 +20,8 @@
 #ifndef _CS_PATH
 #define _CS_PATH 0
 #endif
+int getresuid(uid_t *real, uid_t *effective, uid_t *saved);
+int getresgid(gid_t *real, gid_t *effective, gid_t *saved);
+int setresuid(uid_t real, uid_t effective, uid_t saved);
+int setresgid(gid_t real, gid_t effective, gid_t saved);
 int getlogin_r(char *name, size_t room);

@@ -3,7 +3,9 @@
 
 #include <abi/paging.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <os/memory.h>
+#include <os/replica.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <sys/mman.h>
@@ -44,6 +46,7 @@ struct view {
     bool stores;              /* it has been mapped writable */
     struct os_memory replica; /* for a file that is served by another node; see remote_map.c */
     handle_t token;
+    uint64_t device, inode; /* the replica's key in the process server */
 };
 
 /* Maps a file whose Memory is `memory`, or that is remote if there is none. Blocks. */
@@ -64,7 +67,14 @@ static inline bool file_may_store(const struct open_file *file)
 }
 
 /* --- remote_map.c --- */
-#define REPLICA_BYTES (4ull << 30) /* of the file, which lie at the start of the Memory */
 err_t replica_open(struct view *v, const struct stat *status);
+/* Has the process server save the stores that are left when the last mapper ends. */
+err_t replica_protect(const struct view *v);
 /* Writes stores to the file, and with `refresh` brings the file's changes into the mapping. Blocks. */
 err_t replica_sync(const struct view *v, uint64_t offset, uint64_t bytes, bool refresh);
+
+/* --- named.c --- */
+#define NAMED_PATH_BYTES (NAME_MAX + sizeof "/dev/shm/.sem.")
+int named_path(const char *prefix, const char *name, char path[NAMED_PATH_BYTES]);
+/* Creates a file of `bytes` that begins with `start`. The name appears only then. Returns 0 or an errno value. */
+int named_create(const char *path, mode_t mode, const void *start, size_t start_bytes, uint64_t bytes);

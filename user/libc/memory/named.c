@@ -10,9 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "process/process.h"
-
-#define NAME_BYTES (NAME_MAX + sizeof "/dev/shm/")
+#include "memory/mapping.h"
 
 static struct open_semaphore {
     sem_t *at;
@@ -22,25 +20,26 @@ static struct open_semaphore {
 } * semaphores;
 static struct os_mutex lock;
 
-static int path_of(const char *prefix, const char *name, char path[NAME_BYTES])
+int named_path(const char *prefix, const char *name, char path[NAMED_PATH_BYTES])
 {
     name += strspn(name, "/");
     if (!*name || strchr(name, '/'))
         return libc_fail(EINVAL);
-    return (size_t)base_format(path, NAME_BYTES, "/dev/shm/%s%s", prefix, name) < NAME_BYTES ? 0
-                                                                                             : libc_fail(ENAMETOOLONG);
+    return (size_t)base_format(path, NAMED_PATH_BYTES, "/dev/shm/%s%s", prefix, name) < NAMED_PATH_BYTES
+               ? 0
+               : libc_fail(ENAMETOOLONG);
 }
 
 int shm_open(const char *name, int flags, mode_t mode)
 {
-    char path[NAME_BYTES];
-    return path_of("", name, path) ? -1 : open(path, flags | O_CLOEXEC | O_NOFOLLOW, mode);
+    char path[NAMED_PATH_BYTES];
+    return named_path("", name, path) ? -1 : open(path, flags | O_CLOEXEC | O_NOFOLLOW, mode);
 }
 
 int shm_unlink(const char *name)
 {
-    char path[NAME_BYTES];
-    return path_of("", name, path) ? -1 : unlink(path);
+    char path[NAMED_PATH_BYTES];
+    return named_path("", name, path) ? -1 : unlink(path);
 }
 
 int memfd_create(const char *name, unsigned flags)
@@ -56,25 +55,43 @@ int memfd_create(const char *name, unsigned flags)
 
 int sem_unlink(const char *name)
 {
-    char path[NAME_BYTES];
-    return path_of(".sem.", name, path) ? -1 : unlink(path);
+    char path[NAMED_PATH_BYTES];
+    return named_path(".sem.", name, path) ? -1 : unlink(path);
 }
 
-/* The name appears only once the value is in place. */
-static int create(const char *path, va_list arguments)
+/* Its pages are allocated now, so that a store to them cannot fail later. */
+static int allocate(int fd, uint64_t bytes)
 {
-    char draft[] = "/dev/shm/.sem-XXXXXX";
-    mode_t mode = va_arg(arguments, mode_t);
-    sem_t initial;
-    int fd = sem_init(&initial, true, va_arg(arguments, unsigned)) ? -1 : mkstemp(draft);
+    void *at = ftruncate(fd, (off_t)bytes) ? MAP_FAILED : mmap(NULL, bytes, PROT_WRITE, MAP_SHARED, fd, 0);
+    if (at == MAP_FAILED)
+        return -1;
+    const err_t err = os_pages_commit(at, pages_up(bytes));
+    munmap(at, bytes);
+    return err ? libc_fail(ENOSPC) : 0;
+}
+
+int named_create(const char *path, mode_t mode, const void *start, size_t start_bytes, uint64_t bytes)
+{
+    char draft[] = "/dev/shm/.new-XXXXXX";
+    int fd = mkstemp(draft);
     if (fd < 0)
         return errno;
-    bool made = write(fd, &initial, sizeof initial) == sizeof initial && !fchmod(fd, file_creation_mode(mode)) &&
+    bool made = write(fd, start, start_bytes) == (ssize_t)start_bytes &&
+                (bytes == start_bytes || !allocate(fd, bytes)) && !fchmod(fd, file_creation_mode(mode)) &&
                 !link(draft, path);
     int error = made ? 0 : errno;
     close(fd);
     unlink(draft);
     return error;
+}
+
+static int create(const char *path, va_list arguments)
+{
+    mode_t mode = va_arg(arguments, mode_t);
+    sem_t initial;
+    return sem_init(&initial, true, va_arg(arguments, unsigned))
+               ? errno
+               : named_create(path, mode, &initial, sizeof initial, sizeof initial);
 }
 
 /* Opening one semaphore twice gives the same address. */
@@ -103,9 +120,9 @@ static sem_t *attach(int fd)
 
 sem_t *sem_open(const char *name, int flags, ...)
 {
-    char path[NAME_BYTES];
+    char path[NAMED_PATH_BYTES];
     va_list arguments;
-    if (path_of(".sem.", name, path))
+    if (named_path(".sem.", name, path))
         return SEM_FAILED;
     va_start(arguments, flags);
     int error = flags & O_CREAT ? create(path, arguments) : 0;

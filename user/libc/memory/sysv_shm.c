@@ -1,5 +1,6 @@
 /* System V shared memory. A segment is a hidden file in /dev/shm: a page with its struct shmid_ds, then its data. The
  * file has one name for its id, which is its inode number, and one for its key. */
+#include <abi/mounts.h>
 #include <base/format.h>
 #include <idl/file.h>
 #include <stdlib.h>
@@ -111,10 +112,10 @@ int shmdt(const void *address)
 {
     uint64_t at = (uint64_t)address, end = at;
     struct region_info first, r;
-    if (!region_next(at, at + 1, &first) || first.start != at || first.offset != PAGE_BYTES ||
+    if (!region_next(at, at + 1, &first) || first.start != at || first.offset != MOUNT_MEMORY_OFFSET + PAGE_BYTES ||
         (first.flags & VM_PRIVATE) || !(first.memory_flags & MEMORY_FILE))
         return libc_fail(EINVAL);
-    while (region_next(end, end + 1, &r) && r.memory == first.memory && r.offset == PAGE_BYTES + (end - at))
+    while (region_next(end, end + 1, &r) && r.memory == first.memory && r.offset == first.offset + (end - at))
         end = r.end;
     return munmap((void *)at, end - at);
 }

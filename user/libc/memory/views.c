@@ -134,6 +134,8 @@ static err_t allow_stores(struct view *v, uint64_t offset, uint64_t bytes)
     err_t err = v->claims ? file_lock(v->file->handle, DEADLINE_NEVER, FILE_LOCK_EXCLUSIVE, false, FS_LOCK_MAPPING, 0,
                                       UINT64_MAX)
                           : E_OK;
+    if (!err && v->replica.at)
+        err = replica_protect(v);
     if (err)
         return err == E_AGAIN ? E_BUSY : err;
     v->stores = true;

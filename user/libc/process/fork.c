@@ -66,6 +66,8 @@ static void become_child(const struct new_child *child)
         timers_forked();
     if (pthreads_forked)
         pthreads_forked();
+    if (signalfds_forked)
+        signalfds_forked();
 }
 
 static err_t start_child(const struct new_child *child, handle_t process, handle_t thread)

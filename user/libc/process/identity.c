@@ -129,25 +129,37 @@ static err_t send_to_node(pid_t which, uint32_t number, uint64_t detail)
     return err;
 }
 
+static err_t send_signal(pid_t which, uint32_t number, uint64_t detail)
+{
+    if (which == getpid())
+        return number ? os_control(os_process(), OP_PROCESS_SIGNAL, number, detail, 0, 0).err : E_OK;
+    err_t err = process_signal(libc_process_server(), DEADLINE_NEVER, which, number, detail);
+    return err == E_NODE_BOUND ? send_to_node(which, number, detail) : err;
+}
+
 int shoal_signal_send(pid_t which, int number, uint64_t detail)
 {
     if (number < 0 || number >= SIGNAL_COUNT)
         return libc_fail(EINVAL);
-    if (which == getpid())
-        return number ? libc_result(os_control(os_process(), OP_PROCESS_SIGNAL, (uint64_t)number, detail, 0, 0).err)
-                      : 0;
-    err_t err = process_signal(libc_process_server(), DEADLINE_NEVER, which, (uint32_t)number, detail);
-    return process_result(err == E_NODE_BOUND ? send_to_node(which, (uint32_t)number, detail) : err);
+    const err_t err = send_signal(which, (uint32_t)number, detail);
+    signal_sent();
+    return process_result(err == E_FULL ? E_AGAIN : err);
 }
 
-static int send_signal(pid_t which, int number, uint64_t detail)
+uint64_t signal_queued_detail(pid_t to, uint32_t reason, union sigval value)
 {
-    return number < NSIG ? shoal_signal_send(which, number, detail) : libc_fail(EINVAL);
+    return to == getpid() ? signal_own_detail(reason, (uint64_t)value.sival_ptr)
+                          : SIGNAL_DETAIL(getpid() | SIGNAL_QUEUED, value.sival_int);
+}
+
+static int send_to_program(pid_t which, int number, uint64_t detail)
+{
+    return number == SIGNAL_CANCEL ? libc_fail(EINVAL) : shoal_signal_send(which, number, detail);
 }
 
 int kill(pid_t pid, int number)
 {
-    return send_signal(pid, number, SIGNAL_DETAIL(getpid(), 0));
+    return send_to_program(pid, number, SIGNAL_DETAIL(getpid(), 0));
 }
 
 int killpg(pid_t group, int number)
@@ -158,5 +170,5 @@ int killpg(pid_t group, int number)
 int sigqueue(pid_t pid, int number, union sigval value)
 {
     return pid <= 0 ? libc_fail(ESRCH)
-                    : send_signal(pid, number, SIGNAL_DETAIL(getpid() | SIGNAL_QUEUED, value.sival_int));
+                    : send_to_program(pid, number, signal_queued_detail(pid, SIGNAL_OWN_QUEUE, value));
 }

@@ -61,18 +61,3 @@ int shoal_linux_program(int fd, struct elf_linux *out)
     const err_t err = elf_linux_read(&(struct elf_source){read_handle, &file, (uint64_t)status.st_size}, out);
     return libc_result(err == E_WRONG_TYPE ? E_BAD_IMAGE : err);
 }
-
-struct inherited_user *shoal_inherited_user(void)
-{
-    static struct inherited_user user;
-    static bool known;
-    if (known)
-        return &user;
-    const struct inherited *from = os_inherited();
-    if (from && from->user.user.real != UINT32_MAX)
-        user = from->user;
-    else
-        user = (struct inherited_user){{getuid(), getuid(), getuid()}, {getgid(), getgid(), getgid()}, .trace_fd = -1};
-    known = true;
-    return &user;
-}

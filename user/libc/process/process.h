@@ -62,9 +62,24 @@ extern void (*cancellation_test)(void); /* NULL until a thread is cancelled */
 struct process_state process_own_state(void);
 
 /* --- signal.c --- */
+#define USER_SIGNALS (~SIGNAL_BIT(SIGNAL_CANCEL))
+
+static inline bool signal_is_valid(int number)
+{
+    return number > 0 && number < NSIG && number != SIGNAL_CANCEL;
+}
+
+/* Of a signal with a value, for process `to`. Only a signal to this process carries all of a pointer, and `reason`. */
+uint64_t signal_queued_detail(pid_t to, uint32_t reason, union sigval value);
+/* After this process has sent a signal: it may be pending here, and a signalfd must be readable at once. */
+void signal_sent(void);
 void signal_catch_cancel(void (*handler)(int));
 /* A new program keeps an ignored SIGCHLD, unless `reset`, but not its flags. `child`: HANDLE_NONE for this process. */
 void signal_pass_child_options(handle_t child, bool reset);
+
+/* --- owner.c: a lock in shared memory that ends with its holder. One at a time, and with signals held. --- */
+void shared_lock(uint32_t *word);
+void shared_unlock(uint32_t *word);
 
 /* --- wait.c --- */
 void child_describe(siginfo_t *info, uint32_t cause, uint32_t code);
@@ -155,5 +170,10 @@ err_t shared_maps_flush(void) __attribute__((weak));
 void poll_thread_ended(void) __attribute__((weak));
 void timers_forked(void) __attribute__((weak));
 union sigval timer_value(timer_t id) __attribute__((weak));
+void signalfds_forked(void) __attribute__((weak));
+void signalfds_update(void) __attribute__((weak));
+void signalfd_free(struct signal_file *signals) __attribute__((weak));
+/* Between blocking_begin and blocking_end. */
+err_t signalfd_read(struct open_file *file, void *to, size_t bytes, uint32_t *count_out) __attribute__((weak));
 void pthreads_forked(void) __attribute__((weak));
 void shared_maps_forked(void) __attribute__((weak));

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "ids.h"
 #include "process.h"
 
 #define INTERPRETERS_MAX 4
@@ -255,7 +256,7 @@ err_t program_finish(struct program *p, const struct descriptors *d, handle_t pr
     if (!p->inherited)
         return E_NO_MEMORY;
     limits_save(p->inherited);
-    p->inherited->user = *shoal_inherited_user();
+    ids_save(&p->inherited->user);
     p->inherited->descriptor_count = 0;
     for (int fd = 0; !err && fd < d->count; fd++)
         if (d->at[fd].file && !d->at[fd].close_on_exec)

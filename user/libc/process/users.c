@@ -22,26 +22,6 @@ static struct passwd root_user = {.pw_name = "root",
 static struct group root_group = {.gr_name = "root", .gr_passwd = "*", .gr_mem = no_members};
 static bool user_listed, group_listed;
 
-uid_t getuid(void)
-{
-    return os_account();
-}
-
-uid_t geteuid(void)
-{
-    return getuid();
-}
-
-gid_t getgid(void)
-{
-    return getuid();
-}
-
-gid_t getegid(void)
-{
-    return getuid();
-}
-
 static uid_t id_of(const char *name)
 {
     uint32_t account;
@@ -162,11 +142,6 @@ int getlogin_r(char *name, size_t room)
     return !user ? ENOENT : strlcpy(name, user->pw_name, room) < room ? 0 : ERANGE;
 }
 
-int getgroups(int room, gid_t groups[])
-{
-    return room < 0 ? libc_fail(EINVAL) : 0;
-}
-
 int getgrouplist(const char *user, gid_t group, gid_t *groups, int *count)
 {
     int room = *count;
@@ -175,51 +150,4 @@ int getgrouplist(const char *user, gid_t group, gid_t *groups, int *count)
         return -1;
     groups[0] = group;
     return 1;
-}
-
-/* Changing to another id fails: a program must not believe that it has dropped privileges. */
-int setuid(uid_t user)
-{
-    return user == getuid() ? 0 : libc_fail(getuid() ? EPERM : EINVAL);
-}
-
-int seteuid(uid_t user)
-{
-    return setuid(user);
-}
-
-int setgid(gid_t group)
-{
-    return setuid(group);
-}
-
-int setegid(gid_t group)
-{
-    return setuid(group);
-}
-
-int setreuid(uid_t real, uid_t effective)
-{
-    return (real != NO_USER && setuid(real)) || (effective != NO_USER && setuid(effective)) ? -1 : 0;
-}
-
-int setregid(gid_t real, gid_t effective)
-{
-    return setreuid(real, effective);
-}
-
-int setgroups(int count, const gid_t *groups)
-{
-    return count == 0 || (count == 1 && groups[0] == getgid()) ? 0 : libc_fail(EINVAL);
-}
-
-int initgroups(const char *user, gid_t group)
-{
-    return setgroups(1, &group);
-}
-
-/* No program runs with another user's id. */
-int issetugid(void)
-{
-    return 0;
 }

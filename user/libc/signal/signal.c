@@ -10,9 +10,7 @@
 
 #include "process/process.h"
 
-#define USER_SIGNALS (SIGNAL_BIT(NSIG) - 2)
-
-_Static_assert(SIGCHLD == SIGNAL_CHLD && SIGWINCH == SIGNAL_WINCH && NSIG == SIGNAL_CANCEL, "the kernel's numbers");
+_Static_assert(SIGCHLD == SIGNAL_CHLD && SIGWINCH == SIGNAL_WINCH && NSIG == SIGNAL_COUNT, "the kernel's numbers");
 _Static_assert(sizeof(mcontext_t) == sizeof(struct thread_registers), "the kernel's registers");
 
 /* Shared with the assembly files. */
@@ -87,7 +85,7 @@ struct sigaction shoal_signal_action(int number, const struct sigaction *action)
 
 int sigaction(int number, const struct sigaction *action, struct sigaction *before)
 {
-    if (number <= 0 || number >= NSIG || (action && (number == SIGKILL || number == SIGSTOP)))
+    if (!signal_is_valid(number) || (action && (number == SIGKILL || number == SIGSTOP)))
         return libc_fail(EINVAL);
     struct sigaction old = shoal_signal_action(number, action);
     if (before)
@@ -143,13 +141,18 @@ int sigaltstack(const stack_t *stack, stack_t *before)
 void shoal_signal_describe(siginfo_t *info, int number, uint64_t detail)
 {
     uint32_t sender = (uint32_t)detail, value = (uint32_t)(detail >> 32);
-    *info = (siginfo_t){
-        .si_signo = number, .si_code = sender ? SI_USER : SI_KERNEL, .si_pid = (pid_t)(sender & ~SIGNAL_QUEUED)};
+    *info = (siginfo_t){.si_signo = number,
+                        .si_code = sender ? SI_USER : SI_KERNEL,
+                        .si_pid = (pid_t)(sender & ~SIGNAL_QUEUED),
+                        .si_uid = getuid()};
     if (signal_is_own(detail)) {
-        const bool timer = signal_own_reason(detail) == SIGNAL_OWN_TIMER && timer_value;
+        static const int codes[] = {
+            SI_USER, [SIGNAL_OWN_QUEUE] = SI_QUEUE, [SIGNAL_OWN_TIMER] = SI_TIMER, [SIGNAL_OWN_MESSAGE] = SI_MESGQ};
         info->si_pid = getpid();
-        info->si_code = timer ? SI_TIMER : SI_USER;
-        info->si_value = timer ? timer_value(signal_own_value(detail)) : info->si_value;
+        info->si_code = codes[signal_own_reason(detail) <= SIGNAL_OWN_MESSAGE ? signal_own_reason(detail) : 0];
+        info->si_value.sival_ptr = (void *)signal_own_value(detail);
+        if (info->si_code == SI_TIMER && timer_value)
+            info->si_value = timer_value(signal_own_value(detail));
     } else if (sender & SIGNAL_QUEUED) {
         info->si_code = SI_QUEUE;
         info->si_value.sival_int = (int)value;
@@ -249,9 +252,14 @@ int sigprocmask(int how, const sigset_t *change, sigset_t *before)
     return error ? libc_fail(error) : 0;
 }
 
+uint64_t shoal_signals_pending(void)
+{
+    return process_own_state().pending & signals_mask(0, 0);
+}
+
 int sigpending(sigset_t *set)
 {
-    *set = process_own_state().pending & signals_mask(0, 0) & USER_SIGNALS;
+    *set = shoal_signals_pending() & USER_SIGNALS;
     return 0;
 }
 
@@ -270,12 +278,24 @@ void siglongjmp(sigjmp_buf buffer, int value)
 
 /* ---- signals to this thread ---- */
 
+void signal_sent(void)
+{
+    if (signalfds_update)
+        signalfds_update();
+}
+
+int shoal_signal_thread(handle_t thread, int number, uint64_t detail)
+{
+    const err_t err = os_control(thread, OP_THREAD_SIGNAL, (uint64_t)number, detail, 0, 0).err;
+    signal_sent();
+    return err == E_GONE ? libc_fail(ESRCH) : libc_result(err == E_FULL ? E_AGAIN : err);
+}
+
 int raise(int number)
 {
-    if (number <= 0 || number >= NSIG)
+    if (!signal_is_valid(number))
         return number ? libc_fail(EINVAL) : 0;
-    return libc_result(
-        os_control(os_self()->handle, OP_THREAD_SIGNAL, (uint64_t)number, SIGNAL_DETAIL(getpid(), 0), 0, 0).err);
+    return shoal_signal_thread(os_self()->handle, number, SIGNAL_DETAIL(getpid(), 0));
 }
 
 void signal_raise_pipe(void)

@@ -1,11 +1,11 @@
-/* Signal sets: bit N stands for signal N. */
+/* Signal sets: signal N is SIGNAL_BIT(N). */
 #include <signal.h>
 
-#include "libc.h"
+#include "process/process.h"
 
 static int check(int number)
 {
-    return libc_result(number > 0 && number < NSIG ? E_OK : E_INVALID);
+    return libc_result(signal_is_valid(number) ? E_OK : E_INVALID);
 }
 
 int sigemptyset(sigset_t *set)
@@ -16,7 +16,7 @@ int sigemptyset(sigset_t *set)
 
 int sigfillset(sigset_t *set)
 {
-    *set = (1ul << NSIG) - 2;
+    *set = USER_SIGNALS;
     return 0;
 }
 
@@ -24,7 +24,7 @@ int sigaddset(sigset_t *set, int number)
 {
     if (check(number))
         return -1;
-    *set |= 1ul << number;
+    *set |= SIGNAL_BIT(number);
     return 0;
 }
 
@@ -32,13 +32,13 @@ int sigdelset(sigset_t *set, int number)
 {
     if (check(number))
         return -1;
-    *set &= ~(1ul << number);
+    *set &= ~SIGNAL_BIT(number);
     return 0;
 }
 
 int sigismember(const sigset_t *set, int number)
 {
-    return check(number) ? -1 : (int)(*set >> number & 1);
+    return number == SIGNAL_CANCEL ? 0 : check(number) ? -1 : (*set & SIGNAL_BIT(number)) != 0;
 }
 
 int sigisemptyset(const sigset_t *set)

@@ -307,11 +307,10 @@ int pthread_getname_np(pthread_t thread, char *name, size_t capacity)
 
 int pthread_kill(pthread_t thread, int number)
 {
-    if (number < 0 || number >= NSIG)
-        return EINVAL;
-    if (number)
-        os_control(thread->thread->handle, OP_THREAD_SIGNAL, (uint64_t)number, SIGNAL_DETAIL(getpid(), 0), 0, 0);
-    return 0;
+    if (!signal_is_valid(number))
+        return number ? EINVAL : 0;
+    return shoal_signal_thread(thread->thread->handle, number, SIGNAL_DETAIL(getpid(), 0)) && errno == EAGAIN ? EAGAIN
+                                                                                                              : 0;
 }
 
 void pthread_testcancel(void)

@@ -1,8 +1,10 @@
 /* POSIX timers. One thread, started with the first timer, sends their signals. A timer has at most one signal pending;
  * further expiries count as overruns. A forked child has neither timers nor the thread. */
 #include <limits.h>
+#include <pthread.h>
 #include <shoal/runtime.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "process/process.h"
@@ -18,8 +20,11 @@ struct timer {
     handle_t clock_thread, target;
     int number; /* 0: no signal */
     union sigval value;
-    uint64_t due_ns, interval_ns; /* of its clock; 0: disarmed */
-    uint64_t overruns;            /* of the signal that was sent last */
+    uint64_t due_ns, interval_ns;          /* of its clock; 0: disarmed */
+    uint64_t overruns;                     /* of the signal that was sent last */
+    uint64_t earlier_overruns;             /* of the one before, which has been delivered */
+    void (*notify)(const struct timer *t); /* instead of a signal */
+    void (*function)(union sigval);
 };
 
 static struct os_mutex lock;
@@ -77,11 +82,15 @@ static uint64_t advance(struct timer *t, uint64_t now)
 static uint64_t run(struct timer *t)
 {
     const uint64_t now = clock_now(t), expiries = advance(t, now);
-    if (expiries && t->number) {
+    if (expiries && t->notify) {
+        t->overruns = expiries - 1;
+        t->notify(t);
+    } else if (expiries && t->number) {
         const err_t err = os_control(t->target ? t->target : os_process(),
                                      t->target ? OP_THREAD_SIGNAL : OP_PROCESS_SIGNAL, (uint64_t)t->number,
                                      signal_own_detail(SIGNAL_OWN_TIMER, (uint64_t)(t - timers)), SIGNAL_MERGE, 0)
                               .err;
+        t->earlier_overruns = err ? t->earlier_overruns : t->overruns;
         t->overruns = err ? t->overruns + expiries : expiries - 1;
     }
     return t->due_ns ? t->due_ns - now : 0;
@@ -100,7 +109,7 @@ static void send_signals(void *unused)
     for (;;) {
         uint64_t pause = INT64_MAX;
         for (struct timer *t = timers; t < timers + capacity; t++) {
-            const uint64_t left = t->due_ns && t->number ? run(t) : 0;
+            const uint64_t left = t->due_ns && (t->number || t->notify) ? run(t) : 0;
             pause = left ? MIN(pause, pause_for(t, left)) : pause;
         }
         os_cond_wait(&changed, &lock, pause == INT64_MAX ? DEADLINE_NEVER : os_clock(CLOCK_ID_MONOTONIC_NS) + pause);
@@ -127,7 +136,7 @@ int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t t
     if (clock_getres(clock, NULL) || (signals && (number <= 0 || number >= SIGNAL_COUNT)))
         return libc_fail(EINVAL);
     if (!signals && event->sigev_notify != SIGEV_NONE)
-        return libc_fail(event->sigev_notify == SIGEV_THREAD ? ENOTSUP : EINVAL);
+        return libc_fail(EINVAL);
     timers_lock();
     thread_runs = thread_runs || shoal_thread_start(send_signals, NULL) == 0;
     struct timer *t = thread_runs ? unused_timer() : NULL;
@@ -141,13 +150,6 @@ int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t t
     return t ? 0 : libc_fail(EAGAIN);
 }
 
-int timer_create(clockid_t clock, struct sigevent *restrict event, timer_t *restrict id)
-{
-    if (event && event->sigev_notify == SIGEV_SIGNAL && event->sigev_signo >= NSIG)
-        return libc_fail(EINVAL);
-    return shoal_timer_create(clock, event, HANDLE_NONE, id);
-}
-
 /* Returns with the lock held, or NULL with errno. */
 static struct timer *take(timer_t id)
 {
@@ -157,6 +159,41 @@ static struct timer *take(timer_t id)
     timers_unlock();
     errno = EINVAL;
     return NULL;
+}
+
+static void *call_function(void *copy)
+{
+    const struct timer t = *(struct timer *)copy;
+    free(copy);
+    t.function(t.value);
+    return NULL;
+}
+
+/* SIGEV_THREAD. Without memory the expiry is dropped. */
+static void start_thread(const struct timer *t)
+{
+    pthread_t thread;
+    struct timer *copy = malloc(sizeof *copy);
+    if (copy && !pthread_create(&thread, NULL, call_function, memcpy(copy, t, sizeof *t)))
+        pthread_detach(thread);
+    else
+        free(copy);
+}
+
+int timer_create(clockid_t clock, struct sigevent *restrict event, timer_t *restrict id)
+{
+    if (event && event->sigev_notify == SIGEV_SIGNAL && !signal_is_valid(event->sigev_signo))
+        return libc_fail(EINVAL);
+    if (!event || event->sigev_notify != SIGEV_THREAD)
+        return shoal_timer_create(clock, event, HANDLE_NONE, id);
+    const struct sigevent silent = {.sigev_notify = SIGEV_NONE, .sigev_value = event->sigev_value};
+    struct timer *t = shoal_timer_create(clock, &silent, HANDLE_NONE, id) ? NULL : take(*id);
+    if (!t)
+        return -1;
+    t->notify = start_thread;
+    t->function = event->sigev_notify_function;
+    timers_unlock();
+    return 0;
 }
 
 static struct itimerspec setting_of(struct timer *t)
@@ -177,7 +214,7 @@ int timer_settime(timer_t id, int flags, const struct itimerspec *restrict value
         *before = setting_of(t);
     t->due_ns = ns_of(first) ? ns_of(first) + (flags & TIMER_ABSTIME ? 0 : clock_now(t)) : 0;
     t->interval_ns = t->due_ns ? ns_of(interval) : 0;
-    t->overruns = 0;
+    t->overruns = t->earlier_overruns = 0;
     os_cond_signal(&changed);
     timers_unlock();
     return 0;
@@ -198,7 +235,8 @@ int timer_getoverrun(timer_t id)
     const struct timer *t = take(id);
     if (!t)
         return -1;
-    const int overruns = (int)MIN(t->overruns, INT_MAX);
+    const bool pending = t->number && (process_own_state().pending & SIGNAL_BIT(t->number));
+    const int overruns = (int)MIN(pending ? t->earlier_overruns : t->overruns, INT_MAX);
     timers_unlock();
     return overruns;
 }

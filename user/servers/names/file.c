@@ -152,7 +152,28 @@ static err_t file_handle_write(struct request *r, const struct file_write_in *in
         return pipes_write(file, r, in, out);
     if (file->kind == OPEN_COUNTER)
         return counters_write(file, in, out);
+    if (in->offset != FILE_OFFSET_OWN && old_shm_is_copying(file)) {
+        out->written = in->data_length;
+        return E_OK;
+    }
     return write_moving(file, in->offset, in->data, in->data_length, &out->written);
+}
+
+static err_t file_handle_merge(struct request *r, const struct file_merge_in *in, struct file_merge_out *out)
+{
+    struct open_file *file;
+    err_t err = file_for(r, OPEN_WRITE, &file);
+    if (!err && (file->kind != OPEN_MEMORY || in->offset > INT64_MAX || in->data_length > 8 * in->mask_length))
+        err = E_INVALID;
+    for (uint32_t first = 0, end; !err && first < in->data_length; first = end + 1) {
+        uint32_t written = 0;
+        for (end = first; end < in->data_length && ((const uint8_t *)in->mask)[end / 8] >> end % 8 & 1;)
+            end++;
+        if (end > first &&
+            !(err = write_moving(file, in->offset + first, (const uint8_t *)in->data + first, end - first, &written)))
+            err = written < end - first ? E_FULL : E_OK;
+    }
+    return err;
 }
 
 static err_t file_handle_write_bulk(struct request *r, const struct file_write_bulk_in *in,
@@ -176,6 +197,7 @@ static err_t file_handle_stat(struct request *r, const struct file_stat_in *in, 
     err_t err = file_for(r, 0, &file);
     if (err)
         return err;
+    old_shm_spoil_sums(file);
     struct file_attributes a = attributes_of_file(file);
     *out = (struct file_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
     return E_OK;
@@ -256,6 +278,8 @@ static err_t file_handle_seek(struct request *r, const struct file_seek_in *in, 
         return E_PIPE;
     if (in->whence > 2)
         return E_INVALID;
+    if (file->kind == OPEN_DEVICE)
+        return E_OK;
     int64_t base = in->whence == 0 ? 0 : in->whence == 1 ? (int64_t)file->position : (int64_t)file_bytes(file);
     int64_t position;
     if (__builtin_add_overflow(base, in->offset, &position) || position < 0)
@@ -391,6 +415,7 @@ static err_t no_terminal_owner(struct request *r, const struct file_terminal_own
 
 const struct file_server file_handlers = {.read = file_handle_read,
                                           .write = file_handle_write,
+                                          .merge = file_handle_merge,
                                           .read_bulk = file_handle_read_bulk,
                                           .write_bulk = file_handle_write_bulk,
                                           .stat = file_handle_stat,

@@ -5,6 +5,7 @@
  *     the file continues in a copy before it changes or is shared. */
 #include "names.h"
 
+#include <abi/mounts.h>
 #include <abi/paging.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -23,28 +24,29 @@ static bool is_in_use(const struct memfs_node *node)
 
 static err_t resize(handle_t memory, uint64_t bytes)
 {
-    return os_control(memory, OP_MEMORY_RESIZE, bytes, 0, 0, 0).err ? E_FULL : E_OK;
+    return os_control(memory, OP_MEMORY_RESIZE, MOUNT_MEMORY_OFFSET + bytes, 0, 0, 0).err ? E_FULL : E_OK;
 }
 
 static uint32_t put(handle_t memory, uint64_t offset, const void *from, uint32_t count)
 {
     uint64_t done = 0;
     if (count)
-        os_memory_rw(memory, offset, (void *)from, count, IPC_LEND_OUT, &done);
+        os_memory_rw(memory, MOUNT_MEMORY_OFFSET + offset, (void *)from, count, IPC_LEND_OUT, &done);
     return (uint32_t)done;
 }
 
 static void read_memory(const struct memfs_node *node, uint64_t offset, void *to, uint32_t count)
 {
     uint64_t done;
-    os_memory_rw(node->memory, offset, to, count, IPC_LEND_IN, &done); /* holes need no memory, so this cannot fail */
+    os_memory_rw(node->memory, MOUNT_MEMORY_OFFSET + offset, to, count, IPC_LEND_IN,
+                 &done); /* holes need no memory, so this cannot fail */
 }
 
 static void close_memory(struct memfs_node *node)
 {
     os_handle_close(node->memory);
     node->memory = HANDLE_NONE;
-    node->shared = false;
+    node->shared = node->widened = false;
     memory_count--;
 }
 
@@ -114,7 +116,7 @@ static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
 
 static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
 {
-    bool grows = offset + count > node->bytes;
+    bool grows = offset + count > node->bytes && !node->widened;
     if (!count || leave_private_users(node, node->bytes) || (grows && resize(node->memory, offset + count)))
         return 0;
     uint32_t done = put(node->memory, offset, from, count);
@@ -130,7 +132,8 @@ static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
         close_memory(node);
         return E_OK;
     }
-    if (leave_private_users(node, kept) || resize(node->memory, bytes))
+    if (leave_private_users(node, kept) || resize(node->memory, node->widened ? kept : bytes) ||
+        (node->widened && resize(node->memory, MEMFS_FILE_MAX)))
         return E_FULL;
     put(node->memory, kept, zeros, (uint32_t)(-kept % PAGE_BYTES)); /* fails only for a hole */
     return E_OK;
@@ -171,6 +174,14 @@ static err_t memory_of_node(struct memfs_node *node, bool shared)
     return err;
 }
 
+err_t mapping_widen(struct memfs_node *node)
+{
+    err_t err = memory_of_node(node, true);
+    if (!err && !(err = resize(node->memory, MEMFS_FILE_MAX)))
+        node->widened = true;
+    return err;
+}
+
 err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
 {
     const struct open_file *file = open_of_badge(r->badge);
@@ -190,6 +201,7 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     bool shared = in->flags & FILE_MAP_SHARED;
     bool stores = shared && (file->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
     err_t err = memory_of_node(node, shared);
+    out->offset = MOUNT_MEMORY_OFFSET;
     out->bytes = node->bytes;
     return err ? err : os_handle_dup(node->memory, READER_RIGHTS | (stores ? RIGHT_WRITE : 0), &out->memory);
 }

@@ -18,7 +18,7 @@
 struct memfs_node {
     uint8_t kind; /* enum file_kind; 0: free */
     bool linked;
-    bool shared; /* see `memory` */
+    bool shared, widened; /* see `memory` */
     uint16_t mode;
     uint32_t parent, first_child, last_child, next, previous;
     uint32_t same_hash; /* next in its hash bucket; MEMFS_ROOT ends the chain */

@@ -41,8 +41,9 @@ struct counter {
 /* An open file. Its endpoint's badge is its index + 1; badge 0 is the name space itself. */
 struct open_file {
     uint8_t kind;
-    uint8_t flags; /* enum open_flags */
-    uint32_t user; /* who opened it; 0: the admin role */
+    uint8_t flags;    /* enum open_flags */
+    bool by_old_name; /* see old_shm.c */
+    uint32_t user;    /* who opened it; 0: the admin role */
     uint32_t index;
     uint64_t position;
     union {
@@ -123,6 +124,15 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
 /* Updates the node's times if a mapping has stored to it. */
 void mapping_note_stores(struct memfs_node *node);
 uint64_t mapping_resident_bytes(const struct memfs_node *node);
+/* Shares the file's Memory, and keeps it as long as the largest file, which a program of release 0.2 expects. */
+err_t mapping_widen(struct memfs_node *node);
+
+/* old_shm.c */
+/* Replaces the canonical path that release 0.2 gives a named object by today's. False: it is no such path. */
+bool old_shm_rename(char path[PATH_BYTES_MAX]);
+err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, struct names_old_memory_out *out);
+void old_shm_spoil_sums(const struct open_file *file);
+bool old_shm_is_copying(const struct open_file *file);
 
 /* attributes.c */
 struct file_attributes attributes_of_node(uint32_t node);

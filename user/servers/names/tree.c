@@ -37,7 +37,10 @@ static bool is_bindable(const char *path)
 
 static err_t take_path(struct request *r, const char *text, struct path *out)
 {
-    return r->badge == 0 || names.user ? path_normalize(text, out) : E_ACCESS;
+    const err_t err = r->badge == 0 || names.user ? path_normalize(text, out) : E_ACCESS;
+    if (!err)
+        old_shm_rename(out->text);
+    return err;
 }
 
 /* ---- services and devices ---- */
@@ -217,11 +220,13 @@ static err_t find_or_create(const struct path *path, uint32_t flags, uint32_t mo
     return create_node(path->text, FILE_REGULAR, mode, node_out);
 }
 
-static err_t open_memory(struct request *r, const struct path *path, uint32_t flags, uint32_t mode,
+static err_t open_memory(struct request *r, const struct path *path, const struct names_open_in *in,
                          struct names_open_out *out)
 {
+    const uint32_t flags = in->flags;
+    struct open_file *file;
     uint32_t n;
-    err_t err = find_or_create(path, flags, mode, &n);
+    err_t err = find_or_create(path, flags, in->mode, &n);
     if (err)
         return err;
     n = memfs_content(&names.fs, n);
@@ -236,9 +241,10 @@ static err_t open_memory(struct request *r, const struct path *path, uint32_t fl
         return open_service(node, flags, out);
     if (node->kind == FILE_DIRECTORY && flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND))
         return E_IS_DIRECTORY;
-    err = open_make(OPEN_MEMORY, n, flags, &out->file, NULL);
+    err = open_make(OPEN_MEMORY, n, flags, &out->file, &file);
     if (err)
         return err;
+    file->by_old_name = starts_with(in->path, "/tmp") && starts_with(path->text, "/dev");
     if (flags & OPEN_TRUNCATE)
         memfs_truncate(&names.fs, n, 0, now_ns());
     out->file_give = true;
@@ -258,8 +264,7 @@ static err_t tree_open(struct request *r, const struct names_open_in *in, struct
         return E_INVALID;
     if (in->flags & OPEN_TRUNCATE && !(in->flags & OPEN_WRITE))
         return E_INVALID;
-    return is_in_memory(path.text) ? open_memory(r, &path, in->flags, in->mode, out)
-                                   : open_bundle(&path, in->flags, out);
+    return is_in_memory(path.text) ? open_memory(r, &path, in, out) : open_bundle(&path, in->flags, out);
 }
 
 /* ---- the rest ---- */
@@ -494,7 +499,9 @@ static err_t tree_pipe(struct request *r, const struct names_pipe_in *in, struct
 
 static err_t describe_for_check(void *unused, const char *path, struct file_attributes *out)
 {
-    return attributes_of_path(path, out);
+    struct path present;
+    const bool renamed = path_normalize(path, &present) == E_OK && old_shm_rename(present.text);
+    return attributes_of_path(renamed ? present.text : path, out);
 }
 
 err_t tree_dispatch(const void *handlers, struct request *r)
@@ -513,6 +520,7 @@ const struct names_server tree_handlers = {.open = tree_open,
                                            .bind = tree_bind,
                                            .pipe = tree_pipe,
                                            .counter = counters_make,
+                                           .old_memory = old_shm_memory,
                                            .attributes = tree_attributes,
                                            .change = tree_change,
                                            .link = tree_link,

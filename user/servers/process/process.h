@@ -204,9 +204,19 @@ PROCESS_HANDLER(reserve);
 /* False if the table is nearly full, and what is left is not for this caller. */
 bool caller_may_add_process(const struct request *r);
 
+/* service.c: a service of this node, with the caller's rights. */
+err_t lookup_for(const struct request *r, const char *name, handle_t *endpoint_out);
+
 /* shared.c */
 PROCESS_HANDLER(shared);
+PROCESS_HANDLER(write_back);
 void shared_token_closed(uint32_t index);
+
+/* write_back.c. Closes `file` and `token` when it is done; until then the token keeps the rest valid. */
+struct write_back {
+    handle_t memory, file, token;
+};
+void write_back_start(struct write_back *w);
 
 /* services.c: what the supervisor runs. Rows from `position` on, at most `room`, which is more than one answer of it
  * has. */

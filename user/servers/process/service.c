@@ -147,7 +147,7 @@ static err_t handle_load(struct request *r, const struct process_load_in *in, st
 }
 
 /* Waits until the service is published, which a server does for the admin role last. */
-static err_t lookup_for(const struct request *r, const char *name, handle_t *endpoint_out)
+err_t lookup_for(const struct request *r, const char *name, handle_t *endpoint_out)
 {
     uint32_t user = caller_user(r);
     err_t err = user == OWNER_UNPROVEN ? E_ACCESS : os_lookup(name, os_deadline_ms(LOOKUP_MS), endpoint_out);
@@ -235,6 +235,7 @@ const struct process_server process_handlers = {
     .set_terminal = serve_set_terminal,
     .terminal = serve_terminal,
     .shared = serve_shared,
+    .write_back = serve_write_back,
     .reserve = serve_reserve,
     .terminals = handle_terminals,
     .user_service = handle_user_service,

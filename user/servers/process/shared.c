@@ -1,15 +1,21 @@
 /* Where the processes of a node find the Memory behind a file that they map with MAP_SHARED. */
 #include "process.h"
 
+#include <abi/file.h>
+#include <idl/names.h>
+#include <os/service.h>
 #include <os/syscall.h>
 
 #define FILES_MAX 1024u
+#define NAMES_MS  2000u
 
 static struct shared_file {
     uint64_t device, inode;
     handle_t memory;
     uint32_t user;   /* user ids share no Memory, because this server cannot check who may write the file */
     uint32_t tokens; /* 0: free */
+    handle_t file;   /* that gets the stores which are left when the last token closes */
+    struct write_back saving;
 } files[FILES_MAX];
 
 static struct shared_file *find_or_free(uint64_t device, uint64_t inode)
@@ -24,6 +30,25 @@ static struct shared_file *find_or_free(uint64_t device, uint64_t inode)
     return unused;
 }
 
+static err_t mint_token(const struct shared_file *f, handle_t *token_out)
+{
+    return os_handle_mint(server_state.endpoint, BADGE_SHARED | (uint64_t)(f - files), RIGHT_TRANSFER, token_out);
+}
+
+/* For a program of release 0.2 that maps a named object of this node: the Memory that newer programs map too. */
+static bool find_old_memory(const struct request *r, const struct process_shared_in *in, handle_t *memory_out)
+{
+    struct handle_info info = {0};
+    handle_t names;
+    if (r->remote || lookup_for(r, "names", &names))
+        return false;
+    os_handle_info(names, &info);
+    const bool found = in->device == (info.serial << 16 ^ FILE_DEVICE_MEMORY) &&
+                       names_old_memory(names, os_deadline_ms(NAMES_MS), in->inode, memory_out) == E_OK;
+    os_handle_close(names);
+    return found;
+}
+
 err_t serve_shared(struct request *r, const struct process_shared_in *in, struct process_shared_out *out)
 {
     struct shared_file *f = find_or_free(in->device, in->inode);
@@ -31,20 +56,46 @@ err_t serve_shared(struct request *r, const struct process_shared_in *in, struct
         return r->remote ? E_NODE_BOUND : E_FULL;
     if (f->tokens && f->user != caller_user(r))
         return E_ACCESS;
-    err_t err =
-        os_handle_mint(server_state.endpoint, BADGE_SHARED | (uint64_t)(f - files), RIGHT_TRANSFER, &out->token);
+    err_t err = mint_token(f, &out->token);
     if (err)
         return err;
     if (!f->tokens)
-        *f = (struct shared_file){in->device, in->inode, request_take(r, in->fresh), caller_user(r), 0};
+        *f = (struct shared_file){.device = in->device, .inode = in->inode, .user = caller_user(r)};
+    if (!f->tokens && !find_old_memory(r, in, &f->memory))
+        f->memory = request_take(r, in->fresh);
     f->tokens++;
     out->token_give = true;
     out->memory = f->memory;
     return E_OK;
 }
 
+err_t serve_write_back(struct request *r, const struct process_write_back_in *in, struct process_write_back_out *out)
+{
+    struct shared_file *f = find_or_free(in->device, in->inode);
+    if (r->remote || !f || !f->tokens)
+        return E_NOT_FOUND;
+    if (f->user != caller_user(r))
+        return E_ACCESS;
+    if (f->file)
+        os_handle_close(f->file);
+    f->file = request_take(r, in->file);
+    return E_OK;
+}
+
+/* The write-back holds a token, so that a program that maps the file meanwhile sees the stores. */
 void shared_token_closed(uint32_t index)
 {
-    if (--files[index].tokens == 0)
-        os_handle_close(files[index].memory);
+    struct shared_file *f = &files[index];
+    if (--f->tokens > 0)
+        return;
+    f->saving = (struct write_back){f->memory, f->file, HANDLE_NONE};
+    f->file = HANDLE_NONE;
+    if (f->saving.file && mint_token(f, &f->saving.token) == E_OK) {
+        f->tokens++;
+        write_back_start(&f->saving);
+        return;
+    }
+    if (f->saving.file)
+        os_handle_close(f->saving.file);
+    os_handle_close(f->memory);
 }

@@ -308,6 +308,31 @@ static void threads(void)
     CHECK(pthread_join(all[0], results) == 0 && results[0] == PTHREAD_CANCELED);
 }
 
+/* The holder ends in a way that runs none of its own code. */
+static void robust_mutexes(void)
+{
+    pthread_mutex_t *shared = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    pthread_mutexattr_t attributes;
+    int ends[2];
+    char byte;
+    pthread_mutexattr_init(&attributes);
+    pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
+    pthread_mutexattr_setpshared(&attributes, PTHREAD_PROCESS_SHARED);
+    CHECK(pthread_mutex_init(shared, &attributes) == 0 && pipe(ends) == 0);
+    for (int way = 0; way < 3; way++) {
+        const pid_t child = fork();
+        if (child == 0) {
+            CHECK(pthread_mutex_lock(shared) == 0 && write(ends[1], "x", 1) == 1 && usleep(50000) == 0);
+            if (way == 2)
+                execl("/proc/self/exe", "calls", "--user", NULL);
+            raise(SIGKILL);
+        }
+        CHECK(read(ends[0], &byte, 1) == 1 && (way == 0 || status_of(child) >= 0));
+        CHECK((way == 0 ? pthread_mutex_lock : pthread_mutex_trylock)(shared) == EOWNERDEAD);
+        CHECK(pthread_mutex_consistent(shared) == 0 && pthread_mutex_unlock(shared) == 0);
+    }
+}
+
 static void spawning(void)
 {
     static char *arguments[] = {"other name", "--name", NULL};
@@ -418,6 +443,30 @@ static void network(void)
     CHECK(getsockname(fd, (struct sockaddr *)&name, &bytes) == 0 && bytes == 8 && name.sun_family == AF_UNIX);
 }
 
+/* To a port on loopback that this test has just given up. */
+static void datagram_errors(void)
+{
+    struct sockaddr_in closed = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}}, to = {0};
+    socklen_t bytes = sizeof closed;
+    const int gone = socket(AF_INET, SOCK_DGRAM, 0), on = 1;
+    struct pollfd plain = {socket(AF_INET, SOCK_DGRAM, 0), POLLIN}, queued = {socket(AF_INET, SOCK_DGRAM, 0), 0};
+    _Alignas(struct cmsghdr) char control[100];
+    struct msghdr message = {&to, sizeof to, .msg_control = control, .msg_controllen = sizeof control};
+    CHECK(bind(gone, (struct sockaddr *)&closed, bytes) == 0 &&
+          getsockname(gone, (struct sockaddr *)&closed, &bytes) == 0);
+    CHECK(connect(plain.fd, (struct sockaddr *)&closed, bytes) == 0 && close(gone) == 0);
+    while (send(plain.fd, "x", 1, 0) == 1 && poll(&plain, 1, 1000) == 0)
+        continue;
+    FAILS(recv(plain.fd, control, 1, MSG_DONTWAIT), ECONNREFUSED);
+    CHECK(setsockopt(queued.fd, SOL_IP, IP_RECVERR, &on, sizeof on) == 0);
+    FAILS(recvmsg(queued.fd, &message, MSG_ERRQUEUE), EAGAIN);
+    CHECK(sendto(queued.fd, "x", 1, 0, (struct sockaddr *)&closed, bytes) == 1 && poll(&queued, 1, WAIT_MS) == 1);
+    CHECK(recvmsg(queued.fd, &message, MSG_ERRQUEUE) == 0 && to.sin_port == closed.sin_port);
+    const struct cmsghdr *error = (struct cmsghdr *)control;
+    CHECK(error->cmsg_level == SOL_IP && error->cmsg_type == IP_RECVERR && *(int *)CMSG_DATA(error) == ECONNREFUSED);
+    CHECK(queued.revents == POLLERR && poll(&queued, 1, 0) == 0);
+}
+
 #define TEST(name)                                                                                                     \
     {                                                                                                                  \
 #name, name                                                                                                    \
@@ -434,12 +483,14 @@ static const struct {
              TEST(signal_descriptors),
              TEST(input_signals),
              TEST(threads),
+             TEST(robust_mutexes),
              TEST(spawning),
              TEST(user_ids),
              TEST(clocks),
              TEST(proc_and_sys),
              TEST(inode_numbers),
-             TEST(network)};
+             TEST(network),
+             TEST(datagram_errors)};
 
 static bool selected(const char *name, char **argv)
 {

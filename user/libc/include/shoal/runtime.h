@@ -21,10 +21,19 @@ err_t shoal_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadlin
 /* A detached thread that starts with all signals blocked, and is no pthread. */
 int shoal_thread_start(void (*entry)(void *), void *argument);
 _Noreturn void shoal_thread_exit(void);
+/* The calling thread's id as an owner of locks (abi/held_locks.h). No other thread of the node has it. */
+uint32_t shoal_thread_id(void);
+/* Does now what the end of the calling thread would do to its locks, and forgets their list. */
+void shoal_release_held_locks(void);
 
 /* Returns the action from before. */
 struct sigaction shoal_signal_action(int number, const struct sigaction *action);
 int shoal_signal_send(pid_t which, int number, uint64_t detail);
+int shoal_signal_thread(handle_t thread, int number, uint64_t detail);
+/* Those that the calling thread blocks. */
+uint64_t shoal_signals_pending(void);
+int shoal_signalfd(int fd, uint64_t set, int flags);
+bool shoal_is_signalfd(int fd);
 /* Blocks until a signal of `set` is pending, removes it and returns its number. */
 int shoal_signal_take(uint64_t set, uint64_t deadline, uint64_t *detail_out);
 void shoal_signal_describe(siginfo_t *info, int number, uint64_t detail);

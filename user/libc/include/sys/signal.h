@@ -45,8 +45,13 @@ typedef __sigset_t sigset_t;
 #define SIGIOT  SIGABRT
 #define SIGCLD  SIGCHLD
 #define SIGPOLL SIGIO
-#define NSIG    32
-#define _NSIG   NSIG
+
+/* 32 and 33 are left to C libraries, as on Linux. */
+#define SIGRTMIN 34
+#define SIGRTMAX 64
+
+#define NSIG  65
+#define _NSIG NSIG
 
 #define SIG_SETMASK 0
 #define SIG_BLOCK   1

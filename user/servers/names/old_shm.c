@@ -1,0 +1,72 @@
+/* Named shared memory and semaphores of programs that were built with the SDK of release 0.2.
+ *
+ * Such a program looks for them in /tmp, asks the process server for their Memory, and expects a header in front of
+ * their pages. Under the header's lock it compares each page with a checksum there, and copies the page to or from the
+ * file. Here that Memory is the file's own, so a copy in either direction would undo the stores of other programs:
+ *   - Each round begins with file.stat, which spoils the checksums. So every page counts as changed and none is read.
+ *   - What the program writes while the lock is held is dropped. */
+#include "names.h"
+
+#include <abi/mounts.h>
+#include <base/format.h>
+#include <os/syscall.h>
+#include <string.h>
+
+#define SUMS_OFFSET 8u /* behind the lock */
+
+bool old_shm_rename(char path[PATH_BYTES_MAX])
+{
+    enum { PREFIX = sizeof "/tmp/.shm." - 1 };
+    char name[PATH_PART_MAX + 1];
+    const bool semaphore = strncmp(path, "/tmp/.sem.", PREFIX) == 0;
+    if ((!semaphore && strncmp(path, "/tmp/.shm.", PREFIX) != 0) || strchr(path + PREFIX, '/') ||
+        strlen(path + PREFIX) >= sizeof name)
+        return false;
+    strcpy(name, path + PREFIX);
+    if (!*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+        return false;
+    base_format(path, PATH_BYTES_MAX, MOUNT_SHARED_MEMORY "/%s%s", semaphore ? ".sem." : "", name);
+    return true;
+}
+
+/* The Memory is always writable, so the caller's user must have the file open for writing. */
+err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, struct names_old_memory_out *out)
+{
+    for (const struct open_file *file = names.files; !r->remote && file < names.files + NAMES_FILES_MAX; file++) {
+        if (file->kind != OPEN_MEMORY || !file->by_old_name || file->user != names.user ||
+            (file->flags & (OPEN_READ | OPEN_WRITE | OPEN_APPEND)) != (OPEN_READ | OPEN_WRITE))
+            continue;
+        struct memfs_node *node = &names.fs.nodes[file->index];
+        if (node->inode != in->inode || node->kind != FILE_REGULAR)
+            continue;
+        const err_t err = mapping_widen(node);
+        out->memory = node->memory;
+        return err;
+    }
+    return E_NO_ENTRY;
+}
+
+static const struct memfs_node *widened_node(const struct open_file *file)
+{
+    return file->by_old_name && names.fs.nodes[file->index].widened ? &names.fs.nodes[file->index] : NULL;
+}
+
+void old_shm_spoil_sums(const struct open_file *file)
+{
+    const struct memfs_node *node = widened_node(file);
+    uint64_t spoiled[64], done;
+    const uint64_t bytes = node ? (node->bytes / PAGE_BYTES + 1) * sizeof *spoiled : 0;
+    memset(spoiled, 0xff, sizeof spoiled);
+    for (uint64_t at = 0; at < bytes; at += sizeof spoiled)
+        os_memory_rw(node->memory, SUMS_OFFSET + at, spoiled, sizeof spoiled, IPC_LEND_OUT, &done);
+}
+
+bool old_shm_is_copying(const struct open_file *file)
+{
+    const struct memfs_node *node = widened_node(file);
+    uint32_t lock = 0;
+    uint64_t done;
+    if (node)
+        os_memory_rw(node->memory, 0, &lock, sizeof lock, IPC_LEND_IN, &done);
+    return lock != 0;
+}
