@@ -129,7 +129,7 @@ static err_t check_open(const struct names_open_in *in, const struct asker *aske
         return E_EXISTS;
     bool is_stored = p.file.kind == FILE_REGULAR || p.file.kind == FILE_DIRECTORY || p.file.kind == FILE_PIPE;
     bool writes = in->flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND) || !is_stored; /* an endpoint allows both */
-    bool reads = in->flags & OPEN_READ || !writes;
+    bool reads = in->flags & OPEN_READ || !writes || p.file.kind == FILE_DIRECTORY;     /* any handle lists it */
     if (p.file.kind == FILE_SYMLINK)
         return E_SYMLINK;
     return permits(asker->user, &p.file, (writes ? MAY_WRITE : 0) | (reads ? MAY_READ : 0)) ? E_OK : E_ACCESS;

@@ -241,6 +241,9 @@ static void forget_a_write(enum forgetting how)
     if (below(2))
         restart(2);
     EXPECT_ERROR(read_file(on(2), "balance", &read), E_IO);
+    struct departure departure; /* node 1 has the only copy */
+    OK(departure_ask(on(3), 1, FS_DEPART_REMOVE, &departure));
+    EXPECT(departure.verdict == FS_DEPARTURE_REFUSED);
     power_on(1);
     expect_file(on(1), "balance", new);
     await_health(on(1));
@@ -276,12 +279,37 @@ static void forget_a_promise(void)
     free(image);
 }
 
+/* A checkpoint comes between the start of a commit and its change, and the change's log group is then lost. */
+static void forget_a_write_after_a_checkpoint(void)
+{
+    struct value *value;
+    const struct record_header counter = {RECORD_VERSION, RECORD_COUNTER};
+    OK(register_read(on(1), FIRST_COUNTER, &value));
+    power_off(3);
+    OK(register_swap(on(1), value, NO_BYTES, HOUSEKEEPING, &value));
+    pause_for(10 * SECOND);
+    on(2)->replica.store->v2->changed_bytes += 1u << 30;
+    OK(register_swap(on(1), value, SLICE_OF(counter), HOUSEKEEPING, &value));
+    power_off(1);
+    power_off(2);
+    destroy_all(2, LOG_GROUP, 0, 0);
+    power_on(2);
+    power_on(3);
+    OK(volume_open(on(2)));
+    EXPECT_ERROR(register_read(on(2), FIRST_COUNTER, &value), E_IO);
+    power_on(1);
+    await_health(on(1));
+    OK(register_read(on(1), FIRST_COUNTER, &value));
+    OK(register_swap(on(1), value, NO_BYTES, HOUSEKEEPING, NULL));
+}
+
 void scenario_forgetting(void)
 {
     start_with_samples(3);
     for (enum forgetting how = 0; how < FORGETTINGS; how++)
         forget_a_write(how);
     forget_a_promise();
+    forget_a_write_after_a_checkpoint();
     expect_no_garbage(on(1), 0);
 }
 
@@ -321,6 +349,20 @@ void scenario_lost_pages(void)
     expect_no_garbage(on(1), 0);
     struct fs_status status = status_of(on(1), &sum); /* also the blocks that only lost pages named are free */
     EXPECT(status.free_bytes > status.total_bytes / 100 * 98);
+}
+
+/* A store that has lost a page of chunks does not hold up the eviction of a node that is down. */
+void scenario_doubt_during_eviction(void)
+{
+    start_with_samples(4);
+    power_off(4);
+    destroy_page(2, CHUNK_PAGE, 0);
+    restart(2);
+    OK(volume_open(on(2)));
+    OK(sweep_everywhere(on(1), FS_REPAIR));
+    await_health(on(1));
+    EXPECT(on(1)->ring->current.count == 3);
+    expect_all_copies();
 }
 
 /* Registers that the collector leaves alone. */

@@ -45,6 +45,7 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"conversion", scenario_conversion},
                                            {"repair cost", scenario_repair_cost},
                                            {"births", scenario_births},
+                                           {"doubt during eviction", scenario_doubt_during_eviction},
                                            {"interrupted renames", scenario_interrupted_renames}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */

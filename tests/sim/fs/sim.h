@@ -163,6 +163,7 @@ void scenario_departure(void);
 void scenario_crowded_departure(void);
 void scenario_names(void);
 void scenario_births(void);
+void scenario_doubt_during_eviction(void);
 void scenario_interrupted_renames(void);
 void scenario_bad_sectors(void);
 void scenario_read_errors(void);

@@ -13,7 +13,7 @@
 #define SUSPECT_SLOTS       256u
 
 /* The cluster's format levels from which these may be written. */
-enum { LEVEL_STORE_FORMAT2 = 4, LEVEL_PATCHES = 4, LEVEL_BIRTHS = 4, LEVEL_WHOLE_FILES = 4 };
+enum { LEVEL_STORE_FORMAT2 = 4, LEVEL_PATCHES = 4, LEVEL_BIRTHS = 4, LEVEL_WHOLE_FILES = 4, LEVEL_SPARES = 4 };
 
 /* Registers with fixed ids. */
 enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };
@@ -54,7 +54,7 @@ struct fs {
     struct {
         bool started;
         struct queue inbox;
-        struct queue unmarked; /* replies to RPC_MARK that wait for the mark */
+        struct queue unmarked; /* replies that wait for the mark */
         struct event arrived, drained, committed, mark_wanted;
         struct store *store; /* NULL until the task has started */
         bool awaits_erasing;

@@ -92,7 +92,8 @@ enum report_flags {
     REPORT_MOUNTED = 1,
     REPORT_IN_MEMORY = 2,
     REPORT_CORRUPT = 4,
-    REPORT_STUCK = 8 /* it has lost registers that it cannot get back from the other replicas */
+    REPORT_STUCK = 8,    /* it has lost registers that it cannot get back from the other replicas */
+    REPORT_IN_DOUBT = 16 /* it does not vote on some registers */
 };
 
 struct report {

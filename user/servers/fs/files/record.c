@@ -2,6 +2,8 @@
  * holds both the old and the new value, and commits by swapping the transaction record. Deleting a pending record
  * aborts. Whoever meets an intent can finish the work.
  *   - The record exists before any intent names it, because a missing record means an abort.
+ *   - Below format level 4 a pending record names its registers too. Release 0.2 finishes only those that it first
+ * read.
  *   - A committed record is deleted only when no intent names it.
  * A series of transactions takes two steps for each, since the commit also creates the next record. The server then
  * treats its cached intents as their outcome, and the reaper replaces those that no later change has. */
@@ -17,7 +19,7 @@ struct PACKED intent {
     uint32_t old_bytes;
 };
 
-/* Once it is committed, it is followed by the ids of its registers. */
+/* Followed by the ids of its registers, unless it is a spare. */
 struct PACKED transaction {
     struct record_header header;
     uint8_t committed;
@@ -106,13 +108,27 @@ static struct value *take(struct value **place)
     return value;
 }
 
-static err_t begin_transaction(struct fs *fs, struct terms terms, struct value **record)
+static struct array encode_transaction(struct slice writes, bool committed)
+{
+    struct transaction head = {pending.header, committed};
+    struct array payload = {0};
+    array_add(&payload, SLICE_OF(head));
+    EACH (const struct record_write, write, writes) {
+        array_add(&payload, SLICE_OF(write->expected->id));
+    }
+    return payload;
+}
+
+static err_t begin_transaction(struct fs *fs, struct slice writes, struct terms terms, struct value **record)
 {
     if (fs->transactions.spare && host_now() < fs->transactions.spare_until) {
         *record = take(&fs->transactions.spare);
         return E_OK;
     }
-    return register_create(fs, fs_take_ids(fs, 1), SLICE_OF(pending), terms, record);
+    struct array payload = encode_transaction(writes, false);
+    err_t err = register_create(fs, fs_take_ids(fs, 1), array_slice(&payload), terms, record);
+    array_free(&payload);
+    return err;
 }
 
 /* Sets intents[i] for each that was placed. An error other than a conflict comes first. */
@@ -168,16 +184,12 @@ bool transaction_drop_spare(struct fs *fs, uint64_t id)
 /* Also creates the record for the next transaction. */
 static err_t commit_transaction(struct fs *fs, struct slice writes, struct terms terms, const struct value *record)
 {
-    struct transaction head = {pending.header, true};
-    struct array payload = {0};
-    array_add(&payload, SLICE_OF(head));
-    EACH (const struct record_write, write, writes) {
-        array_add(&payload, SLICE_OF(write->expected->id));
-    }
+    bool makes_spare = fs_has_level(fs, LEVEL_SPARES);
+    struct array payload = encode_transaction(writes, true);
     struct swap swaps[] = {{.expected = record, .payload = array_slice(&payload), .terms = terms},
                            {.id = fs_take_ids(fs, 1), .payload = SLICE_OF(pending), .terms = {.growth = true}}};
     uint64_t started = host_now();
-    register_swap_many(fs, swaps, 2);
+    register_swap_many(fs, swaps, 1 + makes_spare);
     keep_spare(fs, swaps[1].result, started);
     value_drop(swaps[0].result);
     array_free(&payload);
@@ -215,7 +227,7 @@ err_t records_swap(struct fs *fs, struct slice writes, struct terms terms)
     if (count == 1)
         return register_swap(fs, first->expected, buffer_slice(first->payload), terms, NULL);
     struct value *record;
-    TRY(begin_transaction(fs, terms, &record));
+    TRY(begin_transaction(fs, writes, terms, &record));
     struct value **intents = allocate(count * sizeof(struct value *));
     err_t err = place_intents(fs, record->id, writes, terms, intents);
     bool aborted = err == E_FULL;

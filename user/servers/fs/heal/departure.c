@@ -24,6 +24,12 @@ static bool is_up(const struct inquiry *q, const struct member *member)
     return survey_state(&q->survey, q->ring, member) == FS_STORE_UP;
 }
 
+/* A store that has forgotten something cannot stand in for the one that leaves. */
+static bool is_reliable(const struct inquiry *q, const struct member *member)
+{
+    return is_up(q, member) && !(survey_of_member(&q->survey, member)->report.flags & REPORT_IN_DOUBT);
+}
+
 static bool has_quorum(const struct inquiry *q)
 {
     bool missing[FS_STORES_MAX] = {0}, abandoned[FS_STORES_MAX] = {0};
@@ -52,7 +58,7 @@ static void judge_irreplaceable(const struct inquiry *q, const struct members *t
     uint32_t others = target->count - 1;
     for (const struct member *other = target->at; other < target->at + target->count; other++) {
         bool drained = survey_of_member(&q->survey, other)->node.drained;
-        if (other->node != q->node && (drained || !is_up(q, other))) {
+        if (other->node != q->node && (drained || !is_reliable(q, other))) {
             SAY(d, FS_DEPARTURE_REFUSED, "no other store can take its part of /data, and node %u %s", other->node,
                 drained ? "is drained too" : "has no working store");
             return;
@@ -94,7 +100,7 @@ static void judge(struct inquiry *q, struct departure *d)
     const struct member *member = members_on_node(&q->ring->target, q->node);
     member = member ? member : members_on_node(&q->ring->current, q->node);
     for (uint32_t i = 0; i < q->ring->current.count; i++)
-        q->absent[i] = !is_up(q, &q->ring->current.at[i]);
+        q->absent[i] = !is_reliable(q, &q->ring->current.at[i]);
     if (member && is_up(q, member))
         judge_present(q, d);
     else if (member && !member->abandoned)
@@ -111,6 +117,10 @@ static err_t inquire(struct fs *fs, uint32_t node, bool removes, struct departur
         err = survey_take(fs, &q.survey, NULL);
     q.ring = fs->ring;
     q.repairing = status.health == FS_REPAIRING || status.epoch != q.ring->epoch;
+    EACH (const struct fs_store_row, row, rows) { /* a worse health hides a repair */
+        q.repairing |= row->state != FS_STORE_SPARE && row->state != FS_STORE_FOREIGN &&
+                       (row->activity == FS_REPAIR || row->incomplete);
+    }
     if (!err)
         judge(&q, d);
     array_free(&rows);

@@ -127,18 +127,20 @@ static err_t delete_group(struct fs *fs, struct slice group, struct array *left)
     struct value *values[GROUP_REGISTERS];
     struct swap swaps[GROUP_REGISTERS];
     struct array chunks = {0};
-    struct inode inode;
+    struct inode inodes[GROUP_REGISTERS];
+    err_t outcomes[GROUP_REGISTERS];
     for (size_t i = 0; i < count; i++)
         ids[i] = items[i].id;
     err_t err = register_read_many(fs, ids, count, values);
-    for (size_t i = 0; i < count && !err; i++)
-        if (is_deletable(items[i], values[i], &inode) && values[i]->payload.bytes)
+    for (size_t i = 0; i < count && !err; i++) {
+        outcomes[i] = is_deletable(items[i], values[i], &inodes[i]) ? E_OK : E_CONFLICT;
+        if (!outcomes[i] && values[i]->payload.bytes)
             swaps[swap_count++] = (struct swap){.expected = values[i], .payload = NO_BYTES};
+    }
     register_swap_many(fs, swaps, swap_count);
     for (size_t i = 0, at = 0; i < count && !err; i++) {
-        err_t outcome = is_deletable(items[i], values[i], &inode) ? E_OK : E_CONFLICT;
-        if (!outcome && values[i]->payload.bytes)
-            outcome = swaps[at++].err;
+        err_t outcome = at < swap_count && swaps[at].expected == values[i] ? swaps[at++].err : outcomes[i];
+        struct inode inode = inodes[i];
         if (outcome)
             array_add(left, SLICE_OF(items[i]));
         else if (inode.fields.level)

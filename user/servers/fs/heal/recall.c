@@ -16,6 +16,7 @@ struct batch {
     struct doubt range; /* `last` shrinks to where all lists are complete */
     struct array ids;   /* ordered */
     bool complete, member_is_down;
+    bool skipped_member; /* one may be down for chunks, of which any copy will do */
 };
 
 static void add_id(struct array *ids, uint64_t id)
@@ -53,8 +54,12 @@ static void list_member(struct sweep *s, const struct member *member, struct bat
     if (!err || err == E_BUSY)
         add_list(b, buffer_slice(call.reply), chunks ? sizeof(struct chunk_header) : sizeof(struct packed_id),
                  chunks ? offsetof(struct chunk_header, id) : 0);
-    b->complete &= !err || (err == E_BUSY && member->store == s->store);
-    b->member_is_down |= err && err != E_BUSY;
+    if (err && chunks && !b->skipped_member && member->store != s->store && s->fs->ring->current.count > 2) {
+        b->skipped_member = true;
+    } else {
+        b->complete &= !err || (err == E_BUSY && member->store == s->store);
+        b->member_is_down |= err && err != E_BUSY;
+    }
     rpc_end(s->fs, &call);
     buffer_drop(last);
 }

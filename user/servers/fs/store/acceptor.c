@@ -162,6 +162,8 @@ err_t acceptor_serve(struct store *s, const struct envelope *request, struct buf
         return scan(s, id, body, reply);
     if (!id || !slice_get(body, &ballot, sizeof ballot))
         return E_BAD_MESSAGE;
+    if (ballot.round == UINT64_MAX && op != RPC_PURGE) /* it has no next ballot to promise */
+        return E_BAD_MESSAGE;
     const struct register_state *state = state_of(s, id);
     if (op == RPC_READ && state->id == id && !paxos_compare(ballot, state->acceptor.accepted) && !in_doubt(s, id) &&
         !is_void(s, state->acceptor)) {

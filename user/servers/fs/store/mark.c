@@ -5,7 +5,7 @@
  *    before a mount is therefore always detected.
  * 3. The mark follows as soon as the store is quiet, and within MARK_INTERVAL if it is not.
  * 4. A proposer asks for the mark at once if a vote that is forgotten could change its outcome (quorum/rollback.c).
- *    Other votes are on all replicas. They are marked before catch-up stops comparing them (heal/sweep.c). */
+ *    Other votes are on all replicas. Catch-up restores those, since a comparison also waits for the mark. */
 #include "store/store.h"
 
 #define SERIES_BITS   40 /* the low bits of a stamp count the commits of one mount */
@@ -21,6 +21,9 @@ struct marked {
 static err_t put_mark(struct store *s)
 {
     err_t err = host_mark_put(s->fs, s->id, s->durable_stamp);
+    if (err == E_FULL && !s->cannot_mark)
+        host_log(s->fs, "the cluster's key table is full, so a rollback of the data partition would go unnoticed");
+    s->cannot_mark = err == E_FULL;
     return err == E_FULL ? E_OK : err; /* a full key table must not stop /data */
 }
 
@@ -86,7 +89,8 @@ void mark_task(struct fs *fs)
         if (!err)
             marked = next;
         for (struct envelope *reply; (reply = queue_pop(&replies));) {
-            rpc_make_reply(reply, err ? E_AGAIN : E_OK, NULL);
+            if (err)
+                rpc_make_reply(reply, E_AGAIN, NULL);
             rpc_send(fs, reply);
         }
     }

@@ -115,6 +115,8 @@ static struct buffer *make_report(struct store *s)
         report.row.activity = FS_SCRUB;
     if (s->state.doubt_count)
         report.swept_epoch = 0;
+    if (doubt_overlaps(s, (struct doubt){TABLE_REGISTERS, 0, UINT64_MAX}))
+        report.flags |= REPORT_IN_DOUBT;
     if (fs->sweep.unreadable || (s->state.doubt_count && fs->sweep.recall_stuck))
         report.flags |= REPORT_STUCK;
     memcpy(report.row.domain, fs->domain, sizeof fs->domain);
@@ -194,7 +196,7 @@ static void serve_batch(struct store *s)
         host_wake(&fs->replica.drained);
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
         err_t err = serve(s, envelope, &reply);
-        bool awaits_mark = envelope->header.op == RPC_MARK && !err;
+        bool awaits_mark = (envelope->header.op == RPC_MARK || envelope->header.op == RPC_COMPARE) && !err;
         rpc_make_reply(envelope, err, reply);
         if (awaits_mark)
             queue_push(&unmarked, envelope);

@@ -112,6 +112,7 @@ struct store {
     uint64_t durable_stamp;
     uint32_t doubts_raised; /* rises with each new doubt and each mount */
     bool in_memory, failed;
+    bool cannot_mark;
     bool inherited;                /* an earlier server formatted it */
     bool unmountable;              /* its superblocks are bad */
     bool corrupt;                  /* it is of format 1 and has a bad page */

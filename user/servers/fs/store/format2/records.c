@@ -109,8 +109,10 @@ static err_t admit(struct store *s, uint64_t body_blocks, uint64_t must_stay_fre
     }
 }
 
+/* A checkpoint before this change may have saved the stamp of its commit, which the mark must tell from that. */
 static void change(struct store *s, enum table table, struct buffer *cell)
 {
+    s->state.stamp += s->state.stamp == s->v2->super.state.stamp;
     log_add(s->v2, table, as_cell(cell));
     changes_apply(s, table, cell);
 }
