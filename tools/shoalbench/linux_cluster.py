@@ -82,13 +82,14 @@ class LinuxCluster:
 
 
 @contextlib.contextmanager
-def running(image: tuple[Path, Path], memory: object = MACHINE["mem"]) -> Iterator[LinuxCluster]:
+def running(image: tuple[Path, Path], memory: object = MACHINE["mem"],
+            nodes: tuple[int, ...] = NODES) -> Iterator[LinuxCluster]:
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="shoal-linux", dir=DISKS))
         reserved = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
         reserved.bind(("127.0.0.1", 0))
         port = reserved.getsockname()[1]
-        guests = {node: stack.enter_context(contextlib.closing(Guest(node, image, folder, port, memory))) for node in NODES}
+        guests = {node: stack.enter_context(contextlib.closing(Guest(node, image, folder, port, memory))) for node in nodes}
         for guest in guests.values():
             guest.finish()
         yield LinuxCluster(guests)

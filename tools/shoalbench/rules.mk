@@ -31,6 +31,11 @@ BENCH_TARGETS += bench-fs
 bench-fs: build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.files $(BENCH_FS_ARGS)
 
+# make bench-linux: the same Linux programs on Shoal and on Linux. It builds its images as the tests do.
+.PHONY: bench-linux
+bench-linux: setup-test build
+	@PYTHONPATH=tools:tests/system/support $(PYTHON) -m shoalbench.linux_programs $(LINUX_ARGS)
+
 # What the core costs, without any I/O: optimised as a whole, as it is in the kernel.
 BENCH_RAFT := $(BUILD)/bench/raft
 .PHONY: bench-raft

@@ -1,6 +1,7 @@
 """Debian images for tests. Each is built once for a machine, without running the packages' scripts, and cached."""
 import fcntl
 import hashlib
+import inspect
 import os
 import shutil
 import subprocess
@@ -41,9 +42,10 @@ def finish_root(root):
     subprocess.run(["/sbin/ldconfig", "-r", root], check=False)
 
 
-def debian_image(packages=PYTHON):
-    """The file of an image with these packages and what they depend on."""
+def debian_image(packages=PYTHON, extend=None):
+    """The file of an image with these packages and what they depend on. `extend` may add files to its root folder."""
     key = hashlib.sha256(repr((RECIPE, imagefile.VERSION, sources.debian_mirrors()[0], sorted(packages))).encode())
+    key.update(inspect.getsource(extend).encode() if extend else b"")
     image = CACHE / f"{packages[-1]}-{key.hexdigest()[:16]}.img"
     CACHE.mkdir(parents=True, exist_ok=True)
     with image.with_suffix(".lock").open("w") as lock:
@@ -53,6 +55,8 @@ def debian_image(packages=PYTHON):
                 sources.bootstrap_debian(list(packages), Path(work, "root.tar"), variant="extract")
                 root, config = sources.unpack(f"{work}/root.tar", Path(work), insecure=False)
                 finish_root(root)
+                if extend:
+                    extend(root)
                 imagefile.write(root, config, image, keep_owners=False)
     return image
 

@@ -1,0 +1,62 @@
+"""Runs in the guest: unittest_worker.py MODULE DONE LOG. Runs the cases of a CPython test module that DONE does not list."""
+import json
+import os
+import sys
+import unittest
+from pathlib import Path
+
+DETAIL_BYTES = 500
+
+
+class Report(unittest.TestResult):
+    """Opens the log for each line, because tests close, count and inherit descriptors."""
+
+    def __init__(self, log, cases):
+        super().__init__()
+        self.log, self.pid, self.waiting = log, os.getpid(), cases
+
+    def say(self, *words):
+        if os.getpid() != self.pid:  # a forked child has returned from its test
+            os._exit(1)
+        with open(self.log, "a") as log:
+            log.write(json.dumps(words) + "\n")
+
+    def startTest(self, test):
+        self.errors, self.failures, self.skipped = [], [], []
+        self.say("begin", name_of(test))
+
+    def stopTest(self, test):
+        self.end(name_of(test), "pass")
+
+    def end(self, case, otherwise):
+        problems = self.errors + self.failures
+        outcome = "fail" if problems else "skip" if self.skipped else otherwise
+        self.say("end", case, outcome, "".join(text for _, text in (problems or self.skipped)[:1])[-DETAIL_BYTES:])
+        self.waiting.discard(case)
+
+
+def name_of(test):
+    return test.id().removeprefix("test.")
+
+
+def flatten(suite):
+    for item in suite:
+        yield from flatten(item) if isinstance(item, unittest.TestSuite) else [item]
+
+
+def main():
+    from test import support
+    module, done_file, log = sys.argv[1:]
+    support.use_resources, support.verbose = [], 0
+    done = set(json.loads(Path(done_file).read_text()))
+    suite = unittest.defaultTestLoader.loadTestsFromName(f"test.{module}")
+    tests = [test for test in flatten(suite) if name_of(test) not in done]
+    report = Report(log, {name_of(test) for test in tests})
+    unittest.TestSuite(tests).run(report)
+    report.errors, report.failures, report.skipped = [], [], []
+    for case in sorted(report.waiting):  # the set-up of their class failed or skipped them
+        report.end(case, "skip")
+
+
+if __name__ == "__main__":
+    main()

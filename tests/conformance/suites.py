@@ -1,0 +1,132 @@
+"""Outside test suites as Linux programs, on Shoal and on Linux in the same QEMU.
+
+Results are kept in build/conformance, so a run continues where the last one stopped:
+
+    PYTHONPATH=tools:tests/system/support python3 tests/conformance/suites.py SUITE [UNIT...] [--again failed]
+"""
+import argparse
+import contextlib
+import json
+from pathlib import Path
+
+import posix_suite
+from images import SHELL, debian_image
+from shoalbench import image_guest
+from shoalcluster import paths
+
+GUEST = Path(__file__).with_name("guest")
+RESULTS = Path(paths.build_folder(), "conformance")
+STRESSORS = """
+    access chdir chmod chown dentry dir dirdeep dirmany dup fcntl fifo filename flock fstat full getdent hdd link lockf mknod null
+    open pipe pipeherd readahead rename seek sendfile symlink sync-file touch urandom utime zero
+    bigheap brk malloc madvise memfd mincore mlock mmap mmapfixed mmapmany mprotect mremap msync shm shm-sysv stack vm
+    daemon env exit-group fork get getrandom kill nice resources rlimit session spawn vfork wait zombie
+    affinity futex mq mutex pthread sem switch yield
+    sigabrt sigchld sigfd sigfpe sigio signal signest sigpending sigpipe sigq sigrt sigsegv sigsuspend sigtrap
+    alarm clock itimer nanosleep sleep timer timerfd vdso
+    epoll eventfd poll pty netdev sock sockfd sockmany sockpair udp""".split()
+CPYTHON_MODULES = [f"test_{name}" for name in """os posix subprocess signal threading socket selectors mmap fcntl time shutil
+    asyncio multiprocessing_fork multiprocessing_forkserver multiprocessing_spawn""".split()]
+# Many cases compute for a fixed time, so a slow guest finishes sooner. An instruction takes 2 ** shift nanoseconds.
+SHIFTS = {"posix": 5, "stress": 5, "cpython": 3}
+SUITES = tuple(SHIFTS)
+
+
+def image_of(suite):
+    if suite == "posix":
+        return debian_image((*SHELL, "python3"), posix_suite.build)
+    return debian_image((*SHELL, "python3", "libpython3.11-testsuite", "stress-ng"))
+
+
+def units_of(suite):
+    return posix_suite.functions() if suite == "posix" else STRESSORS if suite == "stress" else CPYTHON_MODULES
+
+
+def unit_of(case):
+    return case.replace("/", ".").split(".")[0]
+
+
+class Results:
+    """Of one suite on one system: {case: [outcome, detail]}, and the units that are complete."""
+
+    def __init__(self, suite, system):
+        self.suite, self.system, self.image = suite, system, image_of(suite)
+        self.file = RESULTS / f"{suite}-{system}-{self.image.stem}.json"
+        RESULTS.mkdir(exist_ok=True)
+        self.cases, self.complete = json.loads(self.file.read_text()) if self.file.exists() else ({}, [])
+
+    def save(self):
+        self.file.with_suffix(".new").write_text(json.dumps([self.cases, self.complete], indent=0))
+        self.file.with_suffix(".new").replace(self.file)
+
+    def passed(self):
+        return {case for case, (outcome, _) in self.cases.items() if outcome == "pass"}
+
+    def forget(self, cases):
+        self.cases = {case: result for case, result in self.cases.items() if case not in cases}
+        self.complete = sorted(set(self.complete) - set(map(unit_of, cases)))
+
+    def boot(self, units, left_out):
+        """Runs until the units are complete or the machine fails. Then the case that was running has failed."""
+        plan = self.file.with_suffix(".plan")
+        plan.write_text(json.dumps({"suite": self.suite, "units": units, "done": [*self.cases, *left_out]}))
+        command = f"python3 {image_guest.FILES}/run_cases.py {image_guest.FILES}/{plan.name}"
+        lines = image_guest.console_lines(self.system, self.image, [plan, *GUEST.glob("*.py")], command, SHIFTS[self.suite])
+        with contextlib.closing(lines), self.file.with_suffix(".log").open("a", buffering=1) as log:
+            for line in lines:
+                print(line, file=log)
+                with contextlib.suppress(json.JSONDecodeError):
+                    self.note(*json.loads(line.partition("@")[2]))
+
+    def note(self, event, name, outcome="fail", detail="the machine or the test runner stopped"):
+        if event == "unit":
+            self.complete.append(name)
+            self.save()
+        else:
+            self.cases[name] = [outcome, detail]
+
+    def run(self, units, left_out=()):
+        while missing := [unit for unit in units if unit not in self.complete]:
+            before = len(self.cases) + len(self.complete)
+            try:
+                self.boot(missing, left_out)
+            finally:
+                self.save()
+            if len(self.cases) + len(self.complete) == before:
+                raise RuntimeError(f"no test ran on {self.system}; see {self.file.with_suffix('.log')}")
+
+
+def compare(suite, units=(), again=None):
+    """The cases that pass on Shoal, and {case: detail} of those that pass only on Linux.
+
+    Linux runs the cases that do not pass on Shoal, each once for an image. `again`: "all", or "failed" for those that pass
+    only on Linux.
+    """
+    units = units or units_of(suite)
+    shoal, linux = Results(suite, "Shoal"), Results(suite, "Linux")
+    if again:
+        repeated = set(shoal.cases) if again == "all" else linux.passed() - shoal.passed()
+        shoal.forget({case for case in repeated if unit_of(case) in units})
+    shoal.run(units)
+    unknown = set(shoal.cases) - shoal.passed() - set(linux.cases)
+    linux.forget(unknown)
+    linux.run([unit for unit in units if unit in set(map(unit_of, unknown))], left_out=shoal.passed())
+    return ({case for case in shoal.passed() if unit_of(case) in units},
+            {case: shoal.cases.get(case, ["", "not run"])[1] for case in sorted(linux.passed() - shoal.passed())
+             if unit_of(case) in units})
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("suite", choices=SUITES)
+    parser.add_argument("units", nargs="*", metavar="UNIT", help="a function, a stressor or a test module")
+    parser.add_argument("--again", choices=("all", "failed"), help="forget these results of Shoal first")
+    options = parser.parse_args()
+    passed, failed = compare(options.suite, options.units, options.again)
+    for case, detail in failed.items():
+        print(f"{case}: {detail.strip()}")
+    print(f"{len(passed)} pass on Shoal, and {len(failed)} only on Linux")
+
+
+if __name__ == "__main__":
+    main()
