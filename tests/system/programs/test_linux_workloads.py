@@ -1,4 +1,6 @@
 """Unmodified programs from Debian's packages do real work, each in an image. The scripts are in linux/."""
+import re
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -59,6 +61,25 @@ def test_workload(cluster, command, packages):
     tool(cluster, "cp", SCRIPTS / script, f"1:/data/{script}")
     done = cluster.exec(1, f"image run {user} {image_of(cluster, packages)} {program} /data/{script}", 3 * HANG_S)
     assert (done.status, done.text.splitlines()[-1:]) == (0, ["all done"]), done.text + cluster.exec(1, "log | grep Linux").text
+
+
+@long
+def test_rsync_from_the_host(cluster, tmp_path):
+    source, back = tmp_path / "source", tmp_path / "back"
+    (source / "folder").mkdir(parents=True)
+    (source / "folder/numbers").write_text("".join(f"{n}\n" for n in range(50000)))
+    (source / "old").write_text("old")
+    (source / "link").symlink_to("folder/numbers")
+    rsync = ["rsync", "--archive", "--delete", "--stats", "--no-human-readable", f"--rsh={shlex.join(cluster.openssh('ssh', 1))}",
+             f"--rsync-path=image run {image_of(cluster, (*SHELL, 'rsync'))} rsync"]
+    subprocess.run([*rsync, f"{source}/", "node1:/data/copy"], check=True, timeout=HANG_S)
+    (source / "old").unlink()
+    with (source / "folder/numbers").open("a") as numbers:
+        numbers.write("one more\n")
+    changes = subprocess.check_output([*rsync, f"{source}/", "node1:/data/copy"], timeout=HANG_S, text=True)
+    assert int(re.search(r"Literal data: (\d+)", changes)[1]) < 2000, changes
+    subprocess.run([*rsync, "node1:/data/copy/", back], check=True, timeout=HANG_S)
+    subprocess.run(["diff", "--recursive", "--no-dereference", source, back], check=True)
 
 
 def test_the_posix_checks_pass_as_a_linux_program(cluster, tmp_path):
