@@ -8,6 +8,7 @@ FUZZ_RUNS_link := 200   # each makes a session first
 FUZZ_RUNS_log  := 1000
 FUZZ_RUNS_node := 100   # each begins a cluster
 FUZZ_RUNS_disk := 260   # the corpus counts among them
+FUZZ_RUNS_fs_rpc := 500
 FUZZ_SECONDS ?= 600
 FUZZ_NAMES := $(patsubst tests/host/fuzz/fuzz_%.c,%,$(wildcard tests/host/fuzz/fuzz_*.c))
 FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c lib/sched/src/*.c) \
@@ -32,9 +33,16 @@ $(FUZZ)/codecs.h: $(IDL_STAMP)
 	  echo; } > $@
 $(FUZZ)/libfuzzed.a: $(FUZZ_OBJECTS)
 	@rm -f $@; ar rcs $@ $^
+# The targets of /data link the file server's core, without the cluster service and the network.
+FUZZ_FS := $(filter $(FUZZ)/fuzz_fs_%,$(FUZZ_PROGRAMS))
+FUZZ_FS_OBJECTS := $(patsubst %.c,$(FUZZ)/obj/%.o,$(FS_CORE) tests/host/fuzz/fs_host.c)
+$(FUZZ_FS_OBJECTS) $(FUZZ_FS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o): FUZZ_CFLAGS += $(FS_INCLUDE) -fno-strict-aliasing
+$(FUZZ_FS_OBJECTS): | $(THIRD)/xxhash/src.stamp
+$(FUZZ_FS): $(FUZZ_FS_OBJECTS)
+$(FUZZ_FS): FUZZ_LIBRARIES := -lsqlite3 -Wl,--unresolved-symbols=ignore-in-object-files
 $(FUZZ_PROGRAMS): $(FUZZ)/fuzz_%: $(FUZZ)/obj/tests/host/fuzz/fuzz_%.o $(FUZZ)/libfuzzed.a $(BUILD)/host/bearssl.a
-	@$(CLANG) -no-pie -fsanitize=fuzzer,address,undefined $^ -lz -o $@
--include $(FUZZ_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
+	@$(CLANG) -no-pie -fsanitize=fuzzer,address,undefined $(filter %.o,$^) $(filter %.a,$^) -lz $(FUZZ_LIBRARIES) -o $@
+-include $(FUZZ_OBJECTS:.o=.d) $(FUZZ_FS_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
 .SECONDARY: $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.o)
 
 ifeq ($(AREA),)

@@ -1,0 +1,58 @@
+/* host.h for the fuzz targets of /data: one task and a disk in memory. Its other functions stay undefined. */
+#include "fs.h"
+#include "fuzz.h"
+
+static uint8_t disk[2u << 20];
+
+void *host_resize(void *memory, size_t bytes)
+{
+    if (bytes)
+        return realloc(memory, bytes);
+    free(memory);
+    return NULL;
+}
+
+uint64_t host_memory_bytes(void)
+{
+    return 256u << 10;
+}
+
+uint64_t host_now(void)
+{
+    return SECOND;
+}
+
+uint64_t host_random(void)
+{
+    static uint64_t calls;
+    calls++;
+    return checksum(SLICE_OF(calls), 0);
+}
+
+void host_log(struct fs *fs, const char *format, ...) {}
+
+void host_wake(struct event *event) {}
+
+err_t host_disk_open(struct fs *fs, uint64_t *bytes, bool *in_memory)
+{
+    *bytes = sizeof disk;
+    *in_memory = true;
+    return E_OK;
+}
+
+err_t host_disk_read(struct fs *fs, uint64_t offset, void *to, size_t bytes)
+{
+    memcpy(to, disk + offset, bytes);
+    return E_OK;
+}
+
+err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t bytes)
+{
+    memcpy(disk + offset, from, bytes);
+    return E_OK;
+}
+
+err_t host_disk_flush(struct fs *fs)
+{
+    return E_OK;
+}
