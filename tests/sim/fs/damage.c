@@ -103,6 +103,19 @@ static void repair_onto_bad_sectors(void)
     expect_all_copies();
 }
 
+/* A returning store garbles the first copies that repair gives it. */
+static void repair_with_garbled_writes(void)
+{
+    struct slice data = pattern(77, CHUNK_BYTES);
+    const struct disk *disk = &world.nodes[3].disk;
+    power_off(3);
+    OK(write_file(on(1), "missed", 0, data));
+    world.nodes[3].disk.garbled_chunks = 4;
+    power_on(3);
+    await_health(on(1));
+    EXPECT(memmem(disk->medium, disk->bytes, data.at, 64));
+}
+
 /* One bad sector in each structure, in the same object on two disks. No store is replaced, or stops voting. */
 void scenario_bad_sectors(void)
 {
@@ -127,6 +140,7 @@ void scenario_bad_sectors(void)
         expect_all_copies();
     }
     repair_onto_bad_sectors();
+    repair_with_garbled_writes();
     OK(write_file(on(1), "recent", 0, pattern(STRUCTURES, 100)));
     for (uint64_t block = 0; block <= SUPERBLOCKS + 65; block++) { /* the start of two disks, with log and bitmap */
         damage_block(1, block, SECTOR_GARBLED);

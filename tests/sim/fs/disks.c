@@ -50,6 +50,10 @@ err_t host_disk_write(struct fs *fs, uint64_t offset, const void *from, size_t b
     struct disk *disk = disk_of(fs);
     TRY(check_transfer(disk, offset, bytes, true));
     memcpy(disk->cache + offset, from, bytes);
+    if (bytes == CHUNK_BYTES && disk->garbled_chunks) {
+        disk->garbled_chunks--;
+        disk->cache[offset] ^= 1;
+    }
     disk->written_bytes += bytes;
     for (uint64_t sector = offset; sector < offset + bytes; sector += SECTOR)
         array_add(&disk->unflushed, SLICE_OF(sector));

@@ -56,6 +56,7 @@ struct disk {
     bool in_memory, broken;
     struct array bad_blocks;
     uint32_t failing_reads;     /* the next so many */
+    uint32_t garbled_chunks;    /* the next so many writes of a whole chunk seem to work */
     uint32_t error_percent;     /* of all transfers */
     uint32_t flushes_until_cut; /* not 0: the power fails during that flush */
     uint64_t written_bytes;

@@ -195,6 +195,14 @@ static err_t delete_in_groups(struct fs *fs, struct slice batch, struct slice fi
     return err;
 }
 
+/* They take over once the quorum is back. */
+static void leave_to_audits(struct fs *fs, err_t err)
+{
+    for (uint32_t i = 0; err == E_IO && i < fs->ring->target.count; i++)
+        fs->rpc.missed_delete[fs->ring->target.at[i].node % SUSPECT_SLOTS] = true;
+    fs->rpc.missed_write |= err == E_IO;
+}
+
 /* Adds the transactions whose records can be deleted to `finished`. */
 static void finish_transactions(struct fs *fs, struct slice ids, struct array *finished)
 {
@@ -202,7 +210,7 @@ static void finish_transactions(struct fs *fs, struct slice ids, struct array *f
         struct slice group = {ids.at, min64(ids.bytes, GROUP_TRANSACTIONS * sizeof(uint64_t))};
         if (!(err = transactions_finish(fs, group)))
             array_add(finished, group);
-        fs->rpc.missed_write |= err == E_IO;
+        leave_to_audits(fs, err);
     }
 }
 
@@ -232,7 +240,7 @@ static void reap_batch(struct fs *fs, struct slice batch, struct array *still_op
         if (err == E_BUSY && !ids_contain(array_slice(still_open), garbage->id))
             array_add(still_open, SLICE_OF(garbage->id));
     }
-    fs->rpc.missed_write |= err == E_IO; /* a sweep takes over once the quorum is back */
+    leave_to_audits(fs, err);
     array_free(&left);
     array_free(&transactions);
     array_free(&finished);

@@ -60,8 +60,6 @@ static err_t put(struct store *s, uint64_t id, const struct buffer *chunk)
     err_t err = store_put(s, TABLE_CHUNKS, id, buffer_slice(chunk), old == E_CORRUPT ? ROOM_RESERVE : ROOM_ORDINARY);
     if (!err)
         set_bad(s, id, false);
-    if (err == E_FULL)
-        sweep_request(s->fs, SWEEP_AUDIT); /* it may find garbage */
     return err;
 }
 

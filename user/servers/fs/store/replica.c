@@ -196,6 +196,8 @@ static void serve_batch(struct store *s)
         host_wake(&fs->replica.drained);
         bool lingers = envelope->header.op == RPC_PUT && envelope->header.err == E_AGAIN;
         err_t err = serve(s, envelope, &reply);
+        if (err == E_FULL)
+            sweep_request(fs, SWEEP_AUDIT); /* it may find garbage */
         bool awaits_mark = (envelope->header.op == RPC_MARK || envelope->header.op == RPC_COMPARE) && !err;
         rpc_make_reply(envelope, err, reply);
         if (awaits_mark)
