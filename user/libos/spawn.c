@@ -233,7 +233,7 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
     struct spawned spawned = {0};
     const bool remote = is_remote(s->service);
     const struct launch_plan plan = plan_for(s, remote);
-    err_t err = remote ? spawn_at_once(s, plan, &spawned) : E_BAD_SYSCALL;
+    err_t err = remote || s->contained ? spawn_at_once(s, plan, &spawned) : E_BAD_SYSCALL;
     if (!spawned.control && (err == E_BAD_SYSCALL || err == E_GONE)) /* the steps tolerate a dead cluster handle */
         err = spawn_in_steps(s, &plan, &spawned);
     if (!err)
