@@ -1,19 +1,25 @@
 """make bench-jobs: the scheduler's throughput, latency, recovery time and speed-up on three TCG nodes, against its targets."""
 import argparse
+import contextlib
 import json
 import os
 import re
 import statistics
 import sys
 import time
+from collections.abc import Iterator
+from typing import Any
 
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-from .fleet import NODES, Fleet, run
+from . import slurm
+from .fleet import MACHINE, NODES, Fleet, run
 
 LEASE_S = 5.0
 HANG_S = 1800.0
+ROUNDS = 3
+SLURM_TASKS = 120
 
 
 def shell(cluster: Cluster, command: str, node: int = 1) -> str:
@@ -38,6 +44,20 @@ def report(name: str, value: float, relation: str, target: float) -> bool:
     met = value >= target if relation == ">=" else value <= target
     show(name, value, f"target {relation} {target:<5g} {'ok' if met else 'MISSED'}")
     return met
+
+
+@contextlib.contextmanager
+def running(name: str, **settings: Any) -> Iterator[Cluster]:
+    with Fleet(name, nodes=len(NODES), boot="pvh", **settings) as cluster:
+        for node in NODES:
+            cluster.wait_shell(node, HANG_S)
+        cluster.wait_quorum(NODES, HANG_S)
+        job_seconds(cluster, "-n 480 /bin/true")
+        yield cluster
+
+
+def task_rate(cluster: Cluster, tasks: int) -> float:
+    return tasks / job_seconds(cluster, f"-n {tasks} /bin/true")
 
 
 def roles(cluster: Cluster) -> dict[int, str]:
@@ -101,19 +121,77 @@ def restart(cluster: Cluster, tasks: int) -> bool:
     return all(met)
 
 
+def login(cluster: Cluster, tasks: int) -> bool:
+    def median_ms() -> float:
+        def once() -> float:
+            start = time.monotonic()
+            cluster.ssh(1, "true").check_returncode()
+            return 1000 * (time.monotonic() - start)
+        return statistics.median(once() for _ in range(15))
+
+    idle = median_ms()
+    shell(cluster, "run --job --name busy --node 1 -n 15 'while :; do :; done'")
+    cluster.wait_until(lambda: json.loads(shell(cluster, "job show busy --json", 2))["running"] == 15, "all run", HANG_S)
+    saturated = median_ms()
+    shell(cluster, "job stop busy", 2)
+    show("ssh true on an idle node, median ms", idle)
+    show("ssh true beside 15 busy tasks, median ms", saturated)
+    return report("ssh true, saturated against idle", saturated / idle, "<=", 2)
+
+
+def listing(cluster: Cluster, tasks: int) -> bool:
+    """Each of `tasks` jobs has one task."""
+    submit = f"for i in $(seq {tasks // 6 + 1}); do run --job true; done > /dev/null"
+    shell(cluster, f"on all sh -c '{submit} & {submit}; wait'")
+    cluster.wait_until(lambda: shell(cluster, "job list --state active --json").strip() == "[]", "all have finished", HANG_S)
+    times = []
+    for node in NODES:
+        for _ in range(ROUNDS):
+            start = time.monotonic()
+            lines = int(shell(cluster, "job list | wc -l", node))
+            times.append(time.monotonic() - start)
+            assert lines > tasks
+    show("job list, slowest run, s", max(times))
+    return report(f"job list with {tasks} finished jobs, median s", statistics.median(times), "<=", 1)
+
+
+def against_release(build: str, tasks: int) -> bool:
+    """Alternates between the two clusters."""
+    with running("jobs") as ours, running("release", build=build) as theirs:
+        rounds = [(task_rate(ours, tasks // 2), task_rate(theirs, tasks // 2)) for _ in range(ROUNDS)]
+    now, before = (statistics.median(rates) for rates in zip(*rounds))
+    show("tasks per second", now)
+    show("tasks per second of release 0.2", before)
+    return report("task rate against release 0.2", now / before, ">=", 0.9)
+
+
+def against_slurm(tasks: int) -> bool:
+    theirs = slurm.tasks_per_second(SLURM_TASKS)
+    with running("jobs", direct=True, **MACHINE) as cluster:
+        ours = task_rate(cluster, tasks)
+    show("tasks per second on Slurm's machines", ours)
+    show("tasks per second of Slurm", theirs)
+    return report("task rate against Slurm", ours / theirs, ">=", 50)
+
+
 def main() -> int:
-    parts = {part.__name__: part for part in (array, latency, speedup, restart)}
+    parts = {part.__name__: part for part in (array, latency, speedup, login, restart, listing)}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--tasks", type=int, default=10000, help="size of the large array; the CPU-bound work scales with it")
-    parser.add_argument("--only", choices=parts, action="append")
+    parser.add_argument("--tasks", type=int, default=10000, help="size of the large array; the other work scales with it")
+    parser.add_argument("--only", choices=[*parts, "release", "slurm"], action="append")
+    parser.add_argument("--release", default=os.path.join(paths.build_folder(), "release-0.2", "build"),
+                        help="the build folder of release 0.2")
     options = parser.parse_args()
+    chosen, met = options.only or [*parts, "release", "slurm"], []
     os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")
-    with Fleet("jobs", nodes=len(NODES), boot="pvh") as cluster:
-        for node in NODES:
-            cluster.wait_shell(node, HANG_S)
-        cluster.wait_quorum(NODES, HANG_S)
-        job_seconds(cluster, "-n 48 /bin/true")
-        return 0 if all([parts[name](cluster, options.tasks) for name in options.only or parts]) else 1
+    if parts.keys() & chosen:
+        with running("jobs") as cluster:
+            met += [parts[name](cluster, options.tasks) for name in chosen if name in parts]
+    if "release" in chosen:
+        met.append(against_release(options.release, options.tasks))
+    if "slurm" in chosen:
+        met.append(against_slurm(options.tasks))
+    return 0 if all(met) else 1
 
 
 if __name__ == "__main__":

@@ -88,8 +88,13 @@ def add_programs(tree: Path, root: Path, names: list[str]) -> None:
     """Copies programs of an unpacked tree to /bin, with their libraries."""
     for name in names:
         shutil.copy(program(tree, name), root / "bin")
-        for library in re.findall(r"(/\S+) \(0x", output_with_libraries(tree, "ldd", program(tree, name))):
-            shutil.copy(library, root / ("lib64" if "ld-linux" in library else "lib"))
+        add_libraries(tree, root, program(tree, name))
+
+
+def add_libraries(tree: Path, root: Path, *users: Path) -> None:
+    """Copies the libraries that these programs or plugins need."""
+    for library in set(re.findall(r"(/\S+) \(0x", output_with_libraries(tree, "ldd", *users))):
+        shutil.copy(library, root / ("lib64" if "ld-linux" in library else "lib"))
 
 
 def add_modules(root: Path, modules: list[str]) -> None:

@@ -22,7 +22,7 @@ bench-access: setup-bench $(BUILD)/shoal.img
 
 BENCH_TARGETS += bench-jobs
 .PHONY: bench-jobs
-bench-jobs: build
+bench-jobs: setup-bench build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.jobs $(JOBS_ARGS)
 
 # BENCH_FS_ARGS="--only peer --divide 10" makes a short trial run.

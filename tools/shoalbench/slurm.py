@@ -1,0 +1,39 @@
+"""The Linux image with Debian's Slurm, which the scheduler is compared with."""
+import shutil
+import time
+from pathlib import Path
+
+from shoalcluster import paths
+
+from . import linux_cluster, linux_image
+
+PACKAGES = ["slurmctld", "slurmd", "slurm-client", "slurm-wlm-basic-plugins", "munge"]
+LIBRARIES = r"lib(?:hwloc|munge|numa|json-c|yaml|dbus|lz4|pam0g|readline|gcrypt)\S*"
+PROGRAMS = ["slurmctld-wlm", "slurmd-wlm", "slurmstepd-wlm", "sbatch", "sinfo", "munged"]
+PLUGINS = "usr/lib/x86_64-linux-gnu/slurm-wlm"
+SOURCES = Path(paths.TOP, "tests/bench/slurm")
+
+
+def build() -> tuple[Path, Path]:
+    """Returns the kernel and the initramfs."""
+    tree = linux_image.unpack("slurm", PACKAGES + linux_image.dependencies(LIBRARIES, *PACKAGES))
+    root = linux_image.new_root("slurm", (SOURCES / "init").read_text(), linux_image.MODULES)
+    linux_image.add_programs(tree, root, PROGRAMS)
+    shutil.copytree(tree / PLUGINS, root / PLUGINS, ignore=shutil.ignore_patterns("mpi_pmix*"))
+    linux_image.add_libraries(tree, root, *(tree / PLUGINS).glob("*.so"))
+    (root / "etc/slurm").mkdir()
+    shutil.copy(SOURCES / "slurm.conf", root / "etc/slurm")
+    return linux_image.kernel(), linux_image.pack(root)
+
+
+def tasks_per_second(tasks: int) -> float:
+    """An array of /bin/true, until the controller has logged the end of each task."""
+    def run_array(cluster: linux_cluster.LinuxCluster, count: int) -> float:
+        start = time.monotonic()
+        cluster.run(1, f": > /tmp/ended; sbatch -Q -o /dev/null --array=1-{count} --wrap /bin/true && "
+                       f"until [ $(grep -c JobState=COMPLETED /tmp/ended) = {count} ]; do sleep 0.5; done")
+        return count / (time.monotonic() - start)
+
+    with linux_cluster.running(build()) as cluster:
+        run_array(cluster, 6)
+        return run_array(cluster, tasks)
