@@ -1,7 +1,8 @@
 /* The life of a job: submission, dependencies, stopping, scaling, and collection. */
 #include "private.h"
 
-#define ENDED_ROWS_MAX 4096u /* finished jobs are collected early beyond this */
+#define ENDED_ROWS_MAX   4096u /* finished jobs are collected early beyond this */
+#define ACCOUNTS_PERCENT 90u   /* of the queue; the rest stays free for the roles */
 
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1])
 {
@@ -146,6 +147,15 @@ static void check_dependencies(struct sched *s, struct sched_job *job)
     }
 }
 
+void job_await_dependencies_again(struct sched *s, struct sched_job *job)
+{
+    job->stopped = job->finished = job->archived = job->archiving = false;
+    job->finished_s = job->failed_dependency = 0;
+    queue_add(s, job);
+    store_job(s, job);
+    check_dependencies(s, job);
+}
+
 /* A job depends only on lower ids, so one pass reaches the end of every chain. */
 void jobs_check_dependencies(struct sched *s)
 {
@@ -230,9 +240,23 @@ void sched_collect(struct sched *s, uint32_t keep)
     }
 }
 
+/* A service's name is a host name, so it is unique in the cluster. Other names are unique for each account. */
+const struct sched_job *job_with_same_name(const struct sched *s, const struct sched_spec *spec)
+{
+    const char *name = sched_item_next(spec, SCHED_NAME, NULL);
+    for (uint32_t i = 0; spec->named && i < s->queue_count; i++) {
+        const struct sched_job *job = s->queue[i];
+        if (strcmp(job->name, name) == 0 && (cluster_account(job->spec.classes) == cluster_account(spec->classes) ||
+                                             job_is_service(job) || spec->restart == JOB_RESTART_ALWAYS))
+            return job;
+    }
+    return NULL;
+}
+
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
-    const struct sched_job *same = spec->named ? sched_find_name(s, sched_item_next(spec, SCHED_NAME, NULL)) : NULL;
+    const struct sched_job *same = job_with_same_name(s, spec);
+    uint32_t percent = cluster_account(spec->classes) ? ACCOUNTS_PERCENT : 100;
     refusal[0] = 0;
     SCHED_EACH_ITEM(item, spec, 0)
     {
@@ -245,11 +269,12 @@ bool sched_admits(const struct sched *s, const struct sched_spec *spec, char ref
         REFUSE(refusal, "an option of this job needs a newer format level; finish the upgrade with `upgrade finalize`");
     else if (!sched_spec_encode(spec, (uint8_t[JOB_SPEC_MAX]){0}))
         REFUSE(refusal, "the command and options are too long; put them in a script");
-    else if (same && !same->finished)
+    else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (s->queue_count < SCHED_QUEUE_MAX && s->job_count == SCHED_QUEUE_MAX + SCHED_HISTORY_MAX)
         REFUSE(refusal, "too many finished jobs wait to be stored in /data; free space there, or use `job remove`");
-    else if (s->queue_count == SCHED_QUEUE_MAX || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
+    else if (s->queue_count >= SCHED_QUEUE_MAX / 100 * percent ||
+             s->spec_bytes + JOB_SPEC_MAX > (uint64_t)SCHED_SPEC_BYTES_MAX * percent / 100)
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);
     return !refusal[0] && !sched_never_fits(s->nodes, spec, refusal) && (!spec->mpi || gang_admits(s, spec, refusal));
 }

@@ -68,6 +68,10 @@ void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reaso
 /* jobs.c */
 void job_finish_if_done(struct sched *s, struct sched_job *job);
 void jobs_check_dependencies(struct sched *s);
+/* The unfinished job that keeps a job with this specification from having its name; NULL: none. */
+const struct sched_job *job_with_same_name(const struct sched *s, const struct sched_spec *spec);
+/* Queues a job again that failed because of a dependency. */
+void job_await_dependencies_again(struct sched *s, struct sched_job *job);
 /* False, with a refusal, below SCHED_LEVEL_HISTORY. */
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
 
@@ -114,6 +118,9 @@ void learn_from(const struct sched *s, const struct sched_task *task);
 uint32_t choose_node(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand);
 /* Allocates up to *limit tasks and lowers *limit. Returns how many are ready and found no node. */
 uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit);
+/* Around the placements of a pass, for services that restart. */
+void places_keep(struct sched *s);
+void places_release(struct sched *s);
 
 /* gang.c: MPI jobs. gang_start() returns how many tasks found no node. */
 bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);

@@ -81,7 +81,10 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
     struct sched_spec decoded;
     refusal[0] = 0;
     if (row->state != JOB_FAILED || !row->failed)
-        REFUSE(refusal, "%s", row->state == JOB_STOPPED ? "it was stopped; submit it again" : "no rank has failed");
+        REFUSE(refusal, "%s",
+               row->state == JOB_STOPPED  ? "it was stopped; submit it again"
+               : row->state == JOB_FAILED ? "it never started; submit it again"
+                                          : "no rank has failed");
     else if (row->id > s->last_id) /* the tables are older than the history, so they will give out this id again */
         REFUSE(refusal, "it ran before the cluster was restored; submit it again");
     else if (!sched_spec_decode(spec, spec_bytes, &decoded) || row->count > JOB_TASKS_MAX ||
@@ -112,16 +115,20 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
 
 static bool may_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
 {
-    const struct sched_job *same = job->spec.named ? sched_find_name(s, job->name) : job;
+    const struct sched_job *same = job->finished ? job_with_same_name(s, &job->spec) : NULL;
     if (!level_allows(s, "`job retry`", refusal))
         return false;
-    if (job->stopped || job->damage || job->spec.mpi)
+    const struct sched_job *cause = job->failed_dependency ? sched_find(s, job->failed_dependency) : NULL;
+    if (cause && cause->finished && (cause->failed || cause->stopped))
+        REFUSE(refusal, "job %llu, on which it depends, has not succeeded; retry that first",
+               (unsigned long long)cause->id);
+    else if (job->damage || (!cause && (job->stopped || job->spec.mpi)))
         REFUSE(refusal, "%s; submit it again",
                job->damage              ? "its record is damaged"
                : job->failed_dependency ? "it never started"
                : job->stopped           ? "it was stopped"
                                         : "it is an MPI job");
-    else if (same != job && !same->finished)
+    else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (job->finished && s->queue_count == SCHED_QUEUE_MAX)
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
@@ -151,8 +158,12 @@ uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, con
 {
     uint32_t before = job->failed, with_rows = 0;
     struct sched_retry *retry = NULL;
-    if (!may_retry(s, job, refusal) || first % JOB_RETRY_RANKS || first >= job->next_rank)
+    if (!may_retry(s, job, refusal) || first % JOB_RETRY_RANKS)
         return 0;
+    if (job->failed_dependency) {
+        job_await_dependencies_again(s, job);
+        return job->count;
+    }
     for (const struct sched_task *task = job->tasks; task; task = task->next)
         with_rows += has_failed(task);
     for (uint32_t n = 0; n < JOB_RETRY_RANKS && first + n < job->next_rank && job->failed > with_rows; n++) {

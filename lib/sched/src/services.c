@@ -3,7 +3,8 @@
  * Where the job may overlap and another node has capacity, a successor starts beside the task, and the task is stopped
  * once the successor has been ready for SETTLE_MS. Otherwise the task is stopped first. An update takes its next step
  * only while as many tasks are ready as when it began. If a task of the new version ends, or a step takes too long, the
- * two versions change places and the same steps lead back. */
+ * two versions change places and the same steps lead back. A step back that takes too long is forced, so it always
+ * ends. */
 #include "private.h"
 
 #define SETTLE_MS      2000u
@@ -115,15 +116,22 @@ void service_task_ended(struct sched *s, const struct sched_task *task)
         revert(s, job);
 }
 
-/* A successor takes a node without tasks of the job, since two of them may not be able to share a port. */
+/* Two tasks of a job may not be able to share a port. */
+static void avoid_own_tasks(struct sched_demand *demand)
+{
+    for (uint32_t n = 1; n <= NODES_MAX; n++)
+        demand->avoided |= demand->own[n - 1] ? sched_node_bit(n) : 0;
+}
+
 static void replace_outdated(struct sched *s, struct sched_task *task)
 {
     struct sched_job *job = task->job;
     struct sched_demand demand;
     demand_of(s, &job->spec, job, &demand);
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        demand.avoided |= demand.own[n - 1] ? sched_node_bit(n) : 0;
-    job->step_ms = s->now_ms;
+    avoid_own_tasks(&demand);
+    if (job->update == JOB_UPDATE_ROLLING ||
+        !job->move_due_ms) /* else a successor has failed, and this is no progress */
+        job->step_ms = s->now_ms;
     if (!may_overlap(job) || !start_successor(s, task, &demand))
         task_request_stop(s, task, TASK_STOP_UPDATE);
 }
@@ -151,12 +159,17 @@ static void roll(struct sched *s, struct sched_job *job)
     }
     uint32_t wanted = job->serving < job->count - job->failed ? job->serving : job->count - job->failed;
     bool steady = !in_flight && ready >= wanted;
-    if (!outdated && (steady || job->update != JOB_UPDATE_ROLLING))
+    bool is_late = s->now_ms - job->step_ms > step_limit_ms(job);
+    if (!outdated && (steady || job->update != JOB_UPDATE_ROLLING)) {
         end_update(s, job);
-    else if (steady && next && s->now_ms >= job->move_due_ms)
+    } else if (is_late && next && job->update != JOB_UPDATE_ROLLING) {
+        job->step_ms = s->now_ms;
+        task_request_stop(s, next, TASK_STOP_UPDATE);
+    } else if (steady && next && s->now_ms >= job->move_due_ms) {
         replace_outdated(s, next);
-    else if (job->update == JOB_UPDATE_ROLLING && s->now_ms - job->step_ms > step_limit_ms(job))
+    } else if (is_late && job->update == JOB_UPDATE_ROLLING) {
         revert(s, job);
+    }
 }
 
 void service_review(struct sched *s, struct sched_job *job)
@@ -247,9 +260,11 @@ void services_drain(struct sched *s, uint32_t node)
         if (task->row.stop || !job_is_service(job) || job->successor || job->previous || s->now_ms < job->move_due_ms)
             continue;
         demand_of(s, &job->spec, job, &demand);
-        if (may_overlap(job) && task_is_ready(task))
-            (void)start_successor(s, task, &demand);
-        else if (!to_stop && sched_best(s->nodes, &demand))
+        if (!sched_best(s->nodes, &demand))
+            continue;
+        if (job->move_due_ms) /* a successor has failed */
+            avoid_own_tasks(&demand);
+        if (!(may_overlap(job) && task_is_ready(task) && start_successor(s, task, &demand)) && !to_stop)
             to_stop = task;
     }
     if (to_stop && !stopping)

@@ -88,3 +88,45 @@ uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand
     }
     return unplaced;
 }
+
+/* ---- A service's task that has ended keeps its place: it restarts ahead of the queue, and until then nothing else
+ * gets its reservation. A task that was told to stop has no place to keep. ---- */
+
+static void keep_place(struct sched *s, struct sched_task *task)
+{
+    struct sched_job *job = task->job;
+    struct job_node_row *last = &s->nodes[task->row.node - 1];
+    struct sched_demand demand;
+    demand_of(s, &job->spec, job, &demand);
+    demand.held = 0;
+    uint32_t node = task->due_ms <= s->now_ms ? choose_node_again(s, task, &demand) : 0;
+    if (node)
+        task_allocate(s, task, node);
+    task->keeps_place = task->due_ms > s->now_ms && sched_fit(last, &demand) == SCHED_FITS;
+    if (task->keeps_place)
+        sched_reserve(last, &job->spec);
+}
+
+static struct sched_task *tasks_that_may_keep_places(const struct sched_job *job)
+{
+    return job->waiting && job_is_service(job) && !job->spec.mpi && !job->stopped ? job->tasks : NULL;
+}
+
+void places_keep(struct sched *s)
+{
+    for (uint32_t i = 0; i < s->queue_count; i++)
+        for (struct sched_task *task = tasks_that_may_keep_places(s->queue[i]); task; task = task->next)
+            if (task->row.state == TASK_WAITING && task->row.node && !task->row.stop)
+                keep_place(s, task);
+}
+
+void places_release(struct sched *s)
+{
+    for (uint32_t i = 0; i < s->queue_count; i++) {
+        for (struct sched_task *task = tasks_that_may_keep_places(s->queue[i]); task; task = task->next) {
+            if (task->keeps_place)
+                sched_release(&s->nodes[task->row.node - 1], &task->job->spec);
+            task->keeps_place = false;
+        }
+    }
+}

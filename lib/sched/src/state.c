@@ -30,17 +30,39 @@ struct sched_job *sched_find(const struct sched *s, uint64_t id)
     return i < s->job_count && s->jobs[i]->id == id ? s->jobs[i] : NULL;
 }
 
-struct sched_job *sched_find_name(const struct sched *s, const char *name)
+/* The newest of the jobs with this name that `merit` rates highest. */
+static struct sched_job *find_best(const struct sched *s, const char *name, uint32_t classes,
+                                   uint32_t (*merit)(const struct sched_job *job, uint32_t classes))
 {
-    struct sched_job *finished = NULL;
-    for (uint32_t i = s->job_count; i--;) {
-        if (strcmp(s->jobs[i]->name, name) != 0)
-            continue;
-        if (!s->jobs[i]->finished)
-            return s->jobs[i];
-        finished = finished ? finished : s->jobs[i];
-    }
-    return finished;
+    struct sched_job *best = NULL;
+    for (uint32_t i = s->job_count; i--;)
+        if (strcmp(s->jobs[i]->name, name) == 0 && (!best || merit(s->jobs[i], classes) > merit(best, classes)))
+            best = s->jobs[i];
+    return best;
+}
+
+static uint32_t merit_for_caller(const struct sched_job *job, uint32_t classes)
+{
+    bool is_own = cluster_account(job->spec.classes) == cluster_account(classes);
+    return is_own * 4u + (job->finished ? 0 : 2u + job->spec.named);
+}
+
+struct sched_job *sched_find_name(const struct sched *s, const char *name, uint32_t classes)
+{
+    return find_best(s, name, classes, merit_for_caller);
+}
+
+/* Only one service can have a chosen name. A default name never takes an admin's requests. */
+static uint32_t merit_as_host(const struct sched_job *job, uint32_t classes)
+{
+    bool is_admins = cluster_user(job->spec.classes) == OWNER_ADMIN, named = job->spec.named;
+    return job->finished ? 0
+                         : 1u + (named && job_is_service(job)) * 8u + is_admins * 4u + named * 2u + job_is_service(job);
+}
+
+struct sched_job *sched_find_host(const struct sched *s, const char *name)
+{
+    return find_best(s, name, 0, merit_as_host);
 }
 
 struct sched_version *version_make(struct sched *s, const void *encoded, uint32_t bytes)

@@ -105,10 +105,14 @@ static void test_limits_of_running_and_failed_tasks(void)
     failover();
     CHECK(job(id).state == JOB_FAILED && job(id).failed == 4 && job(id).cancelled == 16);
     CHECK(job(after).running == 1 && job(strict).state == JOB_FAILED);
+    CHECK(retry_all(strict) == 0 && strstr(world.refusal, "retry that first"));
     CHECK_EQUAL(retry_all(id), 4);
     while (exit_all(id, 0))
         continue;
     CHECK(job(id).state == JOB_SUCCEEDED && job(id).succeeded == 20);
+    CHECK_EQUAL(retry_all(strict), 1);
+    failover();
+    CHECK(exit_all(strict, 0) == 1 && job(strict).state == JOB_SUCCEEDED);
 }
 
 static void test_stopping_one_rank(void)

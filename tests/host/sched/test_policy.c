@@ -32,7 +32,7 @@ static void test_refusals(void)
     CHECK(!submit("after=7") && s->job_count == 0);
     CHECK(submit("name=a") && !submit("name=a"));
     exit_all(1, 0);
-    CHECK(submit("name=a") == 2 && sched_find_name(s, "a")->id == 2);
+    CHECK(submit("name=a") == 2 && sched_find_name(s, "a", 0)->id == 2);
     struct sched_spec repeated = sched_find(s, 2)->spec;
     repeated.named = false;
     repeated.token = 77;

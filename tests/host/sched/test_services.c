@@ -144,6 +144,42 @@ static void test_an_update_repairs_a_crashing_service(void)
     CHECK(strstr(world.refusal, "1024M") && all_run(id, 1));
 }
 
+static void test_going_back_ends_although_the_old_version_fails(void)
+{
+    for (int overlaps = 0; overlaps < 2; overlaps++) {
+        world_with_history();
+        uint64_t id = submit(overlaps ? WEB "count=2" : WEB "count=2;overlap=no");
+        step(0, WORKS);
+        update(id, WEB);
+        while (sched_find(s, id)->tasks->row.version != 1 || sched_find(s, id)->tasks->next->row.state == TASK_WAITING)
+            step(0, WORKS);
+        for (uint32_t second = 0; sched_find(s, id)->update == JOB_UPDATE_ROLLING; second++) {
+            const struct sched_task *last = sched_find(s, id)->successor;
+            last = last ? last : sched_find(s, id)->tasks->next;
+            CHECK(second < 100);
+            if (last->row.version == 1)
+                tell(last, (struct task_news){.report = {.cause = EXIT_EXITED, .code = 1}});
+            else
+                step(0, WORKS);
+        }
+        for (uint32_t second = 0; second < 300; second++)
+            step(0, CRASHES);
+        CHECK(sched_find(s, id)->update == JOB_UPDATE_REVERTED && !sched_find(s, id)->previous);
+    }
+}
+
+static void test_a_drain_ends_although_tasks_cannot_share_a_node(void)
+{
+    world_with_history();
+    uint64_t id = submit(WEB "count=3");
+    step(0, WORKS);
+    world.drained[3] = true;
+    plan();
+    tell(sched_find(s, id)->successor, (struct task_news){.report = {.cause = EXIT_EXITED, .code = 1}});
+    pass_time(10000);
+    CHECK(obey_stops() == 1 && !s->on_node[2] && serving(id) == 2);
+}
+
 static void test_eviction_stops_only_what_cannot_move(void)
 {
     world_with_history();
@@ -168,6 +204,8 @@ int main(void)
     RUN(test_a_service_of_release_0_2_never_runs_twice);
     RUN(test_updates_roll_or_go_back);
     RUN(test_an_update_repairs_a_crashing_service);
+    RUN(test_going_back_ends_although_the_old_version_fails);
+    RUN(test_a_drain_ends_although_tasks_cannot_share_a_node);
     RUN(test_eviction_stops_only_what_cannot_move);
     return 0;
 }

@@ -46,6 +46,29 @@ static void test_owners_get_equal_shares(void)
     CHECK(job(other).succeeded > job(first).succeeded * 3 / 4);
 }
 
+static void test_a_name_means_the_callers_job(void)
+{
+    world_with_history();
+    uint64_t web = submit_as(ADMIN, "name=job;restart=always"), unnamed = submit_as(ANN, "");
+    uint64_t hers = submit_as(ANN, "name=prep"), his = submit_as(BOB, "name=prep");
+    CHECK(his && !submit_as(BOB, "name=prep") && !submit_as(BOB, "name=job") && submit_as(ADMIN, ""));
+    CHECK(sched_find_host(s, "job")->id == web && sched_find_name(s, "job", ADMIN)->id == web);
+    exit_all(hers, 0);
+    CHECK(sched_find_name(s, "job", ANN)->id == unnamed && sched_find_name(s, "prep", ANN)->id == hers);
+    CHECK_EQUAL(sched_find_name(s, "prep", ADMIN)->id, his);
+}
+
+static void test_a_service_keeps_its_place_through_a_restart(void)
+{
+    world_with_history();
+    uint64_t web = submit_as(ADMIN, "restart=always"), array = submit_as(ANN, "count=200");
+    for (uint32_t status = 0; status < 2; status++) {
+        CHECK(exit_all(web, status) == 1 && job(array).running == 47);
+        pass_time(1000);
+        CHECK_EQUAL(job(web).running, 1);
+    }
+}
+
 static void test_a_long_queue_does_not_block_another_owner(void)
 {
     world_with_history();
@@ -144,6 +167,8 @@ int main(void)
 {
     RUN(test_who_preempts_whom);
     RUN(test_owners_get_equal_shares);
+    RUN(test_a_name_means_the_callers_job);
+    RUN(test_a_service_keeps_its_place_through_a_restart);
     RUN(test_a_long_queue_does_not_block_another_owner);
     RUN(test_tasks_are_admitted_by_measured_memory);
     RUN(test_a_busy_node_gets_no_more_of_the_same_job);

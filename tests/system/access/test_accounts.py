@@ -101,6 +101,27 @@ def test_jobs_belong_to_their_account(cluster, alice, bob, user):
     assert ok(user("job logs shared")) == "private\n"
 
 
+def test_an_account_cannot_spoil_anothers_input(cluster, alice, bob):
+    ok(alice("echo 'echo same' >same.sh; run --job --wait sh same.sh; run --job --name later --cron @yearly sh same.sh"))
+    ok(alice("echo spoiled >/data/.jobs/blobs/$(sha256sum <same.sh | cut -c1-64)"))
+    assert ok(bob("echo 'echo same' >same.sh; run --job --wait sh same.sh >&2; job logs sh")) == "same\n"
+    ok(alice("job stop later"))
+
+
+def test_one_account_leaves_the_api_to_the_others(cluster, alice, bob):
+    hers, his = (shell(cluster, f"access add-token {name} --role account").strip() for name in ("alice", "bob"))
+    ok(alice("run --job --name idle sleep 999"))
+    followers = [Api(cluster, 1, hers).connection for _ in range(9)]
+    responses = []
+    for follower in followers:
+        follower.request("GET", "/v1/jobs/idle/logs?follow=true", headers={"Authorization": f"Bearer {hers}"})
+        responses.append(follower.getresponse())
+    assert [response.status for response in responses] == [200] * 8 + [429]
+    Api(cluster, 1, his)("GET", "/v1/jobs")
+    Api(cluster)("GET", "/v1/credentials")
+    ok(alice("job stop idle"))
+
+
 def test_links_in_a_tasks_directories_lead_the_job_server_nowhere(cluster, alice):
     shell(cluster, "mkdir /tmp/kept; seq 7 9 >/tmp/kept/secret; chmod 600 /tmp/kept/secret")
     task = "echo $SHOAL_ITEM; mkdir -p a/b; ln -s /tmp/kept a/b/link; ln -sf /tmp/kept/secret $SHOAL_FILES/list.lines"

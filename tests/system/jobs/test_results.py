@@ -66,7 +66,8 @@ def test_relative_paths_lead_to_tmp_as_in_release_0_2(sh):
     for _ in ("first", "with the file that the first left"):
         sh(f"cd /tmp; {run} -n 6 --name apart 'echo $SHOAL_RANK > part.tmp; barrier apart 6; cat part.tmp'")
         assert sh("job logs apart").split() == list("012345")
-    sh(f"""allow read jobs -- {run} -n 2 'echo mine | tee .profile "where"'""")
+    sh(f"""allow read jobs -- {run} -n 2 'echo mine | tee .profile "where"'""", status=1)
+    assert "cannot keep /tmp/where" in sh("job logs sh")
     assert sh("cat /tmp/where; ls -A /tmp | grep -c profile", status=1) == "/tmp\n0\n"
 
 
@@ -139,12 +140,16 @@ def test_names_rotate_over_healthy_tasks(sh):
     sh.until(lambda: [task["healthy"] for task in sh.json("job show pair")["tasks"]].count(True) == 2, "two are healthy")
     found = sh("for i in 1 2 3 4; do web get pair; done").split()
     assert sorted(found) == ["1", "1", "2", "2"] and found[0] != found[1]
-    sh("job stop pair; run --job --name sick --restart always --retries 0 --health false --health-wait 1s sleep 9999")
+    sh("job stop pair; run --job --name sick --restart always --retries 0 --health 'echo refused; exit 2' "
+       "--health-wait 1s sleep 9999")
     assert "failed its health check" in sh("job wait sick", status=1)
+    assert sh("job logs --stderr sick") == "refused\njob: the health check failed with status 2\n"
 
 
 def test_output_survives_its_node_and_the_gap_is_reported(sh):
     sh("run --job --name cut --node 3 'echo stored; sleep 9999'")
+    sh("run --job --name again --node 3 --restart on-failure '[ $SHOAL_ATTEMPT = 2 ] || sleep 9999'")
+    sh.running("again", 1)
     job = sh.json("job show cut")["id"]
     sh.until(lambda: sh.cluster.exec(3, f"grep -q stored /data/.jobs/logs/{job}-*/*").status == 0
              and sh.cluster.exec(2, f"grep -q stored /data/.jobs/logs/{job}-*/*").status == 0, "the line is stored")
@@ -156,6 +161,7 @@ def test_output_survives_its_node_and_the_gap_is_reported(sh):
     finally:
         sh.cluster.restart(3)
     sh.all_ready()
+    assert "lost with their nodes" in sh("job wait again && job logs again && job logs --all again", status=1)
 
 
 @pytest.mark.long

@@ -22,7 +22,9 @@ static const struct {
     {"top", top_run, "top [NODE]"},
     {"on", on_run, "on NODE PROGRAM [ARG...], or on [--label] NODE,...|all PROGRAM [ARG...]"},
     {"run", run_run, "run [--job] [-n COUNT] [OPTION...] PROGRAM [ARG...]"},
-    {"job", job_run, "job list|show|logs|wait|stop|scale|why|plan|submit|nodes|label ...; see `help job`"},
+    {"job", job_run,
+     "job list|show|logs|attempts|wait|stop|retry|update|restart|remove|scale|why|plan|submit|nodes|label ...; see "
+     "`help job`"},
     {"allow", allow_run, "allow [--under PREFIX] [CLASS...] -- PROGRAM [ARG...], or allow"},
     {"lock", lock_run,
      "lock [--shared] [--try] [--wait SECONDS] [--delay SECONDS] NAME -- PROGRAM [ARG...], or lock --list|--waits "

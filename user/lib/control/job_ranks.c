@@ -77,6 +77,8 @@ err_t control_attempts_each(struct control *c, const struct job_summary *job, ui
                             control_attempt_visit *visit, void *context)
 {
     struct attempts a = {.rank = rank, .visit = visit, .context = context};
+    if (rank != CONTROL_ALL_RANKS && rank >= job->row.count && job->row.restart != JOB_RESTART_ALWAYS)
+        return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->row.name, rank, job->row.count);
     err_t err = flush(c, job);
     int error = !err || err == E_IO ? history_attempts(job, visit_once, &a) : 0;
     free(a.seen);
@@ -241,12 +243,26 @@ static err_t queue_failed(struct control *c, const struct job_summary *job, cons
     return err;
 }
 
+/* It failed because a dependency did, so all its ranks are queued. */
+static err_t retry_dependent(struct control *c, struct job_summary *job, uint32_t *queued_out)
+{
+    static const uint8_t none[JOB_RETRY_RANKS / 8];
+    char refusal[JOB_TEXT_MAX + 1] = "";
+    err_t err = SCHEDULER_CALL(c, retry, job->row.id, 0, none, sizeof none, queued_out, refusal);
+    if (!err)
+        err = scheduler_refusal(c, job->row.name, refusal);
+    return err ? err : control_summary_refresh(c, job);
+}
+
 err_t control_job_retry(struct control *c, struct job_summary *job, uint32_t *queued_out)
 {
     struct control_ranks ranks;
     *queued_out = 0;
+    if (!job->row.failed && job->row.state == JOB_FAILED)
+        return retry_dependent(c, job, queued_out);
     if (!job->row.failed)
-        return scheduler_refusal(c, job->row.name, "no rank has failed");
+        return scheduler_refusal(
+            c, job->row.name, job->row.state == JOB_STOPPED ? "it was stopped; submit it again" : "no rank has failed");
     err_t err = control_ranks_read(c, job, &ranks);
     if (!err)
         err = queue_failed(c, job, &ranks, queued_out);

@@ -1,9 +1,11 @@
 /* Queries and changes of jobs. */
 #include "private.h"
 
+#include <abi/roles.h>
 #include <control/cluster.h>
 #include <errno.h>
 #include <jobs/history.h>
+#include <os/account.h>
 
 #define RECHECK_MS 5000u /* notices a scheduler that was replaced without closing the connection */
 
@@ -30,13 +32,15 @@ static err_t summarize_row(struct control *c, const struct job_row *row, struct 
 struct name_search {
     const char *name;
     struct job_summary *job;
+    uint32_t account; /* whose jobs are preferred */
     bool found;
 };
 
 static void keep_if_named(const struct job_summary *job, void *context)
 {
     struct name_search *search = context;
-    if (strcmp(job->row.name, search->name) != 0)
+    bool has_own = search->found && cluster_account(search->job->classes) == search->account;
+    if (strcmp(job->row.name, search->name) != 0 || (has_own && cluster_account(job->classes) != search->account))
         return;
     *search->job = *job;
     search->found = true;
@@ -44,7 +48,7 @@ static void keep_if_named(const struct job_summary *job, void *context)
 
 static err_t find_in_history(struct control *c, uint64_t id, const char *name, struct job_summary *job)
 {
-    struct name_search search = {name, job, false};
+    struct name_search search = {name, job, os_account(), false};
     int error = id ? history_find(id, job) : history_jobs(keep_if_named, &search);
     if (error == ENOENT || (!id && !error && !search.found))
         return control_fail(c, E_NOT_FOUND, "the job has been removed from the history");
@@ -315,5 +319,5 @@ err_t control_node_label(struct control *c, const char *node, char *const *chang
         if (!err)
             err = scheduler_refusal(c, node, refusal);
     }
-    return err;
+    return err == E_NO_RIGHT ? control_fail(c, err, "permission denied: only an admin can change labels") : err;
 }

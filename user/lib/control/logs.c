@@ -273,6 +273,20 @@ static err_t print_rounds(struct reader *r)
     return err;
 }
 
+static void count_if_lost(const struct task_attempt *attempt, void *count)
+{
+    *(uint32_t *)count += attempt->cause == EXIT_NODE_LOST;
+}
+
+/* An attempt that was lost and then repeated may have stored nothing. Only the history knows of it. */
+static uint32_t lost_attempts(struct reader *r)
+{
+    uint32_t count = 0;
+    if (r->query->all && !r->incomplete && r->job.allocations > r->job.ranks_begun)
+        (void)control_attempts_each(r->control, &r->job, r->query->rank, count_if_lost, &count);
+    return count;
+}
+
 err_t control_job_logs(struct control *c, const struct job_row *job, const struct control_log_query *query, FILE *out)
 {
     struct reader r = {.control = c, .query = query, .job.row = *job, .lines.out = out};
@@ -284,7 +298,7 @@ err_t control_job_logs(struct control *c, const struct job_row *job, const struc
     if (!err && r.job.row.logs_lost)
         print_gap(&r, NULL, "the output of %u attempts could not be stored whole; their nodes' logs say why",
                   r.job.row.logs_lost);
-    if (!err && (query->rank == CONTROL_ALL_RANKS ? r.job.row.lost : r.rank_was_lost))
+    if (!err && ((query->rank == CONTROL_ALL_RANKS ? r.job.row.lost : r.rank_was_lost) || lost_attempts(&r)))
         print_gap(&r, NULL, "tasks were lost with their nodes; the last seconds of their output may be missing");
     for (struct segment *next; r.segments; r.segments = next) {
         next = r.segments->next;

@@ -106,15 +106,32 @@ void store_input_path(const char *hash, char path_out[STORE_PATH_MAX])
     snprintf(path_out, STORE_PATH_MAX, INPUTS "/%.64s", hash);
 }
 
+/* The owner of a copy can change it, so a submitter relies only on its own or an admin's. If another has taken the name
+ * HASH, it uses HASH.USER, or else HASH.TOKEN. Returns 0 if that copy exists, and ENOENT if it is to be stored. */
+static int choose_copy(const char *hash, uint64_t token, char path_out[STORE_PATH_MAX])
+{
+    const uint64_t suffixes[] = {geteuid(), token};
+    struct stat status;
+    store_input_path(hash, path_out);
+    size_t length = strlen(path_out);
+    for (size_t tried = 0; stat(path_out, &status) == 0; tried++) {
+        if (status.st_uid == geteuid() || status.st_uid == OWNER_ADMIN)
+            return 0;
+        if (tried == sizeof suffixes / sizeof suffixes[0])
+            return EEXIST;
+        snprintf(path_out + length, STORE_PATH_MAX - length, ".%llu", (unsigned long long)suffixes[tried]);
+    }
+    return errno;
+}
+
 int store_put_input(const char *hash, const char *path, uint64_t token)
 {
     char stored[STORE_PATH_MAX], partial[STORE_PATH_MAX];
-    struct stat status;
-    store_input_path(hash, stored);
-    if (stat(stored, &status) == 0)
-        return 0;
+    int found = choose_copy(hash, token, stored);
+    if (found != ENOENT)
+        return found;
     snprintf(partial, sizeof partial, INPUTS "/partial-%llx", (unsigned long long)token);
-    int out = errno == ENOENT ? create(partial, O_TRUNC, 0600) : -1;
+    int out = create(partial, O_TRUNC, 0600);
     if (out < 0)
         return errno;
     int error = copy_checked(path, out, hash);
@@ -125,12 +142,31 @@ int store_put_input(const char *hash, const char *path, uint64_t token)
     return error;
 }
 
+struct fetch {
+    const char *hash, *path;
+    int error;
+};
+
+/* Ends the search with EEXIST. */
+static int fetch_copy(const char *stored, void *context)
+{
+    struct fetch *f = context;
+    if (strncmp(strrchr(stored, '/') + 1, f->hash, SCHED_HASH_CHARS) != 0)
+        return 0;
+    int out = open(f->path, O_WRONLY | O_CREAT | O_TRUNC, 0755);
+    f->error = out < 0 ? errno : copy_checked(stored, out, f->hash);
+    return f->error ? 0 : EEXIST;
+}
+
 int store_get_input(const char *hash, const char *path)
 {
     char stored[STORE_PATH_MAX];
+    struct fetch f = {hash, path, 0};
     store_input_path(hash, stored);
-    int out = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0755);
-    return out < 0 ? errno : copy_checked(stored, out, hash);
+    (void)fetch_copy(stored, &f);
+    if (f.error == ENOENT || f.error == EBADMSG)
+        (void)store_each_entry(INPUTS, fetch_copy, &f);
+    return f.error;
 }
 
 int store_each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context)

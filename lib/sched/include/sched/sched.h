@@ -54,6 +54,7 @@ struct sched_task {
     uint8_t evictions;               /* ends because its node ran out of memory */
     /* Not stored: */
     bool log_lost;
+    bool keeps_place; /* during a pass, its last node has a reservation for it */
     enum sched_archive archive;
     uint64_t position; /* of its last change, for sched_changes() */
     uint64_t placed_ms, due_ms;
@@ -243,8 +244,11 @@ static inline bool sched_keeps_history(const struct sched *s)
 /* Index in s->jobs of the first job with at least this id. */
 uint32_t sched_index(const struct sched *s, uint64_t id);
 struct sched_job *sched_find(const struct sched *s, uint64_t id);
-/* The newest unfinished job with this name, else the newest finished one. */
-struct sched_job *sched_find_name(const struct sched *s, const char *name);
+/* The job that a caller means by a name. It prefers those of the caller's account, then unfinished ones, then those
+ * whose name was chosen, and then the newest. */
+struct sched_job *sched_find_name(const struct sched *s, const char *name, uint32_t classes);
+/* The job that a host name stands for, which is the same for all callers. */
+struct sched_job *sched_find_host(const struct sched *s, const char *name);
 void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row_out);
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
 /* The nodes that a job's name stands for. */

@@ -77,7 +77,9 @@ static int run_subcommand(const struct subcommand *sub, int count, char **words)
         else if (strcmp(words[i], "--") == 0)
             options = false;
         else if (!strstr(sub->usage, words[i]) || !(used = read_flag(&flags, words + i)))
-            return fail("invalid flag %s; expected: job %s [--json] %s", words[i], sub->name, sub->usage), STATUS_USAGE;
+            return fail("invalid %s %s; expected: job %s [--json] %s", used ? "flag" : "value for", words[i], sub->name,
+                        sub->usage),
+                   STATUS_USAGE;
     }
     words[kept] = NULL;
     if (kept + (flags.node != NULL) < sub->min_words || kept > sub->max_words)

@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { RUNNING_MAX = 16, WORDS_MAX = 256, CHECK_MS = 500, STREAMS = 2, STATUS_UNKNOWN = 255 };
+enum { WORDS_MAX = 256, CHECK_MS = 500, STREAMS = 2, STATUS_UNKNOWN = 255 };
 
 struct stream {
     const char *name;
@@ -89,12 +89,9 @@ static bool await_end(struct exchange *x, struct command *c, struct spawn_end *e
 /* One word is a command line. */
 static void run(struct exchange *x, char **words)
 {
-    static _Atomic uint32_t running;
     struct command c = {.pipes = {{.fd = -1}, {.fd = -1}}, .streams = {{.name = "stdout"}, {.name = "stderr"}}};
     struct spawn_end end = {EXIT_EXITED, STATUS_UNKNOWN, 0};
-    if (++running > RUNNING_MAX) {
-        refuse(x, 429, "more than %d commands at once", RUNNING_MAX);
-    } else if (succeeded(x, start(&c, &x->who, words))) {
+    if (helper_reserve(x) && succeeded(x, start(&c, &x->who, words))) {
         x->type = TYPE_JSON_LINES;
         response_stream(x);
         if (await_end(x, &c, &end)) {
@@ -104,7 +101,7 @@ static void run(struct exchange *x, char **words)
         }
         os_handle_close(c.process.control);
     }
-    running--;
+    helper_release(x);
     for (int i = 0; i < STREAMS; i++)
         close(c.pipes[i].fd);
 }

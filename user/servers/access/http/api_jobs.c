@@ -91,13 +91,14 @@ void api_job_why(struct exchange *x)
 
 void api_job_wait(struct exchange *x)
 {
-    struct job_row job;
+    struct job_summary job;
     uint64_t wait_ms = WAIT_MS_MAX / 2;
-    if (!query_number(x, "wait_ms", 0, WAIT_MS_MAX, &wait_ms) || !find_job(x, &job))
+    if (!query_number(x, "wait_ms", 0, WAIT_MS_MAX, &wait_ms) || !find_summary(x, &job))
         return;
     x->control.deadline += wait_ms * 1000000;
-    err_t err = control_job_wait(&x->control, &job, shoal_in_ms(wait_ms));
-    answer_job(x, err == E_TIMED_OUT ? E_OK : err, &job);
+    err_t err = control_job_wait(&x->control, &job.row, shoal_in_ms(wait_ms));
+    if (controlled(x, err && err != E_TIMED_OUT ? err : control_summary_refresh(&x->control, &job)))
+        control_summary_json(&x->json, &job);
 }
 
 void api_job_stop(struct exchange *x)

@@ -205,6 +205,12 @@ bool query_number(struct exchange *x, const char *name, uint64_t least, uint64_t
 
 bool query_flag(struct exchange *x, const char *name, bool *value)
 {
+    const char *found = query_find(x, name);
+    size_t length = found ? strcspn(found, "&") : 0;
+    if (length && (strncmp(found, "true", length) == 0 || strncmp(found, "false", length) == 0)) {
+        *value = found[0] == 't';
+        return true;
+    }
     uint64_t number = *value;
     bool valid = query_number(x, name, 0, 1, &number);
     *value = number == 1;

@@ -88,6 +88,10 @@ static inline uint64_t api_deadline(void)
     return shoal_in_ms(CLUSTER_LIMIT_MS);
 }
 
+/* helpers.c: around the life of a process that serves a request. Releasing without a reservation does nothing. */
+bool helper_reserve(struct exchange *x);
+void helper_release(const struct exchange *x);
+
 /* worker.c: has a process with the request's role answer it. */
 void worker_run(struct exchange *x, uint32_t route_index);
 

@@ -18,7 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { RUNNING_MAX = 16, CHECK_MS = 1000, SILENCE_MS = 90000 };
+enum { CHECK_MS = 1000, SILENCE_MS = 90000 };
 
 struct order {
     uint32_t route, query_at, body_bytes;
@@ -138,20 +138,17 @@ static void relay(struct exchange *x, const struct worker *w)
 
 void worker_run(struct exchange *x, uint32_t route_index)
 {
-    static _Atomic uint32_t running;
     struct worker w = {.to = -1, .from = -1};
     struct order order = {route_index, (uint32_t)(x->query - x->url), (uint32_t)x->body_bytes, "", ""};
     memcpy(order.url, x->url, sizeof order.url);
     memcpy(order.name, x->name, sizeof order.name);
-    if (++running > RUNNING_MAX) {
-        refuse(x, 429, "more than %d job and file requests at once", RUNNING_MAX);
-    } else if (succeeded(x, start(&w, &x->who))) {
+    if (helper_reserve(x) && succeeded(x, start(&w, &x->who))) {
         if (write_all(w.to, &order, sizeof order))
             write_all(w.to, x->body, x->body_bytes);
         relay(x, &w);
         os_handle_close(w.process.control);
     }
-    running--;
+    helper_release(x);
     close(w.to);
     close(w.from);
 }

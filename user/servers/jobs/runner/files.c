@@ -101,7 +101,7 @@ const char *task_directory(const struct task *task)
 
 struct move {
     handle_t names; /* with the task's role. That server follows no links */
-    size_t scratch_length;
+    struct task *task;
 };
 
 static int move_entry(const char *path, void *context)
@@ -110,23 +110,26 @@ static int move_entry(const char *path, void *context)
     char *target = malloc(STORE_PATH_MAX);
     if (!target)
         return ENOMEM;
-    snprintf(target, STORE_PATH_MAX, "/tmp%s", path + move->scratch_length);
+    snprintf(target, STORE_PATH_MAX, "/tmp%s", path + strlen(move->task->scratch));
     err_t err = names_rename(move->names, DEADLINE_NEVER, path, target);
+    if (err && err != E_NOT_EMPTY) {
+        output_note(move->task, "cannot keep %s: %s", target, os_error_text(err));
+        move->task->end.code += move->task->end.cause == EXIT_EXITED && !move->task->end.code;
+    }
     free(target);
     return err == E_NOT_EMPTY ? store_each_entry(path, move_entry, context) : 0;
 }
 
-static void move_to_tmp(const struct task *task)
+static void move_to_tmp(struct task *task)
 {
     struct spawn role = {.deadline = DEADLINE_NEVER, .handles[STARTUP_CLUSTER] = task->job->cluster};
     if (os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN)) == E_OK)
-        (void)store_each_entry(task->scratch, move_entry,
-                               &(struct move){role.handles[STARTUP_NAMES], strlen(task->scratch)});
+        (void)store_each_entry(task->scratch, move_entry, &(struct move){role.handles[STARTUP_NAMES], task});
     os_handle_close(role.handles[STARTUP_NAMES]);
     os_handle_close(role.service);
 }
 
-void scratch_remove(const struct task *task)
+void scratch_remove(struct task *task)
 {
     if (!task->scratch[0] || rmdir(task->scratch) == 0)
         return;

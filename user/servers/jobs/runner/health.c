@@ -24,15 +24,22 @@ static bool has_ended(struct spawned *process, uint32_t ms, struct spawn_end *en
     return !err || err == E_GONE;
 }
 
-static enum result check(const struct task *task, const char *item)
+/* The check that decides about a restart goes into the task's log. */
+static enum result check(const struct task *task, const char *item, bool decides)
 {
     struct spawned process;
     struct spawn_end end = {0};
-    if (health_check_launch(task, item, &process) != E_OK)
+    if (health_check_launch(task, item, decides, &process) != E_OK)
         return NOT_RUN;
     bool ended = has_ended(&process, CHECK_MS, &end);
     os_handle_close(process.control);
-    return ended && end.cause == EXIT_EXITED && end.code == 0 ? PASSED : FAILED;
+    if (ended && end.cause == EXIT_EXITED && end.code == 0)
+        return PASSED;
+    if (decides && ended)
+        output_note(task, "the health check failed with status %u", os_spawn_status(&end));
+    else if (decides)
+        output_note(task, "the health check did not end within %u s", CHECK_MS / 1000);
+    return FAILED;
 }
 
 static void publish(struct task *task, bool healthy, bool gives_up)
@@ -60,10 +67,11 @@ void health_watch(struct task *task, const char *item)
     for (bool has_passed = false, gives_up = false; !gives_up;) {
         if (has_ended(&task->process, interval_ms, &end) || __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
             return;
-        enum result result = check(task, item);
+        bool decides = has_passed ? failures == FAILURES_MAX - 1 : now_ns() >= healthy_by;
+        enum result result = check(task, item, decides);
         has_passed |= result == PASSED;
         failures = result == PASSED ? 0 : failures + (result == FAILED);
-        gives_up = has_passed ? failures >= FAILURES_MAX : now_ns() >= healthy_by;
+        gives_up = has_passed ? failures >= FAILURES_MAX : decides;
         publish(task, has_passed && !failures, gives_up);
         interval_ms = has_passed ? INTERVAL_MS : (uint32_t)earlier(interval_ms + FIRST_INTERVAL_MS, INTERVAL_MS);
     }

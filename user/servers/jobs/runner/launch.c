@@ -129,15 +129,19 @@ static char **make_environment(struct words *w, const struct task *task, const c
     return vector;
 }
 
-static err_t spawn_with_handles(struct spawn *s, const struct task *task, bool is_check, struct spawned *process_out)
+enum purpose { FOR_TASK, FOR_CHECK, FOR_LOGGED_CHECK };
+
+static err_t spawn_with_handles(struct spawn *s, const struct task *task, enum purpose purpose,
+                                struct spawned *process_out)
 {
     handle_t output = HANDLE_NONE, errors = HANDLE_NONE;
+    uint64_t error_badge = purpose == FOR_CHECK ? BADGE_DISCARDS : task->badge + LOG_STDERR;
     s->handles[STARTUP_CLUSTER] = task->job->cluster;
     err_t err = os_spawn_role(s, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
     if (!err)
-        err = sink_open(job_server.endpoint, is_check ? BADGE_DISCARDS : task->badge + LOG_STDOUT, &output);
+        err = sink_open(job_server.endpoint, purpose == FOR_TASK ? task->badge + LOG_STDOUT : error_badge, &output);
     if (!err)
-        err = sink_open(job_server.endpoint, is_check ? BADGE_DISCARDS : task->badge + LOG_STDERR, &errors);
+        err = sink_open(job_server.endpoint, error_badge, &errors);
     for (uint32_t fd = 0; fd < 3; fd++)
         os_spawn_fd(s, fd, fd == STDERR_FILENO ? errors : output);
     s->handles[STARTUP_EXTRA] = runner.registration;
@@ -151,8 +155,9 @@ static err_t spawn_with_handles(struct spawn *s, const struct task *task, bool i
 }
 
 /* A health check sees what its task sees, and is outside the task's limits. */
-static err_t launch(const struct task *task, const char *item, bool is_check, struct spawned *process_out)
+static err_t launch(const struct task *task, const char *item, enum purpose purpose, struct spawned *process_out)
 {
+    const bool is_check = purpose != FOR_TASK;
     const struct local_job *job = task->job;
     char path[STORE_PATH_MAX];
     struct words words;
@@ -169,7 +174,7 @@ static err_t launch(const struct task *task, const char *item, bool is_check, st
     char **command = image_task_command(&job->spec, is_check, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
-    err_t err = command ? spawn_with_handles(&s, task, is_check, process_out) : E_NO_MEMORY;
+    err_t err = command ? spawn_with_handles(&s, task, purpose, process_out) : E_NO_MEMORY;
     free(command);
     free(words.vectors);
     if (!err && !is_check)
@@ -179,10 +184,10 @@ static err_t launch(const struct task *task, const char *item, bool is_check, st
 
 err_t task_launch(struct task *task, const char *item)
 {
-    return launch(task, item, false, &task->process);
+    return launch(task, item, FOR_TASK, &task->process);
 }
 
-err_t health_check_launch(const struct task *task, const char *item, struct spawned *check_out)
+err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out)
 {
-    return launch(task, item, true, check_out);
+    return launch(task, item, logged ? FOR_LOGGED_CHECK : FOR_CHECK, check_out);
 }

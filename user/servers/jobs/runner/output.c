@@ -1,6 +1,7 @@
 /* The output of running tasks, until archive.c has stored it. A task whose buffer is full waits. If archive.c allows
  * it, the oldest output is dropped instead, which the log's offsets show. */
 #include <fcntl.h>
+#include <stdarg.h>
 #include <unistd.h>
 
 #include "runner.h"
@@ -173,6 +174,17 @@ err_t output_write(uint64_t badge, const char *bytes, uint32_t count)
         write_copy(task, first, bytes, count);
     os_mutex_unlock(&runner.lock);
     return err;
+}
+
+void output_note(const struct task *task, const char *format, ...)
+{
+    char line[STORE_PATH_MAX] = "job: ";
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(line + strlen(line), sizeof line - strlen(line) - 1, format, arguments);
+    va_end(arguments);
+    strlcat(line, "\n", sizeof line);
+    (void)output_write(task->badge + LOG_STDERR, line, (uint32_t)strlen(line));
 }
 
 /* The answer points into a static buffer: only the server's first thread calls this. */

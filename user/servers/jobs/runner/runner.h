@@ -96,14 +96,15 @@ int list_index(struct local_job *job);
 int list_item(const struct task *task, char **item_out);
 int scratch_make(struct task *task);
 const char *task_directory(const struct task *task); /* where it starts */
-void scratch_remove(const struct task *task);
+void scratch_remove(struct task *task);              /* fails the task if a file that it leaves cannot be kept */
 
 /* worker.c: finds a thread for a queued task. The caller holds the lock. */
 void worker_assign(struct task *task);
 
 /* launch.c: both block. */
 err_t task_launch(struct task *task, const char *item);
-err_t health_check_launch(const struct task *task, const char *item, struct spawned *check_out);
+/* `logged`: its output goes to the task's standard error. */
+err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out);
 
 /* health.c: checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);
@@ -120,6 +121,9 @@ void measure_end(struct task *task);
 /* output.c: the caller holds the lock. */
 void output_release(struct output *output, uint64_t offset); /* the runs that end at or before it */
 void output_schedule(struct output *output);                 /* tells the archive when to store what there is */
+
+/* Adds a line of the runner's own to a task's standard error. It takes the lock. */
+void output_note(const struct task *task, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* archive.c */
 void archive_thread(void);

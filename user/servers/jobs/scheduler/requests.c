@@ -37,7 +37,8 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
 
 static err_t handle_find(struct request *r, const struct scheduler_find_in *in, struct scheduler_find_out *out)
 {
-    const struct sched_job *job = in->job ? sched_find(sched, in->job) : sched_find_name(sched, in->name);
+    const struct sched_job *job =
+        in->job ? sched_find(sched, in->job) : sched_find_name(sched, in->name, (uint32_t)r->badge);
     if (!job)
         return E_NOT_FOUND;
     sched_describe(sched, job, rows.jobs);
@@ -85,7 +86,8 @@ static err_t handle_task_versions(struct request *r, const struct scheduler_task
 
 static err_t handle_summary(struct request *r, const struct scheduler_summary_in *in, struct scheduler_summary_out *out)
 {
-    const struct sched_job *job = in->job ? sched_find(sched, in->job) : sched_find_name(sched, in->name);
+    const struct sched_job *job =
+        in->job ? sched_find(sched, in->job) : sched_find_name(sched, in->name, (uint32_t)r->badge);
     if (!job)
         return E_NOT_FOUND;
     sched_summarize(sched, job, rows.summaries);
@@ -144,7 +146,7 @@ static err_t handle_version(struct request *r, const struct scheduler_version_in
 
 static err_t handle_resolve(struct request *r, const struct scheduler_resolve_in *in, struct scheduler_resolve_out *out)
 {
-    struct sched_job *job = sched_find_name(sched, in->name);
+    struct sched_job *job = sched_find_host(sched, in->name);
     uint64_t nodes = job ? sched_serving(sched, job) : 0;
     uint32_t count = (uint32_t)__builtin_popcountll(nodes);
     if (!count)

@@ -203,7 +203,7 @@ static bool take_snapshot(void)
     for (uint32_t i = 0; snapshot.used && i < sched->job_count; i++) {
         const struct sched_job *job = sched->jobs[i];
         snapshot.used[snapshot.count++] = job->id;
-        if (!job->finished || may_be_retried(job))
+        if (!job->finished || may_be_retried(job) || job->failed_dependency)
             note_inputs(&job->spec);
         if (!job->finished && job->previous)
             note_inputs(&job->previous->spec);
