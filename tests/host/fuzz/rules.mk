@@ -8,6 +8,7 @@ FUZZ_RUNS_link := 200   # each makes a session first
 FUZZ_RUNS_log  := 1000
 FUZZ_RUNS_node := 100   # each begins a cluster
 FUZZ_RUNS_disk := 260   # the corpus counts among them
+FUZZ_RUNS_gpt  := 1000
 FUZZ_RUNS_fs_rpc := 500
 FUZZ_SECONDS ?= 600
 FUZZ_NAMES := $(patsubst tests/host/fuzz/fuzz_%.c,%,$(wildcard tests/host/fuzz/fuzz_*.c))
@@ -15,10 +16,13 @@ FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c 
   $(wildcard lib/base/*.c) $(NODE_SOURCES) $(addprefix user/servers/logstore/,superblock.c groups.c scan.c) \
   $(addprefix kernel/cluster/,remote/remote_wire.c service/permissions.c) \
   $(addprefix user/lib/images/,erofs.c file.c) user/servers/images/dns_message.c \
+  user/servers/disks/gpt.c user/bin/shoal/backup_file.c \
   $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c)
 FUZZ_CFLAGS = $(HOST_CFLAGS) \
   -Iabi/include $(foreach l,base wire raft tables seal link node sched,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
   $(IMAGES_INCLUDE) -Iuser/servers/images -Ikernel/include -Itests/host/include -Itests/host/node -I$(GEN) -I$(FUZZ) -isystem $(THIRD)/bearssl/src/inc
+$(addprefix $(FUZZ)/obj/,tests/host/fuzz/fuzz_gpt.o tests/host/fuzz/fuzz_backup.o user/bin/shoal/backup_file.o): \
+  FUZZ_CFLAGS += -iquote user/servers/disks -iquote user/bin/shoal -Iuser/lib/control/include -Iuser/sdk/include -Iuser/libos/include
 FUZZ_OBJECTS := $(FUZZ_SOURCES:%.c=$(FUZZ)/obj/%.o)
 FUZZ_PROGRAMS := $(FUZZ_NAMES:%=$(FUZZ)/fuzz_%)
 
