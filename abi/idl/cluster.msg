@@ -71,7 +71,7 @@ op name_lookup 11 "The endpoint behind a cluster-wide name"
   out handle endpoint
   fail E_NOT_FOUND, E_NOT_DELIVERED
 
-op node_service 12 "A well-known endpoint of another node (\"process\", \"names\"), without asking the quorum"
+op node_service 12 "A well-known endpoint of a node (\"process\", \"names\", \"node\"), without asking the quorum. Node 0 is this one. Names that begin with serve- need the class serve"
   in  u32 node
   in  string name[31]
   out handle endpoint
@@ -304,6 +304,19 @@ op get_large 117 "As get, for a value of any size"
   out u64 revision
   out u32 size
   fail E_NOT_FOUND, E_TOO_LONG, E_NO_RIGHT
+
+op power 120 "Ask a node (0: this one) to stop its work and then reboot or power off: enum cluster_power. E_NOT_SUPPORTED: it runs release 0.2 or older"
+  in  u32 node
+  in  u32 how
+  fail E_INVALID, E_NOT_SUPPORTED, E_NOT_DELIVERED, E_NO_RIGHT
+
+op power_next 121 "For the node server: waits until `power` names this node. The kernel ends the node itself 90 s after that"
+  out u32 how
+
+op rename 122 "Give a node another name. E_EXISTS: a member has it. E_NOT_SUPPORTED: format level 4 is not finalized"
+  in  u32 node
+  in  string name[31]
+  fail E_NOT_FOUND, E_EXISTS, E_INVALID, E_NOT_SUPPORTED, E_NOT_DELIVERED, E_NO_RIGHT
 
 op derive_key 90 "A key for one service, derived from the cluster key with this id (0: the one in use). E_NOT_FOUND once that key is dropped"
   in  u64 key_id

@@ -32,6 +32,13 @@ enum cluster_members {
     CLUSTER_MEMBERS_TRANSFER = 6 /* leads */
 };
 
+/* How a node is to end: op power. */
+enum cluster_power {
+    CLUSTER_POWER_REBOOT = 1,
+    CLUSTER_POWER_OFF = 2,
+    CLUSTER_POWER_OFF_ALL = 3 /* it stays a member until the other nodes have stopped their work too */
+};
+
 #define REASON(name, number, code, advice) CLUSTER_REASON_##name = (number),
 enum cluster_reason {
 #include "../../cluster_reasons.def"

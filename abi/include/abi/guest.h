@@ -27,8 +27,10 @@ static inline struct guest_state *guest_state_of(struct ipc_buffer *ipc)
 }
 
 /* What clock(CLOCK_ID_COURSE, ptr) fills in. For `span_ticks` of the TSC from `ticks` on, the monotonic time is
- * ns + (elapsed ticks * ns_per_tick >> 32). */
+ * ns + elapsed, where elapsed is (elapsed ticks * ns_per_tick >> 32). The real time is that plus realtime_offset_ns
+ * and (elapsed * realtime_rate >> 32). */
 struct clock_course {
     uint64_t ticks, span_ticks, ns, ns_per_tick;
     uint64_t realtime_offset_ns;
+    int64_t realtime_rate;
 };

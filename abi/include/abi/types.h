@@ -57,7 +57,7 @@ typedef uint32_t handle_t;
 
 enum clock_id {
     CLOCK_ID_MONOTONIC_NS = 0, /* since power-on; never steps */
-    CLOCK_ID_REALTIME_NS = 1,  /* since 1970, from the firmware's clock */
+    CLOCK_ID_REALTIME_NS = 1,  /* since 1970; it can step */
     CLOCK_ID_THREAD_NS = 2,    /* processor time of the calling thread */
     CLOCK_ID_COURSE = 3        /* (ptr struct clock_course) for reading the first two without a system call */
 };

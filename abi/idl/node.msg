@@ -1,0 +1,35 @@
+service node 0x3100 level 8 "The node server: a node's clock, events, the last log lines of other nodes, and shutdown. Found with cluster.node_service. `authority` is the caller's handle to the cluster service"
+
+op clock 1 "This node's time. source: enum clock_source of abi/node.h. reference: the NTP server's address or the node that it follows. offset_ns: how far that was ahead, age_ns ago. generation: which `date -s` the time follows"
+  out u64 time_ns
+  out u32 source
+  out u32 reference
+  out i64 offset_ns
+  out u64 age_ns
+  out u64 generation
+
+op set_time 2 "Set the time of the cluster, or of a node outside one. E_BUSY: it follows an NTP server. Needs the class admin"
+  in  u64 time_ns
+  in  handle authority
+  fail E_NO_RIGHT, E_BUSY, E_RANGE, E_NOT_DELIVERED
+
+op record 3 "Add an admin's action to the events; node 0: it concerns none. Without a quorum it waits in memory. Needs the class admin"
+  in  u32 node
+  in  string actor[95]
+  in  string text[255]
+  in  handle authority
+  fail E_NO_RIGHT, E_FULL
+
+op last_lines 4 "The end of another node's log, as that node sent it at time_ms"
+  in  u32 node
+  out u64 time_ms
+  out bytes text[3600]
+  fail E_NOT_FOUND
+
+op keep_lines 5 "From another node's server: the end of its log. `boot` is the first half of its boot id"
+  in  u64 boot
+  in  bytes text[3600]
+  fail E_NO_RIGHT, E_NO_MEMORY
+
+op stopped 6 "Whether this node has stopped its work for a shutdown"
+  out bool stopped
