@@ -173,7 +173,11 @@ struct cluster {
     uint64_t next_token;
     uint32_t own_number;
     uint64_t load_due_ns, idle_ns, idle_since_ns;
-    uint64_t restart_ns;   /* of this machine, since its log was given up; 0: no */
+    uint64_t restart_ns; /* of this machine, since its log was given up; 0: no */
+    struct {
+        enum cluster_power how; /* 0: nobody has asked */
+        uint64_t due_ns;
+    } power;
     uint8_t *answer_bytes; /* room for the answer being made */
     uint8_t *log_bytes;    /* an answer of logstore being read */
 };
@@ -231,6 +235,9 @@ void cluster_locks_run(void); /* grants that waited for the lease; waits that ar
 void cluster_event(void *context, const struct tables_event *event);
 void cluster_replaced(void *context);
 bool cluster_owner_proposed(uint64_t token);
+
+/* service_power.c */
+void cluster_power_run(void);
 
 /* service_names.c: names that processes here gave. The kernel lock is not held */
 void cluster_names_run(void);

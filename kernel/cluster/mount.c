@@ -188,6 +188,7 @@ static void round(void)
         cluster_try_open();
     cluster_rings_receive();
     cluster_service_run();
+    cluster_power_run();
     if (!cluster.node)
         return;
     uint64_t now = time_now_ns();
@@ -208,6 +209,7 @@ static void sleep(void)
     uint64_t due = cluster.node ? node_deadline(cluster.node) : DEADLINE_NEVER, held_due = cluster_held_deadline();
     due = held_due < due ? held_due : due;
     due = cluster.restart_ns && cluster.restart_ns < due ? cluster.restart_ns : due;
+    due = cluster.power.how && cluster.power.due_ns < due ? cluster.power.due_ns : due;
     uint64_t flags = cluster_enter();
     if (!cluster.inbox.woken && cluster_rings_quiet())
         wait_queue_block(&cluster.inbox.sleep, due ? due : 1);

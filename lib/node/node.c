@@ -197,6 +197,7 @@ void node_run(struct node *n, uint64_t now_ns)
     node_window_run(n);
     node_backup_run(n);
     node_snapshot_run(n);
+    node_log_keep_number(n);
     node_log_run(n);
     node_lease_run(n);
     node_stopped_run(n);

@@ -77,6 +77,7 @@ struct node {
 
     struct node_levels levels;
     bool reboot_wanted;
+    enum cluster_power power_wanted;
     struct members members;
     struct node_keys keys;
     struct node_log_key log_key;

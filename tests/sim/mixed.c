@@ -197,14 +197,22 @@ static void raise_counters(struct client *c)
                                .counters = {model.next_fence + rng_below(50000), rng_below(20), rng_below(5)}};
 }
 
+static void rename_node(struct client *c)
+{
+    static const char aliases[] = "abcd";
+    c->op = (struct tables_op){.kind = TABLES_NODE_RENAME,
+                               .node_rename = {rng_between(1, w.p.nodes), {&aliases[rng_below(4)], 1}}};
+}
+
 /* What is left of 100 percent are reads. */
 static void choose(struct client *c)
 {
     static const struct {
         uint32_t percent;
         void (*make)(struct client *c);
-    } mix[] = {{9, put},          {2, put_large}, {3, delete_key}, {12, transact},   {8, use_session},   {17, acquire},
-               {13, use_request}, {4, use_name},  {6, use_job},    {2, end_process}, {1, raise_counters}};
+    } mix[] = {{9, put},         {2, put_large},   {3, delete_key},     {12, transact},
+               {8, use_session}, {17, acquire},    {13, use_request},   {4, use_name},
+               {6, use_job},     {2, end_process}, {1, raise_counters}, {1, rename_node}};
     uint64_t drawn = rng_below(100);
     for (size_t i = 0; i < sizeof(mix) / sizeof(mix[0]); drawn -= mix[i++].percent) {
         if (drawn < mix[i].percent) {

@@ -64,6 +64,7 @@ static struct tables_result join(const struct tables_op *op)
     if (node->boot != op->node_join.boot_id[0]) {
         end_boot(number, 0);
         *node = (struct model_node){.wish = node->wish,
+                                    .alias = node->alias,
                                     .level = (uint32_t)op->node_join.level,
                                     .boot = op->node_join.boot_id[0],
                                     .log = op->node_join.log_id[0]};
@@ -75,6 +76,19 @@ static struct tables_result join(const struct tables_op *op)
         renew_node(node);
     }
     return succeed(number);
+}
+
+static struct tables_result rename_node(const struct tables_op *op)
+{
+    struct model_node *node = &model.nodes[op->node_rename.node];
+    const char alias = *(const char *)op->node_rename.name.at;
+    if (!node->boot)
+        return refuse(E_NOT_FOUND);
+    for (const struct model_node *other = model.nodes + 1; other <= model.nodes + w.p.nodes; other++)
+        if (other != node && other->alias == alias && other->wish != TABLES_WISH_REMOVED)
+            return refuse(E_EXISTS);
+    node->alias = alias;
+    return succeed(0);
 }
 
 static struct tables_result renew(const struct tables_op *op)
@@ -229,13 +243,14 @@ static model_rule *const rules[TABLES_KINDS] = {
     [TABLES_KEY_PUT_LARGE] = model_put,
     [TABLES_LEASE] = set_lease,
     [TABLES_COUNTERS] = raise_counters,
+    [TABLES_NODE_RENAME] = rename_node,
 };
 
 static struct tables_result apply(const struct tables_op *op)
 {
     struct model_node *origin = &model.nodes[op->node];
     ASSERT(rules[op->kind] != NULL && op->sequence < sizeof(origin->applied));
-    if (op->kind >= TABLES_KEY_PUT_LARGE && model.level < 3)
+    if ((op->kind >= TABLES_KEY_PUT_LARGE && model.level < 3) || (op->kind >= TABLES_NODE_RENAME && model.level < 4))
         return refuse(E_BAD_MESSAGE);
     if (op->node != 0 && (!origin->live || origin->boot != op->boot[0]))
         return refuse(E_GONE);

@@ -26,6 +26,7 @@ struct model_owner {
 };
 
 struct model_node {
+    char alias; /* the one letter that it was renamed to; 0: none */
     bool live;
     uint32_t wish, level;
     uint64_t boot, log, renewed_ns, renewal; /* boot 0: it has not joined */

@@ -23,7 +23,7 @@ static void find_here(const char *name, remote_found_fn *done, void *context)
 void remote_find(uint32_t node, const char *name, remote_found_fn *done, void *context)
 {
     struct handle_ref none = {0};
-    if (remote_is_self(node)) {
+    if (node == 0 || remote_is_self(node)) {
         find_here(name, done, context);
         return;
     }

@@ -22,4 +22,12 @@ void cluster_members_answered(void *context, uint64_t token, err_t err, const ch
         ANSWER(r, members, .result = (uint32_t)err, .words = words, .words_length = (uint32_t)strlen(words));
 }
 
+static void begin_rename(struct request *r)
+{
+    DECODE(rename, r)
+    service_propose(
+        r, &(struct tables_op){.kind = TABLES_NODE_RENAME, .node_rename = {in.node, text_of(in.name, in.name_length)}});
+}
+
 const struct service_op service_members_op = {.begin = begin_members};
+const struct service_op service_rename_op = {.begin = begin_rename};

@@ -1,4 +1,5 @@
 /* Operations on endpoints that others find by name: in the whole cluster, or at one node. */
+#include <abi/node.h>
 #include <abi/roles.h>
 
 #include "service_private.h"
@@ -209,7 +210,7 @@ static void found(void *context, err_t err, struct handle_ref *ref)
 
 void service_find_offer(struct request *r, uint32_t node, const char *name)
 {
-    if (node < 1 || node > NODES_MAX) {
+    if (node > NODES_MAX) {
         cluster_answer(r, E_NOT_FOUND, NULL);
         return;
     }
@@ -227,7 +228,10 @@ static void begin_node_service(struct request *r)
     bool process = __builtin_strcmp(name, "process") == 0, names = __builtin_strcmp(name, "names") == 0;
     size_t prefix_bytes = sizeof(USER_SERVICE_PREFIX) - 1;
     bool of_users = in.name_length >= prefix_bytes && memcmp(name, USER_SERVICE_PREFIX, prefix_bytes) == 0;
-    if (cluster_account(r->permitted.classes) && (names || of_users)) {
+    bool of_servers = in.name_length >= sizeof(SERVERS_OFFER_PREFIX) - 1 &&
+                      memcmp(name, SERVERS_OFFER_PREFIX, sizeof(SERVERS_OFFER_PREFIX) - 1) == 0;
+    if ((cluster_account(r->permitted.classes) && (names || of_users)) ||
+        (of_servers && !(r->permitted.classes & CLUSTER_MAY_SERVE))) {
         cluster_answer(r, E_NO_RIGHT, NULL);
         return;
     }

@@ -38,7 +38,7 @@ extern const struct service_op service_derive_key_op;
 extern const struct service_op service_recover_op, service_key_op;
 extern const struct service_op service_permissions_op, service_narrow_op;
 
-extern const struct service_op service_members_op;
+extern const struct service_op service_members_op, service_rename_op, service_power_op, service_power_next_op;
 extern const struct service_op service_versions_op, service_finalize_op, service_reboot_op, service_backup_begin_op,
     service_backup_read_op, service_raise_counters_op, service_put_large_op, service_get_large_op;
 

@@ -5,7 +5,7 @@
 static void begin_jobs_server(struct request *r)
 {
     DECODE(jobs_server, r)
-    service_find_offer(r, in.node ? in.node : cluster.own_number, "jobs");
+    service_find_offer(r, in.node, "jobs");
 }
 
 static void begin_permissions_of(struct request *r)

@@ -230,13 +230,19 @@ uint64_t node_propose_deadline(const struct node *n)
     return earliest;
 }
 
+static bool may_join(struct node *n, const struct other *o, const struct tables_op *join)
+{
+    const bool lost_its_number = !tables_node_by_id(n->tables, o->node_id) && node_other_is_removed(n, o);
+    return node_join_is_own(n, o, join) && !lost_its_number && !node_join_must_wait(n, join);
+}
+
 /* The leader's side. Whether it is taken or not, the proposer sees it applied or asks again. */
 void node_take_propose(struct node *n, const struct other *o, const uint8_t *entry, size_t bytes)
 {
     uint64_t index, term;
     struct tables_op op;
     if (n->raft_running && tables_decode(entry, bytes, &op) == E_OK &&
-        (op.kind != TABLES_NODE_JOIN || node_join_is_own(n, o, &op)) &&
+        (op.kind != TABLES_NODE_JOIN || may_join(n, o, &op)) &&
         raft_propose(n->raft, entry, bytes, &index, &term) == E_OK)
         raft_commit_wanted(n->raft, raft_id_of(o->node_id, o->hello.log_id), index);
 }

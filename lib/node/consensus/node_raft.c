@@ -65,7 +65,10 @@ void node_fail(struct node *n, const char *why)
 void node_fail_as(struct node *n, enum trouble trouble, const char *why)
 {
     if (!n->problem)
-        node_say(n, "cluster: this node is out of service until it is rebooted: ", why);
+        node_say(n,
+                 node_superseded(n) ? "cluster: this node is out of service: "
+                                    : "cluster: this node is out of service until it is rebooted: ",
+                 why);
     n->problem = why;
     n->trouble = trouble;
     n->hello_changed = true;

@@ -65,7 +65,7 @@ static void send_hello(struct node *n, const struct other *o)
     wire_put_u8(&w, (uint8_t)n->config.voter);
     wire_put_u8(&w, (uint8_t)node_number(n));
     wire_put_u8(&w, (uint8_t)(n->config.genesis | n->durable << 1 | node_log_usable(n) << 2 |
-                              n->consensus.was_led << 3 | node_log_failing(n) << 4));
+                              n->consensus.was_led << 3 | node_log_failing(n) << 4 | (n->recorded_number != 0) << 5));
     wire_put_u32(&w, node_trouble(n));
     wire_put_u64(&w, cluster_known ? n->cluster_id[0] : 0);
     wire_put_u64(&w, cluster_known ? n->cluster_id[1] : 0);
@@ -111,6 +111,7 @@ static bool read_hello(struct wire_reader *r, struct hello *h)
     h->ready = flags >> 2 & 1;
     h->led = flags >> 3 & 1;
     h->log_failing = flags >> 4 & 1;
+    h->had_number = flags >> 5 & 1;
     for (int i = 0; i < 2; i++)
         h->cluster_id[i] = wire_get_u64(r);
     for (int i = 0; i < 2; i++)
@@ -146,7 +147,7 @@ static bool say_number(struct node *n, const struct other *o)
 static void tell_calls(struct node *n, struct other *o)
 {
     uint32_t number = o->said;
-    if (node_other_is_removed(n, o) || node_is_removed(n))
+    if (node_other_is_removed(n, o) || node_is_removed(n) || node_number_is_anothers(n, o))
         number = 0;
     if (o->told && o->number != number) {
         n->hooks.session_end(n->hooks.context, o->number);
@@ -333,6 +334,9 @@ static void take_control(struct node *n, struct other *o, const struct link_even
         break;
     case CONTROL_REBOOT:
         n->reboot_wanted |= !node_other_is_removed(n, o);
+        break;
+    case CONTROL_POWER:
+        node_take_power(n, o, &r);
         break;
     case CONTROL_RENEWED:
         if (!node_lease_take(n, &r))

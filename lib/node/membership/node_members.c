@@ -118,7 +118,9 @@ static void put_log(struct node *n, const struct raft_status *s, struct raft_id 
         return;
     struct members_log *log = &v->logs[v->count++];
     *log = (struct members_log){.id = id, .wish = row ? row->wish : TABLES_WISH_NONE};
-    log->number = row ? row->number : o ? o->hello.number : 0;
+    if (!row && o && node_other_is_removed(n, o))
+        log->wish = TABLES_WISH_REMOVED;
+    log->number = row ? row->number : o && !node_number_is_anothers(n, o) ? o->hello.number : 0;
     log->lost = node_log_lost(n, id);
     if (is_own(n, id))
         describe_self(n, s, log);
@@ -239,10 +241,40 @@ bool node_is_removed(const struct node *n)
                            !raft_conf_member(raft_conf_now(n->raft), raft_id_of(n->config.node_id, n->log_id)));
 }
 
+/* The leader says that it was removed, and that a member has its number. */
+bool node_lost_its_number(const struct node *n)
+{
+    for (const struct other *o = n->others; was_told(n) && o < n->others + n->others_end; o++) {
+        if (o->session && o->heard && o->hello.had_number && o->hello.led && o->hello.number == node_number(n))
+            return true;
+    }
+    return false;
+}
+
 bool node_other_is_removed(const struct node *n, const struct other *o)
 {
     const struct tables_node *row = n->tables ? tables_node_by_id(n->tables, o->node_id) : NULL;
-    return row && row->wish == TABLES_WISH_REMOVED;
+    return row ? row->wish == TABLES_WISH_REMOVED : o->hello.had_number && node_number_is_anothers(n, o);
+}
+
+/* Only tables that are up to date can tell: a number may just have been given anew. */
+bool node_number_is_anothers(const struct node *n, const struct other *o)
+{
+    const bool current = n->tables && n->consensus.was_led && n->proposals.applied_join;
+    const struct tables_node *row = current ? tables_node(n->tables, o->said) : NULL;
+    return row && !same_id(row->node_id, o->node_id);
+}
+
+/* The row of a removed node is what takes its logs out of the configuration, so it stays until they are out. */
+bool node_join_must_wait(const struct node *n, const struct tables_op *join)
+{
+    const struct tables_node *row = tables_node(n->tables, tables_join_number(n->tables, join));
+    const struct raft_conf *conf = raft_conf_now(n->raft);
+    for (uint32_t i = 0; row && !same_id(row->node_id, join->node_join.node_id) && i < conf->count; i++) {
+        if (conf->members[i].id.node == row->node_id[0])
+            return true;
+    }
+    return false;
 }
 
 /* A node says what it is; the leader says whether it is still one of us. */

@@ -61,7 +61,10 @@ void node_members_end(struct node *n); /* all are answered: nothing will be hear
 uint64_t node_members_deadline(const struct node *n);
 void node_members_heard(struct node *n, struct other *o); /* it said hello */
 bool node_is_removed(const struct node *n);
+bool node_lost_its_number(const struct node *n);
 bool node_other_is_removed(const struct node *n, const struct other *o);
+bool node_number_is_anothers(const struct node *n, const struct other *o); /* the one that `o` says it has */
+bool node_join_must_wait(const struct node *n, const struct tables_op *join);
 bool node_log_lost(const struct node *n, struct raft_id id); /* its node came back with another */
 void node_take_members(struct node *n, struct other *o, struct wire_reader *r);
 void node_take_members_answer(struct node *n, struct wire_reader *r);

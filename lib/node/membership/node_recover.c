@@ -28,13 +28,24 @@ void node_recover_saw(struct node *n, const uint64_t cluster_id[2])
         n->recovery.epoch_seen = epoch;
 }
 
+bool node_recover_knows_later(const struct node *n)
+{
+    return n->stage == STAGE_STARTED && n->recovery.epoch_seen > n->epoch;
+}
+
+/* The later epoch goes onto the superblock, so that the node stops again after a reboot without hearing it. */
 void node_recover_run(struct node *n)
 {
-    if (!n->raft_running || n->recovery.epoch_seen <= n->epoch)
-        return;
-    n->recovery.superseded = true;
-    n->lease.until_ns = 0;
-    node_fail_as(n, TROUBLE_NONE, "the cluster was recovered without it and has a later epoch: see `raft wipe`");
+    struct node_recovery *r = &n->recovery;
+    if (n->raft_running && node_recover_knows_later(n)) {
+        r->superseded = true;
+        n->lease.until_ns = 0;
+        node_fail_as(n, TROUBLE_NONE, "the cluster was recovered without it and has a later epoch: see `raft wipe`");
+    }
+    if (r->superseded && !r->wipe && n->durable && r->epoch_stored < r->epoch_seen && node_log_room(n)) {
+        r->epoch_stored = r->epoch_seen;
+        node_log_keep_epoch(n);
+    }
 }
 
 bool node_superseded(const struct node *n)
@@ -473,7 +484,7 @@ static const char *not_to_be_wiped(const struct node *n)
     bool none = n->stage == STAGE_BLANK && n->log.log_state != LOG_DAMAGED && n->trouble != TROUBLE_MOVED && !left;
     if (n->recovery.adopting || n->genesis.recording || n->recovery.wipe || !n->log.log_known || none)
         return "this node has no log that can be wiped now";
-    if (!v->started || v->newer || n->recovery.superseded)
+    if (!v->started || v->newer || n->recovery.superseded || node_lost_its_number(n))
         return NULL;
     if (v->leader)
         return "this log is in use and the cluster has a leader";

@@ -28,6 +28,7 @@ struct node_recovery {
     uint32_t drawn;                /* ids drawn anew in this boot */
     enum wipe_state wipe;          /* but for WIPE_NONE nothing comes after it in this boot */
     uint32_t epoch_seen;           /* the latest of this cluster that was heard, also of those turned away */
+    uint32_t epoch_stored;         /* of that, what the superblock has or is about to have */
     uint64_t left_cluster_id[2];   /* given up for a later epoch: it claims this node no more; 0: none */
     uint64_t former_cluster_id[2]; /* while adopting: what is so if that fails */
     uint32_t former_epoch;
@@ -39,6 +40,7 @@ void node_recover_failed(struct node *n, const char *why);           /* or canno
 void node_wiped(struct node *n, bool durable);                       /* what became of giving the log up */
 void node_recover_saw(struct node *n, const uint64_t cluster_id[2]); /* of a node that was turned away */
 void node_recover_run(struct node *n);
+bool node_recover_knows_later(const struct node *n); /* an epoch, heard in this boot or an earlier one */
 enum kin node_kin(const struct node *n, const uint64_t cluster_id[2]);
 const struct refused *node_refused(const struct node *n, const uint64_t node_id[2]); /* NULL: not lately, or
                                                                                         for its node id alone */

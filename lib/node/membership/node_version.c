@@ -3,13 +3,14 @@
 #include "../node_state.h"
 
 /* The superblock's version word: the layout in the upper half, then the genesis level and the cluster's level. */
-#define LAYOUT_WITH_LEVELS 8u
-#define WORD_OF_LEVEL_2    0x07060bu
+#define WORD_OF_LEVEL_2 0x07060bu
 
 /* ---- the log disk ---- */
 
 uint32_t node_version_word(const struct node *n)
 {
+    if (node_recover_knows_later(n))
+        return LAYOUT_SUPERSEDED << 16 | n->levels.genesis << 8 | n->levels.cluster;
     if (n->stage == STAGE_BLANK || n->levels.cluster == NODE_LEVEL_OLDEST)
         return WORD_OF_LEVEL_2;
     return LAYOUT_WITH_LEVELS << 16 | n->levels.genesis << 8 | n->levels.cluster;
@@ -24,7 +25,7 @@ err_t node_version_of_word(const struct node *n, uint32_t word, struct node_leve
     *levels = (struct node_levels){word >> 8 & 0xff, word & 0xff};
     if (word >> 16 < LAYOUT_WITH_LEVELS)
         return E_CORRUPT;
-    if (word >> 16 > LAYOUT_WITH_LEVELS || levels->cluster > n->config.level)
+    if (word >> 16 > LAYOUT_SUPERSEDED || levels->cluster > n->config.level)
         return E_NOT_SUPPORTED;
     return levels->genesis >= NODE_LEVEL_OLDEST && levels->genesis <= levels->cluster ? E_OK : E_CORRUPT;
 }
@@ -172,4 +173,24 @@ err_t node_reboot(struct node *n, uint32_t number)
 bool node_reboot_wanted(const struct node *n)
 {
     return n->reboot_wanted;
+}
+
+err_t node_power(struct node *n, uint32_t number, enum cluster_power how)
+{
+    const struct other *o = node_other_by_number(n, number);
+    if (o && node_peer_protocol(n, number) < 4)
+        return E_NOT_SUPPORTED;
+    return o && node_send_control(n, o, CONTROL_POWER, &(uint8_t){(uint8_t)how}, 1) ? E_OK : E_NOT_DELIVERED;
+}
+
+void node_take_power(struct node *n, const struct other *o, struct wire_reader *r)
+{
+    const uint32_t how = wire_get_u8(r);
+    if (wire_done(r) && how <= CLUSTER_POWER_OFF_ALL && !n->power_wanted && !node_other_is_removed(n, o))
+        n->power_wanted = how;
+}
+
+enum cluster_power node_power_wanted(const struct node *n)
+{
+    return n->power_wanted;
 }

@@ -7,6 +7,10 @@
 #define NODE_LEVEL_OLDEST   2u /* of release 0.1, whose disks do not record a level */
 #define HELLO_VERSION_BYTES 16u
 
+/* Layouts of the node metadata. */
+#define LAYOUT_WITH_LEVELS 8u
+#define LAYOUT_SUPERSEDED  9u /* also has the later epoch. Older releases leave such a disk alone */
+
 #define NODE_TOO_OLD      "the cluster's format level is newer than this image supports: boot a newer image"
 #define NODE_DISK_TOO_NEW "a newer version of Shoal wrote the log disk, which is left untouched: boot a newer image"
 
@@ -33,3 +37,4 @@ void node_version_put(const struct node *n, struct wire_writer *w);
 void node_version_get(struct wire_reader *r, struct hello *h);
 /* Marks the sender of a new hello as unusable if it shares no protocol version with this node. */
 void node_version_negotiate(struct node *n, const struct other *o, struct hello *h);
+void node_take_power(struct node *n, const struct other *o, struct wire_reader *r);

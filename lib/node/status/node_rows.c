@@ -236,6 +236,10 @@ static void put_note(struct node *n, struct cluster_node *row)
     }
     if (!t.used && name_is_shared(n, row))
         text_put(&t, "another node has the same name");
+    if (!t.used && known && known->asked_name[0] && !known->renamed) {
+        text_put(&t, "refused a duplicate name: ");
+        text_put(&t, known->asked_name);
+    }
 }
 
 static void put_heard(struct node *n, const struct other *o, struct cluster_node *row)

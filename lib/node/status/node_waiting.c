@@ -144,6 +144,8 @@ static enum cluster_reason in_cluster(struct node *n, struct text *t)
         return because(t, CLUSTER_REASON_JOINING, "the leader to add this node");
     if (!s.leader.log)
         return for_leader(n, t);
+    if (!node_own_row(n) && !tables_join_number(n->tables, &(struct tables_op){.kind = TABLES_NODE_JOIN}))
+        return because(t, CLUSTER_REASON_NO_NUMBER, "a node number: all are in use");
     if (!n->proposals.applied_join)
         return because(t, CLUSTER_REASON_JOINING, "the leader to register this boot");
     if (s.applied < s.commit && !log_server_gone(n)) /* without it nothing can be applied */

@@ -34,6 +34,8 @@ static size_t encode_superblock(const struct node *n, uint8_t to[LOG_PAYLOAD_MAX
     wire_put_u32(&w, n->alone);
     wire_put_bytes(&w, n->keys.record, sizeof(n->keys.record));
     wire_put_bytes(&w, n->log_key.record, sizeof(n->log_key.record));
+    if (node_recover_knows_later(n))
+        wire_put_u32(&w, n->recovery.epoch_seen);
     uint8_t *conf = wire_claim(&w, 0);
     ASSERT(conf && w.room - w.used >= RAFT_CONF_BYTES_MAX);
     return n->conf.count ? w.used + raft_conf_encode(&n->conf, conf) : w.used;
@@ -42,6 +44,7 @@ static size_t encode_superblock(const struct node *n, uint8_t to[LOG_PAYLOAD_MAX
 /* The same, decoded: nothing of it counts before all of it is known to make sense. */
 struct identity {
     uint32_t stage, number, epoch, alone;
+    uint32_t later_epoch; /* 0: none was heard */
     uint64_t cluster_id[2], node_id[2], machine_id[2], log_id[2];
     struct raft_hard_state hard_state;
     struct node_levels levels;
@@ -71,7 +74,8 @@ static err_t decode_superblock(const struct node *n, const uint8_t *from, size_t
     struct wire_reader r = wire_reader(from, bytes);
     bool ours = wire_get_u32(&r) == SUPERBLOCK_MAGIC;
     memset(k, 0, sizeof(*k));
-    err_t err = ours ? node_version_of_word(n, wire_get_u32(&r), &k->levels) : E_CORRUPT;
+    const uint32_t word = wire_get_u32(&r);
+    err_t err = ours ? node_version_of_word(n, word, &k->levels) : E_CORRUPT;
     if (err)
         return err;
     k->stage = wire_get_u32(&r);
@@ -88,6 +92,10 @@ static err_t decode_superblock(const struct node *n, const uint8_t *from, size_t
     k->alone = wire_get_u32(&r);
     k->keys = wire_take(&r, NODE_KEY_RECORD_BYTES);
     k->log_key = wire_take(&r, NODE_LOG_KEY_BYTES);
+    if (word >> 16 == LAYOUT_SUPERSEDED) {
+        k->later_epoch = wire_get_u32(&r);
+        r.failed |= k->later_epoch <= k->epoch || k->later_epoch > EPOCH_MAX || k->stage != STAGE_STARTED;
+    }
     size_t left = wire_left(&r);
     const uint8_t *conf = wire_take(&r, left);
     bool good = !r.failed && sensible(k) && (!left || raft_conf_decode(conf, left, &k->conf) == E_OK);
@@ -123,8 +131,9 @@ static void take_identity(struct node *n, const struct identity *k)
     memcpy(n->log_id, k->log_id, sizeof(n->log_id));
     node_log_key_load(n, k->log_key);
     n->stage = (enum stage)k->stage;
-    n->recorded_number = k->number;
+    n->recorded_number = n->log.number_stored = k->number;
     n->epoch = k->epoch;
+    n->recovery.epoch_seen = n->recovery.epoch_stored = k->later_epoch;
     n->alone = k->alone;
     memcpy(n->cluster_id, k->cluster_id, sizeof(n->cluster_id));
     n->log.hard_state = k->hard_state;
@@ -712,15 +721,27 @@ static struct log_request *append(struct node *n, uint64_t first, uint64_t last)
     return q;
 }
 
-static struct log_request *meta(struct node *n)
+static struct log_request *meta_in(struct node *n, struct log_queue *queue)
 {
     uint8_t payload[LOG_PAYLOAD_MAX];
-    struct log_request *q = node_log_queue(n, LOG_META);
+    struct log_request *q = put(n, queue, LOG_META);
     size_t bytes = encode_superblock(n, payload);
+    n->log.number_stored = node_number_known(n);
     q->head.index = node_repairing(n) ? 0 : LOG_META_WHOLE;
     if (!own_data(n, q, payload, bytes))
         node_fail(n, "out of memory for a log write");
     return q;
+}
+
+static struct log_request *meta(struct node *n)
+{
+    return meta_in(n, &n->log.queue);
+}
+
+/* On a full disk it goes ahead of the entries that wait for room, since a stopped node makes none. */
+void node_log_keep_epoch(struct node *n)
+{
+    meta_in(n, active(n));
 }
 
 /* That is on the disk before the entry that takes it in. */
@@ -751,6 +772,14 @@ void node_log_keep_keys(struct node *n)
 void node_log_keep_level(struct node *n)
 {
     meta(n);
+}
+
+/* Without its number on the disk, a node that was removed while it was off would join as a new one. */
+void node_log_keep_number(struct node *n)
+{
+    if (n->raft_running && !n->problem && n->durable && n->proposals.applied_join &&
+        n->log.number_stored != node_number_known(n) && node_log_room(n) > LOG_QUEUE_MAX / 2)
+        meta(n);
 }
 
 static struct log_request *truncate(struct node *n, uint64_t from)
@@ -810,13 +839,15 @@ bool node_log_failing(const struct node *n)
 }
 
 /* A node with a problem writes nothing more: its disk may be another's, or what is to be written incomplete. Only
- * giving the log up can be asked of it. */
+ * giving the log up can be asked of it. A superseded node's log is sound, and has to record that. */
 void node_log_run(struct node *n)
 {
     watch_progress(n);
-    if (n->log.phase != LOG_PHASE_READY || (n->problem && n->recovery.wipe != WIPE_WRITING))
+    const bool superseded = node_superseded(n) && n->trouble == TROUBLE_NONE && !n->recovery.wipe;
+    if (n->log.phase != LOG_PHASE_READY || (n->problem && !superseded && n->recovery.wipe != WIPE_WRITING))
         return;
-    node_full_run(n);
+    if (!superseded)
+        node_full_run(n);
     send_queue(n);
 }
 

@@ -56,6 +56,7 @@ struct node_log {
     uint64_t checksum_index; /* highest record whose checksum the window holds; 0: none */
     struct log_superblock superblock;
     struct raft_hard_state hard_state;
+    uint32_t number_stored;          /* the node number that the superblock has or is about to have */
     uint64_t load_offset, log_floor; /* floor: nothing up to it is in the log any more */
 };
 
@@ -77,6 +78,8 @@ void node_log_take_over(struct node *n);  /* the log names this machine: before 
 void node_log_send_again(struct node *n); /* all that waits, to who may have seen it before */
 void node_log_keep_keys(struct node *n);  /* the record of keys as it is now */
 void node_log_keep_level(struct node *n);
+void node_log_keep_number(struct node *n);
+void node_log_keep_epoch(struct node *n); /* the later one that was heard */
 void node_log_close(struct node *n);
 uint64_t node_log_deadline(const struct node *n);
 static inline bool node_log_of_snapshot(uint32_t op)

@@ -25,3 +25,13 @@ const char *sched_label(struct sched *s, uint32_t node, const char *change)
         store_node(s, node);
     return refusal ? refusal : "";
 }
+
+void sched_forget_removed(struct sched *s)
+{
+    for (uint32_t node = 1; node <= NODES_MAX; node++) {
+        if (s->nodes[node - 1].node || !s->nodes[node - 1].labels[0])
+            continue;
+        s->nodes[node - 1].labels[0] = 0;
+        store_node(s, node);
+    }
+}

@@ -96,6 +96,7 @@ static const struct rule rules[TABLES_KINDS] = {
     [TABLES_KEY_PUT_LARGE] = {keys_apply_put, false, 3},
     [TABLES_LEASE] = {settings_apply_lease, true, 3},
     [TABLES_COUNTERS] = {settings_apply_counters, false, 3},
+    [TABLES_NODE_RENAME] = {node_names_apply_rename, false, 4},
 };
 
 /* Is it from a node that is taking part with this very boot (else E_GONE), and new? */

@@ -123,6 +123,8 @@ static const struct field fields[] = {
     NUMBER(TABLES_COUNTERS, counters.fence),
     NUMBER(TABLES_COUNTERS, counters.sequence),
     NUMBER(TABLES_COUNTERS, counters.job),
+    NUMBER(TABLES_NODE_RENAME, node_rename.node),
+    TEXT(TABLES_NODE_RENAME, node_rename.name, 31),
 };
 #define FIELDS (sizeof(fields) / sizeof(fields[0]))
 

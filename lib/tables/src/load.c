@@ -112,6 +112,11 @@ static err_t load_node(struct tables *t, struct wire_reader *r)
     get_id(r, node.log_key.high);
     node.log_key.cluster_key = wire_get_u64(r);
     wire_get_bytes(r, node.name, sizeof(node.name));
+    if (t->level >= 4 && wire_left(r)) {
+        wire_get_bytes(r, node.asked_name, sizeof(node.asked_name));
+        node.renamed = wire_get_u32(r);
+        r->failed |= !node.asked_name[0] || node.asked_name[sizeof(node.asked_name) - 1] || node.renamed > 1;
+    }
     bool right = node_follows(t, node.number) && node.durable <= 1 && node.live <= 1 && node.wish < TABLES_WISHES &&
                  !(node.live && node.wish == TABLES_WISH_REMOVED) && nodes_log_key_right(&node.log_key) &&
                  node.renewed_ns <= t->now_ns && node.renewal <= t->index && node.log_index <= t->index &&

@@ -75,15 +75,30 @@ static void end_boot(struct tables *t, struct tables_node *node, uint64_t least_
     tables_tell(t, &event);
 }
 
-static struct tables_node *free_row(struct tables *t, uint64_t wanted)
+uint32_t tables_join_number(const struct tables *t, const struct tables_op *op)
 {
-    if (wanted >= 1 && wanted <= NODES_MAX && !t->nodes[wanted - 1].number)
-        return &t->nodes[wanted - 1];
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        if (!t->nodes[i].number)
-            return &t->nodes[i];
+    const struct tables_node *known = tables_node_by_id(t, op->node_join.node_id);
+    const uint64_t wanted = op->node_join.wanted;
+    uint32_t unused = 0, removed = 0, namesake = 0;
+    for (uint32_t n = NODES_MAX; n >= 1; n--) {
+        const struct tables_node *node = tables_node(t, n);
+        const bool reusable = node && t->level >= 4 && node->wish == TABLES_WISH_REMOVED;
+        unused = node ? unused : n;
+        removed = reusable ? n : removed;
+        namesake = reusable && node->name[0] && node_names_equal(node, op->node_join.name) ? n : namesake;
     }
-    return NULL;
+    if (known || namesake)
+        return known ? known->number : namesake;
+    if (wanted >= 1 && wanted <= NODES_MAX && !tables_node(t, (uint32_t)wanted))
+        return (uint32_t)wanted;
+    return unused ? unused : removed;
+}
+
+/* A removed node may run on, cut off, until a lease after its removal. That came within a lease of its last renewal.
+ * Until then, what waits for the end of its lease must not take the new node for it. */
+static bool may_still_run(const struct tables *t, const struct tables_node *node)
+{
+    return t->now_ns < tables_lease_end(t, node) + settings_longest_lease(t);
 }
 
 /* ---- the keys of logs ---- */
@@ -145,9 +160,7 @@ static void begin_boot(struct tables *t, struct tables_node *node, const struct 
     node->durable = op->node_join.durable != 0;
     node->cpus = (uint32_t)op->node_join.cpus;
     node->level = (uint32_t)op->node_join.level;
-    memset(node->name, 0, sizeof(node->name));
-    if (op->node_join.name.bytes)
-        memcpy(node->name, op->node_join.name.at, op->node_join.name.bytes);
+    node_names_join(t, node, op->node_join.name);
     node->live = 1;
     node->renewed_ns = t->now_ns;
     node->renewal = t->index;
@@ -159,9 +172,10 @@ static void begin_boot(struct tables *t, struct tables_node *node, const struct 
 void nodes_apply_join(struct tables *t, const struct tables_op *op, struct tables_result *result)
 {
     const struct tables_node *known = tables_node_by_id(t, op->node_join.node_id);
-    struct tables_node *node = known ? &t->nodes[known->number - 1] : free_row(t, op->node_join.wanted);
-    if (!node) {
-        result->err = E_FULL;
+    const uint32_t number = tables_join_number(t, op);
+    struct tables_node *node = number ? &t->nodes[number - 1] : NULL;
+    if (!node || (!known && node->number && may_still_run(t, node))) {
+        result->err = node ? E_BUSY : E_FULL;
         return;
     }
     if (known && node->wish == TABLES_WISH_REMOVED) {
@@ -181,7 +195,7 @@ void nodes_apply_join(struct tables *t, const struct tables_op *op, struct table
     if (known && node->live && !same_boot)
         end_boot(t, node, 0); /* the earlier boot is no more */
     if (!known) {
-        node->number = (uint32_t)(node - t->nodes) + 1;
+        *node = (struct tables_node){.number = number};
         memcpy(node->node_id, op->node_join.node_id, sizeof(node->node_id));
     }
     if (!same_boot) {

@@ -60,6 +60,10 @@ static void put_node(const void *row, struct wire_writer *w)
     put_id(w, node->log_key.high);
     wire_put_u64(w, node->log_key.cluster_key);
     wire_put_bytes(w, node->name, sizeof(node->name));
+    if (!node->asked_name[0])
+        return;
+    wire_put_bytes(w, node->asked_name, sizeof(node->asked_name));
+    wire_put_u32(w, node->renamed);
 }
 
 static void put_session(const void *row, struct wire_writer *w)

@@ -178,6 +178,9 @@ void settings_apply_lease(struct tables *t, const struct tables_op *op, struct t
 void settings_apply_counters(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void levels_apply(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void nodes_apply_wish(struct tables *t, const struct tables_op *op, struct tables_result *result);
+void node_names_apply_rename(struct tables *t, const struct tables_op *op, struct tables_result *result);
+void node_names_join(const struct tables *t, struct tables_node *node, struct tables_text asked);
+bool node_names_equal(const struct tables_node *node, struct tables_text name);
 void sessions_apply_open(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void sessions_apply_close(struct tables *t, const struct tables_op *op, struct tables_result *result);
 void sessions_apply_process_end(struct tables *t, const struct tables_op *op, struct tables_result *result);

@@ -179,7 +179,7 @@ void lab_power_on(uint32_t index, bool genesis)
                                  .window_bytes = 1u << 20,
                                  .link_bytes = 4u << 20,
                                  .snapshot_room = m->snapshot_memory};
-    config.name[strlen(config.name)] = (char)('a' + (m - lab.machines));
+    config.name[strlen(config.name)] = m->letter ? m->letter : (char)('a' + (m - lab.machines));
     memset(config.cluster_key, m->key_byte ? m->key_byte : 5, sizeof(config.cluster_key));
     random_fill(&lab.random, config.random, sizeof(config.random));
     memcpy(m->seed, config.random, sizeof(m->seed));

@@ -456,16 +456,13 @@ static void test_given_up_for_an_epoch_that_is_gone(void)
     lab_run(16000);
     CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
     CHECK(lab_until_members(1, 20000));
+    lab.cut[0][1] = lab.cut[1][0] = lab.cut[0][2] = lab.cut[2][0] = true; /* these two never hear the later epoch */
     for (uint32_t i = 1; i < 4; i++)
         lab_power_on(i, false);
     lab_run(6000);
     lab.cut[0][3] = lab.cut[3][0] = true;
     CHECK_EQUAL(lab_wipe(3), E_OK);
     lab_power_cut(0);
-    for (uint32_t i = 1; i < 3; i++) { /* they stopped when they heard the later epoch */
-        lab_power_cut(i);
-        lab_power_on(i, false);
-    }
     CHECK(!lab_until_members(14, 20000));
     CHECK(lab_status(3).reason == CLUSTER_REASON_OLD_EPOCH);
     CHECK_EQUAL(lab_wipe(3), E_OK);
@@ -605,6 +602,41 @@ static void test_the_old_majority_comes_back(void)
             CHECK(lab_has(i, "kept", "in the new one"));
         }
         lab_check_equal(7);
+        lab_stop();
+    }
+}
+
+/* The old majority has heard the later epoch once. It stays stopped after a power cut, also if it hears none again. */
+static void test_superseded_outlasts_a_reboot(void)
+{
+    for (uint64_t seed = 90; seed < 94; seed++) {
+        begin(seed);
+        lab_run(1000);
+        lose_the_others(0);
+        CHECK_EQUAL(lab_recover(0, RECOVER_DO), E_OK);
+        CHECK(lab_until_members(1, 20000));
+        const uint64_t later_epoch = lab_status(0).cluster_id[1] & 255;
+        for (uint32_t boot = 0; boot < 3; boot++) {
+            lab_power_on(1, false);
+            lab_power_on(2, false);
+            lab_run(8000);
+            for (uint32_t i = 1; i < 3; i++) {
+                CHECK_EQUAL(lab_status(i).reason, CLUSTER_REASON_SUPERSEDED);
+                CHECK(lab_put(i, "kept", "in the old epoch") != E_OK);
+                lab_power_cut(i);
+            }
+            if (boot == 0)
+                lab_power_cut(0);
+        }
+        lab_power_on(1, false); /* the later epoch is lost too */
+        lab_run(16000);
+        CHECK_EQUAL(lab_recover(1, RECOVER_DO), E_OK);
+        CHECK(lab_until_members(2, 20000));
+        lab_power_cut(1);
+        lab_power_on(1, false);
+        CHECK(lab_until_members(2, 20000));
+        CHECK(lab_has(1, "kept", "yes"));
+        CHECK_EQUAL(lab_status(1).cluster_id[1] & 255, later_epoch + 1);
         lab_stop();
     }
 }
@@ -897,6 +929,7 @@ int main(void)
     RUN(test_no_wipe_between_two_leaders);
     RUN(test_beside_a_harmed_log);
     RUN(test_from_a_harmed_log);
+    RUN(test_superseded_outlasts_a_reboot);
     RUN(test_beside_a_node_without_its_log_server);
     return 0;
 }

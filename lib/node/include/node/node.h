@@ -136,6 +136,9 @@ err_t node_finalize(struct node *n);
 /* Asks a node, possibly this one, to reboot. E_NOT_SUPPORTED: its image is too old. E_NOT_DELIVERED: no link. */
 err_t node_reboot(struct node *n, uint32_t number);
 bool node_reboot_wanted(const struct node *n);
+/* Asks another node to stop its work and end. E_NOT_SUPPORTED: its image is too old. E_NOT_DELIVERED: no link. */
+err_t node_power(struct node *n, uint32_t number, enum cluster_power how);
+enum cluster_power node_power_wanted(const struct node *n); /* by another node; 0: none has asked */
 
 /* ---- backups: node_backup.c ---- */
 /* Selects a snapshot that covers `least_index`, which is applied here. E_AGAIN: one is being taken, ask again.

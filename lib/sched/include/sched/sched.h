@@ -192,6 +192,8 @@ uint64_t sched_head_nodes(const void *value, uint32_t bytes);
 /* The host sets `node`, `name`, `up` and `drained` of s->nodes itself. Fence 0: the registration has ended. */
 void sched_register(struct sched *s, uint32_t node, uint64_t fence, uint64_t memory_bytes, uint32_t cpus);
 const char *sched_label(struct sched *s, uint32_t node, const char *change);
+/* Drops the labels of nodes that are no members, since their numbers can be given anew. */
+void sched_forget_removed(struct sched *s);
 /* False: sched_submit() would refuse it. */
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal_out[JOB_TEXT_MAX + 1]);
 uint64_t sched_submit(struct sched *s, const struct sched_spec *spec, char refusal_out[JOB_TEXT_MAX + 1]);

@@ -57,7 +57,8 @@ enum tables_kind {
     TABLES_KEY_PUT_LARGE = 25, /* KEY_PUT with a value of up to TABLES_LARGE_VALUE_MAX bytes */
     TABLES_LEASE = 26,         /* leader: the length of node leases */
     TABLES_COUNTERS = 27,      /* raises the counters that must not repeat after a restore */
-    TABLES_KINDS = 28
+    TABLES_NODE_RENAME = 28,
+    TABLES_KINDS = 29
 };
 
 /* The old and the new key are both valid between BEGIN and DROP or CANCEL. */
@@ -125,6 +126,10 @@ struct tables_op {
         struct {
             uint64_t node, wish;
         } node_wish;
+        struct {
+            uint64_t node;
+            struct tables_text name;
+        } node_rename;
         struct {
             uint64_t level;
         } level;

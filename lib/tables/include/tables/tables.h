@@ -98,6 +98,8 @@ struct tables_node {
     uint64_t sequence_bits[TABLES_WINDOW / 64]; /* those from the floor on that are applied */
     struct tables_log_key log_key;              /* pinned to log_id for as long as that cluster key is valid */
     char name[32];
+    char asked_name[32]; /* the name that it joins with, where that is not `name`; from level 4 on */
+    uint32_t renamed;    /* 1: an operator gave it `name`. 0 with an asked_name: a member had that name */
 };
 
 /* The cluster's key, by ids that tell nothing of it. */
@@ -269,6 +271,9 @@ bool tables_can_store(const struct tables *t, uint64_t room);
 
 const struct tables_node *tables_node(const struct tables *t, uint32_t number); /* NULL: none */
 const struct tables_node *tables_node_by_id(const struct tables *t, const uint64_t node_id[2]);
+/* The number that a NODE_JOIN would get. For a new node: that of a removed node with its name; else the wanted or the
+ * lowest unused one; else that of any removed node. 0: there is none. Numbers are reused from level 4 on. */
+uint32_t tables_join_number(const struct tables *t, const struct tables_op *op);
 bool tables_lease_over(const struct tables *t, uint32_t number); /* by cluster time */
 uint64_t tables_lease_ns(const struct tables *t);
 uint64_t tables_lease_end(const struct tables *t, const struct tables_node *node); /* in cluster time */

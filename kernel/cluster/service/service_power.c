@@ -1,0 +1,53 @@
+/* Requests to reboot or power off. The node server stops the work and ends the node; if it cannot, the kernel does. */
+#include "service_private.h"
+
+#define PATIENCE_NS 90000000000ull
+
+static void want(enum cluster_power how)
+{
+    if (cluster.power.how)
+        return;
+    cluster.power.how = how;
+    cluster.power.due_ns = time_now_ns() + PATIENCE_NS;
+    uint64_t flags = cluster_enter();
+    cluster_wake();
+    cluster_leave(flags);
+}
+
+static void begin_power(struct request *r)
+{
+    DECODE(power, r)
+    err_t err = E_OK;
+    if (in.node > NODES_MAX || in.how < CLUSTER_POWER_REBOOT || in.how > CLUSTER_POWER_OFF_ALL)
+        err = E_INVALID;
+    else if (!in.node || in.node == cluster.own_number)
+        want(in.how);
+    else
+        err = cluster.node ? node_power(cluster.node, in.node, in.how) : E_NOT_DELIVERED;
+    cluster_answer(r, err, NULL);
+}
+
+static void begin_power_next(struct request *r)
+{
+    r->phase = PHASE_WAITING;
+}
+
+static void recheck_power_next(struct request *r)
+{
+    if (cluster.power.how)
+        ANSWER(r, power_next, .how = cluster.power.how);
+}
+
+void cluster_power_run(void)
+{
+    if (cluster.node && node_power_wanted(cluster.node))
+        want(node_power_wanted(cluster.node));
+    if (!cluster.power.how || time_now_ns() < cluster.power.due_ns)
+        return;
+    klog("power: the node server did not stop this node in time");
+    cluster_enter();
+    arch_shut_down(cluster.power.how == CLUSTER_POWER_REBOOT, 0);
+}
+
+const struct service_op service_power_op = {.begin = begin_power};
+const struct service_op service_power_next_op = {.begin = begin_power_next, .recheck = recheck_power_next};
