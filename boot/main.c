@@ -16,10 +16,10 @@ static UINT64 read_tsc(void)
 static void load_bundle(struct source *source, struct blob *bundle)
 {
     if (!source_load(source, "shoal.img", bundle))
-        stop("there is no file shoal.img", source_text(source), "put build/shoal.img beside the loader (`make build`)");
+        stop("there is no file shoal.img", source_text(source), "put build/shoal.img beside the loader");
     static char fault[256];
     if (bundle_check(bundle->base, bundle->bytes, fault, sizeof fault) != E_OK)
-        stop(fault, "the boot bundle shoal.img", "copy build/shoal.img there again (`make build` makes it)");
+        stop(fault, "the boot bundle shoal.img", "copy build/shoal.img there again");
     bundle->bytes = ((const struct bundle_header *)bundle->base)->total_bytes;
 }
 
@@ -28,7 +28,7 @@ static const struct bundle_part *kernel_part(const struct blob *bundle)
     for (uint32_t i = 0; i < bundle_count(bundle->base); i++)
         if (bundle_part_at(bundle->base, i)->kind == BUNDLE_KERNEL)
             return bundle_part_at(bundle->base, i);
-    stop("the bundle holds no kernel", "shoal.img", "make the bundle again (`make build`)");
+    stop("the bundle holds no kernel", "shoal.img", "copy build/shoal.img there again");
 }
 
 /* The entry point's address. */
@@ -38,7 +38,7 @@ static UINT64 place_kernel(const struct blob *bundle, struct boot_info *info)
     const struct bundle_part *part = kernel_part(bundle);
     const UINT8 *file = bundle->base + part->offset;
     if (!kernel_file_plan(file, part->bytes, &plan))
-        stop("the kernel image is invalid", "shoal.img, part kernel", "make the bundle again (`make build`)");
+        stop("the kernel image is invalid", "shoal.img, part kernel", "copy build/shoal.img there again");
     void *block = kernel_block(plan.bytes);
     kernel_file_place(file, &plan, block);
     info->kernel_base = (uint64_t)block;

@@ -44,6 +44,6 @@ $(BUILD)/disk.img $(BUILD)/testing/disk.img: %/disk.img: tools/build/mkdisk.sh $
 build: $(BUILD)/BOOTX64.EFI $(BUILD)/shoal.conf $(if $(wildcard linker.ld),$(BUILD)/disk.img)
 
 # The parser of shoal.conf and shoal.key as a host program.
-$(BUILD)/check-config: $(addprefix tools/build/,check_config.c check_ssh_key.c check_ssh_key.h) $(addprefix lib/base/,bundle.c config.c format.c saved_text.c sha256.c config_keys.def include/base/config.h)
+$(BUILD)/check-config: $(addprefix tools/build/,check_config.c check_ssh_key.c check_ssh_key.h) $(addprefix lib/base/,bundle.c config.c config_warnings.c format.c saved_text.c sha256.c config_keys.def include/base/config.h)
 	@gcc -O1 -static -Iabi/include -Ilib/base/include $(filter %.c,$^) -o $@
 $(BUILD)/disk.img $(BUILD)/testing/disk.img: $(BUILD)/check-config

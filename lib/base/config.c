@@ -18,6 +18,9 @@ enum config_kind {
     CONFIG_IPV4_LIST,
     CONFIG_ENDPOINT, /* IPv4:PORT */
     CONFIG_HEX_32,   /* 32 bytes in hexadecimal */
+    CONFIG_HOSTS,    /* up to HOSTS_MAX DNS names or IPv4 addresses */
+    CONFIG_HOST_PORT,
+    CONFIG_LABELS, /* KEY=VALUE, by commas or blanks */
 };
 
 struct key {
@@ -37,6 +40,9 @@ _Static_assert(KEY_COUNT <= CONFIG_KEYS_MAX, "config.h");
 #define NAME_MAX   31u
 #define SERIAL_MAX 40u
 #define MAC_LENGTH 17u
+#define HOSTS_MAX  3u
+#define HOST_MAX   253u
+#define LABELS_MAX 254u
 
 /* A piece of the text being parsed. */
 struct piece {
@@ -147,14 +153,6 @@ static bool is_choice(struct piece s, const char *choices)
     return false;
 }
 
-static bool is_name(struct piece s)
-{
-    for (size_t i = 0; i < s.n; i++)
-        if (!letter(s.p[i]) && !digit(s.p[i]) && !one_of(s.p[i], "._-/"))
-            return false;
-    return s.n >= 1 && s.n <= NAME_MAX;
-}
-
 static bool is_ipv4(struct piece s)
 {
     struct piece part;
@@ -234,6 +232,55 @@ static bool is_endpoint(struct piece s)
     return next_piece(&s, ":", &address) && is_ipv4(address) && s.p && in_range(s, "1 to 65535");
 }
 
+static bool is_made_of(struct piece s, const char *others)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (!letter(s.p[i]) && !digit(s.p[i]) && !one_of(s.p[i], others))
+            return false;
+    return s.n > 0;
+}
+
+static bool is_numeric(struct piece s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (!digit(s.p[i]) && s.p[i] != '.')
+            return false;
+    return true;
+}
+
+static bool good_host(struct piece s, const char *detail)
+{
+    struct piece rest = s, label;
+    if (is_numeric(s))
+        return is_ipv4(s);
+    while (next_piece(&rest, ".", &label))
+        if (!is_made_of(label, "-_") && (label.n || rest.p))
+            return false;
+    return s.n <= HOST_MAX;
+}
+
+static bool is_hosts(struct piece s)
+{
+    struct piece rest = s, host;
+    uint32_t count = 0;
+    while (next_piece(&rest, ", ", &host))
+        count += host.n > 0;
+    return count <= HOSTS_MAX && is_list(s, ", ", good_host, "");
+}
+
+static bool is_host_port(struct piece s)
+{
+    struct piece host;
+    return next_piece(&s, ":", &host) && good_host(host, "") && (!s.p || in_range(s, "1 to 65535"));
+}
+
+static bool good_label(struct piece s, const char *detail)
+{
+    struct piece key;
+    return next_piece(&s, "=", &key) && is_made_of(key, "._-") && is_made_of(s, "._-") &&
+           !(key.n == 4 && memcmp(key.p, "node", 4) == 0);
+}
+
 static bool is_disk(struct piece s)
 {
     struct piece word;
@@ -259,7 +306,13 @@ static bool is_good(const struct key *k, struct piece s)
     case CONFIG_TEXT:
         return is_text(s);
     case CONFIG_NAME:
-        return is_name(s);
+        return is_made_of(s, "._-/") && s.n <= NAME_MAX;
+    case CONFIG_HOSTS:
+        return is_hosts(s);
+    case CONFIG_HOST_PORT:
+        return is_host_port(s);
+    case CONFIG_LABELS:
+        return s.n <= LABELS_MAX && is_list(s, ", ", good_label, "");
     case CONFIG_CHOICE:
         return is_choice(s, k->detail);
     case CONFIG_WORDS:
@@ -323,6 +376,14 @@ static bool check_leading_zeros(struct piece value, struct config_error *e)
     return true;
 }
 
+static bool check_numeric_hosts(struct piece list, struct config_error *e)
+{
+    for (struct piece host; next_piece(&list, ", :", &host);)
+        if (is_ipv4(host) && !check_leading_zeros(host, e))
+            return false;
+    return true;
+}
+
 static bool check_no_repeats(struct piece list, struct config_error *e)
 {
     struct piece entry, later;
@@ -338,15 +399,15 @@ static bool check_no_repeats(struct piece list, struct config_error *e)
     return true;
 }
 
-/* Invisible in an editor, or easily taken for ASCII: no-break spaces, typographic quotes and dashes. */
+/* Easily taken for ASCII: typographic quotes and dashes. */
 static bool check_ascii(struct piece s, struct config_error *e)
 {
     for (size_t i = 0; i < s.n; i++) {
         if ((unsigned char)s.p[i] >= 0x80) {
-            base_format(e->text, sizeof e->text,
-                        "'%.*s' contains a character that is not ASCII (byte 0x%x), such as a no-break space or a "
-                        "typographic quote",
-                        shown(s), s.p, (unsigned char)s.p[i]);
+            base_format(
+                e->text, sizeof e->text,
+                "'%.*s' contains a character that is not ASCII (byte 0x%x), such as a typographic quote or dash",
+                shown(s), s.p, (unsigned char)s.p[i]);
             return false;
         }
     }
@@ -362,7 +423,7 @@ static bool is_free_text(const struct key *k)
 static void normalize(const struct key *k, char *value, size_t length)
 {
     struct piece rest = {value, length}, entry;
-    if (is_free_text(k) || k->kind == CONFIG_NAME)
+    if (is_free_text(k) || k->kind == CONFIG_NAME || k->kind == CONFIG_LABELS)
         return;
     for (size_t i = 0; i < length && !(k->kind == CONFIG_DISK && value[i] == ':'); i++)
         value[i] = lower(value[i]);
@@ -386,10 +447,14 @@ static bool store(struct config *c, const struct key *k, struct piece value, str
     char *copy = c->pool + c->used;
     bool has_addresses = k->kind == CONFIG_ADDRESS || k->kind == CONFIG_IPV4 || k->kind == CONFIG_IPV4_LIST ||
                          k->kind == CONFIG_ENDPOINT;
-    memcpy(copy, value.p, value.n);
+    for (size_t i = 0; i < value.n; i++) /* it may lie further on in the pool */
+        copy[i] = value.p[i];
     copy[value.n] = 0;
+    value.p = copy;
     normalize(k, copy, value.n);
     if (has_addresses && !check_leading_zeros(value, e))
+        return false;
+    if ((k->kind == CONFIG_HOSTS || k->kind == CONFIG_HOST_PORT) && !check_numeric_hosts(value, e))
         return false;
     if (k->kind == CONFIG_MACHINES && !check_no_repeats((struct piece){copy, value.n}, e))
         return false;
@@ -423,6 +488,30 @@ static bool next_line(struct piece *rest, struct piece *line)
     size_t mark = saved_utf8_mark(line->p, line->n);
     *line = (struct piece){line->p + mark, line->n - mark};
     return true;
+}
+
+/* The bytes of a no-break space at `at`: U+00A0 or U+202F, as text copied from a web page has them. 0: there is none.
+ */
+static size_t no_break_space(struct piece s, size_t at)
+{
+    if (s.n - at >= 2 && memcmp(s.p + at, "\xc2\xa0", 2) == 0)
+        return 2;
+    return s.n - at >= 3 && memcmp(s.p + at, "\xe2\x80\xaf", 3) == 0 ? 3 : 0;
+}
+
+/* Copies a line to the free part of the pool, with spaces for no-break spaces. A command stays as it is. */
+static struct piece with_plain_spaces(struct config *c, struct piece line)
+{
+    struct piece plain = {c->pool + c->used, 0};
+    bool is_command = false, literal = false;
+    for (size_t i = 0; i < line.n; i++) {
+        const size_t space = literal ? 0 : no_break_space(line, i);
+        literal |= is_command && !space && !blank(line.p[i]);
+        is_command |= line.p[i] == '=' && equal(trim(plain), "run");
+        c->pool[c->used + plain.n++] = space ? ' ' : line.p[i];
+        i += space ? space - 1 : 0;
+    }
+    return plain;
 }
 
 /* One line without its end. Each value is shorter than its line, so the pool is large enough. */
@@ -470,7 +559,7 @@ err_t config_parse(const char *text, size_t bytes, struct config *out, struct co
     }
     for (uint32_t number = 1; next_line(&rest, &line); number++) {
         struct config_error e = {.line = number};
-        if (parse_line(out, line, &e) || err)
+        if (parse_line(out, with_plain_spaces(out, line), &e) || err)
             continue;
         *error_out = e;
         err = E_INVALID;
@@ -482,6 +571,12 @@ const char *config_value(const struct config *c, const char *key)
 {
     const struct key *k = find_key((struct piece){key, strlen(key)});
     return k ? c->values[k - keys] : NULL;
+}
+
+uint32_t config_line(const struct config *c, const char *key)
+{
+    const struct key *k = find_key((struct piece){key, strlen(key)});
+    return k ? c->lines[k - keys] : 0;
 }
 
 uint32_t config_replaced_line(const struct config *c, const char *key)

@@ -6,7 +6,6 @@
  */
 #include "check_ssh_key.h"
 
-#include <arpa/inet.h>
 #include <base/bundle.h>
 #include <base/config.h>
 #include <base/saved_text.h>
@@ -36,15 +35,9 @@ static const char *conflict(const struct config *config)
     return config_value(config, "ssh_key") ? ssh_keys_fault(config_value(config, "ssh_key")) : NULL;
 }
 
-static bool gateway_is_unreachable(const struct config *config)
+static void warn(void *path, uint32_t line, const char *text)
 {
-    const char *address = config_value(config, "address"), *gateway = config_value(config, "gateway");
-    const char *slash = address ? strchr(address, '/') : NULL;
-    char host[INET_ADDRSTRLEN];
-    if (!slash || !gateway)
-        return false;
-    snprintf(host, sizeof host, "%.*s", (int)(slash - address), address);
-    return (uint64_t)ntohl(inet_addr(host) ^ inet_addr(gateway)) >> (32 - strtoul(slash + 1, NULL, 10)) != 0;
+    fprintf(stderr, "%s:%u: warning: %s\n", (const char *)path, line, text);
 }
 
 static int check_config(const char *path, const char *text, size_t bytes)
@@ -61,8 +54,7 @@ static int check_config(const char *path, const char *text, size_t bytes)
     }
     if (conflict(&config))
         return fail(path, conflict(&config));
-    if (gateway_is_unreachable(&config))
-        fprintf(stderr, "%s: warning: the gateway is outside the subnet of `address`\n", path);
+    config_warnings(&config, warn, (void *)(uintptr_t)path);
     for (uint32_t place = 0; config_at(&config, place, &key, &value); place++) {
         if (config_replaced_line(&config, key))
             fprintf(stderr, "%s:%u: warning: this line is ignored, because only the last `%s` line counts%s\n", path,

@@ -4,7 +4,8 @@ from pathlib import Path
 
 STRING = r'"((?:[^"\\]|\\.)*)"'
 VALUE_KINDS = {"NAME": "up to 31 letters, digits and `._-/`", "MACHINES": "list", "ADDRESS": "address", "IPV4": "address",
-               "IPV4_LIST": "list", "MAC": "MAC address", "ENDPOINT": "address and port", "HEX_32": "hex digits"}
+               "IPV4_LIST": "list", "MAC": "MAC address", "ENDPOINT": "address and port", "HEX_32": "hex digits",
+               "HOSTS": "list", "HOST_PORT": "host and port", "LABELS": "list"}
 BLOCK = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.S)
 
 

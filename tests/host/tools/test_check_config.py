@@ -36,7 +36,10 @@ def test_same_as_the_clean_file(check, data):
     ("address = 10.0.0.010/24", ":2: '10.0.0.010/24' has a leading zero"),
     ("peers = 10.0.0.1, 010.0.0.2", "leading zero"),
     ("voters = 52:54:00:ab:cd:01, 52-54-00-AB-CD-01", ":2: the voter 52:54:00:ab:cd:01 is listed twice"),
-    ("disk\u00a0= auto", "not ASCII"),
+    ("ntp = a, b, c, d", ":2: 'a, b, c, d' is not a valid value for 'ntp' (up to three"),
+    ("ntp = 10.0.0.256", "not a valid value"), ("ntp = 10.0.0.01", "leading zero"),
+    ("syslog = udp://logs", "HOST or HOST:PORT"), ("syslog = logs:70000", "HOST or HOST:PORT"),
+    ("labels = gpu", "KEY=VALUE"), ("labels = node=a", "KEY=VALUE"),
     ("cluster = \u201clab\u201d", "not ASCII"),
     ("cluster = my lab", "letters, digits"),
     (f"api_token_sha256 = {'a' * 64}  -", "a  -' is not"),
@@ -94,3 +97,19 @@ def test_a_boot_disk_with_the_key_is_private_and_replaces_no_device(tmp_path):
 def test_a_dropped_ssh_key_line_gets_a_warning(check, second, warns):
     done = check(f"node = a\nssh_key = {SSH_KEY}\nssh_key = {second}\n")
     assert done.returncode == 0 and (":2: warning: this line is ignored" in done.stderr) == warns
+
+
+@pytest.mark.parametrize("line, cause", [
+    ("node = all", "every node"), ("node = 2", "as a node number"), ("address = 10.0.0.0/24", "address of the subnet"),
+    ("address = 10.0.0.255/24", "broadcast"), ("address = 127.0.0.1/8", "loopback"),
+    ("lease_ms = 2000\nelection_ms = 20000", "below election_ms"), ("election_ms = 20000", "below election_ms")])
+def test_a_doubtful_setting_warns_with_its_line(check, line, cause):
+    done = check(f"cluster = a\n{line}\n")
+    assert done.returncode == 0 and ":2: warning: " in done.stderr and cause in done.stderr
+
+
+def test_no_break_spaces_are_spaces_except_in_a_command(check):
+    done = check("disk\u00a0=\u00a0auto\u00a0# c\nntp =\u202fA.example,\u00a010.0.0.1\naddress = 10.0.0.0/31\n"
+                 "labels = Gpu=A100, ssd=1\nrun =\u00a0echo a\u00a0b\n")
+    assert not done.stderr and sorted(done.stdout.splitlines()) == [
+        "address = 10.0.0.0/31", "disk = auto", "labels = Gpu=A100, ssd=1", "ntp = a.example, 10.0.0.1", "run = echo a\u00a0b"]

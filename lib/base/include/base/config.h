@@ -27,6 +27,8 @@ err_t config_parse(const char *text, size_t bytes, struct config *out, struct co
 
 /* Value of a key; NULL: not given, or no such key. */
 const char *config_value(const struct config *c, const char *key);
+/* The line of a key's value; 0: not given. */
+uint32_t config_line(const struct config *c, const char *key);
 /* The first line for a key whose value a later line dropped; 0: none. */
 uint32_t config_replaced_line(const struct config *c, const char *key);
 /* Value of a key that takes numbers. False, and *out as it was: not given. */
@@ -35,3 +37,7 @@ bool config_number(const struct config *c, const char *key, int64_t *out);
 bool config_at(const struct config *c, uint32_t place, const char **key_out, const char **value_out);
 /* True if `word` is one of the words of a list separated by commas or blanks. */
 bool config_word(const char *list, const char *word);
+
+/* Calls `warn` for each setting that is valid but probably not meant. */
+void config_warnings(const struct config *c, void (*warn)(void *context, uint32_t line, const char *text),
+                     void *context);

@@ -1,0 +1,90 @@
+/* Settings that parse, but that cannot do what their author meant. Earlier releases accepted them, so they only warn.
+ */
+#include <base/config.h>
+#include <base/mem.h>
+
+static uint32_t take_number(const char **at)
+{
+    uint32_t value = 0;
+    for (; **at >= '0' && **at <= '9'; ++*at)
+        value = value * 10 + (uint32_t)(**at - '0');
+    return value;
+}
+
+/* Leaves *at behind the address. */
+static uint32_t take_ipv4(const char **at)
+{
+    uint32_t address = take_number(at);
+    while (**at == '.') {
+        ++*at;
+        address = address << 8 | take_number(at);
+    }
+    return address;
+}
+
+static const char *name_fault(const struct config *c)
+{
+    const char *name = config_value(c, "node"), *end = name;
+    if (!name)
+        return NULL;
+    if (strcmp(name, "all") == 0)
+        return "`on all` means every node, so it cannot select a node named all";
+    take_number(&end);
+    return *end ? NULL : "commands read this name as a node number, which may be another node's";
+}
+
+/* False: the address comes from DHCP. */
+static bool fixed_address(const struct config *c, uint32_t *address_out, uint32_t *host_mask_out)
+{
+    const char *at = config_value(c, "address");
+    if (!at || strcmp(at, "dhcp") == 0)
+        return false;
+    *address_out = take_ipv4(&at);
+    at++;
+    *host_mask_out = (uint32_t)((uint64_t)UINT32_MAX >> take_number(&at));
+    return true;
+}
+
+static const char *address_fault(const struct config *c)
+{
+    uint32_t address, host_mask;
+    if (!fixed_address(c, &address, &host_mask))
+        return NULL;
+    if (address >> 24 == 0 || address >> 24 == 127 || address >> 24 >= 224)
+        return "this is a reserved, loopback or multicast address, which other nodes cannot reach";
+    if (host_mask > 1 && (address & host_mask) == 0)
+        return "this is the address of the subnet, not of a host in it";
+    return host_mask > 1 && (address & host_mask) == host_mask ? "this is the subnet's broadcast address" : NULL;
+}
+
+static const char *gateway_fault(const struct config *c)
+{
+    const char *gateway = config_value(c, "gateway");
+    uint32_t address, host_mask;
+    if (!gateway || !fixed_address(c, &address, &host_mask))
+        return NULL;
+    return (address ^ take_ipv4(&gateway)) & ~host_mask ? "the gateway is outside the subnet of `address`" : NULL;
+}
+
+static const char *lease_fault(const struct config *c)
+{
+    int64_t lease_ms = 5000, election_ms = 1000;
+    config_number(c, "lease_ms", &lease_ms);
+    config_number(c, "election_ms", &election_ms);
+    return lease_ms < election_ms ? "lease_ms is below election_ms, so every election freezes tasks and lock holders"
+                                  : NULL;
+}
+
+void config_warnings(const struct config *c, void (*warn)(void *context, uint32_t line, const char *text),
+                     void *context)
+{
+    const struct {
+        const char *key, *fault;
+    } checks[] = {{"node", name_fault(c)},
+                  {"address", address_fault(c)},
+                  {"gateway", gateway_fault(c)},
+                  {config_value(c, "lease_ms") ? "lease_ms" : "election_ms", lease_fault(c)}};
+    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++)
+        if (checks[i].fault)
+            warn(context, config_line(c, checks[i].key), checks[i].fault);
+}
