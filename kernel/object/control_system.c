@@ -5,6 +5,7 @@
 #include <kernel/device.h>
 #include <kernel/init.h>
 #include <kernel/mm.h>
+#include <kernel/realtime.h>
 #include <kernel/system.h>
 
 #include "control_local.h"
@@ -68,6 +69,14 @@ err_t control_SYSTEM_DEVICE(struct control *c)
 {
     struct object *o = device_object(c->a);
     return o ? control_return_handle(c, o) : E_NOT_FOUND;
+}
+
+err_t control_SYSTEM_CLOCK(struct control *c)
+{
+    err_t err = c->c > 1 ? E_RANGE : realtime_adjust((int64_t)c->a, (int64_t)c->b);
+    if (err == E_OK && c->c)
+        arch_rtc_set((time_realtime_ns() + 500000000) / 1000000000);
+    return err;
 }
 
 /* ---- the log ---- */

@@ -1,6 +1,7 @@
 /* exit, yield, clock. */
 #include <abi/guest.h>
 #include <kernel/process.h>
+#include <kernel/realtime.h>
 #include <kernel/sched.h>
 #include <kernel/syscall.h>
 

@@ -31,8 +31,10 @@ static inline bool read_clock(unsigned clock, uint64_t *ns_out)
     __builtin_ia32_lfence();
     const uint64_t ticks = __builtin_ia32_rdtsc() - course.ticks;
     const bool current = ticks < course.span_ticks;
-    *ns_out = course.ns + (uint64_t)((unsigned __int128)ticks * course.ns_per_tick >> 32) +
-              (REALTIME_CLOCKS >> clock & 1 ? course.realtime_offset_ns : 0);
+    const uint64_t elapsed = (uint64_t)((unsigned __int128)ticks * course.ns_per_tick >> 32);
+    *ns_out = course.ns + elapsed;
+    if (REALTIME_CLOCKS >> clock & 1)
+        *ns_out += course.realtime_offset_ns + (uint64_t)((__int128)elapsed * course.realtime_rate >> 32);
     __atomic_thread_fence(__ATOMIC_ACQUIRE);
     return current && before % 2 == 0 && __atomic_load_n(&version, __ATOMIC_RELAXED) == before;
 }

@@ -7,6 +7,7 @@
 #include <kernel/bundle.h>
 #include <kernel/debug.h>
 #include <kernel/fast.h>
+#include <kernel/realtime.h>
 
 #include "calibrate.h"
 #include "course.h"
@@ -163,12 +164,16 @@ uint64_t time_now_ns(void)
     return course_ns(&c, tsc);
 }
 
+/* It holds for a tenth of a second at most, so that its user learns of corrections of the real time. */
 void time_course(struct clock_course *out)
 {
     struct course c;
-    const uint64_t offset = time_realtime_offset_ns();
-    (void)course_now(&c);
-    *out = (struct clock_course){c.tsc, c.span_ticks, c.ns, c.ns_per_tick, offset};
+    const uint64_t span_ticks = course_now(&c) - c.tsc + measured.tsc_hz / 10;
+    *out = (struct clock_course){.ticks = c.tsc,
+                                 .span_ticks = span_ticks < c.span_ticks ? span_ticks : c.span_ticks,
+                                 .ns = c.ns,
+                                 .ns_per_tick = c.ns_per_tick};
+    realtime_describe(out);
 }
 
 uint64_t arch_ticks_to_ns(uint64_t ticks)

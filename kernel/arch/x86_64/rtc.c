@@ -1,13 +1,15 @@
-/* Wall-clock time: the CMOS clock, read once at boot, then carried on by the monotonic clock. */
+/* The CMOS clock. It is read once at boot, and set when the real-time clock has been corrected. */
 #include "rtc.h"
 
 #include <kernel/arch.h>
 #include <kernel/debug.h>
+#include <kernel/realtime.h>
 
 #include "cpu.h"
 
 enum { SECONDS = 0, MINUTES = 2, HOURS = 4, DAY = 7, MONTH = 8, YEAR = 9, STATUS_A = 10, STATUS_B = 11 };
 #define UPDATING  0x80
+#define HALTED    0x80
 #define BINARY    0x04
 #define HOURS_24  0x02
 #define PM        0x80
@@ -17,8 +19,6 @@ enum { SECONDS = 0, MINUTES = 2, HOURS = 4, DAY = 7, MONTH = 8, YEAR = 9, STATUS
 struct civil {
     uint32_t second, minute, hour, day, month, year;
 };
-
-static uint64_t boot_realtime_ns;
 
 static uint8_t cmos(uint8_t reg)
 {
@@ -85,15 +85,40 @@ void rtc_init(void)
         return;
     }
     uint64_t seconds = ((days(&b) * 24 + b.hour) * 60 + b.minute) * 60 + b.second;
-    boot_realtime_ns = seconds * 1000000000 - time_now_ns();
+    (void)realtime_adjust((int64_t)(seconds * 1000000000 - time_now_ns()), 0);
 }
 
-uint64_t time_realtime_offset_ns(void)
+static void cmos_set(uint8_t reg, uint8_t value)
 {
-    return boot_realtime_ns;
+    port_out8(0x70, reg | 0x80);
+    port_out8(0x71, value);
+    port_out8(0x70, 0);
 }
 
-uint64_t time_realtime_ns(void)
+static uint8_t to_bcd(uint32_t v, uint8_t status)
 {
-    return boot_realtime_ns + time_now_ns();
+    return (uint8_t)(status & BINARY ? v : v / 10 << 4 | v % 10);
+}
+
+void arch_rtc_set(uint64_t seconds)
+{
+    const uint64_t day = seconds / 86400;
+    const uint32_t hour = seconds / 3600 % 24;
+    struct civil c = {.day = 1, .month = 1, .year = 2000};
+    if (day < days(&c) || day >= days(&(struct civil){.day = 1, .month = 1, .year = 2100}))
+        return;
+    while (days(&(struct civil){.day = 1, .month = 1, .year = c.year + 1}) <= day)
+        c.year++;
+    while (c.month < 12 && days(&(struct civil){.day = 1, .month = c.month + 1, .year = c.year}) <= day)
+        c.month++;
+    const uint8_t status = cmos(STATUS_B);
+    cmos_set(STATUS_B, status | HALTED);
+    cmos_set(SECONDS, to_bcd(seconds % 60, status));
+    cmos_set(MINUTES, to_bcd(seconds / 60 % 60, status));
+    cmos_set(HOURS,
+             status & HOURS_24 ? to_bcd(hour, status) : to_bcd((hour + 11) % 12 + 1, status) | (hour >= 12 ? PM : 0));
+    cmos_set(DAY, to_bcd((uint32_t)(day - days(&c)) + 1, status));
+    cmos_set(MONTH, to_bcd(c.month, status));
+    cmos_set(YEAR, to_bcd(c.year - 2000, status));
+    cmos_set(STATUS_B, status);
 }

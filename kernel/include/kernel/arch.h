@@ -193,9 +193,8 @@ err_t copy_from_user(void *to, uint64_t from, size_t bytes);
 err_t copy_to_user(uint64_t to, const void *from, size_t bytes);
 
 /* ---- time ---- */
-uint64_t time_now_ns(void); /* monotonic, the same on all CPUs to within a microsecond */
-uint64_t time_realtime_ns(void);
-uint64_t time_realtime_offset_ns(void);
+uint64_t time_now_ns(void);          /* monotonic, the same on all CPUs to within a microsecond */
+void arch_rtc_set(uint64_t seconds); /* since 1970; dates that the hardware cannot hold are ignored */
 struct clock_course;
 void time_course(struct clock_course *out);
 /* The raw counter behind it; in line, so that a trace event costs next to nothing. */

@@ -53,11 +53,6 @@ int clock_getres(clockid_t clock, struct timespec *resolution)
     return 0;
 }
 
-int clock_settime(clockid_t clock, const struct timespec *now)
-{
-    return libc_fail(clock == CLOCK_REALTIME && timespec_valid(now) ? EPERM : EINVAL);
-}
-
 int gettimeofday(struct timeval *restrict now, void *restrict zone)
 {
     uint64_t ns = os_clock(CLOCK_ID_REALTIME_NS);

@@ -70,6 +70,9 @@ describe_platform() {
     replace networking/hostname.c 'sethostname(s, strlen(s))' '(errno = EPERM)'
     replace coreutils/nproc.c 'opts & (1 << 1)' 0 # --all reads /sys
     delete_lines coreutils/date.c '<sys/syscall.h>'
+    replace coreutils/date.c "bb_simple_perror_msg(\"can't set date\");" \
+        'bb_error_msg_and_die("cannot set the date: %s", errno == EBUSY ? "the clock follows an NTP server; run clock" :
+            errno == EAGAIN ? "this node has no quorum" : errno == EPERM ? "this needs the admin role" : strerror(errno));'
     delete_lines coreutils/stty.c 'MI_ENTRY("flusho"'
     replace include/libbb.h '"PATH=/sbin:/usr/sbin:/bin:/usr/bin"' '"PATH=/bin"'
     replace include/libbb.h '#include <stdarg.h>' $'#include <stdarg.h>\n#define itoa bb_itoa\n#define utoa bb_utoa' # newlib's differ
