@@ -3,7 +3,7 @@ LWIP := $(THIRD)/lwip/src
 LWIP_CORE := altcp altcp_alloc altcp_tcp def dns inet_chksum init ip mem memp netif pbuf raw stats sys tcp tcp_in tcp_out \
   timeouts udp ipv4/dhcp ipv4/etharp ipv4/icmp ipv4/ip4 ipv4/ip4_addr ipv4/ip4_frag \
   $(addprefix ipv6/,ethip6 icmp6 inet6 ip6 ip6_addr ip6_frag mld6 nd6)
-LWIP_SOURCES := $(LWIP_CORE:%=$(LWIP)/src/core/%.c) $(LWIP)/src/netif/ethernet.c
+LWIP_SOURCES := $(LWIP_CORE:%=$(LWIP)/src/core/%.c) $(LWIP)/src/netif/ethernet.c $(LWIP)/src/apps/sntp/sntp.c
 LWIP_FLAGS := $(WHOLE) -isystem net/port/include -isystem $(LWIP)/src/include
 LWIP_FLAGS_timeouts := -DLWIP_IPV6_MLD=0
 LWIP_FLAGS_dhcp := -Ddns_setserver=resolve_dhcp_server

@@ -106,7 +106,8 @@ static const struct net_server net_handlers = {.socket = handle_socket,
                                                .pair = handle_pair,
                                                .interface = handle_interface,
                                                .ipv6_addresses = handle_ipv6_addresses,
-                                               .resolve_ipv6 = handle_resolve_ipv6};
+                                               .resolve_ipv6 = handle_resolve_ipv6,
+                                               .time = ntp_handle_time};
 
 /* ---- the loop ---- */
 
@@ -176,6 +177,7 @@ _Noreturn void os_main(const struct startup *startup)
     lwip_init();
     net.vlan = setting_number("vlan");
     resolve_start();
+    ntp_configure();
     peer_start(net.notification);
     server.endpoint = net.endpoint;
     err_t err = os_server_bind(&server, net.notification);

@@ -55,6 +55,12 @@ void conflict_watch(void);                                      /* the address o
 lwip_err_t conflict_input(struct pbuf *p, struct netif *netif); /* inspects a frame and passes it to lwIP */
 const char *conflict_report(void); /* to append to the state; empty if there is no conflict */
 
+/* ---- ntp.c ---- */
+struct net_time_in;
+struct net_time_out;
+void ntp_configure(void); /* before DHCP starts */
+err_t ntp_handle_time(struct request *r, const struct net_time_in *in, struct net_time_out *out);
+
 /* ---- ping.c, resolve.c ---- */
 err_t ping_request(struct request *r, uint32_t ipv4, uint32_t bytes, uint32_t timeout_ms);
 void ping_cancelled(void);

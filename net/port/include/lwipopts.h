@@ -81,3 +81,18 @@
 #define LWIP_HOOK_TCP_ISN     port_initial_sequence
 #define lwip_htons            __builtin_bswap16
 #define lwip_htonl            __builtin_bswap32
+
+/* server/ntp.c keeps the answers, and the node server steers the clock by them. */
+#define LWIP_DHCP_GET_NTP_SRV                       1
+#define LWIP_DHCP_MAX_NTP_SERVERS                   3
+#define SNTP_SERVER_DNS                             1
+#define SNTP_CHECK_RESPONSE                         2
+#define SNTP_COMP_ROUNDTRIP                         1
+#define SNTP_STARTUP_DELAY                          0
+#define SNTP_RECV_TIMEOUT                           3000
+#define SNTP_UPDATE_DELAY                           64000
+#define SNTP_RETRY_TIMEOUT_MAX                      64000
+#define SNTP_GET_SYSTEM_TIME_NTP(seconds, fraction) ((seconds) = (s32_t)ntp_now(&(fraction)))
+#define SNTP_SET_SYSTEM_TIME_NTP(seconds, fraction) ntp_answered((u32_t)(seconds), fraction)
+unsigned ntp_now(unsigned *fraction_out);
+void ntp_answered(unsigned seconds, unsigned fraction);

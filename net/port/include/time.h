@@ -1,0 +1,2 @@
+/* lwIP's SNTP client includes this, and needs nothing of it. */
+#pragma once
