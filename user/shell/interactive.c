@@ -35,16 +35,23 @@ void shell_before_prompt(int last_status)
     repair_terminal(last_status);
 }
 
-/* The node's name: given in the configuration, or its number in the cluster once it has one. */
+/* The node's name: in the cluster, or else given in the configuration. A node without one goes by its number. */
 char *shell_node_name(void)
 {
+    static struct cluster_node nodes[NODES_MAX];
     char name[32] = "shoal";
-    struct cluster_status status;
+    struct cluster_status status = {0};
+    uint32_t count = 0;
     const char *given = getenv("node");
     if (getenv("SHOAL_NODE") && gethostname(name, sizeof name) == 0) /* `on` and `run` pass on the caller's $node */
         return strdup(name);
-    if (!given && shoal_cluster() && shoal_cluster_status(shoal_cluster(), shoal_in_ms(ANSWER_MS), &status) == E_OK &&
+    if (shoal_cluster() && shoal_cluster_status(shoal_cluster(), shoal_in_ms(ANSWER_MS), &status) == E_OK &&
         status.node)
+        (void)shoal_nodes(shoal_cluster(), shoal_in_ms(ANSWER_MS), nodes, NODES_MAX, &count);
+    for (uint32_t i = 0; i < count; i++)
+        if (nodes[i].node == status.node && nodes[i].name[0] && strncmp(nodes[i].name, "node-", 5) != 0)
+            return strndup(nodes[i].name, sizeof nodes[i].name);
+    if (status.node)
         snprintf(name, sizeof name, "node%u", (unsigned)status.node);
     return strdup(given ? given : name);
 }

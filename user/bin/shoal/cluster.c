@@ -3,6 +3,7 @@
 #include "versions.h"
 
 #include <control/health.h>
+#include <control/node.h>
 #include <control/processes.h>
 #include <idl/cluster.h>
 #include <shoal/nodes.h>
@@ -170,10 +171,21 @@ static int members_run(const char *word, const char *which)
     return usage();
 }
 
+static int rename_node(const char *which, const char *name)
+{
+    uint32_t node;
+    if (control_node_find(control(), which, &node) || control_node_rename(control(), node, name))
+        return fail("%s", control()->error);
+    printf("node %u: now named %s\n", node, name);
+    return 0;
+}
+
 int nodes_run(int argc, char **argv)
 {
     if (argc > 2 && (strcmp(argv[1], "drain") == 0 || strcmp(argv[1], "remove") == 0))
         return departure_run(argc, argv);
+    if (argc == 4 && strcmp(argv[1], "rename") == 0)
+        return cluster_handle() ? rename_node(argv[2], argv[3]) : 1;
     bool as_json = argc == 2 && json_take_flag(&argc, argv);
     if ((argc != 1 && argc != 3) || (argc == 3 && strcmp(argv[1], "transfer") == 0))
         return usage();

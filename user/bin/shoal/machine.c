@@ -1,4 +1,4 @@
-/* This machine: log, services, power. What these need beyond other programs, the shell gives them. */
+/* This machine: log and services. What these need beyond other programs, the shell gives them. */
 #include "shoal.h"
 
 #include <cli/json.h>
@@ -43,35 +43,20 @@ int service_run(int argc, char **argv)
 
 int log_run(int argc, char **argv)
 {
-    bool names_node = argc > 1 && strcmp(argv[1], "--node") == 0;
-    int first = names_node ? 3 : 1;
-    if (argc < first || argc > first + 1)
-        return usage();
-    return control_kernel_log(control(), names_node ? argv[2] : NULL, argv[first], stdout)
-               ? fail("%s", control()->error)
-               : 0;
-}
-
-/* ---- power ---- */
-
-static int power(int argc, uint64_t how)
-{
-    handle_t system = needed(STARTUP_SYSTEM);
-    if (argc > 1)
-        return usage();
-    if (!system)
-        return 1;
-    err_t err = os_control(system, OP_SYSTEM_POWER, how, 0, 0, 0).err;
-    return fail("%s", words_for(err));
-}
-
-int reboot_run(int argc, char **argv)
-{
-    return power(argc, 1);
-}
-int poweroff_run(int argc, char **argv)
-{
-    return power(argc, 0);
+    const char *node = NULL, *filter = NULL;
+    bool last = false;
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "--node") == 0 && i + 1 < argc && !node)
+            node = argv[++i];
+        else if (strcmp(argv[i], "--last") == 0)
+            last = true;
+        else if (filter || strcmp(argv[i], "--node") == 0)
+            return usage();
+        else
+            filter = argv[i];
+    }
+    err_t err = (last ? control_last_log : control_kernel_log)(control(), node, filter, stdout);
+    return err ? fail("%s", control()->error) : 0;
 }
 
 int uname_run(int argc, char **argv)

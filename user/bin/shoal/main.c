@@ -1,5 +1,6 @@
 #include "shoal.h"
 
+#include <control/events.h>
 #include <errno.h>
 #include <os/log.h>
 #include <stdarg.h>
@@ -13,7 +14,7 @@ static const struct {
     const char *usage;
 } commands[] = {
     {"help", help_run, "help [--all | COMMAND]"},
-    {"nodes", nodes_run, "nodes [add|undrain|promote|demote|drain|remove NODE]"},
+    {"nodes", nodes_run, "nodes [add|undrain|promote|demote|drain|remove NODE], or nodes rename NODE NAME"},
     {"status", status_run, "status [--json] [NODE]"},
     {"raft", raft_run, "raft [transfer NODE | recover | wipe | moved]"},
     {"key", key_run, "key [rotate | leaked | enter | drop | cancel | show]"},
@@ -43,10 +44,12 @@ static const struct {
      "upgrade [--force] [--wait SECONDS] [NODE...], upgrade status [--json], or upgrade finalize"},
     {"backup", backup_run, "backup [--local] [FILE]"},
     {"restore", restore_run, "restore [--check] [--force] [--fence-above FENCE] FILE"},
-    {"log", log_run, "log [--node NODE] [PROCESS]"},
+    {"log", log_run, "log [--node NODE] [--last] [PROCESS]"},
+    {"events", events_run, "events [-f] [-n COUNT] [--node NODE] [--json]"},
+    {"clock", clock_run, "clock [--json]"},
     {"service", service_run, "service [stop NAME]"},
-    {"reboot", reboot_run, "reboot"},
-    {"poweroff", poweroff_run, "poweroff"},
+    {"reboot", reboot_run, "reboot [--now], or reboot [--force] NODE"},
+    {"poweroff", poweroff_run, "poweroff [--now | --all], or poweroff [--force] NODE"},
     {"uname", uname_run, "uname [-a|-s|-n|-r|-m]"},
     {"placements", jobs_run, "placements"},
 };
@@ -94,7 +97,12 @@ int main(int argc, char **argv)
             continue;
         char *help[] = {"help", (char *)name, NULL};
         bool wants_help = argc == 2 && strcmp(argv[1], "--help") == 0;
+        char line[CONTROL_ACTION_BYTES]; /* commands rearrange their arguments */
+        const bool recorded = !wants_help && is_admin_action(argc, argv);
+        control_event_command_text(argc, argv, line);
         int status = wants_help ? help_run(2, help) : commands[current].run(argc, argv);
+        if (recorded && status == 0)
+            control_event_report(shoal_cluster(), NULL, 0, line);
         if (fflush(stdout) == 0 && !ferror(stdout))
             return status;
         return errno == EPIPE ? 1 : fail("cannot write the output: %s", strerror(errno));

@@ -5,7 +5,7 @@ PROGRAM_LIBS_shoal += $(CONTROL_LIBS)
 
 # One program under the names of its commands; the bundle holds it once.
 SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname \
-  job placements allow txn watch sem barrier elect key upgrade backup restore
+  job placements allow txn watch sem barrier elect key upgrade backup restore events clock
 define SHOAL_COMMAND
 $(BUILD)/root/bin/$(1): $(BUILD)/root/bin/shoal
 	@cp $$< $$@

@@ -15,7 +15,7 @@ typedef int command_run(int argc, char **argv);
 command_run txn_run, watch_run, sem_run, barrier_run, elect_run, upgrade_run, backup_run, restore_run;
 command_run help_run, nodes_run, status_run, raft_run, raft_by_hand_run, key_run, ps_run, kill_run, top_run, on_run,
     run_run, allow_run, lock_run, put_run, get_run, del_run, keys_run, log_run, service_run, reboot_run, poweroff_run,
-    uname_run, jobs_run;
+    uname_run, jobs_run, events_run, clock_run;
 
 /* Prints "NAME: ..." on standard error and returns 1. */
 int fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -51,6 +51,9 @@ err_t node_processes(uint32_t node, handle_t *service);
 
 /* departure.c: `nodes drain` and `nodes remove`. */
 command_run departure_run;
+
+/* events.c: whether this command goes into the events once it has succeeded. */
+bool is_admin_action(int argc, char **argv);
 
 /* status.c */
 int list_services(bool as_json);

@@ -3,6 +3,7 @@
 #include "versions.h"
 
 #include <cli/json.h>
+#include <control/events.h>
 #include <control/storage.h>
 #include <idl/cluster.h>
 #include <shoal/lock.h>
@@ -336,5 +337,8 @@ int upgrade_run(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "finalize") == 0)
         return argc == 2 ? finalize_and_warn() : usage();
     int status = parse(argc, argv, &u);
-    return status ? status : upgrade_all(&u);
+    if (status)
+        return status;
+    control_event_report_command(0, argc, argv);
+    return upgrade_all(&u);
 }

@@ -3,8 +3,11 @@
 
 #include <abi/roles.h>
 #include <control/cluster.h>
+#include <control/node.h>
 #include <control/processes.h>
 #include <idl/process.h>
+#include <shoal/nodes.h>
+#include <time.h>
 
 #define LOG_BYTES (128u << 10)
 #define READ_MS   30000u
@@ -53,27 +56,71 @@ static err_t write_log(struct control *c, handle_t service, const struct filter 
     return err ? control_fail(c, err, "cannot read the log: %s", control_error_text(c->cluster, err, words)) : E_OK;
 }
 
+/* A process id also names its node. 0: this node. */
+static err_t select_lines(struct control *c, const char *node, const char *filter, struct filter *f, uint32_t *node_out)
+{
+    uint64_t id;
+    *f = (struct filter){.text = filter};
+    *node_out = 0;
+    if (filter && control_process_id_read(filter, &id)) {
+        snprintf(f->labels[0], sizeof f->labels[0], "', label %u:", PROCESS_ID_SERIAL(id));
+        snprintf(f->labels[1], sizeof f->labels[1], "', label %u:", PROCESS_ID_SERIAL(id) | LABEL_USER_ROLE);
+        *node_out = PROCESS_ID_NODE(id);
+    }
+    return node && !*node_out ? control_node_find(c, node, node_out) : E_OK;
+}
+
+static void write_kept(const struct control_lines *lines, const char *why, const struct filter *f, FILE *out)
+{
+    char when[32];
+    struct tm civil;
+    strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", gmtime_r(&(time_t){(time_t)(lines->time_ms / 1000)}, &civil));
+    fprintf(out, "--- %s; these are the last lines that it sent, at %s UTC ---\n", why, when);
+    write_lines(lines->text, lines->bytes, f, out);
+}
+
 err_t control_kernel_log(struct control *c, const char *node, const char *filter, FILE *out)
 {
-    struct filter f = {.text = filter};
-    char number[12], words[CONTROL_TEXT_BYTES];
-    uint64_t id;
-    uint32_t which = 0;
+    char words[CONTROL_TEXT_BYTES];
+    struct control_lines lines;
+    struct filter f;
+    uint32_t which;
     handle_t service;
-    if (filter && control_process_id_read(filter, &id)) {
-        snprintf(f.labels[0], sizeof f.labels[0], "', label %u:", PROCESS_ID_SERIAL(id));
-        snprintf(f.labels[1], sizeof f.labels[1], "', label %u:", PROCESS_ID_SERIAL(id) | LABEL_USER_ROLE);
-        snprintf(number, sizeof number, "%u", PROCESS_ID_NODE(id));
-        node = PROCESS_ID_NODE(id) ? number : node;
-    }
-    err_t err = node ? control_node_find(c, node, &which) : E_OK;
+    err_t err = select_lines(c, node, filter, &f, &which);
     if (err)
         return err;
-    if ((err = control_process_service(c, which, &service)))
-        return node ? control_fail(c, err, "node %s: %s", node, control_node_error_text(c, which, err, words))
-                    : control_fail(c, err, "the process server does not answer: %s",
-                                   control_error_text(c->cluster, err, words));
+    err = control_process_service(c, which, &service);
+    if (err == E_NOT_DELIVERED && which && !control_lines_newest(c, which, &lines)) {
+        write_kept(&lines, "the node is down or cut off", &f, out);
+        return E_OK;
+    }
+    if (err && !which)
+        return control_fail(c, err, "the process server does not answer: %s",
+                            control_error_text(c->cluster, err, words));
+    if (err)
+        return control_fail(c, err, "node %u: %s", which, control_node_error_text(c, which, err, words));
     err = write_log(c, service, &f, out);
     os_handle_close(service);
     return err;
+}
+
+err_t control_last_log(struct control *c, const char *node, const char *filter, FILE *out)
+{
+    struct cluster_node nodes[NODES_MAX];
+    struct cluster_status status = {0};
+    struct control_lines lines = {0};
+    struct filter f;
+    uint32_t which, count = 0;
+    err_t err = select_lines(c, node, filter, &f, &which);
+    if (err)
+        return err;
+    (void)shoal_cluster_status(c->cluster, c->deadline, &status);
+    (void)shoal_nodes(c->cluster, c->deadline, nodes, NODES_MAX, &count);
+    for (uint32_t i = 0; i < count; i++)
+        if (nodes[i].node == (which ? which : status.node))
+            control_lines_stored(c->cluster, &nodes[i], &lines);
+    if (!lines.time_ms)
+        return control_fail(c, E_NOT_FOUND, "no earlier lines of that node are stored");
+    write_kept(&lines, "the node was lost or rebooted", &f, out);
+    return E_OK;
 }

@@ -69,6 +69,14 @@ static err_t handle_balance(struct request *r, const struct jobs_balance_in *in,
     return E_OK;
 }
 
+static err_t handle_shut_down(struct request *r, const struct jobs_shut_down_in *in, struct jobs_shut_down_out *out)
+{
+    if (!(classes_of(in->authority) & CLUSTER_MAY_SERVE))
+        return E_NO_RIGHT;
+    out->remaining = runner_shut_down();
+    return E_OK;
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -86,8 +94,11 @@ static err_t offer(void)
 
 int main(void)
 {
-    static const struct jobs_server handlers = {
-        .connect = handle_connect, .output = handle_output, .runs = handle_runs, .balance = handle_balance};
+    static const struct jobs_server handlers = {.connect = handle_connect,
+                                                .output = handle_output,
+                                                .runs = handle_runs,
+                                                .balance = handle_balance,
+                                                .shut_down = handle_shut_down};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers)};
     static struct sink sink = {.write = output_write, .is_full = output_is_full};
     job_server.cluster = os_startup_handle(STARTUP_CLUSTER);

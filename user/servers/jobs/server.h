@@ -85,6 +85,7 @@ uint32_t balance_choose(uint64_t nodes);
 
 /* runner/ */
 void runner_thread(void);
+uint32_t runner_shut_down(void); /* returns how many tasks remain */
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 bool output_is_full(uint64_t badge);
 /* `classes` are the caller's. */

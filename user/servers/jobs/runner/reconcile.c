@@ -24,6 +24,8 @@ static struct node_load load;
 static bool has_news(const struct task *task)
 {
     bool changed = task->acknowledged != task->phase || task->changes != task->changes_acknowledged;
+    if (task->interrupted)
+        return false;
     return task->phase == PHASE_DONE || ((task->phase == PHASE_RUNNING || task->output.waits) && changed);
 }
 
@@ -92,7 +94,7 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
     while (*link && ((*link)->row.job != row->job || (*link)->row.allocation != row->allocation))
         link = &(*link)->next;
     if (!*link)
-        return add_task(link, row);
+        return runner.leaving ? E_OK : add_task(link, row);
     __atomic_store_n(&(*link)->row.stop, row->stop, __ATOMIC_RELAXED);
     if (row->state == TASK_PLACED || is_new_scheduler) /* it does not know of the start, or of the measurements */
         (*link)->acknowledged = PHASE_QUEUED;
@@ -168,6 +170,10 @@ static uint64_t supervise(struct task *task, uint64_t now)
             task->stop_cause = TASK_TIMED_OUT;
         task->terminate_at = now + (hands_over ? HANDOVER_MS * 1000000ull : 0);
     }
+    if (!task->terminate_at && runner.leaving) {
+        task->interrupted = true;
+        task->terminate_at = now;
+    }
     if (task->terminate_at && !task->kill_at && now >= task->terminate_at) {
         terminate(task);
     } else if (task->kill_at && now >= task->kill_at) {
@@ -196,6 +202,18 @@ static uint64_t review_tasks(uint64_t *report_at_out)
     bool reports = oldest != DEADLINE_NEVER && scheduler;
     *report_at_out = reports ? earlier(quiet_at, oldest + LINGER_MAX_MS * 1000000ull) : DEADLINE_NEVER;
     return next;
+}
+
+uint32_t runner_shut_down(void)
+{
+    uint32_t remaining = 0;
+    runner.leaving = true;
+    os_signal(job_server.runner_events, RUNNER_TASKS);
+    os_mutex_lock(&runner.lock);
+    for (const struct task *task = runner.tasks; task; task = task->next)
+        remaining += !task->interrupted || task->phase != PHASE_DONE;
+    os_mutex_unlock(&runner.lock);
+    return remaining;
 }
 
 static void lease_thread(void)

@@ -65,6 +65,7 @@ struct task {
     uint64_t terminate_at; /* 0: it has not been asked to stop */
     uint32_t stop_cause;   /* TASK_TIMED_OUT or TASK_UNHEALTHY, if the runner itself stops it */
     bool healthy;
+    bool interrupted; /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
     uint64_t memory_bytes, cpu_ns;                        /* as last measured */
     struct task_usage usage;
@@ -79,6 +80,7 @@ struct runner {
     handle_t registration;
     uint64_t fence;
     struct offered_spec offered;
+    _Atomic bool leaving; /* the node shuts down */
     enum { STORE_WORKS, STORE_FAILING /* for a while */, STORE_ABSENT } store;
 };
 extern struct runner runner;

@@ -56,10 +56,19 @@ static void waiters_check(bool some_cancelled)
     }
 }
 
+/* The labels of a removed node must be gone before its number is given anew. */
+static bool labelled_node_is_absent(void)
+{
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        if (sched->nodes[i].labels[0] && !sched->fences[i])
+            return true;
+    return false;
+}
+
 static void set_timer(void)
 {
     uint64_t due_ms = earlier(sweep_run(), history_run());
-    if (sched->queue_count && members_due_ms < due_ms)
+    if ((sched->queue_count || labelled_node_is_absent()) && members_due_ms < due_ms)
         due_ms = members_due_ms;
     if (sched->due_ms < due_ms)
         due_ms = sched->due_ms;
@@ -73,6 +82,7 @@ void change_begin(void)
     sched->now_s = os_clock(CLOCK_ID_REALTIME_NS) / 1000000000;
     if (sched->now_ms >= members_due_ms) {
         tables_read_members();
+        sched_forget_removed(sched);
         members_due_ms = sched->now_ms + MEMBERS_MS;
     }
 }

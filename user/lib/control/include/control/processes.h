@@ -34,3 +34,5 @@ err_t control_process_signal(struct control *c, uint64_t id, uint32_t signal);
 /* Writes a node's kernel log; NULL: this node's. `filter` is NULL, a text, or a process id, which also selects its
  * node. */
 err_t control_kernel_log(struct control *c, const char *node, const char *filter, FILE *out);
+/* The same for the lines that were stored when the node was last lost or rebooted. */
+err_t control_last_log(struct control *c, const char *node, const char *filter, FILE *out);

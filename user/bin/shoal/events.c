@@ -1,0 +1,95 @@
+/* events, and recording the commands that change the cluster. */
+#include "shoal.h"
+
+#include <control/events.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define FOLLOW_US 250000
+
+/* `reboot`, `poweroff` and a rolling upgrade record themselves, before they begin. */
+bool is_admin_action(int argc, char **argv)
+{
+    static const char *const actions[][2] = {
+        {"nodes", " add undrain promote demote drain remove rename "},
+        {"raft", " transfer recover moved "},
+        {"key", " rotate leaked enter drop cancel show "},
+        {"upgrade", " finalize "},
+        {"service", " stop "},
+        {"job", " label "},
+    };
+    char word[24];
+    const char *name = command_name();
+    if (argc > 1 && strcmp(argv[1], "--check") != 0 && strcmp(name, "restore") == 0)
+        return true;
+    snprintf(word, sizeof word, " %s ", argc > 1 ? argv[1] : "");
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
+        if (strcmp(name, actions[i][0]) == 0 && strstr(actions[i][1], word))
+            return true;
+    return strcmp(name, "backup") == 0;
+}
+
+struct listing {
+    bool follows, as_json;
+    uint32_t node;       /* 0: all */
+    uint64_t seen, skip; /* of the events that match */
+    struct json json;
+};
+
+static void show(const struct control_event *event, void *context)
+{
+    struct listing *l = context;
+    char when[32], node[12] = "-";
+    struct tm civil;
+    if ((l->node && event->node != l->node) || l->seen++ < l->skip)
+        return;
+    if (l->as_json) {
+        control_event_json(event, l->follows ? &(struct json){.out = stdout} : &l->json);
+        return;
+    }
+    strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", gmtime_r(&(time_t){(time_t)(event->time_ms / 1000)}, &civil));
+    if (event->node)
+        snprintf(node, sizeof node, "%u", event->node);
+    printf("%s  %-8s %4s  %-22s %s\n", when, event->kind, node, event->actor[0] ? event->actor : "-", event->text);
+}
+
+static int parse(int argc, char **argv, struct listing *l, uint64_t *last_out)
+{
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "-f") == 0 || strcmp(argv[i], "--follow") == 0) {
+            l->follows = true;
+        } else if (strcmp(argv[i], "--node") == 0 && i + 1 < argc) {
+            if (control_node_find(control(), argv[++i], &l->node))
+                return fail("%s", control()->error);
+        } else if (strcmp(argv[i], "-n") != 0 || ++i == argc || !parse_number(argv[i], 0, UINT32_MAX, last_out)) {
+            return usage();
+        }
+    }
+    return 0;
+}
+
+int events_run(int argc, char **argv)
+{
+    struct listing l = {.as_json = json_take_flag(&argc, argv), .skip = UINT64_MAX, .json = {.out = stdout}};
+    struct control_event_cursor cursor = {0};
+    uint64_t last = UINT64_MAX;
+    int status = cluster_handle() ? parse(argc, argv, &l, &last) : 1;
+    if (status)
+        return status;
+    if (control_events_each(control(), &(struct control_event_cursor){0}, show, &l))
+        return fail("%s", control()->error);
+    l.skip = l.seen > last ? l.seen - last : 0;
+    l.seen = 0;
+    if (!l.as_json)
+        printf("%-19s  %-8s %4s  %-22s %s\n", "TIME (UTC)", "KIND", "NODE", "ACTOR", "EVENT");
+    else if (!l.follows)
+        json_array(&l.json, NULL);
+    err_t err;
+    while (!(err = control_events_each(control(), &cursor, show, &l)) && l.follows && fflush(stdout) == 0)
+        usleep(FOLLOW_US);
+    if (l.as_json && !l.follows)
+        json_end(&l.json);
+    return err ? fail("%s", control()->error) : 0;
+}

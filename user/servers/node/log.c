@@ -1,0 +1,129 @@
+/* Follows the kernel log. Each line goes to the syslog server, and the end of the log to the next two nodes that are
+ * up. They hold it in memory, which needs neither a quorum nor a disk. */
+#include "server.h"
+
+#define HOLDERS    2u
+#define PAUSE_US   200000 /* between two rounds while the log grows */
+#define RETRY_MS   2000u
+#define LINE_BYTES 600u
+#define BIT_WAKE   1u
+
+static struct {
+    handle_t wake;
+    struct os_mutex lock; /* of the holders */
+    struct holder {
+        uint32_t node;
+        uint64_t boot;
+    } holders[HOLDERS];
+    uint64_t own_boot;
+} own;
+
+static uint32_t read_log(uint64_t position, char *to, size_t bytes, uint64_t *next_out)
+{
+    struct sys_result r = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_LOG_READ, position, (uint64_t)to,
+                                     bytes, (uint64_t)next_out);
+    return r.err ? 0 : (uint32_t)r.value;
+}
+
+static uint64_t log_end(void)
+{
+    uint64_t end = 0;
+    read_log(UINT64_MAX, &(char){0}, 1, &end);
+    return end;
+}
+
+void log_init(void)
+{
+    if (os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &own.wake) ||
+        os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_LOG_WATCH, own.wake, BIT_WAKE, 0, 0).err)
+        os_panic("node: cannot follow the log");
+}
+
+/* ---- to other nodes ---- */
+
+void log_review_holders(const struct view *view)
+{
+    struct holder next[HOLDERS];
+    uint32_t count = 0;
+    memset(next, 0, sizeof next);
+    for (uint32_t i = 1; i < NODES_MAX && count < HOLDERS; i++) {
+        const struct cluster_node *n = view_node(view, (view->status.node + i - 1) % NODES_MAX + 1);
+        if (n && n->state == MEMBER_UP) {
+            next[count].node = n->node;
+            next[count++].boot = n->boot_id[0];
+        }
+    }
+    os_mutex_lock(&own.lock);
+    const bool changed = memcmp(own.holders, next, sizeof next) != 0;
+    memcpy(own.holders, next, sizeof next);
+    own.own_boot = view->status.boot_id[0];
+    os_mutex_unlock(&own.lock);
+    if (changed)
+        os_signal(own.wake, BIT_WAKE);
+}
+
+static void send_end(void)
+{
+    char text[NODE_KEEP_LINES_TEXT_MAX];
+    uint64_t next;
+    const uint64_t end = log_end(), from = end > sizeof text ? end - sizeof text : 0;
+    const uint32_t bytes = read_log(from, text, sizeof text, &next);
+    const char *cut = from ? memchr(text, '\n', bytes) : NULL, *start = cut ? cut + 1 : text;
+    for (uint32_t i = 0; i < HOLDERS; i++) {
+        handle_t server;
+        os_mutex_lock(&own.lock);
+        const uint32_t node = own.holders[i].node;
+        os_mutex_unlock(&own.lock);
+        if (!node || cluster_node_service(shoal_cluster(), os_deadline_ms(500), node, NODE_SERVERS_OFFER, &server))
+            continue;
+        (void)node_keep_lines(server, os_deadline_ms(500), own.own_boot, start, (uint32_t)(text + bytes - start));
+        os_handle_close(server);
+    }
+}
+
+/* ---- line by line ---- */
+
+/* Takes the line at *position without its time stamp, which becomes the monotonic time. NULL: there is none yet. */
+static const char *read_line(uint64_t *position, char line[LINE_BYTES], uint64_t *at_ns_out)
+{
+    uint64_t next;
+    const uint32_t bytes = read_log(*position, line, LINE_BYTES - 1, &next);
+    char *end = memchr(line, '\n', bytes), *at;
+    if (!end && bytes < LINE_BYTES - 1)
+        return NULL;
+    *position = end ? next - bytes + (uint64_t)(end + 1 - line) : next;
+    *(end ? end : line + bytes) = 0;
+    *at_ns_out = shoal_now_ns();
+    const uint64_t seconds = strtoull(line + (line[0] != 0), &at, 10);
+    if (line[0] != '[' || *at != '.')
+        return line;
+    *at_ns_out = seconds * SECOND_NS + strtoull(at + 1, &at, 10) * 1000;
+    return strncmp(at, "] ", 2) == 0 ? at + 2 : at;
+}
+
+/* False: the rest has to wait. */
+static bool forward(uint64_t *position)
+{
+    char line[LINE_BYTES];
+    uint64_t next = *position, at_ns;
+    for (const char *text; (text = read_line(&next, line, &at_ns)); *position = next)
+        if (text[0] && !syslog_send("log", (os_clock(CLOCK_ID_REALTIME_NS) - (shoal_now_ns() - at_ns)) / 1000000, text))
+            return false;
+    return true;
+}
+
+void log_thread(void)
+{
+    char line[LINE_BYTES];
+    const char *restarts = os_setting("restarts");
+    uint64_t observed = restarts && strcmp(restarts, "0") != 0 ? log_end() : 0, forwarded = observed, at_ns, bits;
+    for (bool woken = true;;) {
+        for (const char *text; (text = read_line(&observed, line, &at_ns));)
+            observe_log_line(text);
+        if (woken)
+            send_end();
+        const bool done = !os_setting("syslog") || forward(&forwarded);
+        usleep(PAUSE_US);
+        woken = !os_wait(own.wake, BIT_WAKE, done ? DEADLINE_NEVER : os_deadline_ms(RETRY_MS), &bits);
+    }
+}

@@ -1,0 +1,94 @@
+/* The node server's first thread. */
+#include "server.h"
+
+#include <os/thread.h>
+#include <pthread.h>
+#include <shoal/nodes.h>
+
+#define PRIORITY    18u /* as in node.svc: above programs, whose load must not disturb the clock */
+#define STACK_BYTES ((size_t)128 * 1024)
+#define CALL_RIGHTS (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
+
+void view_read(struct view *view)
+{
+    view->count = 0;
+    if (shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &view->status))
+        view->status = (struct cluster_status){0};
+    else if (view->status.node)
+        (void)shoal_nodes(shoal_cluster(), DEADLINE_NEVER, view->nodes, NODES_MAX, &view->count);
+}
+
+const struct cluster_node *view_node(const struct view *view, uint32_t node)
+{
+    for (uint32_t i = 0; i < view->count; i++)
+        if (view->nodes[i].node == node)
+            return &view->nodes[i];
+    return NULL;
+}
+
+bool can_commit(const struct cluster_status *status)
+{
+    return status->quorum && !status->cannot_commit;
+}
+
+bool is_admin(handle_t authority)
+{
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    uint32_t classes = 0;
+    return !cluster_permissions_of(shoal_cluster(), DEADLINE_NEVER, authority, &classes, prefix) &&
+           classes & CLUSTER_MAY_ADMIN;
+}
+
+static void *thread_main(void *entry)
+{
+    os_control(os_self()->handle, OP_THREAD_PRIORITY, PRIORITY, 0, 0, 0);
+    ((void (*)(void))entry)();
+    return NULL;
+}
+
+static void thread_start(void (*entry)(void))
+{
+    pthread_attr_t attributes;
+    pthread_t thread;
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, STACK_BYTES);
+    if (pthread_create(&thread, &attributes, thread_main, (void *)entry))
+        os_panic("node: no memory for a thread");
+}
+
+static err_t offer(handle_t endpoint, const char *name, uint64_t badge)
+{
+    handle_t callable;
+    err_t err = badge ? os_handle_mint(endpoint, badge, CALL_RIGHTS, &callable)
+                      : os_handle_dup(endpoint, CALL_RIGHTS, &callable);
+    return err ? err : cluster_node_offer(shoal_cluster(), DEADLINE_NEVER, name, callable);
+}
+
+int main(void)
+{
+    static const struct node_server handlers = {.clock = clock_handle_read,
+                                                .set_time = clock_handle_set,
+                                                .record = recorder_handle_record,
+                                                .last_lines = kept_handle_read,
+                                                .keep_lines = kept_handle_keep,
+                                                .stopped = shutdown_handle_stopped};
+    static const struct service services[] = {NODE_SERVED_BY(&handlers)};
+    struct server server = {.services = services, .service_count = 1};
+    if (!shoal_cluster())
+        return 0;
+    recorder_init();
+    log_init();
+    err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server.endpoint);
+    if (!err)
+        err = offer(server.endpoint, NODE_OFFER, 0);
+    if (!err)
+        err = offer(server.endpoint, NODE_SERVERS_OFFER, BADGE_SERVER);
+    if (!err) {
+        thread_start(shutdown_thread);
+        thread_start(clock_thread);
+        thread_start(recorder_thread);
+        thread_start(log_thread);
+        err = os_serve(&server);
+    }
+    os_panic("node: %s", os_error_text(err));
+}

@@ -1,0 +1,158 @@
+/* Events wait in a queue until this node can commit them. The thread also runs the other periodic reviews. */
+#include "server.h"
+
+#include <stdarg.h>
+
+#define QUEUE_MAX     256u
+#define PERIOD_MS     2000u
+#define CONFLICTS_MAX 20u
+#define BIT_WAKE      1u
+
+struct pending {
+    struct pending *next;
+    uint64_t at_ns; /* monotonic: the clock may be corrected before it is stored */
+    uint32_t node;
+    handle_t reply; /* of the command that waits for it, or none */
+    const char *kind;
+    char line[CONTROL_EVENT_BYTES]; /* empty until the first attempt */
+    char actor[NODE_RECORD_ACTOR_MAX + 1], text[NODE_RECORD_TEXT_MAX + 1];
+};
+
+static struct {
+    struct os_mutex lock, flushing; /* only the holder of the second takes events out */
+    struct pending *first;
+    uint32_t count, dropped;
+    handle_t wake;
+} queue;
+
+void recorder_init(void)
+{
+    if (os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &queue.wake))
+        os_panic("node: no memory");
+}
+
+/* With a request, its caller is answered after the next attempt to store the event. */
+static bool enqueue(const char *kind, uint32_t node, const char *actor, const char *text, struct request *r)
+{
+    os_mutex_lock(&queue.lock);
+    struct pending **end = &queue.first, *p = queue.count < QUEUE_MAX ? malloc(sizeof *p) : NULL;
+    while (*end)
+        end = &(*end)->next;
+    if (p) {
+        *p = (struct pending){.at_ns = shoal_now_ns(), .node = node, .reply = r ? request_keep(r) : 0, .kind = kind};
+        strlcpy(p->actor, actor, sizeof p->actor);
+        strlcpy(p->text, text, sizeof p->text);
+        *end = p;
+    }
+    ++*(p ? &queue.count : &queue.dropped);
+    os_mutex_unlock(&queue.lock);
+    os_signal(queue.wake, BIT_WAKE);
+    return p;
+}
+
+void event_add(const char *kind, uint32_t node, const char *format, ...)
+{
+    char text[NODE_RECORD_TEXT_MAX + 1];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    enqueue(kind, node, "", text, NULL);
+}
+
+err_t recorder_handle_record(struct request *r, const struct node_record_in *in, struct node_record_out *out)
+{
+    if (!is_admin(in->authority))
+        return E_NO_RIGHT;
+    return enqueue("admin", in->node <= NODES_MAX ? in->node : 0, in->actor, in->text, r) ? REPLY_LATER : E_FULL;
+}
+
+static void release_caller(struct pending *p)
+{
+    if (p->reply)
+        node_record_reply(p->reply, E_OK, &(struct node_record_out){});
+    p->reply = HANDLE_NONE;
+}
+
+static void release_callers(void)
+{
+    os_mutex_lock(&queue.lock);
+    for (struct pending *p = queue.first; p; p = p->next)
+        release_caller(p);
+    os_mutex_unlock(&queue.lock);
+}
+
+static void encode(struct pending *p, uint32_t own_node)
+{
+    char message[CONTROL_EVENT_BYTES];
+    const struct control_event event = {(os_clock(CLOCK_ID_REALTIME_NS) - (shoal_now_ns() - p->at_ns)) / 1000000,
+                                        p->kind, p->node == THIS_NODE ? own_node : p->node, p->actor, p->text};
+    control_event_encode(&event, p->line);
+    snprintf(message, sizeof message, "kind=%s node=%u actor=%s %s", event.kind, event.node,
+             event.actor[0] ? event.actor : "-", event.text);
+    syslog_send("event", event.time_ms, message);
+}
+
+static bool store(struct pending *p, uint32_t own_node)
+{
+    if (!p->line[0])
+        encode(p, own_node);
+    err_t err = control_event_append(shoal_cluster(), p->line);
+    for (uint32_t i = 0; err == E_CONFLICT && i < CONFLICTS_MAX; i++) {
+        usleep(1000 * (i + own_node % 8));
+        err = control_event_append(shoal_cluster(), p->line);
+    }
+    return !err;
+}
+
+static struct pending *take_out_first(void)
+{
+    os_mutex_lock(&queue.lock);
+    struct pending *done = queue.first, *next = queue.first = done->next;
+    const uint32_t dropped = next ? 0 : queue.dropped;
+    queue.count--;
+    queue.dropped -= dropped;
+    os_mutex_unlock(&queue.lock);
+    release_caller(done);
+    free(done);
+    if (dropped)
+        event_add("events", THIS_NODE, "%u events were dropped while this node could not commit", dropped);
+    return next;
+}
+
+/* Events of a node that has just booted wait a few seconds for the right time. */
+bool events_flush(void)
+{
+    struct cluster_status status;
+    os_mutex_lock(&queue.flushing);
+    struct pending *p = queue.first;
+    const bool timed = clock_is_set() || (p && shoal_now_ns() - p->at_ns > 10 * SECOND_NS);
+    if (p && timed && !shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status) && can_commit(&status))
+        while (p && store(p, status.node))
+            p = take_out_first();
+    if (p)
+        release_callers();
+    os_mutex_unlock(&queue.flushing);
+    return !p;
+}
+
+void recorder_thread(void)
+{
+    struct view view;
+    bool labelled = false;
+    for (uint64_t due = 0, bits;; (void)os_wait(queue.wake, BIT_WAKE, due, &bits)) {
+        events_flush();
+        if (shoal_now_ns() < due)
+            continue;
+        due = os_deadline_ms(PERIOD_MS);
+        view_read(&view);
+        log_review_holders(&view);
+        kept_lines_review(&view);
+        if (!can_commit(&view.status))
+            continue;
+        if (view.status.role == ROLE_LEADER)
+            observe_members(&view);
+        observe_store(&view);
+        labelled = labelled || labels_apply(&view);
+    }
+}

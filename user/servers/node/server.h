@@ -1,0 +1,80 @@
+/* The node server. Its first thread answers abi/idl/node.msg. Four more keep the clock (clock.c), store events
+ * (recorder.c), follow the kernel log (log.c) and wait for a shutdown (shutdown.c). While nothing happens, only the
+ * clock sends frames: a few every two minutes. */
+#pragma once
+
+#include <control/events.h>
+#include <control/node.h>
+#include <idl/cluster.h>
+#include <os/log.h>
+#include <os/serve.h>
+#include <os/service.h>
+#include <os/setting.h>
+#include <os/startup.h>
+#include <os/sync.h>
+#include <os/syscall.h>
+#include <shoal/cluster.h>
+#include <shoal/keys.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SECOND_NS 1000000000ull
+#define ANSWER_MS 2000u /* of another node, or of the quorum */
+
+enum { MEMBER_UP = 1, MEMBER_DOWN = 2, MEMBER_REMOVED = 3, ROLE_LEADER = 4 };
+
+/* The cluster as this node sees it. */
+struct view {
+    struct cluster_status status;
+    uint32_t count;
+    struct cluster_node nodes[NODES_MAX];
+};
+
+/* main.c */
+void view_read(struct view *view);
+const struct cluster_node *view_node(const struct view *view, uint32_t node); /* NULL: none */
+bool can_commit(const struct cluster_status *status);
+bool is_admin(handle_t authority);
+
+/* clock.c */
+void clock_thread(void);
+bool clock_is_set(void); /* by a source other than the hardware clock */
+err_t clock_handle_read(struct request *r, const struct node_clock_in *in, struct node_clock_out *out);
+err_t clock_handle_set(struct request *r, const struct node_set_time_in *in, struct node_set_time_out *out);
+
+/* recorder.c */
+void recorder_init(void);
+void recorder_thread(void);
+void event_add(const char *kind, uint32_t node, const char *format, ...) __attribute__((format(printf, 3, 4)));
+#define THIS_NODE UINT32_MAX /* for event_add(), also before the node has a number */
+/* Blocks. Returns whether no event is left. */
+bool events_flush(void);
+err_t recorder_handle_record(struct request *r, const struct node_record_in *in, struct node_record_out *out);
+
+/* observe.c: for the recorder's thread; these block. */
+void observe_members(const struct view *view); /* on the leader */
+void observe_store(const struct view *view);
+void observe_log_line(const char *text); /* for the log's thread; it does not block */
+
+/* labels.c: blocks. Returns whether the configured labels are set. */
+bool labels_apply(const struct view *view);
+
+/* log.c */
+void log_init(void);
+void log_thread(void);
+void log_review_holders(const struct view *view);
+
+/* kept_lines.c */
+void kept_lines_review(const struct view *view); /* blocks */
+err_t kept_handle_keep(struct request *r, const struct node_keep_lines_in *in, struct node_keep_lines_out *out);
+err_t kept_handle_read(struct request *r, const struct node_last_lines_in *in, struct node_last_lines_out *out);
+#define BADGE_SERVER 1u /* of callers that came through NODE_SERVERS_OFFER */
+
+/* syslog.c: blocks. False: the message could not be sent yet. Without the setting, it is dropped. */
+bool syslog_send(const char *id, uint64_t time_ms, const char *text);
+
+/* shutdown.c */
+void shutdown_thread(void);
+err_t shutdown_handle_stopped(struct request *r, const struct node_stopped_in *in, struct node_stopped_out *out);

@@ -1,0 +1,140 @@
+/* Stops this node's work and then ends the node. Every step has a time limit, and a step that fails is skipped.
+ *
+ *   1. The job server terminates its tasks and stores their logs. They count as lost with the node.
+ *   2. Other programs get SIGTERM, and SIGKILL if they stay. Closing their files commits their writes.
+ *   3. In a shutdown of all nodes, this one stays a voter and a replica until the others have come this far. Otherwise
+ *      a leader hands over. */
+#include "server.h"
+
+#include <abi/posix.h>
+#include <abi/process.h>
+#include <idl/jobs.h>
+#include <idl/process.h>
+#include <os/spawn.h>
+#include <signal.h>
+
+#define TASKS_MS    40000u
+#define PROGRAMS_MS 10000u
+#define SHELLS_MS   2000u  /* for a trap. An interactive shell ignores the signal */
+#define OTHERS_MS   55000u /* from the beginning. With the other limits, this stays below the kernel's 90 s */
+#define ANSWER_US   300000 /* for the command that asked to return */
+#define LINGER_US   700000 /* for the other nodes to see that this one has stopped */
+#define POLL_US     100000
+
+static _Atomic bool stopped;
+
+err_t shutdown_handle_stopped(struct request *r, const struct node_stopped_in *in, struct node_stopped_out *out)
+{
+    out->stopped = stopped;
+    return E_OK;
+}
+
+static void stop_tasks(void)
+{
+    const uint64_t deadline = os_deadline_ms(TASKS_MS);
+    handle_t jobs;
+    if (cluster_jobs_server(shoal_cluster(), deadline, 0, &jobs))
+        return;
+    for (uint32_t remaining;
+         !jobs_shut_down(jobs, os_deadline_ms(ANSWER_MS), shoal_cluster(), &remaining) && remaining;) {
+        if (shoal_now_ns() >= deadline) {
+            os_log("node: %u tasks did not stop in time", remaining);
+            break;
+        }
+        usleep(POLL_US);
+    }
+    os_handle_close(jobs);
+}
+
+static bool is_named(const struct process_row *row, const char *name)
+{
+    return strncmp(row->command, name, sizeof row->command) == 0;
+}
+
+/* Signals the programs, and returns how many are worth waiting for. SSH servers stay until the end, since their
+ * sessions would end with them. The command that waits for the shutdown stays altogether. */
+static uint32_t signal_programs(handle_t processes, uint32_t number, bool shells_count)
+{
+    struct process_row rows[PROCESS_LIST_ROWS_MAX / sizeof(struct process_row)];
+    uint64_t position = 0;
+    uint32_t bytes, running = 0;
+    while (!process_list(processes, os_deadline_ms(ANSWER_MS), position, &position, rows, sizeof rows, &bytes) && bytes)
+        for (const struct process_row *row = rows; row < rows + bytes / sizeof *rows; row++) {
+            if (row->kind != PROCESS_PROGRAM || row->state != 1 || is_named(row, "reboot") ||
+                is_named(row, "poweroff") || (is_named(row, "access") && number != SIGKILL))
+                continue;
+            if (number)
+                (void)process_signal(processes, os_deadline_ms(ANSWER_MS), PID_OF(row->id), number, 0);
+            running += shells_count || !is_named(row, "sh");
+        }
+    return running;
+}
+
+static void stop_programs(void)
+{
+    const uint64_t deadline = os_deadline_ms(PROGRAMS_MS), shells_deadline = os_deadline_ms(SHELLS_MS);
+    handle_t processes;
+    if (os_lookup("process", os_deadline_ms(ANSWER_MS), &processes))
+        return;
+    signal_programs(processes, SIGTERM, false);
+    for (uint32_t quiet = 0; quiet < 2 && shoal_now_ns() < deadline;
+         quiet = signal_programs(processes, 0, shoal_now_ns() < shells_deadline) ? 0 : quiet + 1)
+        usleep(POLL_US);
+    signal_programs(processes, SIGKILL, false);
+    usleep(POLL_US);
+    os_handle_close(processes);
+}
+
+/* A node that does not answer has gone already. */
+static bool has_stopped(uint32_t node)
+{
+    handle_t server;
+    bool answer = true;
+    if (cluster_node_service(shoal_cluster(), os_deadline_ms(ANSWER_MS), node, NODE_OFFER, &server))
+        return true;
+    const err_t err = node_stopped(server, os_deadline_ms(ANSWER_MS), &answer);
+    os_handle_close(server);
+    return err || answer;
+}
+
+static void await_others(const struct view *view, uint64_t deadline)
+{
+    for (const struct cluster_node *n = view->nodes; n < view->nodes + view->count; n++)
+        while (n->state == MEMBER_UP && shoal_now_ns() < deadline && !has_stopped(n->node))
+            usleep(POLL_US);
+    usleep(LINGER_US);
+}
+
+static void hand_over(const struct view *view)
+{
+    char words[CLUSTER_MEMBERS_WORDS_MAX + 1];
+    const uint64_t deadline = os_deadline_ms(2 * ANSWER_MS);
+    uint32_t refused = 1;
+    for (const struct cluster_node *n = view->nodes; refused && n < view->nodes + view->count; n++)
+        if (n->voter && n->state == MEMBER_UP && n->node != view->status.node &&
+            cluster_members(shoal_cluster(), deadline, CLUSTER_MEMBERS_TRANSFER, n->node, &refused, words))
+            return;
+}
+
+void shutdown_thread(void)
+{
+    struct view view;
+    uint32_t how;
+    while (cluster_power_next(shoal_cluster(), DEADLINE_NEVER, &how))
+        sleep(1);
+    const uint64_t deadline = os_deadline_ms(OTHERS_MS);
+    const bool reboots = how == CLUSTER_POWER_REBOOT;
+    os_log("node: stopping all work for a %s", reboots ? "reboot" : "power-off");
+    usleep(ANSWER_US);
+    stop_tasks();
+    stop_programs();
+    event_add("power", THIS_NODE, "the node has stopped its work and %s", reboots ? "reboots" : "powers off");
+    events_flush();
+    stopped = true;
+    view_read(&view);
+    if (how == CLUSTER_POWER_OFF_ALL)
+        await_others(&view, deadline);
+    else if (view.status.role == ROLE_LEADER)
+        hand_over(&view);
+    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, reboots, 0, 0, 0);
+}

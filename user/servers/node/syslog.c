@@ -1,0 +1,107 @@
+/* Sends messages to the server of `syslog` in shoal.conf: RFC 5424 over UDP, with the facility daemon. */
+#include "server.h"
+
+#include <idl/net.h>
+#include <netdb.h>
+#include <sys/socket.h>
+#include <time.h>
+
+#define RESOLVE_NS    (300 * SECOND_NS) /* for which the server's address is used */
+#define RETRY_NS      (2 * SECOND_NS)
+#define CLOCK_WAIT_NS (15 * SECOND_NS) /* after the boot, for the node's name and the right time */
+#define BURST         16u              /* messages between two pauses: UDP has no flow control */
+#define PAUSE_US      20000
+
+enum { DAEMON_NOTICE = 3 * 8 + 5, DAEMON_INFO = 3 * 8 + 6 };
+
+static struct {
+    struct os_mutex lock;
+    int socket;
+    uint64_t renew_ns;
+    uint32_t sent;
+    char name[32];
+} server = {.socket = -1};
+
+static bool has_address(void)
+{
+    char text[NET_STATUS_TEXT_MAX + 1];
+    uint32_t ipv4 = 0;
+    handle_t net;
+    if (os_lookup("net", os_deadline_ms(ANSWER_MS), &net))
+        return false;
+    (void)net_status(net, os_deadline_ms(ANSWER_MS), &ipv4, NULL, NULL, NULL, text);
+    os_handle_close(net);
+    return ipv4;
+}
+
+static int open_socket(const char *setting)
+{
+    char host[256];
+    struct addrinfo *found;
+    const char *colon = strchr(setting, ':');
+    snprintf(host, sizeof host, "%.*s", (int)strcspn(setting, ":"), setting);
+    if (!has_address() ||
+        getaddrinfo(host, colon ? colon + 1 : "514", &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &found))
+        return -1;
+    int fd = socket(found->ai_family, SOCK_DGRAM, 0);
+    if (fd >= 0 && connect(fd, found->ai_addr, found->ai_addrlen) != 0) {
+        close(fd);
+        fd = -1;
+    }
+    freeaddrinfo(found);
+    return fd;
+}
+
+/* If the name cannot be resolved again, the last address stays in use. */
+static void renew(const char *setting)
+{
+    const int fd = open_socket(setting);
+    if (fd >= 0 && server.socket >= 0)
+        close(server.socket);
+    server.socket = fd >= 0 ? fd : server.socket;
+    server.renew_ns = shoal_now_ns() + (server.socket >= 0 ? RESOLVE_NS : RETRY_NS);
+}
+
+static void read_name(void)
+{
+    struct view view;
+    view_read(&view);
+    const struct cluster_node *own = view_node(&view, view.status.node);
+    strlcpy(server.name, own ? own->name : os_setting("node") ? os_setting("node") : "-", sizeof server.name);
+}
+
+static bool send_message(const char *id, uint64_t time_ms, const char *text)
+{
+    static uint64_t named_until_ns;
+    char message[900], stamp[24];
+    struct tm civil;
+    if (shoal_now_ns() >= named_until_ns) {
+        read_name();
+        named_until_ns = shoal_now_ns() + RETRY_NS;
+    }
+    strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", gmtime_r(&(time_t){(time_t)(time_ms / 1000)}, &civil));
+    snprintf(message, sizeof message, "<%d>1 %s.%03uZ %s shoal - %s - %s",
+             strcmp(id, "event") == 0 ? DAEMON_NOTICE : DAEMON_INFO, stamp, (unsigned)(time_ms % 1000), server.name, id,
+             text);
+    if (++server.sent % BURST == 0)
+        usleep(PAUSE_US);
+    return send(server.socket, message, strlen(message), 0) > 0;
+}
+
+bool syslog_send(const char *id, uint64_t time_ms, const char *text)
+{
+    const char *setting = os_setting("syslog");
+    if (!setting || (!clock_is_set() && shoal_now_ns() < CLOCK_WAIT_NS))
+        return !setting;
+    os_mutex_lock(&server.lock);
+    if (shoal_now_ns() >= server.renew_ns)
+        renew(setting);
+    const bool sent = server.socket >= 0 && send_message(id, time_ms, text);
+    if (!sent && server.socket >= 0) { /* the network server may have restarted */
+        close(server.socket);
+        server.socket = -1;
+        server.renew_ns = 0;
+    }
+    os_mutex_unlock(&server.lock);
+    return sent;
+}
