@@ -5,12 +5,16 @@
 # apt fetches and checks the signatures; it runs with lists and cache of its own under build/third_party/apt, made from the
 # machine's own package sources with source packages switched on, so that nothing of the machine's is changed and no root is
 # needed. Safe to run by several builds at once.
+#
+# Beside src, `version` names the revision, and `fixes` says which of the distribution's fixes it lacks, if any.
 set -eu -o pipefail
 shopt -s extglob
 
 name=${1:?usage: fetch.sh NAME}
 third=build/third_party
 apt=$PWD/$third/apt
+codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
+suite=$codename
 
 # The distribution's name for each package.
 package_of() {
@@ -20,10 +24,19 @@ package_of() {
     esac
 }
 
+# The oldest version that has security support. Debian 12 lacks these, so there they come from Debian 13.
+least_version() {
+    case $name in
+    mbedtls) echo 3.6 ;;
+    libssh) echo 0.11 ;;
+    *) echo 0 ;;
+    esac
+}
+
+is_recent() { dpkg --compare-versions "$(cut -d_ -f2 "$1/version")" ge "$(least_version)"; }
+
 # The machine's entries for its own release, as source entries. Reads both formats of apt.
 source_entries() {
-    local codename
-    codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
     cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null |
         sed -n "s/^deb \(.* $codename[-a-z]* .*\)/deb-src \1/p"
     /usr/bin/python3 - "$codename" /etc/apt/sources.list.d/*.sources <<'EOF'
@@ -55,7 +68,7 @@ apt_get() { apt_tool apt-get "$@"; }
 
 prepare_apt() {
     mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial"
-    source_entries | sort -u >"$apt/sources.list.new"
+    source_entries | sed "s/ $codename\([- ]\)/ $suite\1/" | sort -u >"$apt/sources.list.new"
     if [ ! -s "$apt/sources.list.new" ]; then
         echo "fetch: no package sources for this release were found under /etc/apt" >&2
         return 1
@@ -74,6 +87,11 @@ get_source() {
     return 1
 }
 
+lacks_fixes() {
+    echo "$1" >fixes
+    echo "fetch: WARNING: $1" >&3
+}
+
 # Unpacks the newest revision into src, and writes its name to the file `version`. A mirror can list a revision that it does
 # not serve whole. Then an older one is used, or at last an upstream archive alone. apt checks each file against the signed index.
 download() {
@@ -81,8 +99,9 @@ download() {
     mapfile -t versions < <(apt_tool apt-cache showsrc --only-source "$package" | sed -n 's/^Version: //p' | sort -urV)
     for version in "${versions[@]}"; do
         if get_source --download-only "$package=$version"; then
+            : >fixes
             [ "$version" = "${versions[0]}" ] ||
-                echo "fetch: WARNING: $package ${versions[0]} is not available; using $version, which may lack security fixes" >&3
+                lacks_fixes "$package ${versions[0]} is not available; using $version, which may lack security fixes"
             basename ./*.dsc .dsc >version
             dpkg-source --no-check -x ./*.dsc src
             return
@@ -91,7 +110,7 @@ download() {
     done
     for version in "${versions[@]}"; do
         if get_source --tar-only "$package=$version"; then
-            echo "fetch: WARNING: the distribution's patches for $package $version are not available; building without them" >&3
+            lacks_fixes "the distribution's patches for $package $version are not available; building without them"
             version=${version#*:}
             echo "${package}_${version%-*}" >version
             mkdir src && tar -xf ./*.orig.tar.@(gz|xz|bz2) -C src --strip-components=1 --no-same-owner
@@ -109,9 +128,10 @@ unpack() {
     rm -rf "$work"
     mkdir -p "$work"
     (cd "$work" && download "$package") || return 1
+    is_recent "$work" || { echo "$(<"$work/version") is too old: Shoal needs $package $(least_version) or later"; return 1; }
     mkdir -p "$third/$name"
     rm -rf "$third/$name/src"
-    mv "$work/src" "$work/version" "$third/$name"
+    mv "$work/src" "$work/version" "$work/fixes" "$third/$name"
     rm -rf "$work"
     touch "$third/$name/src.stamp"
 }
@@ -122,7 +142,11 @@ main() {
     mkdir -p "$third"
     exec 9>"$third/fetch.lock"
     flock 9
-    [ ! -e "$third/$name/src.stamp" ] || return 0
+    [ -e "$third/$name/src.stamp" ] && is_recent "$third/$name" && return
+    if [ "$codename" = bookworm ] && [ "$(least_version)" != 0 ]; then
+        suite=trixie
+        apt+=-$suite
+    fi
     echo "fetch: $name (source package $package)"
     { prepare_apt && unpack "$package"; } 3>&2 >"$third/$name.log" 2>&1 || {
         tail -n 20 "$third/$name.log" >&2

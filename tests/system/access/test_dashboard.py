@@ -1,6 +1,7 @@
 """The dashboard in headless Chromium, and a web service that is run and watched from the host."""
 import os
 import shutil
+import tempfile
 
 import pytest
 from selenium import webdriver
@@ -11,18 +12,27 @@ from access_clients import HANG_S, TOP, Api, booted, ok, run, runner, shell
 
 MARKUP = "<img src=x><b>bold"
 CHROMIUM_FLAGS = ["headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-sync",
-                  "disable-component-update", "disable-dev-shm-usage", "no-proxy-server", "ignore-certificate-errors",
+                  "disable-component-update", "disable-dev-shm-usage", "no-proxy-server",
                   "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "window-size=1280,1300"]
 
 
 class Page:
+    """The browser has a home of its own, in which it trusts the cluster's authority. It ignores no certificate error."""
+
     def __init__(self, cluster):
+        self.home = tempfile.TemporaryDirectory(prefix="shoal-browser-")
+        store = f"{self.home.name}/.pki/nssdb"
+        os.makedirs(store)
+        ok(run("certutil", "-d", f"sql:{store}", "-N", "--empty-password"))
+        ok(run("certutil", "-d", f"sql:{store}", "-A", "-a", "-n", "shoal", "-t", "C,,",
+               stdin=shell(cluster, "access certificate").encode()))
         options = webdriver.ChromeOptions()
         options.binary_location = shutil.which("chromium")
         for flag in CHROMIUM_FLAGS + (["no-sandbox"] if os.geteuid() == 0 else []):
             options.add_argument(f"--{flag}")
         self.cluster = cluster
-        self.browser = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
+        self.browser = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"),
+                                                                         env=dict(os.environ, HOME=self.home.name)))
 
     def open(self, node):
         self.browser.get(ok(runner(self.cluster, "url", "--login", node)).strip())

@@ -46,12 +46,10 @@ def test_alerts_for_clocks_and_capacity():
     ok(run(promtool(), "test", "rules", TOP / "tests/system/access/alerts_test.yml"))
 
 
-def test_a_shared_name_selects_no_node(cluster):
-    for command in ("nodes drain web", "on web true"):
-        result = cluster.exec(3, command, limit=HANG_S)
-        assert result.status == 1 and "several nodes are named web" in result.text
-    listed = shell(cluster, "nodes")
-    assert listed.count("another node has the same name") == 2 and "drained" not in listed
+def test_a_duplicate_name_is_refused(cluster):
+    nodes = json.loads(shell(cluster, "nodes --json"))[:2]
+    assert sorted((node["name"] == "web", node["note"]) for node in nodes) == [
+        (False, "refused a duplicate name: web"), (True, "")]
 
 
 def test_a_failing_disk(cluster, tmp_path):
@@ -69,6 +67,7 @@ def test_a_failing_disk(cluster, tmp_path):
     cluster.disk("heal", 3)
     await_health(cluster, sick, 200, "ok")
     shell(cluster, "put a 1", 3)
+    cluster.wait_until(lambda: re.search("disk +3 .*fails.*works again", shell(cluster, "events"), re.S), "the events", HANG_S)
 
 
 def change_votes(cluster, action):

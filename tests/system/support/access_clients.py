@@ -41,16 +41,20 @@ def ok(done):
     return done.stdout.decode()
 
 
-def promtool():
+def prometheus_program(name):
     """Unpacked once, since installing the package would also start a Prometheus server."""
-    kept = pathlib.Path(paths.build_folder(), "promtool")
-    if not shutil.which("promtool") and not kept.exists():
+    kept = pathlib.Path(paths.build_folder(), name)
+    if not shutil.which(name) and not kept.exists():
         with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
-            package = "promtool" if ok(run("apt-cache", "madison", "promtool")) else "prometheus"
+            package = name if ok(run("apt-cache", "madison", name)) else "prometheus"
             ok(run("apt-get", "download", package, cwd=folder))
             ok(run("dpkg-deb", "-x", next(pathlib.Path(folder).glob("*.deb")), folder))
-            pathlib.Path(folder, "usr/bin/promtool").rename(kept)
-    return shutil.which("promtool") or kept
+            pathlib.Path(folder, "usr/bin", name).rename(kept)
+    return shutil.which(name) or kept
+
+
+def promtool():
+    return prometheus_program("promtool")
 
 
 def runner(cluster, *arguments, **options):

@@ -5,9 +5,20 @@
 
 #include <mbedtls/x509_crt.h>
 
+#define TLS_NAMES_MAX       16u
+#define TLS_NAMES_BYTES_MAX 1000u
+
 struct certificate {
     mbedtls_pk_context key;
     mbedtls_x509_crt chain;
+};
+
+/* All that a node's certificate follows from. Two are compared as bytes. */
+struct certificate_basis {
+    uint64_t revisions[4]; /* of the stored keys and names, in this node's copy of the tables */
+    int64_t period_start;  /* 0: the clock is implausible */
+    uint32_t address;
+    char host[36];
 };
 
 /* Mbed TLS's random number callback, on the kernel's generator. */
@@ -15,9 +26,16 @@ int random_bytes(void *unused, unsigned char *to, size_t bytes);
 
 /* Parses PEM text with a private key and its certificate chain. Fails if they do not belong together. */
 bool certificate_parse(const char *pem, struct certificate *certificate);
+/* Also after a failure. */
+void certificate_free(struct certificate *certificate);
+
+/* A DNS name, possibly with "*." in front, or an IPv4 address. */
+bool certificate_name_is_valid(const char *name);
 
 /* The authority's private key, followed by its certificate, as PEM text. Also stores PUBLIC_AUTHORITY. */
 enum secret_state authority_obtain(char pem[SECRET_BYTES]);
 
 /* The operator's certificate if there is one, otherwise one from the cluster's authority. */
-bool certificate_of_node(struct certificate *certificate);
+bool certificate_of_node(const struct certificate_basis *basis, struct certificate *certificate);
+/* Asks no other node. */
+void certificate_basis_read(struct certificate_basis *basis);

@@ -8,11 +8,18 @@
 #include <pthread.h>
 #include <stdio.h>
 
-enum { NO_DELAY = 1, KEEP_ALIVE = 2, CONNECTIONS_MAX = 250, STACK_BYTES = 256 << 10 };
+enum { NO_DELAY = 1, KEEP_ALIVE = 2, STACK_BYTES = 256 << 10 };
 
 char *address_text(uint32_t ipv4, char text[ADDRESS_TEXT_BYTES])
 {
     snprintf(text, ADDRESS_TEXT_BYTES, "%u.%u.%u.%u", ipv4 >> 24, ipv4 >> 16 & 255, ipv4 >> 8 & 255, ipv4 & 255);
+    return text;
+}
+
+char *actor_text(const char *name, uint32_t ipv4, char text[ACTOR_BYTES])
+{
+    char address[ADDRESS_TEXT_BYTES];
+    snprintf(text, ACTOR_BYTES, "%s@%s", name, address_text(ipv4, address));
     return text;
 }
 
@@ -33,14 +40,14 @@ uint32_t connection_limit(uint64_t bytes_each)
     return count < CONNECTIONS_MAX ? (uint32_t)count : CONNECTIONS_MAX;
 }
 
-bool connection_start_thread(void *(*serve)(void *socket), handle_t socket)
+bool connection_start_thread(void *(*run)(void *context), void *context)
 {
     pthread_t thread;
     pthread_attr_t attributes;
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    int error = pthread_create(&thread, &attributes, serve, (void *)(uintptr_t)socket);
+    int error = pthread_create(&thread, &attributes, run, context);
     pthread_attr_destroy(&attributes);
     return error == 0;
 }

@@ -1,6 +1,7 @@
 /* Finds who a public key or token belongs to, in the node's configuration and in the cluster's keys. */
 #include "credentials.h"
 
+#include <fcntl.h>
 #include <idl/cluster.h>
 #include <mbedtls/md.h>
 #include <os/log.h>
@@ -9,7 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { DIGEST_BYTES = 32, READ_LIMIT_MS = 2000, RSA_2048_BASE64_BYTES = 368 };
+enum { DIGEST_BYTES = 32, READ_LIMIT_MS = 2000, RSA_2048_BASE64_BYTES = 368, PATH_BYTES = 48 };
+#define TEMPORARY_PREFIX "/tmp/.access-" /* only admins can create such names */
 
 static const struct identity configured_admin = {.role = ROLE_ADMIN, .name = "shoal.conf"};
 
@@ -33,22 +35,62 @@ err_t secret_read(const char *cluster_key, char text[SECRET_BYTES])
     return err;
 }
 
+static void temporary_path(const char *cluster_key, char path[PATH_BYTES])
+{
+    snprintf(path, PATH_BYTES, TEMPORARY_PREFIX "%s", cluster_key + strlen(ACCESS_PREFIX));
+}
+
+static bool temporary_read(const char *path, char text[SECRET_BYTES])
+{
+    int fd = open(path, O_RDONLY | O_NOFOLLOW);
+    if (fd < 0)
+        return false;
+    ssize_t bytes = read(fd, text, SHOAL_VALUE_MAX);
+    close(fd);
+    if (bytes > 0)
+        text[bytes] = 0;
+    return bytes > 0;
+}
+
+/* Of several servers the first one wins, and the others take its secret. With a full /tmp each keeps its own. */
+static void temporary_keep(const char *path, char text[SECRET_BYTES])
+{
+    char draft[PATH_BYTES + 8];
+    snprintf(draft, sizeof draft, "%s.XXXXXX", path);
+    int fd = mkstemp(draft);
+    if (fd < 0)
+        return;
+    if (write(fd, text, strlen(text)) == (ssize_t)strlen(text) && link(draft, path) != 0)
+        temporary_read(path, text);
+    close(fd);
+    unlink(draft);
+}
+
 enum secret_state secret_obtain(const char *cluster_key, bool (*generate)(char text[SECRET_BYTES]),
                                 char text[SECRET_BYTES])
 {
-    if (secret_read(cluster_key, text) == E_OK)
+    char path[PATH_BYTES];
+    temporary_path(cluster_key, path);
+    if (secret_read(cluster_key, text) == E_OK) {
+        unlink(path);
         return SECRET_STORED;
-    if (!generate(text))
+    }
+    const bool kept = temporary_read(path, text);
+    if (!kept && !generate(text))
         return SECRET_FAILED;
-    err_t err = shoal_cluster_wait(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS));
+    err_t err = kept ? E_OK : shoal_cluster_wait(shoal_cluster(), shoal_in_ms(READ_LIMIT_MS));
     if (!err)
         err = has_quorum() ? shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), cluster_key, text, strlen(text),
                                        SHOAL_ABSENT, NULL)
                            : E_NOT_DELIVERED;
+    if (!err || err == E_CONFLICT)
+        unlink(path);
     if (err == E_CONFLICT) /* another server was first */
         return secret_read(cluster_key, text) ? SECRET_FAILED : SECRET_STORED;
-    if (err)
+    if (err && !kept) {
         os_log("access: cannot store %s (%s); using a temporary one", cluster_key, os_error_text(err));
+        temporary_keep(path, text);
+    }
     return err ? SECRET_TEMPORARY : SECRET_STORED;
 }
 

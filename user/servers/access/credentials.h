@@ -12,7 +12,8 @@
 #define SECRET_AUTHORITY  ACCESS_PREFIX "tls-authority"
 #define SECRET_TLS_KEY    ACCESS_PREFIX "tls-key"
 #define SECRET_TLS_CUSTOM ACCESS_PREFIX "tls-custom"
-#define PUBLIC_AUTHORITY  ".shoal/tls-authority" /* its certificate alone, which the user role can read */
+#define SECRET_TLS_NAMES  ACCESS_PREFIX "tls-names" /* for all nodes' certificates, separated by spaces */
+#define PUBLIC_AUTHORITY  ".shoal/tls-authority"    /* its certificate alone, which the user role can read */
 #define SECRET_BYTES      (SHOAL_VALUE_MAX + 1)
 #define DIGEST_TEXT_BYTES 65
 #define CLUSTER_LIMIT_MS  10000u
@@ -37,7 +38,8 @@ bool has_quorum(void);
 err_t secret_read(const char *cluster_key, char text[SECRET_BYTES]);
 
 enum secret_state { SECRET_FAILED, SECRET_TEMPORARY, SECRET_STORED };
-/* Reads a secret, and generates it on first use. It is temporary if the cluster cannot store it. */
+/* Reads a secret, and generates it on first use. It is temporary if the cluster cannot store it: this node
+ * then keeps it until it reboots, and stores it when that becomes possible. */
 enum secret_state secret_obtain(const char *cluster_key, bool (*generate)(char text[SECRET_BYTES]),
                                 char text[SECRET_BYTES]);
 enum secret_state host_key_obtain(ssh_key *key_out);

@@ -1,8 +1,7 @@
 /* The supervised listener. It owns the ports and reads nothing from clients. It starts a server only when a client
  * connects, so a node that nobody visits creates no keys and spends no memory on SSH or TLS. */
 #include "access.h"
-#include "connection.h"
-#include "rate.h"
+#include "admission.h"
 #include "role.h"
 
 #include <abi/file.h>
@@ -21,7 +20,6 @@ enum { SSH_PORT = 22, HTTPS_PORT = 443, KIND_TCP = 1, REUSE_ADDRESS = 3, BACKLOG
 #define SSH_CONNECTION_BYTES (4u << 20)
 
 static handle_t user_cluster;
-static _Atomic uint32_t ssh_connections;
 
 static err_t try_listen(uint32_t port, handle_t *socket_out)
 {
@@ -71,24 +69,17 @@ static bool run_server(char *option, handle_t socket, handle_t listening)
     return !err && os_spawn_status(&end) == 0;
 }
 
-static void *serve_ssh_connection(void *socket)
+static void serve_ssh_connection(handle_t socket)
 {
-    run_server("--ssh", (handle_t)(uintptr_t)socket, HANDLE_NONE);
-    ssh_connections--;
-    return NULL;
+    run_server("--ssh", socket, HANDLE_NONE);
 }
 
 static void admit_ssh(handle_t socket, uint32_t peer)
 {
     static const char refusal[] = "Too many SSH connections; try again later.\r\n";
-    static struct rate arrivals = {.per_second = 20, .burst = 100}, log_lines = {.per_second = 1, .burst = 1};
-    char address[ADDRESS_TEXT_BYTES];
-    if (++ssh_connections <= connection_limit(SSH_CONNECTION_BYTES) && rate_admit(&arrivals, shoal_now_ns()) &&
-        connection_start_thread(serve_ssh_connection, socket))
+    static struct admission admission = ADMISSION("ssh", SSH_CONNECTION_BYTES, 20, 100);
+    if (admission_serve(&admission, socket, peer, serve_ssh_connection))
         return;
-    ssh_connections--;
-    if (rate_admit(&log_lines, shoal_now_ns()))
-        os_log("ssh: refused %s: too many connections", address_text(peer, address));
     file_write(socket, os_deadline_ms(100), FILE_OFFSET_OWN, refusal, sizeof refusal - 1, NULL);
     os_handle_close(socket);
 }
@@ -122,7 +113,7 @@ int listen_main(int argc, char **argv)
     setenv("PATH", "/bin", 0);
     setenv("HOME", ROLES_HOME, 0);
     shoal_cluster_narrow(shoal_cluster(), DEADLINE_NEVER, USER_CLASSES, "", &user_cluster);
-    if (!connection_start_thread(listen_for_https, HANDLE_NONE))
+    if (!connection_start_thread(listen_for_https, NULL))
         return 1;
     listen_for_ssh();
 }

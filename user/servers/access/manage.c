@@ -4,6 +4,7 @@
 #include "enrolment.h"
 
 #include <cli/json.h>
+#include <control/events.h>
 #include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@ static const char usage[] =
     "       access remove NAME                          revoke all keys and tokens of NAME\n"
     "       access host-key                             print the SSH host key\n"
     "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
+    "       access set-names [NAME...]                  add DNS names or addresses to every node's certificate\n"
     "       access set-certificate                      use the PEM key and certificate on stdin for HTTPS\n"
     "       access reset-server-keys                    discard the host key and the certificates\n"
     "ROLE is user (the default), admin, or account, which gives NAME its own user id and a home in /data/home.\n";
@@ -129,7 +131,24 @@ static void set_certificate(const struct arguments *arguments)
         errx(2, "expected an unencrypted ECDSA or RSA private key and its certificate, in PEM format");
     check(shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), SECRET_TLS_CUSTOM, pem, strlen(pem),
                     SHOAL_ANY_REVISION, NULL));
-    puts("Stored. A node uses it after `service stop access`.");
+    puts("Stored. New connections to all nodes use it.");
+}
+
+/* Without names it removes them all. */
+static void set_names(int count, char **names)
+{
+    char list[TLS_NAMES_BYTES_MAX + 1] = "";
+    require(enrolment_begin(&control));
+    for (int i = 0; i < count; i++) {
+        if (!certificate_name_is_valid(names[i]))
+            errx(2, "'%s' is neither a DNS name such as shoal.example.org or *.example.org, nor an IPv4 address",
+                 names[i]);
+        strlcat(list, i ? " " : "", sizeof list);
+        if (i == TLS_NAMES_MAX || strlcat(list, names[i], sizeof list) >= sizeof list)
+            errx(2, "a certificate takes at most %u names of %u bytes in all", TLS_NAMES_MAX, TLS_NAMES_BYTES_MAX);
+    }
+    check(shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), SECRET_TLS_NAMES, list, strlen(list),
+                    SHOAL_ANY_REVISION, NULL));
 }
 
 static void reset_server_keys(const struct arguments *arguments)
@@ -181,6 +200,11 @@ int manage_main(int argc, char **argv)
     control_open(&control, shoal_cluster(), DEADLINE_NEVER);
     if (argc == 1 && strcmp(argv[0], "--help") == 0)
         return fputs(usage, stdout) == EOF;
+    if (argc > 0 && strcmp(argv[0], "set-names") == 0) {
+        set_names(argc - 1, argv + 1);
+        control_event_report_command(0, argc + 1, argv - 1);
+        return 0;
+    }
     for (size_t i = 0; argc > 0 && i < COUNT_OF(commands); i++) {
         if (strcmp(argv[0], commands[i].name) != 0)
             continue;
@@ -191,6 +215,8 @@ int manage_main(int argc, char **argv)
         if (commands[i].run != print_certificate)
             require(enrolment_begin(&control));
         commands[i].run(&arguments);
+        if (commands[i].run != list && commands[i].run != print_host_key && commands[i].run != print_certificate)
+            control_event_report_command(0, argc + 1, argv - 1);
         return fflush(stdout) != 0;
     }
     fputs(usage, stderr);

@@ -6,13 +6,16 @@ ACCESS_STAMPS := $(patsubst %,$(THIRD)/%/src.stamp,libssh mbedtls cjson http-par
 ACCESS_INCLUDE := -I$(ACCESS)/port -DMBEDTLS_CONFIG_FILE='<mbedtls_options.h>' -DWITH_SERVER=1 -isystem $(ACCESS_OUT) \
   $(patsubst %,-isystem $(THIRD)/%,libssh/src/include mbedtls/src/include cjson/src http-parser/src bearssl/src/inc)
 
+# fetch.sh replaces a version that has lost its security support.
+$(THIRD)/libssh/src.stamp $(THIRD)/mbedtls/src.stamp: tools/build/fetch.sh
+
 $(ACCESS_OUT)/libssh/libssh_version.h: $(THIRD)/libssh/src.stamp
 	@mkdir -p $(@D)
 	@IFS='_.-' read -r _ major minor patch _ <$(THIRD)/libssh/version; \
 	  sed "s/@libssh_VERSION_MAJOR@/$$major/; s/@libssh_VERSION_MINOR@/$$minor/; s/@libssh_VERSION_PATCH@/$$patch/" \
 	  $(THIRD)/libssh/src/include/libssh/libssh_version.h.cmake >$@
 
-# A second make builds the libraries: their lists of files are known only after they are fetched.
+# A second make builds the libraries, whose sources exist only after they are fetched.
 $(ACCESS_OUT)/libraries.a: $(ACCESS_STAMPS) $(ACCESS_OUT)/libssh/libssh_version.h $(wildcard $(ACCESS)/port/*.h) \
     $(ACCESS)/port/libraries.mk $(NEWLIB_STAMP) $(FLAGS)
 	@$(MAKE) --no-print-directory -f $(ACCESS)/port/libraries.mk THIRD=$(THIRD) OUT=$(ACCESS_OUT) INPUTS='$^' \

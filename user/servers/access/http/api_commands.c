@@ -1,8 +1,10 @@
 /* /v1/commands and the rolling upgrade: runs a command on this node with the token's role, and streams its output as
  * JSON lines. As over SSH, the command ends when its client hangs up. */
 #include "access.h"
+#include "connection.h"
 #include "http.h"
 
+#include <abi/node.h>
 #include <cJSON.h>
 #include <cli/lines.h>
 #include <control/cluster.h>
@@ -28,14 +30,16 @@ struct command {
     struct stream streams[STREAMS];
 };
 
-static err_t start(struct command *c, const struct identity *who, char **words)
+static err_t start(struct command *c, const struct identity *who, uint32_t peer, char **words)
 {
+    char actor[sizeof ACTOR_VARIABLE + ACTOR_BYTES] = ACTOR_VARIABLE "=";
+    actor_text(who->name, peer, actor + sizeof ACTOR_VARIABLE);
     char home[sizeof "HOME=" ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
     snprintf(home, sizeof home, who->account ? "HOME=" ACCOUNT_HOMES "/%s" : "HOME=" ROLES_HOME, who->name);
-    char *arguments[WORDS_MAX + 7] = {
-        "/bin/env", home, "sh", "-c", words[1] ? "cd; exec \"$@\"" : "cd; eval \"shift; $1\"", "sh"};
+    char *arguments[WORDS_MAX + 8] = {
+        "/bin/env", home, actor, "sh", "-c", words[1] ? "cd; exec \"$@\"" : "cd; eval \"shift; $1\"", "sh"};
     for (size_t i = 0; words[i]; i++)
-        arguments[6 + i] = words[i];
+        arguments[7 + i] = words[i];
     struct spawn spawn = {.arguments = arguments, .contained = true};
     int ends[1 + STREAMS] = {open("/dev/null", O_RDONLY), -1, -1};
     for (int i = 0, pair[2]; i < STREAMS && pipe(pair) == 0; i++) {
@@ -91,7 +95,7 @@ static void run(struct exchange *x, char **words)
 {
     struct command c = {.pipes = {{.fd = -1}, {.fd = -1}}, .streams = {{.name = "stdout"}, {.name = "stderr"}}};
     struct spawn_end end = {EXIT_EXITED, STATUS_UNKNOWN, 0};
-    if (helper_reserve(x) && succeeded(x, start(&c, &x->who, words))) {
+    if (helper_reserve(x) && succeeded(x, start(&c, &x->who, x->peer, words))) {
         x->type = TYPE_JSON_LINES;
         response_stream(x);
         if (await_end(x, &c, &end)) {

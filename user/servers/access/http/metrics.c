@@ -4,6 +4,7 @@
 
 #include <cJSON.h>
 #include <control/jobs.h>
+#include <control/node.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/locks.h>
@@ -79,6 +80,16 @@ static void write_machine(struct page *p)
         if (responses[status] || status == 200)
             SAMPLE(p, responses[status], "code", itoa(status, code, 10));
     }
+}
+
+static void write_clock(struct page *p, handle_t cluster)
+{
+    struct control_clock clock = {0};
+    const bool answers = !control_clock_read(cluster, 0, 1, &clock);
+    METRIC(p, "clock_synchronized", answers && clock.source != CLOCK_SOURCE_HARDWARE,
+           "Whether the clock follows an NTP server or the cluster.");
+    METRIC(p, "clock_offset_seconds", -(double)clock.offset_ns / NS_PER_S,
+           "How far the clock was ahead of its source at the last reading.");
 }
 
 static void write_raft(struct page *p, const struct cluster_status *s)
@@ -245,6 +256,7 @@ void api_metrics(struct exchange *x)
         return;
     x->type = "text/plain; version=0.0.4; charset=utf-8";
     write_machine(&p);
+    write_clock(&p, x->cluster);
     write_raft(&p, &status);
     write_nodes(&p, x->cluster);
     bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);

@@ -3,6 +3,7 @@
 #include "connection.h"
 #include "http.h"
 #include "rate.h"
+#include <control/events.h>
 
 #include <os/log.h>
 #include <pthread.h>
@@ -152,6 +153,19 @@ static bool decode_name(struct exchange *x, const struct route *r)
                       sizeof x->name);
 }
 
+/* Commands, which include a rolling upgrade, record themselves. */
+static void record_admin_action(const struct exchange *x, const struct route *r)
+{
+    static const char *const prefixes[] = {"/v1/nodes/", "/v1/credentials", "/v1/upgrade/", "/v1/backup"};
+    char text[CONTROL_ACTION_BYTES], actor[ACTOR_BYTES];
+    if (x->error[0] || x->who.role != ROLE_ADMIN || (strcmp(r->method, "GET") == 0 && r->handle != api_backup))
+        return;
+    snprintf(text, sizeof text, "%s %.200s", r->method, x->url);
+    for (size_t i = 0; i < COUNT_OF(prefixes); i++)
+        if (strncmp(r->pattern, prefixes[i], strlen(prefixes[i])) == 0)
+            control_event_report(x->cluster, actor_text(x->who.name, x->peer, actor), 0, text);
+}
+
 static void follow(struct exchange *x, const struct route *r)
 {
     if ((!(r->needs & UPLOAD) && !body_collect(x)) || (r->needs & TOKEN && !authenticate(x)) ||
@@ -163,6 +177,7 @@ static void follow(struct exchange *x, const struct route *r)
         worker_run(x, (uint32_t)(r - routes));
     else
         route_handle(x, (uint32_t)(r - routes));
+    record_admin_action(x, r);
 }
 
 static void send_asset(struct exchange *x, const struct asset *asset)

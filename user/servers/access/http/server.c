@@ -1,7 +1,6 @@
 /* The HTTPS server: a thread for each connection. It exits when idle, and the listener starts it again on demand. */
 #include "access.h"
-#include "connection.h"
-#include "rate.h"
+#include "admission.h"
 #include "request.h"
 
 #include <abi/file.h>
@@ -16,7 +15,7 @@
 #define CONNECTION_BYTES (1u << 20)
 #define EXIT_AFTER_MS    120000u
 
-static _Atomic uint32_t connections;
+static struct admission admission = ADMISSION("https", CONNECTION_BYTES, 50, 250);
 
 /* During a response, whatever can be read is taken for the end: a TLS alert or the closing of the socket. */
 static bool is_closed(struct exchange *x)
@@ -39,10 +38,10 @@ static bool answer(struct exchange *x)
     return response_finish(x);
 }
 
-static void *serve_connection(void *socket)
+static void serve_connection(handle_t socket)
 {
     static const struct transport to_client = {request_read_body, response_write, is_closed};
-    struct connection c = {.tls = {.socket = (handle_t)(uintptr_t)socket, .deadline = shoal_in_ms(TRANSFER_LIMIT_MS)}};
+    struct connection c = {.tls = {.socket = socket, .deadline = shoal_in_ms(TRANSFER_LIMIT_MS)}};
     uint32_t peer = connection_prepare(c.tls.socket);
     for (bool keep = tls_handshake(&c.tls); keep;) {
         struct exchange x = {.transport = &to_client, .context = &c, .peer = peer, .status = 200, .type = TYPE_JSON};
@@ -50,21 +49,12 @@ static void *serve_connection(void *socket)
         free(x.body);
     }
     tls_close(&c.tls);
-    connections--;
-    return NULL;
 }
 
 static void admit(handle_t socket, uint32_t peer)
 {
-    static struct rate arrivals = {.per_second = 50, .burst = 250}, log_lines = {.per_second = 1, .burst = 1};
-    char address[ADDRESS_TEXT_BYTES];
-    if (++connections <= connection_limit(CONNECTION_BYTES) && rate_admit(&arrivals, shoal_now_ns()) &&
-        connection_start_thread(serve_connection, socket))
-        return;
-    connections--;
-    os_handle_close(socket);
-    if (rate_admit(&log_lines, shoal_now_ns()))
-        os_log("https: refused %s: too many connections", address_text(peer, address));
+    if (!admission_serve(&admission, socket, peer, serve_connection))
+        os_handle_close(socket);
 }
 
 int https_main(int argc, char **argv)
@@ -74,7 +64,8 @@ int https_main(int argc, char **argv)
         os_log("https: no entropy or no usable certificate");
         return 1;
     }
-    admit(os_startup_handle(STARTUP_STDIN), 0); /* libc never uses descriptor 0 here, so the thread may close it */
+    const handle_t first = os_startup_handle(STARTUP_STDIN); /* libc never uses it here, so a thread may close it */
+    admit(first, connection_prepare(first));
     for (;;) {
         handle_t socket;
         uint32_t peer;
@@ -82,7 +73,7 @@ int https_main(int argc, char **argv)
             socket_accept(os_startup_handle(STARTUP_LISTENING), shoal_in_ms(EXIT_AFTER_MS), &socket, &peer, NULL);
         if (err == E_OK)
             admit(socket, peer);
-        else if (err == E_GONE || connections == 0)
+        else if (err == E_GONE || admission_is_idle(&admission))
             return 0;
     }
 }

@@ -8,9 +8,10 @@ struct tls {
     handle_t socket;
     uint64_t deadline; /* for every call below; the caller moves it */
     mbedtls_ssl_context ssl;
+    struct tls_identity *identity;
 };
 
-/* Loads the certificate. Call it once, before any connection. */
+/* Call it once, before any connection. Each handshake then uses the certificate that is current. */
 bool tls_configure(void);
 /* tls_close() must follow, also after a failure. */
 bool tls_handshake(struct tls *tls);

@@ -3,6 +3,7 @@
 
 #include <bearssl.h>
 #include <mbedtls/entropy.h>
+#include <psa/crypto.h>
 #include <string.h>
 
 enum { X25519_BYTES = 32 };
@@ -15,6 +16,13 @@ int mbedtls_hardware_poll(void *context, unsigned char *to, size_t bytes, size_t
 {
     *bytes_out = bytes;
     return random_bytes(NULL, to, bytes) ? MBEDTLS_ERR_ENTROPY_SOURCE_FAILED : 0;
+}
+
+psa_status_t mbedtls_psa_external_get_random(mbedtls_psa_external_random_context_t *context, uint8_t *to, size_t bytes,
+                                             size_t *bytes_out)
+{
+    *bytes_out = bytes;
+    return random_bytes(NULL, to, bytes) ? PSA_ERROR_INSUFFICIENT_ENTROPY : PSA_SUCCESS;
 }
 
 /* Replaces libssh's reference code, which has 8-bit limbs. The scalar is random and used only through these two

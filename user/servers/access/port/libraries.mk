@@ -1,18 +1,16 @@
-# Builds $(OUT)/libraries.a for user/servers/access/rules.mk. The lists cover libssh 0.10 and 0.11 and Mbed TLS 2.28 and 3.6: a name
-# that a version does not have is skipped.
+# Builds $(OUT)/libraries.a for user/servers/access/rules.mk, from libssh 0.11 and Mbed TLS 3.6.
 LIBSSH := agent auth base64 bignum bind bind_config buffer callbacks chachapoly channels client config config_parser connect \
-  connector crypto_common curve25519 dh dh_key ecdh ecdh_mbedcrypto error getrandom_mbedcrypto init kdf kex \
+  connector crypto_common curve25519 dh dh_key ecdh ecdh_mbedcrypto error getrandom_mbedcrypto gzip init kdf kex \
   knownhosts libmbedcrypto log match mbedcrypto_missing md_mbedcrypto messages misc options packet packet_cb packet_crypt pki \
   pki_container_openssh pki_ed25519 pki_ed25519_common pki_mbedcrypto poll server session sftp sftp_common sftpserver socket \
   string threads threads/mbedtls threads/noop token wrapper \
   $(addprefix external/,bcrypt_pbkdf blowfish chacha ed25519 fe25519 ge25519 poly1305 sc25519)
-# libssh 0.11 needs gzip.c even without zlib; in 0.10 it compiles only with zlib.
-LIBSSH += $(if $(wildcard $(THIRD)/libssh/src/src/sftp_common.c),gzip)
 MBEDTLS := aes aesni asn1parse asn1write base64 bignum bignum_core cipher cipher_wrap constant_time ctr_drbg ecdh ecdsa ecp \
   ecp_curves entropy error gcm hmac_drbg md oid pem pk pk_ecc pk_wrap pkparse pkwrite platform_util rsa rsa_alt_helpers \
-  rsa_internal sha1 sha256 sha512 ssl_ciphersuites ssl_msg ssl_srv ssl_tls ssl_tls12_server threading x509 x509_create \
-  x509_crt x509write x509write_crt
-SOURCES := $(wildcard $(LIBSSH:%=$(THIRD)/libssh/src/src/%.c) $(MBEDTLS:%=$(THIRD)/mbedtls/src/library/%.c)) \
+  sha1 sha256 sha512 threading x509 x509_create x509_crt x509write x509write_crt psa_crypto psa_util \
+  $(addprefix psa_crypto_,aead cipher client driver_wrappers_no_static ecp hash mac random rsa slot_management) \
+  $(addprefix ssl_,ciphersuites msg tls tls12_server tls13_generic tls13_keys tls13_server)
+SOURCES := $(LIBSSH:%=$(THIRD)/libssh/src/src/%.c) $(MBEDTLS:%=$(THIRD)/mbedtls/src/library/%.c) \
   $(addprefix $(THIRD)/,cjson/src/cJSON.c http-parser/src/http_parser.c bearssl/src/src/ec/ec_c25519_m31.c \
     bearssl/src/src/codec/ccopy.c)
 OBJECTS := $(SOURCES:$(THIRD)/%.c=$(OUT)/%.o)

@@ -1,7 +1,6 @@
-/* The configuration of Mbed TLS: the primitives that libssh needs, and a TLS 1.2 server with ECDHE and AES-GCM. */
+/* The configuration of Mbed TLS: the primitives that libssh needs, and a TLS 1.2 and 1.3 server with ECDHE and AES-GCM.
+ */
 #pragma once
-
-#include <limits.h> /* Mbed TLS 2 expects its configuration to include it */
 
 #define MBEDTLS_HAVE_ASM
 #define MBEDTLS_NO_PLATFORM_ENTROPY
@@ -35,6 +34,7 @@
 #define MBEDTLS_RSA_C
 #define MBEDTLS_GENPRIME
 #define MBEDTLS_PKCS1_V15
+#define MBEDTLS_PKCS1_V21
 #define MBEDTLS_ECDSA_DETERMINISTIC
 #define MBEDTLS_ECP_NIST_OPTIM
 #define MBEDTLS_ECP_DP_SECP256R1_ENABLED
@@ -54,10 +54,23 @@
 #define MBEDTLS_X509_CREATE_C
 #define MBEDTLS_X509_CRT_PARSE_C
 #define MBEDTLS_X509_CRT_WRITE_C
+#define MBEDTLS_X509_RSASSA_PSS_SUPPORT
+
+/* TLS 1.3 uses the PSA interface. */
+#define MBEDTLS_PSA_CRYPTO_C
+#define MBEDTLS_PSA_CRYPTO_EXTERNAL_RNG
+#define MBEDTLS_PSA_KEY_STORE_DYNAMIC
+#define MBEDTLS_PSA_ASSUME_EXCLUSIVE_BUFFERS
+#define MBEDTLS_HKDF_C
+#define MBEDTLS_ECP_DP_CURVE25519_ENABLED
 
 #define MBEDTLS_SSL_TLS_C
 #define MBEDTLS_SSL_SRV_C
 #define MBEDTLS_SSL_PROTO_TLS1_2
+#define MBEDTLS_SSL_PROTO_TLS1_3
+#define MBEDTLS_SSL_TLS1_3_COMPATIBILITY_MODE
+#define MBEDTLS_SSL_TLS1_3_KEY_EXCHANGE_MODE_EPHEMERAL_ENABLED
+#define MBEDTLS_SSL_KEEP_PEER_CERTIFICATE
 #define MBEDTLS_SSL_EXTENDED_MASTER_SECRET
 #define MBEDTLS_KEY_EXCHANGE_ECDHE_ECDSA_ENABLED
 #define MBEDTLS_KEY_EXCHANGE_ECDHE_RSA_ENABLED

@@ -31,8 +31,7 @@ static struct channel {
     bool has_terminal, program_ended, client_closed;
     int streams[STREAMS];         /* our ends of the program's descriptors 0 to 2; -1 when closed */
     int program_streams[STREAMS]; /* its ends, until it starts */
-    char *input;                  /* received, and not yet written to the program */
-    size_t input_bytes, input_written;
+    struct input input;
 } channels[CHANNELS_MAX];
 
 static void close_stream(int *fd)
@@ -197,7 +196,7 @@ static void channel_release(struct channel *c)
     kill_program(c);
     close_streams(c->streams);
     close_streams(c->program_streams);
-    free(c->input);
+    free(c->input.bytes);
     if (c->sftp)
         sftp_stop(c->sftp);
     ssh_remove_channel_callbacks(c->ssh, &c->callbacks);
@@ -220,35 +219,13 @@ static void channel_exit(struct channel *c, int status)
 
 /* ---- data ---- */
 
-/* Takes all that libssh has buffered: every read reopens the client's window, so smaller reads would let that buffer
- * grow without bound. */
-static bool receive_input(struct channel *c)
-{
-    int bytes = ssh_channel_poll(c->ssh, 0);
-    if (bytes < 0)
-        close_stream(&c->streams[STDIN_FILENO]);
-    if (bytes <= 0)
-        return false;
-    free(c->input);
-    c->input = malloc((size_t)bytes);
-    if (!c->input || ssh_channel_read(c->ssh, c->input, (uint32_t)bytes, 0) != bytes)
-        exit(1); /* the program must not take truncated input for all of it */
-    c->input_bytes = (size_t)bytes;
-    c->input_written = 0;
-    return true;
-}
-
 static bool move_input(struct channel *c)
 {
     int *fd = &c->streams[STDIN_FILENO];
-    if (*fd < 0 || (c->input_written == c->input_bytes && !receive_input(c)) || !server_poll(*fd, POLL_WRITABLE))
-        return false;
-    ssize_t written = write(*fd, c->input + c->input_written, c->input_bytes - c->input_written);
-    if (written >= 0)
-        c->input_written += (size_t)written;
-    else if (errno != EAGAIN)
+    enum flow flow = *fd < 0 ? FLOW_WAITS : input_move(&c->input, c->ssh, *fd);
+    if (flow == FLOW_ENDED)
         close_stream(fd);
-    return true;
+    return flow != FLOW_WAITS;
 }
 
 static bool move_output(struct channel *c, int stream)

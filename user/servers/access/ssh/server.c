@@ -5,6 +5,7 @@
 #include "ssh.h"
 
 #include <abi/file.h>
+#include <abi/node.h>
 #include <abi/socket.h>
 #include <errno.h>
 #include <idl/file.h>
@@ -26,6 +27,7 @@ enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10 };
 #define SOFTWARE "OpenSSH_compatible Shoal"
 
 static struct {
+    uint32_t peer;
     char address[ADDRESS_TEXT_BYTES];
     struct identity who; /* set once a signature is verified */
     unsigned refusals;
@@ -85,6 +87,7 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
         if (who.role == ROLE_ACCOUNT)
             enter_home(who.name);
         setenv("SHOAL_ROLE", role_name(who.role), 1);
+        setenv(ACTOR_VARIABLE, actor_text(who.name, client.peer, (char[ACTOR_BYTES]){0}), 1);
         os_log("ssh: accepted the key of %s (%s) from %s", who.name, role_name(who.role), client.address);
     }
     return SSH_AUTH_SUCCESS;
@@ -93,6 +96,16 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
 static ssh_channel on_channel(ssh_session session, void *context)
 {
     return client.who.role == ROLE_NONE ? NULL : channel_open(session, &client.who);
+}
+
+/* For what the other callbacks do not take. Returning 1 refuses it. */
+static int on_message(ssh_session session, ssh_message message, void *context)
+{
+    if (client.who.role == ROLE_NONE || ssh_message_type(message) != SSH_REQUEST_CHANNEL_OPEN ||
+        ssh_message_subtype(message) != SSH_CHANNEL_DIRECT_TCPIP)
+        return 1;
+    forward_open(message);
+    return 0;
 }
 
 static bool handshake(ssh_session session, ssh_key host_key)
@@ -108,6 +121,7 @@ static bool handshake(ssh_session session, ssh_key host_key)
         return false;
     ssh_bind_free(options);
     ssh_set_server_callbacks(session, &callbacks);
+    ssh_set_message_callback(session, on_message, NULL);
     ssh_set_auth_methods(session, SSH_AUTH_METHOD_PUBLICKEY);
     return ssh_handle_key_exchange(session) == SSH_OK;
 }
@@ -132,7 +146,8 @@ static void serve(ssh_session session, ssh_event event)
         uint64_t received = traffic.in_bytes;
         if (ssh_event_dopoll(event, 0) == SSH_ERROR)
             return;
-        bool busy = channels_step(signalled) || traffic.in_bytes != received ||
+        const bool forwarded = forwards_step();
+        bool busy = channels_step(signalled) || forwarded || traffic.in_bytes != received ||
                     server_poll(0, POLL_READABLE | (ssh_get_status(session) & SSH_WRITE_PENDING ? POLL_WRITABLE : 0));
         if (os_wait(client.notification, UINT64_MAX, busy ? DEADLINE_POLL : DEADLINE_NEVER, &signalled))
             signalled = 0;
@@ -143,14 +158,15 @@ int ssh_main(int argc, char **argv)
 {
     ssh_key host_key;
     signal(SIGPIPE, SIG_IGN);
-    address_text(connection_prepare(shoal_fd_handle(0)), client.address);
+    client.peer = connection_prepare(shoal_fd_handle(0));
+    address_text(client.peer, client.address);
     if (getentropy(&(char){0}, 1) || ssh_init() || host_key_obtain(&host_key) == SECRET_FAILED) {
         os_log("ssh: no entropy or no usable host key");
         return 1;
     }
     ssh_session session = ssh_new();
     ssh_event event = ssh_event_new();
-    if (!session || !event || !connection_start_thread(limit_login_time, HANDLE_NONE) ||
+    if (!session || !event || !connection_start_thread(limit_login_time, NULL) ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &client.notification))
         return 1;
     if (!handshake(session, host_key) || ssh_event_add_session(event, session)) {

@@ -14,6 +14,23 @@ handle_t server_notification(void);
 /* Whether `events` (POLL_*) hold for the descriptor now. If not, the main loop wakes when they do. */
 bool server_poll(int fd, uint32_t events);
 
+/* input.c */
+struct input { /* received, and not yet written */
+    char *bytes;
+    size_t count, written;
+};
+enum flow { FLOW_WAITS, FLOW_MOVED, FLOW_ENDED };
+enum flow input_move(struct input *input, ssh_channel ssh, int fd);
+
+/* forward.c */
+void forward_open(ssh_message message);
+bool forwards_step(void); /* returns whether anything happened */
+
+/* open_request.c. A copy takes the message's strings, and is freed with ssh_message_free(). */
+ssh_message open_request_copy(ssh_message message);
+ssh_session open_request_session(ssh_message message);
+void open_request_refuse(ssh_message message, uint32_t reason, const char *text);
+
 /* channel.c */
 ssh_channel channel_open(ssh_session session, const struct identity *who);
 /* Moves data on all channels; `signalled` are the Notification's bits. Returns whether anything happened. */

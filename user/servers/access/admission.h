@@ -1,0 +1,36 @@
+/* Limits on a server's connections: in all, and from one address, so that one host cannot shut the others out. */
+#pragma once
+
+#include "connection.h"
+#include "rate.h"
+
+#include <pthread.h>
+
+struct admission {
+    const char *server; /* for the log */
+    uint64_t bytes_each;
+    struct rate per_address; /* new connections; all addresses together may have twice that */
+
+    pthread_mutex_t lock;
+    uint32_t open;
+    struct rate arrivals, log_lines;
+    struct visitor {
+        uint32_t address, open;
+        struct rate arrivals;
+    } visitors[CONNECTIONS_MAX];
+};
+
+#define ADMISSION(name, bytes, rate, burst)                                                                            \
+    {                                                                                                                  \
+        .server = (name), .bytes_each = (bytes), .per_address = {rate, burst, 0}, .lock = PTHREAD_MUTEX_INITIALIZER,   \
+        .arrivals = {2 * (rate), 2 * (burst), 0}, .log_lines = {                                                       \
+            1,                                                                                                         \
+            1,                                                                                                         \
+            0                                                                                                          \
+        }                                                                                                              \
+    }
+
+/* Runs `serve` in a thread of its own, and counts the connection until that returns. False: a limit is reached, and the
+ * socket is still the caller's. */
+bool admission_serve(struct admission *a, handle_t socket, uint32_t peer, void (*serve)(handle_t socket));
+bool admission_is_idle(struct admission *a);
