@@ -16,6 +16,8 @@ CONTENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "docs", "
 COMMANDS = {"shoal-cluster": "tools/cluster", "shoal-pxe": "tools/pxe", "shoal-cc": "build/sdk/bin/shoal-cc"}
 LINKED_HOST_PACKAGES = ["gnu-efi", "libjs-dygraphs"]
 INSTALLED_TREE = "lib/shoal"
+USER_PAGES = ["docs/guide", "docs/operations", "docs/reference", "docs/programming"]
+RUN_OPTIONS = {"N": "-n", "BOOT": "--boot", "MEM": "--mem", "SMP": "--smp", "KEEP": "--keep --dir", "DISK_SIZE": "--disk-size"}
 
 
 def version() -> str:
@@ -33,6 +35,32 @@ def copy_notices(folder: Path) -> None:
             shutil.copy(notice, folder / f"{name}.txt")
 
 
+def source_line(folder: Path) -> str:
+    fixes = folder / "fixes"
+    lacking = fixes.read_text().strip() if fixes.exists() else "unknown, because an earlier release's build fetched it"
+    return (folder / "version").read_text().strip() + (f"\n    MISSING FIXES: {lacking}\n" if lacking else "\n")
+
+
+def list_sources(third_party: Path) -> str:
+    lines = [source_line(path.parent) for path in sorted(third_party.glob("*/version"))]
+    lacking = sum("MISSING FIXES" in line for line in lines)
+    return f"Debian source packages of this release. {lacking} of {len(lines)} may lack Debian's fixes.\n\n" + "".join(lines)
+
+
+def run_command(match: re.Match[str]) -> str:
+    options = [f"{RUN_OPTIONS[name]} {value}" for name, value in re.findall(r"(\w+)=(\S+)", match[1])]
+    return " ".join(["shoal-cluster run", *options])
+
+
+def for_a_release(page: str) -> str:
+    """The manual names a clone's commands. This gives the release's, and marks those that only a clone has."""
+    for command, path in COMMANDS.items():
+        page = re.sub(rf"(?<![\w/]){re.escape(path)}(?![\w/-])", command, page)
+    page = re.sub(rf"make run((?: (?:{'|'.join(RUN_OPTIONS)})=[^\s`]+)*)", run_command, page)
+    page = re.sub(r"^ *make sdk\n", "", page, flags=re.M)
+    return re.sub(r"`make [a-z][^`\n]*`", r"\g<0> (in a clone)", page)
+
+
 def link_commands(folder: Path, relative_tree: str) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     for command, path in COMMANDS.items():
@@ -46,7 +74,10 @@ def assemble(tree: Path) -> None:
             shutil.copytree(TOP / name, tree / name, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
         else:
             shutil.copy2(TOP / name, tree / name, follow_symlinks=False)
+    for page in (page for folder in USER_PAGES for page in (tree / folder).glob("*.md") if page.name != "install.md"):
+        page.write_text(for_a_release(page.read_text()))
     copy_notices(tree / "licenses")
+    (tree / "SOURCES").write_text(list_sources(TOP / "build/third_party"))
     link_commands(tree / "bin", "..")
     (tree / "VERSION").write_text(version() + "\n")
 

@@ -1,4 +1,4 @@
-"""The network boot server behind `make pxe-serve`."""
+"""The network boot server behind tools/pxe."""
 
 
 class PxeError(Exception):

@@ -6,14 +6,15 @@ import sys
 import tempfile
 from pathlib import Path
 
-from . import PxeError, config, dnsmasq, network, server, state
+from . import PxeError, admin_keys, config, console, dnsmasq, network, remote, server, state, unit
 from .console import say
 from .files import BootFiles
 from .signing import Signer
 
 DEFAULT_PORT = 7480
 ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-DEFAULT_BUILD = Path(__file__).resolve().parents[2] / "build"
+TOP = Path(__file__).resolve().parents[2]
+DEFAULT_BUILD = TOP / "build"
 
 
 def boot_files(options: argparse.Namespace, folder: Path) -> BootFiles:
@@ -39,12 +40,21 @@ def wants_proxy(options: argparse.Namespace) -> bool:
     return bool(other)
 
 
+def state_folder(options: argparse.Namespace, settings: config.Settings) -> Path:
+    return Path(options.state or state.default_folder(settings.get("cluster", "shoal"))).resolve()
+
+
+def keys_of_admins(options: argparse.Namespace, settings: config.Settings, folder: Path) -> tuple[list[str], str]:
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    return admin_keys.choose(options.build, folder, options.ssh_key, "ssh_key" in settings)
+
+
 def run_serve(options: argparse.Namespace) -> None:
     own = network.address_of(options.interface)
     settings = read_settings(options)
     if not 1 <= options.port <= 65535:
         raise PxeError(f"--port {options.port}: expected 1 to 65535")
-    folder = (options.state or state.default_folder(settings.get("cluster", "shoal"))).resolve()
+    folder = state_folder(options, settings)
     if settings.get("address", "dhcp") != "dhcp":
         say(f"warning: every machine will take the address {settings['address']}; use `address = dhcp`")
     service = dnsmasq.Service(options.interface, own, options.port, wants_proxy(options))
@@ -56,7 +66,30 @@ def run_serve(options: argparse.Namespace) -> None:
         return
     with tempfile.TemporaryDirectory(prefix="shoal-pxe-", dir="/tmp") as served:
         Path(served).chmod(0o755)  # dnsmasq reads it without privileges
-        server.serve(service, boot_files(options, Path(served)), folder, by_hand="voters" in settings)
+        files = boot_files(options, Path(served))
+        files.admin_keys, note = keys_of_admins(options, settings, folder)
+        if note:
+            say(note)
+        server.serve(service, files, folder, by_hand="voters" in settings)
+
+
+def run_unit(options: argparse.Namespace) -> None:
+    """Every path is absolute, since the service runs as root and in another directory."""
+    settings = read_settings(options)
+    folder = state_folder(options, settings)
+    print(keys_of_admins(options, settings, folder)[1], file=sys.stderr)
+    paths = {"--state": folder, "--build": options.build, "--config": options.config, "--sign-key": options.sign_key,
+             "--sign-cert": options.sign_cert}
+    command = [str(TOP / "tools/pxe"), "serve", options.interface, "--dhcp", options.dhcp, "--port", str(options.port)]
+    command += [word for option, path in paths.items() if path for word in (option, str(path.absolute()))]
+    print(unit.render(options.interface, command), end="")
+
+
+def run_remote(options: argparse.Namespace) -> None:
+    succeeded, lines = remote.send(options.state or remote.running_folder(), shlex.join([options.name, *options.words]))
+    if not succeeded:
+        raise PxeError("\n".join(lines))
+    print("\n".join(lines))
 
 
 def run_sign(options: argparse.Namespace) -> None:
@@ -72,26 +105,38 @@ def run_check(options: argparse.Namespace) -> None:
 
 
 def parser() -> argparse.ArgumentParser:
-    top = argparse.ArgumentParser(prog="tools/pxe", description=__doc__)
+    top = argparse.ArgumentParser(prog="shoal-pxe" if Path(sys.argv[0]).name == "shoal-pxe" else "tools/pxe",
+                                  description=__doc__)
     commands = top.add_subparsers(required=True, metavar="COMMAND")
     serve = commands.add_parser("serve", help="serve the boot files and enrol machines")
-    serve.add_argument("interface")
+    service = commands.add_parser("unit", help="print a systemd unit that serves")
     serve.add_argument("--dhcp", choices=("auto", "server", "proxy"), default="auto",
                        help="auto: proxy if another DHCP server answers, else server")
-    serve.add_argument("--port", type=int, default=DEFAULT_PORT, help="TCP and UDP port for HTTP boot and enrolment")
-    serve.add_argument("--state", type=Path, help="folder of the cluster key (default: ~/.local/state/shoal/pxe-CLUSTER)")
+    service.add_argument("--dhcp", choices=("server", "proxy"), required=True,
+                         help="after a power loss, another DHCP server may start too late to be found")
+    for command in (serve, service):
+        command.add_argument("interface")
+        command.add_argument("--port", type=int, default=DEFAULT_PORT, help="TCP and UDP port for HTTP boot and enrolment")
+        command.add_argument("--state", type=Path, help="folder of the cluster key (default: ~/.local/state/shoal/pxe-CLUSTER)")
+        command.add_argument("--ssh-key", type=Path, action="append", default=[], metavar="FILE",
+                             help="public key of an admin (default: your own from ~/.ssh)")
     serve.add_argument("--print", action="store_true", help="print the dnsmasq command and exit")
     sign = commands.add_parser("sign", help="write boot files for Secure Boot to a folder")
     sign.add_argument("output", type=Path)
     check = commands.add_parser("check", help="check a configuration and print its settings")
     check.add_argument("config", type=Path)
-    for command in (serve, sign):
+    for command in (serve, service, sign):
         command.add_argument("--config", type=Path, help="default: shoal.conf in the build folder")
         command.add_argument("--sign-key", type=Path, required=command is sign, help="Secure Boot db key, PEM")
         command.add_argument("--sign-cert", type=Path, required=command is sign, help="its certificate, PEM")
-    for command, run in ((serve, run_serve), (sign, run_sign), (check, run_check)):
+    for command, run in ((serve, run_serve), (service, run_unit), (sign, run_sign), (check, run_check)):
         command.add_argument("--build", type=Path, default=DEFAULT_BUILD, help="folder of the loader and the bundle")
         command.set_defaults(run=run)
+    for name, (arguments, text) in console.COMMANDS.items():
+        command = commands.add_parser(name, help=f"to a running server: {text}", usage=f"%(prog)s {arguments} [--state FOLDER]")
+        command.add_argument("words", nargs="*", help=argparse.SUPPRESS)
+        command.add_argument("--state", type=Path, help="the server's state folder")
+        command.set_defaults(run=run_remote, name=name, config=None, build=DEFAULT_BUILD)
     return top
 
 

@@ -34,6 +34,7 @@ class BootFiles:
     added: config.Settings = dataclasses.field(default_factory=dict)     # the server's own lines
     settings: config.Settings = dataclasses.field(default_factory=dict)  # the operator's, as last served
     stamps: list[int] = dataclasses.field(default_factory=list)
+    admin_keys: list[str] = dataclasses.field(default_factory=list)      # beside those of `ssh_key`
 
     def refresh(self) -> bool:
         """Returns whether anything changed. Invalid input raises once, and the last good files stay."""
@@ -45,7 +46,9 @@ class BootFiles:
         settings = config.read(self.build, self.config_path)
         files = {LOADER: read_loader(self.build / LOADER), BUNDLE: config.read_image(self.build, self.build / BUNDLE),
                  BIOS_NOTICE: (self.build / BIOS_NOTICE).read_bytes()}
-        files[CONFIG] = config.render(settings | self.added).encode(errors="surrogateescape")
+        keys = ", ".join(filter(None, [settings.get("ssh_key"), *self.admin_keys]))
+        text = config.render(settings | self.added | ({"ssh_key": keys} if keys else {}))
+        files[CONFIG] = text.encode(errors="surrogateescape")
         if self.signer:
             files[LOADER] = self.signer.sign(files[LOADER], files[BUNDLE], files[CONFIG])
         for name, data in files.items():

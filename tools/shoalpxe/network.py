@@ -27,7 +27,7 @@ def address_of(name: str) -> IPv4Interface:
     listing = subprocess.run([program("ip", "iproute2"), "-json", "address"], capture_output=True, check=True).stdout
     interfaces = {entry["ifname"]: entry for entry in json.loads(listing)}
     if name not in interfaces:
-        problem = f"there is no interface {name}" if name else "name an interface, as in `make pxe-serve IFACE=eth1`"
+        problem = f"there is no interface {name}" if name else "name an interface"
         raise PxeError(f"{problem}; this host has: {', '.join(interfaces)}")
     for address in interfaces[name].get("addr_info", []):
         if address["family"] == "inet":

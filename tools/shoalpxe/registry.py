@@ -5,13 +5,15 @@ import time
 from typing import Callable
 
 from . import PxeError, config
-from .protocol import Answer, Request, Verdict
+from .protocol import SETTINGS_MAX, Answer, Request, Verdict
 from .state import State
 
 FIRST_VOTERS = 3
 APPLICANTS_MAX = 1024
 GONE_S = 60.0         # a machine that stopped asking this long ago is forgotten
 FOREIGN_WAIT_S = 60.0  # a machine with another key waits this long, then boots with that key
+SHARED_KEYS = ("cluster", "voters", "genesis", "enrol", "enrol_key", "key_store")  # not for one machine
+OWN_SETTINGS_MAX = SETTINGS_MAX - 200  # the rest is for the server's lines
 
 
 @dataclasses.dataclass
@@ -73,6 +75,54 @@ class Registry:
             self.macs[applicant.request.machine_id] = applicant.request.mac
             self._note(self._name(applicant.request.machine_id), f"approved, {applicant.request.mac}")
 
+    def replace(self, machine: str, applicant: Applicant) -> None:
+        """Approves a machine as the successor of another, whose name, settings and place among the voters it takes."""
+        new, state = applicant.request.machine_id, self.state
+        if machine not in state.numbers:
+            raise PxeError("only an approved machine can be replaced")
+        if new != machine and new in state.numbers:
+            raise PxeError(f"#{applicant.ticket} is {self._name(new)} already; `forget {self._name(new)}` first")
+        state.numbers[new] = state.numbers.pop(machine)
+        state.settings[new] = state.settings.pop(machine, {}) | state.settings.get(new, {})
+        state.voters = [new if voter == machine else voter for voter in state.voters]
+        self.approve([applicant])
+
+    def find(self, word: str) -> str:
+        """The id of the machine with this name, MAC address, id, or number of a waiting request."""
+        waiting = {key: applicant.request.machine_id for applicant in self.waiting()
+                   for key in (str(applicant.ticket), f"#{applicant.ticket}", applicant.request.mac)}
+        known = {key: machine for machine in self.state.numbers for key in (machine, self.macs.get(machine, machine))}
+        names = {self._name(machine): machine for machine in self.state.numbers}
+        if found := names.get(word) or (waiting | known).get(word.lower()):
+            return found
+        raise PxeError(f"there is no machine {word}; `list` shows all machines")
+
+    def configure(self, machine: str, changes: config.Settings) -> None:
+        """An empty value removes a setting. The machine gets the result at its next boot."""
+        if shared := [key for key in changes if key in SHARED_KEYS]:
+            raise PxeError(f"{shared[0]} cannot differ between machines")
+        wanted = {key: value for key, value in (self.state.settings.get(machine, {}) | changes).items() if value}
+        merged, warnings = config.normalize(self.state.build, self.settings() | wanted)
+        own = {key: merged[key] for key in wanted}
+        if len(config.render(own).encode(errors="surrogateescape")) > OWN_SETTINGS_MAX:
+            raise PxeError(f"a machine's settings are limited to {OWN_SETTINGS_MAX} bytes")
+        self._check_unique(machine, own)
+        self.state.settings[machine] = own
+        self.state.save()
+        for warning in warnings:
+            self.say(warning)
+        label = self._name(machine) if machine in self.state.numbers else machine
+        self.say(f"{label}: from its next boot on, {self._own_text(machine) or 'no settings of its own'}")
+
+    def forget(self, machine: str) -> None:
+        name = self._name(machine) if machine in self.state.numbers else machine
+        self.state.numbers.pop(machine, None)
+        self.state.settings.pop(machine, None)
+        self.macs.pop(machine, None)
+        self.progress.pop(name, None)
+        self.state.save()
+        self.say(f"{name}: forgotten; if it is still a member, run `nodes remove {name}` on a node")
+
     def reject(self, chosen: list[Applicant]) -> None:
         for applicant in chosen:
             applicant.verdict = Verdict.REJECTED
@@ -91,6 +141,7 @@ class Registry:
     def table(self) -> list[str]:
         names = {machine: self._name(machine) for machine in self.state.numbers}
         rows = [f"{name:8} {self.macs.get(machine, machine)}  {self.progress.get(name, 'no boot seen in this run')}"
+                + (f"  [{own}]" if (own := self._own_text(machine)) else "")
                 for machine, name in names.items()]
         return rows + [f"{applicant}: waiting for approval" for applicant in self.waiting()]
 
@@ -115,14 +166,35 @@ class Registry:
         return applicant
 
     def _register(self, machines: list[str]) -> None:
+        """A new machine gets the lowest free number, and with it a forgotten first voter's place."""
+        state = self.state
         for machine in machines:
-            self.state.numbers.setdefault(machine, max(self.state.numbers.values(), default=0) + 1)
+            if machine in state.numbers:
+                continue
+            names = set(map(self._name, state.numbers))
+            number = next(n for n in itertools.count(1) if n not in state.numbers.values() and f"node{n}" not in names)
+            state.numbers[machine] = number
+            if machine not in state.voters and number <= len(state.voters) and state.voters[number - 1] not in state.numbers:
+                state.voters[number - 1] = machine
         self.state.save()
+
+    def _check_unique(self, machine: str, own: config.Settings) -> None:
+        address = own.get("address", "dhcp").partition("/")[0]
+        for other in (self.state.numbers.keys() | self.state.settings.keys()) - {machine}:
+            theirs = self.state.settings.get(other, {})
+            name = self._name(other) if other in self.state.numbers else theirs.get("node", other)
+            if own.get("node") == name:
+                raise PxeError(f"another machine is named {name}")
+            if address != "dhcp" and address == theirs.get("address", "").partition("/")[0]:
+                raise PxeError(f"{name} has the address {address}")
+
+    def _own_text(self, machine: str) -> str:
+        return " ".join(f"{key}={value}" for key, value in self.state.settings.get(machine, {}).items())
 
     def _settings_for(self, request: Request) -> str:
         if request.machine_id not in self.state.numbers:
             return ""
-        lines = {"node": self._name(request.machine_id)}
+        lines = self.state.settings.get(request.machine_id, {}) | {"node": self._name(request.machine_id)}
         if self.state.voters and "voters" not in self.settings():
             lines["voters"] = ", ".join(self.state.voters)
             # A cluster without disks has nothing to return to after a power loss, so it may always begin again.
@@ -135,7 +207,8 @@ class Registry:
 
     def _name(self, machine: str) -> str:
         """`nodeN` asks for node number N. A cluster that was formed by hand has assigned its own numbers."""
-        return f"{'node' if self.state.voters else 'machine'}{self.state.numbers[machine]}"
+        generated = f"{'node' if self.state.voters else 'machine'}{self.state.numbers[machine]}"
+        return self.state.settings.get(machine, {}).get("node", generated)
 
     def _note(self, name: str, text: str) -> None:
         if self.progress.get(name) != text:

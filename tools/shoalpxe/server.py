@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import IO
 
-from . import PxeError, console, dnsmasq, network, protocol
+from . import PxeError, console, dnsmasq, network, protocol, remote
 from .console import say
 from .endpoints import Endpoints
 from .files import BootFiles
@@ -71,7 +71,8 @@ def serve(service: dnsmasq.Service, files: BootFiles, folder: Path, by_hand: boo
     log = folder / "dnsmasq.log"
     if os.geteuid() != 0:  # the password prompt comes before the console reads the terminal
         subprocess.run(network.as_root(["true"]), check=False)
-    with endpoints.listening(str(service.own.ip), service.http_port), subprocess.Popen(
+    commands = remote.listening(folder, registry, endpoints.lock) if registry else contextlib.nullcontext()
+    with endpoints.listening(str(service.own.ip), service.http_port), commands, subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             errors="replace", process_group=0) as process:
         log_reader = threading.Thread(target=follow_log, args=(process.stdout, log, ready), daemon=True)

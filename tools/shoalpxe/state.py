@@ -7,12 +7,15 @@ from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 
 from . import PxeError, config
 
-VERSION = 1
+VERSION = 2  # 1 lacks the machines' own settings
+
+
+def default_parent() -> Path:
+    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state", "shoal")
 
 
 def default_folder(cluster: str) -> Path:
-    home = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state"
-    return Path(home, "shoal", "pxe-" + cluster.replace("/", "_"))
+    return default_parent() / ("pxe-" + cluster.replace("/", "_"))
 
 
 def write_atomically(path: Path, data: bytes, mode: int = 0o600) -> None:
@@ -32,7 +35,9 @@ class State:
     def __init__(self, folder: Path, build: Path) -> None:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         self.path = folder / "machines.json"
+        self.build = build
         self.numbers: dict[str, int] = {}  # by machine id
+        self.settings: dict[str, config.Settings] = {}  # likewise
         self.voters: list[str] = []
         self.formed = False
         if self.path.exists():
@@ -51,12 +56,14 @@ class State:
     def _load(self) -> None:
         try:
             stored = json.loads(self.path.read_bytes())
-            if stored["version"] != VERSION:
-                raise PxeError(f"{self.path} has format {stored['version']}; this release reads format {VERSION}")
+            if stored["version"] not in (1, VERSION):
+                raise PxeError(f"{self.path} has format {stored['version']}; this release reads formats 1 to {VERSION}")
             self.numbers, self.voters, self.formed = dict(stored["numbers"]), list(stored["voters"]), stored["formed"]
+            self.settings = {machine: dict(own) for machine, own in dict(stored.get("settings", {})).items()}
         except (ValueError, KeyError, TypeError) as error:
             raise PxeError(f"{self.path} is damaged ({error}); restore it from a backup") from error
 
     def save(self) -> None:
-        stored = {"version": VERSION, "numbers": self.numbers, "voters": self.voters, "formed": self.formed}
+        stored = {"version": VERSION, "numbers": self.numbers, "voters": self.voters, "formed": self.formed,
+                  "settings": self.settings}
         write_atomically(self.path, json.dumps(stored, indent=1).encode())

@@ -2,12 +2,14 @@
 import ipaddress
 import os
 import pathlib
+import subprocess
+import threading
 
 import pytest
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from shoalcluster import paths
-from shoalpxe import PxeError, console, network, protocol
+from shoalpxe import PxeError, console, network, protocol, remote
 from shoalpxe.protocol import Verdict
 from shoalpxe.registry import Registry
 from shoalpxe.state import State
@@ -106,3 +108,78 @@ def test_a_lost_key_is_not_replaced(server, tmp_path):
     ("10.1.0.1/16", "10.1.128.0-10.1.255.254"), ("10.0.0.1/30", "10.0.0.2-10.0.0.2")])
 def test_leases_stay_in_the_subnet(own, ranges):
     assert " ".join(f"{low}-{high}" for low, high in network.pool(ipaddress.IPv4Interface(own))) == ranges
+
+
+def formed(server, count=3):
+    for machine in range(1, count + 1):
+        server.boot(machine)
+    server.type("approve all")
+
+
+def settings_of(server, machine):
+    return dict(line.split(" = ") for line in server.ask(server.boot(machine, has_key=True)).settings.splitlines())
+
+
+def test_a_machine_has_settings_of_its_own(server, tmp_path):
+    first, _ = server.boot(1), server.boot(2)
+    server.type("set #1 Name = Web failure_domain=rack1 labels = gpu=yes, ssd=no address=10.0.0.5/24")
+    server.type("approve all")
+    assert "failure_domain = rack1" in server.ask(first).settings
+    assert "is named Web" in server.type("rename node2 Web")
+    assert "Web has the address" in server.type("set node2 address=10.0.0.5/16")
+    assert "leading zero" in server.type("set node2 address=10.0.0.06/24")
+    assert "unknown key 'rack'" in server.type("set node2 rack=1")
+    assert "cannot differ" in server.type("set node2 genesis=yes")
+    assert "no machine node9" in server.type("set node9 name=x")
+    server.type("rename 02:02:02:02:02:02 db")
+    server.type("set Web address=")
+    server = Server(tmp_path)
+    assert settings_of(server, 1).items() >= {"node": "Web", "failure_domain": "rack1", "labels": "gpu=yes,ssd=no"}.items()
+    assert "address" not in settings_of(server, 1)
+    assert settings_of(server, 2)["node"] == "db" and "failure_domain" not in settings_of(server, 2)
+
+
+def test_a_new_mainboard_takes_over(server):
+    formed(server)
+    server.type("set node3 failure_domain=b")
+    server.boot(9)
+    server.type("approve 4 as node3")
+    assert settings_of(server, 9).items() >= {"node": "node3", "failure_domain": "b"}.items()
+    assert settings_of(server, 9)["voters"].endswith("09:09:09:09:09:09")
+
+
+def test_a_forgotten_number_is_used_again(server):
+    formed(server, 4)
+    server.type("set node2 failure_domain=a")
+    assert "nodes remove node2" in server.type("forget node2")
+    server.boot(9)
+    server.type("approve all")
+    assert settings_of(server, 9)["node"] == "node2" and "failure_domain" not in settings_of(server, 9)
+
+
+def test_commands_reach_a_server_without_a_terminal(server, tmp_path):
+    def pxe(*words):
+        return subprocess.run([f"{paths.TOP}/tools/pxe", *words, "--state", tmp_path], capture_output=True, text=True,
+                              check=False)
+
+    server.boot(1)
+    with remote.listening(tmp_path, server.registry, threading.Lock()):
+        assert "node1: approved" in pxe("approve", "all").stdout
+        refused = pxe("rename", "node1", "a b")
+        assert refused.returncode == 1 and "not a valid value" in refused.stderr
+    assert "no server" in pxe("list").stderr
+
+
+def test_the_first_admin_key_and_the_unit(tmp_path):
+    def unit(*words):
+        return subprocess.run([f"{paths.TOP}/tools/pxe", "unit", "eth1", "--dhcp", "server", "--state", tmp_path / "a 100%",
+                               "--build", paths.build_folder(), *words], env={"HOME": str(tmp_path)}, capture_output=True,
+                              text=True, check=False)
+
+    assert "nobody can log in" in unit().stderr
+    (tmp_path / ".ssh").mkdir()
+    key = tmp_path / ".ssh/id_ed25519"
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "me, myself", "-f", key], check=True)
+    assert "private key" in unit("--ssh-key", key).stderr
+    assert f'serve eth1 --dhcp server --port 7480 --state "{tmp_path}/a 100%%" --build /' in unit().stdout
+    assert (tmp_path / "a 100%/admin.pub").read_text().split() == key.with_suffix(".pub").read_text().split()[:2]

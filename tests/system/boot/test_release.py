@@ -1,5 +1,6 @@
 """A release works without the checkout, from its tarball and from an installation."""
 import os
+import re
 
 import pytest
 
@@ -31,7 +32,12 @@ def run_a_job(commands, work, boot):
 
 def test_tarball(tmp_path):
     ok(run("tar", "-xf", release("dist", tmp_path), cwd=tmp_path))
-    run_a_job(next(tmp_path.glob("shoal-*/bin")), tmp_path, "pvh")
+    tree = next(tmp_path.glob("shoal-*/bin")).parent
+    assert "mbedtls_3.6" in (tree / "SOURCES").read_text()
+    for page in [*tree.glob("docs/guide/*.md"), *tree.glob("docs/operations/*.md")]:
+        absent = re.findall(r"^.*(?:`make [^`]*`(?! \(in a clone)|^ *make |[ `]tools/(?:cluster|pxe)).*", page.read_text(), re.M)
+        assert page.name == "install.md" or not absent, page
+    run_a_job(tree / "bin", tmp_path, "pvh")
 
 
 @pytest.mark.long
