@@ -20,6 +20,11 @@ BENCH_TARGETS += bench-access
 bench-access: setup-bench $(BUILD)/shoal.img
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.access
 
+BENCH_TARGETS += bench-clocks
+.PHONY: bench-clocks
+bench-clocks: build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.clocks
+
 BENCH_TARGETS += bench-jobs
 .PHONY: bench-jobs
 bench-jobs: setup-bench build $(BUILD)/release-0.2.stamp

@@ -1,4 +1,4 @@
-"""tools/cluster: clusters of Shoal machines in QEMU."""
+"""Clusters of Shoal machines in QEMU."""
 import argparse
 import json
 import os
@@ -144,6 +144,7 @@ def settings_of(options):
     settings = {"nodes": options.n, "boot": options.boot, "mem": options.mem, "smp": options.smp, "accel": options.accel,
                 "conf": parse_conf(options.conf), "capture": options.capture, "logs": options.logs, "direct": options.direct,
                 "nic": options.nic, "disk_model": options.disk, "disk_size": options.disk_size, "keep": options.keep,
+                "outbound": options.outbound, "ntp_offset_s": 0 if options.ntp else None,
                 "mtu": options.mtu, "diskless": [int(n) for n in options.diskless.split(",") if n]}
     if options.seed is not None:
         settings["seed"] = options.seed
@@ -160,7 +161,7 @@ def start(options, attached):
             wait_for_quorum(cluster, options.n, options.limit)
     except ClusterError as error:
         if not attached:
-            raise ClusterError(f"{error}\nthe cluster is still there ({cluster.folder}): `tools/cluster status`, `log NODE`, "
+            raise ClusterError(f"{error}\nthe cluster is still there ({cluster.folder}): `{paths.COMMAND} status`, `log NODE`, "
                                "`down`") from error
         keep_logs(cluster)
         cluster.down()
@@ -190,8 +191,32 @@ def command_up(options):
     print(f"{counted(options.n, 'node')} {'up' if options.wait else 'powered on'} in {time.monotonic() - started:.1f} s "
           f"({status['accel']}, seed {status['seed']}) in {cluster.folder}")
     which = f"--dir {shlex.quote(options.dir)} " if options.dir else f"--name {options.name} " * (options.name != "shoal")
-    print(f"next: tools/cluster {which}console 1 · ssh 1 · url --login · exec 1 'nodes' · status · down")
+    print(f"next: {paths.COMMAND} {which}console 1 · ssh 1 · url --login · exec 1 'nodes' · status · down")
     return 0
+
+
+def command_add(options: argparse.Namespace) -> int:
+    if options.n < 1:
+        raise ClusterError(f"-n {options.n}: expected at least 1")
+    preflight.check_conf([(0, line) for line in options.conf], 1)
+    cluster = cluster_of(options)
+    own = {key: value for key in ("mem", "smp") if (value := getattr(options, key))}
+    for number in [cluster.add(options.diskless, options.conf, **own) for _ in range(options.n)]:
+        if options.wait:
+            cluster.wait_shell(number, options.limit)
+            cluster.wait_quorum([number], options.limit)
+        print(f"node {number} {'is up' if options.wait else 'is powered on'}")
+    return 0
+
+
+def add_add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("-n", type=int, default=1, help="how many nodes (1)")
+    parser.add_argument("--mem", type=int, help="memory in MiB (as the first nodes)")
+    parser.add_argument("--smp", help="CPUs (as the first nodes)")
+    parser.add_argument("--conf", action="append", default=[], metavar="'key = value'", help="one more line of shoal.conf")
+    parser.add_argument("--diskless", action="store_true", help="without a disk")
+    parser.add_argument("--limit", type=float, default=READY_LIMIT_S, help="seconds to wait for each node")
+    parser.add_argument("--no-wait", dest="wait", action="store_false", help="return at power-on")
 
 
 # ---- run: up, node 1's console, down ----
@@ -440,6 +465,9 @@ def add_up_options(parser):
     parser.add_argument("--diskless", default="", metavar="N,N", help="nodes without a log disk")
     parser.add_argument("--direct", action="store_true",
                         help="QEMU's own disks and network: faster, but the only fault is a power cut")
+    parser.add_argument("--outbound", action="store_true",
+                        help="let nodes reach the host's network; 10.0.0.253 is the host's loopback")
+    parser.add_argument("--ntp", action="store_true", help="serve the host's time by NTP, announced by DHCP")
     parser.add_argument("--capture", metavar="FILE", help="write all frames to a pcap file, from power-on")
     parser.add_argument("--logs", metavar="FOLDER", help="keep the console logs there, NODE.log")
     parser.add_argument("--limit", type=float, default=READY_LIMIT_S, help="seconds to wait for each node")
@@ -476,6 +504,7 @@ def build_parser():
         return lambda command: command.add_argument(name, action="store_true", help=text)
 
     add("up", command_up, "start machines and wait for their shells", add_up_options)
+    add("add", command_add, "add machines to the running cluster", add_add_options)
     add("run", command_run, "start a cluster, open node 1's shell or run a script, then shut it down",
         add_up_options, lambda c: c.add_argument("script", nargs="?", help="commands for node 1's shell; - is standard input"))
     add("exec", command_exec, "run a command in a node's shell; exits with its status", node,

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import time
 import uuid
+from collections.abc import Sequence
 from typing import Any
 
 from . import direct, models, paths, qemu
@@ -18,7 +19,8 @@ from .remote import RemoteAccess
 
 DEFAULTS = {"nodes": 3, "boot": "pvh", "mem": 128, "smp": "1", "cpu": "max", "accel": "auto", "diskless": [], "conf": [],
             "capture": None, "logs": None, "node_settings": {}, "tftp": None, "direct": False,
-            "nic": "virtio", "disk_model": "virtio", "disk_size": None, "partition": True, "keep": False, "mtu": None}
+            "nic": "virtio", "disk_model": "virtio", "disk_size": None, "partition": True, "keep": False, "mtu": None,
+            "outbound": False, "ntp_offset_s": None}
 KEY_BYTES = 32
 COMMAND_LIMIT_S = 60.0
 
@@ -43,7 +45,7 @@ class Connection:
             self.socket.connect(path)
         except OSError as error:
             self.socket.close()
-            raise ClusterError(f"no cluster runs in {os.path.dirname(path)}; `tools/cluster up` starts one, --name or --dir "
+            raise ClusterError(f"no cluster runs in {os.path.dirname(path)}; `{paths.COMMAND} up` starts one, --name or --dir "
                                "chooses another") from error
         self.buffer = b""
 
@@ -135,7 +137,7 @@ class Cluster(RemoteAccess):
             Connection(self.control_path()).close()
         except ClusterError:
             return
-        raise ClusterError(f"a cluster runs in {self.folder} already: `tools/cluster down` ends it; --name or --dir "
+        raise ClusterError(f"a cluster runs in {self.folder} already: `{paths.COMMAND} down` ends it; --name or --dir "
                            "makes another one beside it")
 
     def control_path(self):
@@ -158,6 +160,8 @@ class Cluster(RemoteAccess):
             if earlier.get("keep") and not self.fresh:
                 check_kept(self.folder, earlier, settings)
             settings["uuid"] = earlier["uuid"]
+            if "first_nodes" in earlier and not self.fresh:
+                settings["first_nodes"] = earlier["first_nodes"]
             settings["keep"] = settings["keep"] or earlier.get("keep", False)
         settings.setdefault("uuid", str(uuid.uuid4()))
         with open(old, "w") as stream:
@@ -233,6 +237,10 @@ class Cluster(RemoteAccess):
 
     def power_on(self, node):
         self.call("power_on", node=node)
+
+    def add(self, diskless: bool = False, conf: Sequence[str] = (), **own: Any) -> int:
+        """Powers on one more machine, and returns its number. `own` are settings as in `node_settings`."""
+        return int(self.call("add", diskless=diskless, conf=list(conf), own=own)["node"])
 
     def kill(self, node):
         """Power cut: what the disk had not flushed is kept, dropped or torn by the seed."""

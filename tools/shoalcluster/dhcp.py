@@ -12,7 +12,7 @@ CLIENT_ARCH_X64_UEFI = (7, 9)
 
 OPTION_NETMASK, OPTION_ROUTER, OPTION_REQUESTED, OPTION_LEASE, OPTION_TYPE = 1, 3, 50, 51, 53
 OPTION_SERVER, OPTION_VENDOR, OPTION_TFTP_SERVER, OPTION_BOOTFILE, OPTION_ARCH = 54, 60, 66, 67, 93
-OPTION_MTU, OPTION_WANTED = 26, 55
+OPTION_MTU, OPTION_WANTED, OPTION_DNS, OPTION_NTP = 26, 55, 6, 42
 
 
 def decode_options(raw):
@@ -38,6 +38,7 @@ class DhcpServer:
     def __init__(self, address, netmask, fixed, pool_first, bootfile=None, mtu=None):
         self.address, self.netmask, self.bootfile, self.mtu = address, netmask, bootfile, mtu
         self.given = dict(fixed)
+        self.router, self.servers = address, {}  # servers: an address by option
         self.next = int.from_bytes(pool_first, "big")
 
     def address_of(self, mac):
@@ -75,7 +76,7 @@ class DhcpServer:
         bootfile = b""
         if reply != NAK:
             options += [(OPTION_LEASE, struct.pack(">I", LEASE_S)), (OPTION_NETMASK, self.netmask),
-                        (OPTION_ROUTER, self.address)]
+                        (OPTION_ROUTER, self.router), *self.servers.items()]
             if self.mtu and OPTION_MTU in asked.get(OPTION_WANTED, b""):
                 options.append((OPTION_MTU, struct.pack(">H", self.mtu)))
             arch = asked.get(OPTION_ARCH, b"")

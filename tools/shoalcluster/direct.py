@@ -22,6 +22,8 @@ def check(settings):
         raise ClusterError("--direct has no switch to apply --mtu: use --conf 'mtu = BYTES'")
     if settings["boot"] == "pxe":
         raise ClusterError("--direct cannot boot over the network: use --boot uefi or pvh")
+    if settings.get("ntp_offset_s") is not None:
+        raise ClusterError("--direct has no NTP server: omit --ntp")
     if settings["capture"]:
         raise ClusterError("--direct cannot --capture frames: omit one of the two")
 
@@ -59,7 +61,10 @@ class Disks:
     def path(self, number):
         return self.files[number][0]
 
-    async def command(self, op, disk, **_):
+    async def command(self, op, disk=None, **spec):
+        if op == "add":
+            self.files[spec["number"]] = (spec["path"], spec["size"])
+            self.blank(spec["number"])
         if op == "blank":
             self.blank(disk)
         return {"words": []}

@@ -1,7 +1,8 @@
-"""The machine behind port 0 of the switch: answers ARP, ping, DHCP and TFTP. Frames and the time in, frames out."""
+"""The machine behind port 0 of the switch: answers ARP, ping, DHCP, TFTP and NTP. Frames and the time in, frames out."""
 import struct
+import time
 
-from . import dhcp, packets, tftp
+from . import dhcp, ntp, packets, tftp
 
 GATEWAY_MAC = packets.mac_bytes("52:54:00:53:48:fe")
 DHCP_SERVER_PORT, DHCP_CLIENT_PORT, TFTP_PORT = 67, 68, 69
@@ -18,6 +19,12 @@ class Gateway:
         fixed = {packets.mac_bytes(mac): packets.ip_bytes(ip) for mac, ip in settings["hosts"].items()}
         self.dhcp = dhcp.DhcpServer(self.address, packets.ip_bytes(settings["netmask"]), fixed,
                                     packets.ip_bytes(settings["pool"]), settings.get("bootfile"), settings.get("mtu"))
+        self.dhcp.router = packets.ip_bytes(settings.get("router", settings["address"]))
+        if "dns" in settings:
+            self.dhcp.servers[dhcp.OPTION_DNS] = packets.ip_bytes(settings["dns"])
+        self.ntp_offset_s = settings.get("ntp_offset_s")  # of the time that it serves, from the host's; None: it serves none
+        if self.ntp_offset_s is not None:
+            self.dhcp.servers[dhcp.OPTION_NTP] = self.address
         self.tftp = tftp.TftpServer(settings.get("files", {}), settings.get("mtu"))
         self.ports = {}    # (client MAC, address, port) -> own port of the transfer
         self.next_port = 0
@@ -60,6 +67,10 @@ class Gateway:
             return self.dhcp_answer(mac, datagram.data)
         if packet.destination != self.address:
             return []
+        if datagram.port == ntp.PORT and self.ntp_offset_s is not None:
+            answer = ntp.answer(datagram.data, time.time() + self.ntp_offset_s)
+            return [self.ip_frame(mac, packets.udp(self.address, ntp.PORT, packet.source, datagram.source_port, answer))
+                    ] if answer else []
         key = (mac, packet.source, datagram.source_port)
         if datagram.port == TFTP_PORT:
             self.ports[key] = TFTP_DATA_PORT_BASE + self.next_port % 20000

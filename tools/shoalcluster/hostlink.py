@@ -2,6 +2,7 @@
 
 A QEMU process without a machine joins its user-mode network stack to the cluster's network, as 10.0.0.253. It listens on
 loopback only, and `restrict=on` keeps the nodes from opening connections to anything. It starts with the first forward.
+With `up --outbound` it starts at once and is the nodes' router; its own address then stands for the host's loopback.
 """
 import asyncio
 import os
@@ -15,15 +16,16 @@ from .node import die_with_parent
 from .paths import ClusterError
 from .qmp import Qmp, QmpError
 
-USER_NETWORK = "user,id=host,restrict=on,ipv6=off,net=10.0.0.0/24,host=10.0.0.253,dns=10.0.0.252"
+HOST_ADDRESS, DNS_ADDRESS = "10.0.0.253", "10.0.0.252"
+USER_NETWORK = f"user,id=host,ipv6=off,net=10.0.0.0/24,host={HOST_ADDRESS},dns={DNS_ADDRESS}"
 FORWARD_ROW = re.compile(r"HOST_FORWARD\]\s+\d+\s+127\.0\.0\.1\s+(\d+)\s+(\S+)\s+(\d+)")
 
 
 class HostLink:
     """`plug` makes the cluster's network listen on the Unix socket that it is given."""
 
-    def __init__(self, folder: str, plug: Callable[[str], Awaitable[object]]) -> None:
-        self.path, self.plug = os.path.join(folder, "host"), plug
+    def __init__(self, folder: str, plug: Callable[[str], Awaitable[object]], outbound: bool) -> None:
+        self.path, self.plug, self.outbound = os.path.join(folder, "host"), plug, outbound
         self.process: asyncio.subprocess.Process | None = None
         self.lock = asyncio.Lock()
 
@@ -33,7 +35,7 @@ class HostLink:
         await self.plug(self.path)
         self.process = await asyncio.create_subprocess_exec(
             qemu.QEMU, "-name", "shoal-host-link", "-machine", "none", "-nodefaults", "-no-user-config", "-display", "none",
-            "-qmp", "stdio", "-netdev", USER_NETWORK,
+            "-qmp", "stdio", "-netdev", USER_NETWORK + ("" if self.outbound else ",restrict=on"),
             "-netdev", f"stream,id=cluster,server=off,addr.type=unix,addr.path={self.path}",
             "-netdev", "hubport,id=a,hubid=0,netdev=host", "-netdev", "hubport,id=b,hubid=0,netdev=cluster",
             stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.PIPE, preexec_fn=die_with_parent, start_new_session=True)

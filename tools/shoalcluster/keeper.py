@@ -11,6 +11,7 @@ import re
 import shutil
 import signal
 import sys
+from typing import Any
 
 from . import credentials, direct, hostlink, gpt, models, qemu
 from .node import Node, die_with_parent
@@ -18,6 +19,7 @@ from .paths import ClusterError
 
 GATEWAY_ADDRESS, POOL_ADDRESS, NETMASK = "10.0.0.254", "10.0.0.100", "255.255.255.0"
 DISK_BYTES = 1 << 30
+NODES_MAX = 64
 SECOND_SUPERBLOCK = 65536  # as in user/servers/logstore/layout.h
 SHELL_WAIT_S = 120.0
 LINK_FAULTS = ("cut", "drop", "delay_ms", "alter", "double", "reorder")
@@ -68,7 +70,7 @@ class Keeper:
         self.direct = self.settings["direct"]
         self.switch = direct.Network() if self.direct else Helper("switch", "switch", folder, "switch")
         self.disks = direct.Disks() if self.direct else Helper("disks", "nbd", folder, "disks")
-        self.host_link = hostlink.HostLink(folder, self.plug_host)
+        self.host_link = hostlink.HostLink(folder, self.plug_host, bool(self.settings.get("outbound")))
         self.ending = asyncio.Event()
         self.keep = self.settings.get("keep", False)
         self.genesis_given, self.formatted = set(), set()
@@ -76,11 +78,13 @@ class Keeper:
     # ---- start ----
 
     def gateway_settings(self):
-        numbers, build = range(1, self.settings["nodes"] + 1), self.settings["build"]
+        numbers, build = range(1, NODES_MAX + 1), self.settings["build"]
         names = ("BOOTX64.EFI", "shoal.img", "shoal.conf")
         files = {name: os.path.join(self.settings.get("tftp") or build, name) for name in names}
         return {"address": GATEWAY_ADDRESS, "netmask": NETMASK, "pool": POOL_ADDRESS, "files": files,
                 "mtu": self.settings.get("mtu"),
+                "ntp_offset_s": self.settings.get("ntp_offset_s"),
+                **({"router": hostlink.HOST_ADDRESS, "dns": hostlink.DNS_ADDRESS} if self.settings.get("outbound") else {}),
                 "hosts": {qemu.mac_of(n): qemu.address_of(n) for n in numbers},
                 "bootfile": "BOOTX64.EFI" if self.settings["boot"] == "pxe" else None}
 
@@ -106,19 +110,25 @@ class Keeper:
             os.makedirs(os.path.join(self.folder, f"node{number}"), exist_ok=True)
         await self.disks.start({"seed": self.settings["seed"], "disks": disks})
         for number in range(1, self.settings["nodes"] + 1):
-            folder = os.path.join(self.folder, f"node{number}")
-            logs = self.settings.get("logs")
-            log = os.path.join(logs, f"node{number}.log") if logs else os.path.join(folder, "console.log")
-            self.nodes[number] = Node(number, folder, log, self.node_changed)
-            await self.nodes[number].listen()
+            await self.make_node(number)
+        if self.host_link.outbound:
+            await self.host_link.start()
         await asyncio.start_unix_server(self.client, os.path.join(self.folder, "control"), limit=1 << 24)
+
+    async def make_node(self, number: int) -> None:
+        folder = os.path.join(self.folder, f"node{number}")
+        logs = self.settings.get("logs")
+        log = os.path.join(logs, f"node{number}.log") if logs else os.path.join(folder, "console.log")
+        self.nodes[number] = Node(number, folder, log, self.node_changed)
+        await self.nodes[number].listen()
 
     # ---- machines ----
 
     def voters(self):
         """The first voters: three nodes with disks where there are three, otherwise the first three."""
-        with_disk = self.disk_numbers()
-        return with_disk[:3] if len(with_disk) >= 3 else list(range(1, min(3, self.settings["nodes"]) + 1))
+        first = self.settings.get("first_nodes") or self.settings["nodes"]  # those that `add` did not bring
+        with_disk = [number for number in self.disk_numbers() if number <= first]
+        return with_disk[:3] if len(with_disk) >= 3 else list(range(1, min(3, first) + 1))
 
     def config_text(self, number, genesis):
         address = f"{qemu.address_of(number)}/24" if self.direct else "dhcp"
@@ -126,6 +136,8 @@ class Keeper:
                  "voters = " + ", ".join(qemu.mac_of(n) for n in self.voters()),
                  f"node = node{number}", f"address = {address}", "agent = com2", "console = serial",
                  "disk = " + ("none" if number in self.settings["diskless"] else "auto")]
+        if self.direct and self.host_link.outbound:
+            lines += [f"gateway = {hostlink.HOST_ADDRESS}", f"dns = {hostlink.DNS_ADDRESS}"]
         if genesis:
             lines.append("genesis = yes")
         for only, line in self.settings["conf"]:
@@ -241,6 +253,29 @@ class Keeper:
     async def op_power_on(self, _reader, _writer, node):
         await self.power_on(node)
         return {}
+
+    async def op_add(self, _reader: object, _writer: object, diskless: bool, conf: list[str],
+                     own: dict[str, Any]) -> dict[str, int]:
+        """The settings change before the first wait, so that two commands at once get different numbers."""
+        number = self.settings["nodes"] + 1
+        if number > NODES_MAX:
+            raise ClusterError(f"a cluster has at most {NODES_MAX} nodes")
+        self.settings.setdefault("first_nodes", number - 1)
+        self.settings["nodes"] = number
+        self.settings["diskless"] += [number] * diskless
+        self.settings["conf"] += [(number, line) for line in conf]
+        self.settings["node_settings"][str(number)] = own
+        path = os.path.join(self.folder, "settings.json")
+        with open(path + ".new", "w") as stream:
+            json.dump(self.settings, stream, indent=1)
+        os.replace(path + ".new", path)
+        os.makedirs(os.path.join(self.folder, f"node{number}"), exist_ok=True)
+        await self.switch.command(op="add_port", number=number, path=os.path.join(self.folder, f"port{number}"))
+        if not diskless:
+            await self.disks.command(op="add", number=number, path=self.disk_path(number), size=self.disk_bytes(number))
+        await self.make_node(number)
+        await self.power_on(number)
+        return {"node": number}
 
     async def op_kill(self, _reader, _writer, node):
         if not self.node(node).process:

@@ -11,6 +11,7 @@ import os
 import signal
 import struct
 import sys
+from typing import Any
 
 from . import badness
 from . import disk as disk_module
@@ -136,12 +137,15 @@ class Server:
 
     async def start(self):
         for spec in self.settings["disks"]:
-            number = spec["number"]
-            self.disks[number] = disk_module.Disk(spec["path"], spec["size"], f"{self.settings['seed']}/{number}")
-            self.bad[number], self.pace[number] = badness.Badness(), asyncio.Condition()
-            await asyncio.start_unix_server(lambda r, w, n=number: self.client(r, w, n),
-                                            os.path.join(self.folder, f"disk{number}"))
+            await self.add(spec)
         await asyncio.start_unix_server(self.control, os.path.join(self.folder, "disks"))
+
+    async def add(self, spec: dict[str, Any]) -> dict[str, Any]:
+        number = spec["number"]
+        self.disks[number] = disk_module.Disk(spec["path"], spec["size"], f"{self.settings['seed']}/{number}")
+        self.bad[number], self.pace[number] = badness.Badness(), asyncio.Condition()
+        await asyncio.start_unix_server(lambda r, w: self.client(r, w, number), os.path.join(self.folder, f"disk{number}"))
+        return {}
 
     async def client(self, reader, writer, number):
         self.connections.setdefault(number, set()).add(writer)
@@ -212,7 +216,8 @@ class Server:
     async def control(self, reader, writer):
         while line := await reader.readline():
             try:
-                said = dict(self.command(json.loads(line)), ok=True)
+                command = json.loads(line)
+                said = dict(await self.add(command) if command["op"] == "add" else self.command(command), ok=True)
                 for pace in self.pace.values():
                     async with pace:
                         pace.notify_all()

@@ -2,11 +2,13 @@
 import getpass
 import os
 import re
+import sys
 import tempfile
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SOCKET_PATH_MAX = 107  # the kernel's limit for unix sockets
 LONGEST_NAME = len("/node64/console.sock")
+COMMAND = "shoal-cluster" if os.path.basename(sys.argv[0]) == "shoal-cluster" else "tools/cluster"  # for messages
 
 
 class ClusterError(Exception):

@@ -135,7 +135,7 @@ def runs_tiny_guest(accel):
         except subprocess.TimeoutExpired:
             return False
         except FileNotFoundError as error:
-            raise ClusterError(f"{QEMU} is not installed; `make setup` installs it") from error
+            raise ClusterError(f"{QEMU} is not installed; install the package qemu-system-x86") from error
         return done.returncode == PROBE_EXIT << 1 | 1
 
 
@@ -173,6 +173,6 @@ def check_build(boot, build=None):
         raise ClusterError(f"--boot {boot}: expected uefi, pxe or pvh")
     missing = [name for name in needed[boot] if not os.path.exists(os.path.join(build, name))]
     if missing:
-        raise ClusterError(f"{build} lacks {', '.join(missing)}: run `make build` first")
+        raise ClusterError(f"{build} lacks {', '.join(missing)}: unpack the release again, or in a clone run `make build`")
     if boot != "pvh":
         firmware()

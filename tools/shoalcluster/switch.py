@@ -254,9 +254,9 @@ class Server:
         port.listener = self.listen(path, lambda _: self.accept_port(port))
 
     def command(self, command):
-        if command["op"] != "plug_host":
+        if command["op"] not in ("plug_host", "add_port"):
             return self.switch.command(command)
-        self.add_port(HOST_PORT, command["path"])
+        self.add_port(command.get("number", HOST_PORT), command["path"])
         return {}
 
     def listen(self, path, handler):
