@@ -56,7 +56,7 @@ class Terminal:
 
 class Rack:
     def __init__(self, folder):
-        self.folder, self.terminals = folder, []
+        self.folder, self.terminals, self.cabled = folder, [], set()
         self.namespace = self.new_namespace()
         self.add_bridge("br0", "192.0.2.65/26")
         self.config = folder / "shoal.conf"
@@ -108,9 +108,11 @@ class Rack:
         """The disk and the firmware variables stay from one power-on to the next."""
         variables, image = self.folder / f"variables{number}", self.folder / f"disk{number}"
         if not image.exists():
-            self.shell(f"ip tuntap add tap{number} mode tap; ip link set tap{number} master {bridge} up")
             image.touch()
             os.truncate(image, 64 << 20)
+        if number not in self.cabled:
+            self.cabled.add(number)
+            self.shell(f"ip tuntap add tap{number} mode tap; ip link set tap{number} master {bridge} up")
             if firmware:
                 shutil.copy(firmware[1], variables)
         command = [qemu.QEMU, "-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", "256", "-nodefaults", "-display", "none",

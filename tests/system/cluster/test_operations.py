@@ -1,0 +1,178 @@
+"""A cluster's life: its time, events and logs, and nodes that are added, renamed, rebooted and powered off.
+The tests that share the cluster run in order."""
+import contextlib
+import json
+import re
+import socket
+import time
+
+import pytest
+
+from access_clients import HANG_S, Api, Visitor, booted, ok, runner, shell
+
+ALL = (1, 2, 3)
+HOST = "10.0.0.253"
+
+
+def hardware_clock(date):
+    return {"extra": ["-rtc", f"base={date}T00:00:00"]}
+
+
+@pytest.fixture(scope="module")
+def syslog():
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
+        server.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
+        server.bind(("127.0.0.1", 0))
+        server.settimeout(HANG_S)
+        yield server
+
+
+@pytest.fixture(scope="module")
+def cluster(syslog):
+    conf = [(1, f"syslog = {HOST}:{syslog.getsockname()[1]}"), (2, "labels = gpu=yes, rack=b")]
+    with booted("test_operations", 3, outbound=True, conf=conf,
+                node_settings={"1": hardware_clock("2009-01-01"), "3": hardware_clock("2040-01-01")}) as started:
+        yield started
+
+
+def await_text(cluster, command, pattern, node=1):
+    return cluster.wait_until(lambda: re.search(pattern, cluster.exec(node, command, limit=HANG_S).text, re.S),
+                              f"`{command}` prints {pattern}", HANG_S)
+
+
+def events(cluster, node=1):
+    return json.loads(shell(cluster, "events --json", node))
+
+
+def await_time(cluster, nodes, offset_s):
+    def is_near(node):
+        before = time.time()
+        return before - 3 <= int(shell(cluster, "date +%s", node)) - offset_s <= time.time() + 3
+    for node in nodes:
+        cluster.wait_until(lambda n=node: is_near(n), f"node {node} has the time", HANG_S)
+
+
+def row_of(cluster, node):
+    return cluster.status()["nodes"][node - 1]
+
+
+def test_clocks_that_start_years_apart_take_the_median(cluster):
+    await_time(cluster, ALL, 0)
+    await_text(cluster, "events --node 1", r"clock .* set forward by \d{9} s")
+    assert "shoal_clock_synchronized 1" in Api(cluster, 3)("GET", "/metrics")
+
+
+def test_an_admin_sets_the_date(cluster, tmp_path):
+    user = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key ann", user.public))
+    for command in ("date -s 2031-01-01", "reboot 2", "poweroff --all", "nodes rename 2 mine"):
+        refused = user(command)
+        assert refused.returncode == 1 and re.search(b"admin|permi", refused.stderr), refused
+    ok(cluster.ssh(2, "lock held -- sleep 600 >/dev/null 2>&1 &"))
+    await_text(cluster, "lock --list", "held")
+    for offset_s in (400 * 86400, 0):
+        began = time.time()
+        ok(cluster.ssh(3, f"date -s @{int(began) + offset_s}"))
+        assert "held" in shell(cluster, "lock --list")
+        lag_s = int(shell(cluster, "date +%s", 3)) - offset_s - time.time()
+        await_time(cluster, ALL, offset_s + lag_s)
+    actions = [(event["actor"], event["text"]) for event in events(cluster, 2) if event["kind"] == "admin"]
+    assert actions[0] == (f"shoal.conf@{HOST}", "access add-key ann") and "set the date to" in actions[1][1]
+
+
+def test_syslog_gets_the_log_and_the_events(cluster, syslog):
+    wanted = {r"<30>1 20[23]\d-\S+Z \S+ shoal - log - clock: TSC", r"<29>1 \S+ node1 shoal - event - kind=admin .*add-key ann"}
+    while wanted:
+        message = syslog.recv(2000).decode()
+        wanted = {pattern for pattern in wanted if not re.match(pattern, message)}
+
+
+def test_labels_and_a_new_name(cluster):
+    await_text(cluster, "job nodes", "gpu=yes rack=b")
+    for name, cause in (("node1", "stands for node 1"), ("all", "every node"), ("a b", "letters")):
+        assert cause in cluster.exec(1, f"nodes rename 2 '{name}'").text
+    shell(cluster, "nodes rename node2 web")
+    assert "another node is named web" in cluster.exec(1, "nodes rename 3 web").text
+    assert shell(cluster, "on web uname -n") == "web\n"
+
+
+def test_a_reboot_stops_work_cleanly(cluster):
+    script = "trap 'echo stopping; echo task >>/data/stopped; exit 1' TERM; echo running; while :; do sleep 1; done"
+    shell(cluster, f"""touch /data/stopped; run --job --name long --restart always --node 2 sh -c "{script}" """)
+    ok(cluster.ssh(2, f"""sh -c "{script.replace('task', 'program')}" >/tmp/out 2>&1 &"""))
+    await_text(cluster, "cat /tmp/out", "running", 2)
+    await_text(cluster, "job logs long", "running")
+    await_text(cluster, "fs status", "healthy")
+    assert "rebooting" in ok(cluster.ssh(1, "reboot web"))
+    cluster.wait_until(lambda: row_of(cluster, 2)["restarts"], "it restarts", HANG_S)
+    await_text(cluster, "job logs --all long", "running.*stopping.*running")
+    assert sorted(shell(cluster, "cat /data/stopped").split()) == ["program", "task"]
+    await_text(cluster, "events --node 2", "reboot web.*stopped its work.*web has booted")
+    await_text(cluster, "log --last --node web", "stopping all work for a reboot")
+
+
+def test_a_lost_node_leaves_its_last_lines(cluster):
+    ok(cluster.ssh(3, "true"))
+    cluster.wait_until(lambda: cluster.exec(1, "sleep 1; on 3 true").status == 0, "its lines are sent", HANG_S)
+    cluster.kill(3)
+    await_text(cluster, "events -n 5", "loss +3 ")
+    assert re.search("the node is down.*ssh: accepted", shell(cluster, "log --node 3"), re.S)
+    assert "only 1 of 3 voters" in cluster.exec(1, "poweroff 2").text
+    cluster.power_on(3)
+    cluster.wait_quorum(ALL, HANG_S)
+    await_time(cluster, [3], int(shell(cluster, "date +%s")) - time.time())
+
+
+def test_the_rack_is_shut_down_and_started(cluster):
+    before = events(cluster)
+    ok(cluster.ssh(3, "poweroff --all"))
+    cluster.wait_until(lambda: all(row_of(cluster, n)["why"] == "powered itself off" for n in ALL), "all are off", HANG_S)
+    for node in ALL:
+        cluster.power_on(node)
+    cluster.wait_quorum(ALL, HANG_S)
+    after = events(cluster, 2)
+    assert after[:len(before)] == before
+    assert {event["node"] for event in after[len(before):] if event["kind"] == "power"} == set(ALL)
+    await_text(cluster, "job show long", r"web +running")
+    assert shell(cluster, "on web uname -n") == "web\n"
+
+
+@pytest.mark.long
+def test_a_new_machine_takes_a_removed_nodes_number(cluster):
+    assert "node 4 is up" in ok(runner(cluster, "add", "--conf", "node = web"))
+    await_text(cluster, "nodes", "4  node4 .* refused a duplicate name: web")
+    shell(cluster, "nodes remove web")
+    cluster.wait_quorum([cluster.add(conf=["node = web"])], HANG_S)
+    await_text(cluster, "events --node 2", "web joined from 10.0.0.5 and took the number")
+    assert "10.0.0.5" in shell(cluster, "on 2 ifconfig") and "gpu" not in shell(cluster, "job nodes")
+    assert "no earlier lines" in cluster.exec(1, "log --last --node 2").text
+    await_text(cluster, "status", "removed", 2)
+    await_text(cluster, "fs status", "healthy")
+    assert "program" in shell(cluster, "cat /data/stopped", 5)
+
+
+@pytest.mark.long
+def test_the_events_keep_their_newest_pages(start):
+    single = start(nodes=1)
+    single.wait_quorum([1], HANG_S)
+    ok(single.ssh(1, "events -f --json >/tmp/followed 2>&1 &"))
+    shell(single, f"for i in $(seq 900); do backup /tmp/{'x' * 200}$i && rm /tmp/x*; done >/dev/null")
+    texts = [event["text"] for event in events(single)]
+    assert texts == [f"backup /tmp/{'x' * 200}{i}" for i in range(901 - len(texts), 901)] and 700 < len(texts) < 900
+    await_text(single, "grep -c backup /tmp/followed", "^900")
+
+
+def test_ntp_from_dhcp_and_no_way_out_by_default(start):
+    offset_s = -3 * 365 * 86400
+    single = start(nodes=1, ntp_offset_s=offset_s)
+    single.wait_shell(1, HANG_S)
+    await_time(single, [1], offset_s)
+    assert "ntp 10.0.0.254" in shell(single, "clock")
+    refused = single.exec(1, "date -s 2031-01-01")
+    assert refused.status == 1 and "NTP" in refused.text
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        single.forward(1, 22)
+        server.setblocking(False)
+        assert single.exec(1, f"timeout 1 nc {HOST} {server.getsockname()[1]}").status != 0
+        with contextlib.suppress(BlockingIOError):
+            assert not server.accept()
