@@ -112,7 +112,7 @@ static void test_inputs_are_kept_until_their_job_is_removed(void)
 
 static void test_damage_costs_one_record_and_is_reported(void)
 {
-    for (long at = 440; at < 2 * 440; at += 5) {
+    for (long at = 64; at < 120; at++) { /* within the second record */
         reset();
         for (uint64_t id = 1; id <= 3; id++)
             add(summary_of(id), 0);

@@ -68,7 +68,7 @@ bool each_prepare(struct control_submission *s, const char *path)
     char full[STORE_PATH_MAX];
     size_t bytes;
     snprintf(full, sizeof full, "%s/%s", path[0] == '/' ? "" : s->base, path + (path[0] == '/'));
-    FILE *file = fopen(full, "r");
+    FILE *file = fopen(strcmp(path, "-") == 0 ? "/dev/stdin" : full, "r");
     if (!file)
         return sched_draft_fail(d, "%s: %s", path, strerror(errno));
     char *text = read_all(d, file, path, &bytes);

@@ -19,6 +19,10 @@ struct frame {
     uint64_t job, token;
 };
 
+/* The content of FRAME_JOB is a struct job_summary without its zero words, since a list reads them all: a u64 with a
+ * bit for each u64 of the summary that is not 0, and those words. */
+#define SUMMARY_WORDS (sizeof(struct job_summary) / sizeof(uint64_t))
+
 /* The content of FRAME_SPEC starts with this. */
 struct spec_header {
     uint32_t owner, bytes;

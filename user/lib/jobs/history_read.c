@@ -90,17 +90,33 @@ struct group {
     size_t count;
 };
 
+static void unpack_summary(const struct frame *frame, struct job_summary *job_out)
+{
+    const uint64_t *packed = (const void *)(frame + 1);
+    uint64_t words[SUMMARY_WORDS] = {0};
+    for (uint64_t left = packed[0] & ((1ull << SUMMARY_WORDS) - 1); left; left &= left - 1)
+        words[__builtin_ctzll(left)] = *++packed;
+    memcpy(job_out, words, sizeof words);
+}
+
+static bool is_summary(const struct frame *frame)
+{
+    const uint64_t *packed = (const void *)(frame + 1);
+    return frame->kind == FRAME_JOB && frame->bytes >= sizeof *packed &&
+           frame->bytes / sizeof *packed > (size_t)__builtin_popcountll(packed[0]);
+}
+
 static int add_job(const struct frame *frame, void *context)
 {
     struct group *g = context;
     size_t at = g->count;
-    if (frame->kind != FRAME_JOB || frame->bytes < sizeof *g->jobs)
+    if (!is_summary(frame))
         return 0;
     while (at && g->jobs[at - 1].row.id > frame->job)
         at--;
     for (size_t same = at; same && g->jobs[same - 1].row.id == frame->job; same--) {
         if (g->jobs[same - 1].token == frame->token) {
-            memcpy(&g->jobs[same - 1], frame + 1, sizeof *g->jobs);
+            unpack_summary(frame, &g->jobs[same - 1]);
             return 0;
         }
     }
@@ -108,7 +124,7 @@ static int add_job(const struct frame *frame, void *context)
     if (!jobs)
         return ENOMEM;
     memmove(jobs + at + 1, jobs + at, (g->count++ - at) * sizeof *jobs);
-    memcpy(jobs + at, frame + 1, sizeof *jobs);
+    unpack_summary(frame, jobs + at);
     g->jobs = jobs;
     return 0;
 }

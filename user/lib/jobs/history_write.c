@@ -31,18 +31,33 @@ bool history_add_attempt(struct history_batch *batch, uint64_t id, uint64_t toke
     return true;
 }
 
+/* Returns the size. */
+static size_t pack_summary(struct job_summary job, uint64_t packed[1 + SUMMARY_WORDS])
+{
+    uint64_t words[SUMMARY_WORDS];
+    size_t count = 1;
+    job.in_tables = false;
+    memcpy(words, &job, sizeof words);
+    packed[0] = 0;
+    for (size_t i = 0; i < SUMMARY_WORDS; i++) {
+        packed[0] |= (uint64_t)(words[i] != 0) << i;
+        if (words[i])
+            packed[count++] = words[i];
+    }
+    return count * sizeof packed[0];
+}
+
 bool history_add_job(struct history_batch *batch, const struct job_summary *job, const void *spec, uint32_t spec_bytes)
 {
-    const size_t padding = 7;
+    uint64_t packed[1 + SUMMARY_WORDS];
+    const size_t padding = 7, bytes = pack_summary(*job, packed);
     if (batch->capacity - batch->used <
-        2 * sizeof(struct frame) + sizeof *job + sizeof(struct spec_header) + spec_bytes + padding)
+        2 * sizeof(struct frame) + bytes + sizeof(struct spec_header) + spec_bytes + padding)
         return false;
     struct spec_header *header = add_frame(batch, FRAME_SPEC, job->row.id, job->token, sizeof *header + spec_bytes);
     *header = (struct spec_header){cluster_user(job->classes), spec_bytes};
     memcpy(header + 1, spec, spec_bytes);
-    struct job_summary *stored = add_frame(batch, FRAME_JOB, job->row.id, job->token, sizeof *job);
-    *stored = *job;
-    stored->in_tables = false;
+    memcpy(add_frame(batch, FRAME_JOB, job->row.id, job->token, bytes), packed, bytes);
     return true;
 }
 
