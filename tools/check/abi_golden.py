@@ -75,7 +75,8 @@ def c_program(structs, constants, defines):
     lines = ["#include <stdio.h>"]
     body = []
     for name in sorted(defines):
-        if '"' in defines[name] and not defines[name].startswith("'"):
+        text = " ".join(defines.get(word, word) for word in defines[name].split())
+        if '"' in text and not text.startswith("'"):
             body.append(f'printf("define {name} \\"%s\\"\\n", {name});')
         else:
             body.append(f'printf("define {name} %llu\\n", (unsigned long long)({name}));')
