@@ -3,14 +3,14 @@ service names 0x0200 level 3 "The name space: files of the boot bundle, /tmp, an
 op open 1 "Open a file, directory, terminal or service"
   in  u32 flags
   in  u32 mode
-  in  string path[1023]
+  in  string path[2039]
   out handle file
   out u32 kind
   out u64 bytes
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_IS_DIRECTORY, E_EXISTS, E_READ_ONLY, E_FULL
 
 op stat 2 "What a path names"
-  in  string path[1023]
+  in  string path[2039]
   out u32 kind
   out u32 mode
   out u64 bytes
@@ -20,21 +20,21 @@ op stat 2 "What a path names"
 
 op unlink 3 "Remove a file, binding or empty directory"
   in  u32 directory
-  in  string path[1023]
+  in  string path[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_IS_DIRECTORY, E_NOT_EMPTY, E_READ_ONLY
 
 op mkdir 4 "Make a directory"
   in  u32 mode
-  in  string path[1023]
+  in  string path[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_EXISTS, E_READ_ONLY, E_FULL
 
 op rename 5 "Rename within one file system"
-  in  string from[1023]
-  in  string to[1023]
+  in  string from[2039]
+  in  string to[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_IS_DIRECTORY, E_NOT_EMPTY, E_READ_ONLY
 
 op bind 6 "Give an endpoint of the file service (or any other) a path"
-  in  string path[1023]
+  in  string path[2039]
   in  handle endpoint
   fail E_EXISTS, E_READ_ONLY, E_FULL
 
@@ -44,7 +44,7 @@ op pipe 7 "A pipe: what is written to one end is read from the other, in order, 
   fail E_FULL
 
 op attributes 8 "struct file_attributes of a path; describes a final symbolic link itself"
-  in  string path[1023]
+  in  string path[2039]
   out bytes attributes[128]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
 
@@ -55,26 +55,26 @@ op change 9 "Set the attributes that `which` selects (enum file_change). A final
   in  u32 group
   in  u64 accessed_ns
   in  u64 modified_ns
-  in  string path[1023]
+  in  string path[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_READ_ONLY
 
 op link 10 "Give the file `from` the additional name `to`"
-  in  string from[1023]
-  in  string to[1023]
+  in  string from[2039]
+  in  string to[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL, E_CROSS_DEVICE, E_NOT_PERMITTED
 
 op symlink 11 "Make a symbolic link. Servers never follow links: they answer E_SYMLINK for one in the directories of any path, and for a final one in `open` and `stat`"
   in  string target[1023]
-  in  string path[1023]
+  in  string path[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL
 
 op readlink 12 "The target of a symbolic link; E_INVALID for any other kind of file"
-  in  string path[1023]
+  in  string path[2039]
   out string target[1023]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
 
 op space 13 "Capacity of the file system that holds the path"
-  in  string path[1023]
+  in  string path[2039]
   out u64 total_bytes
   out u64 free_bytes
   out u64 total_files
@@ -85,7 +85,7 @@ op space 13 "Capacity of the file system that holds the path"
 op mknod 14 "Make a named pipe (FILE_PIPE) or the name of a Unix socket (FILE_SOCKET). `open` of a socket returns `endpoint`, or E_NO_DEVICE without one"
   in  u32 kind
   in  u32 mode
-  in  string path[1023]
+  in  string path[2039]
   in  optional handle endpoint
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL
 

@@ -39,9 +39,9 @@ static void test_refusals(void)
     CHECK_EQUAL(path_normalize(text, &path), E_TOO_LONG);
     for (size_t i = 0; i < sizeof text - 1; i++)
         text[i] = i % 2 ? 'a' : '/';
-    text[1024] = 0;
+    text[2040] = 0;
     CHECK_EQUAL(path_normalize(text, &path), E_TOO_LONG);
-    text[1022] = 0;
+    text[2038] = 0;
     CHECK_EQUAL(path_normalize(text, &path), E_OK);
 }
 

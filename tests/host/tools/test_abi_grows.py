@@ -1,12 +1,22 @@
 """The ABI only grows. abi-released.txt is the releases' abi.txt, without counts, reserved fields, and the fields whose unused
 part now has a meaning (inherited.limits, the end of signal_control)."""
 import pathlib
+import re
 
 import check
 from shoalcluster import paths
+
+INPUT_STRING = re.compile(r"(op \S+ in string \w+)\[(\d+)\]")
+
+
+def is_kept(line, current):
+    """A server may come to accept a longer string: the limit is not on the wire."""
+    was = INPUT_STRING.fullmatch(line)
+    return line in current or bool(was) and any(
+        now and now[1] == was[1] and int(now[2]) > int(was[2]) for now in map(INPUT_STRING.fullmatch, current))
 
 
 def test_every_released_number_layout_and_message_is_unchanged():
     released = pathlib.Path(paths.TOP, "tests/golden/abi-released.txt").read_text().splitlines()
     current = set(check.current_abi(paths.TOP).splitlines())
-    assert len(released) > 1000 and [line for line in released if line not in current] == []
+    assert len(released) > 1000 and [line for line in released if not is_kept(line, current)] == []

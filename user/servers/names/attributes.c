@@ -2,11 +2,50 @@
 #include "names.h"
 
 #include <os/syscall.h>
+#include <string.h>
 
 /* Inode numbers are unique in this server: memory counts from 1, and the bundle uses 1 << 32 and 2 << 32. */
 #define PART_INODES    (1ull << 32)
 #define PIPE_INODES    (3ull << 32)
 #define COUNTER_INODES (4ull << 32)
+
+/* A directory's own name, its ".", and the ".." of each subdirectory. */
+static uint32_t directory_links(uint32_t subdirectories)
+{
+    return 2 + subdirectories;
+}
+
+/* The root's are partly in memory, and one there hides its namesake in the bundle. */
+static uint32_t count_subdirectories(const char *path)
+{
+    struct bundle_tree_entry entry;
+    uint32_t count = path[1] ? 0 : names.fs.nodes[MEMFS_ROOT].subdirectories;
+    for (uint64_t position = 0; bundle_tree_entry(&names.bundle, path, &position, &entry);)
+        count += entry.directory &&
+                 (path[1] || memfs_child(&names.fs, MEMFS_ROOT, entry.name, strlen(entry.name)) == MEMFS_NONE);
+    return count;
+}
+
+/* Counting is slow, and the result never changes. */
+static uint32_t bundle_subdirectories(const char *path)
+{
+    static struct known {
+        uint64_t key;
+        uint32_t count;
+    } known[61];
+    const uint64_t key = bundle_tree_inode(&names.bundle, path) + 1;
+    struct known *entry = &known[key % (sizeof known / sizeof *known)];
+    if (entry->key != key)
+        *entry = (struct known){key, count_subdirectories(path)};
+    return entry->count;
+}
+
+static uint32_t links_of(uint32_t n, const struct memfs_node *node)
+{
+    if (node->kind != FILE_DIRECTORY || !node->links)
+        return node->links;
+    return directory_links(n == MEMFS_ROOT ? bundle_subdirectories("/") : node->subdirectories);
+}
 
 struct file_attributes attributes_of_node(uint32_t n)
 {
@@ -16,7 +55,7 @@ struct file_attributes attributes_of_node(uint32_t n)
     return (struct file_attributes){
         .kind = node->kind,
         .mode = node->mode,
-        .links = node->links,
+        .links = links_of(n, node),
         .user = node->user,
         .group = node->group,
         .device = FILE_DEVICE_MEMORY,
@@ -44,7 +83,7 @@ struct file_attributes attributes_of_bundle_directory(const char *path)
 {
     return (struct file_attributes){.kind = FILE_DIRECTORY,
                                     .mode = 0555,
-                                    .links = 1,
+                                    .links = directory_links(bundle_subdirectories(path)),
                                     .device = FILE_DEVICE_BUNDLE,
                                     .inode = bundle_tree_inode(&names.bundle, path)};
 }

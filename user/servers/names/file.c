@@ -258,7 +258,7 @@ static err_t file_handle_path(struct request *r, const struct file_path_in *in, 
     if (!out->path)
         return E_NO_ENTRY;
     out->path_length = (uint32_t)strlen(out->path);
-    return E_OK;
+    return out->path_length > FILE_PATH_PATH_MAX ? E_TOO_LONG : E_OK;
 }
 
 static uint64_t file_bytes(const struct open_file *file)

@@ -50,6 +50,7 @@ static void node_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *na
     parent->last_child = n;
     node->sequence = ++fs->sequence;
     node->linked = true;
+    parent->subdirectories += node->kind == FILE_DIRECTORY;
     uint32_t *bucket = bucket_of(fs, dir, node->name, node->name_bytes);
     node->same_hash = *bucket;
     *bucket = n;
@@ -67,6 +68,7 @@ static void node_unlink(struct memfs *fs, uint32_t n)
     else
         parent->last_child = node->previous;
     node->linked = false;
+    parent->subdirectories -= node->kind == FILE_DIRECTORY;
     uint32_t *chain = bucket_of(fs, node->parent, node->name, node->name_bytes);
     while (*chain != n)
         chain = &fs->nodes[*chain].same_hash;

@@ -23,7 +23,7 @@ struct memfs_node {
     uint32_t parent, first_child, last_child, next, previous;
     uint32_t same_hash; /* next in its hash bucket; MEMFS_ROOT ends the chain */
     uint32_t content;   /* itself, or for a hard link the node that has the attributes and data */
-    uint32_t holds, links, user, group, page_count;
+    uint32_t holds, links, subdirectories, user, group, page_count;
     uint32_t tag;      /* the owner's, for nodes that are neither file nor directory */
     uint64_t sequence; /* rises with each link; readdir goes by it */
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
