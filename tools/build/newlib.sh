@@ -20,7 +20,7 @@ flags="-O2 -g1 -ffunction-sections -fdata-sections -mno-red-zone -fno-pic -fno-s
 -DHAVE_FCNTL -DHAVE_RENAME -DHAVE_NANOSLEEP -DHAVE_BLKSIZE -Wno-everything"
 cc="clang --target=x86_64-unknown-none-elf -nostdlibinc -isystem $overlay"
 
-# Both functions run where "set -e" does not reach, so each step says itself that it failed.
+# It runs where "set -e" does not reach, so each step says itself that it failed.
 build_library() {
     local source=$PWD/$third/src
     mkdir -p "$1" && cd "$1" || return
@@ -35,24 +35,12 @@ build_library() {
         make MAKEINFO=true install-target-newlib
 }
 
-# Parts of newlib's POSIX folder that need nothing of the system: patterns and regular expressions.
-build_posix() {
-    local source=$PWD/$third/src/newlib/libc name
-    mkdir -p "$1" && cd "$1" || return
-    for name in posix/{collate,collcmp,fnmatch,glob,regcomp,regerror,regexec,regfree} unix/{basename,dirname}; do
-        $cc -isystem "$out/x86_64-elf/include" $flags -D_GNU_SOURCE -I"$source/posix" -I"$source/locale" \
-            -c "$source/$name.c" || return
-    done
-    llvm-ar rcs "$out/x86_64-elf/lib/libposix.a" ./*.o
-}
-
 exec 9>"$third/build.lock"
 flock 9
 if [ ! -e "$out/done" ]; then
     echo "newlib: building $(cat "$third/version") (about a minute)"
     rm -rf "$out" "$third/build-$hash"
-    { (unset MAKEFLAGS MAKELEVEL MFLAGS; build_library "$third/build-$hash") && (build_posix "$third/build-$hash/posix"); } \
-        >"$third/build-$hash.log" 2>&1 || {
+    (unset MAKEFLAGS MAKELEVEL MFLAGS; build_library "$third/build-$hash") >"$third/build-$hash.log" 2>&1 || {
         tail -n 30 "$third/build-$hash.log" >&2
         echo "newlib: building failed; the whole output is in $third/build-$hash.log" >&2
         exit 1
@@ -60,5 +48,11 @@ if [ ! -e "$out/done" ]; then
     rm -rf "$third/build-$hash"
     touch "$out/done"
 fi
-ln -sfn "third_party/newlib/out-$hash/x86_64-elf" build/newlib
+trimmed=trimmed-$(cat tools/build/trim_newlib.py "$overlay/absent.txt" | sha256sum | cut -c1-12)
+if [ ! -e "$out/$trimmed" ]; then
+    rm -rf "$out/new"
+    tools/build/trim_newlib.py "$out/x86_64-elf" "$third/src" "$overlay/absent.txt" "$out/new"
+    mv "$out/new" "$out/$trimmed"
+fi
+ln -sfn "third_party/newlib/out-$hash/$trimmed" build/newlib
 touch "$stamp"

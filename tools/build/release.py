@@ -14,7 +14,7 @@ CONTENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "docs", "
             "tools/build/mkimage.py", "build/BOOTX64.EFI", "build/kernel.elf", "build/shoal.img", "build/shoal.conf",
             "build/disk.img", "build/bios-notice.0", "build/check-config", "build/sdk"]
 COMMANDS = {"shoal-cluster": "tools/cluster", "shoal-pxe": "tools/pxe", "shoal-cc": "build/sdk/bin/shoal-cc"}
-LINKED_HOST_PACKAGES = ["gnu-efi", "libjs-dygraphs"]
+LINKED_HOST_PACKAGES = ["gnu-efi", "libjs-dygraphs", "tzdata"]
 INSTALLED_TREE = "lib/shoal"
 USER_PAGES = ["docs/guide", "docs/operations", "docs/reference", "docs/programming"]
 RUN_OPTIONS = {"N": "-n", "BOOT": "--boot", "MEM": "--mem", "SMP": "--smp", "KEEP": "--keep --dir", "DISK_SIZE": "--disk-size"}

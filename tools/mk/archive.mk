@@ -1,7 +1,7 @@
 # Objects and archives of user space.
 NEWLIB := $(BUILD)/newlib
 NEWLIB_STAMP := $(BUILD)/newlib.stamp
-NEWLIB_LIBS := $(NEWLIB)/lib/libposix.a $(NEWLIB)/lib/libc.a $(NEWLIB)/lib/libm.a
+NEWLIB_LIBS := $(USER)/libmusl.a $(USER)/libnewlib.a
 
 # What each component may see.
 USER_INCLUDE_BASE := -Iabi/include -Ilib/base/include

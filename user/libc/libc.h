@@ -9,6 +9,8 @@
 
 #define FDS_MAX        16384
 #define PATH_MAX_BYTES 1024
+/* A relative path has the same limit as an absolute one, so servers take longer paths than programs can name. */
+#define ABSOLUTE_BYTES 2040
 
 /* One lock for the library's small tables. Signal handlers wait until it is released, and fork takes it. Nothing that
  * blocks or allocates may be called under it. */
@@ -39,6 +41,7 @@ struct open_file {
 void fd_start(void);
 /* No descriptor from this one on is open. */
 int fd_end(void);
+bool fd_available(void);
 /* A held reference, to be given back with file_release; NULL with errno EBADF. */
 struct open_file *file_of(int fd);
 /* The same, but a read-ahead goes on. */
@@ -88,3 +91,17 @@ handle_t libc_process_server(void);
 
 /* --- threads --- */
 void libc_thread_start(void);
+/* The lock of the environment, the time zone, the random number generators and the exit handlers. It nests, signal
+ * handlers wait until it is released, and fork takes it. */
+void library_state_lock(void);
+void library_state_unlock(void);
+
+/* --- memory that never comes from a program's own malloc, and may be taken in a signal handler --- */
+void *libc_malloc(size_t bytes);
+void libc_free(void *block);
+
+/* --- streams --- */
+/* Blocks. Writes what is buffered, and gives unread input back to files. */
+void streams_exiting(void);
+/* In a new child: releases the locks that other threads held. */
+void streams_forked(void);

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <os/startup.h>
 #include <os/syscall.h>
-#include <sched.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,16 +13,6 @@
 #include <unistd.h>
 
 #include "libc.h"
-
-ssize_t getline(char **line, size_t *room, FILE *stream)
-{
-    return __getline(line, room, stream);
-}
-
-ssize_t getdelim(char **line, size_t *room, int end, FILE *stream)
-{
-    return __getdelim(line, room, end, stream);
-}
 
 int uname(struct utsname *name)
 {
@@ -37,28 +26,34 @@ int getpagesize(void)
     return (int)PAGE_BYTES;
 }
 
-int clearenv(void)
-{
-    static char *empty[] = {NULL};
-    if (environ)
-        environ[0] = NULL;
-    else
-        environ = empty;
-    return 0;
-}
-
-int sched_yield(void)
-{
-    os_yield();
-    return 0;
-}
-
 static void say(const char *format, va_list arguments, const char *reason)
 {
     char text[2 * PATH_MAX_BYTES] = "";
     if (format)
         vsnprintf(text, sizeof text, format, arguments);
     fprintf(stderr, "%s: %s%s%s\n", getprogname(), text, format && reason ? ": " : "", reason ? reason : "");
+}
+
+void vwarn(const char *format, va_list arguments)
+{
+    say(format, arguments, strerror(errno));
+}
+
+void vwarnx(const char *format, va_list arguments)
+{
+    say(format, arguments, NULL);
+}
+
+_Noreturn void verr(int status, const char *format, va_list arguments)
+{
+    vwarn(format, arguments);
+    exit(status);
+}
+
+_Noreturn void verrx(int status, const char *format, va_list arguments)
+{
+    vwarnx(format, arguments);
+    exit(status);
 }
 
 void warn(const char *format, ...)

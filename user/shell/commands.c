@@ -103,12 +103,3 @@ int shell_wait(int *status, int options)
         explain_death(child, *status);
     return child;
 }
-
-int sched_getaffinity(int pid, unsigned long bytes, void *set)
-{
-    const unsigned long cpus = (unsigned long)sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned char *bits = memset(set, 0, bytes);
-    for (unsigned long cpu = 0; cpu < cpus && cpu / 8 < bytes; cpu++)
-        bits[cpu / 8] |= 1u << cpu % 8;
-    return 0;
-}

@@ -32,6 +32,11 @@ int getdtablesize(void)
     return (int)limit_of(RLIMIT_NOFILE);
 }
 
+bool fd_available(void)
+{
+    return __atomic_load_n(&first_free, __ATOMIC_RELAXED) < getdtablesize();
+}
+
 static void set(int fd, struct open_file *file, bool close_on_exec)
 {
     table[fd] = (struct descriptor){file, close_on_exec};
@@ -78,7 +83,7 @@ void file_release(struct open_file *file)
         if (file->signals)
             signalfd_free(file->signals);
         os_handle_close(file->handle);
-        free(file);
+        libc_free(file);
     }
 }
 
@@ -121,7 +126,7 @@ static int place(struct open_file *file, int lowest, bool close_on_exec)
 
 int fd_open(handle_t handle, uint32_t kind, int flags, int lowest)
 {
-    struct open_file *file = calloc(1, sizeof *file);
+    struct open_file *file = libc_malloc(sizeof *file);
     if (!file) {
         os_handle_close(handle);
         errno = ENOMEM;

@@ -137,8 +137,7 @@ int files_exiting(int status)
         (void)for_each_file(file_closing);
     if (unread && !err)
         print_error(": cannot return unread input: ", unread);
-    bool lost = err || unread || write_error_of_exit();
-    return lost && !(status & 0xff) ? EXIT_FAILURE : status;
+    return (err || unread) && !(status & 0xff) ? EXIT_FAILURE : status;
 }
 
 /* ---- length and position ---- */

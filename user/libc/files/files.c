@@ -1,7 +1,9 @@
 /* Opening, creating, naming and removing files. */
 #define _GNU_SOURCE
+#include <abi/mounts.h>
 #include <fcntl.h>
 #include <idl/names.h>
+#include <os/syscall.h>
 #include <limits.h>
 #include <reent.h>
 #include <shoal/mounts.h>
@@ -111,12 +113,26 @@ static int open_special(const char *path, int flags)
     return flags & O_DIRECTORY ? libc_fail(ENOTDIR) : tty_open(path, flags);
 }
 
+/* Blocks. E_FULL means that or a full file system. Opening a directory needs no space. */
+static bool is_out_of_open_files(uint32_t device)
+{
+    struct opening probe = {.flags = OPEN_READ | OPEN_DIRECTORY};
+    const err_t err = mount_call(device == FILE_DEVICE_DATA ? MOUNT_DATA : "/", request_open, &probe);
+    if (!err)
+        os_handle_close(probe.handle);
+    return err == E_FULL;
+}
+
 static int open_named(int directory, const char *path, int flags, mode_t mode)
 {
     struct opening o = {.flags = open_flags(flags), .mode = file_creation_mode(mode)};
     bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
-    if (libc_result(path_call(directory, path, follow, request_open, &o)))
-        return -1;
+    if (!fd_available()) /* before anything is created or truncated */
+        return libc_fail(EMFILE);
+    const err_t err = path_call(directory, path, follow, request_open, &o);
+    if (err)
+        return err == E_FULL && (!(flags & O_CREAT) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
+                                                                                       : libc_result(err);
     return o.special[0] ? open_special(o.special, flags) : adopt(&o, flags);
 }
 
@@ -330,12 +346,6 @@ int remove(const char *path)
     return unlink(path) == 0 || (errno == EISDIR && rmdir(path) == 0) ? 0 : -1;
 }
 
-/* newlib's own calls come this way; the thread is always the calling one. */
-int _remove_r(struct _reent *thread, const char *path)
-{
-    return remove(path);
-}
-
 /* ---- two names ---- */
 
 static err_t request_rename(handle_t server, const char *from, void *to)
@@ -359,10 +369,10 @@ static err_t check_final_slash(const char *source, const char *to)
 static int give_name(path_request *request, int from_directory, const char *from, bool follow, int to_directory,
                      const char *to)
 {
-    char source[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
-    err_t err = path_resolve_at(from_directory, from, follow, source);
+    char source[ABSOLUTE_BYTES], target[ABSOLUTE_BYTES];
+    err_t err = path_resolve_long(from_directory, from, follow, source);
     if (!err)
-        err = path_resolve_at(to_directory, to, false, target);
+        err = path_resolve_long(to_directory, to, false, target);
     if (!err)
         err = check_final_slash(source, to);
     return libc_result(err ? err : mount_call_pair(source, target, request));

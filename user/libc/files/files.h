@@ -47,6 +47,8 @@ err_t directory_path(handle_t directory, uint64_t deadline, char absolute[PATH_M
 
 /* --- path.c. `directory` is a descriptor or AT_FDCWD; `follow` applies to a final symbolic link. --- */
 /* The canonical path without symbolic links. Its last name need not exist. */
+err_t path_resolve_long(int directory, const char *path, bool follow, char absolute[ABSOLUTE_BYTES]);
+/* The same, for a result that programs will see. */
 err_t path_resolve_at(int directory, const char *path, bool follow, char absolute[PATH_MAX_BYTES]);
 /* As path_resolve_at for the working directory, following links; -1 and errno on failure. */
 int path_resolve(const char *path, char absolute[PATH_MAX_BYTES]);
@@ -82,11 +84,10 @@ void files_forked(void);
 int files_exiting(int status);
 
 /* --- write_errors.c. E_OK is ignored. --- */
-void write_errors_start(void);
+/* From now on no error reaches the program. */
+void write_errors_exiting(void);
 /* Notes an error that the present call returns to the program. Returns `err`. */
 err_t write_error_returned(err_t err);
 /* Notes an error that the present call cannot return. */
 void write_error_unreported(err_t err);
 err_t write_error_take_unreported(void);
-/* What exit has printed before it closed the streams. */
-err_t write_error_of_exit(void);

@@ -33,7 +33,7 @@ err_t libc_service(const char *name, handle_t *handle_out)
 }
 
 /* Appends the names of `path` to what is in absolute; . and .. are worked on the text. */
-static bool append(char absolute[PATH_MAX_BYTES], size_t *length, const char *path)
+static bool append(char absolute[ABSOLUTE_BYTES], size_t *length, const char *path)
 {
     while (*path) {
         size_t name = strcspn(path, "/");
@@ -41,7 +41,7 @@ static bool append(char absolute[PATH_MAX_BYTES], size_t *length, const char *pa
             while (*length && absolute[--*length] != '/')
                 ;
         } else if (name && !(name == 1 && path[0] == '.')) {
-            if (*length + 1 + name >= PATH_MAX_BYTES)
+            if (*length + 1 + name >= ABSOLUTE_BYTES)
                 return false;
             absolute[(*length)++] = '/';
             memcpy(absolute + *length, path, name);
@@ -54,11 +54,13 @@ static bool append(char absolute[PATH_MAX_BYTES], size_t *length, const char *pa
 }
 
 /* Puts the directory that `path` is relative to into `absolute`, where the root has length 0. */
-static err_t start_at(int directory, const char *path, char absolute[PATH_MAX_BYTES], size_t *length)
+static err_t start_at(int directory, const char *path, char absolute[ABSOLUTE_BYTES], size_t *length)
 {
     err_t err = E_OK;
     if (!path || !*path)
         return path ? E_NO_ENTRY : E_BAD_POINTER;
+    if (strnlen(path, PATH_MAX_BYTES) == PATH_MAX_BYTES)
+        return E_TOO_LONG;
     strcpy(absolute, "/");
     if (*path != '/' && directory == AT_FDCWD) {
         err = cwd_name(DEADLINE_NEVER, absolute);
@@ -130,7 +132,7 @@ static err_t walk_name(struct walk *w, bool follow)
     return separator && attributes.kind != FILE_DIRECTORY ? E_NOT_DIRECTORY : E_OK;
 }
 
-err_t path_resolve_at(int directory, const char *path, bool follow, char absolute[PATH_MAX_BYTES])
+err_t path_resolve_long(int directory, const char *path, bool follow, char absolute[ABSOLUTE_BYTES])
 {
     struct walk w = {.absolute = absolute};
     w.rest = w.pending + sizeof w.pending - 1;
@@ -142,13 +144,20 @@ err_t path_resolve_at(int directory, const char *path, bool follow, char absolut
     return err;
 }
 
+err_t path_resolve_at(int directory, const char *path, bool follow, char absolute[PATH_MAX_BYTES])
+{
+    char whole[ABSOLUTE_BYTES];
+    const err_t err = path_resolve_long(directory, path, follow, whole);
+    return err ? err : strlcpy(absolute, whole, PATH_MAX_BYTES) < PATH_MAX_BYTES ? E_OK : E_TOO_LONG;
+}
+
 int path_resolve(const char *path, char absolute[PATH_MAX_BYTES])
 {
     return libc_result(path_resolve_at(AT_FDCWD, path, true, absolute));
 }
 
 /* The canonical path by text alone. E_SYMLINK if its meaning depends on what kind of file a name in it is. */
-static err_t resolve_text(int directory, const char *path, char absolute[PATH_MAX_BYTES])
+static err_t resolve_text(int directory, const char *path, char absolute[ABSOLUTE_BYTES])
 {
     size_t length;
     err_t err = start_at(directory, path, absolute, &length);
@@ -164,25 +173,25 @@ static err_t resolve_text(int directory, const char *path, char absolute[PATH_MA
 
 err_t path_call(int directory, const char *path, bool follow, path_request *request, void *context)
 {
-    char absolute[PATH_MAX_BYTES];
+    char absolute[ABSOLUTE_BYTES];
     err_t err = resolve_text(directory, path, absolute);
     if (!err)
         err = mount_call(absolute, request, context);
     if (err != E_SYMLINK)
         return err;
-    err = path_resolve_at(directory, path, follow, absolute);
+    err = path_resolve_long(directory, path, follow, absolute);
     return err ? err : mount_call(absolute, request, context);
 }
 
 err_t path_attributes(int directory, const char *path, bool follow, struct file_attributes *attributes_out)
 {
-    char absolute[PATH_MAX_BYTES];
+    char absolute[ABSOLUTE_BYTES];
     err_t err = resolve_text(directory, path, absolute);
     if (!err)
         err = mount_attributes(absolute, attributes_out);
     if (err ? err != E_SYMLINK : !follow || attributes_out->kind != FILE_SYMLINK)
         return err;
-    err = path_resolve_at(directory, path, follow, absolute);
+    err = path_resolve_long(directory, path, follow, absolute);
     return err ? err : mount_attributes(absolute, attributes_out);
 }
 

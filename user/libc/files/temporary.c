@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <os/syscall.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -85,4 +86,43 @@ char *mktemp(char *path)
     if (claim_unique(path, 0, check_unused, 0))
         path[0] = 0;
     return path;
+}
+
+FILE *tmpfile(void)
+{
+    char path[] = P_tmpdir "/tmpfXXXXXX";
+    int fd = mkstemp(path);
+    if (fd < 0)
+        return NULL;
+    unlink(path);
+    FILE *stream = fdopen(fd, "w+");
+    if (!stream)
+        close(fd);
+    return stream;
+}
+
+char *tmpnam(char *path)
+{
+    static char own[L_tmpnam];
+    path = strcpy(path ? path : own, P_tmpdir "/fileXXXXXX");
+    return claim_unique(path, 0, check_unused, 0) ? NULL : path;
+}
+
+static bool is_directory(const char *path)
+{
+    struct stat status;
+    return path && stat(path, &status) == 0 && S_ISDIR(status.st_mode);
+}
+
+char *tempnam(const char *directory, const char *prefix)
+{
+    char *path;
+    const char *preferred = getenv("TMPDIR");
+    directory = is_directory(preferred) ? preferred : is_directory(directory) ? directory : P_tmpdir;
+    if (asprintf(&path, "%s/%.5sXXXXXX", directory, prefix ? prefix : "file") < 0)
+        return NULL;
+    if (claim_unique(path, 0, check_unused, 0) == 0)
+        return path;
+    free(path);
+    return NULL;
 }

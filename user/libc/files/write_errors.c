@@ -1,26 +1,15 @@
 /* Writes to regular files that were not stored. /data buffers writes, so the error may come only with a call that
- * cannot return it: dup2, sync, or the streams that exit closes. Such an error fails the next exec, or the exit. */
+ * cannot return it: dup2, sync, or the streams that exit flushes. Such an error fails the next exec, or the exit. */
 #include <shoal/fd.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "files.h"
 
-static err_t any_error, unreported_error, exit_error;
+static err_t any_error, unreported_error;
 static bool exiting;
 
-/* Standard error is still open here. */
-static void begin_exit(void)
+void write_errors_exiting(void)
 {
     exiting = true;
-    fflush(NULL);
-    exit_error = files_commit();
-}
-
-/* The first handler runs last: after the program's own, and before stdio closes its streams. */
-void write_errors_start(void)
-{
-    atexit(begin_exit);
 }
 
 err_t write_error_returned(err_t err)
@@ -36,11 +25,6 @@ void write_error_unreported(err_t err)
 {
     if (write_error_returned(err))
         __atomic_store_n(&unreported_error, err, __ATOMIC_RELAXED);
-}
-
-err_t write_error_of_exit(void)
-{
-    return exit_error;
 }
 
 err_t write_error_take_unreported(void)

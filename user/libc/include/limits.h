@@ -23,3 +23,6 @@
 
 #define PTHREAD_KEYS_MAX              128
 #define PTHREAD_DESTRUCTOR_ITERATIONS 4
+
+#define TZNAME_MAX     15
+#define DELAYTIMER_MAX __INT_MAX__

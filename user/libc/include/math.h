@@ -59,3 +59,17 @@ long lrintl(long double);
 long lroundl(long double);
 long long llrintl(long double);
 long long llroundl(long double);
+long double nanl(const char *);
+long double sqrtl(long double);
+long double hypotl(long double, long double);
+double nexttoward(double, long double);
+float nexttowardf(float, long double);
+long double nexttowardl(long double, long double);
+#if __GNU_VISIBLE
+long double exp10l(long double);
+long double lgammal_r(long double, int *);
+void sincosl(long double, long double *, long double *);
+#endif
+
+#undef log2 /* newlib's macro divides two logarithms */
+#undef log2f

@@ -81,33 +81,14 @@ static bool shrink(uint64_t bytes)
     return true;
 }
 
-/* newlib holds its malloc lock around every call. */
 void *sbrk(ptrdiff_t change)
 {
+    __malloc_lock(NULL);
     uint64_t before = heap_end;
-    if (change < 0 ? shrink(-(uint64_t)change) : extend((uint64_t)change))
+    bool moved = change < 0 ? shrink(-(uint64_t)change) : extend((uint64_t)change);
+    __malloc_unlock(NULL);
+    if (moved)
         return (void *)before;
     errno = ENOMEM;
     return (void *)-1;
-}
-
-/* newlib's lets the product wrap around. */
-void *calloc(size_t count, size_t size)
-{
-    size_t bytes;
-    if (!__builtin_mul_overflow(count, size, &bytes))
-        return _calloc_r(_REENT, 1, bytes);
-    errno = ENOMEM;
-    return NULL;
-}
-
-int posix_memalign(void **at, size_t alignment, size_t bytes)
-{
-    if (alignment < sizeof(void *) || (alignment & (alignment - 1)))
-        return EINVAL;
-    int before = errno;
-    void *made = memalign(alignment, bytes);
-    errno = before;
-    *at = made ? made : *at;
-    return made ? 0 : ENOMEM;
 }

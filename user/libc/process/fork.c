@@ -60,6 +60,7 @@ static void become_child(const struct new_child *child)
     os_forked(PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid)));
     children_usage = (struct children_usage){0};
     files_forked();
+    streams_forked();
     if (shared_maps_forked)
         shared_maps_forked();
     if (timers_forked)
@@ -88,11 +89,13 @@ static pid_t fork_held(void)
     read_ahead_end_all();
     if (libc_result(child_create(&child)))
         return -1;
+    library_state_lock();
     __malloc_lock(_REENT);
     libc_lock();
     struct sys_result r = clone_onto(child.budget);
     libc_unlock();
     __malloc_unlock(_REENT);
+    library_state_unlock();
     if (!r.err && !r.value) {
         become_child(&child);
         return 0;

@@ -36,7 +36,6 @@ void os_main(const struct startup *startup)
 {
     libc_thread_start();
     fd_start();
-    write_errors_start();
     limits_start();
     path_start();
     char **argv = strings(startup, startup->argv_offset, startup->argc);

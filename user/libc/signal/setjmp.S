@@ -1,14 +1,3 @@
-/* _setjmp and _longjmp, which save no signal mask: neither do newlib's setjmp and longjmp. */
-    .text
-    .globl _setjmp
-    .type _setjmp, @function
-_setjmp:
-    jmp setjmp
-    .globl _longjmp
-    .type _longjmp, @function
-_longjmp:
-    jmp longjmp
-
 /* sigsetjmp saves the mask, then continues as setjmp with the caller's stack. */
     .section .text.sigsetjmp, "ax", @progbits
     .globl sigsetjmp

@@ -20,9 +20,6 @@ _Noreturn void shoal_thread_exit(void)
 {
     if (poll_thread_ended)
         poll_thread_ended();
-#if __NEWLIB__ * 100 + __NEWLIB_MINOR__ < 403
-    _REENT->__sdidinit = 0; /* the streams are the process's: they stay open */
-#endif
     _reclaim_reent(_REENT);
     os_thread_exit();
 }

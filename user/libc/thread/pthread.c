@@ -2,29 +2,14 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <limits.h>
-#include <os/thread.h>
-#include <pthread.h>
+#include <os/memory.h>
 #include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "process/process.h"
-
-struct pthread_block {
-    struct os_thread *thread;
-    void *(*entry)(void *);
-    void *argument, *result;
-    uint32_t state; /* of THREAD_ bits */
-    uint64_t mask;  /* of signals, when it starts */
-    bool cancelled;
-    char name[16];
-};
-
-/* The block is freed by whoever comes last: the joiner, or, for a detached thread, its end or its detaching. */
-enum { THREAD_DETACHED = 1, THREAD_JOINED = 2, THREAD_ENDED = 4 };
-
-#define DEFAULT_STACK_BYTES (2u << 20)
+#include "thread/pthread_block.h"
 
 static struct pthread_block first;
 static __thread struct pthread_block *self, foreign;
@@ -81,7 +66,14 @@ static void run_destructors(void)
 static void block_free(struct pthread_block *block)
 {
     if (block->entry)
-        free(block);
+        libc_free(block);
+}
+
+/* libos looks at each of its detached threads whenever one is created, so it is told only of those that end. */
+static void release_detached(struct pthread_block *block)
+{
+    os_thread_detach(block->thread);
+    block_free(block);
 }
 
 void pthread_exit(void *result)
@@ -96,40 +88,65 @@ void pthread_exit(void *result)
     signals_mask(0, UINT64_MAX);
     block->result = result;
     if (__atomic_fetch_or(&block->state, THREAD_ENDED, __ATOMIC_ACQ_REL) & THREAD_DETACHED)
-        block_free(block);
+        release_detached(block);
     else
         os_futex_wake(&block->state, UINT32_MAX);
     shoal_thread_exit();
 }
 
-static void begin(void *argument)
+static _Noreturn void run(void)
 {
-    self = argument;
     signals_mask(UINT64_MAX, self->mask);
     pthread_exit(self->entry(self->argument));
 }
 
+static void begin(void *argument)
+{
+    self = argument;
+    const pthread_attr_t *attributes = &self->attributes;
+    struct os_thread *thread = os_self();
+    if (self->excluded_cpus)
+        os_control(thread->handle, OP_THREAD_AFFINITY, ~self->excluded_cpus, 0, 0, 0);
+    if (!attributes->stack) {
+        if (further_guard(attributes))
+            (void)os_vm_protect(os_process(), thread->stack_low, further_guard(attributes), 0);
+        run();
+    }
+    thread->stack_low = (uint64_t)attributes->stack;
+    thread->stack_high = (thread->stack_low + attributes->stack_bytes) & ~15ull;
+    __asm__ volatile("mov %0, %%rsp; xor %%ebp, %%ebp; call *%1" : : "D"(thread->stack_high), "S"(run) : "memory");
+    __builtin_unreachable();
+}
+
+/* With a stack of the caller's, libos's own only serves begin(). */
+static uint64_t area_bytes(const pthread_attr_t *attributes)
+{
+    if (attributes->stack)
+        return PAGE_BYTES;
+    return (attributes->stack_bytes ?: DEFAULT_STACK_BYTES) + MINSIGSTKSZ + further_guard(attributes);
+}
+
 int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*entry)(void *), void *argument)
 {
-    struct pthread_block *block = calloc(1, sizeof *block);
+    if (attributes && attributes->explicit_policy && scheduling_check(attributes->policy, attributes->priority))
+        return scheduling_check(attributes->policy, attributes->priority);
+    struct pthread_block *block = libc_malloc(sizeof *block);
     if (!block)
         return EAGAIN;
-    block->entry = entry;
-    block->argument = argument;
+    *block =
+        (struct pthread_block){.entry = entry, .argument = argument, .excluded_cpus = self ? self->excluded_cpus : 0};
+    block->attributes = attributes ? *attributes : (pthread_attr_t){.guard_bytes = PAGE_BYTES};
+    block->state = block->attributes.detached ? THREAD_DETACHED : 0;
     *thread = block;
-    size_t stack_bytes = attributes && attributes->stack_bytes ? attributes->stack_bytes : DEFAULT_STACK_BYTES;
     __atomic_add_fetch(&living, 1, __ATOMIC_RELAXED);
     uint64_t mask = block->mask = signals_mask(0, UINT64_MAX); /* no handler runs before it knows itself */
-    err_t err = os_thread_create(begin, block, stack_bytes + MINSIGSTKSZ, PRIORITY_NORMAL, &block->thread);
+    err_t err = os_thread_create(begin, block, area_bytes(&block->attributes), PRIORITY_NORMAL, &block->thread);
     signals_mask(UINT64_MAX, mask);
-    if (err != E_OK) {
-        __atomic_sub_fetch(&living, 1, __ATOMIC_RELAXED);
-        free(block);
-        return err == E_NO_MEMORY || err == E_FULL ? EAGAIN : libc_errno(err);
-    }
-    if (attributes && attributes->detached)
-        pthread_detach(block);
-    return 0;
+    if (err == E_OK)
+        return 0;
+    __atomic_sub_fetch(&living, 1, __ATOMIC_RELAXED);
+    libc_free(block);
+    return EAGAIN;
 }
 
 /* Claims the right to join or detach, once. */
@@ -172,12 +189,10 @@ int pthread_join(pthread_t thread, void **result)
 int pthread_detach(pthread_t thread)
 {
     uint32_t before;
-    struct os_thread *os = thread->thread;
     if (!claim(thread, THREAD_DETACHED, &before))
         return EINVAL;
     if (before & THREAD_ENDED)
-        block_free(thread);
-    os_thread_detach(os);
+        release_detached(thread);
     return 0;
 }
 
@@ -249,45 +264,6 @@ int pthread_setspecific(pthread_key_t key, const void *value)
 void *pthread_getspecific(pthread_key_t key)
 {
     return key < PTHREAD_KEYS_MAX && value_generations[key] == keys[key].generation ? values[key] : NULL;
-}
-
-int pthread_attr_init(pthread_attr_t *attributes)
-{
-    *attributes = (pthread_attr_t){0};
-    return 0;
-}
-
-int pthread_attr_destroy(pthread_attr_t *attributes)
-{
-    return 0;
-}
-
-int pthread_attr_setdetachstate(pthread_attr_t *attributes, int state)
-{
-    if (state != PTHREAD_CREATE_DETACHED && state != PTHREAD_CREATE_JOINABLE)
-        return EINVAL;
-    attributes->detached = state == PTHREAD_CREATE_DETACHED;
-    return 0;
-}
-
-int pthread_attr_getdetachstate(const pthread_attr_t *attributes, int *state)
-{
-    *state = attributes->detached ? PTHREAD_CREATE_DETACHED : PTHREAD_CREATE_JOINABLE;
-    return 0;
-}
-
-int pthread_attr_setstacksize(pthread_attr_t *attributes, size_t bytes)
-{
-    if (bytes < PTHREAD_STACK_MIN)
-        return EINVAL;
-    attributes->stack_bytes = bytes;
-    return 0;
-}
-
-int pthread_attr_getstacksize(const pthread_attr_t *attributes, size_t *bytes)
-{
-    *bytes = attributes->stack_bytes ? attributes->stack_bytes : DEFAULT_STACK_BYTES;
-    return 0;
 }
 
 int pthread_setname_np(pthread_t thread, const char *name)
@@ -371,4 +347,18 @@ void _pthread_cleanup_pop(struct _pthread_cleanup_context *context, int execute)
     cleanups = context->_previous;
     if (execute)
         context->_routine(context->_arg);
+}
+
+void _pthread_cleanup_push_defer(struct _pthread_cleanup_context *context, void (*routine)(void *), void *argument)
+{
+    const int type = cancel_type;
+    cancel_type = PTHREAD_CANCEL_DEFERRED;
+    _pthread_cleanup_push(context, routine, argument);
+    context->_canceltype = type;
+}
+
+void _pthread_cleanup_pop_restore(struct _pthread_cleanup_context *context, int execute)
+{
+    _pthread_cleanup_pop(context, execute);
+    pthread_setcanceltype(context->_canceltype, NULL);
 }

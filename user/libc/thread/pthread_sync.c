@@ -1,4 +1,6 @@
 /* Mutexes, conditions, read-write locks, barriers, spin locks and semaphores, all on the futex locks of libos. */
+#define _GNU_SOURCE
+#include <abi/held_locks.h>
 #include <errno.h>
 #include <os/sync.h>
 #include <pthread.h>
@@ -6,7 +8,9 @@
 #include <unistd.h>
 
 #include "process/process.h"
+#include "thread/robust.h"
 
+#define MUTEX_KIND   0xff
 #define MUTEX_SHARED 0x100   /* in the type of a mutex and its attributes */
 #define COND_SHARED  0x100ul /* in the clock of the attributes */
 
@@ -24,7 +28,7 @@ static struct os_cond *cond_of(unsigned *word)
 
 static int type_of(const pthread_mutex_t *mutex)
 {
-    return mutex->type & ~MUTEX_SHARED;
+    return mutex->type & MUTEX_KIND;
 }
 
 /* After fork, pthread_self() is the same in two processes. */
@@ -38,44 +42,69 @@ static bool is_sharing(int shared)
     return shared == PTHREAD_PROCESS_PRIVATE || shared == PTHREAD_PROCESS_SHARED;
 }
 
+static bool is_time_limit(clockid_t clock, const struct timespec *until)
+{
+    return (clock == CLOCK_REALTIME || clock == CLOCK_MONOTONIC) && timespec_valid(until);
+}
+
 int pthread_mutex_init(pthread_mutex_t *mutex, const pthread_mutexattr_t *attributes)
 {
     *mutex = (pthread_mutex_t){.type = attributes ? attributes->type : PTHREAD_MUTEX_DEFAULT};
     return 0;
 }
 
+/* A robust one may still carry the mark of a dead owner. */
 int pthread_mutex_destroy(pthread_mutex_t *mutex)
 {
-    return __atomic_load_n(&mutex->lock, __ATOMIC_RELAXED) ? EBUSY : 0;
+    return __atomic_load_n(&mutex->lock, __ATOMIC_RELAXED) & HELD_OWNER_MASK ? EBUSY : 0;
 }
 
-/* What locking one's own lock again means. -1: go and lock it. */
-static int own_already(pthread_mutex_t *mutex)
+static bool is_own(const pthread_mutex_t *mutex)
 {
-    if (type_of(mutex) == PTHREAD_MUTEX_NORMAL || __atomic_load_n(&mutex->owner, __ATOMIC_RELAXED) != owner_of(mutex))
-        return -1;
-    if (type_of(mutex) == PTHREAD_MUTEX_ERRORCHECK)
-        return EDEADLK;
-    mutex->depth++;
-    return 0;
+    if (mutex->type & MUTEX_ROBUST)
+        return robust_is_own(mutex);
+    return __atomic_load_n(&mutex->owner, __ATOMIC_RELAXED) == owner_of(mutex);
 }
 
-static int locked(pthread_mutex_t *mutex)
+static bool may_release(const pthread_mutex_t *mutex)
 {
-    if (type_of(mutex) != PTHREAD_MUTEX_NORMAL)
+    return (type_of(mutex) == PTHREAD_MUTEX_NORMAL && !(mutex->type & MUTEX_ROBUST)) || is_own(mutex);
+}
+
+/* Blocks, unless the deadline is DEADLINE_POLL. */
+static int acquire(pthread_mutex_t *mutex, unsigned depth, uint64_t deadline)
+{
+    int error = 0;
+    if (mutex->type & MUTEX_ROBUST)
+        error = robust_lock(mutex, deadline);
+    else if (deadline == DEADLINE_POLL ? !os_mutex_try(lock_of(&mutex->lock))
+                                       : os_mutex_lock_until(lock_of(&mutex->lock), deadline) != E_OK)
+        error = ETIMEDOUT;
+    else if (type_of(mutex) != PTHREAD_MUTEX_NORMAL)
         __atomic_store_n(&mutex->owner, owner_of(mutex), __ATOMIC_RELAXED);
-    mutex->depth = 1;
-    return 0;
+    if (!error || error == EOWNERDEAD)
+        mutex->depth = depth;
+    return error;
+}
+
+static void release(pthread_mutex_t *mutex)
+{
+    if (mutex->type & MUTEX_ROBUST) {
+        robust_unlock(mutex);
+        return;
+    }
+    __atomic_store_n(&mutex->owner, NULL, __ATOMIC_RELAXED);
+    os_mutex_unlock(lock_of(&mutex->lock));
 }
 
 static int lock_until(pthread_mutex_t *mutex, uint64_t deadline)
 {
-    int own = own_already(mutex);
-    if (own >= 0)
-        return own;
-    if (os_mutex_lock_until(lock_of(&mutex->lock), deadline) != E_OK)
-        return ETIMEDOUT;
-    return locked(mutex);
+    if (type_of(mutex) == PTHREAD_MUTEX_NORMAL || !is_own(mutex))
+        return acquire(mutex, 1, deadline);
+    if (type_of(mutex) == PTHREAD_MUTEX_ERRORCHECK)
+        return EDEADLK;
+    mutex->depth++;
+    return 0;
 }
 
 int pthread_mutex_lock(pthread_mutex_t *mutex)
@@ -83,29 +112,31 @@ int pthread_mutex_lock(pthread_mutex_t *mutex)
     return lock_until(mutex, DEADLINE_NEVER);
 }
 
+int pthread_mutex_clocklock(pthread_mutex_t *mutex, clockid_t clock, const struct timespec *until)
+{
+    if (is_time_limit(clock, until))
+        return lock_until(mutex, deadline_of(clock, until));
+    const int error = pthread_mutex_trylock(mutex);
+    return error == EBUSY ? EINVAL : error;
+}
+
 int pthread_mutex_timedlock(pthread_mutex_t *mutex, const struct timespec *until)
 {
-    if (!timespec_valid(until))
-        return pthread_mutex_trylock(mutex) ? EINVAL : 0;
-    return lock_until(mutex, deadline_of(CLOCK_REALTIME, until));
+    return pthread_mutex_clocklock(mutex, CLOCK_REALTIME, until);
 }
 
 int pthread_mutex_trylock(pthread_mutex_t *mutex)
 {
-    int own = own_already(mutex);
-    if (own >= 0)
-        return own == EDEADLK ? EBUSY : own;
-    return os_mutex_try(lock_of(&mutex->lock)) ? locked(mutex) : EBUSY;
+    const int error = lock_until(mutex, DEADLINE_POLL);
+    return error == ETIMEDOUT || error == EDEADLK ? EBUSY : error;
 }
 
 int pthread_mutex_unlock(pthread_mutex_t *mutex)
 {
-    if (type_of(mutex) != PTHREAD_MUTEX_NORMAL && mutex->owner != owner_of(mutex))
+    if (!may_release(mutex))
         return EPERM;
-    if (type_of(mutex) == PTHREAD_MUTEX_RECURSIVE && --mutex->depth)
-        return 0;
-    __atomic_store_n(&mutex->owner, NULL, __ATOMIC_RELAXED);
-    os_mutex_unlock(lock_of(&mutex->lock));
+    if (type_of(mutex) != PTHREAD_MUTEX_RECURSIVE || --mutex->depth == 0)
+        release(mutex);
     return 0;
 }
 
@@ -124,13 +155,13 @@ int pthread_mutexattr_settype(pthread_mutexattr_t *attributes, int type)
 {
     if (type < PTHREAD_MUTEX_NORMAL || type > PTHREAD_MUTEX_ERRORCHECK)
         return EINVAL;
-    attributes->type = type | (attributes->type & MUTEX_SHARED);
+    attributes->type = type | (attributes->type & ~MUTEX_KIND);
     return 0;
 }
 
 int pthread_mutexattr_gettype(const pthread_mutexattr_t *attributes, int *type)
 {
-    *type = attributes->type & ~MUTEX_SHARED;
+    *type = attributes->type & MUTEX_KIND;
     return 0;
 }
 
@@ -167,31 +198,29 @@ int pthread_cond_destroy(pthread_cond_t *cond)
 struct cond_waiter {
     pthread_mutex_t *mutex;
     unsigned depth;
+    int error;
 };
 
 static void lock_again(void *argument)
 {
-    const struct cond_waiter *w = argument;
-    os_mutex_lock(lock_of(&w->mutex->lock));
-    locked(w->mutex);
-    w->mutex->depth = w->depth;
+    struct cond_waiter *w = argument;
+    w->error = acquire(w->mutex, w->depth, DEADLINE_NEVER);
 }
 
 static int cond_wait_until(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t deadline)
 {
-    struct cond_waiter waiter = {mutex, mutex->depth};
+    struct cond_waiter waiter = {mutex, mutex->depth, 0};
     uint32_t seen = __atomic_load_n(&cond->sequence, __ATOMIC_RELAXED);
     err_t err;
-    if (type_of(mutex) != PTHREAD_MUTEX_NORMAL && mutex->owner != owner_of(mutex))
+    if (!may_release(mutex))
         return EPERM;
-    __atomic_store_n(&mutex->owner, NULL, __ATOMIC_RELAXED);
-    os_mutex_unlock(lock_of(&mutex->lock));
+    release(mutex);
     pthread_cleanup_push(lock_again, &waiter);
     blocking_begin();
     err = os_futex_wait(&cond->sequence, seen, deadline);
     blocking_end(err);
     pthread_cleanup_pop(true);
-    return err == E_TIMED_OUT ? ETIMEDOUT : 0;
+    return waiter.error ? waiter.error : err == E_TIMED_OUT ? ETIMEDOUT : 0;
 }
 
 int pthread_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex)
@@ -199,12 +228,15 @@ int pthread_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex)
     return cond_wait_until(cond, mutex, DEADLINE_NEVER);
 }
 
+int pthread_cond_clockwait(pthread_cond_t *cond, pthread_mutex_t *mutex, clockid_t clock, const struct timespec *until)
+{
+    return is_time_limit(clock, until) ? cond_wait_until(cond, mutex, deadline_of(clock, until)) : EINVAL;
+}
+
 int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *mutex, const struct timespec *until)
 {
-    if (!timespec_valid(until))
-        return EINVAL;
     /* A static initialiser leaves the clock at 0, which stands for the real-time clock. */
-    return cond_wait_until(cond, mutex, deadline_of(cond->clock ? cond->clock : CLOCK_REALTIME, until));
+    return pthread_cond_clockwait(cond, mutex, cond->clock ? cond->clock : CLOCK_REALTIME, until);
 }
 
 int pthread_cond_signal(pthread_cond_t *cond)
@@ -266,14 +298,24 @@ int pthread_rwlock_trywrlock(pthread_rwlock_t *lock)
     return rwlock_take(lock, true, DEADLINE_POLL) ? EBUSY : 0;
 }
 
+int pthread_rwlock_clockrdlock(pthread_rwlock_t *lock, clockid_t clock, const struct timespec *until)
+{
+    return is_time_limit(clock, until) ? rwlock_take(lock, false, deadline_of(clock, until)) : EINVAL;
+}
+
 int pthread_rwlock_timedrdlock(pthread_rwlock_t *lock, const struct timespec *until)
 {
-    return timespec_valid(until) ? rwlock_take(lock, false, deadline_of(CLOCK_REALTIME, until)) : EINVAL;
+    return pthread_rwlock_clockrdlock(lock, CLOCK_REALTIME, until);
+}
+
+int pthread_rwlock_clockwrlock(pthread_rwlock_t *lock, clockid_t clock, const struct timespec *until)
+{
+    return is_time_limit(clock, until) ? rwlock_take(lock, true, deadline_of(clock, until)) : EINVAL;
 }
 
 int pthread_rwlock_timedwrlock(pthread_rwlock_t *lock, const struct timespec *until)
 {
-    return timespec_valid(until) ? rwlock_take(lock, true, deadline_of(CLOCK_REALTIME, until)) : EINVAL;
+    return pthread_rwlock_clockwrlock(lock, CLOCK_REALTIME, until);
 }
 
 int pthread_rwlock_unlock(pthread_rwlock_t *lock)

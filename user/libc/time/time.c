@@ -18,6 +18,17 @@ static uint64_t process_ns(void)
     return os_control(os_process(), OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK ? info.cpu_ns : 0;
 }
 
+/* A clock of pthread_getcpuclockid has the thread's handle in its upper half. */
+static int other_thread_time(clockid_t clock, struct timespec *now)
+{
+    struct thread_info info;
+    if ((uint32_t)clock != CLOCK_THREAD_CPUTIME_ID ||
+        os_control((handle_t)(clock >> 32), OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err)
+        return libc_fail(EINVAL);
+    *now = timespec_of_ns(info.cpu_ns);
+    return 0;
+}
+
 int clock_gettime(clockid_t clock, struct timespec *now)
 {
     switch (clock) {
@@ -38,9 +49,16 @@ int clock_gettime(clockid_t clock, struct timespec *now)
         *now = timespec_of_ns(os_clock(CLOCK_ID_THREAD_NS));
         return 0;
     default:
-        errno = EINVAL;
-        return -1;
+        return other_thread_time(clock, now);
     }
+}
+
+int clock_getcpuclockid(pid_t pid, clockid_t *clock)
+{
+    if (pid && pid != getpid())
+        return pid < 0 || getpgid(pid) < 0 ? ESRCH : EPERM;
+    *clock = CLOCK_PROCESS_CPUTIME_ID;
+    return 0;
 }
 
 int clock_getres(clockid_t clock, struct timespec *resolution)
@@ -61,6 +79,11 @@ int gettimeofday(struct timeval *restrict now, void *restrict zone)
     if (now)
         *now = (struct timeval){.tv_sec = (time_t)(ns / NS_PER_S), .tv_usec = (suseconds_t)(ns % NS_PER_S / 1000)};
     return 0;
+}
+
+int settimeofday(const struct timeval *now, const struct timezone *zone)
+{
+    return now ? clock_settime(CLOCK_REALTIME, &(struct timespec){now->tv_sec, now->tv_usec * 1000}) : 0;
 }
 
 uint64_t deadline_of(clockid_t clock, const struct timespec *until)

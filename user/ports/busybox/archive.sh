@@ -4,8 +4,7 @@ port=user/ports/busybox
 cp -r build/third_party/busybox/src/. .
 
 add_hooks() {
-    grep -rl sched_getaffinity coreutils libbb |
-        xargs sed -i "1i #include \"../$port/hooks.h\"" shell/ash.c libbb/lineedit.c editors/awk.c
+    sed -i "1i #include \"../$port/hooks.h\"" shell/ash.c libbb/lineedit.c editors/awk.c
     replace editors/awk.c 'parse_program(s);' 'parse_program(shell_plain_text(s));'
     replace shell/ash.c 'nonblock_immune_read(g_parsefile->pf_fd, buf, IBUFSIZ - 1);' \
         '({ int n = shell_read_script(g_parsefile->pf_fd, buf, IBUFSIZ - 1, g_parsefile->linno);
@@ -74,6 +73,7 @@ describe_platform() {
         'bb_error_msg_and_die("cannot set the date: %s", errno == EBUSY ? "the clock follows an NTP server; run clock" :
             errno == EAGAIN ? "this node has no quorum" : errno == EPERM ? "this needs the admin role" : strerror(errno));'
     delete_lines coreutils/stty.c 'MI_ENTRY("flusho"'
+    replace libbb/xfuncs_printf.c 'chroot(path)' '(errno = ENOSYS)'
     replace include/libbb.h '"PATH=/sbin:/usr/sbin:/bin:/usr/bin"' '"PATH=/bin"'
     replace include/libbb.h '#include <stdarg.h>' $'#include <stdarg.h>\n#define itoa bb_itoa\n#define utoa bb_utoa' # newlib's differ
 }

@@ -17,8 +17,6 @@ int shell_hash_files(char **argv);
 int shell_execute(const char *path, char **argv, char **environment);
 /* waitpid for any child. Reports causes of death that no signal number expresses. */
 int shell_wait(int *status, int options);
-/* For nproc: a process may run on every CPU of its node. */
-int sched_getaffinity(int pid, unsigned long bytes, void *set);
 
 /* script.c: reads commands, without a byte order mark and with CRLF changed to LF. */
 int shell_read_script(int fd, char *to, int room, int line_number);

@@ -25,9 +25,10 @@ enum { PTHREAD_MUTEX_NORMAL, PTHREAD_MUTEX_RECURSIVE, PTHREAD_MUTEX_ERRORCHECK }
 #define PTHREAD_MUTEX_DEFAULT PTHREAD_MUTEX_NORMAL
 
 typedef struct {
-    int detached;
+    unsigned char detached, explicit_policy, policy, priority;
+    unsigned guard_bytes;
     __size_t stack_bytes;
-    struct sched_param schedparam;
+    void *stack; /* the lowest address of a stack that the caller provides */
 } pthread_attr_t;
 
 typedef struct {
@@ -39,14 +40,15 @@ typedef struct {
     int type;
     pthread_t owner; /* recursive and error-checking ones */
     unsigned depth;
+    unsigned health; /* robust ones */
 } pthread_mutex_t;
 #define _PTHREAD_MUTEX_INITIALIZER                                                                                     \
     {                                                                                                                  \
-        0, PTHREAD_MUTEX_NORMAL, 0, 0                                                                                  \
+        0, PTHREAD_MUTEX_NORMAL, 0, 0, 0                                                                               \
     }
 #define PTHREAD_RECURSIVE_MUTEX_INITIALIZER                                                                            \
     {                                                                                                                  \
-        0, PTHREAD_MUTEX_RECURSIVE, 0, 0                                                                               \
+        0, PTHREAD_MUTEX_RECURSIVE, 0, 0, 0                                                                            \
     }
 
 typedef struct {
