@@ -12,7 +12,7 @@ from shoalbench import linux_image
 from shoalcluster import paths
 from shoalcluster.qemu import COUNT_INSTRUCTIONS
 
-TARGET_RATIO = 1.2
+TARGET_RATIO = 1.1
 WORKLOADS = {"speedtest1": "speedtest1 --size 5 /tmp/speed.db", "lua": "lua /bin/workload.lua"}
 SCRIPT = "".join(f"time -f 'RESULT {name} %e %x' {command} > /dev/null\n" for name, command in WORKLOADS.items())
 BUILD = Path(paths.build_folder()).resolve()

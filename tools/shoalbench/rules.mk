@@ -88,3 +88,8 @@ $(LINUX_PROGRAMS)/lua: $(LUA_SRCS) $(LUA_HEADER)
 bench-programs: $(IMAGE) $(BUILD)/ports/sqlite3.stamp $(LINUX_PROGRAMS)/speedtest1 $(LINUX_PROGRAMS)/lua
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.programs
 BENCH_TARGETS += bench-programs
+
+.PHONY: bench-libc
+BENCH_TARGETS += bench-libc
+bench-libc: build
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.libc

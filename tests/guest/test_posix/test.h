@@ -20,7 +20,8 @@ struct test {
 };
 
 /* Each ends with an empty entry. */
-extern const struct test file_tests[], stream_tests[], lock_tests[], text_tests[], argument_tests[], library_tests[];
+extern const struct test file_tests[], stream_tests[], lock_tests[], text_tests[], argument_tests[], library_tests[],
+    runtime_tests[], thread_tests[];
 
 void check(bool good, const char *text, const char *file, int line);
 /* Creates a file with this text and leaves it open for reading and writing. */

@@ -1,0 +1,67 @@
+"""The C library against glibc, its headers against its archives, and programs that bring parts of their own."""
+import os
+import re
+import subprocess
+
+from limits import HANG_S
+from sdk_build import BUILD, TOP, image_with, make
+
+SDK = BUILD / "sdk"
+SOURCES = TOP / "tests/system/programs/libc"
+SEED = os.environ.get("ORACLE_SEED", "1")
+CASES = os.environ.get("ORACLE_CASES", "2000")
+FUNCTION = re.compile(r"^[|`]-FunctionDecl (?!.*(?: implicit | static| inline)).*? (\w+) '", re.MULTILINE)
+
+
+def compile_with_sdk(*words, source=None):
+    make("build/sdk.stamp")
+    done = subprocess.run([SDK / "bin/shoal-cc", *words], input=source, capture_output=True, text=True, timeout=HANG_S)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def public_headers():
+    """Those of newlib's machine/, ssp/ and sys/_* are included by the others."""
+    names = {str(path.relative_to(folder)) for folder in (SDK / "libc").iterdir() for path in folder.rglob("*.h")}
+    return sorted(name for name in names if not name.startswith(("machine/", "ssp/", "sys/_")))
+
+
+def test_every_declared_function_links(tmp_path):
+    make("build/sdk.stamp")
+    headers = [name for name in public_headers() if name != "tgmath.h"]
+    includes = "#define _GNU_SOURCE\n" + "".join(f"#include <{name}>\n" for name in headers)
+    tree = compile_with_sdk("-fsyntax-only", "-fno-builtin", "-Xclang", "-ast-dump", "-fno-color-diagnostics", "-xc", "-",
+                            source=includes)
+    names = sorted(set(FUNCTION.findall(tree)))
+    assert len(names) > 1400 and {"printf", "iconv", "thrd_create", "cacoshl"} <= set(names)
+    (tmp_path / "all.c").write_text(
+        includes + "".join(f"#undef {name}\n" for name in names) +
+        f"void *volatile all[] = {{{', '.join(names)}}};\nint main(int count, char **words) {{ return !all[count]; }}\n")
+    compile_with_sdk("-w", tmp_path / "all.c", "-Wl,--error-limit=0", "-o", tmp_path / "all")
+
+
+def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, node):
+    subprocess.run(["gcc", "-w", "-fno-builtin", *(TOP / "tests/guest/libc_oracle").glob("*.c"), "-lm", "-o", tmp_path / "oracle"],
+                   check=True)
+    with open(tmp_path / "expected", "wb") as expected:
+        subprocess.run([tmp_path / "oracle", SEED, CASES], stdout=expected, check=True, timeout=HANG_S)
+    compile_with_sdk(SOURCES / "own_malloc.c", "-o", tmp_path / "own_malloc")
+    # newlib's headers alone are what an object file of an earlier SDK was compiled with.
+    subprocess.run(["clang", "--target=x86_64-unknown-none-elf", "-nostdlibinc", "-O2", "-isystem", SDK / "libc/newlib",
+                    "-isystem", SDK / "libc/base", "-c", SOURCES / "old_object.c", "-o", tmp_path / "old.o"], check=True)
+    compile_with_sdk(tmp_path / "old.o", "-o", tmp_path / "old_object")
+    programs = [tmp_path / "expected", tmp_path / "own_malloc", tmp_path / "old_object"]
+    cluster = node(build=image_with(tmp_path, programs))
+    cluster.wait_shell(1, HANG_S)
+
+    def say(command):
+        result = cluster.exec(1, command, limit=HANG_S)
+        assert result.status == 0, result.text
+        return result.text
+
+    assert say("own_malloc") == "every block was the program's own\n"
+    assert say("printf 'ab' | TZ=Europe/Berlin old_object") == "ab, end 1, error 0, 11:46 +0200 CEST, intact\n"
+    assert say("TZ=Asia/Kathmandu date -d @0 '+%k:%M %Z'") == " 5:30 +0530\n"
+    report = say(f"libc_oracle {SEED} {CASES} /bin/expected")
+    print(report)
+    assert len(re.findall(r"^\w+: [1-9]\d* compared, 0 differ$", report, re.MULTILINE)) == 11
