@@ -111,6 +111,7 @@ def test_a_reboot_stops_work_cleanly(cluster):
     await_text(cluster, "log --last --node web", "stopping all work for a reboot")
 
 
+@pytest.mark.long
 def test_a_lost_node_leaves_its_last_lines(cluster):
     ok(cluster.ssh(3, "true"))
     cluster.wait_until(lambda: cluster.exec(1, "sleep 1; on 3 true").status == 0, "its lines are sent", HANG_S)
@@ -123,6 +124,7 @@ def test_a_lost_node_leaves_its_last_lines(cluster):
     await_time(cluster, [3], int(shell(cluster, "date +%s")) - time.time())
 
 
+@pytest.mark.long
 def test_the_rack_is_shut_down_and_started(cluster):
     before = events(cluster)
     ok(cluster.ssh(3, "poweroff --all"))
