@@ -8,7 +8,7 @@
 
 #define RESOLVE_NS    (300 * SECOND_NS) /* for which the server's address is used */
 #define RETRY_NS      (2 * SECOND_NS)
-#define CLOCK_WAIT_NS (15 * SECOND_NS) /* after the boot, for the node's name and the right time */
+#define CLOCK_WAIT_NS (60 * SECOND_NS) /* after the boot, for the node's name and the right time */
 #define BURST         16u              /* messages between two pauses: UDP has no flow control */
 #define PAUSE_US      20000
 
