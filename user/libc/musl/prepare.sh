@@ -135,7 +135,7 @@ take_text() {
     # newlib's isblank and isdigit index a table of bytes.
     replace ctype/iswblank.c 'isblank(wc)' "wc == ' ' || wc == 9"
     sed -i 's/\bisdigit(/iswdigit(/g; 1i #include <wctype.h>' stdio/vfw{printf,scanf}.c
-    take locale/iconv{,_close}.c locale/{big5,codepages,gb18030,hkscs,jis0208,ksc,legacychars,revjis}.h
+    take locale/iconv{,_close}.c 'locale/*.h'
     take misc/{basename,dirname,getopt,getopt_long,nftw}.c legacy/{euidaccess,ftw,getpass}.c dirent/versionsort.c
     delete_lines misc/basename.c weak_alias
     delete_lines misc/getopt.c weak_alias
