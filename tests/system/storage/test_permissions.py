@@ -42,9 +42,12 @@ def test_the_group_bits_apply_to_the_users_group(cluster):
 def test_a_closed_directory_hides_its_names(cluster, top):
     user = "allow status read nodes -- on 1"
     shell(cluster, f"mkdir -m 700 {top}/vault; touch {top}/vault/f; ln -s f {top}/vault/link")
-    commands = ["stat vault/f", "stat vault/absent", "readlink -v vault/link", "df vault/f"] + ["fs where vault/f"] * (top == "/data")
-    for command in commands:
+    commands = ["stat vault/f", "stat vault/absent", "readlink -v vault/link", "df vault/f"]
+    for command in commands + ["fs where vault/f"] * (top == "/data"):
         assert "permission denied" in cluster.exec(1, f"(cd {top}; {user} {command})", limit=HANG_S).text.lower(), command
+    if top == "/data":
+        checked = cluster.exec(1, f"{user} fs check /data/vault", limit=HANG_S).text
+        assert "0 damaged\nnot checked for lack of permission: 1" in checked
     shell(cluster, f"{user} stat {top}/vault && chmod 711 {top}/vault && {user} stat {top}/vault/f")
 
 

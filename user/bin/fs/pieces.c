@@ -9,7 +9,7 @@
 #include <string.h>
 
 struct findings {
-    uint64_t files, chunks, degraded, damaged;
+    uint64_t files, chunks, degraded, damaged, denied;
 };
 
 static err_t each_piece(const char *path, bool verify, void (*visit)(const struct fs_piece *, struct findings *),
@@ -90,6 +90,10 @@ static err_t check_file(const char *path, struct findings *total)
         printf("%s: damaged: chunks without a good copy: %lu\n", path, file.damaged);
     else if (file.degraded)
         printf("%s: degraded: pieces short of replicas: %lu\n", path, file.degraded);
+    if (err == E_ACCESS) {
+        total->denied++;
+        return err;
+    }
     total->files++;
     total->chunks += file.chunks;
     total->damaged += err || file.damaged;
@@ -111,8 +115,8 @@ static void check_tree(const char *path, struct findings *total)
             check_tree(child, total);
     }
     if (errno && errno != ENOTDIR && errno != ENOENT) {
+        *(errno == EACCES ? &total->denied : &total->damaged) += 1;
         printf("%s: %s\n", path, strerror(errno));
-        total->damaged++;
     }
     if (directory)
         closedir(directory);
@@ -126,5 +130,7 @@ int check_command(const char *path)
     free(resolved);
     printf("checked %lu files and %lu chunks: %lu degraded, %lu damaged\n", total.files, total.chunks, total.degraded,
            total.damaged);
-    return total.degraded || total.damaged;
+    if (total.denied)
+        printf("not checked for lack of permission: %lu\n", total.denied);
+    return total.degraded || total.damaged || total.denied;
 }
