@@ -2,6 +2,7 @@
 #include "load.h"
 
 #include <os/service.h>
+#include <os/sync.h>
 #include <os/syscall.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -53,21 +54,17 @@ bool client_goes_on(struct client *c, uint32_t think_ms)
 
 /* ---- telling ---- */
 
-/* Threads take turns. A mutex lets busy clients on a slow console starve the watcher. */
 static void write_line(const char *line, size_t bytes)
 {
-    static uint32_t tickets, turn;
-    uint32_t ticket = __atomic_fetch_add(&tickets, 1, __ATOMIC_SEQ_CST);
-    for (uint32_t now; (now = __atomic_load_n(&turn, __ATOMIC_SEQ_CST)) != ticket;)
-        os_futex_wait(&turn, now, DEADLINE_NEVER);
+    static struct os_mutex lock; /* lines are not mixed */
+    os_mutex_lock(&lock);
     for (size_t done = 0; done < bytes;) {
         ssize_t count = write(1, line + done, bytes - done);
         if (count <= 0)
             break;
         done += (size_t)count;
     }
-    if (__atomic_add_fetch(&turn, 1, __ATOMIC_SEQ_CST) != __atomic_load_n(&tickets, __ATOMIC_SEQ_CST))
-        os_futex_wake(&turn, UINT32_MAX);
+    os_mutex_unlock(&lock);
 }
 
 /* What does not fit into a line is an error of this program: it is cut, and whoever reads it sees that. */
