@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <jobs/store.h>
-#include <os/account.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -37,7 +36,7 @@ int store_restrict(int fd, uint32_t reader)
     if (fstat(fd, &status) != 0)
         return errno;
     gid_t group = user_is_account(reader) ? reader : OWNER_USER_ROLE;
-    if (status.st_gid == group || os_account() != OWNER_ADMIN)
+    if (status.st_gid == group || geteuid() != OWNER_ADMIN)
         return 0;
     return fchown(fd, OWNER_ADMIN, group) == 0 ? 0 : errno;
 }
