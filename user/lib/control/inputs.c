@@ -1,10 +1,13 @@
 /* Decides which files travel with a job: its program, an interpreter's script, and the `file` options. A task sees its
  * copy under the file's own path. An argument that names the file is replaced by the path of the copy all the same,
  * which nodes of release 0.2 need. */
+#include <abi/info.h>
 #include <abi/mounts.h>
+#include <abi/roles.h>
 #include <base/saved_text.h>
 #include <errno.h>
 #include <jobs/store.h>
+#include <os/startup.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -338,8 +341,11 @@ bool inputs_add_paths(struct control_submission *s)
 
 err_t inputs_upload(struct control_submission *s)
 {
+    struct handle_info role = {0}; /* geteuid() does not tell the two roles apart */
+    (void)os_handle_info(os_startup_handle(STARTUP_CONTROL), &role);
     for (const struct input *input = s->inputs; input < s->inputs + s->input_count; input++) {
-        int error = input->hash[0] ? store_put_input(input->hash, input->path, s->draft.spec.token) : 0;
+        int error =
+            input->hash[0] ? store_put_input(input->hash, input->path, badge_user(role.badge), s->draft.spec.token) : 0;
         if (error)
             return control_fail(s->control, E_IO, "cannot store %s in " STORE_MOUNT ": %s", input->path,
                                 error == EBADMSG ? "it changed while it was read" : strerror(error));

@@ -107,14 +107,14 @@ void store_input_path(const char *hash, char path_out[STORE_PATH_MAX])
 
 /* The owner of a copy can change it, so a submitter relies only on its own or an admin's. If another has taken the name
  * HASH, it uses HASH.USER, or else HASH.TOKEN. Returns 0 if that copy exists, and ENOENT if it is to be stored. */
-static int choose_copy(const char *hash, uint64_t token, char path_out[STORE_PATH_MAX])
+static int choose_copy(const char *hash, uint32_t user, uint64_t token, char path_out[STORE_PATH_MAX])
 {
-    const uint64_t suffixes[] = {geteuid(), token};
+    const uint64_t suffixes[] = {user, token};
     struct stat status;
     store_input_path(hash, path_out);
     size_t length = strlen(path_out);
     for (size_t tried = 0; stat(path_out, &status) == 0; tried++) {
-        if (status.st_uid == geteuid() || status.st_uid == OWNER_ADMIN)
+        if (status.st_uid == user || status.st_uid == OWNER_ADMIN)
             return 0;
         if (tried == sizeof suffixes / sizeof suffixes[0])
             return EEXIST;
@@ -123,10 +123,10 @@ static int choose_copy(const char *hash, uint64_t token, char path_out[STORE_PAT
     return errno;
 }
 
-int store_put_input(const char *hash, const char *path, uint64_t token)
+int store_put_input(const char *hash, const char *path, uint32_t user, uint64_t token)
 {
     char stored[STORE_PATH_MAX], partial[STORE_PATH_MAX];
-    int found = choose_copy(hash, token, stored);
+    int found = choose_copy(hash, user, token, stored);
     if (found != ENOENT)
         return found;
     snprintf(partial, sizeof partial, INPUTS "/partial-%llx", (unsigned long long)token);
