@@ -2,8 +2,10 @@
  * before it raises #NM.
  *
  * - A user thread runs either with its own state loaded, or with the initial state loaded and CR0.TS set.
- * - After a use (#NM) its state is loaded at its next EAGER_SWITCHES switches. Then it has to use the registers again,
- *   so that a thread that only exchanges messages pays nothing.
+ * - After a use (#NM) a server's state is loaded at its next EAGER_SWITCHES switches. Then it has to use the registers
+ *   again, so that a thread that only exchanges messages pays nothing.
+ * - A program's state is loaded at every switch after its first use. Signal handlers and dynamic linkers use XSAVE and
+ *   XRSTOR, which ignore CR0.TS in QEMU.
  * - A kernel thread leaves the registers as they are; they were saved when their owner left the CPU.
  * - CR0.TS is set exactly while fpu_owner is NULL. The pointer is only compared: its thread may be gone. */
 #include "fpu.h"
@@ -132,7 +134,7 @@ bool fpu_use(void)
         return false;
     if (!is_loaded(m, t))
         give_registers(m, t);
-    t->fpu_credit = EAGER_SWITCHES;
+    t->fpu_credit = m->cpu.aspace->domain ? UINT64_MAX : EAGER_SWITCHES;
     return true;
 }
 

@@ -36,6 +36,24 @@ static void handlers_preserve_registers(void)
     CHECK(sum * 2 == (double)count);
 }
 
+/* With a varying number of switches between two signals, so that one finds each state of the kernel's FPU switching. */
+static void switch_often(int number)
+{
+    for (int i = seen[number]++ % 11; i > 0; i--)
+        kill(getppid(), 0);
+}
+
+static void registers_survive_many_signals(void)
+{
+    double sum = 0;
+    long count = 0;
+    signal(SIGALRM, switch_often);
+    every_ms(10);
+    for (; seen[SIGALRM] < 100; count++)
+        sum += 0.5;
+    CHECK(sum * 2 == (double)count);
+}
+
 static void write_numbers(void)
 {
     every_ms(5);
@@ -240,6 +258,7 @@ const struct test_case signal_cases[] = {
     CASE(chosen_user_ids_own_files),
     CASE(messages_are_queued_by_priority),
     CASE(handlers_preserve_registers),
+    CASE(registers_survive_many_signals),
     CASE(restarted_calls_lose_no_data),
     CASE(blocking_calls_are_interrupted),
     CASE(blocked_signals_wait),
