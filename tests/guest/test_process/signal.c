@@ -36,21 +36,22 @@ static void handlers_preserve_registers(void)
     CHECK(sum * 2 == (double)count);
 }
 
-/* With a varying number of switches between two signals, so that one finds each state of the kernel's FPU switching. */
-static void switch_often(int number)
+static void signal_parent_often(void)
 {
-    for (int i = seen[number]++ % 11; i > 0; i--)
-        kill(getppid(), 0);
+    for (;; usleep(1000))
+        kill(getppid(), SIGUSR1);
 }
 
+/* The sender takes the processor, so each signal meets this process just after a switch. */
 static void registers_survive_many_signals(void)
 {
     double sum = 0;
     long count = 0;
-    signal(SIGALRM, switch_often);
-    every_ms(10);
-    for (; seen[SIGALRM] < 100; count++)
+    count_signal(SIGUSR1, SA_RESTART);
+    pid_t sender = in_child(signal_parent_often);
+    for (; seen[SIGUSR1] < 100; count++)
         sum += 0.5;
+    CHECK(kill(sender, SIGKILL) == 0 && waitpid(sender, NULL, 0) == sender);
     CHECK(sum * 2 == (double)count);
 }
 
