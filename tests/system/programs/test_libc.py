@@ -41,8 +41,8 @@ def test_every_declared_function_links(tmp_path):
 
 
 def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, node):
-    subprocess.run(["gcc", "-w", "-fno-builtin", *(TOP / "tests/guest/libc_oracle").glob("*.c"), "-lm", "-o", tmp_path / "oracle"],
-                   check=True)
+    sources = (TOP / "tests/guest/libc_oracle").glob("*.c")
+    subprocess.run(["gcc", "-w", "-fno-builtin", *sources, "-lm", "-o", tmp_path / "oracle"], check=True)
     with open(tmp_path / "expected", "wb") as expected:
         subprocess.run([tmp_path / "oracle", SEED, CASES], stdout=expected, check=True, timeout=HANG_S)
     compile_with_sdk(SOURCES / "own_malloc.c", "-o", tmp_path / "own_malloc")

@@ -3,8 +3,8 @@
 #include <abi/mounts.h>
 #include <fcntl.h>
 #include <idl/names.h>
-#include <os/syscall.h>
 #include <limits.h>
+#include <os/syscall.h>
 #include <reent.h>
 #include <shoal/mounts.h>
 #include <stdarg.h>
