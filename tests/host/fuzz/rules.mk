@@ -22,7 +22,8 @@ FUZZ_CFLAGS = $(HOST_CFLAGS) \
   -Iabi/include $(foreach l,base wire raft tables seal link node sched,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
   $(IMAGES_INCLUDE) -Iuser/servers/images -Ikernel/include -Itests/host/include -Itests/host/node -I$(GEN) -I$(FUZZ) -isystem $(THIRD)/bearssl/src/inc
 $(addprefix $(FUZZ)/obj/,tests/host/fuzz/fuzz_gpt.o tests/host/fuzz/fuzz_backup.o user/bin/shoal/backup_file.o): \
-  FUZZ_CFLAGS += -iquote user/servers/disks -iquote user/bin/shoal -Iuser/lib/control/include -Iuser/sdk/include -Iuser/libos/include
+  FUZZ_CFLAGS += -iquote user/servers/disks -iquote user/bin/shoal -Iuser/lib/control/include -Iuser/lib/cli/include \
+  -Iuser/sdk/include -Iuser/libos/include
 FUZZ_OBJECTS := $(FUZZ_SOURCES:%.c=$(FUZZ)/obj/%.o)
 FUZZ_PROGRAMS := $(FUZZ_NAMES:%=$(FUZZ)/fuzz_%)
 
