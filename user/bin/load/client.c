@@ -9,7 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LINE_MAX 3000u
+#define LINE_MAX      3000u
+#define BACKLOG_BYTES (32u << 10)
 
 /* ---- drawing ---- */
 
@@ -54,25 +55,59 @@ bool client_goes_on(struct client *c, uint32_t think_ms)
 
 /* ---- telling ---- */
 
-static void write_line(const char *line, size_t bytes)
+static struct os_mutex console; /* lines are not mixed */
+
+/* The watcher's lines go before all later ones. It does not wait for a busy console, which would pass for a silent
+ * watch. */
+static struct {
+    struct os_mutex lock;
+    size_t bytes;
+    char text[BACKLOG_BYTES];
+} backlog;
+
+static void write_all(const char *text, size_t bytes)
 {
-    static struct os_mutex lock; /* lines are not mixed */
-    os_mutex_lock(&lock);
     for (size_t done = 0; done < bytes;) {
-        ssize_t count = write(1, line + done, bytes - done);
+        ssize_t count = write(1, text + done, bytes - done);
         if (count <= 0)
             break;
         done += (size_t)count;
     }
-    os_mutex_unlock(&lock);
+}
+
+static bool add_to_backlog(const char *line, size_t bytes)
+{
+    os_mutex_lock(&backlog.lock);
+    bool fits = backlog.bytes + bytes <= sizeof backlog.text;
+    if (fits) {
+        memcpy(backlog.text + backlog.bytes, line, bytes);
+        backlog.bytes += bytes;
+    }
+    os_mutex_unlock(&backlog.lock);
+    return fits;
+}
+
+static void write_line(const char *line, size_t bytes)
+{
+    static char earlier[BACKLOG_BYTES];
+    os_mutex_lock(&console);
+    os_mutex_lock(&backlog.lock);
+    size_t earlier_bytes = backlog.bytes;
+    memcpy(earlier, backlog.text, earlier_bytes);
+    backlog.bytes = 0;
+    os_mutex_unlock(&backlog.lock);
+    write_all(earlier, earlier_bytes);
+    write_all(line, bytes);
+    os_mutex_unlock(&console);
 }
 
 /* What does not fit into a line is an error of this program: it is cut, and whoever reads it sees that. */
-static void finish_line(char *line, int used)
+static void finish_line(char *line, int used, bool is_watcher)
 {
     size_t bytes = used < (int)LINE_MAX - 2 ? (size_t)used : LINE_MAX - 2;
     line[bytes++] = '\n';
-    write_line(line, bytes);
+    if (!is_watcher || !add_to_backlog(line, bytes))
+        write_line(line, bytes);
 }
 
 void say(const char *format, ...)
@@ -82,7 +117,7 @@ void say(const char *format, ...)
     va_start(list, format);
     int used = vsnprintf(line, sizeof line - 2, format, list);
     va_end(list);
-    finish_line(line, used);
+    finish_line(line, used, false);
 }
 
 static void tell(const struct client *c, const char *type, const char *parts, va_list list)
@@ -92,7 +127,7 @@ static void tell(const struct client *c, const char *type, const char *parts, va
                         type, (unsigned long long)os_clock(CLOCK_ID_MONOTONIC_NS));
     used += vsnprintf(line + used, sizeof line - (size_t)used - 3, parts, list);
     used += snprintf(line + used, sizeof line - (size_t)used - 1, "}");
-    finish_line(line, used);
+    finish_line(line, used, c->is_watcher);
 }
 
 void client_begin(struct client *c, const char *parts, ...)

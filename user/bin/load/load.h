@@ -29,6 +29,7 @@ struct client {
     uint32_t operation;  /* of the newest */
     uint32_t generation; /* of the keys that it works on */
     uint64_t random;
+    bool is_watcher;
 };
 
 extern struct load {

@@ -30,6 +30,7 @@ void watch_run(void *argument)
     struct client *c = argument;
     uint64_t revision = 0, next, oldest;
     uint32_t part = 0, next_part, length;
+    c->is_watcher = true;
     while (client_goes_on(c, 0)) {
         err_t err = cluster_watch_next(load.cluster, os_deadline_ms(CALL_MS), CLUSTER_WATCH_KEYS, revision, part, "g/",
                                        &next, &next_part, &oldest, changes, sizeof changes, &length);
