@@ -92,7 +92,8 @@ def test_jobs_belong_to_their_account(cluster, alice, bob, user):
     for other in (bob, user):
         assert refused(other("job logs hers"))
         assert refused(other("ls /data/.jobs/blobs"))
-        seen = other("job show hers; job show --json hers; get --prefix .shoal/; grep -ars sword /data; on all grep -ars sword /tmp")
+        seen = other("job show hers; job show --json hers; get --prefix .shoal/; "
+                     "grep -ars sword /data; on all grep -ars sword /tmp")
         assert b"sword" not in seen.stdout
     assert refused(alice("for file in /data/.jobs/history/specs/*.40000; do echo >>$file; done"))
     assert "swordfish" in ok(alice("job logs hers"))

@@ -147,7 +147,8 @@ def test_failed_ranks_are_retried_and_jobs_removed(cluster, api, user):
 
 def test_a_service_is_updated_and_one_rank_stopped(cluster, api, user):
     def settled(field):
-        return cluster.wait_until(lambda: (job := user("GET", "/v1/jobs/svc"))["update"] == "done" and job, "updated", HANG_S)[field]
+        cluster.wait_until(lambda: user("GET", "/v1/jobs/svc")["update"] == "done", "the update is done", HANG_S)
+        return user("GET", "/v1/jobs/svc")[field]
 
     user("POST", "/v1/jobs", {"name": "svc", "restart": "always", "env": {"A": "1"}, "command": ["sleep", "999"]}, expect=201)
     assert user("POST", "/v1/jobs/svc/update", {"env": {"B": "2"}})["update"] == "rolling"
@@ -198,7 +199,8 @@ def test_processes_are_listed_and_signalled(cluster, api, user):
 def test_backup_and_versions(cluster, api, user):
     api("PUT", "/v1/files/tmp/tables.bak", api("GET", "/v1/backup"), expect=201)
     assert "intact" in shell(cluster, "restore --check /tmp/tables.bak")
-    assert user("GET", "/v1/upgrade") == api("POST", "/v1/upgrade/finalize") == json.loads(shell(cluster, "upgrade status --json"))
+    printed = json.loads(shell(cluster, "upgrade status --json"))
+    assert user("GET", "/v1/upgrade") == api("POST", "/v1/upgrade/finalize") == printed
     for method, path in [("GET", "backup"), ("POST", "upgrade"), ("POST", "upgrade/finalize")]:
         user(method, f"/v1/{path}", expect=403)
     api("POST", "/v1/upgrade?node=none", expect=404)
