@@ -15,6 +15,7 @@ struct connection {
     struct connection *next;
     struct channel channel;
     struct peer_address address;
+    uint32_t accepted_from; /* IPv4 */
     bool closed, sending;
     struct queue queue;
     struct event changed;
@@ -115,12 +116,14 @@ static void dial_task(void *argument)
     destroy(c);
 }
 
-/* A greeting can be a replay. The first record proves that the peer has the key. */
+/* A greeting can be a replay. The first record proves that the peer has the key. A removed node has the key too,
+ * and its number may be another's by now, so the address must be the one of that number. */
 static void accepted_task(void *argument)
 {
     struct connection *c = argument;
     struct envelope *first;
     bool proven = !channel_greet(&c->channel, false) && !cluster_find_peer(c->channel.node, &c->address) &&
+                  c->address.ipv4 == c->accepted_from &&
                   !channel_receive(&c->channel, host_now() + RPC_PATIENCE, &first);
     unauthenticated--;
     if (proven) {
@@ -189,7 +192,7 @@ static err_t open_listener(handle_t *listener)
 static err_t accept_one(handle_t listener)
 {
     struct connection *c = allocate(sizeof *c);
-    err_t err = UNLOCKED(socket_accept(listener, DEADLINE_NEVER, &c->channel.socket, NULL, NULL));
+    err_t err = UNLOCKED(socket_accept(listener, DEADLINE_NEVER, &c->channel.socket, &c->accepted_from, NULL));
     if (!err && unauthenticated < UNAUTHENTICATED_MAX && task_start(accepted_task, c) == E_OK)
         unauthenticated++;
     else
