@@ -1,4 +1,5 @@
 """Machines with a shell: with every number of CPUs, without disk or card, through power cuts and restarts."""
+import json
 import os
 import pty
 import re
@@ -32,7 +33,7 @@ def test_clocks_drift_as_the_configuration_says(start):
     cluster = start(nodes=2, conf=[(1, "clock_ppm = 5000"), (2, "clock_ppm = -5000")])
 
     def seconds(node):
-        return float(cluster.exec(node, "date +%s.%N", limit=HANG_S).text)
+        return json.loads(cluster.exec(node, "status --json", limit=HANG_S).text)["uptime_ms"] / 1000
 
     for node, ppm in ((1, "5000"), (2, "-5000")):
         cluster.wait_shell(node, HANG_S)
