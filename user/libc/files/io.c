@@ -43,8 +43,11 @@ static err_t read_bulk(struct open_file *file, uint64_t offset, void *to, size_t
 static err_t read_some(struct open_file *file, uint64_t offset, void *to, size_t bytes, uint32_t *count_out)
 {
     uint32_t inline_bytes = bytes < FILE_READ_DATA_MAX ? (uint32_t)bytes : FILE_READ_DATA_MAX;
-    if (bytes > FILE_READ_DATA_MAX && file->kind != FILE_COUNTER && transfer_take())
-        return read_bulk(file, offset, to, bytes, count_out);
+    if (bytes > FILE_READ_DATA_MAX && file->kind != FILE_COUNTER && transfer_take()) {
+        err_t err = read_bulk(file, offset, to, bytes, count_out);
+        if (err != E_BAD_SYSCALL) /* a small server may have only the inline call */
+            return err;
+    }
     return file_read(file->handle, DEADLINE_NEVER, offset, inline_bytes, to, inline_bytes, count_out);
 }
 
@@ -52,7 +55,10 @@ static err_t write_through(const struct os_memory *memory, struct open_file *fil
                            size_t bytes, uint32_t *count_out)
 {
     memcpy(memory->at, from, bytes);
-    return file_write_bulk(file->handle, DEADLINE_NEVER, offset, memory->handle, 0, bytes, count_out);
+    err_t err = file_write_bulk(file->handle, DEADLINE_NEVER, offset, memory->handle, 0, bytes, count_out);
+    if (err != E_BAD_SYSCALL) /* as in read_some */
+        return err;
+    return file_write(file->handle, DEADLINE_NEVER, offset, from, FILE_WRITE_DATA_MAX, count_out);
 }
 
 /* An append is atomic only as one message. The transfer Memory may stay busy for any time, with a read from a pipe, so
