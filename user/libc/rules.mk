@@ -35,7 +35,7 @@ NEWLIB_REPAIRED := $(addprefix $(LIBC)/newlib/,mallocr.o strerror.o strsignal.o)
 $(LIBC)/newlib/mallocr.o: REPAIR_FLAGS := -fno-builtin -DINTERNAL_NEWLIB -D_LIBC \
   $(addprefix -DDEFINE_,MALLOC FREE REALLOC MEMALIGN MALLINFO MALLOC_STATS MALLOC_USABLE_SIZE MALLOPT) \
   $(foreach name,malloc free realloc memalign,-D_$(name)_r=heap_$(name)) '-D_stderr_r(thread)=stderr'
-$(NEWLIB_REPAIRED): $(LIBC)/newlib/%.o: user/libc/repair.sh tools/build/edit_source.sh $(NEWLIB_STAMP) $(FLAGS)
+$(NEWLIB_REPAIRED): $(LIBC)/newlib/%.o: user/libc/repair.sh user/libc/rules.mk tools/build/edit_source.sh $(NEWLIB_STAMP) $(FLAGS)
 	@mkdir -p $(@D)
 	@$< $(THIRD)/newlib/src/newlib/libc $(@:.o=.c)
 	@$(CLANG) $(USER_CFLAGS) -w -D_COMPILING_NEWLIB -DREENTRANT_SYSCALLS_PROVIDED -DMISSING_SYSCALL_NAMES $(REPAIR_FLAGS) \
