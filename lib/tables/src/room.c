@@ -5,6 +5,7 @@
 /* What records.c writes of a row beside its texts, with the head of the record. */
 #define OF_HEAD     160u /* and the end */
 #define OF_NODE     253u
+#define OF_RENAME   36u /* more of a node, from level 4 on */
 #define OF_SESSION  53u
 #define OF_KEY      25u
 #define OF_NAME     27u
@@ -21,7 +22,8 @@
 
 uint64_t tables_snapshot_most(const struct tables *t)
 {
-    return OF_HEAD + NODES_MAX * OF_NODE + (uint64_t)t->sessions.count * OF_SESSION + (uint64_t)t->keys.count * OF_KEY +
+    const uint64_t of_node = OF_NODE + (t->level >= 4 ? OF_RENAME : 0);
+    return OF_HEAD + NODES_MAX * of_node + (uint64_t)t->sessions.count * OF_SESSION + (uint64_t)t->keys.count * OF_KEY +
            t->keys.name_bytes + t->value_bytes + (uint64_t)t->names.count * OF_NAME + t->names.name_bytes +
            (uint64_t)t->locks.count * OF_LOCK + t->locks.name_bytes + (uint64_t)t->requests.count * OF_REQUEST +
            (uint64_t)t->jobs.count * OF_JOB + (uint64_t)t->instances * OF_INSTANCE +
