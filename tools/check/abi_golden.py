@@ -39,7 +39,7 @@ def record_fields(node, prefix=""):
             inner_records[child["id"]] = child
         elif child["kind"] == "FieldDecl":
             name = child.get("name")
-            unnamed = "unnamed" in child["type"]["qualType"]
+            unnamed = not name or "unnamed" in child["type"]["qualType"]
             if name and not child["type"]["qualType"].endswith("[]"):  # a flexible array has no size
                 yield prefix + name
             if unnamed and last_record is not None and "[" not in child["type"]["qualType"]:

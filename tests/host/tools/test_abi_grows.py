@@ -7,12 +7,21 @@ import check
 from shoalcluster import paths
 
 INPUT_STRING = re.compile(r"(op \S+ in string \w+)\[(\d+)\]")
+FAILURES = re.compile(r"(op \S+ fail) (.*)")
+
+
+def has_more_failures(line, current):
+    """A failure that was reported as another may get its own error."""
+    was = FAILURES.fullmatch(line)
+    return bool(was) and any(
+        now and now[1] == was[1] and set(now[2].split(", ")) > set(was[2].split(", "))
+        for now in map(FAILURES.fullmatch, current))
 
 
 def is_kept(line, current):
     """A server may come to accept a longer string: the limit is not on the wire."""
     was = INPUT_STRING.fullmatch(line)
-    return line in current or bool(was) and any(
+    return line in current or has_more_failures(line, current) or bool(was) and any(
         now and now[1] == was[1] and int(now[2]) > int(was[2]) for now in map(INPUT_STRING.fullmatch, current))
 
 
