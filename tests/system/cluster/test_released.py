@@ -52,11 +52,18 @@ def released_part(now, then):
     return now
 
 
+def identity(certificate):
+    """The subject and the key."""
+    return ok(run("openssl", "x509", "-noout", "-subject", "-pubkey", stdin=certificate.encode()))
+
+
 def check_answers(cluster, node, printed):
     for question, then in printed.items():
         now = shell(cluster, question, node)
         if question.endswith("--json"):
             assert released_part(json.loads(now), json.loads(then)) == json.loads(then), question
+        elif question == "access certificate":
+            assert identity(now) == identity(then)
         else:
             assert now == then, question
 
@@ -68,7 +75,8 @@ def check_credentials(cluster, recorded, answers):
            "-oBatchMode=yes", "-oHostKeyAlias=node", f"-oUserKnownHostsFile={hosts}", "127.0.0.1"]
     assert ok(run(*ssh, "get colour")) == "blue\n"
     assert run(*ssh, "key show").returncode == 1
-    assert Api(cluster, token=answers["token"])("GET", "/v1/keys/colour")["value"] == "blue"
+    api = Api(cluster, token=answers["token"], authority=answers["printed"]["access certificate"])
+    assert api("GET", "/v1/keys/colour")["value"] == "blue"
     return ssh
 
 

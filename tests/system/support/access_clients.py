@@ -93,8 +93,8 @@ def check_against_openapi(method, path, status, body):
 class Api:
     """One HTTPS connection that verifies the node's certificate, and every JSON response against the OpenAPI file."""
 
-    def __init__(self, cluster, node=1, token=None):
-        context = ssl.create_default_context(cadata=shell(cluster, "access certificate", node))
+    def __init__(self, cluster, node=1, token=None, authority=None):
+        context = ssl.create_default_context(cadata=authority or shell(cluster, "access certificate", node))
         self.connection = http.client.HTTPSConnection("127.0.0.1", cluster.forward(node, 443), context=context, timeout=HANG_S)
         self.cluster = cluster
         self.token = token or cluster.token()
