@@ -3,7 +3,7 @@ import sys
 
 from .process import figure, report, run_alone
 
-TARGET_RATIO = 2  # regions are in a balanced tree, which is twice as deep at 20,000 as at 100
+TARGET_RATIO = 1.5
 MANY = {"mmap": 20000, "pthread_create": 4000}
 
 
