@@ -2,9 +2,11 @@
  *
  * A zone NAME is the file /usr/share/zoneinfo/NAME or, if that is missing, an entry of the bundle's pack. The pack is a
  * header, its entries, and the TZif files that they point to; tools/build/pack_zones.py writes it. */
+#include <abi/mounts.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <shoal/mounts.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -103,7 +105,7 @@ static void *read_zone(const char *path, size_t *bytes_out)
     if (fd >= 0 && fstat(fd, &status) == 0)
         zone = read_part(fd, 0, *bytes_out = (size_t)status.st_size);
     else if (fd < 0 && strncmp(path, ZONE_FOLDER, strlen(ZONE_FOLDER)) == 0 &&
-             (fd = open(PACK_PATH, O_RDONLY | O_CLOEXEC)) >= 0)
+             (fd = open(shoal_root() ? MOUNT_OUTSIDE PACK_PATH : PACK_PATH, O_RDONLY | O_CLOEXEC)) >= 0)
         zone = read_packed(fd, path + strlen(ZONE_FOLDER), bytes_out);
     if (fd >= 0)
         close(fd);
