@@ -2,6 +2,7 @@
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/resource.h>
@@ -232,6 +233,12 @@ LINUX_CALL(sched_setscheduler, pid_t thread, int policy, const int *priority)
 LINUX_CALL(sched_setparam, pid_t thread, const int *priority)
 {
     return linux_sched_setscheduler(thread, POLICY_OTHER, priority);
+}
+
+LINUX_CALL(sched_rr_get_interval, pid_t thread, struct timespec *interval)
+{
+    const long error = linux_sched_getscheduler(thread);
+    return error ? error : result(sched_rr_get_interval(0, OUT(interval)));
 }
 
 LINUX_CALL(sched_getparam, pid_t thread, int *priority)
