@@ -62,6 +62,8 @@ def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, nod
     assert say("own_malloc") == "every block was the program's own\n"
     assert say("printf 'ab' | TZ=Europe/Berlin old_object") == "ab, end 1, error 0, 11:46 +0200 CEST, intact\n"
     assert say("TZ=Asia/Kathmandu date -d @0 '+%k:%M %Z'") == " 5:30 +0530\n"
+    assert say("mkdir -p /tmp/d/a /tmp/d/b && stat -c %h /tmp/d /bin").split() == ["4", "2"]
+    assert int(say("stat -c %h /")) == 2 + len(say("ls -1p / | grep /").split())
     report = say(f"libc_oracle {SEED} {CASES} /bin/expected")
     print(report)
     assert len(re.findall(r"^\w+: [1-9]\d* compared, 0 differ$", report, re.MULTILINE)) == 11
