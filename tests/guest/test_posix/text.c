@@ -28,6 +28,8 @@ static void formats(void)
 
 static void patterns(void)
 {
+    char fields[] = "a,", *rest = fields;
+    CHECK(strsep(&rest, ",") == fields && strsep(&rest, ",") == fields + 2 && !rest);
     regex_t regex;
     regmatch_t match[2];
     CHECK(fnmatch("[[:digit:]]", "7", 0) == 0 && fnmatch("*", "a/b", FNM_PATHNAME) == FNM_NOMATCH);

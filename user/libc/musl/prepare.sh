@@ -21,6 +21,7 @@ rename() {
 
 take_internals() {
     local header
+    take string/strsep.c # newlib's drops an empty last field
     take internal/{floatscan,intscan,shgetc}.[ch] internal/{atomic,complex_impl,libm}.h
     cp -p "$musl"/arch/x86_64/atomic_arch.h "$musl"/arch/generic/fp_arch.h internal
     cp -p "$musl"/src/internal/stdio_impl.h include/musl

@@ -127,7 +127,7 @@ static uint64_t select_nodes(char *list, const struct cluster_node *members)
         selected |= (uint64_t)(members[i].node != 0) << i;
     if (selected)
         return selected;
-    for (const char *word; (word = strsep(&list, ","));) {
+    for (const char *word; (word = strsep(&list, ",")) && (*word || list || !selected);) { /* a comma may end it */
         uint32_t node = cluster_node_number(word);
         if (node < 1 || node > NODES_MAX || !members[node - 1].node)
             return fail("'%s' is not a node; `nodes` lists them", word), 0;
