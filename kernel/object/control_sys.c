@@ -10,8 +10,8 @@ struct control_row {
     err_t (*function)(struct control *c);
 };
 
-/* An operation's number is its type and a count. */
-static const struct control_row rows[OBJECT_TYPES][OPS_OF_A_TYPE] = {
+/* An operation's number is its type and a count. The spare row and column are for arch_index_below(). */
+static const struct control_row rows[OBJECT_TYPES + 1][OPS_OF_A_TYPE + 1] = {
 #define OP(name, type, number, right, text) [OBJECT_##type][(number)&0xff] = {right, control_##name},
 #include <abi/../../ops.def>
 #undef OP
@@ -31,14 +31,17 @@ static bool answers_for_ended(uint64_t op)
 
 err_t sys_control(struct trap_frame *f)
 {
+    static const uint32_t types = OBJECT_TYPES, counts = OPS_OF_A_TYPE;
     uint64_t op = f->rsi;
+    uint32_t type = (uint32_t)(op >> 8), count = op & 0xff;
     struct control c = {.self = thread_current()->process, .a = f->rdx, .b = f->r10, .c = f->r8, .d = f->r9};
     f->rdx = 0;
-    if (op >> 8 >= OBJECT_TYPES || (op & 0xff) >= OPS_OF_A_TYPE || !rows[op >> 8][op & 0xff].function)
+    if (op >> 32 || !arch_index_below(&type, &types) || !arch_index_below(&count, &counts) ||
+        !rows[type][count].function)
         return E_BAD_SYSCALL;
-    const struct control_row *row = &rows[op >> 8][op & 0xff];
+    const struct control_row *row = &rows[type][count];
     struct handle_entry *e;
-    err_t err = handle_decode_any(c.self, f->rdi, (enum object_type)(op >> 8), row->right, &e);
+    err_t err = handle_decode_any(c.self, f->rdi, (enum object_type)type, row->right, &e);
     if (err == E_OK && e->object->dead && !answers_for_ended(op))
         err = E_GONE;
     if (err != E_OK)
