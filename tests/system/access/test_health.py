@@ -42,6 +42,10 @@ def await_note(cluster, node, text):
     cluster.wait_until(lambda: text in json.loads(shell(cluster, "nodes --json"))[node - 1]["note"], f"the note {text}", HANG_S)
 
 
+def await_event(cluster, pattern):
+    cluster.wait_until(lambda: re.search(pattern, shell(cluster, "events")), f"the event {pattern}", HANG_S)
+
+
 def test_alerts_for_clocks_and_capacity():
     ok(run(promtool(), "test", "rules", TOP / "tests/system/access/alerts_test.yml"))
 
@@ -64,10 +68,12 @@ def test_a_failing_disk(cluster, tmp_path):
     assert {"shoal_raft_can_commit 0", "shoal_raft_log_failing 1"} <= set(sick("GET", "/metrics").splitlines())
     await_health(cluster, well, 200, "ok")
     assert "ShoalLogDiskFailing" in firing(well, tmp_path)
+    await_event(cluster, "disk +3 .*fails")
     cluster.disk("heal", 3)
     await_health(cluster, sick, 200, "ok")
     shell(cluster, "put a 1", 3)
-    cluster.wait_until(lambda: re.search("disk +3 .*fails.*works again", shell(cluster, "events"), re.S), "the events", HANG_S)
+    await_event(cluster, "disk +3 .*works again")
+    await_event(cluster, r"disk +3 .*refused requests for [\d.]+ s")
 
 
 def change_votes(cluster, action):

@@ -1,5 +1,6 @@
 /* Turns what changes into events. The leader compares the members with what was last recorded of them, so an election
- * hides no change. Each node reports its own crashes and its data partition. */
+ * hides no change. Each node reports its own crashes, its data partition, and faults of its log disk that have ended:
+ * the leader may never have seen those. */
 #include "server.h"
 
 #include <control/cluster.h>
@@ -143,13 +144,19 @@ static bool begins(const char *text, const char *prefix)
 
 void observe_log_line(const char *text)
 {
-    static uint64_t quiet_until_ns;
+    static uint64_t quiet_until_ns, failing_since_ns;
     const bool crashed = strstr(text, " ended: fault") || strstr(text, " ended: out of memory");
     if (begins(text, "| *** panic")) {
         event_add("crash", THIS_NODE, "the previous boot ended in a %s", text + strlen("| *** "));
     } else if (begins(text, "supervisor: ") && crashed && shoal_now_ns() >= quiet_until_ns) {
         quiet_until_ns = shoal_now_ns() + REPEAT_NS;
         event_add("crash", THIS_NODE, "%s", text + strlen("supervisor: "));
+    } else if (begins(text, "cluster: the log disk fails")) {
+        failing_since_ns = shoal_now_ns();
+    } else if (begins(text, "cluster: the log disk works again") && failing_since_ns) {
+        event_add("disk", THIS_NODE, "the node refused requests for %.1f s because of its log disk",
+                  (double)(shoal_now_ns() - failing_since_ns) / SECOND_NS);
+        failing_since_ns = 0;
     } else if (begins(text, "fs: ") && (strstr(text, "partition") || strstr(text, "disk") || strstr(text, "store"))) {
         store_suspect = true;
     }
