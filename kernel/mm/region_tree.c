@@ -1,23 +1,45 @@
 /* The regions of a process, by address: a list to step through them, and an AVL tree to search them. Each node knows
- * the extent of its subtree and the widest gap in it, so finding free addresses takes logarithmic time too. */
+ * the room below it and the widest such room in its subtree, so finding free addresses takes logarithmic time too. */
+#include <kernel/debug.h>
+
 #include "vm_local.h"
 
-#define MAP_FIRST 0x0000100000000000ull /* where the kernel places what has no address of its own */
-#define MAP_END   0x0000700000000000ull
+#define MAP_FIRST  0x0000100000000000ull /* where the kernel places what has no address of its own */
+#define MAP_END    0x0000700000000000ull
+#define HEIGHT_MAX 52 /* of an AVL tree with a region for every page */
 
 static int height(const struct region *r)
 {
     return r ? r->height : 0;
 }
 
+/* The first address that the kernel would choose above a node of the list. */
+static uint64_t free_above(const struct process *p, const struct list *node)
+{
+    return node == &p->regions ? MAP_FIRST
+                               : larger(MAP_FIRST, container_of(node, struct region, node)->end + PAGE_BYTES);
+}
+
+static void measure_room(struct region *r, const struct list *below)
+{
+    r->room = r->start - smaller(r->start, free_above(r->process, below));
+}
+
+static uint64_t widest(const struct region *r)
+{
+    return r ? r->widest : 0;
+}
+
+static void find_widest(struct region *r)
+{
+    r->widest = larger(r->room, larger(widest(r->child[0]), widest(r->child[1])));
+}
+
 static struct region *summarize(struct region *r)
 {
-    const struct region *left = r->child[0], *right = r->child[1];
-    r->height = (uint8_t)(1 + (height(left) > height(right) ? height(left) : height(right)));
-    r->low = left ? left->low : r->start;
-    r->high = right ? right->high : r->end;
-    r->gap = larger(left ? larger(left->gap, r->start - left->high) : 0,
-                    right ? larger(right->gap, right->low - r->end) : 0);
+    const int left = height(r->child[0]), right = height(r->child[1]);
+    r->height = (uint8_t)(1 + (left > right ? left : right));
+    find_widest(r);
     return r;
 }
 
@@ -38,15 +60,6 @@ static struct region *balance(struct region *r)
     if (height(r->child[side]->child[!side]) > height(r->child[side]->child[side]))
         r->child[side] = rotate(r->child[side], !side);
     return rotate(r, side);
-}
-
-static struct region *insert(struct region *top, struct region *r)
-{
-    if (!top)
-        return summarize(r);
-    int side = r->start > top->start;
-    top->child[side] = insert(top->child[side], r);
-    return balance(top);
 }
 
 static struct region *without(struct region *top, const struct region *r)
@@ -73,41 +86,54 @@ struct region *region_above(const struct process *p, uint64_t address)
     return found;
 }
 
+/* The next region, whose room shrinks, is on the path to the new leaf. */
 void region_insert(struct region *r)
 {
     struct process *p = r->process;
-    struct region *after = region_above(p, r->start);
-    list_insert_before(after ? &after->node : &p->regions, &r->node);
+    struct region **path[HEIGHT_MAX], **link = &p->region_tree, *next = NULL;
+    size_t depth = 0;
+    for (struct region *top; (top = *link); link = &top->child[r->start > top->start]) {
+        assert(depth < HEIGHT_MAX);
+        path[depth++] = link;
+        if (r->start < top->start)
+            next = top;
+    }
+    list_insert_before(next ? &next->node : &p->regions, &r->node);
+    measure_room(r, r->node.prev);
+    if (next)
+        measure_room(next, &r->node);
     r->child[0] = r->child[1] = NULL;
-    p->region_tree = insert(p->region_tree, r);
+    *link = summarize(r);
+    for (bool taller = true; depth && taller;) {
+        link = path[--depth];
+        const int before = height(*link);
+        *link = balance(*link);
+        taller = height(*link) > before;
+    }
+    while (depth)
+        find_widest(*path[--depth]);
 }
 
+/* The next region, whose room grows, either takes the place of `r` or is on the path to it. */
 void region_remove(struct region *r)
 {
+    struct region *next = region_next(r);
+    if (next)
+        measure_room(next, r->node.prev);
     r->process->region_tree = without(r->process->region_tree, r);
     list_remove(&r->node);
 }
 
-/* Raises *at past the regions of the subtree that are in the way. True: it found room below one of them. */
-static bool find_room(const struct region *r, uint64_t *at, uint64_t bytes)
+static const struct region *lowest_with_room(const struct region *r, uint64_t bytes)
 {
-    if (!r || r->high < *at)
-        return false;
-    if (r->low > *at + bytes)
-        return true;
-    if (r->gap < bytes + 2 * PAGE_BYTES) {
-        *at = r->high + PAGE_BYTES;
-        return false;
-    }
-    if (find_room(r->child[0], at, bytes) || r->start > *at + bytes)
-        return true;
-    *at = larger(*at, r->end + PAGE_BYTES);
-    return find_room(r->child[1], at, bytes);
+    while (r && (widest(r->child[0]) > bytes || r->room <= bytes))
+        r = r->child[widest(r->child[0]) <= bytes];
+    return r;
 }
 
 uint64_t region_room(const struct process *p, uint64_t bytes)
 {
-    uint64_t at = MAP_FIRST;
-    find_room(p->region_tree, &at, bytes);
+    const struct region *r = lowest_with_room(p->region_tree, bytes);
+    const uint64_t at = free_above(p, r ? r->node.prev : p->regions.prev);
     return at + bytes < MAP_END ? at : 0;
 }

@@ -46,7 +46,7 @@ struct region {
     bool private;          /* VM_PRIVATE */
     uint8_t height;        /* the rest is its node of process.region_tree */
     struct region *child[2];
-    uint64_t low, high, gap;
+    uint64_t room, widest;
 };
 
 err_t memory_create(struct budget *b, uint64_t bytes, uint32_t flags, struct memory **out);
