@@ -46,13 +46,14 @@ def test_jumbo_frames_in_a_vlan(start, nic):
 
 
 def test_three_machines_boot_over_pxe_with_an_mtu_of_1400(start):
-    conf = [(0, "nic_driver = dpdk")]
+    conf = [(0, "nic_driver = dpdk"), (0, "mitigations = isolation")]
     cluster = start(nodes=3, boot="pxe", mtu=1400, conf=conf)
     for number in (1, 2, 3):
         cluster.wait_shell(number, HANG_S)
     cluster.wait_quorum((1, 2, 3), HANG_S)
     assert re.search(r"^mtu +1400", say(cluster, 1, "ifconfig"), re.M)
     assert "dpdk_virtio0" in say(cluster, 1, "hw") and "virtio_net" not in say(cluster, 1, "service")
+    assert all("isolation" in say(cluster, number, "status") for number in (1, 2, 3))
     until(cluster, 1, "seq 50000 > /data/numbers && sync && echo stored", "stored")
     say(cluster, 2, "run --job --wait 'grep -qx 50000 /data/numbers'")
     for number in (1, 2, 3):
