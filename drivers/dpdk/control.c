@@ -213,19 +213,28 @@ int rte_intr_ack(const struct rte_intr_handle *handle)
     return control.msix || os_control(control.irq, OP_IRQ_ACK, 0, 0, 0, 0).err == E_OK ? 0 : -1;
 }
 
-/* The receive queue's vector goes straight to the main thread. */
+static void announce_frames(void *unused)
+{
+    os_signal(dpdk_driver->notification, DRIVER_IRQ_BIT(RECEIVE_VECTOR));
+}
+
+/* With MSI-X, the receive queue's vector goes straight to the main thread. Otherwise there is one interrupt, and the
+ * main thread hears of it after the driver's handler, which is older, has cleared the cause. */
 int rte_intr_efd_enable(struct rte_intr_handle *handle, uint32_t queues)
 {
-    if (queues != 1 || !control.msix)
-        dpdk_unsupported("receive interrupts other than one MSI-X vector");
-    if (!dpdk_driver->irqs[RECEIVE_VECTOR] && driver_irq(dpdk_driver, RECEIVE_VECTOR) != E_OK)
+    if (queues != 1)
+        dpdk_unsupported("interrupts for more than one receive queue");
+    rte_intr_efd_disable(handle);
+    if (control.msix ? !dpdk_driver->irqs[RECEIVE_VECTOR] && driver_irq(dpdk_driver, RECEIVE_VECTOR) != E_OK
+                     : rte_intr_callback_register(handle, announce_frames, NULL) != 0)
         return -EIO;
     rte_intr_nb_efd_set(handle, 1);
-    return rte_intr_max_intr_set(handle, RECEIVE_VECTOR + 1);
+    return rte_intr_max_intr_set(handle, (control.msix ? RECEIVE_VECTOR : CONTROL_VECTOR) + 1);
 }
 
 void rte_intr_efd_disable(struct rte_intr_handle *handle)
 {
+    (void)rte_intr_callback_unregister(handle, announce_frames, NULL);
     rte_intr_nb_efd_set(handle, 0);
     rte_intr_max_intr_set(handle, 0);
 }
@@ -235,7 +244,7 @@ int rte_intr_dp_is_en(struct rte_intr_handle *handle)
     return rte_intr_nb_efd_get(handle) > 0;
 }
 
-/* Interrupt 0 is never shared with the receive queue. */
+/* The driver's handler stays, even if the receive queue shares its interrupt. */
 int rte_intr_allow_others(struct rte_intr_handle *handle)
 {
     return 1;

@@ -193,11 +193,16 @@ static void configure_device(void)
 {
     const struct rte_eth_dev *device = &rte_eth_devices[PORT];
     bool msix = rte_intr_cap_multiple(device->intr_handle);
-    port.has_interrupts = msix && dpdk_driver->info.irqs > RECEIVE_VECTOR && device->dev_ops->rx_queue_intr_enable;
+    port.has_interrupts = (!msix || dpdk_driver->info.irqs > RECEIVE_VECTOR) && device->dev_ops->rx_queue_intr_enable;
     struct rte_eth_conf conf = {
         .rxmode = {.mtu = port.mtu, .offloads = port.vlan ? RTE_ETH_RX_OFFLOAD_VLAN_FILTER : 0},
         .intr_conf = {.lsc = (device->data->dev_flags & RTE_ETH_DEV_INTR_LSC) != 0, .rxq = port.has_interrupts}};
-    check(rte_eth_dev_configure(PORT, 1, 1, &conf), "configure the port");
+    int result = rte_eth_dev_configure(PORT, 1, 1, &conf);
+    if (result < 0 && port.has_interrupts && !msix) { /* not every driver can share its one interrupt */
+        conf.intr_conf.rxq = port.has_interrupts = false;
+        result = rte_eth_dev_configure(PORT, 1, 1, &conf);
+    }
+    check(result, "configure the port");
 }
 
 /* There are two sizes of buffer, and a pool is never freed: a stopped driver may still hold some of it. */
