@@ -1,32 +1,14 @@
 /* Streaming JSON writer. */
 #include <assert.h>
 #include <cli/json.h>
+#include <cli/lines.h>
 #include <string.h>
-
-/* Length of the valid multi-byte UTF-8 sequence at `at`, or 0. */
-static size_t utf8_length(const uint8_t *at, size_t left)
-{
-    static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-    if (at[0] < 0xc0 || at[0] > 0xf4)
-        return 0;
-    size_t length = at[0] >= 0xf0 ? 4 : at[0] >= 0xe0 ? 3 : 2;
-    if (length > left)
-        return 0;
-    uint32_t code = at[0] & (0x7fu >> length);
-    for (size_t i = 1; i < length; i++) {
-        if ((at[i] & 0xc0) != 0x80)
-            return 0;
-        code = code << 6 | (at[i] & 0x3fu);
-    }
-    bool surrogate = code >= 0xd800 && code <= 0xdfff;
-    return code < smallest[length] || code > 0x10ffff || surrogate ? 0 : length;
-}
 
 static void write_quoted(FILE *out, const uint8_t *at, size_t left)
 {
     fputc('"', out);
     while (left > 0) {
-        size_t length = *at < 0x80 ? 1 : utf8_length(at, left);
+        size_t length = lines_character((const char *)at, left);
         if (length == 0) {
             fputs("\\ufffd", out);
             length = 1;

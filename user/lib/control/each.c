@@ -86,6 +86,8 @@ bool each_prepare(struct control_submission *s, const char *path)
         s->list_path[0] = 0;
     else if (!out)
         close(fd);
+    if (!d->error[0])
+        warn_unless_utf8(s->control, path, text, bytes, false);
     free(text);
     return !d->error[0];
 }

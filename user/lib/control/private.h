@@ -47,6 +47,11 @@ err_t table_summaries_each(struct control *c, control_summary_visit *visit, void
 /* An errno value of <jobs/history.h> as E_IO. */
 err_t history_result(struct control *c, int error);
 
+/* ---- submit.c ---- */
+
+/* Names the first line that is not UTF-8. With `has_comments`, lines that start with '#' do not count. */
+void warn_unless_utf8(struct control *c, const char *name, const char *text, size_t bytes, bool has_comments);
+
 /* ---- inputs.c ---- */
 
 #define INPUTS_MAX 48u

@@ -2,6 +2,7 @@
 #include "private.h"
 
 #include <base/saved_text.h>
+#include <cli/lines.h>
 #include <errno.h>
 #include <os/startup.h>
 #include <unistd.h>
@@ -23,9 +24,31 @@ err_t control_draft_command(struct control *c, struct sched_draft *d, char *cons
     return draft_result(c, d);
 }
 
-static void parse_job_file(struct sched_draft *d, char *text, size_t bytes, uint32_t *line_out)
+/* Only a warning: release 0.2 passed such bytes on, and they may be the name of a file. */
+void warn_unless_utf8(struct control *c, const char *name, const char *text, size_t bytes, bool has_comments)
+{
+    uint32_t line = 1;
+    char first = 0; /* of the line, after blanks */
+    for (size_t at = saved_utf8_mark(text, bytes), length; at < bytes; at += length ? length : 1) {
+        bool ends_line = text[at] == '\n' || (text[at] == '\r' && (at + 1 == bytes || text[at + 1] != '\n'));
+        line += ends_line;
+        if (ends_line || (!first && text[at] != ' ' && text[at] != '\t'))
+            first = (char)(ends_line ? 0 : text[at]);
+        length = lines_character(text + at, bytes - at);
+        if (length || (has_comments && first == '#'))
+            continue;
+        control_warn(c,
+                     "warning: %s%sline %u is not UTF-8 (byte 0x%02x), and tasks get it unconverted; save it as UTF-8",
+                     name, name[0] ? ": " : "", line, (uint8_t)text[at]);
+        return;
+    }
+}
+
+static void parse_job_file(struct control *c, struct sched_draft *d, const char *name, char *text, size_t bytes,
+                           uint32_t *line_out)
 {
     if (!saved_is_utf16(text, bytes)) {
+        warn_unless_utf8(c, name, text, bytes, true);
         sched_draft_file(d, text, (uint32_t)bytes, line_out);
         return;
     }
@@ -60,7 +83,7 @@ err_t control_draft_file(struct control *c, struct sched_draft *d, FILE *file, c
     else if (bytes > CONTROL_JOB_FILE_MAX)
         sched_draft_fail(d, "a job file has at most %u bytes", CONTROL_JOB_FILE_MAX);
     else
-        parse_job_file(d, text, bytes, &line);
+        parse_job_file(c, d, name, text, bytes, &line);
     free(text);
     if (!d->error[0])
         warn_of_quotes(c, &d->spec);

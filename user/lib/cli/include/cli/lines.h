@@ -16,3 +16,5 @@ void lines_write(struct lines *lines, uint64_t source, const char *label, const 
 size_t lines_complete(const char *bytes, size_t count);
 /* The length of an unfinished UTF-8 character at the end. */
 size_t lines_unfinished_character(const char *text, size_t bytes);
+/* The length of the valid UTF-8 character at the start, or 0. `left` is not 0. */
+size_t lines_character(const char *text, size_t left);
