@@ -6,6 +6,7 @@
 #define BUSY_TASKS_PER_CPU 2u /* of one job; more would only slow each other down */
 #define FAILURES_UNPROVEN  3u /* in a row set a node aside on which no task of the job has succeeded */
 #define FAILURES_PROVEN    10u
+#define OWNERS_MAX         32u     /* that are told apart on one node */
 #define SET_ASIDE_MS       600000u /* after the job's last failure */
 
 static bool avoids(const struct sched_spec *spec, const char *name)
@@ -73,6 +74,29 @@ static void mark_use(const struct sched *s, const struct sched_job *job, struct 
         demand->cpu_in_use |= sched_node_bit(node);
 }
 
+/* ---- slots ---- */
+
+/* Slots are only a count, and tasks that hold them may be idle for days. So an owner can always have half of an equal
+ * part of a node's slots, and no task is stopped for that. Preemption goes first, in either direction. */
+static uint32_t extra_slots(const struct sched *s, const struct sched_spec *spec, uint32_t node)
+{
+    uint32_t owners[OWNERS_MAX] = {cluster_user(spec->classes)}, count = 1, held_by_others = 0;
+    for (const struct sched_task *task = s->on_node[node - 1]; task; task = task->next_on_node) {
+        uint32_t owner = cluster_user(task->job->spec.classes), known = 0;
+        if (owner == owners[0] || task_spec(task)->millicores)
+            continue;
+        if (may_preempt(spec, &task->job->spec) || (may_preempt(&task->job->spec, spec) && job_pending(task->job)))
+            return 0;
+        held_by_others++;
+        while (known < count && owners[known] != owner)
+            known++;
+        if (known == count && count < OWNERS_MAX)
+            owners[count++] = owner;
+    }
+    uint32_t slots = s->nodes[node - 1].slots, limit = held_by_others + (slots + 2 * count - 1) / (2 * count);
+    return limit > slots ? limit - slots : 0;
+}
+
 /* ---- nodes that fail tasks ---- */
 
 bool demand_has_other_node(const struct sched *s, const struct sched_demand *demand, uint64_t nodes)
@@ -134,9 +158,12 @@ void demand_of(const struct sched *s, const struct sched_spec *spec, const struc
         demand->avoided = nodes_to_avoid(s, spec, job);
     if (job)
         demand->set_aside = nodes_set_aside(s, job, demand);
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        if (s->on_node[n - 1])
-            mark_use(s, job, demand, n);
+    for (uint32_t n = 1; n <= NODES_MAX; n++) {
+        if (!s->on_node[n - 1])
+            continue;
+        mark_use(s, job, demand, n);
+        demand->extra_slots[n - 1] = extra_slots(s, spec, n);
+    }
 }
 
 void demand_add(struct sched *s, struct sched_demand *demand, const struct sched_task *task)

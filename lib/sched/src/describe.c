@@ -51,10 +51,18 @@ static uint32_t tasks_with_waiting_output(const struct sched_job *job)
     return count;
 }
 
+static uint32_t unhealthy_tasks(const struct sched_job *job)
+{
+    uint32_t count = 0;
+    for (const struct sched_task *task = job_is_service(job) ? job->tasks : NULL; task; task = task->next)
+        count += task->row.state == TASK_RUNNING && !task->row.stop && !task_is_ready(task);
+    return count;
+}
+
 static void reason_of(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
 {
     const struct sched_job *dependency = sched_find(s, job->failed_dependency);
-    uint32_t waiting = tasks_with_waiting_output(job);
+    uint32_t waiting = tasks_with_waiting_output(job), unhealthy = unhealthy_tasks(job);
     if (job->damage)
         base_format(to, capacity, "its record under " SCHED_KEY_PREFIX " is damaged");
     else if (waiting)
@@ -70,6 +78,9 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
         pending_reason(s, job, to, capacity);
     else if (job->previous && !job->stopped)
         base_format(to, capacity, job->update == JOB_UPDATE_ROLLING ? "updating" : "the update has failed; going back");
+    else if (unhealthy)
+        base_format(to, capacity, "%u of %u tasks do not pass the health check; see `job logs --stderr`", unhealthy,
+                    job->count);
     else if (job_has_too_many_failures(job))
         base_format(to, capacity, "%u of %u tasks failed, so no more are started", job->failed, job->count);
     else if (job->failed)

@@ -43,7 +43,7 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_NO_MEMORY;
     if (node->millicores_reserved + spec->millicores > node->millicores)
         return SCHED_NO_CPU;
-    if (!spec->millicores && node->slots_used >= node->slots)
+    if (!spec->millicores && node->slots_used >= node->slots + demand->extra_slots[node->node - 1])
         return SCHED_NO_SLOT;
     if (demand->set_aside & sched_node_bit(node->node))
         return SCHED_SET_ASIDE;

@@ -2,13 +2,17 @@
 #include "private.h"
 
 /* Only an admin's job preempts an admin's. Between other owners, only a job that has lowered its priority yields. */
-static bool is_victim(const struct sched_task *task, const struct sched_spec *spec)
+bool may_preempt(const struct sched_spec *spec, const struct sched_spec *other)
 {
-    const struct sched_spec *other = &task->job->spec;
     uint32_t owner = cluster_user(spec->classes), victim = cluster_user(other->classes);
-    if (task->row.stop || (owner && !victim))
+    if (owner && !victim)
         return false;
     return other->priority < (owner == victim ? spec->priority : priority_among_owners(spec));
+}
+
+static bool is_victim(const struct sched_task *task, const struct sched_spec *spec)
+{
+    return !task->row.stop && may_preempt(spec, &task->job->spec);
 }
 
 static bool is_batch(const struct sched_task *task, const struct sched_spec *spec)

@@ -148,7 +148,9 @@ void periodic_run(struct sched *s);
 uint64_t periodic_due(const struct sched_job *job);
 void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES]);
 
-/* preempt.c. Both return the nodes to keep from the jobs that come later in the queue. */
+/* preempt.c */
+bool may_preempt(const struct sched_spec *spec, const struct sched_spec *other);
+/* Both return the nodes to keep from the jobs that come later in the queue. */
 uint64_t preempt_for(struct sched *s, struct sched_demand *demand, uint32_t count);
 uint64_t hold_for(const struct sched *s, const struct sched_demand *demand);
 

@@ -46,6 +46,21 @@ static void test_owners_get_equal_shares(void)
     CHECK(job(other).succeeded > job(first).succeeded * 3 / 4);
 }
 
+static void test_idle_tasks_do_not_keep_other_owners_out(void)
+{
+    world_with_history();
+    uint64_t idle = submit_as(ADMIN, "count=48;restart=always;priority=1"), his = submit_as(BOB, "count=1000");
+    CHECK(job(his).running == 12 && !job(submit_as(BOB, "")).running);
+    CHECK(job(submit_as(ANN, "count=1000")).running == 9 && !obey_stops());
+    CHECK(exit_all(his, 0) == 12 && job(his).running == 9);
+    CHECK_EQUAL(exit_all(idle, 1), 48);
+    pass_time(1000);
+    CHECK_EQUAL(job(idle).running, 48);
+    world_with_history();
+    submit_as(ADMIN, "count=1000;priority=1");
+    CHECK_EQUAL(job(submit_as(BOB, "")).running, 0);
+}
+
 static void test_a_name_means_the_callers_job(void)
 {
     world_with_history();
@@ -167,6 +182,7 @@ int main(void)
 {
     RUN(test_who_preempts_whom);
     RUN(test_owners_get_equal_shares);
+    RUN(test_idle_tasks_do_not_keep_other_owners_out);
     RUN(test_a_name_means_the_callers_job);
     RUN(test_a_service_keeps_its_place_through_a_restart);
     RUN(test_a_long_queue_does_not_block_another_owner);

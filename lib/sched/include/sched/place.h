@@ -39,6 +39,7 @@ struct sched_demand {
     uint64_t disliked;                  /* nodes to take only if no other has as few of its tasks */
     uint64_t memory_in_use, cpu_in_use; /* nodes that are full by measured use */
     uint32_t own[NODES_MAX];            /* its tasks on each node */
+    uint32_t extra_slots[NODES_MAX];    /* that it may use on each node, since other owners hold the regular ones */
 };
 
 static inline uint64_t sched_node_bit(uint32_t node)

@@ -302,6 +302,7 @@ static err_t handle_explain(struct request *r, const struct scheduler_explain_in
         return in->job ? E_NOT_FOUND : E_BAD_MESSAGE;
     tables_read_members();
     refusal[0] = 0;
+    spec.classes = (uint32_t)r->badge;
     if (!job)
         (void)sched_admits(sched, &spec, refusal);
     uint32_t count = sched_explain(sched, job ? &job->spec : &spec, job, rows.fits);
