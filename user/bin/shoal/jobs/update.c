@@ -7,7 +7,18 @@
 
 #define POLL_US 250000u
 
-static int await_update(struct job_summary *job, bool json, bool no_wait)
+/* `before`: the last allocation before the update. Only the first failure after it is shown. */
+static void report_failure(const struct task_attempt *attempt, void *before)
+{
+    const struct task_row task = control_attempt_row(attempt);
+    char why[CONTROL_TEXT_BYTES];
+    if (attempt->allocation <= *(uint32_t *)before || attempt->stop || control_task_status(&task) == 0)
+        return;
+    fail("rank %u, node %u: %s", task.rank, task.node, control_task_why_text(&task, why));
+    *(uint32_t *)before = UINT32_MAX;
+}
+
+static int await_update(struct job_summary *job, uint32_t before, bool json, bool no_wait)
 {
     err_t err = E_OK;
     while (!err && !no_wait && control_job_is_updating(job)) {
@@ -24,6 +35,7 @@ static int await_update(struct job_summary *job, bool json, bool no_wait)
         return 0;
     if (job->update != JOB_UPDATE_REVERTED)
         return fail("%s has ended during the update", job->row.name);
+    (void)control_attempts_each(control(), job, CONTROL_ALL_RANKS, report_failure, &before);
     return fail("the new tasks did not become healthy, so %s is back at its previous version; see `job attempts %s` "
                 "and `job logs --all %s`",
                 job->row.name, job->row.name, job->row.name);
@@ -35,9 +47,11 @@ static int update(const char *word, const struct run_flags *flags)
     struct job_summary job;
     snprintf(directory, sizeof directory, "%s", flags->from ? flags->from : ".");
     err_t err = control_job_summary(control(), word, &job);
-    if (!err)
-        err = control_job_update(control(), &job, &flags->draft, !flags->from, dirname(directory));
-    return err ? report(err) : await_update(&job, flags->json, flags->no_wait);
+    if (err)
+        return report(err);
+    uint32_t before = job.allocations;
+    err = control_job_update(control(), &job, &flags->draft, !flags->from, dirname(directory));
+    return err ? report(err) : await_update(&job, before, flags->json, flags->no_wait);
 }
 
 int job_update(char **words)

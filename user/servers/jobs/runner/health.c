@@ -8,6 +8,7 @@
 #define INTERVAL_MS       2000u
 #define CHECK_MS          5000u
 #define FAILURES_MAX      3u
+#define EXPLAIN_MS        10000u /* a task that has not become healthy by then logs why, once */
 
 enum result { PASSED, FAILED, NOT_RUN /* the node could not start the check, which says nothing about the task */ };
 
@@ -24,21 +25,36 @@ static bool has_ended(struct spawned *process, uint32_t ms, struct spawn_end *en
     return !err || err == E_GONE;
 }
 
-/* The check that decides about a restart goes into the task's log. */
-static enum result check(const struct task *task, const char *item, bool decides)
+static void note_failure(const struct task *task, const struct spawn_end *end)
+{
+    char text[96];
+    os_spawn_end_text(end, text, sizeof text);
+    if (end->cause == EXIT_RUNNING)
+        output_note(task, "the health check did not end within %u s", CHECK_MS / 1000);
+    else if (end->cause == EXIT_EXITED)
+        output_note(task, "the health check failed with status %u", end->code);
+    else
+        output_note(task, "the health check failed: %s", text);
+}
+
+/* What goes into the task's log. */
+enum detail { NOTHING, FAILURE, FAILURE_AND_OUTPUT };
+
+static enum result check(const struct task *task, const char *item, enum detail detail)
 {
     struct spawned process;
     struct spawn_end end = {0};
-    if (health_check_launch(task, item, decides, &process) != E_OK)
+    err_t err = health_check_launch(task, item, detail == FAILURE_AND_OUTPUT, &process);
+    if (err && detail == FAILURE_AND_OUTPUT)
+        output_note(task, "cannot start the health check: %s", os_error_text(err));
+    if (err)
         return NOT_RUN;
     bool ended = has_ended(&process, CHECK_MS, &end);
     os_handle_close(process.control);
     if (ended && end.cause == EXIT_EXITED && end.code == 0)
         return PASSED;
-    if (decides && ended)
-        output_note(task, "the health check failed with status %u", os_spawn_status(&end));
-    else if (decides)
-        output_note(task, "the health check did not end within %u s", CHECK_MS / 1000);
+    if (detail != NOTHING && !__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
+        note_failure(task, ended ? &end : &(struct spawn_end){.cause = EXIT_RUNNING});
     return FAILED;
 }
 
@@ -62,13 +78,19 @@ void health_watch(struct task *task, const char *item)
 {
     const struct sched_spec *spec = &task->job->spec;
     uint64_t healthy_by = os_deadline_ms(spec->health_wait_ms ? spec->health_wait_ms : SCHED_HEALTH_WAIT_MS);
+    uint64_t explain_at = os_deadline_ms(EXPLAIN_MS);
     uint32_t failures = 0, interval_ms = FIRST_INTERVAL_MS;
     struct spawn_end end;
     for (bool has_passed = false, gives_up = false; !gives_up;) {
         if (has_ended(&task->process, interval_ms, &end) || __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
             return;
         bool decides = has_passed ? failures == FAILURES_MAX - 1 : now_ns() >= healthy_by;
-        enum result result = check(task, item, decides);
+        bool explains = has_passed ? failures > 0 : now_ns() >= explain_at;
+        explain_at = explains ? DEADLINE_NEVER : explain_at;
+        enum result result = check(task, item,
+                                   decides || explains ? FAILURE_AND_OUTPUT
+                                   : has_passed        ? FAILURE
+                                                       : NOTHING);
         has_passed |= result == PASSED;
         failures = result == PASSED ? 0 : failures + (result == FAILED);
         gives_up = has_passed ? failures >= FAILURES_MAX : decides;
