@@ -110,6 +110,35 @@ static void test_inputs_are_kept_until_their_job_is_removed(void)
     CHECK(history_remove(&first, 1) == 0 && history_inputs(add_input, &one) == 0 && one == 4);
 }
 
+static void note_rank(const struct task_attempt *attempt, void *context)
+{
+    struct tally *tally = context;
+    if (tally->count++ == 1)
+        tally->last = attempt->rank;
+}
+
+static void test_a_service_keeps_its_newest_attempts_and_its_failures(void)
+{
+    static const struct {
+        uint64_t before_ms, most, left, second;
+    } steps[] = {{0, 1000, 1000, 1}, {100, 950, 1000, 1}, {300, 1000, 701, 300}, {0, 100, 101, 900}};
+    const struct job_summary job = summary_of(1);
+    reset();
+    CHECK_EQUAL(history_trim_attempts(1, job.token, 0, 0), 0);
+    for (uint32_t n = 0; n < 1000; n++) {
+        struct task_attempt attempt = {
+            .usage.ended_ms = n, .rank = n, .outcome = n ? ATTEMPT_REPEATED : ATTEMPT_FAILED};
+        CHECK(history_add_attempt(&batch, 1, job.token, true, &attempt));
+    }
+    CHECK_EQUAL(history_write(&batch), 0);
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        struct tally tally = {0};
+        CHECK_EQUAL(history_trim_attempts(1, job.token, steps[i].before_ms, steps[i].most), 0);
+        CHECK(history_attempts(&job, note_rank, &tally) == 0 && tally.count == steps[i].left);
+        CHECK_EQUAL(tally.last, steps[i].second);
+    }
+}
+
 static void test_damage_costs_one_record_and_is_reported(void)
 {
     for (long at = 64; at < 120; at++) { /* within the second record */
@@ -140,6 +169,7 @@ int main(void)
     RUN(test_jobs_are_listed_once_and_in_order);
     RUN(test_removal_spares_the_neighbours);
     RUN(test_inputs_are_kept_until_their_job_is_removed);
+    RUN(test_a_service_keeps_its_newest_attempts_and_its_failures);
     RUN(test_damage_costs_one_record_and_is_reported);
     RUN(test_a_failed_write_is_continued);
     return store_remove_tree(directory);

@@ -50,7 +50,7 @@ struct attempts {
     void *context;
     uint8_t *seen; /* a bit for each allocation */
     size_t seen_bytes;
-    uint32_t succeeded;
+    uint32_t count, succeeded;
 };
 
 /* An attempt is stored again after a failover, then without its measurements. So here the first record counts. */
@@ -68,18 +68,28 @@ static void visit_once(const struct task_attempt *attempt, void *context)
         return;
     if (bytes <= a->seen_bytes)
         bit_assign(a->seen, attempt->allocation, true);
+    a->count++;
     a->succeeded += attempt->outcome == ATTEMPT_SUCCEEDED;
     if (a->rank == CONTROL_ALL_RANKS || a->rank == attempt->rank)
         a->visit(attempt, a->context);
+}
+
+static void count_running(const struct task_row *task, void *count)
+{
+    *(uint32_t *)count += task->state == TASK_PLACED || task->state == TASK_RUNNING;
 }
 
 err_t control_attempts_each(struct control *c, const struct job_summary *job, uint32_t rank,
                             control_attempt_visit *visit, void *context)
 {
     struct attempts a = {.rank = rank, .visit = visit, .context = context};
-    if (rank != CONTROL_ALL_RANKS && rank >= job->row.count && job->row.restart != JOB_RESTART_ALWAYS)
+    bool is_service = job->row.restart == JOB_RESTART_ALWAYS;
+    uint32_t running = 0;
+    if (rank != CONTROL_ALL_RANKS && rank >= job->row.count && !is_service)
         return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->row.name, rank, job->row.count);
-    err_t err = flush(c, job);
+    err_t err = is_service && job->in_tables ? table_tasks_each(c, job->row.id, count_running, &running) : E_OK;
+    if (!err || err == E_NOT_FOUND)
+        err = flush(c, job);
     int error = !err || err == E_IO ? history_attempts(job, visit_once, &a) : 0;
     free(a.seen);
     if (err || error)
@@ -89,6 +99,9 @@ err_t control_attempts_each(struct control *c, const struct job_summary *job, ui
                             "the history lacks %u successful attempts: they ended before the upgrade was finalized, "
                             "just before a failover, or while " STORE_MOUNT " failed",
                             job->row.succeeded - a.succeeded);
+    if (is_service && a.count + running < job->allocations)
+        control_warn(c, "warning: the history has only %u of the %u attempts of this service", a.count,
+                     job->allocations);
     return E_OK;
 }
 

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "history_format.h"
@@ -147,20 +148,35 @@ int history_write(struct history_batch *batch)
 /* ---- removing ---- */
 
 struct filter {
+    bool (*removes)(const struct filter *f, const struct frame *frame);
     const struct job_summary *jobs;
     uint32_t count;
-    FILE *out; /* NULL: it only counts */
+    uint64_t before_ms, oldest; /* for attempts: a time, and how many at the start */
+    FILE *out;                  /* NULL: it only counts */
     uint64_t kept, removed;
 };
+
+static bool is_of_jobs(const struct filter *f, const struct frame *frame)
+{
+    for (const struct job_summary *job = f->jobs; job < f->jobs + f->count; job++)
+        if (job->row.id == frame->job && job->token == frame->token)
+            return true;
+    return false;
+}
+
+static bool is_old_attempt(const struct filter *f, const struct frame *frame)
+{
+    const struct task_attempt *attempt = (const void *)(frame + 1);
+    return frame->bytes >= sizeof *attempt && attempt->outcome != ATTEMPT_FAILED &&
+           (f->kept + f->removed < f->oldest || attempt->usage.ended_ms < f->before_ms);
+}
 
 static int filter_frame(const struct frame *frame, void *context)
 {
     struct filter *f = context;
-    for (const struct job_summary *job = f->jobs; job < f->jobs + f->count; job++) {
-        if (job->row.id == frame->job && job->token == frame->token) {
-            f->removed++;
-            return 0;
-        }
+    if (f->removes(f, frame)) {
+        f->removed++;
+        return 0;
     }
     f->kept++;
     return !f->out || fwrite(frame, frame_size(frame), 1, f->out) == 1 ? 0 : errno;
@@ -169,6 +185,7 @@ static int filter_frame(const struct frame *frame, void *context)
 /* Damaged frames are dropped with the removed ones. */
 static int filter_file(const char *path, struct filter *f)
 {
+    f->kept = f->removed = 0;
     int error = frames_read(path, filter_frame, f);
     return error == EBADMSG ? 0 : error;
 }
@@ -196,7 +213,7 @@ static int remove_from(enum frame_kind kind, const struct job_summary *job, cons
                        uint32_t count)
 {
     char path[STORE_PATH_MAX];
-    struct filter f = {.jobs = jobs, .count = count};
+    struct filter f = {.removes = is_of_jobs, .jobs = jobs, .count = count};
     history_path(kind, job->row.id, job->token, cluster_user(job->classes), path);
     int error = kind == FRAME_OWN_ATTEMPT ? 0 : filter_file(path, &f);
     if (error || (f.kept && !f.removed))
@@ -222,4 +239,17 @@ int history_remove(const struct job_summary *jobs, uint32_t count)
     if (!error)
         error = remove_from(FRAME_ATTEMPT, jobs, jobs, count);
     return error ? error : remove_from(FRAME_JOB, jobs, jobs, count);
+}
+
+int history_trim_attempts(uint64_t id, uint64_t token, uint64_t before_ms, uint64_t most)
+{
+    char path[STORE_PATH_MAX];
+    struct stat status;
+    history_path(FRAME_OWN_ATTEMPT, id, token, 0, path);
+    if (stat(path, &status) != 0)
+        return errno == ENOENT ? 0 : errno;
+    uint64_t count = (uint64_t)status.st_size / (sizeof(struct frame) + sizeof(struct task_attempt));
+    struct filter f = {.removes = is_old_attempt, .before_ms = before_ms, .oldest = count > most ? count - most : 0};
+    int error = filter_file(path, &f);
+    return error || f.removed * 8 <= count ? error : replace_file(path, STORE_ANYONE, &f);
 }

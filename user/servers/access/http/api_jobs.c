@@ -62,6 +62,7 @@ void api_job_attempts(struct exchange *x)
 {
     struct job_summary job;
     uint64_t rank = CONTROL_ALL_RANKS;
+    watch_for_gaps(x);
     if (query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) && find_summary(x, &job))
         answer_partly(x, control_attempts_write(&x->control, &x->json, &job, (uint32_t)rank));
 }

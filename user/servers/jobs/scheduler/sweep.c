@@ -1,6 +1,6 @@
 /* Removes stored inputs and removed images that no job can use any more, and expired jobs with their logs. A sweep
  * works on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is removed
- * before its job is submitted.
+ * before its job is submitted. The rest of a sweep does not wait for uploads.
  */
 #include <errno.h>
 #include <images/store.h>
@@ -14,6 +14,7 @@
 #define SWEEP_DELAY_MS 30000u
 #define EXPIRY_MS      3600000u
 #define HISTORY_DAYS   30u
+#define ATTEMPTS_MAX   50000u /* that a service keeps: 4 MB */
 #define SWEEPING       (-1)
 
 static atomic_int uploads; /* open upload connections, or SWEEPING */
@@ -22,7 +23,11 @@ static uint64_t due_ms = UINT64_MAX, expiry_due_ms;
 static uint64_t expired_s; /* not 0: the next sweep removes the jobs that finished before this time */
 static struct {
     uint64_t last_id, expired_s;
-    bool has_history;
+    bool has_history, sweeps_inputs;
+    struct service_name {
+        uint64_t id, token;
+    } * services; /* that have restarted tasks */
+    size_t service_count;
     uint64_t *used; /* sorted: job ids, and the first 64 bits of input hashes; a collision only keeps a file */
     size_t count;
 } snapshot;
@@ -122,6 +127,19 @@ static bool log_is_used(const char *path, void *context)
            (uint64_t)status.st_mtime >= snapshot.expired_s;
 }
 
+static int trim_attempts(void)
+{
+    int first_error = 0;
+    for (size_t i = 0; i < snapshot.service_count; i++) {
+        const struct service_name *service = &snapshot.services[i];
+        os_mutex_lock(&history_files);
+        int error = history_trim_attempts(service->id, service->token, snapshot.expired_s * 1000, ATTEMPTS_MAX);
+        os_mutex_unlock(&history_files);
+        first_error = first_error ? first_error : error;
+    }
+    return first_error;
+}
+
 static int expire(void)
 {
     struct expiry e = {.expired = malloc(HISTORY_GROUP * sizeof *e.expired)};
@@ -166,20 +184,40 @@ static int note_kept_inputs(void)
     return error && error != EBADMSG ? error : own;
 }
 
-static void sweep_thread(void)
+static void sort_used(void)
+{
+    qsort(snapshot.used, snapshot.count, sizeof snapshot.used[0], compare);
+}
+
+static void log_failure(const char *what, int error)
+{
+    if (error)
+        os_log("jobs: cannot remove old %s: %s", what, strerror(error));
+}
+
+static int sweep_inputs(void)
 {
     int error = note_kept_inputs();
-    qsort(snapshot.used, snapshot.count, sizeof snapshot.used[0], compare);
+    sort_used();
     if (!error)
         error = store_sweep_inputs(input_is_used, NULL);
     (void)image_sweep(image_is_used, NULL); /* `image remove` reports what is wrong with that store */
     uploads = 0;
-    if (!error && !snapshot.has_history) /* then a job's logs go when it leaves the tables */
-        error = store_sweep_logs(log_is_used, NULL);
-    if (!error && snapshot.expired_s)
-        error = expire();
-    if (error)
-        os_log("jobs: cannot remove old inputs, logs and jobs: %s", strerror(error));
+    return error;
+}
+
+static void sweep_thread(void)
+{
+    if (snapshot.sweeps_inputs)
+        log_failure("inputs", sweep_inputs());
+    else
+        sort_used();
+    if (!snapshot.has_history) /* then a job's logs go when it leaves the tables */
+        log_failure("logs", store_sweep_logs(log_is_used, NULL));
+    if (snapshot.expired_s) {
+        log_failure("jobs", expire());
+        log_failure("attempts", trim_attempts());
+    }
     running = false;
 }
 
@@ -196,31 +234,40 @@ static bool take_snapshot(void)
 {
     free(snapshot.used);
     snapshot.used = calloc(1 + sched->job_count + sched->spec_bytes / SCHED_HASH_CHARS, sizeof snapshot.used[0]);
+    free(snapshot.services);
+    snapshot.services = calloc(1 + sched->queue_count, sizeof snapshot.services[0]);
+    if (!snapshot.used || !snapshot.services)
+        return false;
     snapshot.last_id = sched->last_id;
     snapshot.has_history = sched_keeps_history(sched);
     snapshot.expired_s = expired_s;
-    snapshot.count = expired_s = 0;
-    for (uint32_t i = 0; snapshot.used && i < sched->job_count; i++) {
+    snapshot.count = snapshot.service_count = expired_s = 0;
+    for (uint32_t i = 0; i < sched->job_count; i++) {
         const struct sched_job *job = sched->jobs[i];
         snapshot.used[snapshot.count++] = job->id;
         if (!job->finished || may_be_retried(job) || job->failed_dependency)
             note_inputs(&job->spec);
         if (!job->finished && job->previous)
             note_inputs(&job->previous->spec);
+        if (!job->finished && job->spec.restart == JOB_RESTART_ALWAYS && job->allocations > job->count)
+            snapshot.services[snapshot.service_count++] = (struct service_name){job->id, job->spec.token};
     }
-    return snapshot.used;
+    return true;
 }
 
+/* False: some or all of the work is left for a later sweep. */
 static bool sweep_start(void)
 {
     int none = 0;
-    if (running || !atomic_compare_exchange_strong(&uploads, &none, SWEEPING))
+    if (running)
         return false;
-    running = true;
-    if (take_snapshot() && thread_start(sweep_thread))
-        return true;
+    snapshot.sweeps_inputs = atomic_compare_exchange_strong(&uploads, &none, SWEEPING);
+    running = snapshot.sweeps_inputs || expired_s || !sched_keeps_history(sched);
+    if (running && take_snapshot() && thread_start(sweep_thread))
+        return snapshot.sweeps_inputs;
     running = false;
-    uploads = 0;
+    if (snapshot.sweeps_inputs)
+        uploads = 0;
     return false;
 }
 

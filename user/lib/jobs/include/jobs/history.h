@@ -50,6 +50,10 @@ void history_forget(struct history_batch *batch, uint64_t id);
 /* Empties the batch. After an error, the next call continues with what is left. */
 int history_write(struct history_batch *batch);
 
+/* Removes the attempts of a service that ended before `before_ms` or are not among its newest `most`, except the
+ * failures of ranks. That rewrites a file, so it waits until an eighth of them can go. */
+int history_trim_attempts(uint64_t id, uint64_t token, uint64_t before_ms, uint64_t most);
+
 /* Removes jobs of one group with their logs. It can be repeated after an error: a job is listed until the rest is gone.
  */
 int history_remove(const struct job_summary *jobs, uint32_t count);
