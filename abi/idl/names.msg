@@ -99,3 +99,24 @@ op old_memory 30 "For the process server: the Memory of a named object as progra
   in  u64 inode
   out handle memory
   fail E_NO_ENTRY, E_FULL
+
+op reserve 31 "For the job server: files created below a directory count against `bytes` of reserved memory, until it is removed or `bytes` is 0. Other files must leave what is reserved of `node_bytes`"
+  in  u64 bytes
+  in  u64 node_bytes
+  in  string path[2039]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY
+
+op sponsor 32 "For the job server: a directory's reservation also takes the files of this share (REPLY_SHARE) that have no other space"
+  in  u64 share
+  in  string path[2039]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY
+
+op usage 33 "For the job server: the memory of the files in a directory's reservation or, without one, below it"
+  in  string path[2039]
+  out u64 bytes
+  fail E_NO_ENTRY, E_NOT_DIRECTORY
+
+op clone 34 "For the job server: copy a file with its mode and owner. The two share their memory until one changes"
+  in  string from[2039]
+  in  string to[2039]
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID, E_EXISTS, E_READ_ONLY, E_FULL

@@ -176,4 +176,5 @@ op reserve 60 "Makes a running process tree batch work, which yields to logins, 
   in  u64 process_id
   in  u64 memory_bytes
   in  u32 cpu_millis
+  out u64 share
   fail E_NOT_FOUND, E_ACCESS, E_INVALID

@@ -224,6 +224,41 @@ static void test_contents_last_as_long_as_any_hard_link(void)
     CHECK_EQUAL(fs.node_count, 1);
 }
 
+/* Appends pages until that is refused, and returns how many the file then counts for. */
+static uint32_t fill(uint32_t file)
+{
+    static const char page[PAGE_BYTES];
+    uint32_t done;
+    while (memfs_write(&fs, file, fs.nodes[file].bytes, page, sizeof page, 1, &done) == E_OK)
+        continue;
+    CHECK_EQUAL(memfs_write(&fs, file, 0, page, sizeof page, 1, &done), E_OK);
+    return fs.nodes[file].quota.pages;
+}
+
+static void test_reservations_limit_their_own_files_and_all_others(void)
+{
+    set_up();
+    uint32_t dir = make("/task", FILE_DIRECTORY), outside = make("/outside", FILE_REGULAR);
+    fs.quotas.node_pages = 30;
+    quota_reserve(&fs, dir, 20);
+    uint32_t sub = make("/task/sub", FILE_DIRECTORY), own = make("/task/sub/own", FILE_REGULAR);
+    CHECK(fill(outside) == 10 && fill(own) == 20);
+    CHECK(memfs_rename(&fs, own, MEMFS_ROOT, "moved", 1) == E_OK && !quota_left(&fs, sub));
+    CHECK(memfs_truncate(&fs, own, PAGE_BYTES, 1) == E_OK && quota_left(&fs, sub) == 19);
+    fs.nodes[dir].quota.share = 5;
+    quota_adopt(&fs, outside, 9, 1);
+    quota_adopt(&fs, outside, 5, 10);
+    CHECK(!quota_is_paid(&fs, outside));
+    quota_adopt(&fs, outside, 5, 1);
+    CHECK(fill(outside) == 19 && quota_left(&fs, MEMFS_ROOT) == 10);
+    CHECK(memfs_unlink(&fs, sub, true, 1) == E_OK && memfs_unlink(&fs, dir, true, 1) == E_OK);
+    CHECK(make("/next", FILE_DIRECTORY) == dir && quota_left(&fs, own) == UINT32_MAX);
+    quota_reserve(&fs, dir, 4);
+    CHECK(quota_left(&fs, own) == 6 && quota_left(&fs, dir) == 4);
+    CHECK(memfs_unlink(&fs, own, false, 1) == E_OK && memfs_unlink(&fs, outside, false, 1) == E_OK);
+    CHECK_EQUAL(quota_left(&fs, MEMFS_ROOT), 26);
+}
+
 int main(void)
 {
     RUN(test_names);
@@ -237,6 +272,7 @@ int main(void)
     RUN(test_a_failed_write_keeps_no_pages);
     RUN(test_nodes_run_out_cleanly);
     RUN(test_against_model);
+    RUN(test_reservations_limit_their_own_files_and_all_others);
     free(memory);
     return 0;
 }

@@ -1,4 +1,5 @@
 """A crowded node: reservations hold, shares are fair, and an admin can log in."""
+import re
 import subprocess
 
 import pytest
@@ -38,6 +39,25 @@ def test_memory_is_taken_from_work_without_a_reservation(cluster):
     assert "137" in ended.split()
     assert " running " in shell(cluster, "job list | grep kept")
     shell(cluster, "job stop kept")
+
+
+def test_files_count_in_a_tasks_memory(cluster):
+    def outcome(command):
+        return shell(cluster, f"run --job --wait --name files --mem 8M '{command}'; job logs files; job why files")
+
+    write = "dd if=/dev/zero of=$SHOAL_SCRATCH/file bs=64k"
+    assert re.search("No space left|count in --mem", outcome(f"{write} count=160"))
+    assert "1 succeeded" in outcome(f"{write} count=80")
+    assert "count in --mem" in outcome(f"{write} count=80; hog memory 4 999")
+
+
+def test_files_leave_reserved_memory_alone(cluster):
+    """The reservation is still unused when another task fills /tmp. Its own task can then still write there."""
+    task = "echo waits; barrier filled 2; dd if=/dev/zero of=/tmp/own bs=64k count=64 && hog memory 64 0"
+    shell(cluster, f"run --job --name late --mem 72M '{task}'")
+    await_log(cluster, "late", "waits")
+    shell(cluster, "run --job --name filler 'cat /dev/zero >/tmp/filler; barrier filled 2'; job wait late filler")
+    assert "No space left" in shell(cluster, "job logs filler; rm /tmp/filler /tmp/own")
 
 
 @pytest.mark.parametrize("what", ["files", "pipes", "sockets", "terminals", "processes"])

@@ -1,5 +1,6 @@
 """Logs, the history, failures, arrays and services on three default nodes. The tests share one cluster."""
 import json
+import re
 
 import pytest
 
@@ -81,6 +82,14 @@ def test_inputs_appear_under_their_own_paths(sh):
     assert sh("job logs quoted; job logs script") == "hello\nsourced\n"
 
 
+def test_a_rank_changes_only_its_own_inputs(sh):
+    """The large input has one copy in memory until it changes: twelve would not fit."""
+    sh("cd /tmp; echo small > small; dd if=/dev/zero of=large bs=64k count=128")
+    task = "[ $SHOAL_RANK = 0 ] && echo changed | tee -a small >> /tmp/large; barrier inputs 12; cat /tmp/small large | wc -c"
+    sh(f"cd /tmp; run --job --wait --name inputs -n 12 --node 2 --file small --file large '{task}'; rm small large")
+    assert [int(size) - (8 << 20) for size in sh("job logs inputs").split()] == [22] + [6] * 11
+
+
 def test_one_rank_is_stopped_and_all_its_processes_get_the_grace_period(sh):
     sh.write("/data/child", 'trap "sleep 1; echo saved; exit" TERM; echo ready; while :; do sleep 0.2; done')
     sh("run --job --name grace -n 2 --grace 5m 'cd /data; sh child; echo after'")
@@ -102,7 +111,10 @@ def test_an_array_without_flags_fits_by_measured_memory(sh):
 def test_mistakes_are_named(sh):
     sh.write("/tmp/bash.sh", "#!/bin/no-bash\ntrue")
     sh.write("/tmp/quotes.job", 'env = GREETING="hello world"\ncommand = true')
+    sh(r"printf '# caf\351\r\ncommand = echo caf\351\r\n' > /tmp/latin.job")
     for command, status, message in [
+        ("job plan /tmp/latin.job", 0, "/tmp/latin.job: line 2 is not UTF-8 (byte 0xe9)"),
+        ("job plan --each /tmp/latin.job true", 0, "/tmp/latin.job: line 1 is not UTF-8"),
         ("run --job /tmp/bash.sh", 127, "its interpreter /bin/no-bash does not exist"),
         ("job plan /tmp/quotes.job", 0, "the quotes stay in the value of GREETING"),
         ("job plan -n 1 'echo r > /tmp/result'", 0, "/tmp/result is written to temporary storage"),
@@ -123,7 +135,8 @@ def test_a_web_service_is_updated_reverted_and_drained_without_a_failed_request(
     sh(f"run --job --name client 'until [ -e /data/enough ]; do {fetch} || echo failed; sleep 0.05; done'")
     sh.until(lambda: sh("job logs client"), "the client runs")
     assert sh.json("job update web --env V=2")["update"] == "done"
-    assert "back at its previous version" in sh("job update web --env V=3 'exit 1'", status=1)
+    reverted = sh("job update web --env V=3 'exit 7'", status=1)
+    assert "back at its previous version" in reverted and "exit status 7" in reverted
     node = next(task["node"] for task in sh.json("job show web")["tasks"])
     sh(f"nodes drain --no-wait {node}")
     sh.until(lambda: node not in sh.running("web", 1), "the task has moved")
@@ -138,12 +151,20 @@ def test_a_web_service_is_updated_reverted_and_drained_without_a_failed_request(
 def test_names_rotate_over_healthy_tasks(sh):
     sh("run --job --name pair -n 3 --restart always --health '[ $SHOAL_NODE != 3 ]' 'web serve $SHOAL_NODE'")
     sh.until(lambda: [task["healthy"] for task in sh.json("job show pair")["tasks"]].count(True) == 2, "two are healthy")
+    sh.until(lambda: "1 of 3 tasks do not pass the health check" in sh("job why pair"), "the third is named")
     found = sh("for i in 1 2 3 4; do web get pair; done").split()
     assert sorted(found) == ["1", "1", "2", "2"] and found[0] != found[1]
     sh("job stop pair; run --job --name sick --restart always --retries 0 --health 'echo refused; exit 2' "
        "--health-wait 1s sleep 9999")
     assert "failed its health check" in sh("job wait sick", status=1)
     assert sh("job logs --stderr sick") == "refused\njob: the health check failed with status 2\n"
+
+
+def test_a_health_check_that_begins_to_fail_says_why(sh):
+    sh("touch /data/well; run --job --name frail --restart always --retries 0 --health 'rm /data/well || kill -9 $$' sleep 9999")
+    assert "failed its health check" in sh("job wait frail", status=1)
+    logged = sh("job logs --stderr frail")
+    assert logged.count("job: the health check failed: killed by signal 9") >= 3 and "/data/well" in logged
 
 
 def test_output_survives_its_node_and_the_gap_is_reported(sh):
@@ -182,6 +203,26 @@ def test_later_jobs_do_not_push_out_results(sh):
     assert "3 succeeded" in sh("touch /data/repaired; job retry flaky && job wait flaky", 2)
     assert sh("job logs flaky") == "0\n1\n2\n"
     assert [(task["attempt"], task["status"]) for task in sh.json("job show flaky")["tasks"]] == [(1, 0), (2, 0), (1, 0)]
+
+
+@pytest.mark.long
+def test_the_history_expires_while_an_upload_stalls():
+    """A new scheduler looks for expired jobs at once."""
+    with booted("test_results_expiry") as sh:
+        sh("run --job --wait --name old echo old; run --job --name loop --restart always 'test -e /data/stay && sleep 9999'")
+        sh.until(lambda: len(sh.json("job attempts loop")) >= 3, "the service has restarted")
+        later = int(sh("date +%s")) + 31 * 86400
+        sh(f"touch /data/stay; date -s @{later}")
+        sh.until(lambda: all(int(sh("date +%s", node)) >= later for node in NODES), "all nodes have the new date")
+        sh("run --job --wait --name new true; job attempts new")
+        scheduler = re.search(r"\((\d)\.", sh("elect .shoal/jobs/scheduler"))[1]
+        sh("service stop jobs", int(scheduler))
+        sh.all_ready()
+        sh("run --job --name upload --restart always job_upload")
+        sh.until(lambda: "open" in sh.cluster.exec(1, "job logs upload").text, "the upload has begun")
+        sh.until(lambda: sh.cluster.exec(1, "job show old").status == 3, "the old job has expired")
+        sh.until(lambda: "the history has only" in sh("job attempts loop"), "the service's old attempts have expired")
+        assert sh.json("job show new")["state"] == "succeeded" and sh.running("upload", 1)
 
 
 @pytest.mark.long

@@ -90,13 +90,10 @@ int store_hash_file(const char *path, char hash_out[SCHED_HASH_CHARS + 1])
     return read_through(path, -1, hash_out);
 }
 
-/* Closes `out`. */
 static int copy_checked(const char *path, int out, const char *hash)
 {
     char actual[SCHED_HASH_CHARS + 1] = "";
     int error = read_through(path, out, actual);
-    if (close(out) != 0 && !error)
-        error = errno;
     return error ? error : memcmp(actual, hash, SCHED_HASH_CHARS) == 0 ? 0 : EBADMSG;
 }
 
@@ -134,6 +131,8 @@ int store_put_input(const char *hash, const char *path, uint32_t user, uint64_t 
     if (out < 0)
         return errno;
     int error = copy_checked(path, out, hash);
+    if (close(out) != 0 && !error)
+        error = errno;
     if (!error && rename(partial, stored) != 0)
         error = errno;
     if (error)
@@ -142,8 +141,8 @@ int store_put_input(const char *hash, const char *path, uint32_t user, uint64_t 
 }
 
 struct fetch {
-    const char *hash, *path;
-    int error;
+    const char *hash;
+    int out, error;
 };
 
 /* Ends the search with EEXIST. */
@@ -152,15 +151,15 @@ static int fetch_copy(const char *stored, void *context)
     struct fetch *f = context;
     if (strncmp(strrchr(stored, '/') + 1, f->hash, SCHED_HASH_CHARS) != 0)
         return 0;
-    int out = open(f->path, O_WRONLY | O_CREAT | O_TRUNC, 0755);
-    f->error = out < 0 ? errno : copy_checked(stored, out, f->hash);
+    bool is_empty = lseek(f->out, 0, SEEK_CUR) == 0 || (ftruncate(f->out, 0) == 0 && lseek(f->out, 0, SEEK_SET) == 0);
+    f->error = is_empty ? copy_checked(stored, f->out, f->hash) : errno;
     return f->error ? 0 : EEXIST;
 }
 
-int store_get_input(const char *hash, const char *path)
+int store_get_input(const char *hash, int out)
 {
     char stored[STORE_PATH_MAX];
-    struct fetch f = {hash, path, 0};
+    struct fetch f = {hash, out, 0};
     store_input_path(hash, stored);
     (void)fetch_copy(stored, &f);
     if (f.error == ENOENT || f.error == EBADMSG)

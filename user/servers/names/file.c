@@ -124,8 +124,8 @@ static err_t file_handle_unread(struct request *r, const struct file_unread_in *
 
 /* ---- writing ---- */
 
-static err_t write_moving(struct open_file *file, uint64_t offset, const void *from, uint32_t count,
-                          uint32_t *written_out)
+static err_t write_moving(const struct request *r, struct open_file *file, uint64_t offset, const void *from,
+                          uint32_t count, uint32_t *written_out)
 {
     if (file->kind == OPEN_DEVICE) {
         *written_out = count;
@@ -136,6 +136,7 @@ static err_t write_moving(struct open_file *file, uint64_t offset, const void *f
     bool own = offset == FILE_OFFSET_OWN;
     if (own && file->flags & OPEN_APPEND)
         file->position = names.fs.nodes[file->index].bytes;
+    tasks_before_write(r, file->index, count);
     err_t err = memfs_write(&names.fs, file->index, own ? file->position : offset, from, count, now_ns(), written_out);
     if (!err && own)
         file->position += *written_out;
@@ -156,7 +157,7 @@ static err_t file_handle_write(struct request *r, const struct file_write_in *in
         out->written = in->data_length;
         return E_OK;
     }
-    return write_moving(file, in->offset, in->data, in->data_length, &out->written);
+    return write_moving(r, file, in->offset, in->data, in->data_length, &out->written);
 }
 
 static err_t file_handle_merge(struct request *r, const struct file_merge_in *in, struct file_merge_out *out)
@@ -169,8 +170,8 @@ static err_t file_handle_merge(struct request *r, const struct file_merge_in *in
         uint32_t written = 0;
         for (end = first; end < in->data_length && ((const uint8_t *)in->mask)[end / 8] >> end % 8 & 1;)
             end++;
-        if (end > first &&
-            !(err = write_moving(file, in->offset + first, (const uint8_t *)in->data + first, end - first, &written)))
+        if (end > first && !(err = write_moving(r, file, in->offset + first, (const uint8_t *)in->data + first,
+                                                end - first, &written)))
             err = written < end - first ? E_FULL : E_OK;
     }
     return err;
@@ -186,7 +187,7 @@ static err_t file_handle_write_bulk(struct request *r, const struct file_write_b
     if (is_pipe(file))
         return pipes_write_bulk(file, r, in->offset, in->data_length, &out->written);
     err = lent_read(r->reply, 0, names_bulk, in->data_length);
-    return err ? err : write_moving(file, in->offset, names_bulk, (uint32_t)in->data_length, &out->written);
+    return err ? err : write_moving(r, file, in->offset, names_bulk, (uint32_t)in->data_length, &out->written);
 }
 
 /* ---- the rest ---- */

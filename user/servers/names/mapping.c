@@ -2,7 +2,8 @@
  * and write use from then on. That Memory is in one of two states:
  *   - shared: given out for MAP_SHARED. Every change to the file shows in it.
  *   - not shared: given out for private mappings and program text, which must not change. If anybody still uses it,
- *     the file continues in a copy before it changes or is shared. */
+ *     the file continues in a copy before it changes or is shared. A clone is such a user, and has no pages in its
+ *     quota until it has a copy of its own. */
 #include "names.h"
 
 #include <abi/mounts.h>
@@ -12,6 +13,7 @@
 #include <string.h>
 
 #define MEMORIES_MAX  4096u /* each takes a handle; beyond that, unused ones move back to the pool */
+#define CLONE_RIGHTS  (READER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
 #define READER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 
 static const uint8_t zeros[PAGE_BYTES];
@@ -42,11 +44,17 @@ static void read_memory(const struct memfs_node *node, uint64_t offset, void *to
                  &done); /* holes need no memory, so this cannot fail */
 }
 
+void mapping_charge(const struct memfs_node *node)
+{
+    quota_charge(&names.fs, node->content, (uint32_t)(mapping_resident_bytes(node) / PAGE_BYTES));
+}
+
 static void close_memory(struct memfs_node *node)
 {
     os_handle_close(node->memory);
     node->memory = HANDLE_NONE;
     node->shared = node->widened = false;
+    quota_charge(&names.fs, node->content, node->page_count);
     memory_count--;
 }
 
@@ -64,6 +72,9 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
 {
     uint8_t page[PAGE_BYTES];
     handle_t memory;
+    const uint64_t allowed_bytes = ((uint64_t)node->quota.pages + quota_left(&names.fs, node->content)) * PAGE_BYTES;
+    if (node->memory && bytes > allowed_bytes && mapping_resident_bytes(node) > allowed_bytes)
+        return E_FULL;
     if (os_create(names.contents_budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
         return E_FULL;
     err_t err = resize(memory, bytes);
@@ -80,6 +91,7 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
     memfs_free_pages(&names.fs, node->content);
     node->memory = memory;
     memory_count++;
+    mapping_charge(node);
     return E_OK;
 }
 
@@ -114,14 +126,23 @@ static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
     return !node->shared && is_in_use(node) ? move_to_new_memory(node, bytes) : E_OK;
 }
 
+static bool is_within_quota(const struct memfs_node *node, uint64_t end)
+{
+    const uint64_t pages = (node->bytes + PAGE_BYTES - 1) / PAGE_BYTES;
+    const bool allocates = end > pages * PAGE_BYTES || node->quota.pages < pages; /* it may fill a hole */
+    return !allocates || quota_left(&names.fs, node->content);
+}
+
 static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
 {
     bool grows = offset + count > node->bytes && !node->widened;
-    if (!count || leave_private_users(node, node->bytes) || (grows && resize(node->memory, offset + count)))
+    if (!count || leave_private_users(node, node->bytes) || !is_within_quota(node, offset + count) ||
+        (grows && resize(node->memory, offset + count)))
         return 0;
     uint32_t done = put(node->memory, offset, from, count);
     if (grows && done < count)
         resize(node->memory, done && offset + done > node->bytes ? offset + done : node->bytes);
+    mapping_charge(node);
     return done;
 }
 
@@ -136,6 +157,7 @@ static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
         (node->widened && resize(node->memory, MEMFS_FILE_MAX)))
         return E_FULL;
     put(node->memory, kept, zeros, (uint32_t)(-kept % PAGE_BYTES)); /* fails only for a hole */
+    mapping_charge(node);
     return E_OK;
 }
 
@@ -172,6 +194,20 @@ static err_t memory_of_node(struct memfs_node *node, bool shared)
     if (!err)
         node->shared = shared;
     return err;
+}
+
+bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
+{
+    if (memory_of_node(from, false) || os_handle_dup(from->memory, CLONE_RIGHTS, &to->memory))
+        return false;
+    if (!make_room()) { /* only now, or it could take the Memory from `from` */
+        os_handle_close(to->memory);
+        to->memory = HANDLE_NONE;
+        return false;
+    }
+    to->bytes = from->bytes;
+    memory_count++;
+    return true;
 }
 
 err_t mapping_widen(struct memfs_node *node)

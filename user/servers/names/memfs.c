@@ -178,6 +178,7 @@ err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_k
     node->kind = (uint8_t)kind;
     node->mode = (uint16_t)(mode & 07777);
     node->links = 1;
+    node->quota = (struct quota){.payer = fs->nodes[dir].quota.payer, .serial = fs->nodes[dir].quota.serial};
     node->accessed_ns = now_ns;
     mark_modified(node, now_ns);
     node_link(fs, n, dir, name);
@@ -228,6 +229,7 @@ err_t memfs_unlink(struct memfs *fs, uint32_t n, bool directory, uint64_t now_ns
         return E_IS_DIRECTORY;
     if (node->first_child != MEMFS_NONE)
         return E_NOT_EMPTY;
+    quota_reserve(fs, n, 0);
     node_unlink(fs, n);
     mark_modified(&fs->nodes[node->parent], now_ns);
     fs->nodes[node->content].links--;
@@ -336,20 +338,29 @@ uint32_t memfs_read(const struct memfs *fs, uint32_t n, uint64_t offset, void *t
     return count;
 }
 
+static void set_page_count(struct memfs *fs, uint32_t n, uint32_t count)
+{
+    fs->nodes[n].page_count = count;
+    if (!fs->nodes[n].memory)
+        quota_charge(fs, n, count);
+}
+
 uint32_t memfs_write_pages(struct memfs *fs, uint32_t n, uint64_t offset, const void *from, uint32_t count)
 {
     struct memfs_node *node = &fs->nodes[n];
-    uint32_t done = 0, used_before = fs->pages->used;
+    uint32_t done = 0, used_before = fs->pages->used, allowed = node->memory ? UINT32_MAX : quota_left(fs, n);
     while (done < count) {
         uint32_t in_page = (uint32_t)((offset + done) % PAGE_BYTES);
         uint32_t part = min_u32(count - done, PAGE_BYTES - in_page);
+        if (fs->pages->used - used_before >= allowed && !memfs_has_page(fs, n, offset + done))
+            break;
         uint32_t *slot = page_slot(fs, node, (offset + done) / PAGE_BYTES, true);
         if (!slot || (*slot == PAGE_REF_NONE && (*slot = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
             break;
         memcpy((uint8_t *)pages_at(fs->pages, *slot) + in_page, (const uint8_t *)from + done, part);
         done += part;
     }
-    node->page_count += fs->pages->used - used_before;
+    set_page_count(fs, n, node->page_count + (fs->pages->used - used_before));
     return done;
 }
 
@@ -408,7 +419,7 @@ static void pages_cut(struct memfs *fs, struct memfs_node *node, uint64_t first)
 void memfs_free_pages(struct memfs *fs, uint32_t n)
 {
     pages_cut(fs, &fs->nodes[n], 0);
-    fs->nodes[n].page_count = 0;
+    set_page_count(fs, n, 0);
 }
 
 err_t memfs_truncate(struct memfs *fs, uint32_t n, uint64_t bytes, uint64_t now_ns)
@@ -422,7 +433,7 @@ err_t memfs_truncate(struct memfs *fs, uint32_t n, uint64_t bytes, uint64_t now_
     if (bytes <= node->bytes) { /* a write that found no room may have left tables beyond the end */
         uint32_t used_before = fs->pages->used;
         pages_cut(fs, node, (bytes + PAGE_BYTES - 1) / PAGE_BYTES);
-        node->page_count -= used_before - fs->pages->used;
+        set_page_count(fs, n, node->page_count - (used_before - fs->pages->used));
         uint32_t last = bytes % PAGE_BYTES ? page_of(fs, n, bytes / PAGE_BYTES) : PAGE_REF_NONE;
         if (last != PAGE_REF_NONE) /* what a later, longer file shows there must be zero */
             memset((uint8_t *)pages_at(fs->pages, last) + bytes % PAGE_BYTES, 0, PAGE_BYTES - bytes % PAGE_BYTES);

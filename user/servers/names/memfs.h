@@ -5,6 +5,7 @@
 
 #include "pages.h"
 #include "path.h"
+#include "quota.h"
 
 #include <abi/file.h>
 
@@ -29,11 +30,12 @@ struct memfs_node {
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
     uint32_t direct[MEMFS_DIRECT], table; /* table: page of refs to pages of refs */
     handle_t memory; /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
+    struct quota quota;
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
 };
 
-/* For a node with `memory`. The caller updates its size and times. */
+/* For a node with `memory`. The caller updates its size and times, and these its quota. */
 struct memfs_memory_ops {
     void (*read)(const struct memfs_node *node, uint64_t offset, void *to, uint32_t count);
     uint32_t (*write)(struct memfs_node *node, uint64_t offset, const void *from,
@@ -50,6 +52,7 @@ struct memfs {
     uint32_t node_limit, node_count;
     struct memfs_node *nodes;
     uint32_t *buckets; /* node_limit of them, by directory and name */
+    struct quotas quotas;
     const struct memfs_memory_ops *memory_ops;
     void (*freed)(const struct memfs_node *node); /* optional: releases what the tag stands for */
 };

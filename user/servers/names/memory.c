@@ -63,11 +63,11 @@ void memory_init(void)
     names.fs.memory_ops = &mapping_ops;
 }
 
-uint64_t memory_free_bytes(void)
+uint64_t memory_free_bytes(uint32_t node)
 {
     struct budget_info budget = {0};
     os_control(names.contents_budget, OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
     uint64_t left = pages_left(&names.pages), reserve = names.fs.reserve; /* mapped files are not in the pool */
-    return smaller(left > reserve ? left - reserve : 0, (budget.limit_bytes - budget.used_bytes) / PAGE_BYTES) *
-           PAGE_BYTES;
+    left = smaller(left > reserve ? left - reserve : 0, quota_left(&names.fs, node));
+    return smaller(left, (budget.limit_bytes - budget.used_bytes) / PAGE_BYTES) * PAGE_BYTES;
 }

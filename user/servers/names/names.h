@@ -113,10 +113,21 @@ extern const struct file_server file_handlers;
 /* Makes /tmp, /dev and /svc, and an entry for each argument PATH=SERVICE. */
 void tree_init(void);
 void tree_add_service(const char *path, const char *service);
+/* The node of a path in memory; `in_bundle` is the error for a path that exists in the bundle. */
+err_t tree_find_node(struct request *r, const char *text, err_t in_bundle, uint32_t *node_out);
+err_t tree_create_file(struct request *r, const char *text, uint32_t mode, uint32_t *node_out);
+
+/* tasks.c */
+err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out);
+err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct names_sponsor_out *out);
+err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out);
+err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct names_clone_out *out);
+/* Lets the caller's reservation pay for the file, if there is no other space for `count` more bytes. */
+void tasks_before_write(const struct request *r, uint32_t node, uint32_t count);
 
 /* memory.c: sets up names.pages and names.fs. */
 void memory_init(void);
-uint64_t memory_free_bytes(void); /* for files */
+uint64_t memory_free_bytes(uint32_t node); /* for this file, or for new ones in this directory */
 
 /* mapping.c */
 extern const struct memfs_memory_ops mapping_ops;
@@ -124,6 +135,9 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
 /* Updates the node's times if a mapping has stored to it. */
 void mapping_note_stores(struct memfs_node *node);
 uint64_t mapping_resident_bytes(const struct memfs_node *node);
+void mapping_charge(const struct memfs_node *node); /* its quota, with those bytes */
+/* Gives an empty file the Memory of another. False: it needs a copy. */
+bool mapping_clone(struct memfs_node *from, struct memfs_node *to);
 /* Shares the file's Memory, and keeps it as long as the largest file, which a program of release 0.2 expects. */
 err_t mapping_widen(struct memfs_node *node);
 

@@ -315,15 +315,16 @@ static err_t tree_attributes(struct request *r, const struct names_attributes_in
 static err_t tree_space(struct request *r, const struct names_space_in *in, struct names_space_out *out)
 {
     struct file_attributes attributes;
+    uint32_t node;
     err_t err = describe(r, in->path, &attributes);
     if (err)
         return err;
-    if (attributes.device == FILE_DEVICE_BUNDLE)
+    if (tree_find_node(r, in->path, E_READ_ONLY, &node) != E_OK)
         *out = (struct names_space_out){
             .total_bytes = names.bundle.bytes, .total_files = names.bundle.count, .read_only = true};
     else
         *out = (struct names_space_out){.total_bytes = (names.pages.limit - names.fs.reserve) * PAGE_BYTES,
-                                        .free_bytes = memory_free_bytes(),
+                                        .free_bytes = memory_free_bytes(memfs_content(&names.fs, node)),
                                         .total_files = names.fs.node_limit,
                                         .free_files = names.fs.node_limit - names.fs.node_count};
     return E_OK;
@@ -376,6 +377,13 @@ static err_t tree_mkdir(struct request *r, const struct names_mkdir_in *in, stru
     return err ? err : create_node(path.text, FILE_DIRECTORY, in->mode, &node);
 }
 
+err_t tree_create_file(struct request *r, const char *text, uint32_t mode, uint32_t *node_out)
+{
+    struct path path;
+    err_t err = take_new_path(r, text, &path);
+    return err ? err : create_node(path.text, FILE_REGULAR, mode, node_out);
+}
+
 static err_t tree_mknod(struct request *r, const struct names_mknod_in *in, struct names_mknod_out *out)
 {
     struct path path;
@@ -395,8 +403,7 @@ static err_t tree_symlink(struct request *r, const struct names_symlink_in *in, 
     return err ? err : create_symlink(path.text, in->target);
 }
 
-/* The node of a path in memory; `in_bundle` is the error for a path that exists in the bundle. */
-static err_t find_node(struct request *r, const char *text, err_t in_bundle, uint32_t *node_out)
+err_t tree_find_node(struct request *r, const char *text, err_t in_bundle, uint32_t *node_out)
 {
     struct path path;
     struct file_attributes attributes;
@@ -411,7 +418,7 @@ static err_t find_node(struct request *r, const char *text, err_t in_bundle, uin
 static err_t tree_readlink(struct request *r, const struct names_readlink_in *in, struct names_readlink_out *out)
 {
     uint32_t node;
-    err_t err = find_node(r, in->path, E_INVALID, &node);
+    err_t err = tree_find_node(r, in->path, E_INVALID, &node);
     if (err || names.fs.nodes[node].kind != FILE_SYMLINK)
         return err ? err : E_INVALID;
     out->target = (const char *)names_bulk;
@@ -423,7 +430,7 @@ static err_t tree_readlink(struct request *r, const struct names_readlink_in *in
 static err_t tree_change(struct request *r, const struct names_change_in *in, struct names_change_out *out)
 {
     uint32_t node;
-    err_t err = find_node(r, in->path, E_READ_ONLY, &node);
+    err_t err = tree_find_node(r, in->path, E_READ_ONLY, &node);
     if (err)
         return err;
     if (names.fs.nodes[node].kind == FILE_SYMLINK && !(in->which & CHANGE_LINK))
@@ -438,7 +445,7 @@ static err_t tree_link(struct request *r, const struct names_link_in *in, struct
     struct path to;
     uint32_t node, dir;
     const char *name;
-    err_t err = find_node(r, in->from, E_CROSS_DEVICE, &node);
+    err_t err = tree_find_node(r, in->from, E_CROSS_DEVICE, &node);
     if (!err && (names.fs.nodes[node].kind == FILE_ENDPOINT || names.fs.nodes[node].kind == FILE_TERMINAL))
         err = E_CROSS_DEVICE;
     if (!err)
@@ -527,4 +534,8 @@ const struct names_server tree_handlers = {.open = tree_open,
                                            .symlink = tree_symlink,
                                            .readlink = tree_readlink,
                                            .space = tree_space,
+                                           .reserve = tasks_reserve,
+                                           .sponsor = tasks_sponsor,
+                                           .usage = tasks_usage,
+                                           .clone = tasks_clone,
                                            .mknod = tree_mknod};

@@ -10,10 +10,12 @@ enum { RATIONED_ENTRIES = 32, ADMIN_ENTRIES = 16, SMALL_TREE = 8 };
 err_t serve_reserve(struct request *r, const struct process_reserve_in *in, struct process_reserve_out *out)
 {
     const struct child *c = child_by_serial(PROCESS_ID_SERIAL(in->process_id));
+    struct handle_info budget;
     if (caller_user(r) != OWNER_ADMIN)
         return E_ACCESS;
-    if (!c || !c->budget)
+    if (!c || !c->budget || os_handle_info(c->budget, &budget))
         return E_NOT_FOUND;
+    out->share = budget.serial << SHARE_ID_SHIFT | SHARE_IS_BATCH;
     return os_control(server_state.jobs_budget, OP_BUDGET_RESERVE, c->budget, in->memory_bytes, in->cpu_millis, 0).err;
 }
 

@@ -6,7 +6,6 @@
 
 #include "runner.h"
 
-/* The list stays open, because the job's owner can later replace it with a link. */
 int list_index(struct local_job *job)
 {
     char path[STORE_PATH_MAX];
@@ -56,7 +55,7 @@ int list_item(const struct task *task, char **item_out)
     return 0;
 }
 
-static int link_inputs(const struct task *task)
+static int copy_inputs(const struct task *task)
 {
     char copy[STORE_PATH_MAX], own[STORE_PATH_MAX];
     const char *list = sched_item_next(&task->job->spec, SCHED_LIST, NULL);
@@ -65,11 +64,23 @@ static int link_inputs(const struct task *task)
         const char *name = input + SCHED_HASH_CHARS;
         snprintf(copy, sizeof copy, "%s/%s", task->job->directory, name);
         snprintf(own, sizeof own, "%s/%s", task->scratch, name);
-        if ((!list || strcmp(list, name) != 0) && link(copy, own) != 0 &&
-            errno != ENOENT) /* a task may have removed it */
-            return errno;
+        err_t err = list && strcmp(list, name) == 0 ? E_OK : names_clone(node_names(), DEADLINE_NEVER, copy, own);
+        if (err)
+            return err == E_FULL ? ENOSPC : EIO;
     }
     return 0;
+}
+
+static err_t reserve_files(const struct task *task, uint64_t bytes)
+{
+    bool reserves = task->job->spec.memory_bytes;
+    return reserves ? names_reserve(node_names(), DEADLINE_NEVER, bytes, runner.node_bytes, task->scratch) : E_OK;
+}
+
+uint64_t scratch_bytes(const struct task *task)
+{
+    uint64_t bytes;
+    return names_usage(node_names(), DEADLINE_NEVER, task->scratch, &bytes) ? 0 : bytes;
 }
 
 int scratch_make(struct task *task)
@@ -80,7 +91,7 @@ int scratch_make(struct task *task)
     if (mkdir(task->scratch, 0750) != 0 &&
         (errno != ENOENT || (mkdir(STAGING_ROOT, 0755) != 0 && errno != EEXIST) || mkdir(task->scratch, 0750) != 0))
         return errno;
-    int error = link_inputs(task);
+    int error = reserve_files(task, task->job->spec.memory_bytes) ? EIO : copy_inputs(task);
     return error ? error : owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0 ? errno : 0;
 }
 
@@ -133,7 +144,8 @@ void scratch_remove(struct task *task)
 {
     if (!task->scratch[0] || rmdir(task->scratch) == 0)
         return;
-    if (leaves_files_in_tmp(task->job) && task_directory(task) == task->scratch)
+    (void)reserve_files(task, 0);
+    if (leaves_files_in_tmp(task->job) && task_directory(task) == task->scratch && task->end.cause != EXIT_MEMORY)
         move_to_tmp(task);
     (void)store_remove_users_tree(task->scratch);
 }

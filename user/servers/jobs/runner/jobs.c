@@ -1,5 +1,8 @@
 /* The specifications and input files of the jobs that have tasks on this node. */
 #include <errno.h>
+#include <fcntl.h>
+#include <idl/file.h>
+#include <shoal/fd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -78,23 +81,35 @@ uint64_t jobs_expire(void)
     return next;
 }
 
-static int copy_inputs(struct local_job *job)
+/* Clones share a file's Memory. A file that got one only when it is full would briefly need twice its size. */
+static int fetch_input(const char *input, const char *path, uid_t owner)
+{
+    handle_t memory;
+    int fd = open(path, O_RDWR | O_CREAT | O_EXCL, 0755);
+    if (fd < 0)
+        return errno;
+    if (file_memory(shoal_fd_handle(fd), DEADLINE_NEVER, 0, 0, 0, &memory, NULL, NULL) == E_OK)
+        os_handle_close(memory);
+    int error = fchown(fd, owner, 0) != 0 ? errno : store_get_input(input, fd);
+    close(fd);
+    return error;
+}
+
+static int fetch_inputs(struct local_job *job)
 {
     char path[STORE_PATH_MAX];
-    uid_t owner = cluster_user(job->spec.classes);
     (void)mkdir(STAGING_ROOT, 0755);
     (void)store_remove_users_tree(job->directory); /* an earlier server may have left it to the user role */
-    if (mkdir(job->directory, 0750) != 0)
+    if (mkdir(job->directory, 0700) != 0)
         return errno;
     SCHED_EACH_ITEM(input, &job->spec, SCHED_FILE)
     {
         snprintf(path, sizeof path, "%s/%s", job->directory, input + SCHED_HASH_CHARS);
-        int error = store_get_input(input, path);
-        if (error || chown(path, owner, 0) != 0)
-            return error ? error : errno;
+        int error = fetch_input(input, path, cluster_user(job->spec.classes));
+        if (error)
+            return error;
     }
-    int error = list_index(job);
-    return error ? error : chown(job->directory, owner, 0) != 0 ? errno : 0;
+    return list_index(job);
 }
 
 int job_stage(struct local_job *job)
@@ -102,7 +117,7 @@ int job_stage(struct local_job *job)
     if (!job->directory[0])
         return 0;
     os_mutex_lock(&job->staging);
-    int error = job->staged ? 0 : copy_inputs(job);
+    int error = job->staged ? 0 : fetch_inputs(job);
     job->staged = !error;
     if (error)
         (void)store_remove_users_tree(job->directory);

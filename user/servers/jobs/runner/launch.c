@@ -44,15 +44,15 @@ __attribute__((format(printf, 2, 3))) static void add(struct words *w, const cha
     OS_ASSERT(w->text <= w->end);
 }
 
-static char **make_arguments(struct words *w, const struct local_job *job)
+static char **make_arguments(struct words *w, const struct task *task)
 {
     char **vector = w->next;
-    SCHED_EACH_ITEM(item, &job->spec, 0)
+    SCHED_EACH_ITEM(item, &task->job->spec, 0)
     {
         if (sched_item_tag(item) == SCHED_ARG)
             add(w, "%s", item);
         else if (sched_item_tag(item) == SCHED_FILE_ARG)
-            add(w, "%s/%s", job->directory, item);
+            add(w, "%s/%s", task->scratch, item);
     }
     *w->next++ = NULL;
     return vector;
@@ -68,15 +68,15 @@ static char **make_check_arguments(struct words *w, const struct local_job *job)
     return vector;
 }
 
-static void add_binds(struct words *w, const struct local_job *job)
+static void add_binds(struct words *w, const struct task *task)
 {
-    if (!sched_item_next(&job->spec, SCHED_PATH, NULL))
+    if (!sched_item_next(&task->job->spec, SCHED_PATH, NULL))
         return;
     add(w, MOUNT_BINDS "=");
-    SCHED_EACH_ITEM(path, &job->spec, SCHED_PATH)
+    SCHED_EACH_ITEM(path, &task->job->spec, SCHED_PATH)
     {
         char *end = w->text - 1;
-        w->text += base_format(end, (size_t)(w->end - end), "%s\n%s%s\n", path, job->directory, strrchr(path, '/'));
+        w->text += base_format(end, (size_t)(w->end - end), "%s\n%s%s\n", path, task->scratch, strrchr(path, '/'));
         OS_ASSERT(w->text <= w->end);
     }
 }
@@ -116,8 +116,8 @@ static char **make_environment(struct words *w, const struct task *task, const c
     if (item)
         add(w, "SHOAL_ITEM=%s", item);
     if (task->job->directory[0])
-        add(w, "SHOAL_FILES=%s", task->job->directory);
-    add_binds(w, task->job);
+        add(w, "SHOAL_FILES=%s", task->scratch);
+    add_binds(w, task);
     SCHED_EACH_ITEM(variable, spec, SCHED_ENV)
     {
         add(w, "%s", variable);
@@ -169,7 +169,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .cpu_millis = is_check ? 0 : job->spec.millicores,
                       .memory_bytes = is_check ? 0 : job->spec.memory_bytes,
                       .deadline = os_deadline_ms(START_MS)};
-    s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, job);
+    s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
     s.environment = make_environment(&words, task, item);
     char **command = image_task_command(&job->spec, is_check, s.arguments);
     if ((s.arguments = command))

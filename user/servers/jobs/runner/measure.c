@@ -1,5 +1,6 @@
 /* What the tasks use. The scheduler admits tasks without reservations by it, so it is told of every large change. */
 #include <idl/control.h>
+#include <signal.h>
 
 #include "runner.h"
 
@@ -27,11 +28,22 @@ void measure_end(struct task *task)
     if (task->process.control)
         (void)control_usage(task->process.control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns);
     os_mutex_lock(&runner.lock);
+    peak_bytes = peak_bytes > task->usage.peak_bytes ? peak_bytes : task->usage.peak_bytes;
     task->usage = (struct task_usage){task->usage.started_ms, unix_ms(), cpu_ns / 1000000, peak_bytes};
     os_mutex_unlock(&runner.lock);
 }
 
-/* Returns the memory that it uses. The caller holds the lock. */
+/* The kernel limits a task's processes and the names server its files, so only their sum is left to check. */
+static void enforce_limit(struct task *task, uint64_t memory_bytes)
+{
+    uint64_t limit = task->job->spec.memory_bytes;
+    if (!limit || memory_bytes <= limit || task->stop_cause)
+        return;
+    task->stop_cause = EXIT_MEMORY;
+    (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
+}
+
+/* Returns the memory that it uses, with its files. The caller holds the lock. */
 static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
 {
     uint64_t memory_bytes, peak_bytes, cpu_ns;
@@ -40,7 +52,13 @@ static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
     *busy_tasks += task->cpu_ns && cpu_ns - task->cpu_ns >= BUSY_TASK_NS;
     task->cpu_ns = cpu_ns;
     task->usage.cpu_ms = cpu_ns / 1000000;
-    task->usage.peak_bytes = peak_bytes;
+    if (!task->stop_cause)
+        task->scratch_bytes = scratch_bytes(task);
+    memory_bytes += task->scratch_bytes;
+    peak_bytes = peak_bytes > memory_bytes ? peak_bytes : memory_bytes;
+    if (peak_bytes > task->usage.peak_bytes)
+        task->usage.peak_bytes = peak_bytes;
+    enforce_limit(task, memory_bytes);
     if (differs(memory_bytes, task->memory_bytes)) {
         task->memory_bytes = memory_bytes;
         task->changes++;

@@ -229,6 +229,7 @@ static void register_node(void)
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
     uint64_t kept = earlier(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
     struct registration value = {REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20};
+    runner.node_bytes = value.memory_bytes + kept / 8; /* so /tmp works on a node that is fully reserved */
     snprintf(name, sizeof name, REGISTRATION_FORMAT, job_server.node);
     runner.registration = election_win(name, &value, sizeof value, &runner.fence);
     if (!thread_start(lease_thread))

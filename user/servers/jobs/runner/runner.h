@@ -11,6 +11,11 @@
 
 #define STAGING_ROOT "/tmp/.jobs"
 
+static inline handle_t node_names(void)
+{
+    return os_startup_handle(STARTUP_NAMES);
+}
+
 /* A stream's badge is its task's, plus an enum log_stream. */
 #define BADGE_STEP     2u
 #define BADGE_DISCARDS 1u /* of a stream that belongs to no task */
@@ -24,7 +29,7 @@ struct local_job {
     handle_t cluster; /* with the submitter's permissions */
     struct os_mutex staging;
     bool staged;
-    char directory[48];     /* of its inputs; empty if it has none */
+    char directory[48];     /* of the inputs that its tasks get copies of; empty if it has none */
     FILE *list;             /* of --each; `staging` guards it */
     uint32_t *list_offsets; /* of its every LIST_STEP-th line */
     struct sched_spec spec;
@@ -63,11 +68,12 @@ struct task {
     uint64_t changed_at, timeout_at;
     uint64_t kill_at;      /* 0: it has not been told to terminate */
     uint64_t terminate_at; /* 0: it has not been asked to stop */
-    uint32_t stop_cause;   /* TASK_TIMED_OUT or TASK_UNHEALTHY, if the runner itself stops it */
+    uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
     bool healthy;
     bool interrupted; /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
     uint64_t memory_bytes, cpu_ns;                        /* as last measured */
+    uint64_t scratch_bytes;                               /* part of memory_bytes */
     struct task_usage usage;
     char scratch[48];
     struct spawn_end end;
@@ -79,6 +85,7 @@ struct runner {
     struct task *tasks;
     handle_t registration;
     uint64_t fence;
+    uint64_t node_bytes; /* for reservations and the files in /tmp together */
     struct offered_spec offered;
     _Atomic bool leaving; /* the node shuts down */
     enum { STORE_WORKS, STORE_FAILING /* for a while */, STORE_ABSENT } store;
@@ -97,6 +104,7 @@ int list_index(struct local_job *job);
 /* The task's line of --each. The caller frees it. */
 int list_item(const struct task *task, char **item_out);
 int scratch_make(struct task *task);
+uint64_t scratch_bytes(const struct task *task);
 const char *task_directory(const struct task *task); /* where it starts */
 void scratch_remove(struct task *task);              /* fails the task if a file that it leaves cannot be kept */
 

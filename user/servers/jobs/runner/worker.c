@@ -1,4 +1,5 @@
 /* Worker threads. Each runs one task at a time, and exits after a while without one. */
+#include <errno.h>
 #include <idl/control.h>
 #include <idl/fs.h>
 #include <shoal/fd.h>
@@ -66,6 +67,19 @@ static struct spawn_end execute(struct task *task, const char *item)
     return err ? (struct spawn_end){.cause = EXIT_KILLED, .code = SIGKILL} : end;
 }
 
+/* Inputs that find no space beside the reservations of other tasks may find it later. */
+static struct spawn_end end_without_input(int error)
+{
+    bool is_reserved = false;
+    os_mutex_lock(&runner.lock);
+    for (const struct task *other = runner.tasks; other; other = other->next)
+        is_reserved |= other->phase == PHASE_RUNNING && other->job->spec.memory_bytes;
+    os_mutex_unlock(&runner.lock);
+    if (error == ENOSPC && is_reserved)
+        return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = E_FULL};
+    return (struct spawn_end){.cause = TASK_NO_INPUT, .code = (uint32_t)error};
+}
+
 static void run(struct task *task)
 {
     char *item = NULL;
@@ -73,13 +87,16 @@ static void run(struct task *task)
     int error = job_stage(task->job);
     if (!error)
         error = list_item(task, &item);
-    task->end = error ? (struct spawn_end){.cause = TASK_NO_INPUT, .code = (uint32_t)error} : execute(task, item);
+    task->end = error ? end_without_input(error) : execute(task, item);
     free(item);
     enter_phase(task, PHASE_STORING);
     measure_end(task);
     os_handle_close(task->process.control);
     if (task->stop_cause)
         task->end = (struct spawn_end){.cause = task->stop_cause};
+    if (task->stop_cause == EXIT_MEMORY)
+        output_note(task, "out of memory: its files in /tmp (%llu KiB) count in --mem",
+                    (unsigned long long)(task->scratch_bytes >> 10));
     scratch_remove(task);
     archive_log(task);
     enter_phase(task, PHASE_DONE);

@@ -16,7 +16,8 @@ int store_hash_file(const char *path, char hash_out[SCHED_HASH_CHARS + 1]);
 /* Copies a file in unless `user`, who owns this process's files, or an admin has stored its content. The caller holds a
  * JOB_INTENT_UPLOAD connection. EBADMSG: the content does not match the hash. */
 int store_put_input(const char *hash, const char *path, uint32_t user, uint64_t token);
-int store_get_input(const char *hash, const char *path);
+/* Writes it to an empty file. */
+int store_get_input(const char *hash, int out);
 void store_input_path(const char *hash, char path_out[STORE_PATH_MAX]);
 int store_sweep_inputs(bool (*is_used)(const char *path, void *context), void *context);
 

@@ -1,0 +1,73 @@
+/* Reservations of memory for files; quota.h has the rules. */
+#include "memfs.h"
+
+static struct quota *payer_of(const struct memfs *fs, uint32_t node)
+{
+    const struct quota *own = &fs->nodes[node].quota;
+    struct quota *payer = &fs->nodes[own->payer].quota;
+    return payer->reserved_pages && payer->serial == own->serial ? payer : NULL;
+}
+
+static uint32_t difference(uint64_t limit, uint64_t used)
+{
+    return limit <= used ? 0 : limit - used > UINT32_MAX ? UINT32_MAX : (uint32_t)(limit - used);
+}
+
+void quota_reserve(struct memfs *fs, uint32_t dir, uint32_t pages)
+{
+    struct quotas *all = &fs->quotas;
+    struct quota *q = &fs->nodes[dir].quota;
+    if (q->reserved_pages) {
+        uint32_t *link = &all->first;
+        while (*link != dir)
+            link = &fs->nodes[*link].quota.next;
+        *link = q->next;
+        all->reserved_pages -= q->reserved_pages;
+        all->unpaid_pages += q->paid_pages;
+        *q = (struct quota){0};
+    }
+    if (!pages)
+        return;
+    *q = (struct quota){.payer = dir, .serial = ++all->last_serial, .reserved_pages = pages, .next = all->first};
+    all->first = dir;
+    all->reserved_pages += pages;
+}
+
+bool quota_is_paid(const struct memfs *fs, uint32_t node)
+{
+    return payer_of(fs, node);
+}
+
+uint32_t quota_left(const struct memfs *fs, uint32_t node)
+{
+    const struct quotas *all = &fs->quotas;
+    const struct quota *payer = payer_of(fs, node);
+    if (payer)
+        return difference(payer->reserved_pages, payer->paid_pages);
+    return all->reserved_pages ? difference(all->node_pages, all->reserved_pages + all->unpaid_pages) : UINT32_MAX;
+}
+
+void quota_charge(struct memfs *fs, uint32_t node, uint32_t pages)
+{
+    struct quota *own = &fs->nodes[node].quota, *payer = payer_of(fs, node);
+    if (payer)
+        payer->paid_pages = payer->paid_pages - own->pages + pages;
+    else
+        fs->quotas.unpaid_pages = fs->quotas.unpaid_pages - own->pages + pages;
+    own->pages = pages;
+}
+
+void quota_adopt(struct memfs *fs, uint32_t node, uint64_t share, uint32_t growth)
+{
+    struct quota *own = &fs->nodes[node].quota;
+    const uint32_t pages = own->pages;
+    uint32_t dir = fs->quotas.first;
+    while (dir != MEMFS_ROOT && fs->nodes[dir].quota.share != share)
+        dir = fs->nodes[dir].quota.next;
+    if (dir == MEMFS_ROOT || payer_of(fs, node) || quota_left(fs, dir) < (uint64_t)pages + growth)
+        return;
+    quota_charge(fs, node, 0);
+    own->payer = dir;
+    own->serial = fs->nodes[dir].quota.serial;
+    quota_charge(fs, node, pages);
+}

@@ -1,0 +1,101 @@
+/* What the job server needs for the files of its tasks: reservations, their use, and copies of inputs. */
+#include "names.h"
+
+#include <os/syscall.h>
+
+#define COPIED_BYTES_MAX 16384u /* a clone of a smaller file is a plain copy, which needs no handle */
+
+static err_t find_directory(struct request *r, const char *text, uint32_t *dir_out)
+{
+    err_t err = tree_find_node(r, text, E_READ_ONLY, dir_out);
+    return err || names.fs.nodes[*dir_out].kind == FILE_DIRECTORY ? err : E_NOT_DIRECTORY;
+}
+
+err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out)
+{
+    uint32_t dir;
+    err_t err = in->bytes / PAGE_BYTES > UINT32_MAX ? E_RANGE : find_directory(r, in->path, &dir);
+    if (err)
+        return err;
+    names.fs.quotas.node_pages = in->node_bytes / PAGE_BYTES;
+    quota_reserve(&names.fs, dir, (uint32_t)(in->bytes / PAGE_BYTES));
+    return E_OK;
+}
+
+err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct names_sponsor_out *out)
+{
+    uint32_t dir;
+    err_t err = find_directory(r, in->path, &dir);
+    if (!err)
+        names.fs.nodes[dir].quota.share = in->share;
+    return err;
+}
+
+void tasks_before_write(const struct request *r, uint32_t node, uint32_t count)
+{
+    const uint32_t growth = count / PAGE_BYTES + 4; /* with two partial pages and two tables */
+    if (quota_left(&names.fs, node) >= growth || quota_is_paid(&names.fs, node))
+        return;
+    const struct sys_result share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0);
+    if (!share.err)
+        quota_adopt(&names.fs, node, share.value, growth);
+}
+
+static uint32_t next_below(uint32_t top, uint32_t n)
+{
+    const struct memfs_node *nodes = names.fs.nodes;
+    if (nodes[n].first_child != MEMFS_NONE)
+        return nodes[n].first_child;
+    while (n != top && nodes[n].next == MEMFS_NONE)
+        n = nodes[n].parent;
+    return n == top ? MEMFS_NONE : nodes[n].next;
+}
+
+err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out)
+{
+    uint32_t dir;
+    uint64_t pages = 0;
+    err_t err = find_directory(r, in->path, &dir);
+    if (err)
+        return err;
+    for (uint32_t n = dir; n != MEMFS_NONE; n = next_below(dir, n)) {
+        if (names.fs.nodes[n].shared) /* stores to a mapping allocate without a request */
+            mapping_charge(&names.fs.nodes[n]);
+        pages += names.fs.nodes[n].quota.pages;
+    }
+    const struct quota *quota = &names.fs.nodes[dir].quota;
+    out->bytes = (quota->reserved_pages ? quota->paid_pages : pages) * PAGE_BYTES;
+    return E_OK;
+}
+
+static err_t copy_contents(uint32_t from, uint32_t to)
+{
+    const uint64_t now_ns = names.fs.nodes[to].modified_ns;
+    uint32_t count, written;
+    for (uint64_t at = 0; (count = memfs_read(&names.fs, from, at, names_bulk, sizeof names_bulk)); at += count)
+        if (memfs_write(&names.fs, to, at, names_bulk, count, now_ns, &written) || written < count)
+            return E_FULL;
+    return E_OK;
+}
+
+err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct names_clone_out *out)
+{
+    uint32_t from, to;
+    err_t err = tree_find_node(r, in->from, E_INVALID, &from);
+    if (err)
+        return err;
+    from = memfs_content(&names.fs, from);
+    struct memfs_node *source = &names.fs.nodes[from];
+    err = source->kind == FILE_REGULAR ? tree_create_file(r, in->to, source->mode, &to) : E_INVALID;
+    if (err)
+        return err;
+    struct memfs_node *copy = &names.fs.nodes[to];
+    copy->user = source->user;
+    copy->group = source->group;
+    if (source->bytes > COPIED_BYTES_MAX && mapping_clone(source, copy))
+        return E_OK;
+    err = copy_contents(from, to);
+    if (err)
+        memfs_unlink(&names.fs, to, false, copy->modified_ns);
+    return err;
+}
