@@ -9,4 +9,5 @@ $(IDL_STAMP): tools/build/msggen.py abi/errno.def $(IDL_MSGS)
 	@touch $@
 
 IDL_SOURCES := $(foreach name,$(IDL_NAMES),$(GEN)/idl/$(name)_client.c $(GEN)/idl/$(name)_server.c)
-$(IDL_SOURCES): $(IDL_STAMP) ;
+# Naming the headers makes make read their times after they were generated.
+$(IDL_SOURCES) $(foreach name,$(IDL_NAMES),$(GEN)/idl/$(name).h $(GEN)/idl/$(name)_codec.h): $(IDL_STAMP) ;
