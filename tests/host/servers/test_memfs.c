@@ -257,6 +257,9 @@ static void test_reservations_limit_their_own_files_and_all_others(void)
     CHECK(quota_left(&fs, own) == 6 && quota_left(&fs, dir) == 4);
     CHECK(memfs_unlink(&fs, own, false, 1) == E_OK && memfs_unlink(&fs, outside, false, 1) == E_OK);
     CHECK_EQUAL(quota_left(&fs, MEMFS_ROOT), 26);
+    fs.quotas.least_pages = 3;
+    quota_reserve(&fs, dir, 31);
+    CHECK_EQUAL(quota_left(&fs, MEMFS_ROOT), 3);
 }
 
 int main(void)

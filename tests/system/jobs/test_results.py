@@ -85,9 +85,9 @@ def test_inputs_appear_under_their_own_paths(sh):
 def test_a_rank_changes_only_its_own_inputs(sh):
     """The large input has one copy in memory until it changes: twelve would not fit."""
     sh("cd /tmp; echo small > small; dd if=/dev/zero of=large bs=64k count=128")
-    task = "[ $SHOAL_RANK = 0 ] && echo changed | tee -a small >> /tmp/large; barrier inputs 12; cat /tmp/small large | wc -c"
+    task = "[ $SHOAL_RANK = 0 ] && echo changed | tee -a small >> /tmp/large; barrier inputs 12; stat -c %s /tmp/small large"
     sh(f"cd /tmp; run --job --wait --name inputs -n 12 --node 2 --file small --file large '{task}'; rm small large")
-    assert [int(size) - (8 << 20) for size in sh("job logs inputs").split()] == [22] + [6] * 11
+    assert list(map(int, sh("job logs inputs").split())) == [6 + 8, (8 << 20) + 8] + [6, 8 << 20] * 11
 
 
 def test_one_rank_is_stopped_and_all_its_processes_get_the_grace_period(sh):

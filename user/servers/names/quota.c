@@ -44,7 +44,10 @@ uint32_t quota_left(const struct memfs *fs, uint32_t node)
     const struct quota *payer = payer_of(fs, node);
     if (payer)
         return difference(payer->reserved_pages, payer->paid_pages);
-    return all->reserved_pages ? difference(all->node_pages, all->reserved_pages + all->unpaid_pages) : UINT32_MAX;
+    if (!all->reserved_pages)
+        return UINT32_MAX;
+    const uint64_t unreserved = difference(all->node_pages, all->reserved_pages);
+    return difference(unreserved > all->least_pages ? unreserved : all->least_pages, all->unpaid_pages);
 }
 
 void quota_charge(struct memfs *fs, uint32_t node, uint32_t pages)

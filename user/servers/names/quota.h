@@ -22,6 +22,7 @@ struct quota {
 struct quotas {
     uint32_t first, last_serial;
     uint64_t node_pages, reserved_pages; /* for files and reservations together; of the latter */
+    uint64_t least_pages;                /* that other files may have, however much is reserved */
     uint64_t unpaid_pages;               /* of the files that no reservation pays for */
 };
 

@@ -3,7 +3,8 @@
 
 #include <os/syscall.h>
 
-#define COPIED_BYTES_MAX 16384u /* a clone of a smaller file is a plain copy, which needs no handle */
+#define LEAST_BYTES      (4u << 20) /* /tmp still works on a node that is fully reserved */
+#define COPIED_BYTES_MAX 16384u     /* a clone of a smaller file is a plain copy, which needs no handle */
 
 static err_t find_directory(struct request *r, const char *text, uint32_t *dir_out)
 {
@@ -18,6 +19,7 @@ err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct
     if (err)
         return err;
     names.fs.quotas.node_pages = in->node_bytes / PAGE_BYTES;
+    names.fs.quotas.least_pages = LEAST_BYTES / PAGE_BYTES;
     quota_reserve(&names.fs, dir, (uint32_t)(in->bytes / PAGE_BYTES));
     return E_OK;
 }

@@ -13,6 +13,7 @@
 #define LINGER_MAX_MS 200u  /* while tasks keep starting and ending */
 #define HANDOVER_MS   1000u /* a service's task that is replaced still answers those who have just looked up its name */
 #define SYSTEM_BYTES  (24ull << 20)
+#define GROWTH_BYTES  (10ull << 20) /* of the servers beyond that, which the files in /tmp must leave */
 #define NEWS_MAX      (SCHEDULER_NEWS_NEWS_MAX / sizeof(struct task_news))
 
 struct runner runner;
@@ -229,7 +230,7 @@ static void register_node(void)
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
     uint64_t kept = earlier(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
     struct registration value = {REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20};
-    runner.node_bytes = value.memory_bytes + kept / 8; /* so /tmp works on a node that is fully reserved */
+    runner.node_bytes = value.memory_bytes - earlier(GROWTH_BYTES, value.memory_bytes);
     snprintf(name, sizeof name, REGISTRATION_FORMAT, job_server.node);
     runner.registration = election_win(name, &value, sizeof value, &runner.fence);
     if (!thread_start(lease_thread))
