@@ -78,7 +78,8 @@ static void list_line(const struct job_summary *summary, void *context)
     puts(job->command);
 }
 
-#define LIST_HEADING "   ID NAME             STATE     PENDING RUNNING    DONE FAILED  "
+#define LIST_BUFFER_BYTES 65536u
+#define LIST_HEADING      "   ID NAME             STATE     PENDING RUNNING    DONE FAILED  "
 
 int job_list(const struct job_flags *flags, char **words)
 {
@@ -86,6 +87,7 @@ int job_list(const struct job_flags *flags, char **words)
                               "OWNER      SUBMITTED (UTC)       ELAPSED       CPU    PEAK  COMMAND"
                                          : LIST_HEADING "COMMAND",
                           flags->is_long};
+    setvbuf(stdout, NULL, _IOFBF, LIST_BUFFER_BYTES);
     if (flags->json)
         return report(control_jobs_write(control(), &(struct json){.out = stdout}, &flags->filter));
     err_t err = control_jobs_query(control(), &flags->filter, list_line, &table);
