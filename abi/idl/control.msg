@@ -58,6 +58,14 @@ op renew 13 "Let a TREE_RENEWED tree run for another TREE_RENEWAL_MS"
 op stops 14 "Signal the stop signal's bit whenever the process stops, except through `signal`"
   in  handle notification
 
+op outcome 15 "`wait`, with what `usage` would have said when it ended"
+  out u32 cause
+  out u32 code
+  out u64 detail
+  out u64 peak_bytes
+  out u64 cpu_ns
+  fail E_BUSY
+
 op terminate 20 "Send a signal to the process and all its descendants. From then on they may outlive it, until `kill`. Signal 0 only counts them"
   in  u32 number
   out u32 running

@@ -36,7 +36,7 @@ err_t os_spawn_role(struct spawn *s, bool user)
     } else {
         s->service = service;
     }
-    return err ? err : process_names(s->service, s->deadline, &s->handles[STARTUP_NAMES]);
+    return err || s->task ? err : process_names(s->service, s->deadline, &s->handles[STARTUP_NAMES]);
 }
 
 void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file)
@@ -130,7 +130,8 @@ static struct launch_plan plan_for(const struct spawn *s, bool remote)
                                .flags = s->detached ? 0 : PROCESS_ATTACHED,
                                .argc = count_words(s->arguments),
                                .envc = count_words(s->environment),
-                               .tree_flags = (s->contained ? TREE_CONTAINED : 0) | (s->leased ? TREE_LEASED : 0),
+                               .tree_flags = (s->contained ? TREE_CONTAINED : 0) | (s->leased ? TREE_LEASED : 0) |
+                                             (s->task ? TREE_TASK : 0),
                                .cpu_millis = s->cpu_millis};
     bool fenced = false;
     if (remote && os_startup_handle(STARTUP_CONTROL))

@@ -3,6 +3,9 @@
 
 #include <abi/ipc.h>
 
+/* Beside enum tree_flags, for a job's task: it is batch work from its start, and gets its role's name space here. */
+#define TREE_TASK 8u
+
 struct launch_plan {
     uint64_t memory_bytes;
     uint32_t flags;

@@ -2,6 +2,7 @@
 #include "process.h"
 
 #include <abi/cluster.h>
+#include <abi/launch.h>
 #include <abi/paging.h>
 #include <idl/cluster.h>
 #include <os/service.h>
@@ -196,6 +197,8 @@ err_t child_make_budget(struct child *c)
                      (c->tree_flags & TREE_LEASED ? BUDGET_LEASED : 0);
     err_t err = os_create(c->tree ? c->tree->budget : server_state.jobs_budget, OBJECT_BUDGET, c->memory_bytes,
                           child_label(c), flags, &c->budget);
+    if (!err && (c->tree_flags & TREE_TASK) && !c->tree)
+        os_control(server_state.jobs_budget, OP_BUDGET_RESERVE, c->budget, 0, 0, 0);
     if (!err && c->cpu_millis)
         os_control(c->budget, OP_BUDGET_CPU, c->cpu_millis, 0, 0, 0);
     if (!err && (c->tree_flags & TREE_RENEWED))

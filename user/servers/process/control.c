@@ -1,6 +1,7 @@
 /* The control service: one child, named by the caller's badge. */
 #include "process.h"
 
+#include <abi/launch.h>
 #include <os/service.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -77,17 +78,30 @@ static err_t handle_start(struct request *r, const struct control_start_in *in, 
     return REPLY_LATER;
 }
 
-static err_t handle_wait(struct request *r, const struct control_wait_in *in, struct control_wait_out *out)
+static err_t await_end(struct request *r, bool with_usage, struct control_outcome_out *out)
 {
     struct child *c = child_of(r);
     if (!c || c->state == CHILD_PREPARING)
         return c ? E_BUSY : E_GONE;
     if (c->state != CHILD_ENDED)
-        return waiter_add(c, r);
-    *out = (struct control_wait_out){c->cause, c->code, c->detail};
+        return waiter_add(c, r, with_usage);
+    *out = (struct control_outcome_out){c->cause, c->code, c->detail, c->peak_bytes, c->cpu_ns};
     c->keep = false;
     child_forget_if_unwanted(c);
     return E_OK;
+}
+
+static err_t handle_wait(struct request *r, const struct control_wait_in *in, struct control_wait_out *out)
+{
+    struct control_outcome_out end = {0};
+    err_t err = await_end(r, false, &end);
+    *out = (struct control_wait_out){end.cause, end.code, end.detail};
+    return err;
+}
+
+static err_t handle_outcome(struct request *r, const struct control_outcome_in *in, struct control_outcome_out *out)
+{
+    return await_end(r, true, out);
 }
 
 static err_t handle_kill(struct request *r, const struct control_kill_in *in, struct control_kill_out *out)
@@ -122,7 +136,7 @@ static err_t handle_tree(struct request *r, const struct control_tree_in *in, st
 {
     struct child *c;
     err_t err = preparing(r, &c);
-    if (err || (in->flags & ~(uint32_t)(TREE_CONTAINED | TREE_LEASED | TREE_RENEWED)))
+    if (err || (in->flags & ~(uint32_t)(TREE_CONTAINED | TREE_LEASED | TREE_RENEWED | TREE_TASK)))
         return err ? err : E_INVALID;
     c->tree_flags = in->flags;
     c->cpu_millis = in->cpu_millis;
@@ -131,7 +145,8 @@ static err_t handle_tree(struct request *r, const struct control_tree_in *in, st
         c->session = in->session;
         c->origin = (uint32_t)r->sender_node;
     }
-    return E_OK;
+    handle_t *names = &c->preparation->handles[STARTUP_NAMES];
+    return in->flags & TREE_TASK && !*names ? lookup_for(r, "names", names) : E_OK;
 }
 
 static err_t handle_signal(struct request *r, const struct control_signal_in *in, struct control_signal_out *out)
@@ -232,5 +247,6 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .terminate = handle_terminate,
                                                 .freeze = handle_freeze,
                                                 .usage = handle_usage,
+                                                .outcome = handle_outcome,
                                                 .renew = handle_renew,
                                                 .stops = handle_stops};

@@ -224,7 +224,7 @@ uint32_t services_rows(uint64_t position, struct process_row *rows, uint32_t roo
 err_t services_number(uint64_t kernel_id, uint64_t *id_out);
 
 /* waiters.c */
-err_t waiter_add(struct child *c, struct request *r);
+err_t waiter_add(struct child *c, struct request *r, bool with_usage);
 err_t watch_add(struct child *c, handle_t notification, uint64_t bits);
 void waiters_tell(struct child *c);
 err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in);

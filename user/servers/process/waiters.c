@@ -5,7 +5,7 @@
 
 #define WAITERS_MAX 8192u
 
-enum waiter_kind { WAITS_FOR_END, WATCHES_END, WAITS_AS_PARENT };
+enum waiter_kind { WAITS_FOR_END, WAITS_FOR_OUTCOME, WATCHES_END, WAITS_AS_PARENT };
 
 struct waiter {
     handle_t handle; /* the Reply or Notification */
@@ -27,9 +27,9 @@ static err_t keep_reply(struct request *r, struct waiter waiter)
     return REPLY_LATER;
 }
 
-err_t waiter_add(struct child *c, struct request *r)
+err_t waiter_add(struct child *c, struct request *r, bool with_usage)
 {
-    return keep_reply(r, (struct waiter){.kind = WAITS_FOR_END, .child = c});
+    return keep_reply(r, (struct waiter){.kind = with_usage ? WAITS_FOR_OUTCOME : WAITS_FOR_END, .child = c});
 }
 
 err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in)
@@ -56,6 +56,10 @@ void waiters_tell(struct child *c)
             os_signal(w->handle, w->bits);
         if (w->kind == WAITS_FOR_END) {
             control_wait_reply(w->handle, E_OK, &out);
+            c->keep = false;
+        } else if (w->kind == WAITS_FOR_OUTCOME) {
+            control_outcome_reply(
+                w->handle, E_OK, &(struct control_outcome_out){c->cause, c->code, c->detail, c->peak_bytes, c->cpu_ns});
             c->keep = false;
         } else {
             os_handle_close(w->handle);

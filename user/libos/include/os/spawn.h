@@ -14,6 +14,7 @@ struct spawn {
     bool no_cluster;        /* not even the caller's own handle to the cluster service */
     bool detached;          /* it does not end with the control handle */
     bool contained, leased; /* TREE_CONTAINED, TREE_LEASED of abi/posix.h */
+    bool task;              /* TREE_TASK of abi/launch.h; needs `contained` */
     uint32_t cpu_millis;    /* thousandths of a core for it and its descendants; 0: no limit */
     uint64_t memory_bytes;  /* for it and its descendants; 0: no limit */
     uint64_t deadline;      /* for all of it together */
@@ -35,7 +36,7 @@ struct spawn_end {
 /* The process service of this node. The handle is the caller's. */
 err_t os_spawn_service(uint64_t deadline, handle_t *service_out);
 
-/* Fills in `service` and the name space of this node, with the user role or else the caller's own. If
+/* Fills in `service` and, unless `task`, the name space of this node, with the user role or else the caller's own. If
  * handles[STARTUP_CLUSTER] is an account's, `user` means that account. The caller closes both. */
 err_t os_spawn_role(struct spawn *s, bool user);
 

@@ -166,6 +166,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
     struct spawn s = {.path = path,
                       .directory = task_directory(task),
                       .contained = true,
+                      .task = !is_check,
                       .cpu_millis = is_check ? 0 : job->spec.millicores,
                       .memory_bytes = is_check ? 0 : job->spec.memory_bytes,
                       .deadline = os_deadline_ms(START_MS)};
@@ -177,7 +178,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
     err_t err = command ? spawn_with_handles(&s, task, purpose, process_out) : E_NO_MEMORY;
     free(command);
     free(words.vectors);
-    if (!err && !is_check)
+    if (!err && (s.memory_bytes || s.cpu_millis))
         task_reserve(task);
     return err;
 }

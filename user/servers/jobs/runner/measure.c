@@ -10,11 +10,6 @@
 #define BUSY_TASKS_PER_CPU 2u
 #define BUSY_TASK_NS       10000000u /* of CPU time in an interval */
 
-static uint64_t unix_ms(void)
-{
-    return os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
-}
-
 /* By more than an eighth, and more than noise. */
 static bool differs(uint64_t a, uint64_t b)
 {
@@ -22,15 +17,33 @@ static bool differs(uint64_t a, uint64_t b)
     return difference > b / 8 && difference > 256u << 10;
 }
 
-void measure_end(struct task *task)
+static void note_usage(struct task *task, uint64_t peak_bytes, uint64_t cpu_ns)
 {
-    uint64_t memory_bytes, peak_bytes = 0, cpu_ns = 0;
-    if (task->process.control)
-        (void)control_usage(task->process.control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns);
     os_mutex_lock(&runner.lock);
-    peak_bytes = peak_bytes > task->usage.peak_bytes ? peak_bytes : task->usage.peak_bytes;
-    task->usage = (struct task_usage){task->usage.started_ms, unix_ms(), cpu_ns / 1000000, peak_bytes};
+    task->usage.cpu_ms = cpu_ns / 1000000;
+    if (peak_bytes > task->usage.peak_bytes)
+        task->usage.peak_bytes = peak_bytes;
     os_mutex_unlock(&runner.lock);
+}
+
+void measure_again(struct task *task)
+{
+    uint64_t memory_bytes, peak_bytes, cpu_ns;
+    if (control_usage(task->process.control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns) == E_OK)
+        note_usage(task, peak_bytes, cpu_ns);
+}
+
+err_t measure_until_end(struct task *task, struct spawn_end *end)
+{
+    uint64_t peak_bytes, cpu_ns;
+    if (!control_outcome(task->process.control, DEADLINE_NEVER, &end->cause, &end->code, &end->detail, &peak_bytes,
+                         &cpu_ns)) {
+        note_usage(task, peak_bytes, cpu_ns);
+        return E_OK;
+    }
+    err_t err = os_spawn_wait(&task->process, DEADLINE_NEVER, end); /* it outlasts a restart of the process server */
+    measure_again(task);
+    return err;
 }
 
 /* The kernel limits a task's processes and the names server its files, so only their sum is left to check. */

@@ -1,4 +1,4 @@
-/* Tells the node that a task is batch work, and what it has reserved. */
+/* Tells the node what a task has reserved. */
 #include <idl/names.h>
 #include <idl/process.h>
 #include <os/log.h>

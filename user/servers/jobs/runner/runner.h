@@ -126,7 +126,9 @@ struct node_load {
 };
 /* Measures the running tasks if that is due, and returns when it is next. True in *changed_out: so has `load`. */
 uint64_t measure_tasks(struct node_load *load, bool *changed_out);
-void measure_end(struct task *task);
+/* Waits for the task's first process, and notes what the task has used. */
+err_t measure_until_end(struct task *task, struct spawn_end *end_out);
+void measure_again(struct task *task); /* after other processes have outlived that one */
 
 /* output.c: the caller holds the lock. */
 void output_release(struct output *output, uint64_t offset); /* the runs that end at or before it */

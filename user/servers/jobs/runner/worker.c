@@ -15,6 +15,11 @@
 static struct os_cond queued;
 static uint32_t available; /* idle workers, less the queued tasks */
 
+static uint64_t unix_ms(void)
+{
+    return os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
+}
+
 /* After PHASE_DONE, the runner's thread may free the task. */
 static void enter_phase(struct task *task, enum phase phase)
 {
@@ -37,7 +42,7 @@ static void fence_lost_attempt(void)
 }
 
 /* The other processes of a task that is being stopped have the rest of its grace period. */
-static void await_descendants(const struct task *task)
+static void await_descendants(struct task *task)
 {
     os_mutex_lock(&runner.lock);
     bool terminating = task->kill_at;
@@ -45,6 +50,8 @@ static void await_descendants(const struct task *task)
     for (uint32_t running;
          terminating && !control_terminate(task->process.control, DEADLINE_NEVER, 0, &running) && running;)
         pause_ms(DESCENDANTS_MS);
+    if (terminating)
+        measure_again(task);
 }
 
 static struct spawn_end execute(struct task *task, const char *item)
@@ -61,7 +68,7 @@ static struct spawn_end execute(struct task *task, const char *item)
     enter_phase(task, PHASE_RUNNING);
     if (sched_item_next(&task->job->spec, SCHED_HEALTH, NULL))
         health_watch(task, item);
-    while ((err = os_spawn_wait(&task->process, DEADLINE_NEVER, &end)) == E_FULL)
+    while ((err = measure_until_end(task, &end)) == E_FULL)
         pause_ms(RETRY_MS);
     await_descendants(task);
     return err ? (struct spawn_end){.cause = EXIT_KILLED, .code = SIGKILL} : end;
@@ -83,14 +90,14 @@ static struct spawn_end end_without_input(int error)
 static void run(struct task *task)
 {
     char *item = NULL;
-    task->usage.started_ms = os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
+    task->usage.started_ms = unix_ms();
     int error = job_stage(task->job);
     if (!error)
         error = list_item(task, &item);
     task->end = error ? end_without_input(error) : execute(task, item);
     free(item);
     enter_phase(task, PHASE_STORING);
-    measure_end(task);
+    task->usage.ended_ms = unix_ms();
     os_handle_close(task->process.control);
     if (task->stop_cause)
         task->end = (struct spawn_end){.cause = task->stop_cause};
