@@ -16,6 +16,9 @@
 #define GROWTH_BYTES  (10ull << 20) /* of the servers beyond that, which the files in /tmp must leave */
 #define NEWS_MAX      (SCHEDULER_NEWS_NEWS_MAX / sizeof(struct task_news))
 
+/* An end and the start that follows it take a record each, beside the head and the job's counters. */
+#define ENDS_PER_COMMIT ((SCHED_BATCH_RECORDS - 3) / 2)
+
 struct runner runner;
 
 static handle_t scheduler;
@@ -30,15 +33,26 @@ static bool has_news(const struct task *task)
     return task->phase == PHASE_DONE || ((task->phase == PHASE_RUNNING || task->output.waits) && changed);
 }
 
+/* Ends that would only begin another transaction wait for the next exchange. The caller holds the lock. */
+static uint32_t ends_to_report(void)
+{
+    uint32_t count = 0;
+    for (const struct task *task = runner.tasks; task && count < NEWS_MAX; task = task->next)
+        count += task->phase == PHASE_DONE && has_news(task);
+    return count > ENDS_PER_COMMIT ? count - count % ENDS_PER_COMMIT : count;
+}
+
 static uint32_t collect_news(struct task_news news[NEWS_MAX])
 {
     uint32_t count = 0;
     os_mutex_lock(&runner.lock);
+    uint32_t ends = ends_to_report();
     for (struct task *task = runner.tasks; task; task = task->next) {
         task->sent = task->acknowledged;
         task->changes_sent = task->changes_acknowledged;
-        if (!has_news(task) || count == NEWS_MAX)
+        if (!has_news(task) || count == NEWS_MAX || (task->phase == PHASE_DONE && !ends))
             continue;
+        ends -= task->phase == PHASE_DONE;
         task->sent = task->phase;
         task->changes_sent = task->changes;
         const struct task_report report = {.job = task->row.job,
