@@ -10,6 +10,7 @@ FUZZ_RUNS_node := 100   # each begins a cluster
 FUZZ_RUNS_disk := 260   # the corpus counts among them
 FUZZ_RUNS_gpt  := 1000
 FUZZ_RUNS_fs_rpc := 500
+FUZZ_RUNS_sftp := 500
 FUZZ_SECONDS ?= 600
 FUZZ_NAMES := $(patsubst tests/host/fuzz/fuzz_%.c,%,$(wildcard tests/host/fuzz/fuzz_*.c))
 FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c lib/link/src/*.c lib/sched/src/*.c) \
@@ -45,9 +46,27 @@ $(FUZZ_FS_OBJECTS) $(FUZZ_FS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o): FUZZ_CF
 $(FUZZ_FS_OBJECTS): | $(THIRD)/xxhash/src.stamp
 $(FUZZ_FS): $(FUZZ_FS_OBJECTS)
 $(FUZZ_FS): FUZZ_LIBRARIES := -lsqlite3 -Wl,--unresolved-symbols=ignore-in-object-files
+# The targets of remote access link its parsers and their libraries, without cryptography and the cluster.
+FUZZ_HTTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_http user/lib/cli/json \
+  $(addprefix $(ACCESS)/http/,request response routes exchange))
+FUZZ_SFTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_sftp $(addprefix $(ACCESS)/ssh/,sftp sftp_packets))
+FUZZ_ACCESS_NEEDS := $(ACCESS_STAMPS) $(ACCESS_OUT)/libssh/libssh_version.h
+$(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -I$(ACCESS) \
+  $(ACCESS_INCLUDE) $(CONTROL_INCLUDE) -Iuser/libos/include
+$(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): | $(FUZZ_ACCESS_NEEDS)
+$(FUZZ)/third/%.o: $(FUZZ_ACCESS_NEEDS)
+	@mkdir -p $(@D)
+	@$(CLANG) -O1 -g -w -fno-pie -fsanitize=address,fuzzer-no-link -D_GNU_SOURCE -DCJSON_NESTING_LIMIT=32 $(ACCESS_INCLUDE) \
+	  -c $(THIRD)/$*.c -o $@
+$(FUZZ)/fuzz_http: $(FUZZ_HTTP_OBJECTS) $(patsubst %,$(FUZZ)/third/%.o,cjson/src/cJSON http-parser/src/http_parser)
+$(FUZZ)/fuzz_http: FUZZ_LIBRARIES = -Wl,--unresolved-symbols=ignore-in-object-files \
+  $(patsubst %,-Wl$(comma)--defsym=%=fuzz_handler,$(shell sed -n '/^handler /{s/^handler//; s/[,;]//g; p}' $(ACCESS)/http/http.h))
+$(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/src/%.o,buffer error log sftp sftp_common sftpserver string)
+$(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--unresolved-symbols=ignore-in-object-files,--wrap=sftp_get_client_message
 $(FUZZ_PROGRAMS): $(FUZZ)/fuzz_%: $(FUZZ)/obj/tests/host/fuzz/fuzz_%.o $(FUZZ)/libfuzzed.a $(BUILD)/host/bearssl.a
 	@$(CLANG) -no-pie -fsanitize=fuzzer,address,undefined $(filter %.o,$^) $(filter %.a,$^) -lz $(FUZZ_LIBRARIES) -o $@
--include $(FUZZ_OBJECTS:.o=.d) $(FUZZ_FS_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
+-include $(FUZZ_OBJECTS:.o=.d) $(FUZZ_FS_OBJECTS:.o=.d) $(FUZZ_HTTP_OBJECTS:.o=.d) $(FUZZ_SFTP_OBJECTS:.o=.d) \
+  $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
 .SECONDARY: $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.o)
 
 ifeq ($(AREA),)
