@@ -42,7 +42,8 @@ enum rpc_op {
     RPC_SCAN_CHUNKS = 37, /* nothing -> headers of chunks above `object` */
     RPC_COMPARE = 48,     /* struct compared, of the table `object` -> for each a byte: 1 if the store has it */
     RPC_LIST = 49,        /* local; struct selection -> struct listed */
-    RPC_COMMIT = 50       /* local; makes the store's state durable */
+    RPC_COMMIT = 50,      /* local; makes the store's state durable */
+    RPC_UPGRADE = 51      /* local, in any epoch; converts the store to format 2 */
 };
 
 enum sweep_kind {

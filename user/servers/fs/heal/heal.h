@@ -85,6 +85,10 @@ err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct dep
 /* Marks the drained or silent nodes that are expected back. They do not count as drained. */
 err_t departure_find_kept(struct fs *fs, struct array *survey);
 
+/* ---- upgrade.c ---- */
+
+void upgrade_task(struct fs *fs); /* ends once the local store has format 2 */
+
 /* ---- manager.c ---- */
 
 void manager_task(struct fs *fs);

@@ -8,16 +8,16 @@
 #include "heal/heal.h"
 #include "store/store.h"
 
-#define BATCH_REQUESTS   64u
-#define LINGER_TIME      (SECOND / 10) /* for which a batch waits for a request that was announced */
-#define REMOUNT_DELAY    SECOND
-#define REMOVAL_DELAY    (SECOND / 2)
-#define UPGRADE_INTERVAL (10 * SECOND)
+#define BATCH_REQUESTS 64u
+#define LINGER_TIME    (SECOND / 10) /* for which a batch waits for a request that was announced */
+#define REMOUNT_DELAY  SECOND
+#define REMOVAL_DELAY  (SECOND / 2)
 
 struct replica {
     struct store store;
-    uint64_t mount_after, upgrade_after;
+    uint64_t mount_after;
     err_t mount_error;
+    bool upgrades; /* that task was started */
 };
 
 static const char *explain(err_t err)
@@ -73,10 +73,9 @@ static void prepare_store(struct replica *r)
         host_log(fs, "cannot use the data partition: %s", explain(err));
     r->mount_error = err;
     r->mount_after = err ? host_now() + REMOUNT_DELAY : 0;
-    if (!err && host_now() >= r->upgrade_after) {
-        uint64_t started = host_now();
-        store_upgrade(s);
-        r->upgrade_after = host_now() + UPGRADE_INTERVAL + 100 * (host_now() - started); /* if it found no room */
+    if (!err && s->format->version == 1 && !r->upgrades) {
+        r->upgrades = true;
+        host_spawn(fs, upgrade_task);
     }
 }
 
@@ -159,6 +158,10 @@ static err_t serve(struct store *s, const struct envelope *request, struct buffe
     const struct ring *ring = s->fs->ring;
     if (op == RPC_REPORT) {
         *reply = make_report(s);
+        return E_OK;
+    }
+    if (op == RPC_UPGRADE && request->node == s->fs->node) {
+        store_upgrade(s);
         return E_OK;
     }
     if (!ring || request->header.epoch != ring->epoch) {

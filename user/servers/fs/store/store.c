@@ -124,18 +124,13 @@ err_t store_erase(struct store *s)
     return finish_mount(s, create(s));
 }
 
-/* A store does not serve while it is converted, so stores take turns. */
 void store_upgrade(struct store *s)
 {
-    struct grant turn;
-    struct lock_name name = fs_lock_name("convert", 0, 0);
-    if (s->format->version != 1 || s->corrupt || !fs_has_level(s->fs, LEVEL_STORE_FORMAT2) ||
-        host_lock(s->fs, name, false, 0, &turn) != E_OK)
+    if (!s->format || s->format->version != 1 || s->corrupt)
         return;
     store_commit(s);
     if (format2_convert(s) == E_OK)
         host_log(s->fs, "the data partition now has format 2");
-    host_unlock(s->fs, name, turn);
 }
 
 static void begin_change(struct store *s)

@@ -145,7 +145,7 @@ err_t medium_flush(struct store *s);
 err_t store_mount(struct store *s);
 void store_close(struct store *s);
 err_t store_erase(struct store *s);
-void store_upgrade(struct store *s); /* to the newest format that the cluster allows */
+void store_upgrade(struct store *s); /* to format 2; heal/upgrade.c decides when */
 err_t store_put(struct store *s, enum table table, uint64_t id, struct slice record, enum room room);
 void store_remove(struct store *s, enum table table, uint64_t id); /* no reply waits for it to be durable */
 void store_change_state(struct store *s);                          /* after `state` was changed; does not block */
