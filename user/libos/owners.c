@@ -4,8 +4,6 @@
 #include <idl/names_codec.h>
 #include <os/owners.h>
 
-enum { MAY_SEARCH = 1, MAY_WRITE = 2, MAY_READ = 4 };
-
 /* The job servers use their store with the admin role, so the user role never owns it. Submitters may create it and
  * add regular files to the inputs, which the job servers check against their hash. */
 #define JOB_STORE  "/data/.jobs"
@@ -28,12 +26,6 @@ struct place {
 static bool owns(uint32_t user, const struct file_attributes *a)
 {
     return a->user == user;
-}
-
-static bool permits(uint32_t user, const struct file_attributes *a, uint32_t wanted)
-{
-    uint32_t as_other = a->mode, as_group = a->group == user ? a->mode >> 3 : 0;
-    return owns(user, a) || ((as_other | as_group) & wanted) == wanted;
 }
 
 /* Compares paths without regard to repeated and final slashes. */
@@ -66,7 +58,7 @@ static err_t enter(struct place *p)
     if (p->file.kind != FILE_DIRECTORY)
         return p->file.kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
     p->directory = p->file;
-    return permits(p->user, &p->directory, MAY_SEARCH) ? E_OK : E_ACCESS;
+    return owners_permit(p->user, &p->directory, MAY_SEARCH) ? E_OK : E_ACCESS;
 }
 
 /* Succeeds also if only the last name is missing. */
@@ -108,13 +100,13 @@ static bool may_add(const struct place *p, uint32_t kind)
 {
     if (p->is_store || p->is_input)
         return kind == (p->is_store ? FILE_DIRECTORY : FILE_REGULAR);
-    return !p->is_reserved && permits(p->user, &p->directory, MAY_WRITE);
+    return !p->is_reserved && owners_permit(p->user, &p->directory, MAY_WRITE);
 }
 
 static bool may_remove(const struct place *p)
 {
-    bool added_it = p->is_input || p->file.kind == FILE_ENDPOINT || permits(p->user, &p->directory, MAY_WRITE);
-    return owns(p->user, &p->directory) || (owns(p->user, &p->file) && added_it);
+    bool may_write = p->is_input || p->file.kind == FILE_ENDPOINT || owners_permit(p->user, &p->directory, MAY_WRITE);
+    return may_write && (owns(p->user, &p->directory) || owns(p->user, &p->file));
 }
 
 static err_t check_open(const struct names_open_in *in, const struct asker *asker)
@@ -132,7 +124,7 @@ static err_t check_open(const struct names_open_in *in, const struct asker *aske
     bool reads = in->flags & OPEN_READ || !writes || p.file.kind == FILE_DIRECTORY;     /* any handle lists it */
     if (p.file.kind == FILE_SYMLINK)
         return E_SYMLINK;
-    return permits(asker->user, &p.file, (writes ? MAY_WRITE : 0) | (reads ? MAY_READ : 0)) ? E_OK : E_ACCESS;
+    return owners_permit(asker->user, &p.file, (writes ? MAY_WRITE : 0) | (reads ? MAY_READ : 0)) ? E_OK : E_ACCESS;
 }
 
 static err_t check_new(const char *path, uint32_t kind, const struct asker *asker)
@@ -180,7 +172,7 @@ static err_t check_change(const struct names_change_in *in, const struct asker *
     err_t err = find_existing(in->path, asker, &p);
     if (!err && p.file.kind == FILE_SYMLINK && !(in->which & CHANGE_LINK))
         return E_SYMLINK;
-    return err ? err : owns(asker->user, &p.file) ? E_OK : E_NOT_PERMITTED;
+    return err; /* the server then calls owners_check_change */
 }
 
 err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tree)

@@ -81,6 +81,11 @@ static void edit_file(struct fs *fs, const char *path)
     close(fd);
 }
 
+static int is_directory(const struct dirent *entry)
+{
+    return entry->d_type == DT_DIR;
+}
+
 static void compare_attributes(struct fs *fs, const char *path)
 {
     struct file_attributes ours;
@@ -92,7 +97,8 @@ static void compare_attributes(struct fs *fs, const char *path)
         return;
     EXPECT((ours.kind == FILE_DIRECTORY) == S_ISDIR(theirs.st_mode));
     if (ours.kind == FILE_DIRECTORY)
-        EXPECT((int)list_names(fs, path, &names) + 2 == scandir(path, &entries, NULL, NULL));
+        EXPECT((int)list_names(fs, path, &names) + 2 == scandir(path, &entries, NULL, NULL) &&
+               (int)ours.links == scandir(path, &entries, is_directory, NULL));
     else
         EXPECT(ours.bytes == (uint64_t)theirs.st_size && ours.links == theirs.st_nlink && ours.mode == 0600);
 }

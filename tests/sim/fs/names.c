@@ -156,6 +156,32 @@ static void set_a_mode_again(void)
     EXPECT(attributes.mode == 0644);
 }
 
+static uint32_t links_of(const char *path)
+{
+    struct file_attributes attributes;
+    OK(path_describe(on(2), path, &attributes));
+    return attributes.links;
+}
+
+/* The long names soon split the directory, and then its shards. */
+static void count_subdirectories(void)
+{
+    struct name name;
+    uint32_t count = 0;
+    OK(make_directory(on(1), "wide"));
+    OK(write_file(on(1), "wide/file", 0, NO_BYTES));
+    for (; links_of("wide") == 2 + count; count++) {
+        snprintf(name.text, sizeof name.text, "wide/%0200u", count);
+        OK(make_directory(on(1), name.text));
+        if (count == 20) {
+            OK(path_rename(on(3), name.text, "moved"));
+            EXPECT(links_of("wide") == 2 + count);
+            OK(make_directory(on(1), name.text));
+        }
+    }
+    EXPECT(count > 25 && links_of("wide") == 1);
+}
+
 void scenario_names(void)
 {
     start_cluster(3, 16 << 20, false);
@@ -164,6 +190,7 @@ void scenario_names(void)
     world.keeps_order = false;
     describe_around_a_commit();
     set_a_mode_again();
+    count_subdirectories();
     open_during_renames();
     change_during_renames();
     rename_the_largest_inode();

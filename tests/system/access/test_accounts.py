@@ -51,6 +51,16 @@ def test_an_account_has_an_id_and_a_home_on_every_node(cluster, alice, bob, user
     assert refused(bob("rm /tmp/alices"))
 
 
+def test_the_owners_bits_bind_an_account_but_not_the_user_role(alice, user):
+    for top in ("/data", "/tmp"):
+        make = "mkdir {0} && cd {0} && echo one >f && chmod 400 f && chmod 500 ."
+        ok(alice(make.format(f"{top}/bits")))
+        for command in ("echo two >f", "echo two >g", "rm -f f"):
+            assert refused(alice(f"cd {top}/bits; {command}")), command
+        assert ok(alice(f"cd {top}/bits && touch f && cat f && chmod 700 . && rm -f f")) == "one\n"
+        ok(user(make.format(f"{top}/role-bits") + " && echo two >f && rm -f f"))
+
+
 def test_a_token_acts_as_its_account(cluster, alice, bob):
     api = Api(cluster, 2, shell(cluster, "access add-token bob --role account").strip())
     assert [api("GET", "/v1/status")[field] for field in ("token_role", "token_name")] == ["account", "bob"]

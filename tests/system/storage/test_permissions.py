@@ -59,6 +59,15 @@ def test_a_user_cannot_give_a_file_away(cluster, top):
     assert shell(cluster, f"stat -c %u {top}/gift") == "65534\n"
 
 
+@pytest.mark.parametrize("top", ["/data", "/tmp"])
+def test_touch_needs_write_permission_and_other_times_need_the_owner(cluster, top):
+    user = "allow status read nodes -- on 1"
+    shell(cluster, f"touch -t 200101010000 {top}/closed {top}/open; chmod 666 {top}/open")
+    assert "Permission denied" in cluster.exec(1, f"{user} touch {top}/closed", limit=HANG_S).text
+    assert "not permitted" in cluster.exec(1, f"{user} touch -t 200201010000 {top}/open", limit=HANG_S).text
+    shell(cluster, f"{user} touch {top}/open && test {top}/open -nt {top}/closed")
+
+
 def test_only_the_admin_role_creates_the_image_store(cluster):
     for command in ("mkdir /data/.images", "sh -c 'mkdir /data/mine && mv /data/mine /data/.images'"):
         assert "Permission denied" in cluster.exec(1, f"{USER} {command}", limit=HANG_S).text
@@ -66,8 +75,9 @@ def test_only_the_admin_role_creates_the_image_store(cluster):
 
 def test_sftp_changes_owners_and_shows_space(cluster, tmp_path):
     (tmp_path / "config").write_text(ok(runner(cluster, "ssh-config")))
-    shell(cluster, "touch /data/owned")
-    batch = b"chown 1234 /data/owned\nchgrp 99 /data/owned\ndf /data\n"
+    shell(cluster, "touch /data/owned; mkdir -p /data/tree/a /data/tree/b")
+    batch = b"chown 1234 /data/owned\nchgrp 99 /data/owned\nls -l /data\ndf /data\n"
     listing = ok(run("sftp", "-F", "config", "-b", "-", "node1", stdin=batch, cwd=tmp_path))
     assert shell(cluster, "stat -c %u:%g /data/owned") == "1234:99\n"
+    assert [line.split()[1] for line in listing.splitlines() if line.endswith(" tree")] == ["4"]
     assert listing.splitlines()[-1].split()[0] == shell(cluster, "df /data").splitlines()[-1].split()[1]

@@ -117,8 +117,12 @@ err_t attributes_change(uint32_t n, const struct file_change_in *change, uint32_
     if (change->which >= 2 * CHANGE_LINK)
         return E_INVALID;
     uint32_t which = change->which;
-    if (owners_check_change(user, node->user, change->user, &which))
-        return E_NOT_PERMITTED;
+    const struct file_attributes file = attributes_of_node(n);
+    const struct file_attributes values = {
+        .user = change->user, .accessed_ns = change->accessed_ns, .modified_ns = change->modified_ns};
+    err_t err = owners_check_change(user, &file, &values, os_clock(CLOCK_ID_REALTIME_NS), &which);
+    if (err)
+        return err;
     mapping_note_stores(node); /* or they would later overwrite a time that is set now */
     if (change->which & CHANGE_MODE)
         node->mode = change->mode & 07777;

@@ -24,15 +24,36 @@ err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tr
 /* The owner and group of a file that the user creates. May also change its mode. */
 uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode);
 
-/* Whether the user may set the attributes that `which` selects on a file of that owner. No user gives a file away.
- * Programs of the user role take themselves for root, so to them 0 is their own id. */
-static inline err_t owners_check_change(uint32_t user, uint32_t owner, uint32_t new_owner, uint32_t *which)
+enum { MAY_SEARCH = 1, MAY_WRITE = 2, MAY_READ = 4 };
+
+/* Programs of the user role take themselves for root, so the owner's bits bind only an account. */
+static inline bool owners_permit(uint32_t user, const struct file_attributes *file, uint32_t wanted)
+{
+    if (file->user == user)
+        return !user_is_account(user) || file->kind == FILE_ENDPOINT || (file->mode >> 6 & wanted) == wanted;
+    return ((file->mode | (file->group == user ? file->mode >> 3 : 0)) & wanted) == wanted;
+}
+
+/* The protocol has no word for "now": the C library sends its own clock, which may be another node's. */
+static inline bool owners_is_touch(uint32_t which, const struct file_attributes *values, uint64_t now_ns)
+{
+    const uint64_t tolerance_ns = 10000000000;
+    return (which & ~(uint32_t)CHANGE_LINK) == (CHANGE_ACCESSED | CHANGE_MODIFIED) &&
+           values->accessed_ns == values->modified_ns && values->modified_ns - now_ns + tolerance_ns < 2 * tolerance_ns;
+}
+
+/* Whether the user may set the attributes that `which` selects. Who may write a file may set its times to the present.
+ * No user gives a file away. To the user role, 0 is its own id. */
+static inline err_t owners_check_change(uint32_t user, const struct file_attributes *file,
+                                        const struct file_attributes *values, uint64_t now_ns, uint32_t *which)
 {
     if (!user)
         return E_OK;
-    bool gives_away = *which & CHANGE_USER && new_owner != owner && (new_owner || user != OWNER_USER_ROLE);
+    if (user != file->user && owners_is_touch(*which, values, now_ns))
+        return owners_permit(user, file, MAY_WRITE) ? E_OK : E_ACCESS;
+    bool gives_away = *which & CHANGE_USER && values->user != file->user && (values->user || user != OWNER_USER_ROLE);
     *which &= ~(uint32_t)CHANGE_USER;
-    return user != owner || gives_away ? E_NOT_PERMITTED : E_OK;
+    return user != file->user || gives_away ? E_NOT_PERMITTED : E_OK;
 }
 
 /* Whether a file of that owner, in a directory that all share, could be a trap. Who means to create a file there must

@@ -188,8 +188,8 @@ static void add_name(sftp_client_message request, const char *name, const struct
         if (!(s->st_mode & S_IRUSR >> bit))
             mode[bit + 1] = '-';
     strftime(date, sizeof date, "%b %e %H:%M", gmtime(&s->st_mtime));
-    snprintf(line, sizeof line, "%s   1 %-8s %-8s %10lld %s %s", mode, id_text(s->st_uid).text, id_text(s->st_gid).text,
-             (long long)s->st_size, date, name);
+    snprintf(line, sizeof line, "%s %3u %-8s %-8s %10lld %s %s", mode, (unsigned)s->st_nlink, id_text(s->st_uid).text,
+             id_text(s->st_gid).text, (long long)s->st_size, date, name);
     sftp_reply_names_add(request, name, line, &attributes);
 }
 

@@ -168,6 +168,62 @@ void directory_remove(struct view *view, const struct slot *slot)
     replace(view, slot, NO_BYTES);
 }
 
+static uint32_t count_subdirectories(const struct inode *shard)
+{
+    uint32_t count = 0;
+    for (const struct entry *e = NULL; (e = next_entry(shard, e));)
+        count += e->kind == FILE_DIRECTORY;
+    return count;
+}
+
+/* Takes the value. False if its entries are not in it. */
+static bool add_subdirectories(struct fs *fs, struct value *value, uint32_t *count)
+{
+    struct inode shard;
+    uint64_t id = value->id;
+    if (record_type(value) == RECORD_INTENT) {
+        value_drop(value);
+        if (record_read(fs, id, &value) != E_OK)
+            return false;
+    }
+    bool is_leaf = inode_decode(value, &shard) == E_OK && !shard.fields.children;
+    *count += is_leaf ? count_subdirectories(&shard) : 0;
+    value_drop(value);
+    return is_leaf;
+}
+
+static bool is_known_split(struct fs *fs, uint64_t id)
+{
+    struct inode shard;
+    struct value *cached = register_cached(fs, id);
+    bool is_split = cached && inode_decode(cached, &shard) == E_OK && shard.fields.children;
+    value_drop(cached);
+    return is_split;
+}
+
+/* A stored count would make every mkdir in a split directory a transaction on its inode, which all lookups read. */
+uint32_t directory_count_links(struct fs *fs, const struct inode *directory)
+{
+    uint64_t ids[SHARD_FANOUT];
+    struct value *values[SHARD_FANOUT] = {0};
+    uint32_t links = 2;
+    if (!directory->fields.children)
+        return links + count_subdirectories(directory);
+    for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
+        ids[i] = directory->fields.children + i;
+        if (is_known_split(fs, ids[i]))
+            return 1;
+    }
+    bool is_counted = register_read_many(fs, ids, SHARD_FANOUT, values) == E_OK;
+    for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
+        if (is_counted)
+            is_counted = add_subdirectories(fs, values[i], &links);
+        else
+            value_drop(values[i]);
+    }
+    return is_counted ? links : 1;
+}
+
 /* A whole shard fits in one reply, because a listed entry is smaller than a stored one. */
 static err_t list_shard(struct view *view, void *context)
 {

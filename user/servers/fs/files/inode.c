@@ -93,7 +93,8 @@ err_t inode_change(struct inode *inode, const struct attribute_change *change)
 {
     const struct file_attributes *values = change->values;
     uint32_t which = change->which;
-    TRY(owners_check_change(change->user, inode->fields.user, values->user, &which));
+    struct file_attributes file = inode_attributes(inode);
+    TRY(owners_check_change(change->user, &file, values, host_calendar_time(), &which));
     if (which & CHANGE_MODE)
         inode->fields.mode = values->mode & 07777;
     if (which & CHANGE_USER)

@@ -76,7 +76,7 @@ err_t inode_read(struct fs *fs, uint64_t id, struct inode *inode);
 err_t inode_swap(struct fs *fs, const struct inode *inode, struct terms terms, struct value **result);
 err_t inode_create(struct fs *fs, uint64_t id, const struct inode *inode, struct value **result);
 void inode_mark_modified(struct inode *inode);
-/* E_NOT_PERMITTED leaves the inode as it is. The swap that follows compares the owner that was checked. */
+/* An error leaves the inode as it is. The swap that follows compares the owner that was checked. */
 err_t inode_change(struct inode *inode, const struct attribute_change *change);
 const struct link *inode_find_link(const struct inode *inode, uint64_t link);
 struct file_attributes inode_attributes(const struct inode *inode);

@@ -1,5 +1,6 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
+#include "files/directory.h"
 
 #include <os/owners.h>
 
@@ -181,20 +182,23 @@ err_t opener_sync(struct opener *o)
     return leave(o, untold_failure(o->file, &o->failures_told_to_sync));
 }
 
-static struct file_attributes with_uncommitted(const struct file *file, const struct inode *inode)
+/* Blocks for a directory. */
+static struct file_attributes describe(struct fs *fs, const struct file *file, const struct inode *inode)
 {
     struct file_attributes attributes = inode_attributes(inode);
     if (file && file->commit_at) {
         attributes.bytes = max64(attributes.bytes, file_size(file, &file->inode));
         attributes.modified_ns = attributes.changed_ns = file->written_ns;
     }
+    if (attributes.kind == FILE_DIRECTORY)
+        attributes.links = directory_count_links(fs, inode);
     return attributes;
 }
 
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes)
 {
     err_t err = refresh_size(enter(o));
-    *attributes = with_uncommitted(o->file, &o->file->inode);
+    *attributes = describe(o->file->fs, o->file, &o->file->inode);
     return leave(o, err);
 }
 
@@ -204,7 +208,7 @@ err_t path_describe(struct fs *fs, const struct caller *caller, const char *path
     TRY(path_lookup(fs, caller, path, &inode));
     const struct file *file = file_find(fs, inode.value->id);
     bool overtaken = file && file->inode.value->history.version > inode.value->history.version;
-    *attributes = with_uncommitted(file, overtaken ? &file->inode : &inode);
+    *attributes = describe(fs, file, overtaken ? &file->inode : &inode);
     value_drop(inode.value);
     return E_OK;
 }
