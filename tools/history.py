@@ -16,7 +16,8 @@ clock, and is kept ("after"): about a pause, dozens of them may each span all of
 
 What a power cut loses. Lines that a machine had not sent when its power was cut are gone, beginnings of operations among
 them. Values tell who wrote them with which operation: what is seen of such an operation stands for its beginning. Of the
-operations on locks nothing can be seen; so a client of locks that was cut may have acquired once more. Nor is seen who removed a
+operations on locks nothing can be seen; so a client of locks that was cut may have acquired any number of times between its last
+line and the cut. That explains every refusal in this time, and one more grant may outlast it. Nor is seen who removed a
 task; so one that nobody is known to have taken may have been taken by a client that was cut.
 """
 import argparse
@@ -81,6 +82,7 @@ class Life:
 
     def __init__(self, name):
         self.name, self.finished = name, False
+        self.over_at: int | None = None
         self.sent, self.lines, self.generations = {}, [], {0}
 
 
@@ -102,6 +104,8 @@ def read_record(path):
         if "mark" in row:
             life.sent[row["mark"]] = row["h"]
             life.generations.add(row["generation"])
+        elif "over" in row:
+            life.over_at = row["h"]
         else:
             try:
                 line = json.loads(row["line"])
@@ -265,6 +269,8 @@ class History:
                 if life.finished or not life.sent:
                     continue
                 _, at = self.last.get(client, (0, min(life.sent.values())))
+                if life.over_at:
+                    self.forget_refusals(at, life.over_at)
                 newest = max(life.generations)
                 for number, (generation, lock) in enumerate((g, n) for g in (newest - 1, newest) for n in range(LOCKS)):
                     key = f"l/{generation}/{lock}"
@@ -272,6 +278,11 @@ class History:
                         self.add(client, 2 * ADDED + 2 * number, {"f": "acquire", "k": key, "mode": "X"}, at)
                         self.add(client, 2 * ADDED + 2 * number + 1, {"f": "cancel", "k": key, "of": 2 * ADDED + 2 * number},
                                  at)
+
+    def forget_refusals(self, begin: float, end: float) -> None:
+        for op in self.operations.values():
+            if op.parts["f"] == "acquire" and op.outcome == "fail" and op.invoked <= end and op.ended >= begin:
+                op.outcome = "never"
 
     def end_grants(self):
         """A grant that was not seen to be let go of may have ended with its node's lease, as soon as that was possible, or after
@@ -460,7 +471,7 @@ class History:
 
     def check_silence(self, life, places):
         """What a node has come to, it tells its watchers soon, if it is well meanwhile: acknowledges something in every second. By
-        the machine's own clock: it may have stood still."""
+        the machine's own clock: it may have stood still. A watcher that still tells of earlier changes is behind, not silent."""
         begun, told, acknowledged, newest = [], {}, [], 0
         for line, _ in self.watched.get(f"{life}.w", []):
             if "from" in line:
@@ -473,11 +484,13 @@ class History:
             if revision > newest:
                 newest = revision
                 acknowledged.append((revision, at))
+        previous_told = 0
         for place in places:
             later = bisect.bisect_left(acknowledged, (place[0], 0))
             if later == len(acknowledged):
                 return
-            since = acknowledged[later][1]
+            since = max(acknowledged[later][1], previous_told)
+            previous_told = told.get(place, previous_told)
             until = since + WATCH_NS
             if until > known[-1][0]:
                 return

@@ -4,6 +4,7 @@ The record is a file of JSON lines with the host's clock in "h":
 
     {"h":..,"life":"n1.2","mark":17,"generation":3}     before mark 17 is sent
     {"h":..,"life":"n1.2","line":"..."}                 when a line of theirs was read
+    {"h":..,"life":"n1.2","over":true}                  when its machine is off, or it has ended
     {"h":..,"until":..,"fault":"cut_off 1","nodes":null}   what was done to the cluster, when it is over
 
 A life is the clients of one node from their start to their end. tools/history.py judges the record.
@@ -139,6 +140,7 @@ class Recorder:
         life = self.lives.pop(node, None)
         if life and life.line:
             life.line.close()
+            self.write({"h": now(), "life": life.name, "over": True})
 
     def stop(self):
         """All clients end what they are at."""

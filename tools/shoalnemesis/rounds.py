@@ -130,10 +130,11 @@ def record_faults(field, began, chosen, happened):
         field.recorder.fault(began, ", ".join(words), leases)
 
 
-def episode(field, with_data=False):
+def episode(field, with_data=False, only: str | None = None):
     """A few faults at once, for a while; then all is healed, in any order, and must be well again. -> the kinds that happened"""
     leader = field.leader()
-    chosen = faults.draw(field.random, field.nodes, leader, with_data)
+    chosen = ([(only, field.random.choice(field.others(leader)))] if only else
+              faults.draw(field.random, field.nodes, leader, with_data))
     lasts = field.random.uniform(*field.random.choice((SHORT_S, LONG_S)))
     words = ", ".join(f"{name} {victim}" for name, victim in chosen)
     field.say(f"{words}; {lasts:.0f} s; {leader} leads")
@@ -183,7 +184,7 @@ def power_on(cluster, nodes):
     cluster.wait_quorum(nodes, HANG_S)
 
 
-def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False):
+def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False, first: str | None = None):
     """True: the history is sound, and all was well after each episode. All that is known of it stays in the folder."""
     folder = pathlib.Path(folder)
     shutil.rmtree(folder, ignore_errors=True)
@@ -210,7 +211,7 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
         say(f"{len(nodes)} nodes vote; {', '.join(f'{node}: {line}' for node, line in drifts(seed, nodes)) or 'true clocks'}")
         episodes, kinds = 0, collections.Counter()
         while episodes == 0 or time.monotonic() < started + seconds:
-            kinds.update(episode(field, with_data))
+            kinds.update(episode(field, with_data, None if episodes else first))
             episodes += 1
         recorder.stop()
         recorder.read_all(field.random.choice(nodes))

@@ -342,6 +342,39 @@ def test_what_a_power_cut_lost_may_be_seen(tmp_path):
     assert run(registers, goes_on, tmp_path)[0] == 1
 
 
+@pytest.mark.parametrize("cut_before", [False, True])
+def test_a_power_cut_may_lose_many_grants(cut_before, tmp_path):
+    """A client is refused again and again between its own grants. Only a machine that still ran can have caused that."""
+    world = World()
+    one, two = world.machines
+    over = {"life": one.name, "over": True}
+    world.rows += [{"h": world.now, **over}] * cut_before
+    for token in range(100, 106):
+        two.do("l1", {}, "fail", f="acquire", k="l/1/0", mode="X")
+        two.do("l1", {"tok": token}, f="acquire", k="l/1/0", mode="X")
+        two.do("l1", {}, f="release", k="l/1/0", tok=token)
+    world.rows += [{"h": world.now, **over}] * (not cut_before)
+    two.say({"t": "finished"})
+    status, words = world.judge(tmp_path)
+    assert (status, "not linearizable" in words) == (cut_before, cut_before), words
+
+
+@pytest.mark.parametrize("pause, sound", [(50, True), (100, False)])
+def test_a_watcher_that_is_behind_is_not_silent(pause, sound, tmp_path):
+    """Its second change comes after more than ten seconds in both cases."""
+    world = World()
+    one, two = world.machines
+    watched(two, 1, **{"from": 1})
+    locks(one, two)
+    wait(two, 50)
+    watched(two, 2, rev=101, key="g/1/0", a="n1.1.l1.2")
+    wait(two, pause)
+    watched(two, 3, rev=104, key="g/1/0", a="n2.1.l1.3")
+    wait(two, 100)
+    status, words = world.judge(tmp_path)
+    assert (status == 0, "silent" not in words) == (sound, sound), words
+
+
 def test_a_task_may_have_been_taken_by_who_was_cut(tmp_path):
     """Its last lines are lost with its power; what it took before them was told."""
     def cut(world, _):

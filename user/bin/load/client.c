@@ -106,8 +106,10 @@ static void finish_line(char *line, int used, bool is_watcher)
 {
     size_t bytes = used < (int)LINE_MAX - 2 ? (size_t)used : LINE_MAX - 2;
     line[bytes++] = '\n';
-    if (!is_watcher || !add_to_backlog(line, bytes))
-        write_line(line, bytes);
+    for (; is_watcher && !load.ending; client_pause(BACK_OFF_MS)) /* any other line empties the backlog */
+        if (add_to_backlog(line, bytes))
+            return;
+    write_line(line, bytes);
 }
 
 void say(const char *format, ...)
