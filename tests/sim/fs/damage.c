@@ -13,10 +13,10 @@ static struct name sample_name(uint64_t number)
     return name;
 }
 
-/* In the index, in a body of its own, and in chunks. */
+/* In the index, in a tail, in a block and a tail, and in chunks. */
 static struct slice sample(uint64_t number)
 {
-    static const size_t sizes[] = {1000, 2900, 1100, 13000, 1000, 70000};
+    static const size_t sizes[] = {1000, 2900, 1100, 13000, 5300, 70000};
     return pattern(number, sizes[number % 6]);
 }
 
@@ -140,6 +140,7 @@ void scenario_bad_sectors(void)
         expect_all_copies();
     }
     repair_onto_bad_sectors();
+    world.nodes[1].disk.bad_blocks.bytes = world.nodes[2].disk.bad_blocks.bytes = 0; /* they get the only two copies */
     repair_with_garbled_writes();
     OK(write_file(on(1), "recent", 0, pattern(STRUCTURES, 100)));
     for (uint64_t block = 0; block <= SUPERBLOCKS + 65; block++) { /* the start of two disks, with log and bitmap */
@@ -150,6 +151,27 @@ void scenario_bad_sectors(void)
     expect_file(on(2), "recent", pattern(STRUCTURES, 100));
     await_health(on(1));
     EXPECT(on(1)->ring->epoch == epoch);
+    expect_no_garbage(on(1), 0);
+}
+
+/* A checkpoint moves tails whose blocks are bad, before anybody has read them. */
+void scenario_tails(void)
+{
+    struct array places = {0};
+    enum sector_fault fault = SECTOR_FLIPPED + below(5);
+    start_with_samples(3);
+    EXPECT(find_structures(1, TAILS, &places) >= SAMPLES / 2);
+    EACH (const struct place, place, places) {
+        if (!below(4))
+            damage_block(1, place->blocks[0], fault);
+    }
+    array_free(&places);
+    for (uint64_t i = 0; i < SAMPLES; i += 6) /* these have no tails, but are in the same leaves */
+        OK(write_file(on(2), sample_name(i).text, OPEN_TRUNCATE, sample(i)));
+    restart(1);
+    expect_samples(1);
+    scrub();
+    expect_all_copies();
     expect_no_garbage(on(1), 0);
 }
 

@@ -203,13 +203,18 @@ static void restore_everything(void)
 }
 
 /* Two bad copies of one thing may be all that were acknowledged. So each disk loses the same copy of every structure,
- * and each body is hit on one disk only. */
+ * and each body is hit on one disk only. A block of tails has parts of many bodies, so some runs spare the second
+ * disk's. */
 static void decay(void)
 {
     struct place place;
     uint32_t node = 1 + (uint32_t)below(2);
     enum structure kind = (enum structure)below(STRUCTURES);
-    if (pick_structure(node, kind, &place) && (kind < REGISTER_BODY || place.id % 2 == node % 2))
+    static uint64_t disks_with_bad_bodies;
+    if (!disks_with_bad_bodies)
+        disks_with_bad_bodies = 1 + below(2);
+    if (pick_structure(node, kind, &place) &&
+        (kind < REGISTER_BODY || (disks_with_bad_bodies == 1 ? node == 1 : kind != TAILS && place.id % 2 == node % 2)))
         damage_block(node, place.blocks[place.blocks[1] && node == 2], SECTOR_FLIPPED + below(4));
 }
 

@@ -1,5 +1,6 @@
 /* A stored partition of each released format must stay readable. Format 1 is converted, unless the level is 3. */
 #include "sim.h"
+#include "store/store.h"
 
 #define DISK_BYTES  (8u << 20)
 #define SPARSE_AT   (3ull << 30)
@@ -53,6 +54,8 @@ void fixture_write(void)
         OK(write_file(on(1), split_name(i).text, 0, sample(i + 1)));
     OK(write_file(on(1), "chunks", 0, sample(70000)));
     write_patched();
+    OK(write_file(on(1), "tail", 0, sample(5300)));
+    OK(write_file(on(1), "long tail", 0, sample(15500)));
     OK(sweep_everywhere(on(1), FS_SCRUB)); /* takes a checkpoint */
     await_health(on(1));
     OK(path_link(on(1), "chunks", "split/hard"));
@@ -91,8 +94,14 @@ void fixture_check(void)
     start_cluster(1, DISK_BYTES, false);
     EXPECT(image && fread(disk->cache, DISK_BYTES, 1, image) == 1);
     memcpy(disk->medium, disk->cache, DISK_BYTES);
-    if (((const struct superblock *)disk->cache)->version > 1)
+    if (((const struct superblock *)disk->cache)->version > 1) {
         expect_file(on(1), "patched", patched_sample());
+        expect_file(on(1), "tail", sample(5300));
+        expect_file(on(1), "long tail", sample(15500));
+    }
+    OK(volume_open(on(1)));
+    pause_for(10 * SECOND);
+    EXPECT(on(1)->replica.store->format->version == (world.level < LEVEL_STORE_FORMAT2 ? 1 : 2));
     EXPECT(list_names(on(1), "split", &names) == SPLIT_FILES + 1);
     for (uint32_t i = 0; i < SPLIT_FILES; i++)
         expect_file(on(1), split_name(i).text, sample(i + 1));

@@ -46,7 +46,10 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"repair cost", scenario_repair_cost},
                                            {"births", scenario_births},
                                            {"doubt during eviction", scenario_doubt_during_eviction},
-                                           {"interrupted renames", scenario_interrupted_renames}};
+                                           {"interrupted renames", scenario_interrupted_renames},
+                                           {"fill", scenario_fill},
+                                           {"conversion in turn", scenario_conversion_in_turn},
+                                           {"tails", scenario_tails}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

@@ -88,6 +88,7 @@ void scenario_full_disk(void)
     uint64_t fitted = fill_with("large", large);
     EXPECT(fitted >= 6);
     OK(path_remove(on(1), numbered("large", 0).text, false));
+    OK(path_remove(on(1), numbered("large", 1).text, false)); /* the index may need a new page too */
     OK(write_file(on(1), "again", 0, large));
     EXPECT(fill_with("small", small) > 50);
     OK(path_rename(on(2), "again", "renamed"));

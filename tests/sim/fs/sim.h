@@ -41,6 +41,7 @@ enum structure {
     CHUNK_PAGE,
     REGISTER_BODY,
     CHUNK_BODY,
+    TAILS, /* a block that several bodies share */
     STRUCTURES
 };
 
@@ -172,7 +173,10 @@ void scenario_forgetting(void);
 void scenario_lost_pages(void);
 void scenario_leaving(void);
 void scenario_space(void);
+void scenario_fill(void);
 void scenario_conversion(void);
+void scenario_conversion_in_turn(void);
+void scenario_tails(void);
 void scenario_repair_cost(void);
 void scenario_last_copy(void);
 void scenario_missed_deletion(void);

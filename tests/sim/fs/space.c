@@ -26,30 +26,59 @@ static uint64_t fill(const char *prefix, size_t bytes)
     while (!(err = write_file(on(1), file_name(prefix, count).text, 0, data)))
         count++;
     EXPECT_ERROR(err, E_FULL);
+    host_log(on(1), "files of %zu bytes filled %.1f %% of the partition", bytes,
+             100.0 * (double)(count * bytes) / (double)world.nodes[1].disk.bytes);
     EXPECT(used_percent() >= 95);
     return count;
 }
 
+/* At the edges of blocks, of tails, of whole files in inodes, and of chunks. */
+static size_t awkward_size(void)
+{
+    static const size_t sizes[] = {4097, 5300, 6500, 7590, 7700, 8193, 9400, 12289, 13400, 17500, 33000, 65537, 66900};
+    return below(2) ? sizes[below(sizeof sizes / sizeof *sizes)] : 4097 + below(4096ull << below(7));
+}
+
+static uint64_t free_bytes(void)
+{
+    struct fs_store_row sum;
+    reaper_flush(on(1));
+    return status_of(on(1), &sum).free_bytes;
+}
+
+/* What `df` calls free can be used, also where it lies in the holes between files of another size. */
 void scenario_space(void)
 {
-    static const size_t sizes[] = {4097, 8192, 13000, 65537, 200000};
-    size_t bytes = sizes[below(sizeof sizes / sizeof *sizes)];
     start_cluster(1, DISK_BYTES, false);
+    for (uint32_t round = 0; round < 2; round++) {
+        size_t bytes = awkward_size(), other = awkward_size();
+        OK(make_directory(on(1), "in"));
+        uint64_t promised = free_bytes(), count = fill("first", bytes);
+        EXPECT(count * bytes >= promised / 100 * 85);
+        for (uint64_t i = 0; i < count; i += 2)
+            OK(path_remove(on(1), file_name("first", i).text, false));
+        promised = free_bytes();
+        EXPECT(promised >= count / 2 * bytes / 100 * 95);
+        EXPECT(fill("second", other) * other >= promised / 100 * 85);
+        for (uint64_t i = 1; i < count; i += 2)
+            expect_file(on(1), file_name("first", i).text, pattern(bytes, bytes));
+        expect_no_garbage(on(1), 0);
+    }
     OK(make_directory(on(1), "in"));
-    EXPECT(fill("half", 33000) * 33000 >= DISK_BYTES / 100 * 85);
-    expect_no_garbage(on(1), 0);
-    OK(make_directory(on(1), "in"));
-    uint64_t count = fill("first", bytes);
-    EXPECT(count * bytes >= DISK_BYTES / 100 * (bytes < 8192 ? 65 : 75));
-    for (uint64_t i = 0; i < count; i += 2) /* leaves holes of that size all over the disk */
-        OK(path_remove(on(1), file_name("first", i).text, false));
-    reaper_flush(on(1));
-    EXPECT(fill("large", 131072) * 131072 >= DISK_BYTES / 100 * 35);
-    expect_no_garbage(on(1), 0);
-    OK(make_directory(on(1), "in"));
-    EXPECT(fill("small", 2900) * BLOCK_BYTES >= DISK_BYTES / 100 * 80);
+    EXPECT(fill("small", 2900) * 2900 >= DISK_BYTES / 100 * 70);
     expect_no_garbage(on(1), 0);
     EXPECT(used_percent() <= 1);
+}
+
+/* The share of the whole partition, with its logs and its reserve. */
+void scenario_fill(void)
+{
+    const uint64_t disk_bytes = 64 << 20;
+    size_t bytes = awkward_size();
+    world.server_bytes = 16 << 20;
+    start_cluster(1, disk_bytes, false);
+    OK(make_directory(on(1), "in"));
+    EXPECT(fill("file", bytes) * bytes >= disk_bytes / 100 * 85);
 }
 
 static void restart_after_cut(uint32_t node)
@@ -86,6 +115,42 @@ void scenario_conversion(void)
         expect_file(on(1), file_name("filler", i).text, pattern(0, 300000));
     expect_no_garbage(on(1), 0);
     EXPECT(used_percent() <= 1);
+}
+
+static uint32_t count_converted(void)
+{
+    uint32_t count = 0;
+    for (uint32_t node = 1; node <= world.count; node++)
+        count += ((const struct superblock *)world.nodes[node].disk.medium)->version == 2;
+    return count;
+}
+
+/* No store is converted while another is down, or has a disk that fails. */
+void scenario_conversion_in_turn(void)
+{
+    uint32_t absent = 1 + (uint32_t)below(3), writer = 1 + absent % 3;
+    bool is_off = below(2);
+    world.level = 3;
+    start_cluster(3, DISK_BYTES, false);
+    OK(write_file(on(writer), "file", 0, pattern(1, 70000)));
+    await_health(on(writer));
+    if (is_off)
+        power_off(absent);
+    world.nodes[absent].disk.broken = !is_off;
+    OK(write_file(on(writer), "missed", 0, pattern(2, 5300)));
+    world.level = 4;
+    pause_for(100 * SECOND);
+    EXPECT(count_converted() == 0);
+    world.nodes[absent].disk.broken = false;
+    restart_after_cut(absent);
+    for (uint64_t i = 0; count_converted() < 3; i++) {
+        EXPECT(i < 1000);
+        OK(write_file(on(writer), "busy", 0, pattern(i, 100)));
+        pause_for(SECOND / 10);
+    }
+    await_health(on(writer));
+    expect_file(on(absent), "file", pattern(1, 70000));
+    expect_file(on(absent), "missed", pattern(2, 5300));
 }
 
 /* Repair after a reboot must not depend on how much is stored. Returns the time until all is healthy. */

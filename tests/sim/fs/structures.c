@@ -30,9 +30,13 @@ static void search_page(const struct search *search, enum table table, uint32_t 
         const struct body *body = (const void *)(cell->payload + head_bytes(table));
         if (cell->kind == CELL_CHILD)
             search_page(search, table, height - 1, *(const struct child *)cell->payload);
-        else if (cell_has_blocks(cell))
+        else if (cell_has_blocks(cell) && body->bytes > cell_tail_bytes(table, cell))
             add(search, table == TABLE_CHUNKS ? CHUNK_BODY : REGISTER_BODY,
                 (struct place){{body->extents[0].first}, cell->id});
+        if (cell->kind == CELL_SHARED) {
+            const struct shared_tail *tail = (const void *)((const char *)cell + cell_bytes_before_tail(table, cell));
+            add(search, TAILS, (struct place){{tail->blocks[0]}, cell->id});
+        }
     }
 }
 

@@ -94,8 +94,6 @@ static bool is_unreadable(const struct format2 *v2, struct run run)
 
 void blocks_release(struct format2 *v2, struct run run)
 {
-    if (is_unreadable(v2, run))
-        return;
     array_add(&v2->released, SLICE_OF(run));
     v2->released_blocks += run.count;
 }
@@ -103,6 +101,8 @@ void blocks_release(struct format2 *v2, struct run run)
 void blocks_free_released(struct format2 *v2)
 {
     EACH (const struct run, run, v2->released) {
+        if (is_unreadable(v2, *run))
+            continue;
         for (uint64_t i = 0; i < run->count; i++)
             set_in_use(v2, run->first + i, false);
         v2->cursors[LOWEST_BLOCK] = min64(v2->cursors[LOWEST_BLOCK], run->first);

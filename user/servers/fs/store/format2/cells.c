@@ -2,26 +2,32 @@
 #include "store/format2/format2.h"
 
 #define BODY_FIXED_BYTES offsetof(struct body, extents)
+/* A body's last block is padded if that wastes at most so much, or this share of the body. Otherwise it is a tail. */
+#define PADDING_BYTES 384u
+#define PADDING_SHARE 32u
 
 static const struct body *body_of(enum table table, const struct cell *cell)
 {
     return (const struct body *)(cell->payload + head_bytes(table));
 }
 
-_Static_assert(sizeof(struct cell) + sizeof(union record_head) + sizeof(struct body) + TAIL_MAX <= CELL_MAX,
-               "a packed cell fits in a page");
-
-static struct slice tail_of(enum table table, const struct cell *cell)
+size_t cell_tail_bytes(enum table table, const struct cell *cell)
 {
-    size_t bytes = cell->kind == CELL_PACKED ? body_of(table, cell)->bytes % BLOCK_BYTES : 0;
-    return (struct slice){cell->payload + cell->bytes - bytes, bytes};
+    return cell->kind == CELL_PACKED || cell->kind == CELL_SHARED ? body_of(table, cell)->bytes % BLOCK_BYTES : 0;
+}
+
+size_t cell_bytes_before_tail(enum table table, const struct cell *cell)
+{
+    return cell_slice(cell).bytes -
+           (cell->kind == CELL_SHARED ? sizeof(struct shared_tail) : cell_tail_bytes(table, cell));
 }
 
 static size_t extent_count(enum table table, const struct cell *cell)
 {
     if (!cell_has_blocks(cell))
         return 0;
-    return (cell->bytes - head_bytes(table) - BODY_FIXED_BYTES - tail_of(table, cell).bytes) / sizeof(struct extent);
+    return (cell_bytes_before_tail(table, cell) - sizeof *cell - head_bytes(table) - BODY_FIXED_BYTES) /
+           sizeof(struct extent);
 }
 
 static uint64_t body_checksum(enum table table, uint64_t id, struct slice body)
@@ -54,7 +60,8 @@ struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64
     struct slice data = slice_from(record, head_bytes(table));
     struct body body = {.checksum = body_checksum(table, id, data), .bytes = (uint32_t)data.bytes};
     size_t rest = data.bytes % BLOCK_BYTES;
-    struct slice placed = {data.at, data.bytes - (data.bytes > BLOCK_BYTES && rest <= TAIL_MAX ? rest : 0)};
+    bool has_tail = BLOCK_BYTES - rest > max64(PADDING_BYTES, data.bytes / PADDING_SHARE);
+    struct slice placed = {data.at, data.bytes - (has_tail ? rest : 0)};
     size_t count = blocks_write_new(s, placed, PLACE_LOW, body.extents);
     struct buffer *fixed = buffer_join((struct slice){record.at, head_bytes(table)},
                                        (struct slice){&body, BODY_FIXED_BYTES + count * sizeof *body.extents});
@@ -79,8 +86,8 @@ err_t cell_read(struct store *s, enum table table, const struct cell *cell, stru
     err_t err = s->failed ? E_IO : E_OK;
     for (size_t i = 0; i < extent_count(table, cell) && !err; at += (size_t)body->extents[i++].count * BLOCK_BYTES)
         err = blocks_read_extent(s, body->extents[i], whole->data + at);
-    struct slice tail = tail_of(table, cell);
-    memcpy(whole->data + whole->bytes - tail.bytes, tail.at, tail.bytes);
+    if (!err)
+        err = tails_read(s, table, cell_slice(cell), whole->data + whole->bytes - cell_tail_bytes(table, cell));
     if (!err && body->checksum != body_checksum(table, cell->id, slice_from(buffer_slice(whole), head_bytes(table))))
         err = E_CORRUPT;
     if (err)

@@ -4,8 +4,9 @@
  * all are durable, neither the log nor a released block is reused, so any superblock alone leads to every commit. */
 #include "store/format2/format2.h"
 
-#define LOG_SHARE       64u /* of the disk, for each copy */
-#define LOG_BLOCKS_MIN  32u
+#define LOG_SHARE       256u        /* of the disk, for each copy */
+#define SMALL_DISK      (16u << 20) /* below which the least log is half as long */
+#define LOG_BLOCKS_MIN  64u
 #define LOG_BLOCKS_MAX  256u
 #define BITMAP_SHARE    4u /* of the server's memory, at most */
 #define CACHE_SHARE     32u
@@ -19,7 +20,8 @@ static uint64_t blocks_max(void)
 
 struct superblock2 format2_layout(const struct store *s)
 {
-    uint32_t log_blocks = (uint32_t)min64(max64(s->bytes / BLOCK_BYTES / LOG_SHARE, LOG_BLOCKS_MIN), LOG_BLOCKS_MAX);
+    uint32_t least = s->bytes < SMALL_DISK ? LOG_BLOCKS_MIN / 2 : LOG_BLOCKS_MIN;
+    uint32_t log_blocks = (uint32_t)min64(max64(s->bytes / BLOCK_BYTES / LOG_SHARE, least), LOG_BLOCKS_MAX);
     return (struct superblock2){.log_blocks = log_blocks, .log_first = {SUPERBLOCKS, SUPERBLOCKS + log_blocks}};
 }
 
@@ -50,6 +52,7 @@ static void drop_changes(struct format2 *v2)
     }
     array_free(&v2->group);
     v2->changed_bytes = v2->promised_blocks = 0;
+    v2->growth_bytes = 0;
 }
 
 void format2_close(struct store *s)

@@ -6,7 +6,7 @@
  *
  * 1. No write touches a block that the last checkpoint or an acknowledged commit needs. Blocks that a change releases
  *    become free with the next checkpoint.
- * 2. Superblocks, pages and the log have two copies. A bad sector therefore costs at most one body.
+ * 2. Superblocks, pages and the log have two copies. A bad sector therefore costs at most the bodies on it.
  * 3. A page's checksum is in its parent, so a lost or misplaced write is noticed. The parent also knows which ids a
  *    page covers. If both copies are bad, only those ids are in doubt.
  * 4. Checkpoints write two bitmaps alternately. The bitmap is only a cache: if its checksum is wrong, it is rebuilt
@@ -19,7 +19,9 @@
 #define COPIES      2u
 #define EXTENTS_MAX 17u /* the blocks of the largest body */
 #define CELL_MAX    ((BLOCK_BYTES - sizeof(uint16_t)) / 3)
-#define TAIL_MAX    1024u /* bytes of a body in a packed cell */
+
+#define LEAF_TAIL_BLOCKS 16u /* that the tails of one leaf may take */
+#define TAIL_PIECES      2u  /* a tail can cross into a second block */
 
 /* A page is the length of its cells, in 16 bits, and the cells in the order of their ids. */
 enum cell_kind {
@@ -27,7 +29,8 @@ enum cell_kind {
     CELL_INLINE,  /* head, body. One above CELL_MAX is only in the log; the checkpoint places its body */
     CELL_PLACED,  /* head, struct body */
     CELL_CHILD,   /* struct child. It covers the ids up to the next cell's; the first one also all lower ids */
-    CELL_PACKED   /* head, struct body, and the end of the body that does not fill a block */
+    CELL_PACKED,  /* head, struct body, and the tail: the end of the body that does not fill a block */
+    CELL_SHARED   /* head, struct body, struct shared_tail. A checkpoint turns a packed cell into this */
 };
 
 struct PACKED cell {
@@ -48,6 +51,11 @@ struct PACKED body {
     uint64_t checksum; /* 0 for a chunk, whose head has one */
     uint32_t bytes;
     struct extent extents[EXTENTS_MAX];
+};
+
+struct PACKED shared_tail {
+    uint64_t blocks[TAIL_PIECES];
+    uint16_t offset; /* in the first */
 };
 
 struct PACKED child {
@@ -116,6 +124,7 @@ struct format2 {
     struct array changes[TABLE_COUNT]; /* ordered by id */
     int64_t added[TABLE_COUNT];        /* records, by the changes */
     uint64_t changed_bytes;            /* of the cells in `changes` */
+    int64_t growth_bytes;              /* an estimate of what the checkpoint will add */
     uint64_t promised_blocks;          /* more than the checkpoint can need */
     struct array flaws;
     struct array lost; /* struct child: pages of which both copies are bad */
@@ -134,7 +143,12 @@ static inline struct slice cell_slice(const struct cell *cell)
 
 static inline bool cell_has_blocks(const struct cell *cell)
 {
-    return cell->kind == CELL_PLACED || cell->kind == CELL_PACKED;
+    return cell->kind == CELL_PLACED || cell->kind == CELL_PACKED || cell->kind == CELL_SHARED;
+}
+
+static inline bool cell_is_unplaced(const struct cell *cell)
+{
+    return cell->kind == CELL_INLINE && cell_slice(cell).bytes > CELL_MAX;
 }
 
 #define EACH_CELL(item, cells)                                                                                         \
@@ -158,11 +172,23 @@ err_t blocks_read_extent(struct store *s, struct extent extent, void *to);
 
 /* cells.c */
 struct buffer *cell_new(struct cell cell, struct slice first, struct slice second);
+size_t cell_tail_bytes(enum table table, const struct cell *cell);
+size_t cell_bytes_before_tail(enum table table, const struct cell *cell);
 struct listed cell_describe(enum table table, const struct cell *cell);
 struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64_t stamp, struct slice record);
 err_t cell_read(struct store *s, enum table table, const struct cell *cell, struct buffer **record);
 void cell_each_run(struct format2 *v2, enum table table, const struct cell *cell,
                    void (*action)(struct format2 *, struct run));
+
+/* tails.c */
+/* Cells fit in one page if this is at most the page's room. It also bounds their tails. */
+size_t cells_weight(enum table table, struct slice cells);
+void tails_each_run(struct format2 *v2, enum table table, struct slice cells,
+                    void (*action)(struct format2 *, struct run));
+/* Blocks. Copies the cells' tails one after another. */
+err_t tails_read(struct store *s, enum table table, struct slice cells, uint8_t *to);
+/* Blocks. Writes the tails of a new page, and adds its cells to `stored`. */
+void tails_share(struct store *s, enum table table, struct slice cells, struct array *stored);
 
 /* tree.c; these block. */
 struct buffer *tree_get(struct store *s, enum table table, uint64_t id); /* the cell, or NULL */

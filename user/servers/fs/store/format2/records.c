@@ -48,16 +48,28 @@ static struct buffer *find_cell(struct store *s, enum table table, uint64_t id)
     return as_cell(change->cell)->kind == CELL_REMOVED ? NULL : buffer_hold(change->cell);
 }
 
-/* A change turns at most one page on each level into two. */
+/* A change turns at most one page on each level into two, and moves the tails of at most 4/3 of a leaf. The other three
+ * blocks are for its own tail and for padding. */
 static uint64_t path_blocks(const struct format2 *v2)
 {
     uint64_t height = max64(v2->super.trees[TABLE_REGISTERS].height, v2->super.trees[TABLE_CHUNKS].height);
-    return 2 * COPIES * max64(height, 1);
+    return 2ull * COPIES * max64(height, 1) + LEAF_TAIL_BLOCKS * 4 / 3 + 3;
 }
 
 static uint64_t unplaced_blocks(const struct buffer *cell)
 {
-    return cell->bytes > CELL_MAX ? blocks_for(cell->bytes) : 0;
+    return cell_is_unplaced(as_cell(cell)) ? blocks_for(cell->bytes) : 0;
+}
+
+/* Roughly what a record takes after a checkpoint, besides the blocks that it has already. */
+static int64_t footprint(enum table table, const struct buffer *buffer)
+{
+    const struct cell *cell = buffer ? as_cell(buffer) : NULL;
+    if (!cell || cell->kind == CELL_REMOVED)
+        return 0;
+    if (cell_is_unplaced(cell))
+        return buffer->bytes;
+    return (int64_t)(COPIES * cell_bytes_before_tail(table, cell) + cell_tail_bytes(table, cell));
 }
 
 void changes_apply(struct store *s, enum table table, struct buffer *cell)
@@ -69,6 +81,7 @@ void changes_apply(struct store *s, enum table table, struct buffer *cell)
         cell_each_run(v2, table, as_cell(old), blocks_release);
     cell_each_run(v2, table, as_cell(cell), blocks_claim);
     v2->added[table] += (as_cell(cell)->kind != CELL_REMOVED) - (old != NULL);
+    v2->growth_bytes += footprint(table, cell) - footprint(table, old);
     buffer_drop(old);
     v2->changed_bytes += cell->bytes;
     v2->promised_blocks += unplaced_blocks(cell);
@@ -210,15 +223,8 @@ static struct usage usage(struct store *s)
     uint64_t kept = kept_free(v2, ROOM_ORDINARY), unused = v2->free_blocks + v2->released_blocks;
     uint64_t total = v2->blocks - SUPERBLOCKS - (v2->super.third_superblock != 0) - COPIES * v2->super.log_blocks -
                      COPIES * bitmap_blocks(v2) - kept;
-    for (enum table table = 0; table < TABLE_COUNT; table++) {
-        uint64_t page_bytes = 0;
-        EACH (const struct change, change, v2->changes[table]) {
-            kept += unplaced_blocks(change->cell);
-            page_bytes += unplaced_blocks(change->cell) ? 0 : as_cell(change->cell)->bytes;
-        }
-        kept += COPIES * page_bytes / BLOCK_BYTES;
-    }
-    return (struct usage){total * BLOCK_BYTES, (unused - min64(unused, kept)) * BLOCK_BYTES,
+    int64_t free_bytes = ((int64_t)unused - (int64_t)kept) * BLOCK_BYTES - v2->growth_bytes;
+    return (struct usage){total * BLOCK_BYTES, free_bytes < 0 ? 0 : min64((uint64_t)free_bytes, total * BLOCK_BYTES),
                           record_count(v2, TABLE_REGISTERS), record_count(v2, TABLE_CHUNKS)};
 }
 

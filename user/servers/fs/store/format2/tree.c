@@ -1,7 +1,8 @@
 /* The trees on the disk. They change only in tree_merge, which writes new pages and leaves the old ones as they are. */
 #include "store/format2/format2.h"
 
-#define PAGE_ROOM (BLOCK_BYTES - sizeof(uint16_t))
+#define PAGE_ROOM     (BLOCK_BYTES - sizeof(uint16_t))
+#define REMAINDER_MIN (PAGE_ROOM / 5)
 
 /* A page, and the ids that it covers. */
 struct node {
@@ -145,6 +146,8 @@ static bool walk_node(const struct walk *w, const struct node *node)
     bool goes_on = !w->store->failed;
     for (uint32_t copy = 0; copy < COPIES && w->claims && node->child.blocks[0]; copy++)
         blocks_claim(w->store->v2, (struct run){node->child.blocks[copy], 1});
+    if (w->claims)
+        tails_each_run(w->store->v2, node->table, cells, blocks_claim);
     EACH_CELL(cell, cells)
     {
         if (!goes_on || (w->selection.since && cell->stamp <= w->selection.since))
@@ -205,19 +208,26 @@ static void write_page(struct store *s, struct slice cells, struct array *parent
     array_add(parent, SLICE_OF(child));
 }
 
-/* Spreads the cells evenly over as few pages as they need, and empties the array. */
-static void write_pages(struct store *s, struct array *cells, struct array *parent)
+/* Fills pages one after another, because ids mostly rise, but leaves no tiny last one. Empties the array. */
+static void write_pages(struct store *s, enum table table, struct array *cells, struct array *parent)
 {
-    for (struct slice rest = array_slice(cells); rest.bytes;) {
-        size_t share = rest.bytes / ((rest.bytes + PAGE_ROOM - 1) / PAGE_ROOM), taken = 0;
+    struct slice rest = array_slice(cells);
+    for (size_t left = cells_weight(table, rest); rest.bytes;) {
+        size_t room = left <= PAGE_ROOM ? left : min64(PAGE_ROOM, left - REMAINDER_MIN), taken = 0;
+        struct array stored = {0};
         EACH_CELL(cell, rest)
         {
-            ASSERT(cell_slice(cell).bytes <= CELL_MAX);
-            if (taken >= share || taken + cell_slice(cell).bytes > PAGE_ROOM)
+            size_t weight = cells_weight(table, cell_slice(cell));
+            ASSERT(weight <= CELL_MAX);
+            if (weight > room)
                 break;
+            room -= weight;
+            left -= weight;
             taken += cell_slice(cell).bytes;
         }
-        write_page(s, (struct slice){rest.at, taken}, parent);
+        tails_share(s, table, (struct slice){rest.at, taken}, &stored);
+        write_page(s, array_slice(&stored), parent);
+        array_free(&stored);
         rest = slice_from(rest, taken);
     }
     array_free(cells);
@@ -239,7 +249,7 @@ static bool add_changes(struct store *s, enum table table, struct slice changes,
     EACH (const struct change, change, changes) {
         const struct cell *cell = (const struct cell *)change->cell->data;
         has_id = cell->id == id;
-        if (cell_slice(cell).bytes > CELL_MAX) {
+        if (cell_is_unplaced(cell)) {
             struct buffer *placed =
                 cell_place(s, table, cell->id, cell->stamp, (struct slice){cell->payload, cell->bytes});
             array_add(merged, buffer_slice(placed));
@@ -260,6 +270,7 @@ static void merge_node(struct store *s, const struct node *node, struct slice ch
     struct array below = {0};
     for (uint32_t copy = 0; copy < COPIES && node->child.blocks[0]; copy++)
         blocks_release(s->v2, (struct run){node->child.blocks[copy], 1});
+    tails_each_run(s->v2, node->table, cells, blocks_release);
     EACH_CELL(cell, cells)
     {
         if (node->height == 1) {
@@ -269,10 +280,10 @@ static void merge_node(struct store *s, const struct node *node, struct slice ch
         }
         struct node child = child_of(node, cells, cell);
         struct slice its_changes = take_changes(&changes, child.last);
-        if (its_changes.bytes || (below.bytes && below.bytes < CELL_MAX)) {
+        if (its_changes.bytes || (below.bytes && cells_weight(node->table, array_slice(&below)) < CELL_MAX)) {
             merge_node(s, &child, its_changes, &below);
         } else {
-            write_pages(s, &below, merged);
+            write_pages(s, node->table, &below, merged);
             array_add(merged, cell_slice(cell));
         }
     }
@@ -280,7 +291,7 @@ static void merge_node(struct store *s, const struct node *node, struct slice ch
         add_changes(s, node->table, changes, 0, merged);
     else if (changes.bytes) /* the page was lost */
         merge_node(s, &(struct node){.table = node->table, .height = node->height - 1}, changes, &below);
-    write_pages(s, &below, merged);
+    write_pages(s, node->table, &below, merged);
     buffer_drop(page);
 }
 
@@ -292,7 +303,7 @@ void tree_merge(struct store *s, enum table table, struct slice changes)
     merge_node(s, &root, changes, &cells);
     for (; cells.bytes && (height == 1 || cells.bytes > sizeof(struct cell) + sizeof(struct child)); height++) {
         struct array above = {0};
-        write_pages(s, &cells, &above);
+        write_pages(s, table, &cells, &above);
         cells = above;
     }
     struct tree tree = {0};

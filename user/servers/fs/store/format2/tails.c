@@ -1,0 +1,184 @@
+/* Tails: the ends of bodies that do not fill a block. Those of one leaf are stored together, without gaps.
+ *
+ * 1. A block of tails belongs to one leaf, and is released with it. So it needs no reference count, and the space of a
+ *    deleted tail returns when its leaf is rewritten.
+ * 2. A tail has one copy and is covered by its body's checksum. Moving it neither verifies nor hides corruption.
+ * 3. Tails are read back from their new blocks, so a move does not put a good copy on a bad sector. */
+#include "heal/heal.h"
+#include "store/format2/format2.h"
+
+#define MOVE_ATTEMPTS   32u
+#define UNREADABLE_FILL 0xdb
+
+struct piece {
+    size_t offset, bytes;
+};
+
+static const struct shared_tail *shared_of(const struct cell *cell)
+{
+    return (const struct shared_tail *)(cell->payload + cell->bytes - sizeof(struct shared_tail));
+}
+
+/* The part of the tail in the first or the second of its blocks. */
+static struct piece piece_of(enum table table, const struct cell *cell, uint32_t index)
+{
+    if (cell->kind != CELL_SHARED)
+        return (struct piece){0};
+    size_t bytes = cell_tail_bytes(table, cell), first = min64(bytes, BLOCK_BYTES - shared_of(cell)->offset);
+    return index ? (struct piece){0, bytes - first} : (struct piece){shared_of(cell)->offset, first};
+}
+
+static bool run_contains(struct run run, uint64_t block)
+{
+    return block >= run.first && block - run.first < run.count;
+}
+
+static struct array runs_of(enum table table, struct slice cells)
+{
+    struct array runs = {0};
+    struct run *last = NULL;
+    EACH_CELL(cell, cells)
+    {
+        for (uint32_t i = 0; i < TAIL_PIECES && piece_of(table, cell, i).bytes; i++) {
+            struct run next = {shared_of(cell)->blocks[i], 1};
+            if (last && next.first == last->first + last->count && last->count < TRANSFER_BLOCKS)
+                last->count++;
+            else if (!last || !run_contains(*last, next.first))
+                last = array_add(&runs, SLICE_OF(next));
+        }
+    }
+    return runs;
+}
+
+void tails_each_run(struct format2 *v2, enum table table, struct slice cells,
+                    void (*action)(struct format2 *, struct run))
+{
+    struct array runs = runs_of(table, cells);
+    EACH (const struct run, run, runs) {
+        action(v2, *run);
+    }
+    array_free(&runs);
+}
+
+/* Blocks that cannot be read are filled with a pattern. Zeros are common in files, and would pass for a good read. */
+static err_t read_run(struct store *s, struct run run, uint8_t *to)
+{
+    err_t err = E_OK;
+    if (run.count > 1 && medium_read(s, run.first, to, run.count) == E_OK)
+        return E_OK;
+    for (uint64_t i = 0; i < run.count; i++) {
+        if (blocks_read_extent(s, (struct extent){run.first + i, 1}, to + i * BLOCK_BYTES) != E_OK) {
+            memset(to + i * BLOCK_BYTES, UNREADABLE_FILL, BLOCK_BYTES);
+            err = E_CORRUPT;
+        }
+    }
+    return err;
+}
+
+static void copy_pieces(enum table table, struct slice cells, struct run run, const uint8_t *data, uint8_t *to)
+{
+    EACH_CELL(cell, cells)
+    {
+        for (uint32_t i = 0; i < TAIL_PIECES && piece_of(table, cell, i).bytes; i++) {
+            struct piece piece = piece_of(table, cell, i);
+            uint64_t block = shared_of(cell)->blocks[i];
+            if (run_contains(run, block))
+                memcpy(to + i * piece_of(table, cell, 0).bytes, data + (block - run.first) * BLOCK_BYTES + piece.offset,
+                       piece.bytes);
+        }
+        to += cell_tail_bytes(table, cell);
+    }
+}
+
+err_t tails_read(struct store *s, enum table table, struct slice cells, uint8_t *to)
+{
+    struct array runs = runs_of(table, cells);
+    bool is_whole = true;
+    EACH (const struct run, run, runs) {
+        struct buffer *data = buffer_new(run->count * BLOCK_BYTES);
+        is_whole &= read_run(s, *run, data->data) == E_OK;
+        copy_pieces(table, cells, *run, data->data, to);
+        buffer_drop(data);
+    }
+    array_free(&runs);
+    EACH_CELL(cell, cells)
+    {
+        size_t bytes = cell_tail_bytes(table, cell);
+        if (cell->kind == CELL_PACKED)
+            memcpy(to, cell->payload + cell->bytes - bytes, bytes);
+        to += bytes;
+    }
+    return s->failed ? E_IO : is_whole ? E_OK : E_CORRUPT;
+}
+
+/* Lists the blocks. One that does not read back is replaced; it stays in use and belongs to nothing. */
+static void write_verified(struct store *s, struct slice bytes, uint64_t *blocks, uint32_t attempts)
+{
+    struct extent extents[EXTENTS_MAX];
+    s->failed |= !attempts;
+    size_t count = blocks_write_new(s, bytes, PLACE_LOW, extents);
+    for (size_t i = 0; i < count; i++) {
+        struct run run = {extents[i].first, extents[i].count};
+        struct buffer *read = buffer_new(run.count * BLOCK_BYTES);
+        read_run(s, run, read->data);
+        for (uint64_t at = 0; at < run.count; at++, blocks++) {
+            struct slice part = {bytes.at, min64(bytes.bytes, BLOCK_BYTES)};
+            *blocks = run.first + at;
+            if (memcmp(read->data + at * BLOCK_BYTES, part.at, part.bytes) != 0)
+                write_verified(s, part, blocks, attempts - 1);
+            bytes = slice_from(bytes, part.bytes);
+        }
+        buffer_drop(read);
+    }
+}
+
+/* Writes the tails of the cells to new blocks, and lists those in order. */
+static void move_tails(struct store *s, enum table table, struct slice cells, uint64_t *blocks)
+{
+    size_t bytes = 0;
+    EACH_CELL(cell, cells)
+    {
+        bytes += cell_tail_bytes(table, cell);
+    }
+    ASSERT(blocks_for(bytes) <= LEAF_TAIL_BLOCKS);
+    struct buffer *tails = buffer_new(bytes);
+    if (tails_read(s, table, cells, tails->data) == E_CORRUPT) {
+        EACH_CELL(cell, cells)
+        {
+            if (cell->kind == CELL_SHARED)
+                sweep_note_damage(s->fs, table, cell->id);
+        }
+    }
+    write_verified(s, buffer_slice(tails), blocks, MOVE_ATTEMPTS);
+    buffer_drop(tails);
+}
+
+void tails_share(struct store *s, enum table table, struct slice cells, struct array *stored)
+{
+    uint64_t blocks[LEAF_TAIL_BLOCKS + 1] = {0};
+    size_t at = 0;
+    move_tails(s, table, cells, blocks);
+    EACH_CELL(cell, cells)
+    {
+        struct shared_tail tail = {{blocks[at / BLOCK_BYTES], blocks[at / BLOCK_BYTES + 1]}, at % BLOCK_BYTES};
+        struct cell *copy = array_add(stored, (struct slice){cell, cell_bytes_before_tail(table, cell)});
+        if (!cell_tail_bytes(table, cell))
+            continue;
+        copy->kind = CELL_SHARED;
+        copy->bytes = (uint32_t)(cell_bytes_before_tail(table, cell) - sizeof *cell + sizeof tail);
+        array_add(stored, SLICE_OF(tail));
+        at += cell_tail_bytes(table, cell);
+    }
+}
+
+size_t cells_weight(enum table table, struct slice cells)
+{
+    size_t weight = 0;
+    EACH_CELL(cell, cells)
+    {
+        size_t tail = cell_tail_bytes(table, cell);
+        weight += max64(cell_bytes_before_tail(table, cell) + (tail ? sizeof(struct shared_tail) : 0),
+                        (tail + LEAF_TAIL_BLOCKS - 1) / LEAF_TAIL_BLOCKS);
+    }
+    return weight;
+}
