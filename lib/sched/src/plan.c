@@ -171,13 +171,13 @@ err_t sched_plan(struct sched *s)
     review_jobs(s);
     sched_collect(s, SCHED_HISTORY_MAX);
     places_keep(s);
+    for (uint32_t node = 1; node <= NODES_MAX; node++)
+        if (s->nodes[node - 1].drained)
+            services_drain(s, node);
     share_out(s, &pass);
     for (struct sched_share *share; (share = next_share(&pass, &alone));)
         if (!plan_job(s, &pass, share, alone ? UINT32_MAX : 1))
             share->job = share->job->next_of_owner;
-    for (uint32_t node = 1; node <= NODES_MAX; node++)
-        if (s->nodes[node - 1].drained)
-            services_drain(s, node);
     places_release(s);
     return sched_commit(s);
 }

@@ -52,6 +52,14 @@ static bool may_overlap(const struct sched_job *job)
     return job->spec.overlap == SCHED_OVERLAP_YES && !job->spec.mpi;
 }
 
+/* A successor may take one slot more than a node has, so that an array does not keep a service from overlapping. */
+static void demand_of_replacement(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
+{
+    demand_of(s, &task->job->spec, task->job, demand);
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        demand->extra_slots[i] += may_overlap(task->job) && task_is_ready(task);
+}
+
 static bool start_successor(struct sched *s, const struct sched_task *replaced, struct sched_demand *demand)
 {
     uint32_t node = choose_node(s, replaced->job, demand);
@@ -127,7 +135,7 @@ static void replace_outdated(struct sched *s, struct sched_task *task)
 {
     struct sched_job *job = task->job;
     struct sched_demand demand;
-    demand_of(s, &job->spec, job, &demand);
+    demand_of_replacement(s, task, &demand);
     avoid_own_tasks(&demand);
     if (job->update == JOB_UPDATE_ROLLING ||
         !job->move_due_ms) /* else a successor has failed, and this is no progress */
@@ -259,7 +267,7 @@ void services_drain(struct sched *s, uint32_t node)
         stopping |= task->row.stop == TASK_STOP_DRAIN;
         if (task->row.stop || !job_is_service(job) || job->successor || job->previous || s->now_ms < job->move_due_ms)
             continue;
-        demand_of(s, &job->spec, job, &demand);
+        demand_of_replacement(s, task, &demand);
         if (!sched_best(s->nodes, &demand))
             continue;
         if (job->move_due_ms) /* a successor has failed */

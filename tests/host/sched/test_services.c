@@ -196,6 +196,20 @@ static void test_eviction_stops_only_what_cannot_move(void)
     CHECK(tasks_on(2, each) == 1 && tasks_on(2, pinned) == 1);
 }
 
+static void test_an_array_does_not_hold_up_a_move_or_an_update(void)
+{
+    world_with_history();
+    uint64_t web = submit(WEB), array = submit("count=1000");
+    step(0, WORKS);
+    update(web, WEB "env=V=2");
+    CHECK(sched_find(s, web)->successor && !obey_stops() && job(array).running == 47);
+    world_with_history();
+    web = submit(WEB "cpu=1"), array = submit("count=1000;cpu=1");
+    step(0, WORKS);
+    world.drained[1] = true;
+    CHECK(tasks_on(1, web) == 1 && exit_on(2, array, 0) == 1 && tasks_on(2, web) == 1);
+}
+
 int main(void)
 {
     RUN(test_a_service_never_gives_up);
@@ -207,5 +221,6 @@ int main(void)
     RUN(test_going_back_ends_although_the_old_version_fails);
     RUN(test_a_drain_ends_although_tasks_cannot_share_a_node);
     RUN(test_eviction_stops_only_what_cannot_move);
+    RUN(test_an_array_does_not_hold_up_a_move_or_an_update);
     return 0;
 }

@@ -100,8 +100,8 @@ err_t control_attempts_each(struct control *c, const struct job_summary *job, ui
                             "just before a failover, or while " STORE_MOUNT " failed",
                             job->row.succeeded - a.succeeded);
     if (is_service && a.count + running < job->allocations)
-        control_warn(c, "warning: the history has only %u of the %u attempts of this service", a.count,
-                     job->allocations);
+        control_warn(c, "warning: the history has only %u of this service's %u ended attempts", a.count,
+                     job->allocations - running);
     return E_OK;
 }
 
