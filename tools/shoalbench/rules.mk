@@ -37,6 +37,7 @@ bench-fs: build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.files $(BENCH_FS_ARGS)
 
 # make bench-linux: the same Linux programs on Shoal and on Linux. It builds its images as the tests do.
+BENCH_TARGETS += bench-linux
 .PHONY: bench-linux
 bench-linux: setup-test build
 	@PYTHONPATH=tools:tests/system/support $(PYTHON) -m shoalbench.linux_programs $(LINUX_ARGS)

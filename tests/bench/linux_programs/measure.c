@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <err.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -142,11 +143,21 @@ static void write_file(const char *path, const char *format, int number)
     require(file && fprintf(file, format, number) > 0 && fclose(file) == 0, path);
 }
 
-/* Requests a second for a file of 1 KiB, over loopback. The client's instructions count too. */
-static double nginx(void)
+static int connect_when_listening(pid_t server)
 {
     const struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    for (;; usleep(10000)) {
+        const int connection = socket(AF_INET, SOCK_STREAM, 0);
+        if (connect(connection, (const struct sockaddr *)&address, sizeof address) == 0)
+            return connection;
+        require(errno == ECONNREFUSED && close(connection) == 0 && waitpid(server, NULL, WNOHANG) == 0, "connect");
+    }
+}
+
+/* Requests a second for a file of 1 KiB, over loopback. The client's instructions count too. */
+static double nginx(void)
+{
     write_file("/tmp/page", "%01016d" PAGE_END, 0);
     write_file("/tmp/nginx.conf",
                "daemon off; master_process off; pid /tmp/pid; user root; events {}\n"
@@ -155,11 +166,8 @@ static double nginx(void)
     run((char *[]){"/bin/mkdir", "-p", "/var/lib/nginx", NULL});
     const pid_t server =
         start((char *[]){"/usr/sbin/nginx", "-e", "stderr", "-c", "/tmp/nginx.conf", NULL}, STDOUT_FILENO);
-    sleep(3);
-    for (int i = 0; i < CONNECTIONS; i++) {
-        connections[i] = socket(AF_INET, SOCK_STREAM, 0);
-        require(connect(connections[i], (const struct sockaddr *)&address, sizeof address) == 0, "connect");
-    }
+    for (int i = 0; i < CONNECTIONS; i++)
+        connections[i] = connect_when_listening(server);
     const double rate = CONNECTIONS * 1e9 / mean_ns(request_round, 100);
     stop(server);
     return rate;
