@@ -171,9 +171,9 @@ def test_user_role_cannot_change_an_admins_files(cluster, user, top, tmp_path):
 def test_user_role_cannot_disturb_an_admins_work(cluster, user):
     shell(cluster, "printf 'echo $$ >/tmp/pid; exec sleep 999' >/tmp/s.sh; run --job --name kept --file /tmp/s.sh sh /tmp/s.sh")
     pid = cluster.wait_until(lambda: cluster.exec(1, "cat /tmp/pid 2>/dev/null").text.strip(), "the job runs", HANG_S)
-    staged = shell(cluster, "ls /tmp/.jobs/*/s.sh").strip()
+    staged = shell(cluster, "ls /tmp/.jobs/*/s.sh").split()
     for command in [f"kill -9 {pid}", f"on 1 sh -c 'kill {pid}'", "job stop kept", "job scale kept 2",
-                    f"echo x >{staged}", "echo x >/tmp/.sqliterc", ": </dev/tty0", ": </dev/tty1"]:
+                    *(f"echo x >{path}" for path in staged), "echo x >/tmp/.sqliterc", ": </dev/tty0", ": </dev/tty1"]:
         assert b"denied" in user(command).stderr or b"not permitted" in user(command).stderr, command
     user("kill -9 -1")
     ok(user("echo text >/tmp/in; run --job --wait --file /tmp/in sh -c 'cat in >out; echo more >>in'"))
