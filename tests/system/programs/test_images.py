@@ -103,6 +103,9 @@ def test_a_layer_takes_every_change_and_is_private(cluster):
 
 def test_a_layer_is_a_posix_file_system(cluster):
     assert "0 failed" in inside(cluster, "test_posix /app", "on 1")
+    assert inside(cluster, """
+        stat -c %h /etc /many; mkdir /many/new; mv /etc/conf.d /many/new; stat -c %h /etc /many /many/new
+        rm -r /many/new; stat -c %h /many""").split() == ["3", "2", "2", "3", "3", "2"]
 
 
 def test_a_program_has_data_the_callers_files_and_shoals_commands(cluster):

@@ -126,8 +126,6 @@ static err_t read_inode(const struct layer *l, uint64_t inode, struct entry *e)
     err_t err = erofs_inode(&l->content->fs, inode, &e->attributes, &e->data);
     e->attributes.device = FILE_DEVICE_IMAGE;
     e->attributes.inode = layer_inode_number(l, inode);
-    if (e->attributes.kind == FILE_DIRECTORY)
-        e->attributes.links = 1; /* which tells `find` that subdirectories are not counted */
     return err;
 }
 
@@ -231,6 +229,13 @@ static void mark_modified(struct entry *e)
     e->changed = true;
 }
 
+/* A directory for which the image has a count of 1 keeps it: that tells `find` that subdirectories are not counted. */
+static void count_link(struct entry *directory, const struct entry *child, int change)
+{
+    if (child->attributes.kind == FILE_DIRECTORY && directory->attributes.links >= 2)
+        directory->attributes.links += (uint32_t)change;
+}
+
 /* Gives a detached entry its place. The name is free there, or only hidden. */
 static void place(struct layer *l, struct entry *e, struct entry *directory)
 {
@@ -240,6 +245,7 @@ static void place(struct layer *l, struct entry *e, struct entry *directory)
     if (hiding)
         discard(l, hiding);
     attach(l, e, directory);
+    count_link(directory, e, 1);
     mark_modified(directory);
 }
 
@@ -261,7 +267,7 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
         return E_FULL;
     e->attributes = (struct file_attributes){.kind = kind,
                                              .mode = mode & 07777,
-                                             .links = 1,
+                                             .links = kind == FILE_DIRECTORY ? 2 : 1,
                                              .device = FILE_DEVICE_IMAGE,
                                              .inode = NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED)};
     mark_modified(e);
@@ -285,6 +291,7 @@ static void leave(struct layer *l, struct entry *e, struct entry *hiding)
 {
     struct entry *directory = e->parent;
     detach(l, e);
+    count_link(directory, e, -1);
     mark_modified(directory);
     if (!hiding)
         return;
