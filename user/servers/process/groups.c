@@ -25,10 +25,15 @@ static struct child *group_member(uint32_t group, uint32_t origin)
 
 /* ---- signals ---- */
 
+static err_t deliver(const struct child *c, uint32_t number, uint64_t detail)
+{
+    return number && c->state == CHILD_RUNNING ? os_control(c->process, OP_PROCESS_SIGNAL, number, detail, 0, 0).err
+                                               : E_OK;
+}
+
 void child_signal(const struct child *c, uint32_t number, uint64_t detail)
 {
-    if (number && c->state == CHILD_RUNNING)
-        os_control(c->process, OP_PROCESS_SIGNAL, number, detail, 0, 0);
+    (void)deliver(c, number, detail);
 }
 
 /* Only its own session may signal what the supervisor runs. */
@@ -52,8 +57,8 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
     }
     if (!may_signal(r, c))
         return E_ACCESS;
-    child_signal(c, in->number, in->detail);
-    return E_OK;
+    /* sigqueue reports a full queue, and kill does not. */
+    return deliver(c, in->number, in->detail) == E_AGAIN && in->detail & SIGNAL_QUEUED ? E_AGAIN : E_OK;
 }
 
 err_t serve_signal(struct request *r, const struct process_signal_in *in, struct process_signal_out *out)
