@@ -63,6 +63,18 @@ add_names() {
         'applet_name = bb_basename(applet_name); if (strcmp(applet_name, "hash") == 0) applet_name = "sha256sum";'
 }
 
+# awk printed only 32 bits for %d, and date knew neither ISO 8601's T nor the offset of its own -D format.
+correct_results() {
+    replace editors/awk.c 's = xasprintf(s, (int)d);' \
+        "{ char *wide = xasprintf(\"%.*sll%c\", (int)strlen(s) - 1, s, c);
+        s = xasprintf(wide, d < 0x1p63 ? (long long)d : c == 'd' || c == 'i' ? LLONG_MAX : d < 0x1p64 ? (unsigned long long)d : -1ull);
+        free(wide); }"
+    replace libbb/time.c '"%Y-%m-%d %H" "\0"' '"%Y-%m-%dT%T%z" "\0" "%Y-%m-%dT%T" "\0" "%Y-%m-%d %H" "\0"'
+    replace coreutils/date.c 'strptime(date_str, fmt_str2dt, &tm_time) == NULL' \
+        '!strptime(date_str, fmt_str2dt, &tm_time) || (strstr(fmt_str2dt, "%z") && (check_dst = 0,
+        ts.tv_sec = -tm_time.tm_gmtoff, ts.tv_sec += timegm(&tm_time), !localtime_r(&ts.tv_sec, &tm_time)))'
+}
+
 describe_platform() {
     delete_lines include/platform.h '#define HAVE_'{MNTENT_H,SYS_STATFS_H,NET_ETHERNET_H,SETBIT,XTABS}' '
     delete_lines libbb/Kbuild.src ' '{get_console,get_volsize,login,getpty,xconnect,inet_common,makedev}.o
@@ -97,6 +109,7 @@ add_hooks
 check_closes
 save_calls
 add_names
+correct_results
 describe_platform
 export KCONFIG_NOTIMESTAMP=1
 configure
