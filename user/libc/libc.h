@@ -105,3 +105,5 @@ void libc_free(void *block);
 void streams_exiting(void);
 /* In a new child: releases the locks that other threads held. */
 void streams_forked(void);
+/* Releases the locks of the calls that a cancellation has interrupted. */
+void streams_thread_ending(void);

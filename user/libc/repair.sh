@@ -12,7 +12,8 @@ strerror) # today's wording
     replace "$file" 'No more processes' 'Resource temporarily unavailable'
     replace "$file" 'Not enough space' 'Cannot allocate memory'
     replace "$file" 'File descriptor value too large' 'Too many open files'
-    replace "$file" 'error = "";' 'error = "Unknown error";'
+    replace "$file" 'error = "";' 'error = errnum == EDQUOT ? "Disk quota exceeded" : errnum == ESTALE ? "Stale file handle" :
+        "Unknown error";'
     ;;
 strsignal)
     cp "$1/string/strsignal.c" "$file"

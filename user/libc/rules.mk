@@ -25,7 +25,7 @@ $(LIBC)/musl.a: user/libc/musl/build.mk $(MUSL_TREE).stamp $(LIBC_HEADERS) $(NEW
 	@touch $@
 
 # Where these objects call __musl_NAME, they wrap musl's NAME.
-MUSL_WRAPPERS := $(call user_objs,user/libc/math/errors.c user/libc/stdlib/environment.c)
+MUSL_WRAPPERS := $(call user_objs,user/libc/math/errors.c user/libc/stdlib/environment.c user/libc/stdlib/strtod.c)
 $(USER)/libmusl.a: $(LIBC)/musl.a $(MUSL_WRAPPERS)
 	@llvm-nm -uj $(MUSL_WRAPPERS) | sed -n 's/^__musl_\(.*\)/\1 &/p' >$(LIBC)/wrapped.txt
 	@llvm-objcopy --redefine-syms=$(LIBC)/wrapped.txt $< $@
@@ -34,7 +34,7 @@ $(USER)/libmusl.a: $(LIBC)/musl.a $(MUSL_WRAPPERS)
 NEWLIB_REPAIRED := $(addprefix $(LIBC)/newlib/,mallocr.o strerror.o strsignal.o)
 $(LIBC)/newlib/mallocr.o: REPAIR_FLAGS := -fno-builtin -DINTERNAL_NEWLIB -D_LIBC \
   $(addprefix -DDEFINE_,MALLOC FREE REALLOC MEMALIGN MALLINFO MALLOC_STATS MALLOC_USABLE_SIZE MALLOPT) \
-  $(foreach name,malloc free realloc memalign,-D_$(name)_r=heap_$(name)) '-D_stderr_r(thread)=stderr'
+  $(foreach name,malloc free realloc memalign,-D_$(name)_r=heap_$(name))
 $(NEWLIB_REPAIRED): $(LIBC)/newlib/%.o: user/libc/repair.sh user/libc/rules.mk tools/build/edit_source.sh $(NEWLIB_STAMP) $(FLAGS)
 	@mkdir -p $(@D)
 	@$< $(THIRD)/newlib/src/newlib/libc $(@:.o=.c)

@@ -1,10 +1,12 @@
 /* Limits and options that a program can ask for at run time. */
+#include <abi/signal.h>
 #include <idl/process.h>
 #include <limits.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -62,6 +64,11 @@ static const struct constant system_constants[] = {
     {_SC_THREAD_SAFE_FUNCTIONS, _POSIX_VERSION},
     {_SC_TIMEOUTS, _POSIX_VERSION},
     {_SC_TIMERS, _POSIX_VERSION},
+    {_SC_DELAYTIMER_MAX, DELAYTIMER_MAX},
+    {_SC_REALTIME_SIGNALS, _POSIX_VERSION},
+    {_SC_RTSIG_MAX, SIGRTMAX - SIGRTMIN + 1},
+    {_SC_SIGQUEUE_MAX, SIGNAL_QUEUE_MAX},
+    {_SC_MESSAGE_PASSING, _POSIX_VERSION},
     {_SC_PRIORITY_SCHEDULING, _POSIX_VERSION},
     {_SC_THREAD_PRIORITY_SCHEDULING, _POSIX_VERSION},
     {_SC_THREAD_ATTR_STACKADDR, _POSIX_VERSION},

@@ -114,9 +114,17 @@ static void draw_real_text(char *text)
                                          "nan(", ")", "308", "324"};
     double value = draw_double();
     const int digits = (int)below(25);
-    switch (below(4)) {
+    switch (below(6)) {
     case 0:
         sprintf(text, "%.*e", digits, value);
+        break;
+    case 3: /* short ones, up to and beyond the limits of strtod's fast path */
+    case 4:
+        text += sprintf(text, "%d.", (int)below(2000) - 1000);
+        for (unsigned left = below(18); left; left--)
+            *text++ = (char)('0' + below(10));
+        if (below(2))
+            sprintf(text, "e%d", (int)below(60) - 25);
         break;
     case 1: /* halfway between two doubles; musl rounds down next to half of the smallest one */
         value = fabs(value) == 0x1p-1074 ? 1 : value;

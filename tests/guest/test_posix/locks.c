@@ -1,17 +1,9 @@
 /* Record locks between processes. */
 #include "test.h"
 
-#include <sys/wait.h>
-
 static int lock(int fd, int command, short type, off_t start, off_t length)
 {
     return fcntl(fd, command, &(struct flock){.l_type = type, .l_whence = SEEK_SET, .l_start = start, .l_len = length});
-}
-
-static int status_of(pid_t child)
-{
-    int status;
-    return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
 /* Whether another process finds that this process holds this lock over the byte. */

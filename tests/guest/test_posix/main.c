@@ -2,6 +2,7 @@
 #include "test.h"
 
 #include <ftw.h>
+#include <sys/wait.h>
 
 static int checks, failures;
 
@@ -25,6 +26,12 @@ bool holds(const char *path, const char *text)
     char bytes[100] = "";
     int fd = open(path, O_RDONLY);
     return read(fd, bytes, sizeof bytes - 1) >= 0 && close(fd) == 0 && strcmp(bytes, text) == 0;
+}
+
+int status_of(pid_t child)
+{
+    int status;
+    return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
 static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *position)
@@ -53,8 +60,8 @@ static bool selected(const char *name, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    const struct test *groups[] = {file_tests,    stream_tests,  lock_tests,   text_tests, argument_tests,
-                                   library_tests, runtime_tests, thread_tests, NULL};
+    const struct test *groups[] = {file_tests,    stream_tests,  lock_tests,   text_tests,  argument_tests,
+                                   library_tests, runtime_tests, thread_tests, stdio_tests, NULL};
     umask(022);
     CHECK(chdir(argc > 1 ? argv[1] : "/tmp") == 0);
     for (const struct test **group = groups; *group; group++)

@@ -1,23 +1,21 @@
 /* What belongs to the whole process: random numbers, the heap, exit, fork and the standard streams. */
 #include "test.h"
 
+#include <complex.h>
+#include <fenv.h>
 #include <iconv.h>
+#include <langinfo.h>
 #include <limits.h>
+#include <locale.h>
 #include <math.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
 #include <time.h>
+#include <wchar.h>
 
 #define MIB (1ul << 20)
-
-static int status_of(pid_t child)
-{
-    int status = -1;
-    return waitpid(child, &status, 0) == child ? status : -1;
-}
 
 /* glibc reads zones and character sets from files, which a static Linux program does not find on Shoal. */
 static bool glibc_lacks(const char *path)
@@ -48,6 +46,10 @@ static void one_random_sequence(void)
         CHECK(pthread_create(&thread, NULL, draw_two, in_threads + i) == 0 && pthread_join(thread, NULL) == 0);
     }
     CHECK(memcmp(alone, in_threads, sizeof alone) == 0 && alone[0] != alone[2] && alone[1] == 572184555);
+    srand(1);
+    CHECK(rand() == 1804289383 && random() == 846930886);
+    srand(4000000000u);
+    CHECK(rand() == 1111130805);
     srandom(3);
     const long first = random();
     srandom(3);
@@ -62,6 +64,66 @@ static void exact_mathematics(void)
         CHECK(log2(ldexp(five / 5, bits)) == bits);
     CHECK(ceil(log2((1 << 29) + zero)) == 29 && tgamma(five) == 24 && fma(tenth, 10, -1) == 0x1p-54);
     CHECK((errno = 0, isnan(log(-five)) && errno == EDOM) && (errno = 0, isinf(log(zero)) && errno == ERANGE));
+}
+
+static void complex_numbers(void)
+{
+    volatile double complex z = 3 + 4 * I;
+    CHECK(cabs(z) == 5 && cabsf((float complex)z) == 5 && cabsl(z) == 5 && csqrt(z) == 2 + I && conj(z) == 3 - 4 * I);
+    CHECK(cabs(cexp(clog(z)) - z) < 1e-14 && cabs(cpow(z, 2) - z * z) < 1e-13 && cabs(csin(casin(z)) - z) < 1e-13);
+}
+
+static void *convert_rounded(void *to)
+{
+    *(double *)to = fegetround() == FE_DOWNWARD ? strtod("-0.3", NULL) : 0;
+    return NULL;
+}
+
+static void a_thread_inherits_the_rounding_mode(void)
+{
+    pthread_t thread;
+    double rounded = 0;
+    fesetround(FE_DOWNWARD);
+    CHECK(pthread_create(&thread, NULL, convert_rounded, &rounded) == 0 && pthread_join(thread, NULL) == 0);
+    fesetround(FE_TONEAREST);
+    CHECK(rounded == -0x1.3333333333334p-2);
+}
+
+static void numbers_as_text(void)
+{
+    char text[40];
+    long long high, low;
+    const char *volatile old_sizes = "%qd %.1llf", *volatile two = "%lld %lld";
+    CHECK(sscanf("99999999999999999999 -99999999999999999999", two, &high, &low) == 2);
+    CHECK(high == LLONG_MAX && low == LLONG_MIN && strcmp(gcvt(1e10, 5, text), "1e+10") == 0);
+    CHECK(sprintf(text, old_sizes, 1LL << 40, 0.5L) == 17 && strcmp(text, "1099511627776 0.5") == 0);
+    CHECK(strcmp(strerror(EDQUOT), "Disk quota exceeded") == 0);
+}
+
+static void a_variable_is_restored(void)
+{
+    CHECK(setenv("SAVED", "first", 1) == 0);
+    const char *saved = getenv("SAVED");
+    CHECK(setenv("SAVED", "other", 1) == 0 && setenv("SAVED", "third", 1) == 0 && setenv("SAVED", "no", 0) == 0);
+    CHECK(strcmp(getenv("SAVED"), "third") == 0 && setenv("SAVED", saved, 1) == 0);
+    CHECK(strcmp(getenv("SAVED"), "first") == 0 && unsetenv("SAVED") == 0);
+    FAILS(setenv("A=B", "", 1), EINVAL);
+}
+
+static void locale_of_a_thread(void)
+{
+    if (glibc_lacks("/usr/lib/locale/C.utf8"))
+        return;
+    wchar_t wide = 0;
+    locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL), before = uselocale(utf8);
+    CHECK(mbtowc(&wide, "\xc3\xa9", 2) == 2 && wide == 0xe9 && MB_CUR_MAX >= 4 &&
+          strcmp(nl_langinfo(CODESET), "UTF-8") == 0);
+    CHECK(close(create("bad", "\xff")) == 0);
+    FILE *f = fopen("bad", "r");
+    CHECK(fgetwc(f) == WEOF && errno == EILSEQ && ferror(f));
+    fclose(f);
+    CHECK(uselocale(before) == utf8 && MB_CUR_MAX == 1);
+    freelocale(utf8);
 }
 
 static void everyday_dates(void)
@@ -79,6 +141,8 @@ static void everyday_dates(void)
           strcmp(tzname[0], "EST") == 0);
     CHECK(setenv("TZ", "Asia/Tokyo", 1) == 0 && localtime(&summer)->tm_hour == 18);
     CHECK(strftime(text, sizeof text, "%Z", &t) && strcmp(text, "EDT") == 0);
+    CHECK(glibc_lacks("/usr/share/zoneinfo/W-SU") ||
+          (setenv("TZ", "W-SU", 1) == 0 && localtime(&summer)->tm_hour == 12));
     char *here = getcwd(NULL, 0), path[PATH_MAX];
     snprintf(path, sizeof path, "%s/cut", here);
     CHECK(close(create("cut", "TZif2 and then a header that ends too early, although it is long enough")) == 0);
@@ -95,12 +159,12 @@ static long resident_mib(void)
 static void sparse_calloc(void)
 {
     const long before = resident_mib();
-    char *volatile first = calloc(100, MIB), *volatile second = calloc(100, MIB);
-    CHECK(first && second && !first[12345] && !second[100 * MIB - 1]);
-    first[0] = first[50 * MIB] = first[100 * MIB - 1] = 1;
+    char *volatile first = calloc(40, MIB), *volatile second = calloc(40, MIB);
+    CHECK(first && second && !first[12345] && !second[40 * MIB - 1]);
+    first[0] = first[20 * MIB] = first[40 * MIB - 1] = 1;
     free(first);
-    first = calloc(100, MIB);
-    CHECK(first && !first[0] && !first[50 * MIB] && !first[100 * MIB - 1] && resident_mib() < before + 10);
+    first = calloc(40, MIB);
+    CHECK(first && !first[0] && !first[20 * MIB] && !first[40 * MIB - 1] && resident_mib() < before + 10);
     free(first), free(second);
     for (size_t bytes = 5000; bytes < 3 * MIB; bytes += bytes / 2) {
         first = calloc(1, bytes);
@@ -126,6 +190,19 @@ static void jumps(void)
     }
 }
 
+/* Returns errno, or 0 if all the input was taken. */
+static int convert(const char *target, const char *text, char to[16])
+{
+    char *in = (char *)text;
+    size_t in_left = strlen(text), out_left = 15;
+    iconv_t converter = iconv_open(target, "UTF-8");
+    iconv(converter, &in, &in_left, &to, &out_left);
+    const int error = in_left ? errno : 0;
+    *to = 0;
+    iconv_close(converter);
+    return error;
+}
+
 static void conversions(void)
 {
     if (glibc_lacks("/usr/lib/x86_64-linux-gnu/gconv"))
@@ -138,6 +215,10 @@ static void conversions(void)
     FAILS((long)iconv(wide, &in, &in_left, &out, &out_left), EILSEQ);
     CHECK(out == to + 2 && to[1] == 'a' && iconv_close(latin) == 0 && iconv_close(wide) == 0);
     FAILS((long)iconv_open("UTF-8", "no such"), EINVAL);
+    CHECK(convert("ISO-8859-1", "a\u4e2dz", to) == EILSEQ && strcmp(to, "a") == 0);
+    CHECK(convert("ASCII//TRANSLIT", "a\u4e2dz", to) == 0 && strcmp(to, "a?z") == 0);
+    CHECK(convert("ASCII//IGNORE", "a\u4e2dz", to) == 0 && strcmp(to, "az") == 0);
+    CHECK(convert("UTF-8//IGNORE", "a\xffz", to) == 0 && strcmp(to, "az") == 0);
 }
 
 static FILE *exit_log;
@@ -268,6 +349,11 @@ static void directory_links(void)
 
 const struct test runtime_tests[] = {{"random_sequence", one_random_sequence},
                                      {"exact_mathematics", exact_mathematics},
+                                     {"complex_numbers", complex_numbers},
+                                     {"rounding_mode", a_thread_inherits_the_rounding_mode},
+                                     {"numbers_as_text", numbers_as_text},
+                                     {"restored_variable", a_variable_is_restored},
+                                     {"thread_locale", locale_of_a_thread},
                                      {"everyday_dates", everyday_dates},
                                      {"sparse_calloc", sparse_calloc},
                                      {"jumps", jumps},

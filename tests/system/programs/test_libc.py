@@ -45,12 +45,14 @@ def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, nod
     subprocess.run(["gcc", "-w", "-fno-builtin", *sources, "-lm", "-o", tmp_path / "oracle"], check=True)
     with open(tmp_path / "expected", "wb") as expected:
         subprocess.run([tmp_path / "oracle", SEED, CASES], stdout=expected, check=True, timeout=HANG_S)
-    compile_with_sdk(SOURCES / "own_malloc.c", "-o", tmp_path / "own_malloc")
+    built = ["own_malloc", "clock_step", "full_queue"]
+    for name in built:
+        compile_with_sdk("-Werror", SOURCES / f"{name}.c", "-o", tmp_path / name)
     # newlib's headers alone are what an object file of an earlier SDK was compiled with.
     subprocess.run(["clang", "--target=x86_64-unknown-none-elf", "-nostdlibinc", "-O2", "-isystem", SDK / "libc/newlib",
                     "-isystem", SDK / "libc/base", "-c", SOURCES / "old_object.c", "-o", tmp_path / "old.o"], check=True)
     compile_with_sdk(tmp_path / "old.o", "-o", tmp_path / "old_object")
-    programs = [tmp_path / "expected", tmp_path / "own_malloc", tmp_path / "old_object"]
+    programs = [tmp_path / name for name in ("expected", "old_object", *built)]
     cluster = node(build=image_with(tmp_path, programs))
     cluster.wait_shell(1, HANG_S)
 
@@ -60,10 +62,19 @@ def test_results_are_those_of_glibc_and_programs_can_replace_parts(tmp_path, nod
         return result.text
 
     assert say("own_malloc") == "every block was the program's own\n"
+    assert say("old_source") == "works 0.2\n"
     assert say("printf 'ab' | TZ=Europe/Berlin old_object") == "ab, end 1, error 0, 11:46 +0200 CEST, intact\n"
     assert say("TZ=Asia/Kathmandu date -d @0 '+%k:%M %Z'") == " 5:30 +0530\n"
+    assert say("full_queue") == "1024 of 1024 queued, 1500 of 1500 timers\n"
+    printed = say("""awk 'BEGIN { printf "%d|%14i|%x|%d", 3e9, -1720000000000, 2^40, -1.5 }'""")
+    assert printed == "3000000000|-1720000000000|10000000000|-1"
+    for date in ("-d '2024-07-03 12:00:00 +0500'", "-d 2024-07-03T07:00:00Z", "-d 2024-07-03T09:00:00",
+                 "-D '%F %R %z' -d '2024-07-03 12:00 +0500'"):
+        assert say(f"TZ=Europe/Berlin date {date} '+%s %R'") == "1719990000 09:00\n", date
     assert say("mkdir -p /tmp/d/a /tmp/d/b && stat -c %h /tmp/d /bin").split() == ["4", "2"]
     assert int(say("stat -c %h /")) == 2 + len(say("ls -1p / | grep /").split())
     report = say(f"libc_oracle {SEED} {CASES} /bin/expected")
     print(report)
     assert len(re.findall(r"^\w+: [1-9]\d* compared, 0 differ$", report, re.MULTILINE)) == 11
+    cluster.wait_quorum((1,), HANG_S)
+    assert say("clock_step") == "10 thousand seconds left\n"

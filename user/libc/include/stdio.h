@@ -5,6 +5,7 @@
 #include <_ansi.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <sys/_reentrant.h>
 #include <sys/cdefs.h>
 #include <sys/reent.h>
 #include <sys/types.h>
@@ -29,6 +30,7 @@ typedef _fpos_t fpos_t;
 #define FILENAME_MAX 1024
 #define L_tmpnam     FILENAME_MAX
 #define L_ctermid    16
+#define L_cuserid    9
 #define P_tmpdir     "/tmp"
 #define TMP_MAX      10000
 
@@ -96,8 +98,6 @@ int fileno(FILE *);
 char *ctermid(char *);
 FILE *popen(const char *, const char *);
 int pclose(FILE *);
-int fseeko(FILE *, off_t, int);
-off_t ftello(FILE *);
 void flockfile(FILE *);
 int ftrylockfile(FILE *);
 void funlockfile(FILE *);
@@ -107,16 +107,27 @@ int putc_unlocked(int, FILE *);
 int putchar_unlocked(int);
 #endif
 
+#if __POSIX_VISIBLE || __LARGEFILE_VISIBLE
+int fseeko(FILE *, off_t, int);
+off_t ftello(FILE *);
+#endif
+
 #if __POSIX_VISIBLE >= 200809 || __MISC_VISIBLE
 int dprintf(int, const char *__restrict, ...) __printflike(2, 3);
 int vdprintf(int, const char *__restrict, va_list) __printflike(2, 0);
 FILE *fmemopen(void *__restrict, size_t, const char *__restrict);
 FILE *open_memstream(char **, size_t *);
+#endif
+
+#if __ATFILE_VISIBLE || __MISC_VISIBLE
 int renameat(int, const char *, int, const char *);
 #endif
 
-#if __MISC_VISIBLE || __XSI_VISIBLE
+#if __MISC_VISIBLE || __POSIX_VISIBLE
 char *tempnam(const char *, const char *);
+#endif
+
+#if __MISC_VISIBLE || __XSI_VISIBLE
 int getw(FILE *);
 int putw(int, FILE *);
 #endif
@@ -135,10 +146,15 @@ int fputc_unlocked(int, FILE *);
 size_t fread_unlocked(void *__restrict, size_t, size_t, FILE *__restrict);
 size_t fwrite_unlocked(const void *__restrict, size_t, size_t, FILE *__restrict);
 
-FILE *funopen(const void *, ssize_t (*)(void *, char *, int), ssize_t (*)(void *, const char *, int),
+FILE *funopen(const void *, int (*)(void *, char *, int), int (*)(void *, const char *, int),
               fpos_t (*)(void *, fpos_t, int), int (*)(void *));
-#define fropen(cookie, read)  funopen(cookie, read, 0, 0, 0)
-#define fwopen(cookie, write) funopen(cookie, 0, write, 0, 0)
+#define fropen(cookie, read)    funopen(cookie, read, 0, 0, 0)
+#define fwopen(cookie, write)   funopen(cookie, 0, write, 0, 0)
+#define fast_putc(byte, stream) putc_unlocked(byte, stream)
+
+/* Print into the buffer if its *length bytes suffice, and else into a new one. *length becomes that of the text. */
+char *asnprintf(char *__restrict, size_t *__restrict, const char *__restrict, ...) __printflike(3, 4);
+char *vasnprintf(char *, size_t *, const char *, va_list) __printflike(3, 0);
 
 /* newlib's variants without floating point are the full functions here. */
 int iprintf(const char *, ...) __printflike(1, 2);
@@ -146,12 +162,14 @@ int fiprintf(FILE *, const char *, ...) __printflike(2, 3);
 int siprintf(char *, const char *, ...) __printflike(2, 3);
 int sniprintf(char *, size_t, const char *, ...) __printflike(3, 4);
 int asiprintf(char **, const char *, ...) __printflike(2, 3);
+char *asniprintf(char *, size_t *, const char *, ...) __printflike(3, 4);
 int diprintf(int, const char *, ...) __printflike(2, 3);
 int viprintf(const char *, va_list) __printflike(1, 0);
 int vfiprintf(FILE *, const char *, va_list) __printflike(2, 0);
 int vsiprintf(char *, const char *, va_list) __printflike(2, 0);
 int vsniprintf(char *, size_t, const char *, va_list) __printflike(3, 0);
 int vasiprintf(char **, const char *, va_list) __printflike(2, 0);
+char *vasniprintf(char *, size_t *, const char *, va_list) __printflike(3, 0);
 int vdiprintf(int, const char *, va_list) __printflike(2, 0);
 int iscanf(const char *, ...) __scanflike(1, 2);
 int fiscanf(FILE *, const char *, ...) __scanflike(2, 3);
@@ -179,6 +197,15 @@ typedef struct {
     cookie_close_function_t *close;
 } cookie_io_functions_t;
 FILE *fopencookie(void *, const char *, cookie_io_functions_t);
+__GNU_STDIO_R(__DECLARE_CALL_R)
 #endif
+
+/* Other names that newlib's header had. */
+__STDIO_R(__DECLARE_CALL_R, __DECLARE_FORMAT_R)
+ssize_t __getline(char **, size_t *, FILE *);
+ssize_t __getdelim(char **, size_t *, int, FILE *);
+#define _stdin_r(state)  stdin
+#define _stdout_r(state) stdout
+#define _stderr_r(state) stderr
 
 #endif

@@ -9,3 +9,17 @@ int grantpt(int fd);
 int unlockpt(int fd);
 char *ptsname(int fd);
 int ptsname_r(int fd, char *name, size_t capacity);
+
+#if __MISC_VISIBLE
+char *ecvt(double, int, int *, int *);
+char *fcvt(double, int, int *, int *);
+char *gcvt(double, int, char *);
+#endif
+
+/* newlib's ignores uselocale. */
+int __thread_mb_cur_max(void);
+#undef MB_CUR_MAX
+#define MB_CUR_MAX __thread_mb_cur_max()
+
+#include <sys/_reentrant.h>
+__STDLIB_R(__DECLARE_CALL_R)

@@ -33,3 +33,6 @@ char *strptime_l(const char *__restrict, const char *__restrict, struct tm *__re
 extern long timezone;
 extern int daylight;
 #endif
+
+#include <sys/_reentrant.h>
+__TIME_R(__DECLARE_CALL_R)

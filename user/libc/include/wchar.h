@@ -18,3 +18,6 @@ size_t wcsftime_l(wchar_t *__restrict, size_t, const wchar_t *__restrict, const 
 #undef putwc_unlocked
 #undef getwchar_unlocked
 #undef putwchar_unlocked
+
+#include <sys/_reentrant.h>
+__WCHAR_R(__DECLARE_CALL_R, __DECLARE_FORMAT_R)

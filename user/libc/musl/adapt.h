@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "alias.h"
+#include "encoding.h"
 
 static const struct {
     char threaded, secure;
@@ -32,11 +33,7 @@ static inline void *__libc_calloc(size_t count, size_t size)
 }
 #define __libc_malloc libc_malloc
 
-/* musl's conversions know two encodings: bytes and UTF-8. A wide stream and iconv override the thread's locale. */
-extern __thread locale_t __locale_override;
 #define CURRENT_LOCALE __locale_override
-#define C_LOCALE       ((locale_t)1)
-#define UTF8_LOCALE    ((locale_t)2)
 #define CURRENT_UTF8   (__locale_override ? __locale_override == UTF8_LOCALE : __locale_mb_cur_max() >= 4)
 #undef MB_CUR_MAX
 #define MB_CUR_MAX (CURRENT_UTF8 ? 4 : 1)

@@ -35,12 +35,13 @@ take_mathematics() {
     delete_lines internal/libm.h __signgam # newlib's is per thread
     sed -i 's/__signgam/signgam/' math/lgamma*.c
     sed -i '/^[a-z ]* acosh[fl]\?(/{n;s/{/{ if (x < 1) return (x - x) \/ 0;/}' math/acosh*.c # some gave a number
+    sed -i 's/return creal.*/return __real__ z;/; s/return cimag.*/return __imag__ z;/' complex/c{real,imag}*.c # macros in musl
     rm math/{signgam,__fpclassify*,__signbit*,sqrt_data}.c # newlib's header defines these; the processor has square roots
 }
 
 # user/libc/stdio has what concerns descriptors, buffers and the list of streams.
 take_streams() {
-    local header=include/musl/stdio_impl.h
+    local file header=include/musl/stdio_impl.h
     take_folders stdio
     rm stdio/{__fclose_ca,__fdopen,__fopen_rb_ca,__stdio_*,__stdout_write,fflush,flockfile,fopen,freopen,ftrylockfile}.c
     rm stdio/{funlockfile,ofl,pclose,popen,remove,rename,setbuffer,setlinebuf,setvbuf,stderr,stdin,stdout,tempnam,tmpfile,tmpnam}.c
@@ -50,6 +51,8 @@ take_streams() {
     # flags where they expect them, and buffers that are always empty and full (user/libc/stdio/newlib.c).
     replace $header 'unsigned flags;' \
         'void *old_p; int old_r, old_w; unsigned flags; void *old_base; long old_size; int old_lbfsize; size_t capacity; void *heap_buffer;'
+    replace $header 'void *cookie;' \
+        'void *cookie; size_t (*unchecked_write)(FILE *, const unsigned char *, size_t); volatile int writing;'
     replace $header 'F_SVB 64' 'F_FRESH 16'
     replace $header 'F_ERR 32' 'F_ERR 64'
     replace $header 'F_EOF 16' 'F_EOF 32'
@@ -62,6 +65,17 @@ take_streams() {
     # A write that follows a read goes where the read ended, as with glibc.
     replace stdio/__towrite.c 'f->rpos = f->rend = 0;' \
         'if (f->rpos != f->rend) { int e = errno; f->seek(f, f->rpos - f->rend, SEEK_CUR); errno = e; } f->rpos = f->rend = 0;'
+    replace stdio/__toread.c 'f->flags |= F_ERR;' 'f->flags |= F_ERR; errno = EBADF;'
+    replace stdio/__towrite.c 'f->flags |= F_ERR;' 'f->flags |= F_ERR; errno = EBADF;'
+    replace stdio/ungetc.c 'f->rpos <= f->buf - UNGET' '(f->rpos <= f->buf - UNGET && !__stream_extend_pushback(f))'
+    for file in stdio/{fmemopen,fopencookie,open_memstream,open_wmemstream}.c; do
+        replace "$file" 'f->f.write =' 'f->f.write = __stream_write_checked; f->f.unchecked_write ='
+    done
+    replace stdio/fmemopen.c 'if (len > rem) len = rem;' 'if (len > rem) len = rem, errno = ENOSPC;'
+    replace stdio/fgetwc.c 'if (l == -1) {' 'if (l == -1) { f->flags |= F_ERR;'
+    replace stdio/vfscanf.c '__intscan(f, base, 0, ULLONG_MAX)' \
+        "__intscan(f, base, 0, t == 'd' || t == 'i' ? 0ULL + LLONG_MIN : ULLONG_MAX)"
+    sed -i 's/if (n > INT_MAX)/if (0)/' stdio/vsnprintf.c # as in later releases
     replace stdio/fclose.c 'FLOCK(f);' 'if (!f) return 0; FLOCK(f);'
     replace stdio/fclose.c 'free(f->getln_buf);' 'free(f->getln_buf); free(f->heap_buffer);'
     # The real owner, so that a signal handler can print and a forked child can tell whose lock it is.
@@ -73,10 +87,13 @@ extend_printf() {
     local file=stdio/vfprintf.c
     # One message to stderr is one write.
     replace $file 'internal_buf[80]' 'internal_buf[1024]'
+    replace $file 'FLOCK(f);' \
+        'if (!f->buf_size && f->lock >= 0) { va_end(ap2); return __stream_print_unbuffered(f, fmt, ap); } FLOCK(f);'
     # %qd and %Ld are %lld.
     replace $file "S('l') = LPRE," "S('l') = LPRE, S('q') = LLPRE,"
     replace $file '/* 5: L-prefixed */' \
         "S('d') = LLONG, S('i') = LLONG, S('o') = ULLONG, S('u') = ULLONG, S('x') = ULLONG, S('X') = ULLONG,"
+    replace $file '/* 2: ll-prefixed */' "S('e') = LDBL, S('f') = LDBL, S('g') = LDBL,"
     replace $file "case 'p':" "case 'p': if (!arg.i) { a = \"(nil)\"; z = a + 5; p = 5; fl &= ~ZERO_PAD; break; }"
     # Argument numbers of two digits.
     replace $file 'static int printf_core(' 'static int numbered(char **s, int at, int *n) {
@@ -93,17 +110,34 @@ extend_printf() {
     replace $file "s[2]-'0'" number
 }
 
+# rand and random give glibc's sequence. With musl's seeding, consecutive seeds gave first numbers in equal steps.
+take_random_numbers() {
+    local file=prng/random.c
+    take_folders prng
+    rm prng/rand.c
+    replace $file 'uint64_t s = seed;' 'int64_t s = seed ? (int32_t)seed : 1;'
+    replace $file 's = lcg64(s);' 'x[k] = s;'
+    replace $file 'x[k] = s>>32;' 's = s * 16807 % INT32_MAX; s += s < 0 ? INT32_MAX : 0;'
+    replace $file 'x[0] |= 1;' 'for (k = 10 * n; k--; i = (i + 1) % n, j = (j + 1) % n) x[i] += x[j];'
+    replace $file $'\tLOCK(lock);' 'LOCK(lock); if (!init[0]) __srandom(1), savestate();'
+    replace $file 'void srandom(' 'static void start('
+    replace $file 'long random(' 'static long draw('
+    echo 'static int draw_int(void) { return draw(); }
+        weak_alias(start, srand); weak_alias(start, srandom); weak_alias(draw_int, rand); weak_alias(draw, random);' >>$file
+}
+
 take_stdlib() {
-    take_folders prng search
-    take stdlib/{ato{f,i,l,ll},{e,f,g}cvt,strto{d,l},wcsto{d,l}}.c locale/strtod_l.c env/{getenv,putenv,secure_getenv,setenv,unsetenv}.c
+    take_folders search
+    take stdlib/{ato{f,i,l,ll},{e,f,g}cvt,strto{d,l},wcsto{d,l}}.c locale/strtod_l.c env/{getenv,putenv,secure_getenv,unsetenv}.c
     replace search/hsearch.c 'struct __tab' 'struct internal_head'
     rename search/hsearch.c __tab htable
     replace search/tfind.c 'void *const *rootp' 'void **rootp'
-    sed -i '1i char *ecvt(double, int, int *, int *);' stdlib/fcvt.c
     take exit/{at_quick_exit,atexit,quick_exit}.c setjmp/x86_64/{long,set}jmp.s
+    # musl keeps the lock after the last handler. Here it also guards other state, and holds signals.
+    replace exit/atexit.c $'\t\tLOCK(lock);\n\t}\n}' 'LOCK(lock); } UNLOCK(lock); }'
     # fork waits for the environment's lock after a program's own malloc has taken its locks.
-    sed -i '1i #define malloc libc_malloc\n#define free libc_free\n#define realloc(at, bytes) heap_realloc(_REENT, at, bytes)' env/{put,set}env.c
-    sed -i '1i void *heap_realloc(struct _reent *, void *, size_t); int __putenv(char *, size_t, char *);' env/{put,set}env.c
+    sed -i '1i #define malloc libc_malloc\n#define free libc_free\n#define realloc(at, bytes) heap_realloc(_REENT, at, bytes)' env/putenv.c
+    sed -i '1i void *heap_realloc(struct _reent *, void *, size_t);' env/putenv.c
     # Text that is no number leaves errno alone, as with glibc.
     delete_lines internal/floatscan.c 'errno = EINVAL;'
     replace internal/intscan.c $'shlim(f, 0);\n\t\t\terrno = EINVAL;' 'shlim(f, 0);'
@@ -123,6 +157,7 @@ take_time() {
     rename time/__tz.c index type_index
     # These look like rules, but are zones with a history.
     replace time/__tz.c "if (*s != ':') {" "if (*s != ':' && (i != 7 || !strstr(\"EST5EDT CST6CDT MST7MDT PST8PDT\", s))) {"
+    replace time/__tz.c "*p == '+' || *p == '-' ||" "((*p == '+' || *p == '-') && isdigit(p[1])) ||" # W-SU is a name
     # A rule that names summer time but no dates has those of the United States, as with glibc.
     replace time/__tz.c "if (*s == ',') s++, getrule(&s, r0);" \
         "if (!*s) s = \",M3.2.0,M11.1.0\"; if (*s == ',') s++, getrule(&s, r0);"
@@ -136,7 +171,6 @@ take_text() {
     # newlib's isblank and isdigit index a table of bytes.
     replace ctype/iswblank.c 'isblank(wc)' "wc == ' ' || wc == 9"
     sed -i 's/\bisdigit(/iswdigit(/g; 1i #include <wctype.h>' stdio/vfw{printf,scanf}.c
-    take locale/iconv{,_close}.c 'locale/*.h'
     take misc/{basename,dirname,getopt,getopt_long,nftw}.c legacy/{euidaccess,ftw,getpass}.c dirent/versionsort.c
     delete_lines misc/basename.c weak_alias
     delete_lines misc/getopt.c weak_alias
@@ -145,10 +179,28 @@ take_text() {
     replace misc/getopt_long.c 'return getopt(' 'return libc_getopt_in_order('
 }
 
+# As with glibc, a character that the target lacks is an error, unless the target's name has a suffix. The suffixes
+# are two unused bits of the descriptor.
+take_iconv() {
+    local file=locale/iconv.c
+    take locale/iconv{,_close}.c 'locale/*.h'
+    sed -i '1i #define TRANSLIT (1ul << 48)\n#define IGNORE (1ul << 49)' $file
+    replace $file 'for (; *a && *b; a++, b++)' "for (; *a && *a != '/' && *b; a++, b++)"
+    replace $file 'return *a != *b;' "return (*a == '/' ? 0 : *a) != *b;"
+    replace $file 'iconv_t cd = combine_to_from(t, f);' 'iconv_t cd = (iconv_t)((size_t)combine_to_from(t, f) |
+        (strcasestr(to, "TRANSLIT") ? TRANSLIT : 0) | (strcasestr(to, "IGNORE") ? IGNORE : 0));'
+    replace $file "subst: x++, c='*';" "{ subst: if (!((size_t)cd & TRANSLIT)) goto ilseq; x++, c='?'; }"
+    replace $file 'for (; *inb; *in+=l, *inb-=l)' 'resume: for (; *inb; *in+=l, *inb-=l)'
+    replace $file 'err = EILSEQ;' \
+        'if ((size_t)cd & IGNORE) { l = l && l <= *inb ? l : 1; x++, *in += l, *inb -= l; goto resume; } err = EILSEQ;'
+}
+
 take_internals
 take_mathematics
 take_streams
 extend_printf
+take_random_numbers
 take_stdlib
 take_time
 take_text
+take_iconv

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "math/control.h"
 #include "process.h"
 
 struct fork_handlers {
@@ -43,11 +44,9 @@ void child_close(const struct new_child *child)
 /* The copy starts with fresh floating-point registers. A function call needs to keep only their control words. */
 static __attribute__((noinline)) struct sys_result clone_onto(handle_t budget)
 {
-    uint32_t sse;
-    uint16_t x87;
-    __asm__ volatile("stmxcsr %0; fnstcw %1" : "=m"(sse), "=m"(x87));
+    const struct float_control control = float_control_get();
     struct sys_result r = os_control(os_process(), OP_PROCESS_CLONE, budget, 0, 0, 0);
-    __asm__ volatile("ldmxcsr %0; fldcw %1" : : "m"(sse), "m"(x87));
+    float_control_set(control);
     return r;
 }
 

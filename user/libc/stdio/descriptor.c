@@ -1,7 +1,8 @@
 /* Streams on descriptors: their transfers, their buffers, and the three standard ones.
  *
  * musl calls write with the bytes that do not fit the buffer, or that end a line of a line-buffered stream, or with
- * none to flush. It calls read when the buffer is empty. Neither is a cancellation point, because the stream is locked.
+ * none to flush. It calls read when the buffer is empty. Only read is a cancellation point: a write that is
+ * cancelled would leave unknown how much of the buffer has been sent.
  */
 #include "musl/stream.h"
 
@@ -19,22 +20,12 @@
 static size_t write_all(FILE *f, const unsigned char *from, size_t bytes)
 {
     size_t done = 0;
-    int cancel_state;
-    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     for (ssize_t count; done < bytes && (count = write(f->fd, from + done, bytes - done)) > 0;)
         done += (size_t)count;
-    pthread_setcancelstate(cancel_state, NULL);
     return done;
 }
 
-static size_t write_failed(FILE *f, size_t taken)
-{
-    f->wpos = f->wbase = f->wend = NULL;
-    f->flags |= F_ERR;
-    return taken;
-}
-
-size_t __stdio_write(FILE *f, const unsigned char *from, size_t bytes)
+static size_t write_through_buffer(FILE *f, const unsigned char *from, size_t bytes)
 {
     size_t taken = 0;
     if (f->wpos != f->wbase) { /* filled up first, so that a line is one write */
@@ -42,7 +33,7 @@ size_t __stdio_write(FILE *f, const unsigned char *from, size_t bytes)
         memcpy(f->wpos, from, taken);
         const size_t pending = (size_t)(f->wpos - f->wbase) + taken;
         if (write_all(f, f->wbase, pending) < pending)
-            return write_failed(f, 0);
+            return stream_write_failed(f, 0);
     }
     f->wpos = f->wbase = f->buf;
     f->wend = f->buf + f->buf_size;
@@ -52,7 +43,18 @@ size_t __stdio_write(FILE *f, const unsigned char *from, size_t bytes)
         return bytes;
     }
     const size_t written = write_all(f, from + taken, left);
-    return written < left ? write_failed(f, taken + written) : bytes;
+    return written < left ? stream_write_failed(f, taken + written) : bytes;
+}
+
+size_t __stdio_write(FILE *f, const unsigned char *from, size_t bytes)
+{
+    int cancel_state;
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+    f->writing = true;
+    const size_t taken = write_through_buffer(f, from, bytes);
+    f->writing = false;
+    pthread_setcancelstate(cancel_state, NULL);
+    return taken;
 }
 
 /* A prompt appears before its answer is awaited. */
@@ -65,11 +67,10 @@ static void show_prompt(const FILE *input)
 size_t __stdio_read(FILE *f, unsigned char *to, size_t bytes)
 {
     const bool direct = bytes >= f->buf_size;
-    int cancel_state;
+    __stream_user.reading = f;
     show_prompt(f);
-    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     const ssize_t count = read(f->fd, direct ? to : f->buf, direct ? bytes : f->buf_size);
-    pthread_setcancelstate(cancel_state, NULL);
+    __stream_user.reading = NULL;
     if (count <= 0) {
         f->flags |= count ? F_ERR : F_EOF;
         return 0;
@@ -91,9 +92,18 @@ off_t __stdio_seek(FILE *f, off_t offset, int whence)
 int __stdio_close(FILE *f)
 {
     const int fd = f->fd;
+    if (__stream_user.reading == f) /* a signal handler has left the read by longjmp */
+        __stream_user.reading = NULL;
     f->fd = -1;
     f->rpos = f->rend = NULL;
     return close(fd);
+}
+
+static void replace_buffer(FILE *f, unsigned char *block)
+{
+    free(f->heap_buffer);
+    f->heap_buffer = block;
+    f->buf = block + UNGET;
 }
 
 static void enlarge_buffer(FILE *f, size_t bytes)
@@ -101,10 +111,21 @@ static void enlarge_buffer(FILE *f, size_t bytes)
     unsigned char *larger = bytes > f->buf_size && bytes <= STREAM_BUFFER_BYTES_MAX ? malloc(UNGET + bytes) : NULL;
     if (!larger)
         return;
-    free(f->heap_buffer);
-    f->heap_buffer = larger;
-    f->buf = larger + UNGET;
+    replace_buffer(f, larger);
     f->buf_size = bytes;
+}
+
+/* The unread input moves to the end of a larger block. Transfers keep their size. */
+int __stream_extend_pushback(FILE *f)
+{
+    const size_t unread = (size_t)(f->rend - f->rpos), bytes = MAX(f->buf_size, f->capacity) + 2 * unread;
+    unsigned char *block = malloc(UNGET + bytes);
+    if (!block)
+        return 0;
+    f->rend = block + UNGET + bytes;
+    f->rpos = memcpy(f->rend - unread, f->rpos, unread);
+    replace_buffer(f, block);
+    return 1;
 }
 
 void __stream_choose_buffer(FILE *f)

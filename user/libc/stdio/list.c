@@ -82,6 +82,7 @@ static int flush_last(FILE *f)
 
 void streams_exiting(void)
 {
+    __stream_user.exiting = true;
     for_each_stream(flush_last);
 }
 
@@ -94,7 +95,7 @@ __attribute__((weak)) int fcloseall(void)
 static int release_foreign_lock(FILE *f)
 {
     if (f->lock > 0 && (f->lock & ~MAYBE_WAITERS) != __stream_user.tid)
-        f->lock = f->lockcount = 0;
+        f->lock = f->lockcount = f->writing = 0;
     return 0;
 }
 

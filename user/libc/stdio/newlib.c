@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "musl/stream.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <wchar.h>
 
@@ -15,12 +16,14 @@ ALSO_CALLED(fprintf, fiprintf);
 ALSO_CALLED(sprintf, siprintf);
 ALSO_CALLED(snprintf, sniprintf);
 ALSO_CALLED(asprintf, asiprintf);
+ALSO_CALLED(asnprintf, asniprintf);
 ALSO_CALLED(dprintf, diprintf);
 ALSO_CALLED(vprintf, viprintf);
 ALSO_CALLED(vfprintf, vfiprintf);
 ALSO_CALLED(vsprintf, vsiprintf);
 ALSO_CALLED(vsnprintf, vsniprintf);
 ALSO_CALLED(vasprintf, vasiprintf);
+ALSO_CALLED(vasnprintf, vasniprintf);
 ALSO_CALLED(vdprintf, vdiprintf);
 ALSO_CALLED(scanf, iscanf);
 ALSO_CALLED(fscanf, fiscanf);
@@ -30,6 +33,30 @@ ALSO_CALLED(vfscanf, vfiscanf);
 ALSO_CALLED(vsscanf, vsiscanf);
 ALSO_CALLED(getline, __getline);
 ALSO_CALLED(getdelim, __getdelim);
+
+__attribute__((weak)) char *vasnprintf(char *buffer, size_t *length, const char *format, va_list arguments)
+{
+    const size_t capacity = buffer ? *length : 0;
+    va_list again;
+    va_copy(again, arguments);
+    int count = vsnprintf(buffer, capacity, format, arguments);
+    if (count >= 0 && (size_t)count >= capacity)
+        count = vasprintf(&buffer, format, again);
+    va_end(again);
+    if (count < 0)
+        return NULL;
+    *length = (size_t)count;
+    return buffer;
+}
+
+__attribute__((weak)) char *asnprintf(char *restrict buffer, size_t *restrict length, const char *restrict format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    char *text = vasnprintf(buffer, length, format, arguments);
+    va_end(arguments);
+    return text;
+}
 
 /* newlib's getc_unlocked and putc_unlocked count down, and call these when the buffer is empty or full. */
 int __srget_r(struct _reent *thread, FILE *f);
@@ -49,8 +76,8 @@ int __swbuf_r(struct _reent *thread, int byte, FILE *f)
 
 struct bsd_functions {
     void *cookie;
-    ssize_t (*read)(void *, char *, int);
-    ssize_t (*write)(void *, const char *, int);
+    int (*read)(void *, char *, int);
+    int (*write)(void *, const char *, int);
     fpos_t (*seek)(void *, fpos_t, int);
     int (*close)(void *);
 };
@@ -89,8 +116,8 @@ static int bsd_close(void *functions)
     return f.close ? f.close(f.cookie) : 0;
 }
 
-__attribute__((weak)) FILE *funopen(const void *cookie, ssize_t (*read)(void *, char *, int),
-                                    ssize_t (*write)(void *, const char *, int), fpos_t (*seek)(void *, fpos_t, int),
+__attribute__((weak)) FILE *funopen(const void *cookie, int (*read)(void *, char *, int),
+                                    int (*write)(void *, const char *, int), fpos_t (*seek)(void *, fpos_t, int),
                                     int (*close)(void *))
 {
     struct bsd_functions *functions = malloc(sizeof *functions);

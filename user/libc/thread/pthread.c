@@ -80,6 +80,7 @@ void pthread_exit(void *result)
 {
     struct pthread_block *block = pthread_self();
     cancel_state = PTHREAD_CANCEL_DISABLE;
+    streams_thread_ending();
     while (cleanups)
         _pthread_cleanup_pop(cleanups, true);
     run_destructors();
@@ -96,6 +97,7 @@ void pthread_exit(void *result)
 
 static _Noreturn void run(void)
 {
+    float_control_set(self->float_control);
     signals_mask(UINT64_MAX, self->mask);
     pthread_exit(self->entry(self->argument));
 }
@@ -137,6 +139,7 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*
         (struct pthread_block){.entry = entry, .argument = argument, .excluded_cpus = self ? self->excluded_cpus : 0};
     block->attributes = attributes ? *attributes : (pthread_attr_t){.guard_bytes = PAGE_BYTES};
     block->state = block->attributes.detached ? THREAD_DETACHED : 0;
+    block->float_control = float_control_get();
     *thread = block;
     __atomic_add_fetch(&living, 1, __ATOMIC_RELAXED);
     uint64_t mask = block->mask = signals_mask(0, UINT64_MAX); /* no handler runs before it knows itself */

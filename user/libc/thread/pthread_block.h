@@ -5,6 +5,8 @@
 #include <os/thread.h>
 #include <pthread.h>
 
+#include "math/control.h"
+
 #define DEFAULT_STACK_BYTES (2u << 20)
 
 struct pthread_block {
@@ -14,6 +16,7 @@ struct pthread_block {
     uint32_t state; /* of THREAD_ bits */
     uint64_t mask;  /* of signals, when it starts */
     uint64_t excluded_cpus;
+    struct float_control float_control; /* of its creator */
     pthread_attr_t attributes;
     bool cancelled;
     char name[16];

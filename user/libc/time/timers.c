@@ -10,9 +10,11 @@
 #include "process/process.h"
 
 #define TIMERS_MAX      4096u
-#define CPU_CHECK_NS    1000000ull /* a CPU clock is read at most this often */
-#define CPU_SPEED_MAX   8          /* how much faster than time a process's CPU clock is assumed to run */
-#define INTERVAL_MIN_NS 50000ull   /* between two signals of one timer */
+#define CPU_CHECK_NS    1000000ull    /* a CPU clock is read at most this often */
+#define CPU_SPEED_MAX   8             /* how much faster than time a process's CPU clock is assumed to run */
+#define STEP_CHECK_NS   1000000000ull /* a step of the real-time clock is noticed within this time */
+#define RETRY_NS        10000000ull   /* while the process's queue of signals is full */
+#define INTERVAL_MIN_NS 50000ull      /* between two signals of one timer */
 
 struct timer {
     bool used;
@@ -23,8 +25,10 @@ struct timer {
     uint64_t due_ns, interval_ns;          /* of its clock; 0: disarmed */
     uint64_t overruns;                     /* of the signal that was sent last */
     uint64_t earlier_overruns;             /* of the one before, which has been delivered */
+    uint64_t unsent;                       /* expiries that found the queue full */
     void (*notify)(const struct timer *t); /* instead of a signal */
     void (*function)(union sigval);
+    bool real_time; /* its clock can be set, so a relative time is counted on the monotonic one */
 };
 
 static struct os_mutex lock;
@@ -32,6 +36,7 @@ static struct os_cond changed;
 static struct timer *timers;
 static size_t capacity;
 static bool thread_runs;
+static bool queue_full; /* in this pass over the timers */
 
 static void timers_lock(void)
 {
@@ -78,20 +83,32 @@ static uint64_t advance(struct timer *t, uint64_t now)
     return expiries;
 }
 
+static void send_signal(struct timer *t, uint64_t expiries)
+{
+    err_t err = E_AGAIN;
+    if (!queue_full || t->number < SIGNAL_QUEUED_FIRST)
+        err = os_control(t->target ? t->target : os_process(), t->target ? OP_THREAD_SIGNAL : OP_PROCESS_SIGNAL,
+                         (uint64_t)t->number, signal_own_detail(SIGNAL_OWN_TIMER, (uint64_t)(t - timers)), SIGNAL_MERGE,
+                         0)
+                  .err;
+    t->unsent = err == E_AGAIN ? expiries : 0;
+    if (t->unsent) {
+        queue_full = true;
+        return;
+    }
+    t->earlier_overruns = err ? t->earlier_overruns : t->overruns;
+    t->overruns = err ? t->overruns + expiries : expiries - 1;
+}
+
 /* Sends the signal if it is due. Returns the time left on its clock. */
 static uint64_t run(struct timer *t)
 {
-    const uint64_t now = clock_now(t), expiries = advance(t, now);
+    const uint64_t now = clock_now(t), expiries = advance(t, now) + t->unsent;
     if (expiries && t->notify) {
         t->overruns = expiries - 1;
         t->notify(t);
     } else if (expiries && t->number) {
-        const err_t err = os_control(t->target ? t->target : os_process(),
-                                     t->target ? OP_THREAD_SIGNAL : OP_PROCESS_SIGNAL, (uint64_t)t->number,
-                                     signal_own_detail(SIGNAL_OWN_TIMER, (uint64_t)(t - timers)), SIGNAL_MERGE, 0)
-                              .err;
-        t->earlier_overruns = err ? t->earlier_overruns : t->overruns;
-        t->overruns = err ? t->overruns + expiries : expiries - 1;
+        send_signal(t, expiries);
     }
     return t->due_ns ? t->due_ns - now : 0;
 }
@@ -100,7 +117,7 @@ static uint64_t pause_for(const struct timer *t, uint64_t left)
 {
     if (t->clock == CLOCK_PROCESS_CPUTIME_ID || t->clock == CLOCK_THREAD_CPUTIME_ID)
         return MAX(t->clock == CLOCK_PROCESS_CPUTIME_ID ? left / CPU_SPEED_MAX : left, CPU_CHECK_NS);
-    return MAX(left, INTERVAL_MIN_NS);
+    return MAX(t->clock == CLOCK_REALTIME ? MIN(left, STEP_CHECK_NS) : left, INTERVAL_MIN_NS);
 }
 
 static void send_signals(void *unused)
@@ -108,10 +125,12 @@ static void send_signals(void *unused)
     os_mutex_lock(&lock);
     for (;;) {
         uint64_t pause = INT64_MAX;
+        queue_full = false;
         for (struct timer *t = timers; t < timers + capacity; t++) {
-            const uint64_t left = t->due_ns && (t->number || t->notify) ? run(t) : 0;
+            const uint64_t left = (t->due_ns || t->unsent) && (t->number || t->notify) ? run(t) : 0;
             pause = left ? MIN(pause, pause_for(t, left)) : pause;
         }
+        pause = queue_full ? MIN(pause, RETRY_NS) : pause;
         os_cond_wait(&changed, &lock, pause == INT64_MAX ? DEADLINE_NEVER : os_clock(CLOCK_ID_MONOTONIC_NS) + pause);
     }
 }
@@ -145,6 +164,7 @@ int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t t
         *t = (struct timer){
             true,   clock,  os_self()->handle,
             thread, number, .value = event ? event->sigev_value : (union sigval){.sival_ptr = (void *)*id_out}};
+        t->real_time = clock == CLOCK_REALTIME;
     }
     timers_unlock();
     return t ? 0 : libc_fail(EAGAIN);
@@ -212,9 +232,11 @@ int timer_settime(timer_t id, int flags, const struct itimerspec *restrict value
         return -1;
     if (before)
         *before = setting_of(t);
+    if (t->real_time)
+        t->clock = flags & TIMER_ABSTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC;
     t->due_ns = ns_of(first) ? ns_of(first) + (flags & TIMER_ABSTIME ? 0 : clock_now(t)) : 0;
     t->interval_ns = t->due_ns ? ns_of(interval) : 0;
-    t->overruns = t->earlier_overruns = 0;
+    t->overruns = t->earlier_overruns = t->unsent = 0;
     os_cond_signal(&changed);
     timers_unlock();
     return 0;
@@ -247,7 +269,7 @@ int timer_delete(timer_t id)
     if (!t)
         return -1;
     t->used = false; /* the value stays, for a signal that is pending */
-    t->due_ns = 0;
+    t->due_ns = t->unsent = 0;
     timers_unlock();
     return 0;
 }
