@@ -18,6 +18,9 @@ void syscall_init(void)
     msr_write(MSR_STAR, (uint64_t)SELECTOR_USER_BASE << 48 | (uint64_t)SELECTOR_KERNEL_CODE << 32);
     msr_write(MSR_LSTAR, (uint64_t)syscall_entry);
     msr_write(MSR_SFMASK, RFLAGS_IF | RFLAGS_DF | RFLAGS_TF | RFLAGS_AC | RFLAGS_NT);
+    /* Whatever the firmware left: `sysenter` faults, and no process sets its GS base, which trap_paranoid relies on. */
+    msr_write(MSR_SYSENTER_CS, 0);
+    cr4_write(cr4_read() & ~CR4_FSGSBASE);
 }
 
 void syscall_use_isolation(void)

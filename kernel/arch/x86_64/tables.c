@@ -86,6 +86,8 @@ void descriptors_load(struct machine_cpu *m)
             SELECTOR_KERNEL_CODE),
         "r"(SELECTOR_KERNEL_DATA)
         : "rax", "memory");
+    /* A reset leaves a local descriptor table at address 0, where a process could map a call gate into the kernel. */
+    __asm__ volatile("lldt %w0" ::"r"(0));
     tables_load_tss(m, &m->tss);
     m->any_root_phys = paging_root();
     __asm__ volatile("lidt %0" ::"m"(idt_pointer));

@@ -120,6 +120,18 @@ static void wild_instructions(void)
     CHECK_EQ(run_child(breakpoint).code, FAULT_BREAKPOINT);
 }
 
+static void load_local_selector(struct guest_child_page *page)
+{
+    __asm__ volatile("mov %0, %%es" ::"r"(0x1007));
+}
+
+/* After a reset the local descriptor table lies at address 0, where a process could write its own descriptors. The load
+ * would then be a page fault. */
+static void no_local_descriptors(void)
+{
+    CHECK_EQ(run_child(load_local_selector).code, FAULT_PROTECTION);
+}
+
 /* ---- a process that takes another's faults ---- */
 
 static void touches_a_hole(struct guest_child_page *page)
@@ -274,6 +286,7 @@ const struct guest_test guest_tests[] = {
     {"data does not run", data_does_not_run},
     {"wild pointers", wild_pointers},
     {"wild instructions", wild_instructions},
+    {"there is no local descriptor table", no_local_descriptors},
     {"a fault handler maps the page", pager},
     {"a fault handler refuses", fault_refused},
     {"page tables beyond the Budget", out_of_budget},
