@@ -26,7 +26,10 @@ err_t tag_decode(uint64_t tag)
         return E_INVALID;
     if (TAG_WORDS(tag) > IPC_WORDS_MAX || TAG_HANDLES(tag) > IPC_HANDLES_MAX)
         return E_INVALID;
-    return TAG_BYTES(tag) > IPC_BYTES_MAX ? E_TOO_LONG : E_OK;
+    if (TAG_BYTES(tag) > IPC_BYTES_MAX)
+        return E_TOO_LONG;
+    arch_speculation_barrier(); /* the counts bound loops that fill arrays on the stack */
+    return E_OK;
 }
 
 /* ---- handles in messages ---- */

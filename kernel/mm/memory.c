@@ -48,9 +48,15 @@ static bool charge_use(struct memory *m, uint64_t bytes)
     return !m->by_use || object_charge(&m->object, bytes) == E_OK;
 }
 
+/* For an index that a program chose. */
+static uint64_t **leaf_link(const struct memory *m, uint64_t index)
+{
+    return &m->leaves[arch_index_masked(index, m->pages) / MEMORY_LEAF_PAGES];
+}
+
 static uint64_t *frame_slot(struct memory *m, uint64_t index)
 {
-    uint64_t **leaf = &m->leaves[index / MEMORY_LEAF_PAGES];
+    uint64_t **leaf = leaf_link(m, index);
     if (!*leaf) {
         size_t bytes = leaf_bytes(m, index / MEMORY_LEAF_PAGES);
         uint64_t *slots = kalloc(bytes);
@@ -120,7 +126,7 @@ uint64_t memory_resident_frame(const struct memory *m, uint64_t index)
         return PAGE_NONE;
     if (!memory_is_paged(m))
         return m->base + index * PAGE_BYTES;
-    const uint64_t *leaf = m->leaves[index / MEMORY_LEAF_PAGES];
+    const uint64_t *leaf = *leaf_link(m, index);
     return leaf && leaf[index % MEMORY_LEAF_PAGES] ? frame_of(leaf[index % MEMORY_LEAF_PAGES]) : PAGE_NONE;
 }
 
@@ -333,7 +339,7 @@ uint64_t memory_take_dirty(struct memory *m, uint64_t first, uint64_t most_pages
 {
     uint64_t count = 0, index = first;
     for (; m->dirty && index < m->pages && count < most_pages; index++) {
-        uint64_t *leaf = m->leaves[index / MEMORY_LEAF_PAGES];
+        uint64_t *leaf = *leaf_link(m, index);
         if (leaf && (leaf[index % MEMORY_LEAF_PAGES] & SLOT_DIRTY)) {
             leaf[index % MEMORY_LEAF_PAGES] -= SLOT_DIRTY;
             m->dirty--;

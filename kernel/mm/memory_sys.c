@@ -117,8 +117,10 @@ err_t sys_memory_rw(struct trap_frame *f)
     err_t err = handle_decode(self(), f->rdi, OBJECT_NONE, 0, &e);
     if (err != E_OK)
         return err;
-    if (e->object->type == OBJECT_REPLY)
+    if (e->object->type == OBJECT_REPLY) {
+        arch_speculation_barrier();
         return rw_reply(reply_call(e->object), &rw, &f->rdx);
+    }
     err = handle_decode(self(), f->rdi, OBJECT_MEMORY, rw.direction == IPC_LEND_IN ? RIGHT_READ : RIGHT_WRITE, &e);
     return err == E_OK ? rw_memory(container_of(e->object, struct memory, object), &rw, &f->rdx) : err;
 }

@@ -61,7 +61,7 @@ err_t control_PROCESS_NICE(struct control *c)
 {
     if (c->a > NICE_MAX)
         return E_RANGE;
-    object_process(c->object)->nice = (uint8_t)c->a;
+    object_process(c->object)->nice = (uint8_t)arch_index_masked(c->a, NICE_MAX + 1);
     return E_OK;
 }
 

@@ -164,7 +164,7 @@ err_t control_SYSTEM_RANDOM(struct control *c)
     uint8_t bytes[TEXT_MAX];
     if (c->b > sizeof(bytes))
         return E_TOO_LONG;
-    if (!arch_random(bytes, c->b))
+    if (!arch_random(bytes, arch_index_masked(c->b, sizeof(bytes) + 1)))
         return E_NOT_SUPPORTED;
     return copy_to_user(c->a, bytes, c->b);
 }
@@ -218,7 +218,7 @@ err_t control_SYSTEM_OBJECTS(struct control *c)
 {
     if (c->a == OBJECT_NONE || c->a >= OBJECT_TYPES)
         return E_RANGE;
-    c->value = object_count((enum object_type)c->a);
+    c->value = object_count((enum object_type)arch_index_masked(c->a, OBJECT_TYPES));
     return E_OK;
 }
 
@@ -227,6 +227,6 @@ err_t control_SYSTEM_COUNTER(struct control *c)
     if (c->a >= COUNTER_COUNT)
         return E_RANGE;
     for (uint32_t i = 0; i < cpu_count(); i++)
-        c->value += cpu_counter(cpu_get(i), (uint32_t)c->a);
+        c->value += cpu_counter(cpu_get(i), (uint32_t)arch_index_masked(c->a, COUNTER_COUNT));
     return E_OK;
 }

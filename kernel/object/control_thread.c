@@ -53,7 +53,7 @@ err_t control_THREAD_PRIORITY(struct control *c)
         return E_GONE;
     if (c->a > t->process->priority_max)
         return E_RANGE;
-    thread_priority(t, (uint32_t)c->a);
+    thread_priority(t, (uint32_t)arch_index_masked(c->a, PRIORITY_MAX + 1));
     return E_OK;
 }
 

@@ -105,14 +105,14 @@ err_t sys_create(struct trap_frame *f)
     uint64_t type = f->rsi;
     const uint64_t arguments[3] = {f->rdx, f->r10, f->r8};
     f->rdx = HANDLE_NONE;
-    if (type >= OBJECT_TYPES || !creators[type])
+    if (type >= OBJECT_TYPES || !creators[arch_index_masked(type, OBJECT_TYPES)])
         return E_WRONG_TYPE;
     err_t err = handle_object(self(), f->rdi, OBJECT_BUDGET, RIGHT_SPEND, &b);
     if (err == E_OK)
         err = handle_reserve(self(), 1);
     struct object *o;
     if (err == E_OK)
-        err = creators[type](b, arguments, &o);
+        err = creators[arch_index_masked(type, OBJECT_TYPES)](b, arguments, &o);
     if (err != E_OK)
         return err;
     struct handle_ref r = handle_ref_make(o, NULL, object_rights((enum object_type)type));

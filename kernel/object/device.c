@@ -24,6 +24,7 @@ struct object *device_object(uint64_t n)
 {
     if (n >= device_count())
         return NULL;
+    n = arch_index_masked(n, device_count());
     struct device_object *o = &objects[n];
     if (!o->device) {
         o->device = device_get((uint32_t)n);
@@ -93,7 +94,7 @@ err_t control_DEVICE_BAR(struct control *c)
 {
     struct device *d = device_of(c);
     struct budget *b;
-    if (c->a >= DEVICE_BARS || d->info.bar_bytes[c->a] == 0)
+    if (c->a >= DEVICE_BARS || d->info.bar_bytes[arch_index_masked(c->a, DEVICE_BARS)] == 0)
         return E_NOT_FOUND;
     err_t err = handle_object(c->self, c->b, OBJECT_BUDGET, RIGHT_SPEND, &b);
     if (err != E_OK)

@@ -51,6 +51,7 @@ err_t handle_decode_any(struct process *p, uint64_t h, enum object_type type, ui
         return E_WRONG_TYPE;
     if ((e->rights & rights) != rights)
         return E_NO_RIGHT;
+    arch_speculation_barrier(); /* read as another type, an object has the program's numbers in place of pointers */
     *out = e;
     return E_OK;
 }
@@ -76,6 +77,7 @@ err_t handle_object(struct process *p, uint64_t h, enum object_type type, uint32
             return err;
         o = e->object;
     }
+    arch_speculation_barrier();
     *(struct object **)object_out = o;
     return err;
 }

@@ -31,7 +31,7 @@ err_t signal_enqueue(struct process *p, struct thread *t, uint32_t number, uint6
     if (number < SIGNAL_QUEUED_FIRST && merge && (*pending_of(p, t) & SIGNAL_BIT(number)))
         return E_EXISTS;
     if (number < SIGNAL_QUEUED_FIRST) {
-        p->signals.details[number] = detail;
+        p->signals.details[arch_index_masked(number, SIGNAL_QUEUED_FIRST)] = detail;
     } else {
         for (; *link; link = &(*link)->next, length++)
             if (merge && (*link)->number == number && (*link)->detail == detail)

@@ -18,10 +18,11 @@
 #define AMD_IBPB      (1u << 12) /* leaf 0x80000008 */
 #define AMD_SSB_NO    (1u << 26)
 #define AMD_BTC_NO    (1u << 29)
-#define AMD_AUTO_IBRS (1u << 8) /* leaf 0x80000021 */
+#define AMD_FENCES    (1u << 2) /* leaf 0x80000021 */
+#define AMD_AUTO_IBRS (1u << 8)
 #define AMD_SRSO_NO   (1u << 29)
 
-enum { FAMILY_BULLDOZER = 0x15, FAMILY_ZEN = 0x17, FAMILY_HYGON = 0x18 };
+enum { FAMILY_K10 = 0x10, FAMILY_TURION = 0x11, FAMILY_BULLDOZER = 0x15, FAMILY_ZEN = 0x17, FAMILY_HYGON = 0x18 };
 
 static uint32_t amd_flaws(const struct cpu_facts *f)
 {
@@ -74,6 +75,12 @@ static uint32_t covered(const struct cpu_facts *f, uint32_t measures)
     if (measures & PROTECT_HISTORY)
         flaws |= FLAW_BHI;
     return flaws;
+}
+
+bool flaws_fence_is_optional(const struct cpu_facts *f)
+{
+    return f->amd && !f->virtual && f->family >= FAMILY_K10 && f->family != FAMILY_TURION &&
+           !(f->leaf80000021_eax & AMD_FENCES);
 }
 
 struct protection_info flaws_plan(const struct cpu_facts *f, uint32_t allowed, uint32_t forced)

@@ -7,6 +7,7 @@
 struct cpu_facts {
     bool amd;      /* or Hygon */
     bool emulated; /* QEMU's TCG, which does not speculate */
+    bool virtual;  /* under any hypervisor */
     uint32_t family;
     uint32_t leaf7_ebx, leaf7_edx, leaf7_2_edx, leaf80000008_ebx, leaf80000021_eax;
     uint64_t capabilities; /* IA32_ARCH_CAPABILITIES */
@@ -16,6 +17,9 @@ struct cpu_facts {
 
 /* The groups of measures that `mitigations =` names. */
 enum { MITIGATE_ISOLATION = 1, MITIGATE_BRANCHES = 2, MITIGATE_BUFFERS = 4, MITIGATE_ALL = 7 };
+
+/* Whether LFENCE stops speculation only after the kernel has asked for that. A hypervisor asks for its guests. */
+bool flaws_fence_is_optional(const struct cpu_facts *facts);
 
 /* Uses the groups in `forced`, and those in `allowed` that the processor needs. */
 struct protection_info flaws_plan(const struct cpu_facts *facts, uint32_t allowed, uint32_t forced);

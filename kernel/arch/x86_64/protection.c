@@ -18,6 +18,8 @@
 #define MSR_SPEC_CTRL         0x48
 #define MSR_PRED_CMD          0x49
 #define MSR_ARCH_CAPABILITIES 0x10a
+#define MSR_AMD_DECODE_CONFIG 0xc0011029
+#define DECODE_CONFIG_FENCES  (1ull << 1)
 #define SPEC_CTRL_IBRS        (1ull << 0)
 #define SPEC_CTRL_BHI_DIS_S   (1ull << 10)
 #define PRED_CMD_IBPB         1
@@ -48,6 +50,7 @@ static void read_facts(void)
     const uint32_t base_family = version >> 8 & 0xf, extended_family = version >> 20 & 0xff;
     facts.amd = is_signed(vendor.b, vendor.d, vendor.c, "AuthenticAMD") ||
                 is_signed(vendor.b, vendor.d, vendor.c, "HygonGenuine");
+    facts.virtual = features.hypervisor;
     facts.emulated = features.hypervisor && is_signed(host.b, host.c, host.d, "TCGTCGTCGTCG");
     facts.family = base_family == 0xf ? base_family + extended_family : base_family;
     if (vendor.a >= 7) {
@@ -95,6 +98,8 @@ void protection_init_cpu(struct machine_cpu *m)
     const bool enhanced = protection.measures & PROTECT_ENHANCED_IBRS;
     const uint64_t control = (enhanced && !facts.amd ? SPEC_CTRL_IBRS : 0) |
                              (protection.measures & PROTECT_HISTORY ? SPEC_CTRL_BHI_DIS_S : 0);
+    if (flaws_fence_is_optional(&facts))
+        msr_write(MSR_AMD_DECODE_CONFIG, msr_read(MSR_AMD_DECODE_CONFIG) | DECODE_CONFIG_FENCES);
     if (enhanced && facts.amd)
         msr_write(MSR_EFER, msr_read(MSR_EFER) | EFER_AUTO_IBRS);
     if (control)

@@ -94,7 +94,7 @@ err_t service_lend(struct request *r, uint64_t offset, struct tables_text bytes)
 void cluster_begin(struct request *r)
 {
     uint32_t at = r->op - CLUSTER_OP_STATUS;
-    r->rule = at < OPS ? service_ops[at] : NULL;
+    r->rule = at < OPS ? service_ops[arch_index_masked(at, OPS)] : NULL;
     if (r->rule)
         r->rule->begin(r);
     else

@@ -122,6 +122,20 @@ static inline __attribute__((__always_inline__)) bool arch_index_below(uint32_t 
     return below;
 }
 
+/* For an index that a branch has checked against `limit`. Code that runs speculatively on a wrong guess gets 0. */
+static inline uint64_t arch_index_masked(uint64_t index, uint64_t limit)
+{
+    uint64_t mask;
+    __asm__ volatile("cmpq %2, %1; sbbq %0, %0" : "=r"(mask) : "r"(index), "rme"(limit) : "cc");
+    return index & mask;
+}
+
+/* Nothing after it runs speculatively on a wrong guess about a check before it. */
+static inline void arch_speculation_barrier(void)
+{
+    __asm__ volatile("lfence" ::: "memory");
+}
+
 static inline void arch_relax(void)
 {
     __asm__ volatile("pause" ::: "memory");

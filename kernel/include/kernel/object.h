@@ -157,8 +157,8 @@ struct handle_entry {
 };
 
 struct handle_table {
-    struct handle_entry *chunks[HANDLES_BY_USE_MAX / HANDLE_CHUNK];
-    uint32_t capacity; /* entries that exist */
+    struct handle_entry *chunks[HANDLES_BY_USE_MAX / HANDLE_CHUNK + 1]; /* a spare NULL for arch_index_below() */
+    uint32_t capacity;                                                  /* entries that exist */
     uint32_t used;
     uint32_t free; /* index + 1 of the first free entry */
 };

@@ -42,6 +42,15 @@ static void test_amd(void)
     check_plan(zen, PROTECT_ENHANCED_IBRS | ON_SWITCH, FLAW_STORE_BYPASS | FLAW_SRSO);
 }
 
+static void test_who_must_ask_for_fences(void)
+{
+    CHECK(flaws_fence_is_optional(&(struct cpu_facts){.amd = true, .family = 0x17}));
+    CHECK(!flaws_fence_is_optional(&(struct cpu_facts){.amd = true, .family = 0x17, .virtual = true}));
+    CHECK(!flaws_fence_is_optional(&(struct cpu_facts){.amd = true, .family = 0x19, .leaf80000021_eax = 1 << 2}));
+    CHECK(!flaws_fence_is_optional(&(struct cpu_facts){.amd = true, .family = 0xf})); /* it lacks the register */
+    CHECK(!flaws_fence_is_optional(&skylake));
+}
+
 static void test_settings(void)
 {
     const struct cpu_facts emulated = {.amd = true, .emulated = true};
@@ -56,6 +65,7 @@ int main(void)
 {
     RUN(test_intel);
     RUN(test_amd);
+    RUN(test_who_must_ask_for_fences);
     RUN(test_settings);
     return 0;
 }
