@@ -227,12 +227,21 @@ static void set_filters(void)
         check(rte_eth_dev_vlan_filter(PORT, (uint16_t)port.vlan, 1), "accept the VLAN");
 }
 
+/* ena tells its device the MTU only on this call. Blocks. */
+static void announce_mtu(void)
+{
+    int result = port.mtu > NETDEV_MTU_DEFAULT ? rte_eth_dev_set_mtu(PORT, (uint16_t)port.mtu) : 0;
+    if (result != 0 && result != -ENOTSUP)
+        os_log("%s: cannot set the MTU to %u: %s", dpdk_driver->name, port.mtu, rte_strerror(-result));
+}
+
 /* Blocks. */
 static void start(void)
 {
     configure_device();
     check(rte_eth_rx_queue_setup(PORT, QUEUE, port.rx_entries, 0, NULL, port.pool), "set up the receive queue");
     check(rte_eth_tx_queue_setup(PORT, QUEUE, port.tx_entries, 0, NULL), "set up the transmit queue");
+    announce_mtu();
     check(rte_eth_dev_start(PORT), "start the port");
     set_filters();
     check(rte_eal_alarm_set(1, check_link, NULL), "set an alarm");
