@@ -141,7 +141,7 @@ static bool may_start(void)
 static void start_waiting(void)
 {
     const uint32_t slots = disk.hardware->slots ? disk.hardware->slots : BLOCK_SLOTS;
-    for (uint32_t n = 0; n < slots; n++) {
+    for (uint32_t n = 0; n < slots && n < BLOCK_SLOTS; n++) {
         while (!disk.slots[n].busy && may_start()) {
             struct block_request request = disk.waiting[disk.waiting_first];
             disk.waiting_first = (disk.waiting_first + 1) % WAITING_MAX;
@@ -272,8 +272,13 @@ static struct block_request *request_in_flight(uint32_t n)
     return &disk.slots[n].request;
 }
 
-/* A disk has one cache, and reports lost data to one flush only. Every range with writes in the cache must hear of it.
- */
+/* A disk has one cache, and reports lost data to one request only. Every range with writes in the cache must hear. */
+static void note_lost_cache(const struct block_hardware *unit)
+{
+    for (struct range *range = disk.ranges; range < disk.ranges + RANGES_MAX; range++)
+        range->owed_error |= range->unit == unit && range->flushed < range->written;
+}
+
 static err_t share_flush_error(const struct block_request *flush, err_t err)
 {
     struct range *own = flush->range;
@@ -281,8 +286,8 @@ static err_t share_flush_error(const struct block_request *flush, err_t err)
     if (own->flushed < flush->covers)
         own->flushed = flush->covers;
     own->owed_error = false;
-    for (struct range *other = disk.ranges; err != E_OK && other < disk.ranges + RANGES_MAX; other++)
-        other->owed_error |= other->unit == own->unit && other->flushed < other->written;
+    if (err != E_OK)
+        note_lost_cache(own->unit);
     return owed ? E_IO : err;
 }
 
@@ -307,6 +312,12 @@ void block_done_in_cache(uint32_t n)
 {
     request_in_flight(n)->kind = BLOCK_WRITE;
     block_done(n, E_OK);
+}
+
+void block_failed_with_cache(uint32_t n)
+{
+    note_lost_cache(request_in_flight(n)->unit);
+    block_done(n, E_IO);
 }
 
 void block_retry(uint32_t n, enum block_failure failure)

@@ -6,6 +6,7 @@
 enum {
     INQUIRY = 0x12,
     MODE_SENSE = 0x1a,
+    READ_CAPACITY_10 = 0x25,
     SYNCHRONIZE_CACHE = 0x35,
     READ_16 = 0x88,
     WRITE_16 = 0x8a,
@@ -14,7 +15,8 @@ enum {
 };
 enum { READ_CAPACITY = 0x10, PAGE_SERIAL = 0x80, ALL_MODE_PAGES = 0x3f, WRITE_PROTECTED = 0x80, TYPE_DISK = 0 };
 enum { STATUS_CHECK_CONDITION = 2, STATUS_BUSY = 8, STATUS_TASK_SET_FULL = 0x28 };
-enum { SENSE_DESCRIPTOR = 0x72, KEY_NOT_READY = 2, KEY_UNIT_ATTENTION = 6, KEY_ABORTED = 11 };
+enum { SENSE_DEFERRED = 0x71, SENSE_DESCRIPTOR = 0x72 };
+enum { KEY_RECOVERED = 1, KEY_NOT_READY = 2, KEY_UNIT_ATTENTION = 6, KEY_ABORTED = 11 };
 enum { CODE_BECOMING_READY = 0x04, CODE_RESET = 0x29 };
 enum { PROBE_TRIES = 50, ANSWER_BYTES = 248, TARGETS_MAX = 256, POLL_US = 100, POLLS_MAX = 300000 };
 
@@ -51,11 +53,6 @@ static uint64_t big_endian(const uint8_t *from, uint32_t bytes)
     return value;
 }
 
-static bool succeeded(const struct scsi_result *r)
-{
-    return r->delivery == SCSI_DELIVERED && r->status == 0;
-}
-
 /* Sense key << 8 | additional sense code; 0: none. */
 static uint32_t sense_of(const struct scsi_result *r)
 {
@@ -63,6 +60,17 @@ static uint32_t sense_of(const struct scsi_result *r)
         return 0;
     return (r->sense[0] & 0x7e) == SENSE_DESCRIPTOR ? (r->sense[1] & 15u) << 8 | r->sense[2]
                                                     : (r->sense[2] & 15u) << 8 | r->sense[12];
+}
+
+/* The error is that of an earlier write, which the disk had acknowledged from its cache. This command did not run. */
+static bool is_deferred(const struct scsi_result *r)
+{
+    return sense_of(r) && (r->sense[0] & 0x7d) == SENSE_DEFERRED; /* in either format */
+}
+
+static bool succeeded(const struct scsi_result *r)
+{
+    return (r->delivery == SCSI_DELIVERED && r->status == 0) || (sense_of(r) >> 8 == KEY_RECOVERED && !is_deferred(r));
 }
 
 static bool is_busy(const struct scsi_result *r)
@@ -112,6 +120,11 @@ void scsi_done(uint32_t slot, const struct scsi_result *r)
     }
     if (r->delivery == SCSI_WAS_RESET || sense_of(r) == (KEY_UNIT_ATTENTION << 8 | CODE_RESET))
         driver_restart(self, "a disk was reset and may have lost its cache");
+    if (is_deferred(r)) {
+        os_log("%s: an earlier write failed with sense 0x%x", self->name, sense_of(r));
+        block_failed_with_cache(slot);
+        return;
+    }
     if (is_busy(r)) {
         block_retry(slot, BLOCK_BUSY);
         return;
@@ -157,23 +170,38 @@ static bool ask(const struct address *address, const uint8_t cdb[SCSI_CDB_BYTES]
     return succeeded(&scan.result);
 }
 
+/* Disks of SCSI-2 know only the short command. Blocks. */
+static bool ask_size(const struct address *address, uint64_t *blocks_out, uint64_t *block_bytes_out)
+{
+    static const uint8_t capacity[SCSI_CDB_BYTES] = {SERVICE_IN, READ_CAPACITY, [13] = 32};
+    static const uint8_t short_capacity[SCSI_CDB_BYTES] = {READ_CAPACITY_10};
+    const uint8_t *answer = scan.answer.at;
+    const uint32_t width = ask(address, capacity) ? 8 : 4;
+    if (width == 4 && (!ask(address, short_capacity) || big_endian(answer, 4) == UINT32_MAX))
+        return false;
+    *blocks_out = big_endian(answer, width) + 1;
+    *block_bytes_out = big_endian(answer + width, 4);
+    return true;
+}
+
 static void add_unit(struct address address)
 {
     static const uint8_t inquiry[SCSI_CDB_BYTES] = {INQUIRY, [4] = 36};
     static const uint8_t serial[SCSI_CDB_BYTES] = {INQUIRY, 1, PAGE_SERIAL, [4] = ANSWER_BYTES};
     static const uint8_t mode[SCSI_CDB_BYTES] = {MODE_SENSE, 0, ALL_MODE_PAGES, [4] = 4};
-    static const uint8_t capacity[SCSI_CDB_BYTES] = {SERVICE_IN, READ_CAPACITY, [13] = 32};
+    uint64_t blocks, block_bytes;
     struct block_hardware *unit = &units[unit_count];
     const uint8_t *answer = scan.answer.at;
     if (!ask(&address, inquiry) || answer[0] != TYPE_DISK)
         return;
-    *unit = (struct block_hardware){.context = unit, .times_out = true, .submit = submit, .interrupt = interrupt};
+    *unit = (struct block_hardware){
+        .context = unit, .slots = adapter->slots, .times_out = true, .submit = submit, .interrupt = interrupt};
     block_set_text(unit->identity, answer + 16, 16);
     if (ask(&address, serial))
         block_set_text(unit->serial, answer + 4, answer[3] < ANSWER_BYTES - 4 ? answer[3] : ANSWER_BYTES - 4);
     unit->read_only = ask(&address, mode) && (answer[2] & WRITE_PROTECTED);
     /* A disk that does not tell its size may hold the log, so it is listed, with no sectors. */
-    if (!ask(&address, capacity) || block_set_size(unit, big_endian(answer, 8) + 1, big_endian(answer + 8, 4)))
+    if (!ask_size(&address, &blocks, &block_bytes) || block_set_size(unit, blocks, block_bytes))
         addresses[unit_count++] = address;
 }
 
@@ -181,8 +209,12 @@ static void scan_target(uint8_t target)
 {
     static const uint8_t report[SCSI_CDB_BYTES] = {REPORT_LUNS, [9] = ANSWER_BYTES};
     uint8_t list[ANSWER_BYTES];
-    if (!ask(&(struct address){target, 0, 0}, report))
+    const struct address first = {target, 0, 0};
+    if (!ask(&first, report)) {
+        if (scan.result.delivery == SCSI_DELIVERED && unit_count < BLOCK_UNITS_MAX)
+            add_unit(first); /* SCSI-2 has no list */
         return;
+    }
     memcpy(list, scan.answer.at, sizeof list);
     for (uint32_t at = 8; at < sizeof list && at <= big_endian(list, 4) && unit_count < BLOCK_UNITS_MAX; at += 8)
         add_unit((struct address){target, list[at], list[at + 1]});

@@ -222,8 +222,8 @@ static void add_namespace(const struct block_hardware *controller, uint32_t id)
 static err_t find_namespaces(void)
 {
     struct block_hardware controller = {.times_out = true, .submit = submit, .interrupt = interrupt};
-    uint32_t ids[BLOCK_UNITS_MAX] = {1};                                          /* NVMe 1.0 has no list */
-    controller.slots = entries[IO] > BLOCK_SLOTS ? BLOCK_SLOTS : entries[IO] - 1; /* a full queue has one free entry */
+    uint32_t ids[BLOCK_UNITS_MAX] = {1}; /* NVMe 1.0 has no list */
+    controller.slots = entries[IO] - 1;  /* a full queue has one free entry */
     if (!identify(IDENTIFY_CONTROLLER, 0))
         return E_IO;
     uint32_t max_transfer = dma->identity[CONTROLLER_MAX_TRANSFER];

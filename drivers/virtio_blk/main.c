@@ -8,7 +8,7 @@
 #define F_FLUSH        (1ull << 9)
 #define F_CONFIG_CACHE (1ull << 11)
 
-enum { QUEUE = 0, QUEUE_ENTRIES = 64, VECTOR = 0 };
+enum { QUEUE = 0, QUEUE_ENTRIES = 64, REQUEST_PIECES = 3, VECTOR = 0 };
 enum { TYPE_READ = 0, TYPE_WRITE = 1, TYPE_FLUSH = 4, TYPE_GET_ID = 8, ID_BYTES = 20 };
 enum { STATUS_OK = 0, STATUS_PENDING = 0xff };
 enum { CONFIG_CAPACITY = 0, CONFIG_BLOCK_SIZE = 20, CONFIG_CACHE = 32 };
@@ -29,11 +29,12 @@ static uint64_t frames_bus;
 
 /* Writes that begin and end while the cache is off are durable. That spares a request for the flush, and its interrupt.
  * The host can turn the cache on without notice, as QEMU does in a migration, so the setting is read back after each
- * commit. */
+ * commit. The host makes such a write durable by flushing the whole disk, so its failure counts as that of a flush. */
 static struct {
     bool off;
     bool commits[BLOCK_SLOTS];
     bool exposed[BLOCK_SLOTS]; /* the commit was in flight when the cache was found on */
+    bool met_off[BLOCK_SLOTS]; /* the cache was off at some time since the request began */
     uint32_t under_way;
 } cache;
 
@@ -60,6 +61,8 @@ static err_t turn_cache(bool off)
     err_t err = cache.off == off ? E_OK : virtio_configure(&virtio, CONFIG_CACHE, !off);
     if (err == E_OK)
         cache.off = off;
+    if (off)
+        __builtin_memset(cache.met_off, true, sizeof cache.met_off);
     return err;
 }
 
@@ -67,6 +70,7 @@ static err_t note_begin(uint32_t slot, enum block_kind kind)
 {
     if (kind == BLOCK_WRITE && cache.under_way == 0)
         turn_cache(false); /* for speed only */
+    cache.met_off[slot] = cache.off;
     if (kind != BLOCK_COMMIT)
         return E_OK;
     err_t err = turn_cache(true);
@@ -100,6 +104,8 @@ static void complete(uint32_t slot)
     note_end(slot);
     if (in_cache)
         block_done_in_cache(slot);
+    else if (!written && frames[slot].type == TYPE_WRITE && cache.met_off[slot])
+        block_failed_with_cache(slot);
     else
         block_done(slot, written ? E_OK : E_IO);
 }
@@ -160,8 +166,9 @@ err_t driver_main(struct driver *driver)
     if (err != E_OK)
         return err;
     frames = frames_memory.at;
-    if (!identify(&hardware))
+    if (virtio.queues[QUEUE].free_count < REQUEST_PIECES || !identify(&hardware))
         return E_NOT_SUPPORTED;
+    hardware.slots = virtio.queues[QUEUE].free_count / REQUEST_PIECES;
     hardware.read_only = (virtio.features & F_READ_ONLY) != 0;
     hardware.commits = (virtio.features & F_CONFIG_CACHE) && turn_cache(true) == E_OK;
     return block_run(driver, &hardware);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 enum { CONTROL = 0, EVENTS = 1, REQUESTS = 2, QUEUE_ENTRIES = 64, CONFIG_MAX_TARGET = 30, FLAT_ADDRESS = 0x40 };
+enum { REQUEST_PIECES = 3 };
 enum { RESPONSE_OK = 0, RESPONSE_RESET = 4, RESPONSE_BUSY = 5, RESPONSE_PENDING = 0xff };
 
 struct address {
@@ -97,5 +98,6 @@ err_t driver_main(struct driver *driver)
     dma = memory.at;
     virtio_config(&virtio, CONFIG_MAX_TARGET, &max_target, sizeof max_target);
     adapter.targets = max_target + 1u;
-    return scsi_run(driver, &adapter);
+    adapter.slots = virtio.queues[REQUESTS].free_count / REQUEST_PIECES;
+    return adapter.slots ? scsi_run(driver, &adapter) : E_NOT_SUPPORTED;
 }

@@ -36,7 +36,7 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
 
 static uint32_t ending; /* which slot ends with the next interrupt; BLOCK_SLOTS: the device is lost */
 static err_t ending_with;
-enum { TRANSIENT = E_COUNT, BUSY, IN_CACHE }; /* further values of ending_with */
+enum { TRANSIENT = E_COUNT, BUSY, IN_CACHE, WITH_CACHE }; /* further values of ending_with */
 
 static void interrupt(void *context, uint64_t bits)
 {
@@ -52,6 +52,8 @@ static void interrupt(void *context, uint64_t bits)
         block_retry(ending, ending_with == BUSY ? BLOCK_BUSY : BLOCK_TRANSIENT);
     else if (ending_with == IN_CACHE)
         block_done_in_cache(ending);
+    else if (ending_with == WITH_CACHE)
+        block_failed_with_cache(ending);
     else
         block_done(ending, ending_with);
 }
@@ -406,6 +408,24 @@ static void test_a_failed_flush_reaches_each_partition_with_cached_writes(void)
     }
 }
 
+static void test_a_write_that_lost_the_cache_fails_the_flushes_of_others(void)
+{
+    static struct request r;
+    struct block_open_out data;
+    CHECK_EQUAL(handlers->open(&r, &(struct block_open_in){.first = 24, .sectors = 16}, &data), E_OK);
+    const err_t endings[] = {E_IO, WITH_CACHE};
+    for (size_t i = 0; i < 2; i++) {
+        caller_badge = data.range;
+        ask(BLOCK_OP_WRITE, 0, 512);
+        end_slot(slot_of(BLOCK_WRITE, 24), E_OK);
+        caller_badge = 0;
+        handle_t failing = ask(BLOCK_OP_WRITE, 1, 512);
+        end_slot(slot_of(BLOCK_WRITE, 1), endings[i]);
+        CHECK_EQUAL(answers[failing], E_IO);
+        CHECK_EQUAL(flush_as(data.range, E_OK), endings[i] == WITH_CACHE ? E_IO : E_OK);
+    }
+}
+
 /* The last test: nothing comes after that. */
 static void test_a_lost_device_fails_everything(void)
 {
@@ -431,6 +451,7 @@ int main(void)
     RUN(test_retries_are_bounded);
     RUN(test_a_flush_waits_for_a_retried_write);
     RUN(test_a_failed_flush_reaches_each_partition_with_cached_writes);
+    RUN(test_a_write_that_lost_the_cache_fails_the_flushes_of_others);
     RUN(test_a_lost_device_fails_everything);
     return 0;
 }

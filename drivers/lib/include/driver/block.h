@@ -42,6 +42,9 @@ void block_done(uint32_t slot, err_t err);
 /* In place of block_done: the BLOCK_COMMIT in `slot` was written, but perhaps only to a cache. A flush follows. */
 void block_done_in_cache(uint32_t slot);
 
+/* In place of block_done: the request failed, and earlier writes may have been lost from the cache. */
+void block_failed_with_cache(uint32_t slot);
+
 enum block_failure {
     BLOCK_TRANSIENT, /* an error that may pass: BLOCK_RETRIES more attempts */
     BLOCK_BUSY       /* the disk did not run the request: attempts until BLOCK_TIMEOUT_MS */
