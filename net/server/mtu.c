@@ -5,16 +5,28 @@
 #include <os/log.h>
 #include <port/hooks.h>
 
-enum { MTU_LEAST = 1280 };
+enum { MTU_LEAST = 1280, RETRY_MS = 1000 };
 
 static uint32_t from_dhcp, from_nic;
 
+static void apply(void);
+
+static void retry(void *unused)
+{
+    if (net.card)
+        apply();
+}
+
+/* Blocks. A driver that has to restart its port may answer too late; it is then asked again. */
 static void apply(void)
 {
     const uint32_t configured = setting_number("mtu"), from_network = from_dhcp ? from_dhcp : from_nic;
     const uint32_t wanted = configured ? configured : LWIP_MIN(from_network, NETDEV_MTU_MAX);
     uint32_t granted;
     err_t err = card_configure(wanted, &granted);
+    sys_untimeout(retry, NULL);
+    if (err == E_UNKNOWN || err == E_NOT_DELIVERED)
+        sys_timeout(RETRY_MS, retry, NULL);
     if (err != E_OK)
         granted = LWIP_MIN(wanted, from_nic);
     if (granted < wanted)
