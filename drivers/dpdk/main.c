@@ -1,6 +1,7 @@
 /* From the C library's start to a served port. */
 #include "adapter.h"
 
+#include <cpuid.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <rte_errno.h>
@@ -12,6 +13,15 @@ _Noreturn void driver_start(const struct startup *startup);
 
 const char driver_name[] = "dpdk";
 struct driver *dpdk_driver;
+
+/* Before DPDK's constructors. Its earliest have this priority too, but are linked later. */
+__attribute__((constructor(RTE_PRIORITY_LOG))) static void check_processor(void)
+{
+    unsigned a, b, c = 0, d;
+    __get_cpuid(1, &a, &b, &c, &d);
+    if (!(c & bit_SSE4_2) || !(c & bit_POPCNT))
+        driver_unused("needs a CPU with SSE4.2 and POPCNT");
+}
 
 err_t driver_main(struct driver *driver)
 {

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <os/log.h>
 #include <os/syscall.h>
+#include <string.h>
 
 enum { CONFIG_BYTES = 4096, EXTENDED_CAPABILITIES = 0x100 };
 
@@ -43,6 +44,50 @@ int rte_pci_map_device(struct rte_pci_device *device)
 
 /* The mappings end with the process. */
 void rte_pci_unmap_device(struct rte_pci_device *device) {}
+
+/* The kernel offers the ports of BAR 0 only. */
+int rte_pci_ioport_map(struct rte_pci_device *device, int bar, struct rte_pci_ioport *ports)
+{
+    *ports = (struct rte_pci_ioport){.dev = device};
+    return bar == 0 && dpdk_driver->info.port_count > 0 ? 0 : -1;
+}
+
+int rte_pci_ioport_unmap(struct rte_pci_ioport *ports)
+{
+    return 0;
+}
+
+static size_t port_width(size_t bytes_left)
+{
+    return bytes_left >= 4 ? 4 : bytes_left >= 2 ? 2 : 1;
+}
+
+static uint32_t access_port(uint64_t operation, size_t port, size_t width, uint32_t value)
+{
+    struct sys_result result = os_control(dpdk_driver->device, operation, port, width, value, 0);
+    if (result.err != E_OK)
+        dpdk_unsupported("an I/O port that the device does not have");
+    return (uint32_t)result.value;
+}
+
+void rte_pci_ioport_read(struct rte_pci_ioport *ports, void *data, size_t bytes, off_t offset)
+{
+    for (size_t at = 0, width; at < bytes; at += width) {
+        width = port_width(bytes - at);
+        const uint32_t value = access_port(OP_DEVICE_PORT_READ, (size_t)offset + at, width, 0);
+        memcpy((uint8_t *)data + at, &value, width);
+    }
+}
+
+void rte_pci_ioport_write(struct rte_pci_ioport *ports, const void *data, size_t bytes, off_t offset)
+{
+    for (size_t at = 0, width; at < bytes; at += width) {
+        uint32_t value = 0;
+        width = port_width(bytes - at);
+        memcpy(&value, (const uint8_t *)data + at, width);
+        access_port(OP_DEVICE_PORT_WRITE, (size_t)offset + at, width, value);
+    }
+}
 
 int rte_pci_read_config(const struct rte_pci_device *device, void *buffer, size_t bytes, off_t offset)
 {

@@ -3,6 +3,7 @@
 #include <eal_firmware.h>
 #include <os/log.h>
 #include <rte_alarm.h>
+#include <rte_bus.h>
 #include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_hash.h>
@@ -147,8 +148,7 @@ static int probe(struct rte_pci_driver *driver, struct rte_pci_device *device)
     check_hash_table();
     check_dma(device, firmware, bytes);
     free(firmware);
-    struct rte_pci_ioport ports;
-    return rte_pci_ioport_map(device, 0, &ports);
+    return rte_bus_find_by_name("pci") ? 0 : -ENODEV;
 }
 
 static const struct rte_pci_id ids[] = {{RTE_PCI_DEVICE(0x1234, 0x11e8)}, {0}};

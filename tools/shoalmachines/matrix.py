@@ -12,7 +12,8 @@ RESTRICTIONS: dict[str, list[tuple[int, str]]] = {
     "default": [], "MSI": [(0, "restrict = nomsix")], "INTx": [(0, "restrict = nomsix, nomsi")]}
 IOMMU = ["-device", "intel-iommu", "-global", "virtio-device.iommu_platform=on"]
 DRIVERS = {"virtio": "virtio_net0", "virtio-legacy": "virtio_net0", "e1000": "e1000-0", "vmxnet3": "vmxnet3-0"}
-DPDK_DRIVERS = {"virtio": "dpdk_virtio0", "e1000": "dpdk_e1000-0", "e1000e": "dpdk_e1000-0", "vmxnet3": "dpdk_vmxnet3-0"}
+DPDK_DRIVERS = {"virtio": "dpdk_virtio0", "virtio-legacy": "dpdk_virtio0", "e1000": "dpdk_e1000-0",
+                "e1000e": "dpdk_e1000-0", "vmxnet3": "dpdk_vmxnet3-0"}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -16,7 +16,7 @@ TOP = pathlib.Path(paths.TOP)
 BUILD = pathlib.Path(paths.build_folder())
 MACHINES = [Machine("e1000", "virtio", iommu=True, dpdk=True), Machine("vmxnet3", "virtio", iommu=True, dpdk=True),
             Machine("virtio", "virtio", iommu=True, cpus=2, dpdk=True), Machine("e1000e", "virtio", dpdk=True),
-            Machine("virtio", "virtio", "INTx", dpdk=True)]
+            Machine("virtio", "virtio", "INTx", dpdk=True), Machine("virtio-legacy", "virtio", dpdk=True)]
 
 
 @pytest.fixture(autouse=True)
@@ -72,6 +72,11 @@ def test_shoals_own_driver_is_the_default(node):
     assert "supervisor:" not in say(cluster, 1, "log | grep -e invalid -e 'not started' || true")
 
 
+def test_a_cpu_that_dpdk_cannot_use_is_named(node):
+    cluster = node(conf=[(0, "nic_driver = dpdk")], node_settings={"1": {"extra": ["-cpu", "qemu64"]}})
+    until(cluster, 1, "hw", r"dpdk_virtio0 .*needs a CPU with SSE4\.2")
+
+
 def test_the_manual_lists_the_ids_of_the_manifests():
     page = (TOP / "docs/operations/hardware.md").read_text()
     assert devices.table(BUILD / "root/svc") in page, "run `make hardware-table`"
@@ -101,7 +106,7 @@ def test_a_missing_firmware_file_is_named(edu):
 @pytest.mark.parametrize("interrupts", ["default", "INTx"])
 def test_the_requests_of_drivers_that_have_no_emulator(edu, interrupts):
     cluster = edu({"lib/firmware/edu.bin": "microcode"}, matrix.RESTRICTIONS[interrupts])
-    until(cluster, 1, "log", "unsupported request: rte_pci_ioport_map|assertion failed")
+    until(cluster, 1, "log", "unsupported request: rte_bus_find_by_name|assertion failed")
     log = say(cluster, 1, "log")
     assert "edu0: PMD: the device returned 'microcode'" in log and "iommu: blocked" not in log, log
     assert "unsupported request: a write to PCI configuration space at 0xa8" in log
