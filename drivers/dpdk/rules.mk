@@ -1,6 +1,15 @@
 # DPDK's NIC drivers. With DPDK=1 each becomes the program bin/dpdk_NAME: its unmodified files, and the adapter in this folder.
 release-files pxe-serve test-long: export DPDK ?= 1
 
+# The PXE server serves each new image at once, so later builds must not drop the drivers or firmware that machines boot with.
+DPDK_SERVED := $(BUILD)/served.mk
+$(eval $(file <$(DPDK_SERVED)))
+.PHONY: remember-drivers
+pxe-serve: remember-drivers
+remember-drivers:
+	@mkdir -p $(BUILD)
+	@printf '%s\n' $(if $(filter 1,$(DPDK)),'DPDK ?= 1' 'FIRMWARE ?= $(abspath $(FIRMWARE))') >$(DPDK_SERVED)
+
 ifneq ($(filter 1 lint-needs,$(DPDK) $(MAKECMDGOALS)),)
 DPDK_SRC := $(THIRD)/dpdk/src
 DPDK_OUT := $(BUILD)/dpdk
