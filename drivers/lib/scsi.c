@@ -194,6 +194,11 @@ static void add_unit(struct address address)
     const uint8_t *answer = scan.answer.at;
     if (!ask(&address, inquiry) || answer[0] != TYPE_DISK)
         return;
+    if (unit_count == BLOCK_UNITS_MAX) {
+        os_log("%s: a disk of target %u is ignored; the limit is %u disks", self->name, address.target,
+               BLOCK_UNITS_MAX);
+        return;
+    }
     *unit = (struct block_hardware){
         .context = unit, .slots = adapter->slots, .times_out = true, .submit = submit, .interrupt = interrupt};
     block_set_text(unit->identity, answer + 16, 16);
@@ -211,12 +216,12 @@ static void scan_target(uint8_t target)
     uint8_t list[ANSWER_BYTES];
     const struct address first = {target, 0, 0};
     if (!ask(&first, report)) {
-        if (scan.result.delivery == SCSI_DELIVERED && unit_count < BLOCK_UNITS_MAX)
+        if (scan.result.delivery == SCSI_DELIVERED)
             add_unit(first); /* SCSI-2 has no list */
         return;
     }
     memcpy(list, scan.answer.at, sizeof list);
-    for (uint32_t at = 8; at < sizeof list && at <= big_endian(list, 4) && unit_count < BLOCK_UNITS_MAX; at += 8)
+    for (uint32_t at = 8; at < sizeof list && at <= big_endian(list, 4); at += 8)
         add_unit((struct address){target, list[at], list[at + 1]});
 }
 

@@ -89,3 +89,14 @@ def test_the_mtu_from_a_virtio_device(start, properties, conf, mtu):
 @pytest.mark.parametrize("machine", [m for m in matrix.MATRIX if re.search("legacy|pvscsi", m.disk)], ids=str)
 def test_drivers_survive_kills_and_a_power_cut(start, machine):
     matrix.check(start(**machine.settings()), machine)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("model, setting", [("virtio", "virtio-blk-device.queue-size=4"),
+                                            ("virtio-scsi-legacy", "virtio-scsi-device.virtqueue_size=4")])
+def test_a_disk_queue_that_holds_one_request(node, model, setting):
+    cluster = node(disk_model=model, node_settings={"1": {"extra": ["-global", setting]}})
+    until(cluster, 1, "echo x >/data/first && echo stored", "stored")
+    say(cluster, 1, "for n in 1 2 3; do seq 100000 >/data/$n & done; for n in $(seq 30); do put k $n; done; wait; sync")
+    assert say(cluster, 1, "cat /data/[123] | wc -l").strip() == "300000"
+    assert "failed" not in say(cluster, 1, "log")
