@@ -17,9 +17,10 @@ op init 3 "Erase the index-th disk and create the partitions that this node lack
   in  string serial[40]
   fail E_NOT_FOUND, E_BUSY, E_IO, E_RANGE, E_READ_ONLY
 
-op exercise 4 "Read 64 KiB at this many thousandths of the index-th disk, then flush it unless it is read-only. Writes nothing"
+op exercise 4 "Read 64 KiB at this many thousandths of the index-th disk, then flush it unless it is read-only. Writes nothing. A failure is the read's"
   in  u32 index
   in  u32 thousandths
   out u64 read_ns
   out u64 flush_ns
+  out u32 flush_error
   fail E_NOT_FOUND, E_RANGE, E_IO

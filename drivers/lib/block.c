@@ -1,4 +1,5 @@
 /* The block kind. */
+#include <abi/hardware.h>
 #include <driver/block.h>
 #include <idl/block.h>
 #include <os/syscall.h>
@@ -384,7 +385,7 @@ err_t block_run_units(struct driver *driver, const struct block_hardware *units,
                                                  .open = handle_open};
     static const struct service service = BLOCK_SERVED_BY(&handlers);
     if (count == 0)
-        driver_unused("no disk attached");
+        driver_unused(DRIVER_NO_DISK);
     disk.driver = driver;
     disk.hardware = units;
     disk.unit_count = count;

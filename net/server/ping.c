@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { PINGS_MAX = 16, BYTES_MAX = 1400, IDENTITY = 0x5348 };
+enum { PINGS_MAX = 16, BYTES_MAX = 8972 /* fills the largest MTU */, IDENTITY = 0x5348 };
 
 struct ping {
     handle_t reply;

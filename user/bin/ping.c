@@ -43,7 +43,7 @@ int main(int argc, char **argv)
     int option;
     while ((option = getopt(argc, argv, "c:s:")) != -1) {
         if (option == '?' || (option == 'c' && net_number("ping", "-c", optarg, 1, 1000000, &count)) ||
-            (option == 's' && net_number("ping", "-s", optarg, 0, 1400, &bytes)))
+            (option == 's' && net_number("ping", "-s", optarg, 0, 8972, &bytes)))
             return usage();
     }
     if (optind < argc - 2 || optind >= argc ||

@@ -5,6 +5,7 @@
 
 /* A driver exits with this status when a restart cannot help: its device is unsupported or has nothing attached. */
 #define DRIVER_EXIT_UNUSED 78u
+#define DRIVER_NO_DISK     "no disk attached" /* its reason if nothing is wrong */
 
 enum disk_role { DISK_ROLE_LOG = 0, DISK_ROLE_DATA = 1, DISK_ROLES = 2 };
 

@@ -2,6 +2,7 @@
 import json
 import re
 
+import pytest
 from shoalmachines.matrix import HANG_S, say, until
 
 
@@ -23,3 +24,25 @@ def test_the_report_passes_a_good_machine_and_names_faults(start):
     results = {row["check"]: row["result"] for row in json.loads(result.text)["checks"]}
     assert result.status == 1
     assert results == {"cpus": "passed", "clocks": "passed", "memory": "passed", "disk0": "failed", "network": "failed"}
+    assert "the flush after a read at 0% failed" in result.text
+
+
+def failures(cluster):
+    result = cluster.exec(1, "hw test --json 2>/dev/null", limit=HANG_S)
+    assert result.status == 1
+    return {row["check"]: row["detail"] for row in json.loads(result.text)["checks"] if row["result"] == "failed"}
+
+
+@pytest.mark.long
+def test_a_wrong_mtu_a_refused_controller_a_stalled_disk_and_a_cut_cable(start):
+    conf = [(0, "mtu = 9000"), *((node, f"address = 10.0.0.{node}/24") for node in (1, 2))]
+    cluster = start(nodes=2, mtu=1500, conf=conf, node_settings={"1": {"extra": ["-device", "nvme,serial=small,mdts=3"]}})
+    cluster.wait_quorum((1, 2), HANG_S)
+    until(cluster, 1, "nodes | grep -c durable", "^2$")
+    assert failures(cluster) == {
+        "drivers": "nvme0: unused: the controller cannot transfer 64 KiB at once",
+        "network": "another node answers small packets but none of 9000 bytes; it or a switch has a lower MTU"}
+    cluster.cut(1, 2)
+    cluster.disk("stall", 1)
+    found = failures(cluster)
+    assert "no answer in 20 s" in found["disk0"] and "no other node is reachable" in found["network"]

@@ -9,6 +9,7 @@ enum verdict { PASSED, FAILED, SKIPPED };
 
 void report(const char *check, enum verdict verdict, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
+void check_drivers(void); /* reports only failures */
 void check_cpus(const struct system_info *system);
 void check_clocks(const struct system_info *system);
 void check_memory(const struct system_info *system);

@@ -1,6 +1,8 @@
 /* hw: lists the machine's devices with their drivers. */
+#include "checks.h"
 #include "commands.h"
 
+#include <abi/hardware.h>
 #include <abi/process.h>
 #include <cli/json.h>
 #include <idl/netdev.h>
@@ -13,7 +15,7 @@
 
 #define ROW_FORMAT "%-12s  %-9s  %-10s  %-12s  %s%s%s\n"
 
-enum { CLASS_NETWORK = 2, ANY_SUBCLASS = -1, ANSWER_MS = 2000 };
+enum { CLASS_STORAGE = 1, CLASS_NETWORK = 2, ANY_SUBCLASS = -1, ANSWER_MS = 2000 };
 
 struct row {
     struct device_info info;
@@ -128,6 +130,26 @@ int hw_list(struct json *j, const char *key, bool with_addresses)
     if (j)
         json_end(j);
     return err == E_NOT_FOUND ? 0 : fail("cannot list the devices: %s", os_error_text(err));
+}
+
+/* An empty disk controller is no fault. Neither is a device without a driver, of which a server has dozens. */
+static bool is_out_of_order(const struct row *row)
+{
+    const bool matters = row->info.class_code == CLASS_STORAGE || row->info.class_code == CLASS_NETWORK;
+    if (!row->driver[0] || row->state == SERVICE_RUNNING)
+        return false;
+    return row->state != SERVICE_ENDED || (matters && strcmp(row->detail, DRIVER_NO_DISK) != 0);
+}
+
+void check_drivers(void)
+{
+    for (uint32_t index = 0;; index++) {
+        struct row row = {0};
+        if (read_row(index, &row, false) != E_OK)
+            return;
+        if (is_out_of_order(&row))
+            report("drivers", FAILED, "%s: %s%s%s", row.driver, state_of(&row), row.detail[0] ? ": " : "", row.detail);
+    }
 }
 
 int hw_run(int argc, bool json)

@@ -88,6 +88,7 @@ int test_run(int argc, char **argv, bool as_json)
         json_array(json, "checks");
     else
         puts("\nCHECK    RESULT   DETAIL");
+    check_drivers();
     check_cpus(&system);
     check_clocks(&system);
     check_memory(&system);

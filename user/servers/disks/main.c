@@ -222,7 +222,7 @@ static err_t handle_exercise(struct request *r, const struct disks_exercise_in *
     err_t err = medium_read(m, sector * m->sector_bytes, data, bytes);
     out->read_ns = os_clock(CLOCK_ID_MONOTONIC_NS) - start_ns;
     if (err == E_OK && !disk->read_only)
-        err = medium_flush(m);
+        out->flush_error = medium_flush(m);
     out->flush_ns = os_clock(CLOCK_ID_MONOTONIC_NS) - start_ns - out->read_ns;
     return err;
 }
