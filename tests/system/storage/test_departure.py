@@ -50,4 +50,5 @@ def test_raft_recover_brings_data_back(start):
         result = cluster.exec(1, f"raft recover --yes-lose-data {name}", limit=HANG_S)
         return result.status == 0 and result.text
     assert cluster.wait_until(recovered, "the recovery is accepted", HANG_S, pause_s=1).count("abandoned the store") == 2
+    assert status(cluster)["health"] != "unavailable"
     assert shell(cluster, f"echo new > /data/new; {DIGEST}") == digest

@@ -58,10 +58,11 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
     struct fs_status s = {FS_HEALTHY, ring->epoch, members_replicas(&ring->current), .in_memory = ring->in_memory};
     const struct fs_store_row *row = rows->at;
     uint64_t total[FS_STORES_MAX], unused[FS_STORES_MAX];
-    bool absent[FS_STORES_MAX] = {0}, busy = ring_changing(ring), damaged = false;
+    bool absent[FS_STORES_MAX] = {0}, busy = ring_changing(ring), damaged = false, only_abandoned = true;
     uint32_t present = 0;
     for (uint32_t i = 0; i < ring->current.count; i++, row++) {
         absent[i] = row->state >= FS_STORE_DOWN;
+        only_abandoned &= !absent[i] || ring->current.at[i].abandoned;
         busy |= row->activity == FS_REPAIR || row->incomplete;
         damaged |= row->damaged > 0;
         total[present] = row->total_bytes;
@@ -72,8 +73,8 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
     s.total_bytes = usable_bytes(total, present, s.replicas);
     s.free_bytes = usable_bytes(unused, present, s.replicas);
     s.available_replicas = s.replicas - members_overlap(&ring->current, absent);
-    if (2 * s.available_replicas <= s.replicas)
-        s.health = FS_UNAVAILABLE;
+    if (2 * s.available_replicas <= s.replicas) /* quorums leave abandoned stores out */
+        s.health = only_abandoned && present ? FS_REPAIRING : FS_UNAVAILABLE;
     else if (s.available_replicas < s.replicas || damaged)
         s.health = FS_DEGRADED;
     else if (busy)
