@@ -107,7 +107,7 @@ static err_t good_copy(struct sweep *s, uint64_t id, struct buffer **chunk)
     return err == E_NOT_FOUND ? E_CORRUPT : err;
 }
 
-static void replicate_chunk(struct sweep *s, uint64_t id)
+static void replicate_chunk(struct sweep *s, uint64_t id, bool is_uncommitted)
 {
     struct buffer *chunk;
     struct paxos_config config = ring_place(s->fs->ring, id).config;
@@ -117,7 +117,7 @@ static void replicate_chunk(struct sweep *s, uint64_t id)
     uint32_t good = ask_replicas(s, moves ? RPC_VERIFY : RPC_HAS, id, NULL, target, &lacking) & ~corrupt;
     if ((lacking |= corrupt)) {
         err_t err = good_copy(s, id, &chunk);
-        s->damaged += err == E_CORRUPT;
+        s->damaged += err == E_CORRUPT && !is_uncommitted;
         if (err == E_CORRUPT || err == E_NOT_FOUND)
             return;
         uint32_t stored = err ? 0 : ask_replicas(s, RPC_PUT, id, chunk, lacking, NULL);
@@ -131,14 +131,16 @@ static void replicate_chunk(struct sweep *s, uint64_t id)
     s->failed += !paxos_is_quorum((struct paxos_config){target, target}, good);
 }
 
-/* A chunk whose inode cannot be read is kept, and copied like any other. */
+/* A chunk whose inode cannot be read is kept, and copied like any other. So is an uncommitted one of an open file,
+ * but no file is damaged if that has no good copy. */
 static void visit_chunk(struct sweep *s, const struct chunk_header *chunk)
 {
     bool is_garbage = false;
-    if (chunk->inode != s->unreadable_owner && collect_chunk(s->fs, chunk, &s->owner, &is_garbage) == E_IO)
+    err_t err = chunk->inode == s->unreadable_owner ? E_IO : collect_chunk(s->fs, chunk, &s->owner, &is_garbage);
+    if (err == E_IO)
         s->unreadable_owner = chunk->inode;
     if (!is_garbage) {
-        replicate_chunk(s, chunk->id);
+        replicate_chunk(s, chunk->id, err == E_BUSY);
         return;
     }
     s->fs->sweep.progress.collected++;
