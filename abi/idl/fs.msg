@@ -39,3 +39,6 @@ op depart 7 "Before a node is drained or removed (`how`: enum fs_depart), and un
 
 op medium 8 "Whether /data exists and is kept in memory, as this node last learned. Asks no other node"
   out bool in_memory
+
+op sync 9 "Commit the writes to all files that are open on this node, and wait for commits in flight"
+  fail E_IO

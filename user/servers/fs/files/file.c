@@ -145,3 +145,21 @@ void write_back_task(struct fs *fs)
         }
     }
 }
+
+err_t files_commit_all(struct fs *fs)
+{
+    bool failed = false;
+    for (struct file *file = fs->files.open, *next; file; file = next) {
+        const uint32_t failures = file->failures;
+        file->refs++;
+        mutex_lock(&file->mutex);
+        if (file->mirrors)
+            file->mirror_ops->sync(file);
+        file_commit(file);
+        failed |= file->failures != failures;
+        mutex_unlock(&file->mutex);
+        next = file->next;
+        file_put(file);
+    }
+    return failed ? E_IO : E_OK;
+}

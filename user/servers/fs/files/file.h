@@ -76,6 +76,7 @@ uint64_t file_size(const struct file *file, const struct inode *committed);
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context);
 err_t file_swap(struct file *file, const struct inode *next, struct terms terms);
 void write_back_task(struct fs *fs);
+err_t files_commit_all(struct fs *fs); /* takes each file's mutex */
 
 /* blocks.c */
 struct block *blocks_get(struct file *file, uint64_t index);

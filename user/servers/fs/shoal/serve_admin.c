@@ -1,4 +1,5 @@
 /* fs.msg. */
+#include "files/file.h"
 #include "files/paths.h"
 #include "heal/heal.h"
 #include "quorum/lease.h"
@@ -47,6 +48,11 @@ static err_t on_medium(struct request *r, const struct fs_medium_in *in, struct 
     return E_OK;
 }
 
+static err_t on_sync(struct request *r, const struct fs_sync_in *in, struct fs_sync_out *out)
+{
+    return files_commit_all(&the_fs);
+}
+
 static err_t on_scrub(struct request *r, const struct fs_scrub_in *in, struct fs_scrub_out *out)
 {
     TRY(volume_open(&the_fs));
@@ -83,6 +89,7 @@ const struct fs_server admin_handlers = {.holders = on_holders,
                                          .status = on_status,
                                          .medium = on_medium,
                                          .where = on_where,
+                                         .sync = on_sync,
                                          .scrub = on_scrub,
                                          .abandon = on_abandon,
                                          .fence = on_fence};
