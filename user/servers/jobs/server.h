@@ -30,6 +30,7 @@
 struct registration {
     uint32_t version, cpus;
     uint64_t memory_bytes;
+    uint64_t leaving; /* 1: it shuts down, and starts no more tasks */
 };
 
 struct job_server {

@@ -9,6 +9,7 @@
 #include "runner.h"
 
 #define SYNC_MS       5000u
+#define LEAVING_MS    2000u
 #define LINGER_MS     20u   /* reports wait this long for those of other tasks, to share a commit */
 #define LINGER_MAX_MS 200u  /* while tasks keep starting and ending */
 #define HANDOVER_MS   1000u /* a service's task that is replaced still answers those who have just looked up its name */
@@ -24,6 +25,8 @@ struct runner runner;
 static handle_t scheduler;
 static uint64_t position;
 static struct node_load load;
+static struct registration registered;
+static char registration_name[SCHED_KEY_MAX];
 
 static bool has_news(const struct task *task)
 {
@@ -240,15 +243,22 @@ static void lease_thread(void)
 static void register_node(void)
 {
     struct system_info system = {0};
-    char name[SCHED_KEY_MAX];
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
     uint64_t kept = earlier(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
-    struct registration value = {REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20};
-    runner.node_bytes = value.memory_bytes - earlier(GROWTH_BYTES, value.memory_bytes);
-    snprintf(name, sizeof name, REGISTRATION_FORMAT, job_server.node);
-    runner.registration = election_win(name, &value, sizeof value, &runner.fence);
+    registered = (struct registration){REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0};
+    runner.node_bytes = registered.memory_bytes - earlier(GROWTH_BYTES, registered.memory_bytes);
+    snprintf(registration_name, sizeof registration_name, REGISTRATION_FORMAT, job_server.node);
+    runner.registration = election_win(registration_name, &registered, sizeof registered, &runner.fence);
     if (!thread_start(lease_thread))
         server_restart("out of memory");
+}
+
+/* Blocks. A task that is placed here from now on would be lost without having run. */
+static void announce_leaving(void)
+{
+    registered.leaving = 1;
+    (void)cluster_elected_set(job_server.cluster, os_deadline_ms(LEAVING_MS), runner.fence, registration_name,
+                              &registered, sizeof registered);
 }
 
 void runner_thread(void)
@@ -260,6 +270,8 @@ void runner_thread(void)
         server_restart("out of memory");
     for (uint64_t sync_at = 0;;) {
         bool load_changed;
+        if (runner.leaving && !registered.leaving)
+            announce_leaving();
         uint64_t events = 0, report_at, deadline = earlier(measure_tasks(&load, &load_changed), jobs_expire());
         deadline = earlier(deadline, review_tasks(&report_at));
         uint64_t due = load_changed && scheduler ? 0 : earlier(sync_at, report_at);

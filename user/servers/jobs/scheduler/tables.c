@@ -11,6 +11,7 @@ _Static_assert(SCHED_BATCH_RECORDS + 1 <= TXN_STEPS_MAX && SCHED_BATCH_BYTES + S
                "a batch and the fence check fit one transaction");
 
 static struct cluster_node members[NODES_MAX];
+static bool leaving[NODES_MAX];
 
 static uint32_t put_step(uint8_t *to, struct txn_step step, const char *name, const void *value)
 {
@@ -113,7 +114,7 @@ void tables_read_members(void)
         pause_ms(RETRY_MS);
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         nodes_describe(&members[i], &sched->nodes[i]);
-        sched->nodes[i].up &= sched->fences[i] != 0;
+        sched->nodes[i].up &= sched->fences[i] != 0 && !leaving[i];
     }
 }
 
@@ -132,6 +133,7 @@ static void read_registration(uint32_t node)
                                   sizeof value, &bytes)) &&
            err != E_NOT_FOUND)
         pause_ms(RETRY_MS);
+    leaving[node - 1] = value.registration.leaving;
     sched_register(sched, node, fence, value.registration.memory_bytes, value.registration.cpus);
 }
 
