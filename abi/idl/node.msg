@@ -8,28 +8,31 @@ op clock 1 "This node's time. source: enum clock_source of abi/node.h. reference
   out u64 age_ns
   out u64 generation
 
-op set_time 2 "Set the time of the cluster, or of a node outside one. E_BUSY: it follows an NTP server. Needs the class admin"
+op set_time 2 "Set the time of the cluster, or of a node outside one. E_BUSY: it or its leader follows an NTP server. Needs the class admin"
   in  u64 time_ns
   in  handle authority
   fail E_NO_RIGHT, E_BUSY, E_RANGE, E_NOT_DELIVERED
 
-op record 3 "Add an admin's action to the events; node 0: it concerns none. Without a quorum it waits in memory. Needs the class admin"
+op record 3 "Add an admin's action to the events; node 0: it concerns none; above 64: this one. Without a quorum it waits in memory. Needs the class admin"
   in  u32 node
   in  string actor[95]
   in  string text[255]
   in  handle authority
   fail E_NO_RIGHT, E_FULL
 
-op last_lines 4 "The end of another node's log, as that node sent it at time_ms"
+op last_lines 4 "The end of another node's log, as that node sent it at time_ms. `id` is the first half of its node id"
   in  u32 node
+  in  u64 id
   out u64 time_ms
   out bytes text[3600]
   fail E_NOT_FOUND
 
-op keep_lines 5 "From another node's server: the end of its log. `boot` is the first half of its boot id"
+op keep_lines 5 "From another node's server: the end of its log. `id` and `boot` are the first halves of its node id and its boot id"
+  in  u64 id
   in  u64 boot
   in  bytes text[3600]
   fail E_NO_RIGHT, E_NO_MEMORY
 
-op stopped 6 "Whether this node has stopped its work for a shutdown"
+op stopped 6 "Whether this node has stopped its work for a shutdown, and whether it has begun to"
   out bool stopped
+  out bool leaving

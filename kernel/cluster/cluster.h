@@ -238,6 +238,7 @@ bool cluster_owner_proposed(uint64_t token);
 
 /* service_power.c */
 void cluster_power_run(void);
+void cluster_power_button(void); /* kernel lock held */
 
 /* service_names.c: names that processes here gave. The kernel lock is not held */
 void cluster_names_run(void);

@@ -249,7 +249,8 @@ static err_t open_service(struct handle_ref *out)
 /* The boot holds the kernel lock. */
 static void mount(void)
 {
-    static const struct system_cluster system = {open_service, cluster_attach_peer, cluster_attach_log};
+    static const struct system_cluster system = {open_service, cluster_attach_peer, cluster_attach_log,
+                                                 cluster_power_button};
     list_init(&cluster.inbox.requests);
     list_init(&cluster.inbox.dropped);
     list_init(&cluster.inbox.ended);

@@ -143,6 +143,13 @@ void system_log_tell(void)
 
 /* ---- power and panic ---- */
 
+void system_power_off(void)
+{
+    if (!cluster)
+        arch_shut_down(false, 0);
+    cluster->power_off();
+}
+
 err_t control_SYSTEM_POWER(struct control *c)
 {
     if (c->a > 1 || c->b >> 32)

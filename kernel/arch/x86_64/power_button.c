@@ -1,8 +1,9 @@
-/* A press turns the machine off at once, like `poweroff`: everything that was acknowledged is already durable. */
+/* A press has the effect of `poweroff`. More presses change nothing, since hypervisors repeat theirs. */
 #include "power_button.h"
 
 #include <kernel/console.h>
 #include <kernel/debug.h>
+#include <kernel/system.h>
 
 #include "acpi.h"
 #include "clock.h"
@@ -59,7 +60,8 @@ void power_button_interrupt(void)
         port_out16(port, PM1_POWER_BUTTON); /* a pending press would wake the machine again */
         console_serial_taken(1, false);
         klog("power: the power button was pressed");
-        arch_shut_down(false, 0);
+        system_power_off();
+        return;
     }
     if (++unclaimed == UNCLAIMED_MAX) {
         ioapic_mask_isa(acpi.fadt.sci_line, true);

@@ -3,12 +3,16 @@
 
 #define PATIENCE_NS 90000000000ull
 
+static _Atomic bool button_pressed;
+
+/* A power-off replaces a reboot that has begun, and keeps its time limit. */
 static void want(enum cluster_power how)
 {
-    if (cluster.power.how)
+    if (how <= cluster.power.how)
         return;
+    if (!cluster.power.how)
+        cluster.power.due_ns = time_now_ns() + PATIENCE_NS;
     cluster.power.how = how;
-    cluster.power.due_ns = time_now_ns() + PATIENCE_NS;
     uint64_t flags = cluster_enter();
     cluster_wake();
     cluster_leave(flags);
@@ -38,8 +42,16 @@ static void recheck_power_next(struct request *r)
         ANSWER(r, power_next, .how = cluster.power.how);
 }
 
+void cluster_power_button(void)
+{
+    button_pressed = true;
+    cluster_wake();
+}
+
 void cluster_power_run(void)
 {
+    if (button_pressed)
+        want(CLUSTER_POWER_OFF);
     if (cluster.node && node_power_wanted(cluster.node))
         want(node_power_wanted(cluster.node));
     if (!cluster.power.how || time_now_ns() < cluster.power.due_ns)

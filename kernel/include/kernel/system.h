@@ -24,5 +24,7 @@ struct system_cluster {
     err_t (*attach_peer)(struct memory *m, struct notification *kernel_signals, struct notification *peer_signals);
     err_t (*attach_log)(struct memory *m, struct notification *kernel_signals, struct notification *log_signals,
                         uint64_t state);
+    void (*power_off)(void); /* after the node's work has stopped */
 };
 void system_cluster_register(const struct system_cluster *cluster);
+void system_power_off(void); /* returns unless it happens at once */

@@ -186,7 +186,7 @@ err_t node_power(struct node *n, uint32_t number, enum cluster_power how)
 void node_take_power(struct node *n, const struct other *o, struct wire_reader *r)
 {
     const uint32_t how = wire_get_u8(r);
-    if (wire_done(r) && how <= CLUSTER_POWER_OFF_ALL && !n->power_wanted && !node_other_is_removed(n, o))
+    if (wire_done(r) && how <= CLUSTER_POWER_OFF_ALL && how > n->power_wanted && !node_other_is_removed(n, o))
         n->power_wanted = how;
 }
 

@@ -53,7 +53,9 @@ static void test_power_requests(void)
         lab_power_on(i, true);
     CHECK(lab_until_members(7, 30000));
     CHECK_EQUAL(node_power(lab.machines[0].n, 4, CLUSTER_POWER_OFF), E_NOT_DELIVERED);
+    CHECK_EQUAL(node_power(lab.machines[0].n, 2, CLUSTER_POWER_REBOOT), E_OK);
     CHECK_EQUAL(node_power(lab.machines[0].n, 2, CLUSTER_POWER_OFF), E_OK);
+    CHECK_EQUAL(node_power(lab.machines[0].n, 2, CLUSTER_POWER_REBOOT), E_OK);
     lab_run(500);
     CHECK(node_power_wanted(lab.machines[1].n) == CLUSTER_POWER_OFF && !node_power_wanted(lab.machines[2].n));
     lab_stop();

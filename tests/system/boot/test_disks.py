@@ -86,6 +86,7 @@ def test_a_whole_disk_log_stays_as_it_is(node, tmp_path):
     until(cluster, 1, "get a", "^kept$")
     assert listed(cluster)["shoal-log"]["content"] == "whole-disk log"
     assert "data 14M\nRun `reboot`" in say(cluster, 1, "disk init --yes second")
+    until(cluster, 1, "events --node 1", "admin .* disk init --yes second")
 
 
 @pytest.mark.long

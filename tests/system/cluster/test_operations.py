@@ -3,6 +3,7 @@ The tests that share the cluster run in order."""
 import contextlib
 import json
 import re
+import shlex
 import socket
 import time
 
@@ -94,19 +95,25 @@ def test_labels_and_a_new_name(cluster):
     shell(cluster, "nodes rename node2 web")
     assert "another node is named web" in cluster.exec(1, "nodes rename 3 web").text
     assert shell(cluster, "on web uname -n") == "web\n"
+    assert "nodes rename node2 web" in shell(cluster, "events --node web")
 
 
 def test_a_reboot_stops_work_cleanly(cluster):
     script = "trap 'echo stopping; echo task >>/data/stopped; exit 1' TERM; echo running; while :; do sleep 1; done"
     shell(cluster, f"""touch /data/stopped; run --job --name long --restart always --node 2 sh -c "{script}" """)
-    ok(cluster.ssh(2, f"""sh -c "{script.replace('task', 'program')}" >/tmp/out 2>&1 &"""))
+    lingering = script.replace("task", "program").replace("exit 1", "until get released; do sleep 0.1; done; exit 1")
+    ok(cluster.ssh(2, f"""sh -c "{lingering}" >/tmp/out 2>&1 &"""))
     await_text(cluster, "cat /tmp/out", "running", 2)
     await_text(cluster, "job logs long", "running")
     await_text(cluster, "fs status", "healthy")
-    assert "rebooting" in ok(cluster.ssh(1, "reboot web"))
+    both = cluster.ssh(1, "reboot web && reboot 3")
+    assert b"node 2: rebooting" in both.stdout and b"only 1 of 3 voters" in both.stderr, both
+    await_text(cluster, "job nodes", r"web +down")
+    shell(cluster, "run --job --name later --node 2 true && put released yes")
     cluster.wait_until(lambda: row_of(cluster, 2)["restarts"], "it restarts", HANG_S)
     await_text(cluster, "job logs --all long", "running.*stopping.*running")
     assert sorted(shell(cluster, "cat /data/stopped").split()) == ["program", "task"]
+    shell(cluster, "job wait later")
     await_text(cluster, "events --node 2", "reboot web.*stopped its work.*web has booted")
     await_text(cluster, "log --last --node web", "stopping all work for a reboot")
 
@@ -119,6 +126,7 @@ def test_a_lost_node_leaves_its_last_lines(cluster):
     await_text(cluster, "events -n 5", "loss +3 ")
     assert re.search("the node is down.*ssh: accepted", shell(cluster, "log --node 3"), re.S)
     assert "only 1 of 3 voters" in cluster.exec(1, "poweroff 2").text
+    assert "is down" in cluster.exec(1, "reboot 3").text and "reboot 3" not in shell(cluster, "events")
     cluster.power_on(3)
     cluster.wait_quorum(ALL, HANG_S)
     await_time(cluster, [3], int(shell(cluster, "date +%s")) - time.time())
@@ -146,11 +154,56 @@ def test_a_new_machine_takes_a_removed_nodes_number(cluster):
     shell(cluster, "nodes remove web")
     cluster.wait_quorum([cluster.add(conf=["node = web"])], HANG_S)
     await_text(cluster, "events --node 2", "web joined from 10.0.0.5 and took the number")
+    assert "reboot web" not in shell(cluster, "events --node 2") and re.search(r"\(2\) .* reboot web", shell(cluster, "events"))
+    removal = next(event for event in events(cluster) if event["text"] == "nodes remove web")
+    assert (removal["node"], removal["former_node"]) == (None, 2)
     assert "10.0.0.5" in shell(cluster, "on 2 ifconfig") and "gpu" not in shell(cluster, "job nodes")
     assert "no earlier lines" in cluster.exec(1, "log --last --node 2").text
     await_text(cluster, "status", "removed", 2)
     await_text(cluster, "fs status", "healthy")
     assert "program" in shell(cluster, "cat /data/stopped", 5)
+
+
+def test_the_power_button_stops_work_and_commits_its_writes(start):
+    single = start(nodes=1)
+    single.wait_quorum([1], HANG_S)
+    script = "text=$(seq 30000); exec >/data/last; trap 'echo $text; kill -9 $$' TERM; touch /tmp/ready; while :; do sleep 0.1; done"
+    ok(single.ssh(1, f"sh -c {shlex.quote(script)} >/dev/null 2>&1 &"))
+    await_text(single, "ls /tmp", "ready")
+    single.disk("slow", 1, ms=150)
+    single.qmp(1, "system_powerdown")
+    single.wait_until(lambda: row_of(single, 1)["why"] == "powered itself off", "it is off", HANG_S)
+    single.disk("heal", 1)
+    single.power_on(1)
+    single.wait_quorum([1], HANG_S)
+    assert shell(single, "wc -w </data/last").strip() == "30000"
+    await_text(single, "events", "power button was pressed.*stopped its work and powers off")
+
+    shell(single, "backup /tmp/b && job label 1 a=b && restore --force /tmp/b")
+    await_text(single, "events -n 3", "backup /tmp/b.*job label 1 a=b.*restore")
+
+
+@pytest.mark.long
+def test_a_reboot_is_refused_if_data_needs_the_node(start):
+    four = start(nodes=4, diskless=[4], ntp_offset_s=0, conf=[(4, "ntp = off")])
+    four.wait_quorum(range(1, 5), HANG_S)
+    await_text(four, "clock", r"(ntp 10.*){3}")
+    assert "NTP" in four.exec(4, "date -s 2031-01-01").text
+    shell(four, "touch /data/a")
+    await_text(four, "fs status", "healthy, 3")
+    shell(four, "nodes promote 4 && nodes demote 3")
+    await_text(four, "nodes", r"node3 +up +learner.*node4 +up +voter")
+    four.kill(3)
+    await_text(four, "fs status", "degraded")
+    assert "the store of node 3 is away" in four.exec(1, "reboot 2", limit=HANG_S).text
+    shell(four, "fs abandon 3 --accept-data-loss")
+    four.restart(3, blank_disk=True)
+    await_text(four, "events --node 3", "nodes demote 3.*fs abandon 3.*has a new log")
+
+    ok(four.ssh(4, """sh -c "trap 'until get released; do sleep 0.1; done; exit' TERM; put ready 1; sleep 600 & wait" >/dev/null 2>&1 &"""))
+    await_text(four, "get ready", "^1")
+    shell(four, "reboot --force 4 && poweroff --force 4 && put released yes")
+    four.wait_until(lambda: row_of(four, 4)["why"] == "powered itself off", "the power-off wins", HANG_S)
 
 
 @pytest.mark.long

@@ -2,6 +2,7 @@
 #include "command.h"
 
 #include <cli/json.h>
+#include <control/events.h>
 #include <err.h>
 #include <os/log.h>
 #include <os/startup.h>
@@ -41,6 +42,9 @@ static int abandon_command(const char *number, bool accepted)
         errx(1, "node %lu stores no part of /data; see `fs status`", node);
     if (err)
         errx(1, "%s", control_storage_error_text(err));
+    char action[CONTROL_ACTION_BYTES];
+    snprintf(action, sizeof action, "fs abandon %lu --accept-data-loss", node);
+    control_event_report(cluster, NULL, node <= NODES_MAX ? (uint32_t)node : 0, action);
     printf("abandoned the store of node %lu; run `fs check` after the repair\n", node);
     return 0;
 }

@@ -3,6 +3,7 @@
 
 #include <abi/hardware.h>
 #include <cli/json.h>
+#include <control/events.h>
 #include <idl/disks.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -181,5 +182,8 @@ int disk_run(int argc, char **argv, bool json)
         return fail("cannot list the disks: %s", os_error_text(err));
     if (list)
         return json ? print_json() : print_table(rows, row_count);
-    return initialise(argv[yes_at == 2 ? 3 : 2], yes_at != 0);
+    const int status = initialise(argv[yes_at == 2 ? 3 : 2], yes_at != 0);
+    if (status == 0)
+        control_event_report_command(CONTROL_THIS_NODE, argc, argv);
+    return status;
 }

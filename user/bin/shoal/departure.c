@@ -31,6 +31,7 @@ static int drain(const struct departure *d)
     bool typed = isatty(STDOUT_FILENO) && getpgrp() == getpid(); /* only an interactive shell gives it its own group */
     if ((d->keep_data && control_storage_keep(control(), d->node)) || change(d, CLUSTER_MEMBERS_DRAIN))
         return fail("%s", control()->error);
+    admin_action_record();
     uint64_t deadline = d->wait || typed ? DEADLINE_NEVER : shoal_in_ms(SCRIPT_MS);
     if (d->no_wait)
         return 0;
@@ -41,6 +42,14 @@ static int drain(const struct departure *d)
         return err ? fail("%s", control()->error) : 0;
     fail("warning: %s; `nodes drain --wait %u` waits until it does not", control()->error, d->node);
     return 0;
+}
+
+static int remove_node(const struct departure *d)
+{
+    struct cluster_status status;
+    if (cluster_status_read(&status) && status.node == d->node) /* a removed node can record nothing */
+        admin_action_record();
+    return change(d, CLUSTER_MEMBERS_REMOVE) ? fail("%s", control()->error) : 0;
 }
 
 int departure_run(int argc, char **argv)
@@ -65,7 +74,7 @@ int departure_run(int argc, char **argv)
         return usage();
     if (!cluster_handle())
         return 1;
-    if (control_node_find(control(), d.which, &d.node) || (!drains && change(&d, CLUSTER_MEMBERS_REMOVE)))
+    if (control_node_find(control(), d.which, &d.node))
         return fail("%s", control()->error);
-    return drains ? drain(&d) : 0;
+    return drains ? drain(&d) : remove_node(&d);
 }

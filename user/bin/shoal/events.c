@@ -2,6 +2,7 @@
 #include "shoal.h"
 
 #include <control/events.h>
+#include <shoal/nodes.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -9,26 +10,59 @@
 
 #define FOLLOW_US 250000
 
+enum subject { OF_CLUSTER, OF_THIS_NODE, OF_NAMED_NODE };
+
 /* `reboot`, `poweroff` and a rolling upgrade record themselves, before they begin. */
-bool is_admin_action(int argc, char **argv)
+static const struct action {
+    const char *command, *verbs; /* NULL: any */
+    enum subject subject;
+} actions[] = {
+    {"nodes", " add undrain promote demote drain remove rename ", OF_NAMED_NODE},
+    {"raft", " transfer ", OF_NAMED_NODE},
+    {"raft", " recover wipe moved ", OF_THIS_NODE},
+    {"key", " rotate leaked enter drop cancel show ", OF_CLUSTER},
+    {"upgrade", " finalize ", OF_CLUSTER},
+    {"service", " stop ", OF_THIS_NODE},
+    {"job", " label ", OF_NAMED_NODE},
+    {"backup", NULL, OF_CLUSTER},
+    {"restore", NULL, OF_CLUSTER},
+};
+
+static struct {
+    char text[CONTROL_ACTION_BYTES]; /* empty: there is nothing to record */
+    uint32_t node;
+} noted;
+
+static uint32_t named_node(char **words)
 {
-    static const char *const actions[][2] = {
-        {"nodes", " add undrain promote demote drain remove rename "},
-        {"raft", " transfer recover moved "},
-        {"key", " rotate leaked enter drop cancel show "},
-        {"upgrade", " finalize "},
-        {"service", " stop "},
-        {"job", " label "},
-    };
-    char word[24];
-    const char *name = command_name();
-    if (argc > 1 && strcmp(argv[1], "--check") != 0 && strcmp(name, "restore") == 0)
-        return true;
-    snprintf(word, sizeof word, " %s ", argc > 1 ? argv[1] : "");
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
-        if (strcmp(name, actions[i][0]) == 0 && strstr(actions[i][1], word))
-            return true;
-    return strcmp(name, "backup") == 0;
+    uint32_t node = 0;
+    while (*words && **words == '-')
+        words++;
+    return *words && shoal_cluster() && !shoal_node_number(shoal_cluster(), soon(), *words, &node) ? node : 0;
+}
+
+void admin_action_note(int argc, char **argv)
+{
+    char verb[24];
+    for (int i = 1; i < argc; i++)
+        if (strcmp(argv[i], "--check") == 0)
+            return;
+    snprintf(verb, sizeof verb, " %s ", argc > 1 ? argv[1] : "");
+    for (const struct action *a = actions; a < actions + sizeof actions / sizeof actions[0]; a++) {
+        if (strcmp(command_name(), a->command) != 0 || (a->verbs && !strstr(a->verbs, verb)))
+            continue;
+        control_event_command_text(argc, argv, noted.text);
+        noted.node = a->subject == OF_NAMED_NODE  ? named_node(argv + 2)
+                     : a->subject == OF_THIS_NODE ? CONTROL_THIS_NODE
+                                                  : 0;
+    }
+}
+
+void admin_action_record(void)
+{
+    if (noted.text[0])
+        control_event_report(shoal_cluster(), NULL, noted.node, noted.text);
+    noted.text[0] = 0;
 }
 
 struct listing {
@@ -43,7 +77,7 @@ static void show(const struct control_event *event, void *context)
     struct listing *l = context;
     char when[32], node[12] = "-";
     struct tm civil;
-    if ((l->node && event->node != l->node) || l->seen++ < l->skip)
+    if ((l->node && (event->node != l->node || event->former)) || l->seen++ < l->skip)
         return;
     if (l->as_json) {
         control_event_json(event, l->follows ? &(struct json){.out = stdout} : &l->json);
@@ -51,7 +85,7 @@ static void show(const struct control_event *event, void *context)
     }
     strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S", gmtime_r(&(time_t){(time_t)(event->time_ms / 1000)}, &civil));
     if (event->node)
-        snprintf(node, sizeof node, "%u", event->node);
+        snprintf(node, sizeof node, event->former ? "(%u)" : "%u", event->node);
     printf("%s  %-8s %4s  %-22s %s\n", when, event->kind, node, event->actor[0] ? event->actor : "-", event->text);
 }
 

@@ -116,6 +116,8 @@ static int rotate(void)
     int status = ask(CLUSTER_KEY_LOOK, NULL);
     unsigned long before = generation();
     status = status ? status : ask(CLUSTER_KEY_ROTATE, NULL);
+    if (status == 0)
+        admin_action_record();
     while (status == 0 && under_way()) {
         if (strcmp(shown, text) != 0)
             fputs(text, stdout);

@@ -1,6 +1,5 @@
 #include "shoal.h"
 
-#include <control/events.h>
 #include <errno.h>
 #include <os/log.h>
 #include <stdarg.h>
@@ -97,12 +96,11 @@ int main(int argc, char **argv)
             continue;
         char *help[] = {"help", (char *)name, NULL};
         bool wants_help = argc == 2 && strcmp(argv[1], "--help") == 0;
-        char line[CONTROL_ACTION_BYTES]; /* commands rearrange their arguments */
-        const bool recorded = !wants_help && is_admin_action(argc, argv);
-        control_event_command_text(argc, argv, line);
+        if (!wants_help)
+            admin_action_note(argc, argv);
         int status = wants_help ? help_run(2, help) : commands[current].run(argc, argv);
-        if (recorded && status == 0)
-            control_event_report(shoal_cluster(), NULL, 0, line);
+        if (status == 0)
+            admin_action_record();
         if (fflush(stdout) == 0 && !ferror(stdout))
             return status;
         return errno == EPIPE ? 1 : fail("cannot write the output: %s", strerror(errno));

@@ -75,6 +75,16 @@ static bool is_admin(void)
     return !shoal_cluster_permits(shoal_cluster(), SHOAL_NEVER, &classes, prefix) && classes & CLUSTER_MAY_ADMIN;
 }
 
+static bool is_up(uint32_t node)
+{
+    static struct cluster_node nodes[NODES_MAX];
+    const uint32_t count = cluster_nodes_read(nodes, NODES_MAX);
+    for (const struct cluster_node *n = nodes; n < nodes + count; n++)
+        if (n->node == node)
+            return n->state == NODE_UP;
+    return false;
+}
+
 static int power(int argc, char **argv, enum cluster_power how)
 {
     struct options o = {0};
@@ -89,11 +99,15 @@ static int power(int argc, char **argv, enum cluster_power how)
         return fail("%s", control()->error);
     if (o.node && !o.force && control_node_spare(control(), node))
         return fail("%s; --force goes ahead", control()->error);
-    control_event_report_command(node, argc, argv);
+    const bool expected = !o.node || is_up(node); /* then the event comes first, since this node may end */
+    if (expected)
+        control_event_report_command(o.node || o.all ? node : CONTROL_THIS_NODE, argc, argv);
     if (o.all)
         return power_off_all();
     if (control_node_power(control(), node, how))
         return fail("%s", control()->error);
+    if (!expected)
+        control_event_report_command(node, argc, argv);
     while (!o.node) /* a script does not go on */
         pause();
     printf("node %u: %s\n", node, how == CLUSTER_POWER_REBOOT ? "rebooting" : "powering off");

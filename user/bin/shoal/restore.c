@@ -2,6 +2,7 @@
 #include "backup_file.h"
 #include "shoal.h"
 
+#include <abi/node.h>
 #include <abi/system_keys.h>
 #include <errno.h>
 #include <idl/cluster.h>
@@ -75,10 +76,12 @@ static err_t write_key(struct restore *r, const char *key, const void *value, si
     return err;
 }
 
-/* A running scheduler would not notice jobs that are written under it, so then its own stay. */
+/* This cluster keeps its own events and last lines. A running scheduler would not notice jobs that are written under
+ * it, so then its own stay too. */
 static bool is_left_out(const struct restore *r, const char *key)
 {
-    return starts_with(key, FS_PREFIX) || (r->scheduler_runs && starts_with(key, JOBS_PREFIX));
+    return starts_with(key, FS_PREFIX) || starts_with(key, NODE_KEY_PREFIX) ||
+           (r->scheduler_runs && starts_with(key, JOBS_PREFIX));
 }
 
 static const char *visit(void *context, const char *key, const void *value, size_t bytes)
@@ -130,6 +133,7 @@ static int restore(struct restore *r, FILE *file)
     }
     if (!cluster_handle() || (!r->force && require_new_cluster()) || raise_counters(r, &s))
         return 1;
+    admin_action_record();
     error = write_keys(r, file);
     if (error)
         return fail("the restore is incomplete: %s. Remove the cause and repeat it with --force", error);

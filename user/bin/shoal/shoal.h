@@ -52,8 +52,10 @@ err_t node_processes(uint32_t node, handle_t *service);
 /* departure.c: `nodes drain` and `nodes remove`. */
 command_run departure_run;
 
-/* events.c: whether this command goes into the events once it has succeeded. */
-bool is_admin_action(int argc, char **argv);
+/* events.c. An admin's command is noted before it runs, and recorded once: when it succeeds, or earlier if it has
+ * changed the cluster and can still fail or be interrupted. */
+void admin_action_note(int argc, char **argv);
+void admin_action_record(void);
 
 /* status.c */
 int list_services(bool as_json);

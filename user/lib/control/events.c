@@ -1,7 +1,7 @@
 /* Events are lines in a ring of cluster keys, so they outlast every node and need no /data.
  *
  *   page   "FORMAT NUMBER\n", then lines. It is in the key EVENT_PAGE_PREFIX (NUMBER modulo PAGES).
- *   line   "FORMAT\tTIME_MS\tKIND\tNODE\tACTOR\tTEXT\n"
+ *   line   "FORMAT\tTIME_MS\tKIND\tNODE NODE_ID\tACTOR\tTEXT\n"
  *
  * A writer reads its node's copy and writes at that revision. A page is closed when the longest line no longer fits,
  * and only then is the next one begun, so no page but the newest ever grows. */
@@ -11,6 +11,7 @@
 #include <control/events.h>
 #include <idl/node.h>
 #include <shoal/keys.h>
+#include <shoal/nodes.h>
 
 #define PAGES     64u
 #define REPORT_MS 3000u
@@ -72,8 +73,8 @@ static char *put_field(char *to, const char *text, size_t limit, char end)
 
 void control_event_encode(const struct control_event *event, char line[CONTROL_EVENT_BYTES])
 {
-    char *at = line + sprintf(line, "%u\t%llu\t%.15s\t%u\t", NODE_RECORD_FORMAT, (unsigned long long)event->time_ms,
-                              event->kind, event->node);
+    char *at = line + sprintf(line, "%u\t%llu\t%.15s\t%u %x\t", NODE_RECORD_FORMAT, (unsigned long long)event->time_ms,
+                              event->kind, event->node, event->node_id);
     at = put_field(at, event->actor, NODE_RECORD_ACTOR_MAX, '\t');
     *put_field(at, event->text, NODE_RECORD_TEXT_MAX, '\n') = 0;
 }
@@ -134,26 +135,46 @@ void control_event_report_command(uint32_t node, int argc, char *const *argv)
 
 static bool decode(char *line, struct control_event *event)
 {
-    char *fields[6];
+    char *fields[6], *id;
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
         fields[i] = strsep(&line, "\t");
     if (!fields[5] || strtoul(fields[0], NULL, 10) != NODE_RECORD_FORMAT)
         return false;
-    *event = (struct control_event){strtoull(fields[1], NULL, 10), fields[2], (uint32_t)strtoul(fields[3], NULL, 10),
-                                    fields[4], fields[5]};
+    const uint32_t node = (uint32_t)strtoul(fields[3], &id, 10);
+    *event = (struct control_event){.time_ms = strtoull(fields[1], NULL, 10),
+                                    .kind = fields[2],
+                                    .node = node,
+                                    .actor = fields[4],
+                                    .text = fields[5],
+                                    .node_id = (uint32_t)strtoul(id, NULL, 16)};
     return true;
 }
 
+static bool is_former(const struct control_event *event, const struct cluster_node *nodes, uint32_t count)
+{
+    for (const struct cluster_node *n = nodes; event->node_id && n < nodes + count; n++)
+        if (n->node == event->node)
+            return (uint32_t)n->node_id[0] != event->node_id;
+    return false;
+}
+
+/* The nodes are read after the page, so they include every node that it names. */
 static void visit_page(struct control *c, struct page *p, uint32_t offset, control_event_visit *visit, void *context)
 {
+    struct cluster_node nodes[NODES_MAX];
     struct control_event event;
+    uint32_t count = 0;
     char *line = p->text + (offset > p->start && offset <= p->bytes ? offset : p->start);
+    if (*line)
+        (void)shoal_nodes(c->cluster, os_deadline_ms(CALL_MS), nodes, NODES_MAX, &count);
     for (char *end; (end = strchr(line, '\n')); line = end + 1) {
         *end = 0;
-        if (decode(line, &event))
-            visit(&event, context);
-        else
+        if (!decode(line, &event)) {
             control_warn(c, "an event has a format that this release cannot read");
+            continue;
+        }
+        event.former = is_former(&event, nodes, count);
+        visit(&event, context);
     }
 }
 
@@ -196,10 +217,12 @@ void control_event_json(const struct control_event *event, void *json)
     json_object(json, NULL);
     json_uint(json, "time_ms", event->time_ms);
     json_string(json, "kind", event->kind);
-    if (event->node)
+    if (event->node && !event->former)
         json_uint(json, "node", event->node);
     else
         json_null(json, "node");
+    if (event->former)
+        json_uint(json, "former_node", event->node);
     json_string(json, "actor", event->actor[0] ? event->actor : NULL);
     json_string(json, "text", event->text);
     json_end(json);

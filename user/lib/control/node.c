@@ -1,9 +1,8 @@
-/* Calls to the node servers, and the lifecycle of nodes. */
+/* The clocks, last lines and names of nodes. */
 #include "private.h"
 
 #include <control/cluster.h>
 #include <control/node.h>
-#include <control/storage.h>
 #include <shoal/keys.h>
 #include <shoal/nodes.h>
 
@@ -97,14 +96,15 @@ err_t control_lines_store(handle_t cluster, const struct cluster_node *node, con
     return shoal_put(cluster, os_deadline_ms(CALL_MS), key, value, head + lines->bytes, revision, NULL);
 }
 
-static void take_if_newer(handle_t cluster, uint32_t holder, uint32_t node, struct control_lines *newest)
+static void take_if_newer(handle_t cluster, uint32_t holder, const struct cluster_node *node,
+                          struct control_lines *newest)
 {
     struct control_lines held;
     handle_t server;
     if (cluster_node_service(cluster, os_deadline_ms(ANSWER_MS), holder, NODE_OFFER, &server))
         return;
-    if (!node_last_lines(server, os_deadline_ms(ANSWER_MS), node, &held.time_ms, held.text, sizeof held.text,
-                         &held.bytes) &&
+    if (!node_last_lines(server, os_deadline_ms(ANSWER_MS), node->node, node->node_id[0], &held.time_ms, held.text,
+                         sizeof held.text, &held.bytes) &&
         held.time_ms > newest->time_ms)
         *newest = held;
     os_handle_close(server);
@@ -116,16 +116,18 @@ err_t control_lines_newest(struct control *c, uint32_t node, struct control_line
     uint32_t count = 0;
     out->time_ms = 0;
     (void)shoal_nodes(c->cluster, c->deadline, nodes, NODES_MAX, &count);
-    for (uint32_t i = 0; i < count; i++)
-        if (nodes[i].node == node)
-            control_lines_stored(c->cluster, &nodes[i], out);
-    for (uint32_t i = 0; i < count; i++)
-        if (nodes[i].node != node && nodes[i].state == NODE_UP)
-            take_if_newer(c->cluster, nodes[i].node, node, out);
+    for (const struct cluster_node *lost = nodes; lost < nodes + count; lost++) {
+        if (lost->node != node)
+            continue;
+        control_lines_stored(c->cluster, lost, out);
+        for (const struct cluster_node *holder = nodes; holder < nodes + count; holder++)
+            if (holder != lost && holder->state == NODE_UP)
+                take_if_newer(c->cluster, holder->node, lost, out);
+    }
     return out->time_ms ? E_OK : control_fail(c, E_NOT_FOUND, "no lines of node %u were kept", node);
 }
 
-/* ---- lifecycle ---- */
+/* ---- names ---- */
 
 err_t control_node_rename(struct control *c, uint32_t node, const char *name)
 {
@@ -148,38 +150,4 @@ err_t control_node_rename(struct control *c, uint32_t node, const char *name)
     if (err == E_NOT_FOUND)
         return control_fail(c, err, "%u: there is no such node; `nodes` lists them", node);
     return err ? control_fail(c, err, "%u: %s", node, control_error_text(c->cluster, err, text)) : E_OK;
-}
-
-/* A cluster that has no quorum, or only this node, has nothing to lose. */
-err_t control_node_spare(struct control *c, uint32_t node)
-{
-    struct cluster_node nodes[NODES_MAX];
-    struct cluster_status status;
-    uint32_t count = 0, voters = 0, left = 0;
-    bool up = false;
-    if (shoal_cluster_status(c->cluster, c->deadline, &status) || !status.quorum ||
-        shoal_nodes(c->cluster, c->deadline, nodes, NODES_MAX, &count) || count < 2)
-        return E_OK;
-    for (const struct cluster_node *n = nodes; n < nodes + count; n++) {
-        voters += n->voter;
-        left += n->voter && n->node != node && n->state == NODE_UP && !n->log_failing;
-        up |= n->node == node && n->state == NODE_UP;
-    }
-    if (up && left <= voters / 2)
-        return control_fail(c, E_CONFLICT, "without node %u, only %u of %u voters are up and the cluster stops", node,
-                            left, voters);
-    return up ? control_storage_keep(c, node) : E_OK;
-}
-
-err_t control_node_power(struct control *c, uint32_t node, enum cluster_power how)
-{
-    char text[CONTROL_TEXT_BYTES];
-    err_t err = cluster_power(c->cluster, deadline_in(c, CALL_MS), node, how);
-    if (err == E_NOT_SUPPORTED && how == CLUSTER_POWER_REBOOT) /* release 0.2 can reboot, without stopping its work */
-        err = cluster_reboot(c->cluster, deadline_in(c, CALL_MS), node);
-    if (err == E_NOT_SUPPORTED)
-        return control_fail(c, E_CONFLICT, "node %u runs an older release; run the command on that node", node);
-    if (err == E_NOT_DELIVERED)
-        return control_fail(c, err, "node %u is down, cut off or no member; see `nodes`", node);
-    return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
 }

@@ -251,6 +251,16 @@ err_t clock_handle_read(struct request *r, const struct node_clock_in *in, struc
     return E_OK;
 }
 
+/* Blocks. The leader's server counts too: this node would return to the leader's time. */
+static bool is_bound_to_ntp(const struct cluster_status *status)
+{
+    struct control_clock c;
+    if (own.source == CLOCK_SOURCE_NTP && shoal_now_ns() - own.read_ns <= NTP_VALID_NS)
+        return true;
+    return status->leader && status->leader != status->node &&
+           !control_clock_read(shoal_cluster(), status->leader, 1, &c) && c.source == CLOCK_SOURCE_NTP;
+}
+
 /* Blocks for the commit. No other node can read this clock between the key's change and the step. */
 err_t clock_handle_set(struct request *r, const struct node_set_time_in *in, struct node_set_time_out *out)
 {
@@ -262,9 +272,9 @@ err_t clock_handle_set(struct request *r, const struct node_set_time_in *in, str
         return E_NO_RIGHT;
     if (in->time_ns >= YEAR_2100_NS)
         return E_RANGE;
-    if (own.source == CLOCK_SOURCE_NTP && shoal_now_ns() - own.read_ns <= NTP_VALID_NS)
-        return E_BUSY;
     err_t err = shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status);
+    if (!err && is_bound_to_ntp(&status))
+        return E_BUSY;
     if (!err && status.role)
         err = can_commit(&status) ? shoal_put(shoal_cluster(), os_deadline_ms(ANSWER_MS), CLOCK_KEY, format,
                                               sizeof format, SHOAL_ANY_REVISION, &generation)

@@ -2,7 +2,7 @@
 #include "server.h"
 
 struct kept {
-    uint64_t boot;
+    uint64_t id, boot; /* the id tells a removed node from the next one with its number */
     bool stored;
     struct control_lines lines;
 };
@@ -18,7 +18,7 @@ err_t kept_handle_keep(struct request *r, const struct node_keep_lines_in *in, s
     struct kept *next = malloc(sizeof *next), **slot = &current[r->sender_node - 1];
     if (!next)
         return E_NO_MEMORY;
-    *next = (struct kept){in->boot, false, {os_clock(CLOCK_ID_REALTIME_NS) / 1000000, in->text_length, ""}};
+    *next = (struct kept){in->id, in->boot, false, {os_clock(CLOCK_ID_REALTIME_NS) / 1000000, in->text_length, ""}};
     memcpy(next->lines.text, in->text, in->text_length);
     os_mutex_lock(&lock);
     if (*slot && (*slot)->boot != in->boot && !(*slot)->stored) {
@@ -37,11 +37,12 @@ err_t kept_handle_read(struct request *r, const struct node_last_lines_in *in, s
     static struct control_lines copy;
     os_mutex_lock(&lock);
     const struct kept *kept = in->node >= 1 && in->node <= NODES_MAX ? current[in->node - 1] : NULL;
-    if (kept)
+    const bool found = kept && kept->id == in->id;
+    if (found)
         copy = kept->lines;
     os_mutex_unlock(&lock);
     *out = (struct node_last_lines_out){.time_ms = copy.time_ms, .text = copy.text, .text_length = copy.bytes};
-    return kept ? E_OK : E_NOT_FOUND;
+    return found ? E_OK : E_NOT_FOUND;
 }
 
 /* A boot that the tables do not know yet is no ended one, so only a node that is away, or a later boot's lines, count.
@@ -50,7 +51,7 @@ static void store(const struct cluster_node *node, struct kept **slot, bool is_o
 {
     struct kept copy;
     os_mutex_lock(&lock);
-    const bool due = *slot && !(*slot)->stored && is_over;
+    const bool due = *slot && (*slot)->id == node->node_id[0] && !(*slot)->stored && is_over;
     if (due)
         copy = **slot;
     os_mutex_unlock(&lock);
@@ -62,24 +63,10 @@ static void store(const struct cluster_node *node, struct kept **slot, bool is_o
     os_mutex_unlock(&lock);
 }
 
-/* The next node with a removed node's number must not be taken for it. */
-static void forget(uint32_t node)
-{
-    os_mutex_lock(&lock);
-    free(current[node - 1]);
-    free(ended[node - 1]);
-    current[node - 1] = ended[node - 1] = NULL;
-    os_mutex_unlock(&lock);
-}
-
 void kept_lines_review(const struct view *view)
 {
-    for (const struct cluster_node *n = view->nodes; n < view->nodes + view->count; n++) {
-        if (can_commit(&view->status)) {
-            store(n, &ended[n->node - 1], true);
-            store(n, &current[n->node - 1], n->state != MEMBER_UP);
-        }
-        if (n->state == MEMBER_REMOVED)
-            forget(n->node);
+    for (const struct cluster_node *n = view->nodes; can_commit(&view->status) && n < view->nodes + view->count; n++) {
+        store(n, &ended[n->node - 1], true);
+        store(n, &current[n->node - 1], n->state != MEMBER_UP);
     }
 }

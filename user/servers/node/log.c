@@ -15,7 +15,7 @@ static struct {
         uint32_t node;
         uint64_t boot;
     } holders[HOLDERS];
-    uint64_t own_boot;
+    uint64_t own_id, own_boot;
 } own;
 
 static uint32_t read_log(uint64_t position, char *to, size_t bytes, uint64_t *next_out)
@@ -56,6 +56,7 @@ void log_review_holders(const struct view *view)
     os_mutex_lock(&own.lock);
     const bool changed = memcmp(own.holders, next, sizeof next) != 0;
     memcpy(own.holders, next, sizeof next);
+    own.own_id = view->status.node_id[0];
     own.own_boot = view->status.boot_id[0];
     os_mutex_unlock(&own.lock);
     if (changed)
@@ -76,7 +77,8 @@ static void send_end(void)
         os_mutex_unlock(&own.lock);
         if (!node || cluster_node_service(shoal_cluster(), os_deadline_ms(500), node, NODE_SERVERS_OFFER, &server))
             continue;
-        (void)node_keep_lines(server, os_deadline_ms(500), own.own_boot, start, (uint32_t)(text + bytes - start));
+        (void)node_keep_lines(server, os_deadline_ms(500), own.own_id, own.own_boot, start,
+                              (uint32_t)(text + bytes - start));
         os_handle_close(server);
     }
 }

@@ -15,11 +15,11 @@ struct observed {
     uint32_t format, level, epoch, leader;
     uint64_t term;
     struct member {
-        uint32_t id, boot, image;
+        uint32_t id, boot, image, log; /* log: the last one that was on a disk */
         uint8_t state, voter, log_failing, name_refused;
     } members[NODES_MAX];
 };
-_Static_assert(sizeof(struct observed) == 24 + 16 * NODES_MAX, "a stored format");
+_Static_assert(sizeof(struct observed) == 24 + 20 * NODES_MAX, "a stored format");
 
 static void compare_presence(const struct cluster_node *n, const struct member *was, const struct member *is)
 {
@@ -45,6 +45,7 @@ static void compare_member(const struct cluster_node *n, const struct cluster_ve
     const struct member is = {.id = (uint32_t)n->node_id[0],
                               .boot = (uint32_t)n->boot_id[0],
                               .image = version && version->image ? version->image : was.image,
+                              .log = n->durable ? (uint32_t)n->log_id[0] : was.log,
                               .state = (uint8_t)n->state,
                               .voter = (uint8_t)n->voter,
                               .log_failing = up ? (uint8_t)n->log_failing : was.log_failing,
@@ -55,6 +56,8 @@ static void compare_member(const struct cluster_node *n, const struct cluster_ve
         return; /* it is heard, but the tables do not say yet whether it has rebooted */
     if (is.name_refused && !was.name_refused)
         event_add("join", n->node, "%s: %s", n->name, n->note);
+    if (was.log && is.log != was.log && is.boot != was.boot)
+        event_add("disk", n->node, "%s has a new log: its disk was replaced, or `raft wipe` ran there", n->name);
     if (was.image && is.image != was.image)
         event_add("upgrade", n->node, "%s now runs %s", n->name, control_version_text(version, text));
     if (is.voter != was.voter && is.state != MEMBER_REMOVED)
@@ -151,6 +154,8 @@ void observe_log_line(const char *text)
     } else if (begins(text, "supervisor: ") && crashed && shoal_now_ns() >= quiet_until_ns) {
         quiet_until_ns = shoal_now_ns() + REPEAT_NS;
         event_add("crash", THIS_NODE, "%s", text + strlen("supervisor: "));
+    } else if (begins(text, "power: the power button was pressed")) {
+        event_add("power", THIS_NODE, "the power button was pressed");
     } else if (begins(text, "cluster: the log disk fails")) {
         failing_since_ns = shoal_now_ns();
     } else if (begins(text, "cluster: the log disk works again") && failing_since_ns) {

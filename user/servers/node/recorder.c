@@ -64,7 +64,8 @@ err_t recorder_handle_record(struct request *r, const struct node_record_in *in,
 {
     if (!is_admin(in->authority))
         return E_NO_RIGHT;
-    return enqueue("admin", in->node <= NODES_MAX ? in->node : 0, in->actor, in->text, r) ? REPLY_LATER : E_FULL;
+    return enqueue("admin", in->node <= NODES_MAX ? in->node : THIS_NODE, in->actor, in->text, r) ? REPLY_LATER
+                                                                                                  : E_FULL;
 }
 
 static void release_caller(struct pending *p)
@@ -85,8 +86,17 @@ static void release_callers(void)
 static void encode(struct pending *p, uint32_t own_node)
 {
     char message[CONTROL_EVENT_BYTES];
-    const struct control_event event = {(os_clock(CLOCK_ID_REALTIME_NS) - (shoal_now_ns() - p->at_ns)) / 1000000,
-                                        p->kind, p->node == THIS_NODE ? own_node : p->node, p->actor, p->text};
+    struct view view;
+    view_read(&view);
+    const uint32_t node = p->node == THIS_NODE ? own_node : p->node;
+    const struct cluster_node *row = view_node(&view, node);
+    const struct control_event event = {.time_ms =
+                                            (os_clock(CLOCK_ID_REALTIME_NS) - (shoal_now_ns() - p->at_ns)) / 1000000,
+                                        .kind = p->kind,
+                                        .node = node,
+                                        .actor = p->actor,
+                                        .text = p->text,
+                                        .node_id = row ? (uint32_t)row->node_id[0] : 0};
     control_event_encode(&event, p->line);
     snprintf(message, sizeof message, "kind=%s node=%u actor=%s %s", event.kind, event.node,
              event.actor[0] ? event.actor : "-", event.text);

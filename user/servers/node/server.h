@@ -48,7 +48,7 @@ err_t clock_handle_set(struct request *r, const struct node_set_time_in *in, str
 void recorder_init(void);
 void recorder_thread(void);
 void event_add(const char *kind, uint32_t node, const char *format, ...) __attribute__((format(printf, 3, 4)));
-#define THIS_NODE UINT32_MAX /* for event_add(), also before the node has a number */
+#define THIS_NODE CONTROL_THIS_NODE
 /* Blocks. Returns whether no event is left. */
 bool events_flush(void);
 err_t recorder_handle_record(struct request *r, const struct node_record_in *in, struct node_record_out *out);

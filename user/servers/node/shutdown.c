@@ -1,31 +1,36 @@
 /* Stops this node's work and then ends the node. Every step has a time limit, and a step that fails is skipped.
  *
  *   1. The job server terminates its tasks and stores their logs. They count as lost with the node.
- *   2. Other programs get SIGTERM, and SIGKILL if they stay. Closing their files commits their writes.
- *   3. In a shutdown of all nodes, this one stays a voter and a replica until the others have come this far. Otherwise
+ *   2. Other programs get SIGTERM, and SIGKILL if they stay.
+ *   3. The file server commits what they wrote and did not sync.
+ *   4. In a shutdown of all nodes, this one stays a voter and a replica until the others have come this far. Otherwise
  *      a leader hands over. */
 #include "server.h"
 
 #include <abi/posix.h>
 #include <abi/process.h>
+#include <idl/fs.h>
 #include <idl/jobs.h>
 #include <idl/process.h>
 #include <os/spawn.h>
+#include <shoal/fd.h>
 #include <signal.h>
 
 #define TASKS_MS    40000u
 #define PROGRAMS_MS 10000u
-#define SHELLS_MS   2000u  /* for a trap. An interactive shell ignores the signal */
-#define OTHERS_MS   55000u /* from the beginning. With the other limits, this stays below the kernel's 90 s */
+#define SHELLS_MS   2000u /* for a trap. An interactive shell ignores the signal */
+#define FILES_MS    15000u
+#define OTHERS_MS   70000u /* from the beginning. With the other limits, this stays below the kernel's 90 s */
 #define ANSWER_US   300000 /* for the command that asked to return */
 #define LINGER_US   700000 /* for the other nodes to see that this one has stopped */
 #define POLL_US     100000
 
-static _Atomic bool stopped;
+static _Atomic bool leaving, stopped;
 
 err_t shutdown_handle_stopped(struct request *r, const struct node_stopped_in *in, struct node_stopped_out *out)
 {
     out->stopped = stopped;
+    out->leaving = leaving;
     return E_OK;
 }
 
@@ -85,16 +90,21 @@ static void stop_programs(void)
     os_handle_close(processes);
 }
 
+static void commit_files(void)
+{
+    handle_t files;
+    if (shoal_data_service(&files))
+        return;
+    if (fs_sync(files, os_deadline_ms(FILES_MS)))
+        event_add("power", THIS_NODE, "the last writes to /data could not be committed");
+    os_handle_close(files);
+}
+
 /* A node that does not answer has gone already. */
 static bool has_stopped(uint32_t node)
 {
-    handle_t server;
-    bool answer = true;
-    if (cluster_node_service(shoal_cluster(), os_deadline_ms(ANSWER_MS), node, NODE_OFFER, &server))
-        return true;
-    const err_t err = node_stopped(server, os_deadline_ms(ANSWER_MS), &answer);
-    os_handle_close(server);
-    return err || answer;
+    struct control_shutdown progress;
+    return control_shutdown_read(shoal_cluster(), node, &progress) || progress.stopped;
 }
 
 static void await_others(const struct view *view, uint64_t deadline)
@@ -116,6 +126,15 @@ static void hand_over(const struct view *view)
             return;
 }
 
+/* A power-off can replace a reboot that has begun. */
+static uint32_t latest_request(uint32_t *how)
+{
+    uint32_t latest;
+    if (!cluster_power_next(shoal_cluster(), os_deadline_ms(ANSWER_MS), &latest))
+        *how = latest;
+    return *how;
+}
+
 void shutdown_thread(void)
 {
     struct view view;
@@ -123,12 +142,14 @@ void shutdown_thread(void)
     while (cluster_power_next(shoal_cluster(), DEADLINE_NEVER, &how))
         sleep(1);
     const uint64_t deadline = os_deadline_ms(OTHERS_MS);
-    const bool reboots = how == CLUSTER_POWER_REBOOT;
-    os_log("node: stopping all work for a %s", reboots ? "reboot" : "power-off");
-    usleep(ANSWER_US);
+    leaving = true;
+    os_log("node: stopping all work for a %s", how == CLUSTER_POWER_REBOOT ? "reboot" : "power-off");
     stop_tasks();
+    usleep(ANSWER_US);
     stop_programs();
-    event_add("power", THIS_NODE, "the node has stopped its work and %s", reboots ? "reboots" : "powers off");
+    commit_files();
+    event_add("power", THIS_NODE, "the node has stopped its work and %s",
+              latest_request(&how) == CLUSTER_POWER_REBOOT ? "reboots" : "powers off");
     events_flush();
     stopped = true;
     view_read(&view);
@@ -136,5 +157,6 @@ void shutdown_thread(void)
         await_others(&view, deadline);
     else if (view.status.role == ROLE_LEADER)
         hand_over(&view);
-    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, reboots, 0, 0, 0);
+    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, latest_request(&how) == CLUSTER_POWER_REBOOT, 0, 0,
+               0);
 }

@@ -7,6 +7,7 @@
 
 #include <os/log.h>
 #include <pthread.h>
+#include <shoal/nodes.h>
 #include <string.h>
 
 enum { REQUESTS_PER_SECOND = 500, FAILURES_PER_SECOND = 2, FAILURES_BURST = 20, PEER_BUCKETS = 251 };
@@ -161,9 +162,12 @@ static void record_admin_action(const struct exchange *x, const struct route *r)
     if (x->error[0] || x->who.role != ROLE_ADMIN || (strcmp(r->method, "GET") == 0 && r->handle != api_backup))
         return;
     snprintf(text, sizeof text, "%s %.200s", r->method, x->url);
+    uint32_t node = 0;
+    if (strncmp(r->pattern, prefixes[0], strlen(prefixes[0])) == 0)
+        (void)shoal_node_number(x->cluster, shoal_in_ms(CONTROL_LIMIT_MS), x->name, &node);
     for (size_t i = 0; i < COUNT_OF(prefixes); i++)
         if (strncmp(r->pattern, prefixes[i], strlen(prefixes[i])) == 0)
-            control_event_report(x->cluster, actor_text(x->who.name, x->peer, actor), 0, text);
+            control_event_report(x->cluster, actor_text(x->who.name, x->peer, actor), node, text);
 }
 
 static void follow(struct exchange *x, const struct route *r)

@@ -11,7 +11,11 @@ struct control_event {
     uint32_t node;     /* 0: it concerns none */
     const char *actor; /* empty: the system */
     const char *text;
+    uint32_t node_id; /* the low bits of that node's id; 0: unknown */
+    bool former;      /* when read: the node was removed, and another one has its number */
 };
+
+#define CONTROL_THIS_NODE UINT32_MAX /* for a report, also before the node has a number */
 
 /* Start with a zeroed one. */
 struct control_event_cursor {
