@@ -36,6 +36,16 @@ class Service:
             return "proxy DHCP: the existing server assigns the addresses"
         return "DHCP server for " + ", ".join(f"{low} to {high}" for low, high in network.pool(self.own))
 
+    def address_doubt(self, address: str) -> str:
+        """Why a machine's fixed address may not work, or an empty string."""
+        ip = IPv4Interface(address).ip
+        if ip == self.own.ip:
+            return f"{ip} is the address of this server"
+        if ip not in self.own.network:
+            return f"{ip} is outside this server's subnet {self.own.network}; nodes in other subnets need `peers`"
+        leased = not self.proxy and any(low <= ip <= high for low, high in network.pool(self.own))
+        return f"this server can lease {ip} to another machine; it is the {self.describe()}" if leased else ""
+
     def _proxy_options(self) -> list[str]:
         return [f"--dhcp-range={self.own.network.network_address},proxy,{self.own.netmask}",
                 f"--pxe-service={BIOS},Shoal,{BIOS_NOTICE}", *(f"--pxe-service={arch},Shoal,{LOADER}" for arch in UEFI)]

@@ -39,6 +39,7 @@ class Registry:
         self.progress: dict[str, str] = {}  # by node name
         self.macs: dict[str, str] = {}  # by machine id
         self.tickets = itertools.count(1)
+        self.address_doubt: Callable[[str], str] = lambda address: ""  # why a fixed address may not work
 
     def answer(self, request: Request, address: str) -> Answer:
         self._forget_silent()
@@ -93,7 +94,8 @@ class Registry:
                    for key in (str(applicant.ticket), f"#{applicant.ticket}", applicant.request.mac)}
         known = {key: machine for machine in self.state.numbers for key in (machine, self.macs.get(machine, machine))}
         names = {self._name(machine): machine for machine in self.state.numbers}
-        if found := names.get(word) or (waiting | known).get(word.lower()):
+        if found := names.get(word) or (waiting | known).get(word.lower()) or (waiting | known).get(
+                word.lower().replace("-", ":")):
             return found
         raise PxeError(f"there is no machine {word}; `list` shows all machines")
 
@@ -109,6 +111,8 @@ class Registry:
         self._check_unique(machine, own)
         self.state.settings[machine] = own
         self.state.save()
+        if "address" in changes and own.get("address", "dhcp") != "dhcp" and (doubt := self.address_doubt(own["address"])):
+            warnings.append(f"warning: {doubt}")
         for warning in warnings:
             self.say(warning)
         label = self._name(machine) if machine in self.state.numbers else machine
@@ -140,10 +144,10 @@ class Registry:
 
     def table(self) -> list[str]:
         names = {machine: self._name(machine) for machine in self.state.numbers}
-        rows = [f"{name:8} {self.macs.get(machine, machine)}  {self.progress.get(name, 'no boot seen in this run')}"
-                + (f"  [{own}]" if (own := self._own_text(machine)) else "")
+        rows = [(machine, f"{name:8} {self.macs.get(machine, machine)}  {self.progress.get(name, 'no boot seen in this run')}")
                 for machine, name in names.items()]
-        return rows + [f"{applicant}: waiting for approval" for applicant in self.waiting()]
+        rows += [(applicant.request.machine_id, f"{applicant}: waiting for approval") for applicant in self.waiting()]
+        return [row + (f"  [{own}]" if (own := self._own_text(machine)) else "") for machine, row in rows]
 
     def _arrive(self, request: Request, address: str) -> Applicant:
         ours = request.proves(self.state.cluster_key)

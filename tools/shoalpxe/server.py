@@ -27,7 +27,9 @@ def open_registry(service: dnsmasq.Service, files: BootFiles, folder: Path, by_h
     state = State(folder, files.build)
     files.added = {"enrol": f"{service.own.ip}:{service.http_port}", "enrol_key": protocol.public_bytes(state.identity).hex()}
     say(f"the cluster key and the list of machines are in {folder}; back it up and keep it private")
-    return Registry(state, lambda: files.settings, say)
+    registry = Registry(state, lambda: files.settings, say)
+    registry.address_doubt = service.address_doubt
+    return registry
 
 
 def read_commands(endpoints: Endpoints, registry: Registry) -> None:

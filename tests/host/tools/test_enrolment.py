@@ -9,7 +9,7 @@ import pytest
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from shoalcluster import paths
-from shoalpxe import PxeError, console, network, protocol, remote
+from shoalpxe import PxeError, console, dnsmasq, network, protocol, remote
 from shoalpxe.protocol import Verdict
 from shoalpxe.registry import Registry
 from shoalpxe.state import State
@@ -137,6 +137,17 @@ def test_a_machine_has_settings_of_its_own(server, tmp_path):
     assert settings_of(server, 1).items() >= {"node": "Web", "failure_domain": "rack1", "labels": "gpu=yes,ssd=no"}.items()
     assert "address" not in settings_of(server, 1)
     assert settings_of(server, 2)["node"] == "db" and "failure_domain" not in settings_of(server, 2)
+
+
+def test_a_doubtful_address_warns(server):
+    server.registry.address_doubt = dnsmasq.Service("eth0", ipaddress.IPv4Interface("192.0.2.1/24"), 7480, False).address_doubt
+    server.boot(1)
+    causes = {"192.0.2.1": "this server", "192.0.2.200": "can lease", "10.0.0.5": "outside", "192.0.2.9": ""}
+    for address, cause in causes.items():
+        server.said.clear()
+        server.type(f"set 01-01-01-01-01-01 address={address}/24")
+        assert len(server.said) == 1 + bool(cause) and cause in server.said[0]
+    assert server.type("list").endswith("waiting for approval  [address=192.0.2.9/24]")
 
 
 def test_a_new_mainboard_takes_over(server):
