@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static int usage(void)
@@ -67,6 +68,16 @@ static int move(int from, int to, const char *what)
     return bytes > 0;
 }
 
+/* The other side has only ended its half. A file has an end, so the rest of it is sent. */
+static int finish_sending(int fd)
+{
+    struct stat input;
+    int more = fstat(0, &input) == 0 && S_ISREG(input.st_mode);
+    while (more > 0)
+        more = move(0, fd, "sending");
+    return more != 0;
+}
+
 static int join(int fd)
 {
     struct pollfd polls[2] = {{.fd = fd, .events = POLLIN}, {.fd = 0, .events = POLLIN}};
@@ -77,7 +88,7 @@ static int join(int fd)
         if (polls[0].revents) {
             more = move(fd, 1, "receiving");
             if (more <= 0)
-                return more != 0;
+                return more != 0 || (polls[1].fd == 0 && finish_sending(fd));
         }
         if (polls[1].revents) {
             more = move(0, fd, "sending");

@@ -74,6 +74,8 @@ def test_standard_input_is_forwarded_both_ways(cluster):
     assert through(ssh(cluster, "-W", "localhost:7001"), DATA[::-1]) == DATA
     cluster.wait_until(lambda: cluster.exec(1, "test -e /tmp/done").status == 0, "nc ends", HANG_S)
     assert cluster.ssh(1, "cat /tmp/up").stdout == DATA[::-1]
+    listen(cluster, 7003, "</tmp/down")
+    assert through(ssh(cluster, "-W", "localhost:7003")) == DATA
     assert b"onnection refused" in run(*ssh(cluster, "-v", "-W", "127.0.0.1:7002")).stderr
 
 
