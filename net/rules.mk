@@ -7,6 +7,7 @@ LWIP_SOURCES := $(LWIP_CORE:%=$(LWIP)/src/core/%.c) $(LWIP)/src/netif/ethernet.c
 LWIP_FLAGS := $(WHOLE) -isystem net/port/include -isystem $(LWIP)/src/include
 LWIP_FLAGS_timeouts := -DLWIP_IPV6_MLD=0
 LWIP_FLAGS_dhcp := -Ddns_setserver=resolve_dhcp_server
+LWIP_FLAGS_sntp := -Dpbuf_get_at=ntp_header_byte
 LWIP_OBJS := $(LWIP_SOURCES:$(LWIP)/%.c=$(USER)/lwip/%.o)
 
 $(LWIP_SOURCES): $(LWIP).stamp ;

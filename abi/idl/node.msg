@@ -8,7 +8,7 @@ op clock 1 "This node's time. source: enum clock_source of abi/node.h. reference
   out u64 age_ns
   out u64 generation
 
-op set_time 2 "Set the time of the cluster, or of a node outside one. E_BUSY: it or its leader follows an NTP server. Needs the class admin"
+op set_time 2 "Set the time of the cluster, or of a node outside one. E_BUSY: a node follows an NTP server. Needs the class admin"
   in  u64 time_ns
   in  handle authority
   fail E_NO_RIGHT, E_BUSY, E_RANGE, E_NOT_DELIVERED

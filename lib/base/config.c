@@ -248,9 +248,12 @@ static bool is_numeric(struct piece s)
     return true;
 }
 
+/* Words that people write for a switch, or copy from ntp.conf, are not taken for names. */
 static bool good_host(struct piece s, const char *detail)
 {
     struct piece rest = s, label;
+    if (is_choice(s, "off|on|no|yes|false|true|none|auto|default|dhcp|server|pool|iburst|prefer|0.0.0.0"))
+        return false;
     if (is_numeric(s))
         return is_ipv4(s);
     while (next_piece(&rest, ".", &label))
@@ -308,9 +311,9 @@ static bool is_good(const struct key *k, struct piece s)
     case CONFIG_NAME:
         return is_made_of(s, "._-/") && s.n <= NAME_MAX;
     case CONFIG_HOSTS:
-        return is_hosts(s);
+        return equal(s, "off") || is_hosts(s);
     case CONFIG_HOST_PORT:
-        return is_host_port(s);
+        return equal(s, "off") || is_host_port(s);
     case CONFIG_LABELS:
         return s.n <= LABELS_MAX && is_list(s, ", ", good_label, "");
     case CONFIG_CHOICE:

@@ -4,6 +4,7 @@
 
 #include <idl/net.h>
 #include <lwip/apps/sntp.h>
+#include <os/log.h>
 #include <os/setting.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -19,6 +20,21 @@ unsigned ntp_now(unsigned *fraction_out)
     const uint64_t ns = os_clock(CLOCK_ID_MONOTONIC_NS) + offset_ns;
     *fraction_out = (unsigned)((ns % SECOND_NS << 32) / SECOND_NS);
     return (unsigned)(ns / SECOND_NS) + SECONDS_1970;
+}
+
+/* lwIP believes a server that says it has no time, and asks the next one without a pause after a refusal (stratum 0).
+ * Both answers are given no valid mode here, so they count as silence. */
+uint8_t ntp_header_byte(const struct pbuf *answer, uint16_t offset)
+{
+    enum { LEAP_SHIFT = 6, LEAP_UNSYNCHRONIZED = 3, STRATUM_MAX = 15 };
+    static bool was_usable = true;
+    const uint8_t stratum = pbuf_get_at(answer, 1);
+    const bool usable =
+        pbuf_get_at(answer, 0) >> LEAP_SHIFT != LEAP_UNSYNCHRONIZED && stratum && stratum <= STRATUM_MAX;
+    if (was_usable && !usable)
+        os_log("ntp: ignoring a server that is not synchronized or refuses this node");
+    was_usable = usable;
+    return usable ? pbuf_get_at(answer, offset) : 0;
 }
 
 static void ask_again(void *unused)

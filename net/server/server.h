@@ -58,7 +58,8 @@ const char *conflict_report(void); /* to append to the state; empty if there is 
 /* ---- ntp.c ---- */
 struct net_time_in;
 struct net_time_out;
-void ntp_configure(void); /* before DHCP starts */
+uint8_t ntp_header_byte(const struct pbuf *answer, uint16_t offset); /* for lwIP's client */
+void ntp_configure(void);                                            /* before DHCP starts */
 err_t ntp_handle_time(struct request *r, const struct net_time_in *in, struct net_time_out *out);
 
 /* ---- ping.c, resolve.c ---- */

@@ -212,7 +212,7 @@ def command_add(options: argparse.Namespace) -> int:
 def add_add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-n", type=int, default=1, help="how many nodes (1)")
     parser.add_argument("--mem", type=int, help="memory in MiB (as the first nodes)")
-    parser.add_argument("--smp", help="CPUs (as the first nodes)")
+    parser.add_argument("--smp", type=preflight.cpu_count, help="CPUs (as the first nodes)")
     parser.add_argument("--conf", action="append", default=[], metavar="'key = value'", help="one more line of shoal.conf")
     parser.add_argument("--diskless", action="store_true", help="without a disk")
     parser.add_argument("--limit", type=float, default=READY_LIMIT_S, help="seconds to wait for each node")
@@ -449,7 +449,7 @@ def add_up_options(parser):
     parser.add_argument("-n", type=int, default=3, help="how many nodes (3)")
     parser.add_argument("--boot", default="uefi", choices=("uefi", "pxe", "pvh"), help="boot method (uefi)")
     parser.add_argument("--mem", type=int, default=128, help="memory per node in MiB (128)")
-    parser.add_argument("--smp", default="1", help="CPUs per node (1)")
+    parser.add_argument("--smp", type=preflight.cpu_count, default="1", help="CPUs per node (1)")
     parser.add_argument("--accel", default="auto", choices=("auto", "kvm", "tcg"), help="accelerator; auto uses KVM if a probe boots under it")
     parser.add_argument("--seed", type=int, help="seed for frame loss and torn writes")
     parser.add_argument("--conf", action="append", default=[], metavar="'[N:]key = value'",

@@ -20,7 +20,7 @@ from .remote import RemoteAccess
 DEFAULTS = {"nodes": 3, "boot": "pvh", "mem": 128, "smp": "1", "cpu": "max", "accel": "auto", "diskless": [], "conf": [],
             "capture": None, "logs": None, "node_settings": {}, "tftp": None, "direct": False,
             "nic": "virtio", "disk_model": "virtio", "disk_size": None, "partition": True, "keep": False, "mtu": None,
-            "outbound": False, "ntp_offset_s": None}
+            "outbound": False, "ntp_offset_s": None, "ntp_synchronized": True}
 KEY_BYTES = 32
 COMMAND_LIMIT_S = 60.0
 

@@ -23,6 +23,7 @@ class Gateway:
         if "dns" in settings:
             self.dhcp.servers[dhcp.OPTION_DNS] = packets.ip_bytes(settings["dns"])
         self.ntp_offset_s = settings.get("ntp_offset_s")  # of the time that it serves, from the host's; None: it serves none
+        self.ntp_synchronized = settings.get("ntp_synchronized", True)
         if self.ntp_offset_s is not None:
             self.dhcp.servers[dhcp.OPTION_NTP] = self.address
         self.tftp = tftp.TftpServer(settings.get("files", {}), settings.get("mtu"))
@@ -68,7 +69,7 @@ class Gateway:
         if packet.destination != self.address:
             return []
         if datagram.port == ntp.PORT and self.ntp_offset_s is not None:
-            answer = ntp.answer(datagram.data, time.time() + self.ntp_offset_s)
+            answer = ntp.answer(datagram.data, time.time() + self.ntp_offset_s, self.ntp_synchronized)
             return [self.ip_frame(mac, packets.udp(self.address, ntp.PORT, packet.source, datagram.source_port, answer))
                     ] if answer else []
         key = (mac, packet.source, datagram.source_port)

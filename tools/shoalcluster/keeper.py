@@ -83,7 +83,7 @@ class Keeper:
         files = {name: os.path.join(self.settings.get("tftp") or build, name) for name in names}
         return {"address": GATEWAY_ADDRESS, "netmask": NETMASK, "pool": POOL_ADDRESS, "files": files,
                 "mtu": self.settings.get("mtu"),
-                "ntp_offset_s": self.settings.get("ntp_offset_s"),
+                "ntp_offset_s": self.settings.get("ntp_offset_s"), "ntp_synchronized": self.settings.get("ntp_synchronized", True),
                 **({"router": hostlink.HOST_ADDRESS, "dns": hostlink.DNS_ADDRESS} if self.settings.get("outbound") else {}),
                 "hosts": {qemu.mac_of(n): qemu.address_of(n) for n in numbers},
                 "bootfile": "BOOTX64.EFI" if self.settings["boot"] == "pxe" else None}

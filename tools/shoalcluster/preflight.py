@@ -1,4 +1,5 @@
 """Checks the options of `up` and `run` on the host, so that a mistake starts no machine."""
+import argparse
 import os
 import subprocess
 
@@ -19,6 +20,13 @@ def check_conf(conf: list[tuple[int, str]], nodes: int) -> None:
         done = subprocess.run([checker, "/dev/stdin"], input=os.fsencode(text), capture_output=True, check=False)
         if done.returncode:
             raise ClusterError("--conf: " + done.stderr.decode(errors="replace").partition(" ")[2].strip())
+
+
+def cpu_count(text: str) -> str:
+    """QEMU's topology may follow the count."""
+    if not text.partition(",")[0].isdecimal():
+        raise argparse.ArgumentTypeError(f"'{text}' is not a number of CPUs")
+    return text
 
 
 def check_nic(model: str) -> None:

@@ -39,6 +39,7 @@ def test_same_as_the_clean_file(check, data):
     ("ntp = a, b, c, d", ":2: 'a, b, c, d' is not a valid value for 'ntp' (up to three"),
     ("ntp = 10.0.0.256", "not a valid value"), ("ntp = 10.0.0.01", "leading zero"),
     ("syslog = udp://logs", "HOST or HOST:PORT"), ("syslog = logs:70000", "HOST or HOST:PORT"),
+    ("ntp = none", "or off"), ("ntp = off, a", "or off"), ("ntp = a.org iburst", "or off"), ("syslog = no", "or off"),
     ("labels = gpu", "KEY=VALUE"), ("labels = node=a", "KEY=VALUE"),
     ("cluster = \u201clab\u201d", "not ASCII"),
     ("cluster = my lab", "letters, digits"),
@@ -106,6 +107,10 @@ def test_a_dropped_ssh_key_line_gets_a_warning(check, second, warns):
 def test_a_doubtful_setting_warns_with_its_line(check, line, cause):
     done = check(f"cluster = a\n{line}\n")
     assert done.returncode == 0 and ":2: warning: " in done.stderr and cause in done.stderr
+
+
+def test_ntp_and_syslog_can_be_off(check):
+    assert check("ntp = Off\nsyslog = OFF\n").stdout == "ntp = off\nsyslog = off\n"
 
 
 def test_no_break_spaces_are_spaces_except_in_a_command(check):

@@ -53,6 +53,10 @@ def await_time(cluster, nodes, offset_s):
         cluster.wait_until(lambda n=node: is_near(n), f"node {node} has the time", HANG_S)
 
 
+def offset_metric(api):
+    return float(re.search(r"^shoal_clock_offset_seconds (.*)", api("GET", "/metrics"), re.M)[1])
+
+
 def row_of(cluster, node):
     return cluster.status()["nodes"][node - 1]
 
@@ -77,6 +81,8 @@ def test_an_admin_sets_the_date(cluster, tmp_path):
         assert "held" in shell(cluster, "lock --list")
         lag_s = int(shell(cluster, "date +%s", 3)) - offset_s - time.time()
         await_time(cluster, ALL, offset_s + lag_s)
+    for api in (Api(cluster, node) for node in ALL):
+        cluster.wait_until(lambda a=api: abs(offset_metric(a)) < 5, "the step leaves the metric", HANG_S)
     actions = [(event["actor"], event["text"]) for event in events(cluster, 2) if event["kind"] == "admin"]
     assert actions[0] == (f"shoal.conf@{HOST}", "access add-key ann") and "set the date to" in actions[1][1]
 
@@ -149,6 +155,7 @@ def test_the_rack_is_shut_down_and_started(cluster):
 
 @pytest.mark.long
 def test_a_new_machine_takes_a_removed_nodes_number(cluster):
+    assert b"not a number of CPUs" in runner(cluster, "add", "--smp", "two").stderr
     assert "node 4 is up" in ok(runner(cluster, "add", "--conf", "node = web"))
     await_text(cluster, "nodes", "4  node4 .* refused a duplicate name: web")
     shell(cluster, "nodes remove web")
@@ -167,7 +174,8 @@ def test_a_new_machine_takes_a_removed_nodes_number(cluster):
 def test_the_power_button_stops_work_and_commits_its_writes(start):
     single = start(nodes=1)
     single.wait_quorum([1], HANG_S)
-    script = "text=$(seq 30000); exec >/data/last; trap 'echo $text; kill -9 $$' TERM; touch /tmp/ready; while :; do sleep 0.1; done"
+    script = ("text=$(seq 30000); exec >/data/last; trap 'echo $text; kill -9 $$' TERM; touch /tmp/ready;"
+              "while :; do sleep 0.1; done")
     ok(single.ssh(1, f"sh -c {shlex.quote(script)} >/dev/null 2>&1 &"))
     await_text(single, "ls /tmp", "ready")
     single.disk("slow", 1, ms=150)
@@ -178,20 +186,22 @@ def test_the_power_button_stops_work_and_commits_its_writes(start):
     single.wait_quorum([1], HANG_S)
     assert shell(single, "wc -w </data/last").strip() == "30000"
     await_text(single, "events", "power button was pressed.*stopped its work and powers off")
+    assert "stopping all work for a power-off" in shell(single, "log --last")
 
     shell(single, "backup /tmp/b && job label 1 a=b && restore --force /tmp/b")
-    await_text(single, "events -n 3", "backup /tmp/b.*job label 1 a=b.*restore")
+    await_text(single, "events", "backup /tmp/b.*job label 1 a=b.*restore")
 
 
 @pytest.mark.long
 def test_a_reboot_is_refused_if_data_needs_the_node(start):
-    four = start(nodes=4, diskless=[4], ntp_offset_s=0, conf=[(4, "ntp = off")])
+    four = start(nodes=4, ntp_offset_s=0, conf=[(4, "ntp = off")])
     four.wait_quorum(range(1, 5), HANG_S)
     await_text(four, "clock", r"(ntp 10.*){3}")
     assert "NTP" in four.exec(4, "date -s 2031-01-01").text
     shell(four, "touch /data/a")
-    await_text(four, "fs status", "healthy, 3")
-    shell(four, "nodes promote 4 && nodes demote 3")
+    four.wait_until(lambda: [store["state"] for store in json.loads(shell(four, "fs status --json"))["stores"]] == ["up"] * 4,
+                    "four stores", HANG_S)
+    await_text(four, "nodes promote 4 && nodes demote 3 && echo changed", "changed")
     await_text(four, "nodes", r"node3 +up +learner.*node4 +up +voter")
     four.kill(3)
     await_text(four, "fs status", "degraded")
@@ -200,7 +210,8 @@ def test_a_reboot_is_refused_if_data_needs_the_node(start):
     four.restart(3, blank_disk=True)
     await_text(four, "events --node 3", "nodes demote 3.*fs abandon 3.*has a new log")
 
-    ok(four.ssh(4, """sh -c "trap 'until get released; do sleep 0.1; done; exit' TERM; put ready 1; sleep 600 & wait" >/dev/null 2>&1 &"""))
+    script = "trap 'until get released; do sleep 0.1; done; exit' TERM; put ready 1; sleep 600 & wait"
+    ok(four.ssh(4, f"sh -c {shlex.quote(script)} >/dev/null 2>&1 &"))
     await_text(four, "get ready", "^1")
     shell(four, "reboot --force 4 && poweroff --force 4 && put released yes")
     four.wait_until(lambda: row_of(four, 4)["why"] == "powered itself off", "the power-off wins", HANG_S)
@@ -215,6 +226,15 @@ def test_the_events_keep_their_newest_pages(start):
     texts = [event["text"] for event in events(single)]
     assert texts == [f"backup /tmp/{'x' * 200}{i}" for i in range(901 - len(texts), 901)] and 700 < len(texts) < 900
     await_text(single, "grep -c backup /tmp/followed", "^900")
+
+
+def test_an_unsynchronized_ntp_server_is_ignored(start):
+    single = start(nodes=1, ntp_offset_s=100 * 86400, ntp_synchronized=False, conf=[(0, "syslog = logs.invalid")])
+    single.wait_shell(1, HANG_S)
+    await_text(single, "log", "ntp: ignoring a server")
+    await_text(single, "log", "syslog: cannot resolve logs.invalid")
+    assert "ntp" not in shell(single, "clock")
+    await_time(single, [1], 0)
 
 
 def test_ntp_from_dhcp_and_no_way_out_by_default(start):

@@ -35,7 +35,8 @@ err_t control_storage_check(struct control *c)
 static void add_note(struct cluster_node *node, const char *text)
 {
     const size_t used = strnlen(node->note, sizeof node->note - 1);
-    snprintf(node->note + used, sizeof node->note - used, "%s%s", used ? ", " : "", text);
+    const bool fits = used + strlen(", ") + strlen(text) < sizeof node->note;
+    snprintf(node->note + used, sizeof node->note - used, "%s%s", used ? ", " : "", fits ? text : "no /data");
 }
 
 static void note_store(struct cluster_node *node, const struct control_storage *storage)

@@ -139,7 +139,8 @@ err_t control_node_rename(struct control *c, uint32_t node, const char *name)
     if (!name[strspn(name, "0123456789")] || strcmp(name, "all") == 0)
         return control_fail(c, E_INVALID, "%s cannot be a name: commands read it as %s", name,
                             name[0] == 'a' ? "every node" : "a node number");
-    if (strncmp(name, "node", 4) == 0 && name[4] && strtoul(name + 4, &end, 10) != node && !*end)
+    if (strncmp(name, "node", 4) == 0 && name[4] >= '0' && name[4] <= '9' && strtoul(name + 4, &end, 10) != node &&
+        !*end)
         return control_fail(c, E_INVALID, "%s stands for node %s, so it cannot be the name of node %u", name, name + 4,
                             node);
     err_t err = cluster_rename(c->cluster, deadline_in(c, CALL_MS), node, name);

@@ -5,7 +5,7 @@
 #include <control/storage.h>
 #include <shoal/nodes.h>
 
-#define ANSWER_MS 2000u
+#define ANSWER_MS 5000u
 #define NODE_UP   1u
 
 err_t control_shutdown_read(handle_t cluster, uint32_t node, struct control_shutdown *out)

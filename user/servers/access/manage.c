@@ -17,7 +17,8 @@ static const char usage[] =
     "       access remove NAME                          revoke all keys and tokens of NAME\n"
     "       access host-key                             print the SSH host key\n"
     "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
-    "       access set-names [NAME...]                  add DNS names or addresses to every node's certificate\n"
+    "       access set-names [NAME...]                  set further DNS names or addresses of every node's "
+    "certificate\n"
     "       access set-certificate                      use the PEM key and certificate on stdin for HTTPS\n"
     "       access reset-server-keys                    discard the host key and the certificates\n"
     "ROLE is user (the default), admin, or account, which gives NAME its own user id and a home in /data/home.\n";
@@ -149,6 +150,7 @@ static void set_names(int count, char **names)
     }
     check(shoal_put(shoal_cluster(), shoal_in_ms(CLUSTER_LIMIT_MS), SECRET_TLS_NAMES, list, strlen(list),
                     SHOAL_ANY_REVISION, NULL));
+    printf("The certificates now have %s%s.\n", count ? "these added names: " : "no added names", list);
 }
 
 static void reset_server_keys(const struct arguments *arguments)

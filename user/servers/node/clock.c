@@ -14,6 +14,7 @@
 #define CLOCK_KEY          NODE_KEY_PREFIX "clock"
 #define NTP_VALID_NS       (1024 * SECOND_NS)
 #define NTP_UNCERTAINTY_NS 1000000u
+#define SILENCE_NS         (20 * SECOND_NS)
 #define SURVEY_WAIT_NS     (3 * SECOND_NS) /* for the members that boot last */
 #define HARDWARE_NS        (3600 * SECOND_NS)
 #define NOTABLE_NS         (2 * (int64_t)SECOND_NS) /* a hardware clock counts whole seconds */
@@ -63,7 +64,7 @@ static void follow(const struct reading *r, enum clock_source source, uint32_t r
     own.source = source;
     own.reference = reference;
     own.generation = generation;
-    own.offset_ns = (int64_t)(r->time_ns - real_then);
+    own.offset_ns = source == CLOCK_SOURCE_OWN ? 0 : (int64_t)(r->time_ns - real_then); /* no reading would follow */
     own.read_ns = r->at_ns;
     correct();
 }
@@ -100,6 +101,17 @@ static err_t follow_ntp(uint64_t generation)
     own.generation = generation;
     os_mutex_unlock(&own.lock);
     return E_OK;
+}
+
+static void report_silence(bool silent)
+{
+    static uint64_t since_ns;
+    static bool reported;
+    since_ns = !silent ? 0 : since_ns ? since_ns : shoal_now_ns();
+    const bool lasts = silent && shoal_now_ns() - since_ns >= SILENCE_NS;
+    if (lasts && !reported)
+        os_log("clock: no NTP server gives the time");
+    reported = lasts;
 }
 
 static void schedule(bool succeeded)
@@ -209,6 +221,7 @@ static bool synchronize(void)
         return false;
     const uint64_t generation = stored_generation();
     const err_t ntp = follow_ntp(generation);
+    report_silence(ntp == E_AGAIN);
     const uint32_t leader = status.state == CLUSTER_MEMBER || status.role == ROLE_LEADER ? status.leader : 0;
     if (generation != seen_generation || (leader && leader != seen_leader))
         own.due_ns = own.retry_ns = 0;
@@ -251,14 +264,19 @@ err_t clock_handle_read(struct request *r, const struct node_clock_in *in, struc
     return E_OK;
 }
 
-/* Blocks. The leader's server counts too: this node would return to the leader's time. */
-static bool is_bound_to_ntp(const struct cluster_status *status)
+/* Blocks. Any node's server counts: that node would keep its time, and could hand it back to the others. */
+static bool is_bound_to_ntp(void)
 {
     struct control_clock c;
+    struct view view;
     if (own.source == CLOCK_SOURCE_NTP && shoal_now_ns() - own.read_ns <= NTP_VALID_NS)
         return true;
-    return status->leader && status->leader != status->node &&
-           !control_clock_read(shoal_cluster(), status->leader, 1, &c) && c.source == CLOCK_SOURCE_NTP;
+    view_read(&view);
+    for (const struct cluster_node *n = view.nodes; n < view.nodes + view.count; n++)
+        if (n->state == MEMBER_UP && n->node != view.status.node &&
+            !control_clock_read(shoal_cluster(), n->node, 1, &c) && c.source == CLOCK_SOURCE_NTP)
+            return true;
+    return false;
 }
 
 /* Blocks for the commit. No other node can read this clock between the key's change and the step. */
@@ -272,9 +290,9 @@ err_t clock_handle_set(struct request *r, const struct node_set_time_in *in, str
         return E_NO_RIGHT;
     if (in->time_ns >= YEAR_2100_NS)
         return E_RANGE;
-    err_t err = shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status);
-    if (!err && is_bound_to_ntp(&status))
+    if (is_bound_to_ntp())
         return E_BUSY;
+    err_t err = shoal_cluster_status(shoal_cluster(), DEADLINE_NEVER, &status);
     if (!err && status.role)
         err = can_commit(&status) ? shoal_put(shoal_cluster(), os_deadline_ms(ANSWER_MS), CLOCK_KEY, format,
                                               sizeof format, SHOAL_ANY_REVISION, &generation)

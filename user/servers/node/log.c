@@ -63,13 +63,31 @@ void log_review_holders(const struct view *view)
         os_signal(own.wake, BIT_WAKE);
 }
 
+/* From the start of a line. */
+static void read_end(struct control_lines *out)
+{
+    uint64_t next;
+    const uint64_t end = log_end(), from = end > sizeof out->text ? end - sizeof out->text : 0;
+    const uint32_t bytes = read_log(from, out->text, sizeof out->text, &next);
+    const char *cut = from ? memchr(out->text, '\n', bytes) : NULL, *start = cut ? cut + 1 : out->text;
+    out->time_ms = os_clock(CLOCK_ID_REALTIME_NS) / 1000000;
+    out->bytes = (uint32_t)(out->text + bytes - start);
+    memmove(out->text, start, out->bytes);
+}
+
+void log_store_end(const struct view *view)
+{
+    struct control_lines lines;
+    const struct cluster_node *self = view_node(view, view->status.node);
+    read_end(&lines);
+    if (self && can_commit(&view->status))
+        (void)control_lines_store(shoal_cluster(), self, &lines);
+}
+
 static void send_end(void)
 {
-    char text[NODE_KEEP_LINES_TEXT_MAX];
-    uint64_t next;
-    const uint64_t end = log_end(), from = end > sizeof text ? end - sizeof text : 0;
-    const uint32_t bytes = read_log(from, text, sizeof text, &next);
-    const char *cut = from ? memchr(text, '\n', bytes) : NULL, *start = cut ? cut + 1 : text;
+    struct control_lines lines;
+    read_end(&lines);
     for (uint32_t i = 0; i < HOLDERS; i++) {
         handle_t server;
         os_mutex_lock(&own.lock);
@@ -77,8 +95,7 @@ static void send_end(void)
         os_mutex_unlock(&own.lock);
         if (!node || cluster_node_service(shoal_cluster(), os_deadline_ms(500), node, NODE_SERVERS_OFFER, &server))
             continue;
-        (void)node_keep_lines(server, os_deadline_ms(500), own.own_id, own.own_boot, start,
-                              (uint32_t)(text + bytes - start));
+        (void)node_keep_lines(server, os_deadline_ms(500), own.own_id, own.own_boot, lines.text, lines.bytes);
         os_handle_close(server);
     }
 }

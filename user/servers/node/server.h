@@ -65,6 +65,7 @@ bool labels_apply(const struct view *view);
 void log_init(void);
 void log_thread(void);
 void log_review_holders(const struct view *view);
+void log_store_end(const struct view *view); /* blocks; for a shutdown, which no other node may outlast */
 
 /* kept_lines.c */
 void kept_lines_review(const struct view *view); /* blocks */

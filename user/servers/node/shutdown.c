@@ -151,8 +151,9 @@ void shutdown_thread(void)
     event_add("power", THIS_NODE, "the node has stopped its work and %s",
               latest_request(&how) == CLUSTER_POWER_REBOOT ? "reboots" : "powers off");
     events_flush();
-    stopped = true;
     view_read(&view);
+    log_store_end(&view);
+    stopped = true;
     if (how == CLUSTER_POWER_OFF_ALL)
         await_others(&view, deadline);
     else if (view.status.role == ROLE_LEADER)

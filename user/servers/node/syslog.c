@@ -10,6 +10,7 @@
 #define RETRY_NS      (2 * SECOND_NS)
 #define CLOCK_WAIT_NS (60 * SECOND_NS) /* after the boot, for the node's name and the right time */
 #define BURST         16u              /* messages between two pauses: UDP has no flow control */
+#define DOUBLINGS_MAX 5u
 #define PAUSE_US      20000
 
 enum { DAEMON_NOTICE = 3 * 8 + 5, DAEMON_INFO = 3 * 8 + 6 };
@@ -18,7 +19,7 @@ static struct {
     struct os_mutex lock;
     int socket;
     uint64_t renew_ns;
-    uint32_t sent;
+    uint32_t sent, failures; /* failures: to resolve the name, in a row */
     char name[32];
 } server = {.socket = -1};
 
@@ -40,8 +41,14 @@ static int open_socket(const char *setting)
     struct addrinfo *found;
     const char *colon = strchr(setting, ':');
     snprintf(host, sizeof host, "%.*s", (int)strcspn(setting, ":"), setting);
-    if (!has_address() ||
-        getaddrinfo(host, colon ? colon + 1 : "514", &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &found))
+    if (!has_address())
+        return -1;
+    const int error =
+        getaddrinfo(host, colon ? colon + 1 : "514", &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &found);
+    if (error && !server.failures)
+        os_log("syslog: cannot resolve %s: %s", host, gai_strerror(error));
+    server.failures = error ? server.failures + (server.failures < DOUBLINGS_MAX) : 0;
+    if (error)
         return -1;
     int fd = socket(found->ai_family, SOCK_DGRAM, 0);
     if (fd >= 0 && connect(fd, found->ai_addr, found->ai_addrlen) != 0) {
@@ -59,7 +66,7 @@ static void renew(const char *setting)
     if (fd >= 0 && server.socket >= 0)
         close(server.socket);
     server.socket = fd >= 0 ? fd : server.socket;
-    server.renew_ns = shoal_now_ns() + (server.socket >= 0 ? RESOLVE_NS : RETRY_NS);
+    server.renew_ns = shoal_now_ns() + (server.socket >= 0 ? RESOLVE_NS : RETRY_NS << server.failures);
 }
 
 static void read_name(void)
@@ -91,8 +98,10 @@ static bool send_message(const char *id, uint64_t time_ms, const char *text)
 bool syslog_send(const char *id, uint64_t time_ms, const char *text)
 {
     const char *setting = os_setting("syslog");
-    if (!setting || (!clock_is_set() && shoal_now_ns() < CLOCK_WAIT_NS))
-        return !setting;
+    if (!setting || strcmp(setting, "off") == 0)
+        return true;
+    if (!clock_is_set() && shoal_now_ns() < CLOCK_WAIT_NS)
+        return false;
     os_mutex_lock(&server.lock);
     if (shoal_now_ns() >= server.renew_ns)
         renew(setting);
