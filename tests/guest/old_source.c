@@ -1,8 +1,10 @@
-/* Uses what newlib's headers offered in SDK 0.2 beyond POSIX. */
+/* Uses what the headers of SDK 0.2 offered beyond POSIX. */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <idl/names.h>
 #include <ndbm.h>
+#include <os/owners.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,8 +47,25 @@ static void database(void)
     assert(db && strcmp(dbm_fetch(db, key).dptr, "value") == 0);
 }
 
+static err_t describe_admins_folder(const char *path, struct file_attributes *attributes_out)
+{
+    *attributes_out = (struct file_attributes){.kind = FILE_DIRECTORY, .mode = 0755};
+    return E_OK;
+}
+
+static void permissions(void)
+{
+    uint8_t bytes[IPC_BYTES_MAX];
+    struct msg request = {.bytes = bytes};
+    assert(!names_unlink_in_encode(&(struct names_unlink_in){.path = "/a/b", .path_length = 4}, &request));
+    assert(owners_check(&request, describe_admins_folder) == E_ACCESS);
+    assert(owners_new_mode(BADGE_USER_ROLE, "/a", 0600) == (0600 | MODE_USER_OWNS));
+    assert(owners_new_mode(0, "/a", 0600) == 0600);
+}
+
 int main(void)
 {
+    permissions();
     own_errno();
     formats();
     database();

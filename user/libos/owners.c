@@ -188,7 +188,7 @@ err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tr
         return err ? err : (verdict);                                                                                  \
     }
 
-err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree tree)
+err_t owners_check_request(const struct msg *request, uint32_t user, struct owners_tree tree)
 {
     const struct asker *asker = &(struct asker){user, tree};
     if (!user)
@@ -222,4 +222,22 @@ uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode)
         return user;
     *mode = same_path(path, JOB_INPUTS) ? 0711 : 0755;
     return 0;
+}
+
+static err_t describe_without_context(void *describe, const char *path, struct file_attributes *attributes_out)
+{
+    return ((owners_describe *)describe)(path, attributes_out);
+}
+
+err_t owners_check(const struct msg *request, owners_describe *describe)
+{
+    return owners_check_request(request, OWNER_USER_ROLE,
+                                (struct owners_tree){describe_without_context, (void *)describe});
+}
+
+uint32_t owners_new_mode(uint64_t badge, const char *path, uint32_t mode)
+{
+    mode &= ~MODE_USER_OWNS;
+    const uint32_t owner = owners_of_new_file(badge & BADGE_USER_ROLE ? OWNER_USER_ROLE : 0, path, &mode);
+    return owner ? mode | MODE_USER_OWNS : mode;
 }

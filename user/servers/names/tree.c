@@ -515,7 +515,7 @@ err_t tree_dispatch(const void *handlers, struct request *r)
 {
     ration_serves(r);
     names.user = badge_user(r->badge);
-    err_t err = owners_check(&r->in, names.user, (struct owners_tree){describe_for_check, NULL});
+    err_t err = owners_check_request(&r->in, names.user, (struct owners_tree){describe_for_check, NULL});
     return err ? err : names_dispatch(handlers, r);
 }
 

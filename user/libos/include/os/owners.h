@@ -16,13 +16,19 @@ struct owners_tree {
 };
 
 /* Whether the user may make this request of the names service. E_ACCESS, or the error of a path in it. */
-err_t owners_check(const struct msg *request, uint32_t user, struct owners_tree tree);
+err_t owners_check_request(const struct msg *request, uint32_t user, struct owners_tree tree);
 
 /* Whether the user may search every directory that leads to the path. */
 err_t owners_check_search(const char *path, uint32_t user, struct owners_tree tree);
 
 /* The owner and group of a file that the user creates. May also change its mode. */
 uint32_t owners_of_new_file(uint32_t user, const char *path, uint32_t *mode);
+
+/* For servers written against SDK 0.2, which know only the user role. The mode has MODE_USER_OWNS if the file is the
+ * role's. */
+typedef err_t owners_describe(const char *path, struct file_attributes *attributes_out);
+err_t owners_check(const struct msg *request, owners_describe *describe);
+uint32_t owners_new_mode(uint64_t badge, const char *path, uint32_t mode);
 
 enum { MAY_SEARCH = 1, MAY_WRITE = 2, MAY_READ = 4 };
 

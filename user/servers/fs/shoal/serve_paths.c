@@ -14,7 +14,7 @@ static err_t describe_in_view(void *view, const char *absolute, struct file_attr
 
 static err_t permit(const struct caller *caller, struct view *view)
 {
-    return owners_check(caller->request, caller->user, (struct owners_tree){describe_in_view, view});
+    return owners_check_request(caller->request, caller->user, (struct owners_tree){describe_in_view, view});
 }
 
 static struct caller caller_of(const struct request *r)
