@@ -13,7 +13,7 @@ static struct name sample_name(uint64_t number)
     return name;
 }
 
-/* In the index, in a tail, in a block and a tail, and in chunks. */
+/* In the index, in a block, in a block and a tail, and in chunks. */
 static struct slice sample(uint64_t number)
 {
     static const size_t sizes[] = {1000, 2900, 1100, 13000, 5300, 70000};

@@ -65,7 +65,7 @@ void scenario_space(void)
         expect_no_garbage(on(1), 0);
     }
     OK(make_directory(on(1), "in"));
-    EXPECT(fill("small", 2900) * 2900 >= DISK_BYTES / 100 * 70);
+    EXPECT(fill("small", 2900) * BLOCK_BYTES >= DISK_BYTES / 100 * 80);
     expect_no_garbage(on(1), 0);
     EXPECT(used_percent() <= 1);
 }

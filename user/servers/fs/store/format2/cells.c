@@ -2,7 +2,8 @@
 #include "store/format2/format2.h"
 
 #define BODY_FIXED_BYTES offsetof(struct body, extents)
-/* A body's last block is padded if that wastes at most so much, or this share of the body. Otherwise it is a tail. */
+/* A body's last block is padded if that wastes at most so much, or this share of the body. Otherwise it is a tail.
+ * A body's only block is always padded: directory shards change often, and would keep moving their neighbours. */
 #define PADDING_BYTES 384u
 #define PADDING_SHARE 32u
 
@@ -60,7 +61,7 @@ struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64
     struct slice data = slice_from(record, head_bytes(table));
     struct body body = {.checksum = body_checksum(table, id, data), .bytes = (uint32_t)data.bytes};
     size_t rest = data.bytes % BLOCK_BYTES;
-    bool has_tail = BLOCK_BYTES - rest > max64(PADDING_BYTES, data.bytes / PADDING_SHARE);
+    bool has_tail = data.bytes > BLOCK_BYTES && BLOCK_BYTES - rest > max64(PADDING_BYTES, data.bytes / PADDING_SHARE);
     struct slice placed = {data.at, data.bytes - (has_tail ? rest : 0)};
     size_t count = blocks_write_new(s, placed, PLACE_LOW, body.extents);
     struct buffer *fixed = buffer_join((struct slice){record.at, head_bytes(table)},
