@@ -2,7 +2,7 @@
 #include "store/format2/format2.h"
 
 #define PAGE_ROOM     (BLOCK_BYTES - sizeof(uint16_t))
-#define REMAINDER_MIN (PAGE_ROOM / 5)
+#define REMAINDER_MIN (PAGE_ROOM / 4)
 
 /* A page, and the ids that it covers. */
 struct node {
