@@ -73,6 +73,7 @@ def until(cluster: Cluster, node: int, command: str, pattern: str) -> None:
 def transfer(cluster: Cluster, mib: int, meanwhile: str = "true") -> int:
     """Sends over TCP from node 2 to node 1 and compares the hashes. Returns KiB/s."""
     def send() -> str:
+        assert not receiver.done(), receiver.result()
         result = cluster.exec(2, f"{meanwhile} & blast 10.0.0.1 5000 {mib} && wait", limit=HANG_S)
         connected = "blast: 10.0.0.1:" not in result.text  # node 1 may not listen yet, or the driver may be restarting
         assert result.status == 0 or not connected, result.text
