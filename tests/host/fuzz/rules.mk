@@ -47,7 +47,7 @@ $(FUZZ_FS_OBJECTS): | $(THIRD)/xxhash/src.stamp
 $(FUZZ_FS): $(FUZZ_FS_OBJECTS)
 $(FUZZ_FS): FUZZ_LIBRARIES := -lsqlite3 -Wl,--unresolved-symbols=ignore-in-object-files
 # The targets of remote access link its parsers and their libraries, without cryptography and the cluster.
-FUZZ_HTTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_http user/lib/cli/json \
+FUZZ_HTTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_http user/lib/cli/json user/lib/cli/lines \
   $(addprefix $(ACCESS)/http/,request response routes exchange))
 FUZZ_SFTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_sftp $(addprefix $(ACCESS)/ssh/,sftp sftp_packets))
 FUZZ_ACCESS_NEEDS := $(ACCESS_STAMPS) $(ACCESS_OUT)/libssh/libssh_version.h
