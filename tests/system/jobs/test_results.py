@@ -248,8 +248,9 @@ def test_a_service_keeps_its_newest_output():
 def test_a_task_waits_for_space_and_loses_no_output():
     with booted("test_results_full", disk_size=64 << 20) as sh:
         sh("run --job --wait --name first true; job attempts first")
-        sh("dd if=/dev/zero of=/data/fill bs=64k; for i in $(seq 999); do "
-           "dd if=/dev/zero of=/data/fill$i bs=8k count=1 || break; done; true")
+        available = "$(df /data | awk 'NR == 2 { print $4 }')"  # a large write that fails would give its space back later
+        sh(f"dd if=/dev/zero of=/data/fill bs=64k count=$(({available} / 64 - 16)) && for i in $(seq 999); do "
+           f"[ {available} -le 48 ] && break; dd if=/dev/zero of=/data/fill$i bs=32k count=1; done; [ $i != 999 ]")
         sh("run --job --name loud --node 1 seq 300000; run --job --name brief --node 2 seq 30000")
         sh("run --job --name stopped --node 3 seq 300000")
         sh("run --job --name service --node 3 --restart always 'seq 300000; barrier wrote 2; sleep 9999'")
