@@ -1,5 +1,6 @@
-/* A page fault found no memory: the largest program below the exhausted Budget ends. If the node itself is exhausted,
- * tasks within their reservation and small programs of sessions go last, and a task counts and ends as a whole. */
+/* A page fault or a task's mapping found no memory: the largest program below the exhausted Budget ends. If the node
+ * itself is exhausted, tasks within their reservation and small programs of sessions go last, and a task counts and
+ * ends as a whole. */
 #include <kernel/process.h>
 #include <kernel/sched.h>
 
