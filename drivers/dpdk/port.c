@@ -1,7 +1,9 @@
 /* One DPDK port as a netdev: one queue each way, no offloads, and a copy between DPDK's buffers and the client's rings.
  *
  * The port is polled, with a pause that doubles while nothing arrives. A receive interrupt ends the pause early. Once
- * interrupts are seen to announce the frames, only a slow tick remains; if they stop doing so, polling resumes. */
+ * interrupts are seen to announce the frames, only a slow tick remains; if they stop doing so, polling resumes.
+ * A driver written for polling may limit its device's interrupts: e1000 allows 60 a second. So from a long run of
+ * frames until the next quiet moment, the port is also polled unless interrupts follow each other closely. */
 #include "adapter.h"
 
 #include <driver/ethernet.h>
@@ -15,8 +17,9 @@
 #define BIT_MORE (1ull << 49) /* frames are left in the receive queue */
 #define BIT_LINK (1ull << 50)
 
-#define PAUSE_MIN_NS  (200 * NS_PER_US)
+#define PAUSE_MIN_NS  (100 * NS_PER_US)
 #define PAUSE_MAX_NS  (8 * NS_PER_MS)
+#define CLOSE_NS      (4 * NS_PER_MS)
 #define TICK_NS       (250 * NS_PER_MS)
 #define SEND_STALL_NS (5000 * NS_PER_MS)
 
@@ -28,6 +31,7 @@ enum {
     BURST = 32,
     JUMBO_BUFFER_BYTES = 9216 + RTE_PKTMBUF_HEADROOM,
     LINK_CHECK_US = 1000000,
+    BUSY_FRAMES = 8,    /* sent or received at once */
     UNANNOUNCED_MAX = 3 /* receptions in a row without an interrupt, after which the port is polled */
 };
 
@@ -37,9 +41,9 @@ static struct {
     struct rte_mbuf *room, *unsent[BURST];
     uint16_t unsent_count, rx_entries, tx_entries;
     uint32_t mtu, vlan;
-    bool has_interrupts, filters_vlans;
+    bool has_interrupts, filters_vlans, busy, close_interrupts;
     uint32_t unannounced;
-    uint64_t pause_ns, timer_ns, stalled_ns;
+    uint64_t pause_ns, timer_ns, stalled_ns, interrupt_ns;
 } port = {.rx_entries = RX_ENTRIES, .tx_entries = TX_ENTRIES, .pause_ns = PAUSE_MIN_NS};
 
 static void check(int result, const char *step)
@@ -54,7 +58,7 @@ static void check(int result, const char *step)
 /* A timer that is due earlier stays. */
 static void set_timer(void)
 {
-    bool polled = port.unannounced >= UNANNOUNCED_MAX || port.unsent_count > 0;
+    bool polled = (port.busy && !port.close_interrupts) || port.unannounced >= UNANNOUNCED_MAX || port.unsent_count > 0;
     uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), due = now + (polled ? port.pause_ns : TICK_NS);
     if (port.timer_ns > now && port.timer_ns <= due)
         return;
@@ -105,6 +109,7 @@ static void send_frame(void *context, uint32_t bytes)
 
 static void send_end(void *context)
 {
+    port.busy |= port.unsent_count >= BUSY_FRAMES;
     transmit();
     port.pause_ns = PAUSE_MIN_NS; /* an answer is likely */
     set_timer();
@@ -151,17 +156,26 @@ static bool has_link(void)
     return link.link_status == RTE_ETH_LINK_UP;
 }
 
+static void note_announcement(void)
+{
+    uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
+    port.close_interrupts = now - port.interrupt_ns < CLOSE_NS;
+    port.interrupt_ns = now;
+    port.unannounced = 0;
+}
+
 static void interrupt(void *context, uint64_t bits)
 {
     if ((bits & BIT_LINK) && has_link() != port.hardware.link_up)
         netdev_carrier(!port.hardware.link_up);
     transmit();
-    bool received = receive() > 0;
+    uint32_t received = receive();
     if (bits & DRIVER_IRQ_BIT(RECEIVE_VECTOR))
-        port.unannounced = 0;
+        note_announcement();
     else if (received && (bits & DRIVER_TIMER_BIT) && port.unannounced < UNANNOUNCED_MAX)
         port.unannounced++;
     port.pause_ns = received ? PAUSE_MIN_NS : RTE_MIN(2 * port.pause_ns, PAUSE_MAX_NS);
+    port.busy = received >= BUSY_FRAMES || (port.busy && port.pause_ns < PAUSE_MAX_NS);
     if (bits & DRIVER_TIMER_BIT) {
         port.timer_ns = 0;
         rte_timer_manage();
