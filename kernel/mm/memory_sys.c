@@ -22,11 +22,11 @@ static uint8_t access_of(uint32_t rights)
            (rights & RIGHT_EXEC ? VM_EXEC : 0);
 }
 
-static err_t try_vm_map(struct trap_frame *f, uint64_t offset)
+err_t sys_vm_map(struct trap_frame *f)
 {
     struct process *p;
     struct memory *m = NULL;
-    uint64_t flags = f->r9;
+    uint64_t offset = f->rdx, flags = f->r9;
     f->rdx = 0;
     if (flags >> 32)
         return E_INVALID;
@@ -42,19 +42,6 @@ static err_t try_vm_map(struct trap_frame *f, uint64_t offset)
         zeros ? RIGHTS_ALL : handle_entry(&self()->handles, (handle_t)f->rsi)->rights | (private ? RIGHT_WRITE : 0);
     return vm_map_allowing(p, m, offset, f->r10, f->r8, (uint32_t)flags, flags & VM_CHANGEABLE ? access_of(rights) : 0,
                            &f->rdx);
-}
-
-/* On an exhausted node, a task's mapping is treated like its page fault: a task that is killed is queued again, but one
- * whose malloc fails would count as failed. */
-err_t sys_vm_map(struct trap_frame *f)
-{
-    for (const uint64_t offset = f->rdx;;) {
-        budget_exhausted = &root_budget; /* if it is the machine that has no page */
-        const err_t err = try_vm_map(f, offset);
-        if (err != E_NO_MEMORY || budget_exhausted != &root_budget || !self()->object.budget->sharer->share.batch ||
-            !out_of_memory_resolve() || self()->ending)
-            return err;
-    }
 }
 
 err_t sys_vm_unmap(struct trap_frame *f)

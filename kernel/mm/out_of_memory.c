@@ -1,4 +1,4 @@
-/* A page fault or a task's mapping found no memory: the largest program below the exhausted Budget ends. If the node
+/* A page fault or a call for a task found no memory: the largest program below the exhausted Budget ends. If the node
  * itself is exhausted, tasks within their reservation and small programs of sessions go last, and a task counts and
  * ends as a whole. */
 #include <kernel/process.h>
@@ -61,4 +61,18 @@ bool out_of_memory_resolve(void)
     process_kill(victim, EXIT_MEMORY, 0);
     thread_pause(RETRY_NS);
     return true;
+}
+
+/* A task that is killed is queued again, but one whose fork or malloc fails would count as failed. The caller may be a
+ * server that works for the task. A task that has not started displaces nobody. */
+bool out_of_memory_resolve_call(void)
+{
+    if (!budget_refused || !budget_refused->share.batch || budget_exhausted != &root_budget)
+        return false;
+    budget_for_each_process(p, budget_refused)
+    {
+        if (p->started && !p->ending)
+            return out_of_memory_resolve() && !thread_current()->process->ending;
+    }
+    return false;
 }

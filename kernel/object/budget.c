@@ -11,7 +11,7 @@
 #define DEPTH_MAX         64u          /* of BUDGET_BY_USE Budgets: it bounds the cost of a charge */
 
 struct budget root_budget;
-struct budget *budget_exhausted;
+struct budget *budget_exhausted, *budget_refused;
 static uint64_t reserve_bytes; /* of the root Budget, kept for servers and the kernel */
 
 static void budget_lists_init(struct budget *b)
@@ -88,6 +88,7 @@ err_t budget_charge(struct budget *b, uint64_t bytes)
     struct budget *exhausted = first_exhausted(b, bytes);
     if (exhausted) {
         budget_exhausted = exhausted;
+        budget_refused = exhausted == &root_budget && bytes < SMALL_BYTES ? b->sharer : NULL;
         return E_NO_MEMORY;
     }
     add_use(b, bytes);
@@ -264,7 +265,7 @@ static bool outlives_budget(struct object *o)
 
 static void budget_empty(struct budget *b)
 {
-    budget_exhausted = NULL;
+    budget_exhausted = budget_refused = NULL;
     tree_end(b);
     if (!(b->flags & BUDGET_BY_USE))
         budget_uncharge(b->parent, b->limit);

@@ -27,6 +27,12 @@ static err_t (*const plain_calls[SYS_COUNT + 1])(struct trap_frame *f) = {
     [SYS_futex] = sys_futex,
 };
 
+/* Who asks for pages in advance wants to hear that there are none. */
+static bool asks_for_pages(uint32_t number, const struct trap_frame *f)
+{
+    return number == SYS_control && f->rsi == OP_PROCESS_PAGES;
+}
+
 static __attribute__((noinline)) void plain_call(struct trap_frame *f)
 {
     static const uint32_t count = SYS_COUNT;
@@ -35,7 +41,13 @@ static __attribute__((noinline)) void plain_call(struct trap_frame *f)
         f->rax = E_BAD_SYSCALL;
         return;
     }
-    f->rax = plain_calls[number](f);
+    const uint64_t rdx = f->rdx; /* the one argument that a failed call has changed */
+    for (;; f->rdx = rdx) {
+        budget_refused = NULL;
+        f->rax = plain_calls[number](f);
+        if (f->rax != E_NO_MEMORY || asks_for_pages(number, f) || !out_of_memory_resolve_call())
+            break;
+    }
     memory_deferred_free();
     system_log_poll();
 }

@@ -1,10 +1,12 @@
 /* hog files|pipes|sockets|terminals|processes: takes all that it can get in two processes, says so, and keeps it.
  * hog cpu SECONDS [NICE]: computes, and prints the percentage of a CPU that it got.
- * hog memory MIB SECONDS: touches that much and keeps it. */
+ * hog memory MIB SECONDS: touches that much and keeps it.
+ * hog brim fork|map: takes all memory without a page fault, then forks or maps until that fails, with status 7. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -76,6 +78,23 @@ static _Noreturn void leak(const char *what)
         pause();
 }
 
+static int from_the_brim(const char *what)
+{
+    const size_t page = 4096, bytes = 1u << 30;
+    char *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    for (int is_full = 0; memory != MAP_FAILED; is_full = 1) { /* the first turn brings in the code and the stack */
+        if (strcmp(what, "map") == 0) {
+            if (mmap(NULL, page, PROT_READ, MAP_SHARED | MAP_ANONYMOUS, -1, 0) == MAP_FAILED)
+                return 7;
+        } else if (take_one("processes") < 0) {
+            return 7;
+        }
+        for (size_t at = 0; !is_full && at < bytes && mlock(memory + at, page) == 0; at += page)
+            continue;
+    }
+    return 1;
+}
+
 int main(int argc, char **argv)
 {
     const long first = argc > 2 ? strtol(argv[2], NULL, 10) : 0, second = argc > 3 ? strtol(argv[3], NULL, 10) : 0;
@@ -85,5 +104,7 @@ int main(int argc, char **argv)
         return compute(first, second);
     if (strcmp(argv[1], "memory") == 0)
         return occupy(first, second);
+    if (strcmp(argv[1], "brim") == 0 && argc > 2)
+        return from_the_brim(argv[2]);
     leak(argv[1]);
 }

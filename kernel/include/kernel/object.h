@@ -114,6 +114,7 @@ struct process *budget_process_next(struct budget *b, struct process *p);
 /* Would the node's whole reserve be left after `bytes` more? */
 bool budget_reserve_intact(uint64_t bytes);
 extern struct budget *budget_exhausted; /* the one that rejected the latest charge */
+extern struct budget *budget_refused;   /* the share whose small charge the node itself rejected last */
 
 /* ---- process trees: the processes of a Budget's subtree ---- */
 enum freeze_reason { FREEZE_LEASE = 1, FREEZE_ORDERED = 2, FREEZE_CPU = 4 };

@@ -61,8 +61,10 @@ void process_note_lock(struct process *p, struct object *o);
 /* A copy of the current process and thread, not started. One reference to each. */
 err_t process_clone(struct budget *b, struct process **process_out, struct thread **thread_out);
 err_t process_replace(struct process *image, const struct process_replace *request);
-/* After a page fault or a task's mapping found no memory: frees some by ending another process. False: it did not. */
+/* After a page fault found no memory: frees some by ending another process. False: it did not. */
 bool out_of_memory_resolve(void);
+/* The same after a system call failed for lack of memory, if that was for a running task on an exhausted node. */
+bool out_of_memory_resolve_call(void);
 /* The last of its running threads has ended: hands it to the reaper. */
 void process_threads_gone(struct process *p);
 void process_finish(struct process *p);    /* for the reaper: after its handles and regions */

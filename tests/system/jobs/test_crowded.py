@@ -1,4 +1,5 @@
 """A crowded node: reservations hold, shares are fair, and an admin can log in."""
+import json
 import re
 import subprocess
 
@@ -39,6 +40,13 @@ def test_memory_is_taken_from_work_without_a_reservation(cluster):
     assert "137" in ended.split()
     assert " running " in shell(cluster, "job list | grep kept")
     shell(cluster, "job stop kept")
+
+
+@pytest.mark.parametrize("call", ["fork", "map"])
+def test_a_call_does_not_fail_because_the_node_is_exhausted(cluster, call):
+    """The task would count as failed. It is ended for its memory instead, and the scheduler decides about another attempt."""
+    job = json.loads(shell(cluster, f"run --job --wait --name brim hog brim {call} >/dev/null 2>&1; job show --json brim"))
+    assert job["tasks"][0]["status"] == 137, job
 
 
 def test_files_count_in_a_tasks_memory(cluster):
