@@ -83,8 +83,8 @@ err_t inet_destination(const struct sock *s, const struct socket_address *addres
 
 void inet_configure(const struct sock *s, struct ip_pcb *pcb)
 {
-    pcb->so_options =
-        (s->settings[SOCKET_KEEP_ALIVE] ? SOF_KEEPALIVE : 0) | (s->settings[SOCKET_REUSE_ADDRESS] ? SOF_REUSEADDR : 0);
+    const bool reuses = s->settings[SOCKET_REUSE_ADDRESS] || s->settings[SOCKET_REUSE_PORT];
+    pcb->so_options = (s->settings[SOCKET_KEEP_ALIVE] ? SOF_KEEPALIVE : 0) | (reuses ? SOF_REUSEADDR : 0);
     pcb->ttl = (u8_t)s->settings[SOCKET_HOPS];
     pcb->tos = (u8_t)s->settings[SOCKET_TRAFFIC_CLASS];
 }

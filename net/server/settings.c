@@ -24,6 +24,10 @@ static const struct rule {
     [SOCKET_HOPS] = {IP_SOCKET, 64, 1, 255, false},
     [SOCKET_TRAFFIC_CLASS] = {IP_SOCKET, 0, 0, 255, false},
     [SOCKET_REPORT_ERRORS] = {IP_SOCKET, 0, 0, 1, true},
+    [SOCKET_REUSE_PORT] = {ANY_SOCKET, 0, 0, 1, true},
+    [SOCKET_REPORT_LOCAL] = {IP_SOCKET, 0, 0, 1, true},
+    [SOCKET_REPORT_HOPS] = {IP_SOCKET, 0, 0, 1, true},
+    [SOCKET_REPORT_CLASS] = {IP_SOCKET, 0, 0, 1, true},
     [SOCKET_IPV6_ONLY] = {IPV6_SOCKET, 0, 0, 1, true},
 };
 
@@ -67,6 +71,8 @@ err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
         *value_out = s->type;
     else if (which == SOCKET_FAMILY)
         *value_out = s->family;
+    else if (which == SOCKET_PROTOCOL)
+        *value_out = tcp ? IP_PROTO_TCP : s->protocol == &udp_protocol ? IP_PROTO_UDP : 0;
     else if (which == SOCKET_IS_LISTENING)
         *value_out = s->state == SOCKET_LISTENING;
     else if (which == SOCKET_UNREAD_BYTES)

@@ -10,7 +10,7 @@
 #include <os/watch.h>
 #include <port/heap.h>
 
-#define SOCKET_SETTINGS    (SOCKET_REPORT_ERRORS + 1)
+#define SOCKET_SETTINGS    (SOCKET_REPORT_CLASS + 1)
 #define SOCKET_BACKLOG_MAX 4096u
 
 enum socket_state { SOCKET_NEW, SOCKET_CONNECTING, SOCKET_CONNECTED, SOCKET_LISTENING, SOCKET_ENDED };
@@ -91,6 +91,7 @@ struct sock {
     struct parcel *parcels;                    /* being packed or unpacked */
     struct sock *unaccepted, *unaccepted_last; /* a listener's queue; its members link through `unaccepted` */
     uint32_t unaccepted_count, backlog;
+    uint64_t turn; /* SO_REUSEPORT: when it last got a connection */
 };
 
 /* sockets.c */

@@ -1,6 +1,8 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "socket.h"
 
+#include <string.h>
+
 enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_USUAL_MSS, UNREAD_FREE_BYTES = TCP_WND };
 
 static void forget_pcb(struct sock *s)
@@ -154,14 +156,23 @@ static void close_socket(struct sock *s)
         tcp_abort(s->tcp);
 }
 
+static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err);
+
+/* The listener's socket, if both it and `s` have SO_REUSEPORT. The cluster's own listener has no socket. */
+static struct sock *partner_of(const struct sock *s, const struct tcp_pcb_listen *pcb)
+{
+    struct sock *other = pcb->accept == accepted ? pcb->callback_arg : NULL;
+    return other && s->settings[SOCKET_REUSE_PORT] && other->settings[SOCKET_REUSE_PORT] ? other : NULL;
+}
+
 /* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */
-static bool has_listener(const ip_addr_t *ip, uint16_t port)
+static bool has_listener(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
     for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb; pcb = pcb->next) {
         const ip_addr_t *other = &pcb->local_ip;
         bool overlaps = ip->type == other->type ? ip_addr_isany(ip) || ip_addr_isany(other) || ip_addr_cmp(ip, other)
                                                 : IP_IS_ANY_TYPE_VAL(*ip) || IP_IS_ANY_TYPE_VAL(*other);
-        if (pcb->local_port == port && overlaps)
+        if (pcb->local_port == port && overlaps && !partner_of(s, pcb))
             return true;
     }
     return false;
@@ -172,7 +183,7 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     ip_addr_t ip;
     err_t err = inet_local(s, address, &ip);
     if (err == E_OK)
-        err = has_listener(&ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
+        err = has_listener(s, &ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
     if (err == E_OK)
         note_local(s);
     return err;
@@ -231,9 +242,27 @@ static void regulate(struct sock *listener)
         listener->unaccepted_count < listener->backlog ? HALF_OPEN_MAX : 0;
 }
 
+/* lwIP always picks the same one of the listeners that share an address. They take turns, unless a queue is full. */
+static struct sock *choose_listener(struct sock *picked)
+{
+    static uint64_t turns;
+    struct sock *chosen = picked;
+    if (!picked->settings[SOCKET_REUSE_PORT])
+        return picked;
+    for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb; pcb = pcb->next) {
+        struct sock *other = partner_of(picked, pcb);
+        if (other && memcmp(&other->local, &picked->local, sizeof other->local) == 0 && !other->input_ended &&
+            other->settings[SOCKET_IPV6_ONLY] == picked->settings[SOCKET_IPV6_ONLY] &&
+            other->unaccepted_count < other->backlog && (other->turn < chosen->turn || chosen->input_ended))
+            chosen = other;
+    }
+    chosen->turn = ++turns;
+    return chosen;
+}
+
 static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
-    struct sock *listener = context;
+    struct sock *listener = choose_listener(context);
     struct sock *s = pcb && err == ERR_OK && !listener->input_ended ? sock_add_connection(listener) : NULL;
     if (!s)
         return ERR_MEM; /* lwIP resets the connection */
@@ -247,10 +276,15 @@ static err_t listen_socket(struct sock *s)
     lwip_err_t err;
     if (!s->tcp->local_port && bind_socket(s, &s->local) != E_OK)
         return E_ADDR_IN_USE;
+    if (s->settings[SOCKET_REUSE_PORT] && has_listener(s, &s->tcp->local_ip, s->tcp->local_port))
+        return E_ADDR_IN_USE;
+    if (s->settings[SOCKET_REUSE_PORT]) /* with this option, lwIP rejects a second listener */
+        ip_reset_option(s->tcp, SOF_REUSEADDR);
     struct tcp_pcb *listening = tcp_listen_with_backlog_and_err(s->tcp, HALF_OPEN_MAX, &err);
+    s->tcp = listening ? listening : s->tcp;
+    configure(s);
     if (!listening)
         return port_error(err);
-    s->tcp = listening;
     tcp_accept(listening, accepted);
     return E_OK;
 }

@@ -1,12 +1,32 @@
 /* UDP sockets. */
 #include "socket.h"
 
+#include <string.h>
+
+/* Of the datagram that lwIP is delivering. */
+static struct socket_details details_of_input(const struct sock *s)
+{
+    struct socket_address local;
+    struct socket_details details = {.given = (s->settings[SOCKET_REPORT_LOCAL] ? SOCKET_DETAIL_LOCAL : 0) |
+                                              (s->settings[SOCKET_REPORT_HOPS] ? SOCKET_DETAIL_HOPS : 0) |
+                                              (s->settings[SOCKET_REPORT_CLASS] ? SOCKET_DETAIL_CLASS : 0)};
+    if (!details.given)
+        return details;
+    details.hops = ip_current_is_v6() ? IP6H_HOPLIM(ip6_current_header()) : IPH_TTL(ip4_current_header());
+    details.traffic_class = ip_current_is_v6() ? IP6H_TC(ip6_current_header()) : IPH_TOS(ip4_current_header());
+    details.interface = netif_get_index(ip_current_input_netif());
+    inet_export(s, ip_current_dest_addr(), 0, &local);
+    memcpy(details.local_ip, local.ip, sizeof local.ip);
+    return details;
+}
+
 static void received(void *context, struct udp_pcb *pcb, struct pbuf *p, const ip_addr_t *from, u16_t port)
 {
     struct sock *s = context;
     struct chunk *chunk = input_space(s) > 0 ? input_reserve(s, p->tot_len, true) : NULL;
     if (chunk) {
         inet_export(s, from, port, chunk->from);
+        chunk->from->details = details_of_input(s);
         input_commit(s, chunk, pbuf_copy_partial(p, chunk->data, p->tot_len, 0));
     }
     pbuf_free(p);
@@ -81,6 +101,32 @@ static err_t connect_socket(struct sock *s, struct operation *op)
     return E_OK;
 }
 
+/* A reply to a broadcast or multicast names that address as its source, and gets the usual one. */
+static err_t send_from(struct sock *s, struct pbuf *p, const ip_addr_t *ip, const struct socket_address *to)
+{
+    struct socket_address local = {.family = s->family};
+    ip_addr_t source = {0};
+    if (!(to->details.given & SOCKET_DETAIL_LOCAL))
+        return port_error(udp_sendto(s->udp, p, ip, to->port));
+    memcpy(local.ip, to->details.local_ip, sizeof local.ip);
+    const err_t err = inet_local(s, &local, &source);
+    if (ip_addr_isany_val(source) || ip_addr_ismulticast(&source) || ip_addr_isbroadcast(&source, &net.netif))
+        return port_error(udp_sendto(s->udp, p, ip, to->port));
+    struct netif *route = err || source.type != ip->type ? NULL : ip_route(&source, ip);
+    return route ? port_error(udp_sendto_if_src(s->udp, p, ip, to->port, route, &source)) : E_UNREACHABLE;
+}
+
+static err_t send_with_details(struct sock *s, struct pbuf *p, const ip_addr_t *ip, const struct socket_address *to)
+{
+    if (to->details.given & SOCKET_DETAIL_HOPS)
+        s->udp->ttl = to->details.hops;
+    if (to->details.given & SOCKET_DETAIL_CLASS)
+        s->udp->tos = to->details.traffic_class;
+    const err_t err = send_from(s, p, ip, to);
+    configure(s);
+    return err;
+}
+
 static err_t send_datagram(struct sock *s, struct operation *op, uint32_t *sent_out)
 {
     const struct socket_address *to = op->to ? op->to : &s->peer;
@@ -99,7 +145,7 @@ static err_t send_datagram(struct sock *s, struct operation *op, uint32_t *sent_
         return E_FULL;
     err = operation_data(op, p->payload, op->bytes);
     if (err == E_OK)
-        err = port_error(udp_sendto(s->udp, p, &ip, to->port));
+        err = send_with_details(s, p, &ip, to);
     pbuf_free(p);
     *sent_out = op->bytes;
     return err;

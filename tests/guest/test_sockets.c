@@ -240,6 +240,82 @@ static void test_errors(void)
     FAILS(listen(fds[0], 1), ENOTSOCK);
 }
 
+static int sharing(struct place place)
+{
+    int fd = socket(place.address.ss_family, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    CHECK(setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int)) == 0);
+    return bind(fd, AT(place)) || listen(fd, 64) ? -1 : fd;
+}
+
+/* Linux distributes by a hash, so all 40 connections reach one listener once in 2^39 runs. */
+static void test_shared_port(void)
+{
+    struct place place = place_at("127.0.0.1", "0"), own;
+    struct pollfd listeners[2] = {{sharing(place), POLLIN, 0}};
+    int accepted[2] = {0};
+    CHECK(getsockname(listeners[0].fd, (struct sockaddr *)&place.address, &place.length) == 0);
+    listeners[1] = (struct pollfd){sharing(place), POLLIN, 0};
+    CHECK(option(listeners[1].fd, SOL_SOCKET, SO_REUSEPORT) == 1);
+    CHECK(option(listeners[1].fd, SOL_SOCKET, SO_PROTOCOL) == IPPROTO_TCP);
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    CHECK(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0);
+    FAILS(bind(fd, AT(place)), EADDRINUSE);
+    for (int i = 0; i < 40; i++) {
+        CHECK(connect(socket(AF_INET, SOCK_STREAM, 0), AT(place)) == 0 && poll(listeners, 2, -1) == 1);
+        const int which = listeners[1].revents != 0;
+        accepted[which] += close(accept(listeners[which].fd, NULL, NULL)) == 0;
+    }
+    CHECK(accepted[0] && accepted[1] && accepted[0] + accepted[1] == 40 && close(listeners[1].fd) == 0);
+    CHECK(connect(fd, AT(place)) == 0 && await(listeners[0].fd, POLLIN) == POLLIN);
+    CHECK(listen(bound("127.0.0.1", SOCK_STREAM, &own), 1) == 0);
+    FAILS(sharing(own), EADDRINUSE);
+}
+
+/* The data of the control message of that type. */
+static void *control_of(struct msghdr *message, int type)
+{
+    struct cmsghdr *c = CMSG_FIRSTHDR(message);
+    while (c && c->cmsg_type != type)
+        c = CMSG_NXTHDR(message, c);
+    CHECK(c != NULL);
+    return CMSG_DATA(c);
+}
+
+/* What one datagram's header said is used for the answer. */
+static void check_details(const char *host, int level, const int options[3], const int types[3])
+{
+    struct place place, other;
+    const int server = bound(host, SOCK_DGRAM, &place), client = bound(host, SOCK_DGRAM, &other);
+    _Alignas(struct cmsghdr) char control[200];
+    struct iovec piece = {data, 1};
+    struct msghdr message = {.msg_iov = &piece, .msg_iovlen = 1, .msg_control = control, .msg_controllen = 200};
+    for (int i = 0; i < 6; i++)
+        CHECK(setsockopt(i < 3 ? server : client, level, options[i % 3], &(int){1}, sizeof(int)) == 0);
+    CHECK(connect(server, AT(other)) == 0 && sendto(client, "x", 1, 0, AT(place)) == 1);
+    CHECK(recvmsg(server, &message, 0) == 1 && *(int *)control_of(&message, types[1]) == 64);
+    const struct in_pktinfo *ipv4 = control_of(&message, types[0]);
+    const struct in6_pktinfo *ipv6 = control_of(&message, types[0]);
+    CHECK(level == IPPROTO_IP ? ipv4->ipi_ifindex == 1 && ipv4->ipi_addr.s_addr == htonl(INADDR_LOOPBACK)
+                              : ipv6->ipi6_ifindex == 1 && IN6_IS_ADDR_LOOPBACK(&ipv6->ipi6_addr));
+    *(int *)control_of(&message, types[1]) = 7;
+    *(unsigned char *)control_of(&message, types[2]) = 0x20;
+    CHECK(sendmsg(server, &message, 0) == 1 && send(server, "y", 1, 0) == 1 && recvmsg(client, &message, 0) == 1);
+    CHECK(*(int *)control_of(&message, types[1]) == 7 && *(unsigned char *)control_of(&message, types[2]) == 0x20);
+    *(int *)control_of(&message, types[1]) = 256;
+    FAILS(sendmsg(server, &message, 0), EINVAL);
+    message.msg_controllen = CMSG_SPACE(level == IPPROTO_IP ? sizeof *ipv4 : sizeof *ipv6) + CMSG_SPACE(sizeof(int));
+    CHECK(recvmsg(client, &message, 0) == 1 && message.msg_flags == MSG_CTRUNC);
+    CHECK(*(int *)control_of(&message, types[1]) == 64);
+}
+
+static void test_details(void)
+{
+    check_details("127.0.0.1", IPPROTO_IP, (int[]){IP_PKTINFO, IP_RECVTTL, IP_RECVTOS},
+                  (int[]){IP_PKTINFO, IP_TTL, IP_TOS});
+    check_details("::1", IPPROTO_IPV6, (int[]){IPV6_RECVPKTINFO, IPV6_RECVHOPLIMIT, IPV6_RECVTCLASS},
+                  (int[]){IPV6_PKTINFO, IPV6_HOPLIMIT, IPV6_TCLASS});
+}
+
 static void test_text(void)
 {
     static const char *const good[] = {
@@ -348,7 +424,8 @@ int main(int argc, char **argv)
     } groups[] = {{"ipv4", test_ipv4},       {"ipv6", test_ipv6},     {"pairs", test_pairs},
                   {"paths", test_paths},     {"errors", test_errors}, {"text", test_text},
                   {"many", test_many},       {"exec", test_exec},     {"inherited", echo_inherited},
-                  {"signals", test_signals}, {"serve", serve}};
+                  {"signals", test_signals}, {"serve", serve},        {"shared_port", test_shared_port},
+                  {"details", test_details}};
     program = argv[0];
     for (size_t i = 0; i < sizeof pattern; i++)
         pattern[i] = (char)(i % 251);

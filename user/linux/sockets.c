@@ -155,15 +155,12 @@ enum { LINUX_SOL_SOCKET = 1, LINUX_SO_ERROR = 4 };
 /* The options of the other levels have Linux's numbers. */
 static void translate_option(int *level, int *name)
 {
-    static const struct flag_pair options[] = {{1, SO_DEBUG},     {2, SO_REUSEADDR},
-                                               {3, SO_TYPE},      {LINUX_SO_ERROR, SO_ERROR},
-                                               {5, SO_DONTROUTE}, {6, SO_BROADCAST},
-                                               {7, SO_SNDBUF},    {8, SO_RCVBUF},
-                                               {9, SO_KEEPALIVE}, {10, SO_OOBINLINE},
-                                               {13, SO_LINGER},   {18, SO_RCVLOWAT},
-                                               {19, SO_SNDLOWAT}, {20, SO_RCVTIMEO},
-                                               {21, SO_SNDTIMEO}, {30, SO_ACCEPTCONN},
-                                               {39, SO_DOMAIN},   {0}};
+    static const struct flag_pair options[] = {
+        {1, SO_DEBUG},      {2, SO_REUSEADDR},  {3, SO_TYPE},      {LINUX_SO_ERROR, SO_ERROR},
+        {5, SO_DONTROUTE},  {6, SO_BROADCAST},  {7, SO_SNDBUF},    {8, SO_RCVBUF},
+        {9, SO_KEEPALIVE},  {10, SO_OOBINLINE}, {13, SO_LINGER},   {18, SO_RCVLOWAT},
+        {19, SO_SNDLOWAT},  {20, SO_RCVTIMEO},  {21, SO_SNDTIMEO}, {30, SO_ACCEPTCONN},
+        {15, SO_REUSEPORT}, {38, SO_PROTOCOL},  {39, SO_DOMAIN},   {0}};
     const struct flag_pair *option = options;
     if (*level != LINUX_SOL_SOCKET)
         return;
@@ -246,9 +243,10 @@ static socklen_t control_from_linux(const struct linux_message *message, uint8_t
         const struct linux_control c = *(struct linux_control *)(to + at);
         if (c.bytes < CMSG_LEN(0) || c.bytes > bytes - at)
             call_fail(EINVAL);
-        if (c.level != LINUX_SOL_SOCKET || c.type != SCM_RIGHTS)
+        if (c.level == LINUX_SOL_SOCKET ? c.type != SCM_RIGHTS : c.level != IPPROTO_IP && c.level != IPPROTO_IPV6)
             call_fail((int)-unsupported(EINVAL, "control message", (unsigned)c.type));
-        *(struct cmsghdr *)(to + at) = (struct cmsghdr){(socklen_t)c.bytes, SOL_SOCKET, SCM_RIGHTS};
+        *(struct cmsghdr *)(to + at) =
+            (struct cmsghdr){(socklen_t)c.bytes, c.level == LINUX_SOL_SOCKET ? SOL_SOCKET : c.level, c.type};
         at += CMSG_ALIGN(c.bytes);
     }
     return (socklen_t)bytes;
@@ -279,18 +277,19 @@ static long send_message(int fd, const struct linux_message *message, unsigned f
     return result(sendmsg(fd, &native, flags_from_linux(message_flags, flags)));
 }
 
-/* The C library returns at most one control message: descriptors, or an error with its sender's address. */
-static void control_to_linux(void *control)
+/* Returns the distance to the next one. Only an error, with its sender's address, has data that differs. */
+static size_t control_to_linux(void *control)
 {
     const struct cmsghdr c = *(struct cmsghdr *)control;
     *(struct linux_control *)control =
         (struct linux_control){c.cmsg_len, c.cmsg_level == SOL_SOCKET ? LINUX_SOL_SOCKET : c.cmsg_level, c.cmsg_type};
-    if (c.cmsg_level == SOL_SOCKET)
-        return;
+    if (c.cmsg_level == SOL_SOCKET || c.cmsg_type != (c.cmsg_level == IPPROTO_IP ? IP_RECVERR : IPV6_RECVERR))
+        return CMSG_ALIGN(c.cmsg_len);
     struct sock_extended_err *error = (struct sock_extended_err *)CMSG_DATA(control);
     const uint16_t family = SO_EE_OFFENDER(error)->sa_family;
     error->ee_errno = (uint32_t)linux_errno((int)error->ee_errno);
     memcpy(SO_EE_OFFENDER(error), &family, sizeof family);
+    return CMSG_ALIGN(c.cmsg_len);
 }
 
 static long receive_message(int fd, struct linux_message *message, unsigned flags)
@@ -311,8 +310,8 @@ static long receive_message(int fd, struct linux_message *message, unsigned flag
     else if (from.ss_family == AF_UNIX && native.msg_namelen == offsetof(struct sockaddr_un, sun_path))
         native.msg_namelen = 0; /* the sender has no name */
     address_to_linux(&from, native.msg_namelen, message->name, &message->name_bytes);
-    if (native.msg_controllen)
-        control_to_linux(message->control);
+    for (size_t at = 0; at < native.msg_controllen;)
+        at += control_to_linux((char *)message->control + at);
     message->control_bytes = MIN(CMSG_ALIGN(native.msg_controllen), capacity);
     message->flags = flags_to_linux(message_flags, (unsigned)native.msg_flags);
     return received;

@@ -10,6 +10,16 @@ enum socket_type { SOCKET_STREAM = 1, SOCKET_DATAGRAM = 2, SOCKET_PACKETS = 5 };
 #define SOCKET_DESCRIPTORS_MAX 32u /* passed with one message */
 #define SOCKET_POLL_ERROR      8u  /* in the result of file.poll: an error is pending */
 
+enum socket_detail { SOCKET_DETAIL_LOCAL = 1, SOCKET_DETAIL_HOPS = 2, SOCKET_DETAIL_CLASS = 4 };
+
+/* Of one UDP datagram: what its IP header said, or is to say. */
+struct socket_details {
+    uint8_t given; /* enum socket_detail: the fields that count */
+    uint8_t hops, traffic_class;
+    uint8_t interface; /* on which it arrived; with `local_ip` */
+    uint8_t local_ip[16];
+};
+
 struct socket_address {
     uint8_t family; /* enum socket_family */
     uint8_t length; /* Unix: bytes of `name` */
@@ -18,6 +28,7 @@ struct socket_address {
         struct {
             uint8_t ip[16]; /* IPv4 uses the first four */
             uint32_t scope;
+            struct socket_details details;
         };
         char name[SOCKET_NAME_BYTES];
     };
@@ -61,13 +72,18 @@ enum socket_setting {
     SOCKET_IPV6_ONLY = 15,
     SOCKET_LATE_ACK = 16,      /* acknowledgements wait for the answer; for peers that set SOCKET_NO_DELAY */
     SOCKET_REPORT_ERRORS = 17, /* queue ICMP errors for socket.take_report */
+    SOCKET_REUSE_PORT = 18,
+    SOCKET_REPORT_LOCAL = 19, /* these three: give that detail with each received datagram */
+    SOCKET_REPORT_HOPS = 20,
+    SOCKET_REPORT_CLASS = 21,
     /* Read-only. */
     SOCKET_ERROR = 64, /* an err_t; reading clears it */
     SOCKET_TYPE = 65,
     SOCKET_FAMILY = 66,
     SOCKET_IS_LISTENING = 67,
     SOCKET_UNREAD_BYTES = 68,
-    SOCKET_SEGMENT_BYTES = 69
+    SOCKET_SEGMENT_BYTES = 69,
+    SOCKET_PROTOCOL = 70 /* IP's number for it; 0 for a Unix socket */
 };
 
 /* What general errors mean when a socket returns them. */

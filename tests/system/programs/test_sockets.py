@@ -13,7 +13,7 @@ from shoalcluster.client import Cluster
 
 import strangers
 
-GROUPS = ["ipv4", "ipv6", "pairs", "paths", "errors", "text", "many", "exec", "signals"]
+GROUPS = ["ipv4", "ipv6", "pairs", "paths", "errors", "text", "many", "exec", "signals", "shared_port", "details"]
 
 
 @pytest.fixture(scope="module")

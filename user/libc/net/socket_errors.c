@@ -18,15 +18,10 @@ static void put_control(const struct socket_report *report, struct msghdr *messa
     const bool ipv6 = report->destination.family == SOCKET_IPV6;
     socklen_t offender_bytes = sizeof data.offender;
     socket_address_export(&report->offender, (struct sockaddr *)&data.offender, &offender_bytes);
-    const socklen_t bytes = (socklen_t)CMSG_LEN(sizeof data.error + offender_bytes);
-    const bool fits = message->msg_control && message->msg_controllen >= bytes;
-    message->msg_controllen = fits ? bytes : 0;
-    message->msg_flags |= fits ? 0 : MSG_CTRUNC;
-    if (!fits)
-        return;
-    struct cmsghdr *control = message->msg_control;
-    *control = (struct cmsghdr){bytes, ipv6 ? IPPROTO_IPV6 : IPPROTO_IP, ipv6 ? IPV6_RECVERR : IP_RECVERR};
-    memcpy(CMSG_DATA(control), &data, bytes - CMSG_LEN(0));
+    const socklen_t capacity = message->msg_controllen;
+    message->msg_controllen = 0;
+    socket_add_control(message, capacity, ipv6 ? IPPROTO_IPV6 : IPPROTO_IP, ipv6 ? IPV6_RECVERR : IP_RECVERR, &data,
+                       sizeof data.error + offender_bytes);
 }
 
 ssize_t socket_receive_error(struct open_file *file, struct msghdr *message)

@@ -119,6 +119,8 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
     int error = begin(&t, flags, SEND_FLAGS);
     if (!error && message->msg_name && message->msg_namelen)
         error = socket_destination(message->msg_name, message->msg_namelen, &t.address);
+    if (!error && message->msg_controllen)
+        error = socket_details_import(file, message, &t.address);
     while (!error) {
         uint32_t sent = 0;
         error = t.done == 0 ? socket_pack(file, message, &t.parcel) : 0;
@@ -184,7 +186,10 @@ static ssize_t receive_message(struct open_file *file, struct msghdr *message, i
         return -1;
     message->msg_flags = whole > t.done ? MSG_TRUNC : 0;
     socket_address_export(&t.address, message->msg_name, &message->msg_namelen);
-    socket_unpack(file, t.parcel, message, flags);
+    if (t.address.family == SOCKET_IPV4 || t.address.family == SOCKET_IPV6)
+        socket_details_export(&t.address, message);
+    else
+        socket_unpack(file, t.parcel, message, flags);
     return flags & message->msg_flags & MSG_TRUNC ? whole : (ssize_t)t.done;
 }
 

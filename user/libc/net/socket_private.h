@@ -19,6 +19,14 @@ int socket_destination(const struct sockaddr *address, socklen_t length, struct 
 int socket_create_path(struct open_file *file, const struct socket_address *address);
 void socket_address_export(const struct socket_address *address, struct sockaddr *to, socklen_t *length);
 
+/* Checks the lengths of all control messages, and puts those about the IP header into the destination. A connected
+ * socket gets its peer as destination for that. Returns 0 or an errno value. */
+int socket_details_import(struct open_file *file, const struct msghdr *message, struct socket_address *to);
+void socket_details_export(const struct socket_address *from, struct msghdr *message);
+/* Appends to the msg_controllen bytes that are there, or sets MSG_CTRUNC. */
+void socket_add_control(struct msghdr *message, socklen_t capacity, int level, int type, const void *data,
+                        size_t bytes);
+
 /* SCM_RIGHTS. socket_pack returns 0 or an errno value; socket_unpack closes what does not fit into the message. */
 int socket_pack(struct open_file *file, const struct msghdr *message, uint32_t *parcel_out);
 void socket_unpack(struct open_file *file, uint32_t parcel, struct msghdr *message, int flags);

@@ -22,10 +22,9 @@ int socket_pack(struct open_file *file, const struct msghdr *message, uint32_t *
     int error = 0;
     *parcel_out = 0;
     for (struct cmsghdr *c = CMSG_FIRSTHDR(message); c && !error; c = CMSG_NXTHDR(message, c)) {
-        size_t left = message->msg_controllen - (size_t)((char *)c - (char *)message->msg_control);
-        if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS || c->cmsg_len < CMSG_LEN(0) ||
-            c->cmsg_len > left)
-            error = EINVAL;
+        if (c->cmsg_level != SOL_SOCKET)
+            continue;
+        error = c->cmsg_type == SCM_RIGHTS ? 0 : EINVAL;
         for (size_t i = 0; !error && CMSG_LEN((i + 1) * sizeof(int)) <= c->cmsg_len; i++)
             error = attach(file, ((const int *)CMSG_DATA(c))[i], parcel_out);
     }

@@ -45,11 +45,29 @@ struct sockaddr_in6 {
 
 #define IP_TOS            1
 #define IP_TTL            2
+#define IP_PKTINFO        8
 #define IP_RECVERR        11
+#define IP_RECVTTL        12
+#define IP_RECVTOS        13
 #define IPV6_UNICAST_HOPS 16
 #define IPV6_RECVERR      25
 #define IPV6_V6ONLY       26
+#define IPV6_RECVPKTINFO  49
+#define IPV6_PKTINFO      50
+#define IPV6_RECVHOPLIMIT 51
+#define IPV6_HOPLIMIT     52
+#define IPV6_RECVTCLASS   66
 #define IPV6_TCLASS       67
+
+struct in_pktinfo {
+    int ipi_ifindex;
+    struct in_addr ipi_spec_dst, ipi_addr; /* the source of a datagram to send; the destination of a received one */
+};
+
+struct in6_pktinfo {
+    struct in6_addr ipi6_addr;
+    unsigned ipi6_ifindex;
+};
 
 /* What recvmsg gives with MSG_ERRQUEUE. The address of the error's sender follows. */
 struct sock_extended_err {

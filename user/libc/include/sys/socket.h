@@ -83,6 +83,7 @@ struct cmsghdr {
 #define SO_BROADCAST  0x0020
 #define SO_LINGER     0x0080
 #define SO_OOBINLINE  0x0100
+#define SO_REUSEPORT  0x0200
 #define SO_SNDBUF     0x1001
 #define SO_RCVBUF     0x1002
 #define SO_SNDLOWAT   0x1003
@@ -92,6 +93,7 @@ struct cmsghdr {
 #define SO_ERROR      0x1007
 #define SO_TYPE       0x1008
 #define SO_DOMAIN     0x1009
+#define SO_PROTOCOL   0x100a
 #define SOMAXCONN     4096
 
 #define MSG_PEEK         0x001
