@@ -71,6 +71,26 @@ static void epoll_refuses_and_forgets(void)
     CHECK(change(epoll, EPOLL_CTL_DEL, fd, 0) == 0 && !events_of(epoll, fd, 0));
 }
 
+static void epoll_holds_other_instances(void)
+{
+    eventfd_t value;
+    const int fd = eventfd(0, 0), inner = watching(fd, EPOLLIN), middle = watching(inner, EPOLLIN);
+    const int outer = watching(middle, EPOLLIN | EPOLLONESHOT);
+    FAILS(change(inner, EPOLL_CTL_ADD, outer, EPOLLIN), ELOOP);
+    FAILS(change(outer, EPOLL_CTL_ADD, middle, EPOLLIN), EEXIST);
+    FAILS(change(outer, EPOLL_CTL_DEL, inner, 0), ENOENT);
+    FAILS(change(outer, EPOLL_CTL_ADD, inner, EPOLLIN | EPOLLEXCLUSIVE), EINVAL);
+    CHECK(!events_of(outer, middle, 0));
+    const pid_t pid = fork();
+    if (pid == 0)
+        _exit(poll(NULL, 0, 20) || eventfd_write(fd, 1));
+    CHECK(events_of(outer, middle, FOREVER) == EPOLLIN && status_of(pid, 0) == 0 && !events_of(outer, middle, 0));
+    CHECK(change(outer, EPOLL_CTL_MOD, middle, EPOLLIN) == 0 && events_of(outer, middle, 0) == EPOLLIN);
+    CHECK(poll(&(struct pollfd){outer, POLLIN, 0}, 1, 0) == 1 && events_of(inner, fd, 0) == EPOLLIN);
+    CHECK(eventfd_read(fd, &value) == 0 && !events_of(outer, middle, 0));
+    CHECK(eventfd_write(fd, 1) == 0 && close(inner) == 0 && !events_of(outer, middle, 0));
+}
+
 static void epoll_sees_each_write_to_an_eventfd(void)
 {
     eventfd_t value;
@@ -213,15 +233,10 @@ static void epoll_is_interrupted_by_a_signal(void)
 }
 
 const struct test_case readiness_cases[] = {
-    CASE(epoll_levels_edges_and_one_shots),
-    CASE(epoll_refuses_and_forgets),
-    CASE(epoll_sees_each_write_to_an_eventfd),
-    CASE(eventfd_is_shared_with_children),
-    CASE(timerfd_counts_expirations),
-    CASE(epoll_loses_no_edge_of_a_stream),
-    CASE(epoll_wakes_for_what_another_thread_adds),
-    CASE(epoll_is_fair_to_many_descriptors),
-    CASE(epoll_watches_a_terminal),
-    CASE(epoll_is_interrupted_by_a_signal),
-    {0},
+    CASE(epoll_levels_edges_and_one_shots),  CASE(epoll_refuses_and_forgets),
+    CASE(epoll_holds_other_instances),       CASE(epoll_sees_each_write_to_an_eventfd),
+    CASE(eventfd_is_shared_with_children),   CASE(timerfd_counts_expirations),
+    CASE(epoll_loses_no_edge_of_a_stream),   CASE(epoll_wakes_for_what_another_thread_adds),
+    CASE(epoll_is_fair_to_many_descriptors), CASE(epoll_watches_a_terminal),
+    CASE(epoll_is_interrupted_by_a_signal),  {0},
 };

@@ -2,7 +2,7 @@
  * end when a file's last descriptor closes. This process keeps only the handles of the sets.
  *
  * The descriptor is a counter that every instance watches. Adding a set writes to it, which makes waiting threads look
- * at the new set too. */
+ * at the new set too. No server knows that one instance holds another: the outer one asks the inner one's sets. */
 #include <abi/socket.h>
 #include <fcntl.h>
 #include <idl/file.h>
@@ -16,8 +16,10 @@
 
 #include "files/readiness.h"
 
-#define SETS_MAX 32u
-#define OWN_KEY  UINT32_MAX /* other keys are descriptors */
+#define SETS_MAX   32u
+#define NESTED_BIT (1ull << SETS_MAX) /* the bits below stand for sets */
+#define DEPTH_MAX  4                  /* of the instances below one that is added */
+#define OWN_KEY    UINT32_MAX         /* other keys are descriptors */
 
 struct set {
     handle_t handle;
@@ -25,10 +27,12 @@ struct set {
     bool gone; /* its server has ended */
 };
 
-/* The latest subscription of a descriptor, for the two cases that its server cannot handle. */
+/* The latest subscription of a descriptor, for the cases that its server cannot handle. */
 struct interest {
     uint64_t data;
     handle_t file; /* HANDLE_NONE: there is none */
+    uint32_t events;
+    uint64_t instance; /* instead of `file`: the token of an epoll instance */
     uint8_t set;
     bool terminal; /* its server cannot tell its open files apart, so closing one does not end the subscription */
 };
@@ -39,6 +43,8 @@ struct epoll {
     uint64_t token;
     handle_t counter;
     uint32_t set_count, turn, waiters;
+    bool polled; /* somebody may be waiting for it through poll or another instance */
+    bool nests;  /* it has held another instance */
     struct set sets[SETS_MAX];
     struct interest *interests; /* by descriptor */
     uint32_t interest_count;
@@ -95,6 +101,12 @@ static uint32_t set_index(const struct epoll *e, uint64_t server)
     return i;
 }
 
+static void wake_waiters(struct epoll *e)
+{
+    if (__atomic_exchange_n(&e->polled, false, __ATOMIC_SEQ_CST) || __atomic_load_n(&e->waiters, __ATOMIC_SEQ_CST))
+        file_write(e->counter, DEADLINE_NEVER, FILE_OFFSET_OWN, &(uint64_t){1}, sizeof(uint64_t), NULL);
+}
+
 static err_t add_set(struct epoll *e, handle_t file)
 {
     struct set set = {0};
@@ -107,8 +119,7 @@ static err_t add_set(struct epoll *e, handle_t file)
     }
     e->sets[e->set_count] = set;
     __atomic_store_n(&e->set_count, e->set_count + 1, __ATOMIC_SEQ_CST);
-    if (__atomic_load_n(&e->waiters, __ATOMIC_SEQ_CST))
-        file_write(e->counter, DEADLINE_NEVER, FILE_OFFSET_OWN, &(uint64_t){1}, sizeof(uint64_t), NULL);
+    wake_waiters(e);
     return E_OK;
 }
 
@@ -160,6 +171,50 @@ static bool drop_closed_terminal(struct epoll *e, uint32_t fd)
     return true;
 }
 
+/* The next instance that `e` holds, at *fd or later, as a held file. NULL: there is none. */
+static struct open_file *next_nested(struct epoll *e, uint32_t *fd, struct interest *interest_out)
+{
+    for (; __atomic_load_n(&e->nests, __ATOMIC_ACQUIRE); ++*fd) {
+        enter(e);
+        while (*fd < e->interest_count && !e->interests[*fd].instance)
+            ++*fd;
+        *interest_out = *fd < e->interest_count ? e->interests[*fd] : (struct interest){0};
+        leave(e);
+        struct open_file *file = interest_out->instance ? file_for_reading((int)*fd) : NULL;
+        if (!interest_out->instance || (file && file->epoll && file->epoll->token == interest_out->instance))
+            return file;
+        if (file)
+            file_release(file);
+    }
+    return NULL;
+}
+
+/* Whether adding `inner` to `outer` would make a cycle or too long a chain. */
+static bool would_loop(const struct epoll *outer, struct epoll *inner, int depth)
+{
+    bool loops = inner == outer || depth > DEPTH_MAX;
+    struct interest interest;
+    struct open_file *file;
+    for (uint32_t fd = 0; !loops && (file = next_nested(inner, &fd, &interest)); fd++) {
+        loops = would_loop(outer, file->epoll, depth + 1);
+        file_release(file);
+    }
+    return loops;
+}
+
+static err_t change_nested(struct epoll *e, enum watch_action action, struct interest *interest,
+                           const struct epoll *inner, const struct epoll_event *event)
+{
+    if ((interest->instance == inner->token) == (action == WATCH_ADD))
+        return action == WATCH_ADD ? E_EXISTS : E_NO_ENTRY;
+    *interest = (struct interest){
+        .data = event->data.u64, .events = event->events, .instance = action == WATCH_REMOVE ? 0 : inner->token};
+    __atomic_store_n(&e->nests, true, __ATOMIC_SEQ_CST);
+    if (event->events)
+        wake_waiters(e);
+    return E_OK;
+}
+
 static err_t change(struct epoll *e, enum watch_action action, int fd, struct open_file *file,
                     const struct epoll_event *event)
 {
@@ -168,12 +223,30 @@ static err_t change(struct epoll *e, enum watch_action action, int fd, struct op
     if (!interest)
         return E_NO_MEMORY;
     drop_closed_terminal(e, (uint32_t)fd);
+    if (action == WATCH_CHANGE && interest->file == file->handle && (interest->events & EPOLLEXCLUSIVE))
+        return E_INVALID;
+    if (file->epoll)
+        return change_nested(e, action, interest, file->epoll, event);
     err_t err = subscribe(e, file->handle, action, (uint32_t)fd, event, &set);
     if (action == WATCH_REMOVE)
         *interest = (struct interest){0};
     else if (!err)
-        *interest = (struct interest){event->data.u64, file->handle, (uint8_t)set, file_kind(file) == FILE_TERMINAL};
+        *interest = (struct interest){.data = event->data.u64,
+                                      .file = file->handle,
+                                      .events = event->events,
+                                      .set = (uint8_t)set,
+                                      .terminal = file_kind(file) == FILE_TERMINAL};
     return err == E_NOT_SUPPORTED || err == E_BAD_SYSCALL ? E_NOT_PERMITTED : err;
+}
+
+static err_t check_change(const struct open_file *instance, int operation, const struct open_file *file,
+                          uint32_t events)
+{
+    if (!instance->epoll || file == instance || operation < EPOLL_CTL_ADD || operation > EPOLL_CTL_MOD)
+        return E_INVALID;
+    if ((events & EPOLLEXCLUSIVE) && (operation == EPOLL_CTL_MOD || file->epoll))
+        return E_INVALID;
+    return file->epoll && operation == EPOLL_CTL_ADD && would_loop(instance->epoll, file->epoll, 1) ? E_SYMLINK : E_OK;
 }
 
 int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
@@ -182,11 +255,9 @@ int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
     if (operation != EPOLL_CTL_DEL && !event)
         return libc_fail(EFAULT);
     struct open_file *instance = file_of(epoll), *file = instance ? file_of(fd) : NULL;
-    err_t err = file ? E_INVALID : E_BAD_HANDLE;
-    /* An instance cannot report another's events, but it can hold one of which none are asked. */
-    const bool can_watch =
-        file && (!file->epoll || (file != instance && (operation == EPOLL_CTL_DEL || !event->events)));
-    if (can_watch && instance->epoll && operation >= EPOLL_CTL_ADD && operation <= EPOLL_CTL_MOD) {
+    err_t err =
+        file ? check_change(instance, operation, file, operation == EPOLL_CTL_DEL ? 0 : event->events) : E_BAD_HANDLE;
+    if (!err) {
         enter(instance->epoll);
         err = change(instance->epoll, (enum watch_action)operation, fd, file,
                      operation == EPOLL_CTL_DEL ? &(struct epoll_event){0} : event);
@@ -288,6 +359,30 @@ static int collect(struct epoll *e, uint32_t set, struct epoll_event *events, in
     return count;
 }
 
+static bool is_ready(struct epoll *e, uint64_t bit, handle_t notification, int depth);
+
+static void spend_one_shot(struct epoll *e, uint32_t fd)
+{
+    enter(e);
+    e->interests[fd].events = e->interests[fd].events & EPOLLONESHOT ? 0 : e->interests[fd].events;
+    leave(e);
+}
+
+static int collect_nested(struct epoll *e, struct epoll_event *events, int most, handle_t notification)
+{
+    struct interest interest;
+    struct open_file *file;
+    int count = 0;
+    for (uint32_t fd = 0; count < most && (file = next_nested(e, &fd, &interest)); fd++) {
+        if ((interest.events & EPOLLIN) && is_ready(file->epoll, NESTED_BIT, count ? HANDLE_NONE : notification, 1)) {
+            events[count++] = (struct epoll_event){EPOLLIN, {.u64 = interest.data}};
+            spend_one_shot(e, fd);
+        }
+        file_release(file);
+    }
+    return count;
+}
+
 /* The sets take turns at being first, so that a busy one cannot fill every answer. */
 static int look(void *context, handle_t notification, uint64_t signalled)
 {
@@ -307,7 +402,7 @@ static int look(void *context, handle_t notification, uint64_t signalled)
             count += found;
         }
     } while (!count && known != __atomic_load_n(&e->set_count, __ATOMIC_ACQUIRE));
-    return count;
+    return count + collect_nested(e, w->events + count, w->most - count, count ? HANDLE_NONE : notification);
 }
 
 static int await_events(struct waiting *w, const struct timespec *timeout, const sigset_t *mask)
@@ -340,8 +435,14 @@ int epoll_wait(int epoll, struct epoll_event *events, int most, int timeout_ms)
     return epoll_pwait(epoll, events, most, timeout_ms, NULL);
 }
 
-uint32_t epoll_ready(struct epoll *e, uint64_t bit, handle_t notification)
+/* A chain can grow at its lower end. What lies too deep to be asked counts as ready, so that no event is lost. */
+static bool is_ready(struct epoll *e, uint64_t bit, handle_t notification, int depth)
 {
+    struct interest interest;
+    struct open_file *file;
+    bool ready = depth > 2 * DEPTH_MAX;
+    if (notification)
+        __atomic_store_n(&e->polled, true, __ATOMIC_SEQ_CST);
     for (uint32_t set = 0; set < __atomic_load_n(&e->set_count, __ATOMIC_ACQUIRE); set++) {
         bool more = false;
         uint32_t bytes;
@@ -349,7 +450,16 @@ uint32_t epoll_ready(struct epoll *e, uint64_t bit, handle_t notification)
                                       : file_collect(e->sets[set].handle, DEADLINE_NEVER, 0, bit, notification, &more,
                                                      NULL, 0, &bytes);
         if (more || err == E_GONE)
-            return POLL_READABLE;
+            return true;
     }
-    return 0;
+    for (uint32_t fd = 0; !ready && (file = next_nested(e, &fd, &interest)); fd++) {
+        ready = (interest.events & EPOLLIN) && is_ready(file->epoll, bit, notification, depth + 1);
+        file_release(file);
+    }
+    return ready;
+}
+
+uint32_t epoll_ready(struct epoll *e, uint64_t bit, handle_t notification)
+{
+    return is_ready(e, bit, notification, 0) ? POLL_READABLE : 0;
 }
