@@ -127,7 +127,6 @@ _Noreturn void calls_serve(void)
     }
 OPTIONAL(rseq, ENOSYS)
 OPTIONAL(clone3, ENOSYS)
-OPTIONAL(copy_file_range, ENOSYS)
 OPTIONAL(getxattr, ENOTSUP)
 OPTIONAL(lgetxattr, ENOTSUP)
 OPTIONAL(fgetxattr, ENOTSUP)

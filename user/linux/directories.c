@@ -1,4 +1,5 @@
-/* Reading directories. The position of a descriptor is the number of entries read, and is kept in its note. */
+/* Reading directories. The position of a descriptor is kept in its note. Outside /proc it is the number of entries
+ * read. */
 #include <string.h>
 #include <unistd.h>
 
@@ -31,11 +32,12 @@ static struct note *directory_note(int fd)
 }
 
 /* The entry at the position; NULL at the end, and with errno after an error. */
-static const struct dirent *peek(struct note *note, struct dirent *buffer)
+static const struct dirent *peek(struct note *note, struct dirent *buffer, long *next_out)
 {
     errno = 0;
+    *next_out = note->position + (note->kind != NOTE_PROC_DIRECTORY);
     if (note->kind == NOTE_PROC_DIRECTORY)
-        return proc_list(note->proc, note->position, buffer) ? buffer : NULL;
+        return proc_list(note->proc, next_out, buffer) ? buffer : NULL;
     return note->unread ? note->unread : (note->unread = readdir(note->directory));
 }
 
@@ -45,13 +47,13 @@ LINUX_CALL(getdents64, int fd, void *to, int capacity)
     struct note *note = directory_note(fd);
     struct dirent buffer;
     const struct dirent *entry;
-    while ((entry = peek(note, &buffer))) {
+    for (long after; (entry = peek(note, &buffer, &after));) {
         const size_t bytes = (offsetof(struct linux_dirent, name) + entry->d_namlen + 1 + 7) & ~7ul;
         if (bytes > (size_t)(end - next))
             break;
         struct linux_dirent *record = memset(next, 0, bytes);
         record->inode = entry->d_ino;
-        record->next = ++note->position;
+        record->next = note->position = after;
         record->bytes = (uint16_t)bytes;
         record->type = entry->d_type;
         memcpy(record->name, entry->d_name, entry->d_namlen);

@@ -73,8 +73,8 @@ void proc_locate(struct place *place, bool follow);
 long proc_open(const char *path, int flags);
 long proc_status(const char *path, struct stat *status);
 long proc_readlink(const char *path, char target[PATH_BYTES]);
-/* False after the last entry. */
-bool proc_list(const char *path, long position, struct dirent *entry);
+/* The entry at or after *position, which starts at 0 and is moved on. False, with errno 0, after the last. */
+bool proc_list(const char *path, long *position, struct dirent *entry);
 
 /* ---- proc_files.c ---- */
 

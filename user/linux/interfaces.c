@@ -1,4 +1,4 @@
-/* The ioctl requests that describe one network interface, as in netdevice(7). */
+/* The ioctl requests that describe network interfaces, as in netdevice(7). */
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
@@ -7,6 +7,8 @@
 #include "files.h"
 
 enum {
+    GET_NAME = 0x8910,
+    GET_LIST = 0x8912,
     GET_FLAGS = 0x8913,
     GET_ADDRESS = 0x8915,
     GET_BROADCAST = 0x8919,
@@ -67,15 +69,49 @@ static long describe(unsigned request, const struct ifaddrs *link, const struct 
     }
 }
 
+struct linux_ifconf {
+    int bytes;
+    struct linux_ifreq *entries; /* NULL: only their size is asked for */
+};
+
+/* Those with an IPv4 address. */
+static long list_interfaces(struct linux_ifconf *to)
+{
+    const size_t capacity = !to->entries ? SIZE_MAX : to->bytes > 0 ? (size_t)to->bytes / sizeof *to->entries : 0;
+    struct ifaddrs *list;
+    size_t count = 0;
+    writable(to->entries, to->entries ? capacity * sizeof *to->entries : 0);
+    if (getifaddrs(&list))
+        return -errno;
+    for (const struct ifaddrs *i = list; i && count < capacity; i = i->ifa_next) {
+        if (!i->ifa_addr || i->ifa_addr->sa_family != AF_INET)
+            continue;
+        struct linux_ifreq entry = {0};
+        strlcpy(entry.name, i->ifa_name, sizeof entry.name);
+        give_ipv4(i->ifa_addr, &entry);
+        if (to->entries)
+            to->entries[count] = entry;
+        count++;
+    }
+    freeifaddrs(list);
+    to->bytes = (int)(count * sizeof *to->entries);
+    return 0;
+}
+
 bool is_interface_request(unsigned request)
 {
-    return request == GET_FLAGS || request == GET_ADDRESS || request == GET_BROADCAST || request == GET_NETMASK ||
-           request == GET_MTU || request == GET_HARDWARE_ADDRESS || request == GET_INDEX || request == ETHTOOL;
+    return request == GET_NAME || request == GET_LIST || request == GET_FLAGS || request == GET_ADDRESS ||
+           request == GET_BROADCAST || request == GET_NETMASK || request == GET_MTU ||
+           request == GET_HARDWARE_ADDRESS || request == GET_INDEX || request == ETHTOOL;
 }
 
 long interface_request(unsigned request, void *argument)
 {
+    if (request == GET_LIST)
+        return list_interfaces(OUT((struct linux_ifconf *)argument));
     struct linux_ifreq *r = OUT((struct linux_ifreq *)argument);
+    if (request == GET_NAME)
+        return if_indextoname((unsigned)r->number, r->name) ? 0 : -ENODEV;
     const struct ifaddrs *link = NULL, *ipv4 = NULL;
     struct ifaddrs *list;
     if (getifaddrs(&list))

@@ -1,6 +1,5 @@
 /* Reading, writing, seeking and syncing. */
 #include <fcntl.h>
-#include <stdlib.h>
 #include <sys/param.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -59,48 +58,58 @@ LINUX_CALL(pwritev, int fd, const struct iovec *pieces, int count, off_t offset)
     return result(pwritev(fd, guest_pieces(pieces, count, false), count, offset));
 }
 
+enum {
+    RWF_HIPRI = 1,
+    RWF_DSYNC = 2,
+    RWF_SYNC = 4,
+    RWF_KNOWN = RWF_HIPRI | RWF_DSYNC | RWF_SYNC
+}; /* the first is a hint */
+
 LINUX_CALL(preadv2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, unsigned flags)
 {
-    if (flags)
+    if (flags & ~RWF_KNOWN)
         return unsupported(EOPNOTSUPP, "flags", flags);
     return offset == -1 ? linux_readv(fd, pieces, count) : linux_preadv(fd, pieces, count, offset);
 }
 
 LINUX_CALL(pwritev2, int fd, const struct iovec *pieces, int count, off_t offset, long unused, unsigned flags)
 {
-    if (flags)
+    if (flags & ~RWF_KNOWN)
         return unsupported(EOPNOTSUPP, "flags", flags);
-    return offset == -1 ? linux_writev(fd, pieces, count) : linux_pwritev(fd, pieces, count, offset);
+    const long written = offset == -1 ? linux_writev(fd, pieces, count) : linux_pwritev(fd, pieces, count, offset);
+    return written > 0 && (flags & (RWF_DSYNC | RWF_SYNC)) && fsync(fd) && errno != EINVAL ? -errno : written;
 }
 
-/* Returns how much it wrote; an error only if that is nothing. */
-static long copy_range(int to, int from, off_t start, size_t bytes)
+static struct shoal_file_place file_place(int fd, off_t *offset)
 {
-    const size_t capacity = MIN(bytes, IPC_LENT_MAX);
-    char *buffer = malloc(capacity + 1);
-    size_t done = 0;
-    ssize_t got = 0, put = buffer ? 0 : -1;
-    while (put == got && done < bytes &&
-           (got = put = pread(from, buffer, MIN(bytes - done, capacity), start + (off_t)done)) > 0) {
-        put = write(to, buffer, (size_t)got);
-        done += put > 0 ? (size_t)put : 0;
-    }
-    const int error = put >= 0 ? 0 : errno == ESPIPE ? EINVAL : errno;
-    free(buffer);
-    return done ? (long)done : -error;
+    return (struct shoal_file_place){fd, OUT_OPTIONAL(offset)};
 }
 
 LINUX_CALL(sendfile, int to, int from, off_t *offset, size_t bytes)
 {
-    const off_t start = offset ? *OUT(offset) : lseek(from, 0, SEEK_CUR);
-    if (start < 0)
-        return offset || errno == ESPIPE ? -EINVAL : -errno;
-    const long done = copy_range(to, from, start, limited(bytes));
-    if (done > 0 && offset)
-        *offset = start + done;
-    else if (done > 0)
-        lseek(from, start + done, SEEK_SET);
-    return done;
+    return result(shoal_copy(file_place(from, offset), file_place(to, NULL), limited(bytes)));
+}
+
+LINUX_CALL(splice, int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
+{
+    enum { NO_WAIT = 2, KNOWN = 0xf }; /* the others are hints */
+    if (flags & ~KNOWN)
+        return -EINVAL;
+    return result(shoal_splice(file_place(from, from_offset), file_place(to, to_offset), bytes, !(flags & NO_WAIT)));
+}
+
+/* Within one file the ranges could overlap. Programs fall back after EXDEV. */
+LINUX_CALL(copy_file_range, int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
+{
+    enum { BYTES_MAX = 16 << 20 }; /* signal handlers wait for the call */
+    struct stat source, target;
+    if (fstat(from, &source) || fstat(to, &target) || (fcntl(to, F_GETFL) & O_APPEND))
+        return -EBADF;
+    if (flags || !S_ISREG(source.st_mode) || !S_ISREG(target.st_mode))
+        return S_ISDIR(source.st_mode) || S_ISDIR(target.st_mode) ? -EISDIR : -EINVAL;
+    if (source.st_dev == target.st_dev && source.st_ino == target.st_ino)
+        return -EXDEV;
+    return result(shoal_copy(file_place(from, from_offset), file_place(to, to_offset), MIN(bytes, BYTES_MAX)));
 }
 
 /* No server reports holes, so all of a file is data. */

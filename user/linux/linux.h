@@ -226,6 +226,7 @@ struct linux_siginfo {
 _Static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
 
 void signals_begin(void);
+uint64_t signals_with_action(bool ignored); /* or else those that have a handler */
 uint64_t guest_signal_set(const uint64_t *linux_set, size_t set_bytes);
 void signals_set_mask(uint64_t mask);
 /* For calls that wait with a mask of their own; NULL: none. The old mask returns after the call and its handler. */

@@ -117,5 +117,9 @@ LINUX_CALL(shmdt, const void *at)
 
 LINUX_CALL(shmctl, int id, int command, struct shmid_ds *status)
 {
-    return result(shmctl(id, command, command == IPC_STAT ? OUT(status) : command == IPC_SET ? IN(status) : NULL));
+    if (command == IPC_INFO || command == SHM_INFO)
+        writable(status, command == IPC_INFO ? sizeof(struct shminfo) : sizeof(struct shm_info));
+    if (command == IPC_STAT || command == SHM_STAT)
+        OUT(status);
+    return result(shmctl(id, command, command == IPC_SET ? IN(status) : status));
 }

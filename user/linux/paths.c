@@ -88,6 +88,8 @@ LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
         return result(open(name, native, mode));
     }
     const long fd = result(openat(place.directory, place.path, native, mode));
+    if (fd == -EAGAIN && strcmp(path, "/dev/ptmx") == 0)
+        return -ENOSPC;
     return fd == -ELOOP && (flags & LINUX_O_PATH) && (native & O_NOFOLLOW) ? -EOPNOTSUPP : fd;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "files.h"
@@ -233,27 +234,32 @@ static bool name_entry(struct dirent *entry, const char *name, size_t length, in
     return true;
 }
 
-bool proc_list(const char *path, long position, struct dirent *entry)
+/* A position is a row of the table and the number for its #, so descriptors may be closed while they are listed. */
+#define POSITION(row, number) ((long)((row) + 1) << 32 | (number))
+
+bool proc_list(const char *path, long *position, struct dirent *entry)
 {
     const char *previous = "";
     int unused;
-    if (position < 2)
-        return name_entry(entry, "..", (size_t)position + 1, 0, DT_DIR);
-    position -= 2;
+    if (*position < 2)
+        return name_entry(entry, "..", (size_t)++ * position, 0, DT_DIR);
     for (const struct proc_file *file = proc_files; file->path; file++) {
         const char *rest = match(file->path, path, &unused);
         if (!rest || !*rest)
             continue;
         const size_t length = strcspn(++rest, "/"), pattern_length = (size_t)(rest - file->path) + length;
         const unsigned char type = rest[length] ? DT_DIR : file->is_link ? DT_LNK : DT_REG;
-        if (strncmp(previous, rest, length + 1) == 0)
-            continue;
+        const bool repeats = strncmp(previous, rest, length + 1) == 0;
+        const long first = POSITION(file - proc_files, 0), least = MAX(*position - first, 0);
         previous = rest;
-        if (rest[length - 1] != '#' && position-- == 0)
-            return name_entry(entry, rest, length, 0, type);
-        for (int n = 0; rest[length - 1] == '#' && (n = proc_next_number(file->path, pattern_length, n)) >= 0; n++)
-            if (position-- == 0)
-                return name_entry(entry, rest, length, n, type);
+        if (repeats || least > (rest[length - 1] == '#' ? INT32_MAX : 0))
+            continue;
+        const int number = rest[length - 1] == '#' ? proc_next_number(file->path, pattern_length, (int)least) : 0;
+        if (number < 0)
+            continue;
+        *position = first + number + 1;
+        return name_entry(entry, rest, length, number, type);
     }
+    errno = 0;
     return false;
 }

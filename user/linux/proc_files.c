@@ -175,8 +175,11 @@ static void write_status(FILE *to, int unused)
             getpid(), getppid());
     fprintf(to, "Uid:\t%u\t%u\t%u\t%u\nGid:\t%u\t%u\t%u\t%u\n", u->real, u->effective, u->saved, u->effective, g->real,
             g->effective, g->saved, g->effective);
-    fprintf(to, "VmSize:\t%8lu kB\nVmHWM:\t%8ld kB\nVmRSS:\t%8lu kB\nThreads:\t%d\nCpus_allowed_list:\t", kib,
-            usage.ru_maxrss, kib, f.thread_count);
+    fprintf(to, "VmSize:\t%8lu kB\nVmHWM:\t%8ld kB\nVmRSS:\t%8lu kB\nThreads:\t%d\n", kib, usage.ru_maxrss, kib,
+            f.thread_count);
+    fprintf(to, "SigBlk:\t%016lx\nSigIgn:\t%016lx\nSigCgt:\t%016lx\nCpus_allowed_list:\t",
+            signal_set_to_linux(task.mask), signal_set_to_linux(signals_with_action(true)),
+            signal_set_to_linux(signals_with_action(false)));
     write_cpu_list(to, 0);
 }
 

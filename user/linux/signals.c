@@ -47,6 +47,15 @@ void signals_begin(void)
         actions[signal_lowest(ignored)].handler = LINUX_SIG_IGN;
 }
 
+uint64_t signals_with_action(bool ignored)
+{
+    uint64_t set = 0;
+    for (int number = 1; number < SIGNAL_COUNT; number++)
+        if (ignored ? actions[number].handler == LINUX_SIG_IGN : actions[number].handler > LINUX_SIG_IGN)
+            set |= SIGNAL_BIT(number);
+    return set;
+}
+
 /* Handlers are held, so only a fault of the runtime itself arrives here. */
 static void runtime_fault(int number, siginfo_t *info, void *context)
 {

@@ -59,6 +59,12 @@ LINUX_CALL(uname, struct linux_utsname *name)
     return 0;
 }
 
+/* It takes a capability. */
+LINUX_CALL(sethostname, const char *name, size_t bytes)
+{
+    return -EPERM;
+}
+
 struct linux_sysinfo {
     uint64_t uptime_s, loads[3], total_memory, free_memory, shared_memory, buffer_memory, total_swap, free_swap;
     uint16_t processes;
@@ -144,6 +150,8 @@ LINUX_CALL(sched_yield, void)
 
 LINUX_CALL(getpriority, int which, int who)
 {
+    if (which == PRIO_PGRP || which == PRIO_USER)
+        return unsupported(EINVAL, "which", (unsigned)which);
     errno = 0;
     const int value = getpriority(which, who == task.id ? 0 : (id_t)who);
     return errno ? -errno : PRIO_MAX - value;

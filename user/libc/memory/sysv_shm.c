@@ -2,15 +2,20 @@
  * file has one name for its id, which is its inode number, and one for its key. */
 #include <abi/mounts.h>
 #include <base/format.h>
+#include <dirent.h>
 #include <idl/file.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 #include <sys/shm.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "memory/mapping.h"
 
-#define PREFIX     "/dev/shm/.sysv-"
+#define NAME       ".sysv-"
+#define PREFIX     MOUNT_SHARED_MEMORY "/" NAME
 #define PATH_BYTES 40
 
 static const char *path_of(char path[PATH_BYTES], const char *kind, int number)
@@ -156,7 +161,43 @@ static int remove_names(int id, key_t key)
     return unlink(path_of(path, "id", id));
 }
 
-int shmctl(int id, int command, struct shmid_ds *buffer)
+/* Adds up the segments. One's index is its place in the directory; *id_out is the id at `index`, or -1. */
+static int survey(struct shm_info *sum, int index, int *id_out)
+{
+    DIR *directory = opendir(MOUNT_SHARED_MEMORY);
+    struct stat status;
+    *sum = (struct shm_info){0};
+    *id_out = -1;
+    if (!directory)
+        return -1;
+    for (const struct dirent *entry; (entry = readdir(directory));) {
+        if (strncmp(entry->d_name, NAME "id-", strlen(NAME "id-")) != 0 ||
+            fstatat(dirfd(directory), entry->d_name, &status, AT_SYMLINK_NOFOLLOW))
+            continue;
+        *id_out = sum->used_ids++ == index ? id_of(&status) : *id_out;
+        sum->shm_tot += MAX((uint64_t)status.st_size / PAGE_BYTES, 1) - 1; /* without the header */
+        sum->shm_rss += MAX((uint64_t)status.st_blocks * 512 / PAGE_BYTES, 1) - 1;
+    }
+    return closedir(directory);
+}
+
+/* Returns the highest index. */
+static int describe_all(int command, void *to)
+{
+    struct shm_info sum;
+    struct statvfs space;
+    int unused;
+    if (survey(&sum, -1, &unused) || statvfs(MOUNT_SHARED_MEMORY, &space))
+        return -1;
+    if (command == SHM_INFO)
+        *(struct shm_info *)to = sum;
+    else
+        *(struct shminfo *)to =
+            (struct shminfo){space.f_blocks * PAGE_BYTES, 1, space.f_files, space.f_files, space.f_blocks, {0}};
+    return MAX(sum.used_ids - 1, 0);
+}
+
+static int control(int id, int command, struct shmid_ds *buffer)
 {
     struct shmid_ds header;
     int fd = open_segment(id, command == IPC_SET ? O_RDWR : O_RDONLY, &header);
@@ -176,6 +217,16 @@ int shmctl(int id, int command, struct shmid_ds *buffer)
     default:
         return finish(fd, libc_fail(EINVAL));
     }
+}
+
+int shmctl(int id, int command, struct shmid_ds *buffer)
+{
+    struct shm_info unused;
+    if (command == IPC_INFO || command == SHM_INFO)
+        return id < 0 ? libc_fail(EINVAL) : describe_all(command, buffer);
+    if (command != SHM_STAT)
+        return control(id, command, buffer);
+    return survey(&unused, id, &id) || control(id, IPC_STAT, buffer) ? -1 : id;
 }
 
 key_t ftok(const char *path, int project)

@@ -10,6 +10,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
+
+#include "process/ids.h"
 
 #define ANSWER_MS   10000u
 #define SECOND_NS   1000000000
@@ -28,7 +31,8 @@ static int set_time(const struct timespec *now)
 {
     const handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     handle_t server;
-    if (!cluster || cluster_node_service(cluster, os_deadline_ms(ANSWER_MS), 0, NODE_OFFER, &server))
+    if ((ids_are_changed() && geteuid() != 0) || !cluster ||
+        cluster_node_service(cluster, os_deadline_ms(ANSWER_MS), 0, NODE_OFFER, &server))
         return EPERM;
     const err_t err = node_set_time(server, os_deadline_ms(ANSWER_MS),
                                     (uint64_t)now->tv_sec * SECOND_NS + (uint64_t)now->tv_nsec, cluster);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sched.h>
@@ -20,6 +21,7 @@
 #include <sys/auxv.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/shm.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -356,6 +358,7 @@ static void user_ids(void)
         return;
     CHECK(setgid(70) == 0 && seteuid(71) == 0 && getuid() == 0 && seteuid(0) == 0 && setuid(72) == 0);
     FAILS(setuid(0), EPERM);
+    FAILS(clock_settime(CLOCK_REALTIME, &(struct timespec){time(NULL), 0}), EPERM);
     CHECK(fstat(mkstemp(name), &status) == 0 && status.st_uid == 72 && status.st_gid == 70 && unlink(name) == 0);
     fflush(NULL);
     const pid_t child = fork();
@@ -415,6 +418,63 @@ static void proc_and_sys(void)
     FAILS(open("/proc/self/missing", O_RDONLY), ENOENT);
 }
 
+/* Python's subprocess closes them so, and an entry that is skipped leaks to the child. */
+static void closing_listed_descriptors(void)
+{
+    _Alignas(struct dirent) char buffer[100];
+    const int directory = open("/proc/self/fd", O_RDONLY);
+    long bytes;
+    for (int fd = 50; fd < 70; fd++)
+        CHECK(dup2(directory, fd) == fd);
+    while ((bytes = syscall(SYS_getdents64, directory, buffer, sizeof buffer)) > 0)
+        for (char *at = buffer; at < buffer + bytes; at += ((struct dirent *)at)->d_reclen)
+            if (atoi(((struct dirent *)at)->d_name) >= 50)
+                close(atoi(((struct dirent *)at)->d_name));
+    CHECK(bytes == 0);
+    for (int fd = 50; fd < 70; fd++)
+        FAILS(fcntl(fd, F_GETFD), EBADF);
+}
+
+static void copying_between_descriptors(void)
+{
+    static char data[600000], copy[sizeof data];
+    const int from = fileno(tmpfile()), to = fileno(tmpfile());
+    int ends[2], pair[2];
+    off_t offset = 5;
+    for (size_t i = 0; i < sizeof data; i++)
+        data[i] = (char)(i % 251);
+    CHECK(pwrite(from, data, sizeof data, 0) == sizeof data && copy_file_range(from, &offset, to, NULL, 9, 0) == 9);
+    CHECK(offset == 14 && lseek(from, 0, SEEK_CUR) == 0 && pread(to, copy, 99, 0) == 9 && !memcmp(copy, data + 5, 9));
+    CHECK(pipe(ends) == 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair) == 0);
+    CHECK(fcntl(ends[0], F_GETPIPE_SZ) == 65536);
+    FAILS(splice(from, NULL, to, NULL, 1, 0), EINVAL);
+    FAILS(splice(ends[0], &offset, to, NULL, 1, 0), ESPIPE);
+    FAILS(splice(ends[0], NULL, to, NULL, 1, SPLICE_F_NONBLOCK), EAGAIN);
+    /* File, pipe, socket: everything fills up on the way, and nothing is lost. */
+    for (size_t done = 0; done < sizeof copy && !failures;) {
+        do
+            CHECK(splice(from, NULL, ends[1], NULL, 50000, SPLICE_F_NONBLOCK) >= 0 || errno == EAGAIN);
+        while (splice(ends[0], NULL, pair[0], NULL, sizeof data, SPLICE_F_NONBLOCK) > 0);
+        const ssize_t got = read(pair[1], copy + done, sizeof copy - done < 70000 ? sizeof copy - done : 70000);
+        CHECK(got > 0);
+        done += (size_t)got;
+    }
+    CHECK(!memcmp(copy, data, sizeof data) && write(pair[1], "abc", 3) == 3);
+    CHECK(splice(pair[0], NULL, ends[1], NULL, 99, 0) == 3 && splice(ends[0], NULL, to, &offset, 99, 0) == 3);
+    CHECK(offset == 17 && pread(to, copy, 99, 14) == 3 && !memcmp(copy, "abc", 3));
+}
+
+static void listing_shared_memory(void)
+{
+    struct shm_info all;
+    struct shmid_ds one;
+    const int id = shmget(IPC_PRIVATE, 12345, 0600), last = shmctl(0, SHM_INFO, (struct shmid_ds *)&all);
+    int found = 0;
+    for (int index = 0; index <= last; index++)
+        found += shmctl(index, SHM_STAT, &one) == id && one.shm_segsz == 12345;
+    CHECK(shmctl(id, IPC_RMID, NULL) == 0 && found == 1 && all.shm_tot >= 4);
+}
+
 static void inode_numbers(void)
 {
     char name[] = "/tmp/inodesXXXXXX";
@@ -441,6 +501,10 @@ static void network(void)
     const int fd = socket(AF_UNIX, SOCK_DGRAM, 0);
     CHECK(bind(fd, (struct sockaddr *)&name, sizeof(sa_family_t)) == 0);
     CHECK(getsockname(fd, (struct sockaddr *)&name, &bytes) == 0 && bytes == 8 && name.sun_family == AF_UNIX);
+    struct ifreq entries[4];
+    struct ifconf configuration = {sizeof entries, {.ifcu_req = entries}};
+    CHECK(ioctl(socket(AF_INET, SOCK_DGRAM, 0), SIOCGIFCONF, &configuration) == 0 && !strcmp(entries->ifr_name, "lo"));
+    CHECK(if_indextoname(1, entries[1].ifr_name) && !strcmp(entries[1].ifr_name, "lo"));
 }
 
 /* To a port on loopback that this test has just given up. */
@@ -488,6 +552,9 @@ static const struct {
              TEST(user_ids),
              TEST(clocks),
              TEST(proc_and_sys),
+             TEST(closing_listed_descriptors),
+             TEST(copying_between_descriptors),
+             TEST(listing_shared_memory),
              TEST(inode_numbers),
              TEST(network),
              TEST(datagram_errors)};

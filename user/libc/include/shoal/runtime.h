@@ -13,6 +13,17 @@ int shoal_errno(err_t err); /* 0 for E_OK */
 /* No descriptor from this one on is open. */
 int shoal_fd_end(void);
 
+#define SHOAL_PIPE_BYTES 65536 /* what a pipe holds */
+
+struct shoal_file_place {
+    int fd;
+    off_t *offset; /* is advanced; NULL: the file's own position */
+};
+/* These block, and return how much they wrote; an error only if that is nothing. The first reads a file that has a
+ * position. For the second, one side must be a pipe, and `may_wait` applies to pipes. */
+ssize_t shoal_copy(struct shoal_file_place from, struct shoal_file_place to, size_t bytes);
+ssize_t shoal_splice(struct shoal_file_place from, struct shoal_file_place to, size_t bytes, bool may_wait);
+
 uint64_t shoal_deadline_at(clockid_t clock, const struct timespec *time);
 uint64_t shoal_deadline_after(const struct timespec *span);
 /* os_futex_wait that a caught signal ends with E_INTERRUPTED. */

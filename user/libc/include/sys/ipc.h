@@ -11,6 +11,7 @@
 #define IPC_RMID 0
 #define IPC_SET  1
 #define IPC_STAT 2
+#define IPC_INFO 3
 
 struct ipc_perm {
     int key;

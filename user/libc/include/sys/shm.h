@@ -17,6 +17,8 @@
 
 #define SHM_LOCK   11
 #define SHM_UNLOCK 12
+#define SHM_STAT   13
+#define SHM_INFO   14
 
 typedef unsigned long shmatt_t;
 
@@ -27,6 +29,17 @@ struct shmid_ds {
     pid_t shm_cpid, shm_lpid;
     shmatt_t shm_nattch;
     unsigned long reserved[2];
+};
+
+/* What IPC_INFO gives. */
+struct shminfo {
+    unsigned long shmmax, shmmin, shmmni, shmseg, shmall, reserved[4];
+};
+
+/* What SHM_INFO gives. Sizes are in pages. */
+struct shm_info {
+    int used_ids;
+    unsigned long shm_tot, shm_rss, shm_swp, swap_attempts, swap_successes;
 };
 
 int shmget(key_t key, size_t bytes, int flags);
