@@ -82,6 +82,14 @@ static struct fs_status summarize(const struct ring *ring, const struct array *r
     return s;
 }
 
+/* Whether the store will add a replica as soon as the manager has seen it, or once it is erased. */
+static bool is_awaited(const struct ring *ring, const struct report *report)
+{
+    return ring->current.count < HASHRING_REPLICAS && report->flags & (REPORT_MOUNTED | REPORT_CORRUPT) &&
+           !(report->flags & REPORT_IN_MEMORY) && (!report->volume || report->volume == ring->volume) &&
+           !ring_has_store(ring, report->store);
+}
+
 err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *store_rows)
 {
     struct array survey = {0};
@@ -94,7 +102,8 @@ err_t inspect_status(struct fs *fs, struct fs_status *status, struct array *stor
     list_stores(fs->ring, &survey, store_rows);
     *status = summarize(fs->ring, store_rows);
     EACH (const struct surveyed, row, survey) { /* a node without a store may know of a repair that is due */
-        if (status->health == FS_HEALTHY && row->report.row.activity == FS_REPAIR)
+        if (status->health == FS_HEALTHY &&
+            (row->report.row.activity == FS_REPAIR || is_awaited(fs->ring, &row->report)))
             status->health = FS_REPAIRING;
     }
     array_free(&survey);

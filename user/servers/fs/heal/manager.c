@@ -131,7 +131,8 @@ static void review(struct manager *m)
     bool all_up = valid && track_absences(m, &survey, overdue), leads = valid, starting = false;
     EACH (const struct surveyed, row, survey) {
         leads &= !row->report.row.node || row->node.node >= fs->node;
-        starting |= row->node.up && !(row->report.flags & REPORT_MOUNTED);
+        /* A store that is mounting, or waits to be erased, tells nobody when it can join. */
+        starting |= row->node.up && (!(row->report.flags & REPORT_MOUNTED) || row->report.flags & REPORT_CORRUPT);
     }
     if (leads)
         propose(fs, &survey, overdue);

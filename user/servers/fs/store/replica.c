@@ -53,8 +53,8 @@ static bool needs_erasing(const struct store *s)
     const struct ring *ring = s->fs->ring;
     if (is_left_out(s))
         return is_corrupt(s) || (s->format && s->format->version == 1);
-    return ring && is_corrupt(s) && !s->state.volume && !ring_has_store(ring, s->id) &&
-           !members_on_node(&ring->current, s->fs->node);
+    bool is_ours = ring && (!s->state.volume || (s->state.volume == ring->volume && s->state.epoch == ring->epoch));
+    return is_ours && is_corrupt(s) && !ring_has_store(ring, s->id) && !members_on_node(&ring->current, s->fs->node);
 }
 
 static void prepare_store(struct replica *r)
