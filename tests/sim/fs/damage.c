@@ -66,7 +66,8 @@ static void expect_all_copies(void)
         OK(inspect_pieces(on(1), &inode, true, &position, &pieces));
         EACH (const struct fs_piece, piece, pieces) {
             for (uint32_t copy = 0; copy < 3; copy++)
-                EXPECT(piece->copies[copy] == FS_COPY_GOOD);
+                if (piece->copies[copy] != FS_COPY_GOOD)
+                    fail("node %u has no good copy of object %lx of sample %lu", piece->nodes[copy], piece->id, i);
         }
         array_free(&pieces);
         value_drop(inode.value);
@@ -101,6 +102,48 @@ static void repair_onto_bad_sectors(void)
     }
     scrub();
     expect_all_copies();
+}
+
+/* A checkpoint moves a register's value from the log, and the first free blocks are bad. */
+static void checkpoint_onto_bad_sectors(void)
+{
+    const struct format2 *v2 = on(3)->replica.store->v2;
+    scrub();
+    OK(write_file(on(1), sample_name(1).text, OPEN_TRUNCATE, sample(1)));
+    for (uint64_t block = 0, damaged = 0; damaged < 4; block++) {
+        if (!(v2->bitmap[block / 8] >> block % 8 & 1)) {
+            damage_block(3, block, SECTOR_UNREADABLE);
+            damaged++;
+        }
+    }
+    restart(3);
+    await_health(on(1));
+    expect_all_copies();
+}
+
+/* A bad block stays out of use if the power fails right after its chunk was replaced. */
+static void restart_after_a_repair(void)
+{
+    struct place place;
+    struct buffer *chunk;
+    scrub();
+    EXPECT(pick_structure(3, CHUNK_BODY, &place));
+    damage_block(3, place.blocks[0], SECTOR_UNREADABLE);
+    OK(chunk_fetch(on(3), place.id, &chunk));
+    buffer_drop(chunk);
+    pause_for(SECOND);
+    restart(3);
+    await_health(on(1));
+    EXPECT(on(3)->replica.store->v2->bitmap[place.blocks[0] / 8] >> place.blocks[0] % 8 & 1);
+}
+
+/* Bad sectors that accept writes. */
+void scenario_silent_sectors(void)
+{
+    start_with_samples(3);
+    restart_after_a_repair();
+    checkpoint_onto_bad_sectors();
+    expect_no_garbage(on(1), 0);
 }
 
 /* A returning store garbles the first copies that repair gives it. */
@@ -499,5 +542,33 @@ void scenario_late_erasing(void)
     pause_for(40 * SECOND);
     await_health(on(1));
     EXPECT(on(1)->ring->current.count == 4 && on(4)->replica.store->id != identity);
+    expect_all_copies();
+}
+
+/* A new store of format 1 fails while it joins, and the ring settles on two. /data is not healthy until it is back. */
+void scenario_erased_spare(void)
+{
+    struct fs_store_row sum;
+    world.level = 3;
+    start_with_samples(3);
+    power_off(3);
+    blank_disk(3);
+    power_on(3);
+    while (!on(3)->replica.store || !on(3)->replica.store->state.volume)
+        pause_for(MILLISECOND);
+    pause_for(50 * MILLISECOND);
+    world.nodes[3].disk.broken = true;
+    while (on(1)->ring->current.count != 2)
+        pause_for(SECOND);
+    uint64_t identity = on(3)->replica.store->id;
+    world.nodes[3].disk.broken = false;
+    while (!on(3)->replica.store->format)
+        pause_for(SECOND / 10);
+    for (uint64_t deadline = host_now() + 20 * SECOND; on(1)->ring->target.count == 2; pause_for(SECOND / 10)) {
+        struct fs_status status = status_of(on(1), &sum);
+        EXPECT(status.health != FS_HEALTHY && host_now() < deadline);
+    }
+    await_health(on(1));
+    EXPECT(on(1)->ring->current.count == 3 && on(3)->replica.store->id != identity);
     expect_all_copies();
 }

@@ -49,7 +49,9 @@ static const struct scenario directed[] = {{"fencing", scenario_fencing},
                                            {"interrupted renames", scenario_interrupted_renames},
                                            {"fill", scenario_fill},
                                            {"conversion in turn", scenario_conversion_in_turn},
-                                           {"tails", scenario_tails}};
+                                           {"tails", scenario_tails},
+                                           {"silent sectors", scenario_silent_sectors},
+                                           {"erased spare", scenario_erased_spare}};
 static const struct scenario random_faults = {"faults", scenario_faults}, model = {"model", scenario_model};
 static const char *only; /* the name of the scenario for all seeds */
 

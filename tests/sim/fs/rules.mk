@@ -28,9 +28,11 @@ $(FS_SIM): | $(FS_FIXTURES)
 $(FS_FIXTURES): $(BUILD)/sim/%: tests/sim/fs/fixtures/%.xz
 	@mkdir -p $(@D)
 	@xz -dc $< >$@
-SIM_TESTS += $(FS_SIM),--seeds,36 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
+FS_KEPT_SEEDS := 567 3254 3713 4713
+SIM_TESTS += $(FS_KEPT_SEEDS:%=$(FS_SIM),--seed,%)
+SIM_TESTS += $(FS_SIM),--seeds,38 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM)
-LONG_TESTS += $(FS_SIM),--seed,37,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
+LONG_TESTS += $(FS_SIM),--seed,39,--seeds,200 $(FS_SANITIZED),--seeds,60 $(FS_SIM),--files,100000
 
 .PHONY: sim-fs sim-fs-sanitized mutants-fs
 sim-fs: $(FS_SIM)

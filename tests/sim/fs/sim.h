@@ -183,3 +183,5 @@ void scenario_missed_deletion(void);
 void scenario_power_cuts(void);
 void scenario_small_writes(void);
 void scenario_late_erasing(void);
+void scenario_erased_spare(void);
+void scenario_silent_sectors(void);

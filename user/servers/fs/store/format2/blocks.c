@@ -1,9 +1,11 @@
 /* Allocates blocks. A body takes one run if there is one, and otherwise any free blocks, so no space is unusable. */
 #include "store/format2/format2.h"
 
-#define BITS_PER_BLOCK (8ull * BLOCK_BYTES)
-#define WRITE_ATTEMPTS 8u
-#define UNREADABLE_MAX 1024u
+#define BITS_PER_BLOCK  (8ull * BLOCK_BYTES)
+#define WRITE_ATTEMPTS  8u
+#define MOVE_ATTEMPTS   32u
+#define UNREADABLE_MAX  1024u
+#define UNREADABLE_FILL 0xdb
 
 static bool in_use(const struct format2 *v2, uint64_t block)
 {
@@ -96,6 +98,7 @@ void blocks_release(struct format2 *v2, struct run run)
 {
     array_add(&v2->released, SLICE_OF(run));
     v2->released_blocks += run.count;
+    v2->retires_blocks |= is_unreadable(v2, run);
 }
 
 void blocks_free_released(struct format2 *v2)
@@ -111,6 +114,7 @@ void blocks_free_released(struct format2 *v2)
     }
     array_free(&v2->released);
     v2->released_blocks = 0;
+    v2->retires_blocks = false;
 }
 
 /* If a write fails, the next mount rebuilds the bitmap. */
@@ -193,4 +197,45 @@ err_t blocks_read_extent(struct store *s, struct extent extent, void *to)
     if (err == E_CORRUPT && !is_unreadable(s->v2, run) && s->v2->unreadable.bytes < UNREADABLE_MAX * sizeof run)
         array_add(&s->v2->unreadable, SLICE_OF(run));
     return err;
+}
+
+/* Blocks that cannot be read are filled with a pattern. Zeros are common in files, and would pass for a good read. */
+err_t blocks_read_run(struct store *s, struct run run, uint8_t *to)
+{
+    err_t err = E_OK;
+    if (run.count > 1 && medium_read(s, run.first, to, run.count) == E_OK)
+        return E_OK;
+    for (uint64_t i = 0; i < run.count; i++) {
+        if (blocks_read_extent(s, (struct extent){run.first + i, 1}, to + i * BLOCK_BYTES) != E_OK) {
+            memset(to + i * BLOCK_BYTES, UNREADABLE_FILL, BLOCK_BYTES);
+            err = E_CORRUPT;
+        }
+    }
+    return err;
+}
+
+/* A block that does not read back is replaced; it stays in use and belongs to nothing. */
+static void write_verified(struct store *s, struct slice bytes, uint64_t *blocks, uint32_t attempts)
+{
+    struct extent extents[EXTENTS_MAX];
+    s->failed |= !attempts;
+    size_t count = blocks_write_new(s, bytes, PLACE_LOW, extents);
+    for (size_t i = 0; i < count; i++) {
+        struct run run = {extents[i].first, extents[i].count};
+        struct buffer *read = buffer_new(run.count * BLOCK_BYTES);
+        blocks_read_run(s, run, read->data);
+        for (uint64_t at = 0; at < run.count; at++, blocks++) {
+            struct slice part = {bytes.at, min64(bytes.bytes, BLOCK_BYTES)};
+            *blocks = run.first + at;
+            if (memcmp(read->data + at * BLOCK_BYTES, part.at, part.bytes) != 0)
+                write_verified(s, part, blocks, attempts - 1);
+            bytes = slice_from(bytes, part.bytes);
+        }
+        buffer_drop(read);
+    }
+}
+
+void blocks_write_verified(struct store *s, struct slice bytes, uint64_t *blocks)
+{
+    write_verified(s, bytes, blocks, MOVE_ATTEMPTS);
 }

@@ -56,21 +56,88 @@ struct listed cell_describe(enum table table, const struct cell *cell)
     return listed;
 }
 
-struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64_t stamp, struct slice record)
+/* The record's body without its tail. */
+static struct slice part_in_blocks(enum table table, struct slice record)
 {
     struct slice data = slice_from(record, head_bytes(table));
-    struct body body = {.checksum = body_checksum(table, id, data), .bytes = (uint32_t)data.bytes};
     size_t rest = data.bytes % BLOCK_BYTES;
     bool has_tail = data.bytes > BLOCK_BYTES && BLOCK_BYTES - rest > max64(PADDING_BYTES, data.bytes / PADDING_SHARE);
-    struct slice placed = {data.at, data.bytes - (has_tail ? rest : 0)};
-    size_t count = blocks_write_new(s, placed, PLACE_LOW, body.extents);
+    return (struct slice){data.at, data.bytes - (has_tail ? rest : 0)};
+}
+
+static struct buffer *placed_cell(enum table table, struct cell cell, struct slice record, const struct extent *extents,
+                                  size_t count)
+{
+    struct slice data = slice_from(record, head_bytes(table));
+    struct slice tail = slice_from(data, part_in_blocks(table, record).bytes);
+    struct body body = {.checksum = body_checksum(table, cell.id, data), .bytes = (uint32_t)data.bytes};
+    memcpy(body.extents, extents, count * sizeof *extents);
     struct buffer *fixed = buffer_join((struct slice){record.at, head_bytes(table)},
-                                       (struct slice){&body, BODY_FIXED_BYTES + count * sizeof *body.extents});
-    struct buffer *cell =
-        cell_new((struct cell){.id = id, .stamp = stamp, .kind = placed.bytes < data.bytes ? CELL_PACKED : CELL_PLACED},
-                 buffer_slice(fixed), slice_from(data, placed.bytes));
+                                       (struct slice){&body, BODY_FIXED_BYTES + count * sizeof *extents});
+    cell.kind = tail.bytes ? CELL_PACKED : CELL_PLACED;
+    struct buffer *whole = cell_new(cell, buffer_slice(fixed), tail);
     buffer_drop(fixed);
-    return cell;
+    return whole;
+}
+
+struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64_t stamp, struct slice record)
+{
+    struct extent extents[EXTENTS_MAX];
+    size_t count = blocks_write_new(s, part_in_blocks(table, record), PLACE_LOW, extents);
+    return placed_cell(table, (struct cell){.id = id, .stamp = stamp}, record, extents, count);
+}
+
+/* Empty unless the cell is unplaced. */
+static struct slice unplaced_part(enum table table, const struct change *change)
+{
+    const struct cell *cell = (const struct cell *)change->cell->data;
+    return cell_is_unplaced(cell) ? part_in_blocks(table, (struct slice){cell->payload, cell->bytes}) : NO_BYTES;
+}
+
+static void note_blocks(enum table table, struct change *change, const uint64_t *blocks, size_t block_count)
+{
+    const struct cell *cell = (const struct cell *)change->cell->data;
+    struct extent extents[EXTENTS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < block_count; i++) {
+        if (i && blocks[i] == blocks[i - 1] + 1)
+            extents[count - 1].count++;
+        else
+            extents[count++] = (struct extent){blocks[i], 1};
+    }
+    struct buffer *placed = placed_cell(table, *cell, (struct slice){cell->payload, cell->bytes}, extents, count);
+    buffer_drop(change->cell);
+    change->cell = placed;
+}
+
+/* Places the bodies that fit in one transfer, and at least one. Returns how many changes it has passed. */
+static size_t place_together(struct store *s, enum table table, struct change *changes, size_t limit)
+{
+    struct array bodies = {0};
+    uint64_t blocks[EXTENTS_MAX] = {0};
+    size_t count = 0;
+    for (; count < limit; count++) {
+        struct slice part = unplaced_part(table, &changes[count]);
+        if (bodies.bytes && blocks_for(bodies.bytes + part.bytes) > TRANSFER_BLOCKS)
+            break;
+        array_add(&bodies, part);
+        array_grow(&bodies, blocks_for(bodies.bytes) * BLOCK_BYTES);
+    }
+    blocks_write_verified(s, array_slice(&bodies), blocks);
+    array_free(&bodies);
+    for (size_t i = 0, at = 0; i < count; i++) {
+        size_t block_count = blocks_for(unplaced_part(table, &changes[i]).bytes);
+        if (block_count)
+            note_blocks(table, &changes[i], blocks + at, block_count);
+        at += block_count;
+    }
+    return count;
+}
+
+void cells_place_logged(struct store *s, enum table table, struct array *changes)
+{
+    for (size_t done = 0, count = changes->bytes / sizeof(struct change); done < count;)
+        done += place_together(s, table, (struct change *)changes->at + done, count - done);
 }
 
 err_t cell_read(struct store *s, enum table table, const struct cell *cell, struct buffer **record)

@@ -74,9 +74,11 @@ void format2_close(struct store *s)
 
 void changes_merge(struct store *s)
 {
-    for (enum table table = 0; table < TABLE_COUNT; table++)
+    for (enum table table = 0; table < TABLE_COUNT; table++) {
+        cells_place_logged(s, table, &s->v2->changes[table]);
         if (s->v2->changes[table].bytes)
             tree_merge(s, table, array_slice(&s->v2->changes[table]));
+    }
     drop_changes(s->v2);
 }
 

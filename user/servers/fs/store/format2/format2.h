@@ -9,9 +9,10 @@
  * 2. Superblocks, pages and the log have two copies. A bad sector therefore costs at most the bodies on it.
  * 3. A page's checksum is in its parent, so a lost or misplaced write is noticed. The parent also knows which ids a
  *    page covers. If both copies are bad, only those ids are in doubt.
- * 4. Checkpoints write two bitmaps alternately. The bitmap is only a cache: if its checksum is wrong, it is rebuilt
- * from the trees.
- * 5. A change is admitted only if the free blocks suffice for the checkpoint that will contain it. */
+ * 4. Checkpoints write two bitmaps alternately. The bitmap is only a cache: if its checksum is wrong, it is
+ *    rebuilt from the trees.
+ * 5. A change is admitted only if the free blocks suffice for the checkpoint that will contain it.
+ * 6. A checkpoint reads back the bodies and tails that it moves, so it never puts a good copy on a bad sector. */
 #pragma once
 
 #include "store/store.h"
@@ -120,6 +121,7 @@ struct format2 {
     struct array released; /* struct run */
     uint64_t released_blocks;
     struct array unreadable; /* struct run: never reused */
+    bool retires_blocks;     /* a released run is unreadable */
 
     struct array changes[TABLE_COUNT]; /* ordered by id */
     int64_t added[TABLE_COUNT];        /* records, by the changes */
@@ -168,7 +170,10 @@ void blocks_free_released(struct format2 *v2); /* no superblock may need them wh
 uint64_t blocks_find_run(const struct format2 *v2, uint64_t count); /* 0: none */
 /* Block. Write to free blocks, and return how many extents that took. 0: `failed` is set. */
 size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placing, struct extent *extents);
+/* The same, and reads them back. Lists each block. */
+void blocks_write_verified(struct store *s, struct slice bytes, uint64_t *blocks);
 err_t blocks_read_extent(struct store *s, struct extent extent, void *to);
+err_t blocks_read_run(struct store *s, struct run run, uint8_t *to); /* goes on past a bad block */
 
 /* cells.c */
 struct buffer *cell_new(struct cell cell, struct slice first, struct slice second);
@@ -176,6 +181,7 @@ size_t cell_tail_bytes(enum table table, const struct cell *cell);
 size_t cell_bytes_before_tail(enum table table, const struct cell *cell);
 struct listed cell_describe(enum table table, const struct cell *cell);
 struct buffer *cell_place(struct store *s, enum table table, uint64_t id, uint64_t stamp, struct slice record);
+void cells_place_logged(struct store *s, enum table table, struct array *changes); /* those that are unplaced */
 err_t cell_read(struct store *s, enum table table, const struct cell *cell, struct buffer **record);
 void cell_each_run(struct format2 *v2, enum table table, const struct cell *cell,
                    void (*action)(struct format2 *, struct run));

@@ -228,7 +228,8 @@ static struct usage usage(struct store *s)
                           record_count(v2, TABLE_REGISTERS), record_count(v2, TABLE_CHUNKS)};
 }
 
-/* The index shrinks only in a checkpoint, so a commit that empties much of it takes one. */
+/* The index shrinks only in a checkpoint, so a commit that empties much of it takes one. So does one that releases
+ * unreadable blocks: the saved bitmap keeps them in use, whereas a replay of the log would free them. */
 static void commit(struct store *s)
 {
     const struct format2 *v2 = s->v2;
@@ -237,7 +238,7 @@ static void commit(struct store *s)
         shrinks |= -v2->added[table] > (int64_t)(v2->super.trees[table].root.records / 2 + SCAN_BATCH);
     if (v2->flaws.bytes)
         mend_flaws(s);
-    else if (shrinks || !log_write(s))
+    else if (shrinks || v2->retires_blocks || !log_write(s))
         checkpoint(s);
 }
 

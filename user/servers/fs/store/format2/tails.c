@@ -7,9 +7,6 @@
 #include "heal/heal.h"
 #include "store/format2/format2.h"
 
-#define MOVE_ATTEMPTS   32u
-#define UNREADABLE_FILL 0xdb
-
 struct piece {
     size_t offset, bytes;
 };
@@ -60,21 +57,6 @@ void tails_each_run(struct format2 *v2, enum table table, struct slice cells,
     array_free(&runs);
 }
 
-/* Blocks that cannot be read are filled with a pattern. Zeros are common in files, and would pass for a good read. */
-static err_t read_run(struct store *s, struct run run, uint8_t *to)
-{
-    err_t err = E_OK;
-    if (run.count > 1 && medium_read(s, run.first, to, run.count) == E_OK)
-        return E_OK;
-    for (uint64_t i = 0; i < run.count; i++) {
-        if (blocks_read_extent(s, (struct extent){run.first + i, 1}, to + i * BLOCK_BYTES) != E_OK) {
-            memset(to + i * BLOCK_BYTES, UNREADABLE_FILL, BLOCK_BYTES);
-            err = E_CORRUPT;
-        }
-    }
-    return err;
-}
-
 static void copy_pieces(enum table table, struct slice cells, struct run run, const uint8_t *data, uint8_t *to)
 {
     EACH_CELL(cell, cells)
@@ -96,7 +78,7 @@ err_t tails_read(struct store *s, enum table table, struct slice cells, uint8_t 
     bool is_whole = true;
     EACH (const struct run, run, runs) {
         struct buffer *data = buffer_new(run->count * BLOCK_BYTES);
-        is_whole &= read_run(s, *run, data->data) == E_OK;
+        is_whole &= blocks_read_run(s, *run, data->data) == E_OK;
         copy_pieces(table, cells, *run, data->data, to);
         buffer_drop(data);
     }
@@ -109,27 +91,6 @@ err_t tails_read(struct store *s, enum table table, struct slice cells, uint8_t 
         to += bytes;
     }
     return s->failed ? E_IO : is_whole ? E_OK : E_CORRUPT;
-}
-
-/* Lists the blocks. One that does not read back is replaced; it stays in use and belongs to nothing. */
-static void write_verified(struct store *s, struct slice bytes, uint64_t *blocks, uint32_t attempts)
-{
-    struct extent extents[EXTENTS_MAX];
-    s->failed |= !attempts;
-    size_t count = blocks_write_new(s, bytes, PLACE_LOW, extents);
-    for (size_t i = 0; i < count; i++) {
-        struct run run = {extents[i].first, extents[i].count};
-        struct buffer *read = buffer_new(run.count * BLOCK_BYTES);
-        read_run(s, run, read->data);
-        for (uint64_t at = 0; at < run.count; at++, blocks++) {
-            struct slice part = {bytes.at, min64(bytes.bytes, BLOCK_BYTES)};
-            *blocks = run.first + at;
-            if (memcmp(read->data + at * BLOCK_BYTES, part.at, part.bytes) != 0)
-                write_verified(s, part, blocks, attempts - 1);
-            bytes = slice_from(bytes, part.bytes);
-        }
-        buffer_drop(read);
-    }
 }
 
 /* Writes the tails of the cells to new blocks, and lists those in order. */
@@ -149,7 +110,7 @@ static void move_tails(struct store *s, enum table table, struct slice cells, ui
                 sweep_note_damage(s->fs, table, cell->id);
         }
     }
-    write_verified(s, buffer_slice(tails), blocks, MOVE_ATTEMPTS);
+    blocks_write_verified(s, buffer_slice(tails), blocks);
     buffer_drop(tails);
 }
 

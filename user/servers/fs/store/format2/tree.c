@@ -243,20 +243,15 @@ static struct slice take_changes(struct slice *changes, uint64_t last)
 }
 
 /* Returns whether one of the changes has that id. */
-static bool add_changes(struct store *s, enum table table, struct slice changes, uint64_t id, struct array *merged)
+static bool add_changes(struct slice changes, uint64_t id, struct array *merged)
 {
     bool has_id = false;
     EACH (const struct change, change, changes) {
         const struct cell *cell = (const struct cell *)change->cell->data;
         has_id = cell->id == id;
-        if (cell_is_unplaced(cell)) {
-            struct buffer *placed =
-                cell_place(s, table, cell->id, cell->stamp, (struct slice){cell->payload, cell->bytes});
-            array_add(merged, buffer_slice(placed));
-            buffer_drop(placed);
-        } else if (cell->kind != CELL_REMOVED) {
+        ASSERT(!cell_is_unplaced(cell));
+        if (cell->kind != CELL_REMOVED)
             array_add(merged, cell_slice(cell));
-        }
     }
     return has_id;
 }
@@ -274,7 +269,7 @@ static void merge_node(struct store *s, const struct node *node, struct slice ch
     EACH_CELL(cell, cells)
     {
         if (node->height == 1) {
-            if (!add_changes(s, node->table, take_changes(&changes, cell->id), cell->id, merged))
+            if (!add_changes(take_changes(&changes, cell->id), cell->id, merged))
                 array_add(merged, cell_slice(cell));
             continue;
         }
@@ -288,7 +283,7 @@ static void merge_node(struct store *s, const struct node *node, struct slice ch
         }
     }
     if (node->height == 1)
-        add_changes(s, node->table, changes, 0, merged);
+        add_changes(changes, 0, merged);
     else if (changes.bytes) /* the page was lost */
         merge_node(s, &(struct node){.table = node->table, .height = node->height - 1}, changes, &below);
     write_pages(s, node->table, &below, merged);
