@@ -47,6 +47,10 @@ save_calls() {
     sed -i "1i #include \"../../$port/hooks.h\"" $file
     replace $file 'int dst_fd;' 'int dst_fd = -1; struct shell_attributes a = {0};'
     replace $file 'bb_make_directory(' 'if (shell_is_new_directory(dst_name)) bb_make_directory('
+    replace $file 'if (unlink(dst_name) == -1' \
+        'if (!hard_link && S_ISREG(file_header->mode)) dst_fd = open(dst_name, O_WRONLY | O_CREAT | O_EXCL, file_header->mode);
+         if (dst_fd < 0 && unlink(dst_name) == -1'
+    replace $file 'dst_fd = xopen3(' 'if (dst_fd < 0) dst_fd = xopen3('
     replace $file 'close(dst_fd);' ''
     replace $file 'chown(dst_name,' 'if (dst_fd >= 0) a.has_owner = 1, a.user = uid, a.group = gid; else chown(dst_name,'
     replace $file 'chmod(dst_name,' 'if (dst_fd >= 0) a.has_mode = 1, a.mode = file_header->mode; else chmod(dst_name,'
@@ -54,6 +58,11 @@ save_calls() {
     replace $file ' ret: ;' \
         ' ret: if (dst_fd >= 0 && (shell_set_attributes(dst_fd, &a), close(dst_fd))) bb_perror_msg_and_die("%s: write error", dst_name);'
     replace libbb/remove_file.c 'access(path, W_OK) < 0' '!(path_stat.st_mode & S_IWUSR) && access(path, W_OK) < 0'
+    replace libbb/remove_file.c 'dp = opendir(path);' \
+        'int silent = !(flags & (FILEUTILS_INTERACTIVE | FILEUTILS_VERBOSE)) && (flags & FILEUTILS_FORCE || !geteuid() || !isatty(0));
+         dp = opendir(path);'
+    replace libbb/remove_file.c 'if (remove_file(new_path, flags) < 0)' \
+        'if (!(silent && d->d_type == DT_REG && unlink(new_path) == 0) && remove_file(new_path, flags) < 0)'
 }
 
 # `edit` and `hash` are Shoal's older names.
