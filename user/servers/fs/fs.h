@@ -6,7 +6,6 @@
 
 #define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
 #define CONTENTION_PATIENCE (60 * SECOND) /* until one that keeps losing to other writers fails */
-#define RECENT_REGISTERS    251u
 #define KEPT_BUCKETS        2039u
 #define CACHED_CHUNKS       24u
 #define PREFETCHED_CHUNKS   16u
@@ -63,8 +62,8 @@ struct fs {
 
     struct {
         uint64_t round;
-        struct value *recent[RECENT_REGISTERS], *kept[KEPT_BUCKETS];
-        size_t kept_bytes;
+        struct value **recent, *kept[KEPT_BUCKETS];
+        size_t recent_count, kept_bytes;
         uint32_t hand;
         struct claim *claims;
         struct event unclaimed;

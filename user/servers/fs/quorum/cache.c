@@ -1,8 +1,10 @@
-/* Chosen values and their two caches: a small one for all registers, and one for directories that scales with memory.
- */
+/* Chosen values and their two caches, which scale with memory: one for all registers, and one for directories. */
 #include "quorum/register.h"
 
-#define KEPT_SHARE 8u /* of the server's memory */
+#define KEPT_SHARE        8u           /* of the server's memory */
+#define RECENT_SLOT_BYTES (256u << 10) /* of the server's memory; few values are above a twentieth of that */
+#define RECENT_MIN        251u
+#define RECENT_MAX        16384u
 
 struct value *value_hold(struct value *value)
 {
@@ -19,6 +21,15 @@ void value_drop(struct value *value)
 bool value_same(const struct value *a, const struct value *b)
 {
     return paxos_same_value(&a->history, &b->history);
+}
+
+static struct value **recent_slot(struct fs *fs, uint64_t id)
+{
+    if (!fs->registers.recent) {
+        fs->registers.recent_count = max64(min64(host_memory_bytes() / RECENT_SLOT_BYTES, RECENT_MAX), RECENT_MIN) | 1;
+        fs->registers.recent = allocate(fs->registers.recent_count * sizeof(struct value *));
+    }
+    return &fs->registers.recent[id % fs->registers.recent_count];
 }
 
 static struct value **find_kept(struct fs *fs, uint64_t id)
@@ -61,7 +72,7 @@ static void add_kept(struct fs *fs, struct value *value)
 
 struct value *register_cached(struct fs *fs, uint64_t id)
 {
-    struct value *value = fs->registers.recent[id % RECENT_REGISTERS];
+    struct value *value = *recent_slot(fs, id);
     if (!value || value->id != id)
         value = *find_kept(fs, id);
     if (!value)
@@ -72,7 +83,7 @@ struct value *register_cached(struct fs *fs, uint64_t id)
 
 void register_cache(struct fs *fs, struct value *value)
 {
-    struct value **kept = find_kept(fs, value->id), **recent = &fs->registers.recent[value->id % RECENT_REGISTERS];
+    struct value **kept = find_kept(fs, value->id), **recent = recent_slot(fs, value->id);
     if (*kept) {
         remove_kept(fs, kept);
         add_kept(fs, value_hold(value));
@@ -84,7 +95,7 @@ void register_cache(struct fs *fs, struct value *value)
 
 void register_keep(struct fs *fs, uint64_t id)
 {
-    struct value **recent = &fs->registers.recent[id % RECENT_REGISTERS];
+    struct value **recent = recent_slot(fs, id);
     if (*recent && (*recent)->id == id) {
         add_kept(fs, *recent);
         *recent = NULL;

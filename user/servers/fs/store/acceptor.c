@@ -2,7 +2,8 @@
  *
  * 1. No reply leaves before the state that it reports is durable (replica.c).
  * 2. The store does not answer for a register that is in doubt, and does not list a range that has one.
- * 3. If only a value is unreadable, the ballots still hold. The store accepts, but answers neither read nor prepare.
+ * 3. If only a value is unreadable, the ballots still hold. The store accepts, and confirms a value that the reader
+ *    has, but answers no other read and no prepare.
  * 4. A purged register leaves its promise in the floor, so a delayed accept cannot bring an old value back.
  * 5. A record from before the store last left the ring counts as absent. The store rejoined as an empty acceptor. */
 #include "heal/heal.h"
@@ -170,7 +171,8 @@ err_t acceptor_serve(struct store *s, const struct envelope *request, struct buf
         *reply = buffer_join(SLICE_OF(state->acceptor), NO_BYTES);
         return E_OK;
     }
-    struct stored r = load(s, id, op == RPC_READ || op == RPC_PREPARE || op == RPC_RESTORE || op == RPC_PEEK);
+    bool reader_lacks_value = op == RPC_READ && !acceptor_has(s, id, ballot);
+    struct stored r = load(s, id, reader_lacks_value || op == RPC_PREPARE || op == RPC_RESTORE || op == RPC_PEEK);
     err_t err = E_OK;
     if (s->failed)
         err = E_IO;
