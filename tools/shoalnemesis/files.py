@@ -59,6 +59,7 @@ class Workload:
         self.cluster, self.seed, self.limit_s = cluster, seed, limit_s
         self.files = {node: [File(f"{FOLDER}/{node}-{lines}", lines) for lines in LINES] for node in nodes}
         self.logs = {node: Log(f"{FOLDER}/{node}-log") for node in nodes}
+        self.inspector = nodes[-1]  # the first node has the ring's manager, and mostly the leader
         self.problems: list[str] = []
         self.successes = dict.fromkeys(nodes, 0)
         self.needs_scrub = False  # a disk was damaged where no read may come
@@ -113,12 +114,12 @@ class Workload:
         self.cluster.wait_until(condition, what, self.limit_s, pause_s=1)
 
     def is_healthy(self) -> bool:
-        done, output = self.run(1, "fs status --json")
+        done, output = self.run(self.inspector, "fs status --json")
         status = json.loads(output) if done else {}
         return status.get("health") == "healthy" and [store["state"] for store in status["stores"]] == ["up"] * len(self.files)
 
     def start(self) -> None:
-        self.wait_until("/data is created", lambda: self.run(1, f"mkdir -p {FOLDER}")[0])
+        self.wait_until("/data is created", lambda: self.run(self.inspector, f"mkdir -p {FOLDER}")[0])
         for thread in self.threads:
             thread.start()
 
@@ -128,7 +129,7 @@ class Workload:
         self.wait_until("each node uses /data", lambda: all(self.successes[node] >= count for node, count in wanted.items()))
         self.wait_until("/data is healthy", self.is_healthy)
         if self.needs_scrub:
-            self.wait_until("a scrub finds nothing without a good copy", lambda: self.run(1, "fs scrub")[0])
+            self.wait_until("a scrub finds nothing without a good copy", lambda: self.run(self.inspector, "fs scrub")[0])
             self.wait_until("/data is healthy after the scrub", self.is_healthy)
         self.needs_scrub = False
 

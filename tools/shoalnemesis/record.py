@@ -78,8 +78,9 @@ class Life:
 class Recorder:
     """Starts and ends clients, marks time for them, and writes down what is said."""
 
-    def __init__(self, cluster, path, seed, limit_s):
+    def __init__(self, cluster, path, seed, limit_s, pause_ms: int = 0):
         self.cluster, self.seed, self.limit_s = cluster, seed, limit_s
+        self.environment = f"LOAD_PAUSE_MS={pause_ms} " if pause_ms else ""
         self.stream = open(path, "w")
         self.lock = threading.Lock()
         self.lives, self.born = {}, {}  # node -> its present life; node -> how many it had
@@ -128,7 +129,7 @@ class Recorder:
         life = Life(f"n{node}.{self.born[node]}", node)
         position = self.cluster.expect(node, r"\$ ", since=since, limit=self.limit_s)["end"]
         line = Line(self.cluster, node, lambda read_at, text: self.take(life, read_at, text))
-        command = f"load {life.name} {self.seed}{words}"
+        command = f"{self.environment}load {life.name} {self.seed}{words}"
         line.type(command + "\r")
         self.cluster.expect(node, command, since=position, limit=self.limit_s)
         life.line = line

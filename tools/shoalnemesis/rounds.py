@@ -21,6 +21,7 @@ ASK_S = 30.0        # for an answer of a node that may be harmed
 WORDS_S = 10.0
 CLOCK_PPM = 5000     # the most that a node can be told; two of them stay within what histories are judged with
 FIRST_VOTERS = 3
+PAUSE_MS_PER_NODE = 600  # of the clients beside /data; without it they leave the leader's programs almost no CPU time
 FIVE_EVERY = 3       # of the seeds, one in so many has five nodes
 SHORT_S, LONG_S = (1.0, 6.0), (6.0, 14.0)  # a fault; the latter outlasts leases, elections and suspicions
 VOTES = re.compile(r"^node .*, votes, durable;(?!.*NO QUORUM)", re.M)
@@ -59,12 +60,6 @@ class Field:
             r"^leader\s+node ([1-9]\d*)", self.run(self.random.choice(self.nodes), "raft").text, re.M))
         return int(found[1])
 
-    def wait_acknowledged(self, nodes, count):
-        """Until so many operations more were acknowledged to one of these nodes' clients."""
-        before = {node: self.recorder.acknowledged(node) for node in nodes}
-        self.wait_until("operations go on", lambda: any(
-            self.recorder.acknowledged(node) >= before[node] + count for node in nodes))
-
     # ---- machines ----
 
     def cut_power(self, node):
@@ -90,10 +85,10 @@ class Field:
     def whole(self):
         """All are members, vote, and acknowledge what their clients ask."""
         self.cluster.wait_quorum(self.nodes, HANG_S)
+        wanted = {node: self.recorder.acknowledged(node) + 10 for node in self.nodes}
         for node in self.nodes:
             self.wait_until(f"node {node} votes", lambda: VOTES.search(self.run(node, "status").text))
-        for node in self.nodes:
-            self.wait_acknowledged([node], 10)
+        self.wait_until("operations go on", lambda: all(self.recorder.acknowledged(node) >= wanted[node] for node in wanted))
         if self.files:
             self.files.whole()
 
@@ -146,6 +141,7 @@ def episode(field, with_data=False, only: str | None = None):
         order = [(name in faults.NEED_SHELL, name in faults.LOSE_DISK, field.random.random(), end) for name, end in ends]
         for *_, end in sorted(order, key=lambda entry: entry[:3]):
             end()
+        field.say("    ended")
         field.whole()
     finally:
         record_faults(field, began, chosen, happened)
@@ -200,7 +196,7 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
     recorder = field = None
     try:
         power_on(cluster, nodes)
-        recorder = Recorder(cluster, folder / "record", seed, HANG_S)
+        recorder = Recorder(cluster, folder / "record", seed, HANG_S, PAUSE_MS_PER_NODE * len(nodes) if with_data else 0)
         field = Field(cluster, recorder, nodes, random.Random(seed), say)
         for node in nodes:
             recorder.start(node)

@@ -46,7 +46,7 @@ void client_pause(uint32_t milliseconds)
 
 bool client_goes_on(struct client *c, uint32_t think_ms)
 {
-    client_pause(client_draw(c, think_ms + 1));
+    client_pause(client_draw(c, (think_ms ? think_ms + load.pause_ms : 0) + 1));
     while (!load.generation && !load.ending)
         client_pause(BACK_OFF_MS);
     c->generation = load.generation;

@@ -34,6 +34,7 @@ struct client {
 
 extern struct load {
     handle_t cluster;
+    uint32_t pause_ms;            /* added to the longest time that a client thinks */
     const char *name;             /* of this life of this node's clients */
     volatile uint32_t generation; /* 0: nothing was said yet, and nobody begins */
     volatile bool ending;

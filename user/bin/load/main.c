@@ -8,6 +8,8 @@
  * load NAME SEED locks       the clients of locks alone. The first form starts this one by itself: whoever holds a lock
  * is frozen when its node's lease is unsure, and the others shall go on. load NAME 0 final G        reads all keys of
  * the generations 1 to G, after a mark.
+ *
+ * With LOAD_PAUSE_MS=N in the environment, each client pauses for up to N ms between operations.
  */
 #include "load.h"
 
@@ -199,6 +201,8 @@ int main(int argc, char **argv)
     }
     load.cluster = os_startup_handle(STARTUP_CLUSTER);
     load.name = argv[1];
+    const char *pause = getenv("LOAD_PAUSE_MS");
+    load.pause_ms = pause ? (uint32_t)strtoul(pause, NULL, 10) : 0;
     if (strcmp(role, "locks") == 0)
         return run_locks(argv[2]);
     hush_terminal();
