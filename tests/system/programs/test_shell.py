@@ -52,6 +52,9 @@ def machine(tmp_path_factory):
     (r"echo 'one  two' | sed 's/\(\w\+\)\s\+\(.*\)/\2 \1/' | awk '{print toupper($1)}'", 0, "TWO\n"),
     ("mkdir t u; echo x > t/f; ln -s f t/l; chmod 640 t/f; touch -d @1000 t/f; tar cz t | tar xz -C u; "
      "stat -Lc '%a %Y %s' u/t/l; rm -r t u", 0, "640 1000 2\n"),
+    ("mkdir t; echo new | tee t/f > t/g; tar cf t.tar t; echo old > t/f; ln t/f t/h; ln -sf h t/g; tar xf t.tar; "
+     "cat t/f t/g t/h; rm -r t t.tar", 0, "new\nnew\nold\n"),
+    ("mkdir t; touch t/f; printf 'y\\nn\\nn\\n' | rm -ri t 2> /dev/null; rm -rv t", 0, "removed 't/f'\nremoved directory: 't'\n"),
     ("cat <(echo substituted) > /dev/stderr", 0, "substituted\n"),
     ("mkfifo fifo; echo named > fifo & cat fifo; rm fifo", 0, "named\n"),
     ("timeout 1 sleep 100; hash ls && echo known", 0, "Terminated\nknown\n"),
