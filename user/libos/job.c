@@ -40,17 +40,32 @@ static bool is_transient(err_t err)
            err == E_TIMED_OUT;
 }
 
+static uint64_t attempt_deadline(uint64_t deadline)
+{
+    uint64_t limit = os_deadline_ms(ATTEMPT_MS);
+    return limit < deadline ? limit : deadline;
+}
+
+/* Blocks, a little longer each time. False: no time is left for another attempt. */
+static bool back_off(uint32_t *pause_ms, uint64_t deadline)
+{
+    uint32_t word = 0;
+    if (os_deadline_ms(*pause_ms) >= deadline)
+        return false;
+    (void)os_futex_wait(&word, 0, os_deadline_ms(*pause_ms));
+    *pause_ms *= *pause_ms < PAUSE_MAX_MS ? 2 : 1;
+    return true;
+}
+
 err_t os_scheduler_connect(handle_t cluster, enum job_intent intent, uint64_t deadline, handle_t *scheduler_out)
 {
-    for (uint32_t pause_ms = PAUSE_MIN_MS, word = 0;; pause_ms *= pause_ms < PAUSE_MAX_MS ? 2 : 1) {
-        uint64_t limit = os_deadline_ms(ATTEMPT_MS);
-        err_t err = connect_once(cluster, intent, limit < deadline ? limit : deadline, scheduler_out);
+    uint32_t pause_ms = PAUSE_MIN_MS;
+    do {
+        err_t err = connect_once(cluster, intent, attempt_deadline(deadline), scheduler_out);
         if (!is_transient(err))
             return err;
-        if (os_deadline_ms(pause_ms) >= deadline)
-            return E_NOT_DELIVERED;
-        (void)os_futex_wait(&word, 0, os_deadline_ms(pause_ms));
-    }
+    } while (back_off(&pause_ms, deadline));
+    return E_NOT_DELIVERED;
 }
 
 /* A scheduler of release 0.2 knows neither health nor rotation. */
@@ -71,9 +86,11 @@ static err_t find_nodes(handle_t cluster, const char *name, uint64_t deadline, u
     struct cluster_status status;
     handle_t scheduler;
     uint32_t bytes;
-    if (!cluster || cluster_status(cluster, deadline, &status, sizeof status, &bytes) || !status.quorum)
+    if (!cluster || cluster_status(cluster, deadline, &status, sizeof status, &bytes))
         return E_NOT_FOUND;
-    err_t err = os_scheduler_connect(cluster, JOB_INTENT_QUERY, deadline, &scheduler);
+    if (!status.quorum && status.state < CLUSTER_FOLLOW) /* a member waits, since it may only be an election */
+        return E_NOT_FOUND;
+    err_t err = connect_once(cluster, JOB_INTENT_QUERY, deadline, &scheduler);
     if (err)
         return err;
     err = scheduler_resolve(scheduler, deadline, name, nodes_out, NODES_MAX * sizeof nodes_out[0], &bytes);
@@ -115,8 +132,12 @@ err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, 
     uint32_t addresses[NODES_MAX] = {0}, nodes[NODES_MAX], count = 0;
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
     err_t err = read_addresses(cluster, name, deadline, addresses);
-    if (!err)
-        err = find_nodes(cluster, name, deadline, nodes, &count);
+    for (uint32_t pause_ms = PAUSE_MIN_MS; !err;) {
+        err = find_nodes(cluster, name, attempt_deadline(deadline), nodes, &count);
+        if (!is_transient(err))
+            break;
+        err = back_off(&pause_ms, deadline) ? E_OK : E_NOT_DELIVERED;
+    }
     *count_out = 0;
     for (uint32_t i = 0; !err && i < count && *count_out < capacity; i++)
         if (nodes[i] >= 1 && nodes[i] <= NODES_MAX && addresses[nodes[i] - 1])

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from job_cluster import NODES, booted
+from limits import HANG_S
 
 
 @pytest.fixture(scope="module")
@@ -158,6 +159,21 @@ def test_names_rotate_over_healthy_tasks(sh):
        "--health-wait 1s sleep 9999")
     assert "failed its health check" in sh("job wait sick", status=1)
     assert sh("job logs --stderr sick") == "refused\njob: the health check failed with status 2\n"
+
+
+def test_a_name_still_resolves_while_its_client_has_no_leader(sh):
+    sh("run --job --name steady --restart always --node 2 web serve here")
+    sh.until(lambda: sh.cluster.exec(3, "web get steady").status == 0, "the service answers")
+    try:
+        for other in 1, 2:
+            sh.cluster.cut(3, other)
+        sh.until(lambda: not sh.cluster.has_quorum(3)[0], "node 3 has no leader")
+        asked = sh.cluster.exec(3, "echo heal; web get steady > /tmp/answer 2>&1", HANG_S, lambda _: sh.cluster.heal())
+    finally:
+        sh.cluster.heal()
+    sh.all_ready()
+    sh("job stop steady")
+    assert (sh("cat /tmp/answer", 3), asked.status) == ("here\n", 0)
 
 
 def test_a_health_check_that_begins_to_fail_says_why(sh):
