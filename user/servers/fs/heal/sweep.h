@@ -16,7 +16,7 @@ struct sweep {
     struct inode owner;        /* of the last chunk */
     uint64_t unreadable_owner; /* so that its other chunks do not each wait for it */
     uint64_t incomplete;       /* objects that some target replica still lacks */
-    uint64_t refused;          /* of these: the replica answered, but could not store it */
+    uint64_t refused;          /* of these: the replica could not store it, or it may be damaged */
     uint64_t failed;           /* of these: not known to be on a quorum */
     uint64_t damaged;          /* objects with no good copy */
     uint64_t unreadable;       /* of these: registers */

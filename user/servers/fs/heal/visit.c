@@ -107,7 +107,8 @@ static err_t good_copy(struct sweep *s, uint64_t id, struct buffer **chunk)
     return err == E_NOT_FOUND ? E_CORRUPT : err;
 }
 
-static void replicate_chunk(struct sweep *s, uint64_t id, bool is_uncommitted)
+/* False if there is no good copy. */
+static bool replicate_chunk(struct sweep *s, uint64_t id)
 {
     struct buffer *chunk;
     struct paxos_config config = ring_place(s->fs->ring, id).config;
@@ -117,9 +118,8 @@ static void replicate_chunk(struct sweep *s, uint64_t id, bool is_uncommitted)
     uint32_t good = ask_replicas(s, moves ? RPC_VERIFY : RPC_HAS, id, NULL, target, &lacking) & ~corrupt;
     if ((lacking |= corrupt)) {
         err_t err = good_copy(s, id, &chunk);
-        s->damaged += err == E_CORRUPT && !is_uncommitted;
         if (err == E_CORRUPT || err == E_NOT_FOUND)
-            return;
+            return err == E_NOT_FOUND;
         uint32_t stored = err ? 0 : ask_replicas(s, RPC_PUT, id, chunk, lacking, NULL);
         uint32_t verified = ask_replicas(s, RPC_VERIFY, id, NULL, stored, NULL);
         s->fs->sweep.progress.repaired += (uint64_t)__builtin_popcount(verified);
@@ -129,20 +129,40 @@ static void replicate_chunk(struct sweep *s, uint64_t id, bool is_uncommitted)
     bool complete = !(target & ~good);
     s->incomplete += !complete || (!own && sweep_ask(s, RPC_DELETE, id, NO_BYTES, NULL) != E_OK);
     s->failed += !paxos_is_quorum((struct paxos_config){target, target}, good);
+    return true;
 }
 
-/* A chunk whose inode cannot be read is kept, and copied like any other. So is an uncommitted one of an open file,
- * but no file is damaged if that has no good copy. */
+static err_t check_owner(struct sweep *s, const struct chunk_header *chunk, bool *is_garbage)
+{
+    err_t err = chunk->inode == s->unreadable_owner ? E_IO : collect_chunk(s->fs, chunk, &s->owner, is_garbage);
+    if (err == E_IO)
+        s->unreadable_owner = chunk->inode;
+    return err;
+}
+
+/* The others may have deleted a chunk that has no good copy. A file is damaged only if its inode, read afterwards,
+ * still names the chunk. If that cannot be told now, a later pass decides. */
+static void judge_lost_chunk(struct sweep *s, const struct chunk_header *chunk, bool *is_garbage)
+{
+    sweep_end_batch(s);
+    err_t err = check_owner(s, chunk, is_garbage);
+    if (!err || err == E_CORRUPT || err == E_NOT_FOUND) {
+        s->damaged += !*is_garbage;
+    } else if (err != E_BUSY) {
+        s->incomplete++;
+        s->refused++;
+    }
+}
+
+/* A chunk whose inode cannot be read is kept, and copied like any other. So is an uncommitted one of an open file. */
 static void visit_chunk(struct sweep *s, const struct chunk_header *chunk)
 {
     bool is_garbage = false;
-    err_t err = chunk->inode == s->unreadable_owner ? E_IO : collect_chunk(s->fs, chunk, &s->owner, &is_garbage);
-    if (err == E_IO)
-        s->unreadable_owner = chunk->inode;
-    if (!is_garbage) {
-        replicate_chunk(s, chunk->id, err == E_BUSY);
+    check_owner(s, chunk, &is_garbage);
+    if (!is_garbage && !replicate_chunk(s, chunk->id))
+        judge_lost_chunk(s, chunk, &is_garbage);
+    if (!is_garbage)
         return;
-    }
     s->fs->sweep.progress.collected++;
     s->incomplete += sweep_ask(s, RPC_DELETE, chunk->id, NO_BYTES, NULL) != E_OK;
 }
