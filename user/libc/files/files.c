@@ -145,8 +145,14 @@ static int open_with_own_ids(int directory, const char *path, int flags, mode_t 
     const int wanted = needed[flags & O_ACCMODE] | (flags & O_TRUNC ? W_OK : 0);
     if (exists && !(flags & O_CREAT && flags & O_EXCL) && ids_deny(file.user, file.mode, wanted))
         return libc_fail(EACCES);
-    const int fd = open_named(directory, path, flags, mode);
-    if (fd >= 0 && !exists && (flags & O_CREAT))
+    /* With O_CREAT, a server would take this user's file in a shared directory for one that a third party has planted.
+     */
+    const bool is_own = exists && file.kind == FILE_REGULAR && file.user == geteuid() && !(flags & O_EXCL);
+    int fd = is_own ? open_named(directory, path, flags & ~O_CREAT, mode) : -1;
+    if (is_own && (fd >= 0 || errno != ENOENT))
+        return fd;
+    fd = open_named(directory, path, flags, mode);
+    if (fd >= 0 && (!exists || is_own) && (flags & O_CREAT))
         (void)fchown(fd, geteuid(), getegid());
     return fd;
 }

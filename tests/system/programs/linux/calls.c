@@ -359,7 +359,8 @@ static void user_ids(void)
     CHECK(setgid(70) == 0 && seteuid(71) == 0 && getuid() == 0 && seteuid(0) == 0 && setuid(72) == 0);
     FAILS(setuid(0), EPERM);
     FAILS(clock_settime(CLOCK_REALTIME, &(struct timespec){time(NULL), 0}), EPERM);
-    CHECK(fstat(mkstemp(name), &status) == 0 && status.st_uid == 72 && status.st_gid == 70 && unlink(name) == 0);
+    CHECK(fstat(mkstemp(name), &status) == 0 && status.st_uid == 72 && status.st_gid == 70);
+    CHECK(open(name, O_WRONLY | O_CREAT | O_APPEND, 0600) >= 0 && unlink(name) == 0);
     fflush(NULL);
     const pid_t child = fork();
     if (child == 0)
