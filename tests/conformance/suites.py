@@ -7,6 +7,7 @@ Results are kept in build/conformance, so a run continues where the last one sto
 import argparse
 import contextlib
 import json
+import time
 from pathlib import Path
 
 import posix_suite
@@ -17,8 +18,8 @@ from shoalcluster import paths
 GUEST = Path(__file__).with_name("guest")
 RESULTS = Path(paths.build_folder(), "conformance")
 STRESSORS = """
-    access chdir chmod chown dentry dir dirdeep dirmany dup fcntl fifo filename flock fstat full getdent hdd link lockf mknod null
-    open pipe pipeherd readahead rename seek sendfile symlink sync-file touch urandom utime zero
+    access chdir chmod chown copy-file dentry dir dirdeep dirmany dup fcntl fifo filename flock fstat full getdent hdd link lockf
+    mknod null open pipe pipeherd readahead rename seek sendfile splice symlink sync-file touch urandom utime zero
     bigheap brk malloc madvise memfd mincore mlock mmap mmapfixed mmapmany mprotect mremap msync shm shm-sysv stack vm
     daemon env exit-group fork get getrandom kill nice resources rlimit session spawn vfork wait zombie
     affinity futex mq mutex pthread sem switch yield
@@ -30,6 +31,7 @@ CPYTHON_MODULES = [f"test_{name}" for name in """os posix subprocess signal thre
 # Many cases compute for a fixed time, so a slow guest finishes sooner. An instruction takes 2 ** shift nanoseconds.
 SHIFTS = {"posix": 5, "stress": 5, "cpython": 3}
 SUITES = tuple(SHIFTS)
+SILENCE_S = 40  # of the host's CPU time for one case, after which the machine is restarted
 
 
 def image_of(suite):
@@ -54,13 +56,17 @@ class Results:
         self.file = RESULTS / f"{suite}-{system}-{self.image.stem}.json"
         RESULTS.mkdir(exist_ok=True)
         self.cases, self.complete = json.loads(self.file.read_text()) if self.file.exists() else ({}, [])
+        self.running = None
 
     def save(self):
         self.file.with_suffix(".new").write_text(json.dumps([self.cases, self.complete], indent=0))
         self.file.with_suffix(".new").replace(self.file)
 
-    def passed(self):
-        return {case for case, (outcome, _) in self.cases.items() if outcome == "pass"}
+    def of_units(self, units):
+        return {case for case in self.cases if unit_of(case) in units}
+
+    def passed(self, units):
+        return {case for case in self.of_units(units) if self.cases[case][0] == "pass"}
 
     def forget(self, cases):
         self.cases = {case: result for case, result in self.cases.items() if case not in cases}
@@ -71,19 +77,24 @@ class Results:
         plan = self.file.with_suffix(".plan")
         plan.write_text(json.dumps({"suite": self.suite, "units": units, "done": [*self.cases, *left_out]}))
         command = f"python3 {image_guest.FILES}/run_cases.py {image_guest.FILES}/{plan.name}"
-        lines = image_guest.console_lines(self.system, self.image, [plan, *GUEST.glob("*.py")], command, SHIFTS[self.suite])
+        lines = image_guest.console_lines(self.system, self.image, [plan, *GUEST.glob("*.py")], command, SHIFTS[self.suite],
+                                          SILENCE_S)
+        start = time.monotonic()
         with contextlib.closing(lines), self.file.with_suffix(".log").open("a", buffering=1) as log:
             for line in lines:
-                print(line, file=log)
+                print(f"{time.monotonic() - start:7.1f} {line}", file=log)
                 with contextlib.suppress(json.JSONDecodeError):
                     self.note(*json.loads(line.partition("@")[2]))
+        if self.running:
+            self.note("end", self.running, "fail", f"the machine stopped, or took more than {SILENCE_S} s of the host's CPU time")
 
-    def note(self, event, name, outcome="fail", detail="the machine or the test runner stopped"):
-        if event == "unit":
+    def note(self, event, name, *result):
+        self.running = name if event == "begin" else None
+        if event == "end":
+            self.cases[name] = list(result)
+        elif event == "unit":
             self.complete.append(name)
             self.save()
-        else:
-            self.cases[name] = [outcome, detail]
 
     def run(self, units, left_out=()):
         while missing := [unit for unit in units if unit not in self.complete]:
@@ -96,24 +107,27 @@ class Results:
                 raise RuntimeError(f"no test ran on {self.system}; see {self.file.with_suffix('.log')}")
 
 
-def compare(suite, units=(), again=None):
-    """The cases that pass on Shoal, and {case: detail} of those that pass only on Linux.
+def compare(suite, units=(), again=None, whole=False):
+    """How many cases pass on Linux, and {case: detail} of those that pass only there.
 
-    Linux runs the cases that do not pass on Shoal, each once for an image. `again`: "all", or "failed" for those that pass
-    only on Linux.
+    Linux runs a case once for an image. Unless `whole`, it skips those that pass on Shoal, and they count as passed.
+    `again`: "all", or "failed" for the cases that pass only on Linux.
     """
     units = units or units_of(suite)
     shoal, linux = Results(suite, "Shoal"), Results(suite, "Linux")
     if again:
-        repeated = set(shoal.cases) if again == "all" else linux.passed() - shoal.passed()
-        shoal.forget({case for case in repeated if unit_of(case) in units})
+        shoal.forget(shoal.of_units(units) if again == "all" else linux.passed(units) - shoal.passed(units))
     shoal.run(units)
-    unknown = set(shoal.cases) - shoal.passed() - set(linux.cases)
+    assumed = set() if whole else shoal.passed(units) - set(linux.cases)
+    unknown = shoal.of_units(units) - assumed - set(linux.cases)
     linux.forget(unknown)
-    linux.run([unit for unit in units if unit in set(map(unit_of, unknown))], left_out=shoal.passed())
-    return ({case for case in shoal.passed() if unit_of(case) in units},
-            {case: shoal.cases.get(case, ["", "not run"])[1] for case in sorted(linux.passed() - shoal.passed())
-             if unit_of(case) in units})
+    linux.run(sorted(set(map(unit_of, unknown))), left_out=assumed)
+    only_on_linux = sorted(linux.passed(units) - shoal.passed(units))
+    return len(linux.passed(units) | assumed), {case: shoal.cases.get(case, ["", "not run"])[1] for case in only_on_linux}
+
+
+def summary(on_linux, failed):
+    return f"{on_linux - len(failed)} of {on_linux} cases pass on Shoal, and {len(failed)} only on Linux"
 
 
 def main():
@@ -121,11 +135,12 @@ def main():
     parser.add_argument("suite", choices=SUITES)
     parser.add_argument("units", nargs="*", metavar="UNIT", help="a function, a stressor or a test module")
     parser.add_argument("--again", choices=("all", "failed"), help="forget these results of Shoal first")
+    parser.add_argument("--whole", action="store_true", help="Linux also runs the cases that pass on Shoal")
     options = parser.parse_args()
-    passed, failed = compare(options.suite, options.units, options.again)
+    on_linux, failed = compare(options.suite, options.units, options.again, options.whole)
     for case, detail in failed.items():
         print(f"{case}: {detail.strip()}")
-    print(f"{len(passed)} pass on Shoal, and {len(failed)} only on Linux")
+    print(summary(on_linux, failed))
 
 
 if __name__ == "__main__":

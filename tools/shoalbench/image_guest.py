@@ -25,7 +25,7 @@ from . import linux_image
 
 FILES = "/shoal/bin"  # where the command finds the files that it was given
 MEMORY_MIB = 2048
-SILENCE_S = 120  # of QEMU's CPU time, or ten times as long in all, after which the machine counts as hung
+SILENCE_S = 120
 ENVIRONMENT = "env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/tmp LANG=C.UTF-8"
 SHOAL_SCRIPT = """for try in 1 2 3 4 5; do touch /data/ready && break; done
 image import root /bin/root.img && cd / && image run root {command} </dev/null 2>&1 | cat
@@ -93,11 +93,11 @@ def cpu_s(pid: int) -> float:
     return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
-def await_output(qemu: subprocess.Popen[bytes]) -> bytes:
-    """Empty if the machine has ended or hangs."""
+def await_output(qemu: subprocess.Popen[bytes], silence_s: int) -> bytes:
+    """Empty if the machine has ended, or has been silent for that much of QEMU's CPU time or ten times as long in all."""
     assert qemu.stdout
-    limit_s = cpu_s(qemu.pid) + SILENCE_S
-    for _ in range(10 * SILENCE_S):
+    limit_s = cpu_s(qemu.pid) + silence_s
+    for _ in range(10 * silence_s):
         if select.select([qemu.stdout], [], [], 1)[0]:
             return os.read(qemu.stdout.fileno(), 1 << 16)
         if cpu_s(qemu.pid) > limit_s:
@@ -105,7 +105,8 @@ def await_output(qemu: subprocess.Popen[bytes]) -> bytes:
     return b""
 
 
-def console_lines(system: str, image: Path, files: list[Path], command: str, shift: int = 0) -> Generator[str, None, None]:
+def console_lines(system: str, image: Path, files: list[Path], command: str, shift: int = 0,
+                  silence_s: int = SILENCE_S) -> Generator[str, None, None]:
     """Yields the console's lines until the machine ends or hangs.
 
     The command has no shell syntax. An instruction takes 2 ** shift nanoseconds.
@@ -119,6 +120,6 @@ def console_lines(system: str, image: Path, files: list[Path], command: str, shi
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, preexec_fn=die_with_parent))
         stack.callback(qemu.kill)
         rest = b""
-        while data := await_output(qemu):
+        while data := await_output(qemu, silence_s):
             *lines, rest = (rest + data).split(b"\n")
             yield from (line.decode(errors="replace").rstrip("\r") for line in lines)

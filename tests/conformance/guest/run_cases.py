@@ -17,6 +17,7 @@ WORKER = Path(__file__).with_name("unittest_worker.py")
 CASE_S = 100
 CPU_S = 12  # of a compiled test: ends one that polls for something that never comes
 DETAIL_BYTES = 500
+SIZED_STRESSORS = ("hdd", "mmap", "mremap", "msync", "shm", "shm-sysv", "vm")
 POSIX_OUTCOMES = {0: "pass", 4: "skip", 5: "skip"}
 
 
@@ -59,7 +60,7 @@ def posix(unit, done, folder):
 def stress(unit, done, folder):
     if unit not in done:
         say("begin", unit)
-        sizes = [f"--{name}-bytes=8M" for name in ("hdd", "mmap", "mremap", "msync", "shm", "shm-sysv", "vm") if name == unit]
+        sizes = [f"--{name}-bytes=8M" for name in SIZED_STRESSORS if name == unit]
         status, text = run_program(["stress-ng", "--verify", f"--{unit}=1", f"--{unit}-ops=10", "--timeout=1", *sizes], folder)
         outcome = "skip" if "skipp" in text else "pass" if status == 0 and "fail:" not in text else "fail"
         say("end", unit, outcome, "" if outcome == "pass" else f"status {status}: {text[-DETAIL_BYTES:]}")

@@ -1,6 +1,8 @@
 """Runs in the guest: unittest_worker.py MODULE DONE LOG. Runs the cases of a CPython test module that DONE does not list."""
+import gc
 import json
 import os
+import re
 import sys
 import unittest
 from pathlib import Path
@@ -36,7 +38,8 @@ class Report(unittest.TestResult):
 
 
 def name_of(test):
-    return test.id().removeprefix("test.")
+    """The loader makes up a case for a module that cannot be imported, or that skips itself."""
+    return re.sub(r"^unittest\.loader\.\w+\.", "", test.id()).removeprefix("test.")
 
 
 def flatten(suite):
@@ -52,6 +55,7 @@ def main():
     suite = unittest.defaultTestLoader.loadTestsFromName(f"test.{module}")
     tests = [test for test in flatten(suite) if name_of(test) not in done]
     report = Report(log, {name_of(test) for test in tests})
+    gc.freeze()  # cases collect garbage hundreds of times, and would scan every loaded test each time
     unittest.TestSuite(tests).run(report)
     report.errors, report.failures, report.skipped = [], [], []
     for case in sorted(report.waiting):  # the set-up of their class failed or skipped them
