@@ -137,12 +137,35 @@ static void restart_after_a_repair(void)
     EXPECT(on(3)->replica.store->v2->bitmap[place.blocks[0] / 8] >> place.blocks[0] % 8 & 1);
 }
 
+/* The block for a page's second copy is bad. */
+static void page_onto_a_bad_sector(void)
+{
+    const struct format2 *v2 = on(3)->replica.store->v2;
+    struct array places = {0};
+    scrub();
+    OK(write_file(on(1), sample_name(0).text, OPEN_TRUNCATE, sample(0)));
+    uint64_t bad = v2->blocks - 1;
+    while (v2->bitmap[bad / 8] >> bad % 8 & 1)
+        bad--;
+    damage_block(3, bad, SECTOR_UNREADABLE);
+    restart(3);
+    await_health(on(1));
+    for (enum structure kind = INNER_PAGE; kind <= CHUNK_PAGE; kind++) {
+        find_structures(3, kind, &places);
+        EACH (const struct place, place, places) {
+            EXPECT(place->blocks[1] != bad);
+        }
+    }
+    array_free(&places);
+}
+
 /* Bad sectors that accept writes. */
 void scenario_silent_sectors(void)
 {
     start_with_samples(3);
     restart_after_a_repair();
     checkpoint_onto_bad_sectors();
+    page_onto_a_bad_sector();
     expect_no_garbage(on(1), 0);
 }
 

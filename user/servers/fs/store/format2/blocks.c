@@ -215,11 +215,12 @@ err_t blocks_read_run(struct store *s, struct run run, uint8_t *to)
 }
 
 /* A block that does not read back is replaced; it stays in use and belongs to nothing. */
-static void write_verified(struct store *s, struct slice bytes, uint64_t *blocks, uint32_t attempts)
+static void write_verified(struct store *s, struct slice bytes, enum placing placing, uint64_t *blocks,
+                           uint32_t attempts)
 {
     struct extent extents[EXTENTS_MAX];
     s->failed |= !attempts;
-    size_t count = blocks_write_new(s, bytes, PLACE_LOW, extents);
+    size_t count = blocks_write_new(s, bytes, placing, extents);
     for (size_t i = 0; i < count; i++) {
         struct run run = {extents[i].first, extents[i].count};
         struct buffer *read = buffer_new(run.count * BLOCK_BYTES);
@@ -228,14 +229,14 @@ static void write_verified(struct store *s, struct slice bytes, uint64_t *blocks
             struct slice part = {bytes.at, min64(bytes.bytes, BLOCK_BYTES)};
             *blocks = run.first + at;
             if (memcmp(read->data + at * BLOCK_BYTES, part.at, part.bytes) != 0)
-                write_verified(s, part, blocks, attempts - 1);
+                write_verified(s, part, placing, blocks, attempts - 1);
             bytes = slice_from(bytes, part.bytes);
         }
         buffer_drop(read);
     }
 }
 
-void blocks_write_verified(struct store *s, struct slice bytes, uint64_t *blocks)
+void blocks_write_verified(struct store *s, struct slice bytes, enum placing placing, uint64_t *blocks)
 {
-    write_verified(s, bytes, blocks, MOVE_ATTEMPTS);
+    write_verified(s, bytes, placing, blocks, MOVE_ATTEMPTS);
 }

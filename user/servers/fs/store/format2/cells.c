@@ -123,7 +123,7 @@ static size_t place_together(struct store *s, enum table table, struct change *c
         array_add(&bodies, part);
         array_grow(&bodies, blocks_for(bodies.bytes) * BLOCK_BYTES);
     }
-    blocks_write_verified(s, array_slice(&bodies), blocks);
+    blocks_write_verified(s, array_slice(&bodies), PLACE_LOW, blocks);
     array_free(&bodies);
     for (size_t i = 0, at = 0; i < count; i++) {
         size_t block_count = blocks_for(unplaced_part(table, &changes[i]).bytes);

@@ -12,7 +12,8 @@
  * 4. Checkpoints write two bitmaps alternately. The bitmap is only a cache: if its checksum is wrong, it is
  *    rebuilt from the trees.
  * 5. A change is admitted only if the free blocks suffice for the checkpoint that will contain it.
- * 6. A checkpoint reads back the bodies and tails that it moves, so it never puts a good copy on a bad sector. */
+ * 6. A checkpoint reads back the pages, bodies and tails that it writes, so it never puts a good copy on a bad sector.
+ */
 #pragma once
 
 #include "store/store.h"
@@ -171,7 +172,7 @@ uint64_t blocks_find_run(const struct format2 *v2, uint64_t count); /* 0: none *
 /* Block. Write to free blocks, and return how many extents that took. 0: `failed` is set. */
 size_t blocks_write_new(struct store *s, struct slice bytes, enum placing placing, struct extent *extents);
 /* The same, and reads them back. Lists each block. */
-void blocks_write_verified(struct store *s, struct slice bytes, uint64_t *blocks);
+void blocks_write_verified(struct store *s, struct slice bytes, enum placing placing, uint64_t *blocks);
 err_t blocks_read_extent(struct store *s, struct extent extent, void *to);
 err_t blocks_read_run(struct store *s, struct run run, uint8_t *to); /* goes on past a bad block */
 

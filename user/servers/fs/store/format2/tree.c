@@ -198,9 +198,9 @@ static void write_page(struct store *s, struct slice cells, struct array *parent
     }
     child.checksum = checksum(buffer_slice(page), 0);
     for (uint32_t copy = 0; copy < COPIES; copy++) {
-        struct extent extent = {0};
-        blocks_write_new(s, buffer_slice(page), copy ? PLACE_HIGH : PLACE_LOW, &extent);
-        child.blocks[copy] = extent.first;
+        uint64_t block = 0;
+        blocks_write_verified(s, buffer_slice(page), copy ? PLACE_HIGH : PLACE_LOW, &block);
+        child.blocks[copy] = block;
     }
     cache_page(s, &child, page);
     buffer_drop(page);
