@@ -133,6 +133,8 @@ static int count_attachments(int fd, shmatt_t *count_out)
     if (!file)
         return -1;
     err_t err = file_memory(file->handle, DEADLINE_NEVER, FILE_MAP_SHARED, 0, 0, &memory, NULL, NULL);
+    if (!err) /* the server closes its copy of that handle after its answer, and so before the next */
+        (void)file_stat(file->handle, DEADLINE_NEVER, NULL, NULL, NULL, NULL, NULL);
     file_release(file);
     if (err)
         return libc_result(err);
