@@ -304,6 +304,9 @@ static err_t require_empty(struct layer *l, const struct entry *directory)
     struct erofs_entry first;
     const struct entry *hint = NULL;
     uint64_t position = 0;
+    for (const struct entry *child = directory->first; child; child = child->next)
+        if (child->first) /* a mount point is not listed, and takes names once its directory has moved */
+            return E_NOT_EMPTY;
     err_t err = entry_next(l, directory, &position, &hint, &first);
     return err == E_NO_ENTRY ? E_OK : err ? err : E_NOT_EMPTY;
 }
@@ -363,11 +366,12 @@ err_t layer_create(struct content *content, handle_t names, uint32_t user, struc
     }
     l->content = content;
     l->names = names;
+    l->user = user;
     l->root = calloc(1, sizeof *l->root);
     l->buckets = calloc(BUCKETS_FIRST, sizeof(struct entry *));
     l->bucket_count = l->buckets ? BUCKETS_FIRST : 0;
     err_t err = l->root && l->buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
-    if (err || (err = stored_begin(l, user)) || (err = layer_furnish(l)))
+    if (err || (err = stored_begin(l)) || (err = layer_furnish(l)))
         layer_destroy(l);
     return err;
 }

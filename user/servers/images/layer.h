@@ -36,6 +36,7 @@ struct layer {
     uint32_t badges; /* its root handle and open files */
     struct content *content;
     handle_t names;  /* the node's name space, with the layer's role */
+    uint32_t user;   /* whom `names` stands for */
     uint64_t number; /* of its directory there; 0: none yet */
     uint64_t sequence;
     struct entry *root, **buckets;
@@ -77,7 +78,7 @@ struct file_change_in;
 err_t stored_user_of(handle_t names, uint32_t *user_out);
 /* Removes what an earlier server left. */
 void stored_clean_up(void);
-err_t stored_begin(struct layer *l, uint32_t user);
+err_t stored_begin(struct layer *l);
 void stored_end(struct layer *l);
 void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PATH_BYTES]);
 void stored_unlink(const struct layer *l, uint64_t number);

@@ -72,7 +72,7 @@ err_t stored_user_of(handle_t names, uint32_t *user_out)
     return E_OK;
 }
 
-err_t stored_begin(struct layer *l, uint32_t user)
+err_t stored_begin(struct layer *l)
 {
     static uint64_t last_number;
     const handle_t admin = os_startup_handle(STARTUP_NAMES);
@@ -86,7 +86,7 @@ err_t stored_begin(struct layer *l, uint32_t user)
     } while ((err = names_mkdir(admin, DEADLINE_NEVER, 0700, path)) == E_EXISTS);
     if (err)
         l->number = 0;
-    return err ? err : names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, user, 0, 0, 0, path);
+    return err ? err : names_change(admin, DEADLINE_NEVER, CHANGE_USER, 0, l->user, 0, 0, 0, path);
 }
 
 void stored_end(struct layer *l)
@@ -194,7 +194,8 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
 {
     char path[STORED_PATH_BYTES];
     const struct file_attributes *a = &e->attributes;
-    const struct file_change_in all = {CHANGE_MODE | CHANGE_USER | CHANGE_GROUP | CHANGE_ACCESSED | CHANGE_MODIFIED,
+    const uint32_t owner = l->user == OWNER_ADMIN ? CHANGE_USER : 0; /* nobody else may give a file away */
+    const struct file_change_in all = {CHANGE_MODE | owner | CHANGE_GROUP | CHANGE_ACCESSED | CHANGE_MODIFIED,
                                        a->mode,
                                        a->user,
                                        a->group,
