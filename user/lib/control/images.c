@@ -4,6 +4,7 @@
 #include <control/images.h>
 #include <errno.h>
 #include <images/start.h>
+#include <jobs/history.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -109,34 +110,62 @@ err_t control_images_write(struct control *c, struct json *j)
 struct search {
     struct control *control;
     const char *removed; /* the hash whose user is wanted, or NULL */
-    uint64_t user;       /* a job that needs it */
+    uint64_t user;       /* an unfinished job that needs it */
+    bool for_retry;      /* a failed job needs it */
     const char *hash;    /* being looked for */
     bool found;
     err_t err;
 };
 
-static void check_job(const struct job_row *job, void *context)
+/* `job` 0: a failed one. */
+static void note_user(struct search *s, uint64_t job)
+{
+    s->found = true;
+    if (s->removed && strcmp(s->hash, s->removed) == 0) {
+        s->user = job;
+        s->for_retry = !job;
+    }
+}
+
+/* Only the scheduler knows the version that an update may go back to, so its own sweep decides after the update. */
+static void check_job(const struct job_summary *job, void *context)
 {
     struct search *s = context;
     struct control_spec spec;
     image_hash hash;
-    if (s->found || s->err || control_job_is_finished(job))
+    const bool is_finished = control_job_is_finished(&job->row);
+    if (s->found || s->err || (is_finished && job->row.state != JOB_FAILED))
         return;
-    err_t err = control_job_spec(s->control, job->id, &spec);
+    if (!is_finished && control_job_is_updating(job)) {
+        note_user(s, job->row.id);
+        return;
+    }
+    err_t err = control_job_spec(s->control, job->row.id, &spec);
     s->err = err == E_NOT_FOUND ? E_OK : err;
-    s->found = !err && image_spec_hash(&spec.spec, hash) && strcmp(hash, s->hash) == 0;
-    if (s->found && s->removed && strcmp(hash, s->removed) == 0)
-        s->user = job->id;
+    if (!err && image_spec_hash(&spec.spec, hash) && strcmp(hash, s->hash) == 0)
+        note_user(s, is_finished ? 0 : job->row.id);
 }
 
-/* In doubt it is. */
+static void check_kept_input(uint64_t hash_prefix, void *context)
+{
+    struct search *s = context;
+    char digits[17];
+    snprintf(digits, sizeof digits, "%016llx", (unsigned long long)hash_prefix);
+    if (strncmp(s->hash, digits, strlen(digits)) == 0)
+        note_user(s, 0);
+}
+
+/* In doubt it is. The history is read after the tables, so it has every job that had left them by then. */
 static bool is_needed(const char *hash, void *context)
 {
     struct search *s = context;
     s->hash = hash;
     s->found = false;
-    err_t err = s->err ? s->err : control_jobs_each(s->control, check_job, s);
+    err_t err = s->err ? s->err : table_summaries_each(s->control, check_job, s);
     s->err = s->err ? s->err : err == E_NOT_FOUND ? E_OK : err;
+    const int error = s->found || s->err ? 0 : history_inputs(check_kept_input, s);
+    if (error && error != EBADMSG)
+        s->err = control_fail(s->control, E_IO, "cannot read the history of jobs: %s", strerror(error));
     return s->found || s->err;
 }
 
@@ -164,7 +193,10 @@ err_t control_image_remove(struct control *c, const char *name)
     if (sweep(&search))
         control_warn(c, "%s is removed, but its space is freed later: %s", name, c->error);
     else if (search.user)
-        control_warn(c, "%s is removed; its content stays until job %llu has ended", name,
+        control_warn(c, "%s is removed; its content stays while job %llu may need it", name,
                      (unsigned long long)search.user);
+    else if (search.for_retry)
+        control_warn(c, "%s is removed; its content stays for `job retry`, until `job remove` of its failed jobs",
+                     name);
     return E_OK;
 }

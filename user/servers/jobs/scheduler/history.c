@@ -131,9 +131,10 @@ static bool queue_job(const struct sched_job *job)
     uint64_t inputs[SCHED_ITEMS_MAX / SCHED_HASH_CHARS];
     uint32_t count = 0;
     sched_summarize(sched, job, &summary);
-    SCHED_EACH_ITEM(hash, &job->spec, SCHED_FILE)
+    SCHED_EACH_ITEM(hash, &job->spec, 0)
     {
-        inputs[count++] = hash_prefix(hash);
+        if (sched_item_tag(hash) == SCHED_FILE || sched_item_tag(hash) == SCHED_IMAGE)
+            inputs[count++] = hash_prefix(hash);
     }
     if (count && may_be_retried(job) && !history_add_inputs(&queue, &summary, inputs, count))
         return false;

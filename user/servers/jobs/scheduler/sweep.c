@@ -199,9 +199,10 @@ static int sweep_inputs(void)
 {
     int error = note_kept_inputs();
     sort_used();
-    if (!error)
+    if (!error) {
         error = store_sweep_inputs(input_is_used, NULL);
-    (void)image_sweep(image_is_used, NULL); /* `image remove` reports what is wrong with that store */
+        (void)image_sweep(image_is_used, NULL); /* `image remove` reports what is wrong with that store */
+    }
     uploads = 0;
     return error;
 }

@@ -18,7 +18,7 @@ err_t control_image_resolve(struct control *c, const char *name, image_hash hash
 /* In the order of their names. */
 err_t control_images_each(struct control *c, control_image_visit *visit, void *context);
 err_t control_images_write(struct control *c, struct json *j);
-/* Removes the name. The content goes too, unless it has another name or an unfinished job needs it. */
+/* Removes the name. The content goes too, unless it has another name or a job may need it. */
 err_t control_image_remove(struct control *c, const char *name);
-/* Deletes the content that has no name and that no unfinished job needs. */
+/* Deletes the content that has no name and that no job may need, also for a retry. */
 err_t control_images_sweep(struct control *c);
