@@ -303,6 +303,12 @@ static err_t load_file(struct content *c, uint64_t inode, const struct erofs_dat
 {
     struct loaded_file *file = malloc(sizeof *file);
     err_t err = file ? load_memory(c, data, &file->memory) : E_NO_MEMORY;
+    if (file && err == E_NO_MEMORY) { /* unused files can fill their Budget while the node has free memory */
+        os_mutex_lock(&lock);
+        drop_unused();
+        os_mutex_unlock(&lock);
+        err = load_memory(c, data, &file->memory);
+    }
     if (err) {
         free(file);
         return err;
