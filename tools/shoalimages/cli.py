@@ -115,7 +115,7 @@ def run(options: argparse.Namespace, cluster_of: ClusterOf) -> int:
 def add_source_options(command: argparse.ArgumentParser) -> None:
     command.add_argument("source", nargs="?", metavar="SOURCE",
                          help="a root folder or tarball, an OCI layout, a `docker save` archive, docker://HOST/NAME:TAG, "
-                              "or a file of `image build`")
+                              "or a file of `image build`; - reads an archive from standard input")
     command.add_argument("--debian", metavar="PACKAGE,...", help="instead of SOURCE: a Debian system with these packages")
     command.add_argument("--env", action="append", default=[], metavar="NAME=VALUE", help="set a variable in the image")
     command.add_argument("--entrypoint", type=shlex.split, metavar="COMMAND", help="replace the entry point; '' removes it")

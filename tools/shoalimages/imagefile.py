@@ -19,6 +19,7 @@ BLOCK_BYTES = 64 << 10
 BLOCKS_AT_ONCE = 256
 ROOT_BYTES_MAX = 32 << 30
 CONFIG_BYTES_MAX = 64 << 10
+NAME_BYTES_MAX = 254
 IDENTITY = struct.Struct("<8sII32s")  # magic, version, CRC-32 of the index, SHA-256 of all that follows
 SIZES = struct.Struct("<QQII")  # bytes of the file, of the root file system and of the configuration; machine
 # A fixed UUID and build time make equal folders give equal images. Files older than that time keep their own.
@@ -62,6 +63,13 @@ def bytes_of_files(root: Path) -> int:
     return sum({status.st_ino: status.st_size for status in statuses}.values())
 
 
+def check_names(root: Path) -> None:
+    """erofs-utils 1.5 fails on the longest names, and reports only a missing file."""
+    for path in root.rglob("*"):
+        if len(os.fsencode(path.name)) > NAME_BYTES_MAX:
+            raise ClusterError(f"/{path.relative_to(root)}: mkfs.erofs takes file names of at most {NAME_BYTES_MAX} bytes")
+
+
 def pack(file_system: Path, config: Config, target: Path, machine: int = MACHINE_X86_64) -> None:
     """Compresses an EROFS file block by block."""
     root_bytes, settings = file_system.stat().st_size, config.encode()
@@ -89,7 +97,11 @@ def write(root: Path, config: Config, target: Path, keep_owners: bool) -> None:
     check_size(bytes_of_files(root))
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".image-") as work:
         file_system, draft = Path(work, "root.erofs"), Path(work, "draft")
-        programs.output_of([*MKFS, *([] if keep_owners else ["--all-root"]), str(file_system), str(root.resolve())],
-                           f"cannot make a file system of {root}", MKFS_ENVIRONMENT)
+        try:
+            programs.output_of([*MKFS, *([] if keep_owners else ["--all-root"]), str(file_system), str(root.resolve())],
+                               f"cannot make a file system of {root}", MKFS_ENVIRONMENT)
+        except ClusterError:
+            check_names(root)
+            raise
         pack(file_system, config, draft)
         draft.replace(target)

@@ -1,12 +1,10 @@
 """Turns each kind of source into a root folder and its configuration."""
-import io
 import json
 import os
 import platform
 import re
 import shutil
 import stat
-import tarfile
 from pathlib import Path
 
 from shoalcluster.paths import ClusterError
@@ -17,6 +15,7 @@ from .imagefile import MACHINE_X86_64, Config
 TRANSPORTS = ("docker://", "oci:", "oci-archive:", "docker-archive:")  # as skopeo names them
 PROGRAM_FOLDERS = ("bin", "usr/bin", "sbin", "usr/sbin", "usr/local/bin", ".")
 MACHINES = {3: "i386", 8: "mips", 21: "ppc64", 22: "s390x", 40: "arm", 183: "arm64", 243: "riscv", 258: "loong64"}
+TAR_BLOCK_BYTES = 512
 UNWANTED_PATHS = ["/usr/share/man/*", "/usr/share/info/*", "/usr/share/locale/*", "/usr/share/doc/*"]
 
 
@@ -50,6 +49,8 @@ def check_architecture(root: Path) -> None:
 
 def make_readable(root: Path) -> None:
     """Without root's rights, an unpacked file of mode 000 could not be packed again."""
+    if is_root():
+        return
     root.chmod(root.stat().st_mode | stat.S_IRWXU)
     for folder, folders, files in os.walk(root):
         for names, needed in ((folders, stat.S_IRUSR | stat.S_IXUSR), (files, stat.S_IRUSR)):
@@ -59,12 +60,24 @@ def make_readable(root: Path) -> None:
                     path.chmod(mode | needed)
 
 
-def unpack_tarball(archive: Path, root: Path) -> None:
+def is_cut_short(archive: Path) -> bool:
+    """tar accepts an uncompressed tarball that stops between two files. A whole one ends with a block of zeros."""
+    with archive.open("rb") as stream:
+        if stream.read(TAR_BLOCK_BYTES)[257:262] != b"ustar":
+            return False
+        stream.seek(max(archive.stat().st_size - TAR_BLOCK_BYTES, 0))
+        return any(stream.read())
+
+
+def unpack_tarball(archive: Path, name: str, root: Path) -> None:
+    if is_cut_short(archive):
+        raise ClusterError(f"{name} is damaged: it ends too early")
     programs.say("unpacking")
     root.mkdir(mode=0o755)
     programs.output_of(["tar", "--extract", "--preserve-permissions", "--numeric-owner", "--anchored", "--exclude=./dev/*",
                         "--exclude=dev/*", "--file", str(archive.resolve()), "--directory", str(root)],
-                       f"{archive} is damaged, or is neither a tarball nor an image")
+                       f"{name} is damaged, or is neither a tarball nor an image")
+    make_readable(root)
 
 
 def config_of(description: str) -> Config:
@@ -78,68 +91,89 @@ def config_of(description: str) -> Config:
                   settings.get("WorkingDir") or "", settings.get("User") or "")
 
 
-def unpack_reference(reference: str, root: Path, insecure: bool) -> Config:
+def unpack_reference(reference: str, name: str, root: Path, insecure: bool) -> Config:
     """Fetches an image that skopeo can read, and applies its layers."""
     layout = root.with_name("layout")
     programs.require("umoci")
     programs.run_visibly(["skopeo", "--override-os", "linux", "--override-arch", "amd64", "--tmpdir", str(root.parent), "copy",
                           "--remove-signatures", "--dest-compress-format=gzip", "--dest-compress-level=1",
                           *(["--src-tls-verify=false"] if insecure else []), reference, f"oci:{layout}:image"],
-                         f"cannot read {reference}")
-    config = config_of(programs.output_of(["skopeo", "inspect", "--config", f"oci:{layout}:image"], f"{reference} is damaged"))
+                         f"cannot read {name}")
+    config = config_of(programs.output_of(["skopeo", "inspect", "--config", f"oci:{layout}:image"], f"{name} is damaged"))
     programs.say("unpacking")
     programs.output_of(["umoci", "raw", "unpack", *([] if is_root() else ["--rootless"]), "--image", f"{layout}:image",
-                        str(root)], f"cannot unpack {reference}")
+                        str(root)], f"cannot unpack {name}")
     shutil.rmtree(layout)
+    make_readable(root)
     return config
 
 
-def transport_of_archive(archive: Path) -> str | None:
-    """The transport of an archive that holds layers; None for the tarball of a root."""
-    names = set()
+def saved_images(folder: Path) -> list[list[str]]:
+    """The tags of each image in an unpacked `docker save` archive. Any other folder has no images."""
+    manifest = folder / "manifest.json"
     try:
-        with tarfile.open(archive) as members:
-            for member in members:
-                name = os.path.normpath(member.name)
-                if name.split("/")[0] in ("bin", "etc", "lib", "usr"):
-                    return None
-                names.add(name)
-    except (tarfile.TarError, EOFError, OSError):
-        return None  # tar knows more compressors, and reports damage
-    if "manifest.json" in names and any(re.search(r"\.tar$|^blobs/", name) for name in names):
-        return "docker-archive"
-    return "oci-archive" if "oci-layout" in names else None
+        return [image.get("RepoTags") or [] for image in json.loads(manifest.read_bytes() if manifest.is_file() else "[]")
+                if "Layers" in image]
+    except (ValueError, TypeError, AttributeError):
+        return []
 
 
-def plain_copy(source: Path, copy: Path) -> Path:
-    """skopeo splits names at a colon, and its older versions fail on compressed archives."""
-    if source.is_file():
-        with tarfile.open(source) as archive:
-            if archive.fileobj and not isinstance(archive.fileobj, io.BufferedReader):
-                archive.fileobj.seek(0)
-                with copy.open("wb") as out:
-                    while part := archive.fileobj.read(1 << 20):
-                        out.write(part)
-                return copy
-    copy.symlink_to(source.resolve())
-    return copy
+def reference_of(folder: Path, source: str, work: Path) -> str | None:
+    """skopeo's name for a folder that holds layers; None for a root. skopeo splits names at a colon, so it gets one in `work`."""
+    images, copy = saved_images(folder), work / "layers"
+    if len(images) > 1:
+        raise ClusterError(f"{source} holds {len(images)} images ({', '.join(tag for tags in images for tag in tags)}); "
+                           "choose one with docker-archive:FILE:TAG")
+    if images:
+        programs.output_of(["tar", "--create", "--hard-dereference", "--file", str(copy.resolve()), "--directory", str(folder),
+                            "."], f"cannot read {source}")
+        return f"docker-archive:{copy}"
+    if (folder / "oci-layout").is_file():
+        copy.symlink_to(folder.resolve())
+        return f"oci:{copy}"
+    return None
+
+
+def without_wrapper(root: Path) -> Path:
+    """`tar -cf root.tar root` puts the whole system into one folder."""
+    only, *others = [*root.iterdir()] or [root]
+    if others or only.is_symlink() or only.name == "usr" or not ((only / "usr").is_dir() or os.path.lexists(only / "bin/sh")):
+        return root
+    programs.say(f"the tarball's folder {only.name} is the root")
+    return only
+
+
+def unpack_file(source: str, folder: Path) -> None:
+    """A pipe is stored first, because tar recognises compression only in a file."""
+    if source != "-" and os.path.isfile(source):
+        unpack_tarball(Path(source), source, folder)
+        return
+    copy = folder.with_name("piped")
+    with open(0 if source == "-" else source, "rb", closefd=source != "-") as pipe, copy.open("wb") as out:
+        shutil.copyfileobj(pipe, out)
+    unpack_tarball(copy, "the input", folder)
+    copy.unlink()
 
 
 def unpack(source: str, work: Path, insecure: bool) -> tuple[Path, Config]:
     """A root folder is used where it is; anything else is unpacked below `work`."""
-    path, root, config = Path(source), work / "root", Config()
+    folder, root = Path(source), work / "root"
     if source.startswith(TRANSPORTS):
-        config = unpack_reference(source, root, insecure)
-    elif not path.exists():
+        return root, unpack_reference(source, source, root, insecure)
+    if source != "-" and not folder.exists():
         raise ClusterError(f"{source}: no such file or directory; an image in a registry is written docker://HOST/NAME:TAG")
-    elif path.is_dir() and not (path / "oci-layout").is_file():
-        return path, config
-    elif transport := "oci" if path.is_dir() else transport_of_archive(path):
-        config = unpack_reference(f"{transport}:{plain_copy(path, work / 'source')}", root, insecure)
-    else:
-        unpack_tarball(path, root)
-    if not is_root():
-        make_readable(root)
+    is_archive = source == "-" or not folder.is_dir()
+    if is_archive:
+        folder = work / "archive"
+        unpack_file(source, folder)
+    reference = reference_of(folder, source, work)
+    if not reference:
+        return without_wrapper(folder) if is_archive else folder, Config()
+    if is_archive and not reference.startswith("oci:"):
+        shutil.rmtree(folder)
+    config = unpack_reference(reference, source, root, insecure)
+    (work / "layers").unlink()
+    shutil.rmtree(work / "archive", ignore_errors=True)
     return root, config
 
 

@@ -1,0 +1,85 @@
+"""What `tools/cluster image` makes of archives as people save them."""
+import gzip
+import hashlib
+import io
+import json
+import os
+import subprocess
+import tarfile
+
+import pytest
+from shoalcluster.paths import ClusterError
+from shoalimages import imagefile, sources
+
+
+def tar_of(files):
+    stream = io.BytesIO()
+    with tarfile.open(fileobj=stream, mode="w") as archive:
+        for name, data in files.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(data)
+            archive.addfile(member, io.BytesIO(data))
+    return stream.getvalue()
+
+
+def docker_save(*tags):
+    layer = tar_of({"srv/file": b"text"})
+    config = json.dumps({"architecture": "amd64", "os": "linux", "config": {"Cmd": ["serve"]},
+                         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]}})
+    manifest = json.dumps([{"Config": "config.json", "RepoTags": [tag], "Layers": ["0/layer.tar"]} for tag in tags])
+    return tar_of({"0/layer.tar": layer, "config.json": config.encode(), "manifest.json": manifest.encode()})
+
+
+@pytest.fixture
+def unpack(tmp_path):
+    """The files and the default command of the image that a path, or a file with these bytes, becomes."""
+    def run(source):
+        if isinstance(source, bytes):
+            (tmp_path / "source").write_bytes(source)
+            source = tmp_path / "source"
+        (tmp_path / "work").mkdir()
+        root, config = sources.unpack(str(source), tmp_path / "work", insecure=False)
+        return sorted(str(path.relative_to(root)) for path in root.rglob("*") if path.is_file()), config.command
+    return run
+
+
+def test_a_docker_save_archive_with_a_compressor_that_only_tar_knows(unpack):
+    packed = subprocess.run(["zstd"], input=docker_save("app:1"), capture_output=True, check=True).stdout
+    assert unpack(packed) == (["srv/file"], ["serve"])
+
+
+def test_an_unpacked_docker_save_archive(unpack, tmp_path):
+    (tmp_path / "app:1").mkdir()
+    subprocess.run(["tar", "-x"], input=docker_save("app:1"), cwd=tmp_path / "app:1", check=True)
+    assert unpack(tmp_path / "app:1") == (["srv/file"], ["serve"])
+
+
+def test_an_archive_from_a_pipe(unpack):
+    reader, writer = os.pipe()
+    with open(reader, "rb"):
+        with open(writer, "wb") as pipe:
+            pipe.write(gzip.compress(tar_of({"etc/version": b"1"})))
+        assert unpack(f"/dev/fd/{reader}") == (["etc/version"], [])
+
+
+@pytest.mark.parametrize(("packed", "files"), [
+    (["root/usr/bin/a", "root/etc/b"], ["etc/b", "usr/bin/a"]), (["./root/bin/sh"], ["bin/sh"]),
+    (["usr/bin/sh"], ["usr/bin/sh"]), (["app/bin/run"], ["app/bin/run"]), (["manifest.json"], ["manifest.json"])])
+def test_the_root_of_a_tarball(unpack, packed, files):
+    assert unpack(tar_of(dict.fromkeys(packed, b'{"name": "app"}'))) == (files, [])
+
+
+@pytest.mark.parametrize(("data", "cause"), [
+    (tar_of({"etc/a": b"a", "etc/b": b"b"})[:1024], "ends too early"), (gzip.compress(docker_save("app:1"))[:-6], "is damaged"),
+    (docker_save("app:1", "db:2"), r"2 images \(app:1, db:2\)")], ids=["between files", "in the trailer", "two images"])
+def test_a_bad_archive_is_refused_with_its_cause(unpack, data, cause):
+    with pytest.raises(ClusterError, match=cause):
+        unpack(data)
+
+
+def test_a_name_that_mkfs_refuses_is_shown(tmp_path, monkeypatch):
+    (tmp_path / "root").mkdir()
+    (tmp_path / "root" / ("x" * 255)).touch()
+    monkeypatch.setattr(imagefile, "MKFS", ["false"])  # as erofs-utils 1.5; later versions take the name
+    with pytest.raises(ClusterError, match="x: mkfs.erofs takes file names of at most 254 bytes"):
+        imagefile.write(tmp_path / "root", imagefile.Config(), tmp_path / "image", keep_owners=False)
