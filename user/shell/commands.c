@@ -1,6 +1,8 @@
 /* Built-in commands that have a second meaning on Shoal, and how the shell starts programs and reports their end. */
 #include <abi/info.h>
+#include <abi/mounts.h>
 #include <abi/posix.h>
+#include <cli/exec.h>
 #include <errno.h>
 #include <hooks.h>
 #include <shoal/spawn.h>
@@ -62,6 +64,10 @@ static void check_interpreter(const char *path)
     FILE *script = fopen(path, "r");
     if (!script)
         return;
+    if (exec_lacks_loader(path)) {
+        fprintf(stderr, "sh: %s: " EXEC_NO_LOADER "\n", path);
+        _exit(127);
+    }
     char *name = fgets(line, sizeof line, script) ? strstr(line, "#!") : NULL;
     fclose(script);
     if (!name)
@@ -77,6 +83,9 @@ static void check_interpreter(const char *path)
 int shell_execute(const char *path, char **argv, char **environment)
 {
     shoal_execve_any(path, argv, environment);
+    /* The shell executes itself for a script without #!. In an image, it is among the files outside. */
+    if (errno == ENOENT && strcmp(path, "/bin/busybox") == 0 && strcmp(argv[0], "ash") == 0)
+        shoal_execve_any(MOUNT_OUTSIDE "/bin/busybox", argv, environment);
     int error = errno;
     if (error == ENOENT)
         check_interpreter(path);

@@ -83,6 +83,11 @@ def test_a_program_that_cannot_start_says_why(cluster):
     assert "another system" in sh(cluster, "on 2 truncated", 126)
 
 
+@pytest.mark.parametrize("way", ["", "on 2", "run -n 2", "run --mpi", "run --job"])
+def test_a_dynamic_program_without_an_image_is_told_to_use_one(cluster, way):
+    assert "needs an image" in sh(cluster, f"cp /bin/no-interpreter /data/dynamic; {way} /data/dynamic", 127)
+
+
 def test_trace_follows_children_and_shows_errors(cluster):
     lines = sh(cluster, "trace -o /tmp/trace sh -c 'musl-static spawning' && cat /tmp/trace")
     assert re.search(r'^\[\d+\] execve\(path="/no/such/program", .*\) = ENOENT$', lines, re.M)

@@ -84,7 +84,9 @@ static _Noreturn void become_program(const struct world *w, int socket, char **w
     if (w->rank && close(STDIN_FILENO) == 0) /* as with mpiexec, only rank 0 has the input */
         (void)open("/dev/null", O_RDONLY);
     exec_command(words);
-    err(errno == ENOENT ? 127 : 126, "%s", words[0]);
+    const int error = errno;
+    errx(error == ENOENT ? 127 : 126, "%s: %s", words[0],
+         exec_lacks_loader(words[0]) ? EXEC_NO_LOADER : strerror(error));
 }
 
 static void *pmi_thread(void *pmi)

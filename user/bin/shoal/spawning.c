@@ -3,6 +3,7 @@
 #include "shoal.h"
 
 #include <abi/file.h>
+#include <cli/exec.h>
 #include <control/processes.h>
 #include <errno.h>
 #include <idl/cluster.h>
@@ -120,6 +121,8 @@ int tell_start(const char *where, const char *name, err_t err)
 {
     if (err == E_NO_ENTRY && start_options.command && strcmp(start_options.command[0], IMAGE_PROGRAM) == 0)
         return fail("%s runs a release without images; see `upgrade status`", where[0] ? where : "the node"), 125;
+    if (err == E_NO_ENTRY && strchr(name, '/') && exec_lacks_loader(name))
+        return fail("%s: " EXEC_NO_LOADER, name), 127;
     if (err == E_NO_ENTRY)
         return fail("%s: no such program%s%s", name, where[0] ? " for " : "", where), 127;
     if (err == E_NOT_DELIVERED && where[0])

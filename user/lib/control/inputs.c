@@ -5,6 +5,7 @@
 #include <abi/mounts.h>
 #include <abi/roles.h>
 #include <base/saved_text.h>
+#include <cli/exec.h>
 #include <errno.h>
 #include <jobs/store.h>
 #include <os/startup.h>
@@ -278,6 +279,8 @@ static bool add_program(struct control_submission *s, const char *program)
     const struct input *input = find_input(s, program);
     if (!input || !input->hash[0])
         return add_argument(s, program);
+    if (!sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL) && exec_lacks_loader(input->path))
+        return sched_draft_fail(&s->draft, "%s: " EXEC_NO_LOADER, program);
     read_head(input->path, head);
     char *line = interpreter_line(head);
     if (line ? !has_interpreter(s, program, line)

@@ -1,5 +1,11 @@
 #pragma once
 
+#include <stdbool.h>
+
 /* As execvp, but a file that is named by its path needs no execute bit, as in Shoal's shell. Returns only with errno.
  */
 void exec_command(char *const *words);
+
+/* Blocks. Whether the file is a Linux program whose loader does not exist, for which exec gives only ENOENT. */
+bool exec_lacks_loader(const char *path);
+#define EXEC_NO_LOADER "its loader was not found; a dynamic Linux program needs an image (--image NAME)"
