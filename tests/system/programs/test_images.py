@@ -122,6 +122,19 @@ def test_a_program_has_data_the_callers_files_and_shoals_commands(cluster):
         "/data/project", "outside"]
 
 
+def test_an_image_gives_a_home_and_runs_scripts_without_a_shell_of_its_own(cluster, tmp_path):
+    for folder in ("bin", "etc", "root"):
+        (tmp_path / folder).mkdir()
+    (tmp_path / "etc/passwd").write_text("root:x:0:0::/root:/bin/sh\n")
+    (tmp_path / "bin/home").write_text("echo $HOME\n")
+    (tmp_path / "bin/home").chmod(0o755)
+    add_image(cluster, "bare", tmp_path)
+    assert sh(cluster, """run --image bare sh -c home; HOME=/data/mine run --image bare sh -c home
+        run --env HOME=/etc --image bare sh -c home; image remove bare
+        run --job --wait --name home --image box 'echo $HOME' >/dev/null; job logs home""").split() == [
+            "/root", "/data/mine", "/etc", "/tmp"]
+
+
 def test_missing_images_and_programs_are_named(cluster):
     assert "nothing: no such image" in sh(cluster, "on 2 --image nothing ls", 125)
     assert "nothing: no such image" in sh(cluster, "run --job --image nothing ls", 2)

@@ -28,3 +28,5 @@ int run_command(char **words);
 
 /* user.c. USER or USER:GROUP, each a name of the image or a number. */
 void become_user(const char *text);
+/* The home of the image's user, if it has one, replaces this. */
+void set_default_home(void);

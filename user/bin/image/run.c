@@ -220,6 +220,8 @@ int run_command(char **words)
     shoal_directory_name(callers);
     enter(*words++, &o);
     char *user = o.user ? o.user : next_item(IMAGE_USER, NULL);
+    if (!o.inherit)
+        set_default_home();
     if (user)
         become_user(user);
     apply_environment(&o);

@@ -1,6 +1,7 @@
 /* The user that programs in an image believe they are. It changes no permission: the role does. */
 #include "command.h"
 
+#include <abi/mounts.h>
 #include <shoal/runtime.h>
 
 #define LINE_BYTES 512u
@@ -53,5 +54,17 @@ void become_user(const char *text)
         own->group = ids_of(is_known ? account.fields[GROUP] : "0", "group");
     own->group_count = 0;
     if (is_known && account.fields[HOME][0] && setenv("HOME", account.fields[HOME], 1) != 0)
+        err(STATUS_CANNOT_RUN, "HOME");
+}
+
+/* Images are built as root, so `pip install --user` and the like leave their files in root's home. */
+void set_default_home(void)
+{
+    struct record root;
+    const char *callers = getenv("HOME");
+    if (callers && strncmp(callers, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0)
+        return;
+    const bool has_home = find_record("/etc/passwd", "0", &root) && access(root.fields[HOME], F_OK) == 0;
+    if (setenv("HOME", has_home ? root.fields[HOME] : "/tmp", 1) != 0)
         err(STATUS_CANNOT_RUN, "HOME");
 }
