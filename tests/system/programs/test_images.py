@@ -13,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from access_clients import Api
+from access_clients import Api, Visitor, ok
 from images import add_image, debian_image, image_tool, registry_program
 from limits import HANG_S
 from shoalcluster import paths
@@ -151,6 +151,23 @@ def test_a_user_runs_images_but_cannot_change_them(cluster):
     assert "ermission denied" in sh(cluster, f"{user} on 2 --image box cat /data/secret", 1)
 
 
+def test_an_account_runs_images_and_writes_to_its_layer(cluster, tmp_path):
+    alice = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key alice --role account", alice.public))
+    script = "echo two >>/etc/version; cat /etc/version; stat -c %u /etc/version; pwd"
+    assert ok(alice(f"on 2 --image box sh -ec '{script}'")).split() == ["one", "two", "40000", "/data/home/alice"]
+    assert ok(alice("run --job --wait --name hers --image box cat /etc/version >/dev/null; job logs hers")) == "one\n"
+
+
+def test_a_user_changes_a_file_that_the_image_gives_to_another(cluster):
+    script = "chown 999 /etc/version; echo x >/etc/version; cat /etc/version"
+    assert sh(cluster, f"allow status read nodes -- image run box sh -ec '{script}'") == "x"
+
+
+def test_a_moved_tmp_is_not_removed_with_names_below_its_mount_point(cluster):
+    assert "not empty" in inside(cluster, "mv /tmp /old; mkdir /old/.jobs/kept; rmdir /old", status=1)
+
+
 # ---- jobs ----
 
 def test_a_job_keeps_the_content_that_it_was_submitted_with(cluster, root, work):
@@ -168,6 +185,47 @@ def test_a_job_keeps_the_content_that_it_was_submitted_with(cluster, root, work)
     assert sh(cluster, "put open 1; job wait kept >/dev/null; job logs kept") == "old"
     add_image(cluster, "app", work / "small")
     sh(cluster, "image remove app")
+    assert list(listed(cluster)) == ["box"]
+
+
+@pytest.fixture
+def add_version(cluster, tmp_path):
+    """Replaces the image `app`. What has no name and no user is deleted meanwhile."""
+    def add(version):
+        (tmp_path / "version").write_text(f"{version}\n")
+        add_image(cluster, "app", tmp_path)
+    return add
+
+
+def test_a_failed_job_keeps_its_content_for_a_retry(cluster, add_version):
+    add_version("first")
+    sh(cluster, "run --job --wait --name again --image app sh -c 'get repaired >/dev/null 2>&1 && cat /version'", 1)
+    cluster.wait_until(lambda: cluster.exec(1, "test -s /data/.jobs/history/inputs", HANG_S).status == 0, "the history", HANG_S)
+    assert "stays for `job retry`" in sh(cluster, "image remove app")
+    add_version("second")
+    assert sh(cluster, "put repaired 1; job retry again >/dev/null; job wait again >/dev/null; job logs again") == "first"
+    sh(cluster, "job remove again; image remove app")
+    cluster.wait_until(lambda: add_version("third") or None not in listed(cluster), "the content to go", HANG_S)
+    sh(cluster, "image remove app")
+
+
+def test_an_update_can_go_back_to_a_replaced_image(cluster, add_version):
+    add_version("good")
+    sh(cluster, "run --job --name served --restart always --overlap no --health 'grep -q good /version' --image app "
+                "sh -c 'put served $(cat /version); until get fail >/dev/null 2>&1 && grep -q bad /version; do sleep 0.2; done; "
+                "exit 1'")
+
+    def serves(version):
+        cluster.wait_until(lambda: cluster.exec(1, "get served", HANG_S).text == f"{version}\n", f"version {version}", HANG_S)
+
+    serves("good")
+    add_version("bad")
+    sh(cluster, "job update --no-wait served --image app --health-wait 1h")
+    serves("bad")
+    add_version("newest")
+    sh(cluster, "put fail 1")
+    serves("good")
+    sh(cluster, "job stop served; image remove app")
     assert list(listed(cluster)) == ["box"]
 
 
@@ -345,6 +403,21 @@ def test_an_image_damaged_in_data_gives_errors_until_it_is_added_again(cluster, 
 
 
 # ---- Linux programs ----
+
+@pytest.mark.long
+def test_unused_mapped_files_give_way_to_the_next(start, tmp_path):
+    (tmp_path / "root").mkdir()
+    source = Path(__file__).with_name("linux") / "map_each.c"
+    subprocess.run(["gcc", "-static", source, "-o", tmp_path / "root/map_each"], check=True)
+    for number in range(10):  # together they exceed the server's 55 % of the node
+        with (tmp_path / f"root/large-{number}").open("wb") as large:
+            large.truncate(14 << 20)
+    cluster = start(nodes=1, mem=256)
+    cluster.wait_shell(1, HANG_S)
+    cluster.wait_quorum((1,), HANG_S)
+    add_image(cluster, "large", tmp_path / "root")
+    assert sh(cluster, "image run large sh -c '/map_each /large-*'") == ""
+
 
 @pytest.mark.long
 def test_a_numpy_job_array_survives_a_power_cut(start):
