@@ -4,6 +4,7 @@
 #include <abi/file.h>
 #include <idl/file.h>
 #include <idl/socket.h>
+#include <os/syscall.h>
 
 static err_t run_receive(struct request *r, uint32_t flags, uint64_t bytes)
 {
@@ -230,6 +231,8 @@ static err_t handle_address_of(struct request *r, const struct socket_address_of
 static err_t handle_set(struct request *r, const struct socket_set_in *in, struct socket_set_out *out)
 {
     struct sock *s = sock_of(r->badge);
+    if (s && in->which == SOCKET_REUSE_PORT)
+        s->share = os_control(r->reply, OP_REPLY_SHARE, 0, 0, 0, 0).value;
     return s ? settings_set(s, in->which, in->value) : E_INVALID;
 }
 

@@ -91,7 +91,7 @@ struct sock {
     struct parcel *parcels;                    /* being packed or unpacked */
     struct sock *unaccepted, *unaccepted_last; /* a listener's queue; its members link through `unaccepted` */
     uint32_t unaccepted_count, backlog;
-    uint64_t turn; /* SO_REUSEPORT: when it last got a connection */
+    uint64_t turn, share; /* SO_REUSEPORT: when it last got a connection; the session or task that set the option */
 };
 
 /* sockets.c */

@@ -158,11 +158,13 @@ static void close_socket(struct sock *s)
 
 static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err);
 
-/* The listener's socket, if both it and `s` have SO_REUSEPORT. The cluster's own listener has no socket. */
+/* The listener's socket, if one session or task has set SO_REUSEPORT on both it and `s`. Others could take its
+ * clients. The cluster's own listener has no socket. */
 static struct sock *partner_of(const struct sock *s, const struct tcp_pcb_listen *pcb)
 {
     struct sock *other = pcb->accept == accepted ? pcb->callback_arg : NULL;
-    return other && s->settings[SOCKET_REUSE_PORT] && other->settings[SOCKET_REUSE_PORT] ? other : NULL;
+    const bool both = other && s->settings[SOCKET_REUSE_PORT] && other->settings[SOCKET_REUSE_PORT];
+    return both && s->share == other->share ? other : NULL;
 }
 
 /* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */

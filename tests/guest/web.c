@@ -21,6 +21,7 @@ static int serve(int fd, const struct addrinfo *address, const char *text)
 {
     char request[256];
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+    setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int));
     if (bind(fd, address->ai_addr, address->ai_addrlen) != 0 || listen(fd, 8) != 0)
         return fail("listen");
     for (int client; (client = accept(fd, NULL, NULL)) >= 0; close(client))

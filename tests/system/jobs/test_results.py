@@ -161,6 +161,14 @@ def test_names_rotate_over_healthy_tasks(sh):
     assert sh("job logs --stderr sick") == "refused\njob: the health check failed with status 2\n"
 
 
+def test_only_a_task_itself_can_share_its_port(sh):
+    sh("run --job --name owner --restart always --node 1 'web serve own & web serve own; wait'")
+    sh.until(lambda: sh.cluster.exec(1, "web get localhost").status == 0, "the service answers")
+    assert "in use" in sh("web serve other", status=1)
+    assert sh("job logs owner") == ""
+    sh("job stop owner")
+
+
 def test_a_name_still_resolves_while_its_client_has_no_leader(sh):
     sh("run --job --name steady --restart always --node 2 web serve here")
     sh.until(lambda: sh.cluster.exec(3, "web get steady").status == 0, "the service answers")
