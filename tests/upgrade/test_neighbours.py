@@ -24,7 +24,7 @@ def test_old_and_new_programs_work_together(version, tmp_path):
                              build=image_with(tmp_path, [tmp_path / "old", tmp_path / "new"]))
         try:
             cluster.wait_shell(1, HANG_S)
-            for command in ("old /bin/new", "new /bin/old", "old /bin/old"):
+            for command in ("old /bin/new", "new /bin/old", *["old /bin/old"] * 5):
                 assert cluster.exec(1, command, HANG_S).text == "counted 900\n", command
         finally:
             cluster.down()

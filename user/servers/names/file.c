@@ -86,6 +86,8 @@ static err_t file_handle_read(struct request *r, const struct file_read_in *in, 
         return pipes_read(file, r, in, out);
     if (file->kind == OPEN_COUNTER)
         return counters_read(file, in->count, out);
+    if (in->offset % PAGE_BYTES == 0 && old_shm_is_copying(file))
+        return E_BAD_SYSCALL;
     uint32_t count = in->count < FILE_READ_DATA_MAX ? in->count : FILE_READ_DATA_MAX;
     out->data = names_bulk;
     return read_moving(file, in->offset, names_bulk, count, &out->data_length);

@@ -4,7 +4,9 @@
  * their pages. Under the header's lock it compares each page with a checksum there, and copies the page to or from the
  * file. Here that Memory is the file's own, so a copy in either direction would undo the stores of other programs:
  *   - Each round begins with file.stat, which spoils the checksums. So every page counts as changed and none is read.
- *   - What the program writes while the lock is held is dropped. */
+ *   - What the program writes while the lock is held is dropped.
+ *   - Another program's round may set a checksum in between. The read that follows gets E_BAD_SYSCALL, which ends the
+ *     round as a success. */
 #include "names.h"
 
 #include <abi/mounts.h>
