@@ -308,6 +308,22 @@ static void check_log(struct fs *fs)
         EXPECT(seen[number] || !append_acknowledged[number]);
 }
 
+/* A failed write whose number nobody read may never have happened. Each one that stays doubles the search. */
+static void drop_unseen_writes(struct history *h)
+{
+    static bool stays[OPS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < h->count; i++) {
+        stays[i] = h->ops[i].call != LINEAR_WRITE || h->ops[i].outcome != LINEAR_OPEN;
+        for (uint32_t other = 0; !stays[i] && other < h->count; other++)
+            stays[i] = h->ops[other].call == LINEAR_READ && h->ops[other].a == h->ops[i].b;
+    }
+    for (uint32_t i = 0; i < h->count; i++)
+        if (stays[i])
+            h->ops[count++] = h->ops[i];
+    h->count = count;
+}
+
 static void check_outcome(struct fs *fs)
 {
     struct file_attributes attributes;
@@ -328,6 +344,7 @@ static void check_outcome(struct fs *fs)
     read_shared(fs);
     for (int i = 0; i < 8; i++)
         use_register(fs);
+    drop_unseen_writes(&histories[SHARED_FILE]);
     for (const struct history *h = histories; h <= &histories[SHARED_FILE]; h++)
         EXPECT(linear_check(LINEAR_REGISTER, h->ops, h->count, 20000000).verdict == LINEAR_SOUND);
 }

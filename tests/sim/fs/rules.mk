@@ -28,7 +28,7 @@ $(FS_SIM): | $(FS_FIXTURES)
 $(FS_FIXTURES): $(BUILD)/sim/%: tests/sim/fs/fixtures/%.xz
 	@mkdir -p $(@D)
 	@xz -dc $< >$@
-FS_KEPT_SEEDS := 567 2741 3254 3713 4413 4713
+FS_KEPT_SEEDS := 567 2258 2741 3254 3713 4413 4713
 SIM_TESTS += $(FS_KEPT_SEEDS:%=$(FS_SIM),--seed,%)
 SIM_TESTS += $(FS_SIM),--seeds,38 $(FS_FIXTURES:%=$(FS_SIM),--fixture,%) $(FS_SIM),--level,3,--fixture,$(firstword $(FS_FIXTURES)) \
   $(HASHRING_SIM)
