@@ -128,8 +128,8 @@ def report(ours: Figures, release: Figures, peer: Figures) -> bool:
     met = True
     for name, target in ((name, target) for name, target in TARGETS.items() if name in ours):
         limit = target.at_most or release[name] / (target.times_faster or 1)
-        within = round(ours[name], 1) <= limit if target.at_most else ours[name] <= limit
-        theirs = f"{peer[name]:8.1f}" if name in peer else f"{'-':>8}"
-        print(f"  {target.title:50} {ours[name]:8.1f} {release[name]:8.1f} {theirs}  {limit:.1f}{'' if within else '  MISSED'}")
+        within = ours[name] <= limit
+        theirs = f"{peer[name]:8.2f}" if name in peer else f"{'-':>8}"
+        print(f"  {target.title:50} {ours[name]:8.2f} {release[name]:8.2f} {theirs}  {limit:.1f}{'' if within else '  MISSED'}")
         met &= within
     return met
