@@ -245,11 +245,12 @@ static err_t handle_get(struct request *r, const struct socket_get_in *in, struc
 static err_t handle_take_report(struct request *r, const struct socket_take_report_in *in,
                                 struct socket_take_report_out *out)
 {
-    static struct socket_report report;
+    struct socket_report report;
     struct sock *s = sock_of(r->badge);
-    out->report = (const void *)&report;
-    out->report_length = sizeof report;
-    return s ? icmp_errors_take(s, &report) : E_INVALID;
+    const struct socket_take_report_out taken = {.report = (const void *)&report, .report_length = sizeof report};
+    const err_t err = s ? icmp_errors_take(s, &report) : E_INVALID;
+    socket_take_report_reply(request_keep(r), err, &taken); /* at once: see `after` in main.c */
+    return REPLY_LATER;
 }
 
 static err_t handle_reference(struct request *r, const struct socket_reference_in *in, struct socket_reference_out *out)
