@@ -1,4 +1,8 @@
-/* Callers that wait on a socket: blocked operations and polls. */
+/* Callers that wait on a socket: blocked operations and polls. Nothing here blocks the server.
+ *   - An operation is attempted at once. If it must wait, it is parked with its Reply and a copy of its inline data.
+ *   - Parked operations of one direction are attempted oldest first. One that still waits holds back those behind it.
+ *   - Each Reply is used up once: by the `attempt` that succeeds, or by `conclude` with an error.
+ *   - A cancelled caller loses no input, and sends nothing afterwards. */
 #include "socket.h"
 
 #include <abi/file.h>

@@ -5,6 +5,7 @@
 #   tests/host/AREA/rules.mk       what the area's programs are made of:
 #       HOST_SRCS_AREA   := lib/x/a.c lib/x/b.c tests/host/AREA/helper.c   linked into every program of the area
 #       HOST_FLAGS_AREA  := -Ilib/x/include            after HOST_CFLAGS; -Iabi/include and -Itests/host/include are there
+#       HOST_ARCHIVES_AREA := $(HOST_OUT)/AREA/x.a     archives that the area builds with rules of its own
 #       HOST_LIBS_AREA   := -lcmocka                   at the end of the link
 #       HOST_NEEDS_AREA  := $(GEN)/x.h                 files that must exist before anything of the area is compiled
 #       HOST_RUN_NEEDS_AREA := $(BUILD)/shoal.img      files that must exist before the area's tests run
@@ -35,7 +36,7 @@ endef
 # $(1) area, $(2) test source: its program.
 define HOST_PROGRAM
 $(call HOST_OBJECT,$(1),$(2))
-$(HOST_OUT)/$(1)/$(notdir $(2:.c=)): $(call host_objects,$(1),$(2) $(HOST_SRCS_$(1)))
+$(HOST_OUT)/$(1)/$(notdir $(2:.c=)): $(call host_objects,$(1),$(2) $(HOST_SRCS_$(1))) $(HOST_ARCHIVES_$(1))
 	@$$(CLANG) $$(HOST_CFLAGS) $$^ $$(HOST_LIBS_$(1)) -o $$@
 HOST_PROGRAMS_$(1) += $(HOST_OUT)/$(1)/$(notdir $(2:.c=))
 endef

@@ -12,7 +12,8 @@ mkdir "$work/corpus"
 cp tests/host/fuzz/corpus/"$name"/* "$work/corpus/" 2>/dev/null || true
 common=(-artifact_prefix="$build/crash-$name-" -timeout=60 -max_len=4096 -print_final_stats=1 -verbosity=1)
 if [ "$unit" = runs ]; then
-    "$target" "${common[@]}" -runs="$amount" -seed=1 "$work/corpus" 2>&1 | grep -v '^#'
+    # Leaks are still found, at the end: a search after each input takes longer than the inputs.
+    "$target" "${common[@]}" -detect_leaks=0 -runs="$amount" -seed=1 "$work/corpus" 2>&1 | grep -v '^#'
 else
     "$target" "${common[@]}" -max_total_time="$amount" "$work/corpus" 2>&1 | grep -E '^#.*DONE|ERROR|does not hold|invariant|SUMMARY|stat::' || failed=${PIPESTATUS[0]}
     mkdir -p "$build/corpus/$name"

@@ -18,6 +18,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
         }                                                                                                              \
     } while (0)
 
+/* file.c: replaces the content of the file at fuzz_file_path. */
+void fuzz_file_write(const void *data, size_t bytes);
+extern char fuzz_file_path[];
+
 /* Takes numbers and pieces off the front of an input. */
 struct input {
     const uint8_t *at;

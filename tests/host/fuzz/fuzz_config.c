@@ -3,6 +3,11 @@
 
 #include "fuzz.h"
 
+static void warned(void *context, uint32_t line, const char *text)
+{
+    MUST(line > 0 && text[0]);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static struct config config;
@@ -15,6 +20,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     MUST(err == E_OK || err == E_INVALID || err == E_TOO_LONG);
     if (err == E_INVALID)
         MUST(error.line > 0 && error.text[0] != 0 && memchr(error.text, 0, sizeof(error.text)) != NULL);
+    if (err == E_OK)
+        config_warnings(&config, warned, NULL);
     for (uint32_t i = 0; config_at(&config, i, &key, &value); i++)
         MUST(value == config_value(&config, key) && (value == NULL || strlen(value) < CONFIG_BYTES_MAX));
     return 0;

@@ -1,0 +1,93 @@
+/* The unchanged network server and lwIP in a host process, on a fake kernel and a fake NIC.
+ *
+ * The test is the client and calls the generated stubs. There is one thread: a call runs the server until it answers.
+ * Time is simulated, and passes only while a call waits or in machine_run. */
+#pragma once
+
+#include <abi/socket.h>
+#include <base/ring.h>
+#include <idl/file.h>
+#include <idl/net.h>
+#include <idl/socket.h>
+#include <os/memory.h>
+#include <os/service.h>
+#include <os/syscall.h>
+
+/* ---- kernel.c ---- */
+
+/* As a deadline: a call that has to wait stays with the server, and the stub returns E_TIMED_OUT. */
+#define IN_BACKGROUND 1u
+
+/* Returns the server's endpoint. `settings` are "KEY=VALUE" strings and a NULL. Once in a process. */
+handle_t machine_start(const char *const *settings);
+void machine_run(uint64_t ms);
+/* The result of the latest call that stayed in the background; E_AGAIN while it waits. */
+err_t machine_background_result(void);
+void machine_cancel_calls(void);
+uint32_t machine_open_handles(void);
+/* Returns the bits that were signalled, and clears them. */
+uint64_t machine_take_bits(handle_t notification);
+void *machine_memory_at(handle_t memory);
+/* The rings that the server shares with the kernel's cluster service. */
+struct peer_shared *machine_peer_rings(void);
+extern handle_t machine_server_notification;
+
+/* ---- process.c ---- */
+
+void process_start(const char *const *settings);
+/* Serves until no message is left. */
+void process_serve(void);
+bool process_has_logged(const char *text);
+uint32_t process_heap_blocks(void);
+
+/* ---- nic.c: addresses are in host byte order ---- */
+
+#define OWN_IPV4   0x0a000001u
+#define OTHER_IPV4 0x0a000002u
+#define FRAME_MAX  9100u
+
+enum { ETHERNET_BYTES = 14, IPV4_BYTES = 20, IPV6_BYTES = 40, UDP_BYTES = 8 };
+enum { TYPE_IPV4 = 0x0800, TYPE_ARP = 0x0806, TYPE_IPV6 = 0x86dd };
+enum { PROTOCOL_ICMP = 1, PROTOCOL_TCP = 6, PROTOCOL_UDP = 17, PROTOCOL_ICMPV6 = 58 };
+
+struct datagram {
+    uint32_t from, to;
+    uint16_t from_port, to_port;
+    uint32_t bytes;
+    uint8_t data[FRAME_MAX];
+};
+
+extern struct nic {
+    bool mirrors;         /* an IPv4 packet for OTHER_IPV4 comes back, as if that host had sent it */
+    uint32_t loses_every; /* of the mirrored packets; 0: none */
+    bool has_ended;       /* the driver, until the server attaches to its successor */
+    uint32_t datagrams;   /* UDP datagrams sent, of which `last` is the latest */
+    struct datagram last;
+} nic;
+
+/* Takes what the server has sent, and answers ARP requests. False if there was nothing. */
+bool nic_transmit(void);
+void nic_set_link(bool up);
+/* These queue a frame for the server. All but the first add headers and checksums. */
+void nic_receive(const void *frame, uint32_t bytes);
+void nic_receive_arp_reply(uint32_t ipv4);
+void nic_receive_ipv4(uint32_t from, uint32_t to, uint8_t protocol, uint16_t fragment, const void *data,
+                      uint32_t bytes);
+void nic_receive_ipv6(uint8_t protocol, const void *data, uint32_t bytes);
+void nic_receive_udp(const struct datagram *d);
+/* These answer nic.last. */
+void nic_answer(const void *data, uint32_t bytes);
+void nic_answer_icmp(uint8_t type, uint8_t code);
+
+static inline void put_big_endian(uint8_t *at, uint64_t value, uint32_t bytes)
+{
+    for (uint32_t i = 0; i < bytes; i++)
+        at[i] = (uint8_t)(value >> 8 * (bytes - 1 - i));
+}
+
+static inline struct socket_address ipv4_address(uint32_t ipv4, uint16_t port)
+{
+    struct socket_address address = {.family = SOCKET_IPV4, .port = port};
+    put_big_endian(address.ip, ipv4, 4);
+    return address;
+}

@@ -1,0 +1,267 @@
+/* A NIC driver, and the network behind it: one other host, which has every address but the server's. */
+#include "machine.h"
+
+#include <abi/netdev.h>
+#include <base/assert.h>
+#include <idl/cluster.h>
+#include <idl/netdev.h>
+#include <idl/supervisor.h>
+#include <string.h>
+
+#define OWN_MAC   0x020000000001ull
+#define OTHER_MAC 0x020000000002ull
+
+enum { MAC_BYTES = 6, ETHERNET_TYPE = 12, IPV4_FRAGMENT = 6, IPV4_PROTOCOL = 9, IPV4_FROM = 12, IPV4_TO = 16 };
+enum { ARP_BYTES = 28, ARP_OPERATION = 6, ARP_SENDER = 8, ARP_TARGET = 18, ARP_REQUEST = 1, ARP_REPLY = 2 };
+
+struct nic nic;
+static handle_t memory;
+static struct netdev_shared *shared;
+static struct ring_end rx, tx;
+static uint8_t last_headers[IPV4_BYTES + UDP_BYTES];
+
+static uint32_t get_big_endian(const uint8_t *at, uint32_t bytes)
+{
+    uint32_t value = 0;
+    while (bytes--)
+        value = value << 8 | *at++;
+    return value;
+}
+
+/* ---- what the server calls ---- */
+
+err_t supervisor_driver(handle_t service, uint64_t deadline, const char *device_class, uint32_t index, char *name_out)
+{
+    memcpy(name_out, "nic0", sizeof "nic0");
+    return index == 0 ? E_OK : E_NOT_FOUND;
+}
+
+err_t os_lookup(const char *name, uint64_t deadline, handle_t *endpoint_out)
+{
+    return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, endpoint_out);
+}
+
+err_t cluster_nodes(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
+                    uint32_t rows_room, uint32_t *rows_length_out)
+{
+    return E_NOT_DELIVERED;
+}
+
+err_t netdev_probe(handle_t service, uint64_t deadline, uint64_t *mac_out, uint32_t *up_out)
+{
+    *mac_out = __builtin_bswap64(OWN_MAC) >> 16;
+    *up_out = 1;
+    return E_OK;
+}
+
+err_t netdev_attach(handle_t service, uint64_t deadline, handle_t rings, handle_t to_client, handle_t *to_driver_out,
+                    uint64_t *mac_out, uint32_t *mtu_out)
+{
+    if (memory)
+        os_handle_close(memory);
+    os_handle_dup(rings, 0, &memory);
+    shared = machine_memory_at(memory);
+    uint8_t *bytes = (uint8_t *)(shared + 1);
+    ring_attach(&rx, &shared->rx, bytes, NETDEV_RING_BYTES, false);
+    ring_attach(&tx, &shared->tx, bytes + NETDEV_RING_BYTES, NETDEV_RING_BYTES, true);
+    nic.has_ended = false;
+    *mtu_out = NETDEV_MTU_DEFAULT;
+    os_create(HANDLE_NONE, OBJECT_NOTIFICATION, 0, 0, 0, to_driver_out);
+    return netdev_probe(service, deadline, mac_out, &shared->link_up);
+}
+
+err_t netdev_link(handle_t service, uint64_t deadline, uint32_t *up_out)
+{
+    *up_out = shared->link_up;
+    return nic.has_ended ? E_GONE : E_OK;
+}
+
+err_t netdev_configure(handle_t service, uint64_t deadline, uint32_t mtu, uint32_t vlan, uint32_t *granted_out)
+{
+    *granted_out = mtu;
+    return E_OK;
+}
+
+void nic_set_link(bool up)
+{
+    shared->link_up = up;
+    os_signal(machine_server_notification, NETDEV_BIT_LINK);
+}
+
+/* ---- frames for the server ---- */
+
+void nic_receive(const void *frame, uint32_t bytes)
+{
+    shared->rx_dropped += ring_put(&rx, frame, bytes, NULL, 0) != E_OK;
+    if (ring_must_wake_consumer(&rx))
+        os_signal(machine_server_notification, NETDEV_BIT_DATA);
+}
+
+static uint8_t *begin_frame(uint8_t frame[FRAME_MAX], uint16_t type)
+{
+    put_big_endian(frame, OWN_MAC, MAC_BYTES);
+    put_big_endian(frame + MAC_BYTES, OTHER_MAC, MAC_BYTES);
+    put_big_endian(frame + ETHERNET_TYPE, type, 2);
+    return memset(frame + ETHERNET_BYTES, 0, IPV6_BYTES);
+}
+
+static uint32_t add_words(uint32_t sum, const uint8_t *at, uint32_t bytes)
+{
+    for (uint32_t i = 0; i < bytes; i++)
+        sum += i % 2 ? at[i] : at[i] << 8;
+    return sum;
+}
+
+static void put_checksum(uint8_t *data, uint32_t bytes, uint32_t offset, uint32_t sum)
+{
+    if (bytes < offset + 2)
+        return;
+    put_big_endian(data + offset, 0, 2);
+    for (sum = add_words(sum, data, bytes); sum > UINT16_MAX;)
+        sum = (sum & UINT16_MAX) + (sum >> 16);
+    put_big_endian(data + offset, ~sum, 2);
+}
+
+/* `addresses` is the sum of the packet's source and destination. */
+static void put_payload(uint8_t *to, uint8_t protocol, uint32_t addresses, const void *data, uint32_t bytes)
+{
+    enum { ICMP_CHECKSUM = 2, UDP_CHECKSUM = 6, TCP_CHECKSUM = 16 };
+    const uint32_t offset = protocol == PROTOCOL_TCP   ? TCP_CHECKSUM
+                            : protocol == PROTOCOL_UDP ? UDP_CHECKSUM
+                                                       : ICMP_CHECKSUM;
+    ASSERT(bytes <= FRAME_MAX - ETHERNET_BYTES - IPV6_BYTES);
+    memcpy(to, data, bytes);
+    put_checksum(to, bytes, offset, protocol == PROTOCOL_ICMP ? 0 : addresses + protocol + bytes);
+}
+
+void nic_receive_ipv4(uint32_t from, uint32_t to, uint8_t protocol, uint16_t fragment, const void *data, uint32_t bytes)
+{
+    enum { VERSION_AND_LENGTH = 0x45, TOTAL_BYTES = 2, HOPS = 8, CHECKSUM = 10 };
+    uint8_t frame[FRAME_MAX], *ip = begin_frame(frame, TYPE_IPV4);
+    ip[0] = VERSION_AND_LENGTH;
+    ip[HOPS] = 64;
+    ip[IPV4_PROTOCOL] = protocol;
+    put_big_endian(ip + TOTAL_BYTES, IPV4_BYTES + bytes, 2);
+    put_big_endian(ip + IPV4_FRAGMENT, fragment, 2);
+    put_big_endian(ip + IPV4_FROM, (uint64_t)from << 32 | to, 8);
+    put_checksum(ip, IPV4_BYTES, CHECKSUM, 0);
+    put_payload(ip + IPV4_BYTES, protocol, add_words(0, ip + IPV4_FROM, 8), data, bytes);
+    nic_receive(frame, ETHERNET_BYTES + IPV4_BYTES + bytes);
+}
+
+/* From fe80::2 to the server's link-local address. */
+void nic_receive_ipv6(uint8_t protocol, const void *data, uint32_t bytes)
+{
+    enum { VERSION = 0x60, PAYLOAD_BYTES = 4, NEXT_HEADER = 6, HOPS = 7, ADDRESSES = 8 };
+    static const uint8_t addresses[2][16] = {{0xfe, 0x80, [15] = 2}, {0xfe, 0x80, [11] = 0xff, 0xfe, 0, 0, 1}};
+    uint8_t frame[FRAME_MAX], *ip = begin_frame(frame, TYPE_IPV6);
+    ip[0] = VERSION;
+    ip[NEXT_HEADER] = protocol;
+    ip[HOPS] = 255;
+    put_big_endian(ip + PAYLOAD_BYTES, bytes, 2);
+    memcpy(ip + ADDRESSES, addresses, sizeof addresses);
+    put_payload(ip + IPV6_BYTES, protocol, add_words(0, ip + ADDRESSES, sizeof addresses), data, bytes);
+    nic_receive(frame, ETHERNET_BYTES + IPV6_BYTES + bytes);
+}
+
+void nic_receive_arp_reply(uint32_t ipv4)
+{
+    static const uint8_t head[] = {0, 1, TYPE_IPV4 >> 8, 0, MAC_BYTES, 4, 0, ARP_REPLY};
+    uint8_t frame[FRAME_MAX], *arp = memcpy(begin_frame(frame, TYPE_ARP), head, sizeof head);
+    put_big_endian(arp + ARP_SENDER, OTHER_MAC, MAC_BYTES);
+    put_big_endian(arp + ARP_SENDER + MAC_BYTES, ipv4, 4);
+    put_big_endian(arp + ARP_TARGET, OWN_MAC, MAC_BYTES);
+    put_big_endian(arp + ARP_TARGET + MAC_BYTES, OWN_IPV4, 4);
+    nic_receive(frame, ETHERNET_BYTES + ARP_BYTES);
+}
+
+static void receive_udp(const struct datagram *ends, bool reversed, const void *data, uint32_t bytes)
+{
+    uint8_t udp[UDP_BYTES + FRAME_MAX] = {0};
+    put_big_endian(udp + (reversed ? 2 : 0), ends->from_port, 2);
+    put_big_endian(udp + (reversed ? 0 : 2), ends->to_port, 2);
+    put_big_endian(udp + 4, UDP_BYTES + bytes, 2);
+    memcpy(udp + UDP_BYTES, data, bytes);
+    if (!reversed)
+        nic_receive_ipv4(ends->from, ends->to, PROTOCOL_UDP, 0, udp, UDP_BYTES + bytes);
+    else if (ends->to == UINT32_MAX) /* as DHCP does */
+        nic_receive_ipv4(OTHER_IPV4, UINT32_MAX, PROTOCOL_UDP, 0, udp, UDP_BYTES + bytes);
+    else
+        nic_receive_ipv4(ends->to, ends->from, PROTOCOL_UDP, 0, udp, UDP_BYTES + bytes);
+}
+
+void nic_receive_udp(const struct datagram *d)
+{
+    receive_udp(d, false, d->data, d->bytes);
+}
+
+void nic_answer(const void *data, uint32_t bytes)
+{
+    receive_udp(&nic.last, true, data, bytes);
+}
+
+void nic_answer_icmp(uint8_t type, uint8_t code)
+{
+    enum { ICMP_BYTES = 8, QUOTED_MAX = 600 };
+    uint8_t icmp[ICMP_BYTES + sizeof last_headers + QUOTED_MAX] = {type, code};
+    const uint32_t quoted = nic.last.bytes < QUOTED_MAX ? nic.last.bytes : QUOTED_MAX;
+    memcpy(icmp + ICMP_BYTES, last_headers, sizeof last_headers);
+    memcpy(icmp + ICMP_BYTES + sizeof last_headers, nic.last.data, quoted);
+    nic_receive_ipv4(OTHER_IPV4, OWN_IPV4, PROTOCOL_ICMP, 0, icmp, ICMP_BYTES + sizeof last_headers + quoted);
+}
+
+/* ---- frames from the server ---- */
+
+static void note_datagram(const uint8_t *ip, uint32_t bytes)
+{
+    nic.datagrams++;
+    nic.last.from = get_big_endian(ip + IPV4_FROM, 4);
+    nic.last.to = get_big_endian(ip + IPV4_TO, 4);
+    nic.last.from_port = (uint16_t)get_big_endian(ip + IPV4_BYTES, 2);
+    nic.last.to_port = (uint16_t)get_big_endian(ip + IPV4_BYTES + 2, 2);
+    nic.last.bytes = bytes - sizeof last_headers;
+    memcpy(last_headers, ip, sizeof last_headers);
+    memcpy(nic.last.data, ip + sizeof last_headers, nic.last.bytes);
+}
+
+/* Exchanging the addresses changes no checksum. */
+static void mirror(uint8_t *frame, uint32_t bytes)
+{
+    static uint32_t count;
+    if (nic.loses_every && ++count % nic.loses_every == 0)
+        return;
+    put_big_endian(frame, OWN_MAC, MAC_BYTES);
+    put_big_endian(frame + MAC_BYTES, OTHER_MAC, MAC_BYTES);
+    memcpy(frame + ETHERNET_BYTES + IPV4_TO, frame + ETHERNET_BYTES + IPV4_FROM, 4);
+    put_big_endian(frame + ETHERNET_BYTES + IPV4_FROM, OTHER_IPV4, 4);
+    nic_receive(frame, bytes);
+}
+
+static void take_frame(uint8_t *frame, uint32_t bytes)
+{
+    const uint8_t *packet = frame + ETHERNET_BYTES;
+    const uint32_t type = get_big_endian(frame + ETHERNET_TYPE, 2);
+    if (type == TYPE_ARP && get_big_endian(packet + ARP_OPERATION, 2) == ARP_REQUEST) {
+        const uint32_t target = get_big_endian(packet + ARP_TARGET + MAC_BYTES, 4);
+        const uint32_t sender = get_big_endian(packet + ARP_SENDER + MAC_BYTES, 4);
+        if (sender && sender != target) /* the others are about the server's own address */
+            nic_receive_arp_reply(target);
+    }
+    if (type != TYPE_IPV4)
+        return;
+    if (packet[IPV4_PROTOCOL] == PROTOCOL_UDP && !get_big_endian(packet + IPV4_FRAGMENT, 2))
+        note_datagram(packet, bytes - ETHERNET_BYTES);
+    if (nic.mirrors && get_big_endian(packet + IPV4_TO, 4) == OTHER_IPV4)
+        mirror(frame, bytes);
+}
+
+bool nic_transmit(void)
+{
+    uint8_t frame[FRAME_MAX];
+    bool any = false;
+    for (uint32_t bytes; !nic.has_ended && ring_take(&tx, frame, sizeof frame, &bytes) == E_OK; any = true)
+        take_frame(frame, bytes);
+    if (ring_must_wake_producer(&tx))
+        os_signal(machine_server_notification, NETDEV_BIT_DATA);
+    return any;
+}

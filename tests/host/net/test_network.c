@@ -1,0 +1,184 @@
+/* The network server and other hosts: DHCP, address conflicts, DNS, NTP, ICMP errors and a driver that ends. */
+#include "cases.h"
+
+enum { DHCP_PORT = 67, DNS_PORT = 53, NTP_PORT = 123 };
+enum { DHCP_OPTIONS = 240, DHCP_DISCOVER = 1, DHCP_OFFER, DHCP_REQUEST, DHCP_DECLINE, DHCP_ACK };
+
+static uint32_t own_address(void)
+{
+    uint32_t ipv4;
+    OK(net_status(server, WAIT, &ipv4, NULL, NULL, NULL, NULL));
+    return ipv4;
+}
+
+static void check_dhcp_sent(uint8_t type)
+{
+    machine_run(0);
+    CHECK_EQUAL(nic.last.to_port, DHCP_PORT);
+    CHECK_EQUAL(nic.last.data[DHCP_OPTIONS + 2], type);
+}
+
+static void answer_dhcp(uint8_t type, uint16_t mtu)
+{
+    enum {
+        BOOT_REPLY = 2,
+        YOUR_ADDRESS = 16,
+        MASK = 1,
+        DNS = 6,
+        MTU = 26,
+        LEASE = 51,
+        TYPE = 53,
+        SERVER = 54,
+        END = 255
+    };
+    const struct {
+        uint8_t code, bytes;
+        uint32_t value;
+    } options[] = {{TYPE, 1, type},      {SERVER, 4, OTHER_IPV4}, {MASK, 4, 0xffffff00},
+                   {DNS, 4, OTHER_IPV4}, {LEASE, 4, 3600},        {MTU, 2, mtu}};
+    uint8_t message[DHCP_OPTIONS + 64], *at = message + DHCP_OPTIONS;
+    memcpy(message, nic.last.data, DHCP_OPTIONS);
+    message[0] = BOOT_REPLY;
+    put_big_endian(message + YOUR_ADDRESS, OWN_IPV4, 4);
+    for (size_t i = 0; i < sizeof options / sizeof *options; at += options[i++].bytes) {
+        *at++ = options[i].code;
+        *at++ = options[i].bytes;
+        put_big_endian(at, options[i].value, options[i].bytes);
+    }
+    *at++ = END;
+    nic_answer(message, (uint32_t)(at - message));
+}
+
+static void lease(uint16_t mtu)
+{
+    check_dhcp_sent(DHCP_DISCOVER);
+    answer_dhcp(DHCP_OFFER, mtu);
+    check_dhcp_sent(DHCP_REQUEST);
+    answer_dhcp(DHCP_ACK, mtu);
+    CHECK_EQUAL(own_address(), OWN_IPV4);
+}
+
+static void test_a_lease_brings_mtu_and_dns_and_outlives_the_driver(void)
+{
+    uint32_t mtu, bytes;
+    uint8_t dns[NET_INTERFACE_DNS_MAX];
+    START("address=dhcp");
+    lease(1460);
+    nic.has_ended = true;
+    machine_run(5000);
+    CHECK(!nic.has_ended && process_has_logged("the NIC driver ended"));
+    CHECK_EQUAL(own_address(), OWN_IPV4);
+    OK(net_interface(server, WAIT, &mtu, NULL, dns, sizeof dns, &bytes));
+    CHECK(mtu == 1460 && bytes == 4 && memcmp(dns, (uint8_t[]){10, 0, 0, 2}, 4) == 0);
+}
+
+static void test_a_contested_lease_is_declined(void)
+{
+    START("address=dhcp");
+    lease(576);
+    CHECK(process_has_logged("DHCP's MTU of 576 is below 1280"));
+    nic_receive_arp_reply(OWN_IPV4);
+    check_dhcp_sent(DHCP_DECLINE);
+    CHECK(own_address() == 0 && process_has_logged("address conflict with 02:00:00:00:00:02"));
+    machine_run(2100);
+    lease(1500);
+}
+
+static err_t resolve_with(const char *name, uint8_t code, bool has_address)
+{
+    enum { FLAGS = 2, IS_ANSWER = 0x80, CODE = 3, ANSWERS = 7 };
+    static const uint8_t record[] = {0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 10, 0, 0, 9};
+    uint8_t message[512];
+    CHECK_EQUAL(net_resolve(server, IN_BACKGROUND, name, NULL), E_TIMED_OUT);
+    CHECK_EQUAL(nic.last.to_port, DNS_PORT);
+    memcpy(message, nic.last.data, nic.last.bytes);
+    memcpy(message + nic.last.bytes, record, sizeof record);
+    message[FLAGS] |= IS_ANSWER;
+    message[CODE] = code;
+    message[ANSWERS] = has_address;
+    nic_answer(message, nic.last.bytes + (has_address ? sizeof record : 0));
+    return machine_background_result();
+}
+
+static void test_dns_tells_a_missing_name_from_a_silent_server(void)
+{
+    enum { NO_NAME = 3 };
+    uint32_t ipv4;
+    START(FIXED_ADDRESS, "dns=10.0.0.2");
+    OK(resolve_with("there.test", 0, true));
+    OK(net_resolve(server, WAIT, "there.test", &ipv4));
+    CHECK_EQUAL(ipv4, 0x0a000009);
+    CHECK_EQUAL(resolve_with("missing.test", NO_NAME, false), E_NOT_FOUND);
+    for (int i = 0; i < 40; i++) { /* more than lwIP has in flight, and all given up */
+        char name[16];
+        snprintf(name, sizeof name, "n%d.test", i);
+        CHECK_EQUAL(net_resolve(server, IN_BACKGROUND, name, NULL), E_TIMED_OUT);
+    }
+    machine_cancel_calls();
+    const uint64_t began_ns = os_deadline_ms(0);
+    CHECK_EQUAL(net_resolve(server, WAIT, "silent.test", NULL), E_TIMED_OUT);
+    CHECK(os_deadline_ms(0) > began_ns);
+}
+
+static void answer_ntp(uint8_t stratum, uint32_t seconds)
+{
+    enum { SERVER_OF_VERSION_4 = 0x24, ORIGIN = 24, RECEIVED = 32, SENT = 40 };
+    uint8_t message[48] = {SERVER_OF_VERSION_4, stratum};
+    CHECK_EQUAL(nic.last.to_port, NTP_PORT);
+    memcpy(message + ORIGIN, nic.last.data + SENT, 8);
+    put_big_endian(message + RECEIVED, seconds + 2208988800u, 4);
+    memcpy(message + SENT, message + RECEIVED, 8);
+    nic_answer(message, sizeof message);
+}
+
+static void test_ntp_believes_only_a_synchronized_server(void)
+{
+    uint64_t time_ns;
+    uint32_t from;
+    START(FIXED_ADDRESS, "ntp=10.0.0.2");
+    CHECK_EQUAL(net_time(server, WAIT, NULL, NULL, NULL), E_AGAIN);
+    answer_ntp(0, 1700000000);
+    CHECK_EQUAL(net_time(server, WAIT, NULL, NULL, NULL), E_AGAIN);
+    for (const uint32_t before = nic.datagrams; nic.datagrams == before;)
+        machine_run(1);
+    answer_ntp(2, 1800000000);
+    OK(net_time(server, WAIT, &time_ns, NULL, &from));
+    CHECK_EQUAL((time_ns + 500000000) / 1000000000, 1800000000);
+    CHECK_EQUAL(from, OTHER_IPV4);
+}
+
+static void test_an_icmp_error_quotes_its_datagram(void)
+{
+    enum { UNREACHABLE = 3, PORT = 3 };
+    struct socket_report report;
+    START(FIXED_ADDRESS);
+    handle_t socket = new_socket(SOCKET_IPV4, SOCKET_DATAGRAM);
+    OK(socket_set(socket, WAIT, SOCKET_REPORT_ERRORS, 1));
+    OK(socket_send_to(socket, WAIT, OTHER_IPV4, 9, "hello", 5));
+    nic_answer_icmp(UNREACHABLE, PORT);
+    OK(socket_take_report(socket, WAIT, &report, sizeof report, NULL));
+    CHECK(report.error == E_CONN_REFUSED && report.destination.port == 9);
+    CHECK(report.bytes == 5 && memcmp(report.data, "hello", 5) == 0);
+    CHECK_EQUAL(socket_take_report(socket, WAIT, &report, sizeof report, NULL), E_AGAIN);
+}
+
+static void test_a_ping_needs_a_carrier_and_an_answer(void)
+{
+    START(FIXED_ADDRESS);
+    CHECK_EQUAL(net_ping(server, WAIT, OTHER_IPV4, 56, 100, NULL), E_TIMED_OUT);
+    nic.mirrors = true;
+    OK(net_ping(server, WAIT, OTHER_IPV4, 8000, 100, NULL)); /* in fragments */
+    nic_set_link(false);
+    CHECK_EQUAL(net_ping(server, WAIT, OTHER_IPV4, 56, 100, NULL), E_UNREACHABLE);
+}
+
+int main(void)
+{
+    RUN_APART(test_a_lease_brings_mtu_and_dns_and_outlives_the_driver);
+    RUN_APART(test_a_contested_lease_is_declined);
+    RUN_APART(test_dns_tells_a_missing_name_from_a_silent_server);
+    RUN_APART(test_ntp_believes_only_a_synchronized_server);
+    RUN_APART(test_an_icmp_error_quotes_its_datagram);
+    RUN_APART(test_a_ping_needs_a_carrier_and_an_answer);
+    return 0;
+}

@@ -1,0 +1,233 @@
+/* Sockets of the network server: data, waiting callers, descriptors in flight, and a full heap. */
+#include "cases.h"
+
+#include <abi/file.h>
+#include <abi/peer.h>
+
+enum { PORT = 80, LENT_BYTES = 60000 };
+
+static handle_t listen_on(uint16_t port)
+{
+    handle_t listener = new_socket(SOCKET_IPV4, SOCKET_STREAM);
+    OK(socket_bind(listener, WAIT, 0, port));
+    OK(socket_listen(listener, WAIT, 4));
+    return listener;
+}
+
+static void connect_pair(handle_t listener, uint32_t ipv4, uint16_t port, handle_t *client_out, handle_t *accepted_out)
+{
+    *client_out = new_socket(SOCKET_IPV4, SOCKET_STREAM);
+    OK(socket_connect(*client_out, WAIT, ipv4, port));
+    OK(socket_accept(listener, WAIT, accepted_out, NULL, NULL));
+}
+
+static uint8_t pattern(uint32_t offset)
+{
+    return (uint8_t)(offset + offset / 251);
+}
+
+static void stream(handle_t from, handle_t to, uint32_t total)
+{
+    struct os_memory lent;
+    uint32_t sent = 0, count;
+    OK(os_memory_create(LENT_BYTES, 0, &lent));
+    uint8_t *bytes = lent.at;
+    for (uint32_t received = 0; received < total; received += count) {
+        const uint32_t next = total - sent < LENT_BYTES ? total - sent : LENT_BYTES;
+        for (uint32_t i = 0; i < next; i++)
+            bytes[i] = pattern(sent + i);
+        const uint32_t flags = sent > received ? SOCKET_NO_WAIT : 0;
+        const err_t err = socket_send_bulk(from, WAIT, flags, 0, NULL, 0, lent.handle, 0, next, &count);
+        CHECK(err == E_OK || err == E_AGAIN);
+        sent += err ? 0 : count;
+        OK(file_read_bulk(to, WAIT, 0, lent.handle, 0, LENT_BYTES / 3, &count));
+        CHECK(count > 0);
+        for (uint32_t i = 0; i < count; i++)
+            CHECK_EQUAL(bytes[i], pattern(received + i));
+    }
+    os_memory_destroy(&lent);
+}
+
+/* After everything is closed and TCP's timers have run out, the server holds what it held before. */
+static void check_nothing_is_left(void (*work)(void))
+{
+    START(FIXED_ADDRESS);
+    machine_run(10000);
+    const uint32_t blocks = process_heap_blocks(), handles = machine_open_handles();
+    work();
+    machine_run(300000);
+    CHECK_EQUAL(process_heap_blocks(), blocks);
+    CHECK_EQUAL(machine_open_handles(), handles);
+}
+
+static void use_tcp(void)
+{
+    static const uint32_t destinations[] = {0x7f000001, OTHER_IPV4};
+    handle_t listener = listen_on(PORT), client, accepted;
+    nic.mirrors = true;
+    nic.loses_every = 23;
+    for (size_t i = 0; i < sizeof destinations / sizeof *destinations; i++) {
+        uint32_t count;
+        uint8_t byte;
+        connect_pair(listener, destinations[i], PORT, &client, &accepted);
+        stream(client, accepted, 1000000);
+        OK(socket_shutdown(client, WAIT, 1));
+        stream(accepted, client, 5000);
+        OK(file_read(accepted, WAIT, 0, 1, &byte, 1, &count));
+        CHECK_EQUAL(count, 0);
+        os_handle_close(client);
+        os_handle_close(accepted);
+    }
+    os_handle_close(listener);
+}
+
+static void test_tcp_delivers_in_order_despite_loss(void)
+{
+    check_nothing_is_left(use_tcp);
+}
+
+static void close_with_unaccepted_connections(void)
+{
+    handle_t listener = listen_on(PORT), client = new_socket(SOCKET_IPV4, SOCKET_STREAM);
+    OK(socket_connect(client, WAIT, OWN_IPV4, PORT));
+    OK(file_write(client, WAIT, 0, "unread", 6, NULL));
+    CHECK_EQUAL(file_read(client, IN_BACKGROUND, 0, 1, NULL, 0, NULL), E_TIMED_OUT);
+    os_handle_close(listener);
+    CHECK_EQUAL(machine_background_result(), E_CONN_RESET);
+    os_handle_close(client);
+}
+
+static void test_closing_a_listener_resets_its_queue(void)
+{
+    check_nothing_is_left(close_with_unaccepted_connections);
+}
+
+static void wait_and_give_up(void)
+{
+    handle_t a, b;
+    char text[8] = "";
+    OK(net_pair(server, WAIT, SOCKET_STREAM, &a, &b));
+    CHECK_EQUAL(file_read(b, os_deadline_ms(10), 0, 4, text, 4, NULL), E_TIMED_OUT);
+    OK(file_write(a, WAIT, 0, "kept", 4, NULL));
+    OK(file_read(b, WAIT, 0, 4, text, 4, NULL));
+    CHECK_STRING(text, "kept");
+
+    OK(socket_set(b, WAIT, SOCKET_RECEIVE_MS, 50));
+    const uint64_t earliest_ns = os_deadline_ms(50);
+    CHECK_EQUAL(file_read(b, WAIT, 0, 4, text, 4, NULL), E_AGAIN);
+    CHECK(os_deadline_ms(0) >= earliest_ns);
+
+    CHECK_EQUAL(file_read(b, IN_BACKGROUND, 0, 4, text, 4, NULL), E_TIMED_OUT);
+    os_handle_close(b);
+    CHECK_EQUAL(machine_background_result(), E_GONE);
+    CHECK_EQUAL(file_write(a, WAIT, 0, "lost", 4, NULL), E_PIPE);
+    os_handle_close(a);
+}
+
+static void test_a_wait_ends_by_deadline_time_out_or_close(void)
+{
+    check_nothing_is_left(wait_and_give_up);
+}
+
+static void pass_descriptors(void)
+{
+    handle_t a, b, passed, got;
+    struct socket_address from;
+    uint32_t parcel, family;
+    uint64_t properties;
+    OK(net_pair(server, WAIT, SOCKET_PACKETS, &a, &b));
+    for (int i = 0; i < 2; i++) { /* the second stays in flight */
+        passed = new_socket(SOCKET_IPV6, SOCKET_STREAM);
+        OK(socket_attach(a, WAIT, 0, 7, passed, &parcel));
+        OK(socket_send(a, WAIT, 0, parcel, NULL, 0, "x", 1, NULL));
+        os_handle_close(passed);
+    }
+    OK(socket_receive(b, WAIT, 0, 0, NULL, &parcel, &from, sizeof from, NULL, NULL, 0, NULL));
+    OK(socket_detach(b, WAIT, parcel, &properties, &got));
+    OK(socket_get(got, WAIT, SOCKET_FAMILY, &family));
+    CHECK(properties == 7 && family == SOCKET_IPV6);
+    CHECK_EQUAL(socket_detach(b, WAIT, parcel, NULL, NULL), E_NOT_FOUND);
+    os_handle_close(got);
+    os_handle_close(a);
+    os_handle_close(b);
+}
+
+static void test_descriptors_in_flight_end_with_their_socket(void)
+{
+    check_nothing_is_left(pass_descriptors);
+}
+
+static void poll_for_input(void)
+{
+    handle_t a, b, notification;
+    uint32_t ready;
+    OK(net_pair(server, WAIT, SOCKET_DATAGRAM, &a, &b));
+    OK(os_create(HANDLE_NONE, OBJECT_NOTIFICATION, 0, 0, 0, &notification));
+    OK(file_poll(b, WAIT, POLL_READABLE, 4, notification, &ready));
+    CHECK(ready == POLL_WRITABLE && machine_take_bits(notification) == 0);
+    OK(file_write(a, WAIT, 0, "x", 1, NULL));
+    CHECK_EQUAL(machine_take_bits(notification), 4);
+    os_handle_close(notification);
+    os_handle_close(a);
+    os_handle_close(b);
+}
+
+static void test_input_wakes_a_poll(void)
+{
+    check_nothing_is_left(poll_for_input);
+}
+
+static void check_the_cluster_is_heard(void)
+{
+    struct peer_shared *shared = machine_peer_rings();
+    struct ring_end in;
+    uint8_t record[sizeof(struct peer_record) + 4];
+    uint32_t bytes;
+    OK(ring_attach(&in, &shared->in, (uint8_t *)(shared + 1) + PEER_RING_BYTES, PEER_RING_BYTES, true));
+    nic_receive_udp(&(struct datagram){OTHER_IPV4, OWN_IPV4, PEER_PORT, PEER_PORT, 4, "vote"});
+    machine_run(0);
+    OK(ring_take(&in, record, sizeof record, &bytes));
+    CHECK(bytes == sizeof record && memcmp(record + sizeof(struct peer_record), "vote", 4) == 0);
+}
+
+static void fill_the_heap(void)
+{
+    static const uint8_t data[SOCKET_SEND_DATA_MAX];
+    static handle_t sockets[2000];
+    handle_t ssh = listen_on(22), client = new_socket(SOCKET_IPV4, SOCKET_STREAM), accepted;
+    uint32_t count = 0;
+    err_t err;
+    while ((err = net_pair(server, WAIT, SOCKET_STREAM, &sockets[count], &sockets[count + 1])) == E_OK) {
+        while (socket_send(sockets[count], WAIT, SOCKET_NO_WAIT, 0, NULL, 0, data, sizeof data, NULL) == E_OK)
+            continue;
+        count += 2;
+        CHECK(count < sizeof sockets / sizeof *sockets);
+    }
+    CHECK_EQUAL(err, E_FULL);
+    check_the_cluster_is_heard();
+    OK(socket_connect(client, WAIT, OWN_IPV4, 22));
+    OK(socket_accept(ssh, WAIT, &accepted, NULL, NULL));
+    stream(client, accepted, 20000);
+    while (count)
+        os_handle_close(sockets[--count]);
+    os_handle_close(new_socket(SOCKET_IPV4, SOCKET_STREAM));
+    os_handle_close(accepted);
+    os_handle_close(client);
+    os_handle_close(ssh);
+}
+
+static void test_full_buffers_spare_the_cluster_and_logins(void)
+{
+    check_nothing_is_left(fill_the_heap);
+}
+
+int main(void)
+{
+    RUN_APART(test_tcp_delivers_in_order_despite_loss);
+    RUN_APART(test_closing_a_listener_resets_its_queue);
+    RUN_APART(test_a_wait_ends_by_deadline_time_out_or_close);
+    RUN_APART(test_descriptors_in_flight_end_with_their_socket);
+    RUN_APART(test_input_wakes_a_poll);
+    RUN_APART(test_full_buffers_spare_the_cluster_and_logins);
+    return 0;
+}
