@@ -26,19 +26,19 @@ static uint64_t armed_ns = UINT64_MAX; /* when the Notification's timer will fir
 static err_t handle_socket(struct request *r, const struct net_socket_in *in, struct net_socket_out *out)
 {
     out->socket_give = true;
-    return sockets_create_original(in->kind, &out->socket);
+    return sockets_create_original(r->badge, in->kind, &out->socket);
 }
 
 static err_t handle_open(struct request *r, const struct net_open_in *in, struct net_open_out *out)
 {
     out->socket_give = true;
-    return sockets_create(in->family, in->type, &out->socket);
+    return sockets_create(r->badge, in->family, in->type, &out->socket);
 }
 
 static err_t handle_pair(struct request *r, const struct net_pair_in *in, struct net_pair_out *out)
 {
     out->first_give = out->second_give = true;
-    return sockets_create_pair(in->type, &out->first, &out->second);
+    return sockets_create_pair(r->badge, in->type, &out->first, &out->second);
 }
 
 static err_t handle_ipv6_addresses(struct request *r, const struct net_ipv6_addresses_in *in,
@@ -183,6 +183,8 @@ _Noreturn void os_main(const struct startup *startup)
     err_t err = os_server_bind(&server, net.notification);
     if (err == E_OK)
         err = watches_start(&server, &waiting_watch_ops);
+    if (err == E_OK)
+        err = os_publish_for_users("net", net.endpoint);
     if (err == E_OK)
         err = os_publish("net", net.endpoint);
     watch_card(NULL);

@@ -71,10 +71,11 @@ err_t resolve_ipv6_request(struct request *r, const char *name);
 void resolve_cancelled(void);
 
 /* ---- sockets ---- */
-err_t sockets_create(uint32_t family, uint32_t type, handle_t *handle_out);
+/* `caller` is the badge on which the request came. The socket belongs to its user. */
+err_t sockets_create(uint64_t caller, uint32_t family, uint32_t type, handle_t *handle_out);
 /* An IPv4 socket as release 0.1 made it: it may broadcast without SOCKET_BROADCAST. */
-err_t sockets_create_original(uint32_t type, handle_t *handle_out);
-err_t sockets_create_pair(uint32_t type, handle_t *first_out, handle_t *second_out);
+err_t sockets_create_original(uint64_t caller, uint32_t type, handle_t *handle_out);
+err_t sockets_create_pair(uint64_t caller, uint32_t type, handle_t *first_out, handle_t *second_out);
 bool sockets_progress(void); /* serves the callers of sockets that changed; false if none had */
 void sockets_closed(uint64_t badge);
 extern const struct watch_ops waiting_watch_ops;

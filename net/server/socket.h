@@ -63,6 +63,7 @@ extern const struct protocol tcp_protocol, udp_protocol, unix_protocol;
 struct sock {
     const struct protocol *protocol;
     uint64_t badge;
+    uint32_t user; /* who created it, or its listener */
     struct sock *next_in_bucket, *next_touched;
     enum socket_family family;
     enum socket_type type;
@@ -95,7 +96,7 @@ struct sock {
 };
 
 /* sockets.c */
-struct sock *sock_new(enum socket_family family, enum socket_type type); /* NULL: out of memory */
+struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type); /* NULL: out of memory */
 struct sock *sock_of(uint64_t badge);
 struct sock *sock_next(const struct sock *after); /* iterates over all, from NULL */
 void sock_close(struct sock *s);
@@ -151,6 +152,16 @@ void inet_export(const struct sock *s, const ip_addr_t *ip, uint16_t port, struc
 err_t inet_local(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
 err_t inet_destination(const struct sock *s, const struct socket_address *address, ip_addr_t *ip_out);
 void inet_configure(const struct sock *s, struct ip_pcb *pcb);
+
+/* ports.c */
+static inline bool is_login_port(uint16_t port)
+{
+    enum { SSH_PORT = 22, HTTPS_PORT = 443 };
+    return port == SSH_PORT || port == HTTPS_PORT;
+}
+bool ports_overlap(const ip_addr_t *a, const ip_addr_t *b);
+/* Whether the socket's user may bind this address, or send from it. E_ADDR_IN_USE, E_ACCESS. */
+err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port);
 
 /* icmp_errors.c */
 err_t icmp_errors_start(void); /* may be repeated */

@@ -1,6 +1,7 @@
 /* The table of sockets, and their life cycle. */
 #include "socket.h"
 
+#include <abi/roles.h>
 #include <os/syscall.h>
 
 #include <string.h>
@@ -37,18 +38,18 @@ uint32_t sockets_used(void)
 /* Neither full buffers nor leaked sockets may lock an operator out. The access servers limit their own connections. */
 static bool may_add(const struct sock *listener)
 {
-    enum { ALWAYS_ALLOWED = 256, SSH_PORT = 22, HTTPS_PORT = 443 };
-    bool is_login = listener && listener->protocol == &tcp_protocol &&
-                    (listener->local.port == SSH_PORT || listener->local.port == HTTPS_PORT);
+    enum { ALWAYS_ALLOWED = 256 };
+    bool is_login = listener && listener->protocol == &tcp_protocol && is_login_port(listener->local.port);
     return !heap_is_low() || count < ALWAYS_ALLOWED || is_login;
 }
 
-struct sock *sock_new(enum socket_family family, enum socket_type type)
+struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type)
 {
     struct sock *s = heap_allocate_zeroed(1, sizeof *s);
     if (!s)
         return NULL;
     s->protocol = family == SOCKET_UNIX ? &unix_protocol : type == SOCKET_STREAM ? &tcp_protocol : &udp_protocol;
+    s->user = user;
     s->family = family;
     s->local.family = family;
     s->type = type;
@@ -98,13 +99,15 @@ err_t sock_mint(uint64_t badge, handle_t *handle_out)
     return os_handle_mint(net.endpoint, badge, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out);
 }
 
-err_t sockets_create(uint32_t family, uint32_t type, handle_t *handle_out)
+err_t sockets_create(uint64_t caller, uint32_t family, uint32_t type, handle_t *handle_out)
 {
+    if (caller && !(caller & BADGE_USER_ROLE)) /* a socket's badge must not pass for the admin role's */
+        return E_BAD_SYSCALL;
     if (family != SOCKET_UNIX && family != SOCKET_IPV4 && family != SOCKET_IPV6)
         return E_SOCKET_FAMILY;
     if (type != SOCKET_STREAM && type != SOCKET_DATAGRAM && (type != SOCKET_PACKETS || family != SOCKET_UNIX))
         return E_NOT_SUPPORTED;
-    struct sock *s = may_add(NULL) ? sock_new(family, type) : NULL;
+    struct sock *s = may_add(NULL) ? sock_new(badge_user(caller), family, type) : NULL;
     if (!s)
         return E_FULL;
     err_t err = s->protocol->open(s);
@@ -115,20 +118,20 @@ err_t sockets_create(uint32_t family, uint32_t type, handle_t *handle_out)
     return err;
 }
 
-err_t sockets_create_original(uint32_t type, handle_t *handle_out)
+err_t sockets_create_original(uint64_t caller, uint32_t type, handle_t *handle_out)
 {
-    err_t err = sockets_create(SOCKET_IPV4, type, handle_out);
+    err_t err = sockets_create(caller, SOCKET_IPV4, type, handle_out);
     if (err == E_OK)
         sock_of(last_badge)->settings[SOCKET_BROADCAST] = 1;
     return err;
 }
 
-err_t sockets_create_pair(uint32_t type, handle_t *first_out, handle_t *second_out)
+err_t sockets_create_pair(uint64_t caller, uint32_t type, handle_t *first_out, handle_t *second_out)
 {
-    err_t err = sockets_create(SOCKET_UNIX, type, first_out);
+    err_t err = sockets_create(caller, SOCKET_UNIX, type, first_out);
     if (err != E_OK)
         return err;
-    err = sockets_create(SOCKET_UNIX, type, second_out);
+    err = sockets_create(caller, SOCKET_UNIX, type, second_out);
     if (err == E_OK)
         unix_join(sock_of(last_badge - 1), sock_of(last_badge));
     else
@@ -166,7 +169,7 @@ err_t sock_take_error(struct sock *s)
 
 struct sock *sock_add_connection(struct sock *listener)
 {
-    struct sock *s = may_add(listener) ? sock_new(listener->family, listener->type) : NULL;
+    struct sock *s = may_add(listener) ? sock_new(listener->user, listener->family, listener->type) : NULL;
     if (!s)
         return NULL;
     memcpy(s->settings, listener->settings, sizeof s->settings);

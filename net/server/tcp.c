@@ -164,17 +164,14 @@ static struct sock *partner_of(const struct sock *s, const struct tcp_pcb_listen
 {
     struct sock *other = pcb->accept == accepted ? pcb->callback_arg : NULL;
     const bool both = other && s->settings[SOCKET_REUSE_PORT] && other->settings[SOCKET_REUSE_PORT];
-    return both && s->share == other->share ? other : NULL;
+    return both && s->user == other->user && s->share == other->share ? other : NULL;
 }
 
 /* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */
 static bool has_listener(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
     for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb; pcb = pcb->next) {
-        const ip_addr_t *other = &pcb->local_ip;
-        bool overlaps = ip->type == other->type ? ip_addr_isany(ip) || ip_addr_isany(other) || ip_addr_cmp(ip, other)
-                                                : IP_IS_ANY_TYPE_VAL(*ip) || IP_IS_ANY_TYPE_VAL(*other);
-        if (pcb->local_port == port && overlaps && !partner_of(s, pcb))
+        if (pcb->local_port == port && ports_overlap(ip, &pcb->local_ip) && !partner_of(s, pcb))
             return true;
     }
     return false;
@@ -184,6 +181,8 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
 {
     ip_addr_t ip;
     err_t err = inet_local(s, address, &ip);
+    if (err == E_OK)
+        err = ports_check(s, &ip, address->port);
     if (err == E_OK)
         err = has_listener(s, &ip, address->port) ? E_ADDR_IN_USE : port_error(tcp_bind(s->tcp, &ip, address->port));
     if (err == E_OK)

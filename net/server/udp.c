@@ -60,6 +60,8 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
     ip_addr_t ip;
     err_t err = is_vital_port(address->port) ? E_ADDR_IN_USE : inet_local(s, address, &ip);
     if (err == E_OK)
+        err = ports_check(s, &ip, address->port);
+    if (err == E_OK)
         err = port_error(udp_bind(s->udp, &ip, address->port));
     s->bound = err == E_OK;
     if (s->bound)
@@ -113,7 +115,10 @@ static err_t send_from(struct sock *s, struct pbuf *p, const ip_addr_t *ip, cons
     if (ip_addr_isany_val(source) || ip_addr_ismulticast(&source) || ip_addr_isbroadcast(&source, &net.netif))
         return port_error(udp_sendto(s->udp, p, ip, to->port));
     struct netif *route = err || source.type != ip->type ? NULL : ip_route(&source, ip);
-    return route ? port_error(udp_sendto_if_src(s->udp, p, ip, to->port, route, &source)) : E_UNREACHABLE;
+    if (!route)
+        return E_UNREACHABLE;
+    const err_t refusal = ports_overlap(&source, &s->udp->local_ip) ? E_OK : ports_check(s, &source, s->local.port);
+    return refusal ? refusal : port_error(udp_sendto_if_src(s->udp, p, ip, to->port, route, &source));
 }
 
 static err_t send_with_details(struct sock *s, struct pbuf *p, const ip_addr_t *ip, const struct socket_address *to)

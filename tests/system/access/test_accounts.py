@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from access_clients import HANG_S, Api, Visitor, booted, ok, shell
+from access_clients import HANG_S, TOP, Api, Visitor, booted, ok, run, shell
 
 
 @pytest.fixture(scope="module")
@@ -81,6 +81,40 @@ def test_only_its_owner_signals_a_process(cluster, alice, bob, user):
         shell(cluster, "service stop process")
         cluster.wait_until(lambda: alice("on 2 on 1 true").returncode == 0, "the process server is back", HANG_S)
     ok(alice("kill $(cat /data/alices.pid)"))
+
+
+@pytest.fixture(scope="module")
+def ports(cluster, tmp_path_factory):
+    program = tmp_path_factory.mktemp("ports") / "ports"
+    ok(run("musl-gcc", "-static", "-s", TOP / "tests/system/access/ports.c", "-o", program))
+    cluster.copy_in(1, program, "/data/ports")
+    shell(cluster, "chmod 755 /data/ports")
+    return "/data/ports"
+
+
+def test_only_an_admin_binds_the_ports_of_shoals_servers(cluster, alice, user, ports):
+    addresses = ("127.0.0.1", "0.0.0.0", "::", "::ffff:127.0.0.1")
+    resolver = [f"{kind} {address} 53" for kind in ("udp", "listen") for address in addresses]
+    wanted = " ".join([*resolver, "listen ::1 22", "listen ::1 443", "listen ::1 7402"])
+    for other in (alice, user):
+        for where in ("", "on 2", "on 2 --net caller"):
+            assert ok(other(f"{where} {ports} {wanted} listen 0.0.0.0 80")).split() == ["denied"] * 11 + ["ok"]
+    assert ok(alice(f"{ports} udp $(hostname -i) 53 forge $(hostname -i) 53")).split() == ["ok", "denied"]
+    assert shell(cluster, f"{ports} udp 127.0.0.1 53 </dev/null") == "ok\n"
+
+
+def test_a_port_is_shared_only_within_an_account(cluster, alice, bob, ports):
+    held = "udp 127.0.0.1 7001 udp 0.0.0.0 7002 tcp 0.0.0.0 7003 listen 0.0.0.0 7004"
+    pause = "until [ -e /tmp/release ]; do sleep 0.1; done"
+    ok(alice(f"(trap '' HUP; {pause} | on 2 --net caller {ports} {held}) >/tmp/held 2>&1 &"))
+    cluster.wait_until(lambda: cluster.exec(1, "cat /tmp/held").text == "ok\n" * 4, "the ports are bound", HANG_S)
+    wanted = f"{held} udp :: 7001 udp 127.0.0.1 7002 listen 127.0.0.1 7003 forge 127.0.0.2 7001"
+    try:
+        for where in ("", "on 2 --net caller"):
+            assert ok(bob(f"{where} {ports} {wanted} udp 127.0.0.2 7001")).split() == ["in-use"] * 8 + ["ok"]
+        assert ok(alice(f"{ports} udp 127.0.0.1 7001 udp 127.0.0.1 7002")).split() == ["ok", "ok"]
+    finally:
+        shell(cluster, "touch /tmp/release")
 
 
 def test_a_background_program_keeps_its_cluster_handle(cluster, alice):

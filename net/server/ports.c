@@ -1,0 +1,48 @@
+/* Who may use a TCP or UDP port. Address and port reuse work only among the sockets of one user, and the ports of
+ * Shoal's own servers are the admin role's, also while a server is not running. */
+#include "socket.h"
+
+#include <abi/roles.h>
+
+enum { DNS_PORT = 53, FILE_SERVER_PORT = 7402 };
+
+bool ports_overlap(const ip_addr_t *a, const ip_addr_t *b)
+{
+    return a->type == b->type ? ip_addr_isany(a) || ip_addr_isany(b) || ip_addr_cmp(a, b)
+                              : IP_IS_ANY_TYPE_VAL(*a) || IP_IS_ANY_TYPE_VAL(*b);
+}
+
+/* NULL: it gets no new peers. A TCP connection has its own pair of addresses. */
+static const ip_addr_t *offered_address(const struct sock *s)
+{
+    if (s->protocol == &udp_protocol)
+        return &s->udp->local_ip;
+    return s->state == SOCKET_NEW || s->state == SOCKET_LISTENING ? &s->tcp->local_ip : NULL;
+}
+
+static bool is_another_users(const struct sock *s, const ip_addr_t *ip, uint16_t port)
+{
+    for (const struct sock *other = NULL; (other = sock_next(other));) {
+        if (other->user == s->user || other->protocol != s->protocol || !other->bound || other->local.port != port)
+            continue;
+        const ip_addr_t *offered = offered_address(other);
+        if (offered && ports_overlap(ip, offered))
+            return true;
+    }
+    return false;
+}
+
+/* Programs in images send their DNS queries to loopback. */
+static bool is_reserved(const struct sock *s, const ip_addr_t *ip, uint16_t port)
+{
+    if (port == DNS_PORT)
+        return ip_addr_isany(ip) || ip_addr_isloopback(ip);
+    return s->protocol == &tcp_protocol && (is_login_port(port) || port == FILE_SERVER_PORT);
+}
+
+err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port)
+{
+    if (port && is_another_users(s, ip, port))
+        return E_ADDR_IN_USE;
+    return s->user != OWNER_ADMIN && is_reserved(s, ip, port) ? E_ACCESS : E_OK;
+}
