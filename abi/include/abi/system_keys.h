@@ -6,6 +6,10 @@
 
 #define SYSTEM_KEY_PREFIX ".shoal/"
 
+/* A name that contains this, a user id and a slash is hidden from all other users but admins. It need not begin the
+ * name, so that a handle with a prefix has such names too. */
+#define PRIVATE_KEY_MARK ".shoal-user/"
+
 static inline bool is_system_key(const void *name, size_t bytes)
 {
     size_t prefix = sizeof(SYSTEM_KEY_PREFIX) - 1;

@@ -21,6 +21,20 @@ const struct permissions permissions_all = {.classes = CLUSTER_MAY_ALL};
 
 #define HAS_PREFIX(name, bytes, prefix) ((bytes) >= sizeof(prefix) - 1 && memcmp(name, prefix, sizeof(prefix) - 1) == 0)
 
+static bool is_another_users(const struct permissions *p, const char *name, uint32_t bytes)
+{
+    for (uint32_t at = 0; at < bytes && !(p->classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_SERVE)); at++) {
+        if (name[at] != '.' || !HAS_PREFIX(name + at, bytes - at, PRIVATE_KEY_MARK))
+            continue;
+        uint32_t end = at + sizeof(PRIVATE_KEY_MARK) - 1, user = 0;
+        for (; end < bytes && name[end] >= '0' && name[end] <= '9'; end++)
+            user = user * 10 + (uint32_t)(name[end] - '0');
+        if (end < bytes && name[end] == '/' && user != cluster_user(p->classes))
+            return true;
+    }
+    return false;
+}
+
 /* Who can write the credentials for remote access can become an admin. The specifications of jobs hold their
  * environment. */
 static bool is_hidden(const struct permissions *p, const char *name, uint32_t bytes)
@@ -33,7 +47,7 @@ static bool is_hidden(const struct permissions *p, const char *name, uint32_t by
 
 bool permissions_cover(const struct permissions *p, const char *name, uint32_t bytes)
 {
-    if (is_hidden(p, name, bytes))
+    if (is_hidden(p, name, bytes) || is_another_users(p, name, bytes))
         return false;
     return bytes >= p->prefix_bytes && memcmp(name, p->prefix, p->prefix_bytes) == 0;
 }

@@ -172,8 +172,25 @@ static void test_a_handle_keeps_its_account(void)
     CHECK_EQUAL(list(&account, ACCOUNT_NAME_KEYS), E_OK);
 }
 
+static void test_private_names_belong_to_one_user(void)
+{
+    const uint32_t classes = CLUSTER_MAY_READ | CLUSTER_MAY_WRITE;
+    struct permissions account = narrowed(classes | OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT, "");
+    struct permissions user = narrowed(classes, "");
+    CHECK_EQUAL(put(&account, ".shoal-user/40000/a"), E_OK);
+    CHECK_EQUAL(put(&account, ".shoal-user/40001/a"), E_NO_RIGHT);
+    CHECK_EQUAL(put(&account, "app/.shoal-user/40001/a"), E_NO_RIGHT);
+    CHECK_EQUAL(put(&account, ".shoal-user/.shoal-user/0/"), E_NO_RIGHT);
+    CHECK_EQUAL(list(&account, ".shoal-user/4"), E_OK);
+    CHECK_EQUAL(list(&account, ".shoal-user/65534/"), E_NO_RIGHT);
+    CHECK_EQUAL(put(&user, ".shoal-user/65534/a"), E_OK);
+    CHECK_EQUAL(txn(&user, "app/key one", ".shoal-user/0/"), E_NO_RIGHT);
+    CHECK_EQUAL(put(&permissions_all, ".shoal-user/40000/a"), E_OK);
+}
+
 int main(void)
 {
+    RUN(test_private_names_belong_to_one_user);
     RUN(test_a_handle_keeps_its_account);
     RUN(test_never_wider);
     RUN(test_every_operation_needs_its_classes);

@@ -1,5 +1,7 @@
 #include "world.h"
 
+#include <abi/roles.h>
+#include <abi/system_keys.h>
 #include <err.h>
 #include <shoal/barrier.h>
 #include <stdio.h>
@@ -59,7 +61,8 @@ void world_join(struct world *w, uint32_t node)
     while (repeats(w, shoal_cluster_permits(shoal_cluster(), deadline, &classes, permitted), deadline) ||
            repeats(w, shoal_session_open(shoal_cluster(), deadline, &w->session), deadline))
         continue;
-    snprintf(w->prefix, sizeof w->prefix, "%smpi/%.48s/", permitted, w->name);
+    snprintf(w->prefix, sizeof w->prefix, "%s" PRIVATE_KEY_MARK "%u/mpi/%.48s/", permitted, cluster_user(classes),
+             w->name);
     snprintf(place, sizeof place, "%u-%u", w->rank, node);
     put(w, name_of(w, "node/", place, name), "");
     await_all(w, shoal_in_ms(START_MS));

@@ -1,6 +1,6 @@
-/* What the ranks of one MPI run share: keys and a barrier of the cluster, below mpi/WORLD/. There is no central
- * process. A rank's keys end with it, so every rank stays until all have finished. Every function blocks, and ends the
- * process with a message if the cluster refuses. */
+/* What the ranks of one MPI run share: keys and a barrier of the cluster, below mpi/WORLD/ among the names that are
+ * private to their user. There is no central process. A rank's keys end with it, so every rank stays until all have
+ * finished. Every function blocks, and ends the process with a message if the cluster refuses. */
 #pragma once
 
 #include <shoal/keys.h>
@@ -12,7 +12,7 @@ struct world {
     const char *name;
     uint32_t rank, size;
     struct shoal_session session;
-    char prefix[CLUSTER_PREFIX_MAX + 64];
+    char prefix[CLUSTER_PREFIX_MAX + 80];
 };
 
 /* Returns once all ranks have joined. */
