@@ -35,8 +35,8 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
                       .st_dev = a->device,
                       .st_ino = a->inode,
                       .st_nlink = (nlink_t)a->links,
-                      .st_uid = a->user,
-                      .st_gid = a->group,
+                      .st_uid = ids_shown(a->user, geteuid()),
+                      .st_gid = ids_shown(a->group, getegid()),
                       .st_size = (off_t)a->bytes,
                       .st_blksize = a->device == FILE_DEVICE_DATA ? IPC_LENT_MAX : PAGE_BYTES,
                       .st_blocks = (blkcnt_t)((a->allocated_bytes + 511) / 512),
@@ -175,7 +175,8 @@ int fchmod(int fd, mode_t mode)
 static struct file_change_in new_owner(uid_t user, gid_t group)
 {
     uint32_t which = (user == (uid_t)-1 ? 0 : CHANGE_USER) | (group == (gid_t)-1 ? 0 : CHANGE_GROUP);
-    return (struct file_change_in){.which = which, .user = user, .group = group};
+    return (struct file_change_in){
+        .which = which, .user = ids_stored(user, geteuid()), .group = ids_stored(group, getegid())};
 }
 
 int fchownat(int directory, const char *path, uid_t user, gid_t group, int flags)

@@ -143,11 +143,12 @@ static int open_with_own_ids(int directory, const char *path, int flags, mode_t 
     struct file_attributes file;
     const bool exists = path_attributes(directory, path, true, &file) == E_OK;
     const int wanted = needed[flags & O_ACCMODE] | (flags & O_TRUNC ? W_OK : 0);
-    if (exists && !(flags & O_CREAT && flags & O_EXCL) && ids_deny(file.user, file.mode, wanted))
+    if (exists && !(flags & O_CREAT && flags & O_EXCL) && ids_deny(ids_shown(file.user, geteuid()), file.mode, wanted))
         return libc_fail(EACCES);
     /* With O_CREAT, a server would take this user's file in a shared directory for one that a third party has planted.
      */
-    const bool is_own = exists && file.kind == FILE_REGULAR && file.user == geteuid() && !(flags & O_EXCL);
+    const bool is_own =
+        exists && file.kind == FILE_REGULAR && file.user == ids_stored(geteuid(), geteuid()) && !(flags & O_EXCL);
     int fd = is_own ? open_named(directory, path, flags & ~O_CREAT, mode) : -1;
     if (is_own && (fd >= 0 || errno != ENOENT))
         return fd;

@@ -1,9 +1,11 @@
 /* User and group ids. A process starts with those of its account, or as root. It can change them by Linux's rules, and
  * they then own the files that it creates. They are nominal: what a process may do is decided by its role. */
 #define _GNU_SOURCE
+#include <abi/roles.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <os/account.h>
+#include <os/startup.h>
+#include <os/syscall.h>
 #include <shoal/runtime.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,7 +17,7 @@
 #define GROUPS_MAX (sizeof own.groups / sizeof *own.groups)
 
 static struct inherited_user own;
-static uint32_t account;
+static uint32_t account, role; /* the role's user id is also its group id */
 
 static struct inherited_user *user(void)
 {
@@ -23,7 +25,10 @@ static struct inherited_user *user(void)
     if (__atomic_load_n(&known, __ATOMIC_ACQUIRE))
         return &own;
     const struct inherited *from = os_inherited();
-    account = os_account();
+    struct handle_info control = {0};
+    (void)os_handle_info(os_startup_handle(STARTUP_CONTROL), &control);
+    role = badge_user(control.badge);
+    account = user_is_account(role) ? role : 0;
     const struct inherited_ids given = {account, account, account};
     own = from && from->user.user.real != UNCHANGED
               ? from->user
@@ -57,6 +62,16 @@ void ids_save(struct inherited_user *to)
 bool ids_are_changed(void)
 {
     return user()->user.effective != account || own.group.effective != account;
+}
+
+uint32_t ids_shown(uint32_t stored, uint32_t effective)
+{
+    return ids_are_changed() && role != OWNER_ADMIN && stored == role ? effective : stored;
+}
+
+uint32_t ids_stored(uint32_t shown, uint32_t effective)
+{
+    return ids_are_changed() && role != OWNER_ADMIN && shown == effective ? role : shown;
 }
 
 int ids_give_file(int directory, const char *path, int outcome)
