@@ -241,13 +241,16 @@ void signals_deliver(int interrupted)
         call_restart();
     else if (interrupted)
         r->rax = (uint64_t)-LINUX_EINTR;
-    if (has_handler(&action)) {
+    if (number > 0) {
         const struct linux_siginfo info = signal_describe_linux(number, detail);
-        enter_or_fault(number, &action, &info);
-        return;
-    }
-    if (number > 0) /* another thread has just removed the handler, so the kernel applies the default */
+        if (has_handler(&action)) {
+            enter_or_fault(number, &action, &info);
+            return;
+        }
+        /* It is traced, or another thread has just removed the handler. The kernel applies the default. */
+        signal_trace_fatal(number, &action, &info);
         os_control(task.thread, OP_THREAD_SIGNAL, (uint64_t)number, detail, 0, 0);
+    }
     if (task.mask_is_temporary)
         signals_set_mask(task.mask_before_wait);
     task.mask_is_temporary = false;
@@ -271,7 +274,7 @@ static struct linux_siginfo describe_fault(int number, const struct guest_state 
     return info;
 }
 
-/* If the handler has just been removed, the instruction faults again and the kernel ends the process. */
+/* Without a handler, the instruction faults again and the kernel ends the process. */
 void signals_deliver_fault(void)
 {
     const int number = (int)signal_of_fault(task.guest->fault_kind);
@@ -279,6 +282,8 @@ void signals_deliver_fault(void)
     const struct linux_siginfo info = describe_fault(number, task.guest);
     if (has_handler(&action))
         enter_or_fault(number, &action, &info);
+    else
+        signal_trace_fatal(number, &action, &info);
 }
 
 LINUX_CALL(rt_sigreturn, void)

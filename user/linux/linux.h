@@ -226,6 +226,9 @@ struct linux_siginfo {
 _Static_assert(sizeof(struct linux_siginfo) == 128, "siginfo_t");
 
 void signals_begin(void);
+/* For a signal without a handler. If it was caught only for `trace`, prints it and leaves the next one to the kernel.
+ */
+void signal_trace_fatal(int number, const struct linux_action *action, const struct linux_siginfo *info);
 uint64_t signals_with_action(bool ignored); /* or else those that have a handler */
 uint64_t guest_signal_set(const uint64_t *linux_set, size_t set_bytes);
 void signals_set_mask(uint64_t mask);

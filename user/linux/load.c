@@ -191,8 +191,8 @@ int main(int argc, char **argv)
     char interpreter[sizeof elf.interpreter];
     const char *path = argv[0];
     task_begin_first(strrchr(path, '/') ? strrchr(path, '/') + 1 : path);
-    signals_begin();
     trace_begin();
+    signals_begin();
     if (!realpath(path, layout.path))
         refuse(path, "find the program");
     const struct loaded_file program = load_file(layout.path, MOVABLE_PROGRAM_ADDRESS, &elf);

@@ -98,6 +98,8 @@ void proc_locate(struct place *place, bool follow)
 {
     const struct note *note = *place->path == '/' ? NULL : note_of(place->directory);
     struct found found;
+    if (follow && strcmp(place->path, "/etc/mtab") == 0) /* a link that container engines add to every image */
+        place->path = SELF "/mounts";
     if (note && note->kind == NOTE_PROC_DIRECTORY)
         strcpy(place->proc, note->proc);
     else if (!below(place->path, "/proc") && !below(place->path, "/sys"))

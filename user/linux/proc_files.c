@@ -274,6 +274,12 @@ static void write_uptime(FILE *to, int unused)
     fprintf(to, "%lu.%02lu %lu.%02lu\n", up / TICKS_PER_S, up % TICKS_PER_S, idle / TICKS_PER_S, idle % TICKS_PER_S);
 }
 
+/* The kernel keeps no load averages, and only the own process appears. */
+static void write_load(FILE *to, int unused)
+{
+    fprintf(to, "0.00 0.00 0.00 1/%d %d\n", facts_of(getpid()).thread_count, getpid());
+}
+
 static void write_host_name(FILE *to, int unused)
 {
     char name[64] = "";
@@ -342,6 +348,7 @@ static void write_all_cpus_mask(FILE *to, int unused)
 const struct proc_file proc_files[] = {
     {"/proc/cpuinfo", .write = write_cpus},
     {"/proc/filesystems", .text = "nodev\tproc\nnodev\tsysfs\nnodev\ttmpfs\nnodev\tshoal\n"},
+    {"/proc/loadavg", .write = write_load},
     {"/proc/meminfo", .write = write_memory},
     {"/proc/mounts", .text = MOUNTS},
     {"/proc/net/route", .write = write_routes},

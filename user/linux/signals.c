@@ -9,6 +9,9 @@
 #include "linux.h"
 
 #define UNBLOCKABLE (SIGNAL_BIT(SIGKILL) | SIGNAL_BIT(SIGSTOP))
+#define NOT_FATAL                                                                                                      \
+    (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH) | SIGNAL_BIT(SIGCONT) |                           \
+     SIGNAL_BIT(SIGNAL_CANCEL) | SIGNAL_BIT(SIGTSTP) | SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU))
 
 enum { LINUX_SIG_DFL = 0, LINUX_SIG_IGN = 1 };
 enum { LINUX_SIG_BLOCK = 0, LINUX_SIG_UNBLOCK = 1, LINUX_SIG_SETMASK = 2 };
@@ -41,12 +44,6 @@ uint64_t guest_signal_set(const uint64_t *linux_set, size_t set_bytes)
 
 /* ---- actions ---- */
 
-void signals_begin(void)
-{
-    for (uint64_t ignored = own_state().ignored; ignored; ignored &= ~SIGNAL_BIT(signal_lowest(ignored)))
-        actions[signal_lowest(ignored)].handler = LINUX_SIG_IGN;
-}
-
 uint64_t signals_with_action(bool ignored)
 {
     uint64_t set = 0;
@@ -62,15 +59,38 @@ static void runtime_fault(int number, siginfo_t *info, void *context)
     os_panic("fault at %p in the Linux runtime, in system call %ld", info->si_addr, task.call_number);
 }
 
+/* Under `trace` the runtime catches the signals that would end the process, in order to print them. */
+static bool is_caught_for_trace(int number, const struct linux_action *action)
+{
+    return tracing && action->handler == LINUX_SIG_DFL && !(SIGNAL_BIT(number) & (UNBLOCKABLE | NOT_FATAL));
+}
+
 static void set_action(int number, const struct linux_action *action)
 {
     struct sigaction native = {.sa_sigaction = runtime_fault,
                                .sa_flags = SA_SIGINFO | (action->flags & LINUX_SA_NOCLDSTOP ? SA_NOCLDSTOP : 0) |
                                            (action->flags & LINUX_SA_NOCLDWAIT ? SA_NOCLDWAIT : 0)};
-    if (action->handler <= LINUX_SIG_IGN)
+    if (action->handler <= LINUX_SIG_IGN && !is_caught_for_trace(number, action))
         native.sa_handler = action->handler == LINUX_SIG_IGN ? SIG_IGN : SIG_DFL;
     actions[number] = *action;
     shoal_signal_action(number, &native);
+}
+
+void signals_begin(void)
+{
+    for (uint64_t ignored = own_state().ignored; ignored; ignored &= ~SIGNAL_BIT(signal_lowest(ignored)))
+        actions[signal_lowest(ignored)].handler = LINUX_SIG_IGN;
+    for (int number = 1; tracing && number < SIGNAL_COUNT; number++)
+        if (is_caught_for_trace(number, &actions[number]))
+            set_action(number, &actions[number]);
+}
+
+void signal_trace_fatal(int number, const struct linux_action *action, const struct linux_siginfo *info)
+{
+    if (!is_caught_for_trace(number, action))
+        return;
+    trace_note("killed by signal %d, code %d", info->number, info->code);
+    shoal_signal_action(number, &(struct sigaction){.sa_handler = SIG_DFL});
 }
 
 struct linux_action signal_action_take(int number)
@@ -102,6 +122,8 @@ LINUX_CALL(rt_sigaction, int signal, const struct linux_action *action, struct l
 
 _Noreturn void signal_die(int number)
 {
+    if (tracing)
+        trace_note("killed by signal %d", signal_to_linux(number));
     os_control(os_process(), OP_PROCESS_KILL, EXIT_KILLED, (uint64_t)number, 0, 0);
     os_exit(1, 128 + (uint32_t)number);
 }

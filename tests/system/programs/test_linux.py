@@ -94,6 +94,13 @@ def test_trace_follows_children_and_shows_errors(cluster):
     assert re.search(r"^\[\d+\] exit_group\(status=7\)$", lines, re.M)
 
 
+def test_trace_shows_the_signal_that_ends_a_program(cluster):
+    for way, number in (("--abort", 6), ("--fault", 11)):
+        lines = cluster.exec(1, f"trace musl-static {way}; echo status $(kill -l $?)", HANG_S).text
+        assert re.search(rf"^\[\d+\] killed by signal {number}, code", lines, re.M), lines
+        assert lines.endswith("status ABRT\n" if number == 6 else "status SEGV\n"), lines
+
+
 def test_an_unknown_call_is_logged_once(cluster):
     sh(cluster, "musl-static bad_pointers && glibc-static bad_pointers")
     assert sh(cluster, "log").count("not supported for Linux programs: unknown: system call 0x3e7") == 1

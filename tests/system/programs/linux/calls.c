@@ -576,6 +576,10 @@ int main(int argc, char **argv)
         return strcmp(argv[0], "other name") == 0 ? 7 : 1;
     if (argc == 2 && strcmp(argv[1], "--user") == 0)
         return (int)geteuid();
+    if (argc == 2 && strcmp(argv[1], "--abort") == 0)
+        abort();
+    if (argc == 2 && strcmp(argv[1], "--fault") == 0)
+        return *(volatile int *)8;
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         if (!selected(tests[i].name, argv))
             continue;

@@ -27,4 +27,6 @@ kill $!
 wait $! || [ $? = 143 ]
 [ "$(nproc)" = "$(grep -c ^processor /proc/cpuinfo)" ]
 rm -r original copy tree
+[ "$(cat /etc/mtab)" = "$(cat /proc/mounts)" ]
+grep -Eq '^([0-9]+\.[0-9]{2} ){3}[0-9]+/[0-9]+ [0-9]+$' /proc/loadavg
 echo 'all done'
