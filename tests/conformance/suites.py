@@ -26,8 +26,9 @@ STRESSORS = """
     sigabrt sigchld sigfd sigfpe sigio signal signest sigpending sigpipe sigq sigrt sigsegv sigsuspend sigtrap
     alarm clock itimer nanosleep sleep timer timerfd vdso
     epoll eventfd poll pty netdev sock sockfd sockmany sockpair udp""".split()
+START_METHODS = ["test_multiprocessing_forkserver", "test_multiprocessing_spawn"]  # half of the time of CPython's suite
 CPYTHON_MODULES = [f"test_{name}" for name in """os posix subprocess signal threading socket selectors mmap fcntl time shutil
-    asyncio multiprocessing_fork multiprocessing_forkserver multiprocessing_spawn""".split()]
+    asyncio multiprocessing_fork""".split()] + START_METHODS
 # Many cases compute for a fixed time, so a slow guest finishes sooner. An instruction takes 2 ** shift nanoseconds.
 SHIFTS = {"posix": 5, "stress": 5, "cpython": 3}
 SUITES = tuple(SHIFTS)
@@ -51,9 +52,9 @@ def unit_of(case):
 class Results:
     """Of one suite on one system: {case: [outcome, detail]}, and the units that are complete."""
 
-    def __init__(self, suite, system):
+    def __init__(self, suite, system, part=""):
         self.suite, self.system, self.image = suite, system, image_of(suite)
-        self.file = RESULTS / f"{suite}-{system}-{self.image.stem}.json"
+        self.file = RESULTS / f"{'-'.join(filter(None, (suite, part, system, self.image.stem)))}.json"
         RESULTS.mkdir(exist_ok=True)
         self.cases, self.complete = json.loads(self.file.read_text()) if self.file.exists() else ({}, [])
         self.running = None
@@ -107,14 +108,15 @@ class Results:
                 raise RuntimeError(f"no test ran on {self.system}; see {self.file.with_suffix('.log')}")
 
 
-def compare(suite, units=(), again=None, whole=False):
+def compare(suite, units=(), again=None, whole=False, part=""):
     """How many cases pass on Linux, and {case: detail} of those that pass only there.
 
     Linux runs a case once for an image. Unless `whole`, it skips those that pass on Shoal, and they count as passed.
     `again`: "all", or "failed" for the cases that pass only on Linux.
+    `part` names separate results, for runs of different units at the same time.
     """
     units = units or units_of(suite)
-    shoal, linux = Results(suite, "Shoal"), Results(suite, "Linux")
+    shoal, linux = Results(suite, "Shoal", part), Results(suite, "Linux", part)
     if again:
         shoal.forget(shoal.of_units(units) if again == "all" else linux.passed(units) - shoal.passed(units))
     shoal.run(units)
