@@ -4,7 +4,7 @@ op mount 1 "A new root, of the image with this hash. It ends with its last handl
   in  string hash[64]
   in  handle names
   out handle root
-  fail E_NO_ENTRY, E_ACCESS, E_CORRUPT, E_BAD_IMAGE, E_NOT_SUPPORTED, E_IO, E_FULL, E_NO_MEMORY
+  fail E_NO_ENTRY, E_ACCESS, E_NOT_PERMITTED, E_CORRUPT, E_BAD_IMAGE, E_NOT_SUPPORTED, E_IO, E_FULL, E_NO_MEMORY
 
 op identity 2 "On a root: the hash of its image"
   out string hash[64]

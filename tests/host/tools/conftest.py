@@ -5,3 +5,4 @@ import sys
 for folder in ("", "build", "check"):
     sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "..", "tools", folder))
 sys.path.insert(0, os.path.dirname(__file__))
+sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "system", "support"))

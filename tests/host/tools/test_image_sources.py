@@ -1,25 +1,14 @@
 """What `tools/cluster image` makes of archives as people save them."""
 import gzip
 import hashlib
-import io
 import json
 import os
 import subprocess
-import tarfile
 
 import pytest
+from archives import tar_of
 from shoalcluster.paths import ClusterError
 from shoalimages import imagefile, sources
-
-
-def tar_of(files):
-    stream = io.BytesIO()
-    with tarfile.open(fileobj=stream, mode="w") as archive:
-        for name, data in files.items():
-            member = tarfile.TarInfo(name)
-            member.size = len(data)
-            archive.addfile(member, io.BytesIO(data))
-    return stream.getvalue()
 
 
 def docker_save(*tags):

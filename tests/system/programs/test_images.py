@@ -1,19 +1,19 @@
 """Container images: adding them from each kind of source, and running SDK programs in them."""
 import gzip
 import hashlib
-import io
 import json
 import os
 import shutil
 import socket
 import struct
 import subprocess
-import tarfile
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 from access_clients import Api, Visitor, ok
+from archives import tar_of
 from images import add_image, debian_image, image_tool, registry_program
 from limits import HANG_S
 from shoalcluster import paths
@@ -76,6 +76,12 @@ def inside(cluster, script, where="on 2", status=0):
 
 def listed(cluster):
     return {image["name"]: image for image in json.loads(sh(cluster, "image list --json"))}
+
+
+def await_images(cluster, *names):
+    """A node releases an image shortly after its last program has ended."""
+    cluster.wait_until(lambda: sh(cluster, "image prune") == "" and list(listed(cluster)) == list(names), "unused content to go",
+                       HANG_S)
 
 
 # ---- running ----
@@ -151,12 +157,59 @@ def test_a_user_runs_images_but_cannot_change_them(cluster):
     assert "ermission denied" in sh(cluster, f"{user} on 2 --image box cat /data/secret", 1)
 
 
-def test_an_account_runs_images_and_writes_to_its_layer(cluster, tmp_path):
-    alice = Visitor(cluster, tmp_path)
-    ok(cluster.ssh(1, "access add-key alice --role account", alice.public))
+@pytest.fixture(scope="module")
+def alice(cluster, tmp_path_factory):
+    visitor = Visitor(cluster, tmp_path_factory.mktemp("alice"))
+    ok(cluster.ssh(1, "access add-key alice --role account", visitor.public))
+    return visitor
+
+
+def test_an_account_runs_images_and_writes_to_its_layer(alice):
     script = "echo two >>/etc/version; cat /etc/version; stat -c %u /etc/version; pwd"
     assert ok(alice(f"on 2 --image box sh -ec '{script}'")).split() == ["one", "two", "40000", "/data/home/alice"]
     assert ok(alice("run --job --wait --name hers --image box cat /etc/version >/dev/null; job logs hers")) == "one\n"
+
+
+def test_an_account_is_a_user_of_the_image(cluster, alice, tmp_path):
+    assert ok(alice("on 2 --image box sh -c 'mkdir /tmp/d; stat -c %u:%g /tmp/d; cat /etc/passwd /etc/group'")).split() == [
+        "40000:40000", "alice:x:40000:40000::/data/home/alice:/bin/sh", "alice:x:40000:"]
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/passwd").write_text("root:x:0:0::/root:/bin/sh")
+    (tmp_path / "etc/passwd").chmod(0o444)
+    add_image(cluster, "strict", tmp_path)
+    assert ok(alice("image run strict image run strict sh -c 'stat -c %a /etc/passwd; cut -d: -f1,7 /etc/passwd'")).split() == [
+        "444", "root:/bin/sh", "alice:/bin/sh"]
+    sh(cluster, "image remove strict")
+
+
+def test_without_the_admin_role_files_belong_to_the_images_user(cluster, alice):
+    script = ("for top in /tmp /data; do mkdir $top/$0; echo x >$top/$0/f; chown 999:998 $top/$0/f; "
+              "stat -c %u:%g $top/$0 $top/$0/f; done; "
+              "echo x >>/etc/version; stat -c %u /etc/version; ! chown 1000 /data/$0/f 2>/dev/null")
+    command = f"image run --user 999:998 box sh -ec '{script}'"
+    expected = ["999:998"] * 4 + ["999"]
+    assert ok(alice(f"{command} hers")).split() == expected
+    assert sh(cluster, f"allow status read nodes -- {command} theirs").split() == expected
+    assert sh(cluster, "stat -c %u:%g /data/hers/f /data/theirs/f").split() == ["40000:40000", "65534:65534"]
+
+
+@pytest.mark.parametrize("path", ["/data/.images", "/data/.images/box"], ids=["store", "image"])
+@pytest.mark.parametrize(("owner", "mode"), [("40000:0", "u+w"), ("0:40000", "g+w")], ids=["owner", "group"])
+def test_a_store_that_an_account_can_change_is_refused(cluster, path, owner, mode):
+    path = sh(cluster, f"realpath {path}")
+    before = sh(cluster, f"stat -c %a {path}")
+    done = cluster.exec(1, f"chown {owner} {path}; chmod {mode} {path}; image run box true", HANG_S)
+    sh(cluster, f"chown 0:0 {path}; chmod {before} {path}")
+    assert done.status == 125 and "only the admin role" in done.text, done.text
+
+
+def test_the_short_hash_names_an_image(cluster):
+    short = sh(cluster, "image list | awk '$1 == \"box\" { print $2 }'")
+    assert sh(cluster, f"on 2 --image {short} cat /etc/version; image run {short} cat /etc/version; "
+                       f"run --job --wait --name short --image {short} cat /etc/version >/dev/null; job logs short").split() == [
+                           "one"] * 3
+    assert "not its hash" in sh(cluster, f"image remove {short}", 1)
+    assert "no such image" in sh(cluster, "run --image 0123456789ab true", 125)
 
 
 def test_a_user_changes_a_file_that_the_image_gives_to_another(cluster):
@@ -180,12 +233,13 @@ def test_a_job_keeps_the_content_that_it_was_submitted_with(cluster, root, work)
             sh(cluster, "printf 'name = kept\\nimage = app\\nafter = gate\\ncommand = cat /etc/version\\n' | job submit -")
             kept = listed(cluster)["app"]["hash"]
     assert sh(cluster, "run --image app cat /etc/version; image remove app") == "new"
+    cluster.wait_until(lambda: sh(cluster, "image prune; image list | grep -c removed") == "1", "the new content to go", HANG_S)
     assert {name: image["hash"] for name, image in listed(cluster).items() if name != "box"} == {None: kept}
     assert json.loads(sh(cluster, "job show --json kept"))["image_hash"] == kept
     assert sh(cluster, "put open 1; job wait kept >/dev/null; job logs kept") == "old"
     add_image(cluster, "app", work / "small")
     sh(cluster, "image remove app")
-    assert list(listed(cluster)) == ["box"]
+    await_images(cluster, "box")
 
 
 @pytest.fixture
@@ -195,6 +249,46 @@ def add_version(cluster, tmp_path):
         (tmp_path / "version").write_text(f"{version}\n")
         add_image(cluster, "app", tmp_path)
     return add
+
+
+def pausing(name):
+    """A command that says that it has been reached, and waits for the test."""
+    return f"put {name}/paused 1 >/dev/null; until get {name}/go >/dev/null 2>&1; do sleep 0.1; done"
+
+
+def output_across(cluster, name, command, change):
+    """The output of a command, during whose pause the change is made."""
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(cluster.ssh, 1, command, b"", HANG_S)
+        cluster.wait_until(lambda: running.done() or cluster.exec(1, f"get {name}/paused").status == 0, "the pause", HANG_S)
+        try:
+            change()
+        finally:
+            sh(cluster, f"put {name}/go 1")
+        return ok(running.result()).strip()
+
+
+def test_a_foreground_program_keeps_a_removed_image(cluster, add_version):
+    def change():
+        sh(cluster, "image import app /data/.images/app")  # the same content, in a new file
+        messages.append(sh(cluster, "image remove app"))
+
+    messages = []
+    add_version("running")
+    script = f"{pausing('running')}; on 2 cat /version; run -n 2 cat /version"
+    assert output_across(cluster, "running", f"image run app sh -c '{script}'", change).split() == ["running"] * 3
+    assert "while programs use it" in messages[0]
+    await_images(cluster, "box")
+
+
+def test_an_image_that_is_replaced_during_a_submission_stays(cluster, add_version):
+    add_version("chosen")
+    # The blank lines exceed a pipe's capacity, so `run` has resolved the name and is reading them before the pause.
+    lines = f"printf '%150000s\\n' '' | tr ' ' '\\n'; {pausing('chosen')}; echo item"
+    command = f"({lines}) | run --job --wait --name late --each - --image app cat /version >/dev/null; job logs late"
+    assert output_across(cluster, "chosen", command, lambda: add_version("next")) == "chosen"
+    sh(cluster, "image remove app")
+    await_images(cluster, "box")
 
 
 def test_a_failed_job_keeps_its_content_for_a_retry(cluster, add_version):
@@ -226,7 +320,7 @@ def test_an_update_can_go_back_to_a_replaced_image(cluster, add_version):
     sh(cluster, "put fail 1")
     serves("good")
     sh(cluster, "job stop served; image remove app")
-    assert list(listed(cluster)) == ["box"]
+    await_images(cluster, "box")
 
 
 def test_a_job_takes_its_script_along_and_inherits_an_image(cluster):
@@ -238,6 +332,7 @@ def test_a_job_takes_its_script_along_and_inherits_an_image(cluster):
 
 def test_the_api_lists_images_and_runs_jobs_in_them(cluster):
     api = Api(cluster)
+    await_images(cluster, "box")
     assert [image["name"] for image in api("GET", "/v1/images")] == ["box"]
     api("POST", "/v1/jobs", {"name": "posted", "image": "box", "command": ["cat", "/etc/version"]}, expect=201)
     assert api("GET", "/v1/jobs/posted")["image"] == "box"
@@ -246,16 +341,6 @@ def test_the_api_lists_images_and_runs_jobs_in_them(cluster):
 
 
 # ---- sources ----
-
-def tar_of(files):
-    stream = io.BytesIO()
-    with tarfile.open(fileobj=stream, mode="w") as archive:
-        for name, data in files.items():
-            member = tarfile.TarInfo(name)
-            member.size = len(data)
-            archive.addfile(member, io.BytesIO(data))
-    return stream.getvalue()
-
 
 def write_layout(folder, architecture="amd64"):
     """An OCI layout of two layers. The second deletes a file of the first."""
@@ -400,6 +485,26 @@ def test_an_image_damaged_in_data_gives_errors_until_it_is_added_again(cluster, 
     assert "is damaged; add the image again" in sh(cluster, "log --node 2")
     add_image(cluster, "fragile", work / "good.img")
     assert sh(cluster, "on 2 --image fragile cat /app/random | wc -c; image remove fragile") == "300001"
+
+
+@pytest.mark.long
+def test_a_node_pins_its_image_again_after_it_has_lost_its_lease(start, tmp_path):
+    def pins():
+        return cluster.exec(1, "lock --list", HANG_S)
+
+    cluster = start(nodes=3)
+    cluster.wait_quorum((1, 2, 3), HANG_S)
+    (tmp_path / "version").write_text("kept\n")
+    add_image(cluster, "app", tmp_path)
+    cluster.type(3, f"image run app sh -c '{pausing('lease')}; put lease/result $(on 2 cat /version)'\r")
+    cluster.wait_until(lambda: cluster.exec(1, "get lease/paused", HANG_S).status == 0, "the program", HANG_S)
+    cluster.pause(3)
+    cluster.wait_until(lambda: (seen := pins()).status == 0 and "flock" not in seen.text, "the lease to end", HANG_S)
+    cluster.resume(3)
+    cluster.wait_until(lambda: "flock" in pins().text, "a new pin", HANG_S)
+    assert "while programs use it" in sh(cluster, "image remove app")
+    sh(cluster, "put lease/go 1")
+    cluster.wait_until(lambda: cluster.exec(1, "get lease/result", HANG_S).text == "kept\n", "the result", HANG_S)
 
 
 # ---- Linux programs ----

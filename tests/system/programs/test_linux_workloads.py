@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from access_clients import Visitor, ok
 from images import PYTHON, SHELL, add_image, debian_image
 from limits import HANG_S
 from sdk_build import TOP
@@ -61,6 +62,27 @@ def test_workload(cluster, command, packages):
     tool(cluster, "cp", SCRIPTS / script, f"1:/data/{script}")
     done = cluster.exec(1, f"image run {user} {image_of(cluster, packages)} {program} /data/{script}", 3 * HANG_S)
     assert (done.status, done.text.splitlines()[-1:]) == (0, ["all done"]), done.text + cluster.exec(1, "log | grep Linux").text
+
+
+@long
+def test_an_account_runs_postgresql_in_data(cluster, tmp_path):
+    alice = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key alice --role account", alice.public))
+    tool(cluster, "cp", SCRIPTS / "database.sh", "1:/data/database.sh")
+    program = f"{image_of(cluster, (*SHELL, 'postgresql'))} bash /data/database.sh"
+
+    def is_ready():
+        log = ok(alice("job logs --all db"))
+        assert "FATAL" not in log and "error" not in log, log
+        return "ready to accept connections" in log
+
+    for user, query, answer in (("", "create table kept as select 42 as n", "SELECT 1\n"),
+                                ("--user nobody", "select n from kept", "42\n")):
+        ok(alice(f"run --job --name db image run {user} {program}"))
+        cluster.wait_until(is_ready, "PostgreSQL to start", 4 * HANG_S, pause_s=5)
+        assert ok(alice(f"image run {user} {program} -c '{query}'")) == answer
+        alice("job stop db; job wait db")
+    assert cluster.exec(1, "stat -c %U /data/database /data/database/PG_VERSION", HANG_S).text.split() == ["alice"] * 2
 
 
 @long

@@ -6,6 +6,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from access_clients import Visitor, ok
 from images import SHELL, add_image, debian_image
 from limits import HANG_S
 from shoalcluster import paths
@@ -43,7 +44,7 @@ def ranks(cluster, flags, script):
 
 
 def assert_all_ended(cluster):
-    cluster.wait_until(lambda: "mpi" not in cluster.exec(1, "ps -a; keys mpi/", HANG_S).text, "the ranks to end", HANG_S)
+    cluster.wait_until(lambda: "mpi" not in cluster.exec(1, "ps -a; keys .shoal-user/", HANG_S).text, "the ranks to end", HANG_S)
 
 
 def test_ranks_exchange_keys_and_learn_their_nodes(cluster):
@@ -67,6 +68,23 @@ def test_a_failed_rank_ends_the_others(cluster, failure, status, words):
     assert_all_ended(cluster)
 
 
+def test_the_keys_of_a_run_are_private_to_its_account(cluster, tmp_path_factory):
+    alice, bob = (Visitor(cluster, tmp_path_factory.mktemp("visitor")) for _ in range(2))
+    for name, visitor in (("alice", alice), ("bob", bob)):
+        ok(cluster.ssh(1, f"access add-key {name} --role account", visitor.public))
+    script = f"{LIBRARY}begin; ring; put ready 1; until get finish; do sleep 0.1; done >/dev/null 2>&1; ask finalize"
+    ok(alice(f"cat >rank.sh <<'END'\n{script}\nEND\nrun --job --name hers --mpi -n 2 sh rank.sh"))
+    cluster.wait_until(lambda: cluster.exec(1, "get ready", HANG_S).status == 0, "the ranks to meet", HANG_S)
+    try:
+        [key] = [word for word in ok(alice("keys")).split() if word.endswith("/rank-1")]
+        assert "mpi" not in ok(bob("keys; lock --list")) + cluster.exec(1, "allow read -- keys", HANG_S).text
+        for command in (f"get {key}", f"put {key} 5", f"del {key}", f"lock {key.removesuffix('key/rank-1')}barrier -- true"):
+            assert bob(command).returncode != 0, command
+        assert ok(alice(f"get {key}")) == "1\n"
+    finally:
+        ok(alice("put finish 1; job wait hers"))
+
+
 def test_no_rank_starts_unless_all_fit(cluster):
     done = ranks(cluster, "-n 4 --cpu 1", "echo running")
     assert done.status == 125 and "running" not in done.text and "all 4 ranks" in done.text, done.text
@@ -86,16 +104,27 @@ def mpich(cluster):
     add_image(cluster, "mpich", debian_image((*SHELL, "netpipe-mpich2")))
 
 
+@pytest.fixture(scope="module")
+def primes(cluster, mpich, tmp_path_factory):
+    """The command, without its argument."""
+    source, program = Path(__file__).with_name("linux") / "mpi_primes.c", tmp_path_factory.mktemp("mpi") / "primes"
+    subprocess.run(["gcc", "-O2", "-fPIE", "-pie", source, "-o", program], check=True)
+    cluster.copy_in(1, program, "/data/primes")
+    return """sh -c 'LD_PRELOAD="$LD_PRELOAD libmpich.so.12" exec /data/primes $0'"""
+
+
 @pytest.mark.long
-def test_mpich_gives_the_hosts_result_on_three_nodes(cluster, mpich, tmp_path):
-    source = Path(__file__).with_name("linux") / "mpi_primes.c"
-    subprocess.run(["gcc", "-O2", "-fPIE", "-pie", source, "-o", tmp_path / "primes"], check=True)
-    cluster.copy_in(1, tmp_path / "primes", "/data/primes")
+def test_mpich_gives_the_hosts_result_on_three_nodes(cluster, primes):
     count = sum(all(n % divisor for divisor in range(2, int(n ** 0.5) + 1)) for n in range(2, 20000))
-    command = """sh -c 'LD_PRELOAD="$LD_PRELOAD libmpich.so.12" exec /data/primes 20000'"""
     for _ in range(3):  # without the preloaded library, most runs hang in MPI_Finalize
-        done = cluster.exec(1, f"run --mpi -n 6 --image mpich {command}", HANG_S)
+        done = cluster.exec(1, f"run --mpi -n 6 --image mpich {primes} 20000", HANG_S)
         assert (done.status, done.text) == (0, f"6 ranks: {count} primes, {count} around the ring\n")
+
+
+@pytest.mark.long
+def test_a_program_that_is_started_alone_is_one_rank(cluster, primes):
+    done = cluster.exec(1, f"run --image mpich {primes} 100", HANG_S)
+    assert (done.status, done.text) == (0, "1 ranks: 25 primes, 25 around the ring\n")
 
 
 @pytest.mark.long

@@ -20,7 +20,8 @@ int import_command(const char *name, const char *path);
 /* manage.c */
 int list_command(bool json);
 int remove_command(char **names);
-/* Deletes what is neither named nor needed by a job, as far as that is possible now. */
+int prune_command(void);
+/* Deletes what is neither named nor needed, as far as that is possible now. */
 void sweep(void);
 
 /* run.c. Returns only after a failure. */
@@ -28,5 +29,7 @@ int run_command(char **words);
 
 /* user.c. USER or USER:GROUP, each a name of the image or a number. */
 void become_user(const char *text);
+/* Adds the caller's account to the image's users and groups, unless they have its id. */
+void add_account(void);
 /* The home of the image's user, if it has one, replaces this. */
 void set_default_home(void);

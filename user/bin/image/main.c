@@ -6,6 +6,7 @@
 static const char usage_text[] =
     "usage: image list [--json]\n"
     "       image remove NAME...\n"
+    "       image prune\n"
     "       image import NAME [FILE]\n"
     "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER] NAME [ARG...]\n";
 
@@ -26,6 +27,8 @@ static int image_command_line(int argc, char **argv)
         return import_command(argv[2], argc == 4 && strcmp(argv[3], "-") != 0 ? argv[3] : NULL);
     if (strcmp(verb, "remove") == 0 && argc > 2)
         return remove_command(argv + 2);
+    if (strcmp(verb, "prune") == 0 && argc == 2)
+        return prune_command();
     if (strcmp(verb, "add") == 0)
         errx(STATUS_USAGE, "images are built on another machine: run `tools/cluster image add` there");
     bool json = json_take_flag(&argc, argv);

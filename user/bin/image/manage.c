@@ -1,4 +1,4 @@
-/* `image list` and `image remove`. */
+/* `image list`, `image remove` and `image prune`. */
 #include "command.h"
 
 #include <control/images.h>
@@ -33,6 +33,16 @@ void sweep(void)
     control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
     (void)control_images_sweep(&c);
     control_close(&c);
+}
+
+int prune_command(void)
+{
+    struct control c;
+    control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
+    if (control_images_sweep(&c))
+        errx(1, "%s", c.error);
+    control_close(&c);
+    return 0;
 }
 
 static void warn_text(void *unused, const char *text)

@@ -11,6 +11,7 @@
 
 #define DEFAULT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define OWN_COMMANDS MOUNT_OUTSIDE "/bin"
+#define UCX_LIBRARY  "/usr/lib/x86_64-linux-gnu/libucp.so.0"
 #define PATH_BYTES   1024u
 
 struct options {
@@ -30,6 +31,8 @@ static const char *mount_error(err_t error)
     switch (error) {
     case E_NO_ENTRY:
         return image_store_error(ENOENT);
+    case E_NOT_PERMITTED:
+        return image_store_error(EPERM);
     case E_IO:
         return image_store_error(EIO);
     case E_CORRUPT:
@@ -52,19 +55,20 @@ static void enter(const char *name, const struct options *o)
 {
     image_hash hash, current;
     strlcpy(hash, name, sizeof hash);
-    int error = image_is_hash(hash) ? 0 : image_resolve(name, hash);
+    if (o->inherit && image_current(current) && strcmp(current, hash) == 0)
+        return;
+    int error = image_is_hash(hash) ? 0 : image_hold(name, hash, &(handle_t){0}); /* the handle ends with `exec` */
     if (error)
         errx(STATUS_NO_IMAGE, "%s: %s", name, image_store_error(error));
     if (strlen(name) > IMAGE_HASH_CHARS)
         name += IMAGE_HASH_CHARS;
-    if (o->inherit && image_current(current) && strcmp(current, hash) == 0)
-        return;
     err_t failure = shoal_root_enter(hash);
     for (uint32_t length = !o->inherit; !failure && length; config_bytes += length)
         failure = images_config(shoal_root(), DEADLINE_NEVER, config_bytes, config + config_bytes,
                                 IMAGES_CONFIG_TEXT_MAX, &length);
     if (failure)
         errx(STATUS_NO_IMAGE, "%s: %s", name, mount_error(failure));
+    add_account();
 }
 
 /* The text of the configuration's next item of a kind; `item` NULL: of the first. */
@@ -101,6 +105,8 @@ static void apply_environment(const struct options *o)
         put(*variable);
     if (o->inherit)
         return;
+    if (access(UCX_LIBRARY, F_OK) == 0 && !exec_set_mpi_defaults()) /* for an MPI program that runs alone */
+        err(STATUS_CANNOT_RUN, "environment");
     if (asprintf(&path, "%s:" OWN_COMMANDS, getenv("PATH")) < 0)
         err(STATUS_CANNOT_RUN, "PATH");
     set("PATH", path);

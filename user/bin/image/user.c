@@ -2,7 +2,11 @@
 #include "command.h"
 
 #include <abi/mounts.h>
+#include <fcntl.h>
+#include <os/account.h>
+#include <pwd.h>
 #include <shoal/runtime.h>
+#include <sys/stat.h>
 
 #define LINE_BYTES 512u
 
@@ -28,6 +32,45 @@ static bool find_record(const char *path, const char *key, struct record *r)
     if (file)
         fclose(file);
     return found;
+}
+
+static bool append_line(const char *path, const char *line)
+{
+    char last = '\n';
+    int fd = open(path, O_RDWR | O_CREAT | O_APPEND, 0644);
+    if (fd < 0)
+        return false;
+    const off_t bytes = lseek(fd, 0, SEEK_END);
+    const bool is_written = (bytes <= 0 || pread(fd, &last, 1, bytes - 1) == 1) &&
+                            dprintf(fd, "%s%s\n", last == '\n' ? "" : "\n", line) > 0;
+    return close(fd) == 0 && is_written;
+}
+
+/* The layer's copy is the account's, so its owner's bits apply. */
+static void add_record(const char *path, const char *id, const char *line)
+{
+    struct record known;
+    struct stat status;
+    if (find_record(path, id, &known))
+        return;
+    const bool is_read_only = stat(path, &status) == 0 && !(status.st_mode & S_IWUSR);
+    if ((is_read_only && chmod(path, status.st_mode | S_IWUSR) != 0) || !append_line(path, line) ||
+        (is_read_only && chmod(path, status.st_mode) != 0))
+        warn("cannot add the account to %s", path);
+}
+
+void add_account(void)
+{
+    char id[12], line[LINE_BYTES];
+    if (!os_account())
+        return;
+    const struct passwd *account = getpwuid(os_account()); /* NULL without the permission `read` */
+    const char *name = account ? account->pw_name : "account";
+    snprintf(id, sizeof id, "%u", os_account());
+    snprintf(line, sizeof line, "%s:x:%s:%s::%s:/bin/sh", name, id, id, account ? account->pw_dir : "/tmp");
+    add_record("/etc/passwd", id, line);
+    snprintf(line, sizeof line, "%s:x:%s:", name, id);
+    add_record("/etc/group", id, line);
 }
 
 static struct inherited_ids ids_of(const char *number, const char *kind)

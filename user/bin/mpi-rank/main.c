@@ -53,15 +53,6 @@ static const char *world_name(void)
     return name;
 }
 
-/* For UCX, which carries the messages of Debian's MPICH. Its shared memory needs /proc/PID/fd or segments that can be
- * attached after their removal, and its adaptive progress waits for one epoll instance with another. */
-static void set_transport_defaults(void)
-{
-    if (setenv("UCX_TLS", "self,tcp", 0) || setenv("UCX_NET_DEVICES", "eth0", 0) ||
-        setenv("UCX_ADAPTIVE_PROGRESS", "n", 0))
-        err(126, "environment");
-}
-
 /* See preload/finalize.c. The path is valid in an image, which a dynamic program needs. */
 static void preload_library(void)
 {
@@ -78,7 +69,8 @@ static _Noreturn void become_program(const struct world *w, int socket, char **w
     set_number("PMI_FD", (uint32_t)socket);
     set_number("PMI_RANK", w->rank);
     set_number("PMI_SIZE", w->size);
-    set_transport_defaults();
+    if (!exec_set_mpi_defaults())
+        err(126, "environment");
     if (strcmp(words[0], "/bin/image") == 0)
         preload_library();
     if (w->rank && close(STDIN_FILENO) == 0) /* as with mpiexec, only rank 0 has the input */

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <shoal/runtime.h>
 #include <shoal/spawn.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -12,6 +13,14 @@ void exec_command(char *const *words)
     if (strchr(words[0], '/') && shoal_execve_any(words[0], words, environ) && errno != ENOEXEC)
         return;
     execvp(words[0], words);
+}
+
+/* UCX's shared memory needs /proc/PID/fd or segments that can be attached after their removal, and its adaptive
+ * progress waits for one epoll instance with another. */
+bool exec_set_mpi_defaults(void)
+{
+    return !setenv("UCX_TLS", "self,tcp", 0) && !setenv("UCX_NET_DEVICES", "eth0", 0) &&
+           !setenv("UCX_ADAPTIVE_PROGRESS", "n", 0);
 }
 
 bool exec_lacks_loader(const char *path)

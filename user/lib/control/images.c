@@ -8,15 +8,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define RELEASE_TRIES    6u /* a node releases an image within half a second of its last use */
+#define RELEASE_PAUSE_US 150000u
+
 static err_t store_result(struct control *c, const char *name, int error)
 {
     const err_t err = error == ENOENT ? E_NOT_FOUND : error == EACCES ? E_NO_RIGHT : E_IO;
     return error ? control_fail(c, err, "%s%s%s", name, name[0] ? ": " : "", image_store_error(error)) : E_OK;
 }
 
-err_t control_image_resolve(struct control *c, const char *name, image_hash hash_out)
+err_t control_image_hold(struct control *c, const char *name, image_hash hash_out, handle_t *hold_out)
 {
-    return store_result(c, name, image_resolve(name, hash_out));
+    return store_result(c, name, image_hold(name, hash_out, hold_out));
 }
 
 err_t image_add_to_job(struct control_submission *s, const struct sched_spec *source)
@@ -26,7 +29,7 @@ err_t image_add_to_job(struct control_submission *s, const struct sched_spec *so
     if (name ? strcmp(name, IMAGE_NONE) == 0 : !image_current(item))
         return sched_item_next(source, SCHED_ARG, NULL) ? E_OK
                                                         : control_fail(s->control, E_INVALID, "the command is empty");
-    err_t err = name ? control_image_resolve(s->control, name, item) : E_OK;
+    err_t err = name ? control_image_hold(s->control, name, item, &s->image_hold) : E_OK;
     if (err)
         return err == E_NOT_FOUND ? E_INVALID : err;
     strlcat(item, name ? name : "", sizeof item);
@@ -111,6 +114,7 @@ struct search {
     struct control *control;
     const char *removed; /* the hash whose user is wanted, or NULL */
     uint64_t user;       /* an unfinished job that needs it */
+    bool is_unnamed;     /* the sweep has come across it */
     bool for_retry;      /* a failed job needs it */
     const char *hash;    /* being looked for */
     bool found;
@@ -161,6 +165,7 @@ static bool is_needed(const char *hash, void *context)
     struct search *s = context;
     s->hash = hash;
     s->found = false;
+    s->is_unnamed |= s->removed && strcmp(hash, s->removed) == 0;
     err_t err = s->err ? s->err : table_summaries_each(s->control, check_job, s);
     s->err = s->err ? s->err : err == E_NOT_FOUND ? E_OK : err;
     const int error = s->found || s->err ? 0 : history_inputs(check_kept_input, s);
@@ -180,23 +185,36 @@ err_t control_images_sweep(struct control *c)
     return sweep(&(struct search){.control = c});
 }
 
+/* After a sweep: nothing but a program keeps the removed image. */
+static bool is_pinned(const struct search *s)
+{
+    return s->is_unnamed && !s->user && !s->for_retry && image_check(s->removed, false) == 0;
+}
+
 err_t control_image_remove(struct control *c, const char *name)
 {
     char path[IMAGE_PATH_MAX];
     image_hash hash;
+    struct stat link;
     struct search search = {.control = c, .removed = hash};
-    err_t err = image_is_hash(name) ? control_fail(c, E_INVALID, "give the image's name, not its hash")
-                                    : control_image_resolve(c, name, hash);
+    err_t err = store_result(c, name, image_resolve(name, hash));
     image_path(name, path);
+    if (image_is_hash(name) || (!err && lstat(path, &link) != 0 && errno == ENOENT))
+        return control_fail(c, E_INVALID, "give the image's name, not its hash");
     if (err || unlink(path) != 0)
         return err ? err : store_result(c, name, errno);
-    if (sweep(&search))
+    for (uint32_t tries = 1; !(err = sweep(&search)) && is_pinned(&search) && tries < RELEASE_TRIES; tries++)
+        usleep(RELEASE_PAUSE_US);
+    if (err)
         control_warn(c, "%s is removed, but its space is freed later: %s", name, c->error);
     else if (search.user)
         control_warn(c, "%s is removed; its content stays while job %llu may need it", name,
                      (unsigned long long)search.user);
     else if (search.for_retry)
         control_warn(c, "%s is removed; its content stays for `job retry`, until `job remove` of its failed jobs",
+                     name);
+    else if (is_pinned(&search))
+        control_warn(c, "%s is removed; its content stays while programs use it, and `image prune` frees it then",
                      name);
     return E_OK;
 }

@@ -259,6 +259,8 @@ void control_submission_free(struct control_submission *s)
         free(s->inputs[i].path);
     if (s->list_path[0])
         unlink(s->list_path);
+    if (s->image_hold)
+        os_handle_close(s->image_hold);
     free(s->base);
     free(s);
 }

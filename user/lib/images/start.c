@@ -1,11 +1,18 @@
 #include <images/start.h>
 
+#include <abi/file.h>
+#include <errno.h>
 #include <idl/images.h>
+#include <idl/names.h>
+#include <idl/process.h>
+#include <os/startup.h>
+#include <os/syscall.h>
 #include <shoal/mounts.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define OWN_WORDS_MAX 8u /* with the final NULL */
+#define HOLD_TRIES    5u
 
 static const char *next_variable(const struct sched_spec *spec, const char *variable)
 {
@@ -51,6 +58,34 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, char *co
     own.mpi = spec->mpi && !is_check;
     return image_command(item, item && item[IMAGE_HASH_CHARS] && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own,
                          words);
+}
+
+/* A root that nobody enters. The image server pins the images of its roots. */
+static err_t mount_unused(const char *hash, handle_t *root_out)
+{
+    handle_t names, service;
+    if (process_names(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, &names))
+        return E_NO_DEVICE;
+    err_t err = E_NO_DEVICE;
+    if (names_open(names, DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/images", &service, NULL, NULL) == E_OK) {
+        err = images_mount(service, DEADLINE_NEVER, hash, names, root_out);
+        os_handle_close(service);
+    }
+    os_handle_close(names);
+    return err;
+}
+
+int image_hold(const char *name, image_hash hash_out, handle_t *hold_out)
+{
+    for (uint32_t tries = 0; tries < HOLD_TRIES; tries++) {
+        int error = image_resolve(name, hash_out);
+        err_t err = error ? E_IO : mount_unused(hash_out, hold_out);
+        if (err)
+            *hold_out = HANDLE_NONE;
+        if (err != E_NO_ENTRY) /* otherwise the name was replaced meanwhile */
+            return error;
+    }
+    return ENOENT;
 }
 
 bool image_current(image_hash hash_out)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #define PARTIAL  ".partial-"
+#define PIN      ".pin-"
 #define LOCK     IMAGE_STORE "/.lock"
 #define NEW_NAME IMAGE_STORE "/.name"
 
@@ -40,7 +41,7 @@ const char *image_store_error(int error)
     case ENOENT:
         return "no such image; `image list` shows them";
     case EPERM:
-        return IMAGE_STORE " must be a directory that only the admin role can change";
+        return "only the admin role may be able to change " IMAGE_STORE " and its files";
     case EACCES:
         return "permission denied: this needs the admin role";
     case ENOSPC:
@@ -53,12 +54,35 @@ const char *image_store_error(int error)
     }
 }
 
+static bool is_unprivileged(uint32_t id)
+{
+    return id == OWNER_USER_ROLE || user_is_account(id);
+}
+
+static int check_file(const char *path, mode_t kind, struct stat *status)
+{
+    if (lstat(path, status) != 0)
+        return errno;
+    const bool is_exposed = is_unprivileged(status->st_uid) || status->st_mode & S_IWOTH ||
+                            (is_unprivileged(status->st_gid) && status->st_mode & S_IWGRP);
+    return (status->st_mode & S_IFMT) == kind && !is_exposed ? 0 : EPERM;
+}
+
 int image_store_check(void)
 {
     struct stat status;
-    if (lstat(IMAGE_STORE, &status) != 0)
-        return errno;
-    return S_ISDIR(status.st_mode) && status.st_uid != OWNER_USER_ROLE && !(status.st_mode & S_IWOTH) ? 0 : EPERM;
+    return check_file(IMAGE_STORE, S_IFDIR, &status);
+}
+
+int image_check(const char *hash, bool by_user)
+{
+    char path[IMAGE_PATH_MAX];
+    struct stat status;
+    int error = image_is_hash(hash) ? image_store_check() : ENOENT;
+    image_path(hash, path);
+    if (error || (error = check_file(path, S_IFREG, &status)))
+        return error;
+    return !by_user || status.st_mode & S_IROTH ? 0 : EACCES;
 }
 
 static int read_name(const char *name, image_hash hash_out)
@@ -70,18 +94,6 @@ static int read_name(const char *name, image_hash hash_out)
         return length < 0 && errno != EINVAL ? errno : ENOENT;
     hash_out[length] = 0;
     return image_is_hash(hash_out) ? 0 : ENOENT;
-}
-
-int image_resolve(const char *name, image_hash hash_out)
-{
-    char path[IMAGE_PATH_MAX];
-    int error = image_store_check();
-    if (error)
-        return error;
-    if (!image_is_hash(name))
-        return image_name_is_valid(name) ? read_name(name, hash_out) : ENOENT;
-    image_path(strcpy(hash_out, name), path);
-    return access(path, F_OK) == 0 ? 0 : errno;
 }
 
 /* ---- listing ---- */
@@ -120,7 +132,41 @@ int image_each(int (*visit)(const char *name, const char *hash, void *context), 
     return each_entry(list_entry, &(struct listing){visit, context});
 }
 
-/* ---- changing ---- */
+/* ---- resolving ---- */
+
+struct completion {
+    const char *start;
+    char *hash;
+    uint32_t matches;
+};
+
+static int complete_hash(const char *entry, void *context)
+{
+    struct completion *c = context;
+    if (image_is_hash(entry) && strncmp(entry, c->start, strlen(c->start)) == 0 && !c->matches++)
+        strcpy(c->hash, entry);
+    return 0;
+}
+
+int image_resolve(const char *name, image_hash hash_out)
+{
+    char path[IMAGE_PATH_MAX];
+    struct completion completion = {name, hash_out, 0};
+    int error = image_store_check();
+    if (error)
+        return error;
+    if (image_is_hash(name)) {
+        image_path(strcpy(hash_out, name), path);
+        return access(path, F_OK) == 0 ? 0 : errno;
+    }
+    error = image_name_is_valid(name) ? read_name(name, hash_out) : ENOENT;
+    if (error != ENOENT || strlen(name) < IMAGE_SHORT_CHARS)
+        return error;
+    error = each_entry(complete_hash, &completion);
+    return error ? error : completion.matches == 1 ? 0 : ENOENT;
+}
+
+/* ---- pinning ---- */
 
 static int close_failed(int fd)
 {
@@ -129,6 +175,30 @@ static int close_failed(int fd)
     errno = error;
     return -1;
 }
+
+static void pin_path(const char *hash, char path_out[IMAGE_PATH_MAX])
+{
+    snprintf(path_out, IMAGE_PATH_MAX, IMAGE_STORE "/" PIN "%.32s", hash);
+}
+
+int image_pin(const char *hash)
+{
+    char path[IMAGE_PATH_MAX];
+    pin_path(hash, path);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    return fd < 0 || flock(fd, LOCK_SH) == 0 ? fd : close_failed(fd);
+}
+
+/* Only an admin can open it, so no user can hold up a mount or a sweep. */
+static int create_pin(const char *hash)
+{
+    char path[IMAGE_PATH_MAX];
+    pin_path(hash, path);
+    int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    return fd < 0 ? -1 : close(fd);
+}
+
+/* ---- changing ---- */
 
 /* Closing the descriptor unlocks. -1 with errno. */
 static int lock_store(void)
@@ -164,7 +234,8 @@ int image_publish(const char *partial, const char *hash, const char *name)
     image_path(hash, content);
     image_path(name, link);
     (void)unlink(NEW_NAME);
-    int error = symlink(hash, NEW_NAME) || rename(partial, content) || rename(NEW_NAME, link) ? errno : 0;
+    int error =
+        create_pin(hash) || symlink(hash, NEW_NAME) || rename(partial, content) || rename(NEW_NAME, link) ? errno : 0;
     close(lock);
     return error;
 }
@@ -189,12 +260,12 @@ static int note_name(const char *name, const char *hash, void *context)
     return 0;
 }
 
-static bool is_wanted(const struct sweep *s, const char *hash)
+static bool has_name(const struct sweep *s, const char *hash)
 {
     for (size_t i = 0; i < s->named_count; i++)
         if (strcmp(s->named[i], hash) == 0)
             return true;
-    return s->is_used(hash, s->context);
+    return false;
 }
 
 static bool is_abandoned(const char *partial)
@@ -207,14 +278,32 @@ static bool is_abandoned(const char *partial)
     return unlocked;
 }
 
+static int remove_file(const char *path)
+{
+    return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
+}
+
+static int sweep_image(const struct sweep *s, const char *hash, const char *path)
+{
+    char pin[IMAGE_PATH_MAX];
+    pin_path(hash, pin);
+    int fd = open(pin, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int error = fd < 0 ? (errno == ENOENT ? 0 : errno) : flock(fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+    const bool is_used = s->is_used(hash, s->context); /* also if it is pinned, for the caller's report */
+    if (!error && !is_used && !(error = remove_file(path)))
+        error = remove_file(pin);
+    if (fd >= 0)
+        close(fd);
+    return error == EWOULDBLOCK ? 0 : error;
+}
+
 static int sweep_entry(const char *entry, void *context)
 {
     char path[IMAGE_PATH_MAX];
     image_path(entry, path);
-    bool is_partial = strncmp(entry, PARTIAL, strlen(PARTIAL)) == 0;
-    if (is_partial ? !is_abandoned(path) : !image_is_hash(entry) || is_wanted(context, entry))
-        return 0;
-    return unlink(path) == 0 || errno == ENOENT ? 0 : errno;
+    if (strncmp(entry, PARTIAL, strlen(PARTIAL)) == 0)
+        return is_abandoned(path) ? remove_file(path) : 0;
+    return image_is_hash(entry) && !has_name(context, entry) ? sweep_image(context, entry, path) : 0;
 }
 
 int image_sweep(bool (*is_used)(const char *hash, void *context), void *context)

@@ -19,6 +19,9 @@
 #define FILES_PERCENT   55u /* of the node's memory; the rest of the manifest's limit is for blocks and layers */
 #define LOW_SHARE       6u  /* memory is low when less than 1/6 is free */
 #define KEEP_NS         60000000000ull /* for which an unused image or file stays, unless memory is low */
+#define PIN_IDLE_NS     200000000ull   /* for which an unused image stays pinned, so that short tasks share one pin */
+#define PIN_RENEW_NS    10000000000ull
+#define PIN_RETRY_NS    1000000000ull
 #define TRIM_MS         250u
 #define MAPPER_RIGHTS   (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 
@@ -38,7 +41,7 @@ uint64_t content_node_bytes;
 
 static struct os_mutex lock;
 static struct os_cond in_use;
-static struct content *contents;
+static struct content *contents, *being_pinned; /* which must not be freed */
 static struct block recent = {&recent, &recent, NULL, NULL};
 static uint64_t block_count, block_limit;
 static handle_t files_budget;
@@ -59,7 +62,11 @@ static struct system_info machine(void)
 
 static err_t error_of(int error)
 {
-    return error == ENOENT ? E_NO_ENTRY : error == EPERM ? E_ACCESS : error == ENOMEM ? E_NO_MEMORY : E_IO;
+    return error == ENOENT   ? E_NO_ENTRY
+           : error == EPERM  ? E_NOT_PERMITTED
+           : error == EACCES ? E_ACCESS
+           : error == ENOMEM ? E_NO_MEMORY
+                             : E_IO;
 }
 
 static err_t reopen(struct content *c)
@@ -104,6 +111,46 @@ static err_t unpack(struct content *c, uint32_t number, void *to)
     if (err == E_CORRUPT)
         os_log("images: block %u of image %.12s is damaged; add the image again", number, c->hash);
     return err;
+}
+
+/* ---- the pin, which keeps the file in /data for other nodes ---- */
+
+/* Blocks. Takes, renews or releases it. Returns whether the image was without one. A mount does not fail with its pin:
+ * this node reads on from the open file. Nothing reports that a pin has ended with the lease, so it is renewed. */
+static bool update_pin(struct content *c, bool at_once)
+{
+    os_mutex_lock(&c->pinning);
+    os_mutex_lock(&lock);
+    const bool is_used = c->users, is_idle = !is_used && now_ns() - c->unused_since_ns >= PIN_IDLE_NS;
+    os_mutex_unlock(&lock);
+    const int old = c->pin;
+    const uint64_t period_ns = old >= 0 ? PIN_RENEW_NS : at_once ? 0 : PIN_RETRY_NS;
+    if (is_idle) {
+        c->pin = -1;
+    } else if (is_used && now_ns() - c->pinned_ns >= period_ns) {
+        c->pin = image_pin(c->hash);
+        c->pinned_ns = now_ns();
+    }
+    if (old >= 0 && old != c->pin)
+        close(old);
+    os_mutex_unlock(&c->pinning);
+    return old < 0;
+}
+
+/* Apart from the trimming, which must go on while /data is unavailable. */
+static void pin_thread(void *unused)
+{
+    os_mutex_lock(&lock);
+    for (;;) {
+        (void)os_cond_wait(&in_use, &lock, contents ? os_deadline_ms(TRIM_MS) : DEADLINE_NEVER);
+        for (struct content *c = contents; c; c = c->next) {
+            being_pinned = c;
+            os_mutex_unlock(&lock);
+            (void)update_pin(c, false);
+            os_mutex_lock(&lock);
+        }
+        being_pinned = NULL;
+    }
 }
 
 /* ---- dropping; with the lock ---- */
@@ -173,6 +220,8 @@ static void content_free(struct content *c)
     os_mutex_unlock(&lock);
     if (c->fd >= 0)
         close(c->fd);
+    if (c->pin >= 0)
+        close(c->pin);
     free(c->blocks);
     free(c->packed);
     free(c->index);
@@ -188,7 +237,7 @@ static struct content *trim(void)
         drop_unused();
     for (struct content **link = &contents, *c; (c = *link); link = &c->next) {
         drop_files(c, expired);
-        if (!c->users && c->unused_since_ns < expired) {
+        if (!c->users && c->unused_since_ns < expired && c != being_pinned) {
             *link = c->next;
             return c;
         }
@@ -394,7 +443,7 @@ static struct content *use(const char *hash, struct content *fresh)
         fresh->serial = ++serial;
         fresh->next = contents;
         c = contents = fresh;
-        os_cond_signal(&in_use);
+        os_cond_broadcast(&in_use);
     }
     if (c)
         c->users++;
@@ -402,31 +451,29 @@ static struct content *use(const char *hash, struct content *fresh)
     return c;
 }
 
-static err_t check_access(const char *hash, bool by_user)
+static err_t find_or_read(const char *hash, struct content **content_out)
 {
-    char path[IMAGE_PATH_MAX];
-    struct stat status;
-    int error = image_is_hash(hash) ? image_store_check() : ENOENT;
-    image_path(hash, path);
-    if (error || lstat(path, &status) != 0)
-        return error_of(error ? error : errno);
-    return !by_user || status.st_mode & S_IROTH ? E_OK : E_ACCESS;
-}
-
-err_t content_open(const char *hash, bool by_user, struct content **content_out)
-{
-    err_t err = check_access(hash, by_user);
-    if (err || (*content_out = use(hash, NULL)))
-        return err;
+    if ((*content_out = use(hash, NULL)))
+        return E_OK;
     struct content *fresh = calloc(1, sizeof *fresh);
     if (!fresh)
         return E_NO_MEMORY;
     strcpy(fresh->hash, hash);
-    fresh->fd = -1;
-    err = content_read(fresh);
+    fresh->fd = fresh->pin = -1;
+    err_t err = content_read(fresh);
     if (err || (*content_out = use(hash, fresh)) != fresh)
         content_free(fresh);
     return err;
+}
+
+err_t content_open(const char *hash, bool by_user, struct content **content_out)
+{
+    int error = image_check(hash, by_user);
+    err_t err = error ? error_of(error) : find_or_read(hash, content_out);
+    if (err || !update_pin(*content_out, true) || !(error = image_check(hash, by_user)))
+        return err;
+    content_close(*content_out); /* a sweep came before the pin */
+    return error_of(error);
 }
 
 void content_close(struct content *c)
@@ -439,7 +486,7 @@ void content_close(struct content *c)
 
 err_t content_start(void)
 {
-    static struct os_thread *trimmer;
+    static struct os_thread *trimmer, *pinner;
     if (trimmer)
         return E_OK;
     content_node_bytes = machine().usable_bytes;
@@ -448,5 +495,7 @@ err_t content_start(void)
     err_t err = files_budget
                     ? E_OK
                     : os_create(os_budget(), OBJECT_BUDGET, limit, 1, BUDGET_BY_USE | BUDGET_PROGRAMS, &files_budget);
+    if (!err && !pinner)
+        err = os_thread_create(pin_thread, NULL, 0, PRIORITY_NORMAL, &pinner);
     return err ? err : os_thread_create(trim_thread, NULL, 0, PRIORITY_NORMAL, &trimmer);
 }

@@ -18,6 +18,9 @@ struct content {
     struct os_mutex reading; /* guards `fd` and `packed` */
     int fd;
     uint8_t *packed;
+    struct os_mutex pinning; /* guards the next two */
+    int pin;                 /* of image_pin, or -1 */
+    uint64_t pinned_ns;      /* the last attempt to take or renew it */
     struct os_mutex loading; /* one file at a time, so that none is loaded twice */
     struct block **blocks;
     struct loaded_file *files;

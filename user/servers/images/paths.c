@@ -2,6 +2,7 @@
  * libc many calls. It answers E_SYMLINK where that would lead to another server. */
 #include "server.h"
 
+#include <abi/roles.h>
 #include <string.h>
 
 #define LINKS_MAX 8u /* libc follows longer chains */
@@ -120,7 +121,10 @@ static err_t serve_mkdir(struct request *r, const struct names_mkdir_in *in, str
     err_t err = find_place(r, in->path, &p);
     if (err || p.entry)
         return err ? err : E_EXISTS;
-    return entry_create(layer_of(r), p.directory, p.name, FILE_DIRECTORY, in->mode, &p.entry);
+    err = entry_create(layer_of(r), p.directory, p.name, FILE_DIRECTORY, in->mode, &p.entry);
+    if (!err && user_is_account(layer_of(r)->user)) /* programs of the user role take themselves for root */
+        p.entry->attributes.user = p.entry->attributes.group = layer_of(r)->user;
+    return err;
 }
 
 static err_t serve_symlink(struct request *r, const struct names_symlink_in *in, struct names_symlink_out *out)

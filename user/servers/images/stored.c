@@ -194,8 +194,8 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
 {
     char path[STORED_PATH_BYTES];
     const struct file_attributes *a = &e->attributes;
-    const uint32_t owner = l->user == OWNER_ADMIN ? CHANGE_USER : 0; /* nobody else may give a file away */
-    const struct file_change_in all = {CHANGE_MODE | owner | CHANGE_GROUP | CHANGE_ACCESSED | CHANGE_MODIFIED,
+    const uint32_t owner = l->user == OWNER_ADMIN ? CHANGE_USER | CHANGE_GROUP : 0; /* others' copies are theirs */
+    const struct file_change_in all = {CHANGE_MODE | owner | CHANGE_ACCESSED | CHANGE_MODIFIED,
                                        a->mode,
                                        a->user,
                                        a->group,

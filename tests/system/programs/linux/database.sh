@@ -6,7 +6,7 @@ export PGDATA=/data/database
 [ $# = 0 ] || exec psql -h db -U nobody -d postgres -XAt -v ON_ERROR_STOP=1 "$@"
 if [ ! -d $PGDATA ]; then # the name appears only when the database is complete
     rm -rf $PGDATA.new
-    initdb --no-locale --no-sync --auth=trust --wal-segsize=1 /tmp/database
+    initdb -U nobody --no-locale --no-sync --auth=trust --wal-segsize=1 /tmp/database
     echo 'host all all 0.0.0.0/0 trust' >> /tmp/database/pg_hba.conf
     rm -r /tmp/database/base/{1,4}/[0-9]* # the templates are not needed
     cp -a /tmp/database $PGDATA.new

@@ -76,11 +76,12 @@ static bool leave_image(void)
 static char **choose_image(const struct sched_spec *spec, char **words)
 {
     static char image[IMAGE_HASH_CHARS + sizeof(image_hash)], *default_command[2];
+    static handle_t hold; /* until this process ends: ranks may start much later */
     const char *name = sched_item_next(spec, SCHED_IMAGE, NULL);
     const bool is_none = name && strcmp(name, IMAGE_NONE) == 0;
     if (is_none && shoal_root() && !leave_image())
         return fail("cannot leave the image: %s", strerror(errno)), NULL;
-    if (name && !is_none && control_image_resolve(control(), name, image))
+    if (name && !is_none && control_image_hold(control(), name, image, &hold))
         return fail("%s", control()->error), NULL;
     if (name ? !is_none : image_current(image))
         strlcat(image, name ? name : "", sizeof image);

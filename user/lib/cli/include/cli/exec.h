@@ -9,3 +9,6 @@ void exec_command(char *const *words);
 /* Blocks. Whether the file is a Linux program whose loader does not exist, for which exec gives only ENOENT. */
 bool exec_lacks_loader(const char *path);
 #define EXEC_NO_LOADER "its loader was not found; a dynamic Linux program needs an image (--image NAME)"
+
+/* Sets the variables of UCX, which carries the messages of Debian's MPICH, unless they are set. False: no memory. */
+bool exec_set_mpi_defaults(void);

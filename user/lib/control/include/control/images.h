@@ -13,12 +13,12 @@ struct control_image {
 
 typedef void control_image_visit(const struct control_image *image, void *context);
 
-/* E_NOT_FOUND: no such image. */
-err_t control_image_resolve(struct control *c, const char *name, image_hash hash_out);
+/* See image_hold. E_NOT_FOUND: no such image. */
+err_t control_image_hold(struct control *c, const char *name, image_hash hash_out, handle_t *hold_out);
 /* In the order of their names. */
 err_t control_images_each(struct control *c, control_image_visit *visit, void *context);
 err_t control_images_write(struct control *c, struct json *j);
-/* Removes the name. The content goes too, unless it has another name or a job may need it. */
+/* Removes the name. The content goes too, unless it has another name, is in use, or a job may need it. */
 err_t control_image_remove(struct control *c, const char *name);
-/* Deletes the content that has no name and that no job may need, also for a retry. */
+/* Deletes the content that has no name, is not in use, and that no job may need, also for a retry. */
 err_t control_images_sweep(struct control *c);

@@ -21,6 +21,10 @@ char **image_command(const char *hash, enum image_start start, const struct sche
 /* The same for a task of a submitted job, or for its health check. */
 char **image_task_command(const struct sched_spec *spec, bool is_check, char *const *words);
 
+/* Blocks. As image_resolve, and the image then stays in the store until the handle is closed, even if its name is
+ * replaced or removed. The handle is HANDLE_NONE if this node cannot mount the image. */
+int image_hold(const char *name, image_hash hash_out, handle_t *hold_out);
+
 /* Blocks. False: this process is in no image. */
 bool image_current(image_hash hash_out);
 
