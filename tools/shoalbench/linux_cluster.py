@@ -4,7 +4,7 @@ import json
 import socket
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from shoalcluster.direct import GROUP
@@ -56,6 +56,14 @@ class Guest:
         self.control.close()
 
 
+def etcd_leader(run: Callable[[int, str], str]) -> int:
+    for node in NODES * 20:
+        status = json.loads(run(node, "busybox wget -qO- --post-data {} http://127.0.0.1:2379/v3/maintenance/status"))
+        if status.get("leader") == status["header"]["member_id"]:
+            return node
+    raise RuntimeError("etcd has no leader")
+
+
 class LinuxCluster:
     def __init__(self, guests: dict[int, Guest]) -> None:
         self.guests = guests
@@ -68,11 +76,7 @@ class LinuxCluster:
         return [guest.process.pid for guest in self.guests.values()]
 
     def leader(self) -> int:
-        for node in NODES * 20:
-            status = json.loads(self.run(node, "wget -qO- --post-data {} http://127.0.0.1:2379/v3/maintenance/status"))
-            if status.get("leader") == status["header"]["member_id"]:
-                return node
-        raise RuntimeError("etcd has no leader")
+        return etcd_leader(self.run)
 
     def run_across_power_cut(self, node: int, command: str, victim: int) -> str:
         self.guests[node].start(command)

@@ -122,13 +122,14 @@ def allow_login(root: Path, user: str, public_key: str) -> None:
     (root / "etc/passwd").write_text(f"{user}:x:0:0::/root:/bin/sh\n")
 
 
-def build() -> tuple[Path, Path]:
-    """The kernel and the initramfs of a cluster with etcd and ssh."""
+def etcd_root() -> Path:
+    """The root folder of a cluster with etcd and ssh."""
     root = new_root("etcd", (SOURCES / "init").read_text(), MODULES)
     add_programs(base(), root, ["etcd", "dropbear", "dbclient"])
-    shutil.copy(SOURCES / "on", root / "bin")
+    for script in ("on", "start-etcd"):
+        shutil.copy(SOURCES / script, root / "bin")
     subprocess.run(["clang", "-O2", "-Wall", "-static", "-s", f"-I{SHARED_SOURCES}", "-o", root / "bin/bench",
                     SHARED_SOURCES / "stream.c", *SOURCES.glob("*.c")], check=True)
     printed = output_with_libraries(base(), program(base(), "dropbearkey"), "-t", "ed25519", "-f", root / "root/key")
     allow_login(root, "root", re.findall(r"^ssh-.*", printed, re.M)[0])
-    return kernel(), pack(root)
+    return root

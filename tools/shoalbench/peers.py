@@ -1,4 +1,6 @@
-"""make bench-peers: runs the same commands on Shoal and on Linux with etcd and ssh, alternately, and compares the medians."""
+"""make bench-peers: runs the same commands on Shoal and on Linux with etcd and ssh, alternately, and compares the medians.
+
+The same etcd and its client also run on Shoal, as Linux programs."""
 import argparse
 import contextlib
 import os
@@ -11,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from shoalcluster import paths
+from shoalcluster import paths, qemu
 from shoalcluster.client import Cluster
 
 from . import fleet, linux_cluster, linux_image
@@ -29,15 +31,18 @@ class Measure(NamedTuple):
     target: float = 1  # how many times better than Linux
 
 
+KEY_MEASURES = [
+    *(Measure(f"{name}, 1 client", f"bench {name} {{ms}}ms 1", "p50_us") for name in ("put", "get", "lock")),
+    *(Measure(f"{name}, 32 clients", f"bench {name} {{ms}}ms 32", "per_s", 20 if name == "get" else 1)
+      for name in ("put", "get", "lock")),
+]
 MEASURES = [
     Measure("UDP round trip", "bench udp 500 1 {other}", "p50_us"),
     Measure("TCP round trip", "bench tcp 500 1 {other}", "p50_us"),
     Measure("TCP bulk", "bench tcp-bulk {mib} 1 {other}", "mbit_s", 1.5),
     Measure("Pipe to another node", "bench source {mib} 64 | on {other} bench drain 64", "mb_s", 2),
     Measure("Remote spawn", "bench spawn 11 1 {other}", "p50_us"),
-    *(Measure(f"{name}, 1 client", f"bench {name} {{ms}}ms 1", "p50_us") for name in ("put", "get", "lock")),
-    *(Measure(f"{name}, 32 clients", f"bench {name} {{ms}}ms 32", "per_s", 20 if name == "get" else 1)
-      for name in ("put", "get", "lock")),
+    *KEY_MEASURES,
 ]
 FAILOVER = Measure("Leader power cut to next put", "bench gap 60000 900", "longest_us")
 Results = dict[Measure, list[float]]
@@ -63,6 +68,23 @@ class ShoalCluster:
         return str(client.until(r"^\{"))
 
 
+class EtcdOnShoal(ShoalCluster):
+    """Commands run in the image `etcd`."""
+    PREFIX = "image run etcd /bin/"
+
+    def run(self, node: int, command: str) -> str:
+        return super().run(node, self.PREFIX + command)
+
+    def leader(self) -> int:
+        return linux_cluster.etcd_leader(self.run)
+
+    def run_across_power_cut(self, node: int, command: str, victim: int) -> str:
+        return super().run_across_power_cut(node, self.PREFIX + command, victim)
+
+    def is_healthy(self, node: int) -> bool:
+        return "true" in self.cluster.exec(node, f"{self.PREFIX}busybox wget -qO- http://127.0.0.1:2379/health").text
+
+
 Side = ShoalCluster | linux_cluster.LinuxCluster
 
 
@@ -73,6 +95,21 @@ def shoal_running(**settings: object) -> Iterator[ShoalCluster]:
         for node in fleet.NODES:
             cluster.expect(node, "serving", cluster.type(node, "bench serve\r"))
         yield ShoalCluster(cluster)
+
+
+@contextlib.contextmanager
+def etcd_on_shoal(root: Path) -> Iterator[EtcdOnShoal]:
+    """Each member keeps its log in /data, which is the only durable file system."""
+    subnet = qemu.address_of(1).rpartition(".")[0]
+    with fleet.Fleet("etcd", nodes=3, **fleet.MACHINE, direct=True) as cluster:
+        etcd = EtcdOnShoal(cluster)
+        fleet.wait_members(cluster)
+        subprocess.run([Path(paths.TOP, "tools/cluster"), "--dir", cluster.folder, "image", "add", "etcd", root],
+                       stdout=sys.stderr, check=True)
+        for node in fleet.NODES:
+            cluster.type(node, f"{etcd.PREFIX}start-etcd {node} {subnet} /data/etcd{node} >/tmp/etcd.log 2>&1\r")
+        cluster.wait_until(lambda: all(map(etcd.is_healthy, fleet.NODES)), "etcd's members are healthy", pause_s=2)
+        yield etcd
 
 
 def cpu_us(side: Side) -> float:
@@ -91,8 +128,8 @@ def measure_once(side: Side, measure: Measure, milliseconds: int, mebibytes: int
     raise RuntimeError(f"{measure.name}: operations failed or the leader changed, {TRIES} times")
 
 
-def measure_side(side: Side, options: argparse.Namespace, results: Results) -> None:
-    for measure in MEASURES:
+def measure_side(side: Side, measures: list[Measure], options: argparse.Namespace, results: Results) -> None:
+    for measure in measures:
         measure_once(side, measure, options.ms // 4, 1)  # warms up
         row = measure_once(side, measure, options.ms, options.mib)
         fleet.log(f"{type(side).__name__}: {measure.name}: {row}")
@@ -104,8 +141,8 @@ def measure_side(side: Side, options: argparse.Namespace, results: Results) -> N
     results[FAILOVER].append(fleet.json_lines(printed)[-1][FAILOVER.key])
 
 
-def table(ours: Results, theirs: Results) -> str:
-    text = "| Measure | Unit | Shoal | Linux | Times better |\n|---|---|--:|--:|--:|\n"
+def table(ours: Results, theirs: Results, hosted: Results) -> str:
+    text = "| Measure | Unit | Shoal | Linux | Times better | etcd on Shoal |\n|---|---|--:|--:|--:|--:|\n"
     for measure in ours:
         shoal, linux = statistics.median(ours[measure]), statistics.median(theirs[measure])
         ratio = linux / shoal if measure.key.endswith("_us") else shoal / linux
@@ -113,7 +150,8 @@ def table(ours: Results, theirs: Results) -> str:
             fleet.log(f"{measure.name}: {ratio:.2f} times better, below the target of {measure.target:g}")
         digits = 1 if measure.key == "mb_s" else 0
         text += f"| {measure.name} | {UNITS[measure.key]} | {shoal:,.{digits}f} | {linux:,.{digits}f} "
-        text += f"| {ratio:.{2 if ratio < 2 else 1}f} |\n"
+        text += f"| {ratio:.{2 if ratio < 2 else 1}f} "
+        text += f"| {statistics.median(hosted[measure]):,.0f} |\n" if measure in hosted else "| |\n"
     return text
 
 
@@ -131,16 +169,21 @@ def main() -> None:
     parser.add_argument("--mib", type=int, default=32, help="size of each transfer")
     parser.add_argument("--print-only", action="store_true", help=f"leave {MANUAL.name} unchanged")
     options = parser.parse_args()
-    image = linux_image.build()
+    root = linux_image.etcd_root()
+    image = linux_image.kernel(), linux_image.pack(root)
     host = describe_host(image[0])
     ours: Results = defaultdict(list)
     theirs: Results = defaultdict(list)
+    hosted: Results = defaultdict(list)
     for _ in range(options.rounds):
         with shoal_running(**fleet.MACHINE, direct=True) as shoal:
-            measure_side(shoal, options, ours)
+            measure_side(shoal, MEASURES, options, ours)
         with linux_cluster.running(image) as linux:
-            measure_side(linux, options, theirs)
-    text = f"{host}\nMedians with `--rounds {options.rounds} --ms {options.ms} --mib {options.mib}`.\n\n{table(ours, theirs)}"
+            measure_side(linux, MEASURES, options, theirs)
+        with etcd_on_shoal(root) as etcd:
+            measure_side(etcd, KEY_MEASURES, options, hosted)
+    text = f"{host}\nMedians with `--rounds {options.rounds} --ms {options.ms} --mib {options.mib}`.\n\n"
+    text += table(ours, theirs, hosted)
     print(text)
     if not options.print_only:
         before, after = MANUAL.read_text().split(MARKER)[::2]
