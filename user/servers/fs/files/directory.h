@@ -1,5 +1,6 @@
 /* Directories. Entries are ordered by the hash of their name. A full register splits into shards by the next three
- * bits of the hash, so a directory is a trie whose root is its inode. */
+ * bits of the hash, so a directory is a trie whose root is its inode.
+ * All but directory_set and directory_remove block. */
 #pragma once
 
 #include "files/view.h"
@@ -31,7 +32,7 @@ err_t directory_require_empty(struct view *view, struct inode *directory);
 /* Adds or replaces the entry, and returns the link that the inode must get. */
 struct link directory_set(struct view *view, const struct slot *slot, uint64_t inode, uint32_t kind);
 void directory_remove(struct view *view, const struct slot *slot);
-/* Blocks. 2 plus the subdirectories; 1, which means not counted, if that would take more than one round trip. */
+/* 2 plus the subdirectories; 1, which means not counted, if that would take more than one round trip. */
 uint32_t directory_count_links(struct fs *fs, const struct inode *directory);
 /* Appends entries in the format of file.readdir, from `position` on; none at the end. */
 err_t directory_list(struct fs *fs, uint64_t directory, bool with_inodes, uint64_t *position, struct array *entries);

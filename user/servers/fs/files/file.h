@@ -1,5 +1,6 @@
 /* An inode that is open on this node, with its uncommitted writes and its locks. All openers on a node share it.
- * Except where noted, the caller holds file->mutex. */
+ * Except where noted, the caller holds file->mutex, and keeps it while a function blocks. All block but file_find,
+ * file_put, file_adopt, file_size, blocks_get and locks_lost. */
 #pragma once
 
 #include "files/tree.h"

@@ -1,4 +1,4 @@
-/* Inodes and directory shards, which share one format. */
+/* Inodes and directory shards, which share one format. inode_read, inode_swap and inode_create block. */
 #pragma once
 
 #include "files/record.h"

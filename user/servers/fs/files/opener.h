@@ -1,4 +1,7 @@
-/* An open file description: the operations of file.msg. `offset` may be FILE_OFFSET_OWN. */
+/* An open file description: the operations of file.msg. `offset` may be FILE_OFFSET_OWN.
+ *   - All functions block. Each takes the file's mutex itself, except while a flock waits in its queue.
+ *   - A write is buffered, and its commit may fail later. Each opener learns of that from its next write, and from its
+ *     next sync or close even if a write has reported it. */
 #pragma once
 
 #include "files/file.h"

@@ -1,4 +1,5 @@
-/* Operations on names. Paths are relative to /data. A symbolic link among a path's directories gives E_SYMLINK. */
+/* Operations on names. Paths are relative to /data. A symbolic link among a path's directories gives E_SYMLINK.
+ * All functions block. */
 #pragma once
 
 #include "files/view.h"

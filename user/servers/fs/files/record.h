@@ -1,4 +1,5 @@
-/* What registers hold, and atomic changes to several of them. */
+/* What registers hold, and atomic changes to several of them; record.c has the protocol. All but record_type and
+ * transaction_drop_spare block. */
 #pragma once
 
 #include "quorum/register.h"

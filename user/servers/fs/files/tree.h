@@ -1,4 +1,4 @@
-/* A file's manifest: a copy-on-write radix tree of chunk ids, rooted in the inode. */
+/* A file's manifest: a copy-on-write radix tree of chunk ids, rooted in the inode. All functions block. */
 #pragma once
 
 #include "files/inode.h"

@@ -1,5 +1,6 @@
 /* An optimistic attempt at a name-space operation. It works on cached inodes and has them all validated in one round
- * trip, so the depth of a path adds no latency. If one was stale, the operation runs again without the cache. */
+ * trip, so the depth of a path adds no latency. If one was stale, the operation runs again without the cache.
+ * The functions that return an err_t block. */
 #pragma once
 
 #include "files/inode.h"

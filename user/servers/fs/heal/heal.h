@@ -1,10 +1,10 @@
-/* Background work: ring management, repair, scrubbing and garbage collection. */
+/* Background work: ring management, repair, scrubbing and garbage collection.
+ * The tasks, find_open_inodes, reaper_flush, reaper_throttle and the functions that return an err_t block. */
 #pragma once
 
 #include "files/inode.h"
 
-/* ---- reaper.c: deletes what this server knows to be garbage. The queue is in memory; collect.c is the backstop. ----
- */
+/* ---- reaper.c: deletes what this server knows to be garbage ---- */
 
 enum garbage_kind {
     GARBAGE_CHUNKS,      /* detail: how many levels of the manifest below the chunk go with it */

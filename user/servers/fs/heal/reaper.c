@@ -1,4 +1,8 @@
-/* Deletes superseded chunks and unlinked inodes in batches, after the call that made them garbage has returned. */
+/* Deletes superseded chunks and unlinked inodes in batches, after the call that made them garbage has returned.
+ *   - The queue is in memory and bounded. What it drops or a crash loses is found by collect.c.
+ *   - An inode is deleted before its chunks, so no inode names a chunk that is gone.
+ *   - An inode without links stays while a reachable node has it open, and is checked again later.
+ *   - A transaction's record is deleted only after its intents have been replaced. */
 #include "heal/heal.h"
 #include "quorum/chunk.h"
 

@@ -1,4 +1,5 @@
-/* Immutable, checksummed chunks. A chunk is a buffer that starts with a struct chunk_header. */
+/* Immutable, checksummed chunks. A chunk is a buffer that starts with a struct chunk_header.
+ * uploads_add, chunks_delete and the functions that return an err_t block. */
 #pragma once
 
 #include "fs.h"

@@ -2,7 +2,9 @@
  *
  * A change is proposed only in an epoch in which the lease was confirmed. A successor starts a new epoch first, so
  * every replica that it has used rejects the old holder. A change to a value that another node wrote also needs a
- * confirmation of its own, which covers successors that start no epoch. */
+ * confirmation of its own, which covers successors that start no epoch.
+ *
+ * All but lease_is_confirmed block. */
 #pragma once
 
 #include "fs.h"

@@ -1,5 +1,6 @@
 /* Linearizable compare-and-swap registers. An empty payload means that the register does not exist. All functions fail
- * with E_IO if there is no quorum; a failed change may still take effect. */
+ * with E_IO if there is no quorum; a failed change may still take effect. Those from register_read on block, except
+ * register_new_ballot. */
 #pragma once
 
 #include "fs.h"

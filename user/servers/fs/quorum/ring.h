@@ -1,4 +1,5 @@
-/* The ring: which stores hold an object in one epoch. Raft orders the epochs. */
+/* The ring: which stores hold an object in one epoch. Raft orders the epochs.
+ * Only ring_refresh and ring_publish block. */
 #pragma once
 
 #include "host.h"

@@ -1,4 +1,8 @@
-/* Calls to one file server, and to all replicas of an object. */
+/* Calls to one file server, and to all replicas of an object. Only rpc_broadcast, fanout_outlast_rollback and the
+ * functions with `wait` in their names block.
+ *   - A request is sent once. After a time-out or E_UNREACHABLE it may still have been served.
+ *   - A reply is matched by the call's id. One that comes after rpc_cancel or rpc_end is dropped.
+ *   - A replica that rejects an epoch exchanges rings with the caller, so both end up with the newer one. */
 #pragma once
 
 #include "quorum/ring.h"

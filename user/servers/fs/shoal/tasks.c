@@ -1,4 +1,7 @@
-/* Threads, memory, time and entropy for the file server and for SQLite. */
+/* Threads, memory, time and entropy for the file server and for SQLite.
+ *   - A task is a thread. It holds `lock` whenever it runs, and releases it only inside UNLOCKED().
+ *   - A waiter reads the event's sequence under the lock and sleeps only if that is unchanged, so no wake-up is lost.
+ *   - Allocation does not fail: without memory the server ends, and the supervisor restarts it. */
 #include "shoal/server.h"
 
 #include <base/format.h>

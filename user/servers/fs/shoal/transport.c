@@ -1,4 +1,8 @@
-/* Connections to the other file servers, made on demand. Each has a receiving and a sending task. */
+/* Connections to the other file servers, made on demand. Each has a receiving and a sending task.
+ *   - host_send never blocks. If the connection is closed or its queue is full, all calls to that node fail.
+ *   - Nothing is sent again on a new connection; the callers retry.
+ *   - Any task may close a connection. Only its receiving task frees it, after the sending task has ended.
+ *   - A connection ends when its peer is down or has rebooted, or the cluster key has changed. */
 #include "shoal/channel.h"
 #include "store/replica.h"
 
