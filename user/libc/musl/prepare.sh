@@ -19,6 +19,16 @@ rename() {
     sed -i "s/\\b$2\\b/$3/g" "$1"
 }
 
+# rewrite SCRIPT FILE...: a sed script, which must change each file.
+rewrite() {
+    local file
+    for file in "${@:2}"; do
+        sed "$1" "$file" >"$file.new"
+        ! cmp -s "$file" "$file.new" || { echo "$file is not changed by: $1" >&2; exit 1; }
+        mv "$file.new" "$file"
+    done
+}
+
 take_internals() {
     local header
     take string/strsep.c # newlib's drops an empty last field
@@ -33,9 +43,9 @@ take_mathematics() {
     take_folders math complex
     cp -p "$musl"/src/math/x86_64/{fabs,fmodl,llrint,lrint,rem,rintl,sqrt}*.c math
     delete_lines internal/libm.h __signgam # newlib's is per thread
-    sed -i 's/__signgam/signgam/' math/lgamma*.c
-    sed -i '/^[a-z ]* acosh[fl]\?(/{n;s/{/{ if (x < 1) return (x - x) \/ 0;/}' math/acosh*.c # some gave a number
-    sed -i 's/return creal.*/return __real__ z;/; s/return cimag.*/return __imag__ z;/' complex/c{real,imag}*.c # macros in musl
+    rewrite 's/__signgam/signgam/' math/lgamma{,f,l}.c
+    rewrite '/^[a-z ]* acosh[fl]\?(/{n;s/{/{ if (x < 1) return (x - x) \/ 0;/}' math/acosh*.c # some gave a number
+    rewrite 's/return creal.*/return __real__ z;/; s/return cimag.*/return __imag__ z;/' complex/c{real,imag}*.c # macros in musl
     rm math/{signgam,__fpclassify*,__signbit*,sqrt_data}.c # newlib's header defines these; the processor has square roots
 }
 
@@ -59,7 +69,7 @@ take_streams() {
 
     replace stdio/__toread.c 'f->mode |= f->mode-1;' 'f->mode |= f->mode-1; if (f->flags & F_FRESH) __stream_choose_buffer(f);'
     replace stdio/__towrite.c 'f->mode |= f->mode-1;' 'f->mode |= f->mode-1; if (f->flags & F_FRESH) __stream_choose_buffer(f);'
-    sed -i '/<stdio_impl.h>/d' stdio/__toread.c
+    rewrite '/<stdio_impl.h>/d' stdio/__toread.c
     delete_lines stdio/__toread.c '__stdio_exit_needed'
     delete_lines stdio/__towrite.c '__stdio_exit_needed'
     # A write that follows a read goes where the read ended, as with glibc.
@@ -151,7 +161,7 @@ take_time() {
     rename time/strftime.c strftime __musl_plain_strftime
     delete_lines time/strftime.c 'weak_alias'
     delete_lines time/__tz.c 'weak_alias(__tzname'
-    sed -i 's/^weak_alias(__\(timezone\|daylight\)/weak_alias(_\1/' time/__tz.c
+    rewrite 's/^weak_alias(__\(timezone\|daylight\)/weak_alias(_\1/' time/__tz.c
     rename time/__tz.c __secs_to_zone __musl_secs_to_zone
     rename time/__tz.c __tm_to_tzname __musl_tm_to_tzname
     rename time/__tz.c index type_index
@@ -170,7 +180,8 @@ take_text() {
     take ctype/{'isw*',towctrans,wcswidth,wctrans,wcwidth}.c 'ctype/*.h'
     # newlib's isblank and isdigit index a table of bytes.
     replace ctype/iswblank.c 'isblank(wc)' "wc == ' ' || wc == 9"
-    sed -i 's/\bisdigit(/iswdigit(/g; 1i #include <wctype.h>' stdio/vfw{printf,scanf}.c
+    rewrite 's/\bisdigit(/iswdigit(/g' stdio/vfwprintf.c
+    sed -i '1i #include <wctype.h>' stdio/vfw{printf,scanf}.c
     take misc/{basename,dirname,getopt,getopt_long,nftw}.c legacy/{euidaccess,ftw,getpass}.c dirent/versionsort.c
     delete_lines misc/basename.c weak_alias
     delete_lines misc/getopt.c weak_alias
