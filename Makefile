@@ -18,7 +18,7 @@ help:
 	@echo 'make ports      build third-party programs with the SDK  (PORTS=)'
 	@echo 'make dist       a release tarball; make install PREFIX=DIR installs the same files'
 	@echo 'make test       set up and run the tests  (parts: test-host test-sim test-guest test-system)'
-	@echo '                also: test-quick test-long test-upgrade test-machines'
+	@echo '                also: test-quick test-long test-upgrade test-machines test-bare'
 	@echo 'make check      format, lint, types, static analysis, ABI and manual; make format fixes what it can'
 	@echo 'make sim        more simulator seeds  (SEEDS= SEED=); also: sim-link sim-fs explore'
 	@echo 'make mutants    check that the simulator finds each mutant  (ONLY=); also: mutants-link mutants-fs'

@@ -43,6 +43,13 @@ QUICK_TESTS = $(foreach area,base cli raft seal servers tables,$(HOST_PROGRAMS_$
 # Python tests marked `long`, and the entries that parts add to LONG_TESTS.
 LONG_FILES = $(shell grep -rl --include='test_*.py' 'mark\.long' tests)
 
+# make test-bare [DEBIAN=12]: what CI does, with the last commit, on a Debian that has only git and make. Needs root.
+DEBIAN ?= 13
+.PHONY: test-bare
+test-bare: setup-images-debian
+	@rm -rf --one-file-system $(BUILD)/debian-$(DEBIAN)
+	@tools/check/bare.sh $(DEBIAN) $(BUILD)/debian-$(DEBIAN) HEAD .ci/run
+
 .PHONY: test-quick test-long
 test-quick: setup-test
 	@tools/build/build.sh $(MAKE) build $(call test_programs,$(QUICK_TESTS))
