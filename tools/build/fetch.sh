@@ -1,6 +1,7 @@
 #!/bin/bash
 # Unpacks a source package of the distribution, its patches applied, into build/third_party/NAME/src.
 # Usage: fetch.sh NAME   (a source package, or an alias from package_of)
+#        fetch.sh NAME SUITE PACKAGE...   unpacks binary packages of another release into build/third_party/NAME/root
 #
 # apt fetches and checks the signatures; it runs with lists and cache of its own under build/third_party/apt, made from the
 # machine's own package sources with source packages switched on, so that nothing of the machine's is changed and no root is
@@ -13,8 +14,9 @@ shopt -s extglob
 name=${1:?usage: fetch.sh NAME}
 third=build/third_party
 apt=$PWD/$third/apt
+binaries=("${@:3}")
 codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
-suite=$codename
+suite=${2:-$codename}
 
 # The distribution's name for each package.
 package_of() {
@@ -68,7 +70,7 @@ apt_get() { apt_tool apt-get "$@"; }
 
 prepare_apt() {
     mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial"
-    source_entries | sed "s/ $codename\([- ]\)/ $suite\1/" | sort -u >"$apt/sources.list.new"
+    source_entries | sed "s/ $codename\([- ]\)/ $suite\1/; ${binaries:+s/^deb-src/deb/}" | sort -u >"$apt/sources.list.new"
     if [ ! -s "$apt/sources.list.new" ]; then
         echo "fetch: no package sources for this release were found under /etc/apt" >&2
         return 1
@@ -136,8 +138,19 @@ unpack() {
     touch "$third/$name/src.stamp"
 }
 
+unpack_binaries() {
+    local package work=$third/$name.new
+    rm -rf "$work"
+    mkdir -p "$work/root"
+    (cd "$work" && apt_get download "${binaries[@]/%//$suite}") || return 1
+    for package in "$work"/*.deb; do
+        dpkg-deb --extract "$package" "$work/root" && rm "$package" || return 1
+    done
+    mv -T "$work" "$third/$name"
+}
+
 main() {
-    local package
+    local package action=unpack
     package=$(package_of "$name")
     mkdir -p "$third"
     exec 9>"$third/fetch.lock"
@@ -147,8 +160,15 @@ main() {
         suite=trixie
         apt+=-$suite
     fi
-    echo "fetch: $name (source package $package)"
-    { prepare_apt && unpack "$package"; } 3>&2 >"$third/$name.log" 2>&1 || {
+    if [ -n "${binaries-}" ]; then
+        [ ! -e "$third/$name/root" ] || return 0
+        action=unpack_binaries
+        apt+=-$suite-binaries
+        echo "fetch: $name (${binaries[*]} of $suite)"
+    else
+        echo "fetch: $name (source package $package)"
+    fi
+    { prepare_apt && "$action" "$package"; } 3>&2 >"$third/$name.log" 2>&1 || {
         tail -n 20 "$third/$name.log" >&2
         echo "fetch: $name could not be fetched; the whole output is in $third/$name.log" >&2
         return 1

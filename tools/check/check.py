@@ -9,6 +9,7 @@ import concurrent.futures
 import difflib
 import hashlib
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -46,11 +47,24 @@ def include_flags(top):
     return [f"-I{folder}" for folder in folders if folder.endswith("/include")] + ["-Ibuild/gen"]
 
 
+def formatter() -> list[str]:
+    """Versions of clang-format disagree, so every machine uses Debian 12's. Elsewhere it is fetched on first use."""
+    if installed := shutil.which("clang-format-14"):
+        return [installed]
+    repository = os.path.dirname(os.path.dirname(TOOLS))
+    if subprocess.run(["tools/build/fetch.sh", "clang-format", "bookworm", "clang-format-14", "libclang-cpp14", "libllvm14"],
+                      cwd=repository, check=False).returncode:
+        sys.exit("check format: clang-format 14 is not available")
+    lib = os.path.join(repository, "build/third_party/clang-format/root/usr/lib")
+    return ["env", f"LD_LIBRARY_PATH={lib}/llvm-14/lib:{lib}/x86_64-linux-gnu", f"{lib}/llvm-14/bin/clang-format"]
+
+
 def check_format(top):
-    done = subprocess.run(["clang-format", "--dry-run", "-Werror", "-ferror-limit=1", "--style=file",
+    done = subprocess.run([*formatter(), "--dry-run", "-Werror", "-ferror-limit=1", "--style=file",
                            *sources(top, ".c", ".h")], cwd=top, capture_output=True, text=True, check=False)
     lines = [line for line in done.stderr.splitlines() if "code should be clang-formatted" in line]
-    return [f"{line.split(': ')[0]}: not formatted; tools/check/check.py --write formats it" for line in lines]
+    return [f"{line.split(': ')[0]}: not formatted; tools/check/check.py --write formats it" for line in lines] or (
+        [done.stderr] if done.returncode else [])
 
 
 def check_includes(top):
@@ -121,7 +135,7 @@ PARTS = {"format": check_format, "includes": check_includes, "static": check_sta
 
 
 def write(top):
-    subprocess.run(["clang-format", "-i", "--style=file", *sources(top, ".c", ".h")], cwd=top, check=True)
+    subprocess.run([*formatter(), "-i", "--style=file", *sources(top, ".c", ".h")], cwd=top, check=True)
     os.makedirs(os.path.dirname(os.path.join(top, GOLDEN)), exist_ok=True)
     with open(os.path.join(top, GOLDEN), "w") as stream:
         stream.write(current_abi(top))
