@@ -16,7 +16,9 @@ static enum outcome outcome;
 
 static void answer_with_sense(uint8_t format, uint8_t key)
 {
-    uint8_t sense[SCSI_SENSE_BYTES] = {format};
+    static uint8_t sense[SCSI_SENSE_BYTES]; /* as a slot's buffer, it is read after scsi_done has returned */
+    memset(sense, 0, sizeof sense);
+    sense[0] = format;
     sense[(format & ~VALID) >= DESCRIPTOR ? 1 : 2] = key;
     scsi_done(0, &(struct scsi_result){.status = CHECK_CONDITION, .sense = sense});
 }
