@@ -13,6 +13,7 @@ sys.path[:0] = [str(TOP / "tools"), str(TOP / "tools" / "build"), str(TOP / "tes
 
 from shoalcluster import paths  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
+from job_cluster import booted  # noqa: E402
 from limits import HANG_S  # noqa: E402
 
 os.environ["SHOAL_IMAGE_DIR"] = os.path.join(paths.build_folder(), "testing")  # the image with the test programs
@@ -65,3 +66,10 @@ def joined(start):
         cluster.wait_shell(number, HANG_S)
     cluster.wait_quorum((1, 2, 3), HANG_S)
     return cluster
+
+
+@pytest.fixture(scope="module")
+def shared(request):
+    """The same, once for all tests of a file that cause no fault. It runs until the file ends, so those tests come last."""
+    with booted(f"{pathlib.Path(request.fspath).stem}/shared") as shell:
+        yield shell.cluster

@@ -14,6 +14,8 @@ threads=single (the emulator runs the CPUs by turns: much faster where they figh
 time is how many instructions it ran, so that a busy host changes nothing; one CPU only). A program tells how many checks it made by
 a line "N passed, N failed" (cmocka's and test/check.h's own lines are understood too); without one it counts as one test. Output goes to
 build/test/KIND/NAME.log; what a python test prints after "figure: " is shown also when it passed. Limits only detect hangs.
+
+N entries run at a time. An entry with the prefix waiting: is mostly idle, so one of those runs beside the N.
 """
 import argparse
 import collections
@@ -34,6 +36,7 @@ RESULTS = os.path.join(os.environ.get("BUILD", "build"), "test")
 SUM_LINE = re.compile(r"\b(\d+) passed, (\d+) failed\b")
 TAIL_LINES, SUMMARY_TAIL_LINES = 30, 10   # of a failed test's log: where its kind ends, and once more at the very end
 SLOWEST_SHOWN = 10
+WAITING = "waiting:"
 CMOCKA_LINE = re.compile(r"^\[  (PASSED|FAILED)  \] (\d+) test\(s\)", re.M)
 RUN_LINE = re.compile(r"^run \w+$", re.M)
 DURATION_LINE = re.compile(r"[\d.]+s (call|setup|teardown) |=+ slowest |\(\d+ durations ")  # of pytest, between a failure and the end
@@ -237,6 +240,29 @@ def print_skips(rows: list[dict]) -> None:
         print(f"{len(skipped)} SKIPPED: {reason}", *skipped, sep="\n       ")
 
 
+def run_entries(options: argparse.Namespace, folder: str) -> list[Outcome]:
+    """The workers help with the waiting entries once the others have all begun."""
+    busy = collections.deque(entry for entry in options.entries if not entry.startswith(WAITING))
+    waiting = collections.deque(entry.removeprefix(WAITING) for entry in options.entries if entry.startswith(WAITING))
+
+    def work(queues: list[collections.deque[str]]) -> list[Outcome]:
+        outcomes: list[Outcome] = []
+        for queue in queues:
+            while entry := take(queue):
+                outcomes += run_entry(entry, folder, options.limit)
+        return outcomes
+
+    with concurrent.futures.ThreadPoolExecutor(options.jobs + 1) as pool:
+        return [outcome for part in pool.map(work, [[busy, waiting]] * options.jobs + [[waiting]]) for outcome in part]
+
+
+def take(queue: collections.deque[str]) -> str:
+    try:
+        return queue.popleft()
+    except IndexError:
+        return ""
+
+
 def run_kind(options):
     folder = os.path.join(RESULTS, options.kind)
     os.makedirs(folder, exist_ok=True)
@@ -244,11 +270,7 @@ def run_kind(options):
     if os.path.exists(result):
         os.unlink(result)
     print(f"{options.kind} tests", flush=True)
-    outcomes = []
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for part in pool.map(lambda entry: run_entry(entry, folder, options.limit), options.entries):
-            outcomes += part
-    rows = [vars(outcome) for outcome in outcomes]
+    rows = [vars(outcome) for outcome in run_entries(options, folder)]
     with open(result, "w") as stream:
         json.dump(rows, stream, indent=1)
     print_skips(rows)

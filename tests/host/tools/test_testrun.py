@@ -62,6 +62,16 @@ def wait_for(condition):
         time.sleep(0.02)
 
 
+def test_a_waiting_entry_runs_beside_the_others(tmp_path):
+    """Opening a FIFO blocks until its other end is opened, so each pair passes only if it runs at the same time."""
+    for name in "ab":
+        os.mkfifo(tmp_path / name)
+    busy = [script(tmp_path, f"write_{name}", f"echo >{tmp_path}/{name}") for name in "ab"]
+    waiting = [f"waiting:{script(tmp_path, f'read_{name}', f'read line <{tmp_path}/{name}')}" for name in "ab"]
+    done = call(tmp_path, "run", "--jobs=1", "--limit=300", "system", *busy, *waiting)
+    assert done.returncode == 0 and done.stdout.endswith("system: 4 passed, 0 failed\n"), done.stdout
+
+
 def test_who_ends_it_ends_its_tests(tmp_path):
     began = tmp_path / "began"
     entry = script(tmp_path, "long", f"sleep 1000 &\necho $! >{began}.new\nmv {began}.new {began}\nwait\n")

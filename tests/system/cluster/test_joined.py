@@ -90,32 +90,6 @@ def test_join_by_every_door(start, logs, boot):
     assert pieces_found(secrets, data) == set() and pieces_found(planted, data) == set(planted)
 
 
-def test_all_see_all(joined):
-    for node in ALL:
-        joined.wait_until(lambda: rows(joined, node) == {1: "up", 2: "up", 3: "up"}, f"node {node} sees all", HANG_S)
-    leaders = {leader_of(joined, node) for node in ALL}
-    assert len(leaders) == 1 and leaders <= set(ALL)
-
-
-def test_a_key_written_here_is_read_there(joined):
-    assert run(joined, 1, "put colour blue").status == 0
-    assert read(joined, 3, "colour") == "blue"
-
-
-def test_programs_run_on_other_machines(joined):
-    for node in (2, 3):
-        result = run(joined, 1, f"on {node} echo words")
-        assert (result.status, result.text) == (0, "words\n")
-    assert run(joined, 1, "on 2 false").status == 1
-    assert run(joined, 1, "echo piped through | on 3 wc").text.split()[:3] == ["1", "2", "14"]
-
-
-def test_a_remote_program_sees_its_callers_files(joined):
-    assert run(joined, 1, "echo local to node 1 > /tmp/here; on 3 cat /tmp/here").text == "local to node 1\n"
-    assert run(joined, 1, "on 3 sh -c 'echo from 3 > /tmp/there'; cat /tmp/there").text == "from 3\n"
-    assert run(joined, 3, "cat /tmp/there").status != 0
-
-
 def test_power_cut_of_each_node_in_turn(joined):
     for number, victim in enumerate(ALL):
         put_until_done(joined, victim, f"key{number}", f"before{number}")
@@ -249,3 +223,31 @@ def test_a_node_with_another_key_stays_outside(start):
     for node in (1, 4):
         cluster.wait_until(lambda: re.search(r"refused: [1-9]\d* wrong key", run(cluster, node, "status").text),
                            f"node {node} counts what it refused", HANG_S)
+
+
+# ---- on one cluster ----
+
+def test_all_see_all(shared):
+    for node in ALL:
+        shared.wait_until(lambda: rows(shared, node) == {1: "up", 2: "up", 3: "up"}, f"node {node} sees all", HANG_S)
+    leaders = {leader_of(shared, node) for node in ALL}
+    assert len(leaders) == 1 and leaders <= set(ALL)
+
+
+def test_a_key_written_here_is_read_there(shared):
+    assert run(shared, 1, "put colour blue").status == 0
+    assert read(shared, 3, "colour") == "blue"
+
+
+def test_programs_run_on_other_machines(shared):
+    for node in (2, 3):
+        result = run(shared, 1, f"on {node} echo words")
+        assert (result.status, result.text) == (0, "words\n")
+    assert run(shared, 1, "on 2 false").status == 1
+    assert run(shared, 1, "echo piped through | on 3 wc").text.split()[:3] == ["1", "2", "14"]
+
+
+def test_a_remote_program_sees_its_callers_files(shared):
+    assert run(shared, 1, "echo local to node 1 > /tmp/here; on 3 cat /tmp/here").text == "local to node 1\n"
+    assert run(shared, 1, "on 3 sh -c 'echo from 3 > /tmp/there'; cat /tmp/there").text == "from 3\n"
+    assert run(shared, 3, "cat /tmp/there").status != 0

@@ -42,14 +42,6 @@ def rows_of(cluster, node, program):
     return [line for line in text(cluster, node, "ps").splitlines() if re.search(rf"\b{program}\b", line)]
 
 
-def test_the_same_words_on_every_node(joined):
-    for node in ALL:
-        for command, status, pattern in TRANSCRIPT:
-            command, pattern = command.replace("{n}", str(node)), pattern.replace("{n}", str(node))
-            result = joined.exec(node, command, limit=HANG_S)
-            assert result.status == status and re.fullmatch(pattern, result.text), f"node {node}: {command}: {result}"
-
-
 def test_examples_of_help_with_a_cluster(joined):
     examples = text(joined, 1, "help --examples").splitlines()
     assert len(examples) > 20
@@ -58,15 +50,6 @@ def test_examples_of_help_with_a_cluster(joined):
             continue
         result = joined.exec(1, example, limit=HANG_S)
         assert result.status == 0, f"{example}: {result}"
-
-
-def test_a_megabyte_of_input_goes_through_a_far_program(joined):
-    expected = "".join(f"{n}\n" for n in range(1, 170001))
-    assert len(expected) > 1 << 20
-    assert text(joined, 1, "seq 170000 | on 3 wc -c").split() == [str(len(expected))]
-    assert text(joined, 1, "seq 170000 | on 3 hash").split()[0] == text(joined, 1, "seq 170000 | hash").split()[0]
-    rest = "seq 100000 > /tmp/s; cat /tmp/s | {{ {} head -c 409600 | wc -c; wc -c; }}"
-    assert text(joined, 1, rest.format("on 2")) == text(joined, 1, rest.format(""))
 
 
 def test_control_c_ends_a_far_program(joined):
@@ -84,18 +67,6 @@ def test_tab_completes_nodes_and_commands(joined):
     joined.expect(1, r"\nnode3\r?\n", since=before, limit=HANG_S)
     before = joined.type(1, "lock alone -- ech\t locked\r")
     joined.expect(1, r"\nlocked\r?\n", since=before, limit=HANG_S)
-
-
-def test_the_log_tells_of_one_process(joined):
-    """Of a program that died: its registers, its functions, and nothing of others. The two need what only a first process has."""
-    said = text(joined, 2, "/test/test_basic; /test/test_faults")
-    numbers = list(zip(("test_basic", "test_faults"), re.findall(r"^sh: .*fault.*; see `log (2\.\d+)`$", said, re.M)))
-    assert [name for name, _ in numbers] == ["test_basic", "test_faults"], said
-    for (name, number), (other, _) in (numbers, numbers[::-1]):
-        log = text(joined, 2, f"log {number}")
-        assert re.search(rf"process \d+ '{name}'.*forbidden memory.*\n.* rsp [0-9a-f]+ .*\+0x[0-9a-f]+\n", log, re.S), log
-        assert other not in log and "cluster" not in log, log
-    assert "'test_basic'" in text(joined, 1, f"log {numbers[0][1]}")
 
 
 def test_exit_status_and_cause_come_back(joined):
@@ -152,10 +123,41 @@ def frames_from_reader(cluster):
     return sum(link["passed"] for link in cluster.switch("links")["links"] if (link["from"], link["to"]) == (3, 1))
 
 
+# ---- on one cluster ----
+
+def test_the_same_words_on_every_node(shared):
+    for node in ALL:
+        for command, status, pattern in TRANSCRIPT:
+            command, pattern = command.replace("{n}", str(node)), pattern.replace("{n}", str(node))
+            result = shared.exec(node, command, limit=HANG_S)
+            assert result.status == status and re.fullmatch(pattern, result.text), f"node {node}: {command}: {result}"
+
+
+def test_a_megabyte_of_input_goes_through_a_far_program(shared):
+    expected = "".join(f"{n}\n" for n in range(1, 170001))
+    assert len(expected) > 1 << 20
+    assert text(shared, 1, "seq 170000 | on 3 wc -c").split() == [str(len(expected))]
+    assert text(shared, 1, "seq 170000 | on 3 hash").split()[0] == text(shared, 1, "seq 170000 | hash").split()[0]
+    rest = "seq 100000 > /tmp/s; cat /tmp/s | {{ {} head -c 409600 | wc -c; wc -c; }}"
+    assert text(shared, 1, rest.format("on 2")) == text(shared, 1, rest.format(""))
+
+
+def test_the_log_tells_of_one_process(shared):
+    """Of a program that died: its registers, its functions, and nothing of others. The two need what only a first process has."""
+    said = text(shared, 2, "/test/test_basic; /test/test_faults")
+    numbers = list(zip(("test_basic", "test_faults"), re.findall(r"^sh: .*fault.*; see `log (2\.\d+)`$", said, re.M)))
+    assert [name for name, _ in numbers] == ["test_basic", "test_faults"], said
+    for (name, number), (other, _) in (numbers, numbers[::-1]):
+        log = text(shared, 2, f"log {number}")
+        assert re.search(rf"process \d+ '{name}'.*forbidden memory.*\n.* rsp [0-9a-f]+ .*\+0x[0-9a-f]+\n", log, re.S), log
+        assert other not in log and "cluster" not in log, log
+    assert "'test_basic'" in text(shared, 1, f"log {numbers[0][1]}")
+
+
 @pytest.mark.parametrize("command", ["shared_input write | {readers}", "shared_input write > /tmp/blocks; {readers} < /tmp/blocks"])
-def test_input_that_was_read_ahead_is_given_back(joined, command):
-    before = frames_from_reader(joined)
-    result = joined.exec(1, command.format(readers="(on 3 shared_input read && shared_input rest)"), limit=300)
-    joined.exec(1, "rm -f /tmp/blocks")
+def test_input_that_was_read_ahead_is_given_back(shared, command):
+    before = frames_from_reader(shared)
+    result = shared.exec(1, command.format(readers="(on 3 shared_input read && shared_input rest)"), limit=300)
+    shared.exec(1, "rm -f /tmp/blocks")
     assert (result.status, result.text) == (0, "")
-    assert frames_from_reader(joined) - before < READS * 0.8
+    assert frames_from_reader(shared) - before < READS * 0.8
