@@ -138,8 +138,16 @@ def test_a_lost_node_leaves_its_last_lines(cluster):
     await_time(cluster, [3], int(shell(cluster, "date +%s")) - time.time())
 
 
+@pytest.fixture
+def renamed_and_rebooted(cluster):
+    """`make test-long` leaves out the two tests whose results the next ones use."""
+    if "nodes rename node2 web" not in shell(cluster, "events"):
+        test_labels_and_a_new_name(cluster)
+        test_a_reboot_stops_work_cleanly(cluster)
+
+
 @pytest.mark.long
-def test_the_rack_is_shut_down_and_started(cluster):
+def test_the_rack_is_shut_down_and_started(cluster, renamed_and_rebooted):
     before = events(cluster)
     ok(cluster.ssh(3, "poweroff --all"))
     cluster.wait_until(lambda: all(row_of(cluster, n)["why"] == "powered itself off" for n in ALL), "all are off", HANG_S)
@@ -154,7 +162,7 @@ def test_the_rack_is_shut_down_and_started(cluster):
 
 
 @pytest.mark.long
-def test_a_new_machine_takes_a_removed_nodes_number(cluster):
+def test_a_new_machine_takes_a_removed_nodes_number(cluster, renamed_and_rebooted):
     assert b"not a number of CPUs" in runner(cluster, "add", "--smp", "two").stderr
     assert "node 4 is up" in ok(runner(cluster, "add", "--conf", "node = web"))
     await_text(cluster, "nodes", "4  node4 .* refused a duplicate name: web")
