@@ -17,7 +17,7 @@ QMP_LAST_WORDS_S = 1.0  # why the machine ended may still be on its way when QEM
 CONSOLE_KEEP_BYTES = 32 << 20
 PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None)
-ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0b-\x1f]")
+ESCAPES = re.compile(r"\x1b\[[0-9;?=]*(?:[A-Za-z]|\Z)|[\x00-\x08\x0b-\x1f]")
 
 
 def die_with_parent(by=signal.SIGKILL):

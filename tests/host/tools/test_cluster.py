@@ -10,6 +10,7 @@ import time
 import pytest
 
 from shoalcluster.client import Cluster
+from shoalcluster.node import ESCAPES
 from shoalcluster.paths import ClusterError
 
 HERE = pathlib.Path(__file__).parent
@@ -290,3 +291,7 @@ def test_owner_that_dies_takes_the_cluster_along(build, folder):
     subprocess.run([sys.executable, "-c", code], check=True, timeout=HANG_S)
     wait_gone(folder)
     assert not os.path.exists(folder)
+
+
+def test_progress_lines_show_no_firmware_codes():
+    assert ESCAPES.sub("", "\x1b[2J\x1b[=3hBdsDxe: loading\x1b[01;") == "BdsDxe: loading"
