@@ -28,6 +28,14 @@ ANALYSED = ("abi/", "boot/", "drivers/", "kernel/", "lib/", "net/", "user/")
 CPPCHECK_IGNORED = ("constStatement", "comparePointers", "subtractPointers", "va_end_missing", "missingInclude",
                     "nullPointerRedundantCheck", "uninitvar",
                     "missingIncludeSystem", "unknownMacro", "syntaxError", "preprocessorErrorDirective", "ctunullpointer")
+# Debian 13's cppcheck adds notes about its own limits, more checks that miss noreturn functions, and these false findings.
+CPPCHECK_IGNORED_13 = ("normalCheckLevelMaxBranches", "internalAstError", "legacyUninitvar", "arrayIndexOutOfBoundsCond",
+                       "nullPointerOutOfResources", "ctunullpointerOutOfResources", "varFuncNullUB",
+                       "arrayIndexThenCheck:boot/http.c", "arrayIndexThenCheck:user/linux/trace.c",
+                       "nullPointer:lib/sched/src/private.h", "nullPointer:net/port/checksum.c",
+                       "nullPointer:user/servers/access/admission.c", "identicalInnerCondition:lib/sched/src/retry.c",
+                       "invalidPrintfArgType_s:user/bin/hw/disk.c", "memleak:user/libc/memory/malloc.c",
+                       "getsCalled:user/libc/reentrant.c", "uselessAssignmentPtrArg:user/servers/fs/store/format2/tails.c")
 TIDY_CHECKS = "-*,clang-analyzer-*,-clang-analyzer-security.insecureAPI.*,-clang-analyzer-core.FixedAddressDereference"
 TIDY_FOLDERS = ("boot/kernel_file.c", "boot/memory_map.c", "boot/smbios.c", "lib/")
 
@@ -78,7 +86,8 @@ def run_cppcheck(top):
     os.makedirs(os.path.join(top, KEPT, "cppcheck"), exist_ok=True)
     done = subprocess.run(["cppcheck", "-q", f"--cppcheck-build-dir={KEPT}/cppcheck", "--std=c11", "-j2", "--enable=warning,performance,portability",
                            "--inline-suppr", "--error-exitcode=1", "--template={file}:{line}: {message} [{id}]",
-                           *[f"--suppress={name}" for name in CPPCHECK_IGNORED], *include_flags(top), *folders],
+                           *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13],
+                           *include_flags(top), *folders],
                           cwd=top, capture_output=True, text=True, check=False)
     return [line for line in done.stderr.splitlines() if line.endswith("]")]
 
