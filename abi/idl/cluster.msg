@@ -310,7 +310,7 @@ op power 120 "Ask a node (0: this one) to stop its work and then reboot or power
   in  u32 how
   fail E_INVALID, E_NOT_SUPPORTED, E_NOT_DELIVERED, E_NO_RIGHT
 
-op power_next 121 "For the node server: waits until `power` names this node. The kernel ends the node itself 90 s after that"
+op power_next 121 "For the node server: waits until `power` names this node. The kernel ends the node itself 90 s after that, or after its last answer to this"
   out u32 how
 
 op rename 122 "Give a node another name. E_EXISTS: a member has it. E_NOT_SUPPORTED: format level 4 is not finalized"

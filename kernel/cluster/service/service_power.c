@@ -38,8 +38,10 @@ static void begin_power_next(struct request *r)
 
 static void recheck_power_next(struct request *r)
 {
-    if (cluster.power.how)
-        ANSWER(r, power_next, .how = cluster.power.how);
+    if (!cluster.power.how)
+        return;
+    cluster.power.due_ns = time_now_ns() + PATIENCE_NS;
+    ANSWER(r, power_next, .how = cluster.power.how);
 }
 
 void cluster_power_button(void)
