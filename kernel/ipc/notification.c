@@ -93,6 +93,7 @@ void notification_rest(struct notification *n, uint64_t mask, uint64_t deadline_
     struct thread *t = thread_current();
     t->wait = WAIT_QUEUE;
     t->wait_mask = mask;
+    t->entry_rdx = deadline_ns;
     list_append(&n->waiters, &t->wait_node);
     sched_rest(deadline_ns);
 }

@@ -205,7 +205,7 @@ static bool visit_prepare_move(struct page_entry *e, void *context)
 static bool visit_move(struct page_entry *e, void *context)
 {
     const struct walk *w = context;
-    arch_aspace_map(&w->process->aspace, e->address + w->number, e->phys, e->flags);
+    arch_aspace_map(&w->process->aspace, e->address + w->number, e->phys, e->flags & ~(uint32_t)PAGE_SAVED);
     e->flags = 0;
     return true;
 }

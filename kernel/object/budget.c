@@ -139,6 +139,7 @@ err_t budget_create(struct budget *parent, uint64_t bytes, uint64_t label, uint6
     budget_lists_init(b);
     b->parent = parent;
     b->label = label;
+    b->mark = parent->mark;
     b->limit = bytes < parent->limit ? bytes : parent->limit;
     b->flags = (uint8_t)(flags | (parent->flags & BUDGET_PROGRAMS));
     tree_begin(b);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/info.h>
+#include <kernel/capture.h>
 #include <kernel/ipc.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
@@ -16,6 +17,7 @@ struct control {
 
 /* One function for each line of abi/ops.def, named after it. */
 #define OP(name, type, number, right, text) err_t control_##name(struct control *c);
+#include <abi/../../capture_ops.def>
 #include <abi/../../ops.def>
 #undef OP
 

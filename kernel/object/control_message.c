@@ -34,5 +34,6 @@ err_t control_REPLY_SHARE(struct control *c)
 
 err_t control_NOTIFICATION_TIMER(struct control *c)
 {
-    return notification_timer(container_of(c->object, struct notification, object), c->a, c->b);
+    return notification_timer(container_of(c->object, struct notification, object),
+                              clock_to_node(c->object->budget, c->a), c->b);
 }

@@ -41,7 +41,7 @@ err_t control_PROCESS_STATE(struct control *c)
         .pending = s->pending | (p == c->self ? thread_current()->signals.pending : 0),
         .stop_signal = s->stop_signal,
         .stop_changes = s->stop_changes,
-        .alarm_ns = s->alarm.armed ? s->alarm.at_ns : 0,
+        .alarm_ns = s->alarm.armed ? clock_from_node(p->object.budget, s->alarm.at_ns) : 0,
         .alarm_interval_ns = s->alarm_interval_ns,
     };
     __builtin_memcpy(state.note, p->note, sizeof(state.note));
@@ -53,7 +53,7 @@ err_t control_PROCESS_ALARM(struct control *c)
     struct process *p = object_process(c->object);
     if (p->ending)
         return E_GONE;
-    signal_alarm(p, c->a, c->b);
+    signal_alarm(p, clock_to_node(p->object.budget, c->a), c->b);
     return E_OK;
 }
 

@@ -20,7 +20,7 @@ err_t control_THREAD_INFO(struct control *c)
     const struct thread *t = thread_of(c);
     struct thread_info info = {
         .serial = t->object.serial,
-        .cpu_ns = sched_thread_ns(t),
+        .cpu_ns = t->earlier_cpu_ns + sched_thread_ns(t),
         .priority = t->priority,
         .cpu = t->cpu,
         .state = shown_state(t),

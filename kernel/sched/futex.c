@@ -40,6 +40,7 @@ static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
         return err;
     t->wait = WAIT_QUEUE;
     struct futex_key key = key_of(t->process, address);
+    t->entry_rdx = expected;
     t->futex_serial = key.serial;
     t->wait_mask = key.place;
     list_append(bucket_of(key), &t->wait_node);

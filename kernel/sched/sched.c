@@ -1,6 +1,7 @@
 /* Who runs where: a ready queue per CPU and priority, direct hand-over for messages, stealing when idle. A slice is
  * timed only while another thread of the same priority waits for this CPU, so an idle or single-threaded machine has no
  * tick. Queues are first in, first out, except that share.c orders the one of PRIORITY_NORMAL. */
+#include <kernel/capture.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/process.h>
@@ -401,6 +402,8 @@ void sched_check(void)
         bool slice_over = sc->rotate;
         c->reschedule = false;
         sc->rotate = false;
+        if (c->current->pending & THREAD_REWOUND)
+            thread_finish_rewind(c->current);
         if (c->current->pending & THREAD_SIGNALLED)
             signal_deliver(c->current);
         if (c->current->pending & THREAD_DYING)
@@ -428,12 +431,17 @@ static void wait_timeout(struct timer *timer)
     sched_cancel(container_of(timer, struct thread, wait_timer), E_TIMED_OUT);
 }
 
+static called_rarely void wait_arm(struct thread *t, uint64_t deadline_ns)
+{
+    timer_arm(&t->wait_timer, clock_to_node(t->process ? t->process->object.budget : NULL, deadline_ns), wait_timeout);
+}
+
 always_inline void wait_begin(struct thread *t, uint64_t deadline_ns, bool rests)
 {
     t->state = THREAD_WAITING;
     t->rest = !rests ? REST_NO : deadline_ns == DEADLINE_NEVER ? REST_UNTIMED : REST_TIMED;
     if (unlikely(deadline_ns != DEADLINE_NEVER))
-        timer_arm(&t->wait_timer, deadline_ns, wait_timeout);
+        wait_arm(t, deadline_ns);
 }
 
 always_inline void wait_end(struct thread *t, err_t result)

@@ -145,6 +145,7 @@ err_t signal_take(uint64_t set, uint64_t deadline_ns, uint32_t *number_out, uint
     struct wait_queue alone;
     err_t err = E_OK;
     wait_queue_init(&alone);
+    t->entry_rdx = set;
     t->signals.awaited = set & ~UNCATCHABLE;
     while (err == E_OK && !(pending_for(t) & t->signals.awaited))
         err = deadline_ns == DEADLINE_POLL ? E_TIMED_OUT : wait_queue_block(&alone, deadline_ns);

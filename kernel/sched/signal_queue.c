@@ -1,5 +1,6 @@
 /* What is pending. A signal below SIGNAL_QUEUED_FIRST is one bit. From that number on each sending is also an entry in
  * the process's queue, and the bit says that there is one. */
+#include <kernel/capture.h>
 #include <kernel/mm.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
@@ -81,4 +82,14 @@ void signal_discard(struct process *p, const struct thread *only, uint64_t set)
         return;
     p->signals.pending &= ~set;
     list_for_each(node, &p->threads) container_of(node, struct thread, process_node)->signals.pending &= ~set;
+}
+
+bool signal_queued(const struct process *p, uint64_t n, struct captured_signal *out)
+{
+    const struct queued_signal *entry = p->signals.queue;
+    for (; entry && n; n--)
+        entry = entry->next;
+    if (entry)
+        *out = (struct captured_signal){entry->thread ? entry->thread->object.serial : 0, entry->detail, entry->number};
+    return entry != NULL;
 }

@@ -1,4 +1,5 @@
 /* Threads: made, started, interrupted, ended. What ended is taken apart by the reaper. */
+#include <kernel/capture.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/mm.h>
@@ -194,7 +195,8 @@ void thread_pause(uint64_t ns)
 {
     struct wait_queue alone;
     wait_queue_init(&alone);
-    wait_queue_block(&alone, time_now_ns() + ns);
+    const struct process *p = thread_current()->process;
+    wait_queue_block(&alone, clock_from_node(p ? p->object.budget : NULL, time_now_ns() + ns));
 }
 
 void thread_freeze(struct thread *t)

@@ -1,5 +1,6 @@
 /* exit, yield, clock. */
 #include <abi/guest.h>
+#include <kernel/capture.h>
 #include <kernel/process.h>
 #include <kernel/realtime.h>
 #include <kernel/sched.h>
@@ -27,6 +28,8 @@ static err_t copy_course(uint64_t to)
 {
     struct clock_course course;
     time_course(&course);
+    if (thread_current()->process->object.budget->mark.task) /* a copy would be wrong on the next node */
+        course.span_ticks = 0;
     return copy_to_user(to, &course, sizeof course);
 }
 
@@ -35,11 +38,11 @@ err_t sys_clock(struct trap_frame *f)
     uint64_t clock = f->rdi;
     f->rdx = 0;
     if (clock == CLOCK_ID_MONOTONIC_NS)
-        f->rdx = time_now_ns();
+        f->rdx = time_now_ns() + (uint64_t)thread_current()->process->object.budget->mark.clock_offset_ns;
     else if (clock == CLOCK_ID_REALTIME_NS)
         f->rdx = time_realtime_ns();
     else if (clock == CLOCK_ID_THREAD_NS)
-        f->rdx = sched_thread_ns(thread_current());
+        f->rdx = thread_current()->earlier_cpu_ns + sched_thread_ns(thread_current());
     else
         return clock == CLOCK_ID_COURSE ? copy_course(f->rsi) : E_INVALID;
     return E_OK;

@@ -132,7 +132,7 @@ static uint64_t *make_entry(struct arch_aspace *as, uint64_t address)
 
 static uint64_t encode(uint64_t phys, uint32_t flags)
 {
-    uint64_t marks = (uint64_t)(flags & PAGE_PRIVATE) << PTE_MARK_SHIFT;
+    uint64_t marks = (uint64_t)(flags & (PAGE_PRIVATE | PAGE_SAVED)) << PTE_MARK_SHIFT;
     if (flags & PAGE_READ)
         return phys | marks | pte_bits(flags) | PTE_USER;
     return marks ? phys | marks : 0;
@@ -140,7 +140,7 @@ static uint64_t encode(uint64_t phys, uint32_t flags)
 
 static struct page_entry decode(uint64_t address, uint64_t e)
 {
-    uint32_t flags = (uint32_t)((e & PTE_PRIVATE) >> PTE_MARK_SHIFT);
+    uint32_t flags = (uint32_t)(e >> PTE_MARK_SHIFT) & (PAGE_PRIVATE | PAGE_SAVED);
     if (e & PTE_PRESENT)
         flags |= PAGE_READ | (e & PTE_WRITE ? PAGE_WRITE : 0) | (e & PTE_NX ? 0 : PAGE_EXEC) |
                  (e & PTE_PCD   ? PAGE_DEVICE

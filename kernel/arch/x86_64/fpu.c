@@ -11,6 +11,7 @@
 #include "fpu.h"
 
 #include <base/mem.h>
+#include <kernel/capture.h>
 #include <kernel/debug.h>
 #include <kernel/mm.h>
 
@@ -156,6 +157,21 @@ void arch_vector_end(void)
 {
     __asm__ volatile("vzeroall" ::: "memory"); /* they held keys */
     arch_irq_restore(flags_before_vectors[cpu_this()->index]);
+}
+
+/* Clears whatever would make XRSTOR fault: reserved bits of MXCSR, and all of the header but the components in use. */
+err_t arch_thread_load_vectors(struct arch_thread *t, uint64_t from)
+{
+    enum { MXCSR_AT = 24, HEADER_AT = 512, HEADER_BYTES = 64 };
+    if (!t->fpu && !make_area(t))
+        return E_NO_MEMORY;
+    uint8_t *area = t->fpu;
+    const err_t err = copy_from_user(area, from, PAGE_BYTES);
+    *(uint32_t *)(area + MXCSR_AT) &= UINT16_MAX;
+    *(uint64_t *)(area + HEADER_AT) &= xcr0;
+    memset(area + HEADER_AT + sizeof xcr0, 0, HEADER_BYTES - sizeof xcr0);
+    t->fpu_credit = UINT64_MAX;
+    return err;
 }
 
 void fpu_forget(struct arch_thread *t)

@@ -11,7 +11,7 @@
 #define PTE_LARGE      (1ull << 7)
 #define PTE_GLOBAL     (1ull << 8)
 #define PTE_PRIVATE    ((uint64_t)PAGE_PRIVATE << PTE_MARK_SHIFT)
-#define PTE_MARK_SHIFT 4 /* PAGE_OWN and PAGE_COW are bits 9 and 10, which are free for software */
+#define PTE_MARK_SHIFT 4 /* PAGE_OWN, PAGE_COW and PAGE_SAVED are bits 9 to 11, which are free for software */
 #define PTE_NX         (1ull << 63)
 #define PTE_ADDRESS    0x000ffffffffff000ull
 #define LARGE_BYTES    (2ull << 20)

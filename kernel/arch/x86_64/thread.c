@@ -157,8 +157,14 @@ inlined_at_link void arch_unlocked_deliver(struct cpu *cpu, struct arch_thread *
     syscall_deliver(to->frame, from->frame);
 }
 
+bool arch_is_in_syscall(const struct arch_thread *t)
+{
+    return t->frame->vector == VECTOR_SYSCALL;
+}
+
 void thread_begin_user(void)
 {
+    sched_check();
     cpu_this()->counters[COUNTER_IRETS]++;
     kernel_unlock();
 }

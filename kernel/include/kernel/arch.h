@@ -154,6 +154,7 @@ void arch_thread_set_user(struct arch_thread *t, uint64_t ip, uint64_t sp, uint6
 void arch_thread_set_fs_base(struct arch_thread *t, uint64_t address); /* below USER_END; also of the running thread */
 void arch_thread_free(struct arch_thread *t);                          /* never the running one */
 
+bool arch_is_in_syscall(const struct arch_thread *t);
 /* Switches stacks, address space, FS base and FPU ownership; returns when `from` runs again, maybe on another CPU.
  * Kernel lock held across. `as` is the address space of `to`, NULL for kernel threads (what is loaded stays loaded).
  * The caller has set cpu_this()->current to `to` before. `from` may be a zeroed arch_thread: the context that runs now
@@ -174,7 +175,7 @@ struct arch_aspace {
 
 enum { PAGE_READ = 1, PAGE_WRITE = 2, PAGE_EXEC = 4, PAGE_DEVICE = 8 /* uncached */, PAGE_COMBINE = 16 };
 /* Marks that the processor ignores. An entry with one keeps its page also without PAGE_READ. */
-enum { PAGE_OWN = 32, PAGE_COW = 64, PAGE_PRIVATE = PAGE_OWN | PAGE_COW };
+enum { PAGE_OWN = 32, PAGE_COW = 64, PAGE_PRIVATE = PAGE_OWN | PAGE_COW, PAGE_SAVED = 128 };
 
 struct page_entry {
     uint64_t address, phys;

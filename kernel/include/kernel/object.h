@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include <abi/capture.h>
 #include <abi/info.h>
 #include <abi/paging.h>
 #include <abi/types.h>
@@ -90,6 +91,7 @@ struct budget {
     struct timer cpu_timer, freeze_timer;
     struct budget *sharer; /* itself, or the ancestor whose share it belongs to */
     struct share share;    /* if it is its own sharer */
+    struct task_mark mark;
 };
 extern struct budget root_budget;
 err_t budget_charge(struct budget *b, uint64_t bytes); /* E_NO_MEMORY */

@@ -21,7 +21,7 @@ enum thread_wait {
     WAIT_FROZEN /* on the way back to user mode, in process.frozen_threads */
 };
 
-enum { THREAD_DYING = 1, THREAD_INTERRUPTED = 2, THREAD_FROZEN = 4, THREAD_SIGNALLED = 8 };
+enum { THREAD_DYING = 1, THREAD_INTERRUPTED = 2, THREAD_FROZEN = 4, THREAD_SIGNALLED = 8, THREAD_REWOUND = 16 };
 
 /* The result of a wait goes to rax if the thread rests (see sched_rest()), and to wait_result otherwise. */
 enum thread_rest { REST_NO, REST_TIMED, REST_UNTIMED };
@@ -37,7 +37,7 @@ struct thread {
     uint8_t priority;
     union {
         struct {
-            uint16_t pending;  /* THREAD_DYING, THREAD_INTERRUPTED, THREAD_FROZEN, THREAD_SIGNALLED */
+            uint16_t pending;  /* THREAD_DYING and the flags after it */
             uint16_t in_guest; /* it runs foreign code; changed by itself alone, without the lock */
         };
         uint32_t attention; /* both at once, for the IPC fast paths */
@@ -62,7 +62,9 @@ struct thread {
     const char *name;       /* kernel threads */
     uint64_t futex_serial;  /* of the object that wait_mask is a place in */
     struct thread_signals signals;
-    bool has_registers; /* set before its start */
+    bool has_registers;            /* set before its start */
+    uint64_t entry_rax, entry_rdx; /* of the system call that it waits in, for thread_rewind() */
+    uint64_t earlier_cpu_ns;       /* before it was restored */
 };
 
 static inline struct thread *thread_current(void)
@@ -78,8 +80,8 @@ void sched_cpu_init(void);
 _Noreturn void sched_idle(void);
 
 /* ---- waiting and waking ---- */
-/* The current thread waits (its `wait` and queue node are set) until woken or until the deadline. Returns wait_result.
- */
+/* The current thread waits (its `wait` and queue node are set) until woken or until the deadline, which is on the clock
+ * of its process. Returns wait_result. */
 err_t sched_block(uint64_t deadline_ns);
 /* As sched_block, giving this CPU to `next` at once if it may run here; `next` was waiting and is unlinked already. */
 err_t sched_block_switch(uint64_t deadline_ns, struct thread *next, err_t next_result);

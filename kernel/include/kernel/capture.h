@@ -1,0 +1,27 @@
+/* What checkpoints need from the parts of the kernel. Kernel lock held. */
+#pragma once
+
+#include <abi/capture.h>
+#include <kernel/process.h>
+#include <kernel/sched.h>
+
+/* A deadline on the monotonic clock of a Budget as one on the node's, and back. `b` may be NULL. */
+uint64_t clock_to_node(const struct budget *b, uint64_t deadline_ns);
+uint64_t clock_from_node(const struct budget *b, uint64_t deadline_ns);
+
+enum thread_position thread_position(const struct thread *t);
+/* False: its wait cannot be repeated. */
+bool thread_rewind(struct thread *t);
+/* The current thread has THREAD_REWOUND, and is on its way out of the kernel. */
+void thread_finish_rewind(struct thread *t);
+
+/* False: there is no n-th. */
+bool signal_queued(const struct process *p, uint64_t n, struct captured_signal *out);
+
+/* Both fill in `b`, and copy the pages to the current process. */
+err_t vm_capture_pages(struct process *p, struct page_batch *b);
+err_t memory_capture_pages(struct memory *m, struct page_batch *b);
+err_t vm_restore_page(struct process *p, uint64_t address, uint64_t from);
+
+/* Loads a page of extended state from the current process into a thread that has not started. */
+err_t arch_thread_load_vectors(struct arch_thread *t, uint64_t from);
