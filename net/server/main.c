@@ -167,9 +167,9 @@ static void closed(struct server *server, uint64_t badge)
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {NET_SERVED_BY(&net_handlers), SOCKET_SERVED_BY(&socket_handlers),
-                                              FILE_SERVED_BY(&file_handlers)};
+                                              FILE_SERVED_BY(&file_handlers), CAPTURE_SERVED_BY(&capture_handlers)};
     static struct server server = {
-        .services = services, .service_count = 3, .notified = notified, .closed = closed, .after = after};
+        .services = services, .service_count = 4, .notified = notified, .closed = closed, .after = after};
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &net.endpoint) != E_OK ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &net.notification) != E_OK)
         os_panic("net: no endpoint");

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/peer.h>
+#include <idl/capture.h>
 #include <os/serve.h>
 #include <os/watch.h>
 #include <port/lwip.h>
@@ -83,3 +84,6 @@ void sockets_cancelled(void);
 uint32_t sockets_used(void);
 extern const struct socket_server socket_handlers;
 extern const struct file_server file_handlers;
+
+/* saved.c */
+extern const struct capture_server capture_handlers;

@@ -164,7 +164,7 @@ static err_t spawn_in_steps(const struct spawn *s, const struct launch_plan *pla
         err = control_limits(spawned->control, s->deadline, s->memory_bytes, PRIORITY_NORMAL);
     if (!err)
         err = send_tree(s, plan, spawned->control);
-    return err ? err : control_start(spawned->control, s->deadline);
+    return err || s->held ? err : control_start(spawned->control, s->deadline);
 }
 
 /* Appends the words with their terminators. False: they do not fit. */
@@ -214,7 +214,7 @@ static err_t spawn_at_once(const struct spawn *s, struct launch_plan plan, struc
     char strings[PROCESS_LAUNCH_STRINGS_MAX], *directory[] = {s->directory ? (char *)s->directory : "/", NULL};
     handle_t handles[IPC_HANDLES_MAX] = {0};
     bool started = false;
-    plan.start = !(plan.tree_flags & TREE_RENEWED);
+    plan.start = !(plan.tree_flags & TREE_RENEWED) && !s->held;
     uint32_t used = 0, given = pack_handles(s, &plan, handles);
     if (!given || stub_length(s->path) > PROCESS_LAUNCH_PATH_MAX || !pack_words(strings, &used, s->arguments) ||
         !pack_words(strings, &used, s->environment) || !pack_words(strings, &used, directory))
@@ -226,7 +226,7 @@ static err_t spawn_at_once(const struct spawn *s, struct launch_plan plan, struc
     err = send_handles(s, spawned->control, given);
     if (!err && (plan.tree_flags & TREE_RENEWED))
         err = renewal_add(spawned->control);
-    return err ? err : control_start(spawned->control, s->deadline);
+    return err || s->held ? err : control_start(spawned->control, s->deadline);
 }
 
 err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)

@@ -7,7 +7,10 @@
  *     are open. A watch that fires joins the set's queue. file.collect tests the queued ones again and reports them, so
  *     its cost does not depend on how many files are watched.
  * A reported watch stays queued until the next collect, which drops it if it is edge-triggered or no longer ready. */
+#include <abi/saved_watch.h>
 #include <abi/socket.h>
+#include <idl/capture.h>
+#include <os/capture.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -27,6 +30,7 @@ struct subscriber {
     struct watch *watches;
     handle_t notification; /* HANDLE_NONE: a set */
     uint32_t handles;
+    uint64_t server; /* what file.watch answers for a set; a restored one keeps that of its first server */
     struct watch *queue, **queue_end;
     struct watch_source waiters; /* for the queue */
 };
@@ -283,7 +287,7 @@ static err_t open_set(struct request *r, uint64_t token, struct file_watch_out *
         if (!make_room(true))
             return E_FULL;
         *link = &node_take()->subscriber;
-        **link = (struct subscriber){.name = token, .queue_end = &(*link)->queue};
+        **link = (struct subscriber){.name = token, .server = table.identity, .queue_end = &(*link)->queue};
         table.lasting++;
     }
     uint64_t badge = WATCH_SET_BADGE | (uint64_t)((union node *)*link - table.nodes);
@@ -298,12 +302,12 @@ static err_t open_set(struct request *r, uint64_t token, struct file_watch_out *
 err_t watch_serve(struct watch_source *source, struct request *r, const struct file_watch_in *in,
                   struct file_watch_out *out)
 {
-    out->server = table.identity;
+    struct subscriber *set = *find(true, in->token);
+    out->server = set ? set->server : table.identity;
     if (in->action == WATCH_OPEN_SET)
         return open_set(r, in->token, out);
     if (in->action < WATCH_ADD || in->action > WATCH_CHANGE)
         return E_INVALID;
-    struct subscriber *set = *find(true, in->token);
     struct watch *w = set ? watch_of(source, set, r->badge, in->key) : NULL;
     if (in->action == WATCH_ADD && set ? w != NULL : !w)
         return w ? E_EXISTS : E_NO_ENTRY;
@@ -383,9 +387,69 @@ static err_t set_watch(struct request *r, const struct file_watch_in *in, struct
     return E_OK;
 }
 
+/* ---- checkpoints. Like set_collect, these answer at once. ---- */
+
+static err_t set_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
+{
+    struct saved_watch rows[32];
+    const struct subscriber *set = set_of(r->badge);
+    const struct saved_set saved = {set->name, set->server};
+    uint32_t count = 0;
+    if (!(r->badge & WATCH_SET_BADGE) || !capture_is_permitted(in->authority))
+        return E_NO_RIGHT;
+    for (const struct watch *w = set->watches; w && count < sizeof rows / sizeof *rows; w = w->in[OF_SUBSCRIBER].next)
+        if (out->next++ >= in->index)
+            rows[count++] = (struct saved_watch){w->badge,  w->data,  w->key,
+                                                 w->events, w->spent, w->in[OF_QUEUE].link && !w->reported};
+    out->refusal = "";
+    out->record = in->what == SAVED_SET ? (const void *)&saved : (const void *)rows;
+    out->record_length = in->what == SAVED_SET ? sizeof saved : count * (uint32_t)sizeof *rows;
+    capture_save_reply(request_keep(r), E_OK, out);
+    return REPLY_LATER;
+}
+
+static err_t load_set(struct request *r, const struct saved_set *saved, struct capture_load_out *out)
+{
+    struct file_watch_out opened = {0};
+    const err_t err = *find(true, saved->token) ? E_EXISTS : open_set(r, saved->token, &opened);
+    if (err)
+        return err;
+    (*find(true, saved->token))->server = saved->server;
+    *out = (struct capture_load_out){.made = opened.set, .made_give = true};
+    return E_OK;
+}
+
+/* The newest watch of a set is its first. */
+static err_t load_watch(struct watch *w, const struct saved_watch *saved)
+{
+    if (!w || w->key != saved->key)
+        return E_BAD_MESSAGE;
+    w->spent = saved->spent;
+    w->reported = !saved->queued;
+    return E_OK;
+}
+
+static err_t set_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
+{
+    if (!capture_is_permitted(in->authority))
+        return E_NO_RIGHT;
+    if (in->what == SAVED_SET && in->record_length == sizeof(struct saved_set))
+        return load_set(r, in->record, out);
+    if (in->what == SAVED_WATCHES && in->record_length == sizeof(struct saved_watch) && r->badge & WATCH_SET_BADGE)
+        return load_watch(set_of(r->badge)->watches, in->record);
+    for (struct subscriber *s; in->what == SAVED_LISTENER && (s = *find(false, in->subject));)
+        watch_end(s->watches);
+    return in->what == SAVED_LISTENER ? E_OK : E_BAD_MESSAGE;
+}
+
 static bool set_call(struct request *r, err_t *err_out)
 {
     static const struct file_server handlers = {.watch = set_watch, .collect = set_collect};
+    static const struct capture_server capture_handlers = {.save = set_save, .load = set_load};
+    if ((TAG_OP(r->in.tag) & 0xff00) == CAPTURE_SERVICE && r->in.words[0] <= SAVED_LISTENER) {
+        *err_out = capture_dispatch(&capture_handlers, r);
+        return true;
+    }
     if (r->badge & WATCH_SET_BADGE)
         *err_out = (TAG_OP(r->in.tag) & 0xff00) == FILE_SERVICE ? file_dispatch(&handlers, r) : E_BAD_SYSCALL;
     return r->badge & WATCH_SET_BADGE;

@@ -80,6 +80,7 @@ struct fs {
         struct file *open;
         size_t buffered_bytes;
         struct event dirtied;
+        err_t (*before_commit)(struct file *file); /* may be NULL; an error fails the commit */
     } files;
 
     struct {

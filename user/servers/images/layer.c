@@ -13,7 +13,7 @@
 #define ADDED_POSITIONS   (1ull << 40) /* of a listing: the image's names come first, then the added ones by sequence */
 #define NEW_INODES        (1ull << 62) /* of new directories; those of an image are its serial << 32 | its own number */
 
-static uint64_t all_entries; /* atomic */
+static uint64_t all_entries, created; /* atomic */
 
 uint64_t layer_inode_number(const struct layer *l, uint64_t in_image)
 {
@@ -261,7 +261,7 @@ static bool has_capacity(const struct layer *l)
 err_t entry_create(struct layer *l, struct entry *directory, const char *name, uint32_t kind, uint32_t mode,
                    struct entry **entry_out)
 {
-    static uint64_t created;
+
     struct entry *e = *entry_out = has_capacity(l) ? entry_new(name) : NULL;
     if (!e)
         return E_FULL;
@@ -354,7 +354,28 @@ err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, cons
     return E_OK;
 }
 
+err_t entry_restore(struct layer *l, struct entry *directory, const char *name, uint64_t inode,
+                    struct entry **entry_out)
+{
+    struct entry *e = *entry_out = has_capacity(l) ? entry_new(name) : NULL;
+    if (!e)
+        return E_FULL;
+    attach(l, e, directory);
+    e->attributes.inode = NEW_INODES + __atomic_add_fetch(&created, 1, __ATOMIC_RELAXED);
+    return inode && inode < NEW_INODES ? read_inode(l, (uint32_t)inode, e) : E_OK;
+}
+
 /* ---- the layer ---- */
+
+void layer_clear(struct layer *l)
+{
+    for (struct entry *e; (e = l->root->first); discard(l, e)) {
+        while (e->first)
+            e = e->first;
+        if (e->stored)
+            stored_unlink(l, e->stored);
+    }
+}
 
 err_t layer_create(struct content *content, handle_t names, uint32_t user, struct layer **layer_out)
 {

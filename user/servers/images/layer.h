@@ -70,6 +70,12 @@ const char *entry_path(const struct layer *l, const struct entry *e, char buffer
 err_t entry_next(struct layer *l, const struct entry *directory, uint64_t *position, const struct entry **hint,
                  struct erofs_entry *out);
 
+/* For a restore: removes all entries and stored files, of which none may be open. */
+void layer_clear(struct layer *l);
+/* Appends an entry that is to be filled in. `inode` is the number that it had in another layer, or 0. */
+err_t entry_restore(struct layer *l, struct entry *directory, const char *name, uint64_t inode,
+                    struct entry **entry_out);
+
 /* ---- stored.c: files in the name space ---- */
 
 struct file_change_in;

@@ -97,7 +97,7 @@ static err_t dispatch_to(struct object *o, const struct service *service, struct
     worker_of(r)->object = o;
     if (!o)
         return TAG_OP(r->in.tag) == IMAGES_OP_MOUNT ? service->dispatch(service->handlers, r) : E_BAD_SYSCALL;
-    if ((service->handlers == &file_handlers) != (o->entry != NULL))
+    if (service->handlers != &capture_handlers && (service->handlers == &file_handlers) != (o->entry != NULL))
         return E_BAD_SYSCALL;
     os_mutex_lock(&o->layer->mutex);
     layer_trim(o->layer);
@@ -127,7 +127,7 @@ static void on_closed(struct server *server, uint64_t badge)
 static void worker_thread(void *worker)
 {
     static const struct service inner[] = {NAMES_SERVED_BY(&path_handlers), FILE_SERVED_BY(&file_handlers),
-                                           IMAGES_SERVED_BY(&image_handlers)};
+                                           IMAGES_SERVED_BY(&image_handlers), CAPTURE_SERVED_BY(&capture_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

@@ -3,6 +3,7 @@
 
 #include "layer.h"
 
+#include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/images.h>
 #include <idl/names.h>
@@ -53,3 +54,6 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
 
 /* dns.c: starts to answer on DNS_ADDRESS, unless it does. */
 void dns_start(void);
+
+/* saved.c */
+extern const struct capture_server capture_handlers;

@@ -3,6 +3,7 @@
 #include "layer.h"
 
 #include <abi/roles.h>
+#include <abi/saved.h>
 #include <base/format.h>
 #include <dirent.h>
 #include <fcntl.h>
@@ -14,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LAYERS "/tmp/.layers"
+#define LAYERS LAYERS_DIRECTORY
 
 static void layer_path(const struct layer *l, char path_out[STORED_PATH_BYTES])
 {

@@ -3,6 +3,7 @@
  * are added when it is read, so a short interval costs nothing. */
 #include "names.h"
 
+#include <os/capture.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -139,7 +140,9 @@ err_t counters_timer(struct request *r, const struct file_timer_in *in, struct f
     out->left_ns = c->deadline_ns == DEADLINE_NEVER ? 0 : c->deadline_ns - now;
     out->was_interval_ns = c->interval_ns;
     if (in->action != TIMER_GET) {
-        uint64_t base = in->action == TIMER_SET_AFTER ? 0 : c->type == COUNTER_TIMER ? now : calendar;
+        uint64_t base = in->action == TIMER_SET_AFTER ? 0
+                        : c->type == COUNTER_TIMER    ? now + (uint64_t)request_mark(r).clock_offset_ns
+                                                      : calendar;
         uint64_t late = in->time_ns < base ? base - in->time_ns : 0;
         c->deadline_ns = !in->time_ns ? DEADLINE_NEVER
                          : late       ? now - (late < now ? late : now)

@@ -104,3 +104,11 @@ void locks_file_closed(uint32_t badge)
     if (table.count != before)
         locks_advance();
 }
+
+const struct range_lock *locks_of_file(uint32_t badge, uint64_t *index)
+{
+    while (*index < table.count)
+        if (table.held[(*index)++].file == badge)
+            return &table.held[*index - 1];
+    return NULL;
+}

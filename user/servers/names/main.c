@@ -53,7 +53,8 @@ static void add_services(const struct startup *startup)
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {{NAMES_SERVICE, tree_dispatch, &tree_handlers},
-                                              FILE_SERVED_BY(&file_handlers)};
+                                              FILE_SERVED_BY(&file_handlers),
+                                              CAPTURE_SERVED_BY(&capture_handlers)};
     make_bundle();
     memory_init();
     tree_init();
@@ -63,7 +64,7 @@ _Noreturn void os_main(const struct startup *startup)
         os_panic("names: no endpoint");
     struct server server = {.endpoint = names.endpoint,
                             .services = services,
-                            .service_count = 2,
+                            .service_count = 3,
                             .notified = on_notified,
                             .closed = on_closed};
     err_t err = os_server_bind(&server, names.notification);

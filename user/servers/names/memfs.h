@@ -30,6 +30,9 @@ struct memfs_node {
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
     uint32_t direct[MEMFS_DIRECT], table; /* table: page of refs to pages of refs */
     handle_t memory; /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
+    uint64_t task;   /* the movable task that takes it along, or 0 */
+    uint64_t writer; /* the last other movable task that has opened it for writing, or 0 */
+    bool with_all;   /* and everything below it */
     struct quota quota;
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];

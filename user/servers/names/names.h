@@ -5,6 +5,7 @@
 #include "pipe.h"
 #include <bundle/tree.h>
 
+#include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/owners.h>
@@ -88,7 +89,8 @@ struct names {
     struct bundle_tree bundle;
     uint32_t waiters_end; /* entries from here on are free */
     uint64_t order;
-    uint32_t user; /* who makes the request of the names service at hand; 0: the admin role */
+    uint32_t user;                 /* who makes the request of the names service at hand; 0: the admin role */
+    const struct request *request; /* that request; NULL before the first */
     struct open_file files[NAMES_FILES_MAX];
     struct pipe_state pipes[NAMES_PIPES_MAX];
     struct waiter waiters[NAMES_WAITERS_MAX];
@@ -158,6 +160,7 @@ err_t attributes_change(uint32_t node, const struct file_change_in *change, uint
 /* locks.c */
 err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);
 err_t locks_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out);
+const struct range_lock *locks_of_file(uint32_t badge, uint64_t *index); /* from *index on; NULL: no more */
 void locks_file_closed(uint32_t badge);
 /* Grants what can be granted, and drops waiters that have given up. */
 void locks_advance(void);
@@ -201,3 +204,8 @@ void counters_closed(struct open_file *file);
 
 /* Room for one bulk transfer, for whoever is at work. */
 extern uint8_t names_bulk[IPC_LENT_MAX];
+
+/* saved.c */
+extern const struct capture_server capture_handlers;
+void saved_note_creation(uint32_t node); /* by names.request */
+void saved_note_writer(uint32_t node, bool truncates);

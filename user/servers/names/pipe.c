@@ -71,3 +71,10 @@ void pipe_clear(struct pipe *p, struct pages *pool)
     }
     p->taken = p->written;
 }
+
+const void *pipe_peek(const struct pipe *p, const struct pages *pool, uint32_t offset, uint32_t *count_out)
+{
+    const uint64_t at = p->taken + offset, in_page = PAGE_BYTES - at % PAGE_BYTES;
+    *count_out = (uint32_t)(p->written - at < in_page ? p->written - at : in_page);
+    return (const uint8_t *)pages_at(pool, p->pages[at / PAGE_BYTES % PIPE_RING_PAGES]) + at % PAGE_BYTES;
+}

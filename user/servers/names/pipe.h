@@ -26,6 +26,8 @@ static inline uint32_t pipe_room(const struct pipe *p)
 /* Both return how many bytes were moved; less than asked for when the pipe is full (or the pool is), or drained. */
 uint32_t pipe_put(struct pipe *p, struct pages *pool, const void *from, uint32_t count);
 uint32_t pipe_take(struct pipe *p, struct pages *pool, void *to, uint32_t count);
+/* The bytes from `offset` on, up to the end of their page. They stay in the pipe. */
+const void *pipe_peek(const struct pipe *p, const struct pages *pool, uint32_t offset, uint32_t *count_out);
 /* Undoes the taking of the last `count` bytes. E_RANGE: fewer were taken. E_FULL: there is no room for all of them. */
 err_t pipe_untake(struct pipe *p, struct pages *pool, const void *from, uint32_t count);
 void pipe_clear(struct pipe *p, struct pages *pool);

@@ -68,6 +68,8 @@ static err_t create_node(const char *path, enum file_kind kind, uint32_t mode, u
         err = memfs_create(&names.fs, dir, name, kind, mode, now_ns(), node_out);
     if (!err)
         names.fs.nodes[*node_out].user = names.fs.nodes[*node_out].group = names.user;
+    if (!err)
+        saved_note_creation(*node_out);
     return err;
 }
 
@@ -245,6 +247,8 @@ static err_t open_memory(struct request *r, const struct path *path, const struc
     if (err)
         return err;
     file->by_old_name = starts_with(in->path, "/tmp") && starts_with(path->text, "/dev");
+    if (flags & OPEN_WRITE)
+        saved_note_writer(n, flags & OPEN_TRUNCATE);
     if (flags & OPEN_TRUNCATE)
         memfs_truncate(&names.fs, n, 0, now_ns());
     out->file_give = true;
@@ -515,6 +519,7 @@ err_t tree_dispatch(const void *handlers, struct request *r)
 {
     ration_serves(r);
     names.user = badge_user(r->badge);
+    names.request = r;
     err_t err = owners_check_request(&r->in, names.user, (struct owners_tree){describe_for_check, NULL});
     return err ? err : names_dispatch(handlers, r);
 }

@@ -59,8 +59,11 @@ uint64_t child_id(const struct child *c)
     return PROCESS_ID(own_node(), c->serial);
 }
 
-struct child *child_by_pid(uint32_t pid)
+struct child *child_by_pid(const struct child *viewer, uint32_t pid)
 {
+    for (struct child *c = viewer && viewer->home ? child_from(server_state.children) : NULL; c; c = child_from(c + 1))
+        if (c->home == viewer->home && c->pid == pid)
+            return c;
     return pid && (PID_NODE(pid) == 0 || PID_NODE(pid) == own_node()) ? child_by_serial(PID_SERIAL(pid)) : NULL;
 }
 
@@ -178,8 +181,25 @@ struct child *child_make(const char *path, uint32_t flags, uint64_t owner_node)
     return c;
 }
 
+/* A task that has moved brings pids that this node can give out again. */
+static bool pid_is_taken_at_home(const struct child *c)
+{
+    for_each_child(other)
+    {
+        if (other != c && other->home == c->home &&
+            (other->pid == c->pid || other->group == c->pid || other->session == c->pid))
+            return true;
+    }
+    return false;
+}
+
 void child_inherit(struct child *c, struct child *starter)
 {
+    c->home = starter->home;
+    while (c->home && pid_is_taken_at_home(c)) {
+        c->serial = next_serial();
+        c->pid = c->group = c->session = PID_OF(child_id(c));
+    }
     c->tree = starter->root ? starter : starter->tree;
     if (c->tree)
         c->tree->members++;
@@ -289,6 +309,8 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
     note_usage(c);
     if ((c->tree_flags & TREE_CONTAINED) && !c->terminating)
         kill_tree(c, SIGNAL_KILL);
+    if (c->home == c->serial && !c->terminating)
+        saved_abandon(c);
     if (!c->terminating)
         group_hang_up(c);
     drop(&c->process);

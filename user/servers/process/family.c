@@ -12,8 +12,15 @@ err_t serve_introduce(struct request *r, const struct process_introduce_in *in, 
 {
     struct handle_info info;
     uint64_t id = 0;
+    if (!is_process(in->process, &info))
+        return E_ACCESS;
     struct child *c = child_by_serial(PID_SERIAL(in->pid));
-    if (!is_process(in->process, &info) || (c && c->kernel_serial != (uint32_t)info.serial))
+    for_each_child(moved)
+    {
+        if (moved->home && moved->pid == in->pid && moved->kernel_serial == (uint32_t)info.serial)
+            c = moved;
+    }
+    if (c && c->kernel_serial != (uint32_t)info.serial)
         return E_ACCESS;
     if (!c) {
         if (services_number(PROCESS_ID(own_node(), info.serial), &id) || PROCESS_ID_SERIAL(id) != in->pid)
@@ -82,7 +89,7 @@ err_t serve_child_options(struct request *r, const struct process_child_options_
 
 static bool is_meant(const struct child *c, const struct child *parent, int64_t which)
 {
-    if (c->parent != parent->pid || c->state == CHILD_CREATED)
+    if (c->parent != parent->pid || c->home != parent->home || c->state == CHILD_CREATED)
         return false;
     if (which > 0)
         return c->pid == which;
@@ -143,7 +150,7 @@ err_t serve_wait(struct request *r, const struct process_wait_in *in, struct pro
 
 static void tell_parent(struct child *c)
 {
-    struct child *parent = child_by_pid(c->parent);
+    struct child *parent = child_by_pid(c, c->parent);
     struct process_wait_out change = change_of(c);
     if (!parent)
         return;
@@ -187,7 +194,7 @@ void family_ended(struct child *ended)
 {
     for_each_child(c)
     {
-        if (c->parent == ended->pid)
+        if (c->parent == ended->pid && c->home == ended->home)
             orphan(c, ended);
     }
     tell_parent(ended);

@@ -3,21 +3,23 @@
 
 #include <os/syscall.h>
 
-static bool in_group(const struct child *c, uint32_t group, uint32_t origin)
+/* `viewer` may be NULL. */
+static bool in_group(const struct child *c, uint32_t group, const struct child *viewer)
 {
-    return c->group == group && (PID_NODE(group) || c->origin == origin);
+    return c->group == group && c->home == (viewer ? viewer->home : 0) &&
+           (PID_NODE(group) || c->origin == (viewer ? viewer->origin : 0));
 }
 
 static bool same_session(const struct child *a, const struct child *b)
 {
-    return a->session == b->session && (PID_NODE(a->session) || a->origin == b->origin);
+    return a->session == b->session && a->home == b->home && (PID_NODE(a->session) || a->origin == b->origin);
 }
 
-static struct child *group_member(uint32_t group, uint32_t origin)
+static struct child *group_member(uint32_t group, const struct child *viewer)
 {
     for_each_child(c)
     {
-        if (in_group(c, group, origin))
+        if (in_group(c, group, viewer))
             return c;
     }
     return NULL;
@@ -50,7 +52,7 @@ static err_t absent(uint32_t pid)
 
 static err_t signal_one(const struct request *r, const struct process_signal_in *in)
 {
-    const struct child *c = child_by_pid((uint32_t)in->which);
+    const struct child *c = child_by_pid(child_calling(r), (uint32_t)in->which);
     if (!c || !child_is_wanted(c)) {
         err_t err = absent((uint32_t)in->which);
         return err == E_NOT_FOUND && PID_SERIAL(in->which) < PROCESS_SERIAL_FIRST ? E_ACCESS : err;
@@ -72,8 +74,7 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
     uint32_t group = in->which ? (uint32_t)-in->which : sender->group, sent = 0;
     for_each_child(c)
     {
-        bool meant =
-            in->which == -1 ? c != sender && !child_is_service(c) : in_group(c, group, sender ? sender->origin : 0);
+        bool meant = in->which == -1 ? c != sender && !child_is_service(c) : in_group(c, group, sender);
         if (!meant || !child_is_wanted(c) || !may_signal(r, c))
             continue;
         child_signal(c, in->number, in->detail);
@@ -104,7 +105,7 @@ void group_hang_up(const struct child *ended)
 /* Different user ids never share a Notification, even in one group. */
 static bool listens_with(const struct child *c, uint32_t group, const struct child *peer)
 {
-    return in_group(c, group, peer->origin) && c->user == peer->user;
+    return in_group(c, group, peer) && c->user == peer->user;
 }
 
 static handle_t signals_of(uint32_t group, const struct child *peer)
@@ -149,7 +150,7 @@ static err_t make_signals(uint32_t group, const struct child *peer)
 err_t serve_group_signals(struct request *r, const struct process_group_signals_in *in,
                           struct process_group_signals_out *out)
 {
-    const struct child *caller = child_calling(r), *member = caller ? group_member(in->group, caller->origin) : NULL;
+    const struct child *caller = child_calling(r), *member = caller ? group_member(in->group, caller) : NULL;
     if (!member || !same_session(member, caller))
         return caller && caller->origin && !member ? E_NODE_BOUND : E_ACCESS;
     err_t err = signals_of(in->group, caller) ? E_OK : make_signals(in->group, caller);
@@ -172,7 +173,7 @@ static void join(struct child *c, uint32_t group)
 
 err_t serve_identity(struct request *r, const struct process_identity_in *in, struct process_identity_out *out)
 {
-    const struct child *c = in->pid ? child_by_pid(in->pid) : child_calling(r);
+    const struct child *c = in->pid ? child_by_pid(child_calling(r), in->pid) : child_calling(r);
     if (!c)
         return E_NOT_FOUND;
     *out = (struct process_identity_out){c->parent, c->group, c->session, c->fenced};
@@ -181,11 +182,11 @@ err_t serve_identity(struct request *r, const struct process_identity_in *in, st
 
 err_t serve_set_group(struct request *r, const struct process_set_group_in *in, struct process_set_group_out *out)
 {
-    struct child *caller = child_calling(r), *c = in->pid ? child_by_pid(in->pid) : caller;
-    if (!caller || !c || (c != caller && c->parent != caller->pid))
+    struct child *caller = child_calling(r), *c = in->pid ? child_by_pid(caller, in->pid) : caller;
+    if (!caller || !c || (c != caller && (c->parent != caller->pid || c->home != caller->home)))
         return E_NOT_FOUND;
     uint32_t group = in->group ? in->group : c->pid;
-    const struct child *member = group == c->pid ? c : group_member(group, c->origin);
+    const struct child *member = group == c->pid ? c : group_member(group, c);
     bool in_session = member ? same_session(member, c) : c->origin != 0; /* its members may be on another node */
     if (c->session == c->pid || !same_session(c, caller) || !in_session)
         return E_ACCESS;
@@ -196,7 +197,7 @@ err_t serve_set_group(struct request *r, const struct process_set_group_in *in, 
 err_t serve_new_session(struct request *r, const struct process_new_session_in *in, struct process_new_session_out *out)
 {
     struct child *c = child_calling(r);
-    if (!c || group_member(c->pid, c->origin))
+    if (!c || group_member(c->pid, c))
         return E_ACCESS;
     c->session = c->pid;
     c->origin = 0;
@@ -218,7 +219,7 @@ err_t serve_set_terminal(struct request *r, const struct process_set_terminal_in
 
 err_t serve_terminal(struct request *r, const struct process_terminal_in *in, struct process_terminal_out *out)
 {
-    const struct child *c = child_calling(r), *leader = c && !c->origin ? child_by_pid(c->session) : NULL;
+    const struct child *c = child_calling(r), *leader = c && !c->origin ? child_by_pid(c, c->session) : NULL;
     struct handle_info info;
     if (!leader || os_handle_info(leader->terminal, &info))
         return E_NOT_FOUND;

@@ -68,7 +68,8 @@ static uint32_t table_capacity(void)
 _Noreturn void os_main(const struct startup *startup)
 {
     static const struct service services[] = {PROCESS_SERVED_BY(&process_handlers),
-                                              CONTROL_SERVED_BY(&control_handlers)};
+                                              CONTROL_SERVED_BY(&control_handlers),
+                                              CAPTURE_SERVED_BY(&capture_handlers)};
     server_state.jobs_budget = os_startup_handle(STARTUP_EXTRA);
     server_state.next_serial = first_serial(startup);
     server_state.restarted = server_state.next_serial > PROCESS_SERIAL_FIRST;
@@ -79,7 +80,7 @@ _Noreturn void os_main(const struct startup *startup)
         err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &server_state.notification);
     struct server server = {.endpoint = server_state.endpoint,
                             .services = services,
-                            .service_count = 2,
+                            .service_count = 3,
                             .notified = on_notified,
                             .closed = on_closed};
     if (!err)

@@ -9,6 +9,7 @@
 #include <abi/signal.h>
 #include <abi/startup.h>
 #include <bundle/tree.h>
+#include <idl/capture.h>
 #include <idl/control.h>
 #include <idl/process.h>
 #include <os/serve.h>
@@ -59,6 +60,7 @@ struct child {
     uint32_t pid, parent; /* parent 0: nobody calls waitpid for it */
     uint32_t group, session;
     uint32_t origin; /* the node that these two came from, 0 for this one: it tells pids without a node apart */
+    uint32_t home;   /* the serial of its movable task's first process, or 0. Pids relate only processes of one home */
     uint32_t child_options;
     uint32_t stop_changes, stop_signal;
     bool change_unreported; /* its parent has not seen the latest stop or continuation */
@@ -130,7 +132,8 @@ void child_drop_budget(struct child *c);
 void child_running(struct child *c, handle_t process);
 err_t child_mint(const struct child *c, uint64_t kind, handle_t *out);
 struct child *child_by_badge(uint64_t badge);
-struct child *child_by_pid(uint32_t pid);
+/* The process that `viewer`, which may be NULL, knows by this pid. */
+struct child *child_by_pid(const struct child *viewer, uint32_t pid);
 struct child *child_calling(const struct request *r); /* NULL: the caller is not a known process */
 uint32_t caller_user(const struct request *r);
 /* Only an admin may signal and end the processes of another user id. */
@@ -226,6 +229,7 @@ err_t services_number(uint64_t kernel_id, uint64_t *id_out);
 /* waiters.c */
 err_t waiter_add(struct child *c, struct request *r, bool with_usage);
 err_t watch_add(struct child *c, handle_t notification, uint64_t bits);
+bool child_is_watched(const struct child *c);
 void waiters_tell(struct child *c);
 err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in);
 void parent_waiters_retry(struct child *parent);
@@ -244,3 +248,8 @@ extern const struct control_server control_handlers;
 
 /* launch.c */
 err_t serve_launch(struct request *r, const struct process_launch_in *in, struct process_launch_out *out);
+
+/* saved.c */
+extern const struct capture_server capture_handlers;
+/* The first process of a movable task has ended: drops the entries that a restore has left unfinished. */
+void saved_abandon(const struct child *first);

@@ -9,7 +9,7 @@ union note {
     uint64_t words[PROCESS_NOTE_WORDS];
     struct {
         uint32_t pid, parent, group, session;
-        uint8_t origin, tree_flags, root, fenced;
+        uint8_t origin, tree_flags, root, fenced, has_home;
     };
 };
 
@@ -22,7 +22,8 @@ void child_save(const struct child *c)
                        .origin = (uint8_t)c->origin,
                        .tree_flags = (uint8_t)c->tree_flags,
                        .root = c->root,
-                       .fenced = c->fenced};
+                       .fenced = c->fenced,
+                       .has_home = c->home != 0};
     os_control(c->process, OP_PROCESS_NOTE, note.words[0], note.words[1], note.words[2], 0);
 }
 
@@ -32,8 +33,9 @@ static bool restore(struct child *c, handle_t process)
     union note note;
     os_control(process, OP_PROCESS_STATE, (uint64_t)&state, 0, 0, 0);
     memcpy(note.words, state.note, sizeof note.words);
-    if (PID_SERIAL(note.pid) != c->serial)
+    if (PID_SERIAL(note.pid) != c->serial && !note.has_home)
         return false;
+    c->home = !note.has_home ? 0 : c->tree && c->tree->home ? c->tree->home : c->serial;
     c->pid = note.pid;
     c->parent = note.parent;
     c->group = note.group;

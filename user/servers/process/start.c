@@ -105,7 +105,7 @@ static err_t load(struct child *c, const struct image *image, struct loaded *loa
 err_t child_start(struct child *c, const struct image *image)
 {
     struct loaded loaded;
-    err_t err = child_make_budget(c);
+    err_t err = c->budget ? E_OK : child_make_budget(c);
     if (!err)
         err = give_own(c);
     if (!err)

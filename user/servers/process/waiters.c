@@ -45,6 +45,14 @@ err_t watch_add(struct child *c, handle_t notification, uint64_t bits)
     return E_OK;
 }
 
+bool child_is_watched(const struct child *c)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (waiters[i].child == c && waiters[i].kind == WATCHES_END)
+            return true;
+    return false;
+}
+
 void waiters_tell(struct child *c)
 {
     struct control_wait_out out = {c->cause, c->code, c->detail};

@@ -209,8 +209,8 @@ static bool take_system(const struct line *line, struct manifest *m)
     static const struct {
         const char *word;
         uint32_t rights;
-    } known[] = {{"log", RIGHT_LOG},     {"devices", RIGHT_DEVICES}, {"cluster", RIGHT_CLUSTER},
-                 {"power", RIGHT_POWER}, {"random", RIGHT_INFO},     {"info", RIGHT_INFO}};
+    } known[] = {{"log", RIGHT_LOG},     {"devices", RIGHT_DEVICES}, {"cluster", RIGHT_CLUSTER}, {"power", RIGHT_POWER},
+                 {"random", RIGHT_INFO}, {"info", RIGHT_INFO},       {"capture", RIGHT_MANAGE}};
     if (line->count < 2)
         return false;
     m->system_rights |= RIGHT_INFO;

@@ -15,6 +15,7 @@ struct spawn {
     bool detached;          /* it does not end with the control handle */
     bool contained, leased; /* TREE_CONTAINED, TREE_LEASED of abi/posix.h */
     bool task;              /* TREE_TASK of abi/launch.h; needs `contained` */
+    bool held;              /* it is only prepared, and the caller sends control.start */
     uint32_t cpu_millis;    /* thousandths of a core for it and its descendants; 0: no limit */
     uint64_t memory_bytes;  /* for it and its descendants; 0: no limit */
     uint64_t deadline;      /* for all of it together */

@@ -11,7 +11,8 @@
 struct commit {
     uint32_t lease;
     bool resizes;
-    uint64_t bytes; /* the new size */
+    uint64_t bytes;     /* the new size */
+    uint64_t only_from; /* unless 0, the size that the file must have for it */
     struct fence fence;
     const struct attribute_change *change; /* may be NULL */
     bool changed, maybe_applied;
@@ -41,6 +42,8 @@ static err_t try_commit(struct file *file, void *context)
     struct inode next = file->inode;
     struct tree_change change = {.fs = file->fs, .inode = &next};
     struct array fences = {0}, scratch = {0};
+    if (commit->only_from && next.fields.bytes != commit->only_from)
+        return next.fields.bytes == commit->bytes ? E_OK : E_BUSY;
     if (file->appended.bytes) {
         blocks_clear(file, false);
         blocks_write(file, next.fields.bytes, array_slice(&file->appended), false);
@@ -95,6 +98,8 @@ static err_t commit_writes(struct file *file, struct commit *commit)
         return E_OK;
     reaper_throttle(file->fs);
     err_t err = uploads_wait(file->fs, &file->uploads);
+    if (!err && file->fs->files.before_commit)
+        err = file->fs->files.before_commit(file);
     if (!err)
         err = file_retry(file, try_commit, commit);
     return end_writes(file, err, commit->maybe_applied);
@@ -111,12 +116,21 @@ bool file_commit_and_change(struct file *file, const struct attribute_change *ch
     return commit_writes(file, &commit) == E_OK && commit.changed;
 }
 
-err_t file_resize(struct file *file, uint64_t bytes, struct fence fence)
+static err_t resize(struct file *file, struct commit commit)
 {
-    struct commit commit = {file->fs->lease.generation, .resizes = true, .bytes = bytes, .fence = fence};
     TRY(fs_reserve_ids(file->fs));
     TRY(file_commit(file));
     return end_writes(file, file_retry(file, try_commit, &commit), true);
+}
+
+err_t file_resize(struct file *file, uint64_t bytes, struct fence fence)
+{
+    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = bytes, .fence = fence});
+}
+
+err_t file_take_back(struct file *file, uint64_t from, uint64_t to)
+{
+    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = to, .only_from = from});
 }
 
 static err_t write_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before)

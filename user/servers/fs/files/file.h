@@ -102,6 +102,7 @@ err_t file_commit(struct file *file);
  * commit, or the commit failed. */
 bool file_commit_and_change(struct file *file, const struct attribute_change *change);
 err_t file_resize(struct file *file, uint64_t bytes, struct fence fence);
+err_t file_take_back(struct file *file, uint64_t from, uint64_t to); /* shortens it. E_BUSY: its size is not `from` */
 
 /* locks.c. E_AGAIN if another lock conflicts. */
 err_t locks_set(struct file *file, struct range_lock lock); /* of a flock, only an unlock */

@@ -56,9 +56,9 @@ static void end_work(void)
 static err_t dispatch(const void *handlers, struct request *r)
 {
     const struct service *service = handlers;
-    bool on_file = service->handlers == &file_handlers;
-    begin_work();
     bool is_open_file = r->badge && !badge_user(r->badge);
+    bool on_file = service->handlers == &file_handlers || (service->handlers == &capture_handlers && is_open_file);
+    begin_work();
     err_t err = on_file ? badge_hold(r->badge) : is_open_file ? E_BAD_SYSCALL : E_OK;
     if (!err) {
         err = service->dispatch(service->handlers, r);
@@ -79,7 +79,7 @@ static void on_closed(struct server *server, uint64_t badge)
 static void worker_task(void *unused)
 {
     static const struct service inner[] = {NAMES_SERVED_BY(&path_handlers), FILE_SERVED_BY(&file_handlers),
-                                           FS_SERVED_BY(&admin_handlers)};
+                                           FS_SERVED_BY(&admin_handlers), CAPTURE_SERVED_BY(&capture_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

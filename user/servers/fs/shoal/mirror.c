@@ -492,6 +492,8 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
         return r->remote ? E_NODE_BOUND : E_NOT_SUPPORTED;
     if (!(o->flags & OPEN_READ))
         return E_ACCESS;
+    if (stores)
+        TRY(journal_invalidate(r, "stored to a mapped file"));
     mutex_lock(&file->mutex);
     err_t err = prepare(file, in, stores);
     if (err == E_NO_MEMORY) {

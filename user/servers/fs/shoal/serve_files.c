@@ -87,6 +87,7 @@ static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in,
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     out->written = in->data_length;
+    TRY(journal_write(r, opener_of(r), in->offset, (struct slice){in->data, in->data_length}));
     return opener_write(opener_of(r), in->offset, (struct slice){in->data, in->data_length}, request_fence(r));
 }
 
@@ -94,6 +95,7 @@ static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *i
 {
     out->written = (uint32_t)min64(in->data_length, IPC_LENT_MAX);
     TRY(lent_read(r->reply, 0, request_scratch(r), out->written));
+    TRY(journal_write(r, opener_of(r), in->offset, (struct slice){request_scratch(r), out->written}));
     return opener_write(opener_of(r), in->offset, (struct slice){request_scratch(r), out->written}, request_fence(r));
 }
 
@@ -120,6 +122,7 @@ static err_t on_seek(struct request *r, const struct file_seek_in *in, struct fi
 
 static err_t on_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
 {
+    TRY(journal_truncate(r, opener_of(r), in->bytes));
     return opener_truncate(opener_of(r), in->bytes, request_fence(r));
 }
 

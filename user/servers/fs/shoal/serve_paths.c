@@ -47,7 +47,10 @@ static err_t create(const struct request *r, const char *absolute, uint32_t kind
     const char *path;
     struct caller caller = creator_of(r, absolute, &mode);
     TRY(path_below_mount(absolute, &path));
-    return path_create(&the_fs, &caller, path, kind, mode, data, NULL);
+    bool is_new = false;
+    TRY(journal_create(r, path, &is_new));
+    const err_t err = path_create(&the_fs, &caller, path, kind, mode, data, NULL);
+    return is_new ? journal_created(r, path, NULL, err) : err;
 }
 
 static err_t on_open(struct request *r, const struct names_open_in *in, struct names_open_out *out)
@@ -57,7 +60,11 @@ static err_t on_open(struct request *r, const struct names_open_in *in, struct n
     TRY(path_below_mount(in->path, &path));
     uint32_t mode = in->mode;
     struct caller caller = creator_of(r, in->path, &mode);
-    TRY(opener_open(&the_fs, &caller, path, in->flags & ~OPEN_LINK_ITSELF, mode, request_fence(r), &opener));
+    bool is_new = false;
+    TRY(journal_open(r, path, in->flags, &is_new));
+    const err_t opened =
+        opener_open(&the_fs, &caller, path, in->flags & ~OPEN_LINK_ITSELF, mode, request_fence(r), &opener);
+    TRY(is_new ? journal_created(r, path, &opener, opened) : opened);
     out->kind = opener.file->inode.fields.header.type;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
@@ -109,6 +116,7 @@ static err_t on_unlink(struct request *r, const struct names_unlink_in *in, stru
     const char *path;
     TRY(path_below_mount(in->path, &path));
     struct caller caller = caller_of(r);
+    TRY(journal_remove(r, path));
     return path_remove(&the_fs, &caller, path, in->directory);
 }
 
@@ -123,7 +131,10 @@ static err_t on_rename(struct request *r, const struct names_rename_in *in, stru
     TRY(path_below_mount(in->from, &from));
     TRY(path_below_mount(in->to, &to));
     struct caller caller = caller_of(r);
-    return path_rename(&the_fs, &caller, from, to);
+    bool is_new = false;
+    TRY(journal_rename(r, from, to, &is_new));
+    const err_t err = path_rename(&the_fs, &caller, from, to);
+    return is_new ? journal_created(r, to, NULL, err) : err;
 }
 
 static err_t on_link(struct request *r, const struct names_link_in *in, struct names_link_out *out)
@@ -132,6 +143,7 @@ static err_t on_link(struct request *r, const struct names_link_in *in, struct n
     TRY(path_below_mount(in->from, &from));
     TRY(path_below_mount(in->to, &to));
     struct caller caller = caller_of(r);
+    TRY(journal_invalidate(r, "made a hard link"));
     return path_link(&the_fs, &caller, from, to);
 }
 

@@ -3,6 +3,7 @@
 
 #include "files/opener.h"
 
+#include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/fs.h>
 #include <idl/names.h>
@@ -27,6 +28,7 @@ extern handle_t fs_endpoint;
 extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 extern const struct fs_server admin_handlers;
+extern const struct capture_server capture_handlers;
 
 /* tasks.c */
 void tasks_lock(void);
@@ -73,3 +75,15 @@ err_t serve_memory(struct request *r, const struct file_memory_in *in, struct fi
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out);
 void lock_waiters_wake(void); /* after a lock was released on this node */
+
+/* journal.c. These block for a task with --checkpoint, and do nothing for any other caller. They precede the change,
+ * which must not be made after an error. Paths come from path_below_mount(). */
+err_t journal_open(const struct request *r, const char *path, uint32_t flags, bool *is_new_out);
+err_t journal_create(const struct request *r, const char *path, bool *is_new_out);
+err_t journal_remove(const struct request *r, const char *path);
+err_t journal_rename(const struct request *r, const char *from, const char *to, bool *is_new_out);
+err_t journal_write(const struct request *r, struct opener *o, uint64_t offset, struct slice data);
+err_t journal_truncate(const struct request *r, struct opener *o, uint64_t bytes);
+err_t journal_invalidate(const struct request *r, const char *change);
+/* Follows the change if *is_new_out was set, and returns its outcome. `o` is the new file, or NULL. */
+err_t journal_created(const struct request *r, const char *path, const struct opener *o, err_t outcome);

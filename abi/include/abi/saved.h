@@ -1,0 +1,117 @@
+/* The records of abi/idl/capture.msg. Checkpoints store them, so a change needs a new version of that format. */
+#pragma once
+
+#include <abi/file.h>
+#include <abi/socket.h>
+
+#define SAVED_PATH_BYTES 1024u
+#define LAYERS_DIRECTORY "/tmp/.layers" /* has a directory for each layer of an image, named by its number */
+
+/* A kind with several records is read from index 0 on, then from each `next`, until E_NOT_FOUND. */
+enum saved_kind {
+    /* On the control handle of a task's first process. */
+    SAVED_TASK = 16,      /* load, before it starts: makes it movable, and answers with its Budget */
+    SAVED_MEMBER,         /* with its Budget. load: parents first; answers with the new serial */
+    SAVED_STARTED,        /* load: `related` is the Process of the member whose serial is the subject */
+    SAVED_PROCESS_HANDLE, /* save: what the badge in the subject stands for. load: mints such a handle */
+
+    /* On the name space. The subject is the task of a struct task_mark. */
+    SAVED_NODE,      /* the task's files, each with a handle to read it. load: marks the file that has the path */
+    SAVED_DIRECTORY, /* load: all files below the directory, whose path is the record, are the task's */
+    SAVED_REMOVAL,   /* load: removes the task's files */
+
+    /* On an open file of the name space, of /data or of an image. */
+    SAVED_FILE,  /* load: on a counter, sets its count; on the service of /data, opens the inode */
+    SAVED_BYTES, /* of a pipe, from the offset in the index */
+    SAVED_LOCK,
+
+    SAVED_SOCKET,  /* load: after binding; `related` is the peer of a Unix socket */
+    SAVED_MESSAGE, /* the subject counts the pieces of a socket's input, and the index is an offset in one */
+
+    SAVED_LAYER, /* on the root of an image. load: empties its layer, and answers with that one's number */
+    SAVED_ENTRY, /* as many as fit, parents first. load: one */
+
+    SAVED_OUTPUT, /* on a task's output stream: `next` is how much the task has written */
+    SAVED_LENGTH  /* load, on a file of /data: shortens it to the subject. E_BUSY: its length is not the record */
+};
+
+/* An entry of the process table. */
+struct saved_member {
+    uint64_t memory_bytes, cpu_ns, peak_bytes, detail;
+    uint32_t serial, tree; /* `tree` is the serial of the member whose Budget holds its own, or 0 */
+    uint32_t process;      /* the low half of its Process's serial; 0: it is not attached yet, or has ended */
+    uint32_t pid, parent, group, session, user;
+    uint32_t cause, code, tree_flags, cpu_millis, priority, child_options, stop_changes, stop_signal;
+    uint8_t is_first, ended, root, attached, owned, keep, change_unreported, fenced;
+    char command[64];
+};
+
+struct saved_process_handle {
+    uint64_t kind;   /* the badge, without the member */
+    uint32_t member; /* its serial; 0: the handle is one of the service */
+    uint32_t user;
+};
+
+struct saved_node {
+    struct file_attributes attributes;
+    uint64_t id;                 /* the same for all names of a file */
+    uint64_t sequence;           /* its place in its directory */
+    uint64_t memory;             /* the serial of the Memory that shared mappings show, or 0 */
+    uint64_t reference;          /* of a socket's name: the socket's badge, or 0 */
+    char path[SAVED_PATH_BYTES]; /* empty: it was removed and is still open */
+};
+
+enum saved_file_kind {
+    SAVED_AS_NODE = 1, /* a file of the task */
+    SAVED_AS_PATH,     /* a directory or a device that every node has, or a file of an image */
+    SAVED_AS_COPY,     /* a file of the boot bundle, which an upgrade replaces */
+    SAVED_AS_PIPE,     /* with `node` if it is a named one */
+    SAVED_AS_COUNTER,
+    SAVED_AS_INODE /* in /data */
+};
+
+struct saved_file {
+    uint32_t kind, flags, user;
+    uint32_t ends, had_writer; /* of a pipe: its open files */
+    uint32_t counter_type, mode, reserved;
+    uint64_t node; /* the id of a struct saved_node, an inode, or the number of a layer */
+    uint64_t pipe, position;
+    uint64_t count;                    /* of a counter, or the bytes of a pipe or a copy */
+    uint64_t deadline_ns, interval_ns; /* the server gives its monotonic time, and a checkpoint has the real time */
+    char path[SAVED_PATH_BYTES];
+};
+
+struct saved_lock {
+    uint64_t owner, first, last, type;
+};
+
+#define SAVED_SETTINGS 32u
+
+struct saved_socket {
+    struct socket_address local, peer;
+    uint64_t peer_badge; /* of a Unix socket whose peer is open */
+    uint32_t family, type, error, backlog;
+    uint32_t settings[SAVED_SETTINGS];
+    uint8_t bound, listens, connected, input_ended, output_ended, end_told;
+    uint8_t has_connections; /* TCP: it is one, or has some in its queue. They cannot be saved */
+    uint8_t was_connection;  /* TCP: it can only report how it ended */
+};
+
+struct saved_message {
+    struct socket_address from;
+    uint32_t offset, bytes; /* where `data` begins in the piece, and the length of the piece */
+    uint8_t data[3584];
+};
+
+struct saved_layer {
+    uint64_t number, sequence;
+    char hash[72];
+};
+
+struct saved_entry {
+    struct file_attributes attributes;
+    uint64_t sequence, stored;
+    uint32_t depth; /* 0: the root */
+    uint8_t changed, shadows, removed, mount_point;
+    char name[256];
+};

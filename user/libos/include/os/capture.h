@@ -1,0 +1,30 @@
+/* For servers that answer abi/idl/capture.msg. */
+#pragma once
+
+#include <abi/capture.h>
+#include <abi/info.h>
+#include <os/serve.h>
+#include <os/syscall.h>
+
+static inline struct sys_result os_capture(handle_t handle, enum capture_op op, uint64_t a, uint64_t b, uint64_t c,
+                                           uint64_t d)
+{
+    return os_control(handle, (enum control_op)op, a, b, c, d);
+}
+
+static inline bool capture_is_permitted(handle_t authority)
+{
+    struct handle_info info;
+    return os_handle_info(authority, &info) == E_OK && info.type == OBJECT_SYSTEM && (info.rights & RIGHT_MANAGE);
+}
+
+/* Zeroed unless the caller belongs to a movable task. */
+static inline struct task_mark request_mark(const struct request *r)
+{
+    struct task_mark mark = {0};
+    (void)os_capture(r->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0);
+    return mark;
+}
+
+#define CAPTURE_RECORD(out, pointer) ((out)->record = (const void *)(pointer), (out)->record_length = sizeof *(pointer))
+#define CAPTURE_REFUSE(out, text)    ((out)->refusal = (text), (out)->refusal_length = sizeof(text) - 1, E_OK)

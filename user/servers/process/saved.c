@@ -1,0 +1,218 @@
+/* Saves and loads the entries of a movable task. Its processes keep their pids, and get new serials. */
+#include "process.h"
+
+#include <abi/saved.h>
+#include <os/capture.h>
+#include <string.h>
+
+#define KIND_BITS (BADGE_FOUND | BADGE_SELF | BADGE_USER_ROLE | ACCOUNT_BITS)
+
+static err_t first_of(const struct request *r, handle_t authority, struct child **first_out)
+{
+    *first_out = child_by_badge(r->badge);
+    if (!capture_is_permitted(authority))
+        return E_NO_RIGHT;
+    return *first_out && !(r->badge & KIND_BITS) && (*first_out)->state != CHILD_ENDED ? E_OK : E_GONE;
+}
+
+static struct child *member_of(const struct child *first, uint64_t serial)
+{
+    struct child *c = child_by_serial((uint32_t)serial);
+    return c && c->home == first->serial ? c : NULL;
+}
+
+/* ---- saving ---- */
+
+static struct saved_member describe(const struct child *c)
+{
+    const uint64_t own_ns = c->state == CHILD_ENDED ? 0 : os_control(c->budget, OP_BUDGET_CPU, 0, 0, 0, 0).value;
+    struct saved_member m = {.memory_bytes = c->memory_bytes,
+                             .cpu_ns = c->cpu_ns + own_ns,
+                             .peak_bytes = c->peak_bytes,
+                             .detail = c->detail,
+                             .serial = c->serial,
+                             .tree = c->tree ? c->tree->serial : 0,
+                             .process = c->state == CHILD_RUNNING ? c->kernel_serial : 0,
+                             .pid = c->pid,
+                             .parent = c->parent,
+                             .group = c->group,
+                             .session = c->session,
+                             .user = c->user,
+                             .cause = c->cause,
+                             .code = c->code,
+                             .tree_flags = c->tree_flags,
+                             .cpu_millis = c->cpu_millis,
+                             .priority = c->priority,
+                             .child_options = c->child_options,
+                             .stop_changes = c->stop_changes,
+                             .stop_signal = c->stop_signal,
+                             .is_first = c->serial == c->home,
+                             .ended = c->state == CHILD_ENDED,
+                             .root = c->root,
+                             .attached = c->attached,
+                             .owned = c->owned,
+                             .keep = c->keep,
+                             .change_unreported = c->change_unreported,
+                             .fenced = c->fenced};
+    memcpy(m.command, c->command, sizeof m.command);
+    return m;
+}
+
+static err_t save_member(const struct child *first, uint64_t index, struct capture_save_out *out)
+{
+    static struct saved_member member;
+    const struct child *c = index < server_state.end ? child_from(server_state.children + index) : NULL;
+    while (c && c->home != first->serial)
+        c = child_from((struct child *)c + 1);
+    if (!c)
+        return E_NOT_FOUND;
+    if (c->state == CHILD_PREPARING || c->start_reply || c->terminating)
+        return E_AGAIN;
+    if (c->terminal || c->signals)
+        return CAPTURE_REFUSE(out, "uses a terminal");
+    if (c->stops || child_is_watched(c))
+        return CAPTURE_REFUSE(out, "watches a process with control.watch");
+    member = describe(c);
+    CAPTURE_RECORD(out, &member);
+    out->next = child_index(c) + 1;
+    out->related = c->budget;
+    return E_OK;
+}
+
+static err_t save_handle(const struct child *first, uint64_t badge, struct capture_save_out *out)
+{
+    static struct saved_process_handle saved;
+    const struct child *c = child_by_badge(badge);
+    if (badge & BADGE_SHARED)
+        return CAPTURE_REFUSE(out, "has a shared mapping of release 0.2, or of another node's file");
+    if (badge & ~KIND_BITS && (!c || c->home != first->serial))
+        return CAPTURE_REFUSE(out, "has a handle to a process outside the task");
+    saved = (struct saved_process_handle){badge & KIND_BITS, c ? c->serial : 0, badge_user(badge)};
+    CAPTURE_RECORD(out, &saved);
+    return E_OK;
+}
+
+static err_t serve_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
+{
+    struct child *first;
+    const err_t err = first_of(r, in->authority, &first);
+    if (err)
+        return err;
+    if (in->what == SAVED_MEMBER)
+        return save_member(first, in->index, out);
+    return in->what == SAVED_PROCESS_HANDLE ? save_handle(first, in->subject, out) : E_BAD_MESSAGE;
+}
+
+/* ---- loading ---- */
+
+static err_t load_task(struct child *first, struct capture_load_out *out)
+{
+    const err_t err = first->state != CHILD_PREPARING || first->budget ? E_BUSY : child_make_budget(first);
+    first->home = first->serial;
+    out->made = first->budget;
+    return err;
+}
+
+static void take_relations(struct child *c, const struct saved_member *m)
+{
+    c->pid = m->pid;
+    c->parent = m->parent;
+    c->group = m->group;
+    c->session = m->session;
+    c->fenced = m->fenced;
+    c->child_options = m->child_options;
+    c->stop_changes = m->stop_changes;
+    c->stop_signal = m->stop_signal;
+    c->change_unreported = m->change_unreported;
+    strncpy(c->command, m->command, sizeof c->command - 1);
+}
+
+/* The first process keeps the limits and the owner that it was prepared with. */
+static void take_state(struct child *c, const struct saved_member *m)
+{
+    c->user = m->user;
+    c->root = m->root;
+    c->attached = m->attached;
+    c->owned = m->owned;
+    c->keep = m->keep;
+    c->memory_bytes = m->memory_bytes;
+    c->priority = m->priority;
+    c->tree_flags = m->tree_flags;
+    c->cpu_millis = m->cpu_millis;
+    c->cause = m->cause;
+    c->code = m->code;
+    c->detail = m->detail;
+    c->cpu_ns = m->cpu_ns;
+    c->peak_bytes = m->peak_bytes;
+}
+
+/* A member that has not ended stays CHILD_CREATED until SAVED_STARTED. */
+static err_t load_member(struct child *first, const struct saved_member *m, struct capture_load_out *out)
+{
+    struct child *tree = member_of(first, m->tree);
+    if ((first->user != OWNER_ADMIN && m->user != first->user) || (!m->is_first && !m->ended && !tree))
+        return E_ACCESS;
+    struct child *c = m->is_first ? first : child_add(m->ended ? CHILD_ENDED : CHILD_CREATED, 0);
+    if (!c)
+        return E_FULL;
+    take_relations(c, m);
+    if (m->is_first) {
+        preparation_free(c);
+        c->state = CHILD_CREATED;
+    } else {
+        take_state(c, m);
+        c->home = first->serial;
+        c->tree = tree;
+    }
+    if (c->tree)
+        c->tree->members++;
+    const err_t err = c->tree && !c->budget ? child_make_budget(c) : E_OK;
+    *out = (struct capture_load_out){.number = c->serial, .made = c->budget};
+    return err;
+}
+
+static err_t load_handle(const struct child *first, const struct saved_process_handle *saved,
+                         struct capture_load_out *out)
+{
+    const struct child *c = member_of(first, saved->member);
+    const uint64_t kind = saved->kind & KIND_BITS;
+    const bool controls = c && !(kind & (BADGE_SELF | BADGE_FOUND));
+    if ((saved->member && !c) || (first->user != OWNER_ADMIN && !controls && badge_user(kind) != first->user))
+        return E_ACCESS;
+    out->made_give = true;
+    return c ? child_mint(c, kind, &out->made) : os_handle_mint(server_state.endpoint, kind, CALLER_RIGHTS, &out->made);
+}
+
+static err_t serve_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
+{
+    struct child *first;
+    const err_t err = first_of(r, in->authority, &first);
+    if (err || in->what == SAVED_TASK)
+        return err ? err : load_task(first, out);
+    if (in->what == SAVED_MEMBER && in->record_length == sizeof(struct saved_member))
+        return load_member(first, in->record, out);
+    if (in->what == SAVED_PROCESS_HANDLE && in->record_length == sizeof(struct saved_process_handle))
+        return load_handle(first, in->record, out);
+    struct child *c = member_of(first, in->subject);
+    if (in->what != SAVED_STARTED || !c || c->state != CHILD_CREATED || !in->related)
+        return E_BAD_MESSAGE;
+    child_running(c, request_take(r, in->related));
+    return E_OK;
+}
+
+const struct capture_server capture_handlers = {.save = serve_save, .load = serve_load};
+
+void saved_abandon(const struct child *first)
+{
+    for_each_child(c)
+    {
+        if (c == first || c->home != first->serial || c->state == CHILD_RUNNING)
+            continue;
+        c->parent = 0;
+        c->owned = c->keep = false;
+        if (c->state == CHILD_CREATED)
+            child_kill(c, SIGNAL_KILL);
+        else
+            child_forget_if_unwanted(c);
+    }
+}
