@@ -31,7 +31,8 @@ op runs 4 "The output of an allocation that is not stored yet, as whole runs of 
   out bytes runs[3900]
   fail E_NOT_FOUND, E_NO_RIGHT
 
-op shut_down 20 "Before this node ends: start no more tasks, terminate the running ones and store their logs. They count as lost with the node. Repeat it until none remains. Needs the class serve"
+op shut_down 20 "Before this node ends: start no more tasks, save the movable ones, terminate the others and store their logs. Those count as lost with the node. Repeat it until none remains. Needs the class serve"
   in  handle authority
   out u32 remaining
+  out bool saving
   fail E_NO_RIGHT

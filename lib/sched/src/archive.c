@@ -9,7 +9,7 @@ enum attempt_outcome task_outcome(const struct sched_task *ended)
     const struct task_row *row = &ended->row;
     if (row->stop == TASK_STOP_RANK || row->stop == TASK_STOP_GANG || row->cause == EXIT_NODE_LOST)
         return ATTEMPT_FAILED;
-    if (row->stop)
+    if (row->stop || row->cause == TASK_MOVED)
         return ATTEMPT_CANCELLED;
     return row->cause == EXIT_EXITED && row->code == 0 ? ATTEMPT_SUCCEEDED : ATTEMPT_FAILED;
 }

@@ -14,6 +14,7 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
 {
     struct sched_demand demand;
     demand_of(s, &job->spec, job, &demand);
+    demand.other_cpu = moves_other_cpu(s, job, NULL);
     if (job->awaits)
         base_format(to, capacity, "waiting for job %llu", (unsigned long long)job->awaits);
     else if (job->spec.max_running && job->allocated >= job->spec.max_running)
@@ -63,6 +64,8 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
 {
     const struct sched_job *dependency = sched_find(s, job->failed_dependency);
     uint32_t waiting = tasks_with_waiting_output(job), unhealthy = unhealthy_tasks(job);
+    if (job->spec.movable && !job->damage && !waiting && moves_reason(job, to, capacity))
+        return;
     if (job->damage)
         base_format(to, capacity, "its record under " SCHED_KEY_PREFIX " is damaged");
     else if (waiting)
@@ -136,6 +139,7 @@ uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const str
     struct sched_demand demand;
     uint32_t count = 0;
     demand_of(s, spec, job, &demand);
+    demand.other_cpu = job ? moves_other_cpu(s, job, NULL) : 0;
     sched_fill(future, &demand, job ? job_pending(job) : spec->count);
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         if (!future[i].node)

@@ -24,11 +24,13 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     if (job->finished || job->allocated || job->waiting || job_pending(job) || endless)
         return;
     job->finished = true;
+    job->suspended = job->force = false;
     job->finished_s = s->now_s;
     queue_remove(s, job);
     store_job(s, job);
     s->finishes++;
-    s->garbage += sched_item_next(&job->spec, SCHED_FILE, NULL) || sched_item_next(&job->spec, SCHED_IMAGE, NULL);
+    s->garbage += job->spec.movable || sched_item_next(&job->spec, SCHED_FILE, NULL) ||
+                  sched_item_next(&job->spec, SCHED_IMAGE, NULL);
     s->dependency_news = s->archive_news = true;
 }
 
@@ -181,7 +183,8 @@ void sched_loaded(struct sched *s)
 {
     for (uint32_t i = 0; i < s->job_count; i++) {
         /* The previous scheduler may have ended before it removed the inputs. */
-        s->garbage += s->jobs[i]->finished && sched_item_next(&s->jobs[i]->spec, SCHED_FILE, NULL);
+        s->garbage +=
+            s->jobs[i]->finished && (s->jobs[i]->spec.movable || sched_item_next(&s->jobs[i]->spec, SCHED_FILE, NULL));
         fail_missing_tasks(s->jobs[i]);
         trim(s, s->jobs[i]);
         service_loaded(s, s->jobs[i]);
@@ -285,7 +288,7 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
     struct sched_spec copy = *given, *spec = &copy;
     spec->version = 0;
     if (s->level >= SCHED_LEVEL_HISTORY && spec->restart == JOB_RESTART_ALWAYS && !spec->overlap)
-        spec->overlap = SCHED_OVERLAP_YES;
+        spec->overlap = spec->movable ? SCHED_OVERLAP_NO : SCHED_OVERLAP_YES;
     refusal[0] = 0;
     for (uint32_t i = 0; spec->token && i < s->job_count; i++)
         if (s->jobs[i]->spec.token == spec->token)

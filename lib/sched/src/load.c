@@ -93,7 +93,8 @@ static bool load_counters(struct sched *s, struct sched_job *job, const void *va
 static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_t rank, const void *value,
                       uint32_t bytes)
 {
-    struct sched_task read = {.row = {.job = job->id, .rank = rank}};
+    struct sched_move move = {0};
+    struct sched_task read = {.row = {.job = job->id, .rank = rank}, .move = job->spec.movable ? &move : NULL};
     if (job->damage || !record_task_read(value, bytes, &read) || (job->finished && read.row.state != TASK_ENDED))
         return false;
     const struct sched_task *replaced = kind == 'u' ? task_find(job, rank) : NULL;
@@ -107,6 +108,8 @@ static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_
     task->row.state = TASK_WAITING;
     task->failures = read.failures;
     task->evictions = read.evictions;
+    if (task->move)
+        *task->move = move;
     task->archive = job->archived || rank >= job->next_rank ? ARCHIVE_DONE : ARCHIVE_NONE;
     task->placed_ms = task->ready_ms = s->now_ms;
     task_set_state(s, task, read.row.state);

@@ -256,10 +256,26 @@ static bool set_image(struct sched_draft *d, const char *value)
     return sched_draft_add(d, SCHED_IMAGE, value);
 }
 
+static bool read_switch(const char *value, uint32_t *on_out)
+{
+    *on_out = matches(value, "yes") || matches(value, "true");
+    return *on_out || matches(value, "no") || matches(value, "false");
+}
+
 static bool set_mpi(struct sched_draft *d, const char *value)
 {
-    d->spec.mpi = matches(value, "yes") || matches(value, "true");
-    return d->spec.mpi || matches(value, "no") || matches(value, "false");
+    return read_switch(value, &d->spec.mpi);
+}
+
+static bool set_movable(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->spec.movable);
+}
+
+static bool set_checkpoint(struct sched_draft *d, const char *value)
+{
+    d->spec.movable |= !sched_draft_has(d, "movable");
+    return read_wait(value, &d->spec.checkpoint_ms) && d->spec.checkpoint_ms >= 1000;
 }
 
 static const struct option {
@@ -295,6 +311,8 @@ static const struct option {
     {"health-wait", set_health_wait, false, "a time from a second to a day, such as 30s or 5m"},
     {"overlap", set_overlap, false, "yes or no"},
     {"mpi", set_mpi, false, "yes or no"},
+    {"movable", set_movable, false, "yes or no"},
+    {"checkpoint", set_checkpoint, false, "a time from a second to a day, such as 60s or 10m"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 
@@ -322,6 +340,12 @@ bool sched_draft_check(struct sched_draft *d)
         return sched_draft_fail(d, "a service cannot have cron, max-running or max-fails");
     if (spec->mpi && (spec->max_running || spec->max_fails))
         return sched_draft_fail(d, "an MPI job cannot have max-running or max-fails");
+    if (spec->checkpoint_ms && !spec->movable)
+        return sched_draft_fail(d, "checkpoint makes a job movable; leave out movable");
+    if (spec->overlap == SCHED_OVERLAP_YES && spec->movable)
+        return sched_draft_fail(d, "the tasks of a movable service cannot overlap");
+    if (spec->mpi && spec->movable)
+        return sched_draft_fail(d, "an MPI job cannot be movable, because its ranks have connections to each other");
     if (sched_draft_has(d, "count") && sched_draft_has(d, "each"))
         return sched_draft_fail(d, "each sets the number of tasks; leave out the count");
     return true;

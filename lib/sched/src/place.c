@@ -31,6 +31,8 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_SMALL_CPU;
     if (!node->up)
         return SCHED_DOWN;
+    if (demand->other_cpu & sched_node_bit(node->node))
+        return SCHED_OTHER_CPU;
     if (node->drained)
         return SCHED_DRAINED;
     if (spec->per_node && demand->own[node->node - 1] >= spec->per_node)
@@ -70,6 +72,7 @@ const char *sched_verdict_text(uint32_t verdict)
         [SCHED_SET_ASIDE] = "set aside after failures",
         [SCHED_MEMORY_IN_USE] = "memory in use by other tasks",
         [SCHED_CPU_IN_USE] = "CPUs busy with this job",
+        [SCHED_OTHER_CPU] = "has other CPU features",
     };
     return verdict < SCHED_VERDICTS ? texts[verdict] : "unknown";
 }

@@ -130,7 +130,8 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
     struct sched_demand demand;
     uint32_t before = job->allocated, most = job->spec.max_running ? job->spec.max_running : UINT32_MAX;
     job->held = pass->held;
-    if (job->awaits || !job_pending(job) || before >= most || is_blocked_like(s, job, share->last_blocked))
+    if (job->awaits || job->suspended || !job_pending(job) || before >= most ||
+        is_blocked_like(s, job, share->last_blocked))
         return false;
     uint32_t limit = turn < most - before ? turn : most - before;
     demand_of(s, &job->spec, job, &demand);
@@ -152,6 +153,8 @@ static void review_jobs(struct sched *s)
 {
     for (uint32_t i = s->queue_count; i--;) {
         struct sched_job *job = s->queue[i];
+        if (job->spec.movable)
+            moves_review(s, job);
         if (job->spec.mpi)
             gang_review(s, job);
         else if (job->previous || job->successor)
@@ -179,5 +182,6 @@ err_t sched_plan(struct sched *s)
         if (!plan_job(s, &pass, share, alone ? UINT32_MAX : 1))
             share->job = share->job->next_of_owner;
     places_release(s);
+    moves_balance(s);
     return sched_commit(s);
 }

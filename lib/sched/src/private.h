@@ -142,6 +142,27 @@ void service_loaded(const struct sched *s, struct sched_job *job);
 void service_task_ended(struct sched *s, const struct sched_task *task);
 void services_drain(struct sched *s, uint32_t node);
 
+/* moves.c. Those that take a task need one with `move`. */
+void moves_review(struct sched *s, struct sched_job *job);
+void moves_balance(struct sched *s);
+/* The nodes that cannot restore the task or, with NULL, the job's first waiting one. */
+uint64_t moves_other_cpu(const struct sched *s, const struct sched_job *job, const struct sched_task *task);
+/* For a waiting task that has a checkpoint. 0: none. */
+uint32_t moves_choose_node(const struct sched *s, const struct sched_task *task, const struct sched_demand *demand);
+/* Before its row changes. True: it continues its attempt. */
+bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t node);
+/* An allocation has ended. True: the task is to be queued again after the delay, whatever its restart policy. */
+bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms_out);
+void moves_forget(struct move_row *move); /* its checkpoints */
+/* False: it has nothing to say. */
+bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity);
+
+/* A service's task that cannot move is replaced as any other is. */
+static inline bool task_moves_itself(const struct sched_task *task)
+{
+    return task->move && !task->move->row.refused;
+}
+
 /* periodic.c */
 #define PERIODIC_TIME_BYTES sizeof "YYYYMMDD-HHMM"
 void periodic_run(struct sched *s);

@@ -59,19 +59,27 @@ static void begin_atomic(struct sched *s, uint32_t count, uint32_t bytes)
 
 /* ---- writing ---- */
 
-static uint8_t row_version(const struct sched *s)
+static uint8_t row_version(const struct sched *s, const struct sched_job *job)
 {
-    return s->level >= SCHED_LEVEL_HISTORY ? ROW_VERSION : RECORD_VERSION;
+    return job->spec.movable ? MOVE_VERSION : s->level >= SCHED_LEVEL_HISTORY ? ROW_VERSION : RECORD_VERSION;
+}
+
+static uint32_t task_bytes(const struct sched_job *job)
+{
+    return TASK_BYTES + (job->spec.movable ? MOVE_BYTES : 0);
 }
 
 static void put_counters(struct sched *s, const struct sched_job *job)
 {
     uint8_t value[ROW_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    wire_put_u8(&w, row_version(s));
+    wire_put_u8(&w, row_version(s, job));
     JOB_FIELDS(PUT)
-    if (row_version(s) == ROW_VERSION) {
+    if (row_version(s, job) >= ROW_VERSION) {
         JOB_FIELDS_2(PUT)
+    }
+    if (job->spec.movable) {
+        JOB_FIELDS_3(PUT)
     }
     end_value(s, record_key('s', job->id, 0), &w);
 }
@@ -83,12 +91,16 @@ static struct sched_record task_key(const struct sched_task *task)
 
 static void put_task(struct sched *s, const struct sched_task *task)
 {
-    uint8_t value[TASK_BYTES];
+    uint8_t value[TASK_BYTES + MOVE_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    wire_put_u8(&w, row_version(s));
+    wire_put_u8(&w, row_version(s, task->job));
     TASK_FIELDS(PUT)
-    if (row_version(s) == ROW_VERSION) {
+    if (row_version(s, task->job) >= ROW_VERSION) {
         TASK_FIELDS_2(PUT)
+    }
+    if (task->move) {
+        const struct move_row *move = &task->move->row;
+        TASK_FIELDS_3(PUT)
     }
     end_value(s, task_key(task), &w);
     if (task_is_allocated(task))
@@ -130,7 +142,7 @@ void store_job(struct sched *s, const struct sched_job *job)
 
 void store_task(struct sched *s, const struct sched_task *task)
 {
-    begin_atomic(s, 2, ROW_BYTES + TASK_BYTES);
+    begin_atomic(s, 2, ROW_BYTES + task_bytes(task->job));
     put_counters(s, task->job);
     put_task(s, task);
 }
@@ -143,7 +155,7 @@ void store_retry(struct sched *s, const struct sched_job *job, const struct sche
     wire_put_bytes(&w, retry->bits, sizeof retry->bits);
     for (size_t i = 0; i < sizeof retry->bits; i++)
         any |= retry->bits[i];
-    begin_atomic(s, 3, RETRY_BYTES + ROW_BYTES + TASK_BYTES);
+    begin_atomic(s, 3, RETRY_BYTES + ROW_BYTES + task_bytes(job));
     batch_set(&s->batch, record_key('r', job->id, retry->first), value, any ? sizeof value : 0);
     put_counters(s, job);
     if (task)
@@ -155,7 +167,7 @@ void promote_successor(struct sched *s, struct sched_task *replaced)
     struct sched_job *job = replaced->job;
     struct sched_task *task = job->successor;
     task_remove(s, replaced);
-    begin_atomic(s, 3, ROW_BYTES + TASK_BYTES);
+    begin_atomic(s, 3, ROW_BYTES + task_bytes(job));
     batch_set(&s->batch, task_key(task), "", 0);
     task->row.flags &= (uint8_t)~TASK_SUCCESSOR;
     job->successor = NULL;

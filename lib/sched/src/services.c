@@ -47,9 +47,10 @@ uint64_t sched_serving(const struct sched *s, const struct sched_job *job)
 
 /* ---- successors ---- */
 
+/* A movable task and its successor would share the checkpoints of their rank. */
 static bool may_overlap(const struct sched_job *job)
 {
-    return job->spec.overlap == SCHED_OVERLAP_YES && !job->spec.mpi;
+    return job->spec.overlap == SCHED_OVERLAP_YES && !job->spec.mpi && !job->spec.movable;
 }
 
 /* A successor may take one slot more than a node has, so that an array does not keep a service from overlapping. */
@@ -217,6 +218,10 @@ static bool may_update(const struct sched *s, const struct sched_job *job, const
         REFUSE(refusal, "an update is in progress");
     else if (spec->restart != JOB_RESTART_ALWAYS || spec->mpi || sched_item_next(spec, SCHED_CRON, NULL))
         REFUSE(refusal, "an update cannot turn a service into another kind of job");
+    else if (spec->movable && !job->spec.movable)
+        REFUSE(refusal, "an update cannot make a service movable");
+    else if (spec->overlap == SCHED_OVERLAP_YES && job->spec.movable)
+        REFUSE(refusal, "the tasks of a movable service cannot overlap");
     else if (strcmp(sched_item_next(spec, SCHED_NAME, NULL), job->name) != 0)
         REFUSE(refusal, "an update cannot change the name");
     else if (sched_spec_level(spec) > s->level || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
@@ -236,6 +241,7 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
     spec.prefix = job->spec.prefix;
     spec.named = job->spec.named;
     spec.count = job->spec.count;
+    spec.movable = job->spec.movable;
     spec.overlap = spec.overlap ? spec.overlap : job->spec.overlap;
     spec.version = job->versions;
     do
@@ -265,7 +271,8 @@ void services_drain(struct sched *s, uint32_t node)
     for (struct sched_task *task = s->on_node[node - 1]; task; task = task->next_on_node) {
         struct sched_job *job = task->job;
         stopping |= task->row.stop == TASK_STOP_DRAIN;
-        if (task->row.stop || !job_is_service(job) || job->successor || job->previous || s->now_ms < job->move_due_ms)
+        if (task->row.stop || !job_is_service(job) || task_moves_itself(task) || job->successor || job->previous ||
+            s->now_ms < job->move_due_ms)
             continue;
         demand_of_replacement(s, task, &demand);
         if (!sched_best(s->nodes, &demand))
@@ -298,6 +305,11 @@ void sched_evict(struct sched *s, uint32_t node)
     struct sched_task *task = s->nodes[node - 1].drained ? s->on_node[node - 1] : NULL;
     while (task) {
         bool stops = !task->row.stop && job_is_service(task->job) && !task->job->successor && is_bound(s, task);
+        if (stops && task_moves_itself(task)) { /* it waits in its checkpoint */
+            task->move->row.wish = WISH_MOVE;
+            task->move->row.target = (uint8_t)node;
+            stops = false;
+        }
         if (stops)
             task_request_stop(s, task, TASK_STOP_DRAIN); /* which reorders the list */
         task = stops ? s->on_node[node - 1] : task->next_on_node;

@@ -19,6 +19,8 @@ uint32_t choose_node(const struct sched *s, const struct sched_job *job, const s
 static uint32_t choose_node_again(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
 {
     const struct task_row *row = &task->row;
+    if (task->move && task->move->row.checkpoint)
+        return moves_choose_node(s, task, demand);
     bool failed_there = row->node && !row->stop && row->cause != EXIT_NODE_LOST && task_outcome(task) == ATTEMPT_FAILED;
     uint64_t set_aside = demand->set_aside;
     demand->disliked = failed_there ? sched_node_bit(row->node) : 0;
@@ -111,7 +113,8 @@ static void keep_place(struct sched *s, struct sched_task *task)
 
 static struct sched_task *tasks_that_may_keep_places(const struct sched_job *job)
 {
-    return job->waiting && job_is_service(job) && !job->spec.mpi && !job->stopped ? job->tasks : NULL;
+    return job->waiting && job_is_service(job) && !job->spec.mpi && !job->stopped && !job->suspended ? job->tasks
+                                                                                                     : NULL;
 }
 
 void places_keep(struct sched *s)

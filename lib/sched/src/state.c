@@ -245,9 +245,11 @@ struct sched_task *task_find(const struct sched_job *job, uint32_t rank)
 
 struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t rank)
 {
-    struct sched_task **link = &job->tasks, *task = state_allocate(s, sizeof *task);
+    struct sched_task **link = &job->tasks,
+                      *task = state_allocate(s, sizeof *task + (job->spec.movable ? sizeof *task->move : 0));
     if (!task)
         return NULL;
+    task->move = job->spec.movable ? (struct sched_move *)(task + 1) : NULL;
     while (*link && (*link)->row.rank < rank)
         link = &(*link)->next;
     if (*link && (*link)->row.rank == rank) {

@@ -47,10 +47,13 @@ bool record_counters_read(const void *value, uint32_t bytes, struct sched_job *j
     struct wire_reader r = wire_reader(value, bytes);
     uint32_t version = wire_get_u8(&r);
     JOB_FIELDS(GET)
-    if (version == ROW_VERSION) {
+    if (version >= ROW_VERSION) {
         JOB_FIELDS_2(GET)
     }
-    return version >= RECORD_VERSION && version <= ROW_VERSION && wire_done(&r) && job->count <= JOB_TASKS_MAX &&
+    if (version == MOVE_VERSION) {
+        JOB_FIELDS_3(GET)
+    }
+    return version >= RECORD_VERSION && version <= MOVE_VERSION && wire_done(&r) && job->count <= JOB_TASKS_MAX &&
            job->next_rank <= job->count && (uint64_t)job->succeeded + job->failed <= job->next_rank;
 }
 
@@ -59,9 +62,14 @@ bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task
     struct wire_reader r = wire_reader(value, bytes);
     uint32_t version = wire_get_u8(&r);
     TASK_FIELDS(GET)
-    if (version == ROW_VERSION) {
+    if (version >= ROW_VERSION) {
         TASK_FIELDS_2(GET)
     }
-    return version >= RECORD_VERSION && version <= ROW_VERSION && wire_done(&r) && task->row.state <= TASK_ENDED &&
+    if (version == MOVE_VERSION && task->move) {
+        struct move_row *move = &task->move->row;
+        TASK_FIELDS_3(GET)
+    }
+    return version >= RECORD_VERSION && version <= MOVE_VERSION &&
+           (!task->move || task->move->row.target <= NODES_MAX) && wire_done(&r) && task->row.state <= TASK_ENDED &&
            (task->row.node || !task_is_allocated(task)) && task->row.node <= NODES_MAX;
 }

@@ -11,7 +11,8 @@
  *     u/ID.RANK   its successor
  *
  * In key order, the records of a job follow the records that they refer to. Version 2 of `s`, `t` and `u` appends
- * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. */
+ * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. Version 3 appends more,
+ * and is written for movable jobs. */
 #pragma once
 
 #include <wire/wire.h>
@@ -20,9 +21,11 @@
 
 #define RECORD_VERSION 1u
 #define ROW_VERSION    2u
+#define MOVE_VERSION   3u
 #define HEAD_BYTES     17u
-#define ROW_BYTES      106u /* a job's counters */
+#define ROW_BYTES      108u /* a job's counters */
 #define TASK_BYTES     50u
+#define MOVE_BYTES     41u /* that version 3 adds to a task */
 #define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
 #define NODE_BYTES     (17u + JOB_LABELS_MAX)
 
@@ -61,9 +64,18 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(16, job->version)                                                                                            \
     FIELD(16, job->versions) FIELD(8, job->update) FIELD(8, job->archived) FIELD(8, job->retried)
 #define TASK_FIELDS_2(FIELD) FIELD(8, task->row.flags) FIELD(8, task->evictions)
-#define NODE_FIELDS(FIELD)   FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
-#define PUT(bits, member)    wire_put_u##bits(&w, member);
-#define GET(bits, member)    (member) = wire_get_u##bits(&r);
+#define JOB_FIELDS_3(FIELD)  FIELD(8, job->suspended) FIELD(8, job->force)
+#define TASK_FIELDS_3(FIELD)                                                                                           \
+    FIELD(64, move->checkpoint)                                                                                        \
+    FIELD(64, move->previous)                                                                                          \
+    FIELD(64, move->saved_s)                                                                                           \
+    FIELD(32, move->moves)                                                                                             \
+    FIELD(32, move->checkpoints)                                                                                       \
+    FIELD(32, move->cpu_features)                                                                                      \
+    FIELD(8, move->exact) FIELD(8, move->wish) FIELD(8, move->target) FIELD(8, move->force) FIELD(8, move->refused)
+#define NODE_FIELDS(FIELD) FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
+#define PUT(bits, member)  wire_put_u##bits(&w, member);
+#define GET(bits, member)  (member) = wire_get_u##bits(&r);
 
 /* stored.c. The rank counts only for the kinds that have one. */
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank);

@@ -13,14 +13,15 @@ void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t n
 {
     struct task_row *row = &task->row;
     ASSERT(row->state == TASK_WAITING && s->fences[node - 1]);
+    const bool continues = task->move && moves_allocate(s, task, node);
     row->node = node;
     row->fence = s->fences[node - 1];
     row->beside = (uint16_t)s->nodes[node - 1].tasks;
     row->version = task->job->version;
-    row->flags &= TASK_SUCCESSOR;
+    row->flags = (row->flags & TASK_SUCCESSOR) | (continues ? TASK_RESUMING : 0);
     row->allocation = ++task->job->allocations;
     row->count = task->job->count;
-    row->attempt++;
+    row->attempt += !continues;
     row->process_id = 0;
     row->stop = TASK_STOP_NONE;
     task->placed_ms = task->job->progress_ms = s->now_ms;
@@ -61,6 +62,8 @@ static void retire(struct sched *s, struct sched_task *task, bool failed)
 {
     struct sched_job *job = task->job;
     bool queued = archive_attempt(s, task, task_outcome(task));
+    if (task->move)
+        moves_forget(&task->move->row);
     if (task->row.rank >= job->ended_below)
         job->ended_below = task->row.rank + 1;
     if (!failed && job->count > SCHED_SMALL_JOB && !job->retried && !job->spec.mpi) {
@@ -168,6 +171,12 @@ void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32
     job->cpu_ms += task->usage.cpu_ms;
     if (task->usage.peak_bytes > job->peak_bytes)
         job->peak_bytes = task->usage.peak_bytes;
+    uint64_t delay_ms;
+    if (task->move && moves_continue(s, task, &delay_ms)) {
+        requeue(s, task, delay_ms);
+        job_finish_if_done(s, job);
+        return;
+    }
     if (!task->row.stop && cause != EXIT_NODE_LOST) {
         learn_from(s, task);
         service_task_ended(s, task);

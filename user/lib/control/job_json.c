@@ -1,6 +1,7 @@
 /* Jobs as JSON, for `--json` and for the API. user/servers/access/web/openapi.yaml describes every field. */
 #include "private.h"
 
+#include <control/moves.h>
 #include <images/start.h>
 
 struct writer {
@@ -152,6 +153,8 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_string(j, "each", sched_item_next(spec, SCHED_LIST, NULL));
     json_string(j, "cron", sched_item_next(spec, SCHED_CRON, NULL));
     json_string(j, "health", sched_item_next(spec, SCHED_HEALTH, NULL));
+    json_bool(j, "movable", spec->movable);
+    json_uint(j, "checkpoint_ms", spec->checkpoint_ms);
     json_bool(j, "overlap", spec->overlap == SCHED_OVERLAP_YES);
     json_string(j, "placement", spec->pack ? "pack" : "spread");
     image_hash hash;
@@ -195,6 +198,7 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
     summary_members(j, job);
     spec_members(j, &stored.spec);
     ranks_members(c, j, &ranks);
+    control_moves_members(c, j, stored.spec.movable ? job->row.id : 0);
     json_end(j);
     control_ranks_free(&ranks);
     return E_OK;

@@ -1,6 +1,7 @@
 /* The words for the states of jobs and tasks. */
 #include "private.h"
 
+#include <abi/move.h>
 #include <abi/roles.h>
 #include <abi/share.h>
 #include <jobs/nodes.h>
@@ -83,7 +84,7 @@ const char *control_node_name_text(struct control *c, uint32_t node)
 
 int control_task_status(const struct task_row *task)
 {
-    if (task->state != TASK_ENDED || task->cause == EXIT_NODE_LOST)
+    if (task->state != TASK_ENDED || task->cause == EXIT_NODE_LOST || task->cause == TASK_MOVED)
         return -1;
     if (task->cause == TASK_UNHEALTHY)
         return 1;
@@ -100,8 +101,8 @@ const char *control_task_state_text(struct control *c, const struct task_row *ta
         return "unknown"; /* its node does not answer, and its lease has not ended */
     if (task->state != TASK_ENDED)
         return task->stop ? "stopping" : task->state == TASK_PLACED ? "starting" : "running";
-    if (task->cause == EXIT_NODE_LOST)
-        return "lost";
+    if (task->cause == EXIT_NODE_LOST || task->cause == TASK_MOVED)
+        return task->cause == TASK_MOVED ? "saved" : "lost";
     return task->stop ? "stopped" : control_task_status(task) ? "failed" : "succeeded";
 }
 
@@ -111,6 +112,10 @@ static void describe_end(const struct task_row *task, char *to, uint32_t capacit
         snprintf(to, capacity, "exit status %u", task->code);
     else if (task->cause == TASK_TIMED_OUT)
         snprintf(to, capacity, "timed out");
+    else if (task->cause == TASK_MOVED)
+        snprintf(to, capacity, "saved in a checkpoint");
+    else if (task->cause == TASK_NOT_RESTORED || task->cause == TASK_UNRESTORABLE)
+        snprintf(to, capacity, task->cause == TASK_NOT_RESTORED ? "not restored" : "its checkpoint is damaged");
     else if (task->cause == TASK_UNHEALTHY)
         snprintf(to, capacity, "failed its health check");
     else if (task->cause == EXIT_MEMORY && task->code == EXIT_MEMORY_NODE)
@@ -141,12 +146,17 @@ const char *control_task_why_text(const struct task_row *task, char text[CONTROL
     uint32_t used = 0;
     if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_GANG)
         return stops[task->stop];
+    if (task->flags & (TASK_LEAVING | TASK_RESUMING))
+        return task->flags & TASK_RESUMING ? "being restored from its checkpoint" : "is to be saved";
     if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
         used = (uint32_t)snprintf(text, CONTROL_TEXT_BYTES, "%s%s%splaced beside %u other task%s%s",
                                   task->flags & TASK_OUTPUT_WAITS ? "waits to store its output; " : "",
                                   task->flags & TASK_HEALTHY ? "healthy; " : "",
                                   task->flags & TASK_SUCCESSOR ? "replacement; " : "", task->beside,
-                                  task->beside == 1 ? "" : "s", task->cause ? "; previous attempt: " : "");
+                                  task->beside == 1 ? "" : "s",
+                                  task->cause == TASK_MOVED ? "; before: "
+                                  : task->cause             ? "; previous attempt: "
+                                                            : "");
     describe_end(task, text + used, CONTROL_TEXT_BYTES - used);
     return text;
 }

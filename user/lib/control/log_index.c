@@ -68,6 +68,38 @@ static struct segment *segment_at(struct reader *r, const char *path)
     return r->segments = segment;
 }
 
+struct log_resumption index_resumption(const struct reader *r, uint32_t allocation)
+{
+    return allocation < r->resumption_count ? r->resumptions[allocation].from : (struct log_resumption){0};
+}
+
+uint32_t index_next_origin(const struct reader *r, uint32_t rank, uint32_t allocation)
+{
+    for (size_t later = (size_t)allocation + 1; later < r->resumption_count; later++)
+        if (r->resumptions[later].from.allocation && r->resumptions[later].rank == rank)
+            return r->resumptions[later].from.allocation;
+    return UINT32_MAX;
+}
+
+static int note_resumption(struct reader *r, struct segment *segment, const struct log_record *record)
+{
+    struct log_resumption from;
+    const int error = index_read(r, segment, segment->scanned + (long)sizeof *record, &from, sizeof from);
+    if (error || record->bytes != sizeof from || from.allocation >= record->allocation)
+        return error ? error : EBADMSG;
+    if (record->allocation >= r->resumption_count) {
+        const size_t count = (size_t)record->allocation + record->allocation / 2 + 1;
+        struct resumed *all = realloc(r->resumptions, count * sizeof *all);
+        if (!all)
+            return ENOMEM;
+        memset(all + r->resumption_count, 0, (count - r->resumption_count) * sizeof *all);
+        r->resumptions = all;
+        r->resumption_count = count;
+    }
+    r->resumptions[record->allocation] = (struct resumed){from, record->rank};
+    return 0;
+}
+
 static int scan_records(struct reader *r, struct segment *segment, long size)
 {
     size_t recent[RECENT] = {0}; /* by allocation: its extent of this scan, plus 1 */
@@ -75,12 +107,15 @@ static int scan_records(struct reader *r, struct segment *segment, long size)
         int error = index_read(r, segment, segment->scanned, &record, sizeof record);
         if (error)
             return error;
-        if ((record.magic != LOG_FORMAT_1 && record.magic != LOG_FORMAT_2 && record.magic != LOG_LAST) ||
+        if ((record.magic != LOG_FORMAT_1 && record.magic != LOG_FORMAT_2 && record.magic != LOG_LAST &&
+             record.magic != LOG_RESUMED) ||
             record.rank >= JOB_TASKS_MAX)
             return EBADMSG;
         long end = segment->scanned + (long)sizeof record + record.bytes;
         if (end > size)
             break;
+        if (record.magic == LOG_RESUMED && (error = note_resumption(r, segment, &record)))
+            return error;
         size_t *known = &recent[record.allocation % RECENT], before = r->count;
         if (*known && r->extents[*known - 1].allocation == record.allocation)
             r->extents[*known - 1].to = end;

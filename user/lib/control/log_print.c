@@ -104,6 +104,12 @@ void print_text(struct reader *r, struct cursor *cursor, uint32_t allocation, en
                 const char *text, size_t bytes)
 {
     const struct control_log_query *q = r->query;
+    if (cursor->is_cut && offset + bytes > cursor->end) {
+        bytes = offset < cursor->end ? cursor->end - offset : 0;
+        offset = cursor->end - bytes;
+    }
+    while (index_resumption(r, allocation).allocation) /* a line can go on in the next allocation */
+        allocation = index_resumption(r, allocation).allocation;
     if (offset > cursor->offset) {
         print_gap(r, cursor, "%llu bytes were %s", (unsigned long long)(offset - cursor->offset),
                   r->trimmed && !cursor->has_text ? "removed: a service keeps only its newest output"

@@ -32,6 +32,8 @@ struct cursor {
     char *held; /* the start of a line, while several tasks are followed; in JSON, of a character */
     uint32_t rank;
     uint16_t held_bytes;
+    uint64_t end; /* if `is_cut`: a checkpoint was taken here, and a later allocation has the rest */
+    bool is_cut;
     bool has_text; /* some of it has been printed */
     bool skipped;  /* a later attempt was shown instead */
     bool open;     /* it has stored records, but not its last */
@@ -48,6 +50,11 @@ struct reader {
     size_t sorted;          /* the extents of this round; those after them were found during it */
     struct cursor *cursors; /* by allocation, if it follows */
     size_t cursor_count;
+    struct resumed {
+        struct log_resumption from;
+        uint32_t rank;
+    } * resumptions; /* by allocation */
+    size_t resumption_count;
     uint32_t newest_listed; /* the highest allocation in the tables when the round began */
     uint64_t rounds, silent_nodes;
     struct lines lines;
@@ -62,6 +69,10 @@ void index_add(struct reader *r, const struct extent *extent);
 int index_scan(struct reader *r);
 int index_read(struct reader *r, struct segment *segment, long position, void *to, size_t bytes);
 void index_close_files(struct reader *r);
+/* The allocation that this one continues, or 0, and where. */
+struct log_resumption index_resumption(const struct reader *r, uint32_t allocation);
+/* The allocation whose checkpoint the rank has next continued from, after this one. UINT32_MAX: it has not. */
+uint32_t index_next_origin(const struct reader *r, uint32_t rank, uint32_t allocation);
 
 /* log_print.c. Text before the cursor is skipped, and text after it is a gap. */
 void print_text(struct reader *r, struct cursor *cursor, uint32_t allocation, enum log_stream stream, uint64_t offset,

@@ -4,6 +4,7 @@
  * is scanned again before that counts as a gap. */
 #include "log_reader.h"
 
+#include <abi/move.h>
 #include <errno.h>
 #include <idl/jobs.h>
 #include <jobs/store.h>
@@ -44,7 +45,7 @@ static void print_extent(struct reader *r, struct cursor *cursor, struct extent 
     for (long at = e.from; at < e.to && !error; at += (long)sizeof record + record.bytes) {
         if ((error = index_read(r, e.segment, at, &record, sizeof record)))
             break;
-        if (record.allocation != e.allocation)
+        if (record.allocation != e.allocation || record.magic == LOG_RESUMED)
             continue;
         if (record.offset + record.bytes >= cursor->offset)
             error = print_record(r, cursor, e.segment, &record, at + (long)sizeof record);
@@ -65,8 +66,9 @@ static uint64_t extent_end(struct reader *r, struct extent e)
     long content = 0;
     for (long at = e.from; at < e.to && !index_read(r, e.segment, at, &record, sizeof record);
          at += (long)sizeof record + record.bytes) {
-        last = record.allocation == e.allocation ? record : last;
-        content = record.allocation == e.allocation ? at + (long)sizeof record : content;
+        const bool counts = record.allocation == e.allocation && record.magic != LOG_RESUMED;
+        last = counts ? record : last;
+        content = counts ? at + (long)sizeof record : content;
     }
     if (last.magic == LOG_FORMAT_1)
         return last.offset + last.bytes;
@@ -178,7 +180,7 @@ static void note_task(const struct task_row *task, void *context)
     struct reader *r = context;
     if (task->allocation > r->newest_listed)
         r->newest_listed = task->allocation;
-    if (task->state == TASK_PLACED || task->state == TASK_RUNNING)
+    if ((task->state == TASK_PLACED || task->state == TASK_RUNNING) && !(task->flags & TASK_RESUMING))
         index_add(r, &(struct extent){task->rank, task->allocation, UINT64_MAX, NULL, {.node = task->node}, 0});
     r->rank_was_lost |= task->rank == r->query->rank && task->state == TASK_ENDED && task->cause == EXIT_NODE_LOST;
 }
@@ -201,23 +203,42 @@ static struct cursor *follow_cursor(struct reader *r, size_t allocation)
 static void end_attempt(struct reader *r, struct cursor *cursor, uint32_t allocation)
 {
     print_held(r, cursor, allocation);
-    if (cursor->open)
+    if (cursor->open && !(cursor->is_cut && cursor->offset >= cursor->end))
         print_gap(r, cursor, "the end of its output is missing: its node was lost, or could not store it");
     cursor->open = false;
 }
 
-/* The extents from `first` up to `end` are those of one attempt. */
+/* Where the rank's latest allocation leaves the one of extent `first`. Allocation 0: it does not continue that one. */
+static struct log_resumption resumption_of(const struct reader *r, size_t first)
+{
+    size_t last = first;
+    while (r->resumptions && last + 1 < r->sorted && r->extents[last + 1].rank == r->extents[first].rank)
+        last++;
+    struct log_resumption from = index_resumption(r, r->extents[last].allocation);
+    while (from.allocation > r->extents[first].allocation)
+        from = index_resumption(r, from.allocation);
+    return from.allocation == r->extents[first].allocation ? from : (struct log_resumption){0};
+}
+
+/* The extents from `first` up to `end` are those of one allocation. */
 static void print_attempt(struct reader *r, size_t first, size_t end, bool is_shown)
 {
     const struct extent last = r->extents[end - 1];
     struct cursor own = {0}, *cursor = r->query->follow ? follow_cursor(r, last.allocation) : &own;
     bool has_last = false;
-    if (!cursor || (cursor->skipped |= !is_shown))
+    const struct log_resumption cut = resumption_of(r, first);
+    if (!cursor || (cursor->skipped |= !is_shown && !cut.allocation))
         return;
+    if (!cut.allocation && index_next_origin(r, last.rank, last.allocation) < last.allocation) { /* it was undone */
+        cursor->open = false;
+        return;
+    }
+    cursor->is_cut = cut.allocation;
+    cursor->end = cut.offset;
     cursor->rank = last.rank;
     size_t stored = end - first - !last.segment;
     if (r->query->tail_bytes && stored && !r->rounds) {
-        uint64_t bytes = extent_end(r, r->extents[first + stored - 1]);
+        uint64_t bytes = cursor->is_cut ? cursor->end : extent_end(r, r->extents[first + stored - 1]);
         cursor->offset = bytes > r->query->tail_bytes ? bytes - r->query->tail_bytes : 0;
     }
     for (size_t i = first; i < end && r->extents[i].segment; i++)
@@ -273,18 +294,25 @@ static err_t print_rounds(struct reader *r)
     return err;
 }
 
-static void count_if_lost(const struct task_attempt *attempt, void *count)
+struct losses {
+    const struct reader *reader;
+    uint32_t count;
+};
+
+static void count_if_lost(const struct task_attempt *attempt, void *context)
 {
-    *(uint32_t *)count += attempt->cause == EXIT_NODE_LOST;
+    struct losses *l = context;
+    l->count += attempt->cause == EXIT_NODE_LOST &&
+                index_next_origin(l->reader, attempt->rank, attempt->allocation) > attempt->allocation;
 }
 
 /* An attempt that was lost and then repeated may have stored nothing. Only the history knows of it. */
 static uint32_t lost_attempts(struct reader *r)
 {
-    uint32_t count = 0;
+    struct losses losses = {r, 0};
     if (r->query->all && !r->incomplete && r->job.allocations > r->job.ranks_begun)
-        (void)control_attempts_each(r->control, &r->job, r->query->rank, count_if_lost, &count);
-    return count;
+        (void)control_attempts_each(r->control, &r->job, r->query->rank, count_if_lost, &losses);
+    return losses.count;
 }
 
 err_t control_job_logs(struct control *c, const struct job_row *job, const struct control_log_query *query, FILE *out)
@@ -306,5 +334,6 @@ err_t control_job_logs(struct control *c, const struct job_row *job, const struc
     }
     free(r.extents);
     free(r.cursors);
+    free(r.resumptions);
     return err || !r.incomplete ? err : control_fail(c, E_IO, "the output is incomplete");
 }

@@ -27,14 +27,15 @@ err_t scheduler_result(struct control *c, err_t err);
 err_t scheduler_refusal(struct control *c, const char *subject, const char *refusal);
 
 /* Calls an operation of abi/idl/scheduler.msg, across failovers. It must be safe to repeat. */
-#define SCHEDULER_CALL(c, op, ...)                                                                                     \
+#define SCHEDULER_CALL(c, op, ...) CALL_ON_SCHEDULER(c, scheduler_##op, ##__VA_ARGS__)
+#define CALL_ON_SCHEDULER(c, stub, ...)                                                                                \
     ({                                                                                                                 \
         uint64_t deadline_ = deadline_in(c, PATIENCE_MS);                                                              \
         err_t err_;                                                                                                    \
         do {                                                                                                           \
             err_ = scheduler_open(c, deadline_);                                                                       \
             if (!err_)                                                                                                 \
-                err_ = scheduler_##op((c)->scheduler, deadline_in(c, CALL_MS), ##__VA_ARGS__);                         \
+                err_ = stub((c)->scheduler, deadline_in(c, CALL_MS), ##__VA_ARGS__);                                   \
         } while (scheduler_retries(c, err_, deadline_));                                                               \
         scheduler_result(c, err_);                                                                                     \
     })

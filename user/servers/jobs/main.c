@@ -73,7 +73,7 @@ static err_t handle_shut_down(struct request *r, const struct jobs_shut_down_in 
 {
     if (!(classes_of(in->authority) & CLUSTER_MAY_SERVE))
         return E_NO_RIGHT;
-    out->remaining = runner_shut_down();
+    out->remaining = runner_shut_down(&out->saving);
     return E_OK;
 }
 
@@ -99,7 +99,9 @@ int main(void)
                                                 .runs = handle_runs,
                                                 .balance = handle_balance,
                                                 .shut_down = handle_shut_down};
-    static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers)};
+    static const struct capture_server capture_handlers = {.save = output_save};
+    static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),
+                                              CAPTURE_SERVED_BY(&capture_handlers)};
     static struct sink sink = {.write = output_write, .is_full = output_is_full};
     job_server.cluster = os_startup_handle(STARTUP_CLUSTER);
     if (!job_server.cluster)
@@ -107,7 +109,7 @@ int main(void)
     err_t err = offer();
     struct server server = {.endpoint = job_server.endpoint,
                             .services = services,
-                            .service_count = 2,
+                            .service_count = 3,
                             .notified = on_notified,
                             .context = &sink};
     if (!err)

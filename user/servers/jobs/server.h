@@ -5,6 +5,7 @@
 
 #include <abi/cluster.h>
 #include <abi/roles.h>
+#include <idl/capture.h>
 #include <idl/cluster.h>
 #include <idl/jobs.h>
 #include <idl/scheduler.h>
@@ -31,6 +32,7 @@ struct registration {
     uint32_t version, cpus;
     uint64_t memory_bytes;
     uint64_t leaving; /* 1: it shuts down, and starts no more tasks */
+    uint64_t cpu_features;
 };
 
 struct job_server {
@@ -86,12 +88,15 @@ uint32_t balance_choose(uint64_t nodes);
 
 /* runner/ */
 void runner_thread(void);
-uint32_t runner_shut_down(void); /* returns how many tasks remain */
+uint32_t runner_shut_down(bool *saving_out); /* returns how many tasks remain */
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 bool output_is_full(uint64_t badge);
 /* `classes` are the caller's. */
 err_t output_read(uint32_t classes, const struct jobs_output_in *in, struct jobs_output_out *out);
 err_t output_read_runs(uint32_t classes, const struct jobs_runs_in *in, struct jobs_runs_out *out);
+
+/* How much a task has written. */
+err_t output_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out);
 
 /* scheduler/ */
 void scheduler_thread(void);

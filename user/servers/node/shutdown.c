@@ -1,6 +1,8 @@
-/* Stops this node's work and then ends the node. Every step has a time limit, and a step that fails is skipped.
+/* Stops this node's work and then ends the node. A step that fails is skipped. Every step has a time limit, and the
+ * time for which tasks are being saved does not count.
  *
- *   1. The job server terminates its tasks and stores their logs. They count as lost with the node.
+ *   1. The job server saves the movable tasks. It terminates the others, which count as lost with the node, and stores
+ *      their logs.
  *   2. Other programs get SIGTERM, and SIGKILL if they stay.
  *   3. The file server commits what they wrote and did not sync.
  *   4. In a shutdown of all nodes, this one stays a voter and a replica until the others have come this far. Otherwise
@@ -20,12 +22,13 @@
 #define PROGRAMS_MS 10000u
 #define SHELLS_MS   2000u /* for a trap. An interactive shell ignores the signal */
 #define FILES_MS    15000u
-#define OTHERS_MS   70000u /* from the beginning. With the other limits, this stays below the kernel's 90 s */
+#define OTHERS_MS   70000u /* for a node that has not begun to stop */
 #define ANSWER_US   300000 /* for the command that asked to return */
 #define LINGER_US   700000 /* for the other nodes to see that this one has stopped */
 #define POLL_US     100000
 
 static _Atomic bool leaving, stopped;
+static uint32_t how; /* enum cluster_power */
 
 err_t shutdown_handle_stopped(struct request *r, const struct node_stopped_in *in, struct node_stopped_out *out)
 {
@@ -34,14 +37,28 @@ err_t shutdown_handle_stopped(struct request *r, const struct node_stopped_in *i
     return E_OK;
 }
 
+/* A power-off can replace a reboot that has begun. This also renews the kernel's time limit. */
+static uint32_t latest_request(void)
+{
+    uint32_t latest;
+    if (!cluster_power_next(shoal_cluster(), os_deadline_ms(ANSWER_MS), &latest))
+        how = latest;
+    return how;
+}
+
 static void stop_tasks(void)
 {
-    const uint64_t deadline = os_deadline_ms(TASKS_MS);
+    bool saving;
+    uint64_t deadline = os_deadline_ms(TASKS_MS);
     handle_t jobs;
     if (cluster_jobs_server(shoal_cluster(), deadline, 0, &jobs))
         return;
     for (uint32_t remaining;
-         !jobs_shut_down(jobs, os_deadline_ms(ANSWER_MS), shoal_cluster(), &remaining) && remaining;) {
+         !jobs_shut_down(jobs, os_deadline_ms(ANSWER_MS), shoal_cluster(), &remaining, &saving) && remaining;) {
+        if (saving) {
+            deadline = os_deadline_ms(TASKS_MS);
+            (void)latest_request();
+        }
         if (shoal_now_ns() >= deadline) {
             os_log("node: %u tasks did not stop in time", remaining);
             break;
@@ -100,18 +117,22 @@ static void commit_files(void)
     os_handle_close(files);
 }
 
-/* A node that does not answer has gone already. */
-static bool has_stopped(uint32_t node)
+/* A node that does not answer has gone already. One that is stopping has its own time limits. */
+static bool is_awaited(uint32_t node, uint64_t deadline)
 {
     struct control_shutdown progress;
-    return control_shutdown_read(shoal_cluster(), node, &progress) || progress.stopped;
+    return !control_shutdown_read(shoal_cluster(), node, &progress) && !progress.stopped &&
+           (progress.leaving || shoal_now_ns() < deadline);
 }
 
 static void await_others(const struct view *view, uint64_t deadline)
 {
-    for (const struct cluster_node *n = view->nodes; n < view->nodes + view->count; n++)
-        while (n->state == MEMBER_UP && shoal_now_ns() < deadline && !has_stopped(n->node))
+    for (const struct cluster_node *n = view->nodes; n < view->nodes + view->count; n++) {
+        while (n->state == MEMBER_UP && is_awaited(n->node, deadline)) {
+            (void)latest_request();
             usleep(POLL_US);
+        }
+    }
     usleep(LINGER_US);
 }
 
@@ -126,19 +147,9 @@ static void hand_over(const struct view *view)
             return;
 }
 
-/* A power-off can replace a reboot that has begun. */
-static uint32_t latest_request(uint32_t *how)
-{
-    uint32_t latest;
-    if (!cluster_power_next(shoal_cluster(), os_deadline_ms(ANSWER_MS), &latest))
-        *how = latest;
-    return *how;
-}
-
 void shutdown_thread(void)
 {
     struct view view;
-    uint32_t how;
     while (cluster_power_next(shoal_cluster(), DEADLINE_NEVER, &how))
         sleep(1);
     const uint64_t deadline = os_deadline_ms(OTHERS_MS);
@@ -149,7 +160,7 @@ void shutdown_thread(void)
     stop_programs();
     commit_files();
     event_add("power", THIS_NODE, "the node has stopped its work and %s",
-              latest_request(&how) == CLUSTER_POWER_REBOOT ? "reboots" : "powers off");
+              latest_request() == CLUSTER_POWER_REBOOT ? "reboots" : "powers off");
     events_flush();
     view_read(&view);
     log_store_end(&view);
@@ -158,6 +169,5 @@ void shutdown_thread(void)
         await_others(&view, deadline);
     else if (view.status.role == ROLE_LEADER)
         hand_over(&view);
-    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, latest_request(&how) == CLUSTER_POWER_REBOOT, 0, 0,
-               0);
+    os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_POWER, latest_request() == CLUSTER_POWER_REBOOT, 0, 0, 0);
 }

@@ -5,6 +5,7 @@
  * changes and publishes nothing before that has succeeded. After an error it calls sched_clear() and loads again. */
 #pragma once
 
+#include <abi/move.h>
 #include <sched/place.h>
 
 #define SCHED_QUEUE_MAX      10000u     /* unfinished jobs */
@@ -45,6 +46,12 @@ struct sched_host {
 /* How far an ended task or a finished job has come on its way into the history. */
 enum sched_archive { ARCHIVE_NONE, ARCHIVE_QUEUED, ARCHIVE_WRITING, ARCHIVE_DONE };
 
+struct sched_move {
+    struct move_row row; /* without the fields of struct task_row */
+    uint64_t balance_ms; /* not stored: it is not moved for balance before then */
+    uint32_t tries;      /* not stored: restores that have failed in a row */
+};
+
 struct sched_task {
     struct task_row row;
     struct sched_job *job;
@@ -52,6 +59,7 @@ struct sched_task {
     struct sched_task *next_on_node; /* while allocated, by position */
     uint32_t failures;               /* consecutive */
     uint8_t evictions;               /* ends because its node ran out of memory */
+    struct sched_move *move;         /* NULL unless its job is movable */
     /* Not stored: */
     bool log_lost;
     bool keeps_place; /* during a pass, its last node has a reservation for it */
@@ -97,6 +105,7 @@ struct sched_share {
 struct sched_load {
     uint64_t memory_bytes; /* that its tasks use or could use; 0: unknown */
     bool saturated;        /* its tasks keep its CPUs busy */
+    uint64_t crowded_ms;   /* since when; 0: they do not */
     /* Derived in each pass: */
     uint64_t expected_bytes;
     uint32_t unreserved; /* batch tasks without a memory limit */
@@ -118,6 +127,7 @@ struct sched_job {
     uint16_t version, versions; /* the number of `current`, and the highest so far */
     uint8_t update;             /* enum job_update */
     bool archived, retried;
+    bool suspended, force; /* of a movable job; `force` as in struct move_row */
     /* Not stored: */
     uint32_t allocated, waiting, ended; /* its rows */
     uint64_t awaits;                    /* id of an unfinished dependency */
@@ -155,6 +165,7 @@ struct sched {
     uint64_t now_ms, now_s; /* monotonic and Unix time; set by the host */
     uint64_t syncing;       /* bit of the node whose request the host is answering; the head need not name it */
     uint32_t level;         /* the cluster's format level; set by the host */
+    uint32_t cpu_features[NODES_MAX]; /* of each node; set by the host */
     uint64_t position;
     /* sched_clear() resets everything from here on. */
     err_t error;
@@ -218,6 +229,14 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
                   char refusal_out[JOB_TEXT_MAX + 1]);
 /* Stops the service tasks on a drained node that no other node may take. They start again once it is undrained. */
 void sched_evict(struct sched *s, uint32_t node);
+/* E_CONFLICT: the allocation has ended, or the event does not apply to it any more. */
+err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation,
+                      enum move_event event, uint64_t checkpoint, const char *reason, struct move_row *row_out);
+
+void sched_move(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t node, bool force,
+                char refusal_out[JOB_TEXT_MAX + 1]);
+void sched_suspend(struct sched *s, struct sched_job *job, bool suspended, bool force,
+                   char refusal_out[JOB_TEXT_MAX + 1]);
 /* Removes a finished job from the tables. */
 void sched_remove(struct sched *s, struct sched_job *job);
 /* Removes the archived jobs that finished before this time. */
@@ -253,6 +272,8 @@ struct sched_job *sched_find_name(const struct sched *s, const char *name, uint3
 struct sched_job *sched_find_host(const struct sched *s, const char *name);
 void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row_out);
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
+/* Of a task that has `move`. */
+struct move_row sched_move_row(const struct sched_task *task);
 /* The nodes that a job's name stands for. */
 uint64_t sched_serving(const struct sched *s, const struct sched_job *job);
 /* The specification with this number, else the current one. */

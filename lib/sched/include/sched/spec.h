@@ -47,7 +47,9 @@ enum sched_tag {
     NUMBER('f', max_fails)                                                                                             \
     NUMBER('o', overlap)                                                                                               \
     NUMBER('v', version)                                                                                               \
-    NUMBER('m', mpi)
+    NUMBER('m', mpi)                                                                                                   \
+    NUMBER('M', movable)                                                                                               \
+    NUMBER('c', checkpoint_ms)
 
 /* May a service's task and its replacement run at the same time? Jobs of release 0.2 have UNSET, which means no. */
 enum sched_overlap { SCHED_OVERLAP_UNSET, SCHED_OVERLAP_YES, SCHED_OVERLAP_NO };
@@ -71,6 +73,8 @@ struct sched_spec {
     uint32_t overlap;                  /* enum sched_overlap */
     uint32_t version;                  /* set by the scheduler at an update */
     uint32_t mpi;                      /* 1: the ranks start, fail and restart together */
+    uint32_t movable;                  /* 1: its tasks can be saved, and continue elsewhere */
+    uint32_t checkpoint_ms;            /* 0: they are saved only to move */
     uint32_t items_bytes;
     const char *prefix, *items;
 };

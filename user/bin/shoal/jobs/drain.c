@@ -1,11 +1,47 @@
 /* Waiting until a node runs no tasks: `nodes drain`, `job wait --node` and `upgrade`. */
+#include <control/moves.h>
 #include <unistd.h>
 
 #include "jobs.h"
 
-#define POLL_MS   250u
-#define NEWS_MS   1000u  /* for the scheduler's node to learn of the drain */
-#define SCRIPT_MS 20000u /* scripts for release 0.1 rely on `nodes drain` to return while endless jobs run */
+#define POLL_MS        250u
+#define OBSTACLE_POLLS 8u
+#define NEWS_MS        1000u  /* for the scheduler's node to learn of the drain */
+#define SCRIPT_MS      20000u /* scripts for release 0.1 rely on `nodes drain` to return while endless jobs run */
+
+struct obstacles {
+    uint32_t node;
+    const struct job_row *job;
+    uint32_t count;
+    bool prints;
+};
+
+static void note_obstacle(const struct move_row *row, void *context)
+{
+    struct obstacles *o = context;
+    if (row->node != o->node || row->state != TASK_RUNNING || !row->refused || !row->reason[0])
+        return;
+    o->count++;
+    if (o->prints)
+        fail("%s: rank %u cannot move yet: %s", o->job->name, row->rank, row->reason);
+}
+
+static void note_obstacles_of(const struct job_row *job, void *context)
+{
+    struct obstacles *o = context;
+    bool suspended;
+    o->job = job;
+    if (job->nodes & sched_node_bit(o->node) && job->reason[0])
+        (void)control_moves_each(control(), job->id, &suspended, note_obstacle, o);
+}
+
+/* Counts the movable tasks that a node has failed to save. */
+static uint32_t obstacles_on(uint32_t node, bool prints)
+{
+    struct obstacles o = {.node = node, .prints = prints};
+    (void)control_jobs_each(control(), note_obstacles_of, &o);
+    return o.count;
+}
 
 /* Returns an exit status. Reaching the deadline gives a warning and status 0. */
 static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
@@ -13,7 +49,7 @@ static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
     struct job_node_row nodes[NODES_MAX];
     const struct job_node_row *node = &nodes[number - 1];
     uint64_t informed_at = os_deadline_ms(NEWS_MS);
-    for (uint32_t shown = 0;; usleep(POLL_MS * 1000)) {
+    for (uint32_t shown = 0, obstacles = 0, polls = 1;; polls++, usleep(POLL_MS * 1000)) {
         err_t err = control_job_nodes(control(), JOB_INTENT_QUERY, nodes);
         uint64_t now = os_deadline_ms(0);
         if (err)
@@ -31,6 +67,8 @@ static int await_idle_until(uint32_t number, uint64_t deadline, bool evicts)
         if (node->tasks && node->tasks != shown)
             fail("waiting for %u %s on %s%s", node->tasks, tasks, node->name, shown ? "" : "; see `placements`");
         shown = node->tasks;
+        if (polls % OBSTACLE_POLLS == 0 && obstacles_on(number, false) > obstacles)
+            obstacles = obstacles_on(number, true);
     }
 }
 

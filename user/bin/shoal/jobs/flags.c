@@ -16,9 +16,10 @@ static bool *switch_named(struct run_flags *flags, const char *word)
 
 static bool set_option(struct run_flags *flags, const char *key, const char *value)
 {
-    static const char *const job_only[] = {"name",  "timeout", "restart", "retries",     "priority",  "avoid",
-                                           "after", "file",    "each",    "max-running", "max-fails", "after-any",
-                                           "cron",  "grace",   "health",  "health-wait", "overlap"};
+    static const char *const job_only[] = {"name",        "timeout",   "restart", "retries",   "priority",
+                                           "avoid",       "after",     "file",    "each",      "max-running",
+                                           "max-fails",   "after-any", "cron",    "grace",     "health",
+                                           "health-wait", "overlap",   "movable", "checkpoint"};
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++)
         if (strcasecmp(key, job_only[i]) == 0)
             flags->job_only = job_only[i];
@@ -60,6 +61,8 @@ char **flags_read(struct run_flags *flags, char **words)
             *flag = true;
         else if (strcmp(*words, "--mpi") == 0)
             flags->draft.spec.mpi = true;
+        else if (strcmp(*words, "--movable") == 0)
+            (void)set_option(flags, "movable", "yes");
         else if (!(words = read_option(flags, words)))
             return fail("%s", flags->draft.error), NULL;
     }

@@ -21,6 +21,9 @@ static const struct subcommand {
     {"restart", job_restart, 1, 1, "[--no-wait] JOB"},
     {"remove", job_remove, 1, INT_MAX, "JOB..."},
     {"scale", job_scale, 2, 2, "JOB COUNT"},
+    {"move", job_move, 2, 2, "[--no-wait] [--force] [--rank RANK] JOB NODE"},
+    {"suspend", job_suspend, 1, 1, "[--no-wait] [--force] JOB"},
+    {"resume", job_resume, 1, 1, "JOB"},
     {"why", job_why, 1, 1, "JOB"},
     {"nodes", job_nodes, 0, 0, ""},
     {"label", job_label, 2, INT_MAX, "NODE KEY=VALUE|KEY-..."},
@@ -59,7 +62,7 @@ static int read_flag(struct job_flags *flags, char **word)
     } switches[] = {
         {"-f", &flags->logs.follow}, {"--follow", &flags->logs.follow},      {"--label", &flags->logs.label},
         {"--all", &flags->logs.all}, {"--stdout", &flags->logs.only_stdout}, {"--stderr", &flags->logs.only_stderr},
-        {"--long", &flags->is_long}, {"--no-wait", &flags->no_wait}};
+        {"--long", &flags->is_long}, {"--no-wait", &flags->no_wait},         {"--force", &flags->force}};
     for (size_t i = 0; i < sizeof switches / sizeof switches[0]; i++)
         if (strcmp(*word, switches[i].name) == 0)
             return *switches[i].value = true;

@@ -44,7 +44,7 @@ int read_job_file(struct sched_draft *draft, const char *path);
 /* ---- the subcommands of `job` ---- */
 
 struct job_flags {
-    bool json, no_wait, is_long;
+    bool json, no_wait, is_long, force;
     struct control_job_filter filter;
     struct control_log_query logs;
     const char *node;
@@ -61,6 +61,11 @@ int job_show(const struct job_flags *flags, char **words);
 int job_logs(const struct job_flags *flags, char **words);
 /* One line, or one JSON object. */
 void job_print_summary(const struct job_row *job, bool json);
+
+/* move.c */
+int job_move(const struct job_flags *flags, char **words);
+int job_suspend(const struct job_flags *flags, char **words);
+int job_resume(const struct job_flags *flags, char **words);
 
 /* explain.c */
 int job_why(const struct job_flags *flags, char **words);

@@ -1,4 +1,5 @@
 /* job list, job show, job attempts and job logs. */
+#include <control/moves.h>
 #include <time.h>
 
 #include "jobs.h"
@@ -177,8 +178,25 @@ static void show_arrays_and_services(const struct job_summary *job, const struct
     print_if_set("grace", spec->grace_ms ? duration_text(spec->grace_ms * 1000000ull) : NULL);
     print_if_set("health", sched_item_next(spec, SCHED_HEALTH, NULL));
     print_if_set("overlap", spec->overlap == SCHED_OVERLAP_NO ? "no" : NULL);
+    print_if_set("movable", spec->movable ? "yes" : NULL);
+    print_if_set("checkpoint", spec->checkpoint_ms ? duration_text(spec->checkpoint_ms * 1000000ull) : NULL);
     if (job->update)
         printf("update     %s; version %u\n", control_job_update_text(job), job->version);
+}
+
+static void move_line(const struct move_row *row, void *table)
+{
+    char saved[CELL_BYTES];
+    table_begin(table);
+    printf("%6u %5u %11u %-19s  %s\n", row->rank, row->moves, row->checkpoints, time_cell(row->saved_s, saved),
+           row->reason[0] ? row->reason : "-");
+}
+
+static err_t show_moves(uint64_t job)
+{
+    struct table table = {.heading = "\n  RANK MOVES CHECKPOINTS SAVED (UTC)          OBSTACLE"};
+    bool suspended;
+    return control_moves_each(control(), job, &suspended, move_line, &table);
 }
 
 static err_t show_text(const struct job_summary *summary, const struct sched_spec *spec)
@@ -218,7 +236,8 @@ static err_t show_text(const struct job_summary *summary, const struct sched_spe
     if (summary->peak_bytes)
         printf("used       %s of CPU time, and at most %s of memory for a task\n", duration_cell(summary->cpu_ms, text),
                size_text(summary->peak_bytes));
-    return show_ranks(summary);
+    const err_t err = show_ranks(summary);
+    return err || !spec->movable ? err : show_moves(job->id);
 }
 
 int job_show(const struct job_flags *flags, char **words)

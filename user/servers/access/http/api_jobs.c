@@ -4,6 +4,7 @@
 #include <cJSON.h>
 #include <control/images.h>
 #include <control/jobs.h>
+#include <control/moves.h>
 #include <string.h>
 
 static bool find_job(struct exchange *x, struct job_row *job_out)
@@ -124,6 +125,37 @@ void api_job_scale(struct exchange *x)
         refuse(x, 400, "the parameter count is missing");
     else if (find_job(x, &job))
         answer_job(x, control_job_scale(&x->control, &job, (uint32_t)count), &job);
+}
+
+void api_job_move(struct exchange *x)
+{
+    char node[SHOAL_KEY_MAX + 1];
+    struct job_row job;
+    uint64_t rank = CONTROL_ALL_RANKS;
+    bool force = false;
+    if (!query_text(x, "node", node) || !query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) ||
+        !query_flag(x, "force", &force))
+        return;
+    if (!node[0])
+        refuse(x, 400, "the parameter node is missing");
+    else if (find_job(x, &job))
+        answer_job(x, control_job_move(&x->control, &job, node, (struct control_move){(uint32_t)rank, force, false}),
+                   &job);
+}
+
+void api_job_suspend(struct exchange *x)
+{
+    struct job_row job;
+    struct control_move how = {0};
+    if (query_flag(x, "force", &how.force) && find_job(x, &job))
+        answer_job(x, control_job_suspend(&x->control, &job, how), &job);
+}
+
+void api_job_resume(struct exchange *x)
+{
+    struct job_row job;
+    if (find_job(x, &job))
+        answer_job(x, control_job_resume(&x->control, &job), &job);
 }
 
 void api_job_logs(struct exchange *x)

@@ -91,10 +91,18 @@ export function tasks(job) {
       "Node": (task) => task.node_name,
       "State": (task) => state(task.state),
       "Detail": (task) => task.why,
-    }))];
+    })), job.moves?.length ? element("div", {className: "scrolls"}, table(job.moves, "", {
+      "Rank": (row) => row.rank,
+      "Moves": (row) => row.moves,
+      "Checkpoints": (row) => row.checkpoints,
+      "Saved": (row) => unlessZero(row.saved, (seconds) => new Date(seconds * 1000).toLocaleString()),
+      "Obstacle": (row) => row.obstacle ?? "–",
+    })) : ""];
 }
 
-export const attempts = (rows) => table([...rows].sort((a, b) => b.attempt - a.attempt), "", {
+const newestFirst = (a, b) => b.attempt - a.attempt || b.ended_ms - a.ended_ms;
+
+export const attempts = (rows) => table([...rows].sort(newestFirst), "", {
   "Attempt": (attempt) => attempt.attempt,
   "Node": (attempt) => attempt.node_name,
   "Duration": (attempt) => attempt.started_ms && attempt.ended_ms ? duration(attempt.ended_ms - attempt.started_ms) : "–",

@@ -214,6 +214,8 @@ components:
         timeout: {type: string, example: 10m}
         after: {oneOf: [{type: string}, {type: array, items: {type: string}}]}
         priority: {type: integer}
+        movable: {type: boolean}
+        checkpoint: {type: string, example: 60s}
         file: {type: array, items: {type: string}}
         env: {type: object, additionalProperties: {type: string}}
     Job:
@@ -251,6 +253,20 @@ components:
         cron: {type: string, nullable: true}
         health: {type: string, nullable: true}
         overlap: {type: boolean}
+        movable: {type: boolean}
+        checkpoint_ms: {type: integer}
+        suspended: {type: boolean}
+        moves:
+          type: array
+          description: The tasks of a movable job
+          items:
+            type: object
+            properties:
+              rank: {type: integer}
+              moves: {type: integer, description: How often it has continued from a checkpoint}
+              checkpoints: {type: integer, description: How often it was saved}
+              saved: {type: integer, description: Unix time of its checkpoint; 0 without one}
+              obstacle: {type: string, nullable: true, description: Why it was not saved or restored}
         failed_ranks: {type: array, description: "Ranges as [first, last]", items: {type: array, items: {type: integer}}}
         memory_bytes: {type: integer}
         millicores: {type: integer}
@@ -565,6 +581,25 @@ paths:
   /v1/jobs/{job}/retry:
     post:
       summary: Queue the failed ranks again
+      parameters: [*job]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/move:
+    post:
+      summary: Ask a task of a movable job to move; the job's `moves` show the outcome
+      parameters:
+        - *job
+        - {name: node, in: query, required: true, schema: {type: string}}
+        - {name: rank, in: query, description: Needed for a job of several tasks, schema: {type: integer}}
+        - &reset {name: force, in: query, description: Reset its TCP connections, schema: *flag}
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/suspend:
+    post:
+      summary: Ask the tasks of a movable job to wait in /data
+      parameters: [*job, *reset]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/resume:
+    post:
+      summary: Continue a suspended job
       parameters: [*job]
       responses: {"200": *one_job, default: *error}
   /v1/jobs/{job}/attempts:

@@ -41,11 +41,26 @@ void archive_log(struct task *task)
     struct output *o = &task->output;
     os_mutex_lock(&runner.lock);
     o->closed = true;
-    if (o->end)
+    const bool is_listed = o->end || o->due_at || o->sent_resumption; /* a resumed log needs its end too */
+    if (is_listed)
         archive_by(o, now_ns());
-    while (o->end && !o->settled)
+    while (is_listed && !o->settled)
         os_cond_wait(&settled, &runner.lock, DEADLINE_NEVER);
     os_mutex_unlock(&runner.lock);
+}
+
+bool archive_flush(struct task *task, uint64_t offset, uint32_t ms)
+{
+    struct output *o = &task->output;
+    const uint64_t deadline = os_deadline_ms(ms);
+    bool waits;
+    os_mutex_lock(&runner.lock);
+    while ((waits = o->start < offset || o->resumption.allocation) && now_ns() < deadline) {
+        archive_by(o, now_ns());
+        os_cond_wait(&settled, &runner.lock, deadline);
+    }
+    os_mutex_unlock(&runner.lock);
+    return !waits;
 }
 
 /* The tasks stay in the list until they are settled, which only this thread does. The caller holds the lock. */
@@ -96,6 +111,8 @@ static int write_record(FILE *segment, struct task *task, bool is_format_1)
         memcpy(copy, o->runs, o->used);
     o->sent = o->end;
     o->sent_last = o->closed;
+    const struct log_resumption resumption = o->resumption;
+    o->sent_resumption = resumption.allocation;
     o->open_run = 0;
     os_mutex_unlock(&runner.lock);
     if (!copy)
@@ -104,9 +121,14 @@ static int write_record(FILE *segment, struct task *task, bool is_format_1)
         record.magic = LOG_FORMAT_1;
         record.bytes = strip_runs(copy, record.bytes);
     }
+    const struct log_record first = {LOG_RESUMED, record.rank, record.allocation, sizeof resumption, 0};
     bool needed = record.bytes || !is_format_1;
-    bool written = !needed || (fwrite(&record, sizeof record, 1, segment) == 1 &&
-                               fwrite(copy, 1, record.bytes, segment) == record.bytes);
+    if (resumption.allocation &&
+        (fwrite(&first, sizeof first, 1, segment) != 1 || fwrite(&resumption, sizeof resumption, 1, segment) != 1))
+        needed = false;
+    bool written = !needed ? !ferror(segment)
+                           : (fwrite(&record, sizeof record, 1, segment) == 1 &&
+                              fwrite(copy, 1, record.bytes, segment) == record.bytes);
     int error = written ? 0 : errno;
     free(copy);
     return error;
@@ -187,6 +209,10 @@ static void stored(struct task *task)
     set_waiting(task, false);
     output_release(o, o->sent);
     o->due_at = 0;
+    if (o->sent_resumption)
+        o->resumption.allocation = 0;
+    if (task->job->spec.movable)
+        os_cond_broadcast(&settled);
     if (o->sent_last)
         settle(o);
     else if (o->closed)

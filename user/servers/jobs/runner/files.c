@@ -83,11 +83,13 @@ uint64_t scratch_bytes(const struct task *task)
     return names_usage(node_names(), DEADLINE_NEVER, task->scratch, &bytes) ? 0 : bytes;
 }
 
+/* A movable task has the same one on every node. */
 int scratch_make(struct task *task)
 {
     uid_t owner = cluster_user(task->job->spec.classes);
-    snprintf(task->scratch, sizeof task->scratch, STAGING_ROOT "/%llu.%u", (unsigned long long)task->row.job,
-             task->row.allocation);
+    snprintf(task->scratch, sizeof task->scratch,
+             task->job->spec.movable ? STAGING_ROOT "/%llu.rank%u" : STAGING_ROOT "/%llu.%u",
+             (unsigned long long)task->row.job, task->job->spec.movable ? task->row.rank : task->row.allocation);
     if (mkdir(task->scratch, 0750) != 0 &&
         (errno != ENOENT || (mkdir(STAGING_ROOT, 0755) != 0 && errno != EEXIST) || mkdir(task->scratch, 0750) != 0))
         return errno;
@@ -106,7 +108,7 @@ static bool leaves_files_in_tmp(const struct local_job *job)
 const char *task_directory(const struct task *task)
 {
     const char *given = sched_item_next(&task->job->spec, SCHED_DIRECTORY, NULL);
-    bool is_alone = task->row.count == 1 || task->job->spec.per_node == 1;
+    bool is_alone = (task->row.count == 1 || task->job->spec.per_node == 1) && !task->job->spec.movable;
     return given ? given : is_alone && leaves_files_in_tmp(task->job) ? "/tmp" : task->scratch;
 }
 
@@ -145,7 +147,8 @@ void scratch_remove(struct task *task)
     if (!task->scratch[0] || rmdir(task->scratch) == 0)
         return;
     (void)reserve_files(task, 0);
-    if (leaves_files_in_tmp(task->job) && task_directory(task) == task->scratch && task->end.cause != EXIT_MEMORY)
+    if (leaves_files_in_tmp(task->job) && task_directory(task) == task->scratch && task->end.cause != EXIT_MEMORY &&
+        task->end.cause < TASK_MOVED)
         move_to_tmp(task);
     (void)store_remove_users_tree(task->scratch);
 }

@@ -167,6 +167,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .directory = task_directory(task),
                       .contained = true,
                       .task = !is_check,
+                      .held = !is_check && job->spec.movable,
                       .cpu_millis = is_check ? 0 : job->spec.millicores,
                       .memory_bytes = is_check ? 0 : job->spec.memory_bytes,
                       .deadline = os_deadline_ms(START_MS)};
@@ -178,7 +179,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
     err_t err = command ? spawn_with_handles(&s, task, purpose, process_out) : E_NO_MEMORY;
     free(command);
     free(words.vectors);
-    if (!err && (s.memory_bytes || s.cpu_millis))
+    if (!err && !s.held && (s.memory_bytes || s.cpu_millis))
         task_reserve(task);
     return err;
 }

@@ -62,7 +62,8 @@ static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
     uint64_t memory_bytes, peak_bytes, cpu_ns;
     if (control_usage(task->process.control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns))
         return 0;
-    *busy_tasks += task->cpu_ns && cpu_ns - task->cpu_ns >= BUSY_TASK_NS;
+    task->busy = task->cpu_ns && cpu_ns - task->cpu_ns >= BUSY_TASK_NS;
+    *busy_tasks += task->busy;
     task->cpu_ns = cpu_ns;
     task->usage.cpu_ms = cpu_ns / 1000000;
     if (!task->stop_cause)

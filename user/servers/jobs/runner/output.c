@@ -1,6 +1,7 @@
 /* The output of running tasks, until archive.c has stored it. A task whose buffer is full waits. If archive.c allows
  * it, the oldest output is dropped instead, which the log's offsets show. */
 #include <fcntl.h>
+#include <os/capture.h>
 #include <stdarg.h>
 #include <unistd.h>
 
@@ -174,6 +175,15 @@ err_t output_write(uint64_t badge, const char *bytes, uint32_t count)
         write_copy(task, first, bytes, count);
     os_mutex_unlock(&runner.lock);
     return err;
+}
+
+err_t output_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
+{
+    os_mutex_lock(&runner.lock);
+    const struct task *task = writer_of(r->badge);
+    out->next = task ? task->output.end : 0;
+    os_mutex_unlock(&runner.lock);
+    return !capture_is_permitted(in->authority) ? E_NO_RIGHT : task ? E_OK : E_GONE;
 }
 
 void output_note(const struct task *task, const char *format, ...)

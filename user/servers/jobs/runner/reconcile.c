@@ -1,6 +1,7 @@
 /* The runner's thread: registers the node, exchanges reports for allocations, and stops tasks. Only this thread adds
  * tasks to the list or removes them. */
 #include <idl/control.h>
+#include <jobs/checkpoint.h>
 #include <os/fence.h>
 #include <os/job.h>
 #include <signal.h>
@@ -114,6 +115,13 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
     if (!*link)
         return runner.leaving ? E_OK : add_task(link, row);
     __atomic_store_n(&(*link)->row.stop, row->stop, __ATOMIC_RELAXED);
+    if ((*link)->job->spec.movable) {
+        os_mutex_lock(&runner.lock);
+        (*link)->row.flags = row->flags;
+        (*link)->keeping.requests++;
+        os_cond_broadcast(&(*link)->keeping.changed);
+        os_mutex_unlock(&runner.lock);
+    }
     if (row->state == TASK_PLACED || is_new_scheduler) /* it does not know of the start, or of the measurements */
         (*link)->acknowledged = PHASE_QUEUED;
     return E_OK;
@@ -182,13 +190,17 @@ static void terminate(struct task *task)
 /* Enforces a running task's stop request, time limit and health. Returns its next deadline. */
 static uint64_t supervise(struct task *task, uint64_t now)
 {
-    if (!task->terminate_at && (task->row.stop || task->stop_cause || now >= task->timeout_at)) {
+    const bool is_kept = task->keeping.keeper && !task->keeping.gave_up;
+    const bool is_to_stop = task->row.stop && !(is_kept && task->row.stop == TASK_STOP_PREEMPT);
+    if (is_kept && runner.leaving)
+        os_cond_broadcast(&task->keeping.changed);
+    if (!task->terminate_at && (is_to_stop || task->stop_cause || now >= task->timeout_at)) {
         bool hands_over = task->row.stop == TASK_STOP_DRAIN || task->row.stop == TASK_STOP_UPDATE;
-        if (!task->row.stop && !task->stop_cause)
+        if (!is_to_stop && !task->stop_cause)
             task->stop_cause = TASK_TIMED_OUT;
         task->terminate_at = now + (hands_over ? HANDOVER_MS * 1000000ull : 0);
     }
-    if (!task->terminate_at && runner.leaving) {
+    if (!task->terminate_at && runner.leaving && !is_kept && !task->keeping.has_left) {
         task->interrupted = true;
         task->terminate_at = now;
     }
@@ -222,14 +234,17 @@ static uint64_t review_tasks(uint64_t *report_at_out)
     return next;
 }
 
-uint32_t runner_shut_down(void)
+uint32_t runner_shut_down(bool *saving_out)
 {
     uint32_t remaining = 0;
     runner.leaving = true;
     os_signal(job_server.runner_events, RUNNER_TASKS);
     os_mutex_lock(&runner.lock);
-    for (const struct task *task = runner.tasks; task; task = task->next)
+    *saving_out = false;
+    for (const struct task *task = runner.tasks; task; task = task->next) {
         remaining += !task->interrupted || task->phase != PHASE_DONE;
+        *saving_out |= task->keeping.is_saving;
+    }
     os_mutex_unlock(&runner.lock);
     return remaining;
 }
@@ -245,7 +260,8 @@ static void register_node(void)
     struct system_info system = {0};
     os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0);
     uint64_t kept = earlier(SYSTEM_BYTES + system.usable_bytes / 16, system.usable_bytes / 4 * 3);
-    registered = (struct registration){REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0};
+    registered = (struct registration){REGISTRATION_VERSION, system.cpus, (system.usable_bytes - kept) >> 20 << 20, 0,
+                                       checkpoint_cpu_features()};
     runner.node_bytes = registered.memory_bytes - earlier(GROWTH_BYTES, registered.memory_bytes);
     snprintf(registration_name, sizeof registration_name, REGISTRATION_FORMAT, job_server.node);
     runner.registration = election_win(registration_name, &registered, sizeof registered, &runner.fence);

@@ -3,6 +3,8 @@
  * end. */
 #pragma once
 
+#include <abi/move.h>
+#include <jobs/checkpoint.h>
 #include <jobs/log.h>
 #include <jobs/store.h>
 #include <os/spawn.h>
@@ -53,10 +55,25 @@ struct output {
     uint64_t sent;       /* `end` when the archive last took a copy */
     uint64_t due_at;     /* when to store it; 0: there is nothing to store */
     bool closed, sent_last, settled, lost;
-    bool waits; /* /data has failed for a while, and none of it may be dropped */
+    bool waits;                       /* /data has failed for a while, and none of it may be dropped */
+    struct log_resumption resumption; /* allocation 0: there is none to store */
+    bool sent_resumption;
 };
 
 enum phase { PHASE_QUEUED, PHASE_STARTING, PHASE_RUNNING, PHASE_STORING, PHASE_DONE };
+
+/* Of a movable task. */
+struct keeping {
+    enum { KEEPER_NONE, KEEPER_WANTED, KEEPER_RUNS } keeper;
+    struct os_cond changed;
+    uint32_t requests;           /* counts the scheduler's announcements */
+    uint32_t saves;              /* in this allocation */
+    uint64_t base;               /* its newest checkpoint */
+    uint64_t ran_ms, started_at; /* in earlier allocations, and when it began to run in this one */
+    _Atomic bool is_saving;      /* or waits for its turn */
+    bool has_ended, has_left;
+    bool gave_up; /* it could not be saved, so a preemption or a shutdown terminates it */
+};
 
 struct task {
     struct task *next, *next_in_batch;
@@ -69,7 +86,7 @@ struct task {
     uint64_t kill_at;      /* 0: it has not been told to terminate */
     uint64_t terminate_at; /* 0: it has not been asked to stop */
     uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
-    bool healthy;
+    bool healthy, busy;
     bool interrupted; /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
     uint64_t memory_bytes, cpu_ns;                        /* as last measured */
@@ -78,6 +95,7 @@ struct task {
     char scratch[48];
     struct spawn_end end;
     struct output output;
+    struct keeping keeping;
 };
 
 struct runner {
@@ -110,11 +128,34 @@ void scratch_remove(struct task *task);              /* fails the task if a file
 
 /* worker.c: finds a thread for a queued task. The caller holds the lock. */
 void worker_assign(struct task *task);
+/* Blocks. A lost attempt may still run, on a node that was paused or cut off. After this it cannot write to /data. */
+err_t fence_lost_attempt(void);
 
-/* launch.c: both block. */
+/* launch.c: all block. A movable task is only prepared. */
 err_t task_launch(struct task *task, const char *item);
 /* `logged`: its output goes to the task's standard error. */
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out);
+
+static inline uint64_t task_id(const struct task *task)
+{
+    return checkpoint_task(task->row.job, task->row.rank);
+}
+
+/* resume.c: all block. */
+/* Starts a movable task, or continues it from its checkpoint. False: it has ended instead, as *end_out says. */
+bool movable_start(struct task *task, const char *item, struct spawn_end *end_out);
+/* Removes its files from /tmp and /dev/shm, since it continues elsewhere. */
+void movable_remove_files(const struct task *task);
+/* Repeats the call until the scheduler has answered it. False: E_CONFLICT. */
+bool move_step(const struct task *task, enum move_event event, uint64_t checkpoint, const char *reason,
+               struct move_row *row_out);
+/* Returns 0 or an enum mover_status. `options` and the numbers are those of user/bin/mover/main.c. */
+int mover_run(const struct task *task, const char *action, uint64_t number, uint64_t base, const char *options,
+              char reason_out[MOVE_REASON_MAX + 1]);
+
+/* keeper.c: a thread saves a running movable task when that is due. keeper_stop() blocks. */
+void keeper_start(struct task *task);
+void keeper_stop(struct task *task);
 
 /* health.c: checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);
@@ -144,6 +185,9 @@ void archive_by(struct output *output, uint64_t deadline);
 bool archive_may_drop(const struct task *task);
 /* Blocks until the ended task's log is durable, or cannot be stored. */
 void archive_log(struct task *task);
+
+/* Blocks until the output up to `offset`, and a resumption, are durable. False: not within the time. */
+bool archive_flush(struct task *task, uint64_t offset, uint32_t ms);
 
 /* reserve.c: right after the task's start. */
 void task_reserve(const struct task *task);

@@ -31,14 +31,15 @@ static void enter_phase(struct task *task, enum phase phase)
         os_signal(job_server.runner_events, RUNNER_TASKS);
 }
 
-/* The lost attempt may still run, on a node that was paused or cut off. If /data is down, the task starts anyway. */
-static void fence_lost_attempt(void)
+err_t fence_lost_attempt(void)
 {
     handle_t fs;
-    if (shoal_data_service(&fs) != E_OK)
-        return;
-    (void)fs_fence(fs, os_deadline_ms(FENCE_MS), job_server.cluster);
+    err_t err = shoal_data_service(&fs);
+    if (err)
+        return err;
+    err = fs_fence(fs, os_deadline_ms(FENCE_MS), job_server.cluster);
     os_handle_close(fs);
+    return err;
 }
 
 /* The other processes of a task that is being stopped have the rest of its grace period. */
@@ -57,20 +58,33 @@ static void await_descendants(struct task *task)
 static struct spawn_end execute(struct task *task, const char *item)
 {
     struct spawn_end end;
-    if (__atomic_load_n(&task->row.stop, __ATOMIC_RELAXED))
-        return (struct spawn_end){.cause = EXIT_KILLED, .code = SIGTERM};
+    const struct sched_spec *spec = &task->job->spec;
+    const enum task_stop stop = __atomic_load_n(&task->row.stop, __ATOMIC_RELAXED);
+    if (stop)
+        return (struct spawn_end){.cause = spec->movable && stop == TASK_STOP_PREEMPT ? TASK_MOVED : EXIT_KILLED,
+                                  .code = SIGTERM};
     if (task->row.cause == EXIT_NODE_LOST)
-        fence_lost_attempt();
-    err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
+        (void)fence_lost_attempt(); /* if /data is down, the task starts anyway */
+    if (spec->movable && !movable_start(task, item, &end))
+        return end;
+    err_t err = spec->movable ? E_OK : scratch_make(task) ? E_FULL : task_launch(task, item);
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
-    task->timeout_at = task->job->spec.timeout_ms ? os_deadline_ms(task->job->spec.timeout_ms) : DEADLINE_NEVER;
+    task->timeout_at = spec->timeout_ms
+                           ? os_deadline_ms(spec->timeout_ms - earlier(task->keeping.ran_ms, spec->timeout_ms))
+                           : DEADLINE_NEVER;
+    if (spec->movable)
+        keeper_start(task);
     enter_phase(task, PHASE_RUNNING);
     if (sched_item_next(&task->job->spec, SCHED_HEALTH, NULL))
         health_watch(task, item);
     while ((err = measure_until_end(task, &end)) == E_FULL)
         pause_ms(RETRY_MS);
     await_descendants(task);
+    if (spec->movable)
+        keeper_stop(task);
+    if (task->keeping.has_left)
+        return (struct spawn_end){.cause = TASK_MOVED};
     return err ? (struct spawn_end){.cause = EXIT_KILLED, .code = SIGKILL} : end;
 }
 
@@ -99,11 +113,13 @@ static void run(struct task *task)
     enter_phase(task, PHASE_STORING);
     task->usage.ended_ms = unix_ms();
     os_handle_close(task->process.control);
-    if (task->stop_cause)
+    if (task->stop_cause && !task->keeping.has_left)
         task->end = (struct spawn_end){.cause = task->stop_cause};
     if (task->stop_cause == EXIT_MEMORY)
         output_note(task, "out of memory: its files in /tmp (%llu KiB) count in --mem",
                     (unsigned long long)(task->scratch_bytes >> 10));
+    if (task->keeping.has_left)
+        movable_remove_files(task);
     scratch_remove(task);
     archive_log(task);
     enter_phase(task, PHASE_DONE);

@@ -172,9 +172,10 @@ static void take_over(uint64_t *fence)
 
 void scheduler_thread(void)
 {
-    static const struct service services[] = {SCHEDULER_SERVED_BY(&scheduler_handlers)};
+    static const struct service services[] = {SCHEDULER_SERVED_BY(&scheduler_handlers),
+                                              MOVES_SERVED_BY(&moves_handlers)};
     static uint64_t fence;
-    struct server server = {.services = services, .service_count = 1, .notified = on_notified, .closed = on_closed};
+    struct server server = {.services = services, .service_count = 2, .notified = on_notified, .closed = on_closed};
     (void)election_win(SCHEDULER_ELECTION, "", 0, &fence); /* held until the process ends */
     take_over(&fence);
     err_t err = os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server.endpoint);

@@ -179,8 +179,7 @@ bool may_change(uint32_t classes, uint32_t job_classes)
            (cluster_user(classes) == OWNER_ADMIN || cluster_user(classes) == cluster_user(job_classes));
 }
 
-/* Begins a change of a job, unless it returns an error. */
-static err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out)
+err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out)
 {
     *job_out = sched_find(sched, id);
     if (!*job_out || !may_change((uint32_t)r->badge, (*job_out)->spec.classes))

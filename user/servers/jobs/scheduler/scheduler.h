@@ -2,12 +2,14 @@
 #pragma once
 
 #include "../server.h"
+#include <idl/moves.h>
 
 /* A connection's badge is its client's classes, and this flag. */
 #define BADGE_UPLOADS (1ull << 32)
 
 extern struct sched *sched;
 extern const struct scheduler_server scheduler_handlers;
+extern const struct moves_server moves_handlers;
 
 /* loop.c: every change happens between these two. If the commit fails, the change is undone. */
 void change_begin(void);
@@ -43,6 +45,8 @@ extern struct os_mutex history_files;
 
 /* requests.c */
 bool may_change(uint32_t classes, uint32_t job_classes);
+/* Begins a change of a job, unless it returns an error. */
+err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out);
 
 /* Then it keeps its inputs. */
 static inline bool may_be_retried(const struct sched_job *job)

@@ -1,9 +1,10 @@
-/* Removes stored inputs and removed images that no job can use any more, and expired jobs with their logs. A sweep
- * works on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is removed
- * before its job is submitted. The rest of a sweep does not wait for uploads.
+/* Removes checkpoints, stored inputs and removed images that no job can use any more, and expired jobs with their logs.
+ * A sweep works on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is
+ * removed before its job is submitted. The rest of a sweep does not wait for uploads.
  */
 #include <errno.h>
 #include <images/store.h>
+#include <jobs/checkpoint.h>
 #include <jobs/history.h>
 #include <os/setting.h>
 #include <stdatomic.h>
@@ -30,6 +31,11 @@ static struct {
     size_t service_count;
     uint64_t *used; /* sorted: job ids, and the first 64 bits of input hashes; a collision only keeps a file */
     size_t count;
+    struct movable {
+        uint64_t task; /* a job has one with the rank JOB_TASKS_MAX, before which are those of its tasks that go on */
+        uint32_t unused_up_to;
+    } * movables; /* sorted */
+    size_t movable_count;
 } snapshot;
 
 bool upload_begin(void)
@@ -207,12 +213,46 @@ static int sweep_inputs(void)
     return error;
 }
 
+/* An allocation that is newer than the snapshot keeps its files. */
+static uint32_t checkpoints_unused_up_to(uint64_t task)
+{
+    const uint64_t id = task / checkpoint_task(1, 0), of_job = checkpoint_task(id, JOB_TASKS_MAX);
+    const struct movable *m = bsearch(&task, snapshot.movables, snapshot.movable_count, sizeof *m, compare);
+    if (!m)
+        m = bsearch(&of_job, snapshot.movables, snapshot.movable_count, sizeof *m, compare);
+    return m ? m->unused_up_to : id > snapshot.last_id ? 0 : UINT32_MAX;
+}
+
+static bool note_movables(void)
+{
+    size_t count = 1;
+    for (uint32_t i = 0; i < sched->job_count; i++)
+        count += sched->jobs[i]->spec.movable ? 1 + sched->jobs[i]->allocated + sched->jobs[i]->waiting : 0;
+    free(snapshot.movables);
+    snapshot.movables = calloc(count, sizeof *snapshot.movables);
+    snapshot.movable_count = 0;
+    for (uint32_t i = 0; snapshot.movables && i < sched->job_count; i++) {
+        const struct sched_job *job = sched->jobs[i];
+        if (!job->spec.movable)
+            continue;
+        for (const struct sched_task *task = job->tasks; task; task = task->next)
+            if (task->row.state != TASK_ENDED)
+                snapshot.movables[snapshot.movable_count++] =
+                    (struct movable){checkpoint_task(job->id, task->row.rank), 0};
+        snapshot.movables[snapshot.movable_count++] =
+            (struct movable){checkpoint_task(job->id, JOB_TASKS_MAX), job->allocations};
+    }
+    return snapshot.movables;
+}
+
 static void sweep_thread(void)
 {
     if (snapshot.sweeps_inputs)
         log_failure("inputs", sweep_inputs());
     else
         sort_used();
+    if (snapshot.has_history)
+        log_failure("checkpoints", checkpoint_sweep(checkpoints_unused_up_to));
     if (!snapshot.has_history) /* then a job's logs go when it leaves the tables */
         log_failure("logs", store_sweep_logs(log_is_used, NULL));
     if (snapshot.expired_s) {
@@ -237,7 +277,7 @@ static bool take_snapshot(void)
     snapshot.used = calloc(1 + sched->job_count + sched->spec_bytes / SCHED_HASH_CHARS, sizeof snapshot.used[0]);
     free(snapshot.services);
     snapshot.services = calloc(1 + sched->queue_count, sizeof snapshot.services[0]);
-    if (!snapshot.used || !snapshot.services)
+    if (!snapshot.used || !snapshot.services || !note_movables())
         return false;
     snapshot.last_id = sched->last_id;
     snapshot.has_history = sched_keeps_history(sched);

@@ -15,6 +15,14 @@
 #define LOG_FORMAT_2 0x32474f4cu /* "LOG2" */
 #define LOG_LAST     0x4c474f4cu /* "LOGL": format 2, and the attempt has ended */
 
+#define LOG_RESUMED 0x52474f4cu /* "LOGR": no output, but a struct log_resumption */
+
+/* The allocation continues from a checkpoint, which an earlier one took after this much of its output. */
+struct log_resumption {
+    uint64_t offset;
+    uint32_t allocation, reserved;
+};
+
 struct log_record {
     uint32_t magic, rank, allocation;
     uint32_t bytes;

@@ -1,0 +1,34 @@
+service moves 0x3300 level 5 "Moves and checkpoints of tasks, on a connection to the scheduler. Rows are in abi/move.h. A non-empty `refusal` says why nothing was changed"
+
+op step 1 "For job servers: commit an enum move_event of an allocation, and get its struct move_row. E_CONFLICT: the event does not apply any more"
+  in  u32 node
+  in  u64 fence
+  in  u64 job
+  in  u32 allocation
+  in  u32 event
+  in  u64 checkpoint
+  in  string reason[159]
+  out bytes row[512]
+  fail E_NO_RIGHT, E_CONFLICT
+
+op request 2 "Move a running task to a node"
+  in  u64 job
+  in  u32 rank
+  in  u32 node
+  in  bool force
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT
+
+op suspend 3 "Save and stop a job's tasks, or let them continue"
+  in  u64 job
+  in  bool suspended
+  in  bool force
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT
+
+op rows 4 "struct move_row of a job's tasks, from a rank on"
+  in  u64 job
+  in  u32 rank
+  out bool suspended
+  out bytes rows[3900]
+  fail E_NOT_FOUND

@@ -1,0 +1,47 @@
+/* Rows and constants for tasks that move; see abi/idl/moves.msg. They extend those of abi/job.h. */
+#pragma once
+
+#include <stdint.h>
+
+#define MOVE_REASON_MAX 159u
+
+/* With enum task_flags. */
+enum {
+    TASK_LEAVING = 8,  /* the scheduler wants it saved and ended */
+    TASK_RESUMING = 16 /* it is to continue from a checkpoint, and has not run in this allocation */
+};
+
+/* With enum task_cause. */
+enum {
+    TASK_MOVED = 68,        /* it ended here to continue from a checkpoint */
+    TASK_NOT_RESTORED = 69, /* its node could not restore it; another may */
+    TASK_UNRESTORABLE = 70  /* its only checkpoint is damaged */
+};
+
+enum move_wish { WISH_NONE, WISH_MOVE, WISH_BALANCE, WISH_SUSPEND, WISH_DRAIN };
+
+enum move_event {
+    MOVE_QUERY,
+    MOVE_SAVED,   /* the checkpoint is durable, and the task runs on */
+    MOVE_LEFT,    /* the same, but it is frozen. Once this is committed, it never runs in this allocation again */
+    MOVE_RESUMED, /* it is restored from the checkpoint, and runs once this is committed. 0: it starts again */
+    MOVE_REFUSED, /* it cannot leave, or cannot be restored, for the reason given */
+    MOVE_SKIPPED  /* a periodic checkpoint has failed, for the reason given */
+};
+
+/* Of one rank of a movable job. */
+struct move_row {
+    uint64_t checkpoint, previous; /* their numbers; 0: none */
+    uint64_t saved_s;              /* Unix time of `checkpoint` */
+    uint32_t rank, node, state;    /* as in struct task_row */
+    uint32_t moves;                /* how often it has continued from a checkpoint */
+    uint32_t checkpoints;          /* how often it was saved */
+    uint32_t cpu_features;         /* of the node that it started on */
+    uint8_t exact;                 /* the task has not run since `checkpoint` */
+    uint8_t wish;                  /* enum move_wish */
+    uint8_t target;                /* the node that it is to go to, or 0 */
+    uint8_t force;                 /* its TCP connections may be reset */
+    uint8_t refused;               /* the last try to leave or to restore has failed */
+    uint8_t reserved[3];
+    char reason[MOVE_REASON_MAX + 1]; /* of the last failure, until a success. It is not stored */
+};

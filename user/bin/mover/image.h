@@ -1,0 +1,94 @@
+/* The body of a checkpoint's image: records, each a struct record and its bytes, padded to a multiple of 8.
+ *
+ * A record has a kind and an owner, which is the id of the object that it describes or belongs to. The id of a kernel
+ * object is its serial on the node where it was saved. Records of one kind and owner are in order. */
+#pragma once
+
+#include <abi/capture.h>
+#include <abi/saved.h>
+#include <abi/saved_watch.h>
+
+#define ID_ENDPOINT (1ull << 60) /* plus a count */
+#define ID_NODE     (2ull << 60) /* plus saved_node.id */
+#define ID_PIPE     (3ull << 60) /* plus saved_file.pipe */
+
+enum record_kind {
+    RECORD_MEMBER = 1,   /* struct saved_member; the owner is its Budget, or 0 */
+    RECORD_PROCESS,      /* struct process_record */
+    RECORD_THREAD,       /* of a process: struct captured_thread */
+    RECORD_VECTORS,      /* of a thread: a page */
+    RECORD_SIGNAL,       /* of a process: struct captured_signal */
+    RECORD_WATCH,        /* of a process: struct captured_watch */
+    RECORD_REGION,       /* of a process: struct captured_region */
+    RECORD_HANDLE,       /* of a process: struct handle_record, for each entry of its table */
+    RECORD_PAGES,        /* of a process, a Memory, a node or a copied file: some struct page */
+    RECORD_MEMORY,       /* struct memory_record */
+    RECORD_NOTIFICATION, /* struct captured_object */
+    RECORD_ENDED,        /* struct captured_object: an object of any type that can only say that it has ended */
+    RECORD_NODE,         /* struct saved_node, for each of its names */
+    RECORD_BYTES,        /* of a pipe or a symbolic link */
+    RECORD_ENDPOINT,     /* struct endpoint_record, and then one of the next five */
+    RECORD_PROCESS_HANDLE,
+    RECORD_FILE,
+    RECORD_SOCKET,
+    RECORD_LAYER,
+    RECORD_SET,
+    RECORD_LOCK,        /* of an open file: struct saved_lock */
+    RECORD_MESSAGE,     /* of a socket: the used part of a struct saved_message */
+    RECORD_ENTRIES,     /* of a root: some struct saved_entry */
+    RECORD_SET_WATCHES, /* of a set: some struct saved_watch */
+    RECORD_KINDS
+};
+
+struct record {
+    uint32_t kind, bytes;
+    uint64_t owner;
+};
+
+/* A page that is not listed is absent, or in a file holds zeros. */
+struct page {
+    uint64_t at; /* its address or offset */
+    uint64_t hash[2];
+    uint32_t pack, slot; /* an index of checkpoint_header.packs, and the place in that file (packs.c) */
+};
+
+struct process_record {
+    struct captured_process process;
+    uint64_t budget;
+};
+
+struct handle_record {
+    handle_t number;
+    uint32_t rights;
+    uint64_t id; /* 0: the entry is free */
+};
+
+enum memory_role {
+    MEMORY_OWN,
+    MEMORY_FIXED,  /* the contents of a file, which never change, and for which the task does not pay */
+    MEMORY_PINNED, /* an IPC buffer */
+    MEMORY_OF_NODE /* shared mappings of one of the task's files show it */
+};
+
+struct memory_record {
+    struct captured_object object;
+    uint64_t role;
+};
+
+enum server_kind {
+    TO_NAMES,
+    TO_DATA,
+    TO_NET,
+    TO_IMAGES,
+    TO_PROCESSES,
+    TO_OUTPUT,
+    TO_ERRORS,
+    TO_CLUSTER,
+    TO_REGISTRATION,
+    SERVERS
+};
+
+struct endpoint_record {
+    uint32_t server, is_service; /* `is_service`: the server itself, with the rights of the badge's user */
+    uint64_t badge;
+};

@@ -1,0 +1,123 @@
+/* The mover's arguments, and its failures. */
+#include <abi/roles.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mover.h"
+
+struct mover mover;
+
+static void remove_unfinished(void)
+{
+    static const char *const suffixes[] = {IMAGE_SUFFIX, PAGES_SUFFIX, JOURNAL_SUFFIX};
+    char path[STORE_PATH_MAX];
+    for (size_t i = 0; mover.has_files && i < sizeof suffixes / sizeof *suffixes - mover.has_given_journal; i++) {
+        checkpoint_path(mover.task, mover.number, suffixes[i], path);
+        (void)unlink(path);
+    }
+}
+
+void fail(enum mover_status status, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vprintf(format, arguments);
+    va_end(arguments);
+    fflush(stdout);
+    close(STDOUT_FILENO); /* the job server thaws the task now */
+    remove_unfinished();
+    _exit((int)status);
+}
+
+void must(err_t err, const char *what)
+{
+    if (err)
+        fail(MOVER_FAILED, "cannot %s: %s", what, os_error_text(err));
+}
+
+void fail_with_errno(int error, const char *what)
+{
+    fail(MOVER_FAILED, "cannot %s: %s", what, strerror(error));
+}
+
+void fail_to_read(int error, const char *what)
+{
+    if (error == ENOENT || error == EBADMSG)
+        fail(MOVER_DAMAGED, "%s is %s", what, error == ENOENT ? "missing" : "damaged");
+    if (error == ENOTSUP)
+        fail(MOVER_FAILED, "a later release has written %s", what);
+    fail(error == EIO ? MOVER_UNREADABLE : MOVER_FAILED, "cannot read %s from " STORE_MOUNT ": %s", what,
+         strerror(error));
+}
+
+void *resize(void *block, size_t bytes)
+{
+    block = realloc(block, bytes ? bytes : 1);
+    if (!block)
+        fail(MOVER_FAILED, "out of memory");
+    return block;
+}
+
+int file_create(uint64_t number, const char *suffix)
+{
+    char path[STORE_PATH_MAX], directory[STORE_PATH_MAX];
+    checkpoint_path(mover.task, number, suffix, path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+    if (fd < 0 && errno == ENOENT) {
+        checkpoint_path(mover.task, 0, NULL, directory);
+        (void)mkdir(STORE_ROOT, 0755);
+        (void)mkdir(CHECKPOINT_ROOT, 0755);
+        (void)mkdir(directory, 0755);
+        fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+    }
+    int error = fd < 0 ? errno : mover.owner == OWNER_ADMIN ? 0 : store_restrict(fd, mover.owner);
+    if (!error && mover.owner != OWNER_ADMIN && fchmod(fd, 0640) != 0)
+        error = errno;
+    if (error)
+        fail_with_errno(error, "create a file in " CHECKPOINT_ROOT);
+    return fd;
+}
+
+int file_read_at(int fd, void *to, size_t bytes, uint64_t offset)
+{
+    for (size_t done = 0; done < bytes;) {
+        const ssize_t got = pread(fd, (uint8_t *)to + done, bytes - done, (off_t)(offset + done));
+        if (got <= 0)
+            return got ? errno : EBADMSG;
+        done += (size_t)got;
+    }
+    return 0;
+}
+
+/* mover save|restore|begin TASK NUMBER BASE OWNER RAN_MS OPTIONS SCRATCH. A restore's BASE is the number of its
+ * journal. For `begin`, NUMBER is that, and BASE is the attempt. */
+int main(int argc, char **argv)
+{
+    mover.authority = os_startup_handle(STARTUP_SYSTEM);
+    mover.control = os_startup_handle((enum startup_handle)MOVER_CONTROL);
+    if (argc != 9 || !capture_is_permitted(mover.authority)) {
+        fputs("mover: only the job server starts this program; see `job move`\n", stderr);
+        return 2;
+    }
+    mover.task = strtoull(argv[2], NULL, 10);
+    mover.number = strtoull(argv[3], NULL, 10);
+    mover.base = strtoull(argv[4], NULL, 10);
+    mover.owner = (uint32_t)strtoul(argv[5], NULL, 10);
+    mover.journaled = strchr(argv[7], 'j');
+    mover.stays_frozen = strchr(argv[7], 's');
+    mover.force = strchr(argv[7], 'f');
+    mover.is_exact = strchr(argv[7], 'e');
+    mover.scratch = argv[8];
+    if (strcmp(argv[1], "save") == 0)
+        task_save(strtoull(argv[6], NULL, 10));
+    else if (strcmp(argv[1], "begin") == 0)
+        journal_begin((uint32_t)mover.base, strchr(argv[7], 'u'));
+    else
+        task_restore();
+    return 0;
+}

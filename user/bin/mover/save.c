@@ -1,0 +1,345 @@
+/* The steps of saving a task:
+ *
+ *   1. A trial capture, without contents, finds what would refuse the checkpoint.
+ *   2. While the task runs, an early copy stores its pages and files.
+ *   3. The final capture reads everything but the private pages that have not changed since.
+ *   4. The rest is written, while the task runs unless it is to leave.
+ *
+ * A capture freezes the tree, and takes each thread out of its wait so that it will repeat its system call. That is
+ * invisible to the task, so it can be thawed at any step. */
+#include <errno.h>
+#include <idl/capture.h>
+#include <idl/control.h>
+#include <idl/file.h>
+#include <idl/names.h>
+#include <idl/process.h>
+#include <idl/socket.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mover.h"
+
+#define TRYING_MS        5000u /* for a moment at which the task can be saved */
+#define OBSTACLE_MS      1000u /* for an obstacle to go, such as a lock. A task that has to leave gets TRYING_MS */
+#define CALL_MS          5000u /* for a call that a file server works on */
+#define FOREIGN_CALL_MS  250u  /* for any other */
+#define WORK_MS          20u
+#define REST_MS          5u
+#define PROCESS_OVERHEAD (128u << 10)
+
+struct capture capture;
+
+static struct process {
+    handle_t handle;
+    uint64_t serial, budget;
+} * processes;
+static size_t process_count;
+static handle_t budget; /* of the whole task */
+static jmp_buf next_try;
+static uint64_t tries_end, obstacles_end, frozen_at; /* the ends are 0 outside a capture */
+static uint32_t tries;
+static bool is_frozen;
+
+static uint64_t now_ns(void)
+{
+    return os_clock(CLOCK_ID_MONOTONIC_NS);
+}
+
+static void freeze(bool frozen)
+{
+    must(control_freeze(mover.control, DEADLINE_NEVER, frozen), "freeze the task");
+    is_frozen = frozen;
+    frozen_at = frozen ? now_ns() : frozen_at;
+}
+
+/* The kernel prefers a new session, such as the mover's, to a task for seconds. */
+void let_task_run(void)
+{
+    static uint64_t rested_at;
+    if (is_frozen || now_ns() - rested_at < WORK_MS * 1000000ull)
+        return;
+    usleep(REST_MS * 1000);
+    rested_at = now_ns();
+}
+
+static void forget_processes(void)
+{
+    while (process_count)
+        os_handle_close(processes[--process_count].handle);
+    map_clear(&capture.present);
+}
+
+static void forget_all(void)
+{
+    objects_clear();
+    forget_processes();
+    image_clear();
+}
+
+static _Noreturn void retry_until(uint64_t end, uint32_t pause_ms, const char *reason)
+{
+    if (now_ns() >= end)
+        fail(MOVER_FAILED, "it %s", reason);
+    forget_all();
+    freeze(false);
+    usleep(1000 * (pause_ms + ++tries * 7 % 20)); /* a loop must not be met at the same point each time */
+    longjmp(next_try, 1);
+}
+
+void try_again(const char *reason)
+{
+    retry_until(tries_end, 1, reason);
+}
+
+void refuse(const char *format, ...)
+{
+    char reason[256];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(reason, sizeof reason, format, arguments);
+    va_end(arguments);
+    retry_until(obstacles_end, 100, reason);
+}
+
+bool server_save(handle_t object, enum saved_kind what, uint64_t subject, uint64_t index, struct answer *out)
+{
+    char refusal[CAPTURE_SAVE_REFUSAL_MAX + 1] = "";
+    out->related = HANDLE_NONE;
+    const err_t err = capture_save(object, DEADLINE_NEVER, what, subject, index, mover.authority, &out->next, refusal,
+                                   out->record, sizeof out->record, &out->bytes, &out->related);
+    if (err == E_AGAIN)
+        try_again("is starting or stopping a process");
+    if (err == E_BAD_SYSCALL || refusal[0])
+        refuse("%s", refusal[0] ? refusal : "has a handle of a kind that cannot be saved");
+    must(err == E_NOT_FOUND ? E_OK : err, "ask a server about the task");
+    return !err;
+}
+
+/* ---- the tree ---- */
+
+static void find_processes_of(handle_t member_budget, uint64_t serial)
+{
+    for (uint64_t n = 0;; n++) {
+        struct captured_process p = {0};
+        const struct sys_result found = os_control(member_budget, OP_BUDGET_PROCESS, n, 0, 0, 0);
+        if (found.err == E_NOT_FOUND || found.err == E_GONE)
+            return;
+        must(found.err, "list the task's processes");
+        if (kernel(OP_CAPTURE_PROCESS, found.value, (uint64_t)&p, 0, 0).err || p.ended) {
+            os_handle_close((handle_t)found.value);
+            continue;
+        }
+        processes = resize(processes, (process_count + 1) * sizeof *processes);
+        processes[process_count++] = (struct process){(handle_t)found.value, p.serial, serial};
+        map_set(&capture.present, p.serial, 0, OBJECT_PROCESS);
+        map_set(&capture.present, (uint32_t)p.serial, OBJECT_PROCESS, true);
+    }
+}
+
+/* False: the process server has yet to learn of a process's end, or there are Budgets that it does not know. */
+static bool find_processes(void)
+{
+    bool known = true;
+    uint64_t children = 0, members = 0;
+    forget_processes();
+    image_clear();
+    for (struct answer a = {0}; server_save(mover.control, SAVED_MEMBER, 0, a.next, &a);) {
+        const struct saved_member *m = (const void *)a.record;
+        struct handle_info info = {0};
+        struct budget_info usage = {0};
+        if (a.related) {
+            os_handle_info(a.related, &info);
+            os_control(a.related, OP_BUDGET_INFO, (uint64_t)&usage, 0, 0, 0);
+            find_processes_of(a.related, info.serial);
+            map_set(&capture.present, info.serial, 0, OBJECT_BUDGET);
+        }
+        children += usage.children;
+        members += a.related && !m->is_first;
+        known &= !m->process || map_get(&capture.present, m->process, OBJECT_PROCESS);
+        IMAGE_ADD(RECORD_MEMBER, info.serial, m);
+        if (m->is_first && !budget)
+            budget = a.related;
+        else if (a.related)
+            os_handle_close(a.related);
+    }
+    return known && children == members;
+}
+
+/* These servers have one thread, and have done nothing for such a call while it waits. */
+static bool is_repeatable(enum server_kind server, uint32_t op)
+{
+    const bool moves_bytes =
+        op == FILE_OP_READ || op == FILE_OP_READ_BULK || op == FILE_OP_WRITE || op == FILE_OP_WRITE_BULK;
+    if (server == TO_PROCESSES)
+        return op == PROCESS_OP_WAIT || op == CONTROL_OP_WAIT || op == CONTROL_OP_OUTCOME;
+    if (server == TO_NET)
+        return moves_bytes || op == SOCKET_OP_ACCEPT || op == SOCKET_OP_ACCEPT_FROM || op == SOCKET_OP_RECEIVE_FROM ||
+               (op >= SOCKET_OP_SEND && op <= SOCKET_OP_RECEIVE_BULK);
+    if (server == TO_NAMES)
+        return moves_bytes || op == NAMES_OP_OPEN || op == FILE_OP_LOCK;
+    return server == TO_OUTPUT && moves_bytes;
+}
+
+/* NULL: the thread has stopped. Otherwise what it does, if that has taken too long. */
+static const char *stop_thread(handle_t process, uint64_t n, const struct captured_thread *t)
+{
+    struct handle_info output = {0};
+    const uint64_t waited_ms = (now_ns() - frozen_at) / 1000000;
+    const uint32_t op = TAG_OP(t->registers.rsi);
+    if (t->position == THREAD_IS_NEW || t->position == THREAD_IS_PARKED)
+        return NULL;
+    os_handle_info(server_for(TO_OUTPUT, 0), &output);
+    const enum server_kind server = t->callee ? server_of(t->callee, output.badge) : SERVERS;
+    if (t->position == THREAD_IS_WAITING || is_repeatable(server, op))
+        (void)kernel(OP_CAPTURE_REWIND, process, n, 0, 0);
+    else if (t->callee && (server > TO_PROCESSES || server == TO_NET || op == FILE_OP_LOCK) &&
+             waited_ms > FOREIGN_CALL_MS)
+        return op == FILE_OP_LOCK ? "waits for a lock on a file"
+               : server == TO_NET ? "waits for a connection or for a name lookup"
+                                  : "waits for the cluster service, or for another server that cannot be interrupted";
+    return waited_ms > CALL_MS ? "has a thread that does not stop; is /data unavailable?" : "";
+}
+
+static bool stop_threads(void)
+{
+    bool stopped = true;
+    for (const struct process *p = processes; p < processes + process_count; p++) {
+        struct captured_thread t;
+        err_t err;
+        for (uint64_t n = 0; !(err = kernel(OP_CAPTURE_THREAD, p->handle, n, (uint64_t)&t, 0).err); n++) {
+            const char *obstacle = stop_thread(p->handle, n, &t);
+            if (obstacle && obstacle[0])
+                refuse("%s", obstacle);
+            stopped &= !obstacle;
+        }
+        stopped &= err == E_NOT_FOUND;
+    }
+    return stopped;
+}
+
+/* The last call of a thread may have added a process, so the tree is listed again once all have stopped. */
+static void stop_tree(void)
+{
+    freeze(true);
+    for (uint32_t rounds = 0, quiet = 0; quiet < 2; rounds++) {
+        const bool known = find_processes(), stopped = stop_threads();
+        quiet = known && stopped ? quiet + 1 : 0;
+        if (!known && stopped && now_ns() - frozen_at > FOREIGN_CALL_MS * 1000000ull)
+            try_again("has Budgets of its own");
+        if (!quiet && now_ns() - frozen_at > 2 * CALL_MS * 1000000ull)
+            refuse("has a process that does not end");
+        if (!quiet)
+            usleep(rounds < 8 ? 100 : 2000);
+    }
+}
+
+/* ---- capturing ---- */
+
+/* Pages that processes share since a fork are restored for each. */
+static void check_size(uint64_t pages)
+{
+    struct budget_info info = {0};
+    os_control(budget, OP_BUDGET_INFO, (uint64_t)&info, 0, 0, 0);
+    if (process_count > 1 && pages * PAGE_BYTES + process_count * PROCESS_OVERHEAD > info.limit_bytes)
+        refuse("would exceed its memory limit, since its processes share no pages after a restore");
+}
+
+static void note_moment(void)
+{
+    struct task_mark mark;
+    struct answer output;
+    must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, false, 0).err, "read the task's clock");
+    (void)server_save(server_for(TO_OUTPUT, 0), SAVED_OUTPUT, 0, 0, &output);
+    mover.header.output_bytes = output.next;
+    mover.header.monotonic_ns = now_ns() + (uint64_t)mark.clock_offset_ns;
+    mover.header.realtime_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    mark.journal = mover.journaled ? mover.number : 0;
+    mover.has_given_journal = true;
+    must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, true, 0).err, "begin a journal");
+}
+
+/* Leaves the tree frozen. */
+static void capture_tree(bool final)
+{
+    capture.final = final;
+    tries_end = os_deadline_ms(TRYING_MS);
+    obstacles_end = mover.force ? tries_end : os_deadline_ms(OBSTACLE_MS);
+    setjmp(next_try);
+    stop_tree();
+    for (size_t i = 0; i < process_count; i++)
+        process_save(processes[i].handle, processes[i].budget);
+    endpoints_save();
+    nodes_save(true, capture.final);
+    for (size_t i = 0; i < process_count; i++)
+        watches_save(processes[i].handle);
+    uint64_t pages = objects_save();
+    tries_end = obstacles_end = 0;
+    for (size_t i = 0; capture.final && i < process_count; i++)
+        pages += pages_save_process(processes[i].handle, processes[i].serial, processes[i].serial);
+    check_size(pages);
+}
+
+/* Copies of open files would keep them open after the task has closed them. */
+static void thaw(void)
+{
+    EACH_OBJECT (o) {
+        if (o->info.type != OBJECT_MEMORY && o->copy)
+            os_handle_close(o->copy);
+        o->copy = o->info.type == OBJECT_MEMORY ? o->copy : HANDLE_NONE;
+    }
+    freeze(false);
+}
+
+static void copy_early(void)
+{
+    EACH_OBJECT (o)
+        if (o->info.type == OBJECT_MEMORY && o->role == MEMORY_OWN && o->copy)
+            pages_save_memory(o->copy, 0, o->info.memory.bytes, 0);
+    if (mover.stays_frozen)
+        objects_save_fixed();
+    objects_clear();
+    nodes_save(false, true);
+    for (const struct process *p = processes; p < processes + process_count; p++)
+        pages_save_process(p->handle, p->serial, 0);
+    forget_all();
+}
+
+/* Without a base or a journal, whatever the directory has is left from another attempt. */
+static void prepare_files(void)
+{
+    char directory[STORE_PATH_MAX];
+    struct task_mark mark;
+    must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, false, 0).err, "read the task's journal");
+    checkpoint_path(mover.task, 0, NULL, directory);
+    const int error = mover.base || mark.journal ? 0 : store_remove_tree(directory);
+    if (error)
+        fail_with_errno(error, "remove old checkpoints");
+    mover.has_files = true;
+    if (mover.journaled && close(file_create(mover.number, JOURNAL_SUFFIX)) != 0)
+        fail_with_errno(errno, "begin a journal");
+}
+
+void task_save(uint64_t ran_ms)
+{
+    const uint64_t began = now_ns();
+    capture_tree(false);
+    thaw();
+    prepare_files();
+    pages_begin_saving();
+    copy_early();
+    pack_hold(!mover.stays_frozen);
+    capture_tree(true);
+    note_moment();
+    mover.header.ran_ms = ran_ms + (frozen_at - began) / 1000000;
+    mover.header.pause_ns = now_ns() - frozen_at;
+    mover.header.cpu_features = checkpoint_cpu_features();
+    if (!mover.stays_frozen)
+        thaw();
+    pack_hold(false);
+    objects_save_fixed();
+    objects_clear();
+    pack_finish();
+    image_write();
+}

@@ -1,0 +1,227 @@
+/* Saves what servers keep for a frozen task. An Endpoint that is of no kind named here refuses the checkpoint. */
+#include <abi/roles.h>
+#include <idl/file.h>
+#include <os/watch.h>
+#include <string.h>
+
+#include "mover.h"
+
+#define PIPE_BYTES_MAX 65536u
+
+static struct map pipe_ends, pipe_ends_found, layers;
+
+static void require_own(const struct object *o, const char *what)
+{
+    if (o->info.holders > o->references)
+        try_again(what); /* a server may be about to close its own handle */
+}
+
+static void require_in_task(const struct object *o, uint64_t badge, const char *what)
+{
+    if (!map_get(&capture.index, o->info.serial, badge))
+        refuse("%s", what);
+}
+
+static void save_all(const struct object *o, enum saved_kind what, enum record_kind kind, uint64_t owner)
+{
+    for (struct answer a = {0}; server_save(o->copy, what, mover.task, a.next, &a);)
+        image_add(kind, owner, a.record, a.bytes);
+}
+
+static void claim_directory(const char *path)
+{
+    const err_t err = server_load(server_for(TO_NAMES, OWNER_ADMIN), SAVED_DIRECTORY, mover.task, path,
+                                  strlen(path) + 1, HANDLE_NONE, NULL, NULL);
+    must(err == E_NO_ENTRY ? E_OK : err, "find the task's files");
+}
+
+/* ---- files ---- */
+
+static void save_pipe(const struct object *o, const struct saved_file *file)
+{
+    const uint64_t found = map_get(&pipe_ends_found, file->pipe, 0);
+    if (file->count > PIPE_BYTES_MAX)
+        try_again("has a pipe that is overfull");
+    if (!found)
+        save_all(o, SAVED_BYTES, RECORD_BYTES, ID_PIPE + file->pipe);
+    map_set(&pipe_ends, file->pipe, 0, file->ends);
+    map_set(&pipe_ends_found, file->pipe, 0, found + 1);
+}
+
+static void save_file_of_names(const struct object *o, struct saved_file *file)
+{
+    struct answer lock;
+    if (!file->kind)
+        refuse("has %.100s open, which it has not created", file->path[0] ? file->path : "a file in /tmp");
+    if (file->kind == SAVED_AS_NODE)
+        save_all(o, SAVED_LOCK, RECORD_LOCK, o->id);
+    else if (server_save(o->copy, SAVED_LOCK, mover.task, 0, &lock))
+        refuse("holds a lock on a file that it has not created");
+    if (file->kind == SAVED_AS_PIPE)
+        save_pipe(o, file);
+    if (file->kind == SAVED_AS_COUNTER && file->deadline_ns != DEADLINE_NEVER)
+        file->deadline_ns = os_clock(CLOCK_ID_REALTIME_NS) + (file->deadline_ns - os_clock(CLOCK_ID_MONOTONIC_NS));
+    if (file->kind != SAVED_AS_COPY)
+        return;
+    must(file_stat(o->copy, DEADLINE_NEVER, NULL, &file->mode, &file->count, NULL, NULL), "read a file of the task");
+    if (capture.final && file->flags & OPEN_READ)
+        pages_save_file(o->copy, file->count, o->id);
+}
+
+static void save_file(const struct object *o, enum server_kind server)
+{
+    struct answer a;
+    struct saved_file *file = (void *)a.record;
+    if (!server_save(o->copy, SAVED_FILE, mover.task, 0, &a))
+        return; /* the root of an image */
+    require_own(o, "shares an open file with a process outside the task");
+    if (server == TO_NAMES)
+        save_file_of_names(o, file);
+    if (server == TO_IMAGES && !map_get(&layers, file->node, 0))
+        refuse("has a file open in an image that it has left");
+    IMAGE_ADD(RECORD_FILE, o->id, file);
+}
+
+static void save_if_root(const struct object *o)
+{
+    struct answer a;
+    const struct saved_layer *layer = (const void *)a.record;
+    char path[64];
+    if (server_save(o->copy, SAVED_FILE, mover.task, 0, &a))
+        return;
+    require_own(o, "shares its image's files with a process outside the task");
+    (void)server_save(o->copy, SAVED_LAYER, 0, 0, &a);
+    IMAGE_ADD(RECORD_LAYER, o->id, layer);
+    map_set(&layers, layer->number, 0, true);
+    snprintf(path, sizeof path, LAYERS_DIRECTORY "/%llu", (unsigned long long)layer->number);
+    claim_directory(path);
+    save_all(o, SAVED_ENTRY, RECORD_ENTRIES, o->id);
+}
+
+/* The owner can read the checkpoint. */
+static bool is_readable(const struct file_attributes *a)
+{
+    return mover.owner == OWNER_ADMIN || a->user == mover.owner || a->mode & (a->group == mover.owner ? 040 : 04);
+}
+
+void nodes_save(bool with_records, bool with_contents)
+{
+    static struct map saved;
+    map_clear(&saved);
+    for (struct answer a = {0}; server_save(server_for(TO_NAMES, OWNER_ADMIN), SAVED_NODE, mover.task, a.next, &a);) {
+        const struct saved_node *node = (const void *)a.record;
+        const uint64_t id = ID_NODE + node->id;
+        char target[SAVED_PATH_BYTES];
+        uint32_t length;
+        if (!is_readable(&node->attributes))
+            refuse("has a file of another user, %.80s, that its owner may not read", node->path);
+        if (with_records)
+            image_add(RECORD_NODE, id, node, offsetof(struct saved_node, path) + strlen(node->path) + 1);
+        if (with_records && node->memory)
+            map_set(&capture.shown, node->memory, 0, true);
+        if (with_contents && node->attributes.kind == FILE_REGULAR && !map_get(&saved, id, 0))
+            pages_save_file(a.related, node->attributes.bytes, with_records ? id : 0);
+        if (with_records && node->attributes.kind == FILE_SYMLINK) {
+            must(file_read(a.related, DEADLINE_NEVER, 0, sizeof target - 1, target, sizeof target - 1, &length),
+                 "read a link of the task");
+            target[length] = 0;
+            image_add(RECORD_BYTES, id, target, length + 1);
+        }
+        map_set(&saved, id, 0, true);
+        if (a.related)
+            os_handle_close(a.related);
+    }
+}
+
+/* ---- sockets and sets ---- */
+
+static bool is_on_every_node(const struct socket_address *address)
+{
+    static const uint8_t any[16], loopback[16] = {[15] = 1};
+    return address->family == SOCKET_UNIX || memcmp(address->ip, any, sizeof any) == 0 ||
+           (address->family == SOCKET_IPV4 ? address->ip[0] == 127
+                                           : memcmp(address->ip, loopback, sizeof loopback) == 0);
+}
+
+static void save_socket(const struct object *o)
+{
+    struct answer a, message;
+    struct saved_socket *s = (void *)a.record;
+    (void)server_save(o->copy, SAVED_SOCKET, 0, 0, &a);
+    require_own(o, "shares a socket with a process outside the task");
+    if (s->has_connections && !mover.force)
+        refuse("has an open TCP connection; --force would reset it");
+    if (s->peer_badge)
+        require_in_task(o, s->peer_badge, "has a Unix socket that is connected to a process outside the task");
+    if (s->connected && !s->was_connection && s->family != SOCKET_UNIX)
+        memset(s->local.ip, 0, sizeof s->local.ip);
+    if (s->bound && !s->was_connection && !is_on_every_node(&s->local))
+        refuse("has a socket that is bound to this node's own address");
+    IMAGE_ADD(RECORD_SOCKET, o->id, s);
+    for (uint64_t number = 0; server_save(o->copy, SAVED_MESSAGE, number, 0, &message); number++)
+        do
+            image_add(RECORD_MESSAGE, o->id, message.record, message.bytes);
+        while (server_save(o->copy, SAVED_MESSAGE, number, message.next, &message));
+}
+
+static void save_set(const struct object *o)
+{
+    struct answer a;
+    const struct saved_watch *watches = (const void *)a.record;
+    (void)server_save(o->copy, (enum saved_kind)SAVED_SET, 0, 0, &a);
+    image_add(RECORD_SET, o->id, a.record, a.bytes);
+    for (a.next = 0; server_save(o->copy, (enum saved_kind)SAVED_WATCHES, 0, a.next, &a) && a.bytes;) {
+        for (size_t i = 0; i < a.bytes / sizeof *watches; i++)
+            require_in_task(o, watches[i].badge, "has an epoll instance that watches a file outside the task");
+        image_add(RECORD_SET_WATCHES, o->id, watches, a.bytes);
+    }
+}
+
+/* ---- all of them ---- */
+
+static bool is_live_endpoint(const struct object *o)
+{
+    return o->info.type == OBJECT_ENDPOINT && !(o->info.traits & TRAIT_DEAD);
+}
+
+static void save_endpoint(const struct object *o)
+{
+    const uint64_t badge = o->info.endpoint.badge;
+    const enum server_kind server = server_of(o->info.serial, badge);
+    const bool is_service = server > TO_PROCESSES || (server < TO_PROCESSES && (!badge || badge & BADGE_USER_ROLE));
+    struct answer a;
+    if (server == SERVERS)
+        refuse(o->info.traits & TRAIT_LOCK     ? "holds a cluster lock"
+               : o->info.traits & TRAIT_REMOTE ? "has a handle to a process or file of another node"
+               : o->rights & RIGHT_RECV        ? "serves an endpoint"
+                                        : "has a handle to a terminal, or to another server that cannot save it");
+    IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){server, is_service, badge}));
+    if (is_service)
+        return;
+    if (server == TO_PROCESSES && server_save(mover.control, SAVED_PROCESS_HANDLE, badge, 0, &a))
+        image_add(RECORD_PROCESS_HANDLE, o->id, a.record, a.bytes);
+    else if ((server == TO_NAMES || server == TO_NET) && badge & WATCH_SET_BADGE)
+        save_set(o);
+    else if (server == TO_NET)
+        save_socket(o);
+    else
+        save_file(o, server);
+}
+
+/* Roots come first, because they decide which files are the task's. */
+void endpoints_save(void)
+{
+    map_clear(&pipe_ends);
+    map_clear(&pipe_ends_found);
+    map_clear(&layers);
+    claim_directory(mover.scratch);
+    EACH_OBJECT (o)
+        if (is_live_endpoint(o) && o->info.endpoint.badge && server_of(o->info.serial, 0) == TO_IMAGES)
+            save_if_root(o);
+    EACH_OBJECT (o)
+        if (is_live_endpoint(o))
+            save_endpoint(o);
+    for (const struct map_entry *e = pipe_ends.entries; e < pipe_ends.entries + pipe_ends.capacity; e++)
+        if (e->value && e->value != map_get(&pipe_ends_found, e->key[0], 0))
+            try_again("has a pipe that leads out of the task");
+}

@@ -1,0 +1,43 @@
+/* job move, job suspend and job resume. */
+#include <control/moves.h>
+
+#include "jobs.h"
+
+static struct control_move how(const struct job_flags *flags)
+{
+    return (struct control_move){.rank = flags->logs.rank, .force = flags->force, .wait = !flags->no_wait};
+}
+
+static int finish(const struct job_flags *flags, const struct job_row *job, err_t err)
+{
+    if (!err)
+        job_print_summary(job, flags->json);
+    return report(err);
+}
+
+int job_move(const struct job_flags *flags, char **words)
+{
+    struct job_row job;
+    const err_t err = control_job_find(control(), words[0], &job);
+    if (err)
+        return report(err);
+    const int status = finish(flags, &job, control_job_move(control(), &job, words[1], how(flags)));
+    return status == STATUS_NO_JOB ? STATUS_USAGE : status; /* it is the node that was not found */
+}
+
+int job_suspend(const struct job_flags *flags, char **words)
+{
+    struct job_row job;
+    const err_t err = control_job_find(control(), words[0], &job);
+    const int status = finish(flags, &job, err ? err : control_job_suspend(control(), &job, how(flags)));
+    if (!status && !flags->json && job.reason[0])
+        puts(job.reason);
+    return status;
+}
+
+int job_resume(const struct job_flags *flags, char **words)
+{
+    struct job_row job;
+    const err_t err = control_job_find(control(), words[0], &job);
+    return finish(flags, &job, err ? err : control_job_resume(control(), &job));
+}

@@ -1,0 +1,123 @@
+/* The files of checkpoints: their names, their headers, and their removal. */
+#include <base/crc32c.h>
+#include <cpuid.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <jobs/checkpoint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+void checkpoint_path(uint64_t task, uint64_t number, const char *suffix, char path[STORE_PATH_MAX])
+{
+    const int used = snprintf(path, STORE_PATH_MAX, CHECKPOINT_ROOT "/%llx", (unsigned long long)task);
+    if (suffix)
+        snprintf(path + used, STORE_PATH_MAX - (size_t)used, "/%llx%s", (unsigned long long)number, suffix);
+}
+
+uint32_t checkpoint_header_checksum(const struct checkpoint_header *header)
+{
+    return crc32c(0, &header->body_checksum, sizeof *header - offsetof(struct checkpoint_header, body_checksum));
+}
+
+int checkpoint_header_read(uint64_t task, uint64_t number, struct checkpoint_header *header)
+{
+    char path[STORE_PATH_MAX];
+    checkpoint_path(task, number, IMAGE_SUFFIX, path);
+    const int fd = open(path, O_RDONLY);
+    const ssize_t count = fd < 0 ? -1 : read(fd, header, sizeof *header);
+    const int error = count < 0 ? errno : 0;
+    close(fd);
+    if (error)
+        return error;
+    if (count != sizeof *header || header->magic != CHECKPOINT_MAGIC)
+        return EBADMSG;
+    if (header->version != CHECKPOINT_VERSION)
+        return ENOTSUP;
+    const bool valid = header->checksum == checkpoint_header_checksum(header) && header->task == task &&
+                       header->number == number && header->pack_count <= CHECKPOINT_PACKS;
+    return valid ? 0 : EBADMSG;
+}
+
+int checkpoint_discard(uint64_t task, uint64_t number, uint64_t instead)
+{
+    char path[STORE_PATH_MAX];
+    struct checkpoint_header header;
+    const int error = checkpoint_header_read(task, instead, &header);
+    checkpoint_path(task, number, IMAGE_SUFFIX, path);
+    return error ? error : unlink(path) != 0 && errno != ENOENT ? errno : 0;
+}
+
+static uint64_t number_of(const char *path, const char **suffix_out)
+{
+    return strtoull(strrchr(path, '/') + 1, (char **)suffix_out, 16);
+}
+
+/* `kept` is the newest header and the one before it. */
+static bool is_needed(const char *path, void *context)
+{
+    const struct checkpoint_header *kept = context;
+    const char *suffix;
+    const uint64_t number = number_of(path, &suffix);
+    if (number >= kept[0].number || number == kept[1].number)
+        return true;
+    if (strcmp(suffix, JOURNAL_SUFFIX) == 0)
+        return kept[1].number && number > kept[1].number;
+    for (const struct checkpoint_header *h = kept; h < kept + 2 && strcmp(suffix, PAGES_SUFFIX) == 0; h++)
+        for (uint32_t i = 0; i < h->pack_count; i++)
+            if (h->packs[i] == number)
+                return true;
+    return false;
+}
+
+int checkpoint_collect(uint64_t task, uint64_t newest, uint64_t previous)
+{
+    char directory[STORE_PATH_MAX];
+    struct checkpoint_header kept[2] = {0};
+    int error = checkpoint_header_read(task, newest, &kept[0]);
+    if (!error && previous)
+        error = checkpoint_header_read(task, previous, &kept[1]);
+    checkpoint_path(task, 0, NULL, directory);
+    return error ? error : store_sweep(directory, is_needed, kept);
+}
+
+static bool is_later(const char *path, void *allocation)
+{
+    return checkpoint_allocation(number_of(path, NULL)) > *(uint32_t *)allocation;
+}
+
+struct sweep {
+    uint32_t (*unused_up_to)(uint64_t task);
+};
+
+static int sweep_task(const char *directory, void *context)
+{
+    uint32_t allocation = ((const struct sweep *)context)->unused_up_to(number_of(directory, NULL));
+    const int error = allocation ? store_sweep(directory, is_later, &allocation) : 0;
+    if (allocation && !error)
+        (void)rmdir(directory); /* it stays if the task has run again */
+    return error;
+}
+
+int checkpoint_sweep(uint32_t (*unused_up_to)(uint64_t task))
+{
+    return store_each_entry(CHECKPOINT_ROOT, sweep_task, &(struct sweep){unused_up_to});
+}
+
+uint32_t checkpoint_cpu_features(void)
+{
+    const uint32_t basic = bit_SSE3 | bit_PCLMUL | bit_SSSE3 | bit_FMA | bit_CMPXCHG16B | bit_SSE4_1 | bit_SSE4_2 |
+                           bit_MOVBE | bit_POPCNT | bit_AES | bit_XSAVE | bit_AVX | bit_F16C | bit_RDRND;
+    const uint32_t extended = bit_LAHF_LM | bit_LZCNT | bit_SSE4a | bit_PRFCHW | bit_XOP | bit_FMA4 | bit_TBM;
+    uint32_t features[6] = {0}, a, b, c = 0, d;
+    __get_cpuid(1, &a, &b, &c, &d);
+    features[0] = c & basic;
+    if (c & bit_OSXSAVE) {
+        __asm__("xgetbv" : "=a"(features[1]), "=d"(d) : "c"(0));
+        __get_cpuid_count(0xd, 1, &features[2], &b, &c, &d);
+    }
+    __get_cpuid_count(7, 0, &a, &features[3], &features[4], &d);
+    __get_cpuid(0x80000001, &a, &b, &features[5], &d);
+    features[5] &= extended;
+    return crc32c(0, features, sizeof features) | 1;
+}

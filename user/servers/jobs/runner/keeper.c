@@ -1,0 +1,155 @@
+/* The keeper of a running movable task: a thread that saves it periodically, and when it is to leave. A node saves one
+ * task of each kind at a time. lib/sched/src/moves.c has the protocol. */
+#include <idl/control.h>
+#include <signal.h>
+
+#include "runner.h"
+
+#define AGAIN_MS     1000u /* after a failure; it doubles */
+#define AGAIN_MAX_MS 30000u
+#define LOG_MS       30000u
+
+static struct os_mutex turns[2]; /* by whether the task is to leave */
+
+/* The caller holds the lock. */
+static bool must_leave(const struct task *task)
+{
+    return !task->keeping.gave_up && (task->row.stop == TASK_STOP_PREEMPT || runner.leaving);
+}
+
+/* Returns the checkpoint's number, or 0. It is durable with the output that precedes it. */
+static uint64_t save(struct task *task, bool stays_frozen, bool force, char reason[MOVE_REASON_MAX + 1])
+{
+    struct checkpoint_header header;
+    char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', stays_frozen ? 's' : '-', force ? 'f' : '-', 0};
+    const uint64_t number = checkpoint_number(task->row.allocation, ++task->keeping.saves);
+    task->keeping.is_saving = true;
+    os_mutex_lock(&turns[stays_frozen]);
+    const int status = mover_run(task, "save", number, task->keeping.base, options, reason);
+    os_mutex_unlock(&turns[stays_frozen]);
+    task->keeping.is_saving = false;
+    if (!status && !checkpoint_header_read(task_id(task), number, &header) &&
+        archive_flush(task, header.output_bytes, LOG_MS))
+        return number;
+    if (!status)
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot store its log in " STORE_MOUNT);
+    (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
+    return 0;
+}
+
+static bool has_ended(struct task *task)
+{
+    uint32_t running = 0;
+    return control_terminate(task->process.control, DEADLINE_NEVER, 0, &running) == E_OK && !running;
+}
+
+static bool take_checkpoint(struct task *task)
+{
+    char reason[MOVE_REASON_MAX + 1];
+    struct move_row row;
+    const uint64_t number = save(task, false, false, reason);
+    if ((!number && has_ended(task)) ||
+        !move_step(task, number ? MOVE_SAVED : MOVE_SKIPPED, number, number ? "" : reason, &row) || !number)
+        return false;
+    task->keeping.base = row.checkpoint;
+    (void)checkpoint_collect(task_id(task), row.checkpoint, row.previous); /* the next one tries again */
+    return true;
+}
+
+/* A task that has to go gets its connections reset, which is less than it would lose otherwise. */
+static void leave(struct task *task, bool has_to)
+{
+    char reason[MOVE_REASON_MAX + 1] = "";
+    struct move_row row;
+    if (!move_step(task, MOVE_QUERY, 0, "", &row) || (!row.wish && !has_to))
+        return;
+    const bool is_pointless = row.wish == WISH_BALANCE && !task->busy && !has_to;
+    const uint64_t number = is_pointless ? 0 : save(task, true, has_to || row.force, reason);
+    if (!number && has_ended(task))
+        return;
+    const bool has_left =
+        move_step(task, number ? MOVE_LEFT : MOVE_REFUSED, number, number ? "" : reason, &row) && number;
+    os_mutex_lock(&runner.lock);
+    task->keeping.has_left = has_left;
+    task->keeping.gave_up |= has_to && !has_left;
+    os_mutex_unlock(&runner.lock);
+    if (has_left)
+        (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
+    else
+        (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
+    os_signal(job_server.runner_events, RUNNER_TASKS);
+}
+
+static uint64_t back_off(uint32_t *failures)
+{
+    const uint64_t ms = (uint64_t)AGAIN_MS << *failures;
+    *failures += ms < AGAIN_MAX_MS;
+    return os_deadline_ms(earlier(ms, AGAIN_MAX_MS));
+}
+
+/* Holds the lock except while it waits or saves. A new request of the scheduler is tried at once. */
+static void keep(struct task *task)
+{
+    struct keeping *k = &task->keeping;
+    const uint32_t interval_ms = task->job->spec.checkpoint_ms;
+    uint64_t checkpoint_at = interval_ms ? os_deadline_ms(interval_ms) : DEADLINE_NEVER, leave_at = 0;
+    uint32_t refusals = 0, skips = 0;
+    for (uint32_t requests = k->requests; !k->has_ended;) {
+        const bool has_to = must_leave(task), is_asked = task->row.flags & TASK_LEAVING;
+        leave_at = requests == k->requests ? leave_at : 0;
+        requests = k->requests;
+        const uint64_t due = k->has_left || task->terminate_at ? DEADLINE_NEVER
+                             : has_to                          ? 0
+                                      : earlier(checkpoint_at, is_asked ? leave_at : DEADLINE_NEVER);
+        if (now_ns() < due) {
+            os_cond_wait(&k->changed, &runner.lock, due);
+            continue;
+        }
+        os_mutex_unlock(&runner.lock);
+        if (has_to || (is_asked && now_ns() >= leave_at)) {
+            leave(task, has_to);
+            leave_at = back_off(&refusals);
+        } else if (take_checkpoint(task)) {
+            checkpoint_at = os_deadline_ms(interval_ms);
+            skips = 0;
+        } else {
+            checkpoint_at = back_off(&skips);
+        }
+        os_mutex_lock(&runner.lock);
+        k->gave_up |= has_to && !k->has_left;
+    }
+}
+
+static void keeper_thread(void)
+{
+    os_mutex_lock(&runner.lock);
+    struct task *task = runner.tasks;
+    while (task->keeping.keeper != KEEPER_WANTED)
+        task = task->next;
+    task->keeping.keeper = KEEPER_RUNS;
+    keep(task);
+    task->keeping.keeper = KEEPER_NONE;
+    os_cond_broadcast(&task->keeping.changed);
+    os_mutex_unlock(&runner.lock);
+}
+
+void keeper_start(struct task *task)
+{
+    struct move_row row;
+    os_mutex_lock(&runner.lock);
+    const bool runs = thread_start(keeper_thread);
+    task->keeping.keeper = runs ? KEEPER_WANTED : KEEPER_NONE;
+    os_mutex_unlock(&runner.lock);
+    if (!runs)
+        (void)move_step(task, MOVE_REFUSED, 0, "its node's job server has no memory for another thread", &row);
+}
+
+void keeper_stop(struct task *task)
+{
+    os_mutex_lock(&runner.lock);
+    task->keeping.has_ended = true;
+    os_cond_broadcast(&task->keeping.changed);
+    while (task->keeping.keeper)
+        os_cond_wait(&task->keeping.changed, &runner.lock, DEADLINE_NEVER);
+    os_mutex_unlock(&runner.lock);
+}

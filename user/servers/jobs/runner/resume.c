@@ -1,0 +1,299 @@
+/* Starts movable tasks and restores them, and has what the keeper shares with that. lib/sched/src/moves.c has the
+ * protocol. */
+#include <abi/saved.h>
+#include <idl/control.h>
+#include <idl/file.h>
+#include <idl/moves.h>
+#include <idl/names.h>
+#include <jobs/sink.h>
+#include <os/capture.h>
+#include <os/job.h>
+#include <signal.h>
+
+#include "runner.h"
+
+#define STEP_MS    10000u
+#define START_MS   30000u
+#define UNDO_TRIES 3u
+#define STALL_MS   120000u /* far more than a request to /data can take */
+#define LOG_MS     30000u
+
+static handle_t authority(void)
+{
+    return os_startup_handle(STARTUP_SYSTEM);
+}
+
+bool move_step(const struct task *task, enum move_event event, uint64_t checkpoint, const char *reason,
+               struct move_row *row)
+{
+    for (;; pause_ms(RETRY_MS)) {
+        handle_t scheduler;
+        uint32_t bytes;
+        if (os_scheduler_connect(job_server.cluster, JOB_INTENT_CHANGE, os_deadline_ms(CONNECT_MS), &scheduler))
+            continue;
+        const err_t err = moves_step(scheduler, os_deadline_ms(STEP_MS), job_server.node, runner.fence, task->row.job,
+                                     task->row.allocation, event, checkpoint, reason, row, sizeof *row, &bytes);
+        os_handle_close(scheduler);
+        if (!err || err == E_CONFLICT)
+            return !err;
+    }
+}
+
+/* ---- the mover ---- */
+
+/* It runs under the node's registration, like the task. */
+static err_t mover_spawn(const struct task *task, char *const *arguments, handle_t output, struct spawned *mover_out)
+{
+    struct spawn s = {.path = "/bin/mover",
+                      .arguments = arguments,
+                      .contained = true,
+                      .deadline = os_deadline_ms(START_MS),
+                      .handles = {[STARTUP_STDOUT] = output,
+                                  [STARTUP_SYSTEM] = authority(),
+                                  [STARTUP_CLUSTER] = task->job->cluster,
+                                  [STARTUP_EXTRA] = runner.registration,
+                                  [MOVER_CONTROL] = task->process.control}};
+    err_t err = os_spawn_role(&s, false);
+    if (!err)
+        err = sink_open(job_server.endpoint, task->badge + LOG_STDOUT, &s.handles[MOVER_OUTPUT]);
+    if (!err)
+        err = sink_open(job_server.endpoint, task->badge + LOG_STDERR, &s.handles[MOVER_ERRORS]);
+    if (!err)
+        err = os_spawn(&s, mover_out);
+    os_handle_close(s.handles[MOVER_OUTPUT]);
+    os_handle_close(s.handles[MOVER_ERRORS]);
+    os_handle_close(s.handles[STARTUP_NAMES]);
+    os_handle_close(s.service);
+    return err;
+}
+
+/* Returns the length of the mover's reason. One that does nothing for STALL_MS is killed. */
+static uint32_t read_reason(const struct spawned *mover, handle_t output, char reason[MOVE_REASON_MAX + 1])
+{
+    uint64_t memory_bytes, peak_bytes, cpu_ns = 0, before_ns = 0;
+    uint32_t count = 0;
+    while (file_read(output, os_deadline_ms(STALL_MS), FILE_OFFSET_OWN, MOVE_REASON_MAX, reason, MOVE_REASON_MAX,
+                     &count) == E_TIMED_OUT) {
+        if (control_usage(mover->control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns) || cpu_ns == before_ns)
+            (void)control_kill(mover->control, DEADLINE_NEVER, SIGKILL);
+        before_ns = cpu_ns;
+    }
+    reason[count] = 0;
+    return count;
+}
+
+/* A task that could not be saved is thawed as soon as the reason is there. */
+static int mover_await(const struct task *task, struct spawned *mover, handle_t output, bool saves,
+                       char reason[MOVE_REASON_MAX + 1])
+{
+    struct spawn_end end = {0};
+    const uint32_t count = read_reason(mover, output, reason);
+    if (count && saves)
+        (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
+    const err_t err = os_spawn_wait(mover, DEADLINE_NEVER, &end);
+    os_handle_close(mover->control);
+    if (!err && end.cause == EXIT_EXITED && (!end.code || count))
+        return (int)end.code;
+    const int used = snprintf(reason, MOVE_REASON_MAX + 1, "the mover has ended early: ");
+    os_spawn_end_text(&end, reason + used, MOVE_REASON_MAX + 1 - (uint32_t)used);
+    return MOVER_FAILED;
+}
+
+int mover_run(const struct task *task, const char *action, uint64_t number, uint64_t base, const char *options,
+              char reason[MOVE_REASON_MAX + 1])
+{
+    const uint64_t values[] = {task_id(task), number, base, cluster_user(task->job->spec.classes),
+                               task->keeping.ran_ms + (now_ns() - task->keeping.started_at) / 1000000};
+    char words[sizeof values / sizeof *values][sizeof "18446744073709551615"];
+    char *arguments[] = {"mover",         (char *)action,        words[0], words[1], words[2], words[3], words[4],
+                         (char *)options, (char *)task->scratch, NULL};
+    handle_t read_end = HANDLE_NONE, write_end = HANDLE_NONE;
+    struct spawned mover;
+    for (size_t i = 0; i < sizeof values / sizeof *values; i++)
+        snprintf(words[i], sizeof words[i], "%llu", (unsigned long long)values[i]);
+    err_t err = names_pipe(node_names(), DEADLINE_NEVER, &read_end, &write_end);
+    if (!err)
+        err = mover_spawn(task, arguments, write_end, &mover);
+    os_handle_close(write_end);
+    if (err)
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot start the mover: %s", os_error_text(err));
+    const int status = err ? MOVER_FAILED : mover_await(task, &mover, read_end, strcmp(action, "save") == 0, reason);
+    os_handle_close(read_end);
+    return status;
+}
+
+/* ---- starting ---- */
+
+void movable_remove_files(const struct task *task)
+{
+    (void)capture_load(node_names(), DEADLINE_NEVER, SAVED_REMOVAL, task_id(task), "", 0, authority(), HANDLE_NONE,
+                       NULL, NULL);
+}
+
+/* Returns its number. Without /data, the task starts without one. */
+static uint64_t begin_journal(struct task *task, bool was_lost)
+{
+    char reason[MOVE_REASON_MAX + 1];
+    const uint64_t number = checkpoint_number(task->row.allocation, 0);
+    int status = MOVER_FAILED;
+    for (uint32_t tries = 0; was_lost && status == MOVER_FAILED && tries < UNDO_TRIES; tries++) {
+        snprintf(reason, sizeof reason, "its old node cannot be fenced");
+        status = fence_lost_attempt() ? MOVER_FAILED : mover_run(task, "begin", number, task->row.attempt, "u", reason);
+    }
+    if (was_lost && status)
+        output_note(task, "its earlier changes to " STORE_MOUNT " stay: %s", reason);
+    return !status || !mover_run(task, "begin", number, task->row.attempt, "-", reason) ? number : 0;
+}
+
+enum start { START_AFRESH, START_AFTER_LOSS, START_RESTORED };
+
+/* The task gets its mark before its first instruction. */
+static err_t prepare(struct task *task, const char *item, enum start how)
+{
+    struct task_mark mark = {.task = task_id(task)};
+    handle_t budget;
+    err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
+    if (err || (err = capture_load(task->process.control, DEADLINE_NEVER, SAVED_TASK, 0, "", 0, authority(),
+                                   HANDLE_NONE, NULL, &budget)))
+        return err;
+    if (how != START_RESTORED && task->job->spec.checkpoint_ms)
+        mark.journal = begin_journal(task, how == START_AFTER_LOSS);
+    err = os_capture(authority(), OP_CAPTURE_MARK, budget, (uint64_t)&mark, true, 0).err;
+    os_handle_close(budget);
+    if (!err && (task->job->spec.memory_bytes || task->job->spec.millicores))
+        task_reserve(task);
+    return err;
+}
+
+static bool start_afresh(struct task *task, const char *item, enum start how, struct spawn_end *end_out)
+{
+    err_t err = prepare(task, item, how);
+    if (!err)
+        err = control_start(task->process.control, os_deadline_ms(START_MS));
+    *end_out = (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
+    return !err;
+}
+
+/* Leaves nothing of a restore. */
+static void abandon(struct task *task)
+{
+    struct spawn_end end;
+    if (task->process.control && !control_kill(task->process.control, DEADLINE_NEVER, SIGKILL))
+        (void)os_spawn_wait(&task->process, DEADLINE_NEVER, &end);
+    os_handle_close(task->process.control);
+    task->process = (struct spawned){0};
+    movable_remove_files(task);
+    task->end.cause = TASK_MOVED;
+    scratch_remove(task);
+}
+
+/* Its log continues where the checkpoint was taken. */
+static int continue_log(struct task *task, uint64_t number, char reason[MOVE_REASON_MAX + 1])
+{
+    struct checkpoint_header header;
+    const int error = checkpoint_header_read(task_id(task), number, &header);
+    os_mutex_lock(&runner.lock);
+    if (!error)
+        task->output.resumption = (struct log_resumption){header.output_bytes, checkpoint_allocation(number), 0};
+    os_mutex_unlock(&runner.lock);
+    task->keeping.ran_ms = error ? 0 : header.ran_ms;
+    task->keeping.base = number;
+    snprintf(reason, MOVE_REASON_MAX + 1, "cannot continue its log in " STORE_MOUNT);
+    return !error && archive_flush(task, 0, LOG_MS) ? 0 : MOVER_FAILED;
+}
+
+/* Leaves the task frozen. Returns 0 or an enum mover_status. */
+static int restore(struct task *task, const char *item, uint64_t number, bool is_exact,
+                   char reason[MOVE_REASON_MAX + 1])
+{
+    const uint64_t journal = checkpoint_number(task->row.allocation, 0);
+    const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', 0};
+    err_t err = is_exact ? E_OK : fence_lost_attempt();
+    if (err) {
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot keep its old node from writing to " STORE_MOUNT ": %s",
+                 os_error_text(err));
+        return MOVER_FAILED;
+    }
+    movable_remove_files(task);
+    if ((err = prepare(task, item, START_RESTORED)))
+        snprintf(reason, MOVE_REASON_MAX + 1, "cannot prepare its process: %s", os_error_text(err));
+    int status = err ? MOVER_FAILED : mover_run(task, "restore", number, journal, options, reason);
+    if (status || (status = continue_log(task, number, reason)))
+        abandon(task);
+    return status;
+}
+
+/* A task without periodic checkpoints has no way back, so its restart policy decides. */
+static bool fail_to_restore(struct task *task, const char *item, int status, const char *reason,
+                            struct spawn_end *end_out)
+{
+    struct move_row row;
+    *end_out = (struct spawn_end){.cause = status == MOVER_FAILED ? TASK_NOT_RESTORED : TASK_UNRESTORABLE};
+    if (status == MOVER_FAILED || !task->job->spec.checkpoint_ms) {
+        (void)move_step(task, MOVE_REFUSED, 0, reason, &row);
+        if (status != MOVER_FAILED)
+            output_note(task, "cannot continue from its checkpoint: %s", reason);
+        return false;
+    }
+    end_out->cause = TASK_MOVED;
+    if (!move_step(task, MOVE_RESUMED, 0, "", &row))
+        return false;
+    task->row.attempt++;
+    task->keeping.base = task->keeping.ran_ms = 0;
+    output_note(task,
+                "starts from the beginning, and its changes to " STORE_MOUNT " stay. Its checkpoint cannot be used: %s",
+                reason);
+    return start_afresh(task, item, START_AFRESH, end_out);
+}
+
+/* One that is only unreadable gets a second try on another node. It is discarded first, since a restore of the previous
+ * checkpoint takes back changes to /data that it needs. */
+static bool gives_way(const struct task *task, const struct move_row *row, int status)
+{
+    if (!row->previous || status == MOVER_DAMAGED)
+        return row->previous;
+    return status == MOVER_UNREADABLE && task->row.cause == TASK_NOT_RESTORED &&
+           checkpoint_discard(task_id(task), row->checkpoint, row->previous) == 0;
+}
+
+static bool resume(struct task *task, const char *item, struct spawn_end *end_out)
+{
+    char reason[MOVE_REASON_MAX + 1], damage[MOVE_REASON_MAX + 1];
+    struct move_row row;
+    *end_out = (struct spawn_end){.cause = TASK_MOVED};
+    if (!move_step(task, MOVE_QUERY, 0, "", &row))
+        return false;
+    uint64_t number = row.checkpoint;
+    int status = restore(task, item, number, row.exact, reason);
+    const bool falls_back = gives_way(task, &row, status);
+    if (falls_back) {
+        strlcpy(damage, reason, sizeof damage);
+        status = restore(task, item, number = row.previous, false, reason);
+    }
+    if (status)
+        return fail_to_restore(task, item, status == MOVER_UNREADABLE ? MOVER_FAILED : status, reason, end_out);
+    if (runner.leaving || !move_step(task, MOVE_RESUMED, number, "", &row)) {
+        abandon(task);
+        return false;
+    }
+    if (falls_back)
+        os_log("jobs: rank %u of job %llu continues from its previous checkpoint: %s", task->row.rank,
+               (unsigned long long)task->row.job, damage);
+    (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
+    (void)checkpoint_collect(task_id(task), row.checkpoint, row.previous);
+    return true;
+}
+
+bool movable_start(struct task *task, const char *item, struct spawn_end *end_out)
+{
+    os_mutex_lock(&runner.lock);
+    const bool resumes = task->row.flags & TASK_RESUMING;
+    os_mutex_unlock(&runner.lock);
+    const bool was_lost = task->row.cause == EXIT_NODE_LOST;
+    if (!resumes && was_lost && task->job->spec.checkpoint_ms)
+        output_note(task, "starts from the beginning: its node was lost before its first checkpoint");
+    const bool runs = resumes ? resume(task, item, end_out)
+                              : start_afresh(task, item, was_lost ? START_AFTER_LOSS : START_AFRESH, end_out);
+    task->keeping.started_at = now_ns();
+    return runs;
+}

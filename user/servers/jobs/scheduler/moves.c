@@ -1,0 +1,58 @@
+/* The operations of abi/idl/moves.msg. */
+#include "scheduler.h"
+
+static char refusal[JOB_TEXT_MAX + 1];
+static struct move_row rows[MOVES_ROWS_ROWS_MAX / sizeof(struct move_row)];
+
+static err_t handle_step(struct request *r, const struct moves_step_in *in, struct moves_step_out *out)
+{
+    if (!(r->badge & CLUSTER_MAY_SERVE))
+        return E_NO_RIGHT;
+    if (in->node < 1 || in->node > NODES_MAX || in->event > MOVE_SKIPPED)
+        return E_INVALID;
+    change_begin();
+    const err_t result = sched_move_step(sched, in->node, in->fence, in->job, in->allocation, in->event, in->checkpoint,
+                                         in->reason, rows);
+    const err_t err = change_end();
+    *out = (struct moves_step_out){(const void *)rows, sizeof rows[0]};
+    return err ? E_AGAIN : result; /* no error of a commit may look like a refusal */
+}
+
+static err_t handle_request(struct request *r, const struct moves_request_in *in, struct moves_request_out *out)
+{
+    struct sched_job *job;
+    const err_t err = job_to_change(r, in->job, &job);
+    if (err)
+        return err;
+    tables_read_members();
+    sched_move(sched, job, in->rank, in->node, in->force, refusal);
+    *out = (struct moves_request_out){refusal, (uint32_t)strlen(refusal)};
+    return change_end();
+}
+
+static err_t handle_suspend(struct request *r, const struct moves_suspend_in *in, struct moves_suspend_out *out)
+{
+    struct sched_job *job;
+    const err_t err = job_to_change(r, in->job, &job);
+    if (err)
+        return err;
+    sched_suspend(sched, job, in->suspended, in->force, refusal);
+    *out = (struct moves_suspend_out){refusal, (uint32_t)strlen(refusal)};
+    return change_end();
+}
+
+static err_t handle_rows(struct request *r, const struct moves_rows_in *in, struct moves_rows_out *out)
+{
+    const struct sched_job *job = sched_find(sched, in->job);
+    uint32_t count = 0;
+    if (!job)
+        return E_NOT_FOUND;
+    for (const struct sched_task *task = job->tasks; task && count < sizeof rows / sizeof rows[0]; task = task->next)
+        if (task->move && task->row.rank >= in->rank && task != job->successor)
+            rows[count++] = sched_move_row(task);
+    *out = (struct moves_rows_out){job->suspended, (const void *)rows, count * (uint32_t)sizeof rows[0]};
+    return E_OK;
+}
+
+const struct moves_server moves_handlers = {
+    .step = handle_step, .request = handle_request, .suspend = handle_suspend, .rows = handle_rows};
