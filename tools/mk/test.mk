@@ -11,7 +11,7 @@ system_files = $(foreach name,$(1),$(wildcard tests/system/*/test_$(name).py))
 # These mostly wait for leases and timers, and use at most half a CPU. One of them runs beside the two others.
 SYSTEM_WAITING := $(call system_files,fences backup members dashboard health moved)
 # These need the most CPU time, so they come when the waiting ones are over; the longest first, or it would end up alone.
-SYSTEM_HEAVY := $(call system_files,faults joined results doors data jobs nodes hostile remote calls)
+SYSTEM_HEAVY := $(call system_files,faults joined checkpoints results doors data moves jobs nodes hostile remote calls)
 SYSTEM_LIGHT := $(filter-out $(SYSTEM_WAITING) $(SYSTEM_HEAVY),$(call system_files,*))
 SYSTEM_TESTS ?= $(SYSTEM_WAITING:%=waiting:pytest:%) $(addprefix pytest:,$(SYSTEM_LIGHT) $(SYSTEM_HEAVY))
 

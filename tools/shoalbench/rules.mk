@@ -30,6 +30,11 @@ BENCH_TARGETS += bench-jobs
 bench-jobs: setup-bench build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.jobs $(JOBS_ARGS)
 
+BENCH_TARGETS += bench-moves
+.PHONY: bench-moves
+bench-moves: build
+	@PYTHONPATH=tools SHOAL_IMAGE_DIR=$(TESTING) $(PYTHON) -m shoalbench.moves $(MOVES_ARGS)
+
 # BENCH_FS_ARGS="--only peer --divide 10" makes a short trial run.
 BENCH_TARGETS += bench-fs
 .PHONY: bench-fs

@@ -13,7 +13,7 @@ import history
 from shoalcluster.client import Cluster
 from shoalcluster.paths import ClusterError
 
-from . import faults, files
+from . import faults, files, moving
 from .record import Recorder, now
 
 HANG_S = float(os.environ.get("HANG_S", "300"))
@@ -180,7 +180,8 @@ def power_on(cluster, nodes):
     cluster.wait_quorum(nodes, HANG_S)
 
 
-def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False, first: str | None = None):
+def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False, first: str | None = None,
+              with_moves=False):
     """True: the history is sound, and all was well after each episode. All that is known of it stays in the folder."""
     folder = pathlib.Path(folder)
     shutil.rmtree(folder, ignore_errors=True)
@@ -204,13 +205,19 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
             field.files = files.Workload(cluster, field.nodes, seed, HANG_S)
             field.files.start()
         field.whole()
+        task = moving.Task(field.files) if with_moves else None
+        if task:
+            task.start()
         say(f"{len(nodes)} nodes vote; {', '.join(f'{node}: {line}' for node, line in drifts(seed, nodes)) or 'true clocks'}")
         episodes, kinds = 0, collections.Counter()
         while episodes == 0 or time.monotonic() < started + seconds:
+            if task:
+                task.move()
             kinds.update(episode(field, with_data, None if episodes else first))
             episodes += 1
         recorder.stop()
         recorder.read_all(field.random.choice(nodes))
+        moved = task.finish() if task else None
         if field.files:
             field.files.finish(field.random.choice(nodes))
             say(field.files.summary())
@@ -241,4 +248,6 @@ def run_round(seed, seconds, folder, build=None, out=sys.stdout, with_data=False
         print(words, file=out, flush=True)
     if field.files:
         print(f"  {field.files.summary()}", file=out, flush=True)
+    if moved:
+        print(f"  {moved}", file=out, flush=True)
     return status == 0 and not (field.files and field.files.problems)

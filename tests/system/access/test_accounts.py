@@ -200,3 +200,17 @@ def test_a_name_keeps_its_id_and_bad_names_are_refused(cluster, alice, bob, user
     for name in ("root", "..", "123"):
         assert cluster.exec(1, f"access add-token {name} --role account").status == 2
     assert "admin role" in alice("access add-token eve --role account").stderr.decode()
+
+
+def test_a_checkpoint_is_only_for_its_owner(cluster, alice, bob):
+    task = "id -u; mkdir d; echo own > d/f; chmod 500 d; until [ -e ~/stop ]; do sleep 0.2; done; id -u; cat input d/f ~bob/*"
+    ok(alice(f"echo given > ~/input; run --job --name hers --movable --file ~/input '{task}'"))
+    cluster.wait_until(lambda: ok(alice("job logs hers")), "the task has begun", HANG_S)
+    assert bob("job suspend hers").returncode != 0
+    ok(alice("job suspend hers"))
+    files = "/data/.jobs/checkpoints/*/*.pages"
+    ok(alice(f"cat {files} > /dev/null"))
+    assert refused(bob(f"cat {files}")) and refused(alice(f"for f in {files}; do echo >> $f; done"))
+    assert b"only the job server" in alice("mover").stderr
+    alice("touch ~/stop; job resume hers; job wait hers")
+    assert ok(alice("job logs --stdout hers")) == "40000\n40000\ngiven\nown\n" and "cat:" in ok(alice("job logs --stderr hers"))

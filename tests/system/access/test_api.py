@@ -384,3 +384,25 @@ def test_isolated_node_answers_and_its_lease_ends(cluster, api):
     cluster.wait_until(lambda: api.request("POST", "/v1/locks/isolated?wait_ms=30000")[0] == 200, "the lock is free", HANG_S)
     api("PUT", f"/v1/keys/a?lock=isolated&fence={lost['fence']}", "", expect=412)
     cluster.heal()
+
+
+def test_a_job_is_moved_suspended_and_resumed(cluster, api, user):
+    def show():
+        return api("GET", "/v1/jobs/rover")
+
+    def await_moves(count):
+        cluster.wait_until(lambda: show()["running"] and show()["moves"][0]["moves"] == count, "it runs", HANG_S)
+
+    user("POST", "/v1/jobs", {"name": "rover", "command": ["sleep", "999"], "checkpoint": "1h"}, expect=201)
+    await_moves(0)
+    target = show()["nodes"][0] % 3 + 1
+    user("POST", "/v1/jobs/rover/move", expect=400)
+    user("POST", f"/v1/jobs/rover/move?node={target}")
+    await_moves(1)
+    assert show()["nodes"] == [target]
+    user("POST", "/v1/jobs/rover/suspend")
+    cluster.wait_until(lambda: show()["suspended"] and not show()["running"], "it is suspended", HANG_S)
+    user("POST", "/v1/jobs/rover/resume")
+    await_moves(2)
+    user("POST", "/v1/jobs/rover/stop")
+    cluster.wait_until(lambda: show()["state"] == "stopped", "the job stops", HANG_S)

@@ -1,0 +1,261 @@
+/* Seeded runs of movable tasks, in which any commit fails, any answer is lost, and nodes die at any step. A model task
+ * counts steps of work, and a checkpoint holds that count. No task runs twice at once. None is lost or repeats a step,
+ * unless its node died while it ran: then it continues from its last checkpoint. Every task finishes. */
+#include "world.h"
+
+#define JOBS     3u
+#define RANKS    2u
+#define WORK     40u
+#define HELD_MAX 32u
+#define URGENT   6u /* jobs that preempt */
+
+static const char *const kinds[JOBS + 1] = {"", "movable=true;restart=on-failure;retries=1000", "checkpoint=1s",
+                                            "checkpoint=1s;cpu=0.5"};
+
+enum phase { RESTORING, RESTORED, RUNNING, SAVED, FROZEN, ENDED };
+
+struct held {
+    struct task_row row;
+    enum phase phase;
+    uint32_t work, saves;
+    uint64_t checkpoint;
+};
+
+static struct {
+    struct {
+        struct held tasks[HELD_MAX];
+        uint32_t count;
+        uint64_t position;
+    } nodes[NODES + 1];
+    struct {
+        uint32_t work;       /* the last step that was done */
+        uint32_t saved_work; /* of the last checkpoint that the scheduler has confirmed */
+        bool was_lost, finished;
+    } ranks[JOBS + 1][RANKS];
+    uint32_t checkpoints[1u << 16], checkpoint_count;
+    uint64_t random, last_fence;
+    bool faults;
+} model;
+static uint32_t resumptions;
+
+static uint32_t draw(uint32_t bound)
+{
+    model.random = model.random * 6364136223846793005ull + 1442695040888963407ull;
+    return (uint32_t)(model.random >> 33) % bound;
+}
+
+/* E_TIMED_OUT: the node does not learn the outcome, and asks again. */
+static err_t report(uint32_t node, const struct held *h, enum move_event event, struct move_row *row)
+{
+    const err_t err = sched_move_step(s, node, h->row.fence, h->row.job, h->row.allocation, event, h->checkpoint,
+                                      event == MOVE_REFUSED ? "a reason" : "", row);
+    return !plan() || (model.faults && draw(5) == 0) ? E_TIMED_OUT : err;
+}
+
+static void end(struct held *h, uint8_t cause, uint8_t code)
+{
+    h->phase = ENDED;
+    h->row.cause = cause;
+    h->row.code = code;
+}
+
+static void begin_to_run(struct held *h)
+{
+    __auto_type rank = &model.ranks[h->row.job][h->row.rank];
+    for (uint32_t n = 1; n <= NODES; n++)
+        for (const struct held *o = model.nodes[n].tasks; o < model.nodes[n].tasks + model.nodes[n].count; o++)
+            CHECK(o->row.job != h->row.job || o->row.rank != h->row.rank || o->phase < RUNNING || o->phase == ENDED);
+    CHECK(h->work == rank->work || (rank->was_lost && h->work >= rank->saved_work));
+    CHECK(h->row.job != 1 || !h->work || h->work == rank->work); /* it has no journal */
+    rank->work = h->work;
+    rank->was_lost = false;
+    h->phase = RUNNING;
+}
+
+static void save(struct held *h, enum phase phase)
+{
+    h->checkpoint = ++model.checkpoint_count;
+    model.checkpoints[h->checkpoint] = h->work;
+    h->phase = phase;
+}
+
+static void lose(const struct held *h)
+{
+    model.ranks[h->row.job][h->row.rank].was_lost = true;
+    if (h->row.job == 1)
+        model.ranks[1][h->row.rank].saved_work = 0;
+}
+
+static void run(uint32_t node, struct held *h)
+{
+    struct move_row row;
+    if (!h->row.stop && !(h->row.flags & TASK_LEAVING) && h->row.job != 1 && draw(4) == 0) {
+        save(h, SAVED);
+    } else if (h->row.stop || h->row.flags & TASK_LEAVING) {
+        if (!model.faults || draw(4)) {
+            save(h, FROZEN);
+        } else if (report(node, h, MOVE_REFUSED, &row) == E_OK && h->row.stop) {
+            lose(h);
+            end(h, EXIT_EXITED, 143);
+        }
+    } else if ((model.ranks[h->row.job][h->row.rank].work = ++h->work) >= WORK) {
+        model.ranks[h->row.job][h->row.rank].finished = true;
+        end(h, EXIT_EXITED, 0);
+    }
+}
+
+static void restore(uint32_t node, struct held *h)
+{
+    struct move_row row;
+    const err_t err = report(node, h, h->phase == RESTORING ? MOVE_QUERY : MOVE_RESUMED, &row);
+    if (err == E_CONFLICT) {
+        end(h, TASK_MOVED, 0);
+    } else if (!err && h->phase == RESTORED) {
+        resumptions++;
+        begin_to_run(h);
+    } else if (!err && model.faults && draw(6) == 0) {
+        end(h, TASK_NOT_RESTORED, 0);
+    } else if (!err) {
+        h->work = model.checkpoints[h->checkpoint = row.checkpoint];
+        h->phase = RESTORED;
+    }
+}
+
+static void advance(uint32_t node, struct held *h)
+{
+    struct move_row row;
+    if (h->phase < RUNNING) {
+        restore(node, h);
+    } else if (h->phase == RUNNING) {
+        run(node, h);
+    } else if (h->phase != ENDED) {
+        const err_t err = report(node, h, h->phase == SAVED ? MOVE_SAVED : MOVE_LEFT, &row);
+        if (!err)
+            model.ranks[h->row.job][h->row.rank].saved_work = h->work;
+        if (!err && h->phase == FROZEN)
+            end(h, TASK_MOVED, 0);
+        else if (err != E_TIMED_OUT)
+            h->phase = RUNNING;
+    }
+}
+
+static void accept(uint32_t node, struct task_row row)
+{
+    struct held *h = model.nodes[node].tasks;
+    for (; h < model.nodes[node].tasks + model.nodes[node].count; h++) {
+        if (h->row.job == row.job && h->row.allocation == row.allocation) {
+            h->row.stop = row.stop;
+            h->row.flags = row.flags;
+            return;
+        }
+    }
+    CHECK(++model.nodes[node].count <= HELD_MAX);
+    *h = (struct held){.row = row};
+    if (row.job > JOBS)
+        end(h, EXIT_EXITED, 0);
+    else if (!(row.flags & TASK_RESUMING))
+        begin_to_run(h);
+}
+
+static void synchronize(uint32_t n)
+{
+    struct held *held = model.nodes[n].tasks;
+    struct task_row rows[HELD_MAX];
+    for (struct held *h = held; h < held + model.nodes[n].count; h++)
+        sched_report(s, n, h->row.fence,
+                     &(struct task_report){h->row.job, 1, h->row.allocation, h->row.code,
+                                           h->phase == ENDED ? h->row.cause : 0, 0});
+    if (!plan() || (model.faults && draw(6) == 0)) {
+        model.nodes[n].position = 0;
+        return;
+    }
+    for (uint32_t i = model.nodes[n].count; i--;)
+        if (held[i].phase == ENDED)
+            held[i] = held[--model.nodes[n].count];
+    const uint32_t count = sched_changes(s, n, world.fences[n], &model.nodes[n].position, rows, HELD_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        accept(n, rows[i]);
+}
+
+/* Until MOVE_RESUMED is answered the node cannot tell whether the task counts as running, and neither can the model. */
+static void cut_power(uint32_t n)
+{
+    for (const struct held *h = model.nodes[n].tasks; h < model.nodes[n].tasks + model.nodes[n].count; h++)
+        if (h->row.job <= JOBS && h->phase != RESTORING && (h->phase != ENDED || h->row.cause == EXIT_EXITED))
+            lose(h);
+    model.nodes[n].count = 0;
+    world.fences[n] = draw(2) ? ++model.last_fence : 0;
+    plan();
+}
+
+static void interfere(uint32_t n)
+{
+    struct sched_job *j = sched_find(s, 1 + draw(JOBS));
+    const uint32_t what = draw(8);
+    if (what == 0)
+        world.drained[n] = !world.drained[n];
+    else if (what == 1 && s->last_id < JOBS + URGENT)
+        submit("priority=5;cpu=1;count=3;restart=on-failure;retries=1000");
+    else if (what < 5 && j)
+        sched_suspend(s, j, what == 2, false, world.refusal);
+    else if (j)
+        sched_move(s, j, draw(RANKS), n, false, world.refusal);
+    plan();
+}
+
+static void step(void)
+{
+    const uint32_t n = 1 + draw(NODES);
+    s->now_ms += draw(500);
+    if (draw(8) == 0)
+        archive();
+    if (model.faults && draw(8) == 0) {
+        world.fail_at = world.commits + 1 + draw(3);
+        world.applied = draw(2);
+    }
+    if (!world.fences[n] || (model.faults && draw(40) == 0))
+        cut_power(n);
+    else if (model.faults && draw(6) == 0)
+        interfere(n);
+    else if (model.nodes[n].count && draw(3))
+        advance(n, &model.nodes[n].tasks[draw(model.nodes[n].count)]);
+    else
+        synchronize(n);
+}
+
+static void play(uint64_t seed)
+{
+    char options[128];
+    world_with_history();
+    memset(&model, 0, sizeof model);
+    model.random = seed;
+    model.last_fence = NODES;
+    for (uint32_t id = 1; id <= JOBS; id++) {
+        snprintf(options, sizeof options, "name=job%u;count=%u;%s", id, RANKS, kinds[id]);
+        CHECK(submit(options) == id);
+    }
+    model.faults = true;
+    for (uint32_t i = 0; i < 600; i++)
+        step();
+    model.faults = world.fail_at = 0;
+    memset(world.drained, 0, sizeof world.drained);
+    for (uint32_t id = 1; id <= JOBS; id++)
+        if (sched_find(s, id))
+            sched_suspend(s, sched_find(s, id), false, false, world.refusal);
+    for (uint32_t i = 0; i < 20000 && s->queue_count; i++)
+        step();
+    CHECK(!s->queue_count);
+    for (uint32_t i = 0; i < JOBS * RANKS; i++)
+        CHECK(model.ranks[1 + i / RANKS][i % RANKS].finished);
+}
+
+int main(int argc, char **argv)
+{
+    const uint64_t seeds = argc > 1 ? strtoull(argv[1], NULL, 10) : 200;
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        printf("seed %" PRIu64 "\n", seed);
+        play(seed);
+    }
+    CHECK(resumptions > 5 * seeds);
+    return 0;
+}

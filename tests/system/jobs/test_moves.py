@@ -1,0 +1,185 @@
+"""Planned moves on three default nodes. The tests share one cluster."""
+import random
+
+import pytest
+
+from job_cluster import NODES, booted
+from movable import (await_checkpoints, await_moves, await_output, finish, folder_of, move_on, reboot, row, start, stop_all,
+                     waiting)
+
+long = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def shared():
+    with booted("test_moves") as shell:
+        yield shell
+
+
+@pytest.fixture
+def sh(shared):
+    yield shared
+    stop_all(shared)
+
+
+def test_a_process_tree_is_moved_drained_suspended_and_preempted(sh):
+    start(sh, "tree", "traveller /data/tree.stop", "--movable --cpu 0.5")
+    node = move_on(sh, "tree")
+    sh(f"nodes drain --keep-data --wait {node}")
+    assert sh.running("tree", 1) != [node]
+    sh(f"nodes undrain {node}; job suspend tree")
+    assert "suspended" in sh("job why tree") and sh("ps -a | grep -c '[t]raveller'", status=1) == "0\n"
+    sh("job resume tree")
+    sh(f"run --job --wait --priority 5 --cpu 1 --node {sh.running('tree', 1)[0]} true")
+    await_moves(sh, "tree", 4)
+    folder = folder_of(sh, "tree")
+    assert finish(sh, "tree") == "ready\nintact\n"
+    sh.until(lambda: sh(f"[ -e {folder} ] || echo gone"), "its checkpoints are removed")
+
+
+def test_a_drain_waits_for_a_lock_on_data_and_says_so(sh):
+    command = f"exec 9> /data/guard; flock 9; echo ready; {waiting('unlock')}; exec 9>&-; {waiting('holder')}; echo done"
+    node = start(sh, "holder", f"'{command}'")
+    sh(f"{{ nodes drain --keep-data --wait {node} 2> /tmp/drain & }}; until grep -q 'holder: rank 0 cannot move yet: .*lock' "
+       "/tmp/drain; do sleep 0.2; done; ! flock -n /data/guard true")
+    assert "holds a lock on a file in /data" in sh("job why holder") and sh.running("holder", 1) == [node]
+    sh("touch /data/unlock.stop")
+    await_moves(sh, "holder", 1)
+    sh(f"nodes undrain {node}; flock -n /data/guard true")
+    assert finish(sh, "holder") == "ready\ndone\n"
+
+
+def test_a_reboot_saves_a_shell_whose_ids_stay_valid(sh):
+    """Its sleep and its alarm end on a node whose clock has only just begun."""
+    sh.write("/data/shell.sh", f"""
+        self=$$
+        sleep 9999 & child=$!
+        (exit 3) & ended=$!
+        trap 'echo signal' USR1
+        echo ready
+        {waiting('back')}
+        sleep 2 & sleeper=$!
+        timeout 2 sleep 9999 2> /dev/null & alarm=$!
+        echo sleeping
+        wait $sleeper; echo slept $?
+        wait $alarm; echo alarm $?
+        {waiting('shell')}
+        for i in $(seq 150); do sh -c "[ \\$\\$ != $self -a \\$\\$ != $child -a \\$PPID = $self ]" || echo reused; done
+        kill -USR1 $$
+        kill $child; wait $child 2> /dev/null; echo child $?
+        wait $ended; echo ended $?""")
+    sh("nodes drain --keep-data 1; nodes drain --keep-data 3")
+    assert start(sh, "shell", "sh /data/shell.sh") == 2
+    sh("nodes undrain 1; nodes undrain 3")
+    reboot(sh, 2)
+    assert sh.running("shell", 1) != [2]
+    sh("touch /data/back.stop; until job logs shell | grep -q sleeping; do sleep 0.05; done; job move shell 2")
+    await_output(sh, "shell", "alarm")
+    lines = [line for line in finish(sh, "shell").splitlines() if line != "Terminated"]
+    assert lines == ["ready", "sleeping", "slept 0", "alarm 143", "signal", "child 143", "ended 3"]
+
+
+def test_inputs_and_files_in_tmp_move_whole(sh):
+    """The inputs are larger than the limit, in which they do not count."""
+    for node in NODES:
+        sh("echo old > /tmp/out; echo old > /tmp/foreign", node)
+    sh("seq 600000 > /tmp/big; cd /tmp; for f in changed removed; do echo input > $f; done")
+    before = "mv big renamed; echo more >> changed; rm removed; echo a > out; echo a > /tmp/out"
+    after = "echo b >> out; echo b >> /tmp/out; ls; wc -l < renamed; cat changed out /tmp/out"
+    node = start(sh, "files", f"'{before}; echo ready; {waiting('files')}; {after}'",
+                 "--movable --mem 4M --file /tmp/big --file /tmp/changed --file /tmp/removed")
+    sh("rm /tmp/out", node % 3 + 1)
+    move_on(sh, "files")
+    assert finish(sh, "files").split() == "ready changed out renamed 600000 input more a b a b".split()
+    node = start(sh, "foreign", f"'echo a >> /tmp/foreign; echo ready; {waiting('foreign')}'")
+    assert "has written to a file in /tmp" in sh(f"job move foreign {node % 3 + 1}", status=1)
+
+
+def test_a_service_keeps_writing_through_an_update(sh):
+    loop = "echo ready; while :; do echo line >> /data/service || touch /data/service.failed; sleep 0.1; done"
+    start(sh, "service", f"'{loop}'", "--restart always --checkpoint 1s")
+    await_checkpoints(sh, "service", 1)
+    assert "cannot overlap" in sh("job update service --overlap yes", status=1)
+    sh("job update service --checkpoint 2s; ! job logs --all service | grep -v ready && [ ! -e /data/service.failed ]")
+
+
+@long
+def test_a_pipeline_gives_the_same_result(sh):
+    source = f"{{ seq 50000; {waiting('pipeline')}; seq 1000; }}"
+    sums = "gzip | tee copy | gzip -d | sha256sum; gzip -d < copy | sha256sum"
+    start(sh, "pipeline", f"'cd $SHOAL_SCRATCH; echo ready; {source} | {sums}'")
+    for _ in NODES:
+        move_on(sh, "pipeline")
+    assert finish(sh, "pipeline") == "ready\n" + 2 * sh("{ seq 50000; seq 1000; } | sha256sum")
+
+
+@pytest.mark.parametrize("name, command, reason", [
+    ("locked", "lock moves -- sh -c \"echo ready; WAIT\"", "cluster"),
+    pytest.param("removed", "exec 3> /data/removed; rm /data/removed; echo ready; WAIT", "removed", marks=long),
+    pytest.param("remote", "run --node 3 sh -c \"echo ready; WAIT\"", "cannot be interrupted", marks=long),
+])
+def test_a_task_that_cannot_be_saved_runs_on(sh, name, command, reason):
+    node = start(sh, name, f"'{command.replace('WAIT', waiting(name))}; echo done'")
+    assert "stays where it is" in sh(f"job move {name} {node % 3 + 1}", status=1)
+    assert reason in sh(f"job why {name}") and sh.running(name, 1) == [node]
+    assert finish(sh, name) == "ready\ndone\n"
+
+
+@long
+def test_only_movable_jobs_move(sh):
+    start(sh, "fixed", f"'echo ready; {waiting('fixed')}'", "")
+    assert "without --movable" in sh("job move fixed 2", status=1) + sh("job suspend fixed", status=1)
+
+
+@long
+def test_a_crowded_node_gives_a_task_to_an_idle_one(sh):
+    sh("nodes drain --keep-data 1; nodes drain --keep-data 3")
+    work = "i=0; while [ $i -lt 5000 ]; do i=$((i+1)); done"
+    sh(f"run --job --name busy --movable -n 2 'until [ -e /data/busy.stop ]; do {work}; done'")
+    assert sh.running("busy", 2) == [2, 2]
+    sh("nodes undrain 1; nodes undrain 3")
+    sh.until(lambda: len(set(sh.running("busy", 2))) == 2, "they run on two nodes")
+    assert sum(row["moves"] for row in sh.json("job show busy")["moves"]) == 1
+    finish(sh, "busy")
+
+
+@long
+def test_force_resets_a_connection(sh):
+    endless = "cd $SHOAL_SCRATCH; mkfifo input; exec <> input"
+    node = start(sh, "server", f"'{endless}; echo ready; while :; do nc -l 7000; echo ended; done'")
+
+    def connect(word):
+        until = f"until job logs server | grep -q {word}"
+        sh(f"run --job --name {word} '{endless}; {until}; do echo {word} > input; nc node{node} 7000; sleep 0.2; done'")
+        await_output(sh, "server", word)
+
+    connect("first")
+    assert "TCP connection" in sh(f"job move server {node % 3 + 1}", status=1)
+    node = move_on(sh, "server", "--force")
+    sh("job wait first")
+    await_output(sh, "server", "ended")
+    connect("second")
+
+
+@long
+@pytest.mark.parametrize("name, command", [
+    ("libc", "test_libc"),
+    ("posix", "test_posix"),
+    ("process", "sh -c 'for cases in \"epoll*\" \"*signal*\" \"mapp*\" \"*exec*\" \"timer*\" \"*fork_[cw]*\" \"*wait*\" "
+                "\"se[gm]*\" \"cancel*\" \"*calls*\"; do test_process \"$cases\" || exit; done'"),
+])
+def test_guest_tests_pass_while_they_are_moved(sh, name, command):
+    sh(f"run --job --name {name} --movable {command}")
+    draw = random.Random(name)
+    while sh.json(f"job show {name}")["state"] in ("pending", "running"):
+        sh(f"sleep {draw.uniform(0, 0.5):.2f}; job move {name} {draw.choice(NODES)}; true")
+    output = sh(f"job logs {name}")
+    assert sh.json(f"job show {name}")["state"] == "succeeded", output
+    assert row(sh, name)["moves"]
+
+
+@long
+def test_a_log_is_complete_when_nothing_follows_the_move(sh):
+    start(sh, "silent", f"'echo ready; {waiting('silent')}'")
+    move_on(sh, "silent")
+    assert finish(sh, "silent") == "ready\n"

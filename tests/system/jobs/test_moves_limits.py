@@ -1,0 +1,74 @@
+"""Movable tasks on unlike nodes with small disks: node 2 has less memory than node 1, and node 3 an older CPU."""
+import pytest
+
+from job_cluster import booted
+from movable import CHECKPOINTS, await_checkpoints, await_moves, await_output, finish, row, start, stop_all, waiting
+
+
+@pytest.fixture(scope="module")
+def shared():
+    with booted("test_moves_limits", disk_size=64 << 20, node_settings={"1": {"mem": 256}, "3": {"cpu": "Nehalem"}}) as shell:
+        yield shell
+
+
+@pytest.fixture
+def sh(shared):
+    yield shared
+    stop_all(shared)
+
+
+def free_kib(sh):
+    return int(sh("df /data").splitlines()[1].split()[3])
+
+
+def start_on_1(sh, name, command, flags="--movable"):
+    sh("nodes drain --keep-data 2; nodes drain --keep-data 3")
+    assert start(sh, name, command, flags) == 1
+    sh("nodes undrain 2; nodes undrain 3")
+
+
+def test_a_task_is_never_restored_on_another_kind_of_cpu(sh):
+    start_on_1(sh, "vectors", "traveller /data/vectors.stop")
+    assert "other CPU features" in sh("job move vectors 3", status=1)
+    sh("nodes drain --keep-data 2; nodes drain --keep-data --wait 1")
+    assert "other CPU features" in sh("job why vectors")
+    sh("nodes undrain 1; nodes undrain 2")
+    assert finish(sh, "vectors") == "ready\nintact\n"
+
+
+def test_a_task_that_does_not_fit_returns_and_harms_nobody(sh):
+    sh(f"run --job --name neighbour --node 2 'echo ready; {waiting('neighbour')}; echo done'")
+    start_on_1(sh, "large", f"'echo ready; hog memory 130 9999 & {waiting('large')}; kill $! && echo done'")
+    sh.until(lambda: sh("job logs large") != "ready\n", "it has its memory")
+    before = sh("job logs large")
+    assert "memory" in sh("job move large 2", status=1)
+    assert sh.running("large", 1) == [1]
+    assert (finish(sh, "large"), finish(sh, "neighbour")) == (before + "done\n", "ready\ndone\n")
+
+
+def test_a_task_that_is_crowded_out_continues_from_its_checkpoint(sh):
+    command = f"'echo ready; echo once >> /data/once; hog memory 45 9999 & {waiting('evicted')}; kill $!'"
+    start(sh, "evicted", command, "--node 2 --checkpoint 1s")
+    await_output(sh, "evicted", "full")
+    await_checkpoints(sh, "evicted", 2)
+    sh("run --job --wait --node 2 hog memory 40 0")
+    await_moves(sh, "evicted", 1)
+    assert finish(sh, "evicted") == "ready\nfull\n" and sh("cat /data/once") == "once\n"
+
+
+def test_a_task_runs_on_while_data_is_full(sh):
+    more = f"{waiting('grow')}; head -c 3000000 /dev/urandom > noise; sha256sum noise; {waiting('full')}; sha256sum noise"
+    start_on_1(sh, "full", f"'echo ready; {more}'", "--checkpoint 2s")
+    await_checkpoints(sh, "full", 1)
+    sh(f"dd if=/dev/zero of=/data/fill bs=64k count={free_kib(sh) // 64 - 32}; touch /data/grow.stop")
+    await_output(sh, "full", "noise")
+    assert "No space left" in sh("job move full 2", status=1) and "No space left" in sh("job why full")
+    assert sh.running("full", 1) == [1]
+    sh("rm /data/fill")
+    sh.until(lambda: free_kib(sh) > 8000, "the space is free")
+    moves = row(sh, "full")["moves"]
+    sh("job move full 2")
+    await_moves(sh, "full", moves + 1)
+    _, first, second = finish(sh, "full").splitlines()
+    assert first == second
+    sh.until(lambda: "*" in sh(f"echo {CHECKPOINTS}/*"), "all checkpoints are removed")

@@ -1,0 +1,90 @@
+"""Movable jobs of one task, on a shell of job_cluster.py."""
+import contextlib
+
+from limits import HANG_S
+
+CHECKPOINTS = "/data/.jobs/checkpoints"
+
+
+def start(sh, name, command, flags="--movable", node=None):
+    """Returns the task's node once it has printed a line."""
+    sh(f"run --job --name {name} {flags} {command}")
+    assert sh.until(lambda: sh(f"job logs {name}"), f"{name} has begun").split()[0] in ("ready", "1")
+    if node:
+        sh(f"job move {name} {node}")
+    return sh.running(name, 1)[0]
+
+
+def waiting(name):
+    return f"until [ -e /data/{name}.stop ]; do sleep 0.2; done"
+
+
+def move_on(sh, name, flags=""):
+    target = sh.running(name, 1)[0] % 3 + 1
+    sh(f"job move {flags} {name} {target}")
+    assert sh.running(name, 1) == [target]
+    return target
+
+
+def finish(sh, name):
+    """Returns the output."""
+    sh(f"touch /data/{name}.stop; job wait {name} > /dev/null || ! job logs {name}")
+    return sh(f"job logs {name}")
+
+
+def row(sh, name, node=1):
+    return sh.json(f"job show {name}", node)["moves"][0]
+
+
+def folder_of(sh, name):
+    return f"{CHECKPOINTS}/{sh.json(f'job show {name}')['id'] << 20:x}"
+
+
+def await_checkpoints(sh, name, count):
+    wanted = row(sh, name)["checkpoints"] + count
+    sh.until(lambda: row(sh, name)["checkpoints"] >= wanted, f"{name} has {wanted} checkpoints")
+
+
+def await_moves(sh, name, count):
+    def has_moved():
+        job = sh.json(f"job show {name}")
+        assert job["tasks"][0]["attempt"] == 1 and not job["failed"], sh.cluster.exec(1, f"job logs --stderr {name}", HANG_S)
+        return job["moves"][0]["moves"] >= count
+    sh.until(has_moved, f"{name} continues")
+
+
+def await_output(sh, name, text):
+    sh.until(lambda: text in sh.cluster.exec(1, f"job logs {name}", HANG_S).text, f"{name} prints {text!r}")
+
+
+def await_boot(sh, nodes):
+    for node in nodes:
+        sh.cluster.wait_shell(node, HANG_S)
+    sh.all_ready()
+    sh.until(lambda: sh.json("fs status")["health"] == "healthy", "/data is healthy")
+
+
+def reboot(sh, node):
+    """Cleanly."""
+    def restarts():
+        return next(row["restarts"] for row in sh.cluster.status()["nodes"] if row["node"] == node)
+    before = restarts()
+    sh(f"reboot {node}")
+    sh.until(lambda: restarts() > before, f"node {node} reboots")
+    await_boot(sh, [node])
+
+
+@contextlib.contextmanager
+def without(sh, node):
+    sh.cluster.kill(node)
+    try:
+        yield
+    finally:
+        sh.cluster.restart(node)
+        await_boot(sh, [node])
+
+
+def stop_all(sh):
+    """So that a failed test leaves nothing to the next."""
+    for job in sh.json("job list --state active"):
+        sh(f"job stop {job['id']}")
