@@ -391,7 +391,7 @@ def test_a_job_is_moved_suspended_and_resumed(cluster, api, user):
         return api("GET", "/v1/jobs/rover")
 
     def await_moves(count):
-        cluster.wait_until(lambda: show()["running"] and show()["moves"][0]["moves"] == count, "it runs", HANG_S)
+        cluster.wait_until(lambda: (job := show())["nodes"] and job["moves"][0]["moves"] == count, "it runs", HANG_S)
 
     user("POST", "/v1/jobs", {"name": "rover", "command": ["sleep", "999"], "checkpoint": "1h"}, expect=201)
     await_moves(0)

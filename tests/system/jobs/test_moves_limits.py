@@ -41,7 +41,8 @@ def test_a_task_that_does_not_fit_returns_and_harms_nobody(sh):
     start_on_1(sh, "large", f"'echo ready; hog memory 130 9999 & {waiting('large')}; kill $! && echo done'")
     sh.until(lambda: sh("job logs large") != "ready\n", "it has its memory")
     before = sh("job logs large")
-    assert "memory" in sh("job move large 2", status=1)
+    refusal = sh("job move large 2", status=1)  # by the scheduler if it has measured the task, else by node 2
+    assert "memory" in refusal or "node 2 could not take it" in refusal
     assert sh.running("large", 1) == [1]
     assert (finish(sh, "large"), finish(sh, "neighbour")) == (before + "done\n", "ready\ndone\n")
 
@@ -54,6 +55,16 @@ def test_a_task_that_is_crowded_out_continues_from_its_checkpoint(sh):
     sh("run --job --wait --node 2 hog memory 40 0")
     await_moves(sh, "evicted", 1)
     assert finish(sh, "evicted") == "ready\nfull\n" and sh("cat /data/once") == "once\n"
+
+
+def test_a_task_that_is_crowded_out_before_a_checkpoint_writes_once(sh):
+    command = f"'echo ready; echo once >> /data/young; hog memory 45 9999 & {waiting('young')}; kill $!'"
+    start(sh, "young", command, "--node 2 --checkpoint 1h")
+    await_output(sh, "young", "full")
+    sh("run --job --wait --node 2 hog memory 40 0")
+    await_output(sh, "young", "ran out of memory before its first checkpoint\nready")
+    finish(sh, "young")
+    assert sh("cat /data/young") == "once\n"
 
 
 def test_a_task_runs_on_while_data_is_full(sh):

@@ -66,7 +66,8 @@ static err_t await_move(struct control *c, const struct job_row *job, uint32_t r
             return control_fail(c, E_CONFLICT, "%s: rank %u %s: %s", job->name, rank,
                                 row.exact ? "is saved, and is not restored yet" : "stays where it is", row.reason);
         if (is_settled)
-            return control_fail(c, E_CONFLICT, "%s: rank %u runs on node %u instead", job->name, rank, row.node);
+            return control_fail(c, E_CONFLICT, "%s: rank %u runs on node %u, because node %u could not take it",
+                                job->name, rank, row.node, node);
         if ((err = pause_before_deadline(c, job, "moving")))
             break;
     }

@@ -1,6 +1,7 @@
 /* Starts movable tasks and restores them, and has what the keeper shares with that. lib/sched/src/moves.c has the
  * protocol. */
 #include <abi/saved.h>
+#include <abi/share.h>
 #include <idl/control.h>
 #include <idl/file.h>
 #include <idl/moves.h>
@@ -289,9 +290,11 @@ bool movable_start(struct task *task, const char *item, struct spawn_end *end_ou
     os_mutex_lock(&runner.lock);
     const bool resumes = task->row.flags & TASK_RESUMING;
     os_mutex_unlock(&runner.lock);
-    const bool was_lost = task->row.cause == EXIT_NODE_LOST;
+    const bool was_evicted = task->row.cause == EXIT_MEMORY && task->row.code == EXIT_MEMORY_NODE;
+    const bool was_lost = task->row.cause == EXIT_NODE_LOST || was_evicted;
     if (!resumes && was_lost && task->job->spec.checkpoint_ms)
-        output_note(task, "starts from the beginning: its node was lost before its first checkpoint");
+        output_note(task, "starts from the beginning: its node %s before its first checkpoint",
+                    was_evicted ? "ran out of memory" : "was lost");
     const bool runs = resumes ? resume(task, item, end_out)
                               : start_afresh(task, item, was_lost ? START_AFTER_LOSS : START_AFRESH, end_out);
     task->keeping.started_at = now_ns();
