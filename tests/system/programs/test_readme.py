@@ -1,4 +1,4 @@
-"""The README's opening example, exactly as written, after a plain `make run`."""
+"""The README's examples, exactly as written, after a plain `make run`."""
 import os
 import pty
 import re
@@ -27,8 +27,8 @@ def show(terminal, screen, prompt):
 
 
 @pytest.mark.long
-def test_the_opening_example(logs):
-    section = re.search(r"^## Example.*?(?=^## )", (TOP / "README.md").read_text(), re.M | re.S)[0]
+def test_the_examples(logs):
+    section = "".join(re.findall(r"^## Example.*?(?=^## )", (TOP / "README.md").read_text(), re.M | re.S))
     commands = textwrap.dedent("".join(re.findall(r"^    .*\n", section, re.M)))
     promised = re.search(r"It prints (\d+)", section)[1]
     assert int(promised) == sum(n * n for n in range(6001))
@@ -47,7 +47,8 @@ def test_the_opening_example(logs):
                 second = subprocess.run(["bash", "-exo", "pipefail", "-c", commands], cwd=folder, env=environment, text=True,
                                         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=trace, timeout=8 * HANG_S)
             assert second.returncode == 0, (logs / "commands").read_text()[-3000:]
-            assert second.stdout.splitlines()[-1] == promised
+            lines = second.stdout.splitlines()
+            assert promised in lines and lines[-30:] == [str(n + 1) for n in range(30)]
         finally:
             if first.poll() is None:
                 os.write(terminal, b"\x1d")
