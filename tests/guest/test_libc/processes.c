@@ -249,6 +249,7 @@ void test_sockets(void)
         printf("  (no network server here)\n");
         return;
     }
+    CHECK(setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0); /* for a second run */
     CHECK(bind(listener, (struct sockaddr *)&address, sizeof address) == 0 && listen(listener, 4) == 0);
     CHECK(pthread_create(&thread, NULL, answer, NULL) == 0);
     int fd = socket(AF_INET, SOCK_STREAM, 0);

@@ -161,21 +161,24 @@ def test_force_resets_a_connection(sh):
     connect("second")
 
 
+PROCESS_CASES = ("epoll*", "*signal*", "mapp*", "*exec*", "timer*", "*fork_[cw]*", "*wait*", "se[gm]*", "cancel*", "*calls*")
+
+
 @long
-@pytest.mark.parametrize("name, command", [
-    ("libc", "test_libc"),
-    ("posix", "test_posix"),
-    ("process", "sh -c 'for cases in \"epoll*\" \"*signal*\" \"mapp*\" \"*exec*\" \"timer*\" \"*fork_[cw]*\" \"*wait*\" "
-                "\"se[gm]*\" \"cancel*\" \"*calls*\"; do test_process \"$cases\" || exit; done'"),
-])
-def test_guest_tests_pass_while_they_are_moved(sh, name, command):
-    sh(f"run --job --name {name} --movable {command}")
+@pytest.mark.parametrize("name", ["libc", "posix", "process"])
+def test_guest_tests_pass_while_they_are_moved(sh, name):
+    """A case may have an obstacle, so not every try moves. The cases that exhaust their node are left out."""
+    programs = [f'test_process "{cases}"' for cases in PROCESS_CASES] if name == "process" else [f"test_{name}"]
+    start(sh, name, f"'echo ready; while {' && '.join(programs)}; do [ -e /data/{name}.stop ] && exit; done; exit 1'")
     draw = random.Random(name)
-    while sh.json(f"job show {name}")["state"] in ("pending", "running"):
+
+    def move_again():
         sh(f"sleep {draw.uniform(0, 0.5):.2f}; job move {name} {draw.choice(NODES)}; true")
-    output = sh(f"job logs {name}")
-    assert sh.json(f"job show {name}")["state"] == "succeeded", output
-    assert row(sh, name)["moves"]
+        assert not sh.json(f"job show {name}")["failed"], sh(f"job logs {name} | grep -v ^ok")
+        return row(sh, name)["moves"] >= 10
+
+    sh.until(move_again, "it has moved ten times")
+    assert " passed" in finish(sh, name)
 
 
 @long
