@@ -14,6 +14,7 @@ PACKAGES = (*SHELL, "netpipe-mpich2")
 NETPIPE = "NPmpich2 -p 0 -l 1 -u 16 -n 100 -o /tmp/out"
 # Commands arrive on the second serial port. Port 7000 stands in for the rsh server that mpiexec needs.
 LINUX_SCRIPT = r"""ip addr add "10.77.0.$NODE/24" dev eth0; ip link set eth0 up; hostname "node$NODE"
+while ip link show eth0 | grep -q NO-CARRIER; do sleep 1; done
 printf '127.0.0.1 localhost\n10.77.0.1 node1\n10.77.0.2 node2\n' >etc/hosts; cp /bin/busybox shoal/bin
 printf '#!/bin/sh\nhost=$1; shift; echo "$@" | /shoal/bin/busybox nc 10.77.0.${host#node} 7000\n' >shoal/bin/rsh
 chmod +x shoal/bin/rsh; nc -ll -p 7000 -e chroot . /bin/sh &
