@@ -392,11 +392,11 @@ static err_t set_watch(struct request *r, const struct file_watch_in *in, struct
 static err_t set_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
 {
     struct saved_watch rows[32];
-    const struct subscriber *set = set_of(r->badge);
-    const struct saved_set saved = {set->name, set->server};
     uint32_t count = 0;
     if (!(r->badge & WATCH_SET_BADGE) || !capture_is_permitted(in->authority))
         return E_NO_RIGHT;
+    const struct subscriber *set = set_of(r->badge);
+    const struct saved_set saved = {set->name, set->server};
     for (const struct watch *w = set->watches; w && count < sizeof rows / sizeof *rows; w = w->in[OF_SUBSCRIBER].next)
         if (out->next++ >= in->index)
             rows[count++] = (struct saved_watch){w->badge,  w->data,  w->key,

@@ -186,3 +186,8 @@ def test_a_log_is_complete_when_nothing_follows_the_move(sh):
     start(sh, "silent", f"'echo ready; {waiting('silent')}'")
     move_on(sh, "silent")
     assert finish(sh, "silent") == "ready\n"
+
+
+def test_servers_refuse_to_save_and_load_for_other_programs(sh):
+    sh("run --job --wait --name curious no_authority /dev/null /svc/net /svc/fs /svc/images /svc/process")
+    assert sh("job logs curious") == "tried all\n"

@@ -66,7 +66,8 @@ static void adopt_packs(const struct checkpoint_header *base)
     IMAGE_EACH (const struct page, pages, RECORD_PAGES, ANY_OWNER)
         for (const struct page *p = pages; p < pages + record_of(pages)->bytes / sizeof *pages; p++)
             if (numbers[p->pack % CHECKPOINT_PACKS])
-                map_set(&stored, p->hash[0], p->hash[1], (uint64_t)(numbers[p->pack] - 1) << 32 | (p->slot + 1));
+                map_set(&stored, p->hash[0], p->hash[1],
+                        (uint64_t)(numbers[p->pack % CHECKPOINT_PACKS] - 1) << 32 | (p->slot + 1));
 }
 
 void pages_begin_saving(void)

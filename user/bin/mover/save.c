@@ -333,7 +333,6 @@ void task_save(uint64_t ran_ms)
     capture_tree(true);
     note_moment();
     mover.header.ran_ms = ran_ms + (frozen_at - began) / 1000000;
-    mover.header.pause_ns = now_ns() - frozen_at;
     mover.header.cpu_features = checkpoint_cpu_features();
     if (!mover.stays_frozen)
         thaw();

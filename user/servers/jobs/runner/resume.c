@@ -143,7 +143,10 @@ static uint64_t begin_journal(struct task *task, bool was_lost)
     }
     if (was_lost && status)
         output_note(task, "its earlier changes to " STORE_MOUNT " stay: %s", reason);
-    return !status || !mover_run(task, "begin", number, task->row.attempt, "-", reason) ? number : 0;
+    if (!status || !mover_run(task, "begin", number, task->row.attempt, "-", reason))
+        return number;
+    output_note(task, "its changes to " STORE_MOUNT " cannot be taken back before its first checkpoint: %s", reason);
+    return 0;
 }
 
 enum start { START_AFRESH, START_AFTER_LOSS, START_RESTORED };

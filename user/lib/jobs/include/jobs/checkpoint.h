@@ -26,7 +26,6 @@ struct checkpoint_header {
     uint64_t output_bytes;              /* that its allocation had written */
     uint64_t ran_ms;                    /* in all allocations, for --timeout */
     uint64_t monotonic_ns, realtime_ns; /* the task's clocks */
-    uint64_t pause_ns;                  /* for which it had been frozen when the image was complete */
     uint8_t key[32];                    /* of the hashes of pages */
     uint32_t cpu_features, pack_count;
     uint64_t packs[CHECKPOINT_PACKS]; /* the numbers of the files with its pages */
