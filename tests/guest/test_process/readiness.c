@@ -193,6 +193,28 @@ static void epoll_wakes_for_what_another_thread_adds(void)
     CHECK(epoll_wait(epoll, &event, 1, FOREVER) == 1 && event.events == EPOLLOUT && pthread_join(thread, NULL) == 0);
 }
 
+static void epoll_sees_what_a_child_adds(void)
+{
+    int ends[2];
+    connected_pair(ends);
+    const int epoll = watching(ends[0], EPOLLIN), fd = eventfd(1, 0);
+    CHECK(!events_of(epoll, fd, 0));
+    const pid_t pid = fork();
+    if (pid == 0)
+        _exit(change(epoll, EPOLL_CTL_ADD, fd, EPOLLIN));
+    CHECK(status_of(pid, 0) == 0 && events_of(epoll, fd, 0) == EPOLLIN);
+}
+
+static void epoll_is_not_ready_after_an_empty_wait(void)
+{
+    int ends[2];
+    struct pollfd instance = {epoll_create1(0), POLLIN, 0};
+    CHECK(poll(&instance, 1, 1) == 0);
+    connected_pair(ends);
+    CHECK(change(instance.fd, EPOLL_CTL_ADD, ends[0], EPOLLIN) == 0);
+    CHECK(!events_of(instance.fd, ends[0], 0) && poll(&instance, 1, 0) == 0);
+}
+
 static void epoll_is_fair_to_many_descriptors(void)
 {
     enum { COUNT = 600, BATCH = 100 };
@@ -233,10 +255,18 @@ static void epoll_is_interrupted_by_a_signal(void)
 }
 
 const struct test_case readiness_cases[] = {
-    CASE(epoll_levels_edges_and_one_shots),  CASE(epoll_refuses_and_forgets),
-    CASE(epoll_holds_other_instances),       CASE(epoll_sees_each_write_to_an_eventfd),
-    CASE(eventfd_is_shared_with_children),   CASE(timerfd_counts_expirations),
-    CASE(epoll_loses_no_edge_of_a_stream),   CASE(epoll_wakes_for_what_another_thread_adds),
-    CASE(epoll_is_fair_to_many_descriptors), CASE(epoll_watches_a_terminal),
-    CASE(epoll_is_interrupted_by_a_signal),  {0},
+    CASE(epoll_levels_edges_and_one_shots),
+    CASE(epoll_refuses_and_forgets),
+    CASE(epoll_holds_other_instances),
+    CASE(epoll_sees_each_write_to_an_eventfd),
+    CASE(eventfd_is_shared_with_children),
+    CASE(timerfd_counts_expirations),
+    CASE(epoll_loses_no_edge_of_a_stream),
+    CASE(epoll_wakes_for_what_another_thread_adds),
+    CASE(epoll_is_fair_to_many_descriptors),
+    CASE(epoll_watches_a_terminal),
+    CASE(epoll_is_interrupted_by_a_signal),
+    CASE(epoll_sees_what_a_child_adds),
+    CASE(epoll_is_not_ready_after_an_empty_wait),
+    {0},
 };

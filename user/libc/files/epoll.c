@@ -2,7 +2,8 @@
  * end when a file's last descriptor closes. This process keeps only the handles of the sets.
  *
  * The descriptor is a counter that every instance watches. Adding a set writes to it, which makes waiting threads look
- * at the new set too. No server knows that one instance holds another: the outer one asks the inner one's sets. */
+ * at the new set too. Set 0 often holds nothing else, and is then asked only before a wait or after such a write.
+ * No server knows that one instance holds another: the outer one asks the inner one's sets. */
 #include <abi/socket.h>
 #include <fcntl.h>
 #include <idl/file.h>
@@ -43,8 +44,11 @@ struct epoll {
     uint64_t token;
     handle_t counter;
     uint32_t set_count, turn, waiters;
-    bool polled; /* somebody may be waiting for it through poll or another instance */
-    bool nests;  /* it has held another instance */
+    bool polled;    /* somebody may be waiting for it through poll or another instance */
+    bool nests;     /* it has held another instance */
+    bool woken;     /* the counter was written since set 0 was last asked */
+    bool mixed;     /* set 0 has held another file than the counter */
+    uint64_t forks; /* fork_count when it was made: after a fork, another process may add to its sets */
     struct set sets[SETS_MAX];
     struct interest *interests; /* by descriptor */
     uint32_t interest_count;
@@ -103,8 +107,10 @@ static uint32_t set_index(const struct epoll *e, uint64_t server)
 
 static void wake_waiters(struct epoll *e)
 {
-    if (__atomic_exchange_n(&e->polled, false, __ATOMIC_SEQ_CST) || __atomic_load_n(&e->waiters, __ATOMIC_SEQ_CST))
-        file_write(e->counter, DEADLINE_NEVER, FILE_OFFSET_OWN, &(uint64_t){1}, sizeof(uint64_t), NULL);
+    if (!__atomic_exchange_n(&e->polled, false, __ATOMIC_SEQ_CST) && !__atomic_load_n(&e->waiters, __ATOMIC_SEQ_CST))
+        return;
+    file_write(e->counter, DEADLINE_NEVER, FILE_OFFSET_OWN, &(uint64_t){1}, sizeof(uint64_t), NULL);
+    __atomic_store_n(&e->woken, true, __ATOMIC_SEQ_CST);
 }
 
 static err_t add_set(struct epoll *e, handle_t file)
@@ -134,6 +140,8 @@ static err_t subscribe(struct epoll *e, handle_t file, enum watch_action action,
     if (!err && set_index(e, server) == e->set_count) /* a process that shares this instance made the set */
         err = add_set(e, file);
     *set_out = set_index(e, server);
+    if (*set_out == 0 && key != OWN_KEY)
+        __atomic_store_n(&e->mixed, true, __ATOMIC_SEQ_CST);
     return err;
 }
 
@@ -285,6 +293,7 @@ static err_t attach(struct open_file *file)
     if (!e)
         return E_NO_MEMORY;
     e->counter = file->handle;
+    e->forks = fork_count;
     /* Whoever knows the token can use the sets. Without entropy it is at least unique. */
     if (getrandom(&e->token, sizeof e->token, GRND_NONBLOCK) < 0)
         e->token = os_clock(CLOCK_ID_REALTIME_NS) ^ (uint64_t)getpid() << 32;
@@ -383,6 +392,11 @@ static int collect_nested(struct epoll *e, struct epoll_event *events, int most,
     return count;
 }
 
+static bool holds_only_counter(const struct epoll *e)
+{
+    return !__atomic_load_n(&e->mixed, __ATOMIC_SEQ_CST) && e->forks == __atomic_load_n(&fork_count, __ATOMIC_SEQ_CST);
+}
+
 /* The sets take turns at being first, so that a busy one cannot fill every answer. */
 static int look(void *context, handle_t notification, uint64_t signalled)
 {
@@ -395,6 +409,10 @@ static int look(void *context, handle_t notification, uint64_t signalled)
         for (uint32_t i = 0; i < known && count < w->most; i++) {
             uint32_t set = (first + i) % known;
             if (e->sets[set].gone || !(signalled & (1ull << set | 1))) /* set 0 tells of new sets */
+                continue;
+            const bool may_wait = notification && !count;
+            if (set == 0 && !__atomic_exchange_n(&e->woken, false, __ATOMIC_SEQ_CST) && !may_wait &&
+                holds_only_counter(e))
                 continue;
             int found = collect(e, set, w->events + count, w->most - count, count ? HANDLE_NONE : notification);
             if (found < 0)

@@ -16,6 +16,7 @@ struct fork_handlers {
 };
 
 static struct fork_handlers *newest;
+uint64_t fork_count;
 
 int pthread_atfork(void (*prepare)(void), void (*parent)(void), void (*child)(void))
 {
@@ -91,6 +92,7 @@ static pid_t fork_held(void)
     library_state_lock();
     __malloc_lock(_REENT);
     libc_lock();
+    __atomic_add_fetch(&fork_count, 1, __ATOMIC_SEQ_CST);
     struct sys_result r = clone_onto(child.budget);
     libc_unlock();
     __malloc_unlock(_REENT);

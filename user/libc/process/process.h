@@ -151,6 +151,7 @@ struct new_child {
     uint32_t pid;
     handle_t budget, self;
 };
+extern uint64_t fork_count; /* calls of fork so far, those of ancestors included */
 err_t child_create(struct new_child *out);
 void child_close(const struct new_child *child);
 
