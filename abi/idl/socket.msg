@@ -86,7 +86,7 @@ op receive 15 "Receive up to `count` bytes. `whole` is the length before truncat
   out u32 parcel
   out bytes address[120]
   out bytes data[3900]
-  fail E_AGAIN, E_NOT_CONNECTED, E_CONN_RESET
+  fail E_AGAIN, E_NOT_CONNECTED, E_CONN_RESET, E_TOO_LONG
 
 op receive_bulk 16 "As receive, into the lent Memory"
   in  u32 flags

@@ -58,6 +58,8 @@ err_t attempt_receive(struct sock *s, struct operation *op)
     const bool lent = op->message == FILE_OP_READ_BULK || op->message == SOCKET_OP_RECEIVE_BULK;
     const uint32_t whole = input_span(s, op->bytes);
     err_t err = may_receive(s, op);
+    if (err == E_OK && (op->flags & SOCKET_IF_FITS) && input_span(s, op->bytes + 1) > op->bytes)
+        err = E_TOO_LONG;
     if (err == E_OK)
         err = input_copy(s, lent ? NULL : data, op->reply, LWIP_MIN(whole, op->bytes));
     if (err != E_OK)

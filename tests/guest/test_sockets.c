@@ -96,6 +96,9 @@ static void check_stream(const int fds[2])
     FAILS(recv(fds[1], data, 1, MSG_DONTWAIT), EAGAIN);
     CHECK(write(fds[0], "ab", 2) == 2 && send(fds[0], "cd", 2, 0) == 2);
     CHECK(recv(fds[1], data, 2, MSG_PEEK) == 2 && recv(fds[1], data, 4, MSG_WAITALL) == 4 && !memcmp(data, "abcd", 4));
+    /* After a short read, the next still takes all that waits: edge-triggered programs rely on it. */
+    CHECK(write(fds[0], "e", 1) == 1 && read(fds[1], data, sizeof data) == 1 && write(fds[0], pattern, 5000) == 5000);
+    CHECK(recv(fds[1], data, 5000, MSG_PEEK | MSG_WAITALL) == 5000 && read(fds[1], data, sizeof data) == 5000);
     check_backpressure(fds);
     FAILS(send(fds[0], "x", 1, MSG_NOSIGNAL), EPIPE);
     CHECK(write(fds[1], "z", 1) == 1 && close(fds[1]) == 0 && recv(fds[0], data, 9, MSG_WAITALL) == 1);
@@ -137,6 +140,11 @@ static void check_messages(int from, int to, ssize_t most)
     CHECK(recv(to, data, sizeof data, MSG_WAITALL) == most && !memcmp(data, pattern, (size_t)most));
     CHECK(recv(to, data, 9, 0) == 0 && recvmsg(to, &message, 0) == 5 && message.msg_flags == MSG_TRUNC);
     CHECK(sendmsg(from, &message, 0) == 5 && read(to, data, 9) == 5 && !memcmp(data, "abcde", 5));
+    /* A long message arrives whole after short ones. */
+    CHECK(send(from, pattern, (size_t)most, 0) == most && send(from, "x", 1, 0) == 1);
+    CHECK(read(to, data, sizeof data) == most && read(to, data, sizeof data) == 1);
+    CHECK(send(from, pattern, (size_t)most, 0) == most && recv(to, data, sizeof data, MSG_PEEK) == most);
+    CHECK(read(to, data, sizeof data) == most && !memcmp(data, pattern, (size_t)most));
     CHECK(setsockopt(to, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){0, 10000}, sizeof(struct timeval)) == 0);
     FAILS(read(to, data, 1), EAGAIN);
 }

@@ -32,6 +32,7 @@ struct open_file {
     uint32_t device;             /* enum file_device; 0: not known */
     bool uncommitted;            /* written since the last sync */
     bool lost_input;             /* what was read ahead could not be given back, so its position is wrong */
+    bool short_input;            /* a socket whose last message would have fitted inline */
     uint32_t read_in_a_row;      /* bytes since anything else was done with it */
     struct signal_file *signals; /* if it is a signalfd */
     struct read_ahead *ahead;

@@ -143,26 +143,46 @@ static ssize_t send_message(struct open_file *file, const struct msghdr *message
     return result_of(t.done, error);
 }
 
+static err_t receive_inline(struct transfer *t, uint32_t flags, uint32_t bytes, uint32_t *whole_out)
+{
+    char data[SOCKET_RECEIVE_DATA_MAX];
+    err_t err = socket_receive(t->file->handle, DEADLINE_NEVER, flags, bytes, whole_out, &t->parcel, &t->address,
+                               sizeof t->address, NULL, data, bytes, NULL);
+    if (err == E_OK)
+        copy_pieces(t, data, MIN(*whole_out, bytes), SCATTER);
+    return err;
+}
+
+static err_t receive_lent(struct transfer *t, uint32_t bytes, uint32_t *whole_out)
+{
+    struct os_memory buffer;
+    err_t err = buffer_take(&buffer);
+    if (err != E_OK)
+        return err;
+    err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags, buffer.handle, 0, bytes, whole_out, &t->parcel,
+                              &t->address, sizeof t->address, NULL);
+    if (err == E_OK) {
+        copy_pieces(t, buffer.at, MIN(*whole_out, bytes), SCATTER);
+        if (!(t->flags & SOCKET_PEEK))
+            t->file->short_input = *whole_out <= SOCKET_RECEIVE_DATA_MAX / 2;
+    }
+    buffer_return(&buffer);
+    return err;
+}
+
+/* Programs offer large buffers for short messages. After a short one, the next is expected to fit inline. */
 static err_t receive_once(struct transfer *t, uint32_t *whole_out)
 {
     const uint32_t bytes = (uint32_t)MIN(t->total - t->done, IPC_LENT_MAX);
-    char data[SOCKET_RECEIVE_DATA_MAX];
-    struct os_memory buffer = {.at = data};
-    err_t err = bytes > sizeof data ? buffer_take(&buffer) : E_OK;
-    if (err != E_OK)
-        return err;
-    if (buffer.handle)
-        err = socket_receive_bulk(t->file->handle, DEADLINE_NEVER, t->flags, buffer.handle, 0, bytes, whole_out,
-                                  &t->parcel, &t->address, sizeof t->address, NULL);
-    else
-        err = socket_receive(t->file->handle, DEADLINE_NEVER, t->flags, bytes, whole_out, &t->parcel, &t->address,
-                             sizeof t->address, NULL, data, bytes, NULL);
-    if (err == E_OK) {
-        copy_pieces(t, buffer.at, MIN(*whole_out, bytes), SCATTER);
+    err_t err = E_TOO_LONG;
+    if (bytes <= SOCKET_RECEIVE_DATA_MAX)
+        err = receive_inline(t, t->flags, bytes, whole_out);
+    else if (t->file->short_input && !(t->flags & SOCKET_WAIT_ALL))
+        err = receive_inline(t, t->flags | SOCKET_IF_FITS, SOCKET_RECEIVE_DATA_MAX, whole_out);
+    if (err == E_TOO_LONG && bytes > SOCKET_RECEIVE_DATA_MAX)
+        err = receive_lent(t, bytes, whole_out);
+    if (err == E_OK)
         t->done += MIN(*whole_out, bytes);
-    }
-    if (buffer.handle)
-        buffer_return(&buffer);
     return err;
 }
 
