@@ -150,6 +150,8 @@ bool is_guest_string(const char *at);
 struct iovec;
 struct iovec *guest_pieces(const struct iovec *pieces, long count, bool for_writing);
 void pointers_begin_thread(void);
+/* After every call that can unmap or protect the guest's pages. Returns its argument. */
+long pointers_remapped(long value);
 
 /* ---- numbers.c ---- */
 

@@ -42,17 +42,17 @@ LINUX_CALL(brk, uint64_t address)
 
 LINUX_CALL(mmap, void *at, size_t bytes, unsigned protection, int flags, int fd, off_t offset)
 {
-    return result((long)mmap(at, bytes, (int)protection, flags, fd, offset));
+    return pointers_remapped(result((long)mmap(at, bytes, (int)protection, flags, fd, offset)));
 }
 
 LINUX_CALL(munmap, void *at, size_t bytes)
 {
-    return result(munmap(at, bytes));
+    return pointers_remapped(result(munmap(at, bytes)));
 }
 
 LINUX_CALL(mprotect, void *at, size_t bytes, unsigned protection)
 {
-    return result(mprotect(at, bytes, (int)protection));
+    return pointers_remapped(result(mprotect(at, bytes, (int)protection)));
 }
 
 LINUX_CALL(msync, void *at, size_t bytes, int flags)
@@ -87,7 +87,7 @@ LINUX_CALL(munlockall, void)
 
 LINUX_CALL(mremap, void *at, size_t bytes, size_t new_bytes, int flags, void *to)
 {
-    return result((long)mremap(at, bytes, new_bytes, flags, to));
+    return pointers_remapped(result((long)mremap(at, bytes, new_bytes, flags, to)));
 }
 
 LINUX_CALL(mincore, void *at, size_t bytes, unsigned char *resident)
@@ -107,12 +107,12 @@ LINUX_CALL(shmget, int key, size_t bytes, int flags)
 
 LINUX_CALL(shmat, int id, const void *at, int flags)
 {
-    return result((long)shmat(id, at, flags));
+    return pointers_remapped(result((long)shmat(id, at, flags)));
 }
 
 LINUX_CALL(shmdt, const void *at)
 {
-    return result(shmdt(at));
+    return pointers_remapped(result(shmdt(at)));
 }
 
 LINUX_CALL(shmctl, int id, int command, struct shmid_ds *status)

@@ -23,6 +23,31 @@ void pointers_begin_thread(void)
     control->probe_end = (uint64_t)probe_failed;
 }
 
+/* A thread usually passes the same long buffer many times. The kernel's answer holds until mappings change. */
+static uint64_t mappings_version;
+static __thread struct long_range {
+    uint64_t start, end, version;
+    enum pages_action action;
+} last_checked;
+
+long pointers_remapped(long value)
+{
+    __atomic_add_fetch(&mappings_version, 1, __ATOMIC_RELEASE);
+    return value;
+}
+
+static bool check_long(uint64_t start, uint64_t end, enum pages_action action)
+{
+    const struct long_range range = {start, end, __atomic_load_n(&mappings_version, __ATOMIC_ACQUIRE), action};
+    if (range.version == last_checked.version && action == last_checked.action && start >= last_checked.start &&
+        end <= last_checked.end)
+        return true;
+    if (os_control(os_process(), OP_PROCESS_PAGES, start, end - start, action, 0).err)
+        return false;
+    last_checked = range;
+    return true;
+}
+
 static inline bool check(uint64_t at, size_t bytes, bool (*probe)(const void *), enum pages_action action)
 {
     const uint64_t end = at + bytes;
@@ -31,7 +56,7 @@ static inline bool check(uint64_t at, size_t bytes, bool (*probe)(const void *),
     if (end < at || !probe((const void *)at))
         return false;
     if (bytes > PROBED_BYTES_MAX)
-        return !os_control(os_process(), OP_PROCESS_PAGES, page_down(at), page_up(end) - page_down(at), action, 0).err;
+        return page_up(end) >= end && check_long(page_down(at), page_up(end), action);
     for (at = page_down(at) + PAGE_BYTES; at < end; at += PAGE_BYTES)
         if (!probe((const void *)at))
             return false;

@@ -87,6 +87,12 @@ static void bad_pointers(void)
          *hole = pages + 4096;
     const int zero = open("/dev/zero", O_RDONLY);
     int ends[2];
+    CHECK(read(zero, pages, 16 * 4096) == 16 * 4096 && munmap(pages + 15 * 4096, 4096) == 0);
+    CHECK(read(zero, pages, 16 * 4096) < 16 * 4096); /* Linux gives a short count, and Shoal EFAULT */
+    CHECK(mmap(pages + 15 * 4096, 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) !=
+          MAP_FAILED);
+    CHECK(read(zero, pages, 16 * 4096) == 16 * 4096 && mprotect(pages + 15 * 4096, 4096, PROT_READ) == 0);
+    CHECK(read(zero, pages, 16 * 4096) < 16 * 4096);
     CHECK(pipe(ends) == 0 && mprotect(hole, 4096, PROT_NONE) == 0 && mprotect(hole + 4096, 14 * 4096, PROT_READ) == 0);
     memset(pages, 'x', 4096);
     FAILS(read(zero, hole, 1), EFAULT);
