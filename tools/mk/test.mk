@@ -43,7 +43,10 @@ test-system: setup-test build $(BUILD)/sdk.stamp
 QUICK_TESTS = $(foreach area,base cli raft seal servers tables,$(HOST_PROGRAMS_$(area))) $(SIM),--seeds,20 \
   $(GUEST_PROGRAMS:%=init:%) run:test_libc $(patsubst %,pytest:tests/system/%.py,programs/test_shell cluster/test_tables)
 # Python tests marked `long`, and the entries that parts add to LONG_TESTS.
-LONG_FILES = $(shell grep -rl --include='test_*.py' 'mark\.long' tests)
+LONG_FILES = $(sort $(shell grep -rl --include='test_*.py' 'mark\.long' tests))
+LONG_WAITING = $(filter $(call system_files,results jobs ssh prometheus operations disks),$(LONG_FILES))
+# The conformance suites take longest. They sort first, so none ends up alone.
+LONG_ENTRIES = $(LONG_WAITING:%=waiting:pytest:%) $(addprefix pytest:,$(filter-out $(LONG_WAITING),$(LONG_FILES))) $(LONG_TESTS)
 
 # make test-bare [DEBIAN=12]: what CI does, with the last commit, on a Debian that has only git and make. Needs root.
 DEBIAN ?= 13
@@ -58,4 +61,4 @@ test-quick: setup-test
 	@$(PYTHON) tools/check/testrun.py run quick $(QUICK_TESTS)
 test-long: setup-test
 	@tools/build/build.sh $(MAKE) build test-needs $(call test_programs,$(LONG_TESTS))
-	@SHOAL_LONG_TESTS=1 $(PYTHON) tools/check/testrun.py run --limit 7200 long $(LONG_FILES:%=pytest:%) $(LONG_TESTS)
+	@SHOAL_LONG_TESTS=1 $(PYTHON) tools/check/testrun.py run --limit 7200 long $(LONG_ENTRIES)
