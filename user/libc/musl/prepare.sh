@@ -171,6 +171,10 @@ take_time() {
     # A rule that names summer time but no dates has those of the United States, as with glibc.
     replace time/__tz.c "if (*s == ',') s++, getrule(&s, r0);" \
         "if (!*s) s = \",M3.2.0,M11.1.0\"; if (*s == ',') s++, getrule(&s, r0);"
+    # A damaged rule must not be read past its end, or index the table of months.
+    replace time/__tz.c '++*p; rule[2]' "*p += **p == '.'; rule[2]"
+    replace time/__tz.c '++*p; rule[3]' "*p += **p == '.'; rule[3]"
+    replace time/__tz.c 'm = rule[1];' 'm = rule[1] < 1 ? 1 : rule[1] > 12 ? 12 : rule[1];'
     replace time/asctime_r.c 'a_crash();' 'errno = EOVERFLOW; return 0;'
 }
 
