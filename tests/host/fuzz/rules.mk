@@ -66,14 +66,22 @@ $(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/sr
 $(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--unresolved-symbols=ignore-in-object-files,--wrap=sftp_get_client_message
 $(FUZZ)/fuzz_submit: $(FUZZ)/third/cjson/src/cJSON.o
 # These link or include single files of programs, and supply what those call.
-FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log pmi strptime submit)
+FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log netlink pmi scsi strptime submit zone)
 FUZZ_LOG_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/file $(addprefix user/lib/control/,logs log_index log_print))
-FUZZ_PART_OBJECTS := $(FUZZ_LOG_OBJECTS) $(FUZZ_PARTS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o)
+FUZZ_PART_OBJECTS := $(FUZZ_LOG_OBJECTS) $(FUZZ)/obj/drivers/lib/block_identity.o \
+  $(FUZZ_PARTS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o)
 $(FUZZ_PART_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE= -include tests/host/fuzz/bsd_strings.h -I$(ACCESS) $(ACCESS_INCLUDE) \
-  $(CONTROL_INCLUDE) -Iuser/libos/include $(addprefix -iquote user/,lib/jobs lib/control bin/mpi-rank libc)
+  $(CONTROL_INCLUDE) -Iuser/libos/include $(addprefix -iquote user/,lib/jobs lib/control bin/mpi-rank libc linux) \
+  -iquote drivers/lib -Idrivers/lib/include -idirafter user/libc/include
 $(FUZZ_PART_OBJECTS): | $(FUZZ_ACCESS_NEEDS)
 $(FUZZ)/fuzz_history: $(FUZZ)/obj/tests/host/fuzz/file.o
 $(FUZZ)/fuzz_job_log: $(FUZZ_LOG_OBJECTS) $(patsubst %,$(FUZZ)/obj/user/lib/cli/%.o,json lines)
+$(FUZZ)/fuzz_scsi: $(FUZZ)/obj/drivers/lib/block_identity.o
+$(FUZZ)/fuzz_zone: $(FUZZ)/obj/tests/host/fuzz/file.o $(patsubst %,$(FUZZ)/musl/%.o,__tz __month_to_secs __year_to_secs)
+$(FUZZ)/musl/%.o: $(MUSL_TREE).stamp tests/host/fuzz/musl_zone.h
+	@mkdir -p $(@D)
+	@$(CLANG) -O1 -g -w -fno-pie -fwrapv -fsanitize=address,fuzzer-no-link -include tests/host/fuzz/musl_zone.h \
+	  -iquote $(MUSL_TREE)/internal -c $(MUSL_TREE)/time/$*.c -o $@
 $(FUZZ_PARTS): FUZZ_LIBRARIES := -Wl,--unresolved-symbols=ignore-in-object-files
 # tests/host/net builds the network server.
 $(FUZZ)/obj/tests/host/fuzz/fuzz_net.o: FUZZ_CFLAGS += $(NET_HOST_FLAGS)
@@ -82,7 +90,7 @@ $(FUZZ)/fuzz_net: FUZZ_LIBRARIES = $(NET_HOST_LDFLAGS)
 $(FUZZ_PROGRAMS): $(FUZZ)/fuzz_%: $(FUZZ)/obj/tests/host/fuzz/fuzz_%.o $(FUZZ)/libfuzzed.a $(BUILD)/host/bearssl.a
 	@$(CLANG) -no-pie -fsanitize=fuzzer,address,undefined $(filter %.o,$^) $(filter %.a,$^) -lz $(FUZZ_LIBRARIES) -o $@
 -include $(FUZZ_OBJECTS:.o=.d) $(FUZZ_FS_OBJECTS:.o=.d) $(FUZZ_HTTP_OBJECTS:.o=.d) $(FUZZ_SFTP_OBJECTS:.o=.d) \
-  $(FUZZ_LOG_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
+  $(FUZZ_PART_OBJECTS:.o=.d) $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.d)
 .SECONDARY: $(FUZZ_NAMES:%=$(FUZZ)/obj/tests/host/fuzz/fuzz_%.o)
 
 ifeq ($(AREA),)

@@ -1,0 +1,82 @@
+/* A Linux program's netlink request, on a node with as many addresses as it can have. The answer must parse with
+ * Linux's own macros, and end with NLMSG_DONE or NLMSG_ERROR. */
+#include <ifaddrs.h>
+#include <linux/rtnetlink.h>
+#include <stdint.h>
+
+struct if_data { /* as in Shoal's <ifaddrs.h> */
+    uint32_t ifi_mtu;
+    uint8_t ifi_address[6];
+};
+
+#undef linux
+#define getifaddrs  fake_getifaddrs
+#define freeifaddrs (void)
+#define send        check_answer
+static int fake_getifaddrs(struct ifaddrs **list_out);
+static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags);
+#include "netlink.c" // NOLINT(bugprone-suspicious-include): the host's C library has the names above
+
+#include "fuzz.h"
+
+enum { LINKS = 2, IPV4_ADDRESSES = 2, IPV6_ADDRESSES = 5, ENTRIES = LINKS + IPV4_ADDRESSES + IPV6_ADDRESSES };
+
+static struct nlmsghdr asked;
+static uint8_t asked_family;
+static unsigned answers;
+
+static int fake_getifaddrs(struct ifaddrs **list_out)
+{
+    static struct if_data data;
+    static struct sockaddr_in6 ipv4 = {.sin6_family = AF_INET}, ipv6 = {.sin6_family = AF_INET6};
+    static struct ifaddrs list[ENTRIES];
+    for (int i = 0; i < ENTRIES; i++) {
+        struct sockaddr *address = (void *)(i < LINKS ? NULL : i < LINKS + IPV4_ADDRESSES ? &ipv4 : &ipv6);
+        list[i] =
+            (struct ifaddrs){i + 1 < ENTRIES ? &list[i + 1] : NULL, "eth0", 0, address, address, {address}, &data};
+    }
+    *list_out = list;
+    return 0;
+}
+
+static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags)
+{
+    const struct nlmsghdr *m = answer;
+    unsigned left = (unsigned)bytes, rows = 0;
+    for (; NLMSG_OK(m, left) && m->nlmsg_type >= NLMSG_MIN_TYPE; m = NLMSG_NEXT(m, left), rows++) {
+        const bool is_link = m->nlmsg_type == RTM_NEWLINK;
+        const struct rtattr *a = is_link ? IFLA_RTA(NLMSG_DATA(m)) : IFA_RTA(NLMSG_DATA(m));
+        int rest = (int)(is_link ? IFLA_PAYLOAD(m) : IFA_PAYLOAD(m));
+        while (RTA_OK(a, rest))
+            a = RTA_NEXT(a, rest);
+        MUST(rest == 0 && m->nlmsg_seq == asked.nlmsg_seq);
+    }
+    MUST(NLMSG_OK(m, left) && m->nlmsg_len == left && m->nlmsg_seq == asked.nlmsg_seq);
+    const unsigned addresses = (!asked_family || asked_family == AF_INET ? IPV4_ADDRESSES : 0) +
+                               (!asked_family || asked_family == AF_INET6 ? IPV6_ADDRESSES : 0);
+    if (m->nlmsg_type == NLMSG_DONE)
+        MUST(rows == (asked.nlmsg_type == RTM_GETLINK ? LINKS : addresses));
+    else
+        MUST(m->nlmsg_type == NLMSG_ERROR && !rows && ((const struct nlmsgerr *)NLMSG_DATA(m))->error < 0);
+    answers++;
+    return (ssize_t)bytes;
+}
+
+// clang-format off
+long unsupported(int error, const char *what, unsigned long value) { return -error; }
+int linux_errno(int error) { return error; }
+unsigned if_nametoindex(const char *name) { return 2; }
+// clang-format on
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
+{
+    const bool is_whole = bytes > sizeof asked;
+    if (is_whole) {
+        memcpy(&asked, data, sizeof asked);
+        asked_family = data[sizeof asked];
+    }
+    answers = 0;
+    MUST(netlink_request(0, &(struct iovec){(void *)data, bytes}, 1) == (is_whole ? (long)bytes : -EINVAL));
+    MUST(answers == is_whole);
+    return 0;
+}
