@@ -34,7 +34,8 @@ static struct visitor *enter(struct admission *a, uint32_t peer)
     char address[ADDRESS_TEXT_BYTES];
     pthread_mutex_lock(&a->lock);
     struct visitor *v = a->open < limit ? find_visitor(a, peer) : NULL;
-    const bool greedy = v && (v->open >= limit - limit / 8 || !rate_admit(&v->arrivals, now));
+    const uint32_t limit_per_address = limit - limit / 8;
+    const bool greedy = v && (v->open >= limit_per_address || !rate_admit(&v->arrivals, now));
     const bool admitted = v && !greedy && rate_admit(&a->arrivals, now);
     if (admitted) {
         a->open++;
@@ -50,6 +51,7 @@ static struct visitor *enter(struct admission *a, uint32_t peer)
 static void leave(struct admission *a, struct visitor *v)
 {
     pthread_mutex_lock(&a->lock);
+    OS_ASSERT(v->open > 0 && v->open <= a->open);
     a->open--;
     v->open--;
     pthread_mutex_unlock(&a->lock);

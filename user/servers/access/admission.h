@@ -1,4 +1,6 @@
-/* Limits on a server's connections: in all, and from one address, so that one host cannot shut the others out. */
+/* Limits on a server's connections: in all, and from one address, so that one host cannot shut the others out.
+ * `lock` guards the fields that follow it. `open` is the sum of the visitors' counts, and a visitor keeps its place in
+ * the table while it has a connection. No function waits for a connection. */
 #pragma once
 
 #include "connection.h"

@@ -32,10 +32,10 @@ void certificate_free(struct certificate *certificate);
 /* A DNS name, possibly with "*." in front, or an IPv4 address. */
 bool certificate_name_is_valid(const char *name);
 
-/* The authority's private key, followed by its certificate, as PEM text. Also stores PUBLIC_AUTHORITY. */
+/* Blocks. The authority's private key, followed by its certificate, as PEM text. Also stores PUBLIC_AUTHORITY. */
 enum secret_state authority_obtain(char pem[SECRET_BYTES]);
 
-/* The operator's certificate if there is one, otherwise one from the cluster's authority. */
+/* Blocks. The operator's certificate if there is one, otherwise one from the cluster's authority. */
 bool certificate_of_node(const struct certificate_basis *basis, struct certificate *certificate);
 /* Asks no other node. */
 void certificate_basis_read(struct certificate_basis *basis);

@@ -37,6 +37,7 @@ err_t secret_read(const char *cluster_key, char text[SECRET_BYTES])
 
 static void temporary_path(const char *cluster_key, char path[PATH_BYTES])
 {
+    OS_ASSERT(strncmp(cluster_key, ACCESS_PREFIX, strlen(ACCESS_PREFIX)) == 0);
     snprintf(path, PATH_BYTES, TEMPORARY_PREFIX "%s", cluster_key + strlen(ACCESS_PREFIX));
 }
 
@@ -163,11 +164,11 @@ bool token_generate(char token[DIGEST_TEXT_BYTES])
     return true;
 }
 
-struct identity identity_read(const char *cluster_key)
+struct identity identity_parse(const char *record)
 {
     struct identity who = {.role = ROLE_NONE};
-    char record[SECRET_BYTES], role[8];
-    if (secret_read(cluster_key, record) == E_OK && sscanf(record, "%7s %63s %u", role, who.name, &who.account) >= 2)
+    char role[8];
+    if (sscanf(record, "%7s %63s %u", role, who.name, &who.account) >= 2)
         who.role = role_parse(role);
     if ((who.role == ROLE_ACCOUNT) != user_is_account(who.account))
         who.role = ROLE_NONE;
@@ -176,9 +177,9 @@ struct identity identity_read(const char *cluster_key)
 
 static struct identity identity_stored(const char *kind, const char *digest)
 {
-    char cluster_key[SHOAL_KEY_MAX + 1];
+    char cluster_key[SHOAL_KEY_MAX + 1], record[SECRET_BYTES];
     snprintf(cluster_key, sizeof cluster_key, CREDENTIAL_PREFIX "%s/%s", kind, digest);
-    return identity_read(cluster_key);
+    return identity_parse(secret_read(cluster_key, record) == E_OK ? record : "");
 }
 
 static bool key_matches(const char *entry, const char *digest)

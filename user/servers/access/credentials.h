@@ -1,4 +1,8 @@
-/* Credentials and server secrets. They are cluster keys under a prefix that the kernel reserves for the `key` class. */
+/* Credentials and server secrets. They are cluster keys under a prefix that the kernel reserves for the `key` class.
+ *
+ * Nothing is cached, so a revocation applies to the next request or login. A node without a quorum uses its own copy of
+ * the keys, which may be out of date. A credential that cannot be read gives ROLE_NONE. All functions are safe for
+ * threads. */
 #pragma once
 
 #include "role.h"
@@ -18,12 +22,13 @@
 #define DIGEST_TEXT_BYTES 65
 #define CLUSTER_LIMIT_MS  10000u
 
+/* These two block. */
 struct identity identity_of_ssh_key(ssh_key key);
 struct identity identity_of_token(const char *token);
-/* Whether this node's own copy of the credentials has the token. It costs the cluster nothing. */
+/* Blocks. Whether this node's own copy of the credentials has the token. It costs the cluster nothing. */
 bool token_is_plausible(const char *token);
-/* Reads the record "ROLE NAME" or "account NAME ID" at a cluster key. */
-struct identity identity_read(const char *cluster_key);
+/* Parses the record "ROLE NAME" or "account NAME ID". Anything else gives ROLE_NONE. */
+struct identity identity_parse(const char *record);
 
 /* Parses "TYPE BASE64 [COMMENT]". Returns NULL if it is no public key. */
 ssh_key public_key_parse(const char *line);
@@ -32,6 +37,7 @@ void text_digest(const char *text, char digest[DIGEST_TEXT_BYTES]);
 /* 256 random bits in hex. */
 bool token_generate(char token[DIGEST_TEXT_BYTES]);
 
+/* This and the functions below block. */
 bool has_quorum(void);
 
 /* Reads a key as text: linearizably if the node has a quorum, otherwise from its own copy. */

@@ -2,6 +2,7 @@
 #include "enrolment.h"
 #include "accounts.h"
 
+#include <os/log.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,10 +33,31 @@ err_t enrolment_set_name(struct control *c, const char *name, struct identity *w
     return E_OK;
 }
 
+/* Linearizable, unlike the read for a login: a revocation must not miss a credential that this node's copy lacks. */
+static err_t read_identity(struct control *c, const char *key, struct identity *who_out)
+{
+    char record[SECRET_BYTES] = "";
+    err_t err = shoal_get(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, record, SHOAL_VALUE_MAX, NULL, NULL);
+    *who_out = identity_parse(record);
+    return err == E_TOO_LONG ? E_OK : err;
+}
+
+/* E_NOT_FOUND is the end. Skips a credential that is revoked meanwhile. */
+static err_t next_credential(struct control *c, struct shoal_keys *keys, struct shoal_key *key,
+                             struct identity *who_out)
+{
+    for (;;) {
+        err_t err = shoal_keys_next(keys, shoal_in_ms(CLUSTER_LIMIT_MS), key);
+        if (err || (err = read_identity(c, key->name, who_out)) != E_NOT_FOUND)
+            return err;
+    }
+}
+
 static err_t store(struct control *c, const char *kind, const char *digest, const struct identity *who)
 {
     char key[SHOAL_KEY_MAX + 1], record[ACCOUNT_NAME_MAX + 24];
     uint32_t account = 0;
+    OS_ASSERT(who->role != ROLE_NONE && who->name[0]);
     err_t err = who->role == ROLE_ACCOUNT ? account_obtain(c, who->name, &account) : E_OK;
     if (err)
         return err;
@@ -45,11 +67,13 @@ static err_t store(struct control *c, const char *kind, const char *digest, cons
     else
         snprintf(record, sizeof record, "%s %s", role_name(who->role), who->name);
     err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), key, record, strlen(record), SHOAL_ABSENT, NULL);
-    struct identity known = err == E_CONFLICT ? identity_read(key) : *who;
-    if (known.role != who->role || strcmp(known.name, who->name) != 0)
+    struct identity known = *who;
+    if (err == E_CONFLICT)
+        err = read_identity(c, key, &known);
+    if (!err && (known.role != who->role || strcmp(known.name, who->name) != 0))
         return control_fail(c, E_CONFLICT, "this key already belongs to %s (%s); run `access remove %s` first",
                             known.name, role_name(known.role), known.name);
-    return result(c, err == E_CONFLICT ? E_OK : err);
+    return result(c, err);
 }
 
 /* The fingerprint that `ssh-keygen -l` and the log show. */
@@ -98,10 +122,10 @@ err_t enrolment_remove(struct control *c, const char *name)
 {
     struct shoal_keys keys;
     struct shoal_key key;
+    struct identity who;
     bool found = false;
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
-    while (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key))) {
-        struct identity who = identity_read(key.name);
+    while (!err && !(err = next_credential(c, &keys, &key, &who))) {
         if (strcmp(who.name, name) != 0)
             continue;
         found = true;
@@ -118,13 +142,13 @@ err_t enrolment_each(struct control *c, enrolment_visit *visit, void *context)
     static const struct identity configured = {.role = ROLE_ADMIN, .name = "(shoal.conf)"};
     struct shoal_keys keys;
     struct shoal_key key;
+    struct identity who;
     if (getenv("ssh_key"))
         visit(&configured, "ssh_key", context);
     if (getenv("api_token_sha256"))
         visit(&configured, "api_token_sha256", context);
     err_t err = shoal_keys_begin(&keys, c->cluster, CREDENTIAL_PREFIX);
-    while (!err && !(err = shoal_keys_next(&keys, shoal_in_ms(CLUSTER_LIMIT_MS), &key))) {
-        const struct identity who = identity_read(key.name);
+    while (!err && !(err = next_credential(c, &keys, &key, &who))) {
         const char *credential = key.name + strlen(CREDENTIAL_PREFIX);
         char shown[DIGEST_TEXT_BYTES];
         if (strncmp(credential, "ssh/", strlen("ssh/")) == 0)

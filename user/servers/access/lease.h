@@ -10,8 +10,8 @@ struct lease_request {
     uint64_t ttl_ms, wait_ms, shared;
 };
 
-/* Starts a process that takes the lock and holds it until the lease is released or expires. */
+/* Blocks. Starts a process that takes the lock and holds it until the lease is released or expires. */
 err_t lease_acquire(const struct lease_request *request, uint64_t *fence_out);
 
-/* An endpoint of abi/idl/lease.msg, on whichever node holds the lease. The caller closes it. */
+/* Blocks. An endpoint of abi/idl/lease.msg, on whichever node holds the lease. The caller closes it. */
 err_t lease_find(const char *id, uint64_t deadline, handle_t *endpoint_out);

@@ -40,7 +40,7 @@ static err_t try_listen(uint32_t port, handle_t *socket_out)
     return err;
 }
 
-/* Retries with a growing pause: the network server may be restarting, or this node may have none. */
+/* Blocks. Retries with a growing pause: the network server may be restarting, or this node may have none. */
 static handle_t listen_on(uint32_t port)
 {
     handle_t socket = HANDLE_NONE;
@@ -49,7 +49,7 @@ static handle_t listen_on(uint32_t port)
     return socket;
 }
 
-/* Runs a server until it ends. It takes over `socket` as descriptor 0. Returns whether it ended normally. */
+/* Blocks. Runs a server until it ends. It takes over `socket` as descriptor 0. Returns whether it ended normally. */
 static bool run_server(char *option, handle_t socket, handle_t listening)
 {
     struct spawn spawn = {.arguments = (char *[]){ACCESS_PROGRAM, option, NULL}};

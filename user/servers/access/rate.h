@@ -1,4 +1,4 @@
-/* A rate limit that allows bursts. */
+/* A rate limit that allows bursts. Threads that share one need a lock. */
 #pragma once
 
 #include <stdbool.h>

@@ -69,6 +69,8 @@ err_t role_become(const struct identity *who)
 err_t role_spawn(const struct identity *who, struct spawn *spawn, struct spawned *spawned_out)
 {
     enum role role = who->role;
+    const bool has_admin_handle = who->cluster && who->cluster == os_startup_handle(STARTUP_CLUSTER);
+    OS_ASSERT(role != ROLE_NONE && (role == ROLE_ADMIN || !has_admin_handle));
     uint32_t rights = RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO | (role == ROLE_ADMIN ? RIGHT_LOG | RIGHT_POWER : 0);
     spawn->path = spawn->path ? spawn->path : spawn->arguments[0];
     spawn->environment = environ;

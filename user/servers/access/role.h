@@ -23,14 +23,14 @@ struct identity {
 const char *role_name(enum role role);
 enum role role_parse(const char *name);
 
-/* Sets who->cluster. The process must have the admin role. */
+/* Blocks. Sets who->cluster. The process must have the admin role. */
 err_t role_open(struct identity *who);
 void role_close(struct identity *who);
 
-/* Gives up this process's own admin handles, so that it opens files and terminals with the rights of `who`. */
+/* Blocks. Gives up this process's own admin handles, so that it opens files and terminals with the rights of `who`. */
 err_t role_become(const struct identity *who);
 
-/* Adds the handles of `who` to `spawn` and starts it on this node. spawn->arguments[0] is the default path. */
+/* Blocks. Adds the handles of `who` to `spawn` and starts it on this node. spawn->arguments[0] is the default path. */
 err_t role_spawn(const struct identity *who, struct spawn *spawn, struct spawned *spawned_out);
 /* The same with this process's admin role. */
 err_t role_spawn_admin(struct spawn *spawn, struct spawned *spawned_out);

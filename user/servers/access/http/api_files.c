@@ -174,6 +174,10 @@ void api_file_put(struct exchange *x)
     if (!path_of(x, path))
         return;
     bool exists = realpath(path, target) && stat(target, &old) == 0;
+    if (!exists && errno != ENOENT && errno != ENOTDIR) { /* a file that is there must keep its mode and owner */
+        refuse_errno(x, path);
+        return;
+    }
     mode_t mode = exists ? old.st_mode & 0777 : 0644;
     x->status = exists ? 200 : 201;
     if (exists ? !S_ISREG(old.st_mode) : path[strlen(path) - 1] == '/')

@@ -6,6 +6,7 @@
 #include <cJSON.h>
 #include <ctype.h>
 #include <errno.h>
+#include <os/log.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 bool refuse(struct exchange *x, int status, const char *format, ...)
 {
     va_list arguments;
+    OS_ASSERT(status >= 400);
     va_start(arguments, format);
     vsnprintf(x->error, sizeof x->error, format, arguments);
     va_end(arguments);
@@ -123,11 +125,14 @@ cJSON *body_json(struct exchange *x)
         return refuse(x, 400, "the body must be UTF-8 text without zero bytes"), NULL;
     if (has_escaped_zero(x->body))
         return refuse(x, 400, "a string must not contain \\u0000"), NULL;
+    errno = 0;
     cJSON *value = cJSON_ParseWithOpts(x->body, &end, true);
     if (cJSON_IsObject(value))
         return value;
     if (value)
         refuse(x, 400, "the body must be a JSON object");
+    else if (errno == ENOMEM)
+        succeeded(x, E_NO_MEMORY);
     else
         refuse(x, 400, "invalid JSON at byte %ld", end - x->body);
     cJSON_Delete(value);

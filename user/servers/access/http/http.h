@@ -1,4 +1,8 @@
-/* One HTTP request and its response, as the handlers see them. */
+/* One HTTP request and its response, as the handlers see them.
+ *
+ * Each connection has a thread, which answers its requests in order, and an exchange belongs to that thread alone.
+ * Handlers may block, and hold no lock while they do. They act for the client only through x->cluster and x->control.
+ * Files and processes have the role of the process, so a route that uses them runs in a worker (worker.c). */
 #pragma once
 
 #include "credentials.h"
@@ -17,7 +21,8 @@
 
 struct exchange;
 
-/* Where a request comes from and its response goes: a client's connection, or for a worker the server. */
+/* Where a request comes from and its response goes: a client's connection, or for a worker the server. `read` and
+ * `write` block, and so does writing to x->json. */
 struct transport {
     /* The next part of the request's body. 0 is its end; -1 comes with an error response. */
     ssize_t (*read)(struct exchange *x, char part[PART_BYTES]);
@@ -67,7 +72,7 @@ void watch_for_gaps(struct exchange *x);
 bool response_open(struct exchange *x);
 /* Sends the status and the headers now, and the body as it is written. */
 void response_stream(struct exchange *x);
-/* Reads the whole body into x->body. */
+/* Blocks. Reads the whole body into x->body. */
 bool body_collect(struct exchange *x);
 bool url_decode(struct exchange *x, const char *from, size_t bytes, char *to, size_t capacity);
 /* Fails if the query has a parameter that is not in the space-separated list. */
@@ -92,7 +97,7 @@ static inline uint64_t api_deadline(void)
 bool helper_reserve(struct exchange *x);
 void helper_release(const struct exchange *x);
 
-/* worker.c: has a process with the request's role answer it. */
+/* worker.c: has a process with the request's role answer it. Blocks. */
 void worker_run(struct exchange *x, uint32_t route_index);
 
 /* routes.c */

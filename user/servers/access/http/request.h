@@ -1,4 +1,5 @@
-/* One connection: request.c reads its HTTP/1.1 requests, and response.c sends the responses. */
+/* One connection: request.c reads its HTTP/1.1 requests, and response.c sends the responses. All functions
+ * block, for as long as the deadlines that they set in `tls`. */
 #pragma once
 
 #include "http.h"

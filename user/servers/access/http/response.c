@@ -38,6 +38,7 @@ static void send_head(struct connection *c, const struct exchange *x, const uint
 {
     char head[1024], framing[48] = "", extra[sizeof x->missing + 32];
     struct outgoing *out = &c->response;
+    OS_ASSERT(!out->has_head);
     out->has_head = true;
     out->chunked = !length && c->parser.http_minor > 0;
     out->keep = c->request.complete && http_should_keep_alive(&c->parser) && (length || out->chunked);
@@ -56,6 +57,7 @@ static void send_head(struct connection *c, const struct exchange *x, const uint
 static bool send_part(struct connection *c, const char *bytes, size_t count)
 {
     char size[24];
+    OS_ASSERT(c->response.has_head);
     if (!count || c->parser.method == HTTP_HEAD)
         return !c->response.broken;
     c->response.sent_bytes += count;

@@ -178,6 +178,7 @@ static void follow(struct exchange *x, const struct route *r)
     if ((!(r->needs & UPLOAD) && !body_collect(x)) || (r->needs & TOKEN && !authenticate(x)) ||
         !query_check(x, r->parameters) || !decode_name(x, r))
         return;
+    OS_ASSERT(r->needs == NOTHING || x->who.role != ROLE_NONE);
     if ((r->needs & QUORUM) == QUORUM && !has_quorum())
         refuse(x, 503, "this node has no quorum; try another node");
     else if (r->needs & WORKER || (r->needs & ROLE_FILES && x->who.role != ROLE_ADMIN))

@@ -5,6 +5,7 @@
 #include <abi/file.h>
 #include <idl/file.h>
 #include <idl/socket.h>
+#include <os/log.h>
 #include <os/syscall.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -24,8 +25,10 @@ struct tls_identity {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of `current` and of all counts of users */
 static struct tls_identity *current;
 
+/* The caller holds the lock. `current` counts as a user. */
 static void identity_release(struct tls_identity *identity)
 {
+    OS_ASSERT(!identity || identity->users > 0);
     if (!identity || --identity->users)
         return;
     mbedtls_ssl_config_free(&identity->configuration);
@@ -51,7 +54,7 @@ static bool configure(struct tls_identity *identity)
     return mbedtls_ssl_conf_own_cert(c, &identity->certificate.chain, &identity->certificate.key) == 0;
 }
 
-/* If no new certificate can be made, the last one stays. The caller holds the lock. */
+/* Blocks. If no new certificate can be made, the last one stays. The caller holds the lock. */
 static void renew_if_due(void)
 {
     struct certificate_basis basis;

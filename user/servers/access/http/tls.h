@@ -1,4 +1,4 @@
-/* TLS on a socket handle. */
+/* TLS on a socket handle. All functions block. One thread uses a struct tls. */
 #pragma once
 
 #include <abi/types.h>
