@@ -1,3 +1,9 @@
+/* The caches of images.
+ *
+ * `lock` guards the list of images, their counts of users, and all blocks and loaded files. It is never held while
+ * /data is read. An image's own mutexes come before it: `loading`, then `reading`; or `pinning`. An image is freed only
+ * when it has no users and is not `being_pinned`. A block can be dropped whenever `lock` is free, so readers copy from
+ * it under the lock. */
 #include "content.h"
 
 #include <abi/paging.h>
@@ -99,7 +105,7 @@ static err_t unpack_once(struct content *c, const struct image_block *block, voi
     return err ? err : image_block_unpack(block, c->packed, to);
 }
 
-/* The second try helps after a restart of the file server, and after a damaged image was added again. */
+/* Blocks. The second try helps after a restart of the file server, and after a damaged image was added again. */
 static err_t unpack(struct content *c, uint32_t number, void *to)
 {
     const struct image_block block = image_block_at(c->index, number);
@@ -177,6 +183,7 @@ static void buffer_free(void *bytes)
 static uint8_t *block_remove(struct block *b)
 {
     uint8_t *bytes = b->bytes;
+    OS_ASSERT(block_count > 0 && *b->slot == b);
     block_unlink(b);
     *b->slot = NULL;
     block_count--;
@@ -213,6 +220,7 @@ static void drop_unused(void)
 static void content_free(struct content *c)
 {
     os_mutex_lock(&lock);
+    OS_ASSERT(!c->users && c != being_pinned);
     for (uint32_t i = 0; c->blocks && i < image_block_count(c->index); i++)
         if (c->blocks[i])
             buffer_free(block_remove(c->blocks[i]));
@@ -271,7 +279,7 @@ static uint8_t *buffer_take(void)
     return block_count ? block_remove(recent.newer) : NULL;
 }
 
-/* With the lock, which it releases while it reads. */
+/* Blocks. With the lock, which it releases while it reads. */
 static err_t block_load(struct content *c, uint32_t number)
 {
     struct block *b = malloc(sizeof *b);
@@ -314,7 +322,7 @@ static err_t read_root(void *context, uint64_t position, void *to, size_t bytes)
 
 /* ---- whole files ---- */
 
-/* Whole blocks bypass the cache, which they would only flush. */
+/* Blocks. Whole blocks bypass the cache, which they would only flush. */
 static err_t fill(struct content *c, const struct erofs_data *data, handle_t memory, uint8_t *buffer)
 {
     err_t err = E_OK;
@@ -479,6 +487,7 @@ err_t content_open(const char *hash, bool by_user, struct content **content_out)
 void content_close(struct content *c)
 {
     os_mutex_lock(&lock);
+    OS_ASSERT(c->users > 0);
     c->users--;
     c->unused_since_ns = now_ns();
     os_mutex_unlock(&lock);

@@ -16,7 +16,7 @@
 #define THREADS     4u /* a slow lookup occupies one */
 #define STACK_BYTES (64u << 10)
 
-static struct os_mutex lock;
+static struct os_mutex lock; /* of `listener` */
 static int listener = -1;
 
 static int open_listener(void)
@@ -63,7 +63,7 @@ static enum dns_result add_addresses(struct dns_message *m, int family)
     return DNS_FOUND;
 }
 
-/* A name has IPv6 addresses here only if it has no IPv4 address, as with AF_UNSPEC for Shoal's own programs. */
+/* Blocks. A name has IPv6 addresses here only if it has no IPv4 address, as with AF_UNSPEC for Shoal's own programs. */
 static enum dns_result look_up(struct dns_message *m)
 {
     return m->type == DNS_A || m->type == DNS_AAAA ? add_addresses(m, AF_UNSPEC) : DNS_NO_SUCH_NAME;

@@ -1,6 +1,7 @@
 /* The tree of a layer's entries. */
 #include "layer.h"
 
+#include <os/log.h>
 #include <os/syscall.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,6 +57,7 @@ static void grow_table(struct layer *l)
 
 static void attach(struct layer *l, struct entry *e, struct entry *directory)
 {
+    OS_ASSERT(!e->parent && e != directory);
     if (++l->entry_count > l->bucket_count)
         grow_table(l);
     e->parent = directory;
@@ -69,6 +71,7 @@ static void attach(struct layer *l, struct entry *e, struct entry *directory)
 
 static void detach(struct layer *l, struct entry *e)
 {
+    OS_ASSERT(e->parent && l->entry_count > 0);
     struct entry **link = bucket_of(l, e->parent, e->name);
     while (*link != e)
         link = &(*link)->chain;
@@ -81,6 +84,7 @@ static void detach(struct layer *l, struct entry *e)
 
 static void entry_free(struct entry *e)
 {
+    OS_ASSERT(!e->opens);
     __atomic_sub_fetch(&all_entries, 1, __ATOMIC_RELAXED);
     free(e->name);
     free(e);
@@ -89,6 +93,7 @@ static void entry_free(struct entry *e)
 /* An open entry is freed when it is closed. */
 static void discard(struct layer *l, struct entry *e)
 {
+    OS_ASSERT(!e->first);
     detach(l, e);
     if (!e->opens)
         entry_free(e);
@@ -96,6 +101,7 @@ static void discard(struct layer *l, struct entry *e)
 
 void entry_close(struct entry *e)
 {
+    OS_ASSERT(e->opens > 0);
     if (--e->opens == 0 && !e->parent && e->name)
         entry_free(e);
 }
@@ -240,6 +246,7 @@ static void count_link(struct entry *directory, const struct entry *child, int c
 static void place(struct layer *l, struct entry *e, struct entry *directory)
 {
     struct entry *hiding = entry_known(l, directory, e->name);
+    OS_ASSERT(!hiding || hiding->removed);
     e->shadows = hiding != NULL;
     e->changed = true;
     if (hiding)
@@ -261,7 +268,6 @@ static bool has_capacity(const struct layer *l)
 err_t entry_create(struct layer *l, struct entry *directory, const char *name, uint32_t kind, uint32_t mode,
                    struct entry **entry_out)
 {
-
     struct entry *e = *entry_out = has_capacity(l) ? entry_new(name) : NULL;
     if (!e)
         return E_FULL;
@@ -274,6 +280,16 @@ err_t entry_create(struct layer *l, struct entry *directory, const char *name, u
     e->attributes.accessed_ns = e->attributes.modified_ns;
     place(l, e, directory);
     return E_OK;
+}
+
+void entry_withdraw(struct layer *l, struct entry *e)
+{
+    OS_ASSERT(!e->opens && e->attributes.kind != FILE_DIRECTORY);
+    stored_drop_copy(l, e);
+    e->attributes = (struct file_attributes){0};
+    e->removed = true;
+    if (!e->shadows)
+        discard(l, e);
 }
 
 /* Prepares what must take the entry's place when it leaves, so that leaving cannot fail. */
@@ -335,6 +351,7 @@ err_t entry_remove(struct layer *l, struct entry *e)
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name)
 {
     struct entry *hiding, *replaced;
+    OS_ASSERT(entry_known(l, directory, name) != e);
     char *new_name = strdup(name);
     err_t err = prepare_leaving(e, &hiding);
     if (!err)
@@ -399,6 +416,7 @@ err_t layer_create(struct content *content, handle_t names, uint32_t user, struc
 
 void layer_destroy(struct layer *l)
 {
+    OS_ASSERT(!l->badges);
     stored_end(l);
     for (uint32_t i = 0; i < l->bucket_count; i++) {
         for (struct entry *e = l->buckets[i], *next; e; e = next) {

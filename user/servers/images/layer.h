@@ -5,7 +5,12 @@
  * attributes live in their entries. Any other file that is created or written is "stored": it is a file with a number
  * as its name, in the layer's own directory of the node's name space, and programs get that server's handles for it.
  *
- * One request at a time works on a layer, under its mutex. Functions that look at the image block. */
+ * Rules:
+ * - One request at a time works on a layer, under its mutex. Functions that look at the image or at stored files block.
+ * - A directory has at most one entry for a name. An entry with a parent is in the hash table and in that parent's
+ * list.
+ * - A change that fails leaves all names and contents as they were. So it allocates first, or is undone without memory.
+ * - A pointer to an entry is valid until the request ends or removes it. `opens` keeps it for longer. */
 #pragma once
 
 #include "content.h"
@@ -59,9 +64,11 @@ err_t entry_child(struct layer *l, struct entry *directory, const char *name, st
 /* Adds a name that entry_child did not find. The caller stores the file, unless it is a directory. */
 err_t entry_create(struct layer *l, struct entry *directory, const char *name, uint32_t kind, uint32_t mode,
                    struct entry **entry_out);
+/* Undoes entry_create after the file could not be stored. */
+void entry_withdraw(struct layer *l, struct entry *e);
 /* E_NOT_EMPTY, E_BUSY. */
 err_t entry_remove(struct layer *l, struct entry *e);
-/* Replaces what has the name. */
+/* Replaces what has the name, which must not be `e` itself. */
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name);
 void entry_close(struct entry *e);
 /* Written at the end of `buffer`. NULL: it has none, or none that fits. */
@@ -90,6 +97,8 @@ void stored_path(const struct layer *l, uint64_t number, char path_out[STORED_PA
 void stored_unlink(const struct layer *l, uint64_t number);
 /* Copies a file of the image into the layer, unless it is there. `empty` leaves its bytes out. */
 err_t stored_copy_up(struct layer *l, struct entry *e, bool empty);
+/* Deletes a stored file that the present request has made. The entry is as it was before. */
+void stored_drop_copy(struct layer *l, struct entry *e);
 /* These work on any entry, stored or not. */
 err_t entry_attributes(const struct layer *l, const struct entry *e, struct file_attributes *attributes_out);
 err_t entry_change(const struct layer *l, struct entry *e, const struct file_change_in *change);

@@ -1,4 +1,7 @@
-/* The image server: mounting, and a pool of workers that grows while all of them are busy. */
+/* The image server: mounting, and a pool of workers that grows while all of them are busy.
+ *
+ * A worker holds its request's object, and then takes the layer's mutex. A slow read of /data so stalls one layer, and
+ * the other layers get other workers. Workers never end. */
 #include "server.h"
 
 #include <abi/roles.h>

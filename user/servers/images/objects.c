@@ -1,7 +1,11 @@
 /* The table of badges. A badge is a slot's generation << 32 | its index + 1. The generation keeps a request that is
- * still on its way to a worker from finding the slot's next object. */
+ * still on its way to a worker from finding the slot's next object.
+ *
+ * `lock` guards the table. It may be taken under a layer's mutex, never the reverse. The table has one hold on each
+ * object, so a worker that finds an object under `lock` can add its own. */
 #include "server.h"
 
+#include <os/log.h>
 #include <stdlib.h>
 
 #define OPEN_FILES_MAX 16384u /* of one root */
@@ -101,6 +105,7 @@ void object_release(struct object *o)
     if (__atomic_sub_fetch(&o->holds, 1, __ATOMIC_ACQ_REL))
         return;
     os_mutex_lock(&l->mutex);
+    OS_ASSERT(l->badges > 0);
     if (o->entry)
         entry_close(o->entry);
     bool was_last = --l->badges == 0;

@@ -111,7 +111,7 @@ static err_t begin_creation(const struct request *r, const char *path, uint32_t 
 static err_t end_creation(struct layer *l, const struct creation *c, err_t err)
 {
     if (err)
-        (void)entry_remove(l, c->entry);
+        entry_withdraw(l, c->entry);
     return err;
 }
 
@@ -183,12 +183,15 @@ static err_t open_existing(struct layer *l, struct entry *e, const struct names_
         return E_NODE_BOUND; /* the caller itself must wait for the other end: images.locate */
     if (!e->stored && kind != FILE_REGULAR && kind != FILE_DIRECTORY)
         return E_NO_DEVICE;
-    err_t err = writes ? stored_copy_up(l, e, in->flags & OPEN_TRUNCATE) : E_OK;
+    const bool copies = writes && !e->stored;
+    err_t err = copies ? stored_copy_up(l, e, in->flags & OPEN_TRUNCATE) : E_OK;
     if (err)
         return err;
     if (e->stored) {
         stored_path(l, e->stored, path);
         err = open_stored(l, path, in, in->flags & ~(uint32_t)(OPEN_CREATE | OPEN_EXCLUSIVE), out);
+        if (err && copies) /* the copy may be empty */
+            stored_drop_copy(l, e);
         return err == E_GONE && kind == FILE_SOCKET ? E_NO_DEVICE : err;
     }
     out->kind = kind;
@@ -243,22 +246,27 @@ static err_t serve_unlink(struct request *r, const struct names_unlink_in *in, s
     return err ? err : entry_remove(layer_of(r), e);
 }
 
-static bool is_same_file(const struct layer *l, const struct entry *a, const struct entry *b)
+/* A name whose stored file was deleted from outside can still be replaced. */
+static err_t compare_files(const struct layer *l, const struct entry *a, const struct entry *b, bool *is_same_out)
 {
     struct file_attributes of_a, of_b;
-    return !entry_attributes(l, a, &of_a) && !entry_attributes(l, b, &of_b) && of_a.inode == of_b.inode &&
-           of_a.device == of_b.device;
+    err_t err = entry_attributes(l, a, &of_a);
+    if (!err)
+        err = entry_attributes(l, b, &of_b);
+    *is_same_out = a == b || (!err && of_a.inode == of_b.inode && of_a.device == of_b.device);
+    return err == E_NO_ENTRY ? E_OK : err;
 }
 
 static err_t serve_rename(struct request *r, const struct names_rename_in *in, struct names_rename_out *out)
 {
     struct entry *e;
     struct place to;
+    bool is_same = false;
     err_t err = find(r, in->from, &e);
     if (err || (err = find_place(r, in->to, &to)))
         return err;
-    if (to.entry && is_same_file(layer_of(r), e, to.entry))
-        return E_OK;
+    if (to.entry && ((err = compare_files(layer_of(r), e, to.entry, &is_same)) || is_same))
+        return err;
     for (const struct entry *above = to.directory; above; above = above->parent)
         if (above == e)
             return E_INVALID;

@@ -73,6 +73,8 @@ static err_t load_entry(struct layer *l, const struct saved_entry *saved)
         e = e->last;
     if (!e || !memchr(saved->name, 0, sizeof saved->name))
         return E_BAD_MESSAGE;
+    if (saved->depth && (e->attributes.kind != FILE_DIRECTORY || e->removed || entry_known(l, e, saved->name)))
+        return E_BAD_MESSAGE;
     const err_t err = saved->depth ? entry_restore(l, e, saved->name, saved->attributes.inode, &e) : E_OK;
     if (err)
         return err;

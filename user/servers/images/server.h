@@ -43,7 +43,7 @@ extern handle_t server_endpoint;
 err_t object_create(struct layer *l, struct entry *e, uint32_t flags, handle_t *handle_out);
 /* NULL: no such object. */
 struct object *object_hold(uint64_t badge);
-/* These two take the layer's mutex, and destroy the layer with its last object. */
+/* These two block. They take the layer's mutex, and destroy the layer with its last object. */
 void object_release(struct object *o);
 void object_closed(uint64_t badge);
 

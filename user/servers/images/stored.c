@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
+#include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
@@ -214,4 +215,11 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
     e->stored = number;
     e->changed = true;
     return E_OK;
+}
+
+void stored_drop_copy(struct layer *l, struct entry *e)
+{
+    OS_ASSERT(e->stored);
+    stored_unlink(l, e->stored);
+    e->stored = 0;
 }
