@@ -1,0 +1,132 @@
+/* An HTTP client. It replaces tls.c, so the server reads the request from memory. */
+#include "http/server.c" // NOLINT(bugprone-suspicious-include): serve_connection is static
+
+#include <fcntl.h>
+#include <locale.h>
+
+#include "world.h"
+
+struct response response;
+static char sent[1 << 20], received[2 << 20];
+static size_t sent_at, sent_bytes, received_bytes;
+static bool is_complete;
+
+size_t tls_read(struct tls *tls, char *to, size_t capacity)
+{
+    const size_t count = sent_bytes - sent_at < capacity ? sent_bytes - sent_at : capacity;
+    memcpy(to, sent + sent_at, count);
+    sent_at += count;
+    return count;
+}
+
+bool tls_write(struct tls *tls, const char *from, size_t bytes)
+{
+    CHECK(bytes < sizeof received - received_bytes);
+    memcpy(received + received_bytes, from, bytes);
+    received_bytes += bytes;
+    return true;
+}
+
+bool tls_handshake(struct tls *tls)
+{
+    return true;
+}
+
+void tls_close(struct tls *tls) {}
+
+static int on_body(http_parser *parser, const char *at, size_t bytes)
+{
+    CHECK(bytes < sizeof response.body - response.body_bytes);
+    memcpy(response.body + response.body_bytes, at, bytes);
+    response.body_bytes += bytes;
+    return 0;
+}
+
+static int on_end(http_parser *parser)
+{
+    CHECK(!is_complete);
+    is_complete = true;
+    return 0;
+}
+
+/* cJSON alone would accept control characters and invalid UTF-8. */
+static cJSON *parse_lines(const char *text)
+{
+    cJSON *values = cJSON_CreateArray();
+    CHECK(setlocale(LC_CTYPE, "C.UTF-8") && mbstowcs(NULL, text, 0) != (size_t)-1);
+    for (const char *end; *text; text = end + 1) {
+        CHECK(cJSON_AddItemToArray(values, cJSON_ParseWithOpts(text, &end, false)) && *end == '\n');
+        while (text < end)
+            CHECK((unsigned char)*text++ >= ' ');
+    }
+    return values;
+}
+
+static void parse_response(void)
+{
+    static const http_parser_settings callbacks = {.on_body = on_body, .on_message_complete = on_end};
+    http_parser parser;
+    is_complete = false;
+    response.body_bytes = 0;
+    http_parser_init(&parser, HTTP_RESPONSE);
+    CHECK_EQUAL(http_parser_execute(&parser, &callbacks, received, received_bytes), received_bytes);
+    received[received_bytes] = response.body[response.body_bytes] = 0;
+    snprintf(response.head, sizeof response.head, "%.*s", (int)(strstr(received, "\r\n\r\n") - received + 2), received);
+    response.status = is_complete ? (int)parser.status_code : 0;
+    cJSON_Delete(response.json);
+    response.json = NULL;
+    if (is_complete && strstr(response.head, TYPE_JSON_LINES)) {
+        response.json = parse_lines(response.body);
+    } else if (is_complete && strstr(response.head, TYPE_JSON)) {
+        cJSON *values = parse_lines(response.body);
+        CHECK_EQUAL(cJSON_GetArraySize(values), 1);
+        response.json = cJSON_DetachItemFromArray(values, 0);
+        cJSON_Delete(values);
+    }
+}
+
+static int open_descriptors(void)
+{
+    int count = 0;
+    for (int fd = 0; fd < 64; fd++)
+        count += fcntl(fd, F_GETFD) >= 0;
+    return count;
+}
+
+bool request_met_fault;
+
+int request(const char *token, const char *line, const char *body)
+{
+    const int descriptors = open_descriptors();
+    sent_at = received_bytes = 0;
+    sent_bytes =
+        (size_t)snprintf(sent, sizeof sent, "%s HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n%s",
+                         line, token, strlen(body), body);
+    world->now_ns += world->request_gap_ns;
+    world->call[0] = 0;
+    serve_connection(HANDLE_NONE);
+    request_met_fault = fault_disarm();
+    parse_response();
+    CHECK_EQUAL(open_handles, 0);
+    CHECK_EQUAL(open_descriptors(), descriptors);
+    return response.status;
+}
+
+const char *field_of(const cJSON *object, const char *name)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+    return text ? text : "(absent)";
+}
+
+const char *field(const char *name)
+{
+    return field_of(response.json, name);
+}
+
+void token_add(const char *name, const char *role, char token_out[DIGEST_TEXT_BYTES])
+{
+    char body[200];
+    snprintf(body, sizeof body, "{\"name\": \"%s\", \"role\": \"%s\"}", name, role);
+    CHECK_EQUAL(request(ADMIN_TOKEN, "POST /v1/credentials", body), 201);
+    strlcpy(token_out, field("token"), DIGEST_TEXT_BYTES);
+}

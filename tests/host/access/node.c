@@ -1,0 +1,206 @@
+/* The kernel, the process server and the libraries of one node. */
+#include "access.h"
+#include "lease.h"
+#include "world.h"
+
+#include <errno.h>
+#include <idl/control.h>
+#include <idl/file.h>
+#include <idl/socket.h>
+#include <os/log.h>
+#include <os/service.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { SUPERVISOR = 10, SYSTEM, CONTROL, OTHER, FIRST_DESCRIPTOR = 100 };
+
+struct world *world;
+int open_handles;
+static handle_t own_cluster = ADMIN_CLUSTER;
+static pid_t child;
+
+void world_reset(void)
+{
+    static uint64_t resets; /* the clock never goes back */
+    if (!world)
+        world = mmap(NULL, sizeof *world, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(world != MAP_FAILED);
+    *world = (struct world){.now_ns = ++resets << 48, .request_gap_ns = 3000000000, .memory_bytes = 1ull << 30};
+    /* printf configured | sha256sum */
+    setenv("api_token_sha256", "20158224750041d653cd8c737d64c2fdce258d4280c9bf2a49fa1db0a7f9f3ac", 1);
+    signal(SIGPIPE, SIG_IGN);
+}
+
+/* ---- handles ---- */
+
+static err_t new_handle(handle_t value, handle_t *out)
+{
+    if (fault_now())
+        return E_NO_MEMORY;
+    open_handles++;
+    *out = value;
+    return E_OK;
+}
+
+/* A worker that a sanitizer or an assertion has ended fails the test. */
+static void end_child(void)
+{
+    int status;
+    CHECK(kill(child, SIGKILL) == 0 && waitpid(child, &status, 0) == child);
+    CHECK(status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL));
+    child = 0;
+}
+
+err_t os_handle_close(handle_t h)
+{
+    CHECK(h != ADMIN_CLUSTER && h != USER_CLUSTER && h != SUPERVISOR && h != SYSTEM);
+    if (h == CONTROL && child)
+        end_child();
+    open_handles -= h != HANDLE_NONE;
+    return E_OK;
+}
+
+err_t os_handle_dup(handle_t h, uint32_t rights, handle_t *out)
+{
+    CHECK_EQUAL(h, SYSTEM);
+    world->spawned.system_rights = rights;
+    return new_handle(OTHER, out);
+}
+
+handle_t os_startup_handle(enum startup_handle slot)
+{
+    static const handle_t handles[STARTUP_HANDLES] = {[STARTUP_CLUSTER] = ADMIN_CLUSTER,
+                                                      [STARTUP_USER_CLUSTER] = USER_CLUSTER,
+                                                      [STARTUP_SUPERVISOR] = SUPERVISOR,
+                                                      [STARTUP_SYSTEM] = SYSTEM};
+    return handles[slot];
+}
+
+err_t shoal_cluster_narrow(handle_t cluster, uint64_t deadline, uint32_t classes, const char *prefix,
+                           handle_t *narrowed_out)
+{
+    CHECK(cluster == ADMIN_CLUSTER && !(classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY)));
+    return new_handle(cluster_account(classes), narrowed_out);
+}
+
+err_t lease_find(const char *id, uint64_t deadline, handle_t *endpoint_out)
+{
+    return strcmp(id, "known") == 0 ? new_handle(OTHER, endpoint_out) : E_NOT_FOUND;
+}
+
+/* ---- processes ---- */
+
+err_t os_spawn_role(struct spawn *s, bool user)
+{
+    world->spawned.as_user = user;
+    const err_t err = new_handle(OTHER, &s->service);
+    return err ? err : new_handle(OTHER, &s->handles[STARTUP_NAMES]);
+}
+
+static _Noreturn void run_child(const struct spawn *s)
+{
+    for (int fd = 0; fd < 3; fd++)
+        if (s->handles[STARTUP_STDIN + fd])
+            dup2((int)s->handles[STARTUP_STDIN + fd] - FIRST_DESCRIPTOR, fd);
+    closefrom(3);
+    own_cluster = world->spawned.cluster;
+    if (strcmp(s->path, ACCESS_PROGRAM) != 0)
+        _exit(execv(s->path, s->arguments));
+    request_main(0, NULL);
+    _exit(0);
+}
+
+err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
+{
+    if (new_handle(CONTROL, &spawned_out->control))
+        return E_NO_MEMORY;
+    world->spawned.cluster = s->handles[STARTUP_CLUSTER] || s->no_cluster ? s->handles[STARTUP_CLUSTER] : own_cluster;
+    world->spawned.supervisor = s->handles[STARTUP_SUPERVISOR];
+    CHECK(!child && (child = fork()) >= 0);
+    if (!child)
+        run_child(s);
+    return E_OK;
+}
+
+err_t control_wait(handle_t service, uint64_t deadline, uint32_t *cause_out, uint32_t *code_out, uint64_t *detail_out)
+{
+    int status;
+    CHECK(waitpid(child, &status, 0) == child && WIFEXITED(status));
+    *code_out = WEXITSTATUS(status);
+    child = 0;
+    return E_OK;
+}
+
+struct sys_result os_control(handle_t h, enum control_op op, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
+{
+    CHECK(h == SYSTEM && op == OP_SYSTEM_INFO);
+    ((struct system_info *)a)->usable_bytes = world->memory_bytes;
+    return (struct sys_result){E_OK, 0};
+}
+
+// clang-format off
+handle_t shoal_cluster(void) { return own_cluster; }
+handle_t shoal_fd_handle(int fd) { return fd < 0 ? HANDLE_NONE : (handle_t)fd + FIRST_DESCRIPTOR; }
+void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file) { s->handles[STARTUP_STDIN + fd] = file; }
+uint32_t os_spawn_status(const struct spawn_end *end) { return end->code; }
+uint64_t os_clock(enum clock_id clock) { return world->now_ns; }
+uint64_t shoal_now_ns(void) { return world->now_ns; }
+uint64_t os_deadline_ms(uint64_t ms) { return world->now_ns + ms * 1000000; }
+uint64_t shoal_in_ms(uint64_t ms) { return os_deadline_ms(ms); }
+void os_log(const char *format, ...) {}
+const char *os_error_text(unsigned err) { return "an error"; }
+err_t socket_option(handle_t socket, uint64_t deadline, uint32_t option, uint32_t value) { return E_OK; }
+err_t socket_names(handle_t socket, uint64_t deadline, uint32_t *own, uint32_t *own_port, uint32_t *peer, uint32_t *peer_port) { return E_OK; }
+err_t file_poll(handle_t file, uint64_t deadline, uint32_t events, uint64_t bits, handle_t notification, uint32_t *ready) { return E_OK; }
+
+/* ---- libssh: a key is its text ---- */
+
+int ssh_init(void) { return SSH_OK; }
+enum ssh_keytypes_e ssh_key_type_from_name(const char *name) { return strcmp(name, "ssh-rsa") == 0 ? SSH_KEYTYPE_RSA : SSH_KEYTYPE_ED25519; }
+int ssh_pki_import_pubkey_base64(const char *text, enum ssh_keytypes_e type, ssh_key *key) { return (*key = (ssh_key)strdup(text)) ? SSH_OK : SSH_ERROR; }
+void ssh_key_free(ssh_key key) { free(key); }
+void ssh_clean_pubkey_hash(unsigned char **hash) { free(*hash); }
+char *ssh_get_fingerprint_hash(enum ssh_publickey_hash_type type, unsigned char *hash, size_t bytes) { return strndup((char *)hash, bytes); }
+// clang-format on
+
+int ssh_get_publickey_hash(ssh_key key, enum ssh_publickey_hash_type type, unsigned char **hash, size_t *bytes)
+{
+    *bytes = 32;
+    return (*hash = calloc(1, *bytes)) && strncpy((char *)*hash, (char *)key, *bytes) ? SSH_OK : SSH_ERROR;
+}
+
+/* ---- the host's files. Home directories always exist, and belong to the admin. ---- */
+
+static bool is_home(const char *path)
+{
+    return strncmp(path, ACCOUNT_HOMES, strlen(ACCOUNT_HOMES)) == 0;
+}
+
+WRAP(int, mkdir, (const char *path, mode_t mode))
+{
+    return fault_now() ? -1 : is_home(path) ? 0 : __real_mkdir(path, mode);
+}
+
+WRAP(int, lstat, (const char *path, struct stat *status))
+{
+    *status = (struct stat){.st_mode = S_IFDIR, .st_uid = OWNER_ADMIN};
+    return fault_now() ? -1 : is_home(path) ? 0 : __real_lstat(path, status);
+}
+
+WRAP(int, chown, (const char *path, uid_t user, gid_t group))
+{
+    CHECK(is_home(path) && user_is_account(user));
+    return fault_now() ? -1 : 0;
+}
+
+FAULTY(FILE *, fopencookie, NULL, (void *cookie, const char *mode, cookie_io_functions_t io), (cookie, mode, io))
+FAULTY(int, pipe, -1, (int ends[2]), (ends))
+FAULTY(int, fsync, -1, (int fd), (fd))
+FAULTY(char *, realpath, NULL, (const char *path, char *to), (path, to))
+FAULTY(int, rename, -1, (const char *from, const char *to), (from, to))

@@ -1,0 +1,84 @@
+/* The limits on connections and on helper processes. */
+#include "admission.h"
+#include "world.h"
+
+#include <sched.h>
+#include <semaphore.h>
+
+#define CONNECTION_BYTES (1u << 20)
+
+static sem_t hang_up;
+
+static void serve(handle_t socket)
+{
+    CHECK_EQUAL(sem_wait(&hang_up), 0);
+}
+
+static unsigned connect_all(struct admission *a, uint32_t peer)
+{
+    unsigned count = 0;
+    while (admission_serve(a, HANDLE_NONE, peer, serve))
+        count++;
+    return count;
+}
+
+static void close_all(struct admission *a, unsigned count)
+{
+    while (count--)
+        sem_post(&hang_up);
+    while (!admission_is_idle(a))
+        sched_yield();
+}
+
+static void test_one_address_leaves_connections_for_others(void)
+{
+    static struct admission a = ADMISSION("test", CONNECTION_BYTES, 100, 100);
+    world->memory_bytes = 16ull * CONNECTION_BYTES;
+    CHECK_EQUAL(connect_all(&a, 1), 14);
+    CHECK_EQUAL(connect_all(&a, 2), 2);
+    CHECK_EQUAL(connect_all(&a, 3), 0);
+    close_all(&a, 16);
+    fault_arm(1, false);
+    CHECK(!admission_serve(&a, HANDLE_NONE, 1, serve) && fault_disarm() && admission_is_idle(&a));
+}
+
+static void test_arrivals_are_limited_by_address_and_in_all(void)
+{
+    static struct admission a = ADMISSION("test", CONNECTION_BYTES, 1, 3);
+    CHECK_EQUAL(connect_all(&a, 1), 3);
+    CHECK_EQUAL(connect_all(&a, 2), 3);
+    for (uint32_t peer = 3; peer < 3 * CONNECTIONS_MAX; peer++) /* more addresses than the table has places */
+        CHECK_EQUAL(connect_all(&a, peer), 0);
+    world->now_ns += 1000000000;
+    CHECK_EQUAL(connect_all(&a, 1), 1);
+    close_all(&a, 7);
+}
+
+static void test_an_owner_gets_half_of_the_helpers_and_admins_their_own(void)
+{
+    static struct exchange requests[4][17];
+    static const struct identity owners[] = {{.role = ROLE_USER},
+                                             {.role = ROLE_ACCOUNT, .account = OWNER_ACCOUNT_FIRST},
+                                             {.role = ROLE_ACCOUNT, .account = OWNER_ACCOUNT_LAST},
+                                             {.role = ROLE_ADMIN}};
+    static const unsigned granted[] = {8, 8, 0, 16};
+    for (unsigned owner = 0; owner < 4; owner++) {
+        for (unsigned i = 0; i <= granted[owner]; i++) {
+            requests[owner][i].who = owners[owner];
+            CHECK_EQUAL(helper_reserve(&requests[owner][i]), i < granted[owner]);
+        }
+        CHECK_EQUAL(requests[owner][granted[owner]].status, 429);
+    }
+    helper_release(&requests[0][0]);
+    CHECK(helper_reserve(&requests[2][0]));
+}
+
+int main(void)
+{
+    world_reset();
+    sem_init(&hang_up, 0, 0);
+    RUN(test_one_address_leaves_connections_for_others);
+    RUN(test_arrivals_are_limited_by_address_and_in_all);
+    RUN(test_an_owner_gets_half_of_the_helpers_and_admins_their_own);
+    return 0;
+}

@@ -1,0 +1,188 @@
+#include "world.h"
+
+#include <abi/roles.h>
+#include <abi/saved.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <os/startup.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { OBJECTS_MAX = 64 };
+
+uint64_t content_node_bytes = 64 << 20;
+static char directory[] = "/tmp/shoal-layers-XXXXXX";
+static uint8_t image[1 << 20];
+static struct content content;
+static uint64_t badges[OBJECTS_MAX];
+static int open_files;
+
+/* ---- the image ---- */
+
+static err_t read_image(void *context, uint64_t position, void *to, size_t bytes)
+{
+    memcpy(to, image + position, bytes);
+    return fault_now() ? E_IO : E_OK;
+}
+
+static void run(const char *script)
+{
+    CHECK_EQUAL(system(script), 0); // NOLINT(cert-env33-c): the test's own commands
+}
+
+void world_begin(const char *script)
+{
+    umask(022);
+    CHECK(mkdtemp(directory) && chdir(directory) == 0);
+    run(script);
+    run("mkdir tmp && mkfs.erofs -x-1 image.erofs image >/dev/null");
+    const int fd = open("image.erofs", O_RDONLY);
+    content.fs = (struct erofs){.read = read_image, .bytes = (uint64_t)read(fd, image, sizeof image)};
+    CHECK(close(fd) == 0 && content.fs.bytes < sizeof image && erofs_open(&content.fs) == E_OK);
+}
+
+void world_end(void)
+{
+    char command[100];
+    CHECK_EQUAL(content.users, 0);
+    CHECK_EQUAL(open_files, 0);
+    CHECK_EQUAL(rmdir(LAYERS_DIRECTORY), 0);
+    snprintf(command, sizeof command, "rm -r %s", directory);
+    run(command);
+}
+
+err_t world_mount(handle_t *root_out)
+{
+    struct layer *l;
+    content.users++;
+    err_t err = layer_create(&content, NAME_SPACE, OWNER_USER_ROLE, &l);
+    if (!err && (err = object_create(l, NULL, 0, root_out)))
+        layer_destroy(l);
+    return err;
+}
+
+void content_close(struct content *c)
+{
+    c->users--;
+}
+
+/* ---- the kernel ---- */
+
+struct request *request_on(handle_t object)
+{
+    static struct worker worker;
+    static struct server server = {.context = &worker};
+    static struct request request = {.server = &server};
+    CHECK((worker.object = object_hold(badges[object - FIRST_OBJECT])));
+    object_release(worker.object); /* the handle still holds it */
+    layer_trim(worker.object->layer);
+    return &request;
+}
+
+err_t os_handle_mint(handle_t endpoint, uint64_t badge, uint32_t rights, handle_t *out)
+{
+    handle_t index = 0;
+    while (badges[index])
+        CHECK(++index < OBJECTS_MAX);
+    if (fault_now())
+        return E_NO_MEMORY;
+    badges[index] = badge;
+    *out = FIRST_OBJECT + index;
+    return E_OK;
+}
+
+err_t os_handle_close(handle_t h)
+{
+    if (h < FIRST_OBJECT) {
+        CHECK_EQUAL(close((int)h), 0);
+        open_files--;
+    } else if (h != NAME_SPACE) {
+        const uint64_t badge = badges[h - FIRST_OBJECT];
+        badges[h - FIRST_OBJECT] = 0;
+        object_closed(badge);
+        CHECK(!object_hold(badge));
+    }
+    return E_OK;
+}
+
+err_t os_handle_info(handle_t h, struct handle_info *out)
+{
+    *out = (struct handle_info){.type = OBJECT_SYSTEM, .rights = h == AUTHORITY ? RIGHT_MANAGE : 0};
+    return E_OK;
+}
+
+/* ---- the name space ---- */
+
+static const char *here(const char *path)
+{
+    return path + (path[0] == '/');
+}
+
+WRAP(int, open, (const char *path, int flags, mode_t mode))
+{
+    return __real_open(here(path), flags, mode);
+}
+
+WRAP(int, rmdir, (const char *path))
+{
+    return __real_rmdir(here(path));
+}
+
+/* Makes a call to the host, unless this step fails. */
+#define STEP(call) (fault_now() ? E_FULL : (call) >= 0 ? E_OK : errno == EEXIST ? E_EXISTS : E_NO_ENTRY)
+
+err_t names_open(handle_t names, uint64_t deadline, uint32_t flags, uint32_t mode, const char *path, handle_t *file_out,
+                 uint32_t *kind_out, uint64_t *bytes_out)
+{
+    const int how = O_RDWR | (flags & OPEN_CREATE ? O_CREAT | O_EXCL : 0) | (flags & OPEN_TRUNCATE ? O_TRUNC : 0);
+    int fd = -1;
+    const err_t err = STEP(fd = open(path, how | O_NOFOLLOW, 0644));
+    *file_out = (handle_t)fd;
+    open_files += !err;
+    return err;
+}
+
+err_t names_attributes(handle_t names, uint64_t deadline, const char *path, void *to, uint32_t room,
+                       uint32_t *bytes_out)
+{
+    struct stat s = {0};
+    const err_t err = STEP(lstat(here(path), &s));
+    const struct file_attributes a = {.kind = S_ISLNK(s.st_mode) ? FILE_SYMLINK : FILE_REGULAR,
+                                      .device = FILE_DEVICE_MEMORY,
+                                      .inode = s.st_ino,
+                                      .bytes = (uint64_t)s.st_size};
+    memcpy(to, &a, sizeof a);
+    return err;
+}
+
+err_t names_readlink(handle_t names, uint64_t deadline, const char *path, char *target_out)
+{
+    return STEP(readlink(here(path), memset(target_out, 0, LAYER_PATH_BYTES), LAYER_PATH_BYTES - 1));
+}
+
+/* A write may be short. */
+err_t file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *data, uint32_t bytes,
+                 uint32_t *done_out)
+{
+    *done_out = bytes < 3000 ? bytes : 3000;
+    return STEP(pwrite((int)file, data, *done_out, (off_t)offset));
+}
+
+// clang-format off
+err_t names_mkdir(handle_t names, uint64_t deadline, uint32_t mode, const char *path) { return STEP(mkdir(here(path), mode)); }
+err_t names_link(handle_t names, uint64_t deadline, const char *from, const char *to) { return STEP(linkat(AT_FDCWD, here(from), AT_FDCWD, here(to), 0)); }
+err_t names_symlink(handle_t names, uint64_t deadline, const char *target, const char *path) { return STEP(symlink(target, here(path))); }
+err_t names_unlink(handle_t names, uint64_t deadline, uint32_t is_directory, const char *path) { return unlink(here(path)) ? E_NO_ENTRY : E_OK; } /* needs no memory */
+err_t names_change(handle_t names, uint64_t deadline, uint32_t which, uint32_t mode, uint32_t user, uint32_t group, uint64_t accessed_ns, uint64_t modified_ns, const char *path) { return STEP(0); }
+
+/* Only guests test these. */
+err_t names_mknod(handle_t names, uint64_t deadline, uint32_t kind, uint32_t mode, const char *path, handle_t endpoint) { abort(); }
+err_t names_space(handle_t names, uint64_t deadline, const char *path, uint64_t *bytes, uint64_t *free_bytes, uint64_t *files, uint64_t *free_files, bool *read_only) { abort(); }
+err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out) { abort(); }
+err_t lent_write(handle_t reply, uint64_t offset, const void *from, uint64_t bytes) { abort(); }
+
+void os_mutex_lock(struct os_mutex *m) { CHECK(!m->state++); }
+void os_mutex_unlock(struct os_mutex *m) { CHECK(m->state--); }
+handle_t os_startup_handle(enum startup_handle slot) { return NAME_SPACE; }
+uint64_t os_clock(enum clock_id clock) { return 1; }
+// clang-format on

@@ -1,0 +1,26 @@
+/* The image server's surroundings. The node's name space is the working directory, and an image is an EROFS file in
+ * memory. Each call to the name space and each read of the image is a step of <test/faults.h>. */
+#pragma once
+
+#include "server.h"
+
+#include <test/check.h>
+#include <test/faults.h>
+
+/* A handle below FIRST_OBJECT is a descriptor of the host. */
+enum { FIRST_OBJECT = 1000, NAME_SPACE = 2000, AUTHORITY };
+
+/* Enters a new temporary directory, runs `script` there, and makes the image from the directory "image". */
+void world_begin(const char *script);
+/* Checks that every handle, layer and stored file is gone, and removes the directory. */
+void world_end(void);
+
+/* As images.mount does. The handle is closed with os_handle_close. */
+err_t world_mount(handle_t *root_out);
+/* The request that the server's dispatcher would pass to a handler. It is valid until the next one. */
+struct request *request_on(handle_t object);
+
+/* Calls a handler. The remaining arguments initialise its input. */
+#define CALL(handlers, service, op, object, out, ...)                                                                  \
+    (handlers).op(request_on(object), &(struct service##_##op##_in){__VA_ARGS__}, out)
+#define PATH_CALL(op, root, ...) CALL(path_handlers, names, op, root, &(struct names_##op##_out){0}, __VA_ARGS__)
