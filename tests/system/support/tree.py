@@ -32,9 +32,9 @@ def copy(place):
 
 
 def build(place):
-    """The folder of what was built."""
+    """The folder of the boot files, whose image has the test programs."""
     environment = {key: value for key, value in os.environ.items() if key not in ("MAKEFLAGS", "MAKELEVEL", "BUILD")}
-    done = subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "image"], cwd=place, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, timeout=BUILD_LIMIT_S, env=environment, check=False)
+    done = subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "image", "build/testing/shoal.img"], cwd=place,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=BUILD_LIMIT_S, env=environment, check=False)
     assert done.returncode == 0, done.stdout[-4000:]
-    return str(place / "build")
+    return str(place / "build/testing")
