@@ -23,7 +23,8 @@ static uint64_t failing_since, failed_at; /* 0: the last write succeeded */
 
 void archive_by(struct output *o, uint64_t deadline)
 {
-    if (o->due_at && (o->due_at <= deadline || (runner.store != STORE_WORKS && !o->closed)))
+    const bool pauses = (o->has_failed || runner.store != STORE_WORKS) && !o->closed;
+    if (o->due_at && (o->due_at <= deadline || pauses))
         return;
     o->due_at = deadline;
     os_cond_signal(&due);
@@ -209,6 +210,7 @@ static void stored(struct task *task)
     set_waiting(task, false);
     output_release(o, o->sent);
     o->due_at = 0;
+    o->has_failed = false;
     if (o->sent_resumption)
         o->resumption.allocation = 0;
     if (task->job->spec.movable)
@@ -225,6 +227,7 @@ static void not_stored(struct task *task)
 {
     struct output *o = &task->output;
     bool drops = archive_may_drop(task);
+    o->has_failed = true;
     set_waiting(task, runner.store != STORE_WORKS && !drops);
     if (!drops || !o->closed) {
         o->due_at = os_deadline_ms(runner.store == STORE_WORKS ? RETRY_MS : FAILING_MS);

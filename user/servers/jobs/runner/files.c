@@ -109,7 +109,7 @@ const char *task_directory(const struct task *task)
 {
     const char *given = sched_item_next(&task->job->spec, SCHED_DIRECTORY, NULL);
     bool is_alone = (task->row.count == 1 || task->job->spec.per_node == 1) && !task->job->spec.movable;
-    return given ? given : is_alone && leaves_files_in_tmp(task->job) ? "/tmp" : task->scratch;
+    return given ? given : is_alone && leaves_files_in_tmp(task->job) ? TMP_MOUNT : task->scratch;
 }
 
 struct move {
@@ -123,7 +123,7 @@ static int move_entry(const char *path, void *context)
     char *target = malloc(STORE_PATH_MAX);
     if (!target)
         return ENOMEM;
-    snprintf(target, STORE_PATH_MAX, "/tmp%s", path + strlen(move->task->scratch));
+    snprintf(target, STORE_PATH_MAX, TMP_MOUNT "%s", path + strlen(move->task->scratch));
     err_t err = names_rename(move->names, DEADLINE_NEVER, path, target);
     if (err && err != E_NOT_EMPTY) {
         output_note(move->task, "cannot keep %s: %s", target, os_error_text(err));

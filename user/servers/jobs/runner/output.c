@@ -122,7 +122,7 @@ static void write_copy(const struct task *task, bool first, const char *bytes, u
 {
     const struct task_row *row = &task->row;
     struct copy fresh = {0};
-    snprintf(fresh.path, sizeof fresh.path, "/tmp/job-%llu.%u", (unsigned long long)row->job, row->rank);
+    snprintf(fresh.path, sizeof fresh.path, TMP_MOUNT "/job-%llu.%u", (unsigned long long)row->job, row->rank);
     while (copy_count == COPIES_MAX || copied_bytes > COPIED_MAX) {
         unlink(copies[0].path);
         copied_bytes -= copies[0].bytes;

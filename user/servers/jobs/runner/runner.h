@@ -11,7 +11,10 @@
 
 #include "../server.h"
 
-#define STAGING_ROOT "/tmp/.jobs"
+#ifndef TMP_MOUNT /* host tests have their own */
+#define TMP_MOUNT "/tmp"
+#endif
+#define STAGING_ROOT TMP_MOUNT "/.jobs"
 
 static inline handle_t node_names(void)
 {
@@ -56,6 +59,7 @@ struct output {
     uint64_t due_at;     /* when to store it; 0: there is nothing to store */
     bool closed, sent_last, settled, lost;
     bool waits;                       /* /data has failed for a while, and none of it may be dropped */
+    bool has_failed;                  /* the last try to store it, so `due_at` ends a pause */
     struct log_resumption resumption; /* allocation 0: there is none to store */
     bool sent_resumption;
 };

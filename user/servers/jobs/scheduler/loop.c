@@ -76,10 +76,15 @@ static void set_timer(void)
                due_ms == UINT64_MAX ? 0 : SCHEDULER_TIMER, 0, 0);
 }
 
-void change_begin(void)
+static void read_clocks(void)
 {
     sched->now_ms = now_ns() / 1000000;
     sched->now_s = os_clock(CLOCK_ID_REALTIME_NS) / 1000000000;
+}
+
+void change_begin(void)
+{
+    read_clocks();
     if (sched->now_ms >= members_due_ms) {
         tables_read_members();
         sched_forget_removed(sched);
@@ -140,7 +145,7 @@ static void on_closed(struct server *s, uint64_t badge)
     if (!(badge & BADGE_UPLOADS))
         return;
     upload_end();
-    change_begin();
+    read_clocks();
     sweep_request(); /* the upload may have led to no job */
     set_timer();
 }

@@ -47,10 +47,16 @@ static err_t handle_find(struct request *r, const struct scheduler_find_in *in, 
     return E_OK;
 }
 
+/* Index in sched->jobs of the first job with a higher id. */
+static uint32_t index_after(uint64_t id)
+{
+    return id == UINT64_MAX ? sched->job_count : sched_index(sched, id + 1);
+}
+
 static err_t handle_list(struct request *r, const struct scheduler_list_in *in, struct scheduler_list_out *out)
 {
     uint32_t count = 0;
-    for (uint32_t i = sched_index(sched, in->after + 1); i < sched->job_count && count < ROWS_OF(struct job_row); i++)
+    for (uint32_t i = index_after(in->after); i < sched->job_count && count < ROWS_OF(struct job_row); i++)
         sched_describe(sched, sched->jobs[i], &rows.jobs[count++]);
     ANSWER_ROWS(out, rows.jobs, count);
     return E_OK;
@@ -100,7 +106,7 @@ static err_t handle_summaries(struct request *r, const struct scheduler_summarie
                               struct scheduler_summaries_out *out)
 {
     uint32_t count = 0;
-    for (uint32_t i = sched_index(sched, in->after + 1); i < sched->job_count && count < ROWS_OF(struct job_summary);
+    for (uint32_t i = index_after(in->after); i < sched->job_count && count < ROWS_OF(struct job_summary);
          i++)
         sched_summarize(sched, sched->jobs[i], &rows.summaries[count++]);
     ANSWER_ROWS(out, rows.summaries, count);
@@ -276,7 +282,7 @@ static err_t handle_remove(struct request *r, const struct scheduler_remove_in *
         return err;
     if (!job->finished) {
         ANSWER_REFUSAL(out, "it has not finished; stop it first");
-        return E_OK;
+        return change_end();
     }
     sched_summarize(sched, job, &summary);
     sched_remove(sched, job);
