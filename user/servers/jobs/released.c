@@ -150,6 +150,7 @@ static err_t list(struct control *c, const struct question *q, struct answer *a)
     return E_OK;
 }
 
+/* Blocks for up to ANSWER_MS. */
 static err_t answer(const struct question *q, struct answer *a)
 {
     struct control c;

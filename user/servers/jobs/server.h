@@ -1,6 +1,9 @@
 /* The job server. On every node it runs the tasks allocated there (runner/); on one it is the elected scheduler
  * (scheduler/). It takes no lock until the cluster gets its first job. When it loses its registration it exits, which
- * ends its tasks, and the supervisor starts it again. */
+ * ends its tasks, and the supervisor starts it again.
+ *
+ * The first thread (main.c) takes the tasks' output, so it never waits for /data or for a commit while tasks run. The
+ * threads of watch.c and standing.c only signal events. Events can merge, so their receiver reads the current state. */
 #pragma once
 
 #include <abi/cluster.h>
@@ -48,10 +51,9 @@ enum runner_event { RUNNER_ALLOCATIONS = 1, RUNNER_NEW_SCHEDULER = 2, RUNNER_TAS
 enum scheduler_event { SCHEDULER_REGISTRATIONS = 1, SCHEDULER_TIMER = 2, SCHEDULER_HALTS = 4, SCHEDULER_HISTORY = 8 };
 enum output_event { OUTPUT_ROOM = 1 };
 
-/* threads.c */
+/* threads.c: pause_ms() and election_win() block. */
 bool thread_start(void (*entry)(void));
 void pause_ms(uint64_t ms);
-/* Waits to win an election. */
 handle_t election_win(const char *name, const void *value, uint32_t bytes, uint64_t *fence_out);
 _Noreturn void server_restart(const char *why);
 
@@ -88,6 +90,7 @@ uint32_t balance_choose(uint64_t nodes);
 
 /* runner/ */
 void runner_thread(void);
+/* The first thread calls the others. They take runner.lock. */
 uint32_t runner_shut_down(bool *saving_out); /* returns how many tasks remain */
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 bool output_is_full(uint64_t badge);
@@ -100,4 +103,5 @@ err_t output_save(struct request *r, const struct capture_save_in *in, struct ca
 
 /* scheduler/ */
 void scheduler_thread(void);
+/* For the first thread. E_AGAIN: the state is not loaded yet, or inputs are being swept. */
 err_t scheduler_accept(uint32_t classes, bool uploads, handle_t *connection_out);

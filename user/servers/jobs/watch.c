@@ -9,7 +9,7 @@ struct watch {
     _Alignas(8) uint8_t changes[CLUSTER_WATCH_NEXT_CHANGES_MAX];
 };
 
-/* Waits for changes. False: some may have been missed, so the caller reads the current state. */
+/* Blocks until there are changes. False: some may have been missed, so the caller reads the current state. */
 static bool watch_next(struct watch *w)
 {
     for (uint32_t state;;) {
@@ -58,6 +58,7 @@ static void election_thread(void)
     }
 }
 
+/* Blocks. */
 static void await_first_job(struct watch *w)
 {
     uint32_t state;
@@ -91,7 +92,8 @@ static void signal_changes(const struct watch *w)
     for (size_t at = 0; at < w->bytes;) {
         const struct cluster_change *change = (const void *)(w->changes + at);
         const char *name = (const char *)(change + 1);
-        if (change->name_bytes == strlen(SCHED_HEAD_KEY))
+        const bool is_head = change->name_bytes == strlen(SCHED_HEAD_KEY); /* the keys of halts are longer */
+        if (is_head)
             nodes |= sched_head_nodes(name + change->name_bytes, change->value_bytes);
         else
             os_signal(job_server.scheduler_events, SCHEDULER_HALTS);

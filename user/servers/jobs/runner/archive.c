@@ -3,7 +3,11 @@
  *
  * One thread takes the output that has been due for longest, and writes it with that of the job's other tasks in one
  * commit. Output leaves its buffer only once that has succeeded. While /data fails, a batch task waits.
- * After a while a service, or a task that is to stop, goes on without its oldest output, and reports the loss. */
+ * After a while a service, or a task that is to stop, goes on without its oldest output, and reports the loss.
+ *
+ * A failed write may have been stored in part or whole. The next one repeats it in a new segment, and readers skip the
+ * duplicates by their offsets. A task in a batch has `due_at` set. Its worker then waits for `settled`, so the task is
+ * not freed while this thread uses it without the lock. */
 #include <errno.h>
 #include <os/setting.h>
 #include <sys/statvfs.h>
@@ -23,6 +27,8 @@ static uint64_t failing_since, failed_at; /* 0: the last write succeeded */
 
 void archive_by(struct output *o, uint64_t deadline)
 {
+    ASSERT_LOCKED();
+    OS_ASSERT(deadline && !o->settled);
     const bool pauses = (o->has_failed || runner.store != STORE_WORKS) && !o->closed;
     if (o->due_at && (o->due_at <= deadline || pauses))
         return;
@@ -41,6 +47,7 @@ void archive_log(struct task *task)
 {
     struct output *o = &task->output;
     os_mutex_lock(&runner.lock);
+    OS_ASSERT(task->phase == PHASE_STORING && !o->closed);
     o->closed = true;
     const bool is_listed = o->end || o->due_at || o->sent_resumption; /* a resumed log needs its end too */
     if (is_listed)
@@ -64,7 +71,7 @@ bool archive_flush(struct task *task, uint64_t offset, uint32_t ms)
     return !waits;
 }
 
-/* The tasks stay in the list until they are settled, which only this thread does. The caller holds the lock. */
+/* Blocks until some output is due. The caller holds the lock. */
 static struct task *await_batch(void)
 {
     const struct task *first;
@@ -149,6 +156,7 @@ static uint64_t service_log_bytes(void)
     return !known ? SERVICE_LOG_MAX : known < SERVICE_LOG_MIN ? SERVICE_LOG_MIN : known;
 }
 
+/* Blocks, without the lock. */
 static int write_batch(struct task *batch)
 {
     const struct local_job *job = batch->job;
@@ -198,6 +206,7 @@ static void set_waiting(struct task *task, bool waits)
 
 static void settle(struct output *o)
 {
+    OS_ASSERT(o->closed && !o->settled);
     output_release(o, o->end);
     o->due_at = 0;
     o->settled = true;
@@ -208,6 +217,7 @@ static void stored(struct task *task)
 {
     struct output *o = &task->output;
     set_waiting(task, false);
+    OS_ASSERT(o->due_at && o->sent <= o->end);
     output_release(o, o->sent);
     o->due_at = 0;
     o->has_failed = false;

@@ -12,8 +12,8 @@
 
 enum result { PASSED, FAILED, NOT_RUN /* the node could not start the check, which says nothing about the task */ };
 
-/* False: it still runs after `ms`. os_spawn_wait() cannot tell its deadline from a restart of the process server, so it
- * is only used after such a restart, to find the process again. */
+/* Blocks. False: it still runs after `ms`. os_spawn_wait() cannot tell its deadline from a restart of the process
+ * server, so it is only used after such a restart, to find the process again. */
 static bool has_ended(struct spawned *process, uint32_t ms, struct spawn_end *end_out)
 {
     uint64_t deadline = os_deadline_ms(ms);
@@ -40,6 +40,7 @@ static void note_failure(const struct task *task, const struct spawn_end *end)
 /* What goes into the task's log. */
 enum detail { NOTHING, FAILURE, FAILURE_AND_OUTPUT };
 
+/* Blocks until the check has ended, or for CHECK_MS after its start. */
 static enum result check(const struct task *task, const char *item, enum detail detail)
 {
     struct spawned process;

@@ -56,6 +56,7 @@ err_t job_acquire(handle_t scheduler, uint64_t deadline, const struct task_row *
 
 void job_release(struct local_job *job)
 {
+    OS_ASSERT(job->users);
     job->users--;
     job->expires = job->directory[0] && job->spec.count > 1 ? os_deadline_ms(KEEP_INPUTS_MS) : 0;
 }

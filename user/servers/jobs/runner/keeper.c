@@ -1,5 +1,9 @@
 /* The keeper of a running movable task: a thread that saves it periodically, and when it is to leave. A node saves one
- * task of each kind at a time. lib/sched/src/moves.c has the protocol. */
+ * task of each kind at a time. lib/sched/src/moves.c has the protocol.
+ *
+ * A checkpoint is announced to the scheduler only once it and the output before it are durable. The worker stops the
+ * keeper before the task leaves PHASE_RUNNING, so the process's handle stays valid. Saving and leaving block, and run
+ * without the lock. */
 #include <idl/control.h>
 #include <signal.h>
 
@@ -14,6 +18,7 @@ static struct os_mutex turns[2]; /* by whether the task is to leave */
 /* The caller holds the lock. */
 static bool must_leave(const struct task *task)
 {
+    ASSERT_LOCKED();
     return !task->keeping.gave_up && (task->row.stop == TASK_STOP_PREEMPT || runner.leaving);
 }
 
@@ -124,8 +129,9 @@ static void keeper_thread(void)
 {
     os_mutex_lock(&runner.lock);
     struct task *task = runner.tasks;
-    while (task->keeping.keeper != KEEPER_WANTED)
+    while (task && task->keeping.keeper != KEEPER_WANTED)
         task = task->next;
+    OS_ASSERT(task); /* each thread was started for one, whose worker waits for it */
     task->keeping.keeper = KEEPER_RUNS;
     keep(task);
     task->keeping.keeper = KEEPER_NONE;
@@ -137,6 +143,7 @@ void keeper_start(struct task *task)
 {
     struct move_row row;
     os_mutex_lock(&runner.lock);
+    OS_ASSERT(task->keeping.keeper == KEEPER_NONE && task->job->spec.movable);
     const bool runs = thread_start(keeper_thread);
     task->keeping.keeper = runs ? KEEPER_WANTED : KEEPER_NONE;
     os_mutex_unlock(&runner.lock);

@@ -60,6 +60,7 @@ static void enforce_limit(struct task *task, uint64_t memory_bytes)
 static uint64_t measure_task(struct task *task, uint32_t *busy_tasks)
 {
     uint64_t memory_bytes, peak_bytes, cpu_ns;
+    ASSERT_LOCKED();
     if (control_usage(task->process.control, DEADLINE_NEVER, &memory_bytes, &peak_bytes, &cpu_ns))
         return 0;
     task->busy = task->cpu_ns && cpu_ns - task->cpu_ns >= BUSY_TASK_NS;

@@ -1,5 +1,8 @@
 /* The output of running tasks, until archive.c has stored it. A task whose buffer is full waits. If archive.c allows
- * it, the oldest output is dropped instead, which the log's offsets show. */
+ * it, the oldest output is dropped instead, which the log's offsets show.
+ *
+ * The buffer holds whole runs of <jobs/log.h>, whose text is the output from `start` to `end`. Only the last run grows,
+ * and not after the archive has copied it, so what was stored always ends between two runs. */
 #include <fcntl.h>
 #include <os/capture.h>
 #include <stdarg.h>
@@ -20,7 +23,7 @@
  * or when there is more of it than that release kept. */
 #define OUTPUT_MAX_FORMAT_1 ((1u << 20) + (16u << 10))
 
-static uint32_t node_bytes;
+static uint32_t node_bytes; /* the capacity of all buffers */
 
 static bool is_full(const struct output *o)
 {
@@ -57,12 +60,15 @@ static uint32_t find_run(const struct output *o, uint64_t offset, uint64_t *star
 void output_release(struct output *o, uint64_t offset)
 {
     uint32_t count = find_run(o, offset, &o->start);
+    ASSERT_LOCKED();
+    OS_ASSERT(count <= o->used && o->start <= o->end && (count == o->used) == (o->start == o->end));
     o->used -= count;
     o->open_run = 0;
     if (o->used) {
         memmove(o->runs, o->runs + count, o->used);
         return;
     }
+    OS_ASSERT(node_bytes >= o->capacity);
     node_bytes -= o->capacity;
     free(o->runs);
     o->runs = NULL;
@@ -93,6 +99,7 @@ static err_t append(struct task *task, enum log_stream stream, const char *bytes
         }
         part = count < LOG_RUN_MAX - run.bytes ? count : LOG_RUN_MAX - run.bytes;
         run.bytes += part;
+        OS_ASSERT(o->used + part <= o->capacity);
         log_run_write(o->runs + o->open_run - 1, run);
         memcpy(o->runs + o->used, bytes, part);
         o->used += part;
@@ -146,6 +153,7 @@ static void write_copy(const struct task *task, bool first, const char *bytes, u
 /* NULL: the task has ended. */
 static struct task *writer_of(uint64_t badge)
 {
+    ASSERT_LOCKED();
     struct task *task = runner.tasks;
     while (task && task->badge != badge - badge % BADGE_STEP)
         task = task->next;

@@ -1,5 +1,11 @@
 /* The runner's thread: registers the node, exchanges reports for allocations, and stops tasks. Only this thread adds
- * tasks to the list or removes them. */
+ * tasks to the list or removes them.
+ *
+ * One exchange, scheduler.news, goes both ways, and either way can be repeated:
+ *   - It reports each task whose phase or `changes` differ from what was acknowledged. `sent` is what the exchange in
+ *     flight reports, and becomes `acknowledged` only with its answer, since the task may change meanwhile.
+ *   - It returns the allocations that changed after `position`. After any error the position is 0 again, so the next
+ *     exchange returns all of them. An allocation that is already in the list starts no second task. */
 #include <idl/control.h>
 #include <jobs/checkpoint.h>
 #include <os/fence.h>
@@ -41,6 +47,7 @@ static bool has_news(const struct task *task)
 static uint32_t ends_to_report(void)
 {
     uint32_t count = 0;
+    ASSERT_LOCKED();
     for (const struct task *task = runner.tasks; task && count < NEWS_MAX; task = task->next)
         count += task->phase == PHASE_DONE && has_news(task);
     return count > ENDS_PER_COMMIT ? count - count % ENDS_PER_COMMIT : count;
@@ -81,6 +88,7 @@ static void acknowledge_reports(void)
             link = &task->next;
             continue;
         }
+        OS_ASSERT(task->phase == PHASE_DONE && !task->output.due_at && !task->keeping.keeper);
         *link = task->next;
         job_release(task->job);
         output_release(&task->output, task->output.end);
@@ -101,6 +109,7 @@ static err_t add_task(struct task **end, const struct task_row *row)
     task->row = *row;
     task->badge = last_badge += BADGE_STEP;
     os_mutex_lock(&runner.lock);
+    OS_ASSERT(!*end);
     *end = task;
     worker_assign(task);
     os_mutex_unlock(&runner.lock);
@@ -157,7 +166,7 @@ static err_t exchange(const struct task_news *news, uint32_t count, struct answe
                           offered->encoded, sizeof offered->encoded, &offered->bytes);
 }
 
-/* One exchange. Returns when the next is due. */
+/* One exchange, which blocks. Returns when the next is due. */
 static uint64_t synchronize(void)
 {
     static struct task_news news[NEWS_MAX];
@@ -187,9 +196,11 @@ static void terminate(struct task *task)
         (void)control_signal(task->process.control, DEADLINE_NEVER, SIGTERM);
 }
 
-/* Enforces a running task's stop request, time limit and health. Returns its next deadline. */
+/* Enforces a running task's stop request, time limit and health: SIGTERM at `terminate_at`, and SIGKILL from `kill_at`
+ * on. A keeper saves its task instead, for a preemption or a shutdown. Returns the next deadline. */
 static uint64_t supervise(struct task *task, uint64_t now)
 {
+    ASSERT_LOCKED();
     const bool is_kept = task->keeping.keeper && !task->keeping.gave_up;
     const bool is_to_stop = task->row.stop && !(is_kept && task->row.stop == TASK_STOP_PREEMPT);
     if (is_kept && runner.leaving)
@@ -255,6 +266,7 @@ static void lease_thread(void)
     server_restart("the node's lease has ended");
 }
 
+/* Blocks until the lock service grants the registration. */
 static void register_node(void)
 {
     struct system_info system = {0};

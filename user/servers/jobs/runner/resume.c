@@ -1,5 +1,9 @@
 /* Starts movable tasks and restores them, and has what the keeper shares with that. lib/sched/src/moves.c has the
- * protocol. */
+ * protocol.
+ *
+ * A restore fences a lost attempt, prepares a process, lets the mover fill it, and stores where the log continues. The
+ * task stays frozen until MOVE_RESUMED is committed, so abandon() can undo every step before that. All functions that
+ * take a task block, and run in its worker or its keeper without the lock. */
 #include <abi/saved.h>
 #include <abi/share.h>
 #include <idl/control.h>
@@ -110,6 +114,7 @@ int mover_run(const struct task *task, const char *action, uint64_t number, uint
                          (char *)options, (char *)task->scratch, NULL};
     handle_t read_end = HANDLE_NONE, write_end = HANDLE_NONE;
     struct spawned mover;
+    OS_ASSERT(task->process.control);
     for (size_t i = 0; i < sizeof values / sizeof *values; i++)
         snprintf(words[i], sizeof words[i], "%llu", (unsigned long long)values[i]);
     err_t err = names_pipe(node_names(), DEADLINE_NEVER, &read_end, &write_end);
@@ -156,6 +161,7 @@ static err_t prepare(struct task *task, const char *item, enum start how)
 {
     struct task_mark mark = {.task = task_id(task)};
     handle_t budget;
+    OS_ASSERT(!task->process.control); /* an earlier restore was abandoned */
     err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
     if (err || (err = capture_load(task->process.control, DEADLINE_NEVER, SAVED_TASK, 0, "", 0, authority(),
                                    HANDLE_NONE, NULL, &budget)))

@@ -1,6 +1,16 @@
 /* The runner: one thread reconciles this node's tasks with the scheduler, a worker thread takes each task from its
  * inputs to its end, and one thread stores the logs. A task stays in the list until the scheduler has committed its
- * end. */
+ * end.
+ *
+ *     PHASE_QUEUED     the runner's thread has added it
+ *     PHASE_STARTING   a worker fetches its inputs, and starts or restores its process
+ *     PHASE_RUNNING    the runner's thread may signal and measure the process; a keeper may save it
+ *     PHASE_STORING    the process and the keeper have ended; the worker waits until the log is stored
+ *     PHASE_DONE       only the runner's thread uses it, and frees it once the scheduler has acknowledged the end
+ *
+ * runner.lock guards the list, and the fields that two threads use. The runner's thread reads the list without it, and
+ * `row.stop` is accessed atomically. No thread holds the lock while it waits for /data, the scheduler or a process's
+ * end, because every write of a task needs it. No other lock of the runner is taken under it. */
 #pragma once
 
 #include <abi/move.h>
@@ -114,7 +124,11 @@ struct runner {
 };
 extern struct runner runner;
 
-/* jobs.c: for the runner's thread, except job_stage(), which returns an errno value. */
+/* A mutex does not record its holder, so this only shows that some thread has it. */
+#define ASSERT_LOCKED() OS_ASSERT(__atomic_load_n(&runner.lock.state, __ATOMIC_RELAXED))
+
+/* jobs.c: for the runner's thread, except job_stage(), which returns an errno value. job_acquire() blocks on the
+ * scheduler, and job_stage() on /data. */
 err_t job_acquire(handle_t scheduler, uint64_t deadline, const struct task_row *row, struct local_job **job_out);
 void job_release(struct local_job *job);
 uint64_t jobs_expire(void); /* returns when to call it again */
@@ -161,7 +175,7 @@ int mover_run(const struct task *task, const char *action, uint64_t number, uint
 void keeper_start(struct task *task);
 void keeper_stop(struct task *task);
 
-/* health.c: checks a running task until it has ended or is to be stopped. */
+/* health.c: blocks, and checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);
 
 /* measure.c */
@@ -171,7 +185,7 @@ struct node_load {
 };
 /* Measures the running tasks if that is due, and returns when it is next. True in *changed_out: so has `load`. */
 uint64_t measure_tasks(struct node_load *load, bool *changed_out);
-/* Waits for the task's first process, and notes what the task has used. */
+/* Blocks until the task's first process ends, and notes what the task has used. */
 err_t measure_until_end(struct task *task, struct spawn_end *end_out);
 void measure_again(struct task *task); /* after other processes have outlived that one */
 
@@ -193,5 +207,5 @@ void archive_log(struct task *task);
 /* Blocks until the output up to `offset`, and a resumption, are durable. False: not within the time. */
 bool archive_flush(struct task *task, uint64_t offset, uint32_t ms);
 
-/* reserve.c: right after the task's start. */
+/* reserve.c: blocks. Right after the task's start. */
 void task_reserve(const struct task *task);

@@ -24,6 +24,7 @@ static uint64_t unix_ms(void)
 static void enter_phase(struct task *task, enum phase phase)
 {
     os_mutex_lock(&runner.lock);
+    OS_ASSERT(task->phase >= PHASE_STARTING && task->phase < phase);
     task->phase = phase;
     task->changed_at = now_ns();
     os_mutex_unlock(&runner.lock);
@@ -42,7 +43,7 @@ err_t fence_lost_attempt(void)
     return err;
 }
 
-/* The other processes of a task that is being stopped have the rest of its grace period. */
+/* Blocks. The other processes of a task that is being stopped have the rest of its grace period. */
 static void await_descendants(struct task *task)
 {
     os_mutex_lock(&runner.lock);
@@ -55,6 +56,7 @@ static void await_descendants(struct task *task)
         measure_again(task);
 }
 
+/* Blocks until the task has ended. */
 static struct spawn_end execute(struct task *task, const char *item)
 {
     struct spawn_end end;
@@ -125,6 +127,7 @@ static void run(struct task *task)
     enter_phase(task, PHASE_DONE);
 }
 
+/* Blocks. The caller holds the lock. NULL: no task came for IDLE_MS. */
 static struct task *await_task(void)
 {
     for (uint64_t deadline = os_deadline_ms(IDLE_MS);; os_cond_wait(&queued, &runner.lock, deadline)) {
@@ -152,6 +155,8 @@ static void worker_thread(void)
 
 void worker_assign(struct task *task)
 {
+    ASSERT_LOCKED();
+    OS_ASSERT(task->phase == PHASE_QUEUED);
     if (available) {
         available--;
         os_cond_signal(&queued);

@@ -1,6 +1,12 @@
 /* The scheduler's side of the history. Its thread never waits for /data: it queues records, and hands them to a writer
  * thread in batches. The writer tries a batch until it is stored, and in between removes jobs and reads those that
- * `job retry` needs. */
+ * `job retry` needs.
+ *
+ * A round exchanges the queue for the writer's empty batch, and ends when that batch is stored. One round runs at a
+ * time, and only its end lets rows leave the tables. A flush waits for the round that has the records queued before it.
+ * A removal voids the job's records in both batches, or a later write would bring the job back.
+ *
+ * shared.lock is held only briefly. The writer blocks on /data under history_files, and never holds both. */
 #include <errno.h>
 #include <jobs/history.h>
 
@@ -54,7 +60,7 @@ static struct {
     struct recall recall; /* the writer's while it is asked for */
 } shared;
 
-/* ---- the writer ---- */
+/* ---- the writer: all of these block ---- */
 
 static void remove_job(struct removal *removal, bool owns_batch)
 {
@@ -160,6 +166,7 @@ static void begin_round(void)
 {
     sched_archive_begin(sched);
     os_mutex_lock(&shared.lock);
+    OS_ASSERT(rounds_begun == rounds_ended && !shared.writing && !shared.batch.used);
     struct history_batch empty = shared.batch;
     shared.batch = queue;
     shared.writing = true;
@@ -189,6 +196,7 @@ void history_written(void)
     os_mutex_unlock(&shared.lock);
     if (ended) {
         rounds_ended++;
+        OS_ASSERT(rounds_ended == rounds_begun && change_is_open());
         sched_archive_end(sched);
     }
     for (uint32_t i = flush_count; i--;) {

@@ -10,6 +10,7 @@ struct sched *sched;
 static _Atomic handle_t endpoint; /* set once the state is loaded */
 static uint32_t finishes_told, waiter_count;
 static uint64_t members_due_ms;
+static bool is_changing;
 static handle_t listeners[NODES_MAX];
 static struct waiter {
     handle_t reply;
@@ -82,8 +83,15 @@ static void read_clocks(void)
     sched->now_s = os_clock(CLOCK_ID_REALTIME_NS) / 1000000000;
 }
 
+bool change_is_open(void)
+{
+    return is_changing;
+}
+
 void change_begin(void)
 {
+    OS_ASSERT(!is_changing);
+    is_changing = true;
     read_clocks();
     if (sched->now_ms >= members_due_ms) {
         tables_read_members();
@@ -92,7 +100,7 @@ void change_begin(void)
     }
 }
 
-/* Returns to the committed state. If space ran out, it drops the older half of the finished jobs. */
+/* Blocks until it is back at the committed state. If space ran out, it drops the older half of the finished jobs. */
 static void recover(err_t cause)
 {
     os_log("jobs: the scheduler could not commit: %s", os_error_text(cause));
@@ -112,9 +120,11 @@ static void recover(err_t cause)
 
 err_t change_end(void)
 {
+    OS_ASSERT(is_changing);
     err_t err = sched_plan(sched);
     if (err)
         recover(err);
+    is_changing = false;
     if (err || sched->finishes != finishes_told)
         waiters_check(false);
     finishes_told = sched->finishes;

@@ -106,8 +106,7 @@ static err_t handle_summaries(struct request *r, const struct scheduler_summarie
                               struct scheduler_summaries_out *out)
 {
     uint32_t count = 0;
-    for (uint32_t i = index_after(in->after); i < sched->job_count && count < ROWS_OF(struct job_summary);
-         i++)
+    for (uint32_t i = index_after(in->after); i < sched->job_count && count < ROWS_OF(struct job_summary); i++)
         sched_summarize(sched, sched->jobs[i], &rows.summaries[count++]);
     ANSWER_ROWS(out, rows.summaries, count);
     return E_OK;

@@ -1,4 +1,8 @@
-/* The elected scheduler: one thread that drives lib/sched and commits each change before it answers. */
+/* The elected scheduler: one thread that drives lib/sched and commits each change before it answers.
+ *
+ * Only that thread uses `sched`, so it has no lock. The thread blocks on the cluster service, but never on /data: the
+ * history's writer and the sweep do that, on copies. Every commit checks the election's fence, and a scheduler whose
+ * successor has been elected exits at its next one. */
 #pragma once
 
 #include "../server.h"
@@ -11,15 +15,17 @@ extern struct sched *sched;
 extern const struct scheduler_server scheduler_handlers;
 extern const struct moves_server moves_handlers;
 
-/* loop.c: every change happens between these two. If the commit fails, the change is undone. */
+/* loop.c: every change happens between these two, which block. If the commit fails, the state is loaded again, with
+ * or without the change. Pointers to jobs and tasks are invalid after change_end(). */
 void change_begin(void);
 err_t change_end(void);
+bool change_is_open(void);
 err_t waiter_add(struct request *r, uint64_t job);
 /* A node's job server waits for changes of its allocations. */
 err_t listener_add(struct request *r);
 void listeners_tell(uint64_t nodes);
 
-/* tables.c */
+/* tables.c: all block, for as long as there is no quorum. */
 err_t tables_commit(void *fence, const struct sched_record *records, uint32_t count);
 void tables_load(void);
 void tables_read_halts(void);
@@ -56,6 +62,7 @@ static inline bool may_be_retried(const struct sched_job *job)
 
 /* sweep.c */
 uint64_t hash_prefix(const char *hash);
+/* For any thread. False: try again; inputs may be being swept. */
 bool upload_begin(void);
 void upload_end(void);
 void sweep_request(void);

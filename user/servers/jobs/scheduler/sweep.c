@@ -1,6 +1,9 @@
 /* Removes checkpoints, stored inputs and removed images that no job can use any more, and expired jobs with their logs.
  * A sweep works on a snapshot in its own thread. Sweeping inputs and uploading exclude each other, so no input is
  * removed before its job is submitted. The rest of a sweep does not wait for uploads.
+ *
+ * `snapshot` belongs to the sweep's thread while `running` is set, and to the scheduler's otherwise. Whatever is newer
+ * than the snapshot counts as used. The sweep's thread blocks on /data, and takes history_files to change the history.
  */
 #include <errno.h>
 #include <images/store.h>
@@ -46,7 +49,8 @@ bool upload_begin(void)
 
 void upload_end(void)
 {
-    uploads--;
+    const int before = uploads--;
+    OS_ASSERT(before > 0);
 }
 
 static int compare(const void *a, const void *b)
@@ -209,6 +213,7 @@ static int sweep_inputs(void)
         error = store_sweep_inputs(input_is_used, NULL);
         (void)image_sweep(image_is_used, NULL); /* `image remove` reports what is wrong with that store */
     }
+    OS_ASSERT(uploads == SWEEPING);
     uploads = 0;
     return error;
 }
@@ -242,6 +247,7 @@ static bool note_movables(void)
         snapshot.movables[snapshot.movable_count++] =
             (struct movable){checkpoint_task(job->id, JOB_TASKS_MAX), job->allocations};
     }
+    OS_ASSERT(snapshot.movable_count < count);
     return snapshot.movables;
 }
 
@@ -274,7 +280,8 @@ static void note_inputs(const struct sched_spec *spec)
 static bool take_snapshot(void)
 {
     free(snapshot.used);
-    snapshot.used = calloc(1 + sched->job_count + sched->spec_bytes / SCHED_HASH_CHARS, sizeof snapshot.used[0]);
+    const size_t most_used = sched->job_count + sched->spec_bytes / SCHED_HASH_CHARS;
+    snapshot.used = calloc(1 + most_used, sizeof snapshot.used[0]);
     free(snapshot.services);
     snapshot.services = calloc(1 + sched->queue_count, sizeof snapshot.services[0]);
     if (!snapshot.used || !snapshot.services || !note_movables())
@@ -293,6 +300,7 @@ static bool take_snapshot(void)
         if (!job->finished && job->spec.restart == JOB_RESTART_ALWAYS && job->allocations > job->count)
             snapshot.services[snapshot.service_count++] = (struct service_name){job->id, job->spec.token};
     }
+    OS_ASSERT(snapshot.count <= most_used && snapshot.service_count <= sched->queue_count);
     return true;
 }
 
