@@ -117,6 +117,12 @@ struct move {
     struct task *task;
 };
 
+static void fail_to_keep(struct task *task, const char *what, const char *why)
+{
+    output_note(task, "cannot keep %s: %s", what, why);
+    task->end.code += task->end.cause == EXIT_EXITED && !task->end.code;
+}
+
 static int move_entry(const char *path, void *context)
 {
     const struct move *move = context;
@@ -125,10 +131,8 @@ static int move_entry(const char *path, void *context)
         return ENOMEM;
     snprintf(target, STORE_PATH_MAX, TMP_MOUNT "%s", path + strlen(move->task->scratch));
     err_t err = names_rename(move->names, DEADLINE_NEVER, path, target);
-    if (err && err != E_NOT_EMPTY) {
-        output_note(move->task, "cannot keep %s: %s", target, os_error_text(err));
-        move->task->end.code += move->task->end.cause == EXIT_EXITED && !move->task->end.code;
-    }
+    if (err && err != E_NOT_EMPTY)
+        fail_to_keep(move->task, target, os_error_text(err));
     free(target);
     return err == E_NOT_EMPTY ? store_each_entry(path, move_entry, context) : 0;
 }
@@ -136,8 +140,13 @@ static int move_entry(const char *path, void *context)
 static void move_to_tmp(struct task *task)
 {
     struct spawn role = {.deadline = DEADLINE_NEVER, .handles[STARTUP_CLUSTER] = task->job->cluster};
-    if (os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN)) == E_OK)
-        (void)store_each_entry(task->scratch, move_entry, &(struct move){role.handles[STARTUP_NAMES], task});
+    const err_t err = os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
+    struct move move = {role.handles[STARTUP_NAMES], task};
+    int error = 0;
+    while (!err && (error = store_each_entry(task->scratch, move_entry, &move)) == ENOMEM)
+        pause_ms(RETRY_MS);
+    if (err || error)
+        fail_to_keep(task, "its files in " TMP_MOUNT, err ? os_error_text(err) : strerror(error));
     os_handle_close(role.handles[STARTUP_NAMES]);
     os_handle_close(role.service);
 }
@@ -150,5 +159,6 @@ void scratch_remove(struct task *task)
     if (leaves_files_in_tmp(task->job) && task_directory(task) == task->scratch && task->end.cause != EXIT_MEMORY &&
         task->end.cause < TASK_MOVED)
         move_to_tmp(task);
-    (void)store_remove_users_tree(task->scratch);
+    while (store_remove_users_tree(task->scratch) == ENOMEM)
+        pause_ms(RETRY_MS);
 }

@@ -61,19 +61,27 @@ void job_release(struct local_job *job)
     job->expires = job->directory[0] && job->spec.count > 1 ? os_deadline_ms(KEEP_INPUTS_MS) : 0;
 }
 
+/* False: there was no memory to remove them all. */
+static bool remove_inputs(struct local_job *job)
+{
+    if (job->list)
+        fclose(job->list);
+    job->list = NULL;
+    job->staged = false;
+    return !job->directory[0] || store_remove_users_tree(job->directory) != ENOMEM;
+}
+
 uint64_t jobs_expire(void)
 {
     uint64_t now = now_ns(), next = DEADLINE_NEVER;
     for (struct local_job **link = &jobs, *job; (job = *link);) {
+        if (!job->users && job->expires <= now && !remove_inputs(job))
+            job->expires = os_deadline_ms(RETRY_MS);
         if (job->users || job->expires > now) {
             next = !job->users && job->expires < next ? job->expires : next;
             link = &job->next;
             continue;
         }
-        if (job->list)
-            fclose(job->list);
-        if (job->directory[0])
-            (void)store_remove_users_tree(job->directory);
         os_handle_close(job->cluster);
         *link = job->next;
         free(job->list_offsets);
