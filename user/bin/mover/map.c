@@ -24,7 +24,7 @@ static void grow(struct map *m)
     const struct map old = *m;
     m->capacity = old.capacity ? 2 * old.capacity : 256;
     m->entries = memset(resize(NULL, m->capacity * sizeof *m->entries), 0, m->capacity * sizeof *m->entries);
-    for (const struct map_entry *e = old.entries; e < old.entries + old.capacity; e++)
+    for (const struct map_entry *e = old.entries; e && e < old.entries + old.capacity; e++)
         if (e->value)
             *find(m, e->key[0], e->key[1]) = *e;
     free(old.entries);
