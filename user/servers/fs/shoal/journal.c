@@ -24,6 +24,7 @@ struct journal {
     struct journal *next;
     struct task_mark mark;
     uint32_t users;
+    uint32_t writes; /* counted in `files`, but not yet buffered or rejected */
     bool invalid;
     struct array files;   /* struct tracked */
     struct array created; /* the hashes of paths */
@@ -82,6 +83,7 @@ static struct journal *enter(const struct request *r)
 
 static err_t leave(struct journal *j, err_t err)
 {
+    ASSERT(j->users);
     j->users--;
     return err;
 }
@@ -357,11 +359,23 @@ static uint64_t size_of(struct file *file)
     return bytes;
 }
 
+/* After writes were lost, as on a full disk, the count starts again at the file's end. The records of the commits that
+ * succeeded take an undo the rest of the way. */
+static void discount_lost_writes(struct journal *j, struct journal_record start)
+{
+    struct tracked *file = tracked_of(j, start.inode);
+    if (!file || j->writes || start.bytes >= file->now.bytes)
+        return;
+    start.is_new = file->now.is_new;
+    *file = (struct tracked){start, start, false};
+}
+
 static err_t note_write(struct journal *j, struct opener *o, uint64_t offset, struct slice data)
 {
     const uint64_t inode = o->file->id, size = size_of(o->file);
     const struct journal_record start = {.kind = JOURNAL_GROWN, .inode = inode, .base = size, .bytes = size};
     offset = offset != FILE_OFFSET_OWN ? offset : o->flags & OPEN_APPEND ? size : o->position;
+    discount_lost_writes(j, start);
     if (!tracked_of(j, inode))
         track(j, start);
     if (!owns_from(j, inode, offset))
@@ -380,7 +394,14 @@ static err_t note_write(struct journal *j, struct opener *o, uint64_t offset, st
 err_t journal_write(const struct request *r, struct opener *o, uint64_t offset, struct slice data)
 {
     struct journal *j = o->flags & OPEN_WRITE && data.bytes ? enter(r) : NULL;
-    return j ? leave(j, note_write(j, o, offset, data)) : E_OK;
+    if (!j)
+        return opener_write(o, offset, data, request_fence(r));
+    err_t err = note_write(j, o, offset, data);
+    j->writes++;
+    if (!err)
+        err = opener_write(o, offset, data, request_fence(r));
+    j->writes--;
+    return leave(j, err);
 }
 
 err_t journal_truncate(const struct request *r, struct opener *o, uint64_t bytes)

@@ -87,16 +87,14 @@ static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in,
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     out->written = in->data_length;
-    TRY(journal_write(r, opener_of(r), in->offset, (struct slice){in->data, in->data_length}));
-    return opener_write(opener_of(r), in->offset, (struct slice){in->data, in->data_length}, request_fence(r));
+    return journal_write(r, opener_of(r), in->offset, (struct slice){in->data, in->data_length});
 }
 
 static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
     out->written = (uint32_t)min64(in->data_length, IPC_LENT_MAX);
     TRY(lent_read(r->reply, 0, request_scratch(r), out->written));
-    TRY(journal_write(r, opener_of(r), in->offset, (struct slice){request_scratch(r), out->written}));
-    return opener_write(opener_of(r), in->offset, (struct slice){request_scratch(r), out->written}, request_fence(r));
+    return journal_write(r, opener_of(r), in->offset, (struct slice){request_scratch(r), out->written});
 }
 
 static err_t on_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)

@@ -82,8 +82,9 @@ err_t journal_open(const struct request *r, const char *path, uint32_t flags, bo
 err_t journal_create(const struct request *r, const char *path, bool *is_new_out);
 err_t journal_remove(const struct request *r, const char *path);
 err_t journal_rename(const struct request *r, const char *from, const char *to, bool *is_new_out);
-err_t journal_write(const struct request *r, struct opener *o, uint64_t offset, struct slice data);
 err_t journal_truncate(const struct request *r, struct opener *o, uint64_t bytes);
 err_t journal_invalidate(const struct request *r, const char *change);
+/* This one also makes the write, for any caller, and blocks. */
+err_t journal_write(const struct request *r, struct opener *o, uint64_t offset, struct slice data);
 /* Follows the change if *is_new_out was set, and returns its outcome. `o` is the new file, or NULL. */
 err_t journal_created(const struct request *r, const char *path, const struct opener *o, err_t outcome);
