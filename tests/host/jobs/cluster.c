@@ -1,0 +1,340 @@
+/* The kernel's cluster service, for a cluster of node 1 alone. The keys outlive a boot. */
+#include "machine.h"
+
+#include <abi/transaction.h>
+#include <os/fence.h>
+#include <shoal/cluster.h>
+#include <sys/mman.h>
+
+#define KEYS_MAX     32768u
+#define REGISTRATION SCHED_KEY_PREFIX "node/1"
+
+struct key {
+    char name[SCHED_KEY_MAX];
+    const uint8_t *value;
+    uint16_t bytes;
+};
+
+static struct tables {
+    struct cluster cluster;
+    uint64_t last_fence;
+    struct key keys[KEYS_MAX]; /* sorted */
+    size_t used;
+    uint8_t values[64u << 20]; /* only grows */
+} * tables;
+
+struct cluster *cluster;
+static uint64_t revisions[CLUSTER_WATCH_ELECTIONS + 1]; /* only changes of watched names count */
+static struct key last_change;
+static uint8_t registration[CLUSTER_ELECTED_VALUE_MAX];
+static handle_t offered;
+
+void cluster_boot(bool is_new)
+{
+    if (!tables)
+        tables = mmap(NULL, sizeof *tables, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(tables != MAP_FAILED);
+    cluster = &tables->cluster;
+    *cluster = (struct cluster){
+        .level = SCHED_LEVEL_HISTORY, .keys_max = KEYS_MAX, .key_count = is_new ? 0 : cluster->key_count};
+    tables->used = is_new ? 0 : tables->used;
+}
+
+static void note_change(enum cluster_watched watched)
+{
+    revisions[watched]++;
+    wake(&revisions[watched]);
+}
+
+/* ---- keys ---- */
+
+static struct key *first_from(const char *name)
+{
+    uint32_t low = 0;
+    for (uint32_t high = cluster->key_count; low < high;) {
+        const uint32_t middle = (low + high) / 2;
+        if (strcmp(tables->keys[middle].name, name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return &tables->keys[low];
+}
+
+static bool has_prefix(const struct key *key, const char *prefix)
+{
+    return key < tables->keys + cluster->key_count && strncmp(key->name, prefix, strlen(prefix)) == 0;
+}
+
+const char *key_find(const char *prefix)
+{
+    return has_prefix(first_from(prefix), prefix) ? first_from(prefix)->name : NULL;
+}
+
+static bool exists(const char *name)
+{
+    return key_find(name) && strcmp(key_find(name), name) == 0;
+}
+
+/* NULL deletes it. */
+void key_put(const char *name, const void *value, uint32_t bytes)
+{
+    struct key fresh = {.value = tables->values + tables->used, .bytes = (uint16_t)bytes}, *key = first_from(name);
+    snprintf(fresh.name, sizeof fresh.name, "%s", name);
+    const bool existed = exists(name), stays = value;
+    if (existed != stays)
+        memmove(key + stays, key + existed, (size_t)(tables->keys + cluster->key_count - key - existed) * sizeof *key);
+    cluster->key_count += stays - existed;
+    CHECK(cluster->key_count < KEYS_MAX && tables->used + bytes <= sizeof tables->values);
+    if (stays) {
+        memcpy(tables->values + tables->used, value, bytes);
+        tables->used += bytes;
+        *key = fresh;
+    }
+    if (strncmp(name, SCHED_WATCH_PREFIX, strlen(SCHED_WATCH_PREFIX)) == 0) {
+        last_change = fresh;
+        note_change(CLUSTER_WATCH_KEYS);
+    }
+}
+
+err_t cluster_put(handle_t service, uint64_t deadline, uint64_t if_revision, const char *key, const void *value,
+                  uint32_t value_length, uint64_t *revision_out)
+{
+    if (exists(key))
+        return E_CONFLICT;
+    key_put(key, value, value_length);
+    return E_OK;
+}
+
+err_t cluster_get(handle_t service, uint64_t deadline, const char *key, uint64_t *revision_out, void *value_out,
+                  uint32_t value_room, uint32_t *value_length_out)
+{
+    return exists(key) ? E_OK : E_NOT_FOUND;
+}
+
+/* Returns how many keys the steps add. */
+static int take_steps(const uint8_t *at, const uint8_t *end, bool applies, uint32_t *held_out)
+{
+    int added = 0;
+    for (struct txn_step step; at < end; at += (sizeof step + step.name_bytes + step.value_bytes + 7) & ~7ul) {
+        char name[SCHED_KEY_MAX] = "";
+        memcpy(&step, at, sizeof step);
+        memcpy(name, at + sizeof step, step.name_bytes);
+        if (step.kind == TXN_FENCE) {
+            *held_out = step.number == cluster->scheduler_fence;
+            continue;
+        }
+        added += (step.kind == TXN_PUT) - exists(name);
+        if (applies)
+            key_put(name, step.kind == TXN_PUT ? at + sizeof step + step.name_bytes : NULL, step.value_bytes);
+    }
+    return added;
+}
+
+err_t cluster_txn(handle_t service, uint64_t deadline, const void *steps, uint32_t steps_length, uint64_t *revision_out,
+                  uint32_t *held_out)
+{
+    const uint8_t *end = (const uint8_t *)steps + steps_length;
+    CHECK(steps_length <= TXN_BYTES_MAX);
+    sleep_ms(1);
+    const int added = take_steps(steps, end, false, held_out);
+    if (added > 0 && cluster->key_count + (uint32_t)added > cluster->keys_max)
+        return E_FULL;
+    (void)take_steps(steps, end, *held_out, held_out);
+    if (!cluster->unknown_commits)
+        return E_OK;
+    cluster->unknown_commits--;
+    return E_UNKNOWN;
+}
+
+err_t cluster_records(handle_t service, uint64_t deadline, const char *prefix, const char *after, void *rows_out,
+                      uint32_t rows_room, uint32_t *rows_length_out)
+{
+    uint8_t *at = rows_out;
+    for (const struct key *key = after[0] ? first_from(after) + exists(after) : first_from(prefix);
+         has_prefix(key, prefix); key++) {
+        const uint16_t lengths[] = {(uint16_t)strlen(key->name), key->bytes};
+        if (at + sizeof lengths + lengths[0] + lengths[1] > (uint8_t *)rows_out + rows_room)
+            break;
+        at = mempcpy(mempcpy(mempcpy(at, lengths, sizeof lengths), key->name, lengths[0]), key->value, lengths[1]);
+    }
+    *rows_length_out = (uint32_t)(at - (uint8_t *)rows_out);
+    return E_OK;
+}
+
+/* Only the latest change is kept, so a slow watcher misses some. */
+err_t cluster_watch_next(handle_t service, uint64_t deadline, uint32_t watched, uint64_t revision, uint32_t part,
+                         const char *prefix, uint64_t *next_revision_out, uint32_t *next_part_out, uint64_t *oldest_out,
+                         void *changes_out, uint32_t changes_room, uint32_t *changes_length_out)
+{
+    while (revision > revisions[watched])
+        (void)wait_on(&revisions[watched], DEADLINE_NEVER);
+    const struct cluster_change change = {.name_bytes = (uint32_t)strlen(last_change.name),
+                                          .value_bytes = last_change.bytes};
+    *oldest_out = revision && revision < revisions[watched];
+    *next_revision_out = revisions[watched] + 1;
+    *changes_length_out = change.name_bytes ? (uint32_t)sizeof change + change.name_bytes + change.value_bytes : 0;
+    if (change.name_bytes)
+        memcpy(mempcpy(mempcpy(changes_out, &change, sizeof change), last_change.name, change.name_bytes),
+               last_change.value, change.value_bytes);
+    return E_OK;
+}
+
+/* ---- elections ---- */
+
+static uint64_t *fence_of(const char *name)
+{
+    return strcmp(name, REGISTRATION) == 0 ? &cluster->node_fence : &cluster->scheduler_fence;
+}
+
+err_t cluster_elected_set(handle_t service, uint64_t deadline, uint64_t fence, const char *name, const void *value,
+                          uint32_t value_length)
+{
+    memcpy(registration, value, value_length);
+    note_change(CLUSTER_WATCH_ELECTIONS);
+    return E_OK;
+}
+
+err_t cluster_lock(handle_t service, uint64_t deadline, uint32_t mode, uint32_t try_only, uint32_t permits,
+                   uint64_t delay_ms, uint64_t under, const char *name, const void *value, uint32_t value_length,
+                   uint64_t *fence_out, handle_t *held_out)
+{
+    *fence_out = *fence_of(name) = tables->last_fence += 1000;
+    *held_out = handle_new(OBJECT_ENDPOINT, NULL, NULL);
+    return cluster_elected_set(service, deadline, *fence_out, name, value, value_length);
+}
+
+err_t cluster_elected(handle_t service, uint64_t deadline, const char *name, uint64_t *fence_out,
+                      uint64_t *process_id_out, uint64_t *revision_out, void *value_out, uint32_t value_room,
+                      uint32_t *value_length_out)
+{
+    if (!*fence_of(name))
+        return E_NOT_FOUND;
+    *fence_out = *fence_of(name);
+    *process_id_out = PROCESS_ID(1, 1);
+    memcpy(value_out, registration, sizeof registration);
+    return E_OK;
+}
+
+err_t os_fence_lost(handle_t lock, uint64_t deadline)
+{
+    (void)wait_on(NULL, deadline);
+    return E_UNKNOWN;
+}
+
+/* ---- permissions: a handle's data are its classes ---- */
+
+handle_t authority_of(uint32_t classes)
+{
+    return handle_new(OBJECT_ENDPOINT, (void *)(uintptr_t)classes, NULL);
+}
+
+err_t cluster_narrow(handle_t service, uint64_t deadline, uint32_t classes, const char *prefix, handle_t *narrowed_out)
+{
+    *narrowed_out = authority_of(classes);
+    return E_OK;
+}
+
+err_t cluster_permissions_of(handle_t service, uint64_t deadline, handle_t authority, uint32_t *classes_out,
+                             char *prefix_out)
+{
+    *classes_out = (uint32_t)(uintptr_t)handle_data(authority);
+    prefix_out[0] = 0;
+    return E_OK;
+}
+
+/* ---- the node ---- */
+
+err_t cluster_node_offer(handle_t service, uint64_t deadline, const char *name, handle_t endpoint)
+{
+    offered = endpoint;
+    return E_OK;
+}
+
+err_t cluster_jobs_server(handle_t service, uint64_t deadline, uint32_t node, handle_t *endpoint_out)
+{
+    return os_handle_dup(offered, 0, endpoint_out);
+}
+
+err_t shoal_cluster_status(handle_t service, uint64_t deadline, struct cluster_status *status_out)
+{
+    *status_out = (struct cluster_status){.state = CLUSTER_MEMBER, .node = 1, .quorum = 1};
+    return E_OK;
+}
+
+err_t cluster_status(handle_t service, uint64_t deadline, void *status_out, uint32_t status_room,
+                     uint32_t *status_length_out)
+{
+    return shoal_cluster_status(service, deadline, status_out);
+}
+
+err_t cluster_nodes(handle_t service, uint64_t deadline, uint32_t position, uint32_t *next_out, void *rows_out,
+                    uint32_t rows_room, uint32_t *rows_length_out)
+{
+    *(struct cluster_node *)rows_out = (struct cluster_node){.node = 1, .state = 1, .cpus = 4, .name = "node1"};
+    if (cluster->is_drained)
+        strcpy(((struct cluster_node *)rows_out)->note, "drained");
+    *rows_length_out = sizeof(struct cluster_node);
+    *next_out = 0;
+    return E_OK;
+}
+
+err_t cluster_versions(handle_t service, uint64_t deadline, uint32_t *level_out, void *rows_out, uint32_t rows_room,
+                       uint32_t *rows_length_out)
+{
+    *level_out = cluster->level;
+    return E_OK;
+}
+
+err_t cluster_wait_state(handle_t service, uint64_t deadline, uint32_t state, uint32_t *now_out)
+{
+    return E_OK;
+}
+
+/* ---- the jobs of release 0.1: the kernel's own table is empty ---- */
+
+static struct relayed *relayed;
+static err_t relay_result;
+
+err_t relay(struct relayed *message)
+{
+    relayed = message;
+    wake(&relayed);
+    CHECK(wait_on(message, os_deadline_ms(30000)));
+    return relay_result;
+}
+
+err_t cluster_job_relay(handle_t service, uint64_t deadline, uint64_t token, uint32_t result, uint64_t submitted,
+                        const void *rows, uint32_t rows_length, uint64_t *next_out, uint32_t *op_out,
+                        uint32_t *classes_out, uint64_t *job_out, uint32_t *number_out, char *prefix_out,
+                        char *command_out)
+{
+    if (token) {
+        relay_result = result;
+        relayed->job = submitted;
+        relayed->count = rows_length / sizeof relayed->rows[0];
+        memcpy(relayed->rows, rows, rows_length);
+        wake(relayed);
+    }
+    (void)wait_on(&relayed, DEADLINE_NEVER);
+    *next_out = 1;
+    *op_out = relayed->op;
+    *classes_out = ADMIN_CLASSES;
+    *job_out = relayed->job;
+    *number_out = relayed->number;
+    prefix_out[0] = 0;
+    snprintf(command_out, CLUSTER_JOB_RELAY_COMMAND_MAX + 1, "%s", relayed->command ? relayed->command : "");
+    return E_OK;
+}
+
+err_t cluster_job_table(handle_t service, uint64_t deadline, uint64_t job, uint32_t instance, void *rows_out,
+                        uint32_t rows_room, uint32_t *rows_length_out)
+{
+    *rows_length_out = 0;
+    return E_OK;
+}
+
+err_t cluster_raise_counters(handle_t service, uint64_t deadline, uint64_t fence, uint64_t sequence, uint64_t job)
+{
+    return E_OK;
+}

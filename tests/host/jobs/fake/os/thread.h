@@ -1,0 +1,16 @@
+/* Replaces libos's header; see threads.c. */
+#pragma once
+
+#include <abi/ipc.h>
+
+struct os_thread {
+    struct ipc_buffer *ipc;
+    handle_t handle, lock;
+};
+
+struct os_thread *os_self(void);
+
+static inline struct ipc_buffer *os_ipc_buffer(void)
+{
+    return os_self()->ipc;
+}

@@ -1,0 +1,197 @@
+/* The C library with faults, and the server's log. The linker puts each __wrap_ function in the place of the __real_
+ * one. */
+#include "machine.h"
+
+#include <fcntl.h>
+#include <os/log.h>
+#include <os/setting.h>
+#include <stdarg.h>
+#include <unistd.h>
+
+#define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
+WRAPPED(malloc);
+WRAPPED(calloc);
+WRAPPED(realloc);
+WRAPPED(open);
+WRAPPED(read);
+WRAPPED(write);
+WRAPPED(close);
+WRAPPED(fdopen);
+WRAPPED(chown);
+WRAPPED(fchown);
+WRAPPED(_exit);
+
+struct faults faults = {.space = UINT64_MAX};
+uint32_t data_opens;
+static bool is_in_data[1024];
+static char log_text[65536];
+
+/* ---- memory ---- */
+
+static bool fails(void)
+{
+    if (!thread_is_servers() || !faults.allocation || --faults.allocation)
+        return false;
+    errno = ENOMEM;
+    return true;
+}
+
+void *__wrap_malloc(size_t bytes)
+{
+    return fails() ? NULL : __real_malloc(bytes);
+}
+
+void *__wrap_calloc(size_t count, size_t bytes)
+{
+    return fails() ? NULL : __real_calloc(count, bytes);
+}
+
+void *__wrap_realloc(void *block, size_t bytes)
+{
+    return fails() ? NULL : __real_realloc(block, bytes);
+}
+
+/* ---- files. Opening one in /data takes the server a millisecond. ---- */
+
+static int fail_with(int error)
+{
+    errno = error;
+    return -1;
+}
+
+int __wrap_open(const char *path, int flags, ...)
+{
+    va_list arguments;
+    va_start(arguments, flags);
+    const mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
+    va_end(arguments);
+    const bool is_data = strncmp(path, STORE_MOUNT "/", sizeof STORE_MOUNT) == 0;
+    if (is_data && thread_is_servers()) {
+        data_opens++;
+        sleep_ms(1);
+    }
+    const int fd = is_data && faults.open_error ? fail_with(faults.open_error) : __real_open(path, flags, mode);
+    CHECK(fd < (int)sizeof is_in_data);
+    if (fd >= 0)
+        is_in_data[fd] = is_data;
+    return fd;
+}
+
+ssize_t __wrap_read(int fd, void *to, size_t bytes)
+{
+    return is_in_data[fd] && faults.read_error ? fail_with(faults.read_error) : __real_read(fd, to, bytes);
+}
+
+ssize_t __wrap_write(int fd, const void *from, size_t bytes)
+{
+    if (!is_in_data[fd])
+        return __real_write(fd, from, bytes);
+    if (!faults.space)
+        return fail_with(ENOSPC);
+    bytes = bytes < faults.space ? bytes : faults.space;
+    faults.space -= bytes;
+    return __real_write(fd, from, bytes);
+}
+
+int __wrap_close(int fd)
+{
+    const bool commits = fd >= 0 && is_in_data[fd] && (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
+    if (fd >= 0)
+        is_in_data[fd] = false;
+    const int result = __real_close(fd);
+    return commits && faults.close_error ? fail_with(faults.close_error) : result;
+}
+
+static ssize_t stream_write(void *fd, const char *bytes, size_t count)
+{
+    return store_write_all((int)(intptr_t)fd, bytes, count) ? 0 : (ssize_t)count;
+}
+
+static int stream_seek(void *fd, off64_t *offset, int whence)
+{
+    *offset = lseek((int)(intptr_t)fd, *offset, whence);
+    return *offset < 0 ? -1 : 0;
+}
+
+static int stream_close(void *fd)
+{
+    return __wrap_close((int)(intptr_t)fd);
+}
+
+FILE *__wrap_fdopen(int fd, const char *mode)
+{
+    const cookie_io_functions_t functions = {.write = stream_write, .seek = stream_seek, .close = stream_close};
+    return fails() ? NULL : fopencookie((void *)(intptr_t)fd, mode, functions);
+}
+
+/* The tests need not run as root. */
+int __wrap_chown(const char *path, uid_t user, gid_t group)
+{
+    return access(path, F_OK);
+}
+
+int __wrap_fchown(int fd, uid_t user, gid_t group)
+{
+    return 0;
+}
+
+static int count_entry(const char *path, void *count)
+{
+    ++*(uint32_t *)count;
+    return 0;
+}
+
+uint32_t count_entries(const char *directory)
+{
+    uint32_t count = 0;
+    CHECK_EQUAL(store_each_entry(directory, count_entry, &count), 0);
+    return count;
+}
+
+void write_file(const char *path, const void *bytes, size_t count)
+{
+    FILE *file = fopen(path, "w");
+    CHECK(file && fwrite(bytes, 1, count, file) == count && fclose(file) == 0);
+}
+
+/* ---- the process ---- */
+
+void os_log(const char *format, ...)
+{
+    char *line = log_text + strlen(log_text);
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(line, (size_t)(log_text + sizeof log_text - line), format, arguments);
+    va_end(arguments);
+    printf("    %s\n", line);
+}
+
+bool has_logged(const char *text)
+{
+    return strstr(log_text, text);
+}
+
+void os_panic(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vfprintf(stderr, format, arguments);
+    va_end(arguments);
+    abort();
+}
+
+void __wrap__exit(int status)
+{
+    CHECK(faults.restart && has_logged(faults.restart));
+    exit(0);
+}
+
+const char *os_error_text(unsigned err)
+{
+    return err == E_FULL ? "full" : err == E_NO_MEMORY ? "out of memory" : "another error";
+}
+
+const char *os_setting(const char *key)
+{
+    return strcmp(key, "service_log_mib") == 0 ? "1" : NULL;
+}

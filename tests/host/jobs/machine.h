@@ -1,0 +1,132 @@
+/* The unchanged job server of one node in a host process, on a fake kernel, cluster service and process server.
+ *
+ * A test is a client thread that uses the control library and the generated stubs. One thread runs at a time, in an
+ * order that follows from a fixed seed. Time is simulated, and passes only while all threads wait. /data and /tmp are
+ * folders of a temporary directory. */
+#pragma once
+
+#include <abi/roles.h>
+#include <control/jobs.h>
+#include <errno.h>
+#include <idl/cluster.h>
+#include <idl/jobs.h>
+#include <idl/moves.h>
+#include <idl/scheduler.h>
+#include <jobs/checkpoint.h>
+#include <jobs/history.h>
+#include <os/service.h>
+#include <os/syscall.h>
+#include <sched/sched.h>
+#include <test/check.h>
+
+/* Runs a test on a new cluster. REBOOT runs one after a power cut, with the tables and /data of the test before. */
+#define TEST(function)   machine_boot(#function, function, true)
+#define REBOOT(function) machine_boot(#function, function, false)
+
+#define AWAIT(condition)                                                                                               \
+    for (const uint64_t hang_at = os_deadline_ms(600000); !(condition); sleep_ms(50))                                  \
+    CHECK(os_deadline_ms(0) < hang_at && "in time: " #condition)
+
+#define ADMIN_CLASSES (CLUSTER_MAY_ALL & ~(uint32_t)CLUSTER_MAY_SERVE)
+#define ACCOUNT(n)    (CLUSTER_MAY_READ | CLUSTER_MAY_JOBS | (OWNER_ACCOUNT_FIRST + (n)) << ACCOUNT_SHIFT)
+
+/* ---- threads.c ---- */
+
+extern bool any_failed;
+
+void machine_boot(const char *name, void (*test)(void), bool is_new);
+void thread_create(void *(*entry)(void *), void *argument, bool is_servers);
+bool thread_is_servers(void);
+/* Blocks until wake() names the channel. False: the deadline came first. */
+bool wait_on(const void *channel, uint64_t deadline);
+void wake(const void *channel);
+void sleep_ms(uint64_t ms);
+/* Sets the calendar forward, and waits for the scheduler's hourly expiry. */
+void skip_days(uint32_t days);
+
+/* ---- kernel.c ---- */
+
+/* A handle of a fake service's object. `closed` may be NULL. */
+handle_t handle_new(enum object_type type, void *data, void (*closed)(void *data));
+void *handle_data(handle_t handle);
+uint32_t handles_open(void);
+
+/* ---- libc.c ---- */
+
+extern struct faults {
+    int open_error, read_error, close_error; /* errno values for files in /data; a failed close has stored the data */
+    uint64_t space;                          /* bytes that /data still takes */
+    uint32_t allocation;                     /* not 0: the server's allocation with this number, from now on, fails */
+    const char *restart;                     /* the server is to exit for this reason, which ends the test */
+} faults;
+
+extern uint32_t data_opens; /* by the server */
+
+bool has_logged(const char *text);
+uint32_t count_entries(const char *directory);
+void write_file(const char *path, const void *bytes, size_t count);
+
+/* ---- cluster.c ---- */
+
+extern struct cluster {
+    uint32_t level;
+    uint64_t scheduler_fence, node_fence;
+    bool is_drained; /* then jobs stay pending */
+    uint32_t keys_max;
+    uint32_t unknown_commits; /* the next so many take effect, and return E_UNKNOWN */
+    uint32_t key_count;
+} * cluster;
+
+void cluster_boot(bool is_new);
+handle_t authority_of(uint32_t classes);
+void key_put(const char *key, const void *value, uint32_t bytes);
+/* The first key with this prefix, or NULL. */
+const char *key_find(const char *prefix);
+
+struct relayed {
+    uint32_t op, number;
+    uint64_t job; /* also the answer of a submission */
+    const char *command;
+    uint32_t count;
+    struct cluster_job rows[CLUSTER_JOB_LIST_ROWS_MAX / sizeof(struct cluster_job)];
+};
+
+/* Passes a job message of release 0.1 to the server, as the kernel does. Blocks. */
+err_t relay(struct relayed *message);
+
+/* ---- processes.c. The program `task BYTES PAUSE_MS STATUS` prints task_byte()s, with a pause after each write. With
+ * the status `never`, it then stays. A health check and any other program just exit. ---- */
+
+extern struct processes {
+    uint32_t running, tasks_started, write_errors, fences;
+    uint64_t written;      /* by all tasks */
+    uint64_t memory_bytes; /* that each uses */
+    uint32_t other_status; /* of other programs */
+    bool ignore_sigterm;
+    bool leave_files; /* each task writes result.RANK in its directory */
+    uint32_t failing_saves;
+    char environment[8192]; /* of the latest task, a variable on each line */
+} processes;
+
+char task_byte(uint32_t rank, uint64_t offset);
+
+/* ---- client.c: an admin's calls. All block. ---- */
+
+extern struct control admin;
+
+handle_t connect_as(uint32_t classes);
+handle_t jobs_endpoint(void);
+/* `job_file` has the syntax of one. An input is the host's file `input`, under its own name. */
+uint32_t encode(const char *job_file, const char *input, uint8_t spec_out[JOB_SPEC_MAX]);
+uint64_t submit_as(uint32_t classes, const char *job_file, const char *input);
+uint64_t submit(const char *job_file);
+struct job_summary summary(uint64_t job);
+struct task_row first_task(uint64_t job);
+/* Waits until it has finished in this state. */
+struct job_row finish(uint64_t job, enum job_state state);
+void stop(uint64_t job);
+/* A rank's standard output or error, as `job logs` prints it. The text lasts until the next call. */
+err_t read_log(uint64_t job, uint32_t rank, bool errors, const char **text_out);
+/* The log is complete, and has exactly this much of the rank's bytes. */
+void check_log(uint64_t job, uint32_t rank, size_t bytes);
+bool has_note(uint64_t job, const char *text);

@@ -1,0 +1,175 @@
+/* Saving and restoring tasks. In every case but the last, the log has each byte of the task's output once. */
+#include "machine.h"
+
+#define BYTES        100000u
+#define MOVABLE      "command = task 100000 500 0\nmovable = yes"
+#define CHECKPOINTED "command = task 100000 500 0\ncheckpoint = 2s"
+
+static struct move_row move_of(uint64_t job)
+{
+    struct move_row row = {0};
+    const handle_t scheduler = connect_as(ADMIN_CLASSES);
+    CHECK_EQUAL(moves_rows(scheduler, DEADLINE_NEVER, job, 0, NULL, &row, sizeof row, NULL), E_OK);
+    os_handle_close(scheduler);
+    return row;
+}
+
+static void set_suspended(uint64_t job, bool suspended)
+{
+    char refusal[JOB_TEXT_MAX + 1];
+    CHECK_EQUAL(moves_suspend(connect_as(ADMIN_CLASSES), DEADLINE_NEVER, job, suspended, false, refusal), E_OK);
+    CHECK_STRING(refusal, "");
+}
+
+static uint64_t start(const char *job_file)
+{
+    const uint64_t job = submit(job_file);
+    AWAIT(processes.written > BYTES / 10);
+    return job;
+}
+
+static void suspend(uint64_t job)
+{
+    set_suspended(job, true);
+    AWAIT(move_of(job).state == TASK_WAITING);
+    CHECK(move_of(job).exact && !processes.running);
+}
+
+static void damage(uint64_t job, uint64_t checkpoint)
+{
+    char path[STORE_PATH_MAX];
+    checkpoint_path(checkpoint_task(job, 0), checkpoint, IMAGE_SUFFIX, path);
+    write_file(path, "damaged", 7);
+}
+
+static void check_finishes(uint64_t job)
+{
+    finish(job, JOB_SUCCEEDED);
+    check_log(job, 0, BYTES);
+    AWAIT(count_entries(CHECKPOINT_ROOT) == 0);
+    CHECK_EQUAL(count_entries(TMP_MOUNT "/.jobs"), 0);
+}
+
+static void test_suspend_and_resume(void)
+{
+    const uint64_t job = start(MOVABLE);
+    for (uint32_t moves = 1; moves <= 3; moves++) {
+        suspend(job);
+        sleep_ms(40000); /* a sweep keeps its checkpoint */
+        set_suspended(job, false);
+        AWAIT(move_of(job).moves == moves);
+        sleep_ms(1200);
+    }
+    check_finishes(job);
+    CHECK_EQUAL(processes.written, BYTES);
+}
+
+static void test_a_task_that_cannot_be_saved_runs_on(void)
+{
+    const uint64_t job = start(MOVABLE);
+    processes.failing_saves = UINT32_MAX;
+    set_suspended(job, true);
+    AWAIT(move_of(job).refused);
+    CHECK_STRING(move_of(job).reason, "the mover's reason");
+    check_finishes(job);
+    CHECK_EQUAL(processes.tasks_started, 1);
+}
+
+static void test_checkpoints_on_a_full_disk(void)
+{
+    const uint64_t job = start(CHECKPOINTED);
+    AWAIT(move_of(job).checkpoints);
+    faults.space = 0;
+    AWAIT(move_of(job).reason[0]);
+    const uint64_t written = processes.written, checkpoint = move_of(job).checkpoint;
+    AWAIT(processes.written > written + BYTES / 10);
+    CHECK_EQUAL(move_of(job).checkpoint, checkpoint);
+    faults.space = UINT64_MAX;
+    AWAIT(move_of(job).checkpoint > checkpoint);
+    check_finishes(job);
+}
+
+static void test_restore_waits_for_data(void)
+{
+    const uint64_t job = start(MOVABLE);
+    suspend(job);
+    faults.read_error = EIO;
+    set_suspended(job, false);
+    AWAIT(first_task(job).cause == TASK_NOT_RESTORED);
+    faults.read_error = 0;
+    faults.space = 0; /* now it is restored, but its log cannot be continued */
+    AWAIT(strstr(move_of(job).reason, "cannot continue its log"));
+    faults.space = UINT64_MAX;
+    check_finishes(job);
+    CHECK_EQUAL(processes.written, BYTES);
+}
+
+static void test_power_cut(void)
+{
+    const uint64_t job = start(CHECKPOINTED);
+    AWAIT(move_of(job).checkpoints == 4);
+    sleep_ms(1500);
+}
+
+static void it_continues_from_the_checkpoint(void)
+{
+    check_finishes(1);
+    CHECK(processes.fences > 0 && processes.written < BYTES * 9 / 10);
+}
+
+static void test_damaged_checkpoints(void)
+{
+    const uint64_t job = start(CHECKPOINTED);
+    AWAIT(move_of(job).checkpoints);
+    suspend(job);
+    damage(job, move_of(job).checkpoint);
+    set_suspended(job, false);
+    AWAIT(has_logged("continues from its previous checkpoint"));
+    sleep_ms(3000);
+    suspend(job);
+    damage(job, move_of(job).checkpoint);
+    damage(job, move_of(job).previous);
+    set_suspended(job, false);
+    check_finishes(job);
+    CHECK(has_note(job, "starts from the beginning"));
+}
+
+static void test_shut_down(void)
+{
+    uint32_t remaining;
+    start(MOVABLE);
+    AWAIT(!jobs_shut_down(jobs_endpoint(), DEADLINE_NEVER, authority_of(CLUSTER_MAY_ALL), &remaining, NULL) &&
+          !remaining);
+    CHECK(move_of(1).exact);
+}
+
+static void it_continues_where_it_was(void)
+{
+    check_finishes(1);
+    CHECK(processes.fences == 0 && processes.written < BYTES * 9 / 10);
+}
+
+static void test_the_only_checkpoint_is_damaged(void)
+{
+    const uint64_t job = start(MOVABLE);
+    suspend(job);
+    damage(job, move_of(job).checkpoint);
+    set_suspended(job, false);
+    finish(job, JOB_FAILED);
+    CHECK(first_task(job).cause == TASK_UNRESTORABLE && has_note(job, "cannot continue from its checkpoint"));
+}
+
+int main(void)
+{
+    TEST(test_suspend_and_resume);
+    TEST(test_a_task_that_cannot_be_saved_runs_on);
+    TEST(test_checkpoints_on_a_full_disk);
+    TEST(test_restore_waits_for_data);
+    TEST(test_power_cut);
+    REBOOT(it_continues_from_the_checkpoint);
+    TEST(test_damaged_checkpoints);
+    TEST(test_shut_down);
+    REBOOT(it_continues_where_it_was);
+    TEST(test_the_only_checkpoint_is_damaged);
+    return any_failed;
+}
