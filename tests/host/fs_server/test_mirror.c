@@ -1,0 +1,138 @@
+/* Mapped files in /data. */
+#include "machine.h"
+
+#include "sim.h"
+
+#include <abi/paging.h>
+#include <os/syscall.h>
+
+#define PATH   "/data/file"
+#define STORES (FILE_MAP_SHARED | FILE_MAP_STORES)
+
+static handle_t file;
+
+static void create(const char *text)
+{
+    OK(put(PATH, OPEN_CREATE, text));
+    file = open_file(PATH, OPEN_READ | OPEN_WRITE);
+}
+
+static handle_t map(uint32_t flags)
+{
+    handle_t memory;
+    OK(file_memory(file, NEVER, flags, 0, 4u << 20, &memory, NULL, NULL));
+    return memory;
+}
+
+static void test_a_snapshot_never_changes(void)
+{
+    create("first");
+    const handle_t before = map(0);
+    write_text(file, 0, "F");
+    CHECK_STRING(memory_at(map(0)), "First");
+    CHECK_STRING(memory_at(before), "first");
+}
+
+static void test_stores_and_writes_meet(void)
+{
+    char text[16] = "";
+    create("0123456789");
+    const handle_t memory = map(STORES);
+    memory_store(memory, 1, "s");
+    write_text(file, 3, "w");
+    OK(file_read(file, NEVER, 0, sizeof text, text, sizeof text, NULL));
+    CHECK_STRING(text, "0s2w456789");
+    OK(file_sync(file, NEVER));
+
+    memory_store(memory, 5, "S");
+    memory_store(memory, 9, "S");
+    OK(write_file(on(3), "/file", 0, (struct slice){"0s2w456N", 8})); /* between the two stores */
+    OK(file_sync(file, NEVER));
+    check_text(PATH, "0s2w4S6N8S");
+    CHECK_STRING(memory_at(memory), "0s2w4S6N8S");
+}
+
+static void test_the_mapping_follows_the_size(void)
+{
+    create("0123456789");
+    const handle_t memory = map(STORES);
+    write_text(file, 2 * PAGE_BYTES, "far");
+    CHECK_STRING(memory_at(memory) + 2 * PAGE_BYTES, "far");
+    memory_store(memory, 2 * PAGE_BYTES, "cut");
+    OK(file_truncate(file, NEVER, 4));
+    CHECK_EQUAL(memory_bytes(memory), PAGE_BYTES);
+    CHECK_STRING(memory_at(memory), "0123");
+    OK(file_sync(file, NEVER));
+    check_text(PATH, "0123");
+}
+
+static void test_a_failed_commit_is_repeated(void)
+{
+    create("0123");
+    memory_store(map(STORES), 1, "s");
+    isolate(1, true);
+    CHECK(file_sync(file, NEVER) != E_OK);
+    isolate(1, false);
+    pause_for(10 * SECOND);
+    OK(file_sync(file, NEVER));
+    check_text(PATH, "0s23");
+}
+
+static void test_a_failed_read_gives_no_mapping(void)
+{
+    handle_t memory;
+    const struct slice contents = pattern(1, 200000);
+    OK(write_file(on(2), "/file", 0, contents));
+    file = open_file(PATH, OPEN_READ | OPEN_WRITE);
+    for (uint32_t node = 1; node <= 3; node++)
+        world.nodes[node].disk.failing_reads = UINT32_MAX;
+    CHECK(file_memory(file, NEVER, STORES, 0, contents.bytes, &memory, NULL, NULL) != E_OK);
+    for (uint32_t node = 1; node <= 3; node++)
+        world.nodes[node].disk.failing_reads = 0;
+    pause_for(30 * SECOND);
+    CHECK(memcmp(memory_at(map(STORES)), contents.at, contents.bytes) == 0);
+}
+
+static void test_without_memory_the_mapping_ends_early(void)
+{
+    handle_t other;
+    create("0123");
+    const handle_t memory = map(STORES);
+    memory_store(memory, 0, "s");
+    free_pages = 0;
+    write_text(file, PAGE_BYTES, "next page");
+    CHECK_EQUAL(memory_bytes(memory), PAGE_BYTES);
+    EXPECT_ERROR(file_memory(file, NEVER, 0, 0, 2 * PAGE_BYTES, &other, NULL, NULL), E_NO_MEMORY);
+    free_pages = 100;
+    other = map(0);
+    CHECK_STRING(memory_at(other), "s123");
+    CHECK_STRING(memory_at(other) + PAGE_BYTES, "next page");
+}
+
+/* More than one commit takes. */
+static void test_an_abandoned_mapping_is_stored_and_freed(void)
+{
+    static char expected[(3u << 19) + 1];
+    memset(expected, 'a', sizeof expected - 1);
+    create("");
+    OK(file_truncate(file, NEVER, sizeof expected - 1));
+    const handle_t memory = map(STORES);
+    memory_store(memory, 0, expected);
+    os_handle_close(memory);
+    os_handle_close(file);
+    pause_for(20 * SECOND);
+    check_text(PATH, expected);
+    CHECK_EQUAL(memories_open(), 0);
+}
+
+int main(void)
+{
+    TEST(test_a_snapshot_never_changes);
+    TEST(test_stores_and_writes_meet);
+    TEST(test_the_mapping_follows_the_size);
+    TEST(test_a_failed_commit_is_repeated);
+    TEST(test_a_failed_read_gives_no_mapping);
+    TEST(test_without_memory_the_mapping_ends_early);
+    TEST(test_an_abandoned_mapping_is_stored_and_freed);
+    return any_failed;
+}
