@@ -49,5 +49,6 @@ AREA ?=
 HOST_RUN_AREAS := $(if $(AREA),$(AREA),$(sort $(HOST_AREAS) $(patsubst tests/host/%/rules.mk,%,$(wildcard tests/host/*/rules.mk))))
 
 # The python tests first: they are one entry, and the longest.
-HOST_TESTS := pytest:tests/host$(if $(AREA),/$(AREA)) $(HOST_TESTS) $(foreach area,$(HOST_RUN_AREAS),$(HOST_PROGRAMS_$(area)))
+HOST_PYTHON := $(if $(AREA),$(if $(wildcard tests/host/$(AREA)/test_*.py),pytest:tests/host/$(AREA)),pytest:tests/host)
+HOST_TESTS := $(HOST_PYTHON) $(HOST_TESTS) $(foreach area,$(HOST_RUN_AREAS),$(HOST_PROGRAMS_$(area)))
 test-host: $(foreach area,$(HOST_RUN_AREAS),$(HOST_RUN_NEEDS_$(area)))

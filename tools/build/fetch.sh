@@ -133,7 +133,7 @@ unpack() {
     is_recent "$work" || { echo "$(<"$work/version") is too old: Shoal needs $package $(least_version) or later"; return 1; }
     mkdir -p "$third/$name"
     rm -rf "$third/$name/src"
-    mv "$work/src" "$work/version" "$work/fixes" "$third/$name"
+    mv "$work/src" "$work/version" "$work/fixes" "$third/$name" || return 1
     rm -rf "$work"
     touch "$third/$name/src.stamp"
 }

@@ -90,7 +90,8 @@ def run_cppcheck(top):
                            *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13],
                            *include_flags(top), *folders],
                           cwd=top, capture_output=True, text=True, check=False)
-    return [line for line in done.stderr.splitlines() if line.endswith("]")]
+    faults = [line for line in done.stderr.splitlines() if line.endswith("]")]
+    return faults if faults or done.returncode == 0 else [f"cppcheck ended with status {done.returncode}"]
 
 
 def run_tidy(top, name, flags):
@@ -102,6 +103,8 @@ def run_tidy(top, name, flags):
                           cwd=top, capture_output=True, text=True, check=False)
     faults = [os.path.relpath(line, top) if line.startswith("/") else line
               for line in done.stdout.splitlines() if ": error:" in line and "clang-diagnostic-error" not in line]
+    if done.returncode < 0:
+        faults.append(f"{name}: clang-tidy was killed by signal {-done.returncode}")
     if not faults:
         open(good, "w").close()
     return faults

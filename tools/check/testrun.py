@@ -121,6 +121,8 @@ def run_program(words, name, log, limit):
 
 def run_pytest(words, name, log, limit):
     report = log + ".xml"
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(report)  # an earlier run's must not count
     status = run_logged(["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--import-mode=importlib", "--durations=30",
                          "-m", "long" if os.environ.get("SHOAL_LONG_TESTS") else "not long",
                          "-o", "junit_logging=system-out", f"--junit-xml={report}", *words], log, limit)
@@ -137,7 +139,9 @@ def run_pytest(words, name, log, limit):
         seeds = SEED_LINE.findall("" if bad is None else (bad.text or ""))
         outcomes.append(Outcome(label, log, int(bad is None), int(bad is not None), why, seeds[-1] if seeds else "",
                                 FIGURE_LINE.findall(case.findtext("system-out") or ""), float(case.get("time") or 0)))
-    if status not in (0, 1, 5) or not outcomes and status != 5:
+    all_deselected = status == 5 and "deselected" in log_tail(log, 1) and "-k" not in words
+    explained = any(outcome.failed for outcome in outcomes) if status == 1 else status in (0, 5) and outcomes
+    if not explained and not all_deselected:
         outcomes.append(judge(name, log, status or 1, f"pytest ended with status {status}"))
     return outcomes
 
@@ -191,6 +195,8 @@ def run_entry(entry, folder, limit):
     words = rest.split(",")
     program = words[1] if words[0].endswith(".sh") and len(words) > 1 else words[0]  # a script is about what it runs
     name = re.sub(r"[^A-Za-z0-9_.-]+", "_", os.path.relpath(program, TOP) if kind == "program" else entry)
+    if kind == "program" and program == words[0]:  # entries of one program may run at the same time
+        name = "_".join([name, *(re.sub(r"[^A-Za-z0-9.]+", "_", os.path.basename(word)).strip("_") for word in words[1:])])[:200]
     log = os.path.join(folder, name + ".log")
     started = time.monotonic()
     if kind == "pytest":

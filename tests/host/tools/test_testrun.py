@@ -100,6 +100,30 @@ def test_planted_pytest_failure(tmp_path):
     assert status == 1 and "test_bad" in text and "planted" in text and text.endswith("1 passed, 1 failed\n")
 
 
+def test_an_earlier_report_does_not_count(tmp_path):
+    file = tmp_path / "test_x.py"
+    file.write_text("def test_good():\n    pass\n")
+    assert run(tmp_path, "system", f"pytest:{file}")[0] == 0
+    file.write_text("import os\ndef test_leaves():\n    os._exit(0)\n")
+    status, text = run(tmp_path, "system", f"pytest:{file}")
+    assert status == 1 and "left no report" in text
+
+
+def test_finding_no_test_fails_unless_all_are_long(tmp_path):
+    file = tmp_path / "test_x.py"
+    file.write_text("")
+    assert run(tmp_path, "system", f"pytest:{file}")[0] == 1
+    file.write_text("import pytest\n@pytest.mark.long\ndef test_slow():\n    pass\n")
+    assert run(tmp_path, "system", f"pytest:{file}")[0] == 0
+    assert run(tmp_path, "system", f"pytest:{file},-k,misspelled")[0] == 1
+
+
+def test_entries_of_one_program_keep_their_own_logs(tmp_path):
+    program = script(tmp_path, "sim", 'echo "seed $2"; [ $2 != 7 ]')
+    status, text = run(tmp_path, "sim", f"{program},--seed,7", f"{program},--seed,8")
+    assert status == 1 and "sim_seed_7.log  seed 7\n    seed 7\n" in text
+
+
 def test_skips_are_counted_and_named_with_their_reason(tmp_path):
     (tmp_path / "test_x.py").write_text("import pytest\ndef test_good():\n    pass\n\n"
                                         "@pytest.mark.skipif(True, reason='needs root')\ndef test_rack():\n    pass\n")
