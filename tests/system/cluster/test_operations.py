@@ -140,13 +140,12 @@ def test_a_lost_node_leaves_its_last_lines(cluster):
 
 @pytest.fixture
 def renamed_and_rebooted(cluster):
-    """`make test-long` leaves out the two tests whose results the next ones use."""
+    """The next tests use the results of two others, which `make test-long` leaves out."""
     if "nodes rename node2 web" not in shell(cluster, "events"):
         test_labels_and_a_new_name(cluster)
         test_a_reboot_stops_work_cleanly(cluster)
 
 
-@pytest.mark.long
 def test_the_rack_is_shut_down_and_started(cluster, renamed_and_rebooted):
     before = events(cluster)
     ok(cluster.ssh(3, "poweroff --all"))
@@ -200,7 +199,6 @@ def test_the_power_button_stops_work_and_commits_its_writes(start):
     await_text(single, "events", "backup /tmp/b.*job label 1 a=b.*restore")
 
 
-@pytest.mark.long
 def test_a_reboot_is_refused_if_data_needs_the_node(start):
     four = start(nodes=4, ntp_offset_s=0, conf=[(4, "ntp = off")])
     four.wait_quorum(range(1, 5), HANG_S)

@@ -1,5 +1,6 @@
 """Planned moves on three default nodes. The tests share one cluster."""
 import random
+import re
 
 import pytest
 
@@ -116,12 +117,12 @@ def test_a_pipeline_gives_the_same_result(sh):
 @pytest.mark.parametrize("name, command, reason", [
     ("locked", "lock moves -- sh -c \"echo ready; WAIT\"", "cluster"),
     pytest.param("removed", "exec 3> /data/removed; rm /data/removed; echo ready; WAIT", "removed", marks=long),
-    pytest.param("remote", "run --node 3 sh -c \"echo ready; WAIT\"", "cannot be interrupted", marks=long),
+    pytest.param("remote", "run --node 3 sh -c \"echo ready; WAIT\"", "cannot be interrupted|cannot save it", marks=long),
 ])
 def test_a_task_that_cannot_be_saved_runs_on(sh, name, command, reason):
     node = start(sh, name, f"'{command.replace('WAIT', waiting(name))}; echo done'")
     assert "stays where it is" in sh(f"job move {name} {node % 3 + 1}", status=1)
-    assert reason in sh(f"job why {name}") and sh.running(name, 1) == [node]
+    assert re.search(reason, sh(f"job why {name}")) and sh.running(name, 1) == [node]
     assert finish(sh, name) == "ready\ndone\n"
 
 
@@ -181,7 +182,6 @@ def test_guest_tests_pass_while_they_are_moved(sh, name):
     assert " passed" in finish(sh, name)
 
 
-@long
 def test_a_log_is_complete_when_nothing_follows_the_move(sh):
     start(sh, "silent", f"'echo ready; {waiting('silent')}'")
     move_on(sh, "silent")

@@ -209,7 +209,6 @@ def test_output_survives_its_node_and_the_gap_is_reported(sh):
     assert "lost with their nodes" in sh("job wait again && job logs again && job logs --all again", status=1)
 
 
-@pytest.mark.long
 def test_later_jobs_do_not_push_out_results(sh):
     sh.write("/tmp/flaky.sh", "[ $SHOAL_RANK != 1 -o -e /data/repaired ] && echo $SHOAL_RANK")
     sh("run --job --wait --name flaky -n 3 sh /tmp/flaky.sh", status=1)
