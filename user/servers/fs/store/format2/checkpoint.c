@@ -9,7 +9,7 @@
 #define LOG_BLOCKS_MIN  64u
 #define LOG_BLOCKS_MAX  256u
 #define BITMAP_SHARE    4u /* of the server's memory, at most */
-#define CACHE_SHARE     32u
+#define CACHE_SHARE     16u
 #define CACHE_PAGES_MIN 8u
 #define CACHE_PAGES_MAX 8192u
 
