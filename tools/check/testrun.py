@@ -35,11 +35,13 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))
 RESULTS = os.path.join(os.environ.get("BUILD", "build"), "test")
 SUM_LINE = re.compile(r"\b(\d+) passed, (\d+) failed\b")
 TAIL_LINES, SUMMARY_TAIL_LINES = 30, 10   # of a failed test's log: where its kind ends, and once more at the very end
+LINE_CHARACTERS = 500
 SLOWEST_SHOWN = 10
 WAITING = "waiting:"
 CMOCKA_LINE = re.compile(r"^\[  (PASSED|FAILED)  \] (\d+) test\(s\)", re.M)
 RUN_LINE = re.compile(r"^run \w+$", re.M)
 DURATION_LINE = re.compile(r"[\d.]+s (call|setup|teardown) |=+ slowest |\(\d+ durations ")  # of pytest, between a failure and the end
+SANITIZER_LINE = re.compile(r"==\d+==ERROR: \w+Sanitizer")
 FIGURE_LINE = re.compile(r"^figure: (.+)$", re.M)
 SEED_LINE = re.compile(r"\bseed[ =:]+((?:0x)?[0-9a-fA-F]+)\b")
 
@@ -222,7 +224,9 @@ def log_tail(path, lines):
         return ""
     with open(path, errors="replace") as stream:
         told = [line for line in stream if not DURATION_LINE.match(line)]
-    return "".join("    " + line.rstrip() + "\n" for line in told[-lines:])
+    report = next((at for at, line in enumerate(told) if SANITIZER_LINE.match(line)), None)  # its end only shows memory
+    shown = told[-lines:] if report is None else told[report:report + lines]
+    return "".join("    " + line.rstrip()[:LINE_CHARACTERS] + "\n" for line in shown)
 
 
 def print_failures(outcomes, tail):

@@ -55,6 +55,12 @@ def test_crash_is_named(tmp_path):
     assert status == 1 and "killed by signal 11" in text
 
 
+def test_a_sanitizer_report_is_shown_from_its_start(tmp_path):
+    text = "echo '==12==ERROR: AddressSanitizer: heap-use-after-free'; printf '%09999d\\n' 0; seq 100; exit 1"
+    status, text = run(tmp_path, "host", script(tmp_path, "bad", text))
+    assert status == 1 and "heap-use-after-free" in text and max(map(len, text.splitlines())) < 1000
+
+
 def wait_for(condition):
     end = time.monotonic() + 60  # only detects hangs
     while not condition():
