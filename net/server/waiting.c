@@ -81,7 +81,7 @@ static void starve(struct sock *s)
 err_t operation_run(struct request *r, enum direction direction, struct operation *op)
 {
     struct sock *s = sock_of(r->badge);
-    if (!s || op->flags & ~(uint32_t)SOCKET_FLAGS_ALL)
+    if (!s || op->flags & ~(uint32_t)(SOCKET_FLAGS_ALL | SOCKET_IF_FITS))
         return E_INVALID;
     op->sock = s;
     op->message = TAG_OP(r->in.tag);
