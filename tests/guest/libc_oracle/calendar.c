@@ -7,7 +7,8 @@
 
 #define YEAR_S 31556952ll
 
-/* Changes the zone now and then. glibc applies the rule of a TZ string only from 1970 on. */
+/* Changes the zone now and then. glibc applies the rule of a TZ string only from 1970 on. On Debian 13 it has no file
+ * for EST5EDT, and lacks that zone's earlier names. */
 static const char *draw_moment(time_t *moment_out)
 {
     static const char *const zones[] = {"UTC0",
@@ -27,7 +28,7 @@ static const char *draw_moment(time_t *moment_out)
         setenv("TZ", zone = PICK(zones), 1);
         tzset();
     }
-    const time_t first = strchr(zone, ',') ? YEAR_S : -60 * YEAR_S;
+    const time_t first = strchr(zone, ',') || !strcmp(zone, "EST5EDT") ? YEAR_S : -60 * YEAR_S;
     *moment_out = first + (time_t)(draw() % (uint64_t)(130 * YEAR_S - first));
     return zone;
 }

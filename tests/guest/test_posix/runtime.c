@@ -243,20 +243,32 @@ static void *read_forever(void *stream)
     return fgets((char[8]){0}, 8, stream);
 }
 
-/* Another thread waits for input meanwhile. */
+/* From version 2.38 on, glibc's exit waits for every locked stream. */
+#if defined __GLIBC__ && __GLIBC_MINOR__ >= 38
+#define EXIT_WAITS_FOR_READERS true
+#else
+#define EXIT_WAITS_FOR_READERS false
+#endif
+
+static void block_a_reader(void)
+{
+    int ends[2];
+    pthread_t reader;
+    FILE *input = pipe(ends) ? NULL : fdopen(ends[0], "r");
+    pthread_create(&reader, NULL, read_forever, input);
+    while (ftrylockfile(input) == 0) {
+        funlockfile(input);
+        sched_yield();
+    }
+}
+
 static void exit_runs_everything(void)
 {
     const pid_t child = fork();
     if (child == 0) {
-        int ends[2];
-        pthread_t reader;
         exit_log = fopen("log", "w");
-        FILE *input = pipe(ends) ? NULL : fdopen(ends[0], "r");
-        pthread_create(&reader, NULL, read_forever, input);
-        while (ftrylockfile(input) == 0) {
-            funlockfile(input);
-            sched_yield();
-        }
+        if (!EXIT_WAITS_FOR_READERS)
+            block_a_reader();
         for (int i = 0; i < 100; i++)
             atexit(log_handler);
         logs_at_exit = true;
