@@ -373,19 +373,6 @@ def test_operators_certificate(tmp_path):
         assert ok(run("curl", "-sS", "--noproxy", "*", "--cacert", tmp_path / "own.pem", f"{single.url()}/healthz")) == "ok\n"
 
 
-def test_isolated_node_answers_and_its_lease_ends(cluster, api):
-    isolated = Api(cluster, 3, shell(cluster, "access add-token monitor").strip())
-    lost = isolated("POST", "/v1/locks/isolated?ttl_ms=2000")
-    cluster.cut(3)
-    cluster.wait_until(lambda: isolated.request("GET", "/healthz")[0] == 503, "node 3 reports no quorum", HANG_S)
-    assert samples(isolated)["shoal_raft_quorum",] == 0
-    isolated("PUT", "/v1/keys/a", "", expect=503)
-    assert ok(cluster.ssh(3, "echo here")) == "here\n"
-    cluster.wait_until(lambda: api.request("POST", "/v1/locks/isolated?wait_ms=30000")[0] == 200, "the lock is free", HANG_S)
-    api("PUT", f"/v1/keys/a?lock=isolated&fence={lost['fence']}", "", expect=412)
-    cluster.heal()
-
-
 def test_a_job_is_moved_suspended_and_resumed(cluster, api, user):
     def show():
         return api("GET", "/v1/jobs/rover")
@@ -406,3 +393,17 @@ def test_a_job_is_moved_suspended_and_resumed(cluster, api, user):
     await_moves(2)
     user("POST", "/v1/jobs/rover/stop")
     cluster.wait_until(lambda: show()["state"] == "stopped", "the job stops", HANG_S)
+
+
+def test_isolated_node_answers_and_its_lease_ends(cluster, api):
+    """Comes last, because node 3 takes no tasks for a while afterwards."""
+    isolated = Api(cluster, 3, shell(cluster, "access add-token monitor").strip())
+    lost = isolated("POST", "/v1/locks/isolated?ttl_ms=2000")
+    cluster.cut(3)
+    cluster.wait_until(lambda: isolated.request("GET", "/healthz")[0] == 503, "node 3 reports no quorum", HANG_S)
+    assert samples(isolated)["shoal_raft_quorum",] == 0
+    isolated("PUT", "/v1/keys/a", "", expect=503)
+    assert ok(cluster.ssh(3, "echo here")) == "here\n"
+    cluster.wait_until(lambda: api.request("POST", "/v1/locks/isolated?wait_ms=30000")[0] == 200, "the lock is free", HANG_S)
+    api("PUT", f"/v1/keys/a?lock=isolated&fence={lost['fence']}", "", expect=412)
+    cluster.heal()
