@@ -27,6 +27,25 @@ def start_on_1(sh, name, command, flags="--movable"):
     sh("nodes undrain 2; nodes undrain 3")
 
 
+def test_a_task_runs_on_while_data_is_full(sh):
+    """Comes first: the space of other tests' checkpoints would return after the disk was filled."""
+    more = f"{waiting('grow')}; head -c 4000000 /dev/urandom > noise; sha256sum noise; {waiting('full')}; sha256sum noise"
+    start_on_1(sh, "full", f"'echo ready; {more}'", "--checkpoint 2s")
+    await_checkpoints(sh, "full", 1)
+    sh(f"dd if=/dev/zero of=/data/fill bs=64k count={free_kib(sh) // 64 - 32}; touch /data/grow.stop")
+    await_output(sh, "full", "noise")
+    assert "No space left" in sh("job move full 2", status=1) and "No space left" in sh("job why full")
+    assert sh.running("full", 1) == [1]
+    sh("rm /data/fill")
+    sh.until(lambda: free_kib(sh) > 8000, "the space is free")
+    moves = row(sh, "full")["moves"]
+    sh("job move full 2")
+    await_moves(sh, "full", moves + 1)
+    _, first, second = finish(sh, "full").splitlines()
+    assert first == second
+    sh.until(lambda: "*" in sh(f"echo {CHECKPOINTS}/*"), "all checkpoints are removed")
+
+
 def test_a_task_is_never_restored_on_another_kind_of_cpu(sh):
     start_on_1(sh, "vectors", "traveller /data/vectors.stop")
     assert "other CPU features" in sh("job move vectors 3", status=1)
@@ -65,21 +84,3 @@ def test_a_task_that_is_crowded_out_before_a_checkpoint_writes_once(sh):
     await_output(sh, "young", "ran out of memory before its first checkpoint\nready")
     finish(sh, "young")
     assert sh("cat /data/young") == "once\n"
-
-
-def test_a_task_runs_on_while_data_is_full(sh):
-    more = f"{waiting('grow')}; head -c 3000000 /dev/urandom > noise; sha256sum noise; {waiting('full')}; sha256sum noise"
-    start_on_1(sh, "full", f"'echo ready; {more}'", "--checkpoint 2s")
-    await_checkpoints(sh, "full", 1)
-    sh(f"dd if=/dev/zero of=/data/fill bs=64k count={free_kib(sh) // 64 - 32}; touch /data/grow.stop")
-    await_output(sh, "full", "noise")
-    assert "No space left" in sh("job move full 2", status=1) and "No space left" in sh("job why full")
-    assert sh.running("full", 1) == [1]
-    sh("rm /data/fill")
-    sh.until(lambda: free_kib(sh) > 8000, "the space is free")
-    moves = row(sh, "full")["moves"]
-    sh("job move full 2")
-    await_moves(sh, "full", moves + 1)
-    _, first, second = finish(sh, "full").splitlines()
-    assert first == second
-    sh.until(lambda: "*" in sh(f"echo {CHECKPOINTS}/*"), "all checkpoints are removed")
