@@ -171,15 +171,6 @@ bool has_logged(const char *text)
     return strstr(log_text, text);
 }
 
-void os_panic(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
-    va_end(arguments);
-    abort();
-}
-
 void __wrap__exit(int status)
 {
     CHECK(faults.restart && has_logged(faults.restart));
