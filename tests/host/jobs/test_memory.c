@@ -80,6 +80,7 @@ static void run_movable(void)
     AWAIT(processes.written > written + 1000);
     AWAIT(moves_suspend(scheduler, DEADLINE_NEVER, job, true, false, NULL) == E_OK);
     AWAIT(!processes.running);
+    CHECK(processes.written - written < BYTES); /* it was saved, and did not just run to its end */
     AWAIT(moves_suspend(scheduler, DEADLINE_NEVER, job, false, false, NULL) == E_OK);
     check_job(job);
     CHECK_EQUAL(processes.written - written, BYTES);

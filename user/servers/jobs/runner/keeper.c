@@ -139,13 +139,21 @@ static void keeper_thread(void)
     os_mutex_unlock(&runner.lock);
 }
 
+bool keeper_ensure(struct task *task)
+{
+    ASSERT_LOCKED();
+    if (task->keeping.keeper || task->keeping.has_ended || !task->job->spec.movable)
+        return true;
+    task->keeping.keeper = thread_start(keeper_thread) ? KEEPER_WANTED : KEEPER_NONE;
+    return task->keeping.keeper != KEEPER_NONE;
+}
+
 void keeper_start(struct task *task)
 {
     struct move_row row;
     os_mutex_lock(&runner.lock);
     OS_ASSERT(task->keeping.keeper == KEEPER_NONE && task->job->spec.movable);
-    const bool runs = thread_start(keeper_thread);
-    task->keeping.keeper = runs ? KEEPER_WANTED : KEEPER_NONE;
+    const bool runs = keeper_ensure(task);
     os_mutex_unlock(&runner.lock);
     if (!runs)
         (void)move_step(task, MOVE_REFUSED, 0, "its node's job server has no memory for another thread", &row);

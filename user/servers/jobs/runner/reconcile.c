@@ -235,6 +235,8 @@ static uint64_t review_tasks(uint64_t *report_at_out)
         newest = task->changed_at > newest ? task->changed_at : newest;
         all_done &= task->phase == PHASE_DONE;
         starting |= task->phase <= PHASE_STARTING;
+        if (task->phase == PHASE_RUNNING && !keeper_ensure(task))
+            next = earlier(next, os_deadline_ms(RETRY_MS));
         if (task->phase == PHASE_RUNNING)
             next = earlier(next, supervise(task, now));
     }

@@ -174,6 +174,8 @@ int mover_run(const struct task *task, const char *action, uint64_t number, uint
 /* keeper.c: a thread saves a running movable task when that is due. keeper_stop() blocks. */
 void keeper_start(struct task *task);
 void keeper_stop(struct task *task);
+/* Starts the keeper that a running task lacks. False: there is no memory for it. The caller holds the lock. */
+bool keeper_ensure(struct task *task);
 
 /* health.c: blocks, and checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);
