@@ -154,6 +154,19 @@ static void test_undo_after_the_disk_was_full(void)
     check_text(OLD, "old");
 }
 
+static bool is_writing;
+
+/* A write commits the appends before it, and the other way round, so this task is always inside a write. */
+static void write_beside(struct fs *unused)
+{
+    const handle_t file = open_file("/data/beside", OPEN_WRITE | OPEN_CREATE | OPEN_APPEND);
+    while (is_writing) {
+        write_text(file, FILE_OFFSET_OWN, "appended");
+        write_text(file, 0, "A");
+    }
+    os_handle_close(file);
+}
+
 static void test_undo_after_a_commit_without_quorum(void)
 {
     begin();
@@ -166,11 +179,17 @@ static void test_undo_after_a_commit_without_quorum(void)
     isolate(1, false);
     pause_for(10 * SECOND);
     CHECK(file_write(file, NEVER, FILE_OFFSET_OWN, " rejected", 9, NULL) != E_OK);
+    is_writing = true;
+    host_spawn(on(1), write_beside);
+    pause_for(SECOND);
     write_text(file, FILE_OFFSET_OWN, " two");
     os_handle_close(file);
+    is_writing = false;
+    pause_for(SECOND);
     check_text(OLD, "old one two");
     CHECK_STRING(undo(), "");
     check_text(OLD, "old");
+    check_text("/data/beside", NULL);
 }
 
 static void test_a_truncation_by_another_program_is_no_lost_write(void)

@@ -24,7 +24,6 @@ struct journal {
     struct journal *next;
     struct task_mark mark;
     uint32_t users;
-    uint32_t writes; /* counted in `files`, but not yet buffered or rejected */
     bool invalid;
     struct array files;   /* struct tracked */
     struct array created; /* the hashes of paths */
@@ -350,7 +349,8 @@ err_t journal_invalidate(const struct request *r, const char *change)
 
 /* ---- contents ---- */
 
-/* It waits for a commit in flight, which may be recording this file. */
+/* It waits for a write or a commit in flight, which may be recording this file. Nothing blocks between here and the
+ * start of the caller's own write, so each write that was counted has been buffered or rejected by then. */
 static uint64_t size_of(struct file *file)
 {
     mutex_lock(&file->mutex);
@@ -364,7 +364,7 @@ static uint64_t size_of(struct file *file)
 static void discount_lost_writes(struct journal *j, struct journal_record start)
 {
     struct tracked *file = tracked_of(j, start.inode);
-    if (!file || j->writes || start.bytes >= file->now.bytes)
+    if (!file || start.bytes >= file->now.bytes)
         return;
     start.is_new = file->now.is_new;
     *file = (struct tracked){start, start, false};
@@ -396,12 +396,8 @@ err_t journal_write(const struct request *r, struct opener *o, uint64_t offset, 
     struct journal *j = o->flags & OPEN_WRITE && data.bytes ? enter(r) : NULL;
     if (!j)
         return opener_write(o, offset, data, request_fence(r));
-    err_t err = note_write(j, o, offset, data);
-    j->writes++;
-    if (!err)
-        err = opener_write(o, offset, data, request_fence(r));
-    j->writes--;
-    return leave(j, err);
+    const err_t err = note_write(j, o, offset, data);
+    return leave(j, err ? err : opener_write(o, offset, data, request_fence(r)));
 }
 
 err_t journal_truncate(const struct request *r, struct opener *o, uint64_t bytes)
