@@ -122,6 +122,16 @@ static void test_guessing_is_limited_and_valid_tokens_pass(void)
     CHECK_EQUAL(request(user, "GET /v1/status", ""), 200);
 }
 
+/* A client that gets 401 discards its token. */
+static void test_a_failed_read_does_not_call_a_token_invalid(void)
+{
+    begin();
+    for (unsigned step = 1; step == 1 || request_met_fault; step++) {
+        fault_arm(step, true);
+        CHECK(request(user, "GET /v1/status", "") != 401);
+    }
+}
+
 /* The node's own copy may lack a new token, so it must not decide which tokens a name has. */
 static void test_a_revocation_that_succeeds_leaves_no_token(void)
 {
@@ -168,6 +178,7 @@ int main(void)
     RUN(test_a_key_has_one_owner);
     RUN(test_a_node_without_a_quorum_uses_its_copy);
     RUN(test_guessing_is_limited_and_valid_tokens_pass);
+    RUN(test_a_failed_read_does_not_call_a_token_invalid);
     RUN(test_a_revocation_that_succeeds_leaves_no_token);
     RUN(test_a_temporary_secret_is_stored_later);
     return 0;

@@ -179,7 +179,8 @@ static struct identity identity_stored(const char *kind, const char *digest)
 {
     char cluster_key[SHOAL_KEY_MAX + 1], record[SECRET_BYTES];
     snprintf(cluster_key, sizeof cluster_key, CREDENTIAL_PREFIX "%s/%s", kind, digest);
-    return identity_parse(secret_read(cluster_key, record) == E_OK ? record : "");
+    const err_t err = secret_read(cluster_key, record);
+    return err && err != E_NOT_FOUND ? (struct identity){.role = ROLE_NONE, .read_error = err} : identity_parse(record);
 }
 
 static bool key_matches(const char *entry, const char *digest)

@@ -11,6 +11,7 @@ struct identity {
     uint32_t account; /* the user id, with ROLE_ACCOUNT */
     char name[ACCOUNT_NAME_MAX + 1];
     handle_t cluster; /* from role_open() until role_close() */
+    err_t read_error; /* with ROLE_NONE: the credential may exist */
 };
 
 /* The listener passes the user role's cluster handle to the servers in this startup slot. A narrowed handle ends with
