@@ -10,7 +10,7 @@ cd "$2"
 
 # take PATTERN...: files below musl's src.
 # shellcheck disable=SC2048,SC2086
-take() { (cd "$musl/src" && cp -p --parents $* "$OLDPWD"); }
+take() { (cd "$musl/src" && cp --parents $* "$OLDPWD"); }
 take_folders() { take "${@/%//*.[ch]}"; }
 
 # rename FILE OLD NEW: every occurrence of the word OLD.
@@ -33,15 +33,15 @@ take_internals() {
     local header
     take string/strsep.c # newlib's drops an empty last field
     take internal/{floatscan,intscan,shgetc}.[ch] internal/{atomic,complex_impl,libm}.h
-    cp -p "$musl"/arch/x86_64/atomic_arch.h "$musl"/arch/generic/fp_arch.h internal
-    cp -p "$musl"/src/internal/stdio_impl.h include/musl
+    cp "$musl"/arch/x86_64/atomic_arch.h "$musl"/arch/generic/fp_arch.h internal
+    cp "$musl"/src/internal/stdio_impl.h include/musl
     for header in fork_impl libc locale_impl lock stdio_impl; do : >"internal/$header.h"; done # adapt.h stands for them
     echo '#include "atomic.h"' >internal/pthread_impl.h
 }
 
 take_mathematics() {
     take_folders math complex
-    cp -p "$musl"/src/math/x86_64/{fabs,fmodl,llrint,lrint,rem,rintl,sqrt}*.c math
+    cp "$musl"/src/math/x86_64/{fabs,fmodl,llrint,lrint,rem,rintl,sqrt}*.c math
     delete_lines internal/libm.h __signgam # newlib's is per thread
     rewrite 's/__signgam/signgam/' math/lgamma{,f,l}.c
     rewrite '/^[a-z ]* acosh[fl]\?(/{n;s/{/{ if (x < 1) return (x - x) \/ 0;/}' math/acosh*.c # some gave a number
