@@ -6,14 +6,15 @@ LWIP_CORE := altcp altcp_alloc altcp_tcp def dns inet_chksum init ip mem memp ne
 LWIP_SOURCES := $(LWIP_CORE:%=$(LWIP)/src/core/%.c) $(LWIP)/src/netif/ethernet.c $(LWIP)/src/apps/sntp/sntp.c
 LWIP_FLAGS := $(WHOLE) -isystem net/port/include -isystem $(LWIP)/src/include
 LWIP_FLAGS_timeouts := -DLWIP_IPV6_MLD=0
-LWIP_FLAGS_dhcp := -Ddns_setserver=resolve_dhcp_server
-LWIP_FLAGS_sntp := -Dpbuf_get_at=ntp_header_byte
+LWIP_REDIRECTS_dhcp := -Ddns_setserver=resolve_dhcp_server
+LWIP_REDIRECTS_sntp := -Dpbuf_get_at=ntp_header_byte
 LWIP_OBJS := $(LWIP_SOURCES:$(LWIP)/%.c=$(USER)/lwip/%.o)
 
 $(LWIP_SOURCES): $(LWIP).stamp ;
 $(LWIP_OBJS): $(USER)/lwip/%.o: $(LWIP)/%.c $(LWIP).stamp net/port/include/lwipopts.h
 	@mkdir -p $(@D)
-	@$(CLANG) $(USER_CFLAGS) $(LWIP_FLAGS) $(LWIP_FLAGS_$(*F)) -Iuser/lib/plain/include -MMD -MP -c $< -o $@
+	@$(CLANG) $(USER_CFLAGS) $(LWIP_FLAGS) $(LWIP_FLAGS_$(*F)) $(LWIP_REDIRECTS_$(*F)) -Iuser/lib/plain/include -MMD -MP -c $< -o $@
+	@$(if $(LWIP_REDIRECTS_$(*F)),tools/build/check_redirects.sh $@ $(LWIP_REDIRECTS_$(*F)))
 -include $(LWIP_OBJS:.o=.d)
 $(LWIP_OBJS): $(FLAGS) net/rules.mk
 $(USER)/liblwip.a: $(LWIP_OBJS)

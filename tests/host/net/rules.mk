@@ -10,7 +10,7 @@ NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,kern
 NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)
 
 $(NET_HOST_OWN) $(NET_HOST_LWIP): private NET_HOST_OPTIONS = -fsanitize=fuzzer-no-link $(filter-out $(WHOLE),$(LWIP_FLAGS))
-$(NET_HOST_LWIP): private NET_HOST_OPTIONS += -w -fno-sanitize=undefined $(LWIP_FLAGS_$(basename $(@F)))
+$(NET_HOST_LWIP): private NET_HOST_OPTIONS += -w -fno-sanitize=undefined $(LWIP_FLAGS_$(basename $(@F))) $(LWIP_REDIRECTS_$(basename $(@F)))
 $(NET_HOST_OBJECTS): $(NET_HOST)/%.o: %.c tests/host/net/rules.mk net/port/include/lwipopts.h | $(IDL_STAMP) $(LWIP).stamp
 	@mkdir -p $(@D)
 	@$(CLANG) $(HOST_CFLAGS) -fno-strict-aliasing -Iabi/include $(NET_HOST_FLAGS) $(NET_HOST_OPTIONS) -MMD -MP -c $< -o $@

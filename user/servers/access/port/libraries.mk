@@ -1,4 +1,5 @@
 # Builds $(OUT)/libraries.a for user/servers/access/rules.mk, from libssh 0.11 and Mbed TLS 3.6.
+.DELETE_ON_ERROR:
 LIBSSH := agent auth base64 bignum bind bind_config buffer callbacks chachapoly channels client config config_parser connect \
   connector crypto_common curve25519 dh dh_key ecdh ecdh_mbedcrypto error getrandom_mbedcrypto gzip init kdf kex \
   knownhosts libmbedcrypto log match mbedcrypto_missing md_mbedcrypto messages misc options packet packet_cb packet_crypt pki \
@@ -23,7 +24,7 @@ OPTIONS := -w -g0 -fno-vectorize -fno-slp-vectorize -D_GNU_SOURCE -DCJSON_NESTIN
 
 # libssh expects POSIX's strerror_r. newlib's GNU variant fills the buffer too, and libssh uses only the buffer.
 $(OUT)/libssh/src/src/misc.o: OPTIONS += -Wno-int-conversion
-$(OUT)/libssh/src/src/channels.o: OPTIONS += -Dssh_message_handle_channel_request=on_channel_request
+$(OUT)/libssh/src/src/channels.o: REDIRECTS := -Dssh_message_handle_channel_request=on_channel_request
 
 $(OUT)/libraries.a: $(OBJECTS)
 	@rm -f $@
@@ -31,4 +32,5 @@ $(OUT)/libraries.a: $(OBJECTS)
 
 $(OUT)/%.o: $(THIRD)/%.c $(INPUTS)
 	@mkdir -p $(@D)
-	@$(COMPILE) $(OPTIMISE) $(OPTIONS) -c $< -o $@
+	@$(COMPILE) $(OPTIMISE) $(OPTIONS) $(REDIRECTS) -c $< -o $@
+	@$(if $(REDIRECTS),tools/build/check_redirects.sh $@ $(REDIRECTS))
