@@ -45,10 +45,11 @@ static uint64_t timing_sample(void)
 }
 
 /* The last resort. A sample is credited with 1/32 bit, and only if its first and second differences are not zero.
- * False: too few were, as under an emulator that counts instructions. */
+ * A TSC that advances in steps of 10 ns makes most of them zero. False: too few samples were credited, as under an
+ * emulator that counts instructions. */
 static bool add_timing_jitter(struct sha256 *mix)
 {
-    enum { SAMPLES_NEEDED = 256 * 32, SAMPLES_MAX = 8 * SAMPLES_NEEDED };
+    enum { SAMPLES_NEEDED = 256 * 32, SAMPLES_MAX = 128 * SAMPLES_NEEDED };
     uint64_t previous = 0, previous_change = 0;
     uint32_t credited = 0;
     for (uint32_t n = 0; n < SAMPLES_MAX && credited < SAMPLES_NEEDED; n++) {
