@@ -51,7 +51,8 @@ enum server_kind server_of(uint64_t serial, uint64_t badge)
     for (; server < SERVERS; server++) {
         if (!infos[server].serial)
             (void)os_handle_info(server_for(server, OWNER_ADMIN), &infos[server]);
-        if (infos[server].serial == serial && (server <= TO_PROCESSES || infos[server].badge == badge))
+        bool any_badge = server <= TO_PROCESSES;
+        if (infos[server].serial == serial && (any_badge || infos[server].badge == badge))
             break;
     }
     return server;

@@ -171,7 +171,7 @@ void layer_trim(struct layer *l)
 
 const char *entry_path(const struct layer *l, const struct entry *e, char buffer[LAYER_PATH_BYTES])
 {
-    char *at = buffer + LAYER_PATH_BYTES - 1;
+    char *at = &buffer[LAYER_PATH_BYTES - 1];
     for (*at = 0; e != l->root; e = e->parent) {
         size_t length = strlen(e->name);
         if (!e->parent || (size_t)(at - buffer) <= length)

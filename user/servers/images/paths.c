@@ -249,7 +249,7 @@ static err_t serve_unlink(struct request *r, const struct names_unlink_in *in, s
 /* A name whose stored file was deleted from outside can still be replaced. */
 static err_t compare_files(const struct layer *l, const struct entry *a, const struct entry *b, bool *is_same_out)
 {
-    struct file_attributes of_a, of_b;
+    struct file_attributes of_a, of_b = {0};
     err_t err = entry_attributes(l, a, &of_a);
     if (!err)
         err = entry_attributes(l, b, &of_b);
