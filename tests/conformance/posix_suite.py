@@ -1,7 +1,9 @@
 """Builds the Open POSIX Test Suite, from Debian's source package posixtestsuite, as Linux programs."""
 import concurrent.futures
 import os
+import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 from shoalcluster import paths
@@ -23,7 +25,12 @@ def build(root: Path) -> None:
     def compile_one(source: Path) -> None:
         program = root / FOLDER / source.parent.name / source.stem
         program.parent.mkdir(parents=True, exist_ok=True)
-        subprocess.run([*COMPILE, source, "-o", program, "-pthread", "-lrt", "-lm"], cwd=SOURCE, capture_output=True, check=False)
+        subprocess.run([*COMPILE, source, "-o", program, "-pthread", "-lrt", "-lm"], cwd=copy, capture_output=True, check=False)
 
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        list(pool.map(compile_one, SOURCE.glob("conformance/interfaces/*/[0-9]*-*.c")))
+    with tempfile.TemporaryDirectory() as work, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        copy = shutil.copytree(SOURCE, Path(work, "src"), symlinks=True)
+        # The two senders wait until a handler has run. After the last worker, no thread accepts their signals, so wake them.
+        subprocess.run(["bash", "-c", '. tools/build/edit_source.sh; replace "$@"', "bash",
+                        copy / "conformance/interfaces/pthread_detach/4-3.c",
+                        "while (do_it);", "while (do_it); sem_post(&semsig1); sem_post(&semsig2);"], cwd=paths.TOP, check=True)
+        list(pool.map(compile_one, copy.glob("conformance/interfaces/*/[0-9]*-*.c")))
