@@ -9,7 +9,7 @@ SIM_TESTS    ?=
 GUEST_TESTS  ?=
 system_files = $(foreach name,$(1),$(wildcard tests/system/*/test_$(name).py))
 # These mostly wait for leases and timers, and use at most half a CPU. One of them runs beside the two others.
-SYSTEM_WAITING := $(call system_files,fences backup members dashboard health moved)
+SYSTEM_WAITING := $(call system_files,fences backup members dashboard health moved drivers moves_limits)
 # These need the most CPU time, so they come when the waiting ones are over; the longest first, or it would end up alone.
 SYSTEM_HEAVY := $(call system_files,faults joined checkpoints results doors data moves jobs nodes hostile remote calls)
 SYSTEM_LIGHT := $(filter-out $(SYSTEM_WAITING) $(SYSTEM_HEAVY),$(call system_files,*))
