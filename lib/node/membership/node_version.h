@@ -1,10 +1,10 @@
 /* Format levels on the log disk and on links. See docs/reference/formats.md. */
 #pragma once
 
+#include <base/levels.h>
 #include <node/node.h>
 #include <wire/wire.h>
 
-#define NODE_LEVEL_OLDEST   2u /* of release 0.1, whose disks do not record a level */
 #define HELLO_VERSION_BYTES 16u
 
 /* Layouts of the node metadata. */

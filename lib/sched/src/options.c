@@ -278,6 +278,14 @@ static bool set_checkpoint(struct sched_draft *d, const char *value)
     return read_wait(value, &d->spec.checkpoint_ms) && d->spec.checkpoint_ms >= 1000;
 }
 
+static bool set_undo(struct sched_draft *d, const char *value)
+{
+    for (d->spec.undo = SCHED_UNDO_AUTO; d->spec.undo <= SCHED_UNDO_NEVER; d->spec.undo++)
+        if (matches(value, sched_undo_text(d->spec.undo)))
+            return true;
+    return false;
+}
+
 static const struct option {
     const char *key;
     bool (*set)(struct sched_draft *d, const char *value);
@@ -313,10 +321,11 @@ static const struct option {
     {"mpi", set_mpi, false, "yes or no"},
     {"movable", set_movable, false, "yes or no"},
     {"checkpoint", set_checkpoint, false, "a time from a second to a day, such as 60s or 10m"},
+    {"undo", set_undo, false, "auto, always or never"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 
-_Static_assert(sizeof options / sizeof options[0] <= 32, "`given` has a bit for each option");
+_Static_assert(sizeof options / sizeof options[0] <= 64, "`given` has a bit for each option");
 
 bool sched_draft_has(const struct sched_draft *d, const char *key)
 {
@@ -342,6 +351,8 @@ bool sched_draft_check(struct sched_draft *d)
         return sched_draft_fail(d, "an MPI job cannot have max-running or max-fails");
     if (spec->checkpoint_ms && !spec->movable)
         return sched_draft_fail(d, "checkpoint makes a job movable; leave out movable");
+    if (spec->undo && !spec->checkpoint_ms)
+        return sched_draft_fail(d, "undo needs checkpoint");
     if (spec->overlap == SCHED_OVERLAP_YES && spec->movable)
         return sched_draft_fail(d, "the tasks of a movable service cannot overlap");
     if (spec->mpi && spec->movable)
@@ -361,7 +372,7 @@ bool sched_draft_option(struct sched_draft *d, const char *key, const char *valu
             return sched_draft_fail(d, "%s is given twice", o->key);
         if (!value[0])
             return sched_draft_fail(d, "%s needs a value: %s", o->key, o->expected);
-        d->given |= 1u << i;
+        d->given |= 1ull << i;
         if (o->set(d, value))
             return true;
         if (strstr(value, "\xc2\xa0"))

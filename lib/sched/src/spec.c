@@ -33,7 +33,7 @@ uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MA
     wire_put_u32(&w, spec->classes);
     wire_put_u8(&w, (uint8_t)prefix_bytes);
     wire_put_bytes(&w, spec->prefix, prefix_bytes);
-#define PUT_NUMBER(key, member) put_number(&w, key, spec->member);
+#define PUT_NUMBER(key, member, level) put_number(&w, key, spec->member);
     SCHED_NUMBERS(PUT_NUMBER)
     wire_put_bytes(&w, spec->items, spec->items_bytes);
     return w.failed ? 0 : (uint32_t)w.used;
@@ -80,7 +80,7 @@ static bool item_is_valid(char tag, const char *text)
 
 static uint32_t *number_of(struct sched_spec *spec, char key)
 {
-#define FIND_NUMBER(own_key, member)                                                                                   \
+#define FIND_NUMBER(own_key, member, level)                                                                            \
     if (key == (own_key))                                                                                              \
         return &spec->member;
     SCHED_NUMBERS(FIND_NUMBER)
@@ -142,7 +142,7 @@ bool sched_spec_decode(const void *from, uint32_t bytes, struct sched_spec *spec
     spec->items = (const char *)wire_take(&r, spec->items_bytes);
     return wire_done(&r) && prefix_bytes && !spec->prefix[prefix_bytes - 1] && spec->count &&
            spec->count <= JOB_TASKS_MAX && spec->restart <= JOB_RESTART_ALWAYS && take_numbers(spec) &&
-           items_are_valid(spec);
+           spec->undo <= SCHED_UNDO_NEVER && items_are_valid(spec);
 }
 
 static uint32_t level_of_tag(char tag)
@@ -172,8 +172,11 @@ static uint32_t level_of_tag(char tag)
 
 uint32_t sched_spec_level(const struct sched_spec *spec)
 {
-#define OR_NUMBER(key, member) || spec->member
-    uint32_t level = false SCHED_NUMBERS(OR_NUMBER) ? SCHED_LEVEL_HISTORY : SCHED_LEVEL_FIRST;
+    uint32_t level = SCHED_LEVEL_FIRST;
+#define RAISE_LEVEL(key, member, own)                                                                                  \
+    if (spec->member && level < (own))                                                                                 \
+        level = (own);
+    SCHED_NUMBERS(RAISE_LEVEL)
     SCHED_EACH_ITEM(item, spec, 0)
     {
         uint32_t own = level_of_tag(sched_item_tag(item));
@@ -221,6 +224,13 @@ void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capaci
 const char *sched_restart_text(uint32_t restart)
 {
     return restart == JOB_RESTART_NEVER ? "never" : restart == JOB_RESTART_ON_FAILURE ? "on-failure" : "always";
+}
+
+const char *sched_undo_text(uint32_t undo)
+{
+    if (undo == SCHED_UNDO_AUTO)
+        return "auto";
+    return undo == SCHED_UNDO_ALWAYS ? "always" : "never";
 }
 
 uint64_t sched_job_id(const char *word)

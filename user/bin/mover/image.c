@@ -33,7 +33,7 @@ void image_write(void)
 {
     struct checkpoint_header *h = &mover.header;
     h->magic = CHECKPOINT_MAGIC;
-    h->version = CHECKPOINT_VERSION;
+    h->version = mover.version;
     h->task = mover.task;
     h->number = mover.number;
     h->body_bytes = used;

@@ -112,6 +112,12 @@ int main(int argc, char **argv)
     mover.stays_frozen = strchr(argv[7], 's');
     mover.force = strchr(argv[7], 'f');
     mover.is_exact = strchr(argv[7], 'e');
+    mover.has_reached_outside = strchr(argv[7], 'w');
+    mover.version = strchr(argv[7], '2') ? CHECKPOINT_VERSION : 1;
+    if (strchr(argv[7], 'a'))
+        mover.undo = SCHED_UNDO_ALWAYS;
+    if (strchr(argv[7], 'n'))
+        mover.undo = SCHED_UNDO_NEVER;
     mover.scratch = argv[8];
     if (strcmp(argv[1], "save") == 0)
         task_save(strtoull(argv[6], NULL, 10));

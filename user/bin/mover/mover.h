@@ -8,6 +8,7 @@
 #include <os/log.h>
 #include <os/service.h>
 #include <os/startup.h>
+#include <sched/spec.h>
 
 #include "records.h"
 
@@ -17,6 +18,9 @@ struct mover {
     uint64_t task, number;
     uint64_t base; /* the checkpoint whose pages a new one may use; 0: none */
     uint32_t owner;
+    uint32_t version; /* of the checkpoints and journals that it may write */
+    enum sched_undo undo;
+    bool has_reached_outside; /* since the checkpoint: it has served a client, changed a key or started work */
     const char *scratch;
     bool journaled, stays_frozen, force, is_exact;
     bool has_files;         /* of a new checkpoint, which a failure removes */

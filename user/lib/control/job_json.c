@@ -155,6 +155,7 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_string(j, "health", sched_item_next(spec, SCHED_HEALTH, NULL));
     json_bool(j, "movable", spec->movable);
     json_uint(j, "checkpoint_ms", spec->checkpoint_ms);
+    json_string(j, "undo", sched_undo_text(spec->undo));
     json_bool(j, "overlap", spec->overlap == SCHED_OVERLAP_YES);
     json_string(j, "placement", spec->pack ? "pack" : "spread");
     image_hash hash;

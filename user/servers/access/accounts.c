@@ -3,6 +3,7 @@
 #include "accounts.h"
 #include "credentials.h"
 
+#include <base/levels.h>
 #include <control/cluster.h>
 #include <errno.h>
 #include <idl/cluster.h>
@@ -12,8 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ACCOUNTS_LEVEL 4u
-#define NEXT_ID_KEY    ".shoal/accounts/next"
+#define NEXT_ID_KEY ".shoal/accounts/next"
 
 static err_t result(struct control *c, err_t err)
 {

@@ -4,15 +4,14 @@
 #include "quorum/ring.h"
 #include "quorum/rpc.h"
 
+#include <base/levels.h>
+
 #define PATIENCE            (20 * SECOND) /* until an operation without a quorum fails */
 #define CONTENTION_PATIENCE (60 * SECOND) /* until one that keeps losing to other writers fails */
 #define KEPT_BUCKETS        2039u
 #define CACHED_CHUNKS       24u
 #define PREFETCHED_CHUNKS   16u
 #define SUSPECT_SLOTS       256u
-
-/* The cluster's format levels from which these may be written. */
-enum { LEVEL_STORE_FORMAT2 = 4, LEVEL_PATCHES = 4, LEVEL_BIRTHS = 4, LEVEL_WHOLE_FILES = 4, LEVEL_SPARES = 4 };
 
 /* Registers with fixed ids. */
 enum { ROOT_INODE = 1, ID_RANGES_REGISTER = 2, RENAME_REGISTER = 3 };

@@ -32,7 +32,7 @@ uint32_t format_level(void)
     static _Atomic uint32_t known;
     uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
     uint32_t level, bytes;
-    if (known < SCHED_LEVEL_HISTORY &&
+    if (known < TABLES_LEVEL_NOW &&
         !cluster_versions(job_server.cluster, DEADLINE_NEVER, &level, rows, sizeof rows, &bytes) && level > known)
         known = level;
     return known;

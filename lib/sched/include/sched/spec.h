@@ -5,6 +5,7 @@
 #pragma once
 
 #include <abi/job.h>
+#include <base/levels.h>
 
 #define SCHED_ITEMS_MAX      3200u /* leaves space in JOB_SPEC_MAX for the fixed fields and the prefix */
 #define SCHED_HASH_CHARS     64u
@@ -13,10 +14,7 @@
 #define SCHED_GRACE_MS       5000u
 #define SCHED_HEALTH_WAIT_MS 60000u
 
-/* Format levels of the cluster. */
-#define SCHED_LEVEL_FIRST   3u /* records 1 */
-#define SCHED_LEVEL_HISTORY 4u /* records 2, the history, streamed logs, and the tags and numbers marked so */
-#define SCHED_LEVEL_UNKNOWN UINT32_MAX
+#define SCHED_LEVEL_UNKNOWN UINT32_MAX /* the format level of an item that this release does not know */
 
 /* The strings of a specification. Each is stored as its tag, its text and a zero byte. */
 enum sched_tag {
@@ -38,21 +36,25 @@ enum sched_tag {
     SCHED_CRON = 'c'
 };
 
-/* Optional numbers, from SCHED_LEVEL_HISTORY on: NUMBER(key, member). Each that is not 0 is stored ahead of the items,
+/* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
-    NUMBER('g', grace_ms)                                                                                              \
-    NUMBER('h', health_wait_ms)                                                                                        \
-    NUMBER('r', max_running)                                                                                           \
-    NUMBER('f', max_fails)                                                                                             \
-    NUMBER('o', overlap)                                                                                               \
-    NUMBER('v', version)                                                                                               \
-    NUMBER('m', mpi)                                                                                                   \
-    NUMBER('M', movable)                                                                                               \
-    NUMBER('c', checkpoint_ms)
+    NUMBER('g', grace_ms, SCHED_LEVEL_HISTORY)                                                                         \
+    NUMBER('h', health_wait_ms, SCHED_LEVEL_HISTORY)                                                                   \
+    NUMBER('r', max_running, SCHED_LEVEL_HISTORY)                                                                      \
+    NUMBER('f', max_fails, SCHED_LEVEL_HISTORY)                                                                        \
+    NUMBER('o', overlap, SCHED_LEVEL_HISTORY)                                                                          \
+    NUMBER('v', version, SCHED_LEVEL_HISTORY)                                                                          \
+    NUMBER('m', mpi, SCHED_LEVEL_HISTORY)                                                                              \
+    NUMBER('M', movable, SCHED_LEVEL_HISTORY)                                                                          \
+    NUMBER('c', checkpoint_ms, SCHED_LEVEL_HISTORY)                                                                    \
+    NUMBER('u', undo, LEVEL_RECOVERY)
 
 /* May a service's task and its replacement run at the same time? Jobs of release 0.2 have UNSET, which means no. */
 enum sched_overlap { SCHED_OVERLAP_UNSET, SCHED_OVERLAP_YES, SCHED_OVERLAP_NO };
+
+/* Whether a lost task's changes to /data are taken back. AUTO: unless something outside the task can depend on them. */
+enum sched_undo { SCHED_UNDO_AUTO, SCHED_UNDO_ALWAYS, SCHED_UNDO_NEVER };
 
 struct sched_spec {
     uint64_t token;        /* identifies one submission across retries */
@@ -75,6 +77,7 @@ struct sched_spec {
     uint32_t mpi;                      /* 1: the ranks start, fail and restart together */
     uint32_t movable;                  /* 1: its tasks can be saved, and continue elsewhere */
     uint32_t checkpoint_ms;            /* 0: they are saved only to move */
+    uint32_t undo;                     /* enum sched_undo */
     uint32_t items_bytes;
     const char *prefix, *items;
 };
@@ -98,6 +101,7 @@ static inline char sched_item_tag(const char *item)
 /* The command as a shell would need it, truncated to fit. */
 void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity);
 const char *sched_restart_text(uint32_t restart);
+const char *sched_undo_text(uint32_t undo);
 /* The id that a word names, or 0 if it is not a number. */
 uint64_t sched_job_id(const char *word);
 /* Length of the leading run of characters that job names and labels may contain. */
@@ -110,7 +114,7 @@ uint64_t sched_cron_next(const char *expression, uint64_t after_s);
 /* A specification being built. Functions that return false have set `error`. */
 struct sched_draft {
     struct sched_spec spec;
-    uint32_t given; /* bit per option */
+    uint64_t given; /* bit per option */
     char items[SCHED_ITEMS_MAX];
     char error[JOB_TEXT_MAX + 1];
 };

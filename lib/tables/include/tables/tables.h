@@ -10,6 +10,7 @@
 #pragma once
 
 #include <abi/cluster.h>
+#include <base/levels.h>
 #include <tables/op.h>
 
 /* Room. What is beyond it is refused with E_FULL. From level 3 on, the limits on keys, locks and requests are minimums
@@ -34,12 +35,6 @@
 #define TABLES_WINDOW         512u    /* proposals of one node boot told apart, by sequence */
 #define TABLES_CHUNK_BYTES    65536u
 #define TABLES_RECORD_MAX     8192u /* of a snapshot */
-
-/* What a build knows of operations, and of messages between nodes. A level never changes what an operation of an
- * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
- * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
- * docs/reference/formats.md. */
-#define TABLES_LEVEL_NOW 4u
 
 /* Memory comes in chunks of TABLES_CHUNK_BYTES, aligned to 16, as it is needed: at most five fourths of what is live
  * and four chunks, besides what one entry changes. */

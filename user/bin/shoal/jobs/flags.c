@@ -16,10 +16,10 @@ static bool *switch_named(struct run_flags *flags, const char *word)
 
 static bool set_option(struct run_flags *flags, const char *key, const char *value)
 {
-    static const char *const job_only[] = {"name",        "timeout",   "restart", "retries",   "priority",
-                                           "avoid",       "after",     "file",    "each",      "max-running",
-                                           "max-fails",   "after-any", "cron",    "grace",     "health",
-                                           "health-wait", "overlap",   "movable", "checkpoint"};
+    static const char *const job_only[] = {"name",        "timeout",   "restart", "retries",    "priority",
+                                           "avoid",       "after",     "file",    "each",       "max-running",
+                                           "max-fails",   "after-any", "cron",    "grace",      "health",
+                                           "health-wait", "overlap",   "movable", "checkpoint", "undo"};
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++)
         if (strcasecmp(key, job_only[i]) == 0)
             flags->job_only = job_only[i];

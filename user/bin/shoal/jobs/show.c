@@ -180,6 +180,7 @@ static void show_arrays_and_services(const struct job_summary *job, const struct
     print_if_set("overlap", spec->overlap == SCHED_OVERLAP_NO ? "no" : NULL);
     print_if_set("movable", spec->movable ? "yes" : NULL);
     print_if_set("checkpoint", spec->checkpoint_ms ? duration_text(spec->checkpoint_ms * 1000000ull) : NULL);
+    print_if_set("undo", spec->undo ? sched_undo_text(spec->undo) : NULL);
     if (job->update)
         printf("update     %s; version %u\n", control_job_update_text(job), job->version);
 }

@@ -216,6 +216,7 @@ components:
         priority: {type: integer}
         movable: {type: boolean}
         checkpoint: {type: string, example: 60s}
+        undo: {type: string, enum: [auto, always, never]}
         file: {type: array, items: {type: string}}
         env: {type: object, additionalProperties: {type: string}}
     Job:
@@ -255,6 +256,7 @@ components:
         overlap: {type: boolean}
         movable: {type: boolean}
         checkpoint_ms: {type: integer}
+        undo: {type: string, enum: [auto, always, never]}
         suspended: {type: boolean}
         moves:
           type: array

@@ -110,11 +110,15 @@ int mover_run(const struct task *task, const char *action, uint64_t number, uint
     const uint64_t values[] = {task_id(task), number, base, cluster_user(task->job->spec.classes),
                                task->keeping.ran_ms + (now_ns() - task->keeping.started_at) / 1000000};
     char words[sizeof values / sizeof *values][sizeof "18446744073709551615"];
-    char *arguments[] = {"mover",         (char *)action,        words[0], words[1], words[2], words[3], words[4],
-                         (char *)options, (char *)task->scratch, NULL};
+    static const char undo_options[] = {[SCHED_UNDO_AUTO] = '-', [SCHED_UNDO_ALWAYS] = 'a', [SCHED_UNDO_NEVER] = 'n'};
+    char all_options[16];
+    char *arguments[] = {"mover",     (char *)action,        words[0], words[1], words[2], words[3], words[4],
+                         all_options, (char *)task->scratch, NULL};
     handle_t read_end = HANDLE_NONE, write_end = HANDLE_NONE;
     struct spawned mover;
-    OS_ASSERT(task->process.control);
+    OS_ASSERT(task->process.control && task->job->spec.undo < sizeof undo_options);
+    snprintf(all_options, sizeof all_options, "%s%c%c", options, undo_options[task->job->spec.undo],
+             format_level() >= LEVEL_RECOVERY ? '2' : '1');
     for (size_t i = 0; i < sizeof values / sizeof *values; i++)
         snprintf(words[i], sizeof words[i], "%llu", (unsigned long long)values[i]);
     err_t err = names_pipe(node_names(), DEADLINE_NEVER, &read_end, &write_end);

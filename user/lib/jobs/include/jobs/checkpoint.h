@@ -12,7 +12,7 @@
 
 #define CHECKPOINT_ROOT    STORE_MOUNT CHECKPOINTS_DIRECTORY
 #define CHECKPOINT_MAGIC   0x54504b43u /* "CKPT" */
-#define CHECKPOINT_VERSION 1u
+#define CHECKPOINT_VERSION 2u          /* from LEVEL_RECOVERY on. It only adds kinds of records to version 1 */
 #define CHECKPOINT_PACKS   32u
 #define IMAGE_SUFFIX       ".image"
 #define PAGES_SUFFIX       ".pages"

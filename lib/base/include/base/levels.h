@@ -1,0 +1,26 @@
+/* The cluster's format levels, and what may be written from each on. See docs/reference/formats.md. */
+#pragma once
+
+/* What a build knows of operations, and of messages between nodes. A level never changes what an operation of an
+ * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
+ * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
+ * docs/reference/formats.md. */
+#define TABLES_LEVEL_NOW 5u
+
+/* Release 0.1. */
+#define NODE_LEVEL_OLDEST 2u /* its disks do not record a level */
+
+/* Release 0.2. */
+#define SCHED_LEVEL_FIRST 3u /* scheduler records 1 */
+
+/* Release 0.3. */
+#define SCHED_LEVEL_HISTORY 4u /* scheduler records 2 and 3, the history, streamed logs */
+#define ACCOUNTS_LEVEL      4u
+#define LEVEL_STORE_FORMAT2 4u
+#define LEVEL_PATCHES       4u
+#define LEVEL_BIRTHS        4u
+#define LEVEL_WHOLE_FILES   4u
+#define LEVEL_SPARES        4u
+
+/* Not released yet. */
+#define LEVEL_RECOVERY 5u /* journals 2, checkpoints 2, and the job options and scheduler fields that go with them */
