@@ -164,10 +164,22 @@ static struct tables_result set_room(const struct tables_op *op)
     return succeed(0);
 }
 
+/* Each change extends all leases. If a node is renewed between any two, a dead node's lease is extended once at most.
+ */
+static void note_lease_change(void)
+{
+    for (uint32_t i = 1; i <= w.p.nodes; i++)
+        MUST(!model.nodes[i].live || model.nodes[i].renewal > model.lease_changed,
+             "the lease of node %u is extended twice without a renewal", i);
+    model.lease_changed = model.index;
+}
+
 static struct tables_result set_lease(const struct tables_op *op)
 {
     if (op->lease.length_ns < 2 * SECOND || op->lease.length_ns > 60 * SECOND)
         return refuse(E_RANGE);
+    if (op->lease.length_ns != model.lease_ns)
+        note_lease_change();
     model.lease_grace_ns = end_of_all_leases();
     model.lease_ns = op->lease.length_ns;
     return succeed(0);

@@ -77,6 +77,7 @@ struct model_job {
 
 struct model {
     uint64_t index, term, now_ns, room, lease_ns, lease_grace_ns;
+    uint64_t lease_changed; /* index of the last entry that changed the length */
     uint64_t next_fence, fence_offset, last_sequence, last_job;
     uint64_t size; /* of a snapshot before this entry: the one figure that is taken from lib/tables */
     uint32_t level;

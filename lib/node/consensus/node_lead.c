@@ -97,7 +97,8 @@ static void note_renewed(struct node *n, uint64_t renewed, uint64_t cluster_ns)
     n->lead.unreported &= live & ~(renewed & who_reports(n));
 }
 
-static void renew(struct node *n, uint64_t cluster_ns)
+/* False: the log had no capacity for the entry. */
+static bool renew(struct node *n, uint64_t cluster_ns)
 {
     struct tables_op op;
     struct tables_log_end ends[TABLES_LOG_ENDS_MAX];
@@ -105,8 +106,10 @@ static void renew(struct node *n, uint64_t cluster_ns)
     lease_renewal(n->tables, who_answers(n), cluster_ns, &op);
     note_renewed(n, op.renew.nodes, cluster_ns);
     node_seen_tell(n, ends, &op);
-    if (propose_at(n, &op, &index, &term))
-        node_lease_renewed(n, index, term);
+    if (!propose_at(n, &op, &index, &term))
+        return false;
+    node_lease_renewed(n, index, term);
+    return true;
 }
 
 /* A node counts its lease from its report, so one that was left out, or renewed on an old report, cannot wait for the
@@ -124,6 +127,8 @@ static void expire(struct node *n, uint64_t nodes, uint64_t cluster_ns, uint64_t
         propose(n, &op);
 }
 
+/* A change of the length extends every lease (settings_apply_lease), so it may only follow a renewal of all live nodes.
+ * Otherwise leaders with different lengths could extend a dead node's lease without end. */
 static void tell_lease(struct node *n)
 {
     uint64_t length_ns = n->config.lease_ns ? n->config.lease_ns : TABLES_LEASE_NS;
@@ -275,11 +280,12 @@ void node_lead_run(struct node *n)
     }
     uint64_t nodes = who_may_be_alive(n), cluster_ns = node_cluster_now(n);
     n->lead.unheard = n->lead.unreported = UINT64_MAX;
-    renew(n, cluster_ns);
+    bool all_renewed = renew(n, cluster_ns) && !n->lead.unheard;
     expire(n, nodes, cluster_ns, s.term);
     n->lead.renew_due_ns = n->now_ns + lease_renew_after(n->tables, nodes, cluster_ns);
     tell_room(n);
-    tell_lease(n);
+    if (all_renewed)
+        tell_lease(n);
 }
 
 /* Its lease may be over, or end before the next renewal. A lease that ended unobserved waits for that renewal: this

@@ -36,8 +36,9 @@ struct machine {
     uint32_t index;
     uint32_t uuid; /* its index, unless it is to be like another */
     uint64_t boot;
-    char letter;    /* that ends its name; 0: its own */
-    uint32_t level; /* of the image that it boots; 0: this build */
+    char letter;       /* that ends its name; 0: its own */
+    uint32_t level;    /* of the image that it boots; 0: this build */
+    uint64_t lease_ns; /* that it sets when it leads; 0: the default */
     struct disk disk;
     uint8_t key_byte; /* the key that it boots with is all of it; 0: the lab's */
     bool has_disk, genesis, log_attached, log_stuck, no_memory;

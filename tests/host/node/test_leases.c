@@ -44,6 +44,50 @@ static void test_the_lock_of_a_dead_node(void)
     }
 }
 
+static void lead_from(uint32_t machine)
+{
+    if (lab_leader() != machine)
+        CHECK_EQUAL(lab_members(machine, CLUSTER_MEMBERS_TRANSFER, lab_status(machine).node), E_OK);
+}
+
+/* Machines 0 and 1 differ in lease_ms and lead alternately, while machine 2 holds a lock and is cut off. It loses the
+ * lock within the longer length, and not while it relies on its lease. Then the leader's length applies again. */
+static void test_leaders_with_different_lengths(void)
+{
+    const uint64_t lengths_ns[] = {2000 * MS, 7000 * MS};
+    struct tables_result result;
+    for (uint32_t seed = 1; seed <= 6; seed++) {
+        lab_start(3, seed);
+        for (uint32_t i = 0; i < 3; i++) {
+            lab.machines[i].lease_ns = lengths_ns[i % 2];
+            lab_power_on(i, true);
+        }
+        CHECK(lab_until_members(7, 30000));
+        lead_from(seed % 2);
+        CHECK_EQUAL(ask_for_lock(2, &result), E_OK);
+        CHECK(result.value != 0);
+        CHECK_EQUAL(ask_for_lock(0, &result), E_OK);
+        lab_run(2000 + seed * 330);
+        const uint64_t cut_ns = lab.now_ns;
+        const uint32_t before = lab.machines[0].granted;
+        for (uint32_t i = 0; i < 2; i++)
+            lab.cut[i][2] = lab.cut[2][i] = true;
+        for (uint32_t step = 0; lab.machines[0].granted == before; step++) {
+            CHECK(lab.now_ns - cut_ns < lengths_ns[1] + 1000 * MS);
+            if (step % 16 == 0)
+                lead_from((seed + 1 + step / 16) % 2);
+            lab_run(50);
+        }
+        CHECK(lab.now_ns - 50 * MS > node_lease_until(lab.machines[2].n));
+        for (uint32_t i = 0; i < 2; i++) {
+            lead_from(i);
+            lab_run(2500);
+            CHECK_EQUAL(tables_lease_ns(node_tables(lab.machines[i].n)), lengths_ns[i]);
+        }
+        lab_stop();
+    }
+}
+
 /* A renewal that falls into a short silence is made up for, before the node has to doubt its lease. */
 static void test_a_short_silence(void)
 {
@@ -121,6 +165,7 @@ int main(void)
 {
     RUN(test_time_that_nobody_was_there);
     RUN(test_the_lock_of_a_dead_node);
+    RUN(test_leaders_with_different_lengths);
     RUN(test_a_short_silence);
     RUN(test_a_new_leader_first_applies);
     return 0;
