@@ -56,6 +56,24 @@ def test_bad_input_submits_nothing(sh):
     assert len(sh.json("job list")) == before
 
 
+def test_job_options_in_every_spelling(sh):
+    sh("run --job --name=spelled -n2 --MEM 8M --priority -5 --mpi=no --wait -- echo --json -n")
+    assert [job["name"] for job in sh.json("job list --name=spelled --last=1 --since=1h")] == ["spelled"]
+    assert sh("job logs spelled --rank=1 -f") == "--json -n\n"
+    assert sh("on --env=A=1 2 --env B=2 sh -c 'echo $A$B'") == "12\n"
+    for command, message in [
+        ("job list --rank=1", "unknown option --rank; expected: job list"),
+        ("job list --name", "--name needs a value"),
+        ("job logs --rank=x spelled", "--rank: 'x' is not a number"),
+        ("run --job=yes true", "--job takes no value"),
+        ("run --no-wait true", "unknown option 'no-wait'"),
+        ("reboot --all", "unknown option --all"),
+        ("poweroff 2 3", "unexpected argument '3'"),
+        ("job", "|move|suspend|"),
+    ]:
+        assert message in sh(command, status=2)
+
+
 def test_work_that_does_not_fit_queues(sh):
     sh("run --job --name gate -n 3 --mem 60M barrier gate 4")
     sh("run --job --name large --mem 60M true; run --job --name array -n 100 --after gate true")

@@ -20,11 +20,10 @@ static const struct {
     {"ps", ps_run, "ps [-a] [--json]"},
     {"kill", kill_run, "kill [-SIGNAL] NODE.PROCESS..., or kill --job JOB..."},
     {"top", top_run, "top [NODE]"},
-    {"on", on_run, "on NODE PROGRAM [ARG...], or on [--label] NODE,...|all PROGRAM [ARG...]"},
+    {"on", on_run,
+     "on NODE PROGRAM [ARG...], or on [--label] [--image NAME] [OPTION...] NODE,...|all PROGRAM [ARG...]"},
     {"run", run_run, "run [--job] [-n COUNT] [OPTION...] PROGRAM [ARG...]"},
-    {"job", job_run,
-     "job list|show|logs|attempts|wait|stop|retry|update|restart|remove|scale|why|plan|submit|nodes|label ...; see "
-     "`help job`"},
+    {"job", job_run, "job SUBCOMMAND [--json] [ARG...]; see `help job`"},
     {"allow", allow_run, "allow [--under PREFIX] [CLASS...] -- PROGRAM [ARG...], or allow"},
     {"lock", lock_run,
      "lock [--shared] [--try] [--wait SECONDS] [--delay SECONDS] NAME -- PROGRAM [ARG...], or lock --list|--waits "
@@ -54,6 +53,7 @@ static const struct {
 };
 
 static size_t current;
+struct cli_parser parsed;
 
 const char *command_name(void)
 {
@@ -75,10 +75,26 @@ int fail(const char *format, ...)
     return 1;
 }
 
+bool parse_words(char **words, const struct cli_option *options, unsigned rules, int min, int max)
+{
+    parsed = (struct cli_parser){.rules = rules, .min = min, .max = max};
+    return cli_parse(&parsed, options, words);
+}
+
+int usage_of(const char *format, ...)
+{
+    va_list arguments;
+    char text[512];
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    fail("%s%s%sexpected: %s", parse_number_fault(), parsed.error, parsed.error[0] ? "; " : "", text);
+    return 2;
+}
+
 int usage(void)
 {
-    fail("%sexpected: %s", parse_number_fault(), commands[current].usage);
-    return 2;
+    return usage_of("%s", commands[current].usage);
 }
 
 const char *words_for(err_t err)

@@ -6,7 +6,6 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 enum { NODE_UP = 1, NODE_REMOVED = 3 };
@@ -16,20 +15,17 @@ struct options {
     bool all, force, now;
 };
 
-static bool parse(int argc, char **argv, struct options *o)
+static bool parse(char **argv, enum cluster_power how, struct options *o)
 {
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--all") == 0 && strcmp(command_name(), "poweroff") == 0)
-            o->all = true;
-        else if (strcmp(argv[i], "--force") == 0)
-            o->force = true;
-        else if (strcmp(argv[i], "--now") == 0)
-            o->now = true;
-        else if (argv[i][0] != '-' && !o->node)
-            o->node = argv[i];
-        else
-            return false;
-    }
+    const struct cli_option reboot_options[] = {
+        CLI_FLAG("force", 0, &o->force),
+        CLI_FLAG("now", 0, &o->now),
+        CLI_END,
+    };
+    const struct cli_option poweroff_options[] = {CLI_FLAG("all", 0, &o->all), CLI_MORE(reboot_options)};
+    if (!parse_words(argv + 1, how == CLUSTER_POWER_REBOOT ? reboot_options : poweroff_options, 0, 0, 1))
+        return false;
+    o->node = parsed.operands[0];
     return o->all + o->now + (o->node != NULL) <= 1;
 }
 
@@ -89,7 +85,7 @@ static int power(int argc, char **argv, enum cluster_power how)
 {
     struct options o = {0};
     uint32_t node = 0;
-    if (!parse(argc, argv, &o))
+    if (!parse(argv, how, &o))
         return usage();
     if (o.now || (argc == 1 && !shoal_cluster()))
         return end_at_once(how);

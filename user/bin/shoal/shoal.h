@@ -4,6 +4,7 @@
 
 #include <abi/cluster.h>
 #include <abi/types.h>
+#include <cli/options.h>
 #include <control/cluster.h>
 #include <os/log.h>
 #include <os/spawn.h>
@@ -19,8 +20,12 @@ command_run help_run, nodes_run, status_run, raft_run, raft_by_hand_run, key_run
 
 /* Prints "NAME: ..." on standard error and returns 1. */
 int fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Prints what the command expects and returns 2. */
+/* cli_parse() into `parsed`, with `min` to `max` operands. */
+bool parse_words(char **words, const struct cli_option *options, unsigned rules, int min, int max);
+extern struct cli_parser parsed;
+/* Print parsed.error and what the command expects, and return 2. */
 int usage(void);
+int usage_of(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The name this command was called by. */
 const char *command_name(void);
 

@@ -1,20 +1,7 @@
-/* The flags of `run`, `on`, `job submit` and `job plan`. A value follows its flag as the next word or after `=`. */
+/* The flags of `run`, `on`, `job submit` and `job plan`. Those that job files share are in lib/sched. */
 #include "jobs.h"
 
-static bool *switch_named(struct run_flags *flags, const char *word)
-{
-    if (strcmp(word, "--job") == 0)
-        return &flags->job;
-    if (strcmp(word, "--json") == 0)
-        return &flags->json;
-    if (flags->updates && strcmp(word, "--no-wait") == 0)
-        return &flags->no_wait;
-    if (strcmp(word, "--wait") == 0)
-        return &flags->wait;
-    return strcmp(word, "--label") == 0 ? &flags->label : NULL;
-}
-
-static bool set_option(struct run_flags *flags, const char *key, const char *value)
+static bool set_job_option(struct run_flags *flags, const char *key, const char *value)
 {
     static const char *const job_only[] = {"name",        "timeout",   "restart", "retries",    "priority",
                                            "avoid",       "after",     "file",    "each",       "max-running",
@@ -25,46 +12,68 @@ static bool set_option(struct run_flags *flags, const char *key, const char *val
             flags->job_only = job_only[i];
     if (strcasecmp(key, "command") == 0)
         return sched_draft_fail(&flags->draft, "the command follows the flags, without --command");
-    if (flags->updates && strcmp(key, "from") == 0)
-        return *(flags->from = value) || sched_draft_fail(&flags->draft, "from needs a value: a job file");
-    if (strcmp(key, "net") != 0)
-        return sched_draft_option(&flags->draft, key, value);
-    flags->caller_net = strcmp(value, "caller") == 0;
-    return flags->caller_net || strcmp(value, "node") == 0 ||
-           sched_draft_fail(&flags->draft, "invalid net '%s': expected node or caller", value);
+    return sched_draft_option(&flags->draft, key, value);
 }
 
-/* Returns the last word that the option uses. */
-static char **read_option(struct run_flags *flags, char **word)
+/* An option of the job's specification. */
+static bool read_job_option(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
-    char key[48] = "count";
-    const char *value = strchr(*word, '=');
-    if (strncmp(*word, "-n", 2) == 0) {
-        value = (*word)[2] ? *word + 2 : NULL;
-    } else {
-        const char *name = *word + ((*word)[1] == '-' ? 2 : 0);
-        snprintf(key, sizeof key, "%.*s", (int)strcspn(name, "="), name);
-        value = value ? value + 1 : NULL;
-    }
-    if (!value)
-        value = word[1] ? *++word : "";
-    return set_option(flags, key, value) ? word : NULL;
+    struct run_flags *flags = option->context;
+    const char *key = option->name ? option->name : p->option + 2;
+    return set_job_option(flags, key, value ? value : "yes") || cli_fail(p, "%s", flags->draft.error);
+}
+
+/* Without a value it does not count as given, so it may be repeated. */
+static bool read_mpi(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    struct run_flags *flags = option->context;
+    if (value)
+        return read_job_option(p, option, value);
+    flags->draft.spec.mpi = true;
+    return true;
+}
+
+static bool read_movable(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    const struct run_flags *flags = option->context;
+    const bool is_repeated = !value && sched_draft_has(&flags->draft, "movable");
+    return is_repeated || read_job_option(p, option, value);
+}
+
+static bool read_net(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    bool *caller_net = option->context;
+    *caller_net = strcmp(value, "caller") == 0;
+    return *caller_net || strcmp(value, "node") == 0 || cli_fail(p, "invalid net '%s': expected node or caller", value);
+}
+
+static bool read_from(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    const char **from = option->context;
+    *from = value;
+    return value[0] || cli_fail(p, "from needs a value: a job file");
 }
 
 char **flags_read(struct run_flags *flags, char **words)
 {
-    for (; *words && (*words)[0] == '-' && (*words)[1]; words++) {
-        bool *flag = switch_named(flags, *words);
-        if (strcmp(*words, "--") == 0)
-            return words + 1;
-        if (flag)
-            *flag = true;
-        else if (strcmp(*words, "--mpi") == 0)
-            flags->draft.spec.mpi = true;
-        else if (strcmp(*words, "--movable") == 0)
-            (void)set_option(flags, "movable", "yes");
-        else if (!(words = read_option(flags, words)))
-            return fail("%s", flags->draft.error), NULL;
-    }
-    return words;
+    const struct cli_option run_options[] = {
+        CLI_FLAG("job", 0, &flags->job),
+        CLI_FLAG("json", 0, &flags->json),
+        CLI_FLAG("wait", 0, &flags->wait),
+        CLI_FLAG("label", 0, &flags->label),
+        CLI_CALL("net", 0, CLI_VALUE, read_net, &flags->caller_net),
+        CLI_CALL("count", 'n', CLI_VALUE, read_job_option, flags),
+        CLI_CALL("mpi", 0, CLI_OPTIONAL_VALUE, read_mpi, flags),
+        CLI_CALL("movable", 0, CLI_OPTIONAL_VALUE, read_movable, flags),
+        CLI_OTHERS(read_job_option, flags),
+    };
+    const struct cli_option job_update_options[] = {
+        CLI_FLAG("no-wait", 0, &flags->no_wait),
+        CLI_CALL("from", 0, CLI_VALUE, read_from, &flags->from),
+        CLI_MORE(run_options),
+    };
+    if (parse_words(words, flags->updates ? job_update_options : run_options, CLI_OPTIONS_FIRST, 0, CLI_ANY))
+        return parsed.operands;
+    fail("%s", parsed.error);
+    return NULL;
 }
