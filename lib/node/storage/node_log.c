@@ -192,6 +192,14 @@ static void queue_pop(struct node *n, struct log_queue *queue)
     queue->count--;
 }
 
+/* The index from which the request replaces or removes records; UINT64_MAX: it does neither. */
+static uint64_t first_changed(const struct log_message *m)
+{
+    if (m->op == LOG_APPEND)
+        return m->offset;
+    return m->op == LOG_TRUNCATE ? m->index : UINT64_MAX;
+}
+
 /* The least that the disk must hold after its server came back: what was answered, less what later requests, which it
  * may have worked, take away. */
 static uint64_t least_end(const struct node *n)
@@ -199,7 +207,7 @@ static uint64_t least_end(const struct node *n)
     uint64_t end = n->log.disk_last;
     for (uint32_t i = 0; i < n->log.queue.count; i++) {
         const struct log_message *m = &n->log.queue.requests[(n->log.queue.first + i) % LOG_QUEUE_MAX].head;
-        uint64_t first = m->op == LOG_APPEND ? m->offset : m->op == LOG_TRUNCATE ? m->index : UINT64_MAX;
+        uint64_t first = first_changed(m);
         end = first <= end ? first - 1 : end;
     }
     return end;
@@ -257,11 +265,18 @@ static bool own_data(struct node *n, struct log_request *q, const void *data, si
     return true;
 }
 
+/* A request that removes records waits until their appends are answered. If logstore did both and ended without
+ * answering, such an append would be sent again to a log that it no longer continues. */
 static void send_queue(struct node *n)
 {
     struct log_queue *queue = active(n);
+    uint64_t appended = 0; /* the last record of the appends that are not answered */
     for (uint32_t i = 0; i < queue->count; i++) {
         struct log_request *q = &queue->requests[(queue->first + i) % LOG_QUEUE_MAX];
+        if (appended && first_changed(&q->head) <= appended)
+            return;
+        if (q->head.op == LOG_APPEND)
+            appended = q->head.index;
         if (q->sent)
             continue;
         if (!n->hooks.log_put(n->hooks.context, &q->head, q->data))

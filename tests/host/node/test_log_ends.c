@@ -172,6 +172,53 @@ static void test_writing(void)
     at_each(writing); /* on what is left of the test before: with a snapshot, and another to come */
 }
 
+/* ---- entries are replaced ---- */
+
+static void propose_blindly(uint32_t machine, uint32_t count)
+{
+    const struct tables_op op = {.kind = TABLES_RENEW};
+    for (uint32_t i = 0; i < count; i++)
+        CHECK(node_propose_once(lab.machines[machine].n, &op));
+    lab_run(20);
+}
+
+static void cut_off(uint32_t machine, bool cut)
+{
+    for (uint32_t i = 0; i < 3; i++)
+        lab.cut[machine][i] = lab.cut[i][machine] = cut && i != machine;
+}
+
+static void unanswered(void *context, const struct log_message *answer, const uint8_t *data) {}
+
+/* A leader is cut off and its disk stalls during an append. The next leader replaces those entries and some before
+ * them. Then logstore does all that it was asked, and ends without an answer. */
+static void test_replacing(void)
+{
+    for (uint32_t written = 1; written <= 10; written++) {
+        lab_start(3, written);
+        on(7, true);
+        CHECK(lab_until_members(7, 30000));
+        const uint32_t first = lab_leader();
+        struct machine *m = &lab.machines[first];
+        put_many(first, 1);
+        cut_off(first, true);
+        propose_blindly(first, written);
+        m->log_stuck = true;
+        propose_blindly(first, 2);
+        lab_run(2000);
+        put_many((first + 1) % 3, 2);
+        cut_off(first, false);
+        lab_run(1500);
+        CHECK(lab_status(first).last_index == lab_status(lab_leader()).last_index);
+        while (disk_work(&m->disk, unanswered, NULL))
+            continue;
+        lab_log_restart(first);
+        m->log_stuck = false;
+        check_well(7, first, "2");
+        lab_stop();
+    }
+}
+
 /* ---- a log is repaired ---- */
 
 static bool repair(uint32_t request, uint32_t answer)
@@ -277,6 +324,7 @@ int main(void)
     RUN(test_genesis);
     RUN(test_start);
     RUN(test_writing);
+    RUN(test_replacing);
     RUN(test_repair);
     RUN(test_recovery);
     RUN(test_wipe);
