@@ -119,7 +119,7 @@ static void it_continues_from_the_checkpoint(void)
 
 static void test_damaged_checkpoints(void)
 {
-    const uint64_t job = start(CHECKPOINTED);
+    const uint64_t job = start(CHECKPOINTED "\nrestart = on-failure");
     AWAIT(move_of(job).checkpoints);
     suspend(job);
     damage(job, move_of(job).checkpoint);
@@ -131,7 +131,7 @@ static void test_damaged_checkpoints(void)
     damage(job, move_of(job).previous);
     set_suspended(job, false);
     check_finishes(job);
-    CHECK(has_note(job, "starts from the beginning"));
+    CHECK(has_note(job, "starts from the beginning") && first_task(job).attempt == 2);
 }
 
 static void test_shut_down(void)

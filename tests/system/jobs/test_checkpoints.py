@@ -39,16 +39,39 @@ def start_maker(sh):
     sh("cd /data/made; mv taken inbox; touch empty; rm /data/make.stop")
 
 
-def start_overwriter(sh):
-    command = f"'echo ready; {waiting('overwrite')}; echo new > /data/old; echo written; {waiting('again')}'"
-    start(sh, "again", command, "--checkpoint 1h", 1)
-    sh("echo old > /data/old; job move again 3; touch /data/overwrite.stop")
-    await_output(sh, "again", "written")
+def start_sharer(sh, name, flags="", has_checkpoint=True):
+    """It appends to a file, and then another program does, so that its change cannot be taken back."""
+    command = f"echo ready; {waiting(name + '.go')}; echo $SHOAL_ATTEMPT >> /data/{name}; echo written; {waiting(name)}"
+    start(sh, name, f"'{command}'", f"--checkpoint 1h {flags}", 1 if has_checkpoint else None)
+    sh(f"touch /data/{name}; " + (f"job move {name} 3; " if has_checkpoint else "") + f"touch /data/{name}.go.stop")
+    await_output(sh, name, "written")
+    sh(f"echo other >> /data/{name}")
+
+
+def start_consumer(sh):
+    """It moves its inputs into one output, which it empties when it starts."""
+    gates = f"case $f in */3) echo ready >&2; {waiting('third')};; */5) {waiting('consumer')};; esac"
+    sh("mkdir /data/in; for i in 1 2 3 4 5 6; do echo $i > /data/in/$i; done")
+    start(sh, "consumer", f"'cd /data; for f in in/*; do {gates}; cat $f && sync && rm $f; done > all'",
+          "--checkpoint 1h", 1)
+    sh("job move consumer 3; touch /data/third.stop; while [ -e /data/in/4 ]; do sleep 0.2; done")
+
+
+def check_losses(sh):
+    sh("job wait never", status=1)
+    assert "cannot continue from its checkpoint: " in sh("job logs never") and "cannot go back" in sh("job why never")
+    assert sh("cat /data/never") == "1\nother\n"
+    sh("touch /data/retried.stop /data/consumer.stop; job wait retried; job wait consumer; true")
+    assert sh("cat /data/retried") == "1\nother\n2\n" and "earlier changes to /data in place" in sh("job logs retried")
+    assert sh("cat /data/all /data/in/* 2> /dev/null; true").split() == list("123456")
 
 
 def test_tasks_of_a_lost_node_continue_or_say_why_not(sh):
     start_maker(sh)
-    start_overwriter(sh)
+    start_sharer(sh, "never")
+    start_sharer(sh, "retried", "--restart on-failure")
+    start_sharer(sh, "unsaved", "--node 3", has_checkpoint=False)
+    start_consumer(sh)
     sh("echo older > /data/young")
     start(sh, "young", f"'echo once >> /data/young; mkdir /data/young.d && echo ready; {waiting('young')}'",
           "--checkpoint 1h --node 3")
@@ -64,9 +87,11 @@ def test_tasks_of_a_lost_node_continue_or_say_why_not(sh):
         check_counter(sh, "lost")
         check_counter(sh, "early")
         assert sh("cd /data/made; ls; cat inbox").split() == ["claim", "empty", "inbox", "one"]
-        await_output(sh, "again", "Its checkpoint cannot be used: it has truncated /data/old")
+        check_losses(sh)
     await_output(sh, "young", "lost before its first checkpoint\nready")
     assert sh("cat /data/young") == "older\nonce\n"
+    sh("job wait unsaved", status=1)
+    assert "cannot go back to its start: " in sh("job logs unsaved") and sh("cat /data/unsaved") == "1\nother\n"
 
 
 def test_a_paused_node_leaves_no_second_copy(sh):

@@ -1,6 +1,7 @@
 /* The words for the states of jobs and tasks. */
 #include "private.h"
 
+#include <abi/loss.h>
 #include <abi/move.h>
 #include <abi/roles.h>
 #include <abi/share.h>
@@ -106,6 +107,15 @@ const char *control_task_state_text(struct control *c, const struct task_row *ta
     return task->stop ? "stopped" : control_task_status(task) ? "failed" : "succeeded";
 }
 
+static const char *loss_text(enum loss_cause cause)
+{
+    if (cause == LOSS_DAMAGED)
+        return "its checkpoint is damaged";
+    if (cause == LOSS_UNJOURNALED)
+        return "lost: it had no checkpoint, and its changes to /data were not recorded";
+    return "lost: its files in /data cannot go back to its checkpoint or its start";
+}
+
 static void describe_end(const struct task_row *task, char *to, uint32_t capacity)
 {
     if (task->cause == EXIT_EXITED)
@@ -114,8 +124,10 @@ static void describe_end(const struct task_row *task, char *to, uint32_t capacit
         snprintf(to, capacity, "timed out");
     else if (task->cause == TASK_MOVED)
         snprintf(to, capacity, "saved in a checkpoint");
-    else if (task->cause == TASK_NOT_RESTORED || task->cause == TASK_UNRESTORABLE)
-        snprintf(to, capacity, task->cause == TASK_NOT_RESTORED ? "not restored" : "its checkpoint is damaged");
+    else if (task->cause == TASK_NOT_RESTORED)
+        snprintf(to, capacity, "not restored");
+    else if (task->cause == TASK_UNRESTORABLE)
+        snprintf(to, capacity, "%s", loss_text(task->code));
     else if (task->cause == TASK_UNHEALTHY)
         snprintf(to, capacity, "failed its health check");
     else if (task->cause == EXIT_MEMORY && task->code == EXIT_MEMORY_NODE)

@@ -2,8 +2,12 @@
  * protocol.
  *
  * A restore fences a lost attempt, prepares a process, lets the mover fill it, and stores where the log continues. The
- * task stays frozen until MOVE_RESUMED is committed, so abandon() can undo every step before that. All functions that
- * take a task block, and run in its worker or its keeper without the lock. */
+ * task stays frozen until MOVE_RESUMED is committed, so abandon() can undo every step before that. A task that was
+ * lost before its first checkpoint goes back to its start by the same steps. One that cannot go back exactly does not
+ * run: it ends as TASK_UNRESTORABLE, and its restart policy decides.
+ *
+ * All functions that take a task block, and run in its worker or its keeper without the lock. */
+#include <abi/loss.h>
 #include <abi/saved.h>
 #include <abi/share.h>
 #include <idl/control.h>
@@ -140,53 +144,66 @@ void movable_remove_files(const struct task *task)
                        NULL, NULL);
 }
 
-/* Returns its number. Without /data, the task starts without one. */
-static uint64_t begin_journal(struct task *task, bool was_lost)
+static uint64_t first_journal(const struct task *task)
 {
-    char reason[MOVE_REASON_MAX + 1];
-    const uint64_t number = checkpoint_number(task->row.allocation, 0);
-    int status = MOVER_FAILED;
-    for (uint32_t tries = 0; was_lost && status == MOVER_FAILED && tries < UNDO_TRIES; tries++) {
-        snprintf(reason, sizeof reason, "its old node cannot be fenced");
-        status = fence_lost_attempt() ? MOVER_FAILED : mover_run(task, "begin", number, task->row.attempt, "u", reason);
-    }
-    if (was_lost && status)
-        output_note(task, "its earlier changes to " STORE_MOUNT " stay: %s", reason);
-    if (!status || !mover_run(task, "begin", number, task->row.attempt, "-", reason))
-        return number;
-    output_note(task, "its changes to " STORE_MOUNT " cannot be taken back before its first checkpoint: %s", reason);
-    return 0;
+    return checkpoint_number(task->row.allocation, 0);
 }
 
-enum start { START_AFRESH, START_AFTER_LOSS, START_RESTORED };
-
-/* The task gets its mark before its first instruction. */
-static err_t prepare(struct task *task, const char *item, enum start how)
+static err_t set_mark(const struct task *task, uint64_t journal)
 {
-    struct task_mark mark = {.task = task_id(task)};
+    const struct task_mark mark = {.task = task_id(task), .journal = journal};
     handle_t budget;
-    OS_ASSERT(!task->process.control); /* an earlier restore was abandoned */
-    err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
-    if (err || (err = capture_load(task->process.control, DEADLINE_NEVER, SAVED_TASK, 0, "", 0, authority(),
-                                   HANDLE_NONE, NULL, &budget)))
+    err_t err = capture_load(task->process.control, DEADLINE_NEVER, SAVED_TASK, 0, "", 0, authority(), HANDLE_NONE,
+                             NULL, &budget);
+    if (err)
         return err;
-    if (how != START_RESTORED && task->job->spec.checkpoint_ms)
-        mark.journal = begin_journal(task, how == START_AFTER_LOSS);
     err = os_capture(authority(), OP_CAPTURE_MARK, budget, (uint64_t)&mark, true, 0).err;
     os_handle_close(budget);
+    return err;
+}
+
+/* The task gets its mark before its first instruction. */
+static err_t prepare(struct task *task, const char *item)
+{
+    OS_ASSERT(!task->process.control); /* an earlier restore was abandoned */
+    err_t err = scratch_make(task) ? E_FULL : task_launch(task, item);
+    if (!err)
+        err = set_mark(task, task->job->spec.checkpoint_ms ? first_journal(task) : 0);
     if (!err && (task->job->spec.memory_bytes || task->job->spec.millicores))
         task_reserve(task);
     return err;
 }
 
-static bool start_afresh(struct task *task, const char *item, enum start how, struct spawn_end *end_out)
+/* Without /data, the task starts without one. */
+static err_t begin_journal(struct task *task)
 {
-    err_t err = prepare(task, item, how);
+    char reason[MOVE_REASON_MAX + 1];
+    if (!mover_run(task, "begin", first_journal(task), task->row.attempt, "-", reason))
+        return E_OK;
+    output_note(task, "cannot continue after a loss until it has a checkpoint: %s", reason);
+    return set_mark(task, 0);
+}
+
+static bool start(struct task *task, err_t err, struct spawn_end *end_out)
+{
     if (!err)
         err = control_start(task->process.control, os_deadline_ms(START_MS));
     *end_out = (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
     return !err;
 }
+
+static bool start_afresh(struct task *task, const char *item, struct spawn_end *end_out)
+{
+    err_t err = prepare(task, item);
+    if (!err && task->row.cause == TASK_UNRESTORABLE)
+        output_note(task, "starts from the beginning, with its earlier changes to " STORE_MOUNT " in place. It could "
+                          "not continue, and `job logs --all` says why");
+    if (!err && task->job->spec.checkpoint_ms)
+        err = begin_journal(task);
+    return start(task, err, end_out);
+}
+
+/* ---- going back ---- */
 
 /* Leaves nothing of a restore. */
 static void abandon(struct task *task)
@@ -216,12 +233,9 @@ static int continue_log(struct task *task, uint64_t number, char reason[MOVE_REA
     return !error && archive_flush(task, 0, LOG_MS) ? 0 : MOVER_FAILED;
 }
 
-/* Leaves the task frozen. Returns 0 or an enum mover_status. */
-static int restore(struct task *task, const char *item, uint64_t number, bool is_exact,
-                   char reason[MOVE_REASON_MAX + 1])
+/* Returns 0 or MOVER_FAILED. */
+static int prepare_to_go_back(struct task *task, const char *item, bool is_exact, char reason[MOVE_REASON_MAX + 1])
 {
-    const uint64_t journal = checkpoint_number(task->row.allocation, 0);
-    const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', 0};
     err_t err = is_exact ? E_OK : fence_lost_attempt();
     if (err) {
         snprintf(reason, MOVE_REASON_MAX + 1, "cannot keep its old node from writing to " STORE_MOUNT ": %s",
@@ -229,35 +243,81 @@ static int restore(struct task *task, const char *item, uint64_t number, bool is
         return MOVER_FAILED;
     }
     movable_remove_files(task);
-    if ((err = prepare(task, item, START_RESTORED)))
+    if ((err = prepare(task, item)))
         snprintf(reason, MOVE_REASON_MAX + 1, "cannot prepare its process: %s", os_error_text(err));
-    int status = err ? MOVER_FAILED : mover_run(task, "restore", number, journal, options, reason);
+    return err ? MOVER_FAILED : 0;
+}
+
+/* Leaves the task frozen. Returns 0 or an enum mover_status. */
+static int restore(struct task *task, const char *item, uint64_t number, bool is_exact,
+                   char reason[MOVE_REASON_MAX + 1])
+{
+    const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', 0};
+    int status = prepare_to_go_back(task, item, is_exact, reason);
+    if (!status)
+        status = mover_run(task, "restore", number, first_journal(task), options, reason);
     if (status || (status = continue_log(task, number, reason)))
         abandon(task);
     return status;
 }
 
-/* A task without periodic checkpoints has no way back, so its restart policy decides. */
-static bool fail_to_restore(struct task *task, const char *item, int status, const char *reason,
-                            struct spawn_end *end_out)
+static bool lose_attempt(struct task *task, enum loss_cause cause, const char *reason, struct spawn_end *end_out)
+{
+    struct move_row row = {0};
+    *end_out = (struct spawn_end){.cause = TASK_UNRESTORABLE, .code = cause};
+    (void)move_step(task, MOVE_REFUSED, 0, reason, &row);
+    output_note(task, "cannot %s: %s", row.checkpoint ? "continue from its checkpoint" : "go back to its start",
+                reason);
+    output_note(task, "the attempt is lost, and its files stay as they are. `job logs --all` has its output");
+    return false;
+}
+
+/* Another try may follow a failure that does not depend on the task. */
+static bool fail_to_go_back(struct task *task, int status, const char *reason, struct spawn_end *end_out)
 {
     struct move_row row;
-    *end_out = (struct spawn_end){.cause = status == MOVER_FAILED ? TASK_NOT_RESTORED : TASK_UNRESTORABLE};
-    if (status == MOVER_FAILED || !task->job->spec.checkpoint_ms) {
-        (void)move_step(task, MOVE_REFUSED, 0, reason, &row);
-        if (status != MOVER_FAILED)
-            output_note(task, "cannot continue from its checkpoint: %s", reason);
+    if (status == MOVER_DAMAGED || status == MOVER_CANNOT_UNDO)
+        return lose_attempt(task, status == MOVER_DAMAGED ? LOSS_DAMAGED : LOSS_INEXACT, reason, end_out);
+    *end_out = (struct spawn_end){.cause = TASK_NOT_RESTORED};
+    (void)move_step(task, MOVE_REFUSED, 0, reason, &row);
+    return false;
+}
+
+/* False: it is not to run here after all. */
+static bool commit_resumption(struct task *task, uint64_t number, struct move_row *row)
+{
+    if (!runner.leaving && move_step(task, MOVE_RESUMED, number, "", row))
+        return true;
+    abandon(task);
+    return false;
+}
+
+/* Leaves the task before its first instruction. Returns 0 or an enum mover_status. */
+static int undo_attempt(struct task *task, const char *item, char reason[MOVE_REASON_MAX + 1])
+{
+    int status = prepare_to_go_back(task, item, false, reason);
+    if (!status)
+        status = mover_run(task, "begin", first_journal(task), task->row.attempt, "u", reason);
+    if (status)
+        abandon(task);
+    return status;
+}
+
+/* After an attempt that had no checkpoint. `resumes`: the scheduler counts the next one only at MOVE_RESUMED. */
+static bool start_again(struct task *task, const char *item, bool resumes, struct spawn_end *end_out)
+{
+    char reason[MOVE_REASON_MAX + 1];
+    struct move_row row;
+    task->row.attempt += resumes;
+    int status = MOVER_FAILED;
+    for (uint32_t tries = 0; status == MOVER_FAILED && tries < UNDO_TRIES; tries++)
+        status = undo_attempt(task, item, reason);
+    if (status)
+        return fail_to_go_back(task, status, reason, end_out);
+    if (resumes && !commit_resumption(task, 0, &row))
         return false;
-    }
-    end_out->cause = TASK_MOVED;
-    if (!move_step(task, MOVE_RESUMED, 0, "", &row))
-        return false;
-    task->row.attempt++;
-    task->keeping.base = task->keeping.ran_ms = 0;
-    output_note(task,
-                "starts from the beginning, and its changes to " STORE_MOUNT " stay. Its checkpoint cannot be used: %s",
-                reason);
-    return start_afresh(task, item, START_AFRESH, end_out);
+    output_note(task, "starts from the beginning: it was lost before its first checkpoint");
+    return start(task, E_OK, end_out);
 }
 
 /* One that is only unreadable gets a second try on another node. It is discarded first, since a restore of the previous
@@ -274,9 +334,10 @@ static bool resume(struct task *task, const char *item, struct spawn_end *end_ou
 {
     char reason[MOVE_REASON_MAX + 1], damage[MOVE_REASON_MAX + 1];
     struct move_row row;
-    *end_out = (struct spawn_end){.cause = TASK_MOVED};
     if (!move_step(task, MOVE_QUERY, 0, "", &row))
         return false;
+    if (!row.checkpoint)
+        return start_again(task, item, true, end_out);
     uint64_t number = row.checkpoint;
     int status = restore(task, item, number, row.exact, reason);
     const bool falls_back = gives_way(task, &row, status);
@@ -285,11 +346,9 @@ static bool resume(struct task *task, const char *item, struct spawn_end *end_ou
         status = restore(task, item, number = row.previous, false, reason);
     }
     if (status)
-        return fail_to_restore(task, item, status == MOVER_UNREADABLE ? MOVER_FAILED : status, reason, end_out);
-    if (runner.leaving || !move_step(task, MOVE_RESUMED, number, "", &row)) {
-        abandon(task);
+        return fail_to_go_back(task, status, reason, end_out);
+    if (!commit_resumption(task, number, &row))
         return false;
-    }
     if (falls_back)
         os_log("jobs: rank %u of job %llu continues from its previous checkpoint: %s", task->row.rank,
                (unsigned long long)task->row.job, damage);
@@ -298,18 +357,27 @@ static bool resume(struct task *task, const char *item, struct spawn_end *end_ou
     return true;
 }
 
+/* Below LEVEL_RECOVERY, the scheduler resumes no task without a checkpoint. */
+static bool follows_a_loss(const struct task *task)
+{
+    const struct task_row *row = &task->row;
+    const bool was_evicted = row->cause == EXIT_MEMORY && row->code == EXIT_MEMORY_NODE;
+    return task->job->spec.checkpoint_ms && (row->cause == EXIT_NODE_LOST || was_evicted);
+}
+
 bool movable_start(struct task *task, const char *item, struct spawn_end *end_out)
 {
+    bool runs;
     os_mutex_lock(&runner.lock);
     const bool resumes = task->row.flags & TASK_RESUMING;
     os_mutex_unlock(&runner.lock);
-    const bool was_evicted = task->row.cause == EXIT_MEMORY && task->row.code == EXIT_MEMORY_NODE;
-    const bool was_lost = task->row.cause == EXIT_NODE_LOST || was_evicted;
-    if (!resumes && was_lost && task->job->spec.checkpoint_ms)
-        output_note(task, "starts from the beginning: its node %s before its first checkpoint",
-                    was_evicted ? "ran out of memory" : "was lost");
-    const bool runs = resumes ? resume(task, item, end_out)
-                              : start_afresh(task, item, was_lost ? START_AFTER_LOSS : START_AFRESH, end_out);
+    *end_out = (struct spawn_end){.cause = TASK_MOVED};
+    if (resumes)
+        runs = resume(task, item, end_out);
+    else if (follows_a_loss(task))
+        runs = start_again(task, item, false, end_out);
+    else
+        runs = start_afresh(task, item, end_out);
     task->keeping.started_at = now_ns();
     return runs;
 }
