@@ -1,38 +1,49 @@
 #!/usr/bin/python3
 """Records everything that a release stores, with that release's own image and tools. Usage: record_release.py RELEASE TREE
 
-TREE is a built copy of the release. The archive fixtures/RELEASE-cluster.tar.xz holds
-    cluster/       the runner's folder of three nodes, after a power cut with jobs running and queued
+TREE is a copy of the release, 0.3 or later, after `make sdk`. The archive fixtures/RELEASE-cluster.tar.xz holds
+    cluster/       the runner's folder of three nodes, after a power cut with jobs running, queued and suspended
     tables.bak     a backup of its tables
     pxe/           the state of a PXE server that has approved four machines
-    user_key       the SSH key of a user
-    answers.json   what the release printed for each of QUESTIONS, and the secrets and identities that it created
+    user_key       the SSH key of a user; account_key is that of the account alice
+    answers.json   what the release printed for each of QUESTIONS, its events and saved tasks, and the secrets and
+                   identities that it created
 All keys in it protect nothing."""
 import json
 import os
 import pathlib
 import subprocess
 import sys
-import tarfile
 import tempfile
 
+HERE = pathlib.Path(__file__).resolve().parent
 NODES = (1, 2, 3)
+# A checkpoint needs the same CPU features, and those of `max` grow with QEMU's version.
+CPU = "qemu64-v1,+ssse3,+sse4.1,+sse4.2,+xsave,+xsaveopt,+avx,+rdrand"
 KEYS = ["put colour blue", "put gone 1", "put --sequence queue/ first", "seq 12000 | put large -", "del gone"]
 FILES = ["mkdir -p /data/tree/many /data/tree/empty", "cd /data/tree", "echo small > small", "seq 2000 > medium",
          "seq 300000 > large", "truncate -s 5000000 sparse", "echo end >> sparse", "echo secret > secret", "chmod 600 secret",
          "ln small hard", "ln -s small soft", "echo moved > 'old name'", "mv 'old name' 'many/grüße ok'",
-         "for i in $(seq 150); do echo $i > many/file-with-a-long-name-$i; done", "rm many/*-7?"]
+         "for i in $(seq 150); do echo $i > many/file-with-a-long-name-$i; done", "rm many/*-7?",
+         "seq 2400 > whole", "seq 30000 > patched", "echo patch | dd of=patched bs=6 seek=1000 conv=notrunc"]
 JOBS = ["echo 'echo rank $SHOAL_RANK; cat $1' > /tmp/task.sh", "echo carried > /tmp/input",
         "run --job --wait --name done -n 2 --file /tmp/input sh /tmp/task.sh /tmp/input",
         "! run --job --wait --name failed sh -c 'echo why >&2; exit 3'",
         "run --job --name service -n 2 --mem 8M --env GREETING=hello --restart always sh -c 'echo $GREETING; sleep 100000'",
         "run --job --name gate --restart on-failure barrier gate 2",
         "run --job --name queued --after gate --file /tmp/input sh /tmp/task.sh /tmp/input"]
+# Of ledger.c. An early task continues before `upgrade finalize`, and a late one after it. A lost one runs at the power cut.
+# Each is (kind of program, whether the account owns it).
+TASKS = {"early-sdk": ("sdk", True), "early-linux": ("linux", False), "early-lost": ("sdk", False),
+         "late-sdk": ("sdk", False), "late-linux": ("linux", True), "late-lost": ("linux", True)}
+PROGRAMS = {"sdk": "/data/ledgers/ledger", "linux": "--image tiny /bin/ledger"}
 QUESTIONS = ["get --prefix '' | sha256sum", "find /data/tree -type f | sort | tr '\\n' '\\0' | xargs -0 sha256sum",
              "find /data/tree ! -type d | sort | tr '\\n' '\\0' | xargs -0 stat -c '%N %a %u %h %s %Y'",
              "find /data/tree -type d | sort", "stat -c '%a %u' /data/mine", "job logs done", "job logs failed",
              "access list --json", "access certificate", "job show done --json", "job show failed --json",
-             "job show queued --json"]
+             "job show queued --json", "job attempts failed --json", "job logs --stderr failed", "job list --name private --json",
+             "job logs private", "stat -c '%a %u' /data/home/alice /data/home/alice/mine", "image list --json",
+             "image run tiny /shoal/bin/cat /etc/motd", "on third echo renamed"]
 
 
 def say(cluster, command, node=1):
@@ -41,26 +52,79 @@ def say(cluster, command, node=1):
     return result.text
 
 
-def record_cluster(out):
+def add_key(cluster, out, file, words):
+    """Returns a function that runs a command with the key."""
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "user", "-f", out / file], check=True)
+    say(cluster, f"echo '{(out / f'{file}.pub').read_text().strip()}' | access add-key {words}")
+    ssh = ["ssh", "-F", "none", "-p", str(cluster.forward(1, 22)), "-i", out / file, "-oIdentitiesOnly=yes",
+           "-oStrictHostKeyChecking=no", f"-oUserKnownHostsFile={out / 'known_hosts'}", "127.0.0.1"]
+    return lambda command: subprocess.run([*ssh, command], stdin=subprocess.DEVNULL, check=True)
+
+
+def add_programs(cluster, out, tree):
+    root = out / "root"
+    for folder in ("bin", "etc"):
+        (root / folder).mkdir(parents=True)
+    (root / "etc/motd").write_text("in the image\n")
+    compilers = {root / "bin/ledger": ["musl-gcc", "-static"], out / "ledger": [tree / "build/sdk/bin/shoal-cc"]}
+    for program, compiler in compilers.items():
+        subprocess.run([*compiler, "-Os", "-s", HERE / "ledger.c", "-o", program], check=True)
+    subprocess.run([tree / "tools/cluster", "--dir", cluster.folder, "image", "add", "tiny", root], check=True)
+    say(cluster, "mkdir -m 777 /data/ledgers && seq 10000 12499 > /data/ledgers/input")
+    cluster.copy_in(1, out / "ledger", PROGRAMS["sdk"])
+
+
+def record_task(cluster, name, submit):
+    """Returns its first line. A lost task's only checkpoint is that of a move, and its journal has the second part."""
+    def await_output(text):
+        return cluster.wait_until(lambda: text in (log := say(cluster, f"job logs {name}")) and log, f"{name} prints {text}")
+
+    held = "--require late" if name == "late-lost" else ""
+    submit(f"run --job --name {name} --checkpoint 24h {held} {PROGRAMS[TASKS[name][0]]} /data/ledgers/input /data/ledgers/{name}")
+    first = await_output("began")
+    if name.endswith("lost"):
+        node = json.loads(say(cluster, f"job show {name} --json"))["tasks"][0]["node"]
+        say(cluster, f"job move {name} {node % 3 + 1} && touch /data/ledgers/{name}.2")
+        await_output("second part")
+    else:
+        say(cluster, f"job suspend {name}")
+    return first
+
+
+def record_tasks(cluster, as_account):
+    """No node keeps the label `late`, so late-lost waits after the power cut until one gets it again."""
+    for node in NODES:
+        say(cluster, f"job label {node} late=yes")
+    first_lines = {name: record_task(cluster, name, as_account if is_accounts else lambda command: say(cluster, command))
+                   for name, (_, is_accounts) in TASKS.items()}
+    for node in NODES:
+        say(cluster, f"job label {node} late-")
+    return first_lines
+
+
+def record_cluster(out, tree):
     from shoalcluster.client import Cluster
 
-    cluster = Cluster.up(folder=str(out / "cluster"), attached=True, accel="tcg", disk_size=64 << 20)
+    cluster = Cluster.up(folder=str(out / "cluster"), attached=True, accel="tcg", cpu=CPU, disk_size=64 << 20)
     for node in NODES:
         cluster.wait_shell(node)
     cluster.wait_quorum(NODES)
-    for command in [*KEYS, " && ".join(FILES), *JOBS]:
+    for command in [*KEYS, " && ".join(FILES), *JOBS, "nodes rename 3 third"]:
         say(cluster, command)
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "user", "-f", out / "user_key"], check=True)
-    say(cluster, f"echo '{(out / 'user_key.pub').read_text().strip()}' | access add-key builder")
+    add_key(cluster, out, "user_key", "builder")("echo user > /data/mine")
+    as_account = add_key(cluster, out, "account_key", "alice --role account")
+    as_account("echo account > mine && run --job --wait --name private echo for alice")
     token = say(cluster, "access add-token deploy --role admin").split()[-1]
-    port = str(cluster.forward(1, 22))
-    subprocess.run(["ssh", "-F", "none", "-p", port, "-i", out / "user_key", "-oIdentitiesOnly=yes", "-oStrictHostKeyChecking=no",
-                    f"-oUserKnownHostsFile={out / 'known_hosts'}", "127.0.0.1", "echo user > /data/mine"], check=True)
+    add_programs(cluster, out, tree)
+    tasks = record_tasks(cluster, as_account)
     cluster.wait_until(lambda: [task["state"] for task in json.loads(say(cluster, "job show service --json"))["tasks"]]
                        == ["running"] * 2, "the service runs")
     cluster.wait_until(lambda: json.loads(say(cluster, "fs status --json"))["health"] == "healthy", "/data is healthy")
     answers = {"printed": {question: say(cluster, question) for question in QUESTIONS}, "token": token,
-               "host_key": " ".join((out / "known_hosts").read_text().split()[1:3])}
+               "host_key": " ".join((out / "known_hosts").read_text().split()[1:3]), "cpu": CPU, "tasks": tasks,
+               "events": json.loads(say(cluster, "events --json"))}
+    jobs = json.loads(say(cluster, "job list --state active --json"))
+    assert all(job["state"] == ("running" if job["name"].endswith("lost") else "pending") for job in jobs if job["name"] in TASKS)
     (out / "tables.bak").write_bytes(cluster.ssh(1, "backup").stdout)  # node 1 now has a snapshot, and the others have none
     for node in NODES:
         cluster.kill(node)
@@ -80,8 +144,9 @@ def record_pxe(out, build):
         fields = protocol.REQUEST.pack(protocol.MAGIC, False, bytes([machine] * 6), b"", os.urandom(32), b"")
         registry.answer(protocol.Request(fields), "192.0.2.1")
     registry.approve(registry.waiting())
+    registry.configure(registry.find("node4"), {"failure_domain": "rack2"})
     registry.report("node1", True, "joined")
-    return {"pxe_cluster_key": registry.state.cluster_key.hex(),
+    return {"pxe_cluster_key": registry.state.cluster_key.hex(), "pxe_settings": registry.state.settings,
             "pxe_identity": protocol.public_bytes(registry.state.identity).hex()}
 
 
@@ -89,12 +154,13 @@ def main(release, tree):
     sys.path.insert(0, str(tree / "tools"))
     with tempfile.TemporaryDirectory(prefix="shoal-f") as name:
         out = pathlib.Path(name)
-        (out / "answers.json").write_text(json.dumps(record_cluster(out) | record_pxe(out, tree / "build"), indent=1))
-        kept = ["answers.json", "tables.bak", "user_key", "pxe", *(f"cluster/node{node}/disk.img" for node in NODES),
+        (out / "answers.json").write_text(json.dumps(record_pxe(out, tree / "build") | record_cluster(out, tree), indent=1))
+        kept = ["answers.json", "tables.bak", "user_key", "account_key", "pxe",
+                *(f"cluster/node{node}/disk.img" for node in NODES),
                 *(f"cluster/{file}" for file in ("settings.json", "state.json", "key"))]
-        with tarfile.open(pathlib.Path(__file__).parent / "fixtures" / f"{release}-cluster.tar.xz", "w:xz") as archive:
-            for path in kept:
-                archive.add(out / path, path)
+        # Without their holes, the disks are close enough for xz to store the replicas once.
+        subprocess.run(["tar", "--sparse", "--hole-detection=raw", "-I", "xz --lzma2=preset=6,dict=64MiB", "-C", out, "-cf",
+                        HERE / "fixtures" / f"{release}-cluster.tar.xz", *kept], check=True)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Programs of release 0.2 and of this build start each other and share memory. Run by `make test-upgrade`."""
+"""Programs of a release and of this build start each other and share memory. Run by `make test-upgrade`."""
 import pathlib
 import subprocess
 import sys
@@ -14,7 +14,7 @@ from sdk_build import image_with, make  # noqa: E402
 from shoalcluster.client import Cluster  # noqa: E402
 
 
-@pytest.mark.parametrize("version", ["0.2"])
+@pytest.mark.parametrize("version", ["0.2", "0.3"])
 def test_old_and_new_programs_work_together(version, tmp_path):
     make("build/sdk.stamp")
     for name, build in (("old", TOP / f"build/release-{version}/build"), ("new", TOP / "build")):

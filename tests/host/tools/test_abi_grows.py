@@ -1,5 +1,5 @@
-"""The ABI only grows. abi-released.txt is the releases' abi.txt, without counts, reserved fields, and the fields whose unused
-part now has a meaning (inherited.limits, the end of signal_control)."""
+"""The ABI only grows. abi-released.txt is the last release's abi.txt, without version numbers, counts and reserved
+fields."""
 import pathlib
 import re
 

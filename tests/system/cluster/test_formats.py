@@ -42,9 +42,11 @@ def check_state(cluster, level):
 
 def test_a_released_disk_opens(cluster):
     check_state(cluster, 2)
+    newest = json.loads(say(cluster, 1, "upgrade status --json"))["nodes"][0]["level"]
+    assert newest > 2
     assert "upgrade finalize" in say(cluster, 1, "seq 2000 | put filler -", status=1)
     say(cluster, 1, "upgrade finalize")
     say(cluster, 1, "seq 2000 | put filler -")
     cluster.restart(1)
-    check_state(cluster, 4)
+    check_state(cluster, newest)
     assert say(cluster, 1, "put --sequence queue/ second") == "queue/000000000002\n"

@@ -15,7 +15,7 @@ from shoalpxe.registry import Registry
 from shoalpxe.state import State
 
 NODES = (1, 2, 3)
-LEVELS = {"0.2": 3}
+LEVELS = {"0.2": 3, "0.3": 4}
 
 
 @pytest.fixture(scope="module", params=LEVELS)
@@ -68,16 +68,45 @@ def check_answers(cluster, node, printed):
             assert now == then, question
 
 
-def check_credentials(cluster, recorded, answers):
-    hosts = recorded / "known_hosts"
+def ssh_with(key, cluster, answers):
+    hosts = key.with_name("known_hosts")
     hosts.write_text(f"node {answers['host_key']}\n")
-    ssh = ["ssh", "-F", "none", "-p", cluster.forward(1, 22), "-i", recorded / "user_key", "-oIdentitiesOnly=yes",
-           "-oBatchMode=yes", "-oHostKeyAlias=node", f"-oUserKnownHostsFile={hosts}", "127.0.0.1"]
+    return ["ssh", "-F", "none", "-p", cluster.forward(1, 22), "-i", key, "-oIdentitiesOnly=yes", "-oBatchMode=yes",
+            "-oHostKeyAlias=node", f"-oUserKnownHostsFile={hosts}", "127.0.0.1"]
+
+
+def check_credentials(cluster, recorded, answers):
+    ssh = ssh_with(recorded / "user_key", cluster, answers)
     assert ok(run(*ssh, "get colour")) == "blue\n"
     assert run(*ssh, "key show").returncode == 1
     api = Api(cluster, token=answers["token"], authority=answers["printed"]["access certificate"])
     assert api("GET", "/v1/keys/colour")["value"] == "blue"
     return ssh
+
+
+def check_account_and_events(cluster, recorded, answers):
+    if "events" not in answers:  # release 0.2 has neither
+        return
+    ssh = ssh_with(recorded / "account_key", cluster, answers)
+    assert ok(run(*ssh, "cat mine; job logs private")) == "account\nfor alice\n"
+    assert run(*ssh, "job logs done").returncode != 0
+    events = json.loads(shell(cluster, "events --json"))[:len(answers["events"])]
+    assert released_part(events, answers["events"]) == answers["events"]
+
+
+def check_tasks_continue(cluster, answers, prefix):
+    """The tasks run tests/upgrade/ledger.c. A lost one had written its second part since its checkpoint."""
+    tasks = {name: first_line for name, first_line in answers.get("tasks", {}).items() if name.startswith(prefix)}
+    for name in tasks:
+        shell(cluster, f"touch /data/ledgers/{name}.2 /data/ledgers/{name}.3")
+        if name == "late-lost":
+            shell(cluster, "job label 2 late=yes")
+        elif name != "early-lost":
+            shell(cluster, f"job resume {name}")
+    for name, first_line in tasks.items():
+        assert cluster.exec(1, f"job wait {name}", HANG_S).status == 0, shell(cluster, f"job logs --all {name}")
+        assert shell(cluster, f"job logs --stdout {name}") == f"{first_line}second part\n{first_line}", name
+        assert shell(cluster, f"cd /data/ledgers && cmp input {name}.copy && cat {name}.made") == "made\n", name
 
 
 def wait_ready(cluster, nodes=NODES):
@@ -100,7 +129,8 @@ def level(cluster):
 
 
 def test_the_disks_open(release, recorded, answers, clocks, logs):
-    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=clocks)
+    cluster = Cluster.up(folder=str(recorded / "cluster"), attached=True, accel="tcg", logs=str(logs), node_settings=clocks,
+                         cpu=answers.get("cpu", "max"))
     try:
         wait_ready(cluster)
         assert level(cluster) == LEVELS[release]
@@ -108,6 +138,8 @@ def test_the_disks_open(release, recorded, answers, clocks, logs):
         check_answers(cluster, 2, answers["printed"])
         ssh = check_credentials(cluster, recorded, answers)
         assert ok(run(*ssh, "cat /data/mine")) == "user\n" and b"denied" in run(*ssh, "cat /data/tree/secret").stderr
+        check_account_and_events(cluster, recorded, answers)
+        check_tasks_continue(cluster, answers, "early")
 
         cluster.wait_until(lambda: cluster.exec(1, "upgrade finalize", limit=HANG_S).status == 0, "finalized", HANG_S)
         shell(cluster, "seq 5000 > /data/new")
@@ -118,6 +150,8 @@ def test_the_disks_open(release, recorded, answers, clocks, logs):
         assert level(cluster) > LEVELS[release]
         wait_service(cluster, attempt)
         check_answers(cluster, 3, answers["printed"])
+        check_account_and_events(cluster, recorded, answers)
+        check_tasks_continue(cluster, answers, "late")
         shell(cluster, "seq 5000 | cmp - /data/new")
         assert shell(cluster, "barrier gate 2; job wait queued > /dev/null; job logs queued") == "rank 0\ncarried\n"
     finally:
@@ -143,5 +177,6 @@ def test_the_pxe_state_opens(recorded, answers):
     assert protocol.public_bytes(state.identity).hex() == answers["pxe_identity"]
     machines = [bytes([number] * 6).hex(":") for number in range(1, 5)]
     assert state.formed and state.voters == machines[:3]
+    assert state.settings == answers.get("pxe_settings", {})
     rows = Registry(state, dict, print).table()
     assert [row.split()[:2] for row in rows] == [[f"node{number}", mac] for number, mac in enumerate(machines, 1)]
