@@ -31,8 +31,15 @@ op runs 4 "The output of an allocation that is not stored yet, as whole runs of 
   out bytes runs[3900]
   fail E_NOT_FOUND, E_NO_RIGHT
 
-op shut_down 20 "Before this node ends: start no more tasks, save the movable ones, terminate the others and store their logs. Those count as lost with the node. Repeat it until none remains. Needs the class serve"
+op shut_down 20 "Before this node ends: start no more tasks, save the movable ones, terminate those that do not end by themselves and store their logs. Those count as lost with the node. Repeat it until none remains. saving: the time does not count as a delay. Needs the class serve"
   in  handle authority
   out u32 remaining
   out bool saving
   fail E_NO_RIGHT
+
+op evacuate 21 "Before a reboot that is not forced: start no more tasks, and save the movable ones. step: enum evacuation_step of abi/move.h. Repeat it until none remains. After a refusal, or 20 s without a call, the node works as before. Needs the class admin"
+  in  u32 step
+  in  handle authority
+  out u32 remaining
+  out string refusal[319]
+  fail E_NO_RIGHT, E_INVALID

@@ -32,3 +32,7 @@ op rows 4 "struct move_row of a job's tasks, from a rank on"
   out bool suspended
   out bytes rows[3900]
   fail E_NOT_FOUND
+
+op overdue 20 "struct overdue_row of the jobs with an id above `after` that have tasks whose checkpoints are overdue"
+  in  u64 after
+  out bytes rows[3900]

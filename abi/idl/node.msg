@@ -36,3 +36,9 @@ op keep_lines 5 "From another node's server: the end of its log. `id` and `boot`
 op stopped 6 "Whether this node has stopped its work for a shutdown, and whether it has begun to"
   out bool stopped
   out bool leaving
+
+op report 7 "From another server of this node: add an event; node 0: it concerns none. It is stored later"
+  in  u32 node
+  in  string kind[15]
+  in  string text[255]
+  fail E_NO_RIGHT, E_FULL

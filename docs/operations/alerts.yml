@@ -54,3 +54,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "/data is nearly full"}
+      - alert: ShoalCheckpointOverdue
+        expr: max by (job) (shoal_checkpoints_overdue) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Tasks run without a recent checkpoint; run `job list`"}

@@ -1,7 +1,7 @@
 /* Rows and constants for tasks that move; see abi/idl/moves.msg. They extend those of abi/job.h. */
 #pragma once
 
-#include <stdint.h>
+#include <abi/job.h>
 
 #define MOVE_REASON_MAX 159u
 
@@ -27,6 +27,14 @@ enum move_event {
     MOVE_RESUMED, /* it is restored from the checkpoint, and runs once this is committed. 0: it starts again */
     MOVE_REFUSED, /* it cannot leave, or cannot be restored, for the reason given */
     MOVE_SKIPPED  /* a periodic checkpoint has failed, for the reason given */
+};
+
+enum evacuation_step { EVACUATION_BEGIN, EVACUATION_CONTINUE, EVACUATION_CANCEL };
+
+struct overdue_row {
+    uint64_t job;
+    uint32_t tasks, reserved;
+    char name[JOB_NAME_MAX + 1];
 };
 
 /* Of one rank of a movable job. */

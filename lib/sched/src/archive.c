@@ -28,6 +28,8 @@ bool archive_attempt(struct sched *s, const struct sched_task *task, enum attemp
                                          .outcome = (uint8_t)outcome,
                                          .log_lost = task->log_lost};
     s->archive_news = true;
+    if (outcome != ATTEMPT_FAILED && task->usage.ended_ms) /* failures expire only with their job */
+        expiry_note_date(s, task->usage.ended_ms / 1000);
     return sched_keeps_history(s) && s->host.archive_attempt(task->job, &attempt);
 }
 

@@ -72,6 +72,8 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
         base_format(to, capacity,
                     "the output of %u task%s waits for /data, which is full or unavailable; see `fs status`", waiting,
                     waiting == 1 ? "" : "s");
+    else if (job->overdue.tasks && !job->finished)
+        base_format(to, capacity, "a checkpoint is overdue: saving takes very long");
     else if (job->failed_dependency)
         base_format(to, capacity, "job %llu (%s), on which it depends, did not succeed",
                     (unsigned long long)job->failed_dependency, dependency ? dependency->name : "removed");

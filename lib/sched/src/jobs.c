@@ -26,6 +26,7 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     job->finished = true;
     job->suspended = job->force = false;
     job->finished_s = s->now_s;
+    expiry_note_date(s, job->finished_s);
     queue_remove(s, job);
     store_job(s, job);
     s->finishes++;

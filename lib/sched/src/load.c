@@ -139,6 +139,8 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
     case 'u':
         return job && load_task(s, job, kind, rank, value, bytes);
     default:
+        if (strcmp(key, AGES_KEY) == 0)
+            return expiry_load(s, value, bytes);
         return strcmp(key, SCHED_HEAD_KEY) == 0 && load_head(s, value, bytes);
     }
 }

@@ -177,6 +177,7 @@ err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t j
     if (!task || !task->move || task->row.fence != fence || fence != s->fences[node - 1])
         return E_CONFLICT;
     struct move_row *move = &task->move->row;
+    overdue_note(s, task, event);
     if (event == MOVE_SAVED && checkpoint > move->checkpoint && !move->exact)
         note_checkpoint(s, task, checkpoint);
     else if (event == MOVE_LEFT)

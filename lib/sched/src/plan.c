@@ -153,8 +153,10 @@ static void review_jobs(struct sched *s)
 {
     for (uint32_t i = s->queue_count; i--;) {
         struct sched_job *job = s->queue[i];
-        if (job->spec.movable)
+        if (job->spec.movable) {
             moves_review(s, job);
+            overdue_review(s, job);
+        }
         if (job->spec.mpi)
             gang_review(s, job);
         else if (job->previous || job->successor)

@@ -48,6 +48,7 @@ void store_submission(struct sched *s, const struct sched_job *job);
 void store_job(struct sched *s, const struct sched_job *job);
 void store_task(struct sched *s, const struct sched_task *task); /* with its job's counters */
 void store_node(struct sched *s, uint32_t node);
+void store_ages(struct sched *s, const void *value, uint32_t bytes);
 void store_staged_version(struct sched *s, const struct sched_job *job); /* `current`, with the counters */
 void store_only_version(struct sched *s, const struct sched_job *job);   /* likewise; then deletes the staged one */
 /* With the job's counters and, unless it is NULL, a task. Deletes an empty record. */
@@ -162,6 +163,14 @@ static inline bool task_moves_itself(const struct sched_task *task)
 {
     return task->move && !task->move->row.refused;
 }
+
+/* overdue.c: for movable jobs. */
+void overdue_note(const struct sched *s, struct sched_task *task, enum move_event event);
+void overdue_review(struct sched *s, struct sched_job *job);
+
+/* expiry.c. Note a date before the record that has it is stored or archived. */
+void expiry_note_date(struct sched *s, uint64_t date_s);
+bool expiry_load(struct sched *s, const void *value, uint32_t bytes);
 
 /* periodic.c */
 #define PERIODIC_TIME_BYTES sizeof "YYYYMMDD-HHMM"

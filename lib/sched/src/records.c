@@ -186,6 +186,12 @@ void store_node(struct sched *s, uint32_t node)
     end_value(s, record_key('n', node, 0), &w);
 }
 
+void store_ages(struct sched *s, const void *value, uint32_t bytes)
+{
+    begin_atomic(s, 1, bytes);
+    batch_set(&s->batch, (struct sched_record){.key = AGES_KEY}, value, bytes);
+}
+
 void erase_task(struct sched *s, struct sched_task *task)
 {
     begin_atomic(s, 2, ROW_BYTES);

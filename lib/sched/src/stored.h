@@ -1,5 +1,6 @@
 /* The formats of the stored state. Keys, after SCHED_KEY_PREFIX and with hexadecimal numbers:
  *
+ *     ages        from LEVEL_RECOVERY on: the marks of expiry.c
  *     h/ID        a request to stop a job, from cluster.job_kill
  *     head        the last job id, and the nodes whose allocations the batch changed
  *     j/ID        a specification
@@ -18,6 +19,8 @@
 #include <wire/wire.h>
 
 #include "private.h"
+
+#define AGES_KEY SCHED_KEY_PREFIX "ages"
 
 #define RECORD_VERSION 1u
 #define ROW_VERSION    2u

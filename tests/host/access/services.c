@@ -9,6 +9,7 @@
 #include <control/images.h>
 #include <control/moves.h>
 #include <control/node.h>
+#include <control/overdue.h>
 #include <control/processes.h>
 #include <control/storage.h>
 #include <idl/lease.h>
@@ -87,6 +88,7 @@ err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_no
 err_t control_job_write(struct control *c, struct json *j, const struct job_summary *job) { return row(j, called(c, " show")); }
 err_t control_attempts_write(struct control *c, struct json *j, const struct job_summary *job, uint32_t rank) { return row(j, called(c, " attempts %u", rank)); }
 err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *f) { return row(j, called(c, "jobs %s %s %u", OR_NONE(f->state), OR_NONE(f->text), f->last)); }
+err_t control_overdue_each(struct control *c, control_overdue_visit *visit, void *context) { visit(&(struct overdue_row){.job = 7, .tasks = 2, .name = "sum"}, context); return called(c, " overdue"); }
 err_t control_jobs_each(struct control *c, control_job_visit *visit, void *context) { visit(NULL, context); return called(c, " each"); }
 err_t control_images_write(struct control *c, struct json *j) { return row(j, called(c, "images")); }
 err_t control_nodes_write(struct control *c, struct json *j, enum control_dialect dialect) { return row(j, called(c, "nodes")); }

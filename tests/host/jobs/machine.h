@@ -41,8 +41,10 @@ bool thread_is_servers(void);
 bool wait_on(const void *channel, uint64_t deadline);
 void wake(const void *channel);
 void sleep_ms(uint64_t ms);
-/* Sets the calendar forward, and waits for the scheduler's hourly expiry. */
+/* Waits for so long, and then for the scheduler's hourly expiry. */
 void skip_days(uint32_t days);
+/* Changes the date. No time passes. Between tests, it changes the date at which the later ones boot. */
+void step_calendar(int32_t days);
 
 /* ---- kernel.c ---- */
 
@@ -93,6 +95,13 @@ struct relayed {
 
 /* Passes a job message of release 0.1 to the server, as the kernel does. Blocks. */
 err_t relay(struct relayed *message);
+
+/* ---- node.c: the node server ---- */
+
+extern struct events {
+    uint32_t count;
+    char last[JOB_TEXT_MAX + 1];
+} events;
 
 /* ---- processes.c. The program `task BYTES PAUSE_MS STATUS` prints task_byte()s, with a pause after each write. With
  * the status `never`, it then stays. A health check and any other program just exit. ---- */

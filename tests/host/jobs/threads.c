@@ -194,8 +194,12 @@ uint64_t os_deadline_ms(uint64_t ms)
 
 void skip_days(uint32_t days)
 {
-    calendar_ns += days * 86400000ull * MS_NS;
-    sleep_ms(3700000);
+    sleep_ms(days * 86400000ull + 3700000);
+}
+
+void step_calendar(int32_t days)
+{
+    calendar_ns += (uint64_t)(days * 86400000ll * (int64_t)MS_NS);
 }
 
 /* ---- a boot is a child process, so the server starts with fresh variables ---- */
@@ -240,7 +244,7 @@ void machine_boot(const char *name, void (*test)(void), bool is_new)
     if (!child) {
         const char *given = getenv("SEED");
         seed = given ? (unsigned)strtoul(given, NULL, 10) : seed;
-        calendar_ns = (uint64_t)time(NULL) * 1000 * MS_NS; /* the host dates the files */
+        calendar_ns += (uint64_t)time(NULL) * 1000 * MS_NS; /* the host dates the files */
         thread_create(run_server, NULL, true);
         thread_create(run_test, (void *)test, false);
         run_next();

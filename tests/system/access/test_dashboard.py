@@ -120,6 +120,13 @@ def test_jobs_are_found_and_lead_to_the_log_of_a_failed_rank(cluster, page, logs
     shell(cluster, "job stop sweep cache")
 
 
+def test_an_overdue_checkpoint_is_shown(cluster, page):
+    shell(cluster, "run --job --name locked --checkpoint 1s lock held -- sleep 999")
+    page.open(1)
+    page.shows("#jobs", "locked running checkpoint overdue")
+    shell(cluster, "job stop locked")
+
+
 def test_drain_and_resume(page):
     page.open(1)
     page.confirm("[name=drain][value='3']")

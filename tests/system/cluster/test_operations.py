@@ -112,9 +112,13 @@ def test_a_reboot_stops_work_cleanly(cluster):
     await_text(cluster, "cat /tmp/out", "running", 2)
     await_text(cluster, "job logs long", "running")
     await_text(cluster, "fs status", "healthy")
+    shell(cluster, "run --job --name brief --node 2 --grace 40s 'echo running; until get finish; do sleep 0.2; done 2>&-'")
+    await_text(cluster, "job logs brief", "running")
     both = cluster.ssh(1, "reboot web && reboot 3")
     assert b"node 2: rebooting" in both.stdout and b"only 1 of 3 voters" in both.stderr, both
+    assert "node 2 is rebooting" in cluster.exec(3, "reboot", limit=HANG_S).text
     await_text(cluster, "job nodes", r"web +down")
+    shell(cluster, "put finish yes && job wait brief")
     shell(cluster, "run --job --name later --node 2 true && put released yes")
     cluster.wait_until(lambda: row_of(cluster, 2)["restarts"], "it restarts", HANG_S)
     await_text(cluster, "job logs --all long", "running.*stopping.*running")
@@ -122,6 +126,37 @@ def test_a_reboot_stops_work_cleanly(cluster):
     shell(cluster, "job wait later")
     await_text(cluster, "events --node 2", "reboot web.*stopped its work.*web has booted")
     await_text(cluster, "log --last --node web", "stopping all work for a reboot")
+
+
+def test_of_two_reboots_at_once_one_is_refused(cluster):
+    """The lock stands for a third request, so that both are in flight when it ends."""
+    await_text(cluster, "fs status", "healthy")
+    before = {node: row_of(cluster, node)["restarts"] for node in (2, 3)}
+    ok(cluster.ssh(1, "lock .shoal/node/power -- sh -c 'put turn taken; until get go; do sleep 0.2; done' >/dev/null 2>&1 &"))
+    await_text(cluster, "get turn", "^taken")
+    ok(cluster.ssh(1, "for n in 2 3; do { reboot $n; echo status $?; } >/tmp/reboot$n 2>&1 & done"))
+    await_text(cluster, "cat /tmp/reboot2 /tmp/reboot3", "waiting for another.*waiting for another")
+    shell(cluster, "put go yes")
+    text = await_text(cluster, "cat /tmp/reboot2 /tmp/reboot3", r".*status \d.*status \d")[0]
+    assert sorted(re.findall(r"status (\d)", text)) == ["0", "1"] and "only 1 of 3 voters" in text, text
+    node = int(re.search(r"node (\d): rebooting", text)[1])
+    cluster.wait_until(lambda: row_of(cluster, node)["restarts"] > before[node], "it restarts", HANG_S)
+    cluster.wait_quorum(ALL, HANG_S)
+    assert row_of(cluster, 5 - node)["restarts"] == before[5 - node]
+    await_text(cluster, "fs status", "healthy")
+
+
+@pytest.mark.long
+def test_a_wrong_year_deletes_no_results(cluster):
+    shell(cluster, "run --job --name dated --wait echo result")
+    shell(cluster, "date -s @$(($(date +%s) + 365 * 86400))")
+    await_time(cluster, ALL, int(shell(cluster, "date +%s")) - time.time())
+    shell(cluster, "mkdir -p /data/.jobs/blobs && echo unused >/data/.jobs/blobs/0123")
+    for node in ALL:
+        cluster.exec(node, "service stop jobs", limit=HANG_S)
+    await_text(cluster, "ls /data/.jobs/blobs/0123", "No such file")  # the new scheduler has swept
+    shell(cluster, "date -s @$(($(date +%s) - 365 * 86400))")
+    assert shell(cluster, "job logs dated") == "result\n"
 
 
 @pytest.mark.long

@@ -1,6 +1,7 @@
 """Movable tasks on unlike nodes with small disks: node 2 has less memory than node 1, and node 3 an older CPU."""
 import pytest
 
+from access_clients import Api
 from job_cluster import booted
 from movable import CHECKPOINTS, await_checkpoints, await_moves, await_output, finish, row, start, stop_all, waiting
 
@@ -27,6 +28,23 @@ def start_on_1(sh, name, command, flags="--movable"):
     sh("nodes undrain 2; nodes undrain 3")
 
 
+def check_overdue(sh, name):
+    sh.until(lambda: "[checkpoint overdue]" in sh(f"job list --name {name}"), "the list shows it")
+    assert sh.json(f"job list --name {name}")[0]["checkpoints_overdue"] == 1
+    sh.until(lambda: f"({name}): the checkpoint of rank 0 is overdue" in sh("events"), "an event tells it")
+    metrics = Api(sh.cluster)("GET", "/metrics")
+    assert "\nshoal_checkpoints_overdue 1\n" in metrics and f'name="{name}"}} 1\n' in metrics
+
+
+def check_that_node_1_stays(sh, name):
+    for command, node in (("reboot 1", 2), ("poweroff", 1), ("poweroff --all", 3)):
+        refusal = sh(command, node, status=1)
+        assert f"({name}) cannot be saved" in refusal and "No space left" in refusal and "--force" in refusal
+    sh.all_ready()
+    sh("run --job --wait -n 3 --per-node 1 true")
+    assert " power " not in sh("events")
+
+
 def test_a_task_runs_on_while_data_is_full(sh):
     """Comes first: the space of other tests' checkpoints would return after the disk was filled."""
     more = f"{waiting('grow')}; head -c 4000000 /dev/urandom > noise; sha256sum noise; {waiting('full')}; sha256sum noise"
@@ -35,12 +53,16 @@ def test_a_task_runs_on_while_data_is_full(sh):
     sh(f"dd if=/dev/zero of=/data/fill bs=64k count={free_kib(sh) // 64 - 32}; touch /data/grow.stop")
     await_output(sh, "full", "noise")
     assert "No space left" in sh("job move full 2", status=1) and "No space left" in sh("job why full")
+    check_overdue(sh, "full")
+    check_that_node_1_stays(sh, "full")
     assert sh.running("full", 1) == [1]
     sh("rm /data/fill")
     sh.until(lambda: free_kib(sh) > 8000, "the space is free")
     moves = row(sh, "full")["moves"]
     sh("job move full 2")
     await_moves(sh, "full", moves + 1)
+    sh.until(lambda: "(full): no checkpoint is overdue any more" in sh("events"), "an event tells the end")
+    assert "overdue" not in sh("job list")
     _, first, second = finish(sh, "full").splitlines()
     assert first == second
     sh.until(lambda: "*" in sh(f"echo {CHECKPOINTS}/*"), "all checkpoints are removed")

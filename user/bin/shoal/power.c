@@ -1,8 +1,9 @@
 /* reboot and poweroff. */
 #include "shoal.h"
 
+#include <control/cluster.h>
 #include <control/events.h>
-#include <control/node.h>
+#include <control/power.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <stdio.h>
@@ -93,14 +94,18 @@ static int power(int argc, char **argv, enum cluster_power how)
         return fail("permission denied: this needs the admin role");
     if (o.node && control_node_find(control(), o.node, &node))
         return fail("%s", control()->error);
-    if (o.node && !o.force && control_node_spare(control(), node))
+    struct control_power request = {
+        .node = node, .how = o.all ? CLUSTER_POWER_OFF_ALL : how, .force = o.force, .is_lenient = !o.node};
+    if (control_power_begin(control(), &request))
         return fail("%s; --force goes ahead", control()->error);
     const bool expected = !o.node || is_up(node); /* then the event comes first, since this node may end */
     if (expected)
         control_event_report_command(o.node || o.all ? node : CONTROL_THIS_NODE, argc, argv);
     if (o.all)
         return power_off_all();
-    if (control_node_power(control(), node, how))
+    const err_t err = control_node_power(control(), node, how);
+    control_power_end(control(), &request, !err);
+    if (err)
         return fail("%s", control()->error);
     if (!expected)
         control_event_report_command(node, argc, argv);

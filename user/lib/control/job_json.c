@@ -2,6 +2,7 @@
 #include "private.h"
 
 #include <control/moves.h>
+#include <control/overdue.h>
 #include <images/start.h>
 
 struct writer {
@@ -81,14 +82,27 @@ static err_t end_array(struct json *j, err_t err)
     return err;
 }
 
-static void list_element(const struct job_summary *job, void *j)
+struct list {
+    struct writer writer;
+    struct control_overdue overdue;
+};
+
+static void list_element(const struct job_summary *job, void *context)
 {
-    control_summary_json(in_array(j), job);
+    struct list *list = context;
+    struct json *j = in_array(list->writer.json);
+    json_object(j, NULL);
+    summary_members(j, job);
+    json_string(j, "command", job->row.command);
+    json_uint(j, "checkpoints_overdue", control_overdue_tasks(list->writer.control, &list->overdue, &job->row));
+    json_end(j);
 }
 
 err_t control_jobs_write(struct control *c, struct json *j, const struct control_job_filter *filter)
 {
-    return end_array(j, control_jobs_query(c, filter, list_element, j));
+    struct list list = {.writer = {c, j}};
+    const err_t err = control_jobs_query(c, filter, list_element, &list);
+    return end_array(j, err ? err : list.overdue.err);
 }
 
 static void task_members(struct control *c, struct json *j, const struct task_row *task)
@@ -192,7 +206,9 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
 {
     struct control_spec stored;
     struct control_ranks ranks;
-    err_t err = control_job_spec(c, job->row.id, &stored);
+    struct control_overdue overdue = {0};
+    const uint32_t overdue_tasks = control_overdue_tasks(c, &overdue, &job->row);
+    err_t err = overdue.err ? overdue.err : control_job_spec(c, job->row.id, &stored);
     if (err || (err = control_ranks_read(c, job, &ranks)))
         return err;
     json_object(j, NULL);
@@ -200,6 +216,7 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
     spec_members(j, &stored.spec);
     ranks_members(c, j, &ranks);
     control_moves_members(c, j, stored.spec.movable ? job->row.id : 0);
+    json_uint(j, "checkpoints_overdue", overdue_tasks);
     json_end(j);
     control_ranks_free(&ranks);
     return E_OK;

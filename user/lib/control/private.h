@@ -48,6 +48,12 @@ err_t table_summaries_each(struct control *c, control_summary_visit *visit, void
 /* An errno value of <jobs/history.h> as E_IO. */
 err_t history_result(struct control *c, int error);
 
+/* ---- evacuation.c. Node 0 is this one. ---- */
+
+/* Waits until the nodes have no movable tasks. They take no new tasks for 20 s more. An error cancels it on all. */
+err_t evacuation_run(struct control *c, const uint32_t *nodes, uint32_t count);
+void evacuation_cancel(const struct control *c, const uint32_t *nodes, uint32_t count);
+
 /* ---- submit.c ---- */
 
 /* Names the first line that is not UTF-8. With `has_comments`, lines that start with '#' do not count. */

@@ -77,6 +77,16 @@ static err_t handle_shut_down(struct request *r, const struct jobs_shut_down_in 
     return E_OK;
 }
 
+static err_t handle_evacuate(struct request *r, const struct jobs_evacuate_in *in, struct jobs_evacuate_out *out)
+{
+    if (!(classes_of(in->authority) & CLUSTER_MAY_ADMIN))
+        return E_NO_RIGHT;
+    if (in->step > EVACUATION_CANCEL)
+        return E_INVALID;
+    runner_evacuate(in->step, out);
+    return E_OK;
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -98,7 +108,8 @@ int main(void)
                                                 .output = handle_output,
                                                 .runs = handle_runs,
                                                 .balance = handle_balance,
-                                                .shut_down = handle_shut_down};
+                                                .shut_down = handle_shut_down,
+                                                .evacuate = handle_evacuate};
     static const struct capture_server capture_handlers = {.save = output_save};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),
                                               CAPTURE_SERVED_BY(&capture_handlers)};

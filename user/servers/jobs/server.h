@@ -91,7 +91,9 @@ uint32_t balance_choose(uint64_t nodes);
 /* runner/ */
 void runner_thread(void);
 /* The first thread calls the others. They take runner.lock. */
-uint32_t runner_shut_down(bool *saving_out); /* returns how many tasks remain */
+void runner_evacuate(enum evacuation_step step, struct jobs_evacuate_out *out);
+/* Returns how many tasks remain. *is_patient_out: it saves one, or waits for some to end by themselves. */
+uint32_t runner_shut_down(bool *is_patient_out);
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 bool output_is_full(uint64_t badge);
 /* `classes` are the caller's. */

@@ -69,6 +69,7 @@ int main(void)
     static const struct node_server handlers = {.clock = clock_handle_read,
                                                 .set_time = clock_handle_set,
                                                 .record = recorder_handle_record,
+                                                .report = recorder_handle_report,
                                                 .last_lines = kept_handle_read,
                                                 .keep_lines = kept_handle_keep,
                                                 .stopped = shutdown_handle_stopped};

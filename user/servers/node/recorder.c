@@ -13,7 +13,7 @@ struct pending {
     uint64_t at_ns; /* monotonic: the clock may be corrected before it is stored */
     uint32_t node;
     handle_t reply; /* of the command that waits for it, or none */
-    const char *kind;
+    char kind[NODE_REPORT_KIND_MAX + 1];
     char line[CONTROL_EVENT_BYTES]; /* empty until the first attempt */
     char actor[NODE_RECORD_ACTOR_MAX + 1], text[NODE_RECORD_TEXT_MAX + 1];
 };
@@ -39,7 +39,8 @@ static bool enqueue(const char *kind, uint32_t node, const char *actor, const ch
     while (*end)
         end = &(*end)->next;
     if (p) {
-        *p = (struct pending){.at_ns = shoal_now_ns(), .node = node, .reply = r ? request_keep(r) : 0, .kind = kind};
+        *p = (struct pending){.at_ns = shoal_now_ns(), .node = node, .reply = r ? request_keep(r) : 0};
+        strlcpy(p->kind, kind, sizeof p->kind);
         strlcpy(p->actor, actor, sizeof p->actor);
         strlcpy(p->text, text, sizeof p->text);
         *end = p;
@@ -66,6 +67,13 @@ err_t recorder_handle_record(struct request *r, const struct node_record_in *in,
         return E_NO_RIGHT;
     return enqueue("admin", in->node <= NODES_MAX ? in->node : THIS_NODE, in->actor, in->text, r) ? REPLY_LATER
                                                                                                   : E_FULL;
+}
+
+err_t recorder_handle_report(struct request *r, const struct node_report_in *in, struct node_report_out *out)
+{
+    if (r->badge != BADGE_SERVER)
+        return E_NO_RIGHT;
+    return enqueue(in->kind, in->node <= NODES_MAX ? in->node : THIS_NODE, "", in->text, NULL) ? E_OK : E_FULL;
 }
 
 static void release_caller(struct pending *p)

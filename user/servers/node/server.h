@@ -52,6 +52,7 @@ void event_add(const char *kind, uint32_t node, const char *format, ...) __attri
 /* Blocks. Returns whether no event is left. */
 bool events_flush(void);
 err_t recorder_handle_record(struct request *r, const struct node_record_in *in, struct node_record_out *out);
+err_t recorder_handle_report(struct request *r, const struct node_report_in *in, struct node_report_out *out);
 
 /* observe.c: for the recorder's thread; these block. */
 void observe_members(const struct view *view); /* on the leader */

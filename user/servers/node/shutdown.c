@@ -1,8 +1,8 @@
 /* Stops this node's work and then ends the node. A step that fails is skipped. Every step has a time limit, and the
- * time for which tasks are being saved does not count.
+ * time for which tasks are being saved, or may still end by themselves, does not count.
  *
- *   1. The job server saves the movable tasks. It terminates the others, which count as lost with the node, and stores
- *      their logs.
+ *   1. The job server saves the movable tasks. It terminates those that remain after their grace period, which count
+ *      as lost with the node, and stores their logs.
  *   2. Other programs get SIGTERM, and SIGKILL if they stay.
  *   3. The file server commits what they wrote and did not sync.
  *   4. In a shutdown of all nodes, this one stays a voter and a replica until the others have come this far. Otherwise

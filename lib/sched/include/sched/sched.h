@@ -41,15 +41,31 @@ struct sched_host {
     /* Both queue a record for the history. False: the queue is full. NULL: there is no history. */
     bool (*archive_attempt)(const struct sched_job *job, const struct task_attempt *attempt);
     bool (*archive_job)(const struct sched_job *job);
+    /* Checkpoints have become overdue, or are no longer. Node 0: it concerns none. NULL: there are no events. */
+    void (*checkpoint_event)(uint32_t node, const char *text);
 };
 
 /* How far an ended task or a finished job has come on its way into the history. */
 enum sched_archive { ARCHIVE_NONE, ARCHIVE_QUEUED, ARCHIVE_WRITING, ARCHIVE_DONE };
 
+/* How a task's periodic checkpoints fare in one allocation. */
+struct sched_protection {
+    uint32_t allocation;
+    uint64_t since_ms;   /* its last checkpoint, or when it was first seen running */
+    uint64_t overdue_ms; /* not 0: a try has failed since, and it is overdue from this time on */
+};
+
+struct sched_overdue {
+    uint32_t tasks;
+    bool is_told; /* by an event, and none has told of its end */
+    uint64_t quiet_until_ms;
+};
+
 struct sched_move {
-    struct move_row row; /* without the fields of struct task_row */
-    uint64_t balance_ms; /* not stored: it is not moved for balance before then */
-    uint32_t tries;      /* not stored: restores that have failed in a row */
+    struct move_row row;                /* without the fields of struct task_row */
+    uint64_t balance_ms;                /* not stored: it is not moved for balance before then */
+    uint32_t tries;                     /* not stored: restores that have failed in a row */
+    struct sched_protection protection; /* not stored */
 };
 
 struct sched_task {
@@ -145,12 +161,24 @@ struct sched_job {
     struct sched_retry *retries;
     struct sched_task *successor;
     struct sched_experience experience;
+    struct sched_overdue overdue;
     struct sched_share share; /* in the first job of each owner */
     struct sched_job *next_of_owner;
     struct sched_task *tasks;
     const char *name;
     struct sched_spec spec;                   /* that of `current` */
     struct sched_version *current, *previous; /* what new tasks run; during an update, what it replaces */
+};
+
+#define SCHED_MARKS_MAX 64u
+
+/* See expiry.c. */
+struct sched_ages {
+    uint64_t measured_ms, kept_s; /* not stored: as of the last sched_age() */
+    uint32_t count;
+    struct sched_mark {
+        uint64_t age_s, earliest_s;
+    } marks[SCHED_MARKS_MAX]; /* the oldest first */
 };
 
 struct sched_batch {
@@ -172,13 +200,16 @@ struct sched {
     uint64_t last_id;
     uint64_t due_ms; /* when a back-off ends; UINT64_MAX: none */
     uint32_t job_count, queue_count, spec_bytes, ended_rows;
-    uint32_t avoiding;    /* unfinished jobs with an anti-affinity rule */
-    uint32_t finishes;    /* counts jobs that finish */
-    uint32_t garbage;     /* counts events after which stored inputs or logs may be unused */
-    uint32_t unarchived;  /* ended tasks whose rows the history still needs */
-    uint64_t cron_s;      /* when periodic jobs were last checked */
-    bool archive_news;    /* sched_archive_begin() has work */
-    bool dependency_news; /* a job has finished since dependencies were checked */
+    uint32_t avoiding;       /* unfinished jobs with an anti-affinity rule */
+    uint32_t finishes;       /* counts jobs that finish */
+    uint32_t garbage;        /* counts events after which stored inputs or logs may be unused */
+    uint32_t unarchived;     /* ended tasks whose rows the history still needs */
+    uint64_t cron_s;         /* when periodic jobs were last checked */
+    bool archive_news;       /* sched_archive_begin() has work */
+    bool dependency_news;    /* a job has finished since dependencies were checked */
+    uint32_t overdue_events; /* in the period that ends at the next field */
+    uint64_t overdue_events_end_ms;
+    struct sched_ages ages;
     struct job_node_row nodes[NODES_MAX];
     struct job_node_row scratch[NODES_MAX];
     struct sched_load loads[NODES_MAX];
@@ -239,6 +270,10 @@ void sched_suspend(struct sched *s, struct sched_job *job, bool suspended, bool 
                    char refusal_out[JOB_TEXT_MAX + 1]);
 /* Removes a finished job from the tables. */
 void sched_remove(struct sched *s, struct sched_job *job);
+/* Lets the history age by the monotonic time since the last call. It is to be kept for `kept_s` of that. */
+void sched_age(struct sched *s, uint64_t kept_s);
+/* Records with an earlier date are older than that, whatever the clock has shown. Any change can lower it. */
+uint64_t sched_expired_before(const struct sched *s);
 /* Removes the archived jobs that finished before this time. */
 void sched_expire(struct sched *s, uint64_t before_s);
 /* Removes the jobs that finished first until at most `keep` finished ones remain. It spares those that the history
@@ -274,6 +309,8 @@ void sched_describe(const struct sched *s, const struct sched_job *job, struct j
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
 /* Of a task that has `move`. */
 struct move_row sched_move_row(const struct sched_task *task);
+/* The jobs with an id above `after` that had overdue checkpoints in the last plan. Returns the number of rows. */
+uint32_t sched_overdue(const struct sched *s, uint64_t after, struct overdue_row *rows_out, uint32_t capacity);
 /* The nodes that a job's name stands for. */
 uint64_t sched_serving(const struct sched *s, const struct sched_job *job);
 /* The specification with this number, else the current one. */

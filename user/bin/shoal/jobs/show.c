@@ -1,5 +1,6 @@
 /* job list, job show, job attempts and job logs. */
 #include <control/moves.h>
+#include <control/overdue.h>
 #include <time.h>
 
 #include "jobs.h"
@@ -62,6 +63,8 @@ static uint64_t elapsed(uint64_t from, uint64_t to)
     return from && to > from ? to - from : 0;
 }
 
+static struct control_overdue overdue;
+
 static void list_line(const struct job_summary *summary, void *context)
 {
     struct table *table = context;
@@ -76,7 +79,7 @@ static void list_line(const struct job_summary *summary, void *context)
             duration_cell(1000 * elapsed(summary->started_s, job->finished_s ? job->finished_s : (uint64_t)time(NULL)),
                           duration),
             duration_cell(summary->cpu_ms, cpu), size_text(summary->peak_bytes));
-    puts(job->command);
+    printf("%s%s\n", job->command, control_overdue_tasks(control(), &overdue, job) ? "  [checkpoint overdue]" : "");
 }
 
 #define LIST_BUFFER_BYTES 65536u
@@ -94,7 +97,7 @@ int job_list(const struct job_flags *flags, char **words)
     err_t err = control_jobs_query(control(), &flags->filter, list_line, &table);
     if (!err)
         table_begin(&table);
-    return report(err);
+    return report(err ? err : overdue.err);
 }
 
 static const char *node_cell(uint32_t node)

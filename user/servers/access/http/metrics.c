@@ -5,6 +5,7 @@
 #include <cJSON.h>
 #include <control/jobs.h>
 #include <control/node.h>
+#include <control/overdue.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/locks.h>
@@ -199,6 +200,34 @@ static void write_jobs(struct page *p, const cJSON *jobs)
     }
 }
 
+struct overdue_totals {
+    struct page *page;
+    uint64_t jobs, tasks;
+};
+
+static void write_overdue_job(const struct overdue_row *row, void *context)
+{
+    struct overdue_totals *totals = context;
+    char id[24];
+    snprintf(id, sizeof id, "%llu", (unsigned long long)row->job);
+    if (totals->jobs++ < JOBS_LABELLED_MAX)
+        SAMPLE(totals->page, row->tasks, "id", id, "name", row->name);
+    totals->tasks += row->tasks;
+}
+
+static bool write_overdue(struct page *p, handle_t cluster)
+{
+    struct overdue_totals totals = {.page = p};
+    struct control c;
+    family(p, "job_checkpoints_overdue", "Tasks of a job whose checkpoints are overdue.");
+    control_open(&c, cluster, api_deadline());
+    const err_t err = control_overdue_each(&c, write_overdue_job, &totals);
+    control_close(&c);
+    if (!err)
+        METRIC(p, "checkpoints_overdue", totals.tasks, "Tasks in the cluster whose checkpoints are overdue.");
+    return !err;
+}
+
 /* A node whose disk was replaced has two rows, of which the lost one is left out. */
 static void write_stores(struct page *p, const cJSON *stores, const char *name, const char *field, const char *help)
 {
@@ -260,7 +289,7 @@ void api_metrics(struct exchange *x)
     write_raft(&p, &status);
     write_nodes(&p, x->cluster);
     bool locks = status.quorum && !status.cannot_commit && write_locks(&p, x->cluster);
-    bool jobs = locks && write_from(&p, x->cluster, list_table_jobs, write_jobs);
+    bool jobs = locks && write_from(&p, x->cluster, list_table_jobs, write_jobs) && write_overdue(&p, x->cluster);
     bool fs = locks && write_from(&p, x->cluster, api_fs, write_fs);
     family(&p, "collector_success", "Whether a group of cluster-wide metrics could be read.");
     SAMPLE(&p, locks, "collector", "locks");

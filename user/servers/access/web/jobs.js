@@ -19,6 +19,9 @@ function progress(job) {
   return meter(ended, job.count, `${ended}/${job.count}`, job.failed ? "bad" : "");
 }
 
+const jobState = (job) => job.checkpoints_overdue ?
+  [state(job.state), " ", element("span", {className: "bad", title: job.reason}, "checkpoint overdue")] : state(job.state);
+
 export function summary(rows, nodes, storageHealth) {
   const up = nodes.filter((node) => node.state === "up");
   const cpus = sum(up, (node) => node.cpus);
@@ -40,7 +43,7 @@ export function list(rows, isFiltered, now) {
   return table([...rows].sort((a, b) => isActive(b) - isActive(a) || b.id - a.id), isFiltered ? "No job matches." : "No jobs.", {
     "Id": (job) => job.id,
     "Job": (job) => button(job.name || job.id, "show", job.id, "link"),
-    "State": (job) => state(job.state),
+    "State": jobState,
     "Owner": (job) => job.owner,
     "Progress": progress,
     "Running": (job) => job.running,

@@ -258,6 +258,7 @@ components:
         checkpoint_ms: {type: integer}
         undo: {type: string, enum: [auto, always, never]}
         suspended: {type: boolean}
+        checkpoints_overdue: {type: integer, description: Tasks whose periodic checkpoint is overdue. In lists too}
         moves:
           type: array
           description: The tasks of a movable job

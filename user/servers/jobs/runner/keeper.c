@@ -61,6 +61,20 @@ static bool take_checkpoint(struct task *task)
     return true;
 }
 
+/* Ends a task that has left, and thaws any other. */
+static void conclude(struct task *task, bool has_left, bool had_to)
+{
+    os_mutex_lock(&runner.lock);
+    task->keeping.has_left = has_left;
+    task->keeping.gave_up |= had_to && !has_left;
+    os_mutex_unlock(&runner.lock);
+    if (has_left)
+        (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
+    else
+        (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
+    os_signal(job_server.runner_events, RUNNER_TASKS);
+}
+
 /* A task that has to go gets its connections reset, which is less than it would lose otherwise. */
 static void leave(struct task *task, bool has_to)
 {
@@ -74,15 +88,18 @@ static void leave(struct task *task, bool has_to)
         return;
     const bool has_left =
         move_step(task, number ? MOVE_LEFT : MOVE_REFUSED, number, number ? "" : reason, &row) && number;
-    os_mutex_lock(&runner.lock);
-    task->keeping.has_left = has_left;
-    task->keeping.gave_up |= has_to && !has_left;
-    os_mutex_unlock(&runner.lock);
-    if (has_left)
-        (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
-    else
-        (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
-    os_signal(job_server.runner_events, RUNNER_TASKS);
+    conclude(task, has_left, has_to);
+}
+
+/* As for a shutdown, but a failure stops the shutdown and not the task. */
+static void evacuate(struct task *task)
+{
+    char reason[MOVE_REASON_MAX + 1] = "";
+    struct move_row row;
+    const uint64_t number = save(task, true, true, reason);
+    if (number)
+        conclude(task, move_step(task, MOVE_LEFT, number, "", &row), false);
+    evacuation_end_save(task, number || has_ended(task) ? NULL : reason);
 }
 
 static uint64_t back_off(uint32_t *failures)
@@ -106,12 +123,15 @@ static void keep(struct task *task)
         const uint64_t due = k->has_left || task->terminate_at ? DEADLINE_NEVER
                              : has_to                          ? 0
                                       : earlier(checkpoint_at, is_asked ? leave_at : DEADLINE_NEVER);
-        if (now_ns() < due) {
+        const bool evacuates = !has_to && evacuation_begin_save(task);
+        if (!evacuates && now_ns() < due) {
             os_cond_wait(&k->changed, &runner.lock, due);
             continue;
         }
         os_mutex_unlock(&runner.lock);
-        if (has_to || (is_asked && now_ns() >= leave_at)) {
+        if (evacuates) {
+            evacuate(task);
+        } else if (has_to || (is_asked && now_ns() >= leave_at)) {
             leave(task, has_to);
             leave_at = back_off(&refusals);
         } else if (take_checkpoint(task)) {

@@ -31,6 +31,7 @@ struct runner runner;
 
 static handle_t scheduler;
 static uint64_t position;
+static bool has_put_off; /* an allocation, while the node took no tasks */
 static struct node_load load;
 static struct registration registered;
 static char registration_name[SCHED_KEY_MAX];
@@ -121,8 +122,12 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
     struct task **link = &runner.tasks;
     while (*link && ((*link)->row.job != row->job || (*link)->row.allocation != row->allocation))
         link = &(*link)->next;
-    if (!*link)
-        return runner.leaving ? E_OK : add_task(link, row);
+    if (!*link && node_takes_tasks())
+        return add_task(link, row);
+    if (!*link) {
+        has_put_off = true;
+        return E_OK;
+    }
     __atomic_store_n(&(*link)->row.stop, row->stop, __ATOMIC_RELAXED);
     if ((*link)->job->spec.movable) {
         os_mutex_lock(&runner.lock);
@@ -189,31 +194,25 @@ static uint64_t synchronize(void)
 
 static void terminate(struct task *task)
 {
-    uint32_t running, grace_ms = task->job->spec.grace_ms;
-    task->kill_at = os_deadline_ms(grace_ms ? grace_ms : SCHED_GRACE_MS);
+    uint32_t running;
+    task->kill_at = os_deadline_ms(task_grace_ms(task));
     if (control_terminate(task->process.control, DEADLINE_NEVER, SIGTERM, &running) !=
         E_OK) /* its process server was restarted */
         (void)control_signal(task->process.control, DEADLINE_NEVER, SIGTERM);
 }
 
 /* Enforces a running task's stop request, time limit and health: SIGTERM at `terminate_at`, and SIGKILL from `kill_at`
- * on. A keeper saves its task instead, for a preemption or a shutdown. Returns the next deadline. */
+ * on. A keeper saves its task instead, for a preemption. Returns the next deadline. */
 static uint64_t supervise(struct task *task, uint64_t now)
 {
     ASSERT_LOCKED();
     const bool is_kept = task->keeping.keeper && !task->keeping.gave_up;
     const bool is_to_stop = task->row.stop && !(is_kept && task->row.stop == TASK_STOP_PREEMPT);
-    if (is_kept && runner.leaving)
-        os_cond_broadcast(&task->keeping.changed);
     if (!task->terminate_at && (is_to_stop || task->stop_cause || now >= task->timeout_at)) {
         bool hands_over = task->row.stop == TASK_STOP_DRAIN || task->row.stop == TASK_STOP_UPDATE;
         if (!is_to_stop && !task->stop_cause)
             task->stop_cause = TASK_TIMED_OUT;
         task->terminate_at = now + (hands_over ? HANDOVER_MS * 1000000ull : 0);
-    }
-    if (!task->terminate_at && runner.leaving && !is_kept && !task->keeping.has_left) {
-        task->interrupted = true;
-        task->terminate_at = now;
     }
     if (task->terminate_at && !task->kill_at && now >= task->terminate_at) {
         terminate(task);
@@ -227,9 +226,10 @@ static uint64_t supervise(struct task *task, uint64_t now)
 /* Returns the tasks' next deadline, and sets when to send their reports. */
 static uint64_t review_tasks(uint64_t *report_at_out)
 {
-    uint64_t now = now_ns(), next = DEADLINE_NEVER, oldest = DEADLINE_NEVER, newest = 0;
+    uint64_t now = now_ns(), oldest = DEADLINE_NEVER, newest = 0;
     bool all_done = true, starting = false;
     os_mutex_lock(&runner.lock);
+    uint64_t next = shutdown_review(now);
     for (struct task *task = runner.tasks; task; task = task->next) {
         oldest = has_news(task) ? earlier(oldest, task->changed_at) : oldest;
         newest = task->changed_at > newest ? task->changed_at : newest;
@@ -245,21 +245,6 @@ static uint64_t review_tasks(uint64_t *report_at_out)
     bool reports = oldest != DEADLINE_NEVER && scheduler;
     *report_at_out = reports ? earlier(quiet_at, oldest + LINGER_MAX_MS * 1000000ull) : DEADLINE_NEVER;
     return next;
-}
-
-uint32_t runner_shut_down(bool *saving_out)
-{
-    uint32_t remaining = 0;
-    runner.leaving = true;
-    os_signal(job_server.runner_events, RUNNER_TASKS);
-    os_mutex_lock(&runner.lock);
-    *saving_out = false;
-    for (const struct task *task = runner.tasks; task; task = task->next) {
-        remaining += !task->interrupted || task->phase != PHASE_DONE;
-        *saving_out |= task->keeping.is_saving;
-    }
-    os_mutex_unlock(&runner.lock);
-    return remaining;
 }
 
 static void lease_thread(void)
@@ -283,12 +268,19 @@ static void register_node(void)
         server_restart("out of memory");
 }
 
-/* Blocks. A task that is placed here from now on would be lost without having run. */
-static void announce_leaving(void)
+/* Blocks. Tells the scheduler whether the node takes tasks, since one that is placed here before a reboot would be lost
+ * without having run. Returns when to call it again. A shutdown must not wait for a quorum, so that is told once. */
+static uint64_t announce(bool takes_tasks)
 {
-    registered.leaving = 1;
-    (void)cluster_elected_set(job_server.cluster, os_deadline_ms(LEAVING_MS), runner.fence, registration_name,
-                              &registered, sizeof registered);
+    if (registered.leaving == !takes_tasks)
+        return DEADLINE_NEVER;
+    registered.leaving = !takes_tasks;
+    const err_t err = cluster_elected_set(job_server.cluster, os_deadline_ms(LEAVING_MS), runner.fence,
+                                          registration_name, &registered, sizeof registered);
+    if (!err || !takes_tasks)
+        return DEADLINE_NEVER;
+    registered.leaving = true;
+    return os_deadline_ms(RETRY_MS);
 }
 
 void runner_thread(void)
@@ -300,10 +292,16 @@ void runner_thread(void)
         server_restart("out of memory");
     for (uint64_t sync_at = 0;;) {
         bool load_changed;
-        if (runner.leaving && !registered.leaving)
-            announce_leaving();
+        const bool takes_tasks = node_takes_tasks();
+        const uint64_t announce_at = announce(takes_tasks);
+        if (takes_tasks && has_put_off) {
+            has_put_off = false;
+            position = sync_at = 0;
+        }
         uint64_t events = 0, report_at, deadline = earlier(measure_tasks(&load, &load_changed), jobs_expire());
-        deadline = earlier(deadline, review_tasks(&report_at));
+        deadline = earlier(earlier(deadline, announce_at), review_tasks(&report_at));
+        if (takes_tasks != node_takes_tasks()) /* an evacuation has run out meanwhile */
+            continue;
         uint64_t due = load_changed && scheduler ? 0 : earlier(sync_at, report_at);
         if (os_wait(job_server.runner_events, UINT32_MAX, earlier(deadline, due), &events))
             events = 0;

@@ -177,6 +177,19 @@ void keeper_stop(struct task *task);
 /* Starts the keeper that a running task lacks. False: there is no memory for it. The caller holds the lock. */
 bool keeper_ensure(struct task *task);
 
+/* shutdown.c. The first takes the lock. */
+bool node_takes_tasks(void);
+/* Wakes the keepers, and marks the tasks to interrupt. The caller holds the lock. Returns when to call it again. */
+uint64_t shutdown_review(uint64_t now);
+/* For a keeper, under the lock. True: it is to save its task now, and then to call the next one without the lock. */
+bool evacuation_begin_save(const struct task *task);
+void evacuation_end_save(const struct task *task, const char *obstacle); /* NULL: there was none */
+
+static inline uint32_t task_grace_ms(const struct task *task)
+{
+    return task->job->spec.grace_ms ? task->job->spec.grace_ms : SCHED_GRACE_MS;
+}
+
 /* health.c: blocks, and checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);
 

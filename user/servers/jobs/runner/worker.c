@@ -117,6 +117,9 @@ static void run(struct task *task)
     os_handle_close(task->process.control);
     if (task->stop_cause && !task->keeping.has_left)
         task->end = (struct spawn_end){.cause = task->stop_cause};
+    if (task->interrupted && task->end.cause == EXIT_EXITED && !task->end.code)
+        output_note(task, "counts as lost with its node: it exited with status 0 only after the shutdown's SIGTERM, so "
+                          "its work may be unfinished");
     if (task->stop_cause == EXIT_MEMORY)
         output_note(task, "out of memory: its files in /tmp (%llu KiB) count in --mem",
                     (unsigned long long)(task->scratch_bytes >> 10));

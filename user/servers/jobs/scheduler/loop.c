@@ -1,8 +1,12 @@
 /* The scheduler's thread: election, the event loop, timers, and clients that wait for a job. */
+#include <abi/node.h>
+#include <idl/node.h>
+
 #include "scheduler.h"
 
 #define REGISTER_WAIT_MS 5000u /* for all nodes to register, so that the first job spreads */
 #define MEMBERS_MS       1000u /* draining has no event, so members are read this often while jobs are unfinished */
+#define EVENT_MS         1000u
 #define WAITERS_MAX      1024u
 
 struct sched *sched;
@@ -68,7 +72,8 @@ static bool labelled_node_is_absent(void)
 
 static void set_timer(void)
 {
-    uint64_t due_ms = earlier(sweep_run(), history_run());
+    uint64_t due_ms = sweep_run(); /* first, so that it knows of the dates that the history is about to get */
+    due_ms = earlier(due_ms, history_run());
     if ((sched->queue_count || labelled_node_is_absent()) && members_due_ms < due_ms)
         due_ms = members_due_ms;
     if (sched->due_ms < due_ms)
@@ -170,12 +175,26 @@ err_t scheduler_accept(uint32_t classes, bool uploads, handle_t *connection_out)
     return err;
 }
 
+/* This node's server only queues the event. */
+static void report_checkpoints(uint32_t node, const char *text)
+{
+    handle_t server;
+    if (cluster_node_service(job_server.cluster, os_deadline_ms(EVENT_MS), 0, NODE_SERVERS_OFFER, &server))
+        return;
+    (void)node_report(server, os_deadline_ms(EVENT_MS), node, "checkpoint", text);
+    os_handle_close(server);
+}
+
 static void take_over(uint64_t *fence)
 {
     sched = calloc(1, sizeof *sched);
     if (!sched)
         server_restart("out of memory");
-    sched->host = (struct sched_host){.context = fence, .allocate = malloc, .release = free, .commit = tables_commit};
+    sched->host = (struct sched_host){.context = fence,
+                                      .allocate = malloc,
+                                      .release = free,
+                                      .commit = tables_commit,
+                                      .checkpoint_event = report_checkpoints};
     history_start();
     change_begin();
     tables_load();

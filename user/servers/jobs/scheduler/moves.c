@@ -54,5 +54,16 @@ static err_t handle_rows(struct request *r, const struct moves_rows_in *in, stru
     return E_OK;
 }
 
-const struct moves_server moves_handlers = {
-    .step = handle_step, .request = handle_request, .suspend = handle_suspend, .rows = handle_rows};
+static err_t handle_overdue(struct request *r, const struct moves_overdue_in *in, struct moves_overdue_out *out)
+{
+    static struct overdue_row jobs[MOVES_OVERDUE_ROWS_MAX / sizeof(struct overdue_row)];
+    const uint32_t count = sched_overdue(sched, in->after, jobs, sizeof jobs / sizeof jobs[0]);
+    *out = (struct moves_overdue_out){(const void *)jobs, count * (uint32_t)sizeof jobs[0]};
+    return E_OK;
+}
+
+const struct moves_server moves_handlers = {.step = handle_step,
+                                            .request = handle_request,
+                                            .suspend = handle_suspend,
+                                            .rows = handle_rows,
+                                            .overdue = handle_overdue};

@@ -24,10 +24,11 @@
 static atomic_int uploads; /* open upload connections, or SWEEPING */
 static atomic_bool running;
 static uint64_t due_ms = UINT64_MAX, expiry_due_ms;
-static uint64_t expired_s; /* not 0: the next sweep removes the jobs that finished before this time */
+static bool is_expiry_due;
+static _Atomic uint64_t expired_s; /* sched_expired_before(), which can fall during a sweep */
 static struct {
-    uint64_t last_id, expired_s;
-    bool has_history, sweeps_inputs;
+    uint64_t last_id;
+    bool has_history, sweeps_inputs, expires;
     struct service_name {
         uint64_t id, token;
     } * services; /* that have restarted tasks */
@@ -111,7 +112,7 @@ static void sort_out(const struct job_summary *job, void *context)
     if (e->expired_count == HISTORY_GROUP ||
         (e->expired_count && e->expired[0].row.id / HISTORY_GROUP != job->row.id / HISTORY_GROUP))
         remove_expired(e);
-    if (job->row.finished_s < snapshot.expired_s && !is_used(job->row.id)) {
+    if (job->row.finished_s < expired_s && !is_used(job->row.id)) {
         e->expired[e->expired_count++] = *job;
         return;
     }
@@ -134,7 +135,7 @@ static bool log_is_used(const char *path, void *context)
     if (is_in_tables(id) || !e)
         return is_in_tables(id);
     return (e->kept && bsearch(&id, e->kept, e->kept_count, sizeof id, compare)) || stat(path, &status) != 0 ||
-           (uint64_t)status.st_mtime >= snapshot.expired_s;
+           (uint64_t)status.st_mtime >= expired_s;
 }
 
 static int trim_attempts(void)
@@ -143,7 +144,7 @@ static int trim_attempts(void)
     for (size_t i = 0; i < snapshot.service_count; i++) {
         const struct service_name *service = &snapshot.services[i];
         os_mutex_lock(&history_files);
-        int error = history_trim_attempts(service->id, service->token, snapshot.expired_s * 1000, ATTEMPTS_MAX);
+        int error = history_trim_attempts(service->id, service->token, expired_s * 1000, ATTEMPTS_MAX);
         os_mutex_unlock(&history_files);
         first_error = first_error ? first_error : error;
     }
@@ -169,8 +170,9 @@ void sweep_expire(void)
     if (sched->now_ms < expiry_due_ms || !sched_keeps_history(sched) || !sched->last_id)
         return;
     expiry_due_ms = sched->now_ms + EXPIRY_MS;
-    expired_s = sched->now_s > kept_s ? sched->now_s - kept_s : 0;
-    sched_expire(sched, expired_s);
+    sched_age(sched, kept_s);
+    sched_expire(sched, sched_expired_before(sched));
+    is_expiry_due = true;
     sweep_request();
 }
 
@@ -261,10 +263,10 @@ static void sweep_thread(void)
         log_failure("checkpoints", checkpoint_sweep(checkpoints_unused_up_to));
     if (!snapshot.has_history) /* then a job's logs go when it leaves the tables */
         log_failure("logs", store_sweep_logs(log_is_used, NULL));
-    if (snapshot.expired_s) {
+    if (snapshot.expires && expired_s)
         log_failure("jobs", expire());
+    if (snapshot.expires)
         log_failure("attempts", trim_attempts());
-    }
     running = false;
 }
 
@@ -288,8 +290,9 @@ static bool take_snapshot(void)
         return false;
     snapshot.last_id = sched->last_id;
     snapshot.has_history = sched_keeps_history(sched);
-    snapshot.expired_s = expired_s;
-    snapshot.count = snapshot.service_count = expired_s = 0;
+    snapshot.expires = is_expiry_due;
+    is_expiry_due = false;
+    snapshot.count = snapshot.service_count = 0;
     for (uint32_t i = 0; i < sched->job_count; i++) {
         const struct sched_job *job = sched->jobs[i];
         snapshot.used[snapshot.count++] = job->id;
@@ -311,7 +314,7 @@ static bool sweep_start(void)
     if (running)
         return false;
     snapshot.sweeps_inputs = atomic_compare_exchange_strong(&uploads, &none, SWEEPING);
-    running = snapshot.sweeps_inputs || expired_s || !sched_keeps_history(sched);
+    running = snapshot.sweeps_inputs || is_expiry_due || !sched_keeps_history(sched);
     if (running && take_snapshot() && thread_start(sweep_thread))
         return snapshot.sweeps_inputs;
     running = false;
@@ -329,6 +332,7 @@ void sweep_request(void)
 uint64_t sweep_run(void)
 {
     static uint32_t garbage_seen;
+    expired_s = sched_expired_before(sched);
     if (sched->garbage != garbage_seen)
         sweep_request();
     garbage_seen = sched->garbage;

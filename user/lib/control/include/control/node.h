@@ -41,7 +41,3 @@ struct control_shutdown {
 
 /* Blocks for a few seconds at most. E_NOT_FOUND: the node has no node server. */
 err_t control_shutdown_read(handle_t cluster, uint32_t node, struct control_shutdown *out);
-/* E_CONFLICT: the cluster or /data could stop without this node. Otherwise /data waits for its return. */
-err_t control_node_spare(struct control *c, uint32_t node);
-/* Returns when the request is on its way. Node 0 is this one. */
-err_t control_node_power(struct control *c, uint32_t node, enum cluster_power how);

@@ -1,0 +1,100 @@
+/* How old the history is. Its records have only dates, and a date can be wrong in either direction. So the scheduler
+ * measures time with its monotonic clock, and keeps marks. A mark says: no record of the last `age_s` measured seconds
+ * has a date before `earliest_s`. Whatever has an earlier date is therefore at least that old.
+ *
+ *   - A date lowers the marks before its record is stored.
+ *   - Time that no scheduler has measured and stored does not count.
+ *   - Any mark can be dropped, and so can a damaged record. That only keeps the history for longer.
+ *
+ * Below LEVEL_RECOVERY the marks are not stored, so each scheduler begins anew. */
+#include "stored.h"
+
+#define STEPS     60u /* marks within the time for which the history is kept */
+#define AGE_MAX_S (1ull << 40)
+
+_Static_assert(STEPS + 2 <= SCHED_MARKS_MAX, "the oldest mark, those of the steps, and a new one");
+
+static void store(struct sched *s)
+{
+    uint8_t value[1 + sizeof s->ages.marks];
+    struct wire_writer w = wire_writer(value, sizeof value);
+    wire_put_u8(&w, RECORD_VERSION);
+    for (const struct sched_mark *mark = s->ages.marks; mark < s->ages.marks + s->ages.count; mark++) {
+        wire_put_u64(&w, mark->age_s);
+        wire_put_u64(&w, mark->earliest_s);
+    }
+    if (s->level >= LEVEL_RECOVERY)
+        store_ages(s, value, (uint32_t)w.used);
+}
+
+bool expiry_load(struct sched *s, const void *value, uint32_t bytes)
+{
+    struct wire_reader r = wire_reader(value, bytes);
+    struct sched_ages ages = {.measured_ms = s->now_ms};
+    if (wire_get_u8(&r) != RECORD_VERSION)
+        return false;
+    for (; wire_left(&r) >= sizeof ages.marks[0] && ages.count < SCHED_MARKS_MAX; ages.count++) {
+        struct sched_mark *mark = &ages.marks[ages.count];
+        mark->age_s = wire_get_u64(&r);
+        mark->earliest_s = wire_get_u64(&r);
+        if (mark->age_s > AGE_MAX_S)
+            return false;
+        if (ages.count && (mark->age_s > mark[-1].age_s || mark->earliest_s < mark[-1].earliest_s))
+            return false;
+    }
+    if (!wire_done(&r))
+        return false;
+    s->ages = ages;
+    return true;
+}
+
+static bool lower_marks(struct sched_ages *ages, uint64_t date_s)
+{
+    bool has_changed = false;
+    for (uint32_t i = ages->count; i-- && ages->marks[i].earliest_s > date_s; has_changed = true)
+        ages->marks[i].earliest_s = date_s;
+    return has_changed;
+}
+
+void expiry_note_date(struct sched *s, uint64_t date_s)
+{
+    if (lower_marks(&s->ages, date_s))
+        store(s);
+}
+
+/* Keeps the newest mark that is old enough, and of the later ones those that are a step apart. */
+static void thin_out(struct sched_ages *ages, uint64_t step_s)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ages->count; i++) {
+        const struct sched_mark mark = ages->marks[i];
+        if (mark.age_s >= ages->kept_s)
+            count = 0;
+        if (!count || ages->marks[count - 1].age_s - mark.age_s >= step_s)
+            ages->marks[count++] = mark;
+    }
+    ages->count = count;
+}
+
+void sched_age(struct sched *s, uint64_t kept_s)
+{
+    struct sched_ages *ages = &s->ages;
+    const uint64_t passed_s = (s->now_ms - ages->measured_ms) / 1000, step_s = kept_s / STEPS + 1;
+    ages->measured_ms += passed_s * 1000;
+    ages->kept_s = kept_s;
+    for (uint32_t i = 0; i < ages->count; i++)
+        ages->marks[i].age_s += passed_s;
+    (void)lower_marks(ages, s->now_s);
+    thin_out(ages, step_s);
+    if (!ages->count || ages->marks[ages->count - 1].age_s >= step_s) {
+        ASSERT(ages->count < SCHED_MARKS_MAX);
+        ages->marks[ages->count++] = (struct sched_mark){.earliest_s = s->now_s};
+    }
+    store(s);
+}
+
+uint64_t sched_expired_before(const struct sched *s)
+{
+    const struct sched_ages *ages = &s->ages;
+    return ages->count && ages->kept_s && ages->marks[0].age_s >= ages->kept_s ? ages->marks[0].earliest_s : 0;
+}
