@@ -1,5 +1,6 @@
 /* Describes sockets for a checkpoint. They are made, bound and configured again with ordinary requests; this adds their
- * input and what they know of their peers. A TCP connection cannot be saved, and is restored as one that was reset. */
+ * input and what they know of their peers. saved_tcp.c has the TCP connections within a task. Any other is restored as
+ * one that was reset. */
 #include "socket.h"
 
 #include <abi/saved.h>
@@ -16,33 +17,40 @@ static bool has_descriptors(const struct sock *s)
     return chunk || s->parcels;
 }
 
+void saved_describe(const struct sock *s, struct saved_socket *saved)
+{
+    const bool is_unix = s->protocol == &unix_protocol;
+    const bool is_connection = sock_is_tcp(s) && s->state != SOCKET_NEW && s->state != SOCKET_LISTENING;
+    *saved =
+        (struct saved_socket){.local = s->local,
+                              .peer = s->peer,
+                              .peer_badge = is_unix && sock_of(s->peer_badge) ? s->peer_badge : 0,
+                              .family = s->family,
+                              .type = s->type,
+                              .error = s->error,
+                              .backlog = s->backlog,
+                              .bound = s->bound,
+                              .listens = s->state == SOCKET_LISTENING,
+                              .connected = s->state == SOCKET_CONNECTED,
+                              .input_ended = s->input_ended,
+                              .output_ended = s->output_ended,
+                              .end_told = s->end_told,
+                              .has_connections = (is_connection && s->state != SOCKET_ENDED) || s->unaccepted_count,
+                              .was_connection = is_connection};
+    memcpy(saved->settings, s->settings, sizeof s->settings);
+}
+
 static err_t save_socket(const struct sock *s, struct capture_save_out *out)
 {
     static struct saved_socket saved;
-    const bool is_tcp = s->protocol == &tcp_protocol, is_unix = s->protocol == &unix_protocol;
-    const bool is_connection = is_tcp && s->state != SOCKET_NEW && s->state != SOCKET_LISTENING;
-    if (!is_tcp && !is_unix && s->protocol != &udp_protocol)
+    const bool is_unix = s->protocol == &unix_protocol;
+    if (!sock_is_tcp(s) && !is_unix && s->protocol != &udp_protocol)
         return CAPTURE_REFUSE(out, "has a socket of a kind that cannot be saved");
     if (has_descriptors(s))
         return CAPTURE_REFUSE(out, "has descriptors in flight on a Unix socket");
     if (s->reports || (is_unix && s->unaccepted_count))
         return CAPTURE_REFUSE(out, "has a Unix connection that is not accepted yet, or unread ICMP errors");
-    saved = (struct saved_socket){.local = s->local,
-                                  .peer = s->peer,
-                                  .peer_badge = is_unix && sock_of(s->peer_badge) ? s->peer_badge : 0,
-                                  .family = s->family,
-                                  .type = s->type,
-                                  .error = s->error,
-                                  .backlog = s->backlog,
-                                  .bound = s->bound,
-                                  .listens = s->state == SOCKET_LISTENING,
-                                  .connected = s->state == SOCKET_CONNECTED,
-                                  .input_ended = s->input_ended,
-                                  .output_ended = s->output_ended,
-                                  .end_told = s->end_told,
-                                  .has_connections = (is_connection && s->state != SOCKET_ENDED) || s->unaccepted_count,
-                                  .was_connection = is_connection};
-    memcpy(saved.settings, s->settings, sizeof s->settings);
+    saved_describe(s, &saved);
     CAPTURE_RECORD(out, &saved);
     return E_OK;
 }
@@ -73,15 +81,23 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
     err_t err = !capture_is_permitted(in->authority) ? E_NO_RIGHT : E_OK;
     if (!err && !s)
         err = CAPTURE_REFUSE(out, "has a handle of the network server that cannot be saved");
+    else if (!err && in->what == SAVED_CONNECTION)
+        err = saved_tcp_describe(s, in->subject, out);
+    else if (!err && in->what == SAVED_STREAM)
+        err = saved_tcp_read(s, in->subject, in->index, out);
     else if (!err)
         err = in->what == SAVED_SOCKET ? save_socket(s, out) : save_message(s, in->subject, in->index, out);
     capture_save_reply(request_keep(r), err, out);
     return REPLY_LATER;
 }
 
-static void load_socket(struct sock *s, const struct saved_socket *saved, handle_t peer)
+static void load_socket(struct sock *s, const struct saved_socket *saved, handle_t peer, uint64_t task)
 {
     struct handle_info info = {0};
+    if (saved->listens && s->family == SOCKET_IPV4 && inet_ipv4_of(&s->local) != inet_ipv4_of(&saved->local)) {
+        s->local = saved->local;
+        s->moved_task = task;
+    }
     if (s->protocol == &unix_protocol || saved->was_connection) {
         s->local = saved->local;
         s->peer = saved->peer;
@@ -127,9 +143,11 @@ static err_t serve_load(struct request *r, const struct capture_load_in *in, str
         return E_NO_RIGHT;
     if (in->what == SAVED_MESSAGE && in->record_length >= head)
         return load_message(s, in->record, in->record_length - head);
-    if (in->what != SAVED_SOCKET || in->record_length != sizeof(struct saved_socket))
+    if (in->what != SAVED_SOCKET)
+        return saved_tcp_load(s, in);
+    if (in->record_length != sizeof(struct saved_socket))
         return E_BAD_MESSAGE;
-    load_socket(s, in->record, in->related);
+    load_socket(s, in->record, in->related, in->subject);
     return E_OK;
 }
 

@@ -44,7 +44,7 @@ static bool applies(const struct sock *s, uint32_t which)
     const bool in_scope[] = {[ANY_SOCKET] = true,
                              [IP_SOCKET] = s->family != SOCKET_UNIX,
                              [IPV6_SOCKET] = s->family == SOCKET_IPV6,
-                             [TCP_SOCKET] = s->protocol == &tcp_protocol};
+                             [TCP_SOCKET] = sock_is_tcp(s)};
     return in_scope[rules[which].scope];
 }
 
@@ -64,7 +64,7 @@ err_t settings_set(struct sock *s, uint32_t which, uint32_t value)
 
 err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
 {
-    const bool tcp = s->protocol == &tcp_protocol;
+    const bool tcp = sock_is_tcp(s);
     if (which == SOCKET_ERROR)
         *value_out = sock_take_error(s);
     else if (which == SOCKET_TYPE)
@@ -78,7 +78,7 @@ err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
     else if (which == SOCKET_UNREAD_BYTES)
         *value_out = s->type == SOCKET_DATAGRAM ? input_span(s, 0) : s->input_bytes;
     else if (which == SOCKET_SEGMENT_BYTES && tcp)
-        *value_out = s->state == SOCKET_CONNECTED ? tcp_mss(s->tcp) : TCP_USUAL_MSS;
+        *value_out = s->state == SOCKET_CONNECTED && s->protocol == &tcp_protocol ? tcp_mss(s->tcp) : TCP_USUAL_MSS;
     else if (which == SOCKET_RECEIVE_BYTES && tcp)
         *value_out = TCP_WND; /* lwIP's window is fixed */
     else if (applies(s, which))

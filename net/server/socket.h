@@ -10,8 +10,9 @@
 #include <os/watch.h>
 #include <port/heap.h>
 
-#define SOCKET_SETTINGS    (SOCKET_REPORT_CLASS + 1)
-#define SOCKET_BACKLOG_MAX 4096u
+#define SOCKET_SETTINGS       (SOCKET_REPORT_CLASS + 1)
+#define SOCKET_BACKLOG_MAX    4096u
+#define TCP_UNREAD_FREE_BYTES TCP_WND
 
 enum socket_state { SOCKET_NEW, SOCKET_CONNECTING, SOCKET_CONNECTED, SOCKET_LISTENING, SOCKET_ENDED };
 
@@ -58,7 +59,7 @@ struct protocol {
     void (*configure)(struct sock *s);                /* a setting changed */
 };
 
-extern const struct protocol tcp_protocol, udp_protocol, unix_protocol;
+extern const struct protocol tcp_protocol, tcp_pair_protocol, udp_protocol, unix_protocol;
 
 struct sock {
     const struct protocol *protocol;
@@ -70,6 +71,7 @@ struct sock {
     enum socket_state state;
     err_t error; /* pending; reported once */
     bool touched, bound, input_ended, output_ended, end_told;
+    bool outlives_handle; /* the mover has put it into a listener's queue, and has yet to close its own handle */
     struct socket_address local, peer;
     uint32_t settings[SOCKET_SETTINGS];
     union {
@@ -93,7 +95,13 @@ struct sock {
     struct sock *unaccepted, *unaccepted_last; /* a listener's queue; its members link through `unaccepted` */
     uint32_t unaccepted_count, backlog;
     uint64_t turn, share; /* SO_REUSEPORT: when it last got a connection; the session or task that set the option */
+    uint64_t moved_task;  /* a listener's: this task reaches it by `local`, which may be another node's address */
 };
+
+static inline bool sock_is_tcp(const struct sock *s)
+{
+    return s->protocol == &tcp_protocol || s->protocol == &tcp_pair_protocol;
+}
 
 /* sockets.c */
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type); /* NULL: out of memory */
@@ -104,6 +112,7 @@ err_t sock_mint(uint64_t badge, handle_t *handle_out);
 void sock_touch(struct sock *s);
 err_t sock_take_error(struct sock *s);
 struct sock *sock_add_connection(struct sock *listener); /* NULL: out of memory */
+void sock_queue_connection(struct sock *listener, struct sock *s);
 struct sock *sock_take_connection(struct sock *listener);
 
 /* input.c */
@@ -166,6 +175,17 @@ err_t ports_check(const struct sock *s, const ip_addr_t *ip, uint16_t port);
 /* icmp_errors.c */
 err_t icmp_errors_start(void); /* may be repeated */
 err_t icmp_errors_take(struct sock *s, struct socket_report *report_out);
+
+/* tcp.c, tcp_pair.c: NULL if there is none */
+struct sock *tcp_socket_of(const struct tcp_pcb *pcb);
+struct sock *tcp_pair_peer(const struct sock *s);
+
+/* saved.c, saved_tcp.c */
+struct saved_socket;
+void saved_describe(const struct sock *s, struct saved_socket *saved_out);
+err_t saved_tcp_describe(const struct sock *holder, uint64_t place, struct capture_save_out *out);
+err_t saved_tcp_read(const struct sock *holder, uint64_t place, uint64_t offset, struct capture_save_out *out);
+err_t saved_tcp_load(struct sock *s, const struct capture_load_in *in);
 
 /* unix.c */
 void unix_join(struct sock *a, struct sock *b);

@@ -90,7 +90,9 @@ void sock_close(struct sock *s)
 void sockets_closed(uint64_t badge)
 {
     struct sock *s = sock_of(badge);
-    if (s)
+    if (s && s->outlives_handle)
+        s->outlives_handle = false;
+    else if (s)
         sock_close(s);
 }
 
@@ -176,11 +178,16 @@ struct sock *sock_add_connection(struct sock *listener)
     s->state = SOCKET_CONNECTED;
     s->local = listener->local;
     s->bound = true;
+    sock_queue_connection(listener, s);
+    return s;
+}
+
+void sock_queue_connection(struct sock *listener, struct sock *s)
+{
     (listener->unaccepted_count++ ? listener->unaccepted_last : listener)->unaccepted = s;
     listener->unaccepted_last = s;
     listener->edges |= POLL_READABLE;
     sock_touch(listener);
-    return s;
 }
 
 struct sock *sock_take_connection(struct sock *listener)

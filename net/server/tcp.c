@@ -1,9 +1,10 @@
 /* TCP sockets on lwIP's raw interface. lwIP frees a pcb by itself before it calls `failed`. */
 #include "socket.h"
 
+#include <os/capture.h>
 #include <string.h>
 
-enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_USUAL_MSS, UNREAD_FREE_BYTES = TCP_WND };
+enum { TIME_WAIT_MAX = 256, HALF_OPEN_MAX = 255, WRITE_MAX = 44 * TCP_USUAL_MSS };
 
 static void forget_pcb(struct sock *s)
 {
@@ -43,11 +44,11 @@ static void peer_finished(struct sock *s)
     }
 }
 
-/* Input beyond UNREAD_FREE_BYTES shrinks the window. Up to there it stays open, so the peer sends while the program
+/* Input beyond TCP_UNREAD_FREE_BYTES shrinks the window. Up to there it stays open, so the peer sends while the program
  * reads. */
 static void open_window(struct sock *s)
 {
-    const uint32_t free_bytes = heap_is_low() ? 0 : UNREAD_FREE_BYTES;
+    const uint32_t free_bytes = heap_is_low() ? 0 : TCP_UNREAD_FREE_BYTES;
     const uint32_t closed = s->input_bytes > free_bytes ? s->input_bytes - free_bytes : 0;
     while (s->tcp && s->window_closed > closed) {
         u16_t part = (u16_t)LWIP_MIN(s->window_closed - closed, UINT16_MAX);
@@ -75,6 +76,11 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
     pbuf_free(p);
     open_window(s);
     return ERR_OK;
+}
+
+struct sock *tcp_socket_of(const struct tcp_pcb *pcb)
+{
+    return pcb->recv == received ? pcb->callback_arg : NULL;
 }
 
 /* Also called periodically: a writer may wait for memory with nothing of its own in flight. */
@@ -211,6 +217,22 @@ static err_t renew(struct sock *s)
     return err;
 }
 
+/* A task that has moved still reaches its own listener by the address to which it has bound that. */
+static void follow_moved_listener(const struct operation *op, ip_addr_t *ip)
+{
+    for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb && IP_IS_V4(ip); pcb = pcb->next) {
+        const struct sock *listener = pcb->accept == accepted ? pcb->callback_arg : NULL;
+        struct task_mark mark;
+        if (listener && listener->moved_task && pcb->local_port == op->to->port &&
+            inet_ipv4_of(&listener->local) == lwip_ntohl(ip_2_ip4(ip)->addr) &&
+            os_capture(op->reply, OP_REPLY_MARK, (uint64_t)&mark, 0, 0, 0).err == E_OK &&
+            mark.task == listener->moved_task) {
+            *ip = pcb->local_ip;
+            return;
+        }
+    }
+}
+
 static err_t connect_socket(struct sock *s, struct operation *op)
 {
     ip_addr_t ip;
@@ -220,6 +242,8 @@ static err_t connect_socket(struct sock *s, struct operation *op)
     if (s->peer.family)
         return op->started ? E_OK : E_SOCKET_CONNECTED;
     err_t err = inet_destination(s, op->to, &ip);
+    if (err == E_OK)
+        follow_moved_listener(op, &ip);
     if (err == E_OK && (ip_addr_ismulticast(&ip) || ip_addr_isbroadcast(&ip, &net.netif)))
         err = E_UNREACHABLE;
     if (err == E_OK && s->state == SOCKET_ENDED)

@@ -18,21 +18,35 @@ enum saved_kind {
     /* On the name space. The subject is the task of a struct task_mark. */
     SAVED_NODE,      /* the task's files, each with a handle to read it. load: marks the file that has the path */
     SAVED_DIRECTORY, /* load: all files below the directory, whose path is the record, are the task's */
-    SAVED_REMOVAL,   /* load: removes the task's files */
+    SAVED_REMOVAL,   /* load: removes the task's files, but for those that others have changed or have open */
 
     /* On an open file of the name space, of /data or of an image. */
     SAVED_FILE,  /* load: on a counter, sets its count; on the service of /data, opens the inode */
     SAVED_BYTES, /* of a pipe, from the offset in the index */
     SAVED_LOCK,
 
-    SAVED_SOCKET,  /* load: after binding; `related` is the peer of a Unix socket */
+    SAVED_SOCKET,  /* load: after binding; `related` is the peer of a Unix socket. The subject is the task */
     SAVED_MESSAGE, /* the subject counts the pieces of a socket's input, and the index is an offset in one */
 
     SAVED_LAYER, /* on the root of an image. load: empties its layer, and answers with that one's number */
     SAVED_ENTRY, /* as many as fit, parents first. load: one */
 
     SAVED_OUTPUT, /* on a task's output stream: `next` is how much the task has written */
-    SAVED_LENGTH  /* load, on a file of /data: shortens it to the subject. E_BUSY: its length is not the record */
+    SAVED_LENGTH, /* load, on a file of /data: shortens it to the subject. E_BUSY: its length is not the record */
+
+    /* On a TCP socket. save: the subject is 0 for the socket itself, or a place in its queue, from 1. */
+    SAVED_CONNECTION, /* load: on a new socket; `related` is its peer */
+    SAVED_STREAM,     /* what its peer has written and it has not read, from the offset in the index. load: appends */
+    SAVED_CONNECTED,  /* load, last: wakes its watchers. `related` is the listener whose queue takes it */
+
+    /* save, on the control handle of a task's first process: `next` is its share (abi/share.h), also after its end.
+     * With a subject: E_NOT_FOUND unless a task with that share still runs. */
+    SAVED_SHARE,
+
+    /* load, on the name space. */
+    SAVED_END,       /* the record is a struct saved_end. Answers with the bytes that it has freed */
+    SAVED_DEPARTURE, /* as SAVED_REMOVAL, but it leaves all files that others have opened */
+    SAVED_LEFTOVER /* the record is a path. E_BUSY: it is in use. Answers with the share that may still use it, or 0 */
 };
 
 /* An entry of the process table. */
@@ -93,8 +107,16 @@ struct saved_socket {
     uint32_t family, type, error, backlog;
     uint32_t settings[SAVED_SETTINGS];
     uint8_t bound, listens, connected, input_ended, output_ended, end_told;
-    uint8_t has_connections; /* TCP: it is one, or has some in its queue. They cannot be saved */
+    uint8_t has_connections; /* TCP: it is one, or has some in its queue. SAVED_CONNECTION describes them */
     uint8_t was_connection;  /* TCP: it can only report how it ended */
+};
+
+/* Only in version 2 of the format. `socket.input_ended` holds once the stream has been read. */
+struct saved_connection {
+    struct saved_socket socket; /* its `peer_badge` is 0 if the peer has closed */
+    uint64_t badge;
+    uint8_t is_local; /* its peer is a socket of this node, or was one */
+    uint8_t is_queued, reserved[6];
 };
 
 struct saved_message {
@@ -114,4 +136,11 @@ struct saved_entry {
     uint32_t depth; /* 0: the root */
     uint8_t changed, shadows, removed, mount_point;
     char name[256];
+};
+
+/* It is not stored. With neither a task nor a share, it says that all tasks of the node were killed. */
+struct saved_end {
+    uint64_t task; /* of its mark; 0: it is not movable */
+    uint64_t share;
+    uint64_t has_failed;
 };

@@ -95,7 +95,8 @@ err_t os_handle_close(handle_t h)
 err_t os_handle_info(handle_t h, struct handle_info *out)
 {
     const struct object *o = object_of(h);
-    *out = (struct handle_info){.type = o->type, .serial = o->serial, .badge = o->badge, .refs = o->refs};
+    *out = (struct handle_info){
+        .type = o->type, .rights = UINT32_MAX, .serial = o->serial, .badge = o->badge, .refs = o->refs};
     return E_OK;
 }
 

@@ -96,6 +96,14 @@ def test_inputs_and_files_in_tmp_move_whole(sh):
     assert "has written to a file in /tmp" in sh(f"job move foreign {node % 3 + 1}", status=1)
 
 
+def test_tcp_connections_within_a_task_move(sh):
+    start(sh, "talker", "'talker /data/talker.stop 10.0.0.$SHOAL_NODE'", "--checkpoint 1s")
+    await_checkpoints(sh, "talker", 1)
+    for _ in range(2):
+        move_on(sh, "talker")
+    assert finish(sh, "talker") == "ready\nintact\n"
+
+
 def test_a_service_keeps_writing_through_an_update(sh):
     loop = "echo ready; while :; do echo line >> /data/service || touch /data/service.failed; sleep 0.1; done"
     start(sh, "service", f"'{loop}'", "--restart always --checkpoint 1s")

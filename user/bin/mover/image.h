@@ -11,6 +11,7 @@
 #define ID_ENDPOINT (1ull << 60) /* plus a count */
 #define ID_NODE     (2ull << 60) /* plus saved_node.id */
 #define ID_PIPE     (3ull << 60) /* plus saved_file.pipe */
+#define ID_STREAM   (4ull << 60) /* plus saved_connection.badge */
 
 enum record_kind {
     RECORD_MEMBER = 1,   /* struct saved_member; the owner is its Budget, or 0 */
@@ -26,7 +27,7 @@ enum record_kind {
     RECORD_NOTIFICATION, /* struct captured_object */
     RECORD_ENDED,        /* struct captured_object: an object of any type that can only say that it has ended */
     RECORD_NODE,         /* struct saved_node, for each of its names */
-    RECORD_BYTES,        /* of a pipe or a symbolic link */
+    RECORD_BYTES,        /* of a pipe, a symbolic link or a stream */
     RECORD_ENDPOINT,     /* struct endpoint_record, and then one of the next five */
     RECORD_PROCESS_HANDLE,
     RECORD_FILE,
@@ -37,6 +38,7 @@ enum record_kind {
     RECORD_MESSAGE,     /* of a socket: the used part of a struct saved_message */
     RECORD_ENTRIES,     /* of a root: some struct saved_entry */
     RECORD_SET_WATCHES, /* of a set: some struct saved_watch */
+    RECORD_CONNECTION,  /* version 2. Of an endpoint in place of RECORD_SOCKET, or of a listener: saved_connection */
     RECORD_KINDS
 };
 

@@ -15,7 +15,7 @@ static const uint32_t least_bytes[RECORD_KINDS] = {
     [RECORD_ENDPOINT] = sizeof(struct endpoint_record), [RECORD_PROCESS_HANDLE] = sizeof(struct saved_process_handle),
     [RECORD_FILE] = sizeof(struct saved_file),          [RECORD_SOCKET] = sizeof(struct saved_socket),
     [RECORD_LAYER] = sizeof(struct saved_layer),        [RECORD_SET] = sizeof(struct saved_set),
-    [RECORD_LOCK] = sizeof(struct saved_lock),
+    [RECORD_LOCK] = sizeof(struct saved_lock),          [RECORD_CONNECTION] = sizeof(struct saved_connection),
 };
 
 static bool has_valid_fields(const struct record *r)

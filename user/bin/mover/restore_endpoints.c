@@ -5,7 +5,7 @@
 #include <idl/net.h>
 #include <idl/socket.h>
 
-#include "mover.h"
+#include "connections.h"
 
 static struct map by_badge; /* the new handles, by server and old badge */
 
@@ -40,12 +40,22 @@ handle_t socket_reference_for(uint64_t badge)
     return reference;
 }
 
+static uint32_t own_ipv4(void)
+{
+    uint32_t ipv4 = 0;
+    must(net_status(server_for(TO_NET, mover.owner), DEADLINE_NEVER, &ipv4, NULL, NULL, NULL, NULL),
+         "read the node's address");
+    must(ipv4 ? E_OK : E_UNREACHABLE, "listen on the node's address");
+    return ipv4;
+}
+
 /* The port may still have connections of the task that are closing. */
 static void bind_socket(handle_t socket, const struct saved_socket *s)
 {
     if (s->listens)
         (void)socket_set(socket, DEADLINE_NEVER, SOCKET_REUSE_ADDRESS, true);
-    err_t err = socket_bind_to(socket, DEADLINE_NEVER, &s->local, sizeof s->local);
+    err_t err = listener_follows_node(s) ? socket_bind(socket, DEADLINE_NEVER, own_ipv4(), s->local.port)
+                                         : socket_bind_to(socket, DEADLINE_NEVER, &s->local, sizeof s->local);
     if (!err && s->listens)
         err = socket_listen(socket, DEADLINE_NEVER, s->backlog);
     if (err && s->family != SOCKET_UNIX)
@@ -66,7 +76,7 @@ static void restore_socket(const struct saved_socket *s)
     if (s->connected && !s->was_connection && s->family != SOCKET_UNIX)
         must(socket_connect_to(socket, DEADLINE_NEVER, 0, &s->peer, sizeof s->peer), "connect a UDP socket");
     const handle_t peer = s->peer_badge ? (handle_t)map_get(&by_badge, TO_NET, s->peer_badge) : HANDLE_NONE;
-    must(server_load(socket, SAVED_SOCKET, 0, s, sizeof *s, peer, NULL, NULL), "restore a socket");
+    must(server_load(socket, SAVED_SOCKET, mover.task, s, sizeof *s, peer, NULL, NULL), "restore a socket");
     IMAGE_EACH (const struct saved_message, m, RECORD_MESSAGE, id)
         must(server_load(socket, SAVED_MESSAGE, 0, m, record_of(m)->bytes, HANDLE_NONE, NULL, NULL),
              "restore a socket's input");
@@ -117,6 +127,7 @@ void endpoints_restore(const struct map *members)
 {
     IMAGE_EACH (const struct saved_socket, s, RECORD_SOCKET, ANY_OWNER)
         restore_socket(s);
+    connections_restore(&by_badge);
     IMAGE_EACH (const struct endpoint_record, e, RECORD_ENDPOINT, ANY_OWNER) {
         const struct saved_file *file = image_find(RECORD_FILE, record_of(e)->owner);
         const struct saved_process_handle *process = image_find(RECORD_PROCESS_HANDLE, record_of(e)->owner);
@@ -127,4 +138,5 @@ void endpoints_restore(const struct map *members)
     }
     IMAGE_EACH (const struct saved_set, set, RECORD_SET, ANY_OWNER)
         restore_set(set);
+    connections_start(&by_badge);
 }

@@ -4,7 +4,7 @@
 #include <os/watch.h>
 #include <string.h>
 
-#include "mover.h"
+#include "connections.h"
 
 #define PIPE_BYTES_MAX 65536u
 
@@ -149,13 +149,18 @@ static void save_socket(const struct object *o)
     struct saved_socket *s = (void *)a.record;
     (void)server_save(o->copy, SAVED_SOCKET, 0, 0, &a);
     require_own(o, "shares a socket with a process outside the task");
-    if (s->has_connections && !mover.force)
-        refuse("has an open TCP connection; --force would reset it");
+    const bool keeps_connections = s->has_connections && connections_save(o, s->listens);
+    if (keeps_connections && !s->listens)
+        return;
+    if (s->has_connections && !keeps_connections && !mover.force)
+        refuse("has an open TCP connection%s; --force would reset it",
+               mover.version > 1 ? " that leads out of the task" : "");
     if (s->peer_badge)
         require_in_task(o, s->peer_badge, "has a Unix socket that is connected to a process outside the task");
     if (s->connected && !s->was_connection && s->family != SOCKET_UNIX)
         memset(s->local.ip, 0, sizeof s->local.ip);
-    if (s->bound && !s->was_connection && !is_on_every_node(&s->local))
+    if (s->bound && !s->was_connection && !is_on_every_node(&s->local) &&
+        !(mover.version > 1 && listener_follows_node(s)))
         refuse("has a socket that is bound to this node's own address");
     IMAGE_ADD(RECORD_SOCKET, o->id, s);
     for (uint64_t number = 0; server_save(o->copy, SAVED_MESSAGE, number, 0, &message); number++)
@@ -182,6 +187,13 @@ static void save_set(const struct object *o)
 static bool is_live_endpoint(const struct object *o)
 {
     return o->info.type == OBJECT_ENDPOINT && !(o->info.traits & TRAIT_DEAD);
+}
+
+static bool is_socket(const struct object *o)
+{
+    const uint64_t badge = o->info.endpoint.badge;
+    return is_live_endpoint(o) && badge && !(badge & (BADGE_USER_ROLE | WATCH_SET_BADGE)) &&
+           server_of(o->info.serial, badge) == TO_NET;
 }
 
 static void save_endpoint(const struct object *o)
@@ -218,6 +230,10 @@ void endpoints_save(void)
     EACH_OBJECT (o)
         if (is_live_endpoint(o) && o->info.endpoint.badge && server_of(o->info.serial, 0) == TO_IMAGES)
             save_if_root(o);
+    connections_clear();
+    EACH_OBJECT (o)
+        if (is_socket(o))
+            connections_find_queued(o);
     EACH_OBJECT (o)
         if (is_live_endpoint(o))
             save_endpoint(o);
