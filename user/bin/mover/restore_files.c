@@ -156,6 +156,34 @@ static err_t mark_node(const struct saved_node *node, uint32_t user, uint32_t gr
     return server_load(names(), SAVED_NODE, mover.task, &here, sizeof here, HANDLE_NONE, NULL, NULL);
 }
 
+static bool is_left_over(const char *path)
+{
+    uint64_t share;
+    struct answer a;
+    return !server_load(names(), SAVED_LEFTOVER, mover.task, path, strlen(path) + 1, HANDLE_NONE, &share, NULL) &&
+           (!share || !server_save(mover.control, SAVED_SHARE, share, 0, &a));
+}
+
+/* A file that a task has left when it ended gets a numbered name, as far as the owner may rename it. */
+static bool set_aside(const char *path)
+{
+    char aside[SAVED_PATH_BYTES + 16], note[256];
+    struct stat status;
+    if (!is_left_over(path))
+        return false;
+    unsigned number = 0;
+    do
+        snprintf(aside, sizeof aside, "%s.~%u~", path, ++number);
+    while (lstat(aside, &status) == 0);
+    if (names_rename(names(), DEADLINE_NEVER, path, aside))
+        return false;
+    snprintf(note, sizeof note, "job: an ended task has left %.100s on this node; that file now ends in .~%u~\n", path,
+             number);
+    (void)file_write(server_for(TO_ERRORS, OWNER_ADMIN), DEADLINE_NEVER, FILE_OFFSET_OWN, note, (uint32_t)strlen(note),
+                     NULL);
+    return true;
+}
+
 static void restore_node(size_t index)
 {
     const struct saved_node *node = nodes[index];
@@ -165,6 +193,8 @@ static void restore_node(size_t index)
         create_parents(path);
         err = create_node(node, path);
     }
+    if (err == E_EXISTS && set_aside(path))
+        err = create_node(node, path);
     if (!map_get(&first_names, node->id, 0))
         map_set(&first_names, node->id, 0, index + 1);
     uint32_t kind = 0;

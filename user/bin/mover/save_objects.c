@@ -177,8 +177,11 @@ static void save_notification(const struct object *o)
 static enum memory_role role_of(const struct object *o)
 {
     const bool is_shared = o->info.holders > o->references, is_foreign = is_shared || !is_in_tree(o->info.budget);
-    if (o->role == MEMORY_PINNED || map_get(&capture.shown, o->id, 0))
-        return o->role == MEMORY_PINNED ? MEMORY_PINNED : MEMORY_OF_NODE;
+    const bool is_of_node = map_get(&capture.shown, o->id, 0);
+    if (is_of_node && o->info.holders > o->references + 1) /* the name space holds it too */
+        refuse("shares a mapped file in /tmp or /dev/shm with a process outside the task");
+    if (o->role == MEMORY_PINNED || is_of_node)
+        return is_of_node ? MEMORY_OF_NODE : MEMORY_PINNED;
     if (o->info.memory.flags & MEMORY_DMA)
         refuse("has memory for a device");
     if (is_shared && o->has_live_view && !(o->info.traits & TRAIT_SEALED))

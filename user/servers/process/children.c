@@ -248,6 +248,9 @@ static void drop(handle_t *handle)
 
 void child_drop_budget(struct child *c)
 {
+    struct handle_info info;
+    if (c->budget && c->tree_flags & TREE_TASK && os_handle_info(c->budget, &info) == E_OK)
+        c->budget_serial = info.serial;
     if (c->budget)
         os_control(c->budget, OP_BUDGET_DESTROY, 0, 0, 0, 0);
     drop(&c->budget);

@@ -56,6 +56,7 @@ struct child {
     uint32_t members;   /* children whose `tree` it is */
     uint32_t tree_flags, cpu_millis;
     uint64_t cpu_ns, peak_bytes; /* once it has ended */
+    uint64_t budget_serial;      /* of a task's first process; it outlasts the Budget */
 
     uint32_t pid, parent; /* parent 0: nobody calls waitpid for it */
     uint32_t group, session;

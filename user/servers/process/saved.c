@@ -2,6 +2,7 @@
 #include "process.h"
 
 #include <abi/saved.h>
+#include <abi/share.h>
 #include <os/capture.h>
 #include <string.h>
 
@@ -92,10 +93,30 @@ static err_t save_handle(const struct child *first, uint64_t badge, struct captu
     return E_OK;
 }
 
+static uint64_t share_of(const struct child *first)
+{
+    struct handle_info budget = {.serial = first->budget_serial};
+    if (first->budget)
+        (void)os_handle_info(first->budget, &budget);
+    return budget.serial ? budget.serial << SHARE_ID_SHIFT | SHARE_IS_BATCH : 0;
+}
+
+static err_t save_share(const struct child *first, uint64_t wanted, struct capture_save_out *out)
+{
+    out->next = wanted ? 0 : share_of(first);
+    for (const struct child *c = wanted ? child_from(server_state.children) : NULL; c && !out->next;
+         c = child_from((struct child *)c + 1))
+        if (c->root && c->budget && share_of(c) == wanted)
+            out->next = wanted;
+    return out->next ? E_OK : E_NOT_FOUND;
+}
+
 static err_t serve_save(struct request *r, const struct capture_save_in *in, struct capture_save_out *out)
 {
     struct child *first;
     const err_t err = first_of(r, in->authority, &first);
+    if (in->what == SAVED_SHARE && first && err != E_NO_RIGHT)
+        return save_share(first, in->subject, out);
     if (err)
         return err;
     if (in->what == SAVED_MEMBER)
