@@ -103,6 +103,17 @@ void budget_uncharge(struct budget *b, uint64_t bytes)
     }
 }
 
+err_t budget_transfer(struct budget *from, struct budget *to, uint64_t bytes)
+{
+    err_t err = to->dying ? E_GONE : E_OK;
+    budget_uncharge(from, bytes);
+    for (const struct budget *b = to; b && err == E_OK; b = next_payer(b))
+        if (bytes > b->limit - b->used)
+            err = E_NO_MEMORY;
+    add_use(err == E_OK ? to : from, bytes);
+    return err;
+}
+
 /* The child with the smallest label that is at least `label`; NULL: none. */
 static struct budget *child_from(struct budget *parent, uint64_t label)
 {

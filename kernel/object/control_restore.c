@@ -6,9 +6,9 @@
 /* Queued signals are sent again one by one. */
 #define PLAIN_SIGNALS (SIGNAL_BIT(SIGNAL_QUEUED_FIRST) - 2)
 
-static err_t unstarted_process(const struct control *c, struct process **out)
+static err_t unstarted_process(const struct control *c, uint64_t handle, struct process **out)
 {
-    err_t err = handle_object(c->self, c->a, OBJECT_PROCESS, RIGHT_MANAGE, out);
+    err_t err = handle_object(c->self, handle, OBJECT_PROCESS, RIGHT_MANAGE, out);
     return err ? err : (*out)->ending ? E_GONE : (*out)->started ? E_BUSY : E_OK;
 }
 
@@ -17,7 +17,7 @@ err_t control_RESTORE_PROCESS(struct control *c)
 {
     struct process *p;
     struct captured_process in;
-    err_t err = unstarted_process(c, &p);
+    err_t err = unstarted_process(c, c->a, &p);
     if (err != E_OK || (err = copy_from_user(&in, c->b, sizeof in)) != E_OK)
         return err;
     if (in.entry >= USER_END || in.nice > NICE_MAX || in.stop_signal >= SIGNAL_COUNT)
@@ -92,7 +92,7 @@ static err_t restore_handle(const struct control *c, struct process *p, uint32_t
 err_t control_RESTORE_HANDLES(struct control *c)
 {
     struct process *p;
-    err_t err = unstarted_process(c, &p);
+    err_t err = unstarted_process(c, c->a, &p);
     if (err == E_OK)
         err = p->handles.used || c->c > HANDLES_BY_USE_MAX ? E_INVALID : handle_reserve(p, (uint32_t)c->c);
     if (err != E_OK)
@@ -108,10 +108,19 @@ err_t control_RESTORE_HANDLES(struct control *c)
 err_t control_RESTORE_PAGES(struct control *c)
 {
     struct process *p;
-    err_t err = unstarted_process(c, &p);
+    err_t err = unstarted_process(c, c->a, &p);
     if (err == E_OK && c->d > PAGE_BATCH_PAGES)
         err = E_RANGE;
     for (uint64_t i = 0; err == E_OK && i < c->d; i++)
         err = vm_restore_page(p, c->b + i * PAGE_BYTES, c->c + i * PAGE_BYTES);
     return err;
+}
+
+err_t control_RESTORE_ADOPT(struct control *c)
+{
+    struct process *p, *donor;
+    err_t err = unstarted_process(c, c->a, &p);
+    if (err == E_OK)
+        err = unstarted_process(c, c->b, &donor);
+    return err ? err : vm_adopt_pages(p, donor);
 }

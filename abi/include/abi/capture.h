@@ -105,10 +105,19 @@ struct captured_watch {
 #define PAGE_BATCH_ENTRIES 256u
 #define PAGE_BATCH_PAGES   64u
 #define PAGE_UNCHANGED     1u /* in an entry: the page is as the last batch that had it, and is not in `pages` */
+#define PAGE_GAP           2u /* in an entry: there are no private pages from here up to the address in the next entry */
+#define PAGE_BATCH_END     0x7ffffffff000ull /* no page of a process lies beyond */
+
+/* Which entries a batch of a process has. */
+enum page_listing {
+    LIST_ALL,
+    LIST_UNCHANGED_TOO, /* as PAGE_UNCHANGED */
+    LIST_CHANGES        /* the changed pages and the gaps */
+};
 
 struct page_batch {
     uint64_t next, end; /* addresses, or offsets in a Memory; the kernel advances `next` */
     uint64_t pages;     /* the address of PAGE_BATCH_PAGES pages, which are filled in the order of the entries */
-    uint32_t only_changed, count;
+    uint32_t only_changed, count; /* `only_changed` is an enum page_listing */
     uint64_t entries[PAGE_BATCH_ENTRIES];
 };

@@ -80,6 +80,15 @@ void arch_aspace_free(struct arch_aspace *as)
     memset(as, 0, sizeof *as);
 }
 
+void arch_aspace_swap(struct arch_aspace *a, struct arch_aspace *b)
+{
+    const struct arch_aspace old_a = *a, old_b = *b;
+    *a = old_b;
+    *b = old_a;
+    a->domain = old_a.domain;
+    b->domain = old_b.domain;
+}
+
 /* The entry at the lowest level; NULL if a table on the way is missing. *missing_out: how many are. */
 static uint64_t *find_entry(const struct arch_aspace *as, uint64_t address, uint32_t *missing_out)
 {

@@ -187,6 +187,8 @@ typedef bool page_visitor(struct page_entry *e, void *context);
 uint32_t arch_aspace_root_pages(void); /* what the next takes */
 err_t arch_aspace_init(struct arch_aspace *as, uint64_t domain);
 void arch_aspace_free(struct arch_aspace *as); /* the tables, not the pages mapped; unloads it from every CPU first */
+/* Exchanges their tables. No CPU has used either. */
+void arch_aspace_swap(struct arch_aspace *a, struct arch_aspace *b);
 
 /* How many new table pages mapping `address` would need (0..3); lets the caller charge first. */
 uint32_t arch_aspace_tables_needed(const struct arch_aspace *as, uint64_t address);

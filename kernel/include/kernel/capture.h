@@ -22,6 +22,8 @@ bool signal_queued(const struct process *p, uint64_t n, struct captured_signal *
 err_t vm_capture_pages(struct process *p, struct page_batch *b);
 err_t memory_capture_pages(struct memory *m, struct page_batch *b);
 err_t vm_restore_page(struct process *p, uint64_t address, uint64_t from);
+/* Neither process has started. Pages outside the private regions of `p` are freed. */
+err_t vm_adopt_pages(struct process *p, struct process *donor);
 
 /* Loads a page of extended state from the current process into a thread that has not started. */
 err_t arch_thread_load_vectors(struct arch_thread *t, uint64_t from);

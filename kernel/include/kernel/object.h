@@ -96,6 +96,8 @@ struct budget {
 extern struct budget root_budget;
 err_t budget_charge(struct budget *b, uint64_t bytes); /* E_NO_MEMORY */
 void budget_uncharge(struct budget *b, uint64_t bytes);
+/* For memory that is in use already, so only limits can refuse it. */
+err_t budget_transfer(struct budget *from, struct budget *to, uint64_t bytes);
 err_t budget_create(struct budget *parent, uint64_t bytes, uint64_t label, uint64_t flags, struct budget **out);
 struct budget *budget_next(struct budget *parent, uint64_t label); /* smallest label above; NULL: none */
 struct process *budget_process(struct budget *b, uint64_t n);      /* NULL past the last */

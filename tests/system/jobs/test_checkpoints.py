@@ -126,6 +126,24 @@ def test_a_task_whose_only_checkpoint_is_damaged_fails(sh, name, damage):
     assert "cannot continue from its checkpoint" in sh(f"job logs {name}")
 
 
+def test_a_checkpoint_takes_over_no_damaged_page(sh):
+    def damage(name):
+        file = sh(f"ls -S {folder_of(sh, name)}/*.pages | head -n 1").strip()
+        sh(f"dd if=/dev/urandom of={file} bs=1k seek=20 count=16 conv=notrunc")
+        return file
+
+    start(sh, "once", f"'echo ready; {waiting('once')}; echo done'")
+    start(sh, "often", f"'echo ready; {waiting('often')}'", "--checkpoint 1s")
+    sh("job suspend once; job resume once")
+    await_moves(sh, "once", 1)
+    await_checkpoints(sh, "often", 1)
+    damage("once")
+    file = damage("often")
+    sh("job suspend once; job resume once")
+    assert finish(sh, "once") == "ready\ndone\n"
+    sh.until(lambda: sh(f"[ -e {file} ] || echo gone"), "no checkpoint needs the damaged file")
+
+
 def test_tasks_continue_after_the_cluster_has_lost_power(sh):
     start(sh, "saved", "traveller /data/saved.stop", "--checkpoint 1s")
     start(sh, "asleep", f"'echo ready; {waiting('asleep')}; echo done'")

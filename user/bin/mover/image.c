@@ -1,4 +1,4 @@
-/* The records of one image, in memory and in its file. */
+/* The records of one image, in memory, in its file and in the stream of a direct move. */
 #include <base/crc32c.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mover.h"
+#include "direct.h"
 
 static uint8_t *body;
 static size_t used, capacity;
@@ -29,7 +29,7 @@ void image_add(enum record_kind kind, uint64_t owner, const void *bytes, size_t 
     memcpy(r + 1, bytes, length);
 }
 
-void image_write(void)
+static void complete_header(void)
 {
     struct checkpoint_header *h = &mover.header;
     h->magic = CHECKPOINT_MAGIC;
@@ -39,8 +39,20 @@ void image_write(void)
     h->body_bytes = used;
     h->body_checksum = crc32c(0, body, used);
     h->checksum = checkpoint_header_checksum(h);
+}
+
+void image_send(void)
+{
+    complete_header();
+    stream_put(&mover.header, sizeof mover.header);
+    stream_put(body, used);
+}
+
+void image_write(void)
+{
+    complete_header();
     const int fd = file_create(mover.number, IMAGE_SUFFIX);
-    int error = store_write_all(fd, h, sizeof *h);
+    int error = store_write_all(fd, &mover.header, sizeof mover.header);
     if (error || (error = store_write_all(fd, body, used)) || close(fd) != 0)
         fail_with_errno(error ? error : errno, "write the checkpoint to " STORE_MOUNT);
 }
@@ -69,12 +81,8 @@ static int read_body(uint64_t number)
     return error ? error : crc32c(0, body, used) == mover.header.body_checksum ? 0 : EBADMSG;
 }
 
-int image_read(uint64_t number)
+static int sort_records(void)
 {
-    image_clear();
-    int error = checkpoint_header_read(mover.task, number, &mover.header);
-    if (error || (error = read_body(number)))
-        return error;
     for (size_t at = 0; at < used; count++) {
         if (count % 1024 == 0)
             sorted = resize(sorted, (count + 1024) * sizeof(struct record *));
@@ -83,6 +91,26 @@ int image_read(uint64_t number)
     }
     qsort(sorted, count, sizeof(struct record *), compare);
     return 0;
+}
+
+int image_read(uint64_t number)
+{
+    image_clear();
+    int error = checkpoint_header_read(mover.task, number, &mover.header);
+    if (!error)
+        error = read_body(number);
+    return error ? error : sort_records();
+}
+
+void image_receive(void)
+{
+    image_clear();
+    stream_get(&mover.header, sizeof mover.header);
+    body = resize(body, used = capacity = mover.header.body_bytes);
+    stream_get(body, used);
+    if (mover.header.version > CHECKPOINT_VERSION || mover.header.task != mover.task || sort_records() != 0)
+        fail(MOVER_FAILED, "its old node has sent an image that this node cannot read");
+    mover.number = mover.header.number;
 }
 
 void *image_next(enum record_kind kind, uint64_t owner, size_t *cursor)

@@ -100,6 +100,7 @@ int main(int argc, char **argv)
 {
     mover.authority = os_startup_handle(STARTUP_SYSTEM);
     mover.control = os_startup_handle((enum startup_handle)MOVER_CONTROL);
+    mover.stream = os_startup_handle((enum startup_handle)MOVER_STREAM);
     if (argc != 9 || !capture_is_permitted(mover.authority)) {
         fputs("mover: only the job server starts this program; see `job move`\n", stderr);
         return 2;

@@ -26,6 +26,7 @@ struct mover {
     bool has_files;         /* of a new checkpoint, which a failure removes */
     bool has_given_journal; /* to the task, so that one stays */
     handle_t authority, control;
+    handle_t stream; /* of a direct move (direct.h), which has no checkpoint in /data */
     struct checkpoint_header header;
 };
 
@@ -71,6 +72,9 @@ void image_add(enum record_kind kind, uint64_t owner, const void *bytes, size_t 
 void image_write(void);
 /* Replaces the records and mover.header. Returns 0 or an errno value. */
 int image_read(uint64_t number);
+/* The same two for a direct move. mover.number becomes the sender's. */
+void image_send(void);
+void image_receive(void);
 
 /* In an image that was read. *cursor starts at 0. NULL: no more. */
 void *image_next(enum record_kind kind, uint64_t owner, size_t *cursor);
@@ -88,12 +92,26 @@ static inline const struct record *record_of(const void *bytes)
     return (const struct record *)bytes - 1;
 }
 
+/* ---- reading.c. Pages are valid until the next call, and are visited in rising order. ---- */
+
+typedef void page_visitor(uint64_t at, const void *bytes);
+
+/* Returns the pages of the next batch, or NULL after the last. `may_end`: an object that ends has just fewer pages. */
+const void *batch_read(handle_t object, struct page_batch *b, bool may_end);
+uint64_t memory_each_page(handle_t memory, uint64_t offset, uint64_t end, page_visitor *visit); /* returns how many */
+void file_each_page(handle_t file, uint64_t bytes, page_visitor *visit);                        /* but those of zeros */
+bool page_is_zero(const void *page);
+
 /* ---- pages.c ---- */
 
+struct object;
+
 void pages_begin_saving(void);
-/* Each stores the pages and, unless `id` is 0, adds their records. They return how many there are. */
-uint64_t pages_save_process(handle_t process, uint64_t serial, uint64_t id);
+void page_hash(const void *page, uint64_t hash_out[2]);
+/* Each stores or sends the pages, and in the final capture adds their records. Two return how many there are. */
+uint64_t pages_save_process(handle_t process, uint64_t serial);
 uint64_t pages_save_memory(handle_t memory, uint64_t offset, uint64_t end, uint64_t id);
+void pages_save_fixed(const struct object *o, uint64_t offset, uint64_t end);
 void pages_save_file(handle_t file, uint64_t bytes, uint64_t id);
 
 void pages_begin_loading(void);
@@ -105,6 +123,8 @@ void pages_load(uint64_t id, page_sink *sink, handle_t to);
 
 #define BLOCK_PAGES 16u
 
+/* NULL: there is none that no other process would be ended for. It is zeroed, and is never freed. */
+void *spare_memory(size_t bytes);
 void pack_create(void);
 /* While they are held, new pages stay in memory as far as there is some. */
 void pack_hold(bool held);
@@ -115,6 +135,7 @@ uint64_t pack_slots(uint64_t number);
 /* `index` is one of checkpoint_header.packs. The rest of the page's block follows it. They are valid until the next
  * call, and are not checked yet. */
 const void *pack_page(uint32_t index, uint32_t slot);
+const void *pack_peek(uint32_t index, uint32_t slot); /* NULL: it cannot be read */
 
 /* ---- servers.c ---- */
 

@@ -68,16 +68,23 @@ static void flush(void)
     own.unwritten = 0;
 }
 
-/* It never takes memory that another process would be ended for. */
-static bool add_chunk(void)
+void *spare_memory(size_t bytes)
 {
     void *at;
-    if (os_pages(CHUNK_BYTES, &at) != E_OK)
+    bytes += -bytes % PAGE_BYTES;
+    if (os_pages(bytes, &at) != E_OK)
+        return NULL;
+    if (os_pages_commit(at, bytes) == E_OK)
+        return at;
+    os_vm_unmap(os_process(), (uint64_t)at, bytes);
+    return NULL;
+}
+
+static bool add_chunk(void)
+{
+    void *at = spare_memory(CHUNK_BYTES);
+    if (!at)
         return false;
-    if (os_pages_commit(at, CHUNK_BYTES) != E_OK) {
-        os_vm_unmap(os_process(), (uint64_t)at, CHUNK_BYTES);
-        return false;
-    }
     own.chunks = resize(own.chunks, (own.chunk_count + 1) * sizeof *own.chunks);
     own.chunks[own.chunk_count++] = at;
     return true;
@@ -182,6 +189,19 @@ static int read_block(uint32_t index, uint32_t block, char *pages)
     if (error || is_plain)
         return error;
     return LZ4_decompress_safe(packed, pages, (int)length, BLOCK_BYTES) > 0 ? 0 : EBADMSG;
+}
+
+/* It needs less memory than pack_page(), which matters beside the running task. */
+const void *pack_peek(uint32_t index, uint32_t slot)
+{
+    static _Alignas(8) char pages[BLOCK_BYTES];
+    static uint64_t held = UINT64_MAX;
+    const uint64_t wanted = (uint64_t)index << 32 | slot / BLOCK_PAGES;
+    if (held != wanted) {
+        held = read_block(index, slot / BLOCK_PAGES, pages) ? UINT64_MAX : wanted;
+        let_task_run();
+    }
+    return held == wanted ? pages + slot % BLOCK_PAGES * PAGE_BYTES : NULL;
 }
 
 /* An image goes through each of its files in order, but alternates between them. */

@@ -2,22 +2,22 @@
  *
  * The hash is NH, as in UMAC, on 64-bit words. With a random key, two different pages have the same one with a
  * probability of 2^-64. It is also the page's checksum. */
+#include <abi/paging.h>
 #include <base/sha256.h>
 #include <errno.h>
-#include <idl/file.h>
-#include <os/memory.h>
 #include <string.h>
 #include <sys/random.h>
 
-#include "mover.h"
+#include "direct.h"
 
-#define WORDS       (PAGE_BYTES / sizeof(uint64_t))
-#define CHUNK_BYTES (PAGE_BATCH_PAGES * PAGE_BYTES)
+#define WORDS        (PAGE_BYTES / sizeof(uint64_t))
+#define PARTS_MAX    8u    /* a periodic checkpoint verifies one of so many parts of the pages that it takes over */
+#define PART_PAGES   2048u /* at least */
+#define STRIPE_PAGES 256u
 
 static uint64_t key[WORDS];
-static struct os_memory transfer; /* CHUNK_BYTES */
 
-static void hash_of(const void *page, uint64_t hash_out[2])
+void page_hash(const void *page, uint64_t hash_out[2])
 {
     const uint64_t *words = page;
     unsigned __int128 sum = 0;
@@ -26,6 +26,13 @@ static void hash_of(const void *page, uint64_t hash_out[2])
         sum += (unsigned __int128)(words[i] + key[i]) * (words[i + 1] + key[i + 1]);
     hash_out[0] = (uint64_t)sum;
     hash_out[1] = (uint64_t)(sum >> 64);
+}
+
+static bool has_hash(const void *bytes, const struct page *page)
+{
+    uint64_t hash[2];
+    page_hash(bytes, hash);
+    return memcmp(hash, page->hash, sizeof hash) == 0;
 }
 
 static void derive_key(void)
@@ -47,51 +54,93 @@ static struct page *copied;
 static size_t copied_count;
 static uint32_t own_pack;
 
-/* A file that is damaged, or of which less than a quarter is in use, is left behind, and so are the last when there are
- * too many. */
-static void adopt_packs(const struct checkpoint_header *base)
+struct walk {
+    size_t cursor;
+    const struct page *next, *end;
+};
+
+/* Of the image that was read. NULL: no more. */
+static const struct page *next_page(struct walk *w, uint64_t owner)
 {
-    uint64_t live[CHECKPOINT_PACKS] = {0};
-    uint32_t numbers[CHECKPOINT_PACKS] = {0};
-    IMAGE_EACH (const struct page, pages, RECORD_PAGES, ANY_OWNER)
-        for (size_t i = 0; i < record_of(pages)->bytes / sizeof *pages; i++)
-            live[pages[i].pack % CHECKPOINT_PACKS]++;
-    for (uint32_t i = 0; i < base->pack_count && own_pack < CHECKPOINT_PACKS - 1; i++) {
-        const uint64_t slots = live[i] ? pack_slots(base->packs[i]) : 0;
-        if (!slots || 4 * live[i] < slots)
+    while (w->next == w->end) {
+        w->next = w->end = image_next(RECORD_PAGES, owner, &w->cursor);
+        if (!w->next)
+            return NULL;
+        w->end += record_of(w->next)->bytes / sizeof *w->next;
+    }
+    return w->next++;
+}
+
+/* Reads back one of `parts` parts of what the base has in one file. Successive checkpoints take turns. */
+static bool is_intact(uint32_t pack, uint64_t parts)
+{
+    static struct map seen;
+    struct walk w = {0};
+    map_clear(&seen);
+    for (const struct page *p; (p = next_page(&w, ANY_OWNER));) {
+        if (p->pack != pack || (p->slot / STRIPE_PAGES + pack) % parts != mover.number % parts ||
+            map_get(&seen, p->slot, 0))
             continue;
-        mover.header.packs[own_pack] = base->packs[i];
+        const void *bytes = pack_peek(pack, p->slot);
+        if (!bytes || !has_hash(bytes, p))
+            return false;
+        map_set(&seen, p->slot, 0, true);
+    }
+    return true;
+}
+
+/* A task that leaves will have nothing but this checkpoint. */
+static uint64_t parts_for(uint64_t pages)
+{
+    if (mover.stays_frozen || pages < PART_PAGES)
+        return 1;
+    return pages / PART_PAGES < PARTS_MAX ? pages / PART_PAGES : PARTS_MAX;
+}
+
+/* mover.header is the base's. A file that is damaged, or of which less than a quarter is in use, is left behind, and so
+ * are the last when there are too many. */
+static void adopt_packs(uint64_t packs_out[CHECKPOINT_PACKS])
+{
+    uint64_t live[CHECKPOINT_PACKS] = {0}, total = 0;
+    uint32_t numbers[CHECKPOINT_PACKS] = {0};
+    struct walk counting = {0}, adopting = {0};
+    for (const struct page *p; (p = next_page(&counting, ANY_OWNER)); total++)
+        live[p->pack % CHECKPOINT_PACKS]++;
+    for (uint32_t i = 0; i < mover.header.pack_count && own_pack < CHECKPOINT_PACKS - 1; i++) {
+        const uint64_t slots = live[i] ? pack_slots(mover.header.packs[i]) : 0;
+        if (!slots || 4 * live[i] < slots || !is_intact(i, parts_for(total)))
+            continue;
+        packs_out[own_pack] = mover.header.packs[i];
         numbers[i] = ++own_pack;
     }
-    IMAGE_EACH (const struct page, pages, RECORD_PAGES, ANY_OWNER)
-        for (const struct page *p = pages; p < pages + record_of(pages)->bytes / sizeof *pages; p++)
-            if (numbers[p->pack % CHECKPOINT_PACKS])
-                map_set(&stored, p->hash[0], p->hash[1],
-                        (uint64_t)(numbers[p->pack % CHECKPOINT_PACKS] - 1) << 32 | (p->slot + 1));
+    for (const struct page *p; (p = next_page(&adopting, ANY_OWNER));)
+        if (numbers[p->pack % CHECKPOINT_PACKS])
+            map_set(&stored, p->hash[0], p->hash[1],
+                    (uint64_t)(numbers[p->pack % CHECKPOINT_PACKS] - 1) << 32 | (p->slot + 1));
 }
 
 void pages_begin_saving(void)
 {
-    const bool has_base = mover.base && image_read(mover.base) == 0;
-    const struct checkpoint_header base = mover.header;
-    mover.header = (struct checkpoint_header){0};
-    memcpy(mover.header.key, base.key, sizeof base.key);
-    if (has_base)
-        adopt_packs(&base);
-    else if (getrandom(mover.header.key, sizeof mover.header.key, GRND_NONBLOCK) < 0)
+    struct checkpoint_header header = {0};
+    const bool has_base = !mover.stream && mover.base && image_read(mover.base) == 0;
+    if (!has_base && getrandom(mover.header.key, sizeof mover.header.key, GRND_NONBLOCK) < 0)
         fail_with_errno(errno, "get random numbers");
-    mover.header.packs[own_pack] = mover.number;
-    mover.header.pack_count = own_pack + 1;
-    image_clear();
     derive_key();
-    must(os_memory_create(CHUNK_BYTES, 0, &transfer), "get memory");
-    pack_create();
+    if (has_base)
+        adopt_packs(header.packs);
+    memcpy(header.key, mover.header.key, sizeof header.key);
+    header.packs[own_pack] = mover.number;
+    header.pack_count = own_pack + 1;
+    mover.header = header;
+    image_clear();
+    if (!mover.stream)
+        pack_create();
 }
 
 static struct page store(uint64_t at, const void *bytes)
 {
     struct page p = {.at = at};
-    hash_of(bytes, p.hash);
+    page_hash(bytes, p.hash);
     uint64_t place = map_get(&stored, p.hash[0], p.hash[1]);
     if (!place)
         map_set(&stored, p.hash[0], p.hash[1], place = (uint64_t)own_pack << 32 | (pack_add(bytes) + 1));
@@ -108,66 +157,97 @@ static void remember(uint64_t process, struct page p)
     map_set(&earlier, process, p.at, copied_count);
 }
 
-/* `process` is 0 for Memory. An object that ends during an early copy has just fewer pages. */
-static uint64_t save_batches(handle_t object, struct page_batch *b, uint64_t process, uint64_t id)
+/* The records of the object that is being saved. An early copy makes none. */
+static struct {
+    uint64_t id;
+    struct page pages[PAGE_BATCH_ENTRIES];
+    uint32_t count;
+} list;
+
+static void list_flush(void)
 {
-    uint64_t total = 0;
-    for (b->pages = (uint64_t)transfer.at; b->next < b->end; total += b->count) {
-        struct page pages[PAGE_BATCH_ENTRIES];
-        const uint8_t *bytes = transfer.at;
-        const err_t err = kernel(OP_CAPTURE_PAGES, object, (uint64_t)b, 0, 0).err;
-        if (err == E_GONE && !id)
-            break;
-        must(err, "read the task's memory");
-        let_task_run();
-        for (uint32_t i = 0; i < b->count; i++) {
-            const uint64_t at = b->entries[i] & ~(uint64_t)PAGE_UNCHANGED,
-                           known = at == b->entries[i] ? 0 : map_get(&earlier, process, at);
-            if (at != b->entries[i] && !known)
-                fail(MOVER_FAILED, "a page was saved without a record");
-            pages[i] = known ? copied[known - 1] : store(at, bytes);
-            bytes += known ? 0 : PAGE_BYTES;
-            if (process && !id)
-                remember(process, pages[i]);
-        }
-        if (id && b->count)
-            image_add(RECORD_PAGES, id, pages, b->count * sizeof *pages);
-    }
-    return total;
+    if (list.count && capture.final)
+        image_add(RECORD_PAGES, list.id, list.pages, list.count * sizeof *list.pages);
+    list.count = 0;
+}
+
+static void list_add(struct page page)
+{
+    list.pages[list.count++] = page;
+    if (list.count == PAGE_BATCH_ENTRIES)
+        list_flush();
+}
+
+static void store_and_list(uint64_t at, const void *bytes)
+{
+    list_add(store(at, bytes));
+}
+
+static struct page copied_earlier(uint64_t process, uint64_t at)
+{
+    const uint64_t known = map_get(&earlier, process, at);
+    if (!known)
+        fail(MOVER_FAILED, "a page was saved without a record");
+    return copied[known - 1];
 }
 
 /* The early copy counts for one more reading, which marks the pages anew. */
-uint64_t pages_save_process(handle_t process, uint64_t serial, uint64_t id)
+uint64_t pages_save_process(handle_t process, uint64_t serial)
 {
     enum { NOT_A_PAGE = 1, COPIED = 1, USED = 2 };
-    struct page_batch batch = {.end = 1ull << 47,
-                               .only_changed = id && map_get(&earlier, serial, NOT_A_PAGE) == COPIED};
-    map_set(&earlier, serial, NOT_A_PAGE, id ? USED : COPIED);
-    return save_batches(process, &batch, serial, id);
+    if (mover.stream)
+        return send_process(process, serial);
+    const bool is_copied = capture.final && map_get(&earlier, serial, NOT_A_PAGE) == COPIED;
+    struct page_batch b = {.end = PAGE_BATCH_END, .only_changed = is_copied ? LIST_UNCHANGED_TOO : LIST_ALL};
+    uint64_t total = 0;
+    map_set(&earlier, serial, NOT_A_PAGE, capture.final ? USED : COPIED);
+    list.id = serial;
+    for (const uint8_t *bytes; (bytes = batch_read(process, &b, !capture.final)); total += b.count) {
+        for (const uint64_t *e = b.entries; e < b.entries + b.count; e++) {
+            if (*e & PAGE_UNCHANGED) {
+                list_add(copied_earlier(serial, *e - PAGE_UNCHANGED));
+                continue;
+            }
+            const struct page page = store(*e, bytes);
+            bytes += PAGE_BYTES;
+            if (capture.final)
+                list_add(page);
+            else
+                remember(serial, page);
+        }
+    }
+    list_flush();
+    return total;
 }
 
 uint64_t pages_save_memory(handle_t memory, uint64_t offset, uint64_t end, uint64_t id)
 {
-    return save_batches(memory, &(struct page_batch){.next = offset, .end = end}, 0, id);
+    if (mover.stream)
+        return send_memory(memory, offset, end, id);
+    list.id = id;
+    const uint64_t total = memory_each_page(memory, offset, end, store_and_list);
+    list_flush();
+    return total;
+}
+
+/* A MEMORY_FILE is saved whole, and its size can change. */
+void pages_save_fixed(const struct object *o, uint64_t offset, uint64_t end)
+{
+    if (mover.stream && !(o->info.memory.flags & MEMORY_FILE))
+        send_fixed(o, offset, end);
+    else
+        pages_save_memory(o->copy, offset, end, o->id);
 }
 
 void pages_save_file(handle_t file, uint64_t bytes, uint64_t id)
 {
-    static const uint8_t zeros[PAGE_BYTES];
-    for (uint64_t offset = 0; offset < bytes; offset += IPC_LENT_MAX) {
-        struct page pages[IPC_LENT_MAX / PAGE_BYTES];
-        uint8_t *data = transfer.at;
-        uint32_t count = 0, kept = 0;
-        must(file_read_bulk(file, DEADLINE_NEVER, offset, transfer.handle, 0, IPC_LENT_MAX, &count),
-             "read a file of the task");
-        let_task_run();
-        memset(data + count, 0, -count % PAGE_BYTES);
-        for (uint32_t at = 0; at < count; at += PAGE_BYTES)
-            if (memcmp(data + at, zeros, PAGE_BYTES) != 0)
-                pages[kept++] = store(offset + at, data + at);
-        if (id && kept)
-            image_add(RECORD_PAGES, id, pages, kept * sizeof *pages);
+    if (mover.stream) {
+        send_file(file, bytes, id);
+        return;
     }
+    list.id = id;
+    file_each_page(file, bytes, store_and_list);
+    list_flush();
 }
 
 /* ---- loading ---- */
@@ -179,20 +259,21 @@ void pages_begin_loading(void)
 
 bool pages_are_those_of(uint64_t id, int fd, uint64_t bytes)
 {
-    static const uint8_t zeros[PAGE_BYTES];
-    const struct page *next = NULL, *end = NULL;
-    size_t cursor = 0;
-    for (uint64_t at = 0; at < bytes; at += PAGE_BYTES) {
-        uint64_t page[WORDS] = {0}, hash[2];
+    struct walk w = {0};
+    const struct page *next = next_page(&w, id);
+    bool is_same = true;
+    for (uint64_t at = 0; is_same && at < bytes; at += PAGE_BYTES) {
+        uint64_t page[WORDS] = {0};
         if (file_read_at(fd, page, bytes - at < PAGE_BYTES ? bytes - at : PAGE_BYTES, at))
             return false;
-        if (next == end && (next = end = image_next(RECORD_PAGES, id, &cursor)))
-            end += record_of(next)->bytes / sizeof *next;
-        hash_of(page, hash);
-        if (next < end && next->at == at ? memcmp(hash, next++->hash, sizeof hash) : memcmp(page, zeros, PAGE_BYTES))
-            return false;
+        if (next && next->at == at) {
+            is_same = has_hash(page, next);
+            next = next_page(&w, id);
+        } else {
+            is_same = mover.stream ? received_page_is(id, at, page) : page_is_zero(page);
+        }
     }
-    return true;
+    return is_same;
 }
 
 /* How many pages from `first` on follow each other, both where they belong and in one block. */
@@ -208,17 +289,16 @@ static uint32_t run_length(const struct page *first, const struct page *end)
 static void load_run(const struct page *first, uint32_t count, page_sink *sink, handle_t to)
 {
     const uint8_t *bytes = pack_page(first->pack, first->slot);
-    for (uint32_t i = 0; i < count; i++) {
-        uint64_t hash[2];
-        hash_of(bytes + i * PAGE_BYTES, hash);
-        if (memcmp(hash, first[i].hash, sizeof hash) != 0)
+    for (uint32_t i = 0; i < count; i++)
+        if (!has_hash(bytes + i * PAGE_BYTES, first + i))
             fail_to_read(EBADMSG, "one of its pages");
-    }
     must(sink(to, first->at, bytes, count), "restore the task's memory and files");
 }
 
 void pages_load(uint64_t id, page_sink *sink, handle_t to)
 {
+    if (mover.stream)
+        received_load(id, sink, to);
     IMAGE_EACH (const struct page, pages, RECORD_PAGES, id) {
         const struct page *end = pages + record_of(pages)->bytes / sizeof *pages;
         uint32_t count;

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mover.h"
+#include "direct.h"
 
 static struct map handles; /* by id */
 static struct map members; /* their new serials, by the old ones */
@@ -106,9 +106,11 @@ static err_t write_to_memory(handle_t memory, uint64_t at, const void *bytes, ui
 static handle_t restore_memory(const struct memory_record *m)
 {
     const bool is_fixed = m->role == MEMORY_FIXED, is_file = m->object.memory.flags & MEMORY_FILE;
-    const handle_t memory = create(is_fixed ? os_budget() : budget_for(m->object.budget), OBJECT_MEMORY,
-                                   is_file ? PAGE_BYTES : m->object.memory.bytes,
-                                   m->object.memory.flags | (is_fixed ? MEMORY_SHARED : 0), 0);
+    handle_t memory = is_fixed ? received_fixed(m->object.serial) : HANDLE_NONE;
+    if (!memory)
+        memory = create(is_fixed ? os_budget() : budget_for(m->object.budget), OBJECT_MEMORY,
+                        is_file ? PAGE_BYTES : m->object.memory.bytes,
+                        m->object.memory.flags | (is_fixed ? MEMORY_SHARED : 0), 0);
     if (is_file)
         must(os_control(memory, OP_MEMORY_RESIZE, m->object.memory.bytes, 0, 0, 0).err, "restore the task's memory");
     pages_load(m->object.serial, write_to_memory, memory);
@@ -189,7 +191,10 @@ static void create_process(const struct process_record *p)
     }
     IMAGE_EACH (const struct captured_region, r, RECORD_REGION, serial)
         (r->pinned ? fill_ipc_buffer : map_region)(process, r);
-    pages_load(serial, write_to_process, process);
+    if (mover.stream)
+        received_adopt(serial, process);
+    else
+        pages_load(serial, write_to_process, process);
 }
 
 static void restore_handles(uint64_t serial)
@@ -245,7 +250,11 @@ static void restore_processes(void)
 
 static void read_image(void)
 {
-    const int error = image_read(mover.number);
+    int error = 0;
+    if (mover.stream)
+        receive_task();
+    else
+        error = image_read(mover.number);
     if (error)
         fail_to_read(error, "its image");
     if (mover.header.cpu_features != checkpoint_cpu_features())

@@ -5,6 +5,8 @@
  *   3. The final capture reads everything but the private pages that have not changed since.
  *   4. The rest is written, while the task runs unless it is to leave.
  *
+ * A direct move repeats steps 1 and 2 while that leaves less for step 3, and sends what the others write.
+ *
  * A capture freezes the tree, and takes each thread out of its wait so that it will repeat its system call. That is
  * invisible to the task, so it can be thawed at any step. */
 #include <errno.h>
@@ -19,7 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mover.h"
+#include "direct.h"
 
 #define TRYING_MS        5000u /* for a moment at which the task can be saved */
 #define OBSTACLE_MS      1000u /* for an obstacle to go, such as a lock. A task that has to leave gets TRYING_MS */
@@ -81,7 +83,7 @@ static void forget_all(void)
 static _Noreturn void retry_until(uint64_t end, uint32_t pause_ms, const char *reason)
 {
     if (now_ns() >= end)
-        fail(MOVER_FAILED, "it %s", reason);
+        fail(MOVER_REFUSED, "it %s", reason);
     forget_all();
     freeze(false);
     usleep(1000 * (pause_ms + ++tries * 7 % 20)); /* a loop must not be met at the same point each time */
@@ -277,7 +279,7 @@ static void capture_tree(bool final)
     uint64_t pages = objects_save();
     tries_end = obstacles_end = 0;
     for (size_t i = 0; capture.final && i < process_count; i++)
-        pages += pages_save_process(processes[i].handle, processes[i].serial, processes[i].serial);
+        pages += pages_save_process(processes[i].handle, processes[i].serial);
     check_size(pages);
 }
 
@@ -296,13 +298,13 @@ static void copy_early(void)
 {
     EACH_OBJECT (o)
         if (o->info.type == OBJECT_MEMORY && o->role == MEMORY_OWN && o->copy)
-            pages_save_memory(o->copy, 0, o->info.memory.bytes, 0);
+            pages_save_memory(o->copy, 0, o->info.memory.bytes, o->id);
     if (mover.stays_frozen)
         objects_save_fixed();
     objects_clear();
     nodes_save(false, true);
     for (const struct process *p = processes; p < processes + process_count; p++)
-        pages_save_process(p->handle, p->serial, 0);
+        pages_save_process(p->handle, p->serial);
     forget_all();
 }
 
@@ -329,6 +331,11 @@ void task_save(uint64_t ran_ms)
     prepare_files();
     pages_begin_saving();
     copy_early();
+    while (mover.stream && send_end_round()) {
+        capture_tree(false);
+        thaw();
+        copy_early();
+    }
     pack_hold(!mover.stays_frozen);
     capture_tree(true);
     note_moment();
@@ -339,6 +346,10 @@ void task_save(uint64_t ran_ms)
     pack_hold(false);
     objects_save_fixed();
     objects_clear();
-    pack_finish();
-    image_write();
+    if (mover.stream) {
+        send_finish();
+    } else {
+        pack_finish();
+        image_write();
+    }
 }

@@ -36,11 +36,12 @@ enum mover_status {
     MOVER_FAILED = 3,
     MOVER_DAMAGED = 4,
     MOVER_CANNOT_UNDO = 5,
-    MOVER_UNREADABLE = 6 /* /data has no good copy of a part of the checkpoint, for now or for ever */
+    MOVER_UNREADABLE = 6, /* /data has no good copy of a part of the checkpoint, for now or for ever */
+    MOVER_REFUSED = 7     /* the task has something that cannot be saved */
 };
 
 /* Its startup handles, beside the task's own STARTUP_CLUSTER and STARTUP_EXTRA. */
-enum { MOVER_CONTROL = 17, MOVER_OUTPUT = 18, MOVER_ERRORS = 19 };
+enum { MOVER_CONTROL = 17, MOVER_OUTPUT = 18, MOVER_ERRORS = 19, MOVER_STREAM = 20 };
 
 static inline uint64_t checkpoint_task(uint64_t job, uint32_t rank)
 {
