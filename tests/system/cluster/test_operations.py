@@ -167,7 +167,8 @@ def test_a_lost_node_leaves_its_last_lines(cluster):
     await_text(cluster, "events -n 5", "loss +3 ")
     assert re.search("the node is down.*ssh: accepted", shell(cluster, "log --node 3"), re.S)
     assert "only 1 of 3 voters" in cluster.exec(1, "poweroff 2").text
-    assert "is down" in cluster.exec(1, "reboot 3").text and "reboot 3" not in shell(cluster, "events")
+    reboots = shell(cluster, "events").count("reboot 3")
+    assert "is down" in cluster.exec(1, "reboot 3").text and shell(cluster, "events").count("reboot 3") == reboots
     cluster.power_on(3)
     cluster.wait_quorum(ALL, HANG_S)
     await_time(cluster, [3], int(shell(cluster, "date +%s")) - time.time())
