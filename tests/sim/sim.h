@@ -34,7 +34,7 @@ struct parameters {
     uint64_t heartbeat_ns, election_ns;
     uint64_t delay_low_ns, delay_high_ns;
     uint32_t loss, duplication, slow_packet; /* per million */
-    bool older;                              /* the cluster begins at the previous level */
+    bool older;                              /* the cluster begins at the oldest level */
     uint32_t upgrade;                        /* one of them gets the newer */
     uint32_t message_fault;                  /* a Raft message is lost or comes late, although its link works */
     uint64_t slow_packet_ns;

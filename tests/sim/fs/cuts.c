@@ -60,7 +60,7 @@ void scenario_power_cuts(void)
     for (uint64_t file = 0; file < FILES; file++)
         write_version(on(1), file);
     for (uint32_t round = 0; round < 2 * ROUNDS; round++) {
-        world.level = round < ROUNDS ? 3 : 4;
+        world.level = round < ROUNDS ? 3 : TABLES_LEVEL_NOW;
         world.nodes[1].disk.flushes_until_cut = 1 + (uint32_t)below(round % 2 ? 6 : 50);
         if (round % 2) /* the cut comes while it mounts */
             power_on(1);

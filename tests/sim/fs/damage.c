@@ -245,7 +245,7 @@ void scenario_tails(void)
 void scenario_read_errors(void)
 {
     struct slice data = pattern(1, 1 << 20);
-    world.level = 3 + (uint32_t)below(2);
+    world.level = below(2) ? TABLES_LEVEL_NOW : 3;
     start_with_samples(3);
     OK(write_file(on(1), "large", 0, data));
     await_health(on(1));

@@ -245,7 +245,7 @@ static void inject_lasting_fault(uint32_t node)
 {
     static bool disk_lost;
     if (ordeal == UPGRADE && below(2)) {
-        world.level = 4;
+        world.level = TABLES_LEVEL_NOW;
     } else if (ordeal <= UPGRADE && !disk_lost) {
         power_off(node);
         blank_disk(node);
@@ -354,7 +354,7 @@ void scenario_faults(void)
     struct fs_store_row sum;
     uses_flock = below(2);
     ordeal = (enum ordeal)below(ORDEALS);
-    world.level = ordeal == UPGRADE ? 3 : 4;
+    world.level = ordeal == UPGRADE ? 3 : TABLES_LEVEL_NOW;
     if (ordeal == NEARLY_FULL)
         start_cluster(3, 8 << 20, false);
     else

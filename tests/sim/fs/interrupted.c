@@ -177,7 +177,7 @@ void scenario_interrupted_renames(void)
     OK(make_directory(on(1), "from"));
     OK(make_directory(on(1), "to"));
     rename_beside_release_2();
-    world.level = 4;
+    world.level = TABLES_LEVEL_NOW;
     for (moved = 0; moved < ROUNDS; moved++) {
         OK(write_file(on(1), numbered("from", moved).text, 0, pattern(moved, 100)));
         acknowledged = false;

@@ -14,7 +14,7 @@ struct packet {
     struct envelope *envelope;
 };
 
-struct world world = {.server_bytes = 256u << 10, .level = 4};
+struct world world = {.server_bytes = 256u << 10, .level = TABLES_LEVEL_NOW};
 static struct packet *packets; /* ordered by arrival */
 static struct event packet_sent;
 

@@ -136,7 +136,7 @@ void scenario_model(void)
 {
     EXPECT(mkdtemp(top) && chdir(top) == 0);
     atexit(remove_host_directory);
-    world.level = below(4) ? 4 : 3;
+    world.level = below(4) ? TABLES_LEVEL_NOW : 3;
     start_cluster(1 + (uint32_t)below(4), 64 << 20, false);
     for (int step = 1; step <= 900; step++) {
         struct fs *fs = on(1 + (uint32_t)below(world.count));

@@ -101,7 +101,7 @@ void scenario_conversion(void)
         fillers++;
     for (uint32_t flushes = 1; on(1)->replica.store->format->version == 1; flushes++) {
         EXPECT(flushes < 10);
-        world.level = 4;
+        world.level = TABLES_LEVEL_NOW;
         world.nodes[1].disk.flushes_until_cut = flushes;
         for (int i = 0; i < 60 && on(1); i++)
             pause_for(SECOND);
@@ -138,7 +138,7 @@ void scenario_conversion_in_turn(void)
         power_off(absent);
     world.nodes[absent].disk.broken = !is_off;
     OK(write_file(on(writer), "missed", 0, pattern(2, 5300)));
-    world.level = 4;
+    world.level = TABLES_LEVEL_NOW;
     pause_for(100 * SECOND);
     EXPECT(count_converted() == 0);
     world.nodes[absent].disk.broken = false;
