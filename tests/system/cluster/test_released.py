@@ -99,7 +99,8 @@ def check_tasks_continue(cluster, answers, prefix):
     tasks = {name: first_line for name, first_line in answers.get("tasks", {}).items() if name.startswith(prefix)}
     for name in tasks:
         shell(cluster, f"touch /data/ledgers/{name}.2 /data/ledgers/{name}.3")
-        if name == "late-lost":
+        if name == "late-lost":  # it has waited for a node, with its second part still in the file
+            assert shell(cluster, f"stat -c %s /data/ledgers/{name}.copy") == "10000\n"
             shell(cluster, "job label 2 late=yes")
         elif name != "early-lost":
             shell(cluster, f"job resume {name}")
