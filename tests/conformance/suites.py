@@ -69,6 +69,12 @@ class Results:
     def passed(self, units):
         return {case for case in self.of_units(units) if self.cases[case][0] == "pass"}
 
+    def crashed(self, units):
+        """{module: detail} of CPython's modules that have failed outside their cases."""
+        if self.suite != "cpython":
+            return {}
+        return {unit: self.cases[unit][1] for unit in units if unit in self.cases and self.cases[unit][0] == "fail"}
+
     def forget(self, cases):
         self.cases = {case: result for case, result in self.cases.items() if case not in cases}
         self.complete = sorted(set(self.complete) - set(map(unit_of, cases)))
@@ -108,28 +114,54 @@ class Results:
                 raise RuntimeError(f"no test ran on {self.system}; see {self.file.with_suffix('.log')}")
 
 
-def compare(suite, units=(), again=None, whole=False, part=""):
-    """How many cases pass on Linux, and {case: detail} of those that pass only there.
+class Comparison:
+    """Of the cases that pass on Linux. Those that it has left out, because they pass on Shoal, count as passing there."""
 
-    Linux runs a case once for an image. Unless `whole`, it skips those that pass on Shoal, and they count as passed.
-    `again`: "all", or "failed" for the cases that pass only on Linux.
+    def __init__(self, shoal, linux, units):
+        self.shoal, self.linux, self.units = shoal, linux, units
+        on_linux = linux.passed(units) | (shoal.passed(units) - set(linux.cases))
+        self.total = len(on_linux)
+        self.crashed = shoal.crashed(units)
+        self.failed, self.flaky = {}, {}  # {case: detail}
+        for case in sorted(on_linux - shoal.passed(units)):
+            outcome, detail = shoal.cases.get(case, ["fail", "not run"])
+            (self.flaky if outcome == "flaky" else self.failed)[case] = detail
+        self.passed = self.total - len(self.failed) - len(self.flaky)
+
+    def retry(self, cases):
+        """Runs failed cases once more on Shoal. One that passes now is flaky, and keeps the detail of its failure."""
+        self.shoal.forget(cases)
+        self.shoal.run(self.units)
+        for case in self.shoal.passed(self.units) & set(cases):
+            self.shoal.cases[case] = ["flaky", self.failed[case]]
+        self.shoal.save()
+        return Comparison(self.shoal, self.linux, self.units)
+
+    def __str__(self):
+        return (f"{self.passed} of {self.total} cases pass on Shoal, {len(self.flaky)} are flaky, "
+                f"and {len(self.failed)} pass only on Linux")
+
+
+def compare(suite, units=(), again=None, whole=False, part=""):
+    """Linux goes through every unit, so it finds the cases that Shoal has never reached.
+
+    It runs a case once for an image. Unless `whole`, it leaves out those that pass on Shoal.
+    `again`: "all", or "failed" for the cases that pass only on Linux or are flaky.
     `part` names separate results, for runs of different units at the same time.
     """
     units = units or units_of(suite)
     shoal, linux = Results(suite, "Shoal", part), Results(suite, "Linux", part)
-    if again:
-        shoal.forget(shoal.of_units(units) if again == "all" else linux.passed(units) - shoal.passed(units))
+    if again == "all":
+        shoal.forget({*shoal.of_units(units), *units})
+    elif again == "failed":
+        shoal.forget({*(linux.passed(units) - shoal.passed(units)), *shoal.crashed(units)})
     shoal.run(units)
-    assumed = set() if whole else shoal.passed(units) - set(linux.cases)
-    unknown = shoal.of_units(units) - assumed - set(linux.cases)
-    linux.forget(unknown)
-    linux.run(sorted(set(map(unit_of, unknown))), left_out=assumed)
-    only_on_linux = sorted(linux.passed(units) - shoal.passed(units))
-    return len(linux.passed(units) | assumed), {case: shoal.cases.get(case, ["", "not run"])[1] for case in only_on_linux}
-
-
-def summary(on_linux, failed):
-    return f"{on_linux - len(failed)} of {on_linux} cases pass on Shoal, and {len(failed)} only on Linux"
+    linux.forget(linux.crashed(units))
+    linux.complete = []
+    linux.run(units, left_out=() if whole else shoal.passed(units))
+    if crashed := linux.crashed(units):
+        raise RuntimeError(f"Linux has not listed all cases: {crashed}")
+    return Comparison(shoal, linux, units)
 
 
 def main():
@@ -139,10 +171,12 @@ def main():
     parser.add_argument("--again", choices=("all", "failed"), help="forget these results of Shoal first")
     parser.add_argument("--whole", action="store_true", help="Linux also runs the cases that pass on Shoal")
     options = parser.parse_args()
-    on_linux, failed = compare(options.suite, options.units, options.again, options.whole)
-    for case, detail in failed.items():
+    result = compare(options.suite, options.units, options.again, options.whole)
+    for case, detail in (result.failed | result.crashed).items():
         print(f"{case}: {detail.strip()}")
-    print(summary(on_linux, failed))
+    for case, detail in result.flaky.items():
+        print(f"{case}: flaky: {detail.strip()}")
+    print(result)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Of the cases that pass on Linux, enough pass on Shoal, and the others are the known ones."""
+"""Of the cases that pass on Linux, enough pass on Shoal, and the others are the known ones or pass at a second try."""
 import fnmatch
 import re
 from collections.abc import Sequence
@@ -22,9 +22,12 @@ def unknown(failed: dict[str, str]) -> dict[str, str]:
 
 
 def check(suite: str, units: Sequence[str] = (), part: str = "") -> None:
-    on_linux, failed = suites.compare(suite, units, again="all", part=part)
-    if unknown(failed):  # some cases of these suites depend on the order in which processes run
-        on_linux, failed = suites.compare(suite, units, again="failed", part=part)
-    print(f"{suite}: {suites.summary(on_linux, failed)}")
-    assert not unknown(failed), unknown(failed)
-    assert on_linux > 100 and len(failed) <= (1 - SHARE) * on_linux, suites.summary(on_linux, failed)
+    result = suites.compare(suite, units, again="all", part=part)
+    if unknown(result.failed) and not result.crashed:  # some cases of these suites depend on the order in which processes run
+        result = result.retry(unknown(result.failed))
+    print(f"figure: {suite}: {result}")
+    for case in result.flaky:
+        print(f"figure: flaky: {case}")
+    assert not result.crashed, result.crashed
+    assert not unknown(result.failed), unknown(result.failed)
+    assert result.total > 100 and result.passed >= SHARE * result.total, str(result)

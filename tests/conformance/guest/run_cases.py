@@ -1,6 +1,7 @@
 """Runs in the guest: run_cases.py PLAN. The plan names a suite, its units, and the cases that are done already.
 
 Prints `@begin CASE`, `@end CASE OUTCOME DETAIL` and `@unit UNIT`, each as a JSON list. A case that passes has the outcome "pass".
+A CPython module that fails outside its cases is reported as a failed case with the module's name.
 """
 import contextlib
 import json
@@ -83,7 +84,7 @@ def follow(worker, log, done):
 
 
 def cpython(unit, done, folder):
-    """A worker that crashes or hangs is started again for the remaining cases."""
+    """A worker that crashes or hangs in a case is started again for the remaining cases."""
     while True:
         with tempfile.NamedTemporaryFile("r") as log, tempfile.NamedTemporaryFile("w") as skipped:
             json.dump(list(done), skipped)
@@ -92,9 +93,10 @@ def cpython(unit, done, folder):
                                       cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
             case = follow(worker, log, done)
             end_session(worker)
+        if case or worker.returncode != 0:
+            say("end", case or unit, "fail", f"the interpreter hung or ended with status {worker.returncode}")
         if not case:
             return
-        say("end", case, "fail", f"the interpreter hung or ended with status {worker.returncode}")
 
 
 def main():

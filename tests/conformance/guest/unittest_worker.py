@@ -60,6 +60,7 @@ def main():
     report.errors, report.failures, report.skipped = [], [], []
     for case in sorted(report.waiting):  # the set-up of their class failed or skipped them
         report.end(case, "skip")
+    os._exit(0)  # the interpreter would wait for threads and processes that cases have left behind
 
 
 if __name__ == "__main__":
