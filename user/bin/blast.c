@@ -2,6 +2,7 @@
  * print how many bytes, their SHA-256, and how fast. */
 #include <base/sha256.h>
 #include <cli/net.h>
+#include <cli/options.h>
 #include <netinet/in.h>
 #include <os/syscall.h>
 #include <stdio.h>
@@ -9,11 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static int usage(void)
-{
-    fprintf(stderr, "usage: blast HOST PORT MEGABYTES | blast -l PORT\n");
-    return 2;
-}
+static const char usage[] = "usage: blast HOST PORT MEGABYTES | blast -l PORT\n";
 
 static int failed(const char *what)
 {
@@ -104,10 +101,15 @@ static int send_to(const char *host, long port, long megabytes)
 int main(int argc, char **argv)
 {
     long port, megabytes;
-    if (argc == 3 && strcmp(argv[1], "-l") == 0)
-        return net_number("blast", "port", argv[2], 1, 65535, &port) ? 2 : listen_on(port);
-    if (argc != 4 || net_number("blast", "port", argv[2], 1, 65535, &port) ||
-        net_number("blast", "megabytes", argv[3], 1, 100000, &megabytes))
-        return usage();
-    return send_to(argv[1], port, megabytes);
+    bool listening = false;
+    const struct cli_option blast_options[] = {CLI_FLAG(NULL, 'l', &listening), CLI_END};
+    struct cli_parser p = {.min = 1, .max = 3};
+    if (!cli_parse(&p, blast_options, argv + 1) || p.count != (listening ? 1 : 3))
+        return cli_usage(&p, usage);
+    if (listening)
+        return net_number("blast", "port", p.operands[0], 1, 65535, &port) ? 2 : listen_on(port);
+    if (net_number("blast", "port", p.operands[1], 1, 65535, &port) ||
+        net_number("blast", "megabytes", p.operands[2], 1, 100000, &megabytes))
+        return cli_usage(&p, usage);
+    return send_to(p.operands[0], port, megabytes);
 }

@@ -1,20 +1,15 @@
 /* nc [-l] [HOST] PORT: joins standard input and output to a TCP connection. */
 #include <cli/net.h>
+#include <cli/options.h>
 #include <netinet/in.h>
 #include <os/syscall.h>
 #include <poll.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-static int usage(void)
-{
-    fprintf(stderr,
-            "usage: nc HOST PORT | nc -l PORT     e.g. nc -l 7000 >/tmp/file, elsewhere nc 10.0.0.1 7000 </tmp/file\n");
-    return 2;
-}
+static const char usage[] =
+    "usage: nc HOST PORT | nc -l PORT     e.g. nc -l 7000 >/tmp/file, elsewhere nc 10.0.0.1 7000 </tmp/file\n";
 
 static int failed(const char *what)
 {
@@ -68,13 +63,21 @@ static int move(int from, int to, const char *what)
     return bytes > 0;
 }
 
-/* The other side has only ended its half. A file has an end, so the rest of it is sent. */
+/* The peer has ended its half and may still read, so the rest of a file or a pipe is sent. Returns the exit status. */
 static int finish_sending(int fd)
 {
-    struct stat input;
-    int more = fstat(0, &input) == 0 && S_ISREG(input.st_mode);
-    while (more > 0)
+    struct pollfd polls[2] = {{.fd = fd}, {.fd = 0, .events = POLLIN}};
+    int more = !isatty(0);
+    close(1); /* its reader may be what writes the input */
+    while (more > 0) {
+        if (poll(polls, 2, -1) < 0)
+            return failed("poll") != 0;
+        if (!polls[1].revents) {
+            fputs("nc: the connection was closed before the end of the input\n", stderr);
+            return 1;
+        }
         more = move(0, fd, "sending");
+    }
     return more != 0;
 }
 
@@ -104,12 +107,14 @@ static int join(int fd)
 
 int main(int argc, char **argv)
 {
-    int listening = argc == 3 && strcmp(argv[1], "-l") == 0;
+    bool listening = false;
     long port;
-    if (argc != 3)
-        return usage();
-    if (net_number("nc", "port", argv[2], 1, 65535, &port))
+    const struct cli_option nc_options[] = {CLI_FLAG(NULL, 'l', &listening), CLI_END};
+    struct cli_parser p = {.min = 1, .max = 2};
+    if (!cli_parse(&p, nc_options, argv + 1) || p.count != (listening ? 1 : 2))
+        return cli_usage(&p, usage);
+    if (net_number("nc", "port", p.operands[p.count - 1], 1, 65535, &port))
         return 2;
-    int fd = listening ? wait_for_one(port) : connect_to(argv[1], port);
+    int fd = listening ? wait_for_one(port) : connect_to(p.operands[0], port);
     return fd < 0 ? 1 : join(fd);
 }

@@ -1,5 +1,6 @@
 /* ping [-c COUNT] [-s BYTES] HOST [COUNT]: asks a machine to answer, and says how long that took. */
 #include <cli/net.h>
+#include <cli/options.h>
 #include <idl/net.h>
 #include <os/log.h>
 #include <os/syscall.h>
@@ -7,13 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { TIMEOUT_MS = 2000 };
+enum { TIMEOUT_MS = 2000, COUNT_MAX = 1000000 };
 
-static int usage(void)
-{
-    fprintf(stderr, "usage: ping [-s BYTES] HOST [COUNT]     e.g. ping 10.0.0.2 3\n");
-    return 2;
-}
+static const char usage[] = "usage: ping [-c COUNT] [-s BYTES] HOST [COUNT]     e.g. ping 10.0.0.2 3\n";
 
 static int ping(handle_t net, const char *name, uint32_t ipv4, long count, long bytes)
 {
@@ -38,19 +35,19 @@ static int ping(handle_t net, const char *name, uint32_t ipv4, long count, long 
 
 int main(int argc, char **argv)
 {
-    long count = 4, bytes = 56;
+    uint64_t count = 4, bytes = 56;
     uint32_t ipv4;
-    int option;
-    while ((option = getopt(argc, argv, "c:s:")) != -1) {
-        if (option == '?' || (option == 'c' && net_number("ping", "-c", optarg, 1, 1000000, &count)) ||
-            (option == 's' && net_number("ping", "-s", optarg, 0, 8972, &bytes)))
-            return usage();
-    }
-    if (optind < argc - 2 || optind >= argc ||
-        (optind == argc - 2 && net_number("ping", "COUNT", argv[argc - 1], 1, 1000000, &count)))
-        return usage();
+    const struct cli_option ping_options[] = {
+        CLI_NUMBER(NULL, 'c', &count, 1, COUNT_MAX),
+        CLI_NUMBER(NULL, 's', &bytes, 0, 8972),
+        CLI_END,
+    };
+    struct cli_parser p = {.min = 1, .max = 2};
+    if (!cli_parse(&p, ping_options, argv + 1) ||
+        (p.count == 2 && !cli_number(&p, "COUNT", p.operands[1], 1, COUNT_MAX, &count)))
+        return cli_usage(&p, usage);
     handle_t net = net_service("ping");
-    if (!net || net_address("ping", net, argv[optind], &ipv4))
+    if (!net || net_address("ping", net, p.operands[0], &ipv4))
         return 1;
-    return ping(net, argv[optind], ipv4, count, bytes);
+    return ping(net, p.operands[0], ipv4, (long)count, (long)bytes);
 }

@@ -1,4 +1,5 @@
 /* trace: runs a program and prints the system calls of every Linux program among it and its descendants. */
+#include <cli/options.h>
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,18 +15,18 @@ static const char usage[] = "usage: trace [-o FILE] PROGRAM [ARG...]\n";
 int main(int argc, char **argv)
 {
     int output = STDERR_FILENO;
+    const char *path = NULL;
+    const struct cli_option trace_options[] = {CLI_TEXT(NULL, 'o', &path), CLI_END};
+    struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .min = 1, .max = CLI_ANY};
     if (argc == 2 && strcmp(argv[1], "--help") == 0)
         return fputs(usage, stdout) < 0;
-    const int first = argc > 1 && strcmp(argv[1], "-o") == 0 ? 3 : 1;
-    if (first >= argc || argv[first][0] == '-') {
-        fputs(usage, stderr);
-        return 2;
-    }
-    if (first > 1 && (output = open(argv[2], O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666)) < 0)
-        err(1, "%s", argv[2]);
+    if (!cli_parse(&p, trace_options, argv + 1))
+        return cli_usage(&p, usage);
+    if (path && (output = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666)) < 0)
+        err(1, "%s", path);
     const int lowest = getdtablesize() > LOWEST_FD ? LOWEST_FD : getdtablesize() - 1;
     if ((shoal_inherited_user()->trace_fd = fcntl(output, F_DUPFD, (long)lowest)) < 0)
         err(1, "cannot duplicate the output");
-    execvp(argv[first], argv + first);
-    err(errno == ENOENT ? 127 : 126, "%s", argv[first]);
+    execvp(p.operands[0], p.operands);
+    err(errno == ENOENT ? 127 : 126, "%s", p.operands[0]);
 }

@@ -34,19 +34,9 @@ static void test_text_stays_text(void)
     CHECK_STRING(output, "\"\\\"\\\\\\n\\u0000 \xc3\xa9 \\ufffd\\ufffd \\ufffd\\ufffd\\ufffd \\ufffd\"\n");
 }
 
-static void test_flag_is_taken_only_before_the_separator(void)
-{
-    char *argv[] = {"x", "--json", "--", "--json", NULL};
-    int argc = 4;
-    CHECK(json_take_flag(&argc, argv));
-    CHECK(!json_take_flag(&argc, argv));
-    CHECK(argc == 3 && argv[3] == NULL);
-}
-
 int main(void)
 {
     RUN(test_nesting);
     RUN(test_text_stays_text);
-    RUN(test_flag_is_taken_only_before_the_separator);
     return 0;
 }

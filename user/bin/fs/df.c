@@ -2,6 +2,7 @@
 #include "command.h"
 
 #include <abi/file.h>
+#include <cli/options.h>
 #include <err.h>
 #include <errno.h>
 #include <stdio.h>
@@ -54,22 +55,34 @@ static int print_file_system(const char *path, const struct df_options *options)
     return 0;
 }
 
+static bool read_unit(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    uint64_t *unit = option->context;
+    if (option->letter == 'h')
+        *unit = 0;
+    else
+        *unit = option->letter == 'k' ? 1024 : 1 << 20;
+    return true;
+}
+
 int df_command(int argc, char **argv)
 {
     static char *const everything[] = {"/", "/tmp", "/data", NULL};
     struct df_options options = {.unit = 1024};
-    for (int option; (option = getopt(argc, argv, "hkmP")) != -1;) {
-        if (option == '?')
-            errx(2, "usage: df [-h|-k|-m] [-P] [PATH...]");
-        else if (option == 'P')
-            options.portable = true;
-        else
-            options.unit = option == 'h' ? 0 : option == 'k' ? 1024 : 1 << 20;
-    }
+    const struct cli_option df_options[] = {
+        CLI_CALL(NULL, 'h', CLI_NO_VALUE, read_unit, &options.unit),
+        CLI_CALL(NULL, 'k', CLI_NO_VALUE, read_unit, &options.unit),
+        CLI_CALL(NULL, 'm', CLI_NO_VALUE, read_unit, &options.unit),
+        CLI_FLAG(NULL, 'P', &options.portable),
+        CLI_END,
+    };
+    struct cli_parser p = {.max = CLI_ANY};
+    if (!cli_parse(&p, df_options, argv + 1))
+        return cli_usage(&p, "usage: df [-h|-k|-m] [-P] [PATH...]\n");
     const char *size = !options.unit ? "Size" : options.unit == 1024 ? "1K-blocks" : "1M-blocks";
     printf("Filesystem %11s %11s %11s Use%% Mounted on\n", size, "Used", "Available");
     int status = 0;
-    for (char *const *path = optind < argc ? argv + optind : everything; *path; path++)
+    for (char *const *path = p.count ? p.operands : everything; *path; path++)
         status |= print_file_system(*path, &options);
     return status;
 }

@@ -1,7 +1,7 @@
 /* Parses the arguments of `fs`. The same program is `df`. */
 #include "command.h"
 
-#include <cli/json.h>
+#include <cli/options.h>
 #include <control/events.h>
 #include <err.h>
 #include <os/log.h>
@@ -49,33 +49,44 @@ static int abandon_command(const char *number, bool accepted)
     return 0;
 }
 
-static int fs_command(int argc, char **argv)
+static int fs_command(char **words)
 {
-    bool json = json_take_flag(&argc, argv);
-    const char *verb = argc > 1 ? argv[1] : "status";
-    if (!strcmp(verb, "status") && argc <= 2)
-        return status_command(json);
+    bool json = false, no_wait = false, accepted = false;
+    const struct cli_option fs_options[] = {CLI_FLAG("json", 0, &json), CLI_END};
+    const struct cli_option fs_scrub_options[] = {CLI_FLAG("no-wait", 0, &no_wait), CLI_END};
+    const struct cli_option fs_abandon_options[] = {CLI_FLAG("accept-data-loss", 0, &accepted), CLI_END};
+    struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .max = CLI_ANY};
+    if (*words && !strcmp(*words, "--help"))
+        return fputs(usage, stdout) == EOF;
+    if (!cli_parse(&p, fs_options, words))
+        return cli_usage(&p, usage);
+    const char *verb = p.count ? p.operands[0] : "status";
+    words = p.operands + (p.count > 0);
+    p = (struct cli_parser){0};
+    if (!strcmp(verb, "status"))
+        return cli_parse(&p, fs_options, words) ? status_command(json) : cli_usage(&p, usage);
+    if (!strcmp(verb, "scrub") && !json)
+        return cli_parse(&p, fs_scrub_options, words) ? scrub_command(!no_wait) : cli_usage(&p, usage);
+    const bool abandons = !strcmp(verb, "abandon");
+    p = (struct cli_parser){.rules = abandons ? 0 : CLI_DASH_OPERANDS, .max = 1};
+    if (!cli_parse(&p, abandons ? fs_abandon_options : fs_options, words))
+        return cli_usage(&p, usage);
     if (json)
         errx(2, "only `fs status` has --json");
-    if (!strcmp(verb, "where") && argc == 3)
-        return where_command(argv[2]);
-    if (!strcmp(verb, "check") && argc <= 3)
-        return check_command(argc == 3 ? argv[2] : "/data");
-    if (!strcmp(verb, "scrub") && (argc == 2 || (argc == 3 && !strcmp(argv[2], "--no-wait"))))
-        return scrub_command(argc == 2);
-    if (!strcmp(verb, "abandon") && (argc == 3 || argc == 4))
-        return abandon_command(argv[2], argc == 4 && !strcmp(argv[3], "--accept-data-loss"));
-    bool asked = !strcmp(verb, "--help");
-    if (!asked)
-        warnx("unknown command or wrong arguments: %s", verb);
-    fputs(usage, asked ? stdout : stderr);
-    return asked ? 0 : 2;
+    if (!strcmp(verb, "where") && p.count)
+        return where_command(p.operands[0]);
+    if (!strcmp(verb, "check"))
+        return check_command(p.count ? p.operands[0] : "/data");
+    if (abandons && p.count)
+        return abandon_command(p.operands[0], accepted);
+    (void)cli_fail(&p, "unknown command or wrong arguments: %s", verb);
+    return cli_usage(&p, usage);
 }
 
 int main(int argc, char **argv)
 {
     const char *slash = strrchr(argv[0], '/');
-    int status = strcmp(slash ? slash + 1 : argv[0], "df") ? fs_command(argc, argv) : df_command(argc, argv);
+    int status = strcmp(slash ? slash + 1 : argv[0], "df") ? fs_command(argv + 1) : df_command(argc, argv);
     if (fflush(stdout) || ferror(stdout))
         err(1, "standard output");
     return status;

@@ -3,9 +3,10 @@
 
 #include <stdbool.h>
 
-int hw_run(int argc, bool json);
-int test_run(int argc, char **argv, bool json);
-int disk_run(int argc, char **argv, bool json);
+int hw_run(bool json);
+int test_run(const char *host_name, bool json); /* NULL: the default host */
+/* Lists the disks, or initialises the one that is named. */
+int disk_run(const char *name, bool yes, bool json);
 
 /* The devices as a table, or as the member `key` of `j` unless that is NULL. Returns an exit status. */
 struct json;
@@ -13,6 +14,3 @@ int hw_list(struct json *j, const char *key, bool with_addresses);
 
 /* Prints "COMMAND: ..." on standard error and returns 1. */
 int fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
-/* Prints the command's usage on standard error and returns 2. */
-int usage(void);

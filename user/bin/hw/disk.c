@@ -3,7 +3,6 @@
 
 #include <abi/hardware.h>
 #include <cli/json.h>
-#include <control/events.h>
 #include <idl/disks.h>
 #include <os/log.h>
 #include <os/service.h>
@@ -169,21 +168,14 @@ static int initialise(const char *word, bool confirmed)
     return 0;
 }
 
-int disk_run(int argc, char **argv, bool json)
+int disk_run(const char *name, bool yes, bool json)
 {
-    int yes_at = argc != 4 ? 0 : strcmp(argv[2], "--yes") == 0 ? 2 : strcmp(argv[3], "--yes") == 0 ? 3 : 0;
-    bool list = argc == 1 || (argc == 2 && strcmp(argv[1], "list") == 0);
-    if (!list && (json || strcmp(argv[1], "init") != 0 || (argc != 3 && !yes_at)))
-        return usage();
     err_t err = os_lookup("disks", DEADLINE_NEVER, &server);
     if (err == E_OK)
         err = read_rows();
     if (err != E_OK)
         return fail("cannot list the disks: %s", os_error_text(err));
-    if (list)
+    if (!name)
         return json ? print_json() : print_table(rows, row_count);
-    const int status = initialise(argv[yes_at == 2 ? 3 : 2], yes_at != 0);
-    if (status == 0)
-        control_event_report_command(CONTROL_THIS_NODE, argc, argv);
-    return status;
+    return initialise(name, yes);
 }

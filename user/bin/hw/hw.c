@@ -152,8 +152,8 @@ void check_drivers(void)
     }
 }
 
-int hw_run(int argc, bool json)
+int hw_run(bool json)
 {
     struct json j = {.out = stdout};
-    return argc == 1 ? hw_list(json ? &j : NULL, NULL, true) : usage();
+    return hw_list(json ? &j : NULL, NULL, true);
 }

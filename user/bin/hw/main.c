@@ -1,10 +1,12 @@
 /* Runs `hw` or `disk`, according to the name that the program was called by. */
 #include "commands.h"
 
-#include <cli/json.h>
+#include <cli/options.h>
+#include <control/events.h>
 #include <errno.h>
 #include <os/startup.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 static bool is_disk;
@@ -13,12 +15,6 @@ static const char *usage_text(void)
 {
     return is_disk ? "usage: disk [list] [--json]\n       disk init [--yes] DISK|SERIAL\n"
                    : "usage: hw [--json]\n       hw test [--json] [HOST]\n";
-}
-
-int usage(void)
-{
-    fputs(usage_text(), stderr);
-    return 2;
 }
 
 int fail(const char *format, ...)
@@ -33,6 +29,34 @@ int fail(const char *format, ...)
     return 1;
 }
 
+static int hw_command(char **argv)
+{
+    bool json = false;
+    const struct cli_option hw_options[] = {CLI_FLAG("json", 0, &json), CLI_END};
+    struct cli_parser p = {.max = 2};
+    if (!cli_parse(&p, hw_options, argv + 1) || (p.count && strcmp(p.operands[0], "test") != 0))
+        return cli_usage(&p, usage_text());
+    return p.count ? test_run(p.operands[1], json) : hw_run(json);
+}
+
+static int disk_command(int argc, char **argv)
+{
+    bool json = false, yes = false;
+    const struct cli_option disk_options[] = {CLI_FLAG("json", 0, &json), CLI_FLAG("yes", 0, &yes), CLI_END};
+    struct cli_parser p = {.rules = CLI_DASH_OPERANDS, .max = 2}; /* a serial number can be any text */
+    if (!cli_parse(&p, disk_options, argv + 1))
+        return cli_usage(&p, usage_text());
+    const char *verb = p.count ? p.operands[0] : "list";
+    if (strcmp(verb, "list") == 0 && p.count < 2 && !yes)
+        return disk_run(NULL, false, json);
+    if (strcmp(verb, "init") != 0 || p.count != 2 || json)
+        return cli_usage(&p, usage_text());
+    const int status = disk_run(p.operands[1], yes, false);
+    if (status == 0)
+        control_event_report_command(CONTROL_THIS_NODE, argc, argv);
+    return status;
+}
+
 int main(int argc, char **argv)
 {
     const char *slash = strrchr(argv[0], '/');
@@ -41,8 +65,6 @@ int main(int argc, char **argv)
         return fputs(usage_text(), stdout) == EOF;
     if (!os_startup_handle(STARTUP_SUPERVISOR))
         return fail("permission denied: this needs an admin shell on the node itself");
-    bool json = json_take_flag(&argc, argv);
-    const bool is_test = argc > 1 && strcmp(argv[1], "test") == 0;
-    int status = is_disk ? disk_run(argc, argv, json) : is_test ? test_run(argc, argv, json) : hw_run(argc, json);
+    int status = is_disk ? disk_command(argc, argv) : hw_command(argv);
     return fflush(stdout) == 0 && !ferror(stdout) ? status : fail("cannot write the output: %s", strerror(errno));
 }

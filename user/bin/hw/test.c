@@ -69,14 +69,12 @@ static int find_host(const char *name, uint32_t *ipv4_out)
     return status;
 }
 
-int test_run(int argc, char **argv, bool as_json)
+int test_run(const char *host_name, bool as_json)
 {
     static struct json writer;
     struct system_info system;
     uint32_t host = 0;
-    if (argc > 3 || (argc == 3 && argv[2][0] == '-'))
-        return usage();
-    if (argc == 3 && find_host(argv[2], &host))
+    if (host_name && find_host(host_name, &host))
         return 1;
     err_t err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err;
     if (err != E_OK)

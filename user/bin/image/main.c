@@ -1,7 +1,7 @@
 /* Parses the arguments of `image`. */
 #include "command.h"
 
-#include <cli/json.h>
+#include <cli/options.h>
 
 static const char usage_text[] =
     "usage: image list [--json]\n"
@@ -16,6 +16,25 @@ int usage(void)
     return STATUS_USAGE;
 }
 
+static int parse_and_list(char **words)
+{
+    bool json = false;
+    const struct cli_option image_options[] = {CLI_FLAG("json", 0, &json), CLI_END};
+    struct cli_parser p = {.max = 1};
+    if (!cli_parse(&p, image_options, words) || (p.count && strcmp(p.operands[0], "list") != 0))
+        return cli_usage(&p, usage_text);
+    return list_command(json);
+}
+
+static int parse_and_import(char **words)
+{
+    struct cli_parser p = {.rules = CLI_DASH_OPERANDS, .min = 1, .max = 2};
+    if (!cli_parse(&p, NULL, words))
+        return cli_usage(&p, usage_text);
+    const char *path = p.operands[1];
+    return import_command(p.operands[0], path && strcmp(path, "-") != 0 ? path : NULL);
+}
+
 static int image_command_line(int argc, char **argv)
 {
     const char *verb = argc > 1 ? argv[1] : "list";
@@ -23,16 +42,19 @@ static int image_command_line(int argc, char **argv)
         return run_command(argv + 2);
     if (strcmp(verb, "--help") == 0)
         return fputs(usage_text, stdout) < 0;
-    if (strcmp(verb, "import") == 0 && (argc == 3 || argc == 4))
-        return import_command(argv[2], argc == 4 && strcmp(argv[3], "-") != 0 ? argv[3] : NULL);
-    if (strcmp(verb, "remove") == 0 && argc > 2)
-        return remove_command(argv + 2);
-    if (strcmp(verb, "prune") == 0 && argc == 2)
-        return prune_command();
+    if (strcmp(verb, "import") == 0)
+        return parse_and_import(argv + 2);
+    if (strcmp(verb, "remove") == 0) {
+        struct cli_parser p = {.rules = CLI_DASH_OPERANDS, .min = 1, .max = CLI_ANY};
+        return cli_parse(&p, NULL, argv + 2) ? remove_command(p.operands) : cli_usage(&p, usage_text);
+    }
+    if (strcmp(verb, "prune") == 0) {
+        struct cli_parser p = {0};
+        return cli_parse(&p, NULL, argv + 2) ? prune_command() : cli_usage(&p, usage_text);
+    }
     if (strcmp(verb, "add") == 0)
         errx(STATUS_USAGE, "images are built on another machine: run `tools/cluster image add` there");
-    bool json = json_take_flag(&argc, argv);
-    return argc == 1 || (argc == 2 && strcmp(argv[1], "list") == 0) ? list_command(json) : usage();
+    return parse_and_list(argv + 1);
 }
 
 int main(int argc, char **argv)

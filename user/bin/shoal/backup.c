@@ -47,11 +47,12 @@ static int replace_file(const struct control_backup *b, const char *path)
 int backup_run(int argc, char **argv)
 {
     struct control_backup b;
-    bool local = argc > 1 && strcmp(argv[1], "--local") == 0;
-    const char *path = argc > 1 + local ? argv[1 + local] : "-";
-    bool to_stdout = strcmp(path, "-") == 0;
-    if (argc > 2 + local || (path[0] == '-' && !to_stdout))
+    bool local = false;
+    const struct cli_option backup_options[] = {CLI_FLAG("local", 0, &local), CLI_END};
+    if (!parse_words(argv + 1, backup_options, 0, 0, 1))
         return usage();
+    const char *path = parsed.count ? parsed.operands[0] : "-";
+    bool to_stdout = strcmp(path, "-") == 0;
     if (to_stdout && isatty(STDOUT_FILENO))
         return fail("a backup is binary; name a file or redirect the output");
     if (!cluster_handle())

@@ -48,10 +48,12 @@ static void show(struct json *j, const struct cluster_node *n, bool is_own)
 int clock_run(int argc, char **argv)
 {
     static struct cluster_node nodes[NODES_MAX] = {{.name = "(this machine)"}};
-    struct json json = {.out = stdout}, *j = json_take_flag(&argc, argv) ? &json : NULL;
     struct cluster_status status;
-    if (argc != 1)
+    bool as_json = false;
+    const struct cli_option clock_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
+    if (!parse_words(argv + 1, clock_options, 0, 0, 0))
         return usage();
+    struct json json = {.out = stdout}, *j = as_json ? &json : NULL;
     if (!cluster_status_read(&status))
         return fail("the cluster service does not answer");
     const uint32_t count = cluster_nodes_read(nodes, NODES_MAX);

@@ -182,16 +182,22 @@ static int rename_node(const char *which, const char *name)
 
 int nodes_run(int argc, char **argv)
 {
-    if (argc > 2 && (strcmp(argv[1], "drain") == 0 || strcmp(argv[1], "remove") == 0))
+    bool as_json = false;
+    const struct cli_option nodes_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
+    if (argc == 1 || argv[1][0] == '-') {
+        if (!parse_words(argv + 1, nodes_options, 0, 0, 0))
+            return usage();
+        return cluster_handle() ? show_nodes(as_json) : 1;
+    }
+    if (strcmp(argv[1], "drain") == 0 || strcmp(argv[1], "remove") == 0)
         return departure_run(argc, argv);
-    if (argc == 4 && strcmp(argv[1], "rename") == 0)
-        return cluster_handle() ? rename_node(argv[2], argv[3]) : 1;
-    bool as_json = argc == 2 && json_take_flag(&argc, argv);
-    if ((argc != 1 && argc != 3) || (argc == 3 && strcmp(argv[1], "transfer") == 0))
+    const bool renames = strcmp(argv[1], "rename") == 0;
+    const int count = renames ? 2 : 1;
+    if (!parse_words(argv + 2, NULL, CLI_DASH_OPERANDS, count, count) || strcmp(argv[1], "transfer") == 0)
         return usage();
     if (!cluster_handle())
         return 1;
-    return argc == 3 ? members_run(argv[1], argv[2]) : show_nodes(as_json);
+    return renames ? rename_node(parsed.operands[0], parsed.operands[1]) : members_run(argv[1], parsed.operands[0]);
 }
 
 /* ---- raft ---- */
@@ -209,17 +215,22 @@ int raft_run(int argc, char **argv)
 {
     char text[CLUSTER_RAFT_TEXT_MAX + 1];
     uint32_t length;
-    if (argc == 2 && json_take_flag(&argc, argv))
-        return show_raft_json();
-    if (argc > 1 && strcmp(argv[1], "transfer") != 0)
+    bool as_json = false;
+    const struct cli_option raft_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
+    if (argc > 1 && strcmp(argv[1], "transfer") == 0) {
+        if (!parse_words(argv + 2, NULL, CLI_DASH_OPERANDS, 1, 1))
+            return usage();
+        return cluster_handle() ? members_run(argv[1], parsed.operands[0]) : 1;
+    }
+    if (argc > 1 && argv[1][0] != '-')
         return raft_by_hand_run(argc, argv);
-    handle_t cluster = cluster_handle();
-    if (argc != 1 && argc != 3)
+    if (!parse_words(argv + 1, raft_options, 0, 0, 0))
         return usage();
+    if (as_json)
+        return show_raft_json();
+    handle_t cluster = cluster_handle();
     if (!cluster)
         return 1;
-    if (argc == 3)
-        return members_run(argv[1], argv[2]);
     err_t err = cluster_raft(cluster, SHOAL_NEVER, text, sizeof text - 1, &length);
     if (err)
         return fail("%s", words_for(err));

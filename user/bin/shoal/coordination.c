@@ -15,7 +15,7 @@
 static int parse_comparison(char **words, int count, struct shoal_txn *t)
 {
     uint64_t number;
-    bool numbered = count >= 3 && read_number(words[2], &number);
+    bool numbered = count >= 3 && cli_read_number(words[2], &number);
     if (numbered && strcmp(words[0], "lock") == 0)
         return shoal_txn_if_held(t, words[1], number), 3;
     if (numbered && strcmp(words[1], "at") == 0)
@@ -138,22 +138,18 @@ static int watch(handle_t cluster, enum shoal_watched watched, const char *prefi
 int watch_run(int argc, char **argv)
 {
     uint64_t revision = 0, left = UINT64_MAX;
-    enum shoal_watched watched = SHOAL_WATCH_KEYS;
-    const char *prefix = NULL;
+    bool elections = false;
+    const struct cli_option watch_options[] = {
+        CLI_NUMBER("from", 0, &revision, 0, UINT64_MAX),
+        CLI_NUMBER("count", 0, &left, 0, UINT64_MAX),
+        CLI_FLAG("elections", 0, &elections),
+        CLI_END,
+    };
     handle_t cluster = cluster_handle();
     if (!cluster)
         return 1;
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--from") == 0 && i + 1 < argc && parse_number(argv[i + 1], 0, UINT64_MAX, &revision))
-            i++;
-        else if (strcmp(argv[i], "--count") == 0 && i + 1 < argc && parse_number(argv[i + 1], 0, UINT64_MAX, &left))
-            i++;
-        else if (strcmp(argv[i], "--elections") == 0)
-            watched = SHOAL_WATCH_ELECTIONS;
-        else if (argv[i][0] != '-' && !prefix)
-            prefix = argv[i];
-        else
-            return usage();
-    }
-    return watch(cluster, watched, prefix ? prefix : "", revision, left);
+    if (!parse_words(argv + 1, watch_options, 0, 0, 1))
+        return usage();
+    const char *prefix = parsed.count ? parsed.operands[0] : "";
+    return watch(cluster, elections ? SHOAL_WATCH_ELECTIONS : SHOAL_WATCH_KEYS, prefix, revision, left);
 }

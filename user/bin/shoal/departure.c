@@ -56,22 +56,16 @@ int departure_run(int argc, char **argv)
 {
     struct departure d = {0};
     bool drains = strcmp(argv[1], "drain") == 0;
-    for (int i = 2; i < argc; i++) {
-        if (drains && strcmp(argv[i], "--wait") == 0)
-            d.wait = true;
-        else if (drains && strcmp(argv[i], "--no-wait") == 0)
-            d.no_wait = true;
-        else if (drains && strcmp(argv[i], "--keep-data") == 0)
-            d.keep_data = true;
-        else if (!drains && strcmp(argv[i], "--force") == 0)
-            d.force = true;
-        else if (argv[i][0] != '-' && !d.which)
-            d.which = argv[i];
-        else
-            return usage();
-    }
-    if (!d.which || (d.wait && d.no_wait))
-        return usage();
+    const struct cli_option nodes_drain_options[] = {
+        CLI_FLAG("wait", 0, &d.wait),
+        CLI_FLAG("no-wait", 0, &d.no_wait),
+        CLI_FLAG("keep-data", 0, &d.keep_data),
+        CLI_END,
+    };
+    const struct cli_option nodes_remove_options[] = {CLI_FLAG("force", 0, &d.force), CLI_END};
+    if (!parse_words(argv + 2, drains ? nodes_drain_options : nodes_remove_options, 0, 1, 1) || (d.wait && d.no_wait))
+        return usage_of("nodes %s NODE", drains ? "drain [--wait|--no-wait] [--keep-data]" : "remove [--force]");
+    d.which = parsed.operands[0];
     if (!cluster_handle())
         return 1;
     if (control_node_find(control(), d.which, &d.node))

@@ -97,32 +97,29 @@ static int run_publishing(const struct shoal_hold *hold, char **words)
 
 /* ---- elect ---- */
 
-static bool take_publish(int *argc, char ***argv)
-{
-    bool there = *argc > 1 && strcmp((*argv)[1], "--publish") == 0;
-    *argc -= there;
-    *argv += there;
-    return there;
-}
-
 int elect_run(int argc, char **argv)
 {
     struct shoal_hold hold;
-    uint64_t deadline;
+    uint64_t deadline = SHOAL_NEVER;
+    bool publish = false;
+    const struct cli_option elect_options[] = {
+        CLI_CALL("wait", 0, CLI_VALUE, read_deadline, &deadline),
+        CLI_FLAG("publish", 0, &publish),
+        CLI_END,
+    };
     handle_t cluster = cluster_handle();
     if (!cluster)
         return 1;
-    bool publish = take_publish(&argc, &argv);
-    if (!take_wait(&argc, &argv, &deadline))
+    if (!parse_words(argv + 1, elect_options, CLI_OPTIONS_FIRST, 0, CLI_ANY))
         return usage();
-    publish = take_publish(&argc, &argv) || publish;
-    if (argc == 2 && !publish)
-        return show_elected(cluster, argv[1]);
-    if (argc < 5 || strcmp(argv[3], "--") != 0)
+    char **words = parsed.operands;
+    if (parsed.count == 1 && !publish)
+        return show_elected(cluster, words[0]);
+    if (parsed.count < 4 || strcmp(words[2], "--") != 0)
         return usage();
     warn_without_quorum();
-    err_t err = shoal_elect(cluster, deadline, argv[1], argv[2], strlen(argv[2]), &hold);
+    err_t err = shoal_elect(cluster, deadline, words[0], words[1], strlen(words[1]), &hold);
     if (err)
-        return tell_lock(argv[1], err);
-    return let_go(&hold, publish ? run_publishing(&hold, argv + 4) : run_under(&hold, argv + 4));
+        return tell_lock(words[0], err);
+    return let_go(&hold, publish ? run_publishing(&hold, words + 3) : run_under(&hold, words + 3));
 }

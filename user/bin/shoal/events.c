@@ -44,7 +44,7 @@ static uint32_t named_node(char **words)
 void admin_action_note(int argc, char **argv)
 {
     char verb[24];
-    for (int i = 1; i < argc; i++)
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
         if (strcmp(argv[i], "--check") == 0)
             return;
     snprintf(verb, sizeof verb, " %s ", argc > 1 ? argv[1] : "");
@@ -89,27 +89,27 @@ static void show(const struct control_event *event, void *context)
     printf("%s  %-8s %4s  %-22s %s\n", when, event->kind, node, event->actor[0] ? event->actor : "-", event->text);
 }
 
-static int parse(int argc, char **argv, struct listing *l, uint64_t *last_out)
+static int parse(char **argv, struct listing *l, uint64_t *last_out)
 {
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "-f") == 0 || strcmp(argv[i], "--follow") == 0) {
-            l->follows = true;
-        } else if (strcmp(argv[i], "--node") == 0 && i + 1 < argc) {
-            if (control_node_find(control(), argv[++i], &l->node))
-                return fail("%s", control()->error);
-        } else if (strcmp(argv[i], "-n") != 0 || ++i == argc || !parse_number(argv[i], 0, UINT32_MAX, last_out)) {
-            return usage();
-        }
-    }
-    return 0;
+    const char *node = NULL;
+    const struct cli_option events_options[] = {
+        CLI_FLAG("follow", 'f', &l->follows),
+        CLI_FLAG("json", 0, &l->as_json),
+        CLI_TEXT("node", 0, &node),
+        CLI_NUMBER(NULL, 'n', last_out, 0, UINT32_MAX),
+        CLI_END,
+    };
+    if (!parse_words(argv + 1, events_options, 0, 0, 0))
+        return usage();
+    return node && control_node_find(control(), node, &l->node) ? fail("%s", control()->error) : 0;
 }
 
 int events_run(int argc, char **argv)
 {
-    struct listing l = {.as_json = json_take_flag(&argc, argv), .skip = UINT64_MAX, .json = {.out = stdout}};
+    struct listing l = {.skip = UINT64_MAX, .json = {.out = stdout}};
     struct control_event_cursor cursor = {0};
     uint64_t last = UINT64_MAX;
-    int status = cluster_handle() ? parse(argc, argv, &l, &last) : 1;
+    int status = cluster_handle() ? parse(argv, &l, &last) : 1;
     if (status)
         return status;
     if (control_events_each(control(), &(struct control_event_cursor){0}, show, &l))

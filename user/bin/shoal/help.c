@@ -109,18 +109,22 @@ static bool read_pages(struct reader *r)
 
 int help_run(int argc, char **argv)
 {
-    struct reader r = {.show = show_names, .wanted = argv[1]};
-    if (argc > 2)
+    bool all = false, examples = false;
+    const struct cli_option help_options[] = {CLI_FLAG("all", 0, &all), CLI_FLAG("examples", 0, &examples), CLI_END};
+    if (!parse_words(argv + 1, help_options, 0, 0, 1) || all + examples + parsed.count > 1)
         return usage();
-    if (argc == 2)
-        r.show = strcmp(argv[1], "--examples") == 0 ? show_examples
-                 : strcmp(argv[1], "--all") == 0    ? show_overview
-                                                    : show_command;
+    struct reader r = {.show = show_names, .wanted = parsed.operands[0]};
+    if (all)
+        r.show = show_overview;
+    else if (examples)
+        r.show = show_examples;
+    else if (r.wanted)
+        r.show = show_command;
     if (!read_pages(&r))
         return fail("cannot read %s", PAGES);
     if (r.show == show_command && !r.found)
-        return fail("no help page for %s; try `%s --help`, or `help` for the list", argv[1], argv[1]);
-    if (argc == 1)
+        return fail("no help page for %s; try `%s --help`, or `help` for the list", r.wanted, r.wanted);
+    if (r.show == show_names)
         puts("\n\n`help COMMAND` shows usage and examples; `help --all` summarizes each command.\n"
              "Tab completes, Ctrl-C interrupts, Ctrl-D ends input.");
     return 0;

@@ -147,13 +147,14 @@ static const struct {
 
 int key_run(int argc, char **argv)
 {
-    if (argc > 2)
+    const bool has_verb = argc > 1 && argv[1][0] != '-';
+    if (!parse_words(argv + 1 + has_verb, NULL, 0, 0, 0))
         return usage();
     if (!cluster_handle())
         return 1;
-    if (argc == 2 && strcmp(argv[1], "rotate") == 0)
+    if (has_verb && strcmp(argv[1], "rotate") == 0)
         return rotate();
-    for (size_t i = 0; argc == 2 && i < sizeof acts / sizeof acts[0]; i++) {
+    for (size_t i = 0; has_verb && i < sizeof acts / sizeof acts[0]; i++) {
         if (strcmp(argv[1], acts[i].word) != 0)
             continue;
         int status = acts[i].typed ? ask_with_key(acts[i].act) : ask(acts[i].act, NULL);
@@ -161,7 +162,7 @@ int key_run(int argc, char **argv)
             printf("%s%s", text, acts[i].act == CLUSTER_KEY_SHOW ? "\n" : "");
         return status;
     }
-    if (argc == 2)
+    if (has_verb)
         return usage();
     int status = ask(CLUSTER_KEY_LOOK, NULL);
     if (status == 0)

@@ -14,18 +14,6 @@
 
 static struct shoal_keys listing;
 
-/* Removes the option if it stands before the last argument. The last one is the key, whatever it looks like. */
-static bool take_option(int *argc, char **argv, const char *option)
-{
-    for (int i = 1; i < *argc - 1; i++) {
-        if (strcmp(argv[i], option) == 0) {
-            memmove(argv + i, argv + i + 1, (size_t)((*argc)-- - i) * sizeof *argv);
-            return true;
-        }
-    }
-    return false;
-}
-
 static int report(const char *key, err_t err)
 {
     return err ? fail("%s: %s", key, err == E_NOT_FOUND ? "there is no such key" : words_for(err)) : 0;
@@ -95,10 +83,19 @@ static err_t print_values(struct get *g, const char *prefix)
 
 int get_run(int argc, char **argv)
 {
-    bool as_json = argc > 2 && json_take_flag(&argc, argv);
-    bool prefix = take_option(&argc, argv, "--prefix"), raw = take_option(&argc, argv, "--raw");
-    if (argc != 2 || (raw && (prefix || as_json)))
+    bool as_json = false, prefix = false, raw = false;
+    const struct cli_option get_options[] = {
+        CLI_FLAG("json", 0, &as_json),
+        CLI_FLAG("prefix", 0, &prefix),
+        CLI_FLAG("raw", 0, &raw),
+        CLI_END,
+    };
+    char **words = argv + 1, *json_first[] = {"--json", argv[1], NULL};
+    if (argc == 3 && strcmp(argv[2], "--json") == 0 && strcmp(argv[1], "--") != 0)
+        words = json_first; /* the key of `get KEY --json` may look like an option too */
+    if (!parse_words(words, get_options, CLI_DASH_OPERANDS, 1, 1) || (raw && (prefix || as_json)))
         return usage();
+    const char *key = parsed.operands[0];
     if (!cluster_handle())
         return 1;
     struct get *g = malloc(sizeof *g);
@@ -108,9 +105,9 @@ int get_run(int argc, char **argv)
     g->raw = raw;
     g->as_json = as_json;
     g->json = (struct json){.out = stdout};
-    err_t err = prefix ? print_values(g, argv[1]) : print_value(g, argv[1]);
+    err_t err = prefix ? print_values(g, key) : print_value(g, key);
     free(g);
-    return report(argv[1], err);
+    return report(key, err);
 }
 
 /* ---- del ---- */
@@ -140,14 +137,16 @@ static int delete_prefix(const char *prefix)
 
 int del_run(int argc, char **argv)
 {
-    bool prefix = take_option(&argc, argv, "--prefix");
-    if (argc != 2)
+    bool prefix = false;
+    const struct cli_option del_options[] = {CLI_FLAG("prefix", 0, &prefix), CLI_END};
+    if (!parse_words(argv + 1, del_options, CLI_DASH_OPERANDS, 1, 1))
         return usage();
+    const char *key = parsed.operands[0];
     if (!cluster_handle())
         return 1;
     if (prefix)
-        return delete_prefix(argv[1]);
-    return report(argv[1], shoal_delete(shoal_cluster(), shoal_in_ms(CALL_MS), argv[1], SHOAL_ANY_REVISION));
+        return delete_prefix(key);
+    return report(key, shoal_delete(shoal_cluster(), shoal_in_ms(CALL_MS), key, SHOAL_ANY_REVISION));
 }
 
 /* ---- keys ---- */
@@ -182,12 +181,13 @@ static err_t list_as_table(void)
 
 int keys_run(int argc, char **argv)
 {
-    bool as_json = json_take_flag(&argc, argv);
-    if (argc > 2)
+    bool as_json = false;
+    const struct cli_option keys_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
+    if (!parse_words(argv + 1, keys_options, CLI_DASH_OPERANDS, 0, 1))
         return usage();
     if (!cluster_handle())
         return 1;
-    err_t err = shoal_keys_begin(&listing, shoal_cluster(), argc > 1 ? argv[1] : "");
+    err_t err = shoal_keys_begin(&listing, shoal_cluster(), parsed.count ? parsed.operands[0] : "");
     if (!err)
         err = as_json ? list_as_json() : list_as_table();
     return err ? fail("%s", words_for(err)) : 0;

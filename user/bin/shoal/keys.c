@@ -14,29 +14,25 @@ struct put {
     char **program; /* of an ephemeral key: what it is there for */
 };
 
-static bool parse_put(int argc, char **argv, struct put *p)
+static bool parse_put(char **argv, struct put *p)
 {
-    int i = 1;
-    for (; i < argc && strncmp(argv[i], "--", 2) == 0; i++) {
-        if (strcmp(argv[i], "--ephemeral") == 0)
-            p->ephemeral = true;
-        else if (strcmp(argv[i], "--sequence") == 0)
-            p->sequence = true;
-        else if (strcmp(argv[i], "--append") == 0)
-            p->append = true;
-        else if (strcmp(argv[i], "--literal") == 0)
-            p->literal = true;
-        else
-            return false;
-    }
-    if (i + 2 > argc || !argv[i][0] || (p->append && (p->ephemeral || p->sequence)))
+    const struct cli_option put_options[] = {
+        CLI_FLAG("ephemeral", 0, &p->ephemeral),
+        CLI_FLAG("sequence", 0, &p->sequence),
+        CLI_FLAG("append", 0, &p->append),
+        CLI_FLAG("literal", 0, &p->literal),
+        CLI_END,
+    };
+    if (!parse_words(argv + 1, put_options, CLI_OPTIONS_FIRST | CLI_SHORT_OPERANDS, 2, CLI_ANY))
         return false;
-    p->key = argv[i];
-    p->value = argv[i + 1];
+    p->key = parsed.operands[0];
+    p->value = parsed.operands[1];
+    if (!p->key[0] || (p->append && (p->ephemeral || p->sequence)))
+        return false;
     if (!p->ephemeral)
-        return i + 2 == argc;
-    p->program = argv + i + 3;
-    return i + 3 < argc && strcmp(argv[i + 2], "--") == 0;
+        return parsed.count == 2;
+    p->program = parsed.operands + 3;
+    return parsed.count > 3 && strcmp(parsed.operands[2], "--") == 0;
 }
 
 static err_t put(const struct put *p, const struct shoal_session *session, char name[SHOAL_KEY_MAX + 1])
@@ -110,7 +106,7 @@ static bool read_value(struct put *p)
 int put_run(int argc, char **argv)
 {
     struct put p = {0};
-    if (!parse_put(argc, argv, &p))
+    if (!parse_put(argv, &p))
         return usage();
     if (!cluster_handle())
         return 1;

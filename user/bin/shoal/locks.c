@@ -47,28 +47,33 @@ struct wanted {
     uint64_t wait_seconds; /* 0: for ever */
     const char *name;
     char **program;
+    bool list, waits, as_json;
 };
 
-static bool parse_lock(int argc, char **argv, struct wanted *w)
+static bool parse_lock(char **argv, struct wanted *w)
 {
-    uint64_t seconds;
-    int i = 1;
-    for (; i < argc && argv[i][0] == '-'; i++) {
-        if (strcmp(argv[i], "--shared") == 0)
-            w->options.shared = true;
-        else if (strcmp(argv[i], "--try") == 0)
-            w->options.try_only = true;
-        else if (strcmp(argv[i], "--wait") == 0 && i + 1 < argc && parse_number(argv[i + 1], 1, WAIT_MAX_S, &seconds))
-            w->wait_seconds = seconds, i++;
-        else if (strcmp(argv[i], "--delay") == 0 && i + 1 < argc &&
-                 parse_number(argv[i + 1], 0, SHOAL_LOCK_DELAY_MAX_MS / 1000, &seconds))
-            w->options.delay_ms = seconds * 1000, i++;
-        else
-            return false;
-    }
-    w->name = argv[i];
-    w->program = argv + i + 2;
-    return i + 2 < argc && strcmp(argv[i + 1], "--") == 0;
+    uint64_t delay_seconds = 0;
+    const struct cli_option lock_options[] = {
+        CLI_FLAG("shared", 0, &w->options.shared),
+        CLI_FLAG("try", 0, &w->options.try_only),
+        CLI_NUMBER("wait", 0, &w->wait_seconds, 1, WAIT_MAX_S),
+        CLI_NUMBER("delay", 0, &delay_seconds, 0, SHOAL_LOCK_DELAY_MAX_MS / 1000),
+        CLI_FLAG("list", 0, &w->list),
+        CLI_FLAG("waits", 0, &w->waits),
+        CLI_FLAG("json", 0, &w->as_json),
+        CLI_END,
+    };
+    if (!parse_words(argv + 1, lock_options, CLI_OPTIONS_FIRST, 0, CLI_ANY))
+        return false;
+    const bool locks = parsed.count || w->options.shared || w->options.try_only || w->wait_seconds || delay_seconds;
+    if (w->list || w->waits)
+        return !locks && w->list != w->waits;
+    if (w->as_json || parsed.count < 3 || strcmp(parsed.operands[1], "--") != 0)
+        return false;
+    w->options.delay_ms = delay_seconds * 1000;
+    w->name = parsed.operands[0];
+    w->program = parsed.operands + 2;
+    return true;
 }
 
 int lock_run(int argc, char **argv)
@@ -78,13 +83,12 @@ int lock_run(int argc, char **argv)
     handle_t cluster = cluster_handle();
     if (!cluster)
         return 1;
-    bool as_json = argc == 3 && strcmp(argv[2], "--json") == 0;
-    if (argc == 2 + as_json && strcmp(argv[1], "--list") == 0)
-        return list_locks(cluster, as_json);
-    if (argc == 2 + as_json && strcmp(argv[1], "--waits") == 0)
-        return list_waits(cluster, as_json);
-    if (!parse_lock(argc, argv, &wanted))
+    if (!parse_lock(argv, &wanted))
         return usage();
+    if (wanted.list)
+        return list_locks(cluster, wanted.as_json);
+    if (wanted.waits)
+        return list_waits(cluster, wanted.as_json);
     uint64_t deadline = wanted.wait_seconds ? shoal_in_ms(wanted.wait_seconds * 1000) : SHOAL_NEVER;
     warn_without_quorum();
     err_t err = shoal_lock(cluster, deadline, wanted.name, &wanted.options, &hold);
@@ -93,44 +97,45 @@ int lock_run(int argc, char **argv)
 
 /* ---- semaphores, barriers ---- */
 
-bool take_wait(int *argc, char ***argv, uint64_t *deadline_out)
+bool read_deadline(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
-    uint64_t seconds;
-    *deadline_out = SHOAL_NEVER;
-    if (*argc < 2 || (*argv)[1][0] != '-')
-        return true;
-    if (*argc < 3 || strcmp((*argv)[1], "--wait") != 0 || !parse_number((*argv)[2], 1, WAIT_MAX_S, &seconds))
+    uint64_t seconds, *deadline = option->context;
+    if (!cli_number(p, p->option, value, 1, WAIT_MAX_S, &seconds))
         return false;
-    *deadline_out = shoal_in_ms(seconds * 1000);
-    *argc -= 2;
-    *argv += 2;
+    *deadline = shoal_in_ms(seconds * 1000);
+    p->rules |= CLI_DASH_OPERANDS; /* since release 0.1, the name after this option may begin with a dash */
     return true;
 }
 
 int sem_run(int argc, char **argv)
 {
     struct shoal_hold hold;
-    uint64_t permits, deadline;
+    uint64_t permits, deadline = SHOAL_NEVER;
+    const struct cli_option sem_options[] = {CLI_CALL("wait", 0, CLI_VALUE, read_deadline, &deadline), CLI_END};
     handle_t cluster = cluster_handle();
     if (!cluster)
         return 1;
-    if (!take_wait(&argc, &argv, &deadline) || argc < 5 || !parse_number(argv[2], 1, SHOAL_PERMITS_MAX, &permits) ||
-        strcmp(argv[3], "--") != 0)
+    if (!parse_words(argv + 1, sem_options, CLI_OPTIONS_FIRST, 4, CLI_ANY))
+        return usage();
+    char **words = parsed.operands;
+    if (strcmp(words[2], "--") != 0 || !cli_number(&parsed, "PERMITS", words[1], 1, SHOAL_PERMITS_MAX, &permits))
         return usage();
     warn_without_quorum();
-    err_t err = shoal_semaphore(cluster, deadline, argv[1], (uint32_t)permits, &hold);
-    return err ? tell_lock(argv[1], err) : let_go(&hold, run_under(&hold, argv + 4));
+    err_t err = shoal_semaphore(cluster, deadline, words[0], (uint32_t)permits, &hold);
+    return err ? tell_lock(words[0], err) : let_go(&hold, run_under(&hold, words + 3));
 }
 
 int barrier_run(int argc, char **argv)
 {
-    uint64_t parties, deadline;
+    uint64_t parties, deadline = SHOAL_NEVER;
+    const struct cli_option barrier_options[] = {CLI_CALL("wait", 0, CLI_VALUE, read_deadline, &deadline), CLI_END};
     handle_t cluster = cluster_handle();
     if (!cluster)
         return 1;
-    if (!take_wait(&argc, &argv, &deadline) || argc != 3 || !parse_number(argv[2], 1, SHOAL_PARTIES_MAX, &parties))
+    if (!parse_words(argv + 1, barrier_options, 0, 2, 2) ||
+        !cli_number(&parsed, "COUNT", parsed.operands[1], 1, SHOAL_PARTIES_MAX, &parties))
         return usage();
     warn_without_quorum();
-    err_t err = shoal_barrier(cluster, deadline, argv[1], (uint32_t)parties);
-    return err ? tell_lock(argv[1], err) : 0;
+    err_t err = shoal_barrier(cluster, deadline, parsed.operands[0], (uint32_t)parties);
+    return err ? tell_lock(parsed.operands[0], err) : 0;
 }

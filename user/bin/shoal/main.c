@@ -48,7 +48,7 @@ static const struct {
     {"service", service_run, "service [stop NAME]"},
     {"reboot", reboot_run, "reboot [--now], or reboot [--force] NODE"},
     {"poweroff", poweroff_run, "poweroff [--now | --all], or poweroff [--force] NODE"},
-    {"uname", uname_run, "uname [-a|-s|-n|-r|-m]"},
+    {"uname", uname_run, "uname [-asnrm]"},
     {"placements", jobs_run, "placements"},
 };
 
@@ -88,7 +88,7 @@ int usage_of(const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    fail("%s%s%sexpected: %s", parse_number_fault(), parsed.error, parsed.error[0] ? "; " : "", text);
+    fail("%s%sexpected: %s", parsed.error, parsed.error[0] ? "; " : "", text);
     return 2;
 }
 

@@ -28,21 +28,26 @@ static void show_silence(uint32_t node, const struct cluster_node *member, void 
     putchar('\n');
 }
 
-/* -a, and the usual ways to ask for every process on other systems. */
-static bool asks_for_all(const char *word)
+/* Takes -a, and the usual ways to ask for every process on other systems. */
+static bool parse_ps(char **argv, bool *as_json, bool *all)
 {
-    static const char *const forms[] = {"-a", "-A", "-e", "-ef", "ax", "aux"};
-    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
-        if (strcmp(word, forms[i]) == 0)
-            return true;
-    return false;
+    bool full = false; /* the listing has one format */
+    const struct cli_option ps_options[] = {
+        CLI_FLAG("json", 0, as_json), CLI_FLAG(NULL, 'a', all),   CLI_FLAG(NULL, 'A', all),
+        CLI_FLAG(NULL, 'e', all),     CLI_FLAG(NULL, 'f', &full), CLI_END,
+    };
+    if (!parse_words(argv + 1, ps_options, 0, 0, 1))
+        return false;
+    const char *word = parsed.operands[0];
+    *all = *all || word;
+    return !word || strcmp(word, "ax") == 0 || strcmp(word, "aux") == 0;
 }
 
 /* Without -a: what people started, and the shells they did it from. */
 int ps_run(int argc, char **argv)
 {
-    bool as_json = json_take_flag(&argc, argv), servers = argc == 2 && asks_for_all(argv[1]);
-    if (argc > 1 && !servers)
+    bool as_json = false, servers = false;
+    if (!parse_ps(argv, &as_json, &servers))
         return usage();
     if (as_json)
         return control_processes_write(control(), &(struct json){.out = stdout}, servers) != E_OK;
@@ -53,24 +58,35 @@ int ps_run(int argc, char **argv)
 
 /* ---- kill ---- */
 
+static bool read_signal(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    return control_signal_read(value, option->context) || cli_fail(p, "%s: '%.40s' is not a signal", p->option, value);
+}
+
 int kill_run(int argc, char **argv)
 {
     uint64_t id;
-    uint32_t signal = 15;
-    int first = 1, result = 0;
-    if (argc > 1 && strcmp(argv[1], "--job") == 0)
-        return kill_jobs(argc, argv);
-    if (argc > 1 && argv[1][0] == '-') {
-        first = strcmp(argv[1], "-s") == 0 && argc > 2 ? 3 : 2;
-        if (!control_signal_read(first == 3 ? argv[2] : argv[1] + 1, &signal))
-            return usage();
+    uint32_t signal = UINT32_MAX, leading;
+    int result = 0;
+    bool jobs = false;
+    char **words = argv + 1;
+    const struct cli_option kill_options[] = {
+        CLI_CALL(NULL, 's', CLI_VALUE, read_signal, &signal),
+        CLI_FLAG("job", 0, &jobs),
+        CLI_END,
+    };
+    if (argc > 1 && argv[1][0] == '-' && control_signal_read(argv[1] + 1, &leading)) { /* -9, -KILL or -stop */
+        signal = leading;
+        words++;
     }
-    if (first >= argc)
+    if (!parse_words(words, kill_options, CLI_OPTIONS_FIRST, 1, CLI_ANY) || (jobs && signal != UINT32_MAX))
         return usage();
-    for (int i = first; i < argc; i++) {
-        if (!control_process_id_read(argv[i], &id))
-            return fail("'%s' is not a process id such as 2.17", argv[i]), 2;
-        if (control_process_signal(control(), id, signal))
+    if (jobs)
+        return kill_jobs(parsed.operands);
+    for (words = parsed.operands; *words; words++) {
+        if (!control_process_id_read(*words, &id))
+            return fail("'%s' is not a process id such as 2.17", *words), 2;
+        if (control_process_signal(control(), id, signal == UINT32_MAX ? 15 : signal))
             result = fail("%s", control()->error);
     }
     return result;
@@ -81,9 +97,9 @@ int kill_run(int argc, char **argv)
 int top_run(int argc, char **argv)
 {
     struct node_view view;
-    if (argc > 2 || (argc == 2 && argv[1][0] == '-'))
+    if (!parse_words(argv + 1, NULL, 0, 0, 1))
         return usage();
-    if (!node_view_open(argv[1], &view))
+    if (!node_view_open(parsed.operands[0], &view))
         return 1;
     struct system_info system = view.system;
     uint64_t up = view.uptime_ns, all = up * system.cpus;

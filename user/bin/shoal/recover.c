@@ -74,14 +74,16 @@ static const char *typed_name(void)
 int raft_by_hand_run(int argc, char **argv)
 {
     const struct by_hand *kind = kind_of(argv[1]);
-    bool given = kind && argc == 4 && strcmp(argv[2], kind->consent) == 0;
-    if (!kind || (argc != 2 && !given))
+    const char *given = NULL;
+    const struct cli_option raft_options[] = {CLI_TEXT("yes-lose-data", 0, &given), CLI_END};
+    const struct cli_option raft_moved_options[] = {CLI_TEXT("yes-not-copied", 0, &given), CLI_END};
+    if (!kind || !parse_words(argv + 2, kind == kind_of("moved") ? raft_moved_options : raft_options, 0, 0, 0))
         return usage();
     handle_t cluster = cluster_handle();
     if (!cluster || ask(cluster, kind->look, "", true) != 0)
         return 1;
     fputs(kind->warning, stdout);
-    const char *consent = given ? argv[3] : typed_name();
+    const char *consent = given ? given : typed_name();
     if (!consent)
         return fail("no terminal to confirm on; use `raft %s %s CLUSTER`: nothing was done", kind->word, kind->consent);
     if (!consent[0])

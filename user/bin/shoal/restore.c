@@ -167,21 +167,15 @@ static int restore_from_input(struct restore *r)
 int restore_run(int argc, char **argv)
 {
     struct restore r = {0};
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--check") == 0)
-            r.check = true;
-        else if (strcmp(argv[i], "--force") == 0)
-            r.force = true;
-        else if (strcmp(argv[i], "--fence-above") == 0 && i + 1 < argc &&
-                 parse_number(argv[i + 1], 0, INT64_MAX, &r.fence_above))
-            i++;
-        else if (!r.path && (argv[i][0] != '-' || !argv[i][1]))
-            r.path = argv[i];
-        else
-            return usage();
-    }
-    if (!r.path)
+    const struct cli_option restore_options[] = {
+        CLI_FLAG("check", 0, &r.check),
+        CLI_FLAG("force", 0, &r.force),
+        CLI_NUMBER("fence-above", 0, &r.fence_above, 0, INT64_MAX),
+        CLI_END,
+    };
+    if (!parse_words(argv + 1, restore_options, 0, 1, 1))
         return usage();
+    r.path = parsed.operands[0];
     if (strcmp(r.path, "-") == 0)
         return restore_from_input(&r);
     FILE *file = fopen(r.path, "rb");

@@ -70,11 +70,6 @@ int list_services(bool as_json);
 const char *holder_text(uint64_t kernel_id);
 
 /* numbers.c */
-bool read_number(const char *text, uint64_t *out);
-/* The same within bounds, for which a reason is remembered. */
-bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *out);
-/* What was wrong with the last number that was none, for usage(); "": nothing was. */
-const char *parse_number_fault(void);
 const char *address_text(uint32_t ipv4); /* from network order; "-" for none */
 const char *size_text(uint64_t bytes);
 const char *duration_text(uint64_t ns);
@@ -105,7 +100,8 @@ int tell_end(const char *where, const char *name, err_t err, const struct spawn_
 int run_while_key_exists(const char *key, char **words);
 
 /* jobs/ */
-command_run job_run, kill_jobs;
+command_run job_run;
+int kill_jobs(char **words);
 /* Waits until the node runs no task of any job. Returns an exit status. */
 int await_idle_node(uint32_t node);
 /* The same, and stops the tasks of services that cannot run elsewhere until the node is undrained. */
@@ -121,8 +117,8 @@ int tell_lock(const char *name, err_t err);
 int run_under(const struct shoal_hold *hold, char **words);
 /* Gives back what was held while a program ran; `status`, which is that program's. */
 int let_go(struct shoal_hold *hold, int status);
-/* Takes `--wait SECONDS` off the line, if it is there; without it, a call waits for ever. False: another option. */
-bool take_wait(int *argc, char ***argv, uint64_t *deadline_out);
+/* Reads `--wait SECONDS` into the deadline that is the option's context. */
+cli_reader read_deadline;
 
 /* lock_table.c */
 int list_locks(handle_t cluster, bool as_json);

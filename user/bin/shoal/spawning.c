@@ -254,19 +254,19 @@ int allow_run(int argc, char **argv)
     uint32_t wanted = 0;
     const char *prefix = "";
     handle_t narrowed = HANDLE_NONE, own = os_startup_handle(STARTUP_CLUSTER);
-    int i = 1;
+    const struct cli_option allow_options[] = {CLI_TEXT("under", 0, &prefix), CLI_END};
     if (argc == 1)
         return show_permissions(own);
-    for (; i < argc && strcmp(argv[i], "--") != 0; i++) {
-        uint32_t class = class_named(argv[i]);
-        if (strcmp(argv[i], "--under") == 0 && i + 1 < argc)
-            prefix = argv[++i];
-        else if (class)
-            wanted |= class;
-        else
-            return fail("'%s' is not a permission class; `allow` lists them", argv[i]), 2;
+    if (!parse_words(argv + 1, allow_options, 0, 0, CLI_ANY))
+        return usage();
+    const int classes = parsed.separator < 0 ? parsed.count : parsed.separator;
+    for (int i = 0; i < classes; i++) {
+        uint32_t class = class_named(parsed.operands[i]);
+        if (!class)
+            return fail("'%s' is not a permission class; `allow` lists them", parsed.operands[i]), 2;
+        wanted |= class;
     }
-    if (i + 1 >= argc)
+    if (classes == parsed.count)
         return usage();
     if (strlen(prefix) > CLUSTER_PREFIX_MAX)
         return fail("a prefix has at most %u bytes", CLUSTER_PREFIX_MAX), 2;
@@ -275,7 +275,7 @@ int allow_run(int argc, char **argv)
         return fail("%s", err == E_NO_RIGHT ? "this program does not have those permissions; `allow` lists its own"
                                             : words_for(err)),
                126;
-    return run_narrowed(narrowed, wanted, argv + i + 1);
+    return run_narrowed(narrowed, wanted, parsed.operands + classes);
 }
 
 /* ---- other nodes ---- */

@@ -142,10 +142,11 @@ static int show_json(const struct node_view *view)
 int status_run(int argc, char **argv)
 {
     struct node_view view;
-    bool as_json = json_take_flag(&argc, argv);
-    if (argc > 2 || (argc == 2 && argv[1][0] == '-'))
+    bool as_json = false;
+    const struct cli_option status_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
+    if (!parse_words(argv + 1, status_options, 0, 0, 1))
         return usage();
-    if (!node_view_open(argv[1], &view))
+    if (!node_view_open(parsed.operands[0], &view))
         return 1;
     if (as_json)
         return show_json(&view);

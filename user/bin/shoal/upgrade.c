@@ -289,18 +289,20 @@ static int finalize(void)
     return 0;
 }
 
-static int parse(int argc, char **argv, struct upgrade *u)
+static int parse(char **argv, struct upgrade *u)
 {
-    for (int i = 1; i < argc; i++) {
-        uint32_t node = cluster_node_number(argv[i]);
-        if (strcmp(argv[i], "--force") == 0)
-            u->force = true;
-        else if (strcmp(argv[i], "--wait") == 0 && i + 1 < argc && parse_number(argv[i + 1], 1, 86400, &u->wait_s))
-            i++;
-        else if (node)
-            u->selected |= 1ULL << (node - 1);
-        else
-            return argv[i][0] == '-' ? usage() : fail("%s is not a node, `status` or `finalize`", argv[i]);
+    const struct cli_option upgrade_options[] = {
+        CLI_FLAG("force", 0, &u->force),
+        CLI_NUMBER("wait", 0, &u->wait_s, 1, 86400),
+        CLI_END,
+    };
+    if (!parse_words(argv + 1, upgrade_options, CLI_DASH_OPERANDS, 0, CLI_ANY))
+        return usage();
+    for (char **word = parsed.operands; *word; word++) {
+        uint32_t node = cluster_node_number(*word);
+        if (!node)
+            return **word == '-' ? usage() : fail("%s is not a node, `status` or `finalize`", *word);
+        u->selected |= 1ULL << (node - 1);
     }
     if (!u->selected)
         u->selected = UINT64_MAX;
@@ -331,12 +333,15 @@ int upgrade_run(int argc, char **argv)
     if (!cluster_handle())
         return 1;
     if (argc > 1 && strcmp(argv[1], "status") == 0) {
-        bool as_json = json_take_flag(&argc, argv);
-        return argc != 2 ? usage() : as_json ? versions_show(true) : warn_of_data(versions_show(false));
+        bool as_json = false;
+        const struct cli_option upgrade_status_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
+        if (!parse_words(argv + 2, upgrade_status_options, 0, 0, 0))
+            return usage();
+        return as_json ? versions_show(true) : warn_of_data(versions_show(false));
     }
     if (argc > 1 && strcmp(argv[1], "finalize") == 0)
-        return argc == 2 ? finalize_and_warn() : usage();
-    int status = parse(argc, argv, &u);
+        return parse_words(argv + 2, NULL, 0, 0, 0) ? finalize_and_warn() : usage();
+    int status = parse(argv, &u);
     if (status)
         return status;
     control_event_report_command(0, argc, argv);

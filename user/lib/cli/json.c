@@ -116,15 +116,3 @@ void json_null(struct json *j, const char *key)
 {
     write_literal(j, key, "null");
 }
-
-bool json_take_flag(int *argc, char **argv)
-{
-    for (int i = 1; i < *argc && strcmp(argv[i], "--") != 0; i++) {
-        if (strcmp(argv[i], "--json") == 0) {
-            memmove(&argv[i], &argv[i + 1], (size_t)(*argc - i) * sizeof argv[0]);
-            --*argc;
-            return true;
-        }
-    }
-    return false;
-}

@@ -4,6 +4,7 @@
 #include "enrolment.h"
 
 #include <cli/json.h>
+#include <cli/options.h>
 #include <control/events.h>
 #include <err.h>
 #include <stdio.h>
@@ -162,23 +163,34 @@ static void reset_server_keys(const struct arguments *arguments)
     delete_key(SECRET_TLS_CUSTOM);
 }
 
+static bool read_role(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    struct identity *who = option->context;
+    who->role = role_parse(value);
+    return who->role != ROLE_NONE || cli_fail(p, "--role takes user, account or admin");
+}
+
+static struct cli_parser parse_or_exit(const struct cli_option *options, char **words)
+{
+    struct cli_parser p = {.max = CLI_ANY};
+    if (!cli_parse(&p, options, words))
+        errx(2, "%s; see `access --help`", p.error);
+    return p;
+}
+
 static void parse_arguments(char **argv, struct arguments *arguments)
 {
-    for (; *argv; argv++) {
-        if (strcmp(*argv, "--role") == 0) {
-            arguments->who.role = argv[1] ? role_parse(*++argv) : ROLE_NONE;
-            if (arguments->who.role == ROLE_NONE)
-                errx(2, "--role takes user, account or admin");
-        } else if (strcmp(*argv, "--json") == 0) {
-            arguments->as_json = true;
-        } else if (**argv == '-') {
-            errx(2, "unknown option %s; see `access --help`", *argv);
-        } else if (!arguments->who.name[0]) {
-            require(enrolment_set_name(&control, *argv, &arguments->who));
-        } else {
-            strlcat(arguments->rest, " ", sizeof arguments->rest);
-            strlcat(arguments->rest, *argv, sizeof arguments->rest);
-        }
+    const struct cli_option access_options[] = {
+        CLI_CALL("role", 0, CLI_VALUE, read_role, &arguments->who),
+        CLI_FLAG("json", 0, &arguments->as_json),
+        CLI_END,
+    };
+    char **words = parse_or_exit(access_options, argv).operands;
+    if (*words)
+        require(enrolment_set_name(&control, *words++, &arguments->who));
+    for (; *words; words++) {
+        strlcat(arguments->rest, " ", sizeof arguments->rest);
+        strlcat(arguments->rest, *words, sizeof arguments->rest);
     }
 }
 
@@ -203,7 +215,8 @@ int manage_main(int argc, char **argv)
     if (argc == 1 && strcmp(argv[0], "--help") == 0)
         return fputs(usage, stdout) == EOF;
     if (argc > 0 && strcmp(argv[0], "set-names") == 0) {
-        set_names(argc - 1, argv + 1);
+        const struct cli_parser p = parse_or_exit(NULL, argv + 1);
+        set_names(p.count, p.operands);
         control_event_report_command(0, argc + 1, argv - 1);
         return 0;
     }

@@ -142,7 +142,7 @@ int job_scale(const struct job_flags *flags, char **words)
 {
     struct job_row job;
     uint64_t count;
-    if (!read_number(words[1], &count) || count > JOB_TASKS_MAX)
+    if (!cli_read_number(words[1], &count) || count > JOB_TASKS_MAX)
         return fail("invalid count '%s': expected a number from 0 to %u", words[1], JOB_TASKS_MAX), STATUS_USAGE;
     int status = report(control_job_find(control(), words[0], &job));
     if (status)

@@ -100,9 +100,11 @@ static void print_job(const struct job_row *job, void *context)
 int jobs_run(int argc, char **argv)
 {
     struct json j = {.out = stdout};
-    struct listing listing = {.json = json_take_flag(&argc, argv) ? &j : NULL};
-    if (argc > 1)
+    bool as_json = false;
+    const struct cli_option placements_options[] = {CLI_FLAG("json", 0, &as_json), CLI_END};
+    if (!parse_words(argv + 1, placements_options, 0, 0, 0))
         return usage();
+    struct listing listing = {.json = as_json ? &j : NULL};
     if (!cluster_handle())
         return 1;
     if (listing.json)
@@ -164,12 +166,10 @@ static int kill_job(const char *word)
     return job.running ? fail("job %s: %u will end when their nodes answer", word, job.running) : 0;
 }
 
-int kill_jobs(int argc, char **argv)
+int kill_jobs(char **words)
 {
     int result = 0;
-    if (argc < 3)
-        return usage();
-    for (int i = 2; i < argc; i++)
-        result |= kill_job(argv[i]);
+    for (; *words; words++)
+        result |= kill_job(*words);
     return result;
 }

@@ -39,6 +39,3 @@ void json_null(struct json *j, const char *key);
 /* A character array of a row; it need not be terminated. */
 #define JSON_FIELD(j, key, field) json_text(j, key, field, strnlen(field, sizeof(field)))
 #define WORD_OF(words, index)     ((index) < sizeof(words) / sizeof((words)[0]) ? (words)[index] : "unknown")
-
-/* Removes `--json` from the arguments before any `--`. Returns whether it was there. */
-bool json_take_flag(int *argc, char **argv);
