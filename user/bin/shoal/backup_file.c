@@ -2,6 +2,7 @@
 #include "backup_file.h"
 
 #include <abi/system_keys.h>
+#include <base/levels.h>
 #include <base/sha256.h>
 #include <errno.h>
 #include <shoal/keys.h>
@@ -9,7 +10,7 @@
 #include <wire/wire.h>
 
 enum { PART_HEAD = 1, PART_KEY = 4, PART_END = 10, PART_SEGMENT = 11, PART_SETTINGS = 12 };
-enum { LEVEL_NEWEST = 4, RECORD_MAX = 8192, SEGMENTS_PER_KEY = 16, FENCE_EPOCH_SHIFT = 56, FENCE_INDEX_SHIFT = 12 };
+enum { RECORD_MAX = 8192, SEGMENTS_PER_KEY = 16, FENCE_EPOCH_SHIFT = 56, FENCE_INDEX_SHIFT = 12 };
 
 static const char damaged[] = "the backup is damaged";
 static const char too_new[] = "a newer version of Shoal wrote this backup";
@@ -131,7 +132,7 @@ static void read_head(struct reader *r, struct wire_reader *fields)
     wire_take(fields, 16); /* term, cluster time */
     r->summary.job = wire_get_u64(fields);
     r->summary.sequence = wire_get_u64(fields);
-    require(r, wire_get_u32(fields) <= LEVEL_NEWEST, too_new);
+    require(r, wire_get_u32(fields) <= TABLES_LEVEL_NOW, too_new);
 }
 
 static void read_key(struct reader *r, struct wire_reader *fields)
