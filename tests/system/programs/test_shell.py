@@ -18,6 +18,7 @@ def machine(tmp_path_factory):
     ("echo 'a  b' \"c $? d\" e\\ f", 0, "a  b c 0 d e f\n"),
     ("false", 1, ""),
     ("exit 7", 7, ""),
+    ("date -d 2028-02-29 +%F; date -d '2027-03-01 00:30 +0100' +%F; date -d @0 +%F", 0, "2028-02-29\n2027-02-28\n1970-01-01\n"),
     ("date +%s%N | wc -c", 0, "20\n"),
     ("true && echo yes || echo no", 0, "yes\n"),
     ("false && echo yes || echo no", 0, "no\n"),
@@ -81,6 +82,8 @@ def test_commands(machine, command, status, says):
     (". /etc", 126, "Is a directory"),
     ("head -n x /etc/supervisor.conf", 1, "invalid number 'x'"),
     ("date now", 1, "invalid date"),
+    *((command, 1, "invalid date") for command in
+      ("date -s 2027-02-30", "date -d '2027-04-31 12:00 +0100'", "date -D '%F %z' -d '2027-02-29 +0100'", "touch -t 202702300000 f")),
     ("echo >&3", 1, "Bad file descriptor"),
     ("on two true", 125, "'two' is not a node"),
     pytest.param(f"echo {'a' * 70000}", 126, "a command is at most 65536 bytes", id="a command of 70000 bytes"),

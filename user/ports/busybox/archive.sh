@@ -81,7 +81,23 @@ correct_results() {
     replace libbb/time.c '"%Y-%m-%d %H" "\0"' '"%Y-%m-%dT%T%z" "\0" "%Y-%m-%dT%T" "\0" "%Y-%m-%d %H" "\0"'
     replace coreutils/date.c 'strptime(date_str, fmt_str2dt, &tm_time) == NULL' \
         '!strptime(date_str, fmt_str2dt, &tm_time) || (strstr(fmt_str2dt, "%z") && (check_dst = 0,
-        ts.tv_sec = -tm_time.tm_gmtoff, ts.tv_sec += timegm(&tm_time), !localtime_r(&ts.tv_sec, &tm_time)))'
+        validate_day(date_str, &tm_time), ts.tv_sec = -tm_time.tm_gmtoff, ts.tv_sec += timegm(&tm_time), !localtime_r(&ts.tv_sec, &tm_time)))'
+}
+
+# date and touch took February 30 for March 2.
+check_days() {
+    replace include/libbb.h 'time_t validate_tm_time(' 'void validate_day(const char *text, const struct tm *tm); time_t validate_tm_time('
+    replace libbb/time.c 'time_t t = mktime(ptm);' 'time_t t = (validate_day(date_str, ptm), mktime(ptm));'
+    replace libbb/time.c 'ptm->tm_sec -= ptm->tm_gmtoff;' 'validate_day(date_str, ptm); ptm->tm_sec -= ptm->tm_gmtoff;'
+    cat >>libbb/time.c <<'END'
+void validate_day(const char *text, const struct tm *tm)
+{
+    struct tm day = {.tm_year = tm->tm_year, .tm_mon = tm->tm_mon, .tm_mday = tm->tm_mday};
+    timegm(&day);
+    if (day.tm_mon != tm->tm_mon || day.tm_mday != tm->tm_mday)
+        bb_error_msg_and_die(bb_msg_invalid_date, text);
+}
+END
 }
 
 describe_platform() {
@@ -119,6 +135,7 @@ check_closes
 save_calls
 add_names
 correct_results
+check_days
 describe_platform
 export KCONFIG_NOTIMESTAMP=1
 configure
