@@ -3,6 +3,7 @@
 #include <os/thread.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "linux.h"
 
@@ -41,8 +42,13 @@ static const char *name_of(long number)
 long unsupported(int error, const char *what, unsigned long value)
 {
     static char last[SHOAL_UNSUPPORTED_BYTES]; /* spares the server a loop of one failing call */
-    char text[sizeof last] = "";
-    snprintf(text, sizeof text, "%s: %s %#lx", name_of(task.call_number), what, value);
+    char text[sizeof last] = "", name[OPTION_NAME_BYTES];
+    const char *call = name_of(task.call_number);
+    const bool is_prctl = strcmp(call, "prctl") == 0; /* for a socket, `value` is level << 16 | option */
+    if (option_name(call, (int)(value >> 16), (int)(is_prctl ? value : value & 0xffff), name))
+        snprintf(text, sizeof text, "%s: %s %#lx (%s)", call, what, value, name);
+    else
+        snprintf(text, sizeof text, "%s: %s %#lx", call, what, value);
     if (__builtin_memcmp(text, last, sizeof last) != 0)
         shoal_log_unsupported(text);
     __builtin_memcpy(last, text, sizeof last);

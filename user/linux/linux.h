@@ -69,6 +69,9 @@ _Noreturn void call_fail(int error);
 void call_restart(void);
 /* Logs, once, that the current call does not support `value` as its `what`. Returns -error. */
 long unsupported(int error, const char *what, unsigned long value);
+/* option_names.c. False: the call takes no named options, or this one is unknown. Only socket options have a level. */
+#define OPTION_NAME_BYTES 40
+bool option_name(const char *call, int level, int number, char name[OPTION_NAME_BYTES]);
 /* Runs the guest on this thread. */
 _Noreturn void calls_serve(void);
 

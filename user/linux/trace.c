@@ -93,6 +93,9 @@ void trace_call(const char *name, const struct call *call, const struct thread_r
         const size_t length = strcspn(next, ",");
         add(&line, "%s", i ? ", " : "");
         add_argument(&line, next, length, arguments[i]);
+        char option[OPTION_NAME_BYTES];
+        if (!strncmp(next, "int option", 10) && option_name(name, (int)arguments[1], (int)arguments[i], option))
+            add(&line, " (%s)", option);
         next += length + strspn(next + length, ", ");
     }
     if (!value)

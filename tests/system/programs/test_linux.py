@@ -101,6 +101,13 @@ def test_trace_shows_the_signal_that_ends_a_program(cluster):
         assert lines.endswith("status ABRT\n" if number == 6 else "status SEGV\n"), lines
 
 
+def test_trace_and_log_name_options(cluster):
+    lines = sh(cluster, "trace -o /tmp/trace musl-static bad_pointers && grep option /tmp/trace")
+    assert "level=6, option=20 (TCP_REPAIR_QUEUE), " in lines and "prctl(option=20 (PR_SET_ENDIAN), " in lines
+    log = sh(cluster, "log")
+    assert "option 0x60014 (TCP_REPAIR_QUEUE)" in log and "prctl: option 0x14 (PR_SET_ENDIAN)" in log
+
+
 def test_an_unknown_call_is_logged_once(cluster):
     sh(cluster, "musl-static bad_pointers && glibc-static bad_pointers")
     assert sh(cluster, "log").count("not supported for Linux programs: unknown: system call 0x3e7") == 1

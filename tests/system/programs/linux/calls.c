@@ -7,6 +7,8 @@
 #include <fcntl.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sched.h>
@@ -21,6 +23,7 @@
 #include <sys/auxv.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/shm.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -105,6 +108,9 @@ static void bad_pointers(void)
     FAILS(syscall(SYS_execve, own_path, (char *[]){hole, NULL}, NULL), EFAULT);
     FAILS(syscall(SYS_clock_gettime, CLOCK_MONOTONIC, hole), EFAULT);
     FAILS(syscall(999), ENOSYS);
+    FAILS(prctl(PR_SET_ENDIAN, 0), EINVAL);
+    const int tcp = socket(AF_INET, SOCK_STREAM, 0);
+    CHECK(setsockopt(tcp, IPPROTO_TCP, TCP_REPAIR_QUEUE, &(int){0}, sizeof(int)) < 0 && close(tcp) == 0);
     FAILS(syscall(-1), ENOSYS);
     FAILS(pipe2(ends, O_APPEND), EINVAL);
 }
