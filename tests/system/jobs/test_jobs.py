@@ -74,6 +74,38 @@ def test_job_options_in_every_spelling(sh):
         assert message in sh(command, status=2)
 
 
+def test_every_command_takes_the_same_spellings(sh):
+    sh("events --node=1 -n5 && lock --wait=5 a -- true && sem --wait=5 s 1 -- true && barrier b 1 --wait=5")
+    sh("elect --publish --wait=5 e v -- true && allow --under=a/ read -- true && log --node=2 && ping -c1 -s8 2")
+    sh("backup /tmp/b --local && restore --fence-above=1 --check /tmp/b && ps -ef && df -Ph && fs --json && disk --json list")
+    sh("access add-token spelled --role=admin")
+    assert sh("access list | grep -c 'spelled *admin'; access remove spelled") == "1\n"
+    assert sh("uname -ns") == sh("uname").strip() + " node1\n"
+    for command in ("nodes", "nodes drain 2", "raft", "raft wipe", "key", "status", "ps", "kill", "top", "allow", "lock", "sem",
+                    "barrier a", "elect", "watch", "put", "get a", "del a", "keys a", "log a", "upgrade", "backup", "restore",
+                    "events", "clock", "service", "uname", "placements", "help", "fs", "fs scrub", "df", "hw", "disk", "image",
+                    "access list", "nc", "ping", "trace"):
+        assert "unknown option --bogus" in sh(f"{command} --bogus", status=2), command
+
+
+def test_operands_may_begin_with_a_dash(sh):
+    assert sh("put -k -5; get -k; put -k --json; get --raw -k") == "-5\n--json"
+    assert sh("put -- --raw 1; txn then put -- 2 and put --x 3 > /dev/null; get --raw; get --; get --x") == "1\n2\n3\n"
+    assert sh.json("get --raw")["key"] == "--raw"
+    assert [row.split()[-1] for row in sh("keys --").splitlines()[1:]] == ["--", "--raw", "--x"]
+    assert sh("del --x; del --prefix -") == "3\n"
+    sh("barrier --wait 5 -b 1 && lock -- -l -- true && echo > /data/-f && cd /data && fs where -f && rm ./-f")
+    for signal in ("-9", "-sigkill", "-sys", "-s KILL", "-sKILL"):
+        assert "no such process" in sh(f"/bin/kill {signal} 1.99999", status=1)
+
+
+def test_nc_sends_a_pipe_after_the_peer_has_half_closed(sh):
+    """The sender's input begins only when its output has ended."""
+    sh("mkfifo /tmp/ended")
+    send = "(cat /tmp/ended; seq 50000) | nc 127.0.0.1 7050 > /tmp/ended"
+    assert sh(f"nc -l 7050 < /dev/null | wc -l & until {send}; do :; done 2> /dev/null; wait; rm /tmp/ended") == "50000\n"
+
+
 def test_work_that_does_not_fit_queues(sh):
     sh("run --job --name gate -n 3 --mem 60M barrier gate 4")
     sh("run --job --name large --mem 60M true; run --job --name array -n 100 --after gate true")
