@@ -120,7 +120,7 @@ void nodes_save(bool with_records, bool with_contents)
         if (with_records && node->memory)
             map_set(&capture.shown, node->memory, 0, true);
         if (with_contents && node->attributes.kind == FILE_REGULAR && !map_get(&saved, id, 0))
-            pages_save_file(a.related, node->attributes.bytes, with_records ? id : 0);
+            pages_save_file(a.related, node->attributes.bytes, id);
         if (with_records && node->attributes.kind == FILE_SYMLINK) {
             must(file_read(a.related, DEADLINE_NEVER, 0, sizeof target - 1, target, sizeof target - 1, &length),
                  "read a link of the task");

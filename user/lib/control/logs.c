@@ -180,7 +180,9 @@ static void note_task(const struct task_row *task, void *context)
     struct reader *r = context;
     if (task->allocation > r->newest_listed)
         r->newest_listed = task->allocation;
-    if ((task->state == TASK_PLACED || task->state == TASK_RUNNING) && !(task->flags & TASK_RESUMING))
+    const bool may_lack_resumption =
+        task->flags & TASK_RESUMING || (task->state == TASK_PLACED && task->cause == TASK_MOVED);
+    if ((task->state == TASK_PLACED || task->state == TASK_RUNNING) && !may_lack_resumption)
         index_add(r, &(struct extent){task->rank, task->allocation, UINT64_MAX, NULL, {.node = task->node}, 0});
     r->rank_was_lost |= task->rank == r->query->rank && task->state == TASK_ENDED && task->cause == EXIT_NODE_LOST;
 }

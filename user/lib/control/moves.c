@@ -74,6 +74,15 @@ static err_t await_move(struct control *c, const struct job_row *job, uint32_t r
     return err;
 }
 
+bool control_job_is_on(struct control *c, const struct job_row *job, const char *node, uint32_t rank)
+{
+    struct move_row row;
+    uint32_t number;
+    if (control_node_find(c, node, &number) || read_rank(c, job->id, rank == CONTROL_ALL_RANKS ? 0 : rank, &row))
+        return false;
+    return (row.state == TASK_PLACED || row.state == TASK_RUNNING) && row.node == number && !row.wish;
+}
+
 err_t control_job_move(struct control *c, struct job_row *job, const char *node, struct control_move how)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";

@@ -21,7 +21,10 @@ int job_move(const struct job_flags *flags, char **words)
     const err_t err = control_job_find(control(), words[0], &job);
     if (err)
         return report(err);
+    const bool is_there = control_job_is_on(control(), &job, words[1], how(flags).rank);
     const int status = finish(flags, &job, control_job_move(control(), &job, words[1], how(flags)));
+    if (is_there && !status)
+        fail("%s: the task is on that node already, so nothing has moved", job.name);
     return status == STATUS_NO_JOB ? STATUS_USAGE : status; /* it is the node that was not found */
 }
 

@@ -16,6 +16,9 @@ struct control_move {
     bool wait;     /* until it has happened or was refused, or until the control's deadline */
 };
 
+/* Whether a move of the rank to that node would have nothing to do. False after any error. */
+bool control_job_is_on(struct control *c, const struct job_row *job, const char *node, uint32_t rank);
+
 /* These update `job`. E_CONFLICT: a task cannot be saved or restored, and the sentence says why. */
 err_t control_job_move(struct control *c, struct job_row *job, const char *node, struct control_move how);
 err_t control_job_suspend(struct control *c, struct job_row *job, struct control_move how);
