@@ -38,6 +38,22 @@ enum thread_position thread_position(const struct thread *t)
     return repeatable && arch_is_in_syscall(&t->arch) ? THREAD_IS_WAITING : THREAD_IS_BUSY;
 }
 
+static void begin_rewind(struct thread *t)
+{
+    t->entry_rax = t->arch.frame->rax;
+    t->pending |= THREAD_REWOUND;
+    if (t->state == THREAD_WAITING)
+        sched_cancel(t, E_INTERRUPTED);
+    else
+        sched_poke(t);
+}
+
+void thread_rewind_call(struct thread *t)
+{
+    t->entry_rdx = t->arch.frame->rdx;
+    begin_rewind(t);
+}
+
 /* A call is taken back only while its server has gone back to receiving. The caller knows whether that is enough. */
 bool thread_rewind(struct thread *t)
 {
@@ -46,10 +62,9 @@ bool thread_rewind(struct thread *t)
     if (!(t->pending & THREAD_FROZEN) || !(calls ? call_try_interrupt(&t->call) : position == THREAD_IS_WAITING))
         return false;
     if (calls)
-        t->entry_rdx = t->arch.frame->rdx;
-    t->entry_rax = t->arch.frame->rax;
-    t->pending |= THREAD_REWOUND;
-    sched_cancel(t, E_INTERRUPTED);
+        thread_rewind_call(t);
+    else
+        begin_rewind(t);
     return true;
 }
 

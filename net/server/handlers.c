@@ -28,7 +28,9 @@ static err_t bind_socket(struct sock *s, const struct socket_address *address)
 {
     if (!s || !address || s->bound)
         return E_INVALID;
-    return address->family == s->family ? s->protocol->bind(s, address) : E_SOCKET_FAMILY;
+    const err_t err = address->family == s->family ? s->protocol->bind(s, address) : E_SOCKET_FAMILY;
+    s->serves |= err == E_OK && (s->family == SOCKET_UNIX || address->port);
+    return err;
 }
 
 /* ---- the file service ---- */

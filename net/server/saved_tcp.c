@@ -20,15 +20,6 @@ static const struct sock *connection_at(const struct sock *s, uint64_t place)
     return s;
 }
 
-static const struct tcp_pcb *peer_pcb(const struct tcp_pcb *own)
-{
-    const struct tcp_pcb *pcb = tcp_active_pcbs;
-    while (pcb && (pcb->local_port != own->remote_port || pcb->remote_port != own->local_port ||
-                   !ip_addr_cmp(&pcb->local_ip, &own->remote_ip) || !ip_addr_cmp(&pcb->remote_ip, &own->local_ip)))
-        pcb = pcb->next;
-    return pcb;
-}
-
 /* False: its peer is on another node, or is no socket, or the handshake has not finished. NULL: the peer has closed. */
 static bool find_peer(const struct sock *s, const struct sock **peer_out)
 {
@@ -37,7 +28,7 @@ static bool find_peer(const struct sock *s, const struct sock **peer_out)
         return true;
     if (s->state != SOCKET_CONNECTED)
         return false;
-    const struct tcp_pcb *own = s->tcp, *pcb = peer_pcb(own);
+    const struct tcp_pcb *own = s->tcp, *pcb = tcp_peer_pcb(own);
     if (!pcb) {
         const bool is_here = ip_addr_isloopback(&own->remote_ip) || ip_addr_cmp(&own->remote_ip, &own->local_ip);
         return is_here && (own->state == CLOSE_WAIT || own->state == LAST_ACK);
@@ -88,7 +79,7 @@ static uint32_t copy_stream(const struct sock *s, uint64_t offset, uint8_t *to, 
     const struct pbuf *refused = s->tcp->refused_data;
     if (refused && offset < refused->tot_len)
         return pbuf_copy_partial(refused, to, capacity, (u16_t)offset);
-    const struct tcp_pcb *sender = peer_pcb(s->tcp);
+    const struct tcp_pcb *sender = tcp_peer_pcb(s->tcp);
     if (!sender)
         return 0;
     const uint32_t sequence = s->tcp->rcv_nxt + (uint32_t)offset - (refused ? refused->tot_len : 0);

@@ -21,6 +21,7 @@ struct chunk {
     struct chunk *next;
     struct parcel *parcel;       /* descriptors sent with the first byte */
     struct socket_address *from; /* messages only; stored in the same block */
+    uint64_t origin;             /* datagrams only; see clients.c. 0: it comes from a checkpoint */
     uint32_t start, end, capacity;
     uint8_t data[];
 };
@@ -72,6 +73,9 @@ struct sock {
     err_t error; /* pending; reported once */
     bool touched, bound, input_ended, output_ended, end_told;
     bool outlives_handle; /* the mover has put it into a listener's queue, and has yet to close its own handle */
+    bool serves;          /* datagrams: it gets requests, and not only answers */
+    uint64_t sender;      /* the origin of what it sends; 0: it has not connected or sent yet */
+    uint64_t origin;      /* of a connection that is not accepted yet, as in struct chunk */
     struct socket_address local, peer;
     uint32_t settings[SOCKET_SETTINGS];
     union {
@@ -141,6 +145,14 @@ err_t attempt_send(struct sock *s, struct operation *op);
 err_t attempt_accept(struct sock *s, struct operation *op);
 err_t attempt_connect(struct sock *s, struct operation *op);
 
+/* clients.c */
+void clients_note_sender(struct sock *s, const struct operation *op);
+uint64_t clients_origin(const struct sock *sender); /* NULL: it is not on this node */
+bool clients_is_local(const ip_addr_t *from, const ip_addr_t *to);
+/* False: the call is taken back, and will be repeated. */
+bool clients_may_accept(const struct sock *listener, const struct operation *op);
+bool clients_may_receive(struct sock *s, const struct operation *op);
+
 /* settings.c */
 void settings_init(struct sock *s);
 err_t settings_set(struct sock *s, uint32_t which, uint32_t value);
@@ -177,6 +189,7 @@ err_t icmp_errors_start(void); /* may be repeated */
 err_t icmp_errors_take(struct sock *s, struct socket_report *report_out);
 
 /* tcp.c, tcp_pair.c: NULL if there is none */
+const struct tcp_pcb *tcp_peer_pcb(const struct tcp_pcb *own);
 struct sock *tcp_socket_of(const struct tcp_pcb *pcb);
 struct sock *tcp_pair_peer(const struct sock *s);
 

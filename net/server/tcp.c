@@ -78,6 +78,15 @@ static lwip_err_t received(void *context, struct tcp_pcb *pcb, struct pbuf *p, l
     return ERR_OK;
 }
 
+const struct tcp_pcb *tcp_peer_pcb(const struct tcp_pcb *own)
+{
+    const struct tcp_pcb *pcb = tcp_active_pcbs;
+    while (pcb && (pcb->local_port != own->remote_port || pcb->remote_port != own->local_port ||
+                   !ip_addr_cmp(&pcb->local_ip, &own->remote_ip) || !ip_addr_cmp(&pcb->remote_ip, &own->local_ip)))
+        pcb = pcb->next;
+    return pcb;
+}
+
 struct sock *tcp_socket_of(const struct tcp_pcb *pcb)
 {
     return pcb->recv == received ? pcb->callback_arg : NULL;
@@ -285,12 +294,20 @@ static struct sock *choose_listener(struct sock *picked)
     return chosen;
 }
 
+/* The socket at the other end, or NULL unless that is on this node. */
+static const struct sock *client_of(const struct tcp_pcb *pcb)
+{
+    const struct tcp_pcb *other = clients_is_local(&pcb->remote_ip, &pcb->local_ip) ? tcp_peer_pcb(pcb) : NULL;
+    return other ? tcp_socket_of(other) : NULL;
+}
+
 static lwip_err_t accepted(void *context, struct tcp_pcb *pcb, lwip_err_t err)
 {
     struct sock *listener = choose_listener(context);
     struct sock *s = pcb && err == ERR_OK && !listener->input_ended ? sock_add_connection(listener) : NULL;
     if (!s)
         return ERR_MEM; /* lwIP resets the connection */
+    s->origin = clients_origin(client_of(pcb));
     adopt(s, pcb);
     regulate(listener);
     return connected(s, pcb, ERR_OK);

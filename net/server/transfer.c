@@ -60,6 +60,8 @@ err_t attempt_receive(struct sock *s, struct operation *op)
     err_t err = may_receive(s, op);
     if (err == E_OK && (op->flags & SOCKET_IF_FITS) && input_span(s, op->bytes + 1) > op->bytes)
         err = E_TOO_LONG;
+    if (err == E_OK && !clients_may_receive(s, op))
+        err = E_INTERRUPTED;
     if (err == E_OK)
         err = input_copy(s, lent ? NULL : data, op->reply, LWIP_MIN(whole, op->bytes));
     if (err != E_OK)
@@ -90,6 +92,8 @@ err_t attempt_send(struct sock *s, struct operation *op)
         return s->state == SOCKET_CONNECTING ? E_AGAIN : E_NOT_CONNECTED;
     if (s->state != SOCKET_CONNECTED && !op->to)
         return (op->message & 0xff00) == FILE_SERVICE ? E_NOT_CONNECTED : E_SOCKET_NO_DESTINATION;
+    if (s->type == SOCKET_DATAGRAM)
+        clients_note_sender(s, op);
     err_t err = op->bytes > 0 || s->type != SOCKET_STREAM ? s->protocol->send(s, op, &sent) : E_OK;
     if (err != E_OK)
         return err;
@@ -105,6 +109,8 @@ err_t attempt_accept(struct sock *s, struct operation *op)
     handle_t handle;
     if (s->state != SOCKET_LISTENING || s->input_ended)
         return s->type == SOCKET_DATAGRAM ? E_NOT_SUPPORTED : E_INVALID;
+    if (s->unaccepted_count > 0 && !clients_may_accept(s, op))
+        return E_INTERRUPTED;
     err_t err = s->unaccepted_count > 0 ? sock_mint(s->unaccepted->badge, &handle) : E_AGAIN;
     if (err != E_OK)
         return err;
@@ -126,6 +132,8 @@ err_t attempt_accept(struct sock *s, struct operation *op)
 
 err_t attempt_connect(struct sock *s, struct operation *op)
 {
+    if (s->type != SOCKET_DATAGRAM)
+        clients_note_sender(s, op);
     err_t err = s->state == SOCKET_LISTENING ? E_NOT_SUPPORTED : s->protocol->connect(s, op);
     if (err == E_OK)
         socket_connect_reply(op->reply, E_OK, NULL);

@@ -20,6 +20,17 @@ static struct socket_details details_of_input(const struct sock *s)
     return details;
 }
 
+/* The socket of this node that has sent the datagram which lwIP is delivering to `receiver`, or NULL. */
+static const struct sock *sender_of(const struct udp_pcb *receiver, const ip_addr_t *from, u16_t port)
+{
+    if (!clients_is_local(from, ip_current_dest_addr()))
+        return NULL;
+    for (const struct udp_pcb *pcb = udp_pcbs; pcb; pcb = pcb->next)
+        if (pcb->local_port == port && pcb->recv == receiver->recv && ports_overlap(from, &pcb->local_ip))
+            return pcb->recv_arg;
+    return NULL;
+}
+
 static void received(void *context, struct udp_pcb *pcb, struct pbuf *p, const ip_addr_t *from, u16_t port)
 {
     struct sock *s = context;
@@ -27,6 +38,7 @@ static void received(void *context, struct udp_pcb *pcb, struct pbuf *p, const i
     if (chunk) {
         inet_export(s, from, port, chunk->from);
         chunk->from->details = details_of_input(s);
+        chunk->origin = clients_origin(sender_of(pcb, from, port));
         input_commit(s, chunk, pbuf_copy_partial(p, chunk->data, p->tot_len, 0));
     }
     pbuf_free(p);

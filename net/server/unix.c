@@ -136,6 +136,7 @@ static err_t join_listener(struct sock *s, struct sock *listener)
     struct sock *accepted = sock_add_connection(listener);
     if (!accepted)
         return E_FULL;
+    accepted->origin = clients_origin(s);
     unix_join(s, accepted);
     return E_OK;
 }
@@ -169,6 +170,7 @@ static err_t deliver(struct sock *s, struct sock *to, struct operation *op, uint
     }
     if (chunk->from)
         *chunk->from = s->local;
+    chunk->origin = clients_origin(s);
     chunk->parcel = parcel_take(s, op->parcel);
     input_commit(to, chunk, bytes);
     return E_OK;

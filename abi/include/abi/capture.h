@@ -5,6 +5,7 @@
  * These records are also stored in checkpoints, so a change needs a new version of that format. */
 #pragma once
 
+#include <abi/loss.h>
 #include <abi/signal.h>
 #include <abi/types.h>
 

@@ -1,9 +1,12 @@
 /* Stand-ins for objects of a peer: Endpoints and Notifications whose receiver is this part of the kernel. */
+#include "../service/reach.h"
 #include "remote_private.h"
 
 static err_t stand_in_request(struct endpoint *e, struct call *c)
 {
     struct remote_import *i = e->context;
+    if (i && !call_may_reach(c))
+        return E_INTERRUPTED;
     return i ? remote_call_begin(i, c) : E_GONE;
 }
 

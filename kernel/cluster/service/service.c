@@ -3,6 +3,7 @@
 #include <idl/cluster_codec.h>
 
 #include "../cluster.h"
+#include "reach.h"
 
 /* ---- calls, in the caller's context ---- */
 
@@ -56,6 +57,8 @@ static err_t call_came(struct endpoint *e, struct call *c)
     const struct permissions *permitted = authority_permissions(&e->object);
     if (!permitted || !c->thread)
         return E_GONE; /* no other node has a handle to this one's service: each has its own */
+    if (!call_may_reach(c))
+        return E_INTERRUPTED;
     struct request *r = kalloc(sizeof(*r));
     if (!r)
         return E_NO_MEMORY;

@@ -12,8 +12,13 @@ uint64_t clock_from_node(const struct budget *b, uint64_t deadline_ns);
 enum thread_position thread_position(const struct thread *t);
 /* False: its wait cannot be repeated. */
 bool thread_rewind(struct thread *t);
+/* Whatever has its call must have done nothing for it. The current thread's call must then fail. */
+void thread_rewind_call(struct thread *t);
 /* The current thread has THREAD_REWOUND, and is on its way out of the kernel. */
 void thread_finish_rewind(struct thread *t);
+
+/* The thread's call would reach outside its task. False: the call is rewound, and nothing may be done for it. */
+bool thread_may_reach(struct thread *t, enum reach_kind kind);
 
 /* False: there is no n-th. */
 bool signal_queued(const struct process *p, uint64_t n, struct captured_signal *out);

@@ -92,6 +92,7 @@ struct budget {
     struct budget *sharer; /* itself, or the ancestor whose share it belongs to */
     struct share share;    /* if it is its own sharer */
     struct task_mark mark;
+    struct task_reach reach; /* in the top Budget of a task */
 };
 extern struct budget root_budget;
 err_t budget_charge(struct budget *b, uint64_t bytes); /* E_NO_MEMORY */
@@ -121,7 +122,7 @@ extern struct budget *budget_exhausted; /* the one that rejected the latest char
 extern struct budget *budget_refused;   /* the share whose small charge the node itself rejected last */
 
 /* ---- process trees: the processes of a Budget's subtree ---- */
-enum freeze_reason { FREEZE_LEASE = 1, FREEZE_ORDERED = 2, FREEZE_CPU = 4 };
+enum freeze_reason { FREEZE_LEASE = 1, FREEZE_ORDERED = 2, FREEZE_CPU = 4, FREEZE_REACH = 8 };
 void tree_begin(struct budget *b);
 void tree_end(struct budget *b);
 void tree_freeze(struct budget *b, enum freeze_reason reason, bool frozen);

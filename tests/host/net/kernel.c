@@ -1,6 +1,7 @@
 /* Handles, IPC and the clock, for one server and its clients. Using a handle that is not open ends the test. */
 #include "machine.h"
 
+#include <abi/capture.h>
 #include <base/assert.h>
 #include <os/thread.h>
 #include <stdlib.h>
@@ -128,8 +129,17 @@ uint64_t machine_take_bits(handle_t notification)
     return bits;
 }
 
+uint64_t machine_caller_task;
+bool machine_holds_task;
+
 struct sys_result os_control(handle_t h, enum control_op op, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
 {
+    if ((int)op == OP_REPLY_REACH)
+        return (struct sys_result){machine_holds_task && b != machine_caller_task ? E_AGAIN : E_OK, 0};
+    if ((int)op == OP_REPLY_MARK) {
+        *(struct task_mark *)a = (struct task_mark){.task = machine_caller_task};
+        return (struct sys_result){machine_caller_task ? E_OK : E_NOT_FOUND, 0};
+    }
     switch (op) {
     case OP_BUDGET_INFO:
         *(struct budget_info *)a = (struct budget_info){.limit_bytes = BUDGET_BYTES};

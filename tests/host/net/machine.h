@@ -31,6 +31,8 @@ void *machine_memory_at(handle_t memory);
 /* The rings that the server shares with the kernel's cluster service. */
 struct peer_shared *machine_peer_rings(void);
 extern handle_t machine_server_notification;
+extern uint64_t machine_caller_task; /* of the calls from now on; 0: none */
+extern bool machine_holds_task;      /* when it would reach outside */
 
 /* ---- process.c ---- */
 

@@ -3,6 +3,7 @@
 
 #include <abi/cluster.h>
 #include <idl/cluster.h>
+#include <os/capture.h>
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -22,6 +23,8 @@ static err_t handle_prepare(struct request *r, const struct process_prepare_in *
         return E_INVALID;
     if (strncmp(in->path, "/bin/", 5) == 0 && !bundle_image(in->path, &image))
         return E_NO_ENTRY;
+    if (!child_calling(r) && !reply_may_reach(r->reply, REACH_WORK, 0))
+        return E_INTERRUPTED;
     struct child *c =
         caller_may_add_process(r) ? child_make(in->path, in->flags, r->remote ? r->sender_node : 0) : NULL;
     if (!c)

@@ -26,5 +26,12 @@ static inline struct task_mark request_mark(const struct request *r)
     return mark;
 }
 
+/* Before a server lets a call reach outside the caller's task. `other`: the task at the other end, if there is one.
+ * False: the call is taken back, and the server must do nothing for it. */
+static inline bool reply_may_reach(handle_t reply, enum reach_kind kind, uint64_t other)
+{
+    return os_capture(reply, OP_REPLY_REACH, kind, other, 0, 0).err != E_AGAIN;
+}
+
 #define CAPTURE_RECORD(out, pointer) ((out)->record = (const void *)(pointer), (out)->record_length = sizeof *(pointer))
 #define CAPTURE_REFUSE(out, text)    ((out)->refusal = (text), (out)->refusal_length = sizeof(text) - 1, E_OK)
