@@ -12,6 +12,7 @@ __typeof__(calloc) __real_calloc;
 struct object {
     enum object_type type;
     uint32_t refs;
+    bool is_dead;
     void *data;
     void (*closed)(void *data);
     struct object *endpoint; /* that a minted handle or a Reply belongs to */
@@ -80,8 +81,15 @@ err_t os_handle_mint(handle_t endpoint, uint64_t badge, uint32_t rights, handle_
     return E_OK;
 }
 
+void handle_kill(handle_t handle)
+{
+    object_of(handle)->is_dead = true;
+}
+
 err_t os_handle_dup(handle_t h, uint32_t rights, handle_t *out)
 {
+    if (object_of(h)->is_dead)
+        return E_GONE;
     *out = add_handle(object_of(h));
     return E_OK;
 }

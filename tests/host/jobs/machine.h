@@ -52,6 +52,11 @@ void step_calendar(int32_t days);
 handle_t handle_new(enum object_type type, void *data, void (*closed)(void *data));
 void *handle_data(handle_t handle);
 uint32_t handles_open(void);
+void handle_kill(handle_t handle); /* its object can no longer be duplicated */
+
+/* ---- servers.c ---- */
+
+void servers_restart(void);
 
 /* ---- libc.c ---- */
 

@@ -4,7 +4,7 @@ HOST_SRCS_jobs := $(wildcard user/servers/jobs/*.c user/servers/jobs/*/*.c user/
   user/lib/cli/lines.c user/lib/images/start.c $(addprefix user/libos/,job.c serve.c stub.c sync.c) \
   $(addprefix lib/base/,crc32c.c format.c sha256.c) \
   $(filter $(foreach name,jobs_ scheduler_ moves_ file_ capture_,$(GEN)/idl/$(name)%),$(IDL_SOURCES)) \
-  $(addprefix tests/host/jobs/,client.c cluster.c kernel.c libc.c node.c processes.c threads.c) \
+  $(addprefix tests/host/jobs/,client.c cluster.c kernel.c libc.c node.c processes.c servers.c threads.c) \
   tests/host/lib/base_assert.c tests/host/lib/os_panic.c
 HOST_FLAGS_jobs = -O0 -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -DSTORE_MOUNT='"data"' -DTMP_MOUNT='"tmp"' \
   -Itests/host/jobs/fake -Itests/host/net/fake $(CONTROL_INCLUDE) -Iuser/libos/include -idirafter user/libc/include -Ilib/base/include -I$(GEN)

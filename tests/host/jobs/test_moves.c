@@ -117,6 +117,33 @@ static void it_continues_from_the_checkpoint(void)
     CHECK(processes.fences > 0 && processes.written < BYTES * 9 / 10);
 }
 
+/* The restarts come shortly before a checkpoint is due. */
+static void test_a_restart_of_a_server_is_a_loss(void)
+{
+    const uint64_t job = start(CHECKPOINTED);
+    for (uint32_t losses = 0; losses < 3; losses++) {
+        const uint32_t saved = move_of(job).checkpoints;
+        AWAIT(move_of(job).checkpoints > saved);
+        sleep_ms(1850 + 50 * losses);
+        const uint64_t good = move_of(job).checkpoint;
+        servers_restart();
+        AWAIT(move_of(job).moves > losses);
+        CHECK_EQUAL(move_of(job).checkpoint, good);
+    }
+    check_finishes(job);
+    CHECK(has_logged("server has restarted") && processes.tasks_started == 4);
+}
+
+static void test_an_end_after_a_restart_is_not_believed(void)
+{
+    const uint64_t job = submit("command = task 1 60 0\ncheckpoint = 1h");
+    while (!processes.written)
+        sleep_ms(1);
+    servers_restart();
+    finish(job, JOB_SUCCEEDED);
+    CHECK_EQUAL(processes.tasks_started, 2);
+}
+
 static void test_damaged_checkpoints(void)
 {
     const uint64_t job = start(CHECKPOINTED "\nrestart = on-failure");
@@ -167,6 +194,8 @@ int main(void)
     TEST(test_restore_waits_for_data);
     TEST(test_power_cut);
     REBOOT(it_continues_from_the_checkpoint);
+    TEST(test_a_restart_of_a_server_is_a_loss);
+    TEST(test_an_end_after_a_restart_is_not_believed);
     TEST(test_damaged_checkpoints);
     TEST(test_shut_down);
     REBOOT(it_continues_where_it_was);

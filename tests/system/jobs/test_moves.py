@@ -5,6 +5,7 @@ import re
 import pytest
 
 from job_cluster import NODES, booted
+from limits import HANG_S
 from movable import (await_checkpoints, await_moves, await_output, finish, folder_of, move_on, reboot, row, start, stop_all,
                      waiting)
 
@@ -199,3 +200,20 @@ def test_a_log_is_complete_when_nothing_follows_the_move(sh):
 def test_servers_refuse_to_save_and_load_for_other_programs(sh):
     sh("run --job --wait --name curious no_authority /dev/null /svc/net /svc/fs /svc/images /svc/process")
     assert sh("job logs curious") == "tried all\n"
+
+
+@pytest.mark.parametrize("server", ["fs", "process", pytest.param("net", marks=long),
+                                    pytest.param("images", marks=long), pytest.param("jobs", marks=long), "names"])
+def test_a_restart_of_a_server_counts_as_a_loss(sh, server):
+    """Comes last, because node 3 runs no more commands of the test once its logins have lost their name space."""
+    sh("seq 100 > /data/list")
+    pause = f"{{ echo reading; {waiting(server)}; }}"
+    count = f"n=0; while read l; do n=$((n+1)); [ $n != 10 ] || {pause}; done < /data/list; echo $n | tee $SHOAL_SCRATCH/n"
+    start(sh, server, f"'echo ready; {waiting(server + '.first')}; {count}'", "--checkpoint 1h", 2)
+    sh(f"job move {server} 3; touch /data/{server}.first.stop")
+    await_output(sh, server, "reading")
+    moves = row(sh, server)["moves"]
+    sh.cluster.type(3, f"service stop {server}\n")
+    await_moves(sh, server, moves + 1)
+    assert finish(sh, server) == "ready\nreading\n100\n"
+    sh.until(lambda: sh.cluster.exec(1, "run --job --wait --node 3 cat /data/list", HANG_S).status == 0, "node 3 runs jobs")

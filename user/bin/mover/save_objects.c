@@ -208,6 +208,8 @@ uint64_t objects_save(void)
         const bool can_end = type == OBJECT_PROCESS || type == OBJECT_THREAD;
         if (type == OBJECT_REPLY || type > OBJECT_MEMORY)
             refuse("serves calls, or has a handle to a device or to the system");
+        if (mover.journaled && type == OBJECT_ENDPOINT && o->info.traits == TRAIT_DEAD)
+            refuse("has a handle to a server of its node that has ended");
         if (o->info.traits & TRAIT_DEAD || (can_end && o->info.end.cause))
             IMAGE_ADD(RECORD_ENDED, o->id, &o->info);
         else if (type == OBJECT_MEMORY)

@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "runner.h"
+#include "restarts.h"
 
 #define IDLE_MS        10000u
 #define FENCE_MS       10000u
@@ -90,6 +90,14 @@ static struct spawn_end execute(struct task *task, const char *item)
     return err ? (struct spawn_end){.cause = EXIT_KILLED, .code = SIGKILL} : end;
 }
 
+static void execute_watched(struct task *task, const char *item)
+{
+    struct restart_watch watch;
+    task->end = restarts_watch(&watch, task) ? execute(task, item)
+                                             : (struct spawn_end){.cause = TASK_NOT_STARTED, .code = E_FULL};
+    restarts_unwatch(&watch);
+}
+
 /* Inputs that find no space beside the reservations of other tasks may find it later. */
 static struct spawn_end end_without_input(int error)
 {
@@ -110,7 +118,10 @@ static void run(struct task *task)
     int error = job_stage(task->job);
     if (!error)
         error = list_item(task, &item);
-    task->end = error ? end_without_input(error) : execute(task, item);
+    if (error)
+        task->end = end_without_input(error);
+    else
+        execute_watched(task, item);
     free(item);
     enter_phase(task, PHASE_STORING);
     task->usage.ended_ms = unix_ms();
