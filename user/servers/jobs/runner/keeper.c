@@ -7,7 +7,7 @@
 #include <idl/control.h>
 #include <signal.h>
 
-#include "runner.h"
+#include "restarts.h"
 
 #define AGAIN_MS     1000u /* after a failure; it doubles */
 #define AGAIN_MAX_MS 30000u
@@ -30,9 +30,14 @@ static uint64_t save(struct task *task, bool stays_frozen, bool force, char reas
     const uint64_t number = checkpoint_number(task->row.allocation, ++task->keeping.saves);
     task->keeping.is_saving = true;
     os_mutex_lock(&turns[stays_frozen]);
-    const int status = mover_run(task, "save", number, task->keeping.base, options, reason);
+    int status = mover_run(task, "save", number, task->keeping.base, options, reason);
     os_mutex_unlock(&turns[stays_frozen]);
     task->keeping.is_saving = false;
+    const char *restarted = restarts_since_start(task);
+    if (restarted) { /* it may have acted on errors, even if it has no dead handle left */
+        snprintf(reason, MOVE_REASON_MAX + 1, "the %s server of its node has restarted", restarted);
+        status = MOVER_FAILED;
+    }
     if (!status && !checkpoint_header_read(task_id(task), number, &header) &&
         archive_flush(task, header.output_bytes, LOG_MS))
         return number;
