@@ -26,7 +26,7 @@ def prepare(top, place, patch):
         source, target = top / name, place / name
         target.parent.mkdir(parents=True, exist_ok=True)
         if source.is_dir():
-            shutil.copytree(source, target)
+            shutil.copytree(source, target, dirs_exist_ok=True)
         else:
             shutil.copy(source, target)
     return subprocess.run(["patch", "-s", "-p1", "--fuzz=0", "-i", str(patch)], cwd=place,
@@ -81,7 +81,9 @@ def main():
     parser.add_argument("--patches", default="tests/sim/mutants", help="folder of the mutants")
     parser.add_argument("--only", default="", help="parts of mutants' names, separated by spaces")
     parser.add_argument("--keep", type=pathlib.Path, help="folder in which the mutants' simulators are kept")
+    parser.add_argument("--copy", action="append", default=[], help="another folder that it is built from")
     arguments = parser.parse_args()
+    COPIED.extend(arguments.copy)
     top = pathlib.Path.cwd()
     passed = failed = 0
     for patch in sorted((top / arguments.patches).glob("*.patch")):

@@ -8,19 +8,25 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define NOT_CORRECT 129 /* as tools/check/mutants.py expects */
+
 bool any_failed;
 handle_t data;
 uint32_t user;
+void (*after_check)(void);
 static void (*running_test)(void);
+static uint64_t running_seed;
 
 void fail(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
+    fprintf(stderr, "seed %lu at %.3f s: ", running_seed, (double)host_now() / SECOND);
     vfprintf(stderr, format, arguments);
     va_end(arguments);
     fputc('\n', stderr);
-    exit(1);
+    fflush(stdout);
+    _exit(NOT_CORRECT);
 }
 
 void expect_error(err_t actual, err_t expected, const char *file, int line)
@@ -32,28 +38,32 @@ void expect_error(err_t actual, err_t expected, const char *file, int line)
 /* Like the simulator, it leaves without a check for leaks. */
 static void run_test(struct fs *unused)
 {
+    world.level = TABLES_LEVEL_NOW;
     start_cluster(3, 16u << 20, false);
     OK(make_directory(on(2), "/.jobs"));
     OK(make_directory(on(2), "/.jobs/checkpoints"));
-    server_start();
+    server_start(1);
     act_as(OWNER_ADMIN);
     running_test();
+    fflush(stdout);
     _exit(0);
 }
 
-void machine_boot(const char *name, void (*test)(void))
+bool machine_boot(const char *name, void (*test)(void), uint64_t seed)
 {
     int status;
-    printf("run %s\n", name);
     fflush(stdout);
     running_test = test;
+    running_seed = seed;
     const pid_t child = fork();
     if (!child)
-        run_tasks(1, run_test);
+        run_tasks(seed, run_test);
     CHECK(child > 0 && waitpid(child, &status, 0) == child);
     if (status)
-        printf("FAILED %s\n", name);
+        printf("FAILED seed %lu: %s (status %d)%s; replay with --seed %lu --trace\n", seed, name, WEXITSTATUS(status),
+               WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "", seed);
     any_failed |= status != 0;
+    return status == 0;
 }
 
 void act_as(uint32_t id)

@@ -31,6 +31,7 @@ static struct object {
 } * handles[HANDLES_MAX];
 
 static const struct server *served;
+static handle_t system_object;
 static uint32_t memories;
 struct task_mark caller_mark;
 uint32_t free_pages = UINT32_MAX / 2;
@@ -97,7 +98,7 @@ err_t os_handle_close(handle_t h)
 
 err_t os_handle_info(handle_t h, struct handle_info *out)
 {
-    *out = (struct handle_info){.type = object_of(h)->type, .rights = UINT32_MAX};
+    *out = (struct handle_info){.serial = (uint64_t)object_of(h), .type = object_of(h)->type, .rights = UINT32_MAX};
     return E_OK;
 }
 
@@ -110,9 +111,8 @@ handle_t server_endpoint(uint32_t id)
 
 handle_t system_handle(void)
 {
-    static handle_t system;
-    CHECK(system || !os_create(HANDLE_NONE, OBJECT_SYSTEM, 0, 0, 0, &system));
-    return system;
+    CHECK(system_object || !os_create(HANDLE_NONE, OBJECT_SYSTEM, 0, 0, 0, &system_object));
+    return system_object;
 }
 
 /* ---- Memory ---- */
@@ -281,13 +281,27 @@ static void run_main(struct fs *fs)
     server_main();
 }
 
-void server_start(void)
+/* The sanitizer's padding between the variables goes too. */
+__attribute__((no_sanitize("address"))) void clear_section(char *start, const char *end)
 {
-    served_fs = on(1);
+    for (volatile char *byte = start; byte < end; byte++)
+        *byte = 0;
+}
+
+void server_start(uint32_t node)
+{
+    extern char __start_server_bss[], __stop_server_bss[];
+    clear_section(__start_server_bss, __stop_server_bss);
+    memset(handles, 0, sizeof handles);
+    system_object = starts = started = 0;
+    served = NULL;
+    served_fs = on(node);
     host_spawn(&the_fs, run_main);
     while (!served)
         pause_for(MILLISECOND);
 }
+
+const struct fs_server admin_handlers;
 
 // clang-format off
 void tasks_lock(void) {}
@@ -301,5 +315,6 @@ err_t os_publish(const char *name, handle_t endpoint) { return E_OK; }
 err_t os_publish_for_users(const char *name, handle_t endpoint) { return E_OK; }
 handle_t os_startup_handle(enum startup_handle slot) { return HANDLE_NONE; }
 uint32_t os_level(void) { return UINT32_MAX; }
+const char *os_error_text(err_t err) { return "an error"; }
 void os_panic(const char *format, ...) { abort(); }
 // clang-format on

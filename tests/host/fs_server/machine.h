@@ -1,5 +1,6 @@
-/* The unchanged request handlers of the file server on node 1 of the simulator's three (tests/sim/fs). A test calls the
- * generated stubs, and each call runs the server in the caller's task. The simulator's helpers reach the other nodes.
+/* The unchanged request handlers of the file server on one node of the simulator's three (tests/sim/fs). A test calls
+ * the generated stubs, and each call runs the server in the caller's task. The simulator's helpers reach the other
+ * nodes.
  */
 #pragma once
 
@@ -12,7 +13,8 @@
 #define NEVER DEADLINE_NEVER
 
 /* Runs a test in a process of its own, on a new cluster. */
-#define TEST(function) machine_boot(#function, function)
+#define TEST(function) (printf("run %s\n", #function), machine_boot(#function, function, 1))
+#define TASK           (1u << 20) /* rank 0 of job 1 */
 
 /* ---- client.c. Paths begin with /data. ---- */
 
@@ -20,7 +22,7 @@ extern bool any_failed;
 extern handle_t data; /* the server, with the rights of `user` */
 extern uint32_t user;
 
-void machine_boot(const char *name, void (*test)(void));
+bool machine_boot(const char *name, void (*test)(void), uint64_t seed); /* true: it has passed */
 void act_as(uint32_t id);
 handle_t open_file(const char *path, uint32_t flags);
 void write_text(handle_t file, uint64_t offset, const char *text);
@@ -34,7 +36,8 @@ void check_text(const char *path, const char *text);
 extern struct task_mark caller_mark; /* of the calls from now on */
 extern uint32_t free_pages;          /* for the Memory of mapped files */
 
-void server_start(void);
+void server_start(uint32_t node); /* all handles end */
+void clear_section(char *start, const char *end);
 handle_t server_endpoint(uint32_t id);
 handle_t system_handle(void);
 uint32_t memories_open(void);
@@ -45,8 +48,23 @@ void memory_store(handle_t memory, uint64_t offset, const char *text);
 
 /* ---- mover.c ---- */
 
-extern void (*before_truncation)(void); /* may be NULL */
+struct undo_options {
+    uint64_t checkpoint, next; /* the number of the task's next journal */
+    bool is_always, is_never;  /* --undo */
+    bool has_reached_outside, is_of_0_3;
+};
 
-/* Takes back the changes of the task in `caller_mark`, as `user`. Returns the reason of a failure, or "". Once in a
- * process. */
-const char *undo(void);
+/* Of the mover that was started last. */
+extern struct undo {
+    bool has_ended, has_given_up;
+    char reason[256], log[1024];
+} undo;
+
+extern void (*after_check)(void); /* may be NULL */
+
+/* What a mover can do for TASK and `user`, on the server's node. An attempt has the number of its allocation. */
+void mover_creates(void);
+void mover_undoes(void);
+void mover_begins(void);
+void mover_start(void (*what)(void), struct undo_options options);
+const char *mover_await(void); /* returns the reason of a failure, or "" */

@@ -1,50 +1,84 @@
-/* What user/bin/mover/undo.c needs of the mover and the C library. A descriptor is a handle. The linker puts each
- * __wrap_ function in the place of the real one. */
+/* What user/bin/mover/data needs of the mover and the C library, and running it as a process. */
 #include "machine.h"
 
+#include "data/data.h"
 #include "fs.h"
-#include "mover.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <idl/capture.h>
 #include <stdarg.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-__typeof__(open) __wrap_open;
-__typeof__(fstat) __wrap_fstat;
-__typeof__(close) __wrap_close;
-__typeof__(unlink) __wrap_unlink;
+__typeof__(file_write) __real_file_write, __wrap_file_write;
 
+#define ERRORS HANDLES_MAX /* the task's standard error */
+
+extern struct fs the_fs;
 struct mover mover;
-void (*before_truncation)(void);
-static char reason[256];
-static bool has_ended;
+struct undo undo;
+static void (*steps)(void);
 
-static void run_undo(struct fs *unused)
+/* ---- the process ---- */
+
+static void run_mover(struct fs *unused)
 {
-    journals_undo();
-    has_ended = true;
+    steps();
+    undo.has_ended = true;
 }
 
-const char *undo(void)
+void mover_start(void (*what)(void), struct undo_options options)
 {
-    mover = (struct mover){.task = caller_mark.task, .number = 1, .owner = user};
+    extern char __start_mover_bss[], __stop_mover_bss[];
+    clear_section(__start_mover_bss, __stop_mover_bss);
+    mover = (struct mover){.task = TASK,
+                           .number = options.checkpoint,
+                           .base = options.next,
+                           .owner = user,
+                           .version = options.is_of_0_3 ? 1 : 2,
+                           .has_reached_outside = options.has_reached_outside,
+                           .authority = system_handle()};
+    mover.header.version = mover.version;
+    if (options.is_always)
+        mover.undo = SCHED_UNDO_ALWAYS;
+    if (options.is_never)
+        mover.undo = SCHED_UNDO_NEVER;
     caller_mark = (struct task_mark){0};
-    host_spawn(NULL, run_undo);
-    while (!has_ended)
-        pause_for(SECOND);
-    return reason;
+    steps = what;
+    host_spawn(&the_fs, run_mover);
+}
+
+const char *mover_await(void)
+{
+    while (!undo.has_ended)
+        pause_for(SECOND / 10);
+    return undo.reason;
+}
+
+void mover_creates(void)
+{
+    journal_create(mover.base, 0);
+}
+
+void mover_undoes(void)
+{
+    undo_prepare(mover.base);
+    if (after_check)
+        after_check();
+    undo_finish(mover.base);
+}
+
+void mover_begins(void)
+{
+    mover.number = mover.base;
+    journal_begin(checkpoint_allocation(mover.base), checkpoint_allocation(mover.base) > 1);
 }
 
 void fail(enum mover_status status, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(reason, sizeof reason, format, arguments);
+    vsnprintf(undo.reason, sizeof undo.reason, format, arguments);
     va_end(arguments);
-    for (has_ended = true;;)
+    undo.has_given_up = status == MOVER_CANNOT_UNDO;
+    for (undo.has_ended = true;;)
         pause_for(1000 * SECOND);
 }
 
@@ -59,66 +93,62 @@ void fail_with_errno(int error, const char *what)
     fail(MOVER_FAILED, "cannot %s", what);
 }
 
+void refuse(const char *format, ...)
+{
+    fail(MOVER_FAILED, "%s", format);
+}
+
 void *resize(void *block, size_t bytes)
 {
     return realloc(block, bytes ? bytes : 1);
 }
 
+void *image_next(enum record_kind kind, uint64_t owner, size_t *cursor)
+{
+    return NULL;
+}
+
+/* ---- servers ---- */
+
 handle_t server_for(enum server_kind server, uint32_t id)
 {
     static handle_t admin;
+    if (server == TO_ERRORS)
+        return ERRORS;
     admin = admin ? admin : server_endpoint(OWNER_ADMIN);
     return id == OWNER_ADMIN ? admin : data;
+}
+
+err_t __wrap_file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *bytes, uint32_t count,
+                        uint32_t *written)
+{
+    if (file != ERRORS)
+        return __real_file_write(file, deadline, offset, bytes, count, written);
+    snprintf(undo.log + strlen(undo.log), sizeof undo.log - strlen(undo.log), "%.*s", (int)count, (const char *)bytes);
+    return E_OK;
 }
 
 err_t server_load(handle_t object, enum saved_kind what, uint64_t subject, const void *record, size_t bytes,
                   handle_t related, uint64_t *number_out, handle_t *made_out)
 {
-    if (what == SAVED_LENGTH && before_truncation)
-        before_truncation();
     return capture_load(object, NEVER, what, subject, record, (uint32_t)bytes, system_handle(), related, number_out,
                         made_out);
 }
 
-int __wrap_open(const char *path, int flags, ...)
-{
-    handle_t file;
-    return names_open(server_for(TO_DATA, OWNER_ADMIN), NEVER, OPEN_READ, 0, path, &file, NULL, NULL) ? -1 : (int)file;
-}
-
-int __wrap_fstat(int fd, struct stat *status)
-{
-    return file_stat((handle_t)fd, NEVER, NULL, NULL, (uint64_t *)&status->st_size, NULL, NULL) ? -1 : 0;
-}
-
-int __wrap_close(int fd)
-{
-    return os_handle_close((handle_t)fd) ? -1 : 0;
-}
-
-int __wrap_unlink(const char *path)
-{
-    return names_unlink(server_for(TO_DATA, OWNER_ADMIN), NEVER, false, path) ? -1 : 0;
-}
-
-int file_read_at(int fd, void *to, size_t bytes, uint64_t offset)
-{
-    for (uint32_t done = 0, count; done < bytes; done += count) {
-        const uint32_t wanted = (uint32_t)min64(bytes - done, FILE_READ_DATA_MAX);
-        if (file_read((handle_t)fd, NEVER, offset + done, wanted, (char *)to + done, wanted, &count) || !count)
-            return EIO;
-    }
-    return 0;
-}
-
-/* The tests number a task's journals from 1, and have at most two. */
-int store_each_entry(const char *directory, int (*visit)(const char *path, void *context), void *context)
+static bool remove_entry(const char *name, uint64_t inode, void *directory)
 {
     char path[STORE_PATH_MAX];
-    for (uint64_t number = 2; number; number--) {
-        checkpoint_path(mover.task, number, JOURNAL_SUFFIX, path);
-        if (!names_stat(server_for(TO_DATA, OWNER_ADMIN), NEVER, path, NULL, NULL, NULL, NULL, NULL))
-            CHECK_EQUAL(visit(path, context), 0);
-    }
-    return 0;
+    snprintf(path, sizeof path, "%s/%s", (const char *)directory, name);
+    return !names_unlink(DATA_CALL, false, path) || !names_unlink(DATA_CALL, true, path);
+}
+
+/* A task's directory has only files, and directories with hidden entries. */
+int store_remove_tree(const char *path)
+{
+    handle_t directory;
+    if (names_open(DATA_CALL, OPEN_READ, 0, path, &directory, NULL, NULL))
+        return 0;
+    data_list(directory, remove_entry, (void *)path);
+    os_handle_close(directory);
+    return (int)names_unlink(DATA_CALL, true, path);
 }

@@ -1,13 +1,49 @@
 # The file server's request handlers and the mover's undo, on the simulator's sanitized objects; see machine.h.
-HOST_SRCS_fs_server := $(addprefix $(FS)/shoal/,journal.c main.c mirror.c serve_capture.c serve_files.c serve_paths.c) \
-  $(addprefix user/bin/mover/,map.c records.c undo.c) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
-  $(addprefix user/libos/,owners.c serve.c stub.c) $(filter $(foreach name,capture file names,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
-  $(addprefix tests/host/fs_server/,client.c kernel.c mover.c) tests/host/lib/base_assert.c
-HOST_ARCHIVES_fs_server := $(patsubst %.c,$(BUILD)/sim/fs-sanitized.dir/%.o,$(FS_CORE) lib/base/format.c \
-  $(addprefix tests/sim/fs/,departure.c disks.c helpers.c locks.c machines.c tasks.c))
-HOST_FLAGS_fs_server = -O0 -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' -Itests/host/net/fake -iquote tests/sim/fs -iquote user/bin/mover \
+#   make sim-undo [SEEDS=N] [SEED=FIRST]   more seeds of test_undo_model.c, without sanitizers
+#   make mutants-undo [ONLY=PART]          it must find every mutant of tests/host/fs_server/mutants
+FS_HANDLERS := $(addprefix $(FS)/shoal/,main.c mirror.c serve_capture.c serve_files.c serve_locks.c serve_paths.c serve_recovery.c)
+FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addprefix user/bin/mover/,map.c records.c) \
+  tests/host/fs_server/mover.c
+FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.c disks.c helpers.c locks.c machines.c tasks.c)
+HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
+  $(addprefix user/libos/,owners.c serve.c stub.c) \
+  $(filter $(foreach name,capture file fs names recovery,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
+  $(addprefix tests/host/fs_server/,client.c kernel.c) tests/host/lib/base_assert.c
+HOST_ARCHIVES_fs_server := $(FS_MACHINES:%.c=$(BUILD)/sim/fs-sanitized.dir/%.o)
+FS_TEST_FLAGS = -ffunction-sections -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' -Itests/host/net/fake -iquote tests/sim/fs -iquote user/bin/mover \
   $(FS_SERVER_FLAGS) $(CONTROL_INCLUDE) -Ilib/base/include -I$(GEN)
+FS_AS_SERVER := -include tests/host/fs_server/process.h
+FS_AS_MOVER := -DIS_MOVER $(FS_AS_SERVER)
+FS_AS_MAIN := -Dmain=server_main -Wno-missing-prototypes -Wno-return-type
+HOST_FLAGS_fs_server = -O0 $(FS_TEST_FLAGS)
 HOST_NEEDS_fs_server := $(IDL_STAMP) $(THIRD)/xxhash/src.stamp $(THIRD)/bearssl/src.stamp
-HOST_LIBS_fs_server := -lsqlite3 -Wl,--unresolved-symbols=ignore-in-object-files $(addprefix -Xlinker --wrap=,os_serve open fstat close unlink)
-$(HOST_OUT)/fs_server/obj/$(FS)/shoal/main.o: HOST_FLAGS_fs_server += -Dmain=server_main -Wno-missing-prototypes -Wno-return-type
-$(addprefix $(HOST_OUT)/fs_server/obj/,user/bin/mover/undo.o tests/host/fs_server/mover.o): HOST_FLAGS_fs_server += -Dfail=mover_fail
+HOST_LIBS_fs_server := -lsqlite3 -Wl,--gc-sections $(addprefix -Xlinker --wrap=,os_serve file_write)
+$(HOST_OUT)/fs_server/obj/$(FS)/shoal/main.o: HOST_FLAGS_fs_server += $(FS_AS_MAIN)
+$(FS_HANDLERS:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_SERVER)
+$(FS_UNDO:%.c=$(HOST_OUT)/fs_server/obj/%.o): HOST_FLAGS_fs_server += $(FS_AS_MOVER)
+
+UNDO_SIM := $(BUILD)/sim/undo
+UNDO_SIM_OWN := $(filter-out lib/%,$(HOST_SRCS_fs_server)) tests/host/fs_server/test_undo_model.c
+UNDO_SIM_SOURCES := $(UNDO_SIM_OWN) $(FS_MACHINES) lib/base/crc32c.c
+UNDO_SIM_FLAGS = -fno-strict-aliasing -fno-pie -Itests/host/include $(FS_TEST_FLAGS)
+$(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(UNDO_SIM_FLAGS)
+$(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.o): | $(HOST_NEEDS_fs_server)
+$(BUILD)/sim/$(FS)/shoal/main.o: SIM_CFLAGS += $(FS_AS_MAIN)
+$(FS_HANDLERS:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_SERVER)
+$(FS_UNDO:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(FS_AS_MOVER)
+$(UNDO_SIM): $(UNDO_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
+	@$(CLANG) -no-pie $^ $(HOST_LIBS_fs_server) -o $@
+-include $(UNDO_SIM_OWN:%.c=$(BUILD)/sim/%.d)
+SIM_TESTS += $(UNDO_SIM),--seeds,200
+LONG_TESTS += $(UNDO_SIM),--seed,201,--seeds,2000
+
+# $(1) folder of patches, $(2) flags of the files that they change
+undo_mutants = $(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
+  --copy user --copy tests/host --copy $(GEN) --sources '$(UNDO_SIM_SOURCES)' --patches tests/host/fs_server/mutants/$(1) --seeds 400 \
+  --flags "$(SIM_CFLAGS) $(FS_SIM_CFLAGS) $(subst ',,$(2)) -no-pie $(HOST_LIBS_fs_server)"
+.PHONY: sim-undo mutants-undo
+sim-undo: $(UNDO_SIM)
+	@$(UNDO_SIM) --seeds $(SEEDS) --seed $(SEED)
+mutants-undo: $(UNDO_SIM)
+	@$(call undo_mutants,server,)
+	@$(call undo_mutants,mover,$(UNDO_SIM_FLAGS) $(FS_AS_MOVER))

@@ -1,22 +1,28 @@
-/* The journal of a task with --checkpoint: the file server writes it, and the mover takes the changes back. */
+/* The journal of a task with --checkpoint: the file server writes it, and the mover takes the changes back.
+ * test_undo_model.c tries random operations. */
 #include "machine.h"
 
 #include "sim.h"
 
-#include <abi/journal.h>
+#include <abi/changes.h>
 #include <os/syscall.h>
 
-#define JOURNALS CHECKPOINTS_DIRECTORY "/1"
+#define JOURNALS CHECKPOINTS_DIRECTORY "/100000"
+#define KEPT     "/data/.jobs/undone/1/rank0.1"
 #define OLD      "/data/old"
-#define FOREIGN  "another program has changed a file in /data that it was writing"
+#define SHARED   "another program has changed " OLD " too"
+#define NEXT     (2ull << 32)
+#define TEXT(t)  ((struct slice){t, strlen(t)})
 
-static void begin_journal(uint32_t number)
+static struct undo_options options = {.checkpoint = 1, .next = NEXT};
+
+static void begin_journal(uint64_t number)
 {
-    char path[64];
-    snprintf(path, sizeof path, JOURNALS "/%u" JOURNAL_SUFFIX, number);
-    (void)make_directory(on(1), JOURNALS);
-    OK(write_file(on(1), path, 0, NO_BYTES));
-    caller_mark = (struct task_mark){.task = 1, .journal = number};
+    struct undo_options own = options;
+    own.next = number;
+    mover_start(mover_creates, own);
+    CHECK_STRING(mover_await(), "");
+    caller_mark = (struct task_mark){.task = TASK, .journal = number};
 }
 
 static void begin(void)
@@ -25,51 +31,134 @@ static void begin(void)
     begin_journal(1);
 }
 
+static const char *take_back(void)
+{
+    mover_start(mover_undoes, options);
+    return mover_await();
+}
+
 static void append_elsewhere(void)
 {
-    OK(write_file(on(3), "/old", OPEN_APPEND, (struct slice){" theirs", 7}));
+    OK(write_file(on(3), "/old", OPEN_APPEND, TEXT(" theirs")));
 }
 
-static void test_undo(void)
+static struct file_attributes attributes_of(const char *path)
 {
+    struct file_attributes a;
+    OK(path_describe(on(2), path + strlen("/data"), &a));
+    return a;
+}
+
+/* ---- what is taken back ---- */
+
+static void test_what_is_taken_back_is_kept(void)
+{
+    OK(put("/data/state", OPEN_CREATE, "1"));
+    OK(put("/data/input", OPEN_CREATE, "input"));
     begin();
-    const handle_t stays_open = open_file(OLD, OPEN_WRITE | OPEN_APPEND);
-    write_text(stays_open, FILE_OFFSET_OWN, " one");
-    OK(file_sync(stays_open, NEVER));
+    const struct file_attributes before = attributes_of(OLD);
+    OK(put(OLD, OPEN_APPEND, " one"));
+    OK(put(OLD, 0, "O"));
+    OK(names_change(data, NEVER, CHANGE_MODE, 0600, 0, 0, 0, 0, OLD));
     OK(names_mkdir(data, NEVER, 0755, "/data/out"));
-    OK(put("/data/out/part.tmp", OPEN_CREATE, "first draft"));
-    OK(put("/data/out/part.tmp", OPEN_TRUNCATE, "second"));
-    OK(put("/data/out/part.tmp", 0, "S"));
-    OK(names_rename(data, NEVER, "/data/out/part.tmp", "/data/out/part"));
-    OK(put("/data/gone", OPEN_CREATE, "soon"));
-    OK(names_unlink(data, NEVER, false, "/data/gone"));
+    OK(put("/data/out/part", OPEN_CREATE, "result"));
     begin_journal(2); /* of a later checkpoint that cannot be used */
-    write_text(stays_open, FILE_OFFSET_OWN, " two and more");
-    OK(file_sync(stays_open, NEVER));
-    OK(file_truncate(stays_open, NEVER, strlen("old one two")));
-    check_text(OLD, "old one two");
-    check_text("/data/out/part", "Second");
+    OK(put("/data/new", OPEN_CREATE, "2"));
+    OK(names_rename(data, NEVER, "/data/new", "/data/state"));
+    OK(names_unlink(data, NEVER, false, "/data/input"));
+    check_text("/data/input", NULL);
 
-    CHECK_STRING(undo(), "");
+    CHECK_STRING(take_back(), "");
     check_text(OLD, "old");
+    CHECK(attributes_of(OLD).mode == before.mode && attributes_of(OLD).modified_ns == before.modified_ns);
+    check_text("/data/state", "1");
+    check_text("/data/input", "input");
     check_text("/data/out", NULL);
-    check_text("/data" JOURNALS "/1" JOURNAL_SUFFIX, NULL);
+    check_text(KEPT "/old.appended", " one");
+    check_text(KEPT "/old.overwritten", "Old");
+    check_text(KEPT "/out/part", "result");
+    check_text(KEPT "/state", "2");
+    CHECK(strstr(undo.log, KEPT "\n"));
 }
 
-static void test_read_only_directories(void)
+static void test_only_the_owner_reads_what_is_kept(void)
 {
-    act_as(OWNER_ACCOUNT_FIRST);
+    const uint32_t owner = OWNER_ACCOUNT_FIRST;
+    handle_t file;
+    OK(put(OLD, OPEN_CREATE, "secret"));
+    OK(names_change(data, NEVER, CHANGE_MODE, 0622, 0, 0, 0, 0, OLD));
+    act_as(owner);
     begin_journal(1);
+    OK(put(OLD, 0, "S"));
     OK(names_mkdir(data, NEVER, 0755, "/data/tree"));
-    OK(names_mkdir(data, NEVER, 0755, "/data/tree/inner"));
-    OK(put("/data/tree/inner/file", OPEN_CREATE, "text"));
-    OK(names_change(data, NEVER, CHANGE_MODE, 0444, 0, 0, 0, 0, "/data/tree/inner/file"));
-    OK(names_change(data, NEVER, CHANGE_MODE, 0555, 0, 0, 0, 0, "/data/tree/inner"));
+    OK(put("/data/tree/file", OPEN_CREATE, "text"));
     OK(names_change(data, NEVER, CHANGE_MODE, 0555, 0, 0, 0, 0, "/data/tree"));
-    EXPECT_ERROR(names_unlink(data, NEVER, false, "/data/tree/inner/file"), E_ACCESS);
-    CHECK_STRING(undo(), "");
+    CHECK_STRING(take_back(), "");
     check_text("/data/tree", NULL);
+    OK(names_open(data, NEVER, OPEN_READ, 0, KEPT "/tree/file", &file, NULL, NULL));
+    EXPECT_ERROR(names_open(data, NEVER, OPEN_READ, 0, KEPT "/old.overwritten", &file, NULL, NULL), E_ACCESS);
+    EXPECT_ERROR(names_open(data, NEVER, OPEN_READ, 0, "/data" JOURNALS "/1" CHANGES_SUFFIX, &file, NULL, NULL),
+                 E_ACCESS);
+    act_as(owner + 1);
+    EXPECT_ERROR(names_open(data, NEVER, OPEN_READ, 0, KEPT "/tree/file", &file, NULL, NULL), E_ACCESS);
 }
+
+static void test_stores_are_taken_back(void)
+{
+    handle_t memory;
+    begin();
+    const handle_t file = open_file(OLD, OPEN_READ | OPEN_WRITE);
+    OK(file_memory(file, NEVER, FILE_MAP_SHARED | FILE_MAP_STORES, 0, 4096, &memory, NULL, NULL));
+    memory_store(memory, 1, "L");
+    OK(file_sync(file, NEVER));
+    check_text(OLD, "oLd");
+    CHECK_STRING(take_back(), "");
+    check_text(OLD, "old");
+}
+
+static void test_shared_stores_are_not_taken_back(void)
+{
+    handle_t memory;
+    begin();
+    OK(file_memory(open_file(OLD, OPEN_READ | OPEN_WRITE), NEVER, FILE_MAP_SHARED | FILE_MAP_STORES, 0, 4096, &memory,
+                   NULL, NULL));
+    caller_mark = (struct task_mark){0};
+    OK(file_memory(open_file(OLD, OPEN_READ | OPEN_WRITE), NEVER, FILE_MAP_SHARED | FILE_MAP_STORES, 0, 4096, &memory,
+                   NULL, NULL));
+    CHECK_STRING(take_back(), "it has mapped a file in /data that another program stores to");
+}
+
+static void test_a_huge_hole_is_not_copied(void)
+{
+    OK(put(OLD, OPEN_CREATE, "old"));
+    write_text(open_file(OLD, OPEN_WRITE), 1ull << 40, "end");
+    OK(files_commit_all(on(1), 0));
+    begin_journal(1);
+    OK(put(OLD, OPEN_TRUNCATE, "new"));
+    CHECK(attributes_of("/data" JOURNALS "/1" CHANGES_SUFFIX).bytes < 200000);
+    CHECK_STRING(take_back(), "");
+    char end[4] = "";
+    OK(file_read(open_file(OLD, OPEN_READ), NEVER, 1ull << 40, 3, end, 3, NULL));
+    CHECK_STRING(end, "end");
+    check_text(KEPT "/old", "new");
+}
+
+static void test_before_the_first_checkpoint(void)
+{
+    OK(put(OLD, OPEN_CREATE, "old"));
+    for (uint64_t attempt = 1; attempt <= 3; attempt++) {
+        mover_start(mover_begins, (struct undo_options){.next = attempt << 32});
+        CHECK_STRING(mover_await(), "");
+        check_text(OLD, "old");
+        caller_mark = (struct task_mark){.task = TASK, .journal = attempt << 32};
+        OK(put(OLD, OPEN_APPEND, " own"));
+    }
+    mover_start(mover_begins, (struct undo_options){.next = 5ull << 32}); /* nobody knows how the third has ended */
+    CHECK_STRING(mover_await(), "its journals do not reach back to its start");
+    check_text(OLD, "old own");
+}
+
+/* ---- what stays ---- */
 
 static void test_files_of_others_stay(void)
 {
@@ -77,12 +166,19 @@ static void test_files_of_others_stay(void)
     OK(names_mkdir(data, NEVER, 0755, "/data/shared"));
     OK(put("/data/shared/own", OPEN_CREATE, "own"));
     OK(put("/data/outbox", OPEN_CREATE, "taken"));
-    OK(write_file(on(3), "/shared/theirs", 0, (struct slice){"theirs", 6}));
+    OK(names_mkdir(data, NEVER, 0755, "/data/lock"));
+    OK(names_unlink(data, NEVER, true, "/data/lock"));
+    OK(make_directory(on(3), "/lock"));
+    OK(write_file(on(3), "/shared/theirs", 0, TEXT("theirs")));
     OK(path_rename(on(3), "/outbox", "/inbox"));
-    CHECK_STRING(undo(), "");
+    OK(files_commit_all(on(1), 0));
+    CHECK_STRING(take_back(), "");
     check_text("/data/shared/own", NULL);
     check_text("/data/shared/theirs", "theirs");
     check_text("/data/inbox", "taken");
+    CHECK_EQUAL(attributes_of("/data/lock").kind, FILE_DIRECTORY);
+    CHECK(strstr(undo.log, "may make /data/outbox a second time") && strstr(undo.log, "/data/shared stays"));
+    CHECK(!strstr(undo.log, "/data/lock"));
 }
 
 static void test_an_append_of_another_program_stays(void)
@@ -91,7 +187,7 @@ static void test_an_append_of_another_program_stays(void)
     OK(put("/data/new", OPEN_CREATE, "new"));
     OK(put(OLD, OPEN_APPEND, " own"));
     append_elsewhere();
-    CHECK_STRING(undo(), FOREIGN);
+    CHECK_STRING(take_back(), SHARED);
     check_text(OLD, "old own theirs");
     check_text("/data/new", "new");
 }
@@ -100,32 +196,49 @@ static void test_an_append_during_the_undo_stays(void)
 {
     begin();
     OK(put(OLD, OPEN_APPEND, " own"));
-    before_truncation = append_elsewhere;
-    CHECK_STRING(undo(), FOREIGN);
+    after_check = append_elsewhere;
+    CHECK_STRING(take_back(), "another program has changed its files in /data during the undo");
     check_text(OLD, "old own theirs");
 }
 
-static void test_an_overwrite_cannot_be_undone(void)
+static void test_a_write_of_the_same_length_stays(void)
 {
     begin();
-    OK(put(OLD, 0, "O"));
-    CHECK_STRING(undo(), "it has overwritten older data");
-    check_text(OLD, "Old");
+    OK(put("/data/db", OPEN_CREATE, "row 1"));
+    OK(write_file(on(1), "/db", 0, TEXT("row 2")));
+    CHECK_STRING(take_back(), "another program has changed /data/db too");
+    check_text("/data/db", "row 2");
 }
 
-static void test_a_removal_cannot_be_undone(void)
+static void test_the_outside_world_keeps_the_files(void)
 {
     begin();
-    OK(put("/data/new", OPEN_CREATE, "new"));
-    OK(names_rename(data, NEVER, "/data/new", OLD));
-    CHECK_STRING(undo(), "it has removed, renamed or replaced " OLD);
-    check_text(OLD, "new");
+    options.has_reached_outside = true;
+    CHECK_STRING(take_back(), "");
+    begin_journal(options.next++);
+    OK(put(OLD, OPEN_APPEND, " own"));
+    CHECK(strstr(take_back(), "a client, a key or work elsewhere"));
+    check_text(OLD, "old own");
+    options.is_always = true;
+    CHECK_STRING(take_back(), "");
+    check_text(OLD, "old");
 }
 
-static void test_a_task_without_its_journal_changes_nothing(void)
+static void test_undo_never(void)
+{
+    options.is_never = true;
+    begin();
+    OK(names_unlink(data, NEVER, false, OLD));
+    CHECK_STRING(take_back(), "it has changed /data, and has --undo never");
+    check_text("/data" JOURNALS "/1" REMOVED_SUFFIX, NULL);
+}
+
+static void test_an_old_copy_of_the_task_changes_nothing(void)
 {
     begin();
-    OK(path_remove(on(3), JOURNALS "/1" JOURNAL_SUFFIX, false));
+    OK(put(OLD, OPEN_APPEND, " own"));
+    CHECK_STRING(take_back(), "");
+    caller_mark = (struct task_mark){.task = TASK, .journal = 1};
     EXPECT_ERROR(put(OLD, OPEN_APPEND, " stale"), E_STALE_FENCE);
     EXPECT_ERROR(put(OLD, OPEN_TRUNCATE, "stale"), E_STALE_FENCE);
     EXPECT_ERROR(names_unlink(data, NEVER, false, OLD), E_STALE_FENCE);
@@ -134,37 +247,53 @@ static void test_a_task_without_its_journal_changes_nothing(void)
     check_text("/data/new", NULL);
 }
 
-static void test_undo_after_the_disk_was_full(void)
+static void test_a_damaged_journal_changes_nothing(void)
 {
-    static char block[FILE_WRITE_DATA_MAX];
-    memset(block, 'x', sizeof block - 1);
+    struct opener o;
     begin();
-    OK(put(OLD, OPEN_APPEND, " own"));
-    const struct slice filler = pattern(1, 256u << 10);
-    while (write_file(on(1), "/filler", OPEN_APPEND, filler) == E_OK) {
-    }
-    err_t err;
-    while (!(err = put(OLD, OPEN_APPEND, block))) {
-    }
-    EXPECT_ERROR(err, E_FULL);
-    OK(path_remove(on(1), "/filler", false));
-    pause_for(60 * SECOND);
-    OK(put(OLD, OPEN_APPEND, " more"));
-    CHECK_STRING(undo(), "");
-    check_text(OLD, "old");
+    OK(put(OLD, 0, "O"));
+    OK(opener_open(on(2), JOURNALS "/1" CHANGES_SUFFIX, OPEN_WRITE, 0, NO_FENCE, &o));
+    OK(opener_write(&o, o.file->inode.fields.bytes - 8, TEXT("x"), NO_ORIGIN));
+    OK(opener_close(&o));
+    CHECK_STRING(take_back(), "its journal is damaged");
+    check_text(OLD, "Old");
 }
 
-static bool is_writing;
+/* ---- space, and failures ---- */
 
-/* A write commits the appends before it, and the other way round, so this task is always inside a write. */
-static void write_beside(struct fs *unused)
+static void fill(const char *path)
 {
-    const handle_t file = open_file("/data/beside", OPEN_WRITE | OPEN_CREATE | OPEN_APPEND);
-    while (is_writing) {
-        write_text(file, FILE_OFFSET_OWN, "appended");
-        write_text(file, 0, "A");
+    const struct slice filler = pattern(1, 256u << 10);
+    while (write_file(on(2), path, OPEN_APPEND, filler) == E_OK) {
     }
-    os_handle_close(file);
+}
+
+static void test_removing_makes_space_on_a_full_disk(void)
+{
+    begin();
+    fill("/filler");
+    OK(names_unlink(data, NEVER, false, "/data/filler"));
+    pause_for(10 * SECOND);
+    OK(write_file(on(2), "/more", 0, pattern(2, 4u << 20)));
+    OK(put(OLD, OPEN_APPEND, " own"));
+    CHECK_STRING(take_back(), "/data was too full to keep what would undo its changes");
+    check_text(OLD, "old own");
+}
+
+/* Without its journal, the task has the space. */
+static void test_a_task_that_replaces_its_input_has_the_space(void)
+{
+    struct fs_store_row sum;
+    OK(put(OLD, OPEN_CREATE, "old"));
+    const uint64_t bytes = status_of(on(2), &sum).free_bytes * 6 / 10;
+    OK(write_file(on(2), "/input", 0, pattern(1, bytes)));
+    begin_journal(1);
+    OK(names_unlink(data, NEVER, false, "/data/input"));
+    const handle_t file = open_file("/data/output", OPEN_WRITE | OPEN_CREATE);
+    const struct slice block = pattern(2, FILE_WRITE_DATA_MAX);
+    for (uint64_t at = 0; at < bytes; at += block.bytes)
+        OK(file_write(file, NEVER, at, block.at, (uint32_t)block.bytes, NULL));
+    OK(file_sync(file, NEVER));
 }
 
 static void test_undo_after_a_commit_without_quorum(void)
@@ -179,60 +308,113 @@ static void test_undo_after_a_commit_without_quorum(void)
     isolate(1, false);
     pause_for(10 * SECOND);
     CHECK(file_write(file, NEVER, FILE_OFFSET_OWN, " rejected", 9, NULL) != E_OK);
-    is_writing = true;
-    host_spawn(on(1), write_beside);
-    pause_for(SECOND);
     write_text(file, FILE_OFFSET_OWN, " two");
+    OK(file_truncate(file, NEVER, 2));
     os_handle_close(file);
-    is_writing = false;
-    pause_for(SECOND);
-    check_text(OLD, "old one two");
-    CHECK_STRING(undo(), "");
+    CHECK_STRING(take_back(), "");
     check_text(OLD, "old");
-    check_text("/data/beside", NULL);
 }
 
-static void test_a_truncation_by_another_program_is_no_lost_write(void)
-{
-    begin();
-    OK(put(OLD, OPEN_APPEND, " a long line"));
-    OK(write_file(on(3), "/old", OPEN_TRUNCATE, (struct slice){"theirs", 6}));
-    OK(put(OLD, OPEN_APPEND, " own"));
-    CHECK_STRING(undo(), FOREIGN);
-    check_text(OLD, "theirs own");
-}
-
-/* The server keeps 256 journals in memory. */
-static void test_many_tasks(void)
+static void test_a_restarted_server_continues_the_journal(void)
 {
     begin();
     OK(put(OLD, OPEN_APPEND, " one"));
-    const handle_t file = open_file(OLD, OPEN_READ | OPEN_WRITE);
-    for (uint64_t task = 2; task < 300; task++) {
-        caller_mark.task = task;
-        EXPECT_ERROR(names_unlink(data, NEVER, false, "/data/missing"), E_NO_ENTRY);
-    }
-    caller_mark.task = 1;
-    write_text(file, strlen("old one"), " two");
-    os_handle_close(file);
-    check_text(OLD, "old one two");
-    CHECK_STRING(undo(), "");
+    OK(put("/data/new", OPEN_CREATE, "new"));
+    power_off(1);
+    power_on(1);
+    server_start(1);
+    act_as(OWNER_ADMIN);
+    OK(put(OLD, 0, "O"));
+    OK(names_unlink(data, NEVER, false, "/data/new"));
+    CHECK_STRING(take_back(), "");
     check_text(OLD, "old");
+}
+
+static bool is_creating;
+
+static void create_beside(struct fs *fs)
+{
+    while (is_creating) {
+        OK(make_directory(fs, "/busy"));
+        OK(path_remove(fs, "/busy", true));
+    }
+}
+
+static void test_a_busy_directory_costs_no_more_records(void)
+{
+    begin();
+    is_creating = true;
+    host_spawn(on(3), create_beside);
+    for (char path[] = "/data/a"; path[6] <= 'z'; path[6]++)
+        OK(put(path, OPEN_CREATE, "own"));
+    CHECK(attributes_of("/data" JOURNALS "/1" CHANGES_SUFFIX).bytes < 27 * 80);
+    CHECK_STRING(take_back(), "");
+    check_text("/data/z", NULL);
+}
+
+/* ---- release 0.3 ---- */
+
+static void test_appends_and_new_files_below_level_5(void)
+{
+    options.is_of_0_3 = true;
+    begin();
+    OK(put(OLD, OPEN_APPEND, " own"));
+    OK(names_mkdir(data, NEVER, 0755, "/data/out"));
+    OK(put("/data/out/draft", OPEN_CREATE, "new"));
+    OK(names_rename(data, NEVER, "/data/out/draft", "/data/out/new"));
+    struct inode inode;
+    OK(path_lookup(on(2), "/old", &inode));
+    CHECK_EQUAL(inode.tenure.bytes, 0);
+    CHECK_STRING(take_back(), "");
+    check_text(OLD, "old");
+    check_text("/data/out", NULL);
+    check_text(KEPT "/old.appended", " own");
+    check_text(KEPT "/out/new", "new");
+}
+
+static void test_a_path_of_0_3_proves_nothing(void)
+{
+    options.is_of_0_3 = true;
+    begin();
+    OK(names_mkdir(data, NEVER, 0755, "/data/lock"));
+    OK(path_remove(on(3), "/lock", true));
+    OK(make_directory(on(3), "/lock"));
+    CHECK_STRING(take_back(), "its journal is of release 0.3, and cannot tell who has made /data/lock");
+}
+
+static void test_a_copied_journal_of_0_3_is_not_used(void)
+{
+    options.is_of_0_3 = true;
+    begin();
+    OK(put(OLD, OPEN_APPEND, " own"));
+    caller_mark = (struct task_mark){0};
+    OK(names_change(data, NEVER, CHANGE_MODIFIED, 0, 0, 0, 0, SECOND, "/data" JOURNALS "/1" JOURNAL_SUFFIX));
+    CHECK_STRING(take_back(), "it was still running when /data was backed up");
 }
 
 int main(void)
 {
-    TEST(test_undo);
-    TEST(test_read_only_directories);
+    TEST(test_what_is_taken_back_is_kept);
+    TEST(test_only_the_owner_reads_what_is_kept);
+    TEST(test_stores_are_taken_back);
+    TEST(test_shared_stores_are_not_taken_back);
+    TEST(test_a_huge_hole_is_not_copied);
+    TEST(test_before_the_first_checkpoint);
     TEST(test_files_of_others_stay);
     TEST(test_an_append_of_another_program_stays);
     TEST(test_an_append_during_the_undo_stays);
-    TEST(test_an_overwrite_cannot_be_undone);
-    TEST(test_a_removal_cannot_be_undone);
-    TEST(test_a_task_without_its_journal_changes_nothing);
-    TEST(test_undo_after_the_disk_was_full);
+    TEST(test_a_write_of_the_same_length_stays);
+    TEST(test_the_outside_world_keeps_the_files);
+    TEST(test_undo_never);
+    TEST(test_an_old_copy_of_the_task_changes_nothing);
+    TEST(test_a_damaged_journal_changes_nothing);
+    TEST(test_removing_makes_space_on_a_full_disk);
+    TEST(test_a_task_that_replaces_its_input_has_the_space);
     TEST(test_undo_after_a_commit_without_quorum);
-    TEST(test_a_truncation_by_another_program_is_no_lost_write);
-    TEST(test_many_tasks);
+    TEST(test_a_restarted_server_continues_the_journal);
+    TEST(test_a_busy_directory_costs_no_more_records);
+    TEST(test_appends_and_new_files_below_level_5);
+    TEST(test_a_path_of_0_3_proves_nothing);
+    TEST(test_a_copied_journal_of_0_3_is_not_used);
     return any_failed;
 }

@@ -1,6 +1,7 @@
-/* The records of a checkpoint's image, and of a journal. An odd first byte repairs the journal's checksums. */
+/* The records of a checkpoint's image, and of a journal of each version. An odd first byte repairs the checksums. */
 #include <base/crc32c.h>
 
+#include "data/changes.h"
 #include "fuzz.h"
 #include "records.h"
 
@@ -39,6 +40,25 @@ static void read_journal(uint8_t *bytes, size_t count, bool repairs)
     }
 }
 
+static void read_change(uint8_t *bytes, size_t count, bool repairs)
+{
+    struct change_record *r = (void *)bytes;
+    if (count < sizeof *r)
+        return;
+    r->bytes = count - sizeof *r;
+    if (repairs) {
+        r->version = CHANGES_VERSION;
+        r->checksum = crc32c(0, &r->version, count - sizeof r->checksum);
+    }
+    if (!change_record_is_valid(r))
+        return;
+    const struct change_name *name = (const void *)(r + 1);
+    if (r->kind == CHANGE_NAME)
+        MUST(sizeof *name + name->from_bytes + name->to_bytes <= r->bytes);
+    if (r->kind == CHANGE_ABANDONED || r->kind == CHANGE_UNDOING)
+        MUST(strlen((const char *)(r + 1)) < r->bytes);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     if (bytes < 2)
@@ -47,6 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     memcpy(copy, data + 1, bytes - 1);
     read_image(copy, bytes - 1);
     read_journal(copy, bytes - 1, data[0] & 1);
+    read_change(copy, bytes - 1, data[0] & 1);
     free(copy);
     return 0;
 }

@@ -130,7 +130,7 @@ static void create_exclusively(struct fs *fs)
         return;
     EXPECT(!created[number]);
     created[number] = true;
-    err_t err = opener_write(&o, 0, created_data(number), NO_FENCE);
+    err_t err = opener_write(&o, 0, created_data(number), NO_ORIGIN);
     filled[number] = !opener_close(&o) && !err;
 }
 
@@ -155,7 +155,7 @@ static void count_under_lock(struct fs *fs)
     if (!err && !opener_read(&o, 0, &count, sizeof count, &bytes)) {
         pause_for(below(SECOND));
         count++;
-        if (!opener_write(&o, 0, SLICE_OF(count), NO_FENCE) && !opener_sync(&o)) {
+        if (!opener_write(&o, 0, SLICE_OF(count), NO_ORIGIN) && !opener_sync(&o)) {
             EXPECT(!counted[count]);
             counted[count] = true;
             highest_count = max64(highest_count, count);

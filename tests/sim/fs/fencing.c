@@ -21,22 +21,22 @@ void scenario_fencing(void)
     EXPECT_ERROR(path_describe(on(1), "file", &attributes), E_IO);
     EXPECT(host_now() - started < 31 * SECOND);
     OK(lock_range(&b, FILE_LOCK_EXCLUSIVE, 0, 99));
-    OK(opener_write(&b, 0, fresh, NO_FENCE));
+    OK(opener_write(&b, 0, fresh, NO_ORIGIN));
     OK(lock_range(&b, FILE_UNLOCKED, 0, UINT64_MAX));
     isolate(1, false);
     pause_for(SECOND); /* it learns that its lease has ended, so only the lock stands in the way */
-    OK(opener_write(&a, 0, stale, NO_FENCE));
+    OK(opener_write(&a, 0, stale, NO_ORIGIN));
     EXPECT_ERROR(opener_sync(&a), E_STALE_FENCE);
     expect_file(on(3), "file", fresh);
     OK(lock_range(&a, FILE_UNLOCKED, 0, UINT64_MAX));
 
-    OK(opener_write(&a, 0, stale, (struct fence){9, 5}));
-    OK(opener_write(&b, 0, fresh, (struct fence){9, 6}));
+    OK(opener_write(&a, 0, stale, (struct origin){.fence = {9, 5}}));
+    OK(opener_write(&b, 0, fresh, (struct origin){.fence = {9, 6}}));
     OK(opener_sync(&b));
     EXPECT_ERROR(opener_sync(&a), E_STALE_FENCE);
     expect_file(on(3), "file", fresh);
 
-    OK(opener_write(&a, 0, stale, NO_FENCE)); /* a task's last write, before the task restarts on another node */
+    OK(opener_write(&a, 0, stale, NO_ORIGIN)); /* a task's last write, before the task restarts on another node */
     isolate(1, true);
     pause_for(5 * SECOND);
     OK(write_file(on(2), "file", 0, fresh));
@@ -45,8 +45,8 @@ void scenario_fencing(void)
     expect_file(on(3), "file", fresh);
 
     struct slice both = pattern(3, 20000); /* two nodes write halves of one chunk */
-    OK(opener_write(&a, 0, (struct slice){both.at, 10000}, NO_FENCE));
-    OK(opener_write(&b, 10000, slice_from(both, 10000), NO_FENCE));
+    OK(opener_write(&a, 0, (struct slice){both.at, 10000}, NO_ORIGIN));
+    OK(opener_write(&b, 10000, slice_from(both, 10000), NO_ORIGIN));
     OK(opener_close(&b));
     OK(opener_close(&a));
     expect_file(on(3), "file", both);
@@ -70,19 +70,19 @@ void scenario_locks(void)
     EXPECT(count_grants("flock") == 1);
 
     struct range_lock mapping = {.owner = FS_LOCK_MAPPING, .last = UINT64_MAX, .type = FILE_LOCK_EXCLUSIVE};
-    OK(opener_lock(&b, &mapping, LOCK_TRY));
-    OK(opener_lock(&c, &mapping, LOCK_TRY));
-    EXPECT_ERROR(opener_lock(&a, &mapping, LOCK_TRY), E_AGAIN);
+    OK(opener_lock(&b, &mapping, LOCK_TRY, 0));
+    OK(opener_lock(&c, &mapping, LOCK_TRY, 0));
+    EXPECT_ERROR(opener_lock(&a, &mapping, LOCK_TRY, 0), E_AGAIN);
 
     revoke_grants("flock"); /* as an administrator can */
     OK(lock_whole(&b, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
-    OK(opener_write(&a, 0, pattern(1, 200), NO_FENCE));
+    OK(opener_write(&a, 0, pattern(1, 200), NO_ORIGIN));
     EXPECT_ERROR(opener_sync(&a), E_STALE_FENCE);
     OK(lock_range(&a, FILE_UNLOCKED, 20, 29)); /* does not bring the flock back, nor drop the other range */
-    EXPECT_ERROR(opener_truncate(&a, 5, NO_FENCE), E_STALE_FENCE);
+    EXPECT_ERROR(opener_truncate(&a, 5, NO_ORIGIN), E_STALE_FENCE);
     EXPECT_ERROR(lock_range(&b, FILE_LOCK_SHARED, 0, 9), E_AGAIN);
     OK(opener_close(&a));
-    OK(opener_write(&b, 0, fresh, NO_FENCE));
+    OK(opener_write(&b, 0, fresh, NO_ORIGIN));
     OK(opener_close(&b));
     OK(opener_close(&c));
     EXPECT(count_grants("flock") + count_grants("fcntl") == 0);
@@ -114,7 +114,7 @@ void scenario_succession(void)
     OK(lease_fence_others(on(2)));
     expect_file(on(2), "file", committed);
     isolate(1, false);
-    OK(opener_write(&o, 0, stale, NO_FENCE));
+    OK(opener_write(&o, 0, stale, NO_ORIGIN));
     EXPECT_ERROR(opener_close(&o), E_IO);
     OK(sweep_everywhere(on(1), FS_REPAIR));
     await_health(on(2));

@@ -36,9 +36,9 @@ static void write_patched(void)
     struct opener o;
     OK(write_file(on(1), "patched", 0, sample(70000)));
     OK(opener_open(on(1), "patched", OPEN_WRITE, 0, NO_FENCE, &o));
-    OK(opener_write(&o, 1000, sample(5000), NO_FENCE));
+    OK(opener_write(&o, 1000, sample(5000), NO_ORIGIN));
     OK(opener_sync(&o));
-    OK(opener_write(&o, 2001, (struct slice){"patch", 5}, NO_FENCE));
+    OK(opener_write(&o, 2001, (struct slice){"patch", 5}, NO_ORIGIN));
     OK(opener_sync(&o));
     EXPECT(o.file->inode.patches.bytes && ((const struct packed_id *)o.file->inode.roots.at)->id & CHUNK_DELTA);
     OK(opener_close(&o));
@@ -62,8 +62,9 @@ void fixture_write(void)
     OK(path_create(on(1), "soft", FILE_SYMLINK, 0777, (struct slice){"chunks", 6}, NULL));
     OK(opener_open(on(1), "sparse", OPEN_WRITE | OPEN_CREATE, 0640, NO_FENCE, &o));
     OK(lock_range(&o, FILE_LOCK_EXCLUSIVE, 0, 99));
-    OK(opener_write(&o, SPARSE_AT, sample(100), (struct fence){9, 5}));
-    OK(opener_change(&o, CHANGE_USER | CHANGE_MODIFIED, &(struct file_attributes){.user = 7, .modified_ns = 1234}));
+    OK(opener_write(&o, SPARSE_AT, sample(100), (struct origin){.fence = {9, 5}}));
+    OK(opener_change(&o, CHANGE_USER | CHANGE_MODIFIED, &(struct file_attributes){.user = 7, .modified_ns = 1234},
+                     (struct writer){0}));
     power_off(1);
     EXPECT(fwrite(world.nodes[1].disk.medium, DISK_BYTES, 1, stdout) == 1);
 }
@@ -81,7 +82,7 @@ static void check_sparse(void)
     OK(lock_range(&o, FILE_LOCK_EXCLUSIVE, 0, 99));
     OK(opener_read(&o, SPARSE_AT - 1, tail, sizeof tail, &count));
     EXPECT(count == 101 && !tail[0] && !memcmp(tail + 1, sample(100).at, 100));
-    EXPECT_ERROR(opener_truncate(&o, 0, (struct fence){9, 4}), E_STALE_FENCE);
+    EXPECT_ERROR(opener_truncate(&o, 0, (struct origin){.fence = {9, 4}}), E_STALE_FENCE);
     OK(opener_close(&o));
 }
 

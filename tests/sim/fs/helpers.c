@@ -13,7 +13,7 @@ err_t write_file(struct fs *fs, const char *path, uint32_t flags, struct slice d
 {
     struct opener o;
     TRY(opener_open(fs, path, OPEN_WRITE | OPEN_CREATE | flags, 0644, NO_FENCE, &o));
-    err_t err = opener_write(&o, FILE_OFFSET_OWN, data, NO_FENCE), closed = opener_close(&o);
+    err_t err = opener_write(&o, FILE_OFFSET_OWN, data, NO_ORIGIN), closed = opener_close(&o);
     return err ? err : closed;
 }
 
@@ -46,12 +46,13 @@ err_t make_directory(struct fs *fs, const char *path)
 
 err_t lock_range(struct opener *o, uint8_t type, uint64_t first, uint64_t last)
 {
-    return opener_lock(o, &(struct range_lock){.owner = o->id, .first = first, .last = last, .type = type}, LOCK_TRY);
+    return opener_lock(o, &(struct range_lock){.owner = o->id, .first = first, .last = last, .type = type}, LOCK_TRY,
+                       0);
 }
 
 err_t lock_whole(struct opener *o, uint8_t type, enum lock_call call)
 {
-    return opener_lock(o, &(struct range_lock){.owner = FILE_LOCK_FLOCK, .type = type}, call);
+    return opener_lock(o, &(struct range_lock){.owner = FILE_LOCK_FLOCK, .type = type}, call, 0);
 }
 
 size_t list_names(struct fs *fs, const char *path, struct array *names)

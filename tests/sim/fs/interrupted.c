@@ -32,7 +32,7 @@ static err_t add_entry_alone(struct view *view, void *context)
     TRY(birth_end(view, slot.shard));
     TRY(view_validate(view));
     world.lost_object = fs_take_ids(view->fs, 1);
-    struct link link = directory_set(view, &slot, world.lost_object, FILE_REGULAR);
+    struct link link = directory_set(view, &slot, world.lost_object, FILE_REGULAR, fs_token(view->fs));
     inode.links = SLICE_OF(link);
     return birth_commit(view, slot.shard, world.lost_object, &inode, &created);
 }

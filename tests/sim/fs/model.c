@@ -67,11 +67,11 @@ static void edit_file(struct fs *fs, const char *path)
         if (kind < 3) {
             struct slice data = pattern(host_random(), below(below(3) ? 2000 : 140000));
             OK(opener_seek(&o, (int64_t)offset, SEEK_SET));
-            OK(opener_write(&o, FILE_OFFSET_OWN, data, NO_FENCE));
+            OK(opener_write(&o, FILE_OFFSET_OWN, data, NO_ORIGIN));
             EXPECT(lseek(fd, (off_t)offset, SEEK_SET) >= 0 && write(fd, data.at, data.bytes) == (ssize_t)data.bytes);
             EXPECT(!data.bytes || (uint64_t)lseek(fd, 0, SEEK_CUR) == o.position);
         } else if (kind == 3) {
-            OK(opener_truncate(&o, offset, NO_FENCE));
+            OK(opener_truncate(&o, offset, NO_ORIGIN));
             EXPECT(ftruncate(fd, (off_t)offset) == 0);
         } else {
             compare_read(&o, fd, offset);

@@ -134,7 +134,7 @@ static void describe_around_a_commit(void)
     struct opener o;
     struct file_attributes first, later, committed;
     OK(opener_open(on(1), "times", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
-    OK(opener_write(&o, 0, pattern(1, 100), NO_FENCE));
+    OK(opener_write(&o, 0, pattern(1, 100), NO_ORIGIN));
     OK(path_describe(on(1), "times", &first));
     pause_for(SECOND / 4);
     OK(path_describe(on(1), "times", &later));
@@ -150,7 +150,7 @@ static void set_a_mode_again(void)
     struct file_attributes attributes;
     OK(opener_open(on(1), "mode", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
     OK(path_change(on(2), ADMIN, "mode", CHANGE_MODE, &(struct file_attributes){.mode = 0600}));
-    OK(opener_change(&o, CHANGE_MODE, &(struct file_attributes){.mode = 0644}));
+    OK(opener_change(&o, CHANGE_MODE, &(struct file_attributes){.mode = 0644}, (struct writer){0}));
     OK(opener_close(&o));
     OK(path_describe(on(3), "mode", &attributes));
     EXPECT(attributes.mode == 0644);

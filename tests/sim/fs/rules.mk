@@ -3,7 +3,7 @@
 #   make sim-fs-sanitized                the same under ASan and UBSan
 #   make mutants-fs [ONLY=PART]          the simulator must find every mutant of tests/sim/fs/mutants
 FS_SIM := $(BUILD)/sim/fs
-FS_SIM_SOURCES := $(FS_CORE) lib/base/format.c $(wildcard tests/sim/fs/*.c)
+FS_SIM_SOURCES := $(FS_CORE) lib/base/crc32c.c lib/base/format.c $(wildcard tests/sim/fs/*.c)
 FS_SIM_OBJECTS := $(FS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 FS_SIM_CFLAGS := $(FS_INCLUDE) -isystem $(abspath $(THIRD))/xxhash/src -D_GNU_SOURCE -fno-strict-aliasing
 HASHRING_SIM := $(BUILD)/sim/hashring

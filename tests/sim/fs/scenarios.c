@@ -103,7 +103,7 @@ static err_t commit_after_collection(struct slice data, bool isolated)
 {
     struct opener o;
     OK(opener_open(on(3), "file", OPEN_WRITE | OPEN_CREATE, 0644, NO_FENCE, &o));
-    OK(opener_write(&o, 0, data, NO_FENCE));
+    OK(opener_write(&o, 0, data, NO_ORIGIN));
     mutex_lock(&o.file->mutex);
     pause_for(SECOND);
     isolate(3, isolated);

@@ -13,6 +13,7 @@
 
 #define NODES_MAX 6u
 #define NO_FENCE  ((struct fence){0})
+#define NO_ORIGIN ((struct origin){0})
 
 #define EXPECT(condition)            ((condition) ? (void)0 : fail("%s:%d: %s", __FILE_NAME__, __LINE__, #condition))
 #define EXPECT_ERROR(call, expected) expect_error(call, expected, __FILE_NAME__, __LINE__)

@@ -195,7 +195,7 @@ static uint64_t bytes_per_small_write(struct opener *o, struct array *expected, 
         struct slice data = pattern(host_random(), BYTES);
         array_grow(expected, offset + BYTES);
         memcpy((uint8_t *)expected->at + offset, data.at, BYTES);
-        OK(opener_write(o, offset, data, NO_FENCE));
+        OK(opener_write(o, offset, data, NO_ORIGIN));
         OK(opener_sync(o));
     }
     pause_for(2 * SECOND);
@@ -211,7 +211,7 @@ static void change_around_a_racing_write(void)
     uint8_t before[200] = {0}, page[200] = {[0] = 1, [2] = 1, [199] = 1};
     OK(write_file(on(1), "page", 0, SLICE_OF(before)));
     OK(opener_open(on(1), "page", OPEN_WRITE, 0, NO_FENCE, &o));
-    OK(file_buffer_changes(o.file, 0, SLICE_OF(page), before, NO_FENCE));
+    OK(file_buffer_changes(o.file, 0, SLICE_OF(page), before, NO_ORIGIN));
     page[1] = page[100] = before[1] = before[100] = 2;
     OK(write_file(on(2), "page", 0, SLICE_OF(before)));
     OK(opener_close(&o));

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <abi/capture.h>
+#include <abi/recovery.h>
 #include <abi/saved.h>
 #include <abi/saved_watch.h>
 
@@ -39,6 +40,7 @@ enum record_kind {
     RECORD_ENTRIES,     /* of a root: some struct saved_entry */
     RECORD_SET_WATCHES, /* of a set: some struct saved_watch */
     RECORD_CONNECTION,  /* version 2. Of an endpoint in place of RECORD_SOCKET, or of a listener: saved_connection */
+    RECORD_DATA_FILE,   /* version 2. Of an endpoint of /data, in place of RECORD_FILE: struct data_file */
     RECORD_KINDS
 };
 
@@ -67,9 +69,10 @@ struct handle_record {
 
 enum memory_role {
     MEMORY_OWN,
-    MEMORY_FIXED,  /* the contents of a file, which never change, and for which the task does not pay */
-    MEMORY_PINNED, /* an IPC buffer */
-    MEMORY_OF_NODE /* shared mappings of one of the task's files show it */
+    MEMORY_FIXED,   /* the contents of a file, which never change, and for which the task does not pay */
+    MEMORY_PINNED,  /* an IPC buffer */
+    MEMORY_OF_NODE, /* shared mappings of one of the task's files show it */
+    MEMORY_OF_DATA  /* version 2: those of a file in /data */
 };
 
 struct memory_record {

@@ -12,14 +12,22 @@
 
 struct mover mover;
 
+static void remove_own(const char *suffix)
+{
+    char path[STORE_PATH_MAX];
+    checkpoint_path(mover.task, mover.number, suffix, path);
+    (void)store_remove_tree(path);
+}
+
 static void remove_unfinished(void)
 {
-    static const char *const suffixes[] = {IMAGE_SUFFIX, PAGES_SUFFIX, JOURNAL_SUFFIX};
-    char path[STORE_PATH_MAX];
-    for (size_t i = 0; mover.has_files && i < sizeof suffixes / sizeof *suffixes - mover.has_given_journal; i++) {
-        checkpoint_path(mover.task, mover.number, suffixes[i], path);
-        (void)unlink(path);
-    }
+    static const char *const suffixes[] = {LOCKS_SUFFIX, IMAGE_SUFFIX, PAGES_SUFFIX, OPEN_SUFFIX};
+    if (!mover.has_files)
+        return;
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
+        remove_own(suffixes[i]);
+    if (!mover.has_given_journal)
+        remove_own(mover.version > 1 ? CHANGES_SUFFIX : JOURNAL_SUFFIX);
 }
 
 void fail(enum mover_status status, const char *format, ...)
@@ -65,14 +73,11 @@ void *resize(void *block, size_t bytes)
 
 int file_create(uint64_t number, const char *suffix)
 {
-    char path[STORE_PATH_MAX], directory[STORE_PATH_MAX];
+    char path[STORE_PATH_MAX];
     checkpoint_path(mover.task, number, suffix, path);
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     if (fd < 0 && errno == ENOENT) {
-        checkpoint_path(mover.task, 0, NULL, directory);
-        (void)mkdir(STORE_ROOT, 0755);
-        (void)mkdir(CHECKPOINT_ROOT, 0755);
-        (void)mkdir(directory, 0755);
+        make_task_directory();
         fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     }
     int error = fd < 0 ? errno : mover.owner == OWNER_ADMIN ? 0 : store_restrict(fd, mover.owner);

@@ -10,6 +10,7 @@
 #include <os/startup.h>
 #include <sched/spec.h>
 
+#include "data_steps.h"
 #include "records.h"
 
 /* ---- main.c ---- */
@@ -217,11 +218,3 @@ void nodes_finish(void);
 void sockets_create(void);
 handle_t socket_reference_for(uint64_t badge);
 void endpoints_restore(const struct map *members);
-
-/* ---- undo.c ---- */
-
-/* Takes back what the task has done to /data since the checkpoint. */
-void journals_undo(void);
-/* For a task that starts from the beginning. `undoes`: first take back the previous attempt, if it had no checkpoint.
- */
-void journal_begin(uint32_t attempt, bool undoes);

@@ -16,6 +16,7 @@ static const uint32_t least_bytes[RECORD_KINDS] = {
     [RECORD_FILE] = sizeof(struct saved_file),          [RECORD_SOCKET] = sizeof(struct saved_socket),
     [RECORD_LAYER] = sizeof(struct saved_layer),        [RECORD_SET] = sizeof(struct saved_set),
     [RECORD_LOCK] = sizeof(struct saved_lock),          [RECORD_CONNECTION] = sizeof(struct saved_connection),
+    [RECORD_DATA_FILE] = sizeof(struct data_file),
 };
 
 static bool has_valid_fields(const struct record *r)
@@ -26,6 +27,8 @@ static bool has_valid_fields(const struct record *r)
         return memchr(((const struct saved_node *)fields)->path, 0, r->bytes - offsetof(struct saved_node, path));
     case RECORD_FILE:
         return memchr(((const struct saved_file *)fields)->path, 0, SAVED_PATH_BYTES);
+    case RECORD_DATA_FILE:
+        return memchr(((const struct data_file *)fields)->path, 0, DATA_PATH_BYTES);
     case RECORD_ENDPOINT:
         return ((const struct endpoint_record *)fields)->server < SERVERS;
     default:

@@ -119,14 +119,20 @@ static handle_t restore_memory(const struct memory_record *m)
     return memory;
 }
 
+static handle_t memory_for(const struct memory_record *m)
+{
+    if (m->role == MEMORY_OF_DATA)
+        return data_memory_restore(m->object.serial, mover.journaled ? mover.base : 0);
+    return m->role == MEMORY_OF_NODE ? node_memory(m->object.serial) : restore_memory(m);
+}
+
 static void restore_objects(void)
 {
     IMAGE_EACH (const struct captured_object, o, RECORD_ENDED, ANY_OWNER)
         restored_set(record_of(o)->owner, make_ended(o));
     IMAGE_EACH (const struct memory_record, m, RECORD_MEMORY, ANY_OWNER)
         if (m->role != MEMORY_PINNED)
-            restored_set(m->object.serial,
-                         m->role == MEMORY_OF_NODE ? node_memory(m->object.serial) : restore_memory(m));
+            restored_set(m->object.serial, memory_for(m));
     IMAGE_EACH (const struct captured_object, o, RECORD_NOTIFICATION, ANY_OWNER) {
         const handle_t n = create(budget_for(o->budget), OBJECT_NOTIFICATION, 0, 0, 0);
         restored_set(o->serial, n);
@@ -264,12 +270,11 @@ static void read_image(void)
 void task_restore(void)
 {
     read_image();
-    if (mover.journaled) {
-        if (!mover.is_exact)
-            journals_undo();
-        if (close(file_create(mover.base, JOURNAL_SUFFIX)) != 0)
-            fail_with_errno(errno, "begin a journal");
-    }
+    if (mover.journaled && !mover.is_exact)
+        undo_prepare(mover.base);
+    data_files_restore();
+    if (mover.journaled)
+        undo_finish(mover.base);
     pages_begin_loading();
     restore_members();
     layers_restore();

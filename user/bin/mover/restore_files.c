@@ -167,7 +167,7 @@ static bool is_left_over(const char *path)
 /* A file that a task has left when it ended gets a numbered name, as far as the owner may rename it. */
 static bool set_aside(const char *path)
 {
-    char aside[SAVED_PATH_BYTES + 16], note[256];
+    char aside[SAVED_PATH_BYTES + 16];
     struct stat status;
     if (!is_left_over(path))
         return false;
@@ -177,10 +177,7 @@ static bool set_aside(const char *path)
     while (lstat(aside, &status) == 0);
     if (names_rename(names(), DEADLINE_NEVER, path, aside))
         return false;
-    snprintf(note, sizeof note, "job: an ended task has left %.100s on this node; that file now ends in .~%u~\n", path,
-             number);
-    (void)file_write(server_for(TO_ERRORS, OWNER_ADMIN), DEADLINE_NEVER, FILE_OFFSET_OWN, note, (uint32_t)strlen(note),
-                     NULL);
+    log_note("an ended task has left %.100s on this node; that file now ends in .~%u~", path, number);
     return true;
 }
 
@@ -366,21 +363,6 @@ static handle_t open_counter(struct saved_file saved)
     return counter;
 }
 
-/* A file that was deleted meanwhile gives errors, as it does when another node deletes an open file. */
-static handle_t open_inode(const struct saved_file *saved)
-{
-    handle_t file = HANDLE_NONE;
-    const err_t err =
-        server_load(server_for(TO_DATA, OWNER_ADMIN), SAVED_FILE, 0, saved, sizeof *saved, HANDLE_NONE, NULL, &file);
-    must(err == E_NO_ENTRY ? E_OK : err, "open a file in " STORE_MOUNT " again");
-    static const char note[] =
-        "job: a file that it had open in " STORE_MOUNT " was removed or replaced while it was saved\n";
-    if (err)
-        (void)file_write(server_for(TO_ERRORS, OWNER_ADMIN), DEADLINE_NEVER, FILE_OFFSET_OWN, note, sizeof note - 1,
-                         NULL);
-    return err ? make_ended(&(struct captured_object){.type = OBJECT_ENDPOINT}) : file;
-}
-
 handle_t file_restore(const struct endpoint_record *endpoint, const struct saved_file *saved)
 {
     char path[SAVED_PATH_BYTES];
@@ -397,7 +379,7 @@ handle_t file_restore(const struct endpoint_record *endpoint, const struct saved
     case SAVED_AS_COUNTER:
         return open_counter(*saved);
     case SAVED_AS_INODE:
-        return open_inode(saved);
+        return restored(id); /* data_files_restore() has opened it */
     default:
         break;
     }

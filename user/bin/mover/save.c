@@ -257,9 +257,11 @@ static void note_moment(void)
     mover.header.output_bytes = output.next;
     mover.header.monotonic_ns = now_ns() + (uint64_t)mark.clock_offset_ns;
     mover.header.realtime_ns = os_clock(CLOCK_ID_REALTIME_NS);
+    data_files_commit();
     mark.journal = mover.journaled ? mover.number : 0;
     mover.has_given_journal = true;
     must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, true, 0).err, "begin a journal");
+    data_files_begin_journal(mark.journal);
 }
 
 /* Leaves the tree frozen. */
@@ -272,6 +274,7 @@ static void capture_tree(bool final)
     stop_tree();
     for (size_t i = 0; i < process_count; i++)
         process_save(processes[i].handle, processes[i].budget);
+    data_files_forget();
     endpoints_save();
     nodes_save(true, capture.final);
     for (size_t i = 0; i < process_count; i++)
@@ -319,8 +322,9 @@ static void prepare_files(void)
     if (error)
         fail_with_errno(error, "remove old checkpoints");
     mover.has_files = true;
-    if (mover.journaled && close(file_create(mover.number, JOURNAL_SUFFIX)) != 0)
-        fail_with_errno(errno, "begin a journal");
+    if (mover.journaled)
+        journal_create(mover.number, 0);
+    data_files_hold();
 }
 
 void task_save(uint64_t ran_ms)

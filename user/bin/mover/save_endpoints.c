@@ -82,6 +82,12 @@ static void save_file(const struct object *o, enum server_kind server)
     IMAGE_ADD(RECORD_FILE, o->id, file);
 }
 
+static void save_file_of_data(const struct object *o)
+{
+    require_own(o, "shares an open file with a process outside the task");
+    data_file_save(o);
+}
+
 static void save_if_root(const struct object *o)
 {
     struct answer a;
@@ -216,6 +222,8 @@ static void save_endpoint(const struct object *o)
         save_set(o);
     else if (server == TO_NET)
         save_socket(o);
+    else if (server == TO_DATA)
+        save_file_of_data(o);
     else
         save_file(o, server);
 }

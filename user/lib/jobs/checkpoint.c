@@ -59,9 +59,12 @@ static bool is_needed(const char *path, void *context)
     const struct checkpoint_header *kept = context;
     const char *suffix;
     const uint64_t number = number_of(path, &suffix);
+    if (strcmp(suffix, LOCKS_SUFFIX) == 0)
+        return false;
     if (number >= kept[0].number || number == kept[1].number)
         return true;
-    if (strcmp(suffix, JOURNAL_SUFFIX) == 0)
+    if (strcmp(suffix, CHANGES_SUFFIX) == 0 || strcmp(suffix, REMOVED_SUFFIX) == 0 ||
+        strcmp(suffix, JOURNAL_SUFFIX) == 0)
         return kept[1].number && number > kept[1].number;
     for (const struct checkpoint_header *h = kept; h < kept + 2 && strcmp(suffix, PAGES_SUFFIX) == 0; h++)
         for (uint32_t i = 0; i < h->pack_count; i++)
@@ -79,6 +82,20 @@ int checkpoint_collect(uint64_t task, uint64_t newest, uint64_t previous)
         error = checkpoint_header_read(task, previous, &kept[1]);
     checkpoint_path(task, 0, NULL, directory);
     return error ? error : store_sweep(directory, is_needed, kept);
+}
+
+static bool holds_nothing(const char *path, void *may_return)
+{
+    const char *suffix;
+    (void)number_of(path, &suffix);
+    return strcmp(suffix, LOCKS_SUFFIX) != 0 && (*(const bool *)may_return || strcmp(suffix, OPEN_SUFFIX) != 0);
+}
+
+int checkpoint_release(uint64_t task, bool may_return)
+{
+    char directory[STORE_PATH_MAX];
+    checkpoint_path(task, 0, NULL, directory);
+    return store_sweep(directory, holds_nothing, &may_return);
 }
 
 static bool is_later(const char *path, void *allocation)

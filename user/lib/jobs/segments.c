@@ -32,13 +32,16 @@ int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *pa
 int store_log_remove(uint64_t job, uint64_t token, const char *segment)
 {
     char path[STORE_PATH_MAX];
+    snprintf(path, sizeof path, UNDONE_ROOT "/%llu", (unsigned long long)job);
+    const int error = segment ? 0 : store_remove_tree(path);
     segment_path(job, token, segment ? segment : "", path);
-    return store_remove_tree(path);
+    return error ? error : store_remove_tree(path);
 }
 
 int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context)
 {
-    return store_sweep(LOGS, is_used, context);
+    const int error = store_sweep(UNDONE_ROOT, is_used, context);
+    return error ? error : store_sweep(LOGS, is_used, context);
 }
 
 /* ---- trimming ---- */

@@ -79,8 +79,9 @@ struct fs {
         struct file *open;
         size_t buffered_bytes;
         struct event dirtied;
-        err_t (*before_commit)(struct file *file); /* may be NULL; an error fails the commit */
     } files;
+
+    struct journal *journals; /* the newest first */
 
     struct {
         struct value *spare;  /* a pending record that no intent names */

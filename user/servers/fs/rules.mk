@@ -1,6 +1,6 @@
 # /data: the file server bin/fsd.
 FS := user/servers/fs
-FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files heal,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c)
+FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files journal heal,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c)
 FS_INCLUDE := -I$(FS) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
 
 # SQLite as the store's index: one thread, no operating system, and only what the store's statements need.

@@ -163,6 +163,11 @@ err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes)
     return E_OK;
 }
 
+err_t inode_read_bytes(struct fs *fs, const struct inode *inode, uint64_t offset, void *to, size_t bytes)
+{
+    return blocks_read(&(struct file){.fs = fs, .inode = *inode}, offset, to, bytes);
+}
+
 /* Asks for several blocks at a time, so that the requests share a message. */
 void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes)
 {

@@ -1,6 +1,7 @@
 /* Buffers writes and commits them: new chunks become durable first, then one swap of the inode makes them visible. */
 #include "files/file.h"
 #include "heal/heal.h"
+#include "journal/journal.h"
 
 #define COMMIT_DELAY       SECOND
 #define BUFFERED_BYTES_MAX (2u << 20) /* on a node */
@@ -13,7 +14,8 @@ struct commit {
     bool resizes;
     uint64_t bytes;     /* the new size */
     uint64_t only_from; /* unless 0, the size that the file must have for it */
-    struct fence fence;
+    struct origin origin;
+    struct claim_attempts claims;
     const struct attribute_change *change; /* may be NULL */
     bool changed, maybe_applied;
 };
@@ -21,7 +23,7 @@ struct commit {
 /* The checks hold at the moment of the swap, because it compares the whole inode. */
 static err_t check_fences(const struct file *file, const struct commit *commit, struct array *fences)
 {
-    struct fence fence = commit->fence;
+    struct fence fence = commit->origin.fence;
     if (locks_lost(file))
         return E_STALE_FENCE;
     if (fence.token)
@@ -48,7 +50,7 @@ static err_t try_commit(struct file *file, void *context)
         blocks_clear(file, false);
         blocks_write(file, next.fields.bytes, array_slice(&file->appended), false);
     }
-    next.fields.bytes = commit->resizes ? commit->bytes : file_size(file, &next);
+    next.fields.bytes = commit->resizes && commit->bytes != FILE_SIZE_KEPT ? commit->bytes : file_size(file, &next);
     next.fields.modified_ns = next.fields.changed_ns = commit->resizes ? host_calendar_time() : file->written_ns;
     commit->changed = commit->change && inode_change(&next, commit->change) == E_OK;
     err_t outcome = E_CONFLICT;
@@ -56,6 +58,8 @@ static err_t try_commit(struct file *file, void *context)
     next.fences = array_slice(&fences);
     if (!err && file->uploaded && file->upload_generation != next.fields.generation)
         err = blocks_upload_again(file);
+    if (!err)
+        err = journal_contents(file, &next, file->blocks.bytes, commit->origin.writer, &commit->claims);
     if (!err)
         err = manifest_build(file, &change, &scratch);
     bool grows = next.data.bytes > file->inode.fields.bytes || next.patches.bytes > file->inode.patches.bytes;
@@ -98,8 +102,6 @@ static err_t commit_writes(struct file *file, struct commit *commit)
         return E_OK;
     reaper_throttle(file->fs);
     err_t err = uploads_wait(file->fs, &file->uploads);
-    if (!err && file->fs->files.before_commit)
-        err = file->fs->files.before_commit(file);
     if (!err)
         err = file_retry(file, try_commit, commit);
     return end_writes(file, err, commit->maybe_applied);
@@ -107,12 +109,16 @@ static err_t commit_writes(struct file *file, struct commit *commit)
 
 err_t file_commit(struct file *file)
 {
-    return commit_writes(file, &(struct commit){file->lease, .fence = file->fence});
+    return commit_writes(file, &(struct commit){file->lease, .origin = file->origin});
 }
 
-bool file_commit_and_change(struct file *file, const struct attribute_change *change)
+bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer)
 {
-    struct commit commit = {file->lease, .fence = file->fence, .change = change};
+    if (memcmp(&writer, &file->origin.writer, sizeof writer) != 0) {
+        file_commit(file);
+        return false;
+    }
+    struct commit commit = {file->lease, .origin = file->origin, .change = change};
     return commit_writes(file, &commit) == E_OK && commit.changed;
 }
 
@@ -123,9 +129,9 @@ static err_t resize(struct file *file, struct commit commit)
     return end_writes(file, file_retry(file, try_commit, &commit), true);
 }
 
-err_t file_resize(struct file *file, uint64_t bytes, struct fence fence)
+err_t file_resize(struct file *file, uint64_t bytes, struct origin origin)
 {
-    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = bytes, .fence = fence});
+    return resize(file, (struct commit){file->fs->lease.generation, .resizes = true, .bytes = bytes, .origin = origin});
 }
 
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to)
@@ -145,13 +151,13 @@ static err_t write_changes(struct file *file, uint64_t offset, struct slice data
     return E_OK;
 }
 
-err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence)
+err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin)
 {
-    return file_buffer_changes(file, offset, data, NULL, fence);
+    return file_buffer_changes(file, offset, data, NULL, origin);
 }
 
 err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before,
-                          struct fence fence)
+                          struct origin origin)
 {
     bool appends = offset == FILE_OFFSET_OWN;
     if (!appends && offset > FILE_BYTES_MAX - data.bytes)
@@ -159,9 +165,9 @@ err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data,
     uint32_t lease = file->fs->lease.generation;
     TRY(fs_reserve_ids(file->fs));
     if (appends != (file->appended.bytes > 0) || lease != file->lease ||
-        memcmp(&fence, &file->fence, sizeof fence) != 0)
+        memcmp(&origin, &file->origin, sizeof origin) != 0)
         file_commit(file); /* a failure reaches those writers through `failures` */
-    file->fence = fence;
+    file->origin = origin;
     file->written_ns = host_calendar_time();
     if (!file->commit_at) {
         file->commit_at = host_now() + COMMIT_DELAY;

@@ -3,7 +3,6 @@
 #include "files/birth.h"
 #include "heal/heal.h"
 
-#define HASH_BITS 63u
 #define DEPTH_MAX (HASH_BITS / SHARD_BITS)
 
 struct listing {
@@ -17,8 +16,7 @@ static struct slice entry_slice(const struct entry *entry)
     return (struct slice){entry, sizeof *entry + entry->name_bytes};
 }
 
-/* NULL gives the first. */
-static const struct entry *next_entry(const struct inode *shard, const struct entry *previous)
+const struct entry *directory_next_entry(const struct inode *shard, const struct entry *previous)
 {
     size_t offset = previous ? (size_t)(previous->name + previous->name_bytes - (const char *)shard->data.at) : 0;
     struct slice rest = slice_from(shard->data, offset);
@@ -44,7 +42,7 @@ static err_t descend(struct view *view, struct inode *directory, uint64_t hash, 
 /* The bytes of the name's entry, or an empty slice where it belongs. */
 static struct slice locate(const struct slot *slot)
 {
-    for (const struct entry *e = NULL; (e = next_entry(slot->shard, e));) {
+    for (const struct entry *e = NULL; (e = directory_next_entry(slot->shard, e));) {
         if (e->hash > slot->hash)
             return (struct slice){e, 0};
         if (e->hash == slot->hash && e->name_bytes == slot->name.bytes &&
@@ -69,25 +67,24 @@ err_t directory_find(struct view *view, struct inode *directory, struct slice na
 err_t directory_find_link(struct view *view, const struct link *link, struct slot *slot)
 {
     struct inode *directory;
-    err_t err = view_get(view, link->directory, &directory);
-    TRY(err == E_GONE && view->uncached ? E_NO_ENTRY : err);
+    TRY(view_get_named(view, link->directory, &directory));
     TRY(descend(view, directory, link->name_hash, slot));
     do
-        slot->entry = next_entry(slot->shard, slot->entry);
+        slot->entry = directory_next_entry(slot->shard, slot->entry);
     while (slot->entry && slot->entry->link != link->id);
     return E_OK;
 }
 
 static err_t create_children(struct fs *fs, const struct slot *slot, uint64_t first)
 {
-    const struct entry *e = next_entry(slot->shard, NULL);
+    const struct entry *e = directory_next_entry(slot->shard, NULL);
     struct buffer *encoded[SHARD_FANOUT];
     struct swap swaps[SHARD_FANOUT];
     for (uint32_t i = 0; i < SHARD_FANOUT; i++) {
         struct inode child = inode_new(RECORD_SHARD, 0);
         child.fields.parent = slot->shard->value->id;
         child.data.at = e;
-        for (; e && child_index(e->hash, slot->depth) == i; e = next_entry(slot->shard, e))
+        for (; e && child_index(e->hash, slot->depth) == i; e = directory_next_entry(slot->shard, e))
             child.data.bytes += entry_slice(e).bytes;
         encoded[i] = inode_encode(&child);
         swaps[i] = (struct swap){.id = first + i, .payload = buffer_slice(encoded[i]), .terms = {.growth = true}};
@@ -154,9 +151,9 @@ static void replace(struct view *view, const struct slot *slot, struct slice ent
         view_touch_later(slot->directory);
 }
 
-struct link directory_set(struct view *view, const struct slot *slot, uint64_t inode, uint32_t kind)
+struct link directory_set(struct view *view, const struct slot *slot, uint64_t inode, uint32_t kind, uint64_t link)
 {
-    struct entry head = {slot->hash, inode, fs_token(view->fs), (uint8_t)kind, (uint8_t)slot->name.bytes};
+    struct entry head = {slot->hash, inode, link, (uint8_t)kind, (uint8_t)slot->name.bytes};
     struct buffer *entry = buffer_join(SLICE_OF(head), slot->name);
     replace(view, slot, buffer_slice(entry));
     buffer_drop(entry);
@@ -171,8 +168,8 @@ void directory_remove(struct view *view, const struct slot *slot)
 static uint32_t count_subdirectories(const struct inode *shard)
 {
     uint32_t count = 0;
-    for (const struct entry *e = NULL; (e = next_entry(shard, e));)
-        count += e->kind == FILE_DIRECTORY;
+    for (const struct entry *e = NULL; (e = directory_next_entry(shard, e));)
+        count += e->kind == FILE_DIRECTORY && !(e->link & LINK_HIDDEN);
     return count;
 }
 
@@ -224,22 +221,57 @@ uint32_t directory_count_links(struct fs *fs, const struct inode *directory)
     return is_counted ? links : 1;
 }
 
+err_t directory_shard_at(struct view *view, uint64_t directory, uint64_t position, struct inode **shard, uint64_t *next)
+{
+    struct inode *inode;
+    struct slot slot;
+    *shard = NULL;
+    *next = DIRECTORY_END;
+    const err_t err = view_get_named(view, directory, &inode);
+    if (err)
+        return err == E_NO_ENTRY ? E_OK : err;
+    TRY(descend(view, inode, position, &slot));
+    *shard = slot.shard;
+    *next = (position | ((1ull << (HASH_BITS - SHARD_BITS * slot.depth)) - 1)) + 1;
+    return E_OK;
+}
+
+static err_t copy_shard(struct view *view, void *context)
+{
+    struct listing *l = context;
+    struct inode *shard;
+    l->entries->bytes = 0;
+    TRY(directory_shard_at(view, l->directory, l->position, &shard, &l->next));
+    if (shard)
+        array_add(l->entries, shard->data);
+    return E_OK;
+}
+
+err_t directory_visit(struct fs *fs, uint64_t directory, err_t (*visit)(const struct entry *, void *), void *context)
+{
+    struct array entries = {0};
+    err_t err = E_OK;
+    for (struct listing l = {directory, .entries = &entries}; !err && l.position < DIRECTORY_END; l.position = l.next) {
+        err = view_run(fs, copy_shard, &l);
+        const struct inode copy = {.data = array_slice(&entries)};
+        for (const struct entry *e = NULL; !err && (e = directory_next_entry(&copy, e));)
+            err = visit(e, context);
+    }
+    array_free(&entries);
+    return err;
+}
+
 /* A whole shard fits in one reply, because a listed entry is smaller than a stored one. */
 static err_t list_shard(struct view *view, void *context)
 {
     struct listing *l = context;
-    struct inode *directory;
-    struct slot slot;
+    struct inode *shard;
     l->entries->bytes = 0;
-    l->next = 1ull << HASH_BITS;
-    err_t err = view_get(view, l->directory, &directory);
-    if (err)
-        return err == E_GONE && view->uncached ? E_OK : err;
-    TRY(descend(view, directory, l->position, &slot));
-    for (const struct entry *e = NULL; (e = next_entry(slot.shard, e));) {
+    TRY(directory_shard_at(view, l->directory, l->position, &shard, &l->next));
+    for (const struct entry *e = NULL; shard && (e = directory_next_entry(shard, e));) {
         uint32_t head[2] = {e->kind, e->name_bytes};
         uint64_t inode = e->inode;
-        if (e->hash >= l->position) {
+        if (e->hash >= l->position && !(e->link & LINK_HIDDEN)) {
             array_add(l->entries, SLICE_OF(head));
             array_add(l->entries, (struct slice){e->name, e->name_bytes});
             array_grow(l->entries, (l->entries->bytes + 3) & ~3ull);
@@ -247,13 +279,12 @@ static err_t list_shard(struct view *view, void *context)
                 array_add(l->entries, SLICE_OF(inode));
         }
     }
-    l->next = (l->position | ((1ull << (HASH_BITS - SHARD_BITS * slot.depth)) - 1)) + 1;
     return E_OK;
 }
 
 err_t directory_list(struct fs *fs, uint64_t directory, bool with_inodes, uint64_t *position, struct array *entries)
 {
-    while (!entries->bytes && !(*position >> HASH_BITS)) {
+    while (!entries->bytes && *position < DIRECTORY_END) {
         struct listing listing = {directory, *position, 0, entries, with_inodes};
         TRY(view_run(fs, list_shard, &listing));
         *position = listing.next;

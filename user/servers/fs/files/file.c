@@ -51,6 +51,20 @@ struct file *file_acquire(struct fs *fs, const struct inode *inode)
     return file;
 }
 
+err_t file_acquire_id(struct fs *fs, uint64_t id, struct file **file)
+{
+    struct inode inode;
+    struct value *cached = register_cached(fs, id);
+    if (!cached || inode_decode(cached, &inode) != E_OK) {
+        value_drop(cached);
+        const err_t err = inode_read(fs, id, &inode);
+        TRY(err == E_GONE ? E_NO_ENTRY : err);
+    }
+    *file = file_acquire(fs, &inode);
+    value_drop(inode.value);
+    return E_OK;
+}
+
 /* A file with work left stays for the write-back task. */
 void file_put(struct file *file)
 {
@@ -64,6 +78,7 @@ void file_put(struct file *file)
     ASSERT(!file->grants.bytes);
     array_free(&file->locks);
     array_free(&file->grants);
+    release(file->saved_pieces);
     release(file);
 }
 
@@ -146,11 +161,20 @@ void write_back_task(struct fs *fs)
     }
 }
 
-err_t files_commit_all(struct fs *fs)
+static bool is_written_by(const struct file *file, uint64_t task)
+{
+    return (file->commit_at && file->origin.writer.task == task) ||
+           (file->mirrors && file->mirror_ops->task(file) == task);
+}
+
+err_t files_commit_all(struct fs *fs, uint64_t task)
 {
     bool failed = false;
     for (struct file *file = fs->files.open, *next; file; file = next) {
         const uint32_t failures = file->failures;
+        next = file->next;
+        if (task && !is_written_by(file, task))
+            continue;
         file->refs++;
         mutex_lock(&file->mutex);
         if (file->mirrors)

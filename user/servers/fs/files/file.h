@@ -5,6 +5,8 @@
 
 #include "files/tree.h"
 
+#define FILE_SIZE_KEPT UINT64_MAX /* for file_resize */
+
 struct byte_range {
     uint32_t start, end;
 };
@@ -30,6 +32,7 @@ struct mirror_ops {
     void (*written)(struct file *file, uint64_t offset, struct slice data);
     void (*resized)(struct file *file);
     void (*read)(struct file *file, uint64_t offset, uint8_t *to, size_t bytes); /* adds stores to what was read */
+    uint64_t (*task)(const struct file *file);                                   /* whose stores it has, or 0 */
     err_t (*sync)(struct file *file); /* commits stores; counts a failure in `failures` */
 };
 
@@ -50,12 +53,13 @@ struct file {
     uint64_t end;          /* of the data in `blocks` */
     struct array appended; /* goes wherever the file ends at commit time; excludes `blocks` */
     size_t buffered_bytes;
-    struct fence fence;
+    struct origin origin; /* of the uncommitted writes */
     struct uploads uploads;
     bool uploaded;
     uint32_t upload_generation; /* of the first uploaded block */
     uint32_t failures;          /* commits that lost writes */
     err_t last_failure;
+    struct saved_pieces *saved_pieces; /* for journal/contents.c; may be NULL */
 
     uint32_t overtaken;      /* how often other contents arrived than those that this node committed */
     struct mirrors *mirrors; /* NULL: it is not mapped */
@@ -66,9 +70,10 @@ struct file {
     bool locks_unpublished; /* the inode may list others for this node */
 };
 
-/* file.c. The first three need no mutex. */
+/* file.c. The first four need no mutex. */
 struct file *file_find(struct fs *fs, uint64_t id);
 struct file *file_acquire(struct fs *fs, const struct inode *inode);
+err_t file_acquire_id(struct fs *fs, uint64_t id, struct file **file); /* possibly stale. E_NO_ENTRY: it is gone */
 void file_put(struct file *file);
 void file_adopt(struct file *file, struct value *value); /* if it is newer */
 err_t file_refresh(struct file *file);
@@ -77,13 +82,16 @@ uint64_t file_size(const struct file *file, const struct inode *committed);
 err_t file_retry(struct file *file, err_t (*attempt)(struct file *, void *), void *context);
 err_t file_swap(struct file *file, const struct inode *next, struct terms terms);
 void write_back_task(struct fs *fs);
-err_t files_commit_all(struct fs *fs); /* takes each file's mutex */
+/* Takes each file's mutex. Unless `task` is 0, only the files that it has written. */
+err_t files_commit_all(struct fs *fs, uint64_t task);
 
 /* blocks.c */
 struct block *blocks_get(struct file *file, uint64_t index);
 /* With `upload`, completed blocks are sent to their replicas at once. */
 err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool upload);
 err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
+/* Without the uncommitted writes. */
+err_t inode_read_bytes(struct fs *fs, const struct inode *inode, uint64_t offset, void *to, size_t bytes);
 void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes); /* if reads are sequential */
 /* The collector may be deleting the uploaded blocks, which are of an earlier generation. E_IO if one is gone. */
 err_t blocks_upload_again(struct file *file);
@@ -93,23 +101,28 @@ void blocks_clear(struct file *file, bool delete_uploaded);
 err_t manifest_build(struct file *file, struct tree_change *change, struct array *scratch);
 
 /* commit.c. `offset` FILE_OFFSET_OWN appends. */
-err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct fence fence);
+err_t file_buffer_write(struct file *file, uint64_t offset, struct slice data, struct origin origin);
 /* Writes only the bytes that differ from `before`, so that the others keep what another node writes to them. */
 err_t file_buffer_changes(struct file *file, uint64_t offset, struct slice data, const uint8_t *before,
-                          struct fence fence);
+                          struct origin origin);
 err_t file_commit(struct file *file);
 /* Commits, and makes the change in the same swap. False if it was not made: it is not permitted, there was nothing to
  * commit, or the commit failed. */
-bool file_commit_and_change(struct file *file, const struct attribute_change *change);
-err_t file_resize(struct file *file, uint64_t bytes, struct fence fence);
+bool file_commit_and_change(struct file *file, const struct attribute_change *change, struct writer writer);
+err_t file_resize(struct file *file, uint64_t bytes, struct origin origin);
 err_t file_take_back(struct file *file, uint64_t from, uint64_t to); /* shortens it. E_BUSY: its size is not `from` */
 
-/* locks.c. E_AGAIN if another lock conflicts. */
-err_t locks_set(struct file *file, struct range_lock lock); /* of a flock, only an unlock */
+/* locks.c. E_AGAIN if another lock conflicts. `task` is that of the caller's struct writer. */
+err_t locks_set(struct file *file, struct range_lock lock, uint64_t task); /* of a flock, only an unlock */
 /* Takes the file's cluster lock for a flock. The caller does not hold the mutex. */
 err_t locks_queue(struct file *file, uint8_t type, bool wait, struct grant *grant);
-err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant grant); /* takes the grant */
-err_t locks_test(struct file *file, struct range_lock *lock); /* replaces it with a conflicting one, or FILE_UNLOCKED */
+err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant grant,
+                      uint64_t task); /* takes the grant */
+/* Replaces it with a conflicting one, or FILE_UNLOCKED. */
+err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task);
+/* For a checkpoint of the task that has the opener; see recovery.hold. */
+err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anchor);
+struct lock_count locks_count(const struct inode *inode);
 void locks_release(struct file *file, uint64_t opener);
 /* Another node removed a lock of this node from the inode, because its grant had ended. */
 bool locks_lost(const struct file *file);

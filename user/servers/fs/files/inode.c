@@ -4,7 +4,8 @@
 
 #include <os/owners.h>
 
-#define PARTS (sizeof((struct inode *)0)->parts / sizeof(struct slice))
+#define PARTS          (sizeof((struct inode *)0)->parts / sizeof(struct slice))
+#define REQUIRED_PARTS 5u
 
 struct inode inode_new(uint32_t type, uint32_t mode)
 {
@@ -27,7 +28,7 @@ err_t inode_decode(struct value *value, struct inode *inode)
     struct slice rest = slice_from(value->payload, sizeof inode->fields);
     for (size_t i = 0; i < PARTS; i++) {
         uint16_t bytes;
-        if (&inode->parts[i] == &inode->patches && !rest.bytes)
+        if (i >= REQUIRED_PARTS && !rest.bytes)
             break;
         if (!slice_get(rest, &bytes, sizeof bytes) || rest.bytes - sizeof bytes < bytes)
             return E_CORRUPT;
@@ -42,10 +43,11 @@ struct buffer *inode_encode(const struct inode *inode)
     struct array parts = {0};
     if (inode->fields.header.type == RECORD_NONE)
         return NULL;
-    for (size_t i = 0; i < PARTS; i++) {
+    size_t count = PARTS;
+    while (count > REQUIRED_PARTS && !inode->parts[count - 1].bytes)
+        count--;
+    for (size_t i = 0; i < count; i++) {
         ASSERT(inode->parts[i].bytes <= UINT16_MAX);
-        if (&inode->parts[i] == &inode->patches && !inode->patches.bytes)
-            break;
         uint16_t bytes = (uint16_t)inode->parts[i].bytes;
         array_add(&parts, SLICE_OF(bytes));
         array_add(&parts, inode->parts[i]);
@@ -118,20 +120,34 @@ const struct link *inode_find_link(const struct inode *inode, uint64_t link)
     return NULL;
 }
 
+uint32_t inode_visible_links(const struct inode *inode)
+{
+    uint32_t count = 0;
+    EACH (const struct link, link, inode->links) {
+        count += !(link->id & LINK_HIDDEN);
+    }
+    return count;
+}
+
+bool inode_is_removed(const struct inode *inode)
+{
+    return inode->value->id != ROOT_INODE && !inode_visible_links(inode);
+}
+
 struct file_attributes inode_attributes(const struct inode *inode)
 {
     const struct inode_fields *f = &inode->fields;
-    return (struct file_attributes){
-        .kind = f->header.type,
-        .mode = f->mode,
-        .links = f->header.type == FILE_DIRECTORY ? 1 : (uint32_t)(inode->links.bytes / sizeof(struct link)),
-        .user = f->user,
-        .group = f->group,
-        .device = FILE_DEVICE_DATA,
-        .inode = inode->value->id,
-        .bytes = f->bytes,
-        .allocated_bytes = inode->data.bytes + min64(f->chunks * CHUNK_BYTES + inode->patches.bytes, f->bytes),
-        .accessed_ns = f->accessed_ns,
-        .modified_ns = f->modified_ns,
-        .changed_ns = f->changed_ns};
+    return (struct file_attributes){.kind = f->header.type,
+                                    .mode = f->mode,
+                                    .links = f->header.type == FILE_DIRECTORY ? 1 : inode_visible_links(inode),
+                                    .user = f->user,
+                                    .group = f->group,
+                                    .device = FILE_DEVICE_DATA,
+                                    .inode = inode->value->id,
+                                    .bytes = f->bytes,
+                                    .allocated_bytes = inode->data.bytes +
+                                                       min64(f->chunks * CHUNK_BYTES + inode->patches.bytes, f->bytes),
+                                    .accessed_ns = f->accessed_ns,
+                                    .modified_ns = f->modified_ns,
+                                    .changed_ns = f->changed_ns};
 }

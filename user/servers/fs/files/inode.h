@@ -3,6 +3,7 @@
 
 #include "files/record.h"
 
+#include <abi/changes.h>
 #include <abi/file.h>
 #include <abi/roles.h>
 
@@ -20,6 +21,8 @@ struct PACKED inode_fields {
     uint64_t parent;   /* of a shard */
     uint64_t children; /* of a split directory or shard: the first of consecutive ids */
 };
+
+#define LINK_HIDDEN CHANGE_LINK_HIDDEN /* see links.h */
 
 /* Leads back to a directory entry, so that garbage collection can check an inode by itself. */
 struct PACKED link {
@@ -41,21 +44,48 @@ struct PACKED fence {
     uint64_t lock, token;
 };
 
-/* Stored as the fields, then each part as a 16-bit length and its bytes. */
+/* The task that makes a change, if it is movable. */
+struct writer {
+    uint64_t task, journal; /* as in struct task_mark */
+    uint64_t undone_token;  /* not 0: an undo makes the change, and only while the inode has this token */
+};
+
+struct origin {
+    struct fence fence;
+    struct writer writer;
+};
+
+/* Only one task has changed the inode since the record that has this token; see journal/contents.c. */
+struct PACKED tenure {
+    uint64_t journal; /* the inode of that record's journal, or 0 after an undo */
+    uint64_t token;
+    uint64_t base;  /* the task has added all bytes from here on under that journal */
+    uint8_t is_new; /* and it has created the inode */
+};
+
+/* How often exclusive locks have passed to another program, since a checkpoint first saved a lock on the file. */
+struct PACKED lock_count {
+    uint64_t task; /* that took the last one, or 0 */
+    uint64_t count;
+};
+
+/* Stored as the fields, then each part as a 16-bit length and its bytes. From `patches` on, empty parts at the end are
+ * left out. */
 struct inode {
     struct value *value; /* from which it was decoded */
     struct inode_fields fields;
     union {
         struct {
             struct slice links, locks, fences;
-            struct slice roots;       /* chunk ids; 0 is a hole */
-            struct slice data;        /* a small file, a link's target, or directory entries */
-            union {                   /* left out if it is empty */
+            struct slice roots; /* chunk ids; 0 is a hole */
+            struct slice data;  /* a small file, a link's target, or directory entries */
+            union {
                 struct slice patches; /* of a file; see patch.h */
                 struct slice birth;   /* of a directory or shard; see birth.c */
             };
+            struct slice tenure, lock_count; /* from LEVEL_RECOVERY on */
         };
-        struct slice parts[6];
+        struct slice parts[8];
     };
 };
 
@@ -79,4 +109,6 @@ void inode_mark_modified(struct inode *inode);
 /* An error leaves the inode as it is. The swap that follows compares the owner that was checked. */
 err_t inode_change(struct inode *inode, const struct attribute_change *change);
 const struct link *inode_find_link(const struct inode *inode, uint64_t link);
+uint32_t inode_visible_links(const struct inode *inode);
+bool inode_is_removed(const struct inode *inode);
 struct file_attributes inode_attributes(const struct inode *inode);

@@ -2,14 +2,23 @@
  * byte ranges under a grant of "fcntl/INODE/NODE".
  *
  * Every lock is also entered in the inode, which decides between byte ranges. A new holder removes the entries in its
- * way whose grants have ended. That fences their holders, because a commit compares the whole inode. */
+ * way whose grants have ended. That fences their holders, because a commit compares the whole inode.
+ *
+ * While a task waits in a checkpoint, the inode has *parked* copies of its locks. They bind all but that task, for as
+ * long as the inode exists that they name in place of a grant. */
 #include "files/file.h"
 
 #define LOCKS_MAX 256u /* on one file */
+#define PARKED    2u   /* in place of a server, whose incarnation is odd. `opener` is the task */
 
 struct lock_change {
     struct range_lock wanted;
     struct array kept; /* this node's other locks afterwards */
+    uint64_t task;
+};
+
+struct lock_saving {
+    uint64_t opener, task, anchor;
 };
 
 enum lock_kind { KIND_RANGE, KIND_FLOCK, KIND_MAPPING };
@@ -39,10 +48,15 @@ static bool conflict(const struct range_lock *held, const struct range_lock *wan
            (held->type == FILE_LOCK_EXCLUSIVE || wanted->type == FILE_LOCK_EXCLUSIVE);
 }
 
-static const struct range_lock *find_conflict(const struct array *locks, const struct range_lock *wanted)
+static bool is_parked_by(const struct range_lock *lock, uint64_t task)
+{
+    return lock->server == PARKED && lock->opener == task;
+}
+
+static const struct range_lock *find_conflict(const struct array *locks, const struct range_lock *wanted, uint64_t task)
 {
     EACH (const struct range_lock, held, *locks) {
-        if (conflict(held, wanted))
+        if (conflict(held, wanted) && !is_parked_by(held, task))
             return held;
     }
     return NULL;
@@ -82,11 +96,21 @@ static struct lock_name name_of(const struct file *file, bool is_flock, uint32_t
     return is_flock ? fs_lock_name("flock", file->id, 0) : fs_lock_name("fcntl", file->id, node);
 }
 
+static err_t check_anchor(struct fs *fs, uint64_t id)
+{
+    struct inode anchor;
+    const err_t err = inode_read(fs, id, &anchor);
+    value_drop(anchor.value);
+    return err == E_GONE ? E_OK : E_AGAIN;
+}
+
 /* A shared grant need not be the newest. It has surely ended if the conflicting one is. */
 static err_t check_grant(struct file *file, const struct range_lock *held, const struct range_lock *wanted)
 {
     uint64_t newest;
     bool is_flock = held->owner == FILE_LOCK_FLOCK;
+    if (held->server == PARKED)
+        return check_anchor(file->fs, held->grant);
     if (host_lock_newest(file->fs, name_of(file, is_flock, held->node), &newest) != E_OK)
         return E_AGAIN; /* a grant that cannot be checked counts as held */
     bool shared = is_flock && held->type == FILE_LOCK_SHARED;
@@ -94,11 +118,11 @@ static err_t check_grant(struct file *file, const struct range_lock *held, const
 }
 
 /* Collects the locks of other servers, except those that are in the way and have lost their grant. */
-static err_t foreign_locks(struct file *file, const struct range_lock *wanted, struct array *locks)
+static err_t foreign_locks(struct file *file, const struct range_lock *wanted, uint64_t task, struct array *locks)
 {
     array_add(locks, file->inode.locks);
     remove_locks(locks, file->fs->incarnation, 0);
-    for (const struct range_lock *held; (held = find_conflict(locks, wanted));) {
+    for (const struct range_lock *held; (held = find_conflict(locks, wanted, task));) {
         TRY(check_grant(file, held, wanted));
         remove_locks(locks, held->server, held->grant);
     }
@@ -137,6 +161,13 @@ static void release_unused_grants(struct file *file)
     file->grants.bytes = count * sizeof(struct file_grant);
 }
 
+struct lock_count locks_count(const struct inode *inode)
+{
+    struct lock_count count = {0};
+    slice_get(inode->lock_count, &count, sizeof count);
+    return count;
+}
+
 static err_t try_publish(struct file *file, void *context)
 {
     struct lock_change *change = context;
@@ -145,7 +176,7 @@ static err_t try_publish(struct file *file, void *context)
     bool acquires = change->wanted.type != FILE_UNLOCKED;
     if (acquires && locks_lost(file))
         return E_STALE_FENCE;
-    err_t err = foreign_locks(file, &change->wanted, &locks);
+    err_t err = foreign_locks(file, &change->wanted, change->task, &locks);
     if (!err && acquires && !change->wanted.grant)
         err = grant_for_ranges(file, &change->wanted);
     EACH (const struct range_lock, own, change->kept) {
@@ -155,6 +186,11 @@ static err_t try_publish(struct file *file, void *context)
     if (acquires)
         array_add(&locks, SLICE_OF(change->wanted));
     next.locks = array_slice(&locks);
+    struct lock_count count = locks_count(&next);
+    if (next.lock_count.bytes && change->wanted.type == FILE_LOCK_EXCLUSIVE) {
+        count = (struct lock_count){change->task, count.count + (!change->task || change->task != count.task)};
+        next.lock_count = SLICE_OF(count);
+    }
     if (!err && acquires && locks.bytes > LOCKS_MAX * sizeof(struct range_lock))
         err = E_FULL;
     if (!err)
@@ -206,10 +242,10 @@ static void carve(struct array *locks, struct range_lock held, struct range_lock
     }
 }
 
-err_t locks_set(struct file *file, struct range_lock lock)
+err_t locks_set(struct file *file, struct range_lock lock, uint64_t task)
 {
-    struct lock_change change = {.wanted = lock};
-    if (find_conflict(&file->locks, &lock))
+    struct lock_change change = {.wanted = lock, .task = task};
+    if (find_conflict(&file->locks, &lock, task))
         return E_AGAIN;
     EACH (const struct range_lock, held, file->locks) {
         carve(&change.kept, *held, &change.wanted);
@@ -227,23 +263,23 @@ err_t locks_queue(struct file *file, uint8_t type, bool wait, struct grant *gran
     return take_grant(file, true, type == FILE_LOCK_SHARED, wait ? DEADLINE_NEVER : 0, grant);
 }
 
-err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant grant)
+err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant grant, uint64_t task)
 {
     struct file_grant held = {grant, true};
     array_add(&file->grants, SLICE_OF(held));
     lock.grant = grant.fence;
-    err_t err = locks_set(file, lock);
+    err_t err = locks_set(file, lock, task);
     release_unused_grants(file);
     return err;
 }
 
-err_t locks_test(struct file *file, struct range_lock *lock)
+err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task)
 {
     struct array locks = {0};
     TRY(file_refresh(file));
-    err_t err = foreign_locks(file, lock, &locks);
+    err_t err = foreign_locks(file, lock, task, &locks);
     array_add(&locks, array_slice(&file->locks));
-    const struct range_lock *held = find_conflict(&locks, lock);
+    const struct range_lock *held = find_conflict(&locks, lock, task);
     *lock = held ? *held : (struct range_lock){.type = FILE_UNLOCKED};
     array_free(&locks);
     return err == E_AGAIN ? E_OK : err;
@@ -257,4 +293,52 @@ void locks_release(struct file *file, uint64_t opener)
             array_add(&change.kept, SLICE_OF(*held));
     }
     publish(file, &change);
+}
+
+/* Drops those that the task has parked for an earlier checkpoint. */
+static void park(const struct file *file, const struct lock_saving *s, struct array *locks)
+{
+    EACH (const struct range_lock, held, file->inode.locks) {
+        if (!is_parked_by(held, s->task) || held->grant == s->anchor)
+            array_add(locks, SLICE_OF(*held));
+    }
+    EACH (const struct range_lock, own, file->locks) {
+        const struct range_lock parked = {PARKED, s->anchor, 0, own->owner, s->task, own->first, own->last, own->type};
+        bool is_listed = own->opener != s->opener;
+        EACH (const struct range_lock, held, *locks) {
+            is_listed |= memcmp(held, &parked, sizeof parked) == 0;
+        }
+        if (!is_listed)
+            array_add(locks, SLICE_OF(parked));
+    }
+}
+
+/* If another task took the last exclusive lock, its next one must count too. */
+static err_t try_save(struct file *file, void *context)
+{
+    const struct lock_saving *s = context;
+    struct inode next = file->inode;
+    struct array locks = {0};
+    struct lock_count count = locks_count(&next);
+    if (locks_lost(file))
+        return E_STALE_FENCE;
+    if (next.lock_count.bytes && (count.task == s->task || !count.task) && !s->anchor)
+        return E_OK;
+    if (count.task != s->task)
+        count.task = 0;
+    next.lock_count = SLICE_OF(count);
+    if (s->anchor) {
+        park(file, s, &locks);
+        next.locks = array_slice(&locks);
+    }
+    const err_t err =
+        locks.bytes > 2 * LOCKS_MAX * sizeof(struct range_lock) ? E_FULL : file_swap(file, &next, HOUSEKEEPING);
+    array_free(&locks);
+    return err;
+}
+
+err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anchor)
+{
+    TRY(file_refresh(file));
+    return file_retry(file, try_save, &(struct lock_saving){opener, task, anchor});
 }

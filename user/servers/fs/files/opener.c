@@ -1,6 +1,7 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
 #include "files/directory.h"
+#include "journal/journal.h"
 
 #include <os/owners.h>
 
@@ -17,6 +18,8 @@ struct read_request {
 
 struct change_request {
     struct attribute_change change;
+    struct writer writer;
+    struct claim_attempts claims;
     uint32_t lease;
     bool is_current; /* the file's inode was read during this request */
 };
@@ -58,6 +61,11 @@ static bool is_planted(const struct inode *inode, const char *path, uint32_t use
     return owners_distrust(user, inode->fields.user) && !path[strcspn(path, "/")];
 }
 
+struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user)
+{
+    return (struct opener){file, fs_token(file->fs), 0, flags, file->failures, file->failures, user, 0};
+}
+
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
                   struct fence fence, struct opener *o)
 {
@@ -71,8 +79,9 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     struct file *file = err ? NULL : file_acquire(fs, &inode);
     value_drop(inode.value);
     TRY(err);
-    *o = (struct opener){file, fs_token(fs), 0, flags, file->failures, file->failures, caller->user};
-    if (flags & OPEN_TRUNCATE && flags & OPEN_WRITE && !created && (err = opener_truncate(o, 0, fence)))
+    *o = opener_of_file(file, flags, caller->user);
+    const struct origin origin = {fence, caller->writer};
+    if (flags & OPEN_TRUNCATE && flags & OPEN_WRITE && !created && (err = opener_truncate(o, 0, origin)))
         file_put(file);
     return err;
 }
@@ -130,15 +139,16 @@ static err_t untold_failure(const struct file *file, uint32_t *told)
     return untold ? file->last_failure : E_OK;
 }
 
-err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct fence fence)
+err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin)
 {
     TRY(check_access(o, OPEN_WRITE));
+    TRY(journal_watch_space(o->file->fs, origin.writer, data.bytes, 0));
     struct file *file = enter(o);
     bool own = offset == FILE_OFFSET_OWN, appends = own && o->flags & OPEN_APPEND;
     err_t err = untold_failure(file, &o->failures_told_to_write);
     if (err || !data.bytes)
         return leave(o, err);
-    err = file_buffer_write(file, own && !appends ? o->position : offset, data, fence);
+    err = file_buffer_write(file, own && !appends ? o->position : offset, data, origin);
     if (!err && file->mirrors)
         file->mirror_ops->written(file,
                                   appends ? file_size(file, &file->inode) - data.bytes
@@ -164,10 +174,12 @@ err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
     return leave(o, err);
 }
 
-err_t opener_truncate(struct opener *o, uint64_t bytes, struct fence fence)
+err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin)
 {
     TRY(check_access(o, OPEN_WRITE));
-    err_t err = file_resize(enter(o), bytes, fence);
+    if (bytes > FILE_BYTES_MAX)
+        return E_TOO_BIG;
+    err_t err = file_resize(enter(o), bytes, origin);
     if (!err && o->file->mirrors)
         o->file->mirror_ops->resized(o->file);
     return leave(o, err);
@@ -226,23 +238,27 @@ static err_t try_change(struct file *file, void *context)
     struct change_request *r = context;
     struct inode next = file->inode;
     TRY(inode_change(&next, &r->change));
-    if (!is_needless(file->inode.fields, &next.fields))
+    if (!is_needless(file->inode.fields, &next.fields) || r->writer.undone_token) {
+        TRY(journal_contents(file, &next, false, r->writer, &r->claims));
         return file_swap(file, &next, (struct terms){.lease = r->lease});
+    }
     bool was_current = r->is_current;
     r->is_current = true; /* file_retry reads it after a conflict */
     return was_current ? E_OK : E_CONFLICT;
 }
 
-static err_t change(struct opener *o, uint32_t which, const struct file_attributes *values, bool is_current)
+static err_t change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer,
+                    bool is_current)
 {
-    struct change_request r = {{o->user, which, values}, o->file->fs->lease.generation, is_current};
+    struct change_request r = {
+        {o->user, which, values}, writer, .lease = o->file->fs->lease.generation, .is_current = is_current};
     struct file *file = enter(o);
-    return leave(o, file_commit_and_change(file, &r.change) ? E_OK : file_retry(file, try_change, &r));
+    return leave(o, file_commit_and_change(file, &r.change, writer) ? E_OK : file_retry(file, try_change, &r));
 }
 
-err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values)
+err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer)
 {
-    return change(o, which, values, false);
+    return change(o, which, values, writer, false);
 }
 
 err_t path_change(struct fs *fs, const struct caller *caller, const char *path, uint32_t which,
@@ -250,7 +266,7 @@ err_t path_change(struct fs *fs, const struct caller *caller, const char *path, 
 {
     struct opener o;
     TRY(opener_open(fs, caller, path, which & CHANGE_LINK ? OPEN_LINK_ITSELF : 0, 0, (struct fence){0}, &o));
-    err_t err = change(&o, which, values, true);
+    err_t err = change(&o, which, values, caller->writer, true);
     opener_close(&o);
     return err;
 }
@@ -265,21 +281,21 @@ static bool holds_flock(const struct opener *o, uint8_t type)
 }
 
 /* As on Linux, a conversion first drops the old lock, so that two upgrades cannot deadlock. */
-static err_t set_flock(struct opener *o, struct range_lock lock, bool wait)
+static err_t set_flock(struct opener *o, struct range_lock lock, bool wait, uint64_t task)
 {
     struct range_lock unlock = lock;
     unlock.type = FILE_UNLOCKED;
     if (holds_flock(o, lock.type))
         return E_OK;
-    err_t err = leave(o, locks_set(enter(o), unlock));
+    err_t err = leave(o, locks_set(enter(o), unlock, task));
     if (lock.type == FILE_UNLOCKED)
         return err;
     struct grant grant;
     TRY(locks_queue(o->file, lock.type, wait, &grant));
-    return leave(o, locks_set_flock(enter(o), lock, grant));
+    return leave(o, locks_set_flock(enter(o), lock, grant, task));
 }
 
-err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call)
+err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call, uint64_t task)
 {
     if (lock->type > FILE_LOCK_EXCLUSIVE || lock->first > lock->last)
         return E_INVALID;
@@ -287,10 +303,10 @@ err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call
     lock->node = (uint16_t)o->file->fs->node;
     lock->opener = o->id;
     if (call == LOCK_TEST)
-        return leave(o, locks_test(enter(o), lock));
+        return leave(o, locks_test(enter(o), lock, task));
     if (lock->owner != FILE_LOCK_FLOCK)
-        return leave(o, locks_set(enter(o), *lock));
+        return leave(o, locks_set(enter(o), *lock, task));
     lock->first = 0;
     lock->last = UINT64_MAX;
-    return set_flock(o, *lock, call == LOCK_QUEUE);
+    return set_flock(o, *lock, call == LOCK_QUEUE, task);
 }

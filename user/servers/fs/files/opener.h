@@ -20,21 +20,23 @@ struct opener {
     uint64_t id, position;
     uint32_t flags; /* enum open_flags */
     uint32_t failures_told_to_write, failures_told_to_sync;
-    uint32_t user; /* who opened it */
+    uint32_t user;         /* who opened it */
+    uint64_t undone_token; /* for the struct writer of each change */
 };
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
                   struct fence fence, struct opener *o);
+struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user); /* takes the reference */
 err_t opener_close(struct opener *o);
 err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count);
-err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct fence fence);
+err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin);
 err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence);
-err_t opener_truncate(struct opener *o, uint64_t bytes, struct fence fence);
+err_t opener_truncate(struct opener *o, uint64_t bytes, struct origin origin);
 err_t opener_sync(struct opener *o);
 err_t opener_attributes(struct opener *o, struct file_attributes *attributes);
-err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values);
+err_t opener_change(struct opener *o, uint32_t which, const struct file_attributes *values, struct writer writer);
 /* E_AGAIN if another lock conflicts. */
-err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call);
+err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call, uint64_t task);
 /* Includes this node's uncommitted writes. */
 err_t path_describe(struct fs *fs, const struct caller *caller, const char *path, struct file_attributes *attributes);
 err_t path_change(struct fs *fs, const struct caller *caller, const char *path, uint32_t which,

@@ -3,14 +3,13 @@
  * The exception is the newest inode of a shard; see birth.c. */
 #include "files/paths.h"
 #include "files/birth.h"
-#include "files/directory.h"
 #include "files/file.h"
+#include "files/links.h"
 #include "heal/heal.h"
+#include "journal/journal.h"
 
 #define LINKS_MAX   1000u
 #define NESTING_MAX 4096u
-/* An intent holds a register's old and new value, and must fit in one message. */
-#define TRANSACTION_INODE_BYTES_MAX (BODY_BYTES_MAX / 2 - 1024)
 
 struct path_request {
     const struct caller *caller;
@@ -18,13 +17,17 @@ struct path_request {
     bool directory;
     struct inode prototype;
     struct value *found;
-    uint64_t rejected;       /* an inode whose entry was rejected for lack of space, and may still appear */
-    struct garbage unlinked; /* a link whose entry was removed */
-    bool unlink_visible;     /* somebody can still see that inode's link count */
+    uint64_t rejected;             /* an inode whose entry was rejected for lack of space, and may still appear */
+    struct garbage unlinked;       /* a link whose entry was removed */
+    bool unlink_visible;           /* somebody can still see that inode's link count */
+    uint64_t not_empty;            /* the directory that could not be removed for its entries */
+    const struct entry_move *move; /* not NULL: it has the paths' directories, and each path is one name */
+    uint64_t link;                 /* of the entry that was looked up */
+    struct naming change;
 };
 
 struct ancestry {
-    uint64_t directory;
+    uint64_t inode;
     struct array *path;
 };
 
@@ -70,12 +73,33 @@ err_t path_attributes_in(struct view *view, const char *path, struct file_attrib
     return E_OK;
 }
 
+static err_t find_in(struct view *view, uint64_t directory, const char *name, struct slot *slot)
+{
+    struct inode *inode;
+    TRY(view_get_named(view, directory, &inode));
+    if (inode->fields.header.type != FILE_DIRECTORY || inode_is_removed(inode))
+        return E_NO_ENTRY;
+    return directory_find(view, inode, (struct slice){name, strlen(name)}, slot);
+}
+
+static err_t find_moved(struct view *view, const struct entry_move *move, struct slot *slot)
+{
+    struct inode *inode;
+    TRY(find_in(view, move->directory, move->name, slot));
+    if (!move->link)
+        return E_OK;
+    if (!slot->entry || slot->entry->link != move->link)
+        return E_BUSY;
+    TRY(inode_at(view, slot, &inode));
+    return !move->token || inode_tenure(inode).token == move->token ? E_OK : E_BUSY;
+}
+
 /* Every step finds its first path with this. */
 static err_t check_and_walk(struct view *view, const struct path_request *r, struct slot *slot)
 {
     if (r->caller->permit)
         TRY(r->caller->permit(r->caller, view));
-    return walk(view, r->path, slot);
+    return r->move ? find_moved(view, r->move, slot) : walk(view, r->path, slot);
 }
 
 static err_t take_found(struct view *view, const struct slot *slot, struct path_request *r)
@@ -84,6 +108,7 @@ static err_t take_found(struct view *view, const struct slot *slot, struct path_
     TRY(inode_at(view, slot, &inode));
     TRY(view_validate(view));
     r->found = value_hold(inode->value);
+    r->link = slot->entry->link;
     return E_OK;
 }
 
@@ -107,12 +132,17 @@ static err_t create_step(struct view *view, void *context)
         return slot.entry->inode == r->rejected ? E_OK : E_EXISTS;
     }
     bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
+    TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &slot));
     if (one_step)
         TRY(birth_end(view, slot.shard));
-    uint64_t id = fs_take_ids(view->fs, 1);
     struct inode inode = r->prototype;
-    struct link link = directory_set(view, &slot, id, inode.fields.header.type);
+    struct tenure tenure;
+    TRY(naming_create(&r->change, &slot, &inode, &tenure));
+    TRY(naming_record(&r->change));
+    TRY(fs_reserve_ids(view->fs));
+    uint64_t id = fs_take_ids(view->fs, 1);
+    struct link link = directory_set(view, &slot, id, inode.fields.header.type, naming_link_id(view->fs, &r->change));
     inode.links = SLICE_OF(link);
     TRY(view_validate(view));
     err_t err =
@@ -139,8 +169,14 @@ static err_t detach(struct view *view, const struct slot *slot, bool directory, 
     err_t err = inode_at(view, slot, &inode);
     if (err)
         return err == E_GONE && view->uncached ? E_OK : err;
+    err = directory ? directory_require_empty(view, inode) : E_OK;
+    r->not_empty = err == E_NOT_EMPTY ? slot->entry->inode : 0;
+    TRY(err);
+    bool is_kept;
+    TRY(naming_remove(view, &r->change, slot, inode, &is_kept));
+    if (is_kept)
+        return E_OK;
     if (directory) {
-        TRY(directory_require_empty(view, inode));
         view_delete(inode);
     } else {
         r->unlinked = (struct garbage){GARBAGE_LINK, slot->entry->inode, slot->entry->link};
@@ -155,44 +191,16 @@ static err_t remove_step(struct view *view, void *context)
     struct slot slot;
     r->unlinked.id = 0;
     TRY(check_and_walk(view, r, &slot));
-    TRY(slot.entry ? detach(view, &slot, r->directory, r) : E_NO_ENTRY);
+    TRY(slot.entry ? naming_begin(view, &r->change) : E_NO_ENTRY);
+    TRY(detach(view, &slot, r->move ? slot.entry->kind == FILE_DIRECTORY : r->directory, r));
+    TRY(naming_record(&r->change));
     directory_remove(view, &slot);
-    return view_commit(view);
-}
-
-/* For an inode with too many links and locks for a transaction: it gains the new link before the entries change, and
- * loses the old one afterwards. As in create_step, that comes after the shard was read. */
-static err_t attach_in_steps(struct view *view, struct inode *inode, struct link link, const struct link *replaced)
-{
-    struct garbage unused = {GARBAGE_LINK, inode->value->id, link.id};
-    view_splice(view, &inode->links, (struct slice){inode->links.at, 0}, SLICE_OF(link));
-    inode->fields.changed_ns = host_calendar_time();
-    TRY(view_validate(view));
-    TRY(inode_swap(view->fs, inode, (struct terms){.lease = view->lease}, NULL));
-    err_t err = view_commit(view);
-    if (!err)
-        unused.detail = replaced ? replaced->id : 0;
-    if ((!err || !view->committed) && unused.detail && reaper_drop_link(view->fs, unused, true) != E_OK)
-        reaper_add(view->fs, unused);
-    return err;
-}
-
-/* Gives the inode an entry, in place of the link `replaced` unless that is NULL, and commits. */
-static err_t attach(struct view *view, const struct slot *slot, struct inode *inode, const struct link *replaced)
-{
-    struct link link = directory_set(view, slot, inode->value->id, inode->fields.header.type);
-    if (inode->value->payload.bytes > TRANSACTION_INODE_BYTES_MAX)
-        return attach_in_steps(view, inode, link, replaced);
-    view_splice(view, &inode->links, replaced ? SLICE_OF(*replaced) : (struct slice){inode->links.at, 0},
-                SLICE_OF(link));
-    inode->fields.changed_ns = host_calendar_time();
-    view_mark_changed(inode);
     return view_commit(view);
 }
 
 static err_t link_step(struct view *view, void *context)
 {
-    const struct path_request *r = context;
+    struct path_request *r = context;
     struct slot from, to;
     struct inode *inode;
     TRY(check_and_walk(view, r, &from));
@@ -202,10 +210,13 @@ static err_t link_step(struct view *view, void *context)
         return E_EXISTS;
     if (from.entry->kind == FILE_DIRECTORY)
         return E_NOT_PERMITTED;
-    if (inode->links.bytes >= LINKS_MAX * sizeof(struct link))
+    if (inode_visible_links(inode) >= LINKS_MAX)
         return E_FULL;
+    TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &to));
-    return attach(view, &to, inode, NULL);
+    TRY(naming_link(&r->change, &to, inode));
+    TRY(naming_record(&r->change));
+    return links_commit(view, &to, inode, 0, naming_link_id(view->fs, &r->change));
 }
 
 static err_t reject_cycle(struct view *view, const struct inode *moved, struct inode *ancestor)
@@ -231,8 +242,10 @@ static err_t rename_step(struct view *view, void *context)
     if (r->directory)
         TRY(view_get(view, RENAME_REGISTER, &order));
     TRY(check_and_walk(view, r, &from));
-    TRY(walk(view, r->to, &to));
+    TRY(r->move ? find_in(view, r->move->to_directory, r->to, &to) : walk(view, r->to, &to));
     TRY(inode_at(view, &from, &inode));
+    if (r->move && to.entry)
+        return E_EXISTS;
     if (!from.shard || !to.shard)
         return E_BUSY;
     if (to.entry && to.entry->inode == from.entry->inode)
@@ -240,18 +253,23 @@ static err_t rename_step(struct view *view, void *context)
     r->directory = from.entry->kind == FILE_DIRECTORY && from.directory != to.directory;
     if (r->directory)
         TRY(order && view->uncached ? reject_cycle(view, inode, to.directory) : E_CONFLICT);
+    TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &to));
     if (to.entry)
         TRY(detach(view, &to, from.entry->kind == FILE_DIRECTORY, r));
+    TRY(naming_rename(view, &r->change, &from, &to, inode));
+    TRY(naming_record(&r->change));
     if (order)
         view_mark_changed(order);
     directory_remove(view, &from);
-    return attach(view, &to, inode, inode_find_link(inode, from.entry->link));
+    return links_commit(view, &to, inode, from.entry->link, naming_link_id(view->fs, &r->change));
 }
 
 static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct path_request *r, struct inode *inode)
 {
+    r->change = (struct naming){r->caller->writer, r->move != NULL, .path = r->path, .to = r->to};
     err_t err = view_run(fs, step, r);
+    naming_end(&r->change, err, !err && step == create_step ? r->found->id : 0);
     if (r->found && inode)
         inode_decode(r->found, inode);
     else
@@ -288,7 +306,11 @@ err_t path_create(struct fs *fs, const struct caller *caller, const char *path, 
 
 err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory)
 {
-    return run(fs, remove_step, &(struct path_request){caller, .path = path, .directory = directory}, NULL);
+    struct path_request r = {caller, .path = path, .directory = directory};
+    err_t err = run(fs, remove_step, &r, NULL);
+    if (err == E_NOT_EMPTY && !caller->user && links_release(fs, r.not_empty) == E_OK)
+        err = run(fs, remove_step, &r, NULL);
+    return err ? err : journal_watch_space(fs, caller->writer, 0, 0);
 }
 
 err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to)
@@ -301,24 +323,56 @@ err_t path_rename(struct fs *fs, const struct caller *caller, const char *from, 
     return run(fs, rename_step, &(struct path_request){caller, .path = from, .to = to}, NULL);
 }
 
+err_t entry_find(struct fs *fs, uint64_t directory, const char *name, uint64_t *inode, uint64_t *link)
+{
+    struct path_request r = {ADMIN, .move = &(struct entry_move){directory, .name = name}};
+    struct inode found;
+    TRY(run(fs, lookup_step, &r, &found));
+    *inode = found.value->id;
+    *link = r.link;
+    value_drop(found.value);
+    return E_OK;
+}
+
+err_t entry_move(struct fs *fs, struct writer writer, const struct entry_move *move)
+{
+    struct path_request r = {&(struct caller){.writer = writer}, move->name, .move = move};
+    ASSERT(move->link);
+    r.to = move->to_directory ? move->to_name : NULL;
+    return run(fs, move->to_directory ? rename_step : remove_step, &r, NULL);
+}
+
+static const struct link *first_visible_link(const struct inode *inode)
+{
+    EACH (const struct link, link, inode->links) {
+        if (!(link->id & LINK_HIDDEN))
+            return link;
+    }
+    return NULL;
+}
+
 static err_t ancestry_step(struct view *view, void *context)
 {
     const struct ancestry *a = context;
+    struct inode *inode;
     struct slot slot;
     a->path->bytes = 0;
-    err_t err = view_get(view, a->directory, &slot.directory);
-    TRY(err == E_GONE && view->uncached ? E_NO_ENTRY : err);
-    while (slot.directory->links.bytes) {
-        TRY(directory_find_link(view, slot.directory->links.at, &slot));
-        if (!slot.entry || a->path->bytes > NESTING_MAX)
-            return slot.entry ? E_TOO_LONG : E_GONE;
+    TRY(view_get_named(view, a->inode, &inode));
+    for (; inode->value->id != ROOT_INODE; inode = slot.directory) {
+        if (inode_is_removed(inode))
+            return E_NO_ENTRY;
+        TRY(directory_find_link(view, first_visible_link(inode), &slot));
+        if (!slot.entry) /* a file loses its link after its entry */
+            return inode->fields.header.type == FILE_DIRECTORY ? E_GONE : E_NO_ENTRY;
+        if (a->path->bytes > NESTING_MAX)
+            return E_TOO_LONG;
         array_insert(a->path, 0, (struct slice){slot.entry->name, slot.entry->name_bytes});
         array_insert(a->path, 0, (struct slice){"/", 1});
     }
     return E_OK;
 }
 
-err_t path_of_directory(struct fs *fs, uint64_t directory, struct array *path)
+err_t path_of_inode(struct fs *fs, uint64_t inode, struct array *path)
 {
-    return view_run(fs, ancestry_step, &(struct ancestry){directory, path});
+    return view_run(fs, ancestry_step, &(struct ancestry){inode, path});
 }

@@ -12,6 +12,15 @@ struct caller {
      * effect only on the inodes that were checked. */
     err_t (*permit)(const struct caller *caller, struct view *view);
     const void *request; /* for `permit` */
+    struct writer writer;
+};
+
+/* An entry that an undo renames or removes, if it still has this link and its inode this token. */
+struct entry_move {
+    uint64_t directory, link, token;
+    const char *name;
+    uint64_t to_directory; /* 0: it is removed */
+    const char *to_name;
 };
 
 #define ADMIN (&(const struct caller){0})
@@ -27,5 +36,10 @@ err_t path_create(struct fs *fs, const struct caller *caller, const char *path, 
 err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory);
 err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to);
 err_t path_rename(struct fs *fs, const struct caller *caller, const char *from, const char *to);
-/* The present path of a directory, without a terminator; empty for the root. */
-err_t path_of_directory(struct fs *fs, uint64_t directory, struct array *path);
+/* The present path by the inode's first name, without a terminator; empty for the root. E_NO_ENTRY: it has none. */
+err_t path_of_inode(struct fs *fs, uint64_t inode, struct array *path);
+
+/* For an undo. */
+err_t entry_find(struct fs *fs, uint64_t directory, const char *name, uint64_t *inode, uint64_t *link);
+/* It replaces nothing. E_BUSY: the entry or its inode is not as expected. */
+err_t entry_move(struct fs *fs, struct writer writer, const struct entry_move *move);

@@ -86,6 +86,12 @@ err_t view_get(struct view *view, uint64_t id, struct inode **inode)
     return E_OK;
 }
 
+err_t view_get_named(struct view *view, uint64_t id, struct inode **inode)
+{
+    const err_t err = view_get(view, id, inode);
+    return err == E_GONE && view->uncached ? E_NO_ENTRY : err;
+}
+
 void view_mark_changed(struct inode *inode)
 {
     ((struct view_item *)inode)->changed = true;

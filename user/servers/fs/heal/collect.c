@@ -21,8 +21,7 @@ static err_t check_reference(struct view *view, void *context)
         if (slot.entry)
             return E_OK;
     } else {
-        err_t err = view_get(view, r->parent, &slot.shard);
-        TRY(err == E_GONE && view->uncached ? E_NO_ENTRY : err);
+        TRY(view_get_named(view, r->parent, &slot.shard));
         if (r->id - slot.shard->fields.children < SHARD_FANOUT)
             return E_OK;
     }

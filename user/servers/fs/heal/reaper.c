@@ -61,7 +61,8 @@ static err_t try_drop_link(struct fs *fs, struct inode *inode, uint64_t dropped,
     }
     bool changed = links.bytes != inode->links.bytes, unlinked = !links.bytes, deletes = unlinked && !is_open;
     inode->links = array_slice(&links);
-    inode->fields.changed_ns = host_calendar_time();
+    if (!(dropped & LINK_HIDDEN))
+        inode->fields.changed_ns = host_calendar_time();
     if (deletes)
         inode->fields.header.type = RECORD_NONE;
     err_t err = changed || deletes ? inode_swap(fs, inode, HOUSEKEEPING, NULL) : E_OK;

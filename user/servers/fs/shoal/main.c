@@ -2,6 +2,7 @@
 #include "shoal/channel.h"
 
 #include <malloc.h>
+#include <os/capture.h>
 #include <os/log.h>
 
 #define WORKERS_MAX 32u
@@ -32,6 +33,12 @@ struct fence request_fence(const struct request *r)
     return r->fence.shared ? (struct fence){0} : (struct fence){r->fence.lock[0], r->fence.value};
 }
 
+struct writer request_writer(const struct request *r)
+{
+    const struct task_mark mark = request_mark(r);
+    return (struct writer){mark.task, mark.journal, 0};
+}
+
 err_t path_below_mount(const char *absolute, const char **path)
 {
     if (strncmp(absolute, MOUNT_POINT, strlen(MOUNT_POINT)) != 0)
@@ -57,7 +64,8 @@ static err_t dispatch(const void *handlers, struct request *r)
 {
     const struct service *service = handlers;
     bool is_open_file = r->badge && !badge_user(r->badge);
-    bool on_file = service->handlers == &file_handlers || (service->handlers == &capture_handlers && is_open_file);
+    bool is_for_mover = service->handlers == &capture_handlers || service->handlers == &recovery_handlers;
+    bool on_file = service->handlers == &file_handlers || (is_for_mover && is_open_file);
     begin_work();
     err_t err = on_file ? badge_hold(r->badge) : is_open_file ? E_BAD_SYSCALL : E_OK;
     if (!err) {
@@ -79,7 +87,8 @@ static void on_closed(struct server *server, uint64_t badge)
 static void worker_task(void *unused)
 {
     static const struct service inner[] = {NAMES_SERVED_BY(&path_handlers), FILE_SERVED_BY(&file_handlers),
-                                           FS_SERVED_BY(&admin_handlers), CAPTURE_SERVED_BY(&capture_handlers)};
+                                           FS_SERVED_BY(&admin_handlers), CAPTURE_SERVED_BY(&capture_handlers),
+                                           RECOVERY_SERVED_BY(&recovery_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = fs_endpoint, .services = outer, .closed = on_closed};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

@@ -9,6 +9,7 @@
  * changes only after a commit succeeds, so a failed one is repeated by the next sync.
  *
  * The caller holds file->mutex throughout, and whatever reads or commits the file blocks. */
+#include "journal/journal.h"
 #include "shoal/server.h"
 
 #include <abi/paging.h>
@@ -32,7 +33,7 @@ struct mirrors {
     struct file *file; /* a reference */
     struct mirror snapshot, shared;
     uint64_t used_at, written_back_at;
-    struct fence fence;   /* of the latest caller that asked to store */
+    struct origin origin; /* of the latest caller that asked to store; no task's if several programs store */
     struct array pending; /* uint64_t, from MEMORY_TAKE_DIRTY: runs that are not committed yet */
 };
 
@@ -263,7 +264,7 @@ static err_t commit_batch(struct mirrors *ms)
     if (stores.bytes)
         forget(&ms->snapshot);
     for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);)
-        err = file_buffer_changes(ms->file, offset, data, (const uint8_t *)data.at + data.bytes, ms->fence);
+        err = file_buffer_changes(ms->file, offset, data, (const uint8_t *)data.at + data.bytes, ms->origin);
     if (!err)
         err = file_commit(ms->file);
     for (rest = array_slice(&stores); !err && next_store(&rest, &offset, &data);)
@@ -358,8 +359,13 @@ static void on_read(struct file *file, uint64_t offset, uint8_t *to, size_t byte
     }
 }
 
+static uint64_t storing_task(const struct file *file)
+{
+    return file->mirrors->origin.writer.task;
+}
+
 static const struct mirror_ops ops = {
-    .written = on_written, .resized = on_resized, .read = on_read, .sync = write_back};
+    .written = on_written, .resized = on_resized, .read = on_read, .task = storing_task, .sync = write_back};
 
 /* ---- lifetime ---- */
 
@@ -476,38 +482,72 @@ static err_t prepare(struct file *file, const struct file_memory_in *in, bool st
         return E_TOO_BIG;
     uint64_t high =
         min64(page_floor(in->first + min64(in->length, MEMORY_BYTES_MAX) + PAGE_BYTES - 1), MEMORY_BYTES_MAX);
-    TRY(attach(file));
     return in->flags & FILE_MAP_SHARED ? prepare_shared(file->mirrors, low, high, stores)
                                        : prepare_snapshot(file->mirrors, low, high);
 }
 
-err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
+/* Nothing tells which program has stored a byte, so no task that shares the stores can be undone. */
+static err_t admit_stores(struct mirrors *ms, struct origin origin, bool is_alone)
 {
-    const struct opener *o = badge_opener(r->badge);
+    const char *const deed = "mapped a file in /data that another program stores to";
+    const struct writer before = ms->origin.writer;
+    if (memcmp(&before, &origin.writer, sizeof before) != 0) {
+        TRY(write_back(ms->file));
+        if (!is_alone && before.task != origin.writer.task && ms->shared.twin && is_in_use(&ms->shared)) {
+            const err_t err = journal_abandon_for(&the_fs, before, deed);
+            TRY(err == E_STALE_FENCE ? E_OK : err);
+            TRY(journal_abandon_for(&the_fs, origin.writer, deed));
+            origin.writer = (struct writer){0};
+        }
+    }
+    ms->origin = origin;
+    return E_OK;
+}
+
+err_t mirror_map(const struct opener *o, const struct file_memory_in *in, struct origin origin, bool is_alone,
+                 struct file_memory_out *out)
+{
     struct file *file = o->file;
     bool shared = in->flags & FILE_MAP_SHARED,
          writable = shared && (o->flags & (OPEN_WRITE | OPEN_APPEND)) == OPEN_WRITE;
     bool stores = writable && (in->flags & FILE_MAP_STORES);
-    if (r->remote || file->inode.fields.header.type != FILE_REGULAR)
-        return r->remote ? E_NODE_BOUND : E_NOT_SUPPORTED;
+    if (file->inode.fields.header.type != FILE_REGULAR)
+        return E_NOT_SUPPORTED;
     if (!(o->flags & OPEN_READ))
         return E_ACCESS;
-    if (stores)
-        TRY(journal_invalidate(r, "stored to a mapped file"));
     mutex_lock(&file->mutex);
-    err_t err = prepare(file, in, stores);
+    err_t err = attach(file);
+    if (!err && stores)
+        err = admit_stores(file->mirrors, origin, is_alone);
+    if (!err)
+        err = prepare(file, in, stores);
     if (err == E_NO_MEMORY) {
         drop_unused_snapshots();
-        err = prepare(file, in, stores);
+        err = file->mirrors ? prepare(file, in, stores) : err;
     }
     if (!err) {
         const struct mirror *m = shared ? &file->mirrors->shared : &file->mirrors->snapshot;
-        if (stores)
-            file->mirrors->fence = request_fence(r);
         *out =
             (struct file_memory_out){.memory_give = true, .bytes = shared ? file_size(file, &file->inode) : m->bytes};
         err = os_handle_dup(m->memory, READER_RIGHTS | (writable ? RIGHT_WRITE : 0), &out->memory);
     }
     mutex_unlock(&file->mutex);
     return err;
+}
+
+err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out)
+{
+    return r->remote ? E_NODE_BOUND : mirror_map(badge_opener(r->badge), in, request_origin(r), false, out);
+}
+
+void mirror_describe(const struct file *file, struct data_file *saved)
+{
+    const struct mirror *m = file->mirrors ? &file->mirrors->shared : NULL;
+    struct handle_info info;
+    if (!m || !m->memory || os_handle_info(m->memory, &info) != E_OK)
+        return;
+    saved->memory = info.serial;
+    saved->mapped_low = m->low;
+    saved->mapped_high = m->high;
+    saved->has_stores = m->twin != HANDLE_NONE;
 }

@@ -50,7 +50,7 @@ static err_t on_medium(struct request *r, const struct fs_medium_in *in, struct 
 
 static err_t on_sync(struct request *r, const struct fs_sync_in *in, struct fs_sync_out *out)
 {
-    return files_commit_all(&the_fs);
+    return files_commit_all(&the_fs, 0);
 }
 
 static err_t on_scrub(struct request *r, const struct fs_scrub_in *in, struct fs_scrub_out *out)

@@ -33,6 +33,13 @@ static struct opener *opener_of(const struct request *r)
     return badge_opener(r->badge);
 }
 
+struct origin request_origin(const struct request *r)
+{
+    struct origin origin = {request_fence(r), request_writer(r)};
+    origin.writer.undone_token = opener_of(r)->undone_token;
+    return origin;
+}
+
 err_t badge_create(struct opener *opener, handle_t *handle)
 {
     uint32_t rights = RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO;
@@ -87,14 +94,14 @@ static err_t on_read_bulk(struct request *r, const struct file_read_bulk_in *in,
 static err_t on_write(struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     out->written = in->data_length;
-    return journal_write(r, opener_of(r), in->offset, (struct slice){in->data, in->data_length});
+    return opener_write(opener_of(r), in->offset, (struct slice){in->data, in->data_length}, request_origin(r));
 }
 
 static err_t on_write_bulk(struct request *r, const struct file_write_bulk_in *in, struct file_write_bulk_out *out)
 {
     out->written = (uint32_t)min64(in->data_length, IPC_LENT_MAX);
     TRY(lent_read(r->reply, 0, request_scratch(r), out->written));
-    return journal_write(r, opener_of(r), in->offset, (struct slice){request_scratch(r), out->written});
+    return opener_write(opener_of(r), in->offset, (struct slice){request_scratch(r), out->written}, request_origin(r));
 }
 
 static err_t on_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
@@ -120,8 +127,7 @@ static err_t on_seek(struct request *r, const struct file_seek_in *in, struct fi
 
 static err_t on_truncate(struct request *r, const struct file_truncate_in *in, struct file_truncate_out *out)
 {
-    TRY(journal_truncate(r, opener_of(r), in->bytes));
-    return opener_truncate(opener_of(r), in->bytes, request_fence(r));
+    return opener_truncate(opener_of(r), in->bytes, request_origin(r));
 }
 
 static err_t require_directory(const struct request *r)
@@ -153,7 +159,7 @@ static err_t on_path(struct request *r, const struct file_path_in *in, struct fi
 {
     struct array path = {0};
     TRY(require_directory(r));
-    err_t err = path_of_directory(&the_fs, opener_of(r)->file->id, &path);
+    err_t err = path_of_inode(&the_fs, opener_of(r)->file->id, &path);
     array_insert(&path, 0, (struct slice){MOUNT_POINT, strlen(MOUNT_POINT)});
     out->path = request_output(r, &path, &out->path_length);
     return err;
@@ -166,7 +172,7 @@ static err_t on_change(struct request *r, const struct file_change_in *in, struc
                                      .group = in->group,
                                      .accessed_ns = in->accessed_ns,
                                      .modified_ns = in->modified_ns};
-    return opener_change(opener_of(r), in->which, &values);
+    return opener_change(opener_of(r), in->which, &values, request_origin(r).writer);
 }
 
 static err_t on_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)

@@ -8,7 +8,7 @@
 
 struct waiter {
     struct waiter *next;
-    uint64_t badge;
+    uint64_t badge, task;
     handle_t reply, thread;
     struct range_lock lock;
 };
@@ -40,7 +40,8 @@ static err_t acquire(struct waiter *w)
 {
     err_t err = E_AGAIN;
     for (uint64_t delay = 10 * MILLISECOND; err == E_AGAIN; delay = min64(2 * delay, POLL_MAX)) {
-        err = reply_wanted(w->reply) ? opener_lock(badge_opener(w->badge), &w->lock, LOCK_QUEUE) : E_INTERRUPTED;
+        err =
+            reply_wanted(w->reply) ? opener_lock(badge_opener(w->badge), &w->lock, LOCK_QUEUE, w->task) : E_INTERRUPTED;
         if (err == E_AGAIN)
             host_wait(&unlocked, host_now() + delay);
     }
@@ -58,14 +59,14 @@ static void waiter_task(void *argument)
     waiter_count--;
     if (!err && w->lock.owner == FILE_LOCK_FLOCK && !reply_wanted(w->reply)) {
         w->lock.type = FILE_UNLOCKED;
-        opener_lock(badge_opener(w->badge), &w->lock, LOCK_TRY);
+        opener_lock(badge_opener(w->badge), &w->lock, LOCK_TRY, w->task);
     }
     badge_release(w->badge);
     file_lock_reply(w->reply, err, &(struct file_lock_out){0});
     release(w);
 }
 
-static err_t wait_for_lock(struct request *r, struct range_lock lock)
+static err_t wait_for_lock(struct request *r, struct range_lock lock, uint64_t task)
 {
     struct waiter *w = allocate(sizeof *w);
     watching = watching || task_start(watch_task, NULL) == E_OK;
@@ -73,7 +74,7 @@ static err_t wait_for_lock(struct request *r, struct range_lock lock)
         release(w);
         return E_FULL;
     }
-    *w = (struct waiter){.next = waiters, .badge = r->badge, .reply = request_keep(r), .lock = lock};
+    *w = (struct waiter){.next = waiters, .badge = r->badge, .task = task, .reply = request_keep(r), .lock = lock};
     waiters = w;
     waiter_count++;
     badge_hold(r->badge);
@@ -88,16 +89,17 @@ static struct range_lock make_lock(uint32_t type, uint64_t owner, uint64_t first
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
 {
     struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
-    err_t err = opener_lock(badge_opener(r->badge), &lock, LOCK_TRY);
+    const uint64_t task = request_writer(r).task;
+    err_t err = opener_lock(badge_opener(r->badge), &lock, LOCK_TRY, task);
     if (!err && in->type != FILE_LOCK_EXCLUSIVE)
         lock_waiters_wake();
-    return err == E_AGAIN && in->wait ? wait_for_lock(r, lock) : err;
+    return err == E_AGAIN && in->wait ? wait_for_lock(r, lock, task) : err;
 }
 
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
 {
     struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
-    TRY(opener_lock(badge_opener(r->badge), &lock, LOCK_TEST));
+    TRY(opener_lock(badge_opener(r->badge), &lock, LOCK_TEST, request_writer(r).task));
     *out = (struct file_lock_test_out){lock.type, lock.owner, lock.first, lock.last};
     return E_OK;
 }

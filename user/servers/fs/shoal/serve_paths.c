@@ -22,6 +22,13 @@ static struct caller caller_of(const struct request *r)
     return (struct caller){.user = badge_user(r->badge), .permit = permit, .request = &r->in};
 }
 
+static struct caller writer_of(const struct request *r)
+{
+    struct caller caller = caller_of(r);
+    caller.writer = request_writer(r);
+    return caller;
+}
+
 static err_t permit_search(const struct caller *caller, struct view *view)
 {
     return owners_check_search(caller->request, caller->user, (struct owners_tree){describe_in_view, view});
@@ -37,7 +44,7 @@ err_t request_look_up(const struct request *r, const char *absolute, struct inod
 
 static struct caller creator_of(const struct request *r, const char *absolute, uint32_t *mode)
 {
-    struct caller caller = caller_of(r);
+    struct caller caller = writer_of(r);
     caller.owner = owners_of_new_file(caller.user, absolute, mode);
     return caller;
 }
@@ -47,10 +54,7 @@ static err_t create(const struct request *r, const char *absolute, uint32_t kind
     const char *path;
     struct caller caller = creator_of(r, absolute, &mode);
     TRY(path_below_mount(absolute, &path));
-    bool is_new = false;
-    TRY(journal_create(r, path, &is_new));
-    const err_t err = path_create(&the_fs, &caller, path, kind, mode, data, NULL);
-    return is_new ? journal_created(r, path, NULL, err) : err;
+    return path_create(&the_fs, &caller, path, kind, mode, data, NULL);
 }
 
 static err_t on_open(struct request *r, const struct names_open_in *in, struct names_open_out *out)
@@ -60,11 +64,7 @@ static err_t on_open(struct request *r, const struct names_open_in *in, struct n
     TRY(path_below_mount(in->path, &path));
     uint32_t mode = in->mode;
     struct caller caller = creator_of(r, in->path, &mode);
-    bool is_new = false;
-    TRY(journal_open(r, path, in->flags, &is_new));
-    const err_t opened =
-        opener_open(&the_fs, &caller, path, in->flags & ~OPEN_LINK_ITSELF, mode, request_fence(r), &opener);
-    TRY(is_new ? journal_created(r, path, &opener, opened) : opened);
+    TRY(opener_open(&the_fs, &caller, path, in->flags & ~OPEN_LINK_ITSELF, mode, request_fence(r), &opener));
     out->kind = opener.file->inode.fields.header.type;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
@@ -115,8 +115,7 @@ static err_t on_unlink(struct request *r, const struct names_unlink_in *in, stru
 {
     const char *path;
     TRY(path_below_mount(in->path, &path));
-    struct caller caller = caller_of(r);
-    TRY(journal_remove(r, path));
+    struct caller caller = writer_of(r);
     return path_remove(&the_fs, &caller, path, in->directory);
 }
 
@@ -130,11 +129,8 @@ static err_t on_rename(struct request *r, const struct names_rename_in *in, stru
     const char *from, *to;
     TRY(path_below_mount(in->from, &from));
     TRY(path_below_mount(in->to, &to));
-    struct caller caller = caller_of(r);
-    bool is_new = false;
-    TRY(journal_rename(r, from, to, &is_new));
-    const err_t err = path_rename(&the_fs, &caller, from, to);
-    return is_new ? journal_created(r, to, NULL, err) : err;
+    struct caller caller = writer_of(r);
+    return path_rename(&the_fs, &caller, from, to);
 }
 
 static err_t on_link(struct request *r, const struct names_link_in *in, struct names_link_out *out)
@@ -142,8 +138,7 @@ static err_t on_link(struct request *r, const struct names_link_in *in, struct n
     const char *from, *to;
     TRY(path_below_mount(in->from, &from));
     TRY(path_below_mount(in->to, &to));
-    struct caller caller = caller_of(r);
-    TRY(journal_invalidate(r, "made a hard link"));
+    struct caller caller = writer_of(r);
     return path_link(&the_fs, &caller, from, to);
 }
 
@@ -156,7 +151,7 @@ static err_t on_change(struct request *r, const struct names_change_in *in, stru
                                      .accessed_ns = in->accessed_ns,
                                      .modified_ns = in->modified_ns};
     TRY(path_below_mount(in->path, &path));
-    struct caller caller = caller_of(r);
+    struct caller caller = writer_of(r);
     return path_change(&the_fs, &caller, path, in->which, &values);
 }
 

@@ -3,10 +3,12 @@
 
 #include "files/opener.h"
 
+#include <abi/recovery.h>
 #include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/fs.h>
 #include <idl/names.h>
+#include <idl/recovery.h>
 #include <os/owners.h>
 #include <os/serve.h>
 #include <os/service.h>
@@ -29,6 +31,7 @@ extern const struct names_server path_handlers;
 extern const struct file_server file_handlers;
 extern const struct fs_server admin_handlers;
 extern const struct capture_server capture_handlers;
+extern const struct recovery_server recovery_handlers;
 
 /* tasks.c */
 void tasks_lock(void);
@@ -56,6 +59,7 @@ void *request_scratch(const struct request *r); /* IPC_LENT_MAX bytes, valid unt
 /* Moves an array's bytes to the scratch memory. */
 const void *request_output(const struct request *r, struct array *bytes, uint32_t *length);
 struct fence request_fence(const struct request *r);
+struct writer request_writer(const struct request *r);
 /* Strips "/data". */
 err_t path_below_mount(const char *absolute, const char **path);
 
@@ -66,25 +70,17 @@ err_t request_look_up(const struct request *r, const char *absolute, struct inod
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
 void badge_release(uint64_t badge);
-struct opener *badge_opener(uint64_t badge); /* of one that is held */
+struct opener *badge_opener(uint64_t badge);           /* of one that is held */
+struct origin request_origin(const struct request *r); /* of a request on an open file */
 
 /* mirror.c */
 err_t serve_memory(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
+/* `is_alone`: no other program has the file mapped writable. Blocks. */
+err_t mirror_map(const struct opener *o, const struct file_memory_in *in, struct origin origin, bool is_alone,
+                 struct file_memory_out *out);
+void mirror_describe(const struct file *file, struct data_file *saved); /* the caller holds the mutex */
 
 /* serve_locks.c */
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out);
 void lock_waiters_wake(void); /* after a lock was released on this node */
-
-/* journal.c. These block for a task with --checkpoint, and do nothing for any other caller. They precede the change,
- * which must not be made after an error. Paths come from path_below_mount(). */
-err_t journal_open(const struct request *r, const char *path, uint32_t flags, bool *is_new_out);
-err_t journal_create(const struct request *r, const char *path, bool *is_new_out);
-err_t journal_remove(const struct request *r, const char *path);
-err_t journal_rename(const struct request *r, const char *from, const char *to, bool *is_new_out);
-err_t journal_truncate(const struct request *r, struct opener *o, uint64_t bytes);
-err_t journal_invalidate(const struct request *r, const char *change);
-/* This one also makes the write, for any caller, and blocks. */
-err_t journal_write(const struct request *r, struct opener *o, uint64_t offset, struct slice data);
-/* Follows the change if *is_new_out was set, and returns its outcome. `o` is the new file, or NULL. */
-err_t journal_created(const struct request *r, const char *path, const struct opener *o, err_t outcome);

@@ -5,6 +5,7 @@
 
 struct os_thread {
     struct ipc_buffer *ipc;
+    handle_t handle;
     handle_t lock;
 };
 

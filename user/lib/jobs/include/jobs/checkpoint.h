@@ -1,13 +1,17 @@
-/* Checkpoints in /data. Each task has a directory, in which a checkpoint's number names up to three files:
+/* Checkpoints in /data. Each task has a directory, in which a checkpoint's number names these files:
  *
  *     NUMBER.image     a header, then records that describe the task (user/bin/mover/image.h)
  *     NUMBER.pages     the pages that no earlier checkpoint had; later images refer to them too
- *     NUMBER.journal   what undoes the task's changes to /data since then (abi/journal.h)
+ *     NUMBER.changes   what undoes the task's changes to /data since then (abi/changes.h)
+ *     NUMBER.journal   the same below LEVEL_RECOVERY (abi/journal.h)
+ *     NUMBER.removed/  hidden links to what the task has removed since then
+ *     NUMBER.open/     hidden links to the files that it had open
+ *     NUMBER.locks/    while this exists, so do the locks of a task that has left its node
  *
  * Functions that return int give 0 or an errno value, and block. */
 #pragma once
 
-#include <abi/journal.h>
+#include <abi/changes.h>
 #include <jobs/store.h>
 
 #define CHECKPOINT_ROOT    STORE_MOUNT CHECKPOINTS_DIRECTORY
@@ -16,6 +20,8 @@
 #define CHECKPOINT_PACKS   32u
 #define IMAGE_SUFFIX       ".image"
 #define PAGES_SUFFIX       ".pages"
+#define OPEN_SUFFIX        ".open"
+#define LOCKS_SUFFIX       ".locks"
 
 struct checkpoint_header {
     uint32_t magic, version;
@@ -68,6 +74,8 @@ int checkpoint_header_read(uint64_t task, uint64_t number, struct checkpoint_hea
 int checkpoint_discard(uint64_t task, uint64_t number, uint64_t instead);
 /* Removes the files below `newest` that neither it nor `previous` (0: none) needs. */
 int checkpoint_collect(uint64_t task, uint64_t newest, uint64_t previous);
+/* For a task that runs: ends the locks that its checkpoints hold and, if it never returns to one, their open files. */
+int checkpoint_release(uint64_t task, bool may_return);
 /* Removes each task's files up to the allocation that `unused_up_to` returns for it. */
 int checkpoint_sweep(uint32_t (*unused_up_to)(uint64_t task));
 

@@ -38,14 +38,15 @@ struct log_writer {
 int store_log_append(struct log_writer *writer, FILE **segment_out);
 /* Calls `visit` with the path of each of a job's segments, until it returns an error. */
 int store_log_segments(uint64_t job, uint64_t token, int (*visit)(const char *path, void *context), void *context);
-/* One segment or, with NULL, all. */
+/* One segment or, with NULL, all of them and what undos have kept for the job. */
 int store_log_remove(uint64_t job, uint64_t token, const char *segment);
 /* The name of a job's directory starts with its id. */
 int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context);
 
 /* ---- files ---- */
 
-#define STORE_ROOT STORE_MOUNT "/.jobs"
+#define STORE_ROOT  STORE_MOUNT "/.jobs"
+#define UNDONE_ROOT STORE_ROOT "/undone" /* has a directory for each job, named by its id, for what undos take back */
 
 #define STORE_ANYONE UINT32_MAX
 

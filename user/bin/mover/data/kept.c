@@ -1,0 +1,120 @@
+/* The folder that gets what an undo takes back: UNDONE_ROOT/JOB/rankRANK.N, with the paths of /data below it. Its
+ * directories are the admin's, so nobody else can redirect a name in it. */
+#include <abi/roles.h>
+#include <os/owners.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "data.h"
+
+#define SUFFIX_BYTES_MAX 24u
+#define COPY_BYTES       65536u
+
+static char folder[128];
+static uint64_t folder_inode;
+
+const char *kept_begin(void)
+{
+    const unsigned long long job = mover.task / checkpoint_task(1, 0), rank = mover.task % checkpoint_task(1, 0);
+    (void)data_directory(UNDONE_ROOT, 0755);
+    const size_t used = (size_t)snprintf(folder, sizeof folder, UNDONE_ROOT "/%llu", job);
+    (void)data_directory(folder, 0755);
+    err_t err = E_EXISTS;
+    for (uint32_t n = 1; err == E_EXISTS; n++) {
+        snprintf(folder + used, sizeof folder - used, "/rank%llu.%u", rank, n);
+        err = names_mkdir(DATA_CALL, 0750, folder);
+    }
+    must(err, "create a directory in " UNDONE_ROOT);
+    must(names_change(DATA_CALL, CHANGE_GROUP, 0, 0, mover.owner, 0, 0, folder), "create a directory in " UNDONE_ROOT);
+    folder_inode = data_directory(folder, 0750);
+    return folder;
+}
+
+void kept_announce(const char *path)
+{
+    log_note("its changes to " STORE_MOUNT " since the checkpoint are taken back; what it had written is in %s", path);
+}
+
+/* Makes the directories of a path in the folder. Returns the last, or 0 if a file is in the way. */
+static uint64_t make_parents(char *whole)
+{
+    static char last[STORE_PATH_MAX];
+    static uint64_t last_inode;
+    const size_t length = (size_t)(strrchr(whole, '/') - whole);
+    if (strlen(last) == length && memcmp(last, whole, length) == 0)
+        return last_inode;
+    struct file_attributes a = {.inode = folder_inode};
+    for (char *slash = whole + strlen(folder); a.inode && (slash = strchr(slash + 1, '/'));) {
+        *slash = 0;
+        const err_t err = names_mkdir(DATA_CALL, 0755, whole);
+        must(err == E_EXISTS ? E_OK : err, "create a directory in " UNDONE_ROOT);
+        must(data_attributes(whole, &a), "create a directory in " UNDONE_ROOT);
+        if (a.kind != FILE_DIRECTORY || a.user != OWNER_ADMIN)
+            a.inode = 0;
+        *slash = '/';
+    }
+    snprintf(last, sizeof last, "%.*s", (int)length, whole);
+    return last_inode = a.inode;
+}
+
+/* A file whose path does not fit is named by its inode. Returns the directory. */
+static uint64_t choose_path(const char *path, uint64_t inode, const char *suffix, char whole[STORE_PATH_MAX])
+{
+    struct file_attributes a;
+    uint64_t directory = 0;
+    if (path[0] && strlen(folder) + strlen(path) + SUFFIX_BYTES_MAX < STORE_PATH_MAX &&
+        strlen(strrchr(path, '/')) + SUFFIX_BYTES_MAX < NAME_BYTES) {
+        snprintf(whole, STORE_PATH_MAX, "%s%s%s", folder, path, suffix);
+        directory = make_parents(whole);
+    }
+    if (!directory)
+        snprintf(whole, STORE_PATH_MAX, "%s/inode-%llx%s", folder, (unsigned long long)inode, suffix);
+    const size_t used = strlen(whole);
+    for (uint32_t n = 2; !data_attributes(whole, &a); n++)
+        snprintf(whole + used, STORE_PATH_MAX - used, ".%u", n);
+    return directory ? directory : folder_inode;
+}
+
+uint64_t kept_find_name(const char *path, uint64_t inode, char name[NAME_BYTES])
+{
+    char whole[STORE_PATH_MAX];
+    const uint64_t directory = choose_path(path, inode, "", whole);
+    snprintf(name, NAME_BYTES, "%s", strrchr(whole, '/') + 1);
+    return directory;
+}
+
+handle_t kept_create(const struct data_inode *original, const char *suffix)
+{
+    char whole[STORE_PATH_MAX];
+    handle_t file;
+    const struct file_attributes *a = &original->attributes;
+    const bool is_readable =
+        mover.owner == OWNER_ADMIN || a->user == mover.owner || owners_permit(mover.owner, a, MAY_READ);
+    (void)choose_path(original->path, a->inode, suffix, whole);
+    must(names_open(DATA_CALL, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, is_readable ? 0644 : 0600, whole, &file, NULL,
+                    NULL),
+         "create a file in " UNDONE_ROOT);
+    return file;
+}
+
+/* Zeros stay holes. */
+void kept_copy(handle_t from, uint64_t offset, uint64_t end, handle_t to, uint64_t to_offset)
+{
+    char *bytes = resize(NULL, COPY_BYTES);
+    for (size_t part; offset < end; offset += part, to_offset += part) {
+        part = end - offset < COPY_BYTES ? end - offset : COPY_BYTES;
+        data_read(from, offset, bytes, part, "read a file that the task has changed");
+        const bool is_zero = !bytes[0] && memcmp(bytes, bytes + 1, part - 1) == 0;
+        if (!is_zero || offset + part == end)
+            must(data_write(to, to_offset, bytes, part), "write a file in " UNDONE_ROOT);
+    }
+    free(bytes);
+}
+
+void kept_close(handle_t file)
+{
+    if (!file)
+        return;
+    must(file_sync(file, DEADLINE_NEVER), "write a file in " UNDONE_ROOT);
+    os_handle_close(file);
+}

@@ -1,0 +1,198 @@
+/* Reads the records of abi/changes.h into the plan. It keeps no file's bytes in memory, only where they are. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "changes.h"
+#include "data.h"
+
+struct plan plan;
+
+static char *copy_text(const char *text, size_t bytes)
+{
+    char *copy = memcpy(resize(NULL, bytes + 1), text, bytes);
+    copy[bytes] = 0;
+    return copy;
+}
+
+/* ---- names ---- */
+
+static size_t add_name(struct change_place place, const char *text, size_t bytes, size_t chain)
+{
+    *APPEND(plan.names, plan.name_count) = (struct name){place, copy_text(text, bytes), .chain = chain};
+    map_set(&plan.links, place.link, 0, plan.name_count);
+    return plan.name_count;
+}
+
+static size_t chain_of(const struct change_name *change)
+{
+    const size_t known = change->from.link ? map_get(&plan.links, change->from.link, 0) : 0;
+    if (known)
+        return plan.names[known - 1].chain;
+    struct chain *chain = APPEND(plan.chains, plan.chain_count);
+    chain->kind = change->kind;
+    chain->first_token = change->is_new ? change->to.link : 0;
+    if (change->from.link)
+        chain->origin = add_name(change->from, (const char *)(change + 1), change->from_bytes, plan.chain_count - 1);
+    return plan.chain_count - 1;
+}
+
+static void read_name(uint64_t inode, const struct change_name *change)
+{
+    const size_t index = chain_of(change);
+    struct chain *chain = &plan.chains[index];
+    chain->inode = inode;
+    if (!change->to.link) {
+        chain->was_deleted = true;
+        return;
+    }
+    chain->steps++;
+    add_name(change->to, (const char *)(change + 1) + change->from_bytes, change->to_bytes, index);
+    plan.names[plan.name_count - 1].is_by_undo = change->is_by_undo;
+}
+
+static void read_failure(uint64_t link)
+{
+    const size_t name = map_get(&plan.links, link, 0), claim = map_get(&plan.tokens, link, 0);
+    if (name && !plan.names[name - 1].has_failed) {
+        plan.names[name - 1].has_failed = true;
+        plan.chains[plan.names[name - 1].chain].steps--;
+    }
+    if (claim)
+        plan.claims[claim - 1].has_failed = true;
+}
+
+/* ---- contents ---- */
+
+static struct claimed *file_of(uint64_t inode)
+{
+    if (!map_get(&plan.inodes, inode, 0))
+        GIVE_UP("its journal is damaged");
+    return &plan.files[map_get(&plan.inodes, inode, 0) - 1];
+}
+
+static void lower(struct claimed *file, uint64_t bytes)
+{
+    if (bytes < file->low)
+        file->low = bytes;
+}
+
+static void read_claim(uint64_t inode, const struct change_claim *before)
+{
+    if (!map_get(&plan.inodes, inode, 0)) {
+        *APPEND(plan.files, plan.file_count) = (struct claimed){inode, .low = UINT64_MAX};
+        map_set(&plan.inodes, inode, 0, plan.file_count);
+    }
+    struct claimed *file = file_of(inode);
+    *APPEND(plan.claims, plan.claim_count) = (struct claim){*before, file->last_claim, false};
+    file->last_claim = plan.claim_count;
+    map_set(&plan.tokens, before->token, 0, plan.claim_count);
+}
+
+/* A claim may yet fail, so its length counts only from the next record on. */
+static struct claimed *settled_file(uint64_t inode)
+{
+    struct claimed *file = file_of(inode);
+    for (size_t at = file->last_claim; at > file->settled_claim; at = plan.claims[at - 1].earlier)
+        if (!plan.claims[at - 1].has_failed)
+            lower(file, plan.claims[at - 1].before.bytes);
+    file->settled_claim = file->last_claim;
+    return file;
+}
+
+/* What lies beyond the least length so far is the task's own, or an earlier record has it. */
+static void read_bytes(uint64_t inode, struct piece piece)
+{
+    struct claimed *file = settled_file(inode);
+    if (piece.offset >= file->low)
+        return;
+    if (piece.bytes > file->low - piece.offset)
+        piece.bytes = file->low - piece.offset;
+    piece.earlier = file->last_piece;
+    *APPEND(plan.pieces, plan.piece_count) = piece;
+    file->last_piece = plan.piece_count;
+}
+
+/* ---- journals ---- */
+
+static void forget_changes(void)
+{
+    while (plan.name_count)
+        free(plan.names[--plan.name_count].text);
+    plan.chain_count = plan.claim_count = plan.piece_count = plan.file_count = 0;
+    map_clear(&plan.links);
+    map_clear(&plan.tokens);
+    map_clear(&plan.inodes);
+}
+
+static void read_begun(const struct journal_file *journal, const struct change_begun *begun)
+{
+    if (!plan.volume)
+        plan.volume = begun->volume;
+    if (journal->number == plan.first)
+        plan.first_attempt = begun->attempt;
+    if (begun->attempt)
+        plan.last_attempt = begun->attempt;
+}
+
+static void read_record(const struct journal_file *journal, const struct change_record *r, uint64_t at)
+{
+    const void *body = r + 1;
+    const uint64_t *number = body;
+    switch ((enum change_kind)r->kind) {
+    case CHANGE_BEGUN:
+        read_begun(journal, body);
+        break;
+    case CHANGE_ABANDONED:
+        GIVE_UP("it has %s", (const char *)body);
+    case CHANGE_NAME:
+        read_name(r->subject, body);
+        break;
+    case CHANGE_FAILED:
+        read_failure(r->subject);
+        break;
+    case CHANGE_CLAIM:
+        read_claim(r->subject, body);
+        break;
+    case CHANGE_BYTES:
+        read_bytes(r->subject, (struct piece){*number, r->bytes - sizeof *number, at + sizeof *r + sizeof *number,
+                                              journal->file, 0});
+        break;
+    case CHANGE_CUT:
+        lower(settled_file(r->subject), *number);
+        break;
+    case CHANGE_UNDOING:
+        *APPEND(plan.folders, plan.folder_count) = copy_text(body, strlen(body));
+        break;
+    case CHANGE_UNDONE:
+        if (r->subject <= plan.first)
+            forget_changes();
+        break;
+    }
+}
+
+/* Requests in flight may have added records to an abandoned journal, even before the reason. */
+void plan_read(const struct journal_file *journal)
+{
+    struct change_record *r = resize(NULL, sizeof *r + CHANGE_BYTES_MAX);
+    bool is_abandoned = true;
+    for (uint64_t at = 0, end = journal->attributes.bytes; at < end; at += change_record_size(r)) {
+        if (end - at < sizeof *r)
+            GIVE_UP("its journal is damaged");
+        data_read(journal->file, at, r, sizeof *r, "read a journal");
+        if (r->bytes > CHANGE_BYTES_MAX || end - at < change_record_size(r))
+            GIVE_UP("its journal is damaged");
+        data_read(journal->file, at + sizeof *r, r + 1, r->bytes, "read a journal");
+        if (r->version > CHANGES_VERSION)
+            fail(MOVER_FAILED, "a later release has written its journal");
+        if (!change_record_is_valid(r))
+            GIVE_UP("its journal is damaged");
+        is_abandoned = at ? is_abandoned : r->kind != CHANGE_BEGUN;
+        if (!is_abandoned || r->kind == CHANGE_ABANDONED)
+            read_record(journal, r, at);
+    }
+    free(r);
+    if (is_abandoned)
+        GIVE_UP(STORE_MOUNT " was too full to keep what would undo its changes");
+    EACH_FILE (file)
+        (void)settled_file(file->inode);
+}

@@ -1,0 +1,289 @@
+/* The journals and saved files of release 0.3, which a cluster also writes below LEVEL_RECOVERY.
+ *
+ * Such a journal knows names only by path, and no writer. So it is taken back only where a checksum proves that the
+ * bytes at a file's end are the task's. A new name counts as the task's if it leads to a new file of such bytes alone,
+ * or is a directory above one. Inode numbers count only if the file that has them was never copied. */
+#include <abi/roles.h>
+#include <base/crc32c.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "data.h"
+
+#define FOREIGN "another program has changed a file in " STORE_MOUNT " that it was writing"
+
+static const struct journal_record **records;
+static size_t record_count;
+
+static struct file {
+    uint64_t inode;
+    uint64_t bytes, kept; /* its length now, and what is left of it after the records that were looked at */
+    uint64_t base;        /* of the earliest of those */
+    bool exists, is_new;
+    const char *path; /* not NULL: it is new, and still has a name that the task has given it */
+} * files;
+static size_t file_count;
+static struct map file_index;
+static const char **directories;
+static size_t directory_count;
+
+/* A write sets both times. A copy that keeps the first, as tar makes, has a later second one. */
+static bool is_original(const struct file_attributes *a)
+{
+    return a->modified_ns == a->changed_ns;
+}
+
+/* ---- open files ---- */
+
+#define WRITTEN_WITHIN_NS (3600 * 1000000000ull) /* of the moment that a checkpoint shows */
+
+struct saved_file released_file_save(const struct data_file *file)
+{
+    if (file->has_locks)
+        refuse("holds a lock on a file in " STORE_MOUNT ", which needs `upgrade finalize`");
+    if (!file->attributes.links)
+        refuse("has a removed file in " STORE_MOUNT " open, which needs `upgrade finalize`");
+    return (struct saved_file){SAVED_AS_INODE, file->flags, file->user, .node = file->attributes.inode,
+                               .position = file->position};
+}
+
+static void require_original_image(void)
+{
+    static bool is_known;
+    char path[STORE_PATH_MAX];
+    struct file_attributes image;
+    if (is_known)
+        return;
+    checkpoint_path(mover.task, mover.number, IMAGE_SUFFIX, path);
+    must(data_attributes(path, &image), "read its image");
+    if (!is_original(&image) || image.changed_ns > mover.header.realtime_ns + WRITTEN_WITHIN_NS)
+        GIVE_UP("its checkpoint is a copy of one of release 0.3, which cannot find its open files in " STORE_MOUNT);
+    is_known = true;
+}
+
+struct data_file released_file_read(const struct saved_file *file)
+{
+    require_original_image();
+    return (struct data_file){{.inode = file->node}, data_volume(), file->position, file->flags, .user = file->user};
+}
+
+/* ---- journals ---- */
+
+void released_journal_create(uint64_t number, uint32_t attempt)
+{
+    char path[STORE_PATH_MAX];
+    handle_t file;
+    struct journal_record r = {.version = JOURNAL_VERSION, .kind = JOURNAL_BEGUN, .base = attempt};
+    r.checksum = crc32c(0, &r.version, sizeof r - sizeof r.checksum);
+    checkpoint_path(mover.task, number, JOURNAL_SUFFIX, path);
+    must(names_open(DATA_CALL, OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE, 0600, path, &file, NULL, NULL),
+         "begin a journal");
+    must(data_write(file, 0, &r, attempt ? sizeof r : 0), "begin a journal");
+    must(file_sync(file, DEADLINE_NEVER), "begin a journal");
+    os_handle_close(file);
+}
+
+static const char *text_of(const struct journal_record *r)
+{
+    return (const char *)(r + 1);
+}
+
+static void cancel_creation(const char *path)
+{
+    for (size_t i = record_count; i-- > 0;) {
+        if (records[i]->kind == JOURNAL_CREATED && strcmp(text_of(records[i]), path) == 0) {
+            memmove(records + i, records + i + 1, (--record_count - i) * sizeof(struct journal_record *));
+            return;
+        }
+    }
+}
+
+uint32_t released_read(const struct journal_file *journal)
+{
+    const size_t count = journal->attributes.bytes;
+    uint8_t *bytes = resize(NULL, count);
+    uint32_t attempt = 0;
+    data_read(journal->file, 0, bytes, count, "read a journal");
+    if (count && !is_original(&journal->attributes))
+        GIVE_UP("it was still running when " STORE_MOUNT " was backed up");
+    for (size_t at = 0; at < count;) {
+        const struct journal_record *r = journal_record_at(bytes, count, &at);
+        if (!r)
+            GIVE_UP("its journal is damaged");
+        if (r->kind == JOURNAL_INVALID)
+            GIVE_UP("it has %s", text_of(r));
+        if (r->kind == JOURNAL_BEGUN) {
+            attempt = (uint32_t)r->base;
+        } else if (r->kind == JOURNAL_NOT_CREATED) {
+            cancel_creation(text_of(r));
+        } else {
+            if (record_count % 256 == 0)
+                records = resize(records, (record_count + 256) * sizeof(struct journal_record *));
+            records[record_count++] = r;
+        }
+    }
+    return attempt;
+}
+
+/* ---- checking ---- */
+
+static handle_t open_inode(uint64_t inode)
+{
+    handle_t file;
+    const err_t err =
+        recovery_open(DATA_CALL, inode, mover.owner, OPEN_READ | OPEN_WRITE, 0, 0, mover.authority, &file);
+    if (err == E_ACCESS)
+        GIVE_UP("its owner may not read and write a file in " STORE_MOUNT " that it has written");
+    must(err, "open a file that the task has written");
+    return file;
+}
+
+static struct file *file_of(uint64_t inode)
+{
+    struct data_inode now = {0};
+    if (!map_get(&file_index, inode, 0)) {
+        const bool exists = data_describe(inode, false, &now);
+        const uint64_t bytes = now.attributes.bytes;
+        *APPEND(files, file_count) = (struct file){inode, bytes, bytes, bytes, exists, false, NULL};
+        map_set(&file_index, inode, 0, file_count);
+    }
+    return &files[map_get(&file_index, inode, 0) - 1];
+}
+
+static bool has_checksum(const struct journal_record *r)
+{
+    uint8_t bytes[FILE_READ_DATA_MAX];
+    uint32_t crc = 0;
+    const handle_t file = open_inode(r->inode);
+    for (uint64_t at = r->base, part; at < r->bytes; at += part) {
+        part = r->bytes - at < sizeof bytes ? r->bytes - at : sizeof bytes;
+        data_read(file, at, bytes, part, "read a file that the task has written");
+        crc = crc32c(crc, bytes, part);
+    }
+    os_handle_close(file);
+    return crc == r->crc;
+}
+
+static void follow_contents(void)
+{
+    for (size_t i = record_count; i-- > 0;) {
+        const struct journal_record *r = records[i];
+        struct file *f = r->kind == JOURNAL_CREATED ? NULL : file_of(r->inode);
+        if (!f || !f->exists)
+            continue;
+        if (r->kind == JOURNAL_REWRITTEN)
+            GIVE_UP("it has rewritten a file in " STORE_MOUNT ", and its journal is of release 0.3");
+        if (r->bytes == f->kept && r->bytes > r->base && has_checksum(r))
+            f->kept = r->base;
+        f->base = r->base;
+        f->is_new |= r->is_new;
+    }
+}
+
+static void check_name(const char *name)
+{
+    char path[sizeof STORE_MOUNT + DATA_PATH_BYTES];
+    struct file_attributes a;
+    snprintf(path, sizeof path, STORE_MOUNT "%s", name);
+    const err_t err = data_attributes(path, &a);
+    if (err == E_NO_ENTRY || err == E_NOT_DIRECTORY || err == E_SYMLINK)
+        return;
+    must(err, "look at a file that the task has created");
+    struct file *f = map_get(&file_index, a.inode, 0) ? file_of(a.inode) : NULL;
+    if (a.kind == FILE_DIRECTORY)
+        *APPEND(directories, directory_count) = name;
+    else if (f && f->is_new)
+        f->path = name;
+    else
+        GIVE_UP("its journal is of release 0.3, and cannot tell who has made " STORE_MOUNT "%.70s", name);
+}
+
+static bool has_own_file(const char *directory)
+{
+    const size_t length = strlen(directory);
+    EACH_OF (f, files, file_count)
+        if (f->path && strncmp(f->path, directory, length) == 0 && f->path[length] == '/')
+            return true;
+    return false;
+}
+
+/* The journal does not say whether the task has served clients. */
+static bool has_port(void)
+{
+    IMAGE_EACH (const struct saved_socket, s, RECORD_SOCKET, ANY_OWNER)
+        if (s->listens || (s->bound && !s->connected))
+            return true;
+    return false;
+}
+
+bool released_check(void)
+{
+    bool has_work = false;
+    follow_contents();
+    for (size_t i = 0; i < record_count; i++)
+        if (records[i]->kind == JOURNAL_CREATED)
+            check_name(text_of(records[i]));
+    for (size_t i = 0; i < directory_count; i++)
+        if (!has_own_file(directories[i]))
+            GIVE_UP("its journal is of release 0.3, and cannot tell who has made " STORE_MOUNT "%.70s", directories[i]);
+    EACH_OF (f, files, file_count) {
+        if (f->is_new && !f->path) /* another program has taken it */
+            f->kept = f->bytes;
+        else if (f->kept != f->base)
+            GIVE_UP(FOREIGN);
+        has_work |= f->path || f->kept < f->bytes;
+    }
+    if (has_work && mover.header.version)
+        undo_require_permission(has_port());
+    return has_work;
+}
+
+/* ---- taking back ---- */
+
+static void shorten(const struct file *f)
+{
+    struct data_inode now;
+    if (!data_describe(f->inode, true, &now))
+        return;
+    const handle_t file = open_inode(f->inode), copy = kept_create(&now, ".appended");
+    kept_copy(file, f->kept, f->bytes, copy, 0);
+    kept_close(copy);
+    const err_t err = server_load(file, SAVED_LENGTH, f->kept, &f->bytes, sizeof f->bytes, HANDLE_NONE, NULL, NULL);
+    if (err == E_BUSY)
+        GIVE_UP(FOREIGN);
+    must(err, "shorten a file that the task has written");
+    os_handle_close(file);
+}
+
+static void move_to_folder(const struct file *f)
+{
+    char path[sizeof STORE_MOUNT + DATA_PATH_BYTES], name[NAME_BYTES];
+    struct file_attributes directory;
+    uint64_t inode, link;
+    const char *own = strrchr(f->path, '/') + 1;
+    snprintf(path, sizeof path, STORE_MOUNT "%.*s", (int)(own - 1 - f->path), f->path);
+    must(data_attributes(path, &directory), "move a file that the task has made");
+    must(recovery_find(DATA_CALL, directory.inode, own, mover.authority, &inode, &link),
+         "move a file that the task has made");
+    if (inode != f->inode)
+        GIVE_UP(FOREIGN);
+    const uint64_t to = kept_find_name(f->path, f->inode, name);
+    must(recovery_move(DATA_CALL, 0, 0, directory.inode, own, link, 0, to, name, mover.authority),
+         "move a file that the task has made");
+}
+
+void released_carry_out(void)
+{
+    char path[sizeof STORE_MOUNT + DATA_PATH_BYTES];
+    kept_announce(kept_begin());
+    EACH_OF (f, files, file_count) {
+        if (f->path)
+            move_to_folder(f);
+        else if (f->kept < f->bytes)
+            shorten(f);
+    }
+    for (size_t i = directory_count; i-- > 0;) { /* one with the files of others stays */
+        snprintf(path, sizeof path, STORE_MOUNT "%s", directories[i]);
+        (void)names_unlink(DATA_CALL, true, path);
+    }
+}

@@ -1,0 +1,180 @@
+/* Carries out a plan that was checked. It first copies the bytes that it will replace, then restores contents, and then
+ * names. It deletes nothing. Each step is made only if the object is still as it was checked. */
+#include <abi/roles.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "data.h"
+
+static uint64_t journal;
+
+static void must_be_own(err_t err, const char *what)
+{
+    if (err == E_BUSY)
+        GIVE_UP("another program has changed its files in " STORE_MOUNT " during the undo");
+    must(err, what);
+}
+
+/* ---- contents ---- */
+
+#define EACH_PIECE(p, file) for (const struct piece *p = piece_at((file)->last_piece); p; p = piece_at(p->earlier))
+
+static const struct piece *piece_at(size_t index)
+{
+    return index ? &plan.pieces[index - 1] : NULL;
+}
+
+static handle_t open_file(const struct claimed *file)
+{
+    handle_t handle;
+    must(recovery_open(DATA_CALL, file->inode, OWNER_ADMIN, OPEN_READ | OPEN_WRITE, 0, file->token, mover.authority,
+                       &handle),
+         "open a file that the task has changed");
+    return handle;
+}
+
+static void keep_contents(const struct claimed *file, handle_t handle, const struct data_inode *now)
+{
+    const uint64_t size = now->attributes.bytes, end = file->low < size ? file->low : size;
+    handle_t copy = HANDLE_NONE;
+    EACH_PIECE (p, file) {
+        if (p->offset >= end)
+            continue;
+        copy = copy ? copy : kept_create(now, ".overwritten");
+        kept_copy(handle, p->offset, p->offset + p->bytes < end ? p->offset + p->bytes : end, copy, p->offset);
+    }
+    kept_close(copy);
+    if (size == end)
+        return;
+    copy = kept_create(now, end ? ".appended" : "");
+    kept_copy(handle, end, size, copy, 0);
+    kept_close(copy);
+}
+
+/* From the last piece to the first, which has the bytes of the checkpoint. */
+static void restore_contents(const struct claimed *file, handle_t handle, uint64_t size)
+{
+    const char *const what = "restore a file that the task has changed";
+    char *bytes = resize(NULL, CHANGE_BYTES_MAX);
+    if (file->low < size)
+        must_be_own(file_truncate(handle, DEADLINE_NEVER, file->low), what);
+    if (file->low < file->first->bytes)
+        must_be_own(file_truncate(handle, DEADLINE_NEVER, file->first->bytes), what);
+    EACH_PIECE (p, file) {
+        data_read(p->journal, p->stored_at, bytes, p->bytes, "read a journal");
+        must_be_own(data_write(handle, p->offset, bytes, p->bytes), what);
+    }
+    must_be_own(file_sync(handle, DEADLINE_NEVER), what);
+    free(bytes);
+}
+
+static void restore_attributes(const struct change_claim *before, handle_t handle, uint32_t kind)
+{
+    const uint32_t times = kind == FILE_DIRECTORY ? 0 : CHANGE_ACCESSED | CHANGE_MODIFIED;
+    must_be_own(file_change(handle, DEADLINE_NEVER, CHANGE_MODE | CHANGE_USER | CHANGE_GROUP | times, before->mode,
+                            before->user, before->group, before->accessed_ns, before->modified_ns),
+                "restore a file that the task has changed");
+}
+
+static void each_file(bool restores)
+{
+    EACH_FILE (file) {
+        struct data_inode now;
+        if (!file->is_pending || !data_describe(file->inode, !restores, &now))
+            continue;
+        const handle_t handle = open_file(file);
+        const bool is_regular = now.attributes.kind == FILE_REGULAR;
+        if (is_regular && !restores)
+            keep_contents(file, handle, &now);
+        if (is_regular && restores)
+            restore_contents(file, handle, now.attributes.bytes);
+        if (restores)
+            restore_attributes(file->first, handle, now.attributes.kind);
+        os_handle_close(handle);
+    }
+}
+
+/* ---- names ---- */
+
+/* With `directory` 0, it goes to the journal's directory for removed files. */
+static err_t move(struct chain *chain, uint64_t directory, const char *text)
+{
+    struct name *from = &plan.names[chain->present - 1];
+    return recovery_move(DATA_CALL, mover.task, journal, from->place.directory, from->text, from->place.link,
+                         chain->token, directory, text, mover.authority);
+}
+
+static void move_to_folder(struct chain *chain)
+{
+    char text[NAME_BYTES];
+    struct name *present = &plan.names[chain->present - 1];
+    const uint64_t directory = kept_find_name(chain->path, chain->inode, text);
+    must_be_own(move(chain, directory, text), "move a file that the task has made");
+    if (!chain->origin)
+        return;
+    present->place.directory = directory;
+    present->text = memcpy(resize(present->text, sizeof text), text, sizeof text);
+    must(recovery_find(DATA_CALL, directory, text, mover.authority, NULL, &present->place.link), "move a file");
+}
+
+/* A second name of a file that stays has nothing to keep. */
+static bool is_second_name(const struct chain *chain)
+{
+    struct data_inode file;
+    return !chain->first_token && data_describe(chain->inode, false, &file) && file.attributes.links > 1;
+}
+
+/* False: another move has to come first. */
+static bool try_step(struct chain *chain)
+{
+    err_t err = E_OK;
+    if (chain->origin)
+        err = move(chain, plan.names[chain->origin - 1].place.directory, plan.names[chain->origin - 1].text);
+    else if (chain->kind == FILE_DIRECTORY || is_second_name(chain))
+        err = chain->gets_an_entry ? E_NOT_EMPTY : move(chain, 0, "");
+    else
+        move_to_folder(chain);
+    if (err == E_EXISTS || err == E_NOT_EMPTY || err == E_NO_ENTRY || err == E_INVALID)
+        return false;
+    must_be_own(err, "restore a name that the task has changed");
+    chain->is_pending = false;
+    return true;
+}
+
+/* The latest chains go first, which mostly frees each name in time. */
+static void take_steps(void)
+{
+    for (bool has_moved = true; has_moved;) {
+        has_moved = false;
+        for (size_t i = plan.chain_count; i-- > 0;)
+            has_moved |= plan.chains[i].is_pending && try_step(&plan.chains[i]);
+    }
+}
+
+/* Names that were exchanged wait for each other, so their files pass through the folder. */
+static void restore_names(const char *folder)
+{
+    take_steps();
+    EACH_CHAIN (chain)
+        if (chain->is_pending && chain->origin)
+            move_to_folder(chain);
+    take_steps();
+    EACH_CHAIN (chain) {
+        if (chain->is_pending && chain->origin)
+            GIVE_UP("another program has taken a name during the undo; its file is in %s", folder);
+    }
+    EACH_CHAIN (chain)
+        if (chain->is_pending)
+            log_note(STORE_MOUNT "%s stays, since it has files of other programs", chain->path);
+}
+
+void plan_carry_out(uint64_t number)
+{
+    journal = number;
+    const char *folder = kept_begin();
+    journal_append(journal, CHANGE_UNDOING, 0, folder);
+    kept_announce(folder);
+    each_file(false);
+    each_file(true);
+    restore_names(folder);
+}

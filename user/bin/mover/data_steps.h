@@ -1,0 +1,41 @@
+/* What the rest of the mover calls in data/, which has all of its work on /data but the checkpoint's own files. */
+#pragma once
+
+#include <abi/types.h>
+
+struct object;
+
+/* ---- calls.c ---- */
+
+/* Adds a line to the task's standard error. */
+void log_note(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* ---- journals.c. `next` is the number of the journal that the task gets. ---- */
+
+void make_task_directory(void);
+/* `attempt` is 0 unless the journal holds the first changes of one. */
+void journal_create(uint64_t number, uint32_t attempt);
+/* For a task that starts from the beginning. `undoes`: first take back the previous attempt. */
+void journal_begin(uint32_t attempt, bool undoes);
+/* Finds out how to take back what the task has done since its checkpoint, or gives up. It changes no file. */
+void undo_prepare(uint64_t next);
+/* Creates that journal, and takes back whatever was prepared. */
+void undo_finish(uint64_t next);
+
+/* ---- save_files.c ---- */
+
+void data_files_forget(void); /* at the start of a capture */
+void data_file_save(const struct object *o);
+/* Whether the Memory is that of a shared mapping which a restore can make again. */
+bool data_memory_is_saved(const struct object *o);
+/* After the trial capture, while the task runs. It saves the final one time. */
+void data_files_hold(void);
+/* After the final capture: before the task gets its new journal, and once it has. */
+void data_files_commit(void);
+void data_files_begin_journal(uint64_t journal);
+
+/* ---- restore_files.c ---- */
+
+/* Before undo_finish(). It changes no file, and gives the handles to restored_set(). */
+void data_files_restore(void);
+handle_t data_memory_restore(uint64_t serial, uint64_t journal); /* after undo_finish() */

@@ -1,0 +1,239 @@
+/* Records changes of a file's contents and attributes. The first one under a journal claims the inode. After that, only
+ * changes below the tenure's base need a record, with the bytes that they replace. */
+#include "files/file.h"
+#include "files/patch.h"
+#include "journal/journal.h"
+
+#define CLAIMS_MAX  3u    /* for one change. It needs more only if others keep changing the file */
+#define SAVED_SLOTS 1024u /* blocks whose saved pieces an open file remembers */
+#define PIECES      16u
+#define PIECE_BYTES (CHUNK_BYTES / PIECES)
+
+/* Which pieces of the file the journal has. What this forgets is only recorded again. */
+struct saved_pieces {
+    uint64_t token;
+    struct {
+        uint64_t block;
+        uint32_t pieces;
+    } slots[SAVED_SLOTS];
+};
+
+uint64_t inode_digest(const struct inode *inode)
+{
+    const struct inode_fields *f = &inode->fields;
+    const uint64_t rights[] = {f->mode, f->user, f->group}, contents[] = {f->bytes, f->modified_ns};
+    uint64_t digest = checksum(SLICE_OF(rights), 0);
+    if (f->header.type == FILE_DIRECTORY)
+        return digest;
+    digest = checksum(SLICE_OF(contents), digest);
+    return checksum(inode->patches, checksum(inode->data, checksum(inode->roots, digest)));
+}
+
+struct tenure inode_tenure(const struct inode *inode)
+{
+    struct tenure tenure = {0};
+    slice_get(inode->tenure, &tenure, sizeof tenure);
+    return tenure;
+}
+
+struct tenure claim_encode(struct array *to, const struct journal *j, const struct inode *inode, uint64_t token)
+{
+    const struct inode_fields *f = &inode->fields;
+    const struct tenure tenure = inode_tenure(inode);
+    if (tenure.journal == j->inode)
+        return tenure;
+    const struct change_claim claim = {
+        token, tenure.token, inode_digest(inode), f->bytes, f->accessed_ns, f->modified_ns, f->mode, f->user, f->group,
+        0};
+    change_encode(to, CHANGE_CLAIM, inode->value->id, SLICE_OF(claim), NO_BYTES);
+    return (struct tenure){j->inode, token, f->bytes, false};
+}
+
+/* ---- earlier bytes ---- */
+
+/* Within one block. */
+static void save_bytes(struct batch *b, const struct file *file, uint64_t offset, uint64_t end)
+{
+    if (b->err || offset >= end)
+        return;
+    void *bytes = allocate(end - offset);
+    b->err = inode_read_bytes(file->fs, &file->inode, offset, bytes, end - offset);
+    batch_add(b, CHANGE_BYTES, file->id, SLICE_OF(offset), (struct slice){bytes, end - offset});
+    release(bytes);
+}
+
+/* Those that the block's writes replace below the base, unless the journal has them. */
+static uint32_t pieces_to_save(const struct file *file, const struct block *block, const struct tenure *tenure)
+{
+    const struct saved_pieces *saved = file->saved_pieces;
+    const uint64_t start = block->index * CHUNK_BYTES;
+    if (start >= tenure->base)
+        return 0;
+    const uint32_t limit = (uint32_t)min64(tenure->base - start, CHUNK_BYTES);
+    const struct byte_range whole = {0, CHUNK_BYTES};
+    const struct slice ranges = block->chunk ? SLICE_OF(whole) : array_slice(&block->ranges);
+    uint32_t pieces = 0;
+    EACH (const struct byte_range, range, ranges) {
+        for (uint32_t at = range->start; at < min64(range->end, limit); at += PIECE_BYTES - at % PIECE_BYTES)
+            pieces |= 1u << at / PIECE_BYTES;
+    }
+    if (saved && saved->token == tenure->token && saved->slots[block->index % SAVED_SLOTS].block == block->index)
+        pieces &= ~saved->slots[block->index % SAVED_SLOTS].pieces;
+    return pieces;
+}
+
+static uint64_t overwritten_bytes(const struct file *file, const struct tenure *tenure)
+{
+    uint64_t bytes = 0;
+    EACH (const struct block, block, file->blocks) {
+        bytes += (uint64_t)__builtin_popcount(pieces_to_save(file, block, tenure)) * PIECE_BYTES;
+    }
+    return bytes;
+}
+
+static void save_overwritten(struct batch *b, const struct file *file, const struct tenure *tenure)
+{
+    EACH (const struct block, block, file->blocks) {
+        const uint32_t pieces = pieces_to_save(file, block, tenure);
+        const uint64_t start = block->index * CHUNK_BYTES;
+        for (uint64_t first = 0, end; first < PIECES; first = end + 1) {
+            for (end = first; pieces >> end & 1;)
+                end++;
+            save_bytes(b, file, start + first * PIECE_BYTES, min64(start + end * PIECE_BYTES, tenure->base));
+        }
+    }
+}
+
+static void remember_saved(struct file *file, const struct tenure *tenure)
+{
+    if (!file->saved_pieces)
+        file->saved_pieces = allocate(sizeof *file->saved_pieces);
+    struct saved_pieces *saved = file->saved_pieces;
+    if (saved->token != tenure->token)
+        memset(saved, 0, sizeof *saved);
+    saved->token = tenure->token;
+    EACH (const struct block, block, file->blocks) {
+        const uint32_t pieces = pieces_to_save(file, block, tenure);
+        const size_t slot = block->index % SAVED_SLOTS;
+        if (pieces && saved->slots[slot].block != block->index)
+            saved->slots[slot].pieces = 0;
+        if (pieces)
+            saved->slots[slot].block = block->index;
+        saved->slots[slot].pieces |= pieces;
+    }
+}
+
+/* Advances to the first block that is no hole; UINT64_MAX: there is none. */
+static err_t skip_holes(const struct file *file, uint64_t *index)
+{
+    struct tree_leaf leaf = {*index, 0};
+    struct slice patches = file->inode.patches, data;
+    if (*index == 0 && file->inode.data.bytes)
+        return E_OK;
+    TRY(tree_next(file->fs, &file->inode, &leaf));
+    uint64_t found = leaf.chunk ? leaf.index : UINT64_MAX;
+    for (uint64_t at; patches_next(&patches, &at, &data);)
+        if (at / CHUNK_BYTES >= *index)
+            found = min64(found, at / CHUNK_BYTES);
+    *index = found;
+    return E_OK;
+}
+
+static void save_cut(struct batch *b, const struct file *file, uint64_t from, uint64_t to)
+{
+    for (uint64_t index = to / CHUNK_BYTES; !b->err; index++) {
+        b->err = skip_holes(file, &index);
+        if (index > from / CHUNK_BYTES)
+            break;
+        save_bytes(b, file, max64(to, index * CHUNK_BYTES), min64(from, (index + 1) * CHUNK_BYTES));
+    }
+    batch_add(b, CHANGE_CUT, file->id, SLICE_OF(to), NO_BYTES);
+}
+
+/* ---- a change ---- */
+
+static err_t record(struct journal *j, struct file *file, uint64_t bytes, bool writes, struct slice claim,
+                    const struct tenure *tenure)
+{
+    const bool cuts = bytes < tenure->base;
+    const uint64_t overwritten = writes ? overwritten_bytes(file, tenure) : 0;
+    const uint64_t cut = cuts ? min64(tenure->base - bytes, inode_attributes(&file->inode).allocated_bytes) : 0;
+    if (!claim.bytes && !overwritten && !cuts)
+        return E_OK;
+    TRY(journal_watch_space(j->fs, (struct writer){j->task, j->number, 0}, 0, overwritten + cut));
+    if (j->state == JOURNAL_ABANDONED)
+        return E_OK;
+    struct batch b = batch_begin(j);
+    batch_append(&b, claim);
+    if (overwritten)
+        save_overwritten(&b, file, tenure);
+    if (cuts)
+        save_cut(&b, file, tenure->base, bytes);
+    const err_t err = batch_finish(&b, true);
+    if (!err && overwritten)
+        remember_saved(file, tenure);
+    return err == E_FULL ? journal_abandon(j, NULL) : err;
+}
+
+/* A claim of a stale inode would look like a change that another program has overtaken. */
+static err_t require_current(const struct file *file)
+{
+    struct inode now;
+    const err_t err = inode_read(file->fs, file->id, &now);
+    TRY(err == E_GONE ? E_NO_ENTRY : err);
+    const bool is_current = now.value->history.version == file->inode.value->history.version;
+    value_drop(now.value);
+    return is_current ? E_OK : E_CONFLICT;
+}
+
+static err_t record_attempt(struct journal *j, struct file *file, const struct inode *next, bool writes,
+                            struct claim_attempts *attempts)
+{
+    struct array claim = {0};
+    const uint64_t state[] = {inode_digest(&file->inode), inode_tenure(&file->inode).token, j->inode};
+    const uint64_t digest = checksum(SLICE_OF(state), 0);
+    if (attempts->count && attempts->digest == digest)
+        return E_OK;
+    if (attempts->count == CLAIMS_MAX)
+        return journal_abandon(j, "written to a file in /data together with another program");
+    if (inode_tenure(&file->inode).journal != j->inode)
+        TRY(require_current(file));
+    struct tenure tenure = claim_encode(&claim, j, &file->inode, fs_token(j->fs));
+    const err_t err = record(j, file, next->fields.bytes, writes, array_slice(&claim), &tenure);
+    array_free(&claim);
+    TRY(err);
+    tenure.base = min64(tenure.base, next->fields.bytes);
+    *attempts = (struct claim_attempts){digest, tenure, attempts->count + 1};
+    return E_OK;
+}
+
+/* An undo leaves the token, so that it can be repeated. The tenure is no journal's any more, so the next change of a
+ * task claims the inode again. */
+static err_t keep_for_undo(struct inode *next, uint64_t token, struct claim_attempts *attempts)
+{
+    if (inode_tenure(next).token != token)
+        return E_BUSY;
+    attempts->tenure = (struct tenure){.token = token};
+    next->tenure = SLICE_OF(attempts->tenure);
+    return E_OK;
+}
+
+err_t journal_contents(struct file *file, struct inode *next, bool writes, struct writer writer,
+                       struct claim_attempts *attempts)
+{
+    struct journal *j;
+    if (writer.undone_token)
+        return keep_for_undo(next, writer.undone_token, attempts);
+    if (!writes && inode_digest(next) == inode_digest(&file->inode))
+        return E_OK;
+    next->tenure = NO_BYTES;
+    TRY(journal_enter(file->fs, writer, &j));
+    if (!j)
+        return E_OK;
+    const err_t err =
+        j->state == JOURNAL_OF_0_3 ? released_contents(j, file, next) : record_attempt(j, file, next, writes, attempts);
+    if (j->state == JOURNAL_RECORDS)
+        next->tenure = SLICE_OF(attempts->tenure);
+    journal_leave(j);
+    return err;
+}

@@ -1,0 +1,317 @@
+/* The table of journals, their files, and their space. */
+#include "journal/journal.h"
+#include "files/file.h"
+#include "files/paths.h"
+#include "heal/heal.h"
+
+#include <base/crc32c.h>
+#include <base/format.h>
+
+#define JOURNALS_KEPT    256u       /* in memory */
+#define NOTICEABLE_BYTES (1u << 20) /* a journal that keeps less is never in the way */
+#define LOW_SPACE_SHARE  8u         /* of /data */
+#define JOURNAL_LOCK     UINT64_MAX /* in the fences of a journal's inode */
+
+enum { FENCE_OF_WRITER = 1, FENCE_OF_SEAL };
+
+static const struct origin as_writer = {.fence = {JOURNAL_LOCK, FENCE_OF_WRITER}};
+
+struct path {
+    char text[96];
+};
+
+/* With a NULL suffix, the task's directory. */
+static struct path path_of(uint64_t task, uint64_t number, const char *suffix)
+{
+    struct path path;
+    base_format(path.text, sizeof path.text, CHECKPOINTS_DIRECTORY "/%llx", (unsigned long long)task);
+    const size_t used = strlen(path.text);
+    if (suffix)
+        base_format(path.text + used, sizeof path.text - used, "/%llx%s", (unsigned long long)number, suffix);
+    return path;
+}
+
+/* ---- the table ---- */
+
+static struct journal *find(const struct fs *fs, struct writer writer)
+{
+    struct journal *j = fs->journals;
+    while (j && (j->task != writer.task || j->number != writer.journal))
+        j = j->next;
+    return j;
+}
+
+/* Returns what the task's earlier journal keeps. */
+static uint64_t forget_old(struct fs *fs, uint64_t task)
+{
+    uint64_t kept_bytes = 0;
+    uint32_t count = 0;
+    for (struct journal **link = &fs->journals, *j; (j = *link);) {
+        if (j->task == task)
+            kept_bytes = max64(kept_bytes, j->kept_bytes);
+        if (j->users || (j->task != task && ++count < JOURNALS_KEPT)) {
+            link = &j->next;
+            continue;
+        }
+        *link = j->next;
+        array_free(&j->created);
+        release(j);
+    }
+    return kept_bytes;
+}
+
+static err_t read_state(struct journal *j, const struct inode *inode)
+{
+    struct PACKED {
+        struct change_record record;
+        struct change_begun begun;
+    } first = {0};
+    if (inode->fields.bytes >= sizeof first)
+        TRY(inode_read_bytes(j->fs, inode, 0, &first, sizeof first));
+    if (first.record.kind != CHANGE_BEGUN)
+        j->state = JOURNAL_ABANDONED;
+    else if (first.begun.never_undone)
+        j->state = JOURNAL_NEVER_UNDONE;
+    return E_OK;
+}
+
+static err_t read_journal(struct journal *j)
+{
+    struct inode inode;
+    err_t err = path_lookup(j->fs, ADMIN, path_of(j->task, j->number, CHANGES_SUFFIX).text, &inode);
+    if (err == E_NO_ENTRY) {
+        j->state = JOURNAL_OF_0_3;
+        err = path_lookup(j->fs, ADMIN, path_of(j->task, j->number, JOURNAL_SUFFIX).text, &inode);
+    }
+    TRY(err == E_NO_ENTRY ? E_STALE_FENCE : err);
+    j->inode = inode.value->id;
+    if (j->state == JOURNAL_RECORDS)
+        err = read_state(j, &inode);
+    value_drop(inode.value);
+    return err == E_NOT_FOUND ? E_IO : err;
+}
+
+static err_t acquire(struct fs *fs, struct writer writer, struct journal **journal)
+{
+    struct journal loaded = {.fs = fs, .task = writer.task, .number = writer.journal};
+    if (!find(fs, writer))
+        TRY(read_journal(&loaded));
+    if (!find(fs, writer)) { /* another request may have added it meanwhile */
+        loaded.kept_before = forget_old(fs, writer.task);
+        loaded.next = fs->journals;
+        fs->journals = memcpy(allocate(sizeof loaded), &loaded, sizeof loaded);
+    }
+    *journal = find(fs, writer);
+    (*journal)->users++;
+    return E_OK;
+}
+
+err_t journal_enter(struct fs *fs, struct writer writer, struct journal **journal)
+{
+    struct journal *j;
+    err_t err = E_OK;
+    *journal = NULL;
+    if (!writer.journal)
+        return E_OK;
+    TRY(acquire(fs, writer, &j));
+    if (j->state == JOURNAL_NEVER_UNDONE)
+        err = journal_abandon(j, "changed /data, and has --undo never");
+    if (err || j->state == JOURNAL_ABANDONED)
+        journal_leave(j);
+    else
+        *journal = j;
+    return err;
+}
+
+void journal_leave(struct journal *j)
+{
+    if (!j)
+        return;
+    ASSERT(j->users);
+    j->users--;
+}
+
+err_t journal_directory(struct journal *j, uint64_t *directory)
+{
+    struct inode inode = {0};
+    if (!j->removed) {
+        const struct path path = path_of(j->task, j->number, REMOVED_SUFFIX);
+        const err_t err = path_create(j->fs, ADMIN, path.text, FILE_DIRECTORY, 0700, NO_BYTES, &inode);
+        if (err && err != E_EXISTS)
+            return err == E_NO_ENTRY ? E_STALE_FENCE : err;
+        j->removed = inode.value->id;
+        value_drop(inode.value);
+    }
+    *directory = j->removed;
+    return E_OK;
+}
+
+/* ---- records ---- */
+
+void change_encode(struct array *to, enum change_kind kind, uint64_t subject, struct slice head, struct slice tail)
+{
+    struct change_record r = {0, CHANGES_VERSION, (uint8_t)kind, 0, head.bytes + tail.bytes, subject};
+    ASSERT(r.bytes <= CHANGE_BYTES_MAX && to->bytes % 8 == 0);
+    r.checksum = crc32c(0, &r.version, sizeof r - sizeof r.checksum);
+    r.checksum = crc32c(crc32c(r.checksum, head.at, head.bytes), tail.at, tail.bytes);
+    array_add(to, SLICE_OF(r));
+    array_add(to, head);
+    array_add(to, tail);
+    array_add(to, (struct slice){&(uint64_t){0}, -r.bytes % 8});
+}
+
+struct batch batch_begin(struct journal *j)
+{
+    struct batch b = {.journal = j};
+    b.err = file_acquire_id(j->fs, j->inode, &b.file);
+    if (!b.err)
+        b.failures = b.file->failures;
+    return b;
+}
+
+/* One append, so a commit never holds a part of a record. */
+void batch_append(struct batch *b, struct slice records)
+{
+    if (b->err || !records.bytes)
+        return;
+    mutex_lock(&b->file->mutex);
+    b->err = file_buffer_write(b->file, FILE_OFFSET_OWN, records, as_writer);
+    mutex_unlock(&b->file->mutex);
+    b->journal->kept_bytes += records.bytes;
+}
+
+void batch_add(struct batch *b, enum change_kind kind, uint64_t subject, struct slice head, struct slice tail)
+{
+    struct array record = {0};
+    change_encode(&record, kind, subject, head, tail);
+    batch_append(b, array_slice(&record));
+    array_free(&record);
+}
+
+err_t batch_finish(struct batch *b, bool durable)
+{
+    if (b->file) {
+        mutex_lock(&b->file->mutex);
+        if (!b->err && durable)
+            b->err = file_commit(b->file);
+        if (!b->err && b->file->failures != b->failures)
+            b->err = b->file->last_failure;
+        mutex_unlock(&b->file->mutex);
+        file_put(b->file);
+    }
+    return b->err == E_NO_ENTRY ? E_STALE_FENCE : b->err;
+}
+
+/* ---- abandoning ---- */
+
+static err_t resize_journal(struct fs *fs, uint64_t inode, uint64_t bytes, struct origin origin)
+{
+    struct file *file;
+    TRY(file_acquire_id(fs, inode, &file));
+    mutex_lock(&file->mutex);
+    (void)file_commit(file); /* records that nobody waits for */
+    const err_t err = file_resize(file, bytes, origin);
+    mutex_unlock(&file->mutex);
+    file_put(file);
+    return err;
+}
+
+err_t journal_seal(struct fs *fs, uint64_t inode)
+{
+    return resize_journal(fs, inode, FILE_SIZE_KEPT, (struct origin){.fence = {JOURNAL_LOCK, FENCE_OF_SEAL}});
+}
+
+static bool has_suffix(struct slice name, const char *suffix)
+{
+    const size_t bytes = strlen(suffix);
+    return name.bytes > bytes && memcmp(slice_from(name, name.bytes - bytes).at, suffix, bytes) == 0;
+}
+
+static uint64_t number_in(struct slice name)
+{
+    uint64_t number = 0;
+    for (const char *digit = name.at; *digit != '.'; digit++)
+        number = number << 4 | (uint64_t)(*digit <= '9' ? *digit - '0' : *digit - 'a' + 10);
+    return number;
+}
+
+/* No undo can use these any more. A failure only leaves them until the next checkpoints. */
+static err_t free_if_earlier(const struct entry *entry, void *journal)
+{
+    const struct journal *j = journal;
+    const struct slice name = {entry->name, entry->name_bytes};
+    if (has_suffix(name, REMOVED_SUFFIX) && number_in(name) <= j->number)
+        (void)path_remove(j->fs, ADMIN, path_of(j->task, number_in(name), REMOVED_SUFFIX).text, true);
+    if (has_suffix(name, CHANGES_SUFFIX) && number_in(name) < j->number)
+        (void)resize_journal(j->fs, entry->inode, 0, (struct origin){0});
+    return E_OK;
+}
+
+static void free_space(struct journal *j)
+{
+    struct inode directory;
+    if (path_lookup(j->fs, ADMIN, path_of(j->task, 0, NULL).text, &directory) != E_OK)
+        return;
+    (void)directory_visit(j->fs, directory.value->id, free_if_earlier, j);
+    value_drop(directory.value);
+    if (j->kept_bytes + j->kept_before >= NOTICEABLE_BYTES)
+        reaper_flush(j->fs);
+    j->kept_bytes = j->kept_before = j->removed = 0;
+}
+
+err_t journal_abandon(struct journal *j, const char *deed)
+{
+    if (j->state == JOURNAL_ABANDONED)
+        return E_OK;
+    if (j->state == JOURNAL_OF_0_3)
+        return released_abandon(j, deed);
+    const err_t err = resize_journal(j->fs, j->inode, 0, as_writer);
+    TRY(err == E_NO_ENTRY ? E_STALE_FENCE : err);
+    j->state = JOURNAL_ABANDONED;
+    if (deed) {
+        struct batch b = batch_begin(j);
+        batch_add(&b, CHANGE_ABANDONED, 0, (struct slice){deed, strlen(deed) + 1}, NO_BYTES);
+        (void)batch_finish(&b, true);
+    }
+    free_space(j);
+    return E_OK;
+}
+
+err_t journal_abandon_for(struct fs *fs, struct writer writer, const char *deed)
+{
+    struct journal *j;
+    TRY(journal_enter(fs, writer, &j));
+    const err_t err = j ? journal_abandon(j, deed) : E_OK;
+    journal_leave(j);
+    return err;
+}
+
+/* ---- space ---- */
+
+static bool is_in_the_way(struct journal *j, uint64_t more_bytes)
+{
+    struct fs_status s = {0};
+    struct array rows = {0};
+    j->checked_at = host_now();
+    const err_t err = inspect_status(j->fs, &s, &rows);
+    array_free(&rows);
+    j->allowance = s.free_bytes / 4;
+    if (err || !s.total_bytes)
+        return false;
+    const uint64_t left = s.free_bytes - min64(s.free_bytes, more_bytes);
+    return left < s.total_bytes / LOW_SPACE_SHARE && left < j->kept_bytes + j->kept_before + more_bytes;
+}
+
+err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_bytes, uint64_t kept_bytes)
+{
+    struct journal *j = writer.journal ? find(fs, writer) : NULL;
+    if (!j || j->state != JOURNAL_RECORDS || j->kept_bytes + j->kept_before + kept_bytes < NOTICEABLE_BYTES)
+        return E_OK;
+    j->allowance -= min64(j->allowance, written_bytes + kept_bytes);
+    if (j->allowance && host_now() < j->checked_at + SECOND)
+        return E_OK;
+    j->users++;
+    const err_t err = is_in_the_way(j, kept_bytes) ? journal_abandon(j, NULL) : E_OK;
+    journal_leave(j);
+    return err;
+}

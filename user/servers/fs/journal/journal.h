@@ -1,0 +1,110 @@
+/* Writes the journals of abi/changes.h for tasks with checkpoints. The kernel tells which journal a caller has, and
+ * the inodes tell what it has recorded, so a server may forget a journal at any time.
+ *
+ *   - A change is recorded inside the attempt that makes it, from the inodes that its swap compares.
+ *   - A journal never fails a change for lack of space, or makes it wait for other writers. It is abandoned instead.
+ *   - A journal that is sealed or removed takes no record, so a copy of a task that was restored cannot commit.
+ *
+ * The functions that return an err_t block. */
+#pragma once
+
+#include "files/directory.h"
+
+struct file;
+
+/* ---- journal.c ---- */
+
+struct journal {
+    struct journal *next;
+    struct fs *fs;
+    uint64_t task, number, inode;
+    uint32_t users;
+    enum { JOURNAL_RECORDS, JOURNAL_NEVER_UNDONE, JOURNAL_OF_0_3, JOURNAL_ABANDONED } state;
+    uint64_t removed;                 /* the inode of its directory for removed files; 0: not known yet */
+    uint64_t kept_bytes, kept_before; /* the space that it takes, and that the task's previous journal does */
+    uint64_t checked_at,
+        allowance;        /* when free space was last looked at; how much may be written until the next look */
+    struct array created; /* for released.c: inodes */
+};
+
+/* Records that become durable together. */
+struct batch {
+    struct journal *journal;
+    struct file *file;
+    uint32_t failures;
+    err_t err;
+};
+
+/* For a change that is about to be made. NULL: it needs no record. journal_leave() accepts that too. */
+err_t journal_enter(struct fs *fs, struct writer writer, struct journal **journal);
+void journal_leave(struct journal *j);
+/* Frees the space of this journal and the task's earlier ones. `deed` follows "it has"; NULL: /data is full. */
+err_t journal_abandon(struct journal *j, const char *deed);
+err_t journal_abandon_for(struct fs *fs, struct writer writer, const char *deed);
+/* Before so many bytes are written or kept. Abandons the journal if the task may need its space. */
+err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_bytes, uint64_t kept_bytes);
+err_t journal_directory(struct journal *j, uint64_t *directory);
+err_t journal_seal(struct fs *fs, uint64_t inode);
+
+void change_encode(struct array *to, enum change_kind kind, uint64_t subject, struct slice head, struct slice tail);
+struct batch batch_begin(struct journal *j); /* blocks, like the next two */
+void batch_append(struct batch *b, struct slice records);
+void batch_add(struct batch *b, enum change_kind kind, uint64_t subject, struct slice head, struct slice tail);
+/* Without `durable`, the records are committed within a second. */
+err_t batch_finish(struct batch *b, bool durable);
+
+/* ---- contents.c ---- */
+
+/* What the attempts of one change of an inode have recorded. It starts out zeroed. */
+struct claim_attempts {
+    uint64_t digest;
+    struct tenure tenure;
+    uint32_t count;
+};
+
+uint64_t inode_digest(const struct inode *inode);
+struct tenure inode_tenure(const struct inode *inode); /* zeroed if it has none */
+/* If the inode is not the journal's yet, adds the record that makes it so. Returns the tenure that it is to have. */
+struct tenure claim_encode(struct array *to, const struct journal *j, const struct inode *inode, uint64_t token);
+/* Before the file's inode becomes `next`, with the file's blocks written to it if `writes`. Sets next->tenure, which
+ * borrows from `attempts`. */
+err_t journal_contents(struct file *file, struct inode *next, bool writes, struct writer writer,
+                       struct claim_attempts *attempts);
+
+/* ---- names.c ---- */
+
+/* The records of one request that changes names. Its attempts use the same link ids, so one that only repeats the
+ * last needs no new record, and is as likely to win a race as any other program's. */
+struct naming {
+    struct writer writer;
+    bool undoes;             /* it claims no inode */
+    const char *path, *to;   /* for released.c */
+    struct journal *journal; /* of this attempt; NULL: nothing is recorded */
+    uint64_t link, hidden_link;
+    struct array pending, recorded;
+    bool needs_record;
+    uint32_t count;
+    uint64_t kept_bytes; /* of the file that it removes */
+};
+
+/* Once the attempt knows that it will change something, and before it does. */
+err_t naming_begin(struct view *view, struct naming *c);
+uint64_t naming_link_id(struct fs *fs, struct naming *c);
+/* These note a change. `inode` gets a tenure, which borrows from `storage` or the view. */
+err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage);
+err_t naming_link(struct naming *c, const struct slot *to, const struct inode *inode);
+err_t naming_rename(struct view *view, struct naming *c, const struct slot *from, const struct slot *to,
+                    struct inode *inode);
+/* Call it before changing anything else. *is_kept: it has moved the inode's link to the journal's directory. */
+err_t naming_remove(struct view *view, struct naming *c, const struct slot *from, struct inode *inode, bool *is_kept);
+/* Before the attempt commits. */
+err_t naming_record(struct naming *c);
+/* After the last attempt. `created` is 0 or the new inode. Blocks. */
+void naming_end(struct naming *c, err_t outcome, uint64_t created);
+
+/* ---- released.c: the same for the journals of release 0.3, which a cluster writes below LEVEL_RECOVERY ---- */
+
+err_t released_abandon(struct journal *j, const char *deed);
+err_t released_contents(struct journal *j, struct file *file, const struct inode *next);
+err_t released_name(struct journal *j, const struct inode *inode, const char *removed, const char *added);
+void released_name_ended(struct journal *j, const char *added, err_t outcome, uint64_t created);

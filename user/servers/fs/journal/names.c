@@ -1,0 +1,197 @@
+/* Records changes of names, and keeps what a task removes. */
+#include "files/links.h"
+#include "journal/journal.h"
+
+#define RECORDS_MAX 4u /* for one request. It needs more only if others keep changing the same names or files */
+
+static bool records(const struct naming *c)
+{
+    return c->journal && c->journal->state == JOURNAL_RECORDS;
+}
+
+static bool is_of_0_3(const struct naming *c)
+{
+    return c->journal && c->journal->state == JOURNAL_OF_0_3;
+}
+
+static const char *last_path(const struct naming *c)
+{
+    return c->to ? c->to : c->path;
+}
+
+/* E_CONFLICT has the request try again, now without records. An undo still needs what the journals keep. */
+static err_t abandon(struct naming *c, const char *deed)
+{
+    if (c->undoes)
+        return deed ? E_BUSY : E_FULL;
+    TRY(journal_abandon(c->journal, deed));
+    return E_CONFLICT;
+}
+
+err_t naming_begin(struct view *view, struct naming *c)
+{
+    journal_leave(c->journal);
+    c->pending.bytes = 0;
+    c->needs_record = false;
+    TRY(journal_enter(view->fs, c->writer, &c->journal));
+    if (!c->journal)
+        return E_OK;
+    if (!c->link) {
+        c->link = fs_token(view->fs);
+        c->hidden_link = fs_token(view->fs) | LINK_HIDDEN;
+    }
+    return view_validate(view); /* no record describes a stale inode */
+}
+
+uint64_t naming_link_id(struct fs *fs, struct naming *c)
+{
+    return records(c) ? c->link : fs_token(fs);
+}
+
+/* Either slot may be NULL. */
+static void add_name(struct naming *c, const struct inode *inode, const struct slot *from, const struct slot *to,
+                     uint64_t link)
+{
+    struct change_name name = {.kind = inode->fields.header.type, .is_new = !inode->value, .is_by_undo = c->undoes};
+    struct array names = {0};
+    if (from) {
+        name.from = (struct change_place){from->directory->value->id, from->entry->link};
+        name.from_bytes = (uint8_t)from->name.bytes;
+        array_add(&names, from->name);
+    }
+    if (to) {
+        name.to = (struct change_place){to->directory->value->id, link};
+        name.to_bytes = (uint8_t)to->name.bytes;
+        array_add(&names, to->name);
+        c->needs_record = true;
+    }
+    change_encode(&c->pending, CHANGE_NAME, inode->value ? inode->value->id : 0, SLICE_OF(name), array_slice(&names));
+    array_free(&names);
+}
+
+/* So that an undo sees whether another program has changed the file under its new name. */
+static void claim(struct view *view, struct naming *c, struct inode *inode, uint64_t token)
+{
+    if (c->undoes || inode->fields.header.type != FILE_REGULAR)
+        return;
+    const struct tenure tenure = claim_encode(&c->pending, c->journal, inode, token);
+    view_splice(view, &inode->tenure, inode->tenure, SLICE_OF(tenure));
+}
+
+/* Once for a request. */
+static err_t add_for_0_3(struct naming *c, const struct inode *inode, const char *added)
+{
+    return is_of_0_3(c) && !c->count++ ? released_name(c->journal, inode, c->path, added) : E_OK;
+}
+
+err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage)
+{
+    if (!records(c))
+        return add_for_0_3(c, NULL, c->path);
+    *storage = (struct tenure){c->journal->inode, c->link, 0, true};
+    inode->tenure = SLICE_OF(*storage);
+    add_name(c, inode, NULL, to, c->link);
+    return E_OK;
+}
+
+err_t naming_link(struct naming *c, const struct slot *to, const struct inode *inode)
+{
+    if (!records(c))
+        return is_of_0_3(c) ? released_abandon(c->journal, "made a hard link") : E_OK;
+    add_name(c, inode, NULL, to, c->link);
+    return E_OK;
+}
+
+err_t naming_rename(struct view *view, struct naming *c, const struct slot *from, const struct slot *to,
+                    struct inode *inode)
+{
+    if (!records(c))
+        return add_for_0_3(c, inode, to->entry ? NULL : c->to);
+    claim(view, c, inode, c->link);
+    add_name(c, inode, from, to, c->link);
+    return E_OK;
+}
+
+static err_t keep(struct view *view, struct naming *c, const struct slot *from, struct inode *inode)
+{
+    struct hidden_name name = hidden_name_of(c->hidden_link);
+    struct slot to;
+    uint64_t directory;
+    if (!links_fit_transaction(inode))
+        return abandon(c, "removed a file in /data with hundreds of links and locks");
+    err_t err = journal_directory(c->journal, &directory);
+    if (!err)
+        err = links_find_hidden(view, directory, &name, &to);
+    if (err == E_FULL)
+        return abandon(c, NULL);
+    if (err == E_NO_ENTRY) /* it was abandoned or collected meanwhile */
+        c->journal->removed = 0;
+    TRY(err == E_NO_ENTRY ? E_CONFLICT : err);
+    claim(view, c, inode, c->hidden_link);
+    add_name(c, inode, from, &to, c->hidden_link);
+    links_move(view, &to, inode, from->entry->link, c->hidden_link);
+    c->kept_bytes = inode_attributes(inode).allocated_bytes;
+    return E_OK;
+}
+
+err_t naming_remove(struct view *view, struct naming *c, const struct slot *from, struct inode *inode, bool *is_kept)
+{
+    const struct tenure tenure = inode_tenure(inode);
+    *is_kept = false;
+    if (is_of_0_3(c))
+        return released_name(c->journal, inode, last_path(c), NULL);
+    if (!records(c))
+        return E_OK;
+    *is_kept = !tenure.is_new || tenure.journal != c->journal->inode;
+    if (*is_kept)
+        return keep(view, c, from, inode);
+    add_name(c, inode, from, NULL, 0);
+    return E_OK;
+}
+
+static void add_failure(struct batch *b, const struct naming *c)
+{
+    batch_add(b, CHANGE_FAILED, c->link, NO_BYTES, NO_BYTES);
+    batch_add(b, CHANGE_FAILED, c->hidden_link, NO_BYTES, NO_BYTES);
+}
+
+err_t naming_record(struct naming *c)
+{
+    if (!c->pending.bytes)
+        return E_OK;
+    if (!records(c))
+        return E_CONFLICT; /* another request has abandoned the journal */
+    if (c->pending.bytes == c->recorded.bytes && memcmp(c->pending.at, c->recorded.at, c->pending.bytes) == 0)
+        return E_OK;
+    if (c->count++ == RECORDS_MAX)
+        return abandon(c, "renamed or removed a file in /data that another program was changing");
+    struct batch b = batch_begin(c->journal);
+    if (c->recorded.bytes)
+        add_failure(&b, c);
+    batch_append(&b, array_slice(&c->pending));
+    c->recorded.bytes = 0;
+    array_add(&c->recorded, array_slice(&c->pending));
+    const err_t err = batch_finish(&b, c->needs_record);
+    if (err) /* the next attempt must not take it for durable */
+        array_add(&c->recorded, SLICE_OF(err));
+    TRY(err == E_FULL ? abandon(c, NULL) : err);
+    return records(c) ? E_OK : E_CONFLICT;
+}
+
+/* After E_IO or E_FULL the change may still take effect. */
+void naming_end(struct naming *c, err_t outcome, uint64_t created)
+{
+    if (is_of_0_3(c))
+        released_name_ended(c->journal, last_path(c), outcome, created);
+    if (records(c) && !outcome)
+        c->journal->kept_bytes += c->kept_bytes;
+    if (records(c) && c->recorded.bytes && outcome && outcome != E_IO && outcome != E_FULL) {
+        struct batch b = batch_begin(c->journal);
+        add_failure(&b, c);
+        (void)batch_finish(&b, true); /* without it, an undo may only be refused */
+    }
+    journal_leave(c->journal);
+    c->journal = NULL;
+    array_free(&c->pending);
+    array_free(&c->recorded);
+}
