@@ -38,7 +38,7 @@ int map_file(struct mapping *m, int fd);
 /* A file with MAP_SHARED mappings whose stores must be written back. It keeps the file open while any is left. */
 struct view {
     struct view *next;
-    uint64_t serial;       /* of the Memory that its mappings show */
+    handle_t memory;       /* that its mappings show, unless it has a replica. A move changes its serial */
     uint64_t mapped_bytes; /* in this process */
     uint64_t leaving_bytes;
     struct open_file *file;

@@ -25,10 +25,17 @@ static void leave(void)
     signals_release();
 }
 
+static uint64_t serial_of(handle_t memory)
+{
+    struct handle_info info = {0};
+    (void)os_handle_info(memory, &info);
+    return info.serial;
+}
+
 static struct view *view_with(uint64_t serial)
 {
     struct view *v = views;
-    while (v && v->serial != serial)
+    while (v && serial_of(v->memory ? v->memory : v->replica.handle) != serial)
         v = v->next;
     return v;
 }
@@ -70,6 +77,8 @@ static err_t each_view_locked(uint64_t at, uint64_t bytes, view_action *action)
 static void view_free(struct view *v)
 {
     os_memory_destroy(&v->replica);
+    if (v->memory)
+        os_handle_close(v->memory);
     if (v->token)
         os_handle_close(v->token);
     if (v->file)
@@ -148,18 +157,14 @@ static err_t allow_stores(struct view *v, uint64_t offset, uint64_t bytes)
 
 static err_t view_get(const struct stat *status, handle_t memory, struct view **out)
 {
-    struct handle_info info;
     struct view *v = calloc(1, sizeof *v);
     if (!v)
         return E_NO_MEMORY;
-    err_t err = memory ? E_OK : replica_open(v, status);
-    if (!err)
-        err = os_handle_info(memory ? memory : v->replica.handle, &info);
-    if (err || (*out = view_with(info.serial))) {
+    const err_t err = memory ? os_handle_dup(memory, RIGHT_INFO, &v->memory) : replica_open(v, status);
+    if (err || (*out = view_with(serial_of(memory ? memory : v->replica.handle)))) {
         view_free(v);
         return err;
     }
-    v->serial = info.serial;
     v->claims = status->st_dev == FILE_DEVICE_DATA;
     v->next = views;
     *out = views = v;
