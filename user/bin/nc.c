@@ -2,6 +2,7 @@
 #include <cli/net.h>
 #include <cli/options.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <os/syscall.h>
 #include <poll.h>
 #include <stdio.h>
@@ -63,12 +64,22 @@ static int move(int from, int to, const char *what)
     return bytes > 0;
 }
 
+/* A peer that has closed both halves looks the same, until it forgets the connection and resets a probe. */
+static void probe_peer(int fd)
+{
+    const int on = 1, idle_s = 2, interval_s = 10;
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
+    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+}
+
 /* The peer has ended its half and may still read, so the rest of a file or a pipe is sent. Returns the exit status. */
 static int finish_sending(int fd)
 {
     struct pollfd polls[2] = {{.fd = fd}, {.fd = 0, .events = POLLIN}};
     int more = !isatty(0);
     close(1); /* its reader may be what writes the input */
+    probe_peer(fd);
     while (more > 0) {
         if (poll(polls, 2, -1) < 0)
             return failed("poll") != 0;
