@@ -39,7 +39,7 @@ LONG_TESTS += $(UNDO_SIM),--seed,201,--seeds,2000
 
 # $(1) folder of patches, $(2) flags of the files that they change
 undo_mutants = $(PYTHON) tools/check/mutants.py --out $(BUILD)/mutants --compiler $(CLANG) --objects $(BUILD)/sim --only '$(ONLY)' \
-  --copy user --copy tests/host --copy $(GEN) --sources '$(UNDO_SIM_SOURCES)' --patches tests/host/fs_server/mutants/$(1) --seeds 400 \
+  --copy user --copy tests/host --copy $(GEN) --sources '$(UNDO_SIM_SOURCES)' --patches tests/host/fs_server/mutants/$(1) --seeds 1000 \
   --flags "$(SIM_CFLAGS) $(FS_SIM_CFLAGS) $(subst ',,$(2)) -no-pie $(HOST_LIBS_fs_server)"
 .PHONY: sim-undo mutants-undo
 sim-undo: $(UNDO_SIM)

@@ -43,12 +43,14 @@ static uint64_t checkpoint, journal;
 static uint32_t allocation = 1;
 static struct tree saved, lost, now;
 static handle_t open_files[OPEN_FILES];
+static char last_path[PATH_BYTES] = "/data" WORK "/a"; /* that the task has used */
 static bool is_running, others_run, has_others_stopped;
 
 /* What other programs have done to an inode since the checkpoint. */
 static struct touched {
     uint64_t inode, sum, directory;
     bool is_written, is_moved;
+    bool has_lost_older_name; /* one that it had at the checkpoint */
     char name[32];
 } touched[ITEMS];
 static uint32_t touched_count;
@@ -191,6 +193,8 @@ static void task_step(void)
     const uint64_t choice = below(20);
     pick_path(path, choice != 16 && choice != 19 && (choice >= 6 || below(2)));
     pick_path(to, false);
+    if (choice < 6 || (choice >= 9 && choice < 13))
+        memcpy(last_path, choice < 6 ? path : to, PATH_BYTES);
     if (choice < 6)
         trace("task", "write", path, "", task_open(path));
     else if (choice < 8 && file)
@@ -226,16 +230,31 @@ static struct touched *note_touch(const char *path)
     return t;
 }
 
-static void note_name(const char *path)
+static uint64_t directory_of(const char *path)
 {
     char parent[PATH_BYTES];
     struct file_attributes directory;
-    struct touched *t = note_touch(path);
     snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(path, '/') - path), path);
     OK(path_describe(elsewhere(), parent, &directory));
-    t->is_moved = true;
-    t->directory = directory.inode;
+    return directory.inode;
+}
+
+static bool is_older_name(const char *path)
+{
+    return named(&saved, directory_of(path), strrchr(path, '/') + 1, note_touch(path)->inode);
+}
+
+static struct touched *note_place(const char *path)
+{
+    struct touched *t = note_touch(path);
+    t->directory = directory_of(path);
     snprintf(t->name, sizeof t->name, "%s", strrchr(path, '/') + 1);
+    return t;
+}
+
+static void note_name(const char *path)
+{
+    note_place(path)->is_moved = true;
 }
 
 static err_t other_write(struct fs *fs, const char *path)
@@ -247,7 +266,7 @@ static err_t other_write(struct fs *fs, const char *path)
     TRY(write_file(fs, path, flags[below(4)], SLICE_OF(letters)));
     if (is_new)
         note_name(path);
-    struct touched *t = note_touch(path);
+    struct touched *t = note_place(path);
     struct item written;
     read_item(path, &written);
     t->is_written = true;
@@ -266,7 +285,8 @@ static void other_step(void)
     err_t err;
     pick_path(whole, choice > 4 || below(2));
     pick_path(whole_to, false);
-    OK(files_commit_all(on(home), 0)); /* so that it reads what it has written */
+    if (below(3) == 0)
+        memcpy(whole, last_path, PATH_BYTES);
     const bool exists = path_describe(fs, path, &a) == E_OK;
     if (choice < 4) {
         trace("other", "write", path, "", other_write(fs, path));
@@ -275,13 +295,18 @@ static void other_step(void)
             note_name(path);
         trace("other", "mkdir", path, "", err);
     } else if (choice < 6 && exists) {
+        const bool is_older = is_older_name(path);
         struct touched *t = note_touch(path);
-        if (!(err = path_remove(fs, path, a.kind == FILE_DIRECTORY)))
-            t->is_moved = true;
+        err = path_remove(fs, path, a.kind == FILE_DIRECTORY);
+        t->is_moved |= !err;
+        t->has_lost_older_name |= !err && is_older;
         trace("other", "remove", path, "", err);
     } else if (exists && path_describe(fs, to, &a) == E_NO_ENTRY) {
-        if (!(err = path_rename(fs, path, to)))
+        const bool is_older = is_older_name(path);
+        if (!(err = path_rename(fs, path, to))) {
             note_name(to);
+            note_touch(to)->has_lost_older_name |= is_older;
+        }
         trace("other", "rename", path, to, err);
     }
 }
@@ -294,7 +319,7 @@ static void neighbour(struct fs *unused)
         if (below(3))
             OK(other_write(elsewhere(), path));
         else if (path_describe(elsewhere(), path, &(struct file_attributes){0}) == E_OK) {
-            note_touch(path)->is_moved = true;
+            note_touch(path)->has_lost_older_name = true;
             OK(path_remove(elsewhere(), path, false));
         }
     }
@@ -396,13 +421,12 @@ static bool has_entries(const struct tree *tree, uint64_t directory)
     return false;
 }
 
-/* A directory that others have moved or removed takes the task's names in it along. */
 static void check_exact(void)
 {
     EACH_ITEM (n, &saved) {
         const struct touched *t = touch_of(n->inode);
         const struct item *found = named(&now, n->directory, n->name, n->inode);
-        if (!n->is_kept && !found && !(t && t->is_moved))
+        if (!n->is_kept && !found && !(t && t->has_lost_older_name))
             fail("%s is missing", n->path);
         if (!n->is_kept && found && !(t && t->is_written) && !is_alike(n, found))
             fail("%s is not as at the checkpoint", n->path);
@@ -426,7 +450,7 @@ static void check_others(void)
         if (before && t->is_written && (!after || (after->sum != t->sum && after->sum != before->sum)))
             fail("%s has lost what another program wrote", before->path);
         if (named(&lost, t->directory, t->name, t->inode) && !named(&now, t->directory, t->name, t->inode))
-            fail("%s has lost the name that another program gave it", before->path);
+            fail("%s has lost the name by which another program knows it", before->path);
     }
 }
 
@@ -450,7 +474,7 @@ static bool recover(void)
     read_tree(&lost);
     mover_start(mover_undoes, options);
     while (below(3) == 0) {
-        pause_for(below(SECOND / 3));
+        pause_for(below(below(2) ? SECOND : 4 * SECOND));
         was_interrupted = true;
         lose_node();
         options.next = journal;
