@@ -33,14 +33,26 @@ int store_log_remove(uint64_t job, uint64_t token, const char *segment)
 {
     char path[STORE_PATH_MAX];
     snprintf(path, sizeof path, UNDONE_ROOT "/%llu", (unsigned long long)job);
-    const int error = segment ? 0 : store_remove_tree(path);
+    const int error = segment ? 0 : store_remove_users_tree(path);
     segment_path(job, token, segment ? segment : "", path);
     return error ? error : store_remove_tree(path);
 }
 
+struct sweep {
+    bool (*is_used)(const char *path, void *context);
+    void *context;
+};
+
+/* An undo can leave a directory of the job's owner there. */
+static int sweep_undone(const char *path, void *context)
+{
+    const struct sweep *sweep = context;
+    return sweep->is_used(path, sweep->context) ? 0 : store_remove_users_tree(path);
+}
+
 int store_sweep_logs(bool (*is_used)(const char *path, void *context), void *context)
 {
-    const int error = store_sweep(UNDONE_ROOT, is_used, context);
+    const int error = store_each_entry(UNDONE_ROOT, sweep_undone, &(struct sweep){is_used, context});
     return error ? error : store_sweep(LOGS, is_used, context);
 }
 
