@@ -99,3 +99,21 @@ BENCH_TARGETS += bench-programs
 BENCH_TARGETS += bench-libc
 bench-libc: build
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.libc
+
+# make bench-size: instructions and holds of shared locks, against their targets. SIZE_ARGS=--help lists the parts.
+SIZE_FILES := $(BUILD)/bench-size/counter.so \
+  $(patsubst tests/bench/size/%.c,$(BUILD)/bench-size/size-%,$(filter-out %/counter.c,$(wildcard tests/bench/size/*.c)))
+SIZE_CFLAGS := -std=gnu11 -O2 -D_GNU_SOURCE $(WARN)
+
+$(BUILD)/bench-size/counter.so: tests/bench/size/counter.c $(wildcard tests/bench/size/*.h)
+	@mkdir -p $(@D)
+	@gcc $(SIZE_CFLAGS) -shared -fPIC $< -o $@
+$(BUILD)/bench-size/size-%: tests/bench/size/%.c $(wildcard tests/bench/size/*.h)
+	@mkdir -p $(@D)
+	@gcc $(SIZE_CFLAGS) -static -s $< -o $@
+
+BENCH_TARGETS += bench-size
+.PHONY: bench-size
+bench-size: setup-bench build $(SIZE_FILES)
+	@PYTHONPATH=tools $(PYTHON) -m shoalbench.size $(SIZE_ARGS)
+test-system: $(SIZE_FILES)

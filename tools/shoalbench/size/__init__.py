@@ -1,0 +1,1 @@
+"""make bench-size. docs/reference/performance.md describes the method."""
