@@ -120,3 +120,16 @@ op clone 34 "For the job server: copy a file with its mode and owner. The two sh
   in  string from[2039]
   in  string to[2039]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID, E_EXISTS, E_READ_ONLY, E_FULL
+
+op view 35 "For the job server: a working directory that combines a task's scratch directory, `path`, with /tmp. user/servers/names/views.c has the rules"
+  in  u64 job
+  in  bool movable
+  in  string path[2039]
+  out string directory[63]
+  fail E_NO_ENTRY, E_INVALID, E_EXISTS, E_FULL
+
+op leave 36 "For the job server: a task of this job leaves the file to /tmp. `appended`: it began by appending to it"
+  in  u64 job
+  in  string path[2039]
+  out bool appended
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID

@@ -35,11 +35,12 @@ class Config:
     command: list[str] = dataclasses.field(default_factory=list)
     directory: str = ""
     user: str = ""
+    volumes: list[str] = dataclasses.field(default_factory=list)
 
     def encode(self) -> bytes:
         items = [*(f"e{variable}" for variable in self.environment), *(f"p{word}" for word in self.entry_point),
                  *(f"c{word}" for word in self.command), *([f"d{self.directory}"] if self.directory else []),
-                 *([f"u{self.user}"] if self.user else [])]
+                 *([f"u{self.user}"] if self.user else []), *(f"v{path}" for path in self.volumes)]
         if any("\0" in item for item in items):
             raise ClusterError("the image's configuration contains a null character")
         data = b"".join(os.fsencode(item) + b"\0" for item in items)

@@ -88,7 +88,8 @@ def config_of(description: str) -> Config:
         raise refuse_architecture(found)
     settings = image.get("config") or {}
     return Config(settings.get("Env") or [], settings.get("Entrypoint") or [], settings.get("Cmd") or [],
-                  settings.get("WorkingDir") or "", settings.get("User") or "")
+                  settings.get("WorkingDir") or "", settings.get("User") or "",
+                  sorted({os.path.normpath("/" + path.lstrip("/")) for path in settings.get("Volumes") or {}}))
 
 
 def unpack_reference(reference: str, name: str, root: Path, insecure: bool) -> Config:

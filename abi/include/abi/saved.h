@@ -71,7 +71,7 @@ struct saved_node {
     uint64_t id;                 /* the same for all names of a file */
     uint64_t sequence;           /* its place in its directory */
     uint64_t memory;             /* the serial of the Memory that shared mappings show, or 0 */
-    uint64_t reference;          /* of a socket's name: the socket's badge, or 0 */
+    uint64_t reference;          /* of a socket's name: the socket's badge, or 0. Of a file: enum memfs_origin */
     char path[SAVED_PATH_BYTES]; /* empty: it was removed and is still open */
 };
 

@@ -9,11 +9,15 @@
 #define OWNERS_MAX         32u     /* that are told apart on one node */
 #define SET_ASIDE_MS       600000u /* after the job's last failure */
 
-static bool avoids(const struct sched_spec *spec, const char *name)
+/* Accounts choose the names of their batch jobs independently, so a name never means another account's. */
+static bool avoids(const struct sched_spec *spec, const struct sched_spec *other)
 {
+    const uint32_t account = cluster_account(other->classes);
+    if (account && account != cluster_account(spec->classes) && other->restart != JOB_RESTART_ALWAYS)
+        return false;
     SCHED_EACH_ITEM(item, spec, SCHED_AVOID)
     {
-        if (strcmp(item, name) == 0)
+        if (strcmp(item, sched_item_next(other, SCHED_NAME, NULL)) == 0)
             return true;
     }
     return false;
@@ -21,11 +25,10 @@ static bool avoids(const struct sched_spec *spec, const char *name)
 
 static uint64_t nodes_to_avoid(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job)
 {
-    const char *name = sched_item_next(spec, SCHED_NAME, NULL);
     uint64_t nodes = 0;
     for (uint32_t n = 1; n <= NODES_MAX; n++)
         for (const struct sched_task *task = s->on_node[n - 1]; task; task = task->next_on_node)
-            if (task->job != job && (avoids(spec, task->job->name) || avoids(&task->job->spec, name)))
+            if (task->job != job && (avoids(spec, &task->job->spec) || avoids(&task->job->spec, spec)))
                 nodes |= sched_node_bit(n);
     return nodes;
 }

@@ -256,6 +256,11 @@ static bool set_image(struct sched_draft *d, const char *value)
     return sched_draft_add(d, SCHED_IMAGE, value);
 }
 
+static bool set_directory(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_GIVEN_DIRECTORY, value);
+}
+
 static bool read_switch(const char *value, uint32_t *on_out)
 {
     *on_out = matches(value, "yes") || matches(value, "true");
@@ -322,6 +327,7 @@ static const struct option {
     {"movable", set_movable, false, "yes or no"},
     {"checkpoint", set_checkpoint, false, "a time from a second to a day, such as 60s or 10m"},
     {"undo", set_undo, false, "auto, always or never"},
+    {"directory", set_directory, false, "a path, or " SCHED_SCRATCH},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 

@@ -67,6 +67,8 @@ static bool item_is_valid(char tag, const char *text)
         return span(text, "0123456789abcdef", true) >= SCHED_HASH_CHARS;
     case SCHED_PATH:
         return text[0] == '/';
+    case SCHED_GIVEN_DIRECTORY:
+        return text[0] == '/' || strcmp(text, SCHED_SCRATCH) == 0;
     case SCHED_FILE_ARG:
     case SCHED_LIST:
         return is_file_name(text);
@@ -165,6 +167,8 @@ static uint32_t level_of_tag(char tag)
     case SCHED_HEALTH:
     case SCHED_CRON:
         return SCHED_LEVEL_HISTORY;
+    case SCHED_GIVEN_DIRECTORY:
+        return LEVEL_RECOVERY;
     default:
         return SCHED_LEVEL_UNKNOWN;
     }
@@ -219,6 +223,12 @@ void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capaci
     to[w.used] = 0;
     if (w.failed)
         memcpy(to + w.used, "...", sizeof "...");
+}
+
+const char *sched_spec_directory(const struct sched_spec *spec)
+{
+    const char *given = sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL);
+    return given ? given : sched_item_next(spec, SCHED_DIRECTORY, NULL);
 }
 
 const char *sched_restart_text(uint32_t restart)

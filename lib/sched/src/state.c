@@ -52,17 +52,20 @@ struct sched_job *sched_find_name(const struct sched *s, const char *name, uint3
     return find_best(s, name, classes, merit_for_caller);
 }
 
-/* Only one service can have a chosen name. A default name never takes an admin's requests. */
+/* Only one service can have a chosen name. After that an account gets its own job, and a default name never takes an
+ * admin's requests from anybody else. */
 static uint32_t merit_as_host(const struct sched_job *job, uint32_t classes)
 {
     bool is_admins = cluster_user(job->spec.classes) == OWNER_ADMIN, named = job->spec.named;
-    return job->finished ? 0
-                         : 1u + (named && job_is_service(job)) * 8u + is_admins * 4u + named * 2u + job_is_service(job);
+    bool is_own = cluster_account(classes) && cluster_account(job->spec.classes) == cluster_account(classes);
+    if (job->finished)
+        return 0;
+    return 1u + (named && job_is_service(job)) * 16u + is_own * 8u + is_admins * 4u + named * 2u + job_is_service(job);
 }
 
-struct sched_job *sched_find_host(const struct sched *s, const char *name)
+struct sched_job *sched_find_host(const struct sched *s, const char *name, uint32_t classes)
 {
-    return find_best(s, name, 0, merit_as_host);
+    return find_best(s, name, classes, merit_as_host);
 }
 
 struct sched_version *version_make(struct sched *s, const void *encoded, uint32_t bytes)

@@ -2,7 +2,7 @@
 HOST_SRCS_access := $(addprefix $(ACCESS)/,accounts.c admission.c connection.c credentials.c enrolment.c role.c) \
   $(filter-out %/api_submit.c %/server.c %/tls.c,$(wildcard $(ACCESS)/http/*.c)) \
   $(addprefix user/sdk/lib/,keys.c outcome.c txn.c) $(addprefix user/lib/,cli/json.c cli/lines.c control/connection.c) \
-  $(addprefix tests/host/access/,client.c cluster.c node.c services.c) tests/host/lib/faults.c tests/host/lib/os_panic.c
+  $(addprefix tests/host/access/,client.c cluster.c node.c services.c) lib/base/format.c tests/host/lib/faults.c tests/host/lib/os_panic.c
 HOST_FLAGS_access = -D_GNU_SOURCE -include tests/host/access/newlib.h -Itests/host/net/fake -I$(ACCESS) $(ACCESS_INCLUDE) \
   $(CONTROL_INCLUDE) -Iuser/libos/include -Ilib/base/include -I$(GEN) -idirafter user/libc/include
 HOST_NEEDS_access = $(IDL_STAMP) $(FUZZ_ACCESS_NEEDS)

@@ -267,6 +267,10 @@ err_t control_kill(CALL, uint32_t code) { return send_signal(handle_data(service
 err_t control_start(CALL) { return control_freeze(service, deadline, false); }
 err_t fs_fence(CALL, handle_t authority) { processes.fences++; return E_OK; }
 err_t names_clone(CALL, const char *from, const char *to) { return link(from, to) ? E_IO : E_OK; }
+err_t names_view(CALL, uint64_t job, bool movable, const char *path, char *out) { return strcpy(out, path), E_OK; }
+err_t names_leave(CALL, uint64_t job, const char *path, bool *appended_out) { return *appended_out = false, E_OK; }
+err_t names_attributes(CALL, const char *path, void *out, uint32_t room, uint32_t *length_out) { return E_NO_ENTRY; }
+err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { return E_NOT_SUPPORTED; }
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }
 err_t names_reserve(CALL, uint64_t bytes, uint64_t node_bytes, const char *path) { return E_OK; }
 err_t names_sponsor(CALL, uint64_t share, const char *path) { return E_OK; }
@@ -275,6 +279,7 @@ err_t process_reserve(CALL, uint64_t id, uint64_t bytes, uint32_t millis, uint64
 err_t __wrap_file_memory(CALL, uint32_t flags, uint64_t first, uint64_t length, handle_t *memory_out,
                          uint64_t *offset_out, uint64_t *bytes_out) { return E_NOT_SUPPORTED; }
 err_t os_account_name(handle_t service, uint32_t user, char name_out[ACCOUNT_NAME_MAX + 1]) { return E_NOT_FOUND; }
+bool os_account_is_removed(handle_t cluster, uint32_t user) { return false; }
 uint32_t os_account(void) { return 0; }
 err_t os_spawn_role(struct spawn *s, bool user) { return E_OK; }
 err_t os_spawn_service(uint64_t deadline, handle_t *service_out) { return E_OK; }

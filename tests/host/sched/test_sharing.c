@@ -67,10 +67,21 @@ static void test_a_name_means_the_callers_job(void)
     uint64_t web = submit_as(ADMIN, "name=job;restart=always"), unnamed = submit_as(ANN, "");
     uint64_t hers = submit_as(ANN, "name=prep"), his = submit_as(BOB, "name=prep");
     CHECK(his && !submit_as(BOB, "name=prep") && !submit_as(BOB, "name=job") && submit_as(ADMIN, ""));
-    CHECK(sched_find_host(s, "job")->id == web && sched_find_name(s, "job", ADMIN)->id == web);
+    CHECK(sched_find_host(s, "prep", ANN)->id == hers && sched_find_host(s, "prep", BOB)->id == his);
+    CHECK(sched_find_host(s, "job", ANN)->id == web && sched_find_name(s, "job", ADMIN)->id == web);
     exit_all(hers, 0);
     CHECK(sched_find_name(s, "job", ANN)->id == unnamed && sched_find_name(s, "prep", ANN)->id == hers);
     CHECK_EQUAL(sched_find_name(s, "prep", ADMIN)->id, his);
+}
+
+static void test_a_job_avoids_no_batch_job_of_another_account(void)
+{
+    world_with_history();
+    submit_as(ANN, "name=prep;count=3;per-node=1");
+    CHECK_EQUAL(job(submit_as(BOB, "avoid=prep")).running, 1);
+    CHECK_EQUAL(job(submit_as(ANN, "avoid=prep")).running, 0);
+    submit_as(ANN, "name=web;restart=always;count=3;per-node=1");
+    CHECK_EQUAL(job(submit_as(BOB, "avoid=web")).running, 0);
 }
 
 static void test_a_service_keeps_its_place_through_a_restart(void)
@@ -184,6 +195,7 @@ int main(void)
     RUN(test_owners_get_equal_shares);
     RUN(test_idle_tasks_do_not_keep_other_owners_out);
     RUN(test_a_name_means_the_callers_job);
+    RUN(test_a_job_avoids_no_batch_job_of_another_account);
     RUN(test_a_service_keeps_its_place_through_a_restart);
     RUN(test_a_long_queue_does_not_block_another_owner);
     RUN(test_tasks_are_admitted_by_measured_memory);

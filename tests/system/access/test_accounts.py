@@ -1,5 +1,6 @@
 """Accounts: user ids, homes, and what one account cannot do to another."""
 import json
+import subprocess
 
 import pytest
 
@@ -214,3 +215,52 @@ def test_a_checkpoint_is_only_for_its_owner(cluster, alice, bob):
     assert b"only the job server" in alice("mover").stderr
     alice("touch ~/stop; job resume hers; job wait hers")
     assert ok(alice("job logs --stdout hers")) == "40000\n40000\ngiven\nown\n" and "cat:" in ok(alice("job logs --stderr hers"))
+
+
+def test_a_name_never_means_another_accounts_job_without_a_word(cluster, alice, bob):
+    first = json.loads(ok(alice("run --job --json --name prep sleep 999")))["id"]
+    for flag in ("--after", "--after-any"):
+        done = bob(f"run --job {flag} prep true")
+        assert done.returncode == 3 and f"that of alice, give its id, {first}" in done.stderr.decode()
+    ok(bob(f"run --job --name follower --after-any {first} true"))
+    assert bob("job show prep").stderr.decode().strip().endswith(f"prep is job {first} of alice")
+    assert Api(cluster, 1, cluster.token())("GET", "/v1/jobs/prep")["owner"] == "alice"
+    ok(bob("run --job --name prep sleep 999"))
+    done = cluster.exec(1, "job stop prep")
+    assert done.status == 2 and "different owners" in done.text
+    ok(alice("job stop prep"))
+    assert not bob("job stop prep; job wait follower").stderr
+
+
+def test_nothing_of_a_removed_account_keeps_running(cluster, alice, tmp_path_factory):
+    def active():
+        return sorted(job["name"] for job in json.loads(shell(cluster, "job list --json --state active --owner erin")))
+
+    def programs():
+        return shell(cluster, "ps -a | grep -c '[s]leep'; true")
+
+    ok(alice("run --job --name stays --cron @yearly true"))
+    before = programs()
+    erin = invite(cluster, tmp_path_factory, "erin", "account")
+    again = "trap 'run --job --name revived sleep 999; exit' TERM; echo ready; while :; do sleep 0.2; done"
+    ok(erin(f'run --job --name nightly --cron @yearly true; run --job --name served --restart always --grace 20s "{again}"; '
+            "on 2 'setsid sleep 999 >/dev/null 2>&1 &'; setsid sleep 999 >/dev/null 2>&1 &"))
+    cluster.wait_until(lambda: ok(erin("job logs served")), "the service runs", HANG_S)
+    with subprocess.Popen([*map(str, erin.ssh), "echo in; sleep 999"], stdout=subprocess.PIPE) as session, \
+            subprocess.Popen([*map(str, erin.ssh[:-1]), "-W", "localhost:443", erin.ssh[-1]], stdin=subprocess.PIPE) as tunnel:
+        assert session.stdout.readline() == b"in\n"
+        cluster.wait_until(lambda: shell(cluster, "log ssh | grep -c 'key of erin'; true") >= "4", "the tunnel's login", HANG_S)
+        shell(cluster, "access remove --keep-running erin")
+        assert active() == ["nightly", "served"] and erin("true").returncode == 255
+        said = shell(cluster, "access remove erin")
+        assert "(nightly)" in said and "(served)" in said and "programs of erin on node 1" in said
+        session.wait(HANG_S)
+        tunnel.wait(HANG_S)
+    assert active() == [] and "account has been removed" in shell(cluster, "job logs served")
+    cluster.wait_until(lambda: programs() == before, "the programs have ended", HANG_S)
+    assert cluster.exec(1, "access remove erin").status == 1
+    assert refused(alice("put .shoal/accounts/removed/40001 x"))
+    assert json.loads(ok(alice("job show --json stays")))["state"] == "pending"
+    ok(invite(cluster, tmp_path_factory, "erin", "account")("run --job --name back --cron @yearly true"))
+    assert "(back)" in Api(cluster, 2, cluster.token())("DELETE", "/v1/credentials/erin")["warnings"][0]
+    ok(alice("job stop stays"))

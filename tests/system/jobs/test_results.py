@@ -67,10 +67,73 @@ def test_relative_paths_lead_to_tmp_as_in_release_0_2(sh):
     assert sh("cat /tmp/where /tmp/parts/*; job logs counts") == "/tmp\n0\n1\n2\n" + "2 lines\n" * 2
     for _ in ("first", "with the file that the first left"):
         sh(f"cd /tmp; {run} -n 6 --name apart 'echo $SHOAL_RANK > part.tmp; barrier apart 6; cat part.tmp'")
-        assert sh("job logs apart").split() == list("012345")
+        assert sh("job logs --stdout apart").split() == list("012345")
+    assert sh("job logs --stderr apart").count("has replaced /tmp/part.tmp on node 1") == 6
     sh(f"""allow read jobs -- {run} -n 2 'echo mine | tee .profile "where"'""", status=1)
     assert "cannot keep /tmp/where" in sh("job logs sh")
     assert sh("cat /tmp/where; ls -A /tmp | grep -c profile", status=1) == "/tmp\n0\n"
+
+
+def test_tasks_share_a_file_that_they_append_to_however_it_is_spelled(sh):
+    sh("cd /tmp; echo 0 > count; mkdir made")
+    task = ('echo a >> plain; echo a >> "quoted"; echo a | tee -a piped > /dev/null; f=named; echo a >> $f; echo a >> made/log; '
+            "mkdir -p logs; echo a >> logs/all; touch touched; echo a >> touched; "
+            'lock count -- sh -c "read n < count; echo \\$((n + 1)) > next; mv next count"; barrier appended 4; wc -l < "quoted"')
+    sh(f"run --job --wait --name appended --node 1 -n 4 '{task}'")
+    assert sh("job logs appended; cat count") == "4\n" * 5
+    assert sh("for f in plain quoted piped named made/log logs/all touched; do wc -l < $f; done") == "4\n" * 7
+
+
+def test_a_task_keeps_what_it_creates_to_itself(sh):
+    """The tasks run one after the other, so each could meet the files of the last."""
+    sh("cd /tmp; echo kept > bystander; echo given > given")
+    task = ("[ -e done ] && exit 1; mkdir work; echo a >> work/sum; echo a >> $SHOAL_SCRATCH/sum; cat work/sum sum; echo *; "
+            "rm -r *; read line < given; echo * $line; mkdir work; touch work/$SHOAL_RANK; : > done")
+    sh(f"run --job --wait --name alone --node 1 -n 3 --max-running 1 '{task}'")
+    assert sh("job logs --stdout alone") == "a\na\nsum work\ngiven given\n" * 3
+    assert sh("job logs --stderr alone").count("has replaced /tmp/done") == 2
+    assert sh("cat bystander given; echo work/*") == "kept\ngiven\nwork/0 work/1 work/2\n"
+
+
+def test_a_working_directory_gives_no_rights_in_tmp_and_ends_with_the_job_server(sh):
+    sh("cd /tmp; echo secret > private; chmod 600 private")
+    task = "cat private || rm -f private || mv private mine || echo a >> private || echo refused"
+    sh(f"allow read jobs -- run --job --wait --name rights --node 1 -n 2 '{task}'")
+    assert sh("job logs --stdout rights; cat private") == "refused\nrefused\nsecret\n"
+    sh("run --job --name holder --node 3 -n 2 'echo a >> held; sleep 999'")
+    sh.until(lambda: sh("cat /tmp/held 2> /dev/null | wc -l", 3) == "2\n", "both tasks have appended")
+    sh("service stop jobs", 3)
+    sh.until(lambda: sh("ls /tmp/.jobs 2> /dev/null | wc -l", 3) == "0\n", "the directories are removed")
+    assert sh("job stop holder > /dev/null; cat /tmp/held", 3) == "a\na\n"
+    sh.all_ready()
+
+
+def test_a_movable_task_appends_to_tmp_when_it_ends(sh):
+    for node in NODES:
+        sh("echo old > /tmp/journal; echo given > /tmp/setting", node)
+    task = 'echo a >> "journal"; cat "setting"; until [ -e /data/journal.stop ]; do sleep 0.2; done; cat "journal" "setting"'
+    sh(f"cd /tmp; run --job --name journal --movable '{task}'")
+    sh.until(lambda: sh("job logs journal") == "given\n", "the task has begun")
+    target = sh.running("journal", 1)[0] % 3 + 1
+    sh(f"job move journal {target}; touch /data/journal.stop; job wait journal")
+    assert sh("job logs journal; cat /tmp/journal", target) == "given\na\ngiven\nold\na\n"
+
+
+def test_the_directory_can_be_given(sh):
+    run = "cd /data/given; run --job --wait --node 1 -n 2 --name given"
+    sh("mkdir -p /data/given/out; echo input > /tmp/input")
+    sh(f"{run} --directory out --file /tmp/input 'cat /tmp/input >> all'")
+    assert sh("cat /data/given/out/all") == "input\n" * 2 and sh.json("job show given")["directory"] == "/data/given/out"
+    sh(f"{run} --directory scratch 'echo a >> own; cat own; [ $PWD = $SHOAL_SCRATCH ]'")
+    assert sh("job logs given; [ ! -e /data/given/own -a ! -e /tmp/own ]") == "a\na\n"
+    sh("cd /tmp; printf 'directory = out\\ncommand = pwd\\nname = filed\\n' > /data/given/job; job submit --wait /data/given/job")
+    sh(f"{run} --directory /tmp --file /tmp/input 'cat /tmp/input; pwd'")
+    assert sh("job logs filed; job logs --rank 0 given") == "/data/given/out\ninput\n/tmp\n"
+    assert "directory /data/absent: No such file" in sh(f"{run} --directory /data/absent true", status=2)
+    sh(f"{run} --directory /tmp/absent true", status=1)
+    assert "cannot start in /tmp/absent" in sh("job logs given")
+    assert sh("on 2 --directory /data/given pwd; run --directory /bin pwd") == "/data/given\n/bin\n"
+    assert "needs `run --job`" in sh("run --directory scratch pwd", status=2)
 
 
 def test_inputs_appear_under_their_own_paths(sh):

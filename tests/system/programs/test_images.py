@@ -342,7 +342,7 @@ def test_the_api_lists_images_and_runs_jobs_in_them(cluster):
 
 # ---- sources ----
 
-def write_layout(folder, architecture="amd64"):
+def write_layout(folder, architecture="amd64", **settings):
     """An OCI layout of two layers. The second deletes a file of the first."""
     def blob(kind, data):
         digest = hashlib.sha256(data).hexdigest()
@@ -353,7 +353,7 @@ def write_layout(folder, architecture="amd64"):
     layers = [tar_of({"srv/kept": b"kept\n", "srv/deleted": b""}), tar_of({"srv/.wh.deleted": b"", "srv/added": b""})]
     config = {"architecture": architecture, "os": "linux",
               "config": {"Env": ["GREETING=hello wörld"], "WorkingDir": "/srv", "Cmd": ["default"],
-                         "Entrypoint": ["sh", "-c", 'echo "$GREETING" $PWD * $0']},
+                         "Entrypoint": ["sh", "-c", 'echo "$GREETING" $PWD * $0'], **settings},
               "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers]}}
     manifest = {"schemaVersion": 2, "config": blob("config.v1+json", json.dumps(config).encode()),
                 "layers": [blob("layer.v1.tar+gzip", gzip.compress(layer)) for layer in layers]}
@@ -395,6 +395,40 @@ def check_layered(cluster, *source):
 
 def test_an_oci_layout_brings_its_environment_entry_point_and_directory(cluster, layout):
     check_layered(cluster, layout)
+
+
+def test_an_image_with_a_volume_at_data_gets_a_folder_of_its_own(cluster, alice, work):
+    """As Redis's does, the image takes over all that it finds there."""
+    script = ("env -i /shoal/bin/chown -R 999 /data 2>/dev/null; mkdir -p d; cd d; echo run >>new; "
+              "mv new ../last; cat /data/last >>../runs; "
+              "echo $(pwd -P) $(ls /data) $(wc -l </data/runs) $(on 2 ls /data); cd /shoal/data/home; pwd -P")
+    add_image(cluster, "db", write_layout(work / "db", Volumes={"/data/": {}}, WorkingDir="/data", Entrypoint=[],
+                                          Cmd=["sh", "-c", script]))
+
+    def check(text, folder, runs):
+        note, *lines = text.splitlines()
+        assert f"gets {folder} there" in note and lines == [f"/data/d d last runs {runs} d last runs", "/shoal/data/home"]
+
+    job = "run --job --wait --name store --image db >/dev/null; job logs store"
+    for runs, command in enumerate(("image run db", "run --image db", "on 2 --image db"), 1):
+        check(sh(cluster, command), "/data/volumes/image-db", runs)
+    check(sh(cluster, job), "/data/volumes/job-store", 1)
+    check(ok(alice(job)), "/data/home/alice/volumes/job-store", 1)
+    check(ok(alice("on 2 --image db 2>&1")), "/data/home/alice/volumes/image-db", 1)
+    check(sh(cluster, "allow status read nodes -- image run db"), "/data/user-volumes/image-db", 1)
+    check(sh(cluster, "run --env SHOAL_VOLUME=/data/chosen --image db"), "/data/chosen", 1)
+    sh(cluster, "run --job --wait --name store -n 2 --image db")
+    assert sh(cluster, "cat /data/volumes/job-store/runs | wc -l; wc -l </data/volumes/job-store+1/runs").split() == ["2", "1"]
+    assert sh(cluster, "stat -c %u /data/home /data/home/alice /data/volumes/job-store").split() == ["0", "40000", "999"]
+    assert sh(cluster, "on 2 --image db ls -d home; image run --entrypoint ls db -d /data/home").split() == ["home", "/data/home"]
+    assert "is not in /data" in sh(cluster, "run --env SHOAL_VOLUME=/tmp --image db", 126)
+    sh(cluster, "run --job --wait --name placed --directory scratch --image db sh -c '[ $PWD = $SHOAL_SCRATCH ]'")
+
+    serve = ["sh", "-c", 'touch /data/up; exec "$@"', "entry"]
+    add_image(cluster, "db", write_layout(work / "served", Volumes={"/data": {}}, Entrypoint=serve))
+    sh(cluster, "run --job --name served --restart always --health 'test -e /data/up' --image db sleep 999")
+    cluster.wait_until(lambda: "healthy" in sh(cluster, "job show served"), "the check sees the volume", HANG_S)
+    sh(cluster, "test -e /data/volumes/job-served/up -a ! -e /data/up && job stop served && image remove db")
 
 
 def test_a_docker_save_archive(cluster, layout, work):

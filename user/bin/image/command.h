@@ -26,10 +26,23 @@ void sweep(void);
 
 /* run.c. Returns only after a failure. */
 int run_command(char **words);
+bool is_under(const char *path, const char *directory);
+
+/* volume.c. Both exit after a failure. */
+#define VOLUME_VARIABLE "SHOAL_VOLUME"
+struct volume {
+    const char *folder;      /* NULL: it is chosen by the names */
+    const char *job, *image; /* `job` may be NULL */
+    bool is_quiet;
+};
+/* Creates the folder and attaches it. False: it is all of /data. */
+bool volume_make(const struct volume *v);
+/* From now on this process and those it starts see the folder at /data. */
+void volume_attach(const char *folder);
 
 /* user.c. USER or USER:GROUP, each a name of the image or a number. */
 void become_user(const char *text);
 /* Adds the caller's account to the image's users and groups, unless they have its id. */
 void add_account(void);
 /* The home of the image's user, if it has one, replaces this. */
-void set_default_home(void);
+void set_default_home(bool has_volume);

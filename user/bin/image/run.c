@@ -18,6 +18,8 @@ struct options {
     char **variables; /* NAME=VALUE, until `variables_end` */
     char **variables_end;
     char *entry_point, *directory, *user;
+    char *job;    /* the name that the owner gave it */
+    char *check;  /* it is the health check of a task that runs IMAGE_OF_DEFAULT or IMAGE_OF_WORDS */
     bool inherit; /* the caller was in this image: its environment and directory stay, and a root that it passed on */
 };
 
@@ -50,7 +52,12 @@ static const char *mount_error(err_t error)
     }
 }
 
-/* `name` can also be a hash, and then the name that the image had may follow it, for messages. */
+/* `name` can also be a hash, and then the name that the image had may follow it. */
+static const char *known_as(const char *name)
+{
+    return strlen(name) > IMAGE_HASH_CHARS ? name + IMAGE_HASH_CHARS : name;
+}
+
 static void enter(const char *name, const struct options *o)
 {
     image_hash hash, current;
@@ -60,15 +67,18 @@ static void enter(const char *name, const struct options *o)
     int error = image_is_hash(hash) ? 0 : image_hold(name, hash, &(handle_t){0}); /* the handle ends with `exec` */
     if (error)
         errx(STATUS_NO_IMAGE, "%s: %s", name, image_store_error(error));
-    if (strlen(name) > IMAGE_HASH_CHARS)
-        name += IMAGE_HASH_CHARS;
     err_t failure = shoal_root_enter(hash);
     for (uint32_t length = !o->inherit; !failure && length; config_bytes += length)
         failure = images_config(shoal_root(), DEADLINE_NEVER, config_bytes, config + config_bytes,
                                 IMAGES_CONFIG_TEXT_MAX, &length);
     if (failure)
-        errx(STATUS_NO_IMAGE, "%s: %s", name, mount_error(failure));
+        errx(STATUS_NO_IMAGE, "%s: %s", known_as(name), mount_error(failure));
     add_account();
+    const char *volume = getenv(VOLUME_VARIABLE);
+    if (o->inherit && volume && is_under(volume, MOUNT_DATA) && strcmp(volume, MOUNT_DATA) != 0)
+        volume_attach(volume);
+    else
+        unsetenv(VOLUME_VARIABLE);
 }
 
 /* The text of the configuration's next item of a kind; `item` NULL: of the first. */
@@ -78,6 +88,37 @@ static char *next_item(enum image_item kind, char *item)
         if (*at == (char)kind)
             return at + 1;
     return NULL;
+}
+
+/* ---- the volume ---- */
+
+static bool declares_data(void)
+{
+    for (char *path = NULL; (path = next_item(IMAGE_VOLUME, path));)
+        if (strcmp(path, MOUNT_DATA) == 0)
+            return true;
+    return false;
+}
+
+/* Whether the image chooses the program. A health check sees what its task sees. */
+static bool runs_own_program(const struct options *o, char **arguments)
+{
+    const bool has_entry_point = next_item(IMAGE_ENTRY_POINT, NULL);
+    if (o->check)
+        return has_entry_point || strcmp(o->check, IMAGE_OF_DEFAULT) == 0;
+    return !o->inherit && !o->entry_point && (has_entry_point || (!arguments[0] && next_item(IMAGE_COMMAND, NULL)));
+}
+
+/* False: the program sees all of /data. */
+static bool apply_volume(const struct options *o, const char *name, char **arguments)
+{
+    struct volume volume = {.job = o->job, .image = known_as(name), .is_quiet = o->check};
+    if (!declares_data() || !runs_own_program(o, arguments))
+        return false;
+    for (char **variable = o->variables; variable < o->variables_end; variable++)
+        if (strncmp(*variable, VOLUME_VARIABLE "=", sizeof VOLUME_VARIABLE) == 0)
+            volume.folder = *variable + sizeof VOLUME_VARIABLE;
+    return volume_make(&volume);
 }
 
 /* ---- the environment and the directory ---- */
@@ -102,7 +143,8 @@ static void apply_environment(const struct options *o)
     for (char *variable = NULL; (variable = next_item(IMAGE_VARIABLE, variable));)
         put(variable);
     for (char **variable = o->variables; variable < o->variables_end; variable++)
-        put(*variable);
+        if (strncmp(*variable, VOLUME_VARIABLE "=", sizeof VOLUME_VARIABLE) != 0) /* it is set only with a volume */
+            put(*variable);
     if (o->inherit)
         return;
     if (access(UCX_LIBRARY, F_OK) == 0 && !exec_set_mpi_defaults()) /* for an MPI program that runs alone */
@@ -113,7 +155,7 @@ static void apply_environment(const struct options *o)
     free(path);
 }
 
-static bool is_under(const char *path, const char *directory)
+bool is_under(const char *path, const char *directory)
 {
     size_t length = strlen(directory);
     return strncmp(path, directory, length) == 0 && (path[length] == '/' || !path[length]);
@@ -132,12 +174,12 @@ static void make_directories(char *path)
 }
 
 /* Without a directory of the image's own, the program stays in the caller's. */
-static void apply_directory(const struct options *o, const char *callers)
+static void apply_directory(const struct options *o, const char *callers, bool has_volume)
 {
     char path[sizeof MOUNT_OUTSIDE + PATH_BYTES];
     char *wanted = o->directory ? o->directory : next_item(IMAGE_DIRECTORY, NULL);
-    bool has_same_name = !callers[1] || is_under(callers, MOUNT_DATA) || is_under(callers, MOUNT_JOBS) ||
-                         is_under(callers, MOUNT_OUTSIDE);
+    bool has_same_name = !callers[1] || (is_under(callers, MOUNT_DATA) && !has_volume) ||
+                         is_under(callers, MOUNT_JOBS) || is_under(callers, MOUNT_OUTSIDE);
     snprintf(path, sizeof path, "%s%s", has_same_name ? "" : MOUNT_OUTSIDE, callers);
     if (wanted && !o->directory && access(wanted, F_OK) != 0)
         make_directories(wanted);
@@ -207,6 +249,10 @@ static char **read_options(struct options *o, char **words)
             o->entry_point = value;
         else if ((value = value_of(&words, "--directory")))
             o->directory = value;
+        else if ((value = value_of(&words, "--job")))
+            o->job = value;
+        else if ((value = value_of(&words, "--check")))
+            o->check = value;
         else if ((value = value_of(&words, "--user")))
             o->user = value;
         else if ((value = value_of(&words, "--env")) && strchr(value, '='))
@@ -224,16 +270,19 @@ int run_command(char **words)
     if (!(words = read_options(&o, words)) || !*words)
         return usage();
     shoal_directory_name(callers);
-    enter(*words++, &o);
+    const char *name = *words++;
+    char **arguments = words + (*words && strcmp(*words, "--") == 0);
+    enter(name, &o);
+    const bool has_volume = apply_volume(&o, name, arguments);
     char *user = o.user ? o.user : next_item(IMAGE_USER, NULL);
     if (!o.inherit)
-        set_default_home();
+        set_default_home(has_volume);
     if (user)
         become_user(user);
     apply_environment(&o);
     if (!o.inherit)
-        apply_directory(&o, callers);
-    char **command = make_command(&o, words + (*words && strcmp(*words, "--") == 0));
+        apply_directory(&o, callers, has_volume);
+    char **command = make_command(&o, arguments);
     if (!command[0])
         errx(STATUS_USAGE, "the image has no default command; name a program");
     become(command);

@@ -101,12 +101,16 @@ void become_user(const char *text)
 }
 
 /* Images are built as root, so `pip install --user` and the like leave their files in root's home. */
-void set_default_home(void)
+void set_default_home(bool has_volume)
 {
     struct record root;
     const char *callers = getenv("HOME");
-    if (callers && strncmp(callers, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0)
+    if (callers && strncmp(callers, MOUNT_DATA "/", sizeof MOUNT_DATA) == 0) {
+        snprintf(root.line, sizeof root.line, MOUNT_OUTSIDE "%s", callers);
+        if (has_volume && setenv("HOME", root.line, 1) != 0)
+            err(STATUS_CANNOT_RUN, "HOME");
         return;
+    }
     const bool has_home = find_record("/etc/passwd", "0", &root) && access(root.fields[HOME], F_OK) == 0;
     if (setenv("HOME", has_home ? root.fields[HOME] : "/tmp", 1) != 0)
         err(STATUS_CANNOT_RUN, "HOME");

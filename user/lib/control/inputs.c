@@ -16,13 +16,21 @@
 
 #define HASH_BYTES (SCHED_HASH_CHARS + 1)
 
+bool path_join(const char *base, const char *path, char *to, size_t capacity)
+{
+    int length;
+    if (path[0] == '/' || strcmp(path, ".") == 0)
+        length = snprintf(to, capacity, "%s", path[0] == '/' ? path : base);
+    else
+        length = snprintf(to, capacity, "%s/%s", base[1] ? base : "", path);
+    return (size_t)length < capacity;
+}
+
 /* Without symbolic links; NULL with errno. */
 static char *absolute_path(const char *base, const char *path)
 {
     char joined[STORE_PATH_MAX];
-    if (path[0] == '/')
-        return realpath(path, NULL);
-    if (snprintf(joined, sizeof joined, "%s/%s", base, path) < (int)sizeof joined)
+    if (path_join(base, path, joined, sizeof joined))
         return realpath(joined, NULL);
     errno = ENAMETOOLONG;
     return NULL;
@@ -37,6 +45,17 @@ static bool is_under(const char *path, const char *directory)
 bool path_is_shared(const char *path)
 {
     return is_under(path, STORE_MOUNT);
+}
+
+/* For a job with inputs. */
+static bool starts_in_scratch(const struct control_submission *s)
+{
+    return !s->directory || strcmp(s->directory, SCHED_SCRATCH) == 0;
+}
+
+static bool starts_in_base(const struct control_submission *s)
+{
+    return s->directory && path_is_shared(s->base) && strcmp(s->directory, s->base) == 0;
 }
 
 static bool is_in_image(const char *path)
@@ -145,7 +164,7 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     char text[STORE_PATH_MAX];
     snprintf(text, sizeof text, "%.*s", (int)word->bytes, word->at);
     if (word->role == WORD_OUTPUT) {
-        if (text[0] == '/' ? is_under(text, "/tmp") : !path_is_shared(s->base))
+        if (text[0] == '/' ? is_under(text, "/tmp") : !s->directory)
             control_warn(s->control,
                          "warning: %s is written to temporary storage on the task's node; use a path in " STORE_MOUNT,
                          text);
@@ -157,7 +176,7 @@ static const struct input *copy_for_word(struct control_submission *s, const str
     const struct input *input = word->role != WORD_CODE || is_path ? find_input(s, text) : NULL;
     if (!input && word->role != WORD_CODE)
         warn_if_local(s, text);
-    bool finds_it = input && input->keeps_path && (text[0] == '/' || path_is_shared(s->base));
+    bool finds_it = input && input->keeps_path && (text[0] == '/' || starts_in_base(s));
     return input && input->hash[0] && !finds_it ? input : NULL;
 }
 
@@ -172,8 +191,8 @@ static bool add_line(struct control_submission *s, const char *line)
     const char *rest = line;
     for (struct shell_word word = {0}; !s->draft.error[0] && shell_word_next(line, &word);) {
         const struct input *copy = copy_for_word(s, &word);
-        if (!copy || (word.at[0] != '/' && word.role != WORD_CODE && word.bytes == strlen(copy->name) &&
-                      !path_is_shared(s->base)))
+        if (!copy ||
+            (word.at[0] != '/' && word.role != WORD_CODE && word.bytes == strlen(copy->name) && starts_in_scratch(s)))
             continue; /* a bare name is found in the scratch directory */
         fprintf(out, "%.*s$SHOAL_FILES/%s", (int)(word.at - rest), rest, copy->name);
         rest = word.at + word.bytes;

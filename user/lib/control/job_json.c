@@ -164,6 +164,7 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "grace_ms", spec->grace_ms ? spec->grace_ms : SCHED_GRACE_MS);
     json_uint(j, "max_running", spec->max_running);
     json_uint(j, "max_fails", spec->max_fails);
+    json_string(j, "directory", sched_spec_directory(spec));
     json_string(j, "each", sched_item_next(spec, SCHED_LIST, NULL));
     json_string(j, "cron", sched_item_next(spec, SCHED_CRON, NULL));
     json_string(j, "health", sched_item_next(spec, SCHED_HEALTH, NULL));

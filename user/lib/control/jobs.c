@@ -46,9 +46,18 @@ static void keep_if_named(const struct job_summary *job, void *context)
     search->found = true;
 }
 
+/* Of the handle: the HTTPS server acts for accounts in its own process. */
+static uint32_t callers_account(const struct control *c)
+{
+    char prefix[CLUSTER_PREFIX_MAX + 1];
+    uint32_t classes;
+    return cluster_permissions(c->cluster, deadline_in(c, CALL_MS), &classes, prefix) ? os_account()
+                                                                                      : cluster_account(classes);
+}
+
 static err_t find_in_history(struct control *c, uint64_t id, const char *name, struct job_summary *job)
 {
-    struct name_search search = {name, job, os_account(), false};
+    struct name_search search = {name, job, id ? 0 : callers_account(c), false};
     int error = id ? history_find(id, job) : history_jobs(keep_if_named, &search);
     if (error == ENOENT || (!id && !error && !search.found))
         return control_fail(c, E_NOT_FOUND, "the job has been removed from the history");
@@ -67,12 +76,50 @@ static err_t find_summary(struct control *c, uint64_t id, const char *name, stru
     return err == E_NOT_FOUND && c->scheduler ? find_in_history(c, id, name, job) : err;
 }
 
-err_t control_job_summary(struct control *c, const char *word, struct job_summary *job)
+err_t job_lookup(struct control *c, const char *word, struct job_summary *job, bool *is_anothers_out)
 {
-    err_t err = find_summary(c, sched_job_id(word), word, job);
+    struct job_summary old;
+    const err_t err = find_summary(c, sched_job_id(word), word, job);
+    *is_anothers_out = false;
     if (err == E_NOT_FOUND || err == E_TOO_LONG)
         return control_fail(c, E_NOT_FOUND, "%s: no such job; `job list` lists them", word);
-    return err;
+    if (err || sched_job_id(word))
+        return err;
+    const uint32_t account = callers_account(c);
+    if (cluster_account(job->classes) == account)
+        return E_OK;
+    *is_anothers_out = !job->in_tables || find_in_history(c, 0, word, &old) || cluster_account(old.classes) != account;
+    if (!*is_anothers_out)
+        *job = old;
+    return E_OK;
+}
+
+struct rival_search {
+    const struct job_summary *job;
+    uint64_t rival; /* an unfinished job of the same name and another owner */
+};
+
+static void keep_if_rival(const struct job_summary *job, void *context)
+{
+    struct rival_search *search = context;
+    if (!control_job_is_finished(&job->row) && strcmp(job->row.name, search->job->row.name) == 0 &&
+        cluster_account(job->classes) != cluster_account(search->job->classes))
+        search->rival = job->row.id;
+}
+
+err_t control_job_summary(struct control *c, const char *word, struct job_summary *job)
+{
+    char owner[CONTROL_TEXT_BYTES];
+    struct rival_search search = {job, 0};
+    bool is_anothers;
+    err_t err = job_lookup(c, word, job, &is_anothers);
+    if (err || !is_anothers || (err = table_summaries_each(c, keep_if_rival, &search)))
+        return err;
+    if (search.rival)
+        return control_fail(c, E_INVALID, "jobs %llu and %llu of different owners are named %s; give an id",
+                            (unsigned long long)search.rival, (unsigned long long)job->row.id, word);
+    control_warn(c, "%s is job %llu of %s", word, (unsigned long long)job->row.id, control_job_owner_text(job, owner));
+    return E_OK;
 }
 
 err_t control_summary_refresh(struct control *c, struct job_summary *job)

@@ -42,6 +42,8 @@ err_t scheduler_refusal(struct control *c, const char *subject, const char *refu
 
 /* ---- jobs.c ---- */
 
+/* As control_job_summary(), without its warning. *is_anothers_out: a name has found the job of another account. */
+err_t job_lookup(struct control *c, const char *word, struct job_summary *job_out, bool *is_anothers_out);
 /* Only the rows in the tables. */
 err_t table_tasks_each(struct control *c, uint64_t job, control_task_visit *visit, void *context);
 err_t table_summaries_each(struct control *c, control_summary_visit *visit, void *context);
@@ -67,6 +69,7 @@ struct control_submission {
     struct control *control;
     struct sched_draft draft; /* with inputs and dependencies resolved */
     char *base;               /* the directory of relative paths */
+    const char *directory;    /* where the tasks start, or SCHED_SCRATCH; NULL: the runner decides */
     uint32_t level;           /* the cluster's format level; 0: unknown */
     uint64_t updated_job;     /* 0: it is a new job */
     uint32_t updated_version;
@@ -87,9 +90,11 @@ err_t inputs_resolve(struct control_submission *s, const struct sched_spec *sour
 bool inputs_add_paths(struct control_submission *s);
 err_t inputs_upload(struct control_submission *s);
 bool path_is_shared(const char *path);
+/* Makes a path absolute by its text. False: it does not fit. */
+bool path_join(const char *base, const char *path, char *to, size_t capacity);
 
-/* directory.c: after inputs_resolve(). NULL: the job has none. */
-const char *directory_choose(const struct control_submission *s, const struct sched_spec *source);
+/* directory.c: sets s->directory, before inputs_resolve(). `kept`: what an update keeps, or NULL. */
+bool directory_resolve(struct control_submission *s, const struct sched_spec *source, const struct sched_spec *kept);
 
 /* each.c: writes the lines of the file to s->list_path, and sets the count. Errors go to s->draft. */
 bool each_prepare(struct control_submission *s, const char *path);

@@ -108,10 +108,15 @@ static bool add_default_name(struct sched_draft *d, const struct sched_spec *sou
 static err_t add_dependency(struct control_submission *s, char tag, const char *word)
 {
     struct job_summary job;
-    char id[24];
-    err_t err = control_job_summary(s->control, word, &job);
+    char id[24], owner[CONTROL_TEXT_BYTES];
+    bool is_anothers;
+    err_t err = job_lookup(s->control, word, &job, &is_anothers);
     if (err)
         return err;
+    if (is_anothers)
+        return control_fail(s->control, E_NOT_FOUND,
+                            "you have no job named %s; to wait for that of %s, give its id, %llu", word,
+                            control_job_owner_text(&job, owner), (unsigned long long)job.row.id);
     if (!job.in_tables && tag == SCHED_AFTER && job.row.state != JOB_SUCCEEDED)
         return control_fail(s->control, E_CONFLICT, "not submitted: job %s, on which it depends, did not succeed",
                             word);
@@ -127,14 +132,10 @@ static err_t add_options(struct control_submission *s, const struct sched_spec *
         if (tag == SCHED_AFTER || tag == SCHED_AFTER_ANY)
             err = add_dependency(s, tag, item);
         else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_LIST && tag != SCHED_IMAGE &&
-                 !sched_draft_add(&s->draft, tag, item))
+                 tag != SCHED_GIVEN_DIRECTORY && !sched_draft_add(&s->draft, tag, item))
             err = E_INVALID;
     }
     if (!err && !source->named && !s->updated_job && !add_default_name(&s->draft, source))
-        err = E_INVALID;
-    bool keeps_directory = s->updated_job && !sched_item_next(source, SCHED_ARG, NULL);
-    const char *directory = err || keeps_directory ? NULL : directory_choose(s, source);
-    if (directory && !sched_draft_add(&s->draft, SCHED_DIRECTORY, directory))
         err = E_INVALID;
     return err;
 }
@@ -168,6 +169,8 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
     if (image && !sched_draft_add(&s->draft, SCHED_IMAGE, image)) /* a new command is looked up in it */
         return E_INVALID;
     err_t err = keeps_image ? E_OK : image_add_to_job(s, &source->spec);
+    if (!err && !directory_resolve(s, &source->spec, kept))
+        err = E_INVALID;
     if (!err)
         err = inputs_resolve(s, &source->spec);
     if (!err)

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OWN_WORDS_MAX 8u /* with the final NULL */
+#define OWN_WORDS_MAX 14u /* with the final NULL */
 #define HOLD_TRIES    5u
 
 static const char *next_variable(const struct sched_spec *spec, const char *variable)
@@ -19,7 +19,22 @@ static const char *next_variable(const struct sched_spec *spec, const char *vari
     return spec ? sched_item_next(spec, SCHED_ENV, variable) : NULL;
 }
 
-char **image_command(const char *hash, enum image_start start, const struct sched_spec *spec, char *const *words)
+/* Options of `image run`; each may be NULL. */
+struct run_options {
+    const char *directory, *job, *check;
+};
+
+static const char **add_option(const char **at, const char *name, const char *value)
+{
+    if (!value)
+        return at;
+    at[0] = name;
+    at[1] = value;
+    return at + 2;
+}
+
+static char **make_command(const char *hash, enum image_start start, const struct sched_spec *spec,
+                           struct run_options options, char *const *words)
 {
     size_t count = 0;
     while (words[count])
@@ -40,24 +55,36 @@ char **image_command(const char *hash, enum image_start start, const struct sche
     *at++ = "run";
     if (start != IMAGE_FRESH)
         *at++ = start == IMAGE_INHERITED ? "--inherit" : "--entrypoint=";
-    for (const char *variable = NULL; (variable = next_variable(spec, variable));) {
-        *at++ = "--env";
-        *at++ = variable;
-    }
+    for (const char *variable = NULL; (variable = next_variable(spec, variable));)
+        at = add_option(at, "--env", variable);
+    at = add_option(at, "--directory", options.directory);
+    at = add_option(at, "--job", options.job);
+    at = add_option(at, "--check", options.check);
     *at++ = hash;
     *at++ = "--";
     memcpy(at, words, count * sizeof *at);
     return (char **)command;
 }
 
+char **image_command(const char *hash, enum image_start start, const struct sched_spec *spec, char *const *words)
+{
+    const char *directory = spec ? sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) : NULL;
+    return make_command(hash, start, spec, (struct run_options){.directory = directory}, words);
+}
+
 /* An image without a name is the one that the submitter ran in. */
-char **image_task_command(const struct sched_spec *spec, bool is_check, char *const *words)
+char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words)
 {
     const char *item = sched_item_next(spec, SCHED_IMAGE, NULL);
+    const bool is_named = item && item[IMAGE_HASH_CHARS];
+    const bool has_words = sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
+    struct run_options options = {.directory = sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL) ? directory : NULL,
+                                  .job = spec->named ? sched_item_next(spec, SCHED_NAME, NULL) : NULL};
     struct sched_spec own = *spec;
     own.mpi = spec->mpi && !is_check;
-    return image_command(item, item && item[IMAGE_HASH_CHARS] && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own,
-                         words);
+    if (is_check && is_named)
+        options.check = has_words ? IMAGE_OF_WORDS : IMAGE_OF_DEFAULT;
+    return make_command(item, is_named && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own, options, words);
 }
 
 /* A root that nobody enters. The image server pins the images of its roots. */

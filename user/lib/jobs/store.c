@@ -195,7 +195,11 @@ static int remove_entry(const char *path, void *context)
 {
     if (unlink(path) == 0 || errno == ENOENT)
         return 0;
-    int error = errno == EISDIR || errno == EPERM ? store_each_entry(path, remove_entry, NULL) : errno;
+    if (errno != EISDIR && errno != EPERM)
+        return errno;
+    if (rmdir(path) == 0) /* first, because a task's working directory lists files of /tmp, which must stay */
+        return 0;
+    int error = store_each_entry(path, remove_entry, NULL);
     return error ? error : rmdir(path) == 0 ? 0 : errno;
 }
 

@@ -1,9 +1,10 @@
 /* The mount table: which server has a canonical path, and by which name. The first line that fits counts.
  *
  *     a file of MOUNT_BINDS      the other file's path is looked up instead
- *     /data                      the fs service of the node that the process runs on
+ *     /data                      the fs service of the node that the process runs on; see below for an image
  *     /dev/shm                   that node's name space, because Memory cannot cross nodes
  *   in an image (STARTUP_ROOT):
+ *     /data                      the root's volume, if it has one, but for the stores of jobs and images
  *     /dev, /svc                 that node's name space
  *     /tmp/.jobs, /shoal/PATH    the inherited name space, as /tmp/.jobs and /PATH
  *     anything else              the root
@@ -26,7 +27,11 @@
 #define CONNECT_TRIES    100
 #define CONNECT_PAUSE_MS 50
 
-enum server { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT };
+/* In a root, where no path of a program leads: a symbolic link to its volume. Unlike a variable, it outlasts `env -i`.
+ */
+#define VOLUME_LINK MOUNT_OUTSIDE "/volume"
+
+enum server { INHERITED_NAMES, LOCAL_NAMES, DATA, ROOT, VOLUME /* DATA, after resolve_volume() */ };
 
 struct route {
     enum server server;
@@ -34,7 +39,9 @@ struct route {
 };
 
 static handle_t data_server, local_names;
-static char *binds, *binds_end; /* pairs of strings */
+static char *binds, *binds_end;        /* pairs of strings */
+static char volume[VOLUME_PATH_BYTES]; /* empty: the root has none */
+static bool knows_volume;
 
 #define IS_UNDER(path, directory)                                                                                      \
     (strncmp(path, directory, sizeof(directory) - 1) == 0 &&                                                           \
@@ -90,12 +97,47 @@ static struct handle_info info_of(handle_t handle)
     return info;
 }
 
+/* Shoal's own commands need these in every image. */
+static bool is_in_store(const char *path)
+{
+    return IS_UNDER(path, MOUNT_DATA "/.jobs") || IS_UNDER(path, MOUNT_DATA "/.images");
+}
+
+static err_t learn_volume(void)
+{
+    char target[NAMES_READLINK_TARGET_MAX + 1];
+    if (__atomic_load_n(&knows_volume, __ATOMIC_ACQUIRE))
+        return E_OK;
+    err_t err;
+    while ((err = names_readlink(shoal_root(), DEADLINE_NEVER, VOLUME_LINK, target)) == E_INTERRUPTED)
+        continue;
+    if (err && err != E_NO_ENTRY)
+        return E_IO;
+    strlcpy(volume, err ? "" : target, sizeof volume); /* threads that race write the same */
+    __atomic_store_n(&knows_volume, true, __ATOMIC_RELEASE);
+    return E_OK;
+}
+
+static err_t resolve_volume(struct route *route, char path[ABSOLUTE_BYTES])
+{
+    if (route->server != VOLUME)
+        return E_OK;
+    const err_t err = learn_volume();
+    route->server = DATA;
+    if (err || !volume[0])
+        return err;
+    strcpy(path, volume);
+    const size_t length = strlcat(path, route->path + strlen(MOUNT_DATA), ABSOLUTE_BYTES);
+    route->path = path;
+    return length < ABSOLUTE_BYTES ? E_OK : E_TOO_LONG;
+}
+
 static struct route route_of(const char *absolute)
 {
     const bool in_image = shoal_root() != HANDLE_NONE;
     const char *path = bound_file(absolute);
     if (mount_is_data(path))
-        return (struct route){DATA, path};
+        return (struct route){in_image && !is_in_store(path) ? VOLUME : DATA, path};
     if (IS_UNDER(path, MOUNT_SHARED_MEMORY) ||
         (in_image && (IS_UNDER(path, MOUNT_DEVICES) || IS_UNDER(path, MOUNT_SERVICES))))
         return (struct route){info_of(libc_names()).remote ? LOCAL_NAMES : INHERITED_NAMES, path};
@@ -113,11 +155,9 @@ const char *mount_inherited_path(const char *absolute)
     return route.server == INHERITED_NAMES ? route.path : NULL;
 }
 
-err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
+static err_t move_outside(char path[PATH_MAX_BYTES])
 {
     const size_t prefix = strlen(MOUNT_OUTSIDE);
-    if (!shoal_root() || route_of(path).server != ROOT || info_of(directory).serial == info_of(shoal_root()).serial)
-        return E_OK;
     const size_t length = path[1] ? strlen(path) : 0;
     if (prefix + length >= PATH_MAX_BYTES)
         return E_TOO_LONG;
@@ -125,6 +165,28 @@ err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
     memcpy(path, MOUNT_OUTSIDE, prefix);
     path[prefix + length] = 0;
     return E_OK;
+}
+
+static err_t move_to_volume(char path[PATH_MAX_BYTES])
+{
+    const err_t err = learn_volume();
+    const size_t length = strlen(volume);
+    if (err || !length)
+        return err;
+    if (strncmp(path, volume, length) != 0 || (path[length] && path[length] != '/'))
+        return move_outside(path);
+    memmove(path + strlen(MOUNT_DATA), path + length, strlen(path + length) + 1);
+    return E_OK;
+}
+
+err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES])
+{
+    if (!shoal_root())
+        return E_OK;
+    const enum server server = route_of(path).server;
+    if (server == VOLUME)
+        return move_to_volume(path);
+    return server != ROOT || info_of(directory).serial == info_of(shoal_root()).serial ? E_OK : move_outside(path);
 }
 
 /* ---- servers ---- */
@@ -184,8 +246,20 @@ err_t shoal_root_enter(const char *hash)
         return err;
     os_handle_close(shoal_root());
     os_startup_set(STARTUP_ROOT, root);
+    knows_volume = false;
     cwd_forget();
     return E_OK;
+}
+
+err_t shoal_root_set_volume(const char *folder)
+{
+    if (!shoal_root() || !mount_is_data(folder))
+        return E_INVALID;
+    if (strlen(folder) >= sizeof volume)
+        return E_TOO_LONG;
+    knows_volume = false;
+    cwd_forget();
+    return names_symlink(shoal_root(), DEADLINE_NEVER, folder, VOLUME_LINK);
 }
 
 /* ---- requests ---- */
@@ -225,14 +299,27 @@ static err_t call_route(struct route route, path_request *request, void *context
     return request(route.server == LOCAL_NAMES ? mount_local_names() : libc_names(), route.path, context);
 }
 
+/* Not inlined, so that other paths need no stack for its buffer. */
+__attribute__((noinline)) static err_t call_volume(struct route route, path_request *request, void *context)
+{
+    char path[ABSOLUTE_BYTES];
+    const err_t err = resolve_volume(&route, path);
+    return err ? err : call_route(route, request, context);
+}
+
 err_t mount_call(const char *absolute, path_request *request, void *context)
 {
-    return call_route(route_of(absolute), request, context);
+    const struct route route = route_of(absolute);
+    return route.server == VOLUME ? call_volume(route, request, context) : call_route(route, request, context);
 }
 
 err_t mount_call_pair(const char *from, const char *to, path_request *request)
 {
-    const struct route source = route_of(from), target = route_of(to);
+    char source_path[ABSOLUTE_BYTES], target_path[ABSOLUTE_BYTES];
+    struct route source = route_of(from), target = route_of(to);
+    err_t err = resolve_volume(&source, source_path);
+    if (err || (err = resolve_volume(&target, target_path)))
+        return err;
     return source.server == target.server ? call_route(source, request, (void *)target.path) : E_CROSS_DEVICE;
 }
 

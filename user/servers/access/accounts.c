@@ -7,6 +7,7 @@
 #include <control/cluster.h>
 #include <errno.h>
 #include <idl/cluster.h>
+#include <os/account.h>
 #include <shoal/txn.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +19,7 @@
 static err_t result(struct control *c, err_t err)
 {
     char text[CONTROL_TEXT_BYTES];
-    return err ? control_fail(c, err, "cannot create the account: %s", control_error_text(c->cluster, err, text))
+    return err ? control_fail(c, err, "cannot change the account: %s", control_error_text(c->cluster, err, text))
                : E_OK;
 }
 
@@ -96,6 +97,26 @@ static err_t may_create(struct control *c, const char *name)
     return err;
 }
 
+err_t account_find(struct control *c, const char *name, uint32_t *id_out)
+{
+    char key[sizeof ACCOUNT_ID_KEYS + SHOAL_KEY_MAX];
+    uint64_t revision;
+    *id_out = 0;
+    snprintf(key, sizeof key, ACCOUNT_ID_KEYS "%s", name);
+    const err_t err = strlen(name) > ACCOUNT_NAME_MAX ? E_OK : read_number(c, key, id_out, &revision);
+    if (!user_is_account(*id_out))
+        *id_out = 0;
+    return err;
+}
+
+static err_t unmark_removed(struct control *c, uint32_t id)
+{
+    char key[ACCOUNT_REMOVED_KEY_BYTES];
+    const err_t err =
+        shoal_delete(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(id, key), SHOAL_ANY_REVISION);
+    return result(c, err == E_NOT_FOUND ? E_OK : err);
+}
+
 err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
 {
     char id_key[sizeof ACCOUNT_ID_KEYS + ACCOUNT_NAME_MAX], home[sizeof ACCOUNT_HOMES + 1 + ACCOUNT_NAME_MAX];
@@ -109,6 +130,8 @@ err_t account_obtain(struct control *c, const char *name, uint32_t *id_out)
         err = try_create(c, name, id_key);
     if (!err && !user_is_account(*id_out))
         err = control_fail(c, E_CONFLICT, "the key %s holds no account's id", id_key);
+    if (!err)
+        err = unmark_removed(c, *id_out);
     snprintf(home, sizeof home, ACCOUNT_HOMES "/%s", name);
     return err ? err : make_directory(c, home, 0700, *id_out);
 }

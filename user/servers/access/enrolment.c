@@ -7,6 +7,7 @@
 #include <string.h>
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.@-"
+#define NO_CREDENTIAL   "%s has no key or token; see `access list`"
 
 static err_t result(struct control *c, err_t err)
 {
@@ -118,7 +119,7 @@ err_t enrolment_add_token(struct control *c, const struct identity *who, char to
     return store(c, "token", digest, who);
 }
 
-err_t enrolment_remove(struct control *c, const char *name)
+err_t enrolment_revoke(struct control *c, const char *name)
 {
     struct shoal_keys keys;
     struct shoal_key key;
@@ -134,7 +135,22 @@ err_t enrolment_remove(struct control *c, const char *name)
     }
     if (err != E_NOT_FOUND)
         return result(c, err);
-    return found ? E_OK : control_fail(c, E_NOT_FOUND, "%s has no key or token; see `access list`", name);
+    return found ? E_OK : control_fail(c, E_NOT_FOUND, NO_CREDENTIAL, name);
+}
+
+/* An account without credentials may still have work, so a removal can be repeated. */
+err_t enrolment_remove(struct control *c, const char *name)
+{
+    uint32_t account;
+    bool had_work = false;
+    err_t err = enrolment_revoke(c, name);
+    if (err && err != E_NOT_FOUND)
+        return err;
+    const bool had_credentials = !err;
+    err = account_find(c, name, &account);
+    if (!err && account)
+        err = account_end_work(c, name, account, &had_work);
+    return err || had_credentials || had_work ? err : control_fail(c, E_NOT_FOUND, NO_CREDENTIAL, name);
 }
 
 err_t enrolment_each(struct control *c, enrolment_visit *visit, void *context)

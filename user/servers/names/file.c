@@ -325,14 +325,34 @@ static bool add_entry(struct listing *l, enum file_kind kind, const char *name, 
     return true;
 }
 
-static void list_memory(uint32_t dir, uint64_t base, struct listing *l)
+/* False if not all fit. */
+static bool list_memory(uint32_t dir, uint64_t base, struct listing *l)
 {
-    for (uint32_t n = memfs_entry(&names.fs, dir, l->position - base); n != MEMFS_NONE; n = names.fs.nodes[n].next) {
-        const uint64_t inode = names.fs.nodes[memfs_content(&names.fs, n)].inode;
-        if (!add_entry(l, names.fs.nodes[n].kind, names.fs.nodes[n].name, inode))
-            return;
-        l->position = base + names.fs.nodes[n].sequence + 1;
+    const struct memfs_node *nodes = names.fs.nodes;
+    for (uint32_t n = memfs_entry(&names.fs, dir, l->position - base); n != MEMFS_NONE; n = nodes[n].next) {
+        const uint32_t shown = nodes[dir].view == VIEW_BESIDE ? views_listed(dir, n) : n;
+        if (shown != MEMFS_NONE &&
+            !add_entry(l, nodes[shown].kind, nodes[shown].name, nodes[memfs_content(&names.fs, shown)].inode))
+            return false;
+        l->position = base + nodes[n].sequence + 1;
     }
+    return true;
+}
+
+/* A view lists its scratch directory, then its names in /tmp. */
+#define VIEW_TMP_BASE (1ull << 48)
+
+static void list_directory(uint32_t dir, struct listing *l)
+{
+    const uint32_t scratch = views_scratch(dir);
+    if (scratch == dir) {
+        list_memory(dir, 0, l);
+        return;
+    }
+    if (l->position < VIEW_TMP_BASE && list_memory(scratch, 0, l))
+        l->position = VIEW_TMP_BASE;
+    if (l->position >= VIEW_TMP_BASE)
+        list_memory(dir, VIEW_TMP_BASE, l);
 }
 
 /* The root lists the bundle's directories, then those in memory. */
@@ -376,7 +396,7 @@ static err_t list(struct request *r, struct listing *l)
     if (!is_directory(file))
         return E_NOT_DIRECTORY;
     if (file->kind == OPEN_MEMORY)
-        list_memory(file->index, 0, l);
+        list_directory(file->index, l);
     else
         list_bundle(file, l);
     return E_OK;

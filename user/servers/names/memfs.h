@@ -16,6 +16,10 @@
 #define MEMFS_FILE_PAGES (MEMFS_DIRECT + MEMFS_REFS * MEMFS_REFS)
 #define MEMFS_FILE_MAX   (MEMFS_FILE_PAGES * PAGE_BYTES)
 
+/* views.c has the rules for these two. */
+enum memfs_view { VIEW_NONE, VIEW_BESIDE /* its scratch directory */, VIEW_ITSELF };
+enum memfs_origin { ORIGIN_WRITTEN, ORIGIN_TOUCHED /* created without truncating */, ORIGIN_APPENDED };
+
 struct memfs_node {
     uint8_t kind; /* enum file_kind; 0: free */
     bool linked;
@@ -33,6 +37,9 @@ struct memfs_node {
     uint64_t task;   /* the movable task that takes it along, or 0 */
     uint64_t writer; /* the last other movable task that has opened it for writing, or 0 */
     bool with_all;   /* and everything below it */
+    uint8_t view;    /* enum memfs_view */
+    uint8_t origin;  /* enum memfs_origin: how a file got its first contents */
+    uint64_t job;    /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];

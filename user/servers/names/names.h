@@ -127,6 +127,17 @@ err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct nam
 /* Lets the caller's reservation pay for the file, if there is no other space for `count` more bytes. */
 void tasks_before_write(const struct request *r, uint32_t node, uint32_t count);
 
+/* views.c */
+err_t views_make(struct request *r, const struct names_view_in *in, struct names_view_out *out);
+err_t views_leave(struct request *r, const struct names_leave_in *in, struct names_leave_out *out);
+/* Around each request of the names service. The first replaces its paths. */
+void views_before(struct request *r);
+void views_after(void);
+void views_before_rmdir(uint32_t dir);
+void views_note_open(uint32_t node, uint32_t flags, bool is_new);
+uint32_t views_scratch(uint32_t dir);                  /* `dir` itself, unless it is a view beside one */
+uint32_t views_listed(uint32_t view, uint32_t record); /* the node in /tmp, or MEMFS_NONE */
+
 /* memory.c: sets up names.pages and names.fs. */
 void memory_init(void);
 uint64_t memory_free_bytes(uint32_t node); /* for this file, or for new ones in this directory */

@@ -95,6 +95,8 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
                                 .memory = content->shared ? info_of(content->memory).serial : 0,
                                 .reference =
                                     content->kind == FILE_SOCKET ? info_of(content->tag).badge & ~REFERENCE_BITS : 0};
+    if (content->kind == FILE_REGULAR)
+        saved.reference = content->origin;
     if (!copy_path(n, saved.path) && (names.fs.nodes[n].linked || content->kind != FILE_REGULAR))
         return CAPTURE_REFUSE(out, "has a directory or named pipe in /tmp that was removed, or too long a path there");
     if (content->kind == FILE_ENDPOINT || content->widened)
@@ -221,6 +223,8 @@ static err_t load_node(uint32_t user, uint64_t task, const struct saved_node *sa
     content->task = task;
     content->user = saved->attributes.user;
     content->group = saved->attributes.group;
+    if (content->kind == FILE_REGULAR && saved->reference <= ORIGIN_APPENDED)
+        content->origin = (uint8_t)saved->reference;
     if (saved->attributes.inode & PORTABLE_INODE)
         content->inode = saved->attributes.inode;
     if (node->next == MEMFS_NONE &&

@@ -219,7 +219,10 @@ static err_t find_or_create(const struct path *path, uint32_t flags, uint32_t mo
         return creation_error(path->text);
     if (path->must_be_directory || flags & OPEN_DIRECTORY)
         return E_NO_ENTRY;
-    return create_node(path->text, FILE_REGULAR, mode, node_out);
+    err = create_node(path->text, FILE_REGULAR, mode, node_out);
+    if (!err)
+        views_note_open(*node_out, flags, true);
+    return err;
 }
 
 static err_t open_memory(struct request *r, const struct path *path, const struct names_open_in *in,
@@ -249,6 +252,7 @@ static err_t open_memory(struct request *r, const struct path *path, const struc
     file->by_old_name = starts_with(in->path, "/tmp") && starts_with(path->text, "/dev");
     if (flags & OPEN_WRITE)
         saved_note_writer(n, flags & OPEN_TRUNCATE);
+    views_note_open(n, flags, false);
     if (flags & OPEN_TRUNCATE)
         memfs_truncate(&names.fs, n, 0, now_ns());
     out->file_give = true;
@@ -360,6 +364,8 @@ static err_t tree_unlink(struct request *r, const struct names_unlink_in *in, st
         return E_READ_ONLY; /* built in */
     if (path.must_be_directory && node->kind != FILE_DIRECTORY)
         return E_NOT_DIRECTORY;
+    if (in->directory)
+        views_before_rmdir(n);
     return memfs_unlink(&names.fs, n, in->directory != 0, now_ns());
 }
 
@@ -476,7 +482,11 @@ static err_t tree_rename(struct request *r, const struct names_rename_in *in, st
     if ((from.must_be_directory || to.must_be_directory) && names.fs.nodes[node].kind != FILE_DIRECTORY)
         return E_NOT_DIRECTORY;
     err = memfs_find_parent(&names.fs, to.text, &dir, &name);
-    return err ? err : memfs_rename(&names.fs, node, dir, name, now_ns());
+    if (!err)
+        err = memfs_rename(&names.fs, node, dir, name, now_ns());
+    if (!err) /* it stands for the whole file of its new name */
+        names.fs.nodes[node].origin = ORIGIN_WRITTEN;
+    return err;
 }
 
 static err_t tree_bind(struct request *r, const struct names_bind_in *in, struct names_bind_out *out)
@@ -520,8 +530,12 @@ err_t tree_dispatch(const void *handlers, struct request *r)
     ration_serves(r);
     names.user = badge_user(r->badge);
     names.request = r;
+    views_before(r);
     err_t err = owners_check_request(&r->in, names.user, (struct owners_tree){describe_for_check, NULL});
-    return err ? err : names_dispatch(handlers, r);
+    if (!err)
+        err = names_dispatch(handlers, r);
+    views_after();
+    return err;
 }
 
 const struct names_server tree_handlers = {.open = tree_open,
@@ -543,4 +557,6 @@ const struct names_server tree_handlers = {.open = tree_open,
                                            .sponsor = tasks_sponsor,
                                            .usage = tasks_usage,
                                            .clone = tasks_clone,
+                                           .view = views_make,
+                                           .leave = views_leave,
                                            .mknod = tree_mknod};

@@ -304,7 +304,7 @@ struct sched_job *sched_find(const struct sched *s, uint64_t id);
  * whose name was chosen, and then the newest. */
 struct sched_job *sched_find_name(const struct sched *s, const char *name, uint32_t classes);
 /* The job that a host name stands for, which is the same for all callers. */
-struct sched_job *sched_find_host(const struct sched *s, const char *name);
+struct sched_job *sched_find_host(const struct sched *s, const char *name, uint32_t classes);
 void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row_out);
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
 /* Of a task that has `move`. */

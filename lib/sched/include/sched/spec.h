@@ -23,18 +23,22 @@ enum sched_tag {
     SCHED_FILE_ARG = 'A', /* an argument that is the path of the input with this name */
     SCHED_FILE = 'f',     /* in a draft, a path; submitted, the SHA-256 in hex followed by the name */
     SCHED_ENV = 'e',
-    SCHED_DIRECTORY = 'd',
-    SCHED_REQUIRE = 'r', /* KEY, KEY=VALUE or KEY!=VALUE */
-    SCHED_AVOID = 'v',   /* a job name */
-    SCHED_AFTER = 'w',   /* in a draft, a job name or id; submitted, an id */
+    SCHED_DIRECTORY = 'd', /* the submitter's; an image's own goes first */
+    SCHED_REQUIRE = 'r',   /* KEY, KEY=VALUE or KEY!=VALUE */
+    SCHED_AVOID = 'v',     /* a job name */
+    SCHED_AFTER = 'w',     /* in a draft, a job name or id; submitted, an id */
     /* From SCHED_LEVEL_HISTORY on: */
     SCHED_AFTER_ANY = 'W', /* as SCHED_AFTER, whatever the outcome */
     SCHED_IMAGE = 'i',     /* in a draft, a name; submitted, the SHA-256 in hex followed by the name */
     SCHED_LIST = 'l',      /* the lines of --each: in a draft, a path; submitted, the name of an input */
     SCHED_PATH = 'p',      /* an absolute path at which tasks see the input that has its last name */
     SCHED_HEALTH = 'h',    /* a command line */
-    SCHED_CRON = 'c'
+    SCHED_CRON = 'c',
+    /* From LEVEL_RECOVERY on: */
+    SCHED_GIVEN_DIRECTORY = 'D' /* of --directory: SCHED_SCRATCH or a path, which is absolute once submitted */
 };
+
+#define SCHED_SCRATCH "scratch"
 
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
@@ -100,6 +104,8 @@ static inline char sched_item_tag(const char *item)
 
 /* The command as a shell would need it, truncated to fit. */
 void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity);
+/* That of --directory, or else the submitter's in /data. NULL: it has neither. */
+const char *sched_spec_directory(const struct sched_spec *spec);
 const char *sched_restart_text(uint32_t restart);
 const char *sched_undo_text(uint32_t undo);
 /* The id that a word names, or 0 if it is not a number. */

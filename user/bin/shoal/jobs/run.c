@@ -36,6 +36,9 @@ static bool apply_flags(const struct run_flags *flags)
     const char *job_only = flags->json ? "json" : flags->wait ? "wait" : flags->job_only;
     if (job_only)
         return fail("--%s needs `run --job`", job_only), false;
+    const char *directory = sched_item_next(&flags->draft.spec, SCHED_GIVEN_DIRECTORY, NULL);
+    if (directory && strcmp(directory, SCHED_SCRATCH) == 0)
+        return fail("--directory " SCHED_SCRATCH " needs `run --job`"), false;
     start_options.memory_bytes = flags->draft.spec.memory_bytes;
     start_options.cpu_millis = flags->draft.spec.millicores;
     if (flags->caller_net)
@@ -72,6 +75,15 @@ static bool leave_image(void)
     return (is_shared || chdir("/tmp") == 0) && setenv("PATH", "/bin", 1) == 0;
 }
 
+/* As for a job, the program's own path starts at the caller's directory. */
+static bool enter_directory(const char *directory, char **words)
+{
+    char *program = words[0] && strchr(words[0], '/') && words[0][0] != '/' ? realpath(words[0], NULL) : NULL;
+    if (program)
+        words[0] = program;
+    return chdir(directory) == 0 && unsetenv("PWD") == 0;
+}
+
 /* Sets start_options.command. Returns words whose first names the program in messages, or NULL after an error. */
 static char **choose_image(const struct sched_spec *spec, char **words)
 {
@@ -81,6 +93,9 @@ static char **choose_image(const struct sched_spec *spec, char **words)
     const bool is_none = name && strcmp(name, IMAGE_NONE) == 0;
     if (is_none && shoal_root() && !leave_image())
         return fail("cannot leave the image: %s", strerror(errno)), NULL;
+    const char *directory = sched_item_next(spec, SCHED_GIVEN_DIRECTORY, NULL);
+    if (directory && (!name || is_none) && !enter_directory(directory, words))
+        return fail("%s: %s", directory, strerror(errno)), NULL;
     if (name && !is_none && control_image_hold(control(), name, image, &hold))
         return fail("%s", control()->error), NULL;
     if (name ? !is_none : image_current(image))

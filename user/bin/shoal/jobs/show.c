@@ -172,6 +172,7 @@ static void print_if_set(const char *key, const char *value)
 
 static void show_arrays_and_services(const struct job_summary *job, const struct sched_spec *spec)
 {
+    print_if_set("directory", sched_spec_directory(spec));
     print_if_set("each", sched_item_next(spec, SCHED_LIST, NULL));
     if (spec->max_running)
         printf("max-running %u\n", spec->max_running);

@@ -52,6 +52,13 @@ void api_credential_add(struct exchange *x)
 
 void api_credential_remove(struct exchange *x)
 {
-    if (controlled(x, enrolment_begin(&x->control)) && controlled(x, enrolment_remove(&x->control, x->name)))
-        fputs("{}\n", x->json.out);
+    bool keep_running = false;
+    if (!query_flag(x, "keep_running", &keep_running) || !controlled(x, enrolment_begin(&x->control)))
+        return;
+    x->control.deadline = DEADLINE_NEVER;
+    begin_with_warnings(x);
+    if (controlled(x, (keep_running ? enrolment_revoke : enrolment_remove)(&x->control, x->name))) {
+        json_end(&x->json);
+        json_end(&x->json);
+    }
 }

@@ -54,18 +54,20 @@ void api_jobs(struct exchange *x)
 void api_job_show(struct exchange *x)
 {
     struct job_summary job;
+    if (!find_summary(x, &job))
+        return;
     watch_for_gaps(x);
-    if (find_summary(x, &job))
-        controlled(x, control_job_write(&x->control, &x->json, &job));
+    controlled(x, control_job_write(&x->control, &x->json, &job));
 }
 
 void api_job_attempts(struct exchange *x)
 {
     struct job_summary job;
     uint64_t rank = CONTROL_ALL_RANKS;
+    if (!query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) || !find_summary(x, &job))
+        return;
     watch_for_gaps(x);
-    if (query_number(x, "rank", 0, JOB_TASKS_MAX, &rank) && find_summary(x, &job))
-        answer_partly(x, control_attempts_write(&x->control, &x->json, &job, (uint32_t)rank));
+    answer_partly(x, control_attempts_write(&x->control, &x->json, &job, (uint32_t)rank));
 }
 
 void api_job_retry(struct exchange *x)

@@ -110,19 +110,11 @@ static struct control_submission *read_submission(struct exchange *x)
     return s;
 }
 
-static void add_warning(void *json, const char *text)
-{
-    json_string(json, NULL, text);
-}
-
 void api_job_submit(struct exchange *x)
 {
     uint64_t id = 0;
     x->status = 201;
-    x->control.warn = add_warning;
-    x->control.context = &x->json;
-    json_object(&x->json, NULL);
-    json_array(&x->json, "warnings");
+    begin_with_warnings(x);
     struct control_submission *s = read_submission(x);
     if (s && controlled(x, control_submit(&x->control, s, &id))) {
         json_end(&x->json);

@@ -69,6 +69,19 @@ void watch_for_gaps(struct exchange *x)
     x->control.context = x;
 }
 
+static void add_warning(void *json, const char *text)
+{
+    json_string(json, NULL, text);
+}
+
+void begin_with_warnings(struct exchange *x)
+{
+    x->control.warn = add_warning;
+    x->control.context = &x->json;
+    json_object(&x->json, NULL);
+    json_array(&x->json, "warnings");
+}
+
 static ssize_t write_body(void *exchange, const char *bytes, size_t count)
 {
     struct exchange *x = exchange;

@@ -68,6 +68,8 @@ bool succeeded(struct exchange *x, err_t err);
 bool controlled(struct exchange *x, err_t err);
 /* From here on, a warning of the control library means that the response is incomplete. */
 void watch_for_gaps(struct exchange *x);
+/* Opens the response object and its array `warnings`, which gets those of the control library until it is ended. */
+void begin_with_warnings(struct exchange *x);
 /* Opens x->json.out, which passes what is written to the transport. */
 bool response_open(struct exchange *x);
 /* Sends the status and the headers now, and the body as it is written. */

@@ -11,6 +11,7 @@
 #include <idl/file.h>
 #include <libssh/callbacks.h>
 #include <libssh/server.h>
+#include <os/account.h>
 #include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -21,7 +22,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10 };
+enum { LOGIN_LIMIT_S = 30, REFUSALS_MAX = 10, ACCOUNT_CHECK_S = 2 };
 #define KEY_EXCHANGES "curve25519-sha256,curve25519-sha256@libssh.org,ecdh-sha2-nistp256"
 /* OpenSSH's client reports that its output was closed only to a server whose name begins like this. */
 #define SOFTWARE "OpenSSH_compatible Shoal"
@@ -93,9 +94,14 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
     return SSH_AUTH_SUCCESS;
 }
 
+static bool is_removed(void)
+{
+    return client.who.role == ROLE_ACCOUNT && os_account_is_removed(client.who.cluster, client.who.account);
+}
+
 static ssh_channel on_channel(ssh_session session, void *context)
 {
-    return client.who.role == ROLE_NONE ? NULL : channel_open(session, &client.who);
+    return client.who.role == ROLE_NONE || is_removed() ? NULL : channel_open(session, &client.who);
 }
 
 /* For what the other callbacks do not take. Returning 1 refuses it. */
@@ -126,13 +132,23 @@ static bool handshake(ssh_session session, ssh_key host_key)
     return ssh_handle_key_exchange(session) == SSH_OK;
 }
 
-/* A thread enforces the login limit, because a client can keep the main thread waiting inside libssh. */
-static void *limit_login_time(void *unused)
+/* A thread enforces the login limit and the removal of an account, because a client can keep the main thread waiting
+ * inside libssh. */
+static void *watch_login(void *unused)
 {
-    sleep(LOGIN_LIMIT_S);
-    if (client.who.role != ROLE_NONE)
+    for (unsigned waited_s = 0; client.who.role == ROLE_NONE; waited_s += ACCOUNT_CHECK_S) {
+        if (waited_s >= LOGIN_LIMIT_S) {
+            os_log("ssh: refused %s: no login within %d s", client.address, LOGIN_LIMIT_S);
+            _exit(1);
+        }
+        sleep(ACCOUNT_CHECK_S);
+    }
+    if (client.who.role != ROLE_ACCOUNT)
         return NULL;
-    os_log("ssh: refused %s: no login within %d s", client.address, LOGIN_LIMIT_S);
+    do
+        sleep(ACCOUNT_CHECK_S);
+    while (!is_removed());
+    os_log("ssh: closed the connection of %s from %s: the account was removed", client.who.name, client.address);
     _exit(1);
 }
 
@@ -166,7 +182,7 @@ int ssh_main(int argc, char **argv)
     }
     ssh_session session = ssh_new();
     ssh_event event = ssh_event_new();
-    if (!session || !event || !connection_start_thread(limit_login_time, NULL) ||
+    if (!session || !event || !connection_start_thread(watch_login, NULL) ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &client.notification))
         return 1;
     if (!handshake(session, host_key) || ssh_event_add_session(event, session)) {

@@ -215,6 +215,7 @@ components:
         after: {oneOf: [{type: string}, {type: array, items: {type: string}}]}
         priority: {type: integer}
         movable: {type: boolean}
+        directory: {type: string, description: 'Where the tasks start: a path, or scratch'}
         checkpoint: {type: string, example: 60s}
         undo: {type: string, enum: [auto, always, never]}
         file: {type: array, items: {type: string}}
@@ -255,6 +256,7 @@ components:
         health: {type: string, nullable: true}
         overlap: {type: boolean}
         movable: {type: boolean}
+        directory: {type: string, nullable: true, description: 'As given, or else the submitter''s in /data'}
         checkpoint_ms: {type: integer}
         undo: {type: string, enum: [auto, always, never]}
         suspended: {type: boolean}
@@ -499,9 +501,15 @@ paths:
         default: *error
   /v1/credentials/{name}:
     delete:
-      summary: Revoke all keys and tokens of a name (admin role)
-      parameters: [{name: name, in: path, required: true, schema: {type: string}}]
-      responses: {"200": *done, default: *error}
+      summary: Revoke all keys and tokens of a name, and end the jobs and programs of its account (admin role)
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - {name: keep_running, in: query, description: Only revoke the credentials, schema: *flag}
+      responses:
+        "200":
+          description: What was ended, and which nodes did not answer
+          content: {application/json: {schema: {type: object, properties: {warnings: {type: array, items: {type: string}}}}}}
+        default: *error
   /v1/capacity:
     get:
       summary: The nodes' capacity, reservations and labels

@@ -94,71 +94,18 @@ int scratch_make(struct task *task)
         (errno != ENOENT || (mkdir(STAGING_ROOT, 0755) != 0 && errno != EEXIST) || mkdir(task->scratch, 0750) != 0))
         return errno;
     int error = reserve_files(task, task->job->spec.memory_bytes) ? EIO : copy_inputs(task);
-    return error ? error : owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0 ? errno : 0;
-}
-
-/* Release 0.2 ran such a job in /tmp, and its scripts look for their results there. */
-static bool leaves_files_in_tmp(const struct local_job *job)
-{
-    return !job->directory[0] && !cluster_account(job->spec.classes) &&
-           !sched_item_next(&job->spec, SCHED_IMAGE, NULL) && !sched_item_next(&job->spec, SCHED_DIRECTORY, NULL) &&
-           !job->spec.mpi;
-}
-
-const char *task_directory(const struct task *task)
-{
-    const char *given = sched_item_next(&task->job->spec, SCHED_DIRECTORY, NULL);
-    bool is_alone = (task->row.count == 1 || task->job->spec.per_node == 1) && !task->job->spec.movable;
-    return given ? given : is_alone && leaves_files_in_tmp(task->job) ? TMP_MOUNT : task->scratch;
-}
-
-struct move {
-    handle_t names; /* with the task's role. That server follows no links */
-    struct task *task;
-};
-
-static void fail_to_keep(struct task *task, const char *what, const char *why)
-{
-    output_note(task, "cannot keep %s: %s", what, why);
-    task->end.code += task->end.cause == EXIT_EXITED && !task->end.code;
-}
-
-static int move_entry(const char *path, void *context)
-{
-    const struct move *move = context;
-    char *target = malloc(STORE_PATH_MAX);
-    if (!target)
-        return ENOMEM;
-    snprintf(target, STORE_PATH_MAX, TMP_MOUNT "%s", path + strlen(move->task->scratch));
-    err_t err = names_rename(move->names, DEADLINE_NEVER, path, target);
-    if (err && err != E_NOT_EMPTY)
-        fail_to_keep(move->task, target, os_error_text(err));
-    free(target);
-    return err == E_NOT_EMPTY ? store_each_entry(path, move_entry, context) : 0;
-}
-
-static void move_to_tmp(struct task *task)
-{
-    struct spawn role = {.deadline = DEADLINE_NEVER, .handles[STARTUP_CLUSTER] = task->job->cluster};
-    const err_t err = os_spawn_role(&role, !(task->job->spec.classes & CLUSTER_MAY_ADMIN));
-    struct move move = {role.handles[STARTUP_NAMES], task};
-    int error = 0;
-    while (!err && (error = store_each_entry(task->scratch, move_entry, &move)) == ENOMEM)
-        pause_ms(RETRY_MS);
-    if (err || error)
-        fail_to_keep(task, "its files in " TMP_MOUNT, err ? os_error_text(err) : strerror(error));
-    os_handle_close(role.handles[STARTUP_NAMES]);
-    os_handle_close(role.service);
+    if (!error && owner != OWNER_ADMIN && chown(task->scratch, owner, owner) != 0)
+        error = errno;
+    return !error && directory_make(task) ? ENOSPC : error;
 }
 
 void scratch_remove(struct task *task)
 {
+    directory_close(task);
     if (!task->scratch[0] || rmdir(task->scratch) == 0)
         return;
     (void)reserve_files(task, 0);
-    if (leaves_files_in_tmp(task->job) && task_directory(task) == task->scratch && task->end.cause != EXIT_MEMORY &&
-        task->end.cause < TASK_MOVED)
-        move_to_tmp(task);
+    directory_keep_files(task);
     while (store_remove_users_tree(task->scratch) == ENOMEM)
         pause_ms(RETRY_MS);
 }

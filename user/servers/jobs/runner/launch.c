@@ -173,7 +173,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
     s.environment = make_environment(&words, task, item);
-    char **command = image_task_command(&job->spec, is_check, s.arguments);
+    char **command = image_task_command(&job->spec, is_check, s.directory, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
     err_t err = command ? spawn_with_handles(&s, task, purpose, process_out) : E_NO_MEMORY;
@@ -186,7 +186,8 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
 
 err_t task_launch(struct task *task, const char *item)
 {
-    return launch(task, item, FOR_TASK, &task->process);
+    const err_t err = directory_check(task);
+    return err ? err : launch(task, item, FOR_TASK, &task->process);
 }
 
 err_t health_check_launch(const struct task *task, const char *item, bool logged, struct spawned *check_out)

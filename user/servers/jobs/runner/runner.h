@@ -107,6 +107,7 @@ struct task {
     uint64_t scratch_bytes;                               /* part of memory_bytes */
     struct task_usage usage;
     char scratch[48];
+    char view[64]; /* see directory.c; empty: it has none */
     struct spawn_end end;
     struct output output;
     struct keeping keeping;
@@ -141,8 +142,14 @@ int list_index(struct local_job *job);
 int list_item(const struct task *task, char **item_out);
 int scratch_make(struct task *task);
 uint64_t scratch_bytes(const struct task *task);
+void scratch_remove(struct task *task); /* with directory_keep_files() */
+
+/* directory.c: these block. */
+err_t directory_make(struct task *task);             /* after its scratch directory */
 const char *task_directory(const struct task *task); /* where it starts */
-void scratch_remove(struct task *task);              /* fails the task if a file that it leaves cannot be kept */
+err_t directory_check(const struct task *task);      /* a failure is noted in its log */
+void directory_close(struct task *task);
+void directory_keep_files(struct task *task); /* fails the task if a file that it leaves cannot be kept */
 
 /* worker.c: finds a thread for a queued task. The caller holds the lock. */
 void worker_assign(struct task *task);

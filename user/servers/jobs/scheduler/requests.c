@@ -1,6 +1,8 @@
 /* The operations of abi/idl/scheduler.msg. */
 #include "scheduler.h"
 
+#include <os/account.h>
+
 #define ROWS_OF(type) (SCHEDULER_LIST_ROWS_MAX / sizeof(type))
 
 #define ANSWER_ROWS(out, array, count) ((out)->rows = (array), (out)->rows_length = (count) * (uint32_t)sizeof *(array))
@@ -17,6 +19,12 @@ static union {
     uint8_t spec[JOB_SPEC_MAX];
 } rows;
 
+/* Its last programs may still run, in their grace period or on a node that was cut off. */
+static bool is_removed(uint32_t classes)
+{
+    return os_account_is_removed(job_server.cluster, cluster_account(classes));
+}
+
 static err_t handle_submit(struct request *r, const struct scheduler_submit_in *in, struct scheduler_submit_out *out)
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];
@@ -27,6 +35,10 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
     err_t err = cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, in->authority, &spec.classes, prefix);
     if (err || !(spec.classes & CLUSTER_MAY_JOBS))
         return err ? err : E_NO_RIGHT;
+    if (is_removed(spec.classes)) {
+        ANSWER_REFUSAL(out, "your account has been removed");
+        return E_OK;
+    }
     change_begin();
     tables_read_members();
     out->job = sched_submit(sched, &spec, refusal);
@@ -151,7 +163,7 @@ static err_t handle_version(struct request *r, const struct scheduler_version_in
 
 static err_t handle_resolve(struct request *r, const struct scheduler_resolve_in *in, struct scheduler_resolve_out *out)
 {
-    struct sched_job *job = sched_find_host(sched, in->name);
+    struct sched_job *job = sched_find_host(sched, in->name, (uint32_t)r->badge);
     uint64_t nodes = job ? sched_serving(sched, job) : 0;
     uint32_t count = (uint32_t)__builtin_popcountll(nodes);
     if (!count)
@@ -231,6 +243,8 @@ static err_t handle_scale(struct request *r, const struct scheduler_scale_in *in
 static err_t handle_retry(struct request *r, const struct scheduler_retry_in *in, struct scheduler_retry_out *out)
 {
     struct sched_job *job;
+    if (is_removed((uint32_t)r->badge))
+        return E_NO_RIGHT;
     err_t err = in->ranks_length == JOB_RETRY_RANKS / 8 ? job_to_change(r, in->job, &job) : E_BAD_MESSAGE;
     if (err)
         return err == E_NOT_FOUND ? history_retry_later(r, in) : err;

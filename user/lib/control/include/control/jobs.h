@@ -9,7 +9,9 @@ typedef void control_task_visit(const struct task_row *task, void *context);
 
 /* ---- jobs.c ---- */
 
-/* `word` is an id or a name. A job that has left the tables is found in the history, by all functions. */
+/* `word` is an id or a name. A job that has left the tables is found in the history, by all functions.
+ * A name means the caller's own job. Without one it means another owner's, with a warning; E_INVALID if several have
+ * an unfinished one. */
 err_t control_job_summary(struct control *c, const char *word, struct job_summary *job_out);
 err_t control_summary_refresh(struct control *c, struct job_summary *job); /* by job->row.id */
 err_t control_job_find(struct control *c, const char *word, struct job_row *job_out);

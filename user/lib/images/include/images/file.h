@@ -36,7 +36,8 @@ enum image_item {
     IMAGE_ENTRY_POINT = 'p', /* one word */
     IMAGE_COMMAND = 'c',     /* one word of the default arguments */
     IMAGE_DIRECTORY = 'd',
-    IMAGE_USER = 'u'
+    IMAGE_USER = 'u',
+    IMAGE_VOLUME = 'v' /* a canonical path */
 };
 
 /* These functions, and those of images/erofs.h, fail with E_CORRUPT (damaged), E_NOT_SUPPORTED (another format) or

@@ -7,6 +7,10 @@
 #define IMAGE_PROGRAM "/bin/image"
 #define MPI_PROGRAM   "/bin/mpi-rank" /* goes in front of an MPI rank's command */
 
+/* Values of `image run --check`. */
+#define IMAGE_OF_DEFAULT "default"
+#define IMAGE_OF_WORDS   "words"
+
 enum image_start {
     IMAGE_FRESH,          /* the image's environment, directory and entry point apply */
     IMAGE_NO_ENTRY_POINT, /* the first two apply */
@@ -14,12 +18,12 @@ enum image_start {
 };
 
 /* The command that runs `words` in an image; with `hash` NULL, just `words`. A name may follow the hash. The variables
- * of `spec`, which may be NULL, override the image's. The caller frees the vector, which points into the arguments.
- * NULL: out of memory. */
+ * and the --directory of `spec`, which may be NULL, override the image's. The caller frees the vector, which points
+ * into the arguments. NULL: out of memory. */
 char **image_command(const char *hash, enum image_start start, const struct sched_spec *spec, char *const *words);
 
-/* The same for a task of a submitted job, or for its health check. */
-char **image_task_command(const struct sched_spec *spec, bool is_check, char *const *words);
+/* The same for a task of a submitted job, or for its health check, that starts in `directory`. */
+char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words);
 
 /* Blocks. As image_resolve, and the image then stays in the store until the handle is closed, even if its name is
  * replaced or removed. The handle is HANDLE_NONE if this node cannot mount the image. */
