@@ -46,8 +46,8 @@ static const struct {
     {"events", events_run, "events [-f] [-n COUNT] [--node NODE] [--json]"},
     {"clock", clock_run, "clock [--json]"},
     {"service", service_run, "service [stop NAME]"},
-    {"reboot", reboot_run, "reboot [--now], or reboot [--force] NODE"},
-    {"poweroff", poweroff_run, "poweroff [--now | --all], or poweroff [--force] NODE"},
+    {"reboot", reboot_run, "reboot [--force] [NODE], or reboot --now"},
+    {"poweroff", poweroff_run, "poweroff [--force] [NODE | --all], or poweroff --now"},
     {"uname", uname_run, "uname [-asnrm]"},
     {"placements", jobs_run, "placements"},
 };

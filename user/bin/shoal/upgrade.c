@@ -4,6 +4,7 @@
 
 #include <cli/json.h>
 #include <control/events.h>
+#include <control/power.h>
 #include <control/storage.h>
 #include <idl/cluster.h>
 #include <shoal/lock.h>
@@ -122,13 +123,20 @@ static int drain(const struct upgrade *u, uint32_t node, uint32_t role)
     return !u->force && (refused || await_node_for_reboot(node));
 }
 
-static int reboot_node(uint32_t node)
+/* The redundancy was awaited, but somebody may have rebooted another node since. */
+static int reboot_node(const struct upgrade *u, uint32_t node)
 {
-    err_t err = cluster_reboot(shoal_cluster(), SHOAL_NEVER, node);
-    if (err && err != E_NOT_SUPPORTED)
-        return fail("node %u: cannot reboot it: %s", node, words_for(err));
-    printf("node %u: %s\n", node, err ? "release 0.1 cannot be rebooted remotely; reboot it now" : "rebooting");
-    return 0;
+    struct control_power request = {
+        .node = node, .how = CLUSTER_POWER_REBOOT, .force = u->force, .is_lenient = true, .is_drained = true};
+    if (control_power_begin(control(), &request))
+        return fail("%s", control()->error);
+    const err_t err = cluster_reboot(shoal_cluster(), SHOAL_NEVER, node);
+    if (!err || err == E_NOT_SUPPORTED)
+        printf("node %u: %s\n", node, err ? "release 0.1 cannot be rebooted remotely; reboot it now" : "rebooting");
+    fflush(stdout);
+    if (err || node != u->self) /* otherwise this program must end before its node does */
+        control_power_end(control(), &request, !err);
+    return err && err != E_NOT_SUPPORTED ? fail("node %u: cannot reboot it: %s", node, words_for(err)) : 0;
 }
 
 static int await_rejoin(const struct upgrade *u, struct survey *s, struct cluster_node before)
@@ -214,9 +222,9 @@ static int upgrade_node(const struct upgrade *u, struct survey *s, uint32_t node
         return 1;
     if (node == u->self) { /* this program ends with the reboot, so the role is restored before it */
         printf("node %u: this is the last node. Run `upgrade status` when it is back\n", node);
-        return restore_role(node, role) || reboot_node(node);
+        return restore_role(node, role) || reboot_node(u, node);
     }
-    if (reboot_node(node) || await_rejoin(u, s, row_of(s, node)) || restore_role(node, role))
+    if (reboot_node(u, node) || await_rejoin(u, s, row_of(s, node)) || restore_role(node, role))
         return 1;
     printf("node %u: runs %s\n", node, version_text(control_versions_find(&s->versions, node)));
     return 0;

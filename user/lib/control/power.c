@@ -22,6 +22,7 @@
 #define REQUEST_BYTES 48u
 #define ANSWER_MS     5000u
 #define TURN_MS       15000u /* for an election */
+#define LINGER_MS     8000u  /* of the turn of a process that has ended, for its request to take effect */
 #define POLL_US       50000
 #define NODE_UP       1u
 
@@ -198,8 +199,8 @@ static void take_turn(struct control *c, struct survey *s, struct control_power 
     uint64_t fence, deadline = deadline_in(c, TURN_MS), tell_at = os_deadline_ms(ANSWER_MS);
     for (; s->count >= 2 && may_have_quorum(s) && os_deadline_ms(0) < deadline; survey_read(c, s)) {
         handle_t held;
-        const err_t err =
-            cluster_lock(c->cluster, deadline, CLUSTER_EXCLUSIVE, true, 0, 0, 0, TURN_LOCK, "", 0, &fence, &held);
+        const err_t err = cluster_lock(c->cluster, deadline, CLUSTER_EXCLUSIVE, true, 0, LINGER_MS, 0, TURN_LOCK, "", 0,
+                                       &fence, &held);
         if (!err)
             p->turn = held;
         if (!err || err == E_FULL || err == E_NO_RIGHT)

@@ -20,5 +20,6 @@ struct control_power {
 err_t control_power_begin(struct control *c, struct control_power *p);
 /* Returns when the request is on its way. Node 0 is this one. */
 err_t control_node_power(struct control *c, uint32_t node, enum cluster_power how);
-/* Lets the next request go ahead, once that can see the effect of this one. */
+/* Lets the next request go ahead, once that can see the effect of this one. If the process ends instead, the next
+ * one waits for some seconds. */
 void control_power_end(struct control *c, struct control_power *p, bool was_requested);
