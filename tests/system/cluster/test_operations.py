@@ -130,6 +130,7 @@ def test_a_reboot_stops_work_cleanly(cluster):
 
 def test_of_two_reboots_at_once_one_is_refused(cluster):
     """The lock stands for a third request, so that both are in flight when it ends."""
+    shell(cluster, "touch /data/used")
     await_text(cluster, "fs status", "healthy")
     before = {node: row_of(cluster, node)["restarts"] for node in (2, 3)}
     ok(cluster.ssh(1, "lock .shoal/node/power -- sh -c 'put turn taken; until get go; do sleep 0.2; done' >/dev/null 2>&1 &"))

@@ -1,6 +1,7 @@
 """Logs, the history, failures, arrays and services on three default nodes. The tests share one cluster."""
 import json
 import re
+import struct
 
 import pytest
 
@@ -293,7 +294,7 @@ def test_later_jobs_do_not_push_out_results(sh):
 
 @pytest.mark.long
 def test_the_history_expires_while_an_upload_stalls():
-    """A new scheduler looks for expired jobs at once."""
+    """A new scheduler looks for expired jobs at once. The stored ages say that 31 days have passed since a date."""
     with booted("test_results_expiry") as sh:
         sh("run --job --wait --name old echo old; run --job --name loop --restart always 'test -e /data/stay && sleep 9999'")
         sh.until(lambda: len(sh.json("job attempts loop")) >= 3, "the service has restarted")
@@ -301,6 +302,8 @@ def test_the_history_expires_while_an_upload_stalls():
         sh(f"touch /data/stay; date -s @{later}")
         sh.until(lambda: all(int(sh("date +%s", node)) >= later for node in NODES), "all nodes have the new date")
         sh("run --job --wait --name new true; job attempts new")
+        ages = "".join(f"\\{byte:03o}" for byte in struct.pack("<BQQ", 1, 31 * 86400, later - 86400))
+        sh(f"printf '{ages}' | put .shoal/jobs/ages -")
         scheduler = re.search(r"\((\d)\.", sh("elect .shoal/jobs/scheduler"))[1]
         sh("service stop jobs", int(scheduler))
         sh.all_ready()
