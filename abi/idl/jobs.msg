@@ -43,3 +43,10 @@ op evacuate 21 "Before a reboot that is not forced: start no more tasks, and sav
   out u32 remaining
   out string refusal[319]
   fail E_NO_RIGHT, E_INVALID
+
+op receive 30 "From another job server: expect a direct move of the task with this struct task_row. It is written to the pipe `stream`, and the pipe `done` closes afterwards. E_CONFLICT: this node does not take it. Needs the class serve"
+  in  bytes row[128]
+  in  handle authority
+  out handle stream
+  out handle done
+  fail E_NO_RIGHT, E_INVALID, E_CONFLICT, E_NO_MEMORY, E_FULL

@@ -36,3 +36,8 @@ op rows 4 "struct move_row of a job's tasks, from a rank on"
 op overdue 20 "struct overdue_row of the jobs with an id above `after` that have tasks whose checkpoints are overdue"
   in  u64 after
   out bytes rows[3900]
+
+op direct 30 "For job servers: commit a struct direct_report, and get a struct direct_answer. E_CONFLICT: the task is not this node's"
+  in  bytes report[128]
+  out bytes answer[128]
+  fail E_NO_RIGHT, E_INVALID, E_CONFLICT

@@ -1,7 +1,10 @@
 """make bench-moves: how long a movable task pauses on three TCG nodes, against the targets."""
 import argparse
+import contextlib
 import json
+import statistics
 import sys
+from collections.abc import Iterator
 
 from shoalcluster.client import Cluster
 
@@ -9,14 +12,16 @@ from .fleet import NODES, Fleet
 from .jobs import HANG_S, report, seconds, shell, show
 
 INTERVAL_S = 10
+PAGE_WORDS = 512
+PAGES_PER_MIB = 256
 
 
 class Task:
     """`churn`, which reports the times for which it has not run."""
 
-    def __init__(self, cluster: Cluster, mib: int, random_percent: int) -> None:
+    def __init__(self, cluster: Cluster, flags: str, arguments: str) -> None:
         self.cluster, self.seen = cluster, 0
-        shell(cluster, f"run --job --name churn --checkpoint {INTERVAL_S}s churn {mib} {random_percent}")
+        shell(cluster, f"run --job --name churn {flags} churn {arguments}")
 
     def lines(self) -> list[str]:
         return shell(self.cluster, "job logs churn").splitlines()
@@ -38,33 +43,75 @@ class Task:
         before = count()
         self.cluster.wait_until(lambda: count() > before, "a checkpoint", HANG_S, pause_s=2)
 
+    def move(self) -> float:
+        """To the next node. Returns how long the command took."""
+        return seconds(self.cluster, f"job move churn {self.show()['nodes'][0] % len(NODES) + 1}")
 
-def measure(cluster: Cluster, mib: int, random_percent: int) -> bool:
-    task, name = Task(cluster, mib, random_percent), f"{mib} MiB, {random_percent} % random"
+
+def measure_checkpoints(cluster: Cluster, mib: int, random_percent: int) -> bool:
+    task = Task(cluster, f"--checkpoint {INTERVAL_S}s", f"{mib} {random_percent}")
+    name = f"{mib} MiB, {random_percent} % random"
     task.await_checkpoint()
     show(f"{name}: time lost to the first checkpoint, s", task.gaps()[1])
     task.await_checkpoint()
     longest, lost = task.gaps()
     met = [report(f"{name}: pause for a later checkpoint, s", longest, "<=", 0.2 * mib / 64),
            report(f"{name}: cost of a checkpoint every 60 s, %", lost / 60 * 100, "<=", 5 * mib / 64)]
-    show(f"{name}: job move, s", seconds(cluster, f"job move churn {task.show()['nodes'][0] % len(NODES) + 1}"))
+    show(f"{name}: job move, s", task.move())
     met.append(report(f"{name}: pause for a move, s", task.gaps()[0], "<=", mib / 64))
     shell(cluster, "job stop churn")
     return all(met)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("mib", type=int, nargs="*", default=[64, 640], help="sizes of the task")
-    parser.add_argument("--random", type=int, nargs="+", default=[100, 25], metavar="PERCENT",
-                        help="the parts of each page that do not compress")
-    options = parser.parse_args()
-    sizes = options.mib
-    with Fleet("moves", nodes=len(NODES), boot="pvh", direct=True, mem=192 + 2 * max(sizes), disk_size=8 << 30) as cluster:
+def median_pause(cluster: Cluster, mib: int, pages: int, words: int, moves: int) -> float:
+    task, pauses, durations = Task(cluster, "--movable", f"{mib} 100 {pages} {words}"), [], []
+    task.gaps()
+    for _ in range(moves):
+        durations.append(task.move())
+        pauses.append(task.gaps()[0])
+    if task.show()["moves"][0]["checkpoints"]:
+        raise RuntimeError("a move went through /data")
+    shell(cluster, "job stop churn")
+    show(f"{mib} MiB, {words} words of {pages} pages changing: job move, s", statistics.median(durations))
+    return statistics.median(pauses)
+
+
+def measure_pauses(cluster: Cluster, sizes: list[int], moves: int) -> bool:
+    """A tenth of the first size changes, whatever the size."""
+    first, pages = sizes[0], sizes[0] * PAGES_PER_MIB // 10
+    pause = median_pause(cluster, first, pages, 1, moves)
+    met = [report(f"{first} MiB, a tenth changing: pause for a move, s", pause, "<=", first / 64)]
+    show(f"{first} MiB, a tenth rewritten whole: pause for a move, s", median_pause(cluster, first, pages, PAGE_WORDS, moves))
+    for mib in sizes[1:]:
+        met.append(report(f"{mib} MiB, as many pages changing: pause for a move, s",
+                          median_pause(cluster, mib, pages, 1, moves), "<=", 2 * pause))
+    return all(met)
+
+
+@contextlib.contextmanager
+def booted(node_mib: int) -> Iterator[Cluster]:
+    with Fleet("moves", nodes=len(NODES), boot="pvh", direct=True, mem=node_mib, disk_size=8 << 30) as cluster:
         for node in NODES:
             cluster.wait_shell(node, HANG_S)
         cluster.wait_quorum(NODES, HANG_S)
-        results = [measure(cluster, mib, percent) for mib in sizes for percent in options.random]
+        yield cluster
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("mib", type=int, nargs="*", default=[64, 640], help="sizes of the task")
+    parser.add_argument("--only", choices=["pauses", "checkpoints"])
+    parser.add_argument("--moves", type=int, default=3, help="for each median of `pauses`")
+    parser.add_argument("--random", type=int, nargs="+", default=[100, 25], metavar="PERCENT",
+                        help="for `checkpoints`: the parts of each page that do not compress")
+    options = parser.parse_args()
+    sizes, results = options.mib, []
+    if options.only != "checkpoints":
+        with booted(192 + max(sizes)) as cluster:  # no node has room for the task twice
+            results.append(measure_pauses(cluster, sizes, options.moves))
+    if options.only != "pauses":
+        with booted(192 + 2 * max(sizes)) as cluster:
+            results += [measure_checkpoints(cluster, mib, percent) for mib in sizes for percent in options.random]
     return 0 if all(results) else 1
 
 

@@ -29,6 +29,21 @@ enum move_event {
     MOVE_SKIPPED  /* a periodic checkpoint has failed, for the reason given */
 };
 
+/* Of a direct move; lib/sched/src/direct.c has the protocol. */
+enum direct_event { DIRECT_BEGIN, DIRECT_ARRIVE, DIRECT_STAY };
+
+struct direct_report {
+    uint64_t fence, job;
+    uint32_t node, allocation; /* the reporting node's own */
+    uint32_t event, reserved;
+    struct task_usage usage; /* with DIRECT_ARRIVE: of the allocation that ends */
+};
+
+struct direct_answer {
+    struct task_row arrival; /* to DIRECT_BEGIN. Node 0: the task cannot move directly */
+    uint64_t checkpoint;     /* the task's newest; 0: none */
+};
+
 enum evacuation_step { EVACUATION_BEGIN, EVACUATION_CONTINUE, EVACUATION_CANCEL };
 
 struct overdue_row {

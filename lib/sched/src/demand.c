@@ -10,6 +10,12 @@
 #define SET_ASIDE_MS       600000u /* after the job's last failure */
 
 /* Accounts choose the names of their batch jobs independently, so a name never means another account's. */
+/* 0: the task is not being sent to another node. */
+static uint32_t arrival_node(const struct sched_task *task)
+{
+    return task->move ? task->move->arrival.node : 0;
+}
+
 static bool avoids(const struct sched_spec *spec, const struct sched_spec *other)
 {
     const uint32_t account = cluster_account(other->classes);
@@ -60,6 +66,10 @@ void loads_derive(struct sched *s)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             add_to_load(&s->loads[i], task);
     }
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
+            if (arrival_node(task))
+                add_to_load(&s->loads[arrival_node(task) - 1], task);
 }
 
 /* Measured use only ever delays a task until batch tasks end, so a wrong estimate cannot keep it pending forever. */
@@ -154,9 +164,12 @@ void demand_of(const struct sched *s, const struct sched_spec *spec, const struc
                struct sched_demand *demand)
 {
     *demand = (struct sched_demand){.spec = spec, .held = job ? job->held : 0};
-    for (const struct sched_task *task = job ? job->tasks : NULL; task; task = task->next)
+    for (const struct sched_task *task = job ? job->tasks : NULL; task; task = task->next) {
         if (task_is_allocated(task))
             demand->own[task->row.node - 1]++;
+        if (arrival_node(task))
+            demand->own[arrival_node(task) - 1]++;
+    }
     if (!job || s->avoiding)
         demand->avoided = nodes_to_avoid(s, spec, job);
     if (job)

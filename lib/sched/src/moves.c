@@ -1,4 +1,5 @@
 /* Tasks that move. A move is the end of one allocation and the start of another, with a checkpoint in between.
+ * A task that has a node to go to first tries to do without one (direct.c).
  *
  *   1. The scheduler sets TASK_LEAVING, or preempts the task. Its node freezes and saves it.
  *   2. MOVE_LEFT makes the checkpoint exact. Only a refusal of it lets the node thaw the task.
@@ -56,11 +57,18 @@ uint32_t moves_choose_node(const struct sched *s, const struct sched_task *task,
     return other ? other : node;
 }
 
-static void demand_to_move(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
+void moves_demand(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
 {
     demand_of(s, &task->job->spec, task->job, demand);
     demand->other_cpu = moves_other_cpu(s, task->job, task);
     demand->held = 0;
+}
+
+void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved)
+{
+    struct move_row *move = &task->move->row;
+    move->wish = move->target = move->force = move->refused = 0;
+    task->move->balance_ms = has_moved ? s->now_ms + BALANCE_AGAIN_MS : 0;
 }
 
 bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t node)
@@ -71,15 +79,13 @@ bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t nod
     if (!move->checkpoint)
         *move = (struct move_row){
             .cpu_features = s->cpu_features[node - 1], .moves = move->moves, .checkpoints = move->checkpoints};
-    move->wish = move->target = move->force = move->refused = 0;
-    task->move->balance_ms = move->checkpoint ? s->now_ms + BALANCE_AGAIN_MS : 0;
+    moves_settle(s, task, move->checkpoint);
     return move->checkpoint;
 }
 
 /* ---- the end of an allocation ---- */
 
-/* Whether the task would go on if its allocation ended now. */
-static bool is_wanted(const struct sched_task *task)
+bool moves_is_wanted(const struct sched_task *task)
 {
     const struct sched_job *job = task->job;
     const bool is_replaced = job->successor && job->successor->row.rank == task->row.rank;
@@ -99,12 +105,13 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
     const bool was_interrupted = row->cause == EXIT_NODE_LOST || row->stop == TASK_STOP_PREEMPT;
     const bool has_journal = task_spec(task)->checkpoint_ms;
     const bool resumes = move->exact || was_resuming || (has_journal && was_interrupted);
-    const bool continues = is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
+    const bool continues = moves_is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
     const bool has_failed = was_resuming && !was_asked && !was_interrupted;
     row->flags &= (uint8_t) ~(TASK_LEAVING | TASK_RESUMING);
     task->move->tries = has_failed ? task->move->tries + (task->move->tries < RESTORE_DOUBLINGS) : 0;
     *delay_ms = has_failed ? RESTORE_AGAIN_MS << (task->move->tries - 1) : 0;
-    const bool is_evicted = has_journal && is_wanted(task) && ran_out_of_node_memory(row); /* it may be queued again */
+    const bool is_evicted =
+        has_journal && moves_is_wanted(task) && ran_out_of_node_memory(row); /* it may be queued again */
     if ((!continues || !resumes) && !is_evicted) {
         s->garbage += move->checkpoint != 0;
         moves_forget(move);
@@ -128,7 +135,7 @@ static void note_checkpoint(const struct sched *s, struct sched_task *task, uint
 static err_t note_leaving(const struct sched *s, struct sched_task *task, uint64_t checkpoint)
 {
     struct move_row *move = &task->move->row;
-    if (move->exact || !is_wanted(task))
+    if (move->exact || !moves_is_wanted(task))
         return move->exact && move->checkpoint == checkpoint ? E_OK : E_CONFLICT;
     move->refused = false;
     note_checkpoint(s, task, checkpoint);
@@ -167,17 +174,25 @@ static void note_refusal(const struct sched *s, struct sched_task *task, const c
         base_format(move->reason, sizeof move->reason, "%s", reason);
 }
 
+struct sched_task *moves_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation)
+{
+    struct sched_task *task = s->on_node[node - 1];
+    while (task && (task->row.job != job || task->row.allocation != allocation))
+        task = task->next_on_node;
+    return task && task->move && task->row.fence == fence && fence == s->fences[node - 1] ? task : NULL;
+}
+
 err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation,
                       enum move_event event, uint64_t checkpoint, const char *reason, struct move_row *row)
 {
-    struct sched_task *task = s->on_node[node - 1];
+    struct sched_task *task = moves_find(s, node, fence, job, allocation);
     err_t err = E_OK;
-    while (task && (task->row.job != job || task->row.allocation != allocation))
-        task = task->next_on_node;
-    if (!task || !task->move || task->row.fence != fence || fence != s->fences[node - 1])
+    if (!task)
         return E_CONFLICT;
     struct move_row *move = &task->move->row;
     overdue_note(s, task, event);
+    if ((event == MOVE_SAVED || event == MOVE_SKIPPED) && move->target == node) /* a direct move is complete */
+        move->target = 0;
     if (event == MOVE_SAVED && checkpoint > move->checkpoint && !move->exact)
         note_checkpoint(s, task, checkpoint);
     else if (event == MOVE_LEFT)
@@ -232,7 +247,7 @@ void sched_move(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t 
         REFUSE(refusal, job->suspended ? "it is suspended; `job resume` continues it" : "rank %u is not running", rank);
         return;
     }
-    demand_to_move(s, task, &demand);
+    moves_demand(s, task, &demand);
     const bool exists = node && node <= NODES_MAX && s->nodes[node - 1].node;
     const enum sched_verdict verdict = exists ? sched_fit(&s->nodes[node - 1], &demand) : SCHED_DOWN;
     if (verdict == SCHED_FITS)
@@ -262,11 +277,11 @@ static enum move_wish wish_for(const struct sched *s, const struct sched_task *t
     struct sched_demand demand;
     if (task->job->suspended)
         return WISH_SUSPEND;
-    if (move->target)
+    if (move->target && move->target != task->row.node)
         return move->wish;
     if (!s->nodes[task->row.node - 1].drained)
         return WISH_NONE;
-    demand_to_move(s, task, &demand);
+    moves_demand(s, task, &demand);
     return !job_is_service(task->job) || sched_best(s->nodes, &demand) ? WISH_DRAIN : WISH_NONE;
 }
 
@@ -274,6 +289,7 @@ void moves_review(struct sched *s, struct sched_job *job)
 {
     for (struct sched_task *task = job->allocated ? job->tasks : NULL; task; task = task->next) {
         struct move_row *move = &task->move->row;
+        direct_review(s, task);
         const enum move_wish wish = task_is_allocated(task) ? wish_for(s, task) : move->wish;
         if (!task_is_allocated(task) || (wish == move->wish && !wish == !(task->row.flags & TASK_LEAVING)))
             continue;
@@ -305,7 +321,7 @@ static uint32_t idle_node_for(const struct sched *s, const struct sched_task *ta
     if (!task->move || task->job->spec.pack || task->row.stop || task->row.state != TASK_RUNNING ||
         task->move->row.wish || s->now_ms < task->move->balance_ms)
         return 0;
-    demand_to_move(s, task, &demand);
+    moves_demand(s, task, &demand);
     for (uint32_t n = 1; n <= NODES_MAX; n++)
         if (s->nodes[n - 1].tasks * 1000 >= s->nodes[n - 1].millicores)
             demand.avoided |= sched_node_bit(n);

@@ -61,6 +61,10 @@ void erase_job(struct sched *s, struct sched_job *job);               /* frees i
 /* tasks.c */
 void task_allocate(struct sched *s, struct sched_task *task, uint32_t node);
 void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t node);
+/* What every allocation sets in a waiting task. It stores nothing. */
+void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_t allocation);
+/* What every end of an allocation records. */
+void task_note_end(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code);
 void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop reason);
 void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code);
 /* Counts a task that is not allocated as failed. */
@@ -154,6 +158,14 @@ uint32_t moves_choose_node(const struct sched *s, const struct sched_task *task,
 bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t node);
 /* An allocation has ended. True: the task is to be queued again after the delay, whatever its restart policy. */
 bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms_out);
+/* The task has a new allocation, and nobody wants it to leave that yet. `has_moved`: it has run elsewhere. */
+void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved);
+/* Whether the task would go on if its allocation ended now. */
+bool moves_is_wanted(const struct sched_task *task);
+/* Of a running task, for another node. */
+void moves_demand(const struct sched *s, const struct sched_task *task, struct sched_demand *demand_out);
+/* The movable task that a node reports on. NULL: that is not, or no longer, an allocation. */
+struct sched_task *moves_find(const struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation);
 void moves_forget(struct move_row *move); /* its checkpoints */
 /* False: it has nothing to say. */
 bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity);
@@ -163,6 +175,10 @@ static inline bool task_moves_itself(const struct sched_task *task)
 {
     return task->move && !task->move->row.refused;
 }
+
+/* direct.c: for a task with `move`. Both void its arrival, the first only if that does not hold any more. */
+void direct_review(struct sched *s, struct sched_task *task);
+void direct_cancel(struct sched *s, struct sched_task *task);
 
 /* overdue.c: for movable jobs. */
 void overdue_note(const struct sched *s, struct sched_task *task, enum move_event event);

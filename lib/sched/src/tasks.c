@@ -9,19 +9,17 @@
 #define EVICTIONS_MAX    8u /* of one rank, by nodes that run out of memory */
 #define START_RETRIES    6u /* under any restart policy, since the program has not run */
 
-void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t node)
+void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_t allocation)
 {
     struct task_row *row = &task->row;
     ASSERT(row->state == TASK_WAITING && s->fences[node - 1]);
-    const bool continues = task->move && moves_allocate(s, task, node);
     row->node = node;
     row->fence = s->fences[node - 1];
     row->beside = (uint16_t)s->nodes[node - 1].tasks;
     row->version = task->job->version;
-    row->flags = (row->flags & TASK_SUCCESSOR) | (continues ? TASK_RESUMING : 0);
-    row->allocation = ++task->job->allocations;
+    row->flags &= TASK_SUCCESSOR;
+    row->allocation = allocation;
     row->count = task->job->count;
-    row->attempt += !continues;
     row->process_id = 0;
     row->stop = TASK_STOP_NONE;
     task->placed_ms = task->job->progress_ms = s->now_ms;
@@ -31,6 +29,14 @@ void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t n
     if (!task->job->started_s)
         task->job->started_s = s->now_s;
     task_set_state(s, task, TASK_PLACED);
+}
+
+void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t node)
+{
+    const bool continues = task->move && moves_allocate(s, task, node);
+    task_place(s, task, node, ++task->job->allocations);
+    task->row.flags |= continues ? TASK_RESUMING : 0;
+    task->row.attempt += !continues;
 }
 
 void task_allocate(struct sched *s, struct sched_task *task, uint32_t node)
@@ -161,7 +167,7 @@ static void settle(struct sched *s, struct sched_task *task, bool succeeded)
     }
 }
 
-void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code)
+void task_note_end(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code)
 {
     struct sched_job *job = task->job;
     task->row.cause = (uint8_t)cause;
@@ -171,7 +177,15 @@ void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32
     job->cpu_ms += task->usage.cpu_ms;
     if (task->usage.peak_bytes > job->peak_bytes)
         job->peak_bytes = task->usage.peak_bytes;
+    if (task->move)
+        direct_cancel(s, task);
+}
+
+void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code)
+{
+    struct sched_job *job = task->job;
     uint64_t delay_ms;
+    task_note_end(s, task, cause, code);
     if (task->move && moves_continue(s, task, &delay_ms)) {
         requeue(s, task, delay_ms);
         job_finish_if_done(s, job);

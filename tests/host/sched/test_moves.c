@@ -1,24 +1,31 @@
 /* Seeded runs of movable tasks, in which any commit fails, any answer is lost, and nodes die at any step. A model task
  * counts steps of work, and a checkpoint holds that count. No task runs twice at once. None is lost or repeats a step,
- * unless its node died while it ran: then it continues from its last checkpoint. Every task finishes. */
+ * unless its node died while it ran: then it continues from its last checkpoint. Every task finishes.
+ *
+ * Two of three seeds have direct moves. Either side gives up at any step that permits it, and reports arrive again long
+ * after they were answered. Only the death of the node that has the allocation may cost work. */
 #include "world.h"
 
 #define JOBS     3u
 #define RANKS    2u
 #define WORK     40u
 #define HELD_MAX 32u
+#define ECHOES   8u
 #define URGENT   6u /* jobs that preempt */
 
 static const char *const kinds[JOBS + 1] = {"", "movable=true;restart=on-failure;retries=1000", "checkpoint=1s",
                                             "checkpoint=1s;cpu=0.5"};
 
-enum phase { RESTORING, RESTORED, RUNNING, SAVED, FROZEN, ENDED };
+/* From RUNNING to FROZEN, no other copy may run. */
+enum phase { RESTORING, RESTORED, EXPECTED, RECEIVED, SENT, RUNNING, SENDING, SAVED, FROZEN, ENDED };
 
 struct held {
     struct task_row row;
     enum phase phase;
     uint32_t work, saves;
     uint64_t checkpoint;
+    struct task_row peer; /* the other side of a direct move */
+    bool has_stayed;      /* so it goes through /data */
 };
 
 static struct {
@@ -33,10 +40,12 @@ static struct {
         bool was_lost, finished;
     } ranks[JOBS + 1][RANKS];
     uint32_t checkpoints[1u << 16], checkpoint_count;
+    struct direct_report echoes[ECHOES];
     uint64_t random, last_fence;
+    uint32_t commit_odds; /* against a failing commit, which voids all arrivals */
     bool faults;
 } model;
-static uint32_t resumptions;
+static uint32_t resumptions, arrivals, late_stays, refused_arrivals;
 
 static uint32_t draw(uint32_t bound)
 {
@@ -86,12 +95,124 @@ static void lose(const struct held *h)
         model.ranks[1][h->row.rank].saved_work = 0;
 }
 
+/* ---- direct moves ---- */
+
+static err_t report_direct(const struct held *h, enum direct_event event, struct direct_answer *answer)
+{
+    const struct direct_report r = {h->row.fence, h->row.job, h->row.node, h->row.allocation, event, 0, {0}};
+    model.echoes[draw(ECHOES)] = r;
+    if (model.faults && draw(8) == 0)
+        return E_TIMED_OUT;
+    const err_t err = sched_direct_step(s, &r, answer);
+    return !plan() || (model.faults && draw(5) == 0) ? E_TIMED_OUT : err;
+}
+
+static void echo(void)
+{
+    const struct direct_report *r = &model.echoes[draw(ECHOES)];
+    if (r->node)
+        (void)sched_direct_step(s, r, &(struct direct_answer){0});
+    plan();
+}
+
+static struct held *peer_of(const struct held *h)
+{
+    struct held *tasks = model.nodes[h->peer.node].tasks;
+    for (struct held *o = tasks; o < tasks + model.nodes[h->peer.node].count; o++)
+        if (o->row.job == h->peer.job && o->row.allocation == h->peer.allocation)
+            return o;
+    return NULL;
+}
+
+static void begin_to_send(struct held *h)
+{
+    struct direct_answer answer;
+    if (report_direct(h, DIRECT_BEGIN, &answer))
+        return;
+    const uint32_t n = answer.arrival.node;
+    h->has_stayed = !n;
+    if (!n)
+        return;
+    CHECK(s->level >= LEVEL_RECOVERY && n != h->row.node && ++model.nodes[n].count <= HELD_MAX);
+    model.nodes[n].tasks[model.nodes[n].count - 1] =
+        (struct held){.row = answer.arrival, .phase = EXPECTED, .peer = h->row};
+    h->peer = answer.arrival;
+    h->phase = SENDING;
+}
+
+static void send(struct held *h)
+{
+    struct held *peer = peer_of(h);
+    if (draw(2) && h->work + 1 < WORK) {
+        model.ranks[h->row.job][h->row.rank].work = ++h->work;
+        return;
+    }
+    h->phase = SENT;
+    if (peer && peer->phase == EXPECTED && !(model.faults && draw(6) == 0)) {
+        peer->work = h->work;
+        peer->phase = RECEIVED;
+    }
+}
+
+static void stay(struct held *h)
+{
+    struct direct_answer answer;
+    const struct held *peer = peer_of(h);
+    const bool is_awaited = peer && peer->phase == RECEIVED;
+    if (is_awaited && !(model.faults && draw(3) == 0))
+        return;
+    const err_t err = report_direct(h, DIRECT_STAY, &answer);
+    late_stays += is_awaited && err == E_CONFLICT;
+    h->has_stayed = true;
+    if (err == E_CONFLICT)
+        end(h, TASK_MOVED, 0);
+    else if (!err)
+        begin_to_run(h);
+}
+
+static void receive(struct held *h)
+{
+    struct direct_answer answer;
+    if (h->phase == EXPECTED) {
+        const struct held *peer = peer_of(h);
+        if (!peer || peer->phase != SENDING || (model.faults && draw(6) == 0))
+            end(h, TASK_MOVED, 0);
+        return;
+    }
+    const err_t err = report_direct(h, DIRECT_ARRIVE, &answer);
+    arrivals += !err;
+    refused_arrivals += err == E_CONFLICT;
+    if (err == E_CONFLICT)
+        end(h, TASK_MOVED, 0);
+    else if (!err)
+        begin_to_run(h);
+}
+
+/* A node has reservations for its allocations and arrivals, and no more than it can take. */
+static void check_reservations(void)
+{
+    uint32_t tasks[NODES + 1] = {0};
+    for (uint32_t n = 1; n <= NODES; n++) {
+        for (const struct sched_task *task = s->on_node[n - 1]; task; task = task->next_on_node) {
+            tasks[n]++;
+            tasks[task->move ? task->move->arrival.node : 0]++;
+        }
+    }
+    for (uint32_t n = 1; n <= NODES; n++)
+        CHECK(s->nodes[n - 1].tasks == tasks[n] && s->nodes[n - 1].millicores_reserved <= s->nodes[n - 1].millicores);
+}
+
+/* ---- the nodes ---- */
+
 static void run(uint32_t node, struct held *h)
 {
     struct move_row row;
     if (!h->row.stop && !(h->row.flags & TASK_LEAVING) && h->row.job != 1 && draw(4) == 0) {
         save(h, SAVED);
+    } else if (!h->row.stop && h->row.flags & TASK_LEAVING && !h->has_stayed) {
+        begin_to_send(h);
     } else if (h->row.stop || h->row.flags & TASK_LEAVING) {
+        h->has_stayed = false;
         if (!model.faults || draw(4)) {
             save(h, FROZEN);
         } else if (report(node, h, MOVE_REFUSED, &row) == E_OK && h->row.stop) {
@@ -124,8 +245,14 @@ static void restore(uint32_t node, struct held *h)
 static void advance(uint32_t node, struct held *h)
 {
     struct move_row row;
-    if (h->phase < RUNNING) {
+    if (h->phase <= RESTORED) {
         restore(node, h);
+    } else if (h->phase == EXPECTED || h->phase == RECEIVED) {
+        receive(h);
+    } else if (h->phase == SENDING) {
+        send(h);
+    } else if (h->phase == SENT) {
+        stay(h);
     } else if (h->phase == RUNNING) {
         run(node, h);
     } else if (h->phase != ENDED) {
@@ -177,11 +304,20 @@ static void synchronize(uint32_t n)
         accept(n, rows[i]);
 }
 
+static bool is_only_a_copy(const struct held *h)
+{
+    const struct sched_task *task = s->on_node[h->row.node - 1];
+    while (task && (task->row.job != h->row.job || task->row.allocation != h->row.allocation))
+        task = task->next_on_node;
+    return !task && h->phase >= EXPECTED && h->phase <= SENT;
+}
+
 /* Until MOVE_RESUMED is answered the node cannot tell whether the task counts as running, and neither can the model. */
 static void cut_power(uint32_t n)
 {
     for (const struct held *h = model.nodes[n].tasks; h < model.nodes[n].tasks + model.nodes[n].count; h++)
-        if (h->row.job <= JOBS && h->phase != RESTORING && (h->phase != ENDED || h->row.cause == EXIT_EXITED))
+        if (h->row.job <= JOBS && h->phase != RESTORING && !is_only_a_copy(h) &&
+            (h->phase != ENDED || h->row.cause == EXIT_EXITED))
             lose(h);
     model.nodes[n].count = 0;
     world.fences[n] = draw(2) ? ++model.last_fence : 0;
@@ -209,7 +345,7 @@ static void step(void)
     s->now_ms += draw(500);
     if (draw(8) == 0)
         archive();
-    if (model.faults && draw(8) == 0) {
+    if (model.faults && draw(model.commit_odds) == 0) {
         world.fail_at = world.commits + 1 + draw(3);
         world.applied = draw(2);
     }
@@ -217,18 +353,23 @@ static void step(void)
         cut_power(n);
     else if (model.faults && draw(6) == 0)
         interfere(n);
+    else if (model.faults && draw(24) == 0)
+        echo();
     else if (model.nodes[n].count && draw(3))
         advance(n, &model.nodes[n].tasks[draw(model.nodes[n].count)]);
     else
         synchronize(n);
+    check_reservations();
 }
 
 static void play(uint64_t seed)
 {
     char options[128];
     world_with_history();
+    s->level = seed % 3 ? LEVEL_RECOVERY : SCHED_LEVEL_HISTORY;
     memset(&model, 0, sizeof model);
     model.random = seed;
+    model.commit_odds = seed % 2 ? 8 : 100;
     model.last_fence = NODES;
     for (uint32_t id = 1; id <= JOBS; id++) {
         snprintf(options, sizeof options, "name=job%u;count=%u;%s", id, RANKS, kinds[id]);
@@ -256,6 +397,8 @@ int main(int argc, char **argv)
         printf("seed %" PRIu64 "\n", seed);
         play(seed);
     }
-    CHECK(resumptions > 5 * seeds);
+    printf("%u resumptions, %u arrivals, %u refused, %u late stays\n", resumptions, arrivals, refused_arrivals,
+           late_stays);
+    CHECK(resumptions > 5 * seeds && arrivals > seeds / 5 && refused_arrivals > seeds / 20 && late_stays);
     return 0;
 }

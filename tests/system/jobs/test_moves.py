@@ -39,6 +39,28 @@ def test_a_process_tree_is_moved_drained_suspended_and_preempted(sh):
     sh.until(lambda: sh(f"[ -e {folder} ] || echo gone"), "its checkpoints are removed")
 
 
+def test_a_task_goes_straight_to_its_new_node(sh):
+    """No node has room for it twice, and it keeps changing."""
+    node = start(sh, "direct", "shuffler 48 /data/direct.stop", "--movable --mem 56M")
+    assert "on that node already" in sh(f"job move direct {node}") and row(sh, "direct")["moves"] == 0
+    node = move_on(sh, "direct")
+    sh(f"nodes drain --keep-data --wait {node}; nodes undrain {node}")
+    assert sh.running("direct", 1) != [node]
+    assert (row(sh, "direct")["moves"], row(sh, "direct")["checkpoints"]) == (2, 0)
+    assert finish(sh, "direct") == "ready\nintact\n"
+
+
+def test_a_move_whose_copy_fails_goes_through_data(sh):
+    node = start(sh, "detour", "shuffler 16 /data/detour.stop")
+    target = node % 3 + 1
+    kill = "/bin/kill -9 $(ps | awk '/[m]over/ {print $1}') 2> /dev/null"
+    sh(f"job move --no-wait detour {target}; until {kill}; do :; done", target)
+    await_moves(sh, "detour", 1)
+    assert sh.running("detour", 1) == [target] and row(sh, "detour")["checkpoints"] == 1
+    assert "does not move directly" in sh("log", node)
+    assert finish(sh, "detour") == "ready\nintact\n"
+
+
 def test_a_drain_waits_for_a_lock_on_data_and_says_so(sh):
     command = f"exec 9> /data/guard; flock 9; echo ready; {waiting('unlock')}; exec 9>&-; {waiting('holder')}; echo done"
     node = start(sh, "holder", f"'{command}'")

@@ -1,4 +1,5 @@
 """The README's examples, exactly as written, after a plain `make run`."""
+import json
 import os
 import pty
 import re
@@ -49,6 +50,10 @@ def test_the_examples(logs):
             assert second.returncode == 0, (logs / "commands").read_text()[-3000:]
             lines = second.stdout.splitlines()
             assert promised in lines and lines[-30:] == [str(n + 1) for n in range(30)]
+            attempts = subprocess.run(["tools/cluster", "exec", "2", "job attempts count --json"], cwd=folder, env=environment,
+                                      stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=True, timeout=HANG_S).stdout
+            nodes = [attempt["node"] for attempt in json.loads(attempts)]
+            assert nodes[-3:-1] == [1, 3], "it has not moved from node 1 to node 3"
         finally:
             if first.poll() is None:
                 os.write(terminal, b"\x1d")

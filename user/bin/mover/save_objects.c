@@ -232,11 +232,11 @@ void objects_save_fixed(void)
 {
     EACH_OBJECT (o)
         if (o->role == MEMORY_FIXED && is_saved_whole(o))
-            pages_save_memory(o->copy, 0, o->info.memory.bytes, capture.final ? o->id : 0);
+            pages_save_fixed(o, 0, o->info.memory.bytes);
     for (const struct view *v = views; v < views + view_count; v++) {
         const struct object *o = &capture.objects[v->object];
         if (o->role == MEMORY_FIXED && !is_saved_whole(o))
-            pages_save_memory(o->copy, v->offset, v->end, capture.final ? o->id : 0);
+            pages_save_fixed(o, v->offset, v->end);
     }
 }
 

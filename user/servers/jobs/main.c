@@ -87,6 +87,19 @@ static err_t handle_evacuate(struct request *r, const struct jobs_evacuate_in *i
     return E_OK;
 }
 
+static err_t handle_receive(struct request *r, const struct jobs_receive_in *in, struct jobs_receive_out *out)
+{
+    struct task_row row;
+    if (!(classes_of(in->authority) & CLUSTER_MAY_SERVE))
+        return E_NO_RIGHT;
+    if (in->row_length != sizeof row)
+        return E_INVALID;
+    memcpy(&row, in->row, sizeof row);
+    const err_t err = arrival_offer(&row, &out->stream, &out->done);
+    out->stream_give = out->done_give = !err;
+    return err;
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -109,7 +122,8 @@ int main(void)
                                                 .runs = handle_runs,
                                                 .balance = handle_balance,
                                                 .shut_down = handle_shut_down,
-                                                .evacuate = handle_evacuate};
+                                                .evacuate = handle_evacuate,
+                                                .receive = handle_receive};
     static const struct capture_server capture_handlers = {.save = output_save};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),
                                               CAPTURE_SERVED_BY(&capture_handlers)};

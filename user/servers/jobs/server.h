@@ -94,6 +94,8 @@ void runner_thread(void);
 void runner_evacuate(enum evacuation_step step, struct jobs_evacuate_out *out);
 /* Returns how many tasks remain. *is_patient_out: it saves one, or waits for some to end by themselves. */
 uint32_t runner_shut_down(bool *is_patient_out);
+/* Of a direct move to this node. Returns the old node's ends of its pipes. */
+err_t arrival_offer(const struct task_row *row, handle_t *stream_out, handle_t *done_out);
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
 bool output_is_full(uint64_t badge);
 /* `classes` are the caller's. */

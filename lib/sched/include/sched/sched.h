@@ -61,11 +61,18 @@ struct sched_overdue {
     uint64_t quiet_until_ms;
 };
 
+/* Where a task is being sent; see direct.c. Node 0: nowhere. */
+struct sched_arrival {
+    uint64_t fence;
+    uint32_t node, allocation;
+};
+
 struct sched_move {
     struct move_row row;                /* without the fields of struct task_row */
     uint64_t balance_ms;                /* not stored: it is not moved for balance before then */
     uint32_t tries;                     /* not stored: restores that have failed in a row */
     struct sched_protection protection; /* not stored */
+    struct sched_arrival arrival;       /* not stored */
 };
 
 struct sched_task {
@@ -263,6 +270,8 @@ void sched_evict(struct sched *s, uint32_t node);
 /* E_CONFLICT: the allocation has ended, or the event does not apply to it any more. */
 err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation,
                       enum move_event event, uint64_t checkpoint, const char *reason, struct move_row *row_out);
+/* E_CONFLICT: the task is not, or no longer, the reporting node's. */
+err_t sched_direct_step(struct sched *s, const struct direct_report *report, struct direct_answer *answer_out);
 
 void sched_move(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t node, bool force,
                 char refusal_out[JOB_TEXT_MAX + 1]);

@@ -7,6 +7,7 @@
 #include <idl/control.h>
 #include <signal.h>
 
+#include "direct.h"
 #include "restarts.h"
 
 #define AGAIN_MS     1000u /* after a failure; it doubles */
@@ -45,6 +46,17 @@ static uint64_t save(struct task *task, bool stays_frozen, bool force, char reas
         snprintf(reason, MOVE_REASON_MAX + 1, "cannot store its log in " STORE_MOUNT);
     (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
     return 0;
+}
+
+static enum direct_outcome send(struct task *task, bool force, char reason[MOVE_REASON_MAX + 1])
+{
+    const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', 's', force ? 'f' : '-', 0};
+    task->keeping.is_saving = true;
+    os_mutex_lock(&turns[true]);
+    const enum direct_outcome outcome = direct_send(task, options, reason);
+    os_mutex_unlock(&turns[true]);
+    task->keeping.is_saving = false;
+    return outcome;
 }
 
 static bool has_ended(struct task *task)
@@ -88,7 +100,13 @@ static void leave(struct task *task, bool has_to)
     if (!move_step(task, MOVE_QUERY, 0, "", &row) || (!row.wish && !has_to))
         return;
     const bool is_pointless = row.wish == WISH_BALANCE && !task->busy && !has_to;
-    const uint64_t number = is_pointless ? 0 : save(task, true, has_to || row.force, reason);
+    const enum direct_outcome direct = is_pointless || has_to ? DIRECT_FAILED : send(task, row.force, reason);
+    if (direct == DIRECT_LEFT) {
+        conclude(task, true, false);
+        return;
+    }
+    const bool saves = !is_pointless && direct == DIRECT_FAILED;
+    const uint64_t number = saves ? save(task, true, has_to || row.force, reason) : 0;
     if (!number && has_ended(task))
         return;
     const bool has_left =
@@ -121,6 +139,8 @@ static void keep(struct task *task)
     const uint32_t interval_ms = task->job->spec.checkpoint_ms;
     uint64_t checkpoint_at = interval_ms ? os_deadline_ms(interval_ms) : DEADLINE_NEVER, leave_at = 0;
     uint32_t refusals = 0, skips = 0;
+    if (interval_ms && task->arrival) /* a direct move has left no checkpoint, so one comes before the next move */
+        checkpoint_at = 0;
     for (uint32_t requests = k->requests; !k->has_ended;) {
         const bool has_to = must_leave(task), is_asked = task->row.flags & TASK_LEAVING;
         leave_at = requests == k->requests ? leave_at : 0;
@@ -136,7 +156,7 @@ static void keep(struct task *task)
         os_mutex_unlock(&runner.lock);
         if (evacuates) {
             evacuate(task);
-        } else if (has_to || (is_asked && now_ns() >= leave_at)) {
+        } else if (has_to || (is_asked && checkpoint_at && now_ns() >= leave_at)) {
             leave(task, has_to);
             leave_at = back_off(&refusals);
         } else if (take_checkpoint(task)) {

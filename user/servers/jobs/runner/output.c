@@ -77,7 +77,7 @@ void output_release(struct output *o, uint64_t offset)
 
 void output_schedule(struct output *o)
 {
-    if (o->used && format_level() >= SCHED_LEVEL_HISTORY)
+    if (o->used && !o->is_held && format_level() >= SCHED_LEVEL_HISTORY)
         archive_by(o, os_deadline_ms(o->used >= OUTPUT_BATCH ? 0 : OUTPUT_DELAY_MS));
 }
 

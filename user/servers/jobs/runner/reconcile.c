@@ -13,7 +13,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
-#include "runner.h"
+#include "direct.h"
 
 #define SYNC_MS       5000u
 #define LEAVING_MS    2000u
@@ -93,12 +93,13 @@ static void acknowledge_reports(void)
         *link = task->next;
         job_release(task->job);
         output_release(&task->output, task->output.end);
+        arrival_free(task->arrival);
         free(task);
     }
     os_mutex_unlock(&runner.lock);
 }
 
-static err_t add_task(struct task **end, const struct task_row *row)
+static err_t add_task(struct task **end, const struct task_row *row, struct arrival *arrival)
 {
     static uint64_t last_badge;
     struct task *task = calloc(1, sizeof *task);
@@ -108,6 +109,8 @@ static err_t add_task(struct task **end, const struct task_row *row)
         return err;
     }
     task->row = *row;
+    task->arrival = arrival;
+    task->output.is_held = arrival;
     task->badge = last_badge += BADGE_STEP;
     os_mutex_lock(&runner.lock);
     OS_ASSERT(!*end);
@@ -123,7 +126,7 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
     while (*link && ((*link)->row.job != row->job || (*link)->row.allocation != row->allocation))
         link = &(*link)->next;
     if (!*link && node_takes_tasks())
-        return add_task(link, row);
+        return add_task(link, row, NULL);
     if (!*link) {
         has_put_off = true;
         return E_OK;
@@ -139,6 +142,18 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
     if (row->state == TASK_PLACED || is_new_scheduler) /* it does not know of the start, or of the measurements */
         (*link)->acknowledged = PHASE_QUEUED;
     return E_OK;
+}
+
+/* The scheduler ignores reports about such a task until it has arrived. */
+static void accept_arrivals(void)
+{
+    for (struct arrival *arrival; (arrival = arrival_take());) {
+        struct task **end = &runner.tasks;
+        while (*end)
+            end = &(*end)->next;
+        if (!scheduler || add_task(end, &arrival->row, arrival))
+            arrival_free(arrival);
+    }
 }
 
 static void disconnect(void)
@@ -298,6 +313,7 @@ void runner_thread(void)
             has_put_off = false;
             position = sync_at = 0;
         }
+        accept_arrivals();
         uint64_t events = 0, report_at, deadline = earlier(measure_tasks(&load, &load_changed), jobs_expire());
         deadline = earlier(earlier(deadline, announce_at), review_tasks(&report_at));
         if (takes_tasks != node_takes_tasks()) /* an evacuation has run out meanwhile */

@@ -2,9 +2,9 @@
  * protocol.
  *
  * A restore fences a lost attempt, prepares a process, lets the mover fill it, and stores where the log continues. The
- * task stays frozen until MOVE_RESUMED is committed, so abandon() can undo every step before that. A task that was
- * lost before its first checkpoint goes back to its start by the same steps. One that cannot go back exactly does not
- * run: it ends as TASK_UNRESTORABLE, and its restart policy decides.
+ * task stays frozen until MOVE_RESUMED is committed, so movable_abandon() can undo every step before that. A task that
+ * was lost before its first checkpoint goes back to its start by the same steps. One that cannot go back exactly does
+ * not run: it ends as TASK_UNRESTORABLE, and its restart policy decides.
  *
  * All functions that take a task block, and run in its worker or its keeper without the lock. */
 #include <abi/loss.h>
@@ -19,7 +19,7 @@
 #include <os/job.h>
 #include <signal.h>
 
-#include "runner.h"
+#include "direct.h"
 
 #define STEP_MS    10000u
 #define START_MS   30000u
@@ -32,14 +32,20 @@ static handle_t authority(void)
     return os_startup_handle(STARTUP_SYSTEM);
 }
 
+handle_t scheduler_connection(void)
+{
+    handle_t scheduler;
+    while (os_scheduler_connect(job_server.cluster, JOB_INTENT_CHANGE, os_deadline_ms(CONNECT_MS), &scheduler))
+        pause_ms(RETRY_MS);
+    return scheduler;
+}
+
 bool move_step(const struct task *task, enum move_event event, uint64_t checkpoint, const char *reason,
                struct move_row *row)
 {
     for (;; pause_ms(RETRY_MS)) {
-        handle_t scheduler;
+        const handle_t scheduler = scheduler_connection();
         uint32_t bytes;
-        if (os_scheduler_connect(job_server.cluster, JOB_INTENT_CHANGE, os_deadline_ms(CONNECT_MS), &scheduler))
-            continue;
         const err_t err = moves_step(scheduler, os_deadline_ms(STEP_MS), job_server.node, runner.fence, task->row.job,
                                      task->row.allocation, event, checkpoint, reason, row, sizeof *row, &bytes);
         os_handle_close(scheduler);
@@ -61,7 +67,8 @@ static err_t mover_spawn(const struct task *task, char *const *arguments, handle
                                   [STARTUP_SYSTEM] = authority(),
                                   [STARTUP_CLUSTER] = task->job->cluster,
                                   [STARTUP_EXTRA] = runner.registration,
-                                  [MOVER_CONTROL] = task->process.control}};
+                                  [MOVER_CONTROL] = task->process.control,
+                                  [MOVER_STREAM] = task->keeping.stream}};
     err_t err = os_spawn_role(&s, false);
     if (!err)
         err = sink_open(job_server.endpoint, task->badge + LOG_STDOUT, &s.handles[MOVER_OUTPUT]);
@@ -111,8 +118,7 @@ static int mover_await(const struct task *task, struct spawned *mover, handle_t 
 int mover_run(const struct task *task, const char *action, uint64_t number, uint64_t base, const char *options,
               char reason[MOVE_REASON_MAX + 1])
 {
-    const uint64_t values[] = {task_id(task), number, base, cluster_user(task->job->spec.classes),
-                               task->keeping.ran_ms + (now_ns() - task->keeping.started_at) / 1000000};
+    const uint64_t values[] = {task_id(task), number, base, cluster_user(task->job->spec.classes), task_ran_ms(task)};
     char words[sizeof values / sizeof *values][sizeof "18446744073709551615"];
     static const char undo_options[] = {[SCHED_UNDO_AUTO] = '-', [SCHED_UNDO_ALWAYS] = 'a', [SCHED_UNDO_NEVER] = 'n'};
     char all_options[16];
@@ -205,8 +211,7 @@ static bool start_afresh(struct task *task, const char *item, struct spawn_end *
 
 /* ---- going back ---- */
 
-/* Leaves nothing of a restore. */
-static void abandon(struct task *task)
+void movable_abandon(struct task *task)
 {
     struct spawn_end end;
     if (task->process.control && !control_kill(task->process.control, DEADLINE_NEVER, SIGKILL))
@@ -248,16 +253,21 @@ static int prepare_to_go_back(struct task *task, const char *item, bool is_exact
     return err ? MOVER_FAILED : 0;
 }
 
-/* Leaves the task frozen. Returns 0 or an enum mover_status. */
-static int restore(struct task *task, const char *item, uint64_t number, bool is_exact,
-                   char reason[MOVE_REASON_MAX + 1])
+int movable_restore(struct task *task, const char *item, uint64_t number, bool is_exact,
+                    char reason[MOVE_REASON_MAX + 1])
 {
     const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', 0};
     int status = prepare_to_go_back(task, item, is_exact, reason);
-    if (!status)
-        status = mover_run(task, "restore", number, first_journal(task), options, reason);
+    return status ? status : mover_run(task, "restore", number, first_journal(task), options, reason);
+}
+
+/* The same, with its log. Nothing is left of it after a failure. */
+static int restore(struct task *task, const char *item, uint64_t number, bool is_exact,
+                   char reason[MOVE_REASON_MAX + 1])
+{
+    int status = movable_restore(task, item, number, is_exact, reason);
     if (status || (status = continue_log(task, number, reason)))
-        abandon(task);
+        movable_abandon(task);
     return status;
 }
 
@@ -288,7 +298,7 @@ static bool commit_resumption(struct task *task, uint64_t number, struct move_ro
 {
     if (!runner.leaving && move_step(task, MOVE_RESUMED, number, "", row))
         return true;
-    abandon(task);
+    movable_abandon(task);
     return false;
 }
 
@@ -299,7 +309,7 @@ static int undo_attempt(struct task *task, const char *item, char reason[MOVE_RE
     if (!status)
         status = mover_run(task, "begin", first_journal(task), task->row.attempt, "u", reason);
     if (status)
-        abandon(task);
+        movable_abandon(task);
     return status;
 }
 
@@ -372,7 +382,9 @@ bool movable_start(struct task *task, const char *item, struct spawn_end *end_ou
     const bool resumes = task->row.flags & TASK_RESUMING;
     os_mutex_unlock(&runner.lock);
     *end_out = (struct spawn_end){.cause = TASK_MOVED};
-    if (resumes)
+    if (task->arrival)
+        runs = direct_receive(task, item);
+    else if (resumes)
         runs = resume(task, item, end_out);
     else if (follows_a_loss(task))
         runs = start_again(task, item, false, end_out);

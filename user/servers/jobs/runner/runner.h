@@ -72,6 +72,7 @@ struct output {
     bool has_failed;                  /* the last try to store it, so `due_at` ends a pause */
     struct log_resumption resumption; /* allocation 0: there is none to store */
     bool sent_resumption;
+    bool is_held; /* its task has not arrived yet, so none of it may be stored */
 };
 
 enum phase { PHASE_QUEUED, PHASE_STARTING, PHASE_RUNNING, PHASE_STORING, PHASE_DONE };
@@ -85,6 +86,7 @@ struct keeping {
     uint64_t base;               /* its newest checkpoint */
     uint64_t ran_ms, started_at; /* in earlier allocations, and when it began to run in this one */
     _Atomic bool is_saving;      /* or waits for its turn */
+    handle_t stream;             /* for the mover, during a direct move */
     bool has_ended, has_left;
     bool gave_up; /* it could not be saved, so a preemption or a shutdown terminates it */
 };
@@ -111,6 +113,7 @@ struct task {
     struct spawn_end end;
     struct output output;
     struct keeping keeping;
+    struct arrival *arrival; /* NULL: it does not come straight from another node */
 };
 
 struct runner {
@@ -166,11 +169,21 @@ static inline uint64_t task_id(const struct task *task)
     return checkpoint_task(task->row.job, task->row.rank);
 }
 
+static inline uint64_t task_ran_ms(const struct task *task)
+{
+    return task->keeping.ran_ms + (now_ns() - task->keeping.started_at) / 1000000;
+}
+
 /* resume.c: all block. */
 /* Starts a movable task, or continues it from its checkpoint. False: it has ended instead, as *end_out says. */
 bool movable_start(struct task *task, const char *item, struct spawn_end *end_out);
 /* Removes its files from /tmp and /dev/shm, since it continues elsewhere. */
 void movable_remove_files(const struct task *task);
+/* Leaves the task frozen. Returns 0 or an enum mover_status. */
+int movable_restore(struct task *task, const char *item, uint64_t number, bool is_exact,
+                    char reason_out[MOVE_REASON_MAX + 1]);
+void movable_abandon(struct task *task); /* leaves nothing of a restore */
+handle_t scheduler_connection(void);     /* the caller closes it */
 /* Repeats the call until the scheduler has answered it. False: E_CONFLICT. */
 bool move_step(const struct task *task, enum move_event event, uint64_t checkpoint, const char *reason,
                struct move_row *row_out);

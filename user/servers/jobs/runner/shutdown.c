@@ -8,7 +8,7 @@
  *      their ends are not reported, and they count as lost with the node.
  *
  * runner.lock guards all of this file's state. */
-#include "runner.h"
+#include "direct.h"
 
 #define ASKING_MS    20000u /* within which a command asks again */
 #define FINISHING_MS 40000u /* the longest step 3 */
@@ -19,6 +19,12 @@ static struct {
     char refusal[JOBS_EVACUATE_REFUSAL_MAX + 1];
 } evacuation;
 static uint64_t leaving_at;
+
+/* It stays where it is if this node goes. */
+static bool is_only_offered(const struct task *task)
+{
+    return task->arrival && !task->arrival->is_reported;
+}
 
 /* ---- evacuating ---- */
 
@@ -49,7 +55,7 @@ static bool is_to_be_saved(const struct task *task)
 {
     const struct keeping *k = &task->keeping;
     return task->job->spec.movable && task->phase <= PHASE_RUNNING && !task->terminate_at && !k->has_left &&
-           !k->has_ended && !k->gave_up;
+           !k->has_ended && !k->gave_up && !is_only_offered(task);
 }
 
 bool evacuation_begin_save(const struct task *task)
@@ -145,7 +151,7 @@ uint32_t runner_shut_down(bool *is_patient_out)
     runner.leaving = true;
     *is_patient_out = now_ns() < interruption_time();
     for (const struct task *task = runner.tasks; task; task = task->next) {
-        remaining += !task->interrupted || task->phase != PHASE_DONE;
+        remaining += (!task->interrupted || task->phase != PHASE_DONE) && !is_only_offered(task);
         *is_patient_out |= task->keeping.is_saving;
     }
     os_mutex_unlock(&runner.lock);

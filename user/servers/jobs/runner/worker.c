@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "direct.h"
 #include "restarts.h"
 
 #define IDLE_MS        10000u
@@ -114,6 +115,8 @@ static struct spawn_end end_without_input(int error)
 static void run(struct task *task)
 {
     char *item = NULL;
+    if (task->job->spec.movable)
+        direct_await_copies(task);
     task->usage.started_ms = unix_ms();
     int error = job_stage(task->job);
     if (!error)

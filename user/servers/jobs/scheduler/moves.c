@@ -18,6 +18,23 @@ static err_t handle_step(struct request *r, const struct moves_step_in *in, stru
     return err ? E_AGAIN : result; /* no error of a commit may look like a refusal */
 }
 
+static err_t handle_direct(struct request *r, const struct moves_direct_in *in, struct moves_direct_out *out)
+{
+    static struct direct_answer answer;
+    struct direct_report report;
+    if (!(r->badge & CLUSTER_MAY_SERVE))
+        return E_NO_RIGHT;
+    if (in->report_length != sizeof report)
+        return E_INVALID;
+    memcpy(&report, in->report, sizeof report);
+    if (report.node < 1 || report.node > NODES_MAX || report.event > DIRECT_STAY)
+        return E_INVALID;
+    change_begin();
+    const err_t result = sched_direct_step(sched, &report, &answer);
+    *out = (struct moves_direct_out){(const void *)&answer, sizeof answer};
+    return change_end() ? E_AGAIN : result;
+}
+
 static err_t handle_request(struct request *r, const struct moves_request_in *in, struct moves_request_out *out)
 {
     struct sched_job *job;
@@ -63,6 +80,7 @@ static err_t handle_overdue(struct request *r, const struct moves_overdue_in *in
 }
 
 const struct moves_server moves_handlers = {.step = handle_step,
+                                            .direct = handle_direct,
                                             .request = handle_request,
                                             .suspend = handle_suspend,
                                             .rows = handle_rows,
