@@ -115,11 +115,34 @@ static bool set_cpu(struct sched_draft *d, const char *value)
     return true;
 }
 
+/* Up to six digits, followed by `end`. Moves *text past both. */
+static bool read_field(const char **text, char end, uint64_t *out)
+{
+    const size_t digits = strspn(*text, "0123456789");
+    if (!digits || digits > 6 || (*text)[digits] != end)
+        return false;
+    for (*out = 0; **text != end; ++*text)
+        *out = *out * 10 + (uint64_t)(**text - '0');
+    ++*text;
+    return true;
+}
+
+/* [DAYS-]HOURS:MINUTES:SECONDS. Two fields are refused: 01:30 is 90 minutes on a clock, and 90 seconds in Slurm. */
+static bool read_clock_time(const char *text, uint64_t *ms_out)
+{
+    uint64_t days = 0, hours, minutes, seconds;
+    (void)read_field(&text, '-', &days);
+    if (!read_field(&text, ':', &hours) || !read_field(&text, ':', &minutes) || !read_field(&text, 0, &seconds))
+        return false;
+    *ms_out = (((days * 24 + hours) * 60 + minutes) * 60 + seconds) * 1000;
+    return true;
+}
+
 bool sched_read_time(const char *text, uint64_t *ms_out)
 {
     static const struct unit units[] = {{"", 1000},     {"ms", 1},      {"s", 1000},     {"m", 60000},
                                         {"min", 60000}, {"h", 3600000}, {"d", 86400000}, {0}};
-    return read_quantity(text, units, ms_out);
+    return read_quantity(text, units, ms_out) || read_clock_time(text, ms_out);
 }
 
 static bool set_timeout(struct sched_draft *d, const char *value)
@@ -301,7 +324,7 @@ static const struct option {
     {"count", set_count, false, "a number from 1 to 1000000"},
     {"mem", set_memory, false, "a size of at least 1M, such as 64M or 1.5G"},
     {"cpu", set_cpu, false, "a number of cores from 0.01 to 4096"},
-    {"timeout", set_timeout, false, "a time such as 500ms, 30s, 5m or 2h"},
+    {"timeout", set_timeout, false, "a time such as 500ms, 30s, 5m, 2h or 01:30:00"},
     {"restart", set_restart, false, "never, on-failure or always"},
     {"retries", set_retries, false, "a number from 0 to 1000000"},
     {"priority", set_priority, false, "a number from -1000 to 1000"},

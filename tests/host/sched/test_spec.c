@@ -38,6 +38,17 @@ static void test_files_as_people_save_them(void)
     CHECK_STRING(parse("command = echo $SHOAL_RANK | wc"), "- x1 0M 0m 0ms sh -c 'echo $SHOAL_RANK | wc'");
 }
 
+static void test_times_with_colons(void)
+{
+    static const char *const refused[] = {"01:30", "1:2:3:4", "1::3", "1:2:", "-1:2:3", "1-", "1:2:3s", "9999999:0:0"};
+    uint64_t ms;
+    CHECK_STRING(parse("timeout = 01:00:00\ncommand = x"), "- x1 0M 0m 3600000ms x");
+    CHECK(sched_read_time("2-12:01:05", &ms) && ms == 216065000);
+    CHECK(sched_read_time("0:90:00", &ms) && ms == 5400000);
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++)
+        CHECK(!sched_read_time(refused[i], &ms));
+}
+
 static void test_errors_name_line_and_cause(void)
 {
     static const char *const cases[][2] = {{"\r\ncuont = 3", "2: unknown option 'cuont'"},
@@ -123,6 +134,7 @@ int main(int argc, char **argv)
         return d.error[0] != 0;
     }
     RUN(test_files_as_people_save_them);
+    RUN(test_times_with_colons);
     RUN(test_errors_name_line_and_cause);
     RUN(test_stored_format);
     RUN(test_new_fields_extend_format_1);

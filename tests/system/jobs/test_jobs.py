@@ -57,7 +57,7 @@ def test_bad_input_submits_nothing(sh):
 
 
 def test_job_options_in_every_spelling(sh):
-    sh("run --job --name=spelled -n2 --MEM 8M --priority -5 --mpi=no --wait -- echo --json -n")
+    sh("run --job --name=spelled -n2 --MEM 8M --priority -5 --timeout 01:00:00 --mpi=no --wait -- echo --json -n")
     assert [job["name"] for job in sh.json("job list --name=spelled --last=1 --since=1h")] == ["spelled"]
     assert sh("job logs spelled --rank=1 -f") == "--json -n\n"
     assert sh("on --env=A=1 2 --env B=2 sh -c 'echo $A$B'") == "12\n"
@@ -84,7 +84,7 @@ def test_every_command_takes_the_same_spellings(sh):
     for command in ("nodes", "nodes drain 2", "raft", "raft wipe", "key", "status", "ps", "kill", "top", "allow", "lock", "sem",
                     "barrier a", "elect", "watch", "put", "get a", "del a", "keys a", "log a", "upgrade", "backup", "restore",
                     "events", "clock", "service", "uname", "placements", "help", "fs", "fs scrub", "df", "hw", "disk", "image",
-                    "access list", "nc", "ping", "trace"):
+                    "image run", "access list", "nc", "ping", "trace"):
         assert "unknown option --bogus" in sh(f"{command} --bogus", status=2), command
 
 

@@ -12,7 +12,7 @@
 enum { STATUS_USAGE = 2, STATUS_NO_IMAGE = 125, STATUS_CANNOT_RUN = 126, STATUS_NO_PROGRAM = 127 };
 
 /* main.c */
-int usage(void);
+extern const char usage_text[];
 
 /* import.c. `path` NULL: standard input. */
 int import_command(const char *name, const char *path);

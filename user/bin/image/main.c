@@ -3,18 +3,12 @@
 
 #include <cli/options.h>
 
-static const char usage_text[] =
+const char usage_text[] =
     "usage: image list [--json]\n"
     "       image remove NAME...\n"
     "       image prune\n"
     "       image import NAME [FILE]\n"
     "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER] NAME [ARG...]\n";
-
-int usage(void)
-{
-    fputs(usage_text, stderr);
-    return STATUS_USAGE;
-}
 
 static int parse_and_list(char **words)
 {

@@ -4,6 +4,7 @@
 
 #include <abi/mounts.h>
 #include <cli/exec.h>
+#include <cli/options.h>
 #include <idl/images.h>
 #include <os/log.h>
 #include <shoal/mounts.h>
@@ -15,11 +16,11 @@
 #define PATH_BYTES   1024u
 
 struct options {
-    char **variables; /* NAME=VALUE, until `variables_end` */
-    char **variables_end;
-    char *entry_point, *directory, *user;
-    char *job;    /* the name that the owner gave it */
-    char *check;  /* it is the health check of a task that runs IMAGE_OF_DEFAULT or IMAGE_OF_WORDS */
+    char **variables; /* NAME=VALUE */
+    size_t variable_count;
+    const char *entry_point, *directory, *user;
+    const char *job;   /* the name that the owner gave it */
+    const char *check; /* it is the health check of a task that runs IMAGE_OF_DEFAULT or IMAGE_OF_WORDS */
     bool inherit; /* the caller was in this image: its environment and directory stay, and a root that it passed on */
 };
 
@@ -115,7 +116,7 @@ static bool apply_volume(const struct options *o, const char *name, char **argum
     struct volume volume = {.job = o->job, .image = known_as(name), .is_quiet = o->check};
     if (!declares_data() || !runs_own_program(o, arguments))
         return false;
-    for (char **variable = o->variables; variable < o->variables_end; variable++)
+    for (char **variable = o->variables; variable < o->variables + o->variable_count; variable++)
         if (strncmp(*variable, VOLUME_VARIABLE "=", sizeof VOLUME_VARIABLE) == 0)
             volume.folder = *variable + sizeof VOLUME_VARIABLE;
     return volume_make(&volume);
@@ -142,7 +143,7 @@ static void apply_environment(const struct options *o)
         set("PATH", DEFAULT_PATH);
     for (char *variable = NULL; (variable = next_item(IMAGE_VARIABLE, variable));)
         put(variable);
-    for (char **variable = o->variables; variable < o->variables_end; variable++)
+    for (char **variable = o->variables; variable < o->variables + o->variable_count; variable++)
         if (strncmp(*variable, VOLUME_VARIABLE "=", sizeof VOLUME_VARIABLE) != 0) /* it is set only with a volume */
             put(*variable);
     if (o->inherit)
@@ -177,7 +178,7 @@ static void make_directories(char *path)
 static void apply_directory(const struct options *o, const char *callers, bool has_volume)
 {
     char path[sizeof MOUNT_OUTSIDE + PATH_BYTES];
-    char *wanted = o->directory ? o->directory : next_item(IMAGE_DIRECTORY, NULL);
+    char *wanted = o->directory ? (char *)o->directory : next_item(IMAGE_DIRECTORY, NULL);
     bool has_same_name = !callers[1] || (is_under(callers, MOUNT_DATA) && !has_volume) ||
                          is_under(callers, MOUNT_JOBS) || is_under(callers, MOUNT_OUTSIDE);
     snprintf(path, sizeof path, "%s%s", has_same_name ? "" : MOUNT_OUTSIDE, callers);
@@ -208,7 +209,7 @@ static char **make_command(const struct options *o, char **arguments)
     if (!o->entry_point)
         at = append_items(at, IMAGE_ENTRY_POINT);
     else if (o->entry_point[0])
-        *at++ = o->entry_point;
+        *at++ = (char *)o->entry_point;
     if (!count && !o->entry_point)
         append_items(at, IMAGE_COMMAND);
     memcpy(at, arguments, count * sizeof *at);
@@ -228,53 +229,49 @@ static _Noreturn void become(char **command)
 
 /* ---- options ---- */
 
-/* The value of `--NAME VALUE` or `--NAME=VALUE`, with *words at the last word that it takes; else NULL. */
-static char *value_of(char ***words, const char *flag)
+static bool read_variable(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
-    char *word = **words;
-    size_t length = strlen(flag);
-    if (strncmp(word, flag, length) != 0)
-        return NULL;
-    return word[length] == '=' ? word + length + 1 : !word[length] && (*words)[1] ? *++*words : NULL;
+    struct options *o = option->context;
+    if (!strchr(value, '='))
+        return cli_fail(p, "%s: '%.60s' is not NAME=VALUE", p->option, value);
+    char **variables = realloc(o->variables, (o->variable_count + 1) * sizeof *variables);
+    if (!variables)
+        err(STATUS_CANNOT_RUN, "environment");
+    variables[o->variable_count++] = (char *)value;
+    o->variables = variables;
+    return true;
 }
 
-/* Collects the variables at the front of `words`. Returns the first word after the options, or NULL. */
+/* Returns the image's name and the words after it. Exits after an error. */
 static char **read_options(struct options *o, char **words)
 {
-    o->variables = o->variables_end = words;
-    for (char *value; *words && **words == '-'; words++) {
-        if (strcmp(*words, "--inherit") == 0)
-            o->inherit = true;
-        else if ((value = value_of(&words, "--entrypoint")))
-            o->entry_point = value;
-        else if ((value = value_of(&words, "--directory")))
-            o->directory = value;
-        else if ((value = value_of(&words, "--job")))
-            o->job = value;
-        else if ((value = value_of(&words, "--check")))
-            o->check = value;
-        else if ((value = value_of(&words, "--user")))
-            o->user = value;
-        else if ((value = value_of(&words, "--env")) && strchr(value, '='))
-            *o->variables_end++ = value;
-        else
-            return NULL;
-    }
-    return words;
+    const struct cli_option image_run_options[] = {
+        CLI_FLAG("inherit", 0, &o->inherit),
+        CLI_TEXT("entrypoint", 0, &o->entry_point),
+        CLI_TEXT("directory", 0, &o->directory),
+        CLI_TEXT("job", 0, &o->job),
+        CLI_TEXT("check", 0, &o->check),
+        CLI_TEXT("user", 0, &o->user),
+        CLI_CALL("env", 0, CLI_VALUE, read_variable, o),
+        CLI_END,
+    };
+    struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .min = 1, .max = CLI_ANY};
+    if (!cli_parse(&p, image_run_options, words))
+        exit(cli_usage(&p, usage_text));
+    return p.operands;
 }
 
 int run_command(char **words)
 {
     char callers[PATH_BYTES];
     struct options o = {0};
-    if (!(words = read_options(&o, words)) || !*words)
-        return usage();
+    words = read_options(&o, words);
     shoal_directory_name(callers);
     const char *name = *words++;
     char **arguments = words + (*words && strcmp(*words, "--") == 0);
     enter(name, &o);
     const bool has_volume = apply_volume(&o, name, arguments);
-    char *user = o.user ? o.user : next_item(IMAGE_USER, NULL);
+    const char *user = o.user ? o.user : next_item(IMAGE_USER, NULL);
     if (!o.inherit)
         set_default_home(has_volume);
     if (user)

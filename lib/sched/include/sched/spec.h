@@ -112,7 +112,7 @@ const char *sched_undo_text(uint32_t undo);
 uint64_t sched_job_id(const char *word);
 /* Length of the leading run of characters that job names and labels may contain. */
 uint32_t sched_name_span(const char *text);
-/* A time such as 500ms, 30s or 2h. Without a unit it is in seconds. */
+/* A time such as 500ms, 30s, 2h, 01:30:00 or 2-12:00:00. Without a unit it is in seconds. */
 bool sched_read_time(const char *text, uint64_t *ms_out);
 /* The first minute after `after_s` that a cron expression matches, in Unix time. 0: it is invalid or never matches. */
 uint64_t sched_cron_next(const char *expression, uint64_t after_s);
