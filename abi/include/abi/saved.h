@@ -18,7 +18,7 @@ enum saved_kind {
     /* On the name space. The subject is the task of a struct task_mark. */
     SAVED_NODE,      /* the task's files, each with a handle to read it. load: marks the file that has the path */
     SAVED_DIRECTORY, /* load: all files below the directory, whose path is the record, are the task's */
-    SAVED_REMOVAL,   /* load: removes the task's files, but for those that others have changed or have open */
+    SAVED_REMOVAL,   /* load: removes the task's files, but for those that others have used */
 
     /* On an open file of the name space, of /data or of an image. */
     SAVED_FILE,  /* load: on a counter, sets its count; on the service of /data, opens the inode */
@@ -44,8 +44,7 @@ enum saved_kind {
     SAVED_SHARE,
 
     /* load, on the name space. */
-    SAVED_END,       /* the record is a struct saved_end. Answers with the bytes that it has freed */
-    SAVED_DEPARTURE, /* as SAVED_REMOVAL, but it leaves all files that others have opened */
+    SAVED_END,     /* the record is a struct saved_end. Answers with the bytes that it has freed */
     SAVED_LEFTOVER /* the record is a path. E_BUSY: it is in use. Answers with the share that may still use it, or 0 */
 };
 

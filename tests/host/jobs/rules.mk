@@ -10,5 +10,5 @@ HOST_FLAGS_jobs = -O0 -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -DSTO
   -Itests/host/jobs/fake -Itests/host/net/fake $(CONTROL_INCLUDE) -Iuser/libos/include -idirafter user/libc/include -Ilib/base/include -I$(GEN)
 HOST_NEEDS_jobs := $(IDL_STAMP)
 HOST_LIBS_jobs := -Wl,--unresolved-symbols=ignore-in-object-files $(addprefix -Xlinker --wrap=,malloc calloc realloc \
-  open read write close fdopen chown fchown usleep _exit pthread_create os_mutex_lock file_read file_memory capture_load)
+  open read write close fdopen chown fchown usleep _exit pthread_create os_mutex_lock file_read file_memory capture_load capture_save)
 $(HOST_OUT)/jobs/obj/user/servers/jobs/main.o: HOST_FLAGS_jobs += -Dmain=server_main -Wno-missing-prototypes

@@ -1,9 +1,24 @@
 /* The servers that the runner finds under /svc. One endpoint stands for all. */
 #include "machine.h"
 
+#include <abi/saved.h>
+#include <idl/capture.h>
 #include <idl/names.h>
 
+__typeof__(capture_save) __wrap_capture_save, __real_capture_save;
+
 static handle_t current;
+
+/* No process has a share here. */
+err_t __wrap_capture_save(handle_t service, uint64_t deadline, uint32_t what, uint64_t subject, uint64_t index,
+                          handle_t authority, uint64_t *next_out, char *refusal_out, void *record_out,
+                          uint32_t record_room, uint32_t *record_length_out, handle_t *related_out)
+{
+    if (what == SAVED_SHARE)
+        return E_NOT_FOUND;
+    return __real_capture_save(service, deadline, what, subject, index, authority, next_out, refusal_out, record_out,
+                               record_room, record_length_out, related_out);
+}
 
 err_t names_open(handle_t service, uint64_t deadline, uint32_t flags, uint32_t mode, const char *path,
                  handle_t *file_out, uint32_t *kind_out, uint64_t *bytes_out)

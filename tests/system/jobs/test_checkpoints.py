@@ -2,7 +2,7 @@
 import pytest
 
 from job_cluster import NODES, booted
-from movable import (await_boot, await_checkpoints, await_moves, await_output, finish, folder_of, row, start, stop_all,
+from movable import (await_boot, await_checkpoints, await_moves, await_output, finish, folder_of, move_on, row, start, stop_all,
                      waiting, without)
 
 
@@ -92,6 +92,44 @@ def test_tasks_of_a_lost_node_continue_or_say_why_not(sh):
     assert sh("cat /data/young") == "older\nonce\n"
     sh("job wait unsaved", status=1)
     assert "cannot go back to its start: " in sh("job logs unsaved") and sh("cat /data/unsaved") == "1\nother\n"
+
+
+def test_a_move_leaves_the_files_that_others_use(sh):
+    make = "echo task >> /tmp/shared; echo task > /tmp/read; echo task > /tmp/alone; echo task > /dev/shm/held"
+    node = start(sh, "sharer", f"'{make}; echo ready; {waiting('sharer')}; cat /tmp/shared /tmp/read /tmp/alone'")
+    sh("echo mine >> /tmp/shared; cat /tmp/read", node)
+    assert "open for writing" in sh(f"job move sharer {node % 3 + 1} 3>> /dev/shm/held", node, status=1)
+    move_on(sh, "sharer")
+    sh.until(lambda: sh("[ -e /tmp/alone ] || echo gone", node), "its own file is removed")
+    assert sh("cat /tmp/shared /tmp/read /dev/shm/held", node).split() == ["task", "mine", "task", "task"]
+    assert finish(sh, "sharer").split() == ["ready", "task", "mine", "task", "task"]
+
+
+def test_a_file_of_an_ended_task_gives_way_to_a_restore(sh):
+    work = f"echo $SHOAL_NODE > /tmp/work; [ $SHOAL_NODE != 3 ] || {{ {waiting('ranks')}; cat /tmp/work; }}"
+    sh(f"run --job --name ranks -n 3 --per-node 1 --checkpoint 1h '{work}'")
+    sh.until(lambda: "2 succeeded" in sh("job why ranks") and sh("cat /tmp/work; true", 3) == "3\n", "one rank is left")
+    rank = next(task["rank"] for task in sh.json("job show ranks")["tasks"] if task["node"] == 3)
+    sh("run --job --wait --node 2 'echo plain > /tmp/work'")
+    sh(f"job move --rank {rank} ranks 1; job move --rank {rank} ranks 2")
+    output = finish(sh, "ranks")
+    assert output.count("an ended task has left /tmp/work") == 2 and output.endswith("3\n")
+    assert (sh("cat /tmp/work.~1~", 1), sh("cat /tmp/work.~1~ /tmp/work", 2)) == ("1\n", "plain\n3\n")
+
+
+def test_what_a_failed_task_leaves_in_shared_memory_stops_no_later_job(sh):
+    def large(name):
+        return f"dd if=/dev/zero of=/dev/shm/{name} bs=1M count=5"
+
+    sh(f"run --job --wait --node 3 '{large('result')}'")
+    fill = "dd if=/dev/zero of=/dev/shm/buffer bs=64k"
+    sh(f"run --job --name dead --node 3 '{large('used')}; echo why > /dev/shm/marker; echo ready; {waiting('dead')}; {fill}'")
+    await_output(sh, "dead", "ready")
+    sh("wc -c /dev/shm/used; touch /data/dead.stop", 3)
+    sh("job wait dead", status=1)
+    assert "had left in /dev/shm" in sh("job logs dead")
+    sh("run --job --wait --node 3 --mem 8M 'seq 1000 > $SHOAL_SCRATCH/x'")
+    sh("cd /dev/shm; [ ! -e buffer ] && rm result used marker", 3)
 
 
 def test_a_paused_node_leaves_no_second_copy(sh):

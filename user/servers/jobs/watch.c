@@ -1,4 +1,5 @@
 /* Turns changes of the replicated tables into events for the runner and the scheduler. */
+#include "runner/leftovers.h"
 #include "server.h"
 
 struct watch {
@@ -81,6 +82,7 @@ static void activate(void)
         pause_ms(RETRY_MS);
     job_server.node = status.node;
     job_server.active = true;
+    leftovers_of_earlier_tasks();
     if (!thread_start(runner_thread) || !thread_start(election_thread) || !thread_start(scheduler_thread) ||
         !thread_start(standing_thread))
         server_restart("out of memory");

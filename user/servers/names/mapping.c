@@ -19,7 +19,7 @@
 static const uint8_t zeros[PAGE_BYTES];
 static uint32_t memory_count;
 
-static bool is_in_use(const struct memfs_node *node)
+bool mapping_is_in_use(const struct memfs_node *node)
 {
     return os_control(node->memory, OP_MEMORY_USERS, 0, 0, 0, 0).value > 0;
 }
@@ -114,7 +114,7 @@ static bool make_room(void)
     static uint32_t next;
     for (uint32_t i = 0; memory_count == MEMORIES_MAX && i < names.fs.next_new; i++) {
         struct memfs_node *node = &names.fs.nodes[next++ % names.fs.next_new];
-        if (node->memory && !is_in_use(node))
+        if (node->memory && !mapping_is_in_use(node))
             move_to_pool(node);
     }
     return memory_count < MEMORIES_MAX;
@@ -123,7 +123,7 @@ static bool make_room(void)
 /* Before a change that keeps the first `bytes`. */
 static err_t leave_private_users(struct memfs_node *node, uint64_t bytes)
 {
-    return !node->shared && is_in_use(node) ? move_to_new_memory(node, bytes) : E_OK;
+    return !node->shared && mapping_is_in_use(node) ? move_to_new_memory(node, bytes) : E_OK;
 }
 
 static bool is_within_quota(const struct memfs_node *node, uint64_t end)
@@ -149,7 +149,7 @@ static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const voi
 static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
 {
     uint64_t kept = bytes < node->bytes ? bytes : node->bytes;
-    if (!bytes && (!node->shared || !is_in_use(node))) {
+    if (!bytes && (!node->shared || !mapping_is_in_use(node))) {
         close_memory(node);
         return E_OK;
     }
@@ -187,7 +187,7 @@ static err_t memory_of_node(struct memfs_node *node, bool shared)
         err = make_room() ? move_to_new_memory(node, node->bytes) : E_FULL;
     else if (shared)
         err = leave_private_users(node, node->bytes);
-    else if (node->shared && is_in_use(node))
+    else if (node->shared && mapping_is_in_use(node))
         err = E_BUSY;
     if (!err && !shared)
         mapping_note_stores(node);

@@ -20,6 +20,17 @@
 enum memfs_view { VIEW_NONE, VIEW_BESIDE /* its scratch directory */, VIEW_ITSELF };
 enum memfs_origin { ORIGIN_WRITTEN, ORIGIN_TOUCHED /* created without truncating */, ORIGIN_APPENDED };
 
+/* users.c keeps them. 0: none. */
+struct memfs_users {
+    uint64_t task;          /* the movable task that takes it along */
+    uint64_t writer;        /* the last other movable task that has opened it for writing */
+    uint64_t first, latest; /* users */
+    uint64_t changer;       /* the last user that has changed it, until that has ended */
+    uint64_t mover;         /* the user that has restored it */
+    bool with_all;          /* `task` takes everything below it too */
+    bool task_has_ended;    /* on this node */
+};
+
 struct memfs_node {
     uint8_t kind; /* enum file_kind; 0: free */
     bool linked;
@@ -34,12 +45,10 @@ struct memfs_node {
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
     uint32_t direct[MEMFS_DIRECT], table; /* table: page of refs to pages of refs */
     handle_t memory; /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
-    uint64_t task;   /* the movable task that takes it along, or 0 */
-    uint64_t writer; /* the last other movable task that has opened it for writing, or 0 */
-    bool with_all;   /* and everything below it */
-    uint8_t view;    /* enum memfs_view */
-    uint8_t origin;  /* enum memfs_origin: how a file got its first contents */
-    uint64_t job;    /* whose view it is, or whose task has left it in /tmp; or 0 */
+    struct memfs_users users;
+    uint8_t view;   /* enum memfs_view */
+    uint8_t origin; /* enum memfs_origin: how a file got its first contents */
+    uint64_t job;   /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
@@ -75,6 +84,17 @@ void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t n
 static inline uint32_t memfs_content(const struct memfs *fs, uint32_t node)
 {
     return fs->nodes[node].content;
+}
+
+/* Visits `top` and all below it, parents first. */
+static inline uint32_t memfs_next_below(const struct memfs *fs, uint32_t top, uint32_t n)
+{
+    const struct memfs_node *nodes = fs->nodes;
+    if (nodes[n].first_child != MEMFS_NONE)
+        return nodes[n].first_child;
+    while (n != top && nodes[n].next == MEMFS_NONE)
+        n = nodes[n].parent;
+    return n == top ? MEMFS_NONE : nodes[n].next;
 }
 
 /* The node of a canonical path. E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK. */

@@ -47,6 +47,7 @@ struct open_file {
     uint32_t user;    /* who opened it; 0: the admin role */
     uint32_t index;
     uint64_t position;
+    uint64_t opener; /* of OPEN_MEMORY: a user of users.c, or 0 */
     union {
         char path[BUNDLE_NAME_MAX + 1];
         struct counter counter;
@@ -147,6 +148,7 @@ extern const struct memfs_memory_ops mapping_ops;
 err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct file_memory_out *out);
 /* Updates the node's times if a mapping has stored to it. */
 void mapping_note_stores(struct memfs_node *node);
+bool mapping_is_in_use(const struct memfs_node *node); /* it has a Memory */
 uint64_t mapping_resident_bytes(const struct memfs_node *node);
 void mapping_charge(const struct memfs_node *node); /* its quota, with those bytes */
 /* Gives an empty file the Memory of another. False: it needs a copy. */
@@ -219,4 +221,16 @@ extern uint8_t names_bulk[IPC_LENT_MAX];
 /* saved.c */
 extern const struct capture_server capture_handlers;
 void saved_note_creation(uint32_t node); /* by names.request */
-void saved_note_writer(uint32_t node, bool truncates);
+
+/* users.c */
+struct saved_end;
+enum file_use { USE_READS, USE_RENAMES, USE_WRITES, USE_EMPTIES, USE_CREATES };
+uint64_t users_note(uint32_t node, enum file_use use); /* by names.request, whose user it returns */
+void users_restore(const struct request *mover, uint32_t content, uint64_t task);
+bool users_is_tasks(uint32_t node, uint64_t task);
+bool users_others_write(uint32_t node, uint64_t task);       /* they have it open for that */
+bool users_is_left_over(uint32_t node, uint64_t *share_out); /* as SAVED_LEFTOVER */
+void users_remove_files(uint64_t task);
+uint64_t users_task_ended(const struct saved_end *end); /* returns the bytes that it has freed */
+/* Removes abandoned files if they take too much space. Unless `at_once`, only if some were still in use last time. */
+void users_reclaim(bool at_once);

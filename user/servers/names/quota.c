@@ -38,16 +38,22 @@ bool quota_is_paid(const struct memfs *fs, uint32_t node)
     return payer_of(fs, node);
 }
 
+uint64_t quota_unpaid_limit(const struct memfs *fs)
+{
+    const struct quotas *all = &fs->quotas;
+    if (!all->reserved_pages)
+        return UINT64_MAX;
+    const uint64_t unreserved = difference(all->node_pages, all->reserved_pages);
+    return unreserved > all->least_pages ? unreserved : all->least_pages;
+}
+
 uint32_t quota_left(const struct memfs *fs, uint32_t node)
 {
     const struct quotas *all = &fs->quotas;
     const struct quota *payer = payer_of(fs, node);
     if (payer)
         return difference(payer->reserved_pages, payer->paid_pages);
-    if (!all->reserved_pages)
-        return UINT32_MAX;
-    const uint64_t unreserved = difference(all->node_pages, all->reserved_pages);
-    return difference(unreserved > all->least_pages ? unreserved : all->least_pages, all->unpaid_pages);
+    return difference(quota_unpaid_limit(fs), all->unpaid_pages);
 }
 
 void quota_charge(struct memfs *fs, uint32_t node, uint32_t pages)

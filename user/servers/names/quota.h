@@ -29,6 +29,8 @@ struct quotas {
 /* Replaces the directory's reservation; 0 pages end it. */
 void quota_reserve(struct memfs *fs, uint32_t dir, uint32_t pages);
 bool quota_is_paid(const struct memfs *fs, uint32_t node);
+/* How many pages the files that no reservation pays for may have together. */
+uint64_t quota_unpaid_limit(const struct memfs *fs);
 /* By how many pages the node may grow. */
 uint32_t quota_left(const struct memfs *fs, uint32_t node);
 /* Sets what the node counts for, even if that is more than is left. */

@@ -1,8 +1,7 @@
 /* Describes a movable task's files and open files for a checkpoint. They are restored with ordinary requests, under the
  * owner's rights; this adds only what those cannot set.
  *
- * A task's files are those that it has created or emptied, and all below a directory that SAVED_DIRECTORY has given to
- * it. One that has written to any other file cannot be saved. */
+ * users.c decides which files are a task's. A task that has written to any other file cannot be saved. */
 #include "names.h"
 
 #include <abi/saved.h>
@@ -20,41 +19,21 @@ void saved_note_creation(uint32_t n)
 {
     struct memfs_node *node = &names.fs.nodes[n];
     uint64_t random;
-    node->task = names.request ? request_mark(names.request).task : 0;
-    if (!node->task)
+    (void)users_note(n, USE_CREATES);
+    if (!node->users.task)
         return;
     if (os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_RANDOM, (uint64_t)&random, sizeof random, 0, 0).err ==
         E_OK)
         node->inode = PORTABLE_INODE | random % PORTABLE_INODE;
 }
 
-void saved_note_writer(uint32_t n, bool truncates)
-{
-    struct memfs_node *node = &names.fs.nodes[n];
-    const uint64_t task = request_mark(names.request).task;
-    if (task)
-        *(truncates ? &node->task : &node->writer) = task;
-}
-
-static bool belongs_to(uint32_t n, uint64_t task)
-{
-    const struct memfs_node *nodes = names.fs.nodes;
-    if (!nodes[n].kind || (!nodes[n].linked && nodes[memfs_content(&names.fs, n)].links))
-        return false;
-    if (nodes[memfs_content(&names.fs, n)].task == task)
-        return true;
-    while (nodes[n].linked && n != MEMFS_ROOT && !(nodes[n].with_all && nodes[n].task == task))
-        n = nodes[n].parent;
-    return nodes[n].linked && n != MEMFS_ROOT;
-}
-
 /* Also if only another of its names is the task's. */
 static bool content_belongs_to(uint32_t content, uint64_t task)
 {
-    if (belongs_to(content, task))
+    if (users_is_tasks(content, task))
         return true;
     for (uint32_t n = 0; n < names.fs.next_new; n++)
-        if (names.fs.nodes[n].kind && memfs_content(&names.fs, n) == content && belongs_to(n, task))
+        if (names.fs.nodes[n].kind && memfs_content(&names.fs, n) == content && users_is_tasks(n, task))
             return true;
     return false;
 }
@@ -80,9 +59,9 @@ static struct handle_info info_of(handle_t handle)
 static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *out)
 {
     static struct saved_node saved;
-    for (; index < names.fs.next_new && !belongs_to((uint32_t)index, task); index++) {
+    for (; index < names.fs.next_new && !users_is_tasks((uint32_t)index, task); index++) {
         const struct memfs_node *other = &names.fs.nodes[index];
-        if (other->kind && other->writer == task && other->links && !content_belongs_to((uint32_t)index, task))
+        if (other->kind && other->users.writer == task && other->links && !content_belongs_to((uint32_t)index, task))
             return CAPTURE_REFUSE(out, "has written to a file in /tmp or /dev/shm that it has not created");
     }
     if (index >= names.fs.next_new)
@@ -101,6 +80,8 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
         return CAPTURE_REFUSE(out, "has a directory or named pipe in /tmp that was removed, or too long a path there");
     if (content->kind == FILE_ENDPOINT || content->widened)
         return CAPTURE_REFUSE(out, "has bound an endpoint to a path, or shares memory as release 0.2 does");
+    if (users_others_write(n, task))
+        return CAPTURE_REFUSE(out, "has a file in /tmp or /dev/shm that another program has open for writing");
     CAPTURE_RECORD(out, &saved);
     out->next = index + 1;
     out->related_give = true;
@@ -113,8 +94,8 @@ static err_t save_node(uint64_t task, uint64_t index, struct capture_save_out *o
 static void describe_memory_file(const struct open_file *file, uint64_t task, struct saved_file *saved)
 {
     struct memfs_node *node = &names.fs.nodes[file->index];
-    if (!node->links && !node->task)
-        node->task = task;
+    if (!node->links && !node->users.task)
+        node->users.task = task;
     const bool has_path = copy_path(file->index, saved->path);
     if (content_belongs_to(file->index, task))
         saved->kind = SAVED_AS_NODE;
@@ -211,8 +192,9 @@ static err_t serve_save(struct request *r, const struct capture_save_in *in, str
 
 /* With its old place in its directory, a listing that was in progress continues where it was. The
  * file must be the user's, whose other processes could have put another at its path. */
-static err_t load_node(uint32_t user, uint64_t task, const struct saved_node *saved)
+static err_t load_node(const struct request *r, uint64_t task, const struct saved_node *saved)
 {
+    const uint32_t user = badge_user(r->badge);
     uint32_t n;
     err_t err = memchr(saved->path, 0, sizeof saved->path) ? memfs_find(&names.fs, saved->path, &n) : E_BAD_MESSAGE;
     if (err)
@@ -220,7 +202,7 @@ static err_t load_node(uint32_t user, uint64_t task, const struct saved_node *sa
     struct memfs_node *node = &names.fs.nodes[n], *content = &names.fs.nodes[memfs_content(&names.fs, n)];
     if (user && content->user != user)
         return E_ACCESS;
-    content->task = task;
+    users_restore(r, content->content, task);
     content->user = saved->attributes.user;
     content->group = saved->attributes.group;
     if (content->kind == FILE_REGULAR && saved->reference <= ORIGIN_APPENDED)
@@ -240,34 +222,37 @@ static err_t load_directory(uint64_t task, const char *path)
     const err_t err = memfs_find(&names.fs, path, &n);
     if (err)
         return err;
-    names.fs.nodes[n].task = task;
-    names.fs.nodes[n].with_all = true;
+    names.fs.nodes[n].users.task = task;
+    names.fs.nodes[n].users.with_all = true;
     return E_OK;
 }
 
-/* A directory stays while it holds the files of others. */
-static void remove_files(uint64_t task)
+static err_t check_leftover(const char *path, uint64_t *share_out)
 {
-    const uint64_t now_ns = os_clock(CLOCK_ID_REALTIME_NS);
-    for (bool again = true; again;) {
-        again = false;
-        for (uint32_t n = names.fs.next_new; n-- > 0;)
-            if (names.fs.nodes[n].linked && belongs_to(n, task))
-                again |= memfs_unlink(&names.fs, n, names.fs.nodes[n].kind == FILE_DIRECTORY, now_ns) == E_OK;
-    }
+    uint32_t n;
+    const err_t err = memfs_find(&names.fs, path, &n);
+    return err || users_is_left_over(n, share_out) ? err : E_BUSY;
 }
 
 static err_t serve_load(struct request *r, const struct capture_load_in *in, struct capture_load_out *out)
 {
     struct open_file *file = open_of_badge(r->badge);
-    if (!admit(r, in->authority) || !in->subject)
+    if (!admit(r, in->authority))
         return E_NO_RIGHT;
+    if (in->what == SAVED_END && in->record_length == sizeof(struct saved_end)) {
+        out->number = users_task_ended(in->record);
+        return E_OK;
+    }
+    if (!in->subject)
+        return E_NO_RIGHT;
+    if (in->what == SAVED_LEFTOVER && memchr(in->record, 0, in->record_length))
+        return check_leftover(in->record, &out->number);
     if (in->what == SAVED_NODE && in->record_length == sizeof(struct saved_node))
-        return load_node(badge_user(r->badge), in->subject, in->record);
+        return load_node(r, in->subject, in->record);
     if (in->what == SAVED_DIRECTORY && memchr(in->record, 0, in->record_length))
         return load_directory(in->subject, in->record);
     if (in->what == SAVED_REMOVAL)
-        remove_files(in->subject);
+        users_remove_files(in->subject);
     else if (in->what == SAVED_FILE && in->record_length == sizeof(struct saved_file) && file &&
              file->kind == OPEN_COUNTER)
         file->counter.count = ((const struct saved_file *)in->record)->count;

@@ -21,6 +21,7 @@ err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct
     names.fs.quotas.node_pages = in->node_bytes / PAGE_BYTES;
     names.fs.quotas.least_pages = LEAST_BYTES / PAGE_BYTES;
     quota_reserve(&names.fs, dir, (uint32_t)(in->bytes / PAGE_BYTES));
+    users_reclaim(true);
     return E_OK;
 }
 
@@ -43,16 +44,6 @@ void tasks_before_write(const struct request *r, uint32_t node, uint32_t count)
         quota_adopt(&names.fs, node, share.value, growth);
 }
 
-static uint32_t next_below(uint32_t top, uint32_t n)
-{
-    const struct memfs_node *nodes = names.fs.nodes;
-    if (nodes[n].first_child != MEMFS_NONE)
-        return nodes[n].first_child;
-    while (n != top && nodes[n].next == MEMFS_NONE)
-        n = nodes[n].parent;
-    return n == top ? MEMFS_NONE : nodes[n].next;
-}
-
 err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct names_usage_out *out)
 {
     uint32_t dir;
@@ -60,7 +51,7 @@ err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct nam
     err_t err = find_directory(r, in->path, &dir);
     if (err)
         return err;
-    for (uint32_t n = dir; n != MEMFS_NONE; n = next_below(dir, n)) {
+    for (uint32_t n = dir; n != MEMFS_NONE; n = memfs_next_below(&names.fs, dir, n)) {
         if (names.fs.nodes[n].shared) /* stores to a mapping allocate without a request */
             mapping_charge(&names.fs.nodes[n]);
         pages += names.fs.nodes[n].quota.pages;

@@ -225,6 +225,13 @@ static err_t find_or_create(const struct path *path, uint32_t flags, uint32_t mo
     return err;
 }
 
+static enum file_use use_of(uint32_t flags)
+{
+    if (flags & OPEN_TRUNCATE)
+        return USE_EMPTIES;
+    return flags & OPEN_WRITE ? USE_WRITES : USE_READS;
+}
+
 static err_t open_memory(struct request *r, const struct path *path, const struct names_open_in *in,
                          struct names_open_out *out)
 {
@@ -240,6 +247,8 @@ static err_t open_memory(struct request *r, const struct path *path, const struc
         return E_SYMLINK;
     if (node->kind != FILE_DIRECTORY && (path->must_be_directory || flags & OPEN_DIRECTORY))
         return E_NOT_DIRECTORY;
+    if (node->kind == FILE_PIPE || node->kind == FILE_SOCKET)
+        (void)users_note(n, USE_READS);
     if (node->kind == FILE_PIPE)
         return pipes_open_named(n, flags, r, out);
     if (node->kind != FILE_DIRECTORY && node->kind != FILE_REGULAR)
@@ -250,8 +259,7 @@ static err_t open_memory(struct request *r, const struct path *path, const struc
     if (err)
         return err;
     file->by_old_name = starts_with(in->path, "/tmp") && starts_with(path->text, "/dev");
-    if (flags & OPEN_WRITE)
-        saved_note_writer(n, flags & OPEN_TRUNCATE);
+    file->opener = users_note(n, use_of(flags));
     views_note_open(n, flags, false);
     if (flags & OPEN_TRUNCATE)
         memfs_truncate(&names.fs, n, 0, now_ns());
@@ -462,7 +470,9 @@ static err_t tree_link(struct request *r, const struct names_link_in *in, struct
         err = take_new_path(r, in->to, &to);
     if (!err)
         err = memfs_find_parent(&names.fs, to.text, &dir, &name);
-    return err ? err : memfs_link(&names.fs, node, dir, name, now_ns());
+    if (!err && !(err = memfs_link(&names.fs, node, dir, name, now_ns())))
+        (void)users_note(node, USE_RENAMES);
+    return err;
 }
 
 static err_t tree_rename(struct request *r, const struct names_rename_in *in, struct names_rename_out *out)
@@ -484,9 +494,11 @@ static err_t tree_rename(struct request *r, const struct names_rename_in *in, st
     err = memfs_find_parent(&names.fs, to.text, &dir, &name);
     if (!err)
         err = memfs_rename(&names.fs, node, dir, name, now_ns());
-    if (!err) /* it stands for the whole file of its new name */
-        names.fs.nodes[node].origin = ORIGIN_WRITTEN;
-    return err;
+    if (err)
+        return err;
+    names.fs.nodes[node].origin = ORIGIN_WRITTEN; /* it stands for the whole file of its new name */
+    (void)users_note(node, USE_RENAMES);
+    return E_OK;
 }
 
 static err_t tree_bind(struct request *r, const struct names_bind_in *in, struct names_bind_out *out)
@@ -530,6 +542,7 @@ err_t tree_dispatch(const void *handlers, struct request *r)
     ration_serves(r);
     names.user = badge_user(r->badge);
     names.request = r;
+    users_reclaim(false);
     views_before(r);
     err_t err = owners_check_request(&r->in, names.user, (struct owners_tree){describe_for_check, NULL});
     if (!err)

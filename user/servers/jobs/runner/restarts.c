@@ -9,6 +9,7 @@
 #include <idl/names.h>
 #include <signal.h>
 
+#include "leftovers.h"
 #include "restarts.h"
 
 #define CHECK_MS 100u
@@ -101,7 +102,7 @@ static void watch_thread(void)
 
 bool restarts_watch(struct restart_watch *watch, struct task *task)
 {
-    *watch = (struct restart_watch){0};
+    *watch = (struct restart_watch){.task = task};
     if (!task->job->spec.checkpoint_ms)
         return true;
     os_mutex_lock(&runner.lock);
@@ -114,8 +115,9 @@ bool restarts_watch(struct restart_watch *watch, struct task *task)
         *watch = (struct restart_watch){watches, task, restarts};
         watches = watch;
     }
+    const bool is_watched = has_thread;
     os_mutex_unlock(&runner.lock);
-    return watch->task;
+    return is_watched;
 }
 
 const char *restarts_since_start(const struct task *task)
@@ -141,8 +143,6 @@ static bool would_continue(const struct task *task)
 void restarts_unwatch(struct restart_watch *watch)
 {
     struct task *task = watch->task;
-    if (!task)
-        return;
     const char *server = restarts_since_start(task);
     if (server && would_continue(task)) {
         task->end = (struct spawn_end){.cause = EXIT_NODE_LOST};
@@ -152,8 +152,10 @@ void restarts_unwatch(struct restart_watch *watch)
     }
     os_mutex_lock(&runner.lock);
     struct restart_watch **link = &watches;
-    while (*link != watch)
+    while (*link && *link != watch)
         link = &(*link)->next;
-    *link = watch->next;
+    if (*link)
+        *link = watch->next;
     os_mutex_unlock(&runner.lock);
+    leftovers_of(task);
 }

@@ -5,7 +5,7 @@
 
 struct restart_watch {
     struct restart_watch *next;
-    struct task *task; /* NULL: it is not watched */
+    struct task *task;
     uint64_t restarts; /* before its start */
 };
 
@@ -13,5 +13,5 @@ struct restart_watch {
 bool restarts_watch(struct restart_watch *watch, struct task *task);
 /* The name of a server that has restarted since then, or NULL. */
 const char *restarts_since_start(const struct task *task);
-/* Changes the task's end if it is lost. */
+/* Blocks. Changes the task's end if it is lost, and tells the name space of that end. */
 void restarts_unwatch(struct restart_watch *watch);

@@ -1,0 +1,46 @@
+/* Tells the name space of the ends of tasks, so that it knows which files in /tmp and /dev/shm nobody uses. */
+#include "leftovers.h"
+
+#include <abi/saved.h>
+
+#include "runner.h"
+
+static uint64_t tell(const struct saved_end *end)
+{
+    uint64_t freed_bytes = 0;
+    (void)capture_load(node_names(), DEADLINE_NEVER, SAVED_END, 0, end, sizeof *end, os_startup_handle(STARTUP_SYSTEM),
+                       HANDLE_NONE, &freed_bytes, NULL);
+    return freed_bytes;
+}
+
+void leftovers_of_earlier_tasks(void)
+{
+    (void)tell(&(struct saved_end){.has_failed = true});
+}
+
+/* 0: it has not started. */
+static uint64_t share_of(const struct task *task)
+{
+    uint64_t share = 0;
+    uint8_t none;
+    if (task->process.control)
+        (void)capture_save(task->process.control, DEADLINE_NEVER, SAVED_SHARE, 0, 0, os_startup_handle(STARTUP_SYSTEM),
+                           &share, NULL, &none, sizeof none, NULL, NULL);
+    return share;
+}
+
+void leftovers_of(const struct task *task)
+{
+    const bool has_succeeded = task->end.cause == EXIT_EXITED && !task->end.code;
+    struct saved_end end = {.has_failed = !has_succeeded};
+    if (task->keeping.has_left) /* it has not ended, and takes its files along */
+        return;
+    if (task->job->spec.movable)
+        end.task = task_id(task);
+    else if (!(end.share = share_of(task)))
+        return;
+    const uint64_t freed_bytes = tell(&end);
+    if (freed_bytes)
+        output_note(task, "removed %llu KiB that failed tasks had left in /dev/shm",
+                    (unsigned long long)(freed_bytes >> 10));
+}
