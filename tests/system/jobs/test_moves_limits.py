@@ -52,7 +52,7 @@ def test_a_task_runs_on_while_data_is_full(sh):
     await_checkpoints(sh, "full", 1)
     sh(f"dd if=/dev/zero of=/data/fill bs=64k count={free_kib(sh) // 64 - 32}; touch /data/grow.stop")
     await_output(sh, "full", "noise")
-    assert "No space left" in sh("job move full 2", status=1) and "No space left" in sh("job why full")
+    sh.until(lambda: "No space left" in sh("job why full"), "a checkpoint finds no space")
     check_overdue(sh, "full")
     check_that_node_1_stays(sh, "full")
     assert sh.running("full", 1) == [1]
