@@ -182,10 +182,12 @@ static enum memory_role role_of(const struct object *o)
         refuse("shares a mapped file in /tmp or /dev/shm with a process outside the task");
     if (o->role == MEMORY_PINNED || is_of_node)
         return is_of_node ? MEMORY_OF_NODE : MEMORY_PINNED;
+    if (data_memory_is_saved(o))
+        return MEMORY_OF_DATA;
     if (o->info.memory.flags & MEMORY_DMA)
         refuse("has memory for a device");
     if (is_shared && o->has_live_view && !(o->info.traits & TRAIT_SEALED))
-        refuse("has a shared mapping of a file in /data, or of memory that is not its own");
+        refuse("shares a mapping with a process outside the task, or maps /data with the SDK of an older release");
     if (is_shared && o->has_handle && (!(o->info.traits & TRAIT_SEALED) || o->info.memory.bytes > WHOLE_BYTES_MAX))
         try_again("has a handle to memory that is not its own"); /* as while it maps a file or loads a program */
     return is_foreign && (o->info.traits & TRAIT_SEALED || !(o->has_handle || o->has_live_view)) ? MEMORY_FIXED
