@@ -33,6 +33,16 @@ op rows 4 "struct move_row of a job's tasks, from a rank on"
   out bytes rows[3900]
   fail E_NOT_FOUND
 
+op reach 5 "For job servers: commit that an allocation's task has done these things under a journal, as bits by enum reach_kind. since: what it has done under that journal and later ones. E_CONFLICT: the allocation has ended"
+  in  u32 node
+  in  u64 fence
+  in  u64 job
+  in  u32 allocation
+  in  u64 journal
+  in  u32 kinds
+  out u32 since
+  fail E_NO_RIGHT, E_CONFLICT
+
 op overdue 20 "struct overdue_row of the jobs with an id above `after` that have tasks whose checkpoints are overdue"
   in  u64 after
   out bytes rows[3900]

@@ -8,14 +8,15 @@
 /* With enum task_flags. */
 enum {
     TASK_LEAVING = 8,  /* the scheduler wants it saved and ended */
-    TASK_RESUMING = 16 /* it is to continue from a checkpoint, and has not run in this allocation */
+    TASK_RESUMING = 16 /* it is to go back to a checkpoint or its start, and has not run in this allocation */
 };
 
 /* With enum task_cause. */
 enum {
     TASK_MOVED = 68,        /* it ended here to continue from a checkpoint */
     TASK_NOT_RESTORED = 69, /* its node could not restore it; another may */
-    TASK_UNRESTORABLE = 70  /* its only checkpoint is damaged */
+    TASK_UNRESTORABLE = 70, /* it cannot continue exactly, so the attempt is lost. code: enum loss_cause */
+    TASK_NOT_SAVED = 71     /* it was preempted, and terminated because it could not be saved */
 };
 
 enum move_wish { WISH_NONE, WISH_MOVE, WISH_BALANCE, WISH_SUSPEND, WISH_DRAIN };

@@ -8,7 +8,10 @@
  *   5. MOVE_RESUMED ends the exactness. Only then does the node thaw the task.
  *
  * So a task is either running in one allocation or is an exact checkpoint, whatever fails in between. A checkpoint that
- * is not exact is used only for a job with `checkpoint_ms`, whose journal undoes what the task has done since. */
+ * is not exact is used only for a job with `checkpoint_ms`, whose journal undoes what the task has done since.
+ * Without any checkpoint, steps 4 and 5 take such a task back to its start, and begin its next attempt.
+ *
+ * A task that cannot go back exactly ends as TASK_UNRESTORABLE, and its restart policy decides. */
 #include "private.h"
 
 #define RESTORE_AGAIN_MS  500u /* doubles with each failure */
@@ -71,6 +74,15 @@ void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved
     task->move->balance_ms = has_moved ? s->now_ms + BALANCE_AGAIN_MS : 0;
 }
 
+/* Whether the journal has changes that the task would make again. */
+static bool was_cut_off(const struct sched_task *task)
+{
+    const uint32_t cause = task->row.cause;
+    return task->job->spec.checkpoint_ms && (cause == EXIT_NODE_LOST || cause == TASK_NOT_SAVED ||
+                                             cause == TASK_NOT_RESTORED || ran_out_of_node_memory(&task->row));
+}
+
+/* Release 0.3 resumes only from a checkpoint. */
 bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t node)
 {
     struct move_row *move = &task->move->row;
@@ -80,7 +92,9 @@ bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t nod
         *move = (struct move_row){
             .cpu_features = s->cpu_features[node - 1], .moves = move->moves, .checkpoints = move->checkpoints};
     moves_settle(s, task, move->checkpoint);
-    return move->checkpoint;
+    if (!move->checkpoint && !was_cut_off(task))
+        reach_go_back(task->move, 0);
+    return move->checkpoint || (was_cut_off(task) && s->level >= LEVEL_RECOVERY);
 }
 
 /* ---- the end of an allocation ---- */
@@ -93,16 +107,33 @@ bool moves_is_wanted(const struct sched_task *task)
            (!task->row.stop || task->row.stop == TASK_STOP_PREEMPT);
 }
 
-/* A node terminates a preempted task only after MOVE_REFUSED, so until then an end is the task's own. */
+/* A preemption alone queues a task again only if it has lost nothing by it. A node terminates a preempted task only
+ * after MOVE_REFUSED, so until then an end is the task's own. */
+static void settle_preemption(struct sched_task *task)
+{
+    const struct move_row *move = &task->move->row;
+    struct task_row *row = &task->row;
+    const bool is_intact = move->exact || row->flags & TASK_RESUMING || row->cause == TASK_MOVED;
+    if ((is_intact && row->cause != TASK_UNRESTORABLE) || row->cause == EXIT_NODE_LOST)
+        return;
+    if (move->refused && !moves_is_wanted(task))
+        return;
+    if (move->refused && row->cause < TASK_MOVED) {
+        row->cause = TASK_NOT_SAVED;
+        row->code = 0;
+    }
+    row->stop = TASK_STOP_NONE;
+}
+
 bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms)
 {
     struct move_row *move = &task->move->row;
     struct task_row *row = &task->row;
     const bool was_resuming = row->flags & TASK_RESUMING, was_asked = row->cause == TASK_MOVED;
-    if (row->stop == TASK_STOP_PREEMPT && !move->refused && !move->exact && !was_resuming && !was_asked &&
-        row->cause != EXIT_NODE_LOST)
-        row->stop = TASK_STOP_NONE;
-    const bool was_interrupted = row->cause == EXIT_NODE_LOST || row->stop == TASK_STOP_PREEMPT;
+    if (row->stop == TASK_STOP_PREEMPT)
+        settle_preemption(task);
+    const bool was_interrupted =
+        row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || row->stop == TASK_STOP_PREEMPT;
     const bool has_journal = task_spec(task)->checkpoint_ms;
     const bool resumes = move->exact || was_resuming || (has_journal && was_interrupted);
     const bool continues = moves_is_wanted(task) && row->cause != TASK_UNRESTORABLE && (resumes || was_asked);
@@ -110,6 +141,8 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
     row->flags &= (uint8_t) ~(TASK_LEAVING | TASK_RESUMING);
     task->move->tries = has_failed ? task->move->tries + (task->move->tries < RESTORE_DOUBLINGS) : 0;
     *delay_ms = has_failed ? RESTORE_AGAIN_MS << (task->move->tries - 1) : 0;
+    if (continues && was_resuming && !move->checkpoint && !was_cut_off(task))
+        row->cause = TASK_NOT_RESTORED; /* so that the next allocation still goes back to the start */
     const bool is_evicted =
         has_journal && moves_is_wanted(task) && ran_out_of_node_memory(row); /* it may be queued again */
     if ((!continues || !resumes) && !is_evicted) {
@@ -155,6 +188,7 @@ static err_t note_resuming(struct sched_task *task, uint64_t checkpoint)
         moves_forget(move);
     task->row.flags &= (uint8_t)~TASK_RESUMING;
     task->row.attempt += !checkpoint;
+    reach_go_back(task->move, checkpoint);
     move->checkpoint = checkpoint;
     move->moves += checkpoint != 0;
     move->exact = move->refused = false;
@@ -348,15 +382,28 @@ void moves_balance(struct sched *s)
 
 /* ---- for `job why` ---- */
 
+/* What the task's reason explains; NULL: nothing that matters now. */
+static const char *trouble_of(const struct sched_task *task)
+{
+    const struct task_row *row = &task->row;
+    if (task_is_allocated(task))
+        return row->flags & TASK_RESUMING ? "is not restored" : "is not saved";
+    if (row->state == TASK_ENDED && !task->job->finished)
+        return NULL;
+    if (row->cause == TASK_UNRESTORABLE)
+        return "cannot continue";
+    if (row->cause == TASK_NOT_SAVED)
+        return "was preempted and not saved";
+    return row->state == TASK_WAITING ? "is not restored" : NULL;
+}
+
 bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity)
 {
-    for (const struct sched_task *task = job->finished ? NULL : job->tasks; task; task = task->next) {
-        const struct move_row *move = &task->move->row;
-        if (!move->reason[0] || task->row.state == TASK_ENDED)
+    for (const struct sched_task *task = job->tasks; task; task = task->next) {
+        const char *reason = task->move->row.reason, *trouble = reason[0] ? trouble_of(task) : NULL;
+        if (!trouble)
             continue;
-        const bool is_saved = task->row.state == TASK_WAITING || task->row.flags & TASK_RESUMING;
-        base_format(to, capacity, "rank %u %s: %s", task->row.rank, is_saved ? "is not restored" : "is not saved",
-                    move->reason);
+        base_format(to, capacity, "rank %u %s: %s", task->row.rank, trouble, reason);
         return true;
     }
     if (job->suspended && !job->stopped)

@@ -170,6 +170,9 @@ void moves_forget(struct move_row *move); /* its checkpoints */
 /* False: it has nothing to say. */
 bool moves_reason(const struct sched_job *job, char *to, uint32_t capacity);
 
+/* reach.c: the task has gone back to this checkpoint, or with 0 to its start. */
+void reach_go_back(struct sched_move *move, uint64_t checkpoint);
+
 /* A service's task that cannot move is replaced as any other is. */
 static inline bool task_moves_itself(const struct sched_task *task)
 {
@@ -209,4 +212,10 @@ static inline int32_t priority_among_owners(const struct sched_spec *spec)
 static inline bool ran_out_of_node_memory(const struct task_row *row)
 {
     return row->cause == EXIT_MEMORY && row->code == EXIT_MEMORY_NODE;
+}
+
+/* The end says nothing about the program or its node. */
+static inline bool is_loss(uint32_t cause)
+{
+    return cause == EXIT_NODE_LOST || cause == TASK_UNRESTORABLE || cause == TASK_NOT_SAVED;
 }

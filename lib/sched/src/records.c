@@ -93,7 +93,8 @@ static void put_task(struct sched *s, const struct sched_task *task)
 {
     uint8_t value[TASK_BYTES + MOVE_BYTES];
     struct wire_writer w = wire_writer(value, sizeof value);
-    wire_put_u8(&w, row_version(s, task->job));
+    const bool has_reach = task->move && s->level >= LEVEL_RECOVERY;
+    wire_put_u8(&w, has_reach ? REACH_VERSION : row_version(s, task->job));
     TASK_FIELDS(PUT)
     if (row_version(s, task->job) >= ROW_VERSION) {
         TASK_FIELDS_2(PUT)
@@ -101,6 +102,9 @@ static void put_task(struct sched *s, const struct sched_task *task)
     if (task->move) {
         const struct move_row *move = &task->move->row;
         TASK_FIELDS_3(PUT)
+    }
+    if (has_reach) {
+        TASK_FIELDS_4(PUT)
     }
     end_value(s, task_key(task), &w);
     if (task_is_allocated(task))

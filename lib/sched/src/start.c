@@ -21,7 +21,7 @@ static uint32_t choose_node_again(const struct sched *s, const struct sched_task
     const struct task_row *row = &task->row;
     if (task->move && task->move->row.checkpoint)
         return moves_choose_node(s, task, demand);
-    bool failed_there = row->node && !row->stop && row->cause != EXIT_NODE_LOST && task_outcome(task) == ATTEMPT_FAILED;
+    bool failed_there = row->node && !row->stop && !is_loss(row->cause) && task_outcome(task) == ATTEMPT_FAILED;
     uint64_t set_aside = demand->set_aside;
     demand->disliked = failed_there ? sched_node_bit(row->node) : 0;
     if (failed_there && !job_is_service(task->job) && !ran_out_of_node_memory(row) &&

@@ -65,11 +65,14 @@ bool record_task_read(const void *value, uint32_t bytes, struct sched_task *task
     if (version >= ROW_VERSION) {
         TASK_FIELDS_2(GET)
     }
-    if (version == MOVE_VERSION && task->move) {
+    if (version >= MOVE_VERSION && task->move) {
         struct move_row *move = &task->move->row;
         TASK_FIELDS_3(GET)
     }
-    return version >= RECORD_VERSION && version <= MOVE_VERSION &&
+    if (version == REACH_VERSION && task->move) {
+        TASK_FIELDS_4(GET)
+    }
+    return version >= RECORD_VERSION && version <= REACH_VERSION &&
            (!task->move || task->move->row.target <= NODES_MAX) && wire_done(&r) && task->row.state <= TASK_ENDED &&
            (task->row.node || !task_is_allocated(task)) && task->row.node <= NODES_MAX;
 }

@@ -13,7 +13,7 @@
  *
  * In key order, the records of a job follow the records that they refer to. Version 2 of `s`, `t` and `u` appends
  * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. Version 3 appends more,
- * and is written for movable jobs. */
+ * and is written for movable jobs. From LEVEL_RECOVERY on, their tasks have version 4, which appends more again. */
 #pragma once
 
 #include <wire/wire.h>
@@ -25,10 +25,11 @@
 #define RECORD_VERSION 1u
 #define ROW_VERSION    2u
 #define MOVE_VERSION   3u
+#define REACH_VERSION  4u
 #define HEAD_BYTES     17u
 #define ROW_BYTES      108u /* a job's counters */
 #define TASK_BYTES     50u
-#define MOVE_BYTES     41u /* that version 3 adds to a task */
+#define MOVE_BYTES     73u /* that versions 3 and 4 add to a task */
 #define RETRY_BYTES    (1u + JOB_RETRY_RANKS / 8)
 #define NODE_BYTES     (17u + JOB_LABELS_MAX)
 
@@ -76,6 +77,10 @@ _Static_assert(JOB_SPEC_MAX + ROW_BYTES + HEAD_BYTES + 3 * SCHED_RECORD_BYTES <=
     FIELD(32, move->checkpoints)                                                                                       \
     FIELD(32, move->cpu_features)                                                                                      \
     FIELD(8, move->exact) FIELD(8, move->wish) FIELD(8, move->target) FIELD(8, move->force) FIELD(8, move->refused)
+#define TASK_FIELDS_4(FIELD)                                                                                           \
+    FIELD(64, task->move->reached[REACH_CLIENT])                                                                       \
+    FIELD(64, task->move->reached[REACH_STATE])                                                                        \
+    FIELD(64, task->move->reached[REACH_WORK]) FIELD(64, task->move->reached[REACH_UNJOURNALED])
 #define NODE_FIELDS(FIELD) FIELD(64, row->memory_bytes) FIELD(32, row->millicores) FIELD(32, row->slots)
 #define PUT(bits, member)  wire_put_u##bits(&w, member);
 #define GET(bits, member)  (member) = wire_get_u##bits(&r);

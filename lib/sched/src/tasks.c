@@ -113,7 +113,7 @@ static uint32_t retry_limit(const struct sched_task *task)
 
 static uint64_t backoff_ms(const struct sched_task *task)
 {
-    if (task->row.cause == EXIT_NODE_LOST && task->failures == 1)
+    if (is_loss(task->row.cause) && task->failures == 1)
         return 0;
     return task->failures > 7 ? BACKOFF_MAX_MS : BACKOFF_FIRST_MS << (task->failures - 1);
 }
@@ -191,11 +191,11 @@ void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32
         job_finish_if_done(s, job);
         return;
     }
-    if (!task->row.stop && cause != EXIT_NODE_LOST) {
+    if (!task->row.stop && !is_loss(task->row.cause)) {
         learn_from(s, task);
         service_task_ended(s, task);
     }
-    settle(s, task, cause == EXIT_EXITED && code == 0);
+    settle(s, task, task->row.cause == EXIT_EXITED && code == 0);
     job_shed_rows(s, job);
     job_finish_if_done(s, job);
 }

@@ -35,8 +35,9 @@ void cluster_boot(bool is_new)
         tables = mmap(NULL, sizeof *tables, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(tables != MAP_FAILED);
     cluster = &tables->cluster;
-    *cluster = (struct cluster){
-        .level = SCHED_LEVEL_HISTORY, .keys_max = KEYS_MAX, .key_count = is_new ? 0 : cluster->key_count};
+    *cluster = (struct cluster){.level = is_new ? SCHED_LEVEL_HISTORY : cluster->level,
+                                .keys_max = KEYS_MAX,
+                                .key_count = is_new ? 0 : cluster->key_count};
     tables->used = is_new ? 0 : tables->used;
 }
 

@@ -152,6 +152,27 @@ uint32_t os_level(void)
     return UINT32_MAX;
 }
 
+static handle_t witness;
+static struct task_reach held_for;
+
+void hold_task(struct task_reach reach)
+{
+    held_for = reach;
+    os_signal(witness, 1);
+    AWAIT(!held_for.kinds);
+}
+
+static err_t read_or_release(struct task_reach *reach_out)
+{
+    if (!held_for.kinds)
+        return E_NOT_FOUND;
+    if (reach_out)
+        *reach_out = held_for;
+    else
+        held_for.kinds = 0;
+    return E_OK;
+}
+
 struct sys_result os_control(handle_t h, enum control_op op, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
 {
     if (op == OP_ENDPOINT_BIND) {
@@ -164,8 +185,14 @@ struct sys_result os_control(handle_t h, enum control_op op, uint64_t a, uint64_
             .cpus = 4, .usable_bytes = 1u << 30, .free_bytes = 1u << 29, .idle_ns = 4 * os_deadline_ms(0)};
     } else if (op == OP_REPLY_INFO) {
         return (struct sys_result){E_OK, object_of(h)->calls != NULL};
+    } else if ((int)op == OP_CAPTURE_WITNESS) {
+        witness = (handle_t)a;
+    } else if ((int)op == OP_CAPTURE_REACH) {
+        return (struct sys_result){read_or_release((struct task_reach *)b), 0};
+    } else if ((int)op == OP_CAPTURE_MARK) {
+        processes.journal = ((const struct task_mark *)b)->journal;
     } else {
-        CHECK(op == OP_THREAD_PRIORITY || (int)op == OP_CAPTURE_MARK);
+        CHECK(op == OP_THREAD_PRIORITY || (int)op == OP_REPLY_REACH);
     }
     return (struct sys_result){E_OK, 0};
 }

@@ -52,6 +52,8 @@ void step_calendar(int32_t days);
 handle_t handle_new(enum object_type type, void *data, void (*closed)(void *data));
 void *handle_data(handle_t handle);
 uint32_t handles_open(void);
+/* Blocks until the server has released the one task with a journal, which is held for this. */
+void hold_task(struct task_reach reach);
 void handle_kill(handle_t handle); /* its object can no longer be duplicated */
 
 /* ---- servers.c ---- */
@@ -118,7 +120,9 @@ extern struct processes {
     uint32_t other_status; /* of other programs */
     bool ignore_sigterm;
     bool leave_files; /* each task writes result.RANK in its directory */
-    uint32_t failing_saves;
+    uint32_t failing_saves, failing_begins;
+    bool has_changes;       /* to /data, so that no undo works after the task has reached outside */
+    uint64_t journal;       /* of the latest task */
     char environment[8192]; /* of the latest task, a variable on each line */
 } processes;
 

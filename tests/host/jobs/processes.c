@@ -88,6 +88,12 @@ static uint32_t run_mover(struct process *p)
     char path[STORE_PATH_MAX];
     struct process *task = p->subject;
     struct checkpoint_header h = {CHECKPOINT_MAGIC, CHECKPOINT_VERSION, .task = number(p, 2), .number = number(p, 3)};
+    if (processes.has_changes && strchr(p->words[7], 'w'))
+        return MOVER_CANNOT_UNDO;
+    if (strcmp(p->words[1], "begin") == 0 && processes.failing_begins) {
+        processes.failing_begins--;
+        return MOVER_FAILED;
+    }
     if (strcmp(p->words[1], "begin") == 0)
         return 0;
     task->is_frozen = true;
@@ -105,6 +111,7 @@ static uint32_t run_mover(struct process *p)
                      sizeof path, NULL, NULL))
         return MOVER_FAILED;
     h.monotonic_ns = task->offset;
+    processes.journal = h.number;
     h.checksum = checkpoint_header_checksum(&h);
     checkpoint_path(h.task, h.number, IMAGE_SUFFIX, path);
     const int fd = store_create(path, O_TRUNC, STORE_ANYONE),

@@ -1,9 +1,10 @@
-/* Saving and restoring tasks. In every case but the last, the log has each byte of the task's output once. */
+/* Saving and restoring tasks. Unless a task is lost, the log has each byte of the task's output once. */
 #include "machine.h"
 
 #define BYTES        100000u
 #define MOVABLE      "command = task 100000 500 0\nmovable = yes"
 #define CHECKPOINTED "command = task 100000 500 0\ncheckpoint = 2s"
+#define NEVER_SAVED  "command = task 100000 500 0\ncheckpoint = 1h"
 
 static struct move_row move_of(uint64_t job)
 {
@@ -186,6 +187,86 @@ static void test_the_only_checkpoint_is_damaged(void)
     CHECK(first_task(job).cause == TASK_UNRESTORABLE && has_note(job, "cannot continue from its checkpoint"));
 }
 
+/* ---- losses. Each test ends with a power cut ---- */
+
+static uint64_t start_recorded(const char *job_file)
+{
+    cluster->level = LEVEL_RECOVERY;
+    return start(job_file);
+}
+
+static void reach(enum reach_kind kind)
+{
+    hold_task((struct task_reach){processes.journal, 1u << kind});
+}
+
+static void test_a_key_changes_after_the_checkpoint(void)
+{
+    const uint64_t job = start_recorded(CHECKPOINTED);
+    AWAIT(move_of(job).checkpoints == 2);
+    reach(REACH_STATE);
+}
+
+static void test_a_key_changes_before_the_checkpoint(void)
+{
+    test_a_key_changes_after_the_checkpoint();
+    AWAIT(move_of(1).checkpoints == 3);
+}
+
+static void test_a_key_changes_before_any_checkpoint(void)
+{
+    start_recorded(NEVER_SAVED);
+    reach(REACH_STATE);
+}
+
+static void its_changes_stay_and_it_fails(void)
+{
+    processes.has_changes = true;
+    CHECK_STRING(finish(1, JOB_FAILED).reason, "rank 0 cannot continue: the mover's reason");
+    CHECK(first_task(1).code == LOSS_INEXACT && first_task(1).attempt == 1 && !processes.written);
+    CHECK(has_note(1, "the mover's reason") && has_note(1, "it has changed a key"));
+}
+
+static void it_repeats_that_with_a_note(void)
+{
+    check_finishes(1);
+    CHECK(has_note(1, "changed a key or other state of the cluster, so that may happen twice"));
+}
+
+static void its_changes_are_taken_back(void)
+{
+    processes.has_changes = true;
+    check_finishes(1);
+    CHECK(!has_note(1, "job:"));
+}
+
+static void test_a_loss_before_any_checkpoint(void)
+{
+    start_recorded(NEVER_SAVED);
+}
+
+static void it_starts_again_once_the_undo_works(void)
+{
+    processes.has_changes = true;
+    processes.failing_begins = 10;
+    finish(1, JOB_SUCCEEDED);
+    CHECK(strstr(processes.environment, "SHOAL_ATTEMPT=2\n") && first_task(1).attempt == 2);
+    CHECK(has_note(1, "lost before its first checkpoint") && !processes.failing_begins);
+}
+
+static void test_the_first_journal_cannot_be_begun(void)
+{
+    processes.failing_begins = 1;
+    start_recorded(NEVER_SAVED);
+    CHECK(!processes.journal);
+}
+
+static void it_is_lost_like_any_other(void)
+{
+    finish(1, JOB_FAILED);
+    CHECK(first_task(1).code == LOSS_UNJOURNALED && has_note(1, "were not recorded") && !processes.written);
+}
+
 int main(void)
 {
     TEST(test_suspend_and_resume);
@@ -200,5 +281,17 @@ int main(void)
     TEST(test_shut_down);
     REBOOT(it_continues_where_it_was);
     TEST(test_the_only_checkpoint_is_damaged);
+    TEST(test_a_key_changes_after_the_checkpoint);
+    REBOOT(its_changes_stay_and_it_fails);
+    TEST(test_a_key_changes_after_the_checkpoint);
+    REBOOT(it_repeats_that_with_a_note);
+    TEST(test_a_key_changes_before_the_checkpoint);
+    REBOOT(its_changes_are_taken_back);
+    TEST(test_a_key_changes_before_any_checkpoint);
+    REBOOT(its_changes_stay_and_it_fails);
+    TEST(test_a_loss_before_any_checkpoint);
+    REBOOT(it_starts_again_once_the_undo_works);
+    TEST(test_the_first_journal_cannot_be_begun);
+    REBOOT(it_is_lost_like_any_other);
     return any_failed;
 }

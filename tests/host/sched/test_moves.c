@@ -3,7 +3,9 @@
  * unless its node died while it ran: then it continues from its last checkpoint. Every task finishes.
  *
  * Two of three seeds have direct moves. Either side gives up at any step that permits it, and reports arrive again long
- * after they were answered. Only the death of the node that has the allocation may cost work. */
+ * after they were answered. Only the death of the node that has the allocation may cost work.
+ *
+ * Some steps reach outside, and a node that goes back behind one learns of it. */
 #include "world.h"
 
 #define JOBS     3u
@@ -24,6 +26,7 @@ struct held {
     enum phase phase;
     uint32_t work, saves;
     uint64_t checkpoint;
+    uint64_t journal, recorded_journal;
     struct task_row peer; /* the other side of a direct move */
     bool has_stayed;      /* so it goes through /data */
 };
@@ -37,7 +40,9 @@ static struct {
     struct {
         uint32_t work;       /* the last step that was done */
         uint32_t saved_work; /* of the last checkpoint that the scheduler has confirmed */
+        uint32_t reached;    /* the last step that has reached outside */
         bool was_lost, finished;
+        bool may_have_resumed; /* MOVE_RESUMED was sent, and not answered */
     } ranks[JOBS + 1][RANKS];
     uint32_t checkpoints[1u << 16], checkpoint_count;
     struct direct_report echoes[ECHOES];
@@ -45,7 +50,7 @@ static struct {
     uint32_t commit_odds; /* against a failing commit, which voids all arrivals */
     bool faults;
 } model;
-static uint32_t resumptions, arrivals, late_stays, refused_arrivals;
+static uint32_t resumptions, returns_behind_a_reach, arrivals, late_stays, refused_arrivals;
 
 static uint32_t draw(uint32_t bound)
 {
@@ -77,13 +82,15 @@ static void begin_to_run(struct held *h)
     CHECK(h->work == rank->work || (rank->was_lost && h->work >= rank->saved_work));
     CHECK(h->row.job != 1 || !h->work || h->work == rank->work); /* it has no journal */
     rank->work = h->work;
-    rank->was_lost = false;
+    rank->was_lost = rank->may_have_resumed = false;
+    rank->reached = rank->reached < h->work ? rank->reached : h->work;
+    h->journal = ++model.checkpoint_count;
     h->phase = RUNNING;
 }
 
 static void save(struct held *h, enum phase phase)
 {
-    h->checkpoint = ++model.checkpoint_count;
+    h->journal = h->checkpoint = ++model.checkpoint_count;
     model.checkpoints[h->checkpoint] = h->work;
     h->phase = phase;
 }
@@ -204,6 +211,38 @@ static void check_reservations(void)
 
 /* ---- the nodes ---- */
 
+static bool ask_reach(uint32_t node, const struct held *h, uint64_t journal, uint32_t kinds, uint32_t *since)
+{
+    const err_t err = sched_reach(s, node, h->row.fence, h->row.job, h->row.allocation, journal, kinds, since);
+    return plan() && !err && (!model.faults || draw(5));
+}
+
+/* False: the task is held. */
+static bool may_work(uint32_t node, struct held *h)
+{
+    uint32_t since;
+    if (h->row.job == 1 || draw(4))
+        return true;
+    if (h->recorded_journal != h->journal && !ask_reach(node, h, h->journal, 1u << REACH_STATE, &since))
+        return false;
+    h->recorded_journal = h->journal;
+    model.ranks[h->row.job][h->row.rank].reached = h->work + 1;
+    return true;
+}
+
+/* False: ask again. */
+static bool check_reach(uint32_t node, const struct held *h, uint64_t checkpoint)
+{
+    uint32_t since;
+    if (s->level < LEVEL_RECOVERY || model.ranks[h->row.job][h->row.rank].reached <= model.checkpoints[checkpoint])
+        return true;
+    if (!ask_reach(node, h, checkpoint, 0, &since))
+        return false;
+    CHECK(since || model.ranks[h->row.job][h->row.rank].may_have_resumed);
+    returns_behind_a_reach += since != 0;
+    return true;
+}
+
 static void run(uint32_t node, struct held *h)
 {
     struct move_row row;
@@ -219,7 +258,7 @@ static void run(uint32_t node, struct held *h)
             lose(h);
             end(h, EXIT_EXITED, 143);
         }
-    } else if ((model.ranks[h->row.job][h->row.rank].work = ++h->work) >= WORK) {
+    } else if (may_work(node, h) && (model.ranks[h->row.job][h->row.rank].work = ++h->work) >= WORK) {
         model.ranks[h->row.job][h->row.rank].finished = true;
         end(h, EXIT_EXITED, 0);
     }
@@ -228,6 +267,7 @@ static void run(uint32_t node, struct held *h)
 static void restore(uint32_t node, struct held *h)
 {
     struct move_row row;
+    model.ranks[h->row.job][h->row.rank].may_have_resumed |= h->phase == RESTORED;
     const err_t err = report(node, h, h->phase == RESTORING ? MOVE_QUERY : MOVE_RESUMED, &row);
     if (err == E_CONFLICT) {
         end(h, TASK_MOVED, 0);
@@ -236,7 +276,7 @@ static void restore(uint32_t node, struct held *h)
         begin_to_run(h);
     } else if (!err && model.faults && draw(6) == 0) {
         end(h, TASK_NOT_RESTORED, 0);
-    } else if (!err) {
+    } else if (!err && check_reach(node, h, row.checkpoint)) {
         h->work = model.checkpoints[h->checkpoint = row.checkpoint];
         h->phase = RESTORED;
     }
@@ -399,6 +439,7 @@ int main(int argc, char **argv)
     }
     printf("%u resumptions, %u arrivals, %u refused, %u late stays\n", resumptions, arrivals, refused_arrivals,
            late_stays);
-    CHECK(resumptions > 5 * seeds && arrivals > seeds / 5 && refused_arrivals > seeds / 20 && late_stays);
+    CHECK(resumptions > 5 * seeds && returns_behind_a_reach > seeds / 10 && arrivals > seeds / 5 &&
+          refused_arrivals > seeds / 20 && late_stays);
     return 0;
 }

@@ -64,12 +64,12 @@ def await_boot(sh, nodes):
     sh.until(lambda: sh.json("fs status")["health"] == "healthy", "/data is healthy")
 
 
-def reboot(sh, node):
+def reboot(sh, node, flags=""):
     """Cleanly."""
     def restarts():
         return next(row["restarts"] for row in sh.cluster.status()["nodes"] if row["node"] == node)
     before = restarts()
-    sh(f"reboot {node}")
+    sh(f"reboot {flags} {node}")
     sh.until(lambda: restarts() > before, f"node {node} reboots")
     await_boot(sh, [node])
 

@@ -83,9 +83,16 @@ const char *control_node_name_text(struct control *c, uint32_t node)
     return member(c, node)->name;
 }
 
+/* Then its program has no status. */
+static bool is_lost(const struct task_row *task)
+{
+    return task->cause == EXIT_NODE_LOST || task->cause == TASK_NOT_SAVED ||
+           (task->cause == TASK_UNRESTORABLE && task->code != LOSS_DAMAGED);
+}
+
 int control_task_status(const struct task_row *task)
 {
-    if (task->state != TASK_ENDED || task->cause == EXIT_NODE_LOST || task->cause == TASK_MOVED)
+    if (task->state != TASK_ENDED || is_lost(task) || task->cause == TASK_MOVED)
         return -1;
     if (task->cause == TASK_UNHEALTHY)
         return 1;
@@ -102,7 +109,7 @@ const char *control_task_state_text(struct control *c, const struct task_row *ta
         return "unknown"; /* its node does not answer, and its lease has not ended */
     if (task->state != TASK_ENDED)
         return task->stop ? "stopping" : task->state == TASK_PLACED ? "starting" : "running";
-    if (task->cause == EXIT_NODE_LOST || task->cause == TASK_MOVED)
+    if (is_lost(task) || task->cause == TASK_MOVED)
         return task->cause == TASK_MOVED ? "saved" : "lost";
     return task->stop ? "stopped" : control_task_status(task) ? "failed" : "succeeded";
 }
@@ -126,6 +133,8 @@ static void describe_end(const struct task_row *task, char *to, uint32_t capacit
         snprintf(to, capacity, "saved in a checkpoint");
     else if (task->cause == TASK_NOT_RESTORED)
         snprintf(to, capacity, "not restored");
+    else if (task->cause == TASK_NOT_SAVED)
+        snprintf(to, capacity, "preempted, and could not be saved");
     else if (task->cause == TASK_UNRESTORABLE)
         snprintf(to, capacity, "%s", loss_text(task->code));
     else if (task->cause == TASK_UNHEALTHY)

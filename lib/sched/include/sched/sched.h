@@ -5,6 +5,7 @@
  * changes and publishes nothing before that has succeeded. After an error it calls sched_clear() and loads again. */
 #pragma once
 
+#include <abi/loss.h>
 #include <abi/move.h>
 #include <sched/place.h>
 
@@ -69,6 +70,7 @@ struct sched_arrival {
 
 struct sched_move {
     struct move_row row;                /* without the fields of struct task_row */
+    uint64_t reached[REACH_KINDS];      /* the newest journal under which it has done each; 0: none */
     uint64_t balance_ms;                /* not stored: it is not moved for balance before then */
     uint32_t tries;                     /* not stored: restores that have failed in a row */
     struct sched_protection protection; /* not stored */
@@ -270,6 +272,9 @@ void sched_evict(struct sched *s, uint32_t node);
 /* E_CONFLICT: the allocation has ended, or the event does not apply to it any more. */
 err_t sched_move_step(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation,
                       enum move_event event, uint64_t checkpoint, const char *reason, struct move_row *row_out);
+/* As moves.reach. */
+err_t sched_reach(struct sched *s, uint32_t node, uint64_t fence, uint64_t job, uint32_t allocation, uint64_t journal,
+                  uint32_t kinds, uint32_t *since_out);
 /* E_CONFLICT: the task is not, or no longer, the reporting node's. */
 err_t sched_direct_step(struct sched *s, const struct direct_report *report, struct direct_answer *answer_out);
 

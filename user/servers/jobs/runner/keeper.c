@@ -111,6 +111,8 @@ static void leave(struct task *task, bool has_to)
         return;
     const bool has_left =
         move_step(task, number ? MOVE_LEFT : MOVE_REFUSED, number, number ? "" : reason, &row) && number;
+    if (has_to && !number)
+        output_note(task, "has to leave its node, and cannot be saved: %s", reason);
     conclude(task, has_left, has_to);
 }
 

@@ -155,7 +155,7 @@ static uint64_t first_journal(const struct task *task)
     return checkpoint_number(task->row.allocation, 0);
 }
 
-static err_t set_mark(const struct task *task, uint64_t journal)
+static err_t set_mark(struct task *task, uint64_t journal)
 {
     const struct task_mark mark = {.task = task_id(task), .journal = journal};
     handle_t budget;
@@ -164,7 +164,10 @@ static err_t set_mark(const struct task *task, uint64_t journal)
     if (err)
         return err;
     err = os_capture(authority(), OP_CAPTURE_MARK, budget, (uint64_t)&mark, true, 0).err;
-    os_handle_close(budget);
+    if (!err && journal)
+        err = witness_add(task, budget);
+    if (err || !journal)
+        os_handle_close(budget);
     return err;
 }
 
@@ -187,7 +190,7 @@ static err_t begin_journal(struct task *task)
     if (!mover_run(task, "begin", first_journal(task), task->row.attempt, "-", reason))
         return E_OK;
     output_note(task, "cannot continue after a loss until it has a checkpoint: %s", reason);
-    return set_mark(task, 0);
+    return reach_record(task, first_journal(task), 1u << REACH_UNJOURNALED) ? set_mark(task, 0) : E_CONFLICT;
 }
 
 static bool start(struct task *task, err_t err, struct spawn_end *end_out)
@@ -216,6 +219,7 @@ void movable_abandon(struct task *task)
     struct spawn_end end;
     if (task->process.control && !control_kill(task->process.control, DEADLINE_NEVER, SIGKILL))
         (void)os_spawn_wait(&task->process, DEADLINE_NEVER, &end);
+    witness_remove(task);
     os_handle_close(task->process.control);
     task->process = (struct spawned){0};
     movable_remove_files(task);
@@ -256,7 +260,10 @@ static int prepare_to_go_back(struct task *task, const char *item, bool is_exact
 int movable_restore(struct task *task, const char *item, uint64_t number, bool is_exact,
                     char reason[MOVE_REASON_MAX + 1])
 {
-    const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', 0};
+    task->keeping.reached = is_exact ? 0 : reach_since(task, number);
+    const bool has_reached = !is_exact && reach_is_outside(task, task->keeping.reached);
+    const char options[] = {task->job->spec.checkpoint_ms ? 'j' : '-', is_exact ? 'e' : '-', has_reached ? 'w' : '-',
+                            0};
     int status = prepare_to_go_back(task, item, is_exact, reason);
     return status ? status : mover_run(task, "restore", number, first_journal(task), options, reason);
 }
@@ -278,6 +285,7 @@ static bool lose_attempt(struct task *task, enum loss_cause cause, const char *r
     (void)move_step(task, MOVE_REFUSED, 0, reason, &row);
     output_note(task, "cannot %s: %s", row.checkpoint ? "continue from its checkpoint" : "go back to its start",
                 reason);
+    reach_note(task, task->keeping.reached, false);
     output_note(task, "the attempt is lost, and its files stay as they are. `job logs --all` has its output");
     return false;
 }
@@ -305,9 +313,10 @@ static bool commit_resumption(struct task *task, uint64_t number, struct move_ro
 /* Leaves the task before its first instruction. Returns 0 or an enum mover_status. */
 static int undo_attempt(struct task *task, const char *item, char reason[MOVE_REASON_MAX + 1])
 {
+    const char *options = reach_is_outside(task, task->keeping.reached) ? "uw" : "u";
     int status = prepare_to_go_back(task, item, false, reason);
     if (!status)
-        status = mover_run(task, "begin", first_journal(task), task->row.attempt, "u", reason);
+        status = mover_run(task, "begin", first_journal(task), task->row.attempt, options, reason);
     if (status)
         movable_abandon(task);
     return status;
@@ -318,6 +327,9 @@ static bool start_again(struct task *task, const char *item, bool resumes, struc
 {
     char reason[MOVE_REASON_MAX + 1];
     struct move_row row;
+    task->keeping.reached = reach_since(task, 0);
+    if (task->keeping.reached & 1u << REACH_UNJOURNALED)
+        return lose_attempt(task, LOSS_UNJOURNALED, "its changes to " STORE_MOUNT " were not recorded", end_out);
     task->row.attempt += resumes;
     int status = MOVER_FAILED;
     for (uint32_t tries = 0; status == MOVER_FAILED && tries < UNDO_TRIES; tries++)
@@ -326,7 +338,9 @@ static bool start_again(struct task *task, const char *item, bool resumes, struc
         return fail_to_go_back(task, status, reason, end_out);
     if (resumes && !commit_resumption(task, 0, &row))
         return false;
-    output_note(task, "starts from the beginning: it was lost before its first checkpoint");
+    output_note(task, "starts from the beginning: it was %s before its first checkpoint",
+                task->row.cause == TASK_NOT_SAVED ? "preempted" : "lost");
+    reach_note(task, task->keeping.reached, true);
     return start(task, E_OK, end_out);
 }
 
@@ -362,6 +376,7 @@ static bool resume(struct task *task, const char *item, struct spawn_end *end_ou
     if (falls_back)
         os_log("jobs: rank %u of job %llu continues from its previous checkpoint: %s", task->row.rank,
                (unsigned long long)task->row.job, damage);
+    reach_note(task, task->keeping.reached, true);
     (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
     (void)checkpoint_collect(task_id(task), row.checkpoint, row.previous);
     return true;
@@ -372,7 +387,8 @@ static bool follows_a_loss(const struct task *task)
 {
     const struct task_row *row = &task->row;
     const bool was_evicted = row->cause == EXIT_MEMORY && row->code == EXIT_MEMORY_NODE;
-    return task->job->spec.checkpoint_ms && (row->cause == EXIT_NODE_LOST || was_evicted);
+    return task->job->spec.checkpoint_ms &&
+           (row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || was_evicted);
 }
 
 bool movable_start(struct task *task, const char *item, struct spawn_end *end_out)

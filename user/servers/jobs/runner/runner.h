@@ -85,6 +85,9 @@ struct keeping {
     uint32_t saves;              /* in this allocation */
     uint64_t base;               /* its newest checkpoint */
     uint64_t ran_ms, started_at; /* in earlier allocations, and when it began to run in this one */
+    uint32_t reached;            /* what it has done since the checkpoint that it goes back to; see reach.c */
+    handle_t budget;             /* while the witness looks after it */
+    bool is_witnessed;           /* the witness uses the task without the lock */
     _Atomic bool is_saving;      /* or waits for its turn */
     handle_t stream;             /* for the mover, during a direct move */
     bool has_ended, has_left;
@@ -190,6 +193,19 @@ bool move_step(const struct task *task, enum move_event event, uint64_t checkpoi
 /* Returns 0 or an enum mover_status. `options` and the numbers are those of user/bin/mover/main.c. */
 int mover_run(const struct task *task, const char *action, uint64_t number, uint64_t base, const char *options,
               char reason_out[MOVE_REASON_MAX + 1]);
+
+/* reach.c: all block. A set of kinds has bits by enum reach_kind. */
+/* False: the allocation has ended. */
+bool reach_record(const struct task *task, uint64_t journal, uint32_t kinds);
+/* What the task has done since this checkpoint, or with 0 since its start. */
+uint32_t reach_since(const struct task *task, uint64_t checkpoint);
+/* Whether others may depend on the changes to /data of a task that has done this. */
+bool reach_is_outside(const struct task *task, uint32_t kinds);
+void reach_note(const struct task *task, uint32_t kinds, bool repeats);
+
+/* witness.c: for a task with a journal, before it runs. Unless it fails, it takes the handle to the task's Budget. */
+err_t witness_add(struct task *task, handle_t budget);
+void witness_remove(struct task *task); /* blocks */
 
 /* keeper.c: a thread saves a running movable task when that is due. keeper_stop() blocks. */
 void keeper_start(struct task *task);

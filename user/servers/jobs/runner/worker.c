@@ -126,6 +126,7 @@ static void run(struct task *task)
     else
         execute_watched(task, item);
     free(item);
+    witness_remove(task);
     enter_phase(task, PHASE_STORING);
     task->usage.ended_ms = unix_ms();
     os_handle_close(task->process.control);

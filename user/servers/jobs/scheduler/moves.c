@@ -35,6 +35,18 @@ static err_t handle_direct(struct request *r, const struct moves_direct_in *in, 
     return change_end() ? E_AGAIN : result;
 }
 
+static err_t handle_reach(struct request *r, const struct moves_reach_in *in, struct moves_reach_out *out)
+{
+    if (!(r->badge & CLUSTER_MAY_SERVE))
+        return E_NO_RIGHT;
+    if (in->node < 1 || in->node > NODES_MAX)
+        return E_INVALID;
+    change_begin();
+    const err_t result =
+        sched_reach(sched, in->node, in->fence, in->job, in->allocation, in->journal, in->kinds, &out->since);
+    return change_end() ? E_AGAIN : result;
+}
+
 static err_t handle_request(struct request *r, const struct moves_request_in *in, struct moves_request_out *out)
 {
     struct sched_job *job;
@@ -84,4 +96,5 @@ const struct moves_server moves_handlers = {.step = handle_step,
                                             .request = handle_request,
                                             .suspend = handle_suspend,
                                             .rows = handle_rows,
+                                            .reach = handle_reach,
                                             .overdue = handle_overdue};

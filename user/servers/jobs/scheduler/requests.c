@@ -2,6 +2,7 @@
 #include "scheduler.h"
 
 #include <os/account.h>
+#include <os/capture.h>
 
 #define ROWS_OF(type) (SCHEDULER_LIST_ROWS_MAX / sizeof(type))
 
@@ -39,6 +40,8 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
         ANSWER_REFUSAL(out, "your account has been removed");
         return E_OK;
     }
+    if (!reply_may_reach(r->reply, REACH_WORK, 0))
+        return E_INTERRUPTED;
     change_begin();
     tables_read_members();
     out->job = sched_submit(sched, &spec, refusal);
@@ -201,6 +204,8 @@ err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job
     *job_out = sched_find(sched, id);
     if (!*job_out || !may_change((uint32_t)r->badge, (*job_out)->spec.classes))
         return *job_out ? E_NO_RIGHT : E_NOT_FOUND;
+    if (!reply_may_reach(r->reply, REACH_STATE, 0))
+        return E_INTERRUPTED;
     change_begin();
     refusal[0] = 0;
     return E_OK;
