@@ -1,9 +1,13 @@
 """Movable tasks when nodes are lost and checkpoints are damaged. The tests share one cluster."""
+import re
+
 import pytest
 
 from job_cluster import NODES, booted
-from movable import (await_boot, await_checkpoints, await_moves, await_output, finish, folder_of, move_on, row, start, stop_all,
-                     waiting, without)
+from movable import (await_boot, await_checkpoints, await_moves, await_output, finish, folder_of, move_on, reboot, row,
+                     start, stop_all, waiting, without)
+
+STAYS = "--placement pack"  # so that it does not leave a crowded node
 
 
 @pytest.fixture(scope="module")
@@ -18,22 +22,27 @@ def sh(shared):
     stop_all(shared)
 
 
+def without_notes(output):
+    return re.sub(r"(?m)^job: its changes to /data .* taken back.*\n", "", output)
+
+
 def start_counter(sh, name, node, interval="2s"):
     loop = f"i=0; until [ -e /data/{name}.stop ]; do i=$((i+1)); echo $i; echo $i >&3; echo $i >> /data/{name}.b; sleep 0.2; done"
-    start(sh, name, f"'exec 3>> /data/{name}.a; {loop}'", f"--checkpoint {interval}", node)
+    start(sh, name, f"'exec 3>> /data/{name}.a; {loop}'", f"--checkpoint {interval} {STAYS}", node)
 
 
 def check_counter(sh, name):
-    output = finish(sh, name)
+    finish(sh, name)
+    output = sh(f"job logs --stdout {name}")
     assert output.split() == [str(n + 1) for n in range(output.count("\n"))]
     assert sh(f"cat /data/{name}.a") == output and sh(f"cat /data/{name}.b") == output
-    assert sh(f"job logs --all {name}") == output
+    assert sh(f"job logs --all --stdout {name}") == output
 
 
 def start_maker(sh):
     """After its checkpoint it creates a file that a consumer takes, and fails to create two names."""
     make = "cd /data/made; echo one > taken; echo two > kept; mkdir claim; mv none empty; mkdir own && echo made"
-    start(sh, "maker", f"'echo ready; {waiting('make')}; {make}; {waiting('maker')}'", "--checkpoint 1h", 1)
+    start(sh, "maker", f"'echo ready; {waiting('make')}; {make}; {waiting('maker')}'", f"--checkpoint 1h {STAYS}", 1)
     sh("mkdir -p /data/made/claim; job move maker 3; touch /data/make.stop")
     await_output(sh, "maker", "made\n")
     sh("cd /data/made; mv taken inbox; touch empty; rm /data/make.stop")
@@ -42,7 +51,7 @@ def start_maker(sh):
 def start_sharer(sh, name, flags="", has_checkpoint=True):
     """It appends to a file, and then another program does, so that its change cannot be taken back."""
     command = f"echo ready; {waiting(name + '.go')}; echo $SHOAL_ATTEMPT >> /data/{name}; echo written; {waiting(name)}"
-    start(sh, name, f"'{command}'", f"--checkpoint 1h {flags}", 1 if has_checkpoint else None)
+    start(sh, name, f"'{command}'", f"--checkpoint 1h {STAYS} {flags}", 1 if has_checkpoint else None)
     sh(f"touch /data/{name}; " + (f"job move {name} 3; " if has_checkpoint else "") + f"touch /data/{name}.go.stop")
     await_output(sh, name, "written")
     sh(f"echo other >> /data/{name}")
@@ -53,11 +62,21 @@ def start_consumer(sh):
     gates = f"case $f in */3) echo ready >&2; {waiting('third')};; */5) {waiting('consumer')};; esac"
     sh("mkdir /data/in; for i in 1 2 3 4 5 6; do echo $i > /data/in/$i; done")
     start(sh, "consumer", f"'cd /data; for f in in/*; do {gates}; cat $f && sync && rm $f; done > all'",
-          "--checkpoint 1h", 1)
+          f"--checkpoint 1h {STAYS}", 1)
     sh("job move consumer 3; touch /data/third.stop; while [ -e /data/in/4 ]; do sleep 0.2; done")
 
 
+def start_marker(sh):
+    """It writes each result that is not marked as done, and then marks it in a key."""
+    mark = "for i in 1 2 3; do get done/$i || { echo $i > /data/result$i && put done/$i y; }; done"
+    start(sh, "marker", f"'echo ready; {waiting('mark')}; {mark}; echo marked; {waiting('marker')}'", f"--checkpoint 1h {STAYS}", 1)
+    sh("job move marker 3; touch /data/mark.stop")
+    await_output(sh, "marker", "marked")
+
+
 def check_losses(sh):
+    sh("touch /data/marker.stop; job wait marker", status=1)
+    assert sh("cat /data/result?").split() == ["1", "2", "3"] and CHANGED in sh("job logs marker")
     sh("job wait never", status=1)
     assert "cannot continue from its checkpoint: " in sh("job logs never") and "cannot go back" in sh("job why never")
     assert sh("cat /data/never") == "1\nother\n"
@@ -72,6 +91,7 @@ def test_tasks_of_a_lost_node_continue_or_say_why_not(sh):
     start_sharer(sh, "retried", "--restart on-failure")
     start_sharer(sh, "unsaved", "--node 3", has_checkpoint=False)
     start_consumer(sh)
+    start_marker(sh)
     sh("echo older > /data/young")
     start(sh, "young", f"'echo once >> /data/young; mkdir /data/young.d && echo ready; {waiting('young')}'",
           "--checkpoint 1h --node 3")
@@ -152,7 +172,7 @@ def test_a_damaged_checkpoint_gives_way_to_the_one_before(sh):
     sh(f"echo damage > $(ls {folder_of(sh, 'damaged')}/*.image | tail -n 1)")
     sh("job resume damaged")
     await_moves(sh, "damaged", 1)
-    assert finish(sh, "damaged") == "ready\nintact\n"
+    assert without_notes(finish(sh, "damaged")) == "ready\nintact\n"
 
 
 @pytest.mark.parametrize("name, damage", [("short", "echo damage > $f"),
@@ -182,10 +202,66 @@ def test_a_checkpoint_takes_over_no_damaged_page(sh):
     sh.until(lambda: sh(f"[ -e {file} ] || echo gone"), "no checkpoint needs the damaged file")
 
 
+def test_a_reboot_keeps_what_a_service_without_a_checkpoint_has_received(sh):
+    serve = "[ $SHOAL_ATTEMPT = 2 ] || exec 9< /tmp/foreign; echo ready $SHOAL_ATTEMPT; while :; do nc -l 7000 >> /data/received; done"
+    sh("touch /tmp/foreign", 3)
+    start(sh, "receiver", f"'{serve}'", "--node 3 --restart always --checkpoint 1h")
+    sh("for n in 0 1 2; do echo $n > /tmp/n; until nc node3 7000 < /tmp/n; do sleep 0.2; done; done")
+    sh("until grep -q 2 /data/received; do sleep 0.2; done")
+    reboot(sh, 3, "--force")
+    await_output(sh, "receiver", "ready 2")
+    assert sh("cat /data/received").split() == ["0", "1", "2"] and SERVED in sh("job logs --all receiver 2>&1; true")
+
+
+def test_a_preempted_task_that_cannot_be_saved_writes_once(sh):
+    command = f"'exec 9< /tmp/foreign; echo $SHOAL_JOB_NAME >> /data/$SHOAL_JOB_NAME; echo ready; {waiting('preempted')}'"
+    sh("touch /tmp/foreign", 2)
+    start(sh, "undone", command, "--node 2 --cpu 0.5 --checkpoint 1h")
+    start(sh, "failing", command, "--node 2 --cpu 0.5 --movable")
+    sh("run --job --node 2 --cpu 1 --priority 5 --wait touch /data/preempted.stop; job wait undone")
+    assert "it was preempted before its first checkpoint" in sh("job logs undone")
+    sh("job wait failing", status=1)
+    assert "cannot be saved: it has /tmp/foreign open" in sh("job logs failing")
+    assert "was preempted and not saved: it has /tmp/foreign open" in sh("job why failing")
+    assert sh("cat /data/undone /data/failing") == "undone\nfailing\n"
+
+
+SERVED, CHANGED, STARTED = "served a client", "changed a key or other state of the cluster", "started work elsewhere"
+# What a task on node 3 does after its checkpoint, and what it is then told may happen twice.
+DEEDS = {
+    "tcp": ("nc -l 7001; put reached yes; on 2 true", [SERVED, CHANGED, STARTED]),
+    "submitter": ("run --job true", [STARTED]),
+    "quiet": ("get reached; on 3 true; ps -a; job list; nc -l 7002 & for to in tcp:7001 127.0.0.1:7002; do "
+              "until nc ${to%:*} ${to#*:}; do sleep 0.2; done; done; wait", []),
+}
+
+
+def start_deeds(sh):
+    """Each does its deed only once, since nothing answers it the second time."""
+    for name, (deed, _) in DEEDS.items():
+        once = f"[ -e /data/deeds.done ] || {{ {deed}; }} < /dev/null > /dev/null 2>&1"
+        start(sh, name, f"'put early yes > /dev/null; echo ready; {waiting('go')}; {once}; echo done; {waiting('deeds')}'",
+              f"--checkpoint 1h {STAYS}", 1)
+        sh(f"job move {name} 3")
+    sh("touch /data/go.stop")
+    for name in DEEDS:
+        await_output(sh, name, "done")
+    sh("touch /data/deeds.done")
+
+
+def check_deeds(sh):
+    sh("touch /data/deeds.stop")
+    for name, (_, expected) in DEEDS.items():
+        sh(f"job wait {name}")
+        notes = re.findall("job: repeats a part in which it has (.*), so that may happen twice", sh(f"job logs {name}"))
+        assert notes == expected, name
+
+
 def test_tasks_continue_after_the_cluster_has_lost_power(sh):
     start(sh, "saved", "traveller /data/saved.stop", "--checkpoint 1s")
     start(sh, "asleep", f"'echo ready; {waiting('asleep')}; echo done'")
     sh("job suspend asleep")
+    start_deeds(sh)
     await_checkpoints(sh, "saved", 1)
     for node in NODES:
         sh.cluster.kill(node)
@@ -193,5 +269,6 @@ def test_tasks_continue_after_the_cluster_has_lost_power(sh):
         sh.cluster.restart(node)
     await_boot(sh, NODES)
     await_moves(sh, "saved", 1)
+    check_deeds(sh)
     sh("job resume asleep")
-    assert (finish(sh, "saved"), finish(sh, "asleep")) == ("ready\nintact\n", "ready\ndone\n")
+    assert (without_notes(finish(sh, "saved")), finish(sh, "asleep")) == ("ready\nintact\n", "ready\ndone\n")
