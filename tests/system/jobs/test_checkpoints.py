@@ -69,7 +69,8 @@ def start_consumer(sh):
 def start_marker(sh):
     """It writes each result that is not marked as done, and then marks it in a key."""
     mark = "for i in 1 2 3; do get done/$i || { echo $i > /data/result$i && put done/$i y; }; done"
-    start(sh, "marker", f"'echo ready; {waiting('mark')}; {mark}; echo marked; {waiting('marker')}'", f"--checkpoint 1h {STAYS}", 1)
+    start(sh, "marker", f"'echo ready; {waiting('mark')}; {mark}; echo marked; {waiting('marker')}'",
+          f"--checkpoint 1h {STAYS}", 1)
     sh("job move marker 3; touch /data/mark.stop")
     await_output(sh, "marker", "marked")
 
@@ -203,7 +204,8 @@ def test_a_checkpoint_takes_over_no_damaged_page(sh):
 
 
 def test_a_reboot_keeps_what_a_service_without_a_checkpoint_has_received(sh):
-    serve = "[ $SHOAL_ATTEMPT = 2 ] || exec 9< /tmp/foreign; echo ready $SHOAL_ATTEMPT; while :; do nc -l 7000 >> /data/received; done"
+    serve = ("[ $SHOAL_ATTEMPT = 2 ] || exec 9< /tmp/foreign; echo ready $SHOAL_ATTEMPT; "
+             "while :; do nc -l 7000 >> /data/received; done")
     sh("touch /tmp/foreign", 3)
     start(sh, "receiver", f"'{serve}'", "--node 3 --restart always --checkpoint 1h")
     sh("for n in 0 1 2; do echo $n > /tmp/n; until nc node3 7000 < /tmp/n; do sleep 0.2; done; done")
