@@ -95,19 +95,24 @@ static int finish_sending(int fd)
 static int join(int fd)
 {
     struct pollfd polls[2] = {{.fd = fd, .events = POLLIN}, {.fd = 0, .events = POLLIN}};
+    bool has_received = false, has_sent = false;
     int more;
     for (;;) {
         if (poll(polls, 2, -1) < 0)
             return failed("poll") != 0;
         if (polls[0].revents) {
             more = move(fd, 1, "receiving");
+            const bool only_receives =
+                has_received && !has_sent && !polls[1].revents; /* as over SSH, with an idle pipe */
             if (more <= 0)
-                return more != 0 || (polls[1].fd == 0 && finish_sending(fd));
+                return more != 0 || (polls[1].fd == 0 && !only_receives && finish_sending(fd));
+            has_received = true;
         }
         if (polls[1].revents) {
             more = move(0, fd, "sending");
             if (more < 0)
                 return 1;
+            has_sent = true;
             if (more == 0) { /* our end of the conversation; the other side may go on */
                 shutdown(fd, SHUT_WR);
                 polls[1].fd = -1;

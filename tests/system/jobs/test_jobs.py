@@ -106,6 +106,11 @@ def test_nc_sends_a_pipe_after_the_peer_has_half_closed(sh):
     assert sh(f"nc -l 7050 < /dev/null | wc -l & until {send}; do :; done 2> /dev/null; wait; rm /tmp/ended") == "50000\n"
 
 
+def test_nc_that_only_receives_ends_beside_an_idle_pipe(sh):
+    send = "until echo text | nc 127.0.0.1 7051; do :; done 2> /dev/null"
+    assert sh(f"mkfifo /tmp/idle; exec 7<> /tmp/idle; nc -l 7051 <&7 & {send}; wait $!; exec 7>&-; rm /tmp/idle") == "text\n"
+
+
 def test_work_that_does_not_fit_queues(sh):
     sh("run --job --name gate -n 3 --mem 60M barrier gate 4")
     sh("run --job --name large --mem 60M true; run --job --name array -n 100 --after gate true")
