@@ -61,15 +61,16 @@ def test_a_move_whose_copy_fails_goes_through_data(sh):
     assert finish(sh, "detour") == "ready\nintact\n"
 
 
-def test_a_drain_waits_for_a_lock_on_data_and_says_so(sh):
-    command = f"exec 9> /data/guard; flock 9; echo ready; {waiting('unlock')}; exec 9>&-; {waiting('holder')}; echo done"
-    node = start(sh, "holder", f"'{command}'")
-    sh(f"{{ nodes drain --keep-data --wait {node} 2> /tmp/drain & }}; until grep -q 'holder: rank 0 cannot move yet: .*lock' "
-       "/tmp/drain; do sleep 0.2; done; ! flock -n /data/guard true")
-    assert "holds a lock on a file in /data" in sh("job why holder") and sh.running("holder", 1) == [node]
-    sh("touch /data/unlock.stop")
+def test_a_drain_waits_for_an_obstacle_and_says_so(sh):
+    sh("for n in 1 2 3; do on $n touch /tmp/obstacle; done")
+    command = f"exec 8< /tmp/obstacle 9> /data/guard; flock 9; echo ready; {waiting('close')}; exec 8<&-; {waiting('holder')}"
+    node = start(sh, "holder", f"'{command}; echo done'")
+    sh(f"{{ nodes drain --keep-data --wait {node} 2> /tmp/drain & }}; until grep -q 'holder: rank 0 cannot move yet: .*obstacle' "
+       "/tmp/drain; do sleep 0.2; done")
+    assert "has /tmp/obstacle open" in sh("job why holder") and sh.running("holder", 1) == [node]
+    sh("touch /data/close.stop")
     await_moves(sh, "holder", 1)
-    sh(f"nodes undrain {node}; flock -n /data/guard true")
+    sh(f"nodes undrain {node}; ! flock -n /data/guard true")
     assert finish(sh, "holder") == "ready\ndone\n"
 
 
@@ -147,7 +148,6 @@ def test_a_pipeline_gives_the_same_result(sh):
 
 @pytest.mark.parametrize("name, command, reason", [
     ("locked", "lock moves -- sh -c \"echo ready; WAIT\"", "cluster"),
-    pytest.param("removed", "exec 3> /data/removed; rm /data/removed; echo ready; WAIT", "removed", marks=long),
     pytest.param("remote", "run --node 3 sh -c \"echo ready; WAIT\"", "cannot be interrupted|cannot save it", marks=long),
 ])
 def test_a_task_that_cannot_be_saved_runs_on(sh, name, command, reason):

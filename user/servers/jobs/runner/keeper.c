@@ -78,6 +78,13 @@ static bool take_checkpoint(struct task *task)
     return true;
 }
 
+/* A saved task keeps its locks and open files in /data. One that runs has them itself. */
+static void release_files(struct task *task)
+{
+    while (checkpoint_release(task_id(task), task->job->spec.checkpoint_ms) != 0 && !has_ended(task))
+        pause_ms(AGAIN_MS);
+}
+
 /* Ends a task that has left, and thaws any other. */
 static void conclude(struct task *task, bool has_left, bool had_to)
 {
@@ -90,6 +97,8 @@ static void conclude(struct task *task, bool has_left, bool had_to)
     else
         (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
     os_signal(job_server.runner_events, RUNNER_TASKS);
+    if (!has_left && !had_to)
+        release_files(task);
 }
 
 /* A task that has to go gets its connections reset, which is less than it would lose otherwise. */
@@ -125,6 +134,8 @@ static void evacuate(struct task *task)
     if (number)
         conclude(task, move_step(task, MOVE_LEFT, number, "", &row), false);
     evacuation_end_save(task, number || has_ended(task) ? NULL : reason);
+    if (!number)
+        release_files(task);
 }
 
 static uint64_t back_off(uint32_t *failures)
@@ -180,6 +191,11 @@ static void keeper_thread(void)
         task = task->next;
     OS_ASSERT(task); /* each thread was started for one, whose worker waits for it */
     task->keeping.keeper = KEEPER_RUNS;
+    if (task->keeping.ran_ms) {
+        os_mutex_unlock(&runner.lock);
+        release_files(task);
+        os_mutex_lock(&runner.lock);
+    }
     keep(task);
     task->keeping.keeper = KEEPER_NONE;
     os_cond_broadcast(&task->keeping.changed);
