@@ -50,6 +50,12 @@ bool os_account_is_removed(handle_t cluster, uint32_t user)
     return user_is_account(user) && read_text(cluster, os_account_removed_key(user, key), text) == E_OK;
 }
 
+bool os_account_is_stopped(handle_t cluster, uint32_t user)
+{
+    char key[ACCOUNT_REMOVED_KEY_BYTES], text[ACCOUNT_NAME_MAX + 1];
+    return user_is_account(user) && read_text(cluster, os_account_removed_key(user, key), text) == E_OK && text[0];
+}
+
 err_t os_login(handle_t cluster, uint64_t deadline, handle_t *service)
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];

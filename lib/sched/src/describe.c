@@ -35,7 +35,9 @@ static void periodic_reason(const struct sched *s, const struct sched_job *job, 
     const struct sched_job *last = sched_find(s, job->last_run);
     uint64_t due_s = periodic_due(job);
     periodic_time_text(due_s, time);
-    if (due_s + 60 < s->now_s)
+    if (periodic_is_ownerless(s, job))
+        base_format(to, capacity, "starts no runs, since its account was removed");
+    else if (due_s + 60 < s->now_s)
         base_format(to, capacity, "the run of %s UTC is overdue: the queue is full, or no node can run it", time);
     else if (last && !last->finished)
         base_format(to, capacity, "next run at %s UTC, if job %llu has finished by then", time,

@@ -1,6 +1,7 @@
 /* Periodic jobs. Such a job runs no task itself: it submits a copy of itself whenever its cron expression matches.
  *
- * Times that pass without a scheduler give one late run. A time at which the previous run is unfinished gives none. */
+ * Times that pass without a scheduler give one late run. A time at which the previous run is unfinished, or the account
+ * is removed, gives none. */
 #include "calendar.h"
 #include "private.h"
 
@@ -17,6 +18,11 @@ void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES])
 uint64_t periodic_due(const struct sched_job *job)
 {
     return sched_cron_next(sched_item_next(&job->spec, SCHED_CRON, NULL), job->cron_s);
+}
+
+bool periodic_is_ownerless(const struct sched *s, const struct sched_job *job)
+{
+    return s->host.is_removed && s->host.is_removed(job->spec.classes);
 }
 
 /* The token depends only on the due time, so a run that the last scheduler has submitted is not submitted again. */
@@ -48,8 +54,9 @@ static void run_if_due(struct sched *s, struct sched_job *job)
     if (!due_s || due_s > s->now_s)
         return;
     const struct sched_job *last = sched_find(s, job->last_run);
-    uint64_t id = last && !last->finished ? last->id : submit_run(s, job, due_s);
-    if (!id)
+    const bool skips = (last && !last->finished) || periodic_is_ownerless(s, job);
+    const uint64_t id = skips ? job->last_run : submit_run(s, job, due_s);
+    if (!skips && !id)
         return; /* it stays due, and `job why` says so */
     job->last_run = id;
     job->cron_s = s->now_s;

@@ -194,6 +194,7 @@ bool expiry_load(struct sched *s, const void *value, uint32_t bytes);
 /* periodic.c */
 #define PERIODIC_TIME_BYTES sizeof "YYYYMMDD-HHMM"
 void periodic_run(struct sched *s);
+bool periodic_is_ownerless(const struct sched *s, const struct sched_job *job);
 uint64_t periodic_due(const struct sched_job *job);
 void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES]);
 

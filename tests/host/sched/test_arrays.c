@@ -181,6 +181,25 @@ static void test_a_periodic_job(void)
     CHECK(s->last_id == id + 2 && job(id).state == JOB_STOPPED);
 }
 
+static bool always(uint32_t classes)
+{
+    return true;
+}
+
+static void test_a_removed_account_gets_no_periodic_runs(void)
+{
+    world_with_history();
+    s->now_s = NEW_YEAR_2027;
+    const uint64_t id = submit("name=tick;cron=*/10 * * * *");
+    s->host.is_removed = always;
+    pass_minutes(25);
+    CHECK_EQUAL(s->last_id, id);
+    CHECK_STRING(job(id).reason, "starts no runs, since its account was removed");
+    s->host.is_removed = NULL;
+    pass_minutes(5);
+    CHECK_STRING(job(id + 1).name, "tick.20270101-0030");
+}
+
 static uint64_t submit_mpi(const char *options)
 {
     struct sched_spec spec = *spec_of(options);
@@ -229,6 +248,7 @@ int main(void)
     RUN(test_stopping_one_rank);
     RUN(test_cron_expressions);
     RUN(test_a_periodic_job);
+    RUN(test_a_removed_account_gets_no_periodic_runs);
     RUN(test_mpi_ranks_start_and_fail_together);
     RUN(test_the_next_scheduler_completes_an_mpi_start);
     return 0;

@@ -250,9 +250,10 @@ def test_nothing_of_a_removed_account_keeps_running(cluster, alice, tmp_path_fac
             subprocess.Popen([*map(str, erin.ssh[:-1]), "-W", "localhost:443", erin.ssh[-1]], stdin=subprocess.PIPE) as tunnel:
         assert session.stdout.readline() == b"in\n"
         cluster.wait_until(lambda: shell(cluster, "log ssh | grep -c 'key of erin'; true") >= "4", "the tunnel's login", HANG_S)
-        shell(cluster, "access remove --keep-running erin")
+        assert "erin has 2 unfinished jobs" in shell(cluster, "access remove erin")
+        assert "its account was removed" in shell(cluster, "job why nightly") and session.poll() is None
         assert active() == ["nightly", "served"] and erin("true").returncode == 255
-        said = shell(cluster, "access remove erin")
+        said = shell(cluster, "access remove --stop erin")
         assert "(nightly)" in said and "(served)" in said and "programs of erin on node 1" in said
         session.wait(HANG_S)
         tunnel.wait(HANG_S)
@@ -262,5 +263,5 @@ def test_nothing_of_a_removed_account_keeps_running(cluster, alice, tmp_path_fac
     assert refused(alice("put .shoal/accounts/removed/40001 x"))
     assert json.loads(ok(alice("job show --json stays")))["state"] == "pending"
     ok(invite(cluster, tmp_path_factory, "erin", "account")("run --job --name back --cron @yearly true"))
-    assert "(back)" in Api(cluster, 2, cluster.token())("DELETE", "/v1/credentials/erin")["warnings"][0]
+    assert "(back)" in Api(cluster, 2, cluster.token())("DELETE", "/v1/credentials/erin?stop=1")["warnings"][0]
     ok(alice("job stop stays"))

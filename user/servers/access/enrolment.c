@@ -119,7 +119,7 @@ err_t enrolment_add_token(struct control *c, const struct identity *who, char to
     return store(c, "token", digest, who);
 }
 
-err_t enrolment_revoke(struct control *c, const char *name)
+static err_t revoke_all(struct control *c, const char *name)
 {
     struct shoal_keys keys;
     struct shoal_key key;
@@ -139,17 +139,19 @@ err_t enrolment_revoke(struct control *c, const char *name)
 }
 
 /* An account without credentials may still have work, so a removal can be repeated. */
-err_t enrolment_remove(struct control *c, const char *name)
+err_t enrolment_remove(struct control *c, const char *name, bool stops)
 {
     uint32_t account;
     bool had_work = false;
-    err_t err = enrolment_revoke(c, name);
+    err_t err = revoke_all(c, name);
     if (err && err != E_NOT_FOUND)
         return err;
     const bool had_credentials = !err;
     err = account_find(c, name, &account);
-    if (!err && account)
+    if (!err && account && stops)
         err = account_end_work(c, name, account, &had_work);
+    else if (!err && account && had_credentials)
+        err = account_close(c, name, account);
     return err || had_credentials || had_work ? err : control_fail(c, E_NOT_FOUND, NO_CREDENTIAL, name);
 }
 

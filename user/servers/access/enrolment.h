@@ -13,10 +13,8 @@ err_t enrolment_set_name(struct control *c, const char *name, struct identity *w
 err_t enrolment_add_key(struct control *c, const struct identity *who, const char *line,
                         char fingerprint_out[DIGEST_TEXT_BYTES]);
 err_t enrolment_add_token(struct control *c, const struct identity *who, char token_out[DIGEST_TEXT_BYTES]);
-/* Revokes all keys and tokens of a name. */
-err_t enrolment_revoke(struct control *c, const char *name);
-/* The same, and an account's jobs and programs end too. A warning names each. */
-err_t enrolment_remove(struct control *c, const char *name);
+/* Revokes all keys and tokens of a name. With `stops`, an account's jobs and programs end too. */
+err_t enrolment_remove(struct control *c, const char *name, bool stops);
 
 typedef void enrolment_visit(const struct identity *who, const char *credential, void *context);
 err_t enrolment_each(struct control *c, enrolment_visit *visit, void *context);

@@ -15,8 +15,8 @@ static const char usage[] =
     "usage: access list [--json]                        list SSH keys and API tokens\n"
     "       access add-key NAME [--role ROLE] [KEY]     allow an SSH public key (default: read it from stdin)\n"
     "       access add-token NAME [--role ROLE]         create an API token and print it once\n"
-    "       access remove NAME                          revoke NAME's keys and tokens, and end its account's work\n"
-    "       access remove --keep-running NAME           only revoke them, such as to replace a key\n"
+    "       access remove NAME                          revoke NAME's keys and tokens\n"
+    "       access remove --stop NAME                   the same, and end its account's jobs and programs\n"
     "       access host-key                             print the SSH host key\n"
     "       access certificate                          print the certificate of the cluster's HTTPS authority\n"
     "       access set-names [NAME...]                  set further DNS names or addresses of every node's "
@@ -27,7 +27,7 @@ static const char usage[] =
 
 struct arguments {
     struct identity who;
-    bool as_json, keep_running;
+    bool as_json, stops;
     char rest[SECRET_BYTES]; /* the arguments after NAME, joined with spaces */
 };
 
@@ -103,7 +103,7 @@ static void print_warning(void *unused, const char *text)
 static void remove_name(const struct arguments *arguments)
 {
     control.warn = print_warning;
-    require((arguments->keep_running ? enrolment_revoke : enrolment_remove)(&control, arguments->who.name));
+    require(enrolment_remove(&control, arguments->who.name, arguments->stops));
 }
 
 static void print_host_key(const struct arguments *arguments)
@@ -190,7 +190,7 @@ static void parse_arguments(char **argv, struct arguments *arguments)
     const struct cli_option access_options[] = {
         CLI_CALL("role", 0, CLI_VALUE, read_role, &arguments->who),
         CLI_FLAG("json", 0, &arguments->as_json),
-        CLI_FLAG("keep-running", 0, &arguments->keep_running),
+        CLI_FLAG("stop", 0, &arguments->stops),
         CLI_END,
     };
     char **words = parse_or_exit(access_options, argv).operands;
@@ -233,8 +233,7 @@ int manage_main(int argc, char **argv)
             continue;
         parse_arguments(argv + 1, &arguments);
         if (commands[i].takes_name != (arguments.who.name[0] != 0) || (arguments.rest[0] && !commands[i].takes_more) ||
-            (arguments.as_json && commands[i].run != list) ||
-            (arguments.keep_running && commands[i].run != remove_name))
+            (arguments.as_json && commands[i].run != list) || (arguments.stops && commands[i].run != remove_name))
             break;
         if (commands[i].run != print_certificate)
             require(enrolment_begin(&control));

@@ -1,6 +1,7 @@
-/* Ends what an account still runs once its credentials are revoked. Each step can be repeated.
+/* What follows once an account's credentials are revoked. Each step can be repeated.
  *
- * The account is marked first. The scheduler then takes no job from it, and its SSH connections close. Its jobs are
+ * The account is marked, so the scheduler takes no job from it and starts no run of its periodic ones. What runs goes
+ * on, since a key is replaced by a removal too. To stop that as well, the mark closes its SSH connections. Its jobs are
  * stopped next, so that their tasks get a grace period, and its remaining processes are killed last. */
 #include "accounts.h"
 #include "credentials.h"
@@ -17,6 +18,7 @@
 #include <shoal/nodes.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define GRACE_MS 30000u /* the most that the tasks get, all together */
 #define NODE_MS  5000u
@@ -27,20 +29,21 @@ struct removal {
     struct control *control;
     struct identity who;
     uint64_t grace_end;
-    uint32_t ended; /* jobs, and nodes with processes */
+    uint32_t ended;      /* jobs, and nodes with processes */
+    uint32_t unfinished; /* jobs */
     err_t err;
 };
 
 /* Nodes of release 0.3 would not take the mark away with a new key. */
-static err_t mark(struct removal *r)
+static err_t mark(struct removal *r, const char *value)
 {
     char key[ACCOUNT_REMOVED_KEY_BYTES], text[CONTROL_TEXT_BYTES];
     struct control *c = r->control;
     struct control_versions versions;
     err_t err = control_versions_read(c->cluster, &versions);
     if (!err && versions.level >= LEVEL_RECOVERY)
-        err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), "", 0,
-                        SHOAL_ANY_REVISION, NULL);
+        err = shoal_put(c->cluster, shoal_in_ms(CLUSTER_LIMIT_MS), os_account_removed_key(r->who.account, key), value,
+                        (uint32_t)strlen(value), SHOAL_ANY_REVISION, NULL);
     return err ? control_fail(c, err, "%s", control_error_text(c->cluster, err, text)) : E_OK;
 }
 
@@ -103,11 +106,28 @@ static err_t kill_processes(struct removal *r)
         if (!err)
             control_warn(c, "killed the programs of %s on node %u", r->who.name, m->node);
         else if (err != E_NOT_FOUND)
-            control_warn(c, "warning: node %u does not answer; unless it reboots, run `access remove %s` again later",
-                         m->node, r->who.name);
+            control_warn(
+                c, "warning: node %u does not answer; unless it reboots, run `access remove --stop %s` again later",
+                m->node, r->who.name);
     }
     role_close(&r->who);
     return E_OK;
+}
+
+static void count_job(const struct job_summary *job, void *context)
+{
+    struct removal *r = context;
+    r->unfinished += is_to_end(r, job);
+}
+
+err_t account_close(struct control *c, const char *name, uint32_t id)
+{
+    struct removal r = {.control = c, .who = {.role = ROLE_ACCOUNT, .account = id}};
+    const err_t err = mark(&r, "");
+    if (!err && !each_job(&r, count_job) && r.unfinished)
+        control_warn(c, "%s has %u unfinished job%s; `access remove --stop %s` ends its work", name, r.unfinished,
+                     r.unfinished == 1 ? "" : "s", name);
+    return err;
 }
 
 err_t account_end_work(struct control *c, const char *name, uint32_t id, bool *found_out)
@@ -115,7 +135,7 @@ err_t account_end_work(struct control *c, const char *name, uint32_t id, bool *f
     struct removal r = {.control = c, .who = {.role = ROLE_ACCOUNT, .account = id}};
     char cause[CONTROL_ERROR_BYTES];
     snprintf(r.who.name, sizeof r.who.name, "%s", name);
-    err_t err = mark(&r);
+    err_t err = mark(&r, ACCOUNT_STOPPED);
     if (!err)
         err = each_job(&r, stop_job);
     r.grace_end = shoal_in_ms(GRACE_MS);
@@ -129,6 +149,7 @@ err_t account_end_work(struct control *c, const char *name, uint32_t id, bool *f
     if (!err)
         return E_OK;
     snprintf(cause, sizeof cause, "%s", c->error);
-    return control_fail(c, E_IO, "%s cannot log in, but its work may still run; run `access remove %s` again: %s", name,
+    return control_fail(c, E_IO,
+                        "%s cannot log in, but its work may still run; run `access remove --stop %s` again: %s", name,
                         name, cause);
 }

@@ -10,10 +10,12 @@ uint32_t os_account(void);
 /* These read this node's copy of the cluster's keys, so they need no quorum. E_NOT_FOUND: there is no such account. */
 err_t os_account_name(handle_t cluster, uint32_t user, char name_out[ACCOUNT_NAME_MAX + 1]);
 err_t os_account_id(handle_t cluster, const char *name, uint32_t *user_out);
-/* Whether `access remove` has ended the account's work, and it has got no credential since. In doubt it has not. */
+/* Whether `access remove` has closed the account, and it has got no credential since. In doubt it has not. */
 bool os_account_is_removed(handle_t cluster, uint32_t user);
+bool os_account_is_stopped(handle_t cluster, uint32_t user); /* the same, with --stop */
 
-/* The cluster key that says so, from LEVEL_RECOVERY on. */
+/* The cluster key that says so, from LEVEL_RECOVERY on. Its value is empty without --stop. */
+#define ACCOUNT_STOPPED           "stopped"
 #define ACCOUNT_REMOVED_KEYS      ".shoal/accounts/removed/"
 #define ACCOUNT_REMOVED_KEY_BYTES (sizeof ACCOUNT_REMOVED_KEYS + 10)
 static inline char *os_account_removed_key(uint32_t user, char key[ACCOUNT_REMOVED_KEY_BYTES])

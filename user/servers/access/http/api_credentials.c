@@ -52,12 +52,12 @@ void api_credential_add(struct exchange *x)
 
 void api_credential_remove(struct exchange *x)
 {
-    bool keep_running = false;
-    if (!query_flag(x, "keep_running", &keep_running) || !controlled(x, enrolment_begin(&x->control)))
+    bool stops = false;
+    if (!query_flag(x, "stop", &stops) || !controlled(x, enrolment_begin(&x->control)))
         return;
     x->control.deadline = DEADLINE_NEVER;
     begin_with_warnings(x);
-    if (controlled(x, (keep_running ? enrolment_revoke : enrolment_remove)(&x->control, x->name))) {
+    if (controlled(x, enrolment_remove(&x->control, x->name, stops))) {
         json_end(&x->json);
         json_end(&x->json);
     }

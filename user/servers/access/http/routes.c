@@ -50,7 +50,7 @@ static const struct route {
     {"POST", "/v1/upgrade/finalize", "", QUORUM, api_upgrade_finalize},
     {"GET", "/v1/credentials", "", QUORUM | WORKER, api_credentials},
     {"POST", "/v1/credentials", "", QUORUM | WORKER, api_credential_add},
-    {"DELETE", "/v1/credentials/*", "keep_running", QUORUM | WORKER, api_credential_remove},
+    {"DELETE", "/v1/credentials/*", "stop", QUORUM | WORKER, api_credential_remove},
     {"GET", "/v1/capacity", "", QUORUM, api_capacity},
     {"POST", "/v1/plan", "directory", JOB_FILES, api_job_plan},
     {"GET", "/v1/images", "", JOB_FILES, api_images},

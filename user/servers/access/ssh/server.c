@@ -96,7 +96,7 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
 
 static bool is_removed(void)
 {
-    return client.who.role == ROLE_ACCOUNT && os_account_is_removed(client.who.cluster, client.who.account);
+    return client.who.role == ROLE_ACCOUNT && os_account_is_stopped(client.who.cluster, client.who.account);
 }
 
 static ssh_channel on_channel(ssh_session session, void *context)

@@ -501,13 +501,13 @@ paths:
         default: *error
   /v1/credentials/{name}:
     delete:
-      summary: Revoke all keys and tokens of a name, and end the jobs and programs of its account (admin role)
+      summary: Revoke all keys and tokens of a name (admin role)
       parameters:
         - {name: name, in: path, required: true, schema: {type: string}}
-        - {name: keep_running, in: query, description: Only revoke the credentials, schema: *flag}
+        - {name: stop, in: query, description: Also end the jobs and programs of its account, schema: *flag}
       responses:
         "200":
-          description: What was ended, and which nodes did not answer
+          description: What was ended or still runs, and which nodes did not answer
           content: {application/json: {schema: {type: object, properties: {warnings: {type: array, items: {type: string}}}}}}
         default: *error
   /v1/capacity:

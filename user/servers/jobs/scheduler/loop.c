@@ -194,7 +194,8 @@ static void take_over(uint64_t *fence)
                                       .allocate = malloc,
                                       .release = free,
                                       .commit = tables_commit,
-                                      .checkpoint_event = report_checkpoints};
+                                      .checkpoint_event = report_checkpoints,
+                                      .is_removed = account_is_removed};
     history_start();
     change_begin();
     tables_load();

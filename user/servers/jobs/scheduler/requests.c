@@ -21,7 +21,7 @@ static union {
 } rows;
 
 /* Its last programs may still run, in their grace period or on a node that was cut off. */
-static bool is_removed(uint32_t classes)
+bool account_is_removed(uint32_t classes)
 {
     return os_account_is_removed(job_server.cluster, cluster_account(classes));
 }
@@ -36,7 +36,7 @@ static err_t handle_submit(struct request *r, const struct scheduler_submit_in *
     err_t err = cluster_permissions_of(job_server.cluster, DEADLINE_NEVER, in->authority, &spec.classes, prefix);
     if (err || !(spec.classes & CLUSTER_MAY_JOBS))
         return err ? err : E_NO_RIGHT;
-    if (is_removed(spec.classes)) {
+    if (account_is_removed(spec.classes)) {
         ANSWER_REFUSAL(out, "your account has been removed");
         return E_OK;
     }
@@ -248,7 +248,7 @@ static err_t handle_scale(struct request *r, const struct scheduler_scale_in *in
 static err_t handle_retry(struct request *r, const struct scheduler_retry_in *in, struct scheduler_retry_out *out)
 {
     struct sched_job *job;
-    if (is_removed((uint32_t)r->badge))
+    if (account_is_removed((uint32_t)r->badge))
         return E_NO_RIGHT;
     err_t err = in->ranks_length == JOB_RETRY_RANKS / 8 ? job_to_change(r, in->job, &job) : E_BAD_MESSAGE;
     if (err)

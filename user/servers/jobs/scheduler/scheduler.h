@@ -50,6 +50,7 @@ void history_answer_retry(void);
 extern struct os_mutex history_files;
 
 /* requests.c */
+bool account_is_removed(uint32_t classes);
 bool may_change(uint32_t classes, uint32_t job_classes);
 /* Begins a change of a job, unless it returns an error. */
 err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out);
