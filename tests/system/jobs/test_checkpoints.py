@@ -22,10 +22,6 @@ def sh(shared):
     stop_all(shared)
 
 
-def without_notes(output):
-    return re.sub(r"(?m)^job: its changes to /data .* taken back.*\n", "", output)
-
-
 def start_counter(sh, name, node, interval="2s"):
     loop = f"i=0; until [ -e /data/{name}.stop ]; do i=$((i+1)); echo $i; echo $i >&3; echo $i >> /data/{name}.b; sleep 0.2; done"
     start(sh, name, f"'exec 3>> /data/{name}.a; {loop}'", f"--checkpoint {interval} {STAYS}", node)
@@ -173,7 +169,7 @@ def test_a_damaged_checkpoint_gives_way_to_the_one_before(sh):
     sh(f"echo damage > $(ls {folder_of(sh, 'damaged')}/*.image | tail -n 1)")
     sh("job resume damaged")
     await_moves(sh, "damaged", 1)
-    assert without_notes(finish(sh, "damaged")) == "ready\nintact\n"
+    assert finish(sh, "damaged") == "ready\nintact\n"
 
 
 @pytest.mark.parametrize("name, damage", [("short", "echo damage > $f"),
@@ -273,4 +269,4 @@ def test_tasks_continue_after_the_cluster_has_lost_power(sh):
     await_moves(sh, "saved", 1)
     check_deeds(sh)
     sh("job resume asleep")
-    assert (without_notes(finish(sh, "saved")), finish(sh, "asleep")) == ("ready\nintact\n", "ready\ndone\n")
+    assert (finish(sh, "saved"), finish(sh, "asleep")) == ("ready\nintact\n", "ready\ndone\n")

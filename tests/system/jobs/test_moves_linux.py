@@ -71,8 +71,8 @@ def test_jobs_outlast_an_upgrade_and_a_power_cut(sh, tmp_path):
 
     (tmp_path / "stop").touch()
     expected = subprocess.check_output(["/usr/bin/python3", "-c", COMPUTATION, tmp_path], text=True)
-    assert sh("job logs --all computation", survivor) == expected == sh("cat /data/rounds", survivor)
-    assert sh("job logs --all pipeline", survivor) == "ready\nready\n"
+    assert sh("job logs --all --stdout computation", survivor) == expected == sh("cat /data/rounds", survivor)
+    assert sh("job logs --all --stdout pipeline", survivor) == "ready\nready\n"
     numbers = "".join(f"{n}\n" for n in range(100, 40100)).encode()
     packed = subprocess.run(["gzip"], input=numbers, check=True, capture_output=True).stdout
     assert sh("sha256sum < /data/numbers.gz", survivor).split()[0] == hashlib.sha256(packed).hexdigest()

@@ -1,5 +1,6 @@
 """Movable jobs of one task, on a shell of job_cluster.py."""
 import contextlib
+import re
 
 from limits import HANG_S
 
@@ -27,9 +28,9 @@ def move_on(sh, name, flags=""):
 
 
 def finish(sh, name):
-    """Returns the output."""
+    """Returns the output, without the note of an undo."""
     sh(f"touch /data/{name}.stop; job wait {name} > /dev/null || ! job logs {name}")
-    return sh(f"job logs {name}")
+    return re.sub(r"(?m)^job: its changes to /data .* taken back.*\n", "", sh(f"job logs {name}"))
 
 
 def row(sh, name, node=1):
