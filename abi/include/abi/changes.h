@@ -12,6 +12,7 @@
 
 #define CHANGES_SUFFIX     ".changes"
 #define REMOVED_SUFFIX     ".removed"
+#define OPEN_SUFFIX        ".open"      /* has the open files of the checkpoint that the journal follows */
 #define CHANGE_LINK_HIDDEN (1ull << 63) /* in a link id: the name is not listed, and not counted */
 #define CHANGES_VERSION    2u
 #define CHANGE_BYTES_MAX   (65536u + 1024u) /* of a record's body */

@@ -2,6 +2,7 @@
  * test_undo_model.c tries random operations. */
 #include "machine.h"
 
+#include "files/links.h"
 #include "sim.h"
 
 #include <abi/changes.h>
@@ -280,7 +281,7 @@ static void test_removing_makes_space_on_a_full_disk(void)
     check_text(OLD, "old own");
 }
 
-/* Without its journal, the task has the space. */
+/* Without checkpoints, the task has the space. The input was open at its last one. */
 static void test_a_task_that_replaces_its_input_has_the_space(void)
 {
     struct fs_store_row sum;
@@ -288,6 +289,8 @@ static void test_a_task_that_replaces_its_input_has_the_space(void)
     const uint64_t bytes = status_of(on(2), &sum).free_bytes * 6 / 10;
     OK(write_file(on(2), "/input", 0, pattern(1, bytes)));
     begin_journal(1);
+    OK(make_directory(on(2), JOURNALS "/1" OPEN_SUFFIX));
+    OK(links_hold(on(2), attributes_of("/data/input").inode, attributes_of("/data" JOURNALS "/1" OPEN_SUFFIX).inode));
     OK(names_unlink(data, NEVER, false, "/data/input"));
     const handle_t file = open_file("/data/output", OPEN_WRITE | OPEN_CREATE);
     const struct slice block = pattern(2, FILE_WRITE_DATA_MAX);

@@ -235,13 +235,15 @@ static uint64_t number_in(struct slice name)
     return number;
 }
 
-/* No undo can use these any more. A failure only leaves them until the next checkpoints. */
+/* No restore can use these any more. A failure only leaves them until the next checkpoints. */
 static err_t free_if_earlier(const struct entry *entry, void *journal)
 {
     const struct journal *j = journal;
     const struct slice name = {entry->name, entry->name_bytes};
     if (has_suffix(name, REMOVED_SUFFIX) && number_in(name) <= j->number)
         (void)path_remove(j->fs, ADMIN, path_of(j->task, number_in(name), REMOVED_SUFFIX).text, true);
+    if (has_suffix(name, OPEN_SUFFIX) && number_in(name) <= j->number)
+        (void)path_remove(j->fs, ADMIN, path_of(j->task, number_in(name), OPEN_SUFFIX).text, true);
     if (has_suffix(name, CHANGES_SUFFIX) && number_in(name) < j->number)
         (void)resize_journal(j->fs, entry->inode, 0, (struct origin){0});
     return E_OK;

@@ -20,7 +20,6 @@
 #define CHECKPOINT_PACKS   32u
 #define IMAGE_SUFFIX       ".image"
 #define PAGES_SUFFIX       ".pages"
-#define OPEN_SUFFIX        ".open"
 #define LOCKS_SUFFIX       ".locks"
 
 struct checkpoint_header {
