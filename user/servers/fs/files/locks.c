@@ -332,7 +332,7 @@ static err_t try_save(struct file *file, void *context)
         next.locks = array_slice(&locks);
     }
     const err_t err =
-        locks.bytes > 2 * LOCKS_MAX * sizeof(struct range_lock) ? E_FULL : file_swap(file, &next, HOUSEKEEPING);
+        locks.bytes > LOCKS_MAX * sizeof(struct range_lock) ? E_FULL : file_swap(file, &next, HOUSEKEEPING);
     array_free(&locks);
     return err;
 }
