@@ -87,8 +87,6 @@ void data_file_save(const struct object *o)
     }
     if (mover.stream && (file.has_locks || (file.memory && map_get(&capture.index, file.memory, 0))))
         fail(MOVER_FAILED, "it has a lock or a shared mapping in " STORE_MOUNT ", which its copy would conflict with");
-    if (file.has_locks && mover.stream) /* the new node could not take them while this copy exists */
-        fail(MOVER_FAILED, "it holds a lock in " STORE_MOUNT);
     const bool is_regular = file.attributes.kind == FILE_REGULAR;
     if (capture.final && (is_regular || file.has_locks))
         file.lock_count = hold(o->copy, file.has_locks && mover.stays_frozen);
