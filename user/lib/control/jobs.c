@@ -118,7 +118,9 @@ err_t control_job_summary(struct control *c, const char *word, struct job_summar
     if (search.rival)
         return control_fail(c, E_INVALID, "jobs %llu and %llu of different owners are named %s; give an id",
                             (unsigned long long)search.rival, (unsigned long long)job->row.id, word);
-    control_warn(c, "%s is job %llu of %s", word, (unsigned long long)job->row.id, control_job_owner_text(job, owner));
+    if (callers_account(c)) /* an admin's scripts name everybody's jobs, and the console has one stream */
+        control_warn(c, "%s is job %llu of %s", word, (unsigned long long)job->row.id,
+                     control_job_owner_text(job, owner));
     return E_OK;
 }
 
