@@ -124,12 +124,13 @@ static int drain(const struct upgrade *u, uint32_t node, uint32_t role)
 }
 
 /* The redundancy was awaited, but somebody may have rebooted another node since. */
-static int reboot_node(const struct upgrade *u, uint32_t node)
+static int reboot_node(const struct upgrade *u, uint32_t node, uint64_t *rejoin_deadline_out)
 {
     struct control_power request = {
         .node = node, .how = CLUSTER_POWER_REBOOT, .force = u->force, .is_lenient = true, .is_drained = true};
     if (control_power_begin(control(), &request))
         return fail("%s", control()->error);
+    *rejoin_deadline_out = shoal_in_ms(u->wait_s * 1000);
     const err_t err = cluster_reboot(shoal_cluster(), SHOAL_NEVER, node);
     if (!err || err == E_NOT_SUPPORTED)
         printf("node %u: %s\n", node, err ? "release 0.1 cannot be rebooted remotely; reboot it now" : "rebooting");
@@ -139,9 +140,9 @@ static int reboot_node(const struct upgrade *u, uint32_t node)
     return err && err != E_NOT_SUPPORTED ? fail("node %u: cannot reboot it: %s", node, words_for(err)) : 0;
 }
 
-static int await_rejoin(const struct upgrade *u, struct survey *s, struct cluster_node before)
+static int await_rejoin(const struct upgrade *u, struct survey *s, struct cluster_node before, uint64_t deadline)
 {
-    for (uint64_t deadline = shoal_in_ms(u->wait_s * 1000); keep_waiting(deadline);) {
+    while (keep_waiting(deadline)) {
         survey(s);
         struct cluster_node now = row_of(s, before.node);
         if (memcmp(now.boot_id, before.boot_id, sizeof now.boot_id) != 0 && is_ready(s, before.node))
@@ -220,11 +221,12 @@ static int upgrade_node(const struct upgrade *u, struct survey *s, uint32_t node
     if (await_redundancy(u, s, node) || drain(u, node, role) ||
         await_redundancy(u, s, node)) /* a drain can take hours */
         return 1;
+    uint64_t deadline = 0;
     if (node == u->self) { /* this program ends with the reboot, so the role is restored before it */
         printf("node %u: this is the last node. Run `upgrade status` when it is back\n", node);
-        return restore_role(node, role) || reboot_node(u, node);
+        return restore_role(node, role) || reboot_node(u, node, &deadline);
     }
-    if (reboot_node(u, node) || await_rejoin(u, s, row_of(s, node)) || restore_role(node, role))
+    if (reboot_node(u, node, &deadline) || await_rejoin(u, s, row_of(s, node), deadline) || restore_role(node, role))
         return 1;
     printf("node %u: runs %s\n", node, version_text(control_versions_find(&s->versions, node)));
     return 0;
