@@ -322,6 +322,13 @@ static int undo_attempt(struct task *task, const char *item, char reason[MOVE_RE
     return status;
 }
 
+static const char *loss_text(const struct task_row *row)
+{
+    if (row->cause == TASK_NOT_SAVED)
+        return "it was preempted";
+    return row->cause == EXIT_MEMORY ? "its node ran out of memory" : "it was lost";
+}
+
 /* After an attempt that had no checkpoint. `resumes`: the scheduler counts the next one only at MOVE_RESUMED. */
 static bool start_again(struct task *task, const char *item, bool resumes, struct spawn_end *end_out)
 {
@@ -338,8 +345,7 @@ static bool start_again(struct task *task, const char *item, bool resumes, struc
         return fail_to_go_back(task, status, reason, end_out);
     if (resumes && !commit_resumption(task, 0, &row))
         return false;
-    output_note(task, "starts from the beginning: it was %s before its first checkpoint",
-                task->row.cause == TASK_NOT_SAVED ? "preempted" : "lost");
+    output_note(task, "starts from the beginning: %s before its first checkpoint", loss_text(&task->row));
     reach_note(task, task->keeping.reached, true);
     return start(task, E_OK, end_out);
 }
