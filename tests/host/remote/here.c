@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "here.h"
+#include "service/reach.h"
 
 static struct budget paying;
 static uint64_t charged;
@@ -164,4 +165,9 @@ err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t
 void watch_free(struct watch *w)
 {
     abort();
+}
+
+bool call_may_reach(const struct call *c)
+{
+    return true;
 }

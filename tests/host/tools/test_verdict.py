@@ -1,4 +1,7 @@
-"""The conformance verdict, with the suite's own runner and a worker that stands for CPython's. No machine boots."""
+"""The conformance verdict, with the suite's own runner and a worker that stands for CPython's. No machine boots.
+
+Each test takes the printed figures, or the test runner would show them as measurements.
+"""
 import json
 import pathlib
 import sys
@@ -78,11 +81,12 @@ def test_linux_finds_the_cases_that_an_earlier_run_left_out(faults, capsys):
     assert "200 of 400 cases pass" in capsys.readouterr().out
 
 
-def test_a_crash_on_linux_gives_no_verdict_and_is_not_kept(faults):
+def test_a_crash_on_linux_gives_no_verdict_and_is_not_kept(faults, capsys):
     faults["Linux"] = [("crash", 0)]
     with pytest.raises(RuntimeError, match="Linux has not listed all cases"):
         check()
     check()
+    assert "400 of 400 cases pass" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("fault", ["fail", "crash in case"])
@@ -94,13 +98,15 @@ def test_a_case_that_passes_at_the_second_try_is_flaky(faults, capsys, fault):
     assert str(suites.compare("cpython", MODULES)) == summary
 
 
-def test_a_case_that_fails_twice_fails(faults):
+def test_a_case_that_fails_twice_fails(faults, capsys):
     faults["Shoal"] = [("fail", 7)] * 2
     with pytest.raises(AssertionError, match="test_time.T.t7"):
         check()
+    assert "1 pass only on Linux" in capsys.readouterr().out
 
 
-def test_flaky_cases_do_not_count_as_passed(faults):
+def test_flaky_cases_do_not_count_as_passed(faults, capsys):
     faults["Shoal"] = [("quit", 100)]
     with pytest.raises(AssertionError, match="300 of 400 cases pass on Shoal, 100 are flaky"):
         check()
+    assert capsys.readouterr().out.count("figure: flaky: ") == 100

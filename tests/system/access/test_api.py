@@ -386,7 +386,7 @@ def test_a_job_is_moved_suspended_and_resumed(cluster, api, user):
     user("POST", "/v1/jobs/rover/move", expect=400)
     user("POST", f"/v1/jobs/rover/move?node={target}")
     await_moves(1)
-    assert show()["nodes"] == [target]
+    cluster.wait_until(lambda: show()["nodes"] == [target], "it runs on the other node", HANG_S)
     user("POST", "/v1/jobs/rover/suspend")
     cluster.wait_until(lambda: show()["suspended"] and not show()["running"], "it is suspended", HANG_S)
     user("POST", "/v1/jobs/rover/resume")
