@@ -54,6 +54,7 @@ def test_a_move_whose_copy_fails_goes_through_data(sh):
     node = start(sh, "detour", "shuffler 16 /data/detour.stop")
     target = node % 3 + 1
     kill = "/bin/kill -9 $(ps | awk '/[m]over/ {print $1}') 2> /dev/null"
+    sh("rm -f /tmp/shuffled", target)  # left by an earlier task
     sh(f"job move --no-wait detour {target}; until {kill}; do :; done", target)
     await_moves(sh, "detour", 1)
     assert sh.running("detour", 1) == [target] and row(sh, "detour")["checkpoints"] == 1
