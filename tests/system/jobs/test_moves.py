@@ -229,14 +229,15 @@ def test_servers_refuse_to_save_and_load_for_other_programs(sh):
                                     pytest.param("images", marks=long), pytest.param("jobs", marks=long), "names"])
 def test_a_restart_of_a_server_counts_as_a_loss(sh, server):
     """Comes last, because node 3 runs no more commands of the test once its logins have lost their name space."""
+    name = f"without-{server}"  # the stop file of an earlier task named `process` is still there
     sh("seq 100 > /data/list")
-    pause = f"{{ echo reading; {waiting(server)}; }}"
-    count = f"n=0; while read l; do n=$((n+1)); [ $n != 10 ] || {pause}; done < /data/list; echo $n | tee $SHOAL_SCRATCH/n"
-    start(sh, server, f"'echo ready; {waiting(server + '.first')}; {count}'", "--checkpoint 1h", 2)
-    sh(f"job move {server} 3; touch /data/{server}.first.stop")
-    await_output(sh, server, "reading")
-    moves = row(sh, server)["moves"]
+    pause = f"{{ echo reading; {waiting(name)}; }}"
+    count = f"n=0; while read l; do n=$((n+1)); [ $n != 10 ] || {pause}; done < /data/list; echo $n | tee $SHOAL_SCRATCH/{name}"
+    start(sh, name, f"'echo ready; {waiting(name + '.first')}; {count}'", "--checkpoint 1h", 2)
+    sh(f"job move {name} 3; touch /data/{name}.first.stop")
+    await_output(sh, name, "reading")
+    moves = row(sh, name)["moves"]
     sh.cluster.type(3, f"service stop {server}\n")
-    await_moves(sh, server, moves + 1)
-    assert finish(sh, server) == "ready\nreading\n100\n"
+    await_moves(sh, name, moves + 1)
+    assert finish(sh, name) == "ready\nreading\n100\n"
     sh.until(lambda: sh.cluster.exec(1, "run --job --wait --node 3 cat /data/list", HANG_S).status == 0, "node 3 runs jobs")
