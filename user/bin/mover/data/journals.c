@@ -67,7 +67,9 @@ void journal_create(uint64_t number, uint32_t attempt)
     const struct change_begun begun = {data_volume(), attempt, mover.undo == SCHED_UNDO_NEVER};
     checkpoint_path(mover.task, number, CHANGES_SUFFIX, path);
     checkpoint_path(mover.task, number, DRAFT_SUFFIX, draft);
-    if (!data_attributes(path, &a))
+    const err_t err = data_attributes(path, &a);
+    must(err == E_NO_ENTRY ? E_OK : err, "begin a journal");
+    if (!err)
         return;
     write_record(draft, OPEN_CREATE | OPEN_TRUNCATE,
                  (struct change_record){.kind = CHANGE_BEGUN, .bytes = sizeof begun}, &begun);
