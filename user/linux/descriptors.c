@@ -1,4 +1,5 @@
 /* Duplicating, closing and locking descriptors, their flags, and the runtime's notes about them. */
+#include <abi/file.h>
 #include <fcntl.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
@@ -158,13 +159,19 @@ static long lock_records(int fd, int command, struct linux_flock *lock)
     return 0;
 }
 
-enum { LINUX_O_APPEND = 0x400, LINUX_O_ASYNC = 0x2000, LINUX_O_DIRECT = 0x4000 };
+enum { LINUX_O_APPEND = 0x400, LINUX_O_ASYNC = 0x2000, LINUX_O_DIRECT = 0x4000, LINUX_O_LARGEFILE = 0x8000 };
 
 static long get_status_flags(int fd)
 {
     const struct note *note = note_of(fd);
     const int flags = fcntl(fd, F_GETFL);
-    return flags < 0 ? -errno : open_flags_to_linux(flags) | (note && note->signals_input ? LINUX_O_ASYNC : 0);
+    if (flags < 0)
+        return -errno;
+    const uint32_t kind = shoal_fd_kind(fd);
+    const bool has_path =
+        kind != FILE_SOCKET && kind != FILE_PIPE && kind != FILE_COUNTER; /* only open sets the flag */
+    return open_flags_to_linux(flags) | (has_path ? LINUX_O_LARGEFILE : 0) |
+           (note && note->signals_input ? LINUX_O_ASYNC : 0);
 }
 
 static long set_status_flags(int fd, uint64_t flags)

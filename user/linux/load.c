@@ -73,17 +73,42 @@ static bool map_segment(int fd, const struct elf_program *s, uint64_t bias)
     return map_at(zeros, page_up(start + s->memory_bytes), protection, -1, 0);
 }
 
+static uint64_t alignment_of(const struct elf_linux *elf)
+{
+    uint64_t alignment = PAGE_BYTES;
+    for (const struct elf_program *s = elf->headers; s < elf->headers + elf->count; s++)
+        if (s->type == ELF_LOAD && s->align > alignment && (s->align & (s->align - 1)) == 0)
+            alignment = s->align;
+    return alignment;
+}
+
+/* Reserves the addresses of the segments. *bias_out is to be added to those in the file. */
+static bool reserve(const struct elf_linux *elf, uint64_t hint, uint64_t *bias_out)
+{
+    const uint64_t alignment = elf->movable ? alignment_of(elf) : PAGE_BYTES, bytes = elf->high - elf->low;
+    const uint64_t slack = alignment - PAGE_BYTES;
+    char *at = mmap((void *)(elf->movable ? hint : elf->low), bytes + slack, PROT_NONE,
+                    MAP_PRIVATE | MAP_ANONYMOUS | (elf->movable ? 0 : MAP_FIXED_NOREPLACE), -1, 0);
+    if (at == MAP_FAILED)
+        return false;
+    const uint64_t before = (elf->low - (uint64_t)at) % alignment;
+    if (before)
+        munmap(at, before);
+    if (before < slack)
+        munmap(at + before + bytes, slack - before);
+    *bias_out = (uint64_t)at + before - elf->low;
+    return true;
+}
+
 /* `hint` is where a position-independent file should go; 0: anywhere. */
 static struct loaded_file load_file(const char *path, uint64_t hint, struct elf_linux *elf)
 {
+    uint64_t bias;
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || shoal_linux_program(fd, elf))
         refuse(path, "read the program");
-    const void *at = mmap((void *)(elf->movable ? hint : elf->low), elf->high - elf->low, PROT_NONE,
-                          MAP_PRIVATE | MAP_ANONYMOUS | (elf->movable ? 0 : MAP_FIXED_NOREPLACE), -1, 0);
-    if (at == MAP_FAILED)
+    if (!reserve(elf, hint, &bias))
         refuse(path, "reserve its addresses");
-    const uint64_t bias = (uint64_t)at - elf->low;
     struct loaded_file file = {bias, bias + elf->low, bias + elf->high, bias + elf->entry, 0, elf->count, false};
     for (const struct elf_program *s = elf->headers; s < elf->headers + elf->count; s++) {
         if (s->type == ELF_GNU_STACK)

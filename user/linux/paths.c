@@ -5,7 +5,7 @@
 
 #include "files.h"
 
-enum { LINUX_O_LARGEFILE = 0x8000, LINUX_O_DIRECT = 0x4000, LINUX_O_PATH = 0x200000, LINUX_O_TMPFILE = 0x400000 };
+enum { LINUX_O_DIRECT = 0x4000, LINUX_O_PATH = 0x200000, LINUX_O_TMPFILE = 0x400000 };
 
 static const struct flag_pair open_flags[] = {{1, O_WRONLY},
                                               {2, O_RDWR},
@@ -32,7 +32,7 @@ int open_flags_from_linux(unsigned flags)
 
 int open_flags_to_linux(int flags)
 {
-    return flags_to_linux(open_flags, (unsigned)flags) | LINUX_O_LARGEFILE;
+    return flags_to_linux(open_flags, (unsigned)flags);
 }
 
 struct place place_at(int directory, const char *path, unsigned flags)

@@ -2,6 +2,7 @@
 #include <abi/file.h>
 #include <fcntl.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/time.h>
 #include <unistd.h>
 #include <utime.h>
@@ -60,12 +61,17 @@ static long status_at(int directory, const char *path, unsigned flags, struct st
                          : result(fstatat(place.directory, place.path, status, native));
 }
 
+static uint64_t device_to_linux(dev_t device)
+{
+    return major(device) << 8 | (minor(device) & 0xff) | (minor(device) & ~0xffu) << 12;
+}
+
 static long give_status(long error, const struct stat *s, struct linux_stat *out)
 {
     if (!error)
-        *OUT(out) =
-            (struct linux_stat){s->st_dev,  s->st_ino,     s->st_nlink,  s->st_mode, s->st_uid,  s->st_gid,  s->st_rdev,
-                                s->st_size, s->st_blksize, s->st_blocks, s->st_atim, s->st_mtim, s->st_ctim, {0}};
+        *OUT(out) = (struct linux_stat){
+            s->st_dev,  s->st_ino,     s->st_nlink,  s->st_mode, s->st_uid,  s->st_gid,  device_to_linux(s->st_rdev),
+            s->st_size, s->st_blksize, s->st_blocks, s->st_atim, s->st_mtim, s->st_ctim, {0}};
     return error;
 }
 
@@ -109,6 +115,8 @@ LINUX_CALL(statx, int directory, const char *path, unsigned flags, unsigned mask
                                          .accessed = s.st_atim,
                                          .changed = s.st_ctim,
                                          .modified = s.st_mtim,
+                                         .represented_major = major(s.st_rdev),
+                                         .represented_minor = minor(s.st_rdev),
                                          /* Linux's dev_t: minor bits 0-7, major bits 0-11, then minor bits 8-31 */
                                          .device_major = s.st_dev >> 8 & 0xfff,
                                          .device_minor = (uint32_t)((s.st_dev & 0xff) | (s.st_dev >> 12 & ~0xffull))};

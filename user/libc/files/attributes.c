@@ -1,4 +1,5 @@
 /* Reading and setting file attributes, and the capacity of file systems. */
+#include <abi/devices.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <idl/names.h>
@@ -7,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/time.h>
 #include <unistd.h>
 #include <utime.h>
@@ -43,14 +45,18 @@ static int fill_status(struct stat *status, const struct file_attributes *a)
                       .st_atim = timespec_of(a->accessed_ns),
                       .st_mtim = timespec_of(a->modified_ns),
                       .st_ctim = timespec_of(a->changed_ns)};
+    if (S_ISCHR(status->st_mode))
+        status->st_rdev = makedev(DEVICE_MAJOR(device_of_inode(a->inode)), DEVICE_MINOR(device_of_inode(a->inode)));
     return 0;
 }
 
 /* Opening /dev/ptmx would create a terminal, and /dev/tty exists even for a process that has none. */
 static int terminal_status(const char *path, struct stat *status)
 {
+    const uint64_t inode = DEVICE_INODES + (strcmp(path, "/dev/ptmx") == 0 ? DEVICE_PTY_MASTER : DEVICE_CONTROLLING);
     if (strncmp(path, "/dev/pts/", 9) != 0)
-        return fill_status(status, &(struct file_attributes){.kind = FILE_TERMINAL, .mode = 0666, .links = 1});
+        return fill_status(status,
+                           &(struct file_attributes){.kind = FILE_TERMINAL, .mode = 0666, .links = 1, .inode = inode});
     int fd = tty_open(path, O_RDWR | O_NOCTTY | O_CLOEXEC);
     if (fd < 0)
         return -1;

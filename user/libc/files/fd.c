@@ -160,6 +160,16 @@ uint32_t file_kind(struct open_file *file)
     return file->kind;
 }
 
+uint32_t shoal_fd_kind(int fd)
+{
+    struct open_file *file = file_for_reading(fd);
+    if (!file)
+        return 0;
+    const uint32_t kind = file_kind(file);
+    file_release(file);
+    return kind;
+}
+
 err_t file_ready(struct open_file *file, uint32_t events)
 {
     uint32_t ready = 0;

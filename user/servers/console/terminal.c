@@ -1,6 +1,7 @@
 /* The file service of the terminals. */
 #include "console.h"
 
+#include <abi/devices.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -239,7 +240,8 @@ err_t terminal_handle_drain(struct request *r, const struct terminal_drain_in *i
 
 static err_t handle_stat(struct request *r, const struct file_stat_in *in, struct file_stat_out *out)
 {
-    *out = (struct file_stat_out){.kind = FILE_TERMINAL, .mode = 0666, .inode = r->badge};
+    const uint32_t device = r->badge & BADGE_MASTER ? DEVICE_PTY_MASTER : device_of_terminal((uint32_t)r->badge - 1);
+    *out = (struct file_stat_out){.kind = FILE_TERMINAL, .mode = 0666, .inode = DEVICE_INODES + device};
     return terminal_of(r) ? E_OK : E_BAD_HANDLE;
 }
 

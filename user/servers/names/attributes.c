@@ -1,6 +1,7 @@
 /* Attributes of files in memory, in the boot bundle and of pipes. */
 #include "names.h"
 
+#include <abi/devices.h>
 #include <os/syscall.h>
 #include <string.h>
 
@@ -47,6 +48,13 @@ static uint32_t links_of(uint32_t n, const struct memfs_node *node)
     return directory_links(n == MEMFS_ROOT ? bundle_subdirectories("/") : node->subdirectories);
 }
 
+static uint64_t inode_of(const struct memfs_node *node)
+{
+    static const uint32_t devices[] = {DEVICE_NULL, DEVICE_ZERO, DEVICE_FULL, DEVICE_RANDOM, DEVICE_URANDOM};
+    const bool is_device = node->kind == FILE_ENDPOINT && node->tag >= TAG_NULL_DEVICE;
+    return is_device ? DEVICE_INODES + devices[node->tag - TAG_NULL_DEVICE] : node->inode;
+}
+
 struct file_attributes attributes_of_node(uint32_t n)
 {
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
@@ -59,7 +67,7 @@ struct file_attributes attributes_of_node(uint32_t n)
         .user = node->user,
         .group = node->group,
         .device = FILE_DEVICE_MEMORY,
-        .inode = node->inode,
+        .inode = inode_of(node),
         .bytes = node->bytes,
         .allocated_bytes = node->memory ? mapping_resident_bytes(node)
                                         : (node->page_count < data_pages ? node->page_count : data_pages) * PAGE_BYTES,

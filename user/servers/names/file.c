@@ -41,7 +41,7 @@ static err_t read_device(uint32_t tag, uint8_t *to, uint32_t count, uint32_t *do
     err_t err = E_OK;
     *done_out = tag == TAG_NULL_DEVICE ? 0 : count;
     memset(to, 0, *done_out);
-    for (uint32_t at = 0; tag == TAG_RANDOM_DEVICE && !err && at < count; at += RANDOM_BYTES_MAX) {
+    for (uint32_t at = 0; tag >= TAG_RANDOM_DEVICE && !err && at < count; at += RANDOM_BYTES_MAX) {
         uint32_t bytes = count - at < RANDOM_BYTES_MAX ? count - at : RANDOM_BYTES_MAX;
         err = os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_RANDOM, (uint64_t)(to + at), bytes, 0, 0).err;
     }

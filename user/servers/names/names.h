@@ -102,10 +102,11 @@ struct names {
 extern struct names names;
 
 /* Tags of memfs nodes of kind FILE_ENDPOINT that are built in; others are link numbers. */
-#define TAG_NULL_DEVICE   1000u
-#define TAG_ZERO_DEVICE   1001u
-#define TAG_FULL_DEVICE   1002u
-#define TAG_RANDOM_DEVICE 1003u
+#define TAG_NULL_DEVICE    1000u
+#define TAG_ZERO_DEVICE    1001u
+#define TAG_FULL_DEVICE    1002u
+#define TAG_RANDOM_DEVICE  1003u
+#define TAG_URANDOM_DEVICE 1004u
 
 /* names.msg: tree.c. file.msg: file.c. */
 extern const struct names_server tree_handlers;

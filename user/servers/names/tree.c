@@ -121,7 +121,7 @@ void tree_init(void)
     add_node("/dev/zero", FILE_ENDPOINT, 0666, TAG_ZERO_DEVICE);
     add_node("/dev/full", FILE_ENDPOINT, 0666, TAG_FULL_DEVICE);
     add_node("/dev/random", FILE_ENDPOINT, 0666, TAG_RANDOM_DEVICE);
-    add_node("/dev/urandom", FILE_ENDPOINT, 0666, TAG_RANDOM_DEVICE);
+    add_node("/dev/urandom", FILE_ENDPOINT, 0666, TAG_URANDOM_DEVICE);
     add_node("/dev/shm", FILE_DIRECTORY, 01777, 0);
     add_node("/data", FILE_DIRECTORY, 0555, 0); /* the mount point: libc sends these paths to the fs service */
     add_node("/usr", FILE_DIRECTORY, 0555, 0);

@@ -29,6 +29,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <sys/un.h>
@@ -113,6 +114,24 @@ static void bad_pointers(void)
     CHECK(setsockopt(tcp, IPPROTO_TCP, TCP_REPAIR_QUEUE, &(int){0}, sizeof(int)) < 0 && close(tcp) == 0);
     FAILS(syscall(-1), ENOSYS);
     FAILS(pipe2(ends, O_APPEND), EINVAL);
+}
+
+static void flags_and_devices(void)
+{
+    static _Alignas(65536) char aligned[8];
+    char *volatile address = aligned;
+    struct stat status;
+    int ends[2];
+    CHECK((uintptr_t)address % 65536 == 0);
+    CHECK(syscall(SYS_fcntl, socket(AF_UNIX, SOCK_STREAM, 0), F_GETFL) == O_RDWR);
+    CHECK(pipe(ends) == 0 && syscall(SYS_fcntl, ends[1], F_GETFL) == O_WRONLY);
+    CHECK(syscall(SYS_fcntl, open("/proc/self/exe", O_RDONLY), F_GETFL) == 0x8000);
+    CHECK(fstat(open("/dev/null", O_RDWR), &status) == 0 && status.st_rdev == makedev(1, 3));
+    CHECK(stat("/dev/urandom", &status) == 0 && status.st_rdev == makedev(1, 9));
+    CHECK(stat("/dev/tty", &status) == 0 && status.st_rdev == makedev(5, 0));
+    const int master = posix_openpt(O_RDWR | O_NOCTTY);
+    CHECK(unlockpt(master) == 0 && fstat(master, &status) == 0 && status.st_rdev == makedev(5, 2));
+    CHECK(stat(ptsname(master), &status) == 0 && status.st_rdev == makedev(136, atoi(ptsname(master) + 9)));
 }
 
 /* ---- signals ---- */
@@ -552,6 +571,7 @@ static const struct {
     const char *name;
     void (*run)(void);
 } tests[] = {TEST(bad_pointers),
+             TEST(flags_and_devices),
              TEST(realtime_signals_queue),
              TEST(interrupted_calls),
              TEST(faults),

@@ -12,6 +12,7 @@
 int shoal_errno(err_t err); /* 0 for E_OK */
 /* No descriptor from this one on is open. */
 int shoal_fd_end(void);
+uint32_t shoal_fd_kind(int fd); /* enum file_kind; 0: it is not open */
 
 #define SHOAL_PIPE_BYTES 65536 /* what a pipe holds */
 
