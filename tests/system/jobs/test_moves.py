@@ -51,9 +51,9 @@ def test_a_task_goes_straight_to_its_new_node(sh):
 
 
 def test_a_move_whose_copy_fails_goes_through_data(sh):
-    node = start(sh, "detour", "shuffler 16 /data/detour.stop")
+    node = start(sh, "detour", "shuffler 32 /data/detour.stop")
     target = node % 3 + 1
-    kill = "/bin/kill -9 $(ps | awk '/[m]over/ {print $1}') 2> /dev/null"
+    kill = f"/bin/kill -9 $(ps | awk '/^ *{target}[.].*[m]over/ {{print $1}}') 2> /dev/null"
     sh("rm -f /tmp/shuffled", target)  # left by an earlier task
     sh(f"job move --no-wait detour {target}; until {kill}; do :; done", target)
     await_moves(sh, "detour", 1)
@@ -63,7 +63,8 @@ def test_a_move_whose_copy_fails_goes_through_data(sh):
 
 
 def test_a_drain_waits_for_an_obstacle_and_says_so(sh):
-    sh("for n in 1 2 3; do on $n touch /tmp/obstacle; done")
+    for node in NODES:
+        sh("touch /tmp/obstacle", node)
     command = f"exec 8< /tmp/obstacle 9> /data/guard; flock 9; echo ready; {waiting('close')}; exec 8<&-; {waiting('holder')}"
     node = start(sh, "holder", f"'{command}; echo done'")
     sh(f"{{ nodes drain --keep-data --wait {node} 2> /tmp/drain & }}; until grep -q 'holder: rank 0 cannot move yet: .*obstacle' "
