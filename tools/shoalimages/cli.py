@@ -16,6 +16,9 @@ from shoalcluster.remote import RemoteAccess
 from . import imagefile, programs, sources
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:-]{0,62}")  # as image_name_is_valid in user/lib/images/store.c
+LOGIN_IMAGE = "debian"
+LOGIN_PACKAGES = ("bash-completion,bzip2,ca-certificates,curl,environment-modules,file,git,htop,less,make,mawk,nano,"
+                  "netbase,openssh-client,procps,python3,python3-venv,rsync,time,tmux,unzip,vim-tiny,xz-utils")
 SEND_BYTES = 256 << 10
 ClusterOf = Callable[[argparse.Namespace], RemoteAccess]
 
@@ -96,6 +99,14 @@ def add(options: argparse.Namespace, cluster_of: ClusterOf) -> int:
         return send(ssh, options.image, build(options, Path(work)))
 
 
+def set_up(options: argparse.Namespace, cluster_of: ClusterOf) -> int:
+    options.debian = f"{LOGIN_PACKAGES},{options.packages}"
+    status = add(options, cluster_of) or run_remotely(ssh_command(options, cluster_of), "default", "--all", options.image)
+    if not status:
+        print(f"new SSH logins and jobs now use {options.image}; `image default --all --unset` ends that")
+    return status
+
+
 def save(options: argparse.Namespace) -> int:
     with work_folder() as work, tempfile.TemporaryDirectory(dir=options.file.parent, prefix=".image-") as beside:
         Path(shutil.copy(build(options, Path(work)), beside)).replace(options.file)
@@ -104,8 +115,12 @@ def save(options: argparse.Namespace) -> int:
 
 def run(options: argparse.Namespace, cluster_of: ClusterOf) -> int:
     try:
-        if options.action in ("add", "build"):
-            return add(options, cluster_of) if options.action == "add" else save(options)
+        if options.action == "add":
+            return add(options, cluster_of)
+        if options.action == "setup":
+            return set_up(options, cluster_of)
+        if options.action == "build":
+            return save(options)
         words = options.images if options.action == "remove" else ["--json"] * options.json
         return run_remotely(ssh_command(options, cluster_of), options.action, *words)
     except OSError as error:
@@ -138,6 +153,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     adding = action("add", "build an image and store it in the cluster")
     adding.add_argument("image", metavar="NAME")
     add_source_options(adding)
+    setting_up = action("setup", "build a Debian image with common tools, and make it the default for logins and jobs")
+    setting_up.add_argument("--packages", default="", metavar="PACKAGE,...", help="also install these")
+    setting_up.set_defaults(image=LOGIN_IMAGE, source=None, env=[], entrypoint=None, directory=None, insecure=False)
     building = action("build", "build an image into a file, for a later `image add`")
     building.add_argument("file", type=Path, metavar="FILE")
     add_source_options(building)

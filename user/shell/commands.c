@@ -74,9 +74,18 @@ static void check_interpreter(const char *path)
         return;
     name += 2 + strspn(name + 2, " \t");
     name[strcspn(name, " \t\r\n")] = 0;
-    fprintf(stderr, "sh: %s: the interpreter %s is not installed%s\n", path, name,
-            strstr(name, "bash") ? "; the shell is /bin/sh" : "");
+    fprintf(stderr, "sh: %s: the interpreter %s is not installed%s\n", path, name, exec_advice(name));
     _exit(127);
+}
+
+const char *shell_not_found(const char *name, int is_interactive)
+{
+    static char text[128];
+    const char *advice = exec_advice(name);
+    if (!advice[0] && is_interactive)
+        advice = "; `help` lists the commands";
+    snprintf(text, sizeof text, "not found%s", advice);
+    return text;
 }
 
 /* Scripts written before Shoal had chmod run files without execute permission. */

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from access_clients import Api, Visitor, ok
+from access_clients import Api, Visitor, ok, run
 from archives import tar_of
 from images import add_image, debian_image, image_tool, registry_program
 from limits import HANG_S
@@ -578,3 +578,29 @@ run --job --name sums -n 3 --restart on-failure --image py python3 sum.py""")
     cluster.kill(3)
     cluster.wait_until(lambda: cluster.exec(1, "put go 1", HANG_S).status == 0, "a leader", HANG_S)
     assert sh(cluster, "job wait sums >/dev/null; job logs sums; cat /data/work/?.out").split()[-3:] == ["55", "66", "78"]
+
+
+def test_a_default_image_serves_logins_and_jobs(cluster, alice, root):
+    def version(visitor, *options):
+        return run(*visitor.ssh[:-1], *options, visitor.ssh[-1], "cat /etc/version")
+
+    add_image(cluster, "home", root, "--entrypoint", "echo entered", "--directory", "/app")
+    assert b"image setup" in alice("bash").stderr and b"image setup" in alice("env bash").stderr
+    assert b"admin role" in alice("image default --all home").stderr and b"no such image" in alice("image default x").stderr
+    try:
+        sh(cluster, "image default --all home")
+        assert ok(alice("cat /etc/version; pwd; image default")).split() == ["one", "/data/home/alice", "home"]
+        assert version(alice, "-lrescue").returncode == 1
+        assert sh(cluster, "run --job --wait --name homely cat /etc/version >/dev/null; job logs homely") == "one"
+        sh(cluster, "run --job --wait --image none test ! -e /etc/version")
+        assert "is the default image" in sh(cluster, "image remove home", status=1)
+        ok(alice("image default none"))
+        assert version(alice).returncode == 1
+        ok(alice("image default home"))
+        sh(cluster, "image default --all --unset; image default home; image remove home")
+        assert version(alice).returncode == 125
+        assert "the default image home: no such image" in sh(cluster, "run --job true", status=2)
+        repaired = cluster.ssh(1, "echo here")
+        assert repaired.stdout == b"here\n" and b"Shoal's own shell" in repaired.stderr
+    finally:
+        sh(cluster, "image default --all --unset; image default --unset; del .shoal-user/40000/default-image")

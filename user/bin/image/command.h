@@ -21,12 +21,20 @@ int import_command(const char *name, const char *path);
 int list_command(bool json);
 int remove_command(char **names);
 int prune_command(void);
+/* `all`: the setting for everybody. `name` NULL: remove it. */
+int set_default_command(bool all, const char *name);
+int show_default_command(bool all);
 /* Deletes what is neither named nor needed, as far as that is possible now. */
 void sweep(void);
 
 /* run.c. Returns only after a failure. */
 int run_command(char **words);
+/* Blocks. Enters the image as `run` does, but keeps the caller's user and directory. Exits after a failure. */
+void enter_for_login(const char *name);
 bool is_under(const char *path, const char *directory);
+
+/* login.c. `command` NULL: a login shell. Returns only after a failure. */
+int login_command(const char *name, char *command);
 
 /* volume.c. Both exit after a failure. */
 #define VOLUME_VARIABLE "SHOAL_VOLUME"

@@ -7,6 +7,8 @@ const char usage_text[] =
     "usage: image list [--json]\n"
     "       image remove NAME...\n"
     "       image prune\n"
+    "       image default [--all] [NAME | none | --unset]\n"
+    "       image login NAME [COMMAND]\n"
     "       image import NAME [FILE]\n"
     "       image run [--env NAME=VALUE] [--entrypoint PROGRAM] [--directory PATH] [--user USER] NAME [ARG...]\n";
 
@@ -29,6 +31,18 @@ static int parse_and_import(char **words)
     return import_command(p.operands[0], path && strcmp(path, "-") != 0 ? path : NULL);
 }
 
+static int parse_default(char **words)
+{
+    bool all = false, unset = false;
+    const struct cli_option image_default_options[] = {CLI_FLAG("all", 0, &all), CLI_FLAG("unset", 0, &unset), CLI_END};
+    struct cli_parser p = {.max = 1};
+    if (!cli_parse(&p, image_default_options, words))
+        return cli_usage(&p, usage_text);
+    if (unset && p.count)
+        errx(STATUS_USAGE, "--unset takes no name");
+    return unset || p.count ? set_default_command(all, p.operands[0]) : show_default_command(all);
+}
+
 static int image_command_line(int argc, char **argv)
 {
     const char *verb = argc > 1 ? argv[1] : "list";
@@ -41,6 +55,12 @@ static int image_command_line(int argc, char **argv)
     if (strcmp(verb, "remove") == 0) {
         struct cli_parser p = {.rules = CLI_DASH_OPERANDS, .min = 1, .max = CLI_ANY};
         return cli_parse(&p, NULL, argv + 2) ? remove_command(p.operands) : cli_usage(&p, usage_text);
+    }
+    if (strcmp(verb, "default") == 0)
+        return parse_default(argv + 2);
+    if (strcmp(verb, "login") == 0) {
+        struct cli_parser p = {.rules = CLI_OPTIONS_FIRST, .min = 1, .max = 2};
+        return cli_parse(&p, NULL, argv + 2) ? login_command(p.operands[0], p.operands[1]) : cli_usage(&p, usage_text);
     }
     if (strcmp(verb, "prune") == 0) {
         struct cli_parser p = {0};

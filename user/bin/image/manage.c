@@ -1,4 +1,4 @@
-/* `image list`, `image remove` and `image prune`. */
+/* `image list`, `remove`, `prune` and `default`. */
 #include "command.h"
 
 #include <control/images.h>
@@ -64,4 +64,26 @@ int remove_command(char **names)
     }
     control_close(&c);
     return status;
+}
+
+int set_default_command(bool all, const char *name)
+{
+    struct control c;
+    control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
+    if (control_image_set_default(&c, all ? CONTROL_IMAGE_EVERYBODY : CONTROL_IMAGE_OWN, name))
+        errx(1, "%s", c.error);
+    control_close(&c);
+    return 0;
+}
+
+int show_default_command(bool all)
+{
+    struct control c;
+    control_image_name name;
+    control_open(&c, os_startup_handle(STARTUP_CLUSTER), DEADLINE_NEVER);
+    const bool is_set =
+        all ? control_image_setting(&c, CONTROL_IMAGE_EVERYBODY, name) : control_image_default(&c, name);
+    puts(is_set ? name : IMAGE_NONE);
+    control_close(&c);
+    return 0;
 }

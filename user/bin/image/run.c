@@ -21,6 +21,7 @@ struct options {
     const char *entry_point, *directory, *user;
     const char *job;   /* the name that the owner gave it */
     const char *check; /* it is the health check of a task that runs IMAGE_OF_DEFAULT or IMAGE_OF_WORDS */
+    bool is_login;     /* the image's directory does not apply */
     bool inherit; /* the caller was in this image: its environment and directory stay, and a root that it passed on */
 };
 
@@ -178,7 +179,9 @@ static void make_directories(char *path)
 static void apply_directory(const struct options *o, const char *callers, bool has_volume)
 {
     char path[sizeof MOUNT_OUTSIDE + PATH_BYTES];
-    char *wanted = o->directory ? (char *)o->directory : next_item(IMAGE_DIRECTORY, NULL);
+    char *wanted = (char *)o->directory;
+    if (!wanted && !o->is_login)
+        wanted = next_item(IMAGE_DIRECTORY, NULL);
     bool has_same_name = !callers[1] || (is_under(callers, MOUNT_DATA) && !has_volume) ||
                          is_under(callers, MOUNT_JOBS) || is_under(callers, MOUNT_OUTSIDE);
     snprintf(path, sizeof path, "%s%s", has_same_name ? "" : MOUNT_OUTSIDE, callers);
@@ -283,4 +286,15 @@ int run_command(char **words)
     if (!command[0])
         errx(STATUS_USAGE, "the image has no default command; name a program");
     become(command);
+}
+
+void enter_for_login(const char *name)
+{
+    char callers[PATH_BYTES];
+    const struct options o = {.is_login = true};
+    shoal_directory_name(callers);
+    enter(name, &o);
+    set_default_home(false);
+    apply_environment(&o);
+    apply_directory(&o, callers, false);
 }

@@ -33,3 +33,11 @@ bool exec_lacks_loader(const char *path)
     close(fd);
     return is_dynamic && access(headers.interpreter, F_OK) != 0 && errno == ENOENT;
 }
+
+const char *exec_advice(const char *program)
+{
+    const char *slash = strrchr(program, '/');
+    if (strcmp(slash ? slash + 1 : program, "bash") != 0)
+        return "";
+    return "; an admin gets bash for logins and jobs with `tools/cluster image setup`";
+}

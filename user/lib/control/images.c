@@ -22,14 +22,31 @@ err_t control_image_hold(struct control *c, const char *name, image_hash hash_ou
     return store_result(c, name, image_hold(name, hash_out, hold_out));
 }
 
+/* False: none was found. Like the submitter's own image it gets no name, so its entry point does not run. */
+static bool hold_default(struct control_submission *s, image_hash hash_out, err_t *err_out)
+{
+    control_image_name name;
+    if (!control_image_default(s->control, name))
+        return false;
+    const int error = image_hold(name, hash_out, &s->image_hold);
+    if (error)
+        *err_out = control_fail(s->control, error == ENOENT ? E_INVALID : E_IO,
+                                "the default image %s: %s; --image none goes without", name, image_store_error(error));
+    return true;
+}
+
 err_t image_add_to_job(struct control_submission *s, const struct sched_spec *source)
 {
     char item[IMAGE_HASH_CHARS + sizeof(image_hash)];
     const char *name = sched_item_next(source, SCHED_IMAGE, NULL);
-    if (name ? strcmp(name, IMAGE_NONE) == 0 : !image_current(item))
-        return sched_item_next(source, SCHED_ARG, NULL) ? E_OK
-                                                        : control_fail(s->control, E_INVALID, "the command is empty");
-    err_t err = name ? control_image_hold(s->control, name, item, &s->image_hold) : E_OK;
+    const bool is_named = name && strcmp(name, IMAGE_NONE) != 0;
+    err_t err = E_OK;
+    if (!is_named && !sched_item_next(source, SCHED_ARG, NULL))
+        return control_fail(s->control, E_INVALID, "the command is empty");
+    if (is_named)
+        err = control_image_hold(s->control, name, item, &s->image_hold);
+    else if (name || !(image_current(item) || hold_default(s, item, &err)))
+        return E_OK;
     if (err)
         return err == E_NOT_FOUND ? E_INVALID : err;
     strlcat(item, name ? name : "", sizeof item);
@@ -195,12 +212,15 @@ err_t control_image_remove(struct control *c, const char *name)
 {
     char path[IMAGE_PATH_MAX];
     image_hash hash;
+    control_image_name everybodys;
     struct stat link;
     struct search search = {.control = c, .removed = hash};
     err_t err = store_result(c, name, image_resolve(name, hash));
     image_path(name, path);
     if (image_is_hash(name) || (!err && lstat(path, &link) != 0 && errno == ENOENT))
         return control_fail(c, E_INVALID, "give the image's name, not its hash");
+    if (control_image_setting(c, CONTROL_IMAGE_EVERYBODY, everybodys) && strcmp(everybodys, name) == 0)
+        return control_fail(c, E_CONFLICT, "%s is the default image; first run `image default --all --unset`", name);
     if (err || unlink(path) != 0)
         return err ? err : store_result(c, name, errno);
     for (uint32_t tries = 1; !(err = sweep(&search)) && is_pinned(&search) && tries < RELEASE_TRIES; tries++)

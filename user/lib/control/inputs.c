@@ -273,8 +273,7 @@ static bool has_interpreter(struct control_submission *s, const char *program, c
     bool is_elsewhere = path_is_shared(line) || sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL);
     if (line[0] != '/' || is_elsewhere || access(line, F_OK) == 0 || errno != ENOENT)
         return true;
-    return sched_draft_fail(&s->draft, "%s: its interpreter %s does not exist%s", program, line,
-                            strcmp(base_name(line), "bash") == 0 ? "; /bin/sh runs most bash scripts" : "");
+    return sched_draft_fail(&s->draft, "%s: its interpreter %s does not exist%s", program, line, exec_advice(line));
 }
 
 static bool add_program(struct control_submission *s, const char *program)
@@ -290,7 +289,8 @@ static bool add_program(struct control_submission *s, const char *program)
     if (!strchr(program, '/')) {
         snprintf(path, sizeof path, "/bin/%s", program);
         if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
-            return sched_draft_fail(&s->draft, "%s: no such program in /bin; name any other by its path", program);
+            return sched_draft_fail(&s->draft, "%s: no such program in /bin%s", program,
+                                    exec_advice(program)[0] ? exec_advice(program) : "; name any other by its path");
         return sched_draft_add(&s->draft, SCHED_ARG, program);
     }
     if (!add_input(s, program, true))

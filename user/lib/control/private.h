@@ -115,5 +115,5 @@ uint64_t locality_of(const struct control_submission *s);
 
 /* ---- images.c ---- */
 
-/* Adds the image that `source` names, or else the submitter's own, by its hash. */
+/* Adds the image that `source` names, or else the submitter's own or default one, by its hash. */
 err_t image_add_to_job(struct control_submission *s, const struct sched_spec *source);

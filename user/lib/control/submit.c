@@ -164,7 +164,8 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
     spec->token = new_token(s);
     s->draft.given = source->given;
     s->level = format_level(s->control);
-    bool keeps_image = kept && !sched_draft_has(source, "image");
+    const bool keeps_command = kept && sched_item_next(kept, 0, sched_item_next(kept, 0, NULL)); /* more than a name */
+    const bool keeps_image = keeps_command && !sched_draft_has(source, "image");
     const char *image = keeps_image ? sched_item_next(kept, SCHED_IMAGE, NULL) : NULL;
     if (image && !sched_draft_add(&s->draft, SCHED_IMAGE, image)) /* a new command is looked up in it */
         return E_INVALID;

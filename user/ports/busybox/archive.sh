@@ -4,7 +4,7 @@ port=user/ports/busybox
 cp -r build/third_party/busybox/src/. .
 
 add_hooks() {
-    sed -i "1i #include \"../$port/hooks.h\"" shell/ash.c libbb/lineedit.c editors/awk.c
+    sed -i "1i #include \"../$port/hooks.h\"" shell/ash.c libbb/lineedit.c libbb/executable.c editors/awk.c
     replace editors/awk.c 'parse_program(s);' 'parse_program(shell_plain_text(s));'
     replace shell/ash.c 'nonblock_immune_read(g_parsefile->pf_fd, buf, IBUFSIZ - 1);' \
         '({ int n = shell_read_script(g_parsefile->pf_fd, buf, IBUFSIZ - 1, g_parsefile->linno);
@@ -23,7 +23,10 @@ add_hooks() {
     replace shell/ash.c '.ps_pid == pid)' '.ps_pid == pid || (pid < 100 && jobno(job) == pid))'
     replace shell/ash.c 'prompt = ps1val();' 'shell_before_prompt(exitstatus); prompt = ps1val();'
     replace shell/ash.c '"PS1=\\w \\$ "' '"PS1=\\h$ "'
-    replace shell/ash.c 'name, errmsg(e, "not found")' 'name, errmsg(e, iflag ? "not found; `help` lists the commands" : "not found")'
+    replace shell/ash.c 'name, errmsg(e, "not found")' 'name, errmsg(e, shell_not_found(name, iflag))'
+    replace libbb/executable.c "bb_perror_msg_and_die(\"can't execute '%s'\", argv[0]);" \
+        "bb_error_msg_and_die(\"can't execute '%s': %s\", argv[0],
+            errno == ENOENT && !strcmp(argv[0], \"bash\") ? shell_not_found(argv[0], 0) : strerror(errno));"
     replace libbb/lineedit.c 'safe_gethostname()' 'shell_node_name()'
     replace libbb/lineedit.c 'find_type = build_match_prefix(match_buf);' \
         'enum shell_word expected = shell_expected_word(match_buf); find_type = build_match_prefix(match_buf);

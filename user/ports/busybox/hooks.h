@@ -15,6 +15,7 @@ int shell_kill(int argc, char **argv);
 /* The exit status of `hash FILE...`, or -1 if the arguments are for the POSIX built-in. */
 int shell_hash_files(char **argv);
 int shell_execute(const char *path, char **argv, char **environment);
+const char *shell_not_found(const char *name, int is_interactive);
 /* waitpid for any child. Reports causes of death that no signal number expresses. */
 int shell_wait(int *status, int options);
 

@@ -6,7 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define TEXT_BYTES 256u
+#define TEXT_BYTES   256u
+#define OWN_COMMANDS MOUNT_OUTSIDE "/bin"
 
 /* Keeps the image's directory if it has one. */
 static err_t add_directory(struct layer *l, struct entry *parent, const char *name, uint32_t mode, struct entry **out)
@@ -62,6 +63,19 @@ static err_t add_resolver_files(struct layer *l)
     return add_text(l, etc, "hosts", "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
 }
 
+/* The /etc/profile of most systems replaces PATH, and then reads this folder. */
+static err_t add_profile(struct layer *l)
+{
+    struct entry *etc, *folder;
+    err_t err = entry_child(l, l->root, "etc", &etc);
+    if (!err)
+        err = entry_child(l, etc, "profile.d", &folder);
+    if (err || folder->attributes.kind != FILE_DIRECTORY)
+        return err == E_NO_ENTRY ? E_OK : err;
+    return add_text(l, folder, "00-shoal.sh",
+                    "case :$PATH: in *:" OWN_COMMANDS ":*) ;; *) PATH=$PATH:" OWN_COMMANDS " ;; esac\n");
+}
+
 err_t layer_furnish(struct layer *l)
 {
     static const char *const top_level[] = {MOUNT_DATA, MOUNT_DEVICES, MOUNT_SERVICES, MOUNT_OUTSIDE, "/proc", "/sys"};
@@ -71,5 +85,7 @@ err_t layer_furnish(struct layer *l)
         err = add_mount_point(l, tmp, MOUNT_JOBS);
     for (size_t i = 0; !err && i < sizeof top_level / sizeof *top_level; i++)
         err = add_mount_point(l, l->root, top_level[i]);
-    return err ? err : add_resolver_files(l);
+    if (!err)
+        err = add_resolver_files(l);
+    return err ? err : add_profile(l);
 }

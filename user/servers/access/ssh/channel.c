@@ -4,9 +4,11 @@
 #include "ssh.h"
 
 #include <abi/file.h>
+#include <control/images.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <idl/control.h>
+#include <images/start.h>
 #include <libssh/callbacks.h>
 #include <libssh/server.h>
 #include <limits.h>
@@ -96,14 +98,28 @@ int terminal_main(int argc, char **argv)
     return 126;
 }
 
+static bool finds_default_image(const struct identity *who, control_image_name name_out)
+{
+    struct control control;
+    if (server_is_rescue())
+        return false;
+    control_open(&control, who->cluster, DEADLINE_NEVER);
+    const bool found = control_image_default(&control, name_out);
+    control_close(&control);
+    return found;
+}
+
 /* A NULL command starts a shell that reads its commands from the channel. */
 static int on_exec(ssh_session session, ssh_channel ssh, const char *command, void *context)
 {
     struct channel *c = context;
     if (is_started(c))
         return SSH_ERROR;
+    control_image_name image;
     char *option = command ? "-c" : NULL; /* no login shell: it would run a .profile that any user can write */
-    char *on_a_terminal[] = {ACCESS_PROGRAM, "--terminal", "/bin/sh", option, (char *)command, NULL};
+    char *own_shell[] = {ACCESS_PROGRAM, "--terminal", "/bin/sh", option, (char *)command, NULL};
+    char *in_image[] = {ACCESS_PROGRAM, "--terminal", IMAGE_PROGRAM, "login", "--", image, (char *)command, NULL};
+    char **on_a_terminal = finds_default_image(c->who, image) ? in_image : own_shell;
     char directory[PATH_MAX];
     struct spawn spawn = {.arguments = c->has_terminal ? on_a_terminal : on_a_terminal + 2,
                           .directory = getcwd(directory, sizeof directory)};

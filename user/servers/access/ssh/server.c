@@ -31,6 +31,7 @@ static struct {
     uint32_t peer;
     char address[ADDRESS_TEXT_BYTES];
     struct identity who; /* set once a signature is verified */
+    bool is_rescue;
     unsigned refusals;
     handle_t notification;
 } client;
@@ -38,6 +39,11 @@ static struct {
 handle_t server_notification(void)
 {
     return client.notification;
+}
+
+bool server_is_rescue(void)
+{
+    return client.is_rescue;
 }
 
 bool server_poll(int fd, uint32_t events)
@@ -85,6 +91,7 @@ static int on_public_key(ssh_session session, const char *user, ssh_key key, cha
         if (role_open(&who) || (who.role != ROLE_ADMIN && role_become(&who)))
             return SSH_AUTH_DENIED;
         client.who = who;
+        client.is_rescue = user && strcmp(user, "rescue") == 0;
         if (who.role == ROLE_ACCOUNT)
             enter_home(who.name);
         setenv("SHOAL_ROLE", role_name(who.role), 1);

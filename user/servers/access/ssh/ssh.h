@@ -11,6 +11,8 @@
 
 /* server.c */
 handle_t server_notification(void);
+/* Whether the login name asks for Shoal's own shell, whatever the default image. */
+bool server_is_rescue(void);
 /* Whether `events` (POLL_*) hold for the descriptor now. If not, the main loop wakes when they do. */
 bool server_poll(int fd, uint32_t events);
 

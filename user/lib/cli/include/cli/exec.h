@@ -10,5 +10,8 @@ void exec_command(char *const *words);
 bool exec_lacks_loader(const char *path);
 #define EXEC_NO_LOADER "its loader was not found; a dynamic Linux program needs an image (--image NAME)"
 
+/* What to append to "not found" for a program's name or path: "", or a "; " and how to get it. */
+const char *exec_advice(const char *program);
+
 /* Sets the variables of UCX, which carries the messages of Debian's MPICH, unless they are set. False: no memory. */
 bool exec_set_mpi_defaults(void);

@@ -22,3 +22,13 @@ err_t control_images_write(struct control *c, struct json *j);
 err_t control_image_remove(struct control *c, const char *name);
 /* Deletes the content that has no name, is not in use, and that no job may need, also for a retry. */
 err_t control_images_sweep(struct control *c);
+
+typedef char control_image_name[IMAGE_NAME_MAX + 1];
+enum control_image_scope { CONTROL_IMAGE_OWN, CONTROL_IMAGE_EVERYBODY };
+
+/* The image of the caller's logins and jobs. False: there is none. It needs no quorum and no /data. */
+bool control_image_default(const struct control *c, control_image_name name_out);
+/* One of the two settings behind that, which may be IMAGE_NONE. False: it is not set. */
+bool control_image_setting(const struct control *c, enum control_image_scope scope, control_image_name name_out);
+/* `name` NULL removes the setting. */
+err_t control_image_set_default(struct control *c, enum control_image_scope scope, const char *name);
