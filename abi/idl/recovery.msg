@@ -32,11 +32,12 @@ op move 4 "Rename an entry for an undo, under its journal. With `to_directory` 0
   in  handle authority
   fail E_NO_RIGHT, E_BUSY, E_EXISTS, E_NOT_EMPTY, E_NO_ENTRY, E_INVALID, E_FULL, E_IO
 
-op open 5 "Open an inode with the rights of `user`, who must own it or be permitted by its mode. A directory may have been removed. Unless `token` is 0, every change fails with E_BUSY once the inode has another one"
+op open 5 "Open an inode for the task with the rights of `user`, who must own it or be permitted by its mode. A directory may have been removed. Unless `token` is 0, every change fails with E_BUSY once the inode has another one"
   in  u64 inode
   in  u32 user
   in  u32 flags
   in  u64 position
+  in  u64 task
   in  u64 token
   in  handle authority
   out handle file
@@ -64,7 +65,7 @@ op save_lock 9 "On an open file: one of its locks, as a struct saved_lock"
   out bytes row[32]
   fail E_NO_RIGHT, E_NOT_FOUND
 
-op hold 10 "On an open file: keep it from being deleted while `directory` exists. If it holds locks, count from now on how often the exclusive locks of the file change hands; and unless `anchor` is 0, keep other programs from taking conflicting ones while that inode exists"
+op hold 10 "On an open file: keep it from being deleted while `directory` exists. If it holds locks, count from now on how often exclusive locks on their bytes change hands; and unless `anchor` is 0, keep other programs from taking conflicting ones while that inode exists"
   in  u64 task
   in  u64 directory
   in  u64 anchor
@@ -88,3 +89,32 @@ op map 12 "On an open file: as file.memory for a shared mapping, whose stores ar
   in  handle authority
   out handle memory
   fail E_NO_RIGHT, E_NO_MEMORY, E_IO
+
+op has_link 13 "Whether the name with this link id still exists"
+  in  u64 inode
+  in  u64 link
+  in  handle authority
+  fail E_NO_RIGHT, E_NO_ENTRY, E_IO
+
+op guard 14 "For an undo: keep all but the task from locking the inode while the inode `anchor` exists; 0 only checks. E_AGAIN: a lock stays held for some seconds. E_BUSY: `token` is neither 0 nor the inode's. E_EXISTS: `own_directory` is not 0, and a checkpoint outside it holds the inode"
+  in  u64 inode
+  in  u64 token
+  in  u64 task
+  in  u64 anchor
+  in  u64 own_directory
+  in  handle authority
+  fail E_NO_RIGHT, E_NO_ENTRY, E_AGAIN, E_BUSY, E_EXISTS, E_FULL, E_IO
+
+op find_used 15 "One of these inodes that another program than the task keeps open to write or to lock for some seconds, or 0. With `retires`, those who only read it can no longer lock it"
+  in  u64 task
+  in  bool retires
+  in  bytes inodes[2048]
+  in  handle authority
+  out u64 inode
+  fail E_NO_RIGHT, E_IO
+
+op skip_holes 16 "On an open file: the first offset from this one on that may have committed data; all ones if there is none"
+  in  u64 offset
+  in  handle authority
+  out u64 data_offset
+  fail E_NO_RIGHT, E_IO

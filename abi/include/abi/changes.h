@@ -22,11 +22,13 @@ enum change_kind {
     CHANGE_ABANDONED, /* text: what the task has done, to follow "it has". An empty journal means that /data was full */
     CHANGE_NAME,      /* struct change_name, then the old name and the new one */
     CHANGE_FAILED,    /* `subject` is a link id: the records with that new link or token describe nothing */
-    CHANGE_CLAIM,     /* struct change_claim: the task's first change of the inode under this journal */
+    CHANGE_CLAIM,     /* the first change of the inode under this journal: struct change_claim, then a
+                         struct change_place for each name of a regular file */
     CHANGE_BYTES,     /* a 64-bit offset, then what the inode had there */
     CHANGE_CUT,       /* a 64-bit length to which the inode shrinks. CHANGE_BYTES has all beyond it but the holes */
     CHANGE_UNDOING,   /* text: the folder of an undo that begins */
-    CHANGE_UNDONE     /* all that precedes this was taken back, from the journal on whose number is `subject` */
+    CHANGE_UNDONE,    /* all that precedes this was taken back, from the journal on whose number is `subject` */
+    CHANGE_LOCKED     /* the task asks for an exclusive lock on the inode */
 };
 
 /* Followed by its body, padded to a multiple of 8. */

@@ -77,6 +77,7 @@ void fail(enum mover_status status, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(undo.reason, sizeof undo.reason, format, arguments);
     va_end(arguments);
+    undo_abandon(status);
     undo.has_given_up = status == MOVER_CANNOT_UNDO;
     for (undo.has_ended = true;;)
         pause_for(1000 * SECOND);

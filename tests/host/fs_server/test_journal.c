@@ -132,7 +132,9 @@ static void test_shared_stores_are_not_taken_back(void)
 static void test_a_huge_hole_is_not_copied(void)
 {
     OK(put(OLD, OPEN_CREATE, "old"));
-    write_text(open_file(OLD, OPEN_WRITE), 1ull << 40, "end");
+    const handle_t file = open_file(OLD, OPEN_WRITE);
+    write_text(file, 1ull << 40, "end");
+    os_handle_close(file);
     OK(files_commit_all(on(1), 0));
     begin_journal(1);
     OK(put(OLD, OPEN_TRUNCATE, "new"));
@@ -142,6 +144,20 @@ static void test_a_huge_hole_is_not_copied(void)
     OK(file_read(open_file(OLD, OPEN_READ), NEVER, 1ull << 40, 3, end, 3, NULL));
     CHECK_STRING(end, "end");
     check_text(KEPT "/old", "new");
+}
+
+static void test_a_huge_hole_is_not_read(void)
+{
+    char text[4] = "";
+    begin();
+    const handle_t file = open_file(OLD, OPEN_WRITE);
+    write_text(file, 1ull << 39, "own");
+    OK(file_truncate(file, NEVER, 1ull << 40));
+    CHECK_STRING(take_back(), "");
+    check_text(OLD, "old");
+    CHECK_EQUAL(attributes_of(KEPT "/old.appended").bytes, (1ull << 40) - 3);
+    OK(file_read(open_file(KEPT "/old.appended", OPEN_READ), NEVER, (1ull << 39) - 3, 3, text, 3, NULL));
+    CHECK_STRING(text, "own");
 }
 
 static void test_before_the_first_checkpoint(void)
@@ -164,7 +180,7 @@ static void test_before_the_first_checkpoint(void)
 static void test_files_of_others_stay(void)
 {
     begin();
-    OK(names_mkdir(data, NEVER, 0755, "/data/shared"));
+    OK(make_directory(on(3), "/shared"));
     OK(put("/data/shared/own", OPEN_CREATE, "own"));
     OK(put("/data/outbox", OPEN_CREATE, "taken"));
     OK(names_mkdir(data, NEVER, 0755, "/data/lock"));
@@ -178,9 +194,189 @@ static void test_files_of_others_stay(void)
     check_text("/data/shared/theirs", "theirs");
     check_text("/data/inbox", "taken");
     CHECK_EQUAL(attributes_of("/data/lock").kind, FILE_DIRECTORY);
-    CHECK(strstr(undo.log, "may make /data/outbox a second time") && strstr(undo.log, "/data/shared stays"));
+    CHECK(strstr(undo.log, "may make /data/outbox a second time"));
     CHECK(!strstr(undo.log, "/data/lock"));
 }
+
+static void test_a_new_directory_with_files_of_others_keeps_all(void)
+{
+    begin();
+    OK(names_mkdir(data, NEVER, 0755, "/data/draft"));
+    OK(put("/data/draft/own", OPEN_CREATE, "own"));
+    if (!options.is_of_0_3)
+        OK(names_rename(data, NEVER, "/data/draft", "/data/final"));
+    OK(write_file(on(3), options.is_of_0_3 ? "/draft/theirs" : "/final/theirs", 0, TEXT("theirs")));
+    CHECK(strstr(take_back(), "another program has put a file in /data/"));
+    check_text(options.is_of_0_3 ? "/data/draft/own" : "/data/final/own", "own");
+}
+
+static void edit_in_place(const char *path, const char *text)
+{
+    OK(write_file(on(3), "/edited", 0, TEXT(text)));
+    OK(path_rename(on(3), "/edited", path));
+    pause_for(10 * SECOND);
+}
+
+#define TAKEN "another program has renamed, replaced or removed a file that it changed in /data/"
+
+static void test_an_older_file_that_was_replaced_keeps_all(void)
+{
+    begin();
+    OK(put(OLD, OPEN_APPEND, " own"));
+    edit_in_place("/old", "OLD own");
+    CHECK(strstr(take_back(), options.is_of_0_3 ? "another program has changed a file" : TAKEN));
+}
+
+static void test_an_older_file_that_was_renamed_keeps_all(void)
+{
+    begin();
+    OK(put(OLD, OPEN_APPEND, " own"));
+    OK(path_rename(on(3), "/old", "/old.bak"));
+    CHECK_STRING(take_back(), TAKEN);
+    check_text("/data/old.bak", "old own");
+}
+
+static void test_a_new_file_that_was_replaced_keeps_all(void)
+{
+    begin();
+    OK(put("/data/rows", OPEN_CREATE, "row"));
+    edit_in_place("/rows", "ROW");
+    CHECK_STRING(take_back(), "another program has replaced /data/rows");
+    begin_journal(options.next++);
+    OK(names_rename(data, NEVER, "/data/rows", "/data/done"));
+    CHECK_STRING(take_back(), "another program has replaced /data/rows");
+}
+
+static void test_a_removal_just_before_the_loss_needs_no_note(void)
+{
+    begin();
+    OK(put("/data/db-journal", OPEN_CREATE, "pages"));
+    OK(names_unlink(data, NEVER, false, "/data/db-journal"));
+    power_off(1);
+    power_on(1);
+    server_start(1);
+    act_as(OWNER_ADMIN);
+    CHECK_STRING(take_back(), "");
+    CHECK_STRING(undo.log, "");
+}
+
+/* ---- files in use ---- */
+
+static struct opener other;
+
+static void open_other(const char *path, uint32_t flags)
+{
+    OK(opener_open(on(3), path, flags, 0644, NO_FENCE, &other));
+}
+
+static void test_a_file_that_another_program_has_open_stays(void)
+{
+    begin();
+    OK(put("/data/log", OPEN_CREATE, "own"));
+    open_other("/log", OPEN_WRITE | OPEN_APPEND);
+    CHECK_STRING(take_back(), "another program has /data/log open to write or to lock");
+    OK(opener_write(&other, FILE_OFFSET_OWN, TEXT(" theirs"), NO_ORIGIN));
+    OK(lock_whole(&other, FILE_LOCK_EXCLUSIVE, LOCK_TRY)); /* no guard is left */
+    OK(opener_close(&other));
+    check_text("/data/log", "own theirs");
+}
+
+static void open_log(void)
+{
+    open_other("/log", OPEN_WRITE | OPEN_APPEND);
+}
+
+static void test_a_file_that_is_opened_during_the_undo_stays(void)
+{
+    begin();
+    OK(put("/data/log", OPEN_CREATE, "own"));
+    after_check = open_log;
+    CHECK_STRING(take_back(), "another program has opened /data/log during the undo");
+    CHECK(strstr(undo.log, "an undo has stopped halfway"));
+    check_text("/data/log", "own");
+}
+
+static void test_a_file_in_the_checkpoint_of_another_task_stays(void)
+{
+    begin();
+    OK(put("/data/log", OPEN_CREATE, "own"));
+    OK(make_directory(on(2), JOURNALS "/2" OPEN_SUFFIX));
+    OK(links_hold(on(2), attributes_of("/data/log").inode, attributes_of("/data" JOURNALS "/2" OPEN_SUFFIX).inode));
+    OK(make_directory(on(2), "/theirs"));
+    OK(links_hold(on(2), attributes_of("/data/log").inode, attributes_of("/data/theirs").inode));
+    CHECK_STRING(take_back(), "the checkpoint of another task has /data/log open");
+    OK(path_remove(on(2), "/theirs", true));
+    CHECK_STRING(take_back(), "");
+}
+
+static void test_a_reader_stops_no_undo_but_gets_no_lock(void)
+{
+    begin();
+    OK(put("/data/log", OPEN_CREATE, "own"));
+    open_other("/log", OPEN_READ);
+    CHECK_STRING(take_back(), "");
+    EXPECT_ERROR(lock_whole(&other, FILE_LOCK_EXCLUSIVE, LOCK_TRY), E_STALE_FENCE);
+    open_other("/.jobs/undone/1/rank0.1/log", OPEN_READ);
+    OK(lock_whole(&other, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
+}
+
+static void test_a_locked_file_stays(void)
+{
+    begin();
+    OK(put(OLD, 0, "O"));
+    OK(put("/data/lock", OPEN_CREATE, ""));
+    open_other("/old", OPEN_READ);
+    OK(lock_range(&other, FILE_LOCK_SHARED, 100, 100));
+    CHECK_STRING(take_back(), "another program has " OLD " locked");
+    OK(opener_close(&other));
+    open_other("/lock", OPEN_READ);
+    OK(lock_whole(&other, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
+    CHECK_STRING(take_back(), "another program has /data/lock locked");
+    check_text(OLD, "Old");
+    check_text("/data/lock", "");
+}
+
+static void close_other_soon(struct fs *unused)
+{
+    pause_for(2 * SECOND);
+    OK(opener_close(&other));
+}
+
+/* Its holder may have read what the task has changed under it. */
+static void test_a_lock_that_the_task_has_used_must_be_free(void)
+{
+    OK(put("/data/mutex", OPEN_CREATE, ""));
+    begin();
+    const handle_t mutex = open_file("/data/mutex", OPEN_READ);
+    OK(file_lock(mutex, NEVER, FILE_LOCK_EXCLUSIVE, false, FILE_LOCK_FLOCK, 0, 0));
+    OK(put(OLD, 0, "O"));
+    os_handle_close(mutex);
+    open_other("/mutex", OPEN_READ);
+    OK(lock_whole(&other, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
+    CHECK_STRING(take_back(), "another program has /data/mutex locked");
+    host_spawn(on(3), close_other_soon);
+    CHECK_STRING(take_back(), "");
+    check_text(OLD, "old");
+}
+
+static void try_to_lock(void)
+{
+    open_other("/old", OPEN_READ);
+    EXPECT_ERROR(lock_range(&other, FILE_LOCK_SHARED, 100, 100), E_AGAIN);
+    EXPECT_ERROR(lock_whole(&other, FILE_LOCK_SHARED, LOCK_TRY), E_AGAIN);
+}
+
+static void test_nobody_gets_a_lock_during_the_undo(void)
+{
+    begin();
+    OK(put(OLD, 0, "O"));
+    after_check = try_to_lock;
+    CHECK_STRING(take_back(), "");
+    OK(lock_range(&other, FILE_LOCK_SHARED, 100, 100));
+    OK(lock_whole(&other, FILE_LOCK_EXCLUSIVE, LOCK_TRY));
+}
+
+/* ---- others' writes, and the outside world ---- */
 
 static void test_an_append_of_another_program_stays(void)
 {
@@ -299,6 +495,45 @@ static void test_a_task_that_replaces_its_input_has_the_space(void)
     OK(file_sync(file, NEVER));
 }
 
+static uint64_t append_share_of_space(uint32_t percent)
+{
+    struct fs_store_row sum;
+    const uint64_t bytes = status_of(on(2), &sum).free_bytes * percent / 100;
+    const handle_t file = open_file(OLD, OPEN_WRITE);
+    const struct slice block = pattern(2, FILE_WRITE_DATA_MAX);
+    for (uint64_t at = 3; at < bytes; at += block.bytes)
+        OK(file_write(file, NEVER, at, block.at, (uint32_t)block.bytes, NULL));
+    OK(file_sync(file, NEVER));
+    os_handle_close(file);
+    return attributes_of(OLD).bytes;
+}
+
+static void test_a_copy_that_does_not_fit_is_not_begun(void)
+{
+    begin();
+    const uint64_t bytes = append_share_of_space(60);
+    CHECK(strstr(take_back(), "/data is too full: the undo needs") && undo.has_given_up);
+    CHECK_EQUAL(attributes_of(OLD).bytes, bytes);
+    check_text(KEPT, NULL);
+}
+
+static void take_most_space(void)
+{
+    struct fs_store_row sum;
+    OK(write_file(on(2), "/filler", 0, pattern(1, status_of(on(2), &sum).free_bytes * 8 / 10)));
+}
+
+static void test_a_copy_that_fills_the_disk_is_removed(void)
+{
+    begin();
+    const uint64_t bytes = append_share_of_space(35);
+    after_check = take_most_space;
+    CHECK_STRING(take_back(), "/data is too full to keep what the undo would take back");
+    CHECK(undo.has_given_up && !undo.log[0]);
+    CHECK_EQUAL(attributes_of(OLD).bytes, bytes);
+    check_text(KEPT "/old.appended", NULL);
+}
+
 static void test_undo_after_a_commit_without_quorum(void)
 {
     begin();
@@ -402,8 +637,21 @@ int main(void)
     TEST(test_stores_are_taken_back);
     TEST(test_shared_stores_are_not_taken_back);
     TEST(test_a_huge_hole_is_not_copied);
+    TEST(test_a_huge_hole_is_not_read);
     TEST(test_before_the_first_checkpoint);
     TEST(test_files_of_others_stay);
+    TEST(test_a_new_directory_with_files_of_others_keeps_all);
+    TEST(test_an_older_file_that_was_replaced_keeps_all);
+    TEST(test_an_older_file_that_was_renamed_keeps_all);
+    TEST(test_a_new_file_that_was_replaced_keeps_all);
+    TEST(test_a_removal_just_before_the_loss_needs_no_note);
+    TEST(test_a_file_that_another_program_has_open_stays);
+    TEST(test_a_file_that_is_opened_during_the_undo_stays);
+    TEST(test_a_file_in_the_checkpoint_of_another_task_stays);
+    TEST(test_a_reader_stops_no_undo_but_gets_no_lock);
+    TEST(test_a_locked_file_stays);
+    TEST(test_a_lock_that_the_task_has_used_must_be_free);
+    TEST(test_nobody_gets_a_lock_during_the_undo);
     TEST(test_an_append_of_another_program_stays);
     TEST(test_an_append_during_the_undo_stays);
     TEST(test_a_write_of_the_same_length_stays);
@@ -413,11 +661,18 @@ int main(void)
     TEST(test_a_damaged_journal_changes_nothing);
     TEST(test_removing_makes_space_on_a_full_disk);
     TEST(test_a_task_that_replaces_its_input_has_the_space);
+    TEST(test_a_copy_that_does_not_fit_is_not_begun);
+    TEST(test_a_copy_that_fills_the_disk_is_removed);
     TEST(test_undo_after_a_commit_without_quorum);
     TEST(test_a_restarted_server_continues_the_journal);
     TEST(test_a_busy_directory_costs_no_more_records);
     TEST(test_appends_and_new_files_below_level_5);
     TEST(test_a_path_of_0_3_proves_nothing);
     TEST(test_a_copied_journal_of_0_3_is_not_used);
+    options.is_of_0_3 = true;
+    TEST(test_a_new_directory_with_files_of_others_keeps_all);
+    TEST(test_an_older_file_that_was_replaced_keeps_all);
+    TEST(test_a_file_that_another_program_has_open_stays);
+    TEST(test_a_copy_that_does_not_fit_is_not_begun);
     return any_failed;
 }

@@ -27,7 +27,7 @@ static struct data_file save(handle_t file)
 
 static err_t reopen(uint64_t inode, uint32_t as, uint32_t flags, handle_t *file)
 {
-    return recovery_open(data, NEVER, inode, as, flags, 0, 0, system_handle(), file);
+    return recovery_open(data, NEVER, inode, as, flags, 0, TASK, 0, system_handle(), file);
 }
 
 static struct data_inode describe(uint64_t inode)
@@ -84,7 +84,7 @@ static void test_a_file_is_reopened_with_the_rights_of_its_user(void)
     const uint64_t inode = save(open_file(PATH, OPEN_READ)).attributes.inode;
     OK(reopen(inode, OWNER_ACCOUNT_FIRST, OPEN_READ, &file));
     EXPECT_ERROR(reopen(inode, OWNER_ACCOUNT_FIRST, OPEN_WRITE, &file), E_ACCESS);
-    EXPECT_ERROR(recovery_open(data, NEVER, inode, 0, OPEN_READ, 0, 0, data, &file), E_NO_RIGHT);
+    EXPECT_ERROR(recovery_open(data, NEVER, inode, 0, OPEN_READ, 0, TASK, 0, data, &file), E_NO_RIGHT);
 }
 
 static void test_a_removed_directory_stays_one(void)
@@ -143,6 +143,25 @@ static void test_exclusive_locks_of_others_are_counted(void)
     CHECK_EQUAL(describe(inode).lock_count, count + 3);
 }
 
+/* An SQLite writer gets its first lock, and then fails on the reader's. */
+static void test_locks_on_other_bytes_are_not_counted(void)
+{
+    const struct saved_lock reader = {1, 10, 19, FILE_LOCK_SHARED};
+    struct opener writer;
+    uint64_t count;
+    const handle_t file = open_file(PATH, OPEN_READ | OPEN_CREATE);
+    const uint64_t inode = save(file).attributes.inode;
+    OK(recovery_lock(file, NEVER, TASK, &reader, sizeof reader, system_handle()));
+    OK(recovery_hold(file, NEVER, TASK, new_directory("/held"), 0, system_handle(), &count));
+    OK(opener_open(on(3), "/file", OPEN_WRITE, 0, NO_FENCE, &writer));
+    OK(lock_range(&writer, FILE_LOCK_EXCLUSIVE, 9, 9));
+    EXPECT_ERROR(lock_range(&writer, FILE_LOCK_EXCLUSIVE, 10, 19), E_AGAIN);
+    CHECK_EQUAL(describe(inode).lock_count, count);
+    os_handle_close(file);
+    OK(lock_range(&writer, FILE_LOCK_EXCLUSIVE, 10, 19));
+    CHECK_EQUAL(describe(inode).lock_count, count + 1);
+}
+
 int main(void)
 {
     TEST(test_a_held_file_outlasts_its_name_without_a_trace);
@@ -151,5 +170,6 @@ int main(void)
     TEST(test_a_removed_directory_stays_one);
     TEST(test_a_parked_lock_binds_all_but_its_task);
     TEST(test_exclusive_locks_of_others_are_counted);
+    TEST(test_locks_on_other_bytes_are_not_counted);
     return any_failed;
 }

@@ -7,6 +7,8 @@
  *   - An undo that gives up has changed nothing. It gives up only if others have touched the task's files.
  *   - Otherwise all that only the task has touched is as at the checkpoint, and nothing that it wrote since is in
  * place.
+ *   - A file that another program has open for writing, or has locked, stays as it is.
+ *   - It gives up if another program has taken an older name from a file with the task's bytes.
  *   - Every write and every name of another program survives, and no byte of the task is deleted. */
 #include "machine.h"
 
@@ -44,6 +46,7 @@ static uint32_t allocation = 1;
 static struct tree saved, lost, now;
 static handle_t open_files[OPEN_FILES];
 static char last_path[PATH_BYTES] = "/data" WORK "/a"; /* that the task has used */
+static bool has_linked;                                /* the task, since its checkpoint */
 static bool is_running, others_run, has_others_stopped;
 
 /* What other programs have done to an inode since the checkpoint. */
@@ -54,6 +57,7 @@ static struct touched {
     char name[32];
 } touched[ITEMS];
 static uint32_t touched_count;
+static bool has_taken_written_file;
 
 static void trace(const char *who, const char *what, const char *path, const char *to, err_t err)
 {
@@ -193,6 +197,7 @@ static void task_step(void)
     const uint64_t choice = below(20);
     pick_path(path, choice != 16 && choice != 19 && (choice >= 6 || below(2)));
     pick_path(to, false);
+    has_linked |= choice == 17;
     if (choice < 6 || (choice >= 9 && choice < 13))
         memcpy(last_path, choice < 6 ? path : to, PATH_BYTES);
     if (choice < 6)
@@ -274,6 +279,14 @@ static err_t other_write(struct fs *fs, const char *path)
     return E_OK;
 }
 
+/* As `sed -i` or a rotation does, which may leave a copy of those bytes. */
+static bool takes_written_file(const char *path)
+{
+    struct item n;
+    read_item(path, &n);
+    return n.fresh_bytes && is_older_name(path) && !has_linked;
+}
+
 /* Between two steps of the task, on its files and sometimes on its node. */
 static void other_step(void)
 {
@@ -288,6 +301,7 @@ static void other_step(void)
     if (below(3) == 0)
         memcpy(whole, last_path, PATH_BYTES);
     const bool exists = path_describe(fs, path, &a) == E_OK;
+    const bool is_written = exists && choice >= 5 && takes_written_file(path);
     if (choice < 4) {
         trace("other", "write", path, "", other_write(fs, path));
     } else if (choice < 5) {
@@ -300,12 +314,14 @@ static void other_step(void)
         err = path_remove(fs, path, a.kind == FILE_DIRECTORY);
         t->is_moved |= !err;
         t->has_lost_older_name |= !err && is_older;
+        has_taken_written_file |= !err && is_written;
         trace("other", "remove", path, "", err);
     } else if (exists && path_describe(fs, to, &a) == E_NO_ENTRY) {
         const bool is_older = is_older_name(path);
         if (!(err = path_rename(fs, path, to))) {
             note_name(to);
             note_touch(to)->has_lost_older_name |= is_older;
+            has_taken_written_file |= is_written;
         }
         trace("other", "rename", path, to, err);
     }
@@ -342,6 +358,7 @@ static void take_checkpoint(void)
     checkpoint = journal;
     fresh++;
     touched_count = 0;
+    has_taken_written_file = has_linked = false;
     read_tree(&saved);
 }
 
@@ -413,14 +430,6 @@ static void check_unchanged(void)
     EXPECT(now.count == lost.count);
 }
 
-static bool has_entries(const struct tree *tree, uint64_t directory)
-{
-    EACH_ITEM (n, tree)
-        if (n->directory == directory)
-            return true;
-    return false;
-}
-
 static void check_exact(void)
 {
     EACH_ITEM (n, &saved) {
@@ -438,7 +447,7 @@ static void check_exact(void)
             continue;
         if (n->fresh_bytes && (is_older || !is_theirs))
             fail("%s still has bytes that the task wrote after its checkpoint", n->path);
-        if (!is_theirs && !named(&saved, n->directory, n->name, n->inode) && !has_entries(&now, n->inode))
+        if (!is_theirs && !named(&saved, n->directory, n->name, n->inode))
             fail("%s is left over", n->path);
     }
 }
@@ -466,14 +475,29 @@ static uint64_t count_fresh_bytes(const struct tree *tree)
     return count;
 }
 
+/* Returns a file that another program now has open for writing or has locked, or NULL. */
+static const struct item *hold_a_file(struct opener *holder)
+{
+    const struct item *n = &lost.at[below(lost.count + 1)];
+    const bool locks = below(2);
+    if (company != SHARING || below(3) || n == lost.at + lost.count || n->is_kept || n->kind != FILE_REGULAR)
+        return NULL;
+    OK(opener_open(below(2) ? on(home) : elsewhere(), n->path, locks ? OPEN_READ : OPEN_WRITE, 0, NO_FENCE, holder));
+    const err_t err = locks ? lock_whole(holder, FILE_LOCK_SHARED, LOCK_TRY) : E_OK;
+    trace("other", locks ? "lock" : "open", n->path, "", err);
+    return n;
+}
+
 /* False: the attempt is lost. */
 static bool recover(void)
 {
     struct undo_options options = {checkpoint, journal, .has_reached_outside = below(12) == 0};
     bool was_interrupted = false;
+    struct opener holder;
     read_tree(&lost);
+    const struct item *held = hold_a_file(&holder);
     mover_start(mover_undoes, options);
-    while (below(3) == 0) {
+    while (!held && below(3) == 0) {
         pause_for(below(below(2) ? SECOND : 4 * SECOND));
         was_interrupted = true;
         lose_node();
@@ -489,6 +513,12 @@ static bool recover(void)
         check_unchanged();
     if (reason[0])
         return false;
+    if (held && !is_alike(held, named(&now, held->directory, held->name, held->inode)))
+        fail("%s was taken back, although another program uses it", held->path);
+    if (held)
+        OK(opener_close(&holder));
+    if (has_taken_written_file)
+        fail("the task continues, although another program has taken a file that it wrote");
     check_exact();
     check_others();
     if (count_fresh_bytes(&now) < count_fresh_bytes(&lost))

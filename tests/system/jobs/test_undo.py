@@ -55,6 +55,8 @@ def test_a_loss_takes_back_only_what_the_task_alone_did(sh):
     failing = {
         "rows": "gate first; sqlite3 db 'create table r(v); insert into r values(1)'; gate last",
         "guard": "exec 9> lock; flock 9; gate first; flock -u 9; gate last",
+        "opened": "gate first; echo own >> log; gate last",
+        "writing": "sqlite3 db 'create table r(v)'; gate first; sqlite3 db 'insert into r values(1)'; gate last",
     }
     tasks = continuing | failing
     sh("run --job --name magnet --node 3 sleep 1000")
@@ -72,10 +74,15 @@ def test_a_loss_takes_back_only_what_the_task_alone_did(sh):
     sh("touch /data/first.open")
     await_gate("last")
     sh("cd /data; mkdir mutex/lock; sqlite3 rows/db 'insert into r values(42)'; flock guard/lock true")
+    writer = ("exec 3>> /data/opened/log; sqlite3 /data/writing/db 'begin immediate' 'insert into r values(42)' "
+              "'.shell echo at other; until [ -e /data/other.open ]; do sleep 1; done' commit && echo theirs >&3")
+    submit(sh, "other", writer, "--node 1")
+    await_output(sh, "other", "at other")
     with without(sh, 3):
         sh(f"touch /data/last.open; job wait {' '.join(continuing)}")
         for name in failing:
             sh(f"job wait {name}", status=1)
+        sh("touch /data/other.open; job wait other")
 
     assert sh("cd /data/state; cat out state; ls").split() == ["first", "last", "last", "out", "state"]
     assert sh("cat /data/header/f") == "1 rows\nrow\n" and output(sh, "header") == ["1"]
@@ -86,6 +93,9 @@ def test_a_loss_takes_back_only_what_the_task_alone_did(sh):
     assert sh("sqlite3 /data/rows/db 'select v from r'") == "1\n42\n"
     assert "another program has changed /data/rows/db too" in sh("job logs rows")
     assert "/data/guard/lock, which it had open, has been locked by another program" in sh("job logs guard")
+    assert sh("cat /data/opened/log") == "own\ntheirs\n" and "has /data/opened/log open" in sh("job logs opened")
+    assert sh("sqlite3 /data/writing/db 'select v from r' 'pragma integrity_check'").split() == ["1", "42", "ok"]
+    assert "another program has /data/writing/db locked" in sh("job logs writing")
 
     kept = re.search(r"what it had written is in (\S+)", sh("job logs state"))[1]
     assert sh(f"cat {kept}/state/out.appended {kept}/state/state") == "last\nlast\n"
@@ -103,6 +113,16 @@ def test_a_suspended_task_keeps_its_open_files_and_locks(sh):
     await_output(sh, "reader", "at end")
     sh("! flock -n /data/reader/lock true && touch /data/end.open && job wait reader && flock /data/reader/lock true")
     assert output(sh, "reader") == ["100 lines"]
+
+
+def test_a_suspended_sqlite_reader_outlasts_a_refused_writer(sh):
+    wait = "'.shell echo at read; until [ -e /data/read.open ]; do sleep 1; done'"
+    read = f"sqlite3 db 'create table r(v)' 'insert into r values(1)' begin 'select v from r' {wait} 'select v from r' commit"
+    submit(sh, "select", read, "--movable")
+    await_output(sh, "select", "at read")
+    assert "locked" in sh("job suspend select && ! sqlite3 /data/select/db 'insert into r values(2)' 2>&1")
+    sh("job resume select; touch /data/read.open; job wait select")
+    assert output(sh, "select") == ["1", "1"]
 
 
 def test_a_restored_task_writes_to_its_own_files(tmp_path):

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <abi/types.h>
+#include <jobs/checkpoint.h>
 
 struct object;
 
@@ -21,6 +22,8 @@ void journal_begin(uint32_t attempt, bool undoes);
 void undo_prepare(uint64_t next);
 /* Creates that journal, and takes back whatever was prepared. */
 void undo_finish(uint64_t next);
+/* When the mover fails. */
+void undo_abandon(enum mover_status status);
 
 /* ---- save_files.c ---- */
 

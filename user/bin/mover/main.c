@@ -36,6 +36,7 @@ void fail(enum mover_status status, const char *format, ...)
     va_start(arguments, format);
     vprintf(format, arguments);
     va_end(arguments);
+    undo_abandon(status);
     fflush(stdout);
     close(STDOUT_FILENO); /* the job server thaws the task now */
     remove_unfinished();

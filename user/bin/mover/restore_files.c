@@ -91,9 +91,12 @@ static err_t write_to_file(handle_t file, uint64_t at, const void *bytes, uint32
     err_t err = E_OK;
     uint32_t written = 0;
     const uint64_t end = file_bytes < at + pages * PAGE_BYTES ? file_bytes : at + pages * PAGE_BYTES;
-    for (uint64_t done = at; !err && done < end; done += written)
+    for (uint64_t done = at; !err && done < end; done += written) {
         err = file_write(file, DEADLINE_NEVER, done, (const uint8_t *)bytes + (done - at),
                          (uint32_t)(end - done < PAGE_BYTES / 2 ? end - done : PAGE_BYTES / 2), &written);
+        if (!err && !written)
+            err = E_IO;
+    }
     return err;
 }
 

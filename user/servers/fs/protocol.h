@@ -17,7 +17,8 @@ enum rpc_op {
     RPC_REPLY = 0,
     /* Served by any server. */
     RPC_RING = 1,    /* an encoded ring -> nothing */
-    RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node */
+    RPC_IS_OPEN = 2, /* inode ids -> those that are open on the node. `epoch`: enum open_query, which release 0.3
+                      * ignores. `object`: the task for which it asks */
     RPC_SWEEP = 3,   /* a ring or nothing. `object`: enum fs_activity; FS_IDLE: repair once all are up.
                       * `epoch`: enum sweep_kind, which says more; 0 from release 0.2 */
     RPC_REPORT = 4,  /* the caller's ring -> struct report, the ring on its disk */
@@ -44,6 +45,12 @@ enum rpc_op {
     RPC_LIST = 49,        /* local; struct selection -> struct listed */
     RPC_COMMIT = 50,      /* local; makes the store's state durable */
     RPC_UPGRADE = 51      /* local, in any epoch; converts the store to format 2 */
+};
+
+enum open_query {
+    QUERY_OPEN = 0,
+    QUERY_USED = 1,          /* only those that others than the task use; see files/uses.h */
+    QUERY_USED_OR_RETIRE = 2 /* the same, and the rest are retired */
 };
 
 enum sweep_kind {

@@ -71,10 +71,12 @@ void data_read(handle_t file, uint64_t offset, void *to, size_t bytes, const cha
 err_t data_write(handle_t file, uint64_t offset, const void *from, size_t bytes)
 {
     err_t err = E_OK;
-    uint32_t count;
+    uint32_t count = 0;
     for (size_t done = 0; !err && done < bytes; done += count) {
         const uint32_t given = bytes - done < FILE_WRITE_DATA_MAX ? (uint32_t)(bytes - done) : FILE_WRITE_DATA_MAX;
         err = file_write(file, DEADLINE_NEVER, offset + done, (const char *)from + done, given, &count);
+        if (!err && !count)
+            err = E_IO;
     }
     return err;
 }

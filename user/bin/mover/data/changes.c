@@ -23,11 +23,12 @@ bool change_record_is_valid(const struct change_record *r)
     case CHANGE_NAME:
         return is_valid_name((const void *)(r + 1), r->bytes);
     case CHANGE_CLAIM:
-        return r->bytes == sizeof(struct change_claim);
+        return r->bytes >= sizeof(struct change_claim) &&
+               (r->bytes - sizeof(struct change_claim)) % sizeof(struct change_place) == 0;
     case CHANGE_BYTES:
     case CHANGE_CUT:
         return r->bytes >= sizeof(uint64_t);
     default:
-        return r->kind == CHANGE_FAILED || r->kind == CHANGE_UNDONE;
+        return r->kind == CHANGE_FAILED || r->kind == CHANGE_UNDONE || r->kind == CHANGE_LOCKED;
     }
 }

@@ -2,7 +2,9 @@
  *
  *   - A file's claims must lead from its present token back to the first, or to its creation.
  *   - An older link must be at one of its chain's names, and its first name must be free once the undo is done.
- *   - A new link that another program has renamed or removed is that one's. So is a new directory with its files. */
+ *   - An older file that the task has changed must have lost no name to another program, which may have copied it.
+ *   - A new link that another program has renamed or removed is that one's, but no file may have taken its place.
+ *   - A new directory must be empty once the undo is done. */
 #include <abi/roles.h>
 #include <base/crc32c.h>
 #include <stdlib.h>
@@ -162,9 +164,8 @@ static void check_chain(struct chain *chain)
     if (!origin && first_token && !present->is_by_undo) {
         const struct state before = follow_claims(chain->inode, &now);
         const bool is_own = !before.is_broken && before.token == first_token;
-        if (!is_own && chain->kind != FILE_DIRECTORY)
+        if (!is_own)
             give_up_on_inode(chain->inode);
-        chain->is_pending &= is_own;
     }
     if (chain->is_pending)
         chain->path = path_of(origin ? origin : present);
@@ -176,37 +177,48 @@ static struct chain *chain_at(uint64_t link)
     return name ? &plan.chains[plan.names[name - 1].chain] : NULL;
 }
 
-static bool leaves(const struct chain *chain);
-
-struct emptying {
-    uint64_t directory;
-    bool is_empty;
-};
-
-static bool note_entry(const char *name, uint64_t inode, void *context)
+static void check_known_name(const struct known_name *known)
 {
-    struct emptying *e = context;
-    uint64_t link = 0;
-    (void)recovery_find(DATA_CALL, e->directory, name, mover.authority, NULL, &link);
-    e->is_empty = leaves(chain_at(link));
-    return e->is_empty;
+    const struct chain *chain = chain_at(known->place.link);
+    if (is_new(&plan.files[map_get(&plan.inodes, known->inode, 0) - 1]))
+        return;
+    err_t err = E_NO_ENTRY;
+    if (!chain || !chain->steps)
+        err = recovery_has_link(DATA_CALL, known->inode, known->place.link, mover.authority);
+    else if (chain->present || chain->was_deleted)
+        err = E_OK;
+    if (err == E_NO_ENTRY)
+        give_up_on_name(&(struct name){known->place, .text = ""},
+                        "renamed, replaced or removed a file that it changed in");
+    must(err, "look at a file in " STORE_MOUNT);
 }
 
-/* Whether the undo frees the chain's present name. */
-static bool leaves(const struct chain *chain)
+/* Whether the undo frees the name that has this link. */
+static bool leaves(uint64_t link)
 {
-    if (!chain || !chain->is_pending || chain->gets_an_entry)
-        return false;
-    if (chain->origin || chain->kind != FILE_DIRECTORY)
-        return true;
-    struct emptying e = {chain->inode, true};
+    return chain_at(link) && chain_at(link)->is_pending;
+}
+
+static bool check_entry(const char *name, uint64_t inode, void *context)
+{
+    const struct chain *directory = context;
+    uint64_t link = 0;
+    const err_t err = recovery_find(DATA_CALL, directory->inode, name, mover.authority, NULL, &link);
+    must(err == E_NO_ENTRY ? E_OK : err, "look at a file in " STORE_MOUNT);
+    if (!leaves(link))
+        give_up_on_name(&plan.names[directory->present - 1], "put a file in");
+    return true;
+}
+
+/* If it stayed, the task would find a directory that it has yet to make. */
+static void check_new_directory(struct chain *chain)
+{
     handle_t directory;
-    must(recovery_open(DATA_CALL, chain->inode, OWNER_ADMIN, OPEN_READ | OPEN_DIRECTORY, 0, 0, mover.authority,
-                       &directory),
+    must(recovery_open(DATA_CALL, chain->inode, OWNER_ADMIN, OPEN_READ | OPEN_DIRECTORY, 0, mover.task, 0,
+                       mover.authority, &directory),
          "list a directory in " STORE_MOUNT);
-    data_list(directory, note_entry, &e);
+    data_list(directory, check_entry, chain);
     os_handle_close(directory);
-    return e.is_empty;
 }
 
 static struct chain *chain_of_directory(uint64_t inode)
@@ -220,15 +232,34 @@ static void check_origin(const struct chain *chain, struct map *taken)
     struct data_inode directory;
     const struct name *origin = &plan.names[chain->origin - 1];
     const struct chain *parent = chain_of_directory(origin->place.directory);
+    if (parent && !parent->origin && parent->is_pending)
+        give_up_on_name(&plan.names[parent->present - 1], "put a file in");
     const bool is_restored = parent && parent->origin && parent->is_pending;
     if (!is_restored && (!data_describe(origin->place.directory, false, &directory) || directory.is_removed))
         GIVE_UP("the directory that had %.100s in " STORE_MOUNT " is gone", origin->text);
     const struct entry e = look_up(origin);
     const uint64_t hash = crc32c(0, origin->text, strlen(origin->text));
     const size_t rival = map_get(taken, origin->place.directory, hash);
-    if ((e.link && !leaves(chain_at(e.link))) || (rival && is_same_name(&plan.names[rival - 1], origin)))
+    if ((e.link && !leaves(e.link)) || (rival && is_same_name(&plan.names[rival - 1], origin)))
         give_up_on_name(origin, "made a new");
     map_set(taken, origin->place.directory, hash, chain->origin);
+}
+
+/* Whether it is a new link that another program has renamed or removed. */
+static bool is_taken_away(const struct name *n)
+{
+    const struct chain *chain = &plan.chains[n->chain];
+    return !chain->origin && !chain->present && !chain->was_deleted && !n->has_failed;
+}
+
+/* A file that has the name now, or gets it back, may be an edited copy with what the task has written. */
+static void check_not_replaced(size_t index, const struct map *taken)
+{
+    const struct name *n = &plan.names[index];
+    const uint64_t link = look_up(n).link;
+    const size_t origin = map_get(taken, n->place.directory, crc32c(0, n->text, strlen(n->text)));
+    if ((link && !chain_at(link)) || (origin > index && is_same_name(&plan.names[origin - 1], n)))
+        give_up_on_name(n, "replaced");
 }
 
 bool plan_check(void)
@@ -244,16 +275,17 @@ bool plan_check(void)
         check_chain(chain);
         has_work |= chain->is_pending;
     }
-    EACH_CHAIN (chain) {
-        if (!chain->is_pending || !chain->origin)
-            continue;
-        struct chain *parent = chain_of_directory(plan.names[chain->origin - 1].place.directory);
-        if (parent && !parent->origin)
-            parent->gets_an_entry = true;
-    }
+    EACH_OF (known, plan.known_names, plan.known_name_count)
+        check_known_name(known);
+    EACH_CHAIN (chain)
+        if (chain->is_pending && !chain->origin && chain->kind == FILE_DIRECTORY)
+            check_new_directory(chain);
     EACH_CHAIN (chain)
         if (chain->is_pending && chain->origin)
             check_origin(chain, &taken);
+    for (size_t i = 0; i < plan.name_count; i++)
+        if (is_taken_away(&plan.names[i]))
+            check_not_replaced(i, &taken);
     return has_work;
 }
 
@@ -261,10 +293,9 @@ void plan_note_taken_files(void)
 {
     size_t count = 0;
     for (size_t i = plan.name_count; i-- > 0;) {
-        struct chain *chain = &plan.chains[plan.names[i].chain];
-        if (!chain->first_token || chain->present || chain->was_deleted || plan.names[i].has_failed)
+        if (!is_taken_away(&plan.names[i]))
             continue;
-        chain->was_deleted = true;
+        plan.chains[plan.names[i].chain].was_deleted = true;
         if (count++ < NOTES_MAX)
             log_note("may make " STORE_MOUNT "%s a second time: the first is not there any more",
                      path_of(&plan.names[i]));

@@ -64,9 +64,8 @@ struct chain {
     uint64_t token;         /* that the inode has now */
     uint32_t kind, steps;   /* `steps` counts the records that have not failed */
     bool was_deleted;
-    bool is_pending;    /* the undo has yet to move it */
-    bool gets_an_entry; /* a new directory that the undo moves a file into */
-    char *path;         /* below /data, while it is pending */
+    bool is_pending; /* the undo has yet to move it */
+    char *path;      /* below /data, while it is pending */
 };
 
 struct claim {
@@ -93,6 +92,12 @@ struct claimed {
     uint64_t token;
 };
 
+/* A name that a file had when the task claimed it. */
+struct known_name {
+    uint64_t inode;
+    struct change_place place;
+};
+
 struct plan {
     uint64_t first; /* the number of the earliest journal */
     struct name *names;
@@ -100,12 +105,15 @@ struct plan {
     struct claim *claims;
     struct piece *pieces;
     struct claimed *files;
-    size_t name_count, chain_count, claim_count, piece_count, file_count;
+    struct known_name *known_names;
+    uint64_t *locked; /* inodes that the task has locked exclusively */
+    size_t name_count, chain_count, claim_count, piece_count, file_count, known_name_count, locked_count;
     struct map links, tokens, inodes;     /* indexes of names, claims and files, plus 1 */
     uint64_t volume;                      /* of the earliest journal */
     uint32_t first_attempt, last_attempt; /* of the earliest journal, and of the last that has one */
     char **folders;                       /* of earlier undos */
     size_t folder_count;
+    const char *unfinished; /* the folder of an undo that has begun and not ended, or NULL */
 };
 
 extern struct plan plan;
@@ -117,11 +125,27 @@ void plan_read(const struct journal_file *journal);
 /* Whether there is anything to take back. It changes nothing. */
 bool plan_check(void);
 void plan_note_taken_files(void);
+/* Gives up unless /data has the space, and the files are in no other program's use. It changes no file. */
+void plan_reserve(uint64_t journal);
 void plan_carry_out(uint64_t journal);
+
+/* ---- guards.c: keeps an undo away from the files that other programs use ---- */
+
+/* Until guards_end(), others can lock no guarded file. With `journal` 0, it only checks that none has a lock. */
+void guards_begin(uint64_t journal);
+enum touch { TOUCH_NONE, TOUCH_CHANGES, TOUCH_MOVES_AWAY };
+void guards_add(uint64_t inode, uint64_t token, enum touch touch);
+void guards_require_unused(void); /* of all that were added, and that the undo touches */
+/* For a file that the undo has moved away. False: another program has begun to use it. */
+bool guards_retire(uint64_t inode);
+void guards_end(void); /* cannot fail */
 
 /* ---- kept.c: the folder that gets what an undo takes back. `path` is a file's own, below /data, and may be empty.
  * ---- */
 
+uint64_t kept_bytes_from(const struct file_attributes *file, uint64_t offset); /* that a copy takes at most */
+/* Gives up unless /data can take so many more bytes. */
+void kept_require_space(uint64_t bytes);
 const char *kept_begin(void);
 /* Returns the directory. */
 uint64_t kept_find_name(const char *path, uint64_t inode, char name_out[NAME_BYTES]);
@@ -129,6 +153,9 @@ uint64_t kept_find_name(const char *path, uint64_t inode, char name_out[NAME_BYT
 handle_t kept_create(const struct data_inode *original, const char *suffix);
 void kept_copy(handle_t from, uint64_t offset, uint64_t end, handle_t to, uint64_t to_offset);
 void kept_close(handle_t file);
+/* Before the undo changes anything. Until then, kept_discard() removes the copies. That cannot fail. */
+void kept_settle(void);
+void kept_discard(void);
 void kept_announce(const char *folder);
 
 /* ---- released.c: journals and checkpoints of version 1 ---- */
@@ -137,6 +164,7 @@ void released_journal_create(uint64_t number, uint32_t attempt);
 /* Returns the attempt that the journal begins, or 0. */
 uint32_t released_read(const struct journal_file *journal);
 bool released_check(void);
+void released_reserve(void); /* as plan_reserve() */
 void released_carry_out(void);
 struct saved_file released_file_save(const struct data_file *file);
 /* Fails if the checkpoint is a copy, in which its inode numbers mean nothing. */

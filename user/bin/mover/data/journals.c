@@ -119,7 +119,8 @@ static uint32_t read_journals(uint64_t next)
             must(recovery_seal(DATA_CALL, j->attributes.inode, mover.authority), "close a journal");
     }
     EACH_OF (j, journals, journal_count) {
-        must(recovery_open(DATA_CALL, j->attributes.inode, OWNER_ADMIN, OPEN_READ, 0, 0, mover.authority, &j->file),
+        must(recovery_open(DATA_CALL, j->attributes.inode, OWNER_ADMIN, OPEN_READ, 0, mover.task, 0, mover.authority,
+                           &j->file),
              "read a journal");
         must(file_attributes(j->file, DEADLINE_NEVER, &j->attributes, sizeof j->attributes, NULL), "read a journal");
         if (!j->is_of_0_3)
@@ -153,6 +154,22 @@ static void check(void)
         undo_require_permission(false);
 }
 
+static void reserve(uint64_t next)
+{
+    if (prepared == UNDO_PLANNED)
+        plan_reserve(next);
+    if (prepared == UNDO_OF_0_3)
+        released_reserve();
+}
+
+void undo_abandon(enum mover_status status)
+{
+    kept_discard();
+    guards_end();
+    if (status == MOVER_CANNOT_UNDO && plan.unfinished)
+        log_note("an undo has stopped halfway; what it has taken back is in %s", plan.unfinished);
+}
+
 void undo_prepare(uint64_t next)
 {
     list_journals(mover.number);
@@ -160,6 +177,7 @@ void undo_prepare(uint64_t next)
         GIVE_UP("its journal is missing");
     (void)read_journals(next);
     check();
+    reserve(next);
 }
 
 /* Those of release 0.3 cannot be sealed, and would be taken back again. */
@@ -183,6 +201,7 @@ static void carry_out(uint64_t next)
         plan_carry_out(next);
     if (prepared == UNDO_OF_0_3)
         released_carry_out();
+    guards_end();
     remove_released_journals();
 }
 
@@ -214,6 +233,7 @@ static bool undo_previous_attempt(uint32_t attempt)
     check();
     if (prepared && !is_continued && (!older || older + 1 != attempt))
         GIVE_UP("its journals do not reach back to its start");
+    reserve(mover.number);
     if (is_continued) {
         journal_create(mover.number, attempt);
         undo_finish(mover.number);

@@ -12,6 +12,45 @@
 
 static char folder[128];
 static uint64_t folder_inode;
+static char **copies; /* their paths, until they are settled */
+static size_t copy_count;
+
+uint64_t kept_bytes_from(const struct file_attributes *file, uint64_t offset)
+{
+    return file->bytes - offset < file->allocated_bytes ? file->bytes - offset : file->allocated_bytes;
+}
+
+/* It leaves an eighth of the free space to other programs. */
+void kept_require_space(uint64_t bytes)
+{
+    uint64_t free_bytes;
+    if (!bytes)
+        return;
+    must(names_space(DATA_CALL, STORE_MOUNT, NULL, &free_bytes, NULL, NULL, NULL),
+         "find the free space in " STORE_MOUNT);
+    if (bytes > free_bytes - free_bytes / 8)
+        GIVE_UP(STORE_MOUNT " is too full: the undo needs %llu KiB", (unsigned long long)bytes / 1024 + 1);
+}
+
+static void must_keep(err_t err)
+{
+    if (err == E_FULL)
+        GIVE_UP(STORE_MOUNT " is too full to keep what the undo would take back");
+    must(err, "write a file in " UNDONE_ROOT);
+}
+
+void kept_settle(void)
+{
+    while (copy_count)
+        free(copies[--copy_count]);
+}
+
+void kept_discard(void)
+{
+    EACH_OF (path, copies, copy_count)
+        (void)names_unlink(DATA_CALL, false, *path);
+    kept_settle();
+}
 
 const char *kept_begin(void)
 {
@@ -91,22 +130,29 @@ handle_t kept_create(const struct data_inode *original, const char *suffix)
     const bool is_readable =
         mover.owner == OWNER_ADMIN || a->user == mover.owner || owners_permit(mover.owner, a, MAY_READ);
     (void)choose_path(original->path, a->inode, suffix, whole);
-    must(names_open(DATA_CALL, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, is_readable ? 0644 : 0600, whole, &file, NULL,
-                    NULL),
-         "create a file in " UNDONE_ROOT);
+    must_keep(names_open(DATA_CALL, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE, is_readable ? 0644 : 0600, whole, &file,
+                         NULL, NULL));
+    char *path = memcpy(resize(NULL, strlen(whole) + 1), whole, strlen(whole) + 1);
+    *APPEND(copies, copy_count) = path;
     return file;
 }
 
-/* Zeros stay holes. */
+/* Holes are not read, and zeros stay holes. The last byte gives the copy its length. */
 void kept_copy(handle_t from, uint64_t offset, uint64_t end, handle_t to, uint64_t to_offset)
 {
+    const char *const what = "read a file that the task has changed";
     char *bytes = resize(NULL, COPY_BYTES);
-    for (size_t part; offset < end; offset += part, to_offset += part) {
-        part = end - offset < COPY_BYTES ? end - offset : COPY_BYTES;
-        data_read(from, offset, bytes, part, "read a file that the task has changed");
-        const bool is_zero = !bytes[0] && memcmp(bytes, bytes + 1, part - 1) == 0;
-        if (!is_zero || offset + part == end)
-            must(data_write(to, to_offset, bytes, part), "write a file in " UNDONE_ROOT);
+    for (uint64_t at = offset; at < end;) {
+        const size_t part = end - at < COPY_BYTES ? end - at : COPY_BYTES;
+        data_read(from, at, bytes, part, what);
+        const bool is_skipped = at + part < end && !bytes[0] && memcmp(bytes, bytes + 1, part - 1) == 0;
+        if (!is_skipped)
+            must_keep(data_write(to, to_offset + (at - offset), bytes, part));
+        at += part;
+        if (is_skipped)
+            must(recovery_skip_holes(from, DEADLINE_NEVER, at, mover.authority, &at), what);
+        if (is_skipped && at >= end)
+            at = end - 1;
     }
     free(bytes);
 }
@@ -115,6 +161,6 @@ void kept_close(handle_t file)
 {
     if (!file)
         return;
-    must(file_sync(file, DEADLINE_NEVER), "write a file in " UNDONE_ROOT);
+    must_keep(file_sync(file, DEADLINE_NEVER));
     os_handle_close(file);
 }

@@ -88,6 +88,13 @@ static void read_claim(uint64_t inode, const struct change_claim *before)
     map_set(&plan.tokens, before->token, 0, plan.claim_count);
 }
 
+static void read_known_names(const struct change_record *r)
+{
+    const struct change_place *places = (const void *)((const struct change_claim *)(r + 1) + 1);
+    for (size_t i = 0; i < (r->bytes - sizeof(struct change_claim)) / sizeof *places; i++)
+        *APPEND(plan.known_names, plan.known_name_count) = (struct known_name){r->subject, places[i]};
+}
+
 /* A claim may yet fail, so its length counts only from the next record on. */
 static struct claimed *settled_file(uint64_t inode)
 {
@@ -119,6 +126,7 @@ static void forget_changes(void)
     while (plan.name_count)
         free(plan.names[--plan.name_count].text);
     plan.chain_count = plan.claim_count = plan.piece_count = plan.file_count = 0;
+    plan.known_name_count = plan.locked_count = 0;
     map_clear(&plan.links);
     map_clear(&plan.tokens);
     map_clear(&plan.inodes);
@@ -152,6 +160,10 @@ static void read_record(const struct journal_file *journal, const struct change_
         break;
     case CHANGE_CLAIM:
         read_claim(r->subject, body);
+        read_known_names(r);
+        break;
+    case CHANGE_LOCKED:
+        *APPEND(plan.locked, plan.locked_count) = r->subject;
         break;
     case CHANGE_BYTES:
         read_bytes(r->subject, (struct piece){*number, r->bytes - sizeof *number, at + sizeof *r + sizeof *number,
@@ -162,8 +174,10 @@ static void read_record(const struct journal_file *journal, const struct change_
         break;
     case CHANGE_UNDOING:
         *APPEND(plan.folders, plan.folder_count) = copy_text(body, strlen(body));
+        plan.unfinished = plan.folders[plan.folder_count - 1];
         break;
     case CHANGE_UNDONE:
+        plan.unfinished = NULL;
         if (r->subject <= plan.first)
             forget_changes();
         break;
@@ -191,6 +205,8 @@ void plan_read(const struct journal_file *journal)
             read_record(journal, r, at);
     }
     free(r);
+    if (is_abandoned && mover.undo == SCHED_UNDO_NEVER) /* a later journal has the reason */
+        undo_require_permission(false);
     if (is_abandoned)
         GIVE_UP(STORE_MOUNT " was too full to keep what would undo its changes");
     EACH_FILE (file)

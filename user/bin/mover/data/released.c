@@ -19,13 +19,14 @@ static struct file {
     uint64_t inode;
     uint64_t bytes, kept; /* its length now, and what is left of it after the records that were looked at */
     uint64_t base;        /* of the earliest of those */
-    bool exists, is_new;
+    bool exists, is_new, is_removed;
     const char *path; /* not NULL: it is new, and still has a name that the task has given it */
 } * files;
 static size_t file_count;
 static struct map file_index;
 static const char **directories;
 static size_t directory_count;
+static struct map directory_inodes;
 
 /* A write sets both times. A copy that keeps the first, as tar makes, has a later second one. */
 static bool is_original(const struct file_attributes *a)
@@ -131,7 +132,7 @@ static handle_t open_inode(uint64_t inode)
 {
     handle_t file;
     const err_t err =
-        recovery_open(DATA_CALL, inode, mover.owner, OPEN_READ | OPEN_WRITE, 0, 0, mover.authority, &file);
+        recovery_open(DATA_CALL, inode, mover.owner, OPEN_READ | OPEN_WRITE, 0, mover.task, 0, mover.authority, &file);
     if (err == E_ACCESS)
         GIVE_UP("its owner may not read and write a file in " STORE_MOUNT " that it has written");
     must(err, "open a file that the task has written");
@@ -144,7 +145,8 @@ static struct file *file_of(uint64_t inode)
     if (!map_get(&file_index, inode, 0)) {
         const bool exists = data_describe(inode, false, &now);
         const uint64_t bytes = now.attributes.bytes;
-        *APPEND(files, file_count) = (struct file){inode, bytes, bytes, bytes, exists, false, NULL};
+        *APPEND(files, file_count) =
+            (struct file){inode, bytes, bytes, bytes, exists, .is_removed = !exists || now.is_removed};
         map_set(&file_index, inode, 0, file_count);
     }
     return &files[map_get(&file_index, inode, 0) - 1];
@@ -169,6 +171,8 @@ static void follow_contents(void)
     for (size_t i = record_count; i-- > 0;) {
         const struct journal_record *r = records[i];
         struct file *f = r->kind == JOURNAL_CREATED ? NULL : file_of(r->inode);
+        if (f && f->is_removed && !r->is_new)
+            GIVE_UP(FOREIGN);
         if (!f || !f->exists)
             continue;
         if (r->kind == JOURNAL_REWRITTEN)
@@ -191,6 +195,8 @@ static void check_name(const char *name)
     must(err, "look at a file that the task has created");
     struct file *f = map_get(&file_index, a.inode, 0) ? file_of(a.inode) : NULL;
     if (a.kind == FILE_DIRECTORY)
+        map_set(&directory_inodes, a.inode, 0, true);
+    if (a.kind == FILE_DIRECTORY)
         *APPEND(directories, directory_count) = name;
     else if (f && f->is_new)
         f->path = name;
@@ -198,13 +204,36 @@ static void check_name(const char *name)
         GIVE_UP("its journal is of release 0.3, and cannot tell who has made " STORE_MOUNT "%.70s", name);
 }
 
-static bool has_own_file(const char *directory)
+/* Notes the directories above a new file. */
+static void note_parents(const struct file *f, struct map *parents)
 {
-    const size_t length = strlen(directory);
-    EACH_OF (f, files, file_count)
-        if (f->path && strncmp(f->path, directory, length) == 0 && f->path[length] == '/')
-            return true;
-    return false;
+    for (const char *slash = f->path; (slash = strchr(slash + 1, '/'));) {
+        const size_t length = (size_t)(slash - f->path);
+        map_set(parents, crc32c(0, f->path, length), length, (uint64_t)(f - files) + 1);
+    }
+}
+
+static bool check_entry(const char *name, uint64_t inode, void *directory)
+{
+    const size_t file = map_get(&file_index, inode, 0);
+    if (!(file && files[file - 1].path) && !map_get(&directory_inodes, inode, 0))
+        GIVE_UP("another program has put a file in " STORE_MOUNT "%.100s", (const char *)directory);
+    return true;
+}
+
+/* It must be above a new file, and hold nothing that stays. */
+static void check_directory(const char *name, const struct map *parents)
+{
+    char path[sizeof STORE_MOUNT + DATA_PATH_BYTES];
+    handle_t directory;
+    const size_t length = strlen(name), file = map_get(parents, crc32c(0, name, length), length);
+    if (!file || strncmp(files[file - 1].path, name, length) != 0)
+        GIVE_UP("its journal is of release 0.3, and cannot tell who has made " STORE_MOUNT "%.70s", name);
+    snprintf(path, sizeof path, STORE_MOUNT "%s", name);
+    must(names_open(DATA_CALL, OPEN_READ | OPEN_DIRECTORY, 0, path, &directory, NULL, NULL),
+         "list a directory in " STORE_MOUNT);
+    data_list(directory, check_entry, (void *)name);
+    os_handle_close(directory);
 }
 
 /* The journal does not say whether the task has served clients. */
@@ -218,14 +247,17 @@ static bool has_port(void)
 
 bool released_check(void)
 {
+    static struct map parents; /* indexes of files, plus 1, by the checksum and the length of a path */
     bool has_work = false;
     follow_contents();
     for (size_t i = 0; i < record_count; i++)
         if (records[i]->kind == JOURNAL_CREATED)
             check_name(text_of(records[i]));
+    EACH_OF (f, files, file_count)
+        if (f->path)
+            note_parents(f, &parents);
     for (size_t i = 0; i < directory_count; i++)
-        if (!has_own_file(directories[i]))
-            GIVE_UP("its journal is of release 0.3, and cannot tell who has made " STORE_MOUNT "%.70s", directories[i]);
+        check_directory(directories[i], &parents);
     EACH_OF (f, files, file_count) {
         if (f->is_new && !f->path) /* another program has taken it */
             f->kept = f->bytes;
@@ -240,7 +272,28 @@ bool released_check(void)
 
 /* ---- taking back ---- */
 
-static void shorten(const struct file *f)
+static bool is_shortened(const struct file *f)
+{
+    return !f->path && f->kept < f->bytes;
+}
+
+/* Nodes of 0.3 know no parked locks, so nothing is guarded. */
+void released_reserve(void)
+{
+    uint64_t bytes = 0;
+    struct data_inode now;
+    guards_begin(0);
+    EACH_OF (f, files, file_count) {
+        if (f->path || is_shortened(f))
+            guards_add(f->inode, 0, TOUCH_CHANGES);
+        if (is_shortened(f) && data_describe(f->inode, false, &now))
+            bytes += kept_bytes_from(&now.attributes, f->kept);
+    }
+    guards_require_unused();
+    kept_require_space(bytes);
+}
+
+static void keep_appended(const struct file *f)
 {
     struct data_inode now;
     if (!data_describe(f->inode, true, &now))
@@ -248,6 +301,12 @@ static void shorten(const struct file *f)
     const handle_t file = open_inode(f->inode), copy = kept_create(&now, ".appended");
     kept_copy(file, f->kept, f->bytes, copy, 0);
     kept_close(copy);
+    os_handle_close(file);
+}
+
+static void shorten(const struct file *f)
+{
+    const handle_t file = open_inode(f->inode);
     const err_t err = server_load(file, SAVED_LENGTH, f->kept, &f->bytes, sizeof f->bytes, HANDLE_NONE, NULL, NULL);
     if (err == E_BUSY)
         GIVE_UP(FOREIGN);
@@ -275,15 +334,21 @@ static void move_to_folder(const struct file *f)
 void released_carry_out(void)
 {
     char path[sizeof STORE_MOUNT + DATA_PATH_BYTES];
-    kept_announce(kept_begin());
+    const char *folder = kept_begin();
+    EACH_OF (f, files, file_count)
+        if (is_shortened(f))
+            keep_appended(f);
+    kept_settle();
+    kept_announce(folder);
     EACH_OF (f, files, file_count) {
         if (f->path)
             move_to_folder(f);
-        else if (f->kept < f->bytes)
+        else if (is_shortened(f))
             shorten(f);
     }
-    for (size_t i = directory_count; i-- > 0;) { /* one with the files of others stays */
+    for (size_t i = directory_count; i-- > 0;) {
         snprintf(path, sizeof path, STORE_MOUNT "%s", directories[i]);
-        (void)names_unlink(DATA_CALL, true, path);
+        if (names_unlink(DATA_CALL, true, path) == E_NOT_EMPTY)
+            GIVE_UP("another program has put a file in %.100s during the undo", path);
     }
 }

@@ -36,8 +36,8 @@ static handle_t open_inode(const struct data_file *saved)
 {
     handle_t file;
     const uint32_t flags = saved->flags | (saved->attributes.kind == FILE_DIRECTORY ? OPEN_DIRECTORY : 0);
-    must_open(saved, recovery_open(DATA_CALL, saved->attributes.inode, user_of(saved), flags, saved->position, 0,
-                                   mover.authority, &file));
+    must_open(saved, recovery_open(DATA_CALL, saved->attributes.inode, user_of(saved), flags, saved->position,
+                                   mover.task, 0, mover.authority, &file));
     return file;
 }
 
@@ -73,11 +73,12 @@ static handle_t open_path(const struct data_file *saved)
     return file;
 }
 
-/* What a lock protects may have changed if another program has had an exclusive one since the checkpoint. */
+/* What a lock protects may have changed if another program has had an exclusive one since the checkpoint.
+ * The locks of an exact checkpoint were parked, and have been in force all the time. */
 static void require_locks_unbroken(const struct data_file *saved)
 {
     struct data_inode now;
-    if (!data_describe(saved->attributes.inode, false, &now))
+    if (mover.is_exact || !data_describe(saved->attributes.inode, false, &now))
         return;
     const bool was_own = now.lock_count == saved->lock_count + 1 && now.lock_task == mover.task;
     if (now.lock_count != saved->lock_count && !was_own)

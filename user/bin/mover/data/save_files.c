@@ -109,7 +109,7 @@ void data_files_hold(void)
 {
     for (size_t i = 0; i < inode_count; i++) {
         handle_t file;
-        if (recovery_open(DATA_CALL, inodes[i], OWNER_ADMIN, 0, 0, 0, mover.authority, &file) != E_OK)
+        if (recovery_open(DATA_CALL, inodes[i], OWNER_ADMIN, 0, 0, mover.task, 0, mover.authority, &file) != E_OK)
             continue;
         (void)hold(file, false);
         os_handle_close(file);

@@ -15,6 +15,14 @@ static void must_be_own(err_t err, const char *what)
     must(err, what);
 }
 
+/* Another try would copy the file again. */
+static void must_restore(err_t err)
+{
+    if (err == E_FULL)
+        GIVE_UP(STORE_MOUNT " has become full during the undo");
+    must_be_own(err, "restore a file that the task has changed");
+}
+
 /* ---- contents ---- */
 
 #define EACH_PIECE(p, file) for (const struct piece *p = piece_at((file)->last_piece); p; p = piece_at(p->earlier))
@@ -27,10 +35,23 @@ static const struct piece *piece_at(size_t index)
 static handle_t open_file(const struct claimed *file)
 {
     handle_t handle;
-    must(recovery_open(DATA_CALL, file->inode, OWNER_ADMIN, OPEN_READ | OPEN_WRITE, 0, file->token, mover.authority,
-                       &handle),
+    must(recovery_open(DATA_CALL, file->inode, OWNER_ADMIN, OPEN_READ | OPEN_WRITE, 0, mover.task, file->token,
+                       mover.authority, &handle),
          "open a file that the task has changed");
     return handle;
+}
+
+/* For the copies, and for the earlier bytes. */
+static uint64_t space_for(const struct claimed *file)
+{
+    struct data_inode now;
+    if (!data_describe(file->inode, false, &now) || now.attributes.kind != FILE_REGULAR)
+        return 0;
+    const uint64_t size = now.attributes.bytes, end = file->low < size ? file->low : size;
+    uint64_t bytes = kept_bytes_from(&now.attributes, end);
+    EACH_PIECE (p, file)
+        bytes += p->offset < end ? 2 * p->bytes : p->bytes;
+    return bytes;
 }
 
 static void keep_contents(const struct claimed *file, handle_t handle, const struct data_inode *now)
@@ -54,17 +75,16 @@ static void keep_contents(const struct claimed *file, handle_t handle, const str
 /* From the last piece to the first, which has the bytes of the checkpoint. */
 static void restore_contents(const struct claimed *file, handle_t handle, uint64_t size)
 {
-    const char *const what = "restore a file that the task has changed";
     char *bytes = resize(NULL, CHANGE_BYTES_MAX);
     if (file->low < size)
-        must_be_own(file_truncate(handle, DEADLINE_NEVER, file->low), what);
+        must_restore(file_truncate(handle, DEADLINE_NEVER, file->low));
     if (file->low < file->first->bytes)
-        must_be_own(file_truncate(handle, DEADLINE_NEVER, file->first->bytes), what);
+        must_restore(file_truncate(handle, DEADLINE_NEVER, file->first->bytes));
     EACH_PIECE (p, file) {
         data_read(p->journal, p->stored_at, bytes, p->bytes, "read a journal");
-        must_be_own(data_write(handle, p->offset, bytes, p->bytes), what);
+        must_restore(data_write(handle, p->offset, bytes, p->bytes));
     }
-    must_be_own(file_sync(handle, DEADLINE_NEVER), what);
+    must_restore(file_sync(handle, DEADLINE_NEVER));
     free(bytes);
 }
 
@@ -110,11 +130,24 @@ static void move_to_folder(struct chain *chain)
     struct name *present = &plan.names[chain->present - 1];
     const uint64_t directory = kept_find_name(chain->path, chain->inode, text);
     must_be_own(move(chain, directory, text), "move a file that the task has made");
-    if (!chain->origin)
-        return;
     present->place.directory = directory;
     present->text = memcpy(resize(present->text, sizeof text), text, sizeof text);
     must(recovery_find(DATA_CALL, directory, text, mover.authority, NULL, &present->place.link), "move a file");
+}
+
+/* A program that has opened the file since the check gets it back. */
+static void move_away(struct chain *chain)
+{
+    char text[NAME_BYTES];
+    struct data_inode now;
+    const uint64_t directory = plan.names[chain->present - 1].place.directory;
+    snprintf(text, sizeof text, "%s", plan.names[chain->present - 1].text);
+    move_to_folder(chain);
+    if (guards_retire(chain->inode) && (!data_describe(chain->inode, false, &now) || now.token == chain->token))
+        return;
+    chain->token = 0;
+    (void)move(chain, directory, text);
+    GIVE_UP("another program has opened " STORE_MOUNT "%.100s during the undo", chain->path);
 }
 
 /* A second name of a file that stays has nothing to keep. */
@@ -131,9 +164,9 @@ static bool try_step(struct chain *chain)
     if (chain->origin)
         err = move(chain, plan.names[chain->origin - 1].place.directory, plan.names[chain->origin - 1].text);
     else if (chain->kind == FILE_DIRECTORY || is_second_name(chain))
-        err = chain->gets_an_entry ? E_NOT_EMPTY : move(chain, 0, "");
+        err = move(chain, 0, "");
     else
-        move_to_folder(chain);
+        move_away(chain);
     if (err == E_EXISTS || err == E_NOT_EMPTY || err == E_NO_ENTRY || err == E_INVALID)
         return false;
     must_be_own(err, "restore a name that the task has changed");
@@ -152,29 +185,50 @@ static void take_steps(void)
 }
 
 /* Names that were exchanged wait for each other, so their files pass through the folder. */
-static void restore_names(const char *folder)
+static void restore_names(void)
 {
     take_steps();
     EACH_CHAIN (chain)
         if (chain->is_pending && chain->origin)
             move_to_folder(chain);
     take_steps();
-    EACH_CHAIN (chain) {
-        if (chain->is_pending && chain->origin)
-            GIVE_UP("another program has taken a name during the undo; its file is in %s", folder);
-    }
     EACH_CHAIN (chain)
         if (chain->is_pending)
-            log_note(STORE_MOUNT "%s stays, since it has files of other programs", chain->path);
+            GIVE_UP("another program has used the name " STORE_MOUNT "%.100s during the undo", chain->path);
+}
+
+/* The task's locks may protect its other files, so those are guarded too. */
+void plan_reserve(uint64_t number)
+{
+    uint64_t bytes = 0;
+    EACH_FILE (file)
+        bytes += file->is_pending ? space_for(file) : 0;
+    kept_require_space(bytes);
+    guards_begin(number);
+    EACH_CHAIN (chain) {
+        if (!chain->is_pending || chain->kind == FILE_SYMLINK)
+            continue;
+        guards_add(chain->inode, chain->token,
+                   chain->origin || is_second_name(chain) ? TOUCH_CHANGES : TOUCH_MOVES_AWAY);
+    }
+    EACH_FILE (file)
+        if (file->is_pending)
+            guards_add(file->inode, file->token, TOUCH_CHANGES);
+    EACH_OF (inode, plan.locked, plan.locked_count)
+        guards_add(*inode, 0, TOUCH_NONE);
+    guards_require_unused();
 }
 
 void plan_carry_out(uint64_t number)
 {
     journal = number;
     const char *folder = kept_begin();
-    journal_append(journal, CHANGE_UNDOING, 0, folder);
-    kept_announce(folder);
     each_file(false);
+    journal_append(journal, CHANGE_UNDOING, 0, folder);
+    kept_settle();
+    plan.unfinished = folder;
     each_file(true);
-    restore_names(folder);
+    restore_names();
+    plan.unfinished = NULL;
+    kept_announce(folder);
 }

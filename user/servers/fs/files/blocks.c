@@ -199,3 +199,18 @@ void blocks_clear(struct file *file, bool delete_uploaded)
     file->uploaded = false;
     file->end = 0;
 }
+
+err_t blocks_skip_holes(const struct file *file, uint64_t *index)
+{
+    struct tree_leaf leaf = {*index, 0};
+    struct slice patches = file->inode.patches, data;
+    if (*index == 0 && file->inode.data.bytes)
+        return E_OK;
+    TRY(tree_next(file->fs, &file->inode, &leaf));
+    uint64_t found = leaf.chunk ? leaf.index : UINT64_MAX;
+    for (uint64_t at; patches_next(&patches, &at, &data);)
+        if (at / CHUNK_BYTES >= *index)
+            found = min64(found, at / CHUNK_BYTES);
+    *index = found;
+    return E_OK;
+}

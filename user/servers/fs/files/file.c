@@ -78,6 +78,7 @@ void file_put(struct file *file)
     ASSERT(!file->grants.bytes);
     array_free(&file->locks);
     array_free(&file->grants);
+    array_free(&file->uses);
     release(file->saved_pieces);
     release(file);
 }

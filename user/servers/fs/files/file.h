@@ -68,6 +68,9 @@ struct file {
     struct array locks;     /* struct range_lock: those of this node */
     struct array grants;    /* struct file_grant: the cluster locks under which they are held */
     bool locks_unpublished; /* the inode may list others for this node */
+
+    struct array uses; /* for uses.c */
+    uint32_t retirements;
 };
 
 /* file.c. The first four need no mutex. */
@@ -92,6 +95,8 @@ err_t blocks_write(struct file *file, uint64_t offset, struct slice data, bool u
 err_t blocks_read(struct file *file, uint64_t offset, uint8_t *to, size_t bytes);
 /* Without the uncommitted writes. */
 err_t inode_read_bytes(struct fs *fs, const struct inode *inode, uint64_t offset, void *to, size_t bytes);
+/* Advances to the first committed block that is no hole; UINT64_MAX: there is none. */
+err_t blocks_skip_holes(const struct file *file, uint64_t *index);
 void blocks_read_ahead(struct file *file, uint64_t offset, size_t bytes); /* if reads are sequential */
 /* The collector may be deleting the uploaded blocks, which are of an earlier generation. E_IO if one is gone. */
 err_t blocks_upload_again(struct file *file);
@@ -122,6 +127,8 @@ err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant gr
 err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task);
 /* For a checkpoint of the task that has the opener; see recovery.hold. */
 err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anchor);
+/* For an undo; see recovery.guard. */
+err_t locks_guard(struct file *file, uint64_t token, uint64_t task, uint64_t anchor);
 struct lock_count locks_count(const struct inode *inode);
 void locks_release(struct file *file, uint64_t opener);
 /* Another node removed a lock of this node from the inode, because its grant had ended. */

@@ -120,6 +120,13 @@ const struct link *inode_find_link(const struct inode *inode, uint64_t link)
     return NULL;
 }
 
+struct tenure inode_tenure(const struct inode *inode)
+{
+    struct tenure tenure = {0};
+    slice_get(inode->tenure, &tenure, sizeof tenure);
+    return tenure;
+}
+
 uint32_t inode_visible_links(const struct inode *inode)
 {
     uint32_t count = 0;

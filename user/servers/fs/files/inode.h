@@ -63,10 +63,12 @@ struct PACKED tenure {
     uint8_t is_new; /* and it has created the inode */
 };
 
-/* How often exclusive locks have passed to another program, since a checkpoint first saved a lock on the file. */
+/* How often exclusive locks on bytes from `first` to `last` have passed to another program. Those span all locks that
+ * checkpoints have saved. */
 struct PACKED lock_count {
     uint64_t task; /* that took the last one, or 0 */
     uint64_t count;
+    uint64_t first, last;
 };
 
 /* Stored as the fields, then each part as a 16-bit length and its bytes. From `patches` on, empty parts at the end are
@@ -109,6 +111,7 @@ void inode_mark_modified(struct inode *inode);
 /* An error leaves the inode as it is. The swap that follows compares the owner that was checked. */
 err_t inode_change(struct inode *inode, const struct attribute_change *change);
 const struct link *inode_find_link(const struct inode *inode, uint64_t link);
+struct tenure inode_tenure(const struct inode *inode); /* zeroed if it has none */
 uint32_t inode_visible_links(const struct inode *inode);
 bool inode_is_removed(const struct inode *inode);
 struct file_attributes inode_attributes(const struct inode *inode);

@@ -12,6 +12,10 @@ struct hold {
     uint64_t inode, directory;
 };
 
+struct sought {
+    uint64_t inode, link;
+};
+
 struct release {
     uint64_t directory, position, next;
 };
@@ -64,6 +68,22 @@ err_t links_commit(struct view *view, const struct slot *slot, struct inode *ino
     return view_commit(view);
 }
 
+static err_t require_step(struct view *view, void *context)
+{
+    const struct sought *s = context;
+    struct inode *inode;
+    struct slot slot;
+    TRY(view_get_named(view, s->inode, &inode));
+    const struct link *link = inode_find_link(inode, s->link);
+    TRY(link ? directory_find_link(view, link, &slot) : E_NO_ENTRY);
+    return slot.entry ? E_OK : E_NO_ENTRY;
+}
+
+err_t links_require(struct fs *fs, uint64_t inode, uint64_t link)
+{
+    return view_run(fs, require_step, &(struct sought){inode, link});
+}
+
 /* ---- hidden links ---- */
 
 err_t links_find_hidden(struct view *view, uint64_t directory, const struct hidden_name *name, struct slot *slot)
@@ -95,6 +115,32 @@ static err_t hold_step(struct view *view, void *context)
 err_t links_hold(struct fs *fs, uint64_t inode, uint64_t directory)
 {
     return view_run(fs, hold_step, &(struct hold){inode, directory});
+}
+
+/* A link may outlast its directory. */
+static err_t require_parent(struct fs *fs, uint64_t directory, uint64_t parent)
+{
+    struct inode inode;
+    struct link link = {0};
+    const err_t err = inode_read(fs, directory, &inode);
+    if (err)
+        return err == E_GONE ? E_OK : err;
+    (void)slice_get(inode.links, &link, sizeof link);
+    value_drop(inode.value);
+    return link.directory == parent ? E_OK : E_EXISTS;
+}
+
+err_t links_require_hidden_below(struct fs *fs, uint64_t id, uint64_t parent)
+{
+    struct inode inode;
+    err_t err = inode_read(fs, id, &inode);
+    TRY(err == E_GONE ? E_NO_ENTRY : err);
+    EACH (const struct link, link, inode.links) {
+        if (!err && link->id & LINK_HIDDEN)
+            err = require_parent(fs, link->directory, parent);
+    }
+    value_drop(inode.value);
+    return err;
 }
 
 /* Empties one shard. */

@@ -24,3 +24,7 @@ err_t links_find_hidden(struct view *view, uint64_t directory, const struct hidd
 err_t links_hold(struct fs *fs, uint64_t inode, uint64_t directory);
 /* Removes a directory's entries if they are hidden. E_NOT_EMPTY: they are not. */
 err_t links_release(struct fs *fs, uint64_t directory);
+/* E_EXISTS if the inode has a hidden link in a directory whose parent is not `parent`. */
+err_t links_require_hidden_below(struct fs *fs, uint64_t inode, uint64_t parent);
+/* E_NO_ENTRY unless the inode has the link, and that has its entry. */
+err_t links_require(struct fs *fs, uint64_t inode, uint64_t link);

@@ -5,11 +5,13 @@
  * way whose grants have ended. That fences their holders, because a commit compares the whole inode.
  *
  * While a task waits in a checkpoint, the inode has *parked* copies of its locks. They bind all but that task, for as
- * long as the inode exists that they name in place of a grant. */
+ * long as the inode exists that they name in place of a grant. An undo parks *guards* on the whole of each file that it
+ * touches. Two undos can guard one file, since at most one of them may change it. */
 #include "files/file.h"
 
 #define LOCKS_MAX 256u /* on one file */
 #define PARKED    2u   /* in place of a server, whose incarnation is odd. `opener` is the task */
+#define GUARD     1u   /* in place of the node of a parked lock */
 
 struct lock_change {
     struct range_lock wanted;
@@ -19,6 +21,10 @@ struct lock_change {
 
 struct lock_saving {
     uint64_t opener, task, anchor;
+};
+
+struct guarding {
+    uint64_t token, task, anchor;
 };
 
 enum lock_kind { KIND_RANGE, KIND_FLOCK, KIND_MAPPING };
@@ -187,8 +193,10 @@ static err_t try_publish(struct file *file, void *context)
         array_add(&locks, SLICE_OF(change->wanted));
     next.locks = array_slice(&locks);
     struct lock_count count = locks_count(&next);
-    if (next.lock_count.bytes && change->wanted.type == FILE_LOCK_EXCLUSIVE) {
-        count = (struct lock_count){change->task, count.count + (!change->task || change->task != count.task)};
+    const struct range_lock counted = {.first = count.first, .last = count.last};
+    if (next.lock_count.bytes && change->wanted.type == FILE_LOCK_EXCLUSIVE && overlap(&counted, &change->wanted)) {
+        count.count += !change->task || change->task != count.task;
+        count.task = change->task;
         next.lock_count = SLICE_OF(count);
     }
     if (!err && acquires && locks.bytes > LOCKS_MAX * sizeof(struct range_lock))
@@ -322,10 +330,18 @@ static err_t try_save(struct file *file, void *context)
     struct lock_count count = locks_count(&next);
     if (locks_lost(file))
         return E_STALE_FENCE;
-    if (next.lock_count.bytes && (count.task == s->task || !count.task) && !s->anchor)
-        return E_OK;
+    if (!next.lock_count.bytes)
+        count.first = UINT64_MAX;
+    EACH (const struct range_lock, own, file->locks) {
+        if (own->opener == s->opener) {
+            count.first = min64(count.first, own->first);
+            count.last = max64(count.last, own->last);
+        }
+    }
     if (count.task != s->task)
         count.task = 0;
+    if (next.lock_count.bytes == sizeof count && !memcmp(next.lock_count.at, &count, sizeof count) && !s->anchor)
+        return E_OK;
     next.lock_count = SLICE_OF(count);
     if (s->anchor) {
         park(file, s, &locks);
@@ -341,4 +357,49 @@ err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anc
 {
     TRY(file_refresh(file));
     return file_retry(file, try_save, &(struct lock_saving){opener, task, anchor});
+}
+
+/* Collects the locks that stay beside a guard. */
+static err_t locks_beside_guard(struct file *file, uint64_t task, struct array *locks)
+{
+    EACH (const struct range_lock, own, file->locks) {
+        if (kind_of(own) != KIND_MAPPING)
+            return E_AGAIN;
+    }
+    EACH (const struct range_lock, held, file->inode.locks) {
+        const bool is_harmless = held->server == file->fs->incarnation || kind_of(held) == KIND_MAPPING;
+        if (is_parked_by(held, task) || (!is_harmless && check_grant(file, held, &(struct range_lock){0}) == E_OK))
+            continue;
+        if (!is_harmless && (held->server != PARKED || held->node != GUARD))
+            return E_AGAIN;
+        array_add(locks, SLICE_OF(*held));
+    }
+    return E_OK;
+}
+
+static err_t try_guard(struct file *file, void *context)
+{
+    const struct guarding *g = context;
+    struct inode next = file->inode;
+    struct array locks = {0};
+    if (g->token && inode_tenure(&next).token != g->token)
+        return E_BUSY;
+    err_t err = locks_beside_guard(file, g->task, &locks);
+    struct range_lock guard = {PARKED, g->anchor, GUARD, FILE_LOCK_FLOCK, g->task, 0, UINT64_MAX, FILE_LOCK_EXCLUSIVE};
+    array_add(&locks, SLICE_OF(guard));
+    guard.owner++; /* any process, for the byte ranges */
+    array_add(&locks, SLICE_OF(guard));
+    next.locks = array_slice(&locks);
+    if (!err && locks.bytes > LOCKS_MAX * sizeof guard)
+        err = E_FULL;
+    if (!err && g->anchor)
+        err = file_swap(file, &next, HOUSEKEEPING);
+    array_free(&locks);
+    return err;
+}
+
+err_t locks_guard(struct file *file, uint64_t token, uint64_t task, uint64_t anchor)
+{
+    TRY(file_refresh(file));
+    return file_retry(file, try_guard, &(struct guarding){token, task, anchor});
 }

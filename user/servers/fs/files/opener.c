@@ -1,6 +1,7 @@
 /* Open file descriptions: access checks, positions and error reporting. */
 #include "files/opener.h"
 #include "files/directory.h"
+#include "files/uses.h"
 #include "journal/journal.h"
 
 #include <os/owners.h>
@@ -61,9 +62,12 @@ static bool is_planted(const struct inode *inode, const char *path, uint32_t use
     return owners_distrust(user, inode->fields.user) && !path[strcspn(path, "/")];
 }
 
-struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user)
+struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task)
 {
-    return (struct opener){file, fs_token(file->fs), 0, flags, file->failures, file->failures, user, 0};
+    const uint64_t id = fs_token(file->fs);
+    if (flags & (OPEN_WRITE | OPEN_CREATE))
+        uses_add(file, id, task);
+    return (struct opener){file, id, 0, flags, file->failures, file->failures, user, 0, file->retirements};
 }
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
@@ -79,10 +83,12 @@ err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, 
     struct file *file = err ? NULL : file_acquire(fs, &inode);
     value_drop(inode.value);
     TRY(err);
-    *o = opener_of_file(file, flags, caller->user);
+    *o = opener_of_file(file, flags, caller->user, caller->writer.task);
     const struct origin origin = {fence, caller->writer};
-    if (flags & OPEN_TRUNCATE && flags & OPEN_WRITE && !created && (err = opener_truncate(o, 0, origin)))
+    if (flags & OPEN_TRUNCATE && flags & OPEN_WRITE && !created && (err = opener_truncate(o, 0, origin))) {
+        uses_remove(file, o->id);
         file_put(file);
+    }
     return err;
 }
 
@@ -91,6 +97,7 @@ err_t opener_close(struct opener *o)
     err_t err = o->flags & OPEN_WRITE ? opener_sync(o) : E_OK;
     locks_release(enter(o), o->id);
     leave(o, E_OK);
+    uses_remove(o->file, o->id);
     file_put(o->file);
     return err;
 }
@@ -304,6 +311,10 @@ err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call
     lock->opener = o->id;
     if (call == LOCK_TEST)
         return leave(o, locks_test(enter(o), lock, task));
+    if (lock->type != FILE_UNLOCKED && o->retirements != o->file->retirements)
+        return E_STALE_FENCE;
+    if (lock->type != FILE_UNLOCKED)
+        uses_add(o->file, o->id, task);
     if (lock->owner != FILE_LOCK_FLOCK)
         return leave(o, locks_set(enter(o), *lock, task));
     lock->first = 0;

@@ -22,11 +22,13 @@ struct opener {
     uint32_t failures_told_to_write, failures_told_to_sync;
     uint32_t user;         /* who opened it */
     uint64_t undone_token; /* for the struct writer of each change */
+    uint32_t retirements;  /* of the file when it was opened */
 };
 
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
                   struct fence fence, struct opener *o);
-struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user); /* takes the reference */
+/* Takes the reference. */
+struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task);
 err_t opener_close(struct opener *o);
 err_t opener_read(struct opener *o, uint64_t offset, void *to, uint32_t bytes, uint32_t *count);
 err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct origin origin);

@@ -214,7 +214,7 @@ static err_t link_step(struct view *view, void *context)
         return E_FULL;
     TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &to));
-    TRY(naming_link(&r->change, &to, inode));
+    TRY(naming_link(view, &r->change, &to, inode));
     TRY(naming_record(&r->change));
     return links_commit(view, &to, inode, 0, naming_link_id(view->fs, &r->change));
 }

@@ -1,7 +1,6 @@
 /* Records changes of a file's contents and attributes. The first one under a journal claims the inode. After that, only
  * changes below the tenure's base need a record, with the bytes that they replace. */
 #include "files/file.h"
-#include "files/patch.h"
 #include "journal/journal.h"
 
 #define CLAIMS_MAX  3u    /* for one change. It needs more only if others keep changing the file */
@@ -29,13 +28,6 @@ uint64_t inode_digest(const struct inode *inode)
     return checksum(inode->patches, checksum(inode->data, checksum(inode->roots, digest)));
 }
 
-struct tenure inode_tenure(const struct inode *inode)
-{
-    struct tenure tenure = {0};
-    slice_get(inode->tenure, &tenure, sizeof tenure);
-    return tenure;
-}
-
 struct tenure claim_encode(struct array *to, const struct journal *j, const struct inode *inode, uint64_t token)
 {
     const struct inode_fields *f = &inode->fields;
@@ -45,7 +37,14 @@ struct tenure claim_encode(struct array *to, const struct journal *j, const stru
     const struct change_claim claim = {
         token, tenure.token, inode_digest(inode), f->bytes, f->accessed_ns, f->modified_ns, f->mode, f->user, f->group,
         0};
-    change_encode(to, CHANGE_CLAIM, inode->value->id, SLICE_OF(claim), NO_BYTES);
+    struct array names = {0};
+    EACH (const struct link, link, inode->links) {
+        const struct change_place name = {link->directory, link->id};
+        if (f->header.type == FILE_REGULAR && !(link->id & LINK_HIDDEN))
+            array_add(&names, SLICE_OF(name));
+    }
+    change_encode(to, CHANGE_CLAIM, inode->value->id, SLICE_OF(claim), array_slice(&names));
+    array_free(&names);
     return (struct tenure){j->inode, token, f->bytes, false};
 }
 
@@ -123,26 +122,10 @@ static void remember_saved(struct file *file, const struct tenure *tenure)
     }
 }
 
-/* Advances to the first block that is no hole; UINT64_MAX: there is none. */
-static err_t skip_holes(const struct file *file, uint64_t *index)
-{
-    struct tree_leaf leaf = {*index, 0};
-    struct slice patches = file->inode.patches, data;
-    if (*index == 0 && file->inode.data.bytes)
-        return E_OK;
-    TRY(tree_next(file->fs, &file->inode, &leaf));
-    uint64_t found = leaf.chunk ? leaf.index : UINT64_MAX;
-    for (uint64_t at; patches_next(&patches, &at, &data);)
-        if (at / CHUNK_BYTES >= *index)
-            found = min64(found, at / CHUNK_BYTES);
-    *index = found;
-    return E_OK;
-}
-
 static void save_cut(struct batch *b, const struct file *file, uint64_t from, uint64_t to)
 {
     for (uint64_t index = to / CHUNK_BYTES; !b->err; index++) {
-        b->err = skip_holes(file, &index);
+        b->err = blocks_skip_holes(file, &index);
         if (index > from / CHUNK_BYTES)
             break;
         save_bytes(b, file, max64(to, index * CHUNK_BYTES), min64(from, (index + 1) * CHUNK_BYTES));
@@ -169,7 +152,7 @@ static err_t record(struct journal *j, struct file *file, uint64_t bytes, bool w
         save_overwritten(&b, file, tenure);
     if (cuts)
         save_cut(&b, file, tenure->base, bytes);
-    const err_t err = batch_finish(&b, true);
+    const err_t err = batch_finish(&b);
     if (!err && overwritten)
         remember_saved(file, tenure);
     return err == E_FULL ? journal_abandon(j, NULL) : err;

@@ -188,11 +188,11 @@ void batch_add(struct batch *b, enum change_kind kind, uint64_t subject, struct 
     array_free(&record);
 }
 
-err_t batch_finish(struct batch *b, bool durable)
+err_t batch_finish(struct batch *b)
 {
     if (b->file) {
         mutex_lock(&b->file->mutex);
-        if (!b->err && durable)
+        if (!b->err)
             b->err = file_commit(b->file);
         if (!b->err && b->file->failures != b->failures)
             b->err = b->file->last_failure;
@@ -200,6 +200,27 @@ err_t batch_finish(struct batch *b, bool durable)
         file_put(b->file);
     }
     return b->err == E_NO_ENTRY ? E_STALE_FENCE : b->err;
+}
+
+err_t journal_lock(struct fs *fs, struct writer writer, uint64_t inode)
+{
+    struct journal *j;
+    err_t err = E_OK;
+    if (!writer.journal)
+        return E_OK;
+    TRY(acquire(fs, writer, &j));
+    uint64_t *known = &j->locked[inode % (sizeof j->locked / sizeof *j->locked)];
+    if (j->state == JOURNAL_RECORDS && *known != inode) {
+        struct batch b = batch_begin(j);
+        batch_add(&b, CHANGE_LOCKED, inode, NO_BYTES, NO_BYTES);
+        err = batch_finish(&b);
+        if (!err)
+            *known = inode;
+    }
+    if (err == E_FULL)
+        err = journal_abandon(j, NULL);
+    journal_leave(j);
+    return err;
 }
 
 /* ---- abandoning ---- */
@@ -273,7 +294,7 @@ err_t journal_abandon(struct journal *j, const char *deed)
     if (deed) {
         struct batch b = batch_begin(j);
         batch_add(&b, CHANGE_ABANDONED, 0, (struct slice){deed, strlen(deed) + 1}, NO_BYTES);
-        (void)batch_finish(&b, true);
+        (void)batch_finish(&b);
     }
     free_space(j);
     return E_OK;

@@ -25,6 +25,7 @@ struct journal {
     uint64_t checked_at,
         allowance;        /* when free space was last looked at; how much may be written until the next look */
     struct array created; /* for released.c: inodes */
+    uint64_t locked[16];  /* some inodes that it has a CHANGE_LOCKED for */
 };
 
 /* Records that become durable together. */
@@ -43,6 +44,8 @@ err_t journal_abandon(struct journal *j, const char *deed);
 err_t journal_abandon_for(struct fs *fs, struct writer writer, const char *deed);
 /* Before so many bytes are written or kept. Abandons the journal if the task may need its space. */
 err_t journal_watch_space(struct fs *fs, struct writer writer, uint64_t written_bytes, uint64_t kept_bytes);
+/* Before the writer asks for an exclusive lock. */
+err_t journal_lock(struct fs *fs, struct writer writer, uint64_t inode);
 err_t journal_directory(struct journal *j, uint64_t *directory);
 err_t journal_seal(struct fs *fs, uint64_t inode);
 
@@ -50,8 +53,7 @@ void change_encode(struct array *to, enum change_kind kind, uint64_t subject, st
 struct batch batch_begin(struct journal *j); /* blocks, like the next two */
 void batch_append(struct batch *b, struct slice records);
 void batch_add(struct batch *b, enum change_kind kind, uint64_t subject, struct slice head, struct slice tail);
-/* Without `durable`, the records are committed within a second. */
-err_t batch_finish(struct batch *b, bool durable);
+err_t batch_finish(struct batch *b);
 
 /* ---- contents.c ---- */
 
@@ -63,7 +65,6 @@ struct claim_attempts {
 };
 
 uint64_t inode_digest(const struct inode *inode);
-struct tenure inode_tenure(const struct inode *inode); /* zeroed if it has none */
 /* If the inode is not the journal's yet, adds the record that makes it so. Returns the tenure that it is to have. */
 struct tenure claim_encode(struct array *to, const struct journal *j, const struct inode *inode, uint64_t token);
 /* Before the file's inode becomes `next`, with the file's blocks written to it if `writes`. Sets next->tenure, which
@@ -82,7 +83,6 @@ struct naming {
     struct journal *journal; /* of this attempt; NULL: nothing is recorded */
     uint64_t link, hidden_link;
     struct array pending, recorded;
-    bool needs_record;
     uint32_t count;
     uint64_t kept_bytes; /* of the file that it removes */
 };
@@ -92,7 +92,7 @@ err_t naming_begin(struct view *view, struct naming *c);
 uint64_t naming_link_id(struct fs *fs, struct naming *c);
 /* These note a change. `inode` gets a tenure, which borrows from `storage` or the view. */
 err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode, struct tenure *storage);
-err_t naming_link(struct naming *c, const struct slot *to, const struct inode *inode);
+err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode);
 err_t naming_rename(struct view *view, struct naming *c, const struct slot *from, const struct slot *to,
                     struct inode *inode);
 /* Call it before changing anything else. *is_kept: it has moved the inode's link to the journal's directory. */

@@ -32,7 +32,6 @@ err_t naming_begin(struct view *view, struct naming *c)
 {
     journal_leave(c->journal);
     c->pending.bytes = 0;
-    c->needs_record = false;
     TRY(journal_enter(view->fs, c->writer, &c->journal));
     if (!c->journal)
         return E_OK;
@@ -63,7 +62,6 @@ static void add_name(struct naming *c, const struct inode *inode, const struct s
         name.to = (struct change_place){to->directory->value->id, link};
         name.to_bytes = (uint8_t)to->name.bytes;
         array_add(&names, to->name);
-        c->needs_record = true;
     }
     change_encode(&c->pending, CHANGE_NAME, inode->value ? inode->value->id : 0, SLICE_OF(name), array_slice(&names));
     array_free(&names);
@@ -94,10 +92,11 @@ err_t naming_create(struct naming *c, const struct slot *to, struct inode *inode
     return E_OK;
 }
 
-err_t naming_link(struct naming *c, const struct slot *to, const struct inode *inode)
+err_t naming_link(struct view *view, struct naming *c, const struct slot *to, struct inode *inode)
 {
     if (!records(c))
         return is_of_0_3(c) ? released_abandon(c->journal, "made a hard link") : E_OK;
+    claim(view, c, inode, c->link);
     add_name(c, inode, NULL, to, c->link);
     return E_OK;
 }
@@ -171,7 +170,7 @@ err_t naming_record(struct naming *c)
     batch_append(&b, array_slice(&c->pending));
     c->recorded.bytes = 0;
     array_add(&c->recorded, array_slice(&c->pending));
-    const err_t err = batch_finish(&b, c->needs_record);
+    const err_t err = batch_finish(&b);
     if (err) /* the next attempt must not take it for durable */
         array_add(&c->recorded, SLICE_OF(err));
     TRY(err == E_FULL ? abandon(c, NULL) : err);
@@ -188,7 +187,7 @@ void naming_end(struct naming *c, err_t outcome, uint64_t created)
     if (records(c) && c->recorded.bytes && outcome && outcome != E_IO && outcome != E_FULL) {
         struct batch b = batch_begin(c->journal);
         add_failure(&b, c);
-        (void)batch_finish(&b, true); /* without it, an undo may only be refused */
+        (void)batch_finish(&b); /* without it, an undo may only be refused */
     }
     journal_leave(c->journal);
     c->journal = NULL;

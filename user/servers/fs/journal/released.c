@@ -26,7 +26,7 @@ static err_t record(struct journal *j, struct journal_record record, const char 
 {
     struct batch b = batch_begin(j);
     add_record(&b, record, text);
-    return batch_finish(&b, true);
+    return batch_finish(&b);
 }
 
 err_t released_abandon(struct journal *j, const char *deed)

@@ -1,5 +1,5 @@
 /* Matches replies to calls and routes requests. A call to this node bypasses the network. */
-#include "files/file.h"
+#include "files/uses.h"
 #include "heal/heal.h"
 #include "store/replica.h"
 
@@ -135,18 +135,6 @@ static void receive_reply(struct fs *fs, struct envelope *reply)
     envelope_free(reply);
 }
 
-static struct buffer *open_inodes(struct fs *fs, struct slice ids)
-{
-    struct array open = {0};
-    EACH (const struct packed_id, inode, ids) {
-        if (file_find(fs, inode->id))
-            array_add(&open, SLICE_OF(*inode));
-    }
-    struct buffer *reply = buffer_join(array_slice(&open), NO_BYTES);
-    array_free(&open);
-    return reply;
-}
-
 static void serve_node_request(struct fs *fs, struct envelope *request)
 {
     struct buffer *reply = NULL;
@@ -154,7 +142,7 @@ static void serve_node_request(struct fs *fs, struct envelope *request)
     if (request->header.version != PROTOCOL_VERSION) {
         err = E_NOT_SUPPORTED;
     } else if (request->header.op == RPC_IS_OPEN) {
-        reply = open_inodes(fs, buffer_slice(request->body));
+        reply = uses_answer(fs, &request->header, buffer_slice(request->body));
     } else if (request->header.op == RPC_SWEEP) {
         sweep_serve(fs, &request->header);
     }

@@ -1,4 +1,5 @@
 /* The lock calls of file.msg. A call that waits has a task of its own. */
+#include "journal/journal.h"
 #include "shoal/server.h"
 
 #include <os/thread.h>
@@ -89,7 +90,10 @@ static struct range_lock make_lock(uint32_t type, uint64_t owner, uint64_t first
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
 {
     struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
-    const uint64_t task = request_writer(r).task;
+    const struct writer writer = request_writer(r);
+    const uint64_t task = writer.task;
+    if (in->type == FILE_LOCK_EXCLUSIVE && in->owner != FS_LOCK_MAPPING)
+        TRY(journal_lock(&the_fs, writer, badge_opener(r->badge)->file->id));
     err_t err = opener_lock(badge_opener(r->badge), &lock, LOCK_TRY, task);
     if (!err && in->type != FILE_LOCK_EXCLUSIVE)
         lock_waiters_wake();

@@ -1,11 +1,14 @@
 /* recovery.msg. All handlers block. */
 #include "files/links.h"
+#include "files/uses.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
 #include "shoal/server.h"
 
 #include <abi/saved.h>
 #include <os/capture.h>
+
+#define USE_PATIENCE (5 * SECOND) /* for which an undo waits until another program is done with a file */
 
 static bool is_on_file(const struct request *r)
 {
@@ -94,6 +97,53 @@ static err_t on_seal(struct request *r, const struct recovery_seal_in *in, struc
     return journal_seal(&the_fs, in->inode);
 }
 
+static err_t on_has_link(struct request *r, const struct recovery_has_link_in *in, struct recovery_has_link_out *out)
+{
+    TRY(admit(in->authority));
+    return links_require(&the_fs, in->inode, in->link);
+}
+
+static err_t on_guard(struct request *r, const struct recovery_guard_in *in, struct recovery_guard_out *out)
+{
+    struct file *file;
+    err_t err = E_AGAIN;
+    TRY(admit(in->authority));
+    if (in->own_directory)
+        TRY(links_require_hidden_below(&the_fs, in->inode, in->own_directory));
+    TRY(file_acquire_id(&the_fs, in->inode, &file));
+    for (struct retry retry = retry_for(USE_PATIENCE); err == E_AGAIN && retry_again(&retry);) {
+        mutex_lock(&file->mutex);
+        err = locks_guard(file, in->token, in->task, in->anchor);
+        mutex_unlock(&file->mutex);
+    }
+    file_put(file);
+    return err;
+}
+
+static err_t on_find_used(struct request *r, const struct recovery_find_used_in *in, struct recovery_find_used_out *out)
+{
+    const enum open_query query = in->retires ? QUERY_USED_OR_RETIRE : QUERY_USED;
+    const struct slice inodes = {in->inodes, in->inodes_length - in->inodes_length % sizeof(uint64_t)};
+    err_t err = E_IO;
+    TRY(admit(in->authority));
+    for (struct retry retry = retry_for(USE_PATIENCE); (err || out->inode) && retry_again(&retry);)
+        err = uses_find(&the_fs, query, in->task, inodes, &out->inode);
+    return err;
+}
+
+static err_t on_skip_holes(struct request *r, const struct recovery_skip_holes_in *in,
+                           struct recovery_skip_holes_out *out)
+{
+    struct opener *o;
+    uint64_t index = in->offset / CHUNK_BYTES;
+    TRY(admit_on_file(r, in->authority, &o));
+    mutex_lock(&o->file->mutex);
+    const err_t err = blocks_skip_holes(o->file, &index);
+    mutex_unlock(&o->file->mutex);
+    out->data_offset = index == UINT64_MAX ? UINT64_MAX : max64(in->offset, index * CHUNK_BYTES);
+    return err == E_NOT_FOUND ? E_IO : err;
+}
+
 /* ---- open files ---- */
 
 /* A program can still have it as its working directory. */
@@ -130,7 +180,7 @@ static err_t on_open(struct request *r, const struct recovery_open_in *in, struc
     value_drop(inode.value);
     if (!file)
         return E_ACCESS;
-    struct opener opener = opener_of_file(file, in->flags, in->user);
+    struct opener opener = opener_of_file(file, in->flags, in->user, in->task);
     opener.position = in->position;
     opener.undone_token = in->token;
     out->file_give = true;
@@ -239,4 +289,8 @@ const struct recovery_server recovery_handlers = {.volume = on_volume,
                                                   .save_lock = on_save_lock,
                                                   .hold = on_hold,
                                                   .lock = on_lock,
-                                                  .map = on_map};
+                                                  .map = on_map,
+                                                  .has_link = on_has_link,
+                                                  .guard = on_guard,
+                                                  .find_used = on_find_used,
+                                                  .skip_holes = on_skip_holes};
