@@ -40,12 +40,13 @@ err_t image_add_to_job(struct control_submission *s, const struct sched_spec *so
     char item[IMAGE_HASH_CHARS + sizeof(image_hash)];
     const char *name = sched_item_next(source, SCHED_IMAGE, NULL);
     const bool is_named = name && strcmp(name, IMAGE_NONE) != 0;
+    const bool inherits = !name && !s->updated_job && image_current(item);
     err_t err = E_OK;
     if (!is_named && !sched_item_next(source, SCHED_ARG, NULL))
         return control_fail(s->control, E_INVALID, "the command is empty");
     if (is_named)
         err = control_image_hold(s->control, name, item, &s->image_hold);
-    else if (name || !(image_current(item) || hold_default(s, item, &err)))
+    else if (name || !(inherits || hold_default(s, item, &err)))
         return E_OK;
     if (err)
         return err == E_NOT_FOUND ? E_INVALID : err;
