@@ -66,6 +66,12 @@ op outcome 15 "`wait`, with what `usage` would have said when it ended"
   out u64 cpu_ns
   fail E_BUSY
 
+op signal_tree 25 "Send a signal to the process, to all its descendants, or to both"
+  in  u32 number
+  in  bool itself
+  in  bool descendants
+  fail E_INVALID
+
 op terminate 20 "Send a signal to the process and all its descendants. From then on they may outlive it, until `kill`. Signal 0 only counts them"
   in  u32 number
   out u32 running

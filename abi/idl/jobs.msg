@@ -44,6 +44,15 @@ op evacuate 21 "Before a reboot that is not forced: start no more tasks, and sav
   out string refusal[319]
   fail E_NO_RIGHT, E_INVALID
 
+op signal 40 "Send a signal to this node's running tasks of a job: one rank or, with UINT32_MAX, all. target: enum job_signal_target of abi/queue.h"
+  in  u64 job
+  in  u32 rank
+  in  u32 number
+  in  u32 target
+  in  handle authority
+  out u32 tasks
+  fail E_NO_RIGHT, E_INVALID
+
 op receive 30 "From another job server: expect a direct move of the task with this struct task_row. It is written to the pipe `stream`, and the pipe `done` closes afterwards. E_CONFLICT: this node does not take it. Needs the class serve"
   in  bytes row[128]
   in  handle authority

@@ -116,7 +116,7 @@ op retry 26 "Queue the failed ranks `first` + n again for which bit n is set. `f
   out string refusal[255]
   fail E_NOT_FOUND, E_NO_RIGHT, E_AGAIN
 
-op update 27 "Begin to replace the tasks of a service that is still at `version`. `authority` needs all of the job's permissions"
+op update 27 "Begin to replace the tasks of a service that is still at `version`, or change the options of another job. `authority` needs all of the job's permissions"
   in  u64 job
   in  u32 version
   in  bytes spec[3400]
@@ -137,6 +137,23 @@ op resolve 30 "The u32 numbers of the nodes on which the newest job with a name 
   in  string name[63]
   out bytes nodes[256]
   fail E_NOT_FOUND
+
+op hold 40 "Start no more tasks of a job, or release it"
+  in  u64 job
+  in  bool held
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT
+
+op requeue 41 "Stop the tasks of one rank or, with UINT32_MAX, of all, and queue them again. It spares allocations above `allocations`, so it can be repeated"
+  in  u64 job
+  in  u32 rank
+  in  u32 allocations
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT
+
+op waits 42 "struct job_wait_row of abi/queue.h, for the waiting jobs with an id above `after`"
+  in  u64 after
+  out bytes rows[3900]
 
 op task_versions 31 "As `tasks`, with the version of each"
   in  u64 job

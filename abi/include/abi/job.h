@@ -62,7 +62,8 @@ enum task_stop {
     TASK_STOP_DRAIN,
     TASK_STOP_RANK,
     TASK_STOP_UPDATE,
-    TASK_STOP_GANG /* another rank of an MPI job has failed */
+    TASK_STOP_GANG, /* another rank of an MPI job has failed */
+    TASK_STOP_REQUEUE
 };
 
 /* Causes in addition to enum exit_cause. */

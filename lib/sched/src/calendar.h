@@ -1,6 +1,7 @@
 /* Dates in UTC. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define DAY_MINUTES 1440u
@@ -23,4 +24,14 @@ static inline struct date date_of(uint64_t days)
             days -= length;
         return (struct date){year, month + 1, (uint32_t)days + 1};
     }
+}
+
+/* The inverse. False: there is no such date. */
+static inline bool days_of(struct date date, uint64_t *days_out)
+{
+    if (date.year < 1970 || date.year > 2105 || !date.month || date.month > 12 || !date.day || date.day > 31)
+        return false;
+    const uint32_t year = date.year - (date.month <= 2), month = (date.month + 9) % 12; /* from March on */
+    *days_out = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + date.day - 1 - 719468;
+    return date_of(*days_out).day == date.day;
 }

@@ -64,7 +64,7 @@ static bool read_range(const char **at, const struct field *field, uint64_t *val
         if (take(at, '-') && (!read_value(at, field, &last) || last < first))
             return false;
     }
-    if (take(at, '/') && (!read_number(at, &step) || !step || step > field->max))
+    if (take(at, '/') && (!read_number(at, &step) || !step || step > field->max + 1))
         return false;
     for (uint32_t value = first; value <= last; value += step)
         *values |= 1ull << value;
@@ -73,9 +73,9 @@ static bool read_range(const char **at, const struct field *field, uint64_t *val
 
 static const char *expand(const char *expression)
 {
-    static const char *const words[][2] = {{"@hourly", "0 * * * *"},   {"@daily", "0 0 * * *"},
-                                           {"@midnight", "0 0 * * *"}, {"@weekly", "0 0 * * 0"},
-                                           {"@monthly", "0 0 1 * *"},  {"@yearly", "0 0 1 1 *"}};
+    static const char *const words[][2] = {
+        {"@hourly", "0 * * * *"},  {"@daily", "0 0 * * *"},  {"@midnight", "0 0 * * *"}, {"@weekly", "0 0 * * 0"},
+        {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"}, {"@annually", "0 0 1 1 *"}};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         if (strcmp(expression, words[i][0]) == 0)
             return words[i][1];

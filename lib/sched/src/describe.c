@@ -1,4 +1,5 @@
 /* The state of a job, and the reasons for it, as clients see them. */
+#include "calendar.h"
 #include "private.h"
 
 static enum job_state state_of(const struct sched_job *job)
@@ -10,15 +11,34 @@ static enum job_state state_of(const struct sched_job *job)
     return job->failed || job->failed_dependency ? JOB_FAILED : JOB_SUCCEEDED;
 }
 
+static void gate_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
+{
+    const enum job_wait_cause gate = job_gate(s, job);
+    const uint32_t second = job->spec.begin_s % (DAY_MINUTES * 60);
+    const struct date date = date_of(job->spec.begin_s / (DAY_MINUTES * 60));
+    if (gate == JOB_WAIT_HELD || gate == JOB_WAIT_HELD_BY_ADMIN)
+        base_format(to, capacity, "held%s until `job release`", gate == JOB_WAIT_HELD ? "" : " by an admin");
+    else if (gate == JOB_WAIT_DEPENDENCY)
+        base_format(to, capacity, "waiting for job %llu", (unsigned long long)job->awaits);
+    else if (gate == JOB_WAIT_BEGIN)
+        base_format(to, capacity, "begins at %04u-%02u-%02u %02u:%02u:%02u UTC", date.year, date.month, date.day,
+                    second / 3600, second / 60 % 60, second % 60);
+    else if (gate == JOB_WAIT_TASK_LIMIT)
+        base_format(to, capacity, "at its limit of %u running tasks", job->spec.max_running);
+}
+
 static void pending_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
 {
     struct sched_demand demand;
+    if (job_gate(s, job)) {
+        gate_reason(s, job, to, capacity);
+        return;
+    }
+    const uint64_t followed = job_ranks_await(s, job);
     demand_of(s, &job->spec, job, &demand);
     demand.other_cpu = moves_other_cpu(s, job, NULL);
-    if (job->awaits)
-        base_format(to, capacity, "waiting for job %llu", (unsigned long long)job->awaits);
-    else if (job->spec.max_running && job->allocated >= job->spec.max_running)
-        base_format(to, capacity, "at its limit of %u running tasks", job->spec.max_running);
+    if (followed)
+        base_format(to, capacity, "waiting for the same ranks of job %llu", (unsigned long long)followed);
     else if (job_awaits_history(s, job))
         base_format(to, capacity, "waiting for the history to be stored in /data; see `fs status`");
     else if (job->spec.mpi && !job->waiting && sched_best(s->nodes, &demand))
@@ -62,6 +82,16 @@ static uint32_t unhealthy_tasks(const struct sched_job *job)
     return count;
 }
 
+static bool needs_failure_of(const struct sched_job *job, uint64_t other)
+{
+    SCHED_EACH_ITEM(item, &job->spec, SCHED_AFTER_FAILURE)
+    {
+        if (sched_job_id(item) == other)
+            return true;
+    }
+    return false;
+}
+
 static void reason_of(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
 {
     const struct sched_job *dependency = sched_find(s, job->failed_dependency);
@@ -77,11 +107,12 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
     else if (job->overdue.tasks && !job->finished)
         base_format(to, capacity, "a checkpoint is overdue: saving takes very long");
     else if (job->failed_dependency)
-        base_format(to, capacity, "job %llu (%s), on which it depends, did not succeed",
-                    (unsigned long long)job->failed_dependency, dependency ? dependency->name : "removed");
-    else if (job->periodic && !job->stopped && !job->awaits)
+        base_format(to, capacity, "job %llu (%s), on which it depends, did not %s",
+                    (unsigned long long)job->failed_dependency, dependency ? dependency->name : "removed",
+                    needs_failure_of(job, job->failed_dependency) ? "fail" : "succeed");
+    else if (job_gate(s, job) == JOB_WAIT_SCHEDULE && !job->stopped)
         periodic_reason(s, job, to, capacity);
-    else if (job_pending(job) || (job->awaits && !job->stopped))
+    else if (job_pending(job) || ((job->awaits || job->periodic) && !job->stopped))
         pending_reason(s, job, to, capacity);
     else if (job->previous && !job->stopped)
         base_format(to, capacity, job->update == JOB_UPDATE_ROLLING ? "updating" : "the update has failed; going back");

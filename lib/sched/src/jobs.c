@@ -1,4 +1,4 @@
-/* The life of a job: submission, dependencies, stopping, scaling, and collection. */
+/* The life of a job: submission, stopping, scaling, and collection. */
 #include "private.h"
 
 #define ENDED_ROWS_MAX   4096u /* finished jobs are collected early beyond this */
@@ -59,8 +59,7 @@ void sched_stop(struct sched *s, struct sched_job *job)
     trim(s, job);
 }
 
-/* A rank that has not started gets an ended row. It counts as failed when its turn comes. */
-static void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank)
+void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank)
 {
     struct sched_task *task = task_add(s, job, rank);
     if (!task)
@@ -68,6 +67,7 @@ static void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t
     task->row.stop = TASK_STOP_RANK;
     task->row.cause = EXIT_KILLED;
     task->archive = ARCHIVE_DONE;
+    s->dependency_news = true;
     task_set_state(s, task, TASK_ENDED);
     store_task(s, task);
 }
@@ -120,54 +120,6 @@ void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char re
     trim(s, job);
 }
 
-/* ---- dependencies ---- */
-
-static bool is_dependency(const char *item)
-{
-    return sched_item_tag(item) == SCHED_AFTER || sched_item_tag(item) == SCHED_AFTER_ANY;
-}
-
-static bool finished_badly(const struct sched_job *job)
-{
-    return job->finished && (job->stopped || job->failed);
-}
-
-/* A dependency that no longer exists has succeeded: a failure is passed on before the job is collected. */
-static void check_dependencies(struct sched *s, struct sched_job *job)
-{
-    job->awaits = 0;
-    job->progress_ms = s->now_ms;
-    SCHED_EACH_ITEM(item, &job->spec, 0)
-    {
-        const struct sched_job *other = is_dependency(item) ? sched_find(s, sched_job_id(item)) : NULL;
-        if (other && !other->finished)
-            job->awaits = other->id;
-        if (other && finished_badly(other) && sched_item_tag(item) == SCHED_AFTER) {
-            job->failed_dependency = other->id;
-            sched_stop(s, job);
-            return;
-        }
-    }
-}
-
-void job_await_dependencies_again(struct sched *s, struct sched_job *job)
-{
-    job->stopped = job->finished = job->archived = job->archiving = false;
-    job->finished_s = job->failed_dependency = 0;
-    queue_add(s, job);
-    store_job(s, job);
-    check_dependencies(s, job);
-}
-
-/* A job depends only on lower ids, so one pass reaches the end of every chain. */
-void jobs_check_dependencies(struct sched *s)
-{
-    for (uint32_t i = 0; s->dependency_news && i < s->job_count; i++)
-        if (s->jobs[i]->awaits && !s->jobs[i]->finished)
-            check_dependencies(s, s->jobs[i]);
-    s->dependency_news = false;
-}
-
 /* A rank that has started and has not ended needs a row. Without one, its outcome is unknown. */
 static void fail_missing_tasks(struct sched_job *job)
 {
@@ -189,9 +141,8 @@ void sched_loaded(struct sched *s)
         fail_missing_tasks(s->jobs[i]);
         trim(s, s->jobs[i]);
         service_loaded(s, s->jobs[i]);
-        if (!s->jobs[i]->finished && !s->jobs[i]->next_rank &&
-            !s->jobs[i]->last_run) /* one that has started no longer waits */
-            check_dependencies(s, s->jobs[i]);
+        if (!s->jobs[i]->finished)
+            job_check_dependencies(s, s->jobs[i]);
     }
     s->archive_news = true;
 }
@@ -250,22 +201,27 @@ const struct sched_job *job_with_same_name(const struct sched *s, const struct s
     const char *name = sched_item_next(spec, SCHED_NAME, NULL);
     for (uint32_t i = 0; spec->named && i < s->queue_count; i++) {
         const struct sched_job *job = s->queue[i];
-        if (strcmp(job->name, name) == 0 && (cluster_account(job->spec.classes) == cluster_account(spec->classes) ||
-                                             job_is_service(job) || spec->restart == JOB_RESTART_ALWAYS))
+        const bool is_own = cluster_account(job->spec.classes) == cluster_account(spec->classes);
+        if (strcmp(job->name, name) == 0 &&
+            ((is_own && !spec->singleton) || job_is_service(job) || spec->restart == JOB_RESTART_ALWAYS))
             return job;
     }
     return NULL;
+}
+
+bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+{
+    return !sched_never_fits(s->nodes, spec, refusal) && (!spec->mpi || gang_admits(s, spec, refusal));
 }
 
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     const struct sched_job *same = job_with_same_name(s, spec);
     uint32_t percent = cluster_account(spec->classes) ? ACCOUNTS_PERCENT : 100;
-    refusal[0] = 0;
+    if (!dependencies_admit(s, spec, refusal))
+        return false;
     SCHED_EACH_ITEM(item, spec, 0)
     {
-        if (is_dependency(item) && !sched_find(s, sched_job_id(item)))
-            REFUSE(refusal, "after %s: no such job", item);
         if (sched_item_tag(item) == SCHED_CRON && !sched_cron_next(item, s->now_s))
             REFUSE(refusal, "invalid cron '%.70s'", item);
     }
@@ -280,7 +236,7 @@ bool sched_admits(const struct sched *s, const struct sched_spec *spec, char ref
     else if (s->queue_count >= SCHED_QUEUE_MAX / 100 * percent ||
              s->spec_bytes + JOB_SPEC_MAX > (uint64_t)SCHED_SPEC_BYTES_MAX * percent / 100)
         REFUSE(refusal, "the queue is full with %u jobs; submit many tasks as one job with -n", s->queue_count);
-    return !refusal[0] && !sched_never_fits(s->nodes, spec, refusal) && (!spec->mpi || gang_admits(s, spec, refusal));
+    return !refusal[0] && job_could_run(s, spec, refusal);
 }
 
 uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refusal[JOB_TEXT_MAX + 1])
@@ -304,6 +260,6 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
     job->submitted_s = job->cron_s = s->now_s;
     queue_add(s, job);
     store_submission(s, job);
-    check_dependencies(s, job);
+    job_check_dependencies(s, job);
     return job->id;
 }

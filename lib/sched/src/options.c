@@ -3,6 +3,8 @@
 #include <sched/spec.h>
 #include <string.h>
 
+#include "calendar.h"
+
 #define MIB (1ull << 20)
 
 struct unit {
@@ -143,6 +145,47 @@ bool sched_read_time(const char *text, uint64_t *ms_out)
     static const struct unit units[] = {{"", 1000},     {"ms", 1},      {"s", 1000},     {"m", 60000},
                                         {"min", 60000}, {"h", 3600000}, {"d", 86400000}, {0}};
     return read_quantity(text, units, ms_out) || read_clock_time(text, ms_out);
+}
+
+/* HH:MM[:SS] */
+static bool read_time_of_day(const char *text, uint64_t *s_out)
+{
+    uint64_t hours, minutes, seconds = 0;
+    if (!read_field(&text, ':', &hours))
+        return false;
+    if (!read_field(&text, 0, &minutes) && !(read_field(&text, ':', &minutes) && read_field(&text, 0, &seconds)))
+        return false;
+    *s_out = (hours * 60 + minutes) * 60 + seconds;
+    return hours < 24 && minutes < 60 && seconds < 60;
+}
+
+static bool read_date(const char *text, uint64_t *s_out)
+{
+    uint64_t year, month, day, days, seconds = 0;
+    if (!read_field(&text, '-', &year) || !read_field(&text, '-', &month))
+        return false;
+    const bool has_time = read_field(&text, 'T', &day) || read_field(&text, ' ', &day);
+    if (!(has_time ? read_time_of_day(text, &seconds) : read_field(&text, 0, &day)) ||
+        !days_of((struct date){(uint32_t)year, (uint32_t)month, (uint32_t)day}, &days))
+        return false;
+    *s_out = days * DAY_MINUTES * 60 + seconds;
+    return true;
+}
+
+bool sched_read_begin(const char *text, uint64_t now_s, uint32_t *begin_s_out)
+{
+    const uint64_t day_s = DAY_MINUTES * 60ull;
+    uint64_t value = 0;
+    if (text[0] == '@')
+        return read_integer(text + 1, 0, UINT32_MAX, begin_s_out);
+    if (text[0] == '+' && sched_read_time(text + 1, &value))
+        value = now_s + value / 1000 + (value % 1000 != 0);
+    else if (read_time_of_day(text, &value))
+        value = now_s + (value + day_s - now_s % day_s) % day_s;
+    else if (!matches(text, "now") && !read_date(text, &value))
+        return false;
+    *begin_s_out = (uint32_t)value;
+    return value <= UINT32_MAX;
 }
 
 static bool set_timeout(struct sched_draft *d, const char *value)
@@ -290,6 +333,54 @@ static bool read_switch(const char *value, uint32_t *on_out)
     return *on_out || matches(value, "no") || matches(value, "false");
 }
 
+static bool add_after_start(struct sched_draft *d, const char *value)
+{
+    return is_name(value) && sched_draft_add(d, SCHED_AFTER_START, value);
+}
+
+static bool add_after_failure(struct sched_draft *d, const char *value)
+{
+    return is_name(value) && sched_draft_add(d, SCHED_AFTER_FAILURE, value);
+}
+
+static bool add_after_rank(struct sched_draft *d, const char *value)
+{
+    return is_name(value) && sched_draft_add(d, SCHED_AFTER_RANK, value);
+}
+
+static bool set_singleton(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->spec.singleton);
+}
+
+static bool set_hold(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->spec.hold);
+}
+
+static bool set_begin(struct sched_draft *d, const char *value)
+{
+    return sched_read_begin(value, 0, &(uint32_t){0}) && sched_draft_add(d, SCHED_BEGIN, value);
+}
+
+/* SIGNAL@TIME[:TARGET] */
+static bool set_warn(struct sched_draft *d, const char *value)
+{
+    char text[48], *time, *last = NULL;
+    if ((size_t)base_format(text, sizeof text, "%s", value) >= sizeof text || !(time = strchr(text, '@')))
+        return false;
+    *time++ = 0;
+    for (char *at = time; *at; at++)
+        last = *at == ':' ? at : last;
+    uint32_t target;
+    if (last && sched_read_signal_target(last + 1, &target)) {
+        d->spec.warn_target = target;
+        *last = 0;
+    }
+    d->spec.warn_signal = sched_signal_number(text);
+    return d->spec.warn_signal && read_wait(time, &d->spec.warn_ms);
+}
+
 static bool set_mpi(struct sched_draft *d, const char *value)
 {
     return read_switch(value, &d->spec.mpi);
@@ -341,6 +432,13 @@ static const struct option {
     {"max-running", set_max_running, false, "a number from 1 to 1000000"},
     {"max-fails", set_max_fails, false, "a number from 1 to 1000000"},
     {"after-any", add_after_any, true, "a job's name or id"},
+    {"after-start", add_after_start, true, "a job's name or id"},
+    {"after-failure", add_after_failure, true, "a job's name or id"},
+    {"after-rank", add_after_rank, true, "a job's name or id"},
+    {"singleton", set_singleton, false, "yes or no"},
+    {"hold", set_hold, false, "yes or no"},
+    {"begin", set_begin, false, "a time in UTC such as 18:00 or 2030-01-31T18:00, a delay such as +2h, or now"},
+    {"warn", set_warn, false, "SIGNAL@TIME, such as USR1@90s, and optionally :first or :children"},
     {"cron", set_cron, false, "minute, hour, day, month and weekday that occur, such as '30 2 * * mon-fri', or @daily"},
     {"grace", set_grace, false, "a time of at most a day, such as 500ms, 30s or 5m"},
     {"health", set_health, false, "a command line that succeeds while the task is healthy"},
@@ -378,6 +476,10 @@ bool sched_draft_check(struct sched_draft *d)
         return sched_draft_fail(d, "a service cannot have cron, max-running or max-fails");
     if (spec->mpi && (spec->max_running || spec->max_fails))
         return sched_draft_fail(d, "an MPI job cannot have max-running or max-fails");
+    if (spec->singleton && (service || sched_item_next(spec, SCHED_CRON, NULL)))
+        return sched_draft_fail(d, "a service or a periodic job cannot have singleton");
+    if ((spec->mpi || sched_item_next(spec, SCHED_CRON, NULL)) && sched_item_next(spec, SCHED_AFTER_RANK, NULL))
+        return sched_draft_fail(d, "an MPI job or a periodic job cannot have after-rank");
     if (spec->checkpoint_ms && !spec->movable)
         return sched_draft_fail(d, "checkpoint makes a job movable; leave out movable");
     if (spec->undo && !spec->checkpoint_ms)

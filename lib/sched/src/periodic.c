@@ -1,7 +1,7 @@
 /* Periodic jobs. Such a job runs no task itself: it submits a copy of itself whenever its cron expression matches.
  *
- * Times that pass without a scheduler give one late run. A time at which the previous run is unfinished, or the account
- * is removed, gives none. */
+ * Times that pass without a scheduler give one late run. A time at which the previous run is unfinished, the job is
+ * held, or the account is removed, gives none. */
 #include "calendar.h"
 #include "private.h"
 
@@ -17,7 +17,8 @@ void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES])
 
 uint64_t periodic_due(const struct sched_job *job)
 {
-    return sched_cron_next(sched_item_next(&job->spec, SCHED_CRON, NULL), job->cron_s);
+    return sched_cron_next(sched_item_next(&job->spec, SCHED_CRON, NULL),
+                           job->spec.begin_s > job->cron_s ? job->spec.begin_s - 1 : job->cron_s);
 }
 
 bool periodic_is_ownerless(const struct sched *s, const struct sched_job *job)
@@ -34,13 +35,14 @@ static uint64_t submit_run(struct sched *s, const struct sched_job *job, uint64_
     run.spec.items_bytes = 0;
     run.spec.token = job->spec.token ^ due_s << 16;
     run.spec.named = false;
+    run.spec.begin_s = 0;
     periodic_time_text(s->now_s, time);
     base_format(name, sizeof name, "%.*s.%s", (int)(sizeof name - sizeof time - 1), job->name, time);
     bool complete = sched_draft_add(&run, SCHED_NAME, name);
     SCHED_EACH_ITEM(item, &job->spec, 0)
     {
         char tag = sched_item_tag(item);
-        if (tag != SCHED_NAME && tag != SCHED_CRON && tag != SCHED_AFTER && tag != SCHED_AFTER_ANY)
+        if (tag != SCHED_NAME && tag != SCHED_CRON && !sched_tag_is_dependency(tag))
             complete = complete && sched_draft_add(&run, tag, item);
     }
     return complete ? sched_submit(s, &run.spec, run.error) : 0;
@@ -54,7 +56,7 @@ static void run_if_due(struct sched *s, struct sched_job *job)
     if (!due_s || due_s > s->now_s)
         return;
     const struct sched_job *last = sched_find(s, job->last_run);
-    const bool skips = (last && !last->finished) || periodic_is_ownerless(s, job);
+    const bool skips = (last && !last->finished) || job->spec.hold || periodic_is_ownerless(s, job);
     const uint64_t id = skips ? job->last_run : submit_run(s, job, due_s);
     if (!skips && !id)
         return; /* it stays due, and `job why` says so */

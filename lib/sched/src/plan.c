@@ -130,8 +130,7 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
     struct sched_demand demand;
     uint32_t before = job->allocated, most = job->spec.max_running ? job->spec.max_running : UINT32_MAX;
     job->held = pass->held;
-    if (job->awaits || job->suspended || !job_pending(job) || before >= most ||
-        is_blocked_like(s, job, share->last_blocked))
+    if (job_gate(s, job) || job->suspended || !job_pending(job) || is_blocked_like(s, job, share->last_blocked))
         return false;
     uint32_t limit = turn < most - before ? turn : most - before;
     demand_of(s, &job->spec, job, &demand);

@@ -20,6 +20,8 @@ void version_free(struct sched *s, struct sched_version *version);
 struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes);
 /* Exchanges `current` and `previous`. The job must not be in the queue. */
 void job_swap_versions(struct sched_job *job);
+/* Gives an unfinished job without `previous` another specification, which may point into its old one, and stores it. */
+void job_replace_spec(struct sched *s, struct sched_job *job, const struct sched_spec *spec);
 void job_remove(struct sched *s, struct sched_job *job);
 void queue_add(struct sched *s, struct sched_job *job);
 void queue_remove(struct sched *s, struct sched_job *job);
@@ -72,11 +74,12 @@ void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reaso
 
 /* jobs.c */
 void job_finish_if_done(struct sched *s, struct sched_job *job);
-void jobs_check_dependencies(struct sched *s);
 /* The unfinished job that keeps a job with this specification from having its name; NULL: none. */
 const struct sched_job *job_with_same_name(const struct sched *s, const struct sched_spec *spec);
-/* Queues a job again that failed because of a dependency. */
-void job_await_dependencies_again(struct sched *s, struct sched_job *job);
+/* A rank that has not started gets an ended row. It counts as failed when its turn comes. */
+void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank);
+/* False, with a refusal, if it could not run even on an empty cluster. */
+bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
 /* False, with a refusal, below SCHED_LEVEL_HISTORY. */
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
 
@@ -100,6 +103,20 @@ static inline bool job_awaits_history(const struct sched *s, const struct sched_
 {
     return sched_keeps_history(s) && s->unarchived >= UNARCHIVED_MAX && !job_is_service(job);
 }
+
+/* depend.c */
+bool dependencies_admit(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+void job_check_dependencies(struct sched *s, struct sched_job *job);
+void jobs_check_dependencies(struct sched *s);
+/* Queues a job again that failed because of a dependency. */
+void job_await_dependencies_again(struct sched *s, struct sched_job *job);
+/* The job whose same rank has yet to succeed; 0: none. */
+uint64_t rank_awaits(const struct sched *s, const struct sched_job *job, uint32_t rank);
+/* The same if all of its waiting rows wait for that; else 0. */
+uint64_t job_ranks_await(const struct sched *s, const struct sched_job *job);
+
+/* waits.c. What keeps a job from starting tasks, whatever the nodes have free. */
+enum job_wait_cause job_gate(const struct sched *s, const struct sched_job *job);
 
 /* archive.c */
 enum attempt_outcome task_outcome(const struct sched_task *ended);
@@ -134,7 +151,7 @@ uint64_t gang_hold(struct sched *s, const struct sched_job *job, const struct sc
 void gang_review(struct sched *s, struct sched_job *job);
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand);
 
-/* retry.c. Allocates the lowest rank in job->retries. */
+/* retry.c. Allocates the lowest rank in job->retries, unless that has to wait for the same rank of another job. */
 struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t node);
 bool retry_has(const struct sched_job *job, uint32_t rank);
 bool retry_load(struct sched *s, struct sched_job *job, uint32_t first, const void *bits);

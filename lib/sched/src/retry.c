@@ -69,7 +69,10 @@ struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t 
     if (!task)
         return NULL;
     task->row.attempt = 1; /* the history has the true count */
-    task_allocate_unstored(s, task, node);
+    if (rank_awaits(s, job, task->row.rank))
+        task->row.cause = EXIT_KILLED;
+    else
+        task_allocate_unstored(s, task, node);
     store_retry(s, job, retry, task);
     return task;
 }
@@ -119,7 +122,9 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
     if (!level_allows(s, "`job retry`", refusal))
         return false;
     const struct sched_job *cause = job->failed_dependency ? sched_find(s, job->failed_dependency) : NULL;
-    if (cause && cause->finished && (cause->failed || cause->stopped))
+    if (cause && (job->next_rank || !job->finished))
+        REFUSE(refusal, "a dependency has stopped it; submit it again");
+    else if (cause && cause->finished && (cause->failed || cause->stopped))
         REFUSE(refusal, "job %llu, on which it depends, has not succeeded; retry that first",
                (unsigned long long)cause->id);
     else if (job->damage || (!cause && (job->stopped || job->spec.mpi)))
@@ -142,6 +147,7 @@ static void count_as_pending(struct sched *s, struct sched_job *job)
     job->finished = job->archived = job->archiving = false;
     job->finished_s = 0;
     job->retried = true;
+    s->dependency_news |= job->follows_ranks;
     job->progress_ms = s->now_ms;
     job->failed--;
     job->lost = job->lost < job->failed ? job->lost : job->failed;

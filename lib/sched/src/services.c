@@ -216,6 +216,8 @@ static bool may_update(const struct sched *s, const struct sched_job *job, const
         REFUSE(refusal, "the job %s", job->finished ? "has finished" : "is stopping");
     else if (job->previous)
         REFUSE(refusal, "an update is in progress");
+    else if (job->spec.hold)
+        REFUSE(refusal, "it is held, so its tasks cannot be replaced; release it first");
     else if (spec->restart != JOB_RESTART_ALWAYS || spec->mpi || sched_item_next(spec, SCHED_CRON, NULL))
         REFUSE(refusal, "an update cannot turn a service into another kind of job");
     else if (spec->movable && !job->spec.movable)
@@ -242,6 +244,7 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
     spec.named = job->spec.named;
     spec.count = job->spec.count;
     spec.movable = job->spec.movable;
+    spec.hold = job->spec.hold;
     spec.overlap = spec.overlap ? spec.overlap : job->spec.overlap;
     spec.version = job->versions;
     do

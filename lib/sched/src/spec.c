@@ -74,6 +74,9 @@ static bool item_is_valid(char tag, const char *text)
         return is_file_name(text);
     case SCHED_AFTER:
     case SCHED_AFTER_ANY:
+    case SCHED_AFTER_START:
+    case SCHED_AFTER_FAILURE:
+    case SCHED_AFTER_RANK:
         return sched_job_id(text) != 0;
     default:
         return true;
@@ -168,6 +171,10 @@ static uint32_t level_of_tag(char tag)
     case SCHED_CRON:
         return SCHED_LEVEL_HISTORY;
     case SCHED_GIVEN_DIRECTORY:
+    case SCHED_AFTER_START:
+    case SCHED_AFTER_FAILURE:
+    case SCHED_AFTER_RANK:
+    case SCHED_PARTITION:
         return LEVEL_RECOVERY;
     default:
         return SCHED_LEVEL_UNKNOWN;
@@ -196,6 +203,16 @@ const char *sched_item_next(const struct sched_spec *spec, char tag, const char 
         if (!tag || at[0] == tag)
             return at + 1;
     return NULL;
+}
+
+bool sched_spec_has_dependency(const struct sched_spec *spec)
+{
+    SCHED_EACH_ITEM(item, spec, 0)
+    {
+        if (sched_tag_is_dependency(sched_item_tag(item)))
+            return true;
+    }
+    return false;
 }
 
 static void put_word(struct wire_writer *w, const char *word)

@@ -37,7 +37,7 @@ static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sch
 {
     uint32_t unplaced = 0;
     for (struct sched_task *task = job->waiting ? job->tasks : NULL; task && *limit; task = task->next) {
-        if (task->row.state != TASK_WAITING)
+        if (task->row.state != TASK_WAITING || rank_awaits(s, job, task->row.rank))
             continue;
         if (task->due_ms > s->now_ms) {
             s->due_ms = task->due_ms < s->due_ms ? task->due_ms : s->due_ms;
@@ -75,16 +75,33 @@ static struct sched_task *start_next_rank(struct sched *s, struct sched_job *job
     return task;
 }
 
+/* Gives the next rank a waiting row if it follows one that has not succeeded yet, so that later ranks can pass it. */
+static bool defers_next_rank(struct sched *s, struct sched_job *job)
+{
+    if (job->requeued || !rank_awaits(s, job, job->next_rank))
+        return false;
+    struct sched_task *task = task_add(s, job, job->next_rank++);
+    if (task) {
+        task->row.cause = EXIT_KILLED;
+        store_task(s, task);
+    }
+    return true;
+}
+
 uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit)
 {
     uint32_t unplaced = start_waiting(s, job, demand, limit);
-    if (job->waiting >= RETRYING_MAX || job_awaits_history(s, job))
+    if (job_awaits_history(s, job))
         return unplaced;
-    while (job->requeued || has_next_rank(s, job)) {
+    while (job->waiting < RETRYING_MAX && !s->error && (job->requeued || has_next_rank(s, job))) {
+        if (defers_next_rank(s, job))
+            continue;
         uint32_t node = unplaced || !*limit ? 0 : choose_node(s, job, demand);
         const struct sched_task *task = !node ? NULL : (job->requeued ? retry_start : start_next_rank)(s, job, node);
         if (!task)
             return *limit ? unplaced + job->requeued + job->count - job->next_rank : 0;
+        if (!task_is_allocated(task))
+            continue;
         demand_add(s, demand, task);
         --*limit;
     }
@@ -113,8 +130,8 @@ static void keep_place(struct sched *s, struct sched_task *task)
 
 static struct sched_task *tasks_that_may_keep_places(const struct sched_job *job)
 {
-    return job->waiting && job_is_service(job) && !job->spec.mpi && !job->stopped && !job->suspended ? job->tasks
-                                                                                                     : NULL;
+    const bool may_start = !job->stopped && !job->suspended && !job->spec.hold;
+    return job->waiting && job_is_service(job) && !job->spec.mpi && may_start ? job->tasks : NULL;
 }
 
 void places_keep(struct sched *s)

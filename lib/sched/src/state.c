@@ -104,6 +104,7 @@ static void adopt_current(struct sched_job *job)
     job->name = sched_item_next(&job->spec, SCHED_NAME, NULL);
     job->constrained = sched_item_next(&job->spec, SCHED_REQUIRE, NULL);
     job->periodic = sched_item_next(&job->spec, SCHED_CRON, NULL);
+    job->follows_ranks = sched_item_next(&job->spec, SCHED_AFTER_RANK, NULL);
 }
 
 void job_swap_versions(struct sched_job *job)
@@ -112,6 +113,21 @@ void job_swap_versions(struct sched_job *job)
     job->previous = job->current;
     job->current = other;
     adopt_current(job);
+}
+
+void job_replace_spec(struct sched *s, struct sched_job *job, const struct sched_spec *spec)
+{
+    uint8_t encoded[JOB_SPEC_MAX];
+    ASSERT(!job->previous);
+    struct sched_version *version = version_make(s, encoded, sched_spec_encode(spec, encoded));
+    if (!version)
+        return;
+    queue_remove(s, job);
+    version_free(s, job->current);
+    job->current = version;
+    adopt_current(job);
+    queue_add(s, job);
+    store_submission(s, job);
 }
 
 struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uint32_t bytes)

@@ -13,6 +13,7 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
 {
     struct task_row *row = &task->row;
     ASSERT(row->state == TASK_WAITING && s->fences[node - 1]);
+    row->cause = row->node ? row->cause : EXIT_RUNNING; /* it has had no attempt */
     row->node = node;
     row->fence = s->fences[node - 1];
     row->beside = (uint16_t)s->nodes[node - 1].tasks;
@@ -26,6 +27,7 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
     task->usage = (struct task_usage){0};
     task->memory_bytes = 0;
     task->log_lost = false;
+    s->dependency_news |= allocation == 1;
     if (!task->job->started_s)
         task->job->started_s = s->now_s;
     task_set_state(s, task, TASK_PLACED);
@@ -84,6 +86,7 @@ static void retire(struct sched *s, struct sched_task *task, bool failed)
 static void fail(struct sched *s, struct sched_task *task)
 {
     task->job->failed++;
+    s->dependency_news = true;
     task->job->lost += task->row.cause == EXIT_NODE_LOST;
     retire(s, task, true);
 }

@@ -229,6 +229,11 @@ err_t control_terminate(handle_t service, uint64_t deadline, uint32_t signal, ui
     return send_signal(p, signal);
 }
 
+err_t control_signal_tree(handle_t service, uint64_t deadline, uint32_t signal, bool itself, bool descendants)
+{
+    return itself ? send_signal(handle_data(service), signal) : E_OK;
+}
+
 err_t control_freeze(handle_t service, uint64_t deadline, bool frozen)
 {
     struct process *p = handle_data(service);

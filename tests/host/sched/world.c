@@ -157,6 +157,13 @@ struct job_row job(uint64_t id)
     return row;
 }
 
+struct job_wait_row wait_row(uint64_t id)
+{
+    struct job_wait_row row;
+    CHECK(sched_waits(s, id - 1, &row, 1) == 1 && row.job == id);
+    return row;
+}
+
 uint32_t tasks_on(uint32_t node, uint64_t id)
 {
     uint32_t count = 0;

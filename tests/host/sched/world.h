@@ -41,6 +41,8 @@ uint64_t submit(const char *options);
 /* Valid until the next call. */
 const struct sched_spec *spec_of(const char *options);
 struct job_row job(uint64_t id);
+/* Of a job that waits. */
+struct job_wait_row wait_row(uint64_t id);
 uint32_t tasks_on(uint32_t node, uint64_t id);
 /* Ends the job's allocated tasks with an exit status, and returns their number. */
 uint32_t exit_all(uint64_t id, uint32_t status);

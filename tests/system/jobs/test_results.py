@@ -349,3 +349,33 @@ def test_a_task_waits_for_space_and_loses_no_output():
         sh("rm /data/fill*; job wait loud brief")
         assert sh("job logs loud | wc -l; job logs brief | wc -l; job logs loud > /dev/null") == "300000\n30000\n"
         sh.until(lambda: sh.cluster.exec(1, "job attempts stopped").status == 0, "the history is stored")
+
+
+def test_a_job_is_held_changed_requeued_and_signalled(sh):
+    sh("run --job --name gate --hold --begin +1d 'trap \"echo usr1\" USR1; echo up $SHOAL_ATTEMPT; while :; do sleep 1; done'")
+    sh("run --job --name rescue --after-failure gate true; run --job --name watch --after-start gate true")
+    assert [job["waits_for"] for job in sh.json("job list --last 3", 2)] == ["held", "dependency", "dependency"]
+    assert "no task is running" in sh("job signal gate USR1", status=1)
+    sh("job release gate")
+    assert sh.json("job why gate")["expected_start"] == sh.json("job show gate")["begin"] > 0
+    sh("job update gate --begin now --timeout 1h; job wait watch")
+    sh.until(lambda: sh("job logs gate") == "up 1\n", "it has its handler")
+    sh("job requeue gate", 3)
+    sh.until(lambda: sh("job logs gate") == "up 2\n", "it runs again")
+    sh.until(lambda: sh("job signal --to first gate USR1 >/dev/null 2>&1 && echo sent; true", 2), "it is signalled")
+    sh.until(lambda: sh("job logs gate") == "up 2\nusr1\n", "the handler has run")
+    assert "timed out" in sh("job update gate --timeout 1s; job wait gate", status=1)
+    sh("job wait rescue")
+
+
+def test_a_task_is_warned_of_its_time_limit(sh):
+    sh("run --job --name warned --timeout 2h --warn USR2@1h:first 'trap \"exit 0\" USR2; echo up; while :; do sleep 1; done'")
+    sh.until(lambda: sh("job logs warned") == "up\n", "it has its handler")
+    sh("job update warned --timeout 3601s; job wait warned")
+
+
+def test_a_schedule_changes(sh):
+    sh("run --job --name yearly --cron @annually echo old; job update yearly --cron '0 */24 29 2 *' echo new")
+    job = sh.json("job show yearly")
+    assert (job["cron"], job["command"], job["waits_for"]) == ("0 */24 29 2 *", "echo new", "schedule")
+    sh("job stop yearly")

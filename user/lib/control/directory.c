@@ -13,8 +13,7 @@ static const char *given_in(const struct sched_spec *spec)
 static bool check(struct control_submission *s, const struct sched_spec *source, const char *path)
 {
     struct stat status;
-    if (!path_is_shared(path) || sched_item_next(source, SCHED_AFTER, NULL) ||
-        sched_item_next(source, SCHED_AFTER_ANY, NULL))
+    if (!path_is_shared(path) || sched_spec_has_dependency(source))
         return true;
     const bool exists = stat(path, &status) == 0;
     return (exists && S_ISDIR(status.st_mode)) ||

@@ -3,6 +3,7 @@
 
 #include <control/moves.h>
 #include <control/overdue.h>
+#include <control/queue.h>
 #include <images/start.h>
 
 struct writer {
@@ -82,9 +83,16 @@ static err_t end_array(struct json *j, err_t err)
     return err;
 }
 
+static void wait_members(struct json *j, const struct job_wait_row *wait)
+{
+    json_string(j, "waits_for", control_wait_cause_text(wait->cause));
+    json_uint(j, "expected_start", wait->start_s);
+}
+
 struct list {
     struct writer writer;
     struct control_overdue overdue;
+    struct control_waits waits;
 };
 
 static void list_element(const struct job_summary *job, void *context)
@@ -95,6 +103,7 @@ static void list_element(const struct job_summary *job, void *context)
     summary_members(j, job);
     json_string(j, "command", job->row.command);
     json_uint(j, "checkpoints_overdue", control_overdue_tasks(list->writer.control, &list->overdue, &job->row));
+    wait_members(j, control_job_wait_row(list->writer.control, &list->waits, &job->row));
     json_end(j);
 }
 
@@ -102,7 +111,8 @@ err_t control_jobs_write(struct control *c, struct json *j, const struct control
 {
     struct list list = {.writer = {c, j}};
     const err_t err = control_jobs_query(c, filter, list_element, &list);
-    return end_array(j, err ? err : list.overdue.err);
+    const err_t other = list.overdue.err ? list.overdue.err : list.waits.err;
+    return end_array(j, err ? err : other);
 }
 
 static void task_members(struct control *c, struct json *j, const struct task_row *task)
@@ -164,6 +174,12 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "grace_ms", spec->grace_ms ? spec->grace_ms : SCHED_GRACE_MS);
     json_uint(j, "max_running", spec->max_running);
     json_uint(j, "max_fails", spec->max_fails);
+    json_bool(j, "hold", spec->hold);
+    json_uint(j, "begin", spec->begin_s);
+    json_bool(j, "singleton", spec->singleton);
+    json_string(j, "warn_signal", spec->warn_signal ? sched_signal_name(spec->warn_signal) : NULL);
+    json_uint(j, "warn_ms", spec->warn_ms);
+    json_string(j, "partition", sched_item_next(spec, SCHED_PARTITION, NULL));
     json_string(j, "directory", sched_spec_directory(spec));
     json_string(j, "each", sched_item_next(spec, SCHED_LIST, NULL));
     json_string(j, "cron", sched_item_next(spec, SCHED_CRON, NULL));
@@ -218,6 +234,7 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
     ranks_members(c, j, &ranks);
     control_moves_members(c, j, stored.spec.movable ? job->row.id : 0);
     json_uint(j, "checkpoints_overdue", overdue_tasks);
+    wait_members(j, control_job_wait_row(c, &(struct control_waits){0}, &job->row));
     json_end(j);
     control_ranks_free(&ranks);
     return E_OK;
@@ -242,6 +259,7 @@ void control_why_json(struct json *j, const struct job_row *job, const struct co
     json_object(j, NULL);
     job_members(j, job);
     fits_json(j, fit);
+    wait_members(j, &fit->wait);
     json_end(j);
 }
 

@@ -17,6 +17,9 @@ enum { STATUS_TIMED_OUT = 124, STATUS_NOT_STARTED = 126 };
 const struct control_spec_list control_spec_lists[] = {{"file", SCHED_FILE, SCHED_HASH_CHARS},
                                                        {"after", SCHED_AFTER, 0},
                                                        {"after_any", SCHED_AFTER_ANY, 0},
+                                                       {"after_start", SCHED_AFTER_START, 0},
+                                                       {"after_failure", SCHED_AFTER_FAILURE, 0},
+                                                       {"after_rank", SCHED_AFTER_RANK, 0},
                                                        {"require", SCHED_REQUIRE, 0},
                                                        {"avoid", SCHED_AVOID, 0},
                                                        {"env", SCHED_ENV, 0},
@@ -163,10 +166,13 @@ const char *control_task_why_text(const struct task_row *task, char text[CONTROL
                                         "its node is drained",
                                         "the rank was stopped",
                                         "replaced by another task",
-                                        "another rank has failed"};
+                                        "another rank has failed",
+                                        "requeued"};
     uint32_t used = 0;
-    if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_GANG)
+    if (task->state != TASK_ENDED && task->stop && task->stop <= TASK_STOP_REQUEUE)
         return stops[task->stop];
+    if (task->state == TASK_WAITING && !task->node)
+        return "has not started";
     if (task->flags & (TASK_LEAVING | TASK_RESUMING))
         return task->flags & TASK_RESUMING ? "being restored from its checkpoint" : "is to be saved";
     if (task->state == TASK_PLACED || task->state == TASK_RUNNING)

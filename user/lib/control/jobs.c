@@ -3,6 +3,7 @@
 
 #include <abi/roles.h>
 #include <control/cluster.h>
+#include <control/queue.h>
 #include <errno.h>
 #include <jobs/history.h>
 #include <os/account.h>
@@ -326,7 +327,10 @@ static err_t explain(struct control *c, uint64_t job, const void *spec, uint32_t
 
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *out)
 {
+    struct control_waits waits = {0};
     err_t err = explain(c, job, "", 0, out);
+    if (!err)
+        out->wait = *control_job_wait_row(c, &waits, &(struct job_row){.id = job, .count = 1});
     return err == E_NOT_FOUND ? E_OK : err; /* only the history has it, so no task is pending */
 }
 

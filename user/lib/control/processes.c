@@ -36,13 +36,9 @@ bool control_process_id_read(const char *text, uint64_t *id_out)
 
 bool control_signal_read(const char *text, uint32_t *signal_out)
 {
-    static const char *const names[] = {"0",    "HUP",  "INT",    "QUIT", "ILL",   "TRAP", "ABRT", "EMT",
-                                        "FPE",  "KILL", "BUS",    "SEGV", "SYS",   "PIPE", "ALRM", "TERM",
-                                        "URG",  "STOP", "TSTP",   "CONT", "CHLD",  "TTIN", "TTOU", "IO",
-                                        "XCPU", "XFSZ", "VTALRM", "PROF", "WINCH", "LOST", "USR1", "USR2"};
-    for (*signal_out = 0; *signal_out < sizeof names / sizeof *names; ++*signal_out)
-        if (strcasecmp(strncasecmp(text, "SIG", 3) == 0 ? text + 3 : text, names[*signal_out]) == 0)
-            return true;
+    *signal_out = sched_signal_number(text);
+    if (*signal_out)
+        return true;
     if (!text[0] || text[strspn(text, "0123456789")] || strtoul(text, NULL, 10) >= NSIG)
         return false;
     *signal_out = (uint32_t)strtoul(text, NULL, 10);

@@ -110,6 +110,8 @@ static err_t add_dependency(struct control_submission *s, char tag, const char *
     struct job_summary job;
     char id[24], owner[CONTROL_TEXT_BYTES];
     bool is_anothers;
+    if (s->updated_job && strcmp(word, "0") == 0) /* it only replaces the others */
+        return E_OK;
     err_t err = job_lookup(s->control, word, &job, &is_anothers);
     if (err)
         return err;
@@ -117,11 +119,20 @@ static err_t add_dependency(struct control_submission *s, char tag, const char *
         return control_fail(s->control, E_NOT_FOUND,
                             "you have no job named %s; to wait for that of %s, give its id, %llu", word,
                             control_job_owner_text(&job, owner), (unsigned long long)job.row.id);
-    if (!job.in_tables && tag == SCHED_AFTER && job.row.state != JOB_SUCCEEDED)
-        return control_fail(s->control, E_CONFLICT, "not submitted: job %s, on which it depends, did not succeed",
-                            word);
+    const bool needs_failure = tag == SCHED_AFTER_FAILURE,
+               needs_success = tag == SCHED_AFTER || tag == SCHED_AFTER_RANK;
+    if (!job.in_tables && (job.row.state == JOB_SUCCEEDED ? needs_failure : needs_success))
+        return control_fail(s->control, E_CONFLICT, "not submitted: job %s, on which it depends, did not %s", word,
+                            needs_failure ? "fail" : "succeed");
     snprintf(id, sizeof id, "%llu", (unsigned long long)job.row.id);
     return !job.in_tables || sched_draft_add(&s->draft, tag, id) ? E_OK : E_INVALID;
+}
+
+static err_t set_begin(struct control_submission *s, const char *text)
+{
+    if (sched_read_begin(text, os_clock(CLOCK_ID_REALTIME_NS) / 1000000000, &s->draft.spec.begin_s))
+        return E_OK;
+    return control_fail(s->control, E_INVALID, "invalid begin '%.70s': it is too far ahead", text);
 }
 
 static err_t add_options(struct control_submission *s, const struct sched_spec *source)
@@ -129,8 +140,10 @@ static err_t add_options(struct control_submission *s, const struct sched_spec *
     err_t err = E_OK;
     for (const char *item = NULL; !err && (item = sched_item_next(source, 0, item));) {
         char tag = sched_item_tag(item);
-        if (tag == SCHED_AFTER || tag == SCHED_AFTER_ANY)
+        if (sched_tag_is_dependency(tag))
             err = add_dependency(s, tag, item);
+        else if (tag == SCHED_BEGIN)
+            err = set_begin(s, item);
         else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_LIST && tag != SCHED_IMAGE &&
                  tag != SCHED_GIVEN_DIRECTORY && !sched_draft_add(&s->draft, tag, item))
             err = E_INVALID;
@@ -222,7 +235,10 @@ static err_t make_update(struct control *c, const struct job_summary *job, const
     struct control_spec old;
     char name[1 + sizeof job->row.name];
     *out = NULL;
-    if (job->row.restart != JOB_RESTART_ALWAYS)
+    const bool is_service = job->row.restart == JOB_RESTART_ALWAYS;
+    if (sched_draft_has(draft, "hold"))
+        return control_fail(c, E_INVALID, "use `job hold` and `job release` to change whether a job is held");
+    if (!is_service && merge && !draft->given && !draft->spec.items_bytes)
         return scheduler_refusal(c, job->row.name,
                                  "it is not a service; `job retry` runs the failed ranks of a job again");
     if (control_job_is_finished(&job->row))
@@ -231,10 +247,13 @@ static err_t make_update(struct control *c, const struct job_summary *job, const
         err_t err = control_job_spec(c, job->row.id, &old);
         return err ? err : make(c, job, &old.spec, draft, directory, out);
     }
-    /* All that it keeps is its name, and that it is a service. */
+    /* All that it keeps is its name, and whether it is a service. */
     uint32_t bytes = (uint32_t)snprintf(name, sizeof name, "%c%s", SCHED_NAME, job->row.name) + 1;
-    old.spec = (struct sched_spec){
-        .restart = JOB_RESTART_ALWAYS, .retries = SCHED_RETRIES_UNSET, .items = name, .items_bytes = bytes};
+    old.spec = (struct sched_spec){.count = 1,
+                                   .restart = is_service ? JOB_RESTART_ALWAYS : JOB_RESTART_NEVER,
+                                   .retries = SCHED_RETRIES_UNSET,
+                                   .items = name,
+                                   .items_bytes = bytes};
     return make(c, job, &old.spec, draft, directory, out);
 }
 
@@ -281,7 +300,8 @@ static err_t commit(struct control *c, struct control_submission *s, uint64_t *j
             break;
         if ((err = inputs_upload(s)))
             return err;
-        s->draft.spec.preferred = locality_of(s);
+        if (s->input_count)
+            s->draft.spec.preferred = locality_of(s);
         deadline = deadline ? deadline : deadline_in(c, PATIENCE_MS);
         uint32_t bytes = sched_spec_encode(&s->draft.spec, encoded);
         *job_out = s->updated_job;
@@ -315,11 +335,16 @@ err_t control_job_update(struct control *c, struct job_summary *job, const struc
 {
     struct control_submission *s;
     uint64_t id;
+    const bool is_counted_anew = job->row.restart != JOB_RESTART_ALWAYS && !job->ranks_begun;
+    const bool scales = sched_draft_has(draft, "count") && !is_counted_anew;
+    struct control_spec old;
     err_t err = make_update(c, job, draft, merge, directory, &s);
+    if (!err && scales && !(err = control_job_spec(c, job->row.id, &old)))
+        s->draft.spec.count = old.spec.count;
     if (!err)
         err = control_submit(c, s, &id);
     control_submission_free(s);
-    if (!err && sched_draft_has(draft, "count"))
+    if (!err && scales)
         err = control_job_scale(c, &job->row, draft->spec.count);
     return err ? err : control_summary_refresh(c, job);
 }

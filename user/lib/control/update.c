@@ -1,4 +1,4 @@
-/* job update: combines the options that were given with those that the service has. */
+/* job update: combines the options that were given with those that the job has. */
 #include "private.h"
 
 static bool has_command(const struct sched_spec *spec)
@@ -6,8 +6,8 @@ static bool has_command(const struct sched_spec *spec)
     return sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
 }
 
-/* Inputs and variables are replaced one by one, the command as a whole, and any other list if one of its kind is given.
- */
+/* Inputs and variables are replaced one by one, the command and the dependencies as a whole, and any other list if one
+ * of its kind is given. */
 static bool is_replaced(const struct sched_spec *given, const char *old)
 {
     char tag = sched_item_tag(old);
@@ -38,12 +38,21 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
     KEEP_UNLESS_GIVEN("priority", priority);
     KEEP_UNLESS_GIVEN("placement", pack);
     KEEP_UNLESS_GIVEN("per-node", per_node);
-    KEEP_UNLESS_GIVEN("grace", grace_ms);
-    KEEP_UNLESS_GIVEN("health-wait", health_wait_ms);
-    KEEP_UNLESS_GIVEN("overlap", overlap);
+#define KEEP_UNLESS_SET(key, member, level) d->spec.member = given.member ? given.member : old->member;
+    SCHED_NUMBERS(KEEP_UNLESS_SET)
+    KEEP_UNLESS_GIVEN("begin", begin_s); /* these can be given as 0 */
+    KEEP_UNLESS_GIVEN("singleton", singleton);
+    KEEP_UNLESS_GIVEN("warn", warn_target);
+    KEEP_UNLESS_GIVEN("undo", undo);
+    if (given.count == 1 && !sched_draft_has(changes, "count") && !sched_draft_has(changes, "each"))
+        d->spec.count = old->count;
+    d->spec.preferred = old->preferred;
     SCHED_EACH_ITEM(item, old, 0)
     {
-        if (!is_replaced(&given, item) && !sched_draft_add(d, sched_item_tag(item), item))
+        const char tag = sched_item_tag(item);
+        const bool is_kept =
+            sched_tag_is_dependency(tag) ? !sched_spec_has_dependency(&changes->spec) : !is_replaced(&given, item);
+        if (is_kept && !sched_draft_add(d, tag, item))
             return false;
     }
     return true;

@@ -100,6 +100,11 @@ static err_t handle_receive(struct request *r, const struct jobs_receive_in *in,
     return err;
 }
 
+static err_t handle_signal(struct request *r, const struct jobs_signal_in *in, struct jobs_signal_out *out)
+{
+    return in->target > JOB_SIGNAL_CHILDREN ? E_INVALID : runner_signal(classes_of(in->authority), in, &out->tasks);
+}
+
 static err_t offer(void)
 {
     handle_t callable;
@@ -123,6 +128,7 @@ int main(void)
                                                 .balance = handle_balance,
                                                 .shut_down = handle_shut_down,
                                                 .evacuate = handle_evacuate,
+                                                .signal = handle_signal,
                                                 .receive = handle_receive};
     static const struct capture_server capture_handlers = {.save = output_save};
     static const struct service services[] = {JOBS_SERVED_BY(&handlers), FILE_SERVED_BY(&sink_handlers),

@@ -73,6 +73,14 @@ static inline bool may_look_into(uint32_t classes, uint32_t job_classes)
     return cluster_user(classes) == OWNER_ADMIN || cluster_account(classes) == cluster_account(job_classes);
 }
 
+/* An admin may change any job, and anybody else only their own. */
+static inline bool may_change(uint32_t classes, uint32_t job_classes)
+{
+    uint32_t needed = CLUSTER_MAY_JOBS | (job_classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY));
+    return (classes & needed) == needed &&
+           (cluster_user(classes) == OWNER_ADMIN || cluster_user(classes) == cluster_user(job_classes));
+}
+
 /* watch.c */
 /* The cluster's format level, as far as this node knows. It never falls. */
 uint32_t format_level(void);
@@ -97,6 +105,7 @@ uint32_t runner_shut_down(bool *is_patient_out);
 /* Of a direct move to this node. Returns the old node's ends of its pipes. */
 err_t arrival_offer(const struct task_row *row, handle_t *stream_out, handle_t *done_out);
 err_t output_write(uint64_t badge, const char *bytes, uint32_t count);
+err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t *tasks_out);
 bool output_is_full(uint64_t badge);
 /* `classes` are the caller's. */
 err_t output_read(uint32_t classes, const struct jobs_output_in *in, struct jobs_output_out *out);

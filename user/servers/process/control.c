@@ -167,6 +167,22 @@ static err_t handle_signal(struct request *r, const struct control_signal_in *in
     return E_OK;
 }
 
+static err_t handle_signal_tree(struct request *r, const struct control_signal_tree_in *in,
+                                struct control_signal_tree_out *out)
+{
+    struct child *root = child_of(r);
+    if (!root || r->badge & BADGE_FOUND)
+        return root ? E_ACCESS : E_GONE;
+    if (!in->number || in->number >= SIGNAL_CANCEL)
+        return E_INVALID;
+    for_each_child(c)
+    {
+        if (c->state == CHILD_RUNNING && child_is_within(c, root) && (c == root ? in->itself : in->descendants))
+            child_signal(c, in->number, 0);
+    }
+    return E_OK;
+}
+
 static err_t handle_terminate(struct request *r, const struct control_terminate_in *in,
                               struct control_terminate_out *out)
 {
@@ -245,6 +261,7 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .tree = handle_tree,
                                                 .signal = handle_signal,
                                                 .terminate = handle_terminate,
+                                                .signal_tree = handle_signal_tree,
                                                 .freeze = handle_freeze,
                                                 .usage = handle_usage,
                                                 .outcome = handle_outcome,

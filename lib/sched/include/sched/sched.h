@@ -160,6 +160,7 @@ struct sched_job {
     uint64_t progress_ms;               /* when it last got capacity, or began to need it */
     uint64_t held;                      /* nodes that the last plan kept from it */
     bool constrained;                   /* by labels */
+    bool follows_ranks;                 /* it has SCHED_AFTER_RANK */
     bool periodic, archiving;
     enum sched_damage damage;
     uint64_t estimate_bytes; /* what a task is expected to use; 0: unknown */
@@ -216,7 +217,7 @@ struct sched {
     uint32_t unarchived;     /* ended tasks whose rows the history still needs */
     uint64_t cron_s;         /* when periodic jobs were last checked */
     bool archive_news;       /* sched_archive_begin() has work */
-    bool dependency_news;    /* a job has finished since dependencies were checked */
+    bool dependency_news;    /* a job has started or finished, or a rank has failed, since the last check */
     uint32_t overdue_events; /* in the period that ends at the next field */
     uint64_t overdue_events_end_ms;
     struct sched_ages ages;
@@ -268,6 +269,15 @@ uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, con
 /* Begins to replace a service's tasks. The job keeps its name, token, permissions and count. */
 void sched_update(struct sched *s, struct sched_job *job, const struct sched_spec *spec,
                   char refusal_out[JOB_TEXT_MAX + 1]);
+/* Changes the options of a job that is no service. Tasks that run get only the new time limit, which only an admin
+ * may then raise. */
+void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec *spec, bool by_admin,
+                 char refusal_out[JOB_TEXT_MAX + 1]);
+/* Only an admin releases what an admin has held for another owner. */
+void sched_hold(struct sched *s, struct sched_job *job, bool held, bool by_admin, char refusal_out[JOB_TEXT_MAX + 1]);
+/* As scheduler.requeue. */
+void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t allocations,
+                   char refusal_out[JOB_TEXT_MAX + 1]);
 /* Stops the service tasks on a drained node that no other node may take. They start again once it is undrained. */
 void sched_evict(struct sched *s, uint32_t node);
 /* E_CONFLICT: the allocation has ended, or the event does not apply to it any more. */
@@ -322,6 +332,8 @@ struct sched_job *sched_find_name(const struct sched *s, const char *name, uint3
 struct sched_job *sched_find_host(const struct sched *s, const char *name, uint32_t classes);
 void sched_describe(const struct sched *s, const struct sched_job *job, struct job_row *row_out);
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
+/* The waiting jobs with an id above `after`. Returns the number of rows. */
+uint32_t sched_waits(struct sched *s, uint64_t after, struct job_wait_row *rows_out, uint32_t capacity);
 /* Of a task that has `move`. */
 struct move_row sched_move_row(const struct sched_task *task);
 /* The jobs with an id above `after` that had overdue checkpoints in the last plan. Returns the number of rows. */

@@ -4,7 +4,7 @@
  * releases skip. sched_spec_level() keeps such a specification out of a cluster that may still run one of them. */
 #pragma once
 
-#include <abi/job.h>
+#include <abi/queue.h>
 #include <base/levels.h>
 
 #define SCHED_ITEMS_MAX      3200u /* leaves space in JOB_SPEC_MAX for the fixed fields and the prefix */
@@ -38,11 +38,34 @@ enum sched_tag {
     SCHED_GIVEN_DIRECTORY = 'D' /* of --directory: SCHED_SCRATCH or a path, which is absolute once submitted */
 };
 
+/* The tags for queueing, from LEVEL_RECOVERY on. The first three are as SCHED_AFTER. */
+enum {
+    SCHED_AFTER_START = 's',
+    SCHED_AFTER_FAILURE = 'x',
+    SCHED_AFTER_RANK = 'k', /* each rank waits for the success of the same rank */
+    SCHED_BEGIN = 'b',      /* only in a draft; it becomes `begin_s` */
+    SCHED_PARTITION = 'q'
+};
+
+static inline bool sched_tag_is_dependency(char tag)
+{
+    return tag == SCHED_AFTER || tag == SCHED_AFTER_ANY || tag == SCHED_AFTER_START || tag == SCHED_AFTER_FAILURE ||
+           tag == SCHED_AFTER_RANK;
+}
+
+enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
+
 #define SCHED_SCRATCH "scratch"
 
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
+    NUMBER('H', hold, LEVEL_RECOVERY)                                                                                  \
+    NUMBER('b', begin_s, LEVEL_RECOVERY)                                                                               \
+    NUMBER('s', singleton, LEVEL_RECOVERY)                                                                             \
+    NUMBER('w', warn_ms, LEVEL_RECOVERY)                                                                               \
+    NUMBER('W', warn_signal, LEVEL_RECOVERY)                                                                           \
+    NUMBER('t', warn_target, LEVEL_RECOVERY)                                                                           \
     NUMBER('g', grace_ms, SCHED_LEVEL_HISTORY)                                                                         \
     NUMBER('h', health_wait_ms, SCHED_LEVEL_HISTORY)                                                                   \
     NUMBER('r', max_running, SCHED_LEVEL_HISTORY)                                                                      \
@@ -82,6 +105,11 @@ struct sched_spec {
     uint32_t movable;                  /* 1: its tasks can be saved, and continue elsewhere */
     uint32_t checkpoint_ms;            /* 0: they are saved only to move */
     uint32_t undo;                     /* enum sched_undo */
+    uint32_t hold;                     /* enum sched_hold */
+    uint32_t begin_s;                  /* Unix time before which no task starts */
+    uint32_t singleton;                /* 1: it waits for its owner's earlier jobs of the same name */
+    uint32_t warn_ms, warn_signal;     /* a task gets the signal this long before its time limit */
+    uint32_t warn_target;              /* enum job_signal_target */
     uint32_t items_bytes;
     const char *prefix, *items;
 };
@@ -102,6 +130,7 @@ static inline char sched_item_tag(const char *item)
     return item[-1];
 }
 
+bool sched_spec_has_dependency(const struct sched_spec *spec);
 /* The command as a shell would need it, truncated to fit. */
 void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity);
 /* That of --directory, or else the submitter's in /data. NULL: it has neither. */
@@ -114,6 +143,14 @@ uint64_t sched_job_id(const char *word);
 uint32_t sched_name_span(const char *text);
 /* A time such as 500ms, 30s, 2h, 01:30:00 or 2-12:00:00. Without a unit it is in seconds. */
 bool sched_read_time(const char *text, uint64_t *ms_out);
+/* `now`, +TIME, @UNIX_TIME, or [YYYY-MM-DDT]HH:MM[:SS] or YYYY-MM-DD in UTC. A time of day means its next occurrence.
+ */
+bool sched_read_begin(const char *text, uint64_t now_s, uint32_t *begin_s_out);
+/* Of a name such as TERM or sigusr1; 0: unknown. */
+uint32_t sched_signal_number(const char *name);
+const char *sched_signal_name(uint32_t number);
+const char *sched_signal_target_text(uint32_t target);
+bool sched_read_signal_target(const char *text, uint32_t *target_out);
 /* The first minute after `after_s` that a cron expression matches, in Unix time. 0: it is invalid or never matches. */
 uint64_t sched_cron_next(const char *expression, uint64_t after_s);
 

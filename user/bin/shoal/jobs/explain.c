@@ -28,6 +28,7 @@ int job_why(const struct job_flags *flags, char **words)
         job_print_summary(&job, false);
         if (job.reason[0])
             puts(job.reason);
+        print_time("expected start", fit.wait.start_s);
         if (control_job_pending(&job))
             fits_text(&fit);
         if (!control_job_pending(&job) || !job.running)

@@ -10,6 +10,11 @@ static bool set_job_option(struct run_flags *flags, const char *key, const char 
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++)
         if (strcasecmp(key, job_only[i]) == 0)
             flags->job_only = job_only[i];
+    static const char *const queueing[] = {"after-start", "after-failure", "after-rank", "singleton",
+                                           "hold",        "begin",         "warn",       "partition"};
+    for (size_t i = 0; i < sizeof queueing / sizeof queueing[0]; i++)
+        if (strcasecmp(key, queueing[i]) == 0)
+            flags->job_only = queueing[i];
     if (strcasecmp(key, "command") == 0)
         return sched_draft_fail(&flags->draft, "the command follows the flags, without --command");
     return sched_draft_option(&flags->draft, key, value);
@@ -63,6 +68,8 @@ char **flags_read(struct run_flags *flags, char **words)
         CLI_FLAG("label", 0, &flags->label),
         CLI_CALL("net", 0, CLI_VALUE, read_net, &flags->caller_net),
         CLI_CALL("count", 'n', CLI_VALUE, read_job_option, flags),
+        CLI_CALL("hold", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
+        CLI_CALL("singleton", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
         CLI_CALL("mpi", 0, CLI_OPTIONAL_VALUE, read_mpi, flags),
         CLI_CALL("movable", 0, CLI_OPTIONAL_VALUE, read_movable, flags),
         CLI_OTHERS(read_job_option, flags),

@@ -47,7 +47,7 @@ struct job_flags {
     bool json, no_wait, is_long, force;
     struct control_job_filter filter;
     struct control_log_query logs;
-    const char *node;
+    const char *node, *target;
 };
 
 /* update.c. The words follow the subcommand. */
@@ -61,6 +61,14 @@ int job_show(const struct job_flags *flags, char **words);
 int job_logs(const struct job_flags *flags, char **words);
 /* One line, or one JSON object. */
 void job_print_summary(const struct job_row *job, bool json);
+/* A line with a date in UTC, unless that is 0. */
+void print_time(const char *key, uint64_t unix_s);
+
+/* queue.c */
+int job_hold(const struct job_flags *flags, char **words);
+int job_release(const struct job_flags *flags, char **words);
+int job_requeue(const struct job_flags *flags, char **words);
+int job_signal(const struct job_flags *flags, char **words);
 
 /* move.c */
 int job_move(const struct job_flags *flags, char **words);

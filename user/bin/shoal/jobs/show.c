@@ -157,7 +157,7 @@ static err_t show_ranks(const struct job_summary *job)
     return err;
 }
 
-static void print_time(const char *key, uint64_t unix_s)
+void print_time(const char *key, uint64_t unix_s)
 {
     char text[CELL_BYTES];
     if (unix_s)
@@ -179,6 +179,13 @@ static void show_arrays_and_services(const struct job_summary *job, const struct
     if (spec->max_fails)
         printf("max-fails  %u\n", spec->max_fails);
     print_if_set("cron", sched_item_next(spec, SCHED_CRON, NULL));
+    print_if_set("partition", sched_item_next(spec, SCHED_PARTITION, NULL));
+    print_if_set("hold", spec->hold ? "yes" : NULL);
+    print_time("begin", spec->begin_s);
+    print_if_set("singleton", spec->singleton ? "yes" : NULL);
+    if (spec->warn_signal)
+        printf("warn       %s@%s:%s\n", sched_signal_name(spec->warn_signal), duration_text(spec->warn_ms * 1000000ull),
+               sched_signal_target_text(spec->warn_target));
     print_if_set("grace", spec->grace_ms ? duration_text(spec->grace_ms * 1000000ull) : NULL);
     print_if_set("health", sched_item_next(spec, SCHED_HEALTH, NULL));
     print_if_set("overlap", spec->overlap == SCHED_OVERLAP_NO ? "no" : NULL);

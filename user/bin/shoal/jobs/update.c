@@ -31,7 +31,7 @@ static int await_update(struct job_summary *job, uint32_t before, bool json, boo
         control_summary_json(&(struct json){.out = stdout}, job);
     else
         job_print_summary(&job->row, false);
-    if (no_wait || job->update == JOB_UPDATE_DONE)
+    if (no_wait || job->update == JOB_UPDATE_DONE || job->row.restart != JOB_RESTART_ALWAYS)
         return 0;
     if (job->update != JOB_UPDATE_REVERTED)
         return fail("%s has ended during the update", job->row.name);

@@ -251,6 +251,19 @@ components:
         grace_ms: {type: integer}
         max_running: {type: integer}
         max_fails: {type: integer}
+        hold: {type: boolean}
+        begin: {type: integer, description: Unix time; 0 without one}
+        singleton: {type: boolean}
+        warn_signal: {type: string, nullable: true}
+        warn_ms: {type: integer}
+        partition: {type: string, nullable: true}
+        waits_for:
+          type: string
+          nullable: true
+          description: >
+            `held`, `held_by_admin`, `begin`, `dependency`, `resources`, `priority`, `max_running`, `account_limit` or
+            `schedule`. In lists too
+        expected_start: {type: integer, description: Unix time for its next task; 0 if unknown. In lists too}
         each: {type: string, nullable: true}
         cron: {type: string, nullable: true}
         health: {type: string, nullable: true}
@@ -283,6 +296,9 @@ components:
         file: &texts {type: array, items: {type: string}}
         after: *texts
         after_any: *texts
+        after_start: *texts
+        after_failure: *texts
+        after_rank: *texts
         require: *texts
         avoid: *texts
         env: *texts
@@ -568,7 +584,7 @@ paths:
       parameters: [*job]
       responses: {"200": *one_job, "206": {<<: *one_job, description: Ranks are missing}, default: *error}
     put:
-      summary: Begin a rolling update that replaces all of a service's options
+      summary: Replace all of a job's options; for a service, this begins a rolling update
       parameters: [*job, *directory]
       requestBody: *submission
       responses: {"200": *one_job, default: *error}
@@ -578,7 +594,7 @@ paths:
       responses: {"200": *one_job, default: *error}
   /v1/jobs/{job}/update:
     post:
-      summary: Begin a rolling update that changes some of a service's options
+      summary: Change some of a job's options; for a service, this begins a rolling update
       parameters: [*job, *directory]
       requestBody:
         required: true
@@ -662,6 +678,30 @@ paths:
     post:
       summary: Stop a job or one rank, without waiting for the tasks
       parameters: [*job, *rank]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/hold:
+    post:
+      summary: Start no more of a job's tasks
+      parameters: [*job]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/release:
+    post:
+      summary: End a hold
+      parameters: [*job]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/requeue:
+    post:
+      summary: Stop the running tasks, or one rank, and queue them again
+      parameters: [*job, *rank]
+      responses: {"200": *one_job, default: *error}
+  /v1/jobs/{job}/signal:
+    post:
+      summary: Send a signal to the running tasks, or to one rank
+      parameters:
+        - *job
+        - {name: signal, in: query, required: true, schema: {type: string, example: USR1}}
+        - *rank
+        - {name: to, in: query, description: The processes of a task, schema: {type: string, enum: [all, first, children]}}
       responses: {"200": *one_job, default: *error}
   /v1/jobs/{job}/scale:
     post:

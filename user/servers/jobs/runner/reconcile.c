@@ -109,6 +109,8 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
         return err;
     }
     task->row = *row;
+    task->limit_ms = task->job->spec.timeout_ms;
+    task->limit_version = row->version;
     task->arrival = arrival;
     task->output.is_held = arrival;
     task->badge = last_badge += BADGE_STEP;
@@ -117,6 +119,19 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
     *end = task;
     worker_assign(task);
     os_mutex_unlock(&runner.lock);
+    return E_OK;
+}
+
+/* Of all that `job update` changes in a batch job, only this applies to a task that has started. */
+static err_t adopt_time_limit(struct task *task, const struct task_row *row)
+{
+    struct local_job *changed;
+    const err_t err = job_acquire(scheduler, os_deadline_ms(SYNC_MS), row, &changed);
+    if (err)
+        return err;
+    task->limit_ms = changed->spec.timeout_ms;
+    task->limit_version = row->version;
+    job_release(changed);
     return E_OK;
 }
 
@@ -141,7 +156,7 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
     }
     if (row->state == TASK_PLACED || is_new_scheduler) /* it does not know of the start, or of the measurements */
         (*link)->acknowledged = PHASE_QUEUED;
-    return E_OK;
+    return row->version == (*link)->limit_version ? E_OK : adopt_time_limit(*link, row);
 }
 
 /* The scheduler ignores reports about such a task until it has arrived. */
@@ -223,7 +238,7 @@ static uint64_t supervise(struct task *task, uint64_t now)
     ASSERT_LOCKED();
     const bool is_kept = task->keeping.keeper && !task->keeping.gave_up;
     const bool is_to_stop = task->row.stop && !(is_kept && task->row.stop == TASK_STOP_PREEMPT);
-    if (!task->terminate_at && (is_to_stop || task->stop_cause || now >= task->timeout_at)) {
+    if (!task->terminate_at && (is_to_stop || task->stop_cause || now >= task_timeout_at(task))) {
         bool hands_over = task->row.stop == TASK_STOP_DRAIN || task->row.stop == TASK_STOP_UPDATE;
         if (!is_to_stop && !task->stop_cause)
             task->stop_cause = TASK_TIMED_OUT;
@@ -235,7 +250,9 @@ static uint64_t supervise(struct task *task, uint64_t now)
         task->kill_at = os_deadline_ms(SCHED_GRACE_MS);
         (void)control_kill(task->process.control, DEADLINE_NEVER, SIGKILL);
     }
-    return task->kill_at ? task->kill_at : task->terminate_at ? task->terminate_at : task->timeout_at;
+    if (task->terminate_at)
+        return task->kill_at ? task->kill_at : task->terminate_at;
+    return earlier(task_timeout_at(task), task_warn(task, now));
 }
 
 /* Returns the tasks' next deadline, and sets when to send their reports. */

@@ -101,10 +101,13 @@ struct task {
     uint64_t badge;
     enum phase phase, sent, acknowledged;
     struct spawned process;
-    uint64_t changed_at, timeout_at;
-    uint64_t kill_at;      /* 0: it has not been told to terminate */
-    uint64_t terminate_at; /* 0: it has not been asked to stop */
-    uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
+    uint64_t changed_at;
+    uint64_t running_at, ran_before_ms; /* when PHASE_RUNNING began, and how long it had run elsewhere */
+    uint64_t limit_ms, warned_limit_ms; /* its time limit, and the one that --warn has announced */
+    uint32_t limit_version;             /* of the specification that `limit_ms` is from */
+    uint64_t kill_at;                   /* 0: it has not been told to terminate */
+    uint64_t terminate_at;              /* 0: it has not been asked to stop */
+    uint32_t stop_cause; /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
     bool healthy, busy;
     bool interrupted; /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
@@ -225,6 +228,11 @@ static inline uint32_t task_grace_ms(const struct task *task)
 {
     return task->job->spec.grace_ms ? task->job->spec.grace_ms : SCHED_GRACE_MS;
 }
+
+/* signals.c: for the runner's thread, which holds the lock. */
+uint64_t task_timeout_at(const struct task *task);
+/* Sends the signal of --warn if that is due. Returns when to call it again. */
+uint64_t task_warn(struct task *task, uint64_t now);
 
 /* health.c: blocks, and checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);

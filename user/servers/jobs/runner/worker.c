@@ -73,9 +73,8 @@ static struct spawn_end execute(struct task *task, const char *item)
     err_t err = spec->movable ? E_OK : scratch_make(task) ? E_FULL : task_launch(task, item);
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
-    task->timeout_at = spec->timeout_ms
-                           ? os_deadline_ms(spec->timeout_ms - earlier(task->keeping.ran_ms, spec->timeout_ms))
-                           : DEADLINE_NEVER;
+    task->running_at = now_ns();
+    task->ran_before_ms = task->keeping.ran_ms;
     if (spec->movable)
         keeper_start(task);
     enter_phase(task, PHASE_RUNNING);

@@ -6,9 +6,6 @@
 
 #define ROWS_OF(type) (SCHEDULER_LIST_ROWS_MAX / sizeof(type))
 
-#define ANSWER_ROWS(out, array, count) ((out)->rows = (array), (out)->rows_length = (count) * (uint32_t)sizeof *(array))
-#define ANSWER_REFUSAL(out, text)      ((out)->refusal = (text), (out)->refusal_length = (uint32_t)strlen(text))
-
 static char refusal[JOB_TEXT_MAX + 1];
 static union {
     struct job_row jobs[ROWS_OF(struct job_row)];
@@ -191,14 +188,6 @@ static err_t handle_wait(struct request *r, const struct scheduler_wait_in *in, 
     return !job ? E_NOT_FOUND : job->finished ? E_OK : waiter_add(r, job->id);
 }
 
-/* An admin may change any job, and anybody else only their own. */
-bool may_change(uint32_t classes, uint32_t job_classes)
-{
-    uint32_t needed = CLUSTER_MAY_JOBS | (job_classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY));
-    return (classes & needed) == needed &&
-           (cluster_user(classes) == OWNER_ADMIN || cluster_user(classes) == cluster_user(job_classes));
-}
-
 err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out)
 {
     *job_out = sched_find(sched, id);
@@ -277,7 +266,9 @@ static err_t handle_update(struct request *r, const struct scheduler_update_in *
     if (err)
         return err;
     tables_read_members();
-    if (job->version == in->version)
+    if (job->version == in->version && job->spec.restart != JOB_RESTART_ALWAYS)
+        sched_amend(sched, job, &spec, cluster_user((uint32_t)r->badge) == OWNER_ADMIN, refusal);
+    else if (job->version == in->version)
         sched_update(sched, job, &spec, refusal);
     else
         snprintf(refusal, sizeof refusal, "an update has begun meanwhile; `job show` says where it stands");
@@ -439,5 +430,8 @@ const struct scheduler_server scheduler_handlers = {
     .update = handle_update,
     .remove = handle_remove,
     .evict = handle_evict,
+    .hold = handle_hold,
+    .requeue = handle_requeue,
+    .waits = handle_waits,
     .resolve = handle_resolve,
 };

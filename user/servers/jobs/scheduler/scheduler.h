@@ -11,6 +11,9 @@
 /* A connection's badge is its client's classes, and this flag. */
 #define BADGE_UPLOADS (1ull << 32)
 
+#define ANSWER_ROWS(out, array, count) ((out)->rows = (array), (out)->rows_length = (count) * (uint32_t)sizeof *(array))
+#define ANSWER_REFUSAL(out, text)      ((out)->refusal = (text), (out)->refusal_length = (uint32_t)strlen(text))
+
 extern struct sched *sched;
 extern const struct scheduler_server scheduler_handlers;
 extern const struct moves_server moves_handlers;
@@ -51,7 +54,6 @@ extern struct os_mutex history_files;
 
 /* requests.c */
 bool account_is_removed(uint32_t classes);
-bool may_change(uint32_t classes, uint32_t job_classes);
 /* Begins a change of a job, unless it returns an error. */
 err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out);
 
@@ -60,6 +62,11 @@ static inline bool may_be_retried(const struct sched_job *job)
 {
     return job->failed && !job->stopped;
 }
+
+/* queue.c */
+err_t handle_hold(struct request *r, const struct scheduler_hold_in *in, struct scheduler_hold_out *out);
+err_t handle_requeue(struct request *r, const struct scheduler_requeue_in *in, struct scheduler_requeue_out *out);
+err_t handle_waits(struct request *r, const struct scheduler_waits_in *in, struct scheduler_waits_out *out);
 
 /* sweep.c */
 uint64_t hash_prefix(const char *hash);

@@ -45,6 +45,7 @@ struct control_fit {
     struct job_fit_row rows[NODES_MAX];
     uint32_t count, startable;
     char refusal[JOB_TEXT_MAX + 1]; /* why the specification would be rejected */
+    struct job_wait_row wait;       /* of a job */
 };
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *out);
 err_t control_spec_fit(struct control *c, const struct sched_spec *spec, struct control_fit *out);

@@ -31,7 +31,7 @@ err_t control_submit(struct control *c, struct control_submission *s, uint64_t *
 /* Writes the id and the name into an open object. */
 void control_submitted_json(struct json *j, const struct control_submission *s, uint64_t job);
 
-/* Begins a rolling update of a service, and updates `job`. With `merge`, whatever the draft leaves out stays as it is,
- * so an empty draft restarts the tasks. */
+/* Begins a rolling update of a service, or changes the options of another job, and updates `job`. With `merge`,
+ * whatever the draft leaves out stays as it is, so an empty draft restarts a service's tasks. */
 err_t control_job_update(struct control *c, struct job_summary *job, const struct sched_draft *draft, bool merge,
                          const char *directory);

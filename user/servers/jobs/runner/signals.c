@@ -1,0 +1,56 @@
+/* The signals that a task's owner asks for, and its time limit. */
+#include <idl/control.h>
+
+#include "runner.h"
+
+#define NS_PER_MS 1000000ull
+
+static err_t send(const struct task *task, uint32_t number, uint32_t target)
+{
+    ASSERT_LOCKED();
+    return control_signal_tree(task->process.control, DEADLINE_NEVER, number, target != JOB_SIGNAL_CHILDREN,
+                               target != JOB_SIGNAL_FIRST);
+}
+
+err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t *tasks_out)
+{
+    err_t err = E_OK;
+    os_mutex_lock(&runner.lock);
+    for (const struct task *task = runner.tasks; task && (!err || err == E_GONE); task = task->next) {
+        if (task->row.job != in->job || task->phase != PHASE_RUNNING ||
+            (in->rank != UINT32_MAX && task->row.rank != in->rank))
+            continue;
+        err = may_change(classes, task->job->spec.classes) ? send(task, in->number, in->target) : E_NO_RIGHT;
+        *tasks_out += !err;
+    }
+    os_mutex_unlock(&runner.lock);
+    return err == E_GONE ? E_OK : err;
+}
+
+/* `before_ms` before the task has used up its time limit, but not before it began to run here. */
+static uint64_t limit_deadline(const struct task *task, uint64_t before_ms)
+{
+    const uint64_t left_ms = task->limit_ms - earlier(task->limit_ms, task->ran_before_ms + before_ms);
+    if (!task->limit_ms || left_ms >= (DEADLINE_NEVER - task->running_at) / NS_PER_MS)
+        return DEADLINE_NEVER;
+    return task->running_at + left_ms * NS_PER_MS;
+}
+
+uint64_t task_timeout_at(const struct task *task)
+{
+    return limit_deadline(task, 0);
+}
+
+/* A limit that is shorter than the notice would signal the task before it can have a handler. */
+uint64_t task_warn(struct task *task, uint64_t now)
+{
+    const struct sched_spec *spec = &task->job->spec;
+    if (!spec->warn_signal || task->warned_limit_ms == task->limit_ms || task->terminate_at)
+        return DEADLINE_NEVER;
+    const uint64_t due = limit_deadline(task, spec->warn_ms < task->limit_ms ? spec->warn_ms : task->limit_ms / 2);
+    if (now < due)
+        return due;
+    task->warned_limit_ms = task->limit_ms;
+    (void)send(task, spec->warn_signal, spec->warn_target);
+    return DEADLINE_NEVER;
+}
