@@ -160,3 +160,13 @@ op merge 25 "Write those bytes of `data` at `offset` whose bit in `mask` is set,
   in  bytes data[2048]
   in  bytes mask[256]
   fail E_READ_ONLY, E_FULL, E_INVALID
+
+op capacity 50 "What a pipe can hold. Unless `bytes` is 0, that first becomes the next power of two pages. Optional"
+  in  u32 bytes
+  out u32 capacity
+  fail E_NOT_SUPPORTED, E_NOT_PERMITTED, E_BUSY
+
+op peek 51 "Copy the front of a pipe into the lent Memory, and leave it there. Optional"
+  lend out data
+  out  u32 count
+  fail E_NOT_SUPPORTED

@@ -178,3 +178,64 @@ op reserve 60 "Makes a running process tree batch work, which yields to logins, 
   in  u32 cpu_millis
   out u64 share
   fail E_NOT_FOUND, E_ACCESS, E_INVALID
+
+op pids 70 "The pids of this node from position on, as u32 and in no order; `next` is 0 after the last"
+  in  u32 position
+  out u32 next
+  out bytes pids[3900]
+
+op details 71 "struct process_details"
+  in  u32 pid
+  out bytes details[256]
+  fail E_NOT_FOUND
+
+op part 72 "An enum process_part of a process that the caller may signal, from `offset` on; no data is the end"
+  in  u32 pid
+  in  u32 part
+  in  u64 offset
+  out bytes data[3900]
+  fail E_NOT_FOUND, E_ACCESS, E_INVALID, E_NOT_SUPPORTED
+
+op thread 73 "struct thread_usage of the thread with the lowest id from `least` on"
+  in  u32 pid
+  in  u32 least
+  out bytes usage[64]
+  fail E_NOT_FOUND
+
+op activity 74 "struct node_activity, and struct cpu_times from `first_cpu` on"
+  in  u32 first_cpu
+  out bytes activity[128]
+  out bytes cpus[3072]
+
+op collect 75 "As wait, with a struct ended_usage"
+  in  i64 which
+  in  u32 options
+  out u32 pid
+  out u32 cause
+  out u32 code
+  out bytes usage[64]
+  fail E_NO_CHILD
+
+op option 76 "Read or set an enum process_option of the caller"
+  in  u32 option
+  in  bool set
+  in  u32 value
+  out u32 before
+  fail E_ACCESS, E_INVALID
+
+op nice 77 "The lowest nice value of the processes that `kind` (0 pid, 1 group, 2 owner) and `who` select. `set` raises each to `value`"
+  in  u32 kind
+  in  u32 who
+  in  bool set
+  in  u32 value
+  out u32 lowest
+  fail E_NOT_FOUND, E_NOT_PERMITTED, E_ACCESS, E_INVALID
+
+op reference 78 "A file that stands for a process, and is readable once that has ended"
+  in  u32 pid
+  out handle file
+  fail E_NOT_FOUND
+
+op referent 79 "On a file of `reference`: the pid. E_NOT_FOUND: the process has been waited for"
+  out u32 pid
+  fail E_NOT_FOUND, E_BAD_HANDLE

@@ -135,3 +135,16 @@ op detach 23 "Take the next descriptor out of a parcel"
 op take_report 24 "The oldest struct socket_report of a socket with SOCKET_REPORT_ERRORS"
   out bytes report[768]
   fail E_AGAIN
+
+op introduce 50 "Of a Unix socket, before connect or listen, or of one of a pair: who uses it. The server adds the owner that it has checked"
+  in  u32 pid
+  in  u32 user
+  in  u32 group
+  fail E_NOT_SUPPORTED
+
+op peer 51 "Who is at the other end of a Unix socket. `user` and `group` are `owner`, unless that is the admin role or this socket's owner. Nobody has checked `pid`"
+  out u32 pid
+  out u32 user
+  out u32 group
+  out u32 owner
+  fail E_NOT_CONNECTED

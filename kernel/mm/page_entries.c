@@ -156,6 +156,16 @@ err_t vm_fault(uint64_t address, bool write, bool exec)
     return entry_fill(r, address & ~(PAGE_BYTES - 1), write);
 }
 
+uint64_t vm_readable_frame(struct process *p, uint64_t page)
+{
+    struct region *r = p->ending || !p->started ? NULL : vm_region(p, page);
+    if (!r || !(r->flags & VM_READ) || (r->memory && r->memory->page_flags)) /* a device */
+        return PAGE_NONE;
+    if (!arch_aspace_lookup(&p->aspace, page).flags && entry_fill(r, page, false) != E_OK)
+        return PAGE_NONE;
+    return arch_aspace_lookup(&p->aspace, page).phys;
+}
+
 /* ---- whole ranges ---- */
 
 struct walk {

@@ -28,7 +28,7 @@ static const struct control_row rows[OBJECT_TYPES + 1][OPS_OF_A_TYPE + 1] = {
 static bool answers_for_ended(uint64_t op)
 {
     return op == OP_PROCESS_INFO || op == OP_PROCESS_WATCH || op == OP_THREAD_INFO || op == OP_THREAD_WATCH ||
-           op == OP_REPLY_INFO;
+           op == OP_REPLY_INFO || op == OP_PROCESS_USAGE;
 }
 
 err_t sys_control(struct trap_frame *f)

@@ -37,6 +37,8 @@ static err_t take_over(struct thread *self, struct process *image, const struct 
     if ((err = vm_replace(p, image)) != E_OK)
         return err;
     __builtin_memcpy(p->name, image->name, sizeof(p->name));
+    p->replaced = true;
+    thread_end_hosting(self, p);
     *signal_control_of(self->ipc) = (struct signal_control){0};
     signal_set_actions(p, p->signals.ignored, 0);
     return thread_registers_set(

@@ -29,6 +29,7 @@ static struct sched_cpu cpus[CPUS_MAX];
 static uint64_t online; /* affinity bits of the CPUs that schedule */
 static uint32_t online_count;
 static uint64_t slice_ticks;
+struct cpu_hosting cpu_hosting[CPUS_MAX];
 
 always_inline bool is_idle(const struct cpu *c)
 {
@@ -334,16 +335,21 @@ uint64_t sched_thread_ns(const struct thread *t)
     return arch_ticks_span_ns(ticks);
 }
 
+struct cpu_usage sched_cpu_usage(uint32_t cpu)
+{
+    const struct cpu *c = cpu_get(cpu);
+    const uint64_t ticks = cpus[cpu].idle.cpu_ticks + (is_idle(c) ? arch_ticks() - c->switched_ticks : 0);
+    return (struct cpu_usage){.idle_ns = arch_ticks_span_ns(ticks),
+                              .host_ns = arch_ticks_span_ns(cpu_hosting[cpu].ticks),
+                              .runnable = cpus[cpu].sharing + (!is_idle(c) && c != cpu_this())};
+}
+
 uint64_t sched_idle_ns(void)
 {
-    uint64_t ticks = 0;
-    for (uint32_t i = 0; i < cpu_count(); i++) {
-        const struct cpu *c = cpu_get(i);
-        ticks += cpus[i].idle.cpu_ticks;
-        if (is_idle(c))
-            ticks += arch_ticks() - c->switched_ticks;
-    }
-    return arch_ticks_span_ns(ticks);
+    uint64_t ns = 0;
+    for (uint32_t i = 0; i < cpu_count(); i++)
+        ns += sched_cpu_usage(i).idle_ns;
+    return ns;
 }
 
 /* The current thread joins this CPU's queue, and the first of that runs. If that is another, it may move on. */

@@ -112,6 +112,7 @@ void thread_release(struct thread *t)
     object_uncharge(&t->object, THREAD_EXTRA_BYTES);
     list_remove(&t->process_node);
     p->thread_count--;
+    thread_end_hosting(t, p);
     p->ended_cpu_ns += sched_thread_ns(t);
     p->object.budget->ended_cpu_ns += sched_thread_ns(t);
     timer_disarm(&t->signals.retry);

@@ -306,5 +306,7 @@ const struct socket_server socket_handlers = {.bind = handle_bind,
                                               .take_report = handle_take_report,
                                               .reference = handle_reference,
                                               .token = handle_token,
+                                              .introduce = unix_introduce,
+                                              .peer = unix_peer,
                                               .attach = handle_attach,
                                               .detach = handle_detach};

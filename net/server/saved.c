@@ -7,7 +7,9 @@
 #include <os/capture.h>
 #include <string.h>
 
-_Static_assert(SOCKET_SETTINGS <= SAVED_SETTINGS, "struct saved_socket has all settings");
+/* The last settings of a Unix socket are the credentials of who listens on it, or of its peer. */
+enum { SAVED_PID = SAVED_SETTINGS - 4, SAVED_USER, SAVED_GROUP, SAVED_OWNER /* plus 1 */ };
+_Static_assert(SOCKET_SETTINGS <= SAVED_PID, "struct saved_socket has all settings");
 
 static bool has_descriptors(const struct sock *s)
 {
@@ -38,6 +40,11 @@ void saved_describe(const struct sock *s, struct saved_socket *saved)
                               .has_connections = (is_connection && s->state != SOCKET_ENDED) || s->unaccepted_count,
                               .was_connection = is_connection};
     memcpy(saved->settings, s->settings, sizeof s->settings);
+    if (is_unix) {
+        const struct credentials *c = saved->listens ? &s->own : &s->other;
+        memcpy(saved->settings + SAVED_PID, (uint32_t[]){c->pid, c->user, c->group, c->owner + 1},
+               4 * sizeof(uint32_t));
+    }
 }
 
 static err_t save_socket(const struct sock *s, struct capture_save_out *out)
@@ -102,6 +109,11 @@ static void load_socket(struct sock *s, const struct saved_socket *saved, handle
         s->local = saved->local;
         s->peer = saved->peer;
         s->bound = saved->bound;
+    }
+    if (s->protocol == &unix_protocol) {
+        const uint32_t *kept = saved->settings, owner = kept[SAVED_OWNER] ? kept[SAVED_OWNER] - 1 : s->user;
+        *(saved->listens ? &s->own : &s->other) =
+            (struct credentials){kept[SAVED_PID], kept[SAVED_USER], kept[SAVED_GROUP], owner};
     }
     s->error = saved->error;
     s->input_ended = saved->input_ended;

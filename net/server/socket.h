@@ -7,6 +7,7 @@
 #include "server.h"
 
 #include <abi/socket.h>
+#include <idl/socket.h>
 #include <os/watch.h>
 #include <port/heap.h>
 
@@ -62,6 +63,11 @@ struct protocol {
 
 extern const struct protocol tcp_protocol, tcp_pair_protocol, udp_protocol, unix_protocol;
 
+/* Who uses a Unix socket. The server knows `owner`; the rest is what the program says. */
+struct credentials {
+    uint32_t pid, user, group, owner;
+};
+
 struct sock {
     const struct protocol *protocol;
     uint64_t badge;
@@ -77,6 +83,7 @@ struct sock {
     uint64_t sender;      /* the origin of what it sends; 0: it has not connected or sent yet */
     uint64_t origin;      /* of a connection that is not accepted yet, as in struct chunk */
     struct socket_address local, peer;
+    struct credentials own, other; /* Unix sockets: a pid of 0 means that nobody has introduced itself */
     uint32_t settings[SOCKET_SETTINGS];
     union {
         struct tcp_pcb *tcp;
@@ -204,3 +211,5 @@ err_t saved_tcp_load(struct sock *s, const struct capture_load_in *in);
 void unix_join(struct sock *a, struct sock *b);
 err_t unix_reference(struct sock *s, handle_t *reference_out);
 err_t unix_token(uint64_t reference_badge, uint64_t *token_out);
+err_t unix_introduce(struct request *r, const struct socket_introduce_in *in, struct socket_introduce_out *out);
+err_t unix_peer(struct request *r, const struct socket_peer_in *in, struct socket_peer_out *out);

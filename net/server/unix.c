@@ -4,6 +4,7 @@
  * that path can ask the reference for the socket's random token, and names the socket by it. */
 #include "socket.h"
 
+#include <abi/roles.h>
 #include <string.h>
 
 #define REFERENCE_BIT (1ull << 56)
@@ -64,6 +65,35 @@ void unix_join(struct sock *a, struct sock *b)
 {
     point_at(a, b);
     point_at(b, a);
+    a->other = b->own;
+    b->other = a->own;
+    a->other.owner = b->user;
+    b->other.owner = a->user;
+}
+
+err_t unix_introduce(struct request *r, const struct socket_introduce_in *in, struct socket_introduce_out *out)
+{
+    struct sock *s = sock_of(r->badge);
+    if (!s || s->family != SOCKET_UNIX)
+        return E_NOT_SUPPORTED;
+    struct sock *peer = sock_of(s->peer_badge);
+    s->own = (struct credentials){in->pid, in->user, in->group, s->user};
+    if (peer && peer->peer_badge == s->badge && peer->user == s->user && !s->other.pid && !peer->other.pid) /* a pair */
+        s->other = peer->other = s->own;
+    return E_OK;
+}
+
+err_t unix_peer(struct request *r, const struct socket_peer_in *in, struct socket_peer_out *out)
+{
+    const struct sock *s = sock_of(r->badge);
+    if (!s || s->family != SOCKET_UNIX || (s->state != SOCKET_CONNECTED && s->state != SOCKET_LISTENING) ||
+        (s->type == SOCKET_DATAGRAM && !s->other.pid))
+        return E_NOT_CONNECTED;
+    const struct credentials *c = s->state == SOCKET_LISTENING ? &s->own : &s->other;
+    const uint32_t owner = s->state == SOCKET_LISTENING ? s->user : c->owner;
+    const bool believed = c->pid && (owner == OWNER_ADMIN || owner == s->user);
+    *out = (struct socket_peer_out){c->pid, believed ? c->user : owner, believed ? c->group : owner, owner};
+    return E_OK;
 }
 
 static err_t wait_for(struct sock *s, struct sock *full)
@@ -137,6 +167,7 @@ static err_t join_listener(struct sock *s, struct sock *listener)
     if (!accepted)
         return E_FULL;
     accepted->origin = clients_origin(s);
+    accepted->own = listener->own;
     unix_join(s, accepted);
     return E_OK;
 }

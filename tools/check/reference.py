@@ -54,7 +54,24 @@ def reasons(top: Path) -> str:
     return table(["Reason", "Meaning and next step"], [[f"`{code}`", advice] for code, advice in found if advice])
 
 
-GENERATORS = {generate.__name__: generate for generate in (commands, keys, errors, reasons)}
+def linux_calls(top: Path) -> str:
+    sources = {source.name: source.read_text() for source in sorted((top / "user/linux").glob("*.c"))}
+    places = {name: file for file, text in sources.items() for name in re.findall(r"^LINUX_CALL\((\w+),", text, re.M)}
+    refusals = dict(re.findall(r"^OPTIONAL\((\w+), (\w+)\)", sources["calls.c"], re.M))
+    calls = re.findall(r"^CALL\((\d+), (\w+)\)", (top / "user/linux/calls.def").read_text(), re.M)
+
+    def names(wanted: set[str]) -> str:
+        return ", ".join(f"`{name}`" for _, name in calls if name in wanted)
+
+    rows = [[f"`{file}`", names({name for name in places if places[name] == file})] for file in sorted(set(places.values()))]
+    absent = [[f"`{error}`, not logged", names({name for name in refusals if refusals[name] == error})]
+              for error in sorted(set(refusals.values()))]
+    absent.append(["`ENOSYS`, logged once", names({name for _, name in calls} - places.keys() - refusals.keys())])
+    return (f"The runtime translates {len(places)} of the {len(calls)} calls of Linux 6.1.\n\n"
+            + table(["File in `user/linux`", "Calls"], rows) + "\n" + table(["Fail with", "Calls"], absent))
+
+
+GENERATORS = {generate.__name__: generate for generate in (commands, keys, errors, reasons, linux_calls)}
 
 
 def outdated(top: Path) -> dict[Path, str]:

@@ -22,7 +22,7 @@ struct constant {
 static const struct constant system_constants[] = {
     {_SC_PAGESIZE, PAGE_BYTES},
     {_SC_CLK_TCK, CLOCKS_PER_SEC},
-    {_SC_ARG_MAX, STARTUP_BYTES_MAX / 2},
+    {_SC_ARG_MAX, STARTUP_ARGUMENTS_MAX},
     {_SC_VERSION, _POSIX_VERSION},
     {_SC_JOB_CONTROL, 1},
 

@@ -7,7 +7,7 @@
 #include <os/syscall.h>
 
 #define STACK_HIGH (STARTUP_VA - 16 * PAGE_BYTES)
-#define IPC_VA     (STARTUP_VA + 256 * PAGE_BYTES) /* beyond the strings and the inherited descriptors */
+#define IPC_VA     (STARTUP_VA + LOAD_STARTUP_SPACE)
 #define NAME_BYTES 31u
 
 static uint64_t pages_up(uint64_t bytes)
@@ -168,7 +168,7 @@ err_t os_load_startup(const struct load *load, const struct loaded *loaded)
                                    {s.envv_offset, load->environment, load->environment_bytes},
                                    {s.cwd_offset, directory, strings_end - s.cwd_offset},
                                    {inherited_at, load->inherited, load->inherited_bytes}};
-    if (strings_end > STARTUP_BYTES_MAX)
+    if (strings_end > STARTUP_ARGUMENTS_MAX + PAGE_BYTES)
         return E_TOO_LONG;
     s.bytes = load->inherited ? inherited_at + load->inherited_bytes : strings_end;
     __builtin_memcpy(s.handles, load->handles, sizeof s.handles);

@@ -89,7 +89,8 @@ static __attribute__((noinline)) void finish_slowly(long value)
 static __attribute__((noinline)) void trace_early(long number)
 {
     const struct call *call = call_of(number);
-    if (call == &call_exit || call == &call_exit_group || call == &call_execve || call == &call_rt_sigreturn)
+    if (call == &call_exit || call == &call_exit_group || call == &call_execve || call == &call_execveat ||
+        call == &call_rt_sigreturn)
         trace_call(name_of(number), call, &task.guest->registers, NULL);
 }
 

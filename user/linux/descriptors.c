@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "files.h"
@@ -182,15 +183,6 @@ static long set_status_flags(int fd, uint64_t flags)
     return fcntl(fd, F_SETFL, native) ? -errno : sigio_enable(fd, flags & LINUX_O_ASYNC);
 }
 
-/* Linux too may give more than was asked for, and refuses what exceeds its limit. */
-static long pipe_capacity(int fd, uint32_t wanted)
-{
-    struct stat status;
-    if (fstat(fd, &status) || !S_ISFIFO(status.st_mode))
-        return -EBADF;
-    return wanted > SHOAL_PIPE_BYTES ? -EPERM : SHOAL_PIPE_BYTES;
-}
-
 LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
 {
     enum { GETLK = 5, SETLK = 6, SETLKW = 7, SETOWN = 8, GETOWN = 9, OFD_GETLK = 36, DUPFD_CLOEXEC = 1030 };
@@ -215,8 +207,9 @@ LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
     case SETLKW:
         return lock_records(fd, F_GETLK + command - GETLK, (struct linux_flock *)argument);
     case SETPIPE_SZ:
+        return (uint32_t)argument > 1u << 31 ? -EINVAL : result(shoal_pipe_capacity(fd, MAX((uint32_t)argument, 1)));
     case GETPIPE_SZ:
-        return pipe_capacity(fd, command == SETPIPE_SZ ? (uint32_t)argument : 0);
+        return result(shoal_pipe_capacity(fd, 0));
     case OFD_GETLK: /* how programs ask whether they must use flock instead */
         return -EINVAL;
     default:

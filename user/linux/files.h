@@ -18,6 +18,7 @@ enum {
 };
 
 #define PROC_PATH_BYTES 96
+_Static_assert(sizeof((struct inherited_more){0}.proc_directory) == PROC_PATH_BYTES, "it holds a canonical path");
 
 /* ---- paths.c ---- */
 
@@ -39,7 +40,7 @@ int open_flags_to_linux(int flags);
 
 /* What the runtime knows about a descriptor and the C library does not. dup copies the first two fields. */
 struct note {
-    enum { NOTE_PLAIN, NOTE_DIRECTORY, NOTE_PROC_DIRECTORY, NOTE_NETLINK } kind;
+    enum { NOTE_PLAIN, NOTE_DIRECTORY, NOTE_PROC_DIRECTORY, NOTE_PROC_FILE, NOTE_NETLINK } kind;
     char proc[PROC_PATH_BYTES];
     bool signals_input; /* O_ASYNC */
     pid_t input_owner;
@@ -71,23 +72,13 @@ long directory_seek(struct note *note, off_t offset, int whence);
 /* Fills in `place` if the path lies in /proc or /sys. */
 void proc_locate(struct place *place, bool follow);
 long proc_open(const char *path, int flags);
+long proc_refresh(int fd, const struct note *note); /* makes the text of an open file again */
+long proc_enter(const char *path);
+char *working_directory(char path[PATH_BYTES]); /* as getcwd */
 long proc_status(const char *path, struct stat *status);
 long proc_readlink(const char *path, char target[PATH_BYTES]);
 /* The entry at or after *position, which starts at 0 and is moved on. False, with errno 0, after the last. */
 bool proc_list(const char *path, long *position, struct dirent *entry);
-
-/* ---- proc_files.c ---- */
-
-/* A # in a path stands for a number, which is passed to `write`. */
-struct proc_file {
-    const char *path;
-    void (*write)(FILE *to, int number);
-    const char *text; /* instead of `write` */
-    bool is_link;
-};
-extern const struct proc_file proc_files[]; /* grouped by directory; ends with {0} */
-/* The lowest number from `least` on that the # at the end of `pattern` stands for, or -1. */
-int proc_next_number(const char *pattern, size_t length, int least);
 
 /* ---- system.c ---- */
 

@@ -75,8 +75,8 @@ LINUX_CALL(getgroups, int capacity, gid_t *groups)
 
 LINUX_CALL(setgroups, int count, const gid_t *groups)
 {
-    if (geteuid() || count < 0 || count > GROUPS_MAX)
-        return geteuid() ? -EPERM : -EINVAL;
+    if (!shoal_may_set_groups() || count < 0 || count > GROUPS_MAX)
+        return shoal_may_set_groups() ? -EINVAL : -EPERM;
     return setgroups(count, readable(groups, (size_t)count * sizeof *groups))
                ? unsupported(EINVAL, "count", (unsigned)count)
                : 0;

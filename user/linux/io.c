@@ -1,4 +1,5 @@
 /* Reading, writing, seeking and syncing. */
+#include <abi/file.h>
 #include <fcntl.h>
 #include <sys/param.h>
 #include <sys/uio.h>
@@ -27,7 +28,9 @@ LINUX_CALL(write, int fd, const void *from, size_t bytes)
 
 LINUX_CALL(pread64, int fd, void *to, size_t bytes, off_t offset)
 {
-    return result(pread(fd, writable(to, limited(bytes)), limited(bytes), offset));
+    const struct note *note = offset ? NULL : note_of(fd);
+    const long error = note && note->kind == NOTE_PROC_FILE ? proc_refresh(fd, note) : 0;
+    return error ? error : result(pread(fd, writable(to, limited(bytes)), limited(bytes), offset));
 }
 
 LINUX_CALL(pwrite64, int fd, const void *from, size_t bytes, off_t offset)
@@ -87,15 +90,29 @@ static struct shoal_file_place file_place(int fd, off_t *offset)
 
 LINUX_CALL(sendfile, int to, int from, off_t *offset, size_t bytes)
 {
+    const int flags = fcntl(to, F_GETFL);
+    if (flags >= 0 && (flags & O_APPEND) && shoal_fd_kind(to) == FILE_REGULAR && shoal_fd_kind(from))
+        return -EINVAL;
     return result(shoal_copy(file_place(from, offset), file_place(to, NULL), limited(bytes)));
+}
+
+static bool splice_may_wait(unsigned flags)
+{
+    enum { NO_WAIT = 2, KNOWN = 0xf }; /* the others are hints */
+    if (flags & ~KNOWN)
+        call_fail(EINVAL);
+    return !(flags & NO_WAIT);
 }
 
 LINUX_CALL(splice, int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes, unsigned flags)
 {
-    enum { NO_WAIT = 2, KNOWN = 0xf }; /* the others are hints */
-    if (flags & ~KNOWN)
-        return -EINVAL;
-    return result(shoal_splice(file_place(from, from_offset), file_place(to, to_offset), bytes, !(flags & NO_WAIT)));
+    return result(
+        shoal_splice(file_place(from, from_offset), file_place(to, to_offset), bytes, splice_may_wait(flags)));
+}
+
+LINUX_CALL(tee, int from, int to, size_t bytes, unsigned flags)
+{
+    return result(shoal_tee(from, to, bytes, splice_may_wait(flags)));
 }
 
 /* Within one file the ranges could overlap. Programs fall back after EXDEV. */
@@ -129,6 +146,10 @@ LINUX_CALL(lseek, int fd, off_t offset, int whence)
     struct note *note = note_of(fd);
     if (note && (note->kind == NOTE_DIRECTORY || note->kind == NOTE_PROC_DIRECTORY))
         return directory_seek(note, offset, whence);
+    const long error =
+        note && note->kind == NOTE_PROC_FILE && !offset && whence == SEEK_SET ? proc_refresh(fd, note) : 0;
+    if (error)
+        return error;
     if (whence == DATA || whence == HOLE)
         return seek_data_or_hole(fd, offset, whence == HOLE);
     return whence < 0 || whence > HOLE ? -EINVAL : result(lseek(fd, offset, whence));

@@ -18,11 +18,12 @@
 #include <sys/types.h>
 #include <time.h>
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-#define NS_PER_S        1000000000ull
-#define PATH_BYTES      1024
-#define TASK_NAME_BYTES 16
-#define TICKS_PER_S     100 /* of clock_t */
+#define COUNT_OF(array)      (sizeof(array) / sizeof((array)[0]))
+#define NS_PER_S             1000000000ull
+#define PATH_BYTES           1024
+#define TASK_NAME_BYTES      16
+#define TICKS_PER_S          100 /* of clock_t */
+#define DESCRIPTOR_DIRECTORY "/dev/fd/"
 
 static inline uint64_t page_down(uint64_t address)
 {
@@ -97,6 +98,7 @@ struct task {
     struct alternate_stack alternate_stack;
     uint32_t *clear_id; /* zeroed and woken when the thread ends */
     uint64_t affinity;
+    int policy; /* of scheduling, with Linux's number */
     char name[TASK_NAME_BYTES];
     struct task *next;
 };
@@ -123,6 +125,7 @@ enum {
     CLONE_FS = 0x200,
     CLONE_FILES = 0x400,
     CLONE_SIGHAND = 0x800,
+    CLONE_PIDFD = 0x1000,
     CLONE_VFORK = 0x4000,
     CLONE_THREAD = 0x10000,
     CLONE_SYSVSEM = 0x40000,
@@ -190,6 +193,8 @@ struct layout {
     size_t auxiliary_bytes;
 };
 extern struct layout layout;
+void proc_begin(void);   /* before the first path is resolved */
+void proc_publish(void); /* tells monitors where the layout's parts are */
 
 /* ---- memory.c, vdso.c ---- */
 
@@ -254,7 +259,6 @@ void signals_deliver_fault(void);
 pid_t fork_and_wait(void);
 void vfork_child_exits(void);
 void vfork_forget(void);
-long parent_death_signal_set(uint64_t signal);
 _Noreturn void process_exit(int status);
 /* End the call with EINVAL if the clock or the time is invalid. */
 clockid_t clock_from_linux(int clock);
@@ -267,6 +271,7 @@ struct linux_sigevent {
 enum { LINUX_SIGEV_SIGNAL = 0, LINUX_SIGEV_NONE = 1, LINUX_SIGEV_THREAD = 2, LINUX_SIGEV_THREAD_ID = 4 };
 struct sigevent sigevent_from_linux(const struct linux_sigevent *event);
 int cpu_count(void);
+id_t process_of_thread(pid_t thread); /* 0 for a thread of this process, and else `thread` */
 
 /* ---- trace.c ---- */
 

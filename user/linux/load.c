@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -128,9 +129,9 @@ static void map_stack(const char *path, bool executable)
 {
     struct rlimit limit;
     getrlimit(RLIMIT_STACK, &limit);
-    const uint64_t bytes = limit.rlim_cur < STACK_BYTES_MIN   ? STACK_BYTES_MIN
-                           : limit.rlim_cur > STACK_BYTES_MAX ? STACK_BYTES_MAX
-                                                              : page_up(limit.rlim_cur);
+    const struct startup *startup = os_startup();
+    const uint64_t strings = startup->bytes + ((uint64_t)startup->argc + startup->envc) * sizeof(char *);
+    const uint64_t bytes = page_up(MAX(MIN(limit.rlim_cur, STACK_BYTES_MAX), STACK_BYTES_MIN + strings));
     char *guard = mmap(NULL, STACK_GUARD_BYTES + bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (guard == MAP_FAILED ||
         mprotect(guard + STACK_GUARD_BYTES, bytes, PROT_READ | PROT_WRITE | (executable ? PROT_EXEC : 0)))
@@ -210,6 +211,19 @@ static void restore_environment(void)
         *variable = next;
 }
 
+static bool is_open_program(const char *path)
+{
+    return strncmp(path, DESCRIPTOR_DIRECTORY, strlen(DESCRIPTOR_DIRECTORY)) == 0 && strlen(path) < sizeof layout.path;
+}
+
+static void close_program_fd(const char *path)
+{
+    uint32_t *fd = &shoal_inherited_more()->program_fd;
+    if (*fd && is_open_program(path) && atoi(path + strlen(DESCRIPTOR_DIRECTORY)) == (int)*fd - 1)
+        close((int)*fd - 1);
+    *fd = 0;
+}
+
 int main(int argc, char **argv)
 {
     struct elf_linux elf;
@@ -218,9 +232,13 @@ int main(int argc, char **argv)
     task_begin_first(strrchr(path, '/') ? strrchr(path, '/') + 1 : path);
     trace_begin();
     signals_begin();
-    if (!realpath(path, layout.path))
+    proc_begin();
+    if (is_open_program(path))
+        strcpy(layout.path, path);
+    else if (!realpath(path, layout.path))
         refuse(path, "find the program");
     const struct loaded_file program = load_file(layout.path, MOVABLE_PROGRAM_ADDRESS, &elf);
+    close_program_fd(path);
     const struct loaded_file first =
         *elf.interpreter ? load_file(strcpy(interpreter, elf.interpreter), 0, &elf) : program;
     layout.start = program.start;
@@ -229,6 +247,7 @@ int main(int argc, char **argv)
     map_stack(path, program.executable_stack);
     const uint64_t stack = fill_stack(path, argv + 1, &program, first.start == program.start ? 0 : first.bias);
     restore_environment();
+    proc_publish();
     task.guest->registers = (struct thread_registers){.rip = first.entry, .rsp = stack};
     calls_serve();
 }

@@ -1,6 +1,8 @@
 /* Memory mappings, the program break and System V shared memory. The C library's flags have Linux's values. */
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/shm.h>
+#include <unistd.h>
 
 #include "linux.h"
 
@@ -65,9 +67,22 @@ LINUX_CALL(madvise, void *at, size_t bytes, int advice)
     return result(madvise(at, bytes, advice));
 }
 
+/* No page is ever swapped out, so locked pages are not counted, and the limit applies to each call. */
+static long check_lock_limit(size_t bytes)
+{
+    struct rlimit limit;
+    getrlimit(RLIMIT_MEMLOCK, &limit);
+    if (geteuid() == 0)
+        return 0;
+    if (!limit.rlim_cur)
+        return -EPERM;
+    return bytes > limit.rlim_cur ? -ENOMEM : 0;
+}
+
 LINUX_CALL(mlock, const void *at, size_t bytes)
 {
-    return result(mlock(at, bytes));
+    const long error = check_lock_limit(bytes);
+    return error ? error : result(mlock(at, bytes));
 }
 
 LINUX_CALL(munlock, const void *at, size_t bytes)
@@ -77,7 +92,8 @@ LINUX_CALL(munlock, const void *at, size_t bytes)
 
 LINUX_CALL(mlockall, int flags)
 {
-    return result(mlockall(flags));
+    const long error = check_lock_limit(0);
+    return error ? error : result(mlockall(flags));
 }
 
 LINUX_CALL(munlockall, void)

@@ -217,7 +217,7 @@ LINUX_CALL(readlink, const char *path, char *to, int capacity)
 LINUX_CALL(getcwd, char *to, size_t capacity)
 {
     char path[PATH_BYTES];
-    if (!getcwd(path, sizeof path))
+    if (!working_directory(path))
         return -errno;
     const size_t bytes = strlen(path) + 1;
     if (bytes > capacity)
@@ -226,16 +226,27 @@ LINUX_CALL(getcwd, char *to, size_t capacity)
     return (long)bytes;
 }
 
+static long entered(int outcome)
+{
+    if (outcome == 0) {
+        *shoal_inherited_more()->proc_directory = 0;
+        proc_begin();
+    }
+    return result(outcome);
+}
+
 LINUX_CALL(fchdir, int fd)
 {
     const struct note *note = note_of(fd);
-    return note && note->kind == NOTE_PROC_DIRECTORY ? -EACCES : result(fchdir(fd));
+    return note && note->kind == NOTE_PROC_DIRECTORY ? proc_enter(note->proc) : entered(fchdir(fd));
 }
 
 LINUX_CALL(chdir, const char *path)
 {
     const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
-    return place.fd >= 0 ? linux_fchdir(place.fd) : result(chdir(place_path(&place)));
+    if (place.proc[0])
+        return proc_enter(place.proc);
+    return place.fd >= 0 ? linux_fchdir(place.fd) : entered(chdir(place.path));
 }
 
 LINUX_CALL(umask, mode_t mode)

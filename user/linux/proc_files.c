@@ -1,203 +1,41 @@
-/* The files of /proc and /sys: those that C libraries and language runtimes read. */
+/* The table of /proc and /sys, and the files that describe the machine. */
 #include <abi/paging.h>
 #include <cpuid.h>
-#include <fcntl.h>
-#include <idl/file.h>
 #include <idl/net.h>
+#include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
-#include <shoal/fd.h>
 #include <shoal/network.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "proc.h"
 
-#define NS_PER_TICK (NS_PER_S / TICKS_PER_S)
-
-static int next_thread(int least)
+int proc_next_number(const char *pattern, size_t length, pid_t pid, int least)
 {
-    int found = -1;
-    runtime_lock();
-    for (const struct task *t = tasks; t; t = t->next)
-        found = t->id >= least && (found < 0 || t->id < found) ? t->id : found;
-    runtime_unlock();
-    return found;
-}
-
-static int next_descriptor(int least)
-{
-    for (int fd = least; fd < shoal_fd_end(); fd++)
-        if (!trace_owns(fd) && fcntl(fd, F_GETFD) >= 0)
-            return fd;
-    return -1;
-}
-
-int proc_next_number(const char *pattern, size_t length, int least)
-{
-    if (strncmp(pattern, "/proc/self/fd/#", length) == 0)
-        return next_descriptor(least);
-    if (strncmp(pattern, "/proc/self/task/#", length) == 0)
-        return next_thread(least);
+    if (pattern[length - 1] == '%')
+        return proc_next_process(least);
+    if (strncmp(pattern, "/proc/%/fd/#", length) == 0)
+        return proc_next_descriptor(least);
+    if (strncmp(pattern, "/proc/%/task/#", length) == 0)
+        return proc_next_thread(pid, least);
     return least < cpu_count() ? least : -1;
 }
 
-/* ---- the process ---- */
-
-static struct process_info own_info(void)
+static void write_own_pid(FILE *to, int unused)
 {
-    struct process_info info = {0};
-    os_control(os_process(), OP_PROCESS_INFO, (uint64_t)&info, 0, 0, 0);
-    return info;
+    fprintf(to, "%d", getpid());
 }
 
-struct thread_facts {
-    char name[TASK_NAME_BYTES];
-    struct thread_info info;
-    int thread_count;
-};
-
-static struct thread_facts facts_of(pid_t id)
+static void write_own_thread(FILE *to, int unused)
 {
-    struct thread_facts facts = {0};
-    runtime_lock();
-    for (const struct task *t = tasks; t; t = t->next, facts.thread_count++) {
-        if (t->id != id)
-            continue;
-        memcpy(facts.name, t->name, sizeof facts.name);
-        os_control(t->thread, OP_THREAD_INFO, (uint64_t)&facts.info, 0, 0, 0);
-    }
-    runtime_unlock();
-    return facts;
-}
-
-static void write_program(FILE *to, int unused)
-{
-    fputs(layout.path, to);
-}
-
-static void write_directory(FILE *to, int unused)
-{
-    char path[PATH_BYTES];
-    fputs(getcwd(path, sizeof path) ? path : "", to);
-}
-
-/* A server knows the path of an open directory only. */
-static void write_descriptor(FILE *to, int fd)
-{
-    char path[PATH_BYTES];
-    struct stat s = {0};
-    const struct note *note = note_of(fd);
-    if (note && note->kind == NOTE_PROC_DIRECTORY)
-        fputs(note->proc, to);
-    else if (!ttyname_r(fd, path, sizeof path) || !file_path(shoal_fd_handle(fd), DEADLINE_NEVER, path))
-        fputs(path, to);
-    else if (fstat(fd, &s) == 0)
-        fprintf(to, "%s:[%lu]", S_ISFIFO(s.st_mode) ? "pipe" : S_ISSOCK(s.st_mode) ? "socket" : "file", s.st_ino);
-}
-
-static void write_guest_bytes(FILE *to, const void *from, size_t bytes)
-{
-    if (can_read(from, bytes))
-        fwrite(from, 1, bytes, to);
-}
-
-static void write_arguments(FILE *to, int unused)
-{
-    write_guest_bytes(to, layout.arguments, (size_t)(layout.environment - layout.arguments));
-}
-
-static void write_environment(FILE *to, int unused)
-{
-    write_guest_bytes(to, layout.environment, (size_t)(layout.strings_end - layout.environment));
-}
-
-static void write_auxiliary(FILE *to, int unused)
-{
-    write_guest_bytes(to, layout.auxiliary, layout.auxiliary_bytes);
-}
-
-static void write_thread_name(FILE *to, int id)
-{
-    fprintf(to, "%s\n", facts_of(id).name);
-}
-
-static void write_name(FILE *to, int unused)
-{
-    write_thread_name(to, getpid());
-}
-
-/* The 52 fields of proc(5). What is not measured is 0. */
-static void write_stat(FILE *to, pid_t id, uint64_t cpu_ns)
-{
-    enum { STATE_WAITING = 2 };
-    const struct thread_facts f = facts_of(id);
-    const uint64_t bytes = own_info().memory_bytes;
-    const int nice = getpriority(PRIO_PROCESS, 0);
-    fprintf(to, "%d (%s) %c %d %d %d 0 -1 0 0 0 0 0 %llu 0 0 0 %d %d %d 0 0 %lu %llu %lu %lu %lu %lu", id, f.name,
-            f.info.state == STATE_WAITING ? 'S' : 'R', getppid(), getpgrp(), getsid(0), cpu_ns / NS_PER_TICK, 20 + nice,
-            nice, f.thread_count, bytes, bytes / PAGE_BYTES, RLIM_INFINITY, layout.start, layout.end,
-            layout.first_stack_pointer);
-    fprintf(to, " 0 0 0 0 0 0 0 0 0 17 %u 0 0 0 0 0 0 0 0 %lu %lu %lu %lu 0\n", f.info.cpu, (uint64_t)layout.arguments,
-            (uint64_t)layout.environment, (uint64_t)layout.environment, (uint64_t)layout.strings_end);
-}
-
-static void write_process_stat(FILE *to, int unused)
-{
-    write_stat(to, getpid(), own_info().cpu_ns);
-}
-
-static void write_thread_stat(FILE *to, int id)
-{
-    write_stat(to, id, facts_of(id).info.cpu_ns);
-}
-
-static void write_pages(FILE *to, int unused)
-{
-    const uint64_t pages = own_info().memory_bytes / PAGE_BYTES;
-    fprintf(to, "%lu %lu 0 0 0 %lu 0\n", pages, pages, pages);
+    fprintf(to, "%d/task/%d", getpid(), task.id);
 }
 
 static void write_cpu_list(FILE *to, int unused)
 {
     fprintf(to, cpu_count() > 1 ? "0-%d\n" : "%d\n", cpu_count() - 1);
-}
-
-static void write_status(FILE *to, int unused)
-{
-    const struct thread_facts f = facts_of(getpid());
-    const struct inherited_ids *u = &shoal_inherited_user()->user, *g = &shoal_inherited_user()->group;
-    const uint64_t kib = own_info().memory_bytes / 1024;
-    struct rusage usage;
-    getrusage(RUSAGE_SELF, &usage);
-    fprintf(to, "Name:\t%s\nState:\tR (running)\nTgid:\t%d\nPid:\t%d\nPPid:\t%d\nTracerPid:\t0\n", f.name, getpid(),
-            getpid(), getppid());
-    fprintf(to, "Uid:\t%u\t%u\t%u\t%u\nGid:\t%u\t%u\t%u\t%u\n", u->real, u->effective, u->saved, u->effective, g->real,
-            g->effective, g->saved, g->effective);
-    fprintf(to, "VmSize:\t%8lu kB\nVmHWM:\t%8ld kB\nVmRSS:\t%8lu kB\nThreads:\t%d\n", kib, usage.ru_maxrss, kib,
-            f.thread_count);
-    fprintf(to, "SigBlk:\t%016lx\nSigIgn:\t%016lx\nSigCgt:\t%016lx\nCpus_allowed_list:\t",
-            signal_set_to_linux(task.mask), signal_set_to_linux(signals_with_action(true)),
-            signal_set_to_linux(signals_with_action(false)));
-    write_cpu_list(to, 0);
-}
-
-/* The kernel does not know which file a mapping shows, so only the program and the stack have names. */
-static void write_mappings(FILE *to, int unused)
-{
-    struct region_info r = {0};
-    while (os_control(os_process(), OP_PROCESS_REGION, r.end, (uint64_t)&r, 0, 0).err == E_OK) {
-        const bool is_program = r.memory && r.start >= layout.start && r.end <= layout.end;
-        const bool is_stack = r.start <= layout.first_stack_pointer && layout.first_stack_pointer < r.end;
-        const bool shared = (r.memory_flags & MEMORY_SHARED) && !(r.flags & VM_PRIVATE);
-        fprintf(to, "%08lx-%08lx %c%c%c%c %08lx 00:00 %lu %s\n", r.start, r.end, r.flags & VM_READ ? 'r' : '-',
-                r.flags & VM_WRITE ? 'w' : '-', r.flags & VM_EXEC ? 'x' : '-', shared ? 's' : 'p',
-                r.memory ? r.offset : 0, r.memory,
-                is_program ? layout.path
-                : is_stack ? "[stack]"
-                           : "");
-    }
 }
 
 /* ---- the machine ---- */
@@ -246,38 +84,66 @@ static void write_cpus(FILE *to, int unused)
     }
 }
 
+/* Nothing is swapped out, and the kernel has no cache of files. */
 static void write_memory(FILE *to, int unused)
 {
+    static const char *const absent[] = {"Buffers:",   "Cached:",   "SwapCached:", "Active:", "Inactive:",
+                                         "SwapTotal:", "SwapFree:", "Dirty:",      "Slab:",   "SReclaimable:"};
     const struct machine m = machine_now();
     fprintf(to, "MemTotal:       %8lu kB\nMemFree:        %8lu kB\nMemAvailable:   %8lu kB\n", m.total_bytes / 1024,
             m.free_bytes / 1024, m.free_bytes / 1024);
-    fputs("Buffers:               0 kB\nCached:                0 kB\nSwapTotal:             0 kB\nSwapFree:            "
-          "  0 kB\n",
-          to);
+    for (size_t i = 0; i < COUNT_OF(absent); i++)
+        fprintf(to, "%-16s%8d kB\n", absent[i], 0);
 }
 
-/* Idle time is known for all CPUs together, so each gets an equal part. */
+static void write_paging(FILE *to, int unused)
+{
+    fprintf(to, "nr_free_pages %llu\npgpgin 0\npgpgout 0\npswpin 0\npswpout 0\npgmajfault 0\n",
+            machine_now().free_bytes / PAGE_BYTES);
+}
+
+static void write_ticks(FILE *to, const struct cpu_times *t)
+{
+    fprintf(to, " %llu 0 %llu %llu 0 0 0 0 0 0\n", t->user_ns / NS_PER_TICK, t->system_ns / NS_PER_TICK,
+            t->idle_ns / NS_PER_TICK);
+}
+
 static void write_cpu_times(FILE *to, int unused)
 {
-    const uint64_t count = (uint64_t)cpu_count(), idle = machine_now().idle_ns / NS_PER_TICK;
-    const uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS), all = now / NS_PER_TICK * count,
-                   busy = all > idle ? all - idle : 0;
-    fprintf(to, "cpu  %lu 0 0 %lu 0 0 0 0 0 0\n", busy, idle);
-    for (uint64_t cpu = 0; cpu < count; cpu++)
-        fprintf(to, "cpu%lu %lu 0 0 %lu 0 0 0 0 0 0\n", cpu, busy / count, idle / count);
-    fprintf(to, "btime %llu\n", (os_clock(CLOCK_ID_REALTIME_NS) - now) / NS_PER_S);
+    struct node_activity a = activity_now();
+    struct cpu_times sum = {0}, *cpus = malloc(a.cpus * sizeof *cpus + PROCESS_ACTIVITY_CPUS_MAX);
+    uint32_t count = 0, bytes;
+    while (cpus && count < a.cpus &&
+           !process_activity(shoal_process_server(), DEADLINE_NEVER, count, &a, sizeof a, NULL, cpus + count,
+                             PROCESS_ACTIVITY_CPUS_MAX, &bytes))
+        count += bytes / (uint32_t)sizeof *cpus;
+    for (const struct cpu_times *t = cpus; t < cpus + count; t++)
+        sum = (struct cpu_times){sum.user_ns + t->user_ns, sum.system_ns + t->system_ns, sum.idle_ns + t->idle_ns};
+    fputs("cpu ", to);
+    write_ticks(to, &sum);
+    for (uint32_t cpu = 0; cpu < count && cpu < (uint32_t)cpu_count(); cpu++) {
+        fprintf(to, "cpu%u", cpu);
+        write_ticks(to, &cpus[cpu]);
+    }
+    free(cpus);
+    fprintf(to, "intr %lu\nctxt %lu\nbtime %llu\nprocesses %lu\nprocs_running %u\nprocs_blocked 0\nsoftirq 0\n",
+            a.interrupts, a.switches, (os_clock(CLOCK_ID_REALTIME_NS) - a.uptime_ns) / NS_PER_S, a.started, a.runnable);
 }
 
 static void write_uptime(FILE *to, int unused)
 {
-    const uint64_t up = os_clock(CLOCK_ID_MONOTONIC_NS) / NS_PER_TICK, idle = machine_now().idle_ns / NS_PER_TICK;
+    const uint64_t up = activity_now().uptime_ns / NS_PER_TICK, idle = machine_now().idle_ns / NS_PER_TICK;
     fprintf(to, "%lu.%02lu %lu.%02lu\n", up / TICKS_PER_S, up % TICKS_PER_S, idle / TICKS_PER_S, idle % TICKS_PER_S);
 }
 
-/* The kernel keeps no load averages, and only the own process appears. */
 static void write_load(FILE *to, int unused)
 {
-    fprintf(to, "0.00 0.00 0.00 1/%d %d\n", facts_of(getpid()).thread_count, getpid());
+    const struct node_activity a = activity_now();
+    for (size_t i = 0; i < COUNT_OF(a.loads); i++) {
+        const uint64_t hundredths = (a.loads[i] * 100ull + LOAD_ONE / 2) / LOAD_ONE;
+        fprintf(to, "%lu.%02lu ", hundredths / 100, hundredths % 100);
+    }
+    fprintf(to, "%u/%u %u\n", a.runnable, a.threads, a.last_pid);
 }
 
 static void write_host_name(FILE *to, int unused)
@@ -287,12 +153,24 @@ static void write_host_name(FILE *to, int unused)
     fprintf(to, "%s\n", name);
 }
 
+static void write_uuid(FILE *to, uint64_t high, uint64_t low)
+{
+    fprintf(to, "%08lx-%04lx-%04lx-%04lx-%012lx\n", high >> 32, high >> 16 & 0xffff, high & 0xffff, low >> 48,
+            low << 16 >> 16);
+}
+
 static void write_boot_id(FILE *to, int unused)
 {
     const struct machine m = machine_now();
-    const uint64_t high = m.boot_id[0], low = m.boot_id[1];
-    fprintf(to, "%08lx-%04lx-%04lx-%04lx-%012lx\n", high >> 32, high >> 16 & 0xffff, high & 0xffff, low >> 48,
-            low << 16 >> 16);
+    write_uuid(to, m.boot_id[0], m.boot_id[1]);
+}
+
+/* Version 4, variant 1. */
+static void write_random_uuid(FILE *to, int unused)
+{
+    uint64_t bits[2];
+    arc4random_buf(bits, sizeof bits);
+    write_uuid(to, (bits[0] & ~0xf000ull) | 0x4000, bits[1] >> 2 | 1ull << 63);
 }
 
 /* Addresses are printed as they lie in memory, in network byte order. */
@@ -342,6 +220,7 @@ static void write_all_cpus_mask(FILE *to, int unused)
 #define MOUNTS                                                                                                         \
     "root / shoal rw 0 0\ndata /data shoal rw 0 0\ntmpfs /dev/shm tmpfs rw 0 0\nproc /proc proc ro 0 0\nsysfs /sys "   \
     "sysfs ro 0 0\n"
+_Static_assert((NODES_MAX + 1) * PID_SERIALS == 650000000, "pid_max");
 #define CPU "/sys/devices/system/cpu/"
 
 /* Every CPU is shown as a core of its own in one package. */
@@ -352,30 +231,42 @@ const struct proc_file proc_files[] = {
     {"/proc/meminfo", .write = write_memory},
     {"/proc/mounts", .text = MOUNTS},
     {"/proc/net/route", .write = write_routes},
-    {"/proc/self/auxv", .write = write_auxiliary},
-    {"/proc/self/cmdline", .write = write_arguments},
-    {"/proc/self/comm", .write = write_name},
-    {"/proc/self/cwd", .write = write_directory, .is_link = true},
-    {"/proc/self/environ", .write = write_environment},
-    {"/proc/self/exe", .write = write_program, .is_link = true},
-    {"/proc/self/fd/#", .write = write_descriptor, .is_link = true},
-    {"/proc/self/maps", .write = write_mappings},
-    {"/proc/self/mounts", .text = MOUNTS},
-    {"/proc/self/root", .text = "/", .is_link = true},
-    {"/proc/self/stat", .write = write_process_stat},
-    {"/proc/self/statm", .write = write_pages},
-    {"/proc/self/status", .write = write_status},
-    {"/proc/self/task/#/comm", .write = write_thread_name},
-    {"/proc/self/task/#/stat", .write = write_thread_stat},
+    {"/proc/self", .write = write_own_pid, .is_link = true},
     {"/proc/stat", .write = write_cpu_times},
+    {"/proc/swaps", .text = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"},
+    {"/proc/sys/kernel/cap_last_cap", .text = "40\n"},
     {"/proc/sys/kernel/hostname", .write = write_host_name},
     {"/proc/sys/kernel/osrelease", .text = LINUX_RELEASE "\n"},
     {"/proc/sys/kernel/ostype", .text = "Linux\n"},
+    {"/proc/sys/kernel/pid_max", .text = "650000000\n"},
     {"/proc/sys/kernel/random/boot_id", .write = write_boot_id},
+    {"/proc/sys/kernel/random/uuid", .write = write_random_uuid},
     {"/proc/sys/net/core/somaxconn", .text = "4096\n"},
     {"/proc/sys/vm/overcommit_memory", .text = "0\n"},
+    {"/proc/thread-self", .write = write_own_thread, .is_link = true},
+    {"/proc/tty/drivers", .text = "pty_slave            /dev/pts      136 0-1048575 pty:slave\n"},
     {"/proc/uptime", .write = write_uptime},
     {"/proc/version", .text = "Linux version " LINUX_RELEASE " (Shoal)\n"},
+    {"/proc/vmstat", .write = write_paging},
+    {"/proc/%/auxv", .of_process = write_auxiliary, .is_private = true},
+    {"/proc/%/cmdline", .of_process = write_arguments},
+    {"/proc/%/comm", .of_process = write_name},
+    {"/proc/%/cwd", .of_process = write_directory, .is_link = true},
+    {"/proc/%/environ", .of_process = write_environment},
+    {"/proc/%/exe", .of_process = write_program, .is_link = true},
+    {"/proc/%/fd/#", .of_process = write_descriptor, .is_link = true, .is_private = true},
+    {"/proc/%/limits", .of_process = write_limits},
+    {"/proc/%/maps", .of_process = write_mappings, .is_private = true},
+    {"/proc/%/mounts", .text = MOUNTS},
+    {"/proc/%/root", .text = "/", .is_link = true, .is_private = true},
+    {"/proc/%/stat", .of_process = write_stat},
+    {"/proc/%/statm", .of_process = write_pages},
+    {"/proc/%/status", .of_process = write_status},
+    {"/proc/%/task/#/cmdline", .of_process = write_arguments},
+    {"/proc/%/task/#/comm", .of_process = write_name},
+    {"/proc/%/task/#/stat", .of_process = write_stat},
+    {"/proc/%/task/#/statm", .of_process = write_pages},
+    {"/proc/%/task/#/status", .of_process = write_status},
     {"/sys/class/net/eth0", .text = "../../devices/virtual/net/eth0", .is_link = true},
     {"/sys/class/net/lo", .text = "../../devices/virtual/net/lo", .is_link = true},
     {CPU "cpu#/online", .text = "1\n"},

@@ -1,5 +1,8 @@
 /* Creating, replacing, ending and awaiting processes; process groups and sessions. */
+#include <fcntl.h>
 #include <signal.h>
+#include <string.h>
+#include <sys/pidfd.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -11,34 +14,6 @@
     (CLONE_EXIT_SIGNAL | CLONE_SYSVSEM | CLONE_SETTLS | CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID | CLONE_DETACHED |  \
      CLONE_UNTRACED | CLONE_CHILD_SETTID)
 #define LINUX_SIGCHLD 17
-
-/* ---- PR_SET_PDEATHSIG. The process server reports no such event, so a thread asks it at intervals. ---- */
-
-#define PARENT_CHECK_NS 500000000
-
-static int parent_death_signal;
-static pid_t watched_parent; /* 0: there is no thread */
-
-static void watch_parent(void *unused)
-{
-    while (getppid() == watched_parent)
-        nanosleep(&(struct timespec){0, PARENT_CHECK_NS}, NULL);
-    (void)shoal_signal_send(getpid(), parent_death_signal, SIGNAL_DETAIL(watched_parent, 0));
-    watched_parent = 0;
-    shoal_thread_exit();
-}
-
-long parent_death_signal_set(uint64_t signal)
-{
-    if (signal >= SIGNAL_COUNT)
-        return -EINVAL;
-    parent_death_signal = signal_from_linux((int)signal);
-    if (!signal || __atomic_exchange_n(&watched_parent, getppid(), __ATOMIC_ACQ_REL) ||
-        !shoal_thread_start(watch_parent, NULL))
-        return 0;
-    watched_parent = 0;
-    return -ENOMEM;
-}
 
 /* ---- creating ---- */
 
@@ -61,11 +36,26 @@ static long create_process(const struct clone_request *request)
     if (pid != 0)
         return result(pid);
     *task.guest = state;
-    parent_death_signal = watched_parent = 0;
     task_forked();
     sigio_forked();
     task_apply(request);
     return 0;
+}
+
+/* It first tries whether a descriptor is free, so that no child is left behind for lack of one. */
+static long create_with_pidfd(const struct clone_request *request)
+{
+    if (request->flags & (CLONE_PARENT_SETTID | CLONE_DETACHED))
+        return -EINVAL;
+    int *fd = OUT(request->parent_id);
+    const int trial = pidfd_open(getpid(), 0);
+    if (trial < 0)
+        return -errno;
+    close(trial);
+    const long pid = create_process(request);
+    if (pid > 0)
+        *fd = pidfd_open((pid_t)pid, 0);
+    return pid;
 }
 
 LINUX_CALL(clone, uint64_t flags, uint64_t stack, pid_t *parent_id, pid_t *child_id, uint64_t tls)
@@ -76,8 +66,9 @@ LINUX_CALL(clone, uint64_t flags, uint64_t stack, pid_t *parent_id, pid_t *child
         OUT(parent_id);
     if (kind == THREAD_FLAGS)
         return task_create(&request);
-    if ((kind == 0 || (kind & ~(uint64_t)CLONE_VM) == CLONE_VFORK) && (flags & CLONE_EXIT_SIGNAL) == LINUX_SIGCHLD)
-        return create_process(&request);
+    const uint64_t way = kind & ~(uint64_t)CLONE_PIDFD;
+    if ((way == 0 || (way & ~(uint64_t)CLONE_VM) == CLONE_VFORK) && (flags & CLONE_EXIT_SIGNAL) == LINUX_SIGCHLD)
+        return flags & CLONE_PIDFD ? create_with_pidfd(&request) : create_process(&request);
     return unsupported(EINVAL, "flags", flags);
 }
 
@@ -101,13 +92,52 @@ static char *const *guest_vector(char *const *vector)
     return vector ? vector : empty;
 }
 
-LINUX_CALL(execve, const char *path, char *const *arguments, char *const *environment)
+/* The runtime loads the program after descriptors were closed, so it gets a copy of this one, which it then closes. */
+static long execute_open_file(int fd, char *const *arguments, char *const *environment)
+{
+    enum { FIRST_FREE = 3 };
+    char path[sizeof DESCRIPTOR_DIRECTORY "2147483647"], start[2] = "";
+    const int flags = fcntl(fd, F_GETFD);
+    if (flags < 0)
+        return -EBADF;
+    if (flags && pread(fd, start, sizeof start, 0) == sizeof start && memcmp(start, "#!", sizeof start) == 0)
+        return -ENOENT; /* its interpreter could not open it */
+    const int kept = flags ? fcntl(fd, F_DUPFD, (long)FIRST_FREE) : fd;
+    if (kept < 0)
+        return -errno;
+    snprintf(path, sizeof path, DESCRIPTOR_DIRECTORY "%d", kept);
+    shoal_inherited_more()->program_fd = kept == fd ? 0 : (uint32_t)kept + 1;
+    const long error = result(execve(path, arguments, environment));
+    shoal_inherited_more()->program_fd = 0;
+    if (kept != fd)
+        close(kept);
+    return error;
+}
+
+LINUX_CALL(execveat, int directory, const char *path, char *const *arguments, char *const *environment, unsigned flags)
 {
     static char *const unnamed[] = {"", NULL};
-    const struct place place = place_at(LINUX_AT_FDCWD, path, 0);
-    arguments = guest_vector(arguments);
+    char absolute[PATH_BYTES];
+    struct stat status;
+    if (flags & ~(LINUX_AT_EMPTY_PATH | LINUX_AT_SYMLINK_NOFOLLOW))
+        return -EINVAL;
+    const struct place place = place_at(directory, path, flags);
+    arguments = *guest_vector(arguments) ? arguments : unnamed;
     environment = guest_vector(environment);
-    return result(execve(place_path(&place), *arguments ? arguments : unnamed, environment));
+    if (place.fd >= 0)
+        return execute_open_file(place.fd, arguments, environment);
+    path = place_path(&place);
+    if ((flags & LINUX_AT_SYMLINK_NOFOLLOW) && !fstatat(place.directory, path, &status, AT_SYMLINK_NOFOLLOW) &&
+        S_ISLNK(status.st_mode))
+        return -ELOOP;
+    if (place.directory == AT_FDCWD || *path == '/')
+        return result(execve(path, arguments, environment));
+    return shoal_path_at(place.directory, path, absolute) ? -errno : result(execve(absolute, arguments, environment));
+}
+
+LINUX_CALL(execve, const char *path, char *const *arguments, char *const *environment)
+{
+    return linux_execveat(LINUX_AT_FDCWD, path, arguments, environment, 0);
 }
 
 _Noreturn void process_exit(int status)
@@ -153,13 +183,31 @@ LINUX_CALL(waitid, int type, pid_t id, struct linux_siginfo *info, unsigned flag
 {
     siginfo_t native;
     info = OUT_OPTIONAL(info);
-    if (usage)
-        *OUT(usage) = (struct rusage){0};
-    if (waitid((idtype_t)type, (id_t)id, &native, wait_options(flags)))
+    usage = OUT_OPTIONAL(usage);
+    if (type == P_PIDFD ? shoal_wait_pidfd(id, &native, wait_options(flags), usage)
+                        : shoal_waitid(type, (id_t)id, &native, wait_options(flags), usage))
         return -errno;
     if (info)
         *info = native.si_pid ? siginfo_to_linux(&native) : (struct linux_siginfo){0};
     return 0;
+}
+
+/* ---- pidfds ---- */
+
+LINUX_CALL(pidfd_open, pid_t pid, unsigned flags)
+{
+    return flags & ~LINUX_O_NONBLOCK ? -EINVAL : result(pidfd_open(pid, flags ? PIDFD_NONBLOCK : 0));
+}
+
+LINUX_CALL(pidfd_send_signal, int fd, int number, const struct linux_siginfo *info, unsigned flags)
+{
+    enum { LINUX_SI_QUEUE = -1 };
+    siginfo_t native = {0};
+    if (info)
+        native = (siginfo_t){.si_signo = signal_from_linux(IN(info)->number),
+                             .si_code = info->code == LINUX_SI_QUEUE ? SI_QUEUE : SI_USER,
+                             .si_value.sival_ptr = (void *)info->value};
+    return result(pidfd_send_signal(fd, signal_from_linux(number), info ? &native : NULL, flags));
 }
 
 /* ---- ids ---- */

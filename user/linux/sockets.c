@@ -155,12 +155,27 @@ enum { LINUX_SOL_SOCKET = 1, LINUX_SO_ERROR = 4 };
 /* The options of the other levels have Linux's numbers. */
 static void translate_option(int *level, int *name)
 {
-    static const struct flag_pair options[] = {
-        {1, SO_DEBUG},      {2, SO_REUSEADDR},  {3, SO_TYPE},      {LINUX_SO_ERROR, SO_ERROR},
-        {5, SO_DONTROUTE},  {6, SO_BROADCAST},  {7, SO_SNDBUF},    {8, SO_RCVBUF},
-        {9, SO_KEEPALIVE},  {10, SO_OOBINLINE}, {13, SO_LINGER},   {18, SO_RCVLOWAT},
-        {19, SO_SNDLOWAT},  {20, SO_RCVTIMEO},  {21, SO_SNDTIMEO}, {30, SO_ACCEPTCONN},
-        {15, SO_REUSEPORT}, {38, SO_PROTOCOL},  {39, SO_DOMAIN},   {0}};
+    static const struct flag_pair options[] = {{1, SO_DEBUG},
+                                               {2, SO_REUSEADDR},
+                                               {3, SO_TYPE},
+                                               {LINUX_SO_ERROR, SO_ERROR},
+                                               {5, SO_DONTROUTE},
+                                               {6, SO_BROADCAST},
+                                               {7, SO_SNDBUF},
+                                               {8, SO_RCVBUF},
+                                               {9, SO_KEEPALIVE},
+                                               {10, SO_OOBINLINE},
+                                               {13, SO_LINGER},
+                                               {18, SO_RCVLOWAT},
+                                               {19, SO_SNDLOWAT},
+                                               {20, SO_RCVTIMEO},
+                                               {21, SO_SNDTIMEO},
+                                               {30, SO_ACCEPTCONN},
+                                               {15, SO_REUSEPORT},
+                                               {38, SO_PROTOCOL},
+                                               {39, SO_DOMAIN},
+                                               {17, SO_PEERCRED},
+                                               {0}};
     const struct flag_pair *option = options;
     if (*level != LINUX_SOL_SOCKET)
         return;

@@ -48,7 +48,8 @@ static int follow_flag(unsigned flags)
 static long status_of_descriptor(int fd, struct stat *status)
 {
     const struct note *note = note_of(fd);
-    return note && note->kind == NOTE_PROC_DIRECTORY ? proc_status(note->proc, status) : result(fstat(fd, status));
+    return note && note->kind == NOTE_PROC_DIRECTORY && !proc_status(note->proc, status) ? 0
+                                                                                         : result(fstat(fd, status));
 }
 
 static long status_at(int directory, const char *path, unsigned flags, struct stat *status)

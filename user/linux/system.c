@@ -1,14 +1,15 @@
-/* The machine, resource limits, scheduling and process options. */
+/* The machine, resource limits, nice values and CPU affinity. */
 #include <idl/process.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <sched.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "files.h"
+#include "proc.h"
 
 /* ---- the machine ---- */
 
@@ -45,6 +46,14 @@ struct machine machine_now(void)
     return m;
 }
 
+struct node_activity activity_now(void)
+{
+    struct node_activity activity = {0};
+    (void)process_activity(shoal_process_server(), DEADLINE_NEVER, UINT32_MAX, &activity, sizeof activity, NULL,
+                           &(char){0}, 0, NULL);
+    return activity;
+}
+
 struct linux_utsname {
     char system[65], node[65], release[65], version[65], machine[65], domain[65];
 };
@@ -75,10 +84,13 @@ struct linux_sysinfo {
 LINUX_CALL(sysinfo, struct linux_sysinfo *info)
 {
     const struct machine m = machine_now();
+    const struct node_activity a = activity_now();
+    _Static_assert(LOAD_ONE == 1 << 16, "the scale of sysinfo");
     *OUT(info) = (struct linux_sysinfo){.uptime_s = os_clock(CLOCK_ID_MONOTONIC_NS) / NS_PER_S,
+                                        .loads = {a.loads[0], a.loads[1], a.loads[2]},
                                         .total_memory = m.total_bytes,
                                         .free_memory = m.free_bytes,
-                                        .processes = 1,
+                                        .processes = (uint16_t)MIN(a.threads, UINT16_MAX),
                                         .unit_bytes = 1};
     return 0;
 }
@@ -91,35 +103,41 @@ LINUX_CALL(getrandom, void *to, size_t bytes, unsigned flags)
 
 /* ---- limits and usage ---- */
 
-enum { NO_SUCH_LIMIT = -1 };
-static const int limits[] = {RLIMIT_CPU,    RLIMIT_FSIZE,  RLIMIT_DATA,   RLIMIT_STACK, RLIMIT_CORE,   NO_SUCH_LIMIT,
-                             RLIMIT_NPROC,  RLIMIT_NOFILE, NO_SUCH_LIMIT, RLIMIT_AS,    NO_SUCH_LIMIT, NO_SUCH_LIMIT,
-                             NO_SUCH_LIMIT, NO_SUCH_LIMIT, NO_SUCH_LIMIT, NO_SUCH_LIMIT};
+const struct linux_limit linux_limits[RLIM_NLIMITS] = {
+    {RLIMIT_CPU, "cpu time", "seconds"},         {RLIMIT_FSIZE, "file size", "bytes"},
+    {RLIMIT_DATA, "data size", "bytes"},         {RLIMIT_STACK, "stack size", "bytes"},
+    {RLIMIT_CORE, "core file size", "bytes"},    {RLIMIT_RSS, "resident set", "bytes"},
+    {RLIMIT_NPROC, "processes", "processes"},    {RLIMIT_NOFILE, "open files", "files"},
+    {RLIMIT_MEMLOCK, "locked memory", "bytes"},  {RLIMIT_AS, "address space", "bytes"},
+    {RLIMIT_LOCKS, "file locks", "locks"},       {RLIMIT_SIGPENDING, "pending signals", "signals"},
+    {RLIMIT_MSGQUEUE, "msgqueue size", "bytes"}, {RLIMIT_NICE, "nice priority", ""},
+    {RLIMIT_RTPRIO, "realtime priority", ""},    {RLIMIT_RTTIME, "realtime timeout", "us"}};
 
-/* The limits that the C library lacks have fixed values. */
-static struct rlimit fixed_limit(unsigned resource)
+static long limit_of_other(pid_t pid, int native, const struct rlimit *limit, struct rlimit *before)
 {
-    enum { SIGPENDING = 11, MSGQUEUE = 12, RTPRIO = 14 };
-    const rlim_t value = resource == SIGPENDING                       ? SIGNAL_QUEUE_MAX
-                         : resource >= MSGQUEUE && resource <= RTPRIO ? 0
-                                                                      : RLIM_INFINITY;
-    return (struct rlimit){value, value};
+    struct rlimit all[RLIM_NLIMITS];
+    const int error = process_limits(pid, all);
+    if (error)
+        return error == ESRCH ? -ESRCH : -EPERM;
+    if (limit)
+        return unsupported(EPERM, "another process", 0);
+    if (before)
+        *before = all[native];
+    return 0;
 }
 
 LINUX_CALL(prlimit64, pid_t pid, int resource, const struct rlimit *limit, struct rlimit *before)
 {
-    if ((unsigned)resource >= COUNT_OF(limits))
+    struct rlimit old;
+    if ((unsigned)resource >= RLIM_NLIMITS)
         return -EINVAL;
-    if (pid && pid != getpid())
-        return getpgid(pid) < 0 ? -ESRCH : unsupported(EPERM, "another process", 0);
-    const int native = limits[resource];
-    struct rlimit old = fixed_limit((unsigned)resource);
+    const int native = linux_limits[resource].native;
     limit = IN_OPTIONAL(limit);
     before = OUT_OPTIONAL(before);
-    if (native != NO_SUCH_LIMIT && (getrlimit(native, &old) || (limit && setrlimit(native, limit))))
+    if (pid && process_of_thread(pid))
+        return limit_of_other(pid, native, limit, before);
+    if (getrlimit(native, &old) || (limit && setrlimit(native, limit)))
         return -errno;
-    if (native == NO_SUCH_LIMIT && limit && memcmp(limit, &old, sizeof old) != 0)
-        return unsupported(EPERM, "resource", (unsigned)resource);
     if (before)
         *before = old;
     return 0;
@@ -150,16 +168,13 @@ LINUX_CALL(sched_yield, void)
 
 LINUX_CALL(getpriority, int which, int who)
 {
-    if (which == PRIO_PGRP || which == PRIO_USER)
-        return unsupported(EINVAL, "which", (unsigned)which);
-    errno = 0;
-    const int value = getpriority(which, who == task.id ? 0 : (id_t)who);
-    return errno ? -errno : PRIO_MAX - value;
+    const int value = getpriority(which, which == PRIO_PROCESS ? process_of_thread(who) : (id_t)who);
+    return value < 0 ? -errno : PRIO_MAX - value;
 }
 
 LINUX_CALL(setpriority, int which, int who, int value)
 {
-    return result(setpriority(which, who == task.id ? 0 : (id_t)who, value));
+    return result(setpriority(which, which == PRIO_PROCESS ? process_of_thread(who) : (id_t)who, value));
 }
 
 static uint64_t all_cpus(void)
@@ -203,99 +218,4 @@ LINUX_CALL(getcpu, unsigned *cpu, unsigned *node)
     if (node)
         *OUT(node) = 0;
     return 0;
-}
-
-/* Every thread has the ordinary policy, whose only priority is 0. */
-enum { POLICY_OTHER = 0, POLICY_FIFO = 1, POLICY_ROUND_ROBIN = 2, POLICY_LAST = 6 };
-
-LINUX_CALL(sched_getscheduler, pid_t thread)
-{
-    runtime_lock();
-    const bool own = task_find(thread) != NULL;
-    runtime_unlock();
-    return thread < 0 ? -EINVAL : own || getpgid(thread) >= 0 ? POLICY_OTHER : -ESRCH;
-}
-
-LINUX_CALL(sched_get_priority_max, int policy)
-{
-    return policy < 0 || policy > POLICY_LAST                      ? -EINVAL
-           : policy == POLICY_FIFO || policy == POLICY_ROUND_ROBIN ? 99
-                                                                   : 0;
-}
-
-LINUX_CALL(sched_get_priority_min, int policy)
-{
-    const long most = linux_sched_get_priority_max(policy);
-    return most > 0 ? 1 : most;
-}
-
-LINUX_CALL(sched_setscheduler, pid_t thread, int policy, const int *priority)
-{
-    const long most = linux_sched_get_priority_max(policy);
-    if (!priority || most < 0 || *IN(priority) > most || *priority < linux_sched_get_priority_min(policy))
-        return -EINVAL;
-    const long error = linux_sched_getscheduler(thread);
-    return error || policy == POLICY_OTHER ? error : unsupported(EPERM, "policy", (unsigned)policy);
-}
-
-LINUX_CALL(sched_setparam, pid_t thread, const int *priority)
-{
-    return linux_sched_setscheduler(thread, POLICY_OTHER, priority);
-}
-
-LINUX_CALL(sched_rr_get_interval, pid_t thread, struct timespec *interval)
-{
-    const long error = linux_sched_getscheduler(thread);
-    return error ? error : result(sched_rr_get_interval(0, OUT(interval)));
-}
-
-LINUX_CALL(sched_getparam, pid_t thread, int *priority)
-{
-    if (!priority)
-        return -EINVAL;
-    *OUT(priority) = 0;
-    return linux_sched_getscheduler(thread);
-}
-
-/* ---- options ---- */
-
-static long set_name(const char *name)
-{
-    size_t length = 0;
-    for (; length < sizeof task.name - 1 && *IN(name + length); length++)
-        task.name[length] = name[length];
-    task.name[length] = 0;
-    if (task.id == getpid())
-        os_control(os_process(), OP_PROCESS_NAME, (uint64_t)task.name, length, 0, 0);
-    return 0;
-}
-
-/* No program dumps core or gains privileges at exec, whatever the options say. */
-LINUX_CALL(prctl, int option, uint64_t argument)
-{
-    enum { SET_PDEATHSIG = 1, GET_DUMPABLE = 3, SET_DUMPABLE = 4, SET_NAME = 15, GET_NAME = 16, CAPBSET_READ = 23 };
-    enum { SET_NO_NEW_PRIVS = 38, GET_NO_NEW_PRIVS = 39, LAST_CAPABILITY = 40 };
-    static bool dumpable = true;
-    switch (option) {
-    case SET_PDEATHSIG:
-        return parent_death_signal_set(argument);
-    case GET_DUMPABLE:
-        return dumpable;
-    case SET_DUMPABLE:
-        dumpable = argument > 1 ? dumpable : argument;
-        return argument > 1 ? -EINVAL : 0;
-    case SET_NAME:
-        return set_name((const char *)argument);
-    case GET_NAME:
-        memcpy(writable((void *)argument, sizeof task.name), task.name, sizeof task.name);
-        return 0;
-    case CAPBSET_READ:
-        return argument > LAST_CAPABILITY ? -EINVAL : 0;
-    case SET_NO_NEW_PRIVS:
-        return argument == 1 ? 0 : -EINVAL;
-    case GET_NO_NEW_PRIVS:
-        return 1;
-    default:
-        return unsupported(EINVAL, "option", (unsigned)option);
-    }
 }

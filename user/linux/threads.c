@@ -51,7 +51,10 @@ static void begin(const char *name, uint64_t affinity)
 
 void task_begin_first(const char *name)
 {
-    begin(name, UINT64_MAX);
+    struct thread_usage own = {.affinity = UINT64_MAX}; /* exec keeps it */
+    os_control(os_process(), OP_PROCESS_THREAD, shoal_thread_id(), (uint64_t)&own, 0, 0);
+    begin(name, own.affinity);
+    task.policy = (int)shoal_inherited_more()->policy;
 }
 
 void task_forked(void)
@@ -88,6 +91,7 @@ static void thread_main(void *argument)
     struct birth *birth = argument;
     const struct task *creator = birth->creator;
     begin(creator->name, creator->affinity);
+    task.policy = creator->policy;
     if (task.affinity != UINT64_MAX)
         os_control(task.thread, OP_THREAD_AFFINITY, task.affinity, 0, 0, 0);
     task.guest->registers = creator->guest->registers;

@@ -98,7 +98,8 @@ LINUX_CALL(times, struct linux_times *used)
     getrusage(RUSAGE_SELF, &own);
     getrusage(RUSAGE_CHILDREN, &children);
     if (used)
-        *OUT(used) = (struct linux_times){ticks_of(own.ru_utime), 0, ticks_of(children.ru_utime), 0};
+        *OUT(used) = (struct linux_times){ticks_of(own.ru_utime), ticks_of(own.ru_stime), ticks_of(children.ru_utime),
+                                          ticks_of(children.ru_stime)};
     return (long)(os_clock(CLOCK_ID_MONOTONIC_NS) / (NS_PER_S / TICKS_PER_S));
 }
 

@@ -50,3 +50,13 @@ struct inherited {
     struct inherited_descriptor descriptors[];
 };
 _Static_assert(offsetof(struct inherited, umask) == 256, "programs of every release read it");
+
+/* Optional, since release 0.4. Follows the descriptors. Zeros are the defaults of all fields but the limits. */
+struct inherited_more {
+    uint64_t limits[4][2]; /* those after INHERITED_LIMITS */
+    /* The rest belongs to the Linux runtime. */
+    uint64_t timer_slack_ns;
+    uint32_t policy, io_priority, no_large_pages;
+    uint32_t program_fd; /* plus 1: it is open only so that the runtime can load the program */
+    char proc_directory[96];
+};

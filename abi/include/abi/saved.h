@@ -86,8 +86,9 @@ enum saved_file_kind {
 struct saved_file {
     uint32_t kind, flags, user;
     uint32_t ends, had_writer; /* of a pipe: its open files */
-    uint32_t counter_type, mode, reserved;
-    uint64_t node; /* the id of a struct saved_node, an inode, or the number of a layer */
+    uint32_t counter_type, mode;
+    uint32_t capacity; /* of a pipe; 0: the default */
+    uint64_t node;     /* the id of a struct saved_node, an inode, or the number of a layer */
     uint64_t pipe, position;
     uint64_t count;                    /* of a counter, or the bytes of a pipe or a copy */
     uint64_t deadline_ns, interval_ns; /* the server gives its monotonic time, and a checkpoint has the real time */

@@ -7,10 +7,11 @@
 
 #include <abi/types.h>
 
-#define STARTUP_MAGIC     0x5348534f414c5354ull
-#define STARTUP_VA        0x0000700000000000ull
-#define STARTUP_BYTES_MAX 131072ull
-#define STARTUP_HANDLES   24
+#define STARTUP_MAGIC         0x5348534f414c5354ull
+#define STARTUP_VA            0x0000700000000000ull
+#define STARTUP_BYTES_MAX     131072ull
+#define STARTUP_HANDLES       24
+#define STARTUP_ARGUMENTS_MAX 2097152ull /* for exec and posix_spawn, which may exceed STARTUP_BYTES_MAX */
 
 /* Slots of startup.handles; HANDLE_NONE where not given. */
 enum startup_handle {

@@ -8,10 +8,16 @@
 #include "cpu.h"
 #include "layout.h"
 
+static uint64_t own_ticks(const struct thread *t)
+{
+    return t->cpu_ticks + (arch_ticks() - cpu_this()->switched_ticks);
+}
+
 static void stop(struct thread *t, enum guest_stop reason)
 {
     struct trap_frame *f = t->arch.frame;
     thread_registers_get(t, &guest_state_of(t->ipc)->registers);
+    t->host_since_ticks = own_ticks(t);
     t->in_guest = false;
     f->rip = t->arch.host_ip;
     f->rsp = t->arch.host_sp;
@@ -27,6 +33,11 @@ void guest_enter(struct thread *t, struct trap_frame *f)
     f->rdx = GUEST_SIGNAL;
     if (signal_control_of(t->ipc)->due)
         syscall_finish(f);
+    if (t->host_since_ticks) {
+        const uint64_t ticks = own_ticks(t) - t->host_since_ticks;
+        t->host_ticks += ticks;
+        cpu_hosting[cpu_this()->index].ticks += ticks;
+    }
     t->arch.host_ip = f->rip;
     t->arch.host_sp = f->rsp;
     t->arch.host_fs_base = t->arch.fs_base;

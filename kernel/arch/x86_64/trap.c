@@ -1,5 +1,7 @@
 /* Exceptions and interrupts: who asked, and who answers. */
 #include <kernel/debug.h>
+#include <kernel/process.h>
+#include <kernel/sched.h>
 #include <kernel/trace.h>
 
 #include "apic.h"
@@ -128,11 +130,20 @@ static void copy_fault(struct trap_frame *f, uint64_t address)
         f->rip = x->resume_ip;
 }
 
+static void count_fault(struct process *p)
+{
+    p->page_faults++;
+    if (p->own_pages + p->cow_pages > p->peak_pages)
+        p->peak_pages = p->own_pages + p->cow_pages;
+}
+
 static void user_page_fault(struct trap_frame *f, uint64_t address)
 {
     err_t err = vm_fault(address, f->error & PF_WRITE, f->error & PF_EXEC);
-    if (err == E_OK)
+    if (err == E_OK) {
+        count_fault(thread_current()->process);
         return;
+    }
     trace(TRACE_FAULT, address, f->rip);
     trap_user_fault(f, err == E_RANGE ? FAULT_BUS : fault_kind(f), address,
                     f->error | (err == E_NO_MEMORY ? FAULT_NO_MEMORY : 0));

@@ -99,6 +99,7 @@ err_t vm_remap(struct process *p, uint64_t address, uint64_t bytes, uint64_t new
 err_t vm_map_pinned(struct process *p, struct memory *m, uint64_t address, uint64_t *address_out);
 err_t vm_unmap(struct process *p, uint64_t address, uint64_t bytes);
 err_t vm_protect(struct process *p, uint64_t address, uint64_t bytes, uint32_t flags);
+uint64_t vm_readable_frame(struct process *p, uint64_t page);           /* brings it in; PAGE_NONE: it cannot be read */
 struct region *vm_region(struct process *p, uint64_t address);          /* NULL: not mapped */
 struct region *region_above(const struct process *p, uint64_t address); /* the first that ends above it, or NULL */
 err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action);

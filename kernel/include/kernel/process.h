@@ -45,6 +45,8 @@ struct process {
     void *on_end_context;
     struct process_signals signals;
     uint64_t note[PROCESS_NOTE_WORDS];
+    uint64_t ended_host_ns, page_faults, peak_pages; /* abi/usage.h; the most private pages after a fault */
+    bool replaced;
     char name[PROCESS_NAME_MAX + 1];
 };
 

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include <abi/usage.h>
 #include <kernel/arch.h>
 #include <kernel/ipc.h>
 #include <kernel/list.h>
@@ -62,9 +63,10 @@ struct thread {
     const char *name;       /* kernel threads */
     uint64_t futex_serial;  /* of the object that wait_mask is a place in */
     struct thread_signals signals;
-    bool has_registers;            /* set before its start */
-    uint64_t entry_rax, entry_rdx; /* of the system call that it waits in, for thread_rewind() */
-    uint64_t earlier_cpu_ns;       /* before it was restored */
+    bool has_registers;                    /* set before its start */
+    uint64_t entry_rax, entry_rdx;         /* of the system call that it waits in, for thread_rewind() */
+    uint64_t earlier_cpu_ns;               /* before it was restored */
+    uint64_t host_ticks, host_since_ticks; /* abi/usage.h; its cpu_ticks at its guest's last stop, or 0 */
 };
 
 static inline struct thread *thread_current(void)
@@ -159,4 +161,9 @@ _Noreturn void sched_leave(void);                           /* the current threa
 void sched_poke(struct thread *t);                          /* if it runs: passes through sched_check() soon */
 uint64_t sched_thread_ns(const struct thread *t);           /* processor time, the present stretch included */
 uint64_t sched_idle_ns(void);
-uint64_t sched_online(void); /* bit per CPU that schedules */
+extern struct cpu_hosting {
+    _Alignas(64) uint64_t ticks; /* host time (abi/usage.h); only its CPU writes it */
+} cpu_hosting[CPUS_MAX];
+struct cpu_usage sched_cpu_usage(uint32_t cpu);
+void thread_end_hosting(struct thread *t, struct process *p); /* moves its host time to `p` */
+uint64_t sched_online(void);                                  /* bit per CPU that schedules */

@@ -12,7 +12,7 @@ from sdk_build import TOP, image_with
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 
-CALLS = [TOP / "tests/system/programs/linux/calls.c"]
+CALLS = [TOP / "tests/system/programs/linux" / name for name in ("calls.c", "processes.c")]
 GLIBC = ["ld-linux-x86-64.so.2", "libc.so.6", "libgcc_s.so.1"]
 IN_BIN = ["-Wl,--dynamic-linker=/bin/ld-linux-x86-64.so.2,-rpath,/bin,--disable-new-dtags"]
 BUILDS = {"glibc-static": ["gcc", "-static", *CALLS],

@@ -1,9 +1,12 @@
 """Unmodified programs from Debian's packages do real work, each in an image. The scripts are in linux/."""
+import os
 import re
+import select
 import shlex
 import shutil
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 import pytest
@@ -17,6 +20,7 @@ from shoalcluster.client import Cluster
 
 SCRIPTS = TOP / "tests/system/programs/linux"
 long = pytest.mark.long
+MONITORS = (*SHELL, "procps", "time", "tini", "util-linux", "sysvinit-utils", "ncurses-base", "htop", "tmux")
 
 
 @pytest.fixture(scope="module")
@@ -49,6 +53,7 @@ def image_of(cluster, packages):
 @pytest.mark.parametrize("command, packages", [
     ("bash shell.sh", PYTHON),
     ("python3 science.py", PYTHON),
+    pytest.param("bash monitors.sh", MONITORS, marks=long),
     pytest.param("bash compile.sh", (*SHELL, "make", "libc6-dev", "gcc"), marks=long),
     pytest.param("bash etcd.sh", (*SHELL, "etcd-client", "etcd-server"), marks=long),
     pytest.param("bash nginx.sh", (*SHELL, "nginx"), marks=long),
@@ -83,6 +88,57 @@ def test_an_account_runs_postgresql_in_data(cluster, tmp_path):
         assert ok(alice(f"image run {user} {program} -c '{query}'")) == answer
         alice("job stop db; job wait db")
     assert cluster.exec(1, "stat -c %U /data/database /data/database/PG_VERSION", HANG_S).text.split() == ["alice"] * 2
+
+
+def read_until(session, pattern):
+    seen, deadline = b"", time.monotonic() + HANG_S
+    while not re.search(pattern, seen, re.S):
+        assert select.select([session.stdout], [], [], max(deadline - time.monotonic(), 0))[0], seen
+        piece = os.read(session.stdout.fileno(), 65536)
+        assert piece, seen
+        seen += piece
+
+
+@long
+def test_an_account_leaves_htop_in_tmux_and_attaches_again(cluster, tmp_path):
+    bob = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key bob --role account", bob.public))
+    inside = f"image run {image_of(cluster, MONITORS)}"
+
+    def attach(command):
+        line = f"{inside} env LANG=C.UTF-8 TERM=xterm SHELL=/bin/sh tmux -S /dev/shm/bob {command}"
+        return subprocess.Popen([bob.ssh[0], "-tt", *map(str, bob.ssh[1:]), line],
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0)
+
+    with attach("new-session htop") as first:
+        try:
+            read_until(first, rb"Load average.*PID")
+            pid = ok(bob(f"{inside} pgrep -x htop"))
+        finally:
+            first.kill()
+    with attach("attach-session -d") as second:
+        try:
+            read_until(second, rb"Load average.*PID")
+            assert ok(bob(f"{inside} ps -o pid=,tty= -C htop")).split()[0] == pid.strip()
+            second.stdin.write(b"q")
+            read_until(second, rb"\[exited\]")
+            assert second.wait(HANG_S) == 0
+        finally:
+            second.kill()
+
+
+@long
+def test_an_account_sees_no_arguments_of_other_owners(cluster, tmp_path):
+    carol = Visitor(cluster, tmp_path)
+    ok(cluster.ssh(1, "access add-key carol --role account", carol.public))
+    inside = f"image run {image_of(cluster, MONITORS)}"
+    with subprocess.Popen([*cluster.openssh("ssh", 1), "node1", f"{inside} dash -c 'echo $$; read secret'"],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as admin:
+        pid = int(admin.stdout.readline())
+        assert ok(carol(f"{inside} ps -o uid=,args= -p {pid}")).split() == ["0", "dash"]
+        assert carol(f"{inside} cat /proc/{pid}/environ").returncode == 1
+        assert carol(f"{inside} prlimit --pid {pid}").returncode == 1
+        assert "read secret" in cluster.exec(1, f"{inside} ps -o args= -p {pid}", HANG_S).text
 
 
 @long

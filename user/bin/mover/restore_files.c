@@ -333,6 +333,8 @@ static handle_t open_pipe(const struct saved_file *saved)
                      ? names_open(names(), DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, path, &write_end, NULL, NULL)
                      : names_pipe(names(), DEADLINE_NEVER, &read_end, &write_end),
                  path);
+        if (saved->capacity)
+            must_for(file_capacity(write_end, DEADLINE_NEVER, saved->capacity, NULL), path);
         IMAGE_EACH (const uint8_t, bytes, RECORD_BYTES, ID_PIPE + saved->pipe) {
             uint32_t written = 0;
             for (uint32_t done = 0; done < record_of(bytes)->bytes; done += written)

@@ -40,7 +40,7 @@ static void claim_directory(const char *path)
 static void save_pipe(const struct object *o, const struct saved_file *file)
 {
     const uint64_t found = map_get(&pipe_ends_found, file->pipe, 0);
-    if (file->count > PIPE_BYTES_MAX)
+    if (file->count > (file->capacity ? file->capacity : PIPE_BYTES_MAX))
         try_again("has a pipe that is overfull");
     if (!found)
         save_all(o, SAVED_BYTES, RECORD_BYTES, ID_PIPE + file->pipe);

@@ -161,10 +161,10 @@ static bool is_in_tree(uint64_t serial)
 static void save_notification(const struct object *o)
 {
     struct captured_handle own = {0};
-    for (enum server_kind server = TO_NAMES; server <= TO_NET && o->info.holders > o->references;
-         server += TO_NET - TO_NAMES)
-        if (server_for(server, OWNER_ADMIN))
-            must(server_load(server_for(server, OWNER_ADMIN), (enum saved_kind)SAVED_LISTENER, o->id, NULL, 0,
+    static const enum server_kind pollable[] = {TO_NAMES, TO_NET, TO_PROCESSES};
+    for (size_t i = 0; i < sizeof pollable / sizeof *pollable && o->info.holders > o->references; i++)
+        if (server_for(pollable[i], OWNER_ADMIN))
+            must(server_load(server_for(pollable[i], OWNER_ADMIN), (enum saved_kind)SAVED_LISTENER, o->id, NULL, 0,
                              HANDLE_NONE, NULL, NULL),
                  "end a poll");
     (void)found(kernel(OP_CAPTURE_HANDLE, os_process(), o->copy % (1u << HANDLE_INDEX_BITS), (uint64_t)&own, false));

@@ -9,6 +9,7 @@
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/mounts.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -74,6 +75,11 @@ char *cwd_last_name(char absolute[PATH_MAX_BYTES])
     strcpy(absolute, name);
     libc_unlock();
     return absolute;
+}
+
+struct process_span shoal_directory_span(void)
+{
+    return (struct process_span){(uint64_t)name, sizeof name};
 }
 
 err_t directory_path(handle_t directory, uint64_t deadline, char absolute[PATH_MAX_BYTES])

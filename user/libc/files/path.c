@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -203,4 +204,9 @@ char *realpath(const char *restrict path, char *restrict resolved)
         libc_result(mount_attributes(absolute, &attributes)))
         return NULL;
     return resolved ? strcpy(resolved, absolute) : strdup(absolute);
+}
+
+int shoal_path_at(int directory, const char *path, char *absolute)
+{
+    return libc_result(*path ? path_resolve_at(directory, path, true, absolute) : E_NO_ENTRY);
 }

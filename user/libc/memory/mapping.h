@@ -78,3 +78,5 @@ err_t replica_sync(const struct view *v, uint64_t offset, uint64_t bytes, bool r
 int named_path(const char *prefix, const char *name, char path[NAMED_PATH_BYTES]);
 /* Creates a file of `bytes` that begins with `start`. The name appears only then. Returns 0 or an errno value. */
 int named_create(const char *path, mode_t mode, const void *start, size_t start_bytes, uint64_t bytes);
+/* Sets a file's size and allocates its pages now, so that a store to them cannot fail later. */
+int named_allocate(int fd, uint64_t bytes);

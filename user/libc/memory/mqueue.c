@@ -8,6 +8,7 @@
 #include <shoal/runtime.h>
 #include <stdarg.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "memory/mapping.h"
@@ -115,6 +116,8 @@ static int create(const char *path, va_list arguments)
     const struct mq_attr *given = va_arg(arguments, const struct mq_attr *), *a = given ? given : &usual;
     if (a->mq_maxmsg <= 0 || a->mq_maxmsg > MESSAGES_MAX || a->mq_msgsize <= 0 || a->mq_msgsize > MESSAGE_BYTES_MAX)
         return EINVAL;
+    if (bytes_of((uint64_t)a->mq_maxmsg, (uint64_t)a->mq_msgsize) > limit_of(RLIMIT_MSGQUEUE))
+        return EMFILE;
     const struct queue empty = {MAGIC, .capacity = (uint32_t)a->mq_maxmsg, .message_bytes = (uint32_t)a->mq_msgsize};
     return named_create(path, mode, &empty, sizeof empty, bytes_of(empty.capacity, empty.message_bytes));
 }

@@ -90,6 +90,12 @@ static int create(int domain, int type, int protocol, handle_t *first_out, handl
     return err == E_NOT_SUPPORTED ? EPROTONOSUPPORT : socket_errno(err);
 }
 
+/* For SO_PEERCRED. Another kind of socket, or an older server, refuses it. */
+static void introduce(handle_t socket)
+{
+    (void)socket_introduce(socket, DEADLINE_NEVER, (uint32_t)getpid(), geteuid(), getegid());
+}
+
 int socket(int domain, int type, int protocol)
 {
     handle_t handle = HANDLE_NONE;
@@ -103,6 +109,7 @@ int socketpair(int domain, int type, int protocol, int fds[2])
     int error = create(domain, type & ~DESCRIPTOR_FLAGS, protocol, &handles[0], &handles[1]);
     if (error)
         return fail(error);
+    introduce(handles[0]);
     int first = descriptor_for(handles[0], type), second = descriptor_for(handles[1], type);
     if (first < 0 || second < 0) {
         error = errno;
@@ -131,6 +138,8 @@ int bind(int fd, const struct sockaddr *address, socklen_t length)
 int listen(int fd, int backlog)
 {
     struct open_file *file = socket_of(fd);
+    if (file)
+        introduce(file->handle);
     return file ? socket_finish(file, socket_errno(socket_listen(file->handle, DEADLINE_NEVER, (uint32_t)backlog)))
                 : -1;
 }
@@ -144,6 +153,8 @@ int connect(int fd, const struct sockaddr *address, socklen_t length)
     int error = socket_destination(address, length, &to);
     if (error)
         return socket_finish(file, error);
+    if (to.family == SOCKET_UNIX)
+        introduce(file->handle);
     uint32_t flags = socket_wait_flags(file);
     err_t err;
     do {

@@ -1,13 +1,17 @@
 /* getsockopt and setsockopt: a table from POSIX options to the network server's settings. */
+#define _GNU_SOURCE
+#include <abi/roles.h>
 #include <errno.h>
 #include <idl/socket.h>
 #include <netinet/in.h>
 #include <netinet/ip.h>
 #include <netinet/tcp.h>
+#include <shoal/runtime.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/time.h>
 
+#include "process/ids.h"
 #include "socket_private.h"
 
 enum format { NUMBER, TIME, LINGER, ERROR_NUMBER, CONSTANT /* `setting` is its only value */ };
@@ -123,6 +127,31 @@ static int get(const struct open_file *file, const struct socket_option *option,
     return 0;
 }
 
+/* Another account's word counts only if that process is its own. */
+static pid_t checked_pid(uint32_t pid, uint32_t owner)
+{
+    struct process_details details;
+    if (owner == OWNER_ADMIN || owner == ids_owner())
+        return (pid_t)pid;
+    return !shoal_process_details((pid_t)pid, &details) && details.owner == owner ? (pid_t)pid : 0;
+}
+
+static int get_peer(const struct open_file *file, void *to, socklen_t *length)
+{
+    struct ucred peer = {0, (uid_t)-1, (gid_t)-1}; /* what Linux gives without a peer */
+    uint32_t pid, user, group, owner;
+    if (!to || !length)
+        return EFAULT;
+    const err_t err = socket_peer(file->handle, DEADLINE_NEVER, &pid, &user, &group, &owner);
+    if (err && err != E_NOT_CONNECTED)
+        return err == E_BAD_SYSCALL ? ENOPROTOOPT : socket_errno(err);
+    if (!err)
+        peer = (struct ucred){checked_pid(pid, owner), user, group};
+    *length = MIN(*length, sizeof peer);
+    memcpy(to, &peer, *length);
+    return 0;
+}
+
 int setsockopt(int fd, int level, int option, const void *value, socklen_t length)
 {
     const struct socket_option *known = find(level, option);
@@ -134,6 +163,8 @@ int getsockopt(int fd, int level, int option, void *restrict value, socklen_t *r
 {
     const struct socket_option *known = find(level, option);
     struct open_file *file = socket_of(fd);
+    if (file && level == SOL_SOCKET && option == SO_PEERCRED)
+        return socket_finish(file, get_peer(file, value, length));
     return file ? socket_finish(file, known ? get(file, known, value, length) : ENOPROTOOPT) : -1;
 }
 

@@ -58,7 +58,7 @@ static void become_child(const struct new_child *child)
     os_startup_set(STARTUP_CONTROL, child->self);
     os_startup_set(STARTUP_THREAD, os_self()->handle);
     os_forked(PROCESS_ID(PID_NODE(child->pid), PID_SERIAL(child->pid)));
-    children_usage = (struct children_usage){0};
+    children_usage = (struct ended_usage){0};
     files_forked();
     streams_forked();
     if (shared_maps_forked)

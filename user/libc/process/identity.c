@@ -60,6 +60,11 @@ handle_t libc_process_server(void)
     return fresh;
 }
 
+handle_t shoal_process_server(void)
+{
+    return libc_process_server();
+}
+
 static int process_result(err_t err)
 {
     if (err == E_NOT_FOUND || err == E_NODE_BOUND)
@@ -71,6 +76,20 @@ static int identity_of(pid_t pid, struct process_identity_out *out)
 {
     return process_result(process_identity(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, &out->parent,
                                            &out->group, &out->session, NULL));
+}
+
+int shoal_process_details(pid_t pid, struct process_details *out)
+{
+    return process_result(
+        process_details(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, out, sizeof *out, NULL));
+}
+
+int shoal_process_option(enum process_option option, const int *value)
+{
+    uint32_t before;
+    const err_t err = process_option(libc_process_server(), DEADLINE_NEVER, option, value != NULL,
+                                     value ? (uint32_t)*value : 0, &before);
+    return process_result(err) ? -1 : (int)before;
 }
 
 /* 1 stands for the system, as on Unix. */
@@ -97,10 +116,19 @@ pid_t getsid(pid_t pid)
     return identity_of(pid, &found) ? -1 : (pid_t)found.session;
 }
 
+static bool is_child_after_exec(pid_t pid)
+{
+    struct process_details d;
+    return pid && pid != getpid() && !shoal_process_details(pid, &d) && (pid_t)d.parent == getpid() &&
+           d.usage.replaced && (pid_t)d.session == getsid(0);
+}
+
 int setpgid(pid_t pid, pid_t group)
 {
     if (group < 0)
         return libc_fail(EINVAL);
+    if (is_child_after_exec(pid))
+        return libc_fail(EACCES);
     return process_result(process_set_group(libc_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)group));
 }
 

@@ -42,6 +42,12 @@ struct inherited_user *shoal_inherited_user(void)
     return user();
 }
 
+uint32_t ids_owner(void)
+{
+    (void)user();
+    return role;
+}
+
 static bool are_given(const struct inherited_ids *ids)
 {
     return ids->real == account && ids->effective == account && ids->saved == account;
@@ -150,9 +156,26 @@ int issetugid(void)
 
 /* ---- changing ---- */
 
+static bool keeps_group_rights;
+
+void shoal_keep_group_rights(bool on)
+{
+    keeps_group_rights = on && (keeps_group_rights || geteuid() == 0);
+}
+
+static bool may_take_any(const struct inherited_ids *ids)
+{
+    return geteuid() == 0 || (keeps_group_rights && ids == &own.group);
+}
+
+bool shoal_may_set_groups(void)
+{
+    return may_take_any(&own.group);
+}
+
 static bool may_take(const struct inherited_ids *ids, uint32_t id)
 {
-    return id == UNCHANGED || geteuid() == 0 || id == ids->real || id == ids->effective || id == ids->saved;
+    return id == UNCHANGED || may_take_any(ids) || id == ids->real || id == ids->effective || id == ids->saved;
 }
 
 /* The C library of a Linux program repeats each change on all of its threads, which here share one set of ids. A
@@ -221,7 +244,8 @@ int setresgid(gid_t real, gid_t effective, gid_t saved)
 /* A process that is not root can keep no groups, or its own. */
 int setgroups(int count, const gid_t *groups)
 {
-    if (geteuid() && (count > 1 || (count == 1 ? groups[0] != getgid() : own.group_count || ids_are_changed())))
+    if (!may_take_any(&own.group) &&
+        (count > 1 || (count == 1 ? groups[0] != getgid() : own.group_count || ids_are_changed())))
         return libc_fail(EPERM);
     if (count < 0 || (size_t)count > GROUPS_MAX)
         return libc_fail(EINVAL);

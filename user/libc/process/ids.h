@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 void ids_save(struct inherited_user *to);
+uint32_t ids_owner(void); /* the user id of the process's role or account */
 /* The effective ids are not those that the servers give to new files. */
 bool ids_are_changed(void);
 /* Without the admin role, a process's files belong to its role whatever ids it has chosen. It sees that owner and group

@@ -1,9 +1,12 @@
 /* Resource limits, usage and the nice value. */
+#include <idl/process.h>
+#include <shoal/runtime.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "ids.h"
 #include "process.h"
 
 #define UNLIMITED                                                                                                      \
@@ -11,9 +14,9 @@
         RLIM_INFINITY, RLIM_INFINITY                                                                                   \
     }
 
-struct children_usage children_usage;
+struct ended_usage children_usage;
 
-static int nice_value;
+static struct inherited_more more;
 static struct rlimit limits[RLIM_NLIMITS] = {
     [RLIMIT_CPU] = UNLIMITED,
     [RLIMIT_FSIZE] = UNLIMITED,
@@ -23,25 +26,57 @@ static struct rlimit limits[RLIM_NLIMITS] = {
     [RLIMIT_NPROC] = UNLIMITED,
     [RLIMIT_NOFILE] = {FDS_MAX, FDS_MAX},
     [RLIMIT_AS] = UNLIMITED,
+    [RLIMIT_RSS] = UNLIMITED,
+    [RLIMIT_MEMLOCK] = UNLIMITED,
+    [RLIMIT_LOCKS] = UNLIMITED,
+    [RLIMIT_MSGQUEUE] = UNLIMITED,
+    [RLIMIT_SIGPENDING] = {SIGNAL_QUEUE_MAX, SIGNAL_QUEUE_MAX},
+    [RLIMIT_RTTIME] = UNLIMITED,
 };
-_Static_assert(RLIM_NLIMITS <= INHERITED_LIMITS, "all limits are inherited");
+_Static_assert(sizeof limits == INHERITED_LIMITS * sizeof *limits + sizeof more.limits, "all limits are inherited");
 
 void limits_start(void)
 {
     const struct inherited *from = os_inherited();
     if (!from)
         return;
-    memcpy(limits, from->limits, sizeof limits);
-    nice_value = from->nice;
+    memcpy(limits, from->limits, sizeof from->limits);
     umask(from->umask);
+    const char *rest = (const char *)&from->descriptors[from->descriptor_count];
+    if (rest + sizeof more > (const char *)os_startup() + os_startup()->bytes)
+        return;
+    memcpy(&more, rest, sizeof more);
+    memcpy(limits + INHERITED_LIMITS, more.limits, sizeof more.limits);
+}
+
+struct inherited_more *shoal_inherited_more(void)
+{
+    return &more;
+}
+
+struct process_span shoal_limits_span(void)
+{
+    return (struct process_span){(uint64_t)limits, sizeof limits};
+}
+
+struct process_usage process_own_usage(bool with_memory)
+{
+    struct process_usage usage = {0};
+    os_control(os_process(), OP_PROCESS_USAGE, (uint64_t)&usage, with_memory, 0, 0);
+    return usage;
 }
 
 void limits_save(struct inherited *to)
 {
-    memset(to->limits, 0xff, sizeof to->limits);
-    memcpy(to->limits, limits, sizeof limits);
-    to->nice = (int16_t)nice_value;
+    memcpy(to->limits, limits, sizeof to->limits);
+    to->nice = (int16_t)process_own_usage(false).nice;
     to->umask = (uint16_t)(0777 & ~file_creation_mode(0777));
+}
+
+void limits_save_more(struct inherited_more *to)
+{
+    *to = more;
+    memcpy(to->limits, limits + INHERITED_LIMITS, sizeof to->limits);
 }
 
 static uint64_t ns_of(rlim_t seconds)
@@ -53,8 +88,9 @@ void limits_apply(handle_t process)
 {
     os_control(process, OP_PROCESS_CPU_LIMIT, ns_of(limits[RLIMIT_CPU].rlim_cur), ns_of(limits[RLIMIT_CPU].rlim_max), 0,
                0);
-    if (nice_value > 0)
-        os_control(process, OP_PROCESS_NICE, (uint64_t)nice_value, 0, 0, 0);
+    const uint32_t nice_value = process_own_usage(false).nice;
+    if (nice_value)
+        os_control(process, OP_PROCESS_NICE, nice_value, 0, 0, 0);
 }
 
 uint64_t limit_of(int resource)
@@ -82,52 +118,77 @@ int setrlimit(int resource, const struct rlimit *limit)
     return 0;
 }
 
-void usage_fill(struct rusage *usage, uint64_t cpu_ns, uint64_t peak_bytes)
+static struct timeval timeval_of(uint64_t ns)
 {
-    *usage = (struct rusage){.ru_utime = {(time_t)(cpu_ns / NS_PER_S), (suseconds_t)(cpu_ns % NS_PER_S / 1000)},
-                             .ru_maxrss = (long)(peak_bytes / 1024)};
+    return (struct timeval){(time_t)(ns / NS_PER_S), (suseconds_t)(ns % NS_PER_S / 1000)};
+}
+
+void usage_fill(struct rusage *usage, const struct ended_usage *from)
+{
+    const uint64_t host_ns = from->host_ns < from->cpu_ns ? from->host_ns : from->cpu_ns;
+    *usage = (struct rusage){.ru_utime = timeval_of(from->cpu_ns - host_ns),
+                             .ru_stime = timeval_of(host_ns),
+                             .ru_maxrss = (long)(from->peak_bytes / 1024),
+                             .ru_minflt = (long)from->faults};
 }
 
 int getrusage(int who, struct rusage *usage)
 {
-    struct process_info process = {0};
-    struct budget_info budget = {0};
     if (who == RUSAGE_CHILDREN) {
-        usage_fill(usage, children_usage.cpu_ns, children_usage.peak_bytes);
+        usage_fill(usage, &children_usage);
         return 0;
     }
     if (who != RUSAGE_SELF && who != RUSAGE_THREAD)
         return libc_fail(EINVAL);
-    os_control(os_process(), OP_PROCESS_INFO, (uint64_t)&process, 0, 0, 0);
-    os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0);
-    usage_fill(usage, who == RUSAGE_SELF ? process.cpu_ns : os_clock(CLOCK_ID_THREAD_NS), budget.peak_bytes);
+    const struct process_usage own = process_own_usage(true);
+    struct thread_usage times = {.cpu_ns = own.cpu_ns, .host_ns = own.host_ns};
+    if (who == RUSAGE_THREAD)
+        os_control(os_process(), OP_PROCESS_THREAD, shoal_thread_id(), (uint64_t)&times, 0, 0);
+    usage_fill(usage, &(struct ended_usage){times.cpu_ns, times.host_ns, own.faults, own.peak_bytes});
     return 0;
 }
 
-static int check_self(int which, id_t who)
+/* ---- the nice value ---- */
+
+static uint32_t own_id(int which)
 {
+    if (which == PRIO_USER)
+        return ids_owner();
+    return (uint32_t)(which == PRIO_PGRP ? getpgrp() : getpid());
+}
+
+static int exchange_nice(int which, id_t who, bool set, uint32_t value)
+{
+    uint32_t lowest;
     if (which < PRIO_PROCESS || which > PRIO_USER)
         return libc_fail(EINVAL);
-    return which == PRIO_PROCESS && (who == 0 || (pid_t)who == getpid()) ? 0 : libc_fail(EPERM);
+    if (which == PRIO_PROCESS && (who == 0 || (pid_t)who == getpid())) {
+        lowest = process_own_usage(false).nice;
+        if (set && value < lowest)
+            return libc_fail(EACCES);
+        return set ? libc_result(os_control(os_process(), OP_PROCESS_NICE, value, 0, 0, 0).err) : (int)lowest;
+    }
+    const err_t err = process_nice(libc_process_server(), DEADLINE_NEVER, (uint32_t)which, who ? who : own_id(which),
+                                   set, value, &lowest);
+    if (err)
+        return err == E_NOT_FOUND ? libc_fail(ESRCH) : libc_result(err);
+    return set ? 0 : (int)lowest;
 }
 
 int getpriority(int which, id_t who)
 {
-    return check_self(which, who) ? -1 : nice_value;
+    return exchange_nice(which, who, false, 0);
 }
 
 int setpriority(int which, id_t who, int value)
 {
-    if (check_self(which, who))
-        return -1;
-    if (value < nice_value)
-        return libc_fail(EACCES);
-    nice_value = value < PRIO_MAX ? value : PRIO_MAX - 1;
-    return libc_result(os_control(os_process(), OP_PROCESS_NICE, (uint64_t)nice_value, 0, 0, 0).err);
+    if (value < 0)
+        return getpriority(which, who) < 0 ? -1 : libc_fail(EACCES);
+    return exchange_nice(which, who, true, value < PRIO_MAX ? (uint32_t)value : PRIO_MAX - 1);
 }
 
 int nice(int increment)
 {
-    return setpriority(PRIO_PROCESS, 0, increment < PRIO_MAX ? nice_value + increment : PRIO_MAX) ? libc_fail(EPERM)
-                                                                                                  : nice_value;
+    const int wanted = increment < PRIO_MAX ? getpriority(PRIO_PROCESS, 0) + increment : PRIO_MAX;
+    return setpriority(PRIO_PROCESS, 0, wanted) ? libc_fail(EPERM) : getpriority(PRIO_PROCESS, 0);
 }

@@ -1,6 +1,7 @@
 /* Between the files of the C library that deal with processes, signals, threads and terminals. */
 #pragma once
 
+#include <abi/monitor.h>
 #include <abi/posix.h>
 #include <abi/signal.h>
 #include <os/load.h>
@@ -85,15 +86,14 @@ void shared_unlock(uint32_t *word);
 void child_describe(siginfo_t *info, uint32_t cause, uint32_t code);
 
 /* --- limits.c --- */
-struct children_usage {
-    uint64_t cpu_ns, peak_bytes;
-};
-extern struct children_usage children_usage;
+extern struct ended_usage children_usage;
 struct rusage;
-void usage_fill(struct rusage *usage, uint64_t cpu_ns, uint64_t peak_bytes);
+void usage_fill(struct rusage *usage, const struct ended_usage *from);
+struct process_usage process_own_usage(bool with_memory);
 uint64_t limit_of(int resource); /* the soft one */
 void limits_start(void);
 void limits_save(struct inherited *to);
+void limits_save_more(struct inherited_more *to);
 void limits_apply(handle_t process);
 
 /* --- heap.c --- */

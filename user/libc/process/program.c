@@ -5,6 +5,7 @@
 #include <idl/names.h>
 #include <idl/process.h>
 #include <os/spawn.h>
+#include <shoal/fd.h>
 #include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@
 
 #define INTERPRETERS_MAX 4
 #define LINE_BYTES       256u
+#define WORD_BYTES_MAX   131072u /* of one argument or variable, as on Linux */
 #define STACK_BYTES_MIN  (64ull << 10)
 #define STACK_BYTES_MAX  (1ull << 30)
 
@@ -47,6 +49,12 @@ static err_t share_or_read(handle_t file, struct load *load)
     return err ? err : read_whole(file, load);
 }
 
+static err_t take_image(handle_t file, struct load *load)
+{
+    const err_t err = load->image_bytes ? linux_program_check_file(file, load->image_bytes) : E_BAD_IMAGE;
+    return err ? err : share_or_read(file, load);
+}
+
 static err_t request_image(handle_t server, const char *absolute, void *context)
 {
     struct load *load = context;
@@ -56,11 +64,20 @@ static err_t request_image(handle_t server, const char *absolute, void *context)
         return err;
     os_handle_close(load->memory); /* of an earlier try */
     load->memory = HANDLE_NONE;
-    err = load->image_bytes ? linux_program_check_file(file, load->image_bytes) : E_BAD_IMAGE;
-    if (!err)
-        err = share_or_read(file, load);
+    err = take_image(file, load);
     os_handle_close(file);
     return err;
+}
+
+static err_t find_open_image(struct load *load, int fd, bool check_mode)
+{
+    struct stat status;
+    if (fstat(fd, &status))
+        return E_NO_ENTRY;
+    if (!S_ISREG(status.st_mode) || (check_mode && !(status.st_mode & 0111)))
+        return E_ACCESS;
+    load->image_bytes = (uint64_t)status.st_size;
+    return take_image(shoal_fd_handle(fd), load);
 }
 
 /* The pages of a program in this node's boot bundle are shared, not copied. */
@@ -79,6 +96,9 @@ static err_t find_image(struct load *load, const char *path, bool check_mode)
     struct file_attributes file;
     if (strncmp(path, "/bin/", 5) == 0 && find_in_bundle(load, path) == E_OK)
         return E_OK;
+    const int fd = file_descriptor_named(path);
+    if (fd >= 0)
+        return find_open_image(load, fd, check_mode);
     err_t err = *path ? path_resolve_at(AT_FDCWD, path, true, absolute) : E_NO_ENTRY;
     if (!err)
         err = mount_attributes(absolute, &file);
@@ -173,8 +193,10 @@ static err_t open_program(struct load *load, const struct program_request *reque
 static size_t measure(char *const *words, uint32_t *count)
 {
     size_t bytes = 0;
-    for (; words && *words; words++, ++*count)
-        bytes += strlen(*words) + 1;
+    for (; words && *words; words++, ++*count) {
+        const size_t length = strlen(*words);
+        bytes += length < WORD_BYTES_MAX ? length + 1 : STARTUP_ARGUMENTS_MAX + 1;
+    }
     return bytes;
 }
 
@@ -183,6 +205,13 @@ static char *pack(char *to, char *const *words)
     for (; words && *words; words++)
         to = stpcpy(to, *words) + 1;
     return to;
+}
+
+/* exec keeps the thread's IPC buffer, and a loader before release 0.4 put that 1 MiB after the startup block. */
+static size_t strings_limit(void)
+{
+    return (uint64_t)os_ipc_buffer() - STARTUP_VA < LOAD_STARTUP_SPACE ? STARTUP_BYTES_MAX - PAGE_BYTES
+                                                                       : STARTUP_ARGUMENTS_MAX;
 }
 
 static err_t pack_strings(struct program *p, char *const *for_runtime, char *const *front,
@@ -194,7 +223,7 @@ static err_t pack_strings(struct program *p, char *const *for_runtime, char *con
     size_t arguments_bytes =
         measure(for_runtime, &p->load.argc) + measure(front, &p->load.argc) + measure(arguments, &p->load.argc);
     size_t environment_bytes = measure(request->environment, &p->load.envc);
-    if (arguments_bytes + environment_bytes > STARTUP_BYTES_MAX - PAGE_BYTES)
+    if (arguments_bytes + environment_bytes > strings_limit())
         return E_TOO_BIG;
     p->strings = malloc(arguments_bytes + environment_bytes + 1);
     if (!p->strings)
@@ -252,7 +281,8 @@ static err_t pass_descriptor(struct program *p, uint32_t fd, const struct open_f
 err_t program_finish(struct program *p, const struct descriptors *d, handle_t process)
 {
     err_t err = E_OK;
-    p->inherited = malloc(sizeof *p->inherited + (size_t)d->count * sizeof p->inherited->descriptors[0]);
+    p->inherited = malloc(sizeof *p->inherited + (size_t)d->count * sizeof p->inherited->descriptors[0] +
+                          sizeof(struct inherited_more));
     if (!p->inherited)
         return E_NO_MEMORY;
     limits_save(p->inherited);
@@ -262,8 +292,9 @@ err_t program_finish(struct program *p, const struct descriptors *d, handle_t pr
         if (d->at[fd].file && !d->at[fd].close_on_exec)
             err = pass_descriptor(p, (uint32_t)fd, d->at[fd].file, process);
     p->load.inherited = p->inherited;
-    p->load.inherited_bytes =
-        sizeof *p->inherited + p->inherited->descriptor_count * sizeof p->inherited->descriptors[0];
+    struct inherited_more *more = (void *)&p->inherited->descriptors[p->inherited->descriptor_count];
+    limits_save_more(more);
+    p->load.inherited_bytes = (uint32_t)((char *)(more + 1) - (char *)p->inherited);
     return err ? err : os_load_startup(&p->load, &p->loaded);
 }
 

@@ -1,5 +1,8 @@
 /* Waiting for children. The process server keeps the family relations. */
+#include <fcntl.h>
 #include <idl/process.h>
+#include <shoal/runtime.h>
+#include <sys/pidfd.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 
@@ -41,34 +44,41 @@ void child_describe(siginfo_t *info, uint32_t cause, uint32_t code)
     }
 }
 
-static void add_usage(const struct process_wait_out *child)
+struct change {
+    uint32_t pid, cause, code;
+    struct ended_usage usage;
+};
+
+static void add_usage(const struct ended_usage *child)
 {
     libc_lock();
     children_usage.cpu_ns += child->cpu_ns;
+    children_usage.host_ns += child->host_ns;
+    children_usage.faults += child->faults;
     if (child->peak_bytes > children_usage.peak_bytes)
         children_usage.peak_bytes = child->peak_bytes;
     libc_unlock();
 }
 
 /* If the server restarts meanwhile, its successor is asked. */
-static int wait_for(pid_t which, int options, struct process_wait_out *out)
+static int wait_for(pid_t which, int options, struct change *out)
 {
     err_t err;
     handle_t server;
     do {
         server = libc_process_server();
         blocking_begin();
-        err = process_wait(server, DEADLINE_NEVER, which, (uint32_t)options, &out->pid, &out->cause, &out->code,
-                           &out->cpu_ns, &out->peak_bytes);
+        err = process_collect(server, DEADLINE_NEVER, which, (uint32_t)options, &out->pid, &out->cause, &out->code,
+                              &out->usage, sizeof out->usage, NULL);
     } while (blocking_end(err) || (err == E_GONE && libc_process_server() != server));
     if (!err && !(options & WNOWAIT))
-        add_usage(out);
+        add_usage(&out->usage);
     return libc_result(err == E_GONE ? E_NO_CHILD : err);
 }
 
 pid_t wait4(pid_t pid, int *status, int options, struct rusage *usage)
 {
-    struct process_wait_out child;
+    struct change child;
     if (options & ~(WNOHANG | WUNTRACED | WCONTINUED))
         return libc_fail(EINVAL);
     if (wait_for(pid, options | WEXITED, &child))
@@ -76,7 +86,7 @@ pid_t wait4(pid_t pid, int *status, int options, struct rusage *usage)
     if (child.pid && status)
         *status = status_of(child.cause, child.code);
     if (child.pid && usage)
-        usage_fill(usage, child.cpu_ns, child.peak_bytes);
+        usage_fill(usage, &child.usage);
     return (pid_t)child.pid;
 }
 
@@ -95,11 +105,11 @@ pid_t wait(int *status)
     return wait4(-1, status, 0, NULL);
 }
 
-int waitid(idtype_t type, id_t id, siginfo_t *info, int options)
+int shoal_waitid(int type, id_t id, siginfo_t *info, int options, struct rusage *usage)
 {
     const int changes = WEXITED | WSTOPPED | WCONTINUED;
-    struct process_wait_out child;
-    if (type > P_PGID || (type == P_PID && (pid_t)id <= 0) || !(options & changes) ||
+    struct change child;
+    if ((unsigned)type > P_PGID || (type == P_PID && (pid_t)id <= 0) || !(options & changes) ||
         (options & ~(changes | WNOHANG | WNOWAIT)))
         return libc_fail(EINVAL);
     if (wait_for(type == P_ALL ? -1 : type == P_PID ? (pid_t)id : -(pid_t)id, options, &child))
@@ -107,5 +117,25 @@ int waitid(idtype_t type, id_t id, siginfo_t *info, int options)
     *info = (siginfo_t){.si_signo = child.pid ? SIGCHLD : 0, .si_pid = (pid_t)child.pid};
     if (child.pid)
         child_describe(info, child.cause, child.code);
+    if (usage)
+        usage_fill(usage, &child.usage);
     return 0;
+}
+
+int waitid(idtype_t type, id_t id, siginfo_t *info, int options)
+{
+    if (type != P_PIDFD)
+        return shoal_waitid(type, id, info, options, NULL);
+    return shoal_wait_pidfd((int)id, info, options, NULL);
+}
+
+int shoal_wait_pidfd(int fd, siginfo_t *info, int options, struct rusage *usage)
+{
+    const pid_t pid = pidfd_getpid(fd);
+    if (pid < 0)
+        return errno == ESRCH ? libc_fail(ECHILD) : -1;
+    const int no_wait = fcntl(fd, F_GETFL) & O_NONBLOCK ? WNOHANG : 0;
+    if (shoal_waitid(P_PID, (id_t)pid, info, options | no_wait, usage))
+        return -1;
+    return info->si_pid || (options & WNOHANG) ? 0 : libc_fail(EAGAIN);
 }

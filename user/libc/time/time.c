@@ -164,16 +164,23 @@ int usleep(useconds_t us)
     return nanosleep(&wanted, NULL);
 }
 
-/* Processor time is not told apart by user and system. */
+static clock_t clock_ticks(uint64_t ns)
+{
+    return (clock_t)(ns / (NS_PER_S / CLOCKS_PER_SEC));
+}
+
 clock_t times(struct tms *used)
 {
+    const struct ended_usage children = children_usage;
+    const uint64_t system_ns = children.host_ns < children.cpu_ns ? children.host_ns : children.cpu_ns;
     if (used)
-        *used = (struct tms){.tms_utime = (clock_t)(process_ns() / (NS_PER_S / CLOCKS_PER_SEC)),
-                             .tms_cutime = (clock_t)(children_usage.cpu_ns / (NS_PER_S / CLOCKS_PER_SEC))};
-    return (clock_t)(os_clock(CLOCK_ID_MONOTONIC_NS) / (NS_PER_S / CLOCKS_PER_SEC));
+        *used = (struct tms){.tms_utime = clock_ticks(process_ns()),
+                             .tms_cutime = clock_ticks(children.cpu_ns - system_ns),
+                             .tms_cstime = clock_ticks(system_ns)};
+    return clock_ticks(os_clock(CLOCK_ID_MONOTONIC_NS));
 }
 
 clock_t clock(void)
 {
-    return (clock_t)(process_ns() / (NS_PER_S / CLOCKS_PER_SEC));
+    return clock_ticks(process_ns());
 }

@@ -113,6 +113,21 @@ static err_t file_handle_read_bulk(struct request *r, const struct file_read_bul
     return err;
 }
 
+static err_t file_handle_peek(struct request *r, const struct file_peek_in *in, struct file_peek_out *out)
+{
+    struct open_file *file;
+    const err_t err = file_for(r, OPEN_READ, &file);
+    if (err)
+        return err;
+    return is_pipe(file) ? pipes_peek(file, r, in->data_length, &out->count) : E_NOT_SUPPORTED;
+}
+
+static err_t file_handle_capacity(struct request *r, const struct file_capacity_in *in, struct file_capacity_out *out)
+{
+    struct open_file *file = open_of_badge(r->badge);
+    return file && is_pipe(file) ? pipes_resize(file, in->bytes, &out->capacity) : E_NOT_SUPPORTED;
+}
+
 static err_t file_handle_unread(struct request *r, const struct file_unread_in *in, struct file_unread_out *out)
 {
     struct open_file *file;
@@ -460,4 +475,6 @@ const struct file_server file_handlers = {.read = file_handle_read,
                                           .flags = file_handle_flags,
                                           .path = file_handle_path,
                                           .unread = file_handle_unread,
+                                          .peek = file_handle_peek,
+                                          .capacity = file_handle_capacity,
                                           .memory = mapping_serve};

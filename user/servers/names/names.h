@@ -196,6 +196,8 @@ err_t pipes_read_bulk(struct open_file *file, struct request *r, uint64_t offset
 err_t pipes_write_bulk(struct open_file *file, struct request *r, uint64_t offset, uint64_t length,
                        uint32_t *written_out);
 err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count);
+err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out);
+err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_out);
 uint32_t pipes_ready(const struct open_file *file, uint32_t events);
 void pipes_end_closed(struct open_file *file);
 /* Some callers have given up: lets go of those. */

@@ -7,6 +7,15 @@
 /* Writes up to this size are never split (POSIX calls it PIPE_BUF). */
 #define ATOMIC_BYTES 512u
 
+/* What pipes may hold beyond PIPE_BYTES each is at most this fraction of the pool. */
+#define EXTRA_SHARE 16u
+static uint64_t extra_pages;
+
+static uint32_t extra_pages_of(uint32_t capacity)
+{
+    return capacity > PIPE_BYTES ? capacity / PAGE_BYTES - PIPE_PAGES : 0;
+}
+
 static struct pipe_state *pipe_of(const struct open_file *file)
 {
     return &names.pipes[file->index];
@@ -269,6 +278,41 @@ err_t pipes_unread(struct open_file *file, struct request *r, uint32_t count)
     return err;
 }
 
+err_t pipes_peek(struct open_file *file, struct request *r, uint64_t length, uint32_t *count_out)
+{
+    const struct pipe *p = &pipe_of(file)->pipe;
+    const uint32_t count = length < pipe_filled(p) ? (uint32_t)length : pipe_filled(p);
+    err_t err = E_OK;
+    for (uint32_t done = 0, part; !err && done < count; done += part) {
+        const void *from = pipe_peek(p, &names.pages, done, &part);
+        part = part < count - done ? part : count - done;
+        err = lent_write(r->reply, done, from, part);
+    }
+    *count_out = count;
+    return err;
+}
+
+err_t pipes_resize(struct open_file *file, uint32_t bytes, uint32_t *capacity_out)
+{
+    struct pipe *p = &pipe_of(file)->pipe;
+    uint32_t capacity = PAGE_BYTES;
+    *capacity_out = pipe_capacity(p);
+    if (!bytes || bytes > PIPE_PAGES_MAX * PAGE_BYTES)
+        return bytes ? E_NOT_PERMITTED : E_OK;
+    while (capacity < bytes)
+        capacity *= 2;
+    const uint64_t others = extra_pages - extra_pages_of(pipe_capacity(p));
+    if (capacity > pipe_capacity(p) && others + extra_pages_of(capacity) > names.pages.limit / EXTRA_SHARE)
+        return E_NOT_PERMITTED;
+    const err_t err = pipe_resize(p, &names.pages, capacity);
+    if (err)
+        return err;
+    extra_pages = others + extra_pages_of(capacity);
+    *capacity_out = capacity;
+    advance(file->index);
+    return E_OK;
+}
+
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in, struct file_write_out *out)
 {
     struct pipe_state *p = pipe_of(file);
@@ -314,6 +358,7 @@ void pipes_end_closed(struct open_file *file)
     advance(file->index);
     if (p->readers || p->writers)
         return;
+    extra_pages -= extra_pages_of(pipe_capacity(&p->pipe));
     pipe_clear(&p->pipe, &names.pages);
     if (p->node != MEMFS_NONE) {
         names.fs.nodes[p->node].tag = 0;

@@ -21,15 +21,18 @@ static bool directly_before(const struct range_lock *a, const struct range_lock 
     return b->first > 0 && a->last == b->first - 1;
 }
 
+/* The lowest one, as on Linux. */
 const struct range_lock *ranges_conflict(const struct ranges *table, const struct range_lock *wanted)
 {
+    const struct range_lock *lowest = NULL;
     for (uint32_t i = 0; wanted->type != FILE_UNLOCKED && i < table->count; i++) {
         const struct range_lock *held = &table->held[i];
         if (same_family(held, wanted) && !same_owner(held, wanted) && overlap(held, wanted) &&
-            (held->type == FILE_LOCK_EXCLUSIVE || wanted->type == FILE_LOCK_EXCLUSIVE))
-            return held;
+            (held->type == FILE_LOCK_EXCLUSIVE || wanted->type == FILE_LOCK_EXCLUSIVE) &&
+            (!lowest || held->first < lowest->first))
+            lowest = held;
     }
-    return NULL;
+    return lowest;
 }
 
 static bool splits(const struct range_lock *held, const struct range_lock *range)

@@ -111,6 +111,7 @@ static void describe_pipe(const struct open_file *file, uint64_t task, struct sa
     saved->pipe = file->index + 1;
     saved->had_writer = p->had_writer;
     saved->count = pipe_filled(&p->pipe);
+    saved->capacity = p->pipe.capacity;
     for (uint32_t i = 0; i < NAMES_FILES_MAX && saved->ends < p->readers + p->writers; i++)
         saved->ends += names.files[i].kind == OPEN_PIPE && names.files[i].index == file->index;
     if (saved->node)

@@ -156,6 +156,8 @@ struct child *child_add(enum child_state state, uint32_t serial)
                         .priority = PRIORITY_NORMAL};
     c->pid = c->group = c->session = serial ? serial : PID_OF(child_id(c));
     server_state.count++;
+    server_state.started++;
+    c->started_ns = os_clock(CLOCK_ID_MONOTONIC_NS);
     if (child_index(c) >= server_state.end)
         server_state.end = child_index(c) + 1;
     return c;
@@ -291,7 +293,11 @@ static void note_usage(struct child *c)
 {
     struct budget_info info = {0};
     os_control(c->budget, OP_BUDGET_INFO, (uint64_t)&info, 0, 0, 0);
-    c->peak_bytes = info.peak_bytes;
+    struct process_usage own = {0};
+    os_control(c->process, OP_PROCESS_USAGE, (uint64_t)&own, false, 0, 0);
+    c->host_ns += own.host_ns;
+    c->faults += own.faults;
+    c->peak_bytes = info.peak_bytes > c->peak_bytes ? info.peak_bytes : c->peak_bytes;
     uint64_t ns = os_control(c->budget, OP_BUDGET_CPU, 0, 0, 0, 0).value;
     c->cpu_ns = c->root ? ns : c->cpu_ns + ns; /* a root's Budget covers the children that it waited for */
 }
@@ -327,6 +333,7 @@ void child_ended(struct child *c, uint32_t cause, uint32_t code, uint64_t detail
     jobs_report(c, 3);
     waiters_tell(c);
     family_ended(c);
+    references_update();
     c->members--;
     child_forget_if_unwanted(c);
 }

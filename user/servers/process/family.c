@@ -81,8 +81,25 @@ err_t serve_child_options(struct request *r, const struct process_child_options_
 {
     struct child *c = child_calling(r);
     if (c)
-        c->child_options = in->options;
+        c->child_options = in->options & (CHILDREN_NO_ZOMBIES | CHILDREN_NO_STOP_SIGNAL);
     return c ? E_OK : E_ACCESS;
+}
+
+err_t serve_option(struct request *r, const struct process_option_in *in, struct process_option_out *out)
+{
+    struct child *c = child_calling(r);
+    if (!c)
+        return E_ACCESS;
+    if ((in->option != OPTION_SUBREAPER && in->option != OPTION_ORPHAN_SIGNAL) || in->value >= SIGNAL_COUNT ||
+        in->value == SIGNAL_CANCEL)
+        return E_INVALID;
+    uint8_t *option = in->option == OPTION_SUBREAPER ? &c->subreaper : &c->orphan_signal;
+    out->before = *option;
+    if (in->set) {
+        *option = (uint8_t)in->value;
+        child_save(c);
+    }
+    return E_OK;
 }
 
 /* ---- waiting ---- */
@@ -117,11 +134,15 @@ static void mark_reported(struct child *c, struct child *parent)
     if (c->state != CHILD_ENDED)
         return;
     parent->cpu_ns += c->cpu_ns;
+    parent->host_ns += c->host_ns;
+    parent->faults += c->faults;
+    parent->peak_bytes = c->peak_bytes > parent->peak_bytes ? c->peak_bytes : parent->peak_bytes;
     c->parent = 0;
     child_forget_if_unwanted(c);
 }
 
-err_t family_collect(struct child *parent, const struct process_wait_in *in, struct process_wait_out *out)
+static err_t collect(struct child *parent, const struct process_wait_in *in, struct process_wait_out *out,
+                     struct ended_usage *usage_out)
 {
     err_t err = E_NO_CHILD;
     for_each_child(c)
@@ -132,6 +153,7 @@ err_t family_collect(struct child *parent, const struct process_wait_in *in, str
         if (!has_report(c, in->options))
             continue;
         *out = change_of(c);
+        *usage_out = c->state == CHILD_ENDED ? child_usage(c) : (struct ended_usage){0};
         if (!(in->options & WAIT_KEEP))
             mark_reported(c, parent);
         return E_OK;
@@ -139,13 +161,53 @@ err_t family_collect(struct child *parent, const struct process_wait_in *in, str
     return err;
 }
 
-err_t serve_wait(struct request *r, const struct process_wait_in *in, struct process_wait_out *out)
+static struct process_collect_out collected(const struct process_wait_out *change, const struct ended_usage *usage)
+{
+    return (struct process_collect_out){.pid = change->pid,
+                                        .cause = change->cause,
+                                        .code = change->code,
+                                        .usage = usage,
+                                        .usage_length = sizeof *usage};
+}
+
+bool family_answer(struct child *parent, const struct process_wait_in *in, bool with_usage, handle_t reply)
+{
+    struct process_wait_out change = {0};
+    struct ended_usage usage = {0};
+    const err_t err = collect(parent, in, &change, &usage);
+    const struct process_collect_out whole = collected(&change, &usage);
+    if (err == E_AGAIN)
+        return false;
+    if (with_usage)
+        process_collect_reply(reply, err, &whole);
+    else
+        process_wait_reply(reply, err, &change);
+    return true;
+}
+
+static err_t collect_or_wait(struct request *r, const struct process_wait_in *in, struct process_wait_out *out,
+                             struct ended_usage *usage_out, bool with_usage)
 {
     struct child *parent = child_calling(r);
-    err_t err = parent ? family_collect(parent, in, out) : E_NO_CHILD;
+    err_t err = parent ? collect(parent, in, out, usage_out) : E_NO_CHILD;
     if (err != E_AGAIN)
         return err;
-    return in->options & WAIT_POLL ? E_OK : parent_waiter_add(parent, r, in);
+    return in->options & WAIT_POLL ? E_OK : parent_waiter_add(parent, r, in, with_usage);
+}
+
+err_t serve_wait(struct request *r, const struct process_wait_in *in, struct process_wait_out *out)
+{
+    return collect_or_wait(r, in, out, &(struct ended_usage){0}, false);
+}
+
+err_t serve_collect(struct request *r, const struct process_collect_in *in, struct process_collect_out *out)
+{
+    static struct ended_usage usage;
+    struct process_wait_out change = {0};
+    usage = (struct ended_usage){0};
+    const err_t err = collect_or_wait(r, &(struct process_wait_in){in->which, in->options}, &change, &usage, true);
+    *out = collected(&change, &usage);
+    return err;
 }
 
 static void tell_parent(struct child *c)
@@ -175,6 +237,16 @@ void family_check_stop(struct child *c)
     tell_parent(c);
 }
 
+/* The nearest ancestor that has asked for orphans, or NULL. A process can write its own note, so after a restart of
+ * this server the chain may be a cycle. */
+static const struct child *find_subreaper(const struct child *c)
+{
+    for (uint32_t steps = 0; steps < server_state.count && (c = child_by_pid(c, c->parent)); steps++)
+        if (c->subreaper && c->state == CHILD_RUNNING)
+            return c;
+    return NULL;
+}
+
 static void orphan(struct child *c, const struct child *parent)
 {
     c->parent = 0;
@@ -182,12 +254,18 @@ static void orphan(struct child *c, const struct child *parent)
         child_kill(c, SIGNAL_KILL);
         return;
     }
+    const struct child *subreaper = find_subreaper(parent);
+    c->parent = subreaper ? subreaper->pid : 0;
+    child_signal(c, c->orphan_signal, SIGNAL_DETAIL(parent->pid, 0));
     if (c->stop_signal && c->group != parent->group && c->session == parent->session) { /* nobody would continue it */
         child_signal(c, SIGNAL_HUP, 0);
         child_signal(c, SIGNAL_CONT, 0);
     }
     child_save(c);
-    child_forget_if_unwanted(c);
+    if (subreaper && c->state == CHILD_ENDED)
+        tell_parent(c);
+    if (c->state != CHILD_FREE)
+        child_forget_if_unwanted(c);
 }
 
 void family_ended(struct child *ended)

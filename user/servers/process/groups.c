@@ -3,8 +3,7 @@
 
 #include <os/syscall.h>
 
-/* `viewer` may be NULL. */
-static bool in_group(const struct child *c, uint32_t group, const struct child *viewer)
+bool child_is_in_group(const struct child *c, uint32_t group, const struct child *viewer)
 {
     return c->group == group && c->home == (viewer ? viewer->home : 0) &&
            (PID_NODE(group) || c->origin == (viewer ? viewer->origin : 0));
@@ -19,7 +18,7 @@ static struct child *group_member(uint32_t group, const struct child *viewer)
 {
     for_each_child(c)
     {
-        if (in_group(c, group, viewer))
+        if (child_is_in_group(c, group, viewer))
             return c;
     }
     return NULL;
@@ -39,7 +38,7 @@ void child_signal(const struct child *c, uint32_t number, uint64_t detail)
 }
 
 /* Only its own session may signal what the supervisor runs. */
-static bool may_signal(const struct request *r, const struct child *c)
+bool caller_may_signal(const struct request *r, const struct child *c)
 {
     const struct child *sender = child_calling(r);
     return caller_may_disturb(r, c) && (!child_is_service(c) || (sender && same_session(sender, c)));
@@ -57,7 +56,7 @@ static err_t signal_one(const struct request *r, const struct process_signal_in 
         err_t err = absent((uint32_t)in->which);
         return err == E_NOT_FOUND && PID_SERIAL(in->which) < PROCESS_SERIAL_FIRST ? E_ACCESS : err;
     }
-    if (!may_signal(r, c))
+    if (!caller_may_signal(r, c))
         return E_ACCESS;
     /* sigqueue reports a full queue, and kill does not. */
     return deliver(c, in->number, in->detail) == E_AGAIN && in->detail & SIGNAL_QUEUED ? E_AGAIN : E_OK;
@@ -74,8 +73,8 @@ err_t serve_signal(struct request *r, const struct process_signal_in *in, struct
     uint32_t group = in->which ? (uint32_t)-in->which : sender->group, sent = 0;
     for_each_child(c)
     {
-        bool meant = in->which == -1 ? c != sender && !child_is_service(c) : in_group(c, group, sender);
-        if (!meant || !child_is_wanted(c) || !may_signal(r, c))
+        bool meant = in->which == -1 ? c != sender && !child_is_service(c) : child_is_in_group(c, group, sender);
+        if (!meant || !child_is_wanted(c) || !caller_may_signal(r, c))
             continue;
         child_signal(c, in->number, in->detail);
         sent++;
@@ -105,7 +104,7 @@ void group_hang_up(const struct child *ended)
 /* Different user ids never share a Notification, even in one group. */
 static bool listens_with(const struct child *c, uint32_t group, const struct child *peer)
 {
-    return in_group(c, group, peer) && c->user == peer->user;
+    return child_is_in_group(c, group, peer) && c->user == peer->user;
 }
 
 static handle_t signals_of(uint32_t group, const struct child *peer)
@@ -153,6 +152,9 @@ err_t serve_group_signals(struct request *r, const struct process_group_signals_
     const struct child *caller = child_calling(r), *member = caller ? group_member(in->group, caller) : NULL;
     if (!member || !same_session(member, caller))
         return caller && caller->origin && !member ? E_NODE_BOUND : E_ACCESS;
+    struct child *leader = child_by_pid(caller, caller->session);
+    if (leader && same_session(leader, caller))
+        leader->foreground = in->group;
     err_t err = signals_of(in->group, caller) ? E_OK : make_signals(in->group, caller);
     out->signals_give = true;
     return err ? err

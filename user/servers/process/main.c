@@ -6,6 +6,7 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <os/watch.h>
 #include <string.h>
 
 struct process_server_state server_state;
@@ -16,6 +17,8 @@ static void on_notified(struct server *s, uint64_t bits)
         waiters_drop_cancelled();
     if (bits & ((1ull << BIT_CHILDREN) - 1))
         children_check(bits);
+    if (bits & BIT_SAMPLE)
+        activity_sample();
     if (bits & BIT_PLACED)
         jobs_placed();
     if (bits & BIT_STOP) {
@@ -29,6 +32,8 @@ static void on_closed(struct server *s, uint64_t badge)
     struct child *c = child_by_badge(badge);
     if (badge & BADGE_SHARED)
         shared_token_closed((uint32_t)badge);
+    else if (badge & BADGE_REFERENCE)
+        reference_closed(badge);
     else if (c && (badge & BADGE_SELF) && c->state == CHILD_CREATED)
         child_kill(c, SIGNAL_KILL);
     else if (c && !(badge & (BADGE_SELF | BADGE_FOUND)) && c->owned)
@@ -67,9 +72,9 @@ static uint32_t table_capacity(void)
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct service services[] = {PROCESS_SERVED_BY(&process_handlers),
-                                              CONTROL_SERVED_BY(&control_handlers),
-                                              CAPTURE_SERVED_BY(&capture_handlers)};
+    static const struct service services[] = {
+        PROCESS_SERVED_BY(&process_handlers), CONTROL_SERVED_BY(&control_handlers),
+        CAPTURE_SERVED_BY(&capture_handlers), FILE_SERVED_BY(&reference_handlers)};
     server_state.jobs_budget = os_startup_handle(STARTUP_EXTRA);
     server_state.next_serial = first_serial(startup);
     server_state.restarted = server_state.next_serial > PROCESS_SERIAL_FIRST;
@@ -80,11 +85,14 @@ _Noreturn void os_main(const struct startup *startup)
         err = os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &server_state.notification);
     struct server server = {.endpoint = server_state.endpoint,
                             .services = services,
-                            .service_count = 3,
+                            .service_count = sizeof services / sizeof *services,
                             .notified = on_notified,
                             .closed = on_closed};
     if (!err)
         err = os_server_bind(&server, server_state.notification);
+    if (!err)
+        err = watches_start(&server, &reference_watch_ops);
+    activity_sample();
     children_recover();
     if (!err)
         err = os_publish_for_users("process", server_state.endpoint);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <abi/ids.h>
+#include <abi/monitor.h>
 #include <abi/posix.h>
 #include <abi/process.h>
 #include <abi/roles.h>
@@ -11,6 +12,7 @@
 #include <bundle/tree.h>
 #include <idl/capture.h>
 #include <idl/control.h>
+#include <idl/file.h>
 #include <idl/process.h>
 #include <os/serve.h>
 
@@ -19,6 +21,7 @@
 #define CALLER_RIGHTS    (RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO)
 #define STRINGS_MAX      (STARTUP_BYTES_MAX - 4096u)
 #define BIT_CHILDREN     48u /* a child's end sets bit (its index modulo this) */
+#define BIT_SAMPLE       (1ull << 50)
 #define BIT_PLACED       (1ull << 51)
 #define BIT_STOP         (1ull << 52)
 
@@ -55,14 +58,18 @@ struct child {
     struct child *tree; /* the root whose Budget holds its own; NULL: none */
     uint32_t members;   /* children whose `tree` it is */
     uint32_t tree_flags, cpu_millis;
-    uint64_t cpu_ns, peak_bytes; /* once it has ended */
-    uint64_t budget_serial;      /* of a task's first process; it outlasts the Budget */
+    uint64_t cpu_ns, host_ns, faults,
+        peak_bytes; /* of the children that it waited for; once it has ended, its own too */
+    uint64_t started_ns;
+    uint64_t budget_serial; /* of a task's first process; it outlasts the Budget */
 
     uint32_t pid, parent; /* parent 0: nobody calls waitpid for it */
     uint32_t group, session;
     uint32_t origin; /* the node that these two came from, 0 for this one: it tells pids without a node apart */
     uint32_t home;   /* the serial of its movable task's first process, or 0. Pids relate only processes of one home */
     uint32_t child_options;
+    uint8_t subreaper, orphan_signal; /* enum process_option */
+    uint32_t foreground; /* of the session that it leads: the group that last asked for the terminal's signals */
     uint32_t stop_changes, stop_signal;
     bool change_unreported; /* its parent has not seen the latest stop or continuation */
     bool stop_ordered;      /* by its owner, who needs no report */
@@ -94,6 +101,7 @@ struct process_server_state {
     handle_t endpoint, notification, jobs_budget, bundle_memory;
     struct bundle_tree bundle;
     uint32_t next_serial, node;
+    uint64_t started; /* entries made so far */
     bool restarted;
     uint32_t capacity;   /* scales with memory */
     uint32_t count, end; /* of children in use; none is at `end` or above */
@@ -104,9 +112,10 @@ extern struct process_server_state server_state;
 
 /* Badges: 0 the process service; index + 1 a child's owner; the same with BADGE_FOUND somebody who found it by number.
  * The bits of badge_of_user() may be added to any of them. */
-#define BADGE_FOUND  (1ull << 32)
-#define BADGE_SELF   (1ull << 60) /* the process itself */
-#define BADGE_SHARED (1ull << 61) /* with an index: a token of process.shared */
+#define BADGE_FOUND     (1ull << 32)
+#define BADGE_SELF      (1ull << 60) /* the process itself */
+#define BADGE_SHARED    (1ull << 59) /* with an index: a token of process.shared */
+#define BADGE_REFERENCE (1ull << 58) /* see references.c. Bit 61 is WATCH_SET_BADGE */
 
 static inline struct child *child_from(struct child *c)
 {
@@ -120,6 +129,11 @@ static inline struct child *child_from(struct child *c)
 static inline bool child_is_service(const struct child *c)
 {
     return c->serial < PROCESS_SERIAL_FIRST;
+}
+
+static inline struct ended_usage child_usage(const struct child *c)
+{
+    return (struct ended_usage){c->cpu_ns, c->host_ns, c->faults, c->peak_bytes};
 }
 
 /* children.c */
@@ -186,8 +200,10 @@ PROCESS_HANDLER(create);
 PROCESS_HANDLER(attach);
 PROCESS_HANDLER(wait);
 PROCESS_HANDLER(child_options);
-/* E_AGAIN: a child that is meant has nothing to report yet. */
-err_t family_collect(struct child *parent, const struct process_wait_in *in, struct process_wait_out *out);
+PROCESS_HANDLER(collect);
+PROCESS_HANDLER(option);
+/* Answers process.wait, or process.collect. False: a child that is meant has nothing to report yet. */
+bool family_answer(struct child *parent, const struct process_wait_in *in, bool with_usage, handle_t reply);
 void family_check_stop(struct child *c);
 void family_ended(struct child *c);
 
@@ -199,9 +215,33 @@ PROCESS_HANDLER(new_session);
 PROCESS_HANDLER(group_signals);
 PROCESS_HANDLER(set_terminal);
 PROCESS_HANDLER(terminal);
+bool child_is_in_group(const struct child *c, uint32_t group, const struct child *viewer); /* `viewer` may be NULL */
+bool caller_may_signal(const struct request *r, const struct child *c);
 void child_signal(const struct child *c, uint32_t number, uint64_t detail);
 void group_listen(struct child *c); /* subscribes it to the terminal signals of its group */
 void group_hang_up(const struct child *ended);
+
+/* monitor.c, activity.c, nice.c */
+PROCESS_HANDLER(pids);
+PROCESS_HANDLER(details);
+PROCESS_HANDLER(part);
+PROCESS_HANDLER(thread);
+PROCESS_HANDLER(activity);
+PROCESS_HANDLER(nice);
+bool child_is_shown(const struct child *c); /* it runs, or its parent has not waited for it yet */
+struct child *child_shown(const struct request *r, uint32_t pid);
+uint32_t child_pid_for(const struct child *c, const struct child *viewer);
+void activity_sample(void); /* at the start, and at each BIT_SAMPLE */
+
+/* references.c */
+PROCESS_HANDLER(reference);
+PROCESS_HANDLER(referent);
+struct child *reference_target(uint64_t badge);             /* NULL: its entry is gone */
+err_t reference_mint(const struct child *c, handle_t *out); /* NULL: for a process whose entry is gone */
+void reference_closed(uint64_t badge);
+void references_update(void);
+extern const struct file_server reference_handlers;
+extern const struct watch_ops reference_watch_ops;
 
 /* reserve.c */
 PROCESS_HANDLER(reserve);
@@ -226,13 +266,16 @@ void write_back_start(struct write_back *w);
  * has. */
 uint32_t services_rows(uint64_t position, struct process_row *rows, uint32_t room, uint64_t *next_out);
 err_t services_number(uint64_t kernel_id, uint64_t *id_out);
+/* Of those that run. */
+uint32_t services_serials(uint32_t *serials, uint32_t most);
+const struct service_row *services_find(uint32_t serial); /* valid until the next of these calls */
 
 /* waiters.c */
 err_t waiter_add(struct child *c, struct request *r, bool with_usage);
 err_t watch_add(struct child *c, handle_t notification, uint64_t bits);
 bool child_is_watched(const struct child *c);
 void waiters_tell(struct child *c);
-err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in);
+err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in, bool with_usage);
 void parent_waiters_retry(struct child *parent);
 void waiters_drop_cancelled(void);
 

@@ -9,7 +9,7 @@ union note {
     uint64_t words[PROCESS_NOTE_WORDS];
     struct {
         uint32_t pid, parent, group, session;
-        uint8_t origin, tree_flags, root, fenced, has_home;
+        uint8_t origin, tree_flags, root, fenced, has_home, subreaper, orphan_signal;
     };
 };
 
@@ -23,7 +23,9 @@ void child_save(const struct child *c)
                        .tree_flags = (uint8_t)c->tree_flags,
                        .root = c->root,
                        .fenced = c->fenced,
-                       .has_home = c->home != 0};
+                       .has_home = c->home != 0,
+                       .subreaper = c->subreaper,
+                       .orphan_signal = c->orphan_signal};
     os_control(c->process, OP_PROCESS_NOTE, note.words[0], note.words[1], note.words[2], 0);
 }
 
@@ -44,6 +46,8 @@ static bool restore(struct child *c, handle_t process)
     c->tree_flags = note.tree_flags;
     c->keep = c->root = note.root;
     c->fenced = note.fenced;
+    c->subreaper = note.subreaper;
+    c->orphan_signal = note.orphan_signal;
     c->stop_changes = state.stop_changes;
     c->stop_signal = state.stop_signal;
     child_running(c, process);

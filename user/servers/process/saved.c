@@ -4,9 +4,12 @@
 #include <abi/saved.h>
 #include <abi/share.h>
 #include <os/capture.h>
+#include <os/watch.h>
 #include <string.h>
 
 #define KIND_BITS (BADGE_FOUND | BADGE_SELF | BADGE_USER_ROLE | ACCOUNT_BITS)
+
+enum { SAVED_SUBREAPER_SHIFT = 8, SAVED_ORPHAN_SIGNAL_SHIFT = 16 }; /* in saved_member.child_options */
 
 static err_t first_of(const struct request *r, handle_t authority, struct child **first_out)
 {
@@ -44,7 +47,8 @@ static struct saved_member describe(const struct child *c)
                              .tree_flags = c->tree_flags,
                              .cpu_millis = c->cpu_millis,
                              .priority = c->priority,
-                             .child_options = c->child_options,
+                             .child_options = c->child_options | c->subreaper << SAVED_SUBREAPER_SHIFT |
+                                              c->orphan_signal << SAVED_ORPHAN_SIGNAL_SHIFT,
                              .stop_changes = c->stop_changes,
                              .stop_signal = c->stop_signal,
                              .is_first = c->serial == c->home,
@@ -80,10 +84,25 @@ static err_t save_member(const struct child *first, uint64_t index, struct captu
     return E_OK;
 }
 
+static err_t save_reference(const struct child *first, const struct child *c, struct capture_save_out *out)
+{
+    static struct saved_process_handle saved;
+    if (c && child_is_shown(c) && c->home != first->serial)
+        return CAPTURE_REFUSE(out, "has a pidfd for a process outside the task");
+    saved = (struct saved_process_handle){BADGE_REFERENCE | BADGE_FOUND, c && child_is_shown(c) ? c->serial : 0,
+                                          first->user};
+    CAPTURE_RECORD(out, &saved);
+    return E_OK;
+}
+
 static err_t save_handle(const struct child *first, uint64_t badge, struct capture_save_out *out)
 {
     static struct saved_process_handle saved;
     const struct child *c = child_by_badge(badge);
+    if (badge & BADGE_REFERENCE)
+        return save_reference(first, reference_target(badge), out);
+    if (badge & WATCH_SET_BADGE)
+        return CAPTURE_REFUSE(out, "has watched a pidfd with epoll");
     if (badge & BADGE_SHARED)
         return CAPTURE_REFUSE(out, "has a shared mapping of release 0.2, or of another node's file");
     if (badge & ~KIND_BITS && (!c || c->home != first->serial))
@@ -141,7 +160,9 @@ static void take_relations(struct child *c, const struct saved_member *m)
     c->group = m->group;
     c->session = m->session;
     c->fenced = m->fenced;
-    c->child_options = m->child_options;
+    c->child_options = (uint8_t)m->child_options;
+    c->subreaper = (uint8_t)(m->child_options >> SAVED_SUBREAPER_SHIFT);
+    c->orphan_signal = (uint8_t)(m->child_options >> SAVED_ORPHAN_SIGNAL_SHIFT);
     c->stop_changes = m->stop_changes;
     c->stop_signal = m->stop_signal;
     c->change_unreported = m->change_unreported;
@@ -198,9 +219,11 @@ static err_t load_handle(const struct child *first, const struct saved_process_h
     const struct child *c = member_of(first, saved->member);
     const uint64_t kind = saved->kind & KIND_BITS;
     const bool controls = c && !(kind & (BADGE_SELF | BADGE_FOUND));
+    out->made_give = true;
+    if (saved->kind & BADGE_REFERENCE)
+        return reference_mint(c, &out->made);
     if ((saved->member && !c) || (first->user != OWNER_ADMIN && !controls && badge_user(kind) != first->user))
         return E_ACCESS;
-    out->made_give = true;
     return c ? child_mint(c, kind, &out->made) : os_handle_mint(server_state.endpoint, kind, CALLER_RIGHTS, &out->made);
 }
 

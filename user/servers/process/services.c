@@ -53,3 +53,23 @@ err_t services_number(uint64_t kernel_id, uint64_t *id_out)
     }
     return E_NOT_FOUND;
 }
+
+uint32_t services_serials(uint32_t *serials, uint32_t most)
+{
+    uint32_t position = 0, next = 0, found = 0;
+    for (uint32_t count; (count = read_page(position, &next)) > 0; position = next)
+        for (uint32_t i = 0; i < count && found < most; i++)
+            if (page[i].state == SERVICE_RUNNING)
+                serials[found++] = page[i].serial;
+    return found;
+}
+
+const struct service_row *services_find(uint32_t serial)
+{
+    uint32_t position = 0, next = 0;
+    for (uint32_t count; (count = read_page(position, &next)) > 0; position = next)
+        for (uint32_t i = 0; i < count; i++)
+            if (page[i].state == SERVICE_RUNNING && page[i].serial == serial)
+                return &page[i];
+    return NULL;
+}

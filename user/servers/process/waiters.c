@@ -13,6 +13,7 @@ struct waiter {
     const struct child *child; /* WAITS_AS_PARENT: the parent */
     uint64_t bits;
     struct process_wait_in wanted;
+    bool with_usage;
 };
 
 static struct waiter waiters[WAITERS_MAX];
@@ -32,9 +33,10 @@ err_t waiter_add(struct child *c, struct request *r, bool with_usage)
     return keep_reply(r, (struct waiter){.kind = with_usage ? WAITS_FOR_OUTCOME : WAITS_FOR_END, .child = c});
 }
 
-err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in)
+err_t parent_waiter_add(struct child *parent, struct request *r, const struct process_wait_in *in, bool with_usage)
 {
-    return keep_reply(r, (struct waiter){.kind = WAITS_AS_PARENT, .child = parent, .wanted = *in});
+    return keep_reply(
+        r, (struct waiter){.kind = WAITS_AS_PARENT, .child = parent, .wanted = *in, .with_usage = with_usage});
 }
 
 err_t watch_add(struct child *c, handle_t notification, uint64_t bits)
@@ -80,14 +82,9 @@ void parent_waiters_retry(struct child *parent)
 {
     for (uint32_t i = count; i-- > 0;) {
         struct waiter *w = &waiters[i];
-        struct process_wait_out out = {0};
-        if (w->child != parent || w->kind != WAITS_AS_PARENT || !reply_wanted(w->handle))
-            continue;
-        err_t err = family_collect(parent, &w->wanted, &out);
-        if (err == E_AGAIN)
-            continue;
-        process_wait_reply(w->handle, err, &out);
-        *w = waiters[--count];
+        if (w->child == parent && w->kind == WAITS_AS_PARENT && reply_wanted(w->handle) &&
+            family_answer(parent, &w->wanted, w->with_usage, w->handle))
+            *w = waiters[--count];
     }
 }
 

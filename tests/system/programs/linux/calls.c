@@ -38,19 +38,16 @@
 #include <ucontext.h>
 #include <unistd.h>
 
-#define CHECK(condition)      check(condition, #condition, __LINE__)
-#define FAILS(call, expected) check((call) == -1 && errno == (expected), #call " fails with " #expected, __LINE__)
-#define WAIT_MS               60000
+#include "checks.h"
 
-static int checks, failures;
-static char *own_path;
+int failures;
+char *own_path;
 
-static void check(bool good, const char *text, int line)
+void check(bool good, const char *text, const char *file, int line)
 {
-    checks++;
     failures += !good;
     if (!good)
-        fprintf(stderr, "calls.c:%d: failed: %s (errno: %s)\n", line, text, strerror(errno));
+        fprintf(stderr, "%s:%d: failed: %s (errno: %s)\n", file, line, text, strerror(errno));
 }
 
 static void handle(int number, void (*handler)(int, siginfo_t *, void *), int flags)
@@ -67,7 +64,7 @@ static sigset_t block(int number)
     return set;
 }
 
-static int status_of(pid_t child)
+int status_of(pid_t child)
 {
     int status = -1;
     CHECK(waitpid(child, &status, 0) == child);
@@ -563,34 +560,28 @@ static void datagram_errors(void)
     CHECK(queued.revents == POLLERR && poll(&queued, 1, 0) == 0);
 }
 
-#define TEST(name)                                                                                                     \
-    {                                                                                                                  \
-#name, name                                                                                                    \
-    }
-static const struct {
-    const char *name;
-    void (*run)(void);
-} tests[] = {TEST(bad_pointers),
-             TEST(flags_and_devices),
-             TEST(realtime_signals_queue),
-             TEST(interrupted_calls),
-             TEST(faults),
-             TEST(vectors_in_a_signal_storm),
-             TEST(timers),
-             TEST(signal_descriptors),
-             TEST(input_signals),
-             TEST(threads),
-             TEST(robust_mutexes),
-             TEST(spawning),
-             TEST(user_ids),
-             TEST(clocks),
-             TEST(proc_and_sys),
-             TEST(closing_listed_descriptors),
-             TEST(copying_between_descriptors),
-             TEST(listing_shared_memory),
-             TEST(inode_numbers),
-             TEST(network),
-             TEST(datagram_errors)};
+static const struct test tests[] = {TEST(bad_pointers),
+                                    TEST(flags_and_devices),
+                                    TEST(realtime_signals_queue),
+                                    TEST(interrupted_calls),
+                                    TEST(faults),
+                                    TEST(vectors_in_a_signal_storm),
+                                    TEST(timers),
+                                    TEST(signal_descriptors),
+                                    TEST(input_signals),
+                                    TEST(threads),
+                                    TEST(robust_mutexes),
+                                    TEST(spawning),
+                                    TEST(user_ids),
+                                    TEST(clocks),
+                                    TEST(proc_and_sys),
+                                    TEST(closing_listed_descriptors),
+                                    TEST(copying_between_descriptors),
+                                    TEST(listing_shared_memory),
+                                    TEST(inode_numbers),
+                                    TEST(network),
+                                    TEST(datagram_errors),
+                                    {0}};
 
 static bool selected(const char *name, char **argv)
 {
@@ -600,9 +591,29 @@ static bool selected(const char *name, char **argv)
     return found;
 }
 
+static int run, failed;
+
+static void run_selected(const struct test *test, char **argv)
+{
+    for (; test->name; test++) {
+        if (!selected(test->name, argv))
+            continue;
+        const pid_t child = fork();
+        if (child == 0) {
+            test->run();
+            exit(failures != 0);
+        }
+        const int status = status_of(child);
+        if (status)
+            fprintf(stderr, "%s: status %#x\n", test->name, status);
+        run++;
+        failed += status != 0;
+    }
+}
+
 int main(int argc, char **argv)
 {
-    int run = 0, failed = 0;
+    cpu_set_t cpus;
     own_path = argv[0];
     if (argc == 2 && strcmp(argv[1], "--name") == 0)
         return strcmp(argv[0], "other name") == 0 ? 7 : 1;
@@ -612,20 +623,14 @@ int main(int argc, char **argv)
         abort();
     if (argc == 2 && strcmp(argv[1], "--fault") == 0)
         return *(volatile int *)8;
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
-        if (!selected(tests[i].name, argv))
-            continue;
-        const pid_t child = fork();
-        if (child == 0) {
-            tests[i].run();
-            exit(failures != 0);
-        }
-        const int status = status_of(child);
-        if (status)
-            fprintf(stderr, "%s: status %#x\n", tests[i].name, status);
-        run++;
-        failed += status != 0;
-    }
+    if (argc == 2 && strcmp(argv[1], "--pause") == 0)
+        return pause();
+    if (argc == 2 && strcmp(argv[1], "--cpus") == 0)
+        return sched_getaffinity(0, sizeof cpus, &cpus) ? 0 : CPU_COUNT(&cpus);
+    if (argc > 1 && strcmp(argv[1], "--count") == 0)
+        return strlen(argv[argc - 1]) == strlen(argv[2]) ? argc / 100 : 0;
+    run_selected(tests, argv);
+    run_selected(process_tests, argv);
     printf("%d tests, %d failed\n", run, failed);
     return failed != 0;
 }

@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include <abi/monitor.h>
 #include <abi/posix.h>
 #include <abi/signal.h>
 #include <base/elf.h>
@@ -13,8 +14,11 @@ int shoal_errno(err_t err); /* 0 for E_OK */
 /* No descriptor from this one on is open. */
 int shoal_fd_end(void);
 uint32_t shoal_fd_kind(int fd); /* enum file_kind; 0: it is not open */
+/* The absolute path of `path` in `directory`, with links resolved. `absolute` has PATH_MAX bytes. */
+int shoal_path_at(int directory, const char *path, char *absolute);
 
-#define SHOAL_PIPE_BYTES 65536 /* what a pipe holds */
+/* What a pipe can hold. Unless `wanted` is 0, that is first set to at least so much. */
+int shoal_pipe_capacity(int fd, uint32_t wanted);
 
 struct shoal_file_place {
     int fd;
@@ -24,6 +28,7 @@ struct shoal_file_place {
  * position. For the second, one side must be a pipe, and `may_wait` applies to pipes. */
 ssize_t shoal_copy(struct shoal_file_place from, struct shoal_file_place to, size_t bytes);
 ssize_t shoal_splice(struct shoal_file_place from, struct shoal_file_place to, size_t bytes, bool may_wait);
+ssize_t shoal_tee(int from, int to, size_t bytes, bool may_wait);
 
 uint64_t shoal_deadline_at(clockid_t clock, const struct timespec *time);
 uint64_t shoal_deadline_after(const struct timespec *span);
@@ -54,6 +59,21 @@ int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t t
 
 /* What this process inherited, and passes on to the programs that it starts. */
 struct inherited_user *shoal_inherited_user(void);
+struct inherited_more *shoal_inherited_more(void);
+/* A process that is root can then change its groups also after it has dropped its user id, until exec. */
+void shoal_keep_group_rights(bool on);
+bool shoal_may_set_groups(void);
+/* Where the library keeps these, for PROCESS_PARTS_VA. */
+struct process_span shoal_limits_span(void);
+struct process_span shoal_directory_span(void);
+int shoal_process_details(pid_t pid, struct process_details *out);
+/* Returns the value from before. `value` NULL: it stays. */
+int shoal_process_option(enum process_option option, const int *value);
+/* waitid for P_ALL, P_PID and P_PGID, and for P_PIDFD. `usage` may be NULL. */
+struct rusage;
+int shoal_waitid(int type, id_t id, siginfo_t *info, int options, struct rusage *usage);
+int shoal_wait_pidfd(int fd, siginfo_t *info, int options, struct rusage *usage);
+handle_t shoal_process_server(void);
 /* Reads and checks the headers of an open Linux program. */
 int shoal_linux_program(int fd, struct elf_linux *out);
 

@@ -13,7 +13,7 @@
 #define RLIMIT_NOFILE 6
 #define RLIMIT_AS     7
 
-#define RLIM_NLIMITS   8
+#define RLIM_NLIMITS   16
 #define RLIM_INFINITY  (~0ul)
 #define RLIM_SAVED_CUR RLIM_INFINITY
 #define RLIM_SAVED_MAX RLIM_INFINITY
@@ -35,7 +35,7 @@ struct rlimit {
     rlim_t rlim_cur, rlim_max;
 };
 
-/* All processor time counts as user time. The fields after ru_maxrss are always 0. */
+/* Only Linux programs have system time. After ru_maxrss, all fields but ru_minflt are 0. */
 struct rusage {
     struct timeval ru_utime, ru_stime;
     long ru_maxrss, ru_ixrss, ru_idrss, ru_isrss, ru_minflt, ru_majflt, ru_nswap;
@@ -47,3 +47,12 @@ int setrlimit(int resource, const struct rlimit *limit);
 int getrusage(int who, struct rusage *usage);
 int getpriority(int which, id_t who);
 int setpriority(int which, id_t who, int value);
+
+#define RLIMIT_RSS        8
+#define RLIMIT_MEMLOCK    9
+#define RLIMIT_LOCKS      10
+#define RLIMIT_MSGQUEUE   11
+#define RLIMIT_SIGPENDING 12
+#define RLIMIT_NICE       13
+#define RLIMIT_RTPRIO     14
+#define RLIMIT_RTTIME     15

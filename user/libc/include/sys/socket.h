@@ -133,3 +133,12 @@ int getpeername(int fd, struct sockaddr *__restrict address, socklen_t *__restri
 int getsockopt(int fd, int level, int option, void *__restrict value, socklen_t *__restrict length);
 int setsockopt(int fd, int level, int option, const void *value, socklen_t length);
 __END_DECLS
+
+#define SO_PEERCRED 0x1022
+#ifdef _GNU_SOURCE
+struct ucred {
+    pid_t pid;
+    uid_t uid;
+    gid_t gid;
+};
+#endif

@@ -11,7 +11,7 @@
 #define WIFCONTINUED(w) ((w) == 0xffff)
 #define WCOREDUMP(w)    ((w)&0x80)
 
-typedef enum { P_ALL, P_PID, P_PGID } idtype_t;
+typedef enum { P_ALL, P_PID, P_PGID, P_PIDFD } idtype_t;
 struct rusage;
 
 int waitid(idtype_t type, id_t id, siginfo_t *info, int options);

@@ -43,11 +43,12 @@ struct loaded {
 };
 
 /* Programs of others (Lua, say) recurse deeper than our servers do. */
+#define LOAD_STARTUP_SPACE       (3ull << 20) /* for the startup block with its strings and inherited descriptors */
 #define LOAD_STACK_BYTES         (256u * 1024u)
 #define LOAD_PROGRAM_STACK_BYTES (8u * 1024u * 1024u)
 
 /* E_BAD_IMAGE: not a program; *why_out (may be NULL) says why. E_TOO_LONG: arguments and environment together are more
- * than STARTUP_BYTES_MAX. */
+ * than STARTUP_ARGUMENTS_MAX. */
 err_t os_load(const struct load *load, struct loaded *loaded_out, const char **why_out);
 
 err_t os_load_run(const struct loaded *loaded);

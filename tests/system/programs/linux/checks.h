@@ -1,0 +1,28 @@
+/* Between calls.c and processes.c, which are one program. */
+#pragma once
+
+#include <errno.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#define CHECK(condition) check(condition, #condition, __FILE_NAME__, __LINE__)
+#define FAILS(call, expected)                                                                                          \
+    check((call) == -1 && errno == (expected), #call " fails with " #expected, __FILE_NAME__, __LINE__)
+#define WAIT_MS 60000
+
+/* Each runs in a process of its own. A table of them ends with {0}. */
+struct test {
+    const char *name;
+    void (*run)(void);
+};
+#define TEST(function)                                                                                                 \
+    {                                                                                                                  \
+#function, function                                                                                            \
+    }
+extern const struct test process_tests[];
+
+extern int failures;
+extern char *own_path;
+void check(bool good, const char *text, const char *file, int line);
+int status_of(pid_t child);

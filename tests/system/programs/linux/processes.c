@@ -1,0 +1,396 @@
+/* The checks of /proc, of the calls about processes, and of System V semaphores and queues. */
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/mman.h>
+#include <sys/msg.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/sem.h>
+#include <sys/sendfile.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "checks.h"
+
+#define UNTIL(condition)                                                                                               \
+    for (int tries = 0; !(condition) && (tries < WAIT_MS / 10 || (CHECK(condition), false)); tries++)                  \
+    usleep(10000)
+
+enum { PIDFD_SEND_SIGNAL = 424, PIDFD_OPEN = 434, BY_PIDFD = 3, WITH_PIDFD = 0x1000 };
+
+static char text[4096];
+
+static const char *proc_text(pid_t pid, const char *name)
+{
+    snprintf(text, sizeof text, "/proc/%d/%s", pid, name);
+    const int fd = open(text, O_RDONLY);
+    memset(text, 0, sizeof text);
+    if (fd >= 0 && read(fd, text, sizeof text - 1) >= 0)
+        close(fd);
+    return text;
+}
+
+/* A field of /proc/PID/stat by its number in proc(5), from 3 on. */
+static const char *stat_field(pid_t pid, int number)
+{
+    const char *at = strrchr(proc_text(pid, "stat"), ')');
+    for (int field = 2; at && field < number; field++)
+        at = strchr(at + 1, ' ');
+    return at ? at + 1 : "";
+}
+
+static int count_listed(const char *path, pid_t wanted)
+{
+    DIR *directory = opendir(path);
+    int found = 0;
+    for (struct dirent *entry; directory && (entry = readdir(directory));)
+        found += wanted ? atoi(entry->d_name) == wanted : atoi(entry->d_name) > 0;
+    CHECK(directory && closedir(directory) == 0);
+    return found;
+}
+
+static void *sleep_always(void *unused)
+{
+    for (;;)
+        pause();
+}
+
+static pid_t sleeper(void)
+{
+    const pid_t child = fork();
+    if (child == 0)
+        sleep_always(NULL);
+    return child;
+}
+
+static void other_processes(void)
+{
+    char path[64], own[1024] = "", other[1024] = "";
+    const pid_t child = fork();
+    if (child == 0) {
+        own_path[0] = '@';
+        pthread_create(&(pthread_t){0}, NULL, sleep_always, NULL);
+        CHECK(chdir("/tmp") == 0 && setrlimit(RLIMIT_NOFILE, &(struct rlimit){77, 78}) == 0);
+        prctl(PR_SET_NAME, "a) name");
+        sleep_always(NULL);
+    }
+    UNTIL(!strcmp(proc_text(child, "comm"), "a) name\n") && *stat_field(child, 3) == 'S');
+    CHECK(atoi(stat_field(child, 4)) == getpid() && atoi(stat_field(child, 5)) == getpgrp());
+    CHECK(atoi(stat_field(child, 20)) == 2 && atol(stat_field(child, 23)) >= 4096 * atol(stat_field(child, 24)));
+    CHECK(*proc_text(child, "cmdline") == '@' && strstr(proc_text(child, "limits"), "Max open files            77 "));
+    snprintf(path, sizeof path, "/proc/%d/task", child);
+    CHECK(count_listed("/proc", child) == 1 && count_listed(path, 0) == 2);
+    snprintf(path, sizeof path, "/proc/%d/exe", child);
+    CHECK(readlink("/proc/self/exe", own, sizeof own) > 0 && readlink(path, other, sizeof other) > 0 &&
+          !strcmp(own, other));
+    snprintf(path, sizeof path, "/proc/%d/cwd", child);
+    CHECK(readlink(path, other, sizeof other) == 4 && !memcmp(other, "/tmp", 4));
+    CHECK(setpriority(PRIO_PROCESS, child, 19) == 0 && atoi(stat_field(child, 19)) == 19);
+    CHECK(getpriority(PRIO_PROCESS, child) == 19 && getpriority(PRIO_PGRP, 0) < 19);
+    CHECK(kill(child, SIGSTOP) == 0);
+    UNTIL(*stat_field(child, 3) == 'T');
+    CHECK(kill(child, SIGKILL) == 0);
+    UNTIL(*stat_field(child, 3) == 'Z');
+    CHECK(status_of(child) == SIGKILL && count_listed("/proc", child) == 0);
+    FAILS(lstat(path, &(struct stat){0}), ENOENT);
+}
+
+/* Monitors keep these open. */
+static void proc_files_are_read_again(void)
+{
+    char first[64] = "", again[64] = "";
+    const int fd = open("/proc/uptime", O_RDONLY);
+    CHECK(read(fd, first, sizeof first - 1) > 0);
+    UNTIL(lseek(fd, 0, SEEK_SET) == 0 && read(fd, again, sizeof again - 1) > 0 && atof(again) > atof(first));
+    UNTIL(pread(fd, first, sizeof first - 1, 0) > 0 && atof(first) > atof(again));
+}
+
+static bool has_passed(struct timeval time)
+{
+    return time.tv_sec || time.tv_usec;
+}
+
+static void usage(void)
+{
+    enum { BYTES = 4 << 20 };
+    struct rusage own, waited;
+    int status;
+    const pid_t child = fork();
+    if (child == 0 && fork() == 0) {
+        char *pages = mmap(NULL, BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        memset(pages, 1, BYTES);
+        munmap(pages, BYTES);
+        CHECK(getrusage(RUSAGE_SELF, &own) == 0 && own.ru_maxrss >= BYTES / 1024 / 2);
+        while (getrusage(RUSAGE_SELF, &own) == 0 && !has_passed(own.ru_stime))
+            close(open("/dev/null", O_RDONLY));
+        _exit(failures);
+    }
+    if (child == 0)
+        _exit(wait(&status) < 0 || status);
+    CHECK(wait4(child, &status, 0, &waited) == child && status == 0 && waited.ru_maxrss >= BYTES / 1024 / 2);
+    CHECK(has_passed(waited.ru_stime) && waited.ru_minflt > 0 && atol(stat_field(getpid(), 11)) >= waited.ru_minflt);
+}
+
+static void subreapers(void)
+{
+    int value = -1, status, ends[2];
+    pid_t orphan;
+    CHECK(prctl(PR_SET_CHILD_SUBREAPER, 1) == 0 && prctl(PR_GET_CHILD_SUBREAPER, &value) == 0 && value == 1);
+    CHECK(pipe(ends) == 0);
+    const pid_t child = fork();
+    if (child == 0) {
+        CHECK(prctl(PR_GET_CHILD_SUBREAPER, &value) == 0 && value == 0);
+        if ((orphan = fork()) == 0) {
+            CHECK(prctl(PR_SET_PDEATHSIG, SIGUSR1) == 0 && prctl(PR_GET_PDEATHSIG, &value) == 0 && value == SIGUSR1);
+            if (failures || write(ends[1], "x", 1) != 1)
+                _exit(1);
+            sleep_always(NULL);
+        }
+        _exit(read(ends[0], text, 1) != 1 || failures);
+    }
+    CHECK(status_of(child) == 0 && wait(&status) > 0 && status == SIGUSR1);
+    FAILS(wait(NULL), ECHILD);
+}
+
+static void pidfds(void)
+{
+    struct epoll_event event = {EPOLLIN};
+    siginfo_t info;
+    const pid_t child = sleeper();
+    int fd = (int)syscall(PIDFD_OPEN, child, O_NONBLOCK);
+    const int epoll = epoll_create1(0);
+    struct pollfd ended = {fd, POLLIN};
+    CHECK(fcntl(fd, F_GETFD) == FD_CLOEXEC && poll(&ended, 1, 0) == 0 && !epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event));
+    FAILS(waitid(BY_PIDFD, fd, &info, WEXITED), EAGAIN);
+    FAILS(read(fd, text, 8), EINVAL);
+    FAILS(syscall(PIDFD_SEND_SIGNAL, epoll, SIGTERM, NULL, 0), EBADF);
+    CHECK(syscall(PIDFD_SEND_SIGNAL, fd, SIGTERM, NULL, 0) == 0 && epoll_wait(epoll, &event, 1, WAIT_MS) == 1);
+    CHECK(waitid(BY_PIDFD, fd, &info, WEXITED) == 0 && info.si_pid == child && info.si_status == SIGTERM);
+    CHECK(poll(&ended, 1, 0) == 1 && epoll_ctl(epoll, EPOLL_CTL_DEL, fd, NULL) == 0);
+    FAILS(syscall(PIDFD_SEND_SIGNAL, fd, SIGTERM, NULL, 0), ESRCH);
+    FAILS(syscall(PIDFD_OPEN, child, 0), ESRCH);
+    if (syscall(SYS_clone, WITH_PIDFD | SIGCHLD, NULL, &ended.fd, NULL, 0) == 0)
+        _exit(5);
+    CHECK(poll(&ended, 1, WAIT_MS) == 1 && waitid(BY_PIDFD, ended.fd, &info, WEXITED) == 0 && info.si_status == 5);
+}
+
+static int status_after_exec(int directory, const char *path, char **arguments, int flags)
+{
+    const pid_t child = fork();
+    if (child == 0) {
+        syscall(SYS_execveat, directory, path, arguments, environ, flags);
+        _exit(100 + errno);
+    }
+    return status_of(child) >> 8;
+}
+
+static void exec_variants(void)
+{
+    enum { WORDS = 1500 };
+    static char *named[] = {"other name", "--name", NULL}, *many[WORDS + 3] = {"calls", "--count"}, word[1000];
+    char path[1024] = "";
+    CHECK(readlink("/proc/self/exe", path, sizeof path) > 0);
+    CHECK(status_after_exec(open(path, O_RDONLY | O_CLOEXEC), "", named, AT_EMPTY_PATH) == 7);
+    CHECK(status_after_exec(AT_FDCWD, "", named, 0) == 100 + ENOENT);
+    CHECK(status_after_exec(AT_FDCWD, path, named, 1) == 100 + EINVAL);
+    memset(word, 'x', sizeof word - 1);
+    for (int i = 0; i < WORDS; i++)
+        many[2 + i] = word;
+    CHECK(status_after_exec(AT_FDCWD, path, many, 0) == WORDS / 100);
+    char *name = strrchr(path, '/');
+    *name++ = 0;
+    CHECK(status_after_exec(open(path, O_RDONLY | O_DIRECTORY), name, named, 0) == 7);
+    const pid_t child = fork();
+    if (child == 0)
+        execl("/proc/self/exe", "waiting", "--pause", NULL);
+    UNTIL(!strcmp(proc_text(child, "cmdline"), "waiting"));
+    FAILS(setpgid(child, child), EACCES);
+    CHECK(kill(child, SIGKILL) == 0 && status_of(child) == SIGKILL);
+}
+
+static void limits_and_policies(void)
+{
+    struct rlimit limit, seen;
+    int priority = 0;
+    for (int which = 0; which < RLIM_NLIMITS; which++) {
+        CHECK(getrlimit(which, &limit) == 0);
+        limit.rlim_cur = limit.rlim_cur == RLIM_INFINITY ? 1 << 30 : limit.rlim_cur / 2;
+        CHECK(setrlimit(which, &limit) == 0 && getrlimit(which, &seen) == 0 && seen.rlim_cur == limit.rlim_cur);
+    }
+    CHECK(syscall(SYS_sched_setscheduler, 0, SCHED_BATCH, &priority) == 0 &&
+          syscall(SYS_ioprio_set, 1, 0, 3 << 13) == 0);
+    CHECK(syscall(SYS_sched_getscheduler, 0) == SCHED_BATCH && syscall(SYS_ioprio_get, 1, 0) == 3 << 13);
+    FAILS(syscall(SYS_sched_setscheduler, 0, 4, &priority), EINVAL);
+    cpu_set_t one;
+    CPU_ZERO(&one);
+    CPU_SET(sched_getcpu(), &one);
+    CHECK(sched_setaffinity(0, sizeof one, &one) == 0);
+    CHECK(status_after_exec(AT_FDCWD, "/proc/self/exe", (char *[]){"calls", "--cpus", NULL}, 0) == 1);
+    const pid_t child = fork();
+    if (child == 0)
+        execl("/proc/self/exe", "waiting", "--pause", NULL);
+    UNTIL(!strcmp(proc_text(child, "cmdline"), "waiting") && *stat_field(child, 3) == 'S');
+    CHECK(prlimit(child, RLIMIT_RTTIME, NULL, &seen) == 0 && seen.rlim_cur == limit.rlim_cur);
+    CHECK(kill(child, SIGKILL) == 0 && status_of(child) == SIGKILL);
+}
+
+static void pipes_and_copies(void)
+{
+    static char data[200000], copy[sizeof data];
+    int first[2], second[2];
+    for (size_t i = 0; i < sizeof data; i++)
+        data[i] = (char)(i % 251);
+    CHECK(pipe2(first, O_NONBLOCK) == 0 && pipe2(second, O_NONBLOCK) == 0 && write(first[1], data, 5000) == 5000);
+    FAILS(fcntl(first[0], F_SETPIPE_SZ, 4096), EBUSY);
+    CHECK(fcntl(first[0], F_SETPIPE_SZ, 200001) == 262144 && fcntl(first[1], F_GETPIPE_SZ) == 262144);
+    CHECK(write(first[1], data + 5000, sizeof data - 5000) == sizeof data - 5000);
+    CHECK(tee(first[0], second[1], 9000, 0) == 9000 && read(second[0], copy, sizeof copy) == 9000 &&
+          !memcmp(copy, data, 9000));
+    for (ssize_t done = 0, got = 1; done < (ssize_t)sizeof copy && got > 0; done += got)
+        CHECK((got = read(first[0], copy + done, sizeof copy - (size_t)done)) > 0);
+    CHECK(!memcmp(copy, data, sizeof data));
+    CHECK(fcntl(second[0], F_SETPIPE_SZ, 1) == 4096 && write(second[1], data, sizeof data) == 4096);
+    FAILS(tee(first[0], second[1], 1, SPLICE_F_NONBLOCK), EAGAIN);
+    const int file = fileno(tmpfile());
+    FAILS(tee(file, second[1], 1, 0), EINVAL);
+    FAILS(sendfile(first[0], file, NULL, 1), EBADF);
+    FAILS(sendfile(-1, file, NULL, 0), EBADF);
+    FAILS(splice(first[0], NULL, open("/", O_RDONLY), NULL, 1, 0), EBADF);
+    FAILS(splice(open("/", O_RDONLY), NULL, first[1], NULL, 1, 0), EINVAL);
+}
+
+static void the_lowest_lock_is_named(void)
+{
+    const int fd = fileno(tmpfile());
+    struct flock found = {F_WRLCK, SEEK_SET, 0, 0};
+    CHECK(fcntl(fd, F_SETLK, &(struct flock){F_WRLCK, SEEK_SET, 20, 5}) == 0);
+    CHECK(fcntl(fd, F_SETLK, &(struct flock){F_RDLCK, SEEK_SET, 10, 5}) == 0);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(fcntl(fd, F_GETLK, &found) ? 0 : (int)found.l_start);
+    CHECK(status_of(child) == 10 << 8);
+}
+
+static pid_t peer_of(int fd)
+{
+    struct ucred peer = {0};
+    CHECK(getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer}) == 0);
+    CHECK(peer.uid == geteuid() && peer.gid == getegid());
+    return peer.pid;
+}
+
+static void peer_credentials(void)
+{
+    struct sockaddr_un name = {AF_UNIX, ""};
+    socklen_t bytes = sizeof name;
+    int ends[2];
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 && peer_of(ends[0]) == getpid() &&
+          peer_of(ends[1]) == getpid());
+    const int listener = socket(AF_UNIX, SOCK_STREAM, 0), client = socket(AF_UNIX, SOCK_STREAM, 0);
+    CHECK(bind(listener, (struct sockaddr *)&name, sizeof(sa_family_t)) == 0 && listen(listener, 1) == 0);
+    CHECK(getsockname(listener, (struct sockaddr *)&name, &bytes) == 0);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(connect(client, (struct sockaddr *)&name, bytes) || peer_of(client) != getppid() || failures);
+    CHECK(status_of(child) == 0 && peer_of(accept(listener, NULL, NULL)) == child);
+}
+
+static int change(int id, int number, int by, int flags)
+{
+    return semop(id, &(struct sembuf){(unsigned short)number, (short)by, (short)flags}, 1);
+}
+
+static void semaphores(void)
+{
+    const key_t key = getpid() | 0x40000000;
+    const int id = semget(key, 2, IPC_CREAT | IPC_EXCL | 0600);
+    unsigned short values[2] = {1, 0};
+    struct semid_ds status;
+    CHECK(id >= 0 && semget(key, 0, 0) == id && semctl(id, 0, SETALL, values) == 0);
+    FAILS(semget(key, 3, 0), EINVAL);
+    FAILS(semget(key, 2, IPC_CREAT | IPC_EXCL), EEXIST);
+    FAILS(semop(id, (struct sembuf[]){{0, -1, 0}, {1, -1, IPC_NOWAIT}}, 2), EAGAIN);
+    FAILS(semtimedop(id, &(struct sembuf){0, 0, 0}, 1, &(struct timespec){0, 1000000}), EAGAIN);
+    FAILS(change(id, 2, 1, 0), EFBIG);
+    FAILS(change(id, 0, 32767, 0), ERANGE);
+    CHECK(semctl(id, 0, GETVAL) == 1 && semctl(id, 0, IPC_STAT, &status) == 0 && status.sem_nsems == 2);
+    /* The holder is killed while another waits. */
+    const pid_t holder = fork();
+    if (holder == 0)
+        _exit(change(id, 0, -1, SEM_UNDO) || change(id, 1, -1, 0));
+    UNTIL(semctl(id, 1, GETNCNT) == 1);
+    const pid_t waiter = fork();
+    if (waiter == 0)
+        _exit(change(id, 0, -1, 0) || change(id, 1, -1, 0) != -1 || errno != EIDRM);
+    UNTIL(semctl(id, 0, GETNCNT) == 1);
+    CHECK(kill(holder, SIGKILL) == 0 && status_of(holder) == SIGKILL);
+    UNTIL(semctl(id, 0, GETPID) == waiter && semctl(id, 1, GETNCNT) == 1);
+    CHECK(semctl(id, 0, IPC_RMID) == 0 && status_of(waiter) == 0);
+    FAILS(semget(key, 0, 0), ENOENT);
+    FAILS(change(id, 0, 1, 0), EINVAL);
+}
+
+static void ignore(int number) {}
+
+static void message_queues(void)
+{
+    static struct {
+        long type;
+        char text[8192];
+    } m;
+    const int id = msgget(IPC_PRIVATE, 0600);
+    struct msqid_ds status;
+    for (m.type = 3; m.type > 0; m.type--)
+        CHECK(msgsnd(id, &m, (size_t)sprintf(m.text, "type %ld", m.type), 0) == 0);
+    FAILS(msgsnd(id, &m, 1, 0), EINVAL);
+    CHECK(msgctl(id, IPC_STAT, &status) == 0 && status.msg_qnum == 3 && status.msg_lspid == getpid());
+    FAILS(msgrcv(id, &m, 2, 0, 0), E2BIG);
+    FAILS(msgrcv(id, &m, 9, 4, IPC_NOWAIT), ENOMSG);
+    CHECK(msgrcv(id, &m, 9, -2, 0) == 6 && m.type == 1 && !memcmp(m.text, "type 1", 6));
+    CHECK(msgrcv(id, &m, 9, 3, MSG_EXCEPT) == 6 && m.type == 2 && !memcmp(m.text, "type 2", 6));
+    CHECK(msgrcv(id, &m, 2, 0, MSG_NOERROR) == 2 && m.type == 3);
+    const pid_t child = fork();
+    for (int i = 0; i < 20; i++) {
+        if (child == 0)
+            CHECK(msgsnd(id, memset(&m, i + 1, sizeof m), sizeof m.text, 0) == 0);
+        else
+            CHECK(msgrcv(id, &m, sizeof m.text, 0, 0) == sizeof m.text && m.text[8191] == i + 1);
+    }
+    if (child == 0)
+        _exit(failures);
+    CHECK(status_of(child) == 0 &&
+          sigaction(SIGALRM, &(struct sigaction){.sa_handler = ignore, .sa_flags = SA_RESTART}, NULL) == 0);
+    ualarm(5000, 5000);
+    FAILS(msgrcv(id, &m, 9, 0, 0), EINTR);
+    ualarm(0, 0);
+    CHECK(msgctl(id, IPC_RMID, NULL) == 0);
+}
+
+const struct test process_tests[] = {TEST(other_processes),
+                                     TEST(proc_files_are_read_again),
+                                     TEST(usage),
+                                     TEST(subreapers),
+                                     TEST(pidfds),
+                                     TEST(exec_variants),
+                                     TEST(limits_and_policies),
+                                     TEST(pipes_and_copies),
+                                     TEST(the_lowest_lock_is_named),
+                                     TEST(peer_credentials),
+                                     TEST(semaphores),
+                                     TEST(message_queues),
+                                     {0}};

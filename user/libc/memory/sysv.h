@@ -1,0 +1,64 @@
+/* What System V segments, semaphore sets and message queues share.
+ *
+ * - An object is a hidden file in /dev/shm that begins with its struct ipc_perm. The file has one name for its id and
+ *   one for its key. `family` is a part of both.
+ * - A call on a set or a queue maps the file and takes its lock. A process can be killed at any time, so each change
+ *   takes effect with one store, and waiters are woken before it.
+ * - Whoever may write an object can write any bytes to it, so numbers in it are checked before they serve as indexes.
+ */
+#pragma once
+
+#include <sys/ipc.h>
+
+#include "memory/mapping.h"
+
+#define SYSV_PATH_BYTES 48
+
+/* These return -1 and set errno on failure. */
+const char *sysv_path(char path[SYSV_PATH_BYTES], const char *family, const char *kind, int number);
+struct ipc_perm sysv_permissions(key_t key, int flags);
+struct sysv_contents {
+    struct ipc_perm *start;
+    size_t start_bytes;
+    uint64_t bytes; /* 0: it cannot be created with the caller's arguments */
+    mode_t file_mode;
+    bool is_sparse;
+};
+/* The id of the object that has the key in `contents`, or of a new one. */
+int sysv_get(const char *family, int flags, const struct sysv_contents *contents);
+int sysv_remove(const char *family, int id, key_t key);
+/* Calls `visit` for each object, in the order of their indexes, and returns their count. */
+int sysv_survey(const char *family, void (*visit)(int id, const struct stat *status, void *context), void *context);
+int sysv_id_at(const char *family, int index);
+
+/* ---- sets and queues. These return 0 or an errno value. ---- */
+
+struct sysv_object {
+    struct ipc_perm permissions;
+    uint32_t lock, changes; /* futexes */
+    uint32_t removed, reserved;
+    time_t changed_s;
+};
+
+struct sysv_visit {
+    struct open_file *file;
+    void *object; /* begins with a struct sysv_object */
+    uint64_t bytes;
+};
+
+enum sysv_access { SYSV_OWN = 01000, SYSV_READ = 4, SYSV_WRITE = 2 };
+
+/* Reading needs the lock, so only those who may write can open the file. */
+mode_t sysv_file_mode(mode_t mode);
+/* The `access` that the flags of semget or msgget ask for. */
+unsigned sysv_access_of(int flags);
+/* Maps and locks the object, and holds signals. After success, sysv_leave must follow. */
+int sysv_enter(const char *family, int id, unsigned access, size_t least_bytes, struct sysv_visit *v);
+void sysv_leave(const struct sysv_visit *v);
+void sysv_announce(const struct sysv_visit *v);
+/* Blocks without the lock until something changes or the deadline passes. EIDRM, EINTR. */
+int sysv_await(const struct sysv_visit *v, uint64_t deadline);
+/* Runs a call that may block. A signal handler ends it with EINTR, whatever SA_RESTART says. */
+int sysv_run(int (*call)(void *context), void *context);
+int sysv_set(const struct sysv_visit *v, const struct ipc_perm *wanted);
+int sysv_destroy(const char *family, int id, const struct sysv_visit *v);

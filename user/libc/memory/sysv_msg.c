@@ -1,0 +1,246 @@
+/* System V message queues. The messages lie one after the other in one of two areas. Sending appends. Receiving copies
+ * the others to the second area. One store of `extent` completes either. */
+#include <string.h>
+#include <sys/msg.h>
+#include <sys/param.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "memory/sysv.h"
+
+#define FAMILY            "msg-"
+#define MESSAGE_BYTES_MAX 8192u
+#define QUEUE_BYTES_MAX   16384u
+#define AREA_BYTES        32000u /* the rest is for the headers, so a queue of tiny messages is full sooner than on Linux */
+#define SECOND_AREA       0x80000000u
+
+struct __attribute__((packed)) header {
+    long type;
+    uint16_t bytes;
+};
+
+struct queue {
+    struct sysv_object object;
+    time_t sent_s, received_s;
+    pid_t sender, receiver;
+    uint32_t capacity;
+    uint32_t extent; /* the bytes in use, with SECOND_AREA */
+    char areas[2][AREA_BYTES];
+};
+
+/* A place among the messages. `header` is a checked copy. */
+struct cursor {
+    const char *area;
+    uint32_t at, next, end;
+    struct header header;
+};
+
+static struct cursor first_message(const struct queue *q)
+{
+    const uint32_t extent = q->extent;
+    return (struct cursor){.area = q->areas[!!(extent & SECOND_AREA)], .end = MIN(extent & ~SECOND_AREA, AREA_BYTES)};
+}
+
+static bool next_message(struct cursor *c)
+{
+    c->at = c->next;
+    if (c->at + sizeof c->header > c->end)
+        return false;
+    memcpy(&c->header, c->area + c->at, sizeof c->header);
+    c->next = c->at + (uint32_t)sizeof c->header + c->header.bytes;
+    return c->next <= c->end;
+}
+
+static struct msqid_ds describe(const struct queue *q)
+{
+    struct msqid_ds status = {.msg_perm = q->object.permissions,
+                              .msg_stime = q->sent_s,
+                              .msg_rtime = q->received_s,
+                              .msg_ctime = q->object.changed_s,
+                              .msg_qbytes = q->capacity,
+                              .msg_lspid = q->sender,
+                              .msg_lrpid = q->receiver};
+    for (struct cursor c = first_message(q); next_message(&c); status.msg_qnum++)
+        status.msg_cbytes += c.header.bytes;
+    return status;
+}
+
+int msgget(key_t key, int flags)
+{
+    union {
+        struct sysv_object object;
+        char bytes[offsetof(struct queue, areas)];
+    } start = {.bytes = {0}};
+    struct sysv_visit v;
+    start.object = (struct sysv_object){.permissions = sysv_permissions(key, flags), .changed_s = time(NULL)};
+    memcpy(start.bytes + offsetof(struct queue, capacity), &(uint32_t){QUEUE_BYTES_MAX}, sizeof(uint32_t));
+    const int id = sysv_get(FAMILY, flags,
+                            &(struct sysv_contents){&start.object.permissions, sizeof start, sizeof(struct queue),
+                                                    sysv_file_mode(flags & 0777), false});
+    if (id < 0)
+        return -1;
+    const int error = sysv_enter(FAMILY, id, sysv_access_of(flags), sizeof(struct queue), &v);
+    if (!error)
+        sysv_leave(&v);
+    return error ? libc_fail(error) : id;
+}
+
+/* ---- sending and receiving. An attempt returns 0, EAGAIN if it has to wait, or another errno value. ---- */
+
+struct transfer {
+    int id, flags;
+    unsigned access;
+    char *message; /* a type, and then the text */
+    size_t bytes;
+    long type;
+};
+
+static int try_send(const struct sysv_visit *v, const struct transfer *t)
+{
+    struct queue *q = v->object;
+    const struct msqid_ds status = describe(q);
+    const struct cursor c = first_message(q);
+    const struct header header = {t->type, (uint16_t)t->bytes};
+    const uint32_t bytes = (uint32_t)(sizeof header + t->bytes);
+    if (status.msg_cbytes + t->bytes > status.msg_qbytes || status.msg_qnum >= status.msg_qbytes ||
+        c.end + bytes > AREA_BYTES)
+        return EAGAIN;
+    memcpy((char *)c.area + c.end, &header, sizeof header);
+    memcpy((char *)c.area + c.end + sizeof header, t->message + sizeof(long), t->bytes);
+    q->sender = getpid();
+    q->sent_s = time(NULL);
+    sysv_announce(v);
+    __atomic_store_n(&q->extent, q->extent + bytes, __ATOMIC_RELEASE);
+    return 0;
+}
+
+static bool find_message(const struct queue *q, const struct transfer *t, struct cursor *found)
+{
+    bool any = false;
+    for (struct cursor c = first_message(q); next_message(&c);) {
+        const long type = c.header.type;
+        if (t->type == 0 || (t->type > 0 && (type == t->type) != !!(t->flags & MSG_EXCEPT))) {
+            *found = c;
+            return true;
+        }
+        if (t->type < 0 && (unsigned long)type <= -(unsigned long)t->type && (!any || type < found->header.type)) {
+            *found = c;
+            any = true;
+        }
+    }
+    return any;
+}
+
+static int try_receive(const struct sysv_visit *v, struct transfer *t)
+{
+    struct queue *q = v->object;
+    struct cursor c;
+    if (!find_message(q, t, &c))
+        return EAGAIN;
+    if (c.header.bytes > t->bytes && !(t->flags & MSG_NOERROR))
+        return E2BIG;
+    t->bytes = MIN(t->bytes, c.header.bytes);
+    memcpy(t->message, &(long){c.header.type}, sizeof(long));
+    memcpy(t->message + sizeof(long), c.area + c.at + sizeof c.header, t->bytes);
+    const bool to_second = c.area == q->areas[0];
+    memcpy(q->areas[to_second], c.area, c.at);
+    memcpy(q->areas[to_second] + c.at, c.area + c.next, c.end - c.next);
+    q->receiver = getpid();
+    q->received_s = time(NULL);
+    sysv_announce(v);
+    __atomic_store_n(&q->extent, (c.end - (c.next - c.at)) | (to_second ? SECOND_AREA : 0), __ATOMIC_RELEASE);
+    return 0;
+}
+
+static int transfer(void *context)
+{
+    struct transfer *t = context;
+    struct sysv_visit v;
+    int error = sysv_enter(FAMILY, t->id, t->access, sizeof(struct queue), &v);
+    if (error)
+        return error;
+    do
+        error = t->access == SYSV_WRITE ? try_send(&v, t) : try_receive(&v, t);
+    while (error == EAGAIN && !(t->flags & IPC_NOWAIT) && !(error = sysv_await(&v, DEADLINE_NEVER)));
+    sysv_leave(&v);
+    return error;
+}
+
+int msgsnd(int id, const void *message, size_t bytes, int flags)
+{
+    struct transfer t = {id, flags, SYSV_WRITE, (char *)message, bytes, 0};
+    memcpy(&t.type, message, sizeof t.type);
+    const int error = bytes > MESSAGE_BYTES_MAX || t.type < 1 ? EINVAL : sysv_run(transfer, &t);
+    return error ? libc_fail(error) : 0;
+}
+
+ssize_t msgrcv(int id, void *message, size_t capacity, long type, int flags)
+{
+    enum { COPY = 040000 }; /* Linux has it only for its own checkpoints */
+    struct transfer t = {id, flags, SYSV_READ, message, capacity, type};
+    if ((ssize_t)capacity < 0 || (flags & COPY))
+        return libc_fail(flags & COPY ? ENOSYS : EINVAL);
+    const int error = sysv_run(transfer, &t);
+    if (error)
+        return libc_fail(error == EAGAIN ? ENOMSG : error);
+    return (ssize_t)t.bytes;
+}
+
+/* ---- msgctl ---- */
+
+static int control(const struct sysv_visit *v, int id, int command, struct msqid_ds *buffer)
+{
+    struct queue *q = v->object;
+    if (command == IPC_RMID)
+        return sysv_destroy(FAMILY, id, v);
+    if (command == IPC_STAT || command == MSG_STAT) {
+        *buffer = describe(q);
+        return 0;
+    }
+    if (command != IPC_SET)
+        return EINVAL;
+    const int error = buffer->msg_qbytes > QUEUE_BYTES_MAX ? EPERM : sysv_set(v, &buffer->msg_perm);
+    if (error)
+        return error;
+    sysv_announce(v);
+    q->capacity = (uint32_t)buffer->msg_qbytes;
+    return 0;
+}
+
+/* Queues that the caller may not read count without their messages. */
+static void add_queue(int id, const struct stat *status, void *context)
+{
+    struct msginfo *sum = context;
+    struct msqid_ds one;
+    if (msgctl(id, IPC_STAT, &one))
+        return;
+    sum->msgmap += (int)one.msg_qnum;
+    sum->msgtql += (int)one.msg_cbytes;
+}
+
+/* Returns the highest index. */
+static int describe_all(struct msginfo *to)
+{
+    *to =
+        (struct msginfo){.msgmax = MESSAGE_BYTES_MAX, .msgmnb = QUEUE_BYTES_MAX, .msgmni = INT32_MAX / QUEUE_BYTES_MAX};
+    to->msgpool = sysv_survey(FAMILY, add_queue, to);
+    return to->msgpool < 0 ? -1 : MAX(to->msgpool - 1, 0);
+}
+
+int msgctl(int id, int command, struct msqid_ds *buffer)
+{
+    struct sysv_visit v;
+    if (command == IPC_INFO || command == MSG_INFO)
+        return id < 0 ? libc_fail(EINVAL) : describe_all((struct msginfo *)buffer);
+    if (command == MSG_STAT)
+        id = sysv_id_at(FAMILY, id);
+    int error = sysv_enter(FAMILY, id, command == IPC_RMID || command == IPC_SET ? SYSV_OWN : SYSV_READ,
+                           sizeof(struct queue), &v);
+    if (error)
+        return libc_fail(error);
+    error = control(&v, id, command, buffer);
+    sysv_leave(&v);
+    if (error)
+        return libc_fail(error);
+    return command == MSG_STAT ? id : 0;
+}

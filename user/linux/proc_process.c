@@ -1,0 +1,414 @@
+/* The contents of /proc/PID. They come from the process server, except for what only the process itself knows. */
+#include <abi/devices.h>
+#include <abi/paging.h>
+#include <fcntl.h>
+#include <idl/file.h>
+#include <idl/process.h>
+#include <os/startup.h>
+#include <os/syscall.h>
+#include <shoal/fd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "proc.h"
+
+_Static_assert(sizeof(struct shown_ids) == sizeof(struct inherited_ids), "PART_IDS");
+
+void proc_publish(void)
+{
+    struct process_parts *parts = mmap((void *)PROCESS_PARTS_VA, PAGE_BYTES, PROT_READ | PROT_WRITE,
+                                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE, -1, 0);
+    if (parts == MAP_FAILED)
+        return;
+    struct process_span *spans = parts->spans;
+    spans[PART_ARGUMENTS] = (struct process_span){(uint64_t)layout.arguments, layout.environment - layout.arguments};
+    spans[PART_ENVIRONMENT] =
+        (struct process_span){(uint64_t)layout.environment, layout.strings_end - layout.environment};
+    spans[PART_PROGRAM] = (struct process_span){(uint64_t)layout.path, sizeof layout.path};
+    spans[PART_DIRECTORY] = shoal_directory_span();
+    spans[PART_LIMITS] = shoal_limits_span();
+    spans[PART_IDS] = (struct process_span){(uint64_t)shoal_inherited_user(), 2 * sizeof(struct shown_ids)};
+    __atomic_store_n(&parts->magic, PROCESS_PARTS_MAGIC, __ATOMIC_RELEASE);
+}
+
+/* ---- which processes, threads and descriptors there are ---- */
+
+/* The latest list, sorted. Under the runtime's lock. */
+static uint32_t *pids;
+static size_t pid_count;
+
+static int compare_pids(const void *a, const void *b)
+{
+    return (*(const uint32_t *)a > *(const uint32_t *)b) - (*(const uint32_t *)a < *(const uint32_t *)b);
+}
+
+size_t proc_count_processes(void)
+{
+    uint32_t *list = NULL, position = 0, bytes;
+    size_t count = 0;
+    do {
+        uint32_t *longer = realloc(list, count * sizeof *list + PROCESS_PIDS_PIDS_MAX);
+        list = longer ? longer : list;
+        if (!longer || process_pids(shoal_process_server(), DEADLINE_NEVER, position, &position, list + count,
+                                    PROCESS_PIDS_PIDS_MAX, &bytes)) {
+            free(list);
+            call_fail(longer ? EIO : ENOMEM);
+        }
+        count += bytes / sizeof *list;
+    } while (position);
+    qsort(list, count, sizeof *list, compare_pids);
+    runtime_lock();
+    uint32_t *old = pids;
+    pids = list;
+    pid_count = count;
+    runtime_unlock();
+    free(old);
+    return count;
+}
+
+int proc_next_process(int least)
+{
+    if (least == 0 || !pids)
+        proc_count_processes();
+    runtime_lock();
+    size_t low = 0;
+    for (size_t high = pid_count; low < high;) {
+        const size_t middle = (low + high) / 2;
+        if (pids[middle] < (uint32_t)least)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    const int pid = low < pid_count ? (int)pids[low] : -1;
+    runtime_unlock();
+    return pid;
+}
+
+static bool read_thread(pid_t pid, int least, struct thread_usage *out)
+{
+    return process_thread(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, (uint32_t)least, out, sizeof *out,
+                          NULL) == E_OK;
+}
+
+/* The first thread's id is the pid, and the others' are higher. */
+int proc_next_thread(pid_t pid, int least)
+{
+    struct thread_usage thread;
+    int found = -1;
+    if (pid != getpid() && least <= pid)
+        return pid;
+    if (pid != getpid())
+        return read_thread(pid, least, &thread) && thread.owner <= INT32_MAX ? (int)thread.owner : -1;
+    runtime_lock();
+    for (const struct task *t = tasks; t; t = t->next)
+        found = t->id >= least && (found < 0 || t->id < found) ? t->id : found;
+    runtime_unlock();
+    return found;
+}
+
+int proc_next_descriptor(int least)
+{
+    for (int fd = least; fd < shoal_fd_end(); fd++)
+        if (!trace_owns(fd) && fcntl(fd, F_GETFD) >= 0)
+            return fd;
+    return -1;
+}
+
+/* ---- figures ---- */
+
+/* The runtime's own threads do not count, and only it knows the names of threads. */
+static void add_own_threads(pid_t id, struct process_details *d)
+{
+    d->usage.threads = 0;
+    runtime_lock();
+    for (const struct task *t = tasks; t; t = t->next) {
+        d->usage.threads++;
+        if (t->id == id)
+            strlcpy(d->name, t->name, sizeof d->name);
+    }
+    runtime_unlock();
+}
+
+/* Of the process, or with the id and the figures of one thread. */
+static int describe(const struct proc_subject *s, struct process_details *d, pid_t *id_out)
+{
+    struct thread_usage thread;
+    if (shoal_process_details(s->pid, d))
+        return errno;
+    *id_out = s->number ? s->number : (pid_t)d->pid;
+    if (s->pid == getpid()) {
+        add_own_threads(*id_out, d);
+        d->usage.runnable++; /* the caller was waiting for the answer */
+    }
+    if (s->number && read_thread(s->pid, s->number, &thread) && (pid_t)thread.owner == s->number) {
+        d->usage.cpu_ns = thread.cpu_ns;
+        d->usage.host_ns = thread.host_ns;
+        d->usage.runnable = thread.runnable || s->number == task.id;
+        d->usage.cpu = thread.cpu;
+    }
+    d->name[TASK_NAME_BYTES - 1] = 0;
+    return 0;
+}
+
+static const char *state_of(const struct process_details *d)
+{
+    if (d->ended)
+        return "Z (zombie)";
+    if (d->stopped)
+        return "T (stopped)";
+    return d->usage.runnable ? "R (running)" : "S (sleeping)";
+}
+
+int write_name(FILE *to, const struct proc_subject *s)
+{
+    struct process_details d;
+    pid_t id;
+    const int error = describe(s, &d, &id);
+    if (!error)
+        fprintf(to, "%s\n", d.name);
+    return error;
+}
+
+static void write_times(FILE *to, uint64_t cpu_ns, uint64_t host_ns)
+{
+    host_ns = MIN(host_ns, cpu_ns);
+    fprintf(to, " %llu %llu", (cpu_ns - host_ns) / NS_PER_TICK, host_ns / NS_PER_TICK);
+}
+
+/* The 52 fields of proc(5). What is not measured is 0, as are the addresses of other processes. */
+int write_stat(FILE *to, const struct proc_subject *s)
+{
+    enum { KERNEL_THREAD = 0x200000 };
+    static const struct layout hidden;
+    const struct layout *l = s->pid == getpid() ? &layout : &hidden;
+    struct process_details d;
+    pid_t id;
+    const int error = describe(s, &d, &id);
+    if (error)
+        return error;
+    const uint32_t device = d.terminal ? device_of_terminal(d.terminal - 1) : 0, minor = DEVICE_MINOR(device);
+    fprintf(to, "%d (%s) %c %u %u %u %u %d %u %lu %lu 0 0", id, d.name, *state_of(&d), d.parent, d.group, d.session,
+            DEVICE_MAJOR(device) << 8 | (minor & 0xff) | (minor & ~0xffu) << 12, d.terminal ? (int)d.foreground : -1,
+            d.is_server ? KERNEL_THREAD : 0, d.usage.faults, d.children.faults);
+    write_times(to, d.usage.cpu_ns, d.usage.host_ns);
+    write_times(to, d.children.cpu_ns, d.children.host_ns);
+    fprintf(to, " %u %u %u 0 %llu %lu %llu %lu %lu %lu %lu 0 0", PRIO_MAX + d.usage.nice, d.usage.nice, d.usage.threads,
+            d.started_ns / NS_PER_TICK, d.usage.mapped_bytes, d.usage.resident_bytes / PAGE_BYTES, RLIM_INFINITY,
+            l->start, l->end, l->first_stack_pointer);
+    fprintf(to, " %lu 0 %lu %lu 0 0 0 17 %u 0 %d 0 0 0 0 0 0 %lu %lu %lu %lu 0\n",
+            signal_set_to_linux(d.pending) & INT32_MAX, signal_set_to_linux(d.ignored) & INT32_MAX,
+            signal_set_to_linux(d.caught) & INT32_MAX, d.usage.cpu, s->pid == getpid() ? task.policy : 0,
+            (uint64_t)l->arguments, (uint64_t)l->environment, (uint64_t)l->environment, (uint64_t)l->strings_end);
+    return 0;
+}
+
+int write_pages(FILE *to, const struct proc_subject *s)
+{
+    struct process_details d;
+    if (shoal_process_details(s->pid, &d))
+        return errno;
+    const uint64_t resident = d.usage.resident_bytes / PAGE_BYTES;
+    fprintf(to, "%llu %lu 0 0 0 %lu 0\n", d.usage.mapped_bytes / PAGE_BYTES, resident, resident);
+    return 0;
+}
+
+static void write_ids(FILE *to, const char *name, const struct shown_ids *ids)
+{
+    fprintf(to, "%s:\t%u\t%u\t%u\t%u\n", name, ids->real, ids->effective, ids->saved, ids->effective);
+}
+
+static void write_cpu_ranges(FILE *to, uint64_t mask)
+{
+    const char *separator = "";
+    for (int first = 0, last; first < cpu_count(); first = last + 1) {
+        last = first;
+        if (!(mask >> first % 64 & 1))
+            continue;
+        while (last + 1 < cpu_count() && mask >> (last + 1) % 64 & 1)
+            last++;
+        fprintf(to, last > first ? "%s%d-%d" : "%s%d", separator, first, last);
+        separator = ",";
+    }
+}
+
+int write_status(FILE *to, const struct proc_subject *s)
+{
+    const bool own = s->pid == getpid();
+    struct thread_usage thread;
+    struct process_details d;
+    pid_t id;
+    const int error = describe(s, &d, &id);
+    if (error)
+        return error;
+    fprintf(to, "Name:\t%s\nState:\t%s\nTgid:\t%u\nPid:\t%d\nPPid:\t%u\nTracerPid:\t0\n", d.name, state_of(&d), d.pid,
+            id, d.parent);
+    write_ids(to, "Uid", &d.user);
+    write_ids(to, "Gid", &d.user_group);
+    fputs("Groups:\t", to);
+    for (uint32_t i = 0; own && i < shoal_inherited_user()->group_count; i++)
+        fprintf(to, "%u ", shoal_inherited_user()->groups[i]);
+    fprintf(to, "\nVmSize:\t%8lu kB\nVmHWM:\t%8lu kB\nVmRSS:\t%8lu kB\nVmSwap:\t       0 kB\nThreads:\t%u\n",
+            d.usage.mapped_bytes / 1024, d.usage.peak_bytes / 1024, d.usage.resident_bytes / 1024, d.usage.threads);
+    fprintf(to, "SigPnd:\t%016x\nShdPnd:\t%016lx\nSigBlk:\t%016lx\nSigIgn:\t%016lx\nSigCgt:\t%016lx\n", 0,
+            signal_set_to_linux(d.pending), signal_set_to_linux(own ? task.mask : 0),
+            signal_set_to_linux(own ? signals_with_action(true) : d.ignored),
+            signal_set_to_linux(own ? signals_with_action(false) : d.caught));
+    fprintf(to, "CapInh:\t%016x\nCapPrm:\t%016x\nCapEff:\t%016x\nCapBnd:\t%016x\nNoNewPrivs:\t1\nSeccomp:\t0\n", 0, 0,
+            0, 0);
+    fputs("Cpus_allowed_list:\t", to);
+    write_cpu_ranges(to, read_thread(s->pid, id, &thread) ? thread.affinity : UINT64_MAX);
+    fputc('\n', to);
+    return 0;
+}
+
+/* ---- parts ---- */
+
+/* `is_text`: it ends at a zero byte. *last_out is the last byte. */
+static err_t copy_part(FILE *to, pid_t pid, enum process_part part, bool is_text, char *last_out)
+{
+    char data[PROCESS_PART_DATA_MAX];
+    uint32_t bytes = 0;
+    for (uint64_t offset = 0;; offset += bytes) {
+        const err_t err = process_part(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, part, offset, data,
+                                       sizeof data, &bytes);
+        if (err || !bytes)
+            return err;
+        const size_t wanted = is_text ? strnlen(data, bytes) : bytes;
+        fwrite(data, 1, wanted, to);
+        *last_out = data[bytes - 1];
+        if (wanted < bytes)
+            return E_OK;
+    }
+}
+
+static int write_part(FILE *to, pid_t pid, enum process_part part, bool is_text)
+{
+    const err_t err = copy_part(to, pid, part, is_text, &(char){0});
+    if (err == E_NOT_FOUND || err == E_NOT_SUPPORTED)
+        return err == E_NOT_FOUND ? ESRCH : EACCES;
+    return shoal_errno(err);
+}
+
+/* A program that gives itself a longer title continues into its environment. Of others' programs, only the name shows.
+ */
+int write_arguments(FILE *to, const struct proc_subject *s)
+{
+    struct process_details d;
+    char last = 0;
+    const err_t err = copy_part(to, s->pid, PART_ARGUMENTS, false, &last);
+    if (!err && last && !copy_part(to, s->pid, PART_ENVIRONMENT, true, &last))
+        fputc(0, to);
+    if (err == E_ACCESS && !shoal_process_details(s->pid, &d) && !d.ended)
+        fwrite(d.name, 1, strlen(d.name) + 1, to);
+    return err == E_NOT_FOUND ? ESRCH : 0;
+}
+
+int write_environment(FILE *to, const struct proc_subject *s)
+{
+    return write_part(to, s->pid, PART_ENVIRONMENT, false);
+}
+
+int write_program(FILE *to, const struct proc_subject *s)
+{
+    if (s->pid != getpid())
+        return write_part(to, s->pid, PART_PROGRAM, true);
+    fputs(layout.path, to);
+    return 0;
+}
+
+int write_directory(FILE *to, const struct proc_subject *s)
+{
+    char path[PATH_BYTES];
+    if (s->pid != getpid())
+        return write_part(to, s->pid, PART_DIRECTORY, true);
+    if (!working_directory(path))
+        return errno;
+    fputs(path, to);
+    return 0;
+}
+
+int process_limits(pid_t pid, struct rlimit limits[RLIM_NLIMITS])
+{
+    uint32_t bytes = 0;
+    const err_t err = process_part(shoal_process_server(), DEADLINE_NEVER, (uint32_t)pid, PART_LIMITS, 0, limits,
+                                   RLIM_NLIMITS * sizeof *limits, &bytes);
+    if (err == E_NOT_FOUND)
+        return ESRCH;
+    return err || bytes != RLIM_NLIMITS * sizeof *limits ? EACCES : 0;
+}
+
+static void write_limit(FILE *to, rlim_t value)
+{
+    if (value == RLIM_INFINITY)
+        fprintf(to, "%-20s ", "unlimited");
+    else
+        fprintf(to, "%-20lu ", value);
+}
+
+int write_limits(FILE *to, const struct proc_subject *s)
+{
+    struct rlimit limits[RLIM_NLIMITS];
+    const int error = process_limits(s->pid, limits);
+    if (error)
+        return error;
+    fprintf(to, "%-25s %-20s %-20s %-10s\n", "Limit", "Soft Limit", "Hard Limit", "Units");
+    for (const struct linux_limit *l = linux_limits; l < linux_limits + RLIM_NLIMITS; l++) {
+        fprintf(to, "Max %-21s ", l->name);
+        write_limit(to, limits[l->native].rlim_cur);
+        write_limit(to, limits[l->native].rlim_max);
+        fprintf(to, "%-10s\n", l->unit);
+    }
+    return 0;
+}
+
+/* ---- what only the process itself knows ---- */
+
+/* A server knows the path of an open directory only. */
+int write_descriptor(FILE *to, const struct proc_subject *s)
+{
+    char path[PATH_BYTES];
+    struct stat status;
+    const struct note *note = note_of(s->number);
+    if (note && (note->kind == NOTE_PROC_DIRECTORY || note->kind == NOTE_PROC_FILE))
+        fputs(note->proc, to);
+    else if (!ttyname_r(s->number, path, sizeof path) || !file_path(shoal_fd_handle(s->number), DEADLINE_NEVER, path))
+        fputs(path, to);
+    else if (fstat(s->number, &status))
+        return errno;
+    else if (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode))
+        fprintf(to, "%s:[%lu]", S_ISFIFO(status.st_mode) ? "pipe" : "socket", status.st_ino);
+    else
+        fprintf(to, "file:[%lu]", status.st_ino);
+    return 0;
+}
+
+int write_auxiliary(FILE *to, const struct proc_subject *s)
+{
+    if (can_read(layout.auxiliary, layout.auxiliary_bytes))
+        fwrite(layout.auxiliary, 1, layout.auxiliary_bytes, to);
+    return 0;
+}
+
+/* The kernel does not know which file a mapping shows, so only the program and the stack have names. */
+static const char *name_of_region(const struct region_info *r)
+{
+    if (r->memory && r->start >= layout.start && r->end <= layout.end)
+        return layout.path;
+    return r->start <= layout.first_stack_pointer && layout.first_stack_pointer < r->end ? "[stack]" : "";
+}
+
+int write_mappings(FILE *to, const struct proc_subject *s)
+{
+    struct region_info r = {0};
+    while (os_control(os_process(), OP_PROCESS_REGION, r.end, (uint64_t)&r, 0, 0).err == E_OK) {
+        const bool shared = (r.memory_flags & MEMORY_SHARED) && !(r.flags & VM_PRIVATE);
+        fprintf(to, "%08lx-%08lx %c%c%c%c %08lx 00:00 %lu %s\n", r.start, r.end, r.flags & VM_READ ? 'r' : '-',
+                r.flags & VM_WRITE ? 'w' : '-', r.flags & VM_EXEC ? 'x' : '-', shared ? 's' : 'p',
+                r.memory ? r.offset : 0, r.memory, name_of_region(&r));
+    }
+    return 0;
+}
