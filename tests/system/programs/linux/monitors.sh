@@ -23,7 +23,7 @@ read -r kib faults < used
 tini -s -- true
 [ "$(setpriv --reuid=nobody --regid=nogroup --clear-groups id -un)" = nobody ]
 [ "$(taskset -c 0 nproc)" = 1 ]
-ionice -c3 chrt --batch 0 prlimit --memlock=65536 sh -c 'ionice; chrt -p $$; ulimit -l' | tr '\n' ' ' | grep '^idle .*SCHED_BATCH .* 64 $'
+ionice -c3 chrt --batch 0 prlimit --memlock=65536 sh -c 'ionice; ulimit -l; exec chrt -p $$' | tr '\n' ' ' | grep '^idle 64 .*SCHED_BATCH'
 [ "$(/bin/echo $(seq -f /data/results/sample-%06g.csv 10000) | wc -w)" = 10000 ]
 
 (while :; do :; done) &
