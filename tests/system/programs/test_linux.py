@@ -1,4 +1,5 @@
 """Linux executables without an image: built here with glibc and musl, and added to the boot bundle."""
+import json
 import re
 import shutil
 import subprocess
@@ -72,6 +73,31 @@ def test_the_checks_pass_on_shoal(cluster, program):
                                  "run --job --wait --name linux {} && job logs linux"])
 def test_it_runs_wherever_an_sdk_program_does(cluster, way):
     assert "1 tests, 0 failed" in sh(cluster, way.format("glibc-dynamic clocks"))
+
+
+def hold(cluster, kind):
+    """Starts a movable task, and returns the node on which it does not run."""
+    sh(cluster, f"run --job --name {kind} --movable musl-static --hold {kind} /data/{kind}.stop")
+    cluster.wait_until(lambda: sh(cluster, f"job logs {kind}"), "the task to begin", HANG_S)
+    return 3 - json.loads(sh(cluster, f"job show --json {kind}"))["tasks"][0]["node"]
+
+
+def release(cluster, kind):
+    assert sh(cluster, f"touch /data/{kind}.stop; job wait {kind} > /dev/null; job logs {kind}") == "ready\n"
+    assert json.loads(sh(cluster, f"job show --json {kind}"))["state"] == "succeeded"
+
+
+def test_pidfds_semaphores_queues_and_proc_files_move(cluster):
+    other = hold(cluster, "own")
+    sh(cluster, f"job move own {other} && job move own {3 - other}")
+    release(cluster, "own")
+
+
+@pytest.mark.parametrize("kind, reason", [("foreign-set", "that it has not created"), ("watched-pidfd", "watched a pidfd")])
+def test_a_task_that_cannot_move_says_why(cluster, kind, reason):
+    sh(cluster, "on all musl-static --hold new-set")
+    assert reason in sh(cluster, f"job move {kind} {hold(cluster, kind)}", 1)
+    release(cluster, kind)
 
 
 def test_it_can_be_the_interpreter_of_a_script(cluster):

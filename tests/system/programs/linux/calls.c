@@ -629,6 +629,8 @@ int main(int argc, char **argv)
         return sched_getaffinity(0, sizeof cpus, &cpus) ? 0 : CPU_COUNT(&cpus);
     if (argc > 1 && strcmp(argv[1], "--count") == 0)
         return strlen(argv[argc - 1]) == strlen(argv[2]) ? argc / 100 : 0;
+    if (argc > 2 && strcmp(argv[1], "--hold") == 0)
+        return hold_objects(argv[2], argv[3]);
     run_selected(tests, argv);
     run_selected(process_tests, argv);
     printf("%d tests, %d failed\n", run, failed);

@@ -21,6 +21,8 @@ struct test {
 #function, function                                                                                            \
     }
 extern const struct test process_tests[];
+/* Prints "ready", and holds objects of a kind until the file `argument` exists. */
+int hold_objects(const char *kind, const char *argument);
 
 extern int failures;
 extern char *own_path;

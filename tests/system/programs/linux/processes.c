@@ -381,6 +381,82 @@ static void message_queues(void)
     CHECK(msgctl(id, IPC_RMID, NULL) == 0);
 }
 
+/* ---- in a movable task ---- */
+
+enum { FOREIGN_KEY = 0x5e4a };
+
+static void await_file(const char *path, int pidfd)
+{
+    CHECK(puts("ready") >= 0 && fflush(stdout) == 0);
+    while (access(path, F_OK) != 0)
+        CHECK(poll(&(struct pollfd){pidfd, POLLIN}, 1, 200) == 0);
+}
+
+/* Its children wait in semop and msgrcv, and it polls a pidfd, while it moves. */
+static void travel(const char *stop)
+{
+    struct {
+        long type;
+        char text[8];
+    } m = {1, "parked"};
+    char start[5] = "", rest[sizeof text] = "", before[sizeof text];
+    int ends[2], pair[2], value;
+    siginfo_t info;
+    const int set = semget(IPC_PRIVATE, 2, 0600), queue = msgget(IPC_PRIVATE, 0600);
+    CHECK(semctl(set, 0, SETVAL, 1) == 0 && msgsnd(queue, &m, sizeof m.text, 0) == 0);
+    const pid_t holder = fork();
+    if (holder == 0)
+        _exit(change(set, 0, -1, SEM_UNDO) || change(set, 1, -1, 0) ? 1 : 4);
+    const pid_t receiver = fork();
+    if (receiver == 0)
+        _exit(msgrcv(queue, &m, sizeof m.text, 2, 0) != sizeof m.text);
+    const pid_t reaped = sleeper();
+    const int of_holder = (int)syscall(PIDFD_OPEN, holder, 0), of_reaped = (int)syscall(PIDFD_OPEN, reaped, 0);
+    CHECK(kill(reaped, SIGKILL) == 0 && status_of(reaped) == SIGKILL);
+    const int limits = open("/proc/self/limits", O_RDONLY), directory = open("/proc/self", O_RDONLY | O_DIRECTORY);
+    strcpy(before, proc_text(getpid(), "limits"));
+    CHECK(read(limits, start, 4) == 4 && pipe(ends) == 0 && fcntl(ends[0], F_SETPIPE_SZ, 1 << 18) == 1 << 18);
+    for (int i = 0; i < 32; i++)
+        CHECK(write(ends[1], before, sizeof before) == sizeof before);
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0 && prctl(PR_SET_CHILD_SUBREAPER, 1) == 0);
+    UNTIL(semctl(set, 1, GETNCNT) == 1);
+
+    await_file(stop, of_holder);
+
+    CHECK(read(limits, rest, sizeof rest - 1) > 0 && !strcmp(rest, before + 4));
+    CHECK(read(openat(directory, "stat", O_RDONLY), rest, sizeof rest - 1) > 0 && atoi(rest) == getpid());
+    CHECK(fcntl(ends[0], F_GETPIPE_SZ) == 1 << 18 && close(ends[1]) == 0);
+    for (value = 0; read(ends[0], rest, sizeof rest) == sizeof rest && !strcmp(rest, before);)
+        value++;
+    CHECK(value == 32 && peer_of(pair[0]) == getpid() && prctl(PR_GET_CHILD_SUBREAPER, &value) == 0 && value == 1);
+    FAILS(syscall(PIDFD_SEND_SIGNAL, of_reaped, 0, NULL, 0), ESRCH);
+    CHECK(semctl(set, 0, GETVAL) == 0 && semctl(set, 1, GETNCNT) == 1 && change(set, 1, 1, 0) == 0);
+    CHECK(poll(&(struct pollfd){of_holder, POLLIN}, 1, WAIT_MS) == 1);
+    CHECK(waitid(BY_PIDFD, of_holder, &info, WEXITED) == 0 && info.si_pid == holder && info.si_status == 4);
+    m.type = 2;
+    CHECK(semctl(set, 0, GETVAL) == 1 && msgsnd(queue, &m, sizeof m.text, 0) == 0 && status_of(receiver) == 0);
+    CHECK(msgrcv(queue, &m, sizeof m.text, 0, IPC_NOWAIT) == sizeof m.text && m.type == 1);
+    CHECK(semctl(set, 0, IPC_RMID) == 0 && msgctl(queue, IPC_RMID, NULL) == 0);
+}
+
+int hold_objects(const char *kind, const char *argument)
+{
+    if (!strcmp(kind, "own"))
+        travel(argument);
+    if (!strcmp(kind, "new-set"))
+        return semget(FOREIGN_KEY, 1, IPC_CREAT | 0600) < 0;
+    if (!strcmp(kind, "foreign-set")) {
+        CHECK(change(semget(FOREIGN_KEY, 0, 0), 0, 1, 0) == 0);
+        await_file(argument, -1);
+    }
+    if (!strcmp(kind, "watched-pidfd")) {
+        const int fd = (int)syscall(PIDFD_OPEN, getpid(), 0);
+        CHECK(epoll_ctl(epoll_create1(0), EPOLL_CTL_ADD, fd, &(struct epoll_event){EPOLLIN}) == 0);
+        await_file(argument, fd);
+    }
+    return failures != 0;
+}
+
 const struct test process_tests[] = {TEST(other_processes),
                                      TEST(proc_files_are_read_again),
                                      TEST(usage),
