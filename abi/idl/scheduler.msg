@@ -155,6 +155,28 @@ op waits 42 "struct job_wait_row of abi/queue.h, for the waiting jobs with an id
   in  u64 after
   out bytes rows[3900]
 
+op partition 43 "The struct job_partition_row with this index"
+  in  u32 index
+  out bytes row[1024]
+  fail E_NOT_FOUND
+
+op set_partition 44 "Add or replace the partition that a struct job_partition_row names, or remove it"
+  in  bytes row[1024]
+  in  bool removes
+  out string refusal[255]
+  fail E_NO_RIGHT, E_BAD_MESSAGE
+
+op owners 45 "struct job_owner_row of the owners from this user id on"
+  in  u32 first
+  out bytes rows[3900]
+
+op set_limits 46 "Set the u64 limits of an owner, by enum job_limit, whose bits are in `which`. 0: the default applies"
+  in  u32 owner
+  in  u32 which
+  in  bytes limits[48]
+  out string refusal[255]
+  fail E_NO_RIGHT, E_BAD_MESSAGE
+
 op task_versions 31 "As `tasks`, with the version of each"
   in  u64 job
   in  u32 rank

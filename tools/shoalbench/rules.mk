@@ -27,8 +27,18 @@ bench-clocks: build
 
 BENCH_TARGETS += bench-jobs
 .PHONY: bench-jobs
-bench-jobs: setup-bench build $(BUILD)/release-0.2.stamp
+bench-jobs: setup-bench bench-backfill build $(BUILD)/release-0.2.stamp
 	@PYTHONPATH=tools $(PYTHON) -m shoalbench.jobs $(JOBS_ARGS)
+
+# The simulation of the host tests, with 32 seeds of 1,000 jobs.
+BENCH_BACKFILL := $(BUILD)/bench/backfill
+.PHONY: bench-backfill
+bench-backfill: $(BENCH_BACKFILL)
+	@$(BENCH_BACKFILL) 32 1000
+$(BENCH_BACKFILL): tests/host/sched/test_easy.c tests/host/sched/world.c lib/base/format.c \
+  $(wildcard lib/sched/src/*.[ch] lib/sched/include/sched/*.h)
+	@mkdir -p $(@D)
+	@$(CLANG) $(SIM_CFLAGS) $(WHOLE) -Itests/host/include -fuse-ld=lld $(filter %.c,$^) -o $@
 
 BENCH_TARGETS += bench-moves
 .PHONY: bench-moves

@@ -5,10 +5,9 @@
 
 static bool may_change(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
 {
-    refusal[0] = 0;
-    if (s->level < LEVEL_RECOVERY)
-        REFUSE(refusal, "this needs a newer format level; finish the upgrade with `upgrade finalize`");
-    else if (job->finished || job->stopped)
+    if (!level_allows_queueing(s, refusal))
+        return false;
+    if (job->finished || job->stopped)
         REFUSE(refusal, "the job %s", job->finished ? "has finished" : "is stopping");
     else if (job->previous)
         REFUSE(refusal, "an update is in progress");
@@ -89,15 +88,6 @@ static bool may_depend(const struct sched *s, const struct sched_job *job, const
     return !refusal[0] && dependencies_admit(s, spec, refusal);
 }
 
-static bool same_reservation(const struct sched_spec *a, const struct sched_spec *b)
-{
-    struct job_node_row one = {.memory_bytes = UINT64_MAX, .millicores = UINT32_MAX}, other = one;
-    sched_reserve(&one, a);
-    sched_reserve(&other, b);
-    return one.memory_reserved == other.memory_reserved && one.millicores_reserved == other.millicores_reserved &&
-           one.slots_used == other.slots_used;
-}
-
 static bool may_amend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,
                       char refusal[JOB_TEXT_MAX + 1])
 {
@@ -123,6 +113,13 @@ static bool may_amend(const struct sched *s, const struct sched_job *job, const 
            job_could_run(s, spec, refusal);
 }
 
+static bool keeps_partition(const struct sched_job *job, const struct sched_spec *spec)
+{
+    const char *name = sched_item_next(spec, SCHED_PARTITION, NULL);
+    return name && job->partition ? strcmp(name, job->partition) == 0 : name == job->partition;
+}
+
+/* A job keeps the partition and the time limit that it was admitted with, and an admin may grant it any time. */
 void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec *given, bool by_admin,
                  char refusal[JOB_TEXT_MAX + 1])
 {
@@ -134,7 +131,15 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
     spec.named = job->spec.named;
     spec.hold = job->spec.hold;
     spec.version = (job->version + 1u) & UINT16_MAX;
-    if (!may_change(s, job, refusal) || !may_amend(s, job, &spec, by_admin, refusal))
+    struct sched_draft full;
+    if (!may_change(s, job, refusal))
+        return;
+    if (!keeps_partition(job, &spec) || (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms))) {
+        if (!policy_apply(s, &spec, &full, refusal))
+            return;
+        spec = full.spec;
+    }
+    if (!owner_admits(s, &spec, refusal) || !may_amend(s, job, &spec, by_admin, refusal))
         return;
     const bool has_new_limit = spec.timeout_ms != job->spec.timeout_ms;
     if (job->periodic && periodic_due(job) > s->now_s) /* a new schedule does not catch up on the past */

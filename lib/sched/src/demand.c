@@ -160,10 +160,22 @@ void learn_from(const struct sched *s, const struct sched_task *task)
 
 /* ---- the demand ---- */
 
+void demand_init(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+                 struct sched_demand *demand)
+{
+    const char *name = job ? job->partition : sched_item_next(spec, SCHED_PARTITION, NULL);
+    const struct job_partition_row *partition = partition_find(s, name);
+    *demand = (struct sched_demand){.spec = spec,
+                                    .partition = partition && partition->require[0] ? partition->require : NULL,
+                                    .is_unconstrained = job && !job->constrained};
+}
+
 void demand_of(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
                struct sched_demand *demand)
 {
-    *demand = (struct sched_demand){.spec = spec, .held = job ? job->held : 0};
+    demand_init(s, spec, job, demand);
+    demand->held = job ? job->held : 0;
+    demand->fills_gaps = s->has_backlog && spec->millicores && spec->restart != JOB_RESTART_ALWAYS;
     for (const struct sched_task *task = job ? job->tasks : NULL; task; task = task->next) {
         if (task_is_allocated(task))
             demand->own[task->row.node - 1]++;
@@ -178,8 +190,10 @@ void demand_of(const struct sched *s, const struct sched_spec *spec, const struc
         if (!s->on_node[n - 1])
             continue;
         mark_use(s, job, demand, n);
-        demand->extra_slots[n - 1] = extra_slots(s, spec, n);
+        demand->extra_slots[n - 1] = spec->millicores ? 0 : extra_slots(s, spec, n);
     }
+    if (job)
+        backfill_limit(s, job, demand);
 }
 
 void demand_add(struct sched *s, struct sched_demand *demand, const struct sched_task *task)
@@ -187,4 +201,5 @@ void demand_add(struct sched *s, struct sched_demand *demand, const struct sched
     demand->own[task->row.node - 1]++;
     add_to_load(&s->loads[task->row.node - 1], task);
     mark_use(s, task->job, demand, task->row.node);
+    backfill_note(s, task);
 }

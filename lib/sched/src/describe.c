@@ -14,6 +14,7 @@ static enum job_state state_of(const struct sched_job *job)
 static void gate_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
 {
     const enum job_wait_cause gate = job_gate(s, job);
+    enum job_limit limit = JOB_LIMIT_RUNNING;
     const uint32_t second = job->spec.begin_s % (DAY_MINUTES * 60);
     const struct date date = date_of(job->spec.begin_s / (DAY_MINUTES * 60));
     if (gate == JOB_WAIT_HELD || gate == JOB_WAIT_HELD_BY_ADMIN)
@@ -25,6 +26,10 @@ static void gate_reason(const struct sched *s, const struct sched_job *job, char
                     second / 3600, second / 60 % 60, second % 60);
     else if (gate == JOB_WAIT_TASK_LIMIT)
         base_format(to, capacity, "at its limit of %u running tasks", job->spec.max_running);
+    else if (owner_allows(s, job, &limit) < job_width(job))
+        base_format(to, capacity, "at its owner's limit of %s; see `job limits`", limit_name(limit));
+    else
+        base_format(to, capacity, "behind a job that waits for its owner's limits; see `job limits`");
 }
 
 static void pending_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
@@ -173,6 +178,9 @@ uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const str
     struct job_node_row *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
     struct sched_demand demand;
     uint32_t count = 0;
+    struct sched_draft full;
+    if (!job && policy_apply(s, spec, &full, full.error))
+        spec = &full.spec;
     demand_of(s, spec, job, &demand);
     demand.other_cpu = job ? moves_other_cpu(s, job, NULL) : 0;
     sched_fill(future, &demand, job ? job_pending(job) : spec->count);

@@ -73,28 +73,6 @@ void gang_review(struct sched *s, struct sched_job *job)
     job_finish_if_done(s, job);
 }
 
-static bool all_fit(struct sched *s, const struct sched_job *job, const struct sched_demand *demand)
-{
-    struct sched_demand trial = *demand;
-    return sched_fill(memcpy(s->scratch, s->nodes, sizeof s->scratch), &trial, job_pending(job)) == job_pending(job);
-}
-
-uint64_t gang_hold(struct sched *s, const struct sched_job *job, const struct sched_demand *demand)
-{
-    struct job_node_row *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
-    struct sched_demand trial = *demand;
-    uint64_t held = 0;
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
-            if (!job_is_service(task->job))
-                sched_release(&future[i], task_spec(task));
-    if (sched_fill(future, &trial, job->count) < job->count)
-        return 0;
-    for (uint32_t n = 1; n <= NODES_MAX; n++)
-        held |= trial.own[n - 1] ? sched_node_bit(n) : 0;
-    return held;
-}
-
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand)
 {
     struct gang g = survey(job);
@@ -105,7 +83,7 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
         s->due_ms = g.due_ms < s->due_ms ? g.due_ms : s->due_ms;
         return 0;
     }
-    if (!all_fit(s, job, demand)) {
+    if (sched_total_room(s->nodes, demand) < job_pending(job)) {
         stop_all(s, job);
         return job_pending(job);
     }

@@ -12,6 +12,14 @@ bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT
     return !refusal[0];
 }
 
+bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1])
+{
+    refusal[0] = 0;
+    if (s->level < LEVEL_RECOVERY)
+        REFUSE(refusal, "this needs a newer format level; finish the upgrade with `upgrade finalize`");
+    return !refusal[0];
+}
+
 void job_finish_if_done(struct sched *s, struct sched_job *job)
 {
     for (struct sched_task *task = job->tasks, *next; task && job_has_too_many_failures(job) && job->waiting;
@@ -209,16 +217,11 @@ const struct sched_job *job_with_same_name(const struct sched *s, const struct s
     return NULL;
 }
 
-bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
-{
-    return !sched_never_fits(s->nodes, spec, refusal) && (!spec->mpi || gang_admits(s, spec, refusal));
-}
-
-bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+static bool admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     const struct sched_job *same = job_with_same_name(s, spec);
     uint32_t percent = cluster_account(spec->classes) ? ACCOUNTS_PERCENT : 100;
-    if (!dependencies_admit(s, spec, refusal))
+    if (!dependencies_admit(s, spec, refusal) || !owner_may_submit(s, cluster_user(spec->classes), refusal))
         return false;
     SCHED_EACH_ITEM(item, spec, 0)
     {
@@ -239,6 +242,12 @@ bool sched_admits(const struct sched *s, const struct sched_spec *spec, char ref
     return !refusal[0] && job_could_run(s, spec, refusal);
 }
 
+bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+{
+    struct sched_draft full;
+    return policy_apply(s, spec, &full, refusal) && admits(s, &full.spec, refusal);
+}
+
 uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refusal[JOB_TEXT_MAX + 1])
 {
     uint8_t encoded[JOB_SPEC_MAX];
@@ -251,8 +260,10 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
         if (s->jobs[i]->spec.token == spec->token)
             return s->jobs[i]->id;
     sched_collect(s, SCHED_HISTORY_MAX);
-    if (!sched_admits(s, spec, refusal))
+    struct sched_draft full;
+    if (!policy_apply(s, spec, &full, refusal) || !admits(s, &full.spec, refusal))
         return 0;
+    spec = &full.spec;
     struct sched_job *job = job_add(s, ++s->last_id, encoded, sched_spec_encode(spec, encoded));
     if (!job)
         return 0;

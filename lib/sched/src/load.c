@@ -112,6 +112,7 @@ static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_
         *task->move = move;
     task->archive = job->archived || rank >= job->next_rank ? ARCHIVE_DONE : ARCHIVE_NONE;
     task->placed_ms = task->ready_ms = s->now_ms;
+    task->is_inherited = true;
     task_set_state(s, task, read.row.state);
     return true;
 }
@@ -123,6 +124,10 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
     char kind = record_key_read(key, &id, &rank);
     struct sched_job *job = sched_find(s, id);
     switch (kind) {
+    case 'a':
+        return id <= OWNER_USER_ROLE + 1 && owner_load(s, (uint32_t)id - 1, value, bytes);
+    case 'p':
+        return partition_load(s, id, value, bytes);
     case 'h':
         return true; /* for sched_halt() */
     case 'j':

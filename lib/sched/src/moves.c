@@ -64,7 +64,7 @@ void moves_demand(const struct sched *s, const struct sched_task *task, struct s
 {
     demand_of(s, &task->job->spec, task->job, demand);
     demand->other_cpu = moves_other_cpu(s, task->job, task);
-    demand->held = 0;
+    demand->held = demand->limited = 0;
 }
 
 void moves_settle(const struct sched *s, struct sched_task *task, bool has_moved)
@@ -356,6 +356,7 @@ static uint32_t idle_node_for(const struct sched *s, const struct sched_task *ta
         task->move->row.wish || s->now_ms < task->move->balance_ms)
         return 0;
     moves_demand(s, task, &demand);
+    demand.held = s->reservations.nodes;
     for (uint32_t n = 1; n <= NODES_MAX; n++)
         if (s->nodes[n - 1].tasks * 1000 >= s->nodes[n - 1].millicores)
             demand.avoided |= sched_node_bit(n);

@@ -348,6 +348,11 @@ static bool add_after_rank(struct sched_draft *d, const char *value)
     return is_name(value) && sched_draft_add(d, SCHED_AFTER_RANK, value);
 }
 
+static bool set_partition(struct sched_draft *d, const char *value)
+{
+    return is_name(value) && sched_draft_add(d, SCHED_PARTITION, value);
+}
+
 static bool set_singleton(struct sched_draft *d, const char *value)
 {
     return read_switch(value, &d->spec.singleton);
@@ -435,6 +440,7 @@ static const struct option {
     {"after-start", add_after_start, true, "a job's name or id"},
     {"after-failure", add_after_failure, true, "a job's name or id"},
     {"after-rank", add_after_rank, true, "a job's name or id"},
+    {"partition", set_partition, false, "a name that `job partitions` shows"},
     {"singleton", set_singleton, false, "yes or no"},
     {"hold", set_hold, false, "yes or no"},
     {"begin", set_begin, false, "a time in UTC such as 18:00 or 2030-01-31T18:00, a delay such as +2h, or now"},

@@ -21,7 +21,8 @@ static const char *unmet_constraint(const struct job_node_row *node, const struc
 enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched_demand *demand)
 {
     const struct sched_spec *spec = demand->spec;
-    if (unmet_constraint(node, spec))
+    if ((!demand->is_unconstrained && unmet_constraint(node, spec)) ||
+        (demand->partition && !sched_labels_match(node, demand->partition)))
         return SCHED_CONSTRAINT;
     if (!node->millicores) /* it has never registered, so its size is unknown */
         return SCHED_DOWN;
@@ -47,11 +48,44 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_NO_CPU;
     if (!spec->millicores && node->slots_used >= node->slots + demand->extra_slots[node->node - 1])
         return SCHED_NO_SLOT;
+    if (demand->limited & sched_node_bit(node->node) && demand->own[node->node - 1] >= demand->most[node->node - 1])
+        return SCHED_HELD;
     if (demand->set_aside & sched_node_bit(node->node))
         return SCHED_SET_ASIDE;
     if (demand->memory_in_use & sched_node_bit(node->node))
         return SCHED_MEMORY_IN_USE;
     return demand->cpu_in_use & sched_node_bit(node->node) ? SCHED_CPU_IN_USE : SCHED_FITS;
+}
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *demand)
+{
+    const struct sched_spec *spec = demand->spec;
+    if (!node->node || sched_fit(node, demand) != SCHED_FITS)
+        return 0;
+    const uint32_t i = node->node - 1;
+    uint64_t room = (node->memory_bytes - node->memory_reserved) / memory_of(spec);
+    if (spec->millicores)
+        room = lower(room, (node->millicores - node->millicores_reserved) / spec->millicores);
+    else
+        room = lower(room, node->slots + demand->extra_slots[i] - node->slots_used);
+    if (spec->per_node)
+        room = lower(room, spec->per_node - demand->own[i]);
+    if (demand->limited & sched_node_bit(node->node))
+        room = lower(room, demand->most[i] - demand->own[i]);
+    return (uint32_t)room;
+}
+
+uint32_t sched_total_room(const struct job_node_row *nodes, const struct sched_demand *demand)
+{
+    uint32_t room = 0;
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        room += sched_room(&nodes[i], demand);
+    return room;
 }
 
 const char *sched_verdict_text(uint32_t verdict)
@@ -78,15 +112,16 @@ const char *sched_verdict_text(uint32_t verdict)
 }
 
 /* Lower is better. Spread: fewest tasks of this job per CPU, then not disliked, then local input, then fewest tasks per
- * CPU. Pack: not disliked, then local input, then most tasks per CPU. */
+ * CPU or, to fill gaps, least free CPU. Pack: not disliked, then local input, then most tasks per CPU. */
 static uint64_t score(const struct job_node_row *node, const struct sched_demand *demand)
 {
     uint64_t own = demand->own[node->node - 1] * 1000000ull / node->millicores;
     uint64_t load = node->tasks * 1000000ull / node->millicores;
+    uint64_t rest = demand->fills_gaps ? node->millicores - node->millicores_reserved : load;
     uint64_t remote = !(demand->spec->preferred & sched_node_bit(node->node));
     uint64_t disliked = (demand->disliked & sched_node_bit(node->node)) != 0;
     uint64_t preference = disliked << 33 | remote << 32;
-    return demand->spec->pack ? preference | (UINT32_MAX - load) : own << 34 | preference | load;
+    return demand->spec->pack ? preference | (UINT32_MAX - load) : own << 34 | preference | rest;
 }
 
 uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand *demand)

@@ -1,18 +1,23 @@
 /* One pass of the planner. It depends only on the current state, so no event can be missed.
  *
- * Each owner's jobs form a queue by priority and age. The next task goes to the owner whose first job has the highest
- * priority_among_owners(), and among those to the one who uses the smallest part of the cluster. */
+ * It takes the jobs in the order of shares.c. One that finds no capacity preempts, or else tries to get a reservation
+ * from backfill.c. */
 #include "private.h"
 
-#define BACKFILL_DEPTH 128u   /* different blocked jobs of one owner after which the pass leaves that owner */
-#define STARVED_MS     60000u /* without capacity for this long, a job gets a node held for it */
-#define WHOLE          1000000ull
+#define BACKFILL_DEPTH 128u /* blocked jobs of one owner that a pass tries node by node */
+
+/* An upper bound of what is free, which rules out most of a long queue at once. */
+struct supply {
+    uint64_t millicores, memory_bytes;           /* on all nodes */
+    uint64_t most_millicores, most_memory_bytes; /* on one */
+};
 
 struct pass {
-    uint64_t held;
-    bool starved; /* a node is already held for a starved job */
-    struct sched_share *shares;
-    uint64_t memory_bytes, millicores, slots; /* of the nodes that are up */
+    struct shares shares;
+    uint64_t held; /* for jobs that preempt */
+    struct sched_job **line_end;
+    bool has_supply, has_unclaimed_node;
+    struct supply now, beyond; /* for any task, and for one that outlasts all reservations */
 };
 
 /* A registration ends only after its node's lease, and by then the node has stopped the tasks. */
@@ -25,72 +30,49 @@ static void end_lost_tasks(struct sched *s, uint32_t node)
     }
 }
 
-/* ---- shares ---- */
+/* ---- jobs that cannot fit ---- */
 
-/* The part of the cluster that one task takes, by the resource of which it takes most. */
-static uint64_t weight_of(const struct pass *pass, const struct sched_job *job)
+static uint64_t left_of(uint64_t size, uint64_t reserved, uint64_t reserved_later)
+{
+    const uint64_t taken = reserved > reserved_later ? reserved : reserved_later;
+    return size > taken ? size - taken : 0;
+}
+
+static void supply_add(struct supply *supply, const struct job_node_row *node, const struct job_node_row *later)
+{
+    const uint64_t millicores = left_of(node->millicores, node->millicores_reserved, later->millicores_reserved);
+    const uint64_t bytes = left_of(node->memory_bytes, node->memory_reserved, later->memory_reserved);
+    supply->millicores += millicores;
+    supply->memory_bytes += bytes;
+    supply->most_millicores = millicores > supply->most_millicores ? millicores : supply->most_millicores;
+    supply->most_memory_bytes = bytes > supply->most_memory_bytes ? bytes : supply->most_memory_bytes;
+}
+
+static void measure_supply(const struct sched *s, struct pass *pass)
+{
+    const struct sched_reservations *r = &s->reservations;
+    pass->now = pass->beyond = (struct supply){0};
+    pass->has_supply = true;
+    pass->has_unclaimed_node = false;
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        const struct job_node_row *node = &s->nodes[i];
+        const uint64_t bit = sched_node_bit(i + 1);
+        if (!node->up || node->drained)
+            continue;
+        pass->has_unclaimed_node |= !(r->claimed & bit);
+        supply_add(&pass->now, node, node);
+        if (!(r->whole & bit))
+            supply_add(&pass->beyond, node, r->nodes & bit ? &r->later[i] : node);
+    }
+}
+
+static bool exceeds(const struct sched_job *job, const struct supply *supply)
 {
     const struct sched_spec *spec = &job->spec;
-    uint64_t cpu = spec->millicores ? spec->millicores * WHOLE / pass->millicores : WHOLE / pass->slots;
-    uint64_t memory =
-        ((spec->memory_bytes ? spec->memory_bytes : job->estimate_bytes) >> 10) * WHOLE / (pass->memory_bytes >> 10);
-    return cpu > memory ? cpu : memory;
+    return spec->millicores > supply->most_millicores || spec->memory_bytes > supply->most_memory_bytes ||
+           (uint64_t)spec->millicores * job_width(job) > supply->millicores ||
+           spec->memory_bytes * job_width(job) > supply->memory_bytes;
 }
-
-static void add_to_share(struct pass *pass, struct sched_job *job)
-{
-    uint32_t owner = cluster_user(job->spec.classes);
-    struct sched_share **link = &pass->shares;
-    while (*link && (*link)->owner != owner)
-        link = &(*link)->next;
-    if (*link) {
-        (*link)->last_job->next_of_owner = job;
-    } else {
-        job->share = (struct sched_share){.owner = owner, .job = job};
-        *link = &job->share;
-    }
-    (*link)->last_job = job;
-    job->next_of_owner = NULL;
-    if (job->allocated)
-        (*link)->used += job->allocated * weight_of(pass, job);
-}
-
-static void share_out(struct sched *s, struct pass *pass)
-{
-    *pass = (struct pass){.memory_bytes = 1024, .millicores = 1, .slots = 1}; /* never 0 */
-    for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++) {
-        pass->memory_bytes += node->up ? node->memory_bytes : 0;
-        pass->millicores += node->up ? node->millicores : 0;
-        pass->slots += node->up ? node->slots : 0;
-    }
-    for (uint32_t i = 0; i < s->queue_count; i++)
-        add_to_share(pass, s->queue[i]);
-}
-
-static bool is_served_before(const struct sched_share *a, const struct sched_share *b)
-{
-    int32_t own = priority_among_owners(&a->job->spec), other = priority_among_owners(&b->job->spec);
-    if (own != other)
-        return own > other;
-    return a->used != b->used ? a->used < b->used : a->job->progress_ms < b->job->progress_ms;
-}
-
-/* NULL: the pass is over. *alone_out: no other owner has jobs left. */
-static struct sched_share *next_share(const struct pass *pass, bool *alone_out)
-{
-    struct sched_share *best = NULL;
-    *alone_out = true;
-    for (struct sched_share *share = pass->shares; share; share = share->next) {
-        if (!share->job || share->blocked == BACKFILL_DEPTH)
-            continue;
-        *alone_out = !best;
-        if (!best || is_served_before(share, best))
-            best = share;
-    }
-    return best;
-}
-
-/* ---- one job ---- */
 
 static bool same_constraints(const struct sched_spec *a, const struct sched_spec *b)
 {
@@ -105,22 +87,80 @@ static bool same_constraints(const struct sched_spec *a, const struct sched_spec
 /* True if `job` cannot fit because the job `blocked` does not. This keeps a long queue of similar jobs cheap. */
 static bool is_blocked_like(const struct sched *s, const struct sched_job *job, const struct sched_job *blocked)
 {
-    return blocked && !s->avoiding && !blocked->spec.per_node && job->spec.memory_bytes == blocked->spec.memory_bytes &&
-           job->spec.millicores == blocked->spec.millicores &&
+    return blocked && !s->avoiding && !blocked->spec.per_node && same_reservation(&job->spec, &blocked->spec) &&
+           (!blocked->behind || latest_end(&job->spec, 0) >= latest_end(&blocked->spec, 0)) &&
+           (!blocked->partition || (job->partition && strcmp(job->partition, blocked->partition) == 0)) &&
            (!blocked->constrained || same_constraints(&blocked->spec, &job->spec));
 }
 
-static void make_capacity(struct sched *s, struct sched_job *job, struct pass *pass, struct sched_demand *demand,
+/* True only for a job that can neither start nor preempt, and that gets no reservation. */
+static bool exceeds_supply(const struct sched *s, struct pass *pass, const struct sched_job *job)
+{
+    if (!s->reservations.claimed || job->spec.priority > pass->shares.lowest_running || job->allocated)
+        return false;
+    if (!pass->has_supply)
+        measure_supply(s, pass);
+    const bool outlasts = latest_end(&job->spec, s->now_ms) > s->reservations.last_ms;
+    return !pass->has_unclaimed_node && exceeds(job, outlasts ? &pass->beyond : &pass->now);
+}
+
+/* ---- one job ---- */
+
+static void join_line(struct pass *pass, struct sched_job *job)
+{
+    job->next_in_line = NULL;
+    *pass->line_end = job;
+    pass->line_end = &job->next_in_line;
+}
+
+static void make_capacity(struct sched *s, struct pass *pass, struct sched_share *share, struct sched_demand *demand,
                           uint32_t unplaced)
 {
+    struct sched_job *job = share->job;
+    uint64_t held = 0;
+    share->blocked++;
+    if (!(demand->set_aside | demand->memory_in_use | demand->cpu_in_use) && !job->spec.mpi)
+        share->last_blocked = job;
     demand->memory_in_use = demand->cpu_in_use = 0; /* only reservations preempt */
-    if (!pass->starved && !job->allocated && s->now_ms - job->progress_ms >= STARVED_MS) {
-        uint64_t held = job->spec.mpi ? gang_hold(s, job, demand) : hold_for(s, demand);
-        pass->starved = held != 0;
-        pass->held |= held;
-    }
-    if (s->queue[s->queue_count - 1]->spec.priority < job->spec.priority && !job->spec.mpi)
-        pass->held |= preempt_for(s, demand, unplaced);
+    if (pass->shares.lowest_running < job->spec.priority)
+        held = preempt_for(s, demand, unplaced);
+    pass->held |= held;
+    if (!held)
+        backfill_reserve(s, job, demand);
+    pass->has_supply &= !job->is_first;
+    demand->limited = demand->held = 0;
+    job->is_idle = !held && !job->allocated && !eventual_nodes(s, demand, job_width(job));
+    if (!job->is_idle)
+        share_age(s, share);
+    join_line(pass, job);
+}
+
+/* An owner's later jobs must not keep it at its limits, if the end of its batch tasks would let this one start. */
+static bool may_start(const struct sched *s, struct sched_share *share)
+{
+    struct sched_job *job = share->job;
+    const enum job_wait_cause gate = job_gate(s, job);
+    const bool has_work = !job->suspended && job_pending(job);
+    job->is_behind_limit = share->is_at_limit && !gate;
+    if (has_work && gate == JOB_WAIT_ACCOUNT_LIMIT && !share->is_at_limit && job->owner->running_batch)
+        share->is_at_limit = owner_admits(s, &job->spec, (char[JOB_TEXT_MAX + 1]){0});
+    return has_work && !gate && !job->is_behind_limit;
+}
+
+/* This keeps a long queue cheap. */
+static bool is_ruled_out(const struct sched *s, struct pass *pass, const struct sched_share *share)
+{
+    struct sched_job *job = share->job;
+    const bool is_like = is_blocked_like(s, job, share->last_blocked);
+    job->is_idle = is_like && share->last_blocked->is_idle;
+    return is_like || share->blocked == BACKFILL_DEPTH || (share->has_aging && exceeds_supply(s, pass, job));
+}
+
+static uint32_t tasks_allowed(const struct sched *s, const struct sched_job *job)
+{
+    const uint32_t by_owner = owner_allows(s, job, &(enum job_limit){0});
+    const uint32_t by_job = job->spec.max_running ? job->spec.max_running - job->allocated : UINT32_MAX;
+    return by_owner < by_job ? by_owner : by_job;
 }
 
 /* Starts up to `turn` tasks of an owner's first job. True: it may have more. */
@@ -128,23 +168,49 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
 {
     struct sched_job *job = share->job;
     struct sched_demand demand;
-    uint32_t before = job->allocated, most = job->spec.max_running ? job->spec.max_running : UINT32_MAX;
     job->held = pass->held;
-    if (job_gate(s, job) || job->suspended || !job_pending(job) || is_blocked_like(s, job, share->last_blocked))
+    job->behind = s->reservations.nodes;
+    job->expected_ms = 0;
+    job->is_first = job->is_idle = job->is_forecast = false;
+    if (!may_start(s, share)) {
+        job->is_aging = job->keeps_turn = false;
         return false;
-    uint32_t limit = turn < most - before ? turn : most - before;
+    }
+    if (is_ruled_out(s, pass, share)) {
+        join_line(pass, job);
+        return false;
+    }
+    const uint32_t before = job->allocated, allowed = tasks_allowed(s, job);
+    uint32_t limit = turn < allowed ? turn : allowed;
     demand_of(s, &job->spec, job, &demand);
-    uint32_t unplaced = job->spec.mpi ? gang_start(s, job, &demand) : start_tasks(s, job, &demand, &limit);
-    share->used += (job->allocated - before) * weight_of(pass, job);
+    const uint32_t unplaced = job->spec.mpi ? gang_start(s, job, &demand) : start_tasks(s, job, &demand, &limit);
+    const uint32_t started = job->allocated - before;
+    shares_add_started(s, &pass->shares, job, started);
+    pass->has_supply &= !started;
+    s->has_lasting &= !started || !job_is_service(job);
     job_finish_if_done(s, job); /* its last ranks may have been stopped */
-    if (!unplaced)
-        return !limit;
-    share->blocked++;
-    if (!(demand.set_aside | demand.memory_in_use | demand.cpu_in_use) && !job->spec.mpi)
-        share->last_blocked = job;
-    most -= job->allocated;
-    make_capacity(s, job, pass, &demand, unplaced < most ? unplaced : most);
+    job->is_idle = !started && !unplaced;
+    if (!unplaced || job->finished || started >= allowed)
+        return !limit && started;
+    make_capacity(s, pass, share, &demand, unplaced < allowed - started ? unplaced : allowed - started);
     return false;
+}
+
+static void plan_jobs(struct sched *s)
+{
+    struct pass pass = {.line_end = &s->line};
+    struct sched_reservations *r = &s->reservations;
+    bool alone;
+    r->claimed = r->nodes = r->whole = r->last_ms = 0;
+    s->has_forecast = s->has_lasting = false;
+    s->line = NULL;
+    shares_begin(s, &pass.shares);
+    for (struct sched_share *share; (share = shares_next(&pass.shares, &alone));) {
+        const uint32_t before = share->job->allocated;
+        const bool may_have_more = plan_job(s, &pass, share, alone ? UINT32_MAX : 1);
+        share_advance(s, share, share->job->allocated != before, may_have_more);
+    }
+    s->has_backlog = r->claimed;
 }
 
 /* Backwards, because a job may leave the queue or move in it. */
@@ -165,8 +231,6 @@ static void review_jobs(struct sched *s)
 
 err_t sched_plan(struct sched *s)
 {
-    struct pass pass;
-    bool alone;
     s->due_ms = UINT64_MAX;
     for (uint32_t node = 1; node <= NODES_MAX; node++)
         end_lost_tasks(s, node);
@@ -178,10 +242,7 @@ err_t sched_plan(struct sched *s)
     for (uint32_t node = 1; node <= NODES_MAX; node++)
         if (s->nodes[node - 1].drained)
             services_drain(s, node);
-    share_out(s, &pass);
-    for (struct sched_share *share; (share = next_share(&pass, &alone));)
-        if (!plan_job(s, &pass, share, alone ? UINT32_MAX : 1))
-            share->job = share->job->next_of_owner;
+    plan_jobs(s);
     places_release(s);
     moves_balance(s);
     return sched_commit(s);

@@ -64,15 +64,31 @@ static void evict(struct sched *s, struct job_node_row *node, const struct sched
     }
 }
 
-uint64_t preempt_for(struct sched *s, struct sched_demand *demand, uint32_t count)
+static uint32_t room_without_victims(const struct sched *s, const struct job_node_row *nodes,
+                                     const struct sched_demand *demand)
 {
-    const struct sched_demand before = *demand;
+    uint32_t room = 0;
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        struct job_node_row node = nodes[i];
+        for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
+            if (is_victim(task, demand->spec))
+                sched_release(&node, task_spec(task));
+        room += sched_room(&node, demand);
+    }
+    return room;
+}
+
+uint64_t preempt_for(struct sched *s, const struct sched_demand *before, uint32_t count)
+{
+    struct sched_demand trial = *before, *demand = &trial;
     struct job_node_row *future = memcpy(s->scratch, s->nodes, sizeof s->scratch);
     uint64_t held = 0;
     for (uint32_t i = 0; i < NODES_MAX; i++)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (task->row.stop)
                 sched_release(&future[i], task_spec(task));
+    if (demand->spec->mpi && room_without_victims(s, future, demand) < count) /* a part is of no use to it */
+        return 0;
     for (;;) {
         count -= sched_fill(future, demand, count);
         uint32_t node = count ? node_without(s, future, demand, is_victim) : 0;
@@ -81,7 +97,7 @@ uint64_t preempt_for(struct sched *s, struct sched_demand *demand, uint32_t coun
         evict(s, &future[node - 1], demand);
     }
     for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (demand->own[i] > before.own[i])
+        if (demand->own[i] > before->own[i])
             held |= sched_node_bit(i + 1);
     return held;
 }

@@ -51,6 +51,8 @@ void store_job(struct sched *s, const struct sched_job *job);
 void store_task(struct sched *s, const struct sched_task *task); /* with its job's counters */
 void store_node(struct sched *s, uint32_t node);
 void store_ages(struct sched *s, const void *value, uint32_t bytes);
+/* Of an owner or a partition. 0 bytes delete it. */
+void store_policy(struct sched *s, char kind, uint64_t id, const void *value, uint32_t bytes);
 void store_staged_version(struct sched *s, const struct sched_job *job); /* `current`, with the counters */
 void store_only_version(struct sched *s, const struct sched_job *job);   /* likewise; then deletes the staged one */
 /* With the job's counters and, unless it is NULL, a task. Deletes an empty record. */
@@ -78,8 +80,8 @@ void job_finish_if_done(struct sched *s, struct sched_job *job);
 const struct sched_job *job_with_same_name(const struct sched *s, const struct sched_spec *spec);
 /* A rank that has not started gets an ended row. It counts as failed when its turn comes. */
 void stop_unstarted_rank(struct sched *s, struct sched_job *job, uint32_t rank);
-/* False, with a refusal, if it could not run even on an empty cluster. */
-bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+/* False, with a refusal, below LEVEL_RECOVERY. */
+bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]);
 /* False, with a refusal, below SCHED_LEVEL_HISTORY. */
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
 
@@ -118,6 +120,91 @@ uint64_t job_ranks_await(const struct sched *s, const struct sched_job *job);
 /* waits.c. What keeps a job from starting tasks, whatever the nodes have free. */
 enum job_wait_cause job_gate(const struct sched *s, const struct sched_job *job);
 
+static inline bool job_is_ready(const struct sched *s, const struct sched_job *job)
+{
+    return !job->suspended && job_pending(job) && !job_gate(s, job);
+}
+
+static inline bool same_reservation(const struct sched_spec *a, const struct sched_spec *b)
+{
+    return a->memory_bytes == b->memory_bytes && a->millicores == b->millicores;
+}
+
+/* How many of its tasks must fit for any to start. */
+static inline uint32_t job_width(const struct sched_job *job)
+{
+    return job->spec.mpi ? job_pending(job) : 1;
+}
+
+/* timeline.c: the nodes as they will be if every task runs up to its time limit. */
+#define NEVER_MS UINT64_MAX
+struct timeline {
+    struct job_node_row *nodes;
+    uint64_t now_ms;
+    struct ending *endings; /* a heap */
+    uint32_t count, capacity;
+};
+/* When a task that starts at this time has ended at the latest. */
+uint64_t latest_end(const struct sched_spec *spec, uint64_t start_ms);
+uint64_t task_latest_end(const struct sched *s, const struct sched_task *task);
+/* `nodes` gets a copy of the nodes. `spare`: the calls of timeline_start() to allow. False: out of memory. */
+bool timeline_begin(struct sched *s, struct timeline *t, struct job_node_row *nodes, uint32_t spare);
+void timeline_end(struct sched *s, struct timeline *t);
+/* Advances until `count` tasks fit. False: they do not after the last known end. */
+bool timeline_await(struct timeline *t, const struct sched_demand *demand, uint32_t count);
+/* False: there is no space for another ending. */
+bool timeline_start(struct timeline *t, uint32_t node, const struct sched_spec *spec, uint32_t count);
+/* The nodes that have capacity for a task once all batch tasks have ended. 0: not for `count` tasks together. */
+uint64_t eventual_nodes(struct sched *s, const struct sched_demand *demand, uint32_t count);
+
+/* backfill.c */
+/* Tries to give a blocked job a reservation. */
+void backfill_reserve(struct sched *s, struct sched_job *job, const struct sched_demand *demand);
+/* Keeps a job from delaying the reservations that it is behind. */
+void backfill_limit(const struct sched *s, const struct sched_job *job, struct sched_demand *demand);
+/* Accounts for a task that was just allocated. */
+void backfill_note(struct sched *s, const struct sched_task *task);
+
+/* shares.c: the order in which a pass takes the jobs. */
+struct shares {
+    struct sched_share *first;
+    uint64_t memory_bytes, millicores, slots; /* of the nodes that are up */
+    int32_t lowest_running;                   /* priority */
+};
+void shares_begin(struct sched *s, struct shares *shares);
+/* NULL: the pass is over. *alone_out: no other owner has jobs left. */
+struct sched_share *shares_next(const struct shares *shares, bool *alone_out);
+void shares_add_started(struct sched *s, const struct shares *shares, const struct sched_job *job, uint32_t count);
+/* After share->job had its turn. */
+void share_advance(const struct sched *s, struct sched_share *share, bool has_started, bool may_have_more);
+/* share->job found no capacity, but will once batch tasks end. */
+void share_age(const struct sched *s, struct sched_share *share);
+
+/* owners.c */
+struct sched_owner *owner_get(struct sched *s, uint32_t user); /* adds it; NULL sets s->error */
+bool owner_load(struct sched *s, uint32_t user, const void *value, uint32_t bytes);
+void owners_free(struct sched *s);
+/* Accounts for the time since the last pass, and then sets each owner's present use to nothing. */
+void owners_charge(struct sched *s);
+void owner_add_tasks(const struct sched *s, const struct sched_job *job, uint32_t count);
+/* 0: none. */
+uint64_t owner_limit(const struct sched *s, uint32_t user, enum job_limit limit);
+/* How many more tasks of the job its owner may run. *limit_out: the limit that decides. */
+uint32_t owner_allows(const struct sched *s, const struct sched_job *job, enum job_limit *limit_out);
+const char *limit_name(enum job_limit limit);
+/* False if it could not start even without the owner's other tasks. */
+bool owner_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+bool owner_may_submit(const struct sched *s, uint32_t user, char refusal[JOB_TEXT_MAX + 1]);
+
+/* partitions.c */
+const struct job_partition_row *partition_find(const struct sched *s, const char *name); /* NULL finds none */
+bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t bytes);
+/* False, with a refusal, if it could not run even on an empty cluster. */
+bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+/* Copies a specification, with the default partition and time limit. False: it is refused. */
+bool policy_apply(const struct sched *s, const struct sched_spec *given, struct sched_draft *out,
+                  char refusal[JOB_TEXT_MAX + 1]);
+
 /* archive.c */
 enum attempt_outcome task_outcome(const struct sched_task *ended);
 /* Queues the task's last attempt for the history. False: it was not queued. */
@@ -128,6 +215,9 @@ void job_shed_rows(struct sched *s, struct sched_job *job);
 /* demand.c. `job` is NULL for a specification that has not been submitted. */
 void demand_of(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
                struct sched_demand *demand_out);
+/* Only its size and constraints. */
+void demand_init(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
+                 struct sched_demand *demand_out);
 /* Accounts for a task that was just allocated. */
 void demand_add(struct sched *s, struct sched_demand *demand, const struct sched_task *task);
 /* Whether a node outside the mask could take a task once it has capacity. */
@@ -146,8 +236,6 @@ void places_release(struct sched *s);
 
 /* gang.c: MPI jobs. gang_start() returns how many tasks found no node. */
 bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
-/* The nodes to keep from later jobs so that all its ranks will fit. */
-uint64_t gang_hold(struct sched *s, const struct sched_job *job, const struct sched_demand *demand);
 void gang_review(struct sched *s, struct sched_job *job);
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand);
 
@@ -218,7 +306,7 @@ void periodic_time_text(uint64_t time_s, char text[PERIODIC_TIME_BYTES]);
 /* preempt.c */
 bool may_preempt(const struct sched_spec *spec, const struct sched_spec *other);
 /* Both return the nodes to keep from the jobs that come later in the queue. */
-uint64_t preempt_for(struct sched *s, struct sched_demand *demand, uint32_t count);
+uint64_t preempt_for(struct sched *s, const struct sched_demand *demand, uint32_t count);
 uint64_t hold_for(const struct sched *s, const struct sched_demand *demand);
 
 /* The priority with which a job competes with those of other owners: only an admin's can exceed the default. */

@@ -196,6 +196,12 @@ void store_ages(struct sched *s, const void *value, uint32_t bytes)
     batch_set(&s->batch, (struct sched_record){.key = AGES_KEY}, value, bytes);
 }
 
+void store_policy(struct sched *s, char kind, uint64_t id, const void *value, uint32_t bytes)
+{
+    begin_atomic(s, 1, bytes);
+    batch_set(&s->batch, record_key(kind, id, 0), value, bytes);
+}
+
 void erase_task(struct sched *s, struct sched_task *task)
 {
     begin_atomic(s, 2, ROW_BYTES);

@@ -133,6 +133,8 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
                : job->failed_dependency ? "it never started"
                : job->stopped           ? "it was stopped"
                                         : "it is an MPI job");
+    else if (job->partition && !partition_find(s, job->partition))
+        REFUSE(refusal, "its partition, %s, has been removed; submit it again", job->partition);
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (job->finished && s->queue_count == SCHED_QUEUE_MAX)

@@ -57,6 +57,7 @@ static bool may_overlap(const struct sched_job *job)
 static void demand_of_replacement(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
 {
     demand_of(s, &task->job->spec, task->job, demand);
+    demand->limited = 0;
     for (uint32_t i = 0; i < NODES_MAX; i++)
         demand->extra_slots[i] += may_overlap(task->job) && task_is_ready(task);
 }
@@ -228,7 +229,7 @@ static bool may_update(const struct sched *s, const struct sched_job *job, const
         REFUSE(refusal, "an update cannot change the name");
     else if (sched_spec_level(spec) > s->level || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "%s", sched_spec_level(spec) > s->level ? "an option is unknown" : "the queue is full");
-    return !refusal[0] && !sched_never_fits(s->nodes, spec, refusal);
+    return !refusal[0] && job_could_run(s, spec, refusal);
 }
 
 void sched_update(struct sched *s, struct sched_job *job, const struct sched_spec *given,
@@ -250,7 +251,10 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
     do
         spec.version = (spec.version + 1) & UINT16_MAX;
     while (spec.version == job->version);
-    uint32_t bytes = sched_spec_encode(&spec, encoded);
+    struct sched_draft full;
+    if (!policy_apply(s, &spec, &full, refusal))
+        return;
+    uint32_t bytes = sched_spec_encode(&full.spec, encoded);
     if (!bytes) {
         REFUSE(refusal, "the command and options are too long; put them in a script");
         return;

@@ -117,7 +117,7 @@ static void keep_place(struct sched *s, struct sched_task *task)
     struct job_node_row *last = &s->nodes[task->row.node - 1];
     struct sched_demand demand;
     demand_of(s, &job->spec, job, &demand);
-    demand.held = 0;
+    demand.held = demand.limited = 0;
     if (last->slots_used >= last->slots) /* the extra slots of other owners do not take its own */
         demand.extra_slots[task->row.node - 1] = last->slots_used - last->slots + 1;
     uint32_t node = task->due_ms <= s->now_ms ? choose_node_again(s, task, &demand) : 0;

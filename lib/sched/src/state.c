@@ -105,6 +105,7 @@ static void adopt_current(struct sched_job *job)
     job->constrained = sched_item_next(&job->spec, SCHED_REQUIRE, NULL);
     job->periodic = sched_item_next(&job->spec, SCHED_CRON, NULL);
     job->follows_ranks = sched_item_next(&job->spec, SCHED_AFTER_RANK, NULL);
+    job->partition = sched_item_next(&job->spec, SCHED_PARTITION, NULL);
 }
 
 void job_swap_versions(struct sched_job *job)
@@ -134,12 +135,14 @@ struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uin
 {
     ASSERT(s->job_count < SCHED_QUEUE_MAX + SCHED_HISTORY_MAX && !sched_find(s, id));
     struct sched_version *version = version_make(s, encoded, bytes);
-    struct sched_job *job = version ? state_allocate(s, sizeof *job) : NULL;
+    struct sched_owner *owner = version ? owner_get(s, cluster_user(version->spec.classes)) : NULL;
+    struct sched_job *job = owner ? state_allocate(s, sizeof *job) : NULL;
     if (!job) {
         version_free(s, version);
         return NULL;
     }
     job->id = id;
+    job->owner = owner;
     job->current = version;
     job->progress_ms = s->now_ms;
     adopt_current(job);
@@ -165,6 +168,7 @@ void job_remove(struct sched *s, struct sched_job *job)
     uint32_t i = sched_index(s, job->id);
     ASSERT(!job->tasks && s->jobs[i] == job);
     memmove(s->jobs + i, s->jobs + i + 1, (--s->job_count - i) * JOB_POINTER_BYTES);
+    s->line = NULL; /* until the next pass */
     job_free(s, job);
 }
 
@@ -305,5 +309,6 @@ void sched_clear(struct sched *s)
             task_remove(s, s->jobs[i]->tasks);
         job_free(s, s->jobs[i]);
     }
+    owners_free(s);
     memset((char *)s + offsetof(struct sched, error), 0, sizeof *s - offsetof(struct sched, error));
 }

@@ -1,11 +1,13 @@
 /* The formats of the stored state. Keys, after SCHED_KEY_PREFIX and with hexadecimal numbers:
  *
+ *     a/USER+1    from LEVEL_RECOVERY on: an owner's limits and past use; see owners.c
  *     ages        from LEVEL_RECOVERY on: the marks of expiry.c
  *     h/ID        a request to stop a job, from cluster.job_kill
  *     head        the last job id, and the nodes whose allocations the batch changed
  *     j/ID        a specification
  *     k/ID        during an update, the new specification
  *     n/NODE      a node's size and labels
+ *     p/NUMBER    from LEVEL_RECOVERY on: a partition; see partitions.c
  *     r/ID.RANK   a bit for each rank from RANK on that `job retry` has queued
  *     s/ID        a job's counters
  *     t/ID.RANK   a task

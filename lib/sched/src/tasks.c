@@ -24,6 +24,8 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
     row->process_id = 0;
     row->stop = TASK_STOP_NONE;
     task->placed_ms = task->job->progress_ms = s->now_ms;
+    task->job->is_aging = task->job->keeps_turn = task->is_inherited = false;
+    task->ran_ms = 0;
     task->usage = (struct task_usage){0};
     task->memory_bytes = 0;
     task->log_lost = false;
@@ -230,6 +232,11 @@ void sched_news(struct sched *s, uint32_t node, uint64_t fence, const struct tas
     task->row.state = TASK_RUNNING;
     task->row.process_id = report->process_id;
     task->usage = news->usage;
+    if (task->is_inherited && news->usage.started_ms) {
+        const uint64_t placed_ms = s->now_s * 1000 - (s->now_ms - task->placed_ms); /* as Unix time */
+        task->ran_ms = placed_ms > news->usage.started_ms ? placed_ms - news->usage.started_ms : 0;
+        task->is_inherited = false;
+    }
     task->memory_bytes = news->memory_bytes;
     if (report->cause == EXIT_RUNNING) {
         still_running(s, task, news, starts);

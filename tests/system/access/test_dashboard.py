@@ -49,7 +49,9 @@ class Page:
 
     def submit(self, form, **fields):
         for name, value in fields.items():
-            self.find(f"{form} [name={name}]").send_keys(value)
+            field = self.find(f"{form} [name={name}]")
+            field.clear()
+            field.send_keys(value)
         self.find(f"{form} button").click()
 
     def confirm(self, selector):
@@ -91,6 +93,28 @@ def test_job_is_submitted_and_stopped_and_text_stays_text(cluster, page):
     assert page.browser.find_elements(By.CSS_SELECTOR, "img, b") == []
     page.confirm("#jobs [name=stop]")
     page.shows("#jobs", "markup stopped")
+
+
+def test_the_form_reserves_resources_and_the_queue_explains_a_wait(cluster, page, logs):
+    api = Api(cluster)
+    cpus = api("GET", "/v1/capacity")[0]["millicores"] // 1000
+    api("POST", "/v1/jobs", {"name": "full", "count": 3, "cpu": cpus, "timeout": "3h", "command": ["sleep", "9999"]}, expect=201)
+    page.open(1)
+    page.submit("#submit", name="next", command="true", cpu="0.5", mem="16M", timeout="5m", image="none")
+    page.shows("#jobs", "not enough free CPU (3 nodes)")
+    page.shows("#jobs", "expected to start in")
+    page.browser.save_screenshot(str(logs / "queue.png"))
+    job = api("GET", "/v1/jobs/next")
+    assert (job["millicores"], job["memory_bytes"], job["timeout_ms"]) == (500, 16 << 20, 300000)
+    api("POST", "/v1/jobs/next/hold")
+    shell(cluster, "job stop full")
+    page.shows("#jobs", "held until")
+    page.find("#jobs [name=release]").click()
+    page.shows("#jobs", "next succeeded")
+    assert api("POST", "/v1/partitions/short", {"max-time": "1h"})[0]["nodes"] == [1, 2, 3]
+    assert api("DELETE", "/v1/partitions/short") == []
+    assert api("POST", "/v1/limits/admin", {"jobs": "1000"})[0]["limits"]["jobs"] == 1000
+    assert api("GET", "/v1/usage")[0]["reserved_cpu_ms"] > 0
 
 
 def test_jobs_are_found_and_lead_to_the_log_of_a_failed_rank(cluster, page, logs):

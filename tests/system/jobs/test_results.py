@@ -379,3 +379,14 @@ def test_a_schedule_changes(sh):
     job = sh.json("job show yearly")
     assert (job["cron"], job["command"], job["waits_for"]) == ("0 */24 29 2 *", "echo new", "schedule")
     sh("job stop yearly")
+
+
+def test_partitions_limits_and_usage(sh):
+    sh("job partition third require=node=3 time=1h max-time=2h; job limit admin running=1")
+    assert "invalid max-time 'soon'" in sh("job partition third max-time=soon", status=2)
+    assert "above that of its partition" in sh("run --job --partition third --timeout 3h true", status=1)
+    sh("job limit admin running=none; run --job --name parted --partition third -n 2 --wait true")
+    job = sh.json("job show parted", 2)
+    assert (job["timeout_ms"], [task["node"] for task in job["tasks"]]) == (3600000, [3, 3])
+    assert re.search(r"^third +no +1 +1:00:00 +2:00:00 +node=3 +all$", sh("job partitions"), re.M)
+    assert sh.json("job usage --since 1h")[0]["finished"] > 0 and "admin" in sh("job usage; job partition --remove third")

@@ -34,6 +34,8 @@ enum sched_verdict {
 /* A job as placement sees it. Masks have bit n-1 for node n. */
 struct sched_demand {
     const struct sched_spec *spec;
+    const char *partition;              /* the constraint of its partition; NULL: none */
+    bool is_unconstrained;              /* `spec` is known to have no constraints */
     uint64_t avoided;                   /* nodes that run a job it must not share a node with */
     uint64_t held;                      /* nodes kept free for a job ahead of it */
     uint64_t set_aside;                 /* nodes that fail its tasks */
@@ -42,6 +44,9 @@ struct sched_demand {
     uint64_t other_cpu;                 /* nodes that cannot restore the task */
     uint32_t own[NODES_MAX];            /* its tasks on each node */
     uint32_t extra_slots[NODES_MAX];    /* that it may use on each node, since other owners hold the regular ones */
+    bool fills_gaps;                    /* jobs wait for capacity, so it leaves the large free spaces alone */
+    uint64_t limited;                   /* nodes of which a part is kept for a job ahead of it */
+    uint32_t most[NODES_MAX];           /* how high `own` may rise on those */
 };
 
 static inline uint64_t sched_node_bit(uint32_t node)
@@ -51,6 +56,9 @@ static inline uint64_t sched_node_bit(uint32_t node)
 
 enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched_demand *demand);
 const char *sched_verdict_text(uint32_t verdict);
+/* How many more tasks fit on a node, and on all nodes. */
+uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *demand);
+uint32_t sched_total_room(const struct job_node_row *nodes, const struct sched_demand *demand);
 /* The mask of the nodes that are equally best for the next task; 0: it fits nowhere. */
 uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand *demand);
 

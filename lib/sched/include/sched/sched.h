@@ -92,6 +92,8 @@ struct sched_task {
     enum sched_archive archive;
     uint64_t position; /* of its last change, for sched_changes() */
     uint64_t placed_ms, due_ms;
+    uint64_t ran_ms;       /* before `placed_ms`, under an earlier scheduler */
+    bool is_inherited;     /* its node has yet to say how long that was */
     uint64_t ready_ms;     /* when it last started or became healthy */
     uint64_t memory_bytes; /* as last measured */
     struct task_usage usage;
@@ -118,11 +120,43 @@ struct sched_experience {
     uint8_t failures[NODES_MAX]; /* since each node's last success */
 };
 
+/* See owners.c. */
+struct sched_owner {
+    struct sched_owner *next; /* by user id */
+    uint32_t user;
+    uint64_t limits[JOB_LIMITS]; /* its own; 0: the default applies */
+    uint64_t cpu_ms;
+    uint64_t recent; /* in millionths of `used` */
+    /* Not stored: */
+    uint64_t used;     /* millionths of the cluster */
+    uint64_t used_ms;  /* the same times milliseconds, since `recent` last changed */
+    uint64_t cpu_rest; /* thousandths of `cpu_ms` */
+    uint64_t millicores, memory_bytes;
+    uint32_t running, running_batch, jobs;
+    uint64_t stored_ms;
+    bool has_changed;
+};
+
+/* What is kept for the first jobs that wait; see backfill.c. */
+struct sched_reservations {
+    uint64_t claimed;                     /* nodes on which one of these jobs could run */
+    uint64_t nodes;                       /* on which they will start */
+    uint64_t whole;                       /* those of them on which they wait for tasks without a time limit */
+    uint64_t until_ms[NODES_MAX];         /* a task that ends by then delays no job on this node */
+    uint64_t last_ms;                     /* the highest of those */
+    struct job_node_row later[NODES_MAX]; /* each node at its time, with the job's tasks */
+};
+
 /* An owner's part of a planning pass. */
 struct sched_share {
     struct sched_share *next;
-    uint32_t owner, blocked;
-    uint64_t used;                    /* millionths of the cluster */
+    uint32_t blocked;
+    uint64_t weight;
+    int64_t standing; /* the lowest is served first */
+    bool has_aging;   /* one of its jobs so far is aging */
+    struct sched_owner *owner;
+    const struct sched_job *leading;  /* its next job that wants capacity */
+    bool is_at_limit;                 /* a job waits for the owner's own tasks to end */
     struct sched_job *job, *last_job; /* its part of the queue that is still to be planned */
     const struct sched_job *last_blocked;
 };
@@ -161,6 +195,17 @@ struct sched_job {
     uint64_t held;                      /* nodes that the last plan kept from it */
     bool constrained;                   /* by labels */
     bool follows_ranks;                 /* it has SCHED_AFTER_RANK */
+    uint64_t behind;                    /* nodes that had a reservation when the last plan reached it */
+    bool is_first;                      /* the last plan has let it claim nodes */
+    bool is_behind_limit;               /* of a job of its owner that waits for the owner's limits */
+    bool is_idle;                       /* in the last plan, free capacity was of no use to it */
+    bool is_aging, keeps_turn;          /* see shares.c */
+    bool is_forecast;
+    uint64_t aged_from;   /* the scheduler's `started` when it began to age */
+    uint64_t expected_ms; /* its next start, by the last forecast; 0: unknown */
+    struct sched_job *next_in_line;
+    struct sched_owner *owner;
+    const char *partition;
     bool periodic, archiving;
     enum sched_damage damage;
     uint64_t estimate_bytes; /* what a task is expected to use; 0: unknown */
@@ -220,6 +265,15 @@ struct sched {
     bool dependency_news;    /* a job has started or finished, or a rank has failed, since the last check */
     uint32_t overdue_events; /* in the period that ends at the next field */
     uint64_t overdue_events_end_ms;
+    uint64_t started;       /* millionths of the cluster that passes have given out */
+    struct sched_job *line; /* the jobs for which the last plan had no capacity, in its order */
+    bool has_backlog;       /* a job of the last complete plan has claimed nodes */
+    bool has_forecast, has_lasting;
+    struct sched_owner *owners;
+    uint64_t charged_ms, decayed_ms;                         /* up to when their use is accounted for; 0: never */
+    struct job_partition_row partitions[JOB_PARTITIONS_MAX]; /* one without a name is unused */
+    struct sched_reservations reservations;
+    struct job_node_row lasting[NODES_MAX]; /* the nodes with only their services */
     struct sched_ages ages;
     struct job_node_row nodes[NODES_MAX];
     struct job_node_row scratch[NODES_MAX];
@@ -293,6 +347,11 @@ void sched_move(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t 
                 char refusal_out[JOB_TEXT_MAX + 1]);
 void sched_suspend(struct sched *s, struct sched_job *job, bool suspended, bool force,
                    char refusal_out[JOB_TEXT_MAX + 1]);
+/* As scheduler.set_partition and scheduler.set_limits. */
+void sched_set_partition(struct sched *s, const struct job_partition_row *row, bool removes,
+                         char refusal_out[JOB_TEXT_MAX + 1]);
+void sched_set_limits(struct sched *s, uint32_t user, uint32_t which, const uint64_t limits[JOB_LIMITS],
+                      char refusal_out[JOB_TEXT_MAX + 1]);
 /* Removes a finished job from the tables. */
 void sched_remove(struct sched *s, struct sched_job *job);
 /* Lets the history age by the monotonic time since the last call. It is to be kept for `kept_s` of that. */
@@ -334,6 +393,10 @@ void sched_describe(const struct sched *s, const struct sched_job *job, struct j
 void sched_summarize(const struct sched *s, const struct sched_job *job, struct job_summary *summary_out);
 /* The waiting jobs with an id above `after`. Returns the number of rows. */
 uint32_t sched_waits(struct sched *s, uint64_t after, struct job_wait_row *rows_out, uint32_t capacity);
+/* False: there are not so many. */
+bool sched_partition(const struct sched *s, uint32_t index, struct job_partition_row *row_out);
+/* The owners from this user id on. Returns the number of rows. */
+uint32_t sched_owners(const struct sched *s, uint32_t first, struct job_owner_row *rows_out, uint32_t capacity);
 /* Of a task that has `move`. */
 struct move_row sched_move_row(const struct sched_task *task);
 /* The jobs with an id above `after` that had overdue checkpoints in the last plan. Returns the number of rows. */

@@ -29,12 +29,17 @@ static const struct subcommand {
     {"resume", job_resume, 1, 1, "JOB"},
     {"why", job_why, 1, 1, "JOB"},
     {"nodes", job_nodes, 0, 0, ""},
+    {"partitions", job_partitions, 0, 0, ""},
+    {"partition", job_partition, 1, 17, "[--remove] NAME [KEY=VALUE...]"},
+    {"limits", job_limits, 0, 0, ""},
+    {"limit", job_limit, 2, 17, "OWNER KEY=VALUE..."},
+    {"usage", job_usage_report, 0, 0, "[--since TIME]"},
     {"label", job_label, 2, CLI_ANY, "NODE KEY=VALUE|KEY-..."},
 };
 
 static int job_usage(void)
 {
-    char names[256] = "submit|plan|update";
+    char names[384] = "submit|plan|update";
     for (size_t i = 0; i < sizeof subcommands / sizeof subcommands[0]; i++) {
         strlcat(names, "|", sizeof names);
         strlcat(names, subcommands[i].name, sizeof names);
@@ -76,6 +81,7 @@ static bool read_flags(const struct subcommand *sub, char **words, struct job_fl
         CLI_FLAG("long", 0, &flags->is_long),
         CLI_FLAG("no-wait", 0, &flags->no_wait),
         CLI_FLAG("force", 0, &flags->force),
+        CLI_FLAG("remove", 0, &flags->removes),
         CLI_TEXT("node", 0, &flags->node),
         CLI_TEXT("to", 0, &flags->target),
         CLI_TEXT("state", 0, &flags->filter.state),

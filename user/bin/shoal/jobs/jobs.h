@@ -44,7 +44,7 @@ int read_job_file(struct sched_draft *draft, const char *path);
 /* ---- the subcommands of `job` ---- */
 
 struct job_flags {
-    bool json, no_wait, is_long, force;
+    bool json, no_wait, is_long, force, removes;
     struct control_job_filter filter;
     struct control_log_query logs;
     const char *node, *target;
@@ -69,6 +69,13 @@ int job_hold(const struct job_flags *flags, char **words);
 int job_release(const struct job_flags *flags, char **words);
 int job_requeue(const struct job_flags *flags, char **words);
 int job_signal(const struct job_flags *flags, char **words);
+
+/* policy.c. Those that change something take up to 16 settings. */
+int job_partitions(const struct job_flags *flags, char **words);
+int job_partition(const struct job_flags *flags, char **words);
+int job_limits(const struct job_flags *flags, char **words);
+int job_limit(const struct job_flags *flags, char **words);
+int job_usage_report(const struct job_flags *flags, char **words);
 
 /* move.c */
 int job_move(const struct job_flags *flags, char **words);

@@ -1,6 +1,7 @@
-/* The routes that hold, requeue and signal jobs. */
+/* The routes that hold, requeue and signal jobs, and /v1/partitions, /v1/limits and /v1/usage. */
 #include "http.h"
 
+#include <cJSON.h>
 #include <control/processes.h>
 #include <control/queue.h>
 
@@ -51,4 +52,58 @@ void api_job_signal(struct exchange *x)
         refuse(x, 400, "the parameter to must be all, first or children");
     else if (find_job(x, &job))
         answer(x, control_job_signal(&x->control, &job, (uint32_t)rank, signal, target), &job);
+}
+
+void api_partitions(struct exchange *x)
+{
+    controlled(x, control_partitions_write(&x->control, &x->json));
+}
+
+void api_limits(struct exchange *x)
+{
+    controlled(x, control_owners_write(&x->control, &x->json, false, 0));
+}
+
+void api_usage(struct exchange *x)
+{
+    uint64_t since_s = 0;
+    if (query_number(x, "since", 0, INT64_MAX, &since_s))
+        controlled(x, control_owners_write(&x->control, &x->json, true, since_s));
+}
+
+/* The body maps each setting to its text, as `job partition` and `job limit` take it. */
+static bool apply_settings(struct exchange *x,
+                           err_t (*set)(struct control *c, const char *name, const struct control_setting *settings))
+{
+    enum { SETTINGS_MAX = 16 };
+    struct control_setting settings[SETTINGS_MAX + 1] = {0};
+    cJSON *body = body_json(x);
+    size_t count = 0;
+    for (const cJSON *field = body ? body->child : NULL; field && !x->error[0]; field = field->next) {
+        if (count == SETTINGS_MAX || !cJSON_IsString(field))
+            refuse(x, 400, "%s: expected at most %d settings, each with a string", field->string, SETTINGS_MAX);
+        else
+            settings[count++] = (struct control_setting){field->string, field->valuestring};
+    }
+    const bool is_done = !x->error[0] && controlled(x, set(&x->control, x->name, settings));
+    cJSON_Delete(body);
+    return is_done;
+}
+
+void api_partition_set(struct exchange *x)
+{
+    if (apply_settings(x, control_partition_set))
+        api_partitions(x);
+}
+
+void api_partition_remove(struct exchange *x)
+{
+    if (controlled(x, control_partition_remove(&x->control, x->name)))
+        api_partitions(x);
+}
+
+void api_limits_set(struct exchange *x)
+{
+    if (apply_settings(x, control_limits_set))
+        api_limits(x);
 }

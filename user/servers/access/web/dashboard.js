@@ -1,5 +1,5 @@
 // Signs in, polls the API and carries out the operator's actions.
-import {note} from "./elements.js";
+import {element, note} from "./elements.js";
 import * as jobs from "./jobs.js";
 import {plot} from "./plots.js";
 import * as views from "./views.js";
@@ -161,6 +161,7 @@ const actions = {
   resume: (node) => post("#node-message", `nodes/${node}/resume`, (result) => result.message),
   stop: (job) => confirm(`Stop job ${job}?`) && post("#job-message", `jobs/${job}/stop`, () => `Stopping job ${job}.`),
   retry: (job) => post("#job-message", `jobs/${job}/retry`, () => `Running the failed ranks of job ${job} again.`),
+  release: (job) => post("#job-message", `jobs/${job}/release`, () => `Released job ${job}.`),
   rank: chooseRank,
   show(job, name) {
     selectedJob = selectedJob === job ? null : job;
@@ -182,6 +183,8 @@ $("#submit").onsubmit = (event) => {
   const fields = Object.fromEntries([...new FormData(event.target)].filter(([, value]) => value));
   post("#job-message", "jobs", (job) => `Submitted job ${job.id}.`, JSON.stringify({...fields, command: [fields.command]}));
 };
+$("#submit [name=image]").onfocus = () => api("images").then(
+  (images) => update($("#images"), images.map(({name}) => element("option", {value: name}))), () => update($("#images"), []));
 $("#sign-in").onsubmit = (event) => {
   event.preventDefault();
   useToken(event.target.token.value.trim());

@@ -22,6 +22,19 @@ function progress(job) {
 const jobState = (job) => job.checkpoints_overdue ?
   [state(job.state), " ", element("span", {className: "bad", title: job.reason}, "checkpoint overdue")] : state(job.state);
 
+function waiting(job, now) {
+  if (!job.waits_for) return "–";
+  const start = job.expected_start * 1000;
+  const when = element("div", {className: "muted", title: new Date(start).toLocaleString()},
+    `expected to start in ${duration(Math.max(start - now, 0))}`);
+  return [element("div", {className: "clipped", title: job.reason}, job.reason), start ? when : ""];
+}
+
+function action(job) {
+  if (!isActive(job)) return job.failed ? button("Retry", "retry", job.id) : "";
+  return [job.waits_for?.startsWith("held") ? button("Release", "release", job.id) : "", button("Stop", "stop", job.id)];
+}
+
 export function summary(rows, nodes, storageHealth) {
   const up = nodes.filter((node) => node.state === "up");
   const cpus = sum(up, (node) => node.cpus);
@@ -39,7 +52,6 @@ export function summary(rows, nodes, storageHealth) {
 }
 
 export function list(rows, isFiltered, now) {
-  const action = (job) => isActive(job) ? button("Stop", "stop", job.id) : job.failed ? button("Retry", "retry", job.id) : "";
   return table([...rows].sort((a, b) => isActive(b) - isActive(a) || b.id - a.id), isFiltered ? "No job matches." : "No jobs.", {
     "Id": (job) => job.id,
     "Job": (job) => button(job.name || job.id, "show", job.id, "link"),
@@ -48,6 +60,7 @@ export function list(rows, isFiltered, now) {
     "Progress": progress,
     "Running": (job) => job.running,
     "Failed": (job) => element("span", {className: job.failed ? "bad" : ""}, job.failed),
+    "Waiting for": (job) => waiting(job, now),
     "Submitted": (job) => element("span", {title: new Date(job.submitted * 1000).toLocaleString()},
       `${duration(now - job.submitted * 1000)} ago`),
     "Duration": (job) => runTime(job, now),

@@ -333,6 +333,39 @@ components:
         cpu_ms: {type: integer}
         peak_bytes: {type: integer}
         log_lost: {type: boolean}
+    Partition:
+      type: object
+      properties:
+        name: {type: string}
+        default: {type: boolean}
+        require: {type: string, nullable: true}
+        time_ms: {type: integer, description: The default time limit; 0 without one}
+        max_time_ms: {type: integer}
+        nodes: {type: array, items: {type: integer}}
+        accounts: {type: array, items: {type: string}, description: Empty if it is open to all}
+    Owner:
+      type: object
+      properties:
+        owner: {type: string}
+        limits:
+          type: object
+          description: 0 means no limit, or one share
+          properties:
+            millicores: {type: integer}
+            memory_bytes: {type: integer}
+            running: {type: integer}
+            jobs: {type: integer}
+            time_ms: {type: integer}
+            shares: {type: integer}
+        millicores: {type: integer}
+        memory_bytes: {type: integer}
+        running: {type: integer, description: Tasks}
+        jobs: {type: integer, description: Unfinished jobs}
+        reserved_cpu_ms: {type: integer, description: By all its tasks so far}
+        recent_ppm: {type: integer, description: "Millionths of the cluster that it has held, as a decaying average"}
+        finished: {type: integer, description: Jobs}
+        failed: {type: integer}
+        cpu_ms: {type: integer, description: That the finished jobs used}
     Placement:
       type: object
       required: [reason, nodes]
@@ -708,6 +741,45 @@ paths:
       summary: Change the number of tasks
       parameters: [*job, {name: count, in: query, required: true, schema: {type: integer}}]
       responses: {"200": *one_job, default: *error}
+  /v1/partitions:
+    get:
+      summary: The partitions
+      responses:
+        "200": &partitions
+          description: All partitions
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Partition"}}}}
+        default: *error
+  /v1/partitions/{name}:
+    post:
+      summary: Add or change a partition, with the settings of `job partition`
+      parameters: [&policy_name {name: name, in: path, required: true, schema: {type: string}}]
+      requestBody: &settings
+        required: true
+        content: {application/json: {schema: {type: object, additionalProperties: {type: string}}}}
+      responses: {"200": *partitions, default: *error}
+    delete:
+      summary: Remove a partition that has no unfinished jobs
+      parameters: [*policy_name]
+      responses: {"200": *partitions, default: *error}
+  /v1/limits:
+    get:
+      summary: The limits and the present use of each owner
+      responses:
+        "200": &owners
+          description: All owners
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Owner"}}}}
+        default: *error
+  /v1/limits/{name}:
+    post:
+      summary: Change the limits of an owner or of `default`, with the settings of `job limit`
+      parameters: [*policy_name]
+      requestBody: *settings
+      responses: {"200": *owners, default: *error}
+  /v1/usage:
+    get:
+      summary: Each owner's use, with its finished jobs
+      parameters: [{name: since, in: query, description: Unix time; leaves out the jobs that finished earlier, schema: {type: integer}}]
+      responses: {"200": *owners, default: *error}
   /v1/keys:
     get:
       summary: List keys in byte order

@@ -36,3 +36,54 @@ err_t handle_waits(struct request *r, const struct scheduler_waits_in *in, struc
     ANSWER_ROWS(out, rows, sched_waits(sched, in->after, rows, sizeof rows / sizeof rows[0]));
     return E_OK;
 }
+
+static err_t begin_as_admin(const struct request *r)
+{
+    if (!is_admin(r))
+        return E_NO_RIGHT;
+    change_begin();
+    tables_read_members();
+    return E_OK;
+}
+
+err_t handle_partition(struct request *r, const struct scheduler_partition_in *in, struct scheduler_partition_out *out)
+{
+    static struct job_partition_row row;
+    out->row = &row;
+    out->row_length = sizeof row;
+    tables_read_members();
+    return sched_partition(sched, in->index, &row) ? E_OK : E_NOT_FOUND;
+}
+
+err_t handle_set_partition(struct request *r, const struct scheduler_set_partition_in *in,
+                           struct scheduler_set_partition_out *out)
+{
+    struct job_partition_row row;
+    const err_t err = in->row_length == sizeof row ? begin_as_admin(r) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    sched_set_partition(sched, memcpy(&row, in->row, sizeof row), in->removes, refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
+err_t handle_owners(struct request *r, const struct scheduler_owners_in *in, struct scheduler_owners_out *out)
+{
+    static struct job_owner_row rows[SCHEDULER_OWNERS_ROWS_MAX / sizeof(struct job_owner_row)];
+    change_begin(); /* an idle scheduler has yet to account for the time since its last pass */
+    const err_t err = change_end();
+    ANSWER_ROWS(out, rows, sched_owners(sched, in->first, rows, sizeof rows / sizeof rows[0]));
+    return err;
+}
+
+err_t handle_set_limits(struct request *r, const struct scheduler_set_limits_in *in,
+                        struct scheduler_set_limits_out *out)
+{
+    uint64_t limits[JOB_LIMITS];
+    const err_t err = in->limits_length == sizeof limits ? begin_as_admin(r) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    sched_set_limits(sched, in->owner, in->which, memcpy(limits, in->limits, sizeof limits), refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}

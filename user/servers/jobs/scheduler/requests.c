@@ -433,5 +433,9 @@ const struct scheduler_server scheduler_handlers = {
     .hold = handle_hold,
     .requeue = handle_requeue,
     .waits = handle_waits,
+    .set_limits = handle_set_limits,
+    .owners = handle_owners,
+    .set_partition = handle_set_partition,
+    .partition = handle_partition,
     .resolve = handle_resolve,
 };

@@ -67,6 +67,12 @@ static inline bool may_be_retried(const struct sched_job *job)
 err_t handle_hold(struct request *r, const struct scheduler_hold_in *in, struct scheduler_hold_out *out);
 err_t handle_requeue(struct request *r, const struct scheduler_requeue_in *in, struct scheduler_requeue_out *out);
 err_t handle_waits(struct request *r, const struct scheduler_waits_in *in, struct scheduler_waits_out *out);
+err_t handle_partition(struct request *r, const struct scheduler_partition_in *in, struct scheduler_partition_out *out);
+err_t handle_set_partition(struct request *r, const struct scheduler_set_partition_in *in,
+                           struct scheduler_set_partition_out *out);
+err_t handle_owners(struct request *r, const struct scheduler_owners_in *in, struct scheduler_owners_out *out);
+err_t handle_set_limits(struct request *r, const struct scheduler_set_limits_in *in,
+                        struct scheduler_set_limits_out *out);
 
 /* sweep.c */
 uint64_t hash_prefix(const char *hash);

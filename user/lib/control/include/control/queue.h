@@ -24,3 +24,31 @@ const struct job_wait_row *control_job_wait_row(struct control *c, struct contro
                                                 const struct job_row *job);
 /* NULL for JOB_WAIT_NONE. */
 const char *control_wait_cause_text(uint32_t cause);
+
+/* ---- policy.c: partitions, and the limits and use of owners. Only an admin changes them. ---- */
+
+/* A setting as a user gives it. A list of them ends with a NULL key. */
+struct control_setting {
+    const char *key, *value;
+};
+
+err_t control_partitions(struct control *c, struct job_partition_row rows_out[JOB_PARTITIONS_MAX], uint32_t *count_out);
+/* Adds or changes one. The keys are require, default, time, max-time and accounts; `none` clears one. */
+err_t control_partition_set(struct control *c, const char *name, const struct control_setting *settings);
+err_t control_partition_remove(struct control *c, const char *name);
+err_t control_partitions_write(struct control *c, struct json *j);
+
+/* `owner` is an account, admin, user or default. The keys are cpu, mem, running, jobs, time and shares, and a value may
+ * also be `none` or `default`. */
+err_t control_limits_set(struct control *c, const char *owner, const struct control_setting *settings);
+const char *control_owner_text(uint32_t user, char text[CONTROL_TEXT_BYTES]);
+
+struct control_owner {
+    struct job_owner_row row;
+    uint64_t finished, failed, used_cpu_ms; /* of its jobs that finished in the period */
+};
+
+/* The caller frees *owners_out. With `has_period`, it also reads the jobs that finished from `since_s` on. */
+err_t control_owners(struct control *c, bool has_period, uint64_t since_s, struct control_owner **owners_out,
+                     uint32_t *count_out);
+err_t control_owners_write(struct control *c, struct json *j, bool has_period, uint64_t since_s);
