@@ -100,7 +100,7 @@ static void compare(const char *path)
 
 /* ---- changing ---- */
 
-enum change { WRITE, TRUNCATE, MKDIR, UNLINK, RMDIR, SYMLINK, LINK, RENAME, KINDS };
+enum change { WRITE, TRUNCATE, MKDIR, UNLINK, RMDIR, SYMLINK, LINK, RENAME, EXCHANGE, KINDS };
 
 /* Links lead only downwards, so no path leaves /w. */
 static const char *target_of(const char *path)
@@ -116,6 +116,9 @@ static err_t change_layer(enum change kind, const char *path, const char *other)
         CHECK(err || (write((int)file, other, strlen(other)) > 0 && os_handle_close(file) == E_OK));
         return err;
     }
+    if (kind == EXCHANGE)
+        return CALL(directory_handlers, directory, rename, root, &(struct directory_rename_out){0},
+                    .flags = RENAME_FLAG_EXCHANGE, .from = path, .to = other);
     return kind == MKDIR     ? PATH_CALL(mkdir, root, .mode = 0755, .path = path)
            : kind == SYMLINK ? PATH_CALL(symlink, root, .target = target_of(other), .path = path)
            : kind == LINK    ? PATH_CALL(link, root, .from = path, .to = other)
@@ -129,6 +132,8 @@ static bool change_host(enum change kind, const char *path, const char *other)
         const int fd = open(path + 1, O_WRONLY | O_CREAT | O_NOFOLLOW | (kind == TRUNCATE ? O_TRUNC : 0), 0644);
         return fd >= 0 && write(fd, other, strlen(other)) > 0 && close(fd) == 0;
     }
+    if (kind == EXCHANGE)
+        return renameat2(AT_FDCWD, path + 1, AT_FDCWD, other + 1, RENAME_EXCHANGE) == 0;
     return (kind == MKDIR     ? mkdir(path + 1, 0755)
             : kind == SYMLINK ? symlink(target_of(other), path + 1)
             : kind == LINK    ? linkat(AT_FDCWD, path + 1, AT_FDCWD, other + 1, 0)
@@ -158,8 +163,8 @@ static void change_both(void)
     char path[PATH_BYTES], other[PATH_BYTES];
     handle_t held;
     const enum change kind = below(KINDS);
-    random_path(path, kind == UNLINK || kind == RMDIR || kind == LINK || kind == RENAME);
-    random_path(other, false);
+    random_path(path, kind == UNLINK || kind == RMDIR || kind >= LINK);
+    random_path(other, kind == EXCHANGE);
     const bool is_held = below(4) == 0 && open_in(root, path, OPEN_READ, &held) == E_OK;
     const unsigned step = below(2) ? 1 + below(1u << below(6)) : 0;
     fault_arm(step, below(2));

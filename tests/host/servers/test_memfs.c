@@ -19,12 +19,17 @@ static void set_up(void)
     memfs_init(&fs, &pool, storage, NODES);
 }
 
+static uint32_t child(uint32_t dir, const char *name)
+{
+    return memfs_child(&fs, dir, name, strlen(name));
+}
+
 static uint32_t make(const char *path, enum file_kind kind)
 {
-    uint32_t dir, node;
-    const char *name;
-    CHECK_EQUAL(memfs_find_parent(&fs, path, &dir, &name), E_OK);
-    CHECK_EQUAL(memfs_create(&fs, dir, name, kind, 0644, 1, &node), E_OK);
+    uint32_t dir = MEMFS_ROOT, node;
+    for (const char *slash; (slash = strchr(path + 1, '/')); path = slash)
+        dir = memfs_child(&fs, dir, path + 1, (size_t)(slash - path - 1));
+    CHECK_EQUAL(memfs_create(&fs, dir, path + 1, kind, 0644, 1, &node), E_OK);
     return node;
 }
 
@@ -32,17 +37,12 @@ static void test_names(void)
 {
     set_up();
     uint32_t node, dir = make("/d", FILE_DIRECTORY), file = make("/d/f", FILE_REGULAR);
-    CHECK_EQUAL(memfs_find(&fs, "/d/f", &node), E_OK);
-    CHECK_EQUAL(node, file);
-    CHECK_EQUAL(memfs_find(&fs, "/d/g", &node), E_NO_ENTRY);
-    CHECK_EQUAL(memfs_find(&fs, "/d/f/g", &node), E_NOT_DIRECTORY);
+    CHECK_EQUAL(child(dir, "f"), file);
+    CHECK_EQUAL(child(dir, "g"), MEMFS_NONE);
     CHECK_EQUAL(memfs_create(&fs, dir, "f", FILE_REGULAR, 0, 1, &node), E_EXISTS);
-    CHECK_EQUAL(memfs_unlink(&fs, dir, true, 1), E_NOT_EMPTY);
-    CHECK_EQUAL(memfs_unlink(&fs, dir, false, 1), E_IS_DIRECTORY);
-    CHECK_EQUAL(memfs_unlink(&fs, file, true, 1), E_NOT_DIRECTORY);
-    CHECK_EQUAL(memfs_unlink(&fs, file, false, 1), E_OK);
-    CHECK_EQUAL(memfs_unlink(&fs, dir, true, 1), E_OK);
-    CHECK_EQUAL(memfs_unlink(&fs, MEMFS_ROOT, true, 1), E_BUSY);
+    CHECK_EQUAL(memfs_unlink(&fs, dir, 1), E_NOT_EMPTY);
+    CHECK_EQUAL(memfs_unlink(&fs, file, 1), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, dir, 1), E_OK);
 }
 
 static void test_open_file_outlives_its_name(void)
@@ -51,7 +51,7 @@ static void test_open_file_outlives_its_name(void)
     uint32_t file = make("/f", FILE_REGULAR), done;
     memfs_hold(&fs, file);
     CHECK_EQUAL(memfs_write(&fs, file, 0, "hello", 5, 2, &done), E_OK);
-    CHECK_EQUAL(memfs_unlink(&fs, file, false, 3), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, file, 3), E_OK);
     char back[8];
     CHECK_EQUAL(memfs_read(&fs, file, 1, back, 8), 4);
     CHECK(memcmp(back, "ello", 4) == 0);
@@ -65,27 +65,9 @@ static void test_removed_directory_takes_no_files(void)
     set_up();
     uint32_t dir = make("/d", FILE_DIRECTORY), node;
     memfs_hold(&fs, dir);
-    CHECK_EQUAL(memfs_unlink(&fs, dir, true, 1), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, dir, 1), E_OK);
     CHECK_EQUAL(memfs_create(&fs, dir, "f", FILE_REGULAR, 0, 1, &node), E_NO_ENTRY);
     memfs_release(&fs, dir);
-}
-
-static void test_rename(void)
-{
-    set_up();
-    uint32_t a = make("/a", FILE_DIRECTORY), b = make("/a/b", FILE_DIRECTORY), f = make("/f", FILE_REGULAR), node;
-    CHECK_EQUAL(memfs_rename(&fs, a, b, "x", 1), E_INVALID); /* into itself */
-    CHECK_EQUAL(memfs_rename(&fs, f, a, "b", 1), E_IS_DIRECTORY);
-    CHECK_EQUAL(memfs_rename(&fs, a, MEMFS_ROOT, "f", 1), E_NOT_DIRECTORY);
-    CHECK_EQUAL(memfs_rename(&fs, f, b, "g", 1), E_OK);
-    CHECK_EQUAL(memfs_find(&fs, "/a/b/g", &node), E_OK);
-    CHECK_EQUAL(memfs_find(&fs, "/f", &node), E_NO_ENTRY);
-    uint32_t h = make("/h", FILE_REGULAR);
-    CHECK_EQUAL(memfs_rename(&fs, h, b, "g", 1), E_OK); /* replaces */
-    CHECK_EQUAL(memfs_find(&fs, "/a/b/g", &node), E_OK);
-    CHECK_EQUAL(node, h);
-    CHECK_EQUAL(memfs_rename(&fs, b, MEMFS_ROOT, "c", 1), E_OK);
-    CHECK_EQUAL(memfs_find(&fs, "/c/g", &node), E_OK);
 }
 
 static void test_readdir_survives_changes(void)
@@ -100,7 +82,7 @@ static void test_readdir_survives_changes(void)
     int seen = 0;
     for (uint32_t n; (n = memfs_entry(&fs, MEMFS_ROOT, position)) != MEMFS_NONE; seen++) {
         position = fs.nodes[n].sequence + 1;
-        memfs_unlink(&fs, n, false, 1);
+        memfs_unlink(&fs, n, 1);
     }
     CHECK_EQUAL(seen, 10);
     CHECK_EQUAL(fs.nodes[MEMFS_ROOT].first_child, MEMFS_NONE);
@@ -150,7 +132,7 @@ static void test_a_failed_write_keeps_no_pages(void)
     uint32_t used = pool.used;
     node = make("/far", FILE_REGULAR);
     CHECK_EQUAL(memfs_write(&fs, node, 100 * PAGE_BYTES, data, sizeof data, 1, &done), E_FULL);
-    CHECK_EQUAL(memfs_unlink(&fs, node, false, 1), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, node, 1), E_OK);
     CHECK_EQUAL(pool.used, used);
 }
 
@@ -166,7 +148,7 @@ static void test_nodes_run_out_cleanly(void)
             break;
         CHECK_EQUAL(err, E_OK);
     }
-    CHECK_EQUAL(memfs_unlink(&fs, memfs_child(&fs, MEMFS_ROOT, "n0", 2), false, 1), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, memfs_child(&fs, MEMFS_ROOT, "n0", 2), 1), E_OK);
     CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "again", FILE_REGULAR, 0, 1, &node), E_OK);
 }
 
@@ -204,7 +186,7 @@ static void test_against_model(void)
         }
         CHECK_EQUAL(fs.nodes[file].bytes, length);
     }
-    CHECK_EQUAL(memfs_unlink(&fs, file, false, 1), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, file, 1), E_OK);
     CHECK_EQUAL(pool.used, 0);
 }
 
@@ -216,10 +198,10 @@ static void test_contents_last_as_long_as_any_hard_link(void)
     CHECK_EQUAL(memfs_write(&fs, file, 0, "hello", 5, 2, &done), E_OK);
     CHECK_EQUAL(memfs_link(&fs, file, MEMFS_ROOT, "g", 3), E_OK);
     CHECK_EQUAL(fs.nodes[file].links, 2);
-    CHECK_EQUAL(memfs_unlink(&fs, file, false, 4), E_OK);
-    CHECK_EQUAL(memfs_find(&fs, "/g", &alias), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, file, 4), E_OK);
+    alias = child(MEMFS_ROOT, "g");
     CHECK_EQUAL(fs.nodes[memfs_content(&fs, alias)].bytes, 5);
-    CHECK_EQUAL(memfs_unlink(&fs, alias, false, 5), E_OK);
+    CHECK_EQUAL(memfs_unlink(&fs, alias, 5), E_OK);
     CHECK_EQUAL(pool.used, 0);
     CHECK_EQUAL(fs.node_count, 1);
 }
@@ -251,11 +233,11 @@ static void test_reservations_limit_their_own_files_and_all_others(void)
     CHECK(!quota_is_paid(&fs, outside));
     quota_adopt(&fs, outside, 5, 1);
     CHECK(fill(outside) == 19 && quota_left(&fs, MEMFS_ROOT) == 10);
-    CHECK(memfs_unlink(&fs, sub, true, 1) == E_OK && memfs_unlink(&fs, dir, true, 1) == E_OK);
+    CHECK(memfs_unlink(&fs, sub, 1) == E_OK && memfs_unlink(&fs, dir, 1) == E_OK);
     CHECK(make("/next", FILE_DIRECTORY) == dir && quota_left(&fs, own) == UINT32_MAX);
     quota_reserve(&fs, dir, 4);
     CHECK(quota_left(&fs, own) == 6 && quota_left(&fs, dir) == 4);
-    CHECK(memfs_unlink(&fs, own, false, 1) == E_OK && memfs_unlink(&fs, outside, false, 1) == E_OK);
+    CHECK(memfs_unlink(&fs, own, 1) == E_OK && memfs_unlink(&fs, outside, 1) == E_OK);
     CHECK_EQUAL(quota_left(&fs, MEMFS_ROOT), 26);
     fs.quotas.least_pages = 3;
     quota_reserve(&fs, dir, 31);
@@ -267,7 +249,6 @@ int main(void)
     RUN(test_names);
     RUN(test_open_file_outlives_its_name);
     RUN(test_removed_directory_takes_no_files);
-    RUN(test_rename);
     RUN(test_contents_last_as_long_as_any_hard_link);
     RUN(test_readdir_survives_changes);
     RUN(test_holes_and_the_bound);

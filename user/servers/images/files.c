@@ -99,6 +99,8 @@ static err_t list(struct request *r, uint32_t inode_bytes, uint64_t *position, u
     struct erofs_entry e;
     err_t err = is_directory(file) ? E_OK : E_NOT_DIRECTORY;
     *used = 0;
+    if (file->flags & OPEN_NAME_ONLY)
+        return E_BAD_HANDLE;
     for (uint64_t next = *position; !err && !(err = entry_next(file->layer, file->entry, &next, &hint, &e));) {
         const uint32_t head[2] = {e.kind, (uint32_t)strlen(e.name)}, padded = (head[1] + 3) & ~3u;
         char *at = worker_of(r)->scratch + *used;
@@ -155,7 +157,7 @@ static err_t serve_attributes(struct request *r, const struct file_attributes_in
 
 static err_t serve_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
-    return entry_change(layer_of(r), file_of(r)->entry, in);
+    return entry_change(layer_of(r), file_of(r)->entry, in->which, &VFS_VALUES_OF(in));
 }
 
 /* A layer has no slower copy to update. */

@@ -371,6 +371,19 @@ err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, cons
     return E_OK;
 }
 
+void entry_exchange(struct layer *l, struct entry *a, struct entry *b)
+{
+    const struct entry was[] = {*a, *b};
+    struct entry *const both[] = {a, b};
+    leave(l, a, NULL);
+    leave(l, b, NULL);
+    for (int i = 0; i < 2; i++) {
+        both[i]->name = was[!i].name;
+        place(l, both[i], was[!i].parent);
+        both[i]->shadows = was[!i].shadows;
+    }
+}
+
 err_t entry_restore(struct layer *l, struct entry *directory, const char *name, uint64_t inode,
                     struct entry **entry_out)
 {

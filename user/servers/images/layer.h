@@ -70,6 +70,8 @@ void entry_withdraw(struct layer *l, struct entry *e);
 err_t entry_remove(struct layer *l, struct entry *e);
 /* Replaces what has the name, which must not be `e` itself. */
 err_t entry_move(struct layer *l, struct entry *e, struct entry *directory, const char *name);
+/* Gives each entry the other's name. */
+void entry_exchange(struct layer *l, struct entry *a, struct entry *b);
 void entry_close(struct entry *e);
 /* Written at the end of `buffer`. NULL: it has none, or none that fits. */
 const char *entry_path(const struct layer *l, const struct entry *e, char buffer[LAYER_PATH_BYTES]);
@@ -85,8 +87,6 @@ err_t entry_restore(struct layer *l, struct entry *directory, const char *name, 
 
 /* ---- stored.c: files in the name space ---- */
 
-struct file_change_in;
-
 /* The user that a handle to this node's name space stands for. E_ACCESS: it is no such handle. */
 err_t stored_user_of(handle_t names, uint32_t *user_out);
 /* Removes what an earlier server left. */
@@ -101,7 +101,7 @@ err_t stored_copy_up(struct layer *l, struct entry *e, bool empty);
 void stored_drop_copy(struct layer *l, struct entry *e);
 /* These work on any entry, stored or not. */
 err_t entry_attributes(const struct layer *l, const struct entry *e, struct file_attributes *attributes_out);
-err_t entry_change(const struct layer *l, struct entry *e, const struct file_change_in *change);
+err_t entry_change(const struct layer *l, struct entry *e, uint32_t which, const struct file_attributes *values);
 err_t entry_readlink(const struct layer *l, const struct entry *e, char target_out[LAYER_PATH_BYTES]);
 
 /* ---- furnish.c ---- */

@@ -94,7 +94,7 @@ static void end_work(void)
     __atomic_sub_fetch(&busy_workers, 1, __ATOMIC_RELAXED);
 }
 
-/* Open files take the file service, roots the other two, and the published endpoint only `mount`. */
+/* Open files take the file service, roots the others, and the published endpoint only `mount`. */
 static err_t dispatch_to(struct object *o, const struct service *service, struct request *r)
 {
     worker_of(r)->object = o;
@@ -130,7 +130,8 @@ static void on_closed(struct server *server, uint64_t badge)
 static void worker_thread(void *worker)
 {
     static const struct service inner[] = {NAMES_SERVED_BY(&path_handlers), FILE_SERVED_BY(&file_handlers),
-                                           IMAGES_SERVED_BY(&image_handlers), CAPTURE_SERVED_BY(&capture_handlers)};
+                                           IMAGES_SERVED_BY(&image_handlers), DIRECTORY_SERVED_BY(&directory_handlers),
+                                           CAPTURE_SERVED_BY(&capture_handlers)};
     struct service outer[sizeof inner / sizeof *inner];
     struct server server = {.endpoint = server_endpoint, .services = outer, .closed = on_closed, .context = worker};
     for (const struct service *s = inner; s < inner + sizeof inner / sizeof *inner; s++)

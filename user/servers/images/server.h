@@ -9,6 +9,7 @@
 #include <idl/names.h>
 #include <os/serve.h>
 #include <os/syscall.h>
+#include <vfs/serve.h>
 
 #define DNS_ADDRESS "127.0.0.1"
 
@@ -46,6 +47,14 @@ struct object *object_hold(uint64_t badge);
 /* These two block. They take the layer's mutex, and destroy the layer with its last object. */
 void object_release(struct object *o);
 void object_closed(uint64_t badge);
+
+/* nodes.c */
+struct vfs layer_vfs(struct layer *l);
+
+static inline struct entry *entry_of(const struct vfs_node *node)
+{
+    return (struct entry *)(uintptr_t)node->id;
+}
 
 /* paths.c, files.c */
 extern const struct names_server path_handlers;

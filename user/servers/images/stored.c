@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <vfs/vfs.h>
 
 #define LAYERS LAYERS_DIRECTORY
 
@@ -116,29 +117,22 @@ err_t entry_attributes(const struct layer *l, const struct entry *e, struct file
     return err;
 }
 
-static err_t change_stored(const struct layer *l, uint64_t number, const struct file_change_in *c)
+static err_t change_stored(const struct layer *l, uint64_t number, uint32_t which, const struct file_attributes *c)
 {
     char path[STORED_PATH_BYTES];
     stored_path(l, number, path);
-    return names_change(l->names, DEADLINE_NEVER, c->which | CHANGE_LINK, c->mode, c->user, c->group, c->accessed_ns,
+    return names_change(l->names, DEADLINE_NEVER, which | CHANGE_LINK, c->mode, c->user, c->group, c->accessed_ns,
                         c->modified_ns, path);
 }
 
-err_t entry_change(const struct layer *l, struct entry *e, const struct file_change_in *change)
+/* A layer is private, so its user may change any entry. */
+err_t entry_change(const struct layer *l, struct entry *e, uint32_t which, const struct file_attributes *values)
 {
-    struct file_attributes *a = &e->attributes;
-    if (change->which >= 2 * CHANGE_LINK)
-        return E_INVALID;
     if (e->stored)
-        return change_stored(l, e->stored, change);
-    a->mode = change->which & CHANGE_MODE ? change->mode & 07777 : a->mode;
-    a->user = change->which & CHANGE_USER ? change->user : a->user;
-    a->group = change->which & CHANGE_GROUP ? change->group : a->group;
-    a->accessed_ns = change->which & CHANGE_ACCESSED ? change->accessed_ns : a->accessed_ns;
-    a->modified_ns = change->which & CHANGE_MODIFIED ? change->modified_ns : a->modified_ns;
-    a->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
-    e->changed = true;
-    return E_OK;
+        return change_stored(l, e->stored, which, values);
+    const err_t err = vfs_change(OWNER_ADMIN, which, values, os_clock(CLOCK_ID_REALTIME_NS), &e->attributes);
+    e->changed |= !err;
+    return err;
 }
 
 err_t entry_readlink(const struct layer *l, const struct entry *e, char target_out[LAYER_PATH_BYTES])
@@ -195,20 +189,14 @@ static err_t make_copy(const struct layer *l, const struct entry *e, bool empty,
 err_t stored_copy_up(struct layer *l, struct entry *e, bool empty)
 {
     char path[STORED_PATH_BYTES];
-    const struct file_attributes *a = &e->attributes;
     const uint32_t owner = l->user == OWNER_ADMIN ? CHANGE_USER | CHANGE_GROUP : 0; /* others' copies are theirs */
-    const struct file_change_in all = {CHANGE_MODE | owner | CHANGE_ACCESSED | CHANGE_MODIFIED,
-                                       a->mode,
-                                       a->user,
-                                       a->group,
-                                       a->accessed_ns,
-                                       a->modified_ns};
+    const uint32_t all = CHANGE_MODE | owner | CHANGE_ACCESSED | CHANGE_MODIFIED;
     if (e->stored)
         return E_OK;
     const uint64_t number = ++l->sequence;
     stored_path(l, number, path);
     err_t err = make_copy(l, e, empty, path);
-    if (err || (err = change_stored(l, number, &all))) {
+    if (err || (err = change_stored(l, number, all, &e->attributes))) {
         stored_unlink(l, number);
         return err;
     }

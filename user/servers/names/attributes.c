@@ -119,29 +119,16 @@ struct file_attributes attributes_of_file(const struct open_file *file)
     return attributes;
 }
 
-err_t attributes_change(uint32_t n, const struct file_change_in *change, uint32_t user)
+err_t attributes_change(uint32_t n, uint32_t which, const struct file_attributes *values, uint32_t user)
 {
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
-    if (change->which >= 2 * CHANGE_LINK)
-        return E_INVALID;
-    uint32_t which = change->which;
-    const struct file_attributes file = attributes_of_node(n);
-    const struct file_attributes values = {
-        .user = change->user, .accessed_ns = change->accessed_ns, .modified_ns = change->modified_ns};
-    err_t err = owners_check_change(user, &file, &values, os_clock(CLOCK_ID_REALTIME_NS), &which);
-    if (err)
-        return err;
-    mapping_note_stores(node); /* or they would later overwrite a time that is set now */
-    if (change->which & CHANGE_MODE)
-        node->mode = change->mode & 07777;
-    if (which & CHANGE_USER)
-        node->user = change->user;
-    if (change->which & CHANGE_GROUP)
-        node->group = change->group;
-    if (change->which & CHANGE_ACCESSED)
-        node->accessed_ns = change->accessed_ns;
-    if (change->which & CHANGE_MODIFIED)
-        node->modified_ns = change->modified_ns;
-    node->changed_ns = os_clock(CLOCK_ID_REALTIME_NS);
-    return E_OK;
+    struct file_attributes a = attributes_of_node(n); /* notes stores, which would later overwrite a time that is set */
+    const err_t err = vfs_change(user, which, values, os_clock(CLOCK_ID_REALTIME_NS), &a);
+    node->mode = (uint16_t)a.mode;
+    node->user = a.user;
+    node->group = a.group;
+    node->accessed_ns = a.accessed_ns;
+    node->modified_ns = a.modified_ns;
+    node->changed_ns = a.changed_ns;
+    return err;
 }

@@ -80,8 +80,6 @@ void counters_alarm(void)
 err_t counters_make(struct request *r, const struct names_counter_in *in, struct names_counter_out *out)
 {
     struct open_file *file;
-    if (r->badge != 0 && !names.user)
-        return E_ACCESS;
     if (in->type < COUNTER_EVENTS || in->type > COUNTER_REALTIME_TIMER)
         return E_INVALID;
     err_t err = open_make(OPEN_COUNTER, 0, OPEN_READ | OPEN_WRITE, &out->file, &file);

@@ -244,7 +244,7 @@ static err_t file_handle_change(struct request *r, const struct file_change_in *
     if (file->kind == OPEN_COUNTER)
         return E_INVALID;
     uint32_t node = is_pipe(file) ? names.pipes[file->index].node : file->index;
-    return node == MEMFS_NONE ? E_INVALID : attributes_change(node, in, file->user);
+    return node == MEMFS_NONE ? E_INVALID : attributes_change(node, in->which, &VFS_VALUES_OF(in), file->user);
 }
 
 /* Files in memory have no slower copy to update. */
@@ -263,7 +263,7 @@ static err_t file_handle_flags(struct request *r, const struct file_flags_in *in
         return E_BAD_HANDLE;
     if (in->mask & ~(uint32_t)OPEN_APPEND)
         return E_INVALID;
-    out->flags = file->flags = (uint8_t)((file->flags & ~in->mask) | (in->value & in->mask));
+    out->flags = file->flags = (uint16_t)((file->flags & ~in->mask) | (in->value & in->mask));
     return E_OK;
 }
 
@@ -410,6 +410,8 @@ static err_t list(struct request *r, struct listing *l)
         return err;
     if (!is_directory(file))
         return E_NOT_DIRECTORY;
+    if (file->flags & OPEN_NAME_ONLY)
+        return E_BAD_HANDLE;
     if (file->kind == OPEN_MEMORY)
         list_directory(file->index, l);
     else

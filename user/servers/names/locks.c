@@ -56,7 +56,7 @@ static bool would_deadlock(const struct range_lock *wanted)
 static err_t complete(const struct request *r, struct range_lock *lock)
 {
     const struct open_file *file = open_of_badge(r->badge);
-    if (!file)
+    if (!file || file->flags & OPEN_NAME_ONLY)
         return E_BAD_HANDLE;
     lock->inode = attributes_of_file(file).inode;
     lock->file = (uint32_t)r->badge;

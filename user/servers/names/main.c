@@ -39,32 +39,32 @@ static void add_services(const struct startup *startup)
     const char *word = (const char *)startup + startup->argv_offset;
     for (uint32_t i = 0; i < startup->argc; i++, word += strlen(word) + 1) {
         const char *equals = strchr(word, '=');
-        struct path path;
         char text[64];
         if (!equals || (size_t)(equals - word) >= sizeof text)
             continue;
         memcpy(text, word, (size_t)(equals - word));
         text[equals - word] = 0;
-        if (path_normalize(text, &path) == E_OK)
-            tree_add_service(path.text, equals + 1);
+        devices_add_service(text, equals + 1);
     }
 }
 
 _Noreturn void os_main(const struct startup *startup)
 {
-    static const struct service services[] = {{NAMES_SERVICE, tree_dispatch, &tree_handlers},
+    static const struct service paths[] = {NAMES_SERVED_BY(&tree_handlers), DIRECTORY_SERVED_BY(&directory_handlers)};
+    static const struct service services[] = {{NAMES_SERVICE, tree_dispatch, &paths[0]},
                                               FILE_SERVED_BY(&file_handlers),
+                                              {DIRECTORY_SERVICE, tree_dispatch, &paths[1]},
                                               CAPTURE_SERVED_BY(&capture_handlers)};
     make_bundle();
     memory_init();
-    tree_init();
+    devices_init();
     add_services(startup);
     if (os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &names.endpoint) != E_OK ||
         os_create(os_budget(), OBJECT_NOTIFICATION, 0, 0, 0, &names.notification) != E_OK)
         os_panic("names: no endpoint");
     struct server server = {.endpoint = names.endpoint,
                             .services = services,
-                            .service_count = 3,
+                            .service_count = sizeof services / sizeof *services,
                             .notified = on_notified,
                             .closed = on_closed};
     err_t err = os_server_bind(&server, names.notification);

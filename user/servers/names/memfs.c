@@ -128,40 +128,6 @@ uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, siz
     return MEMFS_NONE;
 }
 
-err_t memfs_find(const struct memfs *fs, const char *path, uint32_t *node_out)
-{
-    uint32_t n = MEMFS_ROOT;
-    size_t at = 0, bytes;
-    const char *part;
-    while (path_next(path, &at, &part, &bytes)) {
-        if (fs->nodes[n].kind != FILE_DIRECTORY)
-            return fs->nodes[n].kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
-        n = memfs_child(fs, n, part, bytes);
-        if (n == MEMFS_NONE)
-            return E_NO_ENTRY;
-    }
-    *node_out = n;
-    return E_OK;
-}
-
-err_t memfs_find_parent(const struct memfs *fs, const char *path, uint32_t *dir_out, const char **name_out)
-{
-    const char *slash = strrchr(path, '/');
-    struct path parent;
-    if (!slash || slash[1] == 0)
-        return E_INVALID;
-    size_t bytes = (size_t)(slash - path);
-    memcpy(parent.text, path, bytes);
-    parent.text[bytes] = 0;
-    err_t err = memfs_find(fs, parent.text, dir_out);
-    if (err)
-        return err;
-    if (fs->nodes[*dir_out].kind != FILE_DIRECTORY)
-        return fs->nodes[*dir_out].kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
-    *name_out = slash + 1;
-    return E_OK;
-}
-
 err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode,
                    uint64_t now_ns, uint32_t *node_out)
 {
@@ -192,8 +158,7 @@ err_t memfs_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *name, u
 {
     uint32_t alias;
     struct memfs_node *content = &fs->nodes[memfs_content(fs, n)];
-    if (content->kind == FILE_DIRECTORY)
-        return E_NOT_PERMITTED;
+    ASSERT(content->kind != FILE_DIRECTORY);
     err_t err = memfs_create(fs, dir, name, content->kind, 0, now_ns, &alias);
     if (err)
         return err;
@@ -218,15 +183,10 @@ const char *memfs_path(const struct memfs *fs, uint32_t n, char buffer[PATH_BYTE
     return at;
 }
 
-err_t memfs_unlink(struct memfs *fs, uint32_t n, bool directory, uint64_t now_ns)
+err_t memfs_unlink(struct memfs *fs, uint32_t n, uint64_t now_ns)
 {
     struct memfs_node *node = &fs->nodes[n];
-    if (n == MEMFS_ROOT)
-        return E_BUSY;
-    if (directory && node->kind != FILE_DIRECTORY)
-        return E_NOT_DIRECTORY;
-    if (!directory && node->kind == FILE_DIRECTORY)
-        return E_IS_DIRECTORY;
+    ASSERT(n != MEMFS_ROOT && node->linked);
     if (node->first_child != MEMFS_NONE)
         return E_NOT_EMPTY;
     quota_reserve(fs, n, 0);
@@ -240,37 +200,33 @@ err_t memfs_unlink(struct memfs *fs, uint32_t n, bool directory, uint64_t now_ns
     return E_OK;
 }
 
-static bool is_inside(const struct memfs *fs, uint32_t dir, uint32_t ancestor)
-{
-    for (uint32_t n = dir;; n = fs->nodes[n].parent) {
-        if (n == ancestor)
-            return true;
-        if (n == MEMFS_ROOT || n == MEMFS_NONE)
-            return false;
-    }
-}
-
 err_t memfs_rename(struct memfs *fs, uint32_t n, uint32_t dir, const char *name, uint64_t now_ns)
 {
     struct memfs_node *node = &fs->nodes[n];
-    uint32_t old = memfs_child(fs, dir, name, strlen(name));
-    if (old != MEMFS_NONE && memfs_content(fs, old) == node->content)
-        return E_OK;
-    if (n == MEMFS_ROOT || is_inside(fs, dir, n))
-        return E_INVALID;
-    if (old != MEMFS_NONE) {
-        bool directory = fs->nodes[old].kind == FILE_DIRECTORY;
-        if (directory != (node->kind == FILE_DIRECTORY))
-            return directory ? E_IS_DIRECTORY : E_NOT_DIRECTORY;
-        err_t err = memfs_unlink(fs, old, directory, now_ns);
-        if (err)
-            return err;
-    }
+    const uint32_t old = memfs_child(fs, dir, name, strlen(name));
+    ASSERT(n != old && n != dir);
+    const err_t err = old == MEMFS_NONE ? E_OK : memfs_unlink(fs, old, now_ns);
+    if (err)
+        return err;
     mark_modified(&fs->nodes[node->parent], now_ns);
     node_unlink(fs, n);
     node_link(fs, n, dir, name);
     mark_modified(&fs->nodes[dir], now_ns);
     return E_OK;
+}
+
+void memfs_exchange(struct memfs *fs, uint32_t a, uint32_t b, uint64_t now_ns)
+{
+    char name_of_a[PATH_PART_MAX + 1];
+    const uint32_t dir_of_a = fs->nodes[a].parent, dir_of_b = fs->nodes[b].parent;
+    ASSERT(a != b);
+    strcpy(name_of_a, fs->nodes[a].name);
+    node_unlink(fs, a);
+    node_unlink(fs, b);
+    node_link(fs, a, dir_of_b, fs->nodes[b].name);
+    node_link(fs, b, dir_of_a, name_of_a);
+    mark_modified(&fs->nodes[dir_of_a], now_ns);
+    mark_modified(&fs->nodes[dir_of_b], now_ns);
 }
 
 uint32_t memfs_entry(const struct memfs *fs, uint32_t dir, uint64_t position)

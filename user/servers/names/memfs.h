@@ -4,10 +4,12 @@
 #pragma once
 
 #include "pages.h"
-#include "path.h"
 #include "quota.h"
 
 #include <abi/file.h>
+
+#define PATH_BYTES_MAX 2040u /* with the ending 0 */
+#define PATH_PART_MAX  255u  /* bytes of one name */
 
 #define MEMFS_ROOT       0u
 #define MEMFS_NONE       UINT32_MAX
@@ -36,6 +38,7 @@ struct memfs_node {
     bool linked;
     bool shared, widened; /* see `memory` */
     uint16_t mode;
+    uint16_t traits; /* enum vfs_trait */
     uint32_t parent, first_child, last_child, next, previous;
     uint32_t same_hash; /* next in its hash bucket; MEMFS_ROOT ends the chain */
     uint32_t content;   /* itself, or for a hard link the node that has the attributes and data */
@@ -97,24 +100,21 @@ static inline uint32_t memfs_next_below(const struct memfs *fs, uint32_t top, ui
     return n == top ? MEMFS_NONE : nodes[n].next;
 }
 
-/* The node of a canonical path. E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK. */
-err_t memfs_find(const struct memfs *fs, const char *path, uint32_t *node_out);
-/* Its directory, and the last part of the path. E_INVALID for "/". */
-err_t memfs_find_parent(const struct memfs *fs, const char *path, uint32_t *dir_out, const char **name_out);
 uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, size_t bytes);
 
 /* A new, empty node. E_EXISTS, E_FULL. */
 err_t memfs_create(struct memfs *fs, uint32_t dir, const char *name, enum file_kind kind, uint32_t mode,
                    uint64_t now_ns, uint32_t *node_out);
-/* One more name for a node. E_EXISTS, E_FULL, E_NOT_PERMITTED for a directory. */
+/* One more name for a node. It is no directory. E_EXISTS, E_FULL. */
 err_t memfs_link(struct memfs *fs, uint32_t node, uint32_t dir, const char *name, uint64_t now_ns);
 /* The path of a linked node, written at the end of `buffer`; NULL if it has none that fits. */
 const char *memfs_path(const struct memfs *fs, uint32_t node, char buffer[PATH_BYTES_MAX]);
-/* Takes the name away; the node goes when it is no longer held. directory: rmdir, else unlink. *gone_out (may be NULL)
- * tells whether it has gone already. E_IS_DIRECTORY, E_NOT_DIRECTORY, E_NOT_EMPTY, E_BUSY for the root. */
-err_t memfs_unlink(struct memfs *fs, uint32_t node, bool directory, uint64_t now_ns);
-/* Moves node to dir/name, replacing a file or empty directory there. */
+/* Takes the name away; the node goes when it is no longer held. E_NOT_EMPTY. */
+err_t memfs_unlink(struct memfs *fs, uint32_t node, uint64_t now_ns);
+/* Moves node to dir/name, replacing what is there. vfs_rename has allowed it. E_NOT_EMPTY. */
 err_t memfs_rename(struct memfs *fs, uint32_t node, uint32_t dir, const char *name, uint64_t now_ns);
+/* Gives each node the other's name. */
+void memfs_exchange(struct memfs *fs, uint32_t a, uint32_t b, uint64_t now_ns);
 
 void memfs_hold(struct memfs *fs, uint32_t node);
 void memfs_release(struct memfs *fs, uint32_t node);

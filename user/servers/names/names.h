@@ -1,7 +1,7 @@
 /* The names server: everything it holds. One thread; a handler that has to wait keeps its Reply in a waiter. */
 #pragma once
 
-#include "memfs.h"
+#include "nodes.h"
 #include "pipe.h"
 #include <bundle/tree.h>
 
@@ -12,6 +12,7 @@
 #include <os/ration.h>
 #include <os/serve.h>
 #include <os/watch.h>
+#include <vfs/serve.h>
 
 #define NAMES_FILES_RATIONED 1024u
 #define NAMES_PIPES_RATIONED 256u /* and as many waiters */
@@ -24,7 +25,7 @@ enum open_kind {
     OPEN_NONE = 0,
     OPEN_MEMORY,      /* index: memfs node */
     OPEN_PART,        /* index: bundle part */
-    OPEN_BUNDLE_LIST, /* a directory of the bundle: path */
+    OPEN_BUNDLE_LIST, /* a directory of the bundle: path; index: the lower half of its id in nodes.h */
     OPEN_PIPE,        /* index: pipe; the flags tell which end */
     OPEN_COUNTER,
     OPEN_DEVICE /* index: memfs node, whose tag tells which */
@@ -42,8 +43,8 @@ struct counter {
 /* An open file. Its endpoint's badge is its index + 1; badge 0 is the name space itself. */
 struct open_file {
     uint8_t kind;
-    uint8_t flags;    /* enum open_flags */
     bool by_old_name; /* see old_shm.c */
+    uint16_t flags;   /* enum open_flags */
     uint32_t user;    /* who opened it; 0: the admin role */
     uint32_t index;
     uint64_t position;
@@ -92,6 +93,9 @@ struct names {
     uint64_t order;
     uint32_t user;                 /* who makes the request of the names service at hand; 0: the admin role */
     const struct request *request; /* that request; NULL before the first */
+    bool uses_old_name;            /* that request; see old_shm.c */
+    uint32_t tmp, devices, services, shared_memory; /* the nodes of these directories */
+    struct nodes nodes;
     struct open_file files[NAMES_FILES_MAX];
     struct pipe_state pipes[NAMES_PIPES_MAX];
     struct waiter waiters[NAMES_WAITERS_MAX];
@@ -108,18 +112,28 @@ extern struct names names;
 #define TAG_RANDOM_DEVICE  1003u
 #define TAG_URANDOM_DEVICE 1004u
 
-/* names.msg: tree.c. file.msg: file.c. */
+/* names.msg and directory.msg: tree.c. file.msg: file.c. */
 extern const struct names_server tree_handlers;
-/* Checks the caller's permissions, then calls the handler. No other request runs in between. */
-err_t tree_dispatch(const void *handlers, struct request *r);
+/* For a struct service of the first two, which is the argument. */
+err_t tree_dispatch(const void *service, struct request *r);
 extern const struct file_server file_handlers;
 
+/* The node of an absolute path in memory, for a request of the job server or the mover. `in_bundle` is the error for a
+ * path that exists in the bundle. */
+err_t tree_find_node(const char *text, err_t in_bundle, uint32_t *node_out);
+err_t tree_create(const char *text, enum file_kind kind, uint32_t mode, uint32_t *node_out);
+/* Creates the node that the place describes. */
+err_t tree_store(const struct vfs_place *p, uint32_t *node_out);
+bool tree_redirect(const struct vfs *v, const struct vfs_path *path, struct vfs_step *step);
+err_t tree_store_target(uint32_t link, const char *target); /* removes the link if it fails */
+
+/* devices.c */
 /* Makes /tmp, /dev and /svc, and an entry for each argument PATH=SERVICE. */
-void tree_init(void);
-void tree_add_service(const char *path, const char *service);
-/* The node of a path in memory; `in_bundle` is the error for a path that exists in the bundle. */
-err_t tree_find_node(struct request *r, const char *text, err_t in_bundle, uint32_t *node_out);
-err_t tree_create_file(struct request *r, const char *text, uint32_t mode, uint32_t *node_out);
+void devices_init(void);
+void devices_add_service(const char *path, const char *service);
+/* Of a device, service, binding or socket. */
+err_t devices_open(const struct memfs_node *node, uint32_t flags, struct directory_open_out *out);
+err_t devices_bind(struct request *r, const struct names_bind_in *in, struct names_bind_out *out);
 
 /* tasks.c */
 err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out);
@@ -132,8 +146,21 @@ void tasks_before_write(const struct request *r, uint32_t node, uint32_t count);
 /* views.c */
 err_t views_make(struct request *r, const struct names_view_in *in, struct names_view_out *out);
 err_t views_leave(struct request *r, const struct names_leave_in *in, struct names_leave_out *out);
-/* Around each request of the names service. The first replaces its paths. */
-void views_before(struct request *r);
+/* What a request does with a path. */
+enum view_use {
+    VIEW_IGNORED,
+    VIEW_LOOK,   /* reads attributes */
+    VIEW_READ,   /* opens an existing file without changing it */
+    VIEW_WRITE,  /* opens a file and keeps its contents */
+    VIEW_CHANGE, /* removes or renames a name, or sets attributes */
+    VIEW_SHARE,  /* appends, or gives a file of /tmp another name */
+    VIEW_CREATE,
+    VIEW_SECOND /* the new name of a rename or link */
+};
+enum view_use views_use_of_open(uint32_t flags);
+/* For a step in a view: the directory that has the name. */
+uint32_t views_redirect(const struct vfs_step *step, enum view_use use);
+/* After each request for paths. */
 void views_after(void);
 void views_before_rmdir(uint32_t dir);
 void views_note_open(uint32_t node, uint32_t flags, bool is_new);
@@ -158,8 +185,8 @@ bool mapping_clone(struct memfs_node *from, struct memfs_node *to);
 err_t mapping_widen(struct memfs_node *node);
 
 /* old_shm.c */
-/* Replaces the canonical path that release 0.2 gives a named object by today's. False: it is no such path. */
-bool old_shm_rename(char path[PATH_BYTES_MAX]);
+/* For a step in /tmp: replaces the name that release 0.2 gives a named object by today's. False: it is no such name. */
+bool old_shm_redirect(struct vfs_step *step);
 err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, struct names_old_memory_out *out);
 void old_shm_spoil_sums(const struct open_file *file);
 bool old_shm_is_copying(const struct open_file *file);
@@ -169,7 +196,7 @@ struct file_attributes attributes_of_node(uint32_t node);
 struct file_attributes attributes_of_part(const struct bundle_part *part);
 struct file_attributes attributes_of_bundle_directory(const char *path);
 struct file_attributes attributes_of_file(const struct open_file *file);
-err_t attributes_change(uint32_t node, const struct file_change_in *change, uint32_t user);
+err_t attributes_change(uint32_t node, uint32_t which, const struct file_attributes *values, uint32_t user);
 
 /* locks.c */
 err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);
@@ -188,7 +215,7 @@ void open_closed(uint64_t badge);
 
 /* pipes.c */
 err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out);
-err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct names_open_out *out);
+err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_out *out);
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out);
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in,
                   struct file_write_out *out);

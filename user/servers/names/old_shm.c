@@ -9,25 +9,28 @@
  *     round as a success. */
 #include "names.h"
 
-#include <abi/mounts.h>
-#include <base/format.h>
 #include <os/syscall.h>
 #include <string.h>
 
 #define SUMS_OFFSET 8u /* behind the lock */
 
-bool old_shm_rename(char path[PATH_BYTES_MAX])
+/* /tmp/.shm.NAME is /dev/shm/NAME, and /tmp/.sem.NAME keeps its name there. */
+bool old_shm_redirect(struct vfs_step *step)
 {
-    enum { PREFIX = sizeof "/tmp/.shm." - 1 };
-    char name[PATH_PART_MAX + 1];
-    const bool semaphore = strncmp(path, "/tmp/.sem.", PREFIX) == 0;
-    if ((!semaphore && strncmp(path, "/tmp/.shm.", PREFIX) != 0) || strchr(path + PREFIX, '/') ||
-        strlen(path + PREFIX) >= sizeof name)
+    enum { PREFIX = sizeof ".shm." - 1 };
+    if (!step->is_last || step->name[0] != '.' || step->bytes <= PREFIX)
         return false;
-    strcpy(name, path + PREFIX);
-    if (!*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+    const bool is_memory = memcmp(step->name, ".shm.", PREFIX) == 0;
+    const size_t bytes = step->bytes - PREFIX;
+    if ((!is_memory && memcmp(step->name, ".sem.", PREFIX) != 0) ||
+        (bytes <= 2 && memcmp(step->name + PREFIX, "..", bytes) == 0))
         return false;
-    base_format(path, PATH_BYTES_MAX, MOUNT_SHARED_MEMORY "/%s%s", semaphore ? ".sem." : "", name);
+    if (is_memory) {
+        step->name += PREFIX;
+        step->bytes = bytes;
+    }
+    *step->directory = nodes_describe(&names.nodes, names.shared_memory);
+    names.uses_old_name = true;
     return true;
 }
 

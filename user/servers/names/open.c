@@ -31,7 +31,7 @@ err_t open_make(enum open_kind kind, uint32_t index, uint32_t flags, handle_t *h
     if (err)
         return err;
     names.files[i] =
-        (struct open_file){.kind = (uint8_t)kind, .flags = (uint8_t)flags, .user = names.user, .index = index};
+        (struct open_file){.kind = (uint8_t)kind, .flags = (uint16_t)flags, .user = names.user, .index = index};
     if (kind == OPEN_MEMORY)
         memfs_hold(&names.fs, index);
     if (file_out)

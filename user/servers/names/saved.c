@@ -197,7 +197,8 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
 {
     const uint32_t user = badge_user(r->badge);
     uint32_t n;
-    err_t err = memchr(saved->path, 0, sizeof saved->path) ? memfs_find(&names.fs, saved->path, &n) : E_BAD_MESSAGE;
+    err_t err =
+        memchr(saved->path, 0, sizeof saved->path) ? tree_find_node(saved->path, E_NO_ENTRY, &n) : E_BAD_MESSAGE;
     if (err)
         return err;
     struct memfs_node *node = &names.fs.nodes[n], *content = &names.fs.nodes[memfs_content(&names.fs, n)];
@@ -220,7 +221,7 @@ static err_t load_node(const struct request *r, uint64_t task, const struct save
 static err_t load_directory(uint64_t task, const char *path)
 {
     uint32_t n;
-    const err_t err = memfs_find(&names.fs, path, &n);
+    const err_t err = tree_find_node(path, E_NO_ENTRY, &n);
     if (err)
         return err;
     names.fs.nodes[n].users.task = task;
@@ -231,7 +232,7 @@ static err_t load_directory(uint64_t task, const char *path)
 static err_t check_leftover(const char *path, uint64_t *share_out)
 {
     uint32_t n;
-    const err_t err = memfs_find(&names.fs, path, &n);
+    const err_t err = tree_find_node(path, E_NO_ENTRY, &n);
     return err || users_is_left_over(n, share_out) ? err : E_BUSY;
 }
 

@@ -6,16 +6,16 @@
 #define LEAST_BYTES      (4u << 20) /* /tmp still works on a node that is fully reserved */
 #define COPIED_BYTES_MAX 16384u     /* a clone of a smaller file is a plain copy, which needs no handle */
 
-static err_t find_directory(struct request *r, const char *text, uint32_t *dir_out)
+static err_t find_directory(const char *text, uint32_t *dir_out)
 {
-    err_t err = tree_find_node(r, text, E_READ_ONLY, dir_out);
+    err_t err = tree_find_node(text, E_READ_ONLY, dir_out);
     return err || names.fs.nodes[*dir_out].kind == FILE_DIRECTORY ? err : E_NOT_DIRECTORY;
 }
 
 err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct names_reserve_out *out)
 {
     uint32_t dir;
-    err_t err = in->bytes / PAGE_BYTES > UINT32_MAX ? E_RANGE : find_directory(r, in->path, &dir);
+    err_t err = in->bytes / PAGE_BYTES > UINT32_MAX ? E_RANGE : find_directory(in->path, &dir);
     if (err)
         return err;
     names.fs.quotas.node_pages = in->node_bytes / PAGE_BYTES;
@@ -28,7 +28,7 @@ err_t tasks_reserve(struct request *r, const struct names_reserve_in *in, struct
 err_t tasks_sponsor(struct request *r, const struct names_sponsor_in *in, struct names_sponsor_out *out)
 {
     uint32_t dir;
-    err_t err = find_directory(r, in->path, &dir);
+    err_t err = find_directory(in->path, &dir);
     if (!err)
         names.fs.nodes[dir].quota.share = in->share;
     return err;
@@ -48,7 +48,7 @@ err_t tasks_usage(struct request *r, const struct names_usage_in *in, struct nam
 {
     uint32_t dir;
     uint64_t pages = 0;
-    err_t err = find_directory(r, in->path, &dir);
+    err_t err = find_directory(in->path, &dir);
     if (err)
         return err;
     for (uint32_t n = dir; n != MEMFS_NONE; n = memfs_next_below(&names.fs, dir, n)) {
@@ -74,12 +74,12 @@ static err_t copy_contents(uint32_t from, uint32_t to)
 err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct names_clone_out *out)
 {
     uint32_t from, to;
-    err_t err = tree_find_node(r, in->from, E_INVALID, &from);
+    err_t err = tree_find_node(in->from, E_INVALID, &from);
     if (err)
         return err;
     from = memfs_content(&names.fs, from);
     struct memfs_node *source = &names.fs.nodes[from];
-    err = source->kind == FILE_REGULAR ? tree_create_file(r, in->to, source->mode, &to) : E_INVALID;
+    err = source->kind == FILE_REGULAR ? tree_create(in->to, FILE_REGULAR, source->mode, &to) : E_INVALID;
     if (err)
         return err;
     struct memfs_node *copy = &names.fs.nodes[to];
@@ -89,6 +89,6 @@ err_t tasks_clone(struct request *r, const struct names_clone_in *in, struct nam
         return E_OK;
     err = copy_contents(from, to);
     if (err)
-        memfs_unlink(&names.fs, to, false, copy->modified_ns);
+        memfs_unlink(&names.fs, to, copy->modified_ns);
     return err;
 }

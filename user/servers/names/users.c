@@ -8,7 +8,6 @@
  *   - A file in /dev/shm without users is *abandoned*. Such files are removed when they take much space. */
 #include "names.h"
 
-#include <abi/mounts.h>
 #include <abi/saved.h>
 #include <abi/share.h>
 #include <os/capture.h>
@@ -159,14 +158,6 @@ bool users_is_left_over(uint32_t n, uint64_t *share_out)
 
 /* ---- abandoned files ---- */
 
-static uint32_t shared_memory(void)
-{
-    uint32_t directory;
-    const err_t err = memfs_find(&names.fs, MOUNT_SHARED_MEMORY, &directory);
-    OS_ASSERT(err == E_OK);
-    return directory;
-}
-
 /* 0: it is not abandoned, or cannot go yet. */
 static uint64_t abandoned_pages(uint32_t n)
 {
@@ -185,7 +176,7 @@ static uint64_t abandoned_pages(uint32_t n)
 /* The largest go first. Returns the bytes that it has freed. */
 static uint64_t reclaim(void)
 {
-    const uint32_t top = shared_memory();
+    const uint32_t top = names.shared_memory;
     const uint64_t space = quota_unpaid_limit(&names.fs), now_ns = os_clock(CLOCK_ID_REALTIME_NS);
     const uint64_t allowed = (space < names.pages.limit ? space : names.pages.limit) / ABANDONED_SHARE;
     uint64_t total = 0, freed = 0;
@@ -196,7 +187,7 @@ static uint64_t reclaim(void)
         for (uint32_t n = top, next; n != MEMFS_NONE && total > freed + allowed; n = next) {
             const uint64_t pages = abandoned_pages(n);
             next = memfs_next_below(&names.fs, top, n);
-            if (pages >= least && !memfs_unlink(&names.fs, n, names.fs.nodes[n].kind == FILE_DIRECTORY, now_ns))
+            if (pages >= least && n != top && !memfs_unlink(&names.fs, n, now_ns))
                 freed += pages;
         }
     }
@@ -228,7 +219,7 @@ static void forget_user(struct memfs_users *u, uint64_t ended, uint64_t successo
 uint64_t users_task_ended(const struct saved_end *end)
 {
     const uint64_t user = end->task ? user_of_task(end->task) : end->share;
-    const uint32_t top = end->share && !end->task ? shared_memory() : MEMFS_ROOT;
+    const uint32_t top = end->share && !end->task ? names.shared_memory : MEMFS_ROOT;
     for (uint32_t n = top; n != MEMFS_NONE; n = memfs_next_below(&names.fs, top, n)) {
         struct memfs_users *u = &names.fs.nodes[memfs_content(&names.fs, n)].users;
         forget_user(u, user, end->has_failed ? 0 : LASTING_USER);
@@ -242,7 +233,7 @@ static bool remove_file(uint32_t n, uint64_t task)
 {
     struct memfs_node *content = &names.fs.nodes[memfs_content(&names.fs, n)];
     if (is_private(n, task) || !has_other_users(content, task))
-        return memfs_unlink(&names.fs, n, content->kind == FILE_DIRECTORY, os_clock(CLOCK_ID_REALTIME_NS)) == E_OK;
+        return memfs_unlink(&names.fs, n, os_clock(CLOCK_ID_REALTIME_NS)) == E_OK;
     forget_user(&content->users, user_of_task(task), LASTING_USER);
     content->users.task = 0;
     return false;

@@ -9,7 +9,8 @@
  * - The view of a movable task is its scratch directory itself, and only reads /tmp: a file that it changed there could
  *   not move. It does not see what any task has left.
  *
- * A request's paths are replaced before its permissions are checked. `rmdir` ends a view, whatever it lists. */
+ * The walk needs the permission to search both the view and the directory that has the name.
+ * `rmdir` ends a view, whatever it lists. */
 #include "names.h"
 
 #include <abi/mounts.h>
@@ -17,24 +18,13 @@
 #include <os/capture.h>
 #include <string.h>
 
-#define TMP         "/tmp"
 #define VIEW_SUFFIX ".tmp" /* after the name of its scratch directory */
-
-enum use {
-    USE_LOOK,   /* reads attributes */
-    USE_READ,   /* opens an existing file without changing it */
-    USE_WRITE,  /* opens a file and keeps its contents */
-    USE_CHANGE, /* removes or renames a name, or sets attributes */
-    USE_SHARE,  /* appends, or gives a file of /tmp another name */
-    USE_CREATE
-};
 
 /* A path of the request at hand. */
 struct detour {
-    uint32_t view; /* MEMFS_NONE: it was not sent to /tmp */
+    uint32_t view; /* MEMFS_ROOT: it was not sent to /tmp */
     bool is_recorded;
     char name[PATH_PART_MAX + 1];
-    char path[PATH_BYTES_MAX];
 };
 
 static struct detour detours[2];
@@ -46,7 +36,7 @@ static uint32_t child(uint32_t dir, const char *name)
 
 static uint32_t in_tmp(const char *name)
 {
-    return child(child(MEMFS_ROOT, &TMP[1]), name);
+    return child(names.tmp, name);
 }
 
 static struct memfs_node *content_of(uint32_t n)
@@ -71,131 +61,59 @@ uint32_t views_listed(uint32_t view, uint32_t record)
 
 /* ---- where a name is ---- */
 
-static bool leads_to_tmp(uint32_t view, const char *name, enum use use)
+static bool leads_to_tmp(uint32_t view, const char *name, enum view_use use)
 {
     const uint32_t shared = in_tmp(name);
     if (child(views_scratch(view), name) != MEMFS_NONE)
         return false;
     if (names.fs.nodes[view].view == VIEW_ITSELF) /* the mover's requests have no mark */
-        return use <= USE_READ && shared != MEMFS_NONE && !content_of(shared)->job && request_mark(names.request).task;
-    if (use == USE_SHARE || child(view, name) != MEMFS_NONE)
+        return use <= VIEW_READ && shared != MEMFS_NONE && !content_of(shared)->job && request_mark(names.request).task;
+    if (use == VIEW_SHARE || child(view, name) != MEMFS_NONE)
         return true;
-    return use != USE_CREATE && shared != MEMFS_NONE && content_of(shared)->job != names.fs.nodes[view].job;
+    return use != VIEW_CREATE && shared != MEMFS_NONE && content_of(shared)->job != names.fs.nodes[view].job;
 }
 
-/* The view that a canonical path leads through, or MEMFS_NONE. *at moves behind its name. */
-static uint32_t find_view(const char *path, size_t *at)
+uint32_t views_redirect(const struct vfs_step *step, enum view_use use)
 {
-    const char *name;
-    size_t bytes;
-    uint32_t jobs;
-    *at = strlen(MOUNT_JOBS);
-    if (strncmp(path, MOUNT_JOBS "/", *at + 1) != 0 || memfs_find(&names.fs, MOUNT_JOBS, &jobs) ||
-        !path_next(path, at, &name, &bytes))
-        return MEMFS_NONE;
-    const uint32_t view = memfs_child(&names.fs, jobs, name, bytes);
-    if (view == MEMFS_NONE || !names.fs.nodes[view].view)
-        return MEMFS_NONE;
-    const struct file_attributes attributes = attributes_of_node(view);
-    return !names.user || owners_permit(names.user, &attributes, MAY_SEARCH) ? view : MEMFS_NONE;
+    const uint32_t view = (uint32_t)step->directory->id;
+    struct detour *d = &detours[use == VIEW_SECOND];
+    if (use == VIEW_SECOND)
+        use = detours[0].view == MEMFS_ROOT ? VIEW_CREATE : VIEW_SHARE;
+    if (!step->is_last && use > VIEW_READ) /* all in a directory is where the directory is */
+        use = VIEW_WRITE;
+    memcpy(d->name, step->name, step->bytes);
+    d->name[step->bytes] = 0;
+    if (!leads_to_tmp(view, d->name, use))
+        return views_scratch(view);
+    d->view = view;
+    d->is_recorded = use != VIEW_LOOK && use != VIEW_CHANGE;
+    return names.tmp;
 }
 
-/* Points *text to the path that it stands for. False: it is not in a view. */
-static bool divert(struct detour *d, const char **text, uint32_t *length, enum use use)
-{
-    static struct path path;
-    const char *name;
-    size_t end_of_view, bytes;
-    if (strncmp(*text, MOUNT_JOBS, strlen(MOUNT_JOBS)) != 0 || path_normalize(*text, &path))
-        return false;
-    const uint32_t view = find_view(path.text, &end_of_view);
-    size_t end_of_name = end_of_view;
-    if (view == MEMFS_NONE || !path_next(path.text, &end_of_name, &name, &bytes))
-        return false;
-    memcpy(d->name, name, bytes);
-    d->name[bytes] = 0;
-    const char *slash = path.must_be_directory ? "/" : "";
-    if (path.text[end_of_name] && use > USE_READ) /* all in a directory is where the directory is */
-        use = USE_WRITE;
-    if (leads_to_tmp(view, d->name, use)) {
-        d->view = view;
-        d->is_recorded = use != USE_LOOK && use != USE_CHANGE;
-        *length = (uint32_t)base_format(d->path, sizeof d->path, TMP "/%s%s", name, slash);
-    } else {
-        *length = (uint32_t)base_format(d->path, sizeof d->path, MOUNT_JOBS "/%s/%s%s",
-                                        names.fs.nodes[views_scratch(view)].name, name, slash);
-    }
-    *text = d->path;
-    return true;
-}
-
-static enum use use_of_open(uint32_t flags)
+enum view_use views_use_of_open(uint32_t flags)
 {
     if (flags & OPEN_CREATE && flags & (OPEN_TRUNCATE | OPEN_EXCLUSIVE))
-        return USE_CREATE;
+        return VIEW_CREATE;
     if (flags & OPEN_APPEND)
-        return USE_SHARE;
-    return flags & (OPEN_WRITE | OPEN_CREATE) ? USE_WRITE : USE_READ;
-}
-
-#define ONE_PATH(use) divert(&detours[0], &in.path, &in.path_length, use)
-
-static bool divert_pair(const char **from, uint32_t *from_length, const char **to, uint32_t *to_length)
-{
-    const bool changed = divert(&detours[0], from, from_length, USE_CHANGE);
-    return divert(&detours[1], to, to_length, detours[0].view == MEMFS_NONE ? USE_CREATE : USE_SHARE) || changed;
-}
-
-#define DIVERT(OP, op, changed)                                                                                        \
-    case NAMES_OP_##OP: {                                                                                              \
-        struct names_##op##_in in;                                                                                     \
-        return !names_##op##_in_decode(from, &in) && (changed) && !names_##op##_in_encode(&in, to);                    \
-    }
-
-static bool divert_message(const struct msg *from, struct msg *to)
-{
-    switch (TAG_OP(from->tag)) {
-        DIVERT(OPEN, open, ONE_PATH(use_of_open(in.flags)))
-        DIVERT(STAT, stat, ONE_PATH(USE_LOOK))
-        DIVERT(ATTRIBUTES, attributes, ONE_PATH(USE_LOOK))
-        DIVERT(READLINK, readlink, ONE_PATH(USE_LOOK))
-        DIVERT(SPACE, space, ONE_PATH(USE_LOOK))
-        DIVERT(UNLINK, unlink, ONE_PATH(USE_CHANGE))
-        DIVERT(CHANGE, change, ONE_PATH(USE_CHANGE))
-        DIVERT(MKDIR, mkdir, ONE_PATH(USE_CREATE))
-        DIVERT(MKNOD, mknod, ONE_PATH(USE_CREATE))
-        DIVERT(SYMLINK, symlink, ONE_PATH(USE_CREATE))
-        DIVERT(RENAME, rename, divert_pair(&in.from, &in.from_length, &in.to, &in.to_length))
-        DIVERT(LINK, link, divert_pair(&in.from, &in.from_length, &in.to, &in.to_length))
-    default:
-        return false;
-    }
-}
-
-void views_before(struct request *r)
-{
-    static _Alignas(16) uint8_t bytes[IPC_BYTES_MAX];
-    struct msg diverted = {.bytes = bytes, .handles = r->in.handles};
-    detours[0].view = detours[1].view = MEMFS_NONE;
-    if (!divert_message(&r->in, &diverted))
-        return;
-    diverted.bytes = memcpy(r->in.bytes, bytes, TAG_BYTES(diverted.tag));
-    r->in = diverted;
+        return VIEW_SHARE;
+    return flags & (OPEN_WRITE | OPEN_CREATE) ? VIEW_WRITE : VIEW_READ;
 }
 
 /* A name that finds no node for its record is only missing from listings. */
 void views_after(void)
 {
-    for (const struct detour *d = detours; d < detours + 2; d++) {
-        if (d->view == MEMFS_NONE || names.fs.nodes[d->view].view != VIEW_BESIDE)
+    for (struct detour *d = detours; d < detours + 2; d++) {
+        const uint32_t view = d->view;
+        d->view = MEMFS_ROOT;
+        if (view == MEMFS_ROOT || names.fs.nodes[view].view != VIEW_BESIDE)
             continue;
-        const uint64_t unchanged_ns = names.fs.nodes[d->view].modified_ns;
+        const uint64_t unchanged_ns = names.fs.nodes[view].modified_ns;
         const bool exists = in_tmp(d->name) != MEMFS_NONE;
-        uint32_t record = child(d->view, d->name);
+        uint32_t record = child(view, d->name);
         if (exists && d->is_recorded && record == MEMFS_NONE)
-            (void)memfs_create(&names.fs, d->view, d->name, FILE_REGULAR, 0, unchanged_ns, &record);
+            (void)memfs_create(&names.fs, view, d->name, FILE_REGULAR, 0, unchanged_ns, &record);
         else if (!exists && record != MEMFS_NONE)
-            (void)memfs_unlink(&names.fs, record, false, unchanged_ns);
+            (void)memfs_unlink(&names.fs, record, unchanged_ns);
     }
 }
 
@@ -206,11 +124,11 @@ err_t views_make(struct request *r, const struct names_view_in *in, struct names
     static char buffer[PATH_BYTES_MAX];
     char name[PATH_PART_MAX + 1];
     uint32_t n, jobs;
-    err_t err = tree_find_node(r, in->path, E_INVALID, &n);
+    err_t err = tree_find_node(in->path, E_INVALID, &n);
     if (err)
         return err;
     const struct memfs_node *scratch = &names.fs.nodes[n];
-    if (scratch->kind != FILE_DIRECTORY || memfs_find(&names.fs, MOUNT_JOBS, &jobs) || scratch->parent != jobs ||
+    if (scratch->kind != FILE_DIRECTORY || tree_find_node(MOUNT_JOBS, E_INVALID, &jobs) || scratch->parent != jobs ||
         strlen(MOUNT_JOBS "/" VIEW_SUFFIX) + scratch->name_bytes > NAMES_VIEW_DIRECTORY_MAX)
         return E_INVALID;
     base_format(name, sizeof name, "%s" VIEW_SUFFIX, scratch->name);
@@ -220,6 +138,7 @@ err_t views_make(struct request *r, const struct names_view_in *in, struct names
         return err;
     struct memfs_node *view = &names.fs.nodes[n];
     view->view = in->movable ? VIEW_ITSELF : VIEW_BESIDE;
+    view->traits |= VFS_REDIRECTS;
     view->job = in->job;
     view->user = scratch->user;
     view->group = scratch->group;
@@ -233,7 +152,7 @@ void views_before_rmdir(uint32_t dir)
 {
     const struct memfs_node *view = &names.fs.nodes[dir];
     while (view->view == VIEW_BESIDE && view->first_child != MEMFS_NONE)
-        if (memfs_unlink(&names.fs, view->first_child, false, view->modified_ns))
+        if (memfs_unlink(&names.fs, view->first_child, view->modified_ns))
             break;
 }
 
@@ -253,7 +172,7 @@ void views_note_open(uint32_t n, uint32_t flags, bool is_new)
 err_t views_leave(struct request *r, const struct names_leave_in *in, struct names_leave_out *out)
 {
     uint32_t n;
-    const err_t err = tree_find_node(r, in->path, E_INVALID, &n);
+    const err_t err = tree_find_node(in->path, E_INVALID, &n);
     if (err)
         return err;
     content_of(n)->job = in->job;

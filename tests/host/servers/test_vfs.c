@@ -1,0 +1,330 @@
+/* The path walk and its rules, over the names server's nodes. Seeded calls must give the errors that Linux gives. */
+#define _GNU_SOURCE
+#include <names/nodes.h>
+
+#include <abi/roles.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <sys/stat.h>
+#include <test/check.h>
+#include <test/random.h>
+#include <unistd.h>
+
+enum { NODES = 2000, POOL_PAGES = 1024, ROUNDS = 60, CALLS = 1000, HELD = 3, TEXT_BYTES = 32 };
+enum { ALICE = OWNER_ACCOUNT_FIRST, BOB };
+
+static struct memfs fs;
+static const struct bundle_part parts[] = {{.kind = BUNDLE_KERNEL, .name = "kernel"},
+                                           {.kind = BUNDLE_FILE, .mode = 0755, .name = "bin/sh"},
+                                           {.kind = BUNDLE_FILE, .mode = 0644, .name = "share/a"},
+                                           {.kind = BUNDLE_FILE, .mode = 0644, .name = "share/text/sh"}};
+static const struct bundle_tree bundle = {.parts = parts, .count = sizeof parts / sizeof *parts};
+static struct nodes tree = {.fs = &fs, .bundle = &bundle};
+static const struct vfs admin = {.ops = &nodes_ops, .tree = &tree};
+
+#define AS(id)     (&(struct vfs){.ops = &nodes_ops, .tree = &tree, .user = (id), .owner = (id)})
+#define PATH(name) (&(struct vfs_path){.text = (name)})
+
+static uint32_t below(uint32_t limit)
+{
+    static struct random stream;
+    return random_below(&stream, limit);
+}
+
+static uint32_t store(const struct vfs_place *p)
+{
+    uint32_t n;
+    CHECK_EQUAL(memfs_create(&fs, (uint32_t)p->directory.id, p->name, p->node.kind, p->node.mode, 1, &n), E_OK);
+    fs.nodes[n].user = p->node.user;
+    fs.nodes[n].group = p->node.group;
+    return n;
+}
+
+static struct memfs_node *make(const struct vfs *v, const char *path, uint32_t kind, uint32_t mode)
+{
+    struct vfs_place p;
+    CHECK_EQUAL(vfs_create(v, PATH(path), kind, mode, &p), E_OK);
+    return &fs.nodes[store(&p)];
+}
+
+/* Returns /top, which has these traits. */
+static uint32_t set_up(uint32_t traits)
+{
+    static _Alignas(PAGE_BYTES) uint8_t memory[POOL_PAGES * PAGE_BYTES];
+    static _Alignas(8) uint8_t storage[MEMFS_STORAGE_BYTES(NODES)];
+    static struct pages pool;
+    uint32_t top;
+    pages_init(&pool, memory, sizeof memory);
+    memfs_init(&fs, &pool, memset(storage, 0, sizeof storage), NODES);
+    CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "top", FILE_DIRECTORY, 01777, 1, &top), E_OK);
+    fs.nodes[top].traits = (uint16_t)traits;
+    return top;
+}
+
+/* ---- against Linux ---- */
+
+enum call { STAT, OPEN, MKDIR, SYMLINK, UNLINK, RMDIR, LINK, RENAME, KINDS };
+
+/* A path on both sides. */
+struct operand {
+    struct vfs_path path;
+    int fd;
+    char text[TEXT_BYTES];
+};
+
+static struct {
+    uint32_t node;
+    int fd;
+} held[HELD]; /* open directories; the first is the top */
+
+static void random_operand(struct operand *o)
+{
+    static const char *const names[] = {"a", "a", "a", "b", "b", "b", "c", "c", ".", ".."};
+    const uint32_t which = below(2) ? 0 : below(HELD);
+    char *end = o->text;
+    for (uint32_t depth = 1 + below(1 + below(3)); depth; depth--)
+        end += sprintf(end, "%s%s", names[below(10)], depth > 1 || !below(10) ? "/" : "");
+    o->path = (struct vfs_path){held[which].node, o->text, below(2), 0};
+    o->fd = held[which].fd;
+}
+
+static err_t rename_nodes(const struct operand *a, const struct operand *b, uint32_t flags, struct vfs_pair *pair)
+{
+    const err_t err = vfs_rename(&admin, &a->path, &b->path, flags, pair);
+    if (err || pair->is_same)
+        return err;
+    if (flags != RENAME_FLAG_EXCHANGE)
+        return memfs_rename(&fs, (uint32_t)pair->from.node.id, (uint32_t)pair->to.directory.id, pair->to.name, 1);
+    memfs_exchange(&fs, (uint32_t)pair->from.node.id, (uint32_t)pair->to.node.id, 1);
+    return E_OK;
+}
+
+static err_t call_library(enum call call, const struct operand *a, const struct operand *b, uint32_t flags,
+                          struct vfs_pair *pair)
+{
+    struct vfs_place *p = &pair->from;
+    uint32_t written;
+    err_t err;
+    switch (call) {
+    case STAT:
+        return vfs_find(&admin, &a->path, p);
+    case OPEN:
+        if (!(err = vfs_open(&admin, &a->path, flags, 0644, p)) && !p->exists)
+            p->node.id = store(p);
+        return err;
+    case MKDIR:
+        if (!(err = vfs_create(&admin, &a->path, FILE_DIRECTORY, 0755, p)))
+            store(p);
+        return err;
+    case SYMLINK:
+        err = vfs_create(&admin, &a->path, FILE_SYMLINK, 0, p);
+        return err ? err : memfs_write(&fs, store(p), 0, b->text, (uint32_t)strlen(b->text), 1, &written);
+    case UNLINK:
+    case RMDIR:
+        err = vfs_remove(&admin, &a->path, call == RMDIR, p);
+        return err ? err : memfs_unlink(&fs, (uint32_t)p->node.id, 1);
+    case LINK:
+        err = vfs_link(&admin, &a->path, &b->path, pair);
+        return err ? err : memfs_link(&fs, (uint32_t)p->node.id, (uint32_t)pair->to.directory.id, pair->to.name, 1);
+    default:
+        return rename_nodes(a, b, flags, pair);
+    }
+}
+
+static int call_linux(enum call call, const struct operand *a, const struct operand *b, uint32_t flags, struct stat *s)
+{
+    switch (call) {
+    case STAT:
+        return fstatat(a->fd, a->text, s, a->path.follow ? 0 : AT_SYMLINK_NOFOLLOW);
+    case OPEN:
+        return openat(a->fd, a->text,
+                      (flags & OPEN_WRITE ? O_WRONLY : 0) | (flags & OPEN_CREATE ? O_CREAT : 0) |
+                          (flags & OPEN_EXCLUSIVE ? O_EXCL : 0) | (flags & OPEN_DIRECTORY ? O_DIRECTORY : 0) |
+                          (flags & OPEN_NAME_ONLY ? O_PATH : 0) | (a->path.follow ? 0 : O_NOFOLLOW),
+                      0644);
+    case MKDIR:
+        return mkdirat(a->fd, a->text, 0755);
+    case SYMLINK:
+        return symlinkat(b->text, a->fd, a->text);
+    case UNLINK:
+    case RMDIR:
+        return unlinkat(a->fd, a->text, call == RMDIR ? AT_REMOVEDIR : 0);
+    case LINK:
+        return linkat(a->fd, a->text, b->fd, b->text, a->path.follow ? AT_SYMLINK_FOLLOW : 0);
+    default:
+        return renameat2(a->fd, a->text, b->fd, b->text, flags);
+    }
+}
+
+static void compare_files(const struct vfs_node *ours, const struct stat *theirs)
+{
+    CHECK_EQUAL(ours->kind == FILE_DIRECTORY, S_ISDIR(theirs->st_mode));
+    CHECK_EQUAL(ours->kind == FILE_SYMLINK, S_ISLNK(theirs->st_mode));
+    if (ours->kind != FILE_DIRECTORY)
+        CHECK_EQUAL(fs.nodes[memfs_content(&fs, (uint32_t)ours->id)].links, theirs->st_nlink);
+}
+
+static void hold(uint32_t which, uint32_t node, int fd)
+{
+    memfs_hold(&fs, node);
+    if (held[which].node) {
+        memfs_release(&fs, held[which].node);
+        close(held[which].fd);
+    }
+    held[which].node = node;
+    held[which].fd = dup(fd);
+}
+
+/* Returns whether the call has succeeded. */
+static bool call_both(void)
+{
+    static const int numbers[E_COUNT] = {
+        [E_NO_ENTRY] = ENOENT,     [E_EXISTS] = EEXIST,  [E_NOT_DIRECTORY] = ENOTDIR, [E_IS_DIRECTORY] = EISDIR,
+        [E_NOT_EMPTY] = ENOTEMPTY, [E_INVALID] = EINVAL, [E_NOT_PERMITTED] = EPERM,   [E_BUSY] = EBUSY};
+    static const uint32_t open_flags[] = {OPEN_READ,      OPEN_WRITE,  OPEN_DIRECTORY,
+                                          OPEN_NAME_ONLY, OPEN_CREATE, OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE};
+    struct operand a, b;
+    struct vfs_pair pair = {0};
+    struct stat status;
+    const enum call call = below(KINDS);
+    const uint32_t flags = call == OPEN ? open_flags[below(6)] : below(3);
+    random_operand(&a);
+    random_operand(&b);
+    const err_t err = call_library(call, &a, &b, flags, &pair);
+    if (err == E_SYMLINK) /* libc's part: a loop of links, or a path that leaves the top */
+        return false;
+    const int result = call_linux(call, &a, &b, flags, &status), error = result < 0 ? errno : 0;
+    if (call == RENAME && err == E_NOT_DIRECTORY && (error == EINVAL || error == ENOTEMPTY) &&
+        (pair.from.has_final_slash || pair.to.has_final_slash))
+        return false; /* versions of Linux check these in different orders */
+    if (numbers[err] != error || !err != !error)
+        printf("call %d, flags %u, follow %d: %s %s\n", call, flags, a.path.follow, a.text, b.text);
+    CHECK_EQUAL(err ? numbers[err] : 0, error);
+    CHECK_EQUAL(!err, !error);
+    if (!err && call == OPEN) {
+        CHECK_EQUAL(fstat(result, &status), 0);
+        if (S_ISDIR(status.st_mode))
+            hold(1 + below(HELD - 1), (uint32_t)pair.from.node.id, result);
+        close(result);
+    }
+    if (!err && call <= OPEN)
+        compare_files(&pair.from.node, &status);
+    return !err;
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *position)
+{
+    return remove(path);
+}
+
+static void test_against_linux(void)
+{
+    uint32_t successes = 0;
+    for (int round = 0; round < ROUNDS; round++) {
+        char directory[] = "/tmp/shoal-vfs-XXXXXX";
+        const uint32_t top = set_up(0);
+        const int fd = open(mkdtemp(directory), O_RDONLY);
+        memset(held, 0, sizeof held);
+        for (uint32_t i = 0; i < HELD; i++)
+            hold(i, top, fd);
+        for (int i = 0; i < CALLS; i++)
+            successes += call_both();
+        for (uint32_t i = 0; i < HELD; i++)
+            close(held[i].fd);
+        CHECK(close(fd) == 0 && nftw(directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS) == 0);
+    }
+    printf("%u of %u calls succeeded\n", successes, ROUNDS * CALLS);
+    CHECK(successes > ROUNDS * CALLS / 10);
+}
+
+/* ---- Shoal's own rules ---- */
+
+static void test_the_bundle_is_read_only(void)
+{
+    struct vfs_place p, share;
+    struct vfs_pair pair;
+    set_up(0);
+    CHECK(vfs_find(&admin, PATH("/share"), &share) == E_OK && share.node.kind == FILE_DIRECTORY);
+    CHECK(vfs_find(&admin, PATH("/share/text/.."), &p) == E_OK && p.node.id == share.node.id);
+    CHECK(vfs_find(&admin, PATH("/share/../bin/sh"), &p) == E_OK && p.node.mode == 0755);
+    CHECK_EQUAL(vfs_find(&admin, PATH("/kernel"), &p), E_NO_ENTRY);
+    CHECK_EQUAL(vfs_find(&admin, PATH("/share/sh"), &p), E_NO_ENTRY);
+    CHECK_EQUAL(vfs_find(&admin, PATH("/bi"), &p), E_NO_ENTRY);
+    CHECK_EQUAL(vfs_find(&admin, PATH("/bin/sh/x"), &p), E_NOT_DIRECTORY);
+    CHECK_EQUAL(vfs_open(&admin, PATH("/bin/sh"), OPEN_WRITE, 0, &p), E_READ_ONLY);
+    CHECK_EQUAL(vfs_create(&admin, PATH("/bin/new"), FILE_DIRECTORY, 0, &p), E_READ_ONLY);
+    CHECK_EQUAL(vfs_remove(&admin, PATH("/bin/sh"), false, &p), E_READ_ONLY);
+    CHECK_EQUAL(vfs_rename(&admin, PATH("/bin/sh"), PATH("/top/sh"), 0, &pair), E_READ_ONLY);
+    CHECK_EQUAL(vfs_link(&admin, PATH("/bin/sh"), PATH("/top/sh"), &pair), E_CROSS_DEVICE);
+    CHECK_EQUAL(vfs_find(&admin, &(struct vfs_path){.start = share.node.id, .text = "../top"}, &p), E_SYMLINK);
+}
+
+static void test_each_step_needs_permission(void)
+{
+    struct vfs_place p;
+    struct vfs_pair pair;
+    set_up(VFS_ADMINS_HOME);
+    make(AS(ALICE), "/top/closed", FILE_DIRECTORY, 0700);
+    const uint32_t inner = make(AS(ALICE), "/top/closed/inner", FILE_DIRECTORY, 0755)->content;
+    make(AS(ALICE), "/top/hers", FILE_REGULAR, 0600);
+    make(AS(BOB), "/top/his", FILE_REGULAR, 0666);
+    CHECK_EQUAL(vfs_find(AS(BOB), PATH("/top/closed/missing"), &p), E_ACCESS);
+    CHECK_EQUAL(vfs_find(AS(BOB), PATH("/top/closed/../his"), &p), E_ACCESS);
+    CHECK_EQUAL(vfs_find(AS(BOB), &(struct vfs_path){.start = inner, .text = "."}, &p), E_OK);
+    CHECK_EQUAL(vfs_find(AS(BOB), &(struct vfs_path){.start = inner, .text = "../inner"}, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_open(AS(BOB), PATH("/top/hers"), OPEN_READ, 0, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_open(AS(BOB), PATH("/top/hers"), OPEN_NAME_ONLY, 0, &p), E_OK);
+    CHECK_EQUAL(vfs_open(AS(BOB), PATH("/top/hers"), OPEN_NAME_ONLY | OPEN_READ, 0, &p), E_INVALID);
+    CHECK_EQUAL(vfs_remove(AS(BOB), PATH("/top/hers"), false, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_link(AS(BOB), PATH("/top/hers"), PATH("/top/new"), &pair), E_NOT_PERMITTED);
+    for (uint32_t flags = 0; flags <= RENAME_FLAG_EXCHANGE; flags += RENAME_FLAG_EXCHANGE)
+        CHECK_EQUAL(vfs_rename(AS(BOB), PATH("/top/his"), PATH("/top/hers"), flags, &pair), E_ACCESS);
+    CHECK_EQUAL(vfs_open(&admin, PATH("/top/his"), OPEN_WRITE | OPEN_CREATE, 0, &p), E_ACCESS); /* it may be a trap */
+    CHECK_EQUAL(vfs_open(AS(ALICE), PATH("/top/his"), OPEN_WRITE, 0, &p), E_OK);
+    CHECK_EQUAL(vfs_create(AS(BOB), PATH("/top/.profile"), FILE_PIPE, 0, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_rename(AS(BOB), PATH("/top/his"), PATH("/top/./.profile"), 0, &pair), E_ACCESS);
+}
+
+static void test_the_stores_of_data_stay_the_admins(void)
+{
+    struct vfs_place p;
+    struct vfs_pair pair;
+    set_up(VFS_DATA_ROOT);
+    make(AS(BOB), "/top/mine", FILE_DIRECTORY, 0755);
+    CHECK_EQUAL(vfs_create(AS(BOB), PATH("/top/mine/../.images"), FILE_DIRECTORY, 0, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_create(AS(BOB), PATH("/top/.jobs"), FILE_SYMLINK, 0, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_rename(AS(BOB), PATH("/top/mine"), PATH("/top/.jobs"), 0, &pair), E_ACCESS);
+    CHECK_EQUAL(make(AS(BOB), "/top/.jobs", FILE_DIRECTORY, 0777)->user, OWNER_ADMIN);
+    CHECK_EQUAL(make(AS(BOB), "/top/.jobs/blobs", FILE_DIRECTORY, 0777)->mode, 0711);
+    CHECK_EQUAL(make(AS(BOB), "/top/.jobs/blobs/input", FILE_REGULAR, 0600)->user, BOB);
+    CHECK_EQUAL(vfs_create(AS(BOB), PATH("/top/.jobs/blobs/link"), FILE_SYMLINK, 0, &p), E_ACCESS);
+    CHECK_EQUAL(vfs_rename(AS(BOB), PATH("/top/.jobs/blobs/input"), PATH("/top/out"), 0, &pair), E_ACCESS);
+    CHECK_EQUAL(vfs_remove(AS(BOB), PATH("/top/.jobs/blobs/input"), false, &p), E_OK);
+}
+
+static void test_set_id_bits(void)
+{
+    struct file_attributes a = {.kind = FILE_REGULAR, .mode = 06755};
+    set_up(0);
+    struct memfs_node *team = make(&admin, "/top/team", FILE_DIRECTORY, 0777);
+    team->mode |= 02000;
+    team->group = 4321;
+    const struct memfs_node *inner = make(AS(BOB), "/top/team/inner", FILE_DIRECTORY, 04750);
+    const struct memfs_node *file = make(AS(BOB), "/top/team/inner/file", FILE_REGULAR, 0640);
+    CHECK(inner->mode == 02750 && inner->group == 4321 && file->mode == 0640 && file->group == 4321);
+    CHECK(vfs_change(BOB, CHANGE_GROUP, &(struct file_attributes){0}, 1, &a) == E_NOT_PERMITTED && a.mode == 06755);
+    CHECK(vfs_change(0, CHANGE_GROUP, &(struct file_attributes){0}, 1, &a) == E_OK && a.mode == 0755);
+    CHECK_EQUAL(vfs_change(0, CHANGE_USER | CHANGE_MODE, &(struct file_attributes){.mode = 06644}, 1, &a), E_OK);
+    CHECK(vfs_change(0, CHANGE_USER, &(struct file_attributes){0}, 1, &a) == E_OK && a.mode == 02644);
+}
+
+int main(void)
+{
+    RUN(test_the_bundle_is_read_only);
+    RUN(test_each_step_needs_permission);
+    RUN(test_the_stores_of_data_stay_the_admins);
+    RUN(test_set_id_bits);
+    RUN(test_against_linux);
+    return 0;
+}

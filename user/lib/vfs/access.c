@@ -1,0 +1,130 @@
+/* Who may do what. A user's only group has the user's id, and every directory counts as sticky.
+ *
+ * Some names are reserved:
+ * - /tmp is the admin's home directory, where programs read start-up files, and jobs' inputs are staged in /tmp/.jobs.
+ *   So its names with a dot are the admin's, except those of libc's named semaphores and shared memory.
+ * - Only the admin role adds images to /data/.images, because they run with the role of whoever uses them.
+ * - The job servers use /data/.jobs with the admin role, so no user owns it. Submitters may create it and its `blobs`,
+ *   and add regular files there, which the job servers check against their hash. They need a path through /data. */
+#include <base/mem.h>
+#include <os/owners.h>
+
+#include "private.h"
+
+#define SET_USER_ID   04000u
+#define SET_GROUP_ID  02000u
+#define GROUP_EXECUTE 010u
+
+#define IS_NAMED(name, bytes, text) ((bytes) == sizeof(text) - 1 && memcmp(name, text, sizeof(text) - 1) == 0)
+
+bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted)
+{
+    const struct file_attributes file = {
+        .kind = node->kind, .mode = node->mode, .user = node->user, .group = node->group};
+    return !user || owners_permit(user, &file, wanted);
+}
+
+uint32_t vfs_store_named(const struct vfs_node *directory, const char *name, size_t bytes)
+{
+    if (directory->traits & VFS_DATA_ROOT && IS_NAMED(name, bytes, ".jobs"))
+        return VFS_JOB_STORE;
+    return directory->traits & VFS_JOB_STORE && IS_NAMED(name, bytes, "blobs") ? VFS_JOB_INPUTS : 0;
+}
+
+static uint32_t store_at(const struct vfs_place *p)
+{
+    return vfs_store_named(&p->directory, p->name, p->name_bytes);
+}
+
+static bool is_reserved(const struct vfs_place *p)
+{
+    if (p->directory.traits & VFS_DATA_ROOT)
+        return IS_NAMED(p->name, p->name_bytes, ".images");
+    if (!(p->directory.traits & VFS_ADMINS_HOME) || p->name[0] != '.')
+        return false;
+    return p->name_bytes < 5 || (memcmp(p->name, ".sem", 4) != 0 && memcmp(p->name, ".shm", 4) != 0);
+}
+
+bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind)
+{
+    if (!user)
+        return true;
+    if (store_at(p))
+        return kind == FILE_DIRECTORY;
+    if (p->directory.traits & VFS_JOB_INPUTS)
+        return kind == FILE_REGULAR;
+    return !is_reserved(p) && vfs_permits(user, &p->directory, MAY_WRITE);
+}
+
+bool vfs_may_remove(uint32_t user, const struct vfs_place *p)
+{
+    const bool may_write = p->directory.traits & VFS_JOB_INPUTS || p->node.kind == FILE_ENDPOINT ||
+                           vfs_permits(user, &p->directory, MAY_WRITE);
+    return !user || (may_write && (p->directory.user == user || p->node.user == user));
+}
+
+bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to)
+{
+    if (user && (store_at(to) || (from->directory.traits ^ to->directory.traits) & VFS_JOB_INPUTS))
+        return false;
+    return vfs_may_remove(user, from) && (!to->exists || vfs_may_remove(user, to)) &&
+           vfs_may_add(user, to, from->node.kind);
+}
+
+/* Any handle lists a directory, and an endpoint allows reading and writing alike. */
+bool vfs_may_open(uint32_t user, const struct vfs_node *node, uint32_t flags)
+{
+    const bool is_stored = node->kind == FILE_REGULAR || node->kind == FILE_DIRECTORY || node->kind == FILE_PIPE;
+    const bool writes = flags & (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND) || !is_stored;
+    const bool reads = flags & OPEN_READ || !writes;
+    return vfs_permits(user, node, (writes ? MAY_WRITE : 0) | (reads ? MAY_READ : 0));
+}
+
+bool vfs_is_planted(uint32_t user, const struct vfs_place *p)
+{
+    return p->ending == VFS_ENDS_IN_NAME && p->directory.traits & VFS_SHARED && owners_distrust(user, p->node.user) &&
+           p->directory.user != p->node.user;
+}
+
+void vfs_describe_new(const struct vfs *v, struct vfs_place *p, uint32_t kind, uint32_t mode)
+{
+    struct vfs_node *node = &p->node;
+    *node = (struct vfs_node){.kind = kind, .mode = mode & 07777, .user = v->owner, .group = v->owner};
+    if (kind == FILE_SYMLINK)
+        node->mode = 0777;
+    if (kind == FILE_DIRECTORY)
+        node->mode = (node->mode & ~(SET_USER_ID | SET_GROUP_ID)) | (p->directory.mode & SET_GROUP_ID);
+    if (p->directory.mode & SET_GROUP_ID)
+        node->group = p->directory.group;
+    if (v->user && store_at(p))
+        *node = (struct vfs_node){.kind = kind, .mode = store_at(p) == VFS_JOB_INPUTS ? 0711 : 0755};
+}
+
+/* Without the group's execute bit, the set-group-id bit means something else, and stays. */
+static uint32_t without_set_ids(uint32_t mode)
+{
+    return mode & ~(SET_USER_ID | (mode & GROUP_EXECUTE ? SET_GROUP_ID : 0));
+}
+
+err_t vfs_change(uint32_t user, uint32_t which, const struct file_attributes *values, uint64_t now_ns,
+                 struct file_attributes *file)
+{
+    const bool sets_owner = which & (CHANGE_USER | CHANGE_GROUP);
+    if (which >= 2 * CHANGE_LINK)
+        return E_INVALID;
+    TRY(owners_check_change(user, file, values, now_ns, &which));
+    if (sets_owner && file->kind != FILE_DIRECTORY)
+        file->mode = without_set_ids(file->mode);
+    if (which & CHANGE_MODE)
+        file->mode = values->mode & 07777;
+    if (which & CHANGE_USER)
+        file->user = values->user;
+    if (which & CHANGE_GROUP)
+        file->group = values->group;
+    if (which & CHANGE_ACCESSED)
+        file->accessed_ns = values->accessed_ns;
+    if (which & CHANGE_MODIFIED)
+        file->modified_ns = values->modified_ns;
+    file->changed_ns = now_ns;
+    return E_OK;
+}

@@ -1,0 +1,45 @@
+/* What the file servers share in serving paths. A server implements directory.msg, and gets names.msg from it. */
+#pragma once
+
+#include <idl/directory.h>
+#include <idl/names.h>
+#include <os/serve.h>
+#include <vfs/vfs.h>
+
+/* Each server defines these. For names.msg a request's directories are HANDLE_NONE. */
+extern const struct directory_server directory_handlers;
+/* The id of the open directory that has the badge. E_NOT_DIRECTORY. E_SYMLINK: it is no file of this file system. */
+err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_out);
+
+/* The path that a request names. */
+err_t vfs_path_of(const struct request *r, handle_t directory, const char *text, bool follow,
+                  struct vfs_path *path_out);
+
+/* The attributes that a request of file.msg, names.msg or directory.msg sets. */
+#define VFS_VALUES_OF(in)                                                                                              \
+    ((struct file_attributes){.mode = (in)->mode,                                                                      \
+                              .user = (in)->user,                                                                      \
+                              .group = (in)->group,                                                                    \
+                              .accessed_ns = (in)->accessed_ns,                                                        \
+                              .modified_ns = (in)->modified_ns})
+
+/* Whether directory.make asks for a kind that it can make. */
+err_t vfs_check_make(const struct directory_make_in *in);
+
+err_t vfs_names_open(struct request *r, const struct names_open_in *in, struct names_open_out *out);
+err_t vfs_names_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out);
+err_t vfs_names_attributes(struct request *r, const struct names_attributes_in *in, struct names_attributes_out *out);
+err_t vfs_names_mkdir(struct request *r, const struct names_mkdir_in *in, struct names_mkdir_out *out);
+err_t vfs_names_symlink(struct request *r, const struct names_symlink_in *in, struct names_symlink_out *out);
+err_t vfs_names_mknod(struct request *r, const struct names_mknod_in *in, struct names_mknod_out *out);
+err_t vfs_names_unlink(struct request *r, const struct names_unlink_in *in, struct names_unlink_out *out);
+err_t vfs_names_rename(struct request *r, const struct names_rename_in *in, struct names_rename_out *out);
+err_t vfs_names_link(struct request *r, const struct names_link_in *in, struct names_link_out *out);
+err_t vfs_names_change(struct request *r, const struct names_change_in *in, struct names_change_out *out);
+err_t vfs_names_readlink(struct request *r, const struct names_readlink_in *in, struct names_readlink_out *out);
+
+/* For the initializer of a struct names_server. */
+#define VFS_NAMES_HANDLERS                                                                                             \
+    .open = vfs_names_open, .stat = vfs_names_stat, .attributes = vfs_names_attributes, .mkdir = vfs_names_mkdir,      \
+    .symlink = vfs_names_symlink, .mknod = vfs_names_mknod, .unlink = vfs_names_unlink, .rename = vfs_names_rename,    \
+    .link = vfs_names_link, .change = vfs_names_change, .readlink = vfs_names_readlink

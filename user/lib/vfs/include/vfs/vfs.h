@@ -1,0 +1,122 @@
+/* The path walk and the POSIX rules of every file system. Pure; a call blocks if its back end does.
+ *
+ * A server calls one function for a request. E_OK means that the request is allowed, and the places say where it
+ * applies. The server then stores the change, and may still refuse it for lack of space or with E_NOT_EMPTY.
+ *
+ * - The server stores the change on the objects that it has described. Nothing may change them in between, or the
+ *   server must notice that and start again.
+ * - Each step of a walk needs the permission to search its directory.
+ * - E_SYMLINK hands the path back to the caller, who knows the mounts. A walk ends so at a link that it cannot follow,
+ *   and at a mount point that it has reached from an open directory or through a link.
+ * - Where several errors apply, the result is Linux's. */
+#pragma once
+
+#include <abi/directory.h>
+
+#define VFS_ROOT         0u /* the id at which absolute paths start */
+#define VFS_NAME_MAX     255u
+#define VFS_TARGET_BYTES 1024u /* of a symbolic link, with the ending 0 */
+
+enum vfs_trait {
+    VFS_READ_ONLY = 1,    /* its contents and attributes cannot change */
+    VFS_FIXED = 2,        /* its name cannot be removed */
+    VFS_CLOSED = 4,       /* a directory that takes no new names */
+    VFS_REMOVED = 8,      /* a directory that is only still open */
+    VFS_MOUNT_POINT = 16, /* the caller may have another file system here */
+    VFS_SHARED = 32,      /* a directory in which another user may have planted a name */
+    VFS_REDIRECTS = 64,   /* a directory for vfs_ops.redirect */
+    /* Directories with reserved names; see access.c. A back end sets the first two, and the walk the others. */
+    VFS_ADMINS_HOME = 128,
+    VFS_DATA_ROOT = 256,
+    VFS_JOB_STORE = 512,
+    VFS_JOB_INPUTS = 1024
+};
+
+struct vfs_node {
+    uint64_t id; /* the back end's own */
+    uint32_t kind, mode, user, group;
+    uint32_t traits;
+};
+
+/* One name that is looked up. It has no terminator. */
+struct vfs_step {
+    struct vfs_node *directory;
+    const char *name;
+    size_t bytes;
+    bool is_last;
+};
+
+struct vfs_path {
+    uint64_t start; /* a directory, or VFS_ROOT. Leading slashes mean nothing */
+    const char *text;
+    bool follow;  /* a final symbolic link. If the walk cannot, that gives E_SYMLINK */
+    uint32_t use; /* for vfs_ops.redirect */
+};
+
+struct vfs;
+
+struct vfs_ops {
+    /* Of VFS_ROOT, or of the start of a path. */
+    err_t (*describe)(const struct vfs *v, uint64_t id, struct vfs_node *node_out);
+    /* E_NO_ENTRY. Never gets "." or "..". */
+    err_t (*lookup)(const struct vfs *v, const struct vfs_step *step, struct vfs_node *node_out);
+    err_t (*parent)(const struct vfs *v, const struct vfs_node *directory, struct vfs_node *node_out);
+    err_t (*readlink)(const struct vfs *v, const struct vfs_node *link, char target_out[VFS_TARGET_BYTES]);
+    /* Whether two names lead to one file. */
+    err_t (*is_same)(const struct vfs *v, const struct vfs_node *a, const struct vfs_node *b, bool *is_same_out);
+    /* Whether `inner` is the directory `outer`, or lies below it. */
+    err_t (*contains)(const struct vfs *v, const struct vfs_node *outer, const struct vfs_node *inner,
+                      bool *contains_out);
+    /* May replace the step's directory and name, and returns whether it has. */
+    bool (*redirect)(const struct vfs *v, const struct vfs_path *path, struct vfs_step *step);
+};
+
+/* A file system, as one request sees it. */
+struct vfs {
+    const struct vfs_ops *ops;
+    void *tree;     /* the back end's own */
+    uint32_t user;  /* whose permissions count; 0, the admin role, may do anything */
+    uint32_t owner; /* of new files */
+    /* Its root is the caller's, so any walk can follow any link. Otherwise only a walk from an open directory follows
+     * links, and only relative ones. */
+    bool is_callers_root;
+};
+
+enum vfs_ending { VFS_ENDS_IN_NAME, VFS_ENDS_IN_DOT, VFS_ENDS_IN_DOTS, VFS_ENDS_AT_ROOT };
+
+/* Where a path leads. */
+struct vfs_place {
+    struct vfs_node node; /* for a name that is to be created: its kind, mode, user and group */
+    bool exists;
+    bool has_final_slash;
+    enum vfs_ending ending;
+    /* Only with VFS_ENDS_IN_NAME: */
+    struct vfs_node directory;
+    size_t name_bytes;
+    char name[VFS_NAME_MAX + 1];
+};
+
+/* Succeeds also if only the last name is missing. It stops at a final link. */
+err_t vfs_walk(const struct vfs *v, const struct vfs_path *path, struct vfs_place *place_out);
+/* A file that exists. */
+err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_place *place_out);
+/* `flags` are enum open_flags. If the place does not exist, a regular file is to be created. */
+err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode,
+               struct vfs_place *place_out);
+err_t vfs_create(const struct vfs *v, const struct vfs_path *path, uint32_t kind, uint32_t mode,
+                 struct vfs_place *place_out);
+err_t vfs_remove(const struct vfs *v, const struct vfs_path *path, bool is_directory, struct vfs_place *place_out);
+
+struct vfs_pair {
+    struct vfs_place from, to;
+    bool is_same; /* a rename has nothing to do */
+};
+
+err_t vfs_link(const struct vfs *v, const struct vfs_path *from, const struct vfs_path *to, struct vfs_pair *pair_out);
+/* `flags` are enum rename_flags. */
+err_t vfs_rename(const struct vfs *v, const struct vfs_path *from, const struct vfs_path *to, uint32_t flags,
+                 struct vfs_pair *pair_out);
+
+/* Applies to `file` those of the values that `which` selects (enum file_change). After an error it is unchanged. */
+err_t vfs_change(uint32_t user, uint32_t which, const struct file_attributes *values, uint64_t now_ns,
+                 struct file_attributes *file);

@@ -1,0 +1,39 @@
+/* Between the files of the library. */
+#pragma once
+
+#include <vfs/vfs.h>
+
+#define TRY(call)                                                                                                      \
+    do {                                                                                                               \
+        const err_t tried = (call);                                                                                    \
+        if (tried)                                                                                                     \
+            return tried;                                                                                              \
+    } while (0)
+
+/* ---- walk.c ---- */
+
+struct vfs_walk {
+    const struct vfs *v;
+    const struct vfs_path *path;
+    uint32_t links;     /* that it has followed */
+    bool is_redirected; /* so that ".." and links no longer mean what the caller sees */
+};
+
+err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p);
+/* Moves the place, a final link, to the link's target. */
+err_t vfs_walk_follow(struct vfs_walk *w, struct vfs_place *p);
+
+/* ---- access.c ---- */
+
+/* `wanted` is MAY_* of os/owners.h. */
+bool vfs_permits(uint32_t user, const struct vfs_node *node, uint32_t wanted);
+/* VFS_JOB_STORE or VFS_JOB_INPUTS for the names of these directories, else 0. */
+uint32_t vfs_store_named(const struct vfs_node *directory, const char *name, size_t bytes);
+bool vfs_may_add(uint32_t user, const struct vfs_place *p, uint32_t kind);
+bool vfs_may_remove(uint32_t user, const struct vfs_place *p);
+bool vfs_may_move(uint32_t user, const struct vfs_place *from, const struct vfs_place *to);
+bool vfs_may_open(uint32_t user, const struct vfs_node *node, uint32_t flags);
+/* Whether another user has taken the name in a directory that all share. */
+bool vfs_is_planted(uint32_t user, const struct vfs_place *p);
+/* Sets the kind, mode, user and group of the place's new file. */
+void vfs_describe_new(const struct vfs *v, struct vfs_place *p, uint32_t kind, uint32_t mode);

@@ -1,0 +1,144 @@
+/* The walk along a path. */
+#include <base/mem.h>
+#include <os/owners.h>
+
+#include "private.h"
+
+#define LINKS_MAX 8u /* each takes VFS_TARGET_BYTES of the stack. libc follows longer chains */
+
+static err_t walk_text(struct vfs_walk *w, const char *text, bool is_final, struct vfs_place *p);
+
+static err_t check_mount_point(const struct vfs_walk *w, const struct vfs_node *node)
+{
+    return node->traits & VFS_MOUNT_POINT && (w->links || w->path->start != VFS_ROOT) ? E_SYMLINK : E_OK;
+}
+
+static err_t begin_at(struct vfs_walk *w, uint64_t id, struct vfs_place *p)
+{
+    p->exists = true;
+    p->ending = VFS_ENDS_AT_ROOT;
+    TRY(w->v->ops->describe(w->v, id, &p->node));
+    return check_mount_point(w, &p->node);
+}
+
+/* Not inlined, so that only a link needs the stack for its target. */
+__attribute__((noinline)) static err_t follow(struct vfs_walk *w, bool is_final, struct vfs_place *p)
+{
+    char target[VFS_TARGET_BYTES];
+    const struct vfs *v = w->v;
+    if ((!v->is_callers_root && w->path->start == VFS_ROOT) || w->is_redirected || ++w->links > LINKS_MAX)
+        return E_SYMLINK;
+    TRY(v->ops->readlink(v, &p->node, target));
+    if (!target[0])
+        return E_NO_ENTRY;
+    p->node = p->directory;
+    if (target[0] == '/')
+        TRY(v->is_callers_root ? begin_at(w, VFS_ROOT, p) : E_SYMLINK);
+    return walk_text(w, target, is_final, p);
+}
+
+/* Makes the place the directory that it is, or that it leads to. */
+static err_t enter(struct vfs_walk *w, struct vfs_place *p)
+{
+    while (p->exists && p->node.kind == FILE_SYMLINK)
+        TRY(follow(w, false, p));
+    if (!p->exists)
+        return E_NO_ENTRY;
+    return p->node.kind == FILE_DIRECTORY ? E_OK : E_NOT_DIRECTORY;
+}
+
+static err_t step_up(struct vfs_walk *w, struct vfs_place *p)
+{
+    p->ending = VFS_ENDS_IN_DOTS;
+    if (w->is_redirected || p->directory.traits & VFS_REMOVED)
+        return E_SYMLINK;
+    TRY(w->v->ops->parent(w->v, &p->directory, &p->node));
+    return check_mount_point(w, &p->node);
+}
+
+static err_t step_down(struct vfs_walk *w, struct vfs_step *step, struct vfs_place *p)
+{
+    const struct vfs *v = w->v;
+    if (step->bytes > VFS_NAME_MAX)
+        return E_TOO_LONG;
+    const bool is_removed = p->directory.traits & VFS_REMOVED;
+    if (p->directory.traits & VFS_REDIRECTS && !is_removed && v->ops->redirect(v, w->path, step)) {
+        w->is_redirected = true;
+        if (!vfs_permits(v->user, &p->directory, MAY_SEARCH))
+            return E_ACCESS;
+    }
+    p->ending = VFS_ENDS_IN_NAME;
+    if (step->is_last) {
+        memcpy(p->name, step->name, step->bytes);
+        p->name[step->bytes] = 0;
+        p->name_bytes = step->bytes;
+    }
+    const err_t err = is_removed ? E_NO_ENTRY : v->ops->lookup(v, step, &p->node);
+    p->exists = !err;
+    if (err)
+        return err == E_NO_ENTRY ? E_OK : err;
+    p->node.traits |= vfs_store_named(&p->directory, step->name, step->bytes);
+    return check_mount_point(w, &p->node);
+}
+
+static err_t take_step(struct vfs_walk *w, struct vfs_step *step, struct vfs_place *p)
+{
+    p->directory = p->node;
+    if (!vfs_permits(w->v->user, &p->directory, MAY_SEARCH))
+        return E_ACCESS;
+    if (step->name[0] != '.' || step->bytes > 2 || step->name[step->bytes - 1] != '.')
+        return step_down(w, step, p);
+    if (step->bytes == 2)
+        return step_up(w, p);
+    p->ending = VFS_ENDS_IN_DOT;
+    return E_OK;
+}
+
+/* The place is a directory at first. `is_final`: nothing comes after the text. */
+static err_t walk_text(struct vfs_walk *w, const char *text, bool is_final, struct vfs_place *p)
+{
+    while (*text == '/')
+        text++;
+    while (*text) {
+        struct vfs_step step = {.directory = &p->directory, .name = text};
+        while (*text && *text != '/')
+            text++;
+        step.bytes = (size_t)(text - step.name);
+        while (*text == '/')
+            text++;
+        step.is_last = is_final && !*text;
+        p->has_final_slash |= step.is_last && text[-1] == '/';
+        TRY(take_step(w, &step, p));
+        if (*text)
+            TRY(enter(w, p));
+    }
+    return E_OK;
+}
+
+err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p)
+{
+    p->has_final_slash = false;
+    TRY(begin_at(w, w->path->start, p));
+    return walk_text(w, w->path->text, true, p);
+}
+
+err_t vfs_walk_follow(struct vfs_walk *w, struct vfs_place *p)
+{
+    return follow(w, true, p);
+}
+
+err_t vfs_walk(const struct vfs *v, const struct vfs_path *path, struct vfs_place *place_out)
+{
+    return vfs_walk_begin(&(struct vfs_walk){.v = v, .path = path}, place_out);
+}
+
+err_t vfs_find(const struct vfs *v, const struct vfs_path *path, struct vfs_place *p)
+{
+    struct vfs_walk w = {.v = v, .path = path};
+    TRY(vfs_walk_begin(&w, p));
+    while (p->exists && p->node.kind == FILE_SYMLINK && (path->follow || p->has_final_slash))
+        TRY(follow(&w, true, p));
+    if (!p->exists)
+        return E_NO_ENTRY;
+    return p->has_final_slash && p->node.kind != FILE_DIRECTORY ? E_NOT_DIRECTORY : E_OK;
+}
