@@ -47,7 +47,7 @@ static uint64_t estimate_of(const struct sched_job *job)
 }
 
 /* A task that is smaller than its job's estimate may still grow to it. */
-static void add_to_load(struct sched_load *load, const struct sched_task *task)
+static void add_to_load(const struct sched *s, struct sched_load *load, const struct sched_task *task)
 {
     uint64_t reserved = task_spec(task)->memory_bytes, estimate = estimate_of(task->job);
     bool is_service = job_is_service(task->job);
@@ -57,19 +57,29 @@ static void add_to_load(struct sched_load *load, const struct sched_task *task)
         load->expected_bytes +=
             task->memory_bytes > estimate || (is_service && task->memory_bytes) ? task->memory_bytes : estimate;
     load->unreserved += !reserved && !is_service;
+    const uint64_t end_ms = is_service ? 0 : task_latest_end(s, task);
+    load->busy_until_ms = end_ms > load->busy_until_ms ? end_ms : load->busy_until_ms;
 }
 
 void loads_derive(struct sched *s)
 {
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        s->loads[i].expected_bytes = s->loads[i].unreserved = 0;
+        s->loads[i].expected_bytes = s->loads[i].busy_until_ms = s->loads[i].unreserved = 0;
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
-            add_to_load(&s->loads[i], task);
+            add_to_load(s, &s->loads[i], task);
     }
     for (uint32_t i = 0; i < NODES_MAX; i++)
         for (const struct sched_task *task = s->on_node[i]; task; task = task->next_on_node)
             if (arrival_node(task))
-                add_to_load(&s->loads[arrival_node(task) - 1], task);
+                add_to_load(s, &s->loads[arrival_node(task) - 1], task);
+}
+
+static uint16_t busy_minutes(const struct sched *s, const struct sched_spec *spec, const struct sched_load *load)
+{
+    const uint64_t end_ms = latest_end(spec, s->now_ms);
+    const uint64_t until_ms = end_ms < load->busy_until_ms ? end_ms : load->busy_until_ms;
+    const uint64_t minutes = until_ms > s->now_ms ? (until_ms - s->now_ms) / 60000 : 0;
+    return minutes < UINT16_MAX ? (uint16_t)minutes : UINT16_MAX;
 }
 
 /* Measured use only ever delays a task until batch tasks end, so a wrong estimate cannot keep it pending forever. */
@@ -78,6 +88,8 @@ static void mark_use(const struct sched *s, const struct sched_job *job, struct 
     const struct sched_load *load = &s->loads[node - 1];
     const struct job_node_row *row = &s->nodes[node - 1];
     uint64_t capacity = load->memory_bytes ? load->memory_bytes : row->memory_bytes;
+    if (demand->fills_gaps)
+        demand->busy_minutes[node - 1] = busy_minutes(s, demand->spec, load);
     if (demand->spec->restart == JOB_RESTART_ALWAYS || demand->spec->mpi)
         return;
     if (!demand->spec->memory_bytes && load->unreserved && load->expected_bytes + estimate_of(job) > capacity)
@@ -199,7 +211,7 @@ void demand_of(const struct sched *s, const struct sched_spec *spec, const struc
 void demand_add(struct sched *s, struct sched_demand *demand, const struct sched_task *task)
 {
     demand->own[task->row.node - 1]++;
-    add_to_load(&s->loads[task->row.node - 1], task);
+    add_to_load(s, &s->loads[task->row.node - 1], task);
     mark_use(s, task->job, demand, task->row.node);
     backfill_note(s, task);
 }

@@ -111,13 +111,23 @@ const char *sched_verdict_text(uint32_t verdict)
     return verdict < SCHED_VERDICTS ? texts[verdict] : "unknown";
 }
 
+/* The node that stays in use for longest anyway, and then the one with the least free CPU. */
+static uint32_t gap_score(const struct job_node_row *node, const struct sched_demand *demand)
+{
+    const uint64_t free_tenths = (node->millicores - node->millicores_reserved) / 100;
+    return (uint32_t)(UINT16_MAX - demand->busy_minutes[node->node - 1]) << 16 |
+           (uint32_t)lower(free_tenths, UINT16_MAX);
+}
+
 /* Lower is better. Spread: fewest tasks of this job per CPU, then not disliked, then local input, then fewest tasks per
- * CPU or, to fill gaps, least free CPU. Pack: not disliked, then local input, then most tasks per CPU. */
+ * CPU. To fill gaps, gap_score() replaces the last, and an MPI job skips the first. Pack: not disliked, then local
+ * input, then most tasks per CPU. */
 static uint64_t score(const struct job_node_row *node, const struct sched_demand *demand)
 {
-    uint64_t own = demand->own[node->node - 1] * 1000000ull / node->millicores;
+    const bool spreads = !demand->fills_gaps || !demand->spec->mpi;
+    uint64_t own = spreads ? demand->own[node->node - 1] * 1000000ull / node->millicores : 0;
     uint64_t load = node->tasks * 1000000ull / node->millicores;
-    uint64_t rest = demand->fills_gaps ? node->millicores - node->millicores_reserved : load;
+    uint64_t rest = demand->fills_gaps ? gap_score(node, demand) : load;
     uint64_t remote = !(demand->spec->preferred & sched_node_bit(node->node));
     uint64_t disliked = (demand->disliked & sched_node_bit(node->node)) != 0;
     uint64_t preference = disliked << 33 | remote << 32;

@@ -45,6 +45,16 @@ static void test_a_long_job_takes_what_the_first_does_not_need(void)
     CHECK(job(submit("count=9;cpu=0.5")).running == 1 && starts_in_s(wide) == HOUR_S + GRACE);
 }
 
+static void test_while_a_job_waits_small_ones_keep_whole_nodes_free(void)
+{
+    begin();
+    submit("cpu=0.25;node=n1;timeout=1m");
+    submit("cpu=0.25;node=n2;timeout=9h");
+    submit("count=3;cpu=1;mpi=yes");
+    CHECK_EQUAL(tasks_on(2, submit("cpu=0.25;timeout=1h")), 1);
+    CHECK_EQUAL(tasks_on(2, submit("count=2;cpu=0.25;timeout=1h;mpi=yes")), 2);
+}
+
 static void test_a_start_behind_a_task_without_a_limit_is_unknown(void)
 {
     begin();
@@ -122,6 +132,7 @@ int main(void)
 {
     RUN(test_only_a_job_that_ends_in_time_fills_the_gap);
     RUN(test_a_long_job_takes_what_the_first_does_not_need);
+    RUN(test_while_a_job_waits_small_ones_keep_whole_nodes_free);
     RUN(test_a_start_behind_a_task_without_a_limit_is_unknown);
     RUN(test_the_next_scheduler_learns_how_long_a_task_has_run);
     RUN(test_jobs_for_other_nodes_have_their_own_reservation);

@@ -1,8 +1,8 @@
 /* A seeded simulation of 64 nodes of 128 cores: lib/sched against a plain implementation of EASY backfill.
  *
  * Both get the same jobs, which arrive faster than they can run, and ask for up to four times the time that they take.
- * Use is the work done until the last job arrives, as a part of the cluster. `make bench-backfill` passes the number of
- * seeds and of jobs. */
+ * Use is the work done until the last job arrives, as a part of the cluster. The arguments are the number of seeds, the
+ * number of jobs, and the first seed. */
 #include "world.h"
 
 #define CORES     128u
@@ -242,6 +242,7 @@ static double sched_use(void)
 int main(int argc, char **argv)
 {
     const uint32_t seeds = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : 2;
+    const uint32_t first_seed = argc > 3 ? (uint32_t)strtoul(argv[3], NULL, 10) : 1;
     bool is_met = true;
     job_count = argc > 2 ? (uint32_t)strtoul(argv[2], NULL, 10) : 300;
     CHECK(seeds && job_count > 1 && job_count <= JOBS_MAX);
@@ -249,7 +250,7 @@ int main(int argc, char **argv)
         double own = 0, easy = 0;
         uint32_t behind = 0;
         passed = 0;
-        for (uint32_t seed = 1; seed <= seeds; seed++) {
+        for (uint32_t seed = first_seed; seed < first_seed + seeds; seed++) {
             make_jobs(mix, seed);
             const double theirs = easy_use(), ours = sched_use();
             own += ours / seeds;

@@ -147,6 +147,16 @@ def test_jobs_belong_to_their_account(cluster, alice, bob, user):
     assert ok(user("job logs shared")) == "private\n"
 
 
+def test_only_an_admin_sets_limits_and_partitions(cluster, alice, bob):
+    shell(cluster, "job limit alice time=1h; job partition hers accounts=alice")
+    assert b"only an admin" in alice("job limit alice time=none").stderr
+    assert b"only an admin" in bob("job partition hers accounts=bob").stderr
+    assert b"not open to you" in bob("run --job --partition hers true").stderr
+    assert b"above that of its owner" in alice("run --job --timeout 2h true").stderr
+    ok(alice("run --job --partition hers --wait true"))
+    assert "alice" in shell(cluster, "job limit alice time=default >/dev/null; job partition --remove hers; job usage")
+
+
 def test_an_account_cannot_spoil_anothers_input(cluster, alice, bob):
     ok(alice("echo 'echo same' >same.sh; run --job --wait sh same.sh; run --job --name later --cron @yearly sh same.sh"))
     ok(alice("echo spoiled >/data/.jobs/blobs/$(sha256sum <same.sh | cut -c1-64)"))

@@ -45,6 +45,7 @@ struct sched_demand {
     uint32_t own[NODES_MAX];            /* its tasks on each node */
     uint32_t extra_slots[NODES_MAX];    /* that it may use on each node, since other owners hold the regular ones */
     bool fills_gaps;                    /* jobs wait for capacity, so it leaves the large free spaces alone */
+    uint16_t busy_minutes[NODES_MAX];   /* with that: for how much of its time limit each node is in use anyway */
     uint64_t limited;                   /* nodes of which a part is kept for a job ahead of it */
     uint32_t most[NODES_MAX];           /* how high `own` may rise on those */
 };

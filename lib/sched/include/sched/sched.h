@@ -168,7 +168,8 @@ struct sched_load {
     uint64_t crowded_ms;   /* since when; 0: they do not */
     /* Derived in each pass: */
     uint64_t expected_bytes;
-    uint32_t unreserved; /* batch tasks without a memory limit */
+    uint64_t busy_until_ms; /* by the time limits of its tasks */
+    uint32_t unreserved;    /* batch tasks without a memory limit */
 };
 
 /* The record of a job that could not be loaded. */

@@ -22,12 +22,13 @@ function progress(job) {
 const jobState = (job) => job.checkpoints_overdue ?
   [state(job.state), " ", element("span", {className: "bad", title: job.reason}, "checkpoint overdue")] : state(job.state);
 
-function waiting(job, now) {
-  if (!job.waits_for) return "–";
+function commandAndWait(job, now) {
+  const command = element("code", {className: "clipped", title: job.command}, job.command);
+  if (!job.waits_for) return command;
   const start = job.expected_start * 1000;
-  const when = element("div", {className: "muted", title: new Date(start).toLocaleString()},
+  const when = element("span", {className: "clipped muted", title: new Date(start).toLocaleString()},
     `expected to start in ${duration(Math.max(start - now, 0))}`);
-  return [element("div", {className: "clipped", title: job.reason}, job.reason), start ? when : ""];
+  return [command, element("span", {className: "clipped muted", title: job.reason}, job.reason), start ? when : ""];
 }
 
 function action(job) {
@@ -60,13 +61,12 @@ export function list(rows, isFiltered, now) {
     "Progress": progress,
     "Running": (job) => job.running,
     "Failed": (job) => element("span", {className: job.failed ? "bad" : ""}, job.failed),
-    "Waiting for": (job) => waiting(job, now),
     "Submitted": (job) => element("span", {title: new Date(job.submitted * 1000).toLocaleString()},
       `${duration(now - job.submitted * 1000)} ago`),
     "Duration": (job) => runTime(job, now),
     "CPU time": (job) => unlessZero(job.cpu_ms, duration),
     "Peak memory": (job) => unlessZero(job.peak_bytes, size),
-    "Command": (job) => element("code", {className: "clipped", title: job.command}, job.command),
+    "Command": (job) => commandAndWait(job, now),
     "": action,
   }, ROWS_SHOWN);
 }
