@@ -175,7 +175,7 @@ static bool is_repeatable(enum server_kind server, uint32_t op)
     const bool moves_bytes =
         op == FILE_OP_READ || op == FILE_OP_READ_BULK || op == FILE_OP_WRITE || op == FILE_OP_WRITE_BULK;
     if (server == TO_PROCESSES)
-        return op == PROCESS_OP_WAIT || op == CONTROL_OP_WAIT || op == CONTROL_OP_OUTCOME;
+        return op == PROCESS_OP_WAIT || op == PROCESS_OP_COLLECT || op == CONTROL_OP_WAIT || op == CONTROL_OP_OUTCOME;
     if (server == TO_NET)
         return moves_bytes || op == SOCKET_OP_ACCEPT || op == SOCKET_OP_ACCEPT_FROM || op == SOCKET_OP_RECEIVE_FROM ||
                (op >= SOCKET_OP_SEND && op <= SOCKET_OP_RECEIVE_BULK);
