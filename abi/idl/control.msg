@@ -76,3 +76,7 @@ op terminate 20 "Send a signal to the process and all its descendants. From then
   in  u32 number
   out u32 running
   fail E_INVALID
+
+op join 30 "Before `start`: it is to run within the limits of this task of its user, and to end with it"
+  in  u64 process_id
+  fail E_BUSY, E_NOT_FOUND, E_ACCESS, E_NOT_SUPPORTED

@@ -182,3 +182,13 @@ op task_versions 31 "As `tasks`, with the version of each"
   in  u32 rank
   out bytes rows[3900]
   fail E_NOT_FOUND
+
+op briefs 60 "For the jobs with an id above `after`: a u64 id, a u16 length, and the specification without its paths, command and variables"
+  in  u64 after
+  out bytes rows[3900]
+
+op task_usages 61 "As `task_versions`, with struct task_usage_row"
+  in  u64 job
+  in  u32 rank
+  out bytes rows[3900]
+  fail E_NOT_FOUND

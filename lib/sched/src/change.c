@@ -48,6 +48,10 @@ void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32
         REFUSE(refusal, "an MPI job can only be requeued as a whole");
         return;
     }
+    if (sched_item_next(&job->spec, SCHED_CALLER, NULL)) {
+        REFUSE(refusal, "an interactive allocation cannot be requeued");
+        return;
+    }
     for (struct sched_task *task = job->tasks; task; task = task->next)
         if (task_is_allocated(task) && task->row.allocation <= allocations &&
             (rank == ALL_RANKS || task->row.rank == rank))
@@ -88,6 +92,13 @@ static bool may_depend(const struct sched *s, const struct sched_job *job, const
     return !refusal[0] && dependencies_admit(s, spec, refusal);
 }
 
+/* The ids of an array's tasks were set aside at its submission. */
+static bool same_indices(const struct sched_spec *a, const struct sched_spec *b)
+{
+    const char *x = sched_item_next(a, SCHED_INDICES, NULL), *y = sched_item_next(b, SCHED_INDICES, NULL);
+    return x && y ? strcmp(x, y) == 0 && a->count == b->count : x == y;
+}
+
 static bool may_amend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,
                       char refusal[JOB_TEXT_MAX + 1])
 {
@@ -95,10 +106,12 @@ static bool may_amend(const struct sched *s, const struct sched_job *job, const 
     const char *cron = sched_item_next(spec, SCHED_CRON, NULL);
     const bool is_longer = old->timeout_ms && (!spec->timeout_ms || spec->timeout_ms > old->timeout_ms);
     if (spec->restart == JOB_RESTART_ALWAYS || spec->mpi != old->mpi || spec->movable != old->movable ||
-        !spec->checkpoint_ms != !old->checkpoint_ms || !cron != !job->periodic)
+        !spec->checkpoint_ms != !old->checkpoint_ms || !cron != !job->periodic || spec->allocation != old->allocation)
         REFUSE(refusal, "an update cannot turn it into another kind of job");
     else if (strcmp(sched_item_next(spec, SCHED_NAME, NULL), job->name) != 0)
         REFUSE(refusal, "an update cannot change the name");
+    else if (!same_indices(old, spec))
+        REFUSE(refusal, "an update cannot change the indices");
     else if (cron && !sched_cron_next(cron, s->now_s))
         REFUSE(refusal, "invalid cron '%.70s'", cron);
     else if (spec->count != old->count && (job->next_rank || job->tasks))

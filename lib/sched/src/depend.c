@@ -89,13 +89,19 @@ static void pass_on_failed_ranks(struct sched *s, struct sched_job *job, const s
     }
 }
 
+static const char *title_or_name(const struct sched_job *job)
+{
+    const char *title = sched_item_next(&job->spec, SCHED_TITLE, NULL);
+    return title && !job->spec.named ? title : job->name;
+}
+
 /* The nearest one, which in turn waits for those before it if it is a singleton too. */
 static uint64_t earlier_namesake(const struct sched *s, const struct sched_job *job)
 {
     for (uint32_t i = sched_index(s, job->id); i--;) {
         const struct sched_job *other = s->jobs[i];
         if (!other->finished && cluster_user(other->spec.classes) == cluster_user(job->spec.classes) &&
-            strcmp(other->name, job->name) == 0)
+            strcmp(title_or_name(other), title_or_name(job)) == 0)
             return other->id;
     }
     return 0;

@@ -39,6 +39,8 @@ bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refu
     }
     if (spec->count > GANG_MAX)
         REFUSE(refusal, "an MPI job has at most %u ranks", GANG_MAX);
+    else if (fit < spec->count && spec->allocation)
+        REFUSE(refusal, "the job needs %u nodes, and %u can run it", spec->count, fit);
     else if (fit < spec->count)
         REFUSE(refusal, "an MPI job needs all its %u ranks at once, and the cluster can run %u", spec->count, fit);
     return fit == spec->count;

@@ -115,6 +115,8 @@ void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char re
         REFUSE(refusal, "%s job cannot be scaled", job->periodic ? "a periodic" : "an MPI");
     else if (count > job->spec.count && sched_item_next(&job->spec, SCHED_LIST, NULL))
         REFUSE(refusal, "its list has only %u lines", job->spec.count);
+    else if (count > job->spec.count && sched_item_next(&job->spec, SCHED_INDICES, NULL))
+        REFUSE(refusal, "it has only %u indices", job->spec.count);
     else if (count > JOB_TASKS_MAX)
         REFUSE(refusal, "a job has at most %u tasks", JOB_TASKS_MAX);
     else if (count < job->ended_below)
@@ -267,6 +269,8 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
     struct sched_job *job = job_add(s, ++s->last_id, encoded, sched_spec_encode(spec, encoded));
     if (!job)
         return 0;
+    if (sched_item_next(spec, SCHED_INDICES, NULL)) /* see <sched/indices.h> */
+        s->last_id += spec->count;
     job->count = spec->count;
     job->submitted_s = job->cron_s = s->now_s;
     queue_add(s, job);

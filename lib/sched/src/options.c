@@ -1,5 +1,6 @@
 /* The options of a job, shared by flags and job files. */
 #include <base/format.h>
+#include <sched/indices.h>
 #include <sched/spec.h>
 #include <string.h>
 
@@ -410,6 +411,78 @@ static bool set_undo(struct sched_draft *d, const char *value)
     return false;
 }
 
+static bool set_inherit_env(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->inherits_env);
+}
+
+static bool set_env_file(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_ENV_FILE, value);
+}
+
+static bool set_input(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_STDIN, value);
+}
+
+static bool set_output(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_STDOUT, value);
+}
+
+static bool set_error(struct sched_draft *d, const char *value)
+{
+    return sched_draft_add(d, SCHED_STDERR, value);
+}
+
+static bool set_append(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->spec.append);
+}
+
+/* Other users see it on their terminals. */
+static bool is_printable(const char *text)
+{
+    for (; *text; text++)
+        if ((uint8_t)*text < ' ' || *text == 0x7f)
+            return false;
+    return true;
+}
+
+static bool set_title(struct sched_draft *d, const char *value)
+{
+    return is_printable(value) && strlen(value) <= JOB_TEXT_MAX && sched_draft_add(d, SCHED_TITLE, value);
+}
+
+static bool add_note(struct sched_draft *d, const char *value)
+{
+    const uint32_t span = sched_name_span(value);
+    return span && value[span] == '=' && is_printable(value) && sched_draft_add(d, SCHED_NOTE, value);
+}
+
+static bool set_indices(struct sched_draft *d, const char *value)
+{
+    d->spec.count = sched_indices_count(value);
+    return d->spec.count && sched_draft_add(d, SCHED_INDICES, value);
+}
+
+static bool set_nodes(struct sched_draft *d, const char *value)
+{
+    d->spec.allocation = d->spec.mpi = d->spec.per_node = 1;
+    return read_integer(value, 1, NODES_MAX, &d->spec.count);
+}
+
+static bool set_exclusive(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->spec.exclusive);
+}
+
+static bool set_rerun_lost(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->spec.rerun_lost);
+}
+
 static const struct option {
     const char *key;
     bool (*set)(struct sched_draft *d, const char *value);
@@ -455,6 +528,18 @@ static const struct option {
     {"checkpoint", set_checkpoint, false, "a time from a second to a day, such as 60s or 10m"},
     {"undo", set_undo, false, "auto, always or never"},
     {"directory", set_directory, false, "a path, or " SCHED_SCRATCH},
+    {"inherit-env", set_inherit_env, false, "yes or no"},
+    {"env-file", set_env_file, false, "the path of a file with NAME=VALUE lines"},
+    {"input", set_input, false, "a path"},
+    {"output", set_output, false, "a path"},
+    {"error", set_error, false, "a path"},
+    {"append", set_append, false, "yes or no"},
+    {"title", set_title, false, "up to 255 bytes without control characters"},
+    {"note", add_note, true, "KEY=VALUE without control characters"},
+    {"indices", set_indices, false, "up to 1000000 rising numbers from 0 to 4000000, such as 1-7:2,10"},
+    {"nodes", set_nodes, false, "a number from 1 to 64"},
+    {"exclusive", set_exclusive, false, "yes or no"},
+    {"rerun-lost", set_rerun_lost, false, "yes or no"},
     {"command", sched_draft_command, false, "a program and its arguments"},
 };
 
@@ -468,10 +553,32 @@ bool sched_draft_has(const struct sched_draft *d, const char *key)
     return false;
 }
 
+/* False if `key` was given together with one of `others`, which ends with NULL. */
+static bool excludes(struct sched_draft *d, const char *key, const char *const *others)
+{
+    for (; sched_draft_has(d, key) && *others; others++)
+        if (sched_draft_has(d, *others))
+            return sched_draft_fail(d, "%s cannot be combined with %s", key, *others);
+    return true;
+}
+
+static bool check_shape(struct sched_draft *d)
+{
+    static const char *const with_nodes[] = {"count",  "each",       "indices",     "per-node",  "mpi", "movable",
+                                             "health", "checkpoint", "max-running", "max-fails", NULL};
+    static const char *const with_indices[] = {"count", "each", "mpi", NULL};
+    if (d->spec.append && !sched_item_next(&d->spec, SCHED_STDOUT, NULL) &&
+        !sched_item_next(&d->spec, SCHED_STDERR, NULL))
+        return sched_draft_fail(d, "append needs output or error");
+    return excludes(d, "nodes", with_nodes) && excludes(d, "indices", with_indices);
+}
+
 bool sched_draft_check(struct sched_draft *d)
 {
     const struct sched_spec *spec = &d->spec;
     bool service = spec->restart == JOB_RESTART_ALWAYS, health = sched_item_next(spec, SCHED_HEALTH, NULL);
+    if (!check_shape(d))
+        return false;
     if (spec->retries != SCHED_RETRIES_UNSET && spec->restart == JOB_RESTART_NEVER)
         return sched_draft_fail(d, "retries needs restart on-failure or always");
     if (!service && (health || spec->overlap))

@@ -8,6 +8,17 @@ static uint64_t memory_of(const struct sched_spec *spec)
     return spec->memory_bytes ? spec->memory_bytes : SCHED_DEFAULT_MEMORY;
 }
 
+/* Every task reserves some memory, so one that reserves all of it is alone on its node. */
+static uint64_t memory_on(const struct job_node_row *node, const struct sched_spec *spec)
+{
+    return spec->exclusive ? node->memory_bytes : memory_of(spec);
+}
+
+static uint32_t millicores_on(const struct job_node_row *node, const struct sched_spec *spec)
+{
+    return spec->exclusive ? node->millicores : spec->millicores;
+}
+
 static const char *unmet_constraint(const struct job_node_row *node, const struct sched_spec *spec)
 {
     SCHED_EACH_ITEM(constraint, spec, SCHED_REQUIRE)
@@ -42,7 +53,7 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
         return SCHED_AVOIDED;
     if (demand->held & sched_node_bit(node->node))
         return SCHED_HELD;
-    if (node->memory_reserved + memory_of(spec) > node->memory_bytes)
+    if (node->memory_reserved + memory_on(node, spec) > node->memory_bytes)
         return SCHED_NO_MEMORY;
     if (node->millicores_reserved + spec->millicores > node->millicores)
         return SCHED_NO_CPU;
@@ -68,7 +79,7 @@ uint32_t sched_room(const struct job_node_row *node, const struct sched_demand *
     if (!node->node || sched_fit(node, demand) != SCHED_FITS)
         return 0;
     const uint32_t i = node->node - 1;
-    uint64_t room = (node->memory_bytes - node->memory_reserved) / memory_of(spec);
+    uint64_t room = (node->memory_bytes - node->memory_reserved) / memory_on(node, spec);
     if (spec->millicores)
         room = lower(room, (node->millicores - node->millicores_reserved) / spec->millicores);
     else
@@ -152,17 +163,21 @@ uint64_t sched_best(const struct job_node_row *nodes, const struct sched_demand 
 void sched_reserve(struct job_node_row *node, const struct sched_spec *spec)
 {
     node->tasks++;
-    node->memory_reserved += memory_of(spec);
-    node->millicores_reserved += spec->millicores;
+    node->memory_reserved += memory_on(node, spec);
+    node->millicores_reserved += millicores_on(node, spec);
     node->slots_used += !spec->millicores;
 }
 
 void sched_release(struct job_node_row *node, const struct sched_spec *spec)
 {
-    ASSERT(node->tasks && node->memory_reserved >= memory_of(spec));
+    ASSERT(node->tasks && (spec->exclusive || node->memory_reserved >= memory_of(spec)));
     node->tasks--;
-    node->memory_reserved -= memory_of(spec);
-    node->millicores_reserved -= spec->millicores;
+    if (spec->exclusive && !node->tasks) { /* the node may have come back with another size */
+        node->memory_reserved = node->millicores_reserved = 0;
+    } else {
+        node->memory_reserved -= memory_on(node, spec);
+        node->millicores_reserved -= millicores_on(node, spec);
+    }
     node->slots_used -= !spec->millicores;
 }
 

@@ -127,7 +127,7 @@ static inline bool job_is_ready(const struct sched *s, const struct sched_job *j
 
 static inline bool same_reservation(const struct sched_spec *a, const struct sched_spec *b)
 {
-    return a->memory_bytes == b->memory_bytes && a->millicores == b->millicores;
+    return a->memory_bytes == b->memory_bytes && a->millicores == b->millicores && a->exclusive == b->exclusive;
 }
 
 /* How many of its tasks must fit for any to start. */

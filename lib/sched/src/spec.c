@@ -1,5 +1,6 @@
 /* The stored format of a specification. */
 #include <base/format.h>
+#include <sched/indices.h>
 #include <sched/spec.h>
 #include <wire/wire.h>
 
@@ -66,10 +67,16 @@ static bool item_is_valid(char tag, const char *text)
     case SCHED_IMAGE:
         return span(text, "0123456789abcdef", true) >= SCHED_HASH_CHARS;
     case SCHED_PATH:
+    case SCHED_STDIN:
+    case SCHED_STDOUT:
+    case SCHED_STDERR:
         return text[0] == '/';
+    case SCHED_INDICES:
+        return sched_indices_count(text) != 0;
     case SCHED_GIVEN_DIRECTORY:
         return text[0] == '/' || strcmp(text, SCHED_SCRATCH) == 0;
     case SCHED_FILE_ARG:
+    case SCHED_ENV_FILE:
     case SCHED_LIST:
         return is_file_name(text);
     case SCHED_AFTER:
@@ -170,6 +177,14 @@ static uint32_t level_of_tag(char tag)
     case SCHED_HEALTH:
     case SCHED_CRON:
         return SCHED_LEVEL_HISTORY;
+    case SCHED_ENV_FILE:
+    case SCHED_STDIN:
+    case SCHED_STDOUT:
+    case SCHED_STDERR:
+    case SCHED_TITLE:
+    case SCHED_NOTE:
+    case SCHED_INDICES:
+    case SCHED_CALLER:
     case SCHED_GIVEN_DIRECTORY:
     case SCHED_AFTER_START:
     case SCHED_AFTER_FAILURE:
@@ -240,6 +255,17 @@ void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capaci
     to[w.used] = 0;
     if (w.failed)
         memcpy(to + w.used, "...", sizeof "...");
+}
+
+const char *sched_spec_note(const struct sched_spec *spec, const char *key)
+{
+    const size_t length = strlen(key);
+    SCHED_EACH_ITEM(note, spec, SCHED_NOTE)
+    {
+        if (span(note, "=", false) == length && note[length] && memcmp(note, key, length) == 0)
+            return note + length + 1;
+    }
+    return NULL;
 }
 
 const char *sched_spec_directory(const struct sched_spec *spec)

@@ -107,7 +107,7 @@ static uint32_t retry_limit(const struct sched_task *task)
     const struct sched_spec *spec = &task->job->spec;
     uint32_t cause = task->row.cause, code = task->row.code, limit = spec->retries;
     if (spec->restart == JOB_RESTART_NEVER)
-        limit = 0;
+        limit = spec->rerun_lost && is_loss(cause) ? BATCH_RETRIES : 0;
     else if (limit == SCHED_RETRIES_UNSET)
         limit = spec->restart == JOB_RESTART_ALWAYS ? UINT32_MAX : BATCH_RETRIES;
     if (cause == TASK_NOT_STARTED && (code == E_FULL || (code == E_NO_MEMORY && !spec->memory_bytes)))

@@ -19,6 +19,11 @@ void world_put(const struct world *w, const char *key, const char *value)
     MUST(strlen(key) < PMI_KEY_BYTES && strlen(value) < PMI_VALUE_BYTES && !strpbrk(value, " \n"));
 }
 
+void world_join(struct world *w)
+{
+    w->has_joined = true;
+}
+
 bool world_get(const struct world *w, const char *key, char value_out[PMI_VALUE_BYTES])
 {
     memset(value_out, 'v', PMI_VALUE_BYTES - 1);

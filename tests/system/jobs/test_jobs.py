@@ -56,6 +56,13 @@ def test_bad_input_submits_nothing(sh):
     assert len(sh.json("job list")) == before
 
 
+def test_a_slurm_script_runs_steps_on_two_nodes(sh):
+    """test_slurm.py has the rest."""
+    sh.write("/data/two.sh", "#!/bin/sh\n#SBATCH -N2 -o /data/%x.out\nsrun sh -c 'echo $WORD $SLURM_PROCID' | sort; exit 3")
+    job = sh("WORD=inherited sbatch --parsable --wait /data/two.sh", status=3).strip()
+    assert sh(f"cat /data/two.sh.out; sacct -nXP -j {job} -o State,ExitCode") == "inherited 0\ninherited 1\nFAILED|3:0\n"
+
+
 def test_job_options_in_every_spelling(sh):
     sh("run --job --name=spelled -n2 --MEM 8M --priority -5 --timeout 01:00:00 --mpi=no --wait -- echo --json -n")
     assert [job["name"] for job in sh.json("job list --name=spelled --last=1 --since=1h")] == ["spelled"]

@@ -1,5 +1,8 @@
 /* mpi-rank PROGRAM [ARG...]: one rank of `run --mpi`. It waits for the other ranks, starts the program, serves it PMI,
- * and ends as the program does. Whoever started the ranks ends all of them when one fails. */
+ * and ends as the program does. Whoever started the ranks ends all of them when one fails.
+ *
+ * mpi-rank --on-demand PROGRAM [ARG...] is for `srun`, whose programs need not use MPI. The rank joins the others only
+ * when its program begins to use PMI. SIGURG says that another rank has ended, so one that needs it cannot finish. */
 #include "pmi.h"
 
 #include <abi/mounts.h>
@@ -8,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <shoal/mounts.h>
 #include <shoal/spawn.h>
 #include <signal.h>
 #include <stdio.h>
@@ -53,26 +57,14 @@ static const char *world_name(void)
     return name;
 }
 
-/* See preload/finalize.c. The path is valid in an image, which a dynamic program needs. */
-static void preload_library(void)
-{
-    char list[1024];
-    const char *others = getenv("LD_PRELOAD");
-    if ((size_t)snprintf(list, sizeof list, MOUNT_OUTSIDE "/lib/mpi-finalize.so %s", others ? others : "") >=
-            sizeof list ||
-        setenv("LD_PRELOAD", list, 1) != 0)
-        errx(126, "cannot extend LD_PRELOAD");
-}
-
 static _Noreturn void become_program(const struct world *w, int socket, char **words)
 {
     set_number("PMI_FD", (uint32_t)socket);
     set_number("PMI_RANK", w->rank);
     set_number("PMI_SIZE", w->size);
-    if (!exec_set_mpi_defaults())
+    const bool is_in_image = strcmp(words[0], "/bin/image") == 0 || shoal_root(); /* which a dynamic program needs */
+    if (!exec_set_mpi_defaults() || (is_in_image && !exec_preload(EXEC_MPICH_LIBRARY)))
         err(126, "environment");
-    if (strcmp(words[0], "/bin/image") == 0)
-        preload_library();
     if (w->rank && close(STDIN_FILENO) == 0) /* as with mpiexec, only rank 0 has the input */
         (void)open("/dev/null", O_RDONLY);
     exec_command(words);
@@ -125,15 +117,28 @@ static int run_program(struct pmi *p, char **words)
     return status;
 }
 
+static struct pmi p;
+
+static void note_ended_rank(int number)
+{
+    p.has_lost_rank = true;
+    if (p.state == PMI_STARTED)
+        pmi_give_up();
+}
+
 int main(int argc, char **argv)
 {
-    static struct pmi p;
     char unused[PMI_VALUE_BYTES];
+    const bool is_on_demand = argc > 2 && strcmp(argv[1], "--on-demand") == 0;
+    if (is_on_demand)
+        sigaction(SIGURG, &(struct sigaction){.sa_handler = note_ended_rank, .sa_flags = SA_RESTART}, NULL);
     if (argc < 2)
         errx(2, "start MPI programs with `run --mpi`");
     p.world = (struct world){.rank = number("SHOAL_RANK"), .size = number("SHOAL_COUNT"), .name = world_name()};
-    world_join(&p.world, number("SHOAL_NODE"));
-    int status = run_program(&p, argv + 1);
+    p.world.node = number("SHOAL_NODE");
+    if (!is_on_demand)
+        world_join(&p.world);
+    int status = run_program(&p, argv + 1 + is_on_demand);
     if (WIFSIGNALED(status) && WEXITCAUSE(status) == EXIT_MEMORY)
         warnx("rank %u ran out of memory", p.world.rank);
     if (WIFSIGNALED(status))
@@ -142,6 +147,8 @@ int main(int argc, char **argv)
         _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
     if (p.state == PMI_STARTED)
         errx(1, "rank %u ended without MPI_Finalize", p.world.rank);
+    if (!p.world.has_joined)
+        return 0;
     world_barrier(&p.world);
     if (p.state == PMI_UNUSED && world_get(&p.world, PMI_IN_USE, unused))
         errx(1, "rank %u ended without MPI_Init, while others wait for it", p.world.rank);

@@ -66,6 +66,13 @@ static bool describe_mapping(const struct world *w, char text[PMI_VALUE_BYTES])
     return used < PMI_VALUE_BYTES && strlcat(text, ")", PMI_VALUE_BYTES) < PMI_VALUE_BYTES;
 }
 
+void pmi_give_up(void)
+{
+    static const char text[] = "mpi-rank: another rank has ended, so this one cannot finish\n";
+    (void)write(STDERR_FILENO, text, sizeof text - 1);
+    _exit(1);
+}
+
 /* ---- requests: each writes its answer without "cmd=" and the line's end ---- */
 
 static void on_init(struct pmi *p, const char *line, FILE *out)
@@ -75,6 +82,10 @@ static void on_init(struct pmi *p, const char *line, FILE *out)
     if (!is_known)
         warnx("rank %u asks for a version of PMI other than 1", p->world.rank);
     p->state = PMI_STARTED;
+    if (p->has_lost_rank)
+        pmi_give_up();
+    if (!p->world.has_joined)
+        world_join(&p->world);
     world_put(&p->world, PMI_IN_USE, "");
     fprintf(out, "response_to_init pmi_version=1 pmi_subversion=1 rc=%d", is_known ? 0 : -1);
 }

@@ -15,7 +15,10 @@ struct pmi {
     struct world world;
     int socket;
     _Atomic enum pmi_state state;
+    _Atomic bool has_lost_rank;
 };
 
 /* Blocks until the socket is closed. Ends the process if the rank aborts. */
 void pmi_serve(struct pmi *p);
+/* Ends the process, since another rank has ended. A signal handler may call it. */
+_Noreturn void pmi_give_up(void);

@@ -52,7 +52,7 @@ static void await_all(const struct world *w, uint64_t deadline)
         errx(STATUS_LOST, "rank %u gave up waiting for the others: %s", w->rank, shoal_error_text(err));
 }
 
-void world_join(struct world *w, uint32_t node)
+void world_join(struct world *w)
 {
     const uint64_t deadline = shoal_in_ms(PATIENCE_MS);
     char permitted[CLUSTER_PREFIX_MAX + 1], place[24];
@@ -63,9 +63,10 @@ void world_join(struct world *w, uint32_t node)
         continue;
     snprintf(w->prefix, sizeof w->prefix, "%s" PRIVATE_KEY_MARK "%u/mpi/%.48s/", permitted, cluster_user(classes),
              w->name);
-    snprintf(place, sizeof place, "%u-%u", w->rank, node);
+    snprintf(place, sizeof place, "%u-%u", w->rank, w->node);
     put(w, name_of(w, "node/", place, name), "");
     await_all(w, shoal_in_ms(START_MS));
+    w->has_joined = true;
 }
 
 void world_barrier(const struct world *w)

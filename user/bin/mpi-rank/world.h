@@ -10,13 +10,14 @@
 
 struct world {
     const char *name;
-    uint32_t rank, size;
+    uint32_t rank, size, node;
+    bool has_joined;
     struct shoal_session session;
     char prefix[CLUSTER_PREFIX_MAX + 80];
 };
 
 /* Returns once all ranks have joined. */
-void world_join(struct world *w, uint32_t node);
+void world_join(struct world *w);
 void world_barrier(const struct world *w);
 void world_put(const struct world *w, const char *key, const char *value);
 /* False: no such key. */

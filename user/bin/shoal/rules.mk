@@ -1,11 +1,12 @@
 PROGRAM_FLAGS_shoal += -Ilib/wire/include
-PROGRAM_SRCS_shoal += $(wildcard user/bin/shoal/jobs/*.c)
-PROGRAM_FLAGS_shoal += $(CONTROL_INCLUDE)
+PROGRAM_SRCS_shoal += $(wildcard user/bin/shoal/jobs/*.c user/bin/shoal/slurm/*.c user/lib/slurm/*.c)
+PROGRAM_FLAGS_shoal += $(CONTROL_INCLUDE) -Iuser/lib/slurm/include
 PROGRAM_LIBS_shoal += $(CONTROL_LIBS)
 
 # One program under the names of its commands; the bundle holds it once.
 SHOAL_COMMANDS := help nodes status raft ps kill top on run lock put get del keys log service reboot poweroff uname \
-  job placements allow txn watch sem barrier elect key upgrade backup restore events clock
+  job placements allow txn watch sem barrier elect key upgrade backup restore events clock task-start \
+  sbatch srun salloc squeue sacct scancel sinfo scontrol sacctmgr
 define SHOAL_COMMAND
 $(BUILD)/root/bin/$(1): $(BUILD)/root/bin/shoal
 	@cp $$< $$@

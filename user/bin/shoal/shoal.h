@@ -87,6 +87,7 @@ struct start_options {
     uint32_t cpu_millis;
     bool leased;    /* its process tree is frozen while this node's lease is uncertain */
     bool contained; /* none of its descendants outlives it */
+    uint64_t task;  /* not 0: it is a step, and joins the task with this process id */
     char **command; /* of `on` and `run`: what is started for the program's words. NULL: they run in this root */
 };
 extern struct start_options start_options;
@@ -100,7 +101,7 @@ int tell_end(const char *where, const char *name, err_t err, const struct spawn_
 int run_while_key_exists(const char *key, char **words);
 
 /* jobs/ */
-command_run job_run;
+command_run job_run, task_start_run;
 int kill_jobs(char **words);
 /* Waits until the node runs no task of any job. Returns an exit status. */
 int await_idle_node(uint32_t node);
@@ -123,3 +124,6 @@ cli_reader read_deadline;
 /* lock_table.c */
 int list_locks(handle_t cluster, bool as_json);
 int list_waits(handle_t cluster, bool as_json);
+
+/* slurm/ */
+command_run sbatch_run, srun_run, salloc_run, squeue_run, sacct_run, scancel_run, sinfo_run, scontrol_run, sacctmgr_run;

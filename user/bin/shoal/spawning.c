@@ -72,6 +72,22 @@ static bool program_path(const char *name, char *path, size_t room)
     return (size_t)snprintf(path, room, "%s%s%s", cwd, cwd[0] ? "/" : "", name) < room;
 }
 
+static err_t spawn_or_join(struct spawn *s, struct spawned *spawned)
+{
+    s->held = start_options.task != 0;
+    err_t err = os_spawn(s, spawned);
+    if (err || !s->held)
+        return err;
+    err = control_join(spawned->control, s->deadline, start_options.task);
+    if (!err)
+        err = control_start(spawned->control, s->deadline);
+    if (err) {
+        os_handle_close(spawned->control);
+        *spawned = (struct spawned){0};
+    }
+    return err;
+}
+
 /* A script without a #! line runs in the shell. */
 static err_t spawn_script(const struct spawn *program, struct spawned *spawned)
 {
@@ -86,7 +102,7 @@ static err_t spawn_script(const struct spawn *program, struct spawned *spawned)
     s.path = words[0] = "/bin/sh";
     words[1] = (char *)program->path;
     s.arguments = words;
-    err_t err = os_spawn(&s, spawned);
+    err_t err = spawn_or_join(&s, spawned);
     free(words);
     return err;
 }
@@ -108,7 +124,7 @@ err_t start_program(handle_t service, char **words, handle_t lock, struct spawne
         s.handles[STARTUP_ROOT] = shoal_root();
     s.handles[STARTUP_EXTRA] = lock;
     s.contained |= lock != HANDLE_NONE;
-    err_t err = os_spawn(&s, spawned);
+    err_t err = spawn_or_join(&s, spawned);
     if (err == E_BAD_IMAGE)
         err = spawn_script(&s, spawned);
     if (!err)
@@ -121,6 +137,14 @@ int tell_start(const char *where, const char *name, err_t err)
 {
     if (err == E_NO_ENTRY && start_options.command && strcmp(start_options.command[0], IMAGE_PROGRAM) == 0)
         return fail("%s runs a release without images; see `upgrade status`", where[0] ? where : "the node"), 125;
+    if (start_options.task && err == E_NOT_FOUND)
+        return fail("%s was not started: the allocation has ended", name), 125;
+    if (start_options.task && err == E_ACCESS)
+        return fail("%s was not started: the allocation belongs to another owner", name), 125;
+    if (start_options.task && err == E_NOT_SUPPORTED)
+        return fail("%s was not started: a step cannot leave its own job or lock on this node, or join a movable task",
+                    name),
+               125;
     if (err == E_NO_ENTRY && strchr(name, '/') && exec_lacks_loader(name))
         return fail("%s: " EXEC_NO_LOADER, name), 127;
     if (err == E_NO_ENTRY)

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <shoal/runtime.h>
 #include <shoal/spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -21,6 +22,17 @@ bool exec_set_mpi_defaults(void)
 {
     return !setenv("UCX_TLS", "self,tcp", 0) && !setenv("UCX_NET_DEVICES", "eth0", 0) &&
            !setenv("UCX_ADAPTIVE_PROGRESS", "n", 0);
+}
+
+bool exec_preload(const char *library)
+{
+    char list[1024];
+    const char *others = getenv("LD_PRELOAD");
+    if (others && strstr(others, library))
+        return true;
+    errno = E2BIG;
+    return (size_t)snprintf(list, sizeof list, "%s %s", library, others ? others : "") < sizeof list &&
+           setenv("LD_PRELOAD", list, 1) == 0;
 }
 
 bool exec_lacks_loader(const char *path)

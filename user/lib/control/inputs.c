@@ -321,6 +321,50 @@ static bool add_list(struct control_submission *s, const char *path)
                        : sched_draft_fail(&s->draft, "out of memory");
 }
 
+bool inputs_add_text(struct control_submission *s, const char *name, const char *text, size_t bytes)
+{
+    char path[] = "/tmp/input-XXXXXX";
+    if (s->input_count == INPUTS_MAX)
+        return sched_draft_fail(&s->draft, "too many files; pack them with tar, or keep them in " STORE_MOUNT);
+    const int fd = mkstemp(path);
+    if (fd < 0)
+        return sched_draft_fail(&s->draft, "cannot copy %s to /tmp: %s", name, strerror(errno));
+    struct input *input = &s->inputs[s->input_count++];
+    *input = (struct input){.path = strdup(path), .is_temporary = true};
+    strlcpy(input->name, name, sizeof input->name);
+    const int error = input->path ? store_write_all(fd, text, bytes) : ENOMEM;
+    close(fd);
+    if (!input->path)
+        unlink(path);
+    return error ? sched_draft_fail(&s->draft, "cannot copy %s to /tmp: %s", name, strerror(error))
+                 : add_copy(s, input);
+}
+
+static bool add_files(struct control_submission *s, const struct sched_spec *source)
+{
+    SCHED_EACH_ITEM(path, source, SCHED_FILE)
+    {
+        if (!add_input(s, path, false))
+            return false;
+    }
+    return true;
+}
+
+bool inputs_add_script(struct control_submission *s, const struct sched_draft *source)
+{
+    char head[HEAD_BYTES] = "";
+    const char *name = sched_item_next(&source->spec, SCHED_ARG, NULL);
+    const char *list = sched_item_next(&source->spec, SCHED_LIST, NULL);
+    memcpy(head, source->script, source->script_bytes < HEAD_BYTES ? source->script_bytes : HEAD_BYTES - 1);
+    char *line = interpreter_line(head);
+    bool is_added = (!line || has_interpreter(s, name, line)) &&
+                    inputs_add_text(s, name, source->script, source->script_bytes) &&
+                    sched_draft_add(&s->draft, SCHED_FILE_ARG, name);
+    for (const char *word = name; is_added && (word = sched_item_next(&source->spec, SCHED_ARG, word));)
+        is_added = sched_draft_add(&s->draft, SCHED_ARG, word);
+    return is_added && add_files(s, &source->spec) && (!list || add_list(s, list));
+}
+
 err_t inputs_resolve(struct control_submission *s, const struct sched_spec *source)
 {
     const char *word = sched_item_next(source, SCHED_ARG, NULL), *script = word ? script_of(source, word) : NULL;
@@ -330,11 +374,8 @@ err_t inputs_resolve(struct control_submission *s, const struct sched_spec *sour
         script = local_script_of(s, source, word);
     if (word && !add_program(s, word))
         return E_NO_ENTRY;
-    SCHED_EACH_ITEM(path, source, SCHED_FILE)
-    {
-        if (!add_input(s, path, false))
-            return E_INVALID;
-    }
+    if (!add_files(s, source))
+        return E_INVALID;
     if ((script && !may_be_in_container(s, script) && !add_input(s, script, true)) || (list && !add_list(s, list)))
         return E_INVALID;
     while (word && (word = sched_item_next(source, SCHED_ARG, word))) {

@@ -188,6 +188,15 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "checkpoint_ms", spec->checkpoint_ms);
     json_string(j, "undo", sched_undo_text(spec->undo));
     json_bool(j, "overlap", spec->overlap == SCHED_OVERLAP_YES);
+    json_string(j, "title", sched_item_next(spec, SCHED_TITLE, NULL));
+    json_string(j, "indices", sched_item_next(spec, SCHED_INDICES, NULL));
+    json_string(j, "input", sched_item_next(spec, SCHED_STDIN, NULL));
+    json_string(j, "output", sched_item_next(spec, SCHED_STDOUT, NULL));
+    json_string(j, "error", sched_item_next(spec, SCHED_STDERR, NULL));
+    json_bool(j, "append", spec->append);
+    json_bool(j, "allocation", spec->allocation);
+    json_bool(j, "exclusive", spec->exclusive);
+    json_bool(j, "rerun_lost", spec->rerun_lost);
     json_string(j, "placement", spec->pack ? "pack" : "spread");
     image_hash hash;
     const char *image = sched_item_next(spec, SCHED_IMAGE, NULL);

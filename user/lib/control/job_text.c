@@ -23,6 +23,7 @@ const struct control_spec_list control_spec_lists[] = {{"file", SCHED_FILE, SCHE
                                                        {"require", SCHED_REQUIRE, 0},
                                                        {"avoid", SCHED_AVOID, 0},
                                                        {"env", SCHED_ENV, 0},
+                                                       {"note", SCHED_NOTE, 0},
                                                        {0}};
 
 uint32_t control_job_pending(const struct job_row *job)

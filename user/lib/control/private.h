@@ -80,12 +80,17 @@ struct control_submission {
         char *path;
         char name[256];
         char hash[SCHED_HASH_CHARS + 1]; /* empty: it is read in place */
+        bool is_temporary;               /* the submission has written the file, and removes it */
         bool keeps_path;                 /* the command names it by its own path, which then must show the copy */
     } inputs[INPUTS_MAX];
 };
 
 /* Adds the command and the inputs of `source` to s->draft, which gets the text of any error. */
 err_t inputs_resolve(struct control_submission *s, const struct sched_spec *source);
+/* Adds an input with this content. Errors go to s->draft. */
+bool inputs_add_text(struct control_submission *s, const char *name, const char *text, size_t bytes);
+/* The same for the program of a draft with a script, and its arguments as they are. */
+bool inputs_add_script(struct control_submission *s, const struct sched_draft *source);
 /* Makes the copies appear under their own paths. Call it last. */
 bool inputs_add_paths(struct control_submission *s);
 err_t inputs_upload(struct control_submission *s);
@@ -98,6 +103,12 @@ bool directory_resolve(struct control_submission *s, const struct sched_spec *so
 
 /* each.c: writes the lines of the file to s->list_path, and sets the count. Errors go to s->draft. */
 bool each_prepare(struct control_submission *s, const char *path);
+
+/* environment.c: stores the variables of inherit-env and env-file as an input. Errors go to s->draft. */
+bool environment_resolve(struct control_submission *s, const struct sched_draft *source);
+
+/* streams.c: adds an item that names a standard stream. Errors go to s->draft. */
+bool stream_resolve(struct control_submission *s, char tag, const char *pattern);
 
 /* update.c: adds what `changes` leaves out from `old` to `d`, which holds the resolved changes. */
 bool update_merge(struct sched_draft *d, const struct sched_draft *changes, const struct sched_spec *old);

@@ -92,11 +92,12 @@ err_t control_draft_file(struct control *c, struct sched_draft *d, FILE *file, c
     return d->error[0] ? control_fail(c, E_INVALID, "%s%s%s", name, separator, d->error) : E_OK;
 }
 
-/* The first word of the command, without its directory; else the image. */
+/* The title or the first word of the command, without its directory; else the image. */
 static bool add_default_name(struct sched_draft *d, const struct sched_spec *source)
 {
     char name[JOB_NAME_MAX + 1];
-    const char *program = sched_item_next(source, SCHED_ARG, NULL);
+    const char *program = sched_item_next(source, SCHED_TITLE, NULL);
+    program = program ? program : sched_item_next(source, SCHED_ARG, NULL);
     program = program ? program : sched_item_next(source, SCHED_IMAGE, NULL);
     const char *slash = strrchr(program, '/');
     program = slash ? slash + 1 : program;
@@ -144,8 +145,10 @@ static err_t add_options(struct control_submission *s, const struct sched_spec *
             err = add_dependency(s, tag, item);
         else if (tag == SCHED_BEGIN)
             err = set_begin(s, item);
-        else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_LIST && tag != SCHED_IMAGE &&
-                 tag != SCHED_GIVEN_DIRECTORY && !sched_draft_add(&s->draft, tag, item))
+        else if (tag == SCHED_STDIN || tag == SCHED_STDOUT || tag == SCHED_STDERR)
+            err = stream_resolve(s, tag, item) ? E_OK : E_INVALID;
+        else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_ENV_FILE && tag != SCHED_LIST &&
+                 tag != SCHED_IMAGE && tag != SCHED_GIVEN_DIRECTORY && !sched_draft_add(&s->draft, tag, item))
             err = E_INVALID;
     }
     if (!err && !source->named && !s->updated_job && !add_default_name(&s->draft, source))
@@ -167,6 +170,21 @@ static uint32_t format_level(const struct control *c)
     return cluster_versions(c->cluster, deadline_in(c, CALL_MS), &level, rows, sizeof rows, &bytes) ? 0 : level;
 }
 
+/* The caller starts the command of an interactive allocation, so its words are only shown. */
+static err_t add_command(struct control_submission *s, const struct sched_draft *source)
+{
+    if (source->script)
+        return inputs_add_script(s, source) ? E_OK : E_INVALID;
+    if (!sched_item_next(&source->spec, SCHED_CALLER, NULL))
+        return inputs_resolve(s, &source->spec);
+    SCHED_EACH_ITEM(word, &source->spec, SCHED_ARG)
+    {
+        if (!sched_draft_add(&s->draft, SCHED_ARG, word))
+            return E_INVALID;
+    }
+    return E_OK;
+}
+
 /* `kept`: of a service that is updated, what the draft does not replace. */
 static err_t resolve(struct control_submission *s, const struct sched_draft *source, const struct sched_spec *kept)
 {
@@ -186,7 +204,9 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
     if (!err && !directory_resolve(s, &source->spec, kept))
         err = E_INVALID;
     if (!err)
-        err = inputs_resolve(s, &source->spec);
+        err = add_command(s, source);
+    if (!err && !environment_resolve(s, source))
+        err = E_INVALID;
     if (!err)
         err = add_options(s, &source->spec);
     if (err || (kept && !update_merge(&s->draft, source, kept)) || !sched_draft_check(&s->draft))
@@ -278,8 +298,11 @@ void control_submission_free(struct control_submission *s)
 {
     if (!s)
         return;
-    for (uint32_t i = 0; i < s->input_count; i++)
+    for (uint32_t i = 0; i < s->input_count; i++) {
+        if (s->inputs[i].is_temporary && s->inputs[i].path)
+            unlink(s->inputs[i].path);
         free(s->inputs[i].path);
+    }
     if (s->list_path[0])
         unlink(s->list_path);
     if (s->image_hold)

@@ -6,8 +6,23 @@ static bool has_command(const struct sched_spec *spec)
     return sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
 }
 
-/* Inputs and variables are replaced one by one, the command and the dependencies as a whole, and any other list if one
- * of its kind is given. */
+static bool replaces(const char *item, const char *old)
+{
+    switch (sched_item_tag(old)) {
+    case SCHED_FILE:
+        return strcmp(item + SCHED_HASH_CHARS, old + SCHED_HASH_CHARS) == 0;
+    case SCHED_PATH:
+        return strcmp(item + SCHED_HASH_CHARS, strrchr(old, '/') + 1) == 0;
+    case SCHED_ENV:
+    case SCHED_NOTE:
+        return strncmp(item, old, strcspn(old, "=") + 1) == 0;
+    default:
+        return true;
+    }
+}
+
+/* Inputs, variables and notes are replaced one by one, the command and the dependencies as a whole, and any other list
+ * if one of its kind is given. */
 static bool is_replaced(const struct sched_spec *given, const char *old)
 {
     char tag = sched_item_tag(old);
@@ -17,10 +32,7 @@ static bool is_replaced(const struct sched_spec *given, const char *old)
         return has_command(given);
     SCHED_EACH_ITEM(item, given, tag == SCHED_PATH ? SCHED_FILE : tag)
     {
-        if (tag == SCHED_FILE   ? strcmp(item + SCHED_HASH_CHARS, old + SCHED_HASH_CHARS) == 0
-            : tag == SCHED_PATH ? strcmp(item + SCHED_HASH_CHARS, strrchr(old, '/') + 1) == 0
-            : tag == SCHED_ENV  ? strncmp(item, old, strcspn(old, "=") + 1) == 0
-                                : true)
+        if (replaces(item, old))
             return true;
     }
     return false;
@@ -44,6 +56,9 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
     KEEP_UNLESS_GIVEN("singleton", singleton);
     KEEP_UNLESS_GIVEN("warn", warn_target);
     KEEP_UNLESS_GIVEN("undo", undo);
+    KEEP_UNLESS_GIVEN("append", append);
+    KEEP_UNLESS_GIVEN("exclusive", exclusive);
+    KEEP_UNLESS_GIVEN("rerun-lost", rerun_lost);
     if (given.count == 1 && !sched_draft_has(changes, "count") && !sched_draft_has(changes, "each"))
         d->spec.count = old->count;
     d->spec.preferred = old->preferred;

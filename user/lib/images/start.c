@@ -45,7 +45,7 @@ static char **make_command(const char *hash, enum image_start start, const struc
     const char **command = calloc(capacity, sizeof *command), **at = command;
     if (!command)
         return NULL;
-    if (spec && spec->mpi)
+    if (spec && spec->mpi && !spec->allocation)
         *at++ = MPI_PROGRAM;
     if (!hash) {
         memcpy(at, words, count * sizeof *at);

@@ -1,6 +1,7 @@
 /* <shoal/jobs.h> over the control library. */
 #include <control/submit.h>
 #include <shoal/jobs.h>
+#include <unistd.h>
 
 #define LAST_READ_MS 2000u
 
@@ -40,6 +41,7 @@ err_t shoal_job_submit(handle_t cluster, uint64_t deadline, const char *const op
     err_t err = E_OK;
     *job_out = 0;
     control_open(&c, cluster, deadline);
+    c.environment = environ;
     sched_draft_init(&draft);
     for (; !err && options && *options; options++)
         err = add_option(&c, &draft, *options);

@@ -1,10 +1,15 @@
 /* The control service: one child, named by the caller's badge. */
 #include "process.h"
 
+#include <abi/confinement.h>
 #include <abi/launch.h>
+#include <idl/cluster.h>
 #include <os/service.h>
+#include <os/startup.h>
 #include <os/syscall.h>
 #include <string.h>
+
+#define READ_MS 2000u
 
 static struct child *child_of(const struct request *r)
 {
@@ -59,6 +64,16 @@ static err_t handle_limits(struct request *r, const struct control_limits_in *in
     return E_OK;
 }
 
+bool child_is_barred(const struct child *c)
+{
+    uint32_t bytes;
+    char value[8];
+    if (!c->owner_node || !user_is_account(c->user) || (c->tree && c->tree->tree_flags & TREE_TASK))
+        return false;
+    return cluster_get_local(os_startup_handle(STARTUP_CLUSTER), os_deadline_ms(READ_MS), CONFINEMENT_KEY, NULL, value,
+                             sizeof value, &bytes) == E_OK;
+}
+
 static err_t handle_start(struct request *r, const struct control_start_in *in, struct control_start_out *out)
 {
     struct child *c;
@@ -66,6 +81,8 @@ static err_t handle_start(struct request *r, const struct control_start_in *in, 
     err_t err = preparing(r, &c);
     if (err)
         return err;
+    if (child_is_barred(c))
+        return E_ACCESS;
     bool reports = !c->preparation->handles[STARTUP_CONTROL]; /* bin/loader needs this server's endpoint for that */
     if (bundle_program(c->preparation->path, &image))
         return child_start(c, &image);
@@ -147,6 +164,31 @@ static err_t handle_tree(struct request *r, const struct control_tree_in *in, st
     }
     handle_t *names = &c->preparation->handles[STARTUP_NAMES];
     return in->flags & TREE_TASK && !*names ? lookup_for(r, "names", names) : E_OK;
+}
+
+/* It keeps its group and session. It cannot leave a tree that runs under a lock or lease, or enter one that moves. */
+static err_t handle_join(struct request *r, const struct control_join_in *in, struct control_join_out *out)
+{
+    struct child *c, *task = child_by_serial(PROCESS_ID_SERIAL(in->process_id));
+    const err_t err = preparing(r, &c);
+    if (err)
+        return err;
+    if (!task || child_id(task) != in->process_id || task->state != CHILD_RUNNING || !(task->tree_flags & TREE_TASK))
+        return E_NOT_FOUND;
+    if (task->user != c->user)
+        return E_ACCESS;
+    if (child_is_within(c, task))
+        return E_OK;
+    if (c->budget || c->members || c->fenced || c->home || task->home)
+        return E_NOT_SUPPORTED;
+    struct child *left = c->tree;
+    c->tree = task;
+    c->fenced = task->fenced;
+    task->members++;
+    if (left)
+        left->members--;
+    child_forget_if_unwanted(left);
+    return E_OK;
 }
 
 static err_t handle_signal(struct request *r, const struct control_signal_in *in, struct control_signal_out *out)
@@ -259,6 +301,7 @@ const struct control_server control_handlers = {.arguments = handle_arguments,
                                                 .watch = handle_watch,
                                                 .detach = handle_detach,
                                                 .tree = handle_tree,
+                                                .join = handle_join,
                                                 .signal = handle_signal,
                                                 .terminate = handle_terminate,
                                                 .signal_tree = handle_signal_tree,

@@ -52,6 +52,8 @@ err_t serve_launch(struct request *r, const struct process_launch_in *in, struct
     err = configure(r, in, plan);
     /* Other programs go through bin/loader, whose result is the answer to control.start. */
     bool starts = plan->start && bundle_program(in->path, &image);
+    if (!err && starts && child_is_barred(child_by_badge(r->badge)))
+        err = E_ACCESS;
     if (!err && starts)
         err = child_start(child_by_badge(r->badge), &image);
     if (err)

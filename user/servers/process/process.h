@@ -290,6 +290,9 @@ void jobs_report(const struct child *c, uint32_t state);
 extern const struct process_server process_handlers;
 extern const struct control_server control_handlers;
 
+/* control.c: whether <abi/confinement.h> forbids its start. */
+bool child_is_barred(const struct child *c);
+
 /* launch.c */
 err_t serve_launch(struct request *r, const struct process_launch_in *in, struct process_launch_out *out);
 

@@ -35,6 +35,14 @@ enum sched_tag {
     SCHED_HEALTH = 'h',    /* a command line */
     SCHED_CRON = 'c',
     /* From LEVEL_RECOVERY on: */
+    SCHED_ENV_FILE = 'E', /* in a draft, a path; submitted, the name of an input with a zero byte after each variable */
+    SCHED_STDIN = 'I',    /* these three are patterns of <jobs/pattern.h>, which are absolute once submitted */
+    SCHED_STDOUT = 'O',
+    SCHED_STDERR = 'R',
+    SCHED_TITLE = 'T',
+    SCHED_NOTE = 'N',           /* KEY=VALUE, for the tools that submit and list jobs */
+    SCHED_INDICES = 'X',        /* see <sched/indices.h> */
+    SCHED_CALLER = 'P',         /* of an interactive allocation: the id of the process with which it ends */
     SCHED_GIVEN_DIRECTORY = 'D' /* of --directory: SCHED_SCRATCH or a path, which is absolute once submitted */
 };
 
@@ -56,6 +64,8 @@ static inline bool sched_tag_is_dependency(char tag)
 enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 
 #define SCHED_SCRATCH "scratch"
+/* The note that names the Slurm command that has submitted a job. Its tasks get SLURM_JOB_ID and the like. */
+#define SCHED_NOTE_SLURM "slurm"
 
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
@@ -73,6 +83,10 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
     NUMBER('o', overlap, SCHED_LEVEL_HISTORY)                                                                          \
     NUMBER('v', version, SCHED_LEVEL_HISTORY)                                                                          \
     NUMBER('m', mpi, SCHED_LEVEL_HISTORY)                                                                              \
+    NUMBER('A', append, LEVEL_RECOVERY)                                                                                \
+    NUMBER('N', allocation, LEVEL_RECOVERY)                                                                            \
+    NUMBER('X', exclusive, LEVEL_RECOVERY)                                                                             \
+    NUMBER('R', rerun_lost, LEVEL_RECOVERY)                                                                            \
     NUMBER('M', movable, SCHED_LEVEL_HISTORY)                                                                          \
     NUMBER('c', checkpoint_ms, SCHED_LEVEL_HISTORY)                                                                    \
     NUMBER('u', undo, LEVEL_RECOVERY)
@@ -110,6 +124,10 @@ struct sched_spec {
     uint32_t singleton;                /* 1: it waits for its owner's earlier jobs of the same name */
     uint32_t warn_ms, warn_signal;     /* a task gets the signal this long before its time limit */
     uint32_t warn_target;              /* enum job_signal_target */
+    uint32_t allocation;               /* 1, with `mpi`: ranks hold nodes for steps; only rank 0 runs the command */
+    uint32_t exclusive;                /* 1: a task has its node to itself */
+    uint32_t append;                   /* 1: the files of SCHED_STDOUT and SCHED_STDERR are not emptied */
+    uint32_t rerun_lost;               /* 1: a lost attempt is repeated even under the restart policy `never` */
     uint32_t items_bytes;
     const char *prefix, *items;
 };
@@ -133,6 +151,8 @@ static inline char sched_item_tag(const char *item)
 bool sched_spec_has_dependency(const struct sched_spec *spec);
 /* The command as a shell would need it, truncated to fit. */
 void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity);
+/* The value of a note. NULL: it has none with this key. */
+const char *sched_spec_note(const struct sched_spec *spec, const char *key);
 /* That of --directory, or else the submitter's in /data. NULL: it has neither. */
 const char *sched_spec_directory(const struct sched_spec *spec);
 const char *sched_restart_text(uint32_t restart);
@@ -158,6 +178,9 @@ uint64_t sched_cron_next(const char *expression, uint64_t after_s);
 struct sched_draft {
     struct sched_spec spec;
     uint64_t given; /* bit per option */
+    uint32_t inherits_env;
+    const char *script; /* not NULL: the program's content. The first SCHED_ARG only names it */
+    size_t script_bytes;
     char items[SCHED_ITEMS_MAX];
     char error[JOB_TEXT_MAX + 1];
 };

@@ -1,4 +1,6 @@
 /* The commands' side of the control library: its warnings, errors and exit statuses. */
+#include <unistd.h>
+
 #include "jobs.h"
 
 void *resize(void *block, size_t bytes)
@@ -21,6 +23,7 @@ struct control *control(void)
         control_open(&c, shoal_cluster(), DEADLINE_NEVER);
         c.warn = print_warning;
     }
+    c.environment = environ;
     return &c;
 }
 

@@ -20,10 +20,9 @@ static void draw_progress(const struct job_row *job)
             job->running, job->failed);
 }
 
-/* Outlasts an outage of any length, and reports it once. */
-static err_t await_finish(struct job_row *job)
+err_t await_finish(struct job_row *job, bool shows_progress)
 {
-    bool terminal = isatty(STDERR_FILENO), warned = false, told = false;
+    bool terminal = shows_progress && isatty(STDERR_FILENO), warned = false, told = false;
     err_t err = E_OK;
     while (!control_job_is_finished(job) && err != E_NOT_FOUND && err != E_NO_RIGHT) {
         if (terminal && job->name[0])
@@ -55,7 +54,7 @@ static void print_failure(const struct task_row *task, void *context)
 
 int await_success(struct job_row *job, bool json)
 {
-    err_t err = await_finish(job);
+    err_t err = await_finish(job, true);
     if (err)
         return report(err);
     job_print_summary(job, json);
@@ -90,7 +89,7 @@ int stop_and_await(struct job_row *job)
 {
     err_t err = control_job_stop(control(), job);
     if (!err)
-        err = await_finish(job);
+        err = await_finish(job, true);
     return report(err);
 }
 

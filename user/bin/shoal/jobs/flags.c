@@ -7,6 +7,11 @@ static bool set_job_option(struct run_flags *flags, const char *key, const char 
                                            "avoid",       "after",     "file",    "each",       "max-running",
                                            "max-fails",   "after-any", "cron",    "grace",      "health",
                                            "health-wait", "overlap",   "movable", "checkpoint", "undo"};
+    static const char *const batch_only[] = {"inherit-env", "env-file", "input",   "output",    "error",     "append",
+                                             "title",       "note",     "indices", "exclusive", "rerun-lost"};
+    for (size_t i = 0; i < sizeof batch_only / sizeof batch_only[0]; i++)
+        if (strcasecmp(key, batch_only[i]) == 0)
+            flags->job_only = batch_only[i];
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++)
         if (strcasecmp(key, job_only[i]) == 0)
             flags->job_only = job_only[i];
@@ -72,6 +77,10 @@ char **flags_read(struct run_flags *flags, char **words)
         CLI_CALL("singleton", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
         CLI_CALL("mpi", 0, CLI_OPTIONAL_VALUE, read_mpi, flags),
         CLI_CALL("movable", 0, CLI_OPTIONAL_VALUE, read_movable, flags),
+        CLI_CALL("inherit-env", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
+        CLI_CALL("append", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
+        CLI_CALL("exclusive", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
+        CLI_CALL("rerun-lost", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
         CLI_OTHERS(read_job_option, flags),
     };
     const struct cli_option job_update_options[] = {

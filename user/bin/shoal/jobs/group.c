@@ -35,6 +35,7 @@ static struct {
     struct os_cond changed;
     struct member *closed;
     uint32_t running, started;
+    handle_t newest;
     _Atomic int output_error;
 } group;
 
@@ -126,11 +127,13 @@ err_t group_start(uint32_t node, const char *label, char **words)
     if (sink_open(group.endpoint, (uint64_t)&m->streams[0], &start_options.output) ||
         sink_open(group.endpoint, (uint64_t)&m->streams[1], &start_options.errors))
         exit(fail("out of memory"));
+    allocation_enter(node);
     err = start_program(service, words, HANDLE_NONE, &m->process);
     os_handle_close(start_options.output);
     os_handle_close(start_options.errors);
     os_handle_close(service);
     group.running += !err;
+    group.newest = m->process.control;
     return err;
 }
 
@@ -150,20 +153,30 @@ static struct member *next_closed(void)
     return member;
 }
 
-int group_reap(const char *program, uint32_t *node_out)
+handle_t group_newest(void)
 {
-    struct spawn_end end = {0};
+    return group.newest;
+}
+
+bool group_await(struct group_end *out)
+{
     struct member *member;
     while (!(member = next_closed())->process.control) /* it failed to start */
         free(member);
-    err_t err = os_spawn_wait(&member->process, DEADLINE_NEVER, &end);
+    *out = (struct group_end){.position = member->serial - 1, .node = member->node};
+    out->err = os_spawn_wait(&member->process, DEADLINE_NEVER, &out->end);
     os_handle_close(member->process.control);
-    *node_out = member->node;
     free(member);
     group.running--;
-    if (group.output_error) {
+    if (group.output_error)
         errno = group.output_error; /* main() reports it */
-        return 1;
-    }
-    return tell_end(node_text(*node_out), program, err, &end);
+    return !group.output_error;
+}
+
+int group_reap(const char *program, uint32_t *node_out)
+{
+    struct group_end ended;
+    const bool has_output = group_await(&ended);
+    *node_out = ended.node;
+    return has_output ? tell_end(node_text(ended.node), program, ended.err, &ended.end) : 1;
 }

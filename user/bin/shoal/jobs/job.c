@@ -31,6 +31,7 @@ static const struct subcommand {
     {"nodes", job_nodes, 0, 0, ""},
     {"partitions", job_partitions, 0, 0, ""},
     {"partition", job_partition, 1, 17, "[--remove] NAME [KEY=VALUE...]"},
+    {"confine", job_confine, 0, 1, "[yes|no]"},
     {"limits", job_limits, 0, 0, ""},
     {"limit", job_limit, 2, 17, "OWNER KEY=VALUE..."},
     {"usage", job_usage_report, 0, 0, "[--since TIME]"},

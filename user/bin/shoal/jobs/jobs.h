@@ -1,6 +1,7 @@
 /* The commands that run work across the cluster: on, run, job, placements and kill --job. */
 #pragma once
 
+#include <control/allocation.h>
 #include <control/submit.h>
 #include <idl/cluster.h>
 #include <os/service.h>
@@ -94,14 +95,45 @@ int job_stop(const struct job_flags *flags, char **words);
 int job_retry(const struct job_flags *flags, char **words);
 int job_remove(const struct job_flags *flags, char **words);
 int job_scale(const struct job_flags *flags, char **words);
+/* Outlasts an outage of any length, and reports it once. */
+err_t await_finish(struct job_row *job, bool shows_progress);
 int await_success(struct job_row *job, bool json);
 int stop_and_await(struct job_row *job);
+
+/* ---- confine.c ---- */
+
+int job_confine(const struct job_flags *flags, char **words);
+/* It is an account, which may start programs only within its jobs. */
+bool caller_is_confined(void);
+
+/* ---- allocation.c ---- */
+
+#define ALLOCATION_VARIABLE "SHOAL_ALLOCATION"
+#define SIGNAL_HELD         SIGURG /* from an interactive allocation's first rank to its caller, once it waits for its end */
+
+/* The one that ALLOCATION_VARIABLE names; NULL: it is not set. Exits if the allocation has ended. */
+const struct control_allocation *allocation_current(void);
+/* Makes the next program a step, if the current allocation has the node. */
+void allocation_enter(uint32_t node);
+/* Submits an allocation that ends with this process, waits for it, and makes it the current one. `program` only names
+ * it. `waits` runs if it does not start at once. An interrupting signal stops the job and ends the process. */
+err_t allocation_acquire(struct sched_draft *draft, const char *program, void (*waits)(uint64_t job));
 
 /* ---- foreground programs ---- */
 
 /* group.c: programs that run at the same time, with their output merged by whole lines. */
 err_t group_start(uint32_t node, const char *label, char **words);
 uint32_t group_running(void);
+/* The control handle of the one that was started last. It becomes invalid when that one is awaited. */
+handle_t group_newest(void);
+struct group_end {
+    uint32_t position; /* in the order of the starts, from 0 */
+    uint32_t node;
+    err_t err;
+    struct spawn_end end;
+};
+/* Waits for one to end. False, with errno: some output could not be written. */
+bool group_await(struct group_end *out);
 /* Waits for one to end, and returns its exit status. */
 int group_reap(const char *program, uint32_t *node_out);
 /* "node 2"; empty for node 0, which is a machine outside any cluster. Valid until the next call. */

@@ -24,6 +24,8 @@ struct placement {
     int status;
 };
 
+static bool is_confined;
+
 static void set_number(const char *name, uint32_t value)
 {
     char text[12];
@@ -33,14 +35,17 @@ static void set_number(const char *name, uint32_t value)
 
 static bool apply_flags(const struct run_flags *flags)
 {
-    const char *job_only = flags->json ? "json" : flags->wait ? "wait" : flags->job_only;
+    const bool is_allocation = flags->draft.spec.allocation; /* which has the limits */
+    const char *job_only = is_allocation ? NULL : flags->job_only;
+    if (flags->json || flags->wait)
+        job_only = flags->json ? "json" : "wait";
     if (job_only)
         return fail("--%s needs `run --job`", job_only), false;
     const char *directory = sched_item_next(&flags->draft.spec, SCHED_GIVEN_DIRECTORY, NULL);
     if (directory && strcmp(directory, SCHED_SCRATCH) == 0)
         return fail("--directory " SCHED_SCRATCH " needs `run --job`"), false;
-    start_options.memory_bytes = flags->draft.spec.memory_bytes;
-    start_options.cpu_millis = flags->draft.spec.millicores;
+    start_options.memory_bytes = is_allocation ? 0 : flags->draft.spec.memory_bytes;
+    start_options.cpu_millis = is_allocation ? 0 : flags->draft.spec.millicores;
     if (flags->caller_net)
         setenv("SHOAL_NET", "caller", 1);
     else
@@ -107,12 +112,36 @@ static char **choose_image(const struct sched_spec *spec, char **words)
     return words[0] ? words : default_command;
 }
 
+/* The nodes of the caller's job, if those are all that `run` and `on all` use. Otherwise, all nodes. */
+static bool is_allowed(uint32_t node)
+{
+    struct cluster_status status;
+    if (allocation_current())
+        return control_allocation_rank(allocation_current(), node);
+    return !is_confined || (getenv("SHOAL_JOB") && cluster_status_read(&status) && status.node == node);
+}
+
+static int tell_confined(void)
+{
+    return fail("accounts may use only the nodes of their own job here; use `run --job`, or `run --nodes COUNT`"),
+           STATUS_NO_NODE;
+}
+
+static bool lacks_job(void)
+{
+    is_confined = caller_is_confined();
+    return is_confined && !getenv("SHOAL_JOB") && !allocation_current();
+}
+
 /* One program that uses the caller's descriptors directly. */
 static int run_attached(uint32_t node, char **words)
 {
     handle_t service;
     if (!node)
         return run_here(words, HANDLE_NONE);
+    if (is_confined && !is_allowed(node))
+        return tell_confined();
+    allocation_enter(node);
     err_t err = node_processes(node, &service);
     if (!err)
         return spawn_and_wait(service, node_text(node), words, HANDLE_NONE);
@@ -140,13 +169,15 @@ static uint64_t select_nodes(char *list, const struct cluster_node *members)
 {
     uint64_t selected = 0;
     for (uint32_t i = 0; i < NODES_MAX && strcmp(list, "all") == 0; i++)
-        selected |= (uint64_t)(members[i].node != 0) << i;
+        selected |= (uint64_t)(members[i].node && is_allowed(i + 1)) << i;
     if (selected)
         return selected;
     for (const char *word; (word = strsep(&list, ",")) && (*word || list || !selected);) { /* a comma may end it */
         uint32_t node = cluster_node_number(word);
         if (node < 1 || node > NODES_MAX || !members[node - 1].node)
             return fail("'%s' is not a node; `nodes` lists them", word), 0;
+        if (is_confined && !is_allowed(node))
+            return tell_confined(), 0;
         selected |= sched_node_bit(node);
     }
     return selected;
@@ -184,6 +215,8 @@ int on_run(int argc, char **argv)
     if (!*target || !has_command(&flags, words) || flags.job || spec->mpi || spec->count > 1 || spec->per_node ||
         sched_item_next(spec, SCHED_REQUIRE, NULL))
         return usage();
+    if (lacks_job())
+        return tell_confined();
     if (!(words = choose_image(spec, as_command(words))))
         return STATUS_NO_NODE;
     if (flags.label || strcmp(*target, "all") == 0 || strchr(*target, ','))
@@ -223,6 +256,9 @@ static void survey(struct placement *p)
         node->memory_bytes = members[i].free_bytes ? members[i].free_bytes : INT64_MAX; /* no load report yet */
         node->millicores = (members[i].cpus ? members[i].cpus : 1) * 1000;
         node->slots = FOREGROUND_SLOTS;
+        node->drained &= !allocation_current();
+        if (node->node && !is_allowed(i + 1))
+            node->node = 0;
         node->memory_reserved = node->millicores_reserved = node->slots_used = node->tasks = 0;
     }
 }
@@ -362,6 +398,25 @@ static int run_foreground(const struct run_flags *flags, char **words)
     return run_attached(node, words);
 }
 
+static void tell_waiting(uint64_t job)
+{
+    fail("job %llu waits for its nodes; `job why %llu` says why", (unsigned long long)job, (unsigned long long)job);
+}
+
+/* The program runs on the allocation's first node, with this process's terminal. */
+static int run_interactive(const struct run_flags *flags, char **words)
+{
+    struct sched_draft draft = flags->draft;
+    draft.spec.items = draft.items;
+    const char *program = words[0] ? words[0] : sched_item_next(&draft.spec, SCHED_IMAGE, NULL);
+    const int status = report(allocation_acquire(&draft, program, tell_waiting));
+    if (status || !(words = choose_image(&flags->draft.spec, words)))
+        return status ? status : STATUS_NO_NODE;
+    const uint32_t node = allocation_current()->ranks[0].node;
+    set_number("SHOAL_NODE", node);
+    return run_attached(node, words);
+}
+
 int run_run(int argc, char **argv)
 {
     struct run_flags flags = {0};
@@ -373,6 +428,10 @@ int run_run(int argc, char **argv)
         return submit_words(&flags, words, false);
     if (!apply_flags(&flags))
         return STATUS_USAGE;
+    if (flags.draft.spec.allocation)
+        return run_interactive(&flags, as_command(words));
+    if (lacks_job())
+        return tell_confined();
     words = choose_image(&flags.draft.spec, as_command(words));
     return words ? run_foreground(&flags, words) : STATUS_NO_NODE;
 }

@@ -172,6 +172,14 @@ static void print_if_set(const char *key, const char *value)
 
 static void show_arrays_and_services(const struct job_summary *job, const struct sched_spec *spec)
 {
+    print_if_set("title", sched_item_next(spec, SCHED_TITLE, NULL));
+    print_if_set("indices", sched_item_next(spec, SCHED_INDICES, NULL));
+    print_if_set("input", sched_item_next(spec, SCHED_STDIN, NULL));
+    print_if_set("output", sched_item_next(spec, SCHED_STDOUT, NULL));
+    print_if_set("error", sched_item_next(spec, SCHED_STDERR, NULL));
+    print_if_set("exclusive", spec->exclusive ? "yes" : NULL);
+    if (spec->allocation)
+        printf("nodes      %u\n", spec->count);
     print_if_set("directory", sched_spec_directory(spec));
     print_if_set("each", sched_item_next(spec, SCHED_LIST, NULL));
     if (spec->max_running)

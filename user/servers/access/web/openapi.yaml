@@ -220,6 +220,11 @@ components:
         undo: {type: string, enum: [auto, always, never]}
         file: {type: array, items: {type: string}}
         env: {type: object, additionalProperties: {type: string}}
+        env_file: {type: string, description: The path of a file with NAME=VALUE lines}
+        output: {type: string, example: /data/out/%j.txt}
+        error: {type: string}
+        nodes: {type: integer, description: The size of an allocation}
+        exclusive: {type: boolean}
     Job:
       type: object
       required: [id]
@@ -268,6 +273,16 @@ components:
         cron: {type: string, nullable: true}
         health: {type: string, nullable: true}
         overlap: {type: boolean}
+        title: {type: string, nullable: true}
+        indices: {type: string, nullable: true}
+        input: {type: string, nullable: true}
+        output: {type: string, nullable: true}
+        error: {type: string, nullable: true}
+        append: {type: boolean}
+        allocation: {type: boolean, description: 'Each task holds a node, and the first runs the command'}
+        exclusive: {type: boolean}
+        rerun_lost: {type: boolean}
+        note: {type: array, items: {type: string}}
         movable: {type: boolean}
         directory: {type: string, nullable: true, description: 'As given, or else the submitter''s in /data'}
         checkpoint_ms: {type: integer}

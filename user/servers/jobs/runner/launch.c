@@ -1,15 +1,15 @@
 /* Starts a task's process: its arguments, environment, limits and handles. */
 #include <abi/mounts.h>
 #include <base/format.h>
-#include <images/start.h>
 #include <jobs/sink.h>
 #include <os/account.h>
+#include <sched/indices.h>
 #include <unistd.h>
 
 #include "runner.h"
 
 #define START_MS      120000u
-#define VARIABLES_MAX 18u /* that the runner sets, with the words around a health check */
+#define VARIABLES_MAX 20u /* that the runner sets, with the words around a health check */
 #define WORD_EXTRA    96u /* the most that formatting adds to an item, and the longest of those variables */
 
 /* Null-terminated vectors and their strings, in one allocation. */
@@ -113,6 +113,11 @@ static char **make_environment(struct words *w, const struct task *task, const c
     add(w, "SHOAL_ATTEMPT=%u", task->row.attempt);
     add(w, "SHOAL_NODE=%u", task->row.node);
     add(w, "SHOAL_SCRATCH=%s", task->scratch);
+    const char *indices = sched_item_next(spec, SCHED_INDICES, NULL);
+    if (indices)
+        add(w, "SHOAL_INDEX=%u", sched_rank_index(indices, task->row.rank));
+    if (spec->allocation)
+        add(w, "SHOAL_ALLOCATION=%llu", (unsigned long long)task->row.job);
     if (item)
         add(w, "SHOAL_ITEM=%s", item);
     if (task->job->directory[0])
@@ -173,7 +178,7 @@ static err_t launch(const struct task *task, const char *item, enum purpose purp
                       .deadline = os_deadline_ms(START_MS)};
     s.arguments = is_check ? make_check_arguments(&words, job) : make_arguments(&words, task);
     s.environment = make_environment(&words, task, item);
-    char **command = image_task_command(&job->spec, is_check, s.directory, s.arguments);
+    char **command = task_command(task, is_check, s.directory, s.arguments);
     if ((s.arguments = command))
         base_format(path, sizeof path, "%s%s", command[0][0] == '/' ? "" : "/bin/", command[0]);
     err_t err = command ? spawn_with_handles(&s, task, purpose, process_out) : E_NO_MEMORY;

@@ -165,6 +165,15 @@ void worker_assign(struct task *task);
 /* Blocks. A lost attempt may still run, on a node that was paused or cut off. After this it cannot write to /data. */
 err_t fence_lost_attempt(void);
 
+/* Its first process runs no command, and holds an allocation's node for steps. */
+static inline bool task_only_holds(const struct task *task)
+{
+    return task->job->spec.allocation && (task->row.rank || sched_item_next(&task->job->spec, SCHED_CALLER, NULL));
+}
+
+/* command.c. The caller frees the vector, which points into `words` and the specification. NULL: out of memory. */
+char **task_command(const struct task *task, bool is_check, const char *directory, char *const *words);
+
 /* launch.c: all block. A movable task is only prepared. */
 err_t task_launch(struct task *task, const char *item);
 /* `logged`: its output goes to the task's standard error. */

@@ -8,8 +8,8 @@
 static err_t send(const struct task *task, uint32_t number, uint32_t target)
 {
     ASSERT_LOCKED();
-    return control_signal_tree(task->process.control, DEADLINE_NEVER, number, target != JOB_SIGNAL_CHILDREN,
-                               target != JOB_SIGNAL_FIRST);
+    const bool is_for_first = target != JOB_SIGNAL_CHILDREN && !task_only_holds(task);
+    return control_signal_tree(task->process.control, DEADLINE_NEVER, number, is_for_first, target != JOB_SIGNAL_FIRST);
 }
 
 err_t runner_signal(uint32_t classes, const struct jobs_signal_in *in, uint32_t *tasks_out)

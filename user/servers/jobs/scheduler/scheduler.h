@@ -84,3 +84,8 @@ void sweep_request(void);
 void sweep_expire(void);
 /* Starts a sweep if one is due. Returns when to call it again, in milliseconds. */
 uint64_t sweep_run(void);
+
+/* listing.c */
+err_t handle_briefs(struct request *r, const struct scheduler_briefs_in *in, struct scheduler_briefs_out *out);
+err_t handle_task_usages(struct request *r, const struct scheduler_task_usages_in *in,
+                         struct scheduler_task_usages_out *out);

@@ -15,3 +15,6 @@ const char *exec_advice(const char *program);
 
 /* Sets the variables of UCX, which carries the messages of Debian's MPICH, unless they are set. False: no memory. */
 bool exec_set_mpi_defaults(void);
+/* Adds a library to LD_PRELOAD, unless it is there. */
+bool exec_preload(const char *library);
+#define EXEC_MPICH_LIBRARY "/shoal/lib/mpi-finalize.so" /* see user/bin/mpi-rank/preload/finalize.c */

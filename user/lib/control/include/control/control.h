@@ -24,6 +24,7 @@ struct control {
     uint64_t deadline;                             /* of all calls; besides, a failover is awaited for a minute */
     void (*warn)(void *context, const char *text); /* NULL: warnings are dropped */
     void *context;
+    char *const *environment; /* what a job gets with inherit-env; NULL: that is refused */
     char error[CONTROL_ERROR_BYTES];
 
     /* The library's own: */

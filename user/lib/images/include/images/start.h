@@ -7,6 +7,8 @@
 #define IMAGE_PROGRAM "/bin/image"
 #define MPI_PROGRAM   "/bin/mpi-rank" /* goes in front of an MPI rank's command */
 
+#define TASK_START_PROGRAM "/bin/task-start" /* sets a task's variables and streams */
+
 /* Values of `image run --check`. */
 #define IMAGE_OF_DEFAULT "default"
 #define IMAGE_OF_WORDS   "words"

@@ -1,0 +1,63 @@
+/* Exclusive nodes, allocations, the ids of an array's tasks, and tasks that run again after a loss. */
+#include "world.h"
+
+static void begin(void)
+{
+    world_with_history();
+    s->level = LEVEL_RECOVERY;
+}
+
+static void test_an_exclusive_task_has_its_node_to_itself(void)
+{
+    begin();
+    const uint64_t small = submit("node=1"), alone = submit("count=3;exclusive=yes");
+    CHECK(job(alone).running == 2 && !tasks_on(1, alone));
+    failover();
+    const uint64_t later = submit("node=2");
+    CHECK_EQUAL(job(later).running, 0);
+    exit_all(small, 0);
+    CHECK_EQUAL(tasks_on(1, alone), 1);
+    exit_all(alone, 0);
+    CHECK_EQUAL(exit_all(later, 0), 1);
+    for (uint32_t i = 0; i < NODES; i++)
+        CHECK(!s->nodes[i].memory_reserved && !s->nodes[i].millicores_reserved && !s->nodes[i].slots_used);
+}
+
+static void test_an_allocation_gets_all_its_nodes_at_once(void)
+{
+    begin();
+    const uint64_t first = submit("cpu=1"), wide = submit("nodes=3;cpu=1");
+    CHECK_EQUAL(job(wide).running, 0);
+    exit_all(first, 0);
+    CHECK(tasks_on(1, wide) == 1 && tasks_on(2, wide) == 1 && tasks_on(3, wide) == 1);
+    CHECK(!submit("nodes=4") && strstr(world.refusal, "needs 4 nodes"));
+}
+
+static void test_the_tasks_of_an_array_with_indices_have_ids(void)
+{
+    begin();
+    const uint64_t array = submit("indices=1-7:2");
+    CHECK_EQUAL(job(array).count, 4);
+    failover();
+    CHECK_EQUAL(submit(""), array + 5);
+}
+
+static void test_rerun_lost_repeats_only_a_loss(void)
+{
+    begin();
+    const uint64_t id = submit("rerun-lost=yes");
+    world.fences[sched_find(s, id)->tasks->row.node] = 0;
+    plan();
+    CHECK(job(id).running == 1 && sched_find(s, id)->tasks->row.attempt == 2);
+    exit_all(id, 1);
+    CHECK_EQUAL(job(id).state, JOB_FAILED);
+}
+
+int main(void)
+{
+    test_an_exclusive_task_has_its_node_to_itself();
+    test_an_allocation_gets_all_its_nodes_at_once();
+    test_the_tasks_of_an_array_with_indices_have_ids();
+    test_rerun_lost_repeats_only_a_loss();
+    return 0;
+}

@@ -1,0 +1,194 @@
+/* Slurm's notations, file name patterns and the indices of arrays. */
+#include <jobs/pattern.h>
+#include <sched/indices.h>
+#include <slurm/syntax.h>
+#include <stdlib.h>
+#include <test/check.h>
+
+#define EACH(row, table)                                                                                               \
+    for (__typeof__(&*(table)) row = (table); row < (table) + sizeof(table) / sizeof *(table); row++)
+#define NOON 1798804800 /* 2027-01-01 */
+
+static char text[4096];
+
+static FILE *begin(void)
+{
+    text[0] = 0;
+    return fmemopen(text, sizeof text, "w");
+}
+
+static const char *end(FILE *out)
+{
+    fclose(out);
+    return text;
+}
+
+static void test_time_limits(void)
+{
+    static const char *const cases[][2] = {{"5", "5:00"},      {"5:30", "6:00"},          {"0:60:00", "1:00:00"},
+                                           {"0-2", "2:00:00"}, {"7-00:10", "7-00:10:00"}, {"1-2:3:4", "1-02:04:00"},
+                                           {"0", "0:00"},      {"unlimited", "0:00"}};
+    static const char *const invalid[] = {"", "1h", "1:", ":1", "1:2:3:4", "1-", "-5", "1-2-3", "9999999999"};
+    uint64_t minutes;
+    EACH (c, cases) {
+        CHECK(slurm_read_limit((*c)[0], &minutes));
+        CHECK_STRING(slurm_duration_text(minutes * 60, false, text), (*c)[1]);
+    }
+    EACH (c, invalid) {
+        CHECK(!slurm_read_limit(*c, &minutes));
+    }
+    CHECK_STRING(slurm_duration_text(4, true, text), "00:00:04");
+}
+
+static void test_sizes(void)
+{
+    static const char *const cases[][2] = {{"100mb", "100M"}, {"1GB", "1G"}, {"64", "64M"},    {"9T", "9T"},
+                                           {"1025k", "2M"},   {"0", "0"},    {"1536", "1536M"}};
+    static const char *const invalid[] = {"", "1.5G", "G", "1X", "1GiB", "-1", "999999999T"};
+    uint64_t mib;
+    EACH (c, cases) {
+        CHECK(slurm_read_size((*c)[0], &mib));
+        CHECK_STRING(slurm_size_text(mib, text), (*c)[1]);
+    }
+    EACH (c, invalid) {
+        CHECK(!slurm_read_size(*c, &mib));
+    }
+}
+
+static void test_dates(void)
+{
+    static const struct {
+        const char *text;
+        time_t from_noon;
+    } cases[] = {{"now", 0},          {"now+60", 60},        {"now+1hour", 3600},         {"now-2days", -172800},
+                 {"today", -43200},   {"tomorrow", 43200},   {"midnight", 43200},         {"13:00", 3600},
+                 {"11:00:01", 82801}, {"2027-01-02", 43200}, {"2027-01-01T12:01:02", 62}, {"01/02/27", 43200}};
+    static const char *const invalid[] = {"",           "now+",        "now+1year", "24:00",
+                                          "2027-13-01", "2027-01-01T", "2027-01",   "soon"};
+    time_t date;
+    setenv("TZ", "UTC", 1);
+    EACH (c, cases) {
+        CHECK(slurm_read_date(c->text, NOON, true, &date));
+        CHECK_EQUAL(date, NOON + c->from_noon);
+    }
+    EACH (c, invalid) {
+        CHECK(!slurm_read_date(*c, NOON, true, &date));
+    }
+}
+
+static char hosts[16][256];
+static const char *host_names[16];
+static size_t host_count;
+
+static void keep_host(const char *name, void *context)
+{
+    CHECK(host_count < 16);
+    host_names[host_count] = strcpy(hosts[host_count], name);
+    host_count++;
+}
+
+static void test_host_lists(void)
+{
+    static const struct {
+        const char *list;
+        size_t count;
+        const char *last;
+    } cases[] = {{"node1", 1, "node1"},           {"node[1-3]", 3, "node3"}, {"node[2,1,3]", 3, "node3"},
+                 {"n[08-11],login", 5, "login"},  {"a,a[9-10]", 3, "a10"},   {"n[1,02]", 2, "n02"},
+                 {"r1n[1-2],r2n[1-2]", 4, "r2n2"}};
+    static const char *const invalid[] = {"n[1", "n1]", "n[]", "n[2-1]", "n[1,]", "n[a]", "n[1-99999999]"};
+    EACH (c, cases) {
+        host_count = 0;
+        CHECK(slurm_hosts_each(c->list, keep_host, NULL) && host_count == c->count);
+        CHECK_STRING(host_names[host_count - 1], c->last);
+        FILE *out = begin();
+        slurm_hosts_write(out, host_names, host_count);
+        CHECK_STRING(end(out), c->list);
+    }
+    EACH (c, invalid) {
+        host_count = 0;
+        CHECK(!slurm_hosts_each(*c, keep_host, NULL));
+    }
+    host_count = 0;
+    CHECK(slurm_hosts_each("r[1-2]n[1-2]", keep_host, NULL) && host_count == 4);
+    FILE *out = begin();
+    slurm_counts_write(out, (uint32_t[]){2, 2, 2, 1}, 4);
+    CHECK_STRING(end(out), "2(x3),1");
+}
+
+static void test_arrays(void)
+{
+    static const char *const cases[][2] = {
+        {"1-7:2%2", "1,3,5,7"}, {"5,1,3-4,4", "1,3-5"}, {"0-100:10", "0-100:10"}, {"[0]", "0"}};
+    static const char *const invalid[] = {"", "3-1", "1,", "1-5:0", "a", "1%", "1%2%3", "4000001"};
+    uint32_t limit, rank;
+    EACH (c, cases) {
+        FILE *out = begin();
+        CHECK(slurm_read_array((*c)[0], out, &limit) && limit == (c == cases ? 2 : 0));
+        CHECK_STRING(end(out), (*c)[1]);
+    }
+    EACH (c, invalid) {
+        FILE *out = begin();
+        CHECK(!slurm_read_array(*c, out, &limit));
+        end(out);
+    }
+    CHECK(!sched_indices_count("3,2") && !sched_indices_count("1-3,3") && !sched_indices_count("0-1000000"));
+    for (uint32_t round = 0; round < 2000; round++) { /* any set comes back from its ranges */
+        uint32_t indices[60], count = 0;
+        struct slurm_ranges ranges = {.out = begin()};
+        for (uint32_t index = 0, step = 1; count < 60; index += step = rand() % 8 ? step : 1 + (uint32_t)rand() % 3)
+            slurm_ranges_add(&ranges, indices[count++] = index);
+        slurm_ranges_end(&ranges);
+        CHECK_EQUAL(sched_indices_count(end(ranges.out)), count);
+        for (uint32_t i = 0; i < count; i++)
+            CHECK(sched_rank_index(text, i) == indices[i] && sched_index_rank(text, indices[i], &rank) && rank == i);
+    }
+}
+
+static const char *directives(const char *script)
+{
+    uint32_t line;
+    char **words = slurm_directives(script, strlen(script), "#SBATCH", &line);
+    FILE *out = begin();
+    for (char **word = words; word && *word; word++)
+        fprintf(out, "[%s]", *word);
+    if (!words)
+        fprintf(out, "line %u", line);
+    free(words);
+    return end(out);
+}
+
+static void test_directives(void)
+{
+    CHECK_STRING(directives("#!/bin/sh\n#SBATCH --out=x -J \"a b\" # c\n\n  # note\n#SBATCH--job-name=$HOME"),
+                 "[--out=x][-J][a b][--job-name=$HOME]");
+    CHECK_STRING(
+        directives("#!/bin/sh\n# SBATCH -J a\n #SBATCH -J b\n##SBATCH -J c\n#SBATCHED\n#SBATCH\ntrue\n#SBATCH -J d\n"),
+        "");
+    CHECK_STRING(directives("#SBATCH -J 'a#\\' b\\ c ''\n"), "[-J][a#\\][b c][]");
+    CHECK_STRING(directives("#!/bin/sh\n#SBATCH -J \"open\n"), "line 2");
+}
+
+static void test_patterns(void)
+{
+    const struct pattern_values values = {
+        .id = 9, .job = 7, .index = 3, .name = "a %j", .owner = "ann", .node = "node2"};
+    char small[4];
+    CHECK(pattern_expand("%x-%A_%4a.%j.%J.%u.%N.%s.%t%%j%q%", &values, text, sizeof text));
+    CHECK_STRING(text, "a %j-7_0003.9.9.ann.node2.batch.0%j%q%");
+    CHECK(pattern_expand("%3j", &values, small, sizeof small) && !pattern_expand("%4j", &values, small, sizeof small));
+    CHECK(pattern_quote("100%j", text, sizeof text) && !pattern_uses(text, "j") && pattern_uses("%%%3a", "at"));
+    CHECK(!pattern_quote("a%%", small, sizeof small));
+}
+
+int main(void)
+{
+    test_time_limits();
+    test_sizes();
+    test_dates();
+    test_host_lists();
+    test_arrays();
+    test_directives();
+    test_patterns();
+    return 0;
+}

@@ -1,0 +1,229 @@
+/* task-start: the first program of a task that has stored variables, named streams or an allocation. It sets those up
+ * and becomes the task's command. user/servers/jobs/runner/command.c writes its options, and `srun` those of a step.
+ *
+ * With --hold it is a rank that only holds its node. It ends when rank 0 does. The rank 0 of an interactive allocation
+ * holds too, and ends with its caller's status. */
+#include <cli/exec.h>
+#include <control/processes.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <idl/control.h>
+#include <idl/process.h>
+#include <jobs/pattern.h>
+#include <jobs/store.h>
+#include <sched/indices.h>
+#include <shoal/mounts.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "../slurm/slurm.h"
+
+#define STATUS_NOT_STARTED 126
+#define SIGNAL_NO_STREAM   53 /* with which Slurm reports that it could not open a job's files */
+#define FIND_MS            10000u
+#define RETRY_US           50000u
+
+struct start {
+    const char *env_file, *streams[3], *title, *partition;
+    char **variables; /* that override those of the file */
+    size_t variable_count;
+    uint64_t caller;
+    bool appends, awaits_nodes, is_slurm, is_step, holds;
+};
+
+static uint64_t number_in(const char *name)
+{
+    return getenv(name) ? strtoull(getenv(name), NULL, 10) : 0;
+}
+
+/* ---- holding a node ---- */
+
+static err_t find_process(uint64_t id, handle_t *process_out)
+{
+    handle_t service;
+    err_t err = control_process_service(control(), PROCESS_ID_NODE(id), &service);
+    if (err)
+        return err;
+    err = process_find(service, os_deadline_ms(FIND_MS), id, process_out);
+    os_handle_close(service);
+    return err;
+}
+
+static int hold_for_caller(uint64_t caller)
+{
+    struct spawned process = {.process_id = caller};
+    struct spawn_end end;
+    err_t err = find_process(caller, &process.control);
+    if (!err)
+        err = control_signal(process.control, os_deadline_ms(FIND_MS), SIGNAL_HELD);
+    if (!err)
+        err = os_spawn_wait(&process, DEADLINE_NEVER, &end);
+    return err ? fail("the allocation ends, since its caller is gone: %s", os_error_text(err))
+               : (int)os_spawn_status(&end);
+}
+
+/* If rank 0 fails or is lost, the scheduler stops this rank. */
+static int hold_for_first_rank(void)
+{
+    static struct control_allocation allocation;
+    const struct task_row *first = &allocation.ranks[0];
+    for (;; usleep(RETRY_US)) {
+        struct spawned process = {0};
+        struct spawn_end end;
+        err_t err = control_allocation_read(control(), number_in("SHOAL_JOB"), &allocation);
+        if (err == E_NO_RIGHT)
+            return fail("%s", control()->error);
+        if (err || !allocation.count || first->state < TASK_RUNNING)
+            continue;
+        process.process_id = first->process_id;
+        err = first->state == TASK_ENDED ? E_NOT_FOUND : find_process(first->process_id, &process.control);
+        control_close(control());
+        if (!err)
+            err = os_spawn_wait(&process, DEADLINE_NEVER, &end);
+        os_handle_close(process.control);
+        if (!err || err == E_NOT_FOUND)
+            return 0;
+    }
+}
+
+/* Signals for the job are meant for its steps. */
+static int hold(uint64_t caller)
+{
+    sigset_t others;
+    sigfillset(&others);
+    sigdelset(&others, SIGTERM);
+    sigprocmask(SIG_SETMASK, &others, NULL);
+    return caller ? hold_for_caller(caller) : hold_for_first_rank();
+}
+
+/* ---- variables ---- */
+
+static bool load_variables(const struct start *s)
+{
+    char path[STORE_PATH_MAX];
+    struct stat status;
+    snprintf(path, sizeof path, "%s/%s", getenv("SHOAL_SCRATCH") ? getenv("SHOAL_SCRATCH") : ".", s->env_file);
+    FILE *file = fopen(path, "r");
+    if (!file || fstat(fileno(file), &status) != 0)
+        return false;
+    const size_t bytes = (size_t)status.st_size;
+    char *text = resize(NULL, bytes + 1);
+    bool is_loaded = fread(text, 1, bytes, file) == bytes;
+    fclose(file);
+    text[bytes] = 0;
+    for (char *at = text; is_loaded && at < text + bytes; at += strlen(at) + 1)
+        is_loaded = putenv(at) == 0;
+    for (size_t i = 0; is_loaded && i < s->variable_count; i++)
+        is_loaded = putenv(s->variables[i]) == 0;
+    return is_loaded;
+}
+
+/* ---- streams ---- */
+
+static struct pattern_values values_of_task(const struct start *s)
+{
+    const bool has_indices = getenv("SHOAL_INDEX");
+    const uint32_t rank = (uint32_t)number_in("SHOAL_RANK");
+    const uint64_t job = number_in("SHOAL_JOB");
+    const char *name = s->title ? s->title : getenv("SHOAL_JOB_NAME");
+    return (struct pattern_values){.id = has_indices ? sched_task_id(job, rank) : job,
+                                   .job = job,
+                                   .index = has_indices ? (uint32_t)number_in("SHOAL_INDEX") : rank,
+                                   .rank = has_indices ? 0 : rank,
+                                   .name = name ? name : "",
+                                   .owner = slurm_user_name(slurm_own_user()),
+                                   .node = slurm_own_node_name()};
+}
+
+static bool open_as(int target, const char *path, int flags)
+{
+    const int fd = open(path, flags, 0666);
+    return fd == target || (fd >= 0 && dup2(fd, target) == target && close(fd) == 0);
+}
+
+/* Without a file of its own, the standard error goes with the output. Writes append, so tasks can share a file. */
+static bool open_streams(const struct start *s, const struct pattern_values *values)
+{
+    static char paths[3][STORE_PATH_MAX];
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        const int writing = O_WRONLY | O_CREAT | O_APPEND | (s->appends ? 0 : O_TRUNC);
+        errno = ENAMETOOLONG;
+        if (s->streams[fd] && !pattern_expand(s->streams[fd], values, paths[fd], sizeof paths[fd]))
+            return fail("%s: %s", s->streams[fd], strerror(errno)), false;
+        const bool joins = fd == STDERR_FILENO && s->streams[STDOUT_FILENO] &&
+                           (!s->streams[fd] || strcmp(paths[fd], paths[STDOUT_FILENO]) == 0);
+        if (joins ? dup2(STDOUT_FILENO, fd) != fd
+                  : s->streams[fd] && !open_as(fd, paths[fd], fd == STDIN_FILENO ? O_RDONLY : writing))
+            return fail("cannot open %s: %s", paths[fd], strerror(errno)), false;
+    }
+    return true;
+}
+
+/* ---- the command ---- */
+
+static int become(const struct start *s, char **words)
+{
+    char path[STORE_PATH_MAX];
+    control_close(control()); /* a connection would keep the task from being saved */
+    exec_command(words);
+    if (errno == ENOENT && !strchr(words[0], '/') && !shoal_root()) { /* the submission has found it there */
+        snprintf(path, sizeof path, "/bin/%s", words[0]);
+        execv(path, words);
+    }
+    const int error = errno;
+    const char *cause = strerror(error);
+    if (error == ENOENT && strchr(words[0], '/') && access(words[0], F_OK) == 0)
+        cause = exec_lacks_loader(words[0]) ? EXEC_NO_LOADER : "its interpreter does not exist";
+    fail("%s: %s", words[0], cause);
+    if (s->is_step)
+        return error;
+    return error == ENOENT ? STATUS_NO_PROGRAM : STATUS_NOT_STARTED;
+}
+
+static bool read_variable(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    struct start *s = option->context;
+    s->variables = resize(s->variables, (s->variable_count + 1) * sizeof *s->variables);
+    s->variables[s->variable_count++] = (char *)value;
+    return true;
+}
+
+int task_start_run(int argc, char **argv)
+{
+    struct start s = {0};
+    const struct cli_option task_options[] = {
+        CLI_TEXT("env-file", 0, &s.env_file),
+        CLI_CALL("env", 0, CLI_VALUE, read_variable, &s),
+        CLI_TEXT("input", 0, &s.streams[STDIN_FILENO]),
+        CLI_TEXT("output", 0, &s.streams[STDOUT_FILENO]),
+        CLI_TEXT("error", 0, &s.streams[STDERR_FILENO]),
+        CLI_TEXT("title", 0, &s.title),
+        CLI_TEXT("partition", 0, &s.partition),
+        CLI_FLAG("append", 0, &s.appends),
+        CLI_FLAG("await-nodes", 0, &s.awaits_nodes),
+        CLI_FLAG("slurm", 0, &s.is_slurm),
+        CLI_FLAG("step", 0, &s.is_step),
+        CLI_FLAG("hold", 0, &s.holds),
+        CLI_NUMBER("caller", 0, &s.caller, 1, UINT64_MAX),
+        CLI_END,
+    };
+    if (!parse_words(argv + 1, task_options, CLI_OPTIONS_FIRST, 0, CLI_ANY) || s.holds == (parsed.count > 0))
+        return usage();
+    if (s.holds)
+        return hold(s.caller);
+    if (s.env_file && !load_variables(&s))
+        return fail("cannot read the job's variables: %s", strerror(errno)), STATUS_NOT_STARTED;
+    const struct pattern_values values = values_of_task(&s);
+    if (!open_streams(&s, &values)) {
+        if (s.is_slurm)
+            raise(SIGNAL_NO_STREAM);
+        return STATUS_NOT_STARTED;
+    }
+    const struct control_allocation *allocation = s.awaits_nodes ? allocation_current() : NULL;
+    if (s.is_slurm)
+        slurm_set_batch_variables(&values, allocation);
+    if (s.is_slurm && s.partition) /* an update may have changed it */
+        set_variable("SLURM_JOB_PARTITION", "%s", s.partition);
+    return become(&s, parsed.operands);
+}

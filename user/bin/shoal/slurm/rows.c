@@ -1,0 +1,444 @@
+/* Jobs as Slurm sees them. A job with several tasks is an array, unless they start together as with `mpi` and `nodes`.
+ *
+ * An element's state comes from its row in the tables, or else from its last attempt in the history. The history can
+ * lack successes and never failures, so an element that has begun and has neither has succeeded if the job's counters
+ * leave no doubt. Otherwise the command fails: clients take a missing or completed job for a success. */
+#include "slurm.h"
+
+#include <abi/loss.h>
+#include <abi/move.h>
+#include <abi/roles.h>
+#include <sched/indices.h>
+
+#define SIGNAL_OUT_OF_MEMORY 125 /* as Slurm reports it */
+
+/* ---- states ---- */
+
+static const char *const states[STATES][2] = {
+    {"PENDING", "PD"},   {"RUNNING", "R"}, {"SUSPENDED", "S"}, {"COMPLETING", "CG"}, {"COMPLETED", "CD"},
+    {"CANCELLED", "CA"}, {"FAILED", "F"},  {"TIMEOUT", "TO"},  {"NODE_FAIL", "NF"},  {"OUT_OF_MEMORY", "OOM"}};
+
+const char *slurm_state_name(enum slurm_state state)
+{
+    return states[state][0];
+}
+
+const char *slurm_state_code(enum slurm_state state)
+{
+    return states[state][1];
+}
+
+uint32_t slurm_read_states(const char *list)
+{
+    static const char never_reached[] = "BF,BOOT_FAIL,CF,CONFIGURING,DL,DEADLINE,PR,PREEMPTED,RD,RESV_DEL_HOLD,RF,"
+                                        "REQUEUE_FED,RH,REQUEUE_HOLD,RQ,REQUEUED,RS,RESIZING,RV,REVOKED,SI,SIGNALING,"
+                                        "SE,SPECIAL_EXIT,SO,STAGE_OUT,ST,STOPPED";
+    uint32_t mask = 0;
+    for (char **word = split_list(list, ","); *word; word++) {
+        uint32_t own = strcmp(strupr(*word), "ALL") == 0 ? STATES_ALL : 0;
+        for (uint32_t state = 0; state < STATES; state++)
+            if (strcmp(*word, states[state][0]) == 0 || strcmp(*word, states[state][1]) == 0)
+                own = 1u << state;
+        if (!own && !list_has(never_reached, *word))
+            slurm_die("Invalid job state specified: %s", *word);
+        mask |= own;
+    }
+    return mask;
+}
+
+static void set_outcome(struct slurm_row *row, const struct task_row *task)
+{
+    const int status = control_task_status(task);
+    const bool is_signalled = task->cause == EXIT_KILLED || task->cause == EXIT_FAULT || task->cause == EXIT_FENCED;
+    row->status = row->signal = 0;
+    if (task->cause == TASK_TIMED_OUT) {
+        row->state = STATE_TIMEOUT;
+    } else if (task->stop && task->stop != TASK_STOP_GANG &&
+               (task->cause != EXIT_NODE_LOST || row->job->summary.row.state == JOB_STOPPED)) {
+        row->state = STATE_CANCELLED;
+    } else if (status < 0) {
+        row->state = STATE_NODE_FAIL;
+    } else if (task->cause == EXIT_MEMORY) {
+        row->state = STATE_OUT_OF_MEMORY;
+        row->signal = SIGNAL_OUT_OF_MEMORY;
+    } else {
+        row->state = status || task->stop ? STATE_FAILED : STATE_COMPLETED;
+        *(is_signalled ? &row->signal : &row->status) = (uint32_t)(is_signalled ? status - 128 : status);
+    }
+}
+
+static void set_from_task(struct slurm_row *row, const struct task_row *task, const struct task_usage *usage)
+{
+    row->restarts = task->attempt - (task->attempt && task->state != TASK_WAITING);
+    row->state = task->stop ? STATE_COMPLETING : STATE_RUNNING;
+    row->node_count = 0;
+    if (task->state == TASK_WAITING) {
+        row->state = task->cause == TASK_MOVED ? STATE_SUSPENDED : STATE_PENDING;
+        row->restarts -= row->restarts && task->cause == TASK_MOVED;
+        return;
+    }
+    if (task->state == TASK_ENDED)
+        set_outcome(row, task);
+    if (task->node)
+        row->nodes[row->node_count++] = task->node;
+    if (usage->started_ms) {
+        row->start_s = usage->started_ms / 1000;
+        row->end_s = task->state == TASK_ENDED ? usage->ended_ms / 1000 : 0;
+        row->cpu_ms = usage->cpu_ms;
+        row->peak_bytes = usage->peak_bytes;
+    }
+}
+
+/* ---- one job ---- */
+
+struct walk {
+    const struct slurm_query *query;
+    slurm_row_visit *visit;
+    void *context;
+    const char *selected; /* the indices of the present job; NULL: all */
+    uint64_t nodes;       /* of query->nodes */
+    struct slurm_job job;
+    struct task_usage_row *tasks; /* by rank */
+    uint32_t task_count;
+    struct task_attempt *attempts; /* the last one of each rank that has begun */
+};
+
+static void offer(const struct walk *w, const struct slurm_row *row)
+{
+    const struct slurm_query *q = w->query;
+    bool has_node = !w->nodes;
+    for (uint32_t i = 0; i < row->node_count; i++)
+        has_node |= (w->nodes & sched_node_bit(row->nodes[i])) != 0;
+    if (q->states >> row->state & 1 && has_node && (!row->end_s || row->end_s >= q->since_s))
+        w->visit(row, w->context);
+}
+
+static void keep_task(const struct task_usage_row *task, void *context)
+{
+    struct walk *w = context;
+    const uint32_t step = 64;
+    if (w->task_count && w->tasks[w->task_count - 1].row.rank == task->row.rank) /* a service's replacement */
+        return;
+    if (w->task_count % step == 0)
+        w->tasks = resize(w->tasks, (w->task_count + step) * sizeof *w->tasks);
+    w->tasks[w->task_count++] = *task;
+}
+
+static void keep_past_task(const struct task_row *task, void *context)
+{
+    keep_task(&(struct task_usage_row){.row = *task}, context);
+}
+
+static void read_tasks(struct walk *w)
+{
+    const struct job_summary *job = &w->job.summary;
+    err_t err = job->in_tables ? control_task_usages_each(control(), job->row.id, keep_task, w) : E_NOT_FOUND;
+    if (err == E_NOT_FOUND)
+        err = w->job.is_array ? E_OK : control_tasks_each(control(), job->row.id, keep_past_task, w);
+    slurm_check(err);
+}
+
+/* Of ranks that run together, the one that tells the most: the first that has ended the others. */
+static const struct task_usage_row *deciding_task(const struct walk *w)
+{
+    for (const struct task_usage_row *task = w->tasks; task < w->tasks + w->task_count; task++)
+        if (task->row.state == TASK_ENDED && control_task_status(&task->row) &&
+            (task->row.stop != TASK_STOP_GANG || task->row.cause == EXIT_NODE_LOST))
+            return task;
+    return w->task_count ? w->tasks : NULL;
+}
+
+static enum slurm_state state_of_job(const struct job_row *job)
+{
+    static const enum slurm_state of[] = {
+        [JOB_PENDING] = STATE_PENDING,     [JOB_RUNNING] = STATE_RUNNING, [JOB_STOPPING] = STATE_COMPLETING,
+        [JOB_SUCCEEDED] = STATE_COMPLETED, [JOB_FAILED] = STATE_FAILED,   [JOB_STOPPED] = STATE_CANCELLED};
+    const bool has_lost_dependency = job->state == JOB_FAILED && !job->failed;
+    return has_lost_dependency || job->state > JOB_STOPPED ? STATE_CANCELLED : of[job->state];
+}
+
+static void add_nodes(const struct walk *w, struct slurm_row *row)
+{
+    uint64_t seen = 0;
+    row->node_count = 0;
+    for (const struct task_usage_row *task = w->tasks; task < w->tasks + w->task_count; task++) {
+        if (task->row.node && task->row.state != TASK_WAITING && !(seen & sched_node_bit(task->row.node))) {
+            seen |= sched_node_bit(task->row.node);
+            row->nodes[row->node_count++] = task->row.node;
+        }
+    }
+}
+
+static void walk_single(struct walk *w)
+{
+    const struct job_summary *job = &w->job.summary;
+    const enum slurm_state state = state_of_job(&job->row);
+    struct slurm_row row = {.job = &w->job, .start_s = job->started_s};
+    if (job->started_s && !(state == STATE_COMPLETED && w->query->skips_details))
+        read_tasks(w);
+    const struct task_usage_row *task = deciding_task(w);
+    if (task)
+        set_from_task(&row, &task->row, &task->usage);
+    const bool tells_more = task && ((state == STATE_FAILED && row.state > STATE_CANCELLED) ||
+                                     (state == STATE_PENDING && row.state == STATE_SUSPENDED) ||
+                                     (state == STATE_RUNNING && row.state == STATE_COMPLETING));
+    if (!tells_more) {
+        row.state = state;
+        row.status = row.signal = 0;
+    }
+    if (row.state == STATE_PENDING)
+        row.start_s = 0;
+    else
+        add_nodes(w, &row);
+    if (w->job.brief.spec.movable && row.start_s) /* a move starts the task's clock again */
+        row.start_s = job->started_s;
+    row.end_s = job->row.finished_s;
+    row.cpu_ms = job->cpu_ms > row.cpu_ms ? job->cpu_ms : row.cpu_ms;
+    row.peak_bytes = job->peak_bytes > row.peak_bytes ? job->peak_bytes : row.peak_bytes;
+    offer(w, &row);
+}
+
+/* ---- an array ---- */
+
+static void keep_attempt(const struct task_attempt *attempt, void *context)
+{
+    struct walk *w = context;
+    if (attempt->rank < w->job.summary.ranks_begun && attempt->allocation >= w->attempts[attempt->rank].allocation)
+        w->attempts[attempt->rank] = *attempt;
+}
+
+static void read_attempts(struct walk *w)
+{
+    const struct job_summary *job = &w->job.summary;
+    const size_t bytes = job->ranks_begun * sizeof *w->attempts;
+    uint32_t known = 0, unknown = 0;
+    w->attempts = memset(resize(w->attempts, bytes + 1), 0, bytes);
+    if (!job->ranks_begun)
+        return;
+    const err_t err = control_attempts_each(control(), job, CONTROL_ALL_RANKS, keep_attempt, w);
+    for (uint32_t rank = 0, i = 0; err && rank < job->ranks_begun; rank++) {
+        while (i < w->task_count && w->tasks[i].row.rank < rank)
+            i++;
+        const struct task_row *task = i < w->task_count && w->tasks[i].row.rank == rank ? &w->tasks[i].row : NULL;
+        if (task)
+            known += task->state == TASK_ENDED && !task->stop && !control_task_status(task);
+        else if (w->attempts[rank].allocation)
+            known += w->attempts[rank].outcome == ATTEMPT_SUCCEEDED;
+        else
+            unknown++;
+    }
+    if (err && (err != E_IO || known + unknown > job->row.succeeded))
+        slurm_check(err);
+}
+
+/* Of a rank that has begun. */
+static void set_from_history(const struct walk *w, struct slurm_row *row)
+{
+    const struct task_attempt *attempt = &w->attempts[row->rank];
+    const struct task_row task = control_attempt_row(attempt);
+    row->state = STATE_COMPLETED;
+    if (attempt->allocation)
+        set_from_task(row, &task, &attempt->usage);
+    if (attempt->allocation && attempt->outcome >= ATTEMPT_REPEATED) /* it was waiting to run again */
+        row->state = w->job.summary.row.state >= JOB_STOPPING ? STATE_CANCELLED : STATE_COMPLETED;
+}
+
+static bool is_selected(const struct walk *w, uint32_t index)
+{
+    const char *list = w->selected;
+    for (struct sched_range range; list && sched_range_next(&list, &range);)
+        if (index >= range.first && index <= range.last && (index - range.first) % range.step == 0)
+            return true;
+    return !list;
+}
+
+/* Those that have not started share a row, which comes last. */
+static void walk_array(struct walk *w)
+{
+    const struct job_summary *job = &w->job.summary;
+    const bool wants_ended = w->query->states & ~STATES_ACTIVE;
+    const enum slurm_state unstarted = job->row.cancelled ? STATE_CANCELLED : STATE_PENDING;
+    char *indices = NULL;
+    size_t bytes;
+    struct slurm_ranges ranges = {.out = open_memstream(&indices, &bytes)};
+    if (!ranges.out)
+        slurm_die("out of memory");
+    read_tasks(w);
+    if (wants_ended)
+        read_attempts(w);
+    for (uint32_t rank = 0, i = 0; rank < job->row.count; rank++) {
+        while (i < w->task_count && w->tasks[i].row.rank < rank)
+            i++;
+        const struct task_usage_row *task = i < w->task_count && w->tasks[i].row.rank == rank ? &w->tasks[i] : NULL;
+        const bool has_begun = rank < job->ranks_begun;
+        const uint32_t index = sched_rank_index(w->job.indices, rank);
+        if ((!task && has_begun && !wants_ended) || !is_selected(w, index))
+            continue;
+        if (!task && !has_begun && !w->query->splits_arrays && !(w->query->splits_parts && w->job.is_part)) {
+            slurm_ranges_add(&ranges, index);
+            continue;
+        }
+        struct slurm_row row = {.job = &w->job, .state = unstarted, .rank = rank};
+        if (has_begun && wants_ended && (!task || task->row.state == TASK_ENDED))
+            set_from_history(w, &row);
+        if (task)
+            set_from_task(&row, &task->row, &task->usage);
+        if (row.state >= STATE_COMPLETED && !row.end_s)
+            row.end_s = job->row.finished_s;
+        offer(w, &row);
+    }
+    slurm_ranges_end(&ranges);
+    if (fclose(ranges.out) != 0)
+        slurm_die("out of memory");
+    if (indices[0])
+        offer(w, &(struct slurm_row){
+                     .job = &w->job, .state = unstarted, .indices = indices, .end_s = job->row.finished_s});
+    free(indices);
+}
+
+/* ---- many jobs ---- */
+
+static void walk_job(const struct job_summary *summary, void *context)
+{
+    static struct control_briefs briefs;
+    struct walk *w = context;
+    const struct slurm_query *q = w->query;
+    struct sched_spec *spec = &w->job.brief.spec;
+    const struct slurm_row whole = {.job = &w->job};
+    if (!slurm_users_have(q->users, cluster_user(summary->classes)) ||
+        (q->until_s && summary->row.submitted_s > q->until_s) ||
+        (control_job_is_finished(&summary->row) && !(q->states & ~STATES_ACTIVE)))
+        return;
+    w->job.summary = *summary;
+    const err_t err = control_job_brief(control(), &briefs, summary, &w->job.brief);
+    if (err == E_NO_RIGHT || err == E_NOT_FOUND || err == E_BAD_MESSAGE)
+        *spec = (struct sched_spec){.items = "", .count = summary->row.count};
+    else
+        slurm_check(err);
+    w->job.indices = sched_item_next(spec, SCHED_INDICES, NULL);
+    w->job.is_array = w->job.indices || (summary->row.count > 1 && !spec->mpi);
+    w->job.is_part = w->job.is_array && (w->selected || w->nodes || (q->states & STATES_ACTIVE) != STATES_ACTIVE);
+    w->task_count = 0;
+    if ((q->names && !list_has(q->names, get_name(&whole))) ||
+        (q->partitions && !list_has(q->partitions, get_partition(&whole))) ||
+        (q->accounts && !list_has(q->accounts, get_account(&whole))))
+        return;
+    if (q->spares_services && (summary->row.restart == JOB_RESTART_ALWAYS || sched_item_next(spec, SCHED_CRON, NULL)))
+        return;
+    if (w->job.is_array)
+        walk_array(w);
+    else if (!w->selected)
+        walk_single(w);
+}
+
+struct element_search {
+    uint64_t id;
+    struct job_summary *array;
+};
+
+static void keep_if_before(const struct job_summary *job, void *context)
+{
+    struct element_search *search = context;
+    if (job->row.id < search->id && search->id - job->row.id <= job->row.count)
+        *search->array = *job;
+}
+
+/* `state`: which jobs to search, as control_jobs_query() takes it. */
+static bool find_element(const char *state, struct slurm_selection *s)
+{
+    struct control_spec stored;
+    s->summary.row.id = 0;
+    slurm_check(control_jobs_query(control(), &(struct control_job_filter){.state = state}, keep_if_before,
+                                   &(struct element_search){s->job, &s->summary}));
+    const bool has_spec = s->summary.row.id && !control_job_spec(control(), s->summary.row.id, &stored);
+    const char *indices = has_spec ? sched_item_next(&stored.spec, SCHED_INDICES, NULL) : NULL;
+    if (!indices)
+        return false;
+    s->indices = text_of("%u", sched_rank_index(indices, (uint32_t)(s->job - sched_task_id(s->summary.row.id, 0))));
+    s->job = s->summary.row.id;
+    return true;
+}
+
+bool slurm_select(const char *word, struct slurm_selection *s)
+{
+    char *rest = text_of("%s", word), *indices = strsep(&rest, "."), *id = strsep(&indices, "_");
+    uint32_t limit;
+    *s = (struct slurm_selection){.job = sched_job_id(id), .step = rest};
+    if (indices && strcmp(indices, "*") != 0) {
+        FILE *out = collect_begin();
+        if (strchr(indices, '%') && indices[0] == '[') /* as squeue shows it */
+            strcpy(strchr(indices, '%'), "]");
+        s->job *= slurm_read_array(indices, out, &limit);
+        s->indices = text_of("%s", collect_end(out));
+    }
+    if (!s->job)
+        slurm_die("Invalid job id: %s", word);
+    const err_t err = control_job_summary(control(), id, &s->summary);
+    if (err == E_NOT_FOUND)
+        return !indices && (find_element("active", s) || find_element("finished", s));
+    slurm_check(err);
+    return true;
+}
+
+/* Splits at the commas outside brackets. */
+static char *next_job(char **list)
+{
+    char *word = *list + strspn(*list, ", "), *end = word;
+    for (bool is_inside = false; *end && (is_inside || (*end != ',' && *end != ' ')); end++)
+        is_inside = *end == '[' || (is_inside && *end != ']');
+    *list = end + (*end != 0);
+    *end = 0;
+    return *word ? word : NULL;
+}
+
+static int by_job(const void *a, const void *b)
+{
+    const uint64_t x = ((const struct slurm_selection *)a)->job, y = ((const struct slurm_selection *)b)->job;
+    return (x > y) - (x < y);
+}
+
+/* Each job is walked once, however many of its elements are named. */
+static uint32_t walk_selected(struct walk *w)
+{
+    struct slurm_selection *found = NULL;
+    uint32_t count = 0, missing = 0;
+    for (char *list = text_of("%s", w->query->jobs), *word; (word = next_job(&list));) {
+        found = resize(found, (count + 1) * sizeof *found);
+        const bool exists = slurm_select(word, &found[count]);
+        missing += !exists;
+        count += exists && (!found[count].step || strcmp(found[count].step, "batch") == 0);
+    }
+    if (count)
+        qsort(found, count, sizeof *found, by_job);
+    for (uint32_t i = 0, end; i < count; i = end) {
+        bool is_whole = false;
+        FILE *out = collect_begin();
+        for (end = i; end < count && found[end].job == found[i].job; end++) {
+            is_whole |= !found[end].indices;
+            fprintf(out, "%s%s", end > i ? "," : "", found[end].indices ? found[end].indices : "");
+        }
+        const char *indices = text_of("%s", collect_end(out));
+        w->selected = is_whole ? NULL : indices;
+        walk_job(&found[i].summary, w);
+    }
+    free(found);
+    return missing;
+}
+
+uint32_t slurm_rows_each(const struct slurm_query *query, slurm_row_visit *visit, void *context)
+{
+    struct walk w = {.query = query, .visit = visit, .context = context};
+    const struct control_job_filter filter = {.state = query->states & ~STATES_ACTIVE ? NULL : "active",
+                                              .since_s = query->since_s};
+    uint32_t nodes[NODES_MAX], missing = 0;
+    for (uint32_t i = query->nodes ? slurm_read_nodes(query->nodes, nodes) : 0; i--;)
+        w.nodes |= sched_node_bit(nodes[i]);
+    (void)slurm_users_have(query->users, 0); /* refuses an unknown one even if there are no jobs */
+    if (query->jobs)
+        missing = walk_selected(&w);
+    else
+        slurm_check(control_jobs_query(control(), &filter, walk_job, &w));
+    free(w.tasks);
+    free(w.attempts);
+    return missing;
+}

@@ -1,0 +1,81 @@
+/* salloc. The program runs on this node, outside the allocation; its `srun`, `run` and `on` start steps inside. */
+#include "slurm.h"
+
+#include <cli/exec.h>
+#include <errno.h>
+#include <pthread.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define STATUS_BAD_OPTION 255
+
+static pid_t child;
+static bool is_shell;
+static _Atomic bool is_revoked;
+
+static void *watch_thread(void *unused)
+{
+    struct job_row job = {.id = allocation_current()->job};
+    if (await_finish(&job, false))
+        return NULL;
+    is_revoked = true;
+    fail("Job allocation %llu has been revoked.", (unsigned long long)job.id);
+    kill(child, is_shell ? SIGHUP : SIGTERM);
+    return NULL;
+}
+
+static void pass_on(int number)
+{
+    kill(child, number);
+}
+
+static int run_program(char **words)
+{
+    pthread_t thread;
+    int status;
+    if ((child = fork()) < 0)
+        slurm_die("cannot start %s: %s", words[0], strerror(errno));
+    if (child == 0) {
+        exec_command(words);
+        slurm_error("%s: %s", words[0], strerror(errno));
+        _exit(STATUS_NO_PROGRAM);
+    }
+    signal(SIGINT, SIG_IGN); /* the terminal sends these to the program too */
+    signal(SIGQUIT, SIG_IGN);
+    signal(SIGTERM, pass_on);
+    signal(SIGHUP, pass_on);
+    (void)pthread_create(&thread, NULL, watch_thread, NULL);
+    while (waitpid(child, &status, 0) < 0)
+        if (errno != EINTR)
+            slurm_die("cannot wait for %s: %s", words[0], strerror(errno));
+    return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+int salloc_run(int argc, char **argv)
+{
+    static const struct cli_option accepted[] = {
+        IGNORED("no-bell", 0, CLI_NO_VALUE),
+        IGNORED("kill-command", 'K', CLI_OPTIONAL_VALUE),
+        REFUSED("no-shell", 0, CLI_NO_VALUE, "an allocation ends with its salloc; use `sbatch --wrap 'sleep TIME'`"),
+        REFUSED("immediate", 'I', CLI_OPTIONAL_VALUE, "use `timeout TIME salloc`"),
+        REFUSED("x11", 0, CLI_OPTIONAL_VALUE, "Shoal forwards no X11"),
+        CLI_MORE(sbatch_request_options),
+    };
+    char *shell[] = {getenv("SHELL") && getenv("SHELL")[0] ? getenv("SHELL") : "sh", NULL};
+    char **words = slurm_parse(argv + 1, accepted, CLI_OPTIONS_FIRST, STATUS_BAD_OPTION);
+    if (request.input || request.output || request.error || request.export)
+        slurm_die("--input, --output, --error and --export are options of sbatch and srun");
+    if (request.chdir && chdir(request.chdir) != 0)
+        slurm_die("chdir(%s): %s", request.chdir, strerror(errno));
+    is_shell = !words[0];
+    words = is_shell ? shell : words;
+    request_allocate(words[0], "interactive");
+    const unsigned long long job = allocation_current()->job;
+    if (!request.is_quiet)
+        fail("Granted job allocation %llu", job);
+    const int status = run_program(words);
+    if (!request.is_quiet && !is_revoked)
+        fail("Relinquishing job allocation %llu", job);
+    return status;
+}

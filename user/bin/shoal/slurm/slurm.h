@@ -1,0 +1,322 @@
+/* Slurm's commands. They translate to and from the control library and keep no state of their own.
+ *
+ *     Slurm                         here
+ *     a job on one node             a job with one task
+ *     a job array                   a job with `indices`
+ *     a job on several nodes        a job with `nodes`: an allocation
+ *     salloc, and srun alone        an interactive allocation
+ *     a step                        foreground programs that have joined the allocation
+ *     account, comment, task count  notes
+ *
+ * The commands are short-lived. A function that finds an error prints it in Slurm's format and exits. */
+#pragma once
+
+#include <control/listing.h>
+#include <control/queue.h>
+#include <jobs/pattern.h>
+#include <slurm/syntax.h>
+
+#include "../jobs/jobs.h"
+
+#define SLURM_RELEASE "22.05.8" /* whose behaviour the commands follow */
+#define MIN_JOB_AGE_S 300u      /* for which squeue knows a finished job */
+#define KILL_WAIT_S   30u       /* between SIGTERM and SIGKILL */
+#define ANY_RANK      CONTROL_ALL_RANKS
+
+/* ---- common.c ---- */
+
+#define PRINTS(at) __attribute__((format(printf, at, (at) + 1)))
+
+/* Print "COMMAND: error: ...". */
+void slurm_error(const char *format, ...) PRINTS(1);
+_Noreturn void slurm_die(const char *format, ...) PRINTS(1);
+/* Dies with the control library's error. */
+void slurm_check(err_t err);
+/* Clients take the job's id from the first line of both streams, so warnings wait for slurm_flush_warnings(). */
+void slurm_warn(const char *format, ...) PRINTS(1);
+void slurm_flush_warnings(void);
+
+/* Both last until the process ends. */
+char *text_of(const char *format, ...) PRINTS(1);
+char **split_list(const char *list, const char *separators); /* ends with NULL; without empty words */
+/* Valid until 64 more have been made. */
+const char *brief_text(const char *format, ...) PRINTS(1);
+/* A stream that collects text. Closing it gives a brief_text(). Only one is open at a time. */
+FILE *collect_begin(void);
+const char *collect_end(FILE *stream);
+/* Whether a list with commas has the word. A NULL list has all words. */
+bool list_has(const char *list, const char *word);
+/* Appends the option's value to the list with commas that its context points to. */
+cli_reader read_list;
+/* A number from `min` to `max`; `option` names it in the error. */
+uint32_t number_of(const char *option, const char *text, uint32_t min, uint32_t max);
+/* Of a name such as USR1 or SIGUSR1, or a number. 0: unknown. */
+uint32_t slurm_signal_number(const char *text);
+void set_variable(const char *name, const char *format, ...) PRINTS(2);
+
+/* Options without an effect here, and those that ask for something that Shoal lacks. */
+cli_reader ignore_option, refuse_option;
+/* clang-format off */
+#define IGNORED(n, l, takes)        {.name = (n), .letter = (l), .value = (takes), .read = ignore_option}
+#define REFUSED(n, l, takes, cause) {.name = (n), .letter = (l), .value = (takes), .read = refuse_option, .context = (cause)}
+/* clang-format on */
+/* The end of every table: --help, --usage, --version, --verbose and --clusters. */
+extern const struct cli_option slurm_common[];
+/* Returns the operands. After an error it exits with `status`. */
+char **slurm_parse(char **words, const struct cli_option *options, unsigned rules, int status);
+
+uint32_t slurm_own_user(void);
+const char *slurm_user_name(uint32_t user);
+/* Whether a list of names and ids has the user. A NULL list has all. Dies for an unknown name. */
+bool slurm_users_have(const char *list, uint32_t user);
+const char *slurm_cluster_name(void);
+const char *slurm_own_node_name(void);
+/* A brief_text() such as node[1-3]. */
+const char *slurm_node_list(const uint32_t *nodes, uint32_t count);
+/* The nodes that a list names, in its order and once each. Returns their number. */
+uint32_t slurm_read_nodes(const char *list, uint32_t nodes_out[NODES_MAX]);
+/* The scheduler's rows, read once. */
+const struct job_node_row *slurm_nodes(void);
+
+/* ---- partitions.c ---- */
+
+struct slurm_partition {
+    const char *name;
+    uint64_t nodes; /* bit n-1 for node n */
+    uint64_t default_ms, max_ms;
+    bool is_default;
+    bool is_defined; /* the scheduler has it */
+};
+
+/* The list ends with a NULL name. */
+const struct slurm_partition *slurm_partitions(void);
+const char *slurm_partition_of(const struct sched_spec *spec);
+/* Adds the partition of this name to the draft; NULL means the default. Returns its nodes. */
+uint64_t slurm_partition_choose(struct sched_draft *draft, const char *name);
+
+/* ---- queue.c: why and until when a job waits ---- */
+
+struct slurm_dependency {
+    const char *name, *option; /* Slurm's and ours */
+    char tag;
+};
+extern const struct slurm_dependency slurm_dependencies[]; /* the last has no name */
+
+const char *slurm_wait_reason(const struct job_row *job);
+uint64_t slurm_expected_start_s(const struct job_row *job); /* 0: unknown */
+
+/* ---- request.c: the options that sbatch, salloc and srun share ---- */
+
+struct slurm_request {
+    const char *account, *begin, *chdir, *comment, *constraint, *cpus_per_task, *dependency, *exclude, *export, *name;
+    const char *mem, *mem_per_cpu, *min_cpus, *node_list, *nodes, *tasks, *tasks_per_node, *partition, *qos, *signal;
+    const char *time, *wckey, *input, *output, *error, *open_mode;
+    bool is_exclusive, is_held, is_quiet, overcommits;
+};
+extern struct slurm_request request;
+extern const struct cli_option sbatch_request_options[];
+
+_Noreturn void slurm_submission_fails(const char *cause);
+/* Sets a job's option, or dies. */
+void draft_set(struct sched_draft *draft, const char *key, const char *format, ...) PRINTS(3);
+/* -N MIN[-MAX]. Without the option, both are 0. */
+void request_node_range(uint32_t *min_out, uint32_t *max_out);
+bool request_appends(void);
+void request_refuse_gres(void);
+/* Applies --export to this process's variables. */
+void request_export(void);
+/* Translates the request, except for its files, and sets the variables that do not depend on the job's nodes. */
+void request_translate(struct sched_draft *draft, const char *default_name, bool is_interactive);
+/* `indices`: those of the job that waits; NULL: it is no array. */
+void request_add_dependencies(struct sched_draft *draft, const char *list, const char *indices);
+void request_add_begin(struct sched_draft *draft, const char *text);
+/* Waits for an interactive allocation, and sets its variables. */
+void request_allocate(const char *program, const char *default_name);
+
+/* ---- shape.c ---- */
+
+struct slurm_shape {
+    uint32_t nodes, tasks, cpus_per_task;
+    uint32_t node_cpus; /* reserved on each */
+    uint64_t node_mib;  /* 0: no limit */
+};
+
+/* Finds the fewest nodes that can take the request, and adds its constraints to the draft. */
+struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition);
+
+static inline uint32_t tasks_on_node(uint32_t tasks, uint32_t nodes, uint32_t position)
+{
+    return tasks / nodes + (position < tasks % nodes);
+}
+
+/* ---- variables.c ---- */
+
+/* Removes those of a job in which this process runs, and sets those that are known at submission. */
+void slurm_set_request_variables(const struct slurm_shape *shape, const char *name, const char *partition,
+                                 bool is_exclusive);
+void slurm_set_allocation_variables(uint64_t id, const uint32_t *nodes, uint32_t count);
+/* For a batch script. `allocation` NULL: it has only this node. */
+void slurm_set_batch_variables(const struct pattern_values *task, const struct control_allocation *allocation);
+/* A brief_text() such as 2(x3),1. */
+const char *slurm_task_counts(uint32_t tasks, uint32_t nodes);
+uint32_t slurm_own_node(void);
+
+/* ---- rows.c: jobs as Slurm sees them ---- */
+
+enum slurm_state {
+    STATE_PENDING,
+    STATE_RUNNING,
+    STATE_SUSPENDED,
+    STATE_COMPLETING,
+    STATE_COMPLETED, /* the first of the final ones */
+    STATE_CANCELLED,
+    STATE_FAILED,
+    STATE_TIMEOUT,
+    STATE_NODE_FAIL,
+    STATE_OUT_OF_MEMORY,
+    STATES
+};
+#define STATES_ACTIVE ((1u << STATE_COMPLETED) - 1)
+#define STATES_ALL    ((1u << STATES) - 1)
+
+const char *slurm_state_name(enum slurm_state state);
+const char *slurm_state_code(enum slurm_state state);
+/* A bit for each state in a list of names and codes. */
+uint32_t slurm_read_states(const char *list);
+
+struct slurm_job {
+    struct job_summary summary;
+    struct control_spec brief; /* empty if it is not the caller's to see */
+    const char *indices;       /* NULL: an array's are its ranks */
+    bool is_array;
+    bool is_part; /* the query selects among its unfinished elements */
+};
+
+/* A job, one element of an array, or all of an array's elements that have not started. */
+struct slurm_row {
+    const struct slurm_job *job;
+    enum slurm_state state;
+    uint32_t rank;       /* of an element */
+    const char *indices; /* of several */
+    uint32_t status, signal, restarts;
+    uint64_t start_s, end_s, cpu_ms, peak_bytes; /* 0: not yet */
+    uint32_t nodes[NODES_MAX], node_count;
+    bool is_batch_step; /* sacct shows it as JOB.batch */
+};
+
+/* What a word such as 7, 7_1 or 7_[1-3] names. */
+struct slurm_selection {
+    uint64_t job;
+    const char *indices; /* NULL: all of it */
+    const char *step;    /* after a dot; NULL: none */
+    struct job_summary summary;
+};
+
+/* False: there is no such job. Dies if the word is malformed. */
+bool slurm_select(const char *word, struct slurm_selection *out);
+
+/* Zeroed but for `states`, it matches all jobs. The lists have commas. */
+struct slurm_query {
+    uint32_t states;
+    const char *jobs, *users, *names, *partitions, *accounts, *nodes;
+    uint64_t since_s, until_s; /* the job was queued or ran in this time; 0: no limit */
+    bool splits_arrays;        /* each pending element has its own row */
+    bool splits_parts;         /* the same, if it selects among them */
+    bool spares_services;      /* and schedules: a filter that is meant for batch jobs must not stop them */
+    bool skips_details;        /* a succeeded job's nodes are not needed */
+};
+
+typedef void slurm_row_visit(const struct slurm_row *row, void *context);
+/* Returns how many of query->jobs do not exist. */
+uint32_t slurm_rows_each(const struct slurm_query *query, slurm_row_visit *visit, void *context);
+
+/* ---- fields.c ---- */
+
+typedef const char *slurm_getter(const struct slurm_row *row);
+
+slurm_getter get_id, get_raw_id, get_array_id, get_index, get_name, get_partition, get_user, get_uid, get_account,
+    get_qos, get_comment, get_wckey, get_cluster, get_state, get_state_code, get_reason, get_exit_code, get_node_list,
+    get_batch_host, get_node_count, get_cpus, get_node_cpus, get_tasks, get_cpus_per_task, get_memory, get_priority,
+    get_restarts, get_directory, get_command, get_stdin, get_stdout, get_stderr, get_dependency, get_features, get_tres,
+    get_null;
+
+uint32_t slurm_cpus(const struct slurm_row *row);
+uint64_t slurm_elapsed_s(const struct slurm_row *row);
+uint64_t slurm_limit_s(const struct slurm_row *row); /* 0: none */
+/* When it has started or is expected to, and likewise its end. 0: unknown. */
+uint64_t slurm_start_s(const struct slurm_row *row);
+uint64_t slurm_end_s(const struct slurm_row *row);
+/* These two give a brief_text(). */
+const char *slurm_date(uint64_t unix_s, const char *if_zero);
+const char *slurm_duration(uint64_t seconds, bool is_padded);
+
+/* ---- columns.c: the formats of squeue and sinfo ---- */
+
+struct slurm_field {
+    char letter;      /* for --format; 0: none */
+    const char *name; /* for --Format */
+    const char *heading;
+};
+
+struct slurm_column {
+    int field; /* its position in the table; -1: there is only the suffix */
+    int width; /* 0: as wide as the value */
+    bool is_right;
+    const char *suffix; /* NULL ends a list */
+};
+
+/* `fields` has rows of `stride` bytes that begin with a struct slurm_field. The last one has no heading. */
+struct slurm_column *columns_read(const char *format, bool has_names, const void *fields, size_t stride);
+void column_write(FILE *out, const struct slurm_column *column, const char *value);
+
+/* ---- report.c: the formats of sacct and sacctmgr ---- */
+
+struct report_field {
+    const char *name;
+    int width;
+};
+
+struct slurm_report {
+    struct report_column {
+        const struct report_field *field;
+        int width;
+    } * columns;
+    size_t count;
+    const char *delimiter;
+    bool has_no_heading, is_parsable, is_parsable2; /* the last has no delimiter at the end of a line */
+};
+
+/* `fields` has rows of `stride` bytes that begin with a struct report_field. The last one has no name. A name may be
+ * abbreviated, and then means the first that fits. */
+void report_read_columns(struct slurm_report *report, const char *format, const void *fields, size_t stride);
+void report_heading(const struct slurm_report *report);
+void report_cell(const struct slurm_report *report, size_t position, const char *value);
+
+/* ---- changes.c ---- */
+
+/* `rank` is ANY_RANK for a whole job. */
+typedef err_t slurm_change(struct job_summary *job, uint32_t rank, void *context);
+
+struct slurm_outcome {
+    uint32_t changed, refused, missing; /* jobs */
+};
+
+/* It prints why a job is refused. */
+struct slurm_outcome slurm_change_each(struct slurm_query query, slurm_change *change, void *context);
+
+/* ---- amend.c: scontrol's commands that change jobs. They return an exit status. ---- */
+
+int slurm_hold(const char *jobs, bool held);
+int slurm_requeue(const char *jobs, bool holds);
+int slurm_update(char **settings);
+
+/* ---- sinfo.c ---- */
+
+struct slurm_node_state {
+    const char *compact, *full, *of_scontrol;
+};
+
+const struct slurm_node_state *slurm_node_state(const struct job_node_row *node);
+/* These two give a brief_text(). */
+const char *slurm_node_features(const struct job_node_row *node);
+const char *slurm_mask_list(uint64_t mask);

@@ -1,0 +1,127 @@
+/* The SLURM_ variables of a job. */
+#include "slurm.h"
+
+#include <shoal/mounts.h>
+#include <unistd.h>
+
+const char *slurm_task_counts(uint32_t tasks, uint32_t nodes)
+{
+    uint32_t counts[NODES_MAX];
+    for (uint32_t i = 0; i < nodes; i++)
+        counts[i] = tasks_on_node(tasks, nodes, i);
+    FILE *out = collect_begin();
+    slurm_counts_write(out, counts, nodes);
+    return collect_end(out);
+}
+
+static bool is_slurms(const char *variable)
+{
+    return strncmp(variable, "SLURM_", strlen("SLURM_")) == 0 || strncmp(variable, "SLURMD_", strlen("SLURMD_")) == 0;
+}
+
+static void forget_enclosing_job(void)
+{
+    for (size_t i = 0; environ[i];) {
+        const char *variable = environ[i];
+        if (is_slurms(variable))
+            unsetenv(brief_text("%.*s", (int)strcspn(variable, "="), variable));
+        i += environ[i] == variable;
+    }
+}
+
+/* The CPUs of an exclusive job are known once it has nodes. */
+void slurm_set_request_variables(const struct slurm_shape *shape, const char *name, const char *partition,
+                                 bool is_exclusive)
+{
+    char directory[1024];
+    const uint32_t user = slurm_own_user();
+    const bool counts_tasks = request.tasks || request.tasks_per_node;
+    forget_enclosing_job();
+    set_variable("SLURM_CLUSTER_NAME", "%s", slurm_cluster_name());
+    set_variable("SLURM_JOB_NAME", "%s", name);
+    set_variable("SLURM_JOB_PARTITION", "%s", partition);
+    set_variable("SLURM_JOB_ACCOUNT", "%s", request.account ? request.account : slurm_user_name(user));
+    set_variable("SLURM_JOB_QOS", "%s", request.qos ? request.qos : "normal");
+    set_variable("SLURM_JOB_USER", "%s", slurm_user_name(user));
+    set_variable("SLURM_JOB_UID", "%u", user);
+    set_variable("SLURM_JOB_GID", "%u", user);
+    set_variable("SLURM_SUBMIT_DIR", "%s", shoal_directory_name(directory));
+    set_variable("SLURM_SUBMIT_HOST", "%s", slurm_own_node_name());
+    if (counts_tasks) {
+        set_variable("SLURM_NTASKS", "%u", shape->tasks);
+        set_variable("SLURM_NPROCS", "%u", shape->tasks);
+    }
+    if (counts_tasks || !is_exclusive)
+        set_variable("SLURM_TASKS_PER_NODE", "%s", slurm_task_counts(shape->tasks, shape->nodes));
+    if (!is_exclusive) {
+        set_variable("SLURM_CPUS_ON_NODE", "%u", shape->node_cpus);
+        set_variable("SLURM_JOB_CPUS_PER_NODE", "%s", slurm_task_counts(shape->node_cpus * shape->nodes, shape->nodes));
+    }
+    if (request.tasks_per_node)
+        set_variable("SLURM_NTASKS_PER_NODE", "%s", request.tasks_per_node);
+    if (request.cpus_per_task)
+        set_variable("SLURM_CPUS_PER_TASK", "%u", shape->cpus_per_task);
+    if (request.mem)
+        set_variable("SLURM_MEM_PER_NODE", "%llu", (unsigned long long)shape->node_mib);
+    if (request.mem_per_cpu)
+        set_variable("SLURM_MEM_PER_CPU", "%llu", (unsigned long long)(shape->node_mib / shape->node_cpus));
+    if (request.dependency)
+        set_variable("SLURM_JOB_DEPENDENCY", "%s", request.dependency);
+    if (request.overcommits)
+        set_variable("SLURM_OVERCOMMIT", "1");
+}
+
+static void set_whole_nodes(const uint32_t *nodes, uint32_t count)
+{
+    uint32_t cpus[NODES_MAX] = {0}, tasks[NODES_MAX] = {0};
+    const char *given = getenv("SLURM_CPUS_PER_TASK");
+    const uint32_t per_task = given ? number_of("SLURM_CPUS_PER_TASK", given, 1, UINT16_MAX) : 1;
+    for (uint32_t i = 0; i < count; i++) {
+        cpus[i] = slurm_nodes()[nodes[i] - 1].millicores / 1000;
+        tasks[i] = cpus[i] / per_task;
+    }
+    set_variable("SLURM_CPUS_ON_NODE", "%u", cpus[0]);
+    FILE *out = collect_begin();
+    slurm_counts_write(out, cpus, count);
+    set_variable("SLURM_JOB_CPUS_PER_NODE", "%s", collect_end(out));
+    if (getenv("SLURM_TASKS_PER_NODE"))
+        return;
+    slurm_counts_write(out = collect_begin(), tasks, count);
+    set_variable("SLURM_TASKS_PER_NODE", "%s", collect_end(out));
+}
+
+void slurm_set_allocation_variables(uint64_t id, const uint32_t *nodes, uint32_t count)
+{
+    const char *list =
+        count == 1 && nodes[0] == slurm_own_node() ? slurm_own_node_name() : slurm_node_list(nodes, count);
+    set_variable("SLURM_JOB_ID", "%llu", (unsigned long long)id);
+    set_variable("SLURM_JOBID", "%llu", (unsigned long long)id);
+    set_variable("SLURM_JOB_NODELIST", "%s", list);
+    set_variable("SLURM_NODELIST", "%s", list);
+    set_variable("SLURM_JOB_NUM_NODES", "%u", count);
+    set_variable("SLURM_NNODES", "%u", count);
+    if (!getenv("SLURM_CPUS_ON_NODE"))
+        set_whole_nodes(nodes, count);
+}
+
+void slurm_set_batch_variables(const struct pattern_values *task, const struct control_allocation *allocation)
+{
+    uint32_t nodes[NODES_MAX] = {slurm_own_node()};
+    const uint64_t attempt = getenv("SHOAL_ATTEMPT") ? sched_job_id(getenv("SHOAL_ATTEMPT")) : 1;
+    for (uint32_t rank = 0; allocation && rank < allocation->count; rank++)
+        nodes[rank] = allocation->ranks[rank].node;
+    slurm_set_allocation_variables(task->id, nodes, allocation ? allocation->count : 1);
+    set_variable("SLURM_JOB_NAME", "%s", task->name); /* an update may have changed it */
+    set_variable("SLURMD_NODENAME", "%s", task->node);
+    set_variable("SLURM_TASK_PID", "%d", (int)getpid());
+    for (char **name = split_list("SLURM_NODEID,SLURM_PROCID,SLURM_LOCALID,SLURM_GTIDS", ","); *name; name++)
+        set_variable(*name, "0");
+    if (task->id != task->job) {
+        set_variable("SLURM_ARRAY_JOB_ID", "%llu", (unsigned long long)task->job);
+        set_variable("SLURM_ARRAY_TASK_ID", "%u", task->index);
+    }
+    if (attempt > 1)
+        set_variable("SLURM_RESTART_COUNT", "%llu", (unsigned long long)attempt - 1);
+    if (!getenv("TMPDIR"))
+        set_variable("TMPDIR", "/tmp");
+}
