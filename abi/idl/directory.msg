@@ -1,6 +1,6 @@
 service directory 0x4400 level 3 "Paths relative to an open directory. The call goes to the endpoint that takes names.msg, and has that endpoint's rights. An absolute path ignores its directory. E_SYMLINK: the path leaves what this server can resolve, or the directory is not its own; nothing was done"
 
-op open 1 "As names.open. `follow` applies to a final symbolic link"
+op open_at 1 "As names.open. `follow` applies to a final symbolic link"
   in  u32 flags
   in  u32 mode
   in  bool follow
@@ -11,14 +11,14 @@ op open 1 "As names.open. `follow` applies to a final symbolic link"
   out u64 bytes
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_IS_DIRECTORY, E_EXISTS, E_READ_ONLY, E_FULL
 
-op attributes 2 "struct file_attributes of a path"
+op attributes_at 2 "struct file_attributes of a path"
   in  bool follow
   in  string path[2039]
   in  handle directory
   out bytes attributes[128]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
 
-op make 3 "Make a directory, a symbolic link to `target`, a named pipe, or the name of the socket `endpoint`"
+op make_at 3 "Make a directory, a symbolic link to `target`, a named pipe, or the name of the socket `endpoint`"
   in  u32 kind
   in  u32 mode
   in  string target[1023]
@@ -27,13 +27,13 @@ op make 3 "Make a directory, a symbolic link to `target`, a named pipe, or the n
   in  optional handle endpoint
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL, E_NOT_SUPPORTED
 
-op remove 4 "Remove a name: that of an empty directory, or any other"
+op remove_at 4 "Remove a name: that of an empty directory, or any other"
   in  bool is_directory
   in  string path[2039]
   in  handle directory
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_IS_DIRECTORY, E_NOT_EMPTY, E_READ_ONLY, E_BUSY
 
-op rename 5 "Rename within one file system; `flags` are enum rename_flags"
+op rename_at 5 "Rename within one file system; `flags` are enum rename_flags"
   in  u32 flags
   in  string from[2039]
   in  string to[2039]
@@ -41,7 +41,7 @@ op rename 5 "Rename within one file system; `flags` are enum rename_flags"
   in  handle to_directory
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_IS_DIRECTORY, E_NOT_EMPTY, E_EXISTS, E_READ_ONLY, E_BUSY
 
-op link 6 "Give the file `from` the additional name `to`"
+op link_at 6 "Give the file `from` the additional name `to`"
   in  bool follow
   in  string from[2039]
   in  string to[2039]
@@ -49,7 +49,7 @@ op link 6 "Give the file `from` the additional name `to`"
   in  handle to_directory
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_EXISTS, E_READ_ONLY, E_FULL, E_CROSS_DEVICE, E_NOT_PERMITTED
 
-op change 7 "As names.change. A final symbolic link is followed unless CHANGE_LINK is set"
+op change_at 7 "As names.change. A final symbolic link is followed unless CHANGE_LINK is set"
   in  u32 which
   in  u32 mode
   in  u32 user
@@ -60,7 +60,7 @@ op change 7 "As names.change. A final symbolic link is followed unless CHANGE_LI
   in  handle directory
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK, E_READ_ONLY, E_NOT_PERMITTED
 
-op readlink 8 "The target of a symbolic link; E_INVALID for any other kind of file"
+op readlink_at 8 "The target of a symbolic link; E_INVALID for any other kind of file"
   in  string path[2039]
   in  handle directory
   out string target[1023]

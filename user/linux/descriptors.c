@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <os/syscall.h>
 #include <shoal/fd.h>
+#include <shoal/files.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -148,13 +149,17 @@ struct linux_flock {
 static long lock_records(int fd, int command, struct linux_flock *lock)
 {
     static const short types[] = {F_RDLCK, F_WRLCK, F_UNLCK};
-    if ((uint16_t)(command == F_GETLK ? OUT(lock) : IN(lock))->type >= COUNT_OF(types))
+    const bool tests = command == F_GETLK || command == F_OFD_GETLK;
+    if ((uint16_t)(tests ? OUT(lock) : IN(lock))->type >= COUNT_OF(types))
         return -EINVAL;
-    struct flock native = {
-        .l_type = types[lock->type], .l_whence = lock->whence, .l_start = lock->start, .l_len = lock->length};
+    struct flock native = {.l_type = types[lock->type],
+                           .l_whence = lock->whence,
+                           .l_start = lock->start,
+                           .l_len = lock->length,
+                           .l_pid = lock->pid};
     if (fcntl(fd, command, &native))
         return -errno;
-    if (command == F_GETLK)
+    if (tests)
         *lock =
             (struct linux_flock){native.l_type - F_RDLCK, native.l_whence, native.l_start, native.l_len, native.l_pid};
     return 0;
@@ -185,7 +190,7 @@ static long set_status_flags(int fd, uint64_t flags)
 
 LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
 {
-    enum { GETLK = 5, SETLK = 6, SETLKW = 7, SETOWN = 8, GETOWN = 9, OFD_GETLK = 36, DUPFD_CLOEXEC = 1030 };
+    enum { GETLK = 5, SETLK = 6, SETLKW = 7, SETOWN = 8, GETOWN = 9, DUPFD_CLOEXEC = 1030 };
     enum { SETPIPE_SZ = 1031, GETPIPE_SZ = 1032 };
     switch (command) {
     case F_DUPFD:
@@ -210,8 +215,10 @@ LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
         return (uint32_t)argument > 1u << 31 ? -EINVAL : result(shoal_pipe_capacity(fd, MAX((uint32_t)argument, 1)));
     case GETPIPE_SZ:
         return result(shoal_pipe_capacity(fd, 0));
-    case OFD_GETLK: /* how programs ask whether they must use flock instead */
-        return -EINVAL;
+    case F_OFD_GETLK:
+    case F_OFD_SETLK:
+    case F_OFD_SETLKW:
+        return lock_records(fd, command, (struct linux_flock *)argument);
     default:
         return fcntl(fd, F_GETFD) < 0 ? -EBADF : unsupported(EINVAL, "command", (unsigned)command);
     }

@@ -1,5 +1,6 @@
 /* Calls that name files: opening, creating, linking, renaming and removing them, and the working directory. */
 #include <fcntl.h>
+#include <shoal/files.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -7,19 +8,13 @@
 
 enum { LINUX_O_DIRECT = 0x4000, LINUX_O_PATH = 0x200000, LINUX_O_TMPFILE = 0x400000 };
 
-static const struct flag_pair open_flags[] = {{1, O_WRONLY},
-                                              {2, O_RDWR},
-                                              {0x40, O_CREAT},
-                                              {0x80, O_EXCL},
-                                              {0x100, O_NOCTTY},
-                                              {0x200, O_TRUNC},
-                                              {0x400, O_APPEND},
-                                              {LINUX_O_NONBLOCK, O_NONBLOCK},
-                                              {0x101000, O_SYNC},
-                                              {0x10000, O_DIRECTORY},
-                                              {0x20000, O_NOFOLLOW},
-                                              {LINUX_O_CLOEXEC, O_CLOEXEC},
-                                              {0}};
+static const struct flag_pair open_flags[] = {{1, O_WRONLY},          {2, O_RDWR},
+                                              {0x40, O_CREAT},        {0x80, O_EXCL},
+                                              {0x100, O_NOCTTY},      {0x200, O_TRUNC},
+                                              {0x400, O_APPEND},      {LINUX_O_NONBLOCK, O_NONBLOCK},
+                                              {0x101000, O_SYNC},     {0x10000, O_DIRECTORY},
+                                              {0x20000, O_NOFOLLOW},  {LINUX_O_CLOEXEC, O_CLOEXEC},
+                                              {LINUX_O_PATH, O_PATH}, {0}};
 
 /* Linux's open ignores the flags that it does not know. */
 int open_flags_from_linux(unsigned flags)
@@ -71,7 +66,7 @@ static struct place name_at(int directory, const char *path)
 
 /* ---- opening ---- */
 
-/* O_PATH opens for reading, so not a symbolic link itself. */
+/* O_PATH opens for reading where it can, because programs open such a descriptor again through /proc/self/fd. */
 LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
 {
     int native = open_flags_from_linux(flags);
@@ -90,7 +85,9 @@ LINUX_CALL(openat, int directory, const char *path, unsigned flags, mode_t mode)
     const long fd = result(openat(place.directory, place.path, native, mode));
     if (fd == -EAGAIN && strcmp(path, "/dev/ptmx") == 0)
         return -ENOSPC;
-    return fd == -ELOOP && (flags & LINUX_O_PATH) && (native & O_NOFOLLOW) ? -EOPNOTSUPP : fd;
+    if (flags & LINUX_O_PATH && (fd == -ELOOP || fd == -EACCES || fd == -ENXIO))
+        return result(openat(place.directory, place.path, native | O_PATH));
+    return fd;
 }
 
 LINUX_CALL(open, const char *path, unsigned flags, mode_t mode)
@@ -156,14 +153,10 @@ LINUX_CALL(link, const char *from, const char *to)
     return linux_linkat(LINUX_AT_FDCWD, from, LINUX_AT_FDCWD, to, 0);
 }
 
-/* No server renames atomically without replacing. Programs fall back after EINVAL, as on Linux's NFS. */
 LINUX_CALL(renameat2, int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
 {
-    enum { NO_REPLACE = 1 };
     const struct place source = name_at(from_directory, from), target = name_at(to_directory, to);
-    if (flags)
-        return flags == NO_REPLACE ? -EINVAL : unsupported(EINVAL, "flags", flags);
-    return result(renameat(source.directory, source.path, target.directory, target.path));
+    return result(renameat2(source.directory, source.path, target.directory, target.path, flags));
 }
 
 LINUX_CALL(renameat, int from_directory, const char *from, int to_directory, const char *to)

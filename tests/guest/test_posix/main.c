@@ -60,8 +60,9 @@ static bool selected(const char *name, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    const struct test *groups[] = {file_tests,    stream_tests,  lock_tests,   text_tests,  argument_tests,
-                                   library_tests, runtime_tests, thread_tests, stdio_tests, NULL};
+    const struct test *groups[] = {file_tests,     stream_tests,  lock_tests,    text_tests,
+                                   argument_tests, library_tests, runtime_tests, thread_tests,
+                                   stdio_tests,    path_tests,    NULL};
     umask(022);
     CHECK(chdir(argc > 1 ? argv[1] : "/tmp") == 0);
     for (const struct test **group = groups; *group; group++)

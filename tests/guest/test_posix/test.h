@@ -21,7 +21,7 @@ struct test {
 
 /* Each ends with an empty entry. */
 extern const struct test file_tests[], stream_tests[], lock_tests[], text_tests[], argument_tests[], library_tests[],
-    runtime_tests[], thread_tests[], stdio_tests[];
+    runtime_tests[], thread_tests[], stdio_tests[], path_tests[];
 
 void check(bool good, const char *text, const char *file, int line);
 /* Creates a file with this text and leaves it open for reading and writing. */

@@ -6,8 +6,8 @@ FS_UNDO := $(filter-out %_files.c,$(wildcard user/bin/mover/data/*.c)) $(addpref
   tests/host/fs_server/mover.c
 FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.c disks.c helpers.c locks.c machines.c tasks.c)
 HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
-  $(addprefix user/libos/,owners.c serve.c stub.c) \
-  $(filter $(foreach name,capture file fs names recovery,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
+  $(addprefix user/libos/,serve.c stub.c) $(VFS_SERVE) \
+  $(filter $(foreach name,capture directory file fs names recovery,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
   $(addprefix tests/host/fs_server/,client.c kernel.c) tests/host/lib/base_assert.c
 HOST_ARCHIVES_fs_server := $(FS_MACHINES:%.c=$(BUILD)/sim/fs-sanitized.dir/%.o)
 FS_TEST_FLAGS = -ffunction-sections -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' -Itests/host/net/fake -iquote tests/sim/fs -iquote user/bin/mover \

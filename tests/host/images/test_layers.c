@@ -117,7 +117,7 @@ static err_t change_layer(enum change kind, const char *path, const char *other)
         return err;
     }
     if (kind == EXCHANGE)
-        return CALL(directory_handlers, directory, rename, root, &(struct directory_rename_out){0},
+        return CALL(directory_handlers, directory, rename_at, root, &(struct directory_rename_at_out){0},
                     .flags = RENAME_FLAG_EXCHANGE, .from = path, .to = other);
     return kind == MKDIR     ? PATH_CALL(mkdir, root, .mode = 0755, .path = path)
            : kind == SYMLINK ? PATH_CALL(symlink, root, .target = target_of(other), .path = path)

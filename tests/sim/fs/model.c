@@ -36,9 +36,7 @@ static bool agree(const char *what, const char *path, err_t err, long host_resul
         [E_NO_ENTRY] = ENOENT,     [E_EXISTS] = EEXIST,  [E_NOT_DIRECTORY] = ENOTDIR, [E_IS_DIRECTORY] = EISDIR,
         [E_NOT_EMPTY] = ENOTEMPTY, [E_INVALID] = EINVAL, [E_NOT_PERMITTED] = EPERM};
     int expected = host_result < 0 ? errno : 0;
-    /* Several errors can apply to a call with two paths, and POSIX leaves their order open. */
-    bool any_error = !strcmp(what, "rename") || !strcmp(what, "link");
-    if (!err != !expected || (err && !numbers[err]) || (numbers[err] != expected && !any_error))
+    if (!err != !expected || numbers[err] != expected)
         fail("%s %s: error %u, but on the host: %s", what, path, err, strerror(expected));
     return !err;
 }

@@ -5,18 +5,9 @@
 
 static bool racing;
 
-/* Only the owner may open a file. The pause lets a rename come between the check and the use. */
-static err_t permit_owner(const struct caller *caller, struct view *view)
-{
-    struct file_attributes attributes;
-    TRY(path_attributes_in(view, caller->request, &attributes));
-    pause_for(below(20 * MILLISECOND));
-    return attributes.user == caller->user ? E_OK : E_ACCESS;
-}
-
 static void swap_names(struct fs *fs)
 {
-    const struct caller user = {.user = USER, .owner = USER};
+    const struct caller user = {.user = USER};
     while (racing) {
         (path_create)(fs, &user, "f", FILE_REGULAR, 0600, NO_BYTES, NULL);
         pause_for(below(20 * MILLISECOND));
@@ -28,9 +19,10 @@ static void swap_names(struct fs *fs)
 
 static void open_during_renames(void)
 {
-    const struct caller user = {.user = USER, .permit = permit_owner, .request = "f"};
+    const struct caller user = {.user = USER};
     uint32_t opened = 0, refused = 0;
     OK(write_file(on(1), "secret", 0, pattern(1, 100)));
+    OK(path_change(on(1), ADMIN, "secret", CHANGE_MODE, &(struct file_attributes){.mode = 0600}));
     racing = true;
     host_spawn(on(1), swap_names);
     for (uint32_t i = 0; i < 300; i++) {
@@ -51,7 +43,7 @@ static void open_during_renames(void)
 /* The user removes, renames and truncates "f", which is at times the admin's file. */
 static void change_during_renames(void)
 {
-    const struct caller user = {.user = USER, .permit = permit_owner, .request = "f"};
+    const struct caller user = {.user = USER};
     uint32_t changed = 0, refused = 0;
     racing = true;
     host_spawn(on(1), swap_names);

@@ -16,6 +16,7 @@ from access_clients import Api, Visitor, ok, run
 from archives import tar_of
 from images import add_image, debian_image, image_tool, registry_program
 from limits import HANG_S
+from sdk_build import TOP
 from shoalcluster import paths
 from shoalcluster.client import Cluster
 from shoalimages import imagefile
@@ -112,6 +113,17 @@ def test_a_layer_is_a_posix_file_system(cluster):
     assert inside(cluster, """
         stat -c %h /etc /many; mkdir /many/new; mv /etc/conf.d /many/new; stat -c %h /etc /many /many/new
         rm -r /many/new; stat -c %h /many""").split() == ["3", "2", "2", "3", "3", "2"]
+
+
+@pytest.mark.parametrize("top", ["/shoal/tmp", "/data", "/app"])
+def test_every_file_system_treats_paths_as_linux_does(cluster, tmp_path, top):
+    """ORACLE_SEED and ORACLE_CASES choose other and more calls."""
+    calls = [os.environ.get("ORACLE_SEED", "1"), os.environ.get("ORACLE_CASES", "600")]
+    subprocess.run(["gcc", TOP / "tests/guest/path_oracle.c", "-o", tmp_path / "oracle"], check=True)
+    expected = subprocess.check_output([tmp_path / "oracle", tmp_path / "work", *calls], text=True, timeout=HANG_S)
+    assert inside(cluster, f"path_oracle {top}/oracle {' '.join(calls)}", "on 1").splitlines() == expected.splitlines()
+    checks = "renamed_directory long_paths rename_flags name_only set_id_bits open_file_locks lock_after_close"
+    assert " 0 failed" in inside(cluster, f"test_posix {top} {checks}", "on 1")
 
 
 def test_a_program_has_data_the_callers_files_and_shoals_commands(cluster):

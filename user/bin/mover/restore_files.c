@@ -1,5 +1,6 @@
 /* Restores a task's layers, its files in /tmp and /dev/shm, and its open files. Every file is created and opened with
  * the owner's rights. Modes and owners are set last, so that a file can be opened as it was before its mode changed. */
+#include <abi/directory.h>
 #include <abi/roles.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +14,7 @@
 
 #include "mover.h"
 
-#define REOPEN_FLAGS (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_DIRECTORY)
+#define REOPEN_FLAGS (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_DIRECTORY | OPEN_NAME_ONLY)
 
 static struct map layers; /* by their old number: the new one << 32 | the root */
 static const struct saved_node **nodes;

@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <idl/capture.h>
 #include <idl/control.h>
+#include <idl/directory.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <idl/process.h>
@@ -180,7 +181,7 @@ static bool is_repeatable(enum server_kind server, uint32_t op)
         return moves_bytes || op == SOCKET_OP_ACCEPT || op == SOCKET_OP_ACCEPT_FROM || op == SOCKET_OP_RECEIVE_FROM ||
                (op >= SOCKET_OP_SEND && op <= SOCKET_OP_RECEIVE_BULK);
     if (server == TO_NAMES)
-        return moves_bytes || op == NAMES_OP_OPEN || op == FILE_OP_LOCK;
+        return moves_bytes || op == NAMES_OP_OPEN || op == DIRECTORY_OP_OPEN_AT || op == FILE_OP_LOCK;
     return server == TO_OUTPUT && moves_bytes;
 }
 

@@ -79,7 +79,7 @@ static err_t check_open(const struct vfs *v, const struct vfs_place *p, uint32_t
 
 err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags, uint32_t mode, struct vfs_place *p)
 {
-    if (flags >= OPEN_NAME_ONLY && (flags & ~(uint32_t)OPEN_DIRECTORY) != OPEN_NAME_ONLY)
+    if (flags >= OPEN_NAME_ONLY && (flags & ~(uint32_t)(OPEN_DIRECTORY | OPEN_NO_WAIT)) != OPEN_NAME_ONLY)
         return E_INVALID;
     TRY(flags & OPEN_CREATE ? find_for_creation(v, path, flags, p) : vfs_find(v, path, p));
     if (p->exists)

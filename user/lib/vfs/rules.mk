@@ -1,4 +1,12 @@
 # The path walk and the rules of file systems. The file servers compile it in; VFS_RULES is its pure part.
 VFS_RULES := $(addprefix user/lib/vfs/,walk.c rules.c access.c)
-VFS_SOURCES := $(VFS_RULES) user/lib/vfs/serve.c
+VFS_SERVE := user/lib/vfs/serve.c
+VFS_SOURCES := $(VFS_RULES) $(VFS_SERVE)
 VFS_INCLUDE := -Iuser/lib/vfs/include
+
+# The checks of <os/owners.h> are part of the SDK's libos.a.
+VFS_IN_LIBOS := $(call user_objs,$(VFS_RULES) user/lib/vfs/owners.c)
+$(VFS_IN_LIBOS): USER_INCLUDE := $(WHOLE) $(VFS_INCLUDE) $(USER_INCLUDE_OS)
+$(VFS_IN_LIBOS): $(FLAGS) | $(IDL_STAMP)
+$(USER)/libos.a: $(VFS_IN_LIBOS)
+-include $(VFS_IN_LIBOS:.o=.d)

@@ -20,7 +20,7 @@ err_t vfs_path_of(const struct request *r, handle_t directory, const char *text,
     return directory_of_badge(r, given.badge, &path_out->start);
 }
 
-err_t vfs_check_make(const struct directory_make_in *in)
+err_t vfs_check_make(const struct directory_make_at_in *in)
 {
     if (in->kind == FILE_SYMLINK)
         return in->target[0] ? E_OK : E_NO_ENTRY;
@@ -29,9 +29,9 @@ err_t vfs_check_make(const struct directory_make_in *in)
 
 err_t vfs_names_open(struct request *r, const struct names_open_in *in, struct names_open_out *out)
 {
-    struct directory_open_out opened = {0};
-    const err_t err = directory_handlers.open(
-        r, &(struct directory_open_in){.flags = in->flags, .mode = in->mode, .path = in->path}, &opened);
+    struct directory_open_at_out opened = {0};
+    const err_t err = directory_handlers.open_at(
+        r, &(struct directory_open_at_in){.flags = in->flags, .mode = in->mode, .path = in->path}, &opened);
     *out = (struct names_open_out){
         .file = opened.file, .file_give = opened.file_give, .kind = opened.kind, .bytes = opened.bytes};
     return err;
@@ -39,35 +39,36 @@ err_t vfs_names_open(struct request *r, const struct names_open_in *in, struct n
 
 err_t vfs_names_attributes(struct request *r, const struct names_attributes_in *in, struct names_attributes_out *out)
 {
-    struct directory_attributes_out found = {0};
-    const err_t err = directory_handlers.attributes(r, &(struct directory_attributes_in){.path = in->path}, &found);
+    struct directory_attributes_at_out found = {0};
+    const err_t err =
+        directory_handlers.attributes_at(r, &(struct directory_attributes_at_in){.path = in->path}, &found);
     *out = (struct names_attributes_out){found.attributes, found.attributes_length};
     return err;
 }
 
 err_t vfs_names_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out)
 {
-    struct directory_attributes_out found = {0};
-    TRY(directory_handlers.attributes(r, &(struct directory_attributes_in){.path = in->path}, &found));
+    struct directory_attributes_at_out found = {0};
+    TRY(directory_handlers.attributes_at(r, &(struct directory_attributes_at_in){.path = in->path}, &found));
     const struct file_attributes *a = (const void *)found.attributes;
     *out = (struct names_stat_out){a->kind, a->mode, a->bytes, a->modified_ns, a->inode};
     return a->kind == FILE_SYMLINK ? E_SYMLINK : E_OK;
 }
 
-static err_t make(struct request *r, struct directory_make_in in)
+static err_t make(struct request *r, struct directory_make_at_in in)
 {
-    return directory_handlers.make(r, &in, &(struct directory_make_out){0});
+    return directory_handlers.make_at(r, &in, &(struct directory_make_at_out){0});
 }
 
 err_t vfs_names_mkdir(struct request *r, const struct names_mkdir_in *in, struct names_mkdir_out *out)
 {
-    return make(r, (struct directory_make_in){.kind = FILE_DIRECTORY, .mode = in->mode, .path = in->path});
+    return make(r, (struct directory_make_at_in){.kind = FILE_DIRECTORY, .mode = in->mode, .path = in->path});
 }
 
 err_t vfs_names_symlink(struct request *r, const struct names_symlink_in *in, struct names_symlink_out *out)
 {
     return make(r,
-                (struct directory_make_in){
+                (struct directory_make_at_in){
                     .kind = FILE_SYMLINK, .target = in->target, .target_length = in->target_length, .path = in->path});
 }
 
@@ -75,44 +76,44 @@ err_t vfs_names_mknod(struct request *r, const struct names_mknod_in *in, struct
 {
     if (in->kind != FILE_PIPE && in->kind != FILE_SOCKET)
         return E_INVALID;
-    return make(
-        r, (struct directory_make_in){.kind = in->kind, .mode = in->mode, .path = in->path, .endpoint = in->endpoint});
+    return make(r, (struct directory_make_at_in){
+                       .kind = in->kind, .mode = in->mode, .path = in->path, .endpoint = in->endpoint});
 }
 
 err_t vfs_names_unlink(struct request *r, const struct names_unlink_in *in, struct names_unlink_out *out)
 {
-    const struct directory_remove_in request = {.is_directory = in->directory != 0, .path = in->path};
-    return directory_handlers.remove(r, &request, &(struct directory_remove_out){0});
+    const struct directory_remove_at_in request = {.is_directory = in->directory != 0, .path = in->path};
+    return directory_handlers.remove_at(r, &request, &(struct directory_remove_at_out){0});
 }
 
 err_t vfs_names_rename(struct request *r, const struct names_rename_in *in, struct names_rename_out *out)
 {
-    const struct directory_rename_in request = {.from = in->from, .to = in->to};
-    return directory_handlers.rename(r, &request, &(struct directory_rename_out){0});
+    const struct directory_rename_at_in request = {.from = in->from, .to = in->to};
+    return directory_handlers.rename_at(r, &request, &(struct directory_rename_at_out){0});
 }
 
 err_t vfs_names_link(struct request *r, const struct names_link_in *in, struct names_link_out *out)
 {
-    const struct directory_link_in request = {.from = in->from, .to = in->to};
-    return directory_handlers.link(r, &request, &(struct directory_link_out){0});
+    const struct directory_link_at_in request = {.from = in->from, .to = in->to};
+    return directory_handlers.link_at(r, &request, &(struct directory_link_at_out){0});
 }
 
 err_t vfs_names_change(struct request *r, const struct names_change_in *in, struct names_change_out *out)
 {
-    const struct directory_change_in request = {.which = in->which,
-                                                .mode = in->mode,
-                                                .user = in->user,
-                                                .group = in->group,
-                                                .accessed_ns = in->accessed_ns,
-                                                .modified_ns = in->modified_ns,
-                                                .path = in->path};
-    return directory_handlers.change(r, &request, &(struct directory_change_out){0});
+    const struct directory_change_at_in request = {.which = in->which,
+                                                   .mode = in->mode,
+                                                   .user = in->user,
+                                                   .group = in->group,
+                                                   .accessed_ns = in->accessed_ns,
+                                                   .modified_ns = in->modified_ns,
+                                                   .path = in->path};
+    return directory_handlers.change_at(r, &request, &(struct directory_change_at_out){0});
 }
 
 err_t vfs_names_readlink(struct request *r, const struct names_readlink_in *in, struct names_readlink_out *out)
 {
-    struct directory_readlink_out found = {0};
-    const err_t err = directory_handlers.readlink(r, &(struct directory_readlink_in){.path = in->path}, &found);
+    struct directory_readlink_at_out found = {0};
+    const err_t err = directory_handlers.readlink_at(r, &(struct directory_readlink_at_in){.path = in->path}, &found);
     *out = (struct names_readlink_out){found.target, found.target_length};
     return err;
 }

@@ -1,6 +1,7 @@
 /* Reading and setting file attributes, and the capacity of file systems. */
 #include <abi/devices.h>
 #include <fcntl.h>
+#include <idl/directory.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <limits.h>
@@ -144,12 +145,19 @@ static err_t request_change(handle_t server, const char *absolute, void *context
                         absolute);
 }
 
+static err_t relative_change(const struct start *s, bool follow, void *context)
+{
+    const struct file_change_in *c = context;
+    return directory_change_at(s->server, DEADLINE_NEVER, c->which, c->mode, c->user, c->group, c->accessed_ns,
+                               c->modified_ns, s->path, s->directory);
+}
+
 static int change_path(int directory, const char *path, int flags, struct file_change_in change)
 {
     if (flags & ~AT_SYMLINK_NOFOLLOW)
         return libc_fail(EINVAL);
     change.which |= flags ? CHANGE_LINK : 0;
-    return libc_result(path_call(directory, path, !flags, request_change, &change));
+    return libc_result(path_call(directory, path, !flags, relative_change, request_change, &change));
 }
 
 static int change_file(int fd, struct file_change_in c)

@@ -1,6 +1,6 @@
-/* The working directory. It is an open directory, STARTUP_DIRECTORY, whose server is asked for its present name at
- * each use, so that it follows a rename. `name` is the last answer, and stands in where there is no handle: for a
- * directory that cannot be renamed, before the first use in a process that inherited none, and if the server is old. */
+/* The working directory. It is an open directory, STARTUP_DIRECTORY, at which relative paths start. Its server tells
+ * its present name. `name` is the last answer, and stands in where there is no handle: for a directory that cannot be
+ * renamed, before the first use in a process that inherited none, and if the server is old. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <idl/file.h>
@@ -67,6 +67,18 @@ static void replace(const uint32_t *seen, const char *absolute, handle_t directo
 void cwd_forget(void)
 {
     replace(NULL, NULL, HANDLE_NONE, false);
+}
+
+/* Another thread may change the directory, and close its handle. */
+handle_t cwd_duplicate(void)
+{
+    handle_t copy = HANDLE_NONE;
+    libc_lock();
+    const handle_t directory = os_startup_handle(STARTUP_DIRECTORY);
+    const err_t err =
+        directory ? os_handle_dup(directory, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, &copy) : E_OK;
+    libc_unlock();
+    return err ? HANDLE_NONE : copy;
 }
 
 char *cwd_last_name(char absolute[PATH_MAX_BYTES])

@@ -5,6 +5,7 @@
 #include <idl/file.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <shoal/files.h>
 #include <shoal/runtime.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -278,7 +279,8 @@ int fcntl(int fd, int command, ...)
     va_start(arguments, command);
     long argument = va_arg(arguments, long);
     va_end(arguments);
-    if (command == F_GETLK || command == F_SETLK || command == F_SETLKW)
+    if (command == F_GETLK || command == F_SETLK || command == F_SETLKW ||
+        (command >= F_OFD_GETLK && command <= F_OFD_SETLKW))
         return file_record_lock(fd, command, (struct flock *)argument);
     struct open_file *file = file_of(fd);
     if (!file)

@@ -1,7 +1,9 @@
 /* State of an open file that its server keeps: length, locks, the append flag and uncommitted data. */
+#include <abi/directory.h>
 #include <fcntl.h>
 #include <idl/file.h>
 #include <shoal/fd.h>
+#include <shoal/files.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -193,6 +195,11 @@ static int lock_result(err_t err)
     return err == E_FULL ? libc_fail(ENOLCK) : libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
 }
 
+static uint32_t type_to_send(const struct file_lock_in *lock)
+{
+    return lock->type | (lock->owner == FILE_LOCK_OPEN_FILE ? FILE_LOCK_OF_OPEN_FILE : 0);
+}
+
 static err_t send_lock(int fd, const struct file_lock_in *lock)
 {
     struct open_file *file = file_of(fd);
@@ -201,9 +208,9 @@ static err_t send_lock(int fd, const struct file_lock_in *lock)
     int useless = lock->type == FILE_LOCK_SHARED ? O_WRONLY : O_RDONLY;
     bool allowed =
         lock->owner == FILE_LOCK_FLOCK || lock->type == FILE_UNLOCKED || (file->flags & O_ACCMODE) != useless;
-    err_t err =
-        allowed ? file_lock(file->handle, DEADLINE_NEVER, lock->type, lock->wait, lock->owner, lock->first, lock->last)
-                : E_BAD_HANDLE;
+    err_t err = allowed ? file_lock(file->handle, DEADLINE_NEVER, type_to_send(lock), lock->wait, lock->owner,
+                                    lock->first, lock->last)
+                        : E_BAD_HANDLE;
     file_release(file);
     return err;
 }
@@ -227,8 +234,8 @@ static int test_lock(int fd, const struct file_lock_in *wanted, struct flock *ou
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
-    err_t err = file_lock_test(file->handle, DEADLINE_NEVER, wanted->type, wanted->owner, wanted->first, wanted->last,
-                               &type, &owner, &first, &last);
+    err_t err = file_lock_test(file->handle, DEADLINE_NEVER, type_to_send(wanted), wanted->owner, wanted->first,
+                               wanted->last, &type, &owner, &first, &last);
     file_release(file);
     if (!err && type == FILE_UNLOCKED)
         out->l_type = F_UNLCK;
@@ -273,7 +280,13 @@ static int range_of(int fd, const struct flock *lock, struct file_lock_in *out)
 
 int file_record_lock(int fd, int command, struct flock *lock)
 {
-    struct file_lock_in wanted = {.wait = command == F_SETLKW, .owner = (uint64_t)getpid()};
+    const bool is_open_files = command >= F_OFD_GETLK;
+    if (is_open_files && lock->l_pid)
+        return libc_fail(EINVAL);
+    if (is_open_files)
+        command += F_GETLK - F_OFD_GETLK;
+    struct file_lock_in wanted = {.wait = command == F_SETLKW,
+                                  .owner = is_open_files ? FILE_LOCK_OPEN_FILE : (uint64_t)getpid()};
     if (lock->l_type == F_RDLCK || lock->l_type == F_WRLCK)
         wanted.type = lock->l_type == F_RDLCK ? FILE_LOCK_SHARED : FILE_LOCK_EXCLUSIVE;
     else if (lock->l_type != F_UNLCK || command == F_GETLK)
@@ -282,7 +295,7 @@ int file_record_lock(int fd, int command, struct flock *lock)
         return -1;
     if (command == F_GETLK)
         return test_lock(fd, &wanted, lock);
-    took_record_locks = true;
+    took_record_locks |= !is_open_files;
     return set_lock(fd, &wanted);
 }
 

@@ -1,11 +1,14 @@
 /* Opening, creating, naming and removing files. */
 #define _GNU_SOURCE
+#include <abi/directory.h>
 #include <abi/mounts.h>
 #include <fcntl.h>
+#include <idl/directory.h>
 #include <idl/names.h>
 #include <limits.h>
 #include <os/syscall.h>
 #include <reent.h>
+#include <shoal/files.h>
 #include <shoal/mounts.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -40,6 +43,8 @@ struct opening {
 static uint32_t open_flags(int flags)
 {
     static const uint32_t access[] = {OPEN_READ, OPEN_WRITE, OPEN_READ | OPEN_WRITE};
+    if (flags & O_PATH)
+        return OPEN_NAME_ONLY | (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0);
     return access[flags & O_ACCMODE] | (flags & O_CREAT ? OPEN_CREATE : 0) | (flags & O_EXCL ? OPEN_EXCLUSIVE : 0) |
            (flags & O_TRUNC ? OPEN_TRUNCATE : 0) | (flags & O_APPEND && flags & O_ACCMODE ? OPEN_APPEND : 0) |
            (flags & O_DIRECTORY ? OPEN_DIRECTORY : 0) | (flags & O_NONBLOCK ? OPEN_NO_WAIT : 0);
@@ -58,6 +63,27 @@ static err_t request_open(handle_t server, const char *absolute, void *context)
     do {
         blocking_begin();
         err = names_open(server, DEADLINE_NEVER, o->flags, o->mode, absolute, &o->handle, &o->kind, NULL);
+    } while (blocking_end(err));
+    return err;
+}
+
+static err_t send_open(const struct start *s, bool follow, struct opening *o)
+{
+    return directory_open_at(s->server, DEADLINE_NEVER, o->flags, o->mode, follow, s->path, s->directory, &o->handle,
+                             &o->kind, NULL);
+}
+
+/* Only the name space waits for a named pipe, as in request_open. */
+static err_t relative_open(const struct start *s, bool follow, void *context)
+{
+    struct opening *o = context;
+    err_t err;
+    o->device = s->server == libc_names() || s->server == shoal_root() ? FILE_DEVICE_MEMORY : FILE_DEVICE_DATA;
+    if (s->server != libc_names())
+        return send_open(s, follow, o);
+    do {
+        blocking_begin();
+        err = send_open(s, follow, o);
     } while (blocking_end(err));
     return err;
 }
@@ -85,12 +111,14 @@ bool tty_is_path(const char *path)
 
 static int adopt(const struct opening *o, int flags)
 {
-    int fd = fd_open(o->handle, o->kind, flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC), 0);
+    int fd = fd_open(o->handle, o->kind, flags & (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_CLOEXEC | O_PATH), 0);
     struct open_file *file = fd < 0 ? NULL : file_of(fd);
     if (!file)
         return -1;
     file->device = o->device;
-    const int error = o->kind == FILE_SOCKET ? ENXIO : o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0;
+    int error = o->kind == FILE_DIRECTORY && flags & O_CREAT ? EISDIR : 0; /* the server may be old */
+    if (o->kind == FILE_SOCKET && !(flags & O_PATH))
+        error = ENXIO;
     if (flags & (O_CREAT | O_TRUNC))
         (void)file_modified(file);
     file_release(file);
@@ -129,7 +157,7 @@ static int open_named(int directory, const char *path, int flags, mode_t mode)
     bool follow = !(flags & O_NOFOLLOW) && !(flags & O_CREAT && flags & O_EXCL);
     if (!fd_available()) /* before anything is created or truncated */
         return libc_fail(EMFILE);
-    const err_t err = path_call(directory, path, follow, request_open, &o);
+    const err_t err = path_call(directory, path, follow, relative_open, request_open, &o);
     if (err)
         return err == E_FULL && (!(flags & O_CREAT) || is_out_of_open_files(o.device)) ? libc_fail(EMFILE)
                                                                                        : libc_result(err);
@@ -162,6 +190,8 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
 {
     if (!path || !*path)
         return libc_fail(path ? ENOENT : EFAULT);
+    if (flags & O_PATH)
+        flags &= O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     if ((flags & O_ACCMODE) == O_ACCMODE)
         return libc_fail(EINVAL);
     if (flags & O_CREAT && path[strlen(path) - 1] == '/')
@@ -169,7 +199,7 @@ static int open_path(int directory, const char *path, int flags, va_list argumen
     if (file_descriptor_named(path) >= 0 || tty_is_path(path))
         return open_special(path, flags);
     const mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
-    return (ids_are_changed() ? open_with_own_ids : open_named)(directory, path, flags, mode);
+    return (ids_are_changed() && !(flags & O_PATH) ? open_with_own_ids : open_named)(directory, path, flags, mode);
 }
 
 int openat(int directory, const char *path, int flags, ...)
@@ -221,14 +251,45 @@ int pipe(int ends[2])
 
 /* ---- creating ---- */
 
-static err_t request_mkdir(handle_t server, const char *absolute, void *mode)
+struct making {
+    uint32_t kind, mode;
+    const char *target;
+};
+
+static err_t request_make(handle_t server, const char *absolute, void *context)
 {
-    return names_mkdir(server, DEADLINE_NEVER, file_creation_mode(*(mode_t *)mode), absolute);
+    const struct making *m = context;
+    if (m->kind == FILE_DIRECTORY)
+        return names_mkdir(server, DEADLINE_NEVER, m->mode, absolute);
+    if (m->kind == FILE_SYMLINK)
+        return names_symlink(server, DEADLINE_NEVER, m->target, absolute);
+    const err_t err = names_mknod(server, DEADLINE_NEVER, m->kind, m->mode, absolute, HANDLE_NONE);
+    return err == E_BAD_SYSCALL ? E_NOT_PERMITTED : err;
+}
+
+static err_t relative_make(const struct start *s, bool follow, void *context)
+{
+    const struct making *m = context;
+    return directory_make_at(s->server, DEADLINE_NEVER, m->kind, m->mode, m->target, s->path, s->directory,
+                             HANDLE_NONE);
+}
+
+/* Only the name of a new directory may end in a slash, which resolving it by name would drop. */
+static int create_name(int directory, const char *path, struct making m)
+{
+    struct file_attributes attributes;
+    if (m.kind == FILE_DIRECTORY || !path || !*path || path[strlen(path) - 1] != '/')
+        return ids_give_file(directory, path,
+                             libc_result(path_call(directory, path, false, relative_make, request_make, &m)));
+    err_t err = relative_call(directory, path, false, relative_make, &m);
+    if (err == E_SYMLINK)
+        err = path_attributes(directory, path, false, &attributes);
+    return libc_result(err ? err : E_EXISTS);
 }
 
 int mkdirat(int directory, const char *path, mode_t mode)
 {
-    return ids_give_file(directory, path, libc_result(path_call(directory, path, false, request_mkdir, &mode)));
+    return create_name(directory, path, (struct making){FILE_DIRECTORY, file_creation_mode(mode), ""});
 }
 
 int mkdir(const char *path, mode_t mode)
@@ -236,28 +297,11 @@ int mkdir(const char *path, mode_t mode)
     return mkdirat(AT_FDCWD, path, mode);
 }
 
-static err_t request_mknod(handle_t server, const char *absolute, void *context)
-{
-    mode_t mode = *(mode_t *)context;
-    err_t err = names_mknod(server, DEADLINE_NEVER, S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_creation_mode(mode),
-                            absolute, HANDLE_NONE);
-    return err == E_BAD_SYSCALL ? E_NOT_PERMITTED : err;
-}
-
-/* Only the name of a new directory may end in a slash. */
-static int create_name(int directory, const char *path, path_request *request, void *context)
-{
-    struct file_attributes attributes;
-    if (!path || !*path || path[strlen(path) - 1] != '/')
-        return ids_give_file(directory, path, libc_result(path_call(directory, path, false, request, context)));
-    err_t err = path_attributes(directory, path, false, &attributes);
-    return libc_result(err ? err : E_EXISTS);
-}
-
 int mknodat(int directory, const char *path, mode_t mode, dev_t device)
 {
     if (S_ISFIFO(mode) || S_ISSOCK(mode))
-        return create_name(directory, path, request_mknod, &mode);
+        return create_name(directory, path,
+                           (struct making){S_ISFIFO(mode) ? FILE_PIPE : FILE_SOCKET, file_creation_mode(mode), ""});
     if (mode & S_IFMT && !S_ISREG(mode))
         return libc_fail(EPERM);
     int fd = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL, mode);
@@ -279,14 +323,9 @@ int mkfifo(const char *path, mode_t mode)
     return mkfifoat(AT_FDCWD, path, mode);
 }
 
-static err_t request_symlink(handle_t server, const char *absolute, void *target)
-{
-    return names_symlink(server, DEADLINE_NEVER, target, absolute);
-}
-
 int symlinkat(const char *target, int directory, const char *path)
 {
-    return create_name(directory, path, request_symlink, (void *)target);
+    return create_name(directory, path, (struct making){FILE_SYMLINK, 0777, target});
 }
 
 int symlink(const char *target, const char *path)
@@ -299,10 +338,15 @@ static err_t request_readlink(handle_t server, const char *absolute, void *targe
     return names_readlink(server, DEADLINE_NEVER, absolute, target);
 }
 
+static err_t relative_readlink(const struct start *s, bool follow, void *target)
+{
+    return directory_readlink_at(s->server, DEADLINE_NEVER, s->path, s->directory, target);
+}
+
 ssize_t readlinkat(int directory, const char *restrict path, char *restrict to, size_t room)
 {
     char target[PATH_MAX_BYTES];
-    if (libc_result(room ? path_call(directory, path, false, request_readlink, target) : E_INVALID))
+    if (libc_result(room ? path_call(directory, path, false, relative_readlink, request_readlink, target) : E_INVALID))
         return -1;
     size_t length = strnlen(target, room);
     memcpy(to, target, length);
@@ -316,14 +360,15 @@ ssize_t readlink(const char *restrict path, char *restrict to, size_t room)
 
 /* ---- removing ---- */
 
-static bool ends_in_dots(const char *path)
+/* 1 if the last name is ".", 2 if it is "..", else 0. Resolving a path by name would drop it. */
+static size_t final_dots(const char *path)
 {
     size_t end = path ? strlen(path) : 0, dots = 0;
     while (end > 0 && path[end - 1] == '/')
         end--;
     while (dots < end && dots < 2 && path[end - 1 - dots] == '.')
         dots++;
-    return dots > 0 && (dots == end || path[end - 1 - dots] == '/');
+    return dots == end || path[end - 1 - dots] == '/' ? dots : 0;
 }
 
 static err_t request_unlink(handle_t server, const char *absolute, void *flags)
@@ -331,11 +376,21 @@ static err_t request_unlink(handle_t server, const char *absolute, void *flags)
     return names_unlink(server, DEADLINE_NEVER, *(int *)flags == AT_REMOVEDIR, absolute);
 }
 
+static err_t relative_unlink(const struct start *s, bool follow, void *flags)
+{
+    return directory_remove_at(s->server, DEADLINE_NEVER, *(int *)flags == AT_REMOVEDIR, s->path, s->directory);
+}
+
 int unlinkat(int directory, const char *path, int flags)
 {
-    if (flags && (flags != AT_REMOVEDIR || ends_in_dots(path)))
+    if (flags && flags != AT_REMOVEDIR)
         return libc_fail(EINVAL);
-    return libc_result(path_call(directory, path, false, request_unlink, &flags));
+    if (!flags || !final_dots(path))
+        return libc_result(path_call(directory, path, false, relative_unlink, request_unlink, &flags));
+    const err_t err = relative_call(directory, path, false, relative_unlink, &flags);
+    if (err != E_SYMLINK)
+        return libc_result(err);
+    return libc_fail(final_dots(path) == 1 ? EINVAL : ENOTEMPTY);
 }
 
 int unlink(const char *path)
@@ -360,6 +415,35 @@ static err_t request_rename(handle_t server, const char *from, void *to)
     return names_rename(server, DEADLINE_NEVER, from, to);
 }
 
+/* The paths are absolute, so any handle stands for their directories. */
+static err_t rename_with_flags(handle_t server, uint32_t flags, const char *from, const char *to)
+{
+    const err_t err = directory_rename_at(server, DEADLINE_NEVER, flags, from, to, server, server);
+    return err == E_BAD_SYSCALL ? E_INVALID : err;
+}
+
+static err_t request_rename_to_free(handle_t server, const char *from, void *to)
+{
+    return rename_with_flags(server, RENAME_FLAG_NO_REPLACE, from, to);
+}
+
+static err_t request_exchange(handle_t server, const char *from, void *to)
+{
+    return rename_with_flags(server, RENAME_FLAG_EXCHANGE, from, to);
+}
+
+static err_t relative_rename(const struct start *from, const struct start *to, uint32_t flags)
+{
+    return directory_rename_at(from->server, DEADLINE_NEVER, flags, from->path, to->path, from->directory,
+                               to->directory);
+}
+
+static err_t relative_link(const struct start *from, const struct start *to, uint32_t flags)
+{
+    return directory_link_at(from->server, DEADLINE_NEVER, flags != 0, from->path, to->path, from->directory,
+                             to->directory);
+}
+
 static err_t request_link(handle_t server, const char *from, void *to)
 {
     return names_link(server, DEADLINE_NEVER, from, to);
@@ -380,16 +464,28 @@ static int give_name(path_request *request, int from_directory, const char *from
     err_t err = path_resolve_long(from_directory, from, follow, source);
     if (!err)
         err = path_resolve_long(to_directory, to, false, target);
-    if (!err)
+    if (!err && request != request_exchange)
         err = check_final_slash(source, to);
     return libc_result(err ? err : mount_call_pair(source, target, request));
 }
 
+int renameat2(int from_directory, const char *from, int to_directory, const char *to, unsigned flags)
+{
+    static path_request *const requests[] = {request_rename, request_rename_to_free, request_exchange};
+    _Static_assert(RENAME_NOREPLACE == RENAME_FLAG_NO_REPLACE && RENAME_EXCHANGE == RENAME_FLAG_EXCHANGE, "flags");
+    if (flags > RENAME_EXCHANGE)
+        return libc_fail(EINVAL);
+    const err_t err = relative_call_pair(from_directory, from, to_directory, to, flags, relative_rename);
+    if (err != E_SYMLINK)
+        return libc_result(err);
+    if (final_dots(from) || final_dots(to))
+        return libc_fail(EBUSY);
+    return give_name(requests[flags], from_directory, from, false, to_directory, to);
+}
+
 int renameat(int from_directory, const char *from, int to_directory, const char *to)
 {
-    if (ends_in_dots(from) || ends_in_dots(to))
-        return libc_fail(EINVAL);
-    return give_name(request_rename, from_directory, from, false, to_directory, to);
+    return renameat2(from_directory, from, to_directory, to, 0);
 }
 
 int rename(const char *from, const char *to)
@@ -401,6 +497,9 @@ int linkat(int from_directory, const char *from, int to_directory, const char *t
 {
     if (flags & ~AT_SYMLINK_FOLLOW)
         return libc_fail(EINVAL);
+    const err_t err = relative_call_pair(from_directory, from, to_directory, to, (uint32_t)flags, relative_link);
+    if (err != E_SYMLINK)
+        return libc_result(err);
     return give_name(request_link, from_directory, from, flags != 0, to_directory, to);
 }
 

@@ -16,6 +16,21 @@ static inline int libc_fail(int error)
 /* One request to the server of a canonical path. */
 typedef err_t path_request(handle_t server, const char *absolute, void *context);
 
+/* A path below an open directory, and the directory's server. */
+struct start {
+    handle_t server, directory;
+    const char *path;
+    struct open_file *file; /* that has the directory; NULL: the handle is its own */
+};
+
+typedef err_t relative_request(const struct start *start, bool follow, void *context);
+typedef err_t relative_pair_request(const struct start *from, const struct start *to, uint32_t flags);
+
+/* --- relative.c. E_SYMLINK: nothing was done, and the caller resolves the path by name. --- */
+err_t relative_call(int directory, const char *path, bool follow, relative_request *request, void *context);
+err_t relative_call_pair(int from_directory, const char *from, int to_directory, const char *to, uint32_t flags,
+                         relative_pair_request *request);
+
 /* --- mounts.c --- */
 void mounts_start(void);
 /* The name space of the node that the process runs on; the handle stays libc's. */
@@ -32,12 +47,16 @@ err_t mount_path_of(handle_t directory, char path[PATH_MAX_BYTES]);
 /* Describes a final symbolic link itself. */
 err_t mount_attributes(const char *absolute, struct file_attributes *attributes_out);
 err_t mount_readlink(const char *absolute, char target[PATH_MAX_BYTES]);
+/* The server for paths below an open directory. HANDLE_NONE: only whole paths can be routed. */
+handle_t mount_server_of(handle_t directory);
 
 /* --- cwd.c --- */
 void cwd_start(void);
 /* Blocks. The working directory's present path; after an error, its last known one. E_NO_ENTRY: it was removed. With
  * a deadline, a directory that is not open yet stays so. */
 err_t cwd_name(uint64_t deadline, char absolute[PATH_MAX_BYTES]);
+/* A handle to it that the caller closes, or HANDLE_NONE if it is not open. */
+handle_t cwd_duplicate(void);
 /* Asks no server. Returns `absolute`. */
 char *cwd_last_name(char absolute[PATH_MAX_BYTES]);
 /* The name is to be looked up again, because the mount table has changed. */
@@ -52,8 +71,9 @@ err_t path_resolve_long(int directory, const char *path, bool follow, char absol
 err_t path_resolve_at(int directory, const char *path, bool follow, char absolute[PATH_MAX_BYTES]);
 /* As path_resolve_at for the working directory, following links; -1 and errno on failure. */
 int path_resolve(const char *path, char absolute[PATH_MAX_BYTES]);
-/* Resolves the path only if that turns out to be necessary, and sends the request. */
-err_t path_call(int directory, const char *path, bool follow, path_request *request, void *context);
+/* Sends one of the two requests, and resolves the path only if that turns out to be necessary. */
+err_t path_call(int directory, const char *path, bool follow, relative_request *relative, path_request *request,
+                void *context);
 err_t path_attributes(int directory, const char *path, bool follow, struct file_attributes *attributes_out);
 
 /* --- files.c --- */
@@ -65,7 +85,7 @@ bool tty_is_path(const char *path);
 int tty_open(const char *absolute, int flags);
 
 /* --- file_state.c --- */
-/* F_GETLK, F_SETLK and F_SETLKW. */
+/* F_GETLK, F_SETLK, F_SETLKW and their F_OFD_ variants. */
 int file_record_lock(int fd, int command, struct flock *lock);
 /* Tells the server about a change of O_APPEND. */
 int file_set_append(struct open_file *file, bool append);

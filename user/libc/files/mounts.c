@@ -355,3 +355,19 @@ err_t mount_readlink(const char *absolute, char target[PATH_MAX_BYTES])
 {
     return mount_call(absolute, request_readlink, target);
 }
+
+/* A server knows its own mount points, but not those of bound files and volumes. */
+handle_t mount_server_of(handle_t directory)
+{
+    const struct handle_info given = info_of(directory), names = info_of(libc_names());
+    if (binds != binds_end || (shoal_root() && (learn_volume() || volume[0])))
+        return HANDLE_NONE;
+    if (given.remote) /* only the server can tell whether it is its own */
+        return names.remote ? libc_names() : HANDLE_NONE;
+    if (!names.remote && given.serial == names.serial)
+        return libc_names();
+    if (shoal_root() && given.serial == info_of(shoal_root()).serial)
+        return shoal_root();
+    const handle_t data = connect_data_server();
+    return data && given.serial == info_of(data).serial ? data : HANDLE_NONE;
+}

@@ -1,6 +1,7 @@
 /* Paths: made absolute, and cleared of symbolic links. */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <idl/directory.h>
 #include <idl/names.h>
 #include <limits.h>
 #include <os/startup.h>
@@ -172,10 +173,14 @@ static err_t resolve_text(int directory, const char *path, char absolute[ABSOLUT
     return E_OK;
 }
 
-err_t path_call(int directory, const char *path, bool follow, path_request *request, void *context)
+err_t path_call(int directory, const char *path, bool follow, relative_request *relative, path_request *request,
+                void *context)
 {
     char absolute[ABSOLUTE_BYTES];
-    err_t err = resolve_text(directory, path, absolute);
+    err_t err = relative_call(directory, path, follow, relative, context);
+    if (err != E_SYMLINK)
+        return err;
+    err = resolve_text(directory, path, absolute);
     if (!err)
         err = mount_call(absolute, request, context);
     if (err != E_SYMLINK)
@@ -184,10 +189,22 @@ err_t path_call(int directory, const char *path, bool follow, path_request *requ
     return err ? err : mount_call(absolute, request, context);
 }
 
+static err_t relative_attributes(const struct start *s, bool follow, void *attributes_out)
+{
+    uint8_t bytes[DIRECTORY_ATTRIBUTES_AT_ATTRIBUTES_MAX] = {0};
+    const err_t err =
+        directory_attributes_at(s->server, DEADLINE_NEVER, follow, s->path, s->directory, bytes, sizeof bytes, NULL);
+    memcpy(attributes_out, bytes, sizeof(struct file_attributes));
+    return err;
+}
+
 err_t path_attributes(int directory, const char *path, bool follow, struct file_attributes *attributes_out)
 {
     char absolute[ABSOLUTE_BYTES];
-    err_t err = resolve_text(directory, path, absolute);
+    err_t err = relative_call(directory, path, follow, relative_attributes, attributes_out);
+    if (err != E_SYMLINK)
+        return err;
+    err = resolve_text(directory, path, absolute);
     if (!err)
         err = mount_attributes(absolute, attributes_out);
     if (err ? err != E_SYMLINK : !follow || attributes_out->kind != FILE_SYMLINK)

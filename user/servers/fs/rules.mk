@@ -1,7 +1,8 @@
 # /data: the file server bin/fsd.
 FS := user/servers/fs
-FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files journal heal,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c)
-FS_INCLUDE := -I$(FS) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
+FS_CORE := $(wildcard $(FS)/*.c $(foreach part,store store/format1 store/format2 quorum files journal heal,$(FS)/$(part)/*.c) lib/hashring/src/*.c lib/paxos/src/*.c) \
+  $(VFS_RULES)
+FS_INCLUDE := -I$(FS) $(VFS_INCLUDE) -Iuser/libos/include -Ilib/hashring/include -Ilib/paxos/include -isystem $(THIRD)/xxhash/src
 
 # SQLite as the store's index: one thread, no operating system, and only what the store's statements need.
 FS_SQLITE_FLAGS := -w -Os -DSQLITE_OS_OTHER -DSQLITE_THREADSAFE=0 -DSQLITE_TEMP_STORE=3 -DSQLITE_DEFAULT_MEMSTATUS=0 \
@@ -15,7 +16,7 @@ $(eval $(call BEARSSL_RULES,$(USER)/fs/bearssl,$$(USER_CFLAGS) -Ilib/base/freest
 $(USER)/fs/libbearssl.a: $(call bearssl_objs,$(USER)/fs/bearssl)
 	@rm -f $@ && llvm-ar rcs $@ $^
 
-FS_SERVER := $(FS_CORE) $(wildcard $(FS)/shoal/*.c lib/seal/src/chacha*.c) lib/seal/src/noise.c lib/seal/src/primitives.c
+FS_SERVER := $(FS_CORE) $(VFS_SERVE) $(wildcard $(FS)/shoal/*.c lib/seal/src/chacha*.c) lib/seal/src/noise.c lib/seal/src/primitives.c
 FS_SERVER_FLAGS := $(FS_INCLUDE) -Ilib/seal/include -Ilib/wire/include -isystem $(BEARSSL)/inc -isystem $(BUILD)/sqlite
 $(eval $(call C_PROGRAM,bin/fsd,$(FS_SERVER),$(FS_SERVER_FLAGS),$(USER)/fs/libsqlite.a $(USER)/fs/libbearssl.a))
 $(FS_SERVER:%.c=$(USER)/programs/bin/fsd.dir/%.o): | $(BUILD)/sqlite/sqlite3.h $(THIRD)/xxhash/src.stamp $(THIRD)/bearssl/src.stamp

@@ -169,7 +169,8 @@ static err_t serve_sync(struct request *r, const struct file_sync_in *in, struct
 /* Nobody can hold an exclusive lock, so a shared one needs no record. */
 static err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
 {
-    return in->type == FILE_LOCK_SHARED || in->type == FILE_UNLOCKED ? E_OK : E_NOT_SUPPORTED;
+    return vfs_lock_type(in->type) == FILE_LOCK_SHARED || vfs_lock_type(in->type) == FILE_UNLOCKED ? E_OK
+                                                                                                   : E_NOT_SUPPORTED;
 }
 
 static err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)

@@ -59,7 +59,7 @@ static err_t make_directory(struct layer *l, const struct vfs_place *p)
     return E_OK;
 }
 
-static err_t serve_make(struct request *r, const struct directory_make_in *in, struct directory_make_out *out)
+static err_t serve_make(struct request *r, const struct directory_make_at_in *in, struct directory_make_at_out *out)
 {
     struct layer *l = layer_of(r);
     const struct vfs v = layer_vfs(l);
@@ -81,7 +81,7 @@ static err_t serve_make(struct request *r, const struct directory_make_in *in, s
     return end_creation(l, &c, err ? err : inherit_group(l, &p, &c));
 }
 
-static err_t serve_link(struct request *r, const struct directory_link_in *in, struct directory_link_out *out)
+static err_t serve_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
 {
     char stored[STORED_PATH_BYTES];
     struct layer *l = layer_of(r);
@@ -102,15 +102,13 @@ static err_t serve_link(struct request *r, const struct directory_link_in *in, s
 /* ---- opening ---- */
 
 static err_t open_stored(const struct layer *l, const char *path, uint32_t flags, uint32_t mode,
-                         struct directory_open_out *out)
+                         struct directory_open_at_out *out)
 {
-    if (!(flags &
-          OPEN_NAME_ONLY)) /* a worker must not wait, even if somebody has put a named pipe in the file's place */
-        flags |= OPEN_NO_WAIT;
-    return names_open(l->names, DEADLINE_NEVER, flags, mode, path, &out->file, &out->kind, &out->bytes);
+    /* OPEN_NO_WAIT: a worker must not wait, even if somebody has put a named pipe in the file's place. */
+    return names_open(l->names, DEADLINE_NEVER, flags | OPEN_NO_WAIT, mode, path, &out->file, &out->kind, &out->bytes);
 }
 
-static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, struct directory_open_out *out)
+static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, struct directory_open_at_out *out)
 {
     char path[STORED_PATH_BYTES];
     const uint32_t kind = e->attributes.kind;
@@ -135,7 +133,7 @@ static err_t open_existing(struct layer *l, struct entry *e, uint32_t flags, str
     return object_create(l, e, flags, &out->file);
 }
 
-static err_t open_new(struct layer *l, const struct vfs_place *p, uint32_t flags, struct directory_open_out *out)
+static err_t open_new(struct layer *l, const struct vfs_place *p, uint32_t flags, struct directory_open_at_out *out)
 {
     struct creation c;
     err_t err = begin_creation(l, p, FILE_REGULAR, &c);
@@ -149,7 +147,7 @@ static err_t open_new(struct layer *l, const struct vfs_place *p, uint32_t flags
     return end_creation(l, &c, err);
 }
 
-static err_t serve_open(struct request *r, const struct directory_open_in *in, struct directory_open_out *out)
+static err_t serve_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     struct layer *l = layer_of(r);
     const struct vfs v = layer_vfs(l);
@@ -176,7 +174,8 @@ err_t serve_locate(struct request *r, const struct images_locate_in *in, struct 
 
 /* ---- removing and renaming ---- */
 
-static err_t serve_remove(struct request *r, const struct directory_remove_in *in, struct directory_remove_out *out)
+static err_t serve_remove(struct request *r, const struct directory_remove_at_in *in,
+                          struct directory_remove_at_out *out)
 {
     const struct vfs v = layer_vfs(layer_of(r));
     struct vfs_path path;
@@ -187,7 +186,8 @@ static err_t serve_remove(struct request *r, const struct directory_remove_in *i
     return entry_remove(layer_of(r), entry_of(&p.node));
 }
 
-static err_t serve_rename(struct request *r, const struct directory_rename_in *in, struct directory_rename_out *out)
+static err_t serve_rename(struct request *r, const struct directory_rename_at_in *in,
+                          struct directory_rename_at_out *out)
 {
     struct layer *l = layer_of(r);
     const struct vfs v = layer_vfs(l);
@@ -205,32 +205,33 @@ static err_t serve_rename(struct request *r, const struct directory_rename_in *i
 
 /* ---- attributes ---- */
 
-static err_t serve_attributes(struct request *r, const struct directory_attributes_in *in,
-                              struct directory_attributes_out *out)
+static err_t serve_attributes(struct request *r, const struct directory_attributes_at_in *in,
+                              struct directory_attributes_at_out *out)
 {
     struct entry *e;
     void *attributes = worker_of(r)->scratch;
-    *out = (struct directory_attributes_out){attributes, sizeof(struct file_attributes)};
+    *out = (struct directory_attributes_at_out){attributes, sizeof(struct file_attributes)};
     err_t err = find(r, in->directory, in->path, in->follow, &e);
     return err ? err : entry_attributes(layer_of(r), e, attributes);
 }
 
-static err_t serve_change(struct request *r, const struct directory_change_in *in, struct directory_change_out *out)
+static err_t serve_change(struct request *r, const struct directory_change_at_in *in,
+                          struct directory_change_at_out *out)
 {
     struct entry *e;
     err_t err = find(r, in->directory, in->path, !(in->which & CHANGE_LINK), &e);
     return err ? err : entry_change(layer_of(r), e, in->which, &VFS_VALUES_OF(in));
 }
 
-static err_t serve_readlink(struct request *r, const struct directory_readlink_in *in,
-                            struct directory_readlink_out *out)
+static err_t serve_readlink(struct request *r, const struct directory_readlink_at_in *in,
+                            struct directory_readlink_at_out *out)
 {
     struct entry *e;
     char *target = worker_of(r)->scratch;
     err_t err = find(r, in->directory, in->path, false, &e);
     if (err || (err = entry_readlink(layer_of(r), e, target)))
         return err;
-    *out = (struct directory_readlink_out){target, (uint32_t)strlen(target)};
+    *out = (struct directory_readlink_at_out){target, (uint32_t)strlen(target)};
     return E_OK;
 }
 
@@ -241,13 +242,13 @@ static err_t serve_space(struct request *r, const struct names_space_in *in, str
                        &out->total_files, &out->free_files, &out->read_only);
 }
 
-const struct directory_server directory_handlers = {.open = serve_open,
-                                                    .attributes = serve_attributes,
-                                                    .make = serve_make,
-                                                    .remove = serve_remove,
-                                                    .rename = serve_rename,
-                                                    .link = serve_link,
-                                                    .change = serve_change,
-                                                    .readlink = serve_readlink};
+const struct directory_server directory_handlers = {.open_at = serve_open,
+                                                    .attributes_at = serve_attributes,
+                                                    .make_at = serve_make,
+                                                    .remove_at = serve_remove,
+                                                    .rename_at = serve_rename,
+                                                    .link_at = serve_link,
+                                                    .change_at = serve_change,
+                                                    .readlink_at = serve_readlink};
 
 const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = serve_space};

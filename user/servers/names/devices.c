@@ -103,7 +103,7 @@ void devices_init(void)
     (void)tree_store_target(add_node(usr, "bin", FILE_SYMLINK, 0777, 0), "/bin");
 }
 
-static err_t open_link(const struct memfs_node *node, struct directory_open_out *out)
+static err_t open_link(const struct memfs_node *node, struct directory_open_at_out *out)
 {
     const struct link *link = &names.links[node->tag];
     out->kind = node->kind;
@@ -117,10 +117,10 @@ static err_t open_link(const struct memfs_node *node, struct directory_open_out 
     return err == E_NOT_FOUND || err == E_ACCESS ? E_NO_ENTRY : err;
 }
 
-err_t devices_open(const struct memfs_node *node, uint32_t flags, struct directory_open_out *out)
+err_t devices_open(const struct memfs_node *node, uint32_t flags, struct directory_open_at_out *out)
 {
     if (node->kind == FILE_SOCKET) {
-        *out = (struct directory_open_out){.file = node->tag, .kind = FILE_SOCKET};
+        *out = (struct directory_open_at_out){.file = node->tag, .kind = FILE_SOCKET};
         return node->tag ? E_OK : E_NO_DEVICE;
     }
     if (node->tag < NAMES_LINKS_MAX)

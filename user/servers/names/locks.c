@@ -45,7 +45,7 @@ static const struct range_lock *awaited_by(uint64_t owner)
 
 static bool would_deadlock(const struct range_lock *wanted)
 {
-    const struct range_lock *blocker = wanted->owner == FILE_LOCK_FLOCK ? NULL : ranges_conflict(&table, wanted);
+    const struct range_lock *blocker = vfs_lock_is_open_files(wanted->owner) ? NULL : ranges_conflict(&table, wanted);
     for (uint32_t steps = 0; blocker && steps <= queued; steps++, blocker = awaited_by(blocker->owner))
         if (blocker->owner == wanted->owner)
             return true;
@@ -65,7 +65,8 @@ static err_t complete(const struct request *r, struct range_lock *lock)
 
 err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
 {
-    struct range_lock wanted = {.owner = in->owner, .first = in->first, .last = in->last, .type = in->type};
+    struct range_lock wanted = {
+        .owner = in->owner, .first = in->first, .last = in->last, .type = vfs_lock_type(in->type)};
     err_t err = complete(r, &wanted);
     if (!err)
         err = ranges_set(&table, wanted);
@@ -89,7 +90,8 @@ err_t locks_set(struct request *r, const struct file_lock_in *in, struct file_lo
 
 err_t locks_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
 {
-    struct range_lock wanted = {.owner = in->owner, .first = in->first, .last = in->last, .type = in->type};
+    struct range_lock wanted = {
+        .owner = in->owner, .first = in->first, .last = in->last, .type = vfs_lock_type(in->type)};
     err_t err = complete(r, &wanted);
     const struct range_lock *held = err ? NULL : ranges_conflict(&table, &wanted);
     if (held)

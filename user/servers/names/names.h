@@ -132,7 +132,7 @@ err_t tree_store_target(uint32_t link, const char *target); /* removes the link 
 void devices_init(void);
 void devices_add_service(const char *path, const char *service);
 /* Of a device, service, binding or socket. */
-err_t devices_open(const struct memfs_node *node, uint32_t flags, struct directory_open_out *out);
+err_t devices_open(const struct memfs_node *node, uint32_t flags, struct directory_open_at_out *out);
 err_t devices_bind(struct request *r, const struct names_bind_in *in, struct names_bind_out *out);
 
 /* tasks.c */
@@ -215,7 +215,7 @@ void open_closed(uint64_t badge);
 
 /* pipes.c */
 err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out);
-err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_out *out);
+err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_at_out *out);
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out);
 err_t pipes_write(struct open_file *file, struct request *r, const struct file_write_in *in,
                   struct file_write_out *out);

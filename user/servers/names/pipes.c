@@ -390,7 +390,7 @@ static err_t await_other_end(uint32_t pipe, handle_t end, struct request *r)
     return REPLY_LATER;
 }
 
-err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_out *out)
+err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_at_out *out)
 {
     uint32_t *tag = &names.fs.nodes[node].tag, pipe = *tag - 1;
     handle_t end;
@@ -412,6 +412,6 @@ err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct 
         answer_openers(pipe);
     else if (!(flags & OPEN_NO_WAIT))
         return await_other_end(pipe, end, r);
-    *out = (struct directory_open_out){.file = end, .file_give = true, .kind = FILE_PIPE};
+    *out = (struct directory_open_at_out){.file = end, .file_give = true, .kind = FILE_PIPE};
     return E_OK;
 }

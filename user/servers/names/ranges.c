@@ -1,6 +1,8 @@
 /* The table of byte-range locks. */
 #include "ranges.h"
 
+#include <vfs/vfs.h>
+
 static bool same_family(const struct range_lock *a, const struct range_lock *b)
 {
     return a->inode == b->inode && (a->owner == FILE_LOCK_FLOCK) == (b->owner == FILE_LOCK_FLOCK);
@@ -8,7 +10,7 @@ static bool same_family(const struct range_lock *a, const struct range_lock *b)
 
 static bool same_owner(const struct range_lock *a, const struct range_lock *b)
 {
-    return a->inode == b->inode && a->owner == b->owner && (a->owner != FILE_LOCK_FLOCK || a->file == b->file);
+    return a->inode == b->inode && a->owner == b->owner && (!vfs_lock_is_open_files(a->owner) || a->file == b->file);
 }
 
 static bool overlap(const struct range_lock *a, const struct range_lock *b)

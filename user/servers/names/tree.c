@@ -87,7 +87,7 @@ err_t tree_create(const char *text, enum file_kind kind, uint32_t mode, uint32_t
     return err ? err : tree_store(&p, node_out);
 }
 
-static err_t tree_make(struct request *r, const struct directory_make_in *in, struct directory_make_out *out)
+static err_t tree_make(struct request *r, const struct directory_make_at_in *in, struct directory_make_at_out *out)
 {
     struct vfs_path path;
     struct vfs_place p;
@@ -103,7 +103,7 @@ static err_t tree_make(struct request *r, const struct directory_make_in *in, st
 
 /* ---- opening ---- */
 
-static err_t open_bundle(uint64_t id, uint32_t flags, struct directory_open_out *out)
+static err_t open_bundle(uint64_t id, uint32_t flags, struct directory_open_at_out *out)
 {
     char path[BUNDLE_NAME_MAX + 1];
     struct open_file *file;
@@ -127,7 +127,7 @@ static enum file_use use_of(uint32_t flags)
     return flags & OPEN_WRITE ? USE_WRITES : USE_READS;
 }
 
-static err_t open_memory(struct request *r, uint32_t n, uint32_t flags, struct directory_open_out *out)
+static err_t open_memory(struct request *r, uint32_t n, uint32_t flags, struct directory_open_at_out *out)
 {
     const struct memfs_node *node = &names.fs.nodes[n];
     struct open_file *file;
@@ -150,7 +150,7 @@ static err_t open_memory(struct request *r, uint32_t n, uint32_t flags, struct d
     return E_OK;
 }
 
-static err_t tree_open(struct request *r, const struct directory_open_in *in, struct directory_open_out *out)
+static err_t tree_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
     struct vfs_path path;
     struct vfs_place p;
@@ -187,8 +187,8 @@ static struct file_attributes attributes_of(uint64_t id)
     return part ? attributes_of_part(part) : attributes_of_bundle_directory(path);
 }
 
-static err_t tree_attributes(struct request *r, const struct directory_attributes_in *in,
-                             struct directory_attributes_out *out)
+static err_t tree_attributes(struct request *r, const struct directory_attributes_at_in *in,
+                             struct directory_attributes_at_out *out)
 {
     static struct file_attributes attributes;
     struct vfs_place p;
@@ -196,12 +196,12 @@ static err_t tree_attributes(struct request *r, const struct directory_attribute
     if (err)
         return err;
     attributes = attributes_of(p.node.id);
-    *out = (struct directory_attributes_out){(const void *)&attributes, sizeof attributes};
+    *out = (struct directory_attributes_at_out){(const void *)&attributes, sizeof attributes};
     return E_OK;
 }
 
-static err_t tree_readlink(struct request *r, const struct directory_readlink_in *in,
-                           struct directory_readlink_out *out)
+static err_t tree_readlink(struct request *r, const struct directory_readlink_at_in *in,
+                           struct directory_readlink_at_out *out)
 {
     char *target = (char *)names_bulk;
     struct vfs_place p;
@@ -209,11 +209,12 @@ static err_t tree_readlink(struct request *r, const struct directory_readlink_in
     if (!err)
         err = p.node.kind == FILE_SYMLINK ? nodes_ops.readlink(&vfs, &p.node, target) : E_INVALID;
     if (!err)
-        *out = (struct directory_readlink_out){target, (uint32_t)strlen(target)};
+        *out = (struct directory_readlink_at_out){target, (uint32_t)strlen(target)};
     return err;
 }
 
-static err_t tree_change(struct request *r, const struct directory_change_in *in, struct directory_change_out *out)
+static err_t tree_change(struct request *r, const struct directory_change_at_in *in,
+                         struct directory_change_at_out *out)
 {
     struct vfs_place p;
     const err_t err = find(r, in->directory, in->path, !(in->which & CHANGE_LINK), VIEW_CHANGE, &p);
@@ -241,7 +242,8 @@ static err_t tree_space(struct request *r, const struct names_space_in *in, stru
 
 /* ---- removing, linking and renaming ---- */
 
-static err_t tree_remove(struct request *r, const struct directory_remove_in *in, struct directory_remove_out *out)
+static err_t tree_remove(struct request *r, const struct directory_remove_at_in *in,
+                         struct directory_remove_at_out *out)
 {
     struct vfs_path path;
     struct vfs_place p;
@@ -253,7 +255,7 @@ static err_t tree_remove(struct request *r, const struct directory_remove_in *in
     return memfs_unlink(&names.fs, (uint32_t)p.node.id, now_ns());
 }
 
-static err_t tree_link(struct request *r, const struct directory_link_in *in, struct directory_link_out *out)
+static err_t tree_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
 {
     struct vfs_path from, to;
     struct vfs_pair pair;
@@ -274,7 +276,8 @@ static void note_renamed(uint32_t n)
     (void)users_note(n, USE_RENAMES);
 }
 
-static err_t tree_rename(struct request *r, const struct directory_rename_in *in, struct directory_rename_out *out)
+static err_t tree_rename(struct request *r, const struct directory_rename_at_in *in,
+                         struct directory_rename_at_out *out)
 {
     struct vfs_path from, to;
     struct vfs_pair pair;
@@ -324,14 +327,14 @@ err_t tree_dispatch(const void *service, struct request *r)
     return err;
 }
 
-const struct directory_server directory_handlers = {.open = tree_open,
-                                                    .attributes = tree_attributes,
-                                                    .make = tree_make,
-                                                    .remove = tree_remove,
-                                                    .rename = tree_rename,
-                                                    .link = tree_link,
-                                                    .change = tree_change,
-                                                    .readlink = tree_readlink};
+const struct directory_server directory_handlers = {.open_at = tree_open,
+                                                    .attributes_at = tree_attributes,
+                                                    .make_at = tree_make,
+                                                    .remove_at = tree_remove,
+                                                    .rename_at = tree_rename,
+                                                    .link_at = tree_link,
+                                                    .change_at = tree_change,
+                                                    .readlink_at = tree_readlink};
 
 const struct names_server tree_handlers = {
     VFS_NAMES_HANDLERS,       .space = tree_space,          .bind = devices_bind,     .pipe = tree_pipe,

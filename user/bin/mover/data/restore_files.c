@@ -2,12 +2,13 @@
  *
  * On the volume where they were saved, they are known by inode. On another one, such as a restored backup, they are
  * known by path, and must be as they were. */
+#include <abi/directory.h>
 #include <abi/roles.h>
 #include <string.h>
 
 #include "data.h"
 
-#define REOPEN_FLAGS (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_DIRECTORY)
+#define REOPEN_FLAGS (OPEN_READ | OPEN_WRITE | OPEN_APPEND | OPEN_DIRECTORY | OPEN_NAME_ONLY)
 #define SECOND_NS    1000000000u
 
 static _Noreturn void give_up_on(const struct data_file *saved, const char *why)

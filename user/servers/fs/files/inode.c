@@ -2,7 +2,7 @@
 #include "files/inode.h"
 #include "files/tree.h"
 
-#include <os/owners.h>
+#include <vfs/vfs.h>
 
 #define PARTS          (sizeof((struct inode *)0)->parts / sizeof(struct slice))
 #define REQUIRED_PARTS 5u
@@ -93,21 +93,14 @@ void inode_mark_modified(struct inode *inode)
 
 err_t inode_change(struct inode *inode, const struct attribute_change *change)
 {
-    const struct file_attributes *values = change->values;
-    uint32_t which = change->which;
-    struct file_attributes file = inode_attributes(inode);
-    TRY(owners_check_change(change->user, &file, values, host_calendar_time(), &which));
-    if (which & CHANGE_MODE)
-        inode->fields.mode = values->mode & 07777;
-    if (which & CHANGE_USER)
-        inode->fields.user = values->user;
-    if (which & CHANGE_GROUP)
-        inode->fields.group = values->group;
-    if (which & CHANGE_ACCESSED)
-        inode->fields.accessed_ns = values->accessed_ns;
-    if (which & CHANGE_MODIFIED)
-        inode->fields.modified_ns = values->modified_ns;
-    inode->fields.changed_ns = host_calendar_time();
+    struct file_attributes a = inode_attributes(inode);
+    TRY(vfs_change(change->user, change->which, change->values, host_calendar_time(), &a));
+    inode->fields.mode = (uint16_t)a.mode;
+    inode->fields.user = a.user;
+    inode->fields.group = a.group;
+    inode->fields.accessed_ns = a.accessed_ns;
+    inode->fields.modified_ns = a.modified_ns;
+    inode->fields.changed_ns = a.changed_ns;
     return E_OK;
 }
 
@@ -125,6 +118,15 @@ struct tenure inode_tenure(const struct inode *inode)
     struct tenure tenure = {0};
     slice_get(inode->tenure, &tenure, sizeof tenure);
     return tenure;
+}
+
+const struct link *inode_first_visible_link(const struct inode *inode)
+{
+    EACH (const struct link, link, inode->links) {
+        if (!(link->id & LINK_HIDDEN))
+            return link;
+    }
+    return NULL;
 }
 
 uint32_t inode_visible_links(const struct inode *inode)

@@ -111,7 +111,8 @@ void inode_mark_modified(struct inode *inode);
 /* An error leaves the inode as it is. The swap that follows compares the owner that was checked. */
 err_t inode_change(struct inode *inode, const struct attribute_change *change);
 const struct link *inode_find_link(const struct inode *inode, uint64_t link);
-struct tenure inode_tenure(const struct inode *inode); /* zeroed if it has none */
+struct tenure inode_tenure(const struct inode *inode);                  /* zeroed if it has none */
+const struct link *inode_first_visible_link(const struct inode *inode); /* NULL if it has none */
 uint32_t inode_visible_links(const struct inode *inode);
 bool inode_is_removed(const struct inode *inode);
 struct file_attributes inode_attributes(const struct inode *inode);

@@ -9,6 +9,8 @@
  * touches. Two undos can guard one file, since at most one of them may change it. */
 #include "files/file.h"
 
+#include <vfs/vfs.h>
+
 #define LOCKS_MAX 256u /* on one file */
 #define PARKED    2u   /* in place of a server, whose incarnation is odd. `opener` is the task */
 #define GUARD     1u   /* in place of the node of a parked lock */
@@ -36,7 +38,8 @@ static enum lock_kind kind_of(const struct range_lock *lock)
 
 static bool same_owner(const struct range_lock *a, const struct range_lock *b)
 {
-    return a->server == b->server && a->owner == b->owner && (kind_of(a) == KIND_RANGE || a->opener == b->opener);
+    const bool is_of_process = kind_of(a) == KIND_RANGE && !vfs_lock_is_open_files(a->owner);
+    return a->server == b->server && a->owner == b->owner && (is_of_process || a->opener == b->opener);
 }
 
 static bool overlap(const struct range_lock *a, const struct range_lock *b)

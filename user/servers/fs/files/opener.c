@@ -4,8 +4,6 @@
 #include "files/uses.h"
 #include "journal/journal.h"
 
-#include <os/owners.h>
-
 #define SIZE_LIFETIME    (SECOND / 2) /* for which an open file trusts the size that it knows */
 #define CHANGE_TIME_STEP SECOND /* a change that sets nothing new moves the change time only by this much or more */
 
@@ -46,22 +44,6 @@ static err_t check_access(const struct opener *o, uint32_t needed)
     return o->file->inode.fields.header.type == FILE_DIRECTORY ? E_IS_DIRECTORY : o->flags & needed ? E_OK : E_ACCESS;
 }
 
-static err_t check_kind(uint32_t kind, uint32_t flags)
-{
-    if (kind == FILE_SYMLINK && !(flags & OPEN_LINK_ITSELF))
-        return E_SYMLINK;
-    if (kind == FILE_DIRECTORY)
-        return flags & (OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE) ? E_IS_DIRECTORY : E_OK;
-    return flags & OPEN_DIRECTORY ? E_NOT_DIRECTORY : E_OK;
-}
-
-/* Whether another user has taken a name in the root, which all share. */
-static bool is_planted(const struct inode *inode, const char *path, uint32_t user)
-{
-    path += strspn(path, "/");
-    return owners_distrust(user, inode->fields.user) && !path[strcspn(path, "/")];
-}
-
 struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task)
 {
     const uint64_t id = fs_token(file->fs);
@@ -73,19 +55,16 @@ struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, u
 err_t opener_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
                   struct fence fence, struct opener *o)
 {
-    struct inode inode = {0};
-    bool creates = flags & OPEN_CREATE && !(flags & OPEN_DIRECTORY);
-    err_t err = creates ? path_create(fs, caller, path, FILE_REGULAR, mode, NO_BYTES, &inode)
-                        : path_lookup(fs, caller, path, &inode);
-    bool created = creates && !err;
-    if (!err || (err == E_EXISTS && !(flags & OPEN_EXCLUSIVE)))
-        err = err && is_planted(&inode, path, caller->user) ? E_ACCESS : check_kind(inode.fields.header.type, flags);
-    struct file *file = err ? NULL : file_acquire(fs, &inode);
+    struct inode inode;
+    bool is_new;
+    TRY(path_open(fs, caller, path, flags, mode, &inode, &is_new));
+    struct file *file = file_acquire(fs, &inode);
     value_drop(inode.value);
-    TRY(err);
-    *o = opener_of_file(file, flags, caller->user, caller->writer.task);
-    const struct origin origin = {fence, caller->writer};
-    if (flags & OPEN_TRUNCATE && flags & OPEN_WRITE && !created && (err = opener_truncate(o, 0, origin))) {
+    const bool truncates = flags & OPEN_TRUNCATE && !is_new;
+    *o = opener_of_file(file, flags | (truncates ? OPEN_WRITE : 0), caller->user, caller->writer.task);
+    const err_t err = truncates ? opener_truncate(o, 0, (struct origin){fence, caller->writer}) : E_OK;
+    o->flags = flags;
+    if (err) {
         uses_remove(file, o->id);
         file_put(file);
     }
@@ -272,7 +251,9 @@ err_t path_change(struct fs *fs, const struct caller *caller, const char *path, 
                   const struct file_attributes *values)
 {
     struct opener o;
-    TRY(opener_open(fs, caller, path, which & CHANGE_LINK ? OPEN_LINK_ITSELF : 0, 0, (struct fence){0}, &o));
+    struct caller finder = *caller;
+    finder.follows = !(which & CHANGE_LINK);
+    TRY(opener_open(fs, &finder, path, OPEN_NAME_ONLY, 0, (struct fence){0}, &o));
     err_t err = change(&o, which, values, caller->writer, true);
     opener_close(&o);
     return err;
@@ -306,6 +287,8 @@ err_t opener_lock(struct opener *o, struct range_lock *lock, enum lock_call call
 {
     if (lock->type > FILE_LOCK_EXCLUSIVE || lock->first > lock->last)
         return E_INVALID;
+    if (o->flags & OPEN_NAME_ONLY)
+        return E_BAD_HANDLE;
     lock->server = o->file->fs->incarnation;
     lock->node = (uint16_t)o->file->fs->node;
     lock->opener = o->id;

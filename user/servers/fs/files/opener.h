@@ -7,8 +7,6 @@
 #include "files/file.h"
 #include "files/paths.h"
 
-#define OPEN_LINK_ITSELF (1u << 31)
-
 enum lock_call {
     LOCK_TEST, /* as locks_test */
     LOCK_TRY,

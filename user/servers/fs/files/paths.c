@@ -5,6 +5,7 @@
 #include "files/birth.h"
 #include "files/file.h"
 #include "files/links.h"
+#include "files/nodes.h"
 #include "heal/heal.h"
 #include "journal/journal.h"
 
@@ -14,8 +15,12 @@
 struct path_request {
     const struct caller *caller;
     const char *path, *to;
-    bool directory;
-    struct inode prototype;
+    bool directory;   /* it removes one */
+    bool wants_order; /* it renames one; see rename_step */
+    bool is_new;      /* `found` was created */
+    uint32_t flags;   /* of an open */
+    uint32_t kind, mode;
+    struct slice data;
     struct value *found;
     uint64_t rejected;             /* an inode whose entry was rejected for lack of space, and may still appear */
     struct garbage unlinked;       /* a link whose entry was removed */
@@ -31,61 +36,22 @@ struct ancestry {
     struct array *path;
 };
 
-static struct slice next_name(const char **path)
-{
-    *path += strspn(*path, "/");
-    struct slice name = {*path, strcspn(*path, "/")};
-    *path += name.bytes;
-    return name;
-}
-
-/* The root gets an entry, but no shard. */
-static err_t walk(struct view *view, const char *path, struct slot *slot)
-{
-    static const struct entry root = {.inode = ROOT_INODE, .kind = FILE_DIRECTORY};
-    *slot = (struct slot){.entry = &root};
-    for (struct slice name; (name = next_name(&path)).bytes;) {
-        struct inode *directory;
-        if (!slot->entry)
-            return E_NO_ENTRY;
-        if (slot->entry->kind != FILE_DIRECTORY)
-            return slot->entry->kind == FILE_SYMLINK ? E_SYMLINK : E_NOT_DIRECTORY;
-        if (name.bytes <= 2 && !memcmp(name.at, "..", name.bytes))
-            return E_INVALID; /* libc resolves "." and ".." */
-        TRY(birth_get(view, slot->shard, slot->entry->inode, &directory));
-        TRY(directory_find(view, directory, name, slot));
-    }
-    return E_OK;
-}
-
 static err_t inode_at(struct view *view, const struct slot *slot, struct inode **inode)
 {
     return slot->entry ? birth_get(view, slot->shard, slot->entry->inode, inode) : E_NO_ENTRY;
 }
 
-err_t path_attributes_in(struct view *view, const char *path, struct file_attributes *attributes)
-{
-    struct slot slot;
-    struct inode *inode;
-    TRY(walk(view, path, &slot));
-    TRY(inode_at(view, &slot, &inode));
-    *attributes = inode_attributes(inode);
-    return E_OK;
-}
-
-static err_t find_in(struct view *view, uint64_t directory, const char *name, struct slot *slot)
-{
-    struct inode *inode;
-    TRY(view_get_named(view, directory, &inode));
-    if (inode->fields.header.type != FILE_DIRECTORY || inode_is_removed(inode))
-        return E_NO_ENTRY;
-    return directory_find(view, inode, (struct slice){name, strlen(name)}, slot);
-}
+#define VFS_OF(view, r) ((struct vfs[]){nodes_vfs(&(struct nodes){.view = (view)}, (r)->caller->user)})
+#define FIRST_PATH(r)   (&(struct vfs_path){(r)->caller->start, (r)->path, (r)->caller->follows, 0})
+#define SECOND_PATH(r)  (&(struct vfs_path){(r)->caller->to_start, (r)->to, false, 0})
 
 static err_t find_moved(struct view *view, const struct entry_move *move, struct slot *slot)
 {
     struct inode *inode;
-    TRY(find_in(view, move->directory, move->name, slot));
+    TRY(view_get_named(view, move->directory, &inode));
+    if (inode->fields.header.type != FILE_DIRECTORY || inode_is_removed(inode))
+        return E_NO_ENTRY;
+    TRY(directory_find(view, inode, (struct slice){move->name, strlen(move->name)}, slot));
     if (!move->link)
         return E_OK;
     if (!slot->entry || slot->entry->link != move->link)
@@ -94,49 +60,59 @@ static err_t find_moved(struct view *view, const struct entry_move *move, struct
     return !move->token || inode_tenure(inode).token == move->token ? E_OK : E_BUSY;
 }
 
-/* Every step finds its first path with this. */
-static err_t check_and_walk(struct view *view, const struct path_request *r, struct slot *slot)
-{
-    if (r->caller->permit)
-        TRY(r->caller->permit(r->caller, view));
-    return r->move ? find_moved(view, r->move, slot) : walk(view, r->path, slot);
-}
-
-static err_t take_found(struct view *view, const struct slot *slot, struct path_request *r)
+static err_t take_found(struct view *view, uint64_t id, struct path_request *r)
 {
     struct inode *inode;
-    TRY(inode_at(view, slot, &inode));
+    TRY(view_get(view, id, &inode));
     TRY(view_validate(view));
     r->found = value_hold(inode->value);
-    r->link = slot->entry->link;
     return E_OK;
 }
 
 static err_t lookup_step(struct view *view, void *context)
 {
+    struct path_request *r = context;
+    struct vfs_place place;
+    TRY(vfs_find(VFS_OF(view, r), FIRST_PATH(r), &place));
+    return take_found(view, place.node.id, r);
+}
+
+static err_t entry_step(struct view *view, void *context)
+{
+    struct path_request *r = context;
     struct slot slot;
-    TRY(check_and_walk(view, context, &slot));
-    return take_found(view, &slot, context);
+    struct inode *inode;
+    TRY(find_moved(view, r->move, &slot));
+    TRY(inode_at(view, &slot, &inode));
+    r->link = slot.entry->link;
+    return take_found(view, slot.entry->inode, r);
+}
+
+static struct inode new_inode(const struct vfs_node *node, struct slice data)
+{
+    struct inode inode = inode_new(node->kind, node->mode);
+    inode.fields.user = node->user;
+    inode.fields.group = node->group;
+    inode_mark_modified(&inode);
+    inode.fields.accessed_ns = inode.fields.modified_ns;
+    inode.fields.bytes = data.bytes;
+    inode.data = data;
+    return inode;
 }
 
 /* The inode is written after the shard was read. Garbage collection relies on that order: it changes the shard before
  * it deletes an inode that has no entry, which makes this commit fail. */
-static err_t create_step(struct view *view, void *context)
+static err_t create_at(struct view *view, const struct vfs_place *place, struct path_request *r)
 {
-    struct path_request *r = context;
     struct slot slot;
     struct value *created = NULL;
-    TRY(check_and_walk(view, r, &slot));
-    if (slot.entry) {
-        TRY(take_found(view, &slot, r));
-        return slot.entry->inode == r->rejected ? E_OK : E_EXISTS;
-    }
+    TRY(nodes_slot(view, place, &slot));
     bool one_step = fs_has_level(view->fs, LEVEL_BIRTHS);
     TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &slot));
     if (one_step)
         TRY(birth_end(view, slot.shard));
-    struct inode inode = r->prototype;
+    struct inode inode = new_inode(&place->node, r->data);
     struct tenure tenure;
     TRY(naming_create(&r->change, &slot, &inode, &tenure));
     TRY(naming_record(&r->change));
@@ -158,14 +134,28 @@ static err_t create_step(struct view *view, void *context)
     return err;
 }
 
+/* An open has no `kind`. */
+static err_t create_step(struct view *view, void *context)
+{
+    struct path_request *r = context;
+    struct vfs_place place = {.exists = false};
+    err_t err = r->kind ? vfs_create(VFS_OF(view, r), FIRST_PATH(r), r->kind, r->mode, &place)
+                        : vfs_open(VFS_OF(view, r), FIRST_PATH(r), r->flags, r->mode, &place);
+    r->is_new = !place.exists || (r->rejected && place.node.id == r->rejected);
+    if (!place.exists)
+        return err ? err : create_at(view, &place, r);
+    if (r->is_new)
+        err = E_OK;
+    if (!err || (err == E_EXISTS && r->kind))
+        TRY(take_found(view, place.node.id, r));
+    return err;
+}
+
 /* Prepares the removal of the inode that the slot names. An entry whose inode was lost can still be removed. */
-static err_t detach(struct view *view, const struct slot *slot, bool directory, struct path_request *r)
+static err_t detach(struct view *view, const struct slot *slot, struct path_request *r)
 {
     struct inode *inode;
-    if ((slot->entry->kind == FILE_DIRECTORY) != directory)
-        return directory ? E_NOT_DIRECTORY : E_IS_DIRECTORY;
-    if (!slot->shard)
-        return E_BUSY;
+    const bool directory = slot->entry->kind == FILE_DIRECTORY;
     err_t err = inode_at(view, slot, &inode);
     if (err)
         return err == E_GONE && view->uncached ? E_OK : err;
@@ -189,10 +179,16 @@ static err_t remove_step(struct view *view, void *context)
 {
     struct path_request *r = context;
     struct slot slot;
+    struct vfs_place place;
     r->unlinked.id = 0;
-    TRY(check_and_walk(view, r, &slot));
-    TRY(slot.entry ? naming_begin(view, &r->change) : E_NO_ENTRY);
-    TRY(detach(view, &slot, r->move ? slot.entry->kind == FILE_DIRECTORY : r->directory, r));
+    if (r->move) {
+        TRY(find_moved(view, r->move, &slot));
+    } else {
+        TRY(vfs_remove(VFS_OF(view, r), FIRST_PATH(r), r->directory, &place));
+        TRY(nodes_slot(view, &place, &slot));
+    }
+    TRY(naming_begin(view, &r->change));
+    TRY(detach(view, &slot, r));
     TRY(naming_record(&r->change));
     directory_remove(view, &slot);
     return view_commit(view);
@@ -201,15 +197,12 @@ static err_t remove_step(struct view *view, void *context)
 static err_t link_step(struct view *view, void *context)
 {
     struct path_request *r = context;
-    struct slot from, to;
+    struct vfs_pair pair;
+    struct slot to;
     struct inode *inode;
-    TRY(check_and_walk(view, r, &from));
-    TRY(inode_at(view, &from, &inode));
-    TRY(walk(view, r->to, &to));
-    if (to.entry)
-        return E_EXISTS;
-    if (from.entry->kind == FILE_DIRECTORY)
-        return E_NOT_PERMITTED;
+    TRY(vfs_link(VFS_OF(view, r), FIRST_PATH(r), SECOND_PATH(r), &pair));
+    TRY(view_get(view, pair.from.node.id, &inode));
+    TRY(nodes_slot(view, &pair.to, &to));
     if (inode_visible_links(inode) >= LINKS_MAX)
         return E_FULL;
     TRY(naming_begin(view, &r->change));
@@ -219,44 +212,33 @@ static err_t link_step(struct view *view, void *context)
     return links_commit(view, &to, inode, 0, naming_link_id(view->fs, &r->change));
 }
 
-static err_t reject_cycle(struct view *view, const struct inode *moved, struct inode *ancestor)
-{
-    for (uint32_t depth = 0; ancestor->links.bytes; depth++) {
-        if (ancestor == moved)
-            return E_INVALID;
-        if (depth == NESTING_MAX)
-            return E_CONFLICT;
-        TRY(view_get(view, ((const struct link *)ancestor->links.at)->directory, &ancestor));
-    }
-    return E_OK;
-}
-
 /* Moves of directories all change RENAME_REGISTER, having read it before the paths. Two concurrent ones therefore
  * cannot form a cycle. */
 static err_t rename_step(struct view *view, void *context)
 {
     struct path_request *r = context;
+    struct nodes tree = {view, r->wants_order, r->wants_order};
+    const struct vfs v = nodes_vfs(&tree, r->caller->user);
+    struct vfs_pair pair;
     struct slot from, to;
     struct inode *inode, *order = NULL;
     r->unlinked.id = 0;
-    if (r->directory)
+    if (r->wants_order)
         TRY(view_get(view, RENAME_REGISTER, &order));
-    TRY(check_and_walk(view, r, &from));
-    TRY(r->move ? find_in(view, r->move->to_directory, r->to, &to) : walk(view, r->to, &to));
+    if (r->move)
+        TRY(find_moved(view, r->move, &from));
+    const err_t err =
+        vfs_rename(&v, FIRST_PATH(r), SECOND_PATH(r), r->caller->keeps_target ? RENAME_FLAG_NO_REPLACE : 0, &pair);
+    r->wants_order = tree.wants_order;
+    if (err || pair.is_same)
+        return err;
+    TRY(nodes_slot(view, &pair.from, &from));
+    TRY(nodes_slot(view, &pair.to, &to));
     TRY(inode_at(view, &from, &inode));
-    if (r->move && to.entry)
-        return E_EXISTS;
-    if (!from.shard || !to.shard)
-        return E_BUSY;
-    if (to.entry && to.entry->inode == from.entry->inode)
-        return E_OK;
-    r->directory = from.entry->kind == FILE_DIRECTORY && from.directory != to.directory;
-    if (r->directory)
-        TRY(order && view->uncached ? reject_cycle(view, inode, to.directory) : E_CONFLICT);
     TRY(naming_begin(view, &r->change));
     TRY(directory_make_room(view, &to));
     if (to.entry)
-        TRY(detach(view, &to, from.entry->kind == FILE_DIRECTORY, r));
+        TRY(detach(view, &to, r));
     TRY(naming_rename(view, &r->change, &from, &to, inode));
     TRY(naming_record(&r->change));
     if (order)
@@ -268,8 +250,9 @@ static err_t rename_step(struct view *view, void *context)
 static err_t run(struct fs *fs, err_t (*step)(struct view *, void *), struct path_request *r, struct inode *inode)
 {
     r->change = (struct naming){r->caller->writer, r->move != NULL, .path = r->path, .to = r->to};
+    r->change.is_relative = !r->move && (r->caller->start != VFS_ROOT || r->caller->to_start != VFS_ROOT);
     err_t err = view_run(fs, step, r);
-    naming_end(&r->change, err, !err && step == create_step ? r->found->id : 0);
+    naming_end(&r->change, err, !err && r->is_new ? r->found->id : 0);
     if (r->found && inode)
         inode_decode(r->found, inode);
     else
@@ -288,20 +271,29 @@ err_t path_lookup(struct fs *fs, const struct caller *caller, const char *path, 
     return run(fs, lookup_step, &(struct path_request){caller, .path = path}, inode);
 }
 
-err_t path_create(struct fs *fs, const struct caller *caller, const char *path, uint32_t kind, uint32_t mode,
-                  struct slice data, struct inode *inode)
+static err_t run_creation(struct fs *fs, struct path_request *r, struct inode *inode)
 {
-    struct path_request r = {caller, .path = path, .prototype = inode_new(kind, mode)};
-    r.prototype.fields.user = r.prototype.fields.group = caller->owner;
-    inode_mark_modified(&r.prototype);
-    r.prototype.fields.accessed_ns = r.prototype.fields.modified_ns;
-    r.prototype.fields.bytes = data.bytes;
-    r.prototype.data = data;
-    err_t err = run(fs, create_step, &r, inode);
+    const err_t err = run(fs, create_step, r, inode);
     if (err != E_FULL)
         return err;
     reaper_flush(fs);
-    return run(fs, create_step, &r, inode);
+    return run(fs, create_step, r, inode);
+}
+
+err_t path_create(struct fs *fs, const struct caller *caller, const char *path, uint32_t kind, uint32_t mode,
+                  struct slice data, struct inode *inode)
+{
+    return run_creation(fs, &(struct path_request){caller, .path = path, .kind = kind, .mode = mode, .data = data},
+                        inode);
+}
+
+err_t path_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
+                struct inode *inode, bool *is_new)
+{
+    struct path_request r = {caller, .path = path, .flags = flags, .mode = mode};
+    const err_t err = run_creation(fs, &r, inode);
+    *is_new = r.is_new;
+    return err;
 }
 
 err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory)
@@ -327,7 +319,7 @@ err_t entry_find(struct fs *fs, uint64_t directory, const char *name, uint64_t *
 {
     struct path_request r = {ADMIN, .move = &(struct entry_move){directory, .name = name}};
     struct inode found;
-    TRY(run(fs, lookup_step, &r, &found));
+    TRY(run(fs, entry_step, &r, &found));
     *inode = found.value->id;
     *link = r.link;
     value_drop(found.value);
@@ -336,19 +328,12 @@ err_t entry_find(struct fs *fs, uint64_t directory, const char *name, uint64_t *
 
 err_t entry_move(struct fs *fs, struct writer writer, const struct entry_move *move)
 {
-    struct path_request r = {&(struct caller){.writer = writer}, move->name, .move = move};
+    const struct caller undo = {
+        .start = move->directory, .to_start = move->to_directory, .keeps_target = true, .writer = writer};
+    struct path_request r = {&undo, move->name, .move = move};
     ASSERT(move->link);
     r.to = move->to_directory ? move->to_name : NULL;
     return run(fs, move->to_directory ? rename_step : remove_step, &r, NULL);
-}
-
-static const struct link *first_visible_link(const struct inode *inode)
-{
-    EACH (const struct link, link, inode->links) {
-        if (!(link->id & LINK_HIDDEN))
-            return link;
-    }
-    return NULL;
 }
 
 static err_t ancestry_step(struct view *view, void *context)
@@ -361,7 +346,7 @@ static err_t ancestry_step(struct view *view, void *context)
     for (; inode->value->id != ROOT_INODE; inode = slot.directory) {
         if (inode_is_removed(inode))
             return E_NO_ENTRY;
-        TRY(directory_find_link(view, first_visible_link(inode), &slot));
+        TRY(directory_find_link(view, inode_first_visible_link(inode), &slot));
         if (!slot.entry) /* a file loses its link after its entry */
             return inode->fields.header.type == FILE_DIRECTORY ? E_GONE : E_NO_ENTRY;
         if (a->path->bytes > NESTING_MAX)

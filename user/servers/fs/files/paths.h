@@ -1,17 +1,17 @@
-/* Operations on names. Paths are relative to /data. A symbolic link among a path's directories gives E_SYMLINK.
+/* Operations on names, under the rules of vfs/vfs.h. Paths are relative to /data or to an open directory.
  * All functions block. */
 #pragma once
 
 #include "files/view.h"
 
-/* Who asks for an operation. */
+#include <vfs/vfs.h>
+
+/* Who asks for an operation, and how. */
 struct caller {
-    uint32_t user;  /* 0: the admin role */
-    uint32_t owner; /* of a file that the operation creates */
-    /* NULL permits everything. Each attempt calls it with the view on which it then works, so the operation takes
-     * effect only on the inodes that were checked. */
-    err_t (*permit)(const struct caller *caller, struct view *view);
-    const void *request; /* for `permit` */
+    uint32_t user;            /* 0: the admin role */
+    uint64_t start, to_start; /* the directories at which its two paths start, or VFS_ROOT */
+    bool follows;             /* a final symbolic link of the first */
+    bool keeps_target;        /* a rename replaces nothing */
     struct writer writer;
 };
 
@@ -25,14 +25,14 @@ struct entry_move {
 
 #define ADMIN (&(const struct caller){0})
 
-/* For `permit`. */
-err_t path_attributes_in(struct view *view, const char *path, struct file_attributes *attributes);
-
 /* On success the caller drops inode->value. */
 err_t path_lookup(struct fs *fs, const struct caller *caller, const char *path, struct inode *inode);
-/* `inode` may be NULL. With E_EXISTS it is set to what is there, unless `permit` gave that error. */
+/* `inode` may be NULL. With E_EXISTS it is set to what is there. */
 err_t path_create(struct fs *fs, const struct caller *caller, const char *path, uint32_t kind, uint32_t mode,
                   struct slice data, struct inode *inode);
+/* `flags` are enum open_flags. On success the caller drops inode->value. */
+err_t path_open(struct fs *fs, const struct caller *caller, const char *path, uint32_t flags, uint32_t mode,
+                struct inode *inode, bool *is_new);
 err_t path_remove(struct fs *fs, const struct caller *caller, const char *path, bool directory);
 err_t path_link(struct fs *fs, const struct caller *caller, const char *from, const char *to);
 err_t path_rename(struct fs *fs, const struct caller *caller, const char *from, const char *to);

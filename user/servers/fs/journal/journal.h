@@ -85,6 +85,7 @@ struct naming {
     struct array pending, recorded;
     uint32_t count;
     uint64_t kept_bytes; /* of the file that it removes */
+    bool is_relative;    /* the paths start at open directories */
 };
 
 /* Once the attempt knows that it will change something, and before it does. */

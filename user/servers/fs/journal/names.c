@@ -35,6 +35,11 @@ err_t naming_begin(struct view *view, struct naming *c)
     TRY(journal_enter(view->fs, c->writer, &c->journal));
     if (!c->journal)
         return E_OK;
+    if (is_of_0_3(c) && c->is_relative) { /* such a journal records whole paths, which libc sends next */
+        journal_leave(c->journal);
+        c->journal = NULL;
+        return E_SYMLINK;
+    }
     if (!c->link) {
         c->link = fs_token(view->fs);
         c->hidden_link = fs_token(view->fs) | LINK_HIDDEN;

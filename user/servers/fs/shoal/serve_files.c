@@ -14,6 +14,8 @@ struct badge {
 
 static struct badge *badges[BADGE_BUCKETS];
 static uint32_t badge_count;
+static struct badge *unlocking; /* closed, and still releasing their locks */
+static struct event closed;
 
 static struct badge **find(uint64_t badge)
 {
@@ -26,6 +28,16 @@ static struct badge **find(uint64_t badge)
 struct opener *badge_opener(uint64_t badge)
 {
     return &(*find(badge))->opener;
+}
+
+/* The request's handle keeps the badge. */
+err_t directory_of_badge(const struct request *r, uint64_t badge, uint64_t *id_out)
+{
+    const struct badge *found = *find(badge);
+    if (!found || found->opener.file->inode.fields.header.type != FILE_DIRECTORY)
+        return E_NOT_DIRECTORY;
+    *id_out = found->opener.file->id;
+    return E_OK;
 }
 
 static struct opener *opener_of(const struct request *r)
@@ -70,11 +82,36 @@ void badge_release(uint64_t badge)
     *link = found->next;
     badge_count--;
     bool had_locks = found->opener.file->locks.bytes > 0;
+    if (had_locks) {
+        found->next = unlocking;
+        unlocking = found;
+    }
     if (opener_close(&found->opener) != E_OK)
         host_log(&the_fs, "writes were lost: their program ended before they could be committed");
-    release(found);
-    if (had_locks)
+    if (had_locks) {
+        for (link = &unlocking; *link != found;)
+            link = &(*link)->next;
+        *link = found->next;
+        host_wake(&closed);
         lock_waiters_wake();
+    }
+    release(found);
+}
+
+static bool is_unlocking(const struct file *file)
+{
+    const struct badge *b = unlocking;
+    while (b && b->opener.file != file)
+        b = b->next;
+    return b != NULL;
+}
+
+/* Others may keep closing the file, so the wait has a limit. */
+void badge_await_closes(uint64_t badge)
+{
+    const uint64_t deadline = host_now() + PATIENCE;
+    while (is_unlocking(badge_opener(badge)->file) && host_now() < deadline)
+        host_wait(&closed, deadline);
 }
 
 static err_t on_read(struct request *r, const struct file_read_in *in, struct file_read_out *out)
@@ -135,10 +172,15 @@ static err_t require_directory(const struct request *r)
     return opener_of(r)->file->inode.fields.header.type == FILE_DIRECTORY ? E_OK : E_NOT_DIRECTORY;
 }
 
+static err_t require_listable(const struct request *r)
+{
+    return opener_of(r)->flags & OPEN_NAME_ONLY ? E_BAD_HANDLE : require_directory(r);
+}
+
 static err_t on_readdir(struct request *r, const struct file_readdir_in *in, struct file_readdir_out *out)
 {
     struct array entries = {0};
-    TRY(require_directory(r));
+    TRY(require_listable(r));
     out->next = in->position;
     err_t err = directory_list(&the_fs, opener_of(r)->file->id, false, &out->next, &entries);
     out->entries = request_output(r, &entries, &out->entries_length);
@@ -148,7 +190,7 @@ static err_t on_readdir(struct request *r, const struct file_readdir_in *in, str
 static err_t on_list(struct request *r, const struct file_list_in *in, struct file_list_out *out)
 {
     struct array entries = {0};
-    TRY(require_directory(r));
+    TRY(require_listable(r));
     out->next = in->position;
     err_t err = directory_list(&the_fs, opener_of(r)->file->id, true, &out->next, &entries);
     out->entries = request_output(r, &entries, &out->entries_length);
@@ -167,12 +209,7 @@ static err_t on_path(struct request *r, const struct file_path_in *in, struct fi
 
 static err_t on_change(struct request *r, const struct file_change_in *in, struct file_change_out *out)
 {
-    struct file_attributes values = {.mode = in->mode,
-                                     .user = in->user,
-                                     .group = in->group,
-                                     .accessed_ns = in->accessed_ns,
-                                     .modified_ns = in->modified_ns};
-    return opener_change(opener_of(r), in->which, &values, request_origin(r).writer);
+    return opener_change(opener_of(r), in->which, &VFS_VALUES_OF(in), request_origin(r).writer);
 }
 
 static err_t on_sync(struct request *r, const struct file_sync_in *in, struct file_sync_out *out)

@@ -84,7 +84,8 @@ static err_t wait_for_lock(struct request *r, struct range_lock lock, uint64_t t
 
 static struct range_lock make_lock(uint32_t type, uint64_t owner, uint64_t first, uint64_t last)
 {
-    return (struct range_lock){.owner = owner, .first = first, .last = last, .type = (uint8_t)min64(type, UINT8_MAX)};
+    return (struct range_lock){
+        .owner = owner, .first = first, .last = last, .type = (uint8_t)min64(vfs_lock_type(type), UINT8_MAX)};
 }
 
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out)
@@ -92,10 +93,11 @@ err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_l
     struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
     const struct writer writer = request_writer(r);
     const uint64_t task = writer.task;
-    if (in->type == FILE_LOCK_EXCLUSIVE && in->owner != FS_LOCK_MAPPING)
+    if (lock.type == FILE_LOCK_EXCLUSIVE && in->owner != FS_LOCK_MAPPING)
         TRY(journal_lock(&the_fs, writer, badge_opener(r->badge)->file->id));
+    badge_await_closes(r->badge);
     err_t err = opener_lock(badge_opener(r->badge), &lock, LOCK_TRY, task);
-    if (!err && in->type != FILE_LOCK_EXCLUSIVE)
+    if (!err && vfs_lock_type(in->type) != FILE_LOCK_EXCLUSIVE)
         lock_waiters_wake();
     return err == E_AGAIN && in->wait ? wait_for_lock(r, lock, task) : err;
 }
@@ -103,6 +105,7 @@ err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_l
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out)
 {
     struct range_lock lock = make_lock(in->type, in->owner, in->first, in->last);
+    badge_await_closes(r->badge);
     TRY(opener_lock(badge_opener(r->badge), &lock, LOCK_TEST, request_writer(r).task));
     *out = (struct file_lock_test_out){lock.type, lock.owner, lock.first, lock.last};
     return E_OK;

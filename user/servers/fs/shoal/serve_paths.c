@@ -1,70 +1,53 @@
-/* names.msg for paths under /data. */
+/* directory.msg and names.msg for paths under /data. */
 #include "files/paths.h"
 #include "heal/heal.h"
 #include "shoal/server.h"
 
 #define BYTES_PER_FILE 512u /* roughly what an empty file takes in the index */
 
-static err_t describe_in_view(void *view, const char *absolute, struct file_attributes *attributes)
+/* Sets *start and *text to the directory and the path in it. */
+static err_t locate(const struct request *r, handle_t directory, const char **text, uint64_t *start)
 {
-    const char *path;
-    TRY(path_below_mount(absolute, &path));
-    return path_attributes_in(view, path, attributes);
+    struct vfs_path path;
+    TRY(vfs_path_of(r, directory, *text, false, &path));
+    *start = path.start;
+    return path.start == VFS_ROOT ? path_below_mount(*text, text) : E_OK;
 }
 
-static err_t permit(const struct caller *caller, struct view *view)
+static err_t reader_of(const struct request *r, handle_t directory, const char **path, bool follows,
+                       struct caller *caller)
 {
-    return owners_check_request(caller->request, caller->user, (struct owners_tree){describe_in_view, view});
+    *caller = (struct caller){.user = badge_user(r->badge), .follows = follows};
+    return locate(r, directory, path, &caller->start);
 }
 
-static struct caller caller_of(const struct request *r)
+static err_t writer_of(const struct request *r, handle_t directory, const char **path, bool follows,
+                       struct caller *caller)
 {
-    return (struct caller){.user = badge_user(r->badge), .permit = permit, .request = &r->in};
+    TRY(reader_of(r, directory, path, follows, caller));
+    caller->writer = request_writer(r);
+    return E_OK;
 }
 
-static struct caller writer_of(const struct request *r)
+static err_t look_up(const struct request *r, handle_t directory, const char *path, struct inode *inode)
 {
-    struct caller caller = caller_of(r);
-    caller.writer = request_writer(r);
-    return caller;
-}
-
-static err_t permit_search(const struct caller *caller, struct view *view)
-{
-    return owners_check_search(caller->request, caller->user, (struct owners_tree){describe_in_view, view});
+    struct caller caller;
+    TRY(reader_of(r, directory, &path, false, &caller));
+    return path_lookup(&the_fs, &caller, path, inode);
 }
 
 err_t request_look_up(const struct request *r, const char *absolute, struct inode *inode)
 {
-    const char *path;
-    struct caller caller = {.user = badge_user(r->badge), .permit = permit_search, .request = absolute};
-    TRY(path_below_mount(absolute, &path));
-    return path_lookup(&the_fs, &caller, path, inode);
+    return look_up(r, HANDLE_NONE, absolute, inode);
 }
 
-static struct caller creator_of(const struct request *r, const char *absolute, uint32_t *mode)
+static err_t on_open(struct request *r, const struct directory_open_at_in *in, struct directory_open_at_out *out)
 {
-    struct caller caller = writer_of(r);
-    caller.owner = owners_of_new_file(caller.user, absolute, mode);
-    return caller;
-}
-
-static err_t create(const struct request *r, const char *absolute, uint32_t kind, uint32_t mode, struct slice data)
-{
-    const char *path;
-    struct caller caller = creator_of(r, absolute, &mode);
-    TRY(path_below_mount(absolute, &path));
-    return path_create(&the_fs, &caller, path, kind, mode, data, NULL);
-}
-
-static err_t on_open(struct request *r, const struct names_open_in *in, struct names_open_out *out)
-{
-    const char *path;
+    const char *path = in->path;
+    struct caller caller;
     struct opener opener;
-    TRY(path_below_mount(in->path, &path));
-    uint32_t mode = in->mode;
-    struct caller caller = creator_of(r, in->path, &mode);
-    TRY(opener_open(&the_fs, &caller, path, in->flags & ~OPEN_LINK_ITSELF, mode, request_fence(r), &opener));
+    TRY(writer_of(r, in->directory, &path, in->follow, &caller));
+    TRY(opener_open(&the_fs, &caller, path, in->flags, in->mode, request_fence(r), &opener));
     out->kind = opener.file->inode.fields.header.type;
     out->bytes = file_size(opener.file, &opener.file->inode);
     out->file_give = true;
@@ -88,83 +71,77 @@ static bool root_is_reachable(void)
 }
 
 /* `ls -l /` neither creates the file system nor waits for a quorum. */
-static err_t attributes_of(const struct request *r, const char *absolute, struct file_attributes *attributes)
+static err_t attributes_of(const struct request *r, handle_t directory, const char *path, bool follows,
+                           struct file_attributes *attributes)
 {
-    const char *path;
-    TRY(path_below_mount(absolute, &path));
-    struct caller caller = caller_of(r);
+    struct caller caller;
+    TRY(reader_of(r, directory, &path, follows, &caller));
     *attributes = (struct file_attributes){FILE_DIRECTORY, 0777, 1, .device = FILE_DEVICE_DATA, .inode = ROOT_INODE};
     return !*path && !root_is_reachable() ? E_OK : path_describe(&the_fs, &caller, path, attributes);
 }
 
-static err_t on_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out)
+static err_t on_attributes(struct request *r, const struct directory_attributes_at_in *in,
+                           struct directory_attributes_at_out *out)
 {
-    struct file_attributes a;
-    TRY(attributes_of(r, in->path, &a));
-    *out = (struct names_stat_out){a.kind, a.mode, a.bytes, a.modified_ns, a.inode};
-    return a.kind == FILE_SYMLINK ? E_SYMLINK : E_OK;
+    *out = (struct directory_attributes_at_out){request_scratch(r), sizeof(struct file_attributes)};
+    return attributes_of(r, in->directory, in->path, in->follow, request_scratch(r));
 }
 
-static err_t on_attributes(struct request *r, const struct names_attributes_in *in, struct names_attributes_out *out)
+static err_t on_make(struct request *r, const struct directory_make_at_in *in, struct directory_make_at_out *out)
 {
-    *out = (struct names_attributes_out){request_scratch(r), sizeof(struct file_attributes)};
-    return attributes_of(r, in->path, request_scratch(r));
+    const char *path = in->path;
+    struct caller caller;
+    TRY(vfs_check_make(in));
+    if (in->kind != FILE_DIRECTORY && in->kind != FILE_SYMLINK)
+        return E_NOT_SUPPORTED;
+    TRY(writer_of(r, in->directory, &path, false, &caller));
+    const struct slice target = in->kind == FILE_SYMLINK ? (struct slice){in->target, in->target_length} : NO_BYTES;
+    return path_create(&the_fs, &caller, path, in->kind, in->mode, target, NULL);
 }
 
-static err_t on_unlink(struct request *r, const struct names_unlink_in *in, struct names_unlink_out *out)
+static err_t on_remove(struct request *r, const struct directory_remove_at_in *in, struct directory_remove_at_out *out)
 {
-    const char *path;
-    TRY(path_below_mount(in->path, &path));
-    struct caller caller = writer_of(r);
-    return path_remove(&the_fs, &caller, path, in->directory);
+    const char *path = in->path;
+    struct caller caller;
+    TRY(writer_of(r, in->directory, &path, false, &caller));
+    return path_remove(&the_fs, &caller, path, in->is_directory);
 }
 
-static err_t on_mkdir(struct request *r, const struct names_mkdir_in *in, struct names_mkdir_out *out)
+/* A journal has no record for an exchange. Programs fall back after EINVAL, as on Linux's NFS. */
+static err_t on_rename(struct request *r, const struct directory_rename_at_in *in, struct directory_rename_at_out *out)
 {
-    return create(r, in->path, FILE_DIRECTORY, in->mode, NO_BYTES);
-}
-
-static err_t on_rename(struct request *r, const struct names_rename_in *in, struct names_rename_out *out)
-{
-    const char *from, *to;
-    TRY(path_below_mount(in->from, &from));
-    TRY(path_below_mount(in->to, &to));
-    struct caller caller = writer_of(r);
+    const char *from = in->from, *to = in->to;
+    struct caller caller;
+    if (in->flags & ~(uint32_t)RENAME_FLAG_NO_REPLACE)
+        return E_INVALID;
+    TRY(writer_of(r, in->from_directory, &from, false, &caller));
+    TRY(locate(r, in->to_directory, &to, &caller.to_start));
+    caller.keeps_target = in->flags != 0;
     return path_rename(&the_fs, &caller, from, to);
 }
 
-static err_t on_link(struct request *r, const struct names_link_in *in, struct names_link_out *out)
+static err_t on_link(struct request *r, const struct directory_link_at_in *in, struct directory_link_at_out *out)
 {
-    const char *from, *to;
-    TRY(path_below_mount(in->from, &from));
-    TRY(path_below_mount(in->to, &to));
-    struct caller caller = writer_of(r);
+    const char *from = in->from, *to = in->to;
+    struct caller caller;
+    TRY(writer_of(r, in->from_directory, &from, in->follow, &caller));
+    TRY(locate(r, in->to_directory, &to, &caller.to_start));
     return path_link(&the_fs, &caller, from, to);
 }
 
-static err_t on_change(struct request *r, const struct names_change_in *in, struct names_change_out *out)
+static err_t on_change(struct request *r, const struct directory_change_at_in *in, struct directory_change_at_out *out)
 {
-    const char *path;
-    struct file_attributes values = {.mode = in->mode,
-                                     .user = in->user,
-                                     .group = in->group,
-                                     .accessed_ns = in->accessed_ns,
-                                     .modified_ns = in->modified_ns};
-    TRY(path_below_mount(in->path, &path));
-    struct caller caller = writer_of(r);
-    return path_change(&the_fs, &caller, path, in->which, &values);
+    const char *path = in->path;
+    struct caller caller;
+    TRY(writer_of(r, in->directory, &path, false, &caller));
+    return path_change(&the_fs, &caller, path, in->which, &VFS_VALUES_OF(in));
 }
 
-static err_t on_symlink(struct request *r, const struct names_symlink_in *in, struct names_symlink_out *out)
-{
-    struct slice target = {in->target, in->target_length};
-    return target.bytes ? create(r, in->path, FILE_SYMLINK, 0777, target) : E_NO_ENTRY;
-}
-
-static err_t on_readlink(struct request *r, const struct names_readlink_in *in, struct names_readlink_out *out)
+static err_t on_readlink(struct request *r, const struct directory_readlink_at_in *in,
+                         struct directory_readlink_at_out *out)
 {
     struct inode inode;
-    TRY(request_look_up(r, in->path, &inode));
+    TRY(look_up(r, in->directory, in->path, &inode));
     out->target = memcpy(request_scratch(r), inode.data.at, inode.data.bytes);
     out->target_length = (uint32_t)inode.data.bytes;
     value_drop(inode.value);
@@ -177,7 +154,7 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
     struct fs_status s;
     struct array rows = {0};
     TRY(volume_open(&the_fs));
-    TRY(attributes_of(r, in->path, &attributes));
+    TRY(attributes_of(r, HANDLE_NONE, in->path, false, &attributes));
     reaper_flush(&the_fs);
     err_t err = inspect_status(&the_fs, &s, &rows);
     array_free(&rows);
@@ -186,20 +163,13 @@ static err_t on_space(struct request *r, const struct names_space_in *in, struct
     return attributes.kind == FILE_SYMLINK ? E_SYMLINK : err;
 }
 
-static err_t on_mknod(struct request *r, const struct names_mknod_in *in, struct names_mknod_out *out)
-{
-    return E_NOT_SUPPORTED;
-}
+const struct directory_server directory_handlers = {.open_at = on_open,
+                                                    .attributes_at = on_attributes,
+                                                    .make_at = on_make,
+                                                    .remove_at = on_remove,
+                                                    .rename_at = on_rename,
+                                                    .link_at = on_link,
+                                                    .change_at = on_change,
+                                                    .readlink_at = on_readlink};
 
-const struct names_server path_handlers = {.open = on_open,
-                                           .stat = on_stat,
-                                           .attributes = on_attributes,
-                                           .unlink = on_unlink,
-                                           .mkdir = on_mkdir,
-                                           .rename = on_rename,
-                                           .link = on_link,
-                                           .change = on_change,
-                                           .symlink = on_symlink,
-                                           .readlink = on_readlink,
-                                           .space = on_space,
-                                           .mknod = on_mknod};
+const struct names_server path_handlers = {VFS_NAMES_HANDLERS, .space = on_space};

@@ -14,6 +14,7 @@
 #include <os/service.h>
 #include <os/startup.h>
 #include <os/syscall.h>
+#include <vfs/serve.h>
 
 #define MOUNT_POINT "/data"
 
@@ -70,6 +71,8 @@ err_t request_look_up(const struct request *r, const char *absolute, struct inod
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
 void badge_release(uint64_t badge);
+/* Blocks until the closed open files of the same file have released their locks. `close` does not wait for that. */
+void badge_await_closes(uint64_t badge);
 struct opener *badge_opener(uint64_t badge);           /* of one that is held */
 struct origin request_origin(const struct request *r); /* of a request on an open file */
 

@@ -23,8 +23,8 @@ err_t vfs_path_of(const struct request *r, handle_t directory, const char *text,
                               .accessed_ns = (in)->accessed_ns,                                                        \
                               .modified_ns = (in)->modified_ns})
 
-/* Whether directory.make asks for a kind that it can make. */
-err_t vfs_check_make(const struct directory_make_in *in);
+/* Whether directory.make_at asks for a kind that it can make. */
+err_t vfs_check_make(const struct directory_make_at_in *in);
 
 err_t vfs_names_open(struct request *r, const struct names_open_in *in, struct names_open_out *out);
 err_t vfs_names_stat(struct request *r, const struct names_stat_in *in, struct names_stat_out *out);

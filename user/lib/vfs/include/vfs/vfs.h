@@ -120,3 +120,15 @@ err_t vfs_rename(const struct vfs *v, const struct vfs_path *from, const struct 
 /* Applies to `file` those of the values that `which` selects (enum file_change). After an error it is unchanged. */
 err_t vfs_change(uint32_t user, uint32_t which, const struct file_attributes *values, uint64_t now_ns,
                  struct file_attributes *file);
+
+/* Whether locks with this owner belong to the open file through which they were taken. */
+static inline bool vfs_lock_is_open_files(uint64_t owner)
+{
+    return owner == FILE_LOCK_FLOCK || owner == FILE_LOCK_OPEN_FILE;
+}
+
+/* The enum file_lock_type of a request. */
+static inline uint32_t vfs_lock_type(uint32_t type)
+{
+    return type & ~FILE_LOCK_OF_OPEN_FILE;
+}
