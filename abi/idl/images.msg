@@ -17,3 +17,7 @@ op locate 4 "On a root, after `names.open` gave E_NODE_BOUND: the path in this n
   in  string path[1023]
   out string stored[63]
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_SYMLINK
+
+op make_store 5 "Create the store in /data of the account that `names` stands for, as in `mount`"
+  in  handle names
+  fail E_ACCESS, E_NOT_PERMITTED, E_IO, E_FULL

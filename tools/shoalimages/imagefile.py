@@ -28,6 +28,18 @@ MKFS_ENVIRONMENT = {"SOURCE_DATE_EPOCH": str((1 << 32) - 1)}
 
 
 @dataclasses.dataclass
+class HealthCheck:
+    command: str
+    interval_ms: int
+    timeout_ms: int
+    failures: int
+    start_ms: int
+
+    def items(self) -> list[str]:
+        return [f"h{self.command}", f"i{self.interval_ms}", f"t{self.timeout_ms}", f"f{self.failures}", f"w{self.start_ms}"]
+
+
+@dataclasses.dataclass
 class Config:
     """How an image's programs start."""
     environment: list[str] = dataclasses.field(default_factory=list)
@@ -36,11 +48,15 @@ class Config:
     directory: str = ""
     user: str = ""
     volumes: list[str] = dataclasses.field(default_factory=list)
+    stop_signal: str = ""
+    health_check: HealthCheck | None = None
 
     def encode(self) -> bytes:
         items = [*(f"e{variable}" for variable in self.environment), *(f"p{word}" for word in self.entry_point),
                  *(f"c{word}" for word in self.command), *([f"d{self.directory}"] if self.directory else []),
-                 *([f"u{self.user}"] if self.user else []), *(f"v{path}" for path in self.volumes)]
+                 *([f"u{self.user}"] if self.user else []), *(f"v{path}" for path in self.volumes),
+                 *([f"s{self.stop_signal}"] if self.stop_signal else []),
+                 *(self.health_check.items() if self.health_check else [])]
         if any("\0" in item for item in items):
             raise ClusterError("the image's configuration contains a null character")
         data = b"".join(os.fsencode(item) + b"\0" for item in items)

@@ -6,25 +6,25 @@ import re
 import shutil
 import stat
 from pathlib import Path
+from typing import Any
 
 from shoalcluster.paths import ClusterError
 
 from . import programs
 from .imagefile import MACHINE_X86_64, Config
+from .settings import PLATFORM, config_of, platform_of, refuse_architecture
 
 TRANSPORTS = ("docker://", "oci:", "oci-archive:", "docker-archive:")  # as skopeo names them
 PROGRAM_FOLDERS = ("bin", "usr/bin", "sbin", "usr/sbin", "usr/local/bin", ".")
 MACHINES = {3: "i386", 8: "mips", 21: "ppc64", 22: "s390x", 40: "arm", 183: "arm64", 243: "riscv", 258: "loong64"}
 TAR_BLOCK_BYTES = 512
+INDEX_DEPTH_MAX = 4
+UNREADABLE = (OSError, ValueError, TypeError, AttributeError, KeyError)  # of a JSON file that is missing or has another shape
 UNWANTED_PATHS = ["/usr/share/man/*", "/usr/share/info/*", "/usr/share/locale/*", "/usr/share/doc/*"]
 
 
 def is_root() -> bool:
     return os.geteuid() == 0
-
-
-def refuse_architecture(found: str) -> ClusterError:
-    return ClusterError(f"the image is for {found}; Shoal runs linux/amd64")
 
 
 def machine_of(path: Path) -> int | None:
@@ -80,27 +80,17 @@ def unpack_tarball(archive: Path, name: str, root: Path) -> None:
     make_readable(root)
 
 
-def config_of(description: str) -> Config:
-    """Reads an OCI image configuration."""
-    image = json.loads(description)
-    found = f"{image.get('os') or 'linux'}/{image.get('architecture') or 'amd64'}"
-    if found != "linux/amd64":
-        raise refuse_architecture(found)
-    settings = image.get("config") or {}
-    return Config(settings.get("Env") or [], settings.get("Entrypoint") or [], settings.get("Cmd") or [],
-                  settings.get("WorkingDir") or "", settings.get("User") or "",
-                  sorted({os.path.normpath("/" + path.lstrip("/")) for path in settings.get("Volumes") or {}}))
-
-
 def unpack_reference(reference: str, name: str, root: Path, insecure: bool) -> Config:
     """Fetches an image that skopeo can read, and applies its layers."""
     layout = root.with_name("layout")
     programs.require("umoci")
-    programs.run_visibly(["skopeo", "--override-os", "linux", "--override-arch", "amd64", "--tmpdir", str(root.parent), "copy",
-                          "--remove-signatures", "--dest-compress-format=gzip", "--dest-compress-level=1",
+    skopeo = ["skopeo", "--override-os", "linux", "--override-arch", "amd64", "--tmpdir", str(root.parent)]
+    # The copy has an OCI configuration, which has no health check.
+    config = config_of(programs.output_of([*skopeo, "inspect", "--config", "--raw", *(["--tls-verify=false"] if insecure else []),
+                                           reference], f"cannot read {name}"))
+    programs.run_visibly([*skopeo, "copy", "--remove-signatures", "--dest-compress-format=gzip", "--dest-compress-level=1",
                           *(["--src-tls-verify=false"] if insecure else []), reference, f"oci:{layout}:image"],
                          f"cannot read {name}")
-    config = config_of(programs.output_of(["skopeo", "inspect", "--config", f"oci:{layout}:image"], f"{name} is damaged"))
     programs.say("unpacking")
     programs.output_of(["umoci", "raw", "unpack", *([] if is_root() else ["--rootless"]), "--image", f"{layout}:image",
                         str(root)], f"cannot unpack {name}")
@@ -109,30 +99,73 @@ def unpack_reference(reference: str, name: str, root: Path, insecure: bool) -> C
     return config
 
 
-def saved_images(folder: Path) -> list[list[str]]:
-    """The tags of each image in an unpacked `docker save` archive. Any other folder has no images."""
-    manifest = folder / "manifest.json"
+def read_json(path: Path) -> Any:
+    return json.loads(path.read_bytes())
+
+
+def saved_platform(folder: Path, image: dict[str, Any]) -> str:
     try:
-        return [image.get("RepoTags") or [] for image in json.loads(manifest.read_bytes() if manifest.is_file() else "[]")
-                if "Layers" in image]
-    except (ValueError, TypeError, AttributeError):
+        return platform_of(read_json(folder / image["Config"]))
+    except UNREADABLE:
+        return PLATFORM  # skopeo names the damage
+
+
+def saved_images(folder: Path) -> list[dict[str, Any]]:
+    """The images of an unpacked `docker save` archive. Any other folder has none."""
+    try:
+        return [{"tags": image.get("RepoTags") or [], "number": number, "platform": saved_platform(folder, image)}
+                for number, image in enumerate(read_json(folder / "manifest.json")) if "Layers" in image]
+    except UNREADABLE:
         return []
+
+
+def amd64_manifests(folder: Path, index: dict[str, Any], depth: int = 0) -> list[dict[str, Any]]:
+    """The descriptors in an index of an OCI layout, and in the indexes below it, of images that it holds for this platform."""
+    found = []
+    for entry in index["manifests"]:
+        blob = folder / "blobs" / entry["digest"].replace(":", "/")
+        content = read_json(blob) if blob.is_file() and depth < INDEX_DEPTH_MAX else {}
+        if "manifests" in content:
+            found += amd64_manifests(folder, content, depth + 1)
+        elif content and platform_of(read_json(folder / "blobs" / content["config"]["digest"].replace(":", "/"))) == PLATFORM:
+            found.append(entry)
+    return found
+
+
+def only_amd64_manifest(folder: Path) -> dict[str, Any] | None:
+    """None also for a damaged layout, about which skopeo says more."""
+    try:
+        found = {entry["digest"]: entry for entry in amd64_manifests(folder, read_json(folder / "index.json"))}
+    except UNREADABLE:
+        return None
+    return next(iter(found.values())) if len(found) == 1 else None
+
+
+def layout_reference(folder: Path, copy: Path, chosen: dict[str, Any] | None) -> str:
+    copy.mkdir()
+    for name in ("blobs", "oci-layout", *([] if chosen else ["index.json"])):
+        (copy / name).symlink_to((folder / name).resolve())
+    if chosen:
+        (copy / "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": [chosen]}))
+    return f"oci:{copy}"
 
 
 def reference_of(folder: Path, source: str, work: Path) -> str | None:
     """skopeo's name for a folder that holds layers; None for a root. skopeo splits names at a colon, so it gets one in `work`."""
-    images, copy = saved_images(folder), work / "layers"
+    saved, copy = saved_images(folder), work / "layers"
+    images = [image for image in saved if image["platform"] == PLATFORM]
     if len(images) > 1:
-        raise ClusterError(f"{source} holds {len(images)} images ({', '.join(tag for tags in images for tag in tags)}); "
-                           "choose one with docker-archive:FILE:TAG")
+        tags = ", ".join(tag for image in images for tag in image["tags"])
+        raise ClusterError(f"{source} holds {len(images)} images ({tags}); choose one with docker-archive:FILE:TAG")
     if images:
         programs.output_of(["tar", "--create", "--hard-dereference", "--file", str(copy.resolve()), "--directory", str(folder),
                             "."], f"cannot read {source}")
-        return f"docker-archive:{copy}"
-    if (folder / "oci-layout").is_file():
-        copy.symlink_to(folder.resolve())
-        return f"oci:{copy}"
-    return None
+        return f"docker-archive:{copy}:@{images[0]['number']}"
+    is_layout = (folder / "oci-layout").is_file()
+    chosen = only_amd64_manifest(folder) if is_layout else None
+    if saved and not chosen:
+        raise refuse_architecture(", ".join(sorted({image["platform"] for image in saved})))
+    return layout_reference(folder, copy, chosen) if is_layout else None
 
 
 def without_wrapper(root: Path) -> Path:
@@ -173,7 +206,8 @@ def unpack(source: str, work: Path, insecure: bool) -> tuple[Path, Config]:
     if is_archive and not reference.startswith("oci:"):
         shutil.rmtree(folder)
     config = unpack_reference(reference, source, root, insecure)
-    (work / "layers").unlink()
+    if not reference.startswith("oci:"):
+        (work / "layers").unlink()
     shutil.rmtree(work / "archive", ignore_errors=True)
     return root, config
 

@@ -298,5 +298,5 @@ err_t os_spawn_service(uint64_t deadline, handle_t *service_out) { return E_OK; 
 void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file) { s->handles[STARTUP_STDIN + fd] = file; }
 err_t shoal_data_service(handle_t *service_out) { return os_create(HANDLE_NONE, OBJECT_ENDPOINT, 0, 0, 0, service_out); }
 handle_t shoal_fd_handle(int fd) { return HANDLE_NONE; }
-int image_sweep(bool (*is_used)(const char *hash, void *context), void *context) { return 0; }
+int image_sweep(uint32_t store, bool (*is_used)(const char *hash, void *context), void *context) { return 0; }
 // clang-format on

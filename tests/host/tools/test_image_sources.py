@@ -6,9 +6,9 @@ import os
 import subprocess
 
 import pytest
-from archives import tar_of
+from archives import Layout, tar_of
 from shoalcluster.paths import ClusterError
-from shoalimages import imagefile, sources
+from shoalimages import imagefile, settings, sources
 
 
 def docker_save(*tags):
@@ -41,6 +41,37 @@ def test_an_unpacked_docker_save_archive(unpack, tmp_path):
     (tmp_path / "app:1").mkdir()
     subprocess.run(["tar", "-x"], input=docker_save("app:1"), cwd=tmp_path / "app:1", check=True)
     assert unpack(tmp_path / "app:1") == (["srv/file"], ["serve"])
+
+
+@pytest.mark.parametrize("shape", ["top", "nested", "saved as arm64", "saved as both"])
+def test_amd64_is_chosen_among_platforms(unpack, tmp_path, shape):
+    layout = Layout(tmp_path / "layout")
+    arm, amd = (layout.image([tar_of({name: b""})], {"Cmd": [name]}, name) for name in ("arm64", "amd64"))
+    saved = {"saved as arm64": [arm], "saved as both": [arm, amd]}.get(shape, [])
+    listed = [arm, amd] if shape == "top" else [layout.index(arm, amd)]
+    assert unpack(layout.finish(*listed, saved=saved)) == (["amd64"], ["amd64"])
+
+
+def test_an_archive_without_the_amd64_image_that_its_index_lists(unpack, tmp_path):
+    layout = Layout(tmp_path / "layout")
+    arm, amd = (layout.image([tar_of({name: b""})], {}, name) for name in ("arm64", "amd64"))
+    (layout.folder / "blobs" / amd["digest"].replace(":", "/")).unlink()
+    with pytest.raises(ClusterError, match="is for linux/arm64"):
+        unpack(layout.finish(layout.index(arm, amd), saved=[arm]))
+
+
+def test_a_docker_archive_keeps_its_health_check(tmp_path):
+    layout = Layout(tmp_path / "layout")
+    check = {"Test": ["CMD", "ping", "a b"], "Interval": 5 * 10**9, "StartPeriod": 10**9}
+    image = layout.image([tar_of({"file": b""})], {"Healthcheck": check, "StopSignal": "SIGQUIT"})
+    (tmp_path / "work").mkdir()
+    _, config = sources.unpack(str(layout.finish(image, saved=[image])), tmp_path / "work", insecure=False)
+    assert (config.stop_signal, config.health_check) == ("QUIT", imagefile.HealthCheck("ping 'a b'", 5000, 30000, 3, 1000))
+
+
+@pytest.mark.parametrize(("given", "name"), [("int", "INT"), ("10", "USR1"), ("SIGRTMIN+3", ""), ("0", "")])
+def test_stop_signals(given, name, capsys):
+    assert settings.stop_signal_of(given) == name and ("warning" in capsys.readouterr().err) == (not name)
 
 
 def test_an_archive_from_a_pipe(unpack):

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from access_clients import Api, Visitor, ok, run
-from archives import tar_of
+from archives import Layout, tar_of
 from images import add_image, debian_image, image_tool, registry_program
 from limits import HANG_S
 from sdk_build import TOP
@@ -180,6 +180,44 @@ def test_an_account_runs_images_and_writes_to_its_layer(alice):
     script = "echo two >>/etc/version; cat /etc/version; stat -c %u /etc/version; pwd"
     assert ok(alice(f"on 2 --image box sh -ec '{script}'")).split() == ["one", "two", "40000", "/data/home/alice"]
     assert ok(alice("run --job --wait --name hers --image box cat /etc/version >/dev/null; job logs hers")) == "one\n"
+
+
+def test_an_account_adds_images_of_its_own(cluster, alice, tmp_path):
+    def add(name, version):
+        (tmp_path / "root").mkdir(exist_ok=True)
+        (tmp_path / "root/version").write_text(f"{version}\n")
+        imagefile.write(tmp_path / "root", imagefile.Config(), tmp_path / "own.img", keep_owners=False)
+        subprocess.run([*map(str, alice.ssh), f"image import {name}"], input=(tmp_path / "own.img").read_bytes(), check=True,
+                       timeout=HANG_S)
+
+    def own():
+        return {image["name"]: image["hash"] for image in json.loads(ok(alice("image list --json"))) if image["own"]}
+
+    add("box", "old")
+    ok(alice("run --job --name gate 'until [ -e ~/open ]; do sleep 0.2; done'; "
+             "run --job --name kept --after gate --image box cat /version"))
+    add("box", "new")
+    assert ok(alice("on 2 --image box on 1 cat /version; touch ~/open; job wait kept >/dev/null; job logs kept")) == "new\nold\n"
+    digest = own()["box"]
+    assert sh(cluster, "image run box cat /etc/version") == "one" and not any(image["own"] for image in listed(cluster).values())
+    assert "no such image" in sh(cluster, f"image run {digest} true", 125)
+    assert "no such image" in sh(cluster, f"allow status read nodes -- image run {digest} true", 125)
+    ok(alice("image remove box"))
+    cluster.wait_until(lambda: ok(alice("image prune")) == "" and not own(), "her content to go", HANG_S)
+    assert ok(alice("image run box cat /etc/version")) == "one\n"
+    assert b"permission denied" in alice("image remove box").stderr
+
+
+def test_a_user_gets_the_groups_that_list_it(cluster, tmp_path):
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/passwd").write_text("app:x:999:999::/:/bin/sh\n")
+    (tmp_path / "etc/group").write_text("app:x:999:\ncerts:x:101:other,app\napps:x:102:apple\n")
+    subprocess.run(["musl-gcc", "-static", "-xc", "-", "-o", tmp_path / "groups"], check=True, text=True, input="""
+        #include <unistd.h>
+        int main(void) { gid_t groups[8] = {0}; return getgroups(8, groups) + groups[0]; }""")
+    add_image(cluster, "members", tmp_path)
+    assert sh(cluster, "for user in app 999 app:app; do image run --user $user members /groups; echo $?; done; "
+                       "image remove members 2>/dev/null").split() == ["102", "102", "0"]
 
 
 def test_an_account_is_a_user_of_the_image(cluster, alice, tmp_path):
@@ -356,23 +394,11 @@ def test_the_api_lists_images_and_runs_jobs_in_them(cluster):
 
 def write_layout(folder, architecture="amd64", **settings):
     """An OCI layout of two layers. The second deletes a file of the first."""
-    def blob(kind, data):
-        digest = hashlib.sha256(data).hexdigest()
-        (folder / "blobs/sha256" / digest).write_bytes(data)
-        return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": f"sha256:{digest}", "size": len(data)}
-
-    (folder / "blobs/sha256").mkdir(parents=True)
     layers = [tar_of({"srv/kept": b"kept\n", "srv/deleted": b""}), tar_of({"srv/.wh.deleted": b"", "srv/added": b""})]
-    config = {"architecture": architecture, "os": "linux",
-              "config": {"Env": ["GREETING=hello wörld"], "WorkingDir": "/srv", "Cmd": ["default"],
-                         "Entrypoint": ["sh", "-c", 'echo "$GREETING" $PWD * $0'], **settings},
-              "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers]}}
-    manifest = {"schemaVersion": 2, "config": blob("config.v1+json", json.dumps(config).encode()),
-                "layers": [blob("layer.v1.tar+gzip", gzip.compress(layer)) for layer in layers]}
-    (folder / "index.json").write_text(json.dumps(
-        {"schemaVersion": 2, "manifests": [blob("manifest.v1+json", json.dumps(manifest).encode())]}))
-    (folder / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}')
-    return folder
+    config = {"Env": ["GREETING=hello wörld"], "WorkingDir": "/srv", "Cmd": ["default"],
+              "Entrypoint": ["sh", "-c", 'echo "$GREETING" $PWD * $0'], **settings}
+    made = Layout(folder)
+    return made.finish(made.image(layers, config, architecture))
 
 
 @pytest.fixture(scope="module")

@@ -4,6 +4,7 @@
 #include <err.h>
 #include <errno.h>
 #include <images/start.h>
+#include <os/account.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

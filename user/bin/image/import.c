@@ -62,6 +62,20 @@ static void check_space(const struct image_header *index)
              (index->file_bytes + MIB - 1) / MIB, (uint64_t)space.f_bavail * space.f_frsize / MIB);
 }
 
+/* An account has its own, which it cannot create. */
+static void make_store(void)
+{
+    int error = os_account() ? image_store_check(os_account()) : image_store_make(OWNER_ADMIN);
+    if (error && os_account()) {
+        const err_t failure = image_own_store_make();
+        if (failure == E_FULL || failure == E_NO_DEVICE)
+            refuse(failure == E_FULL ? image_store_error(ENOSPC) : "the image server is not running; see `service`");
+        error = failure == E_IO ? EIO : image_store_check(os_account());
+    }
+    if (error)
+        refuse(image_store_error(error));
+}
+
 static void copy_checked(FILE *in, const struct image_header *index, int out)
 {
     static uint8_t buffer[IMAGE_BLOCK_BYTES];
@@ -101,13 +115,14 @@ int import_command(const char *image_name, const char *path)
     struct image_header *index = read_index(in);
     sweep(); /* an interrupted import may still take space */
     atexit(remove_partial);
-    int out = image_partial_create(partial);
+    make_store();
+    int out = image_partial_create(os_account(), partial);
     if (out < 0)
         refuse(image_store_error(errno));
     check_space(index);
     copy_checked(in, index, out);
     image_hash_text(index, hash);
-    int error = image_publish(partial, hash, name);
+    int error = image_publish(os_account(), partial, hash, name);
     if (error)
         refuse(image_store_error(error));
     partial[0] = 0;

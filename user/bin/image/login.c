@@ -10,7 +10,7 @@ static const char *obstacle(const char *name)
 {
     image_hash hash;
     handle_t hold;
-    const int error = image_hold(name, hash, &hold);
+    const int error = image_hold(os_account(), name, hash, &hold);
     if (error)
         return image_store_error(error);
     return hold ? NULL : "this node cannot mount it";

@@ -11,8 +11,8 @@ static void print_image(const struct control_image *image, void *unused)
 {
     char added[24];
     strftime(added, sizeof added, "%Y-%m-%d %H:%M", gmtime(&(time_t){image->added_s}));
-    printf("%-24s %.12s %9.1fM  %s\n", image->name[0] ? image->name : "(removed)", image->hash,
-           (double)image->bytes / MIB, added);
+    printf("%-24s %.12s %9.1fM  %s%s\n", image->name[0] ? image->name : "(removed)", image->hash,
+           (double)image->bytes / MIB, added, image->is_own ? "  (yours)" : "");
 }
 
 int list_command(bool json)

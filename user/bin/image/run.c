@@ -66,7 +66,9 @@ static void enter(const char *name, const struct options *o)
     strlcpy(hash, name, sizeof hash);
     if (o->inherit && image_current(current) && strcmp(current, hash) == 0)
         return;
-    int error = image_is_hash(hash) ? 0 : image_hold(name, hash, &(handle_t){0}); /* the handle ends with `exec` */
+    int error = image_is_hash(hash)
+                    ? 0
+                    : image_hold(os_account(), name, hash, &(handle_t){0}); /* the handle ends with `exec` */
     if (error)
         errx(STATUS_NO_IMAGE, "%s: %s", name, image_store_error(error));
     err_t failure = shoal_root_enter(hash);

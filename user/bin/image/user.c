@@ -8,27 +8,32 @@
 #include <shoal/runtime.h>
 #include <sys/stat.h>
 
-#define LINE_BYTES 512u
+#define LINE_BYTES 4096u
 
-/* The fields of /etc/passwd; /etc/group begins with the same three. */
-enum { NAME, PASSWORD, ID, GROUP, COMMENT, HOME, FIELDS };
+/* The fields of /etc/passwd; /etc/group begins with the same three, and then has the members. */
+enum { NAME, PASSWORD, ID, GROUP, COMMENT, HOME, FIELDS, MEMBERS = GROUP };
 
 struct record {
     char line[LINE_BYTES];
     char *fields[FIELDS];
 };
 
+static bool read_record(FILE *file, struct record *r)
+{
+    char *rest = file ? fgets(r->line, sizeof r->line, file) : NULL;
+    const bool is_read = rest;
+    for (size_t i = 0; i < FIELDS; i++)
+        r->fields[i] = rest ? strsep(&rest, ":\n") : "";
+    return is_read;
+}
+
 /* `key` is a name or an id. */
 static bool find_record(const char *path, const char *key, struct record *r)
 {
     FILE *file = fopen(path, "r");
     bool found = false;
-    while (file && !found && fgets(r->line, sizeof r->line, file)) {
-        char *rest = r->line;
-        for (size_t i = 0; i < FIELDS; i++)
-            r->fields[i] = rest ? strsep(&rest, ":\n") : "";
+    while (!found && read_record(file, r))
         found = strcmp(r->fields[NAME], key) == 0 || strcmp(r->fields[ID], key) == 0;
-    }
     if (file)
         fclose(file);
     return found;
@@ -82,6 +87,31 @@ static struct inherited_ids ids_of(const char *number, const char *kind)
     return (struct inherited_ids){(uint32_t)id, (uint32_t)id, (uint32_t)id};
 }
 
+static bool lists_member(char *members, const char *user)
+{
+    while (members && members[0])
+        if (strcmp(strsep(&members, ","), user) == 0)
+            return true;
+    return false;
+}
+
+static void join_listed_groups(struct inherited_user *own, const char *user)
+{
+    const uint32_t most = sizeof own->groups / sizeof *own->groups;
+    struct record group;
+    FILE *file = fopen("/etc/group", "r");
+    while (read_record(file, &group)) {
+        if (!lists_member(group.fields[MEMBERS], user))
+            continue;
+        if (own->group_count < most)
+            own->groups[own->group_count++] = ids_of(group.fields[ID], "group").real;
+        else
+            warnx("%s does not get the group %s: a process has at most %u", user, group.fields[NAME], most);
+    }
+    if (file)
+        fclose(file);
+}
+
 void become_user(const char *text)
 {
     struct inherited_user *own = shoal_inherited_user();
@@ -96,6 +126,8 @@ void become_user(const char *text)
     else
         own->group = ids_of(is_known ? account.fields[GROUP] : "0", "group");
     own->group_count = 0;
+    if (is_known && !group_name)
+        join_listed_groups(own, account.fields[NAME]);
     if (is_known && account.fields[HOME][0] && setenv("HOME", account.fields[HOME], 1) != 0)
         err(STATUS_CANNOT_RUN, "HOME");
 }

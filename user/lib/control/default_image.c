@@ -41,21 +41,21 @@ bool control_image_default(const struct control *c, control_image_name name_out)
     return is_set && strcmp(name_out, IMAGE_NONE) != 0;
 }
 
-static err_t check_name(struct control *c, const char *name)
+static err_t check_name(struct control *c, enum control_image_scope scope, const char *name)
 {
     image_hash hash;
     if (strcmp(name, IMAGE_NONE) == 0)
         return E_OK;
     if (!image_name_is_valid(name))
         return control_fail(c, E_INVALID, "%.70s is not the name of an image; `image list` shows them", name);
-    const int error = image_resolve(name, hash);
+    const int error = image_resolve(scope == CONTROL_IMAGE_OWN ? callers_account(c) : OWNER_ADMIN, name, hash, NULL);
     return error ? control_fail(c, E_NOT_FOUND, "%s: %s", name, image_store_error(error)) : E_OK;
 }
 
 err_t control_image_set_default(struct control *c, enum control_image_scope scope, const char *name)
 {
     char key[KEY_BYTES];
-    err_t err = name ? check_name(c, name) : E_OK;
+    err_t err = name ? check_name(c, scope, name) : E_OK;
     if (err)
         return err;
     err = key_of(c, scope, key);

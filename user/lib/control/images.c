@@ -19,7 +19,7 @@ static err_t store_result(struct control *c, const char *name, int error)
 
 err_t control_image_hold(struct control *c, const char *name, image_hash hash_out, handle_t *hold_out)
 {
-    return store_result(c, name, image_hold(name, hash_out, hold_out));
+    return store_result(c, name, image_hold(callers_account(c), name, hash_out, hold_out));
 }
 
 /* False: none was found. Like the submitter's own image it gets no name, so its entry point does not run. */
@@ -28,7 +28,7 @@ static bool hold_default(struct control_submission *s, image_hash hash_out, err_
     control_image_name name;
     if (!control_image_default(s->control, name))
         return false;
-    const int error = image_hold(name, hash_out, &s->image_hold);
+    const int error = image_hold(callers_account(s->control), name, hash_out, &s->image_hold);
     if (error)
         *err_out = control_fail(s->control, error == ENOENT ? E_INVALID : E_IO,
                                 "the default image %s: %s; --image none goes without", name, image_store_error(error));
@@ -57,6 +57,7 @@ err_t image_add_to_job(struct control_submission *s, const struct sched_spec *so
 /* ---- listing ---- */
 
 struct listing {
+    uint32_t store; /* that is being read */
     struct control_image *images;
     size_t count;
 };
@@ -66,16 +67,17 @@ static int collect(const char *name, const char *hash, void *context)
     struct listing *listing = context;
     char path[IMAGE_PATH_MAX];
     struct stat content, link;
-    image_path(hash, path);
+    image_path(listing->store, hash, path);
     if (stat(path, &content) != 0)
         return errno == ENOENT ? 0 : errno;
-    image_path(name ? name : hash, path);
+    image_path(listing->store, name ? name : hash, path);
     struct control_image *more = realloc(listing->images, (listing->count + 1) * sizeof *more);
     if (!more)
         return ENOMEM;
     listing->images = more;
     struct control_image *image = &more[listing->count++];
-    *image = (struct control_image){.bytes = (uint64_t)content.st_size,
+    *image = (struct control_image){.is_own = listing->store != OWNER_ADMIN,
+                                    .bytes = (uint64_t)content.st_size,
                                     .added_s = lstat(path, &link) == 0 ? link.st_mtime : content.st_mtime};
     strlcpy(image->name, name ? name : "", sizeof image->name);
     strlcpy(image->hash, hash, sizeof image->hash);
@@ -84,7 +86,9 @@ static int collect(const char *name, const char *hash, void *context)
 
 static int by_name(const void *a, const void *b)
 {
-    return strcmp(((const struct control_image *)a)->name, ((const struct control_image *)b)->name);
+    const struct control_image *first = a, *second = b;
+    const int order = strcmp(first->name, second->name);
+    return order ? order : second->is_own - first->is_own;
 }
 
 static bool has_name(const struct listing *listing, const char *hash)
@@ -98,7 +102,9 @@ static bool has_name(const struct listing *listing, const char *hash)
 err_t control_images_each(struct control *c, control_image_visit *visit, void *context)
 {
     struct listing listing = {0};
-    int error = image_each(collect, &listing);
+    int error = image_each(OWNER_ADMIN, collect, &listing);
+    if (!error && (listing.store = callers_account(c)))
+        error = image_each(listing.store, collect, &listing);
     if (listing.count)
         qsort(listing.images, listing.count, sizeof *listing.images, by_name);
     for (size_t i = 0; !error && i < listing.count; i++)
@@ -115,6 +121,7 @@ static void image_json(const struct control_image *image, void *j)
     json_string(j, "hash", image->hash);
     json_uint(j, "bytes", image->bytes);
     json_int(j, "added_s", image->added_s);
+    json_bool(j, "own", image->is_own);
     json_end(j);
 }
 
@@ -130,6 +137,7 @@ err_t control_images_write(struct control *c, struct json *j)
 
 struct search {
     struct control *control;
+    uint32_t store;
     const char *removed; /* the hash whose user is wanted, or NULL */
     uint64_t user;       /* an unfinished job that needs it */
     bool is_unnamed;     /* the sweep has come across it */
@@ -157,6 +165,8 @@ static void check_job(const struct job_summary *job, void *context)
     image_hash hash;
     const bool is_finished = control_job_is_finished(&job->row);
     if (s->found || s->err || (is_finished && job->row.state != JOB_FAILED))
+        return;
+    if (s->store != OWNER_ADMIN && cluster_account(job->classes) != s->store)
         return;
     if (!is_finished && control_job_is_updating(job)) {
         note_user(s, job->row.id);
@@ -194,19 +204,19 @@ static bool is_needed(const char *hash, void *context)
 
 static err_t sweep(struct search *s)
 {
-    int error = image_sweep(is_needed, s);
+    int error = image_sweep(s->store, is_needed, s);
     return s->err ? s->err : store_result(s->control, "", error);
 }
 
 err_t control_images_sweep(struct control *c)
 {
-    return sweep(&(struct search){.control = c});
+    return sweep(&(struct search){.control = c, .store = callers_account(c)});
 }
 
 /* After a sweep: nothing but a program keeps the removed image. */
 static bool is_pinned(const struct search *s)
 {
-    return s->is_unnamed && !s->user && !s->for_retry && image_check(s->removed, false) == 0;
+    return s->is_unnamed && !s->user && !s->for_retry && image_check(s->store, s->removed) == 0;
 }
 
 err_t control_image_remove(struct control *c, const char *name)
@@ -216,11 +226,12 @@ err_t control_image_remove(struct control *c, const char *name)
     control_image_name everybodys;
     struct stat link;
     struct search search = {.control = c, .removed = hash};
-    err_t err = store_result(c, name, image_resolve(name, hash));
-    image_path(name, path);
+    err_t err = store_result(c, name, image_resolve(callers_account(c), name, hash, &search.store));
+    image_path(search.store, name, path);
     if (image_is_hash(name) || (!err && lstat(path, &link) != 0 && errno == ENOENT))
         return control_fail(c, E_INVALID, "give the image's name, not its hash");
-    if (control_image_setting(c, CONTROL_IMAGE_EVERYBODY, everybodys) && strcmp(everybodys, name) == 0)
+    if (search.store == OWNER_ADMIN && control_image_setting(c, CONTROL_IMAGE_EVERYBODY, everybodys) &&
+        strcmp(everybodys, name) == 0)
         return control_fail(c, E_CONFLICT, "%s is the default image; first run `image default --all --unset`", name);
     if (err || unlink(path) != 0)
         return err ? err : store_result(c, name, errno);

@@ -48,7 +48,7 @@ static void keep_if_named(const struct job_summary *job, void *context)
 }
 
 /* Of the handle: the HTTPS server acts for accounts in its own process. */
-static uint32_t callers_account(const struct control *c)
+uint32_t callers_account(const struct control *c)
 {
     char prefix[CLUSTER_PREFIX_MAX + 1];
     uint32_t classes;

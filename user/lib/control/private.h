@@ -56,6 +56,9 @@ err_t history_result(struct control *c, int error);
 err_t evacuation_run(struct control *c, const uint32_t *nodes, uint32_t count);
 void evacuation_cancel(const struct control *c, const uint32_t *nodes, uint32_t count);
 
+/* jobs.c. 0: the caller is no account. */
+uint32_t callers_account(const struct control *c);
+
 /* ---- submit.c ---- */
 
 /* Names the first line that is not UTF-8. With `has_comments`, lines that start with '#' do not count. */

@@ -5,6 +5,7 @@
 #include <idl/images.h>
 #include <idl/names.h>
 #include <idl/process.h>
+#include <os/account.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/mounts.h>
@@ -87,32 +88,54 @@ char **image_task_command(const struct sched_spec *spec, bool is_check, const ch
     return make_command(item, is_named && !is_check ? IMAGE_FRESH : IMAGE_NO_ENTRY_POINT, &own, options, words);
 }
 
+/* The caller closes both handles, unless it fails. */
+static err_t reach_server(handle_t *service_out, handle_t *names_out)
+{
+    if (process_names(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, names_out))
+        return E_NO_DEVICE;
+    if (!names_open(*names_out, DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/images", service_out, NULL, NULL))
+        return E_OK;
+    os_handle_close(*names_out);
+    return E_NO_DEVICE;
+}
+
 /* A root that nobody enters. The image server pins the images of its roots. */
 static err_t mount_unused(const char *hash, handle_t *root_out)
 {
     handle_t names, service;
-    if (process_names(os_startup_handle(STARTUP_CONTROL), DEADLINE_NEVER, &names))
-        return E_NO_DEVICE;
-    err_t err = E_NO_DEVICE;
-    if (names_open(names, DEADLINE_NEVER, OPEN_READ | OPEN_WRITE, 0, "/svc/images", &service, NULL, NULL) == E_OK) {
-        err = images_mount(service, DEADLINE_NEVER, hash, names, root_out);
-        os_handle_close(service);
-    }
+    err_t err = reach_server(&service, &names);
+    if (err)
+        return err;
+    err = images_mount(service, DEADLINE_NEVER, hash, names, root_out);
+    os_handle_close(service);
     os_handle_close(names);
     return err;
 }
 
-int image_hold(const char *name, image_hash hash_out, handle_t *hold_out)
+int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *hold_out)
 {
-    for (uint32_t tries = 0; tries < HOLD_TRIES; tries++) {
-        int error = image_resolve(name, hash_out);
-        err_t err = error ? E_IO : mount_unused(hash_out, hold_out);
+    for (uint32_t tries = 0, store; tries < HOLD_TRIES; tries++) {
+        const int error = image_resolve(user, name, hash_out, &store);
+        const bool can_mount = !error && (store == OWNER_ADMIN || store == os_account());
+        const err_t err = can_mount ? mount_unused(hash_out, hold_out) : E_IO;
         if (err)
             *hold_out = HANDLE_NONE;
         if (err != E_NO_ENTRY) /* otherwise the name was replaced meanwhile */
             return error;
     }
     return ENOENT;
+}
+
+err_t image_own_store_make(void)
+{
+    handle_t names, service;
+    err_t err = reach_server(&service, &names);
+    if (err)
+        return err;
+    err = images_make_store(service, DEADLINE_NEVER, names);
+    os_handle_close(service);
+    os_handle_close(names);
+    return err;
 }
 
 bool image_current(image_hash hash_out)

@@ -1,6 +1,5 @@
 #include <images/store.h>
 
-#include <abi/roles.h>
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -14,8 +13,8 @@
 
 #define PARTIAL  ".partial-"
 #define PIN      ".pin-"
-#define LOCK     IMAGE_STORE "/.lock"
-#define NEW_NAME IMAGE_STORE "/.name"
+#define LOCK     ".lock"
+#define NEW_NAME ".name"
 
 bool image_name_is_valid(const char *name)
 {
@@ -30,9 +29,13 @@ bool image_is_hash(const char *text)
     return strspn(text, "0123456789abcdef") == IMAGE_HASH_CHARS && !text[IMAGE_HASH_CHARS];
 }
 
-void image_path(const char *name_or_hash, char path_out[IMAGE_PATH_MAX])
+void image_path(uint32_t store, const char *name_or_hash, char path_out[IMAGE_PATH_MAX])
 {
-    snprintf(path_out, IMAGE_PATH_MAX, IMAGE_STORE "/%.64s", name_or_hash);
+    const char *separator = name_or_hash[0] ? "/" : "";
+    if (store == OWNER_ADMIN)
+        snprintf(path_out, IMAGE_PATH_MAX, IMAGE_STORE "%s%.64s", separator, name_or_hash);
+    else
+        snprintf(path_out, IMAGE_PATH_MAX, IMAGE_ACCOUNTS "/%u%s%.64s", (unsigned)store, separator, name_or_hash);
 }
 
 const char *image_store_error(int error)
@@ -41,7 +44,8 @@ const char *image_store_error(int error)
     case ENOENT:
         return "no such image; `image list` shows them";
     case EPERM:
-        return "only the admin role may be able to change " IMAGE_STORE " and its files";
+        return "only the admin role may be able to change " IMAGE_STORE
+               " and its files, and only an account its own there";
     case EACCES:
         return "permission denied: this needs the admin role";
     case ENOSPC:
@@ -59,36 +63,79 @@ static bool is_unprivileged(uint32_t id)
     return id == OWNER_USER_ROLE || user_is_account(id);
 }
 
-static int check_file(const char *path, mode_t kind, struct stat *status)
+static bool is_exposed(uint32_t store, const struct stat *status)
 {
+    if (store != OWNER_ADMIN)
+        return status->st_uid != store || status->st_mode & (S_IWGRP | S_IWOTH);
+    return is_unprivileged(status->st_uid) || status->st_mode & S_IWOTH ||
+           (is_unprivileged(status->st_gid) && status->st_mode & S_IWGRP);
+}
+
+static int check_file(uint32_t store, const char *name, mode_t kind, struct stat *status)
+{
+    char path[IMAGE_PATH_MAX];
+    image_path(store, name, path);
     if (lstat(path, status) != 0)
         return errno;
-    const bool is_exposed = is_unprivileged(status->st_uid) || status->st_mode & S_IWOTH ||
-                            (is_unprivileged(status->st_gid) && status->st_mode & S_IWGRP);
-    return (status->st_mode & S_IFMT) == kind && !is_exposed ? 0 : EPERM;
+    return (status->st_mode & S_IFMT) == kind && !is_exposed(store, status) ? 0 : EPERM;
 }
 
-int image_store_check(void)
+int image_store_check(uint32_t store)
 {
     struct stat status;
-    return check_file(IMAGE_STORE, S_IFDIR, &status);
+    const int error = check_file(OWNER_ADMIN, "", S_IFDIR, &status);
+    return error || store == OWNER_ADMIN ? error : check_file(store, "", S_IFDIR, &status);
 }
 
-int image_check(const char *hash, bool by_user)
+/* The mode does not depend on the umask. */
+static int make_directory(const char *path, mode_t mode)
+{
+    if (mkdir(path, mode) != 0)
+        return errno == EEXIST ? 0 : errno;
+    return chmod(path, mode) == 0 ? 0 : errno;
+}
+
+int image_store_make(uint32_t store)
 {
     char path[IMAGE_PATH_MAX];
-    struct stat status;
-    int error = image_is_hash(hash) ? image_store_check() : ENOENT;
-    image_path(hash, path);
-    if (error || (error = check_file(path, S_IFREG, &status)))
+    int error = make_directory(IMAGE_STORE, 0755);
+    if (error || (error = image_store_check(OWNER_ADMIN)) || store == OWNER_ADMIN)
         return error;
-    return !by_user || status.st_mode & S_IROTH ? 0 : EACCES;
+    image_path(store, "", path);
+    if ((error = make_directory(IMAGE_ACCOUNTS, 0711)) || (error = make_directory(path, 0700)))
+        return error;
+    return lchown(path, store, store) == 0 ? 0 : errno;
 }
 
-static int read_name(const char *name, image_hash hash_out)
+static int check_image(uint32_t store, const char *hash, struct stat *status)
+{
+    const int error = image_is_hash(hash) ? image_store_check(store) : ENOENT;
+    return error ? error : check_file(store, hash, S_IFREG, status);
+}
+
+int image_check(uint32_t store, const char *hash)
+{
+    return check_image(store, hash, &(struct stat){0});
+}
+
+int image_locate(uint32_t user, const char *hash, uint32_t *store_out)
+{
+    struct stat status = {0};
+    int error = check_image(OWNER_ADMIN, hash, &status);
+    if (!error && user != OWNER_ADMIN && !(status.st_mode & S_IROTH))
+        error = EACCES;
+    *store_out = OWNER_ADMIN;
+    if ((error != ENOENT && error != EACCES) || !user_is_account(user))
+        return error;
+    *store_out = user;
+    const int own_error = image_check(user, hash);
+    return own_error == ENOENT ? error : own_error;
+}
+
+static int read_name(uint32_t store, const char *name, image_hash hash_out)
 {
     char path[IMAGE_PATH_MAX];
-    image_path(name, path);
+    image_path(store, name, path);
     ssize_t length = readlink(path, hash_out, sizeof(image_hash));
     if (length != IMAGE_HASH_CHARS)
         return length < 0 && errno != EINVAL ? errno : ENOENT;
@@ -99,9 +146,11 @@ static int read_name(const char *name, image_hash hash_out)
 /* ---- listing ---- */
 
 /* A missing store has no entries. */
-static int each_entry(int (*visit)(const char *entry, void *context), void *context)
+static int each_entry(uint32_t store, int (*visit)(const char *entry, void *context), void *context)
 {
-    DIR *entries = opendir(IMAGE_STORE);
+    char path[IMAGE_PATH_MAX];
+    image_path(store, "", path);
+    DIR *entries = opendir(path);
     if (!entries)
         return errno == ENOENT ? 0 : errno;
     int error = 0;
@@ -113,6 +162,7 @@ static int each_entry(int (*visit)(const char *entry, void *context), void *cont
 }
 
 struct listing {
+    uint32_t store;
     int (*visit)(const char *name, const char *hash, void *context);
     void *context;
 };
@@ -123,13 +173,13 @@ static int list_entry(const char *entry, void *context)
     image_hash hash;
     if (image_is_hash(entry))
         return listing->visit(NULL, entry, listing->context);
-    int error = image_name_is_valid(entry) ? read_name(entry, hash) : ENOENT;
+    int error = image_name_is_valid(entry) ? read_name(listing->store, entry, hash) : ENOENT;
     return error == ENOENT ? 0 : error ? error : listing->visit(entry, hash, listing->context);
 }
 
-int image_each(int (*visit)(const char *name, const char *hash, void *context), void *context)
+int image_each(uint32_t store, int (*visit)(const char *name, const char *hash, void *context), void *context)
 {
-    return each_entry(list_entry, &(struct listing){visit, context});
+    return each_entry(store, list_entry, &(struct listing){store, visit, context});
 }
 
 /* ---- resolving ---- */
@@ -148,25 +198,35 @@ static int complete_hash(const char *entry, void *context)
     return 0;
 }
 
-int image_resolve(const char *name, image_hash hash_out)
+static int resolve_in(uint32_t store, const char *name, image_hash hash_out)
 {
     char path[IMAGE_PATH_MAX];
     struct completion completion = {name, hash_out, 0};
-    int error = image_store_check();
+    int error = image_store_check(store);
     if (error)
         return error;
     if (image_is_hash(name)) {
-        image_path(strcpy(hash_out, name), path);
+        image_path(store, strcpy(hash_out, name), path);
         return access(path, F_OK) == 0 ? 0 : errno;
     }
-    error = image_name_is_valid(name) ? read_name(name, hash_out) : ENOENT;
+    error = image_name_is_valid(name) ? read_name(store, name, hash_out) : ENOENT;
     if (error != ENOENT || strlen(name) < IMAGE_SHORT_CHARS)
         return error;
-    error = each_entry(complete_hash, &completion);
-    return error ? error : completion.matches == 1 ? 0 : ENOENT;
+    error = each_entry(store, complete_hash, &completion);
+    if (error)
+        return error;
+    return completion.matches == 1 ? 0 : ENOENT;
 }
 
-/* ---- pinning ---- */
+int image_resolve(uint32_t user, const char *name, image_hash hash_out, uint32_t *store_out)
+{
+    const int error = user_is_account(user) ? resolve_in(user, name, hash_out) : ENOENT;
+    if (store_out)
+        *store_out = error == ENOENT ? OWNER_ADMIN : user;
+    return error == ENOENT ? resolve_in(OWNER_ADMIN, name, hash_out) : error;
+}
+
+/* ---- opening and pinning ---- */
 
 static int close_failed(int fd)
 {
@@ -176,24 +236,46 @@ static int close_failed(int fd)
     return -1;
 }
 
-static void pin_path(const char *hash, char path_out[IMAGE_PATH_MAX])
+/* An account can replace a file at any time, so the open one is checked. */
+static int open_checked(uint32_t store, const char *path)
 {
-    snprintf(path_out, IMAGE_PATH_MAX, IMAGE_STORE "/" PIN "%.32s", hash);
+    struct stat status;
+    const int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 || store == OWNER_ADMIN)
+        return fd;
+    if (fstat(fd, &status) != 0)
+        return close_failed(fd);
+    errno = EPERM;
+    return S_ISREG(status.st_mode) && !is_exposed(store, &status) ? fd : close_failed(fd);
 }
 
-int image_pin(const char *hash)
+int image_open(uint32_t store, const char *hash)
 {
     char path[IMAGE_PATH_MAX];
-    pin_path(hash, path);
-    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    return fd < 0 || flock(fd, LOCK_SH) == 0 ? fd : close_failed(fd);
+    image_path(store, hash, path);
+    return open_checked(store, path);
 }
 
-/* Only an admin can open it, so no user can hold up a mount or a sweep. */
-static int create_pin(const char *hash)
+static void pin_path(uint32_t store, const char *hash, char path_out[IMAGE_PATH_MAX])
+{
+    char name[sizeof PIN + 32];
+    snprintf(name, sizeof name, PIN "%.32s", hash);
+    image_path(store, name, path_out);
+}
+
+int image_pin(uint32_t store, const char *hash)
 {
     char path[IMAGE_PATH_MAX];
-    pin_path(hash, path);
+    pin_path(store, hash, path);
+    const int fd = open_checked(store, path);
+    return fd < 0 || flock(fd, store == OWNER_ADMIN ? LOCK_SH : LOCK_SH | LOCK_NB) == 0 ? fd : close_failed(fd);
+}
+
+/* Only the store's owner can open it, so no other user can hold up a mount or a sweep. */
+static int create_pin(uint32_t store, const char *hash)
+{
+    char path[IMAGE_PATH_MAX];
+    pin_path(store, hash, path);
     int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     return fd < 0 ? -1 : close(fd);
 }
@@ -201,23 +283,20 @@ static int create_pin(const char *hash)
 /* ---- changing ---- */
 
 /* Closing the descriptor unlocks. -1 with errno. */
-static int lock_store(void)
+static int lock_store(uint32_t store)
 {
-    int fd = open(LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    char path[IMAGE_PATH_MAX];
+    image_path(store, LOCK, path);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     return fd < 0 || flock(fd, LOCK_EX) == 0 ? fd : close_failed(fd);
 }
 
-int image_partial_create(char path_out[IMAGE_PATH_MAX])
+int image_partial_create(uint32_t store, char path_out[IMAGE_PATH_MAX])
 {
-    mode_t mask = umask(022);
-    int error = mkdir(IMAGE_STORE, 0755) == 0 || errno == EEXIST ? image_store_check() : errno;
-    umask(mask);
-    if ((errno = error))
-        return -1;
-    int lock = lock_store();
+    int lock = lock_store(store);
     if (lock < 0)
         return -1;
-    image_path(PARTIAL "XXXXXX", path_out);
+    image_path(store, PARTIAL "XXXXXX", path_out);
     int fd = mkstemp(path_out);
     if (fd >= 0 && (flock(fd, LOCK_EX) != 0 || fchmod(fd, 0444) != 0))
         fd = close_failed(fd);
@@ -225,22 +304,25 @@ int image_partial_create(char path_out[IMAGE_PATH_MAX])
     return fd;
 }
 
-int image_publish(const char *partial, const char *hash, const char *name)
+int image_publish(uint32_t store, const char *partial, const char *hash, const char *name)
 {
-    char content[IMAGE_PATH_MAX], link[IMAGE_PATH_MAX];
-    int lock = lock_store();
+    char content[IMAGE_PATH_MAX], link[IMAGE_PATH_MAX], new_link[IMAGE_PATH_MAX];
+    int lock = lock_store(store);
     if (lock < 0)
         return errno;
-    image_path(hash, content);
-    image_path(name, link);
-    (void)unlink(NEW_NAME);
-    int error =
-        create_pin(hash) || symlink(hash, NEW_NAME) || rename(partial, content) || rename(NEW_NAME, link) ? errno : 0;
+    image_path(store, hash, content);
+    image_path(store, name, link);
+    image_path(store, NEW_NAME, new_link);
+    (void)unlink(new_link);
+    const bool failed =
+        create_pin(store, hash) || symlink(hash, new_link) || rename(partial, content) || rename(new_link, link);
+    const int error = failed ? errno : 0;
     close(lock);
     return error;
 }
 
 struct sweep {
+    uint32_t store;
     bool (*is_used)(const char *hash, void *context);
     void *context;
     image_hash *named;
@@ -286,7 +368,7 @@ static int remove_file(const char *path)
 static int sweep_image(const struct sweep *s, const char *hash, const char *path)
 {
     char pin[IMAGE_PATH_MAX];
-    pin_path(hash, pin);
+    pin_path(s->store, hash, pin);
     int fd = open(pin, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     int error = fd < 0 ? (errno == ENOENT ? 0 : errno) : flock(fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
     const bool is_used = s->is_used(hash, s->context); /* also if it is pinned, for the caller's report */
@@ -299,25 +381,26 @@ static int sweep_image(const struct sweep *s, const char *hash, const char *path
 
 static int sweep_entry(const char *entry, void *context)
 {
+    const struct sweep *s = context;
     char path[IMAGE_PATH_MAX];
-    image_path(entry, path);
+    image_path(s->store, entry, path);
     if (strncmp(entry, PARTIAL, strlen(PARTIAL)) == 0)
         return is_abandoned(path) ? remove_file(path) : 0;
-    return image_is_hash(entry) && !has_name(context, entry) ? sweep_image(context, entry, path) : 0;
+    return image_is_hash(entry) && !has_name(s, entry) ? sweep_image(s, entry, path) : 0;
 }
 
-int image_sweep(bool (*is_used)(const char *hash, void *context), void *context)
+int image_sweep(uint32_t store, bool (*is_used)(const char *hash, void *context), void *context)
 {
-    struct sweep s = {is_used, context, NULL, 0};
-    int error = image_store_check();
+    struct sweep s = {store, is_used, context, NULL, 0};
+    int error = image_store_check(store);
     if (error)
         return error == ENOENT ? 0 : error;
-    int lock = lock_store();
+    int lock = lock_store(store);
     if (lock < 0)
         return errno;
-    error = image_each(note_name, &s);
+    error = image_each(store, note_name, &s);
     if (!error)
-        error = each_entry(sweep_entry, &s);
+        error = each_entry(store, sweep_entry, &s);
     free(s.named);
     close(lock);
     return error;

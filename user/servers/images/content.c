@@ -66,22 +66,29 @@ static struct system_info machine(void)
 
 /* ---- the file in /data ---- */
 
-static err_t error_of(int error)
+err_t content_error(int error)
 {
-    return error == ENOENT   ? E_NO_ENTRY
-           : error == EPERM  ? E_NOT_PERMITTED
-           : error == EACCES ? E_ACCESS
-           : error == ENOMEM ? E_NO_MEMORY
-                             : E_IO;
+    switch (error) {
+    case ENOENT:
+        return E_NO_ENTRY;
+    case EPERM:
+        return E_NOT_PERMITTED;
+    case EACCES:
+        return E_ACCESS;
+    case ENOMEM:
+        return E_NO_MEMORY;
+    case ENOSPC:
+        return E_FULL;
+    default:
+        return E_IO;
+    }
 }
 
 static err_t reopen(struct content *c)
 {
-    char path[IMAGE_PATH_MAX];
-    image_path(c->hash, path);
-    int fd = open(path, O_RDONLY | O_NOFOLLOW);
+    int fd = image_open(c->store, c->hash);
     if (fd < 0)
-        return error_of(errno);
+        return content_error(errno);
     if (c->fd >= 0)
         close(c->fd);
     c->fd = fd;
@@ -134,7 +141,7 @@ static bool update_pin(struct content *c, bool at_once)
     if (is_idle) {
         c->pin = -1;
     } else if (is_used && now_ns() - c->pinned_ns >= period_ns) {
-        c->pin = image_pin(c->hash);
+        c->pin = image_pin(c->store, c->hash);
         c->pinned_ns = now_ns();
     }
     if (old >= 0 && old != c->pin)
@@ -440,12 +447,12 @@ static err_t content_read(struct content *c)
 }
 
 /* Uses the image if it is known. Otherwise adds `fresh`, which may be NULL, and returns that. */
-static struct content *use(const char *hash, struct content *fresh)
+static struct content *use(uint32_t store, const char *hash, struct content *fresh)
 {
     static uint64_t serial;
     os_mutex_lock(&lock);
     struct content *c = contents;
-    while (c && strcmp(c->hash, hash) != 0)
+    while (c && (c->store != store || strcmp(c->hash, hash) != 0))
         c = c->next;
     if (!c && fresh) {
         fresh->serial = ++serial;
@@ -459,29 +466,31 @@ static struct content *use(const char *hash, struct content *fresh)
     return c;
 }
 
-static err_t find_or_read(const char *hash, struct content **content_out)
+static err_t find_or_read(uint32_t store, const char *hash, struct content **content_out)
 {
-    if ((*content_out = use(hash, NULL)))
+    if ((*content_out = use(store, hash, NULL)))
         return E_OK;
     struct content *fresh = calloc(1, sizeof *fresh);
     if (!fresh)
         return E_NO_MEMORY;
     strcpy(fresh->hash, hash);
+    fresh->store = store;
     fresh->fd = fresh->pin = -1;
     err_t err = content_read(fresh);
-    if (err || (*content_out = use(hash, fresh)) != fresh)
+    if (err || (*content_out = use(store, hash, fresh)) != fresh)
         content_free(fresh);
     return err;
 }
 
-err_t content_open(const char *hash, bool by_user, struct content **content_out)
+err_t content_open(const char *hash, uint32_t user, struct content **content_out)
 {
-    int error = image_check(hash, by_user);
-    err_t err = error ? error_of(error) : find_or_read(hash, content_out);
-    if (err || !update_pin(*content_out, true) || !(error = image_check(hash, by_user)))
+    uint32_t store;
+    int error = image_locate(user, hash, &store);
+    err_t err = error ? content_error(error) : find_or_read(store, hash, content_out);
+    if (err || !update_pin(*content_out, true) || !(error = image_check(store, hash)))
         return err;
     content_close(*content_out); /* a sweep came before the pin */
-    return error_of(error);
+    return content_error(error);
 }
 
 void content_close(struct content *c)

@@ -13,6 +13,7 @@ struct content {
     uint64_t serial; /* unique since the server started */
     /* Private to content.c. */
     struct content *next;
+    uint32_t store;
     uint32_t users;
     uint64_t unused_since_ns;
     struct os_mutex reading; /* guards `fd` and `packed` */
@@ -31,7 +32,9 @@ extern uint64_t content_node_bytes; /* the memory of the node */
 /* Before each content_open, one caller at a time. A node that uses no image pays for nothing. */
 err_t content_start(void);
 /* Blocks. Errors as for images.mount. */
-err_t content_open(const char *hash, bool by_user, struct content **content_out);
+err_t content_open(const char *hash, uint32_t user, struct content **content_out);
+/* For an errno value of <images/store.h>. */
+err_t content_error(int error);
 void content_close(struct content *c);
 /* Blocks. A new handle to a sealed Memory that holds the file. */
 err_t content_memory(struct content *c, uint64_t inode, const struct erofs_data *data, handle_t *memory_out);

@@ -40,13 +40,23 @@ static err_t serve_mount(struct request *r, const struct images_mount_in *in, st
     if (err == E_ACCESS &&
         names_stat(os_startup_handle(STARTUP_NAMES), DEADLINE_NEVER, "/", NULL, NULL, NULL, NULL, NULL) == E_GONE)
         os_panic("images: the name space was restarted, and the layers are lost");
-    if (err || (err = start_helpers()) || (err = content_open(in->hash, user != OWNER_ADMIN, &content)) ||
+    if (err || (err = start_helpers()) || (err = content_open(in->hash, user, &content)) ||
         (err = layer_create(content, request_take(r, in->names), user, &l)))
         return err;
     out->root_give = true;
     if ((err = object_create(l, NULL, 0, &out->root)))
         layer_destroy(l);
     return err;
+}
+
+static err_t serve_make_store(struct request *r, const struct images_make_store_in *in,
+                              struct images_make_store_out *out)
+{
+    uint32_t user;
+    if (stored_user_of(in->names, &user) || !user_is_account(user))
+        return E_ACCESS;
+    const int error = image_store_make(user);
+    return error ? content_error(error) : E_OK;
 }
 
 static err_t serve_identity(struct request *r, const struct images_identity_in *in, struct images_identity_out *out)
@@ -66,8 +76,11 @@ static err_t serve_config(struct request *r, const struct images_config_in *in, 
     return E_OK;
 }
 
-static const struct images_server image_handlers = {
-    .mount = serve_mount, .identity = serve_identity, .config = serve_config, .locate = serve_locate};
+static const struct images_server image_handlers = {.mount = serve_mount,
+                                                    .identity = serve_identity,
+                                                    .config = serve_config,
+                                                    .locate = serve_locate,
+                                                    .make_store = serve_make_store};
 
 /* ---- workers ---- */
 
@@ -94,12 +107,14 @@ static void end_work(void)
     __atomic_sub_fetch(&busy_workers, 1, __ATOMIC_RELAXED);
 }
 
-/* Open files take the file service, roots the others, and the published endpoint only `mount`. */
+/* Open files take the file service, roots the others, and the published endpoint only `mount` and `make_store`. */
 static err_t dispatch_to(struct object *o, const struct service *service, struct request *r)
 {
     worker_of(r)->object = o;
+    const uint32_t op = TAG_OP(r->in.tag);
     if (!o)
-        return TAG_OP(r->in.tag) == IMAGES_OP_MOUNT ? service->dispatch(service->handlers, r) : E_BAD_SYSCALL;
+        return op == IMAGES_OP_MOUNT || op == IMAGES_OP_MAKE_STORE ? service->dispatch(service->handlers, r)
+                                                                   : E_BAD_SYSCALL;
     if (service->handlers != &capture_handlers && (service->handlers == &file_handlers) != (o->entry != NULL))
         return E_BAD_SYSCALL;
     os_mutex_lock(&o->layer->mutex);

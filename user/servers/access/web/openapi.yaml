@@ -604,6 +604,7 @@ paths:
                     hash: {type: string}
                     bytes: {type: integer}
                     added_s: {type: integer, description: Unix time}
+                    own: {type: boolean, description: "The caller's account has added it"}
         default: *error
   /v1/jobs:
     get:

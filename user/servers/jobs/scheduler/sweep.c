@@ -213,7 +213,7 @@ static int sweep_inputs(void)
     sort_used();
     if (!error) {
         error = store_sweep_inputs(input_is_used, NULL);
-        (void)image_sweep(image_is_used, NULL); /* `image remove` reports what is wrong with that store */
+        (void)image_sweep(OWNER_ADMIN, image_is_used, NULL); /* `image remove` reports what is wrong with that store */
     }
     OS_ASSERT(uploads == SWEEPING);
     uploads = 0;

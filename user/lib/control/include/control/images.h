@@ -1,4 +1,4 @@
-/* The cluster's container images. */
+/* The container images of the cluster, and of the caller's account. */
 #pragma once
 
 #include <control/control.h>
@@ -9,6 +9,7 @@ struct control_image {
     image_hash hash;
     uint64_t bytes;
     int64_t added_s;
+    bool is_own; /* of the caller's account */
 };
 
 typedef void control_image_visit(const struct control_image *image, void *context);
@@ -20,7 +21,8 @@ err_t control_images_each(struct control *c, control_image_visit *visit, void *c
 err_t control_images_write(struct control *c, struct json *j);
 /* Removes the name. The content goes too, unless it has another name, is in use, or a job may need it. */
 err_t control_image_remove(struct control *c, const char *name);
-/* Deletes the content that has no name, is not in use, and that no job may need, also for a retry. */
+/* In the caller's store, deletes the content that has no name, is not in use, and that no job may need, also for a
+ * retry. */
 err_t control_images_sweep(struct control *c);
 
 typedef char control_image_name[IMAGE_NAME_MAX + 1];

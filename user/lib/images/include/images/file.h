@@ -37,7 +37,13 @@ enum image_item {
     IMAGE_COMMAND = 'c',     /* one word of the default arguments */
     IMAGE_DIRECTORY = 'd',
     IMAGE_USER = 'u',
-    IMAGE_VOLUME = 'v' /* a canonical path */
+    IMAGE_VOLUME = 'v',         /* a canonical path */
+    IMAGE_STOP_SIGNAL = 's',    /* its name, without SIG */
+    IMAGE_CHECK = 'h',          /* the command line of the health check, which has the next four */
+    IMAGE_CHECK_INTERVAL = 'i', /* in ms */
+    IMAGE_CHECK_TIMEOUT = 't',  /* in ms */
+    IMAGE_CHECK_FAILURES = 'f', /* in a row make the task unhealthy */
+    IMAGE_CHECK_START = 'w'     /* ms in which failures do not count */
 };
 
 /* These functions, and those of images/erofs.h, fail with E_CORRUPT (damaged), E_NOT_SUPPORTED (another format) or

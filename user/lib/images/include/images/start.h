@@ -28,8 +28,11 @@ char **image_command(const char *hash, enum image_start start, const struct sche
 char **image_task_command(const struct sched_spec *spec, bool is_check, const char *directory, char *const *words);
 
 /* Blocks. As image_resolve, and the image then stays in the store until the handle is closed, even if its name is
- * replaced or removed. The handle is HANDLE_NONE if this node cannot mount the image. */
-int image_hold(const char *name, image_hash hash_out, handle_t *hold_out);
+ * replaced or removed. The handle is HANDLE_NONE if this process cannot mount the image. */
+int image_hold(uint32_t user, const char *name, image_hash hash_out, handle_t *hold_out);
+
+/* Blocks. Has the image server create the store of this process's account. */
+err_t image_own_store_make(void);
 
 /* Blocks. False: this process is in no image. */
 bool image_current(image_hash hash_out);
