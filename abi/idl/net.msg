@@ -49,6 +49,9 @@ op interface 20 "The NIC's MTU and VLAN id (0: none), and the IPv4 addresses of 
   out u32 vlan
   out bytes dns[12]
 
+op search 21 "The domains in which a host name without a dot is looked up, separated by blanks"
+  out string domains[255]
+
 op time 30 "The last answer of the NTP server: the time was `time_ns` when the monotonic clock read `at_ns`. E_AGAIN: none has answered; E_NOT_FOUND: there is no server"
   out u64 time_ns
   out u64 at_ns

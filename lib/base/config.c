@@ -1,3 +1,4 @@
+#include <base/ascii.h>
 #include <base/config.h>
 #include <base/format.h>
 #include <base/mem.h>
@@ -96,15 +97,10 @@ static bool next_piece(struct piece *rest, const char *separators, struct piece 
     return true;
 }
 
-static char lower(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-}
-
 static bool same_ignoring_case(struct piece a, struct piece b)
 {
     for (size_t i = 0; i < a.n && i < b.n; i++)
-        if (lower(a.p[i]) != lower(b.p[i]))
+        if (ascii_lower(a.p[i]) != ascii_lower(b.p[i]))
             return false;
     return a.n == b.n;
 }
@@ -429,7 +425,7 @@ static void normalize(const struct key *k, char *value, size_t length)
     if (is_free_text(k) || k->kind == CONFIG_NAME || k->kind == CONFIG_LABELS)
         return;
     for (size_t i = 0; i < length && !(k->kind == CONFIG_DISK && value[i] == ':'); i++)
-        value[i] = lower(value[i]);
+        value[i] = ascii_lower(value[i]);
     while ((k->kind == CONFIG_MAC || k->kind == CONFIG_MACHINES) && next_piece(&rest, ", \t", &entry))
         for (size_t i = 2; entry.n == MAC_LENGTH && i < MAC_LENGTH; i += 3)
             value[(size_t)(entry.p - value) + i] = ':';

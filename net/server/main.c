@@ -107,6 +107,7 @@ static const struct net_server net_handlers = {.socket = handle_socket,
                                                .interface = handle_interface,
                                                .ipv6_addresses = handle_ipv6_addresses,
                                                .resolve_ipv6 = handle_resolve_ipv6,
+                                               .search = search_handle,
                                                .time = ntp_handle_time};
 
 /* ---- the loop ---- */

@@ -4,7 +4,7 @@
 
 #include <abi/roles.h>
 
-enum { DNS_PORT = 53, FILE_SERVER_PORT = 7402 };
+enum { FILE_SERVER_PORT = 7402 };
 
 bool ports_overlap(const ip_addr_t *a, const ip_addr_t *b)
 {

@@ -2,17 +2,15 @@
  * wait in a queue. "No such name" is reported only if a server said so, or if there is no server. */
 #include "server.h"
 
-#include <abi/cluster.h>
-#include <idl/cluster.h>
 #include <idl/net.h>
-#include <os/startup.h>
+#include <os/hosts.h>
 #include <os/syscall.h>
 #include <port/heap.h>
 #include <port/hooks.h>
 
 #include <string.h>
 
-enum { QUEUE_MS = 30000, DNS_PORT = 53, ANSWER_NO_NAME = 3, ANSWER_CODE = 15 };
+enum { QUEUE_MS = 30000, ANSWER_NO_NAME = 3, ANSWER_CODE = 15 };
 
 struct question {
     struct question *next;
@@ -135,28 +133,10 @@ void resolve_start(void)
     servers_configured = count > 0;
 }
 
-static bool node_named(const char *name, uint32_t *ipv4_out)
-{
-    static struct cluster_node rows[3900 / sizeof(struct cluster_node)];
-    handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    uint32_t position = 0, next, bytes;
-    while (cluster && cluster_nodes(cluster, DEADLINE_NEVER, position, &next, rows, sizeof rows, &bytes) == E_OK &&
-           bytes >= sizeof rows[0] && next > position) {
-        for (uint32_t i = 0; i < bytes / sizeof rows[0]; i++) {
-            if (strncmp(rows[i].name, name, sizeof rows[i].name) != 0 || rows[i].ipv4 == 0)
-                continue;
-            *ipv4_out = lwip_ntohl(rows[i].ipv4);
-            return true;
-        }
-        position = next;
-    }
-    return false;
-}
-
 static err_t ask_dns(struct request *r, const char *name, bool ipv6)
 {
     const size_t name_bytes = strlen(name) + 1;
-    if (ip_addr_isany(dns_getserver(0)))
+    if (ip_addr_isany(dns_getserver(0)) || os_host_shorten(name, (char[HOST_NAME_BYTES]){0}))
         return E_NOT_FOUND;
     struct question *q = heap_is_low() && questions ? NULL : heap_allocate(sizeof *q + name_bytes), **end = &questions;
     if (!q)
@@ -186,7 +166,12 @@ err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out)
         *ipv4_out = 0x7f000001;
         return E_OK;
     }
-    return node_named(name, ipv4_out) ? E_OK : ask_dns(r, name, false);
+    char label[HOST_NAME_BYTES];
+    (void)os_host_shorten(name, label);
+    if (!os_node_address(label, &address.addr))
+        return ask_dns(r, name, false);
+    *ipv4_out = lwip_ntohl(address.addr);
+    return E_OK;
 }
 
 void resolve_cancelled(void)

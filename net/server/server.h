@@ -12,6 +12,8 @@
 #define BIT_LINK  2ull /* NETDEV_BIT_LINK */
 #define BIT_TIMER 16ull
 
+enum { DNS_PORT = 53 };
+
 struct node_net {
     handle_t endpoint, notification;
     struct netif netif;
@@ -43,6 +45,7 @@ err_t card_configure(uint32_t mtu, uint32_t *granted_out);
 uint32_t setting_number(const char *key);                                                  /* 0: not given */
 uint32_t setting_addresses(const char *key, ip4_addr_t *addresses_out, uint32_t capacity); /* returns their number */
 void mtu_start(uint32_t nic_default); /* a driver was attached; blocks */
+void mtu_from_dhcp(uint32_t mtu);     /* 0: none */
 void multicast_schedule(void);        /* after lwIP has run */
 
 /* ---- address.c ---- */
@@ -70,6 +73,13 @@ void resolve_start(void);
 err_t resolve_request(struct request *r, const char *name, uint32_t *ipv4_out);
 err_t resolve_ipv6_request(struct request *r, const char *name);
 void resolve_cancelled(void);
+
+/* ---- search.c ---- */
+struct net_search_in;
+struct net_search_out;
+void search_dhcp_domain(const uint8_t *data, size_t bytes);
+void search_dhcp_list(const uint8_t *data, size_t bytes);
+err_t search_handle(struct request *r, const struct net_search_in *in, struct net_search_out *out);
 
 /* ---- sockets ---- */
 /* `caller` is the badge on which the request came. The socket belongs to its user. */

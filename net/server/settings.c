@@ -28,6 +28,8 @@ static const struct rule {
     [SOCKET_REPORT_LOCAL] = {IP_SOCKET, 0, 0, 1, true},
     [SOCKET_REPORT_HOPS] = {IP_SOCKET, 0, 0, 1, true},
     [SOCKET_REPORT_CLASS] = {IP_SOCKET, 0, 0, 1, true},
+    [SOCKET_USER_TIMEOUT_MS] = {TCP_SOCKET, 0, 0, INT32_MAX, false},
+    [SOCKET_DEFER_ACCEPT_S] = {TCP_SOCKET, 0, 0, INT32_MAX, true},
     [SOCKET_IPV6_ONLY] = {IPV6_SOCKET, 0, 0, 1, true},
 };
 

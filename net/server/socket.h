@@ -11,7 +11,7 @@
 #include <os/watch.h>
 #include <port/heap.h>
 
-#define SOCKET_SETTINGS       (SOCKET_REPORT_CLASS + 1)
+#define SOCKET_SETTINGS       (SOCKET_DEFER_ACCEPT_S + 1)
 #define SOCKET_BACKLOG_MAX    4096u
 #define TCP_UNREAD_FREE_BYTES TCP_WND
 
@@ -98,6 +98,7 @@ struct sock {
     struct chunk *input, *input_last;
     uint32_t input_bytes, input_chunks;
     uint32_t window_closed;       /* TCP: received bytes that the window does not offer again yet */
+    uint32_t stalled_polls;       /* TCP: how often it was polled since its data was last acknowledged */
     struct operation *waiting[2]; /* by direction, oldest first */
     struct report *reports;       /* UDP: ICMP errors, oldest first */
     struct watch_source watchers;

@@ -92,10 +92,25 @@ struct sock *tcp_socket_of(const struct tcp_pcb *pcb)
     return pcb->recv == received ? pcb->callback_arg : NULL;
 }
 
-/* Also called periodically: a writer may wait for memory with nothing of its own in flight. */
+/* How long the peer has left data or a keep-alive probe unanswered, at least. */
+static uint64_t silence_ms(struct sock *s, const struct tcp_pcb *pcb)
+{
+    if (pcb->unacked || pcb->unsent)
+        return (uint64_t)s->stalled_polls++ * TCP_SLOW_INTERVAL;
+    s->stalled_polls = 0;
+    return pcb->keep_cnt_sent ? (uint64_t)(tcp_ticks - pcb->tmr) * TCP_SLOW_INTERVAL : 0;
+}
+
+/* A writer may wait for memory with nothing of its own in flight. */
 static lwip_err_t polled(void *context, struct tcp_pcb *pcb)
 {
-    sock_touch(context);
+    struct sock *s = context;
+    const uint32_t limit_ms = s->settings[SOCKET_USER_TIMEOUT_MS];
+    if (limit_ms && silence_ms(s, pcb) >= limit_ms) {
+        tcp_abort(pcb);
+        return ERR_ABRT;
+    }
+    sock_touch(s);
     return ERR_OK;
 }
 
@@ -104,7 +119,10 @@ static lwip_err_t acknowledged(void *context, struct tcp_pcb *pcb, u16_t bytes)
     /* Slow start in lwIP credits two segments at most, but one acknowledgement covers a whole batch. */
     if (pcb->cwnd < pcb->ssthresh && bytes > 2 * pcb->mss && !(pcb->flags & TF_RTO))
         pcb->cwnd = LWIP_MIN(pcb->cwnd + bytes - 2u * pcb->mss, pcb->ssthresh);
-    return polled(context, pcb);
+    struct sock *s = context;
+    s->stalled_polls = 0;
+    sock_touch(s);
+    return ERR_OK;
 }
 
 static void configure(struct sock *s)
@@ -182,11 +200,18 @@ static struct sock *partner_of(const struct sock *s, const struct tcp_pcb_listen
     return both && s->user == other->user && s->share == other->share ? other : NULL;
 }
 
+/* The resolver of images listens on loopback. A DNS server may take the node's other addresses beside it. */
+static bool surrounds_resolver(const ip_addr_t *ip, const struct tcp_pcb_listen *pcb)
+{
+    return pcb->local_port == DNS_PORT && ip_addr_isany(ip) && ip_addr_isloopback(&pcb->local_ip);
+}
+
 /* With SO_REUSEADDR lwIP would let a second socket bind the address of a listener. */
 static bool has_listener(const struct sock *s, const ip_addr_t *ip, uint16_t port)
 {
     for (const struct tcp_pcb_listen *pcb = tcp_listen_pcbs.listen_pcbs; pcb; pcb = pcb->next) {
-        if (pcb->local_port == port && ports_overlap(ip, &pcb->local_ip) && !partner_of(s, pcb))
+        if (pcb->local_port == port && ports_overlap(ip, &pcb->local_ip) && !partner_of(s, pcb) &&
+            !surrounds_resolver(ip, pcb))
             return true;
     }
     return false;

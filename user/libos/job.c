@@ -3,6 +3,7 @@
 #include <idl/cluster.h>
 #include <idl/jobs.h>
 #include <idl/scheduler.h>
+#include <os/hosts.h>
 #include <os/job.h>
 #include <os/service.h>
 #include <os/startup.h>
@@ -101,39 +102,15 @@ static err_t find_nodes(handle_t cluster, const char *name, uint64_t deadline, u
     return err == E_TOO_LONG ? E_NOT_FOUND : err;
 }
 
-static bool has_name(const struct cluster_node *node, const char *name)
-{
-    for (size_t i = 0; i < sizeof node->name && node->name[i] == name[i]; i++)
-        if (!name[i])
-            return true;
-    return false;
-}
-
-/* Node n is at index n-1. E_NOT_FOUND: one of them has this name, which then is no job's. */
-static err_t read_addresses(handle_t cluster, const char *name, uint64_t deadline, uint32_t ipv4_out[NODES_MAX])
-{
-    struct cluster_node rows[CLUSTER_NODES_ROWS_MAX / sizeof(struct cluster_node)];
-    for (uint32_t position = 0, next = 0, bytes = 0;; position = next) {
-        err_t err =
-            cluster ? cluster_nodes(cluster, deadline, position, &next, rows, sizeof rows, &bytes) : E_NOT_FOUND;
-        for (uint32_t i = 0; !err && i < bytes / sizeof rows[0]; i++) {
-            if (rows[i].ipv4 && has_name(&rows[i], name))
-                return E_NOT_FOUND;
-            if (rows[i].node >= 1 && rows[i].node <= NODES_MAX)
-                ipv4_out[rows[i].node - 1] = rows[i].ipv4;
-        }
-        if (err || !bytes || next <= position)
-            return err;
-    }
-}
-
 err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, uint32_t capacity, uint32_t *count_out)
 {
     uint32_t addresses[NODES_MAX] = {0}, nodes[NODES_MAX], count = 0;
     handle_t cluster = os_startup_handle(STARTUP_CLUSTER);
-    err_t err = read_addresses(cluster, name, deadline, addresses);
+    char label[HOST_NAME_BYTES];
+    (void)os_host_shorten(name, label);
+    err_t err = os_node_address(label, &(uint32_t){0}) ? E_NOT_FOUND : os_node_addresses(deadline, addresses);
     for (uint32_t pause_ms = PAUSE_MIN_MS; !err;) {
-        err = find_nodes(cluster, name, attempt_deadline(deadline), nodes, &count);
+        err = find_nodes(cluster, label, attempt_deadline(deadline), nodes, &count);
         if (!is_transient(err))
             break;
         err = back_off(&pause_ms, deadline) ? E_OK : E_NOT_DELIVERED;

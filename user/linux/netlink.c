@@ -1,8 +1,11 @@
-/* Routing netlink, as far as it lists interfaces and their addresses. The descriptor is a Unix datagram socket that is
- * connected to itself, and the answer to a request is sent to it at once. */
+/* Routing netlink, as far as it lists interfaces, their addresses and IPv4 routes. The descriptor is a Unix datagram
+ * socket that is connected to itself, and the answer to a request is sent to it at once. */
+#include <idl/net.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <os/syscall.h>
+#include <shoal/network.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -11,6 +14,7 @@
 #define ANSWER_BYTES 2048u /* two interfaces with five addresses each take less than half */
 
 enum { MESSAGE_ERROR = 2, MESSAGE_DONE = 3, NEW_LINK = 16, GET_LINK = 18, NEW_ADDRESS = 20, GET_ADDRESS = 22 };
+enum { NEW_ROUTE = 24, GET_ROUTE = 26 };
 enum { FLAG_MULTIPART = 2, FLAG_DUMP = 0x300 };
 
 struct netlink_address {
@@ -144,11 +148,53 @@ static void add_address(struct answer *a, const struct ifaddrs *i)
         add_attribute(a, BROADCAST, bytes_of(i->ifa_broadaddr), bytes);
 }
 
+/* Addresses are in network order. `gateway` 0: the network is on the link. */
+static void add_route(struct answer *a, uint32_t network, uint8_t prefix_bits, uint32_t gateway, uint32_t source)
+{
+    enum { MAIN_TABLE = 254, BY_KERNEL = 2, AT_BOOT = 3, SCOPE_LINK = 253, UNICAST = 1 };
+    enum { DESTINATION = 1, INTERFACE = 4, GATEWAY = 5, SOURCE = 7, TABLE = 15 };
+    const struct {
+        uint8_t family, prefix_bits, source_bits, service, table, protocol, scope, type;
+        uint32_t flags;
+    } route = {AF_INET, prefix_bits, 0, 0, MAIN_TABLE, gateway ? AT_BOOT : BY_KERNEL, gateway ? 0 : SCOPE_LINK, UNICAST,
+               0};
+    add_message(a, NEW_ROUTE, &route, sizeof route);
+    add_attribute(a, TABLE, &(uint32_t){MAIN_TABLE}, sizeof(uint32_t));
+    if (prefix_bits)
+        add_attribute(a, DESTINATION, &network, sizeof network);
+    if (gateway)
+        add_attribute(a, GATEWAY, &gateway, sizeof gateway);
+    add_attribute(a, SOURCE, &source, sizeof source);
+    add_attribute(a, INTERFACE, &(uint32_t){if_nametoindex("eth0")}, sizeof(uint32_t));
+}
+
+static int add_routes(struct answer *a)
+{
+    char text[NET_STATUS_TEXT_MAX + 1];
+    uint32_t own = 0, mask = 0, gateway = 0;
+    handle_t net;
+    if (shoal_network(&net) != E_OK)
+        return ENETDOWN;
+    const err_t err = net_status(net, DEADLINE_NEVER, &own, &mask, &gateway, NULL, text);
+    os_handle_close(net);
+    if (err)
+        return ENETDOWN;
+    const bool is_wanted = own && (!a->request->family || a->request->family == AF_INET);
+    if (is_wanted && gateway)
+        add_route(a, 0, 0, htonl(gateway), htonl(own));
+    if (is_wanted)
+        add_route(a, htonl(own & mask), (uint8_t)__builtin_popcount(mask), 0, htonl(own));
+    add_message(a, MESSAGE_DONE, &(int){0}, sizeof(int));
+    return 0;
+}
+
 /* Returns an errno value. */
 static int add_listing(struct answer *a)
 {
     const struct request *r = a->request;
     struct ifaddrs *all;
+    if (r->header.type == GET_ROUTE && r->header.flags & FLAG_DUMP)
+        return add_routes(a);
     if ((r->header.type != GET_LINK && r->header.type != GET_ADDRESS) || !(r->header.flags & FLAG_DUMP))
         return (int)-unsupported(EOPNOTSUPP, "netlink request", r->header.type);
     if (getifaddrs(&all))

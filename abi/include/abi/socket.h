@@ -77,6 +77,8 @@ enum socket_setting {
     SOCKET_REPORT_LOCAL = 19, /* these three: give that detail with each received datagram */
     SOCKET_REPORT_HOPS = 20,
     SOCKET_REPORT_CLASS = 21,
+    SOCKET_USER_TIMEOUT_MS = 22, /* TCP ends when its peer has not answered for so long; 0: lwIP's own limits */
+    SOCKET_DEFER_ACCEPT_S = 23,  /* a hint */
     /* Read-only. */
     SOCKET_ERROR = 64, /* an err_t; reading clears it */
     SOCKET_TYPE = 65,

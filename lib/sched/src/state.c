@@ -1,6 +1,8 @@
 /* The containers of jobs and tasks, and the counters derived from them. */
 #include "private.h"
 
+#include <base/ascii.h>
+
 #define JOB_POINTER_BYTES sizeof(struct sched_job *)
 
 void *state_allocate(struct sched *s, size_t bytes)
@@ -65,7 +67,14 @@ static uint32_t merit_as_host(const struct sched_job *job, uint32_t classes)
 
 struct sched_job *sched_find_host(const struct sched *s, const char *name, uint32_t classes)
 {
-    return find_best(s, name, classes, merit_as_host);
+    struct sched_job *best = find_best(s, name, classes, merit_as_host);
+    if (best && !best->finished)
+        return best;
+    for (uint32_t i = s->job_count; i--;) /* host names match in any letter case */
+        if (ascii_same_in_any_case(s->jobs[i]->name, name) &&
+            (!best || merit_as_host(s->jobs[i], classes) > merit_as_host(best, classes)))
+            best = s->jobs[i];
+    return best;
 }
 
 struct sched_version *version_make(struct sched *s, const void *encoded, uint32_t bytes)

@@ -4,13 +4,15 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
-    static const uint8_t address[16];
+    uint32_t address = 0;
     struct dns_message m = {.length = bytes < DNS_MESSAGE_BYTES ? (uint32_t)bytes : DNS_MESSAGE_BYTES};
     enum dns_result result;
     memcpy(m.bytes, data, m.length);
     if (!dns_begin_answer(&m, &result))
         return 0;
     MUST(m.length <= bytes && strlen(m.name) <= DNS_NAME_MAX);
+    if (result == DNS_FOUND && !dns_reversed_address(&m, &address))
+        dns_add_host_name(&m, m.name);
     for (int i = 0; result == DNS_FOUND && i < 64; i++)
         dns_add_address(&m, address);
     dns_set_result(&m, result);

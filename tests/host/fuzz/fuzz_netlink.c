@@ -2,6 +2,7 @@
  * Linux's own macros, and end with NLMSG_DONE or NLMSG_ERROR. */
 #include <ifaddrs.h>
 #include <linux/rtnetlink.h>
+#include <os/syscall.h>
 #include <stdint.h>
 
 struct if_data { /* as in Shoal's <ifaddrs.h> */
@@ -10,9 +11,10 @@ struct if_data { /* as in Shoal's <ifaddrs.h> */
 };
 
 #undef linux
-#define getifaddrs  fake_getifaddrs
-#define freeifaddrs (void)
-#define send        check_answer
+#define getifaddrs      fake_getifaddrs
+#define freeifaddrs     (void)
+#define send            check_answer
+#define os_handle_close (void)
 static int fake_getifaddrs(struct ifaddrs **list_out);
 static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags);
 #include "netlink.c" // NOLINT(bugprone-suspicious-include): the host's C library has the names above
@@ -20,6 +22,7 @@ static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags)
 #include "fuzz.h"
 
 enum { LINKS = 2, IPV4_ADDRESSES = 2, IPV6_ADDRESSES = 5, ENTRIES = LINKS + IPV4_ADDRESSES + IPV6_ADDRESSES };
+enum { ROUTES = 2 };
 
 static struct nlmsghdr asked;
 static uint8_t asked_family;
@@ -47,6 +50,10 @@ static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags)
         const bool is_link = m->nlmsg_type == RTM_NEWLINK;
         const struct rtattr *a = is_link ? IFLA_RTA(NLMSG_DATA(m)) : IFA_RTA(NLMSG_DATA(m));
         int rest = (int)(is_link ? IFLA_PAYLOAD(m) : IFA_PAYLOAD(m));
+        if (m->nlmsg_type == RTM_NEWROUTE) {
+            a = RTM_RTA(NLMSG_DATA(m));
+            rest = (int)RTM_PAYLOAD(m);
+        }
         while (RTA_OK(a, rest))
             a = RTA_NEXT(a, rest);
         MUST(rest == 0 && m->nlmsg_seq == asked.nlmsg_seq);
@@ -54,7 +61,9 @@ static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags)
     MUST(NLMSG_OK(m, left) && m->nlmsg_len == left && m->nlmsg_seq == asked.nlmsg_seq);
     const unsigned addresses = (!asked_family || asked_family == AF_INET ? IPV4_ADDRESSES : 0) +
                                (!asked_family || asked_family == AF_INET6 ? IPV6_ADDRESSES : 0);
-    if (m->nlmsg_type == NLMSG_DONE)
+    if (m->nlmsg_type == NLMSG_DONE && asked.nlmsg_type == RTM_GETROUTE)
+        MUST(rows == (!asked_family || asked_family == AF_INET ? ROUTES : 0));
+    else if (m->nlmsg_type == NLMSG_DONE)
         MUST(rows == (asked.nlmsg_type == RTM_GETLINK ? LINKS : addresses));
     else
         MUST(m->nlmsg_type == NLMSG_ERROR && !rows && ((const struct nlmsgerr *)NLMSG_DATA(m))->error < 0);
@@ -62,7 +71,17 @@ static ssize_t check_answer(int fd, const void *answer, size_t bytes, int flags)
     return (ssize_t)bytes;
 }
 
+err_t net_status(handle_t service, uint64_t deadline, uint32_t *ipv4_out, uint32_t *netmask_out, uint32_t *gateway_out,
+                 uint64_t *mac_out, char *text_out)
+{
+    *ipv4_out = 0x0a000001;
+    *netmask_out = 0xffffff00;
+    *gateway_out = 0x0a0000fe;
+    return E_OK;
+}
+
 // clang-format off
+err_t shoal_network(handle_t *net_out) { *net_out = 1; return E_OK; }
 long unsupported(int error, const char *what, unsigned long value) { return -error; }
 int linux_errno(int error) { return error; }
 unsigned if_nametoindex(const char *name) { return 2; }

@@ -4,7 +4,10 @@
 #include <abi/saved.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <idl/net.h>
+#include <os/service.h>
 #include <os/startup.h>
+#include <shoal/network.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -108,6 +111,25 @@ err_t os_handle_close(handle_t h)
 err_t os_handle_info(handle_t h, struct handle_info *out)
 {
     *out = (struct handle_info){.type = OBJECT_SYSTEM, .rights = h == AUTHORITY ? RIGHT_MANAGE : 0};
+    return E_OK;
+}
+
+uint64_t os_deadline_ms(uint64_t ms)
+{
+    return DEADLINE_NEVER;
+}
+
+/* ---- the network server ---- */
+
+err_t shoal_network(handle_t *net_out)
+{
+    *net_out = NAME_SPACE; /* which may be closed any number of times */
+    return E_OK;
+}
+
+err_t net_search(handle_t service, uint64_t deadline, char *domains_out)
+{
+    memcpy(domains_out, "lab.test", sizeof "lab.test");
     return E_OK;
 }
 

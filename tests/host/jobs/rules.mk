@@ -1,7 +1,7 @@
 # The job server on the host; see machine.h. Of the client libraries, only what the tests call is linked completely.
 HOST_SRCS_jobs := $(wildcard user/servers/jobs/*.c user/servers/jobs/*/*.c user/lib/jobs/*.c lib/sched/src/*.c) \
   $(addprefix user/lib/control/,connection.c evacuation.c inputs.c job_ranks.c job_text.c jobs.c log_index.c log_print.c locality.c logs.c overdue.c queue.c submit.c) \
-  user/lib/cli/lines.c user/lib/images/start.c $(addprefix user/libos/,job.c serve.c stub.c sync.c) \
+  user/lib/cli/lines.c user/lib/images/start.c $(addprefix user/libos/,hosts.c job.c serve.c stub.c sync.c) \
   $(addprefix lib/base/,crc32c.c format.c sha256.c) \
   $(filter $(foreach name,jobs_ scheduler_ moves_ file_ capture_,$(GEN)/idl/$(name)%),$(IDL_SOURCES)) \
   $(addprefix tests/host/jobs/,client.c cluster.c kernel.c libc.c node.c processes.c servers.c threads.c) \

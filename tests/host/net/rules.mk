@@ -5,13 +5,13 @@ NET_HOST_LDFLAGS := -Wl,--wrap=os_serve,--wrap=heap_allocate,--wrap=heap_allocat
 NET_HOST_OWN := $(patsubst %.c,$(NET_HOST)/%.o,$(NET_SOURCES))
 NET_HOST_LWIP := $(patsubst %.c,$(NET_HOST)/%.o,$(LWIP_SOURCES))
 NET_HOST_REST := $(patsubst %.c,$(NET_HOST)/%.o,$(addprefix tests/host/net/,kernel.c nic.c process.c) tests/host/lib/base_assert.c \
-  $(addprefix user/libos/,serve.c setting.c stub.c watch.c) $(addprefix lib/base/,drbg.c format.c ring.c sha256.c) \
+  $(addprefix user/libos/,hosts.c serve.c setting.c stub.c watch.c) $(addprefix lib/base/,drbg.c format.c ring.c sha256.c) \
   $(filter $(foreach name,net socket file capture,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)))
 NET_HOST_OBJECTS := $(NET_HOST_OWN) $(NET_HOST_LWIP) $(NET_HOST_REST)
 
 $(NET_HOST_OWN) $(NET_HOST_LWIP): private NET_HOST_OPTIONS = -fsanitize=fuzzer-no-link $(filter-out $(WHOLE),$(LWIP_FLAGS))
 $(NET_HOST_LWIP): private NET_HOST_OPTIONS += -w -fno-sanitize=undefined $(LWIP_FLAGS_$(basename $(@F))) $(LWIP_REDIRECTS_$(basename $(@F)))
-$(NET_HOST_OBJECTS): $(NET_HOST)/%.o: %.c tests/host/net/rules.mk net/port/include/lwipopts.h | $(IDL_STAMP) $(LWIP).stamp
+$(NET_HOST_OBJECTS): $(NET_HOST)/%.o: %.c tests/host/net/rules.mk $(LWIP_SETTINGS) | $(IDL_STAMP) $(LWIP).stamp
 	@mkdir -p $(@D)
 	@$(CLANG) $(HOST_CFLAGS) -fno-strict-aliasing -Iabi/include $(NET_HOST_FLAGS) $(NET_HOST_OPTIONS) -MMD -MP -c $< -o $@
 -include $(NET_HOST_OBJECTS:.o=.d)

@@ -4,6 +4,9 @@
 enum { DHCP_PORT = 67, DNS_PORT = 53, NTP_PORT = 123 };
 enum { DHCP_OPTIONS = 240, DHCP_DISCOVER = 1, DHCP_OFFER, DHCP_REQUEST, DHCP_DECLINE, DHCP_ACK };
 
+static const char *more_options = "";
+static size_t more_options_bytes;
+
 static uint32_t own_address(void)
 {
     uint32_t ipv4;
@@ -36,7 +39,7 @@ static void answer_dhcp(uint8_t type, uint16_t mtu)
         uint32_t value;
     } options[] = {{TYPE, 1, type},      {SERVER, 4, OTHER_IPV4}, {MASK, 4, 0xffffff00},
                    {DNS, 4, OTHER_IPV4}, {LEASE, 4, 3600},        {MTU, 2, mtu}};
-    uint8_t message[DHCP_OPTIONS + 64], *at = message + DHCP_OPTIONS;
+    uint8_t message[DHCP_OPTIONS + 160], *at = message + DHCP_OPTIONS;
     memcpy(message, nic.last.data, DHCP_OPTIONS);
     message[0] = BOOT_REPLY;
     put_big_endian(message + YOUR_ADDRESS, OWN_IPV4, 4);
@@ -45,6 +48,8 @@ static void answer_dhcp(uint8_t type, uint16_t mtu)
         *at++ = options[i].bytes;
         put_big_endian(at, options[i].value, options[i].bytes);
     }
+    memcpy(at, more_options, more_options_bytes);
+    at += more_options_bytes;
     *at++ = END;
     nic_answer(message, (uint32_t)(at - message));
 }
@@ -70,6 +75,33 @@ static void test_a_lease_brings_mtu_and_dns_and_outlives_the_driver(void)
     CHECK_EQUAL(own_address(), OWN_IPV4);
     OK(net_interface(server, WAIT, &mtu, NULL, dns, sizeof dns, &bytes));
     CHECK(mtu == 1460 && bytes == 4 && memcmp(dns, (uint8_t[]){10, 0, 0, 2}, 4) == 0);
+}
+
+static void check_search(const char *options, size_t bytes, const char *expected)
+{
+    char domains[NET_SEARCH_DOMAINS_MAX + 1];
+    more_options = options;
+    more_options_bytes = bytes;
+    lease(1500);
+    OK(net_search(server, WAIT, domains));
+    CHECK(strcmp(domains, expected) == 0);
+    nic_receive_arp_reply(OWN_IPV4); /* ends the lease */
+    machine_run(2100);
+}
+#define CHECK_SEARCH(options, expected) check_search(options, sizeof(options) - 1, expected)
+
+static void test_search_domains_come_with_a_lease(void)
+{
+    START("address=dhcp");
+    CHECK_SEARCH("\17\10lab.test", "lab.test");
+    CHECK_SEARCH("\17\1x\167\16\3lab\4test\0\1b\300\4", "lab.test b.test");
+    CHECK_SEARCH("\167\11\3a\nb\0\1c\300\5", ""); /* a line end, and a pointer to itself */
+}
+
+static void test_configured_search_domains_replace_those_of_a_lease(void)
+{
+    START("address=dhcp", "dns_search=a.test, b.test");
+    CHECK_SEARCH("\17\10lab.test", "a.test b.test");
 }
 
 static void test_a_contested_lease_is_declined(void)
@@ -175,6 +207,8 @@ static void test_a_ping_needs_a_carrier_and_an_answer(void)
 int main(void)
 {
     RUN_APART(test_a_lease_brings_mtu_and_dns_and_outlives_the_driver);
+    RUN_APART(test_search_domains_come_with_a_lease);
+    RUN_APART(test_configured_search_domains_replace_those_of_a_lease);
     RUN_APART(test_a_contested_lease_is_declined);
     RUN_APART(test_dns_tells_a_missing_name_from_a_silent_server);
     RUN_APART(test_ntp_believes_only_a_synchronized_server);

@@ -134,7 +134,9 @@ def test_the_node_reports_its_solicited_node_group(session):
 
 @pytest.mark.parametrize("address", ["10.0.0.1/24", "dhcp"])
 def test_configured_servers_of_which_the_second_is_down(tmp_path, address):
-    script = [*SCRIPT[:3], "network_probe -4 four.test 1", "network_probe -4 missing.test 1", "ifconfig"]
-    _, text = run(tmp_path, script, f"address={address};dns=10.0.0.254, 10.0.0.253;")
+    script = [*SCRIPT[:3], "network_probe -4 four.test 1", "network_probe -4 missing.test 1", "ifconfig",
+              "network_probe -4 four 1"]
+    _, text = run(tmp_path, script, f"address={address};dns=10.0.0.254, 10.0.0.253;dns_search=example, test;")
+    assert "four ipv4: 192.0.2.4" in text
     assert "four.test ipv4: 192.0.2.4" in text and "missing.test ipv4: none" in text
     assert re.findall(r"^dns +(\S+)", text, re.M) == ["10.0.0.254", "10.0.0.253"]

@@ -54,7 +54,8 @@ def root(work):
 def cluster(work, root):
     logs = Path(paths.build_folder(), "test", "system", "test_images")
     shutil.rmtree(logs, ignore_errors=True)
-    cluster = Cluster.up(folder=str(work / "c"), attached=True, nodes=2, boot="pvh", accel="tcg", logs=str(logs))
+    cluster = Cluster.up(folder=str(work / "c"), attached=True, nodes=2, boot="pvh", accel="tcg", logs=str(logs),
+                         conf=[(0, "dns = 10.0.0.1"), (0, "dns_search = test")])
     try:
         for number in (1, 2):
             cluster.wait_shell(number, HANG_S)
@@ -151,6 +152,33 @@ def test_an_image_gives_a_home_and_runs_scripts_without_a_shell_of_its_own(clust
         run --env HOME=/etc --image bare sh -c home; image remove bare
         run --job --wait --name home --image box 'echo $HOME' >/dev/null; job logs home""").split() == [
             "/root", "/data/mine", "/etc", "/tmp"]
+
+
+def test_names_of_the_cluster_and_of_the_network(cluster, tmp_path):
+    """The network's DNS server is the job `web` on node 1."""
+    def names(words, status=0):
+        return sh(cluster, f"on 2 --image names /names {words}", status)
+
+    (tmp_path / "root").mkdir()
+    subprocess.run(["gcc", "-static", "-s", Path(__file__).with_name("names.c"), "-o", tmp_path / "root/names"], check=True,
+                   capture_output=True)
+    add_image(cluster, "names", tmp_path / "root")
+    sh(cluster, "run --job --name web --node 1 --image names /names serve")
+    try:
+        for name in ("db.test", "web"):
+            cluster.wait_until(lambda name=name: cluster.exec(1, f"on 2 --image names /names find {name}", HANG_S).status == 0,
+                               name, HANG_S)
+        assert [names(f"find {name}") for name in ("Node1", "WEB", "web.shoal.internal")] == ["10.0.0.1"] * 3
+        assert [sorted(names(f"find {name}").split()) for name in ("db.test", "db")] == [[f"10.0.0.10{n}" for n in (1, 2, 3)]] * 2
+        assert names("ask 33 _db._tcp.test") == names("ask-tcp 33 _db._tcp.test") == "code 0, 1 answers"
+        assert names("ask 16 node1") == "code 0, 0 answers"
+        assert names("ask 1 missing.example") == names("ask 1 missing.shoal.internal") == "code 3, 0 answers"
+        assert names("reverse 10.0.0.2") == "node2"
+        assert names("crowd web") == "10.0.0.1"
+        assert names("options") == "10.0.0.0/24"
+    finally:
+        sh(cluster, "job stop web; image remove names")
+    await_images(cluster, "box")
 
 
 def test_missing_images_and_programs_are_named(cluster):

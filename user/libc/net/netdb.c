@@ -3,6 +3,7 @@
 #include <idl/net.h>
 #include <net/if.h>
 #include <netdb.h>
+#include <os/hosts.h>
 #include <os/job.h>
 #include <os/service.h>
 #include <os/syscall.h>
@@ -64,6 +65,25 @@ static err_t find_job(const char *name, uint64_t wait_ms, struct host *host)
     return !err ? E_OK : is_silent ? E_AGAIN : E_NOT_FOUND;
 }
 
+/* DNS, and nodes. A name without a dot is tried in each search domain first. `ipv6_out` NULL: asks for IPv4. */
+static err_t search(handle_t net, const char *name, uint32_t *ipv4_out, uint8_t ipv6_out[16])
+{
+    char domains[NET_SEARCH_DOMAINS_MAX + 1], full[NET_RESOLVE_NAME_MAX + 1], *rest = domains;
+    if (strchr(name, '.') || os_node_address(name, &(uint32_t){0}) || net_search(net, DEADLINE_NEVER, domains) ||
+        !domains[0])
+        rest = NULL;
+    for (;;) {
+        const char *domain = strsep(&rest, " ");
+        if (domain && (size_t)snprintf(full, sizeof full, "%s.%s", name, domain) >= sizeof full)
+            continue;
+        const char *tried = domain ? full : name;
+        const err_t err = ipv6_out ? net_resolve_ipv6(net, DEADLINE_NEVER, tried, ipv6_out, 16, NULL)
+                                   : net_resolve(net, DEADLINE_NEVER, tried, ipv4_out);
+        if (err != E_NOT_FOUND || !domain)
+            return err;
+    }
+}
+
 static int ask_server(const char *name, const struct addrinfo *hints, struct host *host)
 {
     handle_t net;
@@ -72,9 +92,10 @@ static int ask_server(const char *name, const struct addrinfo *hints, struct hos
         return EAI_NONAME;
     if (shoal_network(&net) != E_OK)
         return EAI_FAIL;
-    bool is_label = !strchr(name, '.'); /* a job goes ahead of DNS, but cannot take over a domain name */
+    /* A job goes ahead of DNS, but cannot take over a domain name. */
+    bool is_label = !strchr(name, '.') || os_host_shorten(name, (char[HOST_NAME_BYTES]){0});
     err_t job = is_label ? find_job(name, JOB_LOOKUP_MS, host) : E_NOT_FOUND;
-    err_t err = job ? net_resolve(net, DEADLINE_NEVER, name, &ipv4) : E_OK;
+    err_t err = job ? search(net, name, &ipv4, NULL) : E_OK;
     if (err && (!is_label || job == E_AGAIN))
         job = find_job(name, is_label ? JOB_PATIENCE_MS : JOB_LOOKUP_MS, host);
     if (!job) {
@@ -89,7 +110,7 @@ static int ask_server(const char *name, const struct addrinfo *hints, struct hos
     }
     if (!host->job_node_count &&
         (hints->ai_family == AF_INET6 || (hints->ai_family == AF_UNSPEC && err == E_NOT_FOUND))) {
-        err_t err6 = net_resolve_ipv6(net, DEADLINE_NEVER, name, host->ipv6.ip, sizeof host->ipv6.ip, NULL);
+        err_t err6 = search(net, name, NULL, host->ipv6.ip);
         if (err6 == E_OK)
             host->ipv6.family = SOCKET_IPV6;
         else if (err6 != E_NOT_FOUND)
@@ -237,12 +258,22 @@ const char *gai_strerror(int error)
     return (size_t)error < sizeof texts / sizeof *texts && texts[error] ? texts[error] : "unknown error";
 }
 
-/* There are no reverse DNS lookups: only the loopback addresses have a name. */
+/* DNS is not asked: only the loopback addresses and the nodes have a name. */
+static bool name_of(const struct socket_address *address, char name_out[NODE_HOST_NAME_BYTES])
+{
+    uint32_t ipv4;
+    const uint8_t *own = address->family == SOCKET_IPV4 ? loopback.ipv4.ip : loopback.ipv6.ip;
+    strcpy(name_out, "localhost");
+    memcpy(&ipv4, address->ip, sizeof ipv4);
+    return memcmp(address->ip, own, sizeof address->ip) == 0 ||
+           (address->family == SOCKET_IPV4 && os_node_host_name(ipv4, name_out));
+}
+
 static int format_host(const struct socket_address *address, char *to, socklen_t room, int flags)
 {
-    char text[INET6_ADDRSTRLEN] = "localhost", zone[IF_NAMESIZE] = "";
-    const uint8_t *own = address->family == SOCKET_IPV4 ? loopback.ipv4.ip : loopback.ipv6.ip;
-    if ((flags & NI_NUMERICHOST) || memcmp(address->ip, own, sizeof address->ip) != 0) {
+    char text[INET6_ADDRSTRLEN], zone[IF_NAMESIZE] = "";
+    _Static_assert(sizeof text >= NODE_HOST_NAME_BYTES, "it holds a name too");
+    if ((flags & NI_NUMERICHOST) || !name_of(address, text)) {
         if (flags & NI_NAMEREQD)
             return EAI_NONAME;
         inet_ntop(address->family, address->ip, text, sizeof text);
@@ -302,8 +333,13 @@ struct hostent *gethostbyname(const char *name)
 
 struct hostent *gethostbyaddr(const void *address, socklen_t length, int family)
 {
-    if (family == AF_INET && length == sizeof(struct in_addr) && memcmp(address, loopback.ipv4.ip, length) == 0)
-        return gethostbyname("localhost");
+    struct socket_address a = {.family = SOCKET_IPV4};
+    char name[NODE_HOST_NAME_BYTES];
+    if (family == AF_INET && length == sizeof(struct in_addr)) {
+        memcpy(a.ip, address, length);
+        if (name_of(&a, name))
+            return gethostbyname(name);
+    }
     h_errno = HOST_NOT_FOUND;
     return NULL;
 }

@@ -1,101 +1,143 @@
-/* A DNS server on loopback for programs in images, whose C libraries know no other way to resolve names. It answers
- * with what getaddrinfo finds: nodes, jobs, and names of the network's own DNS. */
-#include "dns_message.h"
+/* A DNS server on loopback for programs in images, whose C libraries know no other way to resolve names.
+ *
+ * For UDP and for TCP, one thread waits for a client. Before it serves that, it starts another to wait in its place,
+ * unless one does. Afterwards it ends if enough are waiting. So a slow query delays no other. */
+#include "dns.h"
 #include "server.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <netdb.h>
 #include <os/log.h>
 #include <os/thread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DNS_PORT    53
-#define THREADS     4u /* a slow lookup occupies one */
-#define STACK_BYTES (64u << 10)
+#define STACK_BYTES     (64u << 10)
+#define WAITING_MAX     2u
+#define CLIENT_QUIET_MS 5000u
 
-static struct os_mutex lock; /* of `listener` */
-static int listener = -1;
+static struct os_mutex lock; /* of both ports */
+static struct port {
+    int type, listener;
+    uint32_t threads, waiting;
+} ports[] = {{SOCK_DGRAM, -1, 0, 0}, {SOCK_STREAM, -1, 0, 0}};
 
-static int open_listener(void)
+static int open_listener(int type)
 {
     const struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons(DNS_PORT), .sin_addr.s_addr = inet_addr(DNS_ADDRESS)};
-    int fd = socket(AF_INET, SOCK_DGRAM, 0), on = 1;
+    int fd = socket(AF_INET, type, 0), on = 1;
     if (fd < 0 || (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-                   bind(fd, (const struct sockaddr *)&address, sizeof address) == 0))
+                   bind(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
+                   (type == SOCK_DGRAM || listen(fd, DNS_THREADS_MAX) == 0)))
         return fd;
     close(fd);
     return -1;
 }
 
 /* The socket, opened anew if it is `broken`, as after a restart of the network server. -1: not possible now. */
-static int current_listener(int broken)
+static int current_listener(struct port *port, int broken)
 {
     os_mutex_lock(&lock);
-    if (listener == broken) {
-        int old = listener;
-        listener = open_listener(); /* first, so that it gets another number */
+    if (port->listener == broken) {
+        int old = port->listener;
+        port->listener = open_listener(port->type); /* first, so that it gets another number */
         if (old >= 0)
             close(old);
     }
-    int fd = listener;
+    int fd = port->listener;
     os_mutex_unlock(&lock);
     return fd;
 }
 
-static enum dns_result add_addresses(struct dns_message *m, int family)
+static void dns_thread(void *port);
+
+/* With the lock. */
+static void keep_one_waiting(struct port *port)
 {
-    const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found;
-    int error = getaddrinfo(m->name, NULL, &hints, &found);
-    if (error)
-        return error == EAI_NONAME ? DNS_NO_SUCH_NAME : DNS_FAILED;
-    for (const struct addrinfo *a = found; a; a = a->ai_next) {
-        if (a->ai_family == AF_INET && m->type == DNS_A)
-            dns_add_address(m, &((const struct sockaddr_in *)(const void *)a->ai_addr)->sin_addr);
-        if (a->ai_family == AF_INET6 && m->type == DNS_AAAA)
-            dns_add_address(m, &((const struct sockaddr_in6 *)(const void *)a->ai_addr)->sin6_addr);
-    }
-    freeaddrinfo(found);
-    return DNS_FOUND;
+    struct os_thread *thread;
+    if (port->waiting || port->threads == DNS_THREADS_MAX ||
+        os_thread_create(dns_thread, port, STACK_BYTES, PRIORITY_NORMAL, &thread) != E_OK)
+        return;
+    os_thread_detach(thread);
+    port->threads++;
+    port->waiting++;
 }
 
-/* Blocks. A name has IPv6 addresses here only if it has no IPv4 address, as with AF_UNSPEC for Shoal's own programs. */
-static enum dns_result look_up(struct dns_message *m)
+static void begin_work(struct port *port)
 {
-    return m->type == DNS_A || m->type == DNS_AAAA ? add_addresses(m, AF_UNSPEC) : DNS_NO_SUCH_NAME;
+    os_mutex_lock(&lock);
+    OS_ASSERT(port->waiting > 0);
+    port->waiting--;
+    keep_one_waiting(port);
+    os_mutex_unlock(&lock);
 }
 
-static void dns_thread(void *unused)
+/* False: the thread must end. */
+static bool end_work(struct port *port)
 {
-    for (int fd = current_listener(-1);;) {
-        struct dns_message m;
-        struct sockaddr_in client;
-        socklen_t client_bytes = sizeof client;
-        enum dns_result result;
-        ssize_t length = recvfrom(fd, m.bytes, sizeof m.bytes, 0, (struct sockaddr *)&client, &client_bytes);
-        if (length < 0) {
+    os_mutex_lock(&lock);
+    const bool stays = port->waiting < WAITING_MAX;
+    port->waiting += stays;
+    port->threads -= !stays;
+    os_mutex_unlock(&lock);
+    return stays;
+}
+
+/* These two return false if the listener is broken, and otherwise have called begin_work. */
+static bool serve_datagram(struct port *port, int fd)
+{
+    uint8_t bytes[DNS_UDP_BYTES];
+    struct sockaddr_in client;
+    socklen_t client_bytes = sizeof client;
+    const ssize_t length = recvfrom(fd, bytes, sizeof bytes, 0, (struct sockaddr *)&client, &client_bytes);
+    if (length < 0)
+        return false;
+    begin_work(port);
+    struct dns_exchange x = {.bytes = bytes, .length = (size_t)length, .capacity = sizeof bytes};
+    if (dns_answer(&x))
+        (void)sendto(current_listener(port, -1), x.bytes, x.length, 0, (const struct sockaddr *)&client, client_bytes);
+    return true;
+}
+
+static bool serve_connection(struct port *port, int listener)
+{
+    const int fd = accept(listener, NULL, NULL);
+    if (fd < 0)
+        return false;
+    begin_work(port);
+    struct dns_exchange x = {.is_tcp = true, .bytes = malloc(UINT16_MAX), .capacity = UINT16_MAX};
+    bool is_open = x.bytes && dns_set_timeout(fd, CLIENT_QUIET_MS);
+    while (is_open && (x.length = dns_stream_receive(fd, x.bytes, x.capacity)))
+        is_open = dns_answer(&x) && dns_stream_send(fd, x.bytes, x.length);
+    free(x.bytes);
+    close(fd);
+    return true;
+}
+
+static void dns_thread(void *context)
+{
+    struct port *port = context;
+    for (int fd = current_listener(port, -1);;) {
+        const bool has_served = port->type == SOCK_DGRAM ? serve_datagram(port, fd) : serve_connection(port, fd);
+        if (has_served && !end_work(port))
+            return;
+        if (!has_served)
             sleep(1);
-            fd = current_listener(fd);
-            continue;
-        }
-        m.length = (uint32_t)length;
-        if (!dns_begin_answer(&m, &result))
-            continue;
-        dns_set_result(&m, result == DNS_FOUND ? look_up(&m) : result);
-        (void)sendto(fd, m.bytes, m.length, 0, (const struct sockaddr *)&client, client_bytes);
+        fd = current_listener(port, has_served ? -1 : fd);
     }
 }
 
 void dns_start(void)
 {
-    static uint32_t threads;
-    struct os_thread *thread;
-    if (current_listener(-1) < 0 && !threads)
-        os_log("images: cannot answer DNS on " DNS_ADDRESS ": %s", strerror(errno));
-    while (threads < THREADS && os_thread_create(dns_thread, NULL, STACK_BYTES, PRIORITY_NORMAL, &thread) == E_OK)
-        threads++;
+    for (struct port *port = ports; port < ports + sizeof ports / sizeof *ports; port++) {
+        const int error = current_listener(port, -1) < 0 ? errno : 0;
+        os_mutex_lock(&lock);
+        if (error && !port->threads)
+            os_log("images: cannot answer DNS on " DNS_ADDRESS ": %s", strerror(error));
+        keep_one_waiting(port);
+        os_mutex_unlock(&lock);
+    }
 }

@@ -3,11 +3,18 @@
 
 #include <abi/mounts.h>
 #include <base/format.h>
+#include <idl/net.h>
+#include <os/hosts.h>
+#include <os/service.h>
+#include <os/syscall.h>
+#include <shoal/network.h>
 #include <string.h>
 #include <unistd.h>
 
-#define TEXT_BYTES   256u
-#define OWN_COMMANDS MOUNT_OUTSIDE "/bin"
+#define TEXT_BYTES     256u
+#define RESOLVER_BYTES (NET_SEARCH_DOMAINS_MAX + 64u)
+#define SEARCH_WAIT_MS 2000u
+#define OWN_COMMANDS   MOUNT_OUTSIDE "/bin"
 
 /* Keeps the image's directory if it has one. */
 static err_t add_directory(struct layer *l, struct entry *parent, const char *name, uint32_t mode, struct entry **out)
@@ -49,16 +56,30 @@ static err_t add_text(struct layer *l, struct entry *directory, const char *name
     return err;
 }
 
+/* The cluster's own domain goes first, so that its names never wait for the network's DNS. */
+static void describe_resolver(char text[RESOLVER_BYTES])
+{
+    char domains[NET_SEARCH_DOMAINS_MAX + 1] = "";
+    handle_t net;
+    if (shoal_network(&net) == E_OK) {
+        if (net_search(net, os_deadline_ms(SEARCH_WAIT_MS), domains) != E_OK)
+            domains[0] = 0;
+        os_handle_close(net);
+    }
+    base_format(text, RESOLVER_BYTES, "nameserver " DNS_ADDRESS "\n%s%s%s",
+                domains[0] ? "search " CLUSTER_DOMAIN " " : "", domains, domains[0] ? "\n" : "");
+}
+
 /* The node's own name is left to DNS, which knows its present address. */
 static err_t add_resolver_files(struct layer *l)
 {
-    char name[TEXT_BYTES] = "localhost", line[TEXT_BYTES + 1];
+    char name[TEXT_BYTES] = "localhost", line[TEXT_BYTES + 1], resolver[RESOLVER_BYTES];
     struct entry *etc;
     (void)gethostname(name, sizeof name);
     base_format(line, sizeof line, "%s\n", name);
+    describe_resolver(resolver);
     err_t err = add_directory(l, l->root, "etc", 0755, &etc);
-    if (err || (err = add_text(l, etc, "hostname", line)) ||
-        (err = add_text(l, etc, "resolv.conf", "nameserver " DNS_ADDRESS "\n")))
+    if (err || (err = add_text(l, etc, "hostname", line)) || (err = add_text(l, etc, "resolv.conf", resolver)))
         return err;
     return add_text(l, etc, "hosts", "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
 }
