@@ -82,7 +82,8 @@ static struct state follow_claims(uint64_t inode, const struct data_inode *now)
         const struct change_claim *claim = &plan.claims[at - 1].before;
         const bool is_shown = claim->token == s.token;
         const bool was_last = claim->digest == s.digest || (s.token && claim->previous_token == s.token);
-        if (plan.claims[at - 1].has_failed || (was_last && !is_shown))
+        plan.claims[at - 1].is_void = was_last && !is_shown;
+        if (plan.claims[at - 1].has_failed || plan.claims[at - 1].is_void)
             continue;
         s.is_broken |= unexplained && unexplained->digest != claim->digest;
         unexplained = is_shown ? NULL : claim;
@@ -177,9 +178,13 @@ static struct chain *chain_at(uint64_t link)
     return name ? &plan.chains[plan.names[name - 1].chain] : NULL;
 }
 
+/* A claim that was not carried out may have come from a server's stale copy of the inode, with names that it once had.
+ */
 static void check_known_name(const struct known_name *known)
 {
     const struct chain *chain = chain_at(known->place.link);
+    if (plan.claims[known->claim].has_failed || plan.claims[known->claim].is_void)
+        return;
     if (is_new(&plan.files[map_get(&plan.inodes, known->inode, 0) - 1]))
         return;
     err_t err = E_NO_ENTRY;

@@ -72,6 +72,7 @@ struct claim {
     struct change_claim before;
     size_t earlier; /* the file's claim before it, plus 1 */
     bool has_failed;
+    bool is_void; /* the check has found that it was not carried out */
 };
 
 /* Earlier bytes of a file, in a journal. */
@@ -96,6 +97,7 @@ struct claimed {
 struct known_name {
     uint64_t inode;
     struct change_place place;
+    size_t claim;
 };
 
 struct plan {

@@ -83,7 +83,7 @@ static void read_claim(uint64_t inode, const struct change_claim *before)
         map_set(&plan.inodes, inode, 0, plan.file_count);
     }
     struct claimed *file = file_of(inode);
-    *APPEND(plan.claims, plan.claim_count) = (struct claim){*before, file->last_claim, false};
+    *APPEND(plan.claims, plan.claim_count) = (struct claim){.before = *before, .earlier = file->last_claim};
     file->last_claim = plan.claim_count;
     map_set(&plan.tokens, before->token, 0, plan.claim_count);
 }
@@ -92,7 +92,8 @@ static void read_known_names(const struct change_record *r)
 {
     const struct change_place *places = (const void *)((const struct change_claim *)(r + 1) + 1);
     for (size_t i = 0; i < (r->bytes - sizeof(struct change_claim)) / sizeof *places; i++)
-        *APPEND(plan.known_names, plan.known_name_count) = (struct known_name){r->subject, places[i]};
+        *APPEND(plan.known_names, plan.known_name_count) =
+            (struct known_name){r->subject, places[i], plan.claim_count - 1};
 }
 
 /* A claim may yet fail, so its length counts only from the next record on. */
