@@ -125,6 +125,8 @@ def test_the_directory_can_be_given(sh):
     sh("mkdir -p /data/given/out; echo input > /tmp/input")
     sh(f"{run} --directory out --file /tmp/input 'cat /tmp/input >> all'")
     assert sh("cat /data/given/out/all") == "input\n" * 2 and sh.json("job show given")["directory"] == "/data/given/out"
+    sh(f"{run} --directory ./out/../out/. 'echo $PWD'")
+    assert sh("job logs given") == "/data/given/out\n" * 2
     sh(f"{run} --directory scratch 'echo a >> own; cat own; [ $PWD = $SHOAL_SCRATCH ]'")
     assert sh("job logs given; [ ! -e /data/given/own -a ! -e /tmp/own ]") == "a\na\n"
     sh("cd /tmp; printf 'directory = out\\ncommand = pwd\\nname = filed\\n' > /data/given/job; job submit --wait /data/given/job")

@@ -20,6 +20,20 @@ static bool check(struct control_submission *s, const struct sched_spec *source,
            sched_draft_fail(&s->draft, "directory %s: %s", path, strerror(exists ? ENOTDIR : errno));
 }
 
+/* It becomes $PWD, which has no such parts. Other paths keep their links, so that each start follows them anew. */
+static void resolve_dots(char path[STORE_PATH_MAX])
+{
+    bool has_dots = false;
+    for (const char *at = path; (at = strstr(at, "/.")); at += 2) {
+        const char *end = at + 2 + (at[2] == '.');
+        has_dots |= *end == '/' || !*end;
+    }
+    char *real = has_dots ? realpath(path, NULL) : NULL;
+    if (real && strlen(real) < STORE_PATH_MAX)
+        memcpy(path, real, strlen(real) + 1);
+    free(real);
+}
+
 static bool add_given(struct control_submission *s, const struct sched_spec *source, const char *given)
 {
     char path[STORE_PATH_MAX];
@@ -27,6 +41,7 @@ static bool add_given(struct control_submission *s, const struct sched_spec *sou
         return sched_draft_add(&s->draft, SCHED_GIVEN_DIRECTORY, given);
     if (!path_join(s->base, given, path, sizeof path))
         return sched_draft_fail(&s->draft, "directory %.70s: %s", given, strerror(ENAMETOOLONG));
+    resolve_dots(path);
     return check(s, source, path) && sched_draft_add(&s->draft, SCHED_GIVEN_DIRECTORY, path);
 }
 

@@ -89,7 +89,7 @@ err_t control_job_move(struct control *c, struct job_row *job, const char *node,
     const uint32_t rank = how.rank == CONTROL_ALL_RANKS ? 0 : how.rank;
     uint32_t number;
     if (how.rank == CONTROL_ALL_RANKS && job->count > 1)
-        return control_fail(c, E_INVALID, "%s has %u tasks; name the rank to move", job->name, job->count);
+        return control_fail(c, E_INVALID, "%s has %u tasks; name the rank to move, with --rank", job->name, job->count);
     if (rank >= job->count)
         return control_fail(c, E_INVALID, "%s has no rank %u: it has %u tasks", job->name, rank, job->count);
     err_t err = control_node_find(c, node, &number);
