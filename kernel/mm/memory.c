@@ -1,5 +1,9 @@
 /* Memory: taken from the machine page by page as it is touched. A BUDGET_BY_USE Budget pays then; any other pays in
- * full when the Memory is made. */
+ * full when the Memory is made.
+ *
+ * Its frames hang in a radix tree. A slot of a leaf (level 0) holds a frame + 1, plus SLOT_DIRTY; a slot of a higher level
+ * holds the address of a node. The root exists from the start, and is no leaf. A node has only the slots that the
+ * Memory needs, except below the root of a MEMORY_FILE, which can grow. */
 #include <kernel/debug.h>
 #include <kernel/device.h>
 #include <kernel/init.h>
@@ -7,19 +11,27 @@
 #include <kernel/mm.h>
 #include <kernel/sched.h>
 
+#include "vm_local.h"
+
 #define EAGER_COPY_PAGES 64u /* up to here, copying at once is cheaper than the faults of copying on access */
+#define SLOT_RESIDENT 1u
 #define SLOT_DIRTY       2u
+#define LEVEL_BITS 9u
+#define NODE_EFFORT 3000u /* of looking through a node */
+#define FRAME_EFFORT 150u /* of sharing or freeing a frame */
+#define AT_ONCE_NODES 8u /* a Memory with more is freed in pieces */
 
 struct list memory_deferred = LIST_INIT(memory_deferred); /* large Memory that is being freed */
 
-static uint64_t leaves_for(uint64_t pages)
+/* The pages under one slot of that level. */
+static uint64_t span(uint32_t level)
 {
-    return pages ? (pages + MEMORY_LEAF_PAGES - 1) / MEMORY_LEAF_PAGES : 1;
+    return 1ull << LEVEL_BITS * level;
 }
 
-static uint64_t leaf_count(const struct memory *m)
+static uint64_t slots_for(uint64_t pages, uint32_t level)
 {
-    return leaves_for(m->pages);
+    return (pages + span(level) - 1) >> LEVEL_BITS * level;
 }
 
 static uint64_t frame_of(uint64_t slot)
@@ -27,20 +39,25 @@ static uint64_t frame_of(uint64_t slot)
     return slot & ~(PAGE_BYTES - 1);
 }
 
-static size_t leaf_bytes(const struct memory *m, uint64_t leaf)
+/* Of the node of that level which leads to page `index`. */
+static size_t node_slots(const struct memory *m, uint32_t level, uint64_t index)
 {
-    uint64_t rest = m->pages - leaf * MEMORY_LEAF_PAGES;
-    return (rest < MEMORY_LEAF_PAGES && !(m->flags & MEMORY_FILE) ? rest : MEMORY_LEAF_PAGES) * sizeof(uint64_t);
+    if (level == m->height)
+        return m->root_slots;
+    if (m->flags & MEMORY_FILE)
+        return MEMORY_LEAF_PAGES;
+    return smaller(MEMORY_LEAF_PAGES, slots_for(m->pages - (index & -span(level + 1)), level));
 }
 
-/* What a Memory of so many pages costs beside its shell. */
+/* What a new Memory costs beside its shell. */
 static uint64_t memory_cost(const struct memory *m)
 {
-    if (m->borrowed)
-        return 0;
     if (m->by_use)
-        return leaf_count(m) * sizeof(uint64_t *);
-    return m->pages * PAGE_BYTES + m->pages * sizeof(uint64_t) + leaf_count(m) * sizeof(uint64_t *);
+        return m->root_slots * sizeof(uint64_t);
+    uint64_t bytes = m->pages * PAGE_BYTES;
+    for (uint32_t level = 0; level <= m->height; level++)
+        bytes += slots_for(m->pages, level) * sizeof(uint64_t);
+    return bytes;
 }
 
 static bool charge_use(struct memory *m, uint64_t bytes)
@@ -48,25 +65,56 @@ static bool charge_use(struct memory *m, uint64_t bytes)
     return !m->by_use || object_charge(&m->object, bytes) == E_OK;
 }
 
-/* For an index that a program chose. */
-static uint64_t **leaf_link(const struct memory *m, uint64_t index)
+static uint64_t *node_new(struct memory *m, size_t slots)
 {
-    return &m->leaves[arch_index_masked(index, m->pages) / MEMORY_LEAF_PAGES];
+    uint64_t *node = kalloc(slots * sizeof *node);
+    if (node && charge_use(m, slots * sizeof *node))
+        return node;
+    kfree(node, slots * sizeof *node);
+    return NULL;
 }
 
+static void node_free(struct memory *m, uint64_t *node, size_t slots)
+{
+    kfree(node, slots * sizeof *node);
+    if (m->by_use)
+        object_uncharge(&m->object, slots * sizeof *node);
+}
+
+/* NULL if the page has no leaf. *end_out is the first page beyond that leaf, or beyond what is missing. */
+static uint64_t *find_slot(const struct memory *m, uint64_t index, uint64_t *end_out)
+{
+    uint64_t *node = m->root;
+    uint32_t level = m->height;
+    index = arch_index_masked(index, m->pages); /* a program chose it */
+    while ((node = (uint64_t *)node[(index >> LEVEL_BITS * level) % MEMORY_LEAF_PAGES]) && level > 1)
+        level--;
+    *end_out = smaller(m->pages, (index | (span(level) - 1)) + 1);
+    return node ? &node[index % MEMORY_LEAF_PAGES] : NULL;
+}
+
+/* The same, but it makes the nodes on the way. NULL without memory. */
 static uint64_t *frame_slot(struct memory *m, uint64_t index)
 {
-    uint64_t **leaf = leaf_link(m, index);
-    if (!*leaf) {
-        size_t bytes = leaf_bytes(m, index / MEMORY_LEAF_PAGES);
-        uint64_t *slots = kalloc(bytes);
-        if (!slots || !charge_use(m, bytes)) {
-            kfree(slots, bytes);
-            return NULL;
-        }
-        *leaf = slots;
+    uint64_t *node = m->root;
+    index = arch_index_masked(index, m->pages);
+    for (uint32_t level = m->height; node && level > 0; level--) {
+        uint64_t *link = &node[(index >> LEVEL_BITS * level) % MEMORY_LEAF_PAGES];
+        if (!*link)
+            *link = (uint64_t)node_new(m, node_slots(m, level - 1, index));
+        node = (uint64_t *)*link;
     }
-    return &(*leaf)[index % MEMORY_LEAF_PAGES];
+    return node ? &node[index % MEMORY_LEAF_PAGES] : NULL;
+}
+
+/* The first page from `index` on whose slot has the mark, or m->pages. Breathes. */
+static uint64_t next_marked(const struct memory *m, uint64_t index, uint64_t mark)
+{
+    for (uint64_t end; index < m->pages && !m->object.dead; index = end, sched_pace(NODE_EFFORT))
+        for (const uint64_t *slot = find_slot(m, index, &end); slot && index < end; slot++, index++)
+            if (*slot & mark)
+                return index;
+    return m->pages;
 }
 
 /* Takes over `phys`, which may be PAGE_NONE. */
@@ -78,7 +126,7 @@ static bool frame_install(struct memory *m, uint64_t *slot, uint64_t phys)
         page_release(phys);
         return false;
     }
-    *slot = phys + 1;
+    *slot = phys + SLOT_RESIDENT;
     m->resident++;
     return true;
 }
@@ -126,8 +174,16 @@ uint64_t memory_resident_frame(const struct memory *m, uint64_t index)
         return PAGE_NONE;
     if (!memory_is_paged(m))
         return m->base + index * PAGE_BYTES;
-    const uint64_t *leaf = *leaf_link(m, index);
-    return leaf && leaf[index % MEMORY_LEAF_PAGES] ? frame_of(leaf[index % MEMORY_LEAF_PAGES]) : PAGE_NONE;
+    uint64_t end;
+    const uint64_t *slot = find_slot(m, index, &end);
+    return slot && *slot ? frame_of(*slot) : PAGE_NONE;
+}
+
+uint64_t memory_next_resident(const struct memory *m, uint64_t index)
+{
+    if (!memory_is_paged(m))
+        return smaller(index, m->pages);
+    return m->resident ? next_marked(m, index, SLOT_RESIDENT) : m->pages;
 }
 
 void *memory_page_address(struct memory *m, uint64_t index)
@@ -138,6 +194,10 @@ void *memory_page_address(struct memory *m, uint64_t index)
 
 static err_t memory_furnish(struct memory *m)
 {
+    m->height = 1;
+    while (slots_for(m->pages, m->height) > MEMORY_LEAF_PAGES)
+        m->height++;
+    m->root_slots = (uint16_t)slots_for(m->pages, m->height);
     err_t err = object_charge(&m->object, memory_cost(m));
     if (err != E_OK)
         return err;
@@ -147,8 +207,8 @@ static err_t memory_furnish(struct memory *m)
         if (m->base != PAGE_NONE)
             return E_OK;
     } else {
-        m->leaves = kalloc(leaf_count(m) * sizeof(uint64_t *));
-        if (m->leaves)
+        m->root = kalloc(m->root_slots * sizeof *m->root);
+        if (m->root)
             return E_OK;
     }
     object_uncharge(&m->object, memory_cost(m));
@@ -157,7 +217,7 @@ static err_t memory_furnish(struct memory *m)
 
 static err_t memory_shell(struct budget *b, uint64_t bytes, struct memory **out)
 {
-    if (bytes == 0 || bytes > MEMORY_PAGES_MAX * PAGE_BYTES)
+    if (bytes == 0 || bytes > MEMORY_BYTES_BOUND)
         return E_RANGE;
     err_t err = object_create(b, OBJECT_MEMORY, sizeof(**out), out);
     if (err != E_OK)
@@ -218,22 +278,53 @@ void memory_discard(struct memory *m, uint64_t first, uint64_t pages)
 {
     assert(memory_is_paged(m) && first + pages <= m->pages);
     memory_hide(m, first, pages);
-    for (uint64_t index = first; index < first + pages && m->resident; index++) {
-        uint64_t *leaf = m->leaves[index / MEMORY_LEAF_PAGES];
-        if (leaf)
-            frame_release(m, &leaf[index % MEMORY_LEAF_PAGES]);
+    for (uint64_t index = first, end; index < first + pages && m->resident; index = end)
+        for (uint64_t *slot = find_slot(m, index, &end); slot && index < smaller(end, first + pages); index++)
+            frame_release(m, slot++);
+}
+
+/* One step of freeing all from page `keep` on: takes the highest leaf, or a node that has become empty. Nothing is left
+ * from the result on. */
+static uint64_t trim(struct memory *m, uint64_t keep, bool *done_out)
+{
+    uint64_t *node = m->root, *link = NULL, base = 0;
+    uint32_t level = m->height;
+    size_t used = m->root_slots;
+    for (;; used = node_slots(m, --level, base)) {
+        while (used > 0 && !node[used - 1])
+            used--;
+        if (!used || !level)
+            break;
+        link = &node[used - 1];
+        base += (used - 1) * span(level);
+        node = (uint64_t *)*link;
     }
+    const uint64_t first = larger(base, keep), resident = m->resident;
+    if (first < base + used)
+        memory_hide(m, first, base + used - first);
+    for (uint64_t index = first; index < base + used; index++)
+        frame_release(m, &node[index - base]);
+    sched_spend(NODE_EFFORT + (uint32_t)(resident - m->resident) * FRAME_EFFORT);
+    *done_out = !link || base < keep;
+    if (!*done_out) {
+        node_free(m, node, node_slots(m, level, base));
+        *link = 0;
+    }
+    return first;
 }
 
 /* ---- copying ---- */
 
-static bool clone_leaf(struct memory *to, const struct memory *from, uint64_t leaf, bool lazily)
+/* The pages of one leaf, from `index` on. */
+static bool clone_leaf(struct memory *to, struct memory *from, uint64_t index, uint64_t *end_out, bool lazily)
 {
-    const uint64_t *slots = from->leaves[leaf];
-    for (size_t i = leaf_bytes(from, leaf) / sizeof(uint64_t); to->resident < from->resident && i-- > 0;) {
-        if (!slots[i])
+    const uint64_t *slots = find_slot(from, index, end_out);
+    if (slots && lazily)
+        memory_hide(from, index, *end_out - index);
+    for (; slots && index < *end_out && to->resident < from->resident; index++, slots++) {
+        if (!*slots)
             continue;
-        uint64_t phys = slots[i] - 1, *slot = frame_slot(to, leaf * MEMORY_LEAF_PAGES + i);
+        uint64_t phys = frame_of(*slots), *slot = frame_slot(to, index);
         if (!slot || !frame_install(to, slot, lazily && page_share(phys) ? phys : page_copy(phys)))
             return false;
     }
@@ -249,10 +340,8 @@ err_t memory_clone(struct budget *b, struct memory *from, struct memory **out)
     if (err != E_OK)
         return err;
     to->sealed = from->sealed;
-    if (lazily)
-        memory_hide(from, 0, from->pages);
-    for (uint64_t leaf = 0; leaf < leaf_count(from); leaf++) {
-        if (from->leaves[leaf] && !clone_leaf(to, from, leaf, lazily)) {
+    for (uint64_t index = 0; index < from->pages;) {
+        if (!clone_leaf(to, from, index, &index, lazily)) {
             object_put(&to->object);
             return E_NO_MEMORY;
         }
@@ -337,70 +426,61 @@ void memory_mark_dirty(struct memory *m, uint64_t index)
 
 uint64_t memory_take_dirty(struct memory *m, uint64_t first, uint64_t most_pages)
 {
-    uint64_t count = 0, index = first;
-    for (; m->dirty && index < m->pages && count < most_pages; index++) {
-        uint64_t *leaf = *leaf_link(m, index);
-        if (leaf && (leaf[index % MEMORY_LEAF_PAGES] & SLOT_DIRTY)) {
-            leaf[index % MEMORY_LEAF_PAGES] -= SLOT_DIRTY;
-            m->dirty--;
-            count++;
-        } else if (count) {
-            break;
-        } else if (!leaf) {
-            index |= MEMORY_LEAF_PAGES - 1;
+    if (!m->dirty || (first = next_marked(m, first, SLOT_DIRTY)) == m->pages)
+        return 0;
+    uint64_t count = 0, end, *slot = find_slot(m, first, &end);
+    for (; count < smaller(most_pages, end - first) && (slot[count] & SLOT_DIRTY); count++)
+        slot[count] -= SLOT_DIRTY;
+    m->dirty -= count;
+    memory_hide(m, first, count); /* the next store faults */
+    return count ? first << 32 | count : 0;
+}
+
+/* The tree never gets lower or narrower again. */
+static err_t grow(struct memory *m, uint64_t pages)
+{
+    while (slots_for(pages, m->height) > m->root_slots) {
+        const bool is_full = m->root_slots == MEMORY_LEAF_PAGES;
+        const size_t slots = is_full ? 1 : smaller(slots_for(pages, m->height), MEMORY_LEAF_PAGES);
+        uint64_t *root = node_new(m, slots);
+        if (!root)
+            return E_NO_MEMORY;
+        if (is_full) {
+            root[0] = (uint64_t)m->root;
+            m->height++;
+        } else {
+            __builtin_memcpy(root, m->root, m->root_slots * sizeof *root);
+            node_free(m, m->root, m->root_slots);
         }
+        m->root = root;
+        m->root_slots = (uint16_t)slots;
     }
-    memory_hide(m, index - count, count); /* the next store faults */
-    return count ? (index - count) << 32 | count : 0;
-}
-
-static void free_leaf(struct memory *m, uint64_t leaf)
-{
-    uint64_t *slots = m->leaves[leaf];
-    if (!slots)
-        return;
-    size_t bytes = leaf_bytes(m, leaf);
-    for (size_t i = bytes / sizeof(uint64_t); m->resident && i-- > 0;) /* from the top, where a stack has its pages */
-        frame_release(m, &slots[i]);
-    kfree(slots, bytes);
-    m->leaves[leaf] = NULL;
-    if (m->by_use)
-        object_uncharge(&m->object, bytes);
-}
-
-err_t memory_resize(struct memory *m, uint64_t bytes)
-{
-    if (!(m->flags & MEMORY_FILE) || bytes > MEMORY_BYTES_MAX)
-        return m->flags & MEMORY_FILE ? E_RANGE : E_NOT_SUPPORTED;
-    uint64_t pages = (bytes + PAGE_BYTES - 1) / PAGE_BYTES, **leaves = m->leaves;
-    size_t before = leaf_count(m) * sizeof(*leaves), after = leaves_for(pages) * sizeof(*leaves);
-    if (after != before && !(leaves = kalloc(after)))
-        return E_NO_MEMORY;
-    if (after > before && !charge_use(m, after - before)) {
-        kfree(leaves, after);
-        return E_NO_MEMORY;
-    }
-    if (pages < m->pages)
-        memory_discard(m, pages, m->pages - pages);
-    for (uint64_t leaf = leaves_for(pages); leaf < leaf_count(m); leaf++)
-        free_leaf(m, leaf);
-    if (after != before) {
-        __builtin_memcpy(leaves, m->leaves, after < before ? after : before);
-        kfree(m->leaves, before);
-        object_uncharge(&m->object, after < before ? before - after : 0);
-    }
-    m->leaves = leaves;
     m->pages = pages;
     return E_OK;
+}
+
+/* It shrinks from its end, so a page that is gone is never taken for a hole. */
+err_t memory_resize(struct memory *m, uint64_t bytes)
+{
+    if (!(m->flags & MEMORY_FILE) || bytes > MEMORY_BYTES_BOUND)
+        return m->flags & MEMORY_FILE ? E_RANGE : E_NOT_SUPPORTED;
+    const uint64_t pages = (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
+    if (pages >= m->pages)
+        return grow(m, pages);
+    for (bool done = false; !m->object.dead; sched_pace(0)) {
+        m->pages = smaller(m->pages, trim(m, pages, &done));
+        if (done)
+            return E_OK;
+    }
+    return E_GONE;
 }
 
 /* ---- the end ---- */
 
 static void free_finish(struct memory *m)
 {
-    if (m->leaves)
-        kfree(m->leaves, leaf_count(m) * sizeof(uint64_t *));
-    m->leaves = NULL;
+    kfree(m->root, m->root_slots * sizeof *m->root);
+    m->root = NULL;
     m->resident = 0;
     object_uncharge(&m->object, m->object.charged - sizeof(*m));
     m->borrowed = true;
@@ -421,13 +501,14 @@ static void memory_object_kill(struct object *o)
         region_drop(container_of(m->regions.next, struct region, memory_node));
     if (m->borrowed)
         return;
-    if (m->flags & MEMORY_DMA) {
+    bool done = m->flags & MEMORY_DMA;
+    if (done) {
         quiet_dma(m);
         page_free_contiguous(m->base, m->pages);
-        free_finish(m);
-    } else if (m->resident <= MEMORY_LEAF_PAGES) {
-        for (uint64_t leaf = 0; leaf < leaf_count(m); leaf++)
-            free_leaf(m, leaf);
+    }
+    for (uint32_t nodes = 0; !done && nodes < AT_ONCE_NODES && m->resident <= MEMORY_LEAF_PAGES; nodes++)
+        trim(m, 0, &done);
+    if (done) {
         free_finish(m);
     } else {
         object_get(o);
@@ -437,18 +518,14 @@ static void memory_object_kill(struct object *o)
 
 void memory_deferred_work(void)
 {
-    while (!list_empty(&memory_deferred)) {
+    for (bool done; !list_empty(&memory_deferred); sched_pace(0)) {
         struct memory *m = container_of(memory_deferred.next, struct memory, free_node);
-        uint64_t leaf = m->free_next;
-        if (leaf < leaf_count(m)) {
-            m->free_next++;
-            free_leaf(m, leaf);
-        } else {
+        trim(m, 0, &done);
+        if (done) {
             list_remove(&m->free_node);
             free_finish(m);
             object_put(&m->object);
         }
-        sched_breathe();
     }
 }
 

@@ -123,6 +123,14 @@ uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below)
     return first * PAGE_BYTES;
 }
 
+void *boot_alloc(uint64_t bytes)
+{
+    const uint64_t phys = page_alloc_contiguous((bytes + PAGE_BYTES - 1) / PAGE_BYTES, 0);
+    if (phys == PAGE_NONE)
+        panic("no memory for a kernel table of %lu bytes", bytes);
+    return phys_to_virt(phys);
+}
+
 void page_free_contiguous(uint64_t phys, uint64_t pages)
 {
     uint64_t first = phys / PAGE_BYTES;
@@ -162,10 +170,9 @@ uint64_t page_of_zeros;
 
 static void sharing_init(void)
 {
-    uint64_t table = page_alloc_contiguous((page_limit * sizeof *other_owners + PAGE_BYTES - 1) / PAGE_BYTES, 0);
+    other_owners = boot_alloc(page_limit * sizeof *other_owners);
     page_of_zeros = page_alloc();
-    assert(table != PAGE_NONE && page_of_zeros != PAGE_NONE);
-    other_owners = phys_to_virt(table);
+    assert(page_of_zeros != PAGE_NONE);
 }
 INIT_HOOK(INIT_MEMORY, sharing_init);
 

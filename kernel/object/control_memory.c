@@ -15,6 +15,8 @@ err_t control_MEMORY_INFO(struct control *c)
         .flags = m->flags,
         .sealed = m->sealed,
     };
+    if (c->b)
+        c->value = memory_next_resident(m, c->b / PAGE_BYTES) * PAGE_BYTES;
     return copy_to_user(c->a, &info, sizeof(info));
 }
 
@@ -25,7 +27,7 @@ err_t control_MEMORY_SEAL(struct control *c)
 
 err_t control_MEMORY_USERS(struct control *c)
 {
-    c->value = c->object->refs - 1;
+    c->value = c->object->refs - 2; /* without this handle and this call */
     return E_OK;
 }
 

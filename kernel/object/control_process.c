@@ -178,8 +178,5 @@ err_t control_PROCESS_REMAP(struct control *c)
 
 err_t control_PROCESS_PAGES(struct control *c)
 {
-    object_get(c->object); /* the kernel lock is released between pieces */
-    err_t err = vm_pages(process_of(c), c->a, c->b, c->c);
-    object_put(c->object);
-    return err;
+    return vm_pages(process_of(c), c->a, c->b, c->c);
 }

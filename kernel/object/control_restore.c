@@ -94,7 +94,7 @@ err_t control_RESTORE_HANDLES(struct control *c)
     struct process *p;
     err_t err = unstarted_process(c, c->a, &p);
     if (err == E_OK)
-        err = p->handles.used || c->c > HANDLES_BY_USE_MAX ? E_INVALID : handle_reserve(p, (uint32_t)c->c);
+        err = p->handles.used || c->c > HANDLES_BOUND ? E_INVALID : handle_reserve(p, (uint32_t)c->c);
     if (err != E_OK)
         return err;
     p->handles.free = 0;

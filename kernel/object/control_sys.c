@@ -49,7 +49,12 @@ err_t sys_control(struct trap_frame *f)
     if (err != E_OK)
         return err;
     c.object = e->object;
+    const bool breathes = type == OBJECT_MEMORY || type == OBJECT_PROCESS; /* another thread may close the handle */
+    if (breathes)
+        object_get(c.object);
     err = row->function(&c);
+    if (breathes)
+        object_put(c.object);
     f->rdx = c.value;
     return err;
 }

@@ -5,21 +5,33 @@
 #include <kernel/process.h>
 
 #define CHUNK_BYTES (HANDLE_CHUNK * sizeof(struct handle_entry))
+#define CHUNK_COST  (CHUNK_BYTES + sizeof(struct handle_entry *))
+
+static size_t directory_bytes(uint32_t chunks)
+{
+    return (chunks + 1) * sizeof(struct handle_entry *);
+}
 
 static err_t table_grow(struct process *p)
 {
     struct handle_table *t = &p->handles;
-    if (t->capacity >= (p->object.budget->flags & BUDGET_BY_USE ? HANDLES_BY_USE_MAX : HANDLES_MAX))
+    const uint32_t count = t->capacity / HANDLE_CHUNK;
+    if (t->capacity >= (p->object.budget->flags & BUDGET_BY_USE ? HANDLES_BOUND : HANDLES_MAX))
         return E_FULL;
-    err_t err = object_charge(&p->object, CHUNK_BYTES);
+    err_t err = object_charge(&p->object, CHUNK_COST);
     if (err != E_OK)
         return err;
-    struct handle_entry *chunk = kalloc(CHUNK_BYTES);
-    if (!chunk) {
-        object_uncharge(&p->object, CHUNK_BYTES);
+    struct handle_entry *chunk = kalloc(CHUNK_BYTES), **chunks = kalloc(directory_bytes(count + 1));
+    if (!chunk || !chunks) {
+        kfree(chunk, CHUNK_BYTES);
+        kfree(chunks, directory_bytes(count + 1));
+        object_uncharge(&p->object, CHUNK_COST);
         return E_NO_MEMORY;
     }
-    t->chunks[t->capacity / HANDLE_CHUNK] = chunk;
+    __builtin_memcpy(chunks, t->chunks, count * sizeof *chunks);
+    kfree(t->chunks, directory_bytes(count));
+    t->chunks = chunks;
+    t->chunks[count] = chunk;
     for (uint32_t i = HANDLE_CHUNK; i-- > 0;) {
         chunk[i].generation = 1;
         chunk[i].next_free = t->free;
@@ -132,7 +144,9 @@ bool handle_any(struct process *p, handle_wanted wanted)
 bool handle_table_drain(struct process *p, uint32_t limit)
 {
     struct handle_table *t = &p->handles;
-    for (uint32_t i = t->capacity; t->used > 0 && i-- > 0 && limit > 0;) {
+    while (t->used > 0 && limit > 0) {
+        const uint32_t i = t->capacity - ++t->drained;
+        assert(i < t->capacity);
         struct handle_entry *e = handle_slot(t, i);
         if (!e->object)
             continue;
@@ -146,7 +160,7 @@ bool handle_table_drain(struct process *p, uint32_t limit)
 
 err_t handle_table_retain(struct process *p, uint64_t keep, uint32_t count)
 {
-    err_t err = count > HANDLES_BY_USE_MAX ? E_RANGE : E_OK;
+    err_t err = count > HANDLES_BOUND ? E_RANGE : E_OK;
     for (uint32_t i = 0; i < count && err == E_OK; i++) {
         handle_t h = HANDLE_NONE;
         err = copy_from_user(&h, keep + i * sizeof h, sizeof h);
@@ -169,7 +183,8 @@ void handle_table_free(struct process *p)
     assert(t->used == 0);
     for (uint32_t i = 0; i < t->capacity; i += HANDLE_CHUNK) {
         kfree(t->chunks[i / HANDLE_CHUNK], CHUNK_BYTES);
-        object_uncharge(&p->object, CHUNK_BYTES);
+        object_uncharge(&p->object, CHUNK_COST);
     }
+    kfree(t->chunks, directory_bytes(t->capacity / HANDLE_CHUNK));
     *t = (struct handle_table){0};
 }

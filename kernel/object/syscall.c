@@ -44,6 +44,7 @@ static __attribute__((noinline)) void plain_call(struct trap_frame *f)
     const uint64_t rdx = f->rdx; /* the one argument that a failed call has changed */
     for (;; f->rdx = rdx) {
         budget_refused = NULL;
+        sched_effort = 0;
         f->rax = plain_calls[number](f);
         if (f->rax != E_NO_MEMORY || asks_for_pages(number, f) || !out_of_memory_resolve_call())
             break;

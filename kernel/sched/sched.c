@@ -30,6 +30,7 @@ static uint64_t online; /* affinity bits of the CPUs that schedule */
 static uint32_t online_count;
 static uint64_t slice_ticks;
 struct cpu_hosting cpu_hosting[CPUS_MAX];
+uint32_t sched_effort;
 
 always_inline bool is_idle(const struct cpu *c)
 {
@@ -428,6 +429,7 @@ void sched_breathe(void)
     for (uint32_t i = 0; i < BREATH; i++) /* those who wait must get a chance to see it free */
         arch_relax();
     kernel_lock();
+    sched_effort = 0;
 }
 
 /* ---- waiting and waking ---- */

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define FDS_MAX        16384
+#define FDS_MAX        65536 /* as many as a process can have handles */
 #define PATH_MAX_BYTES 1024
 /* A relative path has the same limit as an absolute one, so servers take longer paths than programs can name. */
 #define ABSOLUTE_BYTES 2040

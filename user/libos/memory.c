@@ -1,5 +1,6 @@
 /* Memory objects and mappings of this process. */
 #include <abi/paging.h>
+#include <abi/sizes.h>
 #include <os/memory.h>
 #include <os/startup.h>
 #include <os/syscall.h>
@@ -21,7 +22,7 @@ static err_t map_all(handle_t handle, uint64_t bytes, uint32_t vm_flags, struct 
 err_t os_memory_create(uint64_t bytes, uint32_t flags, struct os_memory *memory_out)
 {
     handle_t handle;
-    if (bytes == 0 || bytes > 1ull << 40)
+    if (bytes == 0 || bytes > MEMORY_BYTES_BOUND)
         return E_RANGE;
     bytes = pages_up(bytes);
     err_t err = os_create(os_budget(), OBJECT_MEMORY, bytes, flags, 0, &handle);

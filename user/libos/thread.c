@@ -73,24 +73,29 @@ static err_t thread_area(uint64_t stack_bytes, struct os_memory *area_out)
 }
 
 /* Where IPC buffers are put: a region of its own, slots used in turn, so that a new buffer does not meet what the
- * kernel placed, nor one whose thread is just ending. */
+ * kernel placed, nor one whose thread is just ending. The region doubles when it is crowded. */
 #define IPC_REGION 0x0000060000000000ull
-#define IPC_SLOTS  4096u
+#define IPC_SLOTS_FIRST 4096u
+#define IPC_SLOTS_MAX (1u << 24)
 
 static err_t thread_object(struct os_thread *thread, uint32_t priority)
 {
-    static uint32_t next_slot;
-    err_t err = E_FULL;
-    for (uint32_t tries = 0; tries < IPC_SLOTS; tries++) {
-        uint64_t slot = __atomic_fetch_add(&next_slot, 1, __ATOMIC_RELAXED) % IPC_SLOTS;
-        uint64_t at = IPC_REGION + slot * 4 * PAGE_BYTES;
-        err = os_create(os_budget(), OBJECT_THREAD, os_process(), at, priority, &thread->handle);
-        if (err != E_EXISTS) {
-            thread->ipc = (struct ipc_buffer *)at;
-            return err;
+    static uint32_t next_slot, slot_count = IPC_SLOTS_FIRST;
+    for (uint32_t slots = __atomic_load_n(&slot_count, __ATOMIC_RELAXED);; slots *= 2) {
+        for (uint32_t tries = 0; tries < slots / 2; tries++) {
+            uint64_t slot = __atomic_fetch_add(&next_slot, 1, __ATOMIC_RELAXED) % slots;
+            uint64_t at = IPC_REGION + slot * 4 * PAGE_BYTES;
+            err_t err = os_create(os_budget(), OBJECT_THREAD, os_process(), at, priority, &thread->handle);
+            if (err != E_EXISTS) {
+                thread->ipc = (struct ipc_buffer *)at;
+                return err;
+            }
         }
+        if (slots == IPC_SLOTS_MAX)
+            return E_FULL;
+        __atomic_store_n(&next_slot, slots, __ATOMIC_RELAXED);
+        __atomic_store_n(&slot_count, 2 * slots, __ATOMIC_RELAXED);
     }
-    return err;
 }
 
 static err_t thread_run(struct os_thread *thread)

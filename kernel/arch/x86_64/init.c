@@ -20,6 +20,7 @@ void arch_early_init(void)
 {
     struct machine_cpu *m = machine_this();
     paging_init();
+    stacks_init();
     if (!tables_prepare(m))
         panic("no memory for the first CPU's stacks");
     descriptors_load(m);

@@ -75,6 +75,7 @@ void syscall_init(void);
 void syscall_use_isolation(void);
 void fpu_init(void);
 
+void stacks_init(void);
 /* A kernel stack with a guard page; lowest usable address, 0 without memory. */
 uint64_t stack_alloc(void);
 void stack_free(uint64_t base);

@@ -2,6 +2,7 @@
  * faults instead of damaging a neighbour. Some free ones keep their pages, since unmapping costs a flush on all CPUs.
  */
 #include <base/mem.h>
+#include <kernel/bitset.h>
 #include <kernel/debug.h>
 #include <kernel/mm.h>
 
@@ -13,21 +14,27 @@
 
 #define KEPT_MAX 16
 
-static uint64_t slots_used[STACK_SLOTS / 64];
+static struct bitset freed; /* of the slots below fresh_slot */
+static uint64_t fresh_slot, slot_count;
 static uint64_t kept[KEPT_MAX];
 static uint32_t kept_count;
 
+/* Pages run out before slots do. */
+void stacks_init(void)
+{
+    slot_count = pages_total() / (KERNEL_STACK_BYTES / PAGE_BYTES);
+    slot_count = slot_count < STACK_SLOTS ? slot_count : STACK_SLOTS;
+    bitset_init(&freed, boot_alloc(bitset_bytes(slot_count)), slot_count);
+}
+
 static bool slot_alloc(uint64_t *slot_out)
 {
-    for (uint64_t word = 0; word < STACK_SLOTS / 64; word++) {
-        if (slots_used[word] == UINT64_MAX)
-            continue;
-        uint64_t bit = (uint64_t)__builtin_ctzll(~slots_used[word]);
-        slots_used[word] |= 1ull << bit;
-        *slot_out = word * 64 + bit;
-        return true;
-    }
-    return false;
+    *slot_out = bitset_first(&freed);
+    if (*slot_out != BITSET_NONE)
+        bitset_put(&freed, *slot_out, false);
+    else if (fresh_slot < slot_count)
+        *slot_out = fresh_slot++;
+    return *slot_out != BITSET_NONE;
 }
 
 static void unmap(uint64_t base, uint64_t bytes)
@@ -42,8 +49,7 @@ static void unmap(uint64_t base, uint64_t bytes)
 
 static void slot_release(uint64_t base)
 {
-    uint64_t slot = (base - STACK_WINDOW) / STACK_SLOT_BYTES;
-    slots_used[slot / 64] &= ~(1ull << (slot % 64));
+    bitset_put(&freed, (base - STACK_WINDOW) / STACK_SLOT_BYTES, true);
 }
 
 static bool map(uint64_t base)
@@ -93,10 +99,10 @@ bool arch_stack_bounds(uint64_t address, uint64_t *low_out, uint64_t *high_out)
         *high_out = (uint64_t)boot_stack_top;
         return true;
     }
-    if (address < STACK_WINDOW || address >= STACK_WINDOW + STACK_SLOTS * STACK_SLOT_BYTES)
+    if (address < STACK_WINDOW || address >= STACK_WINDOW + fresh_slot * STACK_SLOT_BYTES)
         return false;
     uint64_t slot = (address - STACK_WINDOW) / STACK_SLOT_BYTES;
     *low_out = STACK_WINDOW + slot * STACK_SLOT_BYTES + KERNEL_STACK_BYTES;
     *high_out = *low_out + KERNEL_STACK_BYTES;
-    return address >= *low_out && (slots_used[slot / 64] >> (slot % 64) & 1);
+    return address >= *low_out && !bitset_has(&freed, slot);
 }

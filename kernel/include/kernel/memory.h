@@ -7,9 +7,7 @@
 struct process;
 struct device;
 
-/* Frames of up to 512 pages lie in one array; larger Memory has an array of such arrays. */
-#define MEMORY_LEAF_PAGES 512u
-#define MEMORY_PAGES_MAX  (MEMORY_BYTES_MAX / PAGE_BYTES)
+#define MEMORY_LEAF_PAGES 512u /* slots in a node of the tree of frames */
 
 struct memory {
     struct object object;
@@ -22,14 +20,14 @@ struct memory {
     uint8_t page_flags;              /* PAGE_DEVICE or PAGE_COMBINE for device memory */
     uint64_t base;                   /* borrowed or contiguous: first physical address */
     uint64_t hole_first, hole_pages; /* pages of it that nobody may see (MSI-X tables) */
-    uint64_t **leaves;               /* per page: frame + 1, plus SLOT_DIRTY; 0: not there yet */
+    uint64_t *root; /* of the tree of frames; see memory.c */
+    uint16_t root_slots, height;
     uint64_t dirty;                  /* pages with SLOT_DIRTY */
     struct list regions;             /* struct region.memory_node */
     uint32_t writable_regions;
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
     struct list free_node;
-    uint64_t free_next;  /* next leaf to free */
     struct memory *copy; /* only during PROCESS_CLONE; holds a reference */
 };
 
@@ -56,10 +54,12 @@ err_t memory_borrow(struct budget *b, uint64_t base, uint64_t bytes, uint32_t pa
 /* Physical address of page `index`, brought in if need be. E_NO_MEMORY when the machine is out of pages. */
 err_t memory_frame(struct memory *m, uint64_t index, uint64_t *phys_out);
 uint64_t memory_resident_frame(const struct memory *m, uint64_t index); /* PAGE_NONE if it is not there */
+/* The first resident page from `index` on, or its number of pages. Breathes. */
+uint64_t memory_next_resident(const struct memory *m, uint64_t index);
 /* Of a MEMORY_FILE. The page is resident. */
 void memory_mark_dirty(struct memory *m, uint64_t index);
-uint64_t memory_take_dirty(struct memory *m, uint64_t first, uint64_t most_pages); /* as MEMORY_TAKE_DIRTY */
-err_t memory_resize(struct memory *m, uint64_t bytes);
+uint64_t memory_take_dirty(struct memory *m, uint64_t first, uint64_t most_pages); /* as MEMORY_TAKE_DIRTY; breathes */
+err_t memory_resize(struct memory *m, uint64_t bytes); /* breathes */
 /* Copies to or from kernel memory. The range must lie inside. */
 err_t memory_read(struct memory *m, uint64_t offset, void *to, uint64_t bytes);
 err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t bytes);

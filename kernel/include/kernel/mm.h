@@ -11,6 +11,7 @@ struct budget;
 uint64_t page_alloc(void);                                      /* zeroed; PAGE_NONE when out */
 uint64_t page_alloc_dirty(void);                                /* the same, with whatever was in it */
 uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below); /* zeroed, naturally ascending; below 0: anywhere */
+void *boot_alloc(uint64_t bytes); /* zeroed pages for a table that stays; panics when out */
 void page_free(uint64_t phys);
 void page_free_contiguous(uint64_t phys, uint64_t pages);
 /* A page can have several owners, none of whom may write it before page_unshare. False: copy it instead. */

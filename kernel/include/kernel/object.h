@@ -10,6 +10,7 @@
 #include <abi/capture.h>
 #include <abi/info.h>
 #include <abi/paging.h>
+#include <abi/sizes.h>
 #include <abi/types.h>
 #include <kernel/arch.h>
 #include <kernel/list.h>
@@ -163,10 +164,11 @@ struct handle_entry {
 };
 
 struct handle_table {
-    struct handle_entry *chunks[HANDLES_BY_USE_MAX / HANDLE_CHUNK + 1]; /* a spare NULL for arch_index_below() */
-    uint32_t capacity;                                                  /* entries that exist */
+    struct handle_entry **chunks; /* and a spare NULL for arch_index_below() */
+    uint32_t capacity;            /* entries that exist */
     uint32_t used;
-    uint32_t free; /* index + 1 of the first free entry */
+    uint32_t free;    /* index + 1 of the first free entry */
+    uint32_t drained; /* entries at its end that handle_table_drain() has emptied */
 };
 
 always_inline struct handle_entry *handle_slot(struct handle_table *t, uint32_t index)

@@ -112,6 +112,18 @@ static inline err_t sched_pending(struct thread *t)
 void sched_yield(void);
 /* Lets other CPUs have the kernel lock between bounded pieces of work. Anything may have changed afterwards. */
 void sched_breathe(void);
+/* Work that grows with a size reports its cost, in rough instructions, and breathes once the hold is spent. */
+#define EFFORT_MAX 50000u
+extern uint32_t sched_effort; /* since this system call began or last breathed */
+static inline bool sched_spend(uint32_t cost)
+{
+    return (sched_effort += cost) >= EFFORT_MAX;
+}
+static inline void sched_pace(uint32_t cost)
+{
+    if (sched_spend(cost))
+        sched_breathe();
+}
 
 /* A plain queue of waiting threads, for kernel code. */
 static inline void wait_queue_init(struct wait_queue *q)

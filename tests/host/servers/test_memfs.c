@@ -13,7 +13,8 @@ static void set_up(void)
 {
     if (!memory)
         memory = aligned_alloc(PAGE_BYTES, POOL_PAGES * PAGE_BYTES);
-    pages_init(&pool, memory, POOL_PAGES * PAGE_BYTES);
+    static _Alignas(8) uint8_t taken[POOL_STORAGE_BYTES(POOL_PAGES * PAGE_BYTES)];
+    pages_init(&pool, memory, POOL_PAGES * PAGE_BYTES, memset(taken, 0, sizeof taken));
     static _Alignas(8) uint8_t storage[MEMFS_STORAGE_BYTES(NODES)];
     memset(storage, 0, sizeof storage);
     memfs_init(&fs, &pool, storage, NODES);
@@ -107,6 +108,30 @@ static void test_holes_and_the_bound(void)
     CHECK_EQUAL(memfs_write(&fs, file, MEMFS_FILE_MAX, data, 1, 1, &done), E_TOO_BIG);
     CHECK_EQUAL(memfs_truncate(&fs, file, MEMFS_FILE_MAX + 1, 1), E_TOO_BIG);
     CHECK_EQUAL(memfs_truncate(&fs, file, 0, 1), E_OK);
+    CHECK_EQUAL(pool.used, 0);
+}
+
+static void test_a_sparse_file_of_terabytes(void)
+{
+    static const uint64_t offsets[] = {0, 5 * PAGE_BYTES, 3ull << 30, (4ull << 30) + 4 * PAGE_BYTES, 5ull << 30, 3ull << 40};
+    enum { COUNT = sizeof offsets / sizeof *offsets };
+    set_up();
+    uint32_t file = make("/f", FILE_REGULAR), done;
+    for (size_t i = 0; i < COUNT; i++)
+        CHECK_EQUAL(memfs_write(&fs, file, offsets[i], &(uint8_t){(uint8_t)(i + 1)}, 1, 1, &done), E_OK);
+    for (size_t left = COUNT; left > 0; left--) {
+        uint64_t at = 0;
+        for (size_t i = 0; i < left; i++, at += PAGE_BYTES) {
+            uint8_t byte = 0;
+            at = memfs_next_page(&fs, file, at);
+            CHECK_EQUAL(at, offsets[i]);
+            CHECK_EQUAL(memfs_read(&fs, file, at, &byte, 1), 1);
+            CHECK_EQUAL(byte, i + 1);
+        }
+        CHECK(memfs_next_page(&fs, file, at) >= fs.nodes[file].bytes);
+        CHECK_EQUAL(memfs_truncate(&fs, file, offsets[left - 1], 1), E_OK);
+        CHECK_EQUAL(fs.nodes[file].page_count, pool.used);
+    }
     CHECK_EQUAL(pool.used, 0);
 }
 
@@ -252,6 +277,7 @@ int main(void)
     RUN(test_contents_last_as_long_as_any_hard_link);
     RUN(test_readdir_survives_changes);
     RUN(test_holes_and_the_bound);
+    RUN(test_a_sparse_file_of_terabytes);
     RUN(test_files_leave_a_reserve);
     RUN(test_a_failed_write_keeps_no_pages);
     RUN(test_nodes_run_out_cleanly);

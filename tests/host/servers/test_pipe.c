@@ -9,7 +9,9 @@ static void set_up(uint32_t page_count)
 {
     free(memory);
     memory = aligned_alloc(PAGE_BYTES, page_count * PAGE_BYTES);
-    pages_init(&pool, memory, page_count * PAGE_BYTES);
+    static uint64_t taken[16];
+    CHECK(POOL_STORAGE_BYTES(page_count * PAGE_BYTES) <= sizeof taken);
+    pages_init(&pool, memory, page_count * PAGE_BYTES, memset(taken, 0, sizeof taken));
 }
 
 static void test_order(void)

@@ -1,5 +1,6 @@
 /* System V shared memory. A segment's file has a page with its struct shmid_ds, and then its data. */
 #include <abi/mounts.h>
+#include <abi/sizes.h>
 #include <idl/file.h>
 #include <sys/param.h>
 #include <sys/shm.h>
@@ -33,7 +34,7 @@ int shmget(key_t key, size_t bytes, int flags)
 {
     struct shmid_ds header = {
         .shm_perm = sysv_permissions(key, flags), .shm_segsz = bytes, .shm_ctime = time(NULL), .shm_cpid = getpid()};
-    const uint64_t file_bytes = bytes && bytes <= MEMORY_BYTES_MAX - PAGE_BYTES ? PAGE_BYTES + pages_up(bytes) : 0;
+    const uint64_t file_bytes = bytes && bytes <= MEMORY_BYTES_BOUND - PAGE_BYTES ? PAGE_BYTES + pages_up(bytes) : 0;
     if (flags & SHM_HUGETLB)
         return libc_fail(ENOMEM);
     const int id = sysv_get(FAMILY, flags,

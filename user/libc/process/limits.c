@@ -14,6 +14,10 @@
         RLIM_INFINITY, RLIM_INFINITY                                                                                   \
     }
 
+/* The C library of releases up to 0.3 has a table of this size, and believes the limit that it inherits. So it gets no
+ * higher one, and the true limit travels in struct inherited_more. */
+#define FDS_USUAL 16384
+
 struct ended_usage children_usage;
 
 static struct inherited_more more;
@@ -24,7 +28,7 @@ static struct rlimit limits[RLIM_NLIMITS] = {
     [RLIMIT_STACK] = {LOAD_PROGRAM_STACK_BYTES, RLIM_INFINITY},
     [RLIMIT_CORE] = {0, RLIM_INFINITY},
     [RLIMIT_NPROC] = UNLIMITED,
-    [RLIMIT_NOFILE] = {FDS_MAX, FDS_MAX},
+    [RLIMIT_NOFILE] = {FDS_USUAL, FDS_MAX},
     [RLIMIT_AS] = UNLIMITED,
     [RLIMIT_RSS] = UNLIMITED,
     [RLIMIT_MEMLOCK] = UNLIMITED,
@@ -47,6 +51,8 @@ void limits_start(void)
         return;
     memcpy(&more, rest, sizeof more);
     memcpy(limits + INHERITED_LIMITS, more.limits, sizeof more.limits);
+    if (more.descriptors[1] && more.descriptors[1] <= FDS_MAX)
+        limits[RLIMIT_NOFILE] = (struct rlimit){more.descriptors[0], more.descriptors[1]};
 }
 
 struct inherited_more *shoal_inherited_more(void)
@@ -69,6 +75,9 @@ struct process_usage process_own_usage(bool with_memory)
 void limits_save(struct inherited *to)
 {
     memcpy(to->limits, limits, sizeof to->limits);
+    for (int i = 0; i < 2; i++)
+        if (to->limits[RLIMIT_NOFILE][i] > FDS_USUAL)
+            to->limits[RLIMIT_NOFILE][i] = FDS_USUAL;
     to->nice = (int16_t)process_own_usage(false).nice;
     to->umask = (uint16_t)(0777 & ~file_creation_mode(0777));
 }
@@ -77,6 +86,8 @@ void limits_save_more(struct inherited_more *to)
 {
     *to = more;
     memcpy(to->limits, limits + INHERITED_LIMITS, sizeof to->limits);
+    to->descriptors[0] = (uint32_t)limits[RLIMIT_NOFILE].rlim_cur;
+    to->descriptors[1] = (uint32_t)limits[RLIMIT_NOFILE].rlim_max;
 }
 
 static uint64_t ns_of(rlim_t seconds)

@@ -12,12 +12,12 @@
 #include <os/syscall.h>
 #include <string.h>
 
-#define MEMORIES_MAX  4096u /* each takes a handle; beyond that, unused ones move back to the pool */
+#define WIDENED_BYTES ((4ull << 30) + 4 * PAGE_BYTES) /* the largest file of release 0.2 */
 #define CLONE_RIGHTS  (READER_RIGHTS | RIGHT_WRITE | RIGHT_MANAGE)
 #define READER_RIGHTS (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 
 static const uint8_t zeros[PAGE_BYTES];
-static uint32_t memory_count;
+static uint32_t memory_count; /* at names.memories_max, unused ones move back to the pool */
 
 bool mapping_is_in_use(const struct memfs_node *node)
 {
@@ -58,11 +58,18 @@ static void close_memory(struct memfs_node *node)
     memory_count--;
 }
 
+/* The offset of the first page from `offset` on that is no hole. At or beyond the file's end if there is none. */
+static uint64_t next_page(const struct memfs_node *node, uint64_t offset)
+{
+    struct memory_info info;
+    if (!node->memory)
+        return memfs_next_page(&names.fs, node->content, offset);
+    return os_control(node->memory, OP_MEMORY_INFO, (uint64_t)&info, MOUNT_MEMORY_OFFSET + offset, 0, 0).value - MOUNT_MEMORY_OFFSET;
+}
+
 /* Reads the page at `offset`. Returns its length, or 0 if it holds only zeros. */
 static uint32_t read_page(const struct memfs_node *node, uint64_t offset, uint8_t page[PAGE_BYTES])
 {
-    if (!node->memory && !memfs_has_page(&names.fs, node->content, offset))
-        return 0;
     uint32_t count = memfs_read(&names.fs, node->content, offset, page, PAGE_BYTES);
     return memcmp(page, zeros, count) ? count : 0;
 }
@@ -78,7 +85,7 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
     if (os_create(names.contents_budget, OBJECT_MEMORY, PAGE_BYTES, MEMORY_SHARED | MEMORY_FILE, 0, &memory))
         return E_FULL;
     err_t err = resize(memory, bytes);
-    for (uint64_t at = 0; !err && at < bytes && (node->memory || node->page_count); at += PAGE_BYTES) {
+    for (uint64_t at = 0; !err && (at = next_page(node, at)) < bytes; at += PAGE_BYTES) {
         uint32_t count = read_page(node, at, page);
         err = put(memory, at, page, count) == count ? E_OK : E_FULL;
     }
@@ -98,7 +105,7 @@ static err_t move_to_new_memory(struct memfs_node *node, uint64_t bytes)
 static void move_to_pool(struct memfs_node *node)
 {
     uint8_t page[PAGE_BYTES];
-    for (uint64_t at = 0; at < node->bytes; at += PAGE_BYTES) {
+    for (uint64_t at = 0; (at = next_page(node, at)) < node->bytes; at += PAGE_BYTES) {
         uint32_t count = read_page(node, at, page);
         if (memfs_write_pages(&names.fs, node->content, at, page, count) != count) {
             memfs_free_pages(&names.fs, node->content);
@@ -112,12 +119,12 @@ static void move_to_pool(struct memfs_node *node)
 static bool make_room(void)
 {
     static uint32_t next;
-    for (uint32_t i = 0; memory_count == MEMORIES_MAX && i < names.fs.next_new; i++) {
+    for (uint32_t i = 0; memory_count == names.memories_max && i < names.fs.next_new; i++) {
         struct memfs_node *node = &names.fs.nodes[next++ % names.fs.next_new];
         if (node->memory && !mapping_is_in_use(node))
             move_to_pool(node);
     }
-    return memory_count < MEMORIES_MAX;
+    return memory_count < names.memories_max;
 }
 
 /* Before a change that keeps the first `bytes`. */
@@ -133,15 +140,21 @@ static bool is_within_quota(const struct memfs_node *node, uint64_t end)
     return !allocates || quota_left(&names.fs, node->content);
 }
 
+/* How long its Memory is while the file has `bytes`. */
+static uint64_t memory_bytes(const struct memfs_node *node, uint64_t bytes)
+{
+    return node->widened && bytes < WIDENED_BYTES ? WIDENED_BYTES : bytes;
+}
+
 static uint32_t write_memory(struct memfs_node *node, uint64_t offset, const void *from, uint32_t count)
 {
-    bool grows = offset + count > node->bytes && !node->widened;
+    bool grows = offset + count > memory_bytes(node, node->bytes);
     if (!count || leave_private_users(node, node->bytes) || !is_within_quota(node, offset + count) ||
         (grows && resize(node->memory, offset + count)))
         return 0;
     uint32_t done = put(node->memory, offset, from, count);
     if (grows && done < count)
-        resize(node->memory, done && offset + done > node->bytes ? offset + done : node->bytes);
+        resize(node->memory, memory_bytes(node, done && offset + done > node->bytes ? offset + done : node->bytes));
     mapping_charge(node);
     return done;
 }
@@ -154,7 +167,7 @@ static err_t truncate_memory(struct memfs_node *node, uint64_t bytes)
         return E_OK;
     }
     if (leave_private_users(node, kept) || resize(node->memory, node->widened ? kept : bytes) ||
-        (node->widened && resize(node->memory, MEMFS_FILE_MAX)))
+        (node->widened && resize(node->memory, memory_bytes(node, bytes))))
         return E_FULL;
     put(node->memory, kept, zeros, (uint32_t)(-kept % PAGE_BYTES)); /* fails only for a hole */
     mapping_charge(node);
@@ -213,7 +226,7 @@ bool mapping_clone(struct memfs_node *from, struct memfs_node *to)
 err_t mapping_widen(struct memfs_node *node)
 {
     err_t err = memory_of_node(node, true);
-    if (!err && !(err = resize(node->memory, MEMFS_FILE_MAX)))
+    if (!err && !(err = resize(node->memory, node->bytes > WIDENED_BYTES ? node->bytes : WIDENED_BYTES)))
         node->widened = true;
     return err;
 }

@@ -239,31 +239,41 @@ uint32_t memfs_entry(const struct memfs *fs, uint32_t dir, uint64_t position)
 
 /* ---- contents ---- */
 
-/* Where the reference to page `index` of a file is kept; NULL if its table is not there (and, with `make`, cannot be).
- */
-static uint32_t *page_slot(struct memfs *fs, struct memfs_node *node, uint64_t index, bool make)
+#define NEAR_PAGES (MEMFS_REFS * MEMFS_REFS) /* under `table` */
+#define FAR_FIRST  (MEMFS_DIRECT + NEAR_PAGES)
+#define FAR_PAGES  (MEMFS_REFS * NEAR_PAGES)
+
+/* The reference to page `index` of a file, or else the empty one to the table that would lead to it. *span_out is the
+ * number of pages under that reference. With `make` it adds tables as far as there are pages. */
+static uint32_t *walk(struct memfs *fs, struct memfs_node *node, uint64_t index, bool make, uint64_t *span_out)
 {
+    *span_out = 1;
     if (index < MEMFS_DIRECT)
         return &node->direct[index];
-    index -= MEMFS_DIRECT;
-    uint32_t *table = &node->table;
-    if (*table == PAGE_REF_NONE && (!make || (*table = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
-        return NULL;
-    uint32_t *refs = (uint32_t *)pages_at(fs->pages, *table) + index / MEMFS_REFS;
-    if (*refs == PAGE_REF_NONE && (!make || (*refs = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
-        return NULL;
-    return (uint32_t *)pages_at(fs->pages, *refs) + index % MEMFS_REFS;
+    const bool is_far = index >= FAR_FIRST;
+    uint32_t *ref = is_far ? &node->far_table : &node->table;
+    index -= is_far ? FAR_FIRST : MEMFS_DIRECT;
+    for (*span_out = is_far ? FAR_PAGES : NEAR_PAGES; *span_out > 1;) {
+        if (*ref == PAGE_REF_NONE && (!make || (*ref = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
+            break;
+        *span_out /= MEMFS_REFS;
+        ref = (uint32_t *)pages_at(fs->pages, *ref) + (index >> __builtin_ctzll(*span_out)) % MEMFS_REFS;
+    }
+    return ref;
 }
 
 static uint32_t page_of(const struct memfs *fs, uint32_t n, uint64_t index)
 {
-    uint32_t *slot = page_slot((struct memfs *)fs, (struct memfs_node *)&fs->nodes[n], index, false);
-    return slot ? *slot : PAGE_REF_NONE;
+    uint64_t span;
+    return *walk((struct memfs *)fs, &fs->nodes[n], index, false, &span);
 }
 
-bool memfs_has_page(const struct memfs *fs, uint32_t n, uint64_t offset)
+uint64_t memfs_next_page(const struct memfs *fs, uint32_t n, uint64_t offset)
 {
-    return page_of(fs, n, offset / PAGE_BYTES) != PAGE_REF_NONE;
+    uint64_t index = offset / PAGE_BYTES, span;
+    while (index < MEMFS_FILE_PAGES && *walk((struct memfs *)fs, &fs->nodes[n], index, false, &span) == PAGE_REF_NONE)
+        index += span - (index - (index >= FAR_FIRST ? FAR_FIRST : MEMFS_DIRECT)) % span;
+    return index * PAGE_BYTES;
 }
 
 static uint32_t min_u32(uint64_t a, uint64_t b)
@@ -308,10 +318,11 @@ uint32_t memfs_write_pages(struct memfs *fs, uint32_t n, uint64_t offset, const 
     while (done < count) {
         uint32_t in_page = (uint32_t)((offset + done) % PAGE_BYTES);
         uint32_t part = min_u32(count - done, PAGE_BYTES - in_page);
-        if (fs->pages->used - used_before >= allowed && !memfs_has_page(fs, n, offset + done))
+        if (fs->pages->used - used_before >= allowed && page_of(fs, n, (offset + done) / PAGE_BYTES) == PAGE_REF_NONE)
             break;
-        uint32_t *slot = page_slot(fs, node, (offset + done) / PAGE_BYTES, true);
-        if (!slot || (*slot == PAGE_REF_NONE && (*slot = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
+        uint64_t span;
+        uint32_t *slot = walk(fs, node, (offset + done) / PAGE_BYTES, true, &span);
+        if (span > 1 || (*slot == PAGE_REF_NONE && (*slot = pages_take_leaving(fs->pages, fs->reserve)) == PAGE_REF_NONE))
             break;
         memcpy((uint8_t *)pages_at(fs->pages, *slot) + in_page, (const uint8_t *)from + done, part);
         done += part;
@@ -339,37 +350,27 @@ err_t memfs_write(struct memfs *fs, uint32_t n, uint64_t offset, const void *fro
     return E_OK;
 }
 
-static void slot_give(struct memfs *fs, uint32_t *slot)
+/* Gives back what lies under `ref` from the file's page `first` on. It spans `span` pages from page `base`. */
+static void cut_below(struct memfs *fs, uint32_t *ref, uint64_t base, uint64_t span, uint64_t first)
 {
-    if (*slot != PAGE_REF_NONE)
-        pages_give(fs->pages, *slot);
-    *slot = PAGE_REF_NONE;
-}
-
-/* Gives back the pages of one table of references from `first` on; the table too if nothing before that stays. */
-static void refs_cut(struct memfs *fs, uint32_t *refs_page, uint64_t first)
-{
-    if (*refs_page == PAGE_REF_NONE)
+    if (*ref == PAGE_REF_NONE || base + span <= first)
         return;
-    uint32_t *refs = pages_at(fs->pages, *refs_page);
-    for (uint64_t i = first; i < MEMFS_REFS; i++)
-        slot_give(fs, &refs[i]);
-    if (first == 0)
-        slot_give(fs, refs_page);
+    uint32_t *refs = pages_at(fs->pages, *ref);
+    for (uint64_t i = 0; span > 1 && i < MEMFS_REFS; i++)
+        if (refs[i] != PAGE_REF_NONE)
+            cut_below(fs, &refs[i], base + i * (span / MEMFS_REFS), span / MEMFS_REFS, first);
+    if (base >= first) {
+        pages_give(fs->pages, *ref);
+        *ref = PAGE_REF_NONE;
+    }
 }
 
 static void pages_cut(struct memfs *fs, struct memfs_node *node, uint64_t first)
 {
-    for (uint64_t i = first; i < MEMFS_DIRECT; i++)
-        slot_give(fs, &node->direct[i]);
-    if (node->table == PAGE_REF_NONE)
-        return;
-    first = first < MEMFS_DIRECT ? 0 : first - MEMFS_DIRECT;
-    uint32_t *tables = pages_at(fs->pages, node->table);
-    for (uint64_t t = first / MEMFS_REFS; t < MEMFS_REFS; t++)
-        refs_cut(fs, &tables[t], t == first / MEMFS_REFS ? first % MEMFS_REFS : 0);
-    if (first == 0)
-        slot_give(fs, &node->table);
+    for (uint64_t i = 0; i < MEMFS_DIRECT; i++)
+        cut_below(fs, &node->direct[i], i, 1, first);
+    cut_below(fs, &node->table, MEMFS_DIRECT, NEAR_PAGES, first);
+    cut_below(fs, &node->far_table, FAR_FIRST, FAR_PAGES, first);
 }
 
 void memfs_free_pages(struct memfs *fs, uint32_t n)

@@ -15,7 +15,7 @@
 #define MEMFS_NONE       UINT32_MAX
 #define MEMFS_DIRECT     4u
 #define MEMFS_REFS       (PAGE_BYTES / sizeof(uint32_t))
-#define MEMFS_FILE_PAGES (MEMFS_DIRECT + MEMFS_REFS * MEMFS_REFS)
+#define MEMFS_FILE_PAGES (MEMFS_DIRECT + MEMFS_REFS * MEMFS_REFS * (1 + MEMFS_REFS))
 #define MEMFS_FILE_MAX   (MEMFS_FILE_PAGES * PAGE_BYTES)
 
 /* views.c has the rules for these two. */
@@ -46,7 +46,8 @@ struct memfs_node {
     uint32_t tag;      /* the owner's, for nodes that are neither file nor directory */
     uint64_t sequence; /* rises with each link; readdir goes by it */
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
-    uint32_t direct[MEMFS_DIRECT], table; /* table: page of refs to pages of refs */
+    uint32_t direct[MEMFS_DIRECT];
+    uint32_t table, far_table; /* pages of refs: two levels for the next 4 GiB, and three for the rest */
     handle_t memory; /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
     struct memfs_users users;
     uint8_t view;   /* enum memfs_view */
@@ -127,7 +128,8 @@ err_t memfs_truncate(struct memfs *fs, uint32_t node, uint64_t bytes, uint64_t n
 /* For moving contents to and from `memory`: these change only the node's pages. */
 uint32_t memfs_write_pages(struct memfs *fs, uint32_t node, uint64_t offset, const void *from, uint32_t count);
 void memfs_free_pages(struct memfs *fs, uint32_t node);
-bool memfs_has_page(const struct memfs *fs, uint32_t node, uint64_t offset);
+/* The offset of the first page from `offset` on that is no hole; MEMFS_FILE_MAX if there is none. */
+uint64_t memfs_next_page(const struct memfs *fs, uint32_t node, uint64_t offset);
 
 /* The first entry whose sequence is at least `position`; MEMFS_NONE at the end. */
 uint32_t memfs_entry(const struct memfs *fs, uint32_t dir, uint64_t position);

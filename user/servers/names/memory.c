@@ -2,6 +2,7 @@
 #include "names.h"
 
 #include <abi/paging.h>
+#include <abi/sizes.h>
 #include <os/log.h>
 #include <os/memory.h>
 #include <os/startup.h>
@@ -10,7 +11,10 @@
 #define POOL_ADDRESS       0x0000500000000000ull
 #define PIPE_CHUNKS        2u            /* pipes keep working when /tmp or the node is full */
 #define RAM_BYTES_PER_NODE (16u * 1024u) /* decides how many names /tmp can hold */
-#define NODES_LIMIT        (1u << 20)
+#define NODES_LIMIT        (1u << 26)
+#define RAM_BYTES_PER_PIPE (256u << 10)
+#define PIPES_MIN 4096u
+#define FILES_PER_PIPE 4u
 #define TABLES_BYTES       (3u << 20) /* of the Budget, left for the server's own tables to grow into */
 
 static void release_chunk(void *at)
@@ -36,22 +40,32 @@ static uint64_t smaller(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+/* A waiter and a mapped file each take one of the server's handles. */
+static void tables_init(uint64_t ram_bytes)
+{
+    const uint32_t pipes = ram_bytes / RAM_BYTES_PER_PIPE > PIPES_MIN ? (uint32_t)(ram_bytes / RAM_BYTES_PER_PIPE) : PIPES_MIN;
+    open_init(FILES_PER_PIPE * pipes);
+    pipes_init(pipes, (uint32_t)smaller(pipes, HANDLES_BOUND / 2));
+    names.memories_max = (uint32_t)smaller(pipes, HANDLES_BOUND / 4);
+}
+
 void memory_init(void)
 {
     struct system_info system;
     struct budget_info budget;
-    void *nodes;
+    void *nodes, *taken;
     if (os_control(os_startup_handle(STARTUP_SYSTEM), OP_SYSTEM_INFO, (uint64_t)&system, 0, 0, 0).err ||
         os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0).err)
         os_panic("names: cannot read the size of memory");
     uint64_t bytes = smaller(system.usable_bytes / 2, budget.limit_bytes - TABLES_BYTES);
     uint32_t node_limit = (uint32_t)smaller(2 * bytes / RAM_BYTES_PER_NODE, NODES_LIMIT);
-    if (os_pages(MEMFS_STORAGE_BYTES(node_limit), &nodes) != E_OK)
+    tables_init(system.usable_bytes);
+    if (os_pages(MEMFS_STORAGE_BYTES(node_limit), &nodes) || os_pages(POOL_STORAGE_BYTES(bytes), &taken))
         os_panic("names: no memory for the file table");
     bytes = smaller(bytes - MEMFS_STORAGE_BYTES(node_limit), POOL_BYTES_MAX);
     if (os_create(os_budget(), OBJECT_BUDGET, bytes, 1, BUDGET_BY_USE | BUDGET_PROGRAMS, &names.contents_budget))
         os_panic("names: no Budget for files");
-    pages_init(&names.pages, (void *)POOL_ADDRESS, bytes - bytes % CHUNK_BYTES);
+    pages_init(&names.pages, (void *)POOL_ADDRESS, bytes - bytes % CHUNK_BYTES, taken);
     names.pages.commit = commit_chunk;
     names.pages.release = release_chunk;
     names.pages.kept_chunks = PIPE_CHUNKS;

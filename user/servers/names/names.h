@@ -3,22 +3,17 @@
 
 #include "nodes.h"
 #include "pipe.h"
+#include "table.h"
 #include <bundle/tree.h>
 
 #include <idl/capture.h>
 #include <idl/file.h>
 #include <idl/names.h>
 #include <os/owners.h>
-#include <os/ration.h>
 #include <os/serve.h>
 #include <os/watch.h>
 #include <vfs/serve.h>
 
-#define NAMES_FILES_RATIONED 1024u
-#define NAMES_PIPES_RATIONED 256u /* and as many waiters */
-#define NAMES_FILES_MAX      (16384u + NAMES_FILES_RATIONED)
-#define NAMES_PIPES_MAX      (4096u + NAMES_PIPES_RATIONED)
-#define NAMES_WAITERS_MAX    (4096u + NAMES_PIPES_RATIONED)
 #define NAMES_LINKS_MAX      64u
 
 enum open_kind {
@@ -57,7 +52,7 @@ struct open_file {
 
 struct pipe_state {
     uint32_t readers, writers; /* free when both are 0 */
-    uint32_t waiting;          /* waiters */
+    struct waiter *first_waiter, *last_waiter; /* in the order of arrival */
     bool had_writer;
     bool written; /* since its watchers were last told */
     struct watch_source watchers;
@@ -74,7 +69,7 @@ struct waiter {
     uint32_t page; /* WAITER_WRITE: the data */
     handle_t reply;
     handle_t file; /* WAITER_OPEN: an end of a named pipe, given out when the other end opens */
-    uint64_t order;
+    struct waiter *next, *previous; /* of the same pipe */
 };
 
 /* What a node of kind service or terminal stands for: a bound endpoint, or a service that is asked for when opened. */
@@ -89,16 +84,16 @@ struct names {
     handle_t contents_budget; /* pays for the page pool and for mapped files, so that they cannot starve the server */
     struct pages pages;
     struct bundle_tree bundle;
-    uint32_t waiters_end; /* entries from here on are free */
-    uint64_t order;
+    uint32_t memories_max; /* of mapped files */
     uint32_t user;                 /* who makes the request of the names service at hand; 0: the admin role */
     const struct request *request; /* that request; NULL before the first */
     bool uses_old_name;            /* that request; see old_shm.c */
     uint32_t tmp, devices, services, shared_memory; /* the nodes of these directories */
     struct nodes nodes;
-    struct open_file files[NAMES_FILES_MAX];
-    struct pipe_state pipes[NAMES_PIPES_MAX];
-    struct waiter waiters[NAMES_WAITERS_MAX];
+    struct open_file *files;
+    struct pipe_state *pipes;
+    struct waiter *waiters;
+    struct table file_table, pipe_table, waiter_table;
     struct link links[NAMES_LINKS_MAX];
     struct memfs fs;
 };
@@ -167,7 +162,7 @@ void views_note_open(uint32_t node, uint32_t flags, bool is_new);
 uint32_t views_scratch(uint32_t dir);                  /* `dir` itself, unless it is a view beside one */
 uint32_t views_listed(uint32_t view, uint32_t record); /* the node in /tmp, or MEMFS_NONE */
 
-/* memory.c: sets up names.pages and names.fs. */
+/* memory.c: sets up names.pages, names.fs and the tables. */
 void memory_init(void);
 uint64_t memory_free_bytes(uint32_t node); /* for this file, or for new ones in this directory */
 
@@ -181,7 +176,7 @@ uint64_t mapping_resident_bytes(const struct memfs_node *node);
 void mapping_charge(const struct memfs_node *node); /* its quota, with those bytes */
 /* Gives an empty file the Memory of another. False: it needs a copy. */
 bool mapping_clone(struct memfs_node *from, struct memfs_node *to);
-/* Shares the file's Memory, and keeps it as long as the largest file, which a program of release 0.2 expects. */
+/* Shares the file's Memory, and keeps it as long as the largest file of release 0.2, whose programs expect that. */
 err_t mapping_widen(struct memfs_node *node);
 
 /* old_shm.c */
@@ -207,6 +202,7 @@ void locks_file_closed(uint32_t badge);
 void locks_advance(void);
 
 /* open.c */
+void open_init(uint32_t files);
 struct open_file *open_of_badge(uint64_t badge);
 /* A new open file and the handle to give away for it. */
 err_t open_make(enum open_kind kind, uint32_t index, uint32_t flags, handle_t *handle_out, struct open_file **file_out);
@@ -214,6 +210,7 @@ err_t open_make(enum open_kind kind, uint32_t index, uint32_t flags, handle_t *h
 void open_closed(uint64_t badge);
 
 /* pipes.c */
+void pipes_init(uint32_t pipes, uint32_t waiters);
 err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out);
 err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct directory_open_at_out *out);
 err_t pipes_read(struct open_file *file, struct request *r, const struct file_read_in *in, struct file_read_out *out);

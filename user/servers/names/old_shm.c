@@ -37,7 +37,7 @@ bool old_shm_redirect(struct vfs_step *step)
 /* The Memory is always writable, so the caller's user must have the file open for writing. */
 err_t old_shm_memory(struct request *r, const struct names_old_memory_in *in, struct names_old_memory_out *out)
 {
-    for (const struct open_file *file = names.files; !r->remote && file < names.files + NAMES_FILES_MAX; file++) {
+    for (const struct open_file *file = names.files; !r->remote && file < names.files + names.file_table.end; file++) {
         if (file->kind != OPEN_MEMORY || !file->by_old_name || file->user != names.user ||
             (file->flags & (OPEN_READ | OPEN_WRITE | OPEN_APPEND)) != (OPEN_READ | OPEN_WRITE))
             continue;

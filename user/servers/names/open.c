@@ -4,32 +4,35 @@
 #include <os/syscall.h>
 #include <string.h>
 
+#define FILES_RATIONED 1024u
+
 static bool is_open(uint32_t index)
 {
     return names.files[index].kind != OPEN_NONE;
 }
 
-static uint32_t first_free; /* all entries below it are open */
-static uint64_t holders[NAMES_FILES_RATIONED];
-static const struct ration ration = {NAMES_FILES_MAX - NAMES_FILES_RATIONED, NAMES_FILES_RATIONED, holders, is_open};
+void open_init(uint32_t files)
+{
+    names.files = table_init(&names.file_table, sizeof *names.files, files, FILES_RATIONED, is_open);
+}
 
 struct open_file *open_of_badge(uint64_t badge)
 {
-    if (badge == 0 || badge > NAMES_FILES_MAX || names.files[badge - 1].kind == OPEN_NONE)
+    if (badge == 0 || badge > names.file_table.end || names.files[badge - 1].kind == OPEN_NONE)
         return NULL;
     return &names.files[badge - 1];
 }
 
 err_t open_make(enum open_kind kind, uint32_t index, uint32_t flags, handle_t *handle_out, struct open_file **file_out)
 {
-    while (first_free < NAMES_FILES_MAX && is_open(first_free))
-        first_free++;
-    const uint32_t i = first_free;
-    if (!ration_grants(&ration, i))
+    uint32_t i;
+    if (!table_take(&names.file_table, &i))
         return E_FULL;
     err_t err = os_handle_mint(names.endpoint, i + 1, RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO, handle_out);
-    if (err)
+    if (err) {
+        table_give(&names.file_table, i);
         return err;
+    }
     names.files[i] =
         (struct open_file){.kind = (uint8_t)kind, .flags = (uint16_t)flags, .user = names.user, .index = index};
     if (kind == OPEN_MEMORY)
@@ -53,5 +56,5 @@ void open_closed(uint64_t badge)
     if (file->kind == OPEN_PIPE)
         pipes_end_closed(file);
     file->kind = OPEN_NONE;
-    first_free = badge - 1 < first_free ? (uint32_t)badge - 1 : first_free;
+    table_give(&names.file_table, (uint32_t)badge - 1);
 }

@@ -10,14 +10,10 @@ static uint32_t chunk_count(const struct pages *pool)
     return (pool->limit + CHUNK_PAGES - 1) / CHUNK_PAGES;
 }
 
-void pages_init(struct pages *pool, void *base, uint64_t bytes)
+void pages_init(struct pages *pool, void *base, uint64_t bytes, void *storage)
 {
     ASSERT(bytes >= 2 * PAGE_BYTES && bytes <= POOL_BYTES_MAX);
-    memset(pool, 0, offsetof(struct pages, taken));
-    pool->base = base;
-    pool->limit = (uint32_t)(bytes / PAGE_BYTES);
-    pool->spare = NO_CHUNK;
-    memset(pool->taken, 0, chunk_count(pool) * sizeof *pool->taken);
+    *pool = (struct pages){.base = base, .limit = (uint32_t)(bytes / PAGE_BYTES), .spare = NO_CHUNK, .taken = storage};
     pool->taken[0] = 1; /* PAGE_REF_NONE */
 }
 

@@ -7,7 +7,7 @@
 #define PAGE_REF_NONE  0u /* page number 0 is never given out */
 #define CHUNK_PAGES    64u
 #define CHUNK_BYTES    (CHUNK_PAGES * PAGE_BYTES)
-#define POOL_BYTES_MAX (16ull << 30)
+#define POOL_BYTES_MAX (8ull << 40)
 
 struct pages {
     uint8_t *base;
@@ -19,10 +19,13 @@ struct pages {
     uint32_t kept_chunks; /* the first chunks: always committed, and only pages_take uses them */
     uint32_t spare;       /* an empty chunk that is still committed */
     uint32_t search_from; /* chunks below it are full or kept */
-    uint64_t taken[POOL_BYTES_MAX / CHUNK_BYTES];
+    uint64_t *taken; /* a word for each chunk */
 };
 
-void pages_init(struct pages *pool, void *base, uint64_t bytes);
+#define POOL_STORAGE_BYTES(bytes) (((bytes) / CHUNK_BYTES + 1) * sizeof(uint64_t))
+
+/* `storage` is POOL_STORAGE_BYTES(bytes) zeroed bytes. */
+void pages_init(struct pages *pool, void *base, uint64_t bytes, void *storage);
 /* A zeroed page, or PAGE_REF_NONE when the pool is used up. */
 uint32_t pages_take(struct pages *pool);
 /* The same, but so that `reserve` pages stay for others. */

@@ -6,6 +6,7 @@
 
 /* Writes up to this size are never split (POSIX calls it PIPE_BUF). */
 #define ATOMIC_BYTES 512u
+#define PIPES_RATIONED 256u /* and as many waiters */
 
 /* What pipes may hold beyond PIPE_BYTES each is at most this fraction of the pool. */
 #define EXTRA_SHARE 16u
@@ -31,23 +32,10 @@ static bool waiter_is_used(uint32_t index)
     return names.waiters[index].op != WAITER_NONE;
 }
 
-static uint64_t pipe_holders[NAMES_PIPES_RATIONED], waiter_holders[NAMES_PIPES_RATIONED];
-static const struct ration pipe_ration = {NAMES_PIPES_MAX - NAMES_PIPES_RATIONED, NAMES_PIPES_RATIONED, pipe_holders,
-                                          pipe_is_used};
-static const struct ration waiter_ration = {NAMES_WAITERS_MAX - NAMES_PIPES_RATIONED, NAMES_PIPES_RATIONED,
-                                            waiter_holders, waiter_is_used};
-
-/* Prepares a free pipe; it stays free until an end is opened. */
-static err_t find_free(uint32_t *pipe_out)
+void pipes_init(uint32_t pipes, uint32_t waiters)
 {
-    uint32_t i = 0;
-    while (i < NAMES_PIPES_MAX && pipe_is_used(i))
-        i++;
-    if (!ration_grants(&pipe_ration, i))
-        return E_FULL;
-    names.pipes[i] = (struct pipe_state){.node = MEMFS_NONE};
-    *pipe_out = i;
-    return E_OK;
+    names.pipes = table_init(&names.pipe_table, sizeof *names.pipes, pipes, PIPES_RATIONED, pipe_is_used);
+    names.waiters = table_init(&names.waiter_table, sizeof *names.waiters, waiters, PIPES_RATIONED, waiter_is_used);
 }
 
 static err_t open_end(uint32_t pipe, uint32_t flags, handle_t *end_out)
@@ -61,12 +49,22 @@ static err_t open_end(uint32_t pipe, uint32_t flags, handle_t *end_out)
     return E_OK;
 }
 
+/* A new pipe with its first end. */
+static err_t open_new(uint32_t flags, uint32_t *pipe_out, handle_t *end_out)
+{
+    if (!table_take(&names.pipe_table, pipe_out))
+        return E_FULL;
+    names.pipes[*pipe_out] = (struct pipe_state){.node = MEMFS_NONE};
+    err_t err = open_end(*pipe_out, flags, end_out);
+    if (err)
+        table_give(&names.pipe_table, *pipe_out);
+    return err;
+}
+
 err_t pipes_make(handle_t *read_end_out, handle_t *write_end_out)
 {
     uint32_t pipe;
-    err_t err = find_free(&pipe);
-    if (!err)
-        err = open_end(pipe, OPEN_READ, read_end_out);
+    err_t err = open_new(OPEN_READ, &pipe, read_end_out);
     if (err)
         return err;
     err = open_end(pipe, OPEN_WRITE, write_end_out);
@@ -85,14 +83,10 @@ static bool is_reader(const struct waiter *w)
 /* The longest waiting reader or writer of a pipe. */
 static struct waiter *waiter_first(uint32_t pipe, bool reader)
 {
-    struct waiter *first = NULL;
-    for (uint32_t i = 0; names.pipes[pipe].waiting && i < names.waiters_end; i++) {
-        struct waiter *w = &names.waiters[i];
-        if (w->op != WAITER_NONE && w->op != WAITER_OPEN && w->pipe == pipe && is_reader(w) == reader &&
-            (!first || w->order < first->order))
-            first = w;
-    }
-    return first;
+    struct waiter *w = names.pipes[pipe].first_waiter;
+    while (w && (w->op == WAITER_OPEN || is_reader(w) != reader))
+        w = w->next;
+    return w;
 }
 
 static void waiter_free(struct waiter *w)
@@ -102,23 +96,23 @@ static void waiter_free(struct waiter *w)
     if (w->file)
         os_handle_close(w->file);
     w->op = WAITER_NONE;
-    names.pipes[w->pipe].waiting--;
-    while (names.waiters_end > 0 && names.waiters[names.waiters_end - 1].op == WAITER_NONE)
-        names.waiters_end--;
+    struct pipe_state *p = &names.pipes[w->pipe];
+    *(w->previous ? &w->previous->next : &p->first_waiter) = w->next;
+    *(w->next ? &w->next->previous : &p->last_waiter) = w->previous;
+    table_give(&names.waiter_table, (uint32_t)(w - names.waiters));
 }
 
 static struct waiter *waiter_make(enum waiter_op op, uint32_t pipe, struct request *r)
 {
-    uint32_t i = 0;
-    while (i < names.waiters_end && waiter_is_used(i))
-        i++;
-    if (!ration_grants(&waiter_ration, i))
+    struct pipe_state *p = &names.pipes[pipe];
+    uint32_t i;
+    if (!table_take(&names.waiter_table, &i))
         return NULL;
-    names.waiters_end += i == names.waiters_end;
-    names.pipes[pipe].waiting++;
-    names.waiters[i] =
-        (struct waiter){.op = (uint8_t)op, .pipe = pipe, .reply = request_keep(r), .order = ++names.order};
-    return &names.waiters[i];
+    struct waiter *w = &names.waiters[i];
+    *w = (struct waiter){.op = (uint8_t)op, .pipe = pipe, .reply = request_keep(r), .previous = p->last_waiter};
+    *(w->previous ? &w->previous->next : &p->first_waiter) = w;
+    p->last_waiter = w;
+    return w;
 }
 
 static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint32_t count, const void *data,
@@ -144,7 +138,7 @@ static err_t waiter_add(enum waiter_op op, uint32_t pipe, uint64_t offset, uint3
 
 void pipes_drop_cancelled(void)
 {
-    for (uint32_t i = 0; i < names.waiters_end; i++) {
+    for (uint32_t i = 0; i < names.waiter_table.end; i++) {
         struct waiter *w = &names.waiters[i];
         if (w->op == WAITER_NONE || reply_wanted(w->reply))
             continue;
@@ -360,6 +354,7 @@ void pipes_end_closed(struct open_file *file)
         return;
     extra_pages -= extra_pages_of(pipe_capacity(&p->pipe));
     pipe_clear(&p->pipe, &names.pages);
+    table_give(&names.pipe_table, file->index);
     if (p->node != MEMFS_NONE) {
         names.fs.nodes[p->node].tag = 0;
         memfs_release(&names.fs, p->node);
@@ -370,9 +365,9 @@ void pipes_end_closed(struct open_file *file)
 
 static void answer_openers(uint32_t pipe)
 {
-    for (uint32_t i = 0; i < names.waiters_end; i++) {
-        struct waiter *w = &names.waiters[i];
-        if (w->op != WAITER_OPEN || w->pipe != pipe)
+    for (struct waiter *w = names.pipes[pipe].first_waiter, *next; w; w = next) {
+        next = w->next;
+        if (w->op != WAITER_OPEN)
             continue;
         names_open_reply(w->reply, E_OK, &(struct names_open_out){.file = w->file, .kind = FILE_PIPE});
         waiter_free(w);
@@ -396,14 +391,12 @@ err_t pipes_open_named(uint32_t node, uint32_t flags, struct request *r, struct 
     handle_t end;
     if (!(flags & (OPEN_READ | OPEN_WRITE)))
         return E_INVALID;
-    if (!*tag && find_free(&pipe) != E_OK)
-        return E_FULL;
-    struct pipe_state *p = &names.pipes[pipe];
-    if (flags & OPEN_NO_WAIT && !(flags & OPEN_READ) && !p->readers)
+    if (flags & OPEN_NO_WAIT && !(flags & OPEN_READ) && !(*tag && names.pipes[pipe].readers))
         return E_NO_DEVICE;
-    err_t err = open_end(pipe, flags, &end);
+    err_t err = *tag ? open_end(pipe, flags, &end) : open_new(flags, &pipe, &end);
     if (err)
         return err;
+    struct pipe_state *p = &names.pipes[pipe];
     if (!*tag)
         memfs_hold(&names.fs, node);
     *tag = pipe + 1;

@@ -112,7 +112,7 @@ static void describe_pipe(const struct open_file *file, uint64_t task, struct sa
     saved->had_writer = p->had_writer;
     saved->count = pipe_filled(&p->pipe);
     saved->capacity = p->pipe.capacity;
-    for (uint32_t i = 0; i < NAMES_FILES_MAX && saved->ends < p->readers + p->writers; i++)
+    for (uint32_t i = 0; i < names.file_table.end && saved->ends < p->readers + p->writers; i++)
         saved->ends += names.files[i].kind == OPEN_PIPE && names.files[i].index == file->index;
     if (saved->node)
         (void)copy_path(p->node, saved->path);

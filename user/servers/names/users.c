@@ -128,7 +128,7 @@ static bool is_written_by_others(uint32_t content, uint64_t task)
 {
     if (!names.fs.nodes[content].holds || !has_other_users(&names.fs.nodes[content], task))
         return false;
-    for (const struct open_file *file = names.files; file < names.files + NAMES_FILES_MAX; file++)
+    for (const struct open_file *file = names.files; file < names.files + names.file_table.end; file++)
         if (file->kind == OPEN_MEMORY && file->index == content && file->flags & OPEN_WRITE && file->opener &&
             file->opener != user_of_task(task))
             return true;

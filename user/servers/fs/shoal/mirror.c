@@ -13,6 +13,7 @@
 #include "shoal/server.h"
 
 #include <abi/paging.h>
+#include <abi/sizes.h>
 
 #define READER_RIGHTS     (RIGHT_READ | RIGHT_EXEC | RIGHT_INFO | RIGHT_DUP | RIGHT_TRANSFER)
 #define MAPPED_FILES_MAX  4096u
@@ -478,10 +479,10 @@ static err_t prepare_shared(struct mirrors *ms, uint64_t low, uint64_t high, boo
 static err_t prepare(struct file *file, const struct file_memory_in *in, bool stores)
 {
     uint64_t low = page_floor(in->first), size = file_size(file, &file->inode);
-    if (low >= MEMORY_BYTES_MAX || (in->length > MEMORY_BYTES_MAX - in->first && size > MEMORY_BYTES_MAX))
+    if (low >= MEMORY_BYTES_BOUND || (in->length > MEMORY_BYTES_BOUND - in->first && size > MEMORY_BYTES_BOUND))
         return E_TOO_BIG;
     uint64_t high =
-        min64(page_floor(in->first + min64(in->length, MEMORY_BYTES_MAX) + PAGE_BYTES - 1), MEMORY_BYTES_MAX);
+        min64(page_floor(in->first + min64(in->length, MEMORY_BYTES_BOUND) + PAGE_BYTES - 1), MEMORY_BYTES_BOUND);
     return in->flags & FILE_MAP_SHARED ? prepare_shared(file->mirrors, low, high, stores)
                                        : prepare_snapshot(file->mirrors, low, high);
 }

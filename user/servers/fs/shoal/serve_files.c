@@ -3,8 +3,9 @@
 #include "files/paths.h"
 #include "shoal/server.h"
 
-#define BADGE_BUCKETS  256u
-#define OPEN_FILES_MAX 4096u
+#define OPEN_FILES_MIN   4096u
+#define BYTES_FOR_A_FILE (48u << 10) /* of the server's memory, which is 30 % of the node's */
+#define FILES_IN_A_BUCKET 16u
 
 struct badge {
     struct badge *next;
@@ -12,14 +13,18 @@ struct badge {
     struct opener opener; /* its id is the badge */
 };
 
-static struct badge *badges[BADGE_BUCKETS];
-static uint32_t badge_count;
+static struct badge **badges;
+static uint64_t badge_count, bucket_count;
 static struct badge *unlocking; /* closed, and still releasing their locks */
 static struct event closed;
 
 static struct badge **find(uint64_t badge)
 {
-    struct badge **link = &badges[badge % BADGE_BUCKETS];
+    if (!badges) {
+        bucket_count = max64(host_memory_bytes() / BYTES_FOR_A_FILE, OPEN_FILES_MIN) / FILES_IN_A_BUCKET;
+        badges = memset(allocate(bucket_count * sizeof *badges), 0, bucket_count * sizeof *badges);
+    }
+    struct badge **link = &badges[badge % bucket_count];
     while (*link && (*link)->opener.id != badge)
         link = &(*link)->next;
     return link;
@@ -55,13 +60,14 @@ struct origin request_origin(const struct request *r)
 err_t badge_create(struct opener *opener, handle_t *handle)
 {
     uint32_t rights = RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO;
-    if (badge_count == OPEN_FILES_MAX || os_handle_mint(fs_endpoint, opener->id, rights, handle) != E_OK) {
+    struct badge **link = find(opener->id);
+    if (badge_count == bucket_count * FILES_IN_A_BUCKET || os_handle_mint(fs_endpoint, opener->id, rights, handle) != E_OK) {
         opener_close(opener);
         return E_NO_MEMORY;
     }
     struct badge *badge = allocate(sizeof *badge);
     *badge = (struct badge){.refs = 1, .opener = *opener};
-    *find(opener->id) = badge;
+    *link = badge;
     badge_count++;
     return E_OK;
 }

@@ -1,0 +1,60 @@
+"""Limits follow from memory. The host backs a guest's memory only where it is used."""
+import contextlib
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from limits import HANG_S
+from sdk_build import TOP, image_with
+from shoalcluster import paths
+from shoalcluster.client import Cluster
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def image():
+    with tempfile.TemporaryDirectory(prefix="shoal-t") as name:
+        program = Path(name, "size")
+        subprocess.run(["gcc", "-static", "-O1", "-s", "-pthread", "-o", program, TOP / "tests/system/programs/linux/size.c"], check=True)
+        yield Path(name), image_with(Path(name), [program])
+
+
+@contextlib.contextmanager
+def node_with(image, mib):
+    folder, build = image
+    logs = Path(paths.build_folder(), "test", "system", "test_size", str(mib))
+    shutil.rmtree(logs, ignore_errors=True)
+    cluster = Cluster.up(folder=str(folder / str(mib)), attached=True, nodes=1, mem=mib, boot="pvh", accel="tcg",
+                         logs=str(logs), build=build)
+    try:
+        cluster.wait_shell(1, HANG_S)
+        yield cluster
+    finally:
+        cluster.down()
+
+
+@pytest.fixture(scope="module")
+def large(image):
+    with node_with(image, 64 * 1024) as cluster:
+        cluster.wait_until(lambda: cluster.exec(1, "touch /data/first", HANG_S).status == 0, "/data", HANG_S)
+        yield cluster
+
+
+@pytest.mark.parametrize("case", ["private", "shared", "long-file", "segment", "map-far /data",
+                                  "threads", "own-threads", "descriptors", "pipes", "files", "some-files /data"])
+def test_a_large_node_grants(large, case):
+    done = large.exec(1, f"size {case}", HANG_S)
+    assert done.status == 0, done.text
+
+
+@pytest.mark.parametrize("case", ["own-threads", "pipes", "files"])
+def test_at_a_limit_a_new_session_still_works(image, case):
+    with node_with(image, 128) as small:
+        small.exec(1, f"run --job --name greedy size {case} /tmp 999", HANG_S)
+        small.wait_until(lambda: " of " in small.exec(1, "job logs greedy", HANG_S).text, "the limit", HANG_S)
+        assert "Success" not in small.exec(1, "job logs greedy", HANG_S).text
+        assert small.exec(1, "echo in | cat", HANG_S).text == "in\n"
