@@ -25,8 +25,11 @@ called_rarely void copy_bytes(const struct thread *from, struct thread *to, uint
 /* The next message between the two can pass without the lock: see ipc_unlocked.c. */
 always_inline void claim_for_this_cpu(const struct thread *a, const struct thread *b, struct endpoint *e)
 {
-    _Static_assert(CPUS_MAX <= UINT8_MAX + 1, "object.cpu");
-    a->process->object.cpu = b->process->object.cpu = e->object.cpu = (uint8_t)a->cpu;
+    struct cpu *cpu = cpu_this();
+    if (unlikely(cpu->section_id == SECTIONS_CLOSED))
+        arch_unlocked_open(cpu);
+    if (likely(cpu->section_id != SECTIONS_CLOSED))
+        a->process->object.cpu = b->process->object.cpu = e->object.cpu = cpu->section_id;
 }
 
 /* The receiver that can have this call at once; NULL: the general way. */

@@ -26,7 +26,7 @@ always_inline struct cpu *begin(const struct trap_frame *f)
 always_inline struct process *process_of(const struct cpu *cpu, const struct thread *t)
 {
     struct process *p = t->process;
-    REQUIRE(p->object.cpu == (uint8_t)cpu->index);
+    REQUIRE(p->object.cpu == cpu->section_id);
     return p;
 }
 
@@ -46,7 +46,7 @@ always_inline struct endpoint *endpoint_of(const struct cpu *cpu, const struct h
     REQUIRE(o);
     REQUIRE(h->rights & right);
     REQUIRE((o->type | o->dead << 8) == OBJECT_ENDPOINT); /* one comparison for both */
-    REQUIRE(o->cpu == (uint8_t)cpu->index);
+    REQUIRE(o->cpu == cpu->section_id);
     return container_of(o, struct endpoint, object);
 }
 
@@ -122,7 +122,7 @@ void sys_reply_recv_unlocked(struct trap_frame *f)
     REQUIRE(c->endpoint == e); /* also rejects cancelled_call */
     struct thread *caller = c->thread;
     REQUIRE(caller);
-    REQUIRE(caller->process->object.cpu == (uint8_t)cpu->index);
+    REQUIRE(caller->process->object.cpu == cpu->section_id);
     commit(f, cpu, t, caller); /* only a plain call rests, so it is no fault and has lent nothing */
 
     handle_slot_release(&p->handles, reply, (uint16_t)handle);

@@ -1,70 +1,74 @@
-/* Physical pages: one bit a page, 1 = free. A bitmap rather than linked free pages, so that contiguous runs for devices
- * and the heap come from the same pool, and a page's contents are nobody's bookkeeping. */
+/* Physical pages: a set of the free ones, and one of the aligned 2 MiB blocks that are wholly free. Sets rather than
+ * linked free pages, so that contiguous runs for devices and the heap come from the same pool, and a page's contents are
+ * nobody's bookkeeping. The lowest page goes first: the early boot needs that, and it leaves the high blocks whole. */
 #include <base/mem.h>
 #include <kernel/arch.h>
+#include <kernel/bitset.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/mm.h>
 #include <kernel/mm_init.h>
 
-static uint64_t *bits;
-static uint64_t page_limit; /* first page number beyond the bitmap */
-static uint64_t hint;       /* no free page in any word below it */
+#define BLOCK_WORDS (HUGE_PAGES / 64)
+#define GAPS_MAX    64u /* that the search for a run tries before it breaks a whole block */
+
+static struct bitset free_pages, free_blocks;
+static uint64_t page_limit; /* first page number beyond the sets; at the end of a block */
 static uint64_t free_count, total_count;
 
-static bool is_free(uint64_t page)
+static uint64_t blocks_for(uint64_t pages)
 {
-    return bits[page / 64] >> (page % 64) & 1;
-}
-static void set_free(uint64_t page)
-{
-    bits[page / 64] |= 1ull << (page % 64);
-}
-static void set_used(uint64_t page)
-{
-    bits[page / 64] &= ~(1ull << (page % 64));
-}
-
-void pages_init(void *bitmap, uint64_t pages)
-{
-    bits = bitmap;
-    page_limit = pages;
-    memset(bits, 0, pages_bitmap_bytes(pages));
+    return (pages + HUGE_PAGES - 1) / HUGE_PAGES;
 }
 
 uint64_t pages_bitmap_bytes(uint64_t pages)
 {
-    return (pages + 63) / 64 * 8;
+    return bitset_bytes(blocks_for(pages) * HUGE_PAGES) + bitset_bytes(blocks_for(pages));
+}
+
+void pages_init(void *bitmap, uint64_t pages)
+{
+    page_limit = blocks_for(pages) * HUGE_PAGES;
+    memset(bitmap, 0, pages_bitmap_bytes(pages));
+    bitset_init(&free_pages, bitmap, page_limit);
+    bitset_init(&free_blocks, (char *)bitmap + bitset_bytes(page_limit), blocks_for(pages));
+}
+
+static void store_word(uint64_t word, uint64_t bits)
+{
+    const uint64_t *block = &free_pages.words[0][word - word % BLOCK_WORDS];
+    const bool was_whole = block[word % BLOCK_WORDS] == UINT64_MAX;
+    bitset_store(&free_pages, word, bits);
+    if (!was_whole && bits != UINT64_MAX)
+        return;
+    uint64_t common = UINT64_MAX;
+    for (uint32_t i = 0; i < BLOCK_WORDS; i++)
+        common &= block[i];
+    bitset_put(&free_blocks, word / BLOCK_WORDS, common == UINT64_MAX);
+}
+
+/* Makes pages free or used. Returns how many of them were not so before. */
+static uint64_t mark(uint64_t first, uint64_t end, bool is_free)
+{
+    uint64_t changed = 0;
+    for (end = end < page_limit ? end : page_limit; first < end; first = (first | 63) + 1) {
+        const uint64_t mask = (end - first < 64 ? (1ull << (end - first)) - 1 : UINT64_MAX) << first % 64;
+        const uint64_t bits = free_pages.words[0][first / 64], flipped = (is_free ? ~bits : bits) & mask;
+        changed += (uint64_t)__builtin_popcountll(flipped);
+        store_word(first / 64, bits ^ flipped);
+    }
+    free_count += is_free ? changed : -changed;
+    return changed;
 }
 
 void pages_add(uint64_t phys, uint64_t bytes)
 {
-    uint64_t first = (phys + PAGE_BYTES - 1) / PAGE_BYTES, end = (phys + bytes) / PAGE_BYTES;
-    for (uint64_t p = first; p < end && p < page_limit; p++) {
-        if (is_free(p))
-            continue;
-        set_free(p);
-        free_count++;
-        total_count++;
-    }
-    if (first / 64 < hint)
-        hint = first / 64;
+    total_count += mark((phys + PAGE_BYTES - 1) / PAGE_BYTES, (phys + bytes) / PAGE_BYTES, true);
 }
 
 void pages_reserve(uint64_t phys, uint64_t bytes)
 {
-    uint64_t end = (phys + bytes + PAGE_BYTES - 1) / PAGE_BYTES;
-    for (uint64_t p = phys / PAGE_BYTES; p < end && p < page_limit; p++) {
-        if (!is_free(p))
-            continue;
-        set_used(p);
-        free_count--;
-    }
-}
-
-static void clear_pages(uint64_t page, uint64_t pages)
-{
-    memset(phys_to_virt(page * PAGE_BYTES), 0, pages * PAGE_BYTES);
+    mark(phys / PAGE_BYTES, (phys + bytes + PAGE_BYTES - 1) / PAGE_BYTES, false);
 }
 
 uint64_t page_alloc(void)
@@ -77,49 +81,52 @@ uint64_t page_alloc(void)
 
 uint64_t page_alloc_dirty(void)
 {
-    uint64_t words = (page_limit + 63) / 64;
-    for (; hint < words; hint++) {
-        if (!bits[hint])
-            continue;
-        uint64_t page = hint * 64 + (uint64_t)__builtin_ctzll(bits[hint]);
-        set_used(page);
-        free_count--;
-        return page * PAGE_BYTES;
-    }
-    return PAGE_NONE;
+    const uint64_t page = bitset_first(&free_pages);
+    if (page == BITSET_NONE)
+        return PAGE_NONE;
+    store_word(page / 64, free_pages.words[0][page / 64] & ~(1ull << page % 64));
+    free_count--;
+    return page * PAGE_BYTES;
 }
 
-/* First fit, from the lowest address. *page is where the search goes on after a used page. */
-static bool find_run(uint64_t pages, uint64_t limit, uint64_t *first_out)
+/* The first used page from `page` on. It need not look beyond `end`. */
+static uint64_t end_of_gap(uint64_t page, uint64_t end)
 {
-    uint64_t run = 0;
-    for (uint64_t p = hint * 64; p < limit; p++) {
-        if (p % 64 == 0 && !bits[p / 64]) {
-            run = 0;
-            p += 63;
-            continue;
-        }
-        run = is_free(p) ? run + 1 : 0;
-        if (run == pages) {
-            *first_out = p + 1 - pages;
-            return true;
-        }
+    for (; page < end; page = (page | 63) + 1) {
+        const uint64_t used = ~free_pages.words[0][page / 64] >> page % 64;
+        if (used)
+            return page + (uint64_t)__builtin_ctzll(used);
     }
-    return false;
+    return page;
+}
+
+/* First fit. Only when no block is whole does it try every gap. */
+static uint64_t find_run(uint64_t pages, uint64_t limit)
+{
+    const uint64_t block = bitset_first(&free_blocks);
+    uint64_t first = bitset_first(&free_pages);
+    for (uint32_t gaps = 1; first != BITSET_NONE && first + pages <= limit; gaps++) {
+        uint64_t end = end_of_gap(first, first + pages);
+        if (end >= first + pages)
+            return first;
+        if (gaps == GAPS_MAX && block != BITSET_NONE && block * HUGE_PAGES > end && block * HUGE_PAGES + pages <= limit)
+            end = block * HUGE_PAGES;
+        first = bitset_next(&free_pages, end);
+    }
+    return BITSET_NONE;
 }
 
 uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below)
 {
-    uint64_t limit = below && below / PAGE_BYTES < page_limit ? below / PAGE_BYTES : page_limit, first;
     assert(pages > 0);
     if (pages == 1 && !below)
         return page_alloc();
-    if (pages > free_count || !find_run(pages, limit, &first))
+    const uint64_t limit = below && below / PAGE_BYTES < page_limit ? below / PAGE_BYTES : page_limit;
+    const uint64_t first = pages <= free_count ? find_run(pages, limit) : BITSET_NONE;
+    if (first == BITSET_NONE)
         return PAGE_NONE;
-    for (uint64_t p = first; p < first + pages; p++)
-        set_used(p);
-    free_count -= pages;
-    clear_pages(first, pages);
+    mark(first, first + pages, false);
+    memset(phys_to_virt(first * PAGE_BYTES), 0, pages * PAGE_BYTES);
     return first * PAGE_BYTES;
 }
 
@@ -133,21 +140,18 @@ void *boot_alloc(uint64_t bytes)
 
 void page_free_contiguous(uint64_t phys, uint64_t pages)
 {
-    uint64_t first = phys / PAGE_BYTES;
-    assert(phys % PAGE_BYTES == 0 && first + pages <= page_limit);
-    for (uint64_t p = first; p < first + pages; p++) {
-        assert(!is_free(p));
-        set_free(p);
-    }
-    free_count += pages;
-    if (first / 64 < hint)
-        hint = first / 64;
+    const uint64_t freed = mark(phys / PAGE_BYTES, phys / PAGE_BYTES + pages, true);
+    assert(phys % PAGE_BYTES == 0 && freed == pages);
 }
 
 void page_free(uint64_t phys)
 {
-    page_free_contiguous(phys, 1);
+    const uint64_t page = phys / PAGE_BYTES;
+    assert(phys % PAGE_BYTES == 0 && page < page_limit && !bitset_has(&free_pages, page));
+    store_word(page / 64, free_pages.words[0][page / 64] | 1ull << page % 64);
+    free_count++;
 }
+
 uint64_t pages_free(void)
 {
     return free_count;

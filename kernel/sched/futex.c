@@ -1,13 +1,16 @@
 /* Futexes: threads that wait for a word of their process's memory, in buckets by process and address. */
 #include <abi/held_locks.h>
 #include <kernel/init.h>
+#include <kernel/mm.h>
 #include <kernel/process.h>
 #include <kernel/sched.h>
 #include <kernel/syscall.h>
 
-#define BUCKETS 64u
+#define PAGES_PER_BUCKET 64u /* about eight threads fit in them */
+#define GOLDEN 0x9e3779b97f4a7c15ull /* 2^64 divided by the golden ratio */
 
-static struct list buckets[BUCKETS];
+static struct list *buckets;
+static uint32_t bucket_bits;
 
 /* A word of MEMORY_SHARED is known by its Memory and offset, any other by its process and address. */
 struct futex_key {
@@ -22,9 +25,15 @@ static struct futex_key key_of(struct process *p, uint64_t address)
     return (struct futex_key){p->object.serial, address};
 }
 
+static uint64_t mixed(uint64_t number)
+{
+    number *= GOLDEN;
+    return (number ^ number >> 32) * GOLDEN;
+}
+
 static struct list *bucket_of(struct futex_key key)
 {
-    return &buckets[(key.serial ^ key.place / 4) % BUCKETS];
+    return &buckets[mixed(mixed(key.serial) ^ key.place) >> (64 - bucket_bits)];
 }
 
 static err_t futex_wait(uint64_t address, uint32_t expected, uint64_t deadline)
@@ -117,7 +126,9 @@ err_t sys_futex(struct trap_frame *f)
 
 static void futex_init(void)
 {
-    for (uint32_t i = 0; i < BUCKETS; i++)
+    bucket_bits = 63 - (uint32_t)__builtin_clzll(pages_total() / PAGES_PER_BUCKET);
+    buckets = boot_alloc(sizeof *buckets << bucket_bits);
+    for (uint64_t i = 0; i < 1ull << bucket_bits; i++)
         list_init(&buckets[i]);
 }
-INIT_HOOK(INIT_OBJECTS, futex_init);
+INIT_HOOK(INIT_MEMORY, futex_init);

@@ -22,6 +22,7 @@
 #define AMD_AUTO_IBRS (1u << 8)
 #define AMD_SRSO_NO   (1u << 29)
 
+enum { FAMILY_CORE = 6 };
 enum { FAMILY_K10 = 0x10, FAMILY_TURION = 0x11, FAMILY_BULLDOZER = 0x15, FAMILY_ZEN = 0x17, FAMILY_HYGON = 0x18 };
 
 static uint32_t amd_flaws(const struct cpu_facts *f)
@@ -81,6 +82,57 @@ bool flaws_fence_is_optional(const struct cpu_facts *f)
 {
     return f->amd && !f->virtual && f->family >= FAMILY_K10 && f->family != FAMILY_TURION &&
            !(f->leaf80000021_eax & AMD_FENCES);
+}
+
+struct fix {
+    uint8_t first_model, last_model, first_stepping, last_stepping;
+    uint32_t microcode; /* the first revision without the erratum */
+};
+#define NEVER_FIXED UINT32_MAX
+
+/* The first row that names the processor counts. A row of zeros ends them. */
+static bool lacks_fix(const struct cpu_facts *f, const struct fix *fix)
+{
+    for (; !f->virtual && fix->microcode; fix++)
+        if (f->model >= fix->first_model && f->model <= fix->last_model && f->stepping >= fix->first_stepping &&
+            f->stepping <= fix->last_stepping)
+            return f->microcode < fix->microcode;
+    return false;
+}
+
+bool flaws_deadline_timer_is_broken(const struct cpu_facts *f)
+{
+    static const struct fix fixes[] = {
+        {0x3c, 0x3c, 0, 15, 0x22},        /* Haswell */
+        {0x45, 0x45, 0, 15, 0x20},        /* Haswell L */
+        {0x46, 0x47, 0, 15, 0x17},        /* Haswell G, Broadwell G */
+        {0x3f, 0x3f, 2, 2, 0x3a},         /* Haswell EP */
+        {0x3f, 0x3f, 4, 4, 0x0f},         /* Haswell EX */
+        {0x3d, 0x3d, 0, 15, 0x25},        /* Broadwell */
+        {0x4f, 0x4f, 0, 15, 0x0b000020},  /* Broadwell X */
+        {0x56, 0x56, 2, 2, 0x11},         /* Broadwell D */
+        {0x56, 0x56, 3, 3, 0x0700000e},   /* Broadwell D */
+        {0x56, 0x56, 4, 4, 0x0f00000c},   /* Broadwell D */
+        {0x56, 0x56, 5, 5, 0x0e000003},   /* Broadwell D */
+        {0x55, 0x55, 3, 3, 0x01000136},   /* Skylake X */
+        {0x55, 0x55, 4, 4, 0x02000014},   /* Skylake X */
+        {0x4e, 0x4e, 0, 15, 0xb2},        /* Skylake L */
+        {0x5e, 0x5e, 0, 15, 0xb2},        /* Skylake */
+        {0x8e, 0x8e, 0, 15, 0x52},        /* Kaby Lake L */
+        {0x9e, 0x9e, 0, 15, 0x52},        /* Kaby Lake */
+        {0},
+    };
+    return !f->amd && f->family == FAMILY_CORE && lacks_fix(f, fixes);
+}
+
+bool flaws_has_zenbleed(const struct cpu_facts *f)
+{
+    static const struct fix fixes[] = {
+        {0x30, 0x3f, 0, 15, 0x0830107b}, {0x40, 0x4f, 0, 15, NEVER_FIXED}, {0x60, 0x67, 0, 15, 0x0860010c},
+        {0x68, 0x6f, 0, 15, 0x08608107}, {0x70, 0x7f, 0, 15, 0x08701033},  {0x90, 0x91, 0, 15, NEVER_FIXED},
+        {0xa0, 0xaf, 0, 15, 0x08a00009}, {0},
+    };
+    return f->amd && f->family == FAMILY_ZEN && lacks_fix(f, fixes);
 }
 
 struct protection_info flaws_plan(const struct cpu_facts *f, uint32_t allowed, uint32_t forced)

@@ -8,7 +8,8 @@ struct cpu_facts {
     bool amd;      /* or Hygon */
     bool emulated; /* QEMU's TCG, which does not speculate */
     bool virtual;  /* under any hypervisor */
-    uint32_t family;
+    uint32_t family, model, stepping;
+    uint32_t microcode; /* of the boot CPU; 0 under a hypervisor */
     uint32_t leaf7_ebx, leaf7_edx, leaf7_2_edx, leaf80000008_ebx, leaf80000021_eax;
     uint64_t capabilities; /* IA32_ARCH_CAPABILITIES */
 };
@@ -20,6 +21,10 @@ enum { MITIGATE_ISOLATION = 1, MITIGATE_BRANCHES = 2, MITIGATE_BUFFERS = 4, MITI
 
 /* Whether LFENCE stops speculation only after the kernel has asked for that. A hypervisor asks for its guests. */
 bool flaws_fence_is_optional(const struct cpu_facts *facts);
+
+/* Errata that newer microcode fixes. Under a hypervisor they are the host's business. */
+bool flaws_deadline_timer_is_broken(const struct cpu_facts *facts);
+bool flaws_has_zenbleed(const struct cpu_facts *facts);
 
 /* Uses the groups in `forced`, and those in `allowed` that the processor needs. */
 struct protection_info flaws_plan(const struct cpu_facts *facts, uint32_t allowed, uint32_t forced);

@@ -2,7 +2,11 @@
  * emulated CPU may just then have lost its own host processor for milliseconds. So that none starves all the same, a
  * CPU that has waited long says so, and for a moment the others let it go first.
  *
- * Who waits answers requests to flush translations, since the holder may be waiting for exactly that. */
+ * Who waits answers requests to flush translations, since the holder may be waiting for exactly that.
+ *
+ * A taker waits for the unlocked sections of the CPUs that are open. A CPU opens when it claims objects, and is closed
+ * again when it has passed no message for a while. A closed CPU has an id that no claim names, so its sections end at
+ * their first check. */
 #include "lock.h"
 
 #include "cpu.h"
@@ -12,7 +16,15 @@
 #define COURTESY_TICKS  200000u  /* how long others hold back: it may be unable to come */
 #define SECTION_LOOKS   2000u    /* at a held lock, before a section gives up and queues for it */
 
+#define TAKES_PER_REVIEW 64u
+
 union lock the_kernel_lock;
+
+static struct {
+    struct cpu *cpu;
+    uint64_t messages; /* that it had passed at the last review */
+} open_cpus[CPUS_MAX];
+static uint32_t open_count, takes;
 
 static bool try_take(void)
 {
@@ -45,13 +57,38 @@ void lock_wait(struct cpu *cpu)
         __atomic_store_n(&the_kernel_lock.urgent, 0, __ATOMIC_RELAXED);
 }
 
+static void close_quiet_cpus(void)
+{
+    for (uint32_t i = open_count; i-- > 0;) {
+        struct cpu *cpu = open_cpus[i].cpu;
+        const uint64_t before = open_cpus[i].messages;
+        open_cpus[i].messages = cpu->unlocked_calls + cpu->unlocked_replies;
+        if (open_cpus[i].messages == before) {
+            cpu->section_id = SECTIONS_CLOSED;
+            open_cpus[i] = open_cpus[--open_count];
+        }
+    }
+}
+
 /* A section sets its flag and then reads the lock; a taker sets the lock and then reads the flags. Both stores are
  * locked instructions, so at least one side sees the other. */
 void lock_await_sections(void)
 {
-    for (uint32_t i = 0; i < machine_cpu_count; i++)
-        while (__atomic_load_n(&machine_cpus[i].cpu.unlocked, __ATOMIC_SEQ_CST))
+    for (uint32_t i = 0; i < open_count; i++)
+        while (__atomic_load_n(&open_cpus[i].cpu->unlocked, __ATOMIC_SEQ_CST))
             arch_relax();
+    if (++takes % TAKES_PER_REVIEW == 0)
+        close_quiet_cpus();
+}
+
+void arch_unlocked_open(struct cpu *cpu)
+{
+    _Static_assert(CPUS_MAX <= SECTIONS_CLOSED + 1, "all CPUs but the last have an id");
+    if (cpu->index == SECTIONS_CLOSED)
+        return;
+    cpu->section_id = (uint8_t)cpu->index;
+    open_cpus[open_count].cpu = cpu;
+    open_cpus[open_count++].messages = UINT64_MAX;
 }
 
 always_inline bool try_section(struct cpu *cpu)

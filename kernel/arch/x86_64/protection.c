@@ -17,9 +17,11 @@
 
 #define MSR_SPEC_CTRL         0x48
 #define MSR_PRED_CMD          0x49
+#define MSR_MICROCODE 0x8b
 #define MSR_ARCH_CAPABILITIES 0x10a
 #define MSR_AMD_DECODE_CONFIG 0xc0011029
 #define DECODE_CONFIG_FENCES  (1ull << 1)
+#define DECODE_CONFIG_FP_BACKUP (1ull << 9) /* against Zenbleed */
 #define SPEC_CTRL_IBRS        (1ull << 0)
 #define SPEC_CTRL_BHI_DIS_S   (1ull << 10)
 #define PRED_CMD_IBPB         1
@@ -43,6 +45,16 @@ static bool is_signed(uint32_t a, uint32_t b, uint32_t c, const char *signature)
     return memcmp(words, signature, sizeof words) == 0;
 }
 
+/* An Intel processor fills the register at a CPUID. */
+static uint32_t read_microcode(void)
+{
+    if (facts.amd)
+        return facts.family >= 0x10 ? (uint32_t)msr_read(MSR_MICROCODE) : 0;
+    msr_write(MSR_MICROCODE, 0);
+    (void)cpuid(1, 0);
+    return (uint32_t)(msr_read(MSR_MICROCODE) >> 32);
+}
+
 static void read_facts(void)
 {
     const struct cpuid vendor = cpuid(0, 0), host = cpuid(0x40000000, 0);
@@ -53,6 +65,12 @@ static void read_facts(void)
     facts.virtual = features.hypervisor;
     facts.emulated = features.hypervisor && is_signed(host.b, host.c, host.d, "TCGTCGTCGTCG");
     facts.family = base_family == 0xf ? base_family + extended_family : base_family;
+    facts.model = (version >> 4 & 0xf) | (version >> 12 & 0xf0);
+    facts.stepping = version & 0xf;
+    if (!facts.virtual && (facts.amd || is_signed(vendor.b, vendor.d, vendor.c, "GenuineIntel")))
+        facts.microcode = read_microcode();
+    if (flaws_deadline_timer_is_broken(&facts))
+        features.tsc_deadline = false;
     if (vendor.a >= 7) {
         facts.leaf7_ebx = cpuid(7, 0).b;
         facts.leaf7_edx = cpuid(7, 0).d;
@@ -100,6 +118,8 @@ void protection_init_cpu(struct machine_cpu *m)
                              (protection.measures & PROTECT_HISTORY ? SPEC_CTRL_BHI_DIS_S : 0);
     if (flaws_fence_is_optional(&facts))
         msr_write(MSR_AMD_DECODE_CONFIG, msr_read(MSR_AMD_DECODE_CONFIG) | DECODE_CONFIG_FENCES);
+    if (flaws_has_zenbleed(&facts))
+        msr_write(MSR_AMD_DECODE_CONFIG, msr_read(MSR_AMD_DECODE_CONFIG) | DECODE_CONFIG_FP_BACKUP);
     if (enhanced && facts.amd)
         msr_write(MSR_EFER, msr_read(MSR_EFER) | EFER_AUTO_IBRS);
     if (control)

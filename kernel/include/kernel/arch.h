@@ -67,6 +67,7 @@ struct cpu {
 
     /* the scheduler's, here since every switch uses them */
     bool reschedule;          /* sched_check() has something to do at the next way out */
+    uint8_t section_id;       /* what objects that it has claimed hold in `cpu`, or SECTIONS_CLOSED */
     uint32_t ready;           /* bit per priority of which threads wait to run here */
     uint64_t switched_ticks;  /* when the current thread got this CPU */
     uint64_t slice_end_ticks; /* 0: its slice is not timed */
@@ -99,6 +100,8 @@ void arch_irq_restore(uint64_t flags);
 /* An unlocked section of a system call. Such sections run in parallel on different CPUs, but never while another CPU
  * works under the kernel lock. One may change only its CPU's data and the objects whose `cpu` is its own. */
 bool arch_unlocked_begin(struct cpu *cpu); /* false: the lock stays busy */
+#define SECTIONS_CLOSED 255u
+void arch_unlocked_open(struct cpu *cpu); /* gives this closed CPU its section_id; kernel lock held */
 /* Ends the section, having changed nothing, and runs the system call under the lock. */
 _Noreturn void arch_unlocked_abandon(void);
 /* Ends the section as arch_rest() does, but goes straight to user mode: `to`, which rests, gets E_OK and the tag and

@@ -51,6 +51,19 @@ static void test_who_must_ask_for_fences(void)
     CHECK(!flaws_fence_is_optional(&skylake));
 }
 
+static void test_errata_of_old_microcode(void)
+{
+    struct cpu_facts xeon = {.family = 6, .model = 0x55, .stepping = 4, .microcode = 0x02000013};
+    struct cpu_facts rome = {.amd = true, .family = 0x17, .model = 0x31, .microcode = 0x0830107a};
+    CHECK(flaws_deadline_timer_is_broken(&xeon) && !flaws_has_zenbleed(&xeon));
+    CHECK(flaws_has_zenbleed(&rome) && !flaws_deadline_timer_is_broken(&rome));
+    xeon.microcode++, rome.microcode++;
+    CHECK(!flaws_deadline_timer_is_broken(&xeon) && !flaws_has_zenbleed(&rome));
+    CHECK(!flaws_deadline_timer_is_broken(&(struct cpu_facts){.family = 6, .model = 0x55, .stepping = 7}));
+    CHECK(!flaws_has_zenbleed(&(struct cpu_facts){.amd = true, .family = 0x17, .model = 0x01}));
+    CHECK(!flaws_has_zenbleed(&(struct cpu_facts){.amd = true, .family = 0x17, .model = 0x31, .virtual = true}));
+}
+
 static void test_settings(void)
 {
     const struct cpu_facts emulated = {.amd = true, .emulated = true};
@@ -66,6 +79,7 @@ int main(void)
     RUN(test_intel);
     RUN(test_amd);
     RUN(test_who_must_ask_for_fences);
+    RUN(test_errata_of_old_microcode);
     RUN(test_settings);
     return 0;
 }
