@@ -23,10 +23,10 @@ always_inline struct cpu *begin(const struct trap_frame *f)
     return cpu;
 }
 
-always_inline struct process *process_of(const struct cpu *cpu, const struct thread *t)
+always_inline struct process *process_of(uint8_t id, const struct thread *t)
 {
     struct process *p = t->process;
-    REQUIRE(p->object.cpu == cpu->section_id);
+    REQUIRE(p->object.cpu == id);
     return p;
 }
 
@@ -40,13 +40,13 @@ always_inline struct handle_entry *entry_of(struct process *p, uint64_t handle)
     return h;
 }
 
-always_inline struct endpoint *endpoint_of(const struct cpu *cpu, const struct handle_entry *h, uint32_t right)
+always_inline struct endpoint *endpoint_of(uint8_t id, const struct handle_entry *h, uint32_t right)
 {
     struct object *o = h->object;
     REQUIRE(o);
     REQUIRE(h->rights & right);
     REQUIRE((o->type | o->dead << 8) == OBJECT_ENDPOINT); /* one comparison for both */
-    REQUIRE(o->cpu == cpu->section_id);
+    REQUIRE(o->cpu == id);
     return container_of(o, struct endpoint, object);
 }
 
@@ -65,11 +65,12 @@ always_inline void commit(struct trap_frame *f, struct cpu *cpu, const struct th
 void sys_call_unlocked(struct trap_frame *f)
 {
     struct cpu *cpu = begin(f);
+    const uint8_t id = cpu->section_id;
     struct thread *t = cpu->current;
     REQUIRE(!t->attention);
     struct call *c = &t->call;
-    const struct handle_entry *h = entry_of(process_of(cpu, t), f->rdi);
-    struct endpoint *e = endpoint_of(cpu, h, RIGHT_CALL);
+    const struct handle_entry *h = entry_of(process_of(id, t), f->rdi);
+    struct endpoint *e = endpoint_of(id, h, RIGHT_CALL);
     const struct gate *gate = h->gate;
     c->badge = 0; /* unused while the thread has no call */
     if (gate) {
@@ -80,7 +81,7 @@ void sys_call_unlocked(struct trap_frame *f)
     struct list *first = e->receivers.next;
     REQUIRE(first != &e->receivers);
     struct thread *r = container_of(first, struct thread, wait_node);
-    struct process *p = process_of(cpu, r);
+    struct process *p = process_of(id, r);
     REQUIRE(p->handles.free);
     REQUIRE(!p->ending);
     REQUIRE(c->reply.object.serial % REPLY_SERIAL_BATCH != 0);
@@ -104,11 +105,12 @@ void sys_call_unlocked(struct trap_frame *f)
 void sys_reply_recv_unlocked(struct trap_frame *f)
 {
     struct cpu *cpu = begin(f);
+    const uint8_t id = cpu->section_id;
     struct thread *t = cpu->current;
     REQUIRE(!t->attention);
-    struct process *p = process_of(cpu, t);
+    struct process *p = process_of(id, t);
     const struct handle_entry *h = entry_of(p, f->r15);
-    struct endpoint *e = endpoint_of(cpu, h, RIGHT_RECV);
+    struct endpoint *e = endpoint_of(id, h, RIGHT_RECV);
     REQUIRE(!h->gate);
     REQUIRE(list_empty(&e->callers));
     REQUIRE(list_empty(&e->closed));
@@ -122,7 +124,7 @@ void sys_reply_recv_unlocked(struct trap_frame *f)
     REQUIRE(c->endpoint == e); /* also rejects cancelled_call */
     struct thread *caller = c->thread;
     REQUIRE(caller);
-    REQUIRE(caller->process->object.cpu == cpu->section_id);
+    REQUIRE(caller->process->object.cpu == id);
     commit(f, cpu, t, caller); /* only a plain call rests, so it is no fault and has lent nothing */
 
     handle_slot_release(&p->handles, reply, (uint16_t)handle);

@@ -1,8 +1,8 @@
 /* Memory: taken from the machine page by page as it is touched. A BUDGET_BY_USE Budget pays then; any other pays in
  * full when the Memory is made.
  *
- * Its frames hang in a radix tree. A slot of a leaf (level 0) holds a frame + 1, plus SLOT_DIRTY; a slot of a higher level
- * holds the address of a node. The root exists from the start, and is no leaf. A node has only the slots that the
+ * Its frames hang in a radix tree. A slot of a leaf (level 0) holds a frame + 1, plus SLOT_DIRTY; a slot of a higher
+ * level holds the address of a node. The root exists from the start, and is no leaf. A node has only the slots that the
  * Memory needs, except below the root of a MEMORY_FILE, which can grow. */
 #include <kernel/debug.h>
 #include <kernel/device.h>
@@ -14,12 +14,12 @@
 #include "vm_local.h"
 
 #define EAGER_COPY_PAGES 64u /* up to here, copying at once is cheaper than the faults of copying on access */
-#define SLOT_RESIDENT 1u
+#define SLOT_RESIDENT    1u
 #define SLOT_DIRTY       2u
-#define LEVEL_BITS 9u
-#define NODE_EFFORT 3000u /* of looking through a node */
-#define FRAME_EFFORT 150u /* of sharing or freeing a frame */
-#define AT_ONCE_NODES 8u /* a Memory with more is freed in pieces */
+#define LEVEL_BITS       9u
+#define NODE_EFFORT      3000u /* of looking through a node */
+#define FRAME_EFFORT     150u  /* of sharing or freeing a frame */
+#define AT_ONCE_NODES    8u    /* a Memory with more is freed in pieces */
 
 struct list memory_deferred = LIST_INIT(memory_deferred); /* large Memory that is being freed */
 

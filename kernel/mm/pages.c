@@ -1,6 +1,7 @@
 /* Physical pages: a set of the free ones, and one of the aligned 2 MiB blocks that are wholly free. Sets rather than
- * linked free pages, so that contiguous runs for devices and the heap come from the same pool, and a page's contents are
- * nobody's bookkeeping. The lowest page goes first: the early boot needs that, and it leaves the high blocks whole. */
+ * linked free pages, so that contiguous runs for devices and the heap come from the same pool, and a page's contents
+ * are nobody's bookkeeping. The lowest page goes first: the early boot needs that, and it leaves the high blocks whole.
+ */
 #include <base/mem.h>
 #include <kernel/arch.h>
 #include <kernel/bitset.h>

@@ -6,8 +6,8 @@
 #include <kernel/sched.h>
 #include <kernel/syscall.h>
 
-#define PAGES_PER_BUCKET 64u /* about eight threads fit in them */
-#define GOLDEN 0x9e3779b97f4a7c15ull /* 2^64 divided by the golden ratio */
+#define PAGES_PER_BUCKET 64u                   /* about eight threads fit in them */
+#define GOLDEN           0x9e3779b97f4a7c15ull /* 2^64 divided by the golden ratio */
 
 static struct list *buckets;
 static uint32_t bucket_bits;

@@ -74,9 +74,9 @@ static err_t thread_area(uint64_t stack_bytes, struct os_memory *area_out)
 
 /* Where IPC buffers are put: a region of its own, slots used in turn, so that a new buffer does not meet what the
  * kernel placed, nor one whose thread is just ending. The region doubles when it is crowded. */
-#define IPC_REGION 0x0000060000000000ull
+#define IPC_REGION      0x0000060000000000ull
 #define IPC_SLOTS_FIRST 4096u
-#define IPC_SLOTS_MAX (1u << 24)
+#define IPC_SLOTS_MAX   (1u << 24)
 
 static err_t thread_object(struct os_thread *thread, uint32_t priority)
 {

@@ -103,23 +103,23 @@ static bool lacks_fix(const struct cpu_facts *f, const struct fix *fix)
 bool flaws_deadline_timer_is_broken(const struct cpu_facts *f)
 {
     static const struct fix fixes[] = {
-        {0x3c, 0x3c, 0, 15, 0x22},        /* Haswell */
-        {0x45, 0x45, 0, 15, 0x20},        /* Haswell L */
-        {0x46, 0x47, 0, 15, 0x17},        /* Haswell G, Broadwell G */
-        {0x3f, 0x3f, 2, 2, 0x3a},         /* Haswell EP */
-        {0x3f, 0x3f, 4, 4, 0x0f},         /* Haswell EX */
-        {0x3d, 0x3d, 0, 15, 0x25},        /* Broadwell */
-        {0x4f, 0x4f, 0, 15, 0x0b000020},  /* Broadwell X */
-        {0x56, 0x56, 2, 2, 0x11},         /* Broadwell D */
-        {0x56, 0x56, 3, 3, 0x0700000e},   /* Broadwell D */
-        {0x56, 0x56, 4, 4, 0x0f00000c},   /* Broadwell D */
-        {0x56, 0x56, 5, 5, 0x0e000003},   /* Broadwell D */
-        {0x55, 0x55, 3, 3, 0x01000136},   /* Skylake X */
-        {0x55, 0x55, 4, 4, 0x02000014},   /* Skylake X */
-        {0x4e, 0x4e, 0, 15, 0xb2},        /* Skylake L */
-        {0x5e, 0x5e, 0, 15, 0xb2},        /* Skylake */
-        {0x8e, 0x8e, 0, 15, 0x52},        /* Kaby Lake L */
-        {0x9e, 0x9e, 0, 15, 0x52},        /* Kaby Lake */
+        {0x3c, 0x3c, 0, 15, 0x22},       /* Haswell */
+        {0x45, 0x45, 0, 15, 0x20},       /* Haswell L */
+        {0x46, 0x47, 0, 15, 0x17},       /* Haswell G, Broadwell G */
+        {0x3f, 0x3f, 2, 2, 0x3a},        /* Haswell EP */
+        {0x3f, 0x3f, 4, 4, 0x0f},        /* Haswell EX */
+        {0x3d, 0x3d, 0, 15, 0x25},       /* Broadwell */
+        {0x4f, 0x4f, 0, 15, 0x0b000020}, /* Broadwell X */
+        {0x56, 0x56, 2, 2, 0x11},        /* Broadwell D */
+        {0x56, 0x56, 3, 3, 0x0700000e},  /* Broadwell D */
+        {0x56, 0x56, 4, 4, 0x0f00000c},  /* Broadwell D */
+        {0x56, 0x56, 5, 5, 0x0e000003},  /* Broadwell D */
+        {0x55, 0x55, 3, 3, 0x01000136},  /* Skylake X */
+        {0x55, 0x55, 4, 4, 0x02000014},  /* Skylake X */
+        {0x4e, 0x4e, 0, 15, 0xb2},       /* Skylake L */
+        {0x5e, 0x5e, 0, 15, 0xb2},       /* Skylake */
+        {0x8e, 0x8e, 0, 15, 0x52},       /* Kaby Lake L */
+        {0x9e, 0x9e, 0, 15, 0x52},       /* Kaby Lake */
         {0},
     };
     return !f->amd && f->family == FAMILY_CORE && lacks_fix(f, fixes);
@@ -128,8 +128,9 @@ bool flaws_deadline_timer_is_broken(const struct cpu_facts *f)
 bool flaws_has_zenbleed(const struct cpu_facts *f)
 {
     static const struct fix fixes[] = {
-        {0x30, 0x3f, 0, 15, 0x0830107b}, {0x40, 0x4f, 0, 15, NEVER_FIXED}, {0x60, 0x67, 0, 15, 0x0860010c},
-        {0x68, 0x6f, 0, 15, 0x08608107}, {0x70, 0x7f, 0, 15, 0x08701033},  {0x90, 0x91, 0, 15, NEVER_FIXED},
+        {0x30, 0x3f, 0, 15, 0x0830107b}, {0x40, 0x4f, 0, 15, NEVER_FIXED},
+        {0x60, 0x67, 0, 15, 0x0860010c}, {0x68, 0x6f, 0, 15, 0x08608107},
+        {0x70, 0x7f, 0, 15, 0x08701033}, {0x90, 0x91, 0, 15, NEVER_FIXED},
         {0xa0, 0xaf, 0, 15, 0x08a00009}, {0},
     };
     return f->amd && f->family == FAMILY_ZEN && lacks_fix(f, fixes);

@@ -12,7 +12,7 @@
 #define DEVICE_WINDOW     0xffffc00000000000ull
 #define DEVICE_WINDOW_END 0xffffc08000000000ull /* one top-level entry */
 #define STACK_WINDOW      0xffffd00000000000ull
-#define STACK_SLOT_BYTES  (2 * KERNEL_STACK_BYTES) /* the stack in the upper half, nothing below it */
+#define STACK_SLOT_BYTES  (2 * KERNEL_STACK_BYTES)            /* the stack in the upper half, nothing below it */
 #define STACK_SLOTS       ((512ull << 30) / STACK_SLOT_BYTES) /* one top-level entry */
 
 /* Set once by the entry: physical address of kernel_image_start. */

@@ -15,19 +15,19 @@
 #include "isolation.h"
 #include "layout.h"
 
-#define MSR_SPEC_CTRL         0x48
-#define MSR_PRED_CMD          0x49
-#define MSR_MICROCODE 0x8b
-#define MSR_ARCH_CAPABILITIES 0x10a
-#define MSR_AMD_DECODE_CONFIG 0xc0011029
-#define DECODE_CONFIG_FENCES  (1ull << 1)
+#define MSR_SPEC_CTRL           0x48
+#define MSR_PRED_CMD            0x49
+#define MSR_MICROCODE           0x8b
+#define MSR_ARCH_CAPABILITIES   0x10a
+#define MSR_AMD_DECODE_CONFIG   0xc0011029
+#define DECODE_CONFIG_FENCES    (1ull << 1)
 #define DECODE_CONFIG_FP_BACKUP (1ull << 9) /* against Zenbleed */
-#define SPEC_CTRL_IBRS        (1ull << 0)
-#define SPEC_CTRL_BHI_DIS_S   (1ull << 10)
-#define PRED_CMD_IBPB         1
-#define EFER_AUTO_IBRS        (1ull << 21)
-#define OPCODE_JUMP           0xe9
-#define JUMP_BYTES            5
+#define SPEC_CTRL_IBRS          (1ull << 0)
+#define SPEC_CTRL_BHI_DIS_S     (1ull << 10)
+#define PRED_CMD_IBPB           1
+#define EFER_AUTO_IBRS          (1ull << 21)
+#define OPCODE_JUMP             0xe9
+#define JUMP_BYTES              5
 
 struct diversion {
     uint8_t *site, *target;

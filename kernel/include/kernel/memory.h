@@ -20,10 +20,10 @@ struct memory {
     uint8_t page_flags;              /* PAGE_DEVICE or PAGE_COMBINE for device memory */
     uint64_t base;                   /* borrowed or contiguous: first physical address */
     uint64_t hole_first, hole_pages; /* pages of it that nobody may see (MSI-X tables) */
-    uint64_t *root; /* of the tree of frames; see memory.c */
+    uint64_t *root;                  /* of the tree of frames; see memory.c */
     uint16_t root_slots, height;
-    uint64_t dirty;                  /* pages with SLOT_DIRTY */
-    struct list regions;             /* struct region.memory_node */
+    uint64_t dirty;      /* pages with SLOT_DIRTY */
+    struct list regions; /* struct region.memory_node */
     uint32_t writable_regions;
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
@@ -59,7 +59,7 @@ uint64_t memory_next_resident(const struct memory *m, uint64_t index);
 /* Of a MEMORY_FILE. The page is resident. */
 void memory_mark_dirty(struct memory *m, uint64_t index);
 uint64_t memory_take_dirty(struct memory *m, uint64_t first, uint64_t most_pages); /* as MEMORY_TAKE_DIRTY; breathes */
-err_t memory_resize(struct memory *m, uint64_t bytes); /* breathes */
+err_t memory_resize(struct memory *m, uint64_t bytes);                             /* breathes */
 /* Copies to or from kernel memory. The range must lie inside. */
 err_t memory_read(struct memory *m, uint64_t offset, void *to, uint64_t bytes);
 err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t bytes);

@@ -7,7 +7,7 @@
 struct budget;
 
 /* ---- pages ---- */
-#define PAGE_NONE UINT64_MAX
+#define PAGE_NONE  UINT64_MAX
 #define HUGE_PAGES 512u
 uint64_t page_alloc(void);                                      /* zeroed; PAGE_NONE when out */
 uint64_t page_alloc_dirty(void);                                /* the same, with whatever was in it */

@@ -113,7 +113,8 @@ static void test_holes_and_the_bound(void)
 
 static void test_a_sparse_file_of_terabytes(void)
 {
-    static const uint64_t offsets[] = {0, 5 * PAGE_BYTES, 3ull << 30, (4ull << 30) + 4 * PAGE_BYTES, 5ull << 30, 3ull << 40};
+    static const uint64_t offsets[] = {0,          5 * PAGE_BYTES, 3ull << 30, (4ull << 30) + 4 * PAGE_BYTES,
+                                       5ull << 30, 3ull << 40};
     enum { COUNT = sizeof offsets / sizeof *offsets };
     set_up();
     uint32_t file = make("/f", FILE_REGULAR), done;

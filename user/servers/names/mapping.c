@@ -64,7 +64,8 @@ static uint64_t next_page(const struct memfs_node *node, uint64_t offset)
     struct memory_info info;
     if (!node->memory)
         return memfs_next_page(&names.fs, node->content, offset);
-    return os_control(node->memory, OP_MEMORY_INFO, (uint64_t)&info, MOUNT_MEMORY_OFFSET + offset, 0, 0).value - MOUNT_MEMORY_OFFSET;
+    return os_control(node->memory, OP_MEMORY_INFO, (uint64_t)&info, MOUNT_MEMORY_OFFSET + offset, 0, 0).value -
+           MOUNT_MEMORY_OFFSET;
 }
 
 /* Reads the page at `offset`. Returns its length, or 0 if it holds only zeros. */

@@ -48,7 +48,7 @@ struct memfs_node {
     uint64_t inode, bytes, accessed_ns, modified_ns, changed_ns;
     uint32_t direct[MEMFS_DIRECT];
     uint32_t table, far_table; /* pages of refs: two levels for the next 4 GiB, and three for the rest */
-    handle_t memory; /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
+    handle_t memory;           /* not HANDLE_NONE: it holds the contents in place of pages, by memfs.memory_ops */
     struct memfs_users users;
     uint8_t view;   /* enum memfs_view */
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */

@@ -13,8 +13,8 @@
 #define RAM_BYTES_PER_NODE (16u * 1024u) /* decides how many names /tmp can hold */
 #define NODES_LIMIT        (1u << 26)
 #define RAM_BYTES_PER_PIPE (256u << 10)
-#define PIPES_MIN 4096u
-#define FILES_PER_PIPE 4u
+#define PIPES_MIN          4096u
+#define FILES_PER_PIPE     4u
 #define TABLES_BYTES       (3u << 20) /* of the Budget, left for the server's own tables to grow into */
 
 static void release_chunk(void *at)
@@ -43,7 +43,8 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 /* A waiter and a mapped file each take one of the server's handles. */
 static void tables_init(uint64_t ram_bytes)
 {
-    const uint32_t pipes = ram_bytes / RAM_BYTES_PER_PIPE > PIPES_MIN ? (uint32_t)(ram_bytes / RAM_BYTES_PER_PIPE) : PIPES_MIN;
+    const uint32_t pipes =
+        ram_bytes / RAM_BYTES_PER_PIPE > PIPES_MIN ? (uint32_t)(ram_bytes / RAM_BYTES_PER_PIPE) : PIPES_MIN;
     open_init(FILES_PER_PIPE * pipes);
     pipes_init(pipes, (uint32_t)smaller(pipes, HANDLES_BOUND / 2));
     names.memories_max = (uint32_t)smaller(pipes, HANDLES_BOUND / 4);

@@ -14,7 +14,7 @@
 #include <os/watch.h>
 #include <vfs/serve.h>
 
-#define NAMES_LINKS_MAX      64u
+#define NAMES_LINKS_MAX 64u
 
 enum open_kind {
     OPEN_NONE = 0,
@@ -51,7 +51,7 @@ struct open_file {
 };
 
 struct pipe_state {
-    uint32_t readers, writers; /* free when both are 0 */
+    uint32_t readers, writers;                 /* free when both are 0 */
     struct waiter *first_waiter, *last_waiter; /* in the order of arrival */
     bool had_writer;
     bool written; /* since its watchers were last told */
@@ -68,7 +68,7 @@ struct waiter {
     uint32_t pipe, count;
     uint32_t page; /* WAITER_WRITE: the data */
     handle_t reply;
-    handle_t file; /* WAITER_OPEN: an end of a named pipe, given out when the other end opens */
+    handle_t file;                  /* WAITER_OPEN: an end of a named pipe, given out when the other end opens */
     struct waiter *next, *previous; /* of the same pipe */
 };
 
@@ -84,7 +84,7 @@ struct names {
     handle_t contents_budget; /* pays for the page pool and for mapped files, so that they cannot starve the server */
     struct pages pages;
     struct bundle_tree bundle;
-    uint32_t memories_max; /* of mapped files */
+    uint32_t memories_max;         /* of mapped files */
     uint32_t user;                 /* who makes the request of the names service at hand; 0: the admin role */
     const struct request *request; /* that request; NULL before the first */
     bool uses_old_name;            /* that request; see old_shm.c */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* Writes up to this size are never split (POSIX calls it PIPE_BUF). */
-#define ATOMIC_BYTES 512u
+#define ATOMIC_BYTES   512u
 #define PIPES_RATIONED 256u /* and as many waiters */
 
 /* What pipes may hold beyond PIPE_BYTES each is at most this fraction of the pool. */

@@ -3,7 +3,8 @@
 #include <os/log.h>
 #include <os/memory.h>
 
-void *table_init(struct table *t, size_t entry_bytes, uint32_t count, uint32_t rationed, bool (*is_used)(uint32_t index))
+void *table_init(struct table *t, size_t entry_bytes, uint32_t count, uint32_t rationed,
+                 bool (*is_used)(uint32_t index))
 {
     void *entries, *freed, *holders;
     if (os_pages((count + rationed) * entry_bytes, &entries) || os_pages(count * sizeof *t->freed, &freed) ||

@@ -11,7 +11,8 @@ struct table {
 };
 
 /* Returns the zeroed entries, which take memory when they are first used. */
-void *table_init(struct table *t, size_t entry_bytes, uint32_t count, uint32_t rationed, bool (*is_used)(uint32_t index));
+void *table_init(struct table *t, size_t entry_bytes, uint32_t count, uint32_t rationed,
+                 bool (*is_used)(uint32_t index));
 /* False: the caller may have no more. */
 bool table_take(struct table *t, uint32_t *index_out);
 void table_give(struct table *t, uint32_t index);

@@ -3,8 +3,8 @@
 #include "files/paths.h"
 #include "shoal/server.h"
 
-#define OPEN_FILES_MIN   4096u
-#define BYTES_FOR_A_FILE (48u << 10) /* of the server's memory, which is 30 % of the node's */
+#define OPEN_FILES_MIN    4096u
+#define BYTES_FOR_A_FILE  (48u << 10) /* of the server's memory, which is 30 % of the node's */
 #define FILES_IN_A_BUCKET 16u
 
 struct badge {
@@ -61,7 +61,8 @@ err_t badge_create(struct opener *opener, handle_t *handle)
 {
     uint32_t rights = RIGHT_CALL | RIGHT_DUP | RIGHT_TRANSFER | RIGHT_INFO;
     struct badge **link = find(opener->id);
-    if (badge_count == bucket_count * FILES_IN_A_BUCKET || os_handle_mint(fs_endpoint, opener->id, rights, handle) != E_OK) {
+    if (badge_count == bucket_count * FILES_IN_A_BUCKET ||
+        os_handle_mint(fs_endpoint, opener->id, rights, handle) != E_OK) {
         opener_close(opener);
         return E_NO_MEMORY;
     }
