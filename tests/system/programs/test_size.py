@@ -19,7 +19,8 @@ pytestmark = pytest.mark.long
 def image():
     with tempfile.TemporaryDirectory(prefix="shoal-t") as name:
         program = Path(name, "size")
-        subprocess.run(["gcc", "-static", "-O1", "-s", "-pthread", "-o", program, TOP / "tests/system/programs/linux/size.c"], check=True)
+        source = TOP / "tests/system/programs/linux/size.c"
+        subprocess.run(["gcc", "-static", "-O1", "-s", "-pthread", "-o", program, source], check=True)
         yield Path(name), image_with(Path(name), [program])
 
 
@@ -28,8 +29,9 @@ def node_with(image, mib):
     folder, build = image
     logs = Path(paths.build_folder(), "test", "system", "test_size", str(mib))
     shutil.rmtree(logs, ignore_errors=True)
+    lazy = ["-object", f"memory-backend-ram,id=ram,size={mib}M,reserve=off", "-machine", "memory-backend=ram"]
     cluster = Cluster.up(folder=str(folder / str(mib)), attached=True, nodes=1, mem=mib, boot="pvh", accel="tcg",
-                         logs=str(logs), build=build)
+                         logs=str(logs), build=build, node_settings={"1": {"extra": lazy}})
     try:
         cluster.wait_shell(1, HANG_S)
         yield cluster
@@ -51,10 +53,17 @@ def test_a_large_node_grants(large, case):
     assert done.status == 0, done.text
 
 
-@pytest.mark.parametrize("case", ["own-threads", "pipes", "files"])
-def test_at_a_limit_a_new_session_still_works(image, case):
+@pytest.mark.parametrize("case", ["pipes", "files"])
+def test_with_a_full_table_a_new_session_still_works(image, case):
     with node_with(image, 128) as small:
         small.exec(1, f"run --job --name greedy size {case} /tmp 999", HANG_S)
         small.wait_until(lambda: " of " in small.exec(1, "job logs greedy", HANG_S).text, "the limit", HANG_S)
         assert "Success" not in small.exec(1, "job logs greedy", HANG_S).text
+        assert small.exec(1, "echo in | cat", HANG_S).text == "in\n"
+
+
+def test_too_many_threads_stop_only_their_program(image):
+    with node_with(image, 128) as small:
+        done = small.exec(1, "run --mem 32M size own-threads", HANG_S)
+        assert done.status in (1, 137) and "Success" not in done.text, done.text
         assert small.exec(1, "echo in | cat", HANG_S).text == "in\n"
