@@ -110,9 +110,11 @@ static err_t thread_run(struct os_thread *thread)
     return err;
 }
 
+#define REAP_RUNNING_MAX 16u
+
 /* Detached threads that may still run on their area; freed by whoever creates a thread after they ended. */
 static struct os_mutex detached_lock;
-static struct os_thread *detached;
+static struct os_thread *detached, **reap_next = &detached;
 
 static void thread_free(struct os_thread *thread)
 {
@@ -128,18 +130,22 @@ static bool thread_ended(const struct os_thread *thread)
     return os_control(thread->handle, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err == E_OK && info.state == 3;
 }
 
+/* Goes on where the last call stopped, and passes only a few running threads, so the cost does not grow with them. */
 static void detached_reap(void)
 {
     os_mutex_lock(&detached_lock);
-    for (struct os_thread **at = &detached; *at;) {
-        struct os_thread *thread = *at;
+    for (uint32_t running = 0; *reap_next && running < REAP_RUNNING_MAX;) {
+        struct os_thread *thread = *reap_next;
         if (thread_ended(thread)) {
-            *at = thread->next;
+            *reap_next = thread->next;
             thread_free(thread);
         } else {
-            at = &thread->next;
+            reap_next = &thread->next;
+            running++;
         }
     }
+    if (!*reap_next)
+        reap_next = &detached;
     os_mutex_unlock(&detached_lock);
 }
 
@@ -148,6 +154,7 @@ void os_forked(uint64_t process_id)
     ((struct startup *)os_startup())->process_id = process_id;
     detached_lock = (struct os_mutex){0};
     detached = NULL;
+    reap_next = &detached;
 }
 
 void os_thread_detach(struct os_thread *thread)
