@@ -319,14 +319,16 @@ static uint64_t trim(struct memory *m, uint64_t keep, bool *done_out)
 static bool clone_leaf(struct memory *to, struct memory *from, uint64_t index, uint64_t *end_out, bool lazily)
 {
     const uint64_t *slots = find_slot(from, index, end_out);
+    sched_spend(slots ? NODE_EFFORT : FRAME_EFFORT);
     if (slots && lazily)
         memory_hide(from, index, *end_out - index);
-    for (; slots && index < *end_out && to->resident < from->resident; index++, slots++) {
+    for (; slots && index < *end_out; index++, slots++) {
         if (!*slots)
             continue;
         uint64_t phys = frame_of(*slots), *slot = frame_slot(to, index);
         if (!slot || !frame_install(to, slot, lazily && page_share(phys) ? phys : page_copy(phys)))
             return false;
+        sched_spend(FRAME_EFFORT);
     }
     return true;
 }
@@ -340,14 +342,18 @@ err_t memory_clone(struct budget *b, struct memory *from, struct memory **out)
     if (err != E_OK)
         return err;
     to->sealed = from->sealed;
-    for (uint64_t index = 0; index < from->pages;) {
-        if (!clone_leaf(to, from, index, &index, lazily)) {
-            object_put(&to->object);
-            return E_NO_MEMORY;
-        }
+    for (uint64_t index = 0; index < from->pages && err == E_OK;) {
+        sched_pace(0);
+        if (from->object.dead || to->object.dead)
+            err = E_GONE;
+        else if (!clone_leaf(to, from, index, &index, lazily))
+            err = E_NO_MEMORY;
     }
-    *out = to;
-    return E_OK;
+    if (err == E_OK)
+        *out = to;
+    else
+        object_put(&to->object);
+    return err;
 }
 
 static err_t copy_kernel(struct memory *m, uint64_t offset, uint8_t *buffer, uint64_t bytes, bool write)

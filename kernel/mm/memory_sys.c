@@ -40,8 +40,11 @@ err_t sys_vm_map(struct trap_frame *f)
         return err;
     rights =
         zeros ? RIGHTS_ALL : handle_entry(&self()->handles, (handle_t)f->rsi)->rights | (private ? RIGHT_WRITE : 0);
-    return vm_map_allowing(p, m, offset, f->r10, f->r8, (uint32_t)flags, flags & VM_CHANGEABLE ? access_of(rights) : 0,
-                           &f->rdx);
+    object_get(&p->object);
+    err = vm_map_allowing(p, m, offset, f->r10, f->r8, (uint32_t)flags, flags & VM_CHANGEABLE ? access_of(rights) : 0,
+                          &f->rdx);
+    object_put(&p->object);
+    return err;
 }
 
 err_t sys_vm_unmap(struct trap_frame *f)
@@ -50,7 +53,7 @@ err_t sys_vm_unmap(struct trap_frame *f)
     err_t err = decode_process(f->rdi, &p);
     if (err != E_OK)
         return err;
-    object_get(&p->object); /* the lock is let go now and then */
+    object_get(&p->object);
     err = vm_unmap(p, f->rsi, f->rdx);
     object_put(&p->object);
     return err;
@@ -62,7 +65,12 @@ err_t sys_vm_protect(struct trap_frame *f)
     if (f->r10 >> 32)
         return E_INVALID;
     err_t err = decode_process(f->rdi, &p);
-    return err == E_OK ? vm_protect(p, f->rsi, f->rdx, (uint32_t)f->r10) : err;
+    if (err != E_OK)
+        return err;
+    object_get(&p->object);
+    err = vm_protect(p, f->rsi, f->rdx, (uint32_t)f->r10);
+    object_put(&p->object);
+    return err;
 }
 
 /* ---- memory_rw ---- */

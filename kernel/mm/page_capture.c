@@ -69,7 +69,7 @@ err_t vm_capture_pages(struct process *p, struct page_batch *b)
     const bool lists_changes = b->only_changed == LIST_CHANGES;
     if (p->ending || p == thread_current()->process)
         return E_GONE;
-    b->next = arch_aspace_visit(&p->aspace, start, smaller(b->end, USER_END), true,
+    b->next = arch_aspace_visit(&p->aspace, start, smaller(b->end, USER_END), VISIT_PRIVATE | VISIT_SMALL,
                                 lists_changes ? visit_changes : visit_capture, &c);
     if (lists_changes)
         list_gap(&c, b->next);
@@ -114,7 +114,7 @@ static bool is_donor(struct process *p)
 err_t vm_adopt_pages(struct process *p, struct process *donor)
 {
     const uint64_t bytes = donor->own_pages * PAGE_BYTES + donor->table_bytes;
-    if (p == donor || p->table_bytes || !is_donor(donor))
+    if (p == donor || p->table_bytes || donor->lender || !is_donor(donor))
         return E_INVALID;
     const err_t err = budget_transfer(donor->object.budget, p->object.budget, bytes);
     if (err != E_OK)
@@ -129,11 +129,11 @@ err_t vm_adopt_pages(struct process *p, struct process *donor)
     for (struct region *r = region_above(p, 0); r; r = region_next(r)) {
         if (!r->private)
             continue;
-        entries_release(p, covered, r->start, UINT64_MAX);
-        if (r->flags != (VM_READ | VM_WRITE))
-            entries_protect(r);
+        entries_release_all(p, covered, r->start);
+        for (uint64_t at = r->start; r->flags != (VM_READ | VM_WRITE) && at < r->end;)
+            at = entries_protect(r, at, r->end);
         covered = r->end;
     }
-    entries_release(p, covered, USER_END, UINT64_MAX);
+    entries_release_all(p, covered, USER_END);
     return E_OK;
 }

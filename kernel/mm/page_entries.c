@@ -3,13 +3,23 @@
  *   - PAGE_OWN: a private page. The entry is its only record, and the process pays for it.
  *   - PAGE_COW: a private page that PROCESS_CLONE gave to several processes. It is never writable. Their common Budget
  *     `cow_payer` pays for it once, so every limit above them counts each physical page exactly once.
- * Pages may be freed before the flush, because nobody can allocate them until the kernel lock is released. */
+ * Pages may be freed before the flush, because nobody can allocate them until the kernel lock is released.
+ *
+ * In a writable region of zeros, a block becomes a huge page when all its pages have been stored to, or when a run of
+ * stores enters it from a huge page. So sparse use takes no more memory than with small pages. A huge page is charged
+ * as its small pages and their table are. It is never executable, because some processors fail when the size of a page
+ * of code changes, and it is never PAGE_SAVED. */
+#include <base/mem.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
 
 #include "vm_local.h"
 
-#define AROUND_PAGES 16u /* resident pages of a file that one fault maps */
+#define AROUND_PAGES     16u              /* resident pages of a file that one fault maps */
+#define AHEAD_ROOM_BYTES (32ull << 20)    /* that all limits must leave for a huge page that may stay partly unused */
+#define GATHER_FAULTS    (HUGE_PAGES / 2) /* that pay for one copy, so that freeing and touching one page stays cheap */
+#define COPY_EFFORT      300u
+#define FREE_EFFORT      60u
 
 /* The flags of an entry of `r` that is of `kind` (PAGE_OWN, PAGE_COW or 0). */
 static uint32_t entry_flags(const struct region *r, uint32_t kind, bool writable)
@@ -31,6 +41,20 @@ static err_t make_tables(struct process *p, uint64_t page)
     }
     p->table_bytes += bytes;
     return E_OK;
+}
+
+/* After a visit that may have freed tables. */
+static void uncharge_tables(struct process *p)
+{
+    const uint64_t bytes = (uint64_t)(p->aspace.table_pages - arch_aspace_root_pages()) * PAGE_BYTES;
+    if (bytes != p->table_bytes)
+        object_uncharge(&p->object, p->table_bytes - bytes);
+    p->table_bytes = bytes;
+}
+
+static uint32_t pages_of(const struct page_entry *e)
+{
+    return e->flags & PAGE_HUGE ? HUGE_PAGES : 1;
 }
 
 /* ---- who pays for private pages ---- */
@@ -64,17 +88,38 @@ static uint64_t own_copy(struct process *p, uint64_t phys)
     return copy;
 }
 
-static void release(struct process *p, const struct page_entry *e)
+static bool visit_release(struct page_entry *e, void *process)
 {
-    if ((e->flags & PAGE_COW) && page_is_shared(e->phys)) {
-        p->cow_pages--;
-    } else {
-        if (e->flags & PAGE_COW)
-            pass_charge(p, -1);
-        count_own(p, -1);
-        budget_uncharge(p->object.budget, PAGE_BYTES);
-    }
-    page_release(e->phys);
+    struct process *p = process;
+    const struct page_entry was = *e;
+    e->flags = 0;
+    if (!(was.flags & PAGE_PRIVATE))
+        return true;
+    uint32_t freed = !page_is_shared(was.phys);
+    if (was.flags & PAGE_HUGE)
+        sched_spend((freed = huge_release(was.phys)) % HUGE_PAGES * FREE_EFFORT);
+    else
+        page_release(was.phys);
+    p->cow_pages -= pages_of(&was) - freed;
+    if (freed && (was.flags & PAGE_COW))
+        pass_charge(p, -(int64_t)freed);
+    count_own(p, -(int64_t)freed);
+    if (freed)
+        budget_uncharge(p->object.budget, freed * PAGE_BYTES);
+    return true;
+}
+
+static uint64_t release_range(struct process *p, uint64_t start, uint64_t end, uint32_t way)
+{
+    const bool in_use = !p->ending || p->live_threads; /* otherwise nothing uses its page tables again */
+    if (!in_use && !p->own_pages && !p->cow_pages)
+        return end;
+    end =
+        arch_aspace_visit(&p->aspace, start, end, in_use ? way : (way & VISIT_PACED) | VISIT_PRIVATE, visit_release, p);
+    if (in_use)
+        arch_aspace_flush(&p->aspace, start, end - start);
+    uncharge_tables(p);
+    return end;
 }
 
 /* ---- faults ---- */
@@ -119,9 +164,37 @@ static err_t make_own(struct process *p, struct page_entry *e)
     if (copy == PAGE_NONE)
         return E_NO_MEMORY;
     if (e->flags) /* no thread may go on reading the old page once another can write the new one */
-        entries_release(p, e->address, e->address + PAGE_BYTES, 1);
+        release_range(p, e->address, e->address + PAGE_BYTES, 0);
     e->phys = copy;
     return E_OK;
+}
+
+static bool may_be_huge(const struct region *r, uint64_t block)
+{
+    return r->start <= block && block + HUGE_BYTES <= r->end && !r->memory && !(r->flags & VM_EXEC) &&
+           !(r->borrowed && r->process->lender);
+}
+
+/* False: the page must be handled by itself, which splits the huge one. */
+static bool fill_huge(struct region *r, const struct page_entry *e, bool write)
+{
+    const uint64_t block = e->address & -HUGE_BYTES, phys = e->phys & -HUGE_BYTES;
+    const bool takes = write && (e->flags & PAGE_COW), is_own = write || (e->flags & PAGE_OWN);
+    if (!may_be_huge(r, block) || (takes && huge_is_shared(phys)))
+        return false;
+    if (takes)
+        pass_charge(r->process, -(int64_t)HUGE_PAGES);
+    arch_aspace_map(&r->process->aspace, block, phys, entry_flags(r, is_own ? PAGE_OWN : PAGE_COW, is_own) | PAGE_HUGE);
+    return true;
+}
+
+static bool find_lent(const struct region *r, uint64_t page, uint64_t *phys_out)
+{
+    if (!r->borrowed || !r->process->lender)
+        return false;
+    const struct page_entry lent = arch_aspace_lookup(&r->process->lender->aspace, page);
+    *phys_out = lent.phys;
+    return lent.flags & PAGE_PRIVATE;
 }
 
 err_t entry_fill(struct region *r, uint64_t page, bool write)
@@ -129,11 +202,14 @@ err_t entry_fill(struct region *r, uint64_t page, bool write)
     struct process *p = r->process;
     const struct memory *m = r->memory;
     struct page_entry e = arch_aspace_lookup(&p->aspace, page);
+    if ((e.flags & PAGE_HUGE) && fill_huge(r, &e, write))
+        return E_OK;
     uint32_t kind = e.flags & PAGE_PRIVATE;
+    const bool is_lent = !kind && find_lent(r, page, &e.phys);
     err_t err = e.flags ? E_OK : make_tables(p, page);
-    if (err == E_OK && !kind)
+    if (err == E_OK && !kind && !is_lent)
         err = find_view(r, page, write && !r->private, &e.phys);
-    if (err == E_OK && write && r->private && kind != PAGE_OWN) {
+    if (err == E_OK && (write || is_lent) && r->private && kind != PAGE_OWN) {
         err = make_own(p, &e);
         kind = PAGE_OWN;
     }
@@ -146,6 +222,71 @@ err_t entry_fill(struct region *r, uint64_t page, bool write)
     return E_OK;
 }
 
+/* ---- making huge pages ---- */
+
+static bool may_become_huge(const struct region *r, uint64_t block)
+{
+    return !r->small && may_be_huge(r, block);
+}
+
+static bool is_ripe(const struct region *r, uint64_t page)
+{
+    return may_become_huge(r, page & -HUGE_BYTES) &&
+           arch_aspace_block_is(&r->process->aspace, page, entry_flags(r, PAGE_OWN, true));
+}
+
+err_t entry_touch(struct region *r, uint64_t page, bool write)
+{
+    struct process *p = r->process;
+    const err_t err = entry_fill(r, page, write);
+    if (err != E_OK || !write || ++p->gather_credit < GATHER_FAULTS || !is_ripe(r, page))
+        return err;
+    const uint64_t phys = page_alloc_huge();
+    if (phys != PAGE_NONE) {
+        arch_aspace_gather(&p->aspace, page & -HUGE_BYTES, phys, entry_flags(r, PAGE_OWN, true));
+        p->gather_credit -= GATHER_FAULTS;
+        sched_spend(EFFORT_MAX);
+    }
+    return E_OK;
+}
+
+/* Whether `page` is the first of a block that follows a huge page. */
+static bool continues_run(const struct region *r, uint64_t page)
+{
+    return page % HUGE_BYTES == 0 && page > r->start && may_become_huge(r, page) &&
+           (arch_aspace_lookup(&r->process->aspace, page - PAGE_BYTES).flags & PAGE_HUGE);
+}
+
+/* The region of the block at `page`, if a store there should get a huge page at once. */
+static struct region *region_ahead(struct process *p, uint64_t page)
+{
+    struct region *r = vm_region(p, page);
+    const bool is_fit =
+        r && (r->flags & VM_WRITE) && continues_run(r, page) && budget_has_room(p->object.budget, AHEAD_ROOM_BYTES);
+    return is_fit && make_tables(p, page) == E_OK && arch_aspace_block_is(&p->aspace, page, 0) ? r : NULL;
+}
+
+/* The page is cleared without the kernel lock, so the second look decides. */
+static bool fill_ahead(struct process *p, uint64_t block)
+{
+    const uint64_t phys = region_ahead(p, block) ? page_alloc_huge() : PAGE_NONE;
+    if (phys == PAGE_NONE)
+        return false;
+    sched_step_out();
+    for (uint64_t at = 0; at < HUGE_BYTES; at += PAGE_BYTES)
+        memset(phys_to_virt(phys + at), 0, PAGE_BYTES);
+    sched_step_in();
+    const struct region *r = region_ahead(p, block);
+    if (!r || budget_charge(p->object.budget, HUGE_BYTES) != E_OK) {
+        page_free_contiguous(phys, HUGE_PAGES);
+        return false;
+    }
+    count_own(p, HUGE_PAGES);
+    arch_aspace_map(&p->aspace, block, phys, entry_flags(r, PAGE_OWN, true) | PAGE_HUGE);
+    arch_aspace_flush(&p->aspace, block, PAGE_BYTES); /* for the table that it replaces */
+    return true;
+}
+
 err_t vm_fault(uint64_t address, bool write, bool exec)
 {
     struct process *p = thread_current() ? thread_current()->process : NULL;
@@ -153,7 +294,7 @@ err_t vm_fault(uint64_t address, bool write, bool exec)
     if (!r || !(r->flags & (exec ? VM_EXEC : write ? VM_WRITE : VM_READ)))
         return E_BAD_POINTER;
     budget_exhausted = &root_budget; /* if it is the machine that has no page */
-    return entry_fill(r, address & ~(PAGE_BYTES - 1), write);
+    return entry_touch(r, address & ~(PAGE_BYTES - 1), write);
 }
 
 uint64_t vm_readable_frame(struct process *p, uint64_t page)
@@ -166,90 +307,122 @@ uint64_t vm_readable_frame(struct process *p, uint64_t page)
     return arch_aspace_lookup(&p->aspace, page).phys;
 }
 
-/* ---- whole ranges ---- */
-
-struct walk {
-    struct process *process;
-    uint64_t number; /* what the visitor counts or adds */
-};
-
-static bool visit_release(struct page_entry *e, void *context)
+err_t vm_user_fault(uint64_t address, bool write, bool exec)
 {
-    struct walk *w = context;
-    if (w->number-- == 0)
-        return false;
-    release(w->process, e);
-    e->flags = 0;
-    return true;
+    if (write && address % HUGE_BYTES < PAGE_BYTES && fill_ahead(thread_current()->process, address & -HUGE_BYTES))
+        return E_OK;
+    return vm_fault(address, write, exec);
 }
 
-uint64_t entries_release(struct process *p, uint64_t start, uint64_t end, uint64_t limit)
+/* ---- ranges ---- */
+
+struct walk {
+    struct region *to;
+    struct process *from; /* when inheriting */
+    uint64_t distance;    /* when moving */
+    err_t err;
+};
+
+/* How to visit pages that will belong to `r`. */
+static uint32_t way_for(const struct region *r)
 {
-    if (p->own_pages || p->cow_pages)
-        end = arch_aspace_visit(&p->aspace, start, end, true, visit_release, &(struct walk){p, limit});
-    if (!p->ending || p->live_threads) { /* otherwise nothing uses its page tables again */
-        arch_aspace_unmap(&p->aspace, start, end - start);
-        arch_aspace_flush(&p->aspace, start, end - start);
-    }
-    return end;
+    return VISIT_PACED | (r->flags & VM_EXEC ? VISIT_SMALL : 0);
+}
+
+/* The flags that such a page gets there. */
+static uint32_t flags_in(const struct region *r, uint32_t flags)
+{
+    return entry_flags(r, flags & PAGE_PRIVATE, flags & (PAGE_OWN | PAGE_WRITE)) | (flags & PAGE_HUGE);
+}
+
+uint64_t entries_release(struct process *p, uint64_t start, uint64_t end)
+{
+    return release_range(p, start, end, VISIT_PACED | VISIT_PRUNE);
+}
+
+void entries_release_all(struct process *p, uint64_t start, uint64_t end)
+{
+    release_range(p, start, end, 0);
 }
 
 static bool visit_protect(struct page_entry *e, void *region)
 {
-    e->flags = entry_flags(region, e->flags & PAGE_PRIVATE, e->flags & (PAGE_OWN | PAGE_WRITE));
+    e->flags = flags_in(region, e->flags);
     return true;
 }
 
-void entries_protect(struct region *r)
+uint64_t entries_protect(struct region *r, uint64_t start, uint64_t end)
 {
-    arch_aspace_visit(&r->process->aspace, r->start, r->end, false, visit_protect, r);
-    arch_aspace_flush(&r->process->aspace, r->start, r->end - r->start);
+    end = arch_aspace_visit(&r->process->aspace, start, end, way_for(r), visit_protect, r);
+    arch_aspace_flush(&r->process->aspace, start, end - start);
+    return end;
 }
 
 static bool visit_prepare_move(struct page_entry *e, void *context)
 {
-    const struct walk *w = context;
-    return make_tables(w->process, e->address + w->number) == E_OK;
+    struct walk *w = context;
+    return (w->err = make_tables(w->to->process, e->address + w->distance)) == E_OK;
 }
 
+/* The place is occupied only if another thread has touched it during the move. */
 static bool visit_move(struct page_entry *e, void *context)
 {
-    const struct walk *w = context;
-    arch_aspace_map(&w->process->aspace, e->address + w->number, e->phys, e->flags & ~(uint32_t)PAGE_SAVED);
+    struct walk *w = context;
+    struct process *p = w->to->process;
+    const uint64_t to = e->address + w->distance;
+    if (e->flags & PAGE_HUGE ? !arch_aspace_block_is(&p->aspace, to, 0) : arch_aspace_lookup(&p->aspace, to).flags)
+        entries_release_all(p, to, to + pages_of(e) * PAGE_BYTES);
+    if (!visit_prepare_move(e, w))
+        return false;
+    arch_aspace_map(&p->aspace, to, e->phys, flags_in(w->to, e->flags));
     e->flags = 0;
     return true;
 }
 
-err_t entries_move(struct region *r, uint64_t to)
+err_t entries_move(struct region *to, uint64_t *at, uint64_t end, uint64_t distance, bool prepare)
 {
-    struct walk w = {r->process, to - r->start};
-    if (arch_aspace_visit(&w.process->aspace, r->start, r->end, true, visit_prepare_move, &w) != r->end)
-        return E_NO_MEMORY;
-    arch_aspace_visit(&w.process->aspace, r->start, r->end, true, visit_move, &w);
-    entries_release(w.process, r->start, r->end, UINT64_MAX);
-    return E_OK;
+    struct process *p = to->process;
+    struct walk w = {.to = to, .distance = distance};
+    const uint32_t way = way_for(to) | VISIT_PRIVATE | (distance % HUGE_BYTES ? VISIT_SMALL : 0);
+    const uint64_t start = *at;
+    *at = arch_aspace_visit(&p->aspace, start, end, way, prepare ? visit_prepare_move : visit_move, &w);
+    if (!prepare)
+        arch_aspace_flush(&p->aspace, start, *at - start);
+    uncharge_tables(p);
+    return w.err;
 }
 
 static bool visit_inherit(struct page_entry *e, void *context)
 {
-    struct process *child = context;
-    struct page_entry given = *e;
-    if (make_tables(child, e->address) != E_OK)
+    struct walk *w = context;
+    struct process *child = w->to->process;
+    struct page_entry given = {e->address, e->phys, PAGE_COW | (e->flags & PAGE_HUGE)};
+    if (w->to->borrowed && (arch_aspace_lookup(&child->aspace, e->address).flags & PAGE_PRIVATE))
+        return true;
+    if ((w->err = make_tables(child, e->address)) != E_OK)
         return false;
-    if (child->cow_payer && page_share(e->phys)) {
+    if (child->cow_payer && (e->flags & PAGE_HUGE ? huge_share(e->phys) : page_share(e->phys))) {
         if (e->flags & PAGE_OWN)
-            pass_charge(thread_current()->process, 1);
-        given.flags = e->flags = (e->flags & ~(uint32_t)(PAGE_OWN | PAGE_WRITE)) | PAGE_COW;
-        child->cow_pages++;
+            pass_charge(w->from, pages_of(e));
+        e->flags = (e->flags & ~(uint32_t)(PAGE_OWN | PAGE_WRITE)) | PAGE_COW;
+        child->cow_pages += pages_of(e);
     } else {
-        given.phys = own_copy(child, e->phys);
-        given.flags = (e->flags & ~(uint32_t)PAGE_COW) | PAGE_OWN;
+        given.phys = e->flags & PAGE_HUGE ? PAGE_NONE : own_copy(child, e->phys);
+        given.flags = PAGE_OWN;
+        sched_spend(COPY_EFFORT);
     }
-    return given.phys != PAGE_NONE && arch_aspace_map(&child->aspace, e->address, given.phys, given.flags) == E_OK;
+    if (given.phys == PAGE_NONE)
+        w->err = E_NO_MEMORY;
+    else
+        arch_aspace_map(&child->aspace, e->address, given.phys, flags_in(w->to, given.flags));
+    return w->err == E_OK;
 }
 
-err_t entries_inherit(struct region *r, struct process *child)
+err_t entries_inherit(struct region *r, struct process *from, uint64_t *at)
 {
-    uint64_t reached = arch_aspace_visit(&r->process->aspace, r->start, r->end, true, visit_inherit, child);
-    return reached == r->end ? E_OK : E_NO_MEMORY;
+    struct walk w = {.to = r, .from = from};
+    const bool singly = r->borrowed || !r->process->cow_payer;
+    *at = arch_aspace_visit(&from->aspace, *at, r->end, way_for(r) | VISIT_PRIVATE | (singly ? VISIT_SMALL : 0),
+                            visit_inherit, &w);
+    return w.err;
 }

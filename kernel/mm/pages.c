@@ -90,6 +90,15 @@ uint64_t page_alloc_dirty(void)
     return page * PAGE_BYTES;
 }
 
+uint64_t page_alloc_huge(void)
+{
+    const uint64_t block = bitset_first(&free_blocks);
+    if (block == BITSET_NONE)
+        return PAGE_NONE;
+    mark(block * HUGE_PAGES, (block + 1) * HUGE_PAGES, false);
+    return block * HUGE_BYTES;
+}
+
 /* The first used page from `page` on. It need not look beyond `end`. */
 static uint64_t end_of_gap(uint64_t page, uint64_t end)
 {
@@ -170,6 +179,8 @@ uint64_t mm_root_budget_bytes(void)
 
 /* ---- pages with several owners ---- */
 
+#define OWNERS_MAX 0x8000u
+
 static uint16_t *other_owners; /* per page */
 uint64_t page_of_zeros;
 
@@ -183,7 +194,7 @@ INIT_HOOK(INIT_MEMORY, sharing_init);
 
 bool page_share(uint64_t phys)
 {
-    if (other_owners[phys / PAGE_BYTES] == UINT16_MAX)
+    if (other_owners[phys / PAGE_BYTES] >= OWNERS_MAX)
         return false;
     other_owners[phys / PAGE_BYTES]++;
     return true;
@@ -218,4 +229,54 @@ void page_release(uint64_t phys)
         other_owners[phys / PAGE_BYTES]--;
     else
         page_free(phys);
+}
+
+/* A huge page has no count of its own, so that one owner can split it alone. These take four counts at a time. */
+#define COUNT_WORDS  (HUGE_PAGES / 4)
+#define EACH(number) ((number)*0x0001000100010001ull)
+
+static uint64_t *counts_of(uint64_t phys)
+{
+    return (uint64_t *)&other_owners[phys / PAGE_BYTES];
+}
+
+static uint64_t count_bits(uint64_t phys)
+{
+    uint64_t bits = 0;
+    for (uint32_t i = 0; i < COUNT_WORDS; i++)
+        bits |= counts_of(phys)[i];
+    return bits;
+}
+
+bool huge_is_shared(uint64_t phys)
+{
+    return count_bits(phys) != 0;
+}
+
+bool huge_share(uint64_t phys)
+{
+    uint64_t *counts = counts_of(phys);
+    if (count_bits(phys) & EACH (OWNERS_MAX))
+        return false;
+    for (uint32_t i = 0; i < COUNT_WORDS; i++)
+        counts[i] += EACH (1);
+    return true;
+}
+
+uint32_t huge_release(uint64_t phys)
+{
+    if (!huge_is_shared(phys)) {
+        page_free_contiguous(phys, HUGE_PAGES);
+        return HUGE_PAGES;
+    }
+    const uint64_t free_before = free_count;
+    for (uint64_t *counts = counts_of(phys), *end = counts + COUNT_WORDS; counts < end;
+         counts++, phys += 4 * PAGE_BYTES) {
+        if (!((*counts - EACH (1)) & EACH (OWNERS_MAX))) /* none of the four is 0 */
+            *counts -= EACH (1);
+        else
+            for (uint32_t i = 0; i < 4; i++)
+                page_release(phys + i * PAGE_BYTES);
+    }
+    return (uint32_t)(free_count - free_before);
 }

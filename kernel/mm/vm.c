@@ -1,12 +1,15 @@
-/* Regions of an address space: which addresses show which part of which Memory. Pages appear at the first touch. */
+/* Regions of an address space: which addresses show which part of which Memory. Pages appear at the first touch.
+ *
+ * Long work is done in pieces, from low addresses to high ones, and breathes between them. Faults and other calls go on
+ * meanwhile. So each piece leaves a sound address space, in which every private page lies in a private region, and the
+ * next piece looks its regions up again. */
 #include <kernel/debug.h>
 #include <kernel/mm.h>
-#include <kernel/sched.h>
 
 #include "vm_local.h"
 
-#define PIECE_PAGES 512u /* freed or committed in one hold of the lock */
-#define PIECE_BYTES (PIECE_PAGES * PAGE_BYTES)
+#define DISCARD_BYTES (2ull << 20) /* of a Memory, in one piece */
+#define FAULT_EFFORT  800u
 
 static struct region *region_of(struct list *node)
 {
@@ -73,6 +76,12 @@ static void link_region(struct region *r)
     r->process->maps_shared |= (m->flags & MEMORY_SHARED) && !m->sealed && !r->private;
 }
 
+static void region_delete(struct region *r)
+{
+    object_uncharge(&r->process->object, sizeof(*r));
+    kfree(r, sizeof(*r));
+}
+
 /* Leaves the page tables as they are. */
 static void region_free(struct region *r)
 {
@@ -82,15 +91,14 @@ static void region_free(struct region *r)
         m->writable_regions -= writes_memory(r);
         list_remove(&r->memory_node);
     }
-    object_uncharge(&r->process->object, sizeof(*r));
-    kfree(r, sizeof(*r));
+    region_delete(r);
     if (m)
         object_put(&m->object);
 }
 
 void region_drop(struct region *r)
 {
-    entries_release(r->process, r->start, r->end, UINT64_MAX);
+    entries_release_all(r->process, r->start, r->end);
     region_free(r);
 }
 
@@ -102,6 +110,16 @@ static void region_place(struct region *r, uint64_t start, uint64_t end)
     region_insert(r);
 }
 
+/* Removes the part below `at`, which has no entries. */
+static void region_trim(struct region *r, uint64_t at)
+{
+    r->offset += at - r->start;
+    if (at < r->end)
+        region_place(r, at, r->end);
+    else
+        region_free(r);
+}
+
 /* ---- splitting and joining ---- */
 
 /* Makes `at` a boundary if it lies inside the region. */
@@ -110,7 +128,7 @@ static err_t split(struct process *p, uint64_t at)
     struct region *r = vm_region(p, at), *upper;
     if (!r || r->start == at)
         return E_OK;
-    err_t err = region_new(r, &upper);
+    err_t err = r->pinned ? E_BUSY : region_new(r, &upper);
     if (err != E_OK)
         return err;
     upper->start = at;
@@ -125,8 +143,8 @@ static void join(struct process *p, uint64_t at)
 {
     struct region *r = vm_region(p, at - 1), *upper = r && r->end == at ? region_next(r) : NULL;
     if (!upper || upper->start != at || upper->memory != r->memory || upper->flags != r->flags ||
-        upper->allowed != r->allowed || upper->private != r->private ||
-        (r->memory && upper->offset != r->offset + (at - r->start)))
+        upper->allowed != r->allowed || upper->private != r->private || upper->borrowed != r->borrowed ||
+        upper->small != r->small || (r->memory && upper->offset != r->offset + (at - r->start)))
         return;
     uint64_t end = upper->end;
     region_free(upper);
@@ -167,45 +185,56 @@ void memory_hide(struct memory *m, uint64_t first, uint64_t pages)
     }
 }
 
-/* Unmaps the range in one hold of the lock. */
-static err_t unmap_piece(struct process *p, uint64_t start, uint64_t end)
+/* Frees the pages of a Memory that the region shows from `start` on. Returns how far it got. */
+static uint64_t discard_piece(const struct region *r, uint64_t start, uint64_t end)
 {
-    err_t err = split_both(p, start, end);
-    for (struct region *r; err == E_OK && overlaps(r = region_above(p, start), end);) {
-        if ((r->allowed & VM_WRITE) && owns_memory(r) && !r->memory->object.handles)
-            memory_discard(r->memory, r->offset / PAGE_BYTES, (r->end - r->start) / PAGE_BYTES);
-        region_drop(r);
-    }
-    return err;
+    const uint64_t resident = r->memory->resident;
+    end = smaller(end, start + DISCARD_BYTES);
+    memory_discard(r->memory, (r->offset + (start - r->start)) / PAGE_BYTES, (end - start) / PAGE_BYTES);
+    sched_spend(REGION_EFFORT + (uint32_t)(resident - r->memory->resident) * FAULT_EFFORT / 4);
+    return end;
 }
 
-/* The end of the next piece of work on [start, end) of `r`. Private pages up to there are freed. */
-static uint64_t release_piece(struct region *r, uint64_t start, uint64_t end)
+/* Unmaps from *at on, and advances it. With `discards`, a Memory that nothing else refers to loses those pages. */
+static err_t unmap_piece(struct process *p, uint64_t *at, uint64_t end, bool discards)
 {
-    if (r->private && r->process->own_pages + r->process->cow_pages > PIECE_PAGES)
-        return entries_release(r->process, start, end, PIECE_PAGES);
-    return owns_memory(r) ? smaller(end, start + PIECE_BYTES) : end;
+    err_t err = split(p, *at);
+    if (err != E_OK || (err = split(p, end)) != E_OK)
+        return err;
+    for (struct region *r; overlaps(r = region_above(p, *at), end);) {
+        if (r->pinned)
+            return E_BUSY;
+        if (discards && (r->allowed & VM_WRITE) && owns_memory(r) && !r->memory->object.handles)
+            *at = discard_piece(r, r->start, r->end);
+        else
+            *at = entries_release(p, r->start, r->end);
+        region_trim(r, *at);
+        if (sched_spend(REGION_EFFORT))
+            return E_OK;
+    }
+    *at = end;
+    return E_OK;
+}
+
+static err_t unmap(struct process *p, uint64_t at, uint64_t end, bool discards)
+{
+    for (;;) {
+        const err_t err = unmap_piece(p, &at, end, discards);
+        if (err != E_OK || at == end)
+            return err;
+        if (!vm_pace(p, 0))
+            return E_GONE;
+    }
 }
 
 err_t vm_unmap(struct process *p, uint64_t address, uint64_t bytes)
 {
     if (!range_ok(address, bytes))
         return E_INVALID;
-    uint64_t end = address + bytes;
-    if (range_free(p, address, end))
+    if (range_free(p, address, address + bytes))
         return E_NOT_FOUND;
-    err_t err = split_both(p, address, end);
-    for (struct region *r; err == E_OK && overlaps(r = region_above(p, address), end);) {
-        uint64_t start = larger(r->start, address);
-        address = release_piece(r, start, smaller(r->end, end));
-        err = unmap_piece(p, start, address);
-        if (address == end)
-            break;
-        sched_breathe();
-        if (p->ending)
-            return E_GONE;
-    }
-    return err;
+    const err_t err = check_not_pinned(p, address, address + bytes);
+    return err == E_OK ? unmap(p, address, address + bytes, true) : err;
 }
 
 void vm_unmap_pinned(struct process *p, uint64_t address)
@@ -215,18 +244,18 @@ void vm_unmap_pinned(struct process *p, uint64_t address)
         region_drop(r);
 }
 
-bool vm_drain(struct process *p, uint32_t limit)
+bool vm_drain(struct process *p)
 {
-    while (limit-- > 0 && !list_empty(&p->regions)) {
+    loan_end(p);
+    if (loans_settle_piece(p))
+        return true;
+    while (!list_empty(&p->regions)) {
         struct region *r = region_of(p->regions.next);
-        uint64_t reached = r->private ? entries_release(p, r->start, r->end, PIECE_PAGES) : r->end;
-        if (reached < r->end) {
-            region_place(r, reached, r->end);
-            break;
-        }
-        region_free(r);
+        region_trim(r, r->private ? entries_release(p, r->start, r->end) : r->end);
+        if (sched_spend(REGION_EFFORT))
+            return true;
     }
-    return !list_empty(&p->regions);
+    return p->has_aspace && arch_aspace_trim(&p->aspace);
 }
 
 /* ---- mapping ---- */
@@ -257,39 +286,93 @@ static err_t map_decode(const struct region *r, uint64_t bytes, uint32_t flags)
     return r->process->ending || (m && m->object.dead) ? E_GONE : check_write_exec(r->process, flags);
 }
 
-static err_t map_place(struct process *p, uint64_t *address, uint64_t bytes, uint32_t flags)
+/* Free addresses. A large range of zeros lies within its blocks as `like` does, so that huge pages fit, or stay whole.
+ */
+static uint64_t room_for(const struct region *r, uint64_t bytes, uint64_t like)
 {
-    if (*address && range_free(p, *address, *address + bytes))
+    const uint64_t at = !r->memory && bytes >= 2 * HUGE_BYTES ? region_room(r->process, bytes + HUGE_BYTES) : 0;
+    return at ? at + (like - at) % HUGE_BYTES : region_room(r->process, bytes);
+}
+
+static err_t map_place(struct region *r, uint64_t bytes, uint32_t flags)
+{
+    if (r->start && range_free(r->process, r->start, r->start + bytes))
         return E_OK;
     if (flags & VM_REPLACE)
-        return split_both(p, *address, *address + bytes);
+        return check_not_pinned(r->process, r->start, r->start + bytes);
     if (flags & VM_FIXED)
         return E_EXISTS;
-    *address = region_room(p, bytes);
-    return *address ? E_OK : E_FULL;
+    r->start = room_for(r, bytes, 0);
+    return r->start ? E_OK : E_FULL;
+}
+
+err_t vm_add_region(struct process *p, const struct region *like)
+{
+    struct region *r, own = *like;
+    own.process = p;
+    const err_t err = region_new(&own, &r);
+    if (err == E_OK)
+        link_region(r);
+    sched_spend(REGION_EFFORT);
+    return err;
+}
+
+/* Replaces a piece at the start of `rest`, and takes that from it. */
+static err_t replace_piece(struct region *rest)
+{
+    struct region *r;
+    err_t err = region_new(rest, &r);
+    if (err != E_OK)
+        return err;
+    if ((err = unmap_piece(r->process, &rest->start, rest->end, true)) != E_OK) {
+        region_delete(r);
+        return err;
+    }
+    r->end = rest->start;
+    rest->offset += r->end - r->start;
+    link_region(r);
+    return E_OK;
+}
+
+/* Puts such a region in the place of what is there. No address is unmapped in between. */
+static err_t replace(struct region rest)
+{
+    struct memory *m = rest.memory;
+    if (m)
+        object_get(&m->object);
+    err_t err = replace_piece(&rest);
+    while (err == E_OK && rest.start < rest.end) {
+        const uint64_t seam = rest.start;
+        if (!vm_pace(rest.process, 0) || (m && m->object.dead))
+            err = E_GONE;
+        else if (writes_memory(&rest) && m->sealed)
+            err = E_NO_RIGHT;
+        else if ((err = replace_piece(&rest)) == E_OK)
+            join(rest.process, seam);
+    }
+    if (m)
+        object_put(&m->object);
+    return err;
 }
 
 err_t vm_map_allowing(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address,
                       uint32_t flags, uint8_t allowed, uint64_t *address_out)
 {
-    struct region *r, like = {.process = p,
-                              .memory = m,
-                              .start = address,
-                              .offset = offset,
-                              .flags = flags & VM_ACCESS,
-                              .allowed = allowed,
-                              .private = flags & VM_PRIVATE};
+    struct region like = {.process = p,
+                          .memory = m,
+                          .start = address,
+                          .offset = offset,
+                          .flags = flags & VM_ACCESS,
+                          .allowed = allowed,
+                          .private = flags & VM_PRIVATE};
     err_t err = map_decode(&like, bytes, flags);
     if (err == E_OK)
-        err = map_place(p, &like.start, bytes, flags);
+        err = map_place(&like, bytes, flags);
     like.end = like.start + bytes;
     if (err == E_OK)
-        err = region_new(&like, &r);
+        err = flags & VM_REPLACE ? replace(like) : vm_add_region(p, &like);
     if (err != E_OK)
         return err;
-    if (flags & VM_REPLACE)
-        unmap_piece(p, like.start, like.end); /* it is split already, so this cannot fail */
-    link_region(r);
     if (address && allowed) {
         join(p, like.start);
         join(p, like.end);
@@ -307,8 +390,39 @@ err_t vm_map_pinned(struct process *p, struct memory *m, uint64_t address, uint6
     return err;
 }
 
+static err_t move_pages(struct process *p, uint64_t at, uint64_t end, uint64_t distance, bool prepare)
+{
+    err_t err = E_OK;
+    while (err == E_OK && at < end) {
+        if (!vm_pace(p, 0))
+            return E_GONE;
+        struct region *to = vm_region(p, at + distance);
+        if (!to || !to->private)
+            return E_NOT_FOUND;
+        err = entries_move(to, &at, at + smaller(end - at, to->end - (at + distance)), distance, prepare);
+    }
+    return err;
+}
+
+/* Moves all of `r`. Without memory for page tables, its pages all stay where they are. */
+static err_t move(const struct region *r, uint64_t to, uint64_t new_bytes)
+{
+    struct process *p = r->process;
+    const uint64_t start = r->start, end = r->end;
+    struct region like = *r;
+    like.start = to;
+    like.end = to + new_bytes;
+    err_t err = replace(like);
+    if (err == E_OK && like.private && (err = move_pages(p, start, end, to - start, true)) == E_NO_MEMORY)
+        (void)unmap(p, like.start, like.end, false);
+    if (err == E_OK && like.private)
+        err = move_pages(p, start, end, to - start, false);
+    return err == E_OK ? unmap(p, start, end, false) : err;
+}
+
 err_t vm_remap(struct process *p, uint64_t address, uint64_t bytes, uint64_t new_bytes, uint64_t *to)
 {
+    (void)vm_settle(p);
     struct region *r = vm_region(p, address);
     bool fixed = *to > REMAP_ANYWHERE;
     if (!range_ok(address, bytes) || new_bytes < bytes || !range_ok(fixed ? *to : PAGE_BYTES, new_bytes) ||
@@ -323,31 +437,15 @@ err_t vm_remap(struct process *p, uint64_t address, uint64_t bytes, uint64_t new
         *to = address;
         return E_OK;
     }
-    if (*to == REMAP_IN_PLACE || (!fixed && !(*to = region_room(p, new_bytes))))
+    if (*to == REMAP_IN_PLACE || (!fixed && !(*to = room_for(r, new_bytes, address))))
         return E_FULL;
-    err_t err = split_both(p, address, address + bytes);
+    err_t err = check_not_pinned(p, *to, *to + new_bytes);
     if (err == E_OK)
-        err = unmap_piece(p, *to, *to + new_bytes);
-    if (err == E_OK)
-        err = entries_move(r = vm_region(p, address), *to);
-    if (err == E_OK)
-        region_place(r, *to, *to + new_bytes);
-    return err;
+        err = split_both(p, address, address + bytes);
+    return err == E_OK ? move(vm_region(p, address), *to, new_bytes) : err;
 }
 
-/* ---- fork and exec ---- */
-
-err_t vm_copy_region(struct process *p, struct region *from, struct memory *m)
-{
-    struct region *r, like = *from;
-    like.process = p;
-    like.memory = m;
-    err_t err = region_new(&like, &r);
-    if (err != E_OK)
-        return err;
-    link_region(r);
-    return r->private ? entries_inherit(from, p) : E_OK;
-}
+/* ---- exec ---- */
 
 static void move_region(struct region *r, struct process *to)
 {
@@ -358,22 +456,42 @@ static void move_region(struct region *r, struct process *to)
     region_insert(r);
 }
 
-err_t vm_replace(struct process *p, struct process *image)
+bool vm_fits(struct process *p, struct process *image)
 {
     list_for_each(node, &p->regions)
     {
         if (region_of(node)->pinned && !range_free(image, region_of(node)->start, region_of(node)->end))
-            return E_EXISTS;
+            return false;
     }
-    list_for_each_safe(old, &p->regions)
-    {
-        if (!region_of(old)->pinned)
-            region_drop(region_of(old));
+    return true;
+}
+
+static struct region *first_unpinned(struct process *p)
+{
+    struct region *r = region_above(p, 0);
+    while (r && r->pinned)
+        r = region_next(r);
+    return r;
+}
+
+err_t vm_clear(struct process *p)
+{
+    loan_end(p);
+    for (struct region *r; vm_pace(p, REGION_EFFORT);) {
+        if (loans_settle_piece(p))
+            continue;
+        if (!(r = first_unpinned(p)))
+            return E_OK;
+        region_trim(r, entries_release(p, r->start, r->end));
     }
+    return E_GONE;
+}
+
+void vm_take_regions(struct process *p, struct process *image)
+{
     while (!list_empty(&image->regions))
         move_region(region_of(image->regions.next), p);
     p->maps_shared = image->maps_shared;
-    return E_OK;
 }
 
 /* ---- permissions ---- */
@@ -389,13 +507,24 @@ static err_t protect_decode(struct process *p, uint64_t address, uint64_t end, u
     return check_write_exec(p, flags) == E_OK ? E_OK : E_NO_RIGHT;
 }
 
-static void protect_region(struct region *r, uint32_t flags)
+/* Changes the region, and then its entries. Its Memory cannot be sealed until they follow. */
+static err_t protect_region(struct region *r, uint32_t flags)
 {
-    bool wrote = writes_memory(r);
+    struct process *p = r->process;
+    struct memory *m = r->memory;
+    const bool wrote = writes_memory(r);
     r->flags = flags;
-    if (r->memory)
-        r->memory->writable_regions += (uint32_t)(writes_memory(r) - wrote);
-    entries_protect(r);
+    if (m) {
+        object_get(&m->object);
+        m->writable_regions += writes_memory(r);
+    }
+    for (uint64_t at = r->start, end = r->end; at < end && vm_pace(p, 0) && overlaps(r = region_above(p, at), end);)
+        at = entries_protect(r, larger(at, r->start), smaller(end, r->end));
+    if (m) {
+        m->writable_regions -= wrote;
+        object_put(&m->object);
+    }
+    return vm_pace(p, REGION_EFFORT) ? E_OK : E_GONE;
 }
 
 err_t vm_protect(struct process *p, uint64_t address, uint64_t bytes, uint32_t flags)
@@ -406,30 +535,33 @@ err_t vm_protect(struct process *p, uint64_t address, uint64_t bytes, uint32_t f
     err_t err = protect_decode(p, address, end, flags);
     if (err == E_OK)
         err = split_both(p, address, end);
-    if (err != E_OK)
-        return err;
-    for (struct region *r; address < end && overlaps(r = region_above(p, address), end);) {
-        address = r->end;
-        protect_region(r, flags & VM_ACCESS);
-        join(p, r->start);
+    for (struct region *r; err == E_OK && address < end && overlaps(r = region_above(p, address), end);) {
+        const uint64_t start = larger(address, r->start);
+        address = smaller(end, r->end);
+        if ((err = protect_decode(p, start, address, flags)) == E_OK && (err = split_both(p, start, address)) == E_OK &&
+            (err = protect_region(vm_region(p, start), flags & VM_ACCESS)) == E_OK)
+            join(p, start);
     }
-    join(p, end);
-    return E_OK;
+    if (err == E_OK)
+        join(p, end);
+    return err;
 }
 
 /* ---- pages ---- */
 
-static err_t commit(struct region *r, uint64_t start, uint64_t end)
+/* Advances *at until the hold is spent. */
+static err_t commit(struct region *r, uint64_t *at, uint64_t end)
 {
     bool write = r->private && (r->flags & VM_WRITE);
-    if (!write && !(r->memory && memory_is_paged(r->memory)))
-        return E_OK;
-    for (uint64_t page = start; page < end; page += PAGE_BYTES) {
-        if (arch_aspace_lookup(&r->process->aspace, page).flags & (write ? PAGE_OWN : PAGE_READ))
+    if (!r->flags || (!write && !(r->memory && memory_is_paged(r->memory))))
+        *at = end;
+    for (; *at < end && !sched_spend(FAULT_EFFORT / 8); *at += PAGE_BYTES) {
+        if (arch_aspace_lookup(&r->process->aspace, *at).flags & (write ? PAGE_OWN : PAGE_READ))
             continue;
         if (((r->private || r->memory->by_use) && !budget_reserve_intact(PAGE_BYTES)) ||
-            entry_fill(r, page, write) != E_OK)
+            entry_touch(r, *at, write) != E_OK)
             return E_NO_MEMORY;
+        sched_spend(FAULT_EFFORT);
     }
     return E_OK;
 }
@@ -438,31 +570,51 @@ static err_t commit(struct region *r, uint64_t start, uint64_t end)
 static uint64_t discard(struct region *r, uint64_t start, uint64_t end)
 {
     if (r->private)
-        return entries_release(r->process, start, end, PIECE_PAGES);
-    if (!((r->flags | r->allowed) & VM_WRITE) || !owns_memory(r))
-        return end;
-    end = smaller(end, start + PIECE_BYTES);
-    memory_discard(r->memory, (r->offset + (start - r->start)) / PAGE_BYTES, (end - start) / PAGE_BYTES);
-    return end;
+        return entries_release(r->process, start, end);
+    return ((r->flags | r->allowed) & VM_WRITE) && owns_memory(r) ? discard_piece(r, start, end) : end;
+}
+
+/* For the part of the region at *at that lies below `end`. Advances *at. */
+static err_t keep_small(struct region *r, uint64_t *at, uint64_t end, bool small)
+{
+    struct process *p = r->process;
+    const uint64_t start = *at;
+    *at = end;
+    if (r->memory || r->small == small)
+        return E_OK;
+    const err_t err = split_both(p, start, end);
+    if (err == E_OK)
+        vm_region(p, start)->small = small;
+    join(p, start);
+    join(p, end);
+    sched_spend(REGION_EFFORT);
+    return err;
 }
 
 err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action)
 {
-    if (!range_ok(address, bytes) || action < PAGES_COMMIT || action > PAGES_WRITABLE)
+    if (!range_ok(address, bytes) || action < PAGES_COMMIT || action > PAGES_HUGE)
         return E_INVALID;
-    for (uint64_t end = address + bytes; !p->ending; sched_breathe()) {
+    if (action == PAGES_DISCARD)
+        (void)vm_settle(p);
+    for (const uint64_t end = address + bytes; vm_pace(p, REGION_EFFORT / 8);) {
         struct region *r = vm_region(p, address);
-        if (!r || (action >= PAGES_READABLE && !(r->flags & (action == PAGES_WRITABLE ? VM_WRITE : VM_READ))))
-            return r ? E_NO_RIGHT : E_NOT_FOUND;
-        uint64_t stop = smaller(r->end, end);
+        if (!r)
+            return E_NOT_FOUND;
+        if ((action == PAGES_READABLE && !(r->flags & VM_READ)) || (action == PAGES_WRITABLE && !(r->flags & VM_WRITE)))
+            return E_NO_RIGHT;
+        const uint64_t stop = smaller(r->end, end);
         err_t err = E_OK;
         if (action == PAGES_DISCARD && !r->pinned)
-            stop = discard(r, address, stop);
-        else if (action == PAGES_COMMIT && !r->pinned && r->flags)
-            err = commit(r, address, stop = smaller(stop, address + PIECE_BYTES));
-        if (err != E_OK || stop == end)
+            address = discard(r, address, stop);
+        else if (action == PAGES_COMMIT && !r->pinned)
+            err = commit(r, &address, stop);
+        else if (action == PAGES_SMALL || action == PAGES_HUGE)
+            err = keep_small(r, &address, stop, action == PAGES_SMALL);
+        else
+            address = stop;
+        if (err != E_OK || address == end)
             return err;
-        address = stop;
     }
     return E_GONE;
 }
@@ -470,10 +622,14 @@ err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t act
 uint64_t vm_resident_bytes(const struct process *p)
 {
     uint64_t bytes = (p->has_aspace ? p->table_bytes + PAGE_BYTES : 0) + (p->own_pages + p->cow_pages) * PAGE_BYTES;
-    list_for_each(node, &p->regions)
-    {
-        const struct region *r = region_of(node);
-        bytes += r->memory && r->flags ? smaller(r->memory->resident * PAGE_BYTES, r->end - r->start) : 0;
+    for (const struct region *r = region_above(p, 0); r;) {
+        const uint64_t end = r->end;
+        bytes += r->memory && r->flags ? smaller(r->memory->resident * PAGE_BYTES, end - r->start) : 0;
+        r = region_next(r);
+        if (sched_spend(REGION_EFFORT / 32)) {
+            sched_breathe();
+            r = region_above(p, end);
+        }
     }
     return bytes;
 }

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <kernel/process.h>
+#include <kernel/sched.h>
 
-#define VM_ACCESS (VM_READ | VM_WRITE | VM_EXEC)
+#define VM_ACCESS     (VM_READ | VM_WRITE | VM_EXEC)
+#define REGION_EFFORT 1000u /* of adding or removing a region */
 
 static inline uint64_t larger(uint64_t a, uint64_t b)
 {
@@ -13,6 +15,13 @@ static inline uint64_t larger(uint64_t a, uint64_t b)
 static inline uint64_t smaller(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
+}
+
+/* Breathes if the hold is spent. False: the process has ended, and its address space may be gone. */
+static inline bool vm_pace(const struct process *p, uint32_t effort)
+{
+    sched_pace(effort);
+    return !p->ending;
 }
 
 /* ---- region_tree.c. A region's addresses change only while it is removed. ---- */
@@ -26,13 +35,19 @@ static inline struct region *region_next(const struct region *r)
     return r->node.next == &r->process->regions ? NULL : container_of(r->node.next, struct region, node);
 }
 
-/* ---- page_entries.c. Each of these flushes what it changes. ---- */
+/* ---- page_entries.c. Each of these flushes what it changes. Those for a range stop when the hold is spent, but not at
+ * its start, and say how far they got. ---- */
 /* Makes a page accessible. E_RANGE: its file has no such page, or no room for it. */
 err_t entry_fill(struct region *r, uint64_t page, bool write);
-/* Empties the range, but stops after freeing `limit` private pages. Returns how far it got. */
-uint64_t entries_release(struct process *p, uint64_t start, uint64_t end, uint64_t limit);
-void entries_protect(struct region *r); /* after r->flags has changed */
-/* Moves the region's private pages to the empty range at `to`: all of them, or none. */
-err_t entries_move(struct region *r, uint64_t to);
-/* Gives `child` the region's private pages. The caller flushes the parent. */
-err_t entries_inherit(struct region *r, struct process *child);
+err_t entry_touch(struct region *r, uint64_t page, bool write); /* the same, and it may make a huge page */
+uint64_t entries_release(struct process *p, uint64_t start, uint64_t end);
+void entries_release_all(struct process *p, uint64_t start, uint64_t end);
+uint64_t entries_protect(struct region *r, uint64_t start, uint64_t end); /* after r->flags has changed */
+/* Moves private pages up by `distance` into `to`. After a run with `prepare`, it needs no memory. */
+err_t entries_move(struct region *to, uint64_t *at, uint64_t end, uint64_t distance, bool prepare);
+/* Gives a region of a child the private pages of `from` that it lacks. The caller flushes both. */
+err_t entries_inherit(struct region *r, struct process *from, uint64_t *at);
+
+/* ---- loan.c ---- */
+void loan_end(struct process *borrower);
+bool loans_settle_piece(struct process *lender); /* false: it has no borrower */

@@ -70,6 +70,11 @@ static struct budget *first_exhausted(struct budget *b, uint64_t bytes)
     return node_has(bytes + reserve_kept_from(b, bytes)) ? NULL : &root_budget;
 }
 
+bool budget_has_room(struct budget *b, uint64_t bytes)
+{
+    return !b->dying && !first_exhausted(b, bytes) && budget_reserve_intact(bytes);
+}
+
 static void add_use(struct budget *b, uint64_t bytes)
 {
     for (; b; b = next_payer(b)) {
@@ -172,7 +177,7 @@ struct process *budget_process(struct budget *b, uint64_t n)
     list_for_each(node, &b->objects)
     {
         struct object *o = container_of(node, struct object, budget_node);
-        if (o->type == OBJECT_PROCESS && !o->dead && n-- == 0)
+        if (o->type == OBJECT_PROCESS && !o->dead && !object_process(o)->unfinished && n-- == 0)
             return object_process(o);
     }
     return NULL;

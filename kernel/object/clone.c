@@ -1,26 +1,48 @@
 /* PROCESS_CLONE. The copy has the same addresses and handle numbers. Memory and Notifications on the caller's own
  * Budget are private and are copied; all other objects are shared. The pages of VM_PRIVATE regions are copied on write.
- * The kernel lock is held throughout. */
+ *
+ * It breathes. The caller's other threads are frozen meanwhile, so that the copy shows one moment, and nobody can get
+ * at the copy. Calls that are in flight can still change regions and handles, and either process can be killed. */
 #include <kernel/process.h>
 #include <kernel/sched.h>
+
+#define TURN_POLL_NS  200000ull
+#define HANDLE_EFFORT 100u
 
 struct clone {
     struct process *from, *to;
     struct thread *thread; /* of `to` */
+    const struct clone_loan *loan;
 };
+
+static err_t pace(const struct clone *c, uint32_t effort)
+{
+    sched_pace(effort);
+    return c->to->ending || (thread_current()->pending & THREAD_DYING) ? E_GONE : E_OK;
+}
 
 static bool is_own(const struct clone *c, const struct object *o)
 {
     return o->budget == c->from->object.budget && !o->dead;
 }
 
-static err_t memory_for(const struct clone *c, struct memory *m, struct object **out)
+/* *m becomes its copy, if it gets one. Only then does this breathe. */
+static err_t memory_for(const struct clone *c, struct memory **m)
 {
+    struct memory *original = *m;
+    if (!is_own(c, &original->object) || !memory_is_paged(original) || (original->flags & MEMORY_SHARED))
+        return E_OK;
     err_t err = E_OK;
-    if (!m->copy && is_own(c, &m->object) && memory_is_paged(m) && !(m->flags & MEMORY_SHARED))
-        err = memory_clone(c->to->object.budget, m, &m->copy);
-    *out = m->copy ? &m->copy->object : &m->object;
-    return err;
+    if (!original->copy) {
+        object_get(&original->object);
+        err = memory_clone(c->to->object.budget, original, &original->copy);
+    }
+    if (err != E_OK) {
+        object_put(&original->object);
+        return err;
+    }
+    *m = original->copy;
+    return pace(c, 0);
 }
 
 /* An ordinary Notification does not use `context`, so that holds its copy meanwhile. */
@@ -31,6 +53,8 @@ static err_t notification_for(const struct clone *c, struct notification *n, str
         return E_OK;
     err_t err = copy ? E_OK : notification_create(c->to->object.budget, &copy);
     if (err == E_OK) {
+        if (!n->context)
+            object_get(&n->object);
         n->context = copy;
         *out = &copy->object;
     }
@@ -42,7 +66,7 @@ static err_t object_for(const struct clone *c, struct object *o, struct object *
 {
     *out = o;
     if (o->type == OBJECT_MEMORY)
-        return memory_for(c, container_of(o, struct memory, object), out);
+        return memory_for(c, (struct memory **)out);
     if (o->type == OBJECT_NOTIFICATION)
         return notification_for(c, container_of(o, struct notification, object), out);
     if (o == &c->from->object)
@@ -58,18 +82,23 @@ static err_t object_for(const struct clone *c, struct object *o, struct object *
 
 static void forget_copies(const struct clone *c)
 {
-    list_for_each(node, &c->from->object.budget->objects)
-    {
-        struct object *o = container_of(node, struct object, budget_node);
+    struct list *objects = &c->from->object.budget->objects;
+    for (struct list *node = objects->next; node != objects;) {
+        struct object *o = container_of(node, struct object, budget_node), *copy = NULL;
         struct memory *m = container_of(o, struct memory, object);
         struct notification *n = container_of(o, struct notification, object);
         if (o->type == OBJECT_MEMORY && m->copy) {
-            object_put(&m->copy->object);
+            copy = &m->copy->object;
             m->copy = NULL;
         } else if (o->type == OBJECT_NOTIFICATION && !n->handler && n->context) {
-            object_put(&((struct notification *)n->context)->object);
+            copy = &((struct notification *)n->context)->object;
             n->context = NULL;
         }
+        if (copy)
+            object_put(copy); /* it may be the next in the list */
+        node = node->next;
+        if (copy)
+            object_put(o);
     }
 }
 
@@ -96,48 +125,72 @@ static void choose_cow_payer(const struct clone *c)
         c->from->cow_payer = c->to->cow_payer = payer;
 }
 
+static bool is_lent(const struct clone *c, const struct region *r)
+{
+    if (!c->loan || r->memory)
+        return false;
+    for (uint32_t i = 0; i < CLONE_COPIED_RANGES; i++)
+        if (r->start < c->loan->copied[i].end && c->loan->copied[i].start < r->end)
+            return false;
+    return true;
+}
+
 static err_t copy_regions(const struct clone *c)
 {
     err_t err = E_OK;
-    choose_cow_payer(c);
-    list_for_each(node, &c->from->regions)
-    {
-        struct region *r = container_of(node, struct region, node);
-        struct object *memory = NULL;
-        if (err == E_OK && !r->pinned && r->memory)
-            err = memory_for(c, r->memory, &memory);
-        if (err == E_OK && !r->pinned)
-            err = vm_copy_region(c->to, r, memory ? container_of(memory, struct memory, object) : NULL);
+    const struct region *r;
+    for (uint64_t at = 0; err == E_OK && (r = region_above(c->from, at));) {
+        struct region like = *r;
+        if (like.start < at) { /* it has been joined with one that is copied already */
+            like.offset += at - like.start;
+            like.start = at;
+        }
+        at = like.end;
+        if (like.pinned)
+            continue;
+        like.borrowed = is_lent(c, r);
+        if (like.memory)
+            err = memory_for(c, &like.memory);
+        if (err == E_OK)
+            err = vm_add_region(c->to, &like);
+        if (err == E_OK)
+            err = pace(c, 0);
     }
-    arch_aspace_flush(&c->from->aspace, 0, USER_END);
     return err;
 }
 
 static err_t copy_handle(const struct clone *c, uint32_t index)
 {
-    struct handle_table *table = &c->to->handles;
-    struct handle_entry *from = handle_slot(&c->from->handles, index), *to = handle_slot(table, index);
+    const struct handle_entry from = *handle_slot(&c->from->handles, index);
     struct object *o = NULL;
-    err_t err = from->object ? object_for(c, from->object, &o) : E_OK;
-    to->generation = from->generation;
-    table->used++;
-    if (err != E_OK || !o) {
-        handle_slot_release(table, to, index);
+    err_t err = from.object ? object_for(c, from.object, &o) : E_OK;
+    if (err != E_OK)
         return err;
+    struct handle_table *table = &c->to->handles;
+    struct handle_entry *to = handle_slot(table, index);
+    to->generation = from.generation;
+    table->used++;
+    if (o) {
+        struct handle_ref r = handle_ref_make(o, from.gate, from.rights);
+        to->object = r.object;
+        to->gate = r.gate;
+        to->rights = r.rights;
+        process_note_lock(c->to, o);
+    } else {
+        handle_slot_release(table, to, index);
     }
-    struct handle_ref r = handle_ref_make(o, from->gate, from->rights);
-    to->object = r.object;
-    to->gate = r.gate;
-    to->rights = r.rights;
-    process_note_lock(c->to, o);
-    return E_OK;
+    return pace(c, HANDLE_EFFORT);
 }
 
 static err_t copy_handles(const struct clone *c)
 {
-    err_t err = handle_reserve(c->to, c->from->handles.capacity);
+    const uint32_t count = c->from->handles.capacity;
+    err_t err = E_OK;
+    while (err == E_OK && c->to->handles.capacity < count)
+        if ((err = handle_reserve(c->to, c->to->handles.capacity + 1)) == E_OK)
+            err = pace(c, HANDLE_CHUNK * HANDLE_EFFORT);
     c->to->handles.free = 0; /* the free list is rebuilt */
-    for (uint32_t i = c->from->handles.capacity; err == E_OK && i-- > 0;)
+    for (uint32_t i = count; err == E_OK && i-- > 0;)
         err = copy_handle(c, i);
     return err;
 }
@@ -159,21 +212,52 @@ static err_t copy_thread(const struct clone *c)
     return thread_registers_set(c->thread, &registers);
 }
 
-err_t process_clone(struct budget *b, struct process **process_out, struct thread **thread_out)
+static void set_cloning(const struct clone *c, bool is_cloning)
+{
+    c->from->object.budget->cloning = is_cloning;
+    c->from->cloning = is_cloning && c->from->thread_count > 1;
+    process_update_frozen(c->from);
+}
+
+/* The objects of a Budget can remember only one copy, so its processes take turns. */
+static err_t copy_contents(const struct clone *c)
+{
+    err_t err = vm_settle(c->from);
+    while (err == E_OK && (err = pace(c, 0)) == E_OK && c->from->object.budget->cloning)
+        thread_pause(TURN_POLL_NS);
+    if (err != E_OK)
+        return err;
+    set_cloning(c, true);
+    choose_cow_payer(c);
+    err = copy_regions(c);
+    if (err == E_OK)
+        err = copy_handles(c);
+    if (err == E_OK)
+        err = vm_inherit(c->to, c->from);
+    if (err == E_OK && c->loan)
+        vm_lend(c->from, c->to);
+    forget_copies(c);
+    set_cloning(c, false);
+    return err;
+}
+
+err_t process_clone(struct budget *b, const struct clone_loan *loan, struct process **process_out,
+                    struct thread **thread_out)
 {
     const struct thread *self = thread_current();
-    struct clone c = {.from = self->process};
+    struct clone c = {.from = self->process, .loan = loan};
     err_t err = process_create(b, c.from->name, c.from->priority_max, &c.to);
     if (err != E_OK)
         return err;
+    c.to->unfinished = true;
     err = thread_create(b, c.to, self->ipc_address, self->priority, &c.thread);
     if (err == E_OK)
         err = copy_thread(&c);
     if (err == E_OK)
-        err = copy_regions(&c);
+        err = copy_contents(&c);
     if (err == E_OK)
-        err = copy_handles(&c);
-    forget_copies(&c);
+        err = handle_reserve(c.from, 2); /* again: a message may have taken the room */
+    c.to->unfinished = false;
     if (err == E_OK) {
         *process_out = c.to;
         *thread_out = c.thread;

@@ -259,10 +259,22 @@ err_t control_CAPTURE_REGION(struct control *c)
     return err || !c->d || !r->memory ? err : return_copy(c, &r->memory->object, NULL, object_rights(OBJECT_MEMORY));
 }
 
+/* The child of vfork must own its pages before they are listed. This breathes. */
+static void settle(const struct control *c)
+{
+    struct process *p;
+    if (living_process(c, &p) != E_OK)
+        return;
+    object_get(&p->object);
+    (void)vm_settle(p); /* if that fails, it has ended */
+    object_put(&p->object);
+}
+
 err_t control_CAPTURE_PAGES(struct control *c)
 {
-    static struct page_batch batch; /* under the kernel lock, which is held throughout */
+    static struct page_batch batch; /* under the kernel lock, which is held while it is in use */
     struct handle_entry *e;
+    settle(c);
     err_t err = handle_decode(c->self, c->a, OBJECT_NONE, RIGHT_MANAGE, &e);
     if (err != E_OK || (err = copy_from_user(&batch, c->b, offsetof(struct page_batch, entries))) != E_OK)
         return err;

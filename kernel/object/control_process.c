@@ -16,13 +16,14 @@ uint64_t process_cpu_ns(const struct process *p)
 err_t control_PROCESS_INFO(struct control *c)
 {
     struct process *p = process_of(c);
+    const uint64_t resident_bytes = vm_resident_bytes(p); /* first, because it breathes */
     struct process_info info = {
         .serial = p->object.serial,
         .cause = p->cause,
         .code = p->ended ? p->code : 0,
         .threads = p->live_threads,
         .handles = p->handles.used,
-        .memory_bytes = vm_resident_bytes(p),
+        .memory_bytes = resident_bytes,
         .cpu_ns = process_cpu_ns(p),
         .fault_address = p->fault_address,
         .fault_ip = p->fault_ip,
@@ -130,13 +131,16 @@ err_t control_PROCESS_CLONE(struct control *c)
     struct budget *b;
     struct process *p;
     struct thread *t;
+    struct clone_loan loan;
     if (process_of(c) != c->self)
         return E_INVALID;
-    err_t err = handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_SPEND, &b);
+    err_t err = c->b ? copy_from_user(&loan, c->b, sizeof loan) : E_OK;
+    if (err == E_OK)
+        err = handle_object(c->self, c->a, OBJECT_BUDGET, RIGHT_SPEND, &b);
     if (err == E_OK)
         err = handle_reserve(c->self, 2);
     if (err == E_OK)
-        err = process_clone(b, &p, &t);
+        err = process_clone(b, c->b ? &loan : NULL, &p, &t);
     if (err != E_OK)
         return err;
     c->value = install(c, &p->object);

@@ -5,6 +5,8 @@
 
 #include "control_local.h"
 
+#define REGION_SEARCH_EFFORT 100u
+
 static bool is_runnable(const struct thread *t)
 {
     return t->state == THREAD_READY || t->state == THREAD_RUNNING;
@@ -31,8 +33,12 @@ static void measure_memory(const struct process *p, struct process_usage *out)
     const uint64_t pages = p->own_pages + p->cow_pages;
     out->resident_bytes = vm_resident_bytes(p);
     out->peak_bytes = out->resident_bytes + (p->peak_pages > pages ? p->peak_pages - pages : 0) * PAGE_BYTES;
-    for (const struct region *r = region_above(p, 0); r; r = region_above(p, r->end))
-        out->mapped_bytes += r->end - r->start;
+    for (const struct region *r = region_above(p, 0); r;) {
+        const uint64_t end = r->end;
+        out->mapped_bytes += end - r->start;
+        sched_pace(REGION_SEARCH_EFFORT);
+        r = region_above(p, end);
+    }
 }
 
 err_t control_PROCESS_USAGE(struct control *c)

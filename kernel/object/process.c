@@ -15,6 +15,7 @@ err_t process_create(struct budget *b, const char *name, uint32_t priority_max, 
     if (err != E_OK)
         return err;
     list_init(&p->regions);
+    list_init(&p->borrowers);
     list_init(&p->threads);
     list_init(&p->frozen_threads);
     list_init(&p->watches);
@@ -65,7 +66,7 @@ void process_kill(struct process *p, uint32_t cause, uint32_t code)
 
 void process_update_frozen(struct process *p)
 {
-    bool frozen = p->lease_frozen || p->signals.stop_signal;
+    bool frozen = p->cloning || p->lease_frozen || p->signals.stop_signal;
     for (const struct budget *b = p->object.budget; b; b = b->parent)
         frozen |= b->frozen != 0;
     if (p->frozen == frozen || p->ending)
@@ -152,7 +153,7 @@ void process_exit_read(struct process *p)
 }
 
 /* A process that nobody can start any more. It may hold the last handle to another such, and so on: beyond a few of
- * them the reaper goes on, since this stack is short. */
+ * them the reaper goes on, since this stack is short. It also takes over a large one. */
 static void tear_down_unstarted(struct process *p)
 {
     static uint32_t depth;
@@ -164,10 +165,13 @@ static void tear_down_unstarted(struct process *p)
         return;
     }
     depth++;
-    while (handle_table_drain(p, UINT32_MAX) || vm_drain(p, UINT32_MAX))
-        ;
+    handle_table_drain(p, UINT32_MAX);
     depth--;
-    release_shell_extras(p);
+    sched_effort = 0;
+    if (vm_drain(p))
+        process_threads_gone(p);
+    else
+        release_shell_extras(p);
 }
 
 /* Either its Budget ended it, then it was torn down before; or nobody ever started it. */

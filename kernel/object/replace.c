@@ -34,8 +34,11 @@ static err_t take_over(struct thread *self, struct process *image, const struct 
     if (err != E_OK)
         return err;
     futex_release_held();
-    if ((err = vm_replace(p, image)) != E_OK)
+    if ((err = vm_fits(p, image) ? vm_clear(p) : E_EXISTS) != E_OK)
         return err;
+    if (!image_usable(p, image) || !vm_fits(p, image)) /* somebody has changed it meanwhile */
+        return E_INVALID;
+    vm_take_regions(p, image);
     __builtin_memcpy(p->name, image->name, sizeof(p->name));
     p->replaced = true;
     thread_end_hosting(self, p);

@@ -5,7 +5,7 @@
 #include <kernel/sched.h>
 #include <kernel/system.h>
 
-#define PIECE 32u /* handles or regions in one piece */
+#define PIECE 32u /* handles in one piece */
 
 static struct list threads = LIST_INIT(threads);
 static struct list processes = LIST_INIT(processes);
@@ -46,7 +46,7 @@ static bool reap_process_piece(void)
     if (list_empty(&processes))
         return false;
     struct process *p = container_of(processes.next, struct process, reap_node);
-    if (handle_table_drain(p, PIECE) || vm_drain(p, PIECE))
+    if (handle_table_drain(p, PIECE) || vm_drain(p))
         return true;
     list_remove(&p->reap_node);
     process_finish(p);
@@ -74,6 +74,7 @@ static void reaper_main(void *arg)
     for (;;) {
         uint64_t flags = arch_irq_save();
         kernel_lock();
+        sched_effort = 0;
         bool worked = reap_thread() || reap_process_piece() || reap_budget_step();
         memory_deferred_free();
         system_log_poll();

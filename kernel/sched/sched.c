@@ -401,14 +401,19 @@ static void stay_frozen(struct thread *t)
     sched_block(DEADLINE_NEVER);
 }
 
+/* Takes the request to reschedule. True: the slice is over. */
+static bool take_request(struct cpu *c)
+{
+    const bool slice_over = cpus[c->index].rotate;
+    c->reschedule = cpus[c->index].rotate = false;
+    return slice_over;
+}
+
 void sched_check(void)
 {
     struct cpu *c = cpu_this();
-    while (unlikely(c->reschedule)) {
-        struct sched_cpu *sc = &cpus[c->index];
-        bool slice_over = sc->rotate;
-        c->reschedule = false;
-        sc->rotate = false;
+    while (unlikely(c->reschedule) && !c->current->breathes) {
+        const bool slice_over = take_request(c);
         if (c->current->pending & THREAD_REWOUND)
             thread_finish_rewind(c->current);
         if (c->current->pending & THREAD_SIGNALLED)
@@ -423,12 +428,32 @@ void sched_check(void)
     }
 }
 
+void sched_step_out(void)
+{
+    thread_current()->breathes = true;
+    kernel_unlock();
+    arch_irq_enable();
+}
+
+void sched_step_in(void)
+{
+    (void)arch_irq_save();
+    kernel_lock();
+    thread_current()->breathes = false;
+}
+
 void sched_breathe(void)
 {
-    kernel_unlock();
-    for (uint32_t i = 0; i < BREATH; i++) /* those who wait must get a chance to see it free */
+    struct cpu *c = cpu_this();
+    struct thread *t = c->current;
+    sched_step_out();
+    for (uint32_t i = 0; online_count > 1 && i < BREATH; i++) /* those who wait must get a chance to see it free */
         arch_relax();
-    kernel_lock();
+    sched_step_in();
+    if (c->reschedule) {
+        reconsider(c, t, take_request(c));
+        cpu_this()->reschedule |= t->pending != 0; /* for its way out */
+    }
     sched_effort = 0;
 }
 

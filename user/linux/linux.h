@@ -256,7 +256,7 @@ void signals_deliver_fault(void);
 /* ---- vfork.c, processes.c, time.c, system.c ---- */
 
 /* Forks under the runtime's lock. The parent of a vfork blocks until the child has called exec or has ended. */
-pid_t fork_and_wait(void);
+pid_t fork_and_wait(bool lends);
 void vfork_child_exits(void);
 void vfork_forget(void);
 _Noreturn void process_exit(int status);

@@ -30,7 +30,7 @@ static pid_t fork_locked(void)
 static long create_process(const struct clone_request *request)
 {
     const struct guest_state state = *task.guest; /* fork does not copy the IPC buffer */
-    const pid_t pid = request->flags & CLONE_VFORK ? fork_and_wait() : fork_locked();
+    const pid_t pid = request->flags & CLONE_VFORK ? fork_and_wait(request->flags & CLONE_VM) : fork_locked();
     if (pid > 0 && (request->flags & CLONE_PARENT_SETTID))
         *request->parent_id = pid;
     if (pid != 0)

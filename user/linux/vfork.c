@@ -1,4 +1,5 @@
-/* vfork. The child is a copy, and the parent blocks on a pipe that closes when the child calls exec or ends.
+/* vfork. The child borrows the guest's memory, and the parent blocks on a pipe that closes when the child calls exec or
+ * ends. The child's stores go to copies of the pages.
  *
  * A child that cannot exec reports why in variables on the parent's stack: glibc's posix_spawn and gcc do. So a child
  * that exits sends that part of its stack through the pipe, and the parent takes over the bytes that the child changed.
@@ -13,6 +14,7 @@
 #include "files.h"
 
 #define WINDOW_BYTES 3968u /* above the parent's stack pointer; fits one message */
+#define RETRY_US     1000
 
 /* Set in the child. The handle is no descriptor, so the guest cannot close it, and exec does. */
 static handle_t to_parent;
@@ -44,15 +46,17 @@ static void await_child(handle_t from_child, uint8_t *stack, const uint8_t *befo
 {
     uint8_t after[WINDOW_BYTES];
     uint32_t count = 0;
-    if (file_read(from_child, DEADLINE_NEVER, FILE_OFFSET_OWN, bytes, after, bytes, &count) != E_OK)
-        return;
-    for (uint32_t i = 0; i < count; i++)
+    err_t err;
+    while ((err = file_read(from_child, DEADLINE_NEVER, FILE_OFFSET_OWN, bytes, after, bytes, &count)) == E_FULL ||
+           err == E_INTERRUPTED)
+        usleep(RETRY_US); /* the child still needs the stack as it is */
+    for (uint32_t i = 0; !err && i < count; i++)
         if (after[i] != before[i])
             stack[i] = after[i];
 }
 
 /* The lock also keeps another thread's fork from inheriting the pipe. */
-pid_t fork_and_wait(void)
+pid_t fork_and_wait(bool lends)
 {
     uint8_t before[WINDOW_BYTES], *stack = (uint8_t *)task.guest->registers.rsp;
     const uint32_t in_page = (uint32_t)(PAGE_BYTES - (uint64_t)stack % PAGE_BYTES);
@@ -67,7 +71,8 @@ pid_t fork_and_wait(void)
         call_fail(EAGAIN);
     }
     const handle_t reader = take_handle(ends[0]), writer = take_handle(ends[1]);
-    const pid_t pid = reader && writer ? fork() : (errno = EAGAIN, -1);
+    pid_t (*const copy)(void) = lends ? shoal_fork_borrowing : fork;
+    const pid_t pid = reader && writer ? copy() : (errno = EAGAIN, -1);
     if (pid == 0) {
         vfork_forget();
         to_parent = writer;

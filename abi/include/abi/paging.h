@@ -48,7 +48,9 @@ enum pages_action {
     PAGES_DISCARD = 2,
     PAGES_CHECK = 3,    /* only that the range is mapped */
     PAGES_READABLE = 4, /* also its permissions: E_NO_RIGHT */
-    PAGES_WRITABLE = 5
+    PAGES_WRITABLE = 5,
+    PAGES_SMALL = 6, /* the range gets no new huge pages; a checkpoint does not keep this */
+    PAGES_HUGE = 7   /* undoes that */
 };
 
 #define HANDLES_BY_USE_MAX 20480u /* replaces HANDLES_MAX on a BUDGET_BY_USE Budget */

@@ -53,7 +53,7 @@ _Static_assert(offsetof(struct inherited, umask) == 256, "programs of every rele
 
 /* Optional, since release 0.4. Follows the descriptors. Zeros are the defaults of all fields but the limits. */
 struct inherited_more {
-    uint64_t limits[4][2]; /* those after INHERITED_LIMITS */
+    uint64_t limits[4][2];   /* those after INHERITED_LIMITS */
     uint32_t descriptors[2]; /* RLIMIT_NOFILE, which struct inherited gives only up to 16,384 */
     /* The rest belongs to the Linux runtime. */
     uint64_t timer_slack_ns;

@@ -19,6 +19,7 @@
 static struct {
     uint64_t address, bytes;
     struct arch_aspace *unload; /* leave these tables instead of flushing */
+    bool at_once;               /* some table is no longer in use */
     uint32_t pending;           /* CPUs that have not answered */
 } request;
 
@@ -89,7 +90,7 @@ void flush_wait_end(void)
  * the same, since a processor walks them speculatively. */
 static bool defer(struct machine_cpu *m)
 {
-    if (request.unload || !__atomic_load_n(&m->waits_for_lock, __ATOMIC_SEQ_CST))
+    if (request.at_once || !__atomic_load_n(&m->waits_for_lock, __ATOMIC_SEQ_CST))
         return false;
     m->flush_owed = true;
     return true;
@@ -121,6 +122,8 @@ void flush_user(struct arch_aspace *as, uint64_t address, uint64_t bytes)
     request.unload = NULL;
     request.address = address;
     request.bytes = bytes;
+    request.at_once = as->lost_table;
+    as->lost_table = false;
     if (cpu_this()->aspace == as)
         flush_here(address, bytes);
     ask(as);
@@ -131,6 +134,7 @@ void flush_kernel(uint64_t address, uint64_t bytes)
     request.unload = NULL;
     request.address = address;
     request.bytes = bytes;
+    request.at_once = false;
     flush_here(address, bytes);
     ask(NULL);
 }
@@ -138,6 +142,7 @@ void flush_kernel(uint64_t address, uint64_t bytes)
 void flush_unload(struct arch_aspace *as)
 {
     request.unload = as;
+    request.at_once = true;
     unload_here(as);
     ask(as);
 }

@@ -50,6 +50,11 @@ void arch_irq_restore(uint64_t flags)
         __asm__ volatile("sti" ::: "memory");
 }
 
+void arch_irq_enable(void)
+{
+    __asm__ volatile("sti; nop" ::: "memory");
+}
+
 void arch_idle(void)
 {
     __asm__ volatile("sti; hlt; cli" ::: "memory");

@@ -139,7 +139,7 @@ static void count_fault(struct process *p)
 
 static void user_page_fault(struct trap_frame *f, uint64_t address)
 {
-    err_t err = vm_fault(address, f->error & PF_WRITE, f->error & PF_EXEC);
+    err_t err = vm_user_fault(address, f->error & PF_WRITE, f->error & PF_EXEC);
     if (err == E_OK) {
         count_fault(thread_current()->process);
         return;

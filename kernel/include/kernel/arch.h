@@ -96,6 +96,7 @@ void kernel_unlock(void);
 bool kernel_lock_held(void); /* by this CPU */
 uint64_t arch_irq_save(void);
 void arch_irq_restore(uint64_t flags);
+void arch_irq_enable(void); /* kernel lock not held; those that are pending are served at once */
 
 /* An unlocked section of a system call. Such sections run in parallel on different CPUs, but never while another CPU
  * works under the kernel lock. One may change only its CPU's data and the objects whose `cpu` is its own. */
@@ -173,12 +174,18 @@ struct arch_aspace {
     uint64_t root_phys;
     uint64_t user_root_phys; /* 0 without page-table isolation */
     uint64_t domain;         /* programs of different domains share no branch predictions; 0: a server */
-    uint32_t table_pages;    /* pages the tables use, charged by the caller through the callback below */
+    uint32_t table_pages;    /* pages that the tables use, which the caller charges */
+    bool lost_table;         /* since the last flush */
+    uint64_t spare_tables;   /* a list of one for each huge page, so that splitting cannot fail */
 };
 
 enum { PAGE_READ = 1, PAGE_WRITE = 2, PAGE_EXEC = 4, PAGE_DEVICE = 8 /* uncached */, PAGE_COMBINE = 16 };
 /* Marks that the processor ignores. An entry with one keeps its page also without PAGE_READ. */
 enum { PAGE_OWN = 32, PAGE_COW = 64, PAGE_PRIVATE = PAGE_OWN | PAGE_COW, PAGE_SAVED = 128 };
+/* One private entry for an aligned block of HUGE_BYTES. Whatever changes a part of it splits it first. */
+enum { PAGE_HUGE = 256 };
+#define HUGE_PAGES 512u
+#define HUGE_BYTES (HUGE_PAGES * PAGE_BYTES)
 
 struct page_entry {
     uint64_t address, phys;
@@ -189,21 +196,36 @@ typedef bool page_visitor(struct page_entry *e, void *context);
 
 uint32_t arch_aspace_root_pages(void); /* what the next takes */
 err_t arch_aspace_init(struct arch_aspace *as, uint64_t domain);
-void arch_aspace_free(struct arch_aspace *as); /* the tables, not the pages mapped; unloads it from every CPU first */
+/* Unloads it from every CPU and frees tables, not the pages mapped, while sched_spend() allows. False: only the root is
+ * left, for the next to free. */
+bool arch_aspace_trim(struct arch_aspace *as);
+void arch_aspace_free(struct arch_aspace *as);
 /* Exchanges their tables. No CPU has used either. */
 void arch_aspace_swap(struct arch_aspace *a, struct arch_aspace *b);
 
 /* How many new table pages mapping `address` would need (0..3); lets the caller charge first. */
 uint32_t arch_aspace_tables_needed(const struct arch_aspace *as, uint64_t address);
-err_t arch_aspace_map(struct arch_aspace *as, uint64_t address, uint64_t phys, uint32_t page_flags); /* replaces */
+/* Replaces the entry. With PAGE_HUGE the block must be huge or have an empty table, and then needs a flush. */
+err_t arch_aspace_map(struct arch_aspace *as, uint64_t address, uint64_t phys, uint32_t page_flags);
+/* Whether the block around `address` has a table in which every entry has these flags. */
+bool arch_aspace_block_is(const struct arch_aspace *as, uint64_t address, uint32_t page_flags);
+/* Turns a full block into a huge page at `phys`. Its pages are copied and freed. Flushes. */
+void arch_aspace_gather(struct arch_aspace *as, uint64_t address, uint64_t phys, uint32_t page_flags);
 /* Fills the empty entries of a run within one existing table. A frame may be PAGE_NONE. */
 void arch_aspace_fill(struct arch_aspace *as, uint64_t address, const uint64_t *frames, uint64_t count,
                       uint32_t page_flags);
+/* Within a huge page: its flags, and the frame of the small page. */
 struct page_entry arch_aspace_lookup(const struct arch_aspace *as, uint64_t address);
 void arch_aspace_unmap(struct arch_aspace *as, uint64_t address, uint64_t bytes); /* leaves PAGE_PRIVATE entries */
-/* Visits the entries that are not empty, or only the PAGE_PRIVATE ones. Returns where it stopped. */
-uint64_t arch_aspace_visit(struct arch_aspace *as, uint64_t address, uint64_t end, bool only_private,
-                           page_visitor *visit, void *context);
+enum visit_way {
+    VISIT_PRIVATE = 1, /* only PAGE_PRIVATE entries */
+    VISIT_SMALL = 2,   /* splits every huge page, not only those that the range cuts */
+    VISIT_PACED = 4,   /* stops after a table if sched_spend() says so */
+    VISIT_PRUNE = 8    /* for a visitor that empties every entry: frees the tables that it leaves empty */
+};
+/* Visits the entries that are not empty. Returns where it stopped. */
+uint64_t arch_aspace_visit(struct arch_aspace *as, uint64_t address, uint64_t end, uint32_t way, page_visitor *visit,
+                           void *context);
 /* No CPU uses old translations of the range when it returns. Kernel lock held (waiting CPUs answer while they spin). */
 void arch_aspace_flush(struct arch_aspace *as, uint64_t address, uint64_t bytes);
 
@@ -254,7 +276,8 @@ void trap_user_fault(struct trap_frame *frame, enum fault_kind kind, uint64_t ad
 /* Page fault of the current thread's user code or of copy_*_user on its behalf; write and exec say what was tried.
  * E_OK: the page is there now. E_NO_MEMORY: the Budget could not pay. E_RANGE: FAULT_BUS. */
 err_t vm_fault(uint64_t address, bool write, bool exec);
-void sched_timer_tick(uint64_t now_ns); /* the one-shot timer of this CPU fired */
+err_t vm_user_fault(uint64_t address, bool write, bool exec); /* only for user code: it may release the lock */
+void sched_timer_tick(uint64_t now_ns);                       /* the one-shot timer of this CPU fired */
 void sched_check(void); /* on every way out of the kernel, a thread's first way to user mode included: it ends the
                          * thread if it is to die, and switches when another should run */
 void irq_deliver(uint32_t irq_line); /* a device interrupt */

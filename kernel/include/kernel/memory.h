@@ -28,7 +28,7 @@ struct memory {
     struct device *dma_device; /* was told a bus address of it */
     uint32_t dma_epoch;
     struct list free_node;
-    struct memory *copy; /* only during PROCESS_CLONE; holds a reference */
+    struct memory *copy; /* only during a PROCESS_CLONE on its Budget, which holds a reference to both */
 };
 
 struct region {
@@ -42,6 +42,8 @@ struct region {
     uint8_t allowed;       /* what vm_protect may grant to a VM_CHANGEABLE region, else 0 */
     bool pinned;           /* an IPC buffer: stays as long as its thread */
     bool private;          /* VM_PRIVATE */
+    bool small;            /* PAGES_SMALL */
+    bool borrowed;         /* while its process has a lender, a page that it lacks may be there */
     uint8_t height;        /* the rest is its node of process.region_tree */
     struct region *child[2];
     uint64_t room, widest;
@@ -66,7 +68,7 @@ err_t memory_write(struct memory *m, uint64_t offset, const void *from, uint64_t
 /* Same for user memory of the current process; lets others have the lock now and then. */
 err_t memory_copy_user(struct memory *m, uint64_t offset, uint64_t user, uint64_t bytes, bool to_user,
                        uint64_t *done_out);
-err_t memory_clone(struct budget *b, struct memory *from, struct memory **out);
+err_t memory_clone(struct budget *b, struct memory *from, struct memory **out); /* breathes */
 /* Frees pages; they read as zero afterwards. */
 void memory_discard(struct memory *m, uint64_t first, uint64_t pages);
 /* Removes pages from all page tables; the next access faults them in again. */
@@ -87,7 +89,7 @@ static inline void memory_deferred_free(void)
         memory_deferred_work();
 }
 
-/* ---- address spaces ---- */
+/* ---- address spaces. What can take long breathes, so the caller holds a reference to the process. ---- */
 err_t vm_map_allowing(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address,
                       uint32_t flags, uint8_t allowed, uint64_t *address_out);
 static inline err_t vm_map(struct process *p, struct memory *m, uint64_t offset, uint64_t bytes, uint64_t address,
@@ -103,12 +105,19 @@ uint64_t vm_readable_frame(struct process *p, uint64_t page);           /* bring
 struct region *vm_region(struct process *p, uint64_t address);          /* NULL: not mapped */
 struct region *region_above(const struct process *p, uint64_t address); /* the first that ends above it, or NULL */
 err_t vm_pages(struct process *p, uint64_t address, uint64_t bytes, uint64_t action);
-/* Gives `p` a region like `from`, one of the current process, that shows `m`. The caller flushes its own TLB. */
-err_t vm_copy_region(struct process *p, struct region *from, struct memory *m);
-/* Replaces the unpinned regions of `p` with those of `image`, which is on the same Budget and never ran. */
-err_t vm_replace(struct process *p, struct process *image);
+/* For PROCESS_CLONE. The first gives `p` a region without pages. The second gives `child` the pages of `from` in all
+ * its private regions but the borrowed ones, and the third lends it those. */
+err_t vm_add_region(struct process *p, const struct region *like);
+err_t vm_inherit(struct process *child, struct process *from);
+void vm_lend(struct process *from, struct process *child);
+/* If it has a lender, it takes the pages that it has not touched yet. It is killed if there is no memory for that. */
+err_t vm_settle(struct process *p);
+/* For PROCESS_REPLACE. `image` is on the same Budget and never ran. vm_clear() leaves only the pinned regions. */
+bool vm_fits(struct process *p, struct process *image);
+err_t vm_clear(struct process *p);
+void vm_take_regions(struct process *p, struct process *image);
 void region_drop(struct region *r);
 uint64_t vm_resident_bytes(const struct process *p); /* resident pages it maps, and its page tables */
 void vm_unmap_pinned(struct process *p, uint64_t address);
-/* Unmaps up to `limit` regions of a process that has ended; false when none is left. */
-bool vm_drain(struct process *p, uint32_t limit);
+/* Frees a piece of the address space of a process that has ended, without breathing; false when nothing is left. */
+bool vm_drain(struct process *p);

@@ -7,11 +7,11 @@
 struct budget;
 
 /* ---- pages ---- */
-#define PAGE_NONE  UINT64_MAX
-#define HUGE_PAGES 512u
+#define PAGE_NONE UINT64_MAX
 uint64_t page_alloc(void);                                      /* zeroed; PAGE_NONE when out */
 uint64_t page_alloc_dirty(void);                                /* the same, with whatever was in it */
 uint64_t page_alloc_contiguous(uint64_t pages, uint64_t below); /* zeroed, naturally ascending; below 0: anywhere */
+uint64_t page_alloc_huge(void);                                 /* HUGE_PAGES dirty pages, aligned */
 void *boot_alloc(uint64_t bytes); /* zeroed pages for a table that stays; panics when out */
 void page_free(uint64_t phys);
 void page_free_contiguous(uint64_t phys, uint64_t pages);
@@ -22,6 +22,10 @@ extern uint64_t page_of_zeros;        /* never written */
 uint64_t page_unshare(uint64_t phys); /* the page or a copy, for this owner alone; PAGE_NONE when out */
 uint64_t page_copy(uint64_t phys);
 void page_release(uint64_t phys); /* frees it unless it has other owners */
+/* The same for each page of a huge one. The last returns how many it has freed. */
+bool huge_share(uint64_t phys);
+bool huge_is_shared(uint64_t phys); /* any of them */
+uint32_t huge_release(uint64_t phys);
 uint64_t pages_free(void);
 uint64_t pages_total(void);
 

@@ -83,6 +83,7 @@ struct budget {
     uint32_t process_count; /* not ended */
     uint32_t busy;          /* processes not torn down and threads not freed: destroying waits for them */
     bool dying;
+    bool cloning;          /* one of its processes is in PROCESS_CLONE */
     uint8_t flags;         /* enum budget_flags */
     uint8_t frozen;        /* enum freeze_reason; holds for the subtree */
     uint32_t cpu_millis;   /* limit of the subtree; 0: none */
@@ -119,6 +120,8 @@ struct process *budget_process_next(struct budget *b, struct process *p);
         for (struct process *p = budget_process_next(p##_budget, NULL); p; p = budget_process_next(p##_budget, p))
 /* Would the node's whole reserve be left after `bytes` more? */
 bool budget_reserve_intact(uint64_t bytes);
+/* The same, and would every limit allow them? */
+bool budget_has_room(struct budget *b, uint64_t bytes);
 extern struct budget *budget_exhausted; /* the one that rejected the latest charge */
 extern struct budget *budget_refused;   /* the share whose small charge the node itself rejected last */
 

@@ -1,6 +1,7 @@
 /* Processes: an address space, a handle table, threads, and how it ended. Kernel lock held. */
 #pragma once
 
+#include <abi/clone.h>
 #include <abi/info.h>
 #include <kernel/arch.h>
 #include <kernel/memory.h>
@@ -17,10 +18,14 @@ struct process {
     struct region *region_tree;
     uint64_t own_pages, cow_pages; /* private pages; see page_entries.c */
     struct budget *cow_payer;      /* NULL until it first takes part in a PROCESS_CLONE */
-    struct list threads;           /* struct thread.process_node */
-    struct list frozen_threads;    /* struct thread.wait_node: stopped on their way to user mode */
-    uint32_t thread_count;         /* created and not yet freed by the reaper */
-    uint32_t live_threads;         /* started and not ended */
+    uint64_t gather_credit;        /* store faults that have not yet paid for copying a block into a huge page */
+    struct process *lender;        /* see loan.c */
+    struct list borrowers, borrower_node;
+    uint64_t settled_end;       /* below it, it has all of the lender's pages */
+    struct list threads;        /* struct thread.process_node */
+    struct list frozen_threads; /* struct thread.wait_node: stopped on their way to user mode */
+    uint32_t thread_count;      /* created and not yet freed by the reaper */
+    uint32_t live_threads;      /* started and not ended */
     uint32_t priority_max;
     uint8_t nice;   /* up to NICE_MAX */
     bool ending;    /* no new threads, mappings or handles */
@@ -29,9 +34,11 @@ struct process {
     bool vital;     /* its end is the end of the node */
     bool exit_kept; /* its exit record holds a reference until it is read */
     bool has_aspace;
+    bool unfinished;   /* PROCESS_CLONE is building it, and nobody gets a handle to it */
     bool given_lock;   /* was granted the handle of a lock by who made it: acts under it */
     bool frozen;       /* no thread of it comes back to user mode */
-    bool lease_frozen; /* one of the reasons for `frozen`; the others are a stop signal and its Budgets */
+    bool cloning;      /* one of the reasons for `frozen` */
+    bool lease_frozen; /* another; the others are a stop signal and its Budgets */
     bool maps_shared;  /* has mapped MEMORY_SHARED writable: its futexes need a lookup */
     uint32_t cause;    /* EXIT_RUNNING until it is torn down */
     uint32_t cause_pending, code;
@@ -60,8 +67,9 @@ void process_update_frozen(struct process *p); /* after a reason has changed */
 uint64_t process_cpu_ns(const struct process *p);
 /* Who is given a lock's handle acts under it, and not while those who do are frozen. */
 void process_note_lock(struct process *p, struct object *o);
-/* A copy of the current process and thread, not started. One reference to each. */
-err_t process_clone(struct budget *b, struct process **process_out, struct thread **thread_out);
+/* A copy of the current process and thread, not started. One reference to each. `loan` may be NULL. */
+err_t process_clone(struct budget *b, const struct clone_loan *loan, struct process **process_out,
+                    struct thread **thread_out);
 err_t process_replace(struct process *image, const struct process_replace *request);
 /* After a page fault found no memory: frees some by ending another process. False: it did not. */
 bool out_of_memory_resolve(void);

@@ -63,6 +63,7 @@ struct thread {
     const char *name;       /* kernel threads */
     uint64_t futex_serial;  /* of the object that wait_mask is a place in */
     struct thread_signals signals;
+    bool breathes;                         /* has stepped out, so an interrupt must not end, freeze or signal it */
     bool has_registers;                    /* set before its start */
     uint64_t entry_rax, entry_rdx;         /* of the system call that it waits in, for thread_rewind() */
     uint64_t earlier_cpu_ns;               /* before it was restored */
@@ -110,7 +111,12 @@ static inline err_t sched_pending(struct thread *t)
 /* For the last act of a system call, too: goes behind all its equals and rests there, ready to go on with E_OK. Returns
  * if nobody waits who is not less important. */
 void sched_yield(void);
-/* Lets other CPUs have the kernel lock between bounded pieces of work. Anything may have changed afterwards. */
+/* Between these two the thread has no lock and takes interrupts, but keeps its CPU. Anything may have changed
+ * afterwards. */
+void sched_step_out(void);
+void sched_step_in(void);
+/* Between bounded pieces of work: admits other CPUs, interrupts and threads that should run here. Anything may have
+ * changed afterwards. */
 void sched_breathe(void);
 /* Work that grows with a size reports its cost, in rough instructions, and breathes once the hold is spent. */
 #define EFFORT_MAX 50000u

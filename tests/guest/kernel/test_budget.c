@@ -1,6 +1,8 @@
 /* Who pays, what happens when it is used up, and that everything comes back. */
 #include "guest.h"
 
+#include <abi/paging.h>
+
 #include <base/mem.h>
 
 static handle_t make_budget(uint64_t bytes, uint64_t label)
@@ -364,7 +366,34 @@ static void sealed_under_a_write(void)
     guest_close(source);
 }
 
+/* A huge page shows in the charge: it appears only where a run of stores leaves a full block. */
+static void huge_pages_are_charged_exactly(void)
+{
+    const uint64_t block = 2 << 20, bytes = 8 * block, before = guest_used(guest.root);
+    uint64_t at;
+    OK(os_vm_map(guest.process, HANDLE_NONE, 0, bytes, 0, VM_READ | VM_WRITE | VM_PRIVATE, &at));
+    CHECK_EQ(at % block, 0);
+    for (uint64_t offset = 0; offset < block; offset += PAGE_BYTES)
+        *(volatile char *)(at + offset) = 1;
+    const uint64_t with_one = guest_used(guest.root);
+    CHECK(with_one - before < block + 4 * PAGE_BYTES);
+    *(volatile char *)(at + 4 * block) = 1;
+    CHECK_EQ(guest_used(guest.root) - with_one, 2 * PAGE_BYTES); /* with its table */
+    *(volatile char *)(at + block) = 1;
+    CHECK_EQ(guest_used(guest.root) - with_one, block + 3 * PAGE_BYTES);
+    OK(os_control(guest.process, OP_PROCESS_PAGES, at + block + PAGE_BYTES, PAGE_BYTES, PAGES_DISCARD, 0).err);
+    CHECK_EQ(guest_used(guest.root) - with_one, block + 2 * PAGE_BYTES);
+    OK(os_control(guest.process, OP_PROCESS_PAGES, at + 5 * block, 2 * block, PAGES_SMALL, 0).err);
+    const uint64_t before_small = guest_used(guest.root);
+    for (uint64_t offset = 5 * block; offset <= 6 * block; offset += PAGE_BYTES)
+        *(volatile char *)(at + offset) = 1;
+    CHECK_EQ(guest_used(guest.root) - before_small, block + 3 * PAGE_BYTES);
+    OK(os_vm_unmap(guest.process, at, bytes));
+    CHECK(guest_used(guest.root) - before <= 2 * PAGE_BYTES); /* upper tables stay */
+}
+
 const struct guest_test guest_tests[] = {
+    {"huge pages are charged exactly", huge_pages_are_charged_exactly},
     {"a tree of Budgets", tree},
     {"what is left of what ended", shells},
     {"every size of Budget", every_size},

@@ -13,9 +13,6 @@
 
 #include "memory/mapping.h"
 
-/* Below what the kernel chooses from when it places mappings, so that growth never meets one. */
-#define HEAP_VA      0x0000080000000000ull
-#define HEAP_BYTES   0x0000040000000000ull
 #define STEP_BYTES   (256ull * 1024)
 #define MAPPINGS_END 0x0000700000000000ull
 

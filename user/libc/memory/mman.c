@@ -105,7 +105,7 @@ void *mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t offs
     struct mapping m = {(uint64_t)at & ~(PAGE_BYTES - 1), pages_up(bytes), (uint64_t)offset, protection, flags};
     bool fixed = flags & (MAP_FIXED | MAP_FIXED_NOREPLACE);
     int type = flags & MAP_TYPE;
-    if (flags & MAP_HUGETLB) /* there are no huge pages */
+    if (flags & MAP_HUGETLB) /* none are reserved */
         return map_failed(ENOMEM);
     if (flags & ~KNOWN_FLAGS)
         return map_failed(type == MAP_SHARED_VALIDATE ? EOPNOTSUPP : EINVAL);
@@ -215,13 +215,16 @@ int madvise(void *at, size_t bytes, int advice)
     case MADV_POPULATE_READ:
     case MADV_POPULATE_WRITE:
         return on_pages(at, bytes, PAGES_COMMIT);
+    case MADV_HUGEPAGE:
+        return on_pages(at, bytes, PAGES_HUGE);
+    case MADV_NOHUGEPAGE:
+        return on_pages(at, bytes, PAGES_SMALL);
     case MADV_NORMAL:
     case MADV_RANDOM:
     case MADV_SEQUENTIAL:
     case MADV_WILLNEED:
-    case MADV_DOFORK:     /* it is always so */
-    case MADV_NOHUGEPAGE: /* likewise */
-    case MADV_DONTDUMP:   /* there are no core files */
+    case MADV_DOFORK:   /* it is always so */
+    case MADV_DONTDUMP: /* there are no core files */
     case MADV_DODUMP:
         return on_pages(at, bytes, PAGES_CHECK);
     default:

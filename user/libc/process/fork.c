@@ -1,8 +1,10 @@
 /* fork: the process server provides a pid and a Budget, and the kernel copies the process onto it. */
+#include <abi/clone.h>
 #include <fcntl.h>
 #include <idl/process.h>
 #include <malloc.h>
 #include <pthread.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -43,10 +45,10 @@ void child_close(const struct new_child *child)
 }
 
 /* The copy starts with fresh floating-point registers. A function call needs to keep only their control words. */
-static __attribute__((noinline)) struct sys_result clone_onto(handle_t budget)
+static __attribute__((noinline)) struct sys_result clone_onto(handle_t budget, const struct clone_loan *loan)
 {
     const struct float_control control = float_control_get();
-    struct sys_result r = os_control(os_process(), OP_PROCESS_CLONE, budget, 0, 0, 0);
+    struct sys_result r = os_control(os_process(), OP_PROCESS_CLONE, budget, (uint64_t)loan, 0, 0);
     float_control_set(control);
     return r;
 }
@@ -83,7 +85,7 @@ static err_t start_child(const struct new_child *child, handle_t process, handle
     return err;
 }
 
-static pid_t fork_held(void)
+static pid_t fork_held(const struct clone_loan *loan)
 {
     struct new_child child;
     read_ahead_end_all();
@@ -93,7 +95,7 @@ static pid_t fork_held(void)
     __malloc_lock(_REENT);
     libc_lock();
     __atomic_add_fetch(&fork_count, 1, __ATOMIC_SEQ_CST);
-    struct sys_result r = clone_onto(child.budget);
+    struct sys_result r = clone_onto(child.budget, loan);
     libc_unlock();
     __malloc_unlock(_REENT);
     library_state_unlock();
@@ -106,15 +108,19 @@ static pid_t fork_held(void)
     return libc_result(err) ? -1 : (pid_t)child.pid;
 }
 
+static pid_t fork_plain(const struct clone_loan *loan)
+{
+    signals_hold();
+    pid_t pid = fork_held(loan);
+    signals_release();
+    return pid;
+}
+
 /* Prepare handlers run from the newest to the oldest, the others in the opposite order. */
 static pid_t fork_within(const struct fork_handlers *handlers)
 {
-    if (!handlers) {
-        signals_hold();
-        pid_t pid = fork_held();
-        signals_release();
-        return pid;
-    }
+    if (!handlers)
+        return fork_plain(NULL);
     if (handlers->prepare)
         handlers->prepare();
     pid_t pid = fork_within(handlers->older);
@@ -133,7 +139,15 @@ pid_t fork(void)
 
 pid_t vfork(void)
 {
-    return fork_within(NULL);
+    return fork_plain(NULL);
+}
+
+pid_t shoal_fork_borrowing(void)
+{
+    extern char tls_image_start[], program_end[]; /* around its data */
+    const uint64_t stack = (uint64_t)__builtin_frame_address(0);
+    return fork_plain(&(struct clone_loan){
+        {{(uint64_t)tls_image_start, (uint64_t)program_end}, {HEAP_VA, HEAP_VA + HEAP_BYTES}, {stack, stack + 1}}});
 }
 
 int daemon(int keep_directory, int keep_descriptors)

@@ -378,6 +378,41 @@ static void spawning(void)
     CHECK(error == EACCES && status_of(child) == 1 << 8);
 }
 
+#define LENT_BYTES (6 << 20)
+
+static bool is_filled(const volatile char *lent)
+{
+    for (long i = 0; i < LENT_BYTES; i += 4096)
+        if (lent[i] != 7)
+            return false;
+    return true;
+}
+
+/* The child of vfork keeps all memory when its parent is killed, and passes it on to a child of its own. */
+static void borrowed_memory(void)
+{
+    char *lent = memset(malloc(LENT_BYTES), 7, LENT_BYTES), verdict = 0;
+    int ends[2];
+    pid_t child = vfork();
+    if (child == 0) {
+        if ((child = syscall(SYS_fork)) == 0)
+            _exit(!is_filled(lent));
+        _exit(status_of(child) != 0);
+    }
+    CHECK(status_of(child) == 0 && pipe(ends) == 0);
+    if ((child = fork()) == 0) {
+        const pid_t parent = getpid();
+        if (vfork() == 0) {
+            for (kill(parent, SIGKILL); getppid() == parent;)
+                usleep(1000);
+            _exit(write(ends[1], is_filled(lent) ? "y" : "n", 1));
+        }
+        _exit(1);
+    }
+    close(ends[1]);
+    CHECK(status_of(child) == SIGKILL && read(ends[0], &verdict, 1) == 1 && verdict == 'y');
+}
+
 static void user_ids(void)
 {
     char name[] = "/tmp/idsXXXXXX";
@@ -572,6 +607,7 @@ static const struct test tests[] = {TEST(bad_pointers),
                                     TEST(threads),
                                     TEST(robust_mutexes),
                                     TEST(spawning),
+                                    TEST(borrowed_memory),
                                     TEST(user_ids),
                                     TEST(clocks),
                                     TEST(proc_and_sys),

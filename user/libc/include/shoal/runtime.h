@@ -35,6 +35,10 @@ uint64_t shoal_deadline_after(const struct timespec *span);
 /* os_futex_wait that a caught signal ends with E_INTERRUPTED. */
 err_t shoal_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadline);
 
+/* fork for a caller that waits until the child has called exec or has ended. The child gets a copy of this library's
+ * data and heap and of the calling stack. It borrows all other anonymous memory; see abi/clone.h. */
+pid_t shoal_fork_borrowing(void);
+
 /* A detached thread that starts with all signals blocked, and is no pthread. */
 int shoal_thread_start(void (*entry)(void *), void *argument);
 _Noreturn void shoal_thread_exit(void);

@@ -1,0 +1,73 @@
+/* How a child gets the private pages of its parent: during PROCESS_CLONE, or later for the regions that it has borrowed
+ * (abi/clone.h). A borrower's fault copies the lender's page. Before the lender's address space goes, or when the
+ * borrower needs a true record of its pages, the loan is settled: it inherits all the pages that it still lacks. */
+#include "vm_local.h"
+
+/* A piece of the child's borrowed regions, or of its other private ones. *at becomes USER_END after the last. */
+static err_t inherit_piece(struct process *child, struct process *from, bool borrowed, uint64_t *at)
+{
+    err_t err = E_OK;
+    struct region *r = region_above(child, *at);
+    for (; r && err == E_OK; r = *at < r->end ? r : region_next(r)) {
+        *at = larger(*at, r->start);
+        if (r->private && r->borrowed == borrowed)
+            err = entries_inherit(r, from, at);
+        else
+            *at = r->end;
+        if (sched_spend(REGION_EFFORT / 32))
+            break;
+    }
+    if (!r && err == E_OK)
+        *at = USER_END;
+    arch_aspace_flush(&from->aspace, 0, USER_END);
+    if (borrowed)
+        arch_aspace_flush(&child->aspace, 0, USER_END);
+    return err;
+}
+
+err_t vm_inherit(struct process *child, struct process *from)
+{
+    for (uint64_t at = 0;;) {
+        const err_t err = inherit_piece(child, from, false, &at);
+        if (err != E_OK || at == USER_END)
+            return err;
+        if (!vm_pace(child, 0) || from->ending)
+            return E_GONE;
+    }
+}
+
+void vm_lend(struct process *from, struct process *child)
+{
+    child->lender = from;
+    list_append(&from->borrowers, &child->borrower_node);
+}
+
+void loan_end(struct process *borrower)
+{
+    if (borrower->lender)
+        list_remove(&borrower->borrower_node);
+    borrower->lender = NULL;
+}
+
+static void settle_piece(struct process *p)
+{
+    if (!p->ending && inherit_piece(p, p->lender, true, &p->settled_end) != E_OK)
+        process_kill(p, EXIT_MEMORY, 0);
+    if (p->ending || p->settled_end == USER_END)
+        loan_end(p);
+}
+
+err_t vm_settle(struct process *p)
+{
+    for (; p->lender; sched_pace(0))
+        settle_piece(p);
+    return p->ending ? E_GONE : E_OK;
+}
+
+bool loans_settle_piece(struct process *lender)
+{
+    if (list_empty(&lender->borrowers))
+        return false;
+    settle_piece(container_of(lender->borrowers.next, struct process, borrower_node));
+    return true;
+}
