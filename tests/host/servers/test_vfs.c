@@ -53,9 +53,10 @@ static uint32_t set_up(uint32_t traits)
 {
     static _Alignas(PAGE_BYTES) uint8_t memory[POOL_PAGES * PAGE_BYTES];
     static _Alignas(8) uint8_t storage[MEMFS_STORAGE_BYTES(NODES)];
+    static _Alignas(8) uint8_t taken[POOL_STORAGE_BYTES(sizeof memory)];
     static struct pages pool;
     uint32_t top;
-    pages_init(&pool, memory, sizeof memory);
+    pages_init(&pool, memory, sizeof memory, memset(taken, 0, sizeof taken));
     memfs_init(&fs, &pool, memset(storage, 0, sizeof storage), NODES);
     CHECK_EQUAL(memfs_create(&fs, MEMFS_ROOT, "top", FILE_DIRECTORY, 01777, 1, &top), E_OK);
     fs.nodes[top].traits = (uint16_t)traits;
