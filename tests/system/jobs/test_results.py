@@ -287,7 +287,7 @@ def test_later_jobs_do_not_push_out_results(sh):
     sh("job show b1", status=3)
     sh("echo 'echo unused' > /tmp/unused.sh; run --job --wait sh /tmp/unused.sh")
     unused = sh("sha256sum < /tmp/unused.sh").split()[0]
-    sh.until(lambda: unused not in sh("ls /data/.jobs/blobs"), "inputs have been collected")
+    sh.until(lambda: unused not in sh("echo /data/.jobs/blobs/*"), "inputs have been collected")
     assert " flaky " not in sh("placements") and "permission denied" in sh("allow read jobs -- job retry flaky", status=1)
     assert "3 succeeded" in sh("touch /data/repaired; job retry flaky && job wait flaky", 2)
     assert sh("job logs flaky") == "0\n1\n2\n"
