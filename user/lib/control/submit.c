@@ -265,6 +265,9 @@ static err_t make_update(struct control *c, const struct job_summary *job, const
         return scheduler_refusal(c, job->row.name, "the job has finished");
     if (merge) {
         err_t err = control_job_spec(c, job->row.id, &old);
+        /* This conflicts with the job. The merged options would fail their check as a usage error. */
+        if (!err && old.spec.movable && !draft->spec.movable && draft->spec.overlap == SCHED_OVERLAP_YES)
+            return scheduler_refusal(c, job->row.name, "the tasks of a movable service cannot overlap");
         return err ? err : make(c, job, &old.spec, draft, directory, out);
     }
     /* All that it keeps is its name, and whether it is a service. */
