@@ -9,6 +9,7 @@ from pathlib import Path
 from shoalcluster import paths
 
 SOURCE = Path(paths.TOP, "build/third_party/posixtestsuite/src")
+PATCHES = sorted(Path(paths.TOP, "tools/patches/posixtestsuite").iterdir())
 FOLDER = "opt/posix"  # in the image
 COMPILE = ["gcc", "-std=gnu99", "-w", "-s", "-D_GNU_SOURCE", "-Iinclude"]
 
@@ -29,8 +30,5 @@ def build(root: Path) -> None:
 
     with tempfile.TemporaryDirectory() as work, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         copy = shutil.copytree(SOURCE, Path(work, "src"), symlinks=True)
-        # The two senders wait until a handler has run. After the last worker, no thread accepts their signals, so wake them.
-        subprocess.run(["bash", "-c", '. tools/build/edit_source.sh; replace "$@"', "bash",
-                        copy / "conformance/interfaces/pthread_detach/4-3.c",
-                        "while (do_it);", "while (do_it); sem_post(&semsig1); sem_post(&semsig2);"], cwd=paths.TOP, check=True)
+        subprocess.run(["tools/build/apply_patches.sh", "posixtestsuite", copy], cwd=paths.TOP, check=True)
         list(pool.map(compile_one, copy.glob("conformance/interfaces/*/[0-9]*-*.c")))

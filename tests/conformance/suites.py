@@ -37,7 +37,7 @@ SILENCE_S = 40  # of the host's CPU time for one case, after which the machine i
 
 def image_of(suite):
     if suite == "posix":
-        return debian_image((*SHELL, "python3"), posix_suite.build)
+        return debian_image((*SHELL, "python3"), posix_suite.build, posix_suite.PATCHES)
     return debian_image((*SHELL, "python3", "libpython3.11-testsuite", "stress-ng"))
 
 

@@ -3,9 +3,12 @@ $(THIRD)/%/src.stamp:
 	@tools/build/fetch.sh $*
 .PRECIOUS: $(THIRD)/%/src.stamp
 
+# $(call patches_of,PACKAGE): what apply_patches.sh reads. The folder's time changes when a patch is removed.
+patches_of = tools/build/apply_patches.sh tools/patches/$(1) $(wildcard tools/patches/$(1)/*)
+
 # $(call THIRD_PARTY_BUILD,FOLDER,SCRIPT,PACKAGES,INPUTS,COMPILER): SCRIPT fills FOLDER, unless the cache has the result.
 # Depend on FOLDER.stamp. INPUTS are all other files that the script reads; NAME.stamp stands for the folder NAME.
-THIRD_PARTY_TOOLS := $(addprefix tools/build/,third_party.sh compile_many.py edit_source.sh check_redirects.sh)
+THIRD_PARTY_TOOLS := $(addprefix tools/build/,third_party.sh compile_many.py check_redirects.sh)
 define THIRD_PARTY_BUILD
 $(1).stamp: $(2) $(patsubst %,$(THIRD)/%/src.stamp,$(3)) $(4) $(THIRD_PARTY_TOOLS) $(FLAGS) $(lastword $(filter %.mk,$(MAKEFILE_LIST)))
 	@tools/build/cache.sh $(1) "$$$$($(CLANG) --version)" $(2) $(patsubst %,$(THIRD)/%/version,$(3)) $(THIRD_PARTY_TOOLS) \

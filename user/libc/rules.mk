@@ -12,7 +12,7 @@ $(eval $(call USER_ARCHIVE,libshoal.a,$(LIBC_SOURCES),\
 $(call user_objs,$(wildcard user/libc/stdio/*.c)): $(MUSL_TREE).stamp
 build: $(USER)/libshoal.a
 
-$(MUSL_TREE).stamp: user/libc/musl/prepare.sh tools/build/edit_source.sh $(THIRD)/musl/src.stamp
+$(MUSL_TREE).stamp: user/libc/musl/prepare.sh $(call patches_of,musl) $(THIRD)/musl/src.stamp
 	@$< $(THIRD)/musl/src $(MUSL_TREE)
 	@touch $@
 
@@ -25,15 +25,22 @@ $(USER)/libmusl.a: $(ARCHIVES)/musl/musl.a $(MUSL_WRAPPERS)
 	@llvm-objcopy --redefine-syms=$(LIBC)/wrapped.txt $< $@
 
 # newlib's allocator under the names that memory/malloc.c calls, and two tables of messages.
+# newlib 4 has the allocator in _mallocr.c.
+NEWLIB_SOURCE := $(THIRD)/newlib/src/newlib/libc
+$(LIBC)/newlib.stamp: user/libc/rules.mk $(call patches_of,newlib) $(THIRD)/newlib/src.stamp
+	@mkdir -p $(LIBC)/newlib
+	@cp $(addprefix $(NEWLIB_SOURCE)/,stdlib/mallocr.c string/strerror.c string/strsignal.c) $(LIBC)/newlib
+	@[ ! -e $(NEWLIB_SOURCE)/stdlib/_mallocr.c ] || cp $(NEWLIB_SOURCE)/stdlib/_mallocr.c $(LIBC)/newlib/mallocr.c
+	@tools/build/apply_patches.sh newlib $(LIBC)/newlib
+	@touch $@
+
 NEWLIB_REPAIRED := $(addprefix $(LIBC)/newlib/,mallocr.o strerror.o strsignal.o)
 $(LIBC)/newlib/mallocr.o: REPAIR_FLAGS := -fno-builtin -DINTERNAL_NEWLIB -D_LIBC \
   $(addprefix -DDEFINE_,MALLOC FREE REALLOC MEMALIGN MALLINFO MALLOC_STATS MALLOC_USABLE_SIZE MALLOPT) \
   $(foreach name,malloc free realloc memalign,-D_$(name)_r=heap_$(name))
-$(NEWLIB_REPAIRED): $(LIBC)/newlib/%.o: user/libc/repair.sh user/libc/rules.mk tools/build/edit_source.sh $(NEWLIB_STAMP) $(FLAGS)
-	@mkdir -p $(@D)
-	@$< $(THIRD)/newlib/src/newlib/libc $(@:.o=.c)
+$(NEWLIB_REPAIRED): $(LIBC)/newlib.stamp $(NEWLIB_STAMP) $(FLAGS)
 	@$(COMPILE) $(USER_CFLAGS) -w -D_COMPILING_NEWLIB -DREENTRANT_SYSCALLS_PROVIDED -DMISSING_SYSCALL_NAMES $(REPAIR_FLAGS) \
-	  $(USER_INCLUDE_C) -iquote $(THIRD)/newlib/src/newlib/libc/string -c $(@:.o=.c) -o $@
+	  $(USER_INCLUDE_C) -iquote $(NEWLIB_SOURCE)/string -c $(@:.o=.c) -o $@
 $(USER)/libshoal.a: $(NEWLIB_REPAIRED)
 
 # What the other two archives define is local in newlib's, so that no order of linking can pick the wrong one.

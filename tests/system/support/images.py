@@ -40,10 +40,15 @@ def finish_root(root):
     subprocess.run(["/sbin/ldconfig", "-r", root], check=False)
 
 
-def debian_image(packages=PYTHON, extend=None):
-    """The file of an image with these packages and what they depend on. `extend` may add files to its root folder."""
+def debian_image(packages=PYTHON, extend=None, inputs=()):
+    """The file of an image with these packages and what they depend on.
+
+    `extend` may add files to its root folder. `inputs` are the files of the tree that it reads.
+    """
     key = hashlib.sha256(repr((RECIPE, imagefile.VERSION, sources.debian_mirrors()[0], sorted(packages))).encode())
     key.update(inspect.getsource(extend).encode() if extend else b"")
+    for path in inputs:
+        key.update(path.read_bytes())
 
     def build(image):
         with cli.work_folder() as work:

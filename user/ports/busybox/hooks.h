@@ -1,4 +1,4 @@
-/* What BusyBox's shell calls in user/shell. archive.sh inserts the calls. */
+/* What BusyBox's shell calls in user/shell. tools/patches/busybox inserts the calls. */
 #pragma once
 
 enum shell_word { SHELL_WORD_ANY, SHELL_WORD_COMMAND, SHELL_WORD_NODE };
@@ -24,17 +24,6 @@ int shell_read_script(int fd, char *to, int room, int line_number);
 const char *shell_script_error(int error);
 /* The same change for a whole awk program, in place. */
 char *shell_plain_text(char *text);
-
-/* extract.c */
-struct shell_attributes {
-    int has_owner, has_mode, has_time;
-    unsigned user, group, mode;
-    long time;
-};
-/* Sets them with one message, which /data commits together with the file's data. Like tar, it ignores errors. */
-void shell_set_attributes(int fd, const struct shell_attributes *attributes);
-/* Whether the path differs from that of the previous call. */
-int shell_is_new_directory(const char *path);
 
 /* redirect.c: commits what was written to the descriptor. If that fails, the command's final status is not 0. */
 void shell_end_redirection(int fd);
