@@ -1,6 +1,7 @@
 /* A Linux program for the tests of name lookups in images.
  *
- *   names serve             a DNS server on every address, over UDP and TCP; it ignores names that begin with "silent"
+ *   names serve             a DNS server on every address, over UDP and TCP; it ignores names that begin with "silent",
+ *                           sends other datagrams first for "stray", and has 400 addresses for "many"
  *   names ask TYPE NAME     prints the result code and the number of answers; `ask-tcp` uses TCP
  *   names find NAME         prints the addresses that getaddrinfo finds, or its error
  *   names reverse ADDRESS   prints its host name
@@ -17,13 +18,13 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { HEAD_BYTES = 12, QUERY_MAX = 512, ANSWER_MAX = 1024 };
+enum { HEAD_BYTES = 12, QUERY_MAX = 512, ANSWER_MAX = 8192 };
 
 static size_t add(unsigned char *message, size_t length, unsigned char type, const void *data, unsigned char bytes)
 {
     memcpy(message + length, (unsigned char[]){0xc0, HEAD_BYTES, 0, type, 0, 1, 0, 0, 0, 60, 0, bytes}, 12);
     memcpy(message + length + 12, data, bytes);
-    message[7]++;
+    message[6] += ++message[7] == 0;
     return length + 12 + bytes;
 }
 
@@ -37,7 +38,8 @@ static size_t answer(unsigned char *m)
     m[2] = 0x81;
     m[3] = is_known ? 0x80 : 0x83;
     m[11] = 0;
-    for (unsigned char i = 0; is_known && type == T_A && i < 3; i++)
+    const int addresses = strncmp(name + 1, "many", 4) == 0 ? 400 : 3;
+    for (int i = 0; is_known && type == T_A && i < addresses; i++)
         length = add(m, length, type, (unsigned char[]){10, 0, 0, (unsigned char)(101 + i)}, 4);
     if (is_known && type == T_SRV)
         length = add(m, length, type, "\0\0\0\0\0\120\2db\4test", 15);
@@ -62,8 +64,9 @@ static int serve_connections(int listener)
         unsigned char m[2 + ANSWER_MAX] = {0};
         if (recv(fd, m, 2, MSG_WAITALL) != 2 || recv(fd, m + 2, m[1], MSG_WAITALL) != m[1])
             continue;
-        m[1] = (unsigned char)answer(m + 2);
-        (void)send(fd, m, 2u + m[1], MSG_NOSIGNAL);
+        const size_t length = answer(m + 2);
+        memcpy(m, &(uint16_t){htons((uint16_t)length)}, 2);
+        (void)send(fd, m, 2 + length, MSG_NOSIGNAL);
     }
     return 1;
 }
@@ -78,6 +81,12 @@ static int serve(void)
         return serve_connections(tcp);
     while (recvfrom(udp, m, QUERY_MAX, 0, (void *)&peer, &bytes) > 0) {
         const size_t length = answer(m);
+        if (memcmp(m + HEAD_BYTES + 1, "stray", 5) == 0) {
+            m[0] ^= 1;
+            (void)sendto(udp, m, 0, 0, (void *)&peer, bytes);
+            (void)sendto(udp, m, length, 0, (void *)&peer, bytes);
+            m[0] ^= 1;
+        }
         if (length)
             (void)sendto(udp, m, length, 0, (void *)&peer, bytes);
     }
@@ -90,7 +99,7 @@ static int ask(int type, const char *name, bool over_tcp)
     res_init();
     _res.options |= over_tcp ? RES_USEVC : 0;
     const int length = res_mkquery(QUERY, name, C_IN, type, NULL, 0, NULL, query, sizeof query);
-    return res_send(query, length, m, sizeof m) < 0 || printf("code %d, %d answers\n", m[3] & 15, m[7]) < 0;
+    return res_send(query, length, m, sizeof m) < 0 || printf("code %d, %d answers\n", m[3] & 15, m[6] << 8 | m[7]) < 0;
 }
 
 static int find(const char *name)

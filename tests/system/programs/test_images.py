@@ -164,6 +164,8 @@ def test_names_of_the_cluster_and_of_the_network(cluster, tmp_path):
         assert [names(f"find {name}") for name in ("Node1", "WEB", "web.shoal.internal")] == ["10.0.0.1"] * 3
         assert [sorted(names(f"find {name}").split()) for name in ("db.test", "db")] == [[f"10.0.0.10{n}" for n in (1, 2, 3)]] * 2
         assert names("ask 33 _db._tcp.test") == names("ask-tcp 33 _db._tcp.test") == "code 0, 1 answers"
+        assert names("ask 1 stray.test") == "code 0, 3 answers"
+        assert len(names("find many.test").split()) == 400
         assert names("ask 16 node1") == "code 0, 0 answers"
         assert names("ask 1 missing.example") == names("ask 1 missing.shoal.internal") == "code 3, 0 answers"
         assert names("reverse 10.0.0.2") == "node2"

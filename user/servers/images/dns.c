@@ -89,7 +89,7 @@ static bool end_work(struct port *port)
 /* These two return false if the listener is broken, and otherwise have called begin_work. */
 static bool serve_datagram(struct port *port, int fd)
 {
-    uint8_t bytes[DNS_UDP_BYTES];
+    uint8_t bytes[DNS_UDP_BYTES + 1]; /* the last byte reveals an answer that is too long */
     struct sockaddr_in client;
     socklen_t client_bytes = sizeof client;
     const ssize_t length = recvfrom(fd, bytes, sizeof bytes, 0, (struct sockaddr *)&client, &client_bytes);

@@ -3,8 +3,7 @@
 
 #include "dns_message.h"
 
-#define DNS_PORT      53
-#define DNS_UDP_BYTES 4096u /* what resolvers offer at most */
+#define DNS_PORT 53
 /* For each protocol. Fewer may wait for the network, so threads remain for the cluster's names. */
 #define DNS_THREADS_MAX  160u
 #define DNS_FORWARDS_MAX 128u

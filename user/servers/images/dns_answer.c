@@ -5,7 +5,8 @@
  *   another name without a dot          a job; else the network's DNS
  *   anything else                       the network's DNS; else a job
  *
- * The network's answers pass through whole. */
+ * The network's answers pass through whole. Any answer that is too long for a datagram is marked as truncated, and the
+ * client asks again over TCP. */
 #include "dns.h"
 
 #include <arpa/inet.h>
@@ -79,10 +80,12 @@ bool dns_answer(struct dns_exchange *x)
     memcpy(x->own.bytes, x->bytes, x->own.length);
     if (!dns_begin_answer(&x->own, &result))
         return false;
-    if (result == DNS_FOUND && !answers_itself(x, &result))
-        return true;
-    dns_set_result(&x->own, result);
-    x->length = x->own.length;
-    memcpy(x->bytes, x->own.bytes, x->length);
+    if (result != DNS_FOUND || answers_itself(x, &result)) {
+        dns_end_answer(&x->own, result);
+        x->length = x->own.length;
+        memcpy(x->bytes, x->own.bytes, x->length);
+    }
+    if (!x->is_tcp)
+        x->length = dns_fit_datagram(x->bytes, x->length, &x->own);
     return true;
 }

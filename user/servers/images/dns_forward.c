@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 #include <idl/net.h>
+#include <os/service.h>
 #include <os/syscall.h>
 #include <shoal/network.h>
 #include <stdlib.h>
@@ -41,29 +42,43 @@ size_t dns_stream_receive(int fd, uint8_t *to, size_t capacity)
     return length && length <= capacity && recv(fd, to, length, MSG_WAITALL) == length ? length : 0;
 }
 
-/* Returns the length of the answer, or 0. The query has a random id, since a client's may be easy to guess. */
-static size_t exchange(int fd, const struct dns_exchange *x, uint8_t *query, uint8_t *answer,
+static bool set_deadline(int fd, uint64_t deadline)
+{
+    const uint64_t now = os_clock(CLOCK_ID_MONOTONIC_NS);
+    return now < deadline && dns_set_timeout(fd, (uint32_t)((deadline - now) / 1000000) + 1);
+}
+
+/* Returns the length of the answer, or 0. The query has a random id, since a client's may be easy to guess. Messages
+ * that do not answer it are ignored (RFC 5452, 9.1). */
+static size_t exchange(int fd, uint64_t deadline, const struct dns_exchange *x, uint8_t *query,
                        enum dns_result *result_out)
 {
     const uint16_t id = (uint16_t)arc4random();
     memcpy(query, &id, sizeof id);
     if (x->is_tcp ? !dns_stream_send(fd, query, x->length) : send(fd, query, x->length, 0) < 0)
         return 0;
-    const ssize_t length =
-        x->is_tcp ? (ssize_t)dns_stream_receive(fd, answer, x->capacity) : recv(fd, answer, x->capacity, 0);
-    return length > 0 && dns_accept_answer(answer, (size_t)length, id, &x->own, result_out) ? (size_t)length : 0;
+    while (set_deadline(fd, deadline)) {
+        const ssize_t length =
+            x->is_tcp ? (ssize_t)dns_stream_receive(fd, x->bytes, x->capacity) : recv(fd, x->bytes, x->capacity, 0);
+        if (length < 0 || (x->is_tcp && !length))
+            return 0;
+        if (dns_accept_answer(x->bytes, (size_t)length, id, &x->own, result_out))
+            return (size_t)length;
+    }
+    return 0;
 }
 
 static size_t ask(uint32_t server, uint32_t wait_ms, const struct dns_exchange *x, uint8_t *query,
                   enum dns_result *result_out)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(DNS_PORT), .sin_addr.s_addr = server};
+    const uint64_t deadline = os_deadline_ms(wait_ms);
     size_t length = 0;
     const int fd = socket(AF_INET, x->is_tcp ? SOCK_STREAM : SOCK_DGRAM, 0);
     if (fd < 0)
         return 0;
-    if (dns_set_timeout(fd, wait_ms) && connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
-        length = exchange(fd, x, query, x->bytes, result_out);
+    if (set_deadline(fd, deadline) && connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
+        length = exchange(fd, deadline, x, query, result_out);
     close(fd);
     return length;
 }

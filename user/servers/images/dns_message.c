@@ -1,18 +1,56 @@
 #include "dns_message.h"
 
+#include <abi/ids.h>
 #include <base/ascii.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Offsets in the header. */
-enum { FLAGS = 2, RESULT = 3, QUESTION_COUNT = 4, ANSWER_COUNT = 6, HEADER_BYTES = 12 };
-enum { IS_ANSWER = 0x80, OPCODE = 0x78, RECURSION_DESIRED = 0x01 }; /* in FLAGS */
-enum { RECURSION_AVAILABLE = 0x80, RESULT_CODE = 0x0f };            /* in RESULT */
+enum {
+    FLAGS = 2,
+    RESULT = 3,
+    QUESTION_COUNT = 4,
+    ANSWER_COUNT = 6,
+    AUTHORITY_COUNT = 8,
+    ADDITIONAL_COUNT = 10,
+    HEADER_BYTES = 12
+};
+enum { IS_ANSWER = 0x80, OPCODE = 0x78, IS_TRUNCATED = 0x02, RECURSION_DESIRED = 0x01 }; /* in FLAGS */
+enum { RECURSION_AVAILABLE = 0x80, RESULT_CODE = 0x0f };                                 /* in RESULT */
 enum { LABEL_MAX = 63, CLASS_INTERNET = 1, NAME_POINTER = 0xc0 };
+/* Offsets behind a record's name. */
+enum { OPT_UDP_BYTES = 2, OPT_VERSION = 5, OPT_FLAGS = 6, DATA_LENGTH = 8, DATA = 10 };
+enum { WANTS_DNSSEC = 0x80 }; /* in OPT_FLAGS */
+enum { OPT_BYTES = 1 + DATA, ADDRESS_BYTES = 2 + DATA + 4, QUESTION_MAX = DNS_NAME_MAX + 6, PLAIN_UDP_BYTES = 512 };
+
+_Static_assert(HEADER_BYTES + QUESTION_MAX + NODES_MAX * ADDRESS_BYTES + OPT_BYTES <= DNS_MESSAGE_BYTES,
+               "a job on every node has a whole answer");
 
 static uint32_t read_u16(const uint8_t *at)
 {
     return (uint32_t)at[0] << 8 | at[1];
+}
+
+static void write_u16(uint8_t *at, uint32_t value)
+{
+    at[0] = (uint8_t)(value >> 8);
+    at[1] = (uint8_t)value;
+}
+
+/* Returns the offset behind a record's name, or 0 unless all before its data lies within `end`. */
+static size_t record_fields(const uint8_t *bytes, size_t at, size_t end)
+{
+    while (at < end && bytes[at] && bytes[at] <= LABEL_MAX)
+        at += 1u + bytes[at];
+    if (at >= end)
+        return 0;
+    at += bytes[at] ? 2 : 1;
+    return at + DATA <= end ? at : 0;
+}
+
+static size_t record_end(const uint8_t *bytes, size_t fields)
+{
+    return fields + DATA + read_u16(bytes + fields + DATA_LENGTH);
 }
 
 /* Returns the offset behind the name, or 0. */
@@ -34,6 +72,25 @@ static uint32_t read_name(struct dns_message *m)
     return at < m->length ? at + 1 : 0;
 }
 
+static enum dns_result read_opt(struct dns_message *m)
+{
+    uint32_t left = read_u16(m->bytes + ANSWER_COUNT) + read_u16(m->bytes + AUTHORITY_COUNT) +
+                    read_u16(m->bytes + ADDITIONAL_COUNT);
+    for (size_t at = m->question_end; left-- && (at = record_fields(m->bytes, at, m->length));
+         at = record_end(m->bytes, at)) {
+        const uint8_t *fields = m->bytes + at;
+        if (read_u16(fields) != DNS_OPT)
+            continue;
+        const uint32_t offer = read_u16(fields + OPT_UDP_BYTES);
+        if (offer > PLAIN_UDP_BYTES)
+            m->udp_bytes = offer < DNS_UDP_BYTES ? offer : DNS_UDP_BYTES;
+        m->has_opt = true;
+        m->wants_dnssec = fields[OPT_FLAGS] & WANTS_DNSSEC;
+        return fields[OPT_VERSION] ? DNS_BAD_VERSION : DNS_FOUND;
+    }
+    return DNS_FOUND;
+}
+
 bool dns_begin_answer(struct dns_message *m, enum dns_result *result_out)
 {
     if (m->length < HEADER_BYTES || m->bytes[FLAGS] & IS_ANSWER)
@@ -41,9 +98,14 @@ bool dns_begin_answer(struct dns_message *m, enum dns_result *result_out)
     const uint32_t type_at = read_u16(m->bytes + QUESTION_COUNT) == 1 ? read_name(m) : 0;
     const bool readable = type_at && type_at + 4 <= m->length;
     const bool ordinary = readable && !(m->bytes[FLAGS] & OPCODE) && read_u16(m->bytes + type_at + 2) == CLASS_INTERNET;
-    *result_out = ordinary ? DNS_FOUND : readable ? DNS_NOT_IMPLEMENTED : DNS_MALFORMED;
+    m->question_end = readable ? type_at + 4 : HEADER_BYTES;
+    m->udp_bytes = PLAIN_UDP_BYTES;
+    m->has_opt = m->wants_dnssec = false;
+    *result_out = readable ? read_opt(m) : DNS_MALFORMED;
+    if (readable && !ordinary)
+        *result_out = DNS_NOT_IMPLEMENTED;
     m->type = readable ? read_u16(m->bytes + type_at) : 0;
-    m->length = readable ? type_at + 4 : HEADER_BYTES;
+    m->length = m->question_end;
     m->bytes[FLAGS] = IS_ANSWER | (m->bytes[FLAGS] & (OPCODE | RECURSION_DESIRED));
     memset(m->bytes + QUESTION_COUNT, 0, HEADER_BYTES - QUESTION_COUNT);
     m->bytes[QUESTION_COUNT + 1] = readable;
@@ -54,8 +116,10 @@ bool dns_begin_answer(struct dns_message *m, enum dns_result *result_out)
 static void add_record(struct dns_message *m, enum dns_type type, const void *data, uint8_t bytes)
 {
     const uint8_t head[] = {NAME_POINTER, HEADER_BYTES, 0, (uint8_t)type, 0, CLASS_INTERNET, 0, 0, 0, 0, 0, bytes};
-    if (m->length + sizeof head + bytes > sizeof m->bytes)
+    if (m->length + sizeof head + bytes + OPT_BYTES > sizeof m->bytes) {
+        m->bytes[FLAGS] |= IS_TRUNCATED;
         return;
+    }
     memcpy(m->bytes + m->length, head, sizeof head);
     memcpy(m->bytes + m->length + sizeof head, data, bytes);
     m->length += sizeof head + bytes;
@@ -98,18 +162,61 @@ bool dns_reversed_address(const struct dns_message *m, uint32_t *ipv4_out)
     return ascii_same_in_any_case(at, "in-addr.arpa");
 }
 
-/* The client compares the question itself. */
+/* A server may leave the question out of an error or a truncated answer, and may change the name's letter case. */
+static bool has_question(const uint8_t *answer, size_t bytes, const struct dns_message *query)
+{
+    const uint32_t count = read_u16(answer + QUESTION_COUNT), name_end = query->question_end - 5;
+    if (!count)
+        return (answer[RESULT] & RESULT_CODE) || (answer[FLAGS] & IS_TRUNCATED);
+    return count == 1 && bytes >= query->question_end && memcmp(answer + name_end, query->bytes + name_end, 5) == 0 &&
+           ascii_same_in_any_case((const char *)answer + HEADER_BYTES, (const char *)query->bytes + HEADER_BYTES);
+}
+
 bool dns_accept_answer(uint8_t *answer, size_t bytes, uint16_t sent_id, const struct dns_message *query,
                        enum dns_result *result_out)
 {
-    if (bytes < HEADER_BYTES || !(answer[FLAGS] & IS_ANSWER) || memcmp(answer, &sent_id, sizeof sent_id) != 0)
+    if (bytes < HEADER_BYTES || !(answer[FLAGS] & IS_ANSWER) || memcmp(answer, &sent_id, sizeof sent_id) != 0 ||
+        !has_question(answer, bytes, query))
         return false;
     memcpy(answer, query->bytes, sizeof sent_id);
     *result_out = answer[RESULT] & RESULT_CODE;
     return true;
 }
 
-void dns_set_result(struct dns_message *m, enum dns_result result)
+/* Appends an OPT record if the query had one. Returns the new length. */
+static size_t add_opt(uint8_t *answer, size_t bytes, const struct dns_message *query, enum dns_result result)
 {
-    m->bytes[RESULT] = (uint8_t)(RECURSION_AVAILABLE | result);
+    uint8_t opt[OPT_BYTES] = {0, 0, DNS_OPT, DNS_UDP_BYTES >> 8, DNS_UDP_BYTES & 0xff, (uint8_t)(result >> 4)};
+    write_u16(answer + ADDITIONAL_COUNT, query->has_opt);
+    if (!query->has_opt)
+        return bytes;
+    opt[1 + OPT_FLAGS] = query->wants_dnssec ? WANTS_DNSSEC : 0;
+    memcpy(answer + bytes, opt, sizeof opt);
+    return bytes + sizeof opt;
+}
+
+void dns_end_answer(struct dns_message *m, enum dns_result result)
+{
+    m->bytes[RESULT] = (uint8_t)(RECURSION_AVAILABLE | (result & RESULT_CODE));
+    m->length = (uint32_t)add_opt(m->bytes, m->length, m, result);
+}
+
+/* Clients that cannot use TCP take the records that are left. */
+size_t dns_fit_datagram(uint8_t *answer, size_t bytes, const struct dns_message *query)
+{
+    if (bytes <= query->udp_bytes)
+        return bytes;
+    const size_t limit = query->udp_bytes - (query->has_opt ? OPT_BYTES : 0);
+    size_t end = read_u16(answer + QUESTION_COUNT) ? query->question_end : HEADER_BYTES;
+    uint32_t kept = 0;
+    for (; kept < read_u16(answer + ANSWER_COUNT); kept++) {
+        const size_t fields = record_fields(answer, end, limit);
+        if (!fields || record_end(answer, fields) > limit)
+            break;
+        end = record_end(answer, fields);
+    }
+    answer[FLAGS] |= IS_TRUNCATED;
+    write_u16(answer + ANSWER_COUNT, kept);
+    write_u16(answer + AUTHORITY_COUNT, 0);
+    return add_opt(answer, end, query, DNS_FOUND);
 }
