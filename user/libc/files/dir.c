@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "libc.h"
+#include "files.h"
 
 #define UNKNOWN_INODE ((ino_t)-1) /* 0 would mean a deleted entry */
 
@@ -88,6 +88,20 @@ static err_t take_entry(DIR *dir)
     dir->at += 8 + padded + inode_bytes;
     dir->count++;
     return E_OK;
+}
+
+err_t directory_visit(handle_t directory, void (*visit)(const char *name, void *context), void *context)
+{
+    DIR dir = {.without_inodes = true};
+    err_t err;
+    do {
+        dir.at = 0;
+        err =
+            file_readdir(directory, DEADLINE_NEVER, dir.next, &dir.next, dir.entries, sizeof dir.entries, &dir.length);
+        while (!err && dir.at < dir.length && !(err = take_entry(&dir)))
+            visit(dir.entry.d_name, context);
+    } while (!err && dir.length);
+    return err;
 }
 
 struct dirent *readdir(DIR *dir)

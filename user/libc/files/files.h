@@ -50,6 +50,10 @@ err_t mount_readlink(const char *absolute, char target[PATH_MAX_BYTES]);
 /* The server for paths below an open directory. HANDLE_NONE: only whole paths can be routed. */
 handle_t mount_server_of(handle_t directory);
 
+/* --- dir.c --- */
+/* Blocks. Lists an open directory without a descriptor. */
+err_t directory_visit(handle_t directory, void (*visit)(const char *name, void *context), void *context);
+
 /* --- cwd.c --- */
 void cwd_start(void);
 /* Blocks. The working directory's present path; after an error, its last known one. E_NO_ENTRY: it was removed. With

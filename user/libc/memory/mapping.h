@@ -29,6 +29,12 @@ static inline bool region_next(uint64_t address, uint64_t end, struct region_inf
 /* --- mman.c --- */
 /* Maps `bytes` of a Memory, or zeros, where and how the request says. */
 err_t mapping_place(struct mapping *m, handle_t memory, uint64_t offset, uint64_t bytes);
+/* Allocates the pages of a new mapping if its flags or mlockall ask for that. */
+void mapping_populate(const struct mapping *m);
+
+/* --- sysv_shm.c, linked only if the program uses it --- */
+/* The range has a new mapping. It came from the address `from`, unless that is 0. */
+void attachments_replace(uint64_t at, uint64_t bytes, uint64_t from) __attribute__((weak));
 
 /* --- file_map.c --- */
 /* Blocks. */
@@ -78,5 +84,3 @@ err_t replica_sync(const struct view *v, uint64_t offset, uint64_t bytes, bool r
 int named_path(const char *prefix, const char *name, char path[NAMED_PATH_BYTES]);
 /* Creates a file of `bytes` that begins with `start`. The name appears only then. Returns 0 or an errno value. */
 int named_create(const char *path, mode_t mode, const void *start, size_t start_bytes, uint64_t bytes);
-/* Sets a file's size and allocates its pages now, so that a store to them cannot fail later. */
-int named_allocate(int fd, uint64_t bytes);

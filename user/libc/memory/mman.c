@@ -37,7 +37,11 @@ static int on_pages(const void *at, size_t bytes, enum pages_action action)
 
 err_t mapping_place(struct mapping *m, handle_t memory, uint64_t offset, uint64_t bytes)
 {
-    uint32_t place = m->flags & MAP_FIXED_NOREPLACE ? VM_FIXED : m->flags & MAP_FIXED ? VM_REPLACE : 0;
+    uint32_t place = 0;
+    if (m->flags & MAP_FIXED_NOREPLACE)
+        place = VM_FIXED;
+    else if (m->flags & MAP_FIXED)
+        place = VM_REPLACE;
     uint32_t flags = access_of(m->protection) | VM_CHANGEABLE | place;
     flags |= memory && (m->flags & MAP_SHARED) ? 0 : VM_PRIVATE;
     err_t err = E_OK;
@@ -49,9 +53,20 @@ err_t mapping_place(struct mapping *m, handle_t memory, uint64_t offset, uint64_
         err = os_vm_map(os_process(), memory, offset, bytes, 0, flags, &at);
     if (leaves)
         views_left(!err);
-    if (!err)
-        m->at = at;
-    return !err || err == E_EXISTS ? err : err == E_NO_RIGHT ? E_ACCESS : E_NO_MEMORY;
+    if (err == E_NO_RIGHT)
+        return E_ACCESS;
+    if (err)
+        return err == E_EXISTS ? err : E_NO_MEMORY;
+    m->at = at;
+    if (attachments_replace)
+        attachments_replace(at, bytes, 0);
+    return E_OK;
+}
+
+void mapping_populate(const struct mapping *m)
+{
+    if ((m->flags & (MAP_POPULATE | MAP_LOCKED)) || lock_future)
+        (void)os_pages_commit((void *)m->at, m->bytes);
 }
 
 static int map_zeros(struct mapping *m)
@@ -115,8 +130,7 @@ void *mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t offs
         return map_failed(EINVAL);
     if ((flags & MAP_32BIT) && !fixed ? map_low(&m, fd) : map(&m, fd))
         return MAP_FAILED;
-    if ((flags & (MAP_POPULATE | MAP_LOCKED)) || lock_future)
-        (void)os_pages_commit((void *)m.at, m.bytes);
+    mapping_populate(&m);
     return (void *)m.at;
 }
 
@@ -151,7 +165,11 @@ static void *remap(uint64_t at, uint64_t bytes, uint64_t new_bytes, uint64_t to)
         views_left(!moved.err);
     if (moved.err && added)
         (void)views_grow(&r, offset, -added);
-    return moved.err ? map_failed(moved.err == E_INVALID ? EINVAL : ENOMEM) : (void *)moved.value;
+    if (moved.err)
+        return map_failed(moved.err == E_INVALID ? EINVAL : ENOMEM);
+    if (attachments_replace)
+        attachments_replace(moved.value, new_bytes, at);
+    return (void *)moved.value;
 }
 
 void *mremap(void *at, size_t bytes, size_t new_bytes, int flags, ...)

@@ -59,7 +59,8 @@ int sem_unlink(const char *name)
     return named_path(".sem.", name, path) ? -1 : unlink(path);
 }
 
-int named_allocate(int fd, uint64_t bytes)
+/* Sets a file's size and allocates its pages now, so that a store to them cannot fail later. */
+static int allocate(int fd, uint64_t bytes)
 {
     void *at = ftruncate(fd, (off_t)bytes) ? MAP_FAILED : mmap(NULL, bytes, PROT_WRITE, MAP_SHARED, fd, 0);
     if (at == MAP_FAILED)
@@ -76,7 +77,7 @@ int named_create(const char *path, mode_t mode, const void *start, size_t start_
     if (fd < 0)
         return errno;
     bool made = write(fd, start, start_bytes) == (ssize_t)start_bytes &&
-                (bytes == start_bytes || !named_allocate(fd, bytes)) && !fchmod(fd, file_creation_mode(mode)) &&
+                (bytes == start_bytes || !allocate(fd, bytes)) && !fchmod(fd, file_creation_mode(mode)) &&
                 !link(draft, path);
     int error = made ? 0 : errno;
     close(fd);

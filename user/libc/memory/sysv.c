@@ -1,8 +1,8 @@
 /* Naming, permissions and locking of System V objects. sysv.h has the rules. */
 #include <abi/mounts.h>
 #include <base/format.h>
-#include <dirent.h>
 #include <idl/file.h>
+#include <idl/names.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "memory/sysv.h"
+#include "process/ids.h"
 
 #define NAME   ".sysv-"
 #define PREFIX MOUNT_SHARED_MEMORY "/" NAME
@@ -29,48 +30,139 @@ struct ipc_perm sysv_permissions(key_t key, int flags)
         .key = key, .uid = geteuid(), .gid = getegid(), .cuid = geteuid(), .cgid = getegid(), .mode = flags & 0777};
 }
 
+struct opening {
+    uint32_t flags, kind;
+    handle_t file;
+};
+
+static err_t request_open(handle_t server, const char *absolute, void *context)
+{
+    struct opening *o = context;
+    return names_open(server, DEADLINE_NEVER, o->flags, 0600, absolute, &o->file, &o->kind, NULL);
+}
+
+/* The server knows only the account, so ids that the process has chosen apply here. */
+static bool own_ids_deny(const char *path, int wanted)
+{
+    struct file_attributes file;
+    return ids_are_changed() && !mount_attributes(path, &file) &&
+           ids_deny(ids_shown(file.user, geteuid()), file.mode, wanted);
+}
+
+int sysv_open(const char *path, bool writes, void *start_out, uint32_t bytes, handle_t *file_out)
+{
+    struct opening o = {.flags = OPEN_READ | OPEN_NO_WAIT | (writes ? OPEN_WRITE : 0)};
+    uint32_t count = 0;
+    if (own_ids_deny(path, writes ? R_OK | W_OK : R_OK))
+        return libc_fail(EACCES);
+    if (libc_result(mount_call(path, request_open, &o)))
+        return -1;
+    if (o.kind != FILE_REGULAR || (bytes && file_read(o.file, DEADLINE_NEVER, 0, bytes, start_out, bytes, &count)) ||
+        count != bytes) {
+        os_handle_close(o.file);
+        return libc_fail(EINVAL);
+    }
+    *file_out = o.file;
+    return 0;
+}
+
+int sysv_write(handle_t file, uint64_t offset, const void *from, uint32_t bytes)
+{
+    uint32_t written = 0;
+    if (libc_result(file_write(file, DEADLINE_NEVER, offset, from, bytes, &written)))
+        return -1;
+    return written == bytes ? 0 : libc_fail(ENOSPC);
+}
+
+static uint64_t inode_of(handle_t file)
+{
+    uint64_t inode = 0;
+    (void)file_stat(file, DEADLINE_NEVER, NULL, NULL, NULL, NULL, &inode);
+    return inode;
+}
+
 static int id_of_key(const char *family, key_t key)
 {
     char path[SYSV_PATH_BYTES];
     struct ipc_perm permissions = {0};
-    struct stat status;
-    const int fd = open(sysv_path(path, family, "key", key), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    if (fd < 0)
+    handle_t file;
+    if (sysv_open(sysv_path(path, family, "key", key), false, &permissions, sizeof permissions, &file))
         return -1;
-    const bool is_valid = !fstat(fd, &status) && pread(fd, &permissions, sizeof permissions, 0) == sizeof permissions;
-    close(fd);
-    if (!is_valid)
-        return libc_fail(EINVAL);
-    return (int)((STORED_ID(&permissions) ? STORED_ID(&permissions) : status.st_ino) & INT32_MAX);
+    const uint64_t id = STORED_ID(&permissions) ? STORED_ID(&permissions) : inode_of(file);
+    os_handle_close(file);
+    return (int)(id & INT32_MAX);
 }
 
-static bool fill(int fd, const struct sysv_contents *c)
+/* Maps all of v->file. */
+static err_t map(struct sysv_visit *v, uint64_t least_bytes)
 {
-    return write(fd, c->start, c->start_bytes) == (ssize_t)c->start_bytes &&
-           !(c->is_sparse ? ftruncate(fd, (off_t)c->bytes) : named_allocate(fd, c->bytes)) && !fchmod(fd, c->file_mode);
+    handle_t memory;
+    uint64_t offset, at = 0;
+    err_t err = file_memory(v->file, DEADLINE_NEVER, FILE_MAP_SHARED, 0, 1, &memory, &offset, &v->bytes);
+    if (err)
+        return err;
+    if (v->bytes < least_bytes)
+        err = E_INVALID;
+    else
+        err = os_vm_map(os_process(), memory, offset, pages_up(v->bytes), 0, VM_READ | VM_WRITE, &at);
+    os_handle_close(memory);
+    v->object = (void *)at;
+    return err;
 }
 
-/* The names appear only once the object is complete. EEXIST: the key is taken. */
+static void unmap(const struct sysv_visit *v)
+{
+    os_vm_unmap(os_process(), (uint64_t)v->object, pages_up(v->bytes));
+}
+
+/* Allocates the pages now, so that a store to them cannot fail later. */
+static err_t allocate(handle_t file, uint64_t bytes)
+{
+    struct sysv_visit v = {.file = file};
+    err_t err = map(&v, bytes);
+    if (err)
+        return err;
+    err = os_pages_commit(v.object, pages_up(bytes));
+    unmap(&v);
+    return err ? E_FULL : E_OK;
+}
+
+static bool fill(handle_t file, const struct sysv_contents *c)
+{
+    if (sysv_write(file, 0, c->start, (uint32_t)c->start_bytes))
+        return false;
+    err_t err = file_truncate(file, DEADLINE_NEVER, c->bytes);
+    if (!err && !c->is_sparse)
+        err = allocate(file, c->bytes);
+    if (!err)
+        err = file_change(file, DEADLINE_NEVER, CHANGE_MODE, c->file_mode, 0, 0, 0, 0);
+    return !libc_result(err);
+}
+
+/* The names appear only once the object is complete. EEXIST: the key or the draft's name is taken. */
 static int create(const char *family, const struct sysv_contents *c)
 {
-    char draft[] = PREFIX "XXXXXX", by_id[SYSV_PATH_BYTES], by_key[SYSV_PATH_BYTES];
-    struct stat status = {0};
+    char draft[SYSV_PATH_BYTES], by_id[SYSV_PATH_BYTES], by_key[SYSV_PATH_BYTES];
+    struct opening o = {.flags = OPEN_READ | OPEN_WRITE | OPEN_CREATE | OPEN_EXCLUSIVE};
     const key_t key = c->start->key;
-    const int fd = c->bytes ? mkstemp(draft) : libc_fail(EINVAL);
-    if (fd < 0)
+    if (!c->bytes)
+        return libc_fail(EINVAL);
+    sysv_path(draft, family, "draft", (int)arc4random());
+    if (ids_give_file(AT_FDCWD, draft, libc_result(mount_call(draft, request_open, &o))))
         return -1;
-    (void)fstat(fd, &status);
-    int id = (int)(status.st_ino & INT32_MAX);
+    int id = (int)(inode_of(o.file) & INT32_MAX);
     while (access(sysv_path(by_id, family, "id", id), F_OK) == 0) /* it came with a task */
         id = (int)(((unsigned)id + 1) & INT32_MAX);
     STORED_ID(c->start) = (unsigned)id;
-    const bool named = fill(fd, c) && !link(draft, by_id);
+    const bool named = fill(o.file, c) && !link(draft, by_id);
     const int error = named && (key == IPC_PRIVATE || !link(draft, sysv_path(by_key, family, "key", key))) ? 0 : errno;
     if (named && error)
         unlink(by_id);
     unlink(draft);
-    close(fd);
-    return error ? libc_fail(error == EFBIG ? EINVAL : error) : id;
+    os_handle_close(o.file);
+    if (error)
+        return libc_fail(error == EFBIG ? EINVAL : error);
+    return id;
 }
 
 int sysv_get(const char *family, int flags, const struct sysv_contents *contents)
@@ -100,24 +192,36 @@ int sysv_remove(const char *family, int id, key_t key)
     return unlink(by_id);
 }
 
+struct survey {
+    char prefix[SYSV_PATH_BYTES];
+    void (*visit)(int id, const struct stat *status, void *context);
+    void *context;
+    int count;
+};
+
+static void survey_name(const char *name, void *context)
+{
+    struct survey *s = context;
+    char path[SYSV_PATH_BYTES];
+    struct stat status;
+    const size_t length = strlen(s->prefix);
+    base_format(path, sizeof path, MOUNT_SHARED_MEMORY "/%s", name);
+    if (strncmp(name, s->prefix, length) != 0 || lstat(path, &status))
+        return;
+    s->visit((int)(strtoul(name + length, NULL, 16) & INT32_MAX), &status, s->context);
+    s->count++;
+}
+
 int sysv_survey(const char *family, void (*visit)(int id, const struct stat *status, void *context), void *context)
 {
-    char prefix[SYSV_PATH_BYTES];
-    struct stat status;
-    int count = 0;
-    const size_t length = (size_t)base_format(prefix, sizeof prefix, NAME "%sid-", family);
-    DIR *directory = opendir(MOUNT_SHARED_MEMORY);
-    if (!directory)
+    struct survey s = {.visit = visit, .context = context};
+    struct opening o = {.flags = OPEN_READ | OPEN_DIRECTORY};
+    base_format(s.prefix, sizeof s.prefix, NAME "%sid-", family);
+    if (libc_result(mount_call(MOUNT_SHARED_MEMORY, request_open, &o)))
         return -1;
-    for (const struct dirent *entry; (entry = readdir(directory));) {
-        if (strncmp(entry->d_name, prefix, length) != 0 ||
-            fstatat(dirfd(directory), entry->d_name, &status, AT_SYMLINK_NOFOLLOW))
-            continue;
-        visit((int)(strtoul(entry->d_name + length, NULL, 16) & INT32_MAX), &status, context);
-        count++;
-    }
-    closedir(directory);
-    return count;
+    const err_t err = directory_visit(o.file, survey_name, &s);
+    os_handle_close(o.file);
+    return err ? libc_result(err) : s.count;
 }
 
 struct search {
@@ -174,40 +278,22 @@ static int check_access(const struct ipc_perm *p, unsigned access)
     return access & ~granted ? EACCES : 0;
 }
 
-static void unmap(const struct sysv_visit *v)
-{
-    if (v->object)
-        os_vm_unmap(os_process(), (uint64_t)v->object, pages_up(v->bytes));
-    file_release(v->file);
-}
-
-/* The file stays open without a descriptor, so that its pages outlast its removal. */
-static int map(const char *family, int id, size_t least_bytes, struct sysv_visit *v)
+/* The file stays open, so that its pages outlast its removal. */
+static int open_object(const char *family, int id, size_t least_bytes, struct sysv_visit *v)
 {
     char path[SYSV_PATH_BYTES];
-    handle_t memory;
-    uint64_t offset, at = 0;
-    const int fd = open(sysv_path(path, family, "id", id), O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    *v = (struct sysv_visit){.file = fd < 0 ? NULL : file_of(fd)};
-    if (!v->file)
+    *v = (struct sysv_visit){0};
+    if (sysv_open(sysv_path(path, family, "id", id), true, NULL, 0, &v->file))
         return errno == ENOENT ? EINVAL : errno;
-    close(fd);
-    err_t err = file_memory(v->file->handle, DEADLINE_NEVER, FILE_MAP_SHARED, 0, 1, &memory, &offset, &v->bytes);
-    if (!err) {
-        err = v->bytes < least_bytes
-                  ? E_INVALID
-                  : os_vm_map(os_process(), memory, offset, pages_up(v->bytes), 0, VM_READ | VM_WRITE, &at);
-        os_handle_close(memory);
-    }
-    v->object = (void *)at;
+    const err_t err = map(v, least_bytes);
     if (err)
-        unmap(v);
+        os_handle_close(v->file);
     return err ? libc_errno(err) : 0;
 }
 
 int sysv_enter(const char *family, int id, unsigned access, size_t least_bytes, struct sysv_visit *v)
 {
-    int error = id < 0 ? EINVAL : map(family, id, least_bytes, v);
+    int error = id < 0 ? EINVAL : open_object(family, id, least_bytes, v);
     if (error)
         return error == EACCES && access == SYSV_OWN ? EPERM : error;
     struct sysv_object *o = v->object;
@@ -223,6 +309,7 @@ void sysv_leave(const struct sysv_visit *v)
 {
     shared_unlock(&((struct sysv_object *)v->object)->lock);
     unmap(v);
+    os_handle_close(v->file);
     signals_release();
 }
 
@@ -233,17 +320,26 @@ void sysv_announce(const struct sysv_visit *v)
     os_futex_wake(&o->changes, UINT32_MAX);
 }
 
-int sysv_await(const struct sysv_visit *v, uint64_t deadline)
+int sysv_await(const struct sysv_visit *v, uint64_t deadline, int32_t *thread)
 {
     struct sysv_object *o = v->object;
     const uint32_t seen = o->changes;
     shared_unlock(&o->lock);
+    held_locks_of(os_ipc_buffer())->word = (uint64_t)thread;
     const err_t err =
         signal_control_of(os_ipc_buffer())->due ? E_INTERRUPTED : os_futex_wait(&o->changes, seen, deadline);
     shared_lock(&o->lock);
     if (o->removed)
         return EIDRM;
     return err == E_INTERRUPTED ? EINTR : 0;
+}
+
+bool sysv_has_ended(pid_t pid)
+{
+    struct process_details details;
+    if (pid == getpid())
+        return false;
+    return shoal_process_details(pid, &details) ? errno == ESRCH : details.ended;
 }
 
 int sysv_run(int (*call)(void *context), void *context)
@@ -260,7 +356,7 @@ int sysv_run(int (*call)(void *context), void *context)
 int sysv_set(const struct sysv_visit *v, const struct ipc_perm *wanted)
 {
     struct sysv_object *o = v->object;
-    if (file_change(v->file->handle, DEADLINE_NEVER, CHANGE_MODE, sysv_file_mode(wanted->mode), 0, 0, 0, 0))
+    if (file_change(v->file, DEADLINE_NEVER, CHANGE_MODE, sysv_file_mode(wanted->mode), 0, 0, 0, 0))
         return EPERM;
     o->permissions.uid = wanted->uid;
     o->permissions.gid = wanted->gid;

@@ -4,10 +4,17 @@
  *   one for its key. `family` is a part of both.
  * - A call on a set or a queue maps the file and takes its lock. A process can be killed at any time, so each change
  *   takes effect with one store, and waiters are woken before it.
+ * - A thread that has to wait puts its request in the object. Every call serves those requests before it does anything
+ *   else, so neither a later operation nor the removal takes back what a waiter could have had.
+ * - Programs of the 0.4 SDK share the objects, so their layouts stay. Those programs know no requests. They, and
+ *   waiters whose request did not fit, try again after each change.
+ * - Files are used through handles, so no call needs a descriptor.
  * - Whoever may write an object can write any bytes to it, so numbers in it are checked before they serve as indexes.
  */
 #pragma once
 
+#include <abi/held_locks.h>
+#include <shoal/runtime.h>
 #include <sys/ipc.h>
 
 #include "memory/mapping.h"
@@ -17,6 +24,9 @@
 /* These return -1 and set errno on failure. */
 const char *sysv_path(char path[SYSV_PATH_BYTES], const char *family, const char *kind, int number);
 struct ipc_perm sysv_permissions(key_t key, int flags);
+/* Opens an object's file, and reads its first `bytes`. EINVAL: it is shorter. */
+int sysv_open(const char *path, bool writes, void *start_out, uint32_t bytes, handle_t *file_out);
+int sysv_write(handle_t file, uint64_t offset, const void *from, uint32_t bytes);
 struct sysv_contents {
     struct ipc_perm *start;
     size_t start_bytes;
@@ -36,12 +46,13 @@ int sysv_id_at(const char *family, int index);
 struct sysv_object {
     struct ipc_perm permissions;
     uint32_t lock, changes; /* futexes */
-    uint32_t removed, reserved;
+    uint32_t removed;
+    uint32_t served; /* `changes` when the requests were last served */
     time_t changed_s;
 };
 
 struct sysv_visit {
-    struct open_file *file;
+    handle_t file;
     void *object; /* begins with a struct sysv_object */
     uint64_t bytes;
 };
@@ -56,8 +67,10 @@ unsigned sysv_access_of(int flags);
 int sysv_enter(const char *family, int id, unsigned access, size_t least_bytes, struct sysv_visit *v);
 void sysv_leave(const struct sysv_visit *v);
 void sysv_announce(const struct sysv_visit *v);
-/* Blocks without the lock until something changes or the deadline passes. EIDRM, EINTR. */
-int sysv_await(const struct sysv_visit *v, uint64_t deadline);
+/* Blocks without the lock until something changes or the deadline passes. EIDRM, EINTR. `thread` is NULL, or the word
+ * of a request that holds the thread's id. It becomes HELD_OWNER_DIED if the thread ends in its sleep. */
+int sysv_await(const struct sysv_visit *v, uint64_t deadline, int32_t *thread);
+bool sysv_has_ended(pid_t pid);
 /* Runs a call that may block. A signal handler ends it with EINTR, whatever SA_RESTART says. */
 int sysv_run(int (*call)(void *context), void *context);
 int sysv_set(const struct sysv_visit *v, const struct ipc_perm *wanted);

@@ -1,5 +1,9 @@
 /* System V message queues. The messages lie one after the other in one of two areas. Sending appends. Receiving copies
- * the others to the second area. One store of `extent` completes either. */
+ * the others to the second area. One store of `extent` completes either.
+ *
+ * Each message in turn is claimed by the oldest waiting receiver that wants it and has no claim yet. It stays in the
+ * area until that thread runs, but no other call sees it. Claims are computed again after each change, which never
+ * leaves a receiver without one that had one. */
 #include <string.h>
 #include <sys/msg.h>
 #include <sys/param.h>
@@ -13,6 +17,8 @@
 #define QUEUE_BYTES_MAX   16384u
 #define AREA_BYTES        32000u /* the rest is for the headers, so a queue of tiny messages is full sooner than on Linux */
 #define SECOND_AREA       0x80000000u
+#define RECEIVERS_MAX     1024u
+#define NO_CLAIM          UINT16_MAX
 
 struct __attribute__((packed)) header {
     long type;
@@ -26,6 +32,28 @@ struct queue {
     uint32_t capacity;
     uint32_t extent; /* the bytes in use, with SECOND_AREA */
     char areas[2][AREA_BYTES];
+};
+
+struct receiver {
+    int32_t thread; /* 0: the entry is free */
+    pid_t pid;
+    uint64_t ticket;
+    long type;
+    uint16_t capacity;
+    uint16_t claim;                /* the offset of its message */
+    uint8_t is_except, is_checked; /* MSG_EXCEPT; its process was alive at its first claim */
+};
+
+/* It follows the queue in the file, unless a program of the 0.4 SDK has created that. */
+struct line {
+    uint64_t tickets;
+    uint32_t end;
+    struct receiver receivers[RECEIVERS_MAX];
+};
+
+/* A bit for each message, by its offset divided by the size of a header. */
+struct claims {
+    uint8_t bits[AREA_BYTES / sizeof(struct header) / CHAR_BIT];
 };
 
 /* A place among the messages. `header` is a checked copy. */
@@ -51,7 +79,89 @@ static bool next_message(struct cursor *c)
     return c->next <= c->end;
 }
 
-static struct msqid_ds describe(const struct queue *q)
+static bool is_wanted(long type, long wanted, bool is_except)
+{
+    if (wanted < 0)
+        return (unsigned long)type <= -(unsigned long)wanted;
+    return wanted == 0 || (type == wanted) != is_except;
+}
+
+/* ---- waiting receivers ---- */
+
+#define for_each_receiver(r, line)                                                                                     \
+    for (struct receiver *r = (line)->receivers; r < (line)->receivers + MIN((line)->end, RECEIVERS_MAX); r++)
+
+static struct line *line_of(const struct sysv_visit *v)
+{
+    return v->bytes < sizeof(struct queue) + sizeof(struct line) ? NULL : (void *)((struct queue *)v->object + 1);
+}
+
+static struct receiver *oldest_receiver(struct line *line, struct header message)
+{
+    struct receiver *oldest = NULL;
+    for_each_receiver(r, line)
+    {
+        if (r->thread && r->claim == NO_CLAIM && message.bytes <= r->capacity &&
+            is_wanted(message.type, r->type, r->is_except) && (!oldest || r->ticket < oldest->ticket))
+            oldest = r;
+    }
+    return oldest;
+}
+
+static void assign_messages(struct queue *q, struct line *line)
+{
+    for_each_receiver(r, line)
+    {
+        r->claim = NO_CLAIM;
+    }
+    for (struct cursor c = first_message(q); next_message(&c);) {
+        struct receiver *r;
+        while ((r = oldest_receiver(line, c.header)) && !r->is_checked && sysv_has_ended(r->pid))
+            r->thread = 0;
+        if (r) {
+            r->claim = (uint16_t)c.at;
+            r->is_checked = true;
+        }
+    }
+    __atomic_store_n(&q->object.served, q->object.changes, __ATOMIC_RELEASE);
+}
+
+/* The message of a receiver that has ended returns to the queue. Only `is_thorough` finds one that was awake then. */
+static struct claims serve_receivers(const struct sysv_visit *v, bool is_thorough)
+{
+    struct queue *q = v->object;
+    struct line *line = line_of(v);
+    struct claims claims = {{0}};
+    if (!line)
+        return claims;
+    for_each_receiver(r, line)
+    {
+        if (r->thread == HELD_OWNER_DIED ||
+            (is_thorough && r->thread && r->claim != NO_CLAIM && sysv_has_ended(r->pid))) {
+            sysv_announce(v);
+            r->thread = 0;
+        }
+    }
+    if (q->object.served != q->object.changes)
+        assign_messages(q, line);
+    for_each_receiver(r, line)
+    {
+        const uint32_t at = r->claim;
+        if (r->thread && at < AREA_BYTES)
+            claims.bits[at / sizeof(struct header) / CHAR_BIT] |= 1u << at / sizeof(struct header) % CHAR_BIT;
+    }
+    return claims;
+}
+
+static bool is_claimed(const struct claims *claims, const struct cursor *c)
+{
+    const size_t bit = c->at / sizeof c->header;
+    return claims->bits[bit / CHAR_BIT] >> bit % CHAR_BIT & 1;
+}
+
+/* ---- the queue ---- */
+
+static struct msqid_ds describe(const struct queue *q, const struct claims *claims)
 {
     struct msqid_ds status = {.msg_perm = q->object.permissions,
                               .msg_stime = q->sent_s,
@@ -60,8 +170,12 @@ static struct msqid_ds describe(const struct queue *q)
                               .msg_qbytes = q->capacity,
                               .msg_lspid = q->sender,
                               .msg_lrpid = q->receiver};
-    for (struct cursor c = first_message(q); next_message(&c); status.msg_qnum++)
+    for (struct cursor c = first_message(q); next_message(&c);) {
+        if (is_claimed(claims, &c))
+            continue;
+        status.msg_qnum++;
         status.msg_cbytes += c.header.bytes;
+    }
     return status;
 }
 
@@ -75,7 +189,8 @@ int msgget(key_t key, int flags)
     start.object = (struct sysv_object){.permissions = sysv_permissions(key, flags), .changed_s = time(NULL)};
     memcpy(start.bytes + offsetof(struct queue, capacity), &(uint32_t){QUEUE_BYTES_MAX}, sizeof(uint32_t));
     const int id = sysv_get(FAMILY, flags,
-                            &(struct sysv_contents){&start.object.permissions, sizeof start, sizeof(struct queue),
+                            &(struct sysv_contents){&start.object.permissions, sizeof start,
+                                                    sizeof(struct queue) + sizeof(struct line),
                                                     sysv_file_mode(flags & 0777), false});
     if (id < 0)
         return -1;
@@ -98,10 +213,11 @@ struct transfer {
 static int try_send(const struct sysv_visit *v, const struct transfer *t)
 {
     struct queue *q = v->object;
-    const struct msqid_ds status = describe(q);
     const struct cursor c = first_message(q);
     const struct header header = {t->type, (uint16_t)t->bytes};
     const uint32_t bytes = (uint32_t)(sizeof header + t->bytes);
+    const struct claims claims = serve_receivers(v, c.end + bytes > AREA_BYTES);
+    const struct msqid_ds status = describe(q, &claims);
     if (status.msg_cbytes + t->bytes > status.msg_qbytes || status.msg_qnum >= status.msg_qbytes ||
         c.end + bytes > AREA_BYTES)
         return EAGAIN;
@@ -114,16 +230,16 @@ static int try_send(const struct sysv_visit *v, const struct transfer *t)
     return 0;
 }
 
-static bool find_message(const struct queue *q, const struct transfer *t, struct cursor *found)
+static bool find_message(const struct sysv_visit *v, const struct transfer *t, const struct receiver *own,
+                         struct cursor *found)
 {
+    const struct claims claims = serve_receivers(v, false);
+    const uint32_t claim = own ? own->claim : NO_CLAIM;
     bool any = false;
-    for (struct cursor c = first_message(q); next_message(&c);) {
-        const long type = c.header.type;
-        if (t->type == 0 || (t->type > 0 && (type == t->type) != !!(t->flags & MSG_EXCEPT))) {
-            *found = c;
-            return true;
-        }
-        if (t->type < 0 && (unsigned long)type <= -(unsigned long)t->type && (!any || type < found->header.type)) {
+    for (struct cursor c = first_message(v->object); (!any || t->type < 0) && next_message(&c);) {
+        const bool is_available = claim == NO_CLAIM ? !is_claimed(&claims, &c) : c.at == claim;
+        if (is_available && is_wanted(c.header.type, t->type, t->flags & MSG_EXCEPT) &&
+            (!any || c.header.type < found->header.type)) {
             *found = c;
             any = true;
         }
@@ -131,11 +247,11 @@ static bool find_message(const struct queue *q, const struct transfer *t, struct
     return any;
 }
 
-static int try_receive(const struct sysv_visit *v, struct transfer *t)
+static int try_receive(const struct sysv_visit *v, struct transfer *t, struct receiver *own)
 {
     struct queue *q = v->object;
     struct cursor c;
-    if (!find_message(q, t, &c))
+    if (!find_message(v, t, own, &c))
         return EAGAIN;
     if (c.header.bytes > t->bytes && !(t->flags & MSG_NOERROR))
         return E2BIG;
@@ -148,8 +264,56 @@ static int try_receive(const struct sysv_visit *v, struct transfer *t)
     q->receiver = getpid();
     q->received_s = time(NULL);
     sysv_announce(v);
+    if (own) /* first, or it would claim another message if it were killed here */
+        own->thread = 0;
     __atomic_store_n(&q->extent, (c.end - (c.next - c.at)) | (to_second ? SECOND_AREA : 0), __ATOMIC_RELEASE);
     return 0;
+}
+
+/* NULL: there is no free entry. */
+static struct receiver *join_line(struct line *line, const struct transfer *t)
+{
+    for (uint32_t i = 0; line && i < RECEIVERS_MAX; i++) {
+        struct receiver *r = &line->receivers[i];
+        if (r->thread)
+            continue;
+        line->end = MAX(line->end, i + 1);
+        *r = (struct receiver){.pid = getpid(),
+                               .ticket = line->tickets++,
+                               .type = t->type,
+                               .capacity = MESSAGE_BYTES_MAX,
+                               .claim = NO_CLAIM,
+                               .is_except = !!(t->flags & MSG_EXCEPT)};
+        if (!(t->flags & MSG_NOERROR) && t->bytes < MESSAGE_BYTES_MAX)
+            r->capacity = (uint16_t)t->bytes;
+        __atomic_store_n(&r->thread, (int32_t)shoal_thread_id(), __ATOMIC_RELEASE);
+        return r;
+    }
+    return NULL;
+}
+
+/* A message goes before a signal and before the removal. */
+static int receive_message(const struct sysv_visit *v, struct transfer *t)
+{
+    struct receiver *own = NULL;
+    int error, wait_error = 0;
+    while ((error = try_receive(v, t, own)) == EAGAIN && !wait_error && !(t->flags & IPC_NOWAIT)) {
+        if (!own)
+            own = join_line(line_of(v), t);
+        wait_error = sysv_await(v, DEADLINE_NEVER, own ? &own->thread : NULL);
+    }
+    if (own)
+        own->thread = 0;
+    return error == EAGAIN && wait_error ? wait_error : error;
+}
+
+static int send_message(const struct sysv_visit *v, const struct transfer *t)
+{
+    int error;
+    do
+        error = try_send(v, t);
+    while (error == EAGAIN && !(t->flags & IPC_NOWAIT) && !(error = sysv_await(v, DEADLINE_NEVER, NULL)));
+    return error;
 }
 
 static int transfer(void *context)
@@ -159,9 +323,7 @@ static int transfer(void *context)
     int error = sysv_enter(FAMILY, t->id, t->access, sizeof(struct queue), &v);
     if (error)
         return error;
-    do
-        error = t->access == SYSV_WRITE ? try_send(&v, t) : try_receive(&v, t);
-    while (error == EAGAIN && !(t->flags & IPC_NOWAIT) && !(error = sysv_await(&v, DEADLINE_NEVER)));
+    error = t->access == SYSV_WRITE ? send_message(&v, t) : receive_message(&v, t);
     sysv_leave(&v);
     return error;
 }
@@ -194,7 +356,8 @@ static int control(const struct sysv_visit *v, int id, int command, struct msqid
     if (command == IPC_RMID)
         return sysv_destroy(FAMILY, id, v);
     if (command == IPC_STAT || command == MSG_STAT) {
-        *buffer = describe(q);
+        const struct claims claims = serve_receivers(v, false);
+        *buffer = describe(q, &claims);
         return 0;
     }
     if (command != IPC_SET)

@@ -3,9 +3,11 @@
  * - A change of several words first logs their old values. Whoever finds the log not empty puts them back, so an
  *   operation that has to wait, and one whose process was killed, leaves no trace.
  * - A record says what a process has to undo on one semaphore, or how many of its threads wait for one. No server knows
- *   of them: every call applies the records of processes that have ended, and a waiter looks for those at intervals. */
+ *   of them: every call applies the records of processes that have ended, and a waiter looks for those at intervals.
+ * - A waiter's request is a REQUEST record, followed by an OPERATION record for each operation. Whoever serves it
+ *   applies the operations and sets IS_SERVED in one change. Only the waiter finds its own errors.
+ * - Requests give way when a record of another kind is needed. */
 #include <os/service.h>
-#include <shoal/runtime.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/param.h>
@@ -19,15 +21,27 @@
 #define OPERATIONS_MAX 250
 #define VALUE_MAX      32767
 #define RECORDS_MAX    1024u
-#define LOG_MAX        (3u * OPERATIONS_MAX) /* a value, a pid and an adjustment for each */
+#define LOG_MAX        (3u * OPERATIONS_MAX) /* a value and an adjustment for each, and some to spare */
+#define REQUESTS_MAX   (RECORDS_MAX / 2)
 #define UNDO_CHECK_MS  100u
 
-enum record_kind { UNDOES, AWAITS_INCREASE, AWAITS_ZERO };
+enum record_kind { UNDOES, AWAITS_INCREASE, AWAITS_ZERO, REQUEST, OPERATION };
+
+/* Above sem_op in an OPERATION. Its thread counts as waiting for the one with IS_BLOCKING. The first gets IS_SERVED. */
+enum { IS_USED = 1 << 16, HAS_UNDO = 1 << 17, IS_BLOCKING = 1 << 18, IS_SERVED = 1 << 19 };
 
 struct record {
-    int32_t count; /* 0: the record is free */
+    union { /* 0: the record is free */
+        int32_t count;
+        int32_t thread;    /* REQUEST */
+        int32_t operation; /* OPERATION */
+    };
     pid_t pid;
-    uint16_t semaphore, kind;
+    union {
+        uint16_t semaphore;
+        uint16_t place; /* REQUEST: older ones have lower places */
+    };
+    uint16_t kind;
 };
 
 struct semaphore {
@@ -92,16 +106,16 @@ static void commit(const struct sysv_visit *v)
 #define for_each_record(r, s)                                                                                          \
     for (struct record *r = (s)->records; r < (s)->records + MIN((s)->records_end, RECORDS_MAX); r++)
 
-/* The caller's, or a free one that is prepared for it. NULL: there is none. A free one was free before the log began.
+/* The process's, or a free one that is prepared for it. NULL: there is none. A free one was free before the log began.
  */
-static struct record *own_record(struct set *s, uint16_t semaphore, enum record_kind kind)
+static struct record *record_of(struct set *s, pid_t pid, uint16_t semaphore, enum record_kind kind)
 {
     struct record *unused = NULL;
     for_each_record(r, s)
     {
-        if (r->pid == getpid() && r->semaphore == semaphore && r->kind == kind)
+        if (r->pid == pid && r->semaphore == semaphore && r->kind == kind)
             return r;
-        if (!unused && !r->count && (r->pid != getpid() || !s->logged))
+        if (!unused && !r->count && (r->pid != pid || !s->logged))
             unused = r;
     }
     const uint32_t end = s->records_end;
@@ -110,31 +124,186 @@ static struct record *own_record(struct set *s, uint16_t semaphore, enum record_
         s->records_end = end + 1;
     }
     if (unused)
-        *unused = (struct record){0, getpid(), semaphore, (uint16_t)kind};
+        *unused = (struct record){.pid = pid, .semaphore = semaphore, .kind = (uint16_t)kind};
     return unused;
 }
 
-static bool has_ended(pid_t pid)
+static int apply(struct set *s, pid_t pid, const struct sembuf *op)
 {
-    struct process_details details;
-    if (pid == getpid())
-        return false;
-    return shoal_process_details(pid, &details) ? errno == ESRCH : details.ended;
+    struct semaphore *m = &s->semaphores[op->sem_num];
+    const int64_t value = (int64_t)m->value + op->sem_op;
+    if (op->sem_op ? value < 0 : value != 0)
+        return EAGAIN;
+    if (value > VALUE_MAX)
+        return ERANGE;
+    if ((op->sem_flg & SEM_UNDO) && op->sem_op) {
+        struct record *r = record_of(s, pid, op->sem_num, UNDOES);
+        if (!r)
+            return ENOMEM;
+        const int64_t adjustment = (int64_t)r->count - op->sem_op;
+        if (adjustment < -VALUE_MAX - 1 || adjustment > VALUE_MAX)
+            return ERANGE;
+        change(s, &r->count, (int32_t)adjustment);
+    }
+    change(s, &m->value, (int32_t)value);
+    return 0;
 }
 
-/* Returns whether another process still has something to undo. */
-static bool settle(const struct sysv_visit *v, bool waiters_too)
+/* ---- requests of waiters ---- */
+
+static bool is_operation(const struct set *s, const struct record *r)
+{
+    return r < s->records + RECORDS_MAX && r->operation && r->kind == OPERATION;
+}
+
+#define for_each_operation(r, s, head)                                                                                 \
+    for (struct record *r = (head) + 1; is_operation(s, r) && r->pid == (head)->pid; r++)
+
+static bool is_request(const struct set *s, const struct record *r)
+{
+    return r->thread && r->kind == REQUEST && is_operation(s, r + 1);
+}
+
+static bool is_served(const struct record *head)
+{
+    return head[1].operation & IS_SERVED;
+}
+
+static void withdraw(struct set *s, struct record *head)
+{
+    __atomic_store_n(&head->thread, 0, __ATOMIC_SEQ_CST);
+    for_each_operation(r, s, head)
+    {
+        r->operation = 0;
+    }
+}
+
+/* The indexes of the requests that still wait, oldest first. Closes the gaps between their places. */
+static uint16_t list_requests(struct set *s, uint16_t line[REQUESTS_MAX])
+{
+    uint16_t count = 0;
+    memset(line, 0xff, REQUESTS_MAX * sizeof *line);
+    for_each_record(r, s)
+    {
+        if (r->kind == REQUEST && r->thread == HELD_OWNER_DIED)
+            withdraw(s, r);
+        if (is_request(s, r) && !is_served(r))
+            line[r->place % REQUESTS_MAX] = (uint16_t)(r - s->records);
+    }
+    for (uint32_t place = 0; place < REQUESTS_MAX; place++) {
+        if (line[place] == UINT16_MAX)
+            continue;
+        s->records[line[place]].place = count;
+        line[count++] = line[place];
+    }
+    return count;
+}
+
+/* NULL: there are not enough free records in a row. */
+static struct record *add_request(struct set *s, const struct sembuf *operations, size_t count)
+{
+    uint16_t line[REQUESTS_MAX];
+    const uint16_t place = list_requests(s, line);
+    uint32_t end = 0, unused = 0;
+    for (; unused <= count && end < RECORDS_MAX; end++)
+        unused = s->records[end].count ? 0 : unused + 1;
+    if (unused <= count)
+        return NULL;
+    struct record *head = &s->records[end - unused];
+    s->records_end = MAX(s->records_end, end);
+    for (size_t i = 0; i < count; i++) {
+        const struct sembuf op = operations[i];
+        const int32_t operation = (uint16_t)op.sem_op | IS_USED | (op.sem_flg & SEM_UNDO ? HAS_UNDO : 0);
+        head[1 + i] = (struct record){.pid = getpid(), .semaphore = op.sem_num, .kind = OPERATION};
+        __atomic_store_n(&head[1 + i].operation, operation, __ATOMIC_RELEASE);
+    }
+    *head = (struct record){.pid = getpid(), .place = place, .kind = REQUEST};
+    __atomic_store_n(&head->thread, (int32_t)shoal_thread_id(), __ATOMIC_RELEASE);
+    return head;
+}
+
+static bool withdraw_newest(struct set *s)
+{
+    uint16_t line[REQUESTS_MAX];
+    const uint16_t count = list_requests(s, line);
+    if (count)
+        withdraw(s, &s->records[line[count - 1]]);
+    return count > 0;
+}
+
+static bool alters(const struct set *s, struct record *head)
+{
+    for_each_operation(r, s, head)
+    {
+        if ((short)r->operation)
+            return true;
+    }
+    return false;
+}
+
+static bool serve(const struct sysv_visit *v, struct record *head)
 {
     struct set *s = v->object;
-    bool others_undo = false;
+    if (!is_request(s, head) || is_served(head))
+        return false;
+    for_each_operation(r, s, head)
+    {
+        const struct sembuf op = {r->semaphore, (short)r->operation, r->operation & HAS_UNDO ? SEM_UNDO : 0};
+        if (op.sem_num >= count_of(v->bytes) || apply(s, head->pid, &op)) {
+            roll_back(v);
+            return false;
+        }
+    }
+    if (sysv_has_ended(head->pid)) {
+        roll_back(v);
+        withdraw(s, head);
+        return false;
+    }
+    for_each_operation(r, s, head)
+    {
+        const uint32_t number = r->semaphore;
+        if (number < count_of(v->bytes))
+            s->semaphores[number].last_pid = head->pid;
+    }
+    change(s, &head[1].operation, head[1].operation | IS_SERVED);
+    s->operated_s = time(NULL);
+    commit(v);
+    return true;
+}
+
+/* Those that only wait for zeros see each state before the oldest possible request alters it. */
+static void serve_requests(const struct sysv_visit *v)
+{
+    struct set *s = v->object;
+    uint16_t line[REQUESTS_MAX];
+    for (bool has_changed = s->object.served != s->object.changes; has_changed;) {
+        const uint16_t count = list_requests(s, line);
+        for (uint16_t i = 0; i < count; i++)
+            if (!alters(s, &s->records[line[i]]))
+                serve(v, &s->records[line[i]]);
+        has_changed = false;
+        for (uint16_t i = 0; i < count && !has_changed; i++)
+            has_changed = serve(v, &s->records[line[i]]);
+    }
+    __atomic_store_n(&s->object.served, s->object.changes, __ATOMIC_RELEASE);
+}
+
+/* Every call begins with this. A removed set undoes nothing more. */
+static void settle(const struct sysv_visit *v, bool waiters_too)
+{
+    struct set *s = v->object;
+    pid_t alive = getpid();
     roll_back(v);
+    serve_requests(v);
+    if (s->object.removed)
+        return;
     for_each_record(r, s)
     {
         const struct record seen = *r;
-        if (!seen.count || (seen.kind != UNDOES && !waiters_too))
+        if (!seen.count || seen.pid == alive || (seen.kind != UNDOES && !waiters_too))
             continue;
-        if (!has_ended(seen.pid)) {
-            others_undo |= seen.kind == UNDOES && seen.pid != getpid();
+        if (!sysv_has_ended(seen.pid)) {
+            alive = seen.pid;
             continue;
         }
         if (seen.kind == UNDOES && seen.semaphore < count_of(v->bytes)) {
@@ -144,8 +313,18 @@ static bool settle(const struct sysv_visit *v, bool waiters_too)
         }
         change(s, &r->count, 0);
         commit(v);
+        serve_requests(v);
     }
-    return others_undo;
+}
+
+static bool others_undo(struct set *s)
+{
+    for_each_record(r, s)
+    {
+        if (r->count && r->kind == UNDOES && r->pid != getpid())
+            return true;
+    }
+    return false;
 }
 
 /* ---- semget and semop ---- */
@@ -176,64 +355,107 @@ struct request {
     uint64_t deadline;
 };
 
-static int apply(struct set *s, const struct sembuf *op)
+/* The state of one call. */
+struct waiter {
+    struct record *head; /* of its request in the set, or NULL */
+    size_t blocking;     /* the index of the operation that has to wait */
+    bool has_swept;      /* it has freed the records of waiters that have ended */
+};
+
+static int attempt(const struct sysv_visit *v, const struct request *request, struct waiter *w)
 {
-    struct semaphore *m = &s->semaphores[op->sem_num];
-    const int64_t value = (int64_t)m->value + op->sem_op;
-    if (op->sem_op ? value < 0 : value != 0)
-        return EAGAIN;
-    if (value > VALUE_MAX)
-        return ERANGE;
-    if ((op->sem_flg & SEM_UNDO) && op->sem_op) {
-        struct record *r = own_record(s, op->sem_num, UNDOES);
-        if (!r)
-            return ENOMEM;
-        const int64_t adjustment = (int64_t)r->count - op->sem_op;
-        if (adjustment < -VALUE_MAX - 1 || adjustment > VALUE_MAX)
-            return ERANGE;
-        change(s, &r->count, (int32_t)adjustment);
+    struct set *s = v->object;
+    if (w->head &&
+        (!is_request(s, w->head) || w->head->pid != getpid() || w->head->thread != (int32_t)shoal_thread_id()))
+        w->head = NULL; /* it had to give way */
+    if (w->head && is_served(w->head))
+        return 0;
+    for (w->blocking = 0; w->blocking < request->count; w->blocking++) {
+        const int error = apply(s, getpid(), &request->operations[w->blocking]);
+        if (error) {
+            roll_back(v);
+            return error;
+        }
     }
-    change(s, &m->value, (int32_t)value);
-    change(s, &m->last_pid, getpid());
+    for (size_t i = 0; i < request->count; i++)
+        s->semaphores[request->operations[i].sem_num].last_pid = getpid();
+    s->operated_s = time(NULL);
+    commit(v);
     return 0;
 }
 
-static int await_change(const struct sysv_visit *v, const struct sembuf *op, uint64_t deadline)
+static enum record_kind awaited_by(short sem_op)
 {
-    struct record *r = own_record(v->object, op->sem_num, op->sem_op ? AWAITS_INCREASE : AWAITS_ZERO);
+    return sem_op ? AWAITS_INCREASE : AWAITS_ZERO;
+}
+
+/* ENOMEM: it lacks records, and has not waited. */
+static int await_change(const struct sysv_visit *v, const struct request *request, struct waiter *w)
+{
+    struct set *s = v->object;
+    const struct sembuf *op = &request->operations[w->blocking];
+    const uint64_t check = others_undo(s) ? os_deadline_ms(UNDO_CHECK_MS) : DEADLINE_NEVER;
+    struct record *r = record_of(s, getpid(), op->sem_num, awaited_by(op->sem_op));
+    int error = ENOMEM;
     if (!r)
-        return ENOMEM;
+        return error;
     r->count++;
-    const int error = sysv_await(v, deadline);
+    if (!w->head)
+        w->head = add_request(s, request->operations, request->count);
+    if (w->head) {
+        for (size_t i = 0; i < request->count; i++)
+            w->head[1 + i].operation &= ~IS_BLOCKING;
+        w->head[1 + w->blocking].operation |= IS_BLOCKING;
+    }
+    if (w->head || w->has_swept)
+        error = sysv_await(v, MIN(request->deadline, check), w->head ? &w->head->thread : NULL);
     r->count -= r->pid == getpid() && r->count > 0;
     return error;
 }
 
-static int operate_on(const struct sysv_visit *v, const struct request *request)
+/* False: there are none to free. */
+static bool free_records(const struct sysv_visit *v, struct waiter *w)
 {
-    const struct sembuf *const end = request->operations + request->count, *op;
-    struct set *s = v->object;
-    for (op = request->operations; op < end; op++)
-        if (op->sem_num >= count_of(v->bytes))
-            return EFBIG;
-    for (;;) {
-        const bool others_undo = settle(v, s->records_end >= RECORDS_MAX);
-        int error = 0;
-        for (op = request->operations; op < end && !(error = apply(s, op)); op++)
-            continue;
-        if (!error) {
-            s->operated_s = time(NULL);
-            commit(v);
-            return 0;
+    if (w->has_swept)
+        return withdraw_newest(v->object);
+    settle(v, true);
+    w->has_swept = true;
+    return true;
+}
+
+/* Success goes before a signal, the deadline and the removal. */
+static int complete(const struct sysv_visit *v, const struct request *request, struct waiter *w)
+{
+    for (int wait_error = 0;;) {
+        settle(v, false);
+        int error = attempt(v, request, w);
+        if (error == EAGAIN) {
+            if (wait_error)
+                return wait_error;
+            if ((request->operations[w->blocking].sem_flg & IPC_NOWAIT) ||
+                os_clock(CLOCK_ID_MONOTONIC_NS) >= request->deadline)
+                return EAGAIN;
+            error = await_change(v, request, w);
+            if (error != ENOMEM) {
+                wait_error = error;
+                continue;
+            }
         }
-        roll_back(v);
-        if (error != EAGAIN || (op->sem_flg & IPC_NOWAIT) || os_clock(CLOCK_ID_MONOTONIC_NS) >= request->deadline)
-            return error;
-        error = await_change(v, op,
-                             others_undo ? MIN(request->deadline, os_deadline_ms(UNDO_CHECK_MS)) : request->deadline);
-        if (error)
+        if (error != ENOMEM || !free_records(v, w))
             return error;
     }
+}
+
+static int operate_on(const struct sysv_visit *v, const struct request *request)
+{
+    struct waiter w = {0};
+    for (size_t i = 0; i < request->count; i++)
+        if (request->operations[i].sem_num >= count_of(v->bytes))
+            return EFBIG;
+    const int error = complete(v, request, &w);
+    if (w.head)
+        withdraw(v->object, w.head);
+    return error;
 }
 
 static int operate(void *context)
@@ -293,8 +515,15 @@ static int count_waiters(struct set *s, uint32_t semaphore, enum record_kind kin
     for_each_record(r, s)
     {
         count += r->semaphore == semaphore && r->kind == kind ? r->count & VALUE_MAX : 0;
+        if (!is_request(s, r) || !is_served(r))
+            continue;
+        for_each_operation(op, s, r)
+        {
+            count -=
+                (op->operation & IS_BLOCKING) && op->semaphore == semaphore && awaited_by((short)op->operation) == kind;
+        }
     }
-    return count;
+    return MAX(count, 0);
 }
 
 static int control_one(const struct sysv_visit *v, uint32_t number, int command, int value)

@@ -12,22 +12,59 @@
 
 #define FAMILY ""
 
-/* Closes the file and keeps errno. */
-static int finish(int fd, int result)
+/* Where shmat has mapped segments, since a region does not tell one from another file. After munmap, an entry stays
+ * until its address is mapped again. Under libc_lock. */
+static struct attachment {
+    struct attachment *next;
+    uint64_t at;
+} * attachments;
+
+void attachments_replace(uint64_t at, uint64_t bytes, uint64_t from)
 {
-    int error = errno;
-    close(fd);
-    errno = error;
+    struct attachment *replaced = NULL, *a;
+    if (!__atomic_load_n(&attachments, __ATOMIC_RELAXED))
+        return;
+    libc_lock();
+    for (struct attachment **link = &attachments; (a = *link);) {
+        if (a->at != from && a->at - at < bytes) {
+            *link = a->next;
+            a->next = replaced;
+            replaced = a;
+            continue;
+        }
+        if (a->at == from)
+            a->at = at;
+        link = &a->next;
+    }
+    libc_unlock();
+    while ((a = replaced)) {
+        replaced = a->next;
+        libc_free(a);
+    }
+}
+
+static bool is_attachment(uint64_t at)
+{
+    libc_lock();
+    const struct attachment *a = attachments;
+    while (a && a->at != at)
+        a = a->next;
+    libc_unlock();
+    return a != NULL;
+}
+
+static int finish(handle_t file, int result)
+{
+    os_handle_close(file);
     return result;
 }
 
-static int open_segment(int id, int access, struct shmid_ds *header)
+static int open_segment(int id, bool writes, struct shmid_ds *header, handle_t *file_out)
 {
     char path[SYSV_PATH_BYTES];
-    int fd = open(sysv_path(path, FAMILY, "id", id), access | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0)
+    if (sysv_open(sysv_path(path, FAMILY, "id", id), writes, header, sizeof *header, file_out))
         return errno == ENOENT ? libc_fail(EINVAL) : -1;
-    return pread(fd, header, sizeof *header, 0) == sizeof *header ? fd : finish(fd, libc_fail(EINVAL));
+    return 0;
 }
 
 int shmget(key_t key, size_t bytes, int flags)
@@ -41,26 +78,68 @@ int shmget(key_t key, size_t bytes, int flags)
                             &(struct sysv_contents){&header.shm_perm, sizeof header, file_bytes, flags & 0777, true});
     if (id < 0 || key == IPC_PRIVATE)
         return id;
-    const int fd = open_segment(id, O_RDONLY, &header);
-    return fd < 0 ? -1 : finish(fd, bytes > header.shm_segsz ? libc_fail(EINVAL) : id);
+    handle_t file;
+    if (open_segment(id, false, &header, &file))
+        return -1;
+    return finish(file, bytes > header.shm_segsz ? libc_fail(EINVAL) : id);
+}
+
+static err_t map_segment(handle_t file, struct mapping *m)
+{
+    handle_t memory;
+    uint64_t offset;
+    if (!memory_may_grow(m->bytes, false))
+        return E_NO_MEMORY;
+    err_t err = file_memory(file, DEADLINE_NEVER, FILE_MAP_SHARED, PAGE_BYTES, m->bytes, &memory, &offset, NULL);
+    if (err)
+        return err == E_FULL ? E_NO_MEMORY : err;
+    err = mapping_place(m, memory, offset + PAGE_BYTES, m->bytes);
+    os_handle_close(memory);
+    return err == E_EXISTS ? E_INVALID : err;
+}
+
+static int attach(int id, struct mapping *m)
+{
+    struct shmid_ds header;
+    handle_t file;
+    const bool writes = m->protection & PROT_WRITE;
+    if (m->at % PAGE_BYTES || (!m->at && (m->flags & (MAP_FIXED | MAP_FIXED_NOREPLACE))))
+        return libc_fail(EINVAL);
+    if (open_segment(id, writes, &header, &file))
+        return -1;
+    m->bytes = pages_up(header.shm_segsz);
+    const err_t err = map_segment(file, m);
+    if (!err && writes) {
+        sysv_write(file, offsetof(struct shmid_ds, shm_atime), &(time_t){time(NULL)}, sizeof(time_t));
+        sysv_write(file, offsetof(struct shmid_ds, shm_lpid), &(int){getpid()}, sizeof(int));
+    }
+    return finish(file, libc_result(err));
 }
 
 void *shmat(int id, const void *wanted, int flags)
 {
-    struct shmid_ds header;
-    uint64_t at = (uint64_t)wanted & (flags & SHM_RND ? ~(PAGE_BYTES - 1) : UINT64_MAX);
-    int protection = PROT_READ | (flags & SHM_RDONLY ? 0 : PROT_WRITE) | (flags & SHM_EXEC ? PROT_EXEC : 0);
-    int place = flags & SHM_REMAP ? MAP_FIXED : wanted ? MAP_FIXED_NOREPLACE : 0;
-    int fd = place && !at ? libc_fail(EINVAL) : open_segment(id, flags & SHM_RDONLY ? O_RDONLY : O_RDWR, &header);
-    if (fd < 0)
+    struct mapping m = {.at = (uint64_t)wanted & (flags & SHM_RND ? ~(PAGE_BYTES - 1) : UINT64_MAX),
+                        .flags = MAP_SHARED};
+    m.protection = PROT_READ | (flags & SHM_RDONLY ? 0 : PROT_WRITE) | (flags & SHM_EXEC ? PROT_EXEC : 0);
+    if (flags & SHM_REMAP)
+        m.flags |= MAP_FIXED;
+    else if (wanted)
+        m.flags |= MAP_FIXED_NOREPLACE;
+    struct attachment *a = libc_malloc(sizeof *a);
+    if (!a) {
+        errno = ENOMEM;
         return MAP_FAILED;
-    void *result = mmap((void *)at, header.shm_segsz, protection, MAP_SHARED | place, fd, PAGE_BYTES);
-    if (result != MAP_FAILED && !(flags & SHM_RDONLY)) {
-        pwrite(fd, &(time_t){time(NULL)}, sizeof(time_t), offsetof(struct shmid_ds, shm_atime));
-        pwrite(fd, &(int){getpid()}, sizeof(int), offsetof(struct shmid_ds, shm_lpid));
     }
-    finish(fd, result == MAP_FAILED && errno == EEXIST ? libc_fail(EINVAL) : 0);
-    return result;
+    if (attach(id, &m)) {
+        libc_free(a);
+        return MAP_FAILED;
+    }
+    mapping_populate(&m);
+    libc_lock();
+    *a = (struct attachment){attachments, m.at};
+    attachments = a;
+    libc_unlock();
+    return (void *)m.at;
 }
 
 /* mprotect may have split the attachment into several regions. */
@@ -68,25 +147,23 @@ int shmdt(const void *address)
 {
     uint64_t at = (uint64_t)address, end = at;
     struct region_info first, r;
-    if (!region_next(at, at + 1, &first) || first.start != at || first.offset != MOUNT_MEMORY_OFFSET + PAGE_BYTES ||
-        (first.flags & VM_PRIVATE) || !(first.memory_flags & MEMORY_FILE))
+    if (!is_attachment(at) || !region_next(at, at + 1, &first) || first.start != at ||
+        first.offset != MOUNT_MEMORY_OFFSET + PAGE_BYTES || (first.flags & VM_PRIVATE) ||
+        !(first.memory_flags & MEMORY_FILE))
         return libc_fail(EINVAL);
     while (region_next(end, end + 1, &r) && r.memory == first.memory && r.offset == first.offset + (end - at))
         end = r.end;
+    attachments_replace(at, end - at, 0);
     return munmap((void *)at, end - at);
 }
 
 /* The regions that show the file's Memory: all its users but the server and this call. */
-static int count_attachments(int fd, shmatt_t *count_out)
+static int count_attachments(handle_t file, shmatt_t *count_out)
 {
     handle_t memory;
-    struct open_file *file = file_of(fd);
-    if (!file)
-        return -1;
-    err_t err = file_memory(file->handle, DEADLINE_NEVER, FILE_MAP_SHARED, 0, 0, &memory, NULL, NULL);
+    err_t err = file_memory(file, DEADLINE_NEVER, FILE_MAP_SHARED, 0, 0, &memory, NULL, NULL);
     if (!err) /* the server closes its copy of that handle after its answer, and so before the next */
-        (void)file_stat(file->handle, DEADLINE_NEVER, NULL, NULL, NULL, NULL, NULL);
-    file_release(file);
+        (void)file_stat(file, DEADLINE_NEVER, NULL, NULL, NULL, NULL, NULL);
     if (err)
         return libc_result(err);
     uint64_t users = os_control(memory, OP_MEMORY_USERS, 0, 0, 0, 0).value;
@@ -95,13 +172,15 @@ static int count_attachments(int fd, shmatt_t *count_out)
     return 0;
 }
 
-static int change(int fd, struct shmid_ds *header, const struct ipc_perm *wanted)
+static int change(handle_t file, struct shmid_ds *header, const struct ipc_perm *wanted)
 {
     header->shm_perm.uid = wanted->uid;
     header->shm_perm.gid = wanted->gid;
     header->shm_perm.mode = wanted->mode & 0777;
     header->shm_ctime = time(NULL);
-    return fchmod(fd, header->shm_perm.mode) || pwrite(fd, header, sizeof *header, 0) < 0 ? -1 : 0;
+    if (libc_result(file_change(file, DEADLINE_NEVER, CHANGE_MODE, header->shm_perm.mode, 0, 0, 0, 0)))
+        return -1;
+    return sysv_write(file, 0, header, sizeof *header);
 }
 
 static void add_segment(int id, const struct stat *status, void *context)
@@ -130,22 +209,22 @@ static int describe_all(int command, void *to)
 static int control(int id, int command, struct shmid_ds *buffer)
 {
     struct shmid_ds header;
-    int fd = open_segment(id, command == IPC_SET ? O_RDWR : O_RDONLY, &header);
-    if (fd < 0)
+    handle_t file;
+    if (open_segment(id, command == IPC_SET, &header, &file))
         return -1;
     switch (command) {
     case IPC_STAT:
         *buffer = header;
-        return finish(fd, count_attachments(fd, &buffer->shm_nattch));
+        return finish(file, count_attachments(file, &buffer->shm_nattch));
     case IPC_SET:
-        return finish(fd, change(fd, &header, &buffer->shm_perm));
+        return finish(file, change(file, &header, &buffer->shm_perm));
     case IPC_RMID: /* the memory stays until the last attachment has gone */
-        return finish(fd, sysv_remove(FAMILY, id, header.shm_perm.key));
+        return finish(file, sysv_remove(FAMILY, id, header.shm_perm.key));
     case SHM_LOCK: /* nothing is ever paged out */
     case SHM_UNLOCK:
-        return finish(fd, 0);
+        return finish(file, 0);
     default:
-        return finish(fd, libc_fail(EINVAL));
+        return finish(file, libc_fail(EINVAL));
     }
 }
 

@@ -17,6 +17,7 @@
 #include <sys/resource.h>
 #include <sys/sem.h>
 #include <sys/sendfile.h>
+#include <sys/shm.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -381,6 +382,122 @@ static void message_queues(void)
     CHECK(msgctl(id, IPC_RMID, NULL) == 0);
 }
 
+/* Returns a child that waits for semaphore 0. Its status is 0 if it succeeds. */
+static pid_t semaphore_waiter(int id, struct sembuf *operations, size_t count)
+{
+    const int command = operations->sem_op ? GETNCNT : GETZCNT, before = semctl(id, 0, command);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(semop(id, operations, count) != 0);
+    UNTIL(semctl(id, 0, command) == before + 1);
+    return child;
+}
+
+static void a_post_stays_with_its_waiter(void)
+{
+    const int id = semget(IPC_PRIVATE, 2, 0600);
+    struct sembuf take[] = {{0, -1, 0}, {1, 1, 0}};
+    const pid_t killed = semaphore_waiter(id, take, 1), first = semaphore_waiter(id, take, 2);
+    const pid_t second = semaphore_waiter(id, take, 1);
+    CHECK(kill(killed, SIGKILL) == 0 && status_of(killed) == SIGKILL && change(id, 0, 1, 0) == 0);
+    FAILS(change(id, 0, -1, IPC_NOWAIT), EAGAIN);
+    CHECK(semctl(id, 0, GETNCNT) == 1 && semctl(id, 1, GETVAL) == 1 && semctl(id, 0, GETPID) == first);
+    CHECK(semctl(id, 0, SETVAL, 1) == 0 && semctl(id, 0, SETVAL, 0) == 0);
+    CHECK(status_of(first) == 0 && status_of(second) == 0);
+    const pid_t undoer = semaphore_waiter(id, &(struct sembuf){0, -1, SEM_UNDO}, 1);
+    CHECK(change(id, 0, 1, 0) == 0 && semctl(id, 0, GETNCNT) == 0 && status_of(undoer) == 0);
+    const pid_t for_zero = semaphore_waiter(id, &(struct sembuf){0, 0, 0}, 1);
+    CHECK(change(id, 0, -1, 0) == 0 && change(id, 0, 1, 0) == 0 && status_of(for_zero) == 0);
+    CHECK(change(id, 0, -1, 0) == 0);
+    const pid_t last = semaphore_waiter(id, take, 1), late = semaphore_waiter(id, take, 1);
+    CHECK(change(id, 0, 1, 0) == 0 && semctl(id, 0, IPC_RMID) == 0 && status_of(last) == 0 && status_of(late) != 0);
+}
+
+/* The requests need more records than a set has, and then SEM_UNDO needs some of theirs. */
+static void a_crowded_set_serves_all(void)
+{
+    enum { WAITERS = 6, OPERATIONS = 250 };
+    const int id = semget(IPC_PRIVATE, 1 + OPERATIONS, 0600);
+    struct sembuf take[OPERATIONS], give[OPERATIONS];
+    pid_t waiters[WAITERS];
+    for (int i = 0; i < OPERATIONS; i++) {
+        take[i] = (struct sembuf){0, -1, 0};
+        give[i] = (struct sembuf){(unsigned short)(1 + i), 1, SEM_UNDO};
+    }
+    for (int i = 0; i < WAITERS; i++)
+        waiters[i] = semaphore_waiter(id, take, OPERATIONS);
+    CHECK(semop(id, give, OPERATIONS) == 0 && change(id, 0, WAITERS * OPERATIONS + 1, 0) == 0);
+    for (int i = 0; i < WAITERS; i++)
+        CHECK(status_of(waiters[i]) == 0);
+    CHECK(semctl(id, 0, GETVAL) == 1 && semctl(id, 0, IPC_RMID) == 0);
+}
+
+struct letter {
+    long type;
+    char text;
+};
+
+/* Returns a child that waits. Its status is 0 if it gets `expected`. No call counts waiting receivers, and a process
+ * also sleeps while a server works for it, so the child has to be seen asleep many times in a row. */
+static pid_t message_waiter(int id, long type, char expected)
+{
+    struct letter m;
+    int asleep = 0;
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(msgrcv(id, &m, 1, type, 0) != 1 || m.text != expected);
+    UNTIL((asleep =
+               *stat_field(child, 3) == 'S' && msgctl(id, IPC_STAT, &(struct msqid_ds){0}) == 0 ? asleep + 1 : 0) == 8);
+    return child;
+}
+
+static void a_message_stays_with_its_waiter(void)
+{
+    const int id = msgget(IPC_PRIVATE, 0600);
+    const pid_t killed = message_waiter(id, 0, 0), last = message_waiter(id, 7, 'c');
+    const pid_t first = message_waiter(id, -2, 'a'), second = message_waiter(id, 0, 'b');
+    struct msqid_ds status;
+    CHECK(kill(killed, SIGKILL) == 0 && status_of(killed) == SIGKILL);
+    CHECK(msgsnd(id, &(struct letter){2, 'a'}, 1, 0) == 0 && msgsnd(id, &(struct letter){1, 'b'}, 1, 0) == 0);
+    FAILS(msgrcv(id, &(struct letter){0}, 1, 0, IPC_NOWAIT), ENOMSG);
+    CHECK(msgctl(id, IPC_STAT, &status) == 0 && status.msg_qnum == 0);
+    CHECK(msgsnd(id, &(struct letter){7, 'c'}, 1, 0) == 0 && msgctl(id, IPC_RMID, NULL) == 0);
+    CHECK(status_of(first) == 0 && status_of(second) == 0 && status_of(last) == 0);
+}
+
+static void system_v_needs_no_descriptor(void)
+{
+    const key_t key = getpid() | 0x40000000;
+    struct rlimit before;
+    struct letter m = {1, 'a'};
+    struct shmid_ds status;
+    struct shm_info all;
+    CHECK(getrlimit(RLIMIT_NOFILE, &before) == 0 &&
+          setrlimit(RLIMIT_NOFILE, &(struct rlimit){1, before.rlim_max}) == 0);
+    FAILS(dup(1), EMFILE);
+    const int set = semget(key, 1, IPC_CREAT | IPC_EXCL | 0600), queue = msgget(IPC_PRIVATE, 0600);
+    const int segment = shmget(key, 1, IPC_CREAT | IPC_EXCL | 0600);
+    CHECK(semget(key, 0, 0) == set && change(set, 0, 1, 0) == 0 && semctl(set, 0, IPC_RMID) == 0);
+    CHECK(msgsnd(queue, &m, 1, 0) == 0 && msgrcv(queue, &m, 1, 0, 0) == 1 && msgctl(queue, IPC_RMID, NULL) == 0);
+    CHECK(shmdt(shmat(segment, NULL, 0)) == 0 && shmctl(0, SHM_INFO, (void *)&all) >= 0 && all.shm_tot > 0);
+    CHECK(shmctl(segment, IPC_STAT, &status) == 0 && shmctl(segment, IPC_SET, &status) == 0);
+    CHECK(shmctl(segment, IPC_RMID, NULL) == 0 && setrlimit(RLIMIT_NOFILE, &before) == 0);
+}
+
+static void shmdt_detaches_only_segments(void)
+{
+    const int id = shmget(IPC_PRIVATE, 4096, 0600), fd = memfd_create("file", 0);
+    CHECK(ftruncate(fd, 8192) == 0);
+    char *file = mmap(NULL, 4096, PROT_READ, MAP_SHARED, fd, 4096);
+    char *replaced = shmat(id, NULL, 0), *moved = shmat(id, NULL, 0);
+    CHECK(shmctl(id, IPC_RMID, NULL) == 0 &&
+          mmap(replaced, 4096, PROT_READ, MAP_SHARED | MAP_FIXED, fd, 4096) == replaced);
+    FAILS(shmdt(file), EINVAL);
+    FAILS(shmdt(replaced), EINVAL);
+    CHECK(mremap(moved, 4096, 4096, MREMAP_MAYMOVE | MREMAP_FIXED, file) == file && shmdt(file) == 0);
+    CHECK(munmap(replaced, 4096) == 0 && close(fd) == 0);
+}
+
 /* ---- in a movable task ---- */
 
 enum { FOREIGN_KEY = 0x5e4a };
@@ -469,4 +586,9 @@ const struct test process_tests[] = {TEST(other_processes),
                                      TEST(peer_credentials),
                                      TEST(semaphores),
                                      TEST(message_queues),
+                                     TEST(a_post_stays_with_its_waiter),
+                                     TEST(a_crowded_set_serves_all),
+                                     TEST(a_message_stays_with_its_waiter),
+                                     TEST(system_v_needs_no_descriptor),
+                                     TEST(shmdt_detaches_only_segments),
                                      {0}};
