@@ -88,7 +88,7 @@ err_t os_handle_close(handle_t h)
     if (--o->refs)
         return E_OK;
     if (o->badge)
-        served->closed(NULL, o->badge);
+        served->closed((struct server *)served, o->badge);
     resize(o, 0);
     memories -= o->type == OBJECT_MEMORY;
     release(o->memory);
@@ -306,6 +306,7 @@ const struct fs_server admin_handlers;
 // clang-format off
 void tasks_lock(void) {}
 void tasks_unlock(void) {}
+bool task_is_waiting(handle_t thread) { return true; }
 err_t tasks_relock(err_t result) { return result; }
 void channel_choose_cipher(void) {}
 void cluster_await_membership(void) {}

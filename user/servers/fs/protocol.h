@@ -49,8 +49,10 @@ enum rpc_op {
 
 enum open_query {
     QUERY_OPEN = 0,
-    QUERY_USED = 1,          /* only those that others than the task use; see files/uses.h */
-    QUERY_USED_OR_RETIRE = 2 /* the same, and the rest are retired */
+    QUERY_USED = 1,           /* only those that others than the task use; see files/uses.h */
+    QUERY_USED_OR_RETIRE = 2, /* the same, and the rest are retired */
+    QUERY_AFTER_CLOSES =
+        3 /* as QUERY_USED for one inode, but late; see shoal/serve_locks.c. Release 0.4 does not wait */
 };
 
 enum sweep_kind {

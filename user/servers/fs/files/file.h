@@ -125,6 +125,8 @@ err_t locks_set_flock(struct file *file, struct range_lock lock, struct grant gr
                       uint64_t task); /* takes the grant */
 /* Replaces it with a conflicting one, or FILE_UNLOCKED. */
 err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task);
+/* Adds the number of each node for which the inode lists a conflicting lock, as a uint32_t. */
+err_t locks_holders(struct file *file, const struct range_lock *wanted, struct array *nodes);
 /* For a checkpoint of the task that has the opener; see recovery.hold. */
 err_t locks_save(struct file *file, uint64_t opener, uint64_t task, uint64_t anchor);
 /* For an undo; see recovery.guard. */

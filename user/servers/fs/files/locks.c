@@ -296,6 +296,21 @@ err_t locks_test(struct file *file, struct range_lock *lock, uint64_t task)
     return err == E_AGAIN ? E_OK : err;
 }
 
+err_t locks_holders(struct file *file, const struct range_lock *wanted, struct array *nodes)
+{
+    TRY(file_refresh(file));
+    EACH (const struct range_lock, held, file->inode.locks) {
+        const uint32_t node = held->node;
+        bool is_new = held->server != PARKED && conflict(held, wanted);
+        EACH (const uint32_t, listed, *nodes) {
+            is_new &= *listed != node;
+        }
+        if (is_new)
+            array_add(nodes, SLICE_OF(node));
+    }
+    return E_OK;
+}
+
 void locks_release(struct file *file, uint64_t opener)
 {
     struct lock_change change = {.wanted.type = FILE_UNLOCKED};

@@ -162,17 +162,9 @@ void rpc_receive(struct fs *fs, struct envelope *envelope)
         replica_submit(fs, envelope);
 }
 
-err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
+void rpc_wait_each(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
 {
-    struct array nodes = {0};
     struct event answered = {0};
-    err_t err = host_nodes(fs, &nodes);
-    EACH (const struct node_state, node, nodes) {
-        struct call call = {.node = node->node};
-        if (!err && node->up && !node->removed)
-            array_add(calls, SLICE_OF(call));
-    }
-    array_free(&nodes);
     uint64_t deadline = host_now() + RPC_PATIENCE;
     EACH (struct call, call, *calls) {
         rpc_start(fs, call, &answered, call->node, header, body);
@@ -181,6 +173,19 @@ err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body
         rpc_wait(call, deadline);
         rpc_cancel(fs, call);
     }
+}
+
+err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls)
+{
+    struct array nodes = {0};
+    err_t err = host_nodes(fs, &nodes);
+    EACH (const struct node_state, node, nodes) {
+        struct call call = {.node = node->node};
+        if (!err && node->up && !node->removed)
+            array_add(calls, SLICE_OF(call));
+    }
+    array_free(&nodes);
+    rpc_wait_each(fs, header, body, calls);
     return err;
 }
 

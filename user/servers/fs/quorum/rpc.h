@@ -64,6 +64,8 @@ void rpc_make_reply(struct envelope *request, err_t err, struct buffer *body);
 void rpc_send(struct fs *fs, struct envelope *envelope);
 /* Calls every node that is up and waits. `calls` gets a struct call for each; release them with rpc_broadcast_end. */
 err_t rpc_broadcast(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls);
+/* The same for the nodes that `calls` names already. */
+void rpc_wait_each(struct fs *fs, struct rpc_header header, struct buffer *body, struct array *calls);
 void rpc_broadcast_end(struct fs *fs, struct array *calls);
 
 /* Takes `body`. Sends nothing yet. */

@@ -8,13 +8,15 @@
 #define FILES_IN_A_BUCKET 16u
 
 struct badge {
-    struct badge *next;
+    struct badge *next, *next_unlocking;
+    uint64_t inode;
+    uint64_t close_number; /* not 0: it is in `unlocking` */
     uint32_t refs;
     struct opener opener; /* its id is the badge */
 };
 
 static struct badge **badges;
-static uint64_t badge_count, bucket_count;
+static uint64_t badge_count, bucket_count, close_count;
 static struct badge *unlocking; /* closed, and still releasing their locks */
 static struct event closed;
 
@@ -67,7 +69,7 @@ err_t badge_create(struct opener *opener, handle_t *handle)
         return E_NO_MEMORY;
     }
     struct badge *badge = allocate(sizeof *badge);
-    *badge = (struct badge){.refs = 1, .opener = *opener};
+    *badge = (struct badge){.inode = opener->file->id, .refs = 1, .opener = *opener};
     *link = badge;
     badge_count++;
     return E_OK;
@@ -88,36 +90,48 @@ void badge_release(uint64_t badge)
         return;
     *link = found->next;
     badge_count--;
-    bool had_locks = found->opener.file->locks.bytes > 0;
-    if (had_locks) {
-        found->next = unlocking;
-        unlocking = found;
-    }
     if (opener_close(&found->opener) != E_OK)
         host_log(&the_fs, "writes were lost: their program ended before they could be committed");
-    if (had_locks) {
+    if (found->close_number) {
         for (link = &unlocking; *link != found;)
-            link = &(*link)->next;
-        *link = found->next;
+            link = &(*link)->next_unlocking;
+        *link = found->next_unlocking;
         host_wake(&closed);
         lock_waiters_wake();
     }
     release(found);
 }
 
-static bool is_unlocking(const struct file *file)
+/* A killed program can leave a call in flight, which may still take a lock. */
+void badge_close(uint64_t badge)
 {
-    const struct badge *b = unlocking;
-    while (b && b->opener.file != file)
-        b = b->next;
-    return b != NULL;
+    struct badge *found = *find(badge);
+    if (found && (found->opener.file->locks.bytes || found->refs > 1)) {
+        ASSERT(!found->close_number);
+        found->close_number = ++close_count;
+        found->next_unlocking = unlocking;
+        unlocking = found;
+        host_wake(&closed);
+    }
+    badge_release(badge);
 }
 
-/* Others may keep closing the file, so the wait has a limit. */
-void badge_await_closes(uint64_t badge)
+/* A closed caller must not wait, because others wait for it. */
+static bool must_wait(uint64_t inode, uint64_t caller, uint64_t last_close)
 {
-    const uint64_t deadline = host_now() + PATIENCE;
-    while (is_unlocking(badge_opener(badge)->file) && host_now() < deadline)
+    bool is_unlocking = false;
+    for (const struct badge *b = unlocking; b; b = b->next_unlocking) {
+        if (b->opener.id == caller)
+            return false;
+        is_unlocking |= b->inode == inode && b->close_number <= last_close;
+    }
+    return is_unlocking;
+}
+
+void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline)
+{
+    const uint64_t last_close = close_count;
+    while (must_wait(inode, caller, last_close) && host_now() < deadline)
         host_wait(&closed, deadline);
 }
 

@@ -39,7 +39,8 @@ void tasks_lock(void);
 void tasks_unlock(void);
 err_t tasks_relock(err_t result);
 err_t task_start(void (*task)(void *), void *argument);
-uint64_t mirrors_bytes_max(void); /* of the Budget, beside host_memory_bytes */
+bool task_is_waiting(handle_t thread); /* in the kernel */
+uint64_t mirrors_bytes_max(void);      /* of the Budget, beside host_memory_bytes */
 void random_bytes(void *to, size_t bytes);
 
 /* cluster.c */
@@ -56,6 +57,8 @@ void transport_listen(void *unused);
 void transport_review(const struct array *node_states);
 
 /* main.c */
+/* Blocks until badge_close was called for each IPC_CLOSED that the kernel has delivered. */
+void workers_catch_up(uint64_t deadline);
 void *request_scratch(const struct request *r); /* IPC_LENT_MAX bytes, valid until the reply is sent */
 /* Moves an array's bytes to the scratch memory. */
 const void *request_output(const struct request *r, struct array *bytes, uint32_t *length);
@@ -71,8 +74,10 @@ err_t request_look_up(const struct request *r, const char *absolute, struct inod
 err_t badge_create(struct opener *opener, handle_t *handle);
 err_t badge_hold(uint64_t badge);
 void badge_release(uint64_t badge);
-/* Blocks until the closed open files of the same file have released their locks. `close` does not wait for that. */
-void badge_await_closes(uint64_t badge);
+void badge_close(uint64_t badge); /* its last handle has gone */
+/* Blocks until the inode's open files that are closed by now have released their locks, or `caller` is closed itself.
+ */
+void badges_await_closes(uint64_t inode, uint64_t caller, uint64_t deadline);
 struct opener *badge_opener(uint64_t badge);           /* of one that is held */
 struct origin request_origin(const struct request *r); /* of a request on an open file */
 
@@ -86,4 +91,5 @@ void mirror_describe(const struct file *file, struct data_file *saved); /* the c
 /* serve_locks.c */
 err_t serve_lock(struct request *r, const struct file_lock_in *in, struct file_lock_out *out);
 err_t serve_lock_test(struct request *r, const struct file_lock_test_in *in, struct file_lock_test_out *out);
-void lock_waiters_wake(void); /* after a lock was released on this node */
+void serve_peer(struct envelope *envelope); /* rpc_receive, which it delays for QUERY_AFTER_CLOSES */
+void lock_waiters_wake(void);               /* after a lock was released on this node */

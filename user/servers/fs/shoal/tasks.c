@@ -88,6 +88,15 @@ err_t task_start(void (*run)(void *), void *argument)
     return err;
 }
 
+bool task_is_waiting(handle_t thread)
+{
+    enum { WAITING = 2 };
+    struct thread_info info;
+    const err_t err = os_control(thread, OP_THREAD_INFO, (uint64_t)&info, 0, 0, 0).err;
+    ASSERT(!err);
+    return info.state == WAITING;
+}
+
 static _Noreturn void out_of_memory(void)
 {
     os_log("fs: out of memory; uncommitted writes on this node are lost");

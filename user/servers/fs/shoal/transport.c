@@ -69,7 +69,7 @@ static void receive_until_closed(struct connection *c)
     struct envelope *envelope;
     c->sending = task_start(send_task, c) == E_OK;
     while (c->sending && !c->closed && channel_receive(&c->channel, DEADLINE_NEVER, &envelope) == E_OK) {
-        rpc_receive(&the_fs, envelope);
+        serve_peer(envelope);
         if (the_fs.replica.inbox.first)
             apply_back_pressure();
     }
@@ -133,7 +133,7 @@ static void accepted_task(void *argument)
     if (proven) {
         c->next = connections;
         connections = c;
-        rpc_receive(&the_fs, first);
+        serve_peer(first);
         receive_until_closed(c);
     }
     destroy(c);
