@@ -133,3 +133,9 @@ op leave 36 "For the job server: a task of this job leaves the file to /tmp. `ap
   in  string path[2039]
   out bool appended
   fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID
+
+op origin 37 "For the job server: `only_opened`: an open that would have kept its contents has created the file. `left`: a task has left it, or a directory above it"
+  in  string path[2039]
+  out bool only_opened
+  out bool left
+  fail E_NO_ENTRY, E_NOT_DIRECTORY, E_INVALID

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <idl/capture.h>
 #include <idl/control.h>
+#include <idl/directory.h>
 #include <idl/file.h>
 #include <idl/fs.h>
 #include <idl/names.h>
@@ -281,6 +282,8 @@ err_t fs_fence(CALL, handle_t authority) { processes.fences++; return E_OK; }
 err_t names_clone(CALL, const char *from, const char *to) { return link(from, to) ? E_IO : E_OK; }
 err_t names_view(CALL, uint64_t job, bool movable, const char *path, char *out) { return strcpy(out, path), E_OK; }
 err_t names_leave(CALL, uint64_t job, const char *path, bool *appended_out) { return *appended_out = false, E_OK; }
+err_t names_origin(CALL, const char *path, bool *only_opened_out, bool *left_out) { return E_NO_ENTRY; }
+err_t directory_rename_at(CALL, uint32_t flags, const char *from, const char *to, handle_t a, handle_t b) { return names_rename(service, deadline, from, to); }
 err_t names_attributes(CALL, const char *path, void *out, uint32_t room, uint32_t *length_out) { return E_NO_ENTRY; }
 err_t cluster_permissions(CALL, uint32_t *classes_out, char *prefix_out) { return E_NOT_SUPPORTED; }
 err_t names_rename(CALL, const char *from, const char *to) { return rename(from, to) ? E_IO : E_OK; }

@@ -120,6 +120,48 @@ def test_a_movable_task_appends_to_tmp_when_it_ends(sh):
     assert sh("job logs journal; cat /tmp/journal", target) == "given\na\ngiven\nold\na\n"
 
 
+def insert(database, value):
+    return f'sqlite3 {database} "create table if not exists r(v); insert into r values({value})"'
+
+
+def rows(sh, database):
+    return sh(f"sqlite3 /tmp/{database} 'select v from r'").split()
+
+
+@pytest.fixture(params=["--movable", "-n 2"])
+def in_view(sh, request):
+    """Gives the command that runs a script once, with its own files kept apart from /tmp."""
+    sh("cd /tmp; rm -rf v.*")
+    return lambda script: f"run --job --wait --name view --node 1 {request.param} '[ $SHOAL_RANK = 0 ] || exit 0; {script}'"
+
+
+def test_a_task_updates_the_file_that_it_opens(sh, in_view):
+    sh("; ".join(insert(name, 1) for name in ("v.db", "v.anew", "v.from")) + "; echo old | tee v.touched v.taken")
+    sh(in_view(f"{insert('v.db', 2)}; touch v.touched; rm v.anew; {insert('v.anew', 2)}; mv v.from v.to; {insert('v.to', 2)}; "
+               "echo new > v.own; ! ln v.own v.taken"))
+    assert [rows(sh, name) for name in ("v.db", "v.anew", "v.to")] == [["1", "2"], ["2"], ["1", "2"]]
+    assert sh("cat v.touched v.taken; [ ! -e v.from ]") == "old\nold\n"
+
+
+def test_a_task_replaces_no_file_whose_contents_it_has_not_seen(sh, in_view):
+    sh(f"mkdir v.dir; {insert('v.dir/db', 1)}; echo old | tee v.dir/touched v.dir/edited v.dir/emptied; ln -s touched v.dir/link")
+    sh(in_view(f"{insert('v.late', 2)}; {insert('/tmp/v.late', 1)}; mkdir -p v.dir; cd v.dir; {insert('db', 2)}; touch touched; "
+               "echo a >> edited; sed -i s/a/b/ edited; echo c >> link; echo new | sort -o emptied"), status=1)
+    assert [rows(sh, name) for name in ("v.late", "v.late.~*", "v.dir/db", "v.dir/db.~*")] == [["1"], ["2"]] * 2
+    assert sh("(cd v.dir; cat touched* edited* link* emptied*)").split() == ["old", "old", "b", "old", "c", "new"]
+    assert re.search(r"contents of /tmp/v.late on node 1, so its own file is /tmp/v.late.~[\d.]+~\n", sh("job logs view"))
+
+
+def test_tasks_that_open_one_new_name_all_keep_their_files(sh):
+    sh(f"cd /tmp; run --job --wait --node 1 -n 3 '{insert('ranks.db', '$SHOAL_RANK')}'")
+    sh(f"run --job --wait --node 1 --movable '{insert('ranks.db', 3)}'")
+    assert sh("for f in ranks.db*; do sqlite3 $f 'select v from r'; done | sort").split() == list("0123")
+
+
+def test_a_task_removes_nothing_from_tmp_through_its_scratch_directory(sh, in_view):
+    assert sh(f"echo old > v.file; {in_view('rm -f $SHOAL_SCRATCH/v.file; true')} > /dev/null 2>&1; cat v.file") == "old\n"
+
+
 def test_the_directory_can_be_given(sh):
     run = "cd /data/given; run --job --wait --node 1 -n 2 --name given"
     sh("mkdir -p /data/given/out; echo input > /tmp/input")

@@ -312,7 +312,10 @@ static err_t file_handle_truncate(struct request *r, const struct file_truncate_
     err_t err = file_for(r, OPEN_WRITE, &file);
     if (err)
         return err;
-    return file->kind == OPEN_MEMORY ? memfs_truncate(&names.fs, file->index, in->bytes, now_ns()) : E_INVALID;
+    if (file->kind != OPEN_MEMORY)
+        return E_INVALID;
+    views_note_truncate(file->index, in->bytes);
+    return memfs_truncate(&names.fs, file->index, in->bytes, now_ns());
 }
 
 /* ---- directories ---- */

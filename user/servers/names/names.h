@@ -141,6 +141,7 @@ void tasks_before_write(const struct request *r, uint32_t node, uint32_t count);
 /* views.c */
 err_t views_make(struct request *r, const struct names_view_in *in, struct names_view_out *out);
 err_t views_leave(struct request *r, const struct names_leave_in *in, struct names_leave_out *out);
+err_t views_origin(struct request *r, const struct names_origin_in *in, struct names_origin_out *out);
 /* What a request does with a path. */
 enum view_use {
     VIEW_IGNORED,
@@ -148,16 +149,22 @@ enum view_use {
     VIEW_READ,   /* opens an existing file without changing it */
     VIEW_WRITE,  /* opens a file and keeps its contents */
     VIEW_CHANGE, /* removes or renames a name, or sets attributes */
-    VIEW_SHARE,  /* appends, or gives a file of /tmp another name */
+    VIEW_SHARE,  /* appends, and needs the old contents or an existing file */
+    VIEW_APPEND, /* only appends, and would create the file */
     VIEW_CREATE,
-    VIEW_SECOND /* the new name of a rename or link */
+    VIEW_CREATE_NEW, /* and fails if the name exists */
+    VIEW_SECOND,     /* the new name of a rename */
+    VIEW_SECOND_NEW  /* that of a link, or of a rename that must not replace */
 };
 enum view_use views_use_of_open(uint32_t flags);
 /* For a step in a view: the directory that has the name. */
-uint32_t views_redirect(const struct vfs_step *step, enum view_use use);
+uint32_t views_redirect(const struct vfs_path *path, const struct vfs_step *step);
 /* After each request for paths. */
 void views_after(void);
 void views_before_rmdir(uint32_t dir);
+void views_note_truncate(uint32_t node, uint64_t bytes); /* before it happens */
+/* The origin of the contents that replace the node's. */
+enum memfs_origin views_origin_after(uint32_t node);
 void views_note_open(uint32_t node, uint32_t flags, bool is_new);
 uint32_t views_scratch(uint32_t dir);                  /* `dir` itself, unless it is a view beside one */
 uint32_t views_listed(uint32_t view, uint32_t record); /* the node in /tmp, or MEMFS_NONE */

@@ -41,7 +41,7 @@ bool tree_redirect(const struct vfs *v, const struct vfs_path *path, struct vfs_
 {
     const bool is_view = step->directory->id != names.tmp && path->use != VIEW_IGNORED;
     if (is_view)
-        *step->directory = nodes_describe(&names.nodes, views_redirect(step, path->use));
+        *step->directory = nodes_describe(&names.nodes, views_redirect(path, step));
     return (step->directory->id == names.tmp && old_shm_redirect(step)) || is_view;
 }
 
@@ -260,7 +260,7 @@ static err_t tree_link(struct request *r, const struct directory_link_at_in *in,
     struct vfs_path from, to;
     struct vfs_pair pair;
     err_t err = take_path(r, in->from_directory, in->from, in->follow, VIEW_CHANGE, &from);
-    if (err || (err = take_path(r, in->to_directory, in->to, false, VIEW_SECOND, &to)) ||
+    if (err || (err = take_path(r, in->to_directory, in->to, false, VIEW_SECOND_NEW, &to)) ||
         (err = vfs_link(&vfs, &from, &to, &pair)))
         return err;
     const uint32_t n = (uint32_t)pair.from.node.id;
@@ -270,9 +270,9 @@ static err_t tree_link(struct request *r, const struct directory_link_at_in *in,
     return err;
 }
 
-static void note_renamed(uint32_t n)
+static void note_renamed(uint32_t n, enum memfs_origin origin)
 {
-    names.fs.nodes[n].origin = ORIGIN_WRITTEN; /* it stands for the whole file of its new name */
+    names.fs.nodes[memfs_content(&names.fs, n)].origin = origin;
     (void)users_note(n, USE_RENAMES);
 }
 
@@ -281,18 +281,20 @@ static err_t tree_rename(struct request *r, const struct directory_rename_at_in 
 {
     struct vfs_path from, to;
     struct vfs_pair pair;
+    const enum view_use second = in->flags & RENAME_FLAG_NO_REPLACE ? VIEW_SECOND_NEW : VIEW_SECOND;
     err_t err = take_path(r, in->from_directory, in->from, false, VIEW_CHANGE, &from);
-    if (err || (err = take_path(r, in->to_directory, in->to, false, VIEW_SECOND, &to)) ||
+    if (err || (err = take_path(r, in->to_directory, in->to, false, second, &to)) ||
         (err = vfs_rename(&vfs, &from, &to, in->flags, &pair)) || pair.is_same)
         return err;
     const uint32_t n = (uint32_t)pair.from.node.id;
+    const enum memfs_origin origin = pair.to.exists ? views_origin_after((uint32_t)pair.to.node.id) : ORIGIN_WRITTEN;
     if (in->flags & RENAME_FLAG_EXCHANGE) {
         memfs_exchange(&names.fs, n, (uint32_t)pair.to.node.id, now_ns());
-        note_renamed((uint32_t)pair.to.node.id);
+        note_renamed((uint32_t)pair.to.node.id, views_origin_after(n));
     } else if ((err = memfs_rename(&names.fs, n, (uint32_t)pair.to.directory.id, pair.to.name, now_ns()))) {
         return err;
     }
-    note_renamed(n);
+    note_renamed(n, origin);
     return E_OK;
 }
 
@@ -307,7 +309,7 @@ static err_t tree_pipe(struct request *r, const struct names_pipe_in *in, struct
 static bool is_for_job_server(uint32_t op)
 {
     return op == NAMES_OP_RESERVE || op == NAMES_OP_SPONSOR || op == NAMES_OP_USAGE || op == NAMES_OP_CLONE ||
-           op == NAMES_OP_VIEW || op == NAMES_OP_LEAVE;
+           op == NAMES_OP_VIEW || op == NAMES_OP_LEAVE || op == NAMES_OP_ORIGIN;
 }
 
 err_t tree_dispatch(const void *service, struct request *r)
@@ -339,4 +341,5 @@ const struct directory_server directory_handlers = {.open_at = tree_open,
 const struct names_server tree_handlers = {
     VFS_NAMES_HANDLERS,       .space = tree_space,          .bind = devices_bind,     .pipe = tree_pipe,
     .counter = counters_make, .old_memory = old_shm_memory, .reserve = tasks_reserve, .sponsor = tasks_sponsor,
-    .usage = tasks_usage,     .clone = tasks_clone,         .view = views_make,       .leave = views_leave};
+    .usage = tasks_usage,     .clone = tasks_clone,         .view = views_make,       .leave = views_leave,
+    .origin = views_origin};

@@ -6,8 +6,13 @@
  * - What another task of the job has left in /tmp does not count as existing, so the order of the tasks does not
  * matter.
  * - A listing has the scratch directory's names and the recorded ones. A task's `rm *` leaves the rest of /tmp alone.
- * - The view of a movable task is its scratch directory itself, and only reads /tmp: a file that it changed there could
- *   not move. It does not see what any task has left.
+ * - A request that needs a free name finds it taken by what /tmp has, unless a task has left that.
+ * - The view of a movable task is its scratch directory itself. It does not see what any task has left. A file that it
+ *   changes in /tmp cannot move, so it appends to a file of its own, and only reads the directories of /tmp. An
+ *   absolute path may mean the scratch directory alone, so it removes and renames nothing in /tmp.
+ *
+ * So a task can open a name and get a new file, although /tmp has that name, or gets it later. The file's *origin*
+ * records that, and the job server then replaces nothing with it.
  *
  * The walk needs the permission to search both the view and the directory that has the name.
  * `rmdir` ends a view, whatever it lists. */
@@ -61,41 +66,62 @@ uint32_t views_listed(uint32_t view, uint32_t record)
 
 /* ---- where a name is ---- */
 
-static bool leads_to_tmp(uint32_t view, const char *name, enum view_use use)
+static bool movable_task_uses(const struct memfs_node *shared, const struct vfs_path *path, enum view_use use)
+{
+    if (shared->job || !request_mark(names.request).task) /* the mover's requests have no mark */
+        return false;
+    if (use <= VIEW_READ)
+        return true;
+    if (shared->kind == FILE_DIRECTORY)
+        return false;
+    if (use == VIEW_CHANGE || use == VIEW_CREATE_NEW)
+        return path->start != VFS_ROOT;
+    return use == VIEW_WRITE || use == VIEW_SHARE;
+}
+
+static bool leads_to_tmp(uint32_t view, const char *name, const struct vfs_path *path, enum view_use use)
 {
     const uint32_t shared = in_tmp(name);
     if (child(views_scratch(view), name) != MEMFS_NONE)
         return false;
-    if (names.fs.nodes[view].view == VIEW_ITSELF) /* the mover's requests have no mark */
-        return use <= VIEW_READ && shared != MEMFS_NONE && !content_of(shared)->job && request_mark(names.request).task;
-    if (use == VIEW_SHARE || child(view, name) != MEMFS_NONE)
+    if (use >= VIEW_SECOND) /* a file of /tmp stays there */
         return true;
-    return use != VIEW_CREATE && shared != MEMFS_NONE && content_of(shared)->job != names.fs.nodes[view].job;
+    if (names.fs.nodes[view].view == VIEW_ITSELF)
+        return shared != MEMFS_NONE && movable_task_uses(content_of(shared), path, use);
+    if (use == VIEW_SHARE || use == VIEW_APPEND || child(view, name) != MEMFS_NONE)
+        return true;
+    if (use == VIEW_CREATE || shared == MEMFS_NONE)
+        return false;
+    const uint64_t left_by = content_of(shared)->job;
+    return use == VIEW_CREATE_NEW ? !left_by : left_by != names.fs.nodes[view].job;
 }
 
-uint32_t views_redirect(const struct vfs_step *step, enum view_use use)
+uint32_t views_redirect(const struct vfs_path *path, const struct vfs_step *step)
 {
     const uint32_t view = (uint32_t)step->directory->id;
-    struct detour *d = &detours[use == VIEW_SECOND];
-    if (use == VIEW_SECOND)
-        use = detours[0].view == MEMFS_ROOT ? VIEW_CREATE : VIEW_SHARE;
+    enum view_use use = path->use;
+    struct detour *d = &detours[use >= VIEW_SECOND];
+    if (use >= VIEW_SECOND && detours[0].view == MEMFS_ROOT)
+        use = use == VIEW_SECOND ? VIEW_CREATE : VIEW_CREATE_NEW;
     if (!step->is_last && use > VIEW_READ) /* all in a directory is where the directory is */
         use = VIEW_WRITE;
     memcpy(d->name, step->name, step->bytes);
     d->name[step->bytes] = 0;
-    if (!leads_to_tmp(view, d->name, use))
+    if (!leads_to_tmp(view, d->name, path, use))
         return views_scratch(view);
     d->view = view;
-    d->is_recorded = use != VIEW_LOOK && use != VIEW_CHANGE;
+    d->is_recorded = use != VIEW_LOOK && use != VIEW_CHANGE && use != VIEW_CREATE_NEW;
     return names.tmp;
 }
 
 enum view_use views_use_of_open(uint32_t flags)
 {
-    if (flags & OPEN_CREATE && flags & (OPEN_TRUNCATE | OPEN_EXCLUSIVE))
+    if (flags & OPEN_CREATE && flags & OPEN_EXCLUSIVE)
+        return VIEW_CREATE_NEW;
+    if (flags & OPEN_CREATE && flags & OPEN_TRUNCATE)
         return VIEW_CREATE;
     if (flags & OPEN_APPEND)
-        return VIEW_SHARE;
+        return flags & OPEN_CREATE && !(flags & OPEN_READ) ? VIEW_APPEND : VIEW_SHARE;
     return flags & (OPEN_WRITE | OPEN_CREATE) ? VIEW_WRITE : VIEW_READ;
 }
 
@@ -158,15 +184,42 @@ void views_before_rmdir(uint32_t dir)
 
 /* ---- what a task leaves ---- */
 
+/* The task may have made them from the part that it has seen, as `sed -i` does. */
+enum memfs_origin views_origin_after(uint32_t n)
+{
+    const struct memfs_node *node = content_of(n);
+    return node->origin != ORIGIN_WRITTEN && node->bytes ? ORIGIN_TOUCHED : ORIGIN_WRITTEN;
+}
+
+/* `dd` and `sort -o` empty their output only after they have opened it. */
+void views_note_truncate(uint32_t n, uint64_t bytes)
+{
+    if (!bytes)
+        content_of(n)->origin = views_origin_after(n);
+}
+
 void views_note_open(uint32_t n, uint32_t flags, bool is_new)
 {
     struct memfs_node *node = &names.fs.nodes[n];
     if (flags & (OPEN_TRUNCATE | OPEN_EXCLUSIVE)) {
-        node->origin = ORIGIN_WRITTEN;
+        node->origin = views_origin_after(n);
         node->job = 0;
     } else if (is_new || (node->origin == ORIGIN_TOUCHED && !node->bytes)) {
         node->origin = flags & OPEN_APPEND ? ORIGIN_APPENDED : ORIGIN_TOUCHED;
     }
+}
+
+err_t views_origin(struct request *r, const struct names_origin_in *in, struct names_origin_out *out)
+{
+    uint32_t n;
+    const err_t err = tree_find_node(in->path, E_INVALID, &n);
+    if (err)
+        return err;
+    out->only_opened = content_of(n)->origin != ORIGIN_WRITTEN;
+    while (n != MEMFS_ROOT && !content_of(n)->job)
+        n = names.fs.nodes[n].parent;
+    out->left = n != MEMFS_ROOT;
+    return E_OK;
 }
 
 err_t views_leave(struct request *r, const struct names_leave_in *in, struct names_leave_out *out)

@@ -2,12 +2,13 @@
  *
  * Release 0.2 ran a job without inputs in /tmp, and its scripts look for their files there. Release 0.3 gave the tasks
  * of an array a directory each. So a task that may have others beside it gets a view (user/servers/names/views.c),
- * and its own files go to /tmp when it ends.
+ * and its own files go to /tmp when it ends. Only a file that the task has meant to overwrite replaces another.
  *
  * The job server has the admin role. It reaches the task's files with the task's role, in a server that follows no
  * links. */
-#include <abi/file.h>
+#include <abi/directory.h>
 #include <errno.h>
+#include <idl/directory.h>
 #include <idl/names.h>
 #include <shoal/fd.h>
 #include <sys/stat.h>
@@ -107,19 +108,53 @@ static err_t append_file(const struct leaving *l, const char *path, const char *
     return err ? err : names_unlink(l->names, DEADLINE_NEVER, false, path);
 }
 
+static err_t move_to_free_name(const struct leaving *l, const char *path, const char *target)
+{
+    return directory_rename_at(l->names, DEADLINE_NEVER, RENAME_FLAG_NO_REPLACE, path, target, l->names, l->names);
+}
+
+/* The task has opened the name and has not seen the target's contents. That is as intended if a task has left them. */
+static err_t keep_both(const struct leaving *l, const char *path, const char *target)
+{
+    struct file_attributes own;
+    bool is_left;
+    err_t err = names_attributes(l->names, DEADLINE_NEVER, path, &own, sizeof own, NULL);
+    if (err || !own.bytes || (err = names_origin(node_names(), DEADLINE_NEVER, target, NULL, &is_left)))
+        return err;
+    char *beside = malloc(STORE_PATH_MAX);
+    if (!beside)
+        return E_NO_MEMORY;
+    snprintf(beside, STORE_PATH_MAX, "%s.~%llu.%u~", target, (unsigned long long)l->task->row.job,
+             l->task->row.allocation);
+    err = move_to_free_name(l, path, beside);
+    if (!err)
+        output_note(l->task, "this task has not seen the contents of %s on node %u, so its own file is %s", target,
+                    l->task->row.node, beside);
+    if (!err && !is_left)
+        fail_to_keep(l->task, target, "it exists; use an absolute path to update it");
+    free(beside);
+    return err;
+}
+
 /* E_NOT_EMPTY: both are directories. */
 static err_t move_file(struct leaving *l, const char *path, const char *target)
 {
     struct file_attributes old = {0};
-    bool appended;
+    bool appended, only_opened;
     err_t err = names_leave(node_names(), DEADLINE_NEVER, l->task->row.job, path, &appended);
+    if (err || (err = move_to_free_name(l, path, target)) != E_EXISTS)
+        return err;
+    if (names_attributes(l->names, DEADLINE_NEVER, target, &old, sizeof old, NULL) != E_OK)
+        return move_to_free_name(l, path, target);
+    if (appended && old.kind == FILE_REGULAR)
+        return append_file(l, path, target);
+    err = names_origin(node_names(), DEADLINE_NEVER, path, &only_opened, NULL);
     if (err)
         return err;
-    const bool exists = names_attributes(l->names, DEADLINE_NEVER, target, &old, sizeof old, NULL) == E_OK;
-    if (exists && appended && old.kind == FILE_REGULAR)
-        return append_file(l, path, target);
+    if (only_opened)
+        return keep_both(l, path, target);
     err = names_rename(l->names, DEADLINE_NEVER, path, target);
-    if (!err && exists && old.kind != FILE_DIRECTORY && !l->replaced++)
+    if (!err && old.kind != FILE_DIRECTORY && !l->replaced++)
         strlcpy(l->first_replaced, target, sizeof l->first_replaced);
     return err;
 }
