@@ -35,6 +35,8 @@ enum startup_handle {
 
 /* In fd_mask. A program of release 0.2 passes STARTUP_DIRECTORY on even after chdir, but without this bit. */
 #define STARTUP_DIRECTORY_IS_CURRENT (1u << 31)
+/* In fd_mask. The process has taken record locks before its exec, so `close` and `exit` must release them. */
+#define STARTUP_HAS_RECORD_LOCKS (1u << 30)
 
 struct startup {
     uint64_t magic;

@@ -4,6 +4,7 @@ import pytest
 from access_clients import ok, run, runner, shell
 from clusters import booted
 from limits import HANG_S
+from sdk_build import TOP
 
 pytestmark = pytest.mark.gate
 # 43 KB: less than a chunk, so that /data meets the error only when it commits.
@@ -26,10 +27,18 @@ def full():
     "lua -e 'io.open(\"f\", \"w\"):write((\"x\"):rep(40000))'",
     f"echo \"$({LINES})\" > f", f"{{ echo \"$({LINES})\"; /bin/true; }} > f", f"exec 3> f; echo \"$({LINES})\" >&3 && exec 3>&-",
     f"on 2 {LINES} > f", f"on 2 sh -c '{LINES} > /data/out/f'",
-    *(f"careless_writer {how} f" for how in ("exit", "stream", "dup2", "sync", "exec", "fork"))])
+    *(f"careless_writer {how} f" for how in ("exit", "stream", "dup2", "sync", "exec", "search", "munmap", "fork"))])
 def test_lost_output_fails_the_command(full, command):
     result = full.exec(1, f"(cd /data/out; {command})", limit=HANG_S)
     assert result.status != 0 and "No space left" in result.text, result
+
+
+def test_lost_output_fails_a_linux_program(full, tmp_path):
+    ok(run("gcc", "-static", "-s", "-D_GNU_SOURCE", TOP / "tests/guest/careless_writer.c", "-o", tmp_path / "careless"))
+    ok(runner(full, "cp", tmp_path / "careless", "1:/tmp/careless"))
+    for how in ("close_range", "dup2", "search", "munmap", "stream"):
+        result = full.exec(1, f"chmod +x /tmp/careless; /tmp/careless {how} /data/out/f", limit=HANG_S)
+        assert result.status == 1 and result.text.count("No space left") == 1, (how, result)
 
 
 def test_a_job_that_loses_its_output_fails(full):

@@ -191,7 +191,8 @@ void fd_set_close_on_exec(int fd, bool on)
     table[fd].close_on_exec = on;
 }
 
-int close(int fd)
+/* Returns the descriptor's reference, or NULL. */
+static struct open_file *take(int fd)
 {
     struct open_file *file = NULL;
     libc_lock();
@@ -200,6 +201,21 @@ int close(int fd)
         set(fd, NULL, false);
     }
     libc_unlock();
+    return file;
+}
+
+void shoal_fd_discard(int fd)
+{
+    struct open_file *file = take(fd);
+    if (!file)
+        return;
+    file_replaced(file);
+    file_release(file);
+}
+
+int close(int fd)
+{
+    struct open_file *file = take(fd);
     if (!file) {
         errno = EBADF;
         return -1;

@@ -2,6 +2,7 @@
 #include <abi/directory.h>
 #include <fcntl.h>
 #include <idl/file.h>
+#include <os/startup.h>
 #include <shoal/fd.h>
 #include <shoal/files.h>
 #include <signal.h>
@@ -16,6 +17,11 @@
 
 /* Most processes do neither, and then close and exit cost no calls. */
 static bool took_record_locks, wrote_durable_files;
+
+bool files_may_have_record_locks(void)
+{
+    return took_record_locks || os_startup()->fd_mask & STARTUP_HAS_RECORD_LOCKS;
+}
 
 /* ---- durability ---- */
 
@@ -90,8 +96,9 @@ static void print_error(const char *what, err_t err)
 err_t files_commit(void)
 {
     write_error_unreported(commit_all());
-    err_t err = write_error_take_unreported();
-    if (err)
+    bool is_new;
+    const err_t err = write_error_pending(&is_new);
+    if (is_new)
         print_error(": write error: ", err);
     return err;
 }
@@ -127,7 +134,7 @@ err_t file_closing(struct open_file *file)
     if (file->ahead)
         read_ahead_end(file);
     err_t err = commit_if_modified(file);
-    if (took_record_locks && file_kind(file) == FILE_REGULAR)
+    if (files_may_have_record_locks() && file_kind(file) == FILE_REGULAR)
         (void)file_lock(file->handle, DEADLINE_NEVER, FILE_UNLOCKED, false, (uint64_t)getpid(), 0, UINT64_MAX);
     return file->lost_input ? E_IO : err;
 }
@@ -135,7 +142,7 @@ err_t file_closing(struct open_file *file)
 int files_exiting(int status)
 {
     const err_t unread = read_ahead_finish(), err = files_commit();
-    if (took_record_locks)
+    if (files_may_have_record_locks())
         (void)for_each_file(file_closing);
     if (unread && !err)
         print_error(": cannot return unread input: ", unread);

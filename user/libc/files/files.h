@@ -91,13 +91,15 @@ int tty_open(const char *absolute, int flags);
 /* --- file_state.c --- */
 /* F_GETLK, F_SETLK, F_SETLKW and their F_OFD_ variants. */
 int file_record_lock(int fd, int command, struct flock *lock);
+/* Whether this process has ever asked for one, also before an exec. */
+bool files_may_have_record_locks(void);
 /* Tells the server about a change of O_APPEND. */
 int file_set_append(struct open_file *file, bool append);
 /* After data was written or the length changed. */
 err_t file_modified(struct open_file *file);
 /* Before a descriptor gives up its reference: commits data and releases record locks. */
 err_t file_closing(struct open_file *file);
-/* The same for dup2, which cannot return an error. */
+/* The same for dup2 and other calls that cannot return an error. */
 void file_replaced(struct open_file *file);
 /* Before exit or exec: commits what this process wrote through descriptors and shared mappings. If that fails, or an
  * earlier loss was never reported, prints the error and returns it. */
@@ -114,4 +116,5 @@ void write_errors_exiting(void);
 err_t write_error_returned(err_t err);
 /* Notes an error that the present call cannot return. */
 void write_error_unreported(err_t err);
-err_t write_error_take_unreported(void);
+/* That error, which stays. `is_new_out`: the caller is the first to get it, and prints it. */
+err_t write_error_pending(bool *is_new_out);

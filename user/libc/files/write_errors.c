@@ -1,11 +1,12 @@
 /* Writes to regular files that were not stored. /data buffers writes, so the error may come only with a call that
- * cannot return it: dup2, sync, or the streams that exit flushes. Such an error fails the next exec, or the exit. */
+ * cannot return it: dup2, close_range, sync, or the streams that exit flushes. munmap and exec do return it, but
+ * programs take that for another error or ignore it. Such an error fails every later exec, and the exit. */
 #include <shoal/fd.h>
 
 #include "files.h"
 
 static err_t any_error, unreported_error;
-static bool exiting;
+static bool exiting, was_printed;
 
 void write_errors_exiting(void)
 {
@@ -27,14 +28,17 @@ void write_error_unreported(err_t err)
         __atomic_store_n(&unreported_error, err, __ATOMIC_RELAXED);
 }
 
-err_t write_error_take_unreported(void)
+err_t write_error_pending(bool *is_new_out)
 {
-    return __atomic_exchange_n(&unreported_error, E_OK, __ATOMIC_RELAXED);
+    const err_t err = __atomic_load_n(&unreported_error, __ATOMIC_RELAXED);
+    *is_new_out = err && !__atomic_exchange_n(&was_printed, true, __ATOMIC_RELAXED);
+    return err;
 }
 
 int shoal_take_write_error(void)
 {
     err_t err = __atomic_exchange_n(&any_error, E_OK, __ATOMIC_RELAXED);
-    (void)write_error_take_unreported();
+    __atomic_store_n(&unreported_error, E_OK, __ATOMIC_RELAXED);
+    __atomic_store_n(&was_printed, false, __ATOMIC_RELAXED);
     return err ? libc_errno(err) : 0;
 }

@@ -143,6 +143,7 @@ int munmap(void *at, size_t bytes)
     err_t err = os_vm_unmap(os_process(), (uint64_t)at, pages_up(bytes));
     if (leaves)
         views_left(!err);
+    write_error_unreported(not_written);
     return libc_result(err && err != E_NOT_FOUND ? err : not_written);
 }
 

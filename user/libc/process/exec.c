@@ -48,6 +48,8 @@ static err_t become(struct program *p, bool report)
     p->load.handles[STARTUP_THREAD] = os_self()->handle;
     p->load.handles[STARTUP_BUDGET] = os_budget();
     p->load.handles[STARTUP_CONTROL] = os_startup_handle(STARTUP_CONTROL);
+    if (files_may_have_record_locks())
+        p->load.fd_mask |= STARTUP_HAS_RECORD_LOCKS;
     p->load.process_id = os_startup()->process_id;
     p->loaded.ipc_buffer = (uint64_t)os_ipc_buffer();
     err_t err = descriptors_copy(&d, 0);

@@ -1,6 +1,7 @@
 /* posix_spawn: the parent loads the program onto the child's Budget and starts it, without copying itself. */
 #include <fcntl.h>
 #include <idl/process.h>
+#include <shoal/runtime.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -31,7 +32,7 @@ static int apply(struct descriptors *d, const struct spawn_action *action)
         if (fd < 0)
             return errno;
         file = file_of(fd);
-        close(fd);
+        shoal_fd_discard(fd);
     } else if (action->kind == SPAWN_DUP2) {
         file = action->from < d->count ? d->at[action->from].file : NULL;
         if (!file)

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <shoal/runtime.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -90,7 +91,7 @@ static int open_as(int fd, const char *path, const char *mode)
     if (opened < 0 || fd < 0 || opened == fd)
         return opened;
     const int result = dup3(opened, fd, flags & O_CLOEXEC), error = errno;
-    close(opened);
+    shoal_fd_discard(opened);
     errno = error;
     return result;
 }

@@ -107,9 +107,16 @@ LINUX_CALL(close_range, unsigned first, unsigned last, unsigned flags)
     enum { ON_EXEC = 4 };
     if (first > last || (flags & ~ON_EXEC))
         return first > last ? -EINVAL : unsupported(EINVAL, "flags", flags);
-    for (unsigned fd = first; fd <= last && fd < (unsigned)shoal_fd_end(); fd++)
-        if (!trace_owns((int)fd))
-            (void)(flags ? fcntl((int)fd, F_SETFD, (long)FD_CLOEXEC) : linux_close((int)fd));
+    for (unsigned fd = first; fd <= last && fd < (unsigned)shoal_fd_end(); fd++) {
+        if (trace_owns((int)fd))
+            continue;
+        if (flags) {
+            (void)fcntl((int)fd, F_SETFD, (long)FD_CLOEXEC);
+        } else {
+            note_remove((int)fd);
+            shoal_fd_discard((int)fd);
+        }
+    }
     return 0;
 }
 
@@ -206,7 +213,9 @@ LINUX_CALL(fcntl, int fd, int command, uint64_t argument)
     case SETOWN:
         return sigio_set_owner(fd, (pid_t)argument);
     case GETOWN:
-        return note_of(fd) ? note_of(fd)->input_owner : fcntl(fd, F_GETFD) < 0 ? -EBADF : 0;
+        if (note_of(fd))
+            return note_of(fd)->input_owner;
+        return fcntl(fd, F_GETFD) < 0 ? -EBADF : 0;
     case GETLK:
     case SETLK:
     case SETLKW:

@@ -13,6 +13,8 @@
 int shoal_errno(err_t err); /* 0 for E_OK */
 /* No descriptor from this one on is open. */
 int shoal_fd_end(void);
+/* close, for a call that cannot return its error. Lost writes then fail the exit. */
+void shoal_fd_discard(int fd);
 uint32_t shoal_fd_kind(int fd); /* enum file_kind; 0: it is not open */
 /* The absolute path of `path` in `directory`, with links resolved. `absolute` has PATH_MAX bytes. */
 int shoal_path_at(int directory, const char *path, char *absolute);
