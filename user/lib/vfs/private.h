@@ -1,6 +1,7 @@
 /* Between the files of the library. */
 #pragma once
 
+#include <base/assert.h>
 #include <vfs/vfs.h>
 
 #define TRY(call)                                                                                                      \
@@ -9,6 +10,12 @@
         if (tried)                                                                                                     \
             return tried;                                                                                              \
     } while (0)
+
+/* Whether `directory` and `name` are valid. */
+static inline bool vfs_has_name(const struct vfs_place *p)
+{
+    return p->ending == VFS_ENDS_IN_NAME && p->name_bytes && p->name_bytes <= VFS_NAME_MAX && !p->name[p->name_bytes];
+}
 
 /* ---- walk.c ---- */
 

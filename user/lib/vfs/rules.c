@@ -1,4 +1,7 @@
-/* The rules for opening, creating, removing, linking and renaming, in the order of Linux's checks. */
+/* The rules for opening, creating, removing, linking and renaming, in the order of Linux's checks.
+ *
+ * - A name that a server may add is free, and its directory was not removed.
+ * - A name that it may remove or replace exists. The path ends in that name, not in ".", ".." or the root. */
 #include "private.h"
 
 #define OPEN_CHANGES (OPEN_WRITE | OPEN_TRUNCATE | OPEN_APPEND)
@@ -17,6 +20,7 @@ static bool is_in_removed_directory(const struct vfs_place *p)
 
 static err_t check_add(const struct vfs *v, const struct vfs_place *p, uint32_t kind)
 {
+    ASSERT(!p->exists && vfs_has_name(p) && !is_in_removed_directory(p));
     if (!vfs_may_add(v->user, p, kind))
         return E_ACCESS;
     return p->directory.traits & VFS_CLOSED ? E_READ_ONLY : E_OK;
@@ -64,6 +68,7 @@ static err_t find_for_creation(const struct vfs *v, const struct vfs_path *path,
 
 static err_t check_open(const struct vfs *v, const struct vfs_place *p, uint32_t flags)
 {
+    ASSERT(p->exists);
     if (p->node.kind == FILE_SYMLINK && (!(flags & OPEN_NAME_ONLY) || flags & OPEN_DIRECTORY))
         return E_SYMLINK;
     if (flags & OPEN_DIRECTORY && !is_directory(p))
@@ -84,6 +89,7 @@ err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags,
     TRY(flags & OPEN_CREATE ? find_for_creation(v, path, flags, p) : vfs_find(v, path, p));
     if (p->exists)
         return check_open(v, p, flags);
+    ASSERT(flags & OPEN_CREATE);
     TRY(check_add(v, p, FILE_REGULAR));
     vfs_describe_new(v, p, FILE_REGULAR, mode);
     return E_OK;
@@ -94,6 +100,7 @@ err_t vfs_open(const struct vfs *v, const struct vfs_path *path, uint32_t flags,
 /* The name is to go, or to be replaced, as one of that kind. */
 static err_t check_loss(const struct vfs_place *p, bool as_directory)
 {
+    ASSERT(p->exists && vfs_has_name(p));
     if (p->node.traits & VFS_FIXED)
         return E_READ_ONLY;
     if (is_directory(p) != as_directory)
@@ -167,6 +174,8 @@ err_t vfs_rename(const struct vfs *v, const struct vfs_path *from_path, const st
     TRY(vfs_walk(v, from_path, from));
     TRY(vfs_walk(v, to_path, to));
     TRY(check_rename_names(from, to, flags));
+    ASSERT(vfs_has_name(from) && vfs_has_name(to));
+    ASSERT(from->exists && (to->exists || !exchanges));
     TRY(check_apart(v, from, to, E_INVALID));
     TRY(check_apart(v, to, from, exchanges ? E_INVALID : E_NOT_EMPTY));
     if (to->exists)
@@ -178,5 +187,8 @@ err_t vfs_rename(const struct vfs *v, const struct vfs_path *from_path, const st
     if ((from->directory.traits | to->directory.traits) & VFS_CLOSED)
         return E_READ_ONLY;
     TRY(check_loss(from, is_directory(from)));
-    return to->exists ? check_loss(to, is_directory(exchanges ? to : from)) : E_OK;
+    if (!to->exists)
+        return E_OK;
+    const bool as_directory = is_directory(exchanges ? to : from);
+    return check_loss(to, as_directory);
 }

@@ -1,4 +1,10 @@
-/* The walk along a path. */
+/* The walk along a path.
+ *
+ * - Each step starts at a node that exists. Only the last name may be missing, and the place then has that name.
+ * - A back end looks up only names of 1 to VFS_NAME_MAX bytes, and never "." or "..", also after a redirection.
+ * - A walk follows at most LINKS_MAX links, which bounds its recursion. After a redirection it follows none.
+ *
+ * The assertions here and in the rules hold for any path and any stored data. So none is about a node's attributes. */
 #include <base/mem.h>
 #include <os/owners.h>
 
@@ -7,6 +13,11 @@
 #define LINKS_MAX 8u /* each takes VFS_TARGET_BYTES of the stack. libc follows longer chains */
 
 static err_t walk_text(struct vfs_walk *w, const char *text, bool is_final, struct vfs_place *p);
+
+static bool is_dots(const struct vfs_step *step)
+{
+    return step->name[0] == '.' && step->bytes <= 2 && step->name[step->bytes - 1] == '.';
+}
 
 static err_t check_mount_point(const struct vfs_walk *w, const struct vfs_node *node)
 {
@@ -26,6 +37,7 @@ __attribute__((noinline)) static err_t follow(struct vfs_walk *w, bool is_final,
 {
     char target[VFS_TARGET_BYTES];
     const struct vfs *v = w->v;
+    ASSERT(p->exists && w->links <= LINKS_MAX);
     if ((!v->is_callers_root && w->path->start == VFS_ROOT) || w->is_redirected || ++w->links > LINKS_MAX)
         return E_SYMLINK;
     TRY(v->ops->readlink(v, &p->node, target));
@@ -63,6 +75,8 @@ static err_t step_down(struct vfs_walk *w, struct vfs_step *step, struct vfs_pla
         return E_TOO_LONG;
     const bool is_removed = p->directory.traits & VFS_REMOVED;
     if (p->directory.traits & VFS_REDIRECTS && !is_removed && v->ops->redirect(v, w->path, step)) {
+        ASSERT(step->directory == &p->directory);
+        ASSERT(step->bytes && step->bytes <= VFS_NAME_MAX && !is_dots(step));
         w->is_redirected = true;
         if (!vfs_permits(v->user, &p->directory, MAY_SEARCH))
             return E_ACCESS;
@@ -83,10 +97,11 @@ static err_t step_down(struct vfs_walk *w, struct vfs_step *step, struct vfs_pla
 
 static err_t take_step(struct vfs_walk *w, struct vfs_step *step, struct vfs_place *p)
 {
+    ASSERT(p->exists && step->bytes);
     p->directory = p->node;
     if (!vfs_permits(w->v->user, &p->directory, MAY_SEARCH))
         return E_ACCESS;
-    if (step->name[0] != '.' || step->bytes > 2 || step->name[step->bytes - 1] != '.')
+    if (!is_dots(step))
         return step_down(w, step, p);
     if (step->bytes == 2)
         return step_up(w, p);
@@ -112,11 +127,13 @@ static err_t walk_text(struct vfs_walk *w, const char *text, bool is_final, stru
         if (*text)
             TRY(enter(w, p));
     }
+    ASSERT(p->exists || !is_final || vfs_has_name(p));
     return E_OK;
 }
 
 err_t vfs_walk_begin(struct vfs_walk *w, struct vfs_place *p)
 {
+    ASSERT(!w->links && !w->is_redirected);
     p->has_final_slash = false;
     TRY(begin_at(w, w->path->start, p));
     return walk_text(w, w->path->text, true, p);

@@ -72,8 +72,11 @@ int fstatat(int directory, const char *restrict path, struct stat *restrict stat
     int named = file_descriptor_named(path);
     if (flags & ~AT_SYMLINK_NOFOLLOW)
         return libc_fail(EINVAL);
-    if (named >= 0)
-        return fstat(named, status) ? libc_fail(errno == EBADF ? ENOENT : errno) : 0;
+    if (named >= 0) {
+        if (fstat(named, status) == 0)
+            return 0;
+        return libc_fail(errno == EBADF ? ENOENT : errno);
+    }
     if (path && tty_is_path(path))
         return terminal_status(path, status);
     return libc_result(path_attributes(directory, path, !flags, &attributes)) ? -1 : fill_status(status, &attributes);
@@ -290,9 +293,11 @@ static err_t request_space(handle_t server, const char *absolute, void *context)
 static int describe_device(dev_t device, struct statvfs *out)
 {
     struct names_space_out s;
-    const char *root = device == FILE_DEVICE_DATA                                    ? "/data"
-                       : device == FILE_DEVICE_BUNDLE || device == FILE_DEVICE_IMAGE ? "/"
-                                                                                     : "/tmp";
+    const char *root = "/tmp";
+    if (device == FILE_DEVICE_DATA)
+        root = "/data";
+    else if (device == FILE_DEVICE_BUNDLE || device == FILE_DEVICE_IMAGE)
+        root = "/";
     if (libc_result(mount_call(root, request_space, &s)))
         return -1;
     *out = (struct statvfs){.f_bsize = PAGE_BYTES,

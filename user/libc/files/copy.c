@@ -43,7 +43,9 @@ ssize_t shoal_copy(struct shoal_file_place from, struct shoal_file_place to, siz
         written = put(to, buffer, (size_t)got);
         done += written > 0 ? (size_t)written : 0;
     }
-    const int error = written >= 0 ? 0 : errno == ESPIPE ? EINVAL : errno;
+    int error = 0;
+    if (written < 0)
+        error = errno == ESPIPE ? EINVAL : errno;
     free(buffer);
     if (!done)
         return error ? libc_fail(error) : 0;
@@ -65,7 +67,9 @@ int shoal_pipe_capacity(int fd, uint32_t wanted)
     const err_t err = file_capacity(shoal_fd_handle(fd), DEADLINE_NEVER, wanted, &capacity);
     if (err == E_BAD_SYSCALL || err == E_NOT_SUPPORTED)
         return wanted > USUAL_BYTES ? libc_fail(EPERM) : USUAL_BYTES;
-    return libc_result(err == E_FULL ? E_NO_MEMORY : err) ? -1 : (int)capacity;
+    if (err)
+        return libc_result(err == E_FULL ? E_NO_MEMORY : err);
+    return (int)capacity;
 }
 
 /* A pipe's size is what it holds. More than fits could wait for a reader that is the caller itself. */
@@ -81,7 +85,9 @@ static size_t pipe_space(int fd)
 static int await_pipe(int fd, short event, bool may_wait)
 {
     const int ready = poll(&(struct pollfd){fd, event, 0}, 1, may_wait && !(fcntl(fd, F_GETFL) & O_NONBLOCK) ? -1 : 0);
-    return ready > 0 ? 0 : ready == 0 ? libc_fail(EAGAIN) : -1;
+    if (ready == 0)
+        return libc_fail(EAGAIN);
+    return ready > 0 ? 0 : -1;
 }
 
 /* Blocks. For input that cannot be given back, when another writer has taken the space that the pipe had. */

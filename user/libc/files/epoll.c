@@ -263,8 +263,9 @@ int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
     if (operation != EPOLL_CTL_DEL && !event)
         return libc_fail(EFAULT);
     struct open_file *instance = file_of(epoll), *file = instance ? file_of(fd) : NULL;
-    err_t err =
-        file ? check_change(instance, operation, file, operation == EPOLL_CTL_DEL ? 0 : event->events) : E_BAD_HANDLE;
+    err_t err = E_BAD_HANDLE;
+    if (file)
+        err = check_change(instance, operation, file, operation == EPOLL_CTL_DEL ? 0 : event->events);
     if (!err) {
         enter(instance->epoll);
         err = change(instance->epoll, (enum watch_action)operation, fd, file,
@@ -361,9 +362,9 @@ static int collect(struct epoll *e, uint32_t set, struct epoll_event *events, in
             return report_lost(e, set, events, most);
         if (err)
             return err == E_FULL ? libc_fail(ENOMEM) : 0; /* a node that is out of reach is asked again later */
-        count = bytes ? report(e, found, bytes / sizeof *found < (size_t)most ? bytes / sizeof *found : (uint32_t)most,
-                               events)
-                      : 0;
+        const uint32_t received = bytes / sizeof *found;
+        const uint32_t taken = received < (size_t)most ? received : (uint32_t)most;
+        count = bytes ? report(e, found, taken, events) : 0;
     } while (bytes && !count);
     return count;
 }

@@ -199,7 +199,9 @@ int file_set_append(struct open_file *file, bool append)
 
 static int lock_result(err_t err)
 {
-    return err == E_FULL ? libc_fail(ENOLCK) : libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
+    if (err == E_FULL)
+        return libc_fail(ENOLCK);
+    return libc_result(err == E_BAD_SYSCALL ? E_INVALID : err);
 }
 
 static uint32_t type_to_send(const struct file_lock_in *lock)
@@ -281,7 +283,8 @@ static int range_of(int fd, const struct flock *lock, struct file_lock_in *out)
     if (start < 0 || other_end < 0)
         return libc_fail(EINVAL);
     out->first = (uint64_t)(lock->l_len < 0 ? other_end : start);
-    out->last = lock->l_len == 0 ? UINT64_MAX : (uint64_t)(lock->l_len < 0 ? start - 1 : other_end);
+    const off_t last = lock->l_len < 0 ? start - 1 : other_end;
+    out->last = lock->l_len == 0 ? UINT64_MAX : (uint64_t)last;
     return 0;
 }
 

@@ -1,9 +1,15 @@
-/* Paths: made absolute, and cleared of symbolic links. */
+/* Paths: made absolute, and cleared of symbolic links.
+ *
+ * - The resolved part is shorter than ABSOLUTE_BYTES, so its terminator fits. The root has length 0.
+ * - The remainder lies within `pending`. A step shortens it or follows one of at most SYMLOOP_MAX links, so a walk
+ * ends.
+ * - Only a name that the walk has just appended is followed as a link. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <idl/directory.h>
 #include <idl/names.h>
 #include <limits.h>
+#include <os/log.h>
 #include <os/startup.h>
 #include <os/syscall.h>
 #include <shoal/runtime.h>
@@ -82,6 +88,7 @@ static err_t start_at(int directory, const char *path, char absolute[ABSOLUTE_BY
 
 static void terminate(char *absolute, size_t length)
 {
+    OS_ASSERT(length < ABSOLUTE_BYTES);
     strcpy(absolute + length, length ? "" : "/");
 }
 
@@ -96,6 +103,7 @@ struct walk {
 static err_t push_front(struct walk *w, const char *text)
 {
     size_t bytes = strlen(text);
+    OS_ASSERT(w->rest >= w->pending && w->rest < w->pending + sizeof w->pending);
     if (bytes > (size_t)(w->rest - w->pending))
         return E_TOO_LONG;
     w->rest = memcpy(w->rest - bytes, text, bytes);
@@ -105,16 +113,19 @@ static err_t push_front(struct walk *w, const char *text)
 static err_t follow_link(struct walk *w)
 {
     char target[PATH_MAX_BYTES];
+    const char *last_slash = strrchr(w->absolute, '/');
+    OS_ASSERT(last_slash && last_slash[1]);
     err_t err = ++w->links > SYMLOOP_MAX ? E_SYMLINK : mount_readlink(w->absolute, target);
     if (err)
         return err;
-    w->length = target[0] == '/' ? 0 : (size_t)(strrchr(w->absolute, '/') - w->absolute);
+    w->length = target[0] == '/' ? 0 : (size_t)(last_slash - w->absolute);
     return push_front(w, target);
 }
 
 static err_t walk_name(struct walk *w, bool follow)
 {
     struct file_attributes attributes;
+    OS_ASSERT(*w->rest && w->links <= SYMLOOP_MAX);
     const char *name = w->rest + strspn(w->rest, "/");
     w->rest = (char *)name + strcspn(name, "/");
     char separator = *w->rest;

@@ -118,7 +118,9 @@ int grantpt(int fd)
 {
     char name[TTY_NAME_MAX];
     int error = ptsname_r(fd, name, sizeof name);
-    return error ? libc_fail(error == EBADF ? EBADF : EINVAL) : 0;
+    if (!error)
+        return 0;
+    return libc_fail(error == EBADF ? EBADF : EINVAL);
 }
 
 int unlockpt(int fd)

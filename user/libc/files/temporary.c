@@ -118,7 +118,10 @@ char *tempnam(const char *directory, const char *prefix)
 {
     char *path;
     const char *preferred = getenv("TMPDIR");
-    directory = is_directory(preferred) ? preferred : is_directory(directory) ? directory : P_tmpdir;
+    if (is_directory(preferred))
+        directory = preferred;
+    else if (!is_directory(directory))
+        directory = P_tmpdir;
     if (asprintf(&path, "%s/%.5sXXXXXX", directory, prefix ? prefix : "file") < 0)
         return NULL;
     if (claim_unique(path, 0, check_unused, 0) == 0)

@@ -120,7 +120,9 @@ static err_t write_back(struct view *v, uint64_t offset, uint64_t bytes)
     err_t err = v->replica.at ? replica_sync(v, offset, bytes, false) : E_OK;
     if (!err)
         err = file_sync(v->file->handle, DEADLINE_NEVER);
-    return err == E_BAD_SYSCALL ? E_OK : err == E_GONE ? E_IO : err;
+    if (err == E_BAD_SYSCALL)
+        return E_OK;
+    return err == E_GONE ? E_IO : err;
 }
 
 static err_t synchronize(struct view *v, uint64_t offset, uint64_t bytes)

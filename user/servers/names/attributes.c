@@ -60,20 +60,20 @@ struct file_attributes attributes_of_node(uint32_t n)
     struct memfs_node *node = &names.fs.nodes[memfs_content(&names.fs, n)];
     uint64_t data_pages = (node->bytes + PAGE_BYTES - 1) / PAGE_BYTES; /* page_count includes index pages */
     mapping_note_stores(node);
-    return (struct file_attributes){
-        .kind = node->kind,
-        .mode = node->mode,
-        .links = links_of(n, node),
-        .user = node->user,
-        .group = node->group,
-        .device = FILE_DEVICE_MEMORY,
-        .inode = inode_of(node),
-        .bytes = node->bytes,
-        .allocated_bytes = node->memory ? mapping_resident_bytes(node)
-                                        : (node->page_count < data_pages ? node->page_count : data_pages) * PAGE_BYTES,
-        .accessed_ns = node->accessed_ns,
-        .modified_ns = node->modified_ns,
-        .changed_ns = node->changed_ns};
+    const uint64_t stored_pages = node->page_count < data_pages ? node->page_count : data_pages;
+    return (struct file_attributes){.kind = node->kind,
+                                    .mode = node->mode,
+                                    .links = links_of(n, node),
+                                    .user = node->user,
+                                    .group = node->group,
+                                    .device = FILE_DEVICE_MEMORY,
+                                    .inode = inode_of(node),
+                                    .bytes = node->bytes,
+                                    .allocated_bytes =
+                                        node->memory ? mapping_resident_bytes(node) : stored_pages * PAGE_BYTES,
+                                    .accessed_ns = node->accessed_ns,
+                                    .modified_ns = node->modified_ns,
+                                    .changed_ns = node->changed_ns};
 }
 
 struct file_attributes attributes_of_part(const struct bundle_part *part)

@@ -138,13 +138,18 @@ err_t counters_timer(struct request *r, const struct file_timer_in *in, struct f
     out->left_ns = c->deadline_ns == DEADLINE_NEVER ? 0 : c->deadline_ns - now;
     out->was_interval_ns = c->interval_ns;
     if (in->action != TIMER_GET) {
-        uint64_t base = in->action == TIMER_SET_AFTER ? 0
-                        : c->type == COUNTER_TIMER    ? now + (uint64_t)request_mark(r).clock_offset_ns
-                                                      : calendar;
+        uint64_t base = calendar;
+        if (in->action == TIMER_SET_AFTER)
+            base = 0;
+        else if (c->type == COUNTER_TIMER)
+            base = now + (uint64_t)request_mark(r).clock_offset_ns;
         uint64_t late = in->time_ns < base ? base - in->time_ns : 0;
-        c->deadline_ns = !in->time_ns ? DEADLINE_NEVER
-                         : late       ? now - (late < now ? late : now)
-                                      : add_up_to_never(now, in->time_ns - base);
+        if (!in->time_ns)
+            c->deadline_ns = DEADLINE_NEVER;
+        else if (late)
+            c->deadline_ns = late < now ? now - late : 0;
+        else
+            c->deadline_ns = add_up_to_never(now, in->time_ns - base);
         c->interval_ns = in->interval_ns;
         c->count = count = 0;
         advance(c, now);

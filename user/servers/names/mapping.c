@@ -253,5 +253,6 @@ err_t mapping_serve(struct request *r, const struct file_memory_in *in, struct f
     err_t err = memory_of_node(node, shared);
     out->offset = MOUNT_MEMORY_OFFSET;
     out->bytes = node->bytes;
-    return err ? err : os_handle_dup(node->memory, READER_RIGHTS | (stores ? RIGHT_WRITE : 0), &out->memory);
+    const uint32_t rights = READER_RIGHTS | (stores ? RIGHT_WRITE : 0);
+    return err ? err : os_handle_dup(node->memory, rights, &out->memory);
 }

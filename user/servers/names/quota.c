@@ -10,7 +10,9 @@ static struct quota *payer_of(const struct memfs *fs, uint32_t node)
 
 static uint32_t difference(uint64_t limit, uint64_t used)
 {
-    return limit <= used ? 0 : limit - used > UINT32_MAX ? UINT32_MAX : (uint32_t)(limit - used);
+    if (limit <= used)
+        return 0;
+    return limit - used > UINT32_MAX ? UINT32_MAX : (uint32_t)(limit - used);
 }
 
 void quota_reserve(struct memfs *fs, uint32_t dir, uint32_t pages)

@@ -33,7 +33,9 @@ enum lock_kind { KIND_RANGE, KIND_FLOCK, KIND_MAPPING };
 
 static enum lock_kind kind_of(const struct range_lock *lock)
 {
-    return lock->owner == FILE_LOCK_FLOCK ? KIND_FLOCK : lock->owner == FS_LOCK_MAPPING ? KIND_MAPPING : KIND_RANGE;
+    if (lock->owner == FILE_LOCK_FLOCK)
+        return KIND_FLOCK;
+    return lock->owner == FS_LOCK_MAPPING ? KIND_MAPPING : KIND_RANGE;
 }
 
 static bool same_owner(const struct range_lock *a, const struct range_lock *b)
@@ -123,7 +125,8 @@ static err_t check_grant(struct file *file, const struct range_lock *held, const
     if (host_lock_newest(file->fs, name_of(file, is_flock, held->node), &newest) != E_OK)
         return E_AGAIN; /* a grant that cannot be checked counts as held */
     bool shared = is_flock && held->type == FILE_LOCK_SHARED;
-    return (shared ? newest && newest != wanted->grant : newest == held->grant) ? E_AGAIN : E_OK;
+    const bool may_be_held = shared ? newest && newest != wanted->grant : newest == held->grant;
+    return may_be_held ? E_AGAIN : E_OK;
 }
 
 /* Collects the locks of other servers, except those that are in the way and have lost their grant. */
@@ -141,7 +144,9 @@ static err_t foreign_locks(struct file *file, const struct range_lock *wanted, u
 static err_t take_grant(struct file *file, bool is_flock, bool shared, uint64_t deadline, struct grant *grant)
 {
     err_t err = host_lock(file->fs, name_of(file, is_flock, file->fs->node), shared, deadline, grant);
-    return err == E_BUSY ? E_AGAIN : !err || err == E_FULL || err == E_INTERRUPTED ? err : E_IO;
+    if (err == E_BUSY)
+        return E_AGAIN;
+    return !err || err == E_FULL || err == E_INTERRUPTED ? err : E_IO;
 }
 
 static err_t grant_for_ranges(struct file *file, struct range_lock *lock)

@@ -41,7 +41,9 @@ static err_t leave(struct opener *o, err_t err)
 
 static err_t check_access(const struct opener *o, uint32_t needed)
 {
-    return o->file->inode.fields.header.type == FILE_DIRECTORY ? E_IS_DIRECTORY : o->flags & needed ? E_OK : E_ACCESS;
+    if (o->file->inode.fields.header.type == FILE_DIRECTORY)
+        return E_IS_DIRECTORY;
+    return o->flags & needed ? E_OK : E_ACCESS;
 }
 
 struct opener opener_of_file(struct file *file, uint32_t flags, uint32_t user, uint64_t task)
@@ -134,13 +136,10 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
     err_t err = untold_failure(file, &o->failures_told_to_write);
     if (err || !data.bytes)
         return leave(o, err);
-    err = file_buffer_write(file, own && !appends ? o->position : offset, data, origin);
+    const uint64_t at = own && !appends ? o->position : offset;
+    err = file_buffer_write(file, at, data, origin);
     if (!err && file->mirrors)
-        file->mirror_ops->written(file,
-                                  appends ? file_size(file, &file->inode) - data.bytes
-                                  : own   ? o->position
-                                          : offset,
-                                  data);
+        file->mirror_ops->written(file, appends ? file_size(file, &file->inode) - data.bytes : at, data);
     if (err)
         o->failures_told_to_write = file->failures;
     else if (own)
@@ -151,8 +150,12 @@ err_t opener_write(struct opener *o, uint64_t offset, struct slice data, struct 
 err_t opener_seek(struct opener *o, int64_t offset, uint32_t whence)
 {
     struct file *file = enter(o);
-    err_t err = whence > FROM_END ? E_INVALID : whence == FROM_END ? refresh_size(file) : E_OK;
-    uint64_t base = whence == FROM_END ? file_size(file, &file->inode) : whence == FROM_POSITION ? o->position : 0;
+    err_t err = whence > FROM_END ? E_INVALID : E_OK;
+    uint64_t base = whence == FROM_POSITION ? o->position : 0;
+    if (whence == FROM_END) {
+        err = refresh_size(file);
+        base = file_size(file, &file->inode);
+    }
     if (!err && base + (uint64_t)offset > INT64_MAX)
         err = E_INVALID;
     if (!err)

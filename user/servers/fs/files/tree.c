@@ -147,9 +147,11 @@ err_t tree_change_apply(struct tree_change *change)
 void tree_change_end(struct tree_change *change, err_t outcome)
 {
     uploads_wait(change->fs, &change->uploads);
-    struct slice unused = !outcome                ? array_slice(&change->obsolete)
-                          : outcome == E_CONFLICT ? array_slice(&change->created)
-                                                  : NO_BYTES;
+    struct slice unused = NO_BYTES;
+    if (!outcome)
+        unused = array_slice(&change->obsolete);
+    else if (outcome == E_CONFLICT)
+        unused = array_slice(&change->created);
     EACH (const struct garbage, garbage, unused) {
         reaper_add(change->fs, *garbage);
     }

@@ -107,7 +107,11 @@ static err_t dispatch(const void *handlers, struct request *r)
     bool is_for_mover = service->handlers == &capture_handlers || service->handlers == &recovery_handlers;
     bool on_file = service->handlers == &file_handlers || (is_for_mover && is_open_file);
     begin_work(r->server->context);
-    err_t err = on_file ? badge_hold(r->badge) : is_open_file ? E_BAD_SYSCALL : E_OK;
+    err_t err = E_OK;
+    if (on_file)
+        err = badge_hold(r->badge);
+    else if (is_open_file)
+        err = E_BAD_SYSCALL;
     if (!err) {
         err = service->dispatch(service->handlers, r);
         if (on_file)
