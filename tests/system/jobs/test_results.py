@@ -158,6 +158,11 @@ def test_tasks_that_open_one_new_name_all_keep_their_files(sh):
     assert sh("for f in ranks.db*; do sqlite3 $f 'select v from r'; done | sort").split() == list("0123")
 
 
+def test_a_copy_replaces_a_file_only_when_its_task_ends(sh, in_view):
+    sh("echo old > v.copy; echo new > v.source; " + in_view("cp v.source v.copy; cat v.copy /tmp/v.copy"))
+    assert sh("job logs --stdout view; cat v.copy").split() == ["new", "old", "new"]
+
+
 def test_a_task_removes_nothing_from_tmp_through_its_scratch_directory(sh, in_view):
     assert sh(f"echo old > v.file; {in_view('rm -f $SHOAL_SCRATCH/v.file; true')} > /dev/null 2>&1; cat v.file") == "old\n"
 

@@ -116,8 +116,8 @@ uint32_t views_redirect(const struct vfs_path *path, const struct vfs_step *step
 
 enum view_use views_use_of_open(uint32_t flags)
 {
-    if (flags & OPEN_CREATE && flags & OPEN_EXCLUSIVE)
-        return VIEW_CREATE_NEW;
+    if (flags & OPEN_CREATE && flags & OPEN_EXCLUSIVE) /* only to write: `cp` would answer E_EXISTS with `unlink` */
+        return flags & OPEN_READ ? VIEW_CREATE_NEW : VIEW_CREATE;
     if (flags & OPEN_CREATE && flags & OPEN_TRUNCATE)
         return VIEW_CREATE;
     if (flags & OPEN_APPEND)
