@@ -7,6 +7,7 @@
 #include "../server.h"
 
 #include <abi/socket.h>
+#include <base/hash_table.h>
 #include <idl/socket.h>
 #include <os/watch.h>
 #include <port/heap.h>
@@ -72,7 +73,8 @@ struct sock {
     const struct protocol *protocol;
     uint64_t badge;
     uint32_t user; /* who created it, or its listener */
-    struct sock *next_in_bucket, *next_touched;
+    struct hash_link by_badge;
+    struct sock *next_touched;
     enum socket_family family;
     enum socket_type type;
     enum socket_state state;

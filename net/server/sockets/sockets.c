@@ -8,31 +8,24 @@
 
 enum { BUCKETS = 1024 };
 
-static struct sock *buckets[BUCKETS], *touched;
+static struct hash_link *buckets[BUCKETS];
+static struct hash_table all = {.buckets = buckets, .bucket_count = BUCKETS};
+static struct sock *touched;
 static uint64_t last_badge; /* badges are never reused */
-static uint32_t count;
 
 struct sock *sock_of(uint64_t badge)
 {
-    struct sock *s = buckets[badge % BUCKETS];
-    while (s && s->badge != badge)
-        s = s->next_in_bucket;
-    return s;
+    return HASH_ITEM(hash_find(&all, badge), struct sock, by_badge);
 }
 
 struct sock *sock_next(const struct sock *after)
 {
-    if (after && after->next_in_bucket)
-        return after->next_in_bucket;
-    for (uint64_t i = after ? after->badge % BUCKETS + 1 : 0; i < BUCKETS; i++)
-        if (buckets[i])
-            return buckets[i];
-    return NULL;
+    return HASH_ITEM(hash_after(&all, after ? &after->by_badge : NULL), struct sock, by_badge);
 }
 
 uint32_t sockets_used(void)
 {
-    return count;
+    return (uint32_t)all.count;
 }
 
 /* Neither full buffers nor leaked sockets may lock an operator out. The access servers limit their own connections. */
@@ -40,7 +33,7 @@ static bool may_add(const struct sock *listener)
 {
     enum { ALWAYS_ALLOWED = 256 };
     bool is_login = listener && listener->protocol == &tcp_protocol && is_login_port(listener->local.port);
-    return !heap_is_low() || count < ALWAYS_ALLOWED || is_login;
+    return !heap_is_low() || all.count < ALWAYS_ALLOWED || is_login;
 }
 
 struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type type)
@@ -54,10 +47,8 @@ struct sock *sock_new(uint32_t user, enum socket_family family, enum socket_type
     s->local.family = family;
     s->type = type;
     s->badge = ++last_badge;
-    s->next_in_bucket = buckets[s->badge % BUCKETS];
-    buckets[s->badge % BUCKETS] = s;
+    hash_insert(&all, &s->by_badge, s->badge);
     settings_init(s);
-    count++;
     return s;
 }
 
@@ -67,16 +58,13 @@ static void destroy(struct sock *s)
     waiting_end(s);
     input_clear(s);
     parcels_free(s->parcels);
-    struct sock **link = &buckets[s->badge % BUCKETS];
-    while (*link != s)
-        link = &(*link)->next_in_bucket;
-    *link = s->next_in_bucket;
+    hash_remove(&all, &s->by_badge);
     if (s->touched) {
-        for (link = &touched; *link != s;)
+        struct sock **link = &touched;
+        while (*link != s)
             link = &(*link)->next_touched;
         *link = s->next_touched;
     }
-    count--;
     heap_free(s);
 }
 

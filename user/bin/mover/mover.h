@@ -3,6 +3,7 @@
  * docs/internals/checkpoints.md has the design. */
 #pragma once
 
+#include <base/hash_table.h>
 #include <jobs/checkpoint.h>
 #include <os/capture.h>
 #include <os/log.h>
@@ -52,15 +53,18 @@ static inline struct sys_result kernel(enum capture_op op, uint64_t a, uint64_t 
 
 /* ---- map.c ---- */
 
+struct map_entry {
+    struct hash_link link;
+    uint64_t key[2], value;
+};
+
 struct map {
-    struct map_entry {
-        uint64_t key[2], value; /* value 0: the entry is free */
-    } * entries;
-    size_t capacity, count;
+    struct hash_table table;
 };
 
 uint64_t map_get(const struct map *m, uint64_t first, uint64_t second); /* 0: there is none */
 void map_set(struct map *m, uint64_t first, uint64_t second, uint64_t value);
+struct map_entry *map_after(const struct map *m, const struct map_entry *e); /* visits all, from NULL */
 void map_clear(struct map *m);
 
 /* ---- image.c ---- */

@@ -245,7 +245,7 @@ void endpoints_save(void)
     EACH_OBJECT (o)
         if (is_live_endpoint(o))
             save_endpoint(o);
-    for (const struct map_entry *e = pipe_ends.entries; e < pipe_ends.entries + pipe_ends.capacity; e++)
+    for (const struct map_entry *e = NULL; (e = map_after(&pipe_ends, e));)
         if (e->value && e->value != map_get(&pipe_ends_found, e->key[0], 0))
             try_again("has a pipe that leads out of the task");
 }

@@ -73,7 +73,7 @@ static struct copy *copy_of(uint64_t process, uint64_t at)
     static struct map copies;
     static struct copy *next, *end;
     struct copy *c = (struct copy *)map_get(&copies, process, at);
-    if (c || capture.final || copies.count >= private_pages / COPIES_PART)
+    if (c || capture.final || copies.table.count >= private_pages / COPIES_PART)
         return c;
     if (next == end) {
         next = spare_memory(COPIES_PER_CHUNK * sizeof *c);

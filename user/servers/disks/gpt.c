@@ -2,6 +2,7 @@
 #include "gpt.h"
 
 #include <string.h>
+#include <zlib.h>
 
 #define SIGNATURE              0x5452415020494645ull /* "EFI PART" */
 #define ATTRIBUTE_DATA_PENDING (1ull << 48)          /* bits 48 to 63 belong to the partition type */
@@ -35,15 +36,9 @@ static const char *const names[DISK_ROLES] = {"shoal-log", "shoal-data"};
 static uint8_t sector[SECTOR_MAX];
 static struct entry entries[MEDIUM_IO_MAX / sizeof(struct entry)];
 
-static uint32_t crc32(const void *data, size_t bytes)
+static uint32_t checksum(const void *data, size_t bytes)
 {
-    uint32_t crc = UINT32_MAX;
-    for (const uint8_t *at = data; bytes-- > 0; at++) {
-        crc ^= *at;
-        for (int bit = 0; bit < 8; bit++)
-            crc = crc >> 1 ^ (crc & 1 ? 0xedb88320u : 0);
-    }
-    return ~crc;
+    return (uint32_t)crc32_z(0, data, bytes);
 }
 
 static uint64_t last_lba(const struct medium *m)
@@ -59,7 +54,7 @@ static err_t read_header(const struct medium *m, uint64_t lba, struct header *h)
     memcpy(h, sector, sizeof *h);
     memset(sector + offsetof(struct header, crc), 0, sizeof h->crc);
     bool intact = h->signature == SIGNATURE && h->bytes >= HEADER_BYTES && h->bytes <= m->sector_bytes &&
-                  h->crc == crc32(sector, h->bytes);
+                  h->crc == checksum(sector, h->bytes);
     bool fits =
         h->own_lba == lba && h->first_usable > 1 && h->last_usable < last_lba(m) && h->entries_lba < last_lba(m);
     bool readable =
@@ -110,7 +105,7 @@ static err_t read_table(const struct medium *m, uint64_t lba, struct gpt *gpt)
     err = medium_read(m, h.entries_lba * m->sector_bytes, entries, sectors * m->sector_bytes);
     if (err != E_OK)
         return err;
-    if (crc32(entries, bytes) != h.entries_crc)
+    if (checksum(entries, bytes) != h.entries_crc)
         return E_NOT_FOUND;
     decode_entries(m, &h, gpt);
     return E_OK;
@@ -162,7 +157,7 @@ static err_t write_table(const struct medium *m, struct header h, bool primary)
     h.own_lba = primary ? 1 : last_lba(m);
     h.other_lba = primary ? last_lba(m) : 1;
     h.entries_lba = primary ? 2 : h.last_usable + 1;
-    h.crc = crc32(&h, sizeof h);
+    h.crc = checksum(&h, sizeof h);
     memset(sector, 0, sizeof sector);
     memcpy(sector, &h, sizeof h);
     err_t err = medium_write(m, h.entries_lba * m->sector_bytes, entries, GPT_ENTRIES_BYTES);
@@ -194,7 +189,7 @@ err_t gpt_write(const struct medium *m, const struct gpt *gpt)
                        .last_usable = last_lba(m) - table_sectors,
                        .entry_count = GPT_ENTRIES_BYTES / sizeof *entries,
                        .entry_bytes = sizeof *entries,
-                       .entries_crc = crc32(entries, GPT_ENTRIES_BYTES)};
+                       .entries_crc = checksum(entries, GPT_ENTRIES_BYTES)};
     random_guid(h.guid);
     err_t err = write_table(m, h, primary_first);
     if (err == E_OK)

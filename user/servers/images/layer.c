@@ -1,6 +1,7 @@
 /* The tree of a layer's entries. */
 #include "layer.h"
 
+#include <base/crc32c.h>
 #include <os/log.h>
 #include <os/syscall.h>
 #include <stdlib.h>
@@ -23,63 +24,46 @@ uint64_t layer_inode_number(const struct layer *l, uint64_t in_image)
 
 /* ---- the hash table and the lists of children ---- */
 
-static struct entry **bucket_of(const struct layer *l, const struct entry *directory, const char *name)
+static uint32_t hash_of(const struct entry *directory, const char *name)
 {
-    uint32_t hash = (uint32_t)((uintptr_t)directory >> 4) * 2654435761u;
-    while (*name)
-        hash = (hash ^ (uint8_t)*name++) * 16777619u;
-    return &l->buckets[(hash ^ hash >> 16) & (l->bucket_count - 1)];
+    const uintptr_t address = (uintptr_t)directory;
+    return crc32c(crc32c(0, &address, sizeof address), name, strlen(name));
 }
 
-static void hash_in(struct layer *l, struct entry *e)
+static struct entry *entry_of(struct hash_link *link)
 {
-    struct entry **bucket = bucket_of(l, e->parent, e->name);
-    e->chain = *bucket;
-    *bucket = e;
+    return HASH_ITEM(link, struct entry, link);
 }
 
 /* Without memory for a larger table, the chains get longer. */
-static void grow_table(struct layer *l)
+static void grow_table(struct layer *l, size_t bucket_count)
 {
-    struct entry **old = l->buckets, **larger = calloc(2ull * l->bucket_count, sizeof(struct entry *));
-    if (!larger)
-        return;
-    l->buckets = larger;
-    l->bucket_count *= 2;
-    for (uint32_t i = 0; i < l->bucket_count / 2; i++) {
-        for (struct entry *e = old[i], *next; e; e = next) {
-            next = e->chain;
-            hash_in(l, e);
-        }
-    }
-    free(old);
+    struct hash_link **larger = calloc(bucket_count, sizeof(struct hash_link *));
+    if (larger)
+        free(hash_resize(&l->entries, larger, bucket_count));
 }
 
 static void attach(struct layer *l, struct entry *e, struct entry *directory)
 {
     OS_ASSERT(!e->parent && e != directory);
-    if (++l->entry_count > l->bucket_count)
-        grow_table(l);
+    if (l->entries.count >= l->entries.bucket_count)
+        grow_table(l, 2 * l->entries.bucket_count);
     e->parent = directory;
     e->sequence = ++l->sequence;
     e->next = NULL;
     e->previous = directory->last;
     *(directory->last ? &directory->last->next : &directory->first) = e;
     directory->last = e;
-    hash_in(l, e);
+    hash_insert(&l->entries, &e->link, hash_of(directory, e->name));
 }
 
 static void detach(struct layer *l, struct entry *e)
 {
-    OS_ASSERT(e->parent && l->entry_count > 0);
-    struct entry **link = bucket_of(l, e->parent, e->name);
-    while (*link != e)
-        link = &(*link)->chain;
-    *link = e->chain;
+    OS_ASSERT(e->parent);
+    hash_remove(&l->entries, &e->link);
     *(e->previous ? &e->previous->next : &e->parent->first) = e->next;
     *(e->next ? &e->next->previous : &e->parent->last) = e->previous;
     e->parent = NULL;
-    l->entry_count--;
 }
 
 static void entry_free(struct entry *e)
@@ -119,9 +103,9 @@ static struct entry *entry_new(const char *name)
 
 struct entry *entry_known(const struct layer *l, const struct entry *directory, const char *name)
 {
-    struct entry *e = *bucket_of(l, directory, name);
+    struct entry *e = entry_of(hash_find(&l->entries, hash_of(directory, name)));
     while (e && (e->parent != directory || strcmp(e->name, name) != 0))
-        e = e->chain;
+        e = entry_of(hash_find_next(&e->link));
     return e;
 }
 
@@ -160,12 +144,10 @@ void layer_trim(struct layer *l)
     if (l->looked_up < LOOKED_UP_MAX)
         return;
     l->looked_up = 0;
-    for (uint32_t i = 0; i < l->bucket_count; i++) {
-        for (struct entry *e = l->buckets[i], *next; e; e = next) {
-            next = e->chain;
-            if (!e->changed && !e->opens && !e->first)
-                discard(l, e);
-        }
+    for (struct entry *e = entry_of(hash_after(&l->entries, NULL)), *next; e; e = next) {
+        next = entry_of(hash_after(&l->entries, &e->link));
+        if (!e->changed && !e->opens && !e->first)
+            discard(l, e);
     }
 }
 
@@ -260,8 +242,8 @@ static void place(struct layer *l, struct entry *e, struct entry *directory)
 static bool has_capacity(const struct layer *l)
 {
     const uint64_t fitting = content_node_bytes / sizeof(struct entry);
-    return l->entry_count < ENTRIES_MIN ||
-           (l->entry_count < fitting / ENTRIES_SHARE &&
+    return l->entries.count < ENTRIES_MIN ||
+           (l->entries.count < fitting / ENTRIES_SHARE &&
             __atomic_load_n(&all_entries, __ATOMIC_RELAXED) < fitting / ALL_ENTRIES_SHARE);
 }
 
@@ -419,9 +401,8 @@ err_t layer_create(struct content *content, handle_t names, uint32_t user, struc
     l->names = names;
     l->user = user;
     l->root = calloc(1, sizeof *l->root);
-    l->buckets = calloc(BUCKETS_FIRST, sizeof(struct entry *));
-    l->bucket_count = l->buckets ? BUCKETS_FIRST : 0;
-    err_t err = l->root && l->buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
+    grow_table(l, BUCKETS_FIRST);
+    err_t err = l->root && l->entries.buckets ? read_inode(l, content->fs.root, l->root) : E_NO_MEMORY;
     if (err || (err = stored_begin(l)) || (err = layer_furnish(l)))
         layer_destroy(l);
     return err;
@@ -431,14 +412,12 @@ void layer_destroy(struct layer *l)
 {
     OS_ASSERT(!l->badges);
     stored_end(l);
-    for (uint32_t i = 0; i < l->bucket_count; i++) {
-        for (struct entry *e = l->buckets[i], *next; e; e = next) {
-            next = e->chain;
-            entry_free(e);
-        }
+    for (struct entry *e = entry_of(hash_after(&l->entries, NULL)), *next; e; e = next) {
+        next = entry_of(hash_after(&l->entries, &e->link));
+        entry_free(e);
     }
     content_close(l->content);
-    free(l->buckets);
+    free(l->entries.buckets);
     free(l->root);
     free(l);
 }

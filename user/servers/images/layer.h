@@ -16,14 +16,16 @@
 #include "content.h"
 
 #include <abi/ipc.h>
+#include <base/hash_table.h>
 
 #define LAYER_PATH_BYTES  1024u
 #define STORED_PATH_BYTES 64u
 
 struct entry {
-    struct entry *parent;                  /* NULL: the root, or an entry that was removed while open */
-    struct entry *first, *last;            /* children, in the order of `sequence` */
-    struct entry *previous, *next, *chain; /* siblings; the hash chain */
+    struct entry *parent;          /* NULL: the root, or an entry that was removed while open */
+    struct entry *first, *last;    /* children, in the order of `sequence` */
+    struct entry *previous, *next; /* siblings */
+    struct hash_link link;
     uint64_t sequence;
     char *name;
     uint32_t opens;
@@ -44,8 +46,9 @@ struct layer {
     uint32_t user;   /* whom `names` stands for */
     uint64_t number; /* of its directory there; 0: none yet */
     uint64_t sequence;
-    struct entry *root, **buckets;
-    uint32_t bucket_count, entry_count, looked_up;
+    struct entry *root;
+    struct hash_table entries; /* by directory and name */
+    uint32_t looked_up;
 };
 
 /* ---- layer.c: the tree ---- */

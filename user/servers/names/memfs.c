@@ -1,6 +1,7 @@
 #include "memfs.h"
 
 #include <base/assert.h>
+#include <base/crc32c.h>
 #include <string.h>
 
 /* ---- nodes ---- */
@@ -22,12 +23,9 @@ static uint32_t node_take(struct memfs *fs)
     return n;
 }
 
-static uint32_t *bucket_of(const struct memfs *fs, uint32_t dir, const char *name, size_t bytes)
+static uint32_t hash_of(uint32_t dir, const char *name, size_t bytes)
 {
-    uint32_t hash = dir * 2654435761u;
-    for (size_t i = 0; i < bytes; i++)
-        hash = (hash ^ (uint8_t)name[i]) * 16777619u;
-    return &fs->buckets[hash % fs->node_limit];
+    return crc32c(crc32c(0, &dir, sizeof dir), name, bytes);
 }
 
 static void mark_modified(struct memfs_node *node, uint64_t now_ns)
@@ -51,9 +49,7 @@ static void node_link(struct memfs *fs, uint32_t n, uint32_t dir, const char *na
     node->sequence = ++fs->sequence;
     node->linked = true;
     parent->subdirectories += node->kind == FILE_DIRECTORY;
-    uint32_t *bucket = bucket_of(fs, dir, node->name, node->name_bytes);
-    node->same_hash = *bucket;
-    *bucket = n;
+    hash_insert(&fs->linked, &node->by_name, hash_of(dir, node->name, node->name_bytes));
 }
 
 static void node_unlink(struct memfs *fs, uint32_t n)
@@ -69,10 +65,7 @@ static void node_unlink(struct memfs *fs, uint32_t n)
         parent->last_child = node->previous;
     node->linked = false;
     parent->subdirectories -= node->kind == FILE_DIRECTORY;
-    uint32_t *chain = bucket_of(fs, node->parent, node->name, node->name_bytes);
-    while (*chain != n)
-        chain = &fs->nodes[*chain].same_hash;
-    *chain = node->same_hash;
+    hash_remove(&fs->linked, &node->by_name);
 }
 
 static void node_free_if_unused(struct memfs *fs, uint32_t n)
@@ -94,7 +87,7 @@ static void node_free_if_unused(struct memfs *fs, uint32_t n)
 void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t node_limit)
 {
     *fs = (struct memfs){.pages = pages, .free_list = MEMFS_NONE, .node_limit = node_limit, .nodes = storage};
-    fs->buckets = (uint32_t *)(fs->nodes + node_limit);
+    fs->linked = (struct hash_table){.buckets = (void *)(fs->nodes + node_limit), .bucket_count = node_limit};
     uint32_t root = node_take(fs);
     ASSERT(root == MEMFS_ROOT);
     fs->nodes[root].kind = FILE_DIRECTORY;
@@ -121,10 +114,11 @@ void memfs_release(struct memfs *fs, uint32_t n)
 
 uint32_t memfs_child(const struct memfs *fs, uint32_t dir, const char *name, size_t bytes)
 {
-    for (uint32_t n = *bucket_of(fs, dir, name, bytes); n != MEMFS_ROOT; n = fs->nodes[n].same_hash)
-        if (fs->nodes[n].parent == dir && fs->nodes[n].name_bytes == bytes &&
-            memcmp(fs->nodes[n].name, name, bytes) == 0)
-            return n;
+    for (struct hash_link *at = hash_find(&fs->linked, hash_of(dir, name, bytes)); at; at = hash_find_next(at)) {
+        const struct memfs_node *node = HASH_ITEM(at, struct memfs_node, by_name);
+        if (node->parent == dir && node->name_bytes == bytes && memcmp(node->name, name, bytes) == 0)
+            return (uint32_t)(node - fs->nodes);
+    }
     return MEMFS_NONE;
 }
 

@@ -7,6 +7,7 @@
 #include "quota.h"
 
 #include <abi/file.h>
+#include <base/hash_table.h>
 
 #define PATH_BYTES_MAX 2040u /* with the ending 0 */
 #define PATH_PART_MAX  255u  /* bytes of one name */
@@ -40,8 +41,7 @@ struct memfs_node {
     uint16_t mode;
     uint16_t traits; /* enum vfs_trait */
     uint32_t parent, first_child, last_child, next, previous;
-    uint32_t same_hash; /* next in its hash bucket; MEMFS_ROOT ends the chain */
-    uint32_t content;   /* itself, or for a hard link the node that has the attributes and data */
+    uint32_t content; /* itself, or for a hard link the node that has the attributes and data */
     uint32_t holds, links, subdirectories, user, group, page_count;
     uint32_t tag;      /* the owner's, for nodes that are neither file nor directory */
     uint64_t sequence; /* rises with each link; readdir goes by it */
@@ -54,6 +54,7 @@ struct memfs_node {
     uint8_t origin; /* enum memfs_origin: how a file got its first contents */
     uint64_t job;   /* whose view it is, or whose task has left it in /tmp; or 0 */
     struct quota quota;
+    struct hash_link by_name;
     uint8_t name_bytes;
     char name[PATH_PART_MAX + 1];
 };
@@ -74,13 +75,13 @@ struct memfs {
     uint64_t sequence;
     uint32_t node_limit, node_count;
     struct memfs_node *nodes;
-    uint32_t *buckets; /* node_limit of them, by directory and name */
+    struct hash_table linked; /* by directory and name */
     struct quotas quotas;
     const struct memfs_memory_ops *memory_ops;
     void (*freed)(const struct memfs_node *node); /* optional: releases what the tag stands for */
 };
 
-#define MEMFS_STORAGE_BYTES(nodes) ((nodes) * (sizeof(struct memfs_node) + sizeof(uint32_t)))
+#define MEMFS_STORAGE_BYTES(nodes) ((nodes) * (sizeof(struct memfs_node) + sizeof(struct hash_link *)))
 
 /* `storage` is MEMFS_STORAGE_BYTES(node_limit) zeroed bytes. */
 void memfs_init(struct memfs *fs, struct pages *pages, void *storage, uint32_t node_limit);
