@@ -18,6 +18,7 @@ LONG_TESTS_network     += $(call system_entries,virtual sockets router)
 LONG_TESTS_operations  += $(call system_entries,operations backup members keys moved)
 LONG_TESTS_ports       += $(call system_entries,ports busybox)
 LONG_TESTS_pxe         += $(call system_entries,pxe rack_life)
+LONG_TESTS_recipes     += $(call system_entries,recipes)
 LONG_TESTS_releases    += $(call system_entries,released formats)
 LONG_TESTS_storage     += $(call system_entries,database)
 LONG_TESTS_posix       += $(patsubst %,pytest:tests/conformance/test_conformance.py$(comma)-k$(comma)%,posix stress)
@@ -32,6 +33,7 @@ SUBJECTS := $(subjects)
 # tests in C with the fuzz targets. Before the table, a host or system test in Python selects itself, and another file in
 # tests/host selects its area.
 TESTS_BY_PATH := \
+  docs/guide/recipes.md=recipes \
   README.md,docs/guide/%,docs/programming/%=manual \
   %.md,docs/%,LICENSE= \
   lib/raft/%,lib/node/%,lib/tables/%,kernel/cluster/%,user/servers/logstore/%=units,sim,cluster,releases \

@@ -5,7 +5,7 @@ import re
 from shoalcluster import paths
 from limits import HANG_S
 
-PAGES = ("quick-start.md", "locks-and-keys.md", "jobs.md")
+PAGES = ("quick-start.md", "locks-and-keys.md", "jobs.md", "moving-tasks.md")
 STEP = re.compile(r"^node(\d)\$ (.*)\n((?:(?!node\d\$ |```).*\n)*)", re.M)
 
 

@@ -46,6 +46,7 @@ def test_the_examples(logs):
                                         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=trace, timeout=8 * HANG_S)
             assert second.returncode == 0, (logs / "commands").read_text()[-3000:]
             lines = second.stdout.splitlines()
+            assert "element 1\nelement 2\nelement 3\n" in second.stdout
             assert promised in lines and lines[-30:] == [str(n + 1) for n in range(30)]
             attempts = subprocess.run(["tools/cluster", "exec", "2", "job attempts count --json"], cwd=folder, env=environment,
                                       stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=True, timeout=HANG_S).stdout
