@@ -239,7 +239,6 @@ def test_an_isolated_node_stops_everything_under_its_lease(sh):
 
 
 def test_a_word_count_survives_the_loss_of_its_submitter(sh, tmp_path):
-    """The example in docs/guide/jobs.md."""
     subprocess.run(["make", "-s", "sdk"], cwd=TOP, check=True, stdout=subprocess.DEVNULL)
     program, book = tmp_path / "wordcount", tmp_path / "book.txt"
     compiler = f"{paths.build_folder()}/sdk/bin/shoal-cc"
