@@ -14,10 +14,14 @@
 HOST_OUT := $(BUILD)/host
 HOST_AREAS := $(sort $(patsubst tests/host/%/,%,$(dir $(wildcard tests/host/*/test_*.c))))
 
-# These sources need no mock headers, so one object of each serves all areas, the fuzz targets and the sanitized simulator.
+# The fake kernel; see <test/fake_kernel.h>. An area adds these to its sources and its flags.
+FAKE_KERNEL := $(wildcard tests/host/lib/kernel/*.c) $(addprefix tests/host/lib/,base_assert.c os_panic.c)
+FAKE_KERNEL_FLAGS := -Itests/host/net/fake -Iuser/libos/include -Ilib/base/include -I$(GEN)
+
+# These sources need no area's mock headers, so one object of each serves all areas, the fuzz targets and the sanitized simulator.
 SANITIZED := $(HOST_OUT)/obj
 SANITIZED_FS := $(FS_CORE) $(wildcard tests/sim/fs/*.c)
-SANITIZED_SOURCES := $(sort $(wildcard lib/*/*.c lib/*/*/*.c) $(SANITIZED_FS) \
+SANITIZED_SOURCES := $(sort $(wildcard lib/*/*.c lib/*/*/*.c) $(SANITIZED_FS) $(FAKE_KERNEL) \
   $(addprefix user/servers/logstore/,superblock.c groups.c scan.c) $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c))
 SANITIZED_FLAGS := -Iabi/include $(patsubst %,-I%,$(wildcard lib/*/include)) -Ilib/node -Itests/host/include -isystem $(BEARSSL)/inc
 # `make fuzz` overrides these two. Edge counters cost the other tests little, unlike libFuzzer's tracing of comparisons.
@@ -27,6 +31,7 @@ UNOPTIMISED := -O0
 
 $(SANITIZED_FS:%.c=$(SANITIZED)/%.o): SANITIZED_FLAGS += $(FS_INCLUDE) -Itools/linear -D_GNU_SOURCE -fno-strict-aliasing
 $(SANITIZED_FS:%.c=$(SANITIZED)/%.o): | $(THIRD)/xxhash/src.stamp
+$(FAKE_KERNEL:%.c=$(SANITIZED)/%.o): SANITIZED_FLAGS += $(FAKE_KERNEL_FLAGS)
 $(SANITIZED)/%.o: %.c tests/host/rules.mk $(FLAGS) | $(BEARSSL).stamp
 	@mkdir -p $(@D)
 	@$(COMPILE) $(HOST_CFLAGS) $(FUZZ_COVERAGE) $(SANITIZED_FLAGS) -c $< -o $@

@@ -102,12 +102,12 @@ int request(const char *token, const char *line, const char *body)
     sent_bytes =
         (size_t)snprintf(sent, sizeof sent, "%s HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Length: %zu\r\n\r\n%s",
                          line, token, strlen(body), body);
-    world->now_ns += world->request_gap_ns;
+    the_kernel.now_ns += world->request_gap_ns;
     world->call[0] = 0;
     serve_connection(HANDLE_NONE);
     request_met_fault = fault_disarm();
     parse_response();
-    CHECK_EQUAL(open_handles, 0);
+    CHECK_EQUAL(handles_open(), 0);
     CHECK_EQUAL(open_descriptors(), descriptors);
     return response.status;
 }

@@ -17,7 +17,7 @@ static err_t admit(handle_t cluster, const char *name, bool needs_quorum)
 {
     if (fault_now() || (needs_quorum && world->no_quorum))
         return E_NOT_DELIVERED;
-    return cluster != ADMIN_CLUSTER && starts_with(name, ACCESS_PREFIX) ? E_NO_RIGHT : E_OK;
+    return identity_of(cluster) != ADMIN_CLUSTER && starts_with(name, ACCESS_PREFIX) ? E_NO_RIGHT : E_OK;
 }
 
 /* Or an unused slot. */
@@ -147,7 +147,7 @@ err_t cluster_watch_next(handle_t cluster, uint64_t deadline, uint32_t watched, 
     *revision_out = world->revision;
     if (*bytes_out)
         return admit(cluster, prefix, true);
-    world->now_ns = deadline;
+    the_kernel.now_ns = deadline;
     return E_TIMED_OUT;
 }
 
@@ -165,6 +165,6 @@ err_t shoal_cluster_wait(handle_t cluster, uint64_t deadline)
 
 err_t shoal_cluster_permits(handle_t cluster, uint64_t deadline, uint32_t *classes_out, char *prefix_out)
 {
-    *classes_out = cluster == ADMIN_CLUSTER ? ~ACCOUNT_BITS : USER_CLASSES;
+    *classes_out = identity_of(cluster) == ADMIN_CLUSTER ? ~ACCOUNT_BITS : USER_CLASSES;
     return admit(cluster, "", false);
 }

@@ -1,4 +1,4 @@
-/* The kernel, the process server and the libraries of one node. */
+/* The process server and the libraries of one node. */
 #include "access.h"
 #include "lease.h"
 #include "world.h"
@@ -18,20 +18,38 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SUPERVISOR = 10, SYSTEM, CONTROL, OTHER, FIRST_DESCRIPTOR = 100 };
+enum { FIRST_DESCRIPTOR = 100 };
 
 struct world *world;
-int open_handles;
-static handle_t own_cluster = ADMIN_CLUSTER;
+static handle_t own_cluster;
 static pid_t child;
+
+static struct sys_result control(handle_t h, uint32_t op, uint64_t a, uint64_t b)
+{
+    CHECK_EQUAL(op, OP_SYSTEM_INFO);
+    ((struct system_info *)a)->usable_bytes = world->memory_bytes;
+    return (struct sys_result){E_OK, 0};
+}
+
+static void boot(void)
+{
+    world = mmap(NULL, sizeof *world, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(world != MAP_FAILED);
+    the_kernel.control = control;
+    the_kernel.lacks_memory = fault_now;
+    own_cluster = handle_new(OBJECT_ENDPOINT, (void *)ADMIN_CLUSTER, NULL);
+    os_startup_set(STARTUP_CLUSTER, own_cluster);
+    os_startup_set(STARTUP_USER_CLUSTER, handle_new(OBJECT_ENDPOINT, (void *)USER_CLUSTER, NULL));
+    os_startup_set(STARTUP_SUPERVISOR, handle_new(OBJECT_ENDPOINT, NULL, NULL));
+    os_startup_set(STARTUP_SYSTEM, handle_new(OBJECT_SYSTEM, NULL, NULL));
+}
 
 void world_reset(void)
 {
-    static uint64_t resets; /* the clock never goes back */
     if (!world)
-        world = mmap(NULL, sizeof *world, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(world != MAP_FAILED);
-    *world = (struct world){.now_ns = ++resets << 48, .request_gap_ns = 3000000000, .memory_bytes = 1ull << 30};
+        boot();
+    the_kernel.now_ns += 1ull << 48; /* whatever the server has cached is out of date */
+    *world = (struct world){.request_gap_ns = 3000000000, .memory_bytes = 1ull << 30};
     /* printf configured | sha256sum */
     setenv("api_token_sha256", "20158224750041d653cd8c737d64c2fdce258d4280c9bf2a49fa1db0a7f9f3ac", 1);
     signal(SIGPIPE, SIG_IGN);
@@ -39,59 +57,40 @@ void world_reset(void)
 
 /* ---- handles ---- */
 
-static err_t new_handle(handle_t value, handle_t *out)
+static err_t new_handle(uintptr_t identity, void (*closed)(void *), handle_t *out)
 {
     if (fault_now())
         return E_NO_MEMORY;
-    open_handles++;
-    *out = value;
+    *out = handle_new(OBJECT_ENDPOINT, (void *)identity, closed);
     return E_OK;
 }
 
+uint32_t identity_of(handle_t cluster)
+{
+    return cluster ? (uint32_t)(uintptr_t)handle_data(cluster) : 0;
+}
+
 /* A worker that a sanitizer or an assertion has ended fails the test. */
-static void end_child(void)
+static void end_child(void *unused)
 {
     int status;
+    if (!child)
+        return;
     CHECK(kill(child, SIGKILL) == 0 && waitpid(child, &status, 0) == child);
     CHECK(status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL));
     child = 0;
 }
 
-err_t os_handle_close(handle_t h)
-{
-    CHECK(h != ADMIN_CLUSTER && h != USER_CLUSTER && h != SUPERVISOR && h != SYSTEM);
-    if (h == CONTROL && child)
-        end_child();
-    open_handles -= h != HANDLE_NONE;
-    return E_OK;
-}
-
-err_t os_handle_dup(handle_t h, uint32_t rights, handle_t *out)
-{
-    CHECK_EQUAL(h, SYSTEM);
-    world->spawned.system_rights = rights;
-    return new_handle(OTHER, out);
-}
-
-handle_t os_startup_handle(enum startup_handle slot)
-{
-    static const handle_t handles[STARTUP_HANDLES] = {[STARTUP_CLUSTER] = ADMIN_CLUSTER,
-                                                      [STARTUP_USER_CLUSTER] = USER_CLUSTER,
-                                                      [STARTUP_SUPERVISOR] = SUPERVISOR,
-                                                      [STARTUP_SYSTEM] = SYSTEM};
-    return handles[slot];
-}
-
 err_t shoal_cluster_narrow(handle_t cluster, uint64_t deadline, uint32_t classes, const char *prefix,
                            handle_t *narrowed_out)
 {
-    CHECK(cluster == ADMIN_CLUSTER && !(classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY)));
-    return new_handle(cluster_account(classes), narrowed_out);
+    CHECK(identity_of(cluster) == ADMIN_CLUSTER && !(classes & (CLUSTER_MAY_ADMIN | CLUSTER_MAY_KEY)));
+    return new_handle(cluster_account(classes), NULL, narrowed_out);
 }
 
 err_t lease_find(const char *id, uint64_t deadline, handle_t *endpoint_out)
 {
-    return strcmp(id, "known") == 0 ? new_handle(OTHER, endpoint_out) : E_NOT_FOUND;
+    return strcmp(id, "known") == 0 ? new_handle(0, NULL, endpoint_out) : E_NOT_FOUND;
 }
 
 /* ---- processes ---- */
@@ -99,17 +98,17 @@ err_t lease_find(const char *id, uint64_t deadline, handle_t *endpoint_out)
 err_t os_spawn_role(struct spawn *s, bool user)
 {
     world->spawned.as_user = user;
-    const err_t err = new_handle(OTHER, &s->service);
-    return err ? err : new_handle(OTHER, &s->handles[STARTUP_NAMES]);
+    const err_t err = new_handle(0, NULL, &s->service);
+    return err ? err : new_handle(0, NULL, &s->handles[STARTUP_NAMES]);
 }
 
-static _Noreturn void run_child(const struct spawn *s)
+static _Noreturn void run_child(const struct spawn *s, handle_t cluster)
 {
     for (int fd = 0; fd < 3; fd++)
         if (s->handles[STARTUP_STDIN + fd])
             dup2((int)s->handles[STARTUP_STDIN + fd] - FIRST_DESCRIPTOR, fd);
     closefrom(3);
-    own_cluster = world->spawned.cluster;
+    own_cluster = cluster;
     if (strcmp(s->path, ACCESS_PROGRAM) != 0)
         _exit(execv(s->path, s->arguments));
     request_main(0, NULL);
@@ -118,13 +117,15 @@ static _Noreturn void run_child(const struct spawn *s)
 
 err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
 {
-    if (new_handle(CONTROL, &spawned_out->control))
+    if (new_handle(0, end_child, &spawned_out->control))
         return E_NO_MEMORY;
-    world->spawned.cluster = s->handles[STARTUP_CLUSTER] || s->no_cluster ? s->handles[STARTUP_CLUSTER] : own_cluster;
+    const handle_t cluster = s->handles[STARTUP_CLUSTER] || s->no_cluster ? s->handles[STARTUP_CLUSTER] : own_cluster;
+    world->spawned.cluster = identity_of(cluster);
+    world->spawned.system_rights = s->handles[STARTUP_SYSTEM] ? handle_rights(s->handles[STARTUP_SYSTEM]) : 0;
     world->spawned.supervisor = s->handles[STARTUP_SUPERVISOR];
     CHECK(!child && (child = fork()) >= 0);
     if (!child)
-        run_child(s);
+        run_child(s, cluster);
     return E_OK;
 }
 
@@ -137,24 +138,11 @@ err_t control_wait(handle_t service, uint64_t deadline, uint32_t *cause_out, uin
     return E_OK;
 }
 
-struct sys_result os_control(handle_t h, enum control_op op, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
-{
-    CHECK(h == SYSTEM && op == OP_SYSTEM_INFO);
-    ((struct system_info *)a)->usable_bytes = world->memory_bytes;
-    return (struct sys_result){E_OK, 0};
-}
-
 // clang-format off
 handle_t shoal_cluster(void) { return own_cluster; }
 handle_t shoal_fd_handle(int fd) { return fd < 0 ? HANDLE_NONE : (handle_t)fd + FIRST_DESCRIPTOR; }
 void os_spawn_fd(struct spawn *s, uint32_t fd, handle_t file) { s->handles[STARTUP_STDIN + fd] = file; }
 uint32_t os_spawn_status(const struct spawn_end *end) { return end->code; }
-uint64_t os_clock(enum clock_id clock) { return world->now_ns; }
-uint64_t shoal_now_ns(void) { return world->now_ns; }
-uint64_t os_deadline_ms(uint64_t ms) { return world->now_ns + ms * 1000000; }
-uint64_t shoal_in_ms(uint64_t ms) { return os_deadline_ms(ms); }
-void os_log(const char *format, ...) {}
-const char *os_error_text(unsigned err) { return "an error"; }
 err_t socket_option(handle_t socket, uint64_t deadline, uint32_t option, uint32_t value) { return E_OK; }
 err_t socket_names(handle_t socket, uint64_t deadline, uint32_t *own, uint32_t *own_port, uint32_t *peer, uint32_t *peer_port) { return E_OK; }
 err_t file_poll(handle_t file, uint64_t deadline, uint32_t events, uint64_t bits, handle_t notification, uint32_t *ready) { return E_OK; }

@@ -27,7 +27,7 @@ static __attribute__((format(printf, 2, 3))) err_t called(struct control *c, con
     vsnprintf(world->call + used, sizeof world->call - used, format, arguments);
     va_end(arguments);
     if (c)
-        world->caller = c->cluster;
+        world->caller = identity_of(c->cluster);
     return !fault_now() ? E_OK : c ? control_fail(c, E_NOT_DELIVERED, "%s", AWKWARD) : E_NOT_DELIVERED;
 }
 
@@ -81,7 +81,7 @@ err_t control_job_retry(struct control *c, struct job_summary *job, uint32_t *qu
 err_t control_job_move(struct control *c, struct job_row *job, const char *node, struct control_move how) { return called(c, " move %s %u %d", node, how.rank, how.force); }
 err_t control_job_suspend(struct control *c, struct job_row *job, struct control_move how) { return called(c, " suspend %d", how.force); }
 err_t control_job_resume(struct control *c, struct job_row *job) { return called(c, " resume"); }
-err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline) { return called(c, " wait %lu", (deadline - world->now_ns) / 1000000); }
+err_t control_job_wait(struct control *c, struct job_row *job, uint64_t deadline) { return called(c, " wait %lu", (deadline - the_kernel.now_ns) / 1000000); }
 err_t control_summary_refresh(struct control *c, struct job_summary *job) { return called(c, " refresh"); }
 err_t control_job_fit(struct control *c, uint64_t job, struct control_fit *fit) { return called(c, " fit"); }
 err_t control_job_nodes(struct control *c, enum job_intent intent, struct job_node_row nodes[NODES_MAX]) { return called(c, " capacity"); }

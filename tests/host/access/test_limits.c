@@ -49,7 +49,7 @@ static void test_arrivals_are_limited_by_address_and_in_all(void)
     CHECK_EQUAL(connect_all(&a, 2), 3);
     for (uint32_t peer = 3; peer < 3 * CONNECTIONS_MAX; peer++) /* more addresses than the table has places */
         CHECK_EQUAL(connect_all(&a, peer), 0);
-    world->now_ns += 1000000000;
+    the_kernel.now_ns += 1000000000;
     CHECK_EQUAL(connect_all(&a, 1), 1);
     close_all(&a, 7);
 }

@@ -7,9 +7,10 @@
 
 #include <cJSON.h>
 #include <test/check.h>
+#include <test/fake_kernel.h>
 #include <test/faults.h>
 
-/* Cluster handles. An account's handle is its id. */
+/* Whom a cluster handle stands for, besides the ids of accounts. */
 enum { ADMIN_CLUSTER = 1, USER_CLUSTER };
 
 #define ADMIN_TOKEN "configured"
@@ -26,16 +27,17 @@ struct key {
 
 /* In memory that the workers share. */
 struct world {
-    uint64_t now_ns, request_gap_ns, memory_bytes;
+    uint64_t request_gap_ns, memory_bytes;
     bool no_quorum, copy_is_behind; /* the node's own copy then has no keys */
     struct key keys[24];
     uint64_t revision;
     uint64_t fence;  /* with which every lock is held */
-    uint32_t caller; /* the cluster handle of the last call to services.c */
+    uint32_t caller; /* the identity of the last call to services.c */
     char call[600];  /* its name and arguments */
     char event[400]; /* the last admin action that was recorded */
     struct {
-        handle_t cluster, supervisor;
+        uint32_t cluster; /* its identity */
+        handle_t supervisor;
         uint32_t system_rights;
         bool as_user;
     } spawned; /* the last process */
@@ -44,7 +46,7 @@ extern struct world *world;
 
 /* ---- node.c ---- */
 
-extern int open_handles;
+uint32_t identity_of(handle_t cluster); /* 0 for HANDLE_NONE */
 /* An empty cluster, with ADMIN_TOKEN in the node's configuration. */
 void world_reset(void);
 

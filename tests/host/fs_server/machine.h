@@ -9,6 +9,7 @@
 #include <idl/file.h>
 #include <idl/names.h>
 #include <test/check.h>
+#include <test/fake_kernel.h>
 
 #define NEVER DEADLINE_NEVER
 
@@ -31,20 +32,12 @@ err_t put(const char *path, uint32_t flags, const char *text);
 /* As node 2 reads it. NULL: it does not exist. */
 void check_text(const char *path, const char *text);
 
-/* ---- kernel.c ---- */
-
-extern struct task_mark caller_mark; /* of the calls from now on */
-extern uint32_t free_pages;          /* for the Memory of mapped files */
+/* ---- server.c ---- */
 
 void server_start(uint32_t node); /* all handles end */
 void clear_section(char *start, const char *end);
 handle_t server_endpoint(uint32_t id);
 handle_t system_handle(void);
-uint32_t memories_open(void);
-/* A mapping's bytes, and its size. memory_store() marks the pages dirty. */
-const char *memory_at(handle_t memory);
-uint64_t memory_bytes(handle_t memory);
-void memory_store(handle_t memory, uint64_t offset, const char *text);
 
 /* ---- mover.c ---- */
 

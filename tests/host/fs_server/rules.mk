@@ -8,10 +8,10 @@ FS_MACHINES := $(FS_CORE) lib/base/format.c $(addprefix tests/sim/fs/,departure.
 HOST_SRCS_fs_server := $(FS_HANDLERS) $(FS_UNDO) user/lib/jobs/checkpoint.c lib/base/crc32c.c \
   $(addprefix user/libos/,serve.c stub.c) $(VFS_SERVE) \
   $(filter $(foreach name,capture directory file fs names recovery,$(GEN)/idl/$(name)_%),$(IDL_SOURCES)) \
-  $(addprefix tests/host/fs_server/,client.c kernel.c) tests/host/lib/base_assert.c
+  $(addprefix tests/host/fs_server/,client.c server.c) $(FAKE_KERNEL)
 HOST_ARCHIVES_fs_server := $(FS_MACHINES:%.c=$(SANITIZED)/%.o)
-FS_TEST_FLAGS = -ffunction-sections -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' -Itests/host/net/fake -iquote tests/sim/fs -iquote user/bin/mover \
-  $(FS_SERVER_FLAGS) $(CONTROL_INCLUDE) -Ilib/base/include -I$(GEN)
+FS_TEST_FLAGS = -ffunction-sections -D_GNU_SOURCE '-Dthe_fs=(*served_fs)' $(FAKE_KERNEL_FLAGS) -iquote tests/sim/fs -iquote user/bin/mover \
+  $(FS_SERVER_FLAGS) $(CONTROL_INCLUDE)
 FS_AS_SERVER := -include tests/host/fs_server/process.h
 FS_AS_MOVER := -DIS_MOVER $(FS_AS_SERVER)
 FS_AS_MAIN := -Dmain=server_main -Wno-missing-prototypes -Wno-return-type

@@ -178,7 +178,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     char status[NET_STATUS_TEXT_MAX + 1];
     if (!server)
         start();
-    const uint32_t handles = machine_open_handles();
+    const uint32_t handles = handles_open();
     for (uint32_t i = 0; in.left && i < STEPS_MAX; i++, machine_run(0))
         steps[input_byte(&in) % 4](&in);
     for (uint32_t i = 0; i < SOCKETS; i++)
@@ -188,6 +188,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     nic_set_link(true);
     machine_run(1100);
     MUST(net_status(server, IN_BACKGROUND, NULL, NULL, NULL, NULL, status) == E_OK && strstr(status, "; 0 sockets;"));
-    MUST(machine_open_handles() == handles);
+    MUST(handles_open() == handles);
     return 0;
 }

@@ -37,8 +37,8 @@ static size_t read_all(handle_t file, char *to)
 {
     struct file_read_out out = {0};
     size_t bytes = 0;
-    if (file < FIRST_OBJECT)
-        return (size_t)pread((int)file, to, FILE_BYTES, 0);
+    if (descriptor_of(file))
+        return (size_t)pread(descriptor_of(file), to, FILE_BYTES, 0);
     do {
         CHECK_EQUAL(CALL(file_handlers, file, read, file, &out, FILE_OFFSET_OWN, FILE_BYTES), E_OK);
         memcpy(to + bytes, out.data, out.data_length);
@@ -113,7 +113,7 @@ static err_t change_layer(enum change kind, const char *path, const char *other)
     handle_t file;
     if (kind == WRITE || kind == TRUNCATE) {
         const err_t err = open_in(root, path, OPEN_WRITE | OPEN_CREATE | (kind == TRUNCATE ? OPEN_TRUNCATE : 0), &file);
-        CHECK(err || (write((int)file, other, strlen(other)) > 0 && os_handle_close(file) == E_OK));
+        CHECK(err || (write(descriptor_of(file), other, strlen(other)) > 0 && os_handle_close(file) == E_OK));
         return err;
     }
     if (kind == EXCHANGE)

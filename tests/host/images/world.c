@@ -11,14 +11,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { OBJECTS_MAX = 64 };
-
 uint64_t content_node_bytes = 64 << 20;
 static char directory[] = "/tmp/shoal-layers-XXXXXX";
 static uint8_t image[1 << 20];
 static struct content content;
-static uint64_t badges[OBJECTS_MAX];
-static int open_files;
+
+/* Tests call the handlers themselves, so only the kernel sends messages. */
+static void receive_closed(void)
+{
+    struct message m;
+    handle_t reply;
+    uint64_t badge;
+    CHECK(os_reply_recv(HANDLE_NONE, server_endpoint, &m, &reply, &badge, DEADLINE_POLL) == E_OK && !reply);
+    object_closed(badge);
+    CHECK(!object_hold(badge));
+}
 
 /* ---- the image ---- */
 
@@ -35,6 +42,10 @@ static void run(const char *script)
 
 void world_begin(const char *script)
 {
+    CHECK_EQUAL(os_create(os_budget(), OBJECT_ENDPOINT, 0, 0, 0, &server_endpoint), E_OK);
+    endpoint_serve_inline(server_endpoint, receive_closed);
+    os_startup_set(STARTUP_SYSTEM, handle_new(OBJECT_SYSTEM, NULL, NULL));
+    the_kernel.lacks_memory = fault_now;
     umask(022);
     CHECK(mkdtemp(directory) && chdir(directory) == 0);
     run(script);
@@ -48,7 +59,8 @@ void world_end(void)
 {
     char command[100];
     CHECK_EQUAL(content.users, 0);
-    CHECK_EQUAL(open_files, 0);
+    os_handle_close(server_endpoint);
+    CHECK_EQUAL(handles_open(), 0);
     CHECK_EQUAL(rmdir(LAYERS_DIRECTORY), 0);
     snprintf(command, sizeof command, "rm -r %s", directory);
     run(command);
@@ -58,7 +70,7 @@ err_t world_mount(handle_t *root_out)
 {
     struct layer *l;
     content.users++;
-    err_t err = layer_create(&content, NAME_SPACE, OWNER_USER_ROLE, &l);
+    err_t err = layer_create(&content, handle_new(OBJECT_ENDPOINT, NULL, NULL), OWNER_USER_ROLE, &l);
     if (!err && (err = object_create(l, NULL, 0, root_out)))
         layer_destroy(l);
     return err;
@@ -69,61 +81,25 @@ void content_close(struct content *c)
     c->users--;
 }
 
-/* ---- the kernel ---- */
+/* ---- the dispatcher ---- */
 
 struct request *request_on(handle_t object)
 {
     static struct worker worker;
     static struct server server = {.context = &worker};
     static struct request request = {.server = &server};
-    CHECK((worker.object = object_hold(badges[object - FIRST_OBJECT])));
+    struct handle_info info;
+    CHECK(os_handle_info(object, &info) == E_OK && (worker.object = object_hold(info.badge)));
     object_release(worker.object); /* the handle still holds it */
     layer_trim(worker.object->layer);
     return &request;
-}
-
-err_t os_handle_mint(handle_t endpoint, uint64_t badge, uint32_t rights, handle_t *out)
-{
-    handle_t index = 0;
-    while (badges[index])
-        CHECK(++index < OBJECTS_MAX);
-    if (fault_now())
-        return E_NO_MEMORY;
-    badges[index] = badge;
-    *out = FIRST_OBJECT + index;
-    return E_OK;
-}
-
-err_t os_handle_close(handle_t h)
-{
-    if (h < FIRST_OBJECT) {
-        CHECK_EQUAL(close((int)h), 0);
-        open_files--;
-    } else if (h != NAME_SPACE) {
-        const uint64_t badge = badges[h - FIRST_OBJECT];
-        badges[h - FIRST_OBJECT] = 0;
-        object_closed(badge);
-        CHECK(!object_hold(badge));
-    }
-    return E_OK;
-}
-
-err_t os_handle_info(handle_t h, struct handle_info *out)
-{
-    *out = (struct handle_info){.type = OBJECT_SYSTEM, .rights = h == AUTHORITY ? RIGHT_MANAGE : 0};
-    return E_OK;
-}
-
-uint64_t os_deadline_ms(uint64_t ms)
-{
-    return DEADLINE_NEVER;
 }
 
 /* ---- the network server ---- */
 
 err_t shoal_network(handle_t *net_out)
 {
-    *net_out = NAME_SPACE; /* which may be closed any number of times */
+    *net_out = handle_new(OBJECT_ENDPOINT, NULL, NULL);
     return E_OK;
 }
 
@@ -150,6 +126,16 @@ WRAP(int, rmdir, (const char *path))
     return __real_rmdir(here(path));
 }
 
+int descriptor_of(handle_t file)
+{
+    return (int)(intptr_t)handle_data(file);
+}
+
+static void close_descriptor(void *fd)
+{
+    CHECK_EQUAL(close((int)(intptr_t)fd), 0);
+}
+
 /* Makes a call to the host, unless this step fails. */
 #define STEP(call) (fault_now() ? E_FULL : (call) >= 0 ? E_OK : errno == EEXIST ? E_EXISTS : E_NO_ENTRY)
 
@@ -159,8 +145,8 @@ err_t names_open(handle_t names, uint64_t deadline, uint32_t flags, uint32_t mod
     const int how = O_RDWR | (flags & OPEN_CREATE ? O_CREAT | O_EXCL : 0) | (flags & OPEN_TRUNCATE ? O_TRUNC : 0);
     int fd = -1;
     const err_t err = STEP(fd = open(path, how | O_NOFOLLOW, 0644));
-    *file_out = (handle_t)fd;
-    open_files += !err;
+    if (!err)
+        *file_out = handle_new(OBJECT_ENDPOINT, (void *)(intptr_t)fd, close_descriptor);
     return err;
 }
 
@@ -187,7 +173,7 @@ err_t file_write(handle_t file, uint64_t deadline, uint64_t offset, const void *
                  uint32_t *done_out)
 {
     *done_out = bytes < 3000 ? bytes : 3000;
-    return STEP(pwrite((int)file, data, *done_out, (off_t)offset));
+    return STEP(pwrite(descriptor_of(file), data, *done_out, (off_t)offset));
 }
 
 // clang-format off
@@ -205,6 +191,4 @@ err_t lent_write(handle_t reply, uint64_t offset, const void *from, uint64_t byt
 
 void os_mutex_lock(struct os_mutex *m) { CHECK(!m->state++); }
 void os_mutex_unlock(struct os_mutex *m) { CHECK(m->state--); }
-handle_t os_startup_handle(enum startup_handle slot) { return NAME_SPACE; }
-uint64_t os_clock(enum clock_id clock) { return 1; }
 // clang-format on

@@ -4,11 +4,15 @@
 
 #include "server.h"
 
+#include <os/startup.h>
 #include <test/check.h>
+#include <test/fake_kernel.h>
 #include <test/faults.h>
 
-/* A handle below FIRST_OBJECT is a descriptor of the host. */
-enum { FIRST_OBJECT = 1000, NAME_SPACE = 2000, AUTHORITY };
+#define AUTHORITY os_startup_handle(STARTUP_SYSTEM)
+
+/* The host's descriptor of a stored file; 0 for an object of the server. */
+int descriptor_of(handle_t file);
 
 /* Enters a new temporary directory, runs `script` there, and makes the image from the directory "image". */
 void world_begin(const char *script);

@@ -254,7 +254,7 @@ err_t cluster_node_offer(handle_t service, uint64_t deadline, const char *name, 
 
 err_t cluster_jobs_server(handle_t service, uint64_t deadline, uint32_t node, handle_t *endpoint_out)
 {
-    return os_handle_dup(offered, 0, endpoint_out);
+    return os_handle_dup(offered, RIGHTS_ALL, endpoint_out);
 }
 
 err_t shoal_cluster_status(handle_t service, uint64_t deadline, struct cluster_status *status_out)

@@ -1,9 +1,7 @@
-/* The C library with faults, and the server's log. The linker puts each __wrap_ function in the place of the __real_
- * one. */
+/* The C library with faults. The linker puts each __wrap_ function in the place of the __real_ one. */
 #include "machine.h"
 
 #include <fcntl.h>
-#include <os/log.h>
 #include <os/setting.h>
 #include <stdarg.h>
 #include <unistd.h>
@@ -24,7 +22,6 @@ WRAPPED(_exit);
 struct faults faults = {.space = UINT64_MAX};
 uint32_t data_opens;
 static bool is_in_data[1024];
-static char log_text[65536];
 
 /* ---- memory ---- */
 
@@ -156,30 +153,10 @@ void write_file(const char *path, const void *bytes, size_t count)
 
 /* ---- the process ---- */
 
-void os_log(const char *format, ...)
-{
-    char *line = log_text + strlen(log_text);
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(line, (size_t)(log_text + sizeof log_text - line), format, arguments);
-    va_end(arguments);
-    printf("    %s\n", line);
-}
-
-bool has_logged(const char *text)
-{
-    return strstr(log_text, text);
-}
-
 void __wrap__exit(int status)
 {
     CHECK(faults.restart && has_logged(faults.restart));
     exit(0);
-}
-
-const char *os_error_text(unsigned err)
-{
-    return err == E_FULL ? "full" : err == E_NO_MEMORY ? "out of memory" : "another error";
 }
 
 const char *os_setting(const char *key)

@@ -1,8 +1,7 @@
 /* The unchanged job server of one node in a host process, on a fake kernel, cluster service and process server.
  *
- * A test is a client thread that uses the control library and the generated stubs. One thread runs at a time, in an
- * order that follows from a fixed seed. Time is simulated, and passes only while all threads wait. /data and /tmp are
- * folders of a temporary directory. */
+ * A test is a client thread that uses the control library and the generated stubs. /data and /tmp are folders of a
+ * temporary directory. */
 #pragma once
 
 #include <abi/roles.h>
@@ -18,6 +17,7 @@
 #include <os/syscall.h>
 #include <sched/sched.h>
 #include <test/check.h>
+#include <test/fake_kernel.h>
 
 /* Runs a test on a new cluster. REBOOT runs one after a power cut, with the tables and /data of the test before. */
 #define TEST(function)   machine_boot(#function, function, true)
@@ -30,31 +30,21 @@
 #define ADMIN_CLASSES (CLUSTER_MAY_ALL & ~(uint32_t)CLUSTER_MAY_SERVE)
 #define ACCOUNT(n)    (CLUSTER_MAY_READ | CLUSTER_MAY_JOBS | (OWNER_ACCOUNT_FIRST + (n)) << ACCOUNT_SHIFT)
 
-/* ---- threads.c ---- */
+/* ---- boot.c ---- */
 
 extern bool any_failed;
 
 void machine_boot(const char *name, void (*test)(void), bool is_new);
-void thread_create(void *(*entry)(void *), void *argument, bool is_servers);
-bool thread_is_servers(void);
-/* Blocks until wake() names the channel. False: the deadline came first. */
-bool wait_on(const void *channel, uint64_t deadline);
-void wake(const void *channel);
-void sleep_ms(uint64_t ms);
 /* Waits for so long, and then for the scheduler's hourly expiry. */
 void skip_days(uint32_t days);
 /* Changes the date. No time passes. Between tests, it changes the date at which the later ones boot. */
 void step_calendar(int32_t days);
 
-/* ---- kernel.c ---- */
+/* ---- system.c ---- */
 
-/* A handle of a fake service's object. `closed` may be NULL. */
-handle_t handle_new(enum object_type type, void *data, void (*closed)(void *data));
-void *handle_data(handle_t handle);
-uint32_t handles_open(void);
+void system_boot(void);
 /* Blocks until the server has released the one task with a journal, which is held for this. */
 void hold_task(struct task_reach reach);
-void handle_kill(handle_t handle); /* its object can no longer be duplicated */
 
 /* ---- servers.c ---- */
 
@@ -71,7 +61,6 @@ extern struct faults {
 
 extern uint32_t data_opens; /* by the server */
 
-bool has_logged(const char *text);
 uint32_t count_entries(const char *directory);
 void write_file(const char *path, const void *bytes, size_t count);
 

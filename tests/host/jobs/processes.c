@@ -61,7 +61,7 @@ static void print(struct process *p, uint64_t left)
     err_t err = file_write(p->output, os_deadline_ms(3000), FILE_OFFSET_OWN, text, count, NULL);
     p->offset += err ? 0 : count;
     processes.written += err ? 0 : count;
-    processes.write_errors += err && err != E_TIMED_OUT;
+    processes.write_errors += err && err != E_UNKNOWN && err != E_NOT_DELIVERED;
     if (!err && count % 8 == 0)
         (void)file_write(p->errors, os_deadline_ms(3000), FILE_OFFSET_OWN, "!\n", 2, NULL);
     p->is_writing = false;
@@ -182,8 +182,8 @@ err_t os_spawn(const struct spawn *s, struct spawned *spawned_out)
     }
     p->is_frozen = s->held;
     p->subject = s->handles[MOVER_CONTROL] ? handle_data(s->handles[MOVER_CONTROL]) : NULL;
-    os_handle_dup(s->handles[p->subject ? MOVER_OUTPUT : STARTUP_STDOUT], 0, &p->output);
-    os_handle_dup(s->handles[p->subject ? MOVER_ERRORS : STARTUP_STDERR], 0, &p->errors);
+    os_handle_dup(s->handles[p->subject ? MOVER_OUTPUT : STARTUP_STDOUT], RIGHTS_ALL, &p->output);
+    os_handle_dup(s->handles[p->subject ? MOVER_ERRORS : STARTUP_STDERR], RIGHTS_ALL, &p->errors);
     *spawned_out = (struct spawned){handle_new(OBJECT_ENDPOINT, p, on_closed), process_count};
     processes.running++;
     processes.tasks_started += s->task;

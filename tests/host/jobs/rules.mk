@@ -5,10 +5,10 @@ HOST_SRCS_jobs := $(wildcard user/servers/jobs/*.c user/servers/jobs/*/*.c user/
   user/lib/cli/lines.c user/lib/images/start.c $(addprefix user/libos/,hosts.c job.c serve.c stub.c sync.c) \
   $(addprefix lib/base/,crc32c.c format.c sha256.c) \
   $(filter $(foreach name,jobs_ scheduler_ moves_ file_ capture_,$(GEN)/idl/$(name)%),$(IDL_SOURCES)) \
-  $(addprefix tests/host/jobs/,client.c cluster.c kernel.c libc.c node.c processes.c servers.c threads.c) \
-  tests/host/lib/base_assert.c tests/host/lib/os_panic.c
+  $(addprefix tests/host/jobs/,boot.c client.c cluster.c libc.c node.c processes.c servers.c system.c) \
+  $(FAKE_KERNEL)
 HOST_FLAGS_jobs = -O0 -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -DSTORE_MOUNT='"data"' -DTMP_MOUNT='"tmp"' \
-  -Itests/host/jobs/fake -Itests/host/net/fake $(CONTROL_INCLUDE) -Iuser/libos/include -idirafter user/libc/include -Ilib/base/include -I$(GEN)
+  $(FAKE_KERNEL_FLAGS) $(CONTROL_INCLUDE) -idirafter user/libc/include
 HOST_NEEDS_jobs := $(IDL_STAMP)
 HOST_LIBS_jobs := -Wl,--unresolved-symbols=ignore-in-object-files $(addprefix -Xlinker --wrap=,malloc calloc realloc \
   open read write close fdopen chown fchown usleep _exit pthread_create os_mutex_lock file_read file_memory capture_load capture_save)

@@ -25,7 +25,7 @@ err_t names_open(handle_t service, uint64_t deadline, uint32_t flags, uint32_t m
 {
     if (!current)
         current = handle_new(OBJECT_ENDPOINT, NULL, NULL);
-    return os_handle_dup(current, 0, file_out);
+    return os_handle_dup(current, RIGHTS_ALL, file_out);
 }
 
 void servers_restart(void)

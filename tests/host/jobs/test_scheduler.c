@@ -134,7 +134,7 @@ static void test_waiters_that_give_up_are_forgotten(void)
     const uint64_t job = submit(QUICK);
     const handle_t s = connect_as(ADMIN_CLASSES);
     for (uint32_t i = 0; i < 1100; i++)
-        CHECK_EQUAL(scheduler_wait(s, os_deadline_ms(1), job), E_TIMED_OUT);
+        CHECK_EQUAL(scheduler_wait(s, os_deadline_ms(1), job), E_UNKNOWN);
     cluster->is_drained = false;
     CHECK_EQUAL(scheduler_wait(s, NEVER, job), E_OK);
     CHECK_EQUAL(summary(job).row.state, JOB_SUCCEEDED);

@@ -10,5 +10,6 @@ void os_panic(const char *format, ...)
     va_start(arguments, format);
     vfprintf(stderr, format, arguments);
     va_end(arguments);
+    fputc('\n', stderr);
     abort();
 }

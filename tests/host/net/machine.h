@@ -1,6 +1,6 @@
 /* The unchanged network server and lwIP in a host process, on a fake kernel and a fake NIC.
  *
- * The test is the client and calls the generated stubs. There is one thread: a call runs the server until it answers.
+ * The test is the client and calls the generated stubs. A call returns when the server is idle again.
  * Time is simulated, and passes only while a call waits or in machine_run. */
 #pragma once
 
@@ -11,9 +11,9 @@
 #include <idl/socket.h>
 #include <os/memory.h>
 #include <os/service.h>
-#include <os/syscall.h>
+#include <test/fake_kernel.h>
 
-/* ---- kernel.c ---- */
+/* ---- machine.c ---- */
 
 /* As a deadline: a call that has to wait stays with the server, and the stub returns E_TIMED_OUT. */
 #define IN_BACKGROUND 1u
@@ -24,22 +24,15 @@ void machine_run(uint64_t ms);
 /* The result of the latest call that stayed in the background; E_AGAIN while it waits. */
 err_t machine_background_result(void);
 void machine_cancel_calls(void);
-uint32_t machine_open_handles(void);
 /* Returns the bits that were signalled, and clears them. */
 uint64_t machine_take_bits(handle_t notification);
-void *machine_memory_at(handle_t memory);
 /* The rings that the server shares with the kernel's cluster service. */
 struct peer_shared *machine_peer_rings(void);
-extern handle_t machine_server_notification;
-extern uint64_t machine_caller_task; /* of the calls from now on; 0: none */
-extern bool machine_holds_task;      /* when it would reach outside */
 
 /* ---- process.c ---- */
 
-void process_start(const char *const *settings);
-/* Serves until no message is left. */
-void process_serve(void);
-bool process_has_logged(const char *text);
+extern handle_t process_endpoint;
+
 uint32_t process_heap_blocks(void);
 
 /* ---- nic.c: addresses are in host byte order ---- */

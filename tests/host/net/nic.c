@@ -15,7 +15,7 @@ enum { MAC_BYTES = 6, ETHERNET_TYPE = 12, IPV4_FRAGMENT = 6, IPV4_PROTOCOL = 9, 
 enum { ARP_BYTES = 28, ARP_OPERATION = 6, ARP_SENDER = 8, ARP_TARGET = 18, ARP_REQUEST = 1, ARP_REPLY = 2 };
 
 struct nic nic;
-static handle_t memory;
+static handle_t memory, to_server;
 static struct netdev_shared *shared;
 static struct ring_end rx, tx;
 static uint8_t last_headers[IPV4_BYTES + UDP_BYTES];
@@ -57,10 +57,11 @@ err_t netdev_probe(handle_t service, uint64_t deadline, uint64_t *mac_out, uint3
 err_t netdev_attach(handle_t service, uint64_t deadline, handle_t rings, handle_t to_client, handle_t *to_driver_out,
                     uint64_t *mac_out, uint32_t *mtu_out)
 {
-    if (memory)
-        os_handle_close(memory);
-    os_handle_dup(rings, 0, &memory);
-    shared = machine_memory_at(memory);
+    os_handle_close(memory);
+    os_handle_close(to_server);
+    memory = handle_receive(rings);
+    to_server = handle_receive(to_client);
+    shared = (void *)memory_at(memory);
     uint8_t *bytes = (uint8_t *)(shared + 1);
     ring_attach(&rx, &shared->rx, bytes, NETDEV_RING_BYTES, false);
     ring_attach(&tx, &shared->tx, bytes + NETDEV_RING_BYTES, NETDEV_RING_BYTES, true);
@@ -85,7 +86,7 @@ err_t netdev_configure(handle_t service, uint64_t deadline, uint32_t mtu, uint32
 void nic_set_link(bool up)
 {
     shared->link_up = up;
-    os_signal(machine_server_notification, NETDEV_BIT_LINK);
+    os_signal(to_server, NETDEV_BIT_LINK);
 }
 
 /* ---- frames for the server ---- */
@@ -94,7 +95,7 @@ void nic_receive(const void *frame, uint32_t bytes)
 {
     shared->rx_dropped += ring_put(&rx, frame, bytes, NULL, 0) != E_OK;
     if (ring_must_wake_consumer(&rx))
-        os_signal(machine_server_notification, NETDEV_BIT_DATA);
+        os_signal(to_server, NETDEV_BIT_DATA);
 }
 
 static uint8_t *begin_frame(uint8_t frame[FRAME_MAX], uint16_t type)
@@ -262,6 +263,6 @@ bool nic_transmit(void)
     for (uint32_t bytes; !nic.has_ended && ring_take(&tx, frame, sizeof frame, &bytes) == E_OK; any = true)
         take_frame(frame, bytes);
     if (ring_must_wake_producer(&tx))
-        os_signal(machine_server_notification, NETDEV_BIT_DATA);
+        os_signal(to_server, NETDEV_BIT_DATA);
     return any;
 }

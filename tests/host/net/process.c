@@ -1,16 +1,12 @@
-/* What libos and the supervisor give the server's process: its start, settings, memory and log. */
+/* The server's loop and its heap. */
 #include "machine.h"
 
 #include <base/assert.h>
 #include <os/log.h>
 #include <os/serve.h>
-#include <os/startup.h>
 #include <os/thread.h>
 #include <sanitizer/asan_interface.h>
 #include <sanitizer/lsan_interface.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -24,14 +20,8 @@ void *__wrap_heap_allocate_zeroed(size_t count, size_t bytes);
 void __real_heap_free(void *block);
 void __wrap_heap_free(void *block);
 
-static struct {
-    struct startup startup;
-    char settings[512];
-} start = {.startup.envv_offset = sizeof(struct startup)};
-static jmp_buf started;
-static struct server *server;
+handle_t process_endpoint;
 static void (*servers_after)(struct server *s);
-static char log_text[4096];
 static uint32_t heap_blocks;
 
 /* ---- the loop ---- */
@@ -45,69 +35,13 @@ static void after(struct server *s)
 
 err_t __wrap_os_serve(struct server *s)
 {
-    server = s;
+    process_endpoint = s->endpoint;
     servers_after = s->after;
     s->after = after;
-    longjmp(started, 1);
-}
-
-void process_start(const char *const *settings)
-{
-    for (char *at = start.settings; *settings; settings++, start.startup.envc++)
-        at = stpcpy(at, *settings) + 1;
-    if (!setjmp(started))
-        os_main(&start.startup);
-}
-
-void process_serve(void)
-{
-    ASSERT(__real_os_serve(server) == E_AGAIN);
-}
-
-const struct startup *os_startup(void)
-{
-    return &start.startup;
-}
-
-handle_t os_startup_handle(enum startup_handle slot)
-{
-    return HANDLE_NONE;
-}
-
-uint32_t os_level(void)
-{
-    return FILE_LEVEL + 1;
-}
-
-err_t os_publish(const char *name, handle_t endpoint)
-{
-    return E_OK;
-}
-
-err_t os_publish_for_users(const char *name, handle_t endpoint)
-{
-    return E_OK;
-}
-
-uint64_t os_deadline_ms(uint64_t ms)
-{
-    return os_clock(CLOCK_ID_MONOTONIC_NS) + ms * 1000000;
+    return __real_os_serve(s);
 }
 
 /* ---- memory ---- */
-
-err_t os_memory_create(uint64_t bytes, uint32_t flags, struct os_memory *memory_out)
-{
-    os_create(HANDLE_NONE, OBJECT_MEMORY, bytes, 0, 0, &memory_out->handle);
-    memory_out->at = machine_memory_at(memory_out->handle);
-    memory_out->bytes = bytes;
-    return E_OK;
-}
-
-void os_memory_destroy(struct os_memory *memory)
-{
-    os_handle_close(memory->handle);
-}
 
 err_t os_pages(uint64_t bytes, void **at_out)
 {
@@ -167,35 +101,4 @@ uint32_t process_heap_blocks(void)
     return heap_blocks;
 }
 
-/* ---- the log: its first lines are kept ---- */
-
-void os_log(const char *format, ...)
-{
-    const size_t used = strlen(log_text);
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(log_text + used, sizeof log_text - used, format, arguments);
-    va_end(arguments);
-}
-
-bool process_has_logged(const char *text)
-{
-    return strstr(log_text, text);
-}
-
 void os_progress(const char *text) {}
-
-void os_panic(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
-    va_end(arguments);
-    fputc('\n', stderr);
-    abort();
-}
-
-const char *os_error_text(unsigned err)
-{
-    return "an error";
-}

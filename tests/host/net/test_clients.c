@@ -20,13 +20,13 @@ static bool counts(handle_t own, enum socket_type type, const struct socket_addr
     char byte;
     handle_t accepted;
     const handle_t client = new_socket(to->family, type);
-    machine_caller_task = client_task;
+    caller_mark.task = client_task;
     OK(socket_connect_to(client, WAIT, 0, to, sizeof *to));
     OK(file_write(client, WAIT, 0, "x", 1, NULL));
     os_handle_close(client);
-    machine_caller_task = TASK;
+    caller_mark.task = TASK;
     for (bool has_counted = false;; has_counted = true) {
-        machine_holds_task = !has_counted;
+        the_kernel.holds_tasks = !has_counted;
         const err_t err = type == SOCKET_STREAM ? socket_accept(own, WAIT, &accepted, NULL, NULL)
                                                 : file_read(own, WAIT, 0, 1, &byte, 1, NULL);
         if (!err)
@@ -58,8 +58,8 @@ static void test_an_answer_is_no_client(void)
 {
     char byte;
     START(FIXED_ADDRESS);
-    machine_caller_task = TASK;
-    machine_holds_task = true;
+    caller_mark.task = TASK;
+    the_kernel.holds_tasks = true;
     const struct socket_address any_port = ipv4_address(0, 0);
     const handle_t asking = bound_socket(SOCKET_DATAGRAM, &any_port),
                    serving = bound_socket(SOCKET_DATAGRAM, &any_port);

@@ -71,7 +71,7 @@ static void test_a_lease_brings_mtu_and_dns_and_outlives_the_driver(void)
     lease(1460);
     nic.has_ended = true;
     machine_run(5000);
-    CHECK(!nic.has_ended && process_has_logged("the NIC driver ended"));
+    CHECK(!nic.has_ended && has_logged("the NIC driver ended"));
     CHECK_EQUAL(own_address(), OWN_IPV4);
     OK(net_interface(server, WAIT, &mtu, NULL, dns, sizeof dns, &bytes));
     CHECK(mtu == 1460 && bytes == 4 && memcmp(dns, (uint8_t[]){10, 0, 0, 2}, 4) == 0);
@@ -108,10 +108,10 @@ static void test_a_contested_lease_is_declined(void)
 {
     START("address=dhcp");
     lease(576);
-    CHECK(process_has_logged("DHCP's MTU of 576 is below 1280"));
+    CHECK(has_logged("DHCP's MTU of 576 is below 1280"));
     nic_receive_arp_reply(OWN_IPV4);
     check_dhcp_sent(DHCP_DECLINE);
-    CHECK(own_address() == 0 && process_has_logged("address conflict with 02:00:00:00:00:02"));
+    CHECK(own_address() == 0 && has_logged("address conflict with 02:00:00:00:00:02"));
     machine_run(2100);
     lease(1500);
 }

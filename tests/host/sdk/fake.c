@@ -1,12 +1,8 @@
 #include "fake.h"
 
 #include <idl/cluster.h>
-#include <os/log.h>
-#include <os/memory.h>
-#include <os/service.h>
-#include <os/syscall.h>
-#include <stdlib.h>
 #include <string.h>
+#include <test/fake_kernel.h>
 
 struct fake fake;
 static const struct sending *script;
@@ -14,7 +10,7 @@ static uint32_t script_left;
 
 void fake_begin(const struct sending *sendings, uint32_t count)
 {
-    fake = (struct fake){.now_ns = 1000};
+    fake = (struct fake){0};
     script = sendings;
     script_left = count;
 }
@@ -43,7 +39,7 @@ err_t cluster_append(handle_t service, uint64_t deadline, uint64_t session, uint
         script_left--;
     }
     fake.sendings++;
-    fake.now_ns += 1000000;
+    the_kernel.now_ns += 1000000;
     err_t err = now.done ? tables_append(sequence) : E_OK;
     return now.answer ? now.answer : err;
 }
@@ -62,7 +58,6 @@ err_t cluster_session_close(handle_t service, uint64_t deadline, uint64_t sessio
 /* ---- locks ---- */
 
 struct fake_locks fake_locks;
-static void *lent; /* the one Memory there is */
 
 static void answered(void)
 {
@@ -92,7 +87,7 @@ err_t cluster_lock_list(handle_t service, uint64_t deadline, const char *after, 
 err_t cluster_request_list(handle_t service, uint64_t deadline, uint64_t after, handle_t rows_memory,
                            uint64_t rows_offset, uint64_t rows_length, uint32_t *count_out, uint64_t *revision_out)
 {
-    struct cluster_lock_request *rows = lent;
+    struct cluster_lock_request *rows = (void *)(memory_at(rows_memory) + rows_offset);
     uint32_t count = 0;
     for (uint32_t i = 0; i < fake_locks.request_count && (count + 1) * sizeof rows[0] <= rows_length; i++) {
         if (fake_locks.requests[i].ticket > after)
@@ -100,42 +95,7 @@ err_t cluster_request_list(handle_t service, uint64_t deadline, uint64_t after, 
     }
     *count_out = count;
     *revision_out = fake_locks.revision;
-    fake.now_ns += 1000000;
+    the_kernel.now_ns += 1000000;
     answered();
     return E_OK;
-}
-
-err_t os_memory_create(uint64_t bytes, uint32_t flags, struct os_memory *memory)
-{
-    lent = malloc(bytes);
-    *memory = (struct os_memory){.handle = 9, .at = lent, .bytes = bytes};
-    return lent ? E_OK : E_NO_MEMORY;
-}
-
-void os_memory_destroy(struct os_memory *memory)
-{
-    free(memory->at);
-}
-
-/* ---- the rest of the system ---- */
-
-uint64_t os_clock(enum clock_id clock)
-{
-    return fake.now_ns;
-}
-
-uint64_t os_deadline_ms(uint64_t ms)
-{
-    return fake.now_ns + ms * 1000000;
-}
-
-err_t os_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadline)
-{
-    fake.now_ns = deadline;
-    return E_TIMED_OUT;
-}
-
-const char *os_error_text(unsigned err)
-{
-    return "";
 }

@@ -12,7 +12,6 @@ struct sending {
 void fake_begin(const struct sending *script, uint32_t count); /* what follows the script is done and answered */
 
 struct fake {
-    uint64_t now_ns;
     uint64_t last_number; /* that was done */
     uint32_t appends;     /* done, each once */
     uint32_t sendings;

@@ -1,4 +1,4 @@
-/* Replaces libos's header: kernel.c implements the system calls that the network server makes. */
+/* Replaces libos's header: the system calls of the fake kernel. */
 #pragma once
 
 #include <abi/info.h>
@@ -31,3 +31,6 @@ err_t os_vm_unmap(handle_t process, uint64_t address, uint64_t bytes);
 err_t os_memory_rw(handle_t reply, uint64_t offset, void *buffer, uint64_t bytes, enum ipc_lend direction,
                    uint64_t *done_out);
 uint64_t os_clock(enum clock_id clock);
+err_t os_wait(handle_t notification, uint64_t mask, uint64_t deadline, uint64_t *bits_out);
+err_t os_futex_wait(const uint32_t *word, uint32_t expected, uint64_t deadline);
+uint32_t os_futex_wake(const uint32_t *word, uint32_t count);

@@ -1,4 +1,4 @@
-/* Replaces libos's header: the server and the test each have an IPC buffer. */
+/* Replaces libos's header: the threads of the fake kernel. */
 #pragma once
 
 #include <abi/ipc.h>

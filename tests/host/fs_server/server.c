@@ -1,0 +1,104 @@
+/* The server's process. */
+#include "machine.h"
+
+#include "shoal/channel.h"
+#include "sim.h"
+
+__typeof__(os_serve) __real_os_serve, __wrap_os_serve;
+int server_main(void);
+
+static const struct server *served;
+static handle_t system_object;
+
+handle_t server_endpoint(uint32_t id)
+{
+    handle_t endpoint;
+    OK(os_handle_mint(fs_endpoint, badge_of_user(id), RIGHTS_ALL, &endpoint));
+    return endpoint;
+}
+
+handle_t system_handle(void)
+{
+    CHECK(system_object || !os_create(HANDLE_NONE, OBJECT_SYSTEM, 0, 0, 0, &system_object));
+    return system_object;
+}
+
+static void stop_serving(struct server *s)
+{
+    s->stop = true;
+}
+
+static void receive_one(void)
+{
+    struct server server = *served;
+    server.after = stop_serving;
+    OK(__real_os_serve(&server));
+}
+
+/* A worker only shows what it would serve. */
+err_t __wrap_os_serve(struct server *s)
+{
+    served = s;
+    endpoint_serve_inline(s->endpoint, receive_one);
+    for (;;)
+        pause_for(1000 * SECOND);
+}
+
+static struct {
+    void (*task)(void *);
+    void *argument;
+} starting[64];
+static uint32_t starts, started;
+
+static void run_started(struct fs *fs)
+{
+    const uint32_t i = started++;
+    starting[i].task(starting[i].argument);
+}
+
+err_t task_start(void (*task)(void *), void *argument)
+{
+    CHECK(starts < sizeof starting / sizeof *starting);
+    starting[starts].task = task;
+    starting[starts++].argument = argument;
+    host_spawn(&the_fs, run_started);
+    return E_OK;
+}
+
+static void run_main(struct fs *fs)
+{
+    server_main();
+}
+
+/* The sanitizer's padding between the variables goes too. */
+__attribute__((no_sanitize("address"))) void clear_section(char *start, const char *end)
+{
+    for (volatile char *byte = start; byte < end; byte++)
+        *byte = 0;
+}
+
+void server_start(uint32_t node)
+{
+    extern char __start_server_bss[], __stop_server_bss[];
+    clear_section(__start_server_bss, __stop_server_bss);
+    handles_forget();
+    system_object = starts = started = 0;
+    served = NULL;
+    served_fs = on(node);
+    host_spawn(&the_fs, run_main);
+    while (!served)
+        pause_for(MILLISECOND);
+}
+
+const struct fs_server admin_handlers;
+
+// clang-format off
+void tasks_lock(void) {}
+void tasks_unlock(void) {}
+bool task_is_waiting(handle_t thread) { return true; }
+err_t tasks_relock(err_t result) { return result; }
+void channel_choose_cipher(void) {}
+void cluster_await_membership(void) {}
+void transport_listen(void *unused) {}
+uint64_t mirrors_bytes_max(void) { return UINT64_MAX; }
+// clang-format on

@@ -1,0 +1,2 @@
+HOST_SRCS_kernel := $(FAKE_KERNEL)
+HOST_FLAGS_kernel := $(FAKE_KERNEL_FLAGS)
