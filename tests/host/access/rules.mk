@@ -1,12 +1,12 @@
-# The HTTPS server on the host, without TLS; see world.h. Functions that no test reaches stay unresolved.
+# The HTTPS server on the host, without TLS; see world.h.
 HOST_SRCS_access := $(addprefix $(ACCESS)/,accounts.c admission.c connection.c credentials.c enrolment.c role.c) \
   $(filter-out %/api_submit.c %/server.c %/tls.c,$(wildcard $(ACCESS)/http/*.c)) \
   $(addprefix user/sdk/lib/,deadline.c keys.c outcome.c txn.c) $(addprefix user/lib/,cli/json.c cli/lines.c control/connection.c) \
   $(addprefix tests/host/access/,client.c cluster.c node.c services.c) lib/base/format.c tests/host/lib/faults.c $(FAKE_KERNEL)
-HOST_FLAGS_access = -O0 -D_GNU_SOURCE -include tests/host/access/newlib.h $(FAKE_KERNEL_FLAGS) -I$(ACCESS) $(ACCESS_INCLUDE) \
+HOST_FLAGS_access = -O0 -ffunction-sections -D_GNU_SOURCE -include tests/host/access/newlib.h $(FAKE_KERNEL_FLAGS) -I$(ACCESS) $(ACCESS_INCLUDE) \
   $(CONTROL_INCLUDE) -idirafter user/libc/include
 HOST_NEEDS_access = $(IDL_STAMP) $(ACCESS_NEEDS)
 HOST_ARCHIVES_access = $(patsubst %,$(FUZZ)/third/%.o,cjson/src/cJSON http-parser/src/http_parser \
-  $(addprefix mbedtls/src/library/,base64 md platform_util sha256))
-HOST_LIBS_access := -Wl,--unresolved-symbols=ignore-in-object-files \
+  $(addprefix mbedtls/src/library/,base64 md platform_util sha1 sha256 sha512))
+HOST_LIBS_access := -Wl,--gc-sections \
   $(patsubst %,-Xlinker --wrap=%,malloc calloc realloc strdup fopencookie pipe fsync realpath rename mkdir lstat chown)

@@ -17,6 +17,7 @@
 #include <shoal/nodes.h>
 #include <shoal/waits.h>
 #include <stdarg.h>
+#include <test/unreached.h>
 
 /* `c` is NULL outside the control library. */
 static __attribute__((format(printf, 2, 3))) err_t called(struct control *c, const char *format, ...)
@@ -121,3 +122,26 @@ err_t lease_acquire(const struct lease_request *r, uint64_t *fence) { *fence = U
 err_t lease_renew(handle_t holder, uint64_t deadline, uint64_t *fence, uint64_t *ttl_ms) { *fence = *ttl_ms = 1; return called(NULL, "renew"); }
 err_t lease_release(handle_t holder, uint64_t deadline) { return called(NULL, "release"); }
 // clang-format on
+
+UNREACHED(account_close)
+UNREACHED(account_end_work)
+UNREACHED(api_job_plan)
+UNREACHED(api_job_restart)
+UNREACHED(api_job_submit)
+UNREACHED(api_job_update)
+UNREACHED(cluster_get_large)
+UNREACHED(cluster_put_large)
+UNREACHED(control_job_hold)
+UNREACHED(control_job_requeue)
+UNREACHED(control_job_signal)
+UNREACHED(control_limits_set)
+UNREACHED(control_node_find)
+UNREACHED(control_owners_write)
+UNREACHED(control_partition_remove)
+UNREACHED(control_partition_set)
+UNREACHED(control_partitions_write)
+UNREACHED(control_waiting_text)
+UNREACHED(psa_generic_status_to_mbedtls)
+UNREACHED(psa_status_to_mbedtls)
+UNREACHED(psa_to_md_errors)
+UNREACHED(sched_read_signal_target)

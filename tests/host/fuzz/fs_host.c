@@ -1,6 +1,7 @@
 /* host.h for the fuzz targets of /data: one task and a disk in memory. Its other functions stay undefined. */
 #include "fs.h"
 #include "fuzz.h"
+#include <test/unreached.h>
 
 static uint8_t disk[2u << 20];
 
@@ -56,3 +57,19 @@ err_t host_disk_flush(struct fs *fs)
 {
     return E_OK;
 }
+
+UNREACHED(host_calendar_time)
+UNREACHED(host_format_level)
+UNREACHED(host_keep_get)
+UNREACHED(host_lock)
+UNREACHED(host_lock_await_loss)
+UNREACHED(host_lock_newest)
+UNREACHED(host_mark_get)
+UNREACHED(host_mark_put)
+UNREACHED(host_nodes)
+UNREACHED(host_ring_get)
+UNREACHED(host_ring_put)
+UNREACHED(host_send)
+UNREACHED(host_spawn)
+UNREACHED(host_unlock)
+UNREACHED(host_wait)

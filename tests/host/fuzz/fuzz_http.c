@@ -4,6 +4,7 @@
 #include "http/server.c" // NOLINT(bugprone-suspicious-include): serve_connection is static
 
 #include <cJSON.h>
+#include <test/unreached.h>
 
 #include "fuzz.h"
 
@@ -106,3 +107,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     MUST(open_roles == 0);
     return 0;
 }
+
+UNREACHED(actor_text)
+UNREACHED(control_event_report)
+UNREACHED(file_poll)
+UNREACHED(shoal_error_text)
+UNREACHED(shoal_node_number)

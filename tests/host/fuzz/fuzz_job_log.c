@@ -2,6 +2,7 @@
  * only with a warning that says why. The first byte of the input holds the options. */
 #include <control/jobs.h>
 #include <jobs/store.h>
+#include <test/unreached.h>
 
 #include "fuzz.h"
 
@@ -41,3 +42,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     free(text);
     return 0;
 }
+
+UNREACHED(cluster_jobs_server)
+UNREACHED(control_attempts_each)
+UNREACHED(control_job_refresh)
+UNREACHED(deadline_in)
+UNREACHED(jobs_output)
+UNREACHED(jobs_runs)
+UNREACHED(table_tasks_each)

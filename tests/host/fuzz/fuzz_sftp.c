@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <test/unreached.h>
 #include <unistd.h>
 
 #include "fuzz.h"
@@ -99,3 +100,22 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     remove_tree(AT_FDCWD, scratch);
     return 0;
 }
+
+UNREACHED(ssh_channel_close)
+UNREACHED(ssh_channel_free)
+UNREACHED(ssh_channel_new)
+UNREACHED(ssh_channel_open_session)
+UNREACHED(ssh_channel_poll)
+UNREACHED(ssh_channel_request_sftp)
+UNREACHED(ssh_channel_send_eof)
+UNREACHED(ssh_get_openssh_version)
+UNREACHED(ssh_list_append)
+UNREACHED(ssh_list_free)
+UNREACHED(ssh_list_get_iterator)
+UNREACHED(ssh_list_new)
+UNREACHED(ssh_list_remove)
+UNREACHED(ssh_make_bignum_string)
+UNREACHED(ssh_make_string_bn)
+UNREACHED(ssh_mbedcry_bn_free)
+UNREACHED(ssh_readn)
+UNREACHED(ssh_writen)

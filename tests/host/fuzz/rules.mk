@@ -19,7 +19,7 @@ FUZZ_SOURCES := $(wildcard lib/raft/src/*.c lib/tables/src/*.c lib/seal/src/*.c 
   $(addprefix user/lib/images/,erofs.c file.c) user/servers/images/dns_message.c \
   user/servers/disks/gpt.c user/bin/mover/records.c user/bin/mover/data/changes.c user/bin/shoal/backup/backup_file.c \
   $(addprefix tests/host/,lib/base_assert.c node/lab.c node/disk.c)
-FUZZ_CFLAGS = $(HOST_CFLAGS) $(UNOPTIMISED) \
+FUZZ_CFLAGS = $(HOST_CFLAGS) -ffunction-sections $(UNOPTIMISED) \
   -Iabi/include $(foreach l,base wire raft tables seal link node sched,-Ilib/$(l)/include) -Iuser/servers/logstore -Ikernel/cluster -Ilib/node \
   $(IMAGES_INCLUDE) -Iuser/servers/images -Ikernel/include -Itests/host/include -Itests/host/node -I$(GEN) -I$(FUZZ) -isystem $(THIRD)/bearssl/src/inc
 $(addprefix $(FUZZ)/obj/,tests/host/fuzz/fuzz_gpt.o tests/host/fuzz/fuzz_backup.o user/bin/shoal/backup/backup_file.o): \
@@ -48,7 +48,7 @@ FUZZ_FS_OBJECTS := $(FUZZ)/obj/tests/host/fuzz/fs_host.o
 $(FUZZ_FS_OBJECTS) $(FUZZ_FS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o): FUZZ_CFLAGS += $(FS_INCLUDE) -fno-strict-aliasing
 $(FUZZ_FS_OBJECTS) $(FUZZ_FS:$(FUZZ)/%=$(FUZZ)/obj/tests/host/fuzz/%.o): | $(THIRD)/xxhash/src.stamp
 $(FUZZ_FS): $(FUZZ_FS_OBJECTS) $(FS_CORE:%.c=$(SANITIZED)/%.o)
-$(FUZZ_FS): FUZZ_LIBRARIES := -lsqlite3 -Wl,--unresolved-symbols=ignore-in-object-files
+$(FUZZ_FS): FUZZ_LIBRARIES := -lsqlite3 -Wl,--gc-sections
 # The targets of remote access link its parsers and their libraries, without cryptography and the cluster.
 FUZZ_HTTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_http user/lib/cli/json user/lib/cli/lines \
   $(addprefix $(ACCESS)/http/,request response routes exchange))
@@ -56,15 +56,15 @@ FUZZ_SFTP_OBJECTS := $(patsubst %,$(FUZZ)/obj/%.o,tests/host/fuzz/fuzz_sftp $(ad
 $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): FUZZ_CFLAGS += -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -I$(ACCESS) \
   $(ACCESS_INCLUDE) $(CONTROL_INCLUDE) -Iuser/libos/include
 $(FUZZ_HTTP_OBJECTS) $(FUZZ_SFTP_OBJECTS): | $(ACCESS_NEEDS)
-$(FUZZ)/third/%.o: $(ACCESS_NEEDS)
+$(FUZZ)/third/%.o: $(ACCESS_NEEDS) tests/host/fuzz/rules.mk
 	@mkdir -p $(@D)
-	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -fsanitize=address,fuzzer-no-link -D_GNU_SOURCE -DCJSON_NESTING_LIMIT=32 $(ACCESS_INCLUDE) \
+	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -ffunction-sections -fsanitize=address,fuzzer-no-link -D_GNU_SOURCE -DCJSON_NESTING_LIMIT=32 $(ACCESS_INCLUDE) \
 	  -c $(THIRD)/$*.c -o $@
 $(FUZZ)/fuzz_http: $(FUZZ_HTTP_OBJECTS) $(patsubst %,$(FUZZ)/third/%.o,cjson/src/cJSON http-parser/src/http_parser)
-$(FUZZ)/fuzz_http: FUZZ_LIBRARIES = -Wl,--unresolved-symbols=ignore-in-object-files \
+$(FUZZ)/fuzz_http: FUZZ_LIBRARIES = -Wl,--gc-sections \
   $(patsubst %,-Wl$(comma)--defsym=%=fuzz_handler,$(shell sed -n '/^handler /{s/^handler//; s/[,;]//g; p}' $(ACCESS)/http/http.h))
 $(FUZZ)/fuzz_sftp: $(FUZZ_SFTP_OBJECTS) $(patsubst %,$(FUZZ)/third/libssh/src/src/%.o,buffer error log sftp sftp_common sftpserver string)
-$(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--unresolved-symbols=ignore-in-object-files,--wrap=sftp_get_client_message
+$(FUZZ)/fuzz_sftp: FUZZ_LIBRARIES := -Wl,--gc-sections,--wrap=sftp_get_client_message
 $(FUZZ)/fuzz_submit: $(FUZZ)/third/cjson/src/cJSON.o
 # These link or include single files of programs, and supply what those call.
 FUZZ_PARTS := $(addprefix $(FUZZ)/fuzz_,history job_log netlink passwd pmi scsi strptime submit zone)
@@ -83,7 +83,7 @@ $(FUZZ)/musl/%.o: $(MUSL_TREE).stamp tests/host/fuzz/musl_zone.h
 	@mkdir -p $(@D)
 	@$(COMPILE) -O1 $(UNOPTIMISED) -g -w -fno-pie -fwrapv -fsanitize=address,fuzzer-no-link -include tests/host/fuzz/musl_zone.h \
 	  -iquote $(MUSL_TREE)/internal -c $(MUSL_TREE)/time/$*.c -o $@
-$(FUZZ_PARTS): FUZZ_LIBRARIES := -Wl,--unresolved-symbols=ignore-in-object-files
+$(FUZZ_PARTS): FUZZ_LIBRARIES := -Wl,--gc-sections
 # tests/host/net builds the network server.
 $(FUZZ)/obj/tests/host/fuzz/fuzz_net.o: FUZZ_CFLAGS += $(NET_HOST_FLAGS)
 $(FUZZ)/fuzz_net: $$(NET_HOST).a

@@ -1,4 +1,4 @@
-# The job server on the host; see machine.h. Of the client libraries, only what the tests call is linked completely.
+# The job server on the host; see machine.h.
 HOST_SRCS_jobs := $(wildcard user/servers/jobs/*.c user/servers/jobs/*/*.c user/lib/jobs/*.c lib/sched/*/*.c) \
   $(addprefix user/lib/control/,connection.c cluster/evacuation.c jobs/job_ranks.c jobs/job_text.c jobs/jobs.c jobs/overdue.c \
     jobs/queue.c logs/log_index.c logs/log_print.c logs/logs.c submit/inputs.c submit/locality.c submit/submit.c) \
@@ -7,9 +7,9 @@ HOST_SRCS_jobs := $(wildcard user/servers/jobs/*.c user/servers/jobs/*/*.c user/
   $(filter $(foreach name,jobs_ scheduler_ moves_ file_ capture_,$(GEN)/idl/$(name)%),$(IDL_SOURCES)) \
   $(addprefix tests/host/jobs/,boot.c client.c cluster.c libc.c node.c processes.c servers.c system.c) \
   $(FAKE_KERNEL)
-HOST_FLAGS_jobs = -O0 -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -DSTORE_MOUNT='"data"' -DTMP_MOUNT='"tmp"' \
+HOST_FLAGS_jobs = -O0 -ffunction-sections -D_GNU_SOURCE -include tests/host/fuzz/bsd_strings.h -DSTORE_MOUNT='"data"' -DTMP_MOUNT='"tmp"' \
   $(FAKE_KERNEL_FLAGS) $(CONTROL_INCLUDE) -idirafter user/libc/include
 HOST_NEEDS_jobs := $(IDL_STAMP)
-HOST_LIBS_jobs := -Wl,--unresolved-symbols=ignore-in-object-files $(addprefix -Xlinker --wrap=,malloc calloc realloc \
+HOST_LIBS_jobs := -Wl,--gc-sections $(addprefix -Xlinker --wrap=,malloc calloc realloc \
   open read write close fdopen chown fchown usleep _exit pthread_create os_mutex_lock file_read file_memory capture_load capture_save)
 $(HOST_OUT)/jobs/obj/user/servers/jobs/main.o: HOST_FLAGS_jobs += -Dmain=server_main -Wno-missing-prototypes

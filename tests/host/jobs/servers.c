@@ -4,6 +4,7 @@
 #include <abi/saved.h>
 #include <idl/capture.h>
 #include <idl/names.h>
+#include <test/unreached.h>
 
 __typeof__(capture_save) __wrap_capture_save, __real_capture_save;
 
@@ -34,3 +35,15 @@ void servers_restart(void)
     os_handle_close(current);
     current = HANDLE_NONE;
 }
+
+UNREACHED(control_signal)
+UNREACHED(control_waiting_text)
+UNREACHED(fs_holders)
+UNREACHED(json_end)
+UNREACHED(json_object)
+UNREACHED(json_string)
+UNREACHED(json_text)
+UNREACHED(json_uint)
+UNREACHED(names_unlink)
+UNREACHED(os_spawn_status)
+UNREACHED(shoal_fd_open)
