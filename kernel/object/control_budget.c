@@ -73,7 +73,9 @@ err_t control_BUDGET_FREEZE(struct control *c)
 {
     if (budget_of(c) == &root_budget)
         return E_BUSY;
-    tree_freeze_at(budget_of(c), c->a);
+    if (c->b && c->b <= c->a)
+        return E_RANGE;
+    tree_freeze_between(budget_of(c), c->a, c->b ? c->b : DEADLINE_NEVER);
     return E_OK;
 }
 

@@ -38,16 +38,29 @@ void tree_freeze(struct budget *b, enum freeze_reason reason, bool frozen)
     budget_for_each_process(p, b) process_update_frozen(p);
 }
 
-static void freeze_due(struct timer *timer)
+static void thaw_due(struct timer *timer)
 {
-    tree_freeze(container_of(timer, struct budget, freeze_timer), FREEZE_ORDERED, true);
+    tree_freeze(container_of(timer, struct budget, freeze_timer), FREEZE_ORDERED, false);
 }
 
-void tree_freeze_at(struct budget *b, uint64_t deadline_ns)
+static void freeze_due(struct timer *timer)
+{
+    struct budget *b = container_of(timer, struct budget, freeze_timer);
+    tree_freeze(b, FREEZE_ORDERED, true);
+    if (b->thaw_ns != DEADLINE_NEVER)
+        timer_arm(timer, b->thaw_ns, thaw_due);
+}
+
+void tree_freeze_between(struct budget *b, uint64_t deadline_ns, uint64_t thaw_ns)
 {
     timer_disarm(&b->freeze_timer);
-    tree_freeze(b, FREEZE_ORDERED, deadline_ns == DEADLINE_POLL);
-    if (deadline_ns != DEADLINE_POLL && deadline_ns != DEADLINE_NEVER)
+    b->thaw_ns = thaw_ns;
+    if (deadline_ns == DEADLINE_POLL) {
+        freeze_due(&b->freeze_timer);
+        return;
+    }
+    tree_freeze(b, FREEZE_ORDERED, false);
+    if (deadline_ns != DEADLINE_NEVER)
         timer_arm(&b->freeze_timer, deadline_ns, freeze_due);
 }
 

@@ -91,6 +91,7 @@ struct budget {
     uint64_t sampled_ns, sampled_cpu_ns;
     int64_t credit_ns;
     struct timer cpu_timer, freeze_timer;
+    uint64_t thaw_ns;      /* when FREEZE_ORDERED ends by itself, or DEADLINE_NEVER */
     struct budget *sharer; /* itself, or the ancestor whose share it belongs to */
     struct share share;    /* if it is its own sharer */
     struct task_mark mark;
@@ -130,7 +131,7 @@ enum freeze_reason { FREEZE_LEASE = 1, FREEZE_ORDERED = 2, FREEZE_CPU = 4, FREEZ
 void tree_begin(struct budget *b);
 void tree_end(struct budget *b);
 void tree_freeze(struct budget *b, enum freeze_reason reason, bool frozen);
-void tree_freeze_at(struct budget *b, uint64_t deadline_ns);
+void tree_freeze_between(struct budget *b, uint64_t deadline_ns, uint64_t thaw_ns);
 void tree_kill(struct budget *b, uint32_t cause, uint32_t code);
 void tree_limit_cpu(struct budget *b, uint32_t millis);
 uint64_t tree_cpu_ns(struct budget *b);

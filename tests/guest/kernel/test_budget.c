@@ -392,7 +392,42 @@ static void huge_pages_are_charged_exactly(void)
     CHECK(guest_used(guest.root) - before <= 2 * PAGE_BYTES); /* upper tables stay */
 }
 
+static void notes_the_time(struct guest_child_page *page)
+{
+    page->values[0] = now();
+}
+
+/* Starts a process in the Budget, and returns when it first ran. */
+static uint64_t first_run_in(handle_t budget)
+{
+    struct guest_child child;
+    guest_child_create(&child, budget, notes_the_time);
+    const volatile struct guest_child_page *page = child.page;
+    guest_child_start(&child);
+    for (const uint64_t deadline = hang_deadline(); !page->values[0] && now() < deadline;)
+        os_yield();
+    const uint64_t ran_at = page->values[0];
+    guest_child_wait(&child);
+    return ran_at;
+}
+
+static void a_freeze_ends_by_itself(void)
+{
+    const handle_t budget = make_budget(4 << 20, 1);
+    uint64_t thaw_at = now() + 50 * MS;
+    CHECK_EQ(os_control(budget, OP_BUDGET_FREEZE, thaw_at, thaw_at, 0, 0).err, E_RANGE);
+    OK(os_control(budget, OP_BUDGET_FREEZE, DEADLINE_POLL, thaw_at, 0, 0).err);
+    CHECK(first_run_in(budget) >= thaw_at);
+
+    thaw_at = now() + 100 * MS; /* a later order replaces the end of an earlier one */
+    OK(os_control(budget, OP_BUDGET_FREEZE, thaw_at - 99 * MS, thaw_at - 80 * MS, 0, 0).err);
+    OK(os_control(budget, OP_BUDGET_FREEZE, DEADLINE_POLL, thaw_at, 0, 0).err);
+    CHECK(first_run_in(budget) >= thaw_at);
+    destroy(budget);
+}
+
 const struct guest_test guest_tests[] = {
+    {"a freeze ends by itself", a_freeze_ends_by_itself},
     {"huge pages are charged exactly", huge_pages_are_charged_exactly},
     {"a tree of Budgets", tree},
     {"what is left of what ended", shells},
