@@ -1,5 +1,6 @@
-/* shuffler MIB STOP: changes that much private memory, some shared memory and a file in every way that a copy of them
- * must follow, until the file STOP exists. It keeps a checksum of each page, and prints "intact" if all are right. */
+/* shuffler MIB STOP [fast]: changes that much private memory, some shared memory and a file in every way that a copy of
+ * them must follow, until the file STOP exists. It keeps a checksum of each page, and prints "intact" if all are right.
+ * With `fast`, it also keeps rewriting whole pages. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdint.h>
@@ -120,15 +121,18 @@ static void step(void)
 
 int main(int argc, char **argv)
 {
-    require(argc == 3, "usage");
+    require(argc == 3 || argc == 4, "usage");
     own = make_area(strtoul(argv[1], NULL, 10) * 256, PRIVATE);
     shared = make_area(SMALL, MAP_SHARED | MAP_ANONYMOUS);
     file = open("shuffled", O_RDWR | O_CREAT | O_TRUNC, 0600);
     puts("ready");
     fflush(stdout);
     while (access(argv[2], F_OK) != 0) {
-        for (int i = 0; i < 200; i++)
+        for (int i = 0; i < 200; i++) {
             step();
+            for (int k = 0; argc == 4 && k < 8; k++)
+                change(&own, BUSY + draw() % (own.count - BUSY), WORDS);
+        }
         usleep(20000);
     }
     for (size_t n = 0; n < own.count; n++)

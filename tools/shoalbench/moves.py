@@ -2,6 +2,7 @@
 import argparse
 import contextlib
 import json
+import re
 import statistics
 import sys
 from collections.abc import Iterator
@@ -47,6 +48,11 @@ class Task:
         """To the next node. Returns how long the command took."""
         return seconds(self.cluster, f"job move churn {self.show()['nodes'][0] % len(NODES) + 1}")
 
+    def kib_sent_in_pause(self) -> int:
+        """Of the last move, which was direct."""
+        old_node = (self.show()["nodes"][0] - 2) % len(NODES) + 1
+        return int(re.findall(r"(\d+) KiB in its pause", shell(self.cluster, f"run --node {old_node} log"))[-1])
+
 
 def measure_checkpoints(cluster: Cluster, mib: int, random_percent: int) -> bool:
     task = Task(cluster, f"--checkpoint {INTERVAL_S}s", f"{mib} {random_percent}")
@@ -64,16 +70,29 @@ def measure_checkpoints(cluster: Cluster, mib: int, random_percent: int) -> bool
 
 
 def median_pause(cluster: Cluster, mib: int, pages: int, words: int, moves: int) -> float:
-    task, pauses, durations = Task(cluster, "--movable", f"{mib} 100 {pages} {words}"), [], []
+    """The pause is the longest stall that the task sees during a move, throttling included."""
+    task = Task(cluster, "--movable", f"{mib} 100 {pages} {words}")
+    pauses, durations, losses, sent = [], [], [], []
     task.gaps()
     for _ in range(moves):
         durations.append(task.move())
-        pauses.append(task.gaps()[0])
-    if task.show()["moves"][0]["checkpoints"]:
-        raise RuntimeError("a move went through /data")
+        longest, lost = task.gaps()
+        if task.show()["moves"][0]["checkpoints"]:
+            raise RuntimeError("a move went through /data")
+        pauses.append(longest)
+        losses.append(lost)
+        sent.append(task.kib_sent_in_pause())
     shell(cluster, "job stop churn")
-    show(f"{mib} MiB, {words} words of {pages} pages changing: job move, s", statistics.median(durations))
+    name = f"{mib} MiB, {words} words of {pages} pages changing"
+    show(f"{name}: job move, s", statistics.median(durations))
+    show(f"{name}: run time lost, s", statistics.median(losses))
+    show(f"{name}: sent in the pause, KiB", statistics.median(sent))
     return statistics.median(pauses)
+
+
+def measure_rewriting(cluster: Cluster, mib: int, moves: int) -> bool:
+    pause = median_pause(cluster, mib, mib * PAGES_PER_MIB // 10, PAGE_WORDS, moves)
+    return report(f"{mib} MiB, a tenth rewritten whole: pause for a move, s", pause, "<=", 1)
 
 
 def measure_pauses(cluster: Cluster, sizes: list[int], moves: int) -> bool:
@@ -81,7 +100,7 @@ def measure_pauses(cluster: Cluster, sizes: list[int], moves: int) -> bool:
     first, pages = sizes[0], sizes[0] * PAGES_PER_MIB // 10
     pause = median_pause(cluster, first, pages, 1, moves)
     met = [report(f"{first} MiB, a tenth changing: pause for a move, s", pause, "<=", first / 64)]
-    show(f"{first} MiB, a tenth rewritten whole: pause for a move, s", median_pause(cluster, first, pages, PAGE_WORDS, moves))
+    met.append(measure_rewriting(cluster, first, moves))
     for mib in sizes[1:]:
         met.append(report(f"{mib} MiB, as many pages changing: pause for a move, s",
                           median_pause(cluster, mib, pages, 1, moves), "<=", 2 * pause))
@@ -100,16 +119,19 @@ def booted(node_mib: int) -> Iterator[Cluster]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("mib", type=int, nargs="*", default=[64, 640], help="sizes of the task")
-    parser.add_argument("--only", choices=["pauses", "checkpoints"])
+    parser.add_argument("--only", choices=["pauses", "rewriting", "checkpoints"], help="`rewriting` is one case of `pauses`")
     parser.add_argument("--moves", type=int, default=3, help="for each median of `pauses`")
     parser.add_argument("--random", type=int, nargs="+", default=[100, 25], metavar="PERCENT",
                         help="for `checkpoints`: the parts of each page that do not compress")
     options = parser.parse_args()
     sizes, results = options.mib, []
-    if options.only != "checkpoints":
+    if options.only == "rewriting":
+        with booted(192 + sizes[0]) as cluster:
+            results.append(measure_rewriting(cluster, sizes[0], options.moves))
+    if options.only in (None, "pauses"):
         with booted(192 + max(sizes)) as cluster:  # no node has room for the task twice
             results.append(measure_pauses(cluster, sizes, options.moves))
-    if options.only != "pauses":
+    if options.only in (None, "checkpoints"):
         with booted(192 + 2 * max(sizes)) as cluster:
             results += [measure_checkpoints(cluster, mib, percent) for mib in sizes for percent in options.random]
     return 0 if all(results) else 1

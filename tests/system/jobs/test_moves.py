@@ -60,6 +60,23 @@ def test_a_move_whose_copy_fails_goes_through_data(sh):
     assert finish(sh, "detour") == "ready\nintact\n"
 
 
+def test_a_task_that_outruns_its_copy_is_throttled(sh):
+    """The second mover is killed while it throttles the task."""
+    def throttled(node):
+        return sh("log", node).count("mover: throttling")
+
+    before = {node: throttled(node) for node in NODES}
+    first = start(sh, "fast", "'cd $SHOAL_SCRATCH; shuffler 8 /data/fast.stop fast'")
+    second = move_on(sh, "fast")
+    assert throttled(first) > before[first] and row(sh, "fast")["checkpoints"] == 0
+    sh(f"job move --no-wait fast {first}; "
+       f"until [ $(log | grep -c 'mover: [t]hrottling') -gt {before[second]} ]; do sleep 0.2; done; "
+       f"/bin/kill -9 $(ps | awk '/^ *{second}[.].*[m]over/ && !/awk/ {{print $1}}')", second)
+    await_moves(sh, "fast", 2)
+    assert row(sh, "fast")["checkpoints"] == 1
+    assert finish(sh, "fast") == "ready\nintact\n"
+
+
 def test_a_drain_waits_for_an_obstacle_and_says_so(sh):
     for node in NODES:
         sh("touch /tmp/obstacle", node)

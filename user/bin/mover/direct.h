@@ -30,10 +30,16 @@ struct part {
     uint64_t kind, space, at, more;
 };
 
+static inline uint64_t now_ns(void)
+{
+    return os_clock(CLOCK_ID_MONOTONIC_NS);
+}
+
 /* ---- stream.c. These block. ---- */
 
 void stream_put(const void *bytes, size_t count);
 void stream_flush(void);
+uint64_t stream_take_sending_ns(void); /* spent on compressing and writing since the last call */
 void stream_get(void *to, size_t count);
 
 /* ---- send.c. Each sends what has changed since the last round. ---- */
@@ -43,9 +49,9 @@ uint64_t send_process(handle_t process, uint64_t serial);
 uint64_t send_memory(handle_t memory, uint64_t offset, uint64_t end, uint64_t id);
 void send_file(handle_t file, uint64_t bytes, uint64_t id);
 void send_fixed(const struct object *o, uint64_t offset, uint64_t end);
-/* True: another round would leave less for the pause. */
-bool send_end_round(void);
-void send_finish(void);
+/* Both return the bytes of the round, before compression. */
+uint64_t send_end_round(void);
+uint64_t send_finish(void);
 
 /* ---- receive.c ---- */
 

@@ -5,7 +5,8 @@
  *   3. The final capture reads everything but the private pages that have not changed since.
  *   4. The rest is written, while the task runs unless it is to leave.
  *
- * A direct move repeats steps 1 and 2 while that leaves less for step 3, and sends what the others write.
+ * A direct move repeats steps 1 and 2 while that leaves less for step 3, and sends what the others write. It
+ * throttles a task that changes its memory faster than that is sent (rounds.h).
  *
  * A capture freezes the tree, and takes each thread out of its wait so that it will repeat its system call. That is
  * invisible to the task, so it can be thawed at any step. */
@@ -23,6 +24,7 @@
 #include <unistd.h>
 
 #include "direct.h"
+#include "rounds.h"
 
 #define TRYING_MS        5000u /* for a moment at which the task can be saved */
 #define OBSTACLE_MS      1000u /* for an obstacle to go, such as a lock. A task that has to leave gets TRYING_MS */
@@ -30,6 +32,7 @@
 #define FOREIGN_CALL_MS  250u  /* for any other */
 #define WORK_MS          20u
 #define REST_MS          5u
+#define SLICE_TRIES_MS   20u
 #define PROCESS_OVERHEAD (128u << 10)
 
 struct capture capture;
@@ -43,12 +46,9 @@ static handle_t budget; /* of the whole task */
 static jmp_buf next_try;
 static uint64_t tries_end, obstacles_end, frozen_at; /* the ends are 0 outside a capture */
 static uint32_t tries;
-static bool is_frozen;
-
-static uint64_t now_ns(void)
-{
-    return os_clock(CLOCK_ID_MONOTONIC_NS);
-}
+static bool is_frozen; /* for a capture, until somebody thaws it */
+static const struct throttle *throttle;
+static uint64_t rested_at;
 
 static void freeze(bool frozen)
 {
@@ -57,14 +57,37 @@ static void freeze(bool frozen)
     frozen_at = frozen ? now_ns() : frozen_at;
 }
 
-/* The kernel prefers a new session, such as the mover's, to a task for seconds. */
+static uint64_t task_cpu_ns(void)
+{
+    return os_control(budget, OP_BUDGET_CPU, 0, 0, 0, 0).value;
+}
+
+/* The kernel ends both the slice and the stop after it, so a mover that blocks or dies leaves the task running. A slice
+ * that other programs have taken is repeated, or the task would see two stops as one. */
+static void give_slice(void)
+{
+    const uint64_t enough_ns = task_cpu_ns() + throttle->run_ns / 2, tries_until = os_deadline_ms(SLICE_TRIES_MS);
+    do {
+        const uint64_t end = now_ns() + throttle->run_ns;
+        must(os_control(budget, OP_BUDGET_FREEZE, end, end + STOP_MAX_NS, 0, 0).err, "slow the task down");
+        usleep((useconds_t)(throttle->run_ns / 1000));
+    } while (task_cpu_ns() < enough_ns && now_ns() < tries_until);
+    is_frozen = false;
+    rested_at = now_ns();
+}
+
+/* The mover sleeps meanwhile, because the kernel prefers a new session, such as the mover's, to a task for seconds. */
 void let_task_run(void)
 {
-    static uint64_t rested_at;
-    if (is_frozen || now_ns() - rested_at < WORK_MS * 1000000ull)
+    if (is_frozen)
         return;
-    usleep(REST_MS * 1000);
-    rested_at = now_ns();
+    const uint64_t worked_ns = now_ns() - rested_at;
+    if (throttle && worked_ns >= throttle->stop_ns) {
+        give_slice();
+    } else if (!throttle && worked_ns >= WORK_MS * 1000000ull) {
+        usleep(REST_MS * 1000);
+        rested_at = now_ns();
+    }
 }
 
 static void forget_processes(void)
@@ -81,6 +104,7 @@ static void forget_all(void)
     image_clear();
 }
 
+/* The task runs at full speed meanwhile, so that throttling does not make an obstacle last. */
 static _Noreturn void retry_until(uint64_t end, uint32_t pause_ms, const char *reason)
 {
     if (now_ns() >= end)
@@ -295,7 +319,10 @@ static void thaw(void)
             os_handle_close(o->copy);
         o->copy = o->info.type == OBJECT_MEMORY ? o->copy : HANDLE_NONE;
     }
-    freeze(false);
+    if (throttle)
+        give_slice();
+    else
+        freeze(false);
 }
 
 static void copy_early(void)
@@ -328,19 +355,41 @@ static void prepare_files(void)
     data_files_hold();
 }
 
+static void send_more_rounds(struct rounds *rounds)
+{
+    for (;;) {
+        const uint64_t bytes = send_end_round();
+        if (!rounds_continue(rounds, bytes, stream_take_sending_ns()))
+            break;
+        if (!throttle && rounds->level)
+            os_log("mover: throttling a task that changes its memory faster than it is sent");
+        throttle = rounds_throttle(rounds);
+        capture_tree(false);
+        thaw();
+        copy_early();
+    }
+    if (throttle)
+        give_slice(); /* or the last stop would add to the pause */
+}
+
+static void send_rest(const struct rounds *rounds)
+{
+    const unsigned long long kib = send_finish() >> 10;
+    os_log("mover: sent a task in %u rounds at throttle level %u, and %llu KiB in its pause", rounds->count,
+           rounds->level, kib);
+}
+
 void task_save(uint64_t ran_ms)
 {
     const uint64_t began = now_ns();
+    struct rounds rounds = {0};
     capture_tree(false);
     thaw();
     prepare_files();
     pages_begin_saving();
     copy_early();
-    while (mover.stream && send_end_round()) {
-        capture_tree(false);
-        thaw();
-        copy_early();
-    }
+    if (mover.stream)
+        send_more_rounds(&rounds);
     pack_hold(!mover.stays_frozen);
     capture_tree(true);
     note_moment();
@@ -352,7 +401,7 @@ void task_save(uint64_t ran_ms)
     objects_save_fixed();
     objects_clear();
     if (mover.stream) {
-        send_finish();
+        send_rest(&rounds);
     } else {
         pack_finish();
         image_write();

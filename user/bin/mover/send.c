@@ -8,9 +8,7 @@
 
 #include "direct.h"
 
-#define ROUNDS_MAX       8u
-#define LITTLE_BYTES     (256u << 10) /* a round that sends less is not worth another */
-#define COPIES_PART      8u           /* of the task's private pages */
+#define COPIES_PART      8u /* of the task's private pages */
 #define COPIES_PER_CHUNK 64u
 #define LINE_WORDS       (LINE_BYTES / sizeof(uint64_t))
 
@@ -19,6 +17,7 @@ struct sent {
     uint64_t id;
     uint32_t round; /* the last that had it; 0: the new node has nothing */
     bool is_process;
+    uint32_t drop_round;     /* of a process: its first round, or the last that has sent a gap */
     struct map gaps;         /* of a process, by start and end: the last round that had it */
     uint64_t base, capacity; /* of an object, in OBJECTS_SPACE */
     struct page *pages;      /* of an object, by `at` */
@@ -61,7 +60,6 @@ static struct sent *sent_of(uint64_t id)
 
 /* ---- private pages ---- */
 
-/* It equals the new node's page only in the round after its own: a gap may have come between. */
 struct copy {
     uint64_t words[PAGE_BYTES / sizeof(uint64_t)];
     uint64_t round;
@@ -102,10 +100,16 @@ static void put_lines(uint64_t process, uint64_t at, const uint64_t *words, cons
         put((struct part){PART_LINES, process, at, mask}, lines, count * LINE_BYTES);
 }
 
+/* Whether the new node's page equals the copy. A gap in a round between the copy's and this one may have dropped it. */
+static bool is_current(const struct copy *c, const struct sent *s)
+{
+    return c->round == this_round - 1 || c->round >= s->drop_round;
+}
+
 static void send_private_page(const struct sent *s, uint64_t at, const void *page)
 {
     struct copy *c = s->round ? copy_of(s->id, at) : NULL;
-    if (c && c->round == this_round - 1)
+    if (c && is_current(c, s))
         put_lines(s->id, at, page, c->words);
     else
         put_page(s->id, at, page);
@@ -117,8 +121,10 @@ static void send_private_page(const struct sent *s, uint64_t at, const void *pag
 
 static void send_private_gap(struct sent *s, uint64_t at, uint64_t end)
 {
-    if (map_get(&s->gaps, at, end) != this_round - 1)
+    if (map_get(&s->gaps, at, end) != this_round - 1) {
         put_gap(s->id, at, end);
+        s->drop_round = this_round;
+    }
     map_set(&s->gaps, at, end, this_round);
 }
 
@@ -145,8 +151,11 @@ uint64_t send_process(handle_t process, uint64_t serial)
     }
     const bool is_first = !s->round;
     s->round = this_round;
-    private_pages += is_first ? listed : 0;
-    return is_first ? listed : (PAGE_BATCH_END - PAGE_BYTES - absent_bytes) / PAGE_BYTES;
+    if (!is_first)
+        return (PAGE_BATCH_END - PAGE_BYTES - absent_bytes) / PAGE_BYTES;
+    s->drop_round = this_round;
+    private_pages += listed;
+    return listed;
 }
 
 /* ---- shared memory and files ---- */
@@ -257,9 +266,8 @@ void send_fixed(const struct object *o, uint64_t offset, uint64_t end)
 
 /* ---- rounds ---- */
 
-bool send_end_round(void)
+uint64_t send_end_round(void)
 {
-    static uint64_t last_bytes = UINT64_MAX;
     for (struct sent *s = all; s < all + all_count; s++) {
         if (!s->round || s->round == this_round)
             continue;
@@ -270,13 +278,13 @@ bool send_end_round(void)
         s->round = 0;
     }
     stream_flush();
-    const bool gains = round_bytes > LITTLE_BYTES && round_bytes < last_bytes - last_bytes / 4;
-    last_bytes = round_bytes;
+    const uint64_t bytes = round_bytes;
     round_bytes = 0;
-    return ++this_round <= ROUNDS_MAX && gains;
+    this_round++;
+    return bytes;
 }
 
-void send_finish(void)
+uint64_t send_finish(void)
 {
     for (const struct sent *s = all; s < all + all_count; s++)
         if (s->round == this_round && s->count)
@@ -284,4 +292,5 @@ void send_finish(void)
     put((struct part){.kind = PART_IMAGE}, NULL, 0);
     image_send();
     stream_flush();
+    return round_bytes;
 }

@@ -12,6 +12,7 @@
 
 static char plain[FRAME_BYTES];
 static uint32_t filled, taken;
+static uint64_t sending_ns;
 
 static const struct os_memory *frame(void)
 {
@@ -25,6 +26,7 @@ void stream_flush(void)
 {
     if (!filled)
         return;
+    const uint64_t began = now_ns();
     char *body = (char *)frame()->at + sizeof(uint32_t);
     const int packed = LZ4_compress_default(plain, body, (int)filled, (int)(filled - filled / 16));
     const uint32_t length = packed ? (uint32_t)packed : filled, word = packed ? length : length | FRAME_PLAIN;
@@ -36,7 +38,15 @@ void stream_flush(void)
                              sizeof word + length - done, &written),
              "send the task to its new node");
     filled = 0;
+    sending_ns += now_ns() - began;
     let_task_run();
+}
+
+uint64_t stream_take_sending_ns(void)
+{
+    const uint64_t ns = sending_ns;
+    sending_ns = 0;
+    return ns;
 }
 
 void stream_put(const void *bytes, size_t count)

@@ -98,7 +98,7 @@ static uint32_t read_reason(const struct spawned *mover, handle_t output, char r
     return count;
 }
 
-/* A task that could not be saved is thawed as soon as the reason is there. */
+/* A task that could not be saved is thawed as soon as the reason is there, or the mover has died. */
 static int mover_await(const struct task *task, struct spawned *mover, handle_t output, bool saves,
                        char reason[MOVE_REASON_MAX + 1])
 {
@@ -110,6 +110,8 @@ static int mover_await(const struct task *task, struct spawned *mover, handle_t 
     os_handle_close(mover->control);
     if (!err && end.cause == EXIT_EXITED && (!end.code || count))
         return (int)end.code;
+    if (saves)
+        (void)control_freeze(task->process.control, DEADLINE_NEVER, false);
     const int used = snprintf(reason, MOVE_REASON_MAX + 1, "the mover has ended early: ");
     os_spawn_end_text(&end, reason + used, MOVE_REASON_MAX + 1 - (uint32_t)used);
     return MOVER_FAILED;
