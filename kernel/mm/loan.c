@@ -1,12 +1,20 @@
 /* How a child gets the private pages of its parent: during PROCESS_CLONE, or later for the regions that it has borrowed
  * (abi/clone.h). A borrower's fault copies the lender's page. Before the lender's address space goes, or when the
- * borrower needs a true record of its pages, the loan is settled: it inherits all the pages that it still lacks. */
+ * borrower needs a true record of its pages, the loan is settled: it inherits all the pages that it still lacks.
+ *
+ * Whenever the kernel lock is dropped:
+ *   - A borrower is in the list of exactly one lender, which still has its address space.
+ *   - A lender borrows nothing itself, so one look at its page tables finds a page.
+ *   - settled_end says how far the settling has come, so any thread of either process can continue it. */
+#include <kernel/debug.h>
+
 #include "vm_local.h"
 
 /* A piece of the child's borrowed regions, or of its other private ones. *at becomes USER_END after the last. */
 static err_t inherit_piece(struct process *child, struct process *from, bool borrowed, uint64_t *at)
 {
     err_t err = E_OK;
+    assert(child != from && from->has_aspace && *at <= USER_END);
     struct region *r = region_above(child, *at);
     for (; r && err == E_OK; r = *at < r->end ? r : region_next(r)) {
         *at = larger(*at, r->start);
@@ -38,6 +46,7 @@ err_t vm_inherit(struct process *child, struct process *from)
 
 void vm_lend(struct process *from, struct process *child)
 {
+    assert(!from->lender && !child->lender && !child->settled_end);
     child->lender = from;
     list_append(&from->borrowers, &child->borrower_node);
 }
@@ -68,6 +77,8 @@ bool loans_settle_piece(struct process *lender)
 {
     if (list_empty(&lender->borrowers))
         return false;
-    settle_piece(container_of(lender->borrowers.next, struct process, borrower_node));
+    struct process *borrower = container_of(lender->borrowers.next, struct process, borrower_node);
+    assert(borrower->lender == lender);
+    settle_piece(borrower);
     return true;
 }

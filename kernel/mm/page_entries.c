@@ -8,8 +8,13 @@
  * In a writable region of zeros, a block becomes a huge page when all its pages have been stored to, or when a run of
  * stores enters it from a huge page. So sparse use takes no more memory than with small pages. A huge page is charged
  * as its small pages and their table are. It is never executable, because some processors fail when the size of a page
- * of code changes, and it is never PAGE_SAVED. */
+ * of code changes, and it is never PAGE_SAVED.
+ *
+ * Whenever the kernel lock is dropped, own_pages and cow_pages count the entries of their kinds, and no CPU has a
+ * translation to a freed page. Only fill_ahead() drops it here. The functions for ranges return, and their callers do.
+ */
 #include <base/mem.h>
+#include <kernel/debug.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
 
@@ -276,22 +281,31 @@ static bool fill_ahead(struct process *p, uint64_t block)
     for (uint64_t at = 0; at < HUGE_BYTES; at += PAGE_BYTES)
         memset(phys_to_virt(phys + at), 0, PAGE_BYTES);
     sched_step_in();
+    assert(p->has_aspace); /* this thread keeps it, even if the process has been killed meanwhile */
     const struct region *r = region_ahead(p, block);
     if (!r || budget_charge(p->object.budget, HUGE_BYTES) != E_OK) {
         page_free_contiguous(phys, HUGE_PAGES);
         return false;
     }
+    assert(r->start <= block && block + HUGE_BYTES <= r->end);
     count_own(p, HUGE_PAGES);
     arch_aspace_map(&p->aspace, block, phys, entry_flags(r, PAGE_OWN, true) | PAGE_HUGE);
     arch_aspace_flush(&p->aspace, block, PAGE_BYTES); /* for the table that it replaces */
     return true;
 }
 
+static uint32_t access_for(bool write, bool exec)
+{
+    if (exec)
+        return VM_EXEC;
+    return write ? VM_WRITE : VM_READ;
+}
+
 err_t vm_fault(uint64_t address, bool write, bool exec)
 {
     struct process *p = thread_current() ? thread_current()->process : NULL;
     struct region *r = p ? vm_region(p, address) : NULL;
-    if (!r || !(r->flags & (exec ? VM_EXEC : write ? VM_WRITE : VM_READ)))
+    if (!r || !(r->flags & access_for(write, exec)))
         return E_BAD_POINTER;
     budget_exhausted = &root_budget; /* if it is the machine that has no page */
     return entry_touch(r, address & ~(PAGE_BYTES - 1), write);
@@ -353,6 +367,7 @@ static bool visit_protect(struct page_entry *e, void *region)
 
 uint64_t entries_protect(struct region *r, uint64_t start, uint64_t end)
 {
+    assert(r->start <= start && end <= r->end);
     end = arch_aspace_visit(&r->process->aspace, start, end, way_for(r), visit_protect, r);
     arch_aspace_flush(&r->process->aspace, start, end - start);
     return end;
@@ -385,6 +400,7 @@ err_t entries_move(struct region *to, uint64_t *at, uint64_t end, uint64_t dista
     struct walk w = {.to = to, .distance = distance};
     const uint32_t way = way_for(to) | VISIT_PRIVATE | (distance % HUGE_BYTES ? VISIT_SMALL : 0);
     const uint64_t start = *at;
+    assert(to->private && to->start <= start + distance && end + distance <= to->end);
     *at = arch_aspace_visit(&p->aspace, start, end, way, prepare ? visit_prepare_move : visit_move, &w);
     if (!prepare)
         arch_aspace_flush(&p->aspace, start, *at - start);
@@ -421,6 +437,7 @@ static bool visit_inherit(struct page_entry *e, void *context)
 err_t entries_inherit(struct region *r, struct process *from, uint64_t *at)
 {
     struct walk w = {.to = r, .from = from};
+    assert(r->private && r->start <= *at);
     const bool singly = r->borrowed || !r->process->cow_payer;
     *at = arch_aspace_visit(&from->aspace, *at, r->end, way_for(r) | VISIT_PRIVATE | (singly ? VISIT_SMALL : 0),
                             visit_inherit, &w);

@@ -1,8 +1,11 @@
 /* Regions of an address space: which addresses show which part of which Memory. Pages appear at the first touch.
  *
  * Long work is done in pieces, from low addresses to high ones, and breathes between them. Faults and other calls go on
- * meanwhile. So each piece leaves a sound address space, in which every private page lies in a private region, and the
- * next piece looks its regions up again. */
+ * meanwhile. So the next piece looks its regions up again, and whenever the kernel lock is dropped:
+ *   - Regions are not empty, and do not overlap.
+ *   - Every private page lies in a private region, so none is left when the last region has gone.
+ *   - A Memory's writable_regions counts each region whose entries may still allow stores to it.
+ *   - The call has a reference to each Memory that it will use again, and keeps no pointer to a region. */
 #include <kernel/debug.h>
 #include <kernel/mm.h>
 
@@ -113,6 +116,7 @@ static void region_place(struct region *r, uint64_t start, uint64_t end)
 /* Removes the part below `at`, which has no entries. */
 static void region_trim(struct region *r, uint64_t at)
 {
+    assert(at <= r->end);
     r->offset += at - r->start;
     if (at < r->end)
         region_place(r, at, r->end);
@@ -255,6 +259,7 @@ bool vm_drain(struct process *p)
         if (sched_spend(REGION_EFFORT))
             return true;
     }
+    assert(p->ending && !p->own_pages && !p->cow_pages && list_empty(&p->borrowers));
     return p->has_aspace && arch_aspace_trim(&p->aspace);
 }
 
@@ -331,6 +336,7 @@ static err_t replace_piece(struct region *rest)
     r->end = rest->start;
     rest->offset += r->end - r->start;
     link_region(r);
+    assert(r->start < r->end && !overlaps(region_next(r), r->end));
     return E_OK;
 }
 
@@ -410,6 +416,7 @@ static err_t move(const struct region *r, uint64_t to, uint64_t new_bytes)
     struct process *p = r->process;
     const uint64_t start = r->start, end = r->end;
     struct region like = *r;
+    assert(!r->pinned && !p->lender && new_bytes >= end - start);
     like.start = to;
     like.end = to + new_bytes;
     err_t err = replace(like);
@@ -521,6 +528,7 @@ static err_t protect_region(struct region *r, uint32_t flags)
     for (uint64_t at = r->start, end = r->end; at < end && vm_pace(p, 0) && overlaps(r = region_above(p, at), end);)
         at = entries_protect(r, larger(at, r->start), smaller(end, r->end));
     if (m) {
+        assert(m->writable_regions >= wrote);
         m->writable_regions -= wrote;
         object_put(&m->object);
     }
