@@ -59,7 +59,9 @@ void image_write(void)
 
 static int order(const struct record *a, uint32_t kind, uint64_t owner)
 {
-    return a->kind != kind ? (a->kind < kind ? -1 : 1) : (a->owner > owner) - (a->owner < owner);
+    if (a->kind != kind)
+        return a->kind < kind ? -1 : 1;
+    return (a->owner > owner) - (a->owner < owner);
 }
 
 static int compare(const void *left, const void *right)
@@ -78,7 +80,9 @@ static int read_body(uint64_t number)
     body = resize(body, used = capacity = mover.header.body_bytes);
     const int error = file_read_at(fd, body, used, sizeof mover.header);
     close(fd);
-    return error ? error : crc32c(0, body, used) == mover.header.body_checksum ? 0 : EBADMSG;
+    if (error)
+        return error;
+    return crc32c(0, body, used) == mover.header.body_checksum ? 0 : EBADMSG;
 }
 
 static int sort_records(void)

@@ -81,7 +81,9 @@ int file_create(uint64_t number, const char *suffix)
         make_task_directory();
         fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     }
-    int error = fd < 0 ? errno : mover.owner == OWNER_ADMIN ? 0 : store_restrict(fd, mover.owner);
+    int error = fd < 0 ? errno : 0;
+    if (!error && mover.owner != OWNER_ADMIN)
+        error = store_restrict(fd, mover.owner);
     if (!error && mover.owner != OWNER_ADMIN && fchmod(fd, 0640) != 0)
         error = errno;
     if (error)

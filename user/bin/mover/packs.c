@@ -47,6 +47,7 @@ static void write_bytes(const void *bytes, size_t count)
 
 static void write_block(const uint8_t *pages, uint32_t bytes)
 {
+    OS_ASSERT(bytes && bytes <= BLOCK_BYTES);
     const int length = LZ4_compress_default((const char *)pages, packed, (int)bytes, (int)(bytes - bytes / 16));
     write_bytes(length ? (const void *)packed : pages, length ? (uint32_t)length : bytes);
     let_task_run();
@@ -57,6 +58,7 @@ static void write_block(const uint8_t *pages, uint32_t bytes)
 
 static uint8_t *unwritten_page(uint32_t index)
 {
+    OS_ASSERT(index / CHUNK_PAGES < own.chunk_count);
     return own.chunks[index / CHUNK_PAGES] + index % CHUNK_PAGES * PAGE_BYTES;
 }
 
@@ -153,7 +155,9 @@ static int read_lengths(struct pack *p)
         end += p->lengths[i] & ~BLOCK_PLAIN;
         error = (p->lengths[i] & ~BLOCK_PLAIN) > BLOCK_BYTES ? EBADMSG : 0;
     }
-    return error ? error : end == lengths_at ? 0 : EBADMSG;
+    if (error)
+        return error;
+    return end == lengths_at ? 0 : EBADMSG;
 }
 
 static int pack_open(uint64_t number, struct pack *p)

@@ -115,9 +115,8 @@ static handle_t restore_process_handle(struct saved_process_handle saved, const 
 /* Only an admin's task can have had the rights of another user. */
 static handle_t restore_service(const struct endpoint_record *e)
 {
-    const uint32_t user = e->server > TO_PROCESSES     ? OWNER_ADMIN
-                          : mover.owner == OWNER_ADMIN ? badge_user(e->badge)
-                                                       : mover.owner;
+    const uint32_t task_user = mover.owner == OWNER_ADMIN ? badge_user(e->badge) : mover.owner;
+    const uint32_t user = e->server > TO_PROCESSES ? OWNER_ADMIN : task_user;
     const handle_t service = server_for(e->server, user);
     must(service ? E_OK : E_NOT_FOUND, "find a server that the task uses");
     return service;

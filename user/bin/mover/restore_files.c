@@ -345,7 +345,9 @@ static handle_t open_pipe(const struct saved_file *saved)
         }
         map_set(&pipes, saved->pipe, 0, ends = (uint64_t)write_end << 32 | read_end);
     }
-    return saved->node ? open_at(names(), path, saved) : (handle_t)(saved->flags & OPEN_READ ? ends : ends >> 32);
+    if (saved->node)
+        return open_at(names(), path, saved);
+    return (handle_t)(saved->flags & OPEN_READ ? ends : ends >> 32);
 }
 
 /* A timer has expired as often as it would have without the pause. */

@@ -3,10 +3,10 @@
 
 #include <stddef.h>
 
-#define LITTLE_BYTES    (256u << 10) /* a round that sends less is not worth another */
-#define FREE_ROUNDS_MAX 8u
+#define LITTLE_BYTES     (256u << 10) /* a round that sends less is not worth another */
+#define FREE_ROUNDS_MAX  8u
 #define LAST_LEVEL_TRIES 3u /* the first still sends what has changed at the level before */
-#define LEVELS          (sizeof throttles / sizeof *throttles)
+#define LEVELS           (sizeof throttles / sizeof *throttles)
 
 /* The steps are steep, because each that is too mild costs a round of all the pages that the task keeps changing. */
 static const struct throttle throttles[] = {

@@ -9,7 +9,13 @@
  * throttles a task that changes its memory faster than that is sent (rounds.h).
  *
  * A capture freezes the tree, and takes each thread out of its wait so that it will repeat its system call. That is
- * invisible to the task, so it can be thawed at any step. */
+ * invisible to the task, so it can be thawed at any step.
+ *
+ * Invariants:
+ *   - The final capture, the task's clock, its output and the start of its next journal all belong to one freeze.
+ *   - A task that is to leave stays frozen from then on. In particular it gets no slice, whose stop would end by
+ * itself.
+ *   - Only a direct move throttles the task. */
 #include <errno.h>
 #include <idl/capture.h>
 #include <idl/control.h>
@@ -66,6 +72,7 @@ static uint64_t task_cpu_ns(void)
  * that other programs have taken is repeated, or the task would see two stops as one. */
 static void give_slice(void)
 {
+    OS_ASSERT(mover.stream && !capture.final);
     const uint64_t enough_ns = task_cpu_ns() + throttle->run_ns / 2, tries_until = os_deadline_ms(SLICE_TRIES_MS);
     do {
         const uint64_t end = now_ns() + throttle->run_ns;
@@ -209,6 +216,15 @@ static bool is_repeatable(enum server_kind server, uint32_t op)
     return server == TO_OUTPUT && moves_bytes;
 }
 
+static const char *describe_wait(enum server_kind server, uint32_t op)
+{
+    if (op == FILE_OP_LOCK)
+        return "waits for a lock on a file";
+    if (server == TO_NET)
+        return "waits for a connection or for a name lookup";
+    return "waits for the cluster service, or for another server that cannot be interrupted";
+}
+
 /* NULL: the thread has stopped. Otherwise what it does, if that has taken too long. */
 static const char *stop_thread(handle_t process, uint64_t n, const struct captured_thread *t)
 {
@@ -223,9 +239,7 @@ static const char *stop_thread(handle_t process, uint64_t n, const struct captur
         (void)kernel(OP_CAPTURE_REWIND, process, n, 0, 0);
     else if (t->callee && (server > TO_PROCESSES || server == TO_NET || op == FILE_OP_LOCK) &&
              waited_ms > FOREIGN_CALL_MS)
-        return op == FILE_OP_LOCK ? "waits for a lock on a file"
-               : server == TO_NET ? "waits for a connection or for a name lookup"
-                                  : "waits for the cluster service, or for another server that cannot be interrupted";
+        return describe_wait(server, op);
     return waited_ms > CALL_MS ? "has a thread that does not stop; is /data unavailable?" : "";
 }
 
@@ -277,6 +291,7 @@ static void note_moment(void)
 {
     struct task_mark mark;
     struct answer output;
+    OS_ASSERT(is_frozen && capture.final);
     must(kernel(OP_CAPTURE_MARK, budget, (uint64_t)&mark, false, 0).err, "read the task's clock");
     (void)server_save(server_for(TO_OUTPUT, 0), SAVED_OUTPUT, 0, 0, &output);
     mover.header.output_bytes = output.next;
@@ -327,6 +342,7 @@ static void thaw(void)
 
 static void copy_early(void)
 {
+    OS_ASSERT(!is_frozen && !capture.final);
     EACH_OBJECT (o)
         if (o->info.type == OBJECT_MEMORY && o->role == MEMORY_OWN && o->copy)
             pages_save_memory(o->copy, 0, o->info.memory.bytes, o->id);
@@ -400,6 +416,7 @@ void task_save(uint64_t ran_ms)
     pack_hold(false);
     objects_save_fixed();
     objects_clear();
+    OS_ASSERT(is_frozen == mover.stays_frozen);
     if (mover.stream) {
         send_rest(&rounds);
     } else {

@@ -202,6 +202,17 @@ static bool is_socket(const struct object *o)
            server_of(o->info.serial, badge) == TO_NET;
 }
 
+static _Noreturn void refuse_endpoint(const struct object *o)
+{
+    if (o->info.traits & TRAIT_LOCK)
+        refuse("holds a cluster lock");
+    if (o->info.traits & TRAIT_REMOTE)
+        refuse("has a handle to a process or file of another node");
+    if (o->rights & RIGHT_RECV)
+        refuse("serves an endpoint");
+    refuse("has a handle to a terminal, or to another server that cannot save it");
+}
+
 static void save_endpoint(const struct object *o)
 {
     const uint64_t badge = o->info.endpoint.badge;
@@ -209,10 +220,7 @@ static void save_endpoint(const struct object *o)
     const bool is_service = server > TO_PROCESSES || (server < TO_PROCESSES && (!badge || badge & BADGE_USER_ROLE));
     struct answer a;
     if (server == SERVERS)
-        refuse(o->info.traits & TRAIT_LOCK     ? "holds a cluster lock"
-               : o->info.traits & TRAIT_REMOTE ? "has a handle to a process or file of another node"
-               : o->rights & RIGHT_RECV        ? "serves an endpoint"
-                                        : "has a handle to a terminal, or to another server that cannot save it");
+        refuse_endpoint(o);
     IMAGE_ADD(RECORD_ENDPOINT, o->id, (&(struct endpoint_record){server, is_service, badge}));
     if (is_service)
         return;

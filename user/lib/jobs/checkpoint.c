@@ -45,7 +45,9 @@ int checkpoint_discard(uint64_t task, uint64_t number, uint64_t instead)
     struct checkpoint_header header;
     const int error = checkpoint_header_read(task, instead, &header);
     checkpoint_path(task, number, IMAGE_SUFFIX, path);
-    return error ? error : unlink(path) != 0 && errno != ENOENT ? errno : 0;
+    if (error)
+        return error;
+    return unlink(path) != 0 && errno != ENOENT ? errno : 0;
 }
 
 static uint64_t number_of(const char *path, const char **suffix_out)

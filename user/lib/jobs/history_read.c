@@ -74,13 +74,17 @@ int frames_read(const char *path, int (*visit)(const struct frame *frame, void *
     }
     free(block);
     close(fd);
-    return scan.error ? scan.error : scan.damaged ? EBADMSG : 0;
+    if (scan.error)
+        return scan.error;
+    return scan.damaged ? EBADMSG : 0;
 }
 
 /* Returns the new block, or NULL with the old one unchanged. */
 static void *with_one_more(void *block, size_t count, size_t bytes)
 {
-    return count & (count - 1) ? block : realloc(block, (count ? 2 * count : 1) * bytes);
+    const bool has_space = count & (count - 1);
+    const size_t capacity = count ? 2 * count : 1;
+    return has_space ? block : realloc(block, capacity * bytes);
 }
 
 /* ---- jobs ---- */
@@ -200,7 +204,9 @@ int history_find(uint64_t id, struct job_summary *job_out)
 {
     struct search search = {id, job_out, false};
     int error = visit_group(id, keep_match, &search);
-    return search.found && (!error || error == EBADMSG) ? 0 : error ? error : ENOENT;
+    if (search.found && (!error || error == EBADMSG))
+        return 0;
+    return error ? error : ENOENT;
 }
 
 /* ---- inputs ---- */
@@ -262,7 +268,9 @@ int history_spec(const struct job_summary *job, uint8_t encoded_out[JOB_SPEC_MAX
     struct part part = {.job = job, .encoded = encoded_out};
     int error = read_part(FRAME_SPEC, &part);
     *bytes_out = part.bytes;
-    return part.bytes ? 0 : error ? error : ENOENT;
+    if (part.bytes)
+        return 0;
+    return error ? error : ENOENT;
 }
 
 int history_attempts(const struct job_summary *job, history_attempt_visit *visit, void *context)

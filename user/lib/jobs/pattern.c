@@ -50,9 +50,8 @@ bool pattern_expand(const char *pattern, const struct pattern_values *values, ch
     for (const char *at = pattern; *at && used < capacity; at++) {
         const char *letter = *at == '%' ? letter_after(at) : NULL;
         const unsigned long width = letter && letter != at + 1 ? strtoul(at + 1, NULL, 10) : 0;
-        const int length = letter ? expand_letter(*letter, width < WIDTH_MAX ? (int)width : WIDTH_MAX, values,
-                                                  to + used, capacity - used)
-                                  : -1;
+        const int digits = width < WIDTH_MAX ? (int)width : WIDTH_MAX;
+        const int length = letter ? expand_letter(*letter, digits, values, to + used, capacity - used) : -1;
         if (length < 0) {
             to[used++] = *at;
         } else {

@@ -36,7 +36,9 @@ static bool keep_waiting(struct request *r, const void *bytes, uint32_t count)
 {
     struct sink *sink = r->server->context;
     struct sink_write **end = &sink->waiting;
-    struct sink_write *w = sink->is_full && sink->is_full(r->badge) ? malloc(sizeof *w + (bytes ? count : 0)) : NULL;
+    if (!sink->is_full || !sink->is_full(r->badge))
+        return false;
+    struct sink_write *w = malloc(sizeof *w + (bytes ? count : 0));
     if (!w)
         return false;
     *w = (struct sink_write){.reply = request_keep(r), .badge = r->badge, .count = count, .is_lent = !bytes};

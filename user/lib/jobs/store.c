@@ -73,7 +73,10 @@ static int read_through(const char *path, int out, char hash_out[SCHED_HASH_CHAR
     int error = block ? 0 : ENOMEM;
     sha256_begin(&state);
     for (ssize_t count; !error && (count = read(in, block, BLOCK_BYTES)) != 0;) {
-        error = count < 0 ? errno : out >= 0 ? store_write_all(out, block, (size_t)count) : 0;
+        if (count < 0)
+            error = errno;
+        else if (out >= 0)
+            error = store_write_all(out, block, (size_t)count);
         if (!error)
             sha256_add(&state, block, (size_t)count);
     }
@@ -94,7 +97,9 @@ static int copy_checked(const char *path, int out, const char *hash)
 {
     char actual[SCHED_HASH_CHARS + 1] = "";
     int error = read_through(path, out, actual);
-    return error ? error : memcmp(actual, hash, SCHED_HASH_CHARS) == 0 ? 0 : EBADMSG;
+    if (error)
+        return error;
+    return memcmp(actual, hash, SCHED_HASH_CHARS) == 0 ? 0 : EBADMSG;
 }
 
 void store_input_path(const char *hash, char path_out[STORE_PATH_MAX])
@@ -200,7 +205,9 @@ static int remove_entry(const char *path, void *context)
     if (rmdir(path) == 0) /* first, because a task's working directory lists files of /tmp, which must stay */
         return 0;
     int error = store_each_entry(path, remove_entry, NULL);
-    return error ? error : rmdir(path) == 0 ? 0 : errno;
+    if (error)
+        return error;
+    return rmdir(path) == 0 ? 0 : errno;
 }
 
 int store_remove_tree(const char *path)

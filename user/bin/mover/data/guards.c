@@ -30,6 +30,7 @@ void guards_begin(uint64_t journal)
 
 void guards_add(uint64_t inode, uint64_t token, enum touch touch)
 {
+    OS_ASSERT(anchor_path[0]); /* guards_begin() comes first */
     if (map_get(&guarded, inode, 0) > touch)
         return;
     map_set(&guarded, inode, 0, touch + 1);

@@ -1,5 +1,10 @@
 /* Carries out a plan that was checked. It first copies the bytes that it will replace, then restores contents, and then
- * names. It deletes nothing. Each step is made only if the object is still as it was checked. */
+ * names. It deletes nothing. Each step is made only if the object is still as it was checked.
+ *
+ * Invariants, which hold whatever the journals contain:
+ *   - Nothing is copied before the space is checked and the files are guarded.
+ *   - Nothing is changed before the copies and the record CHANGE_UNDOING are durable.
+ *   - A pending file has a claim to go back to, and a pending chain has a name that exists. */
 #include <abi/roles.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +12,7 @@
 #include "data.h"
 
 static uint64_t journal;
+static enum { STAGE_CHECKED, STAGE_RESERVED, STAGE_CHANGING } stage;
 
 static void must_be_own(err_t err, const char *what)
 {
@@ -29,6 +35,7 @@ static void must_restore(err_t err)
 
 static const struct piece *piece_at(size_t index)
 {
+    OS_ASSERT(index <= plan.piece_count);
     return index ? &plan.pieces[index - 1] : NULL;
 }
 
@@ -98,10 +105,12 @@ static void restore_attributes(const struct change_claim *before, handle_t handl
 
 static void each_file(bool restores)
 {
+    OS_ASSERT(stage == (restores ? STAGE_CHANGING : STAGE_RESERVED));
     EACH_FILE (file) {
         struct data_inode now;
         if (!file->is_pending || !data_describe(file->inode, !restores, &now))
             continue;
+        OS_ASSERT(file->first);
         const handle_t handle = open_file(file);
         const bool is_regular = now.attributes.kind == FILE_REGULAR;
         if (is_regular && !restores)
@@ -160,6 +169,8 @@ static bool is_second_name(const struct chain *chain)
 /* False: another move has to come first. */
 static bool try_step(struct chain *chain)
 {
+    OS_ASSERT(stage == STAGE_CHANGING);
+    OS_ASSERT(chain->present && chain->present <= plan.name_count && chain->origin <= plan.name_count);
     err_t err = E_OK;
     if (chain->origin)
         err = move(chain, plan.names[chain->origin - 1].place.directory, plan.names[chain->origin - 1].text);
@@ -205,6 +216,7 @@ void plan_reserve(uint64_t number)
         bytes += file->is_pending ? space_for(file) : 0;
     kept_require_space(bytes);
     guards_begin(number);
+    stage = STAGE_RESERVED;
     EACH_CHAIN (chain) {
         if (!chain->is_pending || chain->kind == FILE_SYMLINK)
             continue;
@@ -226,6 +238,7 @@ void plan_carry_out(uint64_t number)
     each_file(false);
     journal_append(journal, CHANGE_UNDOING, 0, folder);
     kept_settle();
+    stage = STAGE_CHANGING;
     plan.unfinished = folder;
     each_file(true);
     restore_names();

@@ -158,9 +158,11 @@ static void keep(struct task *task)
         const bool has_to = must_leave(task), is_asked = task->row.flags & TASK_LEAVING;
         leave_at = requests == k->requests ? leave_at : 0;
         requests = k->requests;
-        const uint64_t due = k->has_left || task->terminate_at ? DEADLINE_NEVER
-                             : has_to                          ? 0
-                                      : earlier(checkpoint_at, is_asked ? leave_at : DEADLINE_NEVER);
+        uint64_t due = earlier(checkpoint_at, is_asked ? leave_at : DEADLINE_NEVER);
+        if (k->has_left || task->terminate_at)
+            due = DEADLINE_NEVER;
+        else if (has_to)
+            due = 0;
         const bool evacuates = !has_to && evacuation_begin_save(task);
         if (!evacuates && now_ns() < due) {
             os_cond_wait(&k->changed, &runner.lock, due);
