@@ -16,7 +16,7 @@ HOST_AREAS := $(sort $(patsubst tests/host/%/,%,$(dir $(wildcard tests/host/*/te
 
 # The fake kernel; see <test/fake_kernel.h>. An area adds these to its sources and its flags.
 FAKE_KERNEL := $(wildcard tests/host/lib/kernel/*.c) $(addprefix tests/host/lib/,base_assert.c os_panic.c)
-FAKE_KERNEL_FLAGS := -Itests/host/net/fake -Iuser/libos/include -Ilib/base/include -I$(GEN)
+FAKE_KERNEL_FLAGS := -Itests/host/lib/kernel/fake -Iuser/libos/include -Ilib/base/include -I$(GEN)
 
 # These sources need no area's mock headers, so one object of each serves all areas, the fuzz targets and the sanitized simulator.
 SANITIZED := $(HOST_OUT)/obj
