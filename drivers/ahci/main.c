@@ -44,7 +44,11 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
     const struct block_hardware *unit = &units[disk - disks];
     if (unit->sectors == 0)
         return E_IO;
-    uint8_t code = kind == BLOCK_READ ? ATA_READ : kind == BLOCK_FLUSH ? ATA_FLUSH : ATA_WRITE;
+    uint8_t code = ATA_WRITE;
+    if (kind == BLOCK_READ)
+        code = ATA_READ;
+    else if (kind == BLOCK_FLUSH)
+        code = ATA_FLUSH;
     commands[slot] =
         (struct ata_command){code, (uint16_t)(bytes / unit->sector_bytes), bytes, block_lba(unit, sector), data};
     disk->queue[(disk->first + disk->count++) % BLOCK_SLOTS] = slot;

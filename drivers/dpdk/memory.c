@@ -90,7 +90,8 @@ static void *allocate(uint64_t bytes, uint64_t align, uint64_t bound)
     os_mutex_lock(&heap_lock);
     for (struct block *block = blocks; block && !at; block = block->next)
         at = take(block, bytes, align, bound);
-    struct block *fresh = at ? NULL : grow(bytes + align + (bound ? bytes : 0));
+    const uint64_t padding = align + (bound ? bytes : 0);
+    struct block *fresh = at ? NULL : grow(bytes + padding);
     if (fresh)
         at = take(fresh, bytes, align, bound);
     os_mutex_unlock(&heap_lock);

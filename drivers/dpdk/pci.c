@@ -59,7 +59,9 @@ int rte_pci_ioport_unmap(struct rte_pci_ioport *ports)
 
 static size_t port_width(size_t bytes_left)
 {
-    return bytes_left >= 4 ? 4 : bytes_left >= 2 ? 2 : 1;
+    if (bytes_left >= 4)
+        return 4;
+    return bytes_left >= 2 ? 2 : 1;
 }
 
 static uint32_t access_port(uint64_t operation, size_t port, size_t width, uint32_t value)

@@ -105,7 +105,11 @@ static err_t submit(void *context, uint32_t slot, enum block_kind kind, uint64_t
     const struct block_hardware *unit = context;
     if (unit->sectors == 0)
         return E_IO;
-    uint8_t cdb[SCSI_CDB_BYTES] = {kind == BLOCK_READ ? READ_16 : kind == BLOCK_FLUSH ? SYNCHRONIZE_CACHE : WRITE_16};
+    uint8_t cdb[SCSI_CDB_BYTES] = {WRITE_16};
+    if (kind == BLOCK_READ)
+        cdb[0] = READ_16;
+    else if (kind == BLOCK_FLUSH)
+        cdb[0] = SYNCHRONIZE_CACHE;
     put_big_endian(cdb + 2, 8, block_lba(unit, sector));
     put_big_endian(cdb + 10, 4, bytes / unit->sector_bytes);
     return send(slot, &addresses[unit - units], cdb, data, bytes);

@@ -8,7 +8,9 @@ enum { ESCAPE = 033, TAB_COLUMNS = 8, PARAMETER_MAX = 9999 };
 
 static int within(int value, int count)
 {
-    return value < 0 ? 0 : value < count ? value : count - 1;
+    if (value < 0)
+        return 0;
+    return value < count ? value : count - 1;
 }
 
 static void move_to(struct grid *g, int row, int column)
@@ -120,7 +122,11 @@ void grid_write(struct grid *g, uint8_t byte)
         text_byte(g, byte);
     } else if (g->state == GRID_CONTROL) {
         control_byte(g, byte);
+    } else if (byte == '[') {
+        g->state = GRID_CONTROL;
+    } else if (byte == ']') {
+        g->state = GRID_STRING;
     } else if (byte >= '0') {
-        g->state = byte == '[' ? GRID_CONTROL : byte == ']' ? GRID_STRING : GRID_TEXT;
+        g->state = GRID_TEXT;
     }
 }

@@ -37,8 +37,11 @@ static enum usb_speed hub_port_reset(struct usb_device *hub, uint32_t port)
     for (uint32_t n = 0; n < RESET_TRIES; n++) {
         driver_sleep_us(RESET_US);
         uint32_t status = hub_port_status(hub, port);
-        if ((status & (ENABLED | IN_RESET)) == ENABLED)
-            return status & LOW_SPEED ? SPEED_LOW : status & HIGH_SPEED ? SPEED_HIGH : SPEED_FULL;
+        if ((status & (ENABLED | IN_RESET)) != ENABLED)
+            continue;
+        if (status & LOW_SPEED)
+            return SPEED_LOW;
+        return status & HIGH_SPEED ? SPEED_HIGH : SPEED_FULL;
     }
     return SPEED_NONE;
 }

@@ -116,7 +116,9 @@ err_t control_CAPTURE_REWIND(struct control *c)
 {
     struct thread *t;
     err_t err = nth_thread(c, &t);
-    return err ? err : thread_rewind(t) ? E_OK : E_BUSY;
+    if (err)
+        return err;
+    return thread_rewind(t) ? E_OK : E_BUSY;
 }
 
 err_t control_CAPTURE_SIGNAL(struct control *c)
@@ -124,7 +126,9 @@ err_t control_CAPTURE_SIGNAL(struct control *c)
     struct process *p;
     struct captured_signal out;
     err_t err = living_process(c, &p);
-    return err ? err : signal_queued(p, c->b, &out) ? copy_to_user(c->c, &out, sizeof out) : E_NOT_FOUND;
+    if (err)
+        return err;
+    return signal_queued(p, c->b, &out) ? copy_to_user(c->c, &out, sizeof out) : E_NOT_FOUND;
 }
 
 static bool find_watch(const struct object *subject, const struct list *watches, uint64_t *n,

@@ -9,7 +9,11 @@
 static err_t unstarted_process(const struct control *c, uint64_t handle, struct process **out)
 {
     err_t err = handle_object(c->self, handle, OBJECT_PROCESS, RIGHT_MANAGE, out);
-    return err ? err : (*out)->ending ? E_GONE : (*out)->started ? E_BUSY : E_OK;
+    if (err)
+        return err;
+    if ((*out)->ending)
+        return E_GONE;
+    return (*out)->started ? E_BUSY : E_OK;
 }
 
 /* After its threads, whose masks decide what happens to pending signals. */

@@ -96,7 +96,9 @@ static uint64_t advanced(uint64_t virtual_ticks, uint64_t cost, uint64_t clock)
 {
     const uint64_t least = clock - slice, most = clock + LEAD_MAX_SLICES * slice;
     virtual_ticks += cost;
-    return is_before(virtual_ticks, least) ? least : is_before(most, virtual_ticks) ? most : virtual_ticks;
+    if (is_before(virtual_ticks, least))
+        return least;
+    return is_before(most, virtual_ticks) ? most : virtual_ticks;
 }
 
 void share_charge(struct thread *t, bool contested)

@@ -23,10 +23,19 @@ bool saved_is_utf16(const char *text, size_t bytes)
            (bytes >= 4 && !text[0] != !text[1] && !text[0] == !text[2] && !text[1] == !text[3]);
 }
 
+static size_t utf8_length(uint32_t code)
+{
+    if (code < 0x80)
+        return 1;
+    if (code < 0x800)
+        return 2;
+    return code < 0x10000 ? 3 : 4;
+}
+
 static size_t put_utf8(uint32_t code, char *out)
 {
     static const uint8_t leads[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    size_t length = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
+    size_t length = utf8_length(code);
     for (size_t i = length - 1; i > 0; i--, code >>= 6)
         out[i] = (char)(0x80 | (code & 0x3f));
     out[0] = (char)(leads[length] | code);
@@ -64,7 +73,11 @@ size_t saved_to_utf8(const char *text, size_t bytes, char *out)
 static bool put_digit(char c, uint8_t *out, size_t position)
 {
     int letter = c | 0x20;
-    int digit = c >= '0' && c <= '9' ? c - '0' : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
+    int digit = -1;
+    if (c >= '0' && c <= '9')
+        digit = c - '0';
+    else if (letter >= 'a' && letter <= 'f')
+        digit = letter - 'a' + 10;
     if (digit >= 0)
         out[position / 2] = (uint8_t)(position % 2 ? out[position / 2] | digit : digit << 4);
     return digit >= 0;

@@ -25,7 +25,12 @@ static void look_up(const char *name, const char *label, int family, int flags)
     for (const struct addrinfo *at = list; at; at = at->ai_next)
         if (getnameinfo(at->ai_addr, at->ai_addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0)
             printf(" %s", text);
-    puts(error == EAI_NONAME ? " none" : error == EAI_AGAIN ? " again" : error ? gai_strerror(error) : "");
+    if (error == EAI_NONAME)
+        puts(" none");
+    else if (error == EAI_AGAIN)
+        puts(" again");
+    else
+        puts(error ? gai_strerror(error) : "");
     pthread_mutex_unlock(&printing);
     freeaddrinfo(list);
 }

@@ -52,5 +52,7 @@ int main(int argc, char **argv)
     if (error)
         return fprintf(stderr, "%s: %s\n", argv[2], gai_strerror(error)), 1;
     int fd = socket(AF_INET, SOCK_STREAM, 0);
-    return fd < 0 ? fail("socket") : serves ? serve(fd, address, argv[2]) : get(fd, address);
+    if (fd < 0)
+        return fail("socket");
+    return serves ? serve(fd, address, argv[2]) : get(fd, address);
 }

@@ -97,7 +97,10 @@ static void add_comparison(struct client *c)
     struct txn_step step = {.section = TXN_IF, .kind = (uint8_t)rng_between(TXN_REVISION, TXN_FENCE)};
     struct model_request r = some_request(c);
     const char *name = step.kind == TXN_FENCE ? lock_of(r) : any_key();
-    step.number = step.kind == TXN_FENCE ? r.fence : step.kind == TXN_REVISION ? revision_of(name) : 0;
+    if (step.kind == TXN_FENCE)
+        step.number = r.fence;
+    else if (step.kind == TXN_REVISION)
+        step.number = revision_of(name);
     client_add_step(c, step, name, step.kind == TXN_VALUE ? short_value() : nothing);
 }
 

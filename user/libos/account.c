@@ -41,7 +41,9 @@ err_t os_account_id(handle_t cluster, const char *name, uint32_t *user_out)
     *user_out = 0;
     for (const char *digit = digits; *digit; digit++)
         *user_out = *user_out * 10 + (uint32_t)(*digit - '0');
-    return err ? err : user_is_account(*user_out) ? E_OK : E_NOT_FOUND;
+    if (err)
+        return err;
+    return user_is_account(*user_out) ? E_OK : E_NOT_FOUND;
 }
 
 bool os_account_is_removed(handle_t cluster, uint32_t user)

@@ -119,5 +119,7 @@ err_t os_job_addresses(const char *name, uint64_t deadline, uint32_t *ipv4_out, 
     for (uint32_t i = 0; !err && i < count && *count_out < capacity; i++)
         if (nodes[i] >= 1 && nodes[i] <= NODES_MAX && addresses[nodes[i] - 1])
             ipv4_out[(*count_out)++] = addresses[nodes[i] - 1];
-    return err ? err : *count_out ? E_OK : E_NOT_FOUND;
+    if (err)
+        return err;
+    return *count_out ? E_OK : E_NOT_FOUND;
 }

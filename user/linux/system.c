@@ -206,7 +206,9 @@ LINUX_CALL(sched_setaffinity, pid_t thread, int bytes, const uint64_t *mask)
     if (target)
         os_control(target->thread, OP_THREAD_AFFINITY, target->affinity = wanted, 0, 0, 0);
     runtime_unlock();
-    return target ? 0 : getpgid(thread) < 0 ? -ESRCH : -EPERM;
+    if (target)
+        return 0;
+    return getpgid(thread) < 0 ? -ESRCH : -EPERM;
 }
 
 LINUX_CALL(getcpu, unsigned *cpu, unsigned *node)

@@ -34,8 +34,14 @@ int shell_kill(int argc, char **argv)
 {
     if (argc < 2 || (strncmp(argv[1], "--", 2) == 0 && argv[1][2]))
         return run_program("/bin/kill", argv);
-    int first = strcmp(argv[1], "-s") == 0 ? 3 : argv[1][0] == '-' ? 2 : 1;
-    int number = first == 1 || first >= argc ? SIGTERM : get_signum(first == 3 ? argv[2] : argv[1] + 1);
+    int first = 1;
+    if (strcmp(argv[1], "-s") == 0)
+        first = 3;
+    else if (argv[1][0] == '-')
+        first = 2;
+    int number = SIGTERM;
+    if (first > 1 && first < argc)
+        number = get_signum(first == 3 ? argv[2] : argv[1] + 1);
     int kept = first, status = 0;
     if (first >= argc || number < 0)
         return kill_main(argc, argv);

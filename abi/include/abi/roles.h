@@ -39,13 +39,17 @@ static inline bool user_is_account(uint32_t user)
 
 static inline uint64_t badge_of_user(uint32_t user)
 {
-    return user == OWNER_ADMIN ? 0 : BADGE_USER_ROLE | (user == OWNER_USER_ROLE ? 0 : user << ACCOUNT_SHIFT);
+    if (user == OWNER_ADMIN)
+        return 0;
+    return BADGE_USER_ROLE | (user == OWNER_USER_ROLE ? 0 : user << ACCOUNT_SHIFT);
 }
 
 static inline uint32_t badge_user(uint64_t badge)
 {
     uint32_t account = (uint32_t)badge >> ACCOUNT_SHIFT;
-    return !(badge & BADGE_USER_ROLE) ? OWNER_ADMIN : account ? account : OWNER_USER_ROLE;
+    if (!(badge & BADGE_USER_ROLE))
+        return OWNER_ADMIN;
+    return account ? account : OWNER_USER_ROLE;
 }
 
 #define CLASS_ADMIN (1u << 9) /* CLUSTER_MAY_ADMIN, without the rest of abi/cluster.h */
@@ -58,5 +62,7 @@ static inline uint32_t cluster_account(uint32_t classes)
 
 static inline uint32_t cluster_user(uint32_t classes)
 {
-    return cluster_account(classes) ? cluster_account(classes) : classes & CLASS_ADMIN ? OWNER_ADMIN : OWNER_USER_ROLE;
+    if (cluster_account(classes))
+        return cluster_account(classes);
+    return classes & CLASS_ADMIN ? OWNER_ADMIN : OWNER_USER_ROLE;
 }

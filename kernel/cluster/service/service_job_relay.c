@@ -74,9 +74,13 @@ static err_t decode(const struct request *r, struct cluster_job_relay_out *out)
     struct cluster_job_submit_in submit = {.command = ""};
     struct cluster_job_list_in list = {0};
     struct cluster_job_kill_in kill = {0};
-    err_t err = r->op == CLUSTER_OP_JOB_SUBMIT ? cluster_job_submit_in_decode(&r->in, &submit)
-                : r->op == CLUSTER_OP_JOB_LIST ? cluster_job_list_in_decode(&r->in, &list)
-                                               : cluster_job_kill_in_decode(&r->in, &kill);
+    err_t err;
+    if (r->op == CLUSTER_OP_JOB_SUBMIT)
+        err = cluster_job_submit_in_decode(&r->in, &submit);
+    else if (r->op == CLUSTER_OP_JOB_LIST)
+        err = cluster_job_list_in_decode(&r->in, &list);
+    else
+        err = cluster_job_kill_in_decode(&r->in, &kill);
     *out = (struct cluster_job_relay_out){.next = r->token,
                                           .op = r->op,
                                           .classes = r->permitted.classes,

@@ -119,8 +119,8 @@ static const struct tree_node *next_live(const struct tables *t, struct capture_
     const struct capture_place *written = &t->capture.written;
     const struct tables_text after = {written->at + 1, written->bytes - 1};
     for (uint32_t part = written->at[0]; part < PART_DONE; part++) {
-        const struct tree_node *row =
-            trees[part] ? tree_above(trees[part], part == written->at[0] ? &after : NULL) : NULL;
+        const struct tables_text *bound = part == written->at[0] ? &after : NULL;
+        const struct tree_node *row = trees[part] ? tree_above(trees[part], bound) : NULL;
         if (row) {
             set_place(place_out, part, name_of(row));
             return row;

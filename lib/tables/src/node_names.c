@@ -108,7 +108,12 @@ void node_names_apply_rename(struct tables *t, const struct tables_op *op, struc
     const uint64_t number = op->node_rename.node;
     struct tables_node *node = number <= NODES_MAX && tables_node(t, (uint32_t)number) ? &t->nodes[number - 1] : NULL;
     const struct node_name name = name_of(op->node_rename.name);
-    result->err = !node ? E_NOT_FOUND : !name.text[0] ? E_INVALID : is_taken(t, node, &name) ? E_EXISTS : E_OK;
+    if (!node)
+        result->err = E_NOT_FOUND;
+    else if (!name.text[0])
+        result->err = E_INVALID;
+    else
+        result->err = is_taken(t, node, &name) ? E_EXISTS : E_OK;
     if (result->err)
         return;
     set(node, name, stored(node->asked_name[0] ? node->asked_name : node->name), true);

@@ -36,7 +36,9 @@ static err_t find_destination(const struct sock *s, const struct socket_address 
     if (address->family != SOCKET_UNIX)
         return E_SOCKET_FAMILY;
     *other_out = find(address);
-    return !*other_out ? E_CONN_REFUSED : (*other_out)->type != s->type ? E_WRONG_TYPE : E_OK;
+    if (!*other_out)
+        return E_CONN_REFUSED;
+    return (*other_out)->type != s->type ? E_WRONG_TYPE : E_OK;
 }
 
 err_t unix_reference(struct sock *s, handle_t *reference_out)
@@ -210,7 +212,9 @@ static err_t deliver(struct sock *s, struct sock *to, struct operation *op, uint
 static err_t send_data(struct sock *s, struct operation *op, uint32_t *sent_out)
 {
     struct sock *to = sock_of(s->peer_badge);
-    err_t err = op->to && s->type == SOCKET_DATAGRAM ? find_destination(s, op->to, &to) : to ? E_OK : E_CONN_REFUSED;
+    err_t err = to ? E_OK : E_CONN_REFUSED;
+    if (op->to && s->type == SOCKET_DATAGRAM)
+        err = find_destination(s, op->to, &to);
     if (err != E_OK)
         return err;
     if (to->peer_badge && to->peer_badge != s->badge)

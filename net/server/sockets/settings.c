@@ -73,8 +73,10 @@ err_t settings_get(struct sock *s, uint32_t which, uint32_t *value_out)
         *value_out = s->type;
     else if (which == SOCKET_FAMILY)
         *value_out = s->family;
+    else if (which == SOCKET_PROTOCOL && tcp)
+        *value_out = IP_PROTO_TCP;
     else if (which == SOCKET_PROTOCOL)
-        *value_out = tcp ? IP_PROTO_TCP : s->protocol == &udp_protocol ? IP_PROTO_UDP : 0;
+        *value_out = s->protocol == &udp_protocol ? IP_PROTO_UDP : 0;
     else if (which == SOCKET_IS_LISTENING)
         *value_out = s->state == SOCKET_LISTENING;
     else if (which == SOCKET_UNREAD_BYTES)

@@ -108,9 +108,11 @@ static void serve_queue(struct sock *s, struct operation **link)
     while (*link) {
         struct operation *op = *link;
         /* A receive needs no check: input is consumed only after the answer has reached its caller. */
-        err_t err = blocked                                                     ? E_AGAIN
-                    : op->attempt == attempt_receive || reply_wanted(op->reply) ? op->attempt(s, op)
-                                                                                : E_INTERRUPTED;
+        err_t err = E_INTERRUPTED;
+        if (blocked)
+            err = E_AGAIN;
+        else if (op->attempt == attempt_receive || reply_wanted(op->reply))
+            err = op->attempt(s, op);
         blocked = err == E_AGAIN;
         if (blocked && !(op->flags & SOCKET_NO_WAIT))
             link = &op->next;

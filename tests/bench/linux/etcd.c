@@ -61,7 +61,11 @@ static void prepare(unsigned count, enum request request)
 
 int etcd_load(const char *operation, unsigned milliseconds, unsigned count)
 {
-    const enum request first = strcmp(operation, "get") == 0 ? GET : strcmp(operation, "lock") == 0 ? LOCK : PUT;
+    enum request first = PUT;
+    if (strcmp(operation, "get") == 0)
+        first = GET;
+    else if (strcmp(operation, "lock") == 0)
+        first = LOCK;
     unsigned failed = 0;
     require((first != PUT || strcmp(operation, "put") == 0) && count <= CLIENTS_MAX, "arguments");
     prepare(count, first == LOCK ? GRANT : PUT);

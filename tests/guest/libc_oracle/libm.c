@@ -35,14 +35,18 @@ static int64_t rank(double value)
 {
     int64_t bits;
     memcpy(&bits, &value, sizeof bits);
-    return isnan(value) ? INT64_MAX : bits < 0 ? -1 - (bits & INT64_MAX) : bits;
+    if (isnan(value))
+        return INT64_MAX;
+    return bits < 0 ? -1 - (bits & INT64_MAX) : bits;
 }
 
 static int64_t rank_float(float value)
 {
     int32_t bits;
     memcpy(&bits, &value, sizeof bits);
-    return isnan(value) ? INT64_MAX : bits < 0 ? -1 - (bits & INT32_MAX) : bits;
+    if (isnan(value))
+        return INT64_MAX;
+    return bits < 0 ? -1 - (bits & INT32_MAX) : bits;
 }
 
 static void exact_functions(double x, double y, double z)

@@ -95,12 +95,9 @@ void case_stdio(void)
     FILE *f = fopen("file", "w");
     fwrite(bytes, 1, draw_bytes(), f);
     f = below(2) ? freopen("file", mode, f) : (fclose(f), fopen("file", mode));
+    static const int buffer_modes[] = {_IONBF, _IOLBF, _IOFBF};
     if (buffering < 3)
-        setvbuf(f, buffering == 2 ? own_buffer : NULL,
-                buffering == 0   ? _IONBF
-                : buffering == 1 ? _IOLBF
-                                 : _IOFBF,
-                sizeof own_buffer);
+        setvbuf(f, buffering == 2 ? own_buffer : NULL, buffer_modes[buffering], sizeof own_buffer);
     for (int run = 0; run < 5; run++) {
         const bool reads = both ? below(2) : *mode == 'r';
         for (unsigned left = below(6); left; left--) {

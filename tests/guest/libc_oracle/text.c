@@ -78,7 +78,13 @@ void case_printf(void)
     char format[80], text[600] = "";
     const size_t room = below(5) ? sizeof text : below(12);
     const unsigned kind = below(5);
-    const int length = (kind < 2 ? print_real : kind < 4 ? print_integer : print_other)(text, room, format);
+    int length;
+    if (kind < 2)
+        length = print_real(text, room, format);
+    else if (kind < 4)
+        length = print_integer(text, room, format);
+    else
+        length = print_other(text, room, format);
     result("printf %s [%s] %d", format, text, length);
 }
 

@@ -403,8 +403,9 @@ static void run_until_loss(void)
         host_spawn(NULL, neighbour);
     host_spawn(on(home), task);
     /* Others' steps are not cut in half, or the model would not know their outcome. */
-    const uint64_t cut_at =
-        company == SHARING ? DEADLINE_NEVER : host_now() + below(below(2) ? SECOND / 4 : 3 * SECOND);
+    uint64_t cut_at = DEADLINE_NEVER;
+    if (company != SHARING)
+        cut_at = host_now() + below(below(2) ? SECOND / 4 : 3 * SECOND);
     while (is_running && host_now() < cut_at)
         pause_for(min64(cut_at - host_now(), MILLISECOND));
     end_tasks_of(on(home));

@@ -34,7 +34,9 @@ static int fake_getifaddrs(struct ifaddrs **list_out)
     static struct sockaddr_in6 ipv4 = {.sin6_family = AF_INET}, ipv6 = {.sin6_family = AF_INET6};
     static struct ifaddrs list[ENTRIES];
     for (int i = 0; i < ENTRIES; i++) {
-        struct sockaddr *address = (void *)(i < LINKS ? NULL : i < LINKS + IPV4_ADDRESSES ? &ipv4 : &ipv6);
+        struct sockaddr *address = NULL;
+        if (i >= LINKS)
+            address = (void *)(i < LINKS + IPV4_ADDRESSES ? &ipv4 : &ipv6);
         list[i] =
             (struct ifaddrs){i + 1 < ENTRIES ? &list[i + 1] : NULL, "eth0", 0, address, address, {address}, &data};
     }

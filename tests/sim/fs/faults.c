@@ -53,7 +53,10 @@ static struct linear_op *invoke(uint32_t history, enum linear_call call, uint64_
 
 static void complete(struct linear_op *op, err_t err)
 {
-    op->outcome = !err ? LINEAR_OK : err == E_CONFLICT ? LINEAR_FAIL : LINEAR_OPEN;
+    if (!err)
+        op->outcome = LINEAR_OK;
+    else
+        op->outcome = err == E_CONFLICT ? LINEAR_FAIL : LINEAR_OPEN;
     op->completed = ++moment;
 }
 

@@ -17,7 +17,10 @@ static struct name random_path(void)
     struct name path = {"a/a/a"};
     for (int i = 0; i < 5; i += 2)
         path.text[i] = (char)('a' + below(i ? 3 : 4));
-    path.text[below(2) ? 1 : below(4) ? 3 : 5] = 0;
+    int length = 1;
+    if (!below(2))
+        length = below(4) ? 3 : 5;
+    path.text[length] = 0;
     return path;
 }
 

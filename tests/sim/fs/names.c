@@ -51,9 +51,13 @@ static void change_during_renames(void)
         struct opener o;
         struct fs *fs = on(1 + i % 2);
         uint32_t flags = OPEN_WRITE | OPEN_CREATE | OPEN_TRUNCATE;
-        err_t err = i % 3 == 0   ? (path_remove)(fs, &user, "f", false)
-                    : i % 3 == 1 ? (path_rename)(fs, &user, "f", "taken")
-                                 : (opener_open)(fs, &user, "f", flags, 0600, NO_FENCE, &o);
+        err_t err;
+        if (i % 3 == 0)
+            err = (path_remove)(fs, &user, "f", false);
+        else if (i % 3 == 1)
+            err = (path_rename)(fs, &user, "f", "taken");
+        else
+            err = (opener_open)(fs, &user, "f", flags, 0600, NO_FENCE, &o);
         if (!err && i % 3 == 2)
             opener_close(&o);
         changed += !err;

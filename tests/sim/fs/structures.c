@@ -23,7 +23,11 @@ static void search_page(const struct search *search, enum table table, uint32_t 
     if (!page)
         return;
     struct slice cells = {page + sizeof(uint16_t), *(const uint16_t *)page};
-    enum structure kind = height > 1 ? INNER_PAGE : table == TABLE_REGISTERS ? REGISTER_PAGE : CHUNK_PAGE;
+    enum structure kind = CHUNK_PAGE;
+    if (height > 1)
+        kind = INNER_PAGE;
+    else if (table == TABLE_REGISTERS)
+        kind = REGISTER_PAGE;
     add(search, kind, (struct place){{child.blocks[0], child.blocks[1]}, ((const struct cell *)cells.at)->id});
     EACH_CELL(cell, cells)
     {

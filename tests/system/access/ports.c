@@ -24,6 +24,13 @@ static int forge(int fd)
     return sendmsg(fd, &message, 0) != 1;
 }
 
+static const char *failure_word(void)
+{
+    if (errno == EADDRINUSE)
+        return "in-use";
+    return errno == EACCES ? "denied" : strerror(errno);
+}
+
 static const char *take(const char *kind, const char *address, const char *port)
 {
     const int is_udp = strcmp(kind, "udp") == 0 || strcmp(kind, "forge") == 0, on = 1;
@@ -34,7 +41,7 @@ static const char *take(const char *kind, const char *address, const char *port)
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
         setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) || bind(fd, at->ai_addr, at->ai_addrlen) ||
         (strcmp(kind, "listen") == 0 && listen(fd, 1)) || (strcmp(kind, "forge") == 0 && forge(fd)))
-        return errno == EADDRINUSE ? "in-use" : errno == EACCES ? "denied" : strerror(errno);
+        return failure_word();
     return "ok";
 }
 

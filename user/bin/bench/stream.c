@@ -11,7 +11,9 @@ static char block[BLOCK_KIB_MAX * 1024];
 
 static size_t block_bytes(unsigned block_kib)
 {
-    return block_kib == 0 ? STDIO_BYTES : block_kib < BLOCK_KIB_MAX ? block_kib * 1024ul : sizeof block;
+    if (block_kib == 0)
+        return STDIO_BYTES;
+    return block_kib < BLOCK_KIB_MAX ? block_kib * 1024ul : sizeof block;
 }
 
 static double seconds(void)

@@ -36,14 +36,19 @@ static int print_file_system(const char *path, const struct df_options *options)
     }
     bool data = file.st_dev == FILE_DEVICE_DATA, bundle = file.st_dev == FILE_DEVICE_BUNDLE;
     uint64_t total = (uint64_t)space.f_blocks * space.f_frsize, available = (uint64_t)space.f_bavail * space.f_frsize;
-    printf("%-10s", data ? "cluster" : bundle ? "bundle" : "memory");
+    const char *name = "memory", *mount_point = "/tmp";
+    if (data) {
+        name = "cluster";
+        mount_point = "/data";
+    } else if (bundle) {
+        name = "bundle";
+        mount_point = "/";
+    }
+    printf("%-10s", name);
     print_size(total, options);
     print_size(total - available, options);
     print_size(available, options);
-    printf(" %3lu%% %s", total ? (100 * (total - available) + total - 1) / total : 0,
-           data     ? "/data"
-           : bundle ? "/"
-                    : "/tmp");
+    printf(" %3lu%% %s", total ? (100 * (total - available) + total - 1) / total : 0, mount_point);
     if (data && !options->portable) {
         fputs(" (", stdout);
         print_replicas(&fetch_status()->status);
@@ -79,7 +84,9 @@ int df_command(int argc, char **argv)
     struct cli_parser p = {.max = CLI_ANY};
     if (!cli_parse(&p, df_options, argv + 1))
         return cli_usage(&p, "usage: df [-h|-k|-m] [-P] [PATH...]\n");
-    const char *size = !options.unit ? "Size" : options.unit == 1024 ? "1K-blocks" : "1M-blocks";
+    const char *size = "Size";
+    if (options.unit)
+        size = options.unit == 1024 ? "1K-blocks" : "1M-blocks";
     printf("Filesystem %11s %11s %11s Use%% Mounted on\n", size, "Used", "Available");
     int status = 0;
     for (char *const *path = p.count ? p.operands : everything; *path; path++)

@@ -86,7 +86,8 @@ static int fs_command(char **words)
 int main(int argc, char **argv)
 {
     const char *slash = strrchr(argv[0], '/');
-    int status = strcmp(slash ? slash + 1 : argv[0], "df") ? fs_command(argv + 1) : df_command(argc, argv);
+    const char *program = slash ? slash + 1 : argv[0];
+    int status = strcmp(program, "df") ? fs_command(argv + 1) : df_command(argc, argv);
     if (fflush(stdout) || ferror(stdout))
         err(1, "standard output");
     return status;

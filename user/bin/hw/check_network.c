@@ -92,11 +92,19 @@ static void choose_and_load(uint32_t host, uint32_t own, uint32_t gateway)
 {
     bool any_silent = false;
     const uint32_t node = host ? 0 : another_node(own, &any_silent);
-    target = host ? host : node ? node : gateway;
+    const char *target_name = "the gateway";
+    target = gateway;
+    if (host) {
+        target_name = "the host";
+        target = host;
+    } else if (node) {
+        target_name = "another node";
+        target = node;
+    }
     if (target == own || target >> 24 == 127)
         report("network", SKIPPED, "the host is this machine, so no packet would pass the NIC");
     else if (target)
-        load(host ? "the host" : node ? "another node" : "the gateway");
+        load(target_name);
     else if (any_silent)
         report("network", FAILED, "no other node is reachable, and there is no gateway; `hw test HOST` tries another");
     else

@@ -48,7 +48,11 @@ void check_cpus(const struct system_info *system)
     if (!good)
         report("cpus", FAILED, "%u did not start", (unsigned)system->cpus_failed);
     for (uint32_t cpu = 0; cpu < reachable(system); cpu++) {
-        const char *fault = !move_to(cpu) ? "did not take a thread" : !computes_correctly() ? "miscalculated" : NULL;
+        const char *fault = NULL;
+        if (!move_to(cpu))
+            fault = "did not take a thread";
+        else if (!computes_correctly())
+            fault = "miscalculated";
         if (fault)
             report("cpus", FAILED, "CPU %u %s", (unsigned)cpu, fault);
         good &= !fault;

@@ -61,7 +61,10 @@ static void print_content(const struct disk_row *row)
         printf("%sdata %s", log ? ", " : "", size_text(data).bytes);
     if (row->content == DISK_CHECKING)
         printf(", blank check at %u%%", (unsigned)(row->checked_bytes * 100 / row->bytes));
-    puts(row->in_use ? " (in use)" : row->read_only ? " (read-only)" : "");
+    if (row->in_use)
+        puts(" (in use)");
+    else
+        puts(row->read_only ? " (read-only)" : "");
 }
 
 static int print_table(const struct disk_row *first, uint32_t count)

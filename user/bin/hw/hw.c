@@ -43,8 +43,12 @@ static const char *type_of(const struct device_info *d)
                  {8, ANY_SUBCLASS, "system"},
                  {12, 3, "USB"},
                  {12, 5, "SMBus"}};
+    if (d->kind == DEVICE_SERIAL_PORTS)
+        return "serial";
+    if (d->kind == DEVICE_PS2)
+        return "PS/2";
     if (d->kind != DEVICE_PCI)
-        return d->kind == DEVICE_SERIAL_PORTS ? "serial" : d->kind == DEVICE_PS2 ? "PS/2" : "screen";
+        return "screen";
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         if (types[i].class_code == d->class_code &&
             (types[i].subclass == ANY_SUBCLASS || types[i].subclass == d->subclass))

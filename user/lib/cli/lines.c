@@ -40,7 +40,11 @@ size_t lines_character(const char *text, size_t left)
     const uint8_t *at = (const uint8_t *)text;
     if (at[0] < 0xc0 || at[0] > 0xf4)
         return at[0] < 0x80;
-    size_t length = at[0] >= 0xf0 ? 4 : at[0] >= 0xe0 ? 3 : 2;
+    size_t length = 2;
+    if (at[0] >= 0xf0)
+        length = 4;
+    else if (at[0] >= 0xe0)
+        length = 3;
     if (length > left)
         return 0;
     uint32_t code = at[0] & (0x7fu >> length);

@@ -174,7 +174,9 @@ static int list_entry(const char *entry, void *context)
     if (image_is_hash(entry))
         return listing->visit(NULL, entry, listing->context);
     int error = image_name_is_valid(entry) ? read_name(listing->store, entry, hash) : ENOENT;
-    return error == ENOENT ? 0 : error ? error : listing->visit(entry, hash, listing->context);
+    if (error == ENOENT)
+        return 0;
+    return error ? error : listing->visit(entry, hash, listing->context);
 }
 
 int image_each(uint32_t store, int (*visit)(const char *name, const char *hash, void *context), void *context)
@@ -268,7 +270,8 @@ int image_pin(uint32_t store, const char *hash)
     char path[IMAGE_PATH_MAX];
     pin_path(store, hash, path);
     const int fd = open_checked(store, path);
-    return fd < 0 || flock(fd, store == OWNER_ADMIN ? LOCK_SH : LOCK_SH | LOCK_NB) == 0 ? fd : close_failed(fd);
+    const int operation = store == OWNER_ADMIN ? LOCK_SH : LOCK_SH | LOCK_NB;
+    return fd < 0 || flock(fd, operation) == 0 ? fd : close_failed(fd);
 }
 
 /* Only the store's owner can open it, so no other user can hold up a mount or a sweep. */
@@ -370,7 +373,11 @@ static int sweep_image(const struct sweep *s, const char *hash, const char *path
     char pin[IMAGE_PATH_MAX];
     pin_path(s->store, hash, pin);
     int fd = open(pin, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    int error = fd < 0 ? (errno == ENOENT ? 0 : errno) : flock(fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+    int error = 0;
+    if (fd < 0)
+        error = errno == ENOENT ? 0 : errno;
+    else if (flock(fd, LOCK_EX | LOCK_NB) != 0)
+        error = errno;
     const bool is_used = s->is_used(hash, s->context); /* also if it is pinned, for the caller's report */
     if (!error && !is_used && !(error = remove_file(path)))
         error = remove_file(pin);

@@ -60,7 +60,9 @@ static err_t place_fixed_contents(struct mapping *m, const struct contents *c)
 
 static int regular_status(int fd, struct stat *status)
 {
-    return fstat(fd, status) ? -1 : S_ISREG(status->st_mode) ? 0 : libc_fail(ENODEV);
+    if (fstat(fd, status))
+        return -1;
+    return S_ISREG(status->st_mode) ? 0 : libc_fail(ENODEV);
 }
 
 static int map_private(struct mapping *m, int fd, const struct open_file *file, struct contents *c)
@@ -97,9 +99,13 @@ int map_file(struct mapping *m, int fd)
     struct open_file *file = file_of(fd);
     if (!file)
         return -1;
-    int result = (file->flags & O_ACCMODE) == O_WRONLY ? libc_fail(EACCES)
-                 : m->flags & MAP_SHARED               ? map_shared(m, fd, file, &contents)
-                                                       : map_private(m, fd, file, &contents);
+    int result;
+    if ((file->flags & O_ACCMODE) == O_WRONLY)
+        result = libc_fail(EACCES);
+    else if (m->flags & MAP_SHARED)
+        result = map_shared(m, fd, file, &contents);
+    else
+        result = map_private(m, fd, file, &contents);
     if (contents.memory)
         os_handle_close(contents.memory);
     file_release(file);

@@ -143,7 +143,9 @@ mqd_t mq_open(const char *name, int flags, ...)
     if (named_path(PREFIX, name, path))
         return -1;
     va_start(arguments, flags);
-    const int error = !(flags & O_CREAT) ? 0 : access(path, F_OK) == 0 ? EEXIST : create(path, arguments);
+    int error = 0;
+    if (flags & O_CREAT)
+        error = access(path, F_OK) == 0 ? EEXIST : create(path, arguments);
     va_end(arguments);
     return error && (error != EEXIST || (flags & O_EXCL)) ? libc_fail(error) : open_as(path, flags);
 }
@@ -298,10 +300,9 @@ static err_t try_or_wait(mqd_t fd, struct transfer *t, bool sends, int *error)
     const uint32_t *futex = sends ? &v.queue->departures : &v.queue->arrivals, seen = *futex;
     shared_unlock(&v.queue->lock);
     signals_release();
-    const err_t err =
-        signal_control_of(os_ipc_buffer())->due
-            ? E_INTERRUPTED
-            : os_futex_wait(futex, seen, t->until ? deadline_of(CLOCK_REALTIME, t->until) : DEADLINE_NEVER);
+    err_t err = E_INTERRUPTED;
+    if (!signal_control_of(os_ipc_buffer())->due)
+        err = os_futex_wait(futex, seen, t->until ? deadline_of(CLOCK_REALTIME, t->until) : DEADLINE_NEVER);
     unmap(&v);
     *error = libc_errno(err);
     return err ? err : E_AGAIN;

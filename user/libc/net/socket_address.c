@@ -111,7 +111,9 @@ int socket_create_path(struct open_file *file, const struct socket_address *addr
         return socket_errno(err);
     err = mount_call(path, request_socket_name, &reference);
     os_handle_close(reference);
-    return err == E_OK ? 0 : err == E_EXISTS ? EADDRINUSE : libc_errno(err);
+    if (err == E_OK)
+        return 0;
+    return err == E_EXISTS ? EADDRINUSE : libc_errno(err);
 }
 
 int socket_destination(const struct sockaddr *address, socklen_t length, struct socket_address *address_out)

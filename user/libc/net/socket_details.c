@@ -72,7 +72,12 @@ static int take_number(const struct cmsghdr *c, enum socket_detail which, struct
     if (c->cmsg_len != CMSG_LEN(sizeof value) && !(is_tos && c->cmsg_len == CMSG_LEN(1)))
         return EINVAL;
     memcpy(&value, CMSG_DATA(c), c->cmsg_len - CMSG_LEN(0));
-    if (value < (ipv6 ? -1 : is_tos ? 0 : 1) || value > UINT8_MAX)
+    int least = 1;
+    if (ipv6)
+        least = -1;
+    else if (is_tos)
+        least = 0;
+    if (value < least || value > UINT8_MAX)
         return EINVAL;
     *(which == SOCKET_DETAIL_HOPS ? &d->hops : &d->traffic_class) = (uint8_t)value;
     d->given |= value < 0 ? 0 : which;
@@ -118,7 +123,10 @@ int socket_details_import(struct open_file *file, const struct msghdr *message, 
             return 0; /* sending reports that there is no destination */
         if (to->family == SOCKET_UNIX || (!ipv6 && c->cmsg_level != IPPROTO_IP))
             return EINVAL;
-        error = !ipv6 ? take_ipv4(c, to) : to->family == SOCKET_IPV6 ? take_ipv6(c, &to->details) : 0;
+        if (!ipv6)
+            error = take_ipv4(c, to);
+        else
+            error = to->family == SOCKET_IPV6 ? take_ipv6(c, &to->details) : 0;
     }
     return error;
 }

@@ -78,7 +78,9 @@ static const struct socket_option *find(int level, int name)
 
 static socklen_t size_of(enum format format)
 {
-    return format == TIME ? sizeof(struct timeval) : format == LINGER ? sizeof(struct linger) : sizeof(int);
+    if (format == TIME)
+        return sizeof(struct timeval);
+    return format == LINGER ? sizeof(struct linger) : sizeof(int);
 }
 
 static int option_errno(err_t err)
@@ -158,16 +160,20 @@ int setsockopt(int fd, int level, int option, const void *value, socklen_t lengt
 {
     const struct socket_option *known = find(level, option);
     struct open_file *file = socket_of(fd);
-    return file ? socket_finish(file, known ? set(file, known, value, length) : ENOPROTOOPT) : -1;
+    if (!file)
+        return -1;
+    return socket_finish(file, known ? set(file, known, value, length) : ENOPROTOOPT);
 }
 
 int getsockopt(int fd, int level, int option, void *restrict value, socklen_t *restrict length)
 {
     const struct socket_option *known = find(level, option);
     struct open_file *file = socket_of(fd);
-    if (file && level == SOL_SOCKET && option == SO_PEERCRED)
+    if (!file)
+        return -1;
+    if (level == SOL_SOCKET && option == SO_PEERCRED)
         return socket_finish(file, get_peer(file, value, length));
-    return file ? socket_finish(file, known ? get(file, known, value, length) : ENOPROTOOPT) : -1;
+    return socket_finish(file, known ? get(file, known, value, length) : ENOPROTOOPT);
 }
 
 int socket_pending(struct open_file *file, int *bytes_out)

@@ -30,9 +30,10 @@ static struct inherited_user *user(void)
     role = badge_user(control.badge);
     account = user_is_account(role) ? role : 0;
     const struct inherited_ids given = {account, account, account};
-    own = from && from->user.user.real != UNCHANGED
-              ? from->user
-              : (struct inherited_user){given, given, .trace_fd = from ? from->user.trace_fd : -1};
+    if (from && from->user.user.real != UNCHANGED)
+        own = from->user;
+    else
+        own = (struct inherited_user){given, given, .trace_fd = from ? from->user.trace_fd : -1};
     __atomic_store_n(&known, true, __ATOMIC_RELEASE);
     return &own;
 }
@@ -192,13 +193,16 @@ static int set_all(struct inherited_ids *ids, uint32_t real, uint32_t effective,
 
 static int set_one(struct inherited_ids *ids, uint32_t id, bool all)
 {
-    return id == UNCHANGED ? libc_fail(EINVAL) : set_all(ids, all ? id : UNCHANGED, id, all ? id : UNCHANGED);
+    if (id == UNCHANGED)
+        return libc_fail(EINVAL);
+    return set_all(ids, all ? id : UNCHANGED, id, all ? id : UNCHANGED);
 }
 
 static int set_two(struct inherited_ids *ids, uint32_t real, uint32_t effective)
 {
     const bool saves = real != UNCHANGED || (effective != UNCHANGED && effective != ids->real);
-    return set_all(ids, real, effective, !saves ? UNCHANGED : effective == UNCHANGED ? ids->effective : effective);
+    const uint32_t new_effective = effective == UNCHANGED ? ids->effective : effective;
+    return set_all(ids, real, effective, saves ? new_effective : UNCHANGED);
 }
 
 int setuid(uid_t id)

@@ -92,7 +92,9 @@ err_t terminal_before_read(struct open_file *file, int fd)
     if (err || (state.settings.local & ICANON) || state.settings.keys[VMIN] || (file->flags & O_NONBLOCK))
         return err;
     int ready = poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, state.settings.keys[VTIME] * 100);
-    return ready > 0 ? E_OK : ready == 0 ? E_TIMED_OUT : E_INTERRUPTED;
+    if (ready > 0)
+        return E_OK;
+    return ready == 0 ? E_TIMED_OUT : E_INTERRUPTED;
 }
 
 err_t terminal_await_foreground(handle_t terminal, struct terminal_state *state)

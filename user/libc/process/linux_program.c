@@ -20,7 +20,9 @@ static err_t check(struct elf_source file)
         return err == E_WRONG_TYPE ? E_OK : err;
     if (*headers.interpreter)
         err = path_attributes(AT_FDCWD, headers.interpreter, true, &interpreter);
-    return err ? err : interpreter.kind == FILE_REGULAR ? E_LINUX_PROGRAM : E_ACCESS;
+    if (err)
+        return err;
+    return interpreter.kind == FILE_REGULAR ? E_LINUX_PROGRAM : E_ACCESS;
 }
 
 static err_t read_handle(const void *file, void *to, uint32_t bytes, uint64_t offset)

@@ -139,7 +139,9 @@ int getlogin_r(char *name, size_t room)
     char buffer[HOME_BYTES];
     struct passwd entry, *user;
     getpwuid_r(getuid(), &entry, buffer, sizeof buffer, &user);
-    return !user ? ENOENT : strlcpy(name, user->pw_name, room) < room ? 0 : ERANGE;
+    if (!user)
+        return ENOENT;
+    return strlcpy(name, user->pw_name, room) < room ? 0 : ERANGE;
 }
 
 int getgrouplist(const char *user, gid_t group, gid_t *groups, int *count)

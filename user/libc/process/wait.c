@@ -112,7 +112,10 @@ int shoal_waitid(int type, id_t id, siginfo_t *info, int options, struct rusage 
     if ((unsigned)type > P_PGID || (type == P_PID && (pid_t)id <= 0) || !(options & changes) ||
         (options & ~(changes | WNOHANG | WNOWAIT)))
         return libc_fail(EINVAL);
-    if (wait_for(type == P_ALL ? -1 : type == P_PID ? (pid_t)id : -(pid_t)id, options, &child))
+    pid_t selector = -1;
+    if (type != P_ALL)
+        selector = type == P_PID ? (pid_t)id : -(pid_t)id;
+    if (wait_for(selector, options, &child))
         return -1;
     *info = (siginfo_t){.si_signo = child.pid ? SIGCHLD : 0, .si_pid = (pid_t)child.pid};
     if (child.pid)

@@ -35,7 +35,9 @@ int shoal_signal_take(uint64_t set, uint64_t deadline, uint64_t *detail_out)
         blocking_begin();
         r = os_control(os_self()->handle, OP_THREAD_TAKE_SIGNAL, set, deadline, (uint64_t)detail_out, 0);
     } while (blocking_end(r.err) && !blocking_was_handled());
-    return r.err ? libc_result(r.err == E_TIMED_OUT ? E_AGAIN : r.err) : (int)r.value;
+    if (r.err)
+        return libc_result(r.err == E_TIMED_OUT ? E_AGAIN : r.err);
+    return (int)r.value;
 }
 
 int sigtimedwait(const sigset_t *set, siginfo_t *info, const struct timespec *timeout)

@@ -116,7 +116,9 @@ static int change(struct open_file *file, uint64_t set, bool is_new)
         post(file->signals, shoal_signals_pending());
     }
     leave();
-    return file->signals ? 0 : libc_fail(is_new ? ENOMEM : EINVAL);
+    if (file->signals)
+        return 0;
+    return libc_fail(is_new ? ENOMEM : EINVAL);
 }
 
 int shoal_signalfd(int fd, uint64_t set, int flags)
@@ -182,5 +184,7 @@ err_t signalfd_read(struct open_file *file, void *to, size_t bytes, uint32_t *co
     (void)file_read(file->handle, DEADLINE_NEVER, FILE_OFFSET_OWN, sizeof count, &count, sizeof count, NULL);
     post(file->signals, shoal_signals_pending());
     leave();
-    return *count_out ? E_OK : taken.err == E_TIMED_OUT ? E_AGAIN : taken.err;
+    if (*count_out)
+        return E_OK;
+    return taken.err == E_TIMED_OUT ? E_AGAIN : taken.err;
 }

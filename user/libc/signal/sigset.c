@@ -38,7 +38,9 @@ int sigdelset(sigset_t *set, int number)
 
 int sigismember(const sigset_t *set, int number)
 {
-    return number == SIGNAL_CANCEL ? 0 : check(number) ? -1 : (*set & SIGNAL_BIT(number)) != 0;
+    if (number == SIGNAL_CANCEL)
+        return 0;
+    return check(number) ? -1 : (*set & SIGNAL_BIT(number)) != 0;
 }
 
 int sigisemptyset(const sigset_t *set)

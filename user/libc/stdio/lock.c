@@ -35,7 +35,10 @@ void __wake(volatile int *word, int count, int private)
  * then goes below zero, and funlockfile leaves the lock to the interrupted call. */
 static void count_lock(FILE *f, bool acquired)
 {
-    f->lockcount = acquired ? 1 : f->lockcount + (f->lockcount > 0 ? 1 : -1);
+    if (acquired)
+        f->lockcount = 1;
+    else
+        f->lockcount += f->lockcount > 0 ? 1 : -1;
 }
 
 void flockfile(FILE *f)

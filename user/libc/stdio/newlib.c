@@ -124,12 +124,13 @@ __attribute__((weak)) FILE *funopen(const void *cookie, int (*read)(void *, char
     if (!functions)
         return NULL;
     *functions = (struct bsd_functions){(void *)cookie, read, write, seek, close};
-    FILE *f = fopencookie(functions,
-                          read && write ? "r+"
-                          : read        ? "r"
-                          : write       ? "w"
-                                        : "?",
-                          (cookie_io_functions_t){bsd_read, bsd_write, seek ? bsd_seek : NULL, bsd_close});
+    const char *mode = "?";
+    if (read)
+        mode = write ? "r+" : "r";
+    else if (write)
+        mode = "w";
+    FILE *f =
+        fopencookie(functions, mode, (cookie_io_functions_t){bsd_read, bsd_write, seek ? bsd_seek : NULL, bsd_close});
     if (!f)
         free(functions);
     return f;

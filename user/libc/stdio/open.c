@@ -29,7 +29,10 @@ static bool is_mode(const char *mode)
 
 static unsigned flags_of(const char *mode)
 {
-    return F_FRESH | (*mode == 'a' ? F_APP : 0) | (strchr(mode, '+') ? 0 : *mode == 'r' ? F_NOWR : F_NORD);
+    unsigned flags = F_FRESH | (*mode == 'a' ? F_APP : 0);
+    if (!strchr(mode, '+'))
+        flags |= *mode == 'r' ? F_NOWR : F_NORD;
+    return flags;
 }
 
 /* "a" starts at the end, and "a+" reads from the start. */

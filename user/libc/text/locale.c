@@ -30,12 +30,17 @@ __attribute__((weak)) locale_t uselocale(locale_t locale)
     locale_t before = chosen ? chosen : LC_GLOBAL_LOCALE;
     if (locale) {
         chosen = locale == LC_GLOBAL_LOCALE ? NULL : locale;
-        __locale_override = !chosen ? NULL : strcmp(nl_langinfo(CODESET), "UTF-8") == 0 ? UTF8_LOCALE : C_LOCALE;
+        if (!chosen)
+            __locale_override = NULL;
+        else
+            __locale_override = strcmp(nl_langinfo(CODESET), "UTF-8") == 0 ? UTF8_LOCALE : C_LOCALE;
     }
     return before;
 }
 
 int __thread_mb_cur_max(void)
 {
-    return !__locale_override ? __locale_mb_cur_max() : __locale_override == UTF8_LOCALE ? 4 : 1;
+    if (!__locale_override)
+        return __locale_mb_cur_max();
+    return __locale_override == UTF8_LOCALE ? 4 : 1;
 }

@@ -74,7 +74,9 @@ int pthread_attr_getguardsize(const pthread_attr_t *attributes, size_t *bytes)
 
 int pthread_attr_setscope(pthread_attr_t *attributes, int scope)
 {
-    return scope == PTHREAD_SCOPE_SYSTEM ? 0 : scope == PTHREAD_SCOPE_PROCESS ? ENOTSUP : EINVAL;
+    if (scope == PTHREAD_SCOPE_SYSTEM)
+        return 0;
+    return scope == PTHREAD_SCOPE_PROCESS ? ENOTSUP : EINVAL;
 }
 
 int pthread_attr_getscope(const pthread_attr_t *attributes, int *scope)

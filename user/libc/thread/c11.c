@@ -13,7 +13,11 @@ struct start {
 
 static int outcome(int error)
 {
-    return !error ? thrd_success : error == EBUSY ? thrd_busy : error == ETIMEDOUT ? thrd_timedout : thrd_error;
+    if (!error)
+        return thrd_success;
+    if (error == EBUSY)
+        return thrd_busy;
+    return error == ETIMEDOUT ? thrd_timedout : thrd_error;
 }
 
 static void *begin(void *given)
@@ -52,7 +56,9 @@ _Noreturn void thrd_exit(int result)
 int thrd_sleep(const struct timespec *span, struct timespec *left)
 {
     const int error = clock_nanosleep(CLOCK_MONOTONIC, 0, span, left);
-    return !error ? 0 : error == EINTR ? -1 : -2;
+    if (!error)
+        return 0;
+    return error == EINTR ? -1 : -2;
 }
 
 int mtx_init(mtx_t *mutex, int type)

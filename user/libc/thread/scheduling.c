@@ -41,7 +41,9 @@ int sched_get_priority_min(int policy)
 
 int sched_getscheduler(pid_t pid)
 {
-    return pid < 0 ? libc_fail(EINVAL) : pid && getpgid(pid) < 0 ? libc_fail(ESRCH) : SCHED_OTHER;
+    if (pid < 0)
+        return libc_fail(EINVAL);
+    return pid && getpgid(pid) < 0 ? libc_fail(ESRCH) : SCHED_OTHER;
 }
 
 int sched_setscheduler(pid_t pid, int policy, const struct sched_param *parameters)
@@ -162,7 +164,9 @@ int pthread_setaffinity_np(pthread_t thread, size_t bytes, const cpu_set_t *set)
 
 static int check_own(pid_t pid)
 {
-    return !pid || pid == getpid() ? 0 : sched_getscheduler(pid) < 0 ? errno : EPERM;
+    if (!pid || pid == getpid())
+        return 0;
+    return sched_getscheduler(pid) < 0 ? errno : EPERM;
 }
 
 int sched_getaffinity(pid_t pid, size_t bytes, cpu_set_t *set)

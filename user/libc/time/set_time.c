@@ -39,7 +39,13 @@ static int set_time(const struct timespec *now)
     if (!err)
         record(server, cluster, now->tv_sec);
     os_handle_close(server);
-    return !err ? 0 : err == E_NO_RIGHT ? EPERM : err == E_RANGE ? EINVAL : err == E_BUSY ? EBUSY : EAGAIN;
+    if (!err)
+        return 0;
+    if (err == E_NO_RIGHT)
+        return EPERM;
+    if (err == E_RANGE)
+        return EINVAL;
+    return err == E_BUSY ? EBUSY : EAGAIN;
 }
 
 int clock_settime(clockid_t clock, const struct timespec *now)

@@ -94,8 +94,14 @@ static void put_text(struct output *out, const struct conversion *c, const char 
     const bool upper = c->upper || (c->swap_case && is_one_of(c->letter, "aAbBh"));
     for (size_t length = strlen(text); length < c->width && out->length < out->room; length++)
         put(out, zeros ? '0' : ' ');
-    for (const unsigned char *at = (const unsigned char *)text; *at; at++)
-        put(out, (wint_t)(lower ? tolower(*at) : upper ? toupper(*at) : *at));
+    for (const unsigned char *at = (const unsigned char *)text; *at; at++) {
+        int character = *at;
+        if (lower)
+            character = tolower(character);
+        else if (upper)
+            character = toupper(character);
+        put(out, (wint_t)character);
+    }
 }
 
 static size_t format_time(struct output out, const void *format, const struct tm *time)

@@ -151,7 +151,9 @@ static struct timer *unused_timer(void)
 int shoal_timer_create(clockid_t clock, const struct sigevent *event, handle_t thread, timer_t *id_out)
 {
     const bool signals = !event || event->sigev_notify == SIGEV_SIGNAL;
-    const int number = !signals ? 0 : event ? event->sigev_signo : SIGALRM;
+    int number = 0;
+    if (signals)
+        number = event ? event->sigev_signo : SIGALRM;
     if (clock_getres(clock, NULL) || (signals && (number <= 0 || number >= SIGNAL_COUNT)))
         return libc_fail(EINVAL);
     if (!signals && event->sigev_notify != SIGEV_NONE)
@@ -234,7 +236,10 @@ int timer_settime(timer_t id, int flags, const struct itimerspec *restrict value
         *before = setting_of(t);
     if (t->real_time)
         t->clock = flags & TIMER_ABSTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC;
-    t->due_ns = ns_of(first) ? ns_of(first) + (flags & TIMER_ABSTIME ? 0 : clock_now(t)) : 0;
+    uint64_t due_ns = ns_of(first);
+    if (due_ns && !(flags & TIMER_ABSTIME))
+        due_ns += clock_now(t);
+    t->due_ns = due_ns;
     t->interval_ns = t->due_ns ? ns_of(interval) : 0;
     t->overruns = t->earlier_overruns = t->unsent = 0;
     os_cond_signal(&changed);

@@ -60,7 +60,9 @@ LINUX_CALL(getdents64, int fd, void *to, int capacity)
         note->unread = NULL;
         next += bytes;
     }
-    return next != to ? next - (char *)to : entry ? -EINVAL : -errno;
+    if (next != to)
+        return next - (char *)to;
+    return entry ? -EINVAL : -errno;
 }
 
 long directory_seek(struct note *note, off_t offset, int whence)

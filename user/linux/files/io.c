@@ -166,7 +166,9 @@ LINUX_CALL(fallocate, int fd, unsigned mode, off_t offset, off_t bytes)
     struct stat status;
     if (fstat(fd, &status))
         return -errno;
-    return offset < 0 || bytes <= 0 ? -EINVAL : S_ISFIFO(status.st_mode) ? -ESPIPE : -EOPNOTSUPP;
+    if (offset < 0 || bytes <= 0)
+        return -EINVAL;
+    return S_ISFIFO(status.st_mode) ? -ESPIPE : -EOPNOTSUPP;
 }
 
 LINUX_CALL(fadvise64, int fd, off_t offset, off_t bytes, int advice)

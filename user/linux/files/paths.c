@@ -35,7 +35,10 @@ struct place place_at(int directory, const char *path, unsigned flags)
     struct place place;
     place.fd = -1;
     place.proc[0] = 0;
-    place.directory = directory == LINUX_AT_FDCWD ? AT_FDCWD : directory < 0 ? -1 : directory;
+    if (directory == LINUX_AT_FDCWD)
+        place.directory = AT_FDCWD;
+    else
+        place.directory = directory < 0 ? -1 : directory;
     place.path = guest_string(path);
     if (!*path && (flags & LINUX_AT_EMPTY_PATH)) {
         if (place.directory == -1)

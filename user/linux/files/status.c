@@ -132,7 +132,9 @@ LINUX_CALL(faccessat2, int directory, const char *path, mode_t mode, unsigned fl
     if (!place.proc[0] && place.fd < 0)
         return result(faccessat(place.directory, place.path, (int)mode, native));
     const long error = place.proc[0] ? proc_status(place.proc, &status) : status_of_descriptor(place.fd, &status);
-    return error ? error : (mode << 6 & ~status.st_mode & S_IRWXU) ? -EACCES : 0;
+    if (error)
+        return error;
+    return (mode << 6 & ~status.st_mode & S_IRWXU) ? -EACCES : 0;
 }
 
 LINUX_CALL(faccessat, int directory, const char *path, mode_t mode)
@@ -199,7 +201,10 @@ static struct timespec file_time(struct timespec time)
     enum { NOW = (1 << 30) - 1, OMIT = (1 << 30) - 2 };
     if (time.tv_nsec < 0)
         call_fail(EINVAL);
-    time.tv_nsec = time.tv_nsec == NOW ? UTIME_NOW : time.tv_nsec == OMIT ? UTIME_OMIT : time.tv_nsec;
+    if (time.tv_nsec == NOW)
+        time.tv_nsec = UTIME_NOW;
+    else if (time.tv_nsec == OMIT)
+        time.tv_nsec = UTIME_OMIT;
     return time;
 }
 

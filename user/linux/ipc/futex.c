@@ -24,7 +24,9 @@ enum {
 
 static uint64_t deadline_at(const struct timespec *time, bool realtime)
 {
-    return time ? shoal_deadline_at(realtime ? CLOCK_REALTIME : CLOCK_MONOTONIC, guest_timespec(time)) : DEADLINE_NEVER;
+    if (!time)
+        return DEADLINE_NEVER;
+    return shoal_deadline_at(realtime ? CLOCK_REALTIME : CLOCK_MONOTONIC, guest_timespec(time));
 }
 
 static long wait(const uint32_t *word, uint32_t expected, uint64_t deadline)

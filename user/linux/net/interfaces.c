@@ -77,7 +77,9 @@ struct linux_ifconf {
 /* Those with an IPv4 address. */
 static long list_interfaces(struct linux_ifconf *to)
 {
-    const size_t capacity = !to->entries ? SIZE_MAX : to->bytes > 0 ? (size_t)to->bytes / sizeof *to->entries : 0;
+    size_t capacity = SIZE_MAX;
+    if (to->entries)
+        capacity = to->bytes > 0 ? (size_t)to->bytes / sizeof *to->entries : 0;
     struct ifaddrs *list;
     size_t count = 0;
     writable(to->entries, to->entries ? capacity * sizeof *to->entries : 0);

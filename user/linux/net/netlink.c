@@ -68,7 +68,9 @@ bool is_netlink(int fd)
 long netlink_bind(const void *address, socklen_t bytes)
 {
     const struct netlink_address *a = address;
-    return bytes < sizeof *a ? -EINVAL : a->groups ? unsupported(EPERM, "netlink groups", a->groups) : 0;
+    if (bytes < sizeof *a)
+        return -EINVAL;
+    return a->groups ? unsupported(EPERM, "netlink groups", a->groups) : 0;
 }
 
 socklen_t netlink_address(struct sockaddr_storage *address, bool own)

@@ -196,7 +196,9 @@ LINUX_CALL(waitid, int type, pid_t id, struct linux_siginfo *info, unsigned flag
 
 LINUX_CALL(pidfd_open, pid_t pid, unsigned flags)
 {
-    return flags & ~LINUX_O_NONBLOCK ? -EINVAL : result(pidfd_open(pid, flags ? PIDFD_NONBLOCK : 0));
+    if (flags & ~LINUX_O_NONBLOCK)
+        return -EINVAL;
+    return result(pidfd_open(pid, flags ? PIDFD_NONBLOCK : 0));
 }
 
 LINUX_CALL(pidfd_send_signal, int fd, int number, const struct linux_siginfo *info, unsigned flags)

@@ -109,7 +109,10 @@ static bool is_on_alternate_stack(uint64_t sp)
 static struct alternate_stack describe_alternate_stack(uint64_t sp)
 {
     struct alternate_stack s = task.alternate_stack;
-    s.flags |= !s.bytes ? SS_DISABLE : is_on_alternate_stack(sp) ? SS_ONSTACK : 0;
+    if (!s.bytes)
+        s.flags |= SS_DISABLE;
+    else if (is_on_alternate_stack(sp))
+        s.flags |= SS_ONSTACK;
     return s;
 }
 
@@ -265,8 +268,11 @@ static struct linux_siginfo describe_fault(int number, const struct guest_state 
             !os_control(os_process(), OP_PROCESS_PAGES, page_down(g->fault_address), PAGE_BYTES, PAGES_CHECK, 0).err;
         info.code = mapped ? SECOND_CODE : FIRST_CODE;
         info.address = g->fault_address;
-    } else if (number == SIGILL || number == SIGFPE) { /* ILL_ILLOPN; FPE_INTDIV */
-        info.code = number == SIGILL ? SECOND_CODE : g->fault_vector == VECTOR_DIVIDE ? FIRST_CODE : FPE_INVALID;
+    } else if (number == SIGILL) { /* ILL_ILLOPN */
+        info.code = SECOND_CODE;
+        info.address = g->registers.rip;
+    } else if (number == SIGFPE) { /* FPE_INTDIV */
+        info.code = g->fault_vector == VECTOR_DIVIDE ? FIRST_CODE : FPE_INVALID;
         info.address = g->registers.rip;
     } else if (number == SIGBUS) { /* BUS_ADRALN */
         info.code = FIRST_CODE;

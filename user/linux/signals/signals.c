@@ -148,13 +148,20 @@ void signals_mask_while_waiting(const uint64_t *linux_set, size_t set_bytes)
     signals_set_mask(mask);
 }
 
+static uint64_t changed_mask(uint64_t old, int how, uint64_t set)
+{
+    if (how == LINUX_SIG_BLOCK)
+        return old | set;
+    return how == LINUX_SIG_UNBLOCK ? old & ~set : set;
+}
+
 LINUX_CALL(rt_sigprocmask, int how, const uint64_t *change, uint64_t *before, size_t set_bytes)
 {
     const uint64_t old = task.mask, set = change ? guest_signal_set(change, set_bytes) : 0;
     if (set_bytes != sizeof old || (change && (how < LINUX_SIG_BLOCK || how > LINUX_SIG_SETMASK)))
         return -EINVAL;
     if (change)
-        signals_set_mask(how == LINUX_SIG_BLOCK ? old | set : how == LINUX_SIG_UNBLOCK ? old & ~set : set);
+        signals_set_mask(changed_mask(old, how, set));
     if (before)
         *OUT(before) = signal_set_to_linux(old);
     return 0;
@@ -216,7 +223,11 @@ static long send_to_thread(pid_t process, pid_t id, int signal, uint64_t detail)
         return process == id ? result(shoal_signal_send(id, number, SIGNAL_DETAIL(getpid(), 0))) : -ESRCH;
     runtime_lock();
     const struct task *target = task_find(id);
-    const long outcome = !target ? -ESRCH : number ? result(shoal_signal_thread(target->thread, number, detail)) : 0;
+    long outcome = 0;
+    if (!target)
+        outcome = -ESRCH;
+    else if (number)
+        outcome = result(shoal_signal_thread(target->thread, number, detail));
     runtime_unlock();
     return outcome;
 }

@@ -11,8 +11,9 @@
 
 static err_t result(struct control *c, err_t err)
 {
-    return err ? control_fail(c, err, "%s", err == E_NOT_DELIVERED ? "this node has no quorum" : shoal_error_text(err))
-               : E_OK;
+    if (!err)
+        return E_OK;
+    return control_fail(c, err, "%s", err == E_NOT_DELIVERED ? "this node has no quorum" : shoal_error_text(err));
 }
 
 err_t enrolment_begin(struct control *c)

@@ -64,7 +64,9 @@ static enum disk_content probe_without_table(struct volume *v)
             zero = zero && buffer_is_zero(SECTOR_MAX);
         }
     }
-    return unreadable ? DISK_UNREADABLE : zero ? DISK_UNPARTITIONED : DISK_FOREIGN;
+    if (unreadable)
+        return DISK_UNREADABLE;
+    return zero ? DISK_UNPARTITIONED : DISK_FOREIGN;
 }
 
 static uint64_t usable_end(const struct medium *m)

@@ -137,7 +137,8 @@ static bool update_pin(struct content *c, bool at_once)
     const bool is_used = c->users, is_idle = !is_used && now_ns() - c->unused_since_ns >= PIN_IDLE_NS;
     os_mutex_unlock(&lock);
     const int old = c->pin;
-    const uint64_t period_ns = old >= 0 ? PIN_RENEW_NS : at_once ? 0 : PIN_RETRY_NS;
+    const uint64_t retry_ns = at_once ? 0 : PIN_RETRY_NS;
+    const uint64_t period_ns = old >= 0 ? PIN_RENEW_NS : retry_ns;
     if (is_idle) {
         c->pin = -1;
     } else if (is_used && now_ns() - c->pinned_ns >= period_ns) {

@@ -98,9 +98,16 @@ static void add_task(const struct task_row *task, void *listing)
     row->fence = FENCE_OF_TASKS | row->job << 32 | task->allocation;
     if (task->state != TASK_ENDED)
         return;
-    bool timed_out = task->cause == TASK_TIMED_OUT, not_started = task->cause > TASK_TIMED_OUT;
-    row->cause = timed_out ? EXIT_KILLED : not_started ? EXIT_EXITED : task->cause;
-    row->code = timed_out ? TERMINATED : not_started ? NOT_STARTED : task->code;
+    if (task->cause == TASK_TIMED_OUT) {
+        row->cause = EXIT_KILLED;
+        row->code = TERMINATED;
+    } else if (task->cause > TASK_TIMED_OUT) {
+        row->cause = EXIT_EXITED;
+        row->code = NOT_STARTED;
+    } else {
+        row->cause = task->cause;
+        row->code = task->code;
+    }
 }
 
 /* A job of cluster.job_submit shows its command line as it was given. */

@@ -107,7 +107,10 @@ static void report_silence(bool silent)
 {
     static uint64_t since_ns;
     static bool reported;
-    since_ns = !silent ? 0 : since_ns ? since_ns : shoal_now_ns();
+    if (!silent)
+        since_ns = 0;
+    else if (!since_ns)
+        since_ns = shoal_now_ns();
     const bool lasts = silent && shoal_now_ns() - since_ns >= SILENCE_NS;
     if (lasts && !reported)
         os_log("clock: no NTP server gives the time");

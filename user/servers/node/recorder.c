@@ -65,15 +65,16 @@ err_t recorder_handle_record(struct request *r, const struct node_record_in *in,
 {
     if (!is_admin(in->authority))
         return E_NO_RIGHT;
-    return enqueue("admin", in->node <= NODES_MAX ? in->node : THIS_NODE, in->actor, in->text, r) ? REPLY_LATER
-                                                                                                  : E_FULL;
+    const uint32_t node = in->node <= NODES_MAX ? in->node : THIS_NODE;
+    return enqueue("admin", node, in->actor, in->text, r) ? REPLY_LATER : E_FULL;
 }
 
 err_t recorder_handle_report(struct request *r, const struct node_report_in *in, struct node_report_out *out)
 {
     if (r->badge != BADGE_SERVER)
         return E_NO_RIGHT;
-    return enqueue(in->kind, in->node <= NODES_MAX ? in->node : THIS_NODE, "", in->text, NULL) ? E_OK : E_FULL;
+    const uint32_t node = in->node <= NODES_MAX ? in->node : THIS_NODE;
+    return enqueue(in->kind, node, "", in->text, NULL) ? E_OK : E_FULL;
 }
 
 static void release_caller(struct pending *p)

@@ -15,7 +15,9 @@ static int64_t magnitude(int64_t x)
 
 static int64_t clamp(int64_t x, int64_t limit)
 {
-    return x < -limit ? -limit : x > limit ? limit : x;
+    if (x < -limit)
+        return -limit;
+    return x > limit ? limit : x;
 }
 
 static uint64_t predict(const struct steer *s, uint64_t at_ns)

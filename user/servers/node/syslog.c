@@ -74,7 +74,8 @@ static void read_name(void)
     struct view view;
     view_read(&view);
     const struct cluster_node *own = view_node(&view, view.status.node);
-    strlcpy(server.name, own ? own->name : os_setting("node") ? os_setting("node") : "-", sizeof server.name);
+    const char *name = own ? own->name : os_setting("node");
+    strlcpy(server.name, name ? name : "-", sizeof server.name);
 }
 
 static bool send_message(const char *id, uint64_t time_ms, const char *text)

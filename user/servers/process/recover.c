@@ -37,7 +37,10 @@ static bool restore(struct child *c, handle_t process)
     memcpy(note.words, state.note, sizeof note.words);
     if (PID_SERIAL(note.pid) != c->serial && !note.has_home)
         return false;
-    c->home = !note.has_home ? 0 : c->tree && c->tree->home ? c->tree->home : c->serial;
+    if (!note.has_home)
+        c->home = 0;
+    else
+        c->home = c->tree && c->tree->home ? c->tree->home : c->serial;
     c->pid = note.pid;
     c->parent = note.parent;
     c->group = note.group;
@@ -59,7 +62,9 @@ static uint32_t user_of(uint64_t label, const struct child *root)
 {
     if (root && root->user != OWNER_ADMIN)
         return root->user;
-    return label & LABEL_ACCOUNT ? (uint32_t)(label >> 32) : label & LABEL_USER_ROLE ? OWNER_USER_ROLE : OWNER_ADMIN;
+    if (label & LABEL_ACCOUNT)
+        return (uint32_t)(label >> 32);
+    return label & LABEL_USER_ROLE ? OWNER_USER_ROLE : OWNER_ADMIN;
 }
 
 static void recover_below(handle_t budget, struct child *root);

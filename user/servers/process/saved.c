@@ -194,7 +194,9 @@ static err_t load_member(struct child *first, const struct saved_member *m, stru
     struct child *tree = member_of(first, m->tree);
     if ((first->user != OWNER_ADMIN && m->user != first->user) || (!m->is_first && !m->ended && !tree))
         return E_ACCESS;
-    struct child *c = m->is_first ? first : child_add(m->ended ? CHILD_ENDED : CHILD_CREATED, 0);
+    struct child *c = first;
+    if (!m->is_first)
+        c = child_add(m->ended ? CHILD_ENDED : CHILD_CREATED, 0);
     if (!c)
         return E_FULL;
     take_relations(c, m);

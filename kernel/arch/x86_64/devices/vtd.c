@@ -165,6 +165,13 @@ static uint64_t *table_at(const struct vtd_unit *u, uint64_t *entry, uint64_t fl
     return phys_to_virt(*entry & PTE_ADDRESS);
 }
 
+static uint32_t table_levels(const struct vtd_unit *u)
+{
+    if (u->capabilities & CAP_4_LEVELS)
+        return 4;
+    return u->capabilities & CAP_3_LEVELS ? 3 : 0;
+}
+
 void vtd_open(struct vtd_unit *u, uint64_t base)
 {
     *u = (struct vtd_unit){.base = base, .registers = kmap_device(base, REGISTER_BYTES)};
@@ -177,7 +184,7 @@ void vtd_open(struct vtd_unit *u, uint64_t base)
     bool off =
         command(u, TRANSLATE, false) && command(u, REMAP_INTERRUPTS, false) && command(u, QUEUED_INVALIDATION, false);
     if (off && (u->extended & EXTENDED_QUEUE) && table_at(u, &u->queue, 0) && table_at(u, &u->root_table, 0))
-        u->levels = u->capabilities & CAP_4_LEVELS ? 4 : u->capabilities & CAP_3_LEVELS ? 3 : 0;
+        u->levels = table_levels(u);
 }
 
 bool vtd_enable(struct vtd_unit *u)

@@ -157,9 +157,13 @@ static int restore_from_input(struct restore *r)
         fwrite(block, 1, count, spool);
     bool failed = ferror(spool) || ferror(stdin);
     FILE *file = fclose(spool) != 0 || failed ? NULL : fmemopen(bytes, size, "rb");
-    int status = file ? restore(r, file) : fail("standard input: %s", size || failed ? strerror(errno) : "it is empty");
-    if (file)
+    int status;
+    if (file) {
+        status = restore(r, file);
         fclose(file);
+    } else {
+        status = fail("standard input: %s", size || failed ? strerror(errno) : "it is empty");
+    }
     free(bytes);
     return status;
 }

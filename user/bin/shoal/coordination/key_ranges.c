@@ -16,7 +16,9 @@ static struct shoal_keys listing;
 
 static int report(const char *key, err_t err)
 {
-    return err ? fail("%s: %s", key, err == E_NOT_FOUND ? "there is no such key" : words_for(err)) : 0;
+    if (!err)
+        return 0;
+    return fail("%s: %s", key, err == E_NOT_FOUND ? "there is no such key" : words_for(err));
 }
 
 /* False: there are no more, or *err says why not. */

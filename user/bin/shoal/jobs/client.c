@@ -32,8 +32,9 @@ int report(err_t err)
     if (!err)
         return 0;
     fail("%s", control()->error);
-    return err == E_INVALID     ? STATUS_USAGE
-           : err == E_NOT_FOUND ? STATUS_NO_JOB
-           : err == E_NO_ENTRY  ? STATUS_NO_PROGRAM
-                                : 1;
+    if (err == E_INVALID)
+        return STATUS_USAGE;
+    if (err == E_NOT_FOUND)
+        return STATUS_NO_JOB;
+    return err == E_NO_ENTRY ? STATUS_NO_PROGRAM : 1;
 }

@@ -103,7 +103,9 @@ int job_list(const struct job_flags *flags, char **words)
 static const char *node_cell(uint32_t node)
 {
     const char *name = control_node_name_text(control(), node);
-    return name[0] ? name : node ? node_text(node) : "-";
+    if (name[0])
+        return name;
+    return node ? node_text(node) : "-";
 }
 
 static void attempt_line(const struct task_attempt *a, void *table)

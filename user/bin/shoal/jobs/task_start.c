@@ -153,8 +153,8 @@ static bool open_streams(const struct start *s, const struct pattern_values *val
             return fail("%s: %s", s->streams[fd], strerror(errno)), false;
         const bool joins = fd == STDERR_FILENO && s->streams[STDOUT_FILENO] &&
                            (!s->streams[fd] || strcmp(paths[fd], paths[STDOUT_FILENO]) == 0);
-        if (joins ? dup2(STDOUT_FILENO, fd) != fd
-                  : s->streams[fd] && !open_as(fd, paths[fd], fd == STDIN_FILENO ? O_RDONLY : writing))
+        const int open_flags = fd == STDIN_FILENO ? O_RDONLY : writing;
+        if (joins ? dup2(STDOUT_FILENO, fd) != fd : s->streams[fd] && !open_as(fd, paths[fd], open_flags))
             return fail("cannot open %s: %s", paths[fd], strerror(errno)), false;
     }
     return true;

@@ -64,9 +64,11 @@ int job_update(char **words)
     if (!command || (flags.from ? *command != NULL : !*command && !flags.draft.given))
         return fail("expected: job update [--json] [--no-wait] JOB [OPTION...] [PROGRAM [ARG...]], or JOB --from FILE"),
                STATUS_USAGE;
-    int status = flags.from ? read_job_file(&flags.draft, flags.from)
-                 : *command ? report(control_draft_command(control(), &flags.draft, command))
-                            : 0;
+    int status = 0;
+    if (flags.from)
+        status = read_job_file(&flags.draft, flags.from);
+    else if (*command)
+        status = report(control_draft_command(control(), &flags.draft, command));
     return status ? status : update(*job, &flags);
 }
 

@@ -263,7 +263,9 @@ static int exclude_other_upgrades(const struct upgrade *u)
         return 0;
     err_t err = shoal_lock(shoal_cluster(), shoal_in_ms(SETTLE_MS), ".shoal/upgrade",
                            &(struct shoal_lock_options){.try_only = true}, &hold);
-    return err ? fail("%s", err == E_BUSY ? "another upgrade is running" : words_for(err)) : 0;
+    if (!err)
+        return 0;
+    return fail("%s", err == E_BUSY ? "another upgrade is running" : words_for(err));
 }
 
 static int upgrade_all(struct upgrade *u)

@@ -52,9 +52,10 @@ void admin_action_note(int argc, char **argv)
         if (strcmp(command_name(), a->command) != 0 || (a->verbs && !strstr(a->verbs, verb)))
             continue;
         control_event_command_text(argc, argv, noted.text);
-        noted.node = a->subject == OF_NAMED_NODE  ? named_node(argv + 2)
-                     : a->subject == OF_THIS_NODE ? CONTROL_THIS_NODE
-                                                  : 0;
+        if (a->subject == OF_NAMED_NODE)
+            noted.node = named_node(argv + 2);
+        else
+            noted.node = a->subject == OF_THIS_NODE ? CONTROL_THIS_NODE : 0;
     }
 }
 

@@ -68,12 +68,11 @@ static void show_service(const struct service_row *s, uint32_t node)
     char id[24] = "-";
     if (s->state == SERVICE_RUNNING)
         snprintf(id, sizeof id, "%u.%u", (unsigned)node, (unsigned)s->serial);
+    const char *end_label = "";
+    if (s->last_end[0])
+        end_label = s->progress[0] ? "; last ended: " : "last ended: ";
     printf("%-14s %-10s %7s %8u  %s%s%s\n", s->name, WORD_OF(service_states, s->state), id, (unsigned)s->restarts,
-           s->progress,
-           !s->last_end[0]  ? ""
-           : s->progress[0] ? "; last ended: "
-                            : "last ended: ",
-           s->last_end);
+           s->progress, end_label, s->last_end);
 }
 
 static void service_json(struct json *j, const struct service_row *s)
@@ -117,7 +116,9 @@ int list_services(bool as_json)
 {
     struct node_view view;
     struct json j = {.out = stdout};
-    return node_view_open(NULL, &view) ? show_services(&view, as_json ? &j : NULL, NULL) : 1;
+    if (!node_view_open(NULL, &view))
+        return 1;
+    return show_services(&view, as_json ? &j : NULL, NULL);
 }
 
 static int show_json(const struct node_view *view)

@@ -105,7 +105,9 @@ static const char *get_peak(const struct slurm_row *row)
 {
     const char *command = sched_spec_note(&row->job->brief.spec, SCHED_NOTE_SLURM);
     const bool has_step = command && strcmp(command, "sbatch") == 0;
-    return row->peak_bytes && (row->is_batch_step || !has_step) ? in_unit(row->peak_bytes, unit ? unit : 'K') : "";
+    if (!row->peak_bytes || (has_step && !row->is_batch_step))
+        return "";
+    return in_unit(row->peak_bytes, unit ? unit : 'K');
 }
 
 static const char *get_requested_memory(const struct slurm_row *row)

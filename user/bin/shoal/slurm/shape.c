@@ -112,8 +112,10 @@ struct slurm_shape shape_choose(struct sched_draft *draft, uint64_t partition)
     }
     if (request.cpus_per_task)
         shape.cpus_per_task = number_of("--cpus-per-task", request.cpus_per_task, 1, UINT16_MAX);
-    shape.tasks =
-        request.tasks ? number_of("--ntasks", request.tasks, 1, JOB_TASKS_MAX) : min * (per_node ? per_node : 1);
+    if (request.tasks)
+        shape.tasks = number_of("--ntasks", request.tasks, 1, JOB_TASKS_MAX);
+    else
+        shape.tasks = min * (per_node ? per_node : 1);
     if (shape.tasks < min) {
         slurm_warn("Warning: can't run %u processes on %u nodes, setting nnodes to %u", shape.tasks, min, shape.tasks);
         min = shape.tasks;

@@ -19,7 +19,9 @@ static const char *get_limit(const struct slurm_row *row)
 static const char *get_left(const struct slurm_row *row)
 {
     const uint64_t limit_s = slurm_limit_s(row), used_s = slurm_elapsed_s(row);
-    return limit_s ? slurm_duration(limit_s > used_s ? limit_s - used_s : 0, false) : "UNLIMITED";
+    if (!limit_s)
+        return "UNLIMITED";
+    return slurm_duration(limit_s > used_s ? limit_s - used_s : 0, false);
 }
 
 static const char *get_submitted(const struct slurm_row *row)

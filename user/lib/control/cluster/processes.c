@@ -206,8 +206,12 @@ err_t control_process_signal(struct control *c, uint64_t id, uint32_t signal)
                                 : "the node's supervisor runs it; `service stop NAME` ends it");
     if (!err)
         return E_OK;
-    return control_fail(c, err, "%u.%u: %s", node, serial,
-                        err == E_NOT_FOUND ? "no such process; `ps` lists them"
-                        : node             ? control_node_error_text(c, node, err, text)
-                                           : control_error_text(c->cluster, err, text));
+    const char *reason;
+    if (err == E_NOT_FOUND)
+        reason = "no such process; `ps` lists them";
+    else if (node)
+        reason = control_node_error_text(c, node, err, text);
+    else
+        reason = control_error_text(c->cluster, err, text);
+    return control_fail(c, err, "%u.%u: %s", node, serial, reason);
 }

@@ -13,8 +13,14 @@
 
 static err_t store_result(struct control *c, const char *name, int error)
 {
-    const err_t err = error == ENOENT ? E_NOT_FOUND : error == EACCES ? E_NO_RIGHT : E_IO;
-    return error ? control_fail(c, err, "%s%s%s", name, name[0] ? ": " : "", image_store_error(error)) : E_OK;
+    if (!error)
+        return E_OK;
+    err_t err = E_IO;
+    if (error == ENOENT)
+        err = E_NOT_FOUND;
+    else if (error == EACCES)
+        err = E_NO_RIGHT;
+    return control_fail(c, err, "%s%s%s", name, name[0] ? ": " : "", image_store_error(error));
 }
 
 err_t control_image_hold(struct control *c, const char *name, image_hash hash_out, handle_t *hold_out)
@@ -195,7 +201,8 @@ static bool is_needed(const char *hash, void *context)
     s->found = false;
     s->is_unnamed |= s->removed && strcmp(hash, s->removed) == 0;
     err_t err = s->err ? s->err : table_summaries_each(s->control, check_job, s);
-    s->err = s->err ? s->err : err == E_NOT_FOUND ? E_OK : err;
+    if (!s->err && err != E_NOT_FOUND)
+        s->err = err;
     const int error = s->found || s->err ? 0 : history_inputs(check_kept_input, s);
     if (error && error != EBADMSG)
         s->err = control_fail(s->control, E_IO, "cannot read the history of jobs: %s", strerror(error));

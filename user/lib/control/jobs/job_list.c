@@ -86,8 +86,12 @@ static bool needs_history(const struct control *c, const struct listing *l)
 /* 0: unknown. */
 static uint32_t states_named(const char *word)
 {
-    if (!word || strcmp(word, "active") == 0 || strcmp(word, "finished") == 0)
-        return !word ? UINT32_MAX : word[0] == 'a' ? ~STATES_FINISHED : STATES_FINISHED;
+    if (!word)
+        return UINT32_MAX;
+    if (strcmp(word, "active") == 0)
+        return ~STATES_FINISHED;
+    if (strcmp(word, "finished") == 0)
+        return STATES_FINISHED;
     for (uint32_t state = 0; state <= JOB_STOPPED; state++)
         if (strcmp(word, control_job_state_text(&(struct job_row){.state = state})) == 0)
             return 1u << state;
@@ -111,5 +115,7 @@ err_t control_jobs_query(struct control *c, const struct control_job_filter *fil
         visit(&l.last.rows[(l.matches + i) % l.last.count], context);
     free(l.tables.rows);
     free(l.last.rows);
-    return err ? err : l.out_of_memory ? control_fail(c, E_NO_MEMORY, "out of memory") : history_result(c, error);
+    if (err)
+        return err;
+    return l.out_of_memory ? control_fail(c, E_NO_MEMORY, "out of memory") : history_result(c, error);
 }

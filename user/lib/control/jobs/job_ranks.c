@@ -183,7 +183,9 @@ static err_t add_history(struct control *c, struct reading *r)
         if (ranks->tasks[i].state == TASK_ENDED)
             ranks->tasks[kept++] = ranks->tasks[i];
     ranks->count = kept;
-    return err ? err : history_result(c, error ? error : again);
+    if (err)
+        return err;
+    return history_result(c, error ? error : again);
 }
 
 static void count_failed(struct control_ranks *ranks, uint32_t from_tables)

@@ -71,7 +71,11 @@ const char *control_attempt_outcome_text(const struct task_attempt *attempt)
 
 const char *control_job_node_state_text(const struct job_node_row *node)
 {
-    return !node->up ? "down" : !node->drained ? "ready" : node->tasks ? "draining" : "drained";
+    if (!node->up)
+        return "down";
+    if (!node->drained)
+        return "ready";
+    return node->tasks ? "draining" : "drained";
 }
 
 static const struct cluster_node *member(struct control *c, uint32_t node)
@@ -111,11 +115,15 @@ const char *control_task_state_text(struct control *c, const struct task_row *ta
         return "pending";
     if (task->state != TASK_ENDED && member(c, task->node)->state > 1)
         return "unknown"; /* its node does not answer, and its lease has not ended */
+    if (task->state != TASK_ENDED && task->stop)
+        return "stopping";
     if (task->state != TASK_ENDED)
-        return task->stop ? "stopping" : task->state == TASK_PLACED ? "starting" : "running";
+        return task->state == TASK_PLACED ? "starting" : "running";
     if (is_lost(task) || task->cause == TASK_MOVED)
         return task->cause == TASK_MOVED ? "saved" : "lost";
-    return task->stop ? "stopped" : control_task_status(task) ? "failed" : "succeeded";
+    if (task->stop)
+        return "stopped";
+    return control_task_status(task) ? "failed" : "succeeded";
 }
 
 static const char *loss_text(enum loss_cause cause)
@@ -158,6 +166,13 @@ static void describe_end(const struct task_row *task, char *to, uint32_t capacit
         os_spawn_end_text(&(struct spawn_end){task->cause, task->code, 0}, to, capacity);
 }
 
+static const char *earlier_end_label(const struct task_row *task)
+{
+    if (task->cause == TASK_MOVED)
+        return "; before: ";
+    return task->cause ? "; previous attempt: " : "";
+}
+
 const char *control_task_why_text(const struct task_row *task, char text[CONTROL_TEXT_BYTES])
 {
     static const char *const stops[] = {"",
@@ -181,10 +196,7 @@ const char *control_task_why_text(const struct task_row *task, char text[CONTROL
                                   task->flags & TASK_OUTPUT_WAITS ? "waits to store its output; " : "",
                                   task->flags & TASK_HEALTHY ? "healthy; " : "",
                                   task->flags & TASK_SUCCESSOR ? "replacement; " : "", task->beside,
-                                  task->beside == 1 ? "" : "s",
-                                  task->cause == TASK_MOVED ? "; before: "
-                                  : task->cause             ? "; previous attempt: "
-                                                            : "");
+                                  task->beside == 1 ? "" : "s", earlier_end_label(task));
     describe_end(task, text + used, CONTROL_TEXT_BYTES - used);
     return text;
 }

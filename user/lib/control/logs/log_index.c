@@ -52,7 +52,9 @@ int index_read(struct reader *r, struct segment *segment, long position, void *t
         return error;
     if (ftell(segment->file) != position && fseek(segment->file, position, SEEK_SET) != 0)
         return errno;
-    return fread(to, 1, bytes, segment->file) == bytes ? 0 : ferror(segment->file) ? errno : EBADMSG;
+    if (fread(to, 1, bytes, segment->file) == bytes)
+        return 0;
+    return ferror(segment->file) ? errno : EBADMSG;
 }
 
 static struct segment *segment_at(struct reader *r, const char *path)

@@ -91,9 +91,11 @@ static void scan(struct reader *r)
 static int compare(const void *left, const void *right)
 {
     const struct extent *a = left, *b = right;
-    if (a->rank != b->rank || a->allocation != b->allocation)
-        return (a->rank != b->rank ? a->rank < b->rank : a->allocation < b->allocation) ? -1 : 1;
-    return a->offset != b->offset ? (a->offset < b->offset ? -1 : 1) : 0;
+    if (a->rank != b->rank)
+        return a->rank < b->rank ? -1 : 1;
+    if (a->allocation != b->allocation)
+        return a->allocation < b->allocation ? -1 : 1;
+    return (a->offset > b->offset) - (a->offset < b->offset);
 }
 
 /* Prints what an attempt has stored since the round began. */

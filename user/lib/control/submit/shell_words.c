@@ -32,8 +32,11 @@ bool shell_word_next(const char *line, struct shell_word *word)
         for (; *at && strchr(DELIMITERS, *at); at++) {
             if (at[0] == '<' && at[1] == '<') /* a here-document is text */
                 return false;
-            if (*at == '>' || *at == '<')
-                role = at[1] == '&' ? WORD_DESCRIPTOR : *at == '>' ? WORD_OUTPUT : WORD_ARGUMENT;
+            const bool redirects = *at == '>' || *at == '<';
+            if (redirects && at[1] == '&')
+                role = WORD_DESCRIPTOR;
+            else if (redirects)
+                role = *at == '>' ? WORD_OUTPUT : WORD_ARGUMENT;
             else if (strchr("\n|&;(", *at) && role != WORD_DESCRIPTOR)
                 role = WORD_CODE;
         }

@@ -339,7 +339,9 @@ static err_t commit(struct control *c, struct control_submission *s, uint64_t *j
     if (scheduler_result(c, err) && deadline && !c->scheduler)
         return control_fail(c, E_UNKNOWN, "the job may have been %s; check `job list`: %s",
                             s->updated_job ? "updated" : "submitted", c->error);
-    return err ? err : scheduler_refusal(c, s->updated_job ? "not updated" : "not submitted", refusal);
+    if (err)
+        return err;
+    return scheduler_refusal(c, s->updated_job ? "not updated" : "not submitted", refusal);
 }
 
 err_t control_submit(struct control *c, struct control_submission *s, uint64_t *job_out)

@@ -32,17 +32,22 @@ static bool refuse_errno(struct exchange *x, const char *path)
     return refuse(x, status, "%s: %s", path, strerror(errno));
 }
 
+static const char *type_word(mode_t mode)
+{
+    if (S_ISREG(mode))
+        return "file";
+    if (S_ISDIR(mode))
+        return "directory";
+    return S_ISLNK(mode) ? "link" : "other";
+}
+
 static void write_entry(struct json *j, const char *name, const struct stat *status)
 {
     char mode[8];
     snprintf(mode, sizeof mode, "%o", (unsigned)(status->st_mode & 07777));
     json_object(j, NULL);
     json_string(j, "name", name);
-    json_string(j, "type",
-                S_ISREG(status->st_mode)   ? "file"
-                : S_ISDIR(status->st_mode) ? "directory"
-                : S_ISLNK(status->st_mode) ? "link"
-                                           : "other");
+    json_string(j, "type", type_word(status->st_mode));
     json_uint(j, "bytes", (uint64_t)status->st_size);
     json_string(j, "mode", mode);
     json_uint(j, "user", status->st_uid);

@@ -108,10 +108,13 @@ static void change(struct exchange *x, bool remove)
     uint64_t revision;
     if (!read_condition(x, &c))
         return;
-    err_t err = c.fence ? change_under_lock(x, &c, remove, &revision)
-                : remove
-                    ? cluster_del(x->cluster, api_deadline(), c.revision, x->name, &revision)
-                    : shoal_put(x->cluster, api_deadline(), x->name, x->body, x->body_bytes, c.revision, &revision);
+    err_t err;
+    if (c.fence)
+        err = change_under_lock(x, &c, remove, &revision);
+    else if (remove)
+        err = cluster_del(x->cluster, api_deadline(), c.revision, x->name, &revision);
+    else
+        err = shoal_put(x->cluster, api_deadline(), x->name, x->body, x->body_bytes, c.revision, &revision);
     if (err == E_CONFLICT && c.fence)
         refuse(x, 412, "the lock is no longer held with this fence%s; nothing was changed",
                c.revision == SHOAL_ANY_REVISION ? "" : ", or the key has another revision");

@@ -51,7 +51,11 @@ bool succeeded(struct exchange *x, err_t err)
 
 bool controlled(struct exchange *x, err_t err)
 {
-    if (succeeded(x, err == E_NO_ENTRY ? E_INVALID : err == E_CONFLICT || err == E_IO ? E_BUSY : err))
+    if (err == E_NO_ENTRY)
+        err = E_INVALID;
+    else if (err == E_CONFLICT || err == E_IO)
+        err = E_BUSY;
+    if (succeeded(x, err))
         return true;
     return refuse(x, x->status, "%s", x->control.error);
 }

@@ -27,10 +27,11 @@ static const char *extra_header(const struct exchange *x, char *text, size_t cap
             text[i] = text[i] < ' ' || text[i] > '~' ? '?' : text[i];
         return text;
     }
-    return x->gzipped         ? "Content-Encoding: gzip\r\n"
-           : x->status == 401 ? "WWW-Authenticate: Bearer\r\n"
-           : x->status == 429 ? "Retry-After: 1\r\n"
-                              : "";
+    if (x->gzipped)
+        return "Content-Encoding: gzip\r\n";
+    if (x->status == 401)
+        return "WWW-Authenticate: Bearer\r\n";
+    return x->status == 429 ? "Retry-After: 1\r\n" : "";
 }
 
 /* `length` is NULL if it is not known. */

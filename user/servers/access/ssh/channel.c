@@ -254,7 +254,8 @@ static bool move_output(struct channel *c, int stream)
     bool readable = server_poll(*fd, POLL_READABLE);
     if (!readable && !c->program_ended) /* afterwards, background programs do not keep the channel open */
         return false;
-    ssize_t bytes = readable ? read(*fd, chunk, window < sizeof chunk ? window : sizeof chunk) : 0;
+    const size_t wanted = window < sizeof chunk ? window : sizeof chunk;
+    ssize_t bytes = readable ? read(*fd, chunk, wanted) : 0;
     if (bytes < 0 && errno == EAGAIN) /* ^C can discard a terminal's output after the poll */
         return true;
     if (bytes <= 0)

@@ -98,7 +98,9 @@ static int set_attributes(sftp_client_message request, const char *path, int fd)
 
 static int open_flags(uint32_t flags)
 {
-    int direction = !(flags & SSH_FXF_WRITE) ? O_RDONLY : flags & SSH_FXF_READ ? O_RDWR : O_WRONLY;
+    int direction = O_RDONLY;
+    if (flags & SSH_FXF_WRITE)
+        direction = flags & SSH_FXF_READ ? O_RDWR : O_WRONLY;
     return direction | (flags & SSH_FXF_APPEND ? O_APPEND : 0) | (flags & SSH_FXF_CREAT ? O_CREAT : 0) |
            (flags & SSH_FXF_TRUNC ? O_TRUNC : 0) | (flags & SSH_FXF_EXCL ? O_EXCL : 0);
 }
@@ -183,7 +185,10 @@ static void add_name(sftp_client_message request, const char *name, const struct
 {
     char mode[] = "-rwxrwxrwx", date[16] = "", line[NAME_MAX + 80];
     struct sftp_attributes_struct attributes = attributes_of(s);
-    mode[0] = S_ISDIR(s->st_mode) ? 'd' : S_ISLNK(s->st_mode) ? 'l' : '-';
+    if (S_ISDIR(s->st_mode))
+        mode[0] = 'd';
+    else if (S_ISLNK(s->st_mode))
+        mode[0] = 'l';
     for (int bit = 0; bit < 9; bit++)
         if (!(s->st_mode & S_IRUSR >> bit))
             mode[bit + 1] = '-';
@@ -261,14 +266,18 @@ static int resolve_path(sftp_client_message request)
     for (size_t length = strlen(path); length > 1 && path[length - 1] == '/'; length--)
         path[length - 1] = 0;
     char *slash = strrchr(path, '/');
-    if (slash)
+    const char *parent = ".", *last_name = path;
+    if (slash) {
         *slash = 0;
-    if (!realpath(!slash ? "." : slash == path ? "/" : path, resolved))
+        parent = slash == path ? "/" : path;
+        last_name = slash + 1;
+    }
+    if (!realpath(parent, resolved))
         return errno;
     strlcat(resolved, resolved[1] ? "/" : "", sizeof resolved);
-    return strlcat(resolved, slash ? slash + 1 : path, sizeof resolved) < sizeof resolved
-               ? reply_path(request, resolved)
-               : ENAMETOOLONG;
+    if (strlcat(resolved, last_name, sizeof resolved) >= sizeof resolved)
+        return ENAMETOOLONG;
+    return reply_path(request, resolved);
 }
 
 static int read_link(sftp_client_message request)

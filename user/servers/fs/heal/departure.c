@@ -147,11 +147,16 @@ err_t departure_ask(struct fs *fs, uint32_t node, enum fs_depart how, struct dep
     if (how == FS_DEPART_KEEP_DATA)
         return keep_data(fs, node);
     err_t err = ring_refresh(fs);
-    TRY(err == E_NOT_FOUND ? E_OK : err ? err : inquire(fs, node, how == FS_DEPART_REMOVE, d));
+    if (err != E_NOT_FOUND) {
+        TRY(err);
+        TRY(inquire(fs, node, how == FS_DEPART_REMOVE, d));
+    }
     if (d->verdict == FS_DEPARTURE_REFUSED)
         return E_OK;
     err = host_keep_get(fs, node, &boot);
-    return err == E_NOT_FOUND ? E_OK : err ? err : host_keep_delete(fs, node);
+    if (err == E_NOT_FOUND)
+        return E_OK;
+    return err ? err : host_keep_delete(fs, node);
 }
 
 /* A mark lasts while the node is drained, or until it has restarted. It brings back no store that is leaving. */

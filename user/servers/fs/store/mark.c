@@ -45,7 +45,9 @@ err_t mark_check(struct store *s)
     s->state.stamp = ((max64(s->state.stamp, mark) >> SERIES_BITS) + 1) << SERIES_BITS;
     store_change_state(s);
     store_commit(s);
-    return s->failed ? E_IO : put_mark(s) ? E_AGAIN : E_OK;
+    if (s->failed)
+        return E_IO;
+    return put_mark(s) ? E_AGAIN : E_OK;
 }
 
 void mark_then_reply(struct fs *fs, struct envelope *reply)

@@ -65,7 +65,9 @@ static err_t load(struct store *s, uint8_t *blocks)
     err_t err = format2_load(s, blocks);
     if (err == E_NOT_FOUND)
         err = format1_load(s, blocks);
-    return err != E_NOT_FOUND ? err : is_newer ? E_NOT_SUPPORTED : format2_load_third(s, blocks);
+    if (err != E_NOT_FOUND)
+        return err;
+    return is_newer ? E_NOT_SUPPORTED : format2_load_third(s, blocks);
 }
 
 static err_t open_disk(struct store *s)

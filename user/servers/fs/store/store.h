@@ -125,9 +125,9 @@ struct store {
 
 static inline size_t head_bytes(enum table table)
 {
-    return table == TABLE_REGISTERS ? sizeof(struct paxos_acceptor)
-           : table == TABLE_CHUNKS  ? sizeof(struct chunk_header)
-                                    : 0;
+    if (table == TABLE_REGISTERS)
+        return sizeof(struct paxos_acceptor);
+    return table == TABLE_CHUNKS ? sizeof(struct chunk_header) : 0;
 }
 
 static inline uint64_t blocks_for(uint64_t bytes)

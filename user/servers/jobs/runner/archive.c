@@ -153,7 +153,9 @@ static uint64_t service_log_bytes(void)
         known = earlier((uint64_t)space.f_blocks * space.f_frsize / SERVICE_SHARE, SERVICE_LOG_MAX);
         until = os_deadline_ms(PATIENCE_MS);
     }
-    return !known ? SERVICE_LOG_MAX : known < SERVICE_LOG_MIN ? SERVICE_LOG_MIN : known;
+    if (!known)
+        return SERVICE_LOG_MAX;
+    return known < SERVICE_LOG_MIN ? SERVICE_LOG_MIN : known;
 }
 
 /* Blocks, without the lock. */
@@ -189,7 +191,10 @@ static void note_result(int error, uint64_t job)
     failed_at = now_ns();
     uint64_t patience_ms = error == ENOSPC ? FULL_PATIENCE_MS : PATIENCE_MS;
     bool worked = runner.store == STORE_WORKS, is_late = error && failed_at - failing_since >= patience_ms * 1000000;
-    runner.store = error == ENOENT || error == EROFS ? STORE_ABSENT : is_late ? STORE_FAILING : STORE_WORKS;
+    if (error == ENOENT || error == EROFS)
+        runner.store = STORE_ABSENT;
+    else
+        runner.store = is_late ? STORE_FAILING : STORE_WORKS;
     if (worked && runner.store != STORE_WORKS)
         os_log("jobs: cannot store a log of job %llu: %s", (unsigned long long)job, strerror(error));
 }

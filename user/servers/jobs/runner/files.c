@@ -26,7 +26,9 @@ int list_index(struct local_job *job)
         if (c == '\n' && ++lines % LIST_STEP == 0)
             job->list_offsets[lines / LIST_STEP] = offset;
     }
-    return ferror(list) ? errno : lines < job->spec.count ? EBADMSG : 0;
+    if (ferror(list))
+        return errno;
+    return lines < job->spec.count ? EBADMSG : 0;
 }
 
 int list_item(const struct task *task, char **item_out)

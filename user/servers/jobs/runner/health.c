@@ -88,10 +88,12 @@ void health_watch(struct task *task, const char *item)
         bool decides = has_passed ? failures == FAILURES_MAX - 1 : now_ns() >= healthy_by;
         bool explains = has_passed ? failures > 0 : now_ns() >= explain_at;
         explain_at = explains ? DEADLINE_NEVER : explain_at;
-        enum result result = check(task, item,
-                                   decides || explains ? FAILURE_AND_OUTPUT
-                                   : has_passed        ? FAILURE
-                                                       : NOTHING);
+        enum detail logged = NOTHING;
+        if (decides || explains)
+            logged = FAILURE_AND_OUTPUT;
+        else if (has_passed)
+            logged = FAILURE;
+        enum result result = check(task, item, logged);
         has_passed |= result == PASSED;
         failures = result == PASSED ? 0 : failures + (result == FAILED);
         gives_up = has_passed ? failures >= FAILURES_MAX : decides;

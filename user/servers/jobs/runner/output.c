@@ -191,7 +191,9 @@ err_t output_save(struct request *r, const struct capture_save_in *in, struct ca
     const struct task *task = writer_of(r->badge);
     out->next = task ? task->output.end : 0;
     os_mutex_unlock(&runner.lock);
-    return !capture_is_permitted(in->authority) ? E_NO_RIGHT : task ? E_OK : E_GONE;
+    if (!capture_is_permitted(in->authority))
+        return E_NO_RIGHT;
+    return task ? E_OK : E_GONE;
 }
 
 void output_note(const struct task *task, const char *format, ...)
@@ -213,7 +215,9 @@ err_t output_read_runs(uint32_t classes, const struct jobs_runs_in *in, struct j
     const struct task *task = runner.tasks;
     while (task && (task->row.job != in->job || task->row.allocation != in->allocation))
         task = task->next;
-    err_t err = !task ? E_NOT_FOUND : may_look_into(classes, task->job->spec.classes) ? E_OK : E_NO_RIGHT;
+    err_t err = E_NOT_FOUND;
+    if (task)
+        err = may_look_into(classes, task->job->spec.classes) ? E_OK : E_NO_RIGHT;
     *out = (struct jobs_runs_out){.runs = runs};
     for (uint32_t at = err ? 0 : find_run(&task->output, in->offset, &out->start);
          !err && at < task->output.used && !out->more;) {

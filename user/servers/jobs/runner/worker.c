@@ -70,7 +70,9 @@ static struct spawn_end execute(struct task *task, const char *item)
         (void)fence_lost_attempt(); /* if /data is down, the task starts anyway */
     if (spec->movable && !movable_start(task, item, &end))
         return end;
-    err_t err = spec->movable ? E_OK : scratch_make(task) ? E_FULL : task_launch(task, item);
+    err_t err = E_OK;
+    if (!spec->movable)
+        err = scratch_make(task) ? E_FULL : task_launch(task, item);
     if (err)
         return (struct spawn_end){.cause = TASK_NOT_STARTED, .code = err};
     task->running_at = now_ns();

@@ -66,9 +66,11 @@ static void remove_job(struct removal *removal, bool owns_batch)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
     int error = removal->known ? 0 : history_find(removal->job.row.id, &removal->job);
-    err_t err = error == ENOENT                                               ? E_NOT_FOUND
-                : error || may_change(removal->classes, removal->job.classes) ? E_OK
-                                                                              : E_NO_RIGHT;
+    err_t err = E_OK;
+    if (error == ENOENT)
+        err = E_NOT_FOUND;
+    else if (!error && !may_change(removal->classes, removal->job.classes))
+        err = E_NO_RIGHT;
     if (!err && !error && owns_batch)
         history_forget(&shared.batch, removal->job.row.id);
     if (!err && !error)
@@ -210,8 +212,12 @@ void history_written(void)
 err_t history_flush(struct request *r)
 {
     uint64_t round = rounds_begun + has_news();
-    if (round == rounds_ended || shared.error || flush_count == FLUSHES_MAX)
-        return round == rounds_ended ? E_OK : shared.error ? E_IO : E_FULL;
+    if (round == rounds_ended)
+        return E_OK;
+    if (shared.error)
+        return E_IO;
+    if (flush_count == FLUSHES_MAX)
+        return E_FULL;
     flushes[flush_count++] = (struct flush){request_keep(r), round};
     (void)history_run();
     return REPLY_LATER;

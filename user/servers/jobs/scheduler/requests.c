@@ -185,7 +185,9 @@ static err_t handle_wait(struct request *r, const struct scheduler_wait_in *in, 
     const struct sched_job *job = sched_find(sched, in->job);
     if (!in->job && r->badge & CLUSTER_MAY_ADMIN)
         return listener_add(r);
-    return !job ? E_NOT_FOUND : job->finished ? E_OK : waiter_add(r, job->id);
+    if (!job)
+        return E_NOT_FOUND;
+    return job->finished ? E_OK : waiter_add(r, job->id);
 }
 
 err_t job_to_change(const struct request *r, uint64_t id, struct sched_job **job_out)

@@ -198,7 +198,11 @@ err_t format2_load_third(struct store *s, const uint8_t *blocks)
     uint64_t last = min64(s->bytes / BLOCK_BYTES, blocks_max()) - 1;
     struct superblock2 *third = allocate(BLOCK_BYTES);
     bool found = medium_read(s, last, third, 1) == E_OK && is_superblock(third) && third->third_superblock == last;
-    err_t err = found ? load_from(s, third, blocks) : s->failed ? E_IO : E_CORRUPT;
+    err_t err = E_CORRUPT;
+    if (found)
+        err = load_from(s, third, blocks);
+    else if (s->failed)
+        err = E_IO;
     release(third);
     return err;
 }

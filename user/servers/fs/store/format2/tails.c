@@ -90,7 +90,9 @@ err_t tails_read(struct store *s, enum table table, struct slice cells, uint8_t 
             memcpy(to, cell->payload + cell->bytes - bytes, bytes);
         to += bytes;
     }
-    return s->failed ? E_IO : is_whole ? E_OK : E_CORRUPT;
+    if (s->failed)
+        return E_IO;
+    return is_whole ? E_OK : E_CORRUPT;
 }
 
 /* Writes the tails of the cells to new blocks, and lists those in order. */
