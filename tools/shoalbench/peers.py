@@ -44,8 +44,9 @@ MEASURES = [
     Measure("Remote spawn", "bench spawn 11 1 {other}", "p50_us"),
     *KEY_MEASURES,
 ]
-FAILOVER = Measure("Leader power cut to next put", "bench gap 60000 900", "longest_us")
-Results = dict[Measure, list[float]]
+LEAST_GAP_MS = 900  # the election timeout less one heartbeat; a shorter gap between puts is no failover
+FAILOVER = Measure("Leader power cut to next put", f"bench gap 60000 {LEAST_GAP_MS}", "longest_us")
+Results = dict[Measure, list[float | None]]  # None: that round measured nothing
 
 
 class ShoalCluster:
@@ -123,9 +124,20 @@ def measure_once(side: Side, measure: Measure, milliseconds: int, mebibytes: int
         leader, before = side.leader(), cpu_us(side)
         row = fleet.json_lines(side.run(leader, measure.command.format(other=leader % 3 + 1, ms=milliseconds, mib=mebibytes)))[-1]
         spent = cpu_us(side) - before
-        if not row.get("failed") and side.leader() == leader:
-            return {**row, "cpu_us": spent / row.get("count", mebibytes)}
-    raise RuntimeError(f"{measure.name}: operations failed or the leader changed, {TRIES} times")
+        count = row.get("count", mebibytes)
+        if count and row[measure.key] and not row.get("failed") and side.leader() == leader:
+            return {**row, "cpu_us": spent / count}
+    raise RuntimeError(f"{measure.name}: nothing was measured, operations failed or the leader changed, {TRIES} times")
+
+
+def measure_failover(side: Side) -> float | None:
+    """A client that reaches its time limit reports only the gaps that ended, which were before the power cut."""
+    leader = side.leader()
+    row = fleet.json_lines(side.run_across_power_cut(leader % 3 + 1, FAILOVER.command, leader))[-1]
+    if row[FAILOVER.key] < LEAST_GAP_MS * 1000:
+        fleet.log(f"{type(side).__name__}: {FAILOVER.name}: no figure, because the client saw no failover complete: {row}")
+        return None
+    return row[FAILOVER.key]
 
 
 def measure_side(side: Side, measures: list[Measure], options: argparse.Namespace, results: Results) -> None:
@@ -136,22 +148,36 @@ def measure_side(side: Side, measures: list[Measure], options: argparse.Namespac
         results[measure].append(row[measure.key])
         if "{mib}" in measure.command:
             results[Measure(f"{measure.name}, host CPU time per MiB", "", "cpu_us")].append(row["cpu_us"])
-    leader = side.leader()
-    printed = side.run_across_power_cut(leader % 3 + 1, FAILOVER.command, leader)
-    results[FAILOVER].append(fleet.json_lines(printed)[-1][FAILOVER.key])
+    results[FAILOVER].append(measure_failover(side))
+
+
+def median(rounds: list[float | None]) -> float | None:
+    """Every round must have a figure: leaving out those that timed out would improve the result."""
+    figures = [figure for figure in rounds if figure is not None]
+    return statistics.median(figures) if len(figures) == len(rounds) else None
+
+
+def figure_cell(measure: Measure, figure: float | None) -> str:
+    digits = 1 if measure.key == "mb_s" else 0
+    return "not measured" if figure is None else f"{figure:,.{digits}f}"
+
+
+def ratio_cell(measure: Measure, shoal: float | None, linux: float | None) -> str:
+    if shoal is None or linux is None:
+        return "–"
+    ratio = linux / shoal if measure.key.endswith("_us") else shoal / linux
+    if measure.command and ratio < measure.target:
+        fleet.log(f"{measure.name}: {ratio:.2f} times better, below the target of {measure.target:g}")
+    return f"{ratio:.{2 if ratio < 2 else 1}f}"
 
 
 def table(ours: Results, theirs: Results, hosted: Results) -> str:
     text = "| Measure | Unit | Shoal | Linux | Times better | etcd on Shoal |\n|---|---|--:|--:|--:|--:|\n"
     for measure in ours:
-        shoal, linux = statistics.median(ours[measure]), statistics.median(theirs[measure])
-        ratio = linux / shoal if measure.key.endswith("_us") else shoal / linux
-        if measure.command and ratio < measure.target:
-            fleet.log(f"{measure.name}: {ratio:.2f} times better, below the target of {measure.target:g}")
-        digits = 1 if measure.key == "mb_s" else 0
-        text += f"| {measure.name} | {UNITS[measure.key]} | {shoal:,.{digits}f} | {linux:,.{digits}f} "
-        text += f"| {ratio:.{2 if ratio < 2 else 1}f} "
-        text += f"| {statistics.median(hosted[measure]):,.0f} |\n" if measure in hosted else "| |\n"
+        shoal, linux = median(ours[measure]), median(theirs[measure])
+        text += f"| {measure.name} | {UNITS[measure.key]} | {figure_cell(measure, shoal)} | {figure_cell(measure, linux)} "
+        text += f"| {ratio_cell(measure, shoal, linux)} "
+        text += f"| {figure_cell(measure, median(hosted[measure]))} |\n" if measure in hosted else "| |\n"
     return text
 
 
