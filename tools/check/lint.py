@@ -16,8 +16,6 @@ PARSING_FLAG = re.compile(r"-(I|D|U|std=|-target=|nostd(lib)?inc|ffreestanding|f
 HOST_FLAGS = ["-D_GNU_SOURCE=", "-Iabi/include", "-Iuser/sdk/include", "-Iuser/libos/include", "-Ilib/base/include",
               "-Iuser/bin/bench", "-Ibuild/gen"]
 SHELL_SCRIPT = re.compile(rb"#!.*\b(ba)?sh$")
-# The scripts declare no types, so mismatches of inferred ones are not faults. Node's own modules are not installed.
-JAVASCRIPT_TYPES = re.compile(r"error TS(2307|2322|2339|2345|2362|2363|2365|2591|2769|2792):")
 FLAGS_WITH_PATH = ("-isystem", "-include", "-iquote", "-idirafter")
 
 
@@ -67,8 +65,7 @@ def lint_shell(top: str, names: list[str]) -> list[str]:
 
 def lint_javascript(top: str) -> list[str]:
     """TypeScript's compiler serves as the linter, since Debian 12's ESLint cannot parse current JavaScript."""
-    lines = findings(top, ["tsc", "--pretty", "false", "--project", "tools/check/javascript"])
-    return [line for line in lines if not line.startswith(" ") and not JAVASCRIPT_TYPES.search(line)]
+    return findings(top, ["tsc", "--pretty", "false", "--project", "tools/check/javascript"])
 
 
 def compile_flags(top: str, files: list[str]) -> dict[str, list[str]]:

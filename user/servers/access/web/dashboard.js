@@ -11,6 +11,7 @@ const ACTIVE_JOBS = 1000;
 const FINISHED_JOBS = 100;
 const LOG_BYTES_SHOWN = 65536;
 const $ = (selector) => document.querySelector(selector);
+const filledFields = (form) => [...new FormData(form)].filter(([, value]) => value).map(([name, value]) => [name, String(value)]);
 const loading = new Set();
 let selectedJob = null;
 let rankIsChosen = false;
@@ -20,7 +21,9 @@ let storageHealth = "unknown";
 
 async function request(path, options = {}, limit = ACTION_LIMIT_MS) {
   const headers = {Authorization: `Bearer ${sessionStorage.token}`};
-  const response = await fetch(`v1/${path}`, {...options, headers, signal: AbortSignal.timeout(limit)});
+  // @ts-ignore: TypeScript 4.8 does not know AbortSignal.timeout.
+  const signal = AbortSignal.timeout(limit);
+  const response = await fetch(`v1/${path}`, {...options, headers, signal});
   const body = await (response.headers.get("Content-Type") === "application/json" ? response.json() : response.text());
   if (response.status === 401) useToken("", "The token is not valid.");
   if (!response.ok) throw new Error(body.error);
@@ -90,7 +93,7 @@ async function recentJobs() {
 }
 
 function loadJobs() {
-  const filter = String(new URLSearchParams([...new FormData($("#filter"))].filter(([, value]) => value)));
+  const filter = String(new URLSearchParams(filledFields($("#filter"))));
   const showList = (rows) => jobs.list(rows, Boolean(filter), Date.now() + clockOffset);
   const showBoth = (rows) => {
     update($("#owners"), showUse(rows));
@@ -169,7 +172,7 @@ const actions = {
     rankIsChosen = false;
     $("#job-title").textContent = `Job ${job}: ${name}`;
     for (const panel of ["#tasks", "#placement", "#attempts", "#log"]) update($(panel), []);
-    for (const card of document.querySelectorAll(".detail")) card.hidden = !selectedJob;
+    for (const card of document.querySelectorAll(".detail")) card.toggleAttribute("hidden", !selectedJob);
     $("#job-title").scrollIntoView({block: "nearest"});
     loadJobs();
   },
@@ -180,7 +183,7 @@ $("main").onclick = ({target}) => {
 };
 $("#submit").onsubmit = (event) => {
   event.preventDefault();
-  const fields = Object.fromEntries([...new FormData(event.target)].filter(([, value]) => value));
+  const fields = Object.fromEntries(filledFields(event.target));
   post("#job-message", "jobs", (job) => `Submitted job ${job.id}.`, JSON.stringify({...fields, command: [fields.command]}));
 };
 $("#submit [name=image]").onfocus = () => api("images").then(

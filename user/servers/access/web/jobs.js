@@ -53,7 +53,7 @@ export function summary(rows, nodes, storageHealth) {
 }
 
 export function list(rows, isFiltered, now) {
-  return table([...rows].sort((a, b) => isActive(b) - isActive(a) || b.id - a.id), isFiltered ? "No job matches." : "No jobs.", {
+  return table([...rows].sort((a, b) => Number(isActive(b)) - Number(isActive(a)) || b.id - a.id), isFiltered ? "No job matches." : "No jobs.", {
     "Id": (job) => job.id,
     "Job": (job) => button(job.name || job.id, "show", job.id, "link"),
     "State": jobState,
@@ -99,7 +99,7 @@ function failedRanks(runs, count) {
 }
 
 export function tasks(job) {
-  const rows = [...job.tasks].sort((a, b) => (a.state === "succeeded") - (b.state === "succeeded") || a.rank - b.rank);
+  const rows = [...job.tasks].sort((a, b) => Number(a.state === "succeeded") - Number(b.state === "succeeded") || a.rank - b.rank);
   return [element("p", {}, element("code", {}, job.command)), note(job.reason), failedRanks(job.failed_ranks, job.failed),
     element("div", {className: "scrolls"}, table(rows, "No task is running.", {
       "Rank": (task) => button(task.rank, "rank", task.rank, "link"),

@@ -35,7 +35,7 @@ export function plot(status, nodes) {
   const previous = samples.at(-1);
   const time = new Date();
   const commit = status.raft.commit_index;
-  const rate = previous ? Math.max(0, commit - previous.commit) * 1000 / (time - previous.time) : null;
+  const rate = previous ? Math.max(0, commit - previous.commit) * 1000 / (time.getTime() - previous.time.getTime()) : null;
   const up = new Map(nodes.filter((node) => node.state === "up").map((node) => [node.node, node]));
   samples.push({time, commit, rate, up});
   if (samples.length > SAMPLES_KEPT) samples.shift();
