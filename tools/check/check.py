@@ -2,6 +2,7 @@
 """make check: what can be said about the source without running it.
 
     check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy python types shell javascript docs (all)
+    check.py changed                      the part `static` for changed C files only, in limited time
     check.py --write                      mends what can be mended: formats the source, renews the golden ABI file
 """
 import argparse
@@ -12,6 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import changed
 import lint
 import reference
 from tidy import Tidy
@@ -36,6 +38,11 @@ CPPCHECK_IGNORED_13 = ("normalCheckLevelMaxBranches", "internalAstError", "legac
                        "nullPointer:user/servers/access/admission.c", "identicalInnerCondition:lib/sched/jobs/retry.c",
                        "invalidPrintfArgType_s:user/bin/hw/disk.c", "memleak:user/libc/memory/malloc.c",
                        "getsCalled:user/libc/reentrant.c", "uselessAssignmentPtrArg:user/servers/fs/store/format2/tails.c")
+CPPCHECK = ["cppcheck", "-q", "--std=c11", "--enable=warning,performance,portability", "--inline-suppr", "--error-exitcode=1",
+            "--template={file}:{line}: {message} [{id}]",
+            *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13]]
+CHANGED_SECONDS = 120
+TIDY_FLAGS = ["-std=c11", "-ffreestanding"]
 TIDY_CHECKS = "-*,clang-analyzer-*,-clang-analyzer-security.insecureAPI.*,-clang-analyzer-core.FixedAddressDereference"
 TIDY_FOLDERS = ("boot/kernel_file.c", "boot/memory_map.c", "boot/smbios.c", "lib/")
 
@@ -81,24 +88,41 @@ def check_includes(top):
     return done.stdout.splitlines() or ([done.stderr] if done.returncode else [])
 
 
-def run_cppcheck(top):
-    folders = [folder for folder in ANALYSED if os.path.isdir(os.path.join(top, folder))]
-    os.makedirs(os.path.join(top, KEPT, "cppcheck"), exist_ok=True)
-    done = subprocess.run(["cppcheck", "-q", f"--cppcheck-build-dir={KEPT}/cppcheck", "--std=c11", f"-j{os.cpu_count()}", "--enable=warning,performance,portability",
-                           "--inline-suppr", "--error-exitcode=1", "--template={file}:{line}: {message} [{id}]",
-                           *[f"--suppress={name}" for name in CPPCHECK_IGNORED + CPPCHECK_IGNORED_13],
-                           *include_flags(top), *folders],
-                          cwd=top, capture_output=True, text=True, check=False)
+def run_cppcheck(top: str, arguments: list[str]) -> list[str]:
+    done = subprocess.run([*CPPCHECK, *arguments], cwd=top, capture_output=True, text=True, check=False)
     faults = [line for line in done.stderr.splitlines() if line.endswith("]")]
     return faults if faults or done.returncode == 0 else [f"cppcheck ended with status {done.returncode}"]
 
 
+def clang_analyser(top: str) -> Tidy:
+    return Tidy(top, ["--warnings-as-errors=*", f"--checks={TIDY_CHECKS}"], dict.fromkeys(sources(top, ".h"), False))
+
+
+def without_compile_errors(faults: list[str]) -> list[str]:
+    return [line for line in faults if "clang-diagnostic-error" not in line]
+
+
 def check_static(top):
+    includes = include_flags(top)
     names = [name for name in sources(top, ".c") if name.startswith(TIDY_FOLDERS)]
-    flags = ["-std=c11", "-ffreestanding", *include_flags(top)]
-    tidy = Tidy(top, ["--warnings-as-errors=*", f"--checks={TIDY_CHECKS}"], dict.fromkeys(sources(top, ".h"), False))
-    faults = tidy.findings(dict.fromkeys(names, flags))
-    return run_cppcheck(top) + [line for line in faults if "clang-diagnostic-error" not in line]
+    faults = without_compile_errors(clang_analyser(top).findings(dict.fromkeys(names, TIDY_FLAGS + includes)))
+    folders = [folder for folder in ANALYSED if os.path.isdir(os.path.join(top, folder))]
+    os.makedirs(os.path.join(top, KEPT, "cppcheck"), exist_ok=True)
+    return run_cppcheck(top, [f"--cppcheck-build-dir={KEPT}/cppcheck", f"-j{os.cpu_count()}", *includes, *folders]) + faults
+
+
+def check_changed(top: str) -> list[str]:
+    includes, clang = include_flags(top), clang_analyser(top)
+
+    def analyse(name: str) -> list[str]:
+        faults = run_cppcheck(top, [*includes, name])
+        if name.startswith(TIDY_FOLDERS):
+            faults += without_compile_errors(clang.check(name, TIDY_FLAGS + includes))
+        return faults
+
+    versions = subprocess.check_output(["cppcheck", "--version"]), clang.version
+    names = [name for name in sources(top, ".c") if name.startswith(ANALYSED)]
+    return changed.findings(top, names, analyse, (versions, CPPCHECK, TIDY_CHECKS, TIDY_FLAGS, TIDY_FOLDERS), CHANGED_SECONDS)
 
 
 def current_abi(top):
@@ -126,7 +150,7 @@ PARTS = {"format": check_format, "includes": check_includes, "static": check_sta
          "python": lambda top: lint.lint_python(top, sources(top, "")),
          "types": lambda top: lint.check_types(top, sources(top, "")),
          "shell": lambda top: lint.lint_shell(top, sources(top, "")), "javascript": lint.lint_javascript,
-         "docs": check_docs}
+         "docs": check_docs, "changed": check_changed}
 
 
 def write(top):
@@ -151,7 +175,7 @@ def main():
         write(options.top)
         return
     failed = 0
-    for part in options.parts or PARTS:
+    for part in options.parts or [name for name in PARTS if name != "changed"]:
         faults = PARTS[part](options.top)
         print("\n".join(faults + [f"check {part}: {'failed' if faults else 'ok'}"]), flush=True)
         failed += bool(faults)

@@ -6,7 +6,9 @@ import sys
 
 import pytest
 
+import changed
 import check
+import tidy
 
 TOP = pathlib.Path(check.TOOLS).parents[1]
 
@@ -42,7 +44,7 @@ def run(tree, part):
     return done.returncode, done.stdout
 
 
-@pytest.mark.parametrize("part", ["includes", "static", "abi"])
+@pytest.mark.parametrize("part", ["includes", "static", "changed", "abi"])
 def test_tree_in_order_passes(tree, part):
     assert run(tree, part) == (0, f"check {part}: ok\n")
 
@@ -75,10 +77,52 @@ def test_kernel_may_not_include_its_cluster(tree):
 
 
 @pytest.mark.parametrize("body", ["    int *p = 0;\n    *p = 1;\n", "    int a[2] = {0, 0};\n    a[2] = 1;\n"])
-def test_static_analysis(tree, body):
+@pytest.mark.parametrize("part", ["static", "changed"])
+def test_static_analysis(tree, body, part):
     plant(tree, "void base_bad(void);\nvoid base_bad(void)\n{\n" + body + "}\n")
-    status, text = run(tree, "static")
+    status, text = run(tree, part)
     assert status == 1 and "lib/base/small.c" in text
+
+
+def test_a_file_is_analysed_until_it_passes_and_again_after_a_change(tmp_path, monkeypatch, capsys):
+    def analysed(settings="first", seconds=600):
+        seen = []
+
+        def analyse(name):
+            seen.append(name)
+            return ["a finding"] if name == "bad.c" else []
+        changed.findings(str(tmp_path), ["bad.c", "good.c"], analyse, settings, seconds)
+        return sorted(seen)
+
+    monkeypatch.setattr(tidy, "RECORDS", tmp_path / "records")
+    (tmp_path / "bad.c").touch()
+    (tmp_path / "good.c").touch()
+    assert analysed(seconds=0) == []
+    assert "2 of 2 files were not analysed" in capsys.readouterr().out
+    assert analysed() == ["bad.c", "good.c"]
+    assert analysed() == ["bad.c"]
+    assert analysed(settings="second") == ["bad.c", "good.c"]
+    (tmp_path / "good.c").write_text("int x;")
+    assert analysed() == ["bad.c", "good.c"]
+
+
+def test_the_latest_changes_are_analysed_first(tmp_path):
+    git = ["git", "-C", tmp_path, "-c", "user.name=test", "-c", "user.email=test@example.org"]
+    subprocess.run([*git, "init"], check=True)
+    for name in "bac":
+        (tmp_path / name).write_text(name)
+        subprocess.run([*git, "add", name], check=True)
+        subprocess.run([*git, "commit", "-m", name], check=True)
+    (tmp_path / "b").write_text("not committed")
+    assert changed.latest_first(str(tmp_path), list("abc")) == list("bca")
+
+
+def test_javascript_type_errors_count(tmp_path):
+    shutil.copytree(TOP / "tools/check/javascript", tmp_path / "tools/check/javascript")
+    (tmp_path / "user").mkdir()
+    (tmp_path / "user/page.js").write_text('import "os";\nimport {a} from "./absent.js";\ndocument.nothing(a);\nMath.abs("1");\n')
+    status, text = run(tmp_path, "javascript")
+    assert status == 1 and [line for line in range(1, 5) if f"page.js({line}," in text] == [2, 3, 4]
 
 
 @pytest.mark.parametrize("part, new, exempt, text", [
