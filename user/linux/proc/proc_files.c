@@ -117,8 +117,11 @@ static void write_cpu_times(FILE *to, int unused)
            !process_activity(shoal_process_server(), DEADLINE_NEVER, count, &a, sizeof a, NULL, cpus + count,
                              PROCESS_ACTIVITY_CPUS_MAX, &bytes))
         count += bytes / (uint32_t)sizeof *cpus;
-    for (const struct cpu_times *t = cpus; t < cpus + count; t++)
-        sum = (struct cpu_times){sum.user_ns + t->user_ns, sum.system_ns + t->system_ns, sum.idle_ns + t->idle_ns};
+    for (uint32_t i = 0; i < count; i++) {
+        sum.user_ns += cpus[i].user_ns;
+        sum.system_ns += cpus[i].system_ns;
+        sum.idle_ns += cpus[i].idle_ns;
+    }
     fputs("cpu ", to);
     write_ticks(to, &sum);
     for (uint32_t cpu = 0; cpu < count && cpu < (uint32_t)cpu_count(); cpu++) {

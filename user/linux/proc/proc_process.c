@@ -193,7 +193,7 @@ int write_stat(FILE *to, const struct proc_subject *s)
     const uint32_t device = d.terminal ? device_of_terminal(d.terminal - 1) : 0, minor = DEVICE_MINOR(device);
     fprintf(to, "%d (%s) %c %u %u %u %u %d %u %lu %lu 0 0", id, d.name, *state_of(&d), d.parent, d.group, d.session,
             DEVICE_MAJOR(device) << 8 | (minor & 0xff) | (minor & ~0xffu) << 12, d.terminal ? (int)d.foreground : -1,
-            d.is_server ? KERNEL_THREAD : 0, d.usage.faults, d.children.faults);
+            d.is_server ? (unsigned)KERNEL_THREAD : 0u, d.usage.faults, d.children.faults);
     write_times(to, d.usage.cpu_ns, d.usage.host_ns);
     write_times(to, d.children.cpu_ns, d.children.host_ns);
     fprintf(to, " %u %u %u 0 %llu %lu %llu %lu %lu %lu %lu 0 0", PRIO_MAX + d.usage.nice, d.usage.nice, d.usage.threads,

@@ -76,7 +76,7 @@ static void note_request(const struct control *c, const struct cluster_node *n, 
     char key[SHOAL_KEY_MAX + 1], value[REQUEST_BYTES];
     struct control_versions versions;
     snprintf(key, sizeof key, REQUEST_KEY, n->node);
-    snprintf(value, sizeof value, "%u %llx %u", NODE_RECORD_FORMAT, (unsigned long long)n->boot_id[0], how);
+    snprintf(value, sizeof value, "%u %llx %u", NODE_RECORD_FORMAT, (unsigned long long)n->boot_id[0], (unsigned)how);
     if (!control_versions_read(c->cluster, &versions) && versions.level >= LEVEL_RECOVERY)
         (void)shoal_put(c->cluster, deadline_in(c, ANSWER_MS), key, value, strlen(value), SHOAL_ANY_REVISION, NULL);
 }
