@@ -37,8 +37,12 @@ static struct key *find(const char *name)
 static err_t get(err_t err, const char *name, uint64_t *revision_out, void *value, uint32_t room, uint32_t *bytes_out)
 {
     const struct key *k = find(name);
-    if (err || !k->revision || k->bytes > room)
-        return err ? err : k->revision ? E_TOO_LONG : E_NOT_FOUND;
+    if (err)
+        return err;
+    if (!k->revision)
+        return E_NOT_FOUND;
+    if (k->bytes > room)
+        return E_TOO_LONG;
     memcpy(value, k->value, k->bytes);
     if (revision_out)
         *revision_out = k->revision;

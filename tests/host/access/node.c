@@ -172,13 +172,17 @@ static bool is_home(const char *path)
 
 WRAP(int, mkdir, (const char *path, mode_t mode))
 {
-    return fault_now() ? -1 : is_home(path) ? 0 : __real_mkdir(path, mode);
+    if (fault_now())
+        return -1;
+    return is_home(path) ? 0 : __real_mkdir(path, mode);
 }
 
 WRAP(int, lstat, (const char *path, struct stat *status))
 {
     *status = (struct stat){.st_mode = S_IFDIR, .st_uid = OWNER_ADMIN};
-    return fault_now() ? -1 : is_home(path) ? 0 : __real_lstat(path, status);
+    if (fault_now())
+        return -1;
+    return is_home(path) ? 0 : __real_lstat(path, status);
 }
 
 WRAP(int, chown, (const char *path, uid_t user, gid_t group))

@@ -29,7 +29,9 @@ static __attribute__((format(printf, 2, 3))) err_t called(struct control *c, con
     va_end(arguments);
     if (c)
         world->caller = identity_of(c->cluster);
-    return !fault_now() ? E_OK : c ? control_fail(c, E_NOT_DELIVERED, "%s", AWKWARD) : E_NOT_DELIVERED;
+    if (!fault_now())
+        return E_OK;
+    return c ? control_fail(c, E_NOT_DELIVERED, "%s", AWKWARD) : E_NOT_DELIVERED;
 }
 
 /* A job's or a store's row. */

@@ -119,11 +119,15 @@ static err_t change_layer(enum change kind, const char *path, const char *other)
     if (kind == EXCHANGE)
         return CALL(directory_handlers, directory, rename_at, root, &(struct directory_rename_at_out){0},
                     .flags = RENAME_FLAG_EXCHANGE, .from = path, .to = other);
-    return kind == MKDIR     ? PATH_CALL(mkdir, root, .mode = 0755, .path = path)
-           : kind == SYMLINK ? PATH_CALL(symlink, root, .target = target_of(other), .path = path)
-           : kind == LINK    ? PATH_CALL(link, root, .from = path, .to = other)
-           : kind == RENAME  ? PATH_CALL(rename, root, .from = path, .to = other)
-                             : PATH_CALL(unlink, root, .directory = kind == RMDIR, .path = path);
+    if (kind == MKDIR)
+        return PATH_CALL(mkdir, root, .mode = 0755, .path = path);
+    if (kind == SYMLINK)
+        return PATH_CALL(symlink, root, .target = target_of(other), .path = path);
+    if (kind == LINK)
+        return PATH_CALL(link, root, .from = path, .to = other);
+    if (kind == RENAME)
+        return PATH_CALL(rename, root, .from = path, .to = other);
+    return PATH_CALL(unlink, root, .directory = kind == RMDIR, .path = path);
 }
 
 static bool change_host(enum change kind, const char *path, const char *other)
@@ -134,12 +138,17 @@ static bool change_host(enum change kind, const char *path, const char *other)
     }
     if (kind == EXCHANGE)
         return renameat2(AT_FDCWD, path + 1, AT_FDCWD, other + 1, RENAME_EXCHANGE) == 0;
-    return (kind == MKDIR     ? mkdir(path + 1, 0755)
-            : kind == SYMLINK ? symlink(target_of(other), path + 1)
-            : kind == LINK    ? linkat(AT_FDCWD, path + 1, AT_FDCWD, other + 1, 0)
-            : kind == RENAME  ? rename(path + 1, other + 1)
-            : kind == RMDIR   ? rmdir(path + 1)
-                              : unlink(path + 1)) == 0;
+    if (kind == MKDIR)
+        return mkdir(path + 1, 0755) == 0;
+    if (kind == SYMLINK)
+        return symlink(target_of(other), path + 1) == 0;
+    if (kind == LINK)
+        return linkat(AT_FDCWD, path + 1, AT_FDCWD, other + 1, 0) == 0;
+    if (kind == RENAME)
+        return rename(path + 1, other + 1) == 0;
+    if (kind == RMDIR)
+        return rmdir(path + 1) == 0;
+    return unlink(path + 1) == 0;
 }
 
 /* Prefers a path whose directory exists, or with `existing` one that exists itself, so that many changes succeed. */

@@ -136,8 +136,15 @@ static void close_descriptor(void *fd)
     CHECK_EQUAL(close((int)(intptr_t)fd), 0);
 }
 
+static err_t host_result(long returned)
+{
+    if (returned >= 0)
+        return E_OK;
+    return errno == EEXIST ? E_EXISTS : E_NO_ENTRY;
+}
+
 /* Makes a call to the host, unless this step fails. */
-#define STEP(call) (fault_now() ? E_FULL : (call) >= 0 ? E_OK : errno == EEXIST ? E_EXISTS : E_NO_ENTRY)
+#define STEP(call) (fault_now() ? E_FULL : host_result(call))
 
 err_t names_open(handle_t names, uint64_t deadline, uint32_t flags, uint32_t mode, const char *path, handle_t *file_out,
                  uint32_t *kind_out, uint64_t *bytes_out)

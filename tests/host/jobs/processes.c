@@ -101,7 +101,9 @@ static uint32_t run_mover(struct process *p)
     if (strcmp(p->words[1], "restore") == 0) {
         const int error = checkpoint_header_read(h.task, h.number, &h);
         task->offset = h.monotonic_ns;
-        return error == EIO ? MOVER_UNREADABLE : error ? MOVER_DAMAGED : 0;
+        if (error == EIO)
+            return MOVER_UNREADABLE;
+        return error ? MOVER_DAMAGED : 0;
     }
     AWAIT(!task->is_writing);
     if (processes.failing_saves) {
@@ -127,9 +129,13 @@ static uint32_t run_mover(struct process *p)
 static void *run(void *process)
 {
     struct process *p = process;
-    const uint32_t status = strcmp(p->words[0], "task") == 0 ? run_task(p)
-                            : p->subject                     ? run_mover(p)
-                                                             : processes.other_status;
+    uint32_t status;
+    if (strcmp(p->words[0], "task") == 0)
+        status = run_task(p);
+    else if (p->subject)
+        status = run_mover(p);
+    else
+        status = processes.other_status;
     if (!p->end.cause)
         p->end = (struct spawn_end){.cause = EXIT_EXITED, .code = status};
     os_handle_close(p->output);

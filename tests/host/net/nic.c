@@ -127,9 +127,11 @@ static void put_checksum(uint8_t *data, uint32_t bytes, uint32_t offset, uint32_
 static void put_payload(uint8_t *to, uint8_t protocol, uint32_t addresses, const void *data, uint32_t bytes)
 {
     enum { ICMP_CHECKSUM = 2, UDP_CHECKSUM = 6, TCP_CHECKSUM = 16 };
-    const uint32_t offset = protocol == PROTOCOL_TCP   ? TCP_CHECKSUM
-                            : protocol == PROTOCOL_UDP ? UDP_CHECKSUM
-                                                       : ICMP_CHECKSUM;
+    uint32_t offset = ICMP_CHECKSUM;
+    if (protocol == PROTOCOL_TCP)
+        offset = TCP_CHECKSUM;
+    else if (protocol == PROTOCOL_UDP)
+        offset = UDP_CHECKSUM;
     ASSERT(bytes <= FRAME_MAX - ETHERNET_BYTES - IPV6_BYTES);
     memcpy(to, data, bytes);
     put_checksum(to, bytes, offset, protocol == PROTOCOL_ICMP ? 0 : addresses + protocol + bytes);

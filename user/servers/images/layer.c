@@ -306,7 +306,9 @@ static err_t require_empty(struct layer *l, const struct entry *directory)
         if (child->first) /* a mount point is not listed, and takes names once its directory has moved */
             return E_NOT_EMPTY;
     err_t err = entry_next(l, directory, &position, &hint, &first);
-    return err == E_NO_ENTRY ? E_OK : err ? err : E_NOT_EMPTY;
+    if (err == E_NO_ENTRY)
+        return E_OK;
+    return err ? err : E_NOT_EMPTY;
 }
 
 err_t entry_remove(struct layer *l, struct entry *e)
