@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """make check: what can be said about the source without running it.
 
-    check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy python types shell javascript docs (all)
+    check.py [--top FOLDER] [PART]...     parts: format includes static abi tidy conditionals python types
+                                          shell javascript docs (all)
     check.py changed                      the part `static` for changed C files only, in limited time
     check.py --write                      mends what can be mended: formats the source, renews the golden ABI file
 """
@@ -152,6 +153,7 @@ def check_docs(top: str) -> list[str]:
 
 PARTS = {"format": check_format, "includes": check_includes, "static": check_static, "abi": check_abi,
          "tidy": lambda top: lint.lint_c(top, sources(top, ".c", ".h")),
+         "conditionals": lambda top: lint.lint_conditionals(top, sources(top, ".c", ".h")),
          "python": lambda top: lint.lint_python(top, sources(top, "")),
          "types": lambda top: lint.check_types(top, sources(top, "")),
          "shell": lambda top: lint.lint_shell(top, sources(top, "")), "javascript": lint.lint_javascript,
@@ -180,7 +182,7 @@ def main():
         write(options.top)
         return
     failed = 0
-    for part in options.parts or [name for name in PARTS if name != "changed"]:
+    for part in options.parts or [name for name in PARTS if name not in ("changed", "conditionals")]:
         faults = PARTS[part](options.top)
         print("\n".join(faults + [f"check {part}: {'failed' if faults else 'ok'}"]), flush=True)
         failed += bool(faults)

@@ -7,6 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import conditionals
 from tidy import Tidy
 
 EXEMPT = frozenset(Path(__file__).with_name("lint_exempt.txt").read_text().splitlines())
@@ -66,6 +67,11 @@ def lint_shell(top: str, names: list[str]) -> list[str]:
 def lint_javascript(top: str) -> list[str]:
     """TypeScript's compiler serves as the linter, since Debian 12's ESLint cannot parse current JavaScript."""
     return findings(top, ["tsc", "--pretty", "false", "--project", "tools/check/javascript"])
+
+
+def lint_conditionals(top: str, names: list[str]) -> list[str]:
+    return [f"{name}:{line}: nested conditional expression; use `if` statements or name the inner value"
+            for name in names if name not in EXEMPT for line in conditionals.nested_lines(Path(top, name).read_text())]
 
 
 def compile_flags(top: str, files: list[str]) -> dict[str, list[str]]:

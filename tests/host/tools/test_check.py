@@ -8,6 +8,7 @@ import pytest
 
 import changed
 import check
+import conditionals
 import tidy
 
 TOP = pathlib.Path(check.TOOLS).parents[1]
@@ -129,6 +130,7 @@ def test_javascript_type_errors_count(tmp_path):
     ("python", "tests/test_new.py", "tools/debug.py", "import os\n"),
     ("types", "tools/new.py", "tests/test_new.py", "def f(x):\n    return x\n"),
     ("tidy", "tests/new.c", "lib/base/ring.c", "int f(int x) { return x > 1 && x > 1; }\n"),
+    ("conditionals", "tests/new.c", "lib/base/ring.c", "int x = a ? 1 : b ? 2 : 3;\n"),
     ("docs", "tools/page.md", "tools/page.txt", "[a link](nowhere.md)\n")], ids=lambda value: value.split()[0])
 def test_only_new_files_are_linted(tree, part, new, exempt, text):
     shutil.copy(TOP / ".clang-tidy", tree)
@@ -137,6 +139,21 @@ def test_only_new_files_are_linted(tree, part, new, exempt, text):
         (tree / name).write_text(text)
     status, output = run(tree, part)
     assert status == 1 and new in output and exempt not in output
+
+
+@pytest.mark.parametrize("source, lines", [
+    ("x = a ? 1\n  : b == c ? 2 : 3;", [2]),
+    ("x = a ? b ? 1 : 2 : 3;", [1]),
+    ("x = a ? f(0, b ? 1 : 2) : 3;", [1]),
+    ("x = f(a ? 1 : 2, 0) <= b ? 3 : 4;", [1]),
+    ("#define X a ? 1 : \\\n b ? 2 : 3\n", [2]),
+    ("#define X a ? 1 : 2\n#define Y b ? 1 : 2\n", []),
+    ("f(a ? 1 : 2, b ? 1 : 2); x = (a ? 1 : 0) | (b ? 2 : 0);", []),
+    ("if (a ? b : c) d ? f() : g();", []),
+    ("x[a ? 0 : 1] = b ? 2 : 3;", []),
+    ("x = a ? '?' : *\"\\\"?\" /* ? */ // ?\n;", [])])
+def test_nested_conditionals(source, lines):
+    assert conditionals.nested_lines(source) == lines
 
 
 def edit(tree, path, old, new):
