@@ -40,9 +40,46 @@ static inline bool task_is_allocated(const struct sched_task *task)
     return task->row.state == TASK_PLACED || task->row.state == TASK_RUNNING;
 }
 
-static inline const struct sched_spec *task_spec(const struct sched_task *task)
+static inline bool job_is_service(const struct sched_job *job)
 {
-    return &sched_version(task->job, task->row.version)->spec;
+    return job->spec.restart == JOB_RESTART_ALWAYS;
+}
+
+/* Only a service's update replaces tasks. */
+static inline bool task_is_superseded(const struct sched_task *task)
+{
+    return job_is_service(task->job) && task->row.version != task->job->version;
+}
+
+/* It waits to continue from a checkpoint. */
+static inline bool task_is_saved(const struct sched_task *task)
+{
+    return task->row.state == TASK_WAITING && task->move && task->move->row.checkpoint && !task_is_superseded(task);
+}
+
+uint32_t job_saved_count(const struct sched_job *job);
+/* By which a task that runs or is saved is planned. */
+const struct sched_spec *task_spec(const struct sched_task *task);
+/* By which the job's next task is planned. Saved tasks go first. */
+const struct sched_spec *job_next_spec(const struct sched_job *job);
+
+/* kept.c */
+struct sched_kept *kept_find(const struct sched_job *job, uint32_t number); /* NULL: the current one stands for it */
+bool kept_add(struct sched *s, struct sched_job *job, const void *encoded, uint32_t bytes);
+void kept_free(struct sched *s, struct sched_kept **link);
+/* Before and after the job's specification changes. */
+void kept_keep_current(struct sched *s, struct sched_job *job);
+void kept_derive(struct sched_job *job);
+/* Both erase those that no task needs. The second prepares the others for a pass. */
+void kept_collect(struct sched *s, struct sched_job *job);
+void kept_review(struct sched *s, struct sched_job *job);
+/* False, with a refusal, if a started task could not continue after this update. */
+bool kept_admits(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
+                 char refusal[JOB_TEXT_MAX + 1]);
+
+static inline uint8_t task_amended_flag(const struct sched_task *task)
+{
+    return kept_find(task->job, task->row.version) ? TASK_AMENDED : 0;
 }
 
 /* records.c: each call is atomic. */
@@ -58,6 +95,10 @@ void store_only_version(struct sched *s, const struct sched_job *job);   /* like
 /* With the job's counters and, unless it is NULL, a task. Deletes an empty record. */
 void store_retry(struct sched *s, const struct sched_job *job, const struct sched_retry *retry,
                  const struct sched_task *task);
+void store_kept(struct sched *s, const struct sched_job *job, const struct sched_version *version);
+/* In one batch with the next change of a task. 0 bytes delete it. */
+void store_attempt(struct sched *s, const struct sched_attempt *kept, const void *value, uint32_t bytes);
+void erase_kept(struct sched *s, const struct sched_job *job, uint32_t number);
 void promote_successor(struct sched *s, struct sched_task *replaced); /* frees `replaced` */
 void erase_task(struct sched *s, struct sched_task *task);            /* with its job's counters; frees it */
 void erase_job(struct sched *s, struct sched_job *job);               /* frees it; not atomic if it has retries */
@@ -73,6 +114,12 @@ void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop 
 void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32_t code);
 /* Counts a task that is not allocated as failed. */
 void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reason);
+/* Queues an ended task again. */
+void task_reopen(struct sched *s, struct sched_task *task);
+
+/* change.c. False, with a refusal, unless the job may have the dependencies of `spec`. */
+bool job_may_depend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
+                    char refusal[JOB_TEXT_MAX + 1]);
 
 /* jobs.c */
 void job_finish_if_done(struct sched *s, struct sched_job *job);
@@ -85,9 +132,10 @@ bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]
 /* False, with a refusal, below SCHED_LEVEL_HISTORY. */
 bool level_allows(const struct sched *s, const char *what, char refusal[JOB_TEXT_MAX + 1]);
 
-static inline bool job_is_service(const struct sched_job *job)
+/* From then on it waits for other jobs only by rank. */
+static inline bool job_has_started(const struct sched_job *job)
 {
-    return job->spec.restart == JOB_RESTART_ALWAYS;
+    return job->next_rank || job->last_run || (job_is_service(job) && job->allocations);
 }
 
 static inline bool job_has_too_many_failures(const struct sched_job *job)
@@ -97,8 +145,17 @@ static inline bool job_has_too_many_failures(const struct sched_job *job)
 
 static inline uint32_t job_pending(const struct sched_job *job)
 {
-    bool starts = !job->stopped && !job->periodic && !job_has_too_many_failures(job);
-    return starts ? job->count - job->next_rank + job->waiting + job->requeued : 0;
+    if (job->stopped || job->periodic)
+        return 0;
+    if (job_has_too_many_failures(job))
+        return job_saved_count(job);
+    return job->count - job->next_rank + job->waiting + job->requeued;
+}
+
+/* Whether a task may start from its beginning. None of these keeps a saved task from continuing. */
+static inline bool job_begins_tasks(const struct sched *s, const struct sched_job *job)
+{
+    return !job->spec.hold && job->spec.begin_s <= s->now_s && !job_has_too_many_failures(job);
 }
 
 static inline bool job_awaits_history(const struct sched *s, const struct sched_job *job)
@@ -108,11 +165,17 @@ static inline bool job_awaits_history(const struct sched *s, const struct sched_
 
 /* depend.c */
 bool dependencies_admit(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+/* The same for only SCHED_AFTER_RANK: for a job of `count` tasks, and for `job retry`. */
+bool partners_admit(const struct sched *s, const struct sched_spec *spec, uint32_t count,
+                    char refusal[JOB_TEXT_MAX + 1]);
+bool partners_admit_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1]);
+/* Before a job leaves the tables. */
+void dependents_lose(struct sched *s, const struct sched_job *other);
 void job_check_dependencies(struct sched *s, struct sched_job *job);
 void jobs_check_dependencies(struct sched *s);
 /* Queues a job again that failed because of a dependency. */
 void job_await_dependencies_again(struct sched *s, struct sched_job *job);
-/* The job whose same rank has yet to succeed; 0: none. */
+/* The job in which the rank's partner has yet to succeed; 0: none. */
 uint64_t rank_awaits(const struct sched *s, const struct sched_job *job, uint32_t rank);
 /* The same if all of its waiting rows wait for that; else 0. */
 uint64_t job_ranks_await(const struct sched *s, const struct sched_job *job);
@@ -128,6 +191,12 @@ static inline bool job_is_ready(const struct sched *s, const struct sched_job *j
 static inline bool same_reservation(const struct sched_spec *a, const struct sched_spec *b)
 {
     return a->memory_bytes == b->memory_bytes && a->millicores == b->millicores && a->exclusive == b->exclusive;
+}
+
+/* For two specifications of one job: whether one demand serves both. */
+static inline bool same_demand(const struct sched_spec *a, const struct sched_spec *b)
+{
+    return same_reservation(a, b) && a->items == b->items;
 }
 
 /* How many of its tasks must fit for any to start. */
@@ -174,7 +243,8 @@ struct shares {
 void shares_begin(struct sched *s, struct shares *shares);
 /* NULL: the pass is over. *alone_out: no other owner has jobs left. */
 struct sched_share *shares_next(const struct shares *shares, bool *alone_out);
-void shares_add_started(struct sched *s, const struct shares *shares, const struct sched_job *job, uint32_t count);
+void shares_add_started(struct sched *s, const struct shares *shares, const struct sched_job *job,
+                        const struct sched_spec *spec, uint32_t count);
 /* After share->job had its turn. */
 void share_advance(const struct sched *s, struct sched_share *share, bool has_started, bool may_have_more);
 /* share->job found no capacity, but will once batch tasks end. */
@@ -186,7 +256,7 @@ bool owner_load(struct sched *s, uint32_t user, const void *value, uint32_t byte
 void owners_free(struct sched *s);
 /* Accounts for the time since the last pass, and then sets each owner's present use to nothing. */
 void owners_charge(struct sched *s);
-void owner_add_tasks(const struct sched *s, const struct sched_job *job, uint32_t count);
+void owner_add_tasks(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, uint32_t count);
 /* 0: none. */
 uint64_t owner_limit(const struct sched *s, uint32_t user, enum job_limit limit);
 /* How many more tasks of the job its owner may run. *limit_out: the limit that decides. */
@@ -207,10 +277,18 @@ bool policy_apply(const struct sched *s, const struct sched_spec *given, struct 
 
 /* archive.c */
 enum attempt_outcome task_outcome(const struct sched_task *ended);
+struct task_attempt attempt_of(const struct sched_task *task, enum attempt_outcome outcome);
 /* Queues the task's last attempt for the history. False: it was not queued. */
 bool archive_attempt(struct sched *s, const struct sched_task *task, enum attempt_outcome outcome);
 /* Erases the rows of ended tasks that neither `job show` nor the history needs. */
 void job_shed_rows(struct sched *s, struct sched_job *job);
+
+/* attempts.c. The first is archive_attempt() for a row that is about to be reused or erased. */
+void attempt_keep(struct sched *s, const struct sched_task *task, enum attempt_outcome outcome);
+bool attempt_load(struct sched *s, const struct sched_job *job, uint32_t number, const void *value, uint32_t bytes);
+void attempts_begin_writing(struct sched *s);
+/* Those of a job or, with NULL, those that have been written. */
+void attempts_erase(struct sched *s, const struct sched_job *job);
 
 /* demand.c. `job` is NULL for a specification that has not been submitted. */
 void demand_of(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,

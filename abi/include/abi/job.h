@@ -75,9 +75,10 @@ enum task_cause {
 };
 
 enum task_flags {
-    TASK_HEALTHY = 1,     /* its last health check passed */
-    TASK_SUCCESSOR = 2,   /* it runs beside the task of the same rank that it will replace */
-    TASK_OUTPUT_WAITS = 4 /* /data has not taken its output for a while */
+    TASK_HEALTHY = 1,      /* its last health check passed */
+    TASK_SUCCESSOR = 2,    /* it runs beside the task of the same rank that it will replace */
+    TASK_OUTPUT_WAITS = 4, /* /data has not taken its output for a while */
+    TASK_AMENDED = 32 /* only for its node: it keeps an earlier specification, with the time limit of the current one */
 };
 
 /* One rank of a job, with its current or last allocation. */

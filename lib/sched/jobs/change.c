@@ -52,10 +52,14 @@ void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32
         REFUSE(refusal, "an interactive allocation cannot be requeued");
         return;
     }
-    for (struct sched_task *task = job->tasks; task; task = task->next)
-        if (task_is_allocated(task) && task->row.allocation <= allocations &&
-            (rank == ALL_RANKS || task->row.rank == rank))
-            task_request_stop(s, task, TASK_STOP_REQUEUE);
+    for (struct sched_task *task = job->tasks; task; task = task->next) {
+        if (!task_is_allocated(task) || task->row.allocation > allocations ||
+            (rank != ALL_RANKS && task->row.rank != rank))
+            continue;
+        if (task->row.stop == TASK_STOP_PREEMPT) /* which would save a movable task */
+            task->row.stop = TASK_STOP_NONE;
+        task_request_stop(s, task, TASK_STOP_REQUEUE);
+    }
 }
 
 /* ---- new options ---- */
@@ -79,24 +83,24 @@ static bool same_dependencies(const struct sched_spec *a, const struct sched_spe
     }
 }
 
-static bool may_depend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
-                       char refusal[JOB_TEXT_MAX + 1])
+bool job_may_depend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
+                    char refusal[JOB_TEXT_MAX + 1])
 {
     if (same_dependencies(&job->spec, spec) && spec->singleton == job->spec.singleton)
-        return true;
+        return spec->count == job->spec.count || partners_admit(s, spec, spec->count, refusal);
     for (const char *item = NULL; (item = next_dependency(spec, item));)
         if (sched_job_id(item) >= job->id)
             REFUSE(refusal, "a job can only wait for one that was submitted before it");
-    if (job->next_rank || job->last_run)
+    if (job_has_started(job))
         REFUSE(refusal, "it has started, so its dependencies cannot change");
-    return !refusal[0] && dependencies_admit(s, spec, refusal);
+    return !refusal[0] && dependencies_admit(s, spec, refusal) &&
+           (spec->count != job->spec.count || partners_admit(s, spec, job->count, refusal));
 }
 
 /* The ids of an array's tasks were set aside at its submission. */
 static bool same_indices(const struct sched_spec *a, const struct sched_spec *b)
 {
-    const char *x = sched_item_next(a, SCHED_INDICES, NULL), *y = sched_item_next(b, SCHED_INDICES, NULL);
-    return x && y ? strcmp(x, y) == 0 && a->count == b->count : x == y;
+    return sched_same_items(a, b, SCHED_INDICES) && (a->count == b->count || !sched_item_next(a, SCHED_INDICES, NULL));
 }
 
 static bool may_amend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,
@@ -122,14 +126,30 @@ static bool may_amend(const struct sched *s, const struct sched_job *job, const 
         REFUSE(refusal, "only an admin can raise the time limit while tasks run");
     else if (sched_spec_level(spec) > s->level || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "%s", sched_spec_level(spec) > s->level ? "an option is unknown" : "the queue is full");
-    return !refusal[0] && can_store(spec, refusal) && may_depend(s, job, spec, refusal) &&
-           job_could_run(s, spec, refusal);
+    return !refusal[0] && can_store(spec, refusal) && job_may_depend(s, job, spec, refusal) &&
+           job_could_run(s, spec, refusal) && kept_admits(s, job, spec, refusal);
 }
 
-static bool keeps_partition(const struct sched_job *job, const struct sched_spec *spec)
+static uint16_t unused_version(const struct sched_job *job)
 {
-    const char *name = sched_item_next(spec, SCHED_PARTITION, NULL);
-    return name && job->partition ? strcmp(name, job->partition) == 0 : name == job->partition;
+    uint16_t number = job->version;
+    do
+        number++;
+    while (kept_find(job, number));
+    return number;
+}
+
+/* A node reads the job's time limit when it gets a row with TASK_AMENDED, or with another version. */
+static void announce_time_limit(struct sched *s, struct sched_job *job)
+{
+    for (struct sched_task *task = job->tasks; task; task = task->next) {
+        if (!task_is_allocated(task))
+            continue;
+        if (!kept_find(job, task->row.version))
+            task->row.version = job->version;
+        task_announce(s, task);
+        store_task(s, task);
+    }
 }
 
 /* A job keeps the partition and the time limit that it was admitted with, and an admin may grant it any time. */
@@ -143,11 +163,12 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
     spec.prefix = job->spec.prefix;
     spec.named = job->spec.named;
     spec.hold = job->spec.hold;
-    spec.version = (job->version + 1u) & UINT16_MAX;
+    spec.version = unused_version(job);
     struct sched_draft full;
     if (!may_change(s, job, refusal))
         return;
-    if (!keeps_partition(job, &spec) || (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms))) {
+    if (!sched_same_items(&job->spec, &spec, SCHED_PARTITION) ||
+        (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms))) {
         if (!policy_apply(s, &spec, &full, refusal))
             return;
         spec = full.spec;
@@ -155,18 +176,14 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
     if (!owner_admits(s, &spec, refusal) || !may_amend(s, job, &spec, by_admin, refusal))
         return;
     const bool has_new_limit = spec.timeout_ms != job->spec.timeout_ms;
+    kept_keep_current(s, job);
     if (job->periodic && periodic_due(job) > s->now_s) /* a new schedule does not catch up on the past */
         job->cron_s = s->now_s;
     job->count = spec.count != job->spec.count ? spec.count : job->count;
     job->versions = (uint16_t)spec.version;
     job_replace_spec(s, job, &spec);
-    for (struct sched_task *task = job->tasks; task && has_new_limit; task = task->next) {
-        if (!task_is_allocated(task))
-            continue;
-        task->row.version = job->version; /* its node then reads the new limit */
-        task_announce(s, task);
-        store_task(s, task);
-    }
+    if (has_new_limit)
+        announce_time_limit(s, job);
     s->garbage++;
     job_check_dependencies(s, job);
     job_finish_if_done(s, job);

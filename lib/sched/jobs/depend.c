@@ -2,8 +2,16 @@
  *
  * A job depends only on lower ids, so there are no cycles, and one pass reaches the end of every chain. A dependency
  * that no longer exists has been met: one that can never be met fails the dependent before the other job is collected.
- * The same holds for the rows of ranks, which stay until a later pass has seen them in the history. */
+ * The same holds for the rows of ranks, which stay until a later pass has seen them in the history.
+ *
+ * With SCHED_AFTER_RANK, each rank waits for the success of its *partner* in the other job. That is the task with the
+ * same index, or with the same rank if the waiting job has no indices. A rank fails if its partner fails or never runs.
+ */
 #include "../private.h"
+
+#include <sched/indices.h>
+
+#define NO_RANK UINT32_MAX
 
 enum verdict { MET, OPEN, NEVER };
 
@@ -20,25 +28,86 @@ static bool knows_failed_ranks(const struct sched_job *job)
     return rows >= job->failed;
 }
 
+static const char *indices_of(const struct sched_spec *spec)
+{
+    return sched_item_next(spec, SCHED_INDICES, NULL);
+}
+
+/* The rank that has the same index in another list. Without a list, a rank is its own index. */
+static uint32_t rank_in(const char *to, const char *from, uint32_t rank)
+{
+    const uint32_t index = sched_rank_index(from, rank);
+    if (!to)
+        return index;
+    return sched_index_rank(to, index, &rank) ? rank : NO_RANK;
+}
+
+/* It is `other->count` or more if there is none. */
+static uint32_t partner_of(const struct sched_spec *spec, uint32_t rank, const struct sched_job *other)
+{
+    return indices_of(spec) ? rank_in(indices_of(&other->spec), indices_of(spec), rank) : rank;
+}
+
+static uint32_t follower_of(const struct sched_job *job, const struct sched_task *theirs)
+{
+    const char *own = indices_of(&job->spec);
+    return own ? rank_in(own, indices_of(&theirs->job->spec), theirs->row.rank) : theirs->row.rank;
+}
+
+/* The first rank from `first` on and below `count` that has no partner, or NO_RANK. */
+static uint32_t first_unpaired(const struct sched_spec *spec, uint32_t first, uint32_t count,
+                               const struct sched_job *other)
+{
+    if ((!indices_of(spec) || sched_same_items(spec, &other->spec, SCHED_INDICES)) && first < other->count)
+        first = other->count;
+    for (uint32_t rank = first; rank < count; rank++)
+        if (partner_of(spec, rank, other) >= other->count)
+            return rank;
+    return NO_RANK;
+}
+
+bool partners_admit(const struct sched *s, const struct sched_spec *spec, uint32_t count,
+                    char refusal[JOB_TEXT_MAX + 1])
+{
+    SCHED_EACH_ITEM(item, spec, SCHED_AFTER_RANK)
+    {
+        const struct sched_job *other = sched_find(s, sched_job_id(item));
+        const uint32_t unpaired = other ? first_unpaired(spec, 0, count, other) : NO_RANK;
+        if (!other)
+            REFUSE(refusal, "after-rank %s: that job is only in the history, or was removed", item);
+        else if (other->spec.mpi || other->periodic || job_is_service(other))
+            REFUSE(refusal, "after-rank %s: it is an MPI job, a periodic job or a service", item);
+        else if (unpaired != NO_RANK && indices_of(spec))
+            REFUSE(refusal, "after-rank %s: it has no task with the index %u", item,
+                   sched_rank_index(indices_of(spec), unpaired));
+        else if (unpaired != NO_RANK)
+            REFUSE(refusal, "after-rank %s: it has only %u ranks", item, other->count);
+        else if (!knows_failed_ranks(other))
+            REFUSE(refusal, "after-rank %s: too many of its ranks have failed; use `job retry` first", item);
+    }
+    return !refusal[0];
+}
+
+bool partners_admit_retry(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
+{
+    SCHED_EACH_ITEM(item, &job->spec, SCHED_AFTER_RANK)
+    {
+        const struct sched_job *other = sched_find(s, sched_job_id(item));
+        if (other && !knows_failed_ranks(other))
+            REFUSE(refusal, "job %s, on which it depends, has many failed ranks; retry that first", item);
+    }
+    return !refusal[0];
+}
+
 bool dependencies_admit(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;
     SCHED_EACH_ITEM(item, spec, 0)
     {
-        if (!sched_tag_is_dependency(sched_item_tag(item)))
-            continue;
-        const struct sched_job *other = sched_find(s, sched_job_id(item));
-        const bool by_rank = sched_item_tag(item) == SCHED_AFTER_RANK;
-        if (!other)
+        if (sched_tag_is_dependency(sched_item_tag(item)) && !sched_find(s, sched_job_id(item)))
             REFUSE(refusal, "after %s: no such job", item);
-        else if (by_rank && (other->spec.mpi || other->periodic || job_is_service(other)))
-            REFUSE(refusal, "after-rank %s: it is an MPI job, a periodic job or a service", item);
-        else if (by_rank && other->count < spec->count)
-            REFUSE(refusal, "after-rank %s: it has only %u ranks", item, other->count);
-        else if (by_rank && !knows_failed_ranks(other))
-            REFUSE(refusal, "after-rank %s: too many of its ranks have failed; use `job retry` first", item);
     }
-    return !refusal[0];
+    return !refusal[0] && partners_admit(s, spec, spec->count, refusal);
 }
 
 static enum verdict judge(char tag, const struct sched_job *other)
@@ -53,15 +122,20 @@ static enum verdict judge(char tag, const struct sched_job *other)
     return tag == SCHED_AFTER_ANY || has_failed == (tag == SCHED_AFTER_FAILURE) ? MET : NEVER;
 }
 
+/* A job that is stopped erases the rows of its waiting ranks too. */
+static bool rank_has_succeeded(const struct sched_job *job, uint32_t rank)
+{
+    const struct sched_task *task = task_find(job, rank);
+    if (task)
+        return task->row.state == TASK_ENDED && !rank_has_failed(task);
+    return rank < job->next_rank && !job->stopped && !retry_has(job, rank);
+}
+
 uint64_t rank_awaits(const struct sched *s, const struct sched_job *job, uint32_t rank)
 {
     for (const char *item = NULL; job->follows_ranks && (item = sched_item_next(&job->spec, SCHED_AFTER_RANK, item));) {
         const struct sched_job *other = sched_find(s, sched_job_id(item));
-        if (!other || rank >= other->count)
-            continue;
-        const struct sched_task *task = task_find(other, rank);
-        if (task ? task->row.state != TASK_ENDED || rank_has_failed(task)
-                 : rank >= other->next_rank || retry_has(other, rank))
+        if (other && !rank_has_succeeded(other, partner_of(&job->spec, rank, other)))
             return other->id;
     }
     return 0;
@@ -79,13 +153,37 @@ uint64_t job_ranks_await(const struct sched *s, const struct sched_job *job)
 static void pass_on_failed_ranks(struct sched *s, struct sched_job *job, const struct sched_job *other)
 {
     for (const struct sched_task *theirs = other->tasks; theirs && !job->stopped; theirs = theirs->next) {
-        if (!rank_has_failed(theirs) || theirs->row.rank >= job->count)
+        const uint32_t rank = rank_has_failed(theirs) ? follower_of(job, theirs) : NO_RANK;
+        if (rank >= job->count)
             continue;
-        struct sched_task *own = task_find(job, theirs->row.rank);
+        struct sched_task *own = task_find(job, rank);
         if (own && own->row.state == TASK_WAITING)
             task_give_up(s, own, TASK_STOP_RANK);
-        else if (!own && theirs->row.rank >= job->next_rank)
-            stop_unstarted_rank(s, job, theirs->row.rank);
+        else if (!own && rank >= job->next_rank)
+            stop_unstarted_rank(s, job, rank);
+    }
+    for (struct sched_task *own = other->finished ? job->tasks : NULL; own; own = own->next)
+        if (own->row.state == TASK_WAITING && !task_is_saved(own) &&
+            partner_of(&job->spec, own->row.rank, other) >= other->count)
+            task_give_up(s, own, TASK_STOP_RANK);
+}
+
+static void fail_by_dependency(struct sched *s, struct sched_job *job, const struct sched_job *other)
+{
+    job->failed_dependency = other->id;
+    sched_stop(s, job);
+}
+
+/* A rank without a partner fails when its turn comes, and that needs the other job. */
+void dependents_lose(struct sched *s, const struct sched_job *other)
+{
+    for (uint32_t i = s->queue_count; i--;) {
+        struct sched_job *job = s->queue[i];
+        for (const char *item = NULL;
+             job->follows_ranks && (item = sched_item_next(&job->spec, SCHED_AFTER_RANK, item));)
+            if (sched_job_id(item) == other->id && !job->stopped &&
+                first_unpaired(&job->spec, job->next_rank, job->count, other) != NO_RANK)
+                fail_by_dependency(s, job, other);
     }
 }
 
@@ -107,10 +205,9 @@ static uint64_t earlier_namesake(const struct sched *s, const struct sched_job *
     return 0;
 }
 
-/* A job that has started waits only by rank. */
 void job_check_dependencies(struct sched *s, struct sched_job *job)
 {
-    const bool has_started = job->next_rank || job->last_run;
+    const bool has_started = job_has_started(job);
     job->awaits = 0;
     job->progress_ms = has_started ? job->progress_ms : s->now_ms;
     SCHED_EACH_ITEM(item, &job->spec, 0)
@@ -121,8 +218,7 @@ void job_check_dependencies(struct sched *s, struct sched_job *job)
             continue;
         const enum verdict verdict = judge(tag, other);
         if (verdict == NEVER && !job->stopped) {
-            job->failed_dependency = other->id;
-            sched_stop(s, job);
+            fail_by_dependency(s, job, other);
             return;
         }
         if (verdict == OPEN)

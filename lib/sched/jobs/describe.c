@@ -4,8 +4,10 @@
 
 static enum job_state state_of(const struct sched_job *job)
 {
+    if (!job->finished && job->stopped)
+        return JOB_STOPPING;
     if (!job->finished)
-        return job->stopped ? JOB_STOPPING : job->allocated ? JOB_RUNNING : JOB_PENDING;
+        return job->allocated ? JOB_RUNNING : JOB_PENDING;
     if (job->stopped && !job->failed_dependency)
         return JOB_STOPPED;
     return job->failed || job->failed_dependency ? JOB_FAILED : JOB_SUCCEEDED;
@@ -40,7 +42,7 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
         return;
     }
     const uint64_t followed = job_ranks_await(s, job);
-    demand_of(s, &job->spec, job, &demand);
+    demand_of(s, job_next_spec(job), job, &demand);
     demand.other_cpu = moves_other_cpu(s, job, NULL);
     if (followed)
         base_format(to, capacity, "waiting for the same ranks of job %llu", (unsigned long long)followed);
@@ -151,7 +153,7 @@ void sched_describe(const struct sched *s, const struct sched_job *job, struct j
             row->nodes |= sched_node_bit(task->row.node);
     }
     if (job->stopped || job_has_too_many_failures(job))
-        row->cancelled = job->count - job->succeeded - job->failed - row->running;
+        row->cancelled = job->count - job->succeeded - job->failed - row->running - job_pending(job);
     base_format(row->name, sizeof row->name, "%s", job->name);
     sched_spec_command(&job->spec, row->command, sizeof row->command);
     reason_of(s, job, row->reason, sizeof row->reason);
@@ -181,7 +183,7 @@ uint32_t sched_explain(struct sched *s, const struct sched_spec *spec, const str
     struct sched_draft full;
     if (!job && policy_apply(s, spec, &full, full.error))
         spec = &full.spec;
-    demand_of(s, spec, job, &demand);
+    demand_of(s, job ? job_next_spec(job) : spec, job, &demand);
     demand.other_cpu = job ? moves_other_cpu(s, job, NULL) : 0;
     sched_fill(future, &demand, job ? job_pending(job) : spec->count);
     for (uint32_t i = 0; i < NODES_MAX; i++) {

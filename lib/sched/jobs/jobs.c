@@ -25,7 +25,7 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     for (struct sched_task *task = job->tasks, *next; task && job_has_too_many_failures(job) && job->waiting;
          task = next) {
         next = task->next;
-        if (task->row.state == TASK_WAITING)
+        if (task->row.state == TASK_WAITING && !task_is_saved(task))
             task_give_up(s, task, task->row.stop ? TASK_STOP_RANK : TASK_STOP_NONE);
     }
     bool endless = (!job->count || job->periodic) && !job->stopped;
@@ -37,6 +37,7 @@ void job_finish_if_done(struct sched *s, struct sched_job *job)
     expiry_note_date(s, job->finished_s);
     queue_remove(s, job);
     store_job(s, job);
+    kept_collect(s, job);
     s->finishes++;
     s->garbage += job->spec.movable || sched_item_next(&job->spec, SCHED_FILE, NULL) ||
                   sched_item_next(&job->spec, SCHED_IMAGE, NULL);
@@ -121,8 +122,9 @@ void sched_scale(struct sched *s, struct sched_job *job, uint32_t count, char re
         REFUSE(refusal, "a job has at most %u tasks", JOB_TASKS_MAX);
     else if (count < job->ended_below)
         REFUSE(refusal, "rank %u has ended, so the count must be at least %u", job->ended_below - 1, job->ended_below);
-    if (refusal[0])
+    if (refusal[0] || (count > job->count && !partners_admit(s, &job->spec, count, refusal)))
         return;
+    s->dependency_news |= job->follows_ranks;
     job->count = count;
     job->next_rank = job->next_rank < count ? job->next_rank : count;
     job->progress_ms = s->now_ms;
@@ -150,6 +152,7 @@ void sched_loaded(struct sched *s)
             s->jobs[i]->finished && (s->jobs[i]->spec.movable || sched_item_next(&s->jobs[i]->spec, SCHED_FILE, NULL));
         fail_missing_tasks(s->jobs[i]);
         trim(s, s->jobs[i]);
+        kept_collect(s, s->jobs[i]);
         service_loaded(s, s->jobs[i]);
         if (!s->jobs[i]->finished)
             job_check_dependencies(s, s->jobs[i]);
@@ -181,6 +184,8 @@ void sched_remove(struct sched *s, struct sched_job *job)
 {
     ASSERT(job->finished);
     jobs_check_dependencies(s);
+    dependents_lose(s, job);
+    attempts_erase(s, job);
     while (job->tasks)
         erase_task(s, job->tasks);
     erase_job(s, job);

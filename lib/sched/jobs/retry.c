@@ -83,11 +83,12 @@ struct sched_job *sched_restore(struct sched *s, const struct job_summary *past,
     const struct job_row *row = &past->row;
     struct sched_spec decoded;
     refusal[0] = 0;
-    if (row->state != JOB_FAILED || !row->failed)
-        REFUSE(refusal, "%s",
-               row->state == JOB_STOPPED  ? "it was stopped; submit it again"
-               : row->state == JOB_FAILED ? "it never started; submit it again"
-                                          : "no rank has failed");
+    if (row->state == JOB_STOPPED)
+        REFUSE(refusal, "it was stopped; submit it again");
+    else if (row->state != JOB_FAILED)
+        REFUSE(refusal, "no rank has failed");
+    else if (!row->failed)
+        REFUSE(refusal, "it never started; submit it again");
     else if (row->id > s->last_id) /* the tables are older than the history, so they will give out this id again */
         REFUSE(refusal, "it ran before the cluster was restored; submit it again");
     else if (!sched_spec_decode(spec, spec_bytes, &decoded) || row->count > JOB_TASKS_MAX ||
@@ -127,19 +128,19 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
     else if (cause && cause->finished && (cause->failed || cause->stopped))
         REFUSE(refusal, "job %llu, on which it depends, has not succeeded; retry that first",
                (unsigned long long)cause->id);
-    else if (job->damage || (!cause && (job->stopped || job->spec.mpi)))
-        REFUSE(refusal, "%s; submit it again",
-               job->damage              ? "its record is damaged"
-               : job->failed_dependency ? "it never started"
-               : job->stopped           ? "it was stopped"
-                                        : "it is an MPI job");
+    else if (job->damage)
+        REFUSE(refusal, "its record is damaged; submit it again");
+    else if (!cause && job->stopped)
+        REFUSE(refusal, "%s; submit it again", job->failed_dependency ? "it never started" : "it was stopped");
+    else if (!cause && job->spec.mpi)
+        REFUSE(refusal, "it is an MPI job; submit it again");
     else if (job->partition && !partition_find(s, job->partition))
         REFUSE(refusal, "its partition, %s, has been removed; submit it again", job->partition);
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (job->finished && s->queue_count == SCHED_QUEUE_MAX)
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
-    return !refusal[0];
+    return !refusal[0] && partners_admit_retry(s, job, refusal);
 }
 
 static void count_as_pending(struct sched *s, struct sched_job *job)
@@ -193,8 +194,7 @@ uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, con
         count_as_pending(s, job);
         task->failures = task->evictions = 0;
         task->due_ms = s->now_ms;
-        task_set_state(s, task, TASK_WAITING);
-        store_task(s, task);
+        task_reopen(s, task);
     }
     return before - job->failed;
 }

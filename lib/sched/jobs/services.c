@@ -93,6 +93,8 @@ static void exchange_versions(struct sched *s, struct sched_job *job, enum job_u
     job_swap_versions(job);
     queue_add(s, job);
     job->update = update;
+    job->awaits = job->id; /* until this pass has checked the dependencies of the other version */
+    s->dependency_news = true;
     job->step_ms = s->now_ms;
     job->move_due_ms = 0;
     for (struct sched_task *task = job->tasks; task; task = task->next)
@@ -229,7 +231,8 @@ static bool may_update(const struct sched *s, const struct sched_job *job, const
         REFUSE(refusal, "an update cannot change the name");
     else if (sched_spec_level(spec) > s->level || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
         REFUSE(refusal, "%s", sched_spec_level(spec) > s->level ? "an option is unknown" : "the queue is full");
-    return !refusal[0] && job_could_run(s, spec, refusal);
+    return !refusal[0] && job_could_run(s, spec, refusal) &&
+           (job->allocations || job_may_depend(s, job, spec, refusal));
 }
 
 void sched_update(struct sched *s, struct sched_job *job, const struct sched_spec *given,

@@ -13,14 +13,14 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
 {
     struct task_row *row = &task->row;
     ASSERT(row->state == TASK_WAITING && s->fences[node - 1]);
+    ASSERT(!task->job->stopped && !task->job->finished && !task->job->suspended);
+    ASSERT(allocation <= task->job->allocations);
     row->cause = row->node ? row->cause : EXIT_RUNNING; /* it has had no attempt */
     row->node = node;
     row->fence = s->fences[node - 1];
     row->beside = (uint16_t)s->nodes[node - 1].tasks;
-    row->version = task->job->version;
     row->flags &= TASK_SUCCESSOR;
     row->allocation = allocation;
-    row->count = task->job->count;
     row->process_id = 0;
     row->stop = TASK_STOP_NONE;
     task->placed_ms = task->job->progress_ms = s->now_ms;
@@ -38,6 +38,10 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
 void task_allocate_unstored(struct sched *s, struct sched_task *task, uint32_t node)
 {
     const bool continues = task->move && moves_allocate(s, task, node);
+    if (!task_is_saved(task))
+        task->row.count = task->job->count;
+    if (!task_is_saved(task) || !kept_find(task->job, task->row.version))
+        task->row.version = task->job->version;
     task_place(s, task, node, ++task->job->allocations);
     task->row.flags |= continues ? TASK_RESUMING : 0;
     task->row.attempt += !continues;
@@ -51,6 +55,7 @@ void task_allocate(struct sched *s, struct sched_task *task, uint32_t node)
 
 void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop reason)
 {
+    ASSERT(task_is_allocated(task) && reason != TASK_STOP_NONE);
     if (task->row.stop)
         return;
     task->row.stop = (uint8_t)reason;
@@ -60,7 +65,7 @@ void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop 
 
 static void requeue(struct sched *s, struct sched_task *task, uint64_t delay_ms)
 {
-    (void)archive_attempt(s, task, ATTEMPT_REPEATED);
+    attempt_keep(s, task, ATTEMPT_REPEATED);
     task->due_ms = s->now_ms + delay_ms;
     task_set_state(s, task, TASK_WAITING);
     store_task(s, task);
@@ -102,6 +107,15 @@ void task_give_up(struct sched *s, struct sched_task *task, enum task_stop reaso
     fail(s, task);
 }
 
+void task_reopen(struct sched *s, struct sched_task *task)
+{
+    ASSERT(task->row.state == TASK_ENDED);
+    if (task->archive != ARCHIVE_DONE)
+        attempt_keep(s, task, task_outcome(task));
+    task_set_state(s, task, TASK_WAITING);
+    store_task(s, task);
+}
+
 static uint32_t retry_limit(const struct sched_task *task)
 {
     const struct sched_spec *spec = &task->job->spec;
@@ -138,7 +152,7 @@ static void attempt_failed(struct sched *s, struct sched_task *task)
         task->failures = task->evictions = 0;
     if (!job->stopped && was_crowded_out(s, task))
         requeue(s, task, (uint64_t)BACKOFF_FIRST_MS << task->evictions++);
-    else if (!job->stopped && task->row.version != job->version) /* the version that failed is on its way out */
+    else if (!job->stopped && task_is_superseded(task)) /* the version that failed is on its way out */
         requeue(s, task, 0);
     else if (!job->stopped && ++task->failures <= retry_limit(task))
         requeue(s, task, backoff_ms(task));
@@ -150,10 +164,10 @@ static void settle(struct sched *s, struct sched_task *task, bool succeeded)
 {
     struct sched_job *job = task->job;
     if (job->successor && job->successor->row.rank == task->row.rank) {
-        (void)archive_attempt(s, task, ATTEMPT_REPEATED);
+        attempt_keep(s, task, ATTEMPT_REPEATED);
         (task == job->successor ? erase_task : promote_successor)(s, task);
     } else if (task->row.rank >= job->next_rank) { /* scaled away */
-        (void)archive_attempt(s, task, ATTEMPT_CANCELLED);
+        attempt_keep(s, task, ATTEMPT_CANCELLED);
         erase_task(s, task);
     } else if (task->row.stop == TASK_STOP_RANK) {
         fail(s, task);
@@ -190,6 +204,7 @@ void task_ended(struct sched *s, struct sched_task *task, uint32_t cause, uint32
 {
     struct sched_job *job = task->job;
     uint64_t delay_ms;
+    ASSERT(task_is_allocated(task) && cause != EXIT_RUNNING);
     task_note_end(s, task, cause, code);
     if (task->move && moves_continue(s, task, &delay_ms)) {
         requeue(s, task, delay_ms);
@@ -259,7 +274,8 @@ uint32_t sched_changes(const struct sched *s, uint32_t node, uint64_t fence, uin
     for (const struct sched_task *task = s->on_node[node - 1]; task && count < capacity; task = task->next_on_node) {
         if (task->position <= *position || task->row.fence != fence)
             continue;
-        rows[count++] = task->row;
+        rows[count] = task->row;
+        rows[count++].flags |= task_amended_flag(task);
         *position = task->position;
     }
     return count;

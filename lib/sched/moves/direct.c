@@ -30,13 +30,13 @@ void direct_cancel(struct sched *s, struct sched_task *task)
     *arrival = (struct sched_arrival){0};
 }
 
-/* A task of an earlier version starts again when it leaves. */
+/* A superseded task starts again when it leaves. */
 static bool is_to_move(const struct sched_task *task)
 {
     const struct move_row *move = &task->move->row;
     const bool has_wish = move->wish == WISH_MOVE || move->wish == WISH_BALANCE || move->wish == WISH_DRAIN;
     return has_wish && moves_is_wanted(task) && !move->exact && !task->job->suspended &&
-           !(task->row.flags & TASK_RESUMING) && task->row.version == task->job->version;
+           !(task->row.flags & TASK_RESUMING) && !task_is_superseded(task);
 }
 
 /* 0: any. */
@@ -93,7 +93,8 @@ static void begin(struct sched *s, struct sched_task *task, struct task_row *row
                                  .node = node,
                                  .version = task->row.version,
                                  .cause = TASK_MOVED,
-                                 .state = TASK_PLACED};
+                                 .state = TASK_PLACED,
+                                 .flags = task_amended_flag(task)};
 }
 
 /* ---- the new node ---- */
@@ -124,7 +125,7 @@ static void hand_over(struct sched *s, struct sched_task *task, struct sched_arr
     struct move_row *move = &task->move->row;
     const uint64_t memory_bytes = task->memory_bytes;
     task_note_end(s, task, TASK_MOVED, 0);
-    (void)archive_attempt(s, task, ATTEMPT_REPEATED);
+    attempt_keep(s, task, ATTEMPT_REPEATED);
     task_set_state(s, task, TASK_WAITING);
     task_place(s, task, arrival.node, arrival.allocation);
     task->memory_bytes = memory_bytes;

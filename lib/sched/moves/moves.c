@@ -40,7 +40,7 @@ uint64_t moves_other_cpu(const struct sched *s, const struct sched_job *job, con
 {
     uint64_t nodes = 0;
     for (const struct sched_task *t = job->spec.movable && !task ? job->tasks : NULL; t && !task; t = t->next)
-        task = t->row.state == TASK_WAITING && t->move->row.checkpoint ? t : NULL;
+        task = task_is_saved(t) ? t : NULL;
     for (uint32_t n = 1; task && n <= NODES_MAX; n++)
         nodes |= s->cpu_features[n - 1] != task->move->row.cpu_features ? sched_node_bit(n) : 0;
     return nodes;
@@ -62,7 +62,7 @@ uint32_t moves_choose_node(const struct sched *s, const struct sched_task *task,
 
 void moves_demand(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
 {
-    demand_of(s, &task->job->spec, task->job, demand);
+    demand_of(s, task_is_superseded(task) ? &task->job->spec : task_spec(task), task->job, demand);
     demand->other_cpu = moves_other_cpu(s, task->job, task);
     demand->held = demand->limited = 0;
 }
@@ -86,7 +86,7 @@ static bool was_cut_off(const struct sched_task *task)
 bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t node)
 {
     struct move_row *move = &task->move->row;
-    if (task->row.version != task->job->version)
+    if (task_is_superseded(task))
         moves_forget(move);
     if (!move->checkpoint)
         *move = (struct move_row){
@@ -114,11 +114,11 @@ static void settle_preemption(struct sched_task *task)
     const struct move_row *move = &task->move->row;
     struct task_row *row = &task->row;
     const bool is_intact = move->exact || row->flags & TASK_RESUMING || row->cause == TASK_MOVED;
-    if ((is_intact && row->cause != TASK_UNRESTORABLE) || row->cause == EXIT_NODE_LOST)
+    if (is_intact && row->cause != TASK_UNRESTORABLE)
         return;
     if (move->refused && !moves_is_wanted(task))
         return;
-    if (move->refused && row->cause < TASK_MOVED) {
+    if (move->refused && row->cause < TASK_MOVED && row->cause != EXIT_NODE_LOST) {
         row->cause = TASK_NOT_SAVED;
         row->code = 0;
     }
@@ -368,7 +368,10 @@ void moves_balance(struct sched *s)
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         struct sched_load *load = &s->loads[i];
         const bool is_crowded = load->saturated && s->nodes[i].tasks * 1000 >= 2 * s->nodes[i].millicores;
-        load->crowded_ms = !is_crowded ? 0 : load->crowded_ms ? load->crowded_ms : s->now_ms + 1;
+        if (!is_crowded)
+            load->crowded_ms = 0;
+        else if (!load->crowded_ms)
+            load->crowded_ms = s->now_ms + 1;
         for (struct sched_task *task = is_crowded && s->now_ms >= load->crowded_ms + CROWDED_MS ? s->on_node[i] : NULL;
              task; task = task->next_on_node) {
             const uint32_t node = idle_node_for(s, task);

@@ -9,13 +9,13 @@
 #define OWNERS_MAX         32u     /* that are told apart on one node */
 #define SET_ASIDE_MS       600000u /* after the job's last failure */
 
-/* Accounts choose the names of their batch jobs independently, so a name never means another account's. */
 /* 0: the task is not being sent to another node. */
 static uint32_t arrival_node(const struct sched_task *task)
 {
     return task->move ? task->move->arrival.node : 0;
 }
 
+/* Accounts choose the names of their batch jobs independently, so a name never means another account's. */
 static bool avoids(const struct sched_spec *spec, const struct sched_spec *other)
 {
     const uint32_t account = cluster_account(other->classes);
@@ -175,11 +175,12 @@ void learn_from(const struct sched *s, const struct sched_task *task)
 void demand_init(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,
                  struct sched_demand *demand)
 {
-    const char *name = job ? job->partition : sched_item_next(spec, SCHED_PARTITION, NULL);
+    const bool is_current = job && spec->items == job->spec.items;
+    const char *name = is_current ? job->partition : sched_item_next(spec, SCHED_PARTITION, NULL);
     const struct job_partition_row *partition = partition_find(s, name);
     *demand = (struct sched_demand){.spec = spec,
                                     .partition = partition && partition->require[0] ? partition->require : NULL,
-                                    .is_unconstrained = job && !job->constrained};
+                                    .is_unconstrained = is_current && !job->constrained};
 }
 
 void demand_of(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,

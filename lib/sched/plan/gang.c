@@ -64,8 +64,7 @@ void gang_review(struct sched *s, struct sched_job *job)
             task_give_up(s, task, task->row.stop ? TASK_STOP_GANG : TASK_STOP_NONE);
         } else if (!job->failed && task->row.state == TASK_ENDED) { /* it succeeded, and runs again with the others */
             job->succeeded--;
-            task_set_state(s, task, TASK_WAITING);
-            store_task(s, task);
+            task_reopen(s, task);
         }
     }
     if (job->failed && !job->allocated && job->next_rank < job->count) { /* it failed while a scheduler started it */

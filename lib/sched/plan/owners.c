@@ -85,11 +85,11 @@ static uint64_t task_counts(const struct sched *s, const struct sched_spec *spec
     return 1;
 }
 
-void owner_add_tasks(const struct sched *s, const struct sched_job *job, uint32_t count)
+void owner_add_tasks(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, uint32_t count)
 {
     struct sched_owner *owner = job->owner;
-    owner->millicores += count * task_counts(s, &job->spec, 0, JOB_LIMIT_MILLICORES);
-    owner->memory_bytes += count * task_counts(s, &job->spec, job->estimate_bytes, JOB_LIMIT_MEMORY);
+    owner->millicores += count * task_counts(s, spec, 0, JOB_LIMIT_MILLICORES);
+    owner->memory_bytes += count * task_counts(s, spec, job->estimate_bytes, JOB_LIMIT_MEMORY);
     owner->running += count;
     owner->running_batch += job_is_service(job) ? 0 : count;
 }
@@ -154,14 +154,15 @@ uint32_t owner_allows(const struct sched *s, const struct sched_job *job, enum j
 {
     const struct sched_owner *owner = job->owner;
     const uint64_t uses[] = {owner->millicores, owner->memory_bytes, owner->running};
+    const struct sched_spec *spec = job_next_spec(job);
     uint32_t allowed = UINT32_MAX;
     for (enum job_limit limit = JOB_LIMIT_MILLICORES; limit <= JOB_LIMIT_RUNNING; limit++) {
         const uint64_t most = limit_of(s, owner, owner->user, limit);
         if (!most)
             continue;
-        uint64_t each = task_counts(s, &job->spec, job->estimate_bytes, limit);
+        uint64_t each = task_counts(s, spec, job->estimate_bytes, limit);
         const uint64_t fair = most / (job->spec.mpi ? job->spec.count : 1);
-        if (limit == JOB_LIMIT_MEMORY && !job->spec.memory_bytes && each > fair)
+        if (limit == JOB_LIMIT_MEMORY && !spec->memory_bytes && each > fair)
             each = fair; /* an estimate never keeps a job out permanently */
         const uint64_t count = uses[limit] < most ? (most - uses[limit]) / (each ? each : 1) : 0;
         if (count < allowed) {

@@ -1,7 +1,12 @@
 /* One pass of the planner. It depends only on the current state, so no event can be missed.
  *
  * It takes the jobs in the order of shares.c. One that finds no capacity preempts, or else tries to get a reservation
- * from backfill.c. */
+ * from backfill.c.
+ *
+ *   - A node's reservations are the sum of task_spec() over its allocations and arrivals, and no start exceeds its
+ * size.
+ *   - Only a node's report, or the end of its registration, ends an allocation. A pass can only ask a task to stop.
+ *   - A job that is stopped or suspended gets no allocation. One that is held gets them only for tasks that move. */
 #include "../private.h"
 
 #define BACKFILL_DEPTH 128u /* blocked jobs of one owner that a pass tries node by node */
@@ -68,7 +73,7 @@ static void measure_supply(const struct sched *s, struct pass *pass)
 
 static bool exceeds(const struct sched_job *job, const struct supply *supply)
 {
-    const struct sched_spec *spec = &job->spec;
+    const struct sched_spec *spec = job_next_spec(job);
     return spec->millicores > supply->most_millicores || spec->memory_bytes > supply->most_memory_bytes ||
            (uint64_t)spec->millicores * job_width(job) > supply->millicores ||
            spec->memory_bytes * job_width(job) > supply->memory_bytes;
@@ -87,7 +92,8 @@ static bool same_constraints(const struct sched_spec *a, const struct sched_spec
 /* True if `job` cannot fit because the job `blocked` does not. This keeps a long queue of similar jobs cheap. */
 static bool is_blocked_like(const struct sched *s, const struct sched_job *job, const struct sched_job *blocked)
 {
-    return blocked && !s->avoiding && !blocked->spec.per_node && same_reservation(&job->spec, &blocked->spec) &&
+    return blocked && !s->avoiding && !blocked->spec.per_node && !job->kept &&
+           same_reservation(&job->spec, &blocked->spec) &&
            (!blocked->behind || latest_end(&job->spec, 0) >= latest_end(&blocked->spec, 0)) &&
            (!blocked->partition || (job->partition && strcmp(job->partition, blocked->partition) == 0)) &&
            (!blocked->constrained || same_constraints(&blocked->spec, &job->spec));
@@ -119,7 +125,7 @@ static void make_capacity(struct sched *s, struct pass *pass, struct sched_share
     struct sched_job *job = share->job;
     uint64_t held = 0;
     share->blocked++;
-    if (!(demand->set_aside | demand->memory_in_use | demand->cpu_in_use) && !job->spec.mpi)
+    if (!(demand->set_aside | demand->memory_in_use | demand->cpu_in_use) && !job->spec.mpi && !job_saved_count(job))
         share->last_blocked = job;
     demand->memory_in_use = demand->cpu_in_use = 0; /* only reservations preempt */
     if (pass->shares.lowest_running < job->spec.priority)
@@ -143,7 +149,7 @@ static bool may_start(const struct sched *s, struct sched_share *share)
     const bool has_work = !job->suspended && job_pending(job);
     job->is_behind_limit = share->is_at_limit && !gate;
     if (has_work && gate == JOB_WAIT_ACCOUNT_LIMIT && !share->is_at_limit && job->owner->running_batch)
-        share->is_at_limit = owner_admits(s, &job->spec, (char[JOB_TEXT_MAX + 1]){0});
+        share->is_at_limit = owner_admits(s, job_next_spec(job), (char[JOB_TEXT_MAX + 1]){0});
     return has_work && !gate && !job->is_behind_limit;
 }
 
@@ -182,16 +188,18 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
     }
     const uint32_t before = job->allocated, allowed = tasks_allowed(s, job);
     uint32_t limit = turn < allowed ? turn : allowed;
-    demand_of(s, &job->spec, job, &demand);
+    demand_of(s, job_next_spec(job), job, &demand);
     const uint32_t unplaced = job->spec.mpi ? gang_start(s, job, &demand) : start_tasks(s, job, &demand, &limit);
     const uint32_t started = job->allocated - before;
-    shares_add_started(s, &pass->shares, job, started);
+    ASSERT(job->allocated >= before && (job->spec.mpi || started <= allowed));
+    shares_add_started(s, &pass->shares, job, demand.spec, started);
+    const bool has_other_demand = !same_demand(demand.spec, job_next_spec(job));
     pass->has_supply &= !started;
     s->has_lasting &= !started || !job_is_service(job);
     job_finish_if_done(s, job); /* its last ranks may have been stopped */
     job->is_idle = !started && !unplaced;
     if (!unplaced || job->finished || started >= allowed)
-        return !limit && started;
+        return started && (!limit || has_other_demand);
     make_capacity(s, pass, share, &demand, unplaced < allowed - started ? unplaced : allowed - started);
     return false;
 }
@@ -218,6 +226,7 @@ static void review_jobs(struct sched *s)
 {
     for (uint32_t i = s->queue_count; i--;) {
         struct sched_job *job = s->queue[i];
+        kept_review(s, job);
         if (job->spec.movable) {
             moves_review(s, job);
             overdue_review(s, job);

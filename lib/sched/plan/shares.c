@@ -12,9 +12,8 @@
 #define AGING_DIVISOR 8u
 
 /* The part of the cluster that one task takes, by the resource of which it takes most. */
-static uint64_t weight_of(const struct sched *s, const struct shares *shares, const struct sched_job *job)
+static uint64_t weight_of(const struct shares *shares, const struct sched_job *job, const struct sched_spec *spec)
 {
-    const struct sched_spec *spec = &job->spec;
     const uint64_t cpu = spec->millicores ? spec->millicores * WHOLE / shares->millicores : WHOLE / shares->slots;
     const uint64_t memory =
         ((spec->memory_bytes ? spec->memory_bytes : job->estimate_bytes) >> 10) * WHOLE / (shares->memory_bytes >> 10);
@@ -22,16 +21,18 @@ static uint64_t weight_of(const struct sched *s, const struct shares *shares, co
     return weight < WHOLE ? weight : WHOLE; /* its nodes may be down */
 }
 
-static void add_tasks(const struct sched *s, const struct shares *shares, const struct sched_job *job, uint32_t count)
+static void add_tasks(const struct sched *s, const struct shares *shares, const struct sched_job *job,
+                      const struct sched_spec *spec, uint32_t count)
 {
-    job->owner->used += count * weight_of(s, shares, job);
-    owner_add_tasks(s, job, count);
+    job->owner->used += count * weight_of(shares, job, spec);
+    owner_add_tasks(s, job, spec, count);
 }
 
-void shares_add_started(struct sched *s, const struct shares *shares, const struct sched_job *job, uint32_t count)
+void shares_add_started(struct sched *s, const struct shares *shares, const struct sched_job *job,
+                        const struct sched_spec *spec, uint32_t count)
 {
-    add_tasks(s, shares, job, count);
-    s->started += count * weight_of(s, shares, job);
+    add_tasks(s, shares, job, spec, count);
+    s->started += count * weight_of(shares, job, spec);
 }
 
 static void add_job(const struct sched *s, struct shares *shares, struct sched_job *job)
@@ -52,7 +53,11 @@ static void add_job(const struct sched *s, struct shares *shares, struct sched_j
     job->owner->jobs++;
     if (!job->allocated)
         return;
-    add_tasks(s, shares, job, job->allocated);
+    if (!job->kept)
+        add_tasks(s, shares, job, &job->spec, job->allocated);
+    for (const struct sched_task *task = job->kept ? job->tasks : NULL; task; task = task->next)
+        if (task_is_allocated(task))
+            add_tasks(s, shares, job, task_spec(task), 1);
     shares->lowest_running = job->spec.priority; /* the queue is in order of priority */
 }
 

@@ -1,4 +1,5 @@
-/* Starts the ready tasks of one job: retries first, then the ranks that `job retry` has queued, then new ranks. */
+/* Starts the ready tasks of one job: saved tasks first, then retries, the ranks that `job retry` has queued, and new
+ * ranks. */
 #include "../private.h"
 
 #define RETRYING_MAX  256u   /* a job starts no new rank while this many wait for a retry */
@@ -19,7 +20,7 @@ uint32_t choose_node(const struct sched *s, const struct sched_job *job, const s
 static uint32_t choose_node_again(const struct sched *s, const struct sched_task *task, struct sched_demand *demand)
 {
     const struct task_row *row = &task->row;
-    if (task->move && task->move->row.checkpoint)
+    if (task_is_saved(task))
         return moves_choose_node(s, task, demand);
     bool failed_there = row->node && !row->stop && !is_loss(row->cause) && task_outcome(task) == ATTEMPT_FAILED;
     uint64_t set_aside = demand->set_aside;
@@ -33,11 +34,24 @@ static uint32_t choose_node_again(const struct sched *s, const struct sched_task
     return node;
 }
 
-static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit)
+/* A saved task has met its dependencies. One with another demand needs a turn of its own. */
+static bool is_to_continue(const struct sched *s, const struct sched_task *task, const struct sched_demand *demand)
+{
+    return task_is_saved(task) && same_demand(task_spec(task), demand->spec);
+}
+
+static bool is_to_begin(const struct sched *s, const struct sched_task *task, const struct sched_demand *demand)
+{
+    return task->row.state == TASK_WAITING && !task_is_saved(task) && !rank_awaits(s, task->job, task->row.rank);
+}
+
+static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit,
+                              bool (*is_its_turn)(const struct sched *, const struct sched_task *,
+                                                  const struct sched_demand *))
 {
     uint32_t unplaced = 0;
     for (struct sched_task *task = job->waiting ? job->tasks : NULL; task && *limit; task = task->next) {
-        if (task->row.state != TASK_WAITING || rank_awaits(s, job, task->row.rank))
+        if (!is_its_turn(s, task, demand))
             continue;
         if (task->due_ms > s->now_ms) {
             s->due_ms = task->due_ms < s->due_ms ? task->due_ms : s->due_ms;
@@ -45,6 +59,8 @@ static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sch
         }
         uint32_t node = unplaced ? 0 : choose_node_again(s, task, demand);
         if (node) {
+            ASSERT(sched_fit(&s->nodes[node - 1], demand) == SCHED_FITS);
+            ASSERT(same_reservation(demand->spec, task_is_saved(task) ? task_spec(task) : &job->spec));
             task_allocate(s, task, node);
             demand_add(s, demand, task);
             --*limit;
@@ -83,6 +99,7 @@ static bool defers_next_rank(struct sched *s, struct sched_job *job)
     struct sched_task *task = task_add(s, job, job->next_rank++);
     if (task) {
         task->row.cause = EXIT_KILLED;
+        s->dependency_news = true; /* its partner may never run */
         store_task(s, task);
     }
     return true;
@@ -90,14 +107,20 @@ static bool defers_next_rank(struct sched *s, struct sched_job *job)
 
 uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit)
 {
-    uint32_t unplaced = start_waiting(s, job, demand, limit);
+    uint32_t unplaced = job->spec.movable ? start_waiting(s, job, demand, limit, is_to_continue) : 0;
+    if (!job_begins_tasks(s, job) || !same_demand(demand->spec, &job->spec) ||
+        !same_demand(job_next_spec(job), &job->spec))
+        return unplaced;
+    unplaced += start_waiting(s, job, demand, limit, is_to_begin);
     if (job_awaits_history(s, job))
         return unplaced;
     while (job->waiting < RETRYING_MAX && !s->error && (job->requeued || has_next_rank(s, job))) {
         if (defers_next_rank(s, job))
             continue;
         uint32_t node = unplaced || !*limit ? 0 : choose_node(s, job, demand);
-        const struct sched_task *task = !node ? NULL : (job->requeued ? retry_start : start_next_rank)(s, job, node);
+        const struct sched_task *task = NULL;
+        if (node)
+            task = job->requeued ? retry_start(s, job, node) : start_next_rank(s, job, node);
         if (!task)
             return *limit ? unplaced + job->requeued + job->count - job->next_rank : 0;
         if (!task_is_allocated(task))
@@ -138,7 +161,8 @@ void places_keep(struct sched *s)
 {
     for (uint32_t i = 0; i < s->queue_count; i++)
         for (struct sched_task *task = tasks_that_may_keep_places(s->queue[i]); task; task = task->next)
-            if (task->row.state == TASK_WAITING && task->row.node && !task->row.stop)
+            if (task->row.state == TASK_WAITING && task->row.node && !task->row.stop &&
+                !rank_awaits(s, task->job, task->row.rank))
                 keep_place(s, task);
 }
 

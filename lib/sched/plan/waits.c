@@ -6,13 +6,14 @@
 
 enum job_wait_cause job_gate(const struct sched *s, const struct sched_job *job)
 {
-    if (job->spec.hold)
+    const bool continues = !job_begins_tasks(s, job) && !job->suspended && job_saved_count(job);
+    if (job->spec.hold && !continues)
         return job->spec.hold == SCHED_HOLD_ADMIN ? JOB_WAIT_HELD_BY_ADMIN : JOB_WAIT_HELD;
     if (job->awaits)
         return JOB_WAIT_DEPENDENCY;
     if (job->periodic)
         return JOB_WAIT_SCHEDULE;
-    if (job->spec.begin_s > s->now_s)
+    if (job->spec.begin_s > s->now_s && !continues)
         return JOB_WAIT_BEGIN;
     if (job->spec.max_running && job->allocated >= job->spec.max_running)
         return JOB_WAIT_TASK_LIMIT;
@@ -27,7 +28,7 @@ static bool forecast_job(struct sched *s, struct timeline *t, struct sched_job *
     struct sched_demand demand;
     const uint32_t width = job_width(job), most = job->spec.max_running ? job->spec.max_running : UINT32_MAX;
     uint32_t left = job_pending(job) < most ? job_pending(job) : most;
-    demand_of(s, &job->spec, job, &demand);
+    demand_of(s, job_next_spec(job), job, &demand);
     demand.held = demand.limited = demand.memory_in_use = demand.cpu_in_use = 0;
     while (left && eventual_nodes(s, &demand, width)) {
         if (!timeline_await(t, &demand, width))
@@ -36,7 +37,7 @@ static bool forecast_job(struct sched *s, struct timeline *t, struct sched_job *
             job->expected_ms = t->now_ms + 1;
         for (uint32_t n = 1; n <= NODES_MAX && left; n++) {
             const uint32_t room = sched_room(&t->nodes[n - 1], &demand), count = room < left ? room : left;
-            if (count && (++*starts > FORECAST_STARTS || !timeline_start(t, n, &job->spec, count)))
+            if (count && (++*starts > FORECAST_STARTS || !timeline_start(t, n, demand.spec, count)))
                 return false;
             demand.own[n - 1] += count;
             left -= count;
@@ -57,7 +58,7 @@ static void forecast_from(struct sched *s, struct sched_job *job, uint32_t depth
         struct sched_demand demand;
         if (job->is_forecast)
             continue;
-        demand_init(s, &job->spec, job, &demand);
+        demand_init(s, job_next_spec(job), job, &demand);
         const uint64_t usable = eventual_nodes(s, &demand, 1);
         if (nodes && usable && !(nodes & usable))
             continue;

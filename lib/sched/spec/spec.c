@@ -220,6 +220,18 @@ const char *sched_item_next(const struct sched_spec *spec, char tag, const char 
     return NULL;
 }
 
+bool sched_same_items(const struct sched_spec *a, const struct sched_spec *b, char tag)
+{
+    for (const char *x = NULL, *y = NULL;;) {
+        x = sched_item_next(a, tag, x);
+        y = sched_item_next(b, tag, y);
+        if (!x || !y)
+            return x == y;
+        if (strcmp(x, y) != 0)
+            return false;
+    }
+}
+
 bool sched_spec_has_dependency(const struct sched_spec *spec)
 {
     SCHED_EACH_ITEM(item, spec, 0)
@@ -276,7 +288,9 @@ const char *sched_spec_directory(const struct sched_spec *spec)
 
 const char *sched_restart_text(uint32_t restart)
 {
-    return restart == JOB_RESTART_NEVER ? "never" : restart == JOB_RESTART_ON_FAILURE ? "on-failure" : "always";
+    if (restart == JOB_RESTART_NEVER)
+        return "never";
+    return restart == JOB_RESTART_ON_FAILURE ? "on-failure" : "always";
 }
 
 const char *sched_undo_text(uint32_t undo)

@@ -1,7 +1,8 @@
 /* What goes into the history, and when a row may leave the tables.
  *
  * Every attempt is queued when it ends. That queue is lost with the scheduler, so whatever the history must have stays
- * in the tables until it is durable: each failed rank, and each finished job. The next scheduler queues these again. */
+ * in the tables until it is durable: each failed rank, each finished job, and the attempts of attempts.c. The next
+ * scheduler queues these again. */
 #include "../private.h"
 
 enum attempt_outcome task_outcome(const struct sched_task *ended)
@@ -14,19 +15,24 @@ enum attempt_outcome task_outcome(const struct sched_task *ended)
     return row->cause == EXIT_EXITED && row->code == 0 ? ATTEMPT_SUCCEEDED : ATTEMPT_FAILED;
 }
 
-bool archive_attempt(struct sched *s, const struct sched_task *task, enum attempt_outcome outcome)
+struct task_attempt attempt_of(const struct sched_task *task, enum attempt_outcome outcome)
 {
     const struct task_row *row = &task->row;
-    const struct task_attempt attempt = {.usage = task->usage,
-                                         .rank = row->rank,
-                                         .allocation = row->allocation,
-                                         .attempt = row->attempt,
-                                         .node = row->node,
-                                         .code = row->code,
-                                         .cause = row->cause,
-                                         .stop = row->stop,
-                                         .outcome = (uint8_t)outcome,
-                                         .log_lost = task->log_lost};
+    return (struct task_attempt){.usage = task->usage,
+                                 .rank = row->rank,
+                                 .allocation = row->allocation,
+                                 .attempt = row->attempt,
+                                 .node = row->node,
+                                 .code = row->code,
+                                 .cause = row->cause,
+                                 .stop = row->stop,
+                                 .outcome = (uint8_t)outcome,
+                                 .log_lost = task->log_lost};
+}
+
+bool archive_attempt(struct sched *s, const struct sched_task *task, enum attempt_outcome outcome)
+{
+    const struct task_attempt attempt = attempt_of(task, outcome);
     s->archive_news = true;
     if (outcome != ATTEMPT_FAILED && task->usage.ended_ms) /* failures expire only with their job */
         expiry_note_date(s, task->usage.ended_ms / 1000);
@@ -69,6 +75,7 @@ void sched_archive_begin(struct sched *s)
 {
     bool complete = true;
     ASSERT(sched_keeps_history(s));
+    attempts_begin_writing(s);
     for (uint32_t i = 0; i < s->job_count; i++)
         if (!s->jobs[i]->archived)
             complete &= begin_job(s, s->jobs[i]);
@@ -77,6 +84,7 @@ void sched_archive_begin(struct sched *s)
 
 void sched_archive_end(struct sched *s)
 {
+    attempts_erase(s, NULL);
     for (uint32_t i = 0; i < s->job_count; i++) {
         struct sched_job *job = s->jobs[i];
         if (job->archived)

@@ -69,6 +69,13 @@ static bool load_staged_version(struct sched *s, struct sched_job *job, const vo
     return job->previous;
 }
 
+static bool load_kept(struct sched *s, struct sched_job *job, uint32_t number, const void *value, uint32_t bytes)
+{
+    struct sched_spec spec;
+    return !job_is_service(job) && bytes <= JOB_SPEC_MAX && sched_spec_decode(value, bytes, &spec) &&
+           spec.version == number && kept_add(s, job, value, bytes);
+}
+
 static bool load_retry(struct sched *s, struct sched_job *job, uint32_t first, const uint8_t *value, uint32_t bytes)
 {
     return bytes == RETRY_BYTES && value[0] == RECORD_VERSION && first % JOB_RETRY_RANKS == 0 &&
@@ -134,6 +141,8 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
         return load_spec(s, id, value, bytes);
     case 'k':
         return job && load_staged_version(s, job, value, bytes);
+    case 'l':
+        return job && load_kept(s, job, rank, value, bytes);
     case 'r':
         return job && load_retry(s, job, rank, value, bytes);
     case 'n':
@@ -143,6 +152,8 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
     case 't':
     case 'u':
         return job && load_task(s, job, kind, rank, value, bytes);
+    case 'v':
+        return job && attempt_load(s, job, rank, value, bytes);
     default:
         if (strcmp(key, AGES_KEY) == 0)
             return expiry_load(s, value, bytes);
@@ -153,5 +164,7 @@ static bool load_record(struct sched *s, const char *key, const void *value, uin
 err_t sched_load(struct sched *s, const char *key, const void *value, uint32_t bytes)
 {
     bool loaded = load_record(s, key, value, bytes);
-    return s->error ? s->error : loaded ? E_OK : E_CORRUPT;
+    if (s->error)
+        return s->error;
+    return loaded ? E_OK : E_CORRUPT;
 }

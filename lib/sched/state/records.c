@@ -1,6 +1,8 @@
 /* Writes the stored state in atomic batches. */
 #include "stored.h"
 
+#define FULL_MS 60000u
+
 /* ---- batches ---- */
 
 /* Replaces an earlier change of the same key. */
@@ -42,6 +44,8 @@ err_t sched_commit(struct sched *s)
         wire_put_u64(&w, b->changed_nodes & ~s->syncing);
         end_value(s, (struct sched_record){.key = SCHED_HEAD_KEY}, &w);
         s->error = s->host.commit(s->host.context, b->records, b->count);
+        if (s->error == E_FULL || s->error == E_NO_MEMORY)
+            s->full_until_ms = s->now_ms + FULL_MS;
     }
     b->count = b->used = 0;
     b->changed_nodes = 0;
@@ -61,7 +65,9 @@ static void begin_atomic(struct sched *s, uint32_t count, uint32_t bytes)
 
 static uint8_t row_version(const struct sched *s, const struct sched_job *job)
 {
-    return job->spec.movable ? MOVE_VERSION : s->level >= SCHED_LEVEL_HISTORY ? ROW_VERSION : RECORD_VERSION;
+    if (job->spec.movable)
+        return MOVE_VERSION;
+    return s->level >= SCHED_LEVEL_HISTORY ? ROW_VERSION : RECORD_VERSION;
 }
 
 static uint32_t task_bytes(const struct sched_job *job)
@@ -138,6 +144,25 @@ void store_only_version(struct sched *s, const struct sched_job *job)
     batch_set(&s->batch, record_key('k', job->id, 0), "", 0);
 }
 
+void store_kept(struct sched *s, const struct sched_job *job, const struct sched_version *version)
+{
+    ASSERT(s->level >= LEVEL_KEPT_SPECS);
+    begin_atomic(s, 1, version->bytes);
+    batch_set(&s->batch, record_key('l', job->id, version->spec.version), version->encoded, version->bytes);
+}
+
+void erase_kept(struct sched *s, const struct sched_job *job, uint32_t number)
+{
+    begin_atomic(s, 1, 0);
+    batch_set(&s->batch, record_key('l', job->id, number), "", 0);
+}
+
+void store_attempt(struct sched *s, const struct sched_attempt *kept, const void *value, uint32_t bytes)
+{
+    begin_atomic(s, 4, bytes + ROW_BYTES + TASK_BYTES + MOVE_BYTES);
+    batch_set(&s->batch, record_key('v', kept->job, kept->number), value, bytes);
+}
+
 void store_job(struct sched *s, const struct sched_job *job)
 {
     begin_atomic(s, 1, ROW_BYTES);
@@ -212,6 +237,7 @@ void erase_task(struct sched *s, struct sched_task *task)
 
 void erase_job(struct sched *s, struct sched_job *job)
 {
+    ASSERT(!job->kept);
     for (const struct sched_retry *retry = job->retries; retry; retry = retry->next) {
         begin_atomic(s, 1, 0);
         batch_set(&s->batch, record_key('r', job->id, retry->first), "", 0);

@@ -103,7 +103,32 @@ void version_free(struct sched *s, struct sched_version *version)
 
 const struct sched_version *sched_version(const struct sched_job *job, uint32_t number)
 {
+    const struct sched_kept *kept = kept_find(job, number);
+    if (kept)
+        return kept->version;
     return job->previous && number != job->spec.version ? job->previous : job->current;
+}
+
+const struct sched_spec *task_spec(const struct sched_task *task)
+{
+    const struct sched_kept *kept = kept_find(task->job, task->row.version);
+    return kept ? &kept->planned : &sched_version(task->job, task->row.version)->spec;
+}
+
+const struct sched_spec *job_next_spec(const struct sched_job *job)
+{
+    for (const struct sched_task *task = job->kept && job->waiting ? job->tasks : NULL; task; task = task->next)
+        if (task_is_saved(task))
+            return task_spec(task);
+    return &job->spec;
+}
+
+uint32_t job_saved_count(const struct sched_job *job)
+{
+    uint32_t count = 0;
+    for (const struct sched_task *task = job->spec.movable && job->waiting ? job->tasks : NULL; task; task = task->next)
+        count += task_is_saved(task);
+    return count;
 }
 
 static void adopt_current(struct sched_job *job)
@@ -115,6 +140,7 @@ static void adopt_current(struct sched_job *job)
     job->periodic = sched_item_next(&job->spec, SCHED_CRON, NULL);
     job->follows_ranks = sched_item_next(&job->spec, SCHED_AFTER_RANK, NULL);
     job->partition = sched_item_next(&job->spec, SCHED_PARTITION, NULL);
+    kept_derive(job);
 }
 
 void job_swap_versions(struct sched_job *job)
@@ -169,6 +195,8 @@ static void job_free(struct sched *s, struct sched_job *job)
     }
     version_free(s, job->current);
     version_free(s, job->previous);
+    while (job->kept)
+        kept_free(s, &job->kept);
     s->host.release(job);
 }
 
@@ -235,12 +263,14 @@ static void enter_state(struct sched *s, struct sched_task *task)
 static void leave_state(struct sched *s, struct sched_task *task)
 {
     if (task->row.state == TASK_WAITING) {
+        ASSERT(task->job->waiting);
         task->job->waiting--;
     } else if (task->row.state == TASK_ENDED) {
         task->job->ended--;
         s->ended_rows--;
         s->unarchived -= task->archive != ARCHIVE_DONE;
     } else {
+        ASSERT(task->job->allocated && s->nodes[task->row.node - 1].tasks);
         task->job->allocated--;
         *node_link(s, task->row.node, task) = task->next_on_node;
         sched_release(&s->nodes[task->row.node - 1], task_spec(task));

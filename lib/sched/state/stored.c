@@ -6,7 +6,7 @@
 
 static bool has_rank(char kind)
 {
-    return kind == 'r' || kind == 't' || kind == 'u';
+    return kind == 'l' || kind == 'r' || kind == 't' || kind == 'u' || kind == 'v';
 }
 
 struct sched_record record_key(char kind, uint64_t id, uint32_t rank)

@@ -6,12 +6,14 @@
  *     head        the last job id, and the nodes whose allocations the batch changed
  *     j/ID        a specification
  *     k/ID        during an update, the new specification
+ *     l/ID.NUMBER from LEVEL_KEPT_SPECS on: an earlier specification that started tasks keep; see kept.c
  *     n/NODE      a node's size and labels
  *     p/NUMBER    from LEVEL_RECOVERY on: a partition; see partitions.c
  *     r/ID.RANK   a bit for each rank from RANK on that `job retry` has queued
  *     s/ID        a job's counters
  *     t/ID.RANK   a task
  *     u/ID.RANK   its successor
+ *     v/ID.NUMBER from LEVEL_KEPT_ATTEMPTS on: an ended attempt that the history may lack; see attempts.c
  *
  * In key order, the records of a job follow the records that they refer to. Version 2 of `s`, `t` and `u` appends
  * fields to version 1. It is written, like `k`, `r` and `u`, only from SCHED_LEVEL_HISTORY on. Version 3 appends more,

@@ -74,6 +74,7 @@ bool plan(void)
 void failover(void)
 {
     sched_clear(s);
+    world.schedulers++;
     world.queued_failures = world.queued_jobs = 0;
     world.skipped = 0;
     for (uint32_t i = 0; i < world.keys; i++)

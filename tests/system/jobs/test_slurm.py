@@ -139,7 +139,7 @@ def test_holds_dependencies_and_updates(sh, shared):
     assert sh(f"cat slurm-{held}.out") == "new\n"
     assert sh(f"scontrol hold {held}", status=1) == f"Job has already finished for job {held}\n"
     first = submit(sh, "-H -a 1-3", "[ $SLURM_ARRAY_TASK_ID != 2 ]")
-    assert "the same indices" in sh(f"sbatch -a 2-3 -d aftercorr:{first} --wrap true", status=1)
+    assert "no task with the index 4" in sh(f"sbatch -a 2-4 -d aftercorr:{first} --wrap true", status=1)
     assert "name the whole array" in sh(f"scontrol release {first}_1", status=1)
     second = submit(sh, f"-a 1-3 -d aftercorr:{first}", "true")
     sh(f"scontrol release {first}")

@@ -5,7 +5,7 @@
  * earlier one does; it adds some, which do nothing before the whole cluster is at that level, just as where they are
  * not known. 1: the first. 2: the cluster's key changes; votes tell what is committed. 3: see
  * docs/reference/formats.md. */
-#define TABLES_LEVEL_NOW 5u
+#define TABLES_LEVEL_NOW 6u
 
 /* Release 0.1. */
 #define NODE_LEVEL_OLDEST  2u /* its disks do not record a level */
@@ -30,4 +30,6 @@
 /* Release 0.4. */
 #define LEVEL_RECOVERY 5u /* journals 2, checkpoints 2, and the job options and scheduler fields that go with them */
 
-/* New formats start at level 6. The first one raises TABLES_LEVEL_NOW. */
+/* Release 0.5, not yet released. */
+#define LEVEL_KEPT_SPECS    6u /* the specifications that started tasks keep after an update */
+#define LEVEL_KEPT_ATTEMPTS 6u /* ended attempts on their way into the history */

@@ -106,6 +106,13 @@ struct sched_version {
     uint8_t encoded[];
 };
 
+/* An earlier specification that started tasks still have; see kept.c. */
+struct sched_kept {
+    struct sched_kept *next;
+    struct sched_version *version;
+    struct sched_spec planned; /* the job's current one, with the reservation of `version` */
+};
+
 /* Failed ranks that `job retry` has queued and that have no row yet. */
 struct sched_retry {
     struct sched_retry *next; /* by rank */
@@ -225,6 +232,7 @@ struct sched_job {
     const char *name;
     struct sched_spec spec;                   /* that of `current` */
     struct sched_version *current, *previous; /* what new tasks run; during an update, what it replaces */
+    struct sched_kept *kept;
 };
 
 #define SCHED_MARKS_MAX 64u
@@ -236,6 +244,15 @@ struct sched_ages {
     struct sched_mark {
         uint64_t age_s, earliest_s;
     } marks[SCHED_MARKS_MAX]; /* the oldest first */
+};
+
+#define SCHED_ATTEMPTS_MAX 1024u
+
+/* See attempts.c. */
+struct sched_attempt {
+    uint64_t job;
+    uint32_t number;
+    bool is_writing;
 };
 
 struct sched_batch {
@@ -252,6 +269,7 @@ struct sched {
     uint32_t level;         /* the cluster's format level; set by the host */
     uint32_t cpu_features[NODES_MAX]; /* of each node; set by the host */
     uint64_t position;
+    uint64_t full_until_ms; /* a commit has found the tables full */
     /* sched_clear() resets everything from here on. */
     err_t error;
     uint64_t last_id;
@@ -276,6 +294,8 @@ struct sched {
     struct sched_reservations reservations;
     struct job_node_row lasting[NODES_MAX]; /* the nodes with only their services */
     struct sched_ages ages;
+    uint32_t attempt_count;
+    struct sched_attempt attempts[SCHED_ATTEMPTS_MAX];
     struct job_node_row nodes[NODES_MAX];
     struct job_node_row scratch[NODES_MAX];
     struct sched_load loads[NODES_MAX];
@@ -324,8 +344,8 @@ uint32_t sched_retry(struct sched *s, struct sched_job *job, uint32_t first, con
 /* Begins to replace a service's tasks. The job keeps its name, token, permissions and count. */
 void sched_update(struct sched *s, struct sched_job *job, const struct sched_spec *spec,
                   char refusal_out[JOB_TEXT_MAX + 1]);
-/* Changes the options of a job that is no service. Tasks that run get only the new time limit, which only an admin
- * may then raise. */
+/* Changes the options of a job that is no service. Started tasks keep their specification (kept.c). While tasks run,
+ * only an admin may raise the time limit. */
 void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec *spec, bool by_admin,
                  char refusal_out[JOB_TEXT_MAX + 1]);
 /* Only an admin releases what an admin has held for another owner. */

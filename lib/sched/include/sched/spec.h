@@ -50,7 +50,7 @@ enum sched_tag {
 enum {
     SCHED_AFTER_START = 's',
     SCHED_AFTER_FAILURE = 'x',
-    SCHED_AFTER_RANK = 'k', /* each rank waits for the success of the same rank */
+    SCHED_AFTER_RANK = 'k', /* each rank waits for the success of its partner; see depend.c */
     SCHED_BEGIN = 'b',      /* only in a draft; it becomes `begin_s` */
     SCHED_PARTITION = 'q'
 };
@@ -148,6 +148,8 @@ static inline char sched_item_tag(const char *item)
     return item[-1];
 }
 
+/* Whether both have the same items with this tag, in the same order. */
+bool sched_same_items(const struct sched_spec *a, const struct sched_spec *b, char tag);
 bool sched_spec_has_dependency(const struct sched_spec *spec);
 /* The command as a shell would need it, truncated to fit. */
 void sched_spec_command(const struct sched_spec *spec, char *to, uint32_t capacity);

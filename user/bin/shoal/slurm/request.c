@@ -221,17 +221,6 @@ void request_export(void)
     }
 }
 
-/* The scheduler pairs ranks, which have equal indices only if the lists are equal. */
-static void check_correspondence(const char *other, const char *indices)
-{
-    struct control_spec stored;
-    if (control_job_spec(control(), sched_job_id(other), &stored))
-        slurm_submission_fails(text_of("Job dependency problem: %s", control()->error));
-    const char *theirs = sched_item_next(&stored.spec, SCHED_INDICES, NULL);
-    if (!indices || !theirs || strcmp(indices, theirs) != 0)
-        slurm_die("--dependency=aftercorr:%s is not supported: both jobs must be arrays with the same indices", other);
-}
-
 void request_add_dependencies(struct sched_draft *draft, const char *list, const char *indices)
 {
     if (strchr(list, '?'))
@@ -259,8 +248,8 @@ void request_add_dependencies(struct sched_draft *draft, const char *list, const
                 slurm_die("--dependency on %s is not supported: name a whole job, without a delay", *parts);
             if (!sched_job_id(*parts))
                 slurm_submission_fails(text_of("Job dependency problem: invalid job id '%s'", *parts));
-            if (strcmp(key, "after-rank") == 0)
-                check_correspondence(*parts, indices);
+            if (strcmp(key, "after-rank") == 0 && !indices)
+                slurm_die("--dependency=aftercorr:%s is not supported: this job must be an array", *parts);
             draft_set(draft, key, "%s", *parts);
         }
     }

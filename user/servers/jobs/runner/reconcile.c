@@ -99,6 +99,23 @@ static void acknowledge_reports(void)
     os_mutex_unlock(&runner.lock);
 }
 
+/* Of all that `job update` changes in a batch job, only this reaches a task that has started. A scheduler that keeps no
+ * earlier specifications gives the task the new version instead of TASK_AMENDED. */
+static err_t adopt_time_limit(struct task *task, const struct task_row *row)
+{
+    static uint8_t encoded[JOB_SPEC_MAX];
+    struct sched_spec spec;
+    uint32_t bytes;
+    if (row->version == task->limit_version && !(row->flags & TASK_AMENDED))
+        return E_OK;
+    const err_t err = scheduler_spec(scheduler, os_deadline_ms(SYNC_MS), row->job, encoded, sizeof encoded, &bytes);
+    if (err || !sched_spec_decode(encoded, bytes, &spec))
+        return err ? err : E_BAD_MESSAGE;
+    task->limit_ms = spec.timeout_ms;
+    task->limit_version = row->version;
+    return E_OK;
+}
+
 static err_t add_task(struct task **end, const struct task_row *row, struct arrival *arrival)
 {
     static uint64_t last_badge;
@@ -111,6 +128,11 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
     task->row = *row;
     task->limit_ms = task->job->spec.timeout_ms;
     task->limit_version = row->version;
+    if ((err = adopt_time_limit(task, row))) {
+        job_release(task->job);
+        free(task);
+        return err;
+    }
     task->arrival = arrival;
     task->output.is_held = arrival;
     task->badge = last_badge += BADGE_STEP;
@@ -119,19 +141,6 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
     *end = task;
     worker_assign(task);
     os_mutex_unlock(&runner.lock);
-    return E_OK;
-}
-
-/* Of all that `job update` changes in a batch job, only this applies to a task that has started. */
-static err_t adopt_time_limit(struct task *task, const struct task_row *row)
-{
-    struct local_job *changed;
-    const err_t err = job_acquire(scheduler, os_deadline_ms(SYNC_MS), row, &changed);
-    if (err)
-        return err;
-    task->limit_ms = changed->spec.timeout_ms;
-    task->limit_version = row->version;
-    job_release(changed);
     return E_OK;
 }
 
@@ -156,7 +165,7 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
     }
     if (row->state == TASK_PLACED || is_new_scheduler) /* it does not know of the start, or of the measurements */
         (*link)->acknowledged = PHASE_QUEUED;
-    return row->version == (*link)->limit_version ? E_OK : adopt_time_limit(*link, row);
+    return adopt_time_limit(*link, row);
 }
 
 /* The scheduler ignores reports about such a task until it has arrived. */

@@ -300,6 +300,8 @@ static bool take_snapshot(void)
             note_inputs(&job->spec);
         if (!job->finished && job->previous)
             note_inputs(&job->previous->spec);
+        for (const struct sched_kept *kept = job->kept; kept; kept = kept->next)
+            note_inputs(&kept->version->spec);
         if (!job->finished && job->spec.restart == JOB_RESTART_ALWAYS && job->allocations > job->count)
             snapshot.services[snapshot.service_count++] = (struct service_name){job->id, job->spec.token};
     }

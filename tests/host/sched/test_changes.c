@@ -1,0 +1,140 @@
+/* Changes to jobs whose tasks have started, and dependencies by index. tests/sim/jobs has the seeded model. */
+#include "world.h"
+
+static void reset(uint32_t level)
+{
+    world_with_history();
+    s->level = level;
+}
+
+static struct sched_task *first_task(uint64_t id)
+{
+    return sched_find(s, id)->tasks;
+}
+
+static const char *amend(uint64_t id, const char *options)
+{
+    sched_amend(s, sched_find(s, id), spec_of(options), true, world.refusal);
+    plan();
+    return world.refusal;
+}
+
+static void suspend(uint64_t id)
+{
+    const struct task_row *row = &first_task(id)->row;
+    sched_suspend(s, sched_find(s, id), true, false, world.refusal);
+    CHECK(!sched_move_step(s, row->node, row->fence, id, row->allocation, MOVE_LEFT, 7, "", &(struct move_row){0}));
+    tell(first_task(id), (struct task_news){.report.cause = TASK_MOVED});
+    plan();
+}
+
+/* Returns the specification with which the task continues. */
+static const struct sched_spec *resume(uint64_t id)
+{
+    failover();
+    sched_suspend(s, sched_find(s, id), false, false, world.refusal);
+    plan();
+    const struct sched_task *task = first_task(id);
+    CHECK(task->row.flags & TASK_RESUMING && task->move->row.checkpoint == 7 && task->row.attempt == 1);
+    return &sched_version(task->job, task->row.version)->spec;
+}
+
+static void test_a_saved_task_keeps_its_reservation_and_is_charged_for_it(void)
+{
+    reset(TABLES_LEVEL_NOW);
+    const uint64_t id = submit("movable=yes;mem=60M;count=2;max-running=1");
+    suspend(id);
+    CHECK(!*amend(id, "movable=yes;mem=8M;count=2"));
+    CHECK_EQUAL(resume(id)->memory_bytes, 60 << 20);
+    CHECK_EQUAL(job(id).running, 2);
+    plan();
+    CHECK_EQUAL(sched_find(s, id)->owner->memory_bytes, 68 << 20);
+}
+
+static void test_a_saved_task_follows_new_constraints_unless_they_strand_it(void)
+{
+    for (uint32_t has_other_cpu = 0; has_other_cpu < 2; has_other_cpu++) {
+        reset(TABLES_LEVEL_NOW);
+        s->cpu_features[2] = has_other_cpu;
+        const uint64_t id = submit("movable=yes;node=1");
+        suspend(id);
+        CHECK(!*amend(id, "movable=yes;node=3"));
+        resume(id);
+        CHECK_EQUAL(first_task(id)->row.node, has_other_cpu ? 1 : 3);
+    }
+    s->cpu_features[2] = 0;
+}
+
+/* Release 0.4 stores the same records as this one does at its level. */
+static void test_a_job_that_was_updated_before_the_upgrade_continues(void)
+{
+    for (uint32_t level = LEVEL_RECOVERY; level <= LEVEL_KEPT_SPECS; level++) {
+        reset(LEVEL_RECOVERY);
+        const uint64_t id = submit("movable=yes;env=A=1");
+        suspend(id);
+        const uint32_t keys = world.keys;
+        CHECK(!*amend(id, "movable=yes;env=A=1;priority=3") && world.keys == keys);
+        CHECK(first_task(id)->row.version != sched_find(s, id)->version);
+        s->level = level;
+        const char *refusal = amend(id, "movable=yes;env=A=2");
+        CHECK(level == LEVEL_KEPT_SPECS ? !*refusal : strstr(refusal, "upgrade finalize") != NULL);
+        CHECK(strcmp(sched_item_next(resume(id), SCHED_ENV, NULL), "A=1") == 0);
+    }
+}
+
+static void test_updates_leave_no_records_behind(void)
+{
+    reset(TABLES_LEVEL_NOW);
+    const uint64_t id = submit("env=A=1");
+    const uint32_t keys = world.keys;
+    for (uint32_t i = 0; i <= UINT16_MAX; i++) /* until the numbers wrap */
+        CHECK(!*amend(id, "env=A=2") && world.keys == keys + 1);
+    CHECK(sched_find(s, id)->version != first_task(id)->row.version);
+    exit_all(id, 1);
+    CHECK(job(id).state == JOB_FAILED && world.keys == keys);
+}
+
+static void test_a_requeue_overrides_a_preemption(void)
+{
+    reset(TABLES_LEVEL_NOW);
+    const uint64_t id = submit("movable=yes;cpu=1;node=1");
+    submit("cpu=1;node=1;priority=1");
+    CHECK_EQUAL(first_task(id)->row.stop, TASK_STOP_PREEMPT);
+    sched_requeue(s, sched_find(s, id), 0, UINT32_MAX, world.refusal);
+    CHECK_EQUAL(first_task(id)->row.stop, TASK_STOP_REQUEUE);
+}
+
+static void test_after_rank_pairs_indices(void)
+{
+    reset(TABLES_LEVEL_NOW);
+    const uint64_t first = submit("indices=1-2"), second = submit("indices=2;after-rank=1");
+    CHECK(!submit("indices=2-3;after-rank=1") && strstr(world.refusal, "no task with the index 3"));
+    tell(first_task(first), (struct task_news){.report.cause = EXIT_EXITED});
+    plan();
+    CHECK_EQUAL(job(second).running, 0);
+    exit_all(first, 0);
+    CHECK_EQUAL(job(second).running, 1);
+}
+
+static void test_a_rank_fails_if_its_partner_is_scaled_away(void)
+{
+    reset(TABLES_LEVEL_NOW);
+    const uint64_t first = submit("count=1000;max-running=1"), second = submit("count=1000;after-rank=1");
+    sched_scale(s, sched_find(s, first), 1, world.refusal);
+    exit_all(first, 0);
+    for (uint32_t pass = 0; pass < 4; pass++)
+        archive();
+    CHECK(job(second).running == 1 && job(second).failed == 999);
+}
+
+int main(void)
+{
+    RUN(test_a_saved_task_keeps_its_reservation_and_is_charged_for_it);
+    RUN(test_a_saved_task_follows_new_constraints_unless_they_strand_it);
+    RUN(test_a_job_that_was_updated_before_the_upgrade_continues);
+    RUN(test_updates_leave_no_records_behind);
+    RUN(test_a_requeue_overrides_a_preemption);
+    RUN(test_after_rank_pairs_indices);
+    RUN(test_a_rank_fails_if_its_partner_is_scaled_away);
+    return 0;
+}
