@@ -24,7 +24,7 @@ help:
 	@echo '$(SUBJECTS)' | fmt -w 100 | sed 's/^/                /'
 	@echo 'make check      format, lint, types, static analysis, ABI and manual; make format fixes what it can'
 	@echo 'make sim        more simulator seeds  (SEEDS= SEED=); also: sim-link sim-fs sim-undo explore'
-	@echo 'make mutants    check that the simulator finds each mutant  (ONLY=); also: mutants-link mutants-fs mutants-undo'
+	@echo 'make mutants    check that the simulator finds each mutant  (ONLY=); also: mutants-link mutants-fs mutants-undo mutants-jobs'
 	@echo 'make nemesis    inject faults into live QEMU clusters  (SECONDS= SEED=)'
 	@echo 'make fuzz       run the fuzz targets  (FUZZ_SECONDS= ONLY=); make coverage measures branch coverage'
 	@echo 'make bench      measure, and check the speed targets; make bench-peers compares with Linux'

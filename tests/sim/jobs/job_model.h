@@ -1,0 +1,79 @@
+/* Seeded sequences of every job command, on every kind of job. Tasks move, fail and are preempted, nodes die, and a new
+ * scheduler takes over at any commit. rules.c has what must hold. */
+#pragma once
+
+#include "world.h"
+
+#define JOBS_MAX        48u
+#define RANKS_MAX       (SCHED_SMALL_JOB + 4)
+#define ALLOCATIONS_MAX 4096u
+#define ALL_RANKS       UINT32_MAX
+#define COUNT(array)    ((uint32_t)(sizeof(array) / sizeof(array)[0]))
+
+/* What a node has read of a task's specification. */
+struct program {
+    uint64_t memory_bytes;
+    uint32_t millicores, undo, count;
+    char text[160]; /* its command, variables and files */
+};
+
+struct model_rank {
+    uint32_t allocation; /* in which it last ran; 0: it never has */
+    uint32_t forfeited;  /* its policy or a command has given up the work of all allocations up to this one */
+    uint64_t checkpoint; /* from which it can continue; 0: none */
+    bool has_succeeded;
+    struct program program;
+};
+
+struct model_job {
+    uint64_t id;
+    uint32_t first_index, index_step; /* step 0: it has no indices */
+    uint32_t seen_allocations;
+    bool has_started, has_succeeded, has_failed; /* at any time so far */
+    bool was_stopped, was_retried;
+    struct model_rank ranks[RANKS_MAX];
+    struct {
+        uint16_t queued_by; /* the number of a scheduler */
+        bool is_due, is_stored;
+    } attempts[ALLOCATIONS_MAX];
+};
+
+/* main.c */
+extern bool has_faults;
+uint32_t draw(uint32_t bound);
+void trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
+_Noreturn void violated(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Plans and checks. False: the change may not have been committed. */
+bool settle(void);
+
+/* commands.c */
+void send_message(void);
+void send_submission(void);
+
+/* options.c. Both return NULL if the options exclude each other. The result is valid until the next call. */
+const struct sched_spec *draw_submission(void);
+const struct sched_spec *draw_update(const struct sched_job *job);
+/* NULL: there is none. */
+struct sched_job *draw_job(void);
+
+/* nodes.c */
+void nodes_reset(void);
+void node_synchronize(uint32_t node);
+void node_work(uint32_t node);
+void node_lose(uint32_t node);
+void node_boot(uint32_t node);
+
+/* rules.c: what commands and nodes have done, which they tell before the scheduler plans. */
+void rules_reset(void);
+struct model_job *model_of(uint64_t id);
+struct model_rank *rank_of(const struct task_row *row);
+void forfeit(const struct sched_job *job, uint32_t rank);
+void note_end(const struct task_row *row, uint32_t cause, uint32_t code);
+void note_archive(void);
+void check_dependencies(const struct task_row *row, const struct sched_spec *spec);
+void check_beginning(const struct task_row *row, const struct program *program);
+void check_continuation(const struct task_row *row, const struct program *program);
+void check_state(void);
+void check_history(void);
+/* A job with a task that could continue from a checkpoint; 0: none. */
+uint64_t job_with_checkpoint(void);

@@ -1,0 +1,264 @@
+/* Model nodes. Each acts on the rows that it has last read, and repeats a report until it is committed.
+ * tests/host/sched/test_moves.c covers lost and late answers within a move. */
+#include "job_model.h"
+
+#define TASKS_MAX 128u
+
+struct task {
+    struct task_row row, arrival; /* `arrival.node` is 0 unless it is being sent */
+    struct program program;
+    uint64_t limit_ms;
+    bool is_movable, has_journal, is_service, runs;
+    uint32_t cause, code; /* once it has ended */
+};
+
+static struct node {
+    struct task tasks[TASKS_MAX];
+    uint32_t count;
+    uint64_t position;
+} nodes[NODES + 1];
+static uint64_t last_fence, last_checkpoint;
+
+void nodes_reset(void)
+{
+    for (uint32_t n = 1; n <= NODES; n++)
+        nodes[n].position = nodes[n].count = 0;
+    last_fence = NODES;
+    last_checkpoint = 0;
+    s->cpu_features[NODES - 1] = draw(3) == 0;
+}
+
+void node_boot(uint32_t node)
+{
+    trace("node %u boots", node);
+    world.fences[node] = ++last_fence;
+}
+
+void node_lose(uint32_t node)
+{
+    trace("node %u is lost", node);
+    for (const struct sched_task *task = s->on_node[node - 1]; task; task = task->next_on_node)
+        note_end(&task->row, EXIT_NODE_LOST, 0);
+    world.fences[node] = nodes[node].count = 0;
+}
+
+static void say(const struct task *task, const char *what)
+{
+    const struct task_row *row = &task->row;
+    trace("job %" PRIu64 " rank %u %s (allocation %u on node %u, version %u, stop %u, flags %u, cause %u, code %u)",
+          row->job, row->rank, what, row->allocation, row->node, row->version, row->stop, row->flags, task->cause,
+          task->code);
+}
+
+/* ---- the exchange with the scheduler ---- */
+
+static struct program program_of(const struct task_row *row, const struct sched_spec *spec)
+{
+    static const char tags[] = {SCHED_ARG, SCHED_ENV, SCHED_FILE, SCHED_IMAGE, SCHED_STDOUT, SCHED_GIVEN_DIRECTORY};
+    struct program program = {spec->memory_bytes, spec->millicores, spec->undo, row->count, ""};
+    for (uint32_t i = 0, used = 0; i < COUNT(tags); i++) {
+        const char *item = sched_item_next(spec, tags[i], NULL);
+        if (item && strlen(item) > SCHED_HASH_CHARS)
+            item += SCHED_HASH_CHARS;
+        used += (uint32_t)snprintf(program.text + used, sizeof program.text - used, "%s;", item ? item : "");
+    }
+    return program;
+}
+
+static struct task *accept(const struct task_row *row)
+{
+    struct node *node = &nodes[row->node];
+    const struct sched_job *job = sched_find(s, row->job);
+    struct task *task = node->tasks;
+    while (task < node->tasks + node->count && (task->row.job != row->job || task->row.allocation != row->allocation))
+        task++;
+    if (task == node->tasks + node->count) {
+        const struct sched_spec *spec = &sched_version(job, row->version)->spec;
+        CHECK(node->count++ < TASKS_MAX);
+        *task = (struct task){.row = *row,
+                              .program = program_of(row, spec),
+                              .limit_ms = spec->timeout_ms,
+                              .is_movable = spec->movable,
+                              .has_journal = spec->checkpoint_ms,
+                              .is_service = spec->restart == JOB_RESTART_ALWAYS};
+        if (!row->stop)
+            check_dependencies(row, spec);
+    }
+    if (row->flags & TASK_AMENDED || row->version != task->row.version)
+        task->limit_ms = job->spec.timeout_ms;
+    task->row = *row;
+    return task;
+}
+
+static void report(const struct task *task)
+{
+    const struct task_row *row = &task->row;
+    const struct task_news news = {.report = {row->job, 1, row->allocation, task->code, task->cause, 0}, .healthy = 1};
+    sched_news(s, row->node, row->fence, &news);
+}
+
+static void check_tasks(const struct node *node)
+{
+    uint64_t memory_bytes = 0, millicores = 0;
+    for (const struct task *task = node->tasks; task < node->tasks + node->count; task++) {
+        const struct job_node_row *size = &s->nodes[task->row.node - 1];
+        memory_bytes += task->program.memory_bytes;
+        millicores += task->program.millicores;
+        if (memory_bytes > size->memory_bytes || millicores > size->millicores)
+            violated("node %u is overcommitted", task->row.node);
+        if (memory_bytes > size->memory_reserved || millicores > size->millicores_reserved)
+            violated("the tasks on node %u have more than is reserved", task->row.node);
+        if (!task->is_service && task->limit_ms != sched_find(s, task->row.job)->spec.timeout_ms)
+            violated("job %" PRIu64 " rank %u has an old time limit", task->row.job, task->row.rank);
+    }
+}
+
+void node_synchronize(uint32_t n)
+{
+    struct node *node = &nodes[n];
+    struct task_row rows[TASKS_MAX];
+    for (const struct task *task = node->tasks; task < node->tasks + node->count; task++)
+        if (task->cause)
+            note_end(&task->row, task->cause, task->code);
+    do {
+        for (const struct task *task = node->tasks; task < node->tasks + node->count; task++)
+            if (task->runs || task->cause)
+                report(task);
+    } while (!settle());
+    for (uint32_t i = node->count; i--;)
+        if (node->tasks[i].cause)
+            node->tasks[i] = node->tasks[--node->count];
+    const uint32_t count = sched_changes(s, n, world.fences[n], &node->position, rows, TASKS_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        accept(&rows[i]);
+    check_tasks(node);
+}
+
+/* ---- tasks ---- */
+
+static void end(struct task *task, uint32_t cause, uint32_t code)
+{
+    task->cause = cause;
+    task->code = code;
+    say(task, "ends");
+}
+
+static bool commit_step(const struct task *task, enum move_event event, uint64_t checkpoint, struct move_row *move)
+{
+    const struct task_row *row = &task->row;
+    err_t err;
+    do
+        err = sched_move_step(s, row->node, row->fence, row->job, row->allocation, event, checkpoint, "", move);
+    while (!settle());
+    return !err;
+}
+
+static bool commit_direct(const struct task_row *row, enum direct_event event, struct direct_answer *answer)
+{
+    const struct direct_report direct = {
+        .fence = row->fence, .job = row->job, .node = row->node, .allocation = row->allocation, .event = event};
+    err_t err;
+    do
+        err = sched_direct_step(s, &direct, answer);
+    while (!settle());
+    return !err;
+}
+
+static void start(struct task *task)
+{
+    struct move_row move = {0};
+    if (task->row.stop) {
+        end(task, task->is_movable && task->row.stop == TASK_STOP_PREEMPT ? TASK_MOVED : EXIT_KILLED, 0);
+    } else if (task->row.flags & TASK_RESUMING) {
+        if (has_faults && draw(10) == 0)
+            end(task, TASK_NOT_RESTORED, 0);
+        else if (!commit_step(task, MOVE_QUERY, 0, &move) || !commit_step(task, MOVE_RESUMED, move.checkpoint, &move))
+            end(task, TASK_MOVED, 0);
+    }
+    if (task->cause)
+        return;
+    task->runs = true;
+    say(task, move.checkpoint ? "continues" : "begins");
+    if (move.checkpoint)
+        check_continuation(&task->row, &task->program);
+    else
+        check_beginning(&task->row, &task->program);
+    rank_of(&task->row)->checkpoint = task->has_journal ? move.checkpoint : 0;
+}
+
+static void save(struct task *task, enum move_event event)
+{
+    struct move_row move;
+    if (!commit_step(task, event, ++last_checkpoint, &move))
+        return;
+    say(task, "is saved");
+    rank_of(&task->row)->checkpoint = last_checkpoint;
+    if (event == MOVE_LEFT)
+        end(task, TASK_MOVED, 0);
+}
+
+static void leave(struct task *task)
+{
+    struct move_row move;
+    struct direct_answer answer;
+    if (has_faults && draw(8) == 0) {
+        say(task, "cannot be saved");
+        commit_step(task, MOVE_REFUSED, 0, &move);
+        if (task->row.stop)
+            end(task, EXIT_KILLED, 0);
+    } else if (!task->row.stop && draw(2) && commit_direct(&task->row, DIRECT_BEGIN, &answer) && answer.arrival.node) {
+        task->arrival = answer.arrival;
+    } else {
+        save(task, MOVE_LEFT);
+    }
+}
+
+/* True: the task is on its new node. */
+static bool arrive(struct task *task)
+{
+    struct direct_answer answer;
+    const struct task_row arrival = task->arrival;
+    task->arrival.node = 0;
+    if (arrival.fence != world.fences[arrival.node] || !commit_direct(&arrival, DIRECT_ARRIVE, &answer)) {
+        CHECK(commit_direct(&task->row, DIRECT_STAY, &answer));
+        return false;
+    }
+    struct task *copy = accept(&arrival);
+    copy->runs = true;
+    say(copy, "arrives");
+    check_continuation(&arrival, &copy->program);
+    return true;
+}
+
+static void run(struct task *task)
+{
+    const struct task_row *row = &task->row;
+    const bool is_short = row->count > SCHED_SMALL_JOB;
+    if (row->stop && !(task->is_movable && row->stop == TASK_STOP_PREEMPT)) {
+        end(task, EXIT_KILLED, 0);
+    } else if (!has_faults || draw(is_short ? 2 : 12) == 0) {
+        end(task, EXIT_EXITED, has_faults && draw(3) == 0);
+    } else if (row->stop || row->flags & TASK_LEAVING) {
+        leave(task);
+    } else if (task->has_journal && draw(3) == 0) {
+        CHECK(!sched_reach(s, row->node, row->fence, row->job, row->allocation, last_checkpoint, draw(2),
+                           &(uint32_t){0}));
+        save(task, MOVE_SAVED);
+    }
+}
+
+void node_work(uint32_t n)
+{
+    struct node *node = &nodes[n];
+    for (uint32_t i = node->count; i--;) {
+        struct task *task = &node->tasks[i];
+        if (task->cause)
+            continue;
+        if (!task->runs)
+            start(task);
+        else if (!task->arrival.node)
+            run(task);
+        else if (arrive(task))
+            *task = node->tasks[--node->count];
+    }
+}

@@ -1,0 +1,173 @@
+/* The specifications that the model submits. The keys come from the scheduler's table, and each needs values here. */
+#include "job_model.h"
+
+#define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+static const char *const keys[] = {
+#include <job_options.def>
+};
+
+/* JOB stands for the id of any job. */
+static const struct sample {
+    const char *key, *values[4];
+} samples[] = {
+    {"name", {"a", "b"}},
+    {"count", {"1", "3", "5"}},
+    {"mem", {"8M", "40M", "90M"}},
+    {"cpu", {"0.25", "0.5", "1"}},
+    {"timeout", {"10m", "1h", "2h"}},
+    {"restart", {"never", "on-failure", "always"}},
+    {"retries", {"0", "2"}},
+    {"priority", {"-1", "0", "3"}},
+    {"placement", {"pack", "spread"}},
+    {"per-node", {"1", "2"}},
+    {"node", {"1", "3"}},
+    {"require", {"fast"}},
+    {"avoid", {"a", "job"}},
+    {"after", {"JOB"}},
+    {"env", {"A=1", "A=2", "A=3"}},
+    {"file", {HASH "a", HASH "b"}},
+    {"image", {HASH "a", HASH "b"}},
+    {"each", {"a"}},
+    {"max-running", {"1", "2"}},
+    {"max-fails", {"1", "2"}},
+    {"after-any", {"JOB"}},
+    {"after-start", {"JOB"}},
+    {"after-failure", {"JOB"}},
+    {"after-rank", {"JOB"}},
+    {"partition", {"part"}},
+    {"singleton", {"yes", "no"}},
+    {"hold", {"yes"}},
+    {"begin", {"now", "+5s", "+24h"}},
+    {"warn", {"USR1@9s"}},
+    {"cron", {"* * * * *"}},
+    {"grace", {"1s", "1m"}},
+    {"health", {"true"}},
+    {"health-wait", {"5s"}},
+    {"overlap", {"yes", "no"}},
+    {"mpi", {"yes", "no"}},
+    {"movable", {"yes", "no"}},
+    {"checkpoint", {"1s", "1h"}},
+    {"undo", {"always", "never"}},
+    {"directory", {"/data", "scratch"}},
+    {"inherit-env", {"yes"}},
+    {"env-file", {"a"}},
+    {"input", {"/a"}},
+    {"output", {"/a", "/b"}},
+    {"error", {"/a"}},
+    {"append", {"yes"}},
+    {"title", {"a"}},
+    {"note", {"a=1"}},
+    {"indices", {"1-4", "2-4:2", "0-3", "2-3"}},
+    {"nodes", {"2"}},
+    {"exclusive", {"yes", "no"}},
+    {"rerun-lost", {"yes", "no"}},
+    {"command", {"one", "two"}},
+};
+
+/* KEY alone takes any of its values. */
+static const char *const kinds[] = {
+    "count",
+    "count;restart=on-failure",
+    "count=66;max-running=8",
+    "count=66;restart=on-failure;mem=40M",
+    "count;movable=yes",
+    "count;movable=yes;mem",
+    "count;checkpoint",
+    "count=5;checkpoint;cpu;max-fails",
+    "count;checkpoint;restart=on-failure",
+    "indices;checkpoint",
+    "indices",
+    "indices;after-rank",
+    "count;after-rank;movable=yes",
+    "count=66;after-rank",
+    "after",
+    "count;restart=always",
+    "count;restart=always;checkpoint",
+    "restart=always;movable=yes",
+    "count=3;mpi=yes;restart",
+    "nodes",
+    "cron",
+    "count;priority=5;mem=90M",
+};
+
+/* Drawn more often than the rest. */
+static const char *const common_updates[] = {"priority", "timeout", "mem",   "cpu",
+                                             "command",  "node",    "begin", "max-fails"};
+
+static struct sched_draft draft;
+
+struct sched_job *draw_job(void)
+{
+    if (s->queue_count && draw(4))
+        return s->queue[draw(s->queue_count)];
+    return s->job_count ? s->jobs[draw(s->job_count)] : NULL;
+}
+
+static const char *draw_value(const char *key)
+{
+    static char id[24];
+    const struct sample *sample = samples;
+    while (strcmp(sample->key, key) != 0)
+        if (++sample == samples + COUNT(samples))
+            violated("the model has no values for the option %s", key);
+    const char *value = NULL;
+    while (!value)
+        value = sample->values[draw(COUNT(sample->values))];
+    if (strcmp(value, "JOB") != 0)
+        return value;
+    const struct sched_job *other = draw_job();
+    snprintf(id, sizeof id, "%" PRIu64, other ? other->id : 1);
+    return id;
+}
+
+static bool set(const char *key, const char *value)
+{
+    value = value ? value : draw_value(key);
+    trace("    --%s %s", key, value);
+    if (strcmp(key, "begin") == 0)
+        return sched_read_begin(value, s->now_s, &draft.spec.begin_s);
+    return sched_draft_option(&draft, key, value);
+}
+
+/* Takes the items of `base` whose tags the draft lacks. */
+static const struct sched_spec *complete(const struct sched_spec *base)
+{
+    const struct sched_spec given = draft.spec;
+    SCHED_EACH_ITEM(item, base, 0)
+    {
+        if (!sched_item_next(&given, sched_item_tag(item), NULL))
+            CHECK(sched_draft_add(&draft, sched_item_tag(item), item));
+    }
+    return sched_draft_check(&draft) ? &draft.spec : NULL;
+}
+
+const struct sched_spec *draw_submission(void)
+{
+    char text[64], *rest = text;
+    _Static_assert(COUNT(keys) == COUNT(samples), "each option has values");
+    snprintf(text, sizeof text, "%s", kinds[draw(COUNT(kinds))]);
+    sched_draft_init(&draft);
+    draft.spec.classes = draw(2) ? CLASS_ADMIN : OWNER_ACCOUNT_FIRST << ACCOUNT_SHIFT;
+    for (char *value; (value = strsep(&rest, ";"));) {
+        const char *key = strsep(&value, "=");
+        CHECK(set(key, value));
+    }
+    while (draw(2))
+        if (!set(keys[draw(COUNT(keys))], NULL))
+            return NULL;
+    return complete(spec_of(""));
+}
+
+const struct sched_spec *draw_update(const struct sched_job *job)
+{
+    sched_draft_init(&draft);
+    draft.spec = job->spec;
+    draft.spec.items = draft.items;
+    draft.spec.items_bytes = 0;
+    do {
+        if (!set(draw(2) ? keys[draw(COUNT(keys))] : common_updates[draw(COUNT(common_updates))], NULL))
+            return NULL;
+    } while (draw(3) == 0);
+    return complete(&job->spec);
+}

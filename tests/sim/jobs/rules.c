@@ -1,0 +1,250 @@
+/* What must hold, whatever the commands:
+ *
+ *   1. A task starts from its beginning only when its policy or a command says so, and never while its job is held.
+ *   2. No good checkpoint is dropped, and a task continues with the specification that it started with.
+ *   3. Nothing starts before its dependency.
+ *   4. A job succeeds only if all its tasks have, and the history gets every attempt of a small job.
+ *
+ * main.c checks that saved tasks continue and that every job ends. nodes.c checks reservations and time limits. */
+#include "job_model.h"
+
+#include <sched/indices.h>
+
+#define RANK_FORMAT "job %" PRIu64 " rank %u"
+
+static struct model_job jobs[JOBS_MAX];
+static uint32_t job_count;
+
+struct model_job *model_of(uint64_t id)
+{
+    for (uint32_t i = 0; i < job_count; i++)
+        if (jobs[i].id == id)
+            return &jobs[i];
+    CHECK(job_count < JOBS_MAX);
+    struct model_job *model = memset(&jobs[job_count++], 0, sizeof *model);
+    model->id = id;
+    return model;
+}
+
+struct model_rank *rank_of(const struct task_row *row)
+{
+    return &model_of(row->job)->ranks[row->rank];
+}
+
+static bool is_allocated(const struct task_row *row)
+{
+    return row->state == TASK_PLACED || row->state == TASK_RUNNING;
+}
+
+/* ---- 1. beginnings ---- */
+
+void forfeit(const struct sched_job *job, uint32_t rank)
+{
+    struct model_job *model = model_of(job->id);
+    for (uint32_t each = 0; each < RANKS_MAX; each++)
+        if (each == rank || rank == ALL_RANKS || job->spec.mpi)
+            model->ranks[each].forfeited = job->allocations;
+}
+
+void note_end(const struct task_row *row, uint32_t cause, uint32_t code)
+{
+    const struct sched_job *job = sched_find(s, row->job);
+    const struct sched_spec *spec = &job->spec;
+    struct model_rank *rank = rank_of(row);
+    const bool is_lost = cause == EXIT_NODE_LOST || (cause == EXIT_KILLED && row->stop == TASK_STOP_PREEMPT);
+    const bool has_journal = sched_version(job, row->version)->spec.checkpoint_ms;
+    CHECK(row->allocation < ALLOCATIONS_MAX);
+    model_of(row->job)->attempts[row->allocation].is_due =
+        s->level >= LEVEL_KEPT_ATTEMPTS && job->count <= SCHED_SMALL_JOB;
+    if (is_lost ? rank->checkpoint != 0 : cause != EXIT_EXITED)
+        return;
+    rank->checkpoint = 0;
+    rank->has_succeeded = !is_lost && code == 0;
+    if (spec->restart == JOB_RESTART_ALWAYS || (spec->restart == JOB_RESTART_ON_FAILURE && !rank->has_succeeded) ||
+        (is_lost && (spec->rerun_lost || has_journal)))
+        forfeit(job, row->rank);
+}
+
+/* Preemption and a drain replace a task that cannot be saved, and a service's update replaces any. */
+static void note_policy(const struct sched_job *job, const struct sched_task *task)
+{
+    const bool is_drained = world.drained[task->row.node] && job->spec.restart == JOB_RESTART_ALWAYS;
+    if (job->previous || (task->row.stop == TASK_STOP_PREEMPT && !task->move) ||
+        (is_drained && (!task->move || task->move->row.refused)))
+        forfeit(job, task->row.rank);
+}
+
+void check_beginning(const struct task_row *row, const struct program *program)
+{
+    struct model_rank *rank = rank_of(row);
+    if (rank->allocation > rank->forfeited && rank->allocation < row->allocation)
+        violated(RANK_FORMAT " starts again, which neither its policy nor a command says", row->job, row->rank);
+    *rank = (struct model_rank){.allocation = row->allocation, .forfeited = rank->forfeited, .program = *program};
+}
+
+static void check_hold(const struct sched_job *job, struct model_job *model)
+{
+    for (const struct sched_task *task = job->tasks; task && job->spec.hold; task = task->next) {
+        const bool continues = task->move && (task->move->row.checkpoint || task->row.cause == TASK_MOVED);
+        if (task->row.allocation > model->seen_allocations && !continues && task != job->successor)
+            violated(RANK_FORMAT " starts although its job is held", job->id, task->row.rank);
+    }
+    model->seen_allocations = job->allocations;
+}
+
+/* ---- 2. checkpoints ---- */
+
+void check_continuation(const struct task_row *row, const struct program *program)
+{
+    struct model_rank *rank = rank_of(row);
+    const struct program *own = &rank->program;
+    if (own->memory_bytes != program->memory_bytes || own->millicores != program->millicores ||
+        own->undo != program->undo || own->count != program->count || strcmp(own->text, program->text) != 0)
+        violated(RANK_FORMAT " continues with another specification", row->job, row->rank);
+    rank->allocation = row->allocation;
+}
+
+static bool has_good_checkpoint(const struct sched_job *job, const struct model_rank *rank)
+{
+    return rank->checkpoint && rank->allocation > rank->forfeited && !job->stopped;
+}
+
+static void check_checkpoints(const struct sched_job *job, const struct model_job *model)
+{
+    const struct sched_task *task = job->tasks;
+    for (uint32_t rank = 0; rank < RANKS_MAX; rank++) {
+        while (task && task->row.rank < rank)
+            task = task->next;
+        const uint64_t kept = task && task->row.rank == rank ? task->move->row.checkpoint : 0;
+        if (has_good_checkpoint(job, &model->ranks[rank]) && kept < model->ranks[rank].checkpoint)
+            violated(RANK_FORMAT " has lost its checkpoint", job->id, rank);
+    }
+}
+
+uint64_t job_with_checkpoint(void)
+{
+    for (uint32_t i = 0; i < s->job_count; i++)
+        for (const struct sched_task *task = s->jobs[i]->tasks; task; task = task->next)
+            if (has_good_checkpoint(s->jobs[i], rank_of(&task->row)))
+                return task->row.job;
+    return 0;
+}
+
+/* ---- 3. dependencies ---- */
+
+static uint32_t index_of(const struct model_job *model, uint32_t rank)
+{
+    return model->index_step ? model->first_index + rank * model->index_step : rank;
+}
+
+static bool partner_has_succeeded(const struct model_job *own, uint32_t rank, const struct model_job *other)
+{
+    if (!own->index_step)
+        return other->ranks[rank].has_succeeded;
+    for (uint32_t theirs = 0; theirs < RANKS_MAX; theirs++)
+        if (index_of(other, theirs) == index_of(own, rank))
+            return other->ranks[theirs].has_succeeded;
+    return false;
+}
+
+static bool is_met(const struct task_row *row, char tag, const struct model_job *other)
+{
+    const struct model_job *own = model_of(row->job);
+    if (own->was_retried && !sched_find(s, other->id)) /* a retry no longer waits for a job that was removed */
+        return true;
+    switch (tag) {
+    case SCHED_AFTER:
+        return other->has_succeeded;
+    case SCHED_AFTER_FAILURE:
+        return other->has_failed;
+    case SCHED_AFTER_ANY:
+        return other->has_succeeded || other->has_failed;
+    case SCHED_AFTER_START:
+        return other->has_started;
+    case SCHED_AFTER_RANK:
+        return partner_has_succeeded(own, row->rank, other);
+    default:
+        violated("the model has no rule for the dependency '%c'", tag);
+    }
+}
+
+void check_dependencies(const struct task_row *row, const struct sched_spec *spec)
+{
+    if (spec->restart == JOB_RESTART_ALWAYS && row->allocation > 1) /* its update does not make a service wait again */
+        return;
+    SCHED_EACH_ITEM(item, spec, 0)
+    {
+        const char tag = sched_item_tag(item);
+        if (sched_tag_is_dependency(tag) && !is_met(row, tag, model_of(sched_job_id(item))))
+            violated(RANK_FORMAT " starts before its dependency '%c' on job %s", row->job, row->rank, tag, item);
+    }
+}
+
+/* ---- 4. results ---- */
+
+static void check_result(const struct sched_job *job, struct model_job *model)
+{
+    const bool has_succeeded = job->finished && !job->stopped && !job->failed;
+    if (job->stopped && !model->was_stopped && !job->failed_dependency)
+        violated("job %" PRIu64 " is stopped without a command", job->id);
+    for (uint32_t rank = 0; rank < job->count && has_succeeded && !model->has_succeeded; rank++)
+        if (!model->ranks[rank].has_succeeded)
+            violated(RANK_FORMAT " has not succeeded, but its job has", job->id, rank);
+    model->has_started |= job->allocations || job->last_run || job->finished;
+    model->has_succeeded |= has_succeeded;
+    model->has_failed |= job->finished && !has_succeeded;
+}
+
+static bool queue_attempt(const struct sched_job *job, const struct task_attempt *attempt)
+{
+    model_of(job->id)->attempts[attempt->allocation].queued_by = (uint16_t)world.schedulers;
+    return true;
+}
+
+void note_archive(void)
+{
+    sched_archive_begin(s);
+    for (uint32_t i = 0; i < s->job_count; i++) {
+        struct model_job *model = model_of(s->jobs[i]->id);
+        for (uint32_t n = 1; n <= s->jobs[i]->allocations; n++)
+            model->attempts[n].is_stored |= model->attempts[n].queued_by == world.schedulers;
+    }
+    sched_archive_end(s);
+}
+
+void check_history(void)
+{
+    for (uint32_t i = 0; i < s->job_count; i++) {
+        const struct model_job *model = model_of(s->jobs[i]->id);
+        for (uint32_t n = 1; n <= s->jobs[i]->allocations; n++)
+            if (model->attempts[n].is_due && !model->attempts[n].is_stored)
+                violated("the history of job %" PRIu64 " lacks allocation %u", model->id, n);
+    }
+}
+
+void check_state(void)
+{
+    for (uint32_t i = 0; i < s->job_count; i++) {
+        const struct sched_job *job = s->jobs[i];
+        struct model_job *model = model_of(job->id);
+        const char *indices = model->index_step ? NULL : sched_item_next(&job->spec, SCHED_INDICES, NULL);
+        struct sched_range range;
+        if (indices && sched_range_next(&indices, &range)) {
+            model->first_index = range.first;
+            model->index_step = range.step;
+        }
+        for (const struct sched_task *task = job->tasks; task; task = task->next)
+            if (is_allocated(&task->row))
+                note_policy(job, task);
+        if (job->spec.movable)
+            check_checkpoints(job, model);
+        check_hold(job, model);
+        check_result(job, model);
+    }
+}
+
+void rules_reset(void)
+{
+    job_count = 0;
+    s->host.archive_attempt = queue_attempt;
+}
