@@ -182,7 +182,7 @@ def main():
         write(options.top)
         return
     failed = 0
-    for part in options.parts or [name for name in PARTS if name not in ("changed", "conditionals")]:
+    for part in options.parts or [name for name in PARTS if name != "changed"]:
         faults = PARTS[part](options.top)
         print("\n".join(faults + [f"check {part}: {'failed' if faults else 'ok'}"]), flush=True)
         failed += bool(faults)

@@ -164,7 +164,8 @@ uint32_t owner_allows(const struct sched *s, const struct sched_job *job, enum j
         const uint64_t fair = most / (job->spec.mpi ? job->spec.count : 1);
         if (limit == JOB_LIMIT_MEMORY && !spec->memory_bytes && each > fair)
             each = fair; /* an estimate never keeps a job out permanently */
-        const uint64_t count = uses[limit] < most ? (most - uses[limit]) / (each ? each : 1) : 0;
+        const uint64_t unused = uses[limit] < most ? most - uses[limit] : 0;
+        const uint64_t count = unused / (each ? each : 1);
         if (count < allowed) {
             allowed = (uint32_t)count;
             *limit_out = limit;

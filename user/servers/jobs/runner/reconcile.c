@@ -226,9 +226,11 @@ static uint64_t synchronize(void)
         acknowledge_reports();
     for (uint32_t i = 0; !err && i < answer.bytes / sizeof answer.rows[0]; i++)
         err = accept_allocation(&answer.rows[i], is_new_scheduler);
-    if (err)
+    if (err) {
         disconnect();
-    return err ? os_deadline_ms(RETRY_MS) : answer.more ? 0 : DEADLINE_NEVER;
+        return os_deadline_ms(RETRY_MS);
+    }
+    return answer.more ? 0 : DEADLINE_NEVER;
 }
 
 static void terminate(struct task *task)
@@ -282,7 +284,11 @@ static uint64_t review_tasks(uint64_t *report_at_out)
             next = earlier(next, supervise(task, now));
     }
     os_mutex_unlock(&runner.lock);
-    uint64_t quiet_at = all_done ? now : starting ? DEADLINE_NEVER : newest + LINGER_MS * 1000000ull;
+    uint64_t quiet_at = newest + LINGER_MS * 1000000ull;
+    if (all_done)
+        quiet_at = now;
+    else if (starting)
+        quiet_at = DEADLINE_NEVER;
     bool reports = oldest != DEADLINE_NEVER && scheduler;
     *report_at_out = reports ? earlier(quiet_at, oldest + LINGER_MAX_MS * 1000000ull) : DEADLINE_NEVER;
     return next;

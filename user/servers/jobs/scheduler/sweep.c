@@ -227,7 +227,9 @@ static uint32_t checkpoints_unused_up_to(uint64_t task)
     const struct movable *m = bsearch(&task, snapshot.movables, snapshot.movable_count, sizeof *m, compare);
     if (!m)
         m = bsearch(&of_job, snapshot.movables, snapshot.movable_count, sizeof *m, compare);
-    return m ? m->unused_up_to : id > snapshot.last_id ? 0 : UINT32_MAX;
+    if (m)
+        return m->unused_up_to;
+    return id > snapshot.last_id ? 0 : UINT32_MAX;
 }
 
 static bool note_movables(void)
