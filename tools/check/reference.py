@@ -6,6 +6,13 @@ STRING = r'"((?:[^"\\]|\\.)*)"'
 VALUE_KINDS = {"NAME": "up to 31 letters, digits and `._-/`", "MACHINES": "list", "ADDRESS": "address", "IPV4": "address",
                "IPV4_LIST": "list", "MAC": "MAC address", "ENDPOINT": "address and port", "HEX_32": "hex digits",
                "HOSTS": "list", "HOST_PORT": "host and port", "LABELS": "list"}
+STANDARD_TOOLS = {"80-tools.txt", "90-shell.txt"}
+# A link to its page replaces the details of these commands.
+DESCRIBED_IN = {command: page for page, names in {
+    "jobs.md": "run job", "../operations/membership-and-keys.md": "nodes key reboot poweroff",
+    "../operations/recovery.md": "raft",
+    "../operations/upgrade-and-backup.md": "upgrade backup", "../operations/hardware.md": "hw", "../operations/time.md": "clock",
+}.items() for command in names.split()}
 BLOCK = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.S)
 
 
@@ -21,8 +28,10 @@ def code_block(lines: list[str]) -> str:
 def command_section(entry: str) -> str:
     name, *lines = filter(None, entry.splitlines())
     usage = [line.removeprefix("usage: ") for line in lines if line.startswith("usage: ")]
-    examples = [line for line in lines if line.startswith("$ ")]
+    examples = [line for line in lines if line.startswith("$ ") and line != f"$ {name}"]
     summary, *details = (line for line in lines if not line.startswith(("usage: ", "$ ")))
+    if name in DESCRIBED_IN:
+        details, examples = [f"[Details]({DESCRIBED_IN[name]})."], []
     text = "\n".join([summary[0].upper() + summary[1:] + ".", *details]) + "\n"
     return "\n".join(filter(None, [f"### `{name}`\n", code_block(usage), text, code_block(examples)]))
 
@@ -30,6 +39,8 @@ def command_section(entry: str) -> str:
 def commands(top: Path) -> str:
     sections = []
     for page in sorted((top / "user/share/help").iterdir()):
+        if page.name in STANDARD_TOOLS:
+            continue
         title, *entries = re.split(r"^== ", page.read_text(), flags=re.M)
         sections += [f"#{title.strip()}\n", *map(command_section, entries)]
     return "\n".join(sections)
