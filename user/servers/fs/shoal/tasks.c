@@ -20,14 +20,14 @@ struct task {
     void *argument;
 };
 
-static struct os_mutex lock;
+static struct os_mutex tasks_lock;
 /* Wake-ups wait until the lock is free, since the woken threads need it. */
 static const uint32_t *wakes[WAKES_MAX];
 static uint32_t wake_count;
 
 void tasks_lock(void)
 {
-    os_mutex_lock(&lock);
+    os_mutex_lock(&tasks_lock);
 }
 
 void tasks_unlock(void)
@@ -36,7 +36,7 @@ void tasks_unlock(void)
     uint32_t count = wake_count;
     memcpy(words, wakes, count * sizeof *words);
     wake_count = 0;
-    os_mutex_unlock(&lock);
+    os_mutex_unlock(&tasks_lock);
     for (uint32_t i = 0; i < count; i++)
         os_futex_wake(words[i], UINT32_MAX);
 }
