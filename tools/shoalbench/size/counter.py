@@ -18,7 +18,7 @@ KERNEL = BUILD / "kernel.elf"
 KERNEL_LOCKS = {"kernel lock": "the_kernel_lock"}  # the variable
 KERNEL_THREADS = {"cluster thread": "thread_main", "reaper": "reaper_main"}  # the function at which it starts
 SERVERS = ["names", "process", "net", "virtio_net", "fsd", "imaged", "disks", "logstore", "virtio_blk"]
-SERVER_MUTEXES = {"fsd": "tasks_lock"}  # the os_mutex that serializes its threads; other servers count as one thread
+SERVER_MUTEXES = {"fsd": "tasks_mutex"}  # the os_mutex that serializes its threads; other servers count as one thread
 SHARED = [*KERNEL_LOCKS, *KERNEL_THREADS, *SERVERS]
 
 

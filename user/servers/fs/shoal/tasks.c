@@ -1,5 +1,5 @@
 /* Threads, memory, time and entropy for the file server and for SQLite.
- *   - A task is a thread. It holds `lock` whenever it runs, and releases it only inside UNLOCKED().
+ *   - A task is a thread. It holds `tasks_mutex` whenever it runs, and releases it only inside UNLOCKED().
  *   - A waiter reads the event's sequence under the lock and sleeps only if that is unchanged, so no wake-up is lost.
  *   - Allocation does not fail: without memory the server ends, and the supervisor restarts it. */
 #include "shoal/server.h"
@@ -20,14 +20,14 @@ struct task {
     void *argument;
 };
 
-static struct os_mutex tasks_lock;
+static struct os_mutex tasks_mutex;
 /* Wake-ups wait until the lock is free, since the woken threads need it. */
 static const uint32_t *wakes[WAKES_MAX];
 static uint32_t wake_count;
 
 void tasks_lock(void)
 {
-    os_mutex_lock(&tasks_lock);
+    os_mutex_lock(&tasks_mutex);
 }
 
 void tasks_unlock(void)
@@ -36,7 +36,7 @@ void tasks_unlock(void)
     uint32_t count = wake_count;
     memcpy(words, wakes, count * sizeof *words);
     wake_count = 0;
-    os_mutex_unlock(&tasks_lock);
+    os_mutex_unlock(&tasks_mutex);
     for (uint32_t i = 0; i < count; i++)
         os_futex_wake(words[i], UINT32_MAX);
 }
