@@ -135,8 +135,8 @@ static bool is_for_the_task(char tag)
 
 static bool runs_alike(const struct sched_spec *a, const struct sched_spec *b)
 {
-    for (char tag = 'A'; tag <= 'z'; tag++)
-        if (is_for_the_task(tag) && !sched_same_items(a, b, tag))
+    for (int tag = 'A'; tag <= 'z'; tag++)
+        if (is_for_the_task((char)tag) && !sched_same_items(a, b, (char)tag))
             return false;
     return same_reservation(a, b) && a->undo == b->undo;
 }
