@@ -156,6 +156,9 @@ def test_tasks_that_open_one_new_name_all_keep_their_files(sh):
     sh(f"cd /tmp; run --job --wait --node 1 -n 3 '{insert('ranks.db', '$SHOAL_RANK')}'")
     sh(f"run --job --wait --node 1 --movable '{insert('ranks.db', 3)}'")
     assert sh("for f in ranks.db*; do sqlite3 $f 'select v from r'; done | sort").split() == list("0123")
+    assert rows(sh, "ranks.db") == ["3"]
+    sh(f"run --job --wait --node 1 --movable -n 12 '{insert('ranks.db', 4)}'")
+    assert len(sh("ls ranks.db*").split()) == 10
 
 
 def test_a_copy_replaces_a_file_only_when_its_task_ends(sh, in_view):

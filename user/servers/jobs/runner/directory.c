@@ -16,6 +16,8 @@
 
 #include "runner.h"
 
+#define EARLIER_FILES_MAX 9u /* of one name */
+
 #define COPY_BYTES 65536u
 
 static bool works_in_tmp(const struct local_job *job)
@@ -113,8 +115,45 @@ static err_t move_to_free_name(const struct leaving *l, const char *path, const 
     return directory_rename_at(l->names, DEADLINE_NEVER, RENAME_FLAG_NO_REPLACE, path, target, l->names, l->names);
 }
 
-/* The task has opened the name and has not seen the target's contents. That is as intended if a task has left them. */
-static err_t keep_both(const struct leaving *l, const char *path, const char *target)
+static void count_replaced(struct leaving *l, const char *target)
+{
+    if (!l->replaced++)
+        strlcpy(l->first_replaced, target, sizeof l->first_replaced);
+}
+
+/* A task is not meant to see what other tasks have left, so the name is for the newest result. The number of earlier
+ * ones is limited, since an array would fill the node's memory with them. */
+static err_t supersede(struct leaving *l, const char *path, const char *target, char beside[STORE_PATH_MAX])
+{
+    err_t err = E_EXISTS;
+    for (uint32_t n = 1; n <= EARLIER_FILES_MAX && err == E_EXISTS; n++) {
+        snprintf(beside, STORE_PATH_MAX, "%s.~%u~", target, n);
+        err = move_to_free_name(l, target, beside);
+    }
+    if (err == E_EXISTS)
+        count_replaced(l, target);
+    else if (err)
+        return err;
+    else
+        output_note(l->task, "an earlier task's %s on node %u is now %s", target, l->task->row.node, beside);
+    return names_rename(l->names, DEADLINE_NEVER, path, target);
+}
+
+static err_t give_way(const struct leaving *l, const char *path, const char *target, char beside[STORE_PATH_MAX])
+{
+    snprintf(beside, STORE_PATH_MAX, "%s.~%llu.%u~", target, (unsigned long long)l->task->row.job,
+             l->task->row.allocation);
+    const err_t err = move_to_free_name(l, path, beside);
+    if (err)
+        return err;
+    output_note(l->task, "this task has not seen the contents of %s on node %u, so its own file is %s", target,
+                l->task->row.node, beside);
+    fail_to_keep(l->task, target, "it exists; use an absolute path to update it");
+    return E_OK;
+}
+
+/* The task has opened the name and has not seen the target's contents. */
+static err_t keep_both(struct leaving *l, const char *path, const char *target)
 {
     struct file_attributes own;
     bool is_left;
@@ -124,14 +163,7 @@ static err_t keep_both(const struct leaving *l, const char *path, const char *ta
     char *beside = malloc(STORE_PATH_MAX);
     if (!beside)
         return E_NO_MEMORY;
-    snprintf(beside, STORE_PATH_MAX, "%s.~%llu.%u~", target, (unsigned long long)l->task->row.job,
-             l->task->row.allocation);
-    err = move_to_free_name(l, path, beside);
-    if (!err)
-        output_note(l->task, "this task has not seen the contents of %s on node %u, so its own file is %s", target,
-                    l->task->row.node, beside);
-    if (!err && !is_left)
-        fail_to_keep(l->task, target, "it exists; use an absolute path to update it");
+    err = is_left ? supersede(l, path, target, beside) : give_way(l, path, target, beside);
     free(beside);
     return err;
 }
@@ -154,8 +186,8 @@ static err_t move_file(struct leaving *l, const char *path, const char *target)
     if (only_opened)
         return keep_both(l, path, target);
     err = names_rename(l->names, DEADLINE_NEVER, path, target);
-    if (!err && old.kind != FILE_DIRECTORY && !l->replaced++)
-        strlcpy(l->first_replaced, target, sizeof l->first_replaced);
+    if (!err && old.kind != FILE_DIRECTORY)
+        count_replaced(l, target);
     return err;
 }
 
