@@ -135,6 +135,15 @@ def in_view(sh, request):
     return lambda script: f"run --job --wait --name view --node 1 {request.param} '[ $SHOAL_RANK = 0 ] || exit 0; {script}'"
 
 
+@pytest.mark.parametrize("in_view", ["--movable"], indirect=True)
+def test_a_movable_task_fails_rather_than_replace_the_file_that_it_opens(sh, in_view):
+    sh(insert("v.db", 1))
+    sh(in_view(insert("v.db", 2)), status=1)
+    assert [rows(sh, name) for name in ("v.db", "v.db.~*")] == [["1"], ["2"]]
+    assert "use an absolute path" in sh("job logs view")
+
+
+@pytest.mark.parametrize("in_view", ["-n 2"], indirect=True)
 def test_a_task_updates_the_file_that_it_opens(sh, in_view):
     sh("; ".join(insert(name, 1) for name in ("v.db", "v.anew", "v.from")) + "; echo old | tee v.touched v.taken")
     sh(in_view(f"{insert('v.db', 2)}; touch v.touched; rm v.anew; {insert('v.anew', 2)}; mv v.from v.to; {insert('v.to', 2)}; "
@@ -167,7 +176,8 @@ def test_a_copy_replaces_a_file_only_when_its_task_ends(sh, in_view):
 
 
 def test_a_task_removes_nothing_from_tmp_through_its_scratch_directory(sh, in_view):
-    assert sh(f"echo old > v.file; {in_view('rm -f $SHOAL_SCRATCH/v.file; true')} > /dev/null 2>&1; cat v.file") == "old\n"
+    script = "f=$SHOAL_SCRATCH/v.file; rm -f $f; echo new 1<> $f; rm $f; cd $SHOAL_SCRATCH; rm -f v.file; true"
+    assert sh(f"echo old > v.file; {in_view(script)} > /dev/null 2>&1; cat v.file") == "old\n"
 
 
 def test_the_directory_can_be_given(sh):

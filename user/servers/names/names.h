@@ -149,8 +149,7 @@ enum view_use {
     VIEW_READ,   /* opens an existing file without changing it */
     VIEW_WRITE,  /* opens a file and keeps its contents */
     VIEW_CHANGE, /* removes or renames a name, or sets attributes */
-    VIEW_SHARE,  /* appends, and needs the old contents or an existing file */
-    VIEW_APPEND, /* only appends, and would create the file */
+    VIEW_SHARE,  /* appends */
     VIEW_CREATE,
     VIEW_CREATE_NEW, /* and fails if the name exists */
     VIEW_SECOND,     /* the new name of a rename */

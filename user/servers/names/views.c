@@ -7,9 +7,8 @@
  * matter.
  * - A listing has the scratch directory's names and the recorded ones. A task's `rm *` leaves the rest of /tmp alone.
  * - A request that needs a free name finds it taken by what /tmp has, unless a task has left that.
- * - The view of a movable task is its scratch directory itself. It does not see what any task has left. A file that it
- *   changes in /tmp cannot move, so it appends to a file of its own, and only reads the directories of /tmp. An
- *   absolute path may mean the scratch directory alone, so it removes and renames nothing in /tmp.
+ * - The view of a movable task is its scratch directory itself, and only reads /tmp: a file that it changed there could
+ *   not move, and a path may mean the scratch directory alone. It does not see what any task has left.
  *
  * So a task can open a name and get a new file, although /tmp has that name, or gets it later. The file's *origin*
  * records that, and the job server then replaces nothing with it.
@@ -66,29 +65,16 @@ uint32_t views_listed(uint32_t view, uint32_t record)
 
 /* ---- where a name is ---- */
 
-static bool movable_task_uses(const struct memfs_node *shared, const struct vfs_path *path, enum view_use use)
-{
-    if (shared->job || !request_mark(names.request).task) /* the mover's requests have no mark */
-        return false;
-    if (use <= VIEW_READ)
-        return true;
-    if (shared->kind == FILE_DIRECTORY)
-        return false;
-    if (use == VIEW_CHANGE || use == VIEW_CREATE_NEW)
-        return path->start != VFS_ROOT;
-    return use == VIEW_WRITE || use == VIEW_SHARE;
-}
-
-static bool leads_to_tmp(uint32_t view, const char *name, const struct vfs_path *path, enum view_use use)
+static bool leads_to_tmp(uint32_t view, const char *name, enum view_use use)
 {
     const uint32_t shared = in_tmp(name);
     if (child(views_scratch(view), name) != MEMFS_NONE)
         return false;
     if (use >= VIEW_SECOND) /* a file of /tmp stays there */
         return true;
-    if (names.fs.nodes[view].view == VIEW_ITSELF)
-        return shared != MEMFS_NONE && movable_task_uses(content_of(shared), path, use);
-    if (use == VIEW_SHARE || use == VIEW_APPEND || child(view, name) != MEMFS_NONE)
+    if (names.fs.nodes[view].view == VIEW_ITSELF) /* the mover's requests have no mark */
+        return use <= VIEW_READ && shared != MEMFS_NONE && !content_of(shared)->job && request_mark(names.request).task;
+    if (use == VIEW_SHARE || child(view, name) != MEMFS_NONE)
         return true;
     if (use == VIEW_CREATE || shared == MEMFS_NONE)
         return false;
@@ -107,7 +93,7 @@ uint32_t views_redirect(const struct vfs_path *path, const struct vfs_step *step
         use = VIEW_WRITE;
     memcpy(d->name, step->name, step->bytes);
     d->name[step->bytes] = 0;
-    if (!leads_to_tmp(view, d->name, path, use))
+    if (!leads_to_tmp(view, d->name, use))
         return views_scratch(view);
     d->view = view;
     d->is_recorded = use != VIEW_LOOK && use != VIEW_CHANGE && use != VIEW_CREATE_NEW;
@@ -121,7 +107,7 @@ enum view_use views_use_of_open(uint32_t flags)
     if (flags & OPEN_CREATE && flags & OPEN_TRUNCATE)
         return VIEW_CREATE;
     if (flags & OPEN_APPEND)
-        return flags & OPEN_CREATE && !(flags & OPEN_READ) ? VIEW_APPEND : VIEW_SHARE;
+        return VIEW_SHARE;
     return flags & (OPEN_WRITE | OPEN_CREATE) ? VIEW_WRITE : VIEW_READ;
 }
 
