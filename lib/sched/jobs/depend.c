@@ -5,7 +5,7 @@
  * The same holds for the rows of ranks, which stay until a later pass has seen them in the history.
  *
  * With SCHED_AFTER_RANK, each rank waits for the success of its *partner* in the other job. That is the task with the
- * same index, or with the same rank if the waiting job has no indices. A rank fails if its partner fails or never runs.
+ * same index, or with the same rank unless both jobs have indices. A rank fails if its partner fails or never runs.
  */
 #include "../private.h"
 
@@ -33,36 +33,52 @@ static const char *indices_of(const struct sched_spec *spec)
     return sched_item_next(spec, SCHED_INDICES, NULL);
 }
 
-/* The rank that has the same index in another list. Without a list, a rank is its own index. */
-static uint32_t rank_in(const char *to, const char *from, uint32_t rank)
+/* The rank of `to` that is paired with this rank of `from`, or NO_RANK. */
+static uint32_t rank_in(const struct sched_spec *to, const struct sched_spec *from, uint32_t rank)
 {
-    const uint32_t index = sched_rank_index(from, rank);
-    if (!to)
-        return index;
-    return sched_index_rank(to, index, &rank) ? rank : NO_RANK;
+    if (!indices_of(from) || !indices_of(to))
+        return rank;
+    return sched_index_rank(indices_of(to), sched_rank_index(indices_of(from), rank), &rank) ? rank : NO_RANK;
 }
 
 /* It is `other->count` or more if there is none. */
 static uint32_t partner_of(const struct sched_spec *spec, uint32_t rank, const struct sched_job *other)
 {
-    return indices_of(spec) ? rank_in(indices_of(&other->spec), indices_of(spec), rank) : rank;
+    return rank_in(&other->spec, spec, rank);
 }
 
-static uint32_t follower_of(const struct sched_job *job, const struct sched_task *theirs)
+struct cursor {
+    const char *rest;
+    struct sched_range range; /* `first` is the current index; UINT32_MAX after the last */
+    uint32_t taken;
+};
+
+static void advance(struct cursor *c)
 {
-    const char *own = indices_of(&job->spec);
-    return own ? rank_in(own, indices_of(&theirs->job->spec), theirs->row.rank) : theirs->row.rank;
+    c->taken++;
+    if (c->range.first < c->range.last)
+        c->range.first += c->range.step;
+    else if (!sched_range_next(&c->rest, &c->range))
+        c->range.first = UINT32_MAX;
 }
 
-/* The first rank from `first` on and below `count` that has no partner, or NO_RANK. */
+/* The first rank from `first` on and below `count` that has no partner, or NO_RANK. It reads each list once. */
 static uint32_t first_unpaired(const struct sched_spec *spec, uint32_t first, uint32_t count,
                                const struct sched_job *other)
 {
-    if ((!indices_of(spec) || sched_same_items(spec, &other->spec, SCHED_INDICES)) && first < other->count)
-        first = other->count;
-    for (uint32_t rank = first; rank < count; rank++)
-        if (partner_of(spec, rank, other) >= other->count)
+    struct cursor own = {.rest = indices_of(spec)}, theirs = {.rest = indices_of(&other->spec)};
+    if (!own.rest || !theirs.rest) {
+        const uint32_t rank = first > other->count ? first : other->count;
+        return rank < count ? rank : NO_RANK;
+    }
+    advance(&theirs);
+    for (uint32_t rank = 0; rank < count; rank++) {
+        advance(&own);
+        while (theirs.range.first < own.range.first)
+            advance(&theirs);
+        if (rank >= first && (theirs.range.first != own.range.first || theirs.taken > other->count))
             return rank;
+    }
     return NO_RANK;
 }
 
@@ -77,7 +93,7 @@ bool partners_admit(const struct sched *s, const struct sched_spec *spec, uint32
             REFUSE(refusal, "after-rank %s: that job is only in the history, or was removed", item);
         else if (other->spec.mpi || other->periodic || job_is_service(other))
             REFUSE(refusal, "after-rank %s: it is an MPI job, a periodic job or a service", item);
-        else if (unpaired != NO_RANK && indices_of(spec))
+        else if (unpaired != NO_RANK && indices_of(spec) && indices_of(&other->spec))
             REFUSE(refusal, "after-rank %s: it has no task with the index %u", item,
                    sched_rank_index(indices_of(spec), unpaired));
         else if (unpaired != NO_RANK)
@@ -153,7 +169,7 @@ uint64_t job_ranks_await(const struct sched *s, const struct sched_job *job)
 static void pass_on_failed_ranks(struct sched *s, struct sched_job *job, const struct sched_job *other)
 {
     for (const struct sched_task *theirs = other->tasks; theirs && !job->stopped; theirs = theirs->next) {
-        const uint32_t rank = rank_has_failed(theirs) ? follower_of(job, theirs) : NO_RANK;
+        const uint32_t rank = rank_has_failed(theirs) ? rank_in(&job->spec, &other->spec, theirs->row.rank) : NO_RANK;
         if (rank >= job->count)
             continue;
         struct sched_task *own = task_find(job, rank);

@@ -116,6 +116,16 @@ static void test_after_rank_pairs_indices(void)
     CHECK_EQUAL(job(second).running, 1);
 }
 
+static void test_after_rank_admits_any_subset_and_pairs_a_plain_array_by_rank(void)
+{
+    reset(TABLES_LEVEL_NOW);
+    submit("count=3");
+    submit("hold=yes;indices=0,2,4-40:4,2000-999999");
+    CHECK(submit("indices=1-3;after-rank=1") && submit("hold=yes;indices=0-4:2,8-40:8,2000-999998;after-rank=2"));
+    CHECK(!submit("indices=4-40:2;after-rank=2") && strstr(world.refusal, "index 6"));
+    CHECK(!submit("indices=2000-1000000;after-rank=2") && strstr(world.refusal, "index 1000000"));
+}
+
 static void test_a_rank_fails_if_its_partner_is_scaled_away(void)
 {
     reset(TABLES_LEVEL_NOW);
@@ -135,6 +145,7 @@ int main(void)
     RUN(test_updates_leave_no_records_behind);
     RUN(test_a_requeue_overrides_a_preemption);
     RUN(test_after_rank_pairs_indices);
+    RUN(test_after_rank_admits_any_subset_and_pairs_a_plain_array_by_rank);
     RUN(test_a_rank_fails_if_its_partner_is_scaled_away);
     return 0;
 }

@@ -134,12 +134,12 @@ uint64_t job_with_checkpoint(void)
 
 static uint32_t index_of(const struct model_job *model, uint32_t rank)
 {
-    return model->index_step ? model->first_index + rank * model->index_step : rank;
+    return model->first_index + rank * model->index_step;
 }
 
 static bool partner_has_succeeded(const struct model_job *own, uint32_t rank, const struct model_job *other)
 {
-    if (!own->index_step)
+    if (!own->index_step || !other->index_step)
         return other->ranks[rank].has_succeeded;
     for (uint32_t theirs = 0; theirs < RANKS_MAX; theirs++)
         if (index_of(other, theirs) == index_of(own, rank))
