@@ -58,6 +58,8 @@ void task_request_stop(struct sched *s, struct sched_task *task, enum task_stop 
     ASSERT(task_is_allocated(task) && reason != TASK_STOP_NONE);
     if (task->row.stop)
         return;
+    if (task->move && reason == TASK_STOP_PREEMPT) /* its node tries to save it before it terminates it */
+        task->move->row.refused = false;
     task->row.stop = (uint8_t)reason;
     task_announce(s, task);
     store_task(s, task);

@@ -107,9 +107,10 @@ bool moves_is_wanted(const struct sched_task *task)
            (!task->row.stop || task->row.stop == TASK_STOP_PREEMPT);
 }
 
-/* A preemption alone queues a task again only if it has lost nothing by it. A node terminates a preempted task only
- * after MOVE_REFUSED, so until then an end is the task's own. */
-static void settle_preemption(struct sched_task *task)
+/* A preemption alone queues a task again only if it has lost nothing by it. A node that has terminated the task reports
+ * TASK_NOT_SAVED. One of release 0.4 does not, so while it can be a member, any end after MOVE_REFUSED counts as that.
+ */
+static void settle_preemption(const struct sched *s, struct sched_task *task)
 {
     const struct move_row *move = &task->move->row;
     struct task_row *row = &task->row;
@@ -118,7 +119,7 @@ static void settle_preemption(struct sched_task *task)
         return;
     if (move->refused && !moves_is_wanted(task))
         return;
-    if (move->refused && row->cause < TASK_MOVED && row->cause != EXIT_NODE_LOST) {
+    if (s->level <= LEVEL_RECOVERY && move->refused && row->cause < TASK_MOVED && row->cause != EXIT_NODE_LOST) {
         row->cause = TASK_NOT_SAVED;
         row->code = 0;
     }
@@ -131,7 +132,7 @@ bool moves_continue(struct sched *s, struct sched_task *task, uint64_t *delay_ms
     struct task_row *row = &task->row;
     const bool was_resuming = row->flags & TASK_RESUMING, was_asked = row->cause == TASK_MOVED;
     if (row->stop == TASK_STOP_PREEMPT)
-        settle_preemption(task);
+        settle_preemption(s, task);
     const bool was_interrupted =
         row->cause == EXIT_NODE_LOST || row->cause == TASK_NOT_SAVED || row->stop == TASK_STOP_PREEMPT;
     const bool has_journal = task_spec(task)->checkpoint_ms;

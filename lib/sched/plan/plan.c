@@ -9,7 +9,8 @@
  *   - A job that is stopped or suspended gets no allocation. One that is held gets them only for tasks that move. */
 #include "../private.h"
 
-#define BACKFILL_DEPTH 128u /* blocked jobs of one owner that a pass tries node by node */
+#define BACKFILL_DEPTH 128u   /* blocked jobs of one owner that a pass tries node by node */
+#define RETRY_REST_MS  60000u /* for the remaining messages of one `job retry` */
 
 /* An upper bound of what is free, which rules out most of a long queue at once. */
 struct supply {
@@ -235,6 +236,8 @@ static void review_jobs(struct sched *s)
             gang_review(s, job);
         else if (job->previous || job->successor)
             service_review(s, job);
+        else if (job->retried && !job->allocated && s->now_ms - job->progress_ms >= RETRY_REST_MS)
+            job_finish_if_done(s, job); /* a retry of only some ranks can leave it at --max-fails */
     }
 }
 

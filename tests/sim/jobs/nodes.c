@@ -205,7 +205,7 @@ static void leave(struct task *task)
         say(task, "cannot be saved");
         commit_step(task, MOVE_REFUSED, 0, &move);
         if (task->row.stop)
-            end(task, EXIT_KILLED, 0);
+            end(task, TASK_NOT_SAVED, 0);
     } else if (!task->row.stop && draw(2) && commit_direct(&task->row, DIRECT_BEGIN, &answer) && answer.arrival.node) {
         task->arrival = answer.arrival;
     } else {

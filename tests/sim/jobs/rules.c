@@ -51,7 +51,7 @@ void note_end(const struct task_row *row, uint32_t cause, uint32_t code)
     const struct sched_job *job = sched_find(s, row->job);
     const struct sched_spec *spec = &job->spec;
     struct model_rank *rank = rank_of(row);
-    const bool is_lost = cause == EXIT_NODE_LOST || (cause == EXIT_KILLED && row->stop == TASK_STOP_PREEMPT);
+    const bool is_lost = cause == EXIT_NODE_LOST || cause == TASK_NOT_SAVED;
     const bool has_journal = sched_version(job, row->version)->spec.checkpoint_ms;
     CHECK(row->allocation < ALLOCATIONS_MAX);
     model_of(row->job)->attempts[row->allocation].is_due =
