@@ -16,6 +16,7 @@ $(GEN)/sim/job_options.def: lib/sched/spec/options.c
 
 $(JOBS_SIM_OWN:%.c=$(BUILD)/sim/%.o): SIM_CFLAGS += $(JOBS_SIM_CFLAGS)
 $(JOBS_SIM_OWN:%.c=$(BUILD)/sim/%.o): | $(JOBS_SIM_TABLES)
+lint-needs: $(JOBS_SIM_TABLES)
 $(JOBS_SIM): $(JOBS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 	@$(CLANG) $^ -o $@
 -include $(JOBS_SIM_OWN:%.c=$(BUILD)/sim/%.d)
