@@ -2,6 +2,7 @@
  * table that it replaces waits in a list, linked through the first entries. */
 #include <base/mem.h>
 #include <kernel/debug.h>
+#include <kernel/fast.h>
 #include <kernel/mm.h>
 #include <kernel/sched.h>
 
@@ -292,7 +293,7 @@ static uint64_t *find_run(const struct arch_aspace *as, uint64_t address, uint64
     return e;
 }
 
-static bool visit_entry(uint64_t *e, uint64_t address, page_visitor *visit, void *context)
+always_inline bool visit_entry(uint64_t *e, uint64_t address, page_visitor *visit, void *context)
 {
     struct page_entry entry = decode(address, *e);
     const uint32_t before = entry.flags;
