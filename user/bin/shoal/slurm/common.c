@@ -160,6 +160,12 @@ bool ignore_option(struct cli_parser *p, const struct cli_option *option, const 
     return true;
 }
 
+bool warn_of_option(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    slurm_warn("warning: --%s has no effect: %s", option->name, (const char *)option->context);
+    return true;
+}
+
 bool refuse_option(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
     slurm_die("--%s is not supported: %s", option->name, (const char *)option->context);
@@ -183,12 +189,14 @@ static bool read_clusters(struct cli_parser *p, const struct cli_option *option,
     return true;
 }
 
+bool slurm_is_verbose;
+
 const struct cli_option slurm_common[] = {
     {.name = "help", .read = show_help},
     {.name = "usage", .read = show_help},
     {.name = "version", .letter = 'V', .read = show_version},
     {.name = "clusters", .letter = 'M', .value = CLI_VALUE, .read = read_clusters},
-    IGNORED("verbose", 'v', CLI_NO_VALUE),
+    CLI_FLAG("verbose", 'v', &slurm_is_verbose),
     CLI_END,
 };
 
@@ -215,6 +223,36 @@ char **slurm_parse(char **words, const struct cli_option *options, unsigned rule
     fprintf(stderr, "Try \"%s --help\" for more information\n", command_name());
     warning_count = 0;
     exit(status);
+}
+
+static const struct cli_option *option_named(const struct cli_option *option, const char *name)
+{
+    for (; option->more || option->name || option->letter; option = option->more ? option->more : option + 1)
+        if (option->name && strcmp(option->name, name) == 0)
+            return option;
+    return NULL;
+}
+
+static bool turns_on(const char *value)
+{
+    uint64_t number;
+    return !value[0] || strcasecmp(value, "yes") == 0 || (cli_read_number(value, &number) && number);
+}
+
+void slurm_parse_variables(const char *prefix, const char *names, const struct cli_option *options)
+{
+    for (char **pair = split_list(names, ",="); *pair; pair += 2) {
+        const char *variable = brief_text("%s%s", prefix, pair[0]), *value = getenv(variable);
+        const struct cli_option *option = value ? option_named(options, pair[1]) : NULL;
+        if (!option || (option->value == CLI_VALUE && !value[0]) || (option->value == CLI_NO_VALUE && !turns_on(value)))
+            continue;
+        if (option->read == refuse_option) /* a profile may set it for all jobs */
+            slurm_warn("warning: %s has no effect: %s", variable, (const char *)option->context);
+        else if (option->value == CLI_NO_VALUE || !value[0])
+            slurm_parse((char *[]){text_of("--%s", option->name), NULL}, options, 0, 1);
+        else
+            slurm_parse((char *[]){text_of("--%s=%s", option->name, value), NULL}, options, 0, 1);
+    }
 }
 
 /* ---- users ---- */

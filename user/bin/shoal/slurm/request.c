@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <unistd.h>
 
+#include "waiting.h"
+
 #define WARNING_DEFAULT_S 60u
 #define NO_GPUS           "Shoal has no GPUs or other generic resources"
 
@@ -27,13 +29,6 @@ static bool warn_of_mail(struct cli_parser *p, const struct cli_option *option, 
 {
     if (strcasecmp(value, "none") != 0)
         slurm_warn("warning: --mail-type and --mail-user have no effect: Shoal sends no mail");
-    return true;
-}
-
-static bool warn_of_nice(struct cli_parser *p, const struct cli_option *option, const char *value)
-{
-    if (!value || strcmp(value, "0") != 0)
-        slurm_warn("warning: --nice has no effect; `#SHOAL --priority` orders jobs");
     return true;
 }
 
@@ -60,7 +55,6 @@ static const struct cli_option without_effect[] = {
     IGNORED("distribution", 'm', CLI_VALUE),
     IGNORED("get-user-env", 0, CLI_OPTIONAL_VALUE),
     IGNORED("hint", 0, CLI_VALUE),
-    IGNORED("kill-on-invalid-dep", 0, CLI_VALUE),
     IGNORED("mem-bind", 0, CLI_VALUE),
     IGNORED("ntasks-per-core", 0, CLI_VALUE),
     IGNORED("ntasks-per-socket", 0, CLI_VALUE),
@@ -72,13 +66,11 @@ static const struct cli_option without_effect[] = {
     IGNORED("spread-job", 0, CLI_NO_VALUE),
     IGNORED("switches", 0, CLI_VALUE),
     IGNORED("threads-per-core", 0, CLI_VALUE),
-    IGNORED("time-min", 0, CLI_VALUE),
     IGNORED("use-min-nodes", 0, CLI_NO_VALUE),
     IGNORED("wait-all-nodes", 0, CLI_VALUE),
     {.name = "mail-type", .value = CLI_VALUE, .read = warn_of_mail},
     {.name = "mail-user", .value = CLI_VALUE, .read = warn_of_mail},
-    {.name = "nice", .value = CLI_OPTIONAL_VALUE, .read = warn_of_nice},
-    CLI_MORE(slurm_common),
+    CLI_MORE(waiting_options),
 };
 
 static const struct cli_option unavailable[] = {
@@ -96,11 +88,9 @@ static const struct cli_option unavailable[] = {
     REFUSED("bb", 0, CLI_VALUE, "Shoal has no burst buffers"),
     REFUSED("container", 0, CLI_VALUE, "use `#SHOAL --image NAME`"),
     REFUSED("contiguous", 0, CLI_NO_VALUE, "name the nodes with --nodelist"),
-    REFUSED("deadline", 0, CLI_VALUE, "use --time"),
     REFUSED("export-file", 0, CLI_VALUE, "use `#SHOAL --env-file PATH`"),
     REFUSED("nodefile", 'F', CLI_VALUE, "use --nodelist"),
     REFUSED("no-kill", 'k', CLI_OPTIONAL_VALUE, "an allocation ends when it loses a node"),
-    REFUSED("priority", 0, CLI_VALUE, "use `#SHOAL --priority NUMBER`"),
     REFUSED("reservation", 0, CLI_VALUE, "Shoal has no advance reservations"),
     REFUSED("tmp", 0, CLI_VALUE, "/tmp is in memory; add its size to --mem"),
     REFUSED("uid", 0, CLI_VALUE, "a job runs as its submitter"),
@@ -110,17 +100,14 @@ static const struct cli_option unavailable[] = {
 
 const struct cli_option sbatch_request_options[] = {
     CLI_TEXT("account", 'A', &request.account),
-    CLI_TEXT("begin", 'b', &request.begin),
     CLI_TEXT("chdir", 'D', &request.chdir),
     CLI_TEXT("comment", 0, &request.comment),
     CLI_TEXT("constraint", 'C', &request.constraint),
     CLI_TEXT("cpus-per-task", 'c', &request.cpus_per_task),
-    CLI_TEXT("dependency", 'd', &request.dependency),
     CLI_TEXT("error", 'e', &request.error),
     CLI_TEXT("exclude", 'x', &request.exclude),
     CLI_CALL("exclusive", 0, CLI_OPTIONAL_VALUE, read_exclusive, NULL),
     CLI_TEXT("export", 0, &request.export),
-    CLI_FLAG("hold", 'H', &request.is_held),
     CLI_TEXT("input", 'i', &request.input),
     CLI_TEXT("job-name", 'J', &request.name),
     CLI_CALL("mem", 0, CLI_VALUE, read_memory, &request.mem),
@@ -142,6 +129,11 @@ const struct cli_option sbatch_request_options[] = {
     CLI_TEXT("wckey", 0, &request.wckey),
     CLI_MORE(unavailable),
 };
+
+void request_parse_variables(const char *prefix, const struct cli_option *options)
+{
+    slurm_parse_variables(prefix, "ACCOUNT=account,CONSTRAINT=constraint,PARTITION=partition,QOS=qos,TIMELIMIT=time", options);
+}
 
 /* ---- single values ---- */
 
@@ -221,51 +213,6 @@ void request_export(void)
     }
 }
 
-void request_add_dependencies(struct sched_draft *draft, const char *list, const char *indices)
-{
-    if (strchr(list, '?'))
-        slurm_die("--dependency with `?` is not supported: all dependencies must hold");
-    for (char **item = split_list(list, ","); *item; item++) {
-        char **parts = split_list(*item, ":");
-        const char *key = parts[0] && sched_job_id(parts[0]) ? "after-any" : NULL;
-        for (const struct slurm_dependency *kind = slurm_dependencies; !key && parts[0] && parts[1] && kind->name;
-             kind++) {
-            if (strcasecmp(parts[0], kind->name) == 0) {
-                key = kind->option;
-                parts++;
-            }
-        }
-        if (strcasecmp(*item, "singleton") == 0) {
-            draft_set(draft, "singleton", "yes");
-            continue;
-        }
-        if (!key)
-            slurm_submission_fails(text_of("Job dependency problem: invalid dependency '%s'", *item));
-        for (; *parts; parts++) {
-            if (strstr(*parts, "_*"))
-                *strstr(*parts, "_*") = 0;
-            if (strpbrk(*parts, "_+"))
-                slurm_die("--dependency on %s is not supported: name a whole job, without a delay", *parts);
-            if (!sched_job_id(*parts))
-                slurm_submission_fails(text_of("Job dependency problem: invalid job id '%s'", *parts));
-            if (strcmp(key, "after-rank") == 0 && !indices)
-                slurm_die("--dependency=aftercorr:%s is not supported: this job must be an array", *parts);
-            draft_set(draft, key, "%s", *parts);
-        }
-    }
-}
-
-void request_add_begin(struct sched_draft *draft, const char *text)
-{
-    time_t begin;
-    if (!slurm_read_date(text, time(NULL), true, &begin))
-        slurm_die("Invalid --begin specification");
-    if (begin > time(NULL))
-        draft_set(draft, "begin", "@%lld", (long long)begin);
-    else
-        draft_set(draft, "begin", "now");
-}
-
 /* [R:][B:]SIGNAL[@SECONDS] */
 static void add_signal(struct sched_draft *draft, const char *text)
 {
@@ -330,12 +277,7 @@ void request_translate(struct sched_draft *draft, const char *default_name, bool
         add_time(draft, request.time);
     if (request.signal)
         add_signal(draft, request.signal);
-    if (request.begin)
-        request_add_begin(draft, request.begin);
-    if (request.dependency)
-        request_add_dependencies(draft, request.dependency, sched_item_next(&draft->spec, SCHED_INDICES, NULL));
-    if (request.is_held)
-        draft_set(draft, "hold", "yes");
+    waiting_translate(draft);
     const struct slurm_shape shape = shape_choose(draft, slurm_partition_choose(draft, request.partition));
     add_shape(draft, &shape, is_interactive);
     slurm_set_request_variables(&shape, name, slurm_partition_of(&draft->spec), draft->spec.exclusive);

@@ -54,16 +54,22 @@ uint32_t number_of(const char *option, const char *text, uint32_t min, uint32_t 
 uint32_t slurm_signal_number(const char *text);
 void set_variable(const char *name, const char *format, ...) PRINTS(2);
 
-/* Options without an effect here, and those that ask for something that Shoal lacks. */
-cli_reader ignore_option, refuse_option;
+/* Options that Shoal does not implement. The manual's list is generated from the uses of these macros.
+ * IGNORED cannot change a result, WARNED might, and REFUSED asks for something that a job cannot do without. */
+cli_reader ignore_option, warn_of_option, refuse_option;
 /* clang-format off */
 #define IGNORED(n, l, takes)        {.name = (n), .letter = (l), .value = (takes), .read = ignore_option}
+#define WARNED(n, l, takes, cause)  {.name = (n), .letter = (l), .value = (takes), .read = warn_of_option, .context = (cause)}
 #define REFUSED(n, l, takes, cause) {.name = (n), .letter = (l), .value = (takes), .read = refuse_option, .context = (cause)}
 /* clang-format on */
 /* The end of every table: --help, --usage, --version, --verbose and --clusters. */
 extern const struct cli_option slurm_common[];
+extern bool slurm_is_verbose;
 /* Returns the operands. After an error it exits with `status`. */
 char **slurm_parse(char **words, const struct cli_option *options, unsigned rules, int status);
+/* Reads input variables as options. `names` is a list such as "LABELIO=label,WAIT=wait", without the prefix. An option
+ * without a value is set if its variable is empty, "yes" or a number other than 0. */
+void slurm_parse_variables(const char *prefix, const char *names, const struct cli_option *options);
 
 uint32_t slurm_own_user(void);
 const char *slurm_user_name(uint32_t user);
@@ -116,6 +122,8 @@ struct slurm_request {
 extern struct slurm_request request;
 extern const struct cli_option sbatch_request_options[];
 
+/* Reads the input variables of these options. The prefix is SBATCH_, SALLOC_, or SLURM_ for srun. */
+void request_parse_variables(const char *prefix, const struct cli_option *options);
 _Noreturn void slurm_submission_fails(const char *cause);
 /* Sets a job's option, or dies. */
 void draft_set(struct sched_draft *draft, const char *key, const char *format, ...) PRINTS(3);
