@@ -83,7 +83,27 @@ def linux_calls(top: Path) -> str:
             + table(["File in `user/linux`", "Calls"], rows) + "\n" + table(["Fail with", "Calls"], absent))
 
 
-GENERATORS = {generate.__name__: generate for generate in (commands, keys, errors, reasons, linux_calls)}
+def slurm_options(top: Path) -> str:
+    """A source file's options belong to the command in its name, or else to those that its first sentence names."""
+    effects = {"REFUSED": "Refused: {}", "WARNED": "Warning: {}", "REPEATED": "Only sets `{}`", "IGNORED": "No effect"}
+    command = r"\b(sbatch|salloc|srun|squeue|sacct|sacctmgr|scancel|sinfo|scontrol)(?![a-z])"
+    row = rf'\b({"|".join(effects)})\((?:"([\w-]+)"|NULL),\s*([^,]+)(?:,\s*CLI_\w+)?(?:,\s*(?:{STRING}|(\w+)))?\)'
+    groups: dict[tuple[str, str], list[str]] = {}
+    for source in (top / "user/bin/shoal/slurm").glob("*.c"):
+        text = source.read_text()
+        texts = dict(re.findall(rf"^#define (\w+)\s+{STRING}", text, re.M))
+        users = ", ".join(re.findall(command, source.stem) or re.findall(command, text.split(".")[0]))
+        rows = re.findall(row, text)
+        assert len(rows) == len(re.findall(rf"(?<!#define )\b(?:{'|'.join(effects)})\(", text)), f"{source}: unreadable option"
+        assert users or not rows, f"{source}: name its command in the first sentence"
+        for kind, name, letter, cause, macro in rows:
+            effect = effects[kind].format(texts[macro] if macro else cause)
+            groups.setdefault((users, effect), []).append(f"`--{name}`" if name else f"`-{letter[1]}`")
+    return table(["Command", "Options", "Result"],
+                 [[users, ", ".join(sorted(names)), effect] for (users, effect), names in sorted(groups.items())])
+
+
+GENERATORS = {generate.__name__: generate for generate in (commands, keys, errors, reasons, linux_calls, slurm_options)}
 
 
 def outdated(top: Path) -> dict[Path, str]:

@@ -169,6 +169,53 @@ static void test_directives(void)
     CHECK_STRING(directives("#!/bin/sh\n#SBATCH -J \"open\n"), "line 2");
 }
 
+static void note_fault(uint32_t line, const char *mark, const char *fault)
+{
+    snprintf(text + strlen(text), sizeof text - strlen(text), "%u %s", line, fault);
+}
+
+static void test_mistakes(void)
+{
+    static const char *const cases[][2] = {
+        {"#!/bin/sh\n\t#SBATCH -t 5", "2 is skipped: it is indented"},
+        {"\u00a0#SBATCH -t 5", "1 is skipped: it is indented"},
+        {"#Sbatch --time 5", "1 is skipped: its first word is not in upper case"},
+        {"#SBATCH\u00a0-t 5", "1 is skipped: a no-break space follows its first word"},
+        {"#SBATCH\xa0-t 5", "1 is skipped: a no-break space follows its first word"},
+        {"#SBATCH: -t 5", "1 is skipped: no space follows its first word"},
+        {"#SBATCH -J a\u00a0-t5", "1 has a no-break space, which does not separate words"},
+        {"#!/bin/sh\r#SBATCH -t 5\rtrue\r", "2 is skipped: the line before it ends with CR instead of LF"},
+        {"set -e\n\n#SBATCH -t 5\n", "3 is skipped: it comes after the first command"},
+        {"\u00a0\n#SBATCH -t 5\n", "2 is skipped: it comes after the first command"},
+        {"#SBATCH -t 5 # a\u00a0b\n# SBATCH -t 5\n##SBATCH -t 5\n#sbatch this file\n#Sbatch ----\n#SBATCH", ""},
+        {"sbatch <<END\n#SBATCH -t 5\nEND\n", ""},
+        {"echo '#!/bin/sh\n#SBATCH -t 5' | sbatch", ""}};
+    EACH (c, cases) {
+        text[0] = 0;
+        slurm_check_directives((*c)[0], "#SBATCH", note_fault);
+        CHECK_STRING(text, (*c)[1]);
+    }
+    CHECK_EQUAL(slurm_first_directive("#!/bin/sh\n#PBS is gone\n#PBS -N a\n", "#PBS"), 3);
+    CHECK_EQUAL(slurm_first_directive("", "#PBS"), 0);
+}
+
+static void test_export_lists(void)
+{
+    static const char *const cases[][2] = {{"", ""},
+                                           {",ALL,,A=,B==1,", "[ALL][A=][B==1]"},
+                                           {"\"A=1,2\",'B=3,4'", "[A=1,2][B=3,4]"},
+                                           {"A='1,2',B=\"3,4\"", "[A='1,2'][B=\"3,4\"]"},
+                                           {"A=it's,B=it's,C=\",D", "[A=it's][B=it's][C=\"][D]"}};
+    EACH (c, cases) {
+        char *list = strdup((*c)[0]), *rest = list;
+        FILE *out = begin();
+        for (const char *item; (item = slurm_export_next(&rest));)
+            fprintf(out, "[%s]", item);
+        CHECK_STRING(end(out), (*c)[1]);
+        free(list);
+    }
+}
+
 static void test_patterns(void)
 {
     const struct pattern_values values = {
@@ -189,6 +236,8 @@ int main(void)
     test_host_lists();
     test_arrays();
     test_directives();
+    test_mistakes();
+    test_export_lists();
     test_patterns();
     return 0;
 }

@@ -140,7 +140,6 @@ def test_holds_dependencies_and_updates(sh, shared):
     assert sh(f"scontrol hold {held}", status=1) == f"Job has already finished for job {held}\n"
     first = submit(sh, "-H -a 1-3", "[ $SLURM_ARRAY_TASK_ID != 2 ]")
     assert "no task with the index 4" in sh(f"sbatch -a 2-4 -d aftercorr:{first} --wrap true", status=1)
-    assert "name the whole array" in sh(f"scontrol release {first}_1", status=1)
     second = submit(sh, f"-a 1-3 -d aftercorr:{first}", "true")
     sh(f"scontrol release {first}")
     assert [state.split()[0] for state in outcome(sh, second, "State")] == ["COMPLETED", "CANCELLED", "COMPLETED"]
@@ -192,6 +191,10 @@ def test_a_refused_request_submits_nothing(sh):
     for command, status, message in [
         ("echo true | sbatch", 1, "sbatch: error: This does not look like a batch script.  The first\n"),
         ("printf '#!/bin/sh\\r\\ntrue\\r\\n' | sbatch", 1, "Batch script contains DOS line breaks"),
+        (r"printf '\357\273\277#!/bin/sh\ntrue\n' | sbatch", 1, "has a byte-order mark"),
+        (r"printf '\377\376#\0!\0/\0' | sbatch", 1, "is in UTF-16"),
+        ("SLURM_EXIT_ERROR=42 sbatch -F absent --wrap true", 42, "Unable to open file absent"),
+        ("echo '#!/bin/sh' | sbatch /dev/stdin $(printf '%01000d ' $(seq 95))", 1, "arguments exceed 90 KiB"),
         ("sbatch -p nope --wrap true", 1, "Batch job submission failed: Invalid partition name specified"),
         ("sbatch --gres=gpu:1 --wrap true", 1, "--gres=gpu:1 cannot be met"),
         ("sbatch --mem=9T --wrap true", 1, "Memory specification can not be satisfied"),
@@ -213,11 +216,72 @@ def test_directives_names_and_arguments_stay_text(sh):
 #SBATCH --gpus-per-node=0 -A any --mail-type=begin --wckey=x --export=KEPT,SET=1
 printf '[%s]' "$@" $KEPT $SET $LOST\n#SBATCH -J late"""
     text = sh(f"echo {shlex.quote(script)} > s.sh; KEPT=k LOST=l sbatch -W s.sh 'a b' '$(id)' -n s.sh")
-    job = re.fullmatch(r"Submitted batch job (\d+)\nsbatch: warning: --mail-type .*\n", text)[1]
+    job = re.fullmatch(r"Submitted batch job (\d+)\nsbatch: warning: line 7: .* first command\nsbatch: warning: --mail-type .*\n", text)[1]
     assert sh(f"squeue -h -t all -j {job} -o '%j time=%l mem=%m nodes=%D cpus=%C %a'") == (
         "a b;$HOME time=6:00 mem=8M nodes=1 cpus=1 any\n")
     assert sh("cat 'a b;$HOME.txt'") == "[a b][$(id)][-n][s.sh][k][1]"
     assert {"root", "any"} <= set(sh("sacctmgr -n -s list user root format=account%20").split())
+
+
+def output_of(sh, options, command, before=""):
+    return sh(f"rm -f out; ({before} sbatch -QW -o out {options} --wrap {shlex.quote(command)}); cat out")
+
+
+def test_export(sh):
+    show = "echo $A/$B/$SLURM_A/$SLURM_B"
+    assert output_of(sh, """--export='all,SLURM_B=b,"B=1,2"' """, show, "A=a SLURM_A=s") == "a/1,2/s/b\n"
+    assert output_of(sh, "--export=NONE", f"export B=b; srun sh -c '{show}'", "A=a SLURM_A=s") == "/b/s/\n"
+    assert "'2' is not a variable" in output_of(sh, "--export=A=1,2", "true")
+    sh(r"printf 'B=x,y\0SLURM_B=z\0' >zeros; mkdir -p home; echo 'echo hello; export A=login B=login' >home/.profile")
+    for source in ("zeros", "5 5<zeros"):
+        assert output_of(sh, f"--export-file={source}", show, "A=a") == "/x,y//z\n"
+    assert output_of(sh, "--export=A --get-user-env=L", show, "HOME=/data/w/home A=a B=b") == "a/login//\n"
+    inner = "sbatch -QW -o inner --wrap 'echo $SLURM_A/$SLURM_ARRAY_TASK_ID/$SLURM_NTASKS/$SLURM_DISTRIBUTION'"
+    assert output_of(sh, "-a 3 -n 1 -m cyclic", f"{inner}; cat inner; {inner} --export=SLURM_ARRAY_TASK_ID; cat inner",
+                     "SLURM_A=s") == "s///\ns/3//\n"
+
+
+def test_jobs_and_steps_inherit_the_umask_and_limits(sh):
+    show, before = "echo $(umask; ulimit -n; ulimit -s)", "umask 077; ulimit -Sn 200; ulimit -Ss 4096;"
+    assert output_of(sh, "-N2", f"{show}; touch result; umask 027; ulimit -Ss unlimited; srun sh -c '{show}'", before) == (
+        "0077 200 4096\n" + "0027 200 unlimited\n" * 2)
+    assert sh("(umask 077; run --job --wait touch /data/w/native >/dev/null); stat -c %a out result native") == "600\n" * 3
+    assert output_of(sh, "--propagate=STACK --export=NONE", show, before) == "0077 16384 4096\n"
+    assert output_of(sh, "--propagate=NONE", show, f"{before} SLURM_UMASK=0002") == "0002 16384 8192\n"
+
+
+def test_input_variables(sh):
+    sh("SBATCH_WAIT=1 sbatch --wrap 'exit 3'", status=3)
+    assert "SBATCH_GPUS has no effect" in sh("SBATCH_WAIT=no SBATCH_GPUS=1 sbatch -H --wrap true")
+    assert output_of(sh, "-J flag", "cat; echo $SLURM_CPUS_ON_NODE $SLURM_JOB_NAME",
+                     "echo in >in; SBATCH_INPUT=in SBATCH_EXCLUSIVE= SBATCH_JOB_NAME=variable") == "in\n2 flag\n"
+    assert "Requeue=0" in sh("scontrol show job $(SBATCH_NO_REQUEUE=yes sbatch -H --parsable --wrap true)")
+    assert sh("SALLOC_ACCOUNT=a SALLOC_QOS=b salloc -Q -q c sh -c 'echo $SLURM_JOB_ACCOUNT $SLURM_JOB_QOS'") == "a c\n"
+
+
+def test_what_has_no_effect_is_named(sh, shared):
+    shared.write("/data/w/old.sh", "#!/bin/sh\n#PBS -t 1-3\n#Shoal --checkpoint 1m\n#SBATCH --cpu-freq=high\ntrue")
+    first, *warnings = sh("sbatch -H old.sh").splitlines()
+    assert first.startswith("Submitted") and len(warnings) == 3
+    assert all(part in line for part, line in zip(("--cpu-freq", "line 2: #PBS", "line 3: this #SHOAL"), warnings))
+    assert "PBS" not in sh("sbatch -H --ignore-pbs old.sh")
+    assert sh("sbatch -QH --cluster=all --thread=1 --wrap true") == ""  # abbreviations that release 0.4 took
+
+
+def test_a_script_takes_many_arguments(sh, shared):
+    shared.write("/data/w/many.sh", """#!/bin/sh\nprintf '[%s]' "$@" | hash; srun sh -c 'echo $#' sh "$@" """)
+    arguments = "'' '3:a b' '$(id)' $(printf 'sample_%04d.fastq.gz ' $(seq 3000)) ''"
+    assert sh(f"sbatch -QW -N2 -o out many.sh {arguments}; cat out") == sh(f"printf '[%s]' {arguments} | hash") + "3004\n" * 2
+
+
+def test_options_of_salloc(sh, shared):
+    sh(r"printf '\357\273\277node2 # first\r\n\r\nnode2\r\n' >hosts")
+    assert re.search(r"salloc: jobid \d+: nodes\(1\):`node2'", sh("salloc -v -I -F hosts true"))
+    sh("salloc -KUSR1 sh -c 'trap \"exit 7\" USR1; scancel $SLURM_JOB_ID; while sleep 0.1; do :; done'", status=7)
+    job = submit(sh, "--exclusive -w ./hosts", "sleep 999")
+    await_queue(shared, "-o '%t %N'", "R node2\n")
+    assert "Requested nodes are busy" in sh("SLURM_EXIT_IMMEDIATE=9 salloc -I -w node2 true", status=9)
+    await_queue(shared, "-o %i", f"{job}\n")
 
 
 def test_srun_and_salloc_allocate_for_themselves(sh):

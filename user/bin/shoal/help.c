@@ -4,7 +4,9 @@
  * of text, and "$ EXAMPLE" lines. A test runs every example, in order. */
 #include "shoal.h"
 
+#include <abi/mounts.h>
 #include <dirent.h>
+#include <shoal/mounts.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -94,13 +96,14 @@ static bool read_page(struct reader *r, const char *path)
 /* The bundle lists its files sorted by name, which is the order of the pages. */
 static bool read_pages(struct reader *r)
 {
-    DIR *pages = opendir(PAGES);
+    const char *folder = shoal_root() ? MOUNT_OUTSIDE PAGES : PAGES;
+    DIR *pages = opendir(folder);
     if (!pages)
         return false;
     bool read = true;
     for (struct dirent *page = readdir(pages); read && page; page = readdir(pages)) {
-        char path[sizeof PAGES + sizeof page->d_name];
-        snprintf(path, sizeof path, "%s/%s", PAGES, page->d_name);
+        char path[sizeof MOUNT_OUTSIDE PAGES + sizeof page->d_name];
+        snprintf(path, sizeof path, "%s/%s", folder, page->d_name);
         read = page->d_name[0] == '.' || read_page(r, path);
     }
     closedir(pages);

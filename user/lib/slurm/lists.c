@@ -190,3 +190,26 @@ bool slurm_read_array(const char *text, FILE *out, uint32_t *limit_out)
     free(list);
     return is_read;
 }
+
+/* NULL unless `at` opens a quote that ends with an item. */
+static char *closing_quote(char *at)
+{
+    char *end = *at == '"' || *at == '\'' ? strchr(at + 1, *at) : NULL;
+    return end && (!end[1] || end[1] == ',') ? end : NULL;
+}
+
+char *slurm_export_next(char **rest)
+{
+    char *item = *rest + strspn(*rest, ","), *end = closing_quote(item), *equals = item + strcspn(item, "=,");
+    if (!*item)
+        return NULL;
+    if (end)
+        item++;
+    else if (*equals == '=' && (end = closing_quote(equals + 1)))
+        end++;
+    else
+        end = item + strcspn(item, ",");
+    *rest = end + (*end != 0);
+    *end = 0;
+    return item;
+}

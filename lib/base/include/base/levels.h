@@ -31,5 +31,7 @@
 #define LEVEL_RECOVERY 5u /* journals 2, checkpoints 2, and the job options and scheduler fields that go with them */
 
 /* Release 0.5, not yet released. */
-#define LEVEL_KEPT_SPECS    6u /* the specifications that started tasks keep after an update */
-#define LEVEL_KEPT_ATTEMPTS 6u /* ended attempts on their way into the history */
+#define LEVEL_KEPT_SPECS      6u /* the specifications that started tasks keep after an update */
+#define LEVEL_KEPT_ATTEMPTS   6u /* ended attempts on their way into the history */
+#define LEVEL_LONG_ARGUMENTS  6u /* a script's arguments among its stored variables */
+#define LEVEL_USABLE_FEATURES 6u /* a movable task records only the CPU features that programs can use */

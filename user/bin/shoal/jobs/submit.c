@@ -3,7 +3,7 @@
 #include <jobs/store.h>
 #include <libgen.h>
 
-#include "jobs.h"
+#include "inherited.h"
 
 static int commit(const struct run_flags *flags, struct control_submission *s)
 {
@@ -23,11 +23,13 @@ static int commit(const struct run_flags *flags, struct control_submission *s)
     return flags->wait ? await_success(&(struct job_row){.id = id}, flags->json) : 0;
 }
 
-static int submit(const struct run_flags *flags, const char *file, const char *directory, bool dry_run)
+static int submit(struct run_flags *flags, const char *file, const char *directory, bool dry_run)
 {
     struct control_submission *s;
     if (flags->label || flags->caller_net)
         return fail("--label and --net are for foreground programs; see `job logs --label`"), STATUS_USAGE;
+    if (!inherited_add_umask(&flags->draft, inherited_own_umask()))
+        return fail("%s", flags->draft.error), STATUS_USAGE;
     err_t err = control_submission_make(control(), &flags->draft, directory, &s);
     if (err)
         return report(file[0] ? control_fail(control(), err, "%s: %s", file, control()->error) : err);

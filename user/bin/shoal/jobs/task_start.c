@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "../slurm/slurm.h"
+#include "inherited.h"
 
 #define STATUS_NOT_STARTED 126
 #define SIGNAL_NO_STREAM   53 /* with which Slurm reports that it could not open a job's files */
@@ -166,6 +167,7 @@ static int become(const struct start *s, char **words)
 {
     char path[STORE_PATH_MAX];
     control_close(control()); /* a connection would keep the task from being saved */
+    inherited_apply_limits();
     exec_command(words);
     if (errno == ENOENT && !strchr(words[0], '/') && !shoal_root()) { /* the submission has found it there */
         snprintf(path, sizeof path, "/bin/%s", words[0]);
@@ -214,6 +216,7 @@ int task_start_run(int argc, char **argv)
         return hold(s.caller);
     if (s.env_file && !load_variables(&s))
         return fail("cannot read the job's variables: %s", strerror(errno)), STATUS_NOT_STARTED;
+    inherited_apply_umask();
     const struct pattern_values values = values_of_task(&s);
     if (!open_streams(&s, &values)) {
         if (s.is_slurm)
@@ -225,5 +228,5 @@ int task_start_run(int argc, char **argv)
         slurm_set_batch_variables(&values, allocation);
     if (s.is_slurm && s.partition) /* an update may have changed it */
         set_variable("SLURM_JOB_PARTITION", "%s", s.partition);
-    return become(&s, parsed.operands);
+    return become(&s, s.is_slurm ? inherited_arguments(parsed.operands) : parsed.operands);
 }

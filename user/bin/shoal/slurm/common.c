@@ -1,14 +1,16 @@
 /* Errors, text, options, users and nodes, for all of Slurm's commands. */
 #define _GNU_SOURCE
-#include "slurm.h"
+#include "submit.h"
 
 #include <abi/roles.h>
+#include <errno.h>
 #include <os/account.h>
 #include <stdarg.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
 #define BRIEF_TEXTS       64u
+#define FILE_MAX          (4u << 20)
 #define SIGNAL_NUMBER_MAX 31u
 #define REGISTER_TRIES    100u
 #define REGISTER_PAUSE_US 100000u
@@ -31,10 +33,23 @@ void slurm_error(const char *format, ...)
     free(text);
 }
 
+static bool submits_jobs(void)
+{
+    return list_has("sbatch,salloc,srun", command_name());
+}
+
+int slurm_exit_status(const char *variable)
+{
+    const char *text = submits_jobs() ? getenv(variable) : NULL;
+    uint64_t status;
+    return text && cli_read_number(text, &status) && status && status <= UINT8_MAX ? (int)status : 1;
+}
+
 void slurm_die(const char *format, ...)
 {
     FORMAT_INTO(text);
-    exit(fail("error: %s", text));
+    fail("error: %s", text);
+    exit(slurm_exit_status("SLURM_EXIT_ERROR"));
 }
 
 void slurm_check(err_t err)
@@ -104,6 +119,26 @@ const char *collect_end(FILE *stream)
     return keep_briefly(collected);
 }
 
+char *slurm_read_file(FILE *file, const char *name, size_t *bytes_out)
+{
+    char *text = NULL;
+    size_t bytes = 0, capacity = 0;
+    if (!file)
+        slurm_die("Unable to open file %s", name);
+    do {
+        text = resize(text, (capacity += capacity + 4096) + 1);
+        bytes += fread(text + bytes, 1, capacity - bytes, file);
+        if (ferror(file))
+            slurm_die("Unable to read %s: %s", name, strerror(errno));
+        if (bytes > FILE_MAX)
+            slurm_die("%s is larger than 4 MiB", name);
+    } while (!feof(file));
+    if (file != stdin)
+        fclose(file);
+    text[ *bytes_out = bytes] = 0;
+    return text;
+}
+
 char **split_list(const char *list, const char *separators)
 {
     char **words = resize(NULL, (strlen(list) / 2 + 2) * sizeof *words), *rest;
@@ -162,7 +197,8 @@ bool ignore_option(struct cli_parser *p, const struct cli_option *option, const 
 
 bool warn_of_option(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
-    slurm_warn("warning: --%s has no effect: %s", option->name, (const char *)option->context);
+    if (!value || (value[0] && strcasecmp(value, "none") != 0))
+        slurm_warn("warning: --%s has no effect: %s", option->name, (const char *)option->context);
     return true;
 }
 
@@ -171,7 +207,7 @@ bool refuse_option(struct cli_parser *p, const struct cli_option *option, const 
     slurm_die("--%s is not supported: %s", option->name, (const char *)option->context);
 }
 
-static bool show_help(struct cli_parser *p, const struct cli_option *option, const char *value)
+bool slurm_show_help(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
     exit(help_run(2, (char *[]){"help", (char *)command_name(), NULL}));
 }
@@ -192,11 +228,11 @@ static bool read_clusters(struct cli_parser *p, const struct cli_option *option,
 bool slurm_is_verbose;
 
 const struct cli_option slurm_common[] = {
-    {.name = "help", .read = show_help},
-    {.name = "usage", .read = show_help},
+    {.name = "help", .read = slurm_show_help},
+    {.name = "usage", .read = slurm_show_help},
     {.name = "version", .letter = 'V', .read = show_version},
     {.name = "clusters", .letter = 'M', .value = CLI_VALUE, .read = read_clusters},
-    CLI_FLAG("verbose", 'v', &slurm_is_verbose),
+    {.name = "verbose", .letter = 'v', .flag = &slurm_is_verbose},
     CLI_END,
 };
 
@@ -205,13 +241,42 @@ static void defer_warning(void *context, const char *text)
     slurm_warn("%s", text);
 }
 
+static const struct cli_option *option_named(const struct cli_option *option, const char *name)
+{
+    for (; option->more || option->name || option->letter; option = option->more ? option->more : option + 1)
+        if (option->name && strcmp(option->name, name) == 0)
+            return option;
+    return NULL;
+}
+
+/* An abbreviation that a release took keeps its meaning when a new option begins alike. The caller frees the table. */
+static struct cli_option *with_kept_abbreviations(const struct cli_option *options)
+{
+    static const char shortest[] = "be=begin,cl=clusters,cor=cores-per-socket,cpu-=cpu-bind,ext=external-launcher,"
+                                   "th=threads-per-core";
+    struct cli_option *table = resize(NULL, sizeof shortest * sizeof *table), *next = table;
+    for (char **pair = split_list(shortest, ",="); *pair; pair += 2) {
+        const struct cli_option *option = option_named(options, pair[1]);
+        for (size_t length = strlen(pair[0]); option && length < strlen(pair[1]); length++, next++) {
+            *next = *option;
+            next->name = text_of("%.*s", (int)length, pair[1]);
+            next->letter = 0;
+        }
+    }
+    *next = (struct cli_option)CLI_MORE(options);
+    return table;
+}
+
 char **slurm_parse(char **words, const struct cli_option *options, unsigned rules, int status)
 {
     static const char unknown[] = "unknown option -";
     if (control()->warn != defer_warning)
         atexit(slurm_flush_warnings);
     control()->warn = defer_warning;
-    if (parse_words(words, options, rules | CLI_ABBREVIATIONS, 0, CLI_ANY))
+    struct cli_option *table = submits_jobs() ? with_kept_abbreviations(options) : NULL;
+    const bool is_valid = parse_words(words, table ? table : options, rules | CLI_ABBREVIATIONS, 0, CLI_ANY);
+    free(table);
+    if (is_valid)
         return parsed.operands;
     const char *rest = parsed.error + strlen(unknown);
     if (strncmp(parsed.error, unknown, strlen(unknown)) != 0)
@@ -221,16 +286,7 @@ char **slurm_parse(char **words, const struct cli_option *options, unsigned rule
     else
         fail("invalid option -- '%c'", *rest);
     fprintf(stderr, "Try \"%s --help\" for more information\n", command_name());
-    warning_count = 0;
     exit(status);
-}
-
-static const struct cli_option *option_named(const struct cli_option *option, const char *name)
-{
-    for (; option->more || option->name || option->letter; option = option->more ? option->more : option + 1)
-        if (option->name && strcmp(option->name, name) == 0)
-            return option;
-    return NULL;
 }
 
 static bool turns_on(const char *value)

@@ -1,6 +1,6 @@
-/* The options with which sbatch, salloc and srun ask for resources, and their translation into a job's. */
+/* The translation of a request for resources into the options of a job. */
 #define _GNU_SOURCE
-#include "slurm.h"
+#include "submit.h"
 
 #include <stdarg.h>
 #include <unistd.h>
@@ -8,132 +8,6 @@
 #include "waiting.h"
 
 #define WARNING_DEFAULT_S 60u
-#define NO_GPUS           "Shoal has no GPUs or other generic resources"
-
-struct slurm_request request;
-
-/* ---- options ---- */
-
-/* Only a count of 0 can be met. */
-static bool read_gres(struct cli_parser *p, const struct cli_option *option, const char *value)
-{
-    for (char **item = split_list(value, ","); *item; item++) {
-        const char *count = strrchr(*item, ':');
-        if (strcmp(count ? count + 1 : *item, "0") != 0 && strcasecmp(*item, "none") != 0)
-            *(const char **)option->context = text_of("--%s=%s", option->name, value);
-    }
-    return true;
-}
-
-static bool warn_of_mail(struct cli_parser *p, const struct cli_option *option, const char *value)
-{
-    if (strcasecmp(value, "none") != 0)
-        slurm_warn("warning: --mail-type and --mail-user have no effect: Shoal sends no mail");
-    return true;
-}
-
-static bool read_exclusive(struct cli_parser *p, const struct cli_option *option, const char *value)
-{
-    return request.is_exclusive = true;
-}
-
-/* The last of the two counts. */
-static bool read_memory(struct cli_parser *p, const struct cli_option *option, const char *value)
-{
-    request.mem = request.mem_per_cpu = NULL;
-    *(const char **)option->context = value;
-    return true;
-}
-
-static const char *wanted_gres;
-
-static const struct cli_option without_effect[] = {
-    IGNORED("acctg-freq", 0, CLI_VALUE),
-    IGNORED("cores-per-socket", 0, CLI_VALUE),
-    IGNORED("cpu-bind", 0, CLI_VALUE),
-    IGNORED("cpu_bind", 0, CLI_VALUE),
-    IGNORED("distribution", 'm', CLI_VALUE),
-    IGNORED("get-user-env", 0, CLI_OPTIONAL_VALUE),
-    IGNORED("hint", 0, CLI_VALUE),
-    IGNORED("mem-bind", 0, CLI_VALUE),
-    IGNORED("ntasks-per-core", 0, CLI_VALUE),
-    IGNORED("ntasks-per-socket", 0, CLI_VALUE),
-    IGNORED("oversubscribe", 's', CLI_NO_VALUE),
-    IGNORED("prefer", 0, CLI_VALUE),
-    IGNORED("profile", 0, CLI_VALUE),
-    IGNORED("propagate", 0, CLI_OPTIONAL_VALUE),
-    IGNORED("sockets-per-node", 0, CLI_VALUE),
-    IGNORED("spread-job", 0, CLI_NO_VALUE),
-    IGNORED("switches", 0, CLI_VALUE),
-    IGNORED("threads-per-core", 0, CLI_VALUE),
-    IGNORED("use-min-nodes", 0, CLI_NO_VALUE),
-    IGNORED("wait-all-nodes", 0, CLI_VALUE),
-    {.name = "mail-type", .value = CLI_VALUE, .read = warn_of_mail},
-    {.name = "mail-user", .value = CLI_VALUE, .read = warn_of_mail},
-    CLI_MORE(waiting_options),
-};
-
-static const struct cli_option unavailable[] = {
-    {.name = "gres", .value = CLI_VALUE, .read = read_gres, .context = &wanted_gres},
-    {.name = "gpus", .letter = 'G', .value = CLI_VALUE, .read = read_gres, .context = &wanted_gres},
-    {.name = "gpus-per-node", .value = CLI_VALUE, .read = read_gres, .context = &wanted_gres},
-    {.name = "gpus-per-socket", .value = CLI_VALUE, .read = read_gres, .context = &wanted_gres},
-    {.name = "gpus-per-task", .value = CLI_VALUE, .read = read_gres, .context = &wanted_gres},
-    REFUSED("cpus-per-gpu", 0, CLI_VALUE, NO_GPUS),
-    REFUSED("gpu-bind", 0, CLI_VALUE, NO_GPUS),
-    REFUSED("gres-flags", 0, CLI_VALUE, NO_GPUS),
-    REFUSED("mem-per-gpu", 0, CLI_VALUE, NO_GPUS),
-    REFUSED("ntasks-per-gpu", 0, CLI_VALUE, NO_GPUS),
-    REFUSED("licenses", 'L', CLI_VALUE, "Shoal counts no licenses"),
-    REFUSED("bb", 0, CLI_VALUE, "Shoal has no burst buffers"),
-    REFUSED("container", 0, CLI_VALUE, "use `#SHOAL --image NAME`"),
-    REFUSED("contiguous", 0, CLI_NO_VALUE, "name the nodes with --nodelist"),
-    REFUSED("export-file", 0, CLI_VALUE, "use `#SHOAL --env-file PATH`"),
-    REFUSED("nodefile", 'F', CLI_VALUE, "use --nodelist"),
-    REFUSED("no-kill", 'k', CLI_OPTIONAL_VALUE, "an allocation ends when it loses a node"),
-    REFUSED("reservation", 0, CLI_VALUE, "Shoal has no advance reservations"),
-    REFUSED("tmp", 0, CLI_VALUE, "/tmp is in memory; add its size to --mem"),
-    REFUSED("uid", 0, CLI_VALUE, "a job runs as its submitter"),
-    REFUSED("gid", 0, CLI_VALUE, "a job runs as its submitter"),
-    CLI_MORE(without_effect),
-};
-
-const struct cli_option sbatch_request_options[] = {
-    CLI_TEXT("account", 'A', &request.account),
-    CLI_TEXT("chdir", 'D', &request.chdir),
-    CLI_TEXT("comment", 0, &request.comment),
-    CLI_TEXT("constraint", 'C', &request.constraint),
-    CLI_TEXT("cpus-per-task", 'c', &request.cpus_per_task),
-    CLI_TEXT("error", 'e', &request.error),
-    CLI_TEXT("exclude", 'x', &request.exclude),
-    CLI_CALL("exclusive", 0, CLI_OPTIONAL_VALUE, read_exclusive, NULL),
-    CLI_TEXT("export", 0, &request.export),
-    CLI_TEXT("input", 'i', &request.input),
-    CLI_TEXT("job-name", 'J', &request.name),
-    CLI_CALL("mem", 0, CLI_VALUE, read_memory, &request.mem),
-    CLI_CALL("mem-per-cpu", 0, CLI_VALUE, read_memory, &request.mem_per_cpu),
-    CLI_TEXT("mincpus", 0, &request.min_cpus),
-    CLI_TEXT("nodelist", 'w', &request.node_list),
-    CLI_TEXT("nodes", 'N', &request.nodes),
-    CLI_TEXT("ntasks", 'n', &request.tasks),
-    CLI_TEXT("ntasks-per-node", 0, &request.tasks_per_node),
-    CLI_TEXT("tasks-per-node", 0, &request.tasks_per_node),
-    CLI_TEXT("open-mode", 0, &request.open_mode),
-    CLI_TEXT("output", 'o', &request.output),
-    CLI_FLAG("overcommit", 'O', &request.overcommits),
-    CLI_TEXT("partition", 'p', &request.partition),
-    CLI_TEXT("qos", 'q', &request.qos),
-    CLI_FLAG("quiet", 'Q', &request.is_quiet),
-    CLI_TEXT("signal", 0, &request.signal),
-    CLI_TEXT("time", 't', &request.time),
-    CLI_TEXT("wckey", 0, &request.wckey),
-    CLI_MORE(unavailable),
-};
-
-void request_parse_variables(const char *prefix, const struct cli_option *options)
-{
-    slurm_parse_variables(prefix, "ACCOUNT=account,CONSTRAINT=constraint,PARTITION=partition,QOS=qos,TIMELIMIT=time", options);
-}
 
 /* ---- single values ---- */
 
@@ -159,14 +33,6 @@ void draft_set(struct sched_draft *draft, const char *key, const char *format, .
     free(value);
 }
 
-void request_refuse_gres(void)
-{
-    if (!wanted_gres)
-        return;
-    slurm_error("Invalid generic resource (gres) specification");
-    slurm_die("%s cannot be met: " NO_GPUS, wanted_gres);
-}
-
 void request_node_range(uint32_t *min_out, uint32_t *max_out)
 {
     *min_out = *max_out = 0;
@@ -183,34 +49,6 @@ bool request_appends(void)
     if (!mode[0] || !strchr("aAtT", mode[0]))
         slurm_die("Invalid --open-mode specification");
     return mode[0] == 'a' || mode[0] == 'A';
-}
-
-/* Shoal's own variables stay: this process needs them, and no job inherits them. */
-void request_export(void)
-{
-    char **items = split_list(request.export ? request.export : "ALL", ","), **kept;
-    size_t count = 0;
-    bool has_all = false;
-    for (char **item = items; *item; item++) {
-        const bool is_keyword = strcasecmp(*item, "NONE") == 0 || strcasecmp(*item, "NIL") == 0;
-        has_all |= strcasecmp(*item, "ALL") == 0;
-        if (!is_keyword && strchr(*item, '=') && putenv(text_of("%s", *item)) != 0)
-            slurm_die("Invalid --export specification: %s", *item);
-        (*item)[strcspn(*item, "=")] = 0;
-    }
-    if (has_all)
-        return;
-    while (environ[count])
-        count++;
-    kept = memcpy(resize(NULL, (count + 1) * sizeof *kept), environ, (count + 1) * sizeof *kept);
-    for (; *kept; kept++) {
-        const char *name = brief_text("%.*s", (int)strcspn(*kept, "="), *kept);
-        bool stays = strncmp(name, "SHOAL_", strlen("SHOAL_")) == 0 || strncmp(name, "SLURM", strlen("SLURM")) == 0;
-        for (char **item = items; *item; item++)
-            stays |= strcmp(*item, name) == 0;
-        if (!stays)
-            unsetenv(name);
-    }
 }
 
 /* [R:][B:]SIGNAL[@SECONDS] */
@@ -285,6 +123,21 @@ void request_translate(struct sched_draft *draft, const char *default_name, bool
 
 static bool has_waited;
 
+static uint64_t immediate_deadline;
+
+/* A job that has its nodes at the deadline may take longer to start. */
+static void give_up_if_pending(uint64_t id)
+{
+    static struct control_allocation allocation;
+    struct job_row job = {.id = id};
+    if (control_allocation_await(control(), id, immediate_deadline, &allocation) != E_TIMED_OUT ||
+        control_job_refresh(control(), &job, 0) || job.state != JOB_PENDING)
+        return;
+    slurm_check(control_job_stop(control(), &job));
+    slurm_error("Unable to allocate resources: Requested nodes are busy");
+    exit(slurm_exit_status("SLURM_EXIT_IMMEDIATE"));
+}
+
 static void tell_waiting(uint64_t job)
 {
     has_waited = true;
@@ -292,6 +145,8 @@ static void tell_waiting(uint64_t job)
         fail("Pending job allocation %llu", (unsigned long long)job);
     if (!request.is_quiet)
         fail("job %llu queued and waiting for resources", (unsigned long long)job);
+    if (request.immediate_s)
+        give_up_if_pending(job);
 }
 
 void request_allocate(const char *program, const char *default_name)
@@ -299,7 +154,9 @@ void request_allocate(const char *program, const char *default_name)
     struct sched_draft draft;
     uint32_t nodes[NODES_MAX];
     sched_draft_init(&draft);
+    slurm_forget_enclosing_job();
     request_translate(&draft, default_name, true);
+    immediate_deadline = os_deadline_ms(request.immediate_s * 1000);
     slurm_flush_warnings();
     if (allocation_acquire(&draft, program, tell_waiting))
         slurm_submission_fails(control()->error);
@@ -309,4 +166,7 @@ void request_allocate(const char *program, const char *default_name)
     for (uint32_t rank = 0; rank < allocation->count; rank++)
         nodes[rank] = allocation->ranks[rank].node;
     slurm_set_allocation_variables(allocation->job, nodes, allocation->count);
+    if (slurm_is_verbose)
+        fail("jobid %llu: nodes(%u):`%s', cpu counts: %s", (unsigned long long)allocation->job, allocation->count,
+             getenv("SLURM_JOB_NODELIST"), getenv("SLURM_JOB_CPUS_PER_NODE"));
 }

@@ -1,5 +1,5 @@
 /* salloc. The program runs on this node, outside the allocation; its `srun`, `run` and `on` start steps inside. */
-#include "slurm.h"
+#include "submit.h"
 
 #include <cli/exec.h>
 #include <errno.h>
@@ -11,7 +11,7 @@
 #define STATUS_BAD_OPTION 255
 
 static pid_t child;
-static bool is_shell;
+static int kill_signal; /* for the program, when the allocation is revoked */
 static _Atomic bool is_revoked;
 
 static void *watch_thread(void *unused)
@@ -21,7 +21,7 @@ static void *watch_thread(void *unused)
         return NULL;
     is_revoked = true;
     fail("Job allocation %llu has been revoked.", (unsigned long long)job.id);
-    kill(child, is_shell ? SIGHUP : SIGTERM);
+    kill(child, kill_signal);
     return NULL;
 }
 
@@ -52,24 +52,37 @@ static int run_program(char **words)
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
+static bool read_kill(struct cli_parser *p, const struct cli_option *option, const char *value)
+{
+    kill_signal = value ? (int)slurm_signal_number(value) : 0;
+    if (value && !kill_signal)
+        slurm_warn("warning: --kill-command has no effect: there is no signal %s", value);
+    return true;
+}
+
 int salloc_run(int argc, char **argv)
 {
-    static const struct cli_option accepted[] = {
+    static const struct cli_option salloc_options[] = {
         IGNORED("no-bell", 0, CLI_NO_VALUE),
-        IGNORED("kill-command", 'K', CLI_OPTIONAL_VALUE),
+        IGNORED("bell", 0, CLI_NO_VALUE),
+        CLI_CALL("kill-command", 'K', CLI_OPTIONAL_VALUE, read_kill, NULL),
         REFUSED("no-shell", 0, CLI_NO_VALUE, "an allocation ends with its salloc; use `sbatch --wrap 'sleep TIME'`"),
-        REFUSED("immediate", 'I', CLI_OPTIONAL_VALUE, "use `timeout TIME salloc`"),
         REFUSED("x11", 0, CLI_OPTIONAL_VALUE, "Shoal forwards no X11"),
         CLI_MORE(sbatch_request_options),
     };
     char *shell[] = {getenv("SHELL") && getenv("SHELL")[0] ? getenv("SHELL") : "sh", NULL};
-    char **words = slurm_parse(argv + 1, accepted, CLI_OPTIONS_FIRST, STATUS_BAD_OPTION);
+    slurm_parse_variables("SALLOC_", "IMMEDIATE=immediate,KILL_CMD=kill-command", salloc_options);
+    request_parse_variables("SALLOC_", salloc_options);
+    char **words = slurm_parse(argv + 1, salloc_options, CLI_OPTIONS_FIRST, STATUS_BAD_OPTION);
     if (request.input || request.output || request.error || request.export)
         slurm_die("--input, --output, --error and --export are options of sbatch and srun");
+    if (inheritance.reads_login_files)
+        slurm_warn("warning: --get-user-env has no effect: the program gets the variables of salloc");
     if (request.chdir && chdir(request.chdir) != 0)
         slurm_die("chdir(%s): %s", request.chdir, strerror(errno));
-    is_shell = !words[0];
-    words = is_shell ? shell : words;
+    if (!kill_signal)
+        kill_signal = words[0] ? SIGTERM : SIGHUP;
+    words = words[0] ? words : shell;
     request_allocate(words[0], "interactive");
     const unsigned long long job = allocation_current()->job;
     if (!request.is_quiet)

@@ -1,26 +1,16 @@
 /* sbatch. An option on the command line overrides its SBATCH_ variable, which overrides the script's directives. */
-#include "slurm.h"
+#include "submit.h"
 
-#include <errno.h>
 #include <sched/indices.h>
-#include <shoal/mounts.h>
-#include <unistd.h>
+
+#include "../jobs/inherited.h"
 
 #define STATUS_BAD_OPTION 255
-#define SCRIPT_MAX        (4u << 20)
-#define SCRIPT_NAME       "slurm_script"
 
 static struct {
     const char *array, *wrap;
-    bool is_parsable, waits, only_tests, never_requeues;
+    bool is_parsable, waits, only_tests, never_requeues, ignores_pbs;
 } batch;
-
-struct script {
-    char *text;
-    size_t bytes;
-    const char *path; /* NULL: it is no file */
-    char **arguments;
-};
 
 static bool read_requeue(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
@@ -36,76 +26,15 @@ static const struct cli_option sbatch_options[] = {
     CLI_FLAG("test-only", 0, &batch.only_tests),
     CLI_CALL("requeue", 0, CLI_NO_VALUE, read_requeue, NULL),
     CLI_CALL("no-requeue", 0, CLI_NO_VALUE, read_requeue, NULL),
-    IGNORED("ignore-pbs", 0, CLI_NO_VALUE),
+    CLI_FLAG("ignore-pbs", 0, &batch.ignores_pbs),
+    CLI_TEXT("export-file", 0, &inheritance.file),
+    REFUSED("batch", 0, CLI_VALUE, "use --constraint"),
     CLI_MORE(sbatch_request_options),
 };
 
 static char **parse(char **words)
 {
     return slurm_parse(words, sbatch_options, CLI_OPTIONS_FIRST, STATUS_BAD_OPTION);
-}
-
-/* ---- the script ---- */
-
-static void read_text(struct script *script)
-{
-    const bool is_piped = !script->path || strcmp(script->path, "/dev/stdin") == 0;
-    FILE *file = is_piped ? stdin : fopen(script->path, "r");
-    if (!file)
-        slurm_die("Unable to open file %s", script->path);
-    for (size_t capacity = 0; !feof(file);) {
-        script->text = resize(script->text, capacity += capacity + 4096);
-        script->bytes += fread(script->text + script->bytes, 1, capacity - script->bytes, file);
-        if (ferror(file))
-            slurm_die("Unable to read %s: %s", is_piped ? "the script" : script->path, strerror(errno));
-        if (script->bytes > SCRIPT_MAX)
-            slurm_submission_fails("the script is larger than 4 MiB");
-    }
-}
-
-static void check_text(const struct script *script)
-{
-    if (!script->bytes)
-        slurm_die("Batch script is empty!");
-    if (script->bytes < 2 || memcmp(script->text, "#!", 2) != 0) {
-        slurm_error("This does not look like a batch script.  The first");
-        slurm_error("line must start with #! followed by the path to an interpreter.");
-        slurm_die("For instance: #!/bin/sh");
-    }
-    if (memchr(script->text, 0, script->bytes))
-        slurm_die("The Slurm controller does not allow scripts that contain a NULL character '\\0'.");
-    for (size_t i = 1; i < script->bytes; i++) {
-        if (script->text[i] == '\n' && script->text[i - 1] == '\r') {
-            slurm_error("Batch script contains DOS line breaks (\\r\\n)");
-            slurm_die("instead of expected UNIX line breaks (\\n).");
-        }
-    }
-}
-
-static struct script load_script(char **operands)
-{
-    struct script script = {.path = operands[0], .arguments = operands + (operands[0] != NULL)};
-    if (batch.wrap && operands[0])
-        slurm_die("Script arguments not permitted with --wrap option");
-    if (batch.wrap) {
-        script.text = text_of("#!/bin/sh\n# This script was created by sbatch --wrap.\n\n%s\n", batch.wrap);
-        script.bytes = strlen(script.text);
-        return script;
-    }
-    read_text(&script);
-    check_text(&script);
-    return script;
-}
-
-static char **directives_of(const struct script *script, const char *mark)
-{
-    uint32_t line;
-    char **words = slurm_directives(script->text, batch.wrap ? 0 : script->bytes, mark, &line);
-    if (!words && line)
-        slurm_die("line %u: Unmatched quote in a %s line", line, mark);
-    if (!words)
-        slurm_die("out of memory");
-    return words;
 }
 
 static void refuse_operands(char **operands)
@@ -120,21 +49,17 @@ static void refuse_operands(char **operands)
 
 static void parse_variables(void)
 {
-    static const char *const options[][2] = {
-        {"ACCOUNT", "account"},  {"ARRAY_INX", "array"}, {"CONSTRAINT", "constraint"}, {"ERROR", "error"},
-        {"EXPORT", "export"},    {"GRES", "gres"},       {"JOB_NAME", "job-name"},     {"MEM_PER_CPU", "mem-per-cpu"},
-        {"MEM_PER_NODE", "mem"}, {"OUTPUT", "output"},   {"PARTITION", "partition"},   {"QOS", "qos"},
-        {"SIGNAL", "signal"},    {"TIMELIMIT", "time"},  {"OPEN_MODE", "open-mode"},   {"RESERVATION", "reservation"}};
-    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
-        const char *value = getenv(brief_text("SBATCH_%s", options[i][0]));
-        if (value && value[0])
-            parse((char *[]){text_of("--%s=%s", options[i][1], value), NULL});
-    }
+    static const char names[] =
+        "ARRAY_INX=array,BATCH=batch,DISTRIBUTION=distribution,ERROR=error,EXPORT=export,GET_USER_ENV=get-user-env,"
+        "GRES=gres,IGNORE_PBS=ignore-pbs,INPUT=input,JOB_NAME=job-name,NO_REQUEUE=no-requeue,OPEN_MODE=open-mode,"
+        "OUTPUT=output,REQUEUE=requeue,WAIT=wait";
+    slurm_parse_variables("SBATCH_", names, sbatch_options);
+    request_parse_variables("SBATCH_", sbatch_options);
 }
 
 static void read_shoal_lines(struct run_flags *flags, const struct script *script)
 {
-    char **rest = flags_read(flags, directives_of(script, "#SHOAL"));
+    char **rest = flags_read(flags, script_directives(script, "#SHOAL"));
     if (!rest)
         exit(STATUS_BAD_OPTION);
     refuse_operands(rest);
@@ -194,22 +119,6 @@ static void add_files(struct sched_draft *draft)
         set_default(draft, "append", "yes");
 }
 
-static void add_script(struct sched_draft *draft, const struct script *script)
-{
-    char directory[1024];
-    draft->script = script->text;
-    draft->script_bytes = script->bytes;
-    bool fits = sched_draft_add(draft, SCHED_ARG, SCRIPT_NAME);
-    for (char **argument = script->arguments; fits && *argument; argument++)
-        fits = sched_draft_add(draft, SCHED_ARG, *argument);
-    if (!fits)
-        slurm_submission_fails(draft->error);
-    if (script->path && script->path[0] == '/')
-        draft_set(draft, "note", "script=%s", script->path);
-    else if (script->path)
-        draft_set(draft, "note", "script=%s/%s", shoal_directory_name(directory), script->path);
-}
-
 static const char *default_name(const struct script *script)
 {
     if (!script->path)
@@ -222,11 +131,15 @@ static void translate(struct sched_draft *draft, const struct script *script)
     if (batch.array)
         add_array(draft);
     request_export();
+    slurm_forget_enclosing_job();
+    mode_t mask;
+    if (inherited_read_umask(getenv(UMASK_VARIABLE), &mask) && !inherited_add_umask(draft, mask))
+        slurm_submission_fails(draft->error);
     request_translate(draft, default_name(script), false);
     if (batch.array)
         set_array_variables(sched_item_next(&draft->spec, SCHED_INDICES, NULL));
     add_files(draft);
-    add_script(draft, script);
+    script_add(draft, script);
     set_default(draft, "inherit-env", "yes");
     set_default(draft, "grace", brief_text("%us", KILL_WAIT_S));
     set_default(draft, "rerun-lost", batch.never_requeues ? "no" : "yes");
@@ -272,10 +185,13 @@ int sbatch_run(int argc, char **argv)
 {
     static struct run_flags flags;
     uint64_t id;
-    const struct script script = load_script(parse(argv + 1));
-    refuse_operands(parse(directives_of(&script, "#SBATCH")));
+    char **operands = parse(argv + 1);
+    const struct script script = script_load(operands, batch.wrap);
+    refuse_operands(parse(script_directives(&script, "#SBATCH")));
     parse_variables();
     parse(argv + 1);
+    if (!batch.ignores_pbs)
+        script_warn_of_other_schedulers(&script);
     sched_draft_init(&flags.draft);
     read_shoal_lines(&flags, &script);
     translate(&flags.draft, &script);
@@ -291,6 +207,9 @@ int sbatch_run(int argc, char **argv)
     if (batch.is_parsable || !request.is_quiet)
         printf("%s%llu\n", batch.is_parsable ? "" : "Submitted batch job ", (unsigned long long)id);
     fflush(stdout);
+    if (slurm_is_verbose)
+        fail("jobid %llu: name `%s', partition %s", (unsigned long long)id, getenv("SLURM_JOB_NAME"),
+             getenv("SLURM_JOB_PARTITION"));
     slurm_flush_warnings();
     return batch.waits ? await_status(id) : 0;
 }

@@ -111,12 +111,13 @@ extern const struct slurm_dependency slurm_dependencies[]; /* the last has no na
 const char *slurm_wait_reason(const struct job_row *job);
 uint64_t slurm_expected_start_s(const struct job_row *job); /* 0: unknown */
 
-/* ---- request.c: the options that sbatch, salloc and srun share ---- */
+/* ---- options.c, request.c and export.c: the options that sbatch, salloc and srun share ---- */
 
 struct slurm_request {
     const char *account, *begin, *chdir, *comment, *constraint, *cpus_per_task, *dependency, *exclude, *export, *name;
     const char *mem, *mem_per_cpu, *min_cpus, *node_list, *nodes, *tasks, *tasks_per_node, *partition, *qos, *signal;
     const char *time, *wckey, *input, *output, *error, *open_mode;
+    uint32_t immediate_s; /* 0: it waits without a limit */
     bool is_exclusive, is_held, is_quiet, overcommits;
 };
 extern struct slurm_request request;
@@ -131,7 +132,7 @@ void draft_set(struct sched_draft *draft, const char *key, const char *format, .
 void request_node_range(uint32_t *min_out, uint32_t *max_out);
 bool request_appends(void);
 void request_refuse_gres(void);
-/* Applies --export to this process's variables. */
+/* Applies --export to this process's variables, and adds its umask and limits. */
 void request_export(void);
 /* Translates the request, except for its files, and sets the variables that do not depend on the job's nodes. */
 void request_translate(struct sched_draft *draft, const char *default_name, bool is_interactive);
@@ -159,7 +160,7 @@ static inline uint32_t tasks_on_node(uint32_t tasks, uint32_t nodes, uint32_t po
 
 /* ---- variables.c ---- */
 
-/* Removes those of a job in which this process runs, and sets those that are known at submission. */
+/* Sets those that are known at submission. */
 void slurm_set_request_variables(const struct slurm_shape *shape, const char *name, const char *partition,
                                  bool is_exclusive);
 void slurm_set_allocation_variables(uint64_t id, const uint32_t *nodes, uint32_t count);

@@ -1,7 +1,8 @@
 /* The SLURM_ variables of a job. */
-#include "slurm.h"
+#include "submit.h"
 
 #include <shoal/mounts.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 const char *slurm_task_counts(uint32_t tasks, uint32_t nodes)
@@ -14,17 +15,33 @@ const char *slurm_task_counts(uint32_t tasks, uint32_t nodes)
     return collect_end(out);
 }
 
-static bool is_slurms(const char *variable)
+static bool describes_job(const char *name)
 {
-    return strncmp(variable, "SLURM_", strlen("SLURM_")) == 0 || strncmp(variable, "SLURMD_", strlen("SLURMD_")) == 0;
+    static const char names[] =
+        "ARRAY_JOB_ID,ARRAY_TASK_COUNT,ARRAY_TASK_ID,ARRAY_TASK_MAX,ARRAY_TASK_MIN,ARRAY_TASK_STEP,CPUS_PER_TASK,"
+        "DISTRIBUTION,GTIDS,HOSTFILE,JOBID,JOB_CPUS_PER_NODE,JOB_DEPENDENCY,JOB_ID,JOB_NODELIST,JOB_NUM_NODES,LOCALID,"
+        "MEM_PER_CPU,MEM_PER_NODE,NNODES,NODEID,NODELIST,NPROCS,NTASKS,NTASKS_PER_CORE,NTASKS_PER_NODE,OVERCOMMIT,"
+        "PROCID,RESTART_COUNT,LAUNCH_NODE_IPADDR,SRUN_COMM_HOST,SRUN_COMM_PORT,"
+        "TASK_PID,THREADS_PER_CORE,TOPOLOGY_ADDR";
+    if (export_names(name))
+        return false;
+    if (strncmp(name, "SLURM_", strlen("SLURM_")) == 0)
+        return list_has(names, name + strlen("SLURM_")) || strncmp(name, "SLURM_STEP", strlen("SLURM_STEP")) == 0;
+    return strcmp(name, "SLURMD_NODENAME") == 0;
 }
 
-static void forget_enclosing_job(void)
+void slurm_forget_enclosing_job(void)
+{
+    if (getenv("SLURM_JOB_ID"))
+        slurm_unset_variables(describes_job);
+}
+
+void slurm_unset_variables(bool (*matches)(const char *name))
 {
     for (size_t i = 0; environ[i];) {
-        const char *variable = environ[i];
-        if (is_slurms(variable))
-            unsetenv(brief_text("%.*s", (int)strcspn(variable, "="), variable));
+        const char *variable = environ[i], *name = brief_text("%.*s", (int)strcspn(variable, "="), variable);
+        if (matches(name))
+            unsetenv(name);
         i += environ[i] == variable;
     }
 }
@@ -36,7 +53,11 @@ void slurm_set_request_variables(const struct slurm_shape *shape, const char *na
     char directory[1024];
     const uint32_t user = slurm_own_user();
     const bool counts_tasks = request.tasks || request.tasks_per_node;
-    forget_enclosing_job();
+    unsetenv("SLURM_CPUS_ON_NODE");
+    unsetenv("SLURM_TASKS_PER_NODE");
+    options_set_variables();
+    set_variable("SLURM_NODE_ALIASES", "(null)");
+    set_variable("SLURM_PRIO_PROCESS", "%d", getpriority(PRIO_PROCESS, 0));
     set_variable("SLURM_CLUSTER_NAME", "%s", slurm_cluster_name());
     set_variable("SLURM_JOB_NAME", "%s", name);
     set_variable("SLURM_JOB_PARTITION", "%s", partition);
@@ -113,6 +134,8 @@ void slurm_set_batch_variables(const struct pattern_values *task, const struct c
     slurm_set_allocation_variables(task->id, nodes, allocation ? allocation->count : 1);
     set_variable("SLURM_JOB_NAME", "%s", task->name); /* an update may have changed it */
     set_variable("SLURMD_NODENAME", "%s", task->node);
+    set_variable("SLURM_TOPOLOGY_ADDR", "%s", task->node);
+    set_variable("SLURM_TOPOLOGY_ADDR_PATTERN", "node");
     set_variable("SLURM_TASK_PID", "%d", (int)getpid());
     for (char **name = split_list("SLURM_NODEID,SLURM_PROCID,SLURM_LOCALID,SLURM_GTIDS", ","); *name; name++)
         set_variable(*name, "0");

@@ -8,7 +8,7 @@ static bool warn_of_nice(struct cli_parser *p, const struct cli_option *option, 
     return true;
 }
 
-const struct cli_option waiting_options[] = {
+const struct cli_option sbatch_waiting_options[] = {
     CLI_TEXT("begin", 'b', &request.begin),
     CLI_TEXT("dependency", 'd', &request.dependency),
     CLI_FLAG("hold", 'H', &request.is_held),

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <jobs/store.h>
 #include <os/startup.h>
+#include <shoal/mounts.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -287,7 +288,7 @@ static bool add_program(struct control_submission *s, const char *program)
                              : sched_item_next(&s->draft.spec, SCHED_IMAGE, NULL) != NULL)
         return sched_draft_add(&s->draft, SCHED_ARG, program);
     if (!strchr(program, '/')) {
-        snprintf(path, sizeof path, "/bin/%s", program);
+        snprintf(path, sizeof path, "%s/bin/%s", shoal_root() ? MOUNT_OUTSIDE : "", program);
         if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
             return sched_draft_fail(&s->draft, "%s: no such program in /bin%s", program,
                                     exec_advice(program)[0] ? exec_advice(program) : "; name any other by its path");

@@ -1,10 +1,12 @@
-/* What a task's first process is. `task-start` goes in front of a command that has stored variables, named streams or
- * an allocation: it has the task's role, so it opens only what the task may, and an undo covers what it empties.
+/* What a task's first process is. `task-start` goes in front of a command that has stored variables, named streams, a
+ * umask or an allocation: it has the task's role, so it opens only what the task may, and an undo covers what it
+ * empties.
  *
  * It runs where the submitter ran. In the submitter's own image it comes after `image run`, so paths mean the same and
  * the stored variables override the image's. Otherwise it comes first. */
 #include <abi/mounts.h>
 #include <images/start.h>
+#include <jobs/umask.h>
 
 #include "runner.h"
 
@@ -48,7 +50,8 @@ static bool needs_start(const struct sched_spec *spec, bool is_check)
 {
     const bool has_streams = sched_item_next(spec, SCHED_STDIN, NULL) || sched_item_next(spec, SCHED_STDOUT, NULL) ||
                              sched_item_next(spec, SCHED_STDERR, NULL);
-    return sched_item_next(spec, SCHED_ENV_FILE, NULL) || (!is_check && (has_streams || spec->allocation));
+    return sched_item_next(spec, SCHED_ENV_FILE, NULL) ||
+           (!is_check && (has_streams || spec->allocation || spec_has_umask(spec)));
 }
 
 /* NULL: out of memory, or `words` is NULL. */

@@ -46,9 +46,21 @@ void slurm_ranges_end(struct slurm_ranges *ranges);
 /* Reads `--array`: ranges in any order, and an optional %LIMIT. Writes them as <sched/indices.h> wants them. */
 bool slurm_read_array(const char *text, FILE *indices_out, uint32_t *limit_out);
 
+/* Cuts the next item from the list of --export; NULL: there is none. Commas do not separate within quotes around an
+ * item, which are removed, or around its value, which stay. */
+char *slurm_export_next(char **rest);
+
 /* ---- directives.c ---- */
 
 /* The words of the lines that start with `mark`, such as #SBATCH, up to the script's first command. The vector ends
  * with NULL, and one free() releases it with its strings. NULL: *bad_line_out has an unterminated quote, or with 0,
  * there is no memory. */
 char **slurm_directives(const char *script, size_t bytes, const char *mark, uint32_t *bad_line_out);
+
+/* ---- mistakes.c. Scripts end with a zero byte. ---- */
+
+typedef void slurm_directive_fault(uint32_t line, const char *mark, const char *fault);
+/* Reports the lines that look like directives, but that slurm_directives() skips or would misread. */
+void slurm_check_directives(const char *script, const char *mark, slurm_directive_fault *report);
+/* The first line that looks like a directive with this mark, or 0. */
+uint32_t slurm_first_directive(const char *script, const char *mark);

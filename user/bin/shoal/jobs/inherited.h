@@ -1,0 +1,26 @@
+/* A submitter's umask, soft limits and long argument list. They travel to task-start in variables, which it removes. */
+#pragma once
+
+#include <jobs/umask.h>
+#include <sys/stat.h>
+
+#include "jobs.h"
+
+/* ---- in the submitter ---- */
+
+mode_t inherited_own_umask(void);
+/* Octal digits. */
+bool inherited_read_umask(const char *text, mode_t *mask_out);
+/* Adds nothing for the mask that tasks have anyway. */
+bool inherited_add_umask(struct sched_draft *draft, mode_t mask);
+/* `name` is one such as STACK; NULL means all. False: there is no such limit. */
+bool inherited_store_limit(const char *name);
+/* Needs LEVEL_LONG_ARGUMENTS. */
+void inherited_store_arguments(char *const *arguments);
+
+/* ---- in task-start ---- */
+
+void inherited_apply_umask(void);
+void inherited_apply_limits(void);
+/* `words`, followed by the stored arguments. */
+char **inherited_arguments(char **words);
