@@ -239,3 +239,13 @@ op reference 78 "A file that stands for a process, and is readable once that has
 op referent 79 "On a file of `reference`: the pid. E_NOT_FOUND: the process has been waited for"
   out u32 pid
   fail E_NOT_FOUND, E_BAD_HANDLE
+
+op topology 90 "struct topology"
+  out bytes topology[3072]
+
+op affinity 91 "The struct cpu_mask of a thread, or with 0 of the oldest one. A `wanted` that is not empty replaces it"
+  in  u32 pid
+  in  u32 thread
+  in  bytes wanted[32]
+  out bytes mask[32]
+  fail E_NOT_FOUND, E_NOT_PERMITTED, E_INVALID

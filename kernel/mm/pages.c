@@ -1,14 +1,16 @@
 /* Physical pages: a set of the free ones, and one of the aligned 2 MiB blocks that are wholly free. Sets rather than
  * linked free pages, so that contiguous runs for devices and the heap come from the same pool, and a page's contents
- * are nobody's bookkeeping. The lowest page goes first: the early boot needs that, and it leaves the high blocks whole.
- */
+ * are nobody's bookkeeping. The lowest page of the nearest NUMA node goes first: the early boot needs that, and it
+ * leaves the high blocks whole. */
 #include <base/mem.h>
+#include <base/numa.h>
 #include <kernel/arch.h>
 #include <kernel/bitset.h>
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/mm.h>
 #include <kernel/mm_init.h>
+#include <kernel/topology.h>
 
 #define BLOCK_WORDS (HUGE_PAGES / 64)
 #define GAPS_MAX    64u /* that the search for a run tries before it breaks a whole block */
@@ -16,6 +18,41 @@
 static struct bitset free_pages, free_blocks;
 static uint64_t page_limit; /* first page number beyond the sets; at the end of a block */
 static uint64_t free_count, total_count;
+
+/* Zones divide the pages, at the ends of blocks, into stretches of one NUMA node. */
+static struct zone {
+    uint64_t first, end, free_count;
+    uint32_t node;
+} zones[NUMA_RANGES_MAX];
+static uint32_t zone_count = 1;
+
+static struct zone *zone_of(uint64_t page)
+{
+    struct zone *z = zones;
+    while (page >= z->end)
+        z++;
+    return z;
+}
+
+static void count_free(uint64_t page, int64_t change)
+{
+    zone_of(page)->free_count += (uint64_t)change;
+    free_count += (uint64_t)change;
+}
+
+/* The first free page or block for this CPU, or BITSET_NONE. Near small pages go before a distant block. */
+static uint64_t first_free(const struct bitset *set, uint64_t pages_each)
+{
+    if (zone_count == 1)
+        return bitset_first(set);
+    const uint8_t *distances = topology.distances[topology.numa_node_of[cpu_this()->index]];
+    const struct zone *best = zones;
+    for (const struct zone *z = zones + 1; z < zones + zone_count; z++)
+        if (z->free_count && (!best->free_count || distances[z->node] < distances[best->node]))
+            best = z;
+    const uint64_t found = bitset_next(set, best->first / pages_each);
+    return found < best->end / pages_each ? found : BITSET_NONE;
+}
 
 static uint64_t blocks_for(uint64_t pages)
 {
@@ -29,7 +66,7 @@ uint64_t pages_bitmap_bytes(uint64_t pages)
 
 void pages_init(void *bitmap, uint64_t pages)
 {
-    page_limit = blocks_for(pages) * HUGE_PAGES;
+    zones[0].end = page_limit = blocks_for(pages) * HUGE_PAGES;
     memset(bitmap, 0, pages_bitmap_bytes(pages));
     bitset_init(&free_pages, bitmap, page_limit);
     bitset_init(&free_blocks, (char *)bitmap + bitset_bytes(page_limit), blocks_for(pages));
@@ -55,10 +92,11 @@ static uint64_t mark(uint64_t first, uint64_t end, bool is_free)
     for (end = end < page_limit ? end : page_limit; first < end; first = (first | 63) + 1) {
         const uint64_t mask = (end - first < 64 ? (1ull << (end - first)) - 1 : UINT64_MAX) << first % 64;
         const uint64_t bits = free_pages.words[0][first / 64], flipped = (is_free ? ~bits : bits) & mask;
-        changed += (uint64_t)__builtin_popcountll(flipped);
+        const int count = __builtin_popcountll(flipped);
+        changed += (uint64_t)count;
+        count_free(first, is_free ? count : -count);
         store_word(first / 64, bits ^ flipped);
     }
-    free_count += is_free ? changed : -changed;
     return changed;
 }
 
@@ -72,6 +110,33 @@ void pages_reserve(uint64_t phys, uint64_t bytes)
     mark(phys / PAGE_BYTES, (phys + bytes + PAGE_BYTES - 1) / PAGE_BYTES, false);
 }
 
+/* What the boot has taken so far counts as part of the first zone. */
+void pages_divide(const struct numa_ranges *ranges)
+{
+    zones[0].node = ranges->at[0].node;
+    for (const struct numa_range *r = ranges->at + 1; r < ranges->at + ranges->count; r++) {
+        const uint64_t first = r->base / HUGE_BYTES * HUGE_PAGES;
+        if (first >= page_limit || r->node == zones[zone_count - 1].node)
+            continue;
+        zones[zone_count - 1].end = first;
+        zones[zone_count++] = (struct zone){.first = first, .end = page_limit, .node = r->node};
+    }
+    for (struct zone *z = zones + 1; z < zones + zone_count; z++) {
+        for (uint64_t word = z->first / 64; word < z->end / 64; word++)
+            z->free_count += (uint64_t)__builtin_popcountll(free_pages.words[0][word]);
+        zones[0].free_count -= z->free_count;
+    }
+    pages_free_by_node(topology.total_pages);
+    topology.total_pages[zones[0].node] += total_count - free_count;
+}
+
+void pages_free_by_node(uint64_t *counts_out)
+{
+    memset(counts_out, 0, NUMA_NODES_MAX * sizeof *counts_out);
+    for (const struct zone *z = zones; z < zones + zone_count; z++)
+        counts_out[z->node] += z->free_count;
+}
+
 uint64_t page_alloc(void)
 {
     uint64_t phys = page_alloc_dirty();
@@ -82,17 +147,17 @@ uint64_t page_alloc(void)
 
 uint64_t page_alloc_dirty(void)
 {
-    const uint64_t page = bitset_first(&free_pages);
+    const uint64_t page = first_free(&free_pages, 1);
     if (page == BITSET_NONE)
         return PAGE_NONE;
     store_word(page / 64, free_pages.words[0][page / 64] & ~(1ull << page % 64));
-    free_count--;
+    count_free(page, -1);
     return page * PAGE_BYTES;
 }
 
 uint64_t page_alloc_huge(void)
 {
-    const uint64_t block = bitset_first(&free_blocks);
+    const uint64_t block = first_free(&free_blocks, HUGE_PAGES);
     if (block == BITSET_NONE)
         return PAGE_NONE;
     mark(block * HUGE_PAGES, (block + 1) * HUGE_PAGES, false);
@@ -159,7 +224,7 @@ void page_free(uint64_t phys)
     const uint64_t page = phys / PAGE_BYTES;
     assert(phys % PAGE_BYTES == 0 && page < page_limit && !bitset_has(&free_pages, page));
     store_word(page / 64, free_pages.words[0][page / 64] | 1ull << page % 64);
-    free_count++;
+    count_free(page, 1);
 }
 
 uint64_t pages_free(void)

@@ -204,7 +204,7 @@ static err_t copy_thread(const struct clone *c)
     c->to->signals.on_stack = c->from->signals.on_stack;
     c->to->signals.entry = c->from->signals.entry;
     c->thread->signals.mask = self->signals.mask;
-    c->thread->affinity = self->affinity;
+    (void)thread_affinity(c->thread, self->affinity);
     *signal_control_of(c->thread->ipc) = *signal_control_of(self->ipc);
     thread_registers_get(self, &registers);
     registers.rax = E_OK;

@@ -54,6 +54,14 @@ err_t control_BUDGET_CPU(struct control *c)
     return E_OK;
 }
 
+err_t control_BUDGET_CPU_LIMIT(struct control *c)
+{
+    for (const struct budget *b = budget_of(c); b; b = b->parent)
+        if (b->cpu_millis && (!c->value || b->cpu_millis < c->value))
+            c->value = b->cpu_millis;
+    return E_OK;
+}
+
 /* An operation of the parent, because a program can manage its own Budget. */
 err_t control_BUDGET_RESERVE(struct control *c)
 {

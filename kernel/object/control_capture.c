@@ -98,7 +98,7 @@ err_t control_CAPTURE_THREAD(struct control *c)
                                   .pending = t->signals.pending,
                                   .mask = t->signals.mask,
                                   .ipc_address = t->ipc_address,
-                                  .affinity = t->affinity,
+                                  .affinity = cpu_mask_fold(&t->affinity),
                                   .cpu_ns = t->earlier_cpu_ns + sched_thread_ns(t),
                                   .position = (uint8_t)thread_position(t),
                                   .priority = t->priority,
@@ -110,6 +110,13 @@ err_t control_CAPTURE_THREAD(struct control *c)
     out.callee = out.position == THREAD_IS_CALLING ? t->call.endpoint->object.serial : 0;
     err = c->d && out.has_vectors ? copy_to_user(c->d, t->arch.fpu, PAGE_BYTES) : E_OK;
     return err ? err : copy_to_user(c->c, &out, sizeof out);
+}
+
+err_t control_CAPTURE_CPUS(struct control *c)
+{
+    struct thread *t;
+    const err_t err = nth_thread(c, &t);
+    return err ? err : copy_to_user(c->c, &t->affinity, sizeof t->affinity);
 }
 
 err_t control_CAPTURE_REWIND(struct control *c)

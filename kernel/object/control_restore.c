@@ -62,7 +62,7 @@ err_t control_RESTORE_THREAD(struct control *c)
     t->in_guest = in.in_guest != 0;
     t->pending |= in.interrupted ? THREAD_INTERRUPTED : 0;
     t->earlier_cpu_ns = in.cpu_ns;
-    t->affinity = in.affinity & sched_online() ? in.affinity : UINT64_MAX;
+    (void)thread_affinity(t, cpu_mask_widen(in.affinity)); /* without those CPUs, it runs on any */
     signal_set_mask(t, in.mask);
     t->signals.pending = in.pending & PLAIN_SIGNALS;
     return E_OK;

@@ -1,4 +1,6 @@
 /* Operations of Threads. */
+#include <abi/held_locks.h>
+
 #include "control_local.h"
 
 static struct thread *thread_of(struct control *c)
@@ -62,10 +64,35 @@ err_t control_THREAD_AFFINITY(struct control *c)
     struct thread *t = thread_of(c);
     if (t->state == THREAD_ENDED)
         return E_GONE;
-    if (!(c->a & sched_online()))
-        return E_RANGE;
-    thread_affinity(t, c->a);
-    return E_OK;
+    return thread_affinity(t, cpu_mask_widen(c->a));
+}
+
+static err_t access_affinity(struct control *c, struct thread *t, uint64_t address, uint64_t writes)
+{
+    struct cpu_mask mask = t->affinity;
+    c->value = cpu_count();
+    if (writes > 1)
+        return E_INVALID;
+    if (!writes)
+        return copy_to_user(address, &mask, sizeof mask);
+    const err_t err = copy_from_user(&mask, address, sizeof mask);
+    return err ? err : thread_affinity(t, mask);
+}
+
+err_t control_THREAD_CPUS(struct control *c)
+{
+    return thread_of(c)->state == THREAD_ENDED ? E_GONE : access_affinity(c, thread_of(c), c->a, c->b);
+}
+
+err_t control_PROCESS_CPUS(struct control *c)
+{
+    list_for_each(node, &object_process(c->object)->threads)
+    {
+        struct thread *t = container_of(node, struct thread, process_node);
+        if (t->state != THREAD_ENDED && (!c->a || (t->ipc && held_locks_of(t->ipc)->owner == c->a)))
+            return access_affinity(c, t, c->b, c->c);
+    }
+    return E_NOT_FOUND;
 }
 
 err_t control_THREAD_INTERRUPT(struct control *c)

@@ -2,6 +2,7 @@
 #include <abi/held_locks.h>
 #include <abi/usage.h>
 #include <kernel/mm.h>
+#include <kernel/topology.h>
 
 #include "control_local.h"
 
@@ -71,7 +72,8 @@ err_t control_PROCESS_THREAD(struct control *c)
         const uint32_t owner = t->ipc ? held_locks_of(t->ipc)->owner : 0;
         if (!owner || owner < c->a || (out.owner && out.owner < owner))
             continue;
-        out = (struct thread_usage){.host_ns = host_ns(t), .affinity = t->affinity, .owner = owner, .cpu = t->cpu};
+        out = (struct thread_usage){
+            .host_ns = host_ns(t), .affinity = cpu_mask_fold(&t->affinity), .owner = owner, .cpu = t->cpu};
         out.cpu_ns = t->earlier_cpu_ns + sched_thread_ns(t);
         out.runnable = is_runnable(t);
     }
@@ -95,4 +97,10 @@ err_t control_SYSTEM_CPU(struct control *c)
         return E_NOT_FOUND;
     const struct cpu_usage out = sched_cpu_usage((uint32_t)arch_index_masked(c->a, CPUS_MAX));
     return copy_to_user(c->b, &out, sizeof out);
+}
+
+err_t control_SYSTEM_TOPOLOGY(struct control *c)
+{
+    pages_free_by_node(topology.free_pages);
+    return copy_to_user(c->a, &topology, sizeof topology);
 }

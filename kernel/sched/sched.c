@@ -7,6 +7,7 @@
 #include <kernel/process.h>
 #include <kernel/sched.h>
 #include <kernel/system.h>
+#include <kernel/topology.h>
 #include <kernel/trace.h>
 
 #include "sched_local.h"
@@ -26,7 +27,6 @@ struct sched_cpu {
 };
 
 static struct sched_cpu cpus[CPUS_MAX];
-static uint64_t online; /* affinity bits of the CPUs that schedule */
 static uint32_t online_count;
 static uint64_t slice_ticks;
 struct cpu_hosting cpu_hosting[CPUS_MAX];
@@ -155,10 +155,27 @@ static bool has_nothing_to_do(uint32_t cpu)
     return is_idle(c) && !c->ready;
 }
 
-/* Bit n of an affinity mask stands for CPUs n, n + 64, n + 128 and n + 192. */
-static bool may_run_on(const struct thread *t, uint32_t cpu)
+/* online_count if there is none. */
+static uint32_t first_cpu_in(const struct cpu_mask *mask)
 {
-    return t->affinity >> cpu % 64 & 1;
+    uint32_t cpu = 0;
+    while (cpu < online_count && !cpu_mask_has(mask, cpu))
+        cpu++;
+    return cpu;
+}
+
+/* What speaks against a CPU. They add up, and the lowest sum is best. */
+enum { OTHER_NUMA_NODE = 1, BUSY_SIBLING = 2, UNAVAILABLE = 4 };
+
+static uint32_t drawbacks(const struct thread *t, uint32_t cpu)
+{
+    if (!may_run_on(t, cpu) || !has_nothing_to_do(cpu))
+        return UNAVAILABLE;
+    const uint32_t of_place = topology.numa_node_of[cpu] == topology.numa_node_of[t->cpu] ? 0 : OTHER_NUMA_NODE;
+    for (uint32_t other = cpus[cpu].cpu->sibling; other != cpu; other = cpus[other].cpu->sibling)
+        if (!has_nothing_to_do(other))
+            return of_place + BUSY_SIBLING;
+    return of_place;
 }
 
 static bool runs_lower_rank(uint32_t cpu, enum share_rank rank, uint64_t now_ticks)
@@ -185,13 +202,19 @@ static uint32_t choose_busy_cpu(const struct thread *t, uint32_t best)
 
 static uint32_t choose_cpu(const struct thread *t)
 {
-    bool last_allowed = may_run_on(t, t->cpu);
-    if (last_allowed && (online_count == 1 || has_nothing_to_do(t->cpu)))
-        return t->cpu;
-    for (uint32_t cpu = 0; cpu < online_count; cpu++)
-        if (may_run_on(t, cpu) && has_nothing_to_do(cpu))
-            return cpu;
-    const uint32_t usual = last_allowed ? t->cpu : (uint32_t)__builtin_ctzll(t->affinity & online);
+    if (online_count == 1)
+        return 0;
+    uint32_t best = t->cpu, least = drawbacks(t, best);
+    for (uint32_t cpu = 0; least && cpu < online_count; cpu++) {
+        const uint32_t sum = drawbacks(t, cpu);
+        if (sum < least) {
+            least = sum;
+            best = cpu;
+        }
+    }
+    if (least < UNAVAILABLE)
+        return best;
+    const uint32_t usual = may_run_on(t, t->cpu) ? t->cpu : first_cpu_in(&t->affinity);
     return is_sharing(t) ? choose_busy_cpu(t, usual) : usual;
 }
 
@@ -384,7 +407,7 @@ static void reconsider(struct cpu *c, struct thread *t, bool slice_over)
     if (is_idle(c)) {
         if (top >= 0)
             run_next();
-    } else if (!(t->affinity & c->bit)) {
+    } else if (!may_run_on(t, c->index)) {
         make_ready(t);
         run_next();
     } else if (top > t->priority || (top == t->priority && (slice_over || is_outranked(c->index, t)))) {
@@ -502,7 +525,7 @@ err_t sched_block(uint64_t deadline_ns)
  * whether it goes on at once all the same, before its equals, since its slice is not over. */
 static bool may_pass(const struct cpu *c, const struct thread *next)
 {
-    return (next->affinity & c->bit) && top_priority(c) <= next->priority && slice_left_ticks(next) > 0 &&
+    return may_run_on(next, c->index) && top_priority(c) <= next->priority && slice_left_ticks(next) > 0 &&
            !is_outranked(c->index, next);
 }
 
@@ -658,19 +681,18 @@ void thread_priority(struct thread *t, uint32_t priority)
     make_ready(t);
 }
 
-void thread_affinity(struct thread *t, uint64_t mask)
+err_t thread_affinity(struct thread *t, struct cpu_mask mask)
 {
+    if (first_cpu_in(&mask) == online_count)
+        return E_RANGE;
     t->affinity = mask;
+    t->pinned = (mask.words[0] & mask.words[1] & mask.words[2] & mask.words[3]) != UINT64_MAX;
     if (t->state == THREAD_READY) {
         dequeue(t);
         make_ready(t);
     }
     sched_poke(t);
-}
-
-uint64_t sched_online(void)
-{
-    return online;
+    return E_OK;
 }
 
 /* ---- processors ---- */
@@ -686,11 +708,9 @@ void sched_cpu_init(void)
     sc->idle.state = THREAD_RUNNING;
     sc->idle.started = true;
     sc->idle.cpu = c->index;
-    sc->idle.affinity = c->bit;
     sc->timer_at_ns = c->timer_at_ticks = UINT64_MAX;
     c->switched_ticks = arch_ticks();
     c->current = c->idle = &sc->idle;
-    online |= c->bit;
     online_count++;
 }
 

@@ -11,8 +11,13 @@ always_inline void account_to(struct cpu *c, struct thread *current)
     c->switched_ticks = now;
 }
 
+always_inline bool may_run_on(const struct thread *t, uint32_t cpu)
+{
+    return likely(!t->pinned) || cpu_mask_has(&t->affinity, cpu);
+}
+
 /* Nobody has an older claim to this CPU than `next`. */
 always_inline bool is_next(const struct cpu *c, const struct thread *next)
 {
-    return likely((next->affinity & c->bit) && c->ready >> next->priority == 0);
+    return likely(may_run_on(next, c->index)) && likely(c->ready >> next->priority == 0);
 }

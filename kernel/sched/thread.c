@@ -19,7 +19,7 @@ void thread_init_plain(struct thread *t, const char *name)
     list_init(&t->watches);
     call_init(&t->call, NULL, NULL);
     t->call.thread = t;
-    t->affinity = UINT64_MAX;
+    t->affinity = cpu_mask_widen(UINT64_MAX);
     t->name = name;
 }
 

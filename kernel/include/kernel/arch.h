@@ -59,7 +59,7 @@ struct cpu {
     uint64_t unlocked_calls, unlocked_replies; /* messages passed in such sections; not part of `counters` */
     uint32_t index;                            /* 0 = boot CPU; dense */
     uint32_t lock_depth;                       /* 1 while this CPU holds the kernel lock */
-    uint64_t bit;                              /* in affinity masks: 1 << index % 64 */
+    uint32_t sibling;                          /* the next in the ring of the CPUs of its core */
     struct thread *current;                    /* never NULL after INIT_THREADS */
     struct thread *idle;
     struct arch_aspace *aspace; /* whose page tables are loaded; NULL: the kernel's. Kernel threads leave it alone */

@@ -27,6 +27,7 @@ bool huge_share(uint64_t phys);
 bool huge_is_shared(uint64_t phys); /* any of them */
 uint32_t huge_release(uint64_t phys);
 uint64_t pages_free(void);
+void pages_free_by_node(uint64_t *counts_out); /* NUMA_NODES_MAX of them */
 uint64_t pages_total(void);
 
 /* ---- kernel heap: size classes over pages; zeroed memory; 16-byte aligned. Sizes up to 64 KiB. ---- */

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include <abi/topology.h>
 #include <abi/usage.h>
 #include <kernel/arch.h>
 #include <kernel/ipc.h>
@@ -43,8 +44,8 @@ struct thread {
         };
         uint32_t attention; /* both at once, for the IPC fast paths */
     };
-    uint32_t cpu;      /* where it runs, waits to run, or ran last */
-    uint64_t affinity; /* bit per CPU */
+    uint32_t cpu; /* where it runs, waits to run, or ran last */
+    bool pinned;  /* `affinity` lacks a CPU; spares the IPC fast paths a look at it */
     struct list run_node;
     struct list wait_node;
     struct timer wait_timer;
@@ -68,6 +69,7 @@ struct thread {
     uint64_t entry_rax, entry_rdx;         /* of the system call that it waits in, for thread_rewind() */
     uint64_t earlier_cpu_ns;               /* before it was restored */
     uint64_t host_ticks, host_since_ticks; /* abi/usage.h; its cpu_ticks at its guest's last stop, or 0 */
+    struct cpu_mask affinity;
 };
 
 static inline struct thread *thread_current(void)
@@ -163,7 +165,7 @@ void thread_kill(struct thread *t);    /* it ends as soon as it can; at once if 
 _Noreturn void thread_exit(void);      /* the current thread */
 void futex_release_held(void);         /* the current thread's; see abi/held_locks.h */
 void thread_priority(struct thread *t, uint32_t priority);
-void thread_affinity(struct thread *t, uint64_t mask);
+err_t thread_affinity(struct thread *t, struct cpu_mask mask); /* E_RANGE: it has no CPU of this machine */
 
 /* The kernel thread that frees what has ended. Work is queued, never done under the feet of the one who ended. */
 void reaper_start(void);
@@ -184,4 +186,3 @@ extern struct cpu_hosting {
 } cpu_hosting[CPUS_MAX];
 struct cpu_usage sched_cpu_usage(uint32_t cpu);
 void thread_end_hosting(struct thread *t, struct process *p); /* moves its host time to `p` */
-uint64_t sched_online(void);                                  /* bit per CPU that schedules */

@@ -4,6 +4,7 @@
 #include <kernel/debug.h>
 #include <kernel/init.h>
 #include <kernel/sched.h>
+#include <kernel/topology.h>
 #include <kernel/trace.h>
 
 #include "../cpu.h"
@@ -139,7 +140,7 @@ static void start_one(uint64_t page, uint32_t id)
     trace(TRACE_CPU_START, m->cpu.index, id);
 }
 
-static void smp_init(void)
+static void start_others(void)
 {
     uint64_t page = find_low_page();
     uint32_t self = machine_cpus[0].apic_id;
@@ -159,6 +160,12 @@ static void smp_init(void)
         start_one(page, acpi.madt.apic_ids[i]);
     }
     klog("cpu: %u of %u run", machine_cpu_count, acpi.madt.cpu_count + acpi.madt.cpus_left_out);
+}
+
+static void smp_init(void)
+{
+    start_others();
+    topology_init();
 }
 INIT_HOOK(INIT_CPUS, smp_init);
 

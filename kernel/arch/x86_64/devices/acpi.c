@@ -58,6 +58,10 @@ static err_t take(const char *name, const void *table, uint32_t length)
         seek_s5(table, length, "SSDT");
     if (memcmp(name, "DMAR", 4) == 0)
         acpi.dmar = table;
+    if (memcmp(name, "SRAT", 4) == 0)
+        acpi.srat = table;
+    if (memcmp(name, "SLIT", 4) == 0)
+        acpi.slit = table;
     if (memcmp(name, "MCFG", 4) == 0)
         return acpi_mcfg_decode(table, length, &acpi.mcfg);
     if (memcmp(name, "HPET", 4) == 0)

@@ -11,6 +11,7 @@ struct acpi {
     struct acpi_spcr spcr;
     uint64_t hpet;    /* 0: none */
     const void *dmar; /* NULL: none */
+    const void *srat, *slit;
     uint8_t s5_a, s5_b;
 };
 extern struct acpi acpi;
