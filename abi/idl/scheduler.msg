@@ -177,6 +177,14 @@ op set_limits 46 "Set the u64 limits of an owner, by enum job_limit, whose bits 
   out string refusal[255]
   fail E_NO_RIGHT, E_BAD_MESSAGE
 
+op set_ranks 47 "Give the ranks in a rising list such as 1-7:2,10, or with an empty one all, the u64 settings, by enum job_rank_setting, whose bits are in `which`"
+  in  u64 job
+  in  u32 which
+  in  bytes values[128]
+  in  string ranks[3000]
+  out string refusal[255]
+  fail E_NOT_FOUND, E_NO_RIGHT, E_BAD_MESSAGE
+
 op task_versions 31 "As `tasks`, with the version of each"
   in  u64 job
   in  u32 rank

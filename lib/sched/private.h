@@ -6,11 +6,13 @@
 #include <abi/share.h>
 #include <base/assert.h>
 #include <base/format.h>
+#include <sched/dependency.h>
 #include <sched/sched.h>
 #include <string.h>
 
 #define REFUSE(refusal, ...) base_format(refusal, JOB_TEXT_MAX + 1, __VA_ARGS__)
 
+#define NO_RANK        UINT32_MAX
 #define UNARCHIVED_MAX 2048u /* no new rank of a batch job starts while the history needs this many rows */
 
 /* state.c: the containers. A NULL result sets s->error. */
@@ -22,6 +24,7 @@ struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uin
 void job_swap_versions(struct sched_job *job);
 /* Gives an unfinished job without `previous` another specification, which may point into its old one, and stores it. */
 void job_replace_spec(struct sched *s, struct sched_job *job, const struct sched_spec *spec);
+bool job_give_own_specs(struct sched *s, struct sched_job *job);
 void job_remove(struct sched *s, struct sched_job *job);
 void queue_add(struct sched *s, struct sched_job *job);
 void queue_remove(struct sched *s, struct sched_job *job);
@@ -45,6 +48,11 @@ static inline bool job_is_service(const struct sched_job *job)
     return job->spec.restart == JOB_RESTART_ALWAYS;
 }
 
+static inline bool job_has_independent_ranks(const struct sched_job *job)
+{
+    return !job->spec.mpi && !job->periodic && !job_is_service(job);
+}
+
 /* Only a service's update replaces tasks. */
 static inline bool task_is_superseded(const struct sched_task *task)
 {
@@ -62,6 +70,40 @@ uint32_t job_saved_count(const struct sched_job *job);
 const struct sched_spec *task_spec(const struct sched_task *task);
 /* By which the job's next task is planned. Saved tasks go first. */
 const struct sched_spec *job_next_spec(const struct sched_job *job);
+
+/* By which the next task that starts from its beginning is planned. */
+static inline const struct sched_spec *job_fresh_spec(const struct sched_job *job)
+{
+    return job->current->runs ? &job->ranks.next : &job->spec;
+}
+
+/* plan/ranks.c */
+bool version_index_runs(struct sched *s, struct sched_version *version);
+uint64_t rank_value(const struct sched_version *version, enum job_rank_setting setting, uint32_t rank);
+/* Gives `spec` the rank's own memory and time limit. */
+void rank_adjust(const struct sched_job *job, const struct sched_version *started, uint32_t rank,
+                 struct sched_spec *spec);
+bool rank_has_demand(const struct sched_job *job, uint32_t rank, const struct sched_demand *demand);
+enum job_wait_cause rank_gate(const struct sched *s, const struct sched_job *job, uint32_t rank);
+/* The rank up to which the job may give out rows in order to start one, or NO_RANK. */
+uint32_t ranks_next_open(const struct sched *s, const struct sched_job *job);
+/* How many ranks without a row could start next with this demand. */
+uint32_t ranks_alike(const struct sched *s, const struct sched_job *job, const struct sched_demand *demand);
+void ranks_review(const struct sched *s, struct sched_job *job); /* sets job->ranks */
+
+/* change_ranks.c. An empty list means all ranks. */
+bool ranks_have_admin_hold(const struct sched_job *job, const char *ranks);
+/* Gives an update of the whole job the settings of single ranks, except those that `given` changes or leaves out. */
+bool ranks_carry_over(const struct sched *s, const struct sched_job *job, const struct sched_spec *given,
+                      struct sched_draft *d, char refusal[JOB_TEXT_MAX + 1]);
+
+/* freeze.c */
+void freeze_review(struct sched *s, struct sched_job *job);
+bool freeze_reason(const struct sched_job *job, char *to, uint32_t capacity); /* false: no task is frozen */
+
+/* deadline.c */
+bool deadline_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+void deadline_review(struct sched *s, struct sched_job *job);
 
 /* kept.c */
 struct sched_kept *kept_find(const struct sched_job *job, uint32_t number); /* NULL: the current one stands for it */
@@ -120,6 +162,13 @@ void task_reopen(struct sched *s, struct sched_task *task);
 /* change.c. False, with a refusal, unless the job may have the dependencies of `spec`. */
 bool job_may_depend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec,
                     char refusal[JOB_TEXT_MAX + 1]);
+bool job_may_change(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1]);
+enum sched_hold hold_by(const struct sched_job *job, bool by_admin);
+/* The steps by which a job that is no service gets a new specification, while its started tasks keep theirs. */
+uint16_t job_unused_version(const struct sched_job *job);
+bool job_may_adopt(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,
+                   char refusal[JOB_TEXT_MAX + 1]);
+void job_adopt_version(struct sched *s, struct sched_job *job, const struct sched_spec *spec);
 
 /* jobs.c */
 void job_finish_if_done(struct sched *s, struct sched_job *job);
@@ -143,11 +192,17 @@ static inline bool job_has_too_many_failures(const struct sched_job *job)
     return job->spec.max_fails && job->failed >= job->spec.max_fails;
 }
 
+/* Its tasks that have not begun are cancelled. */
+static inline bool job_is_cut_short(const struct sched_job *job)
+{
+    return job_has_too_many_failures(job) || job->spec.missed_deadline_s;
+}
+
 static inline uint32_t job_pending(const struct sched_job *job)
 {
     if (job->stopped || job->periodic)
         return 0;
-    if (job_has_too_many_failures(job))
+    if (job_is_cut_short(job))
         return job_saved_count(job);
     return job->count - job->next_rank + job->waiting + job->requeued;
 }
@@ -155,7 +210,7 @@ static inline uint32_t job_pending(const struct sched_job *job)
 /* Whether a task may start from its beginning. None of these keeps a saved task from continuing. */
 static inline bool job_begins_tasks(const struct sched *s, const struct sched_job *job)
 {
-    return !job->spec.hold && job->spec.begin_s <= s->now_s && !job_has_too_many_failures(job);
+    return !job->spec.hold && job->spec.begin_s <= s->now_s && !job_is_cut_short(job);
 }
 
 static inline bool job_awaits_history(const struct sched *s, const struct sched_job *job)
@@ -163,7 +218,16 @@ static inline bool job_awaits_history(const struct sched *s, const struct sched_
     return sched_keeps_history(s) && s->unarchived >= UNARCHIVED_MAX && !job_is_service(job);
 }
 
+/* verdicts.c. The first adds them to new dependencies. */
+bool verdicts_prepare(const struct sched *s, struct sched_draft *d, char refusal[JOB_TEXT_MAX + 1]);
+bool verdicts_admit(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
+/* Sets job->awaits, or returns a job because of which it can never start. Both may replace its specification. */
+uint64_t verdicts_check(struct sched *s, struct sched_job *job);
+void verdicts_reopen(struct sched *s, struct sched_job *job);
+
 /* depend.c */
+enum sched_dependency_verdict judge_job(char tag, const struct sched_job *other);
+bool job_knows_failed_ranks(const struct sched_job *job);
 bool dependencies_admit(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
 /* The same for only SCHED_AFTER_RANK: for a job of `count` tasks, and for `job retry`. */
 bool partners_admit(const struct sched *s, const struct sched_spec *spec, uint32_t count,
@@ -182,6 +246,8 @@ uint64_t job_ranks_await(const struct sched *s, const struct sched_job *job);
 
 /* waits.c. What keeps a job from starting tasks, whatever the nodes have free. */
 enum job_wait_cause job_gate(const struct sched *s, const struct sched_job *job);
+/* When the gate opens, if a begin time or a delay closes it. */
+uint32_t job_begin_s(const struct sched *s, const struct sched_job *job);
 
 static inline bool job_is_ready(const struct sched *s, const struct sched_job *job)
 {
@@ -196,7 +262,7 @@ static inline bool same_reservation(const struct sched_spec *a, const struct sch
 /* For two specifications of one job: whether one demand serves both. */
 static inline bool same_demand(const struct sched_spec *a, const struct sched_spec *b)
 {
-    return same_reservation(a, b) && a->items == b->items;
+    return same_reservation(a, b) && a->items == b->items && a->timeout_ms == b->timeout_ms;
 }
 
 /* How many of its tasks must fit for any to start. */
@@ -267,11 +333,19 @@ bool owner_admits(const struct sched *s, const struct sched_spec *spec, char ref
 bool owner_may_submit(const struct sched *s, uint32_t user, char refusal[JOB_TEXT_MAX + 1]);
 
 /* partitions.c */
-const struct job_partition_row *partition_find(const struct sched *s, const char *name); /* NULL finds none */
+/* The partition at *names, a list with commas, which it advances; to NULL after the last. NULL: there is no such one.
+ */
+const struct job_partition_row *partition_next(const struct sched *s, const char **names);
+uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition);
+bool partitions_exist(const struct sched *s, const char *names);
+/* False, with a refusal, unless its owner and all its partitions allow this time limit. */
+bool time_limit_admits(const struct sched *s, const struct sched_spec *spec, uint64_t timeout_ms,
+                       char refusal[JOB_TEXT_MAX + 1]);
 bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t bytes);
 /* False, with a refusal, if it could not run even on an empty cluster. */
 bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1]);
-/* Copies a specification, with the default partition and time limit. False: it is refused. */
+/* Copies a specification, with the partitions that admit it and their default time limit, and without SCHED_RANKS.
+ * False: it is refused. */
 bool policy_apply(const struct sched *s, const struct sched_spec *given, struct sched_draft *out,
                   char refusal[JOB_TEXT_MAX + 1]);
 
@@ -317,8 +391,10 @@ bool gang_admits(const struct sched *s, const struct sched_spec *spec, char refu
 void gang_review(struct sched *s, struct sched_job *job);
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand);
 
-/* retry.c. Allocates the lowest rank in job->retries, unless that has to wait for the same rank of another job. */
+/* retry.c. Allocates the lowest rank in job->retries, unless `node` is 0 or it has to wait for the same rank of another
+ * job. */
 struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t node);
+uint32_t retry_first(const struct sched_job *job);
 bool retry_has(const struct sched_job *job, uint32_t rank);
 bool retry_load(struct sched *s, struct sched_job *job, uint32_t first, const void *bits);
 

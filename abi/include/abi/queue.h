@@ -17,7 +17,24 @@ enum job_wait_cause {
     JOB_WAIT_PRIORITY,   /* another job waits ahead of it */
     JOB_WAIT_TASK_LIMIT, /* of --max-running */
     JOB_WAIT_ACCOUNT_LIMIT,
-    JOB_WAIT_SCHEDULE
+    JOB_WAIT_SCHEDULE,
+    JOB_WAIT_SUSPENDED
+};
+
+/* What single ranks of a job can have. With the value 0, a rank has none of its own. */
+enum job_rank_setting {
+    JOB_RANK_HOLD,    /* 1: the owner can release it; 2: not if an admin sets it */
+    JOB_RANK_BEGIN,   /* Unix time */
+    JOB_RANK_TIMEOUT, /* milliseconds */
+    JOB_RANK_MEMORY,  /* bytes */
+    JOB_RANK_FROZEN,  /* 1: it is suspended on its node */
+    JOB_RANK_SETTINGS
+};
+
+/* With enum task_flags, for a task that is placed or runs. */
+enum {
+    TASK_FROZEN = 64, /* neither it nor its time limit runs */
+    TASK_YIELDS = 128 /* other tasks may have its CPUs */
 };
 
 struct job_wait_row {

@@ -3,7 +3,7 @@
 
 #define ALL_RANKS UINT32_MAX
 
-static bool may_change(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
+bool job_may_change(const struct sched *s, const struct sched_job *job, char refusal[JOB_TEXT_MAX + 1])
 {
     if (!level_allows_queueing(s, refusal))
         return false;
@@ -21,28 +21,34 @@ static bool can_store(const struct sched_spec *spec, char refusal[JOB_TEXT_MAX +
     return !refusal[0];
 }
 
+enum sched_hold hold_by(const struct sched_job *job, bool by_admin)
+{
+    return by_admin && cluster_user(job->spec.classes) != OWNER_ADMIN ? SCHED_HOLD_ADMIN : SCHED_HOLD_OWNER;
+}
+
 void sched_hold(struct sched *s, struct sched_job *job, bool held, bool by_admin, char refusal[JOB_TEXT_MAX + 1])
 {
-    struct sched_spec spec = job->spec;
-    if (!may_change(s, job, refusal))
+    struct sched_draft d;
+    if (!job_may_change(s, job, refusal) || (held && !by_admin && job->spec.hold))
         return;
-    if (spec.hold == SCHED_HOLD_ADMIN && !by_admin) {
-        if (!held)
-            REFUSE(refusal, "an admin has held it, so only an admin can release it");
+    if (!held && !by_admin && ranks_have_admin_hold(job, "")) {
+        REFUSE(refusal, "an admin has held it, so only an admin can release it");
         return;
     }
-    spec.hold = by_admin && cluster_user(spec.classes) != OWNER_ADMIN ? SCHED_HOLD_ADMIN : SCHED_HOLD_OWNER;
-    spec.hold = held ? spec.hold : SCHED_HOLD_NONE;
-    if (spec.hold == job->spec.hold || !can_store(&spec, refusal))
+    sched_draft_copy(&d, &job->spec);
+    d.spec.hold = held ? hold_by(job, by_admin) : SCHED_HOLD_NONE;
+    if (!held)
+        sched_draft_clear_ranks(&d, JOB_RANK_HOLD);
+    if ((d.spec.hold == job->spec.hold && d.spec.items_bytes == job->spec.items_bytes) || !can_store(&d.spec, refusal))
         return;
     job->progress_ms = s->now_ms;
-    job_replace_spec(s, job, &spec);
+    job_replace_spec(s, job, &d.spec);
 }
 
 void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t allocations,
                    char refusal[JOB_TEXT_MAX + 1])
 {
-    if (!may_change(s, job, refusal))
+    if (!job_may_change(s, job, refusal))
         return;
     if (rank != ALL_RANKS && job->spec.mpi) {
         REFUSE(refusal, "an MPI job can only be requeued as a whole");
@@ -64,20 +70,13 @@ void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32
 
 /* ---- new options ---- */
 
-static const char *next_dependency(const struct sched_spec *spec, const char *item)
-{
-    while ((item = sched_item_next(spec, 0, item)) && !sched_tag_is_dependency(sched_item_tag(item)))
-        continue;
-    return item;
-}
-
 static bool same_dependencies(const struct sched_spec *a, const struct sched_spec *b)
 {
     for (const char *x = NULL, *y = NULL;;) {
-        x = next_dependency(a, x);
-        y = next_dependency(b, y);
+        x = sched_dependency_next(a, x);
+        y = sched_dependency_next(b, y);
         if (!x || !y)
-            return x == y;
+            return x == y && a->after_either == b->after_either;
         if (sched_item_tag(x) != sched_item_tag(y) || strcmp(x, y) != 0)
             return false;
     }
@@ -88,8 +87,8 @@ bool job_may_depend(const struct sched *s, const struct sched_job *job, const st
 {
     if (same_dependencies(&job->spec, spec) && spec->singleton == job->spec.singleton)
         return spec->count == job->spec.count || partners_admit(s, spec, spec->count, refusal);
-    for (const char *item = NULL; (item = next_dependency(spec, item));)
-        if (sched_job_id(item) >= job->id)
+    for (const char *item = NULL; (item = sched_dependency_next(spec, item));)
+        if (sched_dependency_of(item).job >= job->id)
             REFUSE(refusal, "a job can only wait for one that was submitted before it");
     if (job_has_started(job))
         REFUSE(refusal, "it has started, so its dependencies cannot change");
@@ -103,12 +102,34 @@ static bool same_indices(const struct sched_spec *a, const struct sched_spec *b)
     return sched_same_items(a, b, SCHED_INDICES) && (a->count == b->count || !sched_item_next(a, SCHED_INDICES, NULL));
 }
 
+static bool raises_running_limit(const struct sched_job *job, const struct sched_spec *spec)
+{
+    for (const struct sched_task *task = job->tasks; task; task = task->next) {
+        const uint64_t old_ms = task_is_allocated(task) ? task_spec(task)->timeout_ms : 0;
+        const uint64_t new_ms = old_ms ? sched_rank_spec(spec, task->row.rank).timeout_ms : 0;
+        if (old_ms && (!new_ms || new_ms > old_ms))
+            return true;
+    }
+    return false;
+}
+
+bool job_may_adopt(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,
+                   char refusal[JOB_TEXT_MAX + 1])
+{
+    if (!by_admin && raises_running_limit(job, spec))
+        REFUSE(refusal, "only an admin can raise the time limit while tasks run");
+    else if (sched_spec_level(spec) > s->level)
+        REFUSE(refusal, "an option is unknown");
+    else if (spec->version != job->version && s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
+        REFUSE(refusal, "the queue is full");
+    return !refusal[0] && can_store(spec, refusal);
+}
+
 static bool may_amend(const struct sched *s, const struct sched_job *job, const struct sched_spec *spec, bool by_admin,
                       char refusal[JOB_TEXT_MAX + 1])
 {
     const struct sched_spec *old = &job->spec;
     const char *cron = sched_item_next(spec, SCHED_CRON, NULL);
-    const bool is_longer = old->timeout_ms && (!spec->timeout_ms || spec->timeout_ms > old->timeout_ms);
     if (spec->restart == JOB_RESTART_ALWAYS || spec->mpi != old->mpi || spec->movable != old->movable ||
         !spec->checkpoint_ms != !old->checkpoint_ms || !cron != !job->periodic || spec->allocation != old->allocation)
         REFUSE(refusal, "an update cannot turn it into another kind of job");
@@ -122,15 +143,13 @@ static bool may_amend(const struct sched *s, const struct sched_job *job, const 
         REFUSE(refusal, "it has started, so only `job scale` can change its number of tasks");
     else if (job->allocated && !same_reservation(old, spec))
         REFUSE(refusal, "its memory and CPUs cannot change while tasks run");
-    else if (job->allocated && is_longer && !by_admin)
-        REFUSE(refusal, "only an admin can raise the time limit while tasks run");
-    else if (sched_spec_level(spec) > s->level || s->spec_bytes + JOB_SPEC_MAX > SCHED_SPEC_BYTES_MAX)
-        REFUSE(refusal, "%s", sched_spec_level(spec) > s->level ? "an option is unknown" : "the queue is full");
-    return !refusal[0] && can_store(spec, refusal) && job_may_depend(s, job, spec, refusal) &&
+    else if (spec->deadline_s && job_pending(job) > job_saved_count(job)) /* an update must not cancel them */
+        (void)deadline_admits(s, spec, refusal);
+    return !refusal[0] && job_may_adopt(s, job, spec, by_admin, refusal) && job_may_depend(s, job, spec, refusal) &&
            job_could_run(s, spec, refusal) && kept_admits(s, job, spec, refusal);
 }
 
-static uint16_t unused_version(const struct sched_job *job)
+uint16_t job_unused_version(const struct sched_job *job)
 {
     uint16_t number = job->version;
     do
@@ -143,13 +162,37 @@ static uint16_t unused_version(const struct sched_job *job)
 static void announce_time_limit(struct sched *s, struct sched_job *job)
 {
     for (struct sched_task *task = job->tasks; task; task = task->next) {
-        if (!task_is_allocated(task))
+        if (!task->has_new_limit)
             continue;
         if (!kept_find(job, task->row.version))
             task->row.version = job->version;
         task_announce(s, task);
         store_task(s, task);
     }
+}
+
+void job_adopt_version(struct sched *s, struct sched_job *job, const struct sched_spec *spec)
+{
+    for (struct sched_task *task = job->tasks; task; task = task->next)
+        task->has_new_limit =
+            task_is_allocated(task) && task_spec(task)->timeout_ms != sched_rank_spec(spec, task->row.rank).timeout_ms;
+    kept_keep_current(s, job);
+    job->count = spec->count != job->spec.count ? spec->count : job->count;
+    job->versions = (uint16_t)spec->version;
+    job_replace_spec(s, job, spec);
+    announce_time_limit(s, job);
+}
+
+static bool carry_verdicts_over(const struct sched *s, const struct sched_job *job, struct sched_draft *d,
+                                char refusal[JOB_TEXT_MAX + 1])
+{
+    struct sched_verdicts verdicts;
+    if (!same_dependencies(&job->spec, &d->spec))
+        return verdicts_prepare(s, d, refusal);
+    sched_verdicts_read(&job->spec, &verdicts);
+    if (!sched_draft_set_verdicts(d, &verdicts))
+        REFUSE(refusal, "%s", d->error);
+    return !refusal[0];
 }
 
 /* A job keeps the partition and the time limit that it was admitted with, and an admin may grant it any time. */
@@ -163,27 +206,19 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
     spec.prefix = job->spec.prefix;
     spec.named = job->spec.named;
     spec.hold = job->spec.hold;
-    spec.version = unused_version(job);
+    spec.version = job_unused_version(job);
+    spec.missed_deadline_s = spec.missed_deadline_s && !spec.deadline_s ? job->spec.missed_deadline_s : 0;
+    const bool is_admitted_anew = !sched_same_items(&job->spec, &spec, SCHED_PARTITION) ||
+                                  (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms));
     struct sched_draft full;
-    if (!may_change(s, job, refusal))
+    sched_draft_copy(&full, &spec);
+    if (!job_may_change(s, job, refusal) || (is_admitted_anew && !policy_apply(s, &spec, &full, refusal)) ||
+        !ranks_carry_over(s, job, given, &full, refusal) || !carry_verdicts_over(s, job, &full, refusal) ||
+        !owner_admits(s, &full.spec, refusal) || !may_amend(s, job, &full.spec, by_admin, refusal))
         return;
-    if (!sched_same_items(&job->spec, &spec, SCHED_PARTITION) ||
-        (spec.timeout_ms != job->spec.timeout_ms && !(by_admin && spec.timeout_ms))) {
-        if (!policy_apply(s, &spec, &full, refusal))
-            return;
-        spec = full.spec;
-    }
-    if (!owner_admits(s, &spec, refusal) || !may_amend(s, job, &spec, by_admin, refusal))
-        return;
-    const bool has_new_limit = spec.timeout_ms != job->spec.timeout_ms;
-    kept_keep_current(s, job);
     if (job->periodic && periodic_due(job) > s->now_s) /* a new schedule does not catch up on the past */
         job->cron_s = s->now_s;
-    job->count = spec.count != job->spec.count ? spec.count : job->count;
-    job->versions = (uint16_t)spec.version;
-    job_replace_spec(s, job, &spec);
-    if (has_new_limit)
-        announce_time_limit(s, job);
+    job_adopt_version(s, job, &full.spec);
     s->garbage++;
     job_check_dependencies(s, job);
     job_finish_if_done(s, job);

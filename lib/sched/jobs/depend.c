@@ -2,7 +2,8 @@
  *
  * A job depends only on lower ids, so there are no cycles, and one pass reaches the end of every chain. A dependency
  * that no longer exists has been met: one that can never be met fails the dependent before the other job is collected.
- * The same holds for the rows of ranks, which stay until a later pass has seen them in the history.
+ * The same holds for the rows of ranks, which stay until a later pass has seen them in the history. verdicts.c has the
+ * dependencies for which that is not enough.
  *
  * With SCHED_AFTER_RANK, each rank waits for the success of its *partner* in the other job. That is the task with the
  * same index, or with the same rank unless both jobs have indices. A rank fails if its partner fails or never runs.
@@ -11,16 +12,12 @@
 
 #include <sched/indices.h>
 
-#define NO_RANK UINT32_MAX
-
-enum verdict { MET, OPEN, NEVER };
-
 static bool rank_has_failed(const struct sched_task *task)
 {
     return task->row.state == TASK_ENDED && task_outcome(task) != ATTEMPT_SUCCEEDED;
 }
 
-static bool knows_failed_ranks(const struct sched_job *job)
+bool job_knows_failed_ranks(const struct sched_job *job)
 {
     uint32_t rows = 0;
     for (const struct sched_task *task = job->tasks; task; task = task->next)
@@ -91,14 +88,14 @@ bool partners_admit(const struct sched *s, const struct sched_spec *spec, uint32
         const uint32_t unpaired = other ? first_unpaired(spec, 0, count, other) : NO_RANK;
         if (!other)
             REFUSE(refusal, "after-rank %s: that job is only in the history, or was removed", item);
-        else if (other->spec.mpi || other->periodic || job_is_service(other))
+        else if (!job_has_independent_ranks(other))
             REFUSE(refusal, "after-rank %s: it is an MPI job, a periodic job or a service", item);
         else if (unpaired != NO_RANK && indices_of(spec) && indices_of(&other->spec))
             REFUSE(refusal, "after-rank %s: it has no task with the index %u", item,
                    sched_rank_index(indices_of(spec), unpaired));
         else if (unpaired != NO_RANK)
             REFUSE(refusal, "after-rank %s: it has only %u ranks", item, other->count);
-        else if (!knows_failed_ranks(other))
+        else if (!job_knows_failed_ranks(other))
             REFUSE(refusal, "after-rank %s: too many of its ranks have failed; use `job retry` first", item);
     }
     return !refusal[0];
@@ -109,7 +106,7 @@ bool partners_admit_retry(const struct sched *s, const struct sched_job *job, ch
     SCHED_EACH_ITEM(item, &job->spec, SCHED_AFTER_RANK)
     {
         const struct sched_job *other = sched_find(s, sched_job_id(item));
-        if (other && !knows_failed_ranks(other))
+        if (other && !job_knows_failed_ranks(other))
             REFUSE(refusal, "job %s, on which it depends, has many failed ranks; retry that first", item);
     }
     return !refusal[0];
@@ -118,24 +115,19 @@ bool partners_admit_retry(const struct sched *s, const struct sched_job *job, ch
 bool dependencies_admit(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     refusal[0] = 0;
-    SCHED_EACH_ITEM(item, spec, 0)
-    {
-        if (sched_tag_is_dependency(sched_item_tag(item)) && !sched_find(s, sched_job_id(item)))
-            REFUSE(refusal, "after %s: no such job", item);
-    }
-    return !refusal[0] && partners_admit(s, spec, spec->count, refusal);
+    return verdicts_admit(s, spec, refusal) && partners_admit(s, spec, spec->count, refusal);
 }
 
-static enum verdict judge(char tag, const struct sched_job *other)
+enum sched_dependency_verdict judge_job(char tag, const struct sched_job *other)
 {
-    const bool has_failed = other->stopped || other->failed;
-    if (tag == SCHED_AFTER_START)
-        return other->allocations || other->last_run || other->finished ? MET : OPEN;
+    const bool is_incomplete = other->stopped || other->succeeded + other->failed < other->count;
+    if (tag == SCHED_AFTER_START && (other->allocations || other->last_run))
+        return DEPENDENCY_MET;
     if (tag == SCHED_AFTER_RANK)
-        return other->finished && (other->stopped || other->succeeded + other->failed < other->count) ? NEVER : MET;
+        return other->finished && is_incomplete ? DEPENDENCY_NEVER : DEPENDENCY_MET;
     if (!other->finished)
-        return OPEN;
-    return tag == SCHED_AFTER_ANY || has_failed == (tag == SCHED_AFTER_FAILURE) ? MET : NEVER;
+        return DEPENDENCY_OPEN;
+    return sched_verdict_at_end(tag, other->stopped || other->failed || other->spec.missed_deadline_s);
 }
 
 /* A job that is stopped erases the rows of its waiting ranks too. */
@@ -184,9 +176,9 @@ static void pass_on_failed_ranks(struct sched *s, struct sched_job *job, const s
             task_give_up(s, own, TASK_STOP_RANK);
 }
 
-static void fail_by_dependency(struct sched *s, struct sched_job *job, const struct sched_job *other)
+static void fail_by_dependency(struct sched *s, struct sched_job *job, uint64_t other)
 {
-    job->failed_dependency = other->id;
+    job->failed_dependency = other;
     sched_stop(s, job);
 }
 
@@ -199,7 +191,7 @@ void dependents_lose(struct sched *s, const struct sched_job *other)
              job->follows_ranks && (item = sched_item_next(&job->spec, SCHED_AFTER_RANK, item));)
             if (sched_job_id(item) == other->id && !job->stopped &&
                 first_unpaired(&job->spec, job->next_rank, job->count, other) != NO_RANK)
-                fail_by_dependency(s, job, other);
+                fail_by_dependency(s, job, other->id);
     }
 }
 
@@ -223,21 +215,26 @@ static uint64_t earlier_namesake(const struct sched *s, const struct sched_job *
 
 void job_check_dependencies(struct sched *s, struct sched_job *job)
 {
-    const bool has_started = job_has_started(job);
-    job->awaits = 0;
+    const bool has_started = job_has_started(job), has_verdicts = sched_needs_verdicts(&job->spec);
+    job->awaits = job->delayed_until_s = 0;
     job->progress_ms = has_started ? job->progress_ms : s->now_ms;
+    const uint64_t cause = has_verdicts && !has_started && !job->stopped ? verdicts_check(s, job) : 0;
+    if (cause) {
+        fail_by_dependency(s, job, cause);
+        return;
+    }
     SCHED_EACH_ITEM(item, &job->spec, 0)
     {
         const char tag = sched_item_tag(item);
         const struct sched_job *other = sched_tag_is_dependency(tag) ? sched_find(s, sched_job_id(item)) : NULL;
-        if (!other || (has_started && tag != SCHED_AFTER_RANK))
+        if (!other || ((has_started || has_verdicts) && tag != SCHED_AFTER_RANK))
             continue;
-        const enum verdict verdict = judge(tag, other);
-        if (verdict == NEVER && !job->stopped) {
-            fail_by_dependency(s, job, other);
+        const enum sched_dependency_verdict verdict = judge_job(tag, other);
+        if (verdict == DEPENDENCY_NEVER && !job->stopped) {
+            fail_by_dependency(s, job, other->id);
             return;
         }
-        if (verdict == OPEN)
+        if (verdict == DEPENDENCY_OPEN)
             job->awaits = other->id;
         if (tag == SCHED_AFTER_RANK)
             pass_on_failed_ranks(s, job, other);
@@ -253,6 +250,7 @@ void job_await_dependencies_again(struct sched *s, struct sched_job *job)
     job->stopped = job->finished = job->archived = job->archiving = false;
     job->finished_s = job->failed_dependency = 0;
     queue_add(s, job);
+    verdicts_reopen(s, job);
     store_job(s, job);
     job_check_dependencies(s, job);
 }

@@ -10,20 +10,26 @@ static enum job_state state_of(const struct sched_job *job)
         return job->allocated ? JOB_RUNNING : JOB_PENDING;
     if (job->stopped && !job->failed_dependency)
         return JOB_STOPPED;
-    return job->failed || job->failed_dependency ? JOB_FAILED : JOB_SUCCEEDED;
+    return job->failed || job->failed_dependency || job->spec.missed_deadline_s ? JOB_FAILED : JOB_SUCCEEDED;
 }
 
 static void gate_reason(const struct sched *s, const struct sched_job *job, char *to, uint32_t capacity)
 {
     const enum job_wait_cause gate = job_gate(s, job);
     enum job_limit limit = JOB_LIMIT_RUNNING;
-    const uint32_t second = job->spec.begin_s % (DAY_MINUTES * 60);
-    const struct date date = date_of(job->spec.begin_s / (DAY_MINUTES * 60));
-    if (gate == JOB_WAIT_HELD || gate == JOB_WAIT_HELD_BY_ADMIN)
+    const uint32_t begin_s = job_begin_s(s, job), second = begin_s % (DAY_MINUTES * 60);
+    const struct date date = date_of(begin_s / (DAY_MINUTES * 60));
+    const bool is_held = gate == JOB_WAIT_HELD || gate == JOB_WAIT_HELD_BY_ADMIN;
+    if (gate == JOB_WAIT_SUSPENDED)
+        base_format(to, capacity, "suspended; `job resume` continues it");
+    else if (is_held && !job->spec.hold)
+        base_format(to, capacity, "rank %u is held%s until `job release`", job->ranks.first_gated,
+                    gate == JOB_WAIT_HELD ? "" : " by an admin");
+    else if (is_held)
         base_format(to, capacity, "held%s until `job release`", gate == JOB_WAIT_HELD ? "" : " by an admin");
-    else if (gate == JOB_WAIT_DEPENDENCY)
+    else if (gate == JOB_WAIT_DEPENDENCY && !job->delayed_until_s)
         base_format(to, capacity, "waiting for job %llu", (unsigned long long)job->awaits);
-    else if (gate == JOB_WAIT_BEGIN)
+    else if (gate == JOB_WAIT_BEGIN || gate == JOB_WAIT_DEPENDENCY)
         base_format(to, capacity, "begins at %04u-%02u-%02u %02u:%02u:%02u UTC", date.year, date.month, date.day,
                     second / 3600, second / 60 % 60, second % 60);
     else if (gate == JOB_WAIT_TASK_LIMIT)
@@ -50,8 +56,8 @@ static void pending_reason(const struct sched *s, const struct sched_job *job, c
         base_format(to, capacity, "waiting for the history to be stored in /data; see `fs status`");
     else if (job->spec.mpi && !job->waiting && sched_best(s->nodes, &demand))
         base_format(to, capacity, "waiting until all %u ranks fit at once", job->count);
-    else if (job->waiting && sched_best(s->nodes, &demand))
-        base_format(to, capacity, "%u in restart back-off", job->waiting);
+    else if (job->waiting > job->ranks.gated_rows && sched_best(s->nodes, &demand))
+        base_format(to, capacity, "%u in restart back-off", job->waiting - job->ranks.gated_rows);
     else
         sched_obstacles(s->nodes, &demand, to, capacity);
 }
@@ -93,7 +99,7 @@ static bool needs_failure_of(const struct sched_job *job, uint64_t other)
 {
     SCHED_EACH_ITEM(item, &job->spec, SCHED_AFTER_FAILURE)
     {
-        if (sched_job_id(item) == other)
+        if (sched_dependency_of(item).job == other)
             return true;
     }
     return false;
@@ -104,6 +110,8 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
     const struct sched_job *dependency = sched_find(s, job->failed_dependency);
     uint32_t waiting = tasks_with_waiting_output(job), unhealthy = unhealthy_tasks(job);
     if (job->spec.movable && !job->damage && !waiting && moves_reason(job, to, capacity))
+        return;
+    if (freeze_reason(job, to, capacity))
         return;
     if (job->damage)
         base_format(to, capacity, "its record under " SCHED_KEY_PREFIX " is damaged");
@@ -117,6 +125,8 @@ static void reason_of(const struct sched *s, const struct sched_job *job, char *
         base_format(to, capacity, "job %llu (%s), on which it depends, did not %s",
                     (unsigned long long)job->failed_dependency, dependency ? dependency->name : "removed",
                     needs_failure_of(job, job->failed_dependency) ? "fail" : "succeed");
+    else if (job->spec.missed_deadline_s && !job_pending(job))
+        base_format(to, capacity, "it could not end by its deadline, so no more tasks are started");
     else if (job_gate(s, job) == JOB_WAIT_SCHEDULE && !job->stopped)
         periodic_reason(s, job, to, capacity);
     else if (job_pending(job) || ((job->awaits || job->periodic) && !job->stopped))
@@ -152,7 +162,7 @@ void sched_describe(const struct sched *s, const struct sched_job *job, struct j
         if (task_is_ready(task) && s->nodes[task->row.node - 1].up)
             row->nodes |= sched_node_bit(task->row.node);
     }
-    if (job->stopped || job_has_too_many_failures(job))
+    if (job->stopped || job_is_cut_short(job))
         row->cancelled = job->count - job->succeeded - job->failed - row->running - job_pending(job);
     base_format(row->name, sizeof row->name, "%s", job->name);
     sched_spec_command(&job->spec, row->command, sizeof row->command);

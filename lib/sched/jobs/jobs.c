@@ -22,8 +22,7 @@ bool level_allows_queueing(const struct sched *s, char refusal[JOB_TEXT_MAX + 1]
 
 void job_finish_if_done(struct sched *s, struct sched_job *job)
 {
-    for (struct sched_task *task = job->tasks, *next; task && job_has_too_many_failures(job) && job->waiting;
-         task = next) {
+    for (struct sched_task *task = job->tasks, *next; task && job_is_cut_short(job) && job->waiting; task = next) {
         next = task->next;
         if (task->row.state == TASK_WAITING && !task_is_saved(task))
             task_give_up(s, task, task->row.stop ? TASK_STOP_RANK : TASK_STOP_NONE);
@@ -64,6 +63,7 @@ void sched_stop(struct sched *s, struct sched_job *job)
     if (job->finished || job->stopped)
         return;
     job->stopped = true;
+    s->dependency_news |= job->has_rank_dependents;
     store_job(s, job);
     trim(s, job);
 }
@@ -228,7 +228,8 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
 {
     const struct sched_job *same = job_with_same_name(s, spec);
     uint32_t percent = cluster_account(spec->classes) ? ACCOUNTS_PERCENT : 100;
-    if (!dependencies_admit(s, spec, refusal) || !owner_may_submit(s, cluster_user(spec->classes), refusal))
+    if (!dependencies_admit(s, spec, refusal) || !deadline_admits(s, spec, refusal) ||
+        !owner_may_submit(s, cluster_user(spec->classes), refusal))
         return false;
     SCHED_EACH_ITEM(item, spec, 0)
     {
@@ -252,7 +253,8 @@ static bool admits(const struct sched *s, const struct sched_spec *spec, char re
 bool sched_admits(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
     struct sched_draft full;
-    return policy_apply(s, spec, &full, refusal) && admits(s, &full.spec, refusal);
+    return policy_apply(s, spec, &full, refusal) && verdicts_prepare(s, &full, refusal) &&
+           admits(s, &full.spec, refusal);
 }
 
 uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refusal[JOB_TEXT_MAX + 1])
@@ -268,7 +270,8 @@ uint64_t sched_submit(struct sched *s, const struct sched_spec *given, char refu
             return s->jobs[i]->id;
     sched_collect(s, SCHED_HISTORY_MAX);
     struct sched_draft full;
-    if (!policy_apply(s, spec, &full, refusal) || !admits(s, &full.spec, refusal))
+    if (!policy_apply(s, spec, &full, refusal) || !verdicts_prepare(s, &full, refusal) ||
+        !admits(s, &full.spec, refusal))
         return 0;
     spec = &full.spec;
     struct sched_job *job = job_add(s, ++s->last_id, encoded, sched_spec_encode(spec, encoded));

@@ -47,7 +47,7 @@ bool kept_add(struct sched *s, struct sched_job *job, const void *encoded, uint3
     }
     *kept = (struct sched_kept){job->kept, version, as_planned(&job->spec, &version->spec)};
     job->kept = kept;
-    return true;
+    return !version->runs || job_give_own_specs(s, job);
 }
 
 void kept_free(struct sched *s, struct sched_kept **link)

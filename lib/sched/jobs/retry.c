@@ -52,12 +52,24 @@ static uint32_t first_bit(const struct sched_retry *retry)
     return JOB_RETRY_RANKS;
 }
 
-struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t node)
+static struct sched_retry *first_in_use(const struct sched_job *job)
 {
     struct sched_retry *retry = job->retries;
-    uint32_t n;
-    while ((n = first_bit(retry)) == JOB_RETRY_RANKS)
+    while (first_bit(retry) == JOB_RETRY_RANKS)
         retry = retry->next;
+    return retry;
+}
+
+uint32_t retry_first(const struct sched_job *job)
+{
+    const struct sched_retry *retry = first_in_use(job);
+    return retry->first + first_bit(retry);
+}
+
+struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t node)
+{
+    struct sched_retry *retry = first_in_use(job);
+    const uint32_t n = first_bit(retry);
     struct sched_task *task = task_find(job, retry->first + n);
     retry->bits[n / 8] &= (uint8_t) ~(1u << n % 8);
     job->requeued--;
@@ -69,7 +81,7 @@ struct sched_task *retry_start(struct sched *s, struct sched_job *job, uint32_t 
     if (!task)
         return NULL;
     task->row.attempt = 1; /* the history has the true count */
-    if (rank_awaits(s, job, task->row.rank))
+    if (!node || rank_awaits(s, job, task->row.rank))
         task->row.cause = EXIT_KILLED;
     else
         task_allocate_unstored(s, task, node);
@@ -134,13 +146,13 @@ static bool may_retry(const struct sched *s, const struct sched_job *job, char r
         REFUSE(refusal, "%s; submit it again", job->failed_dependency ? "it never started" : "it was stopped");
     else if (!cause && job->spec.mpi)
         REFUSE(refusal, "it is an MPI job; submit it again");
-    else if (job->partition && !partition_find(s, job->partition))
+    else if (!partitions_exist(s, job->partition))
         REFUSE(refusal, "its partition, %s, has been removed; submit it again", job->partition);
     else if (same)
         REFUSE(refusal, "job %llu is named %s and has not finished", (unsigned long long)same->id, same->name);
     else if (job->finished && s->queue_count == SCHED_QUEUE_MAX)
         REFUSE(refusal, "the queue is full with %u jobs", s->queue_count);
-    return !refusal[0] && partners_admit_retry(s, job, refusal);
+    return !refusal[0] && deadline_admits(s, &job->spec, refusal) && partners_admit_retry(s, job, refusal);
 }
 
 static void count_as_pending(struct sched *s, struct sched_job *job)

@@ -249,6 +249,7 @@ void sched_update(struct sched *s, struct sched_job *job, const struct sched_spe
     spec.count = job->spec.count;
     spec.movable = job->spec.movable;
     spec.hold = job->spec.hold;
+    spec.missed_deadline_s = 0;
     spec.overlap = spec.overlap ? spec.overlap : job->spec.overlap;
     spec.version = job->versions;
     do

@@ -29,7 +29,7 @@ void task_place(struct sched *s, struct sched_task *task, uint32_t node, uint32_
     task->usage = (struct task_usage){0};
     task->memory_bytes = 0;
     task->log_lost = false;
-    s->dependency_news |= allocation == 1;
+    s->dependency_news |= allocation == 1 || task->job->has_rank_dependents;
     if (!task->job->started_s)
         task->job->started_s = s->now_s;
     task_set_state(s, task, TASK_PLACED);
@@ -79,6 +79,7 @@ static void retire(struct sched *s, struct sched_task *task, bool failed)
 {
     struct sched_job *job = task->job;
     bool queued = archive_attempt(s, task, task_outcome(task));
+    s->dependency_news |= job->has_rank_dependents;
     if (task->move)
         moves_forget(&task->move->row);
     if (task->row.rank >= job->ended_below)

@@ -176,11 +176,13 @@ void demand_init(const struct sched *s, const struct sched_spec *spec, const str
                  struct sched_demand *demand)
 {
     const bool is_current = job && spec->items == job->spec.items;
-    const char *name = is_current ? job->partition : sched_item_next(spec, SCHED_PARTITION, NULL);
-    const struct job_partition_row *partition = partition_find(s, name);
-    *demand = (struct sched_demand){.spec = spec,
-                                    .partition = partition && partition->require[0] ? partition->require : NULL,
-                                    .is_unconstrained = is_current && !job->constrained};
+    const char *names = is_current ? job->partition : sched_item_next(spec, SCHED_PARTITION, NULL);
+    *demand = (struct sched_demand){
+        .spec = spec, .outside = names ? UINT64_MAX : 0, .is_unconstrained = is_current && !job->constrained};
+    while (names) {
+        const struct job_partition_row *partition = partition_next(s, &names);
+        demand->outside &= partition ? ~partition_nodes(s, partition) : 0;
+    }
 }
 
 void demand_of(const struct sched *s, const struct sched_spec *spec, const struct sched_job *job,

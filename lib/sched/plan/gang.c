@@ -74,6 +74,26 @@ void gang_review(struct sched *s, struct sched_job *job)
     job_finish_if_done(s, job);
 }
 
+/* All ranks run in one partition: the first that has capacity now, or else the first that will. */
+static void choose_partition(struct sched *s, const struct sched_job *job, struct sched_demand *demand)
+{
+    uint64_t used = 0, later = 0;
+    for (uint32_t n = 1; n <= NODES_MAX; n++)
+        used |= demand->own[n - 1] ? sched_node_bit(n) : 0;
+    for (const char *names = job->partition; names;) {
+        const struct job_partition_row *partition = partition_next(s, &names);
+        const uint64_t nodes = partition ? partition_nodes(s, partition) : 0;
+        if (used & ~nodes)
+            continue;
+        demand->outside = ~nodes;
+        if (sched_total_room(s->nodes, demand) >= job_pending(job))
+            return;
+        if (!later && eventual_nodes(s, demand, job_pending(job)))
+            later = nodes;
+    }
+    demand->outside = later ? ~later : demand->outside;
+}
+
 uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand *demand)
 {
     struct gang g = survey(job);
@@ -84,6 +104,8 @@ uint32_t gang_start(struct sched *s, struct sched_job *job, struct sched_demand 
         s->due_ms = g.due_ms < s->due_ms ? g.due_ms : s->due_ms;
         return 0;
     }
+    if (job->partition && strchr(job->partition, ','))
+        choose_partition(s, job, demand);
     if (sched_total_room(s->nodes, demand) < job_pending(job)) {
         stop_all(s, job);
         return job_pending(job);

@@ -1,15 +1,44 @@
 /* Partitions: named sets of nodes, each with its time limits and accounts. A job keeps its partition's name, so a
- * change of the nodes applies to queued jobs. The other rules apply when a job is submitted or changed. */
+ * change of the nodes applies to queued jobs. The other rules apply when a job is submitted or changed. Of a
+ * list of partitions, a job keeps those that admit it. */
 #include "../state/stored.h"
 
 #define PARTITION_BYTES (sizeof(struct job_partition_row) + 1)
 
-const struct job_partition_row *partition_find(const struct sched *s, const char *name)
+const struct job_partition_row *partition_next(const struct sched *s, const char **names)
 {
-    for (uint32_t i = 0; name && name[0] && i < JOB_PARTITIONS_MAX; i++)
-        if (strcmp(s->partitions[i].name, name) == 0)
+    const char *name = *names, *comma = strchr(name, ',');
+    const size_t length = comma ? (size_t)(comma - name) : strlen(name);
+    *names = comma ? comma + 1 : NULL;
+    for (uint32_t i = 0; length && i < JOB_PARTITIONS_MAX; i++)
+        if (strlen(s->partitions[i].name) == length && memcmp(s->partitions[i].name, name, length) == 0)
             return &s->partitions[i];
     return NULL;
+}
+
+uint64_t partition_nodes(const struct sched *s, const struct job_partition_row *partition)
+{
+    uint64_t nodes = 0;
+    for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++)
+        if (node->node && (!partition->require[0] || sched_labels_match(node, partition->require)))
+            nodes |= sched_node_bit(node->node);
+    return nodes;
+}
+
+bool partitions_exist(const struct sched *s, const char *names)
+{
+    while (names)
+        if (!partition_next(s, &names))
+            return false;
+    return true;
+}
+
+static bool is_among(const struct sched *s, const char *names, const struct job_partition_row *partition)
+{
+    while (names)
+        if (partition_next(s, &names) == partition)
+            return true;
+    return false;
 }
 
 static bool is_valid(const struct job_partition_row *row)
@@ -51,17 +80,17 @@ bool partition_load(struct sched *s, uint64_t id, const void *value, uint32_t by
     return true;
 }
 
-static const struct sched_job *job_in(const struct sched *s, const char *name)
+static const struct sched_job *job_in(const struct sched *s, const struct job_partition_row *partition)
 {
     for (uint32_t i = 0; i < s->queue_count; i++)
-        if (s->queue[i]->partition && strcmp(s->queue[i]->partition, name) == 0)
+        if (is_among(s, s->queue[i]->partition, partition))
             return s->queue[i];
     return NULL;
 }
 
 static struct job_partition_row *slot_for(struct sched *s, const char *name)
 {
-    const struct job_partition_row *same = partition_find(s, name);
+    const struct job_partition_row *same = partition_next(s, &name);
     if (same)
         return &s->partitions[same - s->partitions];
     for (uint32_t i = 0; i < JOB_PARTITIONS_MAX; i++)
@@ -80,7 +109,7 @@ void sched_set_partition(struct sched *s, const struct job_partition_row *row, b
         return;
     }
     struct job_partition_row *slot = slot_for(s, row->name);
-    const struct sched_job *user = removes ? job_in(s, row->name) : NULL;
+    const struct sched_job *user = removes && slot ? job_in(s, slot) : NULL;
     if (user)
         REFUSE(refusal, "job %llu is in it and has not finished", (unsigned long long)user->id);
     else if (!slot && !removes)
@@ -105,10 +134,7 @@ bool sched_partition(const struct sched *s, uint32_t index, struct job_partition
         if (!s->partitions[i].name[0] || index--)
             continue;
         *row = s->partitions[i];
-        row->nodes = 0;
-        for (const struct job_node_row *node = s->nodes; node < s->nodes + NODES_MAX; node++)
-            if (node->node && (!row->require[0] || sched_labels_match(node, row->require)))
-                row->nodes |= sched_node_bit(node->node);
+        row->nodes = partition_nodes(s, row);
         return true;
     }
     return false;
@@ -153,30 +179,83 @@ static bool apply_time_limits(const struct sched *s, const struct job_partition_
     return !refusal[0];
 }
 
+bool time_limit_admits(const struct sched *s, const struct sched_spec *of_job, uint64_t timeout_ms,
+                       char refusal[JOB_TEXT_MAX + 1])
+{
+    struct sched_spec spec = *of_job;
+    spec.timeout_ms = timeout_ms;
+    for (const char *names = sched_item_next(of_job, SCHED_PARTITION, NULL); names;)
+        (void)apply_time_limits(s, partition_next(s, &names), &spec, refusal);
+    return apply_time_limits(s, NULL, &spec, refusal);
+}
+
+static bool partition_admits(const struct sched *s, const struct job_partition_row *partition, struct sched_spec *spec,
+                             char refusal[JOB_TEXT_MAX + 1])
+{
+    refusal[0] = 0;
+    if (!is_open_to(partition, cluster_user(spec->classes)))
+        REFUSE(refusal, "the partition %s is not open to you; `job partitions` lists the others", partition->name);
+    return !refusal[0] && apply_time_limits(s, partition, spec, refusal);
+}
+
+/* The first partition that admits the job decides its default time limit. */
+static bool apply_partitions(const struct sched *s, const char *names, struct sched_draft *d,
+                             char refusal[JOB_TEXT_MAX + 1])
+{
+    char kept[JOB_PARTITIONS_MAX * (JOB_PARTITION_NAME_MAX + 1)] = "";
+    for (size_t used = 0; names;) {
+        const char *name = names;
+        const struct job_partition_row *partition = partition_next(s, &names);
+        struct sched_spec spec = d->spec;
+        if (!partition)
+            return REFUSE(refusal, "there is no partition %.*s; `job partitions` lists them",
+                          (int)sched_name_span(name), name),
+                   false;
+        const bool is_too_short = used && !spec.timeout_ms && partition->max_ms && spec.restart != JOB_RESTART_ALWAYS;
+        if (is_too_short || is_among(s, kept, partition) ||
+            !partition_admits(s, partition, used ? &spec : &d->spec, refusal))
+            continue;
+        used += (size_t)base_format(kept + used, sizeof kept - used, "%s%s", used ? "," : "", partition->name);
+    }
+    sched_draft_remove_all(d, SCHED_PARTITION);
+    if (kept[0])
+        REFUSE(refusal, "%s",
+               sched_draft_add(d, SCHED_PARTITION, kept)
+                   ? ""
+                   : "the command and options are too long; put them in a script");
+    return !refusal[0];
+}
+
 bool policy_apply(const struct sched *s, const struct sched_spec *given, struct sched_draft *out,
                   char refusal[JOB_TEXT_MAX + 1])
 {
-    const char *name = sched_item_next(given, SCHED_PARTITION, NULL);
-    const struct job_partition_row *partition = name ? partition_find(s, name) : default_partition(s);
-    out->spec = *given;
-    out->spec.items = memcpy(out->items, given->items, given->items_bytes);
+    const char *names = sched_item_next(given, SCHED_PARTITION, NULL);
+    if (!names && default_partition(s))
+        names = default_partition(s)->name;
+    sched_draft_copy(out, given);
+    sched_draft_remove_all(out, SCHED_RANKS);
     refusal[0] = 0;
-    if (name && !partition)
-        REFUSE(refusal, "there is no partition %.40s; `job partitions` lists them", name);
-    else if (partition && !is_open_to(partition, cluster_user(given->classes)))
-        REFUSE(refusal, "the partition %s is not open to you; `job partitions` lists the others", partition->name);
-    else if (partition && !name && !sched_draft_add(out, SCHED_PARTITION, partition->name))
-        REFUSE(refusal, "%s", out->error);
-    return !refusal[0] && apply_time_limits(s, partition, &out->spec, refusal) && owner_admits(s, &out->spec, refusal);
+    return (names ? apply_partitions(s, names, out, refusal) : apply_time_limits(s, NULL, &out->spec, refusal)) &&
+           owner_admits(s, &out->spec, refusal);
 }
 
-bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+static bool could_run_in(const struct sched *s, const struct job_partition_row *partition,
+                         const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
 {
-    const struct job_partition_row *partition = partition_find(s, sched_item_next(spec, SCHED_PARTITION, NULL));
-    struct sched_draft narrow = {.spec = *spec};
-    narrow.spec.items = memcpy(narrow.items, spec->items, spec->items_bytes);
+    struct sched_draft narrow;
+    sched_draft_copy(&narrow, spec);
+    refusal[0] = 0;
     if (partition && partition->require[0] && !sched_draft_add(&narrow, SCHED_REQUIRE, partition->require))
         REFUSE(refusal, "%s", narrow.error);
     return !refusal[0] && !sched_never_fits(s->nodes, &narrow.spec, refusal) &&
            (!spec->mpi || gang_admits(s, &narrow.spec, refusal));
+}
+
+bool job_could_run(const struct sched *s, const struct sched_spec *spec, char refusal[JOB_TEXT_MAX + 1])
+{
+    const char *names = sched_item_next(spec, SCHED_PARTITION, NULL);
+    while (!could_run_in(s, names ? partition_next(s, &names) : NULL, spec, refusal))
+        if (!names)
+            return false;
+    return true;
 }

@@ -33,7 +33,7 @@ enum sched_verdict sched_fit(const struct job_node_row *node, const struct sched
 {
     const struct sched_spec *spec = demand->spec;
     if ((!demand->is_unconstrained && unmet_constraint(node, spec)) ||
-        (demand->partition && !sched_labels_match(node, demand->partition)))
+        (node->node && demand->outside & sched_node_bit(node->node)))
         return SCHED_CONSTRAINT;
     if (!node->millicores) /* it has never registered, so its size is unknown */
         return SCHED_DOWN;

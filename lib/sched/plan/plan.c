@@ -93,8 +93,8 @@ static bool same_constraints(const struct sched_spec *a, const struct sched_spec
 /* True if `job` cannot fit because the job `blocked` does not. This keeps a long queue of similar jobs cheap. */
 static bool is_blocked_like(const struct sched *s, const struct sched_job *job, const struct sched_job *blocked)
 {
-    return blocked && !s->avoiding && !blocked->spec.per_node && !job->kept &&
-           same_reservation(&job->spec, &blocked->spec) &&
+    return blocked && !s->avoiding && !blocked->spec.per_node && !job->kept && !job->has_own_specs &&
+           !blocked->has_own_specs && same_reservation(&job->spec, &blocked->spec) &&
            (!blocked->behind || latest_end(&job->spec, 0) >= latest_end(&blocked->spec, 0)) &&
            (!blocked->partition || (job->partition && strcmp(job->partition, blocked->partition) == 0)) &&
            (!blocked->constrained || same_constraints(&blocked->spec, &job->spec));
@@ -107,7 +107,7 @@ static bool exceeds_supply(const struct sched *s, struct pass *pass, const struc
         return false;
     if (!pass->has_supply)
         measure_supply(s, pass);
-    const bool outlasts = latest_end(&job->spec, s->now_ms) > s->reservations.last_ms;
+    const bool outlasts = latest_end(job_next_spec(job), s->now_ms) > s->reservations.last_ms;
     return !pass->has_unclaimed_node && exceeds(job, outlasts ? &pass->beyond : &pass->now);
 }
 
@@ -189,18 +189,20 @@ static bool plan_job(struct sched *s, struct pass *pass, struct sched_share *sha
     }
     const uint32_t before = job->allocated, allowed = tasks_allowed(s, job);
     uint32_t limit = turn < allowed ? turn : allowed;
-    demand_of(s, job_next_spec(job), job, &demand);
+    const struct sched_spec planned = *job_next_spec(job);
+    demand_of(s, &planned, job, &demand);
     const uint32_t unplaced = job->spec.mpi ? gang_start(s, job, &demand) : start_tasks(s, job, &demand, &limit);
     const uint32_t started = job->allocated - before;
     ASSERT(job->allocated >= before && (job->spec.mpi || started <= allowed));
     shares_add_started(s, &pass->shares, job, demand.spec, started);
-    const bool has_other_demand = !same_demand(demand.spec, job_next_spec(job));
     pass->has_supply &= !started;
     s->has_lasting &= !started || !job_is_service(job);
     job_finish_if_done(s, job); /* its last ranks may have been stopped */
     job->is_idle = !started && !unplaced;
-    if (!unplaced || job->finished || started >= allowed)
-        return started && (!limit || has_other_demand);
+    if (!unplaced || job->finished || started >= allowed) {
+        ranks_review(s, job);
+        return started && (!limit || !same_demand(&planned, job_next_spec(job)));
+    }
     make_capacity(s, pass, share, &demand, unplaced < allowed - started ? unplaced : allowed - started);
     return false;
 }
@@ -213,6 +215,8 @@ static void plan_jobs(struct sched *s)
     r->claimed = r->nodes = r->whole = r->last_ms = 0;
     s->has_forecast = s->has_lasting = false;
     s->line = NULL;
+    for (uint32_t i = 0; i < s->queue_count; i++)
+        ranks_review(s, s->queue[i]);
     shares_begin(s, &pass.shares);
     for (struct sched_share *share; (share = shares_next(&pass.shares, &alone));) {
         const uint32_t before = share->job->allocated;
@@ -228,6 +232,9 @@ static void review_jobs(struct sched *s)
     for (uint32_t i = s->queue_count; i--;) {
         struct sched_job *job = s->queue[i];
         kept_review(s, job);
+        s->dependency_news |= job->delayed_until_s && job->delayed_until_s <= s->now_s;
+        if (job->has_own_specs)
+            freeze_review(s, job);
         if (job->spec.movable) {
             moves_review(s, job);
             overdue_review(s, job);
@@ -238,6 +245,7 @@ static void review_jobs(struct sched *s)
             service_review(s, job);
         else if (job->retried && !job->allocated && s->now_ms - job->progress_ms >= RETRY_REST_MS)
             job_finish_if_done(s, job); /* a retry of only some ranks can leave it at --max-fails */
+        deadline_review(s, job);
     }
 }
 

@@ -1,7 +1,8 @@
 /* The order in which a pass takes the jobs.
  *
- * Each owner's jobs form a queue by priority and age. The next task goes to the owner whose first job has the highest
- * priority_among_owners(), and among those to the one whose present and recent use of the cluster is smallest.
+ * Each owner's jobs form a queue by priority, nice value and age. The next task goes to the owner whose first job has
+ * the highest priority_among_owners(), and among those to the one whose present and recent use of the cluster is
+ * smallest. A nice value above 0 counts as use.
  *
  * Two rules keep a job from starving behind owners who use less. An owner's first blocked job ages: all that starts
  * meanwhile is credited to it. And a job with a reservation keeps its turn until it starts. Both count only while no
@@ -10,6 +11,7 @@
 
 #define WHOLE         1000000ull
 #define AGING_DIVISOR 8u
+#define NICE_WHOLE    10000 /* the nice value that counts as the whole cluster */
 
 /* The part of the cluster that one task takes, by the resource of which it takes most. */
 static uint64_t weight_of(const struct shares *shares, const struct sched_job *job, const struct sched_spec *spec)
@@ -53,9 +55,10 @@ static void add_job(const struct sched *s, struct shares *shares, struct sched_j
     job->owner->jobs++;
     if (!job->allocated)
         return;
-    if (!job->kept)
+    const bool is_uniform = !job->kept && !job->has_own_specs;
+    if (is_uniform)
         add_tasks(s, shares, job, &job->spec, job->allocated);
-    for (const struct sched_task *task = job->kept ? job->tasks : NULL; task; task = task->next)
+    for (const struct sched_task *task = is_uniform ? NULL : job->tasks; task; task = task->next)
         if (task_is_allocated(task))
             add_tasks(s, shares, job, task_spec(task), 1);
     shares->lowest_running = job->spec.priority; /* the queue is in order of priority */
@@ -68,6 +71,12 @@ static int64_t credit_of(const struct sched *s, const struct sched_job *job)
     return passed > WHOLE ? (int64_t)(passed / AGING_DIVISOR) : 0;
 }
 
+static int64_t penalty_of(const struct sched_job *job)
+{
+    const int64_t nice = job && (int32_t)job->spec.nice > 0 ? job->spec.nice : 0;
+    return (nice < NICE_WHOLE ? nice : NICE_WHOLE) * (int64_t)(WHOLE / NICE_WHOLE);
+}
+
 static void rate(const struct sched *s, struct sched_share *share)
 {
     const struct sched_owner *owner = share->owner;
@@ -76,8 +85,8 @@ static void rate(const struct sched *s, struct sched_share *share)
     if (share->leading && share->leading->keeps_turn)
         share->standing = INT64_MIN + (int64_t)share->leading->progress_ms;
     else
-        share->standing =
-            (int64_t)((owner->used + owner->recent / WHOLE) / share->weight) - credit_of(s, share->leading);
+        share->standing = (int64_t)((owner->used + owner->recent / WHOLE) / share->weight) +
+                          penalty_of(share->leading) - credit_of(s, share->leading);
 }
 
 void shares_begin(struct sched *s, struct shares *shares)

@@ -42,7 +42,8 @@ static bool is_to_continue(const struct sched *s, const struct sched_task *task,
 
 static bool is_to_begin(const struct sched *s, const struct sched_task *task, const struct sched_demand *demand)
 {
-    return task->row.state == TASK_WAITING && !task_is_saved(task) && !rank_awaits(s, task->job, task->row.rank);
+    return task->row.state == TASK_WAITING && !task_is_saved(task) && !rank_gate(s, task->job, task->row.rank) &&
+           rank_has_demand(task->job, task->row.rank, demand) && !rank_awaits(s, task->job, task->row.rank);
 }
 
 static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit,
@@ -60,7 +61,7 @@ static uint32_t start_waiting(struct sched *s, struct sched_job *job, struct sch
         uint32_t node = unplaced ? 0 : choose_node_again(s, task, demand);
         if (node) {
             ASSERT(sched_fit(&s->nodes[node - 1], demand) == SCHED_FITS);
-            ASSERT(same_reservation(demand->spec, task_is_saved(task) ? task_spec(task) : &job->spec));
+            ASSERT(same_reservation(demand->spec, task_is_saved(task) ? task_spec(task) : job_fresh_spec(job)));
             task_allocate(s, task, node);
             demand_add(s, demand, task);
             --*limit;
@@ -80,7 +81,7 @@ static bool has_next_rank(struct sched *s, struct sched_job *job)
         job->next_rank++;
         task_give_up(s, task, TASK_STOP_RANK);
     }
-    return !task && job->next_rank < job->count && !job_has_too_many_failures(job);
+    return !task && job->next_rank < job->count && !job_is_cut_short(job);
 }
 
 static struct sched_task *start_next_rank(struct sched *s, struct sched_job *job, uint32_t node)
@@ -91,38 +92,66 @@ static struct sched_task *start_next_rank(struct sched *s, struct sched_job *job
     return task;
 }
 
-/* Gives the next rank a waiting row if it follows one that has not succeeded yet, so that later ranks can pass it. */
-static bool defers_next_rank(struct sched *s, struct sched_job *job)
+/* Gives the next rank a waiting row, so that later ranks can pass it. */
+static void defer_next_rank(struct sched *s, struct sched_job *job)
 {
-    if (job->requeued || !rank_awaits(s, job, job->next_rank))
-        return false;
     struct sched_task *task = task_add(s, job, job->next_rank++);
     if (task) {
         task->row.cause = EXIT_KILLED;
         s->dependency_news = true; /* its partner may never run */
         store_task(s, task);
     }
+}
+
+/* False: no rank that could start is within reach. */
+static bool pass_gated_ranks(struct sched *s, struct sched_job *job)
+{
+    const uint32_t open = ranks_next_open(s, job), before = job->waiting;
+    if (open == NO_RANK)
+        return false;
+    if (job->requeued)
+        (void)retry_start(s, job, 0);
+    else
+        while (!s->error && has_next_rank(s, job) && job->next_rank < open)
+            defer_next_rank(s, job);
+    job->ranks.gated_rows += job->waiting - before;
     return true;
+}
+
+/* Defers the ranks that have to wait. False: no rank without a row can start with this demand. */
+static bool reach_next_start(struct sched *s, struct sched_job *job, const struct sched_demand *demand)
+{
+    while (job->waiting < RETRYING_MAX + job->ranks.gated_rows && !s->error &&
+           (job->requeued || has_next_rank(s, job))) {
+        const uint32_t rank = job->requeued ? retry_first(job) : job->next_rank;
+        if (rank_gate(s, job, rank)) {
+            if (!pass_gated_ranks(s, job))
+                return false;
+        } else if (!job->requeued && rank_awaits(s, job, rank)) {
+            defer_next_rank(s, job);
+        } else {
+            return rank_has_demand(job, rank, demand);
+        }
+    }
+    return false;
 }
 
 uint32_t start_tasks(struct sched *s, struct sched_job *job, struct sched_demand *demand, uint32_t *limit)
 {
     uint32_t unplaced = job->spec.movable ? start_waiting(s, job, demand, limit, is_to_continue) : 0;
-    if (!job_begins_tasks(s, job) || !same_demand(demand->spec, &job->spec) ||
-        !same_demand(job_next_spec(job), &job->spec))
+    if (!job_begins_tasks(s, job) || !same_demand(demand->spec, job_fresh_spec(job)) ||
+        !same_demand(job_next_spec(job), job_fresh_spec(job)))
         return unplaced;
     unplaced += start_waiting(s, job, demand, limit, is_to_begin);
     if (job_awaits_history(s, job))
         return unplaced;
-    while (job->waiting < RETRYING_MAX && !s->error && (job->requeued || has_next_rank(s, job))) {
-        if (defers_next_rank(s, job))
-            continue;
+    while (reach_next_start(s, job, demand)) {
         uint32_t node = unplaced || !*limit ? 0 : choose_node(s, job, demand);
         const struct sched_task *task = NULL;
         if (node)
             task = job->requeued ? retry_start(s, job, node) : start_next_rank(s, job, node);
         if (!task)
-            return *limit ? unplaced + job->requeued + job->count - job->next_rank : 0;
+            return *limit ? unplaced + ranks_alike(s, job, demand) : 0;
         if (!task_is_allocated(task))
             continue;
         demand_add(s, demand, task);

@@ -26,7 +26,7 @@ uint64_t task_latest_end(const struct sched *s, const struct sched_task *task)
     const uint64_t end_ms = latest_end(task_spec(task), task->placed_ms);
     if (task->row.stop && !job_is_service(task->job))
         return s->now_ms + grace_ms(task_spec(task));
-    if (end_ms == NEVER_MS)
+    if (end_ms == NEVER_MS || task->row.flags & TASK_FROZEN)
         return NEVER_MS;
     return end_ms > s->now_ms + task->ran_ms ? end_ms - task->ran_ms : s->now_ms;
 }

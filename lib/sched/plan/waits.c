@@ -15,11 +15,19 @@ enum job_wait_cause job_gate(const struct sched *s, const struct sched_job *job)
         return JOB_WAIT_SCHEDULE;
     if (job->spec.begin_s > s->now_s && !continues)
         return JOB_WAIT_BEGIN;
+    if (job->ranks.gate)
+        return job->ranks.gate;
     if (job->spec.max_running && job->allocated >= job->spec.max_running)
         return JOB_WAIT_TASK_LIMIT;
     if (job->is_behind_limit || owner_allows(s, job, &(enum job_limit){0}) < job_width(job))
         return JOB_WAIT_ACCOUNT_LIMIT;
     return JOB_WAIT_NONE;
+}
+
+uint32_t job_begin_s(const struct sched *s, const struct sched_job *job)
+{
+    const uint64_t whole_s = job->delayed_until_s > job->spec.begin_s ? job->delayed_until_s : job->spec.begin_s;
+    return (uint32_t)(whole_s > s->now_s ? whole_s : rank_value(job->current, JOB_RANK_BEGIN, job->ranks.first_gated));
 }
 
 /* Starts a job's pending tasks in the timeline. False: the forecast can go no further. */
@@ -88,8 +96,8 @@ static struct job_wait_row wait_of(const struct sched *s, const struct sched_job
     struct job_wait_row row = {.job = job->id, .cause = job_gate(s, job)};
     if (row.cause == JOB_WAIT_SCHEDULE)
         row.start_s = periodic_due(job);
-    else if (row.cause == JOB_WAIT_BEGIN)
-        row.start_s = job->spec.begin_s;
+    else if (row.cause == JOB_WAIT_BEGIN || (row.cause == JOB_WAIT_DEPENDENCY && job->delayed_until_s))
+        row.start_s = job_begin_s(s, job);
     else if (!row.cause && job_ranks_await(s, job))
         row.cause = JOB_WAIT_DEPENDENCY;
     else if (!row.cause)

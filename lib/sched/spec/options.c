@@ -1,7 +1,7 @@
 /* The options of a job, shared by flags and job files. */
 #include <base/format.h>
+#include <sched/dependency.h>
 #include <sched/indices.h>
-#include <sched/spec.h>
 #include <string.h>
 
 #include "calendar.h"
@@ -12,31 +12,6 @@ struct unit {
     const char *name; /* lower case; NULL ends a list */
     uint64_t scale;
 };
-
-void sched_draft_init(struct sched_draft *d)
-{
-    *d = (struct sched_draft){.spec = {.count = 1, .retries = SCHED_RETRIES_UNSET, .prefix = "", .items = d->items}};
-}
-
-bool sched_draft_fail(struct sched_draft *d, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    base_vformat(d->error, sizeof d->error, format, arguments);
-    va_end(arguments);
-    return false;
-}
-
-bool sched_draft_add(struct sched_draft *d, char tag, const char *text)
-{
-    size_t bytes = strlen(text) + 1;
-    if (bytes >= SCHED_ITEMS_MAX - d->spec.items_bytes)
-        return sched_draft_fail(d, "the command and options exceed %u bytes; put them in a script", SCHED_ITEMS_MAX);
-    d->items[d->spec.items_bytes++] = tag;
-    memcpy(d->items + d->spec.items_bytes, text, bytes);
-    d->spec.items_bytes += (uint32_t)bytes;
-    return true;
-}
 
 static bool matches(const char *text, const char *lower)
 {
@@ -191,7 +166,8 @@ bool sched_read_begin(const char *text, uint64_t now_s, uint32_t *begin_s_out)
 
 static bool set_timeout(struct sched_draft *d, const char *value)
 {
-    return sched_read_time(value, &d->spec.timeout_ms) && d->spec.timeout_ms;
+    d->spec.timeout_ms = 0;
+    return matches(value, "none") || (sched_read_time(value, &d->spec.timeout_ms) && d->spec.timeout_ms);
 }
 
 /* At most a day. The field's 0 means the default, so a time of 0 becomes 1 ms. */
@@ -227,7 +203,8 @@ static bool set_overlap(struct sched_draft *d, const char *value)
 
 static bool set_max_running(struct sched_draft *d, const char *value)
 {
-    return read_integer(value, 1, JOB_TASKS_MAX, &d->spec.max_running);
+    d->spec.max_running = 0;
+    return matches(value, "none") || read_integer(value, 1, JOB_TASKS_MAX, &d->spec.max_running);
 }
 
 static bool set_max_fails(struct sched_draft *d, const char *value)
@@ -297,14 +274,19 @@ static bool add_avoid(struct sched_draft *d, const char *value)
     return is_job_name(value) && sched_draft_add(d, SCHED_AVOID, value);
 }
 
+static bool add_dependency(struct sched_draft *d, char tag, const char *value)
+{
+    return sched_dependency_read(tag, value, &(struct sched_dependency){0}) && sched_draft_add(d, tag, value);
+}
+
 static bool add_after(struct sched_draft *d, const char *value)
 {
-    return is_name(value) && sched_draft_add(d, SCHED_AFTER, value);
+    return add_dependency(d, SCHED_AFTER, value);
 }
 
 static bool add_after_any(struct sched_draft *d, const char *value)
 {
-    return is_name(value) && sched_draft_add(d, SCHED_AFTER_ANY, value);
+    return add_dependency(d, SCHED_AFTER_ANY, value);
 }
 
 static bool add_env(struct sched_draft *d, const char *value)
@@ -336,22 +318,45 @@ static bool read_switch(const char *value, uint32_t *on_out)
 
 static bool add_after_start(struct sched_draft *d, const char *value)
 {
-    return is_name(value) && sched_draft_add(d, SCHED_AFTER_START, value);
+    return add_dependency(d, SCHED_AFTER_START, value);
 }
 
 static bool add_after_failure(struct sched_draft *d, const char *value)
 {
-    return is_name(value) && sched_draft_add(d, SCHED_AFTER_FAILURE, value);
+    return add_dependency(d, SCHED_AFTER_FAILURE, value);
 }
 
 static bool add_after_rank(struct sched_draft *d, const char *value)
 {
-    return is_name(value) && sched_draft_add(d, SCHED_AFTER_RANK, value);
+    return add_dependency(d, SCHED_AFTER_RANK, value);
 }
 
 static bool set_partition(struct sched_draft *d, const char *value)
 {
-    return is_name(value) && sched_draft_add(d, SCHED_PARTITION, value);
+    const char *name = value;
+    while (sched_name_span(name) && name[sched_name_span(name)] == ',')
+        name += sched_name_span(name) + 1;
+    return is_name(name) && sched_draft_add(d, SCHED_PARTITION, value);
+}
+
+static bool set_after_either(struct sched_draft *d, const char *value)
+{
+    return read_switch(value, &d->spec.after_either);
+}
+
+static bool set_deadline(struct sched_draft *d, const char *value)
+{
+    uint32_t time_s;
+    return matches(value, "none") ||
+           (sched_read_begin(value, 1, &time_s) && time_s && sched_draft_add(d, SCHED_DEADLINE, value));
+}
+
+static bool set_nice(struct sched_draft *d, const char *value)
+{
+    if (!read_integer(value + (value[0] == '-' || value[0] == '+'), 0, INT32_MAX, &d->spec.nice))
+        return false;
+    d->spec.nice = value[0] == '-' ? -d->spec.nice : d->spec.nice;
+    return true;
 }
 
 static bool set_singleton(struct sched_draft *d, const char *value)
@@ -502,18 +507,21 @@ static const struct option {
     {"node", set_node, false, "a node's name or number"},
     {"require", add_constraint, true, "LABEL, LABEL=VALUE or LABEL!=VALUE"},
     {"avoid", add_avoid, true, "a job's name"},
-    {"after", add_after, true, "a job's name or id"},
+    {"after", add_after, true, "a job's name or id, and optionally :RANK"},
     {"env", add_env, true, "NAME=VALUE"},
     {"file", add_file, true, "a path"},
     {"image", set_image, false, "a name that `image list` shows, or none"},
     {"each", set_each, false, "the path of a file with one line for each task"},
     {"max-running", set_max_running, false, "a number from 1 to 1000000"},
     {"max-fails", set_max_fails, false, "a number from 1 to 1000000"},
-    {"after-any", add_after_any, true, "a job's name or id"},
-    {"after-start", add_after_start, true, "a job's name or id"},
-    {"after-failure", add_after_failure, true, "a job's name or id"},
+    {"after-any", add_after_any, true, "a job's name or id, and optionally :RANK"},
+    {"after-start", add_after_start, true, "a job's name or id, and optionally :RANK and +TIME"},
+    {"after-failure", add_after_failure, true, "a job's name or id, and optionally :RANK"},
     {"after-rank", add_after_rank, true, "a job's name or id"},
-    {"partition", set_partition, false, "a name that `job partitions` shows"},
+    {"partition", set_partition, false, "names that `job partitions` shows, with commas between them"},
+    {"after-either", set_after_either, false, "yes or no"},
+    {"deadline", set_deadline, false, "a time in UTC such as 18:00 or 2030-01-31T18:00, a delay such as +2h, or none"},
+    {"nice", set_nice, false, "a number from -2147483647 to 2147483647"},
     {"singleton", set_singleton, false, "yes or no"},
     {"hold", set_hold, false, "yes or no"},
     {"begin", set_begin, false, "a time in UTC such as 18:00 or 2030-01-31T18:00, a delay such as +2h, or now"},
@@ -573,11 +581,22 @@ static bool check_shape(struct sched_draft *d)
     return excludes(d, "nodes", with_nodes) && excludes(d, "indices", with_indices);
 }
 
+static bool check_waiting(struct sched_draft *d)
+{
+    const struct sched_spec *spec = &d->spec;
+    const bool is_endless = spec->restart == JOB_RESTART_ALWAYS || sched_item_next(spec, SCHED_CRON, NULL);
+    if (is_endless && (spec->deadline_s || sched_item_next(spec, SCHED_DEADLINE, NULL)))
+        return sched_draft_fail(d, "a service or a periodic job cannot have a deadline");
+    if (spec->after_either && sched_item_next(spec, SCHED_AFTER_RANK, NULL))
+        return sched_draft_fail(d, "after-either cannot be combined with after-rank");
+    return true;
+}
+
 bool sched_draft_check(struct sched_draft *d)
 {
     const struct sched_spec *spec = &d->spec;
     bool service = spec->restart == JOB_RESTART_ALWAYS, health = sched_item_next(spec, SCHED_HEALTH, NULL);
-    if (!check_shape(d))
+    if (!check_shape(d) || !check_waiting(d))
         return false;
     if (spec->retries != SCHED_RETRIES_UNSET && spec->restart == JOB_RESTART_NEVER)
         return sched_draft_fail(d, "retries needs restart on-failure or always");

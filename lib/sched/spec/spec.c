@@ -1,7 +1,7 @@
 /* The stored format of a specification. */
 #include <base/format.h>
-#include <sched/indices.h>
-#include <sched/spec.h>
+#include <sched/dependency.h>
+#include <sched/ranks.h>
 #include <wire/wire.h>
 
 #define SPEC_VERSION 1u
@@ -59,6 +59,7 @@ static bool is_file_name(const char *name)
 
 static bool item_is_valid(char tag, const char *text)
 {
+    struct sched_dependency dependency;
     switch (tag) {
     case SCHED_NAME:
         return text[0] && !text[sched_name_span(text)] && strlen(text) <= JOB_NAME_MAX;
@@ -84,7 +85,9 @@ static bool item_is_valid(char tag, const char *text)
     case SCHED_AFTER_START:
     case SCHED_AFTER_FAILURE:
     case SCHED_AFTER_RANK:
-        return sched_job_id(text) != 0;
+        return sched_dependency_read(tag, text, &dependency) && dependency.job;
+    case SCHED_RANKS:
+        return sched_ranks_setting(text) != JOB_RANK_SETTINGS;
     default:
         return true;
     }
@@ -191,6 +194,9 @@ static uint32_t level_of_tag(char tag)
     case SCHED_AFTER_RANK:
     case SCHED_PARTITION:
         return LEVEL_RECOVERY;
+    case SCHED_RANKS:
+    case SCHED_KNOWN:
+        return LEVEL_RANK_SETTINGS;
     default:
         return SCHED_LEVEL_UNKNOWN;
     }
@@ -198,7 +204,9 @@ static uint32_t level_of_tag(char tag)
 
 uint32_t sched_spec_level(const struct sched_spec *spec)
 {
-    uint32_t level = SCHED_LEVEL_FIRST;
+    const char *partitions = sched_item_next(spec, SCHED_PARTITION, NULL);
+    const bool has_new_syntax = sched_needs_verdicts(spec) || (partitions && partitions[span(partitions, ",", false)]);
+    uint32_t level = has_new_syntax ? LEVEL_RANK_SETTINGS : SCHED_LEVEL_FIRST;
 #define RAISE_LEVEL(key, member, own)                                                                                  \
     if (spec->member && level < (own))                                                                                 \
         level = (own);
@@ -234,12 +242,7 @@ bool sched_same_items(const struct sched_spec *a, const struct sched_spec *b, ch
 
 bool sched_spec_has_dependency(const struct sched_spec *spec)
 {
-    SCHED_EACH_ITEM(item, spec, 0)
-    {
-        if (sched_tag_is_dependency(sched_item_tag(item)))
-            return true;
-    }
-    return false;
+    return sched_dependency_next(spec, NULL);
 }
 
 static void put_word(struct wire_writer *w, const char *word)

@@ -108,6 +108,8 @@ static bool load_task(struct sched *s, struct sched_job *job, char kind, uint32_
     if (!(read.row.flags & TASK_SUCCESSOR) != (kind == 't') ||
         (kind == 'u' && (job->successor || !replaced || !task_is_allocated(replaced) || !task_is_allocated(&read))))
         return false;
+    if (read.row.flags & (TASK_FROZEN | TASK_YIELDS) && !job_give_own_specs(s, job))
+        return false;
     struct sched_task *task = task_add(s, job, rank);
     if (!task)
         return false;

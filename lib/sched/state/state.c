@@ -90,7 +90,10 @@ struct sched_version *version_make(struct sched *s, const void *encoded, uint32_
     }
     version->bytes = bytes;
     s->spec_bytes += bytes;
-    return version;
+    if (version_index_runs(s, version))
+        return version;
+    version_free(s, version);
+    return NULL;
 }
 
 void version_free(struct sched *s, struct sched_version *version)
@@ -98,6 +101,8 @@ void version_free(struct sched *s, struct sched_version *version)
     if (!version)
         return;
     s->spec_bytes -= version->bytes;
+    if (version->runs)
+        s->host.release(version->runs);
     s->host.release(version);
 }
 
@@ -112,15 +117,33 @@ const struct sched_version *sched_version(const struct sched_job *job, uint32_t 
 const struct sched_spec *task_spec(const struct sched_task *task)
 {
     const struct sched_kept *kept = kept_find(task->job, task->row.version);
-    return kept ? &kept->planned : &sched_version(task->job, task->row.version)->spec;
+    const struct sched_version *version = kept ? kept->version : sched_version(task->job, task->row.version);
+    const struct sched_spec *shared = kept ? &kept->planned : &version->spec;
+    if (!task->own)
+        return shared;
+    *task->own = *shared;
+    rank_adjust(task->job, version, task->row.rank, task->own);
+    if (task->row.flags & TASK_YIELDS)
+        task->own->millicores = 0;
+    return task->own;
+}
+
+bool job_give_own_specs(struct sched *s, struct sched_job *job)
+{
+    for (struct sched_task *task = job->has_own_specs ? NULL : job->tasks; task; task = task->next)
+        if (!task->own && !(task->own = state_allocate(s, sizeof *task->own)))
+            return false;
+    job->has_own_specs = true;
+    return true;
 }
 
 const struct sched_spec *job_next_spec(const struct sched_job *job)
 {
-    for (const struct sched_task *task = job->kept && job->waiting ? job->tasks : NULL; task; task = task->next)
+    const bool may_differ = job->spec.movable && (job->kept || job->has_own_specs);
+    for (const struct sched_task *task = may_differ && job->waiting ? job->tasks : NULL; task; task = task->next)
         if (task_is_saved(task))
             return task_spec(task);
-    return &job->spec;
+    return job_fresh_spec(job);
 }
 
 uint32_t job_saved_count(const struct sched_job *job)
@@ -140,6 +163,7 @@ static void adopt_current(struct sched_job *job)
     job->periodic = sched_item_next(&job->spec, SCHED_CRON, NULL);
     job->follows_ranks = sched_item_next(&job->spec, SCHED_AFTER_RANK, NULL);
     job->partition = sched_item_next(&job->spec, SCHED_PARTITION, NULL);
+    job->ranks = (struct sched_ranks){.next = job->spec};
     kept_derive(job);
 }
 
@@ -178,6 +202,7 @@ struct sched_job *job_add(struct sched *s, uint64_t id, const void *encoded, uin
     }
     job->id = id;
     job->owner = owner;
+    job->has_own_specs = version->runs;
     job->current = version;
     job->progress_ms = s->now_ms;
     adopt_current(job);
@@ -211,7 +236,9 @@ void job_remove(struct sched *s, struct sched_job *job)
 
 static bool goes_before(const struct sched_job *a, const struct sched_job *b)
 {
-    return a->spec.priority != b->spec.priority ? a->spec.priority > b->spec.priority : a->id < b->id;
+    if (a->spec.priority != b->spec.priority)
+        return a->spec.priority > b->spec.priority;
+    return a->spec.nice != b->spec.nice ? (int32_t)a->spec.nice < (int32_t)b->spec.nice : a->id < b->id;
 }
 
 void queue_add(struct sched *s, struct sched_job *job)
@@ -311,6 +338,10 @@ struct sched_task *task_add(struct sched *s, struct sched_job *job, uint32_t ran
                       *task = state_allocate(s, sizeof *task + (job->spec.movable ? sizeof *task->move : 0));
     if (!task)
         return NULL;
+    if (job->has_own_specs && !(task->own = state_allocate(s, sizeof *task->own))) {
+        s->host.release(task);
+        return NULL;
+    }
     task->move = job->spec.movable ? (struct sched_move *)(task + 1) : NULL;
     while (*link && (*link)->row.rank < rank)
         link = &(*link)->next;
@@ -338,6 +369,8 @@ void task_remove(struct sched *s, struct sched_task *task)
     if (task->job->successor == task)
         task->job->successor = NULL;
     leave_state(s, task);
+    if (task->own)
+        s->host.release(task->own);
     s->host.release(task);
 }
 

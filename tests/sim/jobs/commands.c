@@ -62,13 +62,25 @@ static void scheduler_retry(struct sched_job *job)
             forfeit(job, rank);
 }
 
+/* A new value for the whole job replaces those of its ranks. */
+static void amend(struct sched_job *job, const struct sched_spec *spec)
+{
+    const bool is_new[JOB_RANK_SETTINGS] = {[JOB_RANK_BEGIN] = spec->begin_s != job->spec.begin_s,
+                                            [JOB_RANK_TIMEOUT] = spec->timeout_ms != job->spec.timeout_ms,
+                                            [JOB_RANK_MEMORY] = spec->memory_bytes != job->spec.memory_bytes};
+    sched_amend(s, job, spec, draw(2), world.refusal);
+    for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS && !world.refusal[0]; setting++)
+        if (is_new[setting])
+            note_settings(job, EVERY_RANK, setting, 0);
+}
+
 static void update_once(struct sched_job *job)
 {
     const struct sched_spec *spec = draw_update(job);
     if (!spec)
         return;
     if (job->spec.restart != JOB_RESTART_ALWAYS) {
-        sched_amend(s, job, spec, draw(2), world.refusal);
+        amend(job, spec);
         return;
     }
     sched_update(s, job, spec, world.refusal);
@@ -90,9 +102,52 @@ static void scheduler_remove(struct sched_job *job)
         sched_remove(s, job);
 }
 
+void send_hold(struct sched_job *job, bool held, bool by_admin)
+{
+    sched_hold(s, job, held, by_admin, world.refusal);
+    if (!held && !world.refusal[0])
+        note_settings(job, EVERY_RANK, JOB_RANK_HOLD, 0);
+}
+
+static void set_ranks_once(struct sched_job *job)
+{
+    const uint64_t samples[JOB_RANK_SETTINGS][3] = {
+        {0, 1, 2}, {0, s->now_s + 5, s->now_s + 86400}, {0, 30000, 900000}, {0, 16 << 20, 80 << 20}, {0, 1, 1}};
+    const uint64_t of_job[JOB_RANK_SETTINGS] = {job->spec.hold != 0,
+                                                job->spec.begin_s > s->now_s ? job->spec.begin_s : 0};
+    const enum job_rank_setting setting = draw(JOB_RANK_SETTINGS);
+    uint64_t values[JOB_RANK_SETTINGS] = {0};
+    struct sched_range ranks = EVERY_RANK;
+    char list[32] = "";
+    if (draw(4)) {
+        ranks.first = draw(job->count + 1);
+        ranks.last = ranks.first + draw(job->count - ranks.first + 1);
+        ranks.step = 1 + draw(3);
+        snprintf(list, sizeof list, "%u-%u:%u", ranks.first, ranks.last, ranks.step);
+    }
+    values[setting] = samples[setting][draw(3)];
+    trace("    ranks '%s' get setting %u: %" PRIu64, list, setting, values[setting]);
+    sched_set_ranks(s, job, list, 1u << setting, values, draw(4), world.refusal);
+    if (world.refusal[0])
+        return;
+    for (uint32_t rank = 0; rank < job->count; rank++)
+        if (model_of(job->id)->settings[rank][setting] < of_job[setting])
+            model_of(job->id)->settings[rank][setting] = of_job[setting];
+    note_settings(job, ranks, setting, setting == JOB_RANK_HOLD ? values[setting] != 0 : values[setting]);
+    note_settings(job, (struct sched_range){job->count, RANKS_MAX - 1, 1}, setting, 0);
+}
+
+static void scheduler_set_ranks(struct sched_job *job)
+{
+    const uint64_t id = job->id;
+    set_ranks_once(job);
+    while (draw(2) && settle())
+        set_ranks_once(sched_find(s, id));
+}
+
 static void scheduler_hold(struct sched_job *job)
 {
-    sched_hold(s, job, !job->spec.hold && draw(2), draw(2), world.refusal);
+    send_hold(job, !job->spec.hold && draw(2), draw(2));
     trace("    held: %u", job->spec.hold);
 }
 
@@ -135,7 +190,8 @@ static void scheduler_set_partition(struct sched_job *unused)
 {
     const struct job_partition_row row = {
         .name = "part", .require = "fast", .default_ms = 60000, .is_default = !draw(6)};
-    sched_set_partition(s, &row, draw(3) == 0, world.refusal);
+    const struct job_partition_row second = {.name = "third", .require = "node=3"}, *chosen = draw(2) ? &row : &second;
+    sched_set_partition(s, chosen, draw(4) == 0, world.refusal);
 }
 
 static void scheduler_set_limits(struct sched_job *job)

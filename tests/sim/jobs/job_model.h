@@ -8,6 +8,7 @@
 #define RANKS_MAX       (SCHED_SMALL_JOB + 4)
 #define ALLOCATIONS_MAX 4096u
 #define ALL_RANKS       UINT32_MAX
+#define EVERY_RANK      ((struct sched_range){0, RANKS_MAX - 1, 1})
 #define COUNT(array)    ((uint32_t)(sizeof(array) / sizeof(array)[0]))
 
 /* What a node has read of a task's specification. */
@@ -22,6 +23,8 @@ struct model_rank {
     uint32_t forfeited;  /* its policy or a command has given up the work of all allocations up to this one */
     uint64_t checkpoint; /* from which it can continue; 0: none */
     bool has_succeeded;
+    bool was_successful, was_failed; /* at any time so far */
+    uint64_t started_s;              /* or failed without a start; 0: not yet */
     struct program program;
 };
 
@@ -29,7 +32,9 @@ struct model_job {
     uint64_t id;
     uint32_t first_index, index_step; /* step 0: it has no indices */
     uint32_t seen_allocations;
-    bool has_started, has_succeeded, has_failed; /* at any time so far */
+    bool has_succeeded, has_failed; /* at any time so far */
+    uint64_t started_s;
+    uint64_t settings[RANKS_MAX][JOB_RANK_SETTINGS]; /* as commands have given them */
     bool was_stopped, was_retried;
     struct model_rank ranks[RANKS_MAX];
     struct {
@@ -49,6 +54,7 @@ bool settle(void);
 /* commands.c */
 void send_message(void);
 void send_submission(void);
+void send_hold(struct sched_job *job, bool held, bool by_admin);
 
 /* options.c. Both return NULL if the options exclude each other. The result is valid until the next call. */
 const struct sched_spec *draw_submission(void);
@@ -62,6 +68,15 @@ void node_synchronize(uint32_t node);
 void node_work(uint32_t node);
 void node_lose(uint32_t node);
 void node_boot(uint32_t node);
+
+/* queueing.c */
+void check_queueing(const struct sched_job *job, const struct model_job *model);
+void check_order(void);
+void note_settings(const struct sched_job *job, struct sched_range ranks, enum job_rank_setting setting,
+                   uint64_t value);
+/* After a failed commit, the model takes what the new scheduler has. */
+void compare_settings(bool is_committed);
+uint64_t time_limit_of(const struct task_row *row);
 
 /* rules.c: what commands and nodes have done, which they tell before the scheduler plans. */
 void rules_reset(void);

@@ -52,6 +52,8 @@ bool settle(void)
     const bool is_committed = plan();
     if (!is_committed)
         trace("a commit fails, and a new scheduler takes over");
+    if (!is_committed || draw(16) == 0)
+        compare_settings(is_committed);
     check_state();
     return is_committed;
 }
@@ -120,6 +122,9 @@ static void repair(void)
     for (uint32_t i = 0; i < s->job_count; i++) {
         struct sched_job *each = s->jobs[i];
         sched_suspend(s, each, false, false, world.refusal);
+        sched_set_ranks(s, each, "", 1u << JOB_RANK_FROZEN, (uint64_t[JOB_RANK_SETTINGS]){0}, true, world.refusal);
+        if (!world.refusal[0])
+            note_settings(each, EVERY_RANK, JOB_RANK_FROZEN, 0);
         if (each->periodic || !each->count || each->spec.restart == JOB_RESTART_ALWAYS) {
             model_of(each->id)->was_stopped = true;
             sched_stop(s, each);
@@ -165,7 +170,7 @@ static void run_seed(void)
     repair();
     work_off(job_with_checkpoint, "has a saved task that never continues");
     for (uint32_t i = 0; i < s->job_count; i++)
-        sched_hold(s, s->jobs[i], false, true, world.refusal);
+        send_hold(s->jobs[i], false, true);
     wait_ms(2 * 86400000ull); /* beyond every --begin */
     work_off(unfinished_job, "never ends");
     note_archive();

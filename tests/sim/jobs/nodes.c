@@ -73,7 +73,7 @@ static struct task *accept(const struct task_row *row)
     while (task < node->tasks + node->count && (task->row.job != row->job || task->row.allocation != row->allocation))
         task++;
     if (task == node->tasks + node->count) {
-        const struct sched_spec *spec = &sched_version(job, row->version)->spec;
+        const struct sched_spec own = sched_rank_spec(&sched_version(job, row->version)->spec, row->rank), *spec = &own;
         CHECK(node->count++ < TASKS_MAX);
         *task = (struct task){.row = *row,
                               .program = program_of(row, spec),
@@ -85,7 +85,7 @@ static struct task *accept(const struct task_row *row)
             check_dependencies(row, spec);
     }
     if (row->flags & TASK_AMENDED || row->version != task->row.version)
-        task->limit_ms = job->spec.timeout_ms;
+        task->limit_ms = sched_rank_spec(&job->spec, row->rank).timeout_ms;
     task->row = *row;
     return task;
 }
@@ -103,12 +103,12 @@ static void check_tasks(const struct node *node)
     for (const struct task *task = node->tasks; task < node->tasks + node->count; task++) {
         const struct job_node_row *size = &s->nodes[task->row.node - 1];
         memory_bytes += task->program.memory_bytes;
-        millicores += task->program.millicores;
+        millicores += task->row.flags & TASK_FROZEN ? 0 : task->program.millicores;
         if (memory_bytes > size->memory_bytes || millicores > size->millicores)
             violated("node %u is overcommitted", task->row.node);
         if (memory_bytes > size->memory_reserved || millicores > size->millicores_reserved)
             violated("the tasks on node %u have more than is reserved", task->row.node);
-        if (!task->is_service && task->limit_ms != sched_find(s, task->row.job)->spec.timeout_ms)
+        if (!task->is_service && task->limit_ms != time_limit_of(&task->row))
             violated("job %" PRIu64 " rank %u has an old time limit", task->row.job, task->row.rank);
     }
 }
@@ -252,7 +252,7 @@ void node_work(uint32_t n)
     struct node *node = &nodes[n];
     for (uint32_t i = node->count; i--;) {
         struct task *task = &node->tasks[i];
-        if (task->cause)
+        if (task->cause || (task->runs && task->row.flags & TASK_FROZEN && !task->row.stop))
             continue;
         if (!task->runs)
             start(task);

@@ -15,7 +15,7 @@ static const struct sample {
     {"count", {"1", "3", "5"}},
     {"mem", {"8M", "40M", "90M"}},
     {"cpu", {"0.25", "0.5", "1"}},
-    {"timeout", {"10m", "1h", "2h"}},
+    {"timeout", {"10m", "1h", "2h", "none"}},
     {"restart", {"never", "on-failure", "always"}},
     {"retries", {"0", "2"}},
     {"priority", {"-1", "0", "3"}},
@@ -24,18 +24,21 @@ static const struct sample {
     {"node", {"1", "3"}},
     {"require", {"fast"}},
     {"avoid", {"a", "job"}},
-    {"after", {"JOB"}},
+    {"after", {"JOB", "JOB", "JOB:0", "JOB:2"}},
     {"env", {"A=1", "A=2", "A=3"}},
     {"file", {HASH "a", HASH "b"}},
     {"image", {HASH "a", HASH "b"}},
     {"each", {"a"}},
-    {"max-running", {"1", "2"}},
+    {"max-running", {"1", "2", "none"}},
     {"max-fails", {"1", "2"}},
-    {"after-any", {"JOB"}},
-    {"after-start", {"JOB"}},
-    {"after-failure", {"JOB"}},
+    {"after-any", {"JOB", "JOB", "JOB:0", "JOB:2"}},
+    {"after-start", {"JOB", "JOB+20", "JOB:1", "JOB:0+9"}},
+    {"after-failure", {"JOB", "JOB", "JOB:0", "JOB:2"}},
     {"after-rank", {"JOB"}},
-    {"partition", {"part"}},
+    {"partition", {"part", "third,part", "part,third"}},
+    {"after-either", {"yes", "no"}},
+    {"deadline", {"+10s", "+615s", "+24h"}},
+    {"nice", {"-5", "0", "100"}},
     {"singleton", {"yes", "no"}},
     {"hold", {"yes"}},
     {"begin", {"now", "+5s", "+24h"}},
@@ -82,6 +85,10 @@ static const char *const kinds[] = {
     "count;after-rank;movable=yes",
     "count=66;after-rank",
     "after",
+    "after-start;after-failure",
+    "after;after-failure;after-start;after-either=yes",
+    "count=5;cpu=1;deadline",
+    "count=3;mpi=yes;cpu;partition",
     "count;restart=always",
     "count;restart=always;checkpoint",
     "restart=always;movable=yes",
@@ -114,10 +121,10 @@ static const char *draw_value(const char *key)
     const char *value = NULL;
     while (!value)
         value = sample->values[draw(COUNT(sample->values))];
-    if (strcmp(value, "JOB") != 0)
+    if (strncmp(value, "JOB", 3) != 0)
         return value;
     const struct sched_job *other = draw_job();
-    snprintf(id, sizeof id, "%" PRIu64, other ? other->id : 1);
+    snprintf(id, sizeof id, "%" PRIu64 "%s", other ? other->id : 1, value + 3);
     return id;
 }
 
@@ -127,6 +134,8 @@ static bool set(const char *key, const char *value)
     trace("    --%s %s", key, value);
     if (strcmp(key, "begin") == 0)
         return sched_read_begin(value, s->now_s, &draft.spec.begin_s);
+    if (strcmp(key, "deadline") == 0)
+        return sched_read_begin(value, s->now_s, &draft.spec.deadline_s);
     return sched_draft_option(&draft, key, value);
 }
 
@@ -136,7 +145,7 @@ static const struct sched_spec *complete(const struct sched_spec *base)
     const struct sched_spec given = draft.spec;
     SCHED_EACH_ITEM(item, base, 0)
     {
-        if (!sched_item_next(&given, sched_item_tag(item), NULL))
+        if (sched_item_tag(item) != SCHED_KNOWN && !sched_item_next(&given, sched_item_tag(item), NULL))
             CHECK(sched_draft_add(&draft, sched_item_tag(item), item));
     }
     return sched_draft_check(&draft) ? &draft.spec : NULL;

@@ -5,10 +5,11 @@
  *   3. Nothing starts before its dependency.
  *   4. A job succeeds only if all its tasks have, and the history gets every attempt of a small job.
  *
- * main.c checks that saved tasks continue and that every job ends. nodes.c checks reservations and time limits. */
+ * main.c checks that saved tasks continue and that every job ends. nodes.c checks reservations and time limits.
+ * queueing.c has the rules for the settings of single ranks, deadlines and partitions. */
 #include "job_model.h"
 
-#include <sched/indices.h>
+#include <sched/dependency.h>
 
 #define RANK_FORMAT "job %" PRIu64 " rank %u"
 
@@ -60,6 +61,7 @@ void note_end(const struct task_row *row, uint32_t cause, uint32_t code)
         return;
     rank->checkpoint = 0;
     rank->has_succeeded = !is_lost && code == 0;
+    rank->was_successful |= rank->has_succeeded;
     if (spec->restart == JOB_RESTART_ALWAYS || (spec->restart == JOB_RESTART_ON_FAILURE && !rank->has_succeeded) ||
         (is_lost && (spec->rerun_lost || has_journal)))
         forfeit(job, row->rank);
@@ -79,7 +81,9 @@ void check_beginning(const struct task_row *row, const struct program *program)
     struct model_rank *rank = rank_of(row);
     if (rank->allocation > rank->forfeited && rank->allocation < row->allocation)
         violated(RANK_FORMAT " starts again, which neither its policy nor a command says", row->job, row->rank);
-    *rank = (struct model_rank){.allocation = row->allocation, .forfeited = rank->forfeited, .program = *program};
+    rank->allocation = row->allocation;
+    rank->checkpoint = rank->has_succeeded = false;
+    rank->program = *program;
 }
 
 static void check_hold(const struct sched_job *job, struct model_job *model)
@@ -147,20 +151,26 @@ static bool partner_has_succeeded(const struct model_job *own, uint32_t rank, co
     return false;
 }
 
-static bool is_met(const struct task_row *row, char tag, const struct model_job *other)
+static bool is_met(const struct task_row *row, const char *item)
 {
-    const struct model_job *own = model_of(row->job);
+    const char tag = sched_item_tag(item);
+    const struct sched_dependency d = sched_dependency_of(item);
+    const struct model_job *own = model_of(row->job), *other = model_of(d.job);
+    const struct model_rank *rank = d.rank == SCHED_WHOLE_JOB ? NULL : &other->ranks[d.rank];
+    const bool has_succeeded = rank ? rank->was_successful : other->has_succeeded;
+    const bool has_failed = rank ? rank->was_failed : other->has_failed;
+    const uint64_t started_s = rank ? rank->started_s : other->started_s;
     if (own->was_retried && !sched_find(s, other->id)) /* a retry no longer waits for a job that was removed */
         return true;
     switch (tag) {
     case SCHED_AFTER:
-        return other->has_succeeded;
+        return has_succeeded;
     case SCHED_AFTER_FAILURE:
-        return other->has_failed;
+        return has_failed;
     case SCHED_AFTER_ANY:
-        return other->has_succeeded || other->has_failed;
+        return has_succeeded || has_failed;
     case SCHED_AFTER_START:
-        return other->has_started;
+        return started_s && started_s + d.delay_s <= s->now_s;
     case SCHED_AFTER_RANK:
         return partner_has_succeeded(own, row->rank, other);
     default:
@@ -172,11 +182,30 @@ void check_dependencies(const struct task_row *row, const struct sched_spec *spe
 {
     if (spec->restart == JOB_RESTART_ALWAYS && row->allocation > 1) /* its update does not make a service wait again */
         return;
-    SCHED_EACH_ITEM(item, spec, 0)
-    {
-        const char tag = sched_item_tag(item);
-        if (sched_tag_is_dependency(tag) && !is_met(row, tag, model_of(sched_job_id(item))))
-            violated(RANK_FORMAT " starts before its dependency '%c' on job %s", row->job, row->rank, tag, item);
+    const char *unmet = NULL;
+    bool has_one = false;
+    for (const char *item = NULL; (item = sched_dependency_next(spec, item));) {
+        has_one |= is_met(row, item);
+        unmet = is_met(row, item) ? unmet : item;
+    }
+    if (unmet && !(spec->after_either && has_one))
+        violated(RANK_FORMAT " starts before its dependency '%c' on job %s", row->job, row->rank, sched_item_tag(unmet),
+                 unmet);
+}
+
+/* Dependencies name only the first ranks. */
+static void note_ranks(const struct sched_job *job, struct model_job *model)
+{
+    const struct sched_task *task = job->tasks;
+    for (uint32_t n = 0; n < 3; n++) {
+        while (task && task->row.rank < n)
+            task = task->next;
+        const struct task_row *row = task && task->row.rank == n ? &task->row : NULL;
+        struct model_rank *rank = &model->ranks[n];
+        const bool is_over = row ? row->state == TASK_ENDED : job->finished || job->stopped;
+        rank->was_failed |= is_over && (!rank->has_succeeded || (row ? row->stop : job->stopped || n >= job->count));
+        if (!rank->started_s && (is_over || (row && row->node)))
+            rank->started_s = s->now_s;
     }
 }
 
@@ -184,13 +213,14 @@ void check_dependencies(const struct task_row *row, const struct sched_spec *spe
 
 static void check_result(const struct sched_job *job, struct model_job *model)
 {
-    const bool has_succeeded = job->finished && !job->stopped && !job->failed;
+    const bool has_succeeded = job->finished && !job->stopped && !job->failed && !job->spec.missed_deadline_s;
     if (job->stopped && !model->was_stopped && !job->failed_dependency)
         violated("job %" PRIu64 " is stopped without a command", job->id);
     for (uint32_t rank = 0; rank < job->count && has_succeeded && !model->has_succeeded; rank++)
         if (!model->ranks[rank].has_succeeded)
             violated(RANK_FORMAT " has not succeeded, but its job has", job->id, rank);
-    model->has_started |= job->allocations || job->last_run || job->finished;
+    if (!model->started_s && (job->allocations || job->last_run || job->finished))
+        model->started_s = s->now_s;
     model->has_succeeded |= has_succeeded;
     model->has_failed |= job->finished && !has_succeeded;
 }
@@ -238,9 +268,12 @@ void check_state(void)
                 note_policy(job, task);
         if (job->spec.movable)
             check_checkpoints(job, model);
+        note_ranks(job, model);
+        check_queueing(job, model);
         check_hold(job, model);
         check_result(job, model);
     }
+    check_order();
 }
 
 void rules_reset(void)

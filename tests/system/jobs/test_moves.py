@@ -175,7 +175,7 @@ def test_a_task_that_cannot_be_saved_runs_on(sh, name, command, reason):
 
 def test_only_movable_jobs_move(sh):
     start(sh, "fixed", f"'echo ready; {waiting('fixed')}'", "")
-    assert "without --movable" in sh("job move fixed 2", status=1) + sh("job suspend fixed", status=1)
+    assert "without --movable" in sh("job move fixed 2", status=1)
 
 
 def test_a_crowded_node_gives_a_task_to_an_idle_one(sh):

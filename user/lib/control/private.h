@@ -40,6 +40,10 @@ err_t scheduler_refusal(struct control *c, const char *subject, const char *refu
         scheduler_result(c, err_);                                                                                     \
     })
 
+/* queue.c: as scheduler.set_ranks. */
+err_t ranks_set_several(struct control *c, struct job_summary *job, const char *ranks, uint32_t which,
+                        const uint64_t values[JOB_RANK_SETTINGS]);
+
 /* ---- jobs.c ---- */
 
 /* As control_job_summary(), without its warning. *is_anothers_out: a name has found the job of another account. */
@@ -61,6 +65,8 @@ uint32_t callers_account(const struct control *c);
 
 /* ---- submit.c ---- */
 
+/* Of an option such as `begin`. */
+err_t time_resolve(struct control *c, const char *key, const char *text, uint32_t *unix_s_out);
 /* Names the first line that is not UTF-8. With `has_comments`, lines that start with '#' do not count. */
 void warn_unless_utf8(struct control *c, const char *name, const char *text, size_t bytes, bool has_comments);
 
@@ -103,6 +109,9 @@ bool path_join(const char *base, const char *path, char *to, size_t capacity);
 
 /* directory.c: sets s->directory, before inputs_resolve(). `kept`: what an update keeps, or NULL. */
 bool directory_resolve(struct control_submission *s, const struct sched_spec *source, const struct sched_spec *kept);
+
+/* dependencies.c: adds those of `source` to s->draft. */
+err_t dependencies_resolve(struct control_submission *s, const struct sched_spec *source);
 
 /* each.c: writes the lines of the file to s->list_path, and sets the count. Errors go to s->draft. */
 bool each_prepare(struct control_submission *s, const char *path);

@@ -11,6 +11,11 @@ struct sched_range {
     uint32_t first, last, step; /* `last` is one of its indices */
 };
 
+static inline bool sched_range_has(struct sched_range range, uint32_t index)
+{
+    return index >= range.first && index <= range.last && (index - range.first) % range.step == 0;
+}
+
 /* Reads the range at *list, and moves past it and its comma. False: there is none, or it is invalid. */
 bool sched_range_next(const char **list, struct sched_range *range_out);
 

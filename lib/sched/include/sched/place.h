@@ -34,7 +34,7 @@ enum sched_verdict {
 /* A job as placement sees it. Masks have bit n-1 for node n. */
 struct sched_demand {
     const struct sched_spec *spec;
-    const char *partition;              /* the constraint of its partition; NULL: none */
+    uint64_t outside;                   /* nodes that are in none of its partitions */
     bool is_unconstrained;              /* `spec` is known to have no constraints */
     uint64_t avoided;                   /* nodes that run a job it must not share a node with */
     uint64_t held;                      /* nodes kept free for a job ahead of it */

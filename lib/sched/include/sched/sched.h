@@ -8,6 +8,7 @@
 #include <abi/loss.h>
 #include <abi/move.h>
 #include <sched/place.h>
+#include <sched/ranks.h>
 
 #define SCHED_QUEUE_MAX      10000u     /* unfinished jobs */
 #define SCHED_HISTORY_MAX    1000u      /* finished jobs */
@@ -87,12 +88,14 @@ struct sched_task {
     uint8_t evictions;               /* ends because its node ran out of memory */
     struct sched_move *move;         /* NULL unless its job is movable */
     /* Not stored: */
+    struct sched_spec *own; /* space for task_spec(), if its job has_own_specs */
+    bool has_new_limit;     /* during an update */
     bool log_lost;
     bool keeps_place; /* during a pass, its last node has a reservation for it */
     enum sched_archive archive;
     uint64_t position; /* of its last change, for sched_changes() */
     uint64_t placed_ms, due_ms;
-    uint64_t ran_ms;       /* before `placed_ms`, under an earlier scheduler */
+    uint64_t ran_ms;       /* before `placed_ms`: under an earlier scheduler, or until it was frozen */
     bool is_inherited;     /* its node has yet to say how long that was */
     uint64_t ready_ms;     /* when it last started or became healthy */
     uint64_t memory_bytes; /* as last measured */
@@ -102,6 +105,8 @@ struct sched_task {
 /* One specification of a job. */
 struct sched_version {
     struct sched_spec spec;
+    struct sched_run *runs; /* its SCHED_RANKS, by setting and rank; NULL: none */
+    uint32_t first_run[JOB_RANK_SETTINGS + 1];
     uint32_t bytes;
     uint8_t encoded[];
 };
@@ -179,6 +184,13 @@ struct sched_load {
     uint32_t unreserved;    /* batch tasks without a memory limit */
 };
 
+/* What a pass has found out about a job whose ranks have settings; see plan/ranks.c. */
+struct sched_ranks {
+    struct sched_spec next; /* of the next rank that begins */
+    uint32_t gated_rows, first_gated;
+    enum job_wait_cause gate; /* that of `first_gated`, if no rank can start */
+};
+
 /* The record of a job that could not be loaded. */
 enum sched_damage { DAMAGE_NONE, DAMAGE_SPEC, DAMAGE_COUNTERS };
 
@@ -199,15 +211,19 @@ struct sched_job {
     /* Not stored: */
     uint32_t allocated, waiting, ended; /* its rows */
     uint64_t awaits;                    /* id of an unfinished dependency */
-    uint64_t progress_ms;               /* when it last got capacity, or began to need it */
-    uint64_t held;                      /* nodes that the last plan kept from it */
-    bool constrained;                   /* by labels */
-    bool follows_ranks;                 /* it has SCHED_AFTER_RANK */
-    uint64_t behind;                    /* nodes that had a reservation when the last plan reached it */
-    bool is_first;                      /* the last plan has let it claim nodes */
-    bool is_behind_limit;               /* of a job of its owner that waits for the owner's limits */
-    bool is_idle;                       /* in the last plan, free capacity was of no use to it */
-    bool is_aging, keeps_turn;          /* see shares.c */
+    uint64_t delayed_until_s;           /* with `awaits`: only a delay is left, which ends then */
+    bool has_rank_dependents;
+    bool has_own_specs; /* a task may be planned unlike the others of its version */
+    struct sched_ranks ranks;
+    uint64_t progress_ms;      /* when it last got capacity, or began to need it */
+    uint64_t held;             /* nodes that the last plan kept from it */
+    bool constrained;          /* by labels */
+    bool follows_ranks;        /* it has SCHED_AFTER_RANK */
+    uint64_t behind;           /* nodes that had a reservation when the last plan reached it */
+    bool is_first;             /* the last plan has let it claim nodes */
+    bool is_behind_limit;      /* of a job of its owner that waits for the owner's limits */
+    bool is_idle;              /* in the last plan, free capacity was of no use to it */
+    bool is_aging, keeps_turn; /* see shares.c */
     bool is_forecast;
     uint64_t aged_from;   /* the scheduler's `started` when it began to age */
     uint64_t expected_ms; /* its next start, by the last forecast; 0: unknown */
@@ -302,7 +318,7 @@ struct sched {
     uint64_t fences[NODES_MAX]; /* of each node's registration; 0: none */
     struct sched_task *on_node[NODES_MAX];
     struct sched_job *jobs[SCHED_QUEUE_MAX + SCHED_HISTORY_MAX]; /* by id */
-    struct sched_job *queue[SCHED_QUEUE_MAX];                    /* unfinished, by priority and then id */
+    struct sched_job *queue[SCHED_QUEUE_MAX];                    /* unfinished, by priority, nice value and id */
     struct sched_batch batch;
 };
 
@@ -350,6 +366,9 @@ void sched_amend(struct sched *s, struct sched_job *job, const struct sched_spec
                  char refusal_out[JOB_TEXT_MAX + 1]);
 /* Only an admin releases what an admin has held for another owner. */
 void sched_hold(struct sched *s, struct sched_job *job, bool held, bool by_admin, char refusal_out[JOB_TEXT_MAX + 1]);
+/* As scheduler.set_ranks. */
+void sched_set_ranks(struct sched *s, struct sched_job *job, const char *ranks, uint32_t which,
+                     const uint64_t values[JOB_RANK_SETTINGS], bool by_admin, char refusal_out[JOB_TEXT_MAX + 1]);
 /* As scheduler.requeue. */
 void sched_requeue(struct sched *s, struct sched_job *job, uint32_t rank, uint32_t allocations,
                    char refusal_out[JOB_TEXT_MAX + 1]);

@@ -14,6 +14,8 @@
 #define SCHED_GRACE_MS       5000u
 #define SCHED_HEALTH_WAIT_MS 60000u
 
+/* Settings of single ranks, verdicts, lists of partitions, deadlines and nice values. */
+#define LEVEL_RANK_SETTINGS LEVEL_KEPT_SPECS
 #define SCHED_LEVEL_UNKNOWN UINT32_MAX /* the format level of an item that this release does not know */
 
 /* The strings of a specification. Each is stored as its tag, its text and a zero byte. */
@@ -52,7 +54,11 @@ enum {
     SCHED_AFTER_FAILURE = 'x',
     SCHED_AFTER_RANK = 'k', /* each rank waits for the success of its partner; see depend.c */
     SCHED_BEGIN = 'b',      /* only in a draft; it becomes `begin_s` */
-    SCHED_PARTITION = 'q'
+    SCHED_PARTITION = 'q',  /* from LEVEL_RANK_SETTINGS on, also several, with commas */
+    /* From LEVEL_RANK_SETTINGS on: */
+    SCHED_DEADLINE = 'z', /* only in a draft; it becomes `deadline_s` */
+    SCHED_RANKS = 'o',    /* see <sched/ranks.h> */
+    SCHED_KNOWN = 'K'     /* see <sched/dependency.h> */
 };
 
 static inline bool sched_tag_is_dependency(char tag)
@@ -70,6 +76,10 @@ enum sched_hold { SCHED_HOLD_NONE, SCHED_HOLD_OWNER, SCHED_HOLD_ADMIN };
 /* Optional numbers: NUMBER(key, member, format level). Each that is not 0 is stored ahead of the items,
  * as an item with the tag '#', the key and decimal digits. */
 #define SCHED_NUMBERS(NUMBER)                                                                                          \
+    NUMBER('e', after_either, LEVEL_RANK_SETTINGS)                                                                     \
+    NUMBER('d', deadline_s, LEVEL_RANK_SETTINGS)                                                                       \
+    NUMBER('D', missed_deadline_s, LEVEL_RANK_SETTINGS)                                                                \
+    NUMBER('n', nice, LEVEL_RANK_SETTINGS)                                                                             \
     NUMBER('H', hold, LEVEL_RECOVERY)                                                                                  \
     NUMBER('b', begin_s, LEVEL_RECOVERY)                                                                               \
     NUMBER('s', singleton, LEVEL_RECOVERY)                                                                             \
@@ -121,6 +131,10 @@ struct sched_spec {
     uint32_t undo;                     /* enum sched_undo */
     uint32_t hold;                     /* enum sched_hold */
     uint32_t begin_s;                  /* Unix time before which no task starts */
+    uint32_t deadline_s;               /* Unix time by which its tasks must be able to end */
+    uint32_t missed_deadline_s;        /* the scheduler moves `deadline_s` here when they no longer can */
+    uint32_t nice;                     /* an int32_t; at the same priority, lower goes first */
+    uint32_t after_either;             /* 1: one of its dependencies is enough */
     uint32_t singleton;                /* 1: it waits for its owner's earlier jobs of the same name */
     uint32_t warn_ms, warn_signal;     /* a task gets the signal this long before its time limit */
     uint32_t warn_target;              /* enum job_signal_target */
@@ -131,6 +145,12 @@ struct sched_spec {
     uint32_t items_bytes;
     const char *prefix, *items;
 };
+
+/* 0: it has none. */
+static inline uint32_t sched_deadline_s(const struct sched_spec *spec)
+{
+    return spec->deadline_s ? spec->deadline_s : spec->missed_deadline_s;
+}
 
 /* Returns the size, or 0 if it exceeds JOB_SPEC_MAX. */
 uint32_t sched_spec_encode(const struct sched_spec *spec, uint8_t to[JOB_SPEC_MAX]);
@@ -188,8 +208,11 @@ struct sched_draft {
 };
 
 void sched_draft_init(struct sched_draft *d);
+void sched_draft_copy(struct sched_draft *d, const struct sched_spec *spec);
 bool sched_draft_fail(struct sched_draft *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool sched_draft_add(struct sched_draft *d, char tag, const char *text);
+void sched_draft_remove(struct sched_draft *d, const char *item);
+void sched_draft_remove_all(struct sched_draft *d, char tag);
 /* One option, named as in a job file: the flag without its dashes. */
 bool sched_draft_option(struct sched_draft *d, const char *key, const char *value);
 /* Whether the option was given. */

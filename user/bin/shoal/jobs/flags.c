@@ -15,8 +15,8 @@ static bool set_job_option(struct run_flags *flags, const char *key, const char 
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++)
         if (strcasecmp(key, job_only[i]) == 0)
             flags->job_only = job_only[i];
-    static const char *const queueing[] = {"after-start", "after-failure", "after-rank", "singleton",
-                                           "hold",        "begin",         "warn",       "partition"};
+    static const char *const queueing[] = {"after-start", "after-failure", "after-rank",   "singleton", "hold", "begin",
+                                           "warn",        "partition",     "after-either", "deadline",  "nice"};
     for (size_t i = 0; i < sizeof queueing / sizeof queueing[0]; i++)
         if (strcasecmp(key, queueing[i]) == 0)
             flags->job_only = queueing[i];
@@ -75,6 +75,7 @@ char **flags_read(struct run_flags *flags, char **words)
         CLI_CALL("count", 'n', CLI_VALUE, read_job_option, flags),
         CLI_CALL("hold", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
         CLI_CALL("singleton", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
+        CLI_CALL("after-either", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
         CLI_CALL("mpi", 0, CLI_OPTIONAL_VALUE, read_mpi, flags),
         CLI_CALL("movable", 0, CLI_OPTIONAL_VALUE, read_movable, flags),
         CLI_CALL("inherit-env", 0, CLI_OPTIONAL_VALUE, read_job_option, flags),
@@ -86,6 +87,7 @@ char **flags_read(struct run_flags *flags, char **words)
     const struct cli_option job_update_options[] = {
         CLI_FLAG("no-wait", 0, &flags->no_wait),
         CLI_CALL("from", 0, CLI_VALUE, read_from, &flags->from),
+        CLI_TEXT("rank", 0, &flags->ranks),
         CLI_MORE(run_options),
     };
     if (parse_words(words, flags->updates ? job_update_options : run_options, CLI_OPTIONS_FIRST, 0, CLI_ANY))

@@ -17,16 +17,16 @@ static const struct subcommand {
     {"wait", job_wait, 1, CLI_ANY, "JOB... | --node NODE"},
     {"stop", job_stop, 1, CLI_ANY, "[--no-wait] [--rank RANK] JOB..."},
     {"retry", job_retry, 1, 1, "JOB"},
-    {"hold", job_hold, 1, CLI_ANY, "JOB..."},
-    {"release", job_release, 1, CLI_ANY, "JOB..."},
+    {"hold", job_hold, 1, CLI_ANY, "[--rank LIST] JOB..."},
+    {"release", job_release, 1, CLI_ANY, "[--rank LIST] JOB..."},
     {"requeue", job_requeue, 1, CLI_ANY, "[--rank RANK] JOB..."},
     {"signal", job_signal, 2, 2, "[--rank RANK] [--to all|first|children] JOB SIGNAL"},
     {"restart", job_restart, 1, 1, "[--no-wait] JOB"},
     {"remove", job_remove, 1, CLI_ANY, "JOB..."},
     {"scale", job_scale, 2, 2, "JOB COUNT"},
     {"move", job_move, 2, 2, "[--no-wait] [--force] [--rank RANK] JOB NODE"},
-    {"suspend", job_suspend, 1, 1, "[--no-wait] [--force] JOB"},
-    {"resume", job_resume, 1, 1, "JOB"},
+    {"suspend", job_suspend, 1, 1, "[--no-wait] [--force] [--rank LIST] JOB"},
+    {"resume", job_resume, 1, 1, "[--rank LIST] JOB"},
     {"why", job_why, 1, 1, "JOB"},
     {"nodes", job_nodes, 0, 0, ""},
     {"partitions", job_partitions, 0, 0, ""},
@@ -72,6 +72,8 @@ static bool takes(const struct subcommand *sub, const char *name)
 static bool read_flags(const struct subcommand *sub, char **words, struct job_flags *flags)
 {
     uint64_t rank = CONTROL_ALL_RANKS, last = 0;
+    const struct cli_option job_rank_options[] = {CLI_NUMBER("rank", 0, &rank, 0, JOB_TASKS_MAX - 1),
+                                                  CLI_TEXT("rank", 0, &flags->ranks)};
     const struct cli_option job_options[] = {
         CLI_FLAG("json", 0, &flags->json),
         CLI_FLAG("follow", 'f', &flags->logs.follow),
@@ -89,7 +91,7 @@ static bool read_flags(const struct subcommand *sub, char **words, struct job_fl
         CLI_TEXT("name", 0, &flags->filter.name),
         CLI_TEXT("owner", 0, &flags->filter.owner),
         CLI_CALL("since", 0, CLI_VALUE, read_since, &flags->filter),
-        CLI_NUMBER("rank", 0, &rank, 0, JOB_TASKS_MAX - 1),
+        job_rank_options[strstr(sub->usage, "--rank LIST") != NULL],
         CLI_NUMBER("last", 0, &last, 1, UINT32_MAX),
         CLI_NUMBER("tail-bytes", 0, &flags->logs.tail_bytes, 1, UINT64_MAX),
         CLI_END,

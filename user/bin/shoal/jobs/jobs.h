@@ -30,6 +30,7 @@ struct run_flags {
     bool updates, no_wait; /* `job update` also takes --no-wait and --from */
     const char *from;
     const char *job_only; /* an option that was given and needs --job */
+    const char *ranks;    /* of --rank LIST; NULL: the whole job */
 };
 
 /* Reads flags up to the first other word. Returns the rest, or NULL after printing an error. */
@@ -49,6 +50,7 @@ struct job_flags {
     struct control_job_filter filter;
     struct control_log_query logs;
     const char *node, *target;
+    const char *ranks; /* of --rank LIST; NULL: the whole job */
 };
 
 /* update.c. The words follow the subcommand. */

@@ -1,5 +1,6 @@
 /* job move, job suspend and job resume. */
 #include <control/moves.h>
+#include <control/queue.h>
 
 #include "jobs.h"
 
@@ -28,8 +29,18 @@ int job_move(const struct job_flags *flags, char **words)
     return status == STATUS_NO_JOB ? STATUS_USAGE : status; /* it is the node that was not found */
 }
 
+static int freeze_ranks(const struct job_flags *flags, const char *word, bool frozen)
+{
+    struct job_summary job;
+    const err_t err = control_job_summary(control(), word, &job);
+    return finish(flags, &job.row,
+                  err ? err : control_ranks_set(control(), &job, flags->ranks, JOB_RANK_FROZEN, frozen));
+}
+
 int job_suspend(const struct job_flags *flags, char **words)
 {
+    if (flags->ranks)
+        return freeze_ranks(flags, words[0], true);
     struct job_row job;
     const err_t err = control_job_find(control(), words[0], &job);
     const int status = finish(flags, &job, err ? err : control_job_suspend(control(), &job, how(flags)));
@@ -40,6 +51,8 @@ int job_suspend(const struct job_flags *flags, char **words)
 
 int job_resume(const struct job_flags *flags, char **words)
 {
+    if (flags->ranks)
+        return freeze_ranks(flags, words[0], false);
     struct job_row job;
     const err_t err = control_job_find(control(), words[0], &job);
     return finish(flags, &job, err ? err : control_job_resume(control(), &job));

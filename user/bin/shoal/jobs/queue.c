@@ -25,11 +25,15 @@ static int for_each_job(const struct job_flags *flags, char **words,
 
 static err_t hold(const struct job_flags *flags, struct job_summary *job)
 {
+    if (flags->ranks)
+        return control_ranks_set(control(), job, flags->ranks, JOB_RANK_HOLD, SCHED_HOLD_ADMIN);
     return control_job_hold(control(), job, true);
 }
 
 static err_t release(const struct job_flags *flags, struct job_summary *job)
 {
+    if (flags->ranks)
+        return control_ranks_set(control(), job, flags->ranks, JOB_RANK_HOLD, SCHED_HOLD_NONE);
     return control_job_hold(control(), job, false);
 }
 

@@ -1,6 +1,7 @@
 /* job list, job show, job attempts and job logs. */
 #include <control/moves.h>
 #include <control/overdue.h>
+#include <sched/ranks.h>
 #include <time.h>
 
 #include "jobs.h"
@@ -172,6 +173,33 @@ static void print_if_set(const char *key, const char *value)
         printf("%-10s %s\n", key, value);
 }
 
+static void show_run(enum job_rank_setting setting, const struct sched_run *run)
+{
+    char text[CELL_BYTES];
+    printf("rank       %u", run->ranks.first);
+    if (run->ranks.last != run->ranks.first)
+        printf("-%u", run->ranks.last);
+    if (run->ranks.step != 1)
+        printf(":%u", run->ranks.step);
+    if (setting == JOB_RANK_BEGIN)
+        printf(" begin %s UTC\n", time_cell(run->value, text));
+    else if (setting == JOB_RANK_TIMEOUT)
+        printf(" timeout %s\n", duration_text(run->value * 1000000));
+    else if (setting == JOB_RANK_MEMORY)
+        printf(" mem %s\n", size_text(run->value));
+    else
+        puts(setting == JOB_RANK_HOLD ? " held" : " suspended");
+}
+
+static void show_rank_settings(const struct sched_spec *spec)
+{
+    for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++) {
+        const char *text = sched_runs_of(spec, setting);
+        for (struct sched_run run = {0}; sched_run_next(&text, &run);)
+            show_run(setting, &run);
+    }
+}
+
 static void show_arrays_and_services(const struct job_summary *job, const struct sched_spec *spec)
 {
     print_if_set("title", sched_item_next(spec, SCHED_TITLE, NULL));
@@ -192,6 +220,11 @@ static void show_arrays_and_services(const struct job_summary *job, const struct
     print_if_set("partition", sched_item_next(spec, SCHED_PARTITION, NULL));
     print_if_set("hold", spec->hold ? "yes" : NULL);
     print_time("begin", spec->begin_s);
+    print_time("deadline", sched_deadline_s(spec));
+    if (spec->nice)
+        printf("nice       %d\n", (int32_t)spec->nice);
+    show_rank_settings(spec);
+    print_if_set("after-either", spec->after_either ? "yes" : NULL);
     print_if_set("singleton", spec->singleton ? "yes" : NULL);
     if (spec->warn_signal)
         printf("warn       %s@%s:%s\n", sched_signal_name(spec->warn_signal), duration_text(spec->warn_ms * 1000000ull),

@@ -1,4 +1,5 @@
 /* job update and job restart. */
+#include <control/queue.h>
 #include <jobs/store.h>
 #include <libgen.h>
 #include <unistd.h>
@@ -50,7 +51,8 @@ static int update(const char *word, const struct run_flags *flags)
     if (err)
         return report(err);
     uint32_t before = job.allocations;
-    err = control_job_update(control(), &job, &flags->draft, !flags->from, dirname(directory));
+    err = flags->ranks ? control_ranks_update(control(), &job, flags->ranks, &flags->draft)
+                       : control_job_update(control(), &job, &flags->draft, !flags->from, dirname(directory));
     return err ? report(err) : await_update(&job, before, flags->json, flags->no_wait);
 }
 

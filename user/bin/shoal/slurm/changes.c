@@ -1,5 +1,7 @@
 /* Applies a change to the jobs and elements that a query selects, for scancel and scontrol. */
-#include "slurm.h"
+#include "changes.h"
+
+#define RANGES_BYTES 64 /* that one more rank can add to a list */
 
 struct target {
     struct job_summary job;
@@ -26,28 +28,61 @@ static void add_row(const struct slurm_row *row, void *context)
     target->ranks[target->count++] = row->rank;
 }
 
-static bool apply(struct target *target, bool is_whole, slurm_change *change, void *context)
+struct action {
+    slurm_change *each; /* NULL: it takes lists */
+    slurm_list_change *lists;
+    void *context;
+};
+
+static err_t apply_to_each(struct target *target, const struct action *action)
 {
     err_t err = E_OK;
-    for (uint32_t i = is_whole ? 1 : target->count; i-- && !err;) /* from the last, which is least likely to start */
-        err = change(&target->job, is_whole ? ANY_RANK : target->ranks[i], context);
-    if (err)
-        slurm_error("job %llu: %s", (unsigned long long)target->job.row.id,
-                    err == E_NO_RIGHT ? "Access/permission denied" : control()->error);
-    return !err;
+    if (!target->is_part)
+        return action->each(&target->job, ANY_RANK, action->context);
+    for (uint32_t i = target->count; i-- && !err;) /* from the last, which is least likely to start */
+        err = action->each(&target->job, target->ranks[i], action->context);
+    return err;
 }
 
-struct slurm_outcome slurm_change_each(struct slurm_query query, slurm_change *change, void *context)
+static err_t apply_to_lists(struct target *target, const struct action *action)
+{
+    err_t err = E_OK;
+    if (!target->is_part)
+        return action->lists(&target->job, NULL, action->context);
+    for (uint32_t i = 0; i < target->count && !err;) {
+        struct slurm_ranges ranges = {.out = collect_begin()};
+        while (i < target->count && ftell(ranges.out) < (long)SCHEDULER_SET_RANKS_RANKS_MAX - RANGES_BYTES)
+            slurm_ranges_add(&ranges, target->ranks[i++]);
+        slurm_ranges_end(&ranges);
+        err = action->lists(&target->job, text_of("%s", collect_end(ranges.out)), action->context);
+    }
+    return err;
+}
+
+static struct slurm_outcome change_all(struct slurm_query query, const struct action *action)
 {
     struct targets targets = {0};
     query.splits_parts = true;
     struct slurm_outcome outcome = {.missing = slurm_rows_each(&query, add_row, &targets)};
     for (struct target *target = targets.list; target < targets.list + targets.count; target++) {
-        const bool is_changed = apply(target, !target->is_part, change, context);
-        outcome.changed += is_changed;
-        outcome.refused += !is_changed;
+        const err_t err = action->each ? apply_to_each(target, action) : apply_to_lists(target, action);
+        if (err)
+            slurm_error("job %llu: %s", (unsigned long long)target->job.row.id,
+                        err == E_NO_RIGHT ? "Access/permission denied" : control()->error);
+        outcome.changed += !err;
+        outcome.refused += err != E_OK;
         free(target->ranks);
     }
     free(targets.list);
     return outcome;
+}
+
+struct slurm_outcome slurm_change_each(struct slurm_query query, slurm_change *change, void *context)
+{
+    return change_all(query, &(struct action){.each = change, .context = context});
+}
+
+struct slurm_outcome slurm_change_lists(struct slurm_query query, slurm_list_change *change, void *context)
+{
+    return change_all(query, &(struct action){.lists = change, .context = context});
 }

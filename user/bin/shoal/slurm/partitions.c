@@ -1,5 +1,5 @@
 /* Partitions. Unless one is the default, jobs that name none are in `all`, which has every node. */
-#include "slurm.h"
+#include "waiting.h"
 
 #define ALL_NODES "all"
 
@@ -37,19 +37,53 @@ const char *slurm_partition_of(const struct sched_spec *spec)
     return name ? name : ALL_NODES;
 }
 
+const char *slurm_partition_on(const char *names, uint32_t node)
+{
+    for (char **name = strchr(names, ',') ? split_list(names, ",") : NULL; name && *name; name++) {
+        const struct slurm_partition *partition = find(slurm_partitions(), *name);
+        if (partition && partition->nodes & sched_node_bit(node))
+            return *name;
+    }
+    return names;
+}
+
+/* Leaves out later names that do not exist, as release 0.4 did. NULL: `all` is among them. */
+static const char *existing(char **list, uint64_t *nodes_out)
+{
+    const char *names = NULL;
+    bool has_all = false;
+    for (*nodes_out = 0; *list; list++) {
+        const struct slurm_partition *partition = find(slurm_partitions(), *list);
+        if (!partition) {
+            slurm_warn("warning: there is no partition %s", *list);
+            continue;
+        }
+        names = names ? text_of("%s,%s", names, *list) : *list;
+        has_all |= !partition->is_defined;
+        *nodes_out |= partition->nodes;
+    }
+    return has_all ? NULL : names;
+}
+
 uint64_t slurm_partition_choose(struct sched_draft *draft, const char *names)
 {
     const char *given = sched_item_next(&draft->spec, SCHED_PARTITION, NULL); /* by a #SHOAL line */
+    names = given ? given : names;
     char **list = split_list(names ? names : "", ",");
-    const char *name = given ? given : list[0];
-    const struct slurm_partition *partition = find(slurm_partitions(), name);
-    if (name && !partition) {
-        slurm_error("invalid partition specified: %s", name);
+    const struct slurm_partition *first = find(slurm_partitions(), list[0]);
+    uint64_t nodes;
+    if (list[0] && !first) {
+        slurm_error("invalid partition specified: %s", list[0]);
         slurm_submission_fails("Invalid partition name specified");
     }
-    if (!given && list[0] && list[1])
-        slurm_warn("warning: a job waits in one partition; it is %s", name);
-    if (!given && partition && partition->is_defined)
-        draft_set(draft, "partition", "%s", partition->name);
-    return partition ? partition->nodes : UINT64_MAX;
+    if (!first)
+        return UINT64_MAX;
+    if (list[0] && list[1] && !slurm_has_full_queueing()) {
+        slurm_warn("warning: until `upgrade finalize`, a job waits in one partition; it is %s", list[0]);
+        list[1] = NULL;
+    }
+    names = existing(list[0] ? list : split_list(first->name, ","), &nodes);
+    if (names && !given)
+        draft_set(draft, "partition", "%s", names);
+    return nodes;
 }

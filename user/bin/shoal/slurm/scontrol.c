@@ -1,4 +1,4 @@
-#include "slurm.h"
+#include "changes.h"
 
 #define UNKNOWN_JOB "slurm_load_jobs error: Invalid job id specified\n"
 
@@ -37,8 +37,8 @@ static void show_times(const struct slurm_row *row)
     next_line();
     printf("SubmitTime=%s", slurm_date(row->job->summary.row.submitted_s, "Unknown"));
     next_line();
-    printf("StartTime=%s EndTime=%s Deadline=N/A", slurm_date(slurm_start_s(row), "Unknown"),
-           slurm_date(slurm_end_s(row), "Unknown"));
+    printf("StartTime=%s EndTime=%s Deadline=%s", slurm_date(slurm_start_s(row), "Unknown"),
+           slurm_date(slurm_end_s(row), "Unknown"), slurm_date(sched_deadline_s(&row->job->brief.spec), "N/A"));
 }
 
 static void show_job(const struct slurm_row *row, void *count)
@@ -57,11 +57,14 @@ static void show_job(const struct slurm_row *row, void *count)
     printf("JobId=%s ", get_raw_id(row));
     if (row->job->is_array)
         printf("ArrayJobId=%s ArrayTaskId=%s ", get_array_id(row), get_index(row));
+    if (row->job->is_array && spec->max_running)
+        printf("ArrayTaskThrottle=%u ", spec->max_running);
     printf("JobName=%s", get_name(row));
     next_line();
     printf("UserId=%s(%s) GroupId=%s(%s) MCS_label=N/A", get_user(row), get_uid(row), get_user(row), get_uid(row));
     next_line();
-    printf("Priority=%s Nice=0 Account=%s QOS=%s", get_priority(row), get_account(row), get_qos(row));
+    printf("Priority=%s Nice=%d Account=%s QOS=%s", get_priority(row), (int32_t)spec->nice, get_account(row),
+           get_qos(row));
     next_line();
     printf("JobState=%s Reason=%s Dependency=%s", get_state(row), get_reason(row), get_dependency(row));
     next_line();
@@ -249,18 +252,47 @@ static int show(char **words)
     slurm_die("show %s is not supported; show job, node, partition, hostnames, hostlist or config", entity);
 }
 
+static _Noreturn void refuse_command(const char *word)
+{
+    static const char *const advice[][2] = {{"completing", "use `squeue -t CG`"},
+                                            {"create,delete", "use `job partition`; there are no reservations"},
+                                            {"listpids,pidinfo", "use `job show` and `ps`"},
+                                            {"notify", "use `scancel --signal`"},
+                                            {"reboot,cancel_reboot,shutdown", "see `help nodes` and `help reboot`"},
+                                            {"reconfigure", "every change applies at once"},
+                                            {"takeover", "the nodes elect the scheduler"},
+                                            {"top", "use `scontrol update JobId=ID Nice=-1`"},
+                                            {"wait_job", "a job starts only when its nodes are ready"}};
+    const char *lower = strlwr(text_of("%s", word));
+    for (size_t i = 0; i < sizeof advice / sizeof *advice; i++)
+        if (list_has(advice[i][0], lower))
+            slurm_die("%s is not supported: %s", word, advice[i][1]);
+    slurm_die("%s is not supported; see `help scontrol`", word);
+}
+
 int scontrol_run(int argc, char **argv)
 {
     static const struct cli_option accepted[] = {IGNORED("all", 'a', CLI_NO_VALUE),
                                                  IGNORED("details", 'd', CLI_NO_VALUE),
-                                                 IGNORED("quiet", 'Q', CLI_NO_VALUE), CLI_MORE(slurm_common)};
+                                                 IGNORED("quiet", 'Q', CLI_NO_VALUE),
+                                                 IGNORED("federation", 0, CLI_NO_VALUE),
+                                                 IGNORED("future", 'F', CLI_NO_VALUE),
+                                                 IGNORED("hide", 0, CLI_NO_VALUE),
+                                                 IGNORED("local", 0, CLI_NO_VALUE),
+                                                 IGNORED("sibling", 0, CLI_NO_VALUE),
+                                                 REFUSED("uid", 'u', CLI_VALUE, "log in as that account"),
+                                                 CLI_MORE(slurm_common)};
     const struct cli_option scontrol_options[] = {CLI_FLAG("oneliner", 'o', &is_one_line), CLI_MORE(accepted)};
     char **words = slurm_parse(argv + 1, scontrol_options, 0, 1);
     if (!words[0])
         slurm_die("a command is missing; see `help scontrol`");
     if (means(words[0], "show", 3))
         return show(words + 1);
-    if (means(words[0], "hold", 4) || means(words[0], "uhold", 5) || means(words[0], "release", 3))
+    if (means(words[0], "uhold", 5))
+        return slurm_hold_for_owner(joined(words + 1));
+    if (means(words[0], "suspend", 2) || means(words[0], "resume", 3))
+        return slurm_suspend(joined(words + 1), means(words[0], "suspend", 2));
+    if (means(words[0], "hold", 4) || means(words[0], "release", 3))
         return slurm_hold(joined(words + 1), !means(words[0], "release", 3));
     if (means(words[0], "requeuehold", 3))
         return slurm_requeue(joined(words + 1), !means(words[0], "requeue", 3));
@@ -271,5 +303,9 @@ int scontrol_run(int argc, char **argv)
         printf("Slurmctld(primary) at %s is UP\n", slurm_cluster_name());
         return 0;
     }
-    slurm_die("%s is not supported; see `help scontrol`", words[0]);
+    if (means(words[0], "version", 4))
+        return scontrol_run(2, (char *[]){argv[0], "--version", NULL});
+    if (means(words[0], "help", 2))
+        return scontrol_run(2, (char *[]){argv[0], "--help", NULL});
+    refuse_command(words[0]);
 }

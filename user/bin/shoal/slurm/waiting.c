@@ -1,10 +1,14 @@
 /* The options of sbatch, salloc and srun that decide when a job may start. */
 #include "waiting.h"
 
-static bool warn_of_nice(struct cli_parser *p, const struct cli_option *option, const char *value)
+#include <sched/dependency.h>
+#include <sched/indices.h>
+
+static const char *nice_value, *deadline;
+
+static bool read_nice(struct cli_parser *p, const struct cli_option *option, const char *value)
 {
-    if (!value || strcmp(value, "0") != 0)
-        slurm_warn("warning: --nice has no effect; `#SHOAL --priority` orders jobs");
+    nice_value = value ? value : DEFAULT_NICE;
     return true;
 }
 
@@ -14,44 +18,129 @@ const struct cli_option sbatch_waiting_options[] = {
     CLI_FLAG("hold", 'H', &request.is_held),
     IGNORED("kill-on-invalid-dep", 0, CLI_VALUE),
     IGNORED("time-min", 0, CLI_VALUE),
-    {.name = "nice", .value = CLI_OPTIONAL_VALUE, .read = warn_of_nice},
-    REFUSED("deadline", 0, CLI_VALUE, "use --time"),
+    CLI_CALL("nice", 0, CLI_OPTIONAL_VALUE, read_nice, NULL),
+    CLI_TEXT("deadline", 0, &deadline),
     REFUSED("priority", 0, CLI_VALUE, "use `#SHOAL --priority NUMBER`"),
     CLI_MORE(slurm_common),
 };
 
-void request_add_dependencies(struct sched_draft *draft, const char *list, const char *indices)
+bool slurm_has_full_queueing(void)
 {
-    if (strchr(list, '?'))
-        slurm_die("--dependency with `?` is not supported: all dependencies must hold");
-    for (char **item = split_list(list, ","); *item; item++) {
-        char **parts = split_list(*item, ":");
-        const char *key = parts[0] && sched_job_id(parts[0]) ? "after-any" : NULL;
-        for (const struct slurm_dependency *kind = slurm_dependencies; !key && parts[0] && parts[1] && kind->name;
-             kind++) {
-            if (strcasecmp(parts[0], kind->name) == 0) {
-                key = kind->option;
-                parts++;
-            }
-        }
-        if (strcasecmp(*item, "singleton") == 0) {
-            draft_set(draft, "singleton", "yes");
-            continue;
-        }
-        if (!key)
-            slurm_submission_fails(text_of("Job dependency problem: invalid dependency '%s'", *item));
-        for (; *parts; parts++) {
-            if (strstr(*parts, "_*"))
-                *strstr(*parts, "_*") = 0;
-            if (strpbrk(*parts, "_+"))
-                slurm_die("--dependency on %s is not supported: name a whole job, without a delay", *parts);
-            if (!sched_job_id(*parts))
-                slurm_submission_fails(text_of("Job dependency problem: invalid job id '%s'", *parts));
-            if (strcmp(key, "after-rank") == 0 && !indices)
-                slurm_die("--dependency=aftercorr:%s is not supported: this job must be an array", *parts);
-            draft_set(draft, key, "%s", *parts);
+    const uint32_t level = control_format_level(control());
+    return !level || level >= LEVEL_RANK_SETTINGS;
+}
+
+/* ---- dependencies ---- */
+
+static _Noreturn void dependency_fails(const char *problem, const char *word)
+{
+    slurm_submission_fails(text_of("Job dependency problem: %s '%s'", problem, word));
+}
+
+/* NULL: its indices are its ranks. Valid until the next call. */
+static const char *indices_of(uint64_t job, err_t *err_out)
+{
+    static struct control_spec stored;
+    *err_out = control_job_spec(control(), job, &stored);
+    return *err_out ? NULL : sched_item_next(&stored.spec, SCHED_INDICES, NULL);
+}
+
+static void add_elements(struct sched_draft *draft, const char *key, const struct slurm_selection *target,
+                         const char *delay)
+{
+    const unsigned long long job = target->job;
+    err_t err;
+    const char *all = indices_of(job, &err), *named = target->indices;
+    slurm_check(err);
+    for (struct sched_range range; sched_range_next(&named, &range);) {
+        for (uint32_t index = range.first; index <= range.last; index += range.step) {
+            uint32_t rank = index;
+            if ((all && !sched_index_rank(all, index, &rank)) || rank >= target->summary.row.count)
+                dependency_fails("no such element", brief_text("%llu_%u", job, index));
+            draft_set(draft, key, "%llu:%u%s", job, rank, delay);
         }
     }
+}
+
+/* `word` is JOB[_INDEX][+MINUTES]. */
+static void add_target(struct sched_draft *draft, const char *key, const char *word, bool is_array)
+{
+    char *minutes = text_of("%s", word), *id = strsep(&minutes, "+");
+    const char *delay = minutes ? text_of("+%um", number_of("--dependency", minutes, 0, 366 * 24 * 60)) : "";
+    struct slurm_selection target;
+    if (!sched_job_id(brief_text("%.*s", (int)strcspn(id, "_"), id)) || strchr(id, '.'))
+        dependency_fails("invalid job id", word);
+    if (minutes && strcmp(key, "after-start") != 0)
+        dependency_fails("only `after` takes a delay, as in", word);
+    if (!slurm_select(id, &target))
+        dependency_fails("no such job", id);
+    if (strcmp(key, "after-rank") == 0 && (!is_array || target.indices))
+        slurm_die("--dependency=aftercorr:%s is not supported: both jobs must be whole arrays", word);
+    if (target.indices)
+        add_elements(draft, key, &target, delay);
+    else
+        draft_set(draft, key, "%llu%s", (unsigned long long)target.job, delay);
+}
+
+static void add_dependency(struct sched_draft *draft, const char *text, bool is_array)
+{
+    char **parts = split_list(text, ":");
+    const struct slurm_dependency *kind = slurm_dependencies;
+    while (kind->name && !(parts[0] && parts[1] && strcasecmp(parts[0], kind->name) == 0))
+        kind++;
+    if (!kind->name && (text[0] < '0' || text[0] > '9'))
+        dependency_fails("invalid dependency", text);
+    for (parts += kind->name != NULL; *parts; parts++)
+        add_target(draft, kind->name ? kind->option : "after-any", *parts, is_array);
+}
+
+void request_add_dependencies(struct sched_draft *draft, const char *list, const char *indices)
+{
+    const bool needs_one = strchr(list, '?');
+    if (needs_one && strchr(list, ','))
+        dependency_fails("`,` and `?` cannot be mixed in", list);
+    if (needs_one)
+        draft_set(draft, "after-either", "yes");
+    for (char **item = split_list(list, ",?"); *item; item++) {
+        const bool is_singleton = strcasecmp(*item, "singleton") == 0;
+        if (needs_one && (is_singleton || strncasecmp(*item, "aftercorr", strlen("aftercorr")) == 0))
+            slurm_die("--dependency with `?` is not supported for %s", *item);
+        if (is_singleton)
+            draft_set(draft, "singleton", "yes");
+        else
+            add_dependency(draft, *item, indices);
+    }
+}
+
+const char *slurm_dependency_text(const struct sched_spec *spec)
+{
+    const char *separator = "";
+    FILE *out = collect_begin();
+    for (const char *item = NULL; (item = sched_dependency_next(spec, item));
+         separator = spec->after_either ? "?" : ",") {
+        const struct sched_dependency d = sched_dependency_of(item);
+        const struct slurm_dependency *kind = slurm_dependencies;
+        while (kind->tag != sched_item_tag(item))
+            kind++;
+        fprintf(out, "%s%s:%s", separator, kind->name, d.name);
+        if (d.rank != SCHED_WHOLE_JOB)
+            fprintf(out, "_%u", sched_rank_index(indices_of(d.job, &(err_t){0}), d.rank));
+        if (d.delay_s)
+            fprintf(out, "+%u", (d.delay_s + 59) / 60);
+    }
+    if (spec->singleton)
+        fputs(separator[0] ? ",singleton" : "singleton", out);
+    return collect_end(out);
+}
+
+/* ---- times ---- */
+
+void request_add_deadline(struct sched_draft *draft, const char *text)
+{
+    time_t end;
+    if (!slurm_read_date(text, time(NULL), true, &end))
+        slurm_die("Invalid --deadline specification");
+    draft_set(draft, "deadline", "@%lld", (long long)end);
 }
 
 void request_add_begin(struct sched_draft *draft, const char *text)
@@ -71,6 +160,12 @@ void waiting_translate(struct sched_draft *draft)
         request_add_begin(draft, request.begin);
     if (request.dependency)
         request_add_dependencies(draft, request.dependency, sched_item_next(&draft->spec, SCHED_INDICES, NULL));
+    if (deadline)
+        request_add_deadline(draft, deadline);
+    if (nice_value && (strcmp(nice_value, "0") == 0 || slurm_has_full_queueing()))
+        draft_set(draft, "nice", "%s", nice_value);
+    else if (nice_value)
+        slurm_warn("warning: --nice has no effect until `upgrade finalize`");
     if (request.is_held)
         draft_set(draft, "hold", "yes");
 }

@@ -5,6 +5,7 @@
 #include <control/overdue.h>
 #include <control/queue.h>
 #include <images/start.h>
+#include <sched/ranks.h>
 
 struct writer {
     struct control *control;
@@ -162,6 +163,23 @@ err_t control_attempts_write(struct control *c, struct json *j, const struct job
     return end_array(j, control_attempts_each(c, job, rank, attempt_json, &(struct writer){c, j}));
 }
 
+static void rank_settings_json(struct json *j, const struct sched_spec *spec)
+{
+    json_array(j, "rank_settings");
+    for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++) {
+        const char *text = sched_runs_of(spec, setting);
+        for (struct sched_run run = {0}; sched_run_next(&text, &run);) {
+            json_object(j, NULL);
+            json_uint(j, "first", run.ranks.first);
+            json_uint(j, "last", run.ranks.last);
+            json_uint(j, "step", run.ranks.step);
+            json_uint(j, control_rank_setting_text(setting), run.value);
+            json_end(j);
+        }
+    }
+    json_end(j);
+}
+
 static void spec_members(struct json *j, const struct sched_spec *spec)
 {
     char command[CONTROL_COMMAND_BYTES];
@@ -176,6 +194,10 @@ static void spec_members(struct json *j, const struct sched_spec *spec)
     json_uint(j, "max_fails", spec->max_fails);
     json_bool(j, "hold", spec->hold);
     json_uint(j, "begin", spec->begin_s);
+    json_uint(j, "deadline", sched_deadline_s(spec));
+    json_int(j, "nice", (int32_t)spec->nice);
+    json_bool(j, "after_either", spec->after_either);
+    rank_settings_json(j, spec);
     json_bool(j, "singleton", spec->singleton);
     json_string(j, "warn_signal", spec->warn_signal ? sched_signal_name(spec->warn_signal) : NULL);
     json_uint(j, "warn_ms", spec->warn_ms);
@@ -241,7 +263,8 @@ err_t control_job_write(struct control *c, struct json *j, const struct job_summ
     summary_members(j, job);
     spec_members(j, &stored.spec);
     ranks_members(c, j, &ranks);
-    control_moves_members(c, j, stored.spec.movable ? job->row.id : 0);
+    const bool may_be_suspended = stored.spec.movable || *sched_runs_of(&stored.spec, JOB_RANK_FROZEN);
+    control_moves_members(c, j, may_be_suspended ? job->row.id : 0);
     json_uint(j, "checkpoints_overdue", overdue_tasks);
     wait_members(j, control_job_wait_row(c, &(struct control_waits){0}, &job->row));
     json_end(j);

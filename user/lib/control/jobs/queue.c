@@ -5,6 +5,7 @@
 
 #include <idl/jobs.h>
 #include <os/log.h>
+#include <sched/indices.h>
 
 #define PAGE_ROWS (sizeof((struct control_waits){0}).rows / sizeof(struct job_wait_row))
 
@@ -21,6 +22,35 @@ err_t control_job_hold(struct control *c, struct job_summary *job, bool held)
 {
     char refusal[JOB_TEXT_MAX + 1] = "";
     return conclude(c, job, SCHEDULER_CALL(c, hold, job->row.id, held, refusal), refusal);
+}
+
+err_t ranks_set_several(struct control *c, struct job_summary *job, const char *ranks, uint32_t which,
+                        const uint64_t values[JOB_RANK_SETTINGS])
+{
+    char refusal[JOB_TEXT_MAX + 1] = "";
+    if (ranks && (strlen(ranks) > SCHEDULER_SET_RANKS_RANKS_MAX || !sched_indices_count(ranks)))
+        return control_fail(c, E_INVALID,
+                            "invalid ranks '%.40s': expected rising numbers such as 1-7:2,10, in up to %u bytes", ranks,
+                            (unsigned)SCHEDULER_SET_RANKS_RANKS_MAX);
+    const err_t err = SCHEDULER_CALL(c, set_ranks, job->row.id, which, values, JOB_RANK_SETTINGS * sizeof *values,
+                                     ranks ? ranks : "", refusal);
+    if (err == E_BAD_SYSCALL)
+        return scheduler_refusal(c, job->row.name, "this needs a newer release; finish the upgrade first");
+    return conclude(c, job, err, refusal);
+}
+
+err_t control_ranks_set(struct control *c, struct job_summary *job, const char *ranks, enum job_rank_setting setting,
+                        uint64_t value)
+{
+    uint64_t values[JOB_RANK_SETTINGS] = {0};
+    values[setting] = value;
+    return ranks_set_several(c, job, ranks, 1u << setting, values);
+}
+
+const char *control_rank_setting_text(enum job_rank_setting setting)
+{
+    static const char *const texts[JOB_RANK_SETTINGS] = {"hold", "begin", "timeout_ms", "memory_bytes", "suspended"};
+    return texts[setting];
 }
 
 struct node_search {
@@ -122,6 +152,7 @@ const struct job_wait_row *control_job_wait_row(struct control *c, struct contro
 const char *control_wait_cause_text(uint32_t cause)
 {
     static const char *const texts[] = {NULL,        "held",     "held_by_admin", "begin",         "dependency",
-                                        "resources", "priority", "max_running",   "account_limit", "schedule"};
+                                        "resources", "priority", "max_running",   "account_limit", "schedule",
+                                        "suspended"};
     return cause < sizeof texts / sizeof texts[0] ? texts[cause] : "unknown";
 }

@@ -3,6 +3,7 @@
 
 #include <base/saved_text.h>
 #include <cli/lines.h>
+#include <control/queue.h>
 #include <errno.h>
 #include <os/startup.h>
 #include <unistd.h>
@@ -105,46 +106,24 @@ static bool add_default_name(struct sched_draft *d, const struct sched_spec *sou
     return sched_draft_add(d, SCHED_NAME, name[strspn(name, "0123456789")] ? name : "job");
 }
 
-/* The scheduler no longer knows a job that only the history has, so its outcome is checked here. */
-static err_t add_dependency(struct control_submission *s, char tag, const char *word)
+err_t time_resolve(struct control *c, const char *key, const char *text, uint32_t *unix_s_out)
 {
-    struct job_summary job;
-    char id[24], owner[CONTROL_TEXT_BYTES];
-    bool is_anothers;
-    if (s->updated_job && strcmp(word, "0") == 0) /* it only replaces the others */
+    if (sched_read_begin(text, os_clock(CLOCK_ID_REALTIME_NS) / 1000000000, unix_s_out))
         return E_OK;
-    err_t err = job_lookup(s->control, word, &job, &is_anothers);
-    if (err)
-        return err;
-    if (is_anothers)
-        return control_fail(s->control, E_NOT_FOUND,
-                            "you have no job named %s; to wait for that of %s, give its id, %llu", word,
-                            control_job_owner_text(&job, owner), (unsigned long long)job.row.id);
-    const bool needs_failure = tag == SCHED_AFTER_FAILURE,
-               needs_success = tag == SCHED_AFTER || tag == SCHED_AFTER_RANK;
-    if (!job.in_tables && (job.row.state == JOB_SUCCEEDED ? needs_failure : needs_success))
-        return control_fail(s->control, E_CONFLICT, "not submitted: job %s, on which it depends, did not %s", word,
-                            needs_failure ? "fail" : "succeed");
-    snprintf(id, sizeof id, "%llu", (unsigned long long)job.row.id);
-    return !job.in_tables || sched_draft_add(&s->draft, tag, id) ? E_OK : E_INVALID;
-}
-
-static err_t set_begin(struct control_submission *s, const char *text)
-{
-    if (sched_read_begin(text, os_clock(CLOCK_ID_REALTIME_NS) / 1000000000, &s->draft.spec.begin_s))
-        return E_OK;
-    return control_fail(s->control, E_INVALID, "invalid begin '%.70s': it is too far ahead", text);
+    return control_fail(c, E_INVALID, "invalid %s '%.70s': it is too far ahead", key, text);
 }
 
 static err_t add_options(struct control_submission *s, const struct sched_spec *source)
 {
-    err_t err = E_OK;
+    err_t err = dependencies_resolve(s, source);
     for (const char *item = NULL; !err && (item = sched_item_next(source, 0, item));) {
         char tag = sched_item_tag(item);
         if (sched_tag_is_dependency(tag))
-            err = add_dependency(s, tag, item);
-        else if (tag == SCHED_BEGIN)
-            err = set_begin(s, item);
+            continue;
+        if (tag == SCHED_BEGIN)
+            err = time_resolve(s->control, "begin", item, &s->draft.spec.begin_s);
+        else if (tag == SCHED_DEADLINE)
+            err = time_resolve(s->control, "deadline", item, &s->draft.spec.deadline_s);
         else if (tag == SCHED_STDIN || tag == SCHED_STDOUT || tag == SCHED_STDERR)
             err = stream_resolve(s, tag, item) ? E_OK : E_INVALID;
         else if (tag != SCHED_ARG && tag != SCHED_FILE && tag != SCHED_ENV_FILE && tag != SCHED_LIST &&
@@ -163,7 +142,7 @@ static uint64_t new_token(const struct control_submission *s)
     return os_clock(CLOCK_ID_REALTIME_NS) ^ (os_startup()->process_id * spread + (uintptr_t)s) * spread;
 }
 
-static uint32_t format_level(const struct control *c)
+uint32_t control_format_level(const struct control *c)
 {
     uint8_t rows[CLUSTER_VERSIONS_ROWS_MAX];
     uint32_t level, bytes;
@@ -194,7 +173,7 @@ static err_t resolve(struct control_submission *s, const struct sched_draft *sou
     spec->items_bytes = 0;
     spec->token = new_token(s);
     s->draft.given = source->given;
-    s->level = format_level(s->control);
+    s->level = control_format_level(s->control);
     const bool keeps_command = kept && sched_item_next(kept, 0, sched_item_next(kept, 0, NULL)); /* more than a name */
     const bool keeps_image = keeps_command && !sched_draft_has(source, "image");
     const char *image = keeps_image ? sched_item_next(kept, SCHED_IMAGE, NULL) : NULL;

@@ -1,6 +1,18 @@
 /* job update: combines the options that were given with those that the job has. */
 #include "../private.h"
 
+#include <control/queue.h>
+#include <sched/ranks.h>
+
+/* The options that single ranks can have. */
+static const char *const rank_keys[JOB_RANK_SETTINGS] = {
+    [JOB_RANK_BEGIN] = "begin", [JOB_RANK_TIMEOUT] = "timeout", [JOB_RANK_MEMORY] = "mem"};
+
+static bool gives(const struct sched_draft *changes, enum job_rank_setting setting)
+{
+    return rank_keys[setting] && sched_draft_has(changes, rank_keys[setting]);
+}
+
 static bool has_command(const struct sched_spec *spec)
 {
     return sched_item_next(spec, SCHED_ARG, NULL) || sched_item_next(spec, SCHED_FILE_ARG, NULL);
@@ -53,6 +65,10 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
 #define KEEP_UNLESS_SET(key, member, level) d->spec.member = given.member ? given.member : old->member;
     SCHED_NUMBERS(KEEP_UNLESS_SET)
     KEEP_UNLESS_GIVEN("begin", begin_s); /* these can be given as 0 */
+    KEEP_UNLESS_GIVEN("deadline", deadline_s);
+    KEEP_UNLESS_GIVEN("deadline", missed_deadline_s);
+    KEEP_UNLESS_GIVEN("nice", nice);
+    KEEP_UNLESS_GIVEN("max-running", max_running);
     KEEP_UNLESS_GIVEN("singleton", singleton);
     KEEP_UNLESS_GIVEN("warn", warn_target);
     KEEP_UNLESS_GIVEN("undo", undo);
@@ -61,14 +77,35 @@ bool update_merge(struct sched_draft *d, const struct sched_draft *changes, cons
     KEEP_UNLESS_GIVEN("rerun-lost", rerun_lost);
     if (given.count == 1 && !sched_draft_has(changes, "count") && !sched_draft_has(changes, "each"))
         d->spec.count = old->count;
+    if (sched_spec_has_dependency(&changes->spec) || sched_draft_has(changes, "after-either"))
+        d->spec.after_either = given.after_either;
     d->spec.preferred = old->preferred;
     SCHED_EACH_ITEM(item, old, 0)
     {
         const char tag = sched_item_tag(item);
-        const bool is_kept =
-            sched_tag_is_dependency(tag) ? !sched_spec_has_dependency(&changes->spec) : !is_replaced(&given, item);
+        const bool is_kept = sched_tag_is_dependency(tag) || tag == SCHED_KNOWN
+                                 ? !sched_spec_has_dependency(&changes->spec)
+                                 : !is_replaced(&given, item);
+        if (tag == SCHED_RANKS && gives(changes, sched_ranks_setting(item)))
+            continue;
         if (is_kept && !sched_draft_add(d, tag, item))
             return false;
     }
     return true;
+}
+
+err_t control_ranks_update(struct control *c, struct job_summary *job, const char *ranks,
+                           const struct sched_draft *changes)
+{
+    const char *begin = sched_item_next(&changes->spec, SCHED_BEGIN, NULL);
+    uint32_t which = 0, begin_s = 0;
+    for (enum job_rank_setting setting = 0; setting < JOB_RANK_SETTINGS; setting++)
+        which |= (uint32_t)gives(changes, setting) << setting;
+    if (__builtin_popcountll(changes->given) != __builtin_popcount(which) || has_command(&changes->spec))
+        return control_fail(c, E_INVALID, "only begin, timeout and mem can change for single ranks");
+    const err_t err = begin ? time_resolve(c, "begin", begin, &begin_s) : E_OK;
+    const uint64_t values[JOB_RANK_SETTINGS] = {[JOB_RANK_BEGIN] = begin_s,
+                                                [JOB_RANK_TIMEOUT] = changes->spec.timeout_ms,
+                                                [JOB_RANK_MEMORY] = changes->spec.memory_bytes};
+    return err ? err : ranks_set_several(c, job, ranks, which, values);
 }

@@ -12,8 +12,9 @@
 
 static struct local_job *jobs;
 
-static err_t fetch(handle_t scheduler, uint64_t deadline, uint32_t version, struct local_job *job)
+static err_t fetch(handle_t scheduler, uint64_t deadline, const struct task_row *row, struct local_job *job)
 {
+    const uint32_t version = row->version;
     uint32_t bytes = runner.offered.job == job->id && runner.offered.version == version ? runner.offered.bytes : 0;
     memcpy(job->encoded, runner.offered.encoded, bytes);
     err_t err =
@@ -27,6 +28,11 @@ static err_t fetch(handle_t scheduler, uint64_t deadline, uint32_t version, stru
     if (sched_item_next(&job->spec, SCHED_FILE, NULL))
         snprintf(job->directory, sizeof job->directory, version ? STAGING_ROOT "/%llu-%u" : STAGING_ROOT "/%llu",
                  (unsigned long long)job->id, version);
+    job->rank_memory_bytes = sched_rank_value(&job->spec, JOB_RANK_MEMORY, row->rank);
+    job->spec.memory_bytes = job->rank_memory_bytes ? job->rank_memory_bytes : job->spec.memory_bytes;
+    const size_t used = strlen(job->directory);
+    if (used && job->rank_memory_bytes)
+        snprintf(job->directory + used, sizeof job->directory - used, "-r%u", row->rank);
     uint32_t classes = job->spec.classes & ~(uint32_t)CLUSTER_MAY_SERVE; /* an admin can write specifications */
     return cluster_narrow(job_server.cluster, deadline, classes, job->spec.prefix, &job->cluster);
 }
@@ -34,14 +40,15 @@ static err_t fetch(handle_t scheduler, uint64_t deadline, uint32_t version, stru
 err_t job_acquire(handle_t scheduler, uint64_t deadline, const struct task_row *row, struct local_job **job_out)
 {
     struct local_job *job = jobs;
-    while (job && (job->id != row->job || job->spec.version != row->version))
+    while (job && (job->id != row->job || job->spec.version != row->version ||
+                   job->rank_memory_bytes != sched_rank_value(&job->spec, JOB_RANK_MEMORY, row->rank)))
         job = job->next;
     if (!job) {
         job = calloc(1, sizeof *job);
         if (!job)
             return E_NO_MEMORY;
         job->id = row->job;
-        err_t err = fetch(scheduler, deadline, row->version, job);
+        err_t err = fetch(scheduler, deadline, row, job);
         if (err) {
             free(job);
             return err;

@@ -111,7 +111,7 @@ static err_t adopt_time_limit(struct task *task, const struct task_row *row)
     const err_t err = scheduler_spec(scheduler, os_deadline_ms(SYNC_MS), row->job, encoded, sizeof encoded, &bytes);
     if (err || !sched_spec_decode(encoded, bytes, &spec))
         return err ? err : E_BAD_MESSAGE;
-    task->limit_ms = spec.timeout_ms;
+    task->limit_ms = sched_rank_spec(&spec, row->rank).timeout_ms;
     task->limit_version = row->version;
     return E_OK;
 }
@@ -126,7 +126,8 @@ static err_t add_task(struct task **end, const struct task_row *row, struct arri
         return err;
     }
     task->row = *row;
-    task->limit_ms = task->job->spec.timeout_ms;
+    task->limit_ms = sched_rank_spec(&task->job->spec, row->rank).timeout_ms;
+    task->is_to_freeze = row->flags & TASK_FROZEN;
     task->limit_version = row->version;
     if ((err = adopt_time_limit(task, row))) {
         job_release(task->job);
@@ -156,6 +157,7 @@ static err_t accept_allocation(const struct task_row *row, bool is_new_scheduler
         return E_OK;
     }
     __atomic_store_n(&(*link)->row.stop, row->stop, __ATOMIC_RELAXED);
+    (*link)->is_to_freeze = row->flags & TASK_FROZEN;
     if ((*link)->job->spec.movable) {
         os_mutex_lock(&runner.lock);
         (*link)->row.flags = row->flags;
@@ -278,9 +280,9 @@ static uint64_t review_tasks(uint64_t *report_at_out)
         newest = task->changed_at > newest ? task->changed_at : newest;
         all_done &= task->phase == PHASE_DONE;
         starting |= task->phase <= PHASE_STARTING;
-        if (task->phase == PHASE_RUNNING && !keeper_ensure(task))
+        if (task->phase == PHASE_RUNNING && (!keeper_ensure(task) || !task_follow_freeze(task, now)))
             next = earlier(next, os_deadline_ms(RETRY_MS));
-        if (task->phase == PHASE_RUNNING)
+        if (task->phase == PHASE_RUNNING && !task->frozen_at)
             next = earlier(next, supervise(task, now));
     }
     os_mutex_unlock(&runner.lock);

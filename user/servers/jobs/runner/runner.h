@@ -40,11 +40,12 @@ struct local_job {
     struct local_job *next;
     uint64_t id;
     uint32_t users;
-    uint64_t expires; /* without users */
-    handle_t cluster; /* with the submitter's permissions */
+    uint64_t rank_memory_bytes; /* not 0: it is for the ranks that have this limit of their own, and `spec` has it */
+    uint64_t expires;           /* without users */
+    handle_t cluster;           /* with the submitter's permissions */
     struct os_mutex staging;
     bool staged;
-    char directory[48];     /* of the inputs that its tasks get copies of; empty if it has none */
+    char directory[64];     /* of the inputs that its tasks get copies of; empty if it has none */
     FILE *list;             /* of --each; `staging` guards it */
     uint32_t *list_offsets; /* of its every LIST_STEP-th line */
     struct sched_spec spec;
@@ -105,9 +106,11 @@ struct task {
     uint64_t running_at, ran_before_ms; /* when PHASE_RUNNING began, and how long it had run elsewhere */
     uint64_t limit_ms, warned_limit_ms; /* its time limit, and the one that --warn has announced */
     uint32_t limit_version;             /* of the specification that `limit_ms` is from */
-    uint64_t kill_at;                   /* 0: it has not been told to terminate */
-    uint64_t terminate_at;              /* 0: it has not been asked to stop */
-    uint32_t stop_cause; /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
+    uint64_t frozen_at;                 /* 0: it is not suspended. The time until it thaws is added to `running_at` */
+    bool is_to_freeze;
+    uint64_t kill_at;      /* 0: it has not been told to terminate */
+    uint64_t terminate_at; /* 0: it has not been asked to stop */
+    uint32_t stop_cause;   /* TASK_TIMED_OUT, TASK_UNHEALTHY or EXIT_MEMORY, if the runner itself stops it */
     bool healthy, busy;
     bool interrupted; /* by a shutdown. Its end is not reported, so it counts as lost with the node */
     uint32_t changes, changes_sent, changes_acknowledged; /* of its health, its memory or output.waits */
@@ -242,6 +245,9 @@ static inline uint32_t task_grace_ms(const struct task *task)
 uint64_t task_timeout_at(const struct task *task);
 /* Sends the signal of --warn if that is due. Returns when to call it again. */
 uint64_t task_warn(struct task *task, uint64_t now);
+
+/* freeze.c: likewise. Freezes or thaws a running task if that is due. False: try again. */
+bool task_follow_freeze(struct task *task, uint64_t now);
 
 /* health.c: blocks, and checks a running task until it has ended or is to be stopped. */
 void health_watch(struct task *task, const char *item);

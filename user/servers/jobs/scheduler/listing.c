@@ -6,7 +6,7 @@
 static bool is_brief(char tag)
 {
     return tag == SCHED_NAME || tag == SCHED_TITLE || tag == SCHED_NOTE || tag == SCHED_INDICES || tag == SCHED_CRON ||
-           tag == SCHED_PARTITION;
+           tag == SCHED_PARTITION || tag == SCHED_RANKS;
 }
 
 static uint32_t encode_brief(const struct sched_spec *spec, struct sched_draft *brief, uint8_t to[JOB_SPEC_MAX])

@@ -65,7 +65,12 @@ static err_t handle_suspend(struct request *r, const struct moves_suspend_in *in
     const err_t err = job_to_change(r, in->job, &job);
     if (err)
         return err;
-    sched_suspend(sched, job, in->suspended, in->force, refusal);
+    const uint64_t values[JOB_RANK_SETTINGS] = {[JOB_RANK_FROZEN] = in->suspended};
+    if (job->spec.movable)
+        sched_suspend(sched, job, in->suspended, in->force, refusal);
+    else
+        sched_set_ranks(sched, job, "", 1u << JOB_RANK_FROZEN, values, cluster_user((uint32_t)r->badge) == OWNER_ADMIN,
+                        refusal);
     *out = (struct moves_suspend_out){refusal, (uint32_t)strlen(refusal)};
     return change_end();
 }
@@ -79,7 +84,8 @@ static err_t handle_rows(struct request *r, const struct moves_rows_in *in, stru
     for (const struct sched_task *task = job->tasks; task && count < sizeof rows / sizeof rows[0]; task = task->next)
         if (task->move && task->row.rank >= in->rank && task != job->successor)
             rows[count++] = sched_move_row(task);
-    *out = (struct moves_rows_out){job->suspended, (const void *)rows, count * (uint32_t)sizeof rows[0]};
+    const bool is_suspended = job->suspended || (!job->finished && *sched_runs_of(&job->spec, JOB_RANK_FROZEN));
+    *out = (struct moves_rows_out){is_suspended, (const void *)rows, count * (uint32_t)sizeof rows[0]};
     return E_OK;
 }
 

@@ -19,6 +19,19 @@ err_t handle_hold(struct request *r, const struct scheduler_hold_in *in, struct 
     return change_end();
 }
 
+err_t handle_set_ranks(struct request *r, const struct scheduler_set_ranks_in *in, struct scheduler_set_ranks_out *out)
+{
+    uint64_t values[JOB_RANK_SETTINGS];
+    struct sched_job *job;
+    const err_t err = in->values_length >= sizeof values ? job_to_change(r, in->job, &job) : E_BAD_MESSAGE;
+    if (err)
+        return err;
+    tables_read_members();
+    sched_set_ranks(sched, job, in->ranks, in->which, memcpy(values, in->values, sizeof values), is_admin(r), refusal);
+    ANSWER_REFUSAL(out, refusal);
+    return change_end();
+}
+
 err_t handle_requeue(struct request *r, const struct scheduler_requeue_in *in, struct scheduler_requeue_out *out)
 {
     struct sched_job *job;

@@ -416,6 +416,7 @@ const struct scheduler_server scheduler_handlers = {
     .remove = handle_remove,
     .evict = handle_evict,
     .hold = handle_hold,
+    .set_ranks = handle_set_ranks,
     .requeue = handle_requeue,
     .waits = handle_waits,
     .set_limits = handle_set_limits,

@@ -11,6 +11,17 @@ err_t control_job_requeue(struct control *c, struct job_summary *job, uint32_t r
 err_t control_job_signal(struct control *c, struct job_summary *job, uint32_t rank, uint32_t signal,
                          enum job_signal_target target);
 
+/* `ranks` is a rising list such as 1-7:2,10; NULL means all. The second takes the options begin, timeout and mem. */
+err_t control_ranks_set(struct control *c, struct job_summary *job, const char *ranks, enum job_rank_setting setting,
+                        uint64_t value);
+err_t control_ranks_update(struct control *c, struct job_summary *job, const char *ranks,
+                           const struct sched_draft *changes);
+/* Its key in JSON. */
+const char *control_rank_setting_text(enum job_rank_setting setting);
+
+/* It decides which options a job can have. 0: unknown. */
+uint32_t control_format_level(const struct control *c);
+
 /* What one list of jobs has read so far. Start with a zeroed one. */
 struct control_waits {
     err_t err;            /* not E_OK: rows may have been empty for that reason */
