@@ -36,13 +36,26 @@ void moves_forget(struct move_row *move)
 
 /* ---- placement ---- */
 
+/* The high half covers only the features that programs can use. Nodes of release 0.4 and earlier lack it. */
+static uint32_t digest_of(const struct sched *s, uint32_t node)
+{
+    const uint64_t both = s->cpu_features[node - 1];
+    return (uint32_t)(s->level >= LEVEL_USABLE_FEATURES && both >> 32 ? both >> 32 : both);
+}
+
+static bool has_digest(const struct sched *s, uint32_t node, uint32_t digest)
+{
+    const uint64_t both = s->cpu_features[node - 1];
+    return digest == (uint32_t)both || (both >> 32 && digest == both >> 32);
+}
+
 uint64_t moves_other_cpu(const struct sched *s, const struct sched_job *job, const struct sched_task *task)
 {
     uint64_t nodes = 0;
     for (const struct sched_task *t = job->spec.movable && !task ? job->tasks : NULL; t && !task; t = t->next)
         task = task_is_saved(t) ? t : NULL;
     for (uint32_t n = 1; task && n <= NODES_MAX; n++)
-        nodes |= s->cpu_features[n - 1] != task->move->row.cpu_features ? sched_node_bit(n) : 0;
+        nodes |= has_digest(s, n, task->move->row.cpu_features) ? 0 : sched_node_bit(n);
     return nodes;
 }
 
@@ -90,7 +103,7 @@ bool moves_allocate(const struct sched *s, struct sched_task *task, uint32_t nod
         moves_forget(move);
     if (!move->checkpoint)
         *move = (struct move_row){
-            .cpu_features = s->cpu_features[node - 1], .moves = move->moves, .checkpoints = move->checkpoints};
+            .cpu_features = digest_of(s, node), .moves = move->moves, .checkpoints = move->checkpoints};
     moves_settle(s, task, move->checkpoint);
     if (!move->checkpoint && !was_cut_off(task))
         reach_go_back(task->move, 0);

@@ -283,7 +283,7 @@ struct sched {
     uint64_t now_ms, now_s; /* monotonic and Unix time; set by the host */
     uint64_t syncing;       /* bit of the node whose request the host is answering; the head need not name it */
     uint32_t level;         /* the cluster's format level; set by the host */
-    uint32_t cpu_features[NODES_MAX]; /* of each node; set by the host */
+    uint64_t cpu_features[NODES_MAX]; /* each node's two digests (checkpoint_cpu_features); set by the host */
     uint64_t position;
     uint64_t full_until_ms; /* a commit has found the tables full */
     /* sched_clear() resets everything from here on. */

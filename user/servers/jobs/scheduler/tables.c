@@ -136,7 +136,7 @@ static void read_registration(uint32_t node)
            err != E_NOT_FOUND)
         pause_ms(RETRY_MS);
     leaving[node - 1] = value.registration.leaving;
-    sched->cpu_features[node - 1] = (uint32_t)value.registration.cpu_features;
+    sched->cpu_features[node - 1] = value.registration.cpu_features;
     sched_register(sched, node, fence, value.registration.memory_bytes, value.registration.cpus);
 }
 
