@@ -137,6 +137,26 @@ static void test_a_rank_fails_if_its_partner_is_scaled_away(void)
     CHECK(job(second).running == 1 && job(second).failed == 999);
 }
 
+static void test_a_retry_that_leaves_a_job_at_max_fails_ends_it(void)
+{
+    reset(LEVEL_KEPT_SPECS);
+    const uint64_t id = submit("count=4;cpu=1;max-fails=1");
+    CHECK(exit_all(id, 1) == 3);
+    CHECK(sched_retry(s, sched_find(s, id), 0, (uint8_t[JOB_RETRY_RANKS / 8]){1}, world.refusal) == 1);
+    pass_time(60000);
+    CHECK(job(id).state == JOB_FAILED);
+}
+
+static void test_a_task_that_once_refused_to_move_may_end_during_its_preemption(void)
+{
+    reset(LEVEL_RECOVERY);
+    const uint64_t id = submit("movable=yes;node=1;cpu=1");
+    const struct task_row *row = &first_task(id)->row;
+    CHECK(!sched_move_step(s, row->node, row->fence, id, row->allocation, MOVE_REFUSED, 0, "", &(struct move_row){0}));
+    submit("node=1;cpu=1;priority=1");
+    CHECK(row->stop == TASK_STOP_PREEMPT && exit_all(id, 0) && job(id).state == JOB_SUCCEEDED);
+}
+
 int main(void)
 {
     RUN(test_a_saved_task_keeps_its_reservation_and_is_charged_for_it);
@@ -147,5 +167,7 @@ int main(void)
     RUN(test_after_rank_pairs_indices);
     RUN(test_after_rank_admits_any_subset_and_pairs_a_plain_array_by_rank);
     RUN(test_a_rank_fails_if_its_partner_is_scaled_away);
+    RUN(test_a_retry_that_leaves_a_job_at_max_fails_ends_it);
+    RUN(test_a_task_that_once_refused_to_move_may_end_during_its_preemption);
     return 0;
 }

@@ -20,9 +20,6 @@ lint-needs: $(JOBS_SIM_TABLES)
 $(JOBS_SIM): $(JOBS_SIM_SOURCES:%.c=$(BUILD)/sim/%.o)
 	@$(CLANG) $^ -o $@
 -include $(JOBS_SIM_OWN:%.c=$(BUILD)/sim/%.d)
-# Seeds that once failed. 506371: a retry leaves a job at --max-fails. 510890: a task that once refused to move ends by itself
-# while it is preempted.
-SIM_TESTS += $(JOBS_SIM),--seed,506371 $(JOBS_SIM),--seed,510890
 SIM_TESTS += $(JOBS_SIM),--seeds,1000
 LONG_TESTS_jobs += $(JOBS_SIM),--seed,1001,--seeds,10000
 

@@ -17,7 +17,7 @@ const struct cli_option sbatch_waiting_options[] = {
     CLI_TEXT("dependency", 'd', &request.dependency),
     CLI_FLAG("hold", 'H', &request.is_held),
     IGNORED("kill-on-invalid-dep", 0, CLI_VALUE),
-    IGNORED("time-min", 0, CLI_VALUE),
+    WARNED("time-min", 0, CLI_VALUE, "a job waits until its whole --time fits"),
     CLI_CALL("nice", 0, CLI_OPTIONAL_VALUE, read_nice, NULL),
     CLI_TEXT("deadline", 0, &deadline),
     REFUSED("priority", 0, CLI_VALUE, "use `#SHOAL --priority NUMBER`"),
@@ -82,9 +82,22 @@ static void add_target(struct sched_draft *draft, const char *key, const char *w
         draft_set(draft, key, "%llu%s", (unsigned long long)target.job, delay);
 }
 
+/* Splits at this separator outside brackets. */
+static char **split_terms(const char *list, char separator)
+{
+    char *text = text_of("%s", list);
+    bool is_inside = false;
+    for (char *at = text; *at; at++) {
+        is_inside = *at == '[' || (is_inside && *at != ']');
+        if (!is_inside && *at == separator)
+            *at = '\n';
+    }
+    return split_list(text, "\n");
+}
+
 static void add_dependency(struct sched_draft *draft, const char *text, bool is_array)
 {
-    char **parts = split_list(text, ":");
+    char **parts = split_terms(text, ':');
     const struct slurm_dependency *kind = slurm_dependencies;
     while (kind->name && !(parts[0] && parts[1] && strcasecmp(parts[0], kind->name) == 0))
         kind++;
@@ -97,11 +110,11 @@ static void add_dependency(struct sched_draft *draft, const char *text, bool is_
 void request_add_dependencies(struct sched_draft *draft, const char *list, const char *indices)
 {
     const bool needs_one = strchr(list, '?');
-    if (needs_one && strchr(list, ','))
+    if (needs_one && split_terms(list, ',')[1])
         dependency_fails("`,` and `?` cannot be mixed in", list);
     if (needs_one)
         draft_set(draft, "after-either", "yes");
-    for (char **item = split_list(list, ",?"); *item; item++) {
+    for (char **item = split_terms(list, needs_one ? '?' : ','); *item; item++) {
         const bool is_singleton = strcasecmp(*item, "singleton") == 0;
         if (needs_one && (is_singleton || strncasecmp(*item, "aftercorr", strlen("aftercorr")) == 0))
             slurm_die("--dependency with `?` is not supported for %s", *item);

@@ -258,6 +258,23 @@ components:
         max_fails: {type: integer}
         hold: {type: boolean}
         begin: {type: integer, description: Unix time; 0 without one}
+        deadline: {type: integer, description: Unix time; 0 without one}
+        nice: {type: integer}
+        after_either: {type: boolean}
+        rank_settings:
+          type: array
+          description: Ranges of ranks, each with one setting of its own
+          items:
+            type: object
+            properties:
+              first: {type: integer}
+              last: {type: integer}
+              step: {type: integer}
+              hold: {type: integer}
+              begin: {type: integer}
+              timeout_ms: {type: integer}
+              memory_bytes: {type: integer}
+              suspended: {type: integer}
         singleton: {type: boolean}
         warn_signal: {type: string, nullable: true}
         warn_ms: {type: integer}
@@ -266,7 +283,7 @@ components:
           type: string
           nullable: true
           description: >
-            `held`, `held_by_admin`, `begin`, `dependency`, `resources`, `priority`, `max_running`, `account_limit` or
+            `held`, `held_by_admin`, `begin`, `dependency`, `resources`, `priority`, `max_running`, `account_limit`, `suspended` or
             `schedule`. In lists too
         expected_start: {type: integer, description: Unix time for its next task; 0 if unknown. In lists too}
         each: {type: string, nullable: true}
