@@ -5,6 +5,7 @@
 #include <cli/exec.h>
 #include <errno.h>
 #include <hooks.h>
+#include <shoal/mounts.h>
 #include <shoal/spawn.h>
 #include <signal.h>
 #include <spawn.h>
@@ -19,8 +20,10 @@ int get_signum(const char *name);
 
 static int run_program(const char *path, char **argv)
 {
+    char own[64];
     pid_t child;
-    int status = 0, error = posix_spawn(&child, path, NULL, NULL, argv, environ);
+    snprintf(own, sizeof own, "%s%s", shoal_root() ? MOUNT_OUTSIDE : "", path);
+    int status = 0, error = posix_spawn(&child, own, NULL, NULL, argv, environ);
     while (!error && waitpid(child, &status, 0) < 0)
         error = errno == EINTR ? 0 : errno;
     if (!error)

@@ -5,6 +5,7 @@ from datetime import datetime
 
 import pytest
 from access_clients import Visitor, ok
+from images import add_image
 from job_cluster import booted
 from movable import await_checkpoints, stop_all, waiting, without
 
@@ -42,6 +43,10 @@ def test_sinfo(sh):
         "PARTITION AVAIL  TIMELIMIT  NODES  STATE NODELIST\nall*         up   infinite      3   idle node[1-3]\n"
         "PARTITION\nall*\n0/3/0/3/0/6/0/6\n")
     assert sh("sinfo -hN -O NodeList:6,CPUs:.2") == "node1  2\nnode2  2\nnode3  2\n"
+
+
+def test_the_first_submitters_umask_does_not_close_the_store(sh):
+    assert sh("(umask 077; sbatch -QH --wrap true); stat -c %a /data/.jobs /data/.jobs/blobs") == "755\n711\n"
 
 
 def test_a_job_takes_variables_and_named_files(sh):
@@ -216,7 +221,7 @@ def test_directives_names_and_arguments_stay_text(sh):
 #SBATCH --gpus-per-node=0 -A any --mail-type=begin --wckey=x --export=KEPT,SET=1
 printf '[%s]' "$@" $KEPT $SET $LOST\n#SBATCH -J late"""
     text = sh(f"echo {shlex.quote(script)} > s.sh; KEPT=k LOST=l sbatch -W s.sh 'a b' '$(id)' -n s.sh")
-    job = re.fullmatch(r"Submitted batch job (\d+)\nsbatch: warning: line 7: .* first command\nsbatch: warning: --mail-type .*\n", text)[1]
+    job = re.fullmatch(r"Submitted batch job (\d+)\nsbatch: warning: line 7: .* first command.*\n.*: --mail-type .*\n", text)[1]
     assert sh(f"squeue -h -t all -j {job} -o '%j time=%l mem=%m nodes=%D cpus=%C %a'") == (
         "a b;$HOME time=6:00 mem=8M nodes=1 cpus=1 any\n")
     assert sh("cat 'a b;$HOME.txt'") == "[a b][$(id)][-n][s.sh][k][1]"
@@ -268,6 +273,21 @@ def test_what_has_no_effect_is_named(sh, shared):
     assert sh("sbatch -QH --cluster=all --thread=1 --wrap true") == ""  # abbreviations that release 0.4 took
 
 
+def test_a_warning_does_not_hide_the_id(sh):
+    command = "sbatch -H --mail-type=END --wrap true"
+    words = sh(f"{command} 2>&1 | cat").split()
+    assert "--mail-type" in words and words[3] == words[-1]
+    assert sh(f"{command} --parsable 2>&1 | cat") == f"{int(words[3]) + 1}\n"
+    assert "--mail-type" in sh(f"({command} --parsable | cat) 2>&1 | cat")
+
+
+def test_variables_follow_an_update_of_memory(sh):
+    for option, expected in (("--mem=20", "30/\n"), ("-c2 --mem-per-cpu=10", "/15\n")):
+        job = submit(sh, f"-H {option}", "echo $SLURM_MEM_PER_NODE/$SLURM_MEM_PER_CPU")
+        sh(f"job update {job} --mem 30M && scontrol release {job} && job wait {job}")
+        assert sh(f"cat slurm-{job}.out") == expected
+
+
 def test_a_script_takes_many_arguments(sh, shared):
     shared.write("/data/w/many.sh", """#!/bin/sh\nprintf '[%s]' "$@" | hash; srun sh -c 'echo $#' sh "$@" """)
     arguments = "'' '3:a b' '$(id)' $(printf 'sample_%04d.fastq.gz ' $(seq 3000)) ''"
@@ -282,6 +302,23 @@ def test_options_of_salloc(sh, shared):
     await_queue(shared, "-o '%t %N'", "R node2\n")
     assert "Requested nodes are busy" in sh("SLURM_EXIT_IMMEDIATE=9 salloc -I -w node2 true", status=9)
     await_queue(shared, "-o %i", f"{job}\n")
+
+
+def test_commands_work_in_an_image(sh, shared, tmp_path):
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/sh").symlink_to("/shoal/bin/sh")
+    add_image(shared.cluster, "plain", tmp_path)
+
+    def inside(command):
+        return sh(f"image run plain sh -ec {shlex.quote(f'cd /data/w; {command}')}")
+    names = " ".join(re.findall(r"^  ([\w-]+) ", sh("help --all").split("\n  ls ")[0], re.M))
+    helps = f"help; for name in {names}; do $name --help 2>&1 </dev/null || echo $name $?; done"
+    assert "sbatch" in names and inside(helps) == sh(helps)
+    commands = ("nodes", "status", "ps", "fs status", "image list", "hw", "disk list", "access list", "clock", "events -n 1",
+                "lock x -- true", "sinfo", "hash /dev/null", "run --job --wait --image none uname")
+    errors = "; ".join(f"{command} >said 2>&1 || {{ echo {command}: $?; tail -n 2 said; }}" for command in commands)
+    assert inside(errors) == ""
+    assert output_of(inside, "-N2 --get-user-env", "srun sh -c umask", "umask 077;") == "0077\n" * 2
 
 
 def test_srun_and_salloc_allocate_for_themselves(sh):

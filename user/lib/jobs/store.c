@@ -14,6 +14,16 @@
 #define INPUTS_MODE 0711 /* whoever knows the hash of an input can have it delivered to a job */
 #define BLOCK_BYTES 65536u
 
+/* A submitter may create the first two levels, and its umask must not lock the other users out. */
+static bool make_directory(const char *path)
+{
+    const bool is_inputs = strcmp(path, INPUTS) == 0;
+    const mode_t mode = is_inputs ? INPUTS_MODE : 0755;
+    if (mkdir(path, mode) != 0)
+        return errno == EEXIST;
+    return (!is_inputs && strcmp(path, STORE_ROOT) != 0) || chmod(path, mode) == 0;
+}
+
 static int create(char *path, int flags, mode_t mode)
 {
     int fd = open(path, O_WRONLY | O_CREAT | flags, mode);
@@ -21,7 +31,7 @@ static int create(char *path, int flags, mode_t mode)
         return fd;
     for (char *slash = path + strlen(STORE_MOUNT); (slash = strchr(slash + 1, '/'));) {
         *slash = 0;
-        bool failed = mkdir(path, strcmp(path, INPUTS) == 0 ? INPUTS_MODE : 0755) != 0 && errno != EEXIST;
+        bool failed = !make_directory(path);
         *slash = '/';
         if (failed)
             return -1;

@@ -2,6 +2,7 @@
 #include "submit.h"
 
 #include <sched/indices.h>
+#include <unistd.h>
 
 #include "../jobs/inherited.h"
 
@@ -173,6 +174,28 @@ static void test_submission(const struct control_submission *s)
     fail("the job is valid, and %s", fit.startable ? "would start now" : "would wait for resources");
 }
 
+static bool streams_share_pipe(void)
+{
+    struct stat output, errors;
+    return fstat(STDOUT_FILENO, &output) == 0 && fstat(STDERR_FILENO, &errors) == 0 && S_ISFIFO(output.st_mode) &&
+           output.st_dev == errors.st_dev && output.st_ino == errors.st_ino;
+}
+
+/* Workflow tools read both streams from one pipe. They take the id from the first line, from the last word or, with
+ * --parsable, from the whole text. */
+static void tell_submitted(unsigned long long id)
+{
+    if (batch.is_parsable || !request.is_quiet)
+        printf("%s%llu\n", batch.is_parsable ? "" : "Submitted batch job ", id);
+    fflush(stdout);
+    if (slurm_is_verbose)
+        slurm_warn("jobid %llu: name `%s', partition %s", id, getenv("SLURM_JOB_NAME"), getenv("SLURM_JOB_PARTITION"));
+    if (streams_share_pipe())
+        slurm_end_warnings(batch.is_parsable ? NULL : brief_text(" - job %llu", id));
+    else
+        slurm_flush_warnings();
+}
+
 static struct control_submission *submission;
 
 static void remove_temporary_files(void)
@@ -204,12 +227,6 @@ int sbatch_run(int argc, char **argv)
     if (control_submit(control(), submission, &id))
         slurm_submission_fails(control()->error);
     remove_temporary_files();
-    if (batch.is_parsable || !request.is_quiet)
-        printf("%s%llu\n", batch.is_parsable ? "" : "Submitted batch job ", (unsigned long long)id);
-    fflush(stdout);
-    if (slurm_is_verbose)
-        fail("jobid %llu: name `%s', partition %s", (unsigned long long)id, getenv("SLURM_JOB_NAME"),
-             getenv("SLURM_JOB_PARTITION"));
-    slurm_flush_warnings();
+    tell_submitted(id);
     return batch.waits ? await_status(id) : 0;
 }

@@ -29,11 +29,18 @@ void slurm_forget_enclosing_job(void);
 
 /* ---- common.c ---- */
 
-cli_reader slurm_show_help;
+/* Whether the command is sbatch, salloc or srun. */
+bool slurm_submits_jobs(void);
+/* Prints each waiting warning with this text after it. NULL discards them. */
+void slurm_end_warnings(const char *suffix);
 /* The content, with a zero byte after it. Closes `file`. Dies if that is NULL or has more than 4 MiB. */
 char *slurm_read_file(FILE *file, const char *name, size_t *bytes_out);
 /* The exit status that a variable such as SLURM_EXIT_ERROR asks for, or 1. */
 int slurm_exit_status(const char *variable);
+
+/* ---- parse.c ---- */
+
+cli_reader slurm_show_help;
 
 /* ---- script.c ---- */
 

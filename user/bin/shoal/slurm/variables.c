@@ -1,6 +1,7 @@
 /* The SLURM_ variables of a job. */
 #include "submit.h"
 
+#include <abi/info.h>
 #include <shoal/mounts.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -55,6 +56,8 @@ void slurm_set_request_variables(const struct slurm_shape *shape, const char *na
     const bool counts_tasks = request.tasks || request.tasks_per_node;
     unsetenv("SLURM_CPUS_ON_NODE");
     unsetenv("SLURM_TASKS_PER_NODE");
+    unsetenv("SLURM_MEM_PER_CPU");
+    unsetenv("SLURM_MEM_PER_NODE");
     options_set_variables();
     set_variable("SLURM_NODE_ALIASES", "(null)");
     set_variable("SLURM_PRIO_PROCESS", "%d", getpriority(PRIO_PROCESS, 0));
@@ -125,12 +128,30 @@ void slurm_set_allocation_variables(uint64_t id, const uint32_t *nodes, uint32_t
         set_whole_nodes(nodes, count);
 }
 
+/* An update may have changed the job's memory, which is this process's limit. */
+static void correct_memory(void)
+{
+    const char *per_cpu = getenv("SLURM_MEM_PER_CPU"), *asked = per_cpu ? per_cpu : getenv("SLURM_MEM_PER_NODE");
+    struct budget_info budget;
+    uint64_t cpus = 1;
+    if (!asked || strcmp(asked, "0") == 0 || os_control(os_budget(), OP_BUDGET_INFO, (uint64_t)&budget, 0, 0, 0).err ||
+        budget.limit_bytes == UINT64_MAX)
+        return;
+    if (per_cpu && !getenv("SLURM_CPUS_ON_NODE")) /* an exclusive job has more CPUs than it has asked for */
+        return;
+    if (per_cpu)
+        cpus = number_of("SLURM_CPUS_ON_NODE", getenv("SLURM_CPUS_ON_NODE"), 1, UINT32_MAX);
+    set_variable(per_cpu ? "SLURM_MEM_PER_CPU" : "SLURM_MEM_PER_NODE", "%llu",
+                 (unsigned long long)((budget.limit_bytes >> 20) / cpus));
+}
+
 void slurm_set_batch_variables(const struct pattern_values *task, const struct control_allocation *allocation)
 {
     uint32_t nodes[NODES_MAX] = {slurm_own_node()};
     const uint64_t attempt = getenv("SHOAL_ATTEMPT") ? sched_job_id(getenv("SHOAL_ATTEMPT")) : 1;
     for (uint32_t rank = 0; allocation && rank < allocation->count; rank++)
         nodes[rank] = allocation->ranks[rank].node;
+    correct_memory();
     slurm_set_allocation_variables(task->id, nodes, allocation ? allocation->count : 1);
     set_variable("SLURM_JOB_NAME", "%s", task->name); /* an update may have changed it */
     set_variable("SLURMD_NODENAME", "%s", task->node);
